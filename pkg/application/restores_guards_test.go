@@ -109,3 +109,19 @@ services:
 	awaitJournal()
 	require.Equal(t, "a=new c/file=new lost+found/aside/a=old lost+found/aside/b/file=old", fsynctest.Files(t, disk))
 }
+
+func TestAVolumeThatIsNewerThanTheLastBackup(t *testing.T) {
+	t.Parallel()
+	v := newVault(t)
+	n := v.newLab().first
+	deploy := func(mounts string) string {
+		return n.deploy("shop", "volumes: {old: , new: }\nservices: {db: {<<: *app, volumes: ["+mounts+"], x-corebox: {backup: {"+v.settings("db")+", live: true, trial: off}}}}")
+	}
+	n.says(deploy("old:/old") + "; " + backUp)
+	n.says(deploy("old:/old, new:/new")+"; nodectl group status shop", "no backup: the volume shop_new of service db")
+	n.inside("db", "echo rows >/new/rows")
+	n.says(restore, "no longer uses the volume shop_new")
+	n.says("appctl leftovers -p shop --delete --yes; box volume rm shop_new")
+	n.refuses(restore+"--undo", "some earlier data of service db is gone")
+	n.says(restore + "--undo --empty-volumes db")
+}

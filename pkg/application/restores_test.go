@@ -215,6 +215,7 @@ volumes: {data: }`)
 	n.push("app:2", "two")
 	deploy("2")
 	n.refuses(restore+"-f shop "+before, "--data-only keeps the present one")
+	n.says(restore+"-f shop --data-only --dry-run "+before, "the migration migrate does not run")
 	next.registry = l.registry
 	deploy("2")
 	n.says(restore+"-f shop "+before, "service migrate cannot go back")

@@ -147,6 +147,10 @@ func (r *restoration) chooseDefinitions(ctx context.Context, sources []source) e
 		}
 	}
 	_, isRecorded := first.recorded(first.service)
+	lacksDefinition := !isRecorded || first.Group != r.group || first.written.Revision == 0
+	if isNew && (r.DataOnly || lacksDefinition) {
+		r.skipLaterMigrations(first)
+	}
 	switch {
 	case r.DataOnly:
 		r.sayf("all services keep their definitions")
@@ -154,7 +158,7 @@ func (r *restoration) chooseDefinitions(ctx context.Context, sources []source) e
 	case r.Draft.Text != nil && !isNew:
 		r.sayf("the services get the definitions of the file")
 		return nil
-	case !isRecorded || first.Group != r.group || first.written.Revision == 0:
+	case lacksDefinition:
 		r.sayf("the snapshot has no definition of service %s, so its image and its restore command must still fit the data", first.service)
 		return nil
 	}
@@ -286,6 +290,13 @@ func (r *restoration) rewind(then rewind.Services, downgrade []string, source st
 	for _, name := range slices.Sorted(maps.Keys(changes)) {
 		r.sayf("service %s %s", name, changes[name])
 	}
+	for _, s := range request.Now {
+		for _, data := range s.Data {
+			if !slices.ContainsFunc(merged, func(next rewind.Service) bool { return slices.Contains(next.Data, data) }) {
+				r.sayf("service %s no longer uses %s, which stays on its node", s.Name, data)
+			}
+		}
+	}
 	p := &r.plan
 	if len(changes) > 0 && slices.EqualFunc(merged, then, rewind.Service.RunsLike) {
 		p.manifest.Source = source
@@ -312,6 +323,18 @@ func (r *restoration) skip(migration string) {
 	if !slices.Contains(r.SkipMigrations, migration) {
 		r.SkipMigrations = append(r.SkipMigrations, migration)
 		r.sayf("the migration %s does not run", migration)
+	}
+}
+
+// skipLaterMigrations leaves one to run only if it is that of the snapshot, or if it has to fill volumes of its own.
+func (r *restoration) skipLaterMigrations(from source) {
+	for _, s := range r.plan.parts {
+		old, _ := from.recorded(s.Name)
+		isSame := old.ImageDigest() == s.ImageDigest() && old.Summary().Settings == s.Summary().Settings
+		fillsVolumes := slices.ContainsFunc(r.plan.uncovered(s.Name, r.Services), func(data string) bool { return strings.HasPrefix(data, "the volume ") })
+		if s.Once && !isSame && !fillsVolumes {
+			r.skip(s.Name)
+		}
 	}
 }
 

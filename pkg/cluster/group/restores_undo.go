@@ -77,7 +77,7 @@ func (r *restoration) planUndo(ctx context.Context) (err error) {
 	r.Services, _ = parseRestoreNote(restore.Note)
 	r.isWhole = len(r.Services) >= len(r.plan.withBackups())
 	for _, name := range r.Services {
-		if err := r.recall(name, restore, displaced); err != nil {
+		if err := r.recall(ctx, name, restore, displaced); err != nil {
 			return err
 		}
 	}
@@ -103,12 +103,16 @@ func (r *restoration) planUndo(ctx context.Context) (err error) {
 			return err
 		}
 	}
+	for name, request := range r.requests {
+		request.Names = r.needingData(displaced)
+		r.requests[name] = request
+	}
 	r.skipKnownMigrations(ctx)
 	return r.place(ctx, fmt.Sprintf("before revision %d", restore.Number))
 }
 
-// recall needs no request for a service that was restored on another node: its earlier node still has the data in place.
-func (r *restoration) recall(name string, restore, displaced rollout.Revision) error {
+// recall stages nothing for a service that was restored on another node: its earlier node still has the data in place.
+func (r *restoration) recall(ctx context.Context, name string, restore, displaced rollout.Revision) error {
 	before, after := homeIn(displaced, name), homeIn(restore, name)
 	switch {
 	case before == project.Home{}:
@@ -119,8 +123,23 @@ func (r *restoration) recall(name string, restore, displaced rollout.Revision) e
 		return fmt.Errorf("service %s has left %s since the restore; move it back first", name, after.Node)
 	case before == after:
 		r.requests[name] = transfer.Request{Verb: transfer.Recall, Service: name, Revision: restore.Number}
+	case !r.isOf050(before.Node):
+		_, err := r.callOnce(ctx, r.group, before.Node, transfer.Request{Verb: transfer.Recall, Service: name})
+		return err
 	}
 	return nil
+}
+
+// needingData lists the services that need their data where it was before the restore.
+func (r *restoration) needingData(displaced rollout.Revision) (names []string) {
+	for _, s := range r.plan.parts {
+		home := homeIn(r.InEffect(r.group), s.Name)
+		hasMoved := home != project.Home{} && home != homeIn(displaced, s.Name)
+		if len(s.Data) > 0 && !hasMoved && !slices.Contains(r.EmptyVolumes, s.Name) {
+			names = append(names, s.Name)
+		}
+	}
+	return names
 }
 
 // moveBack gives the services their earlier nodes. One with data needs a constraint, or it would stay with the restored copy.

@@ -249,19 +249,38 @@ func (i *instance) handOver(ctx context.Context, arrivals []arrival, written []s
 	return filled, nil
 }
 
-func (s *session) recall(ctx context.Context, service string, revision int) error {
+func (s *session) recall(ctx context.Context, r transfer.Request) error {
 	facts, err := s.op.look(ctx)
 	if err != nil {
 		return err
 	}
-	undo, err := plan.Undo(facts, service, revision, asideOf)
+	if r.Revision == 0 { // it was restored on another node
+		if len(facts.Record.Data[r.Service].Places) == 0 {
+			return fmt.Errorf("the earlier data of service %s was deleted", r.Service)
+		}
+		return nil
+	}
+	undo, err := plan.Undo(facts, r.Service, r.Revision, asideOf)
+	if err != nil {
+		return err
+	}
 	for _, e := range undo.Exchanges {
 		if !observe.Exists(e.Staged) {
-			return fmt.Errorf("the earlier data of service %s is gone: there is no %s", service, e.Staged)
+			return fmt.Errorf("the earlier data of service %s is gone: there is no %s", r.Service, e.Staged)
 		}
 	}
-	s.recalled[service] = undo
-	return err
+	s.recalled[r.Service] = undo
+	if len(undo.Exchanges) == 0 {
+		return nil
+	}
+	for _, name := range r.Names {
+		for _, dir := range facts.Record.Restores[r.Service].InEffect().InUse[name] {
+			if !observe.Exists(dir) {
+				return fmt.Errorf("some earlier data of service %s is gone: there is no %s; --empty-volumes %[1]s goes on without it", name, dir)
+			}
+		}
+	}
+	return nil
 }
 
 // stageForTrial leaves the data of the services that the node runs to the trial. The others get theirs at once: no
@@ -297,8 +316,26 @@ func (s *session) stageForTrial(ctx context.Context, request transfer.Request) e
 		}
 	}
 	return s.op.inTurn(ctx, func() error {
-		return s.op.carryOut(ctx, nil, func(f *state.Facts) (plan.Plan, error) { return plan.Stage(f, restores) })
+		return s.op.carryOut(ctx, nil, func(f *state.Facts) (plan.Plan, error) {
+			for name, r := range restores {
+				r.InUse = pathsInUse(f, a)
+				restores[name] = r
+			}
+			return plan.Stage(f, restores)
+		})
 	})
+}
+
+func pathsInUse(f *state.Facts, a project.Assignment) map[string][]string {
+	paths := map[string][]string{}
+	for _, s := range a.Services {
+		for _, p := range f.Record.Data[s.Name].Places {
+			if observe.HasContent(p.Path, nil) {
+				paths[s.Name] = append(paths[s.Name], p.Path)
+			}
+		}
+	}
+	return paths
 }
 
 // examine returns the problems of some services, by name.

@@ -77,7 +77,7 @@ func (s *session) handle(ctx context.Context, r transfer.Request, stream *transf
 	case transfer.Describe:
 		reply.Definition, err = s.describe(ctx, r.Snapshot)
 	case transfer.Recall:
-		err = s.recall(ctx, r.Service, r.Revision)
+		err = s.recall(ctx, r)
 	case transfer.Keep:
 		err = s.op.inTurn(ctx, func() error { return s.op.carryOut(ctx, nil, plan.Keep) })
 	case transfer.Stage:

@@ -37,6 +37,7 @@ type survey struct {
 	volumes map[string]item // by name; Group is the project that has created it
 	items   []item
 	used    []string // the real paths that a container or an assigned service mounts
+	forUndo []string // those that were in use before the last restore of such a service
 }
 
 // List returns the data of one group, or of all for "".
@@ -68,7 +69,9 @@ func take(ctx context.Context, boxd client.APIClient, root string) (*survey, err
 	for i, one := range s.items {
 		isInsideOriginal := one.copyOf != "" && one.External
 		s.items[i].Leftover = isInsideOriginal || !s.isUsed(one.Path)
-		s.items[i].Displaced = one.copyOf != "" && s.isUsed(one.copyOf)
+		isCopyOfUsed := one.copyOf != "" && s.isUsed(one.copyOf)
+		wasUsed := slices.ContainsFunc(s.forUndo, func(name string) bool { return spec.IsBelow(one.Path, name) })
+		s.items[i].Displaced = isCopyOfUsed || wasUsed && s.items[i].Leftover
 	}
 	return s, nil
 }
@@ -118,6 +121,11 @@ func (s *survey) readProject(l project.Local) error {
 	}
 	for _, assigned := range request.Services {
 		s.useMounts(l, assigned, record)
+		if last := record.Restores[assigned.Name].InEffect(); last != nil {
+			for _, paths := range last.InUse {
+				s.forUndo = append(s.forUndo, paths...)
+			}
+		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(record.Data)) {
 		for _, p := range slices.Concat(record.Data[name].Places, anonymousVolumes(record.Volumes[name])) {

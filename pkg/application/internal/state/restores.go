@@ -15,6 +15,8 @@ type Restore struct {
 	// Reverts are the documents that the node may be taken back to if the trial fails.
 	Reverts   []string   `json:"reverts"`
 	Exchanges []Exchange `json:"exchanges"`
+	// InUse has the paths of each service's data before the restore, whose revision may not mount them all. An undo needs them.
+	InUse map[string][]string `json:"inUse,omitempty"`
 	// Brings is known for the undoing of a restore, and Displaced once the data is replaced.
 	Brings    *Provenance `json:"brings,omitempty"`
 	Displaced *Provenance `json:"displaced,omitempty"`

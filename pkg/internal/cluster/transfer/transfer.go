@@ -42,7 +42,7 @@ const (
 	Probe    Verb = "probe"    // replies with Warnings about the repositories of some Parts, and about restores of some Names that the node runs
 	Examine  Verb = "examine"  // replies with the Failures of some Names that the node runs
 	Describe Verb = "describe" // replies with the Definition in a Snapshot
-	Recall   Verb = "recall"   // stages the data of a Service that the restore of a Revision has displaced
+	Recall   Verb = "recall"   // stages the data of a Service that the restore of a Revision has displaced, if some Names still have theirs
 	Stage    Verb = "stage"    // leaves the staged data to the trial of a Document, for as long as the connection lasts
 	Keep     Verb = "keep"     // says that the trial has succeeded everywhere, so that no revert can be meant for it
 	RunJob   Verb = "run-job"  // runs a Service now, unless another node has its lock
