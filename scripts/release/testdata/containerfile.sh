@@ -17,4 +17,11 @@ mmdebstrap --quiet --variant=apt --include=make --dpkgopt=force-unsafe-io trixie
 cp -RL "$(go env GOROOT)" "$dir/base/usr/local/go"
 until box version >/dev/null 2>&1; do kill -0 $engine; sleep 0.1; done
 tar -C "$dir/base" -c . | box import -c 'ENV PATH=/usr/local/go/bin:/usr/sbin:/usr/bin GOTOOLCHAIN=local' - golang:trixie
+
+# The build gets this host's compiled packages. Go uses one only for the same source, compiler and flags.
+printf 'FROM golang:trixie\nRUN --mount=type=cache,id=corebox-go,target=/cache mkdir -p /cache/build/here\n' | box build --network host -q -
+mark=$(find "$dir/data" -path '*/build/here')
+mkdir "$dir/upper" "$dir/work"
+mount -t overlay -o "lowerdir=$(go env GOCACHE),upperdir=$dir/upper,workdir=$dir/work" overlay "${mark%/here}"
+
 box build -f Containerfile --network host --progress plain "$@"
