@@ -18,9 +18,9 @@ func TestHTTPS(t *testing.T) {
 	files := command(t, exec.Command("tar", "-C", dir, "-c", "caddy.tar", "site.tar", "pebble.tar", "acme.crt", "acme.key", "https.sh"))
 	n := booted(t, nil, nil)
 	n.pipe([]byte(files), "tar -x")
-	for _, step := range []string{"prepare", "first_deploys", "good_deploy", "bad_deploy", "renewal"} {
+	for _, step := range []string{"prepare", "first_deploys", "changes"} {
 		t.Log(n.run("sudo sh https.sh " + step))
 	}
-	n.powerCycle() // the CA does not come back
-	n.prints(awaiting("curl -sf --cacert root.pem https://shop.test"), "s2 for 127.0.0.1")
+	n.powerCycle() // the CA does not come back, so the certificate is the stored one, and may have expired
+	n.prints(awaiting("curl -sfk https://shop.test"), "s2 for 127.0.0.1")
 }
