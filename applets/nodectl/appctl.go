@@ -264,6 +264,8 @@ func (a *appVerbs) applicationName(ctx *ucli.Context) (string, error) {
 		name = ctx.String("project-name")
 	case ctx.Command.Name == "ls", ctx.Command.Name == "https", ctx.Bool("all"):
 		return "", nil
+	case name == "" && len(a.project.Files) > 0:
+		return "", cli.Usagef("the project's name has no letter from a to z, and no digit; choose another with -p, or with 'name:' in the Compose file")
 	case name == "":
 		return "", cli.Usagef("there is no compose.yaml here or above; go to the project's directory, or give -f FILE or -p NAME")
 	}

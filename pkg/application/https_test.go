@@ -206,6 +206,13 @@ func testHTTPS(t *testing.T, proxies int) {
 		})
 	})
 	t.Log(w.sh("appctl -p shop status; appctl ls; appctl https"))
+	for _, proxy := range w.proxies { // as 'nodectl install' does
+		proxy.WriteFile("/etc/corebox/firewall.conf", "allow cluster\nallow deployed\n")
+		proxy.sh("nodectl firewall reload")
+	}
+	first.await("open=0", "echo open=$(box exec shop-web-1 netstat -tn | grep -c ESTABLISHED)")
+	w.serves("shop.test", "s2")
+	w.serves("blog.test", "b2")
 	if proxies > 1 {
 		last := w.proxies[proxies-1]
 		last.sh("nft 'add table ip hoster; add chain ip hoster out { type filter hook output priority 0; }; add rule ip hoster out tcp flags syn tcp dport 32768-65535 drop'")

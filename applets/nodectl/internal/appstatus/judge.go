@@ -124,6 +124,9 @@ func (a *Application) addService(f facts, s Service) {
 	worstLast := []string{standby, completed, scheduled, stopped, running, starting, unknown, down, failing}
 	for _, node := range s.Nodes {
 		i, problem := f.instance(s, node)
+		if i.State == failing && !strings.Contains(problem, "ctl ") {
+			problem += fmt.Sprintf("; see 'appctl logs -p %s %s'", a.Name, s.Name)
+		}
 		if problem != "" {
 			a.problemf("service %s on %s %s", s.Name, node, problem)
 		}
