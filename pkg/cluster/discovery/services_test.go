@@ -151,7 +151,7 @@ func TestWatch(t *testing.T) {
 
 	require.NoError(t, Register(n.root, Registration{Name: "web-2", Port: "1", Check: "none"}))
 	require.NoError(t, Register(n.root, Registration{Name: "web", Port: "80", Check: "none"}))
-	n.await(`^\[\{web n1 web.80.tcp \[10.77.0.1\] 80 tcp\}\]$`, watched)
+	n.await(`^\[\{web n1 web.80.tcp \[10.77.0.1\] 80 tcp 0\}\]$`, watched)
 	if listed := n.run("sh", "-c", `curl -s "$0" | jq -r '.. | .value? // empty | fromjson | "\(.addresses[0]):\(.port)"'`, url); listed != nodeAddress+":80\n" {
 		t.Errorf("curl lists %s", listed)
 	}
