@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -37,7 +38,23 @@ func (n Node) check(ctx context.Context) ([]noded.Result, error) {
 // A Proof is what must be healthy after a restart.
 type Proof struct {
 	Set
-	Services []string `json:"services,omitempty"` // the IDs of those that passed their checks before
+	Services []string `json:"services,omitempty"` // the lastingID of those that passed their checks before; the ID under release 0.5.0
+}
+
+// lastingID leaves the node's port out for a group's container, because a random one changes with each start.
+func lastingID(r noded.Result) string {
+	if r.Group == "" || !r.Container {
+		return r.ID
+	}
+	id := containerOf(r) + "/" + r.Name
+	if strings.HasSuffix(r.ID, ":udp") {
+		id += ":udp"
+	}
+	return id
+}
+
+func isService(r noded.Result, ids ...string) bool {
+	return r.Kind == noded.Service && (slices.Contains(ids, lastingID(r)) || slices.Contains(ids, r.ID))
 }
 
 // Prove returns the proof for a restart. It also has those of the earlier services that are still
@@ -49,9 +66,9 @@ func (n Node) Prove(ctx context.Context, s Set, earlier ...string) (Proof, error
 		name := containerOf(r)
 		concerned := slices.Contains(s.Containers, name) || s.mayOwn(r) || s.hasUnit(ownerOf(name, owners))
 		works := r.Problem == "" && concerned
-		owed := works || slices.Contains(earlier, r.ID)
+		owed := works || isService(r, earlier...)
 		if r.Kind == noded.Service && owed {
-			p.Services = append(p.Services, r.ID)
+			p.Services = append(p.Services, lastingID(r))
 		}
 	}
 	return p, err
@@ -223,7 +240,7 @@ func (n Node) look(ctx context.Context, p Proof) (starts string, err error) {
 		return "", err
 	}
 	for _, id := range p.Services {
-		i := slices.IndexFunc(results, func(r noded.Result) bool { return r.Kind == noded.Service && r.ID == id })
+		i := slices.IndexFunc(results, func(r noded.Result) bool { return isService(r, id) })
 		if i < 0 || results[i].Problem != "" {
 			return "", fmt.Errorf("the service %s does not pass its check", id)
 		}
