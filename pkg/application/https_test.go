@@ -295,3 +295,20 @@ func TestHTTPSAfterARestore(t *testing.T) {
 	w.says("cd shop; appctl restore", "the names of shop have to lead to n1")
 	w.awaitSite("shop.test")
 }
+
+func TestHTTPSWithAWrongPort(t *testing.T) {
+	t.Parallel()
+	const right, wrong, cause = `https: "shop.test:8080"`, `https: "shop.test:80"`, "has not opened its port 80 in time; x-corebox.https has to name"
+	w := newInternet(t, 1)
+	n := w.proxies[0]
+	w.says(w.write("shop", "s1", right) + "; appctl restart") // which changes the node's random port
+	first := n.start("shop-web-1")
+	w.refuses(w.write("shop", "s1", wrong)+" --timeout 30s", cause)
+	require.Equal(t, first, n.start("shop-web-1"))
+	w.serves("shop.test", "s1")
+
+	w.WriteFile("/shop/compose.override.yaml", "services: {web: {healthcheck: {test: [CMD, 'true'], interval: 5s}, deploy: {update_config: {order: stop-first}}}}")
+	w.refuses(w.write("shop", "s1", wrong)+" --timeout 30s", cause)
+	w.WriteFile("/shop/compose.override.yaml", "services: {web: {ports: ['80:8080']}}")
+	w.refuses(w.write("shop", "s1", right), "which the proxy for HTTPS has")
+}

@@ -82,7 +82,10 @@ func (e Executor) Run(ctx context.Context, facts *state.Facts, p plan.Plan) erro
 	if err := r.updateAll(ctx); err != nil && !p.IsProvisional {
 		return err
 	}
-	return r.doAll(ctx, p.Finish)
+	if err := r.doAll(ctx, p.Finish); err != nil || !r.isTrial() || p.IsProvisional {
+		return err
+	}
+	return r.awaitRoutes(ctx)
 }
 
 func (r *run) isTrial() bool { return r.plan.Purpose == spec.Trial }

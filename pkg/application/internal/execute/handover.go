@@ -104,5 +104,8 @@ func (u update) listens(ctx context.Context, c *state.Container, before []state.
 	if err != nil {
 		return condition.Finding{Problem: "could not be checked", Detail: ": " + err.Error()}
 	}
+	if f := judge.ServesRoutes(now, u.Service.Routes()); f.Problem != "" {
+		return f
+	}
 	return judge.Listens(before, now, u.Service.Exposed)
 }

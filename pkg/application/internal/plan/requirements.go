@@ -119,6 +119,11 @@ func (p *planner) holderOf(port spec.Port) *state.Container {
 	return nil
 }
 
+func (p *planner) isOfProxy(port spec.Port) bool {
+	runs := slices.ContainsFunc(p.facts.Others, func(c *state.Container) bool { return c.Project == project.ProxyGroup && c.IsActive })
+	return runs && port.Protocol == "tcp" && (port.Number() == 80 || port.Number() == 443)
+}
+
 func (p *planner) checkPorts(s spec.Service) {
 	fix := "publish another port, or choose another node with deploy.placement.constraints"
 	if p.facts.Local.Group == project.ProxyGroup && s.Replicas > 0 {
@@ -133,6 +138,8 @@ func (p *planner) checkPorts(s spec.Service) {
 		case holder != nil && p.isOfProject(holder, s.Consent.Adopt):
 		case holder != nil:
 			p.refusef(s.Name, "publishes the port %s/%s, which the container %s has; %s", port.Published, port.Protocol, holder.Name, fix)
+		case p.facts.BusyPorts[port] && p.isOfProxy(port):
+			p.refusef(s.Name, "publishes the port %s/tcp, which the proxy for HTTPS has; remove it from ports, and reach the service through x-corebox.https", port.Published)
 		case p.facts.BusyPorts[port] && !mayBeOwn:
 			p.refusef(s.Name, "publishes the port %s/%s, on which a program of the node listens; %s", port.Published, port.Protocol, fix)
 		}

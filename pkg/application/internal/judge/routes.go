@@ -1,0 +1,23 @@
+package judge
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/corebox-os/corebox/pkg/application/internal/state"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/condition"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+)
+
+// ServesRoutes judges the ports to which the proxy for HTTPS connects, whatever a predecessor did there.
+func ServesRoutes(ports []state.Listener, routes []project.Route) condition.Finding {
+	for _, l := range ports {
+		if !l.Accepts && slices.ContainsFunc(routes, func(r project.Route) bool { return r.Port == l.Port }) {
+			return condition.Finding{
+				Problem: fmt.Sprint("has not opened its port ", l.Port),
+				Detail:  "; x-corebox.https has to name a port on which the container listens, and not only at 127.0.0.1",
+			}
+		}
+	}
+	return condition.Finding{}
+}
