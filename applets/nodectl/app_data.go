@@ -31,9 +31,13 @@ func (a *appVerbs) storageCommands(groups *ucli.Command) []*ucli.Command {
 	}
 	move := borrow("move", "Move the application, or some services, with the data to another node", "appctl move --to node2")
 	move.Action = a.moving(move.Action)
+	backup := borrow("backup", "Back up the data now", "appctl backup")
+	backup.Action = a.withTransfers(1, func(ctx *ucli.Context, t group.Transfers) error {
+		a.warnOfUnsaved(ctx, t.Catalog)
+		return backUp(ctx, t)
+	})
 	return []*ucli.Command{
-		move,
-		borrow("backup", "Back up the data now", "appctl backup"),
+		move, backup,
 		borrow("snapshots", "List the backups", "appctl snapshots db"),
 		borrow("restore", "Bring the application back from a backup", "appctl restore\nappctl restore db --snapshot 4f1c9a2e", yesFlag()),
 		{
@@ -48,6 +52,23 @@ func (a *appVerbs) storageCommands(groups *ucli.Command) []*ucli.Command {
 			Action: a.leftovers,
 		},
 	}
+}
+
+func (a *appVerbs) warnOfUnsaved(ctx *ucli.Context, c *group.Catalog) {
+	reports, _ := c.Reports(ctx.Context, a.name) // a new application has none
+	for _, r := range reports {
+		for _, data := range r.Unsaved {
+			a.warnf("no backup has %s of service %s", data, r.Service)
+		}
+	}
+}
+
+func (a *appVerbs) agreeToRestore(ctx *ucli.Context, c *group.Catalog) error {
+	if c.InEffect(a.name).Digest == "" {
+		return a.agree(ctx, "")
+	}
+	a.warnOfUnsaved(ctx, c)
+	return a.agree(ctx, "replaces the data that "+a.name+" has now")
 }
 
 // moving takes all services with data if none is named.

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/signal"
 	"slices"
 	"strconv"
 	"strings"
@@ -98,14 +99,14 @@ func (a *appVerbs) present(ctx *ucli.Context, c *group.Catalog, d group.Draft) (
 	if err != nil {
 		return "", err
 	}
-	a.say("application: %s", d.Group)
+	a.say("application: %s", strings.TrimSuffix(d.Group+"; "+d.Note, "; "))
 	if err := a.printServices(ctx, p); err != nil {
 		return "", err
 	}
 	if err := a.presentProxy(ctx, c, d, p); err != nil {
 		return "", err
 	}
-	var removed, stopped []string
+	var removed, stopped, emptied []string
 	isIrreversible := false
 	for _, s := range p.Services {
 		if len(s.Data) > 0 {
@@ -113,6 +114,10 @@ func (a *appVerbs) present(ctx *ucli.Context, c *group.Catalog, d group.Draft) (
 		}
 		if slices.Contains(s.Changes, "removed") {
 			removed = append(removed, s.Name)
+		}
+		for _, variable := range s.Emptied {
+			a.warnf("the variable %s of service %s becomes empty; check the env file", variable, s.Name)
+			emptied = append(emptied, variable)
 		}
 		if slices.Contains(s.Changes, "stopped") {
 			stopped = append(stopped, s.Name)
@@ -124,11 +129,16 @@ func (a *appVerbs) present(ctx *ucli.Context, c *group.Catalog, d group.Draft) (
 		isIrreversible = isIrreversible || s.Irreversible != ""
 		return s.Action != "keep"
 	})
+	if isIrreversible {
+		a.warnOfUnsaved(ctx, c)
+	}
 	switch {
 	case len(removed) > 0:
 		risk = "removes " + strings.Join(removed, ", ") + " from " + d.Group
 	case len(stopped) > 0:
 		risk = "stops " + strings.Join(stopped, ", ")
+	case len(emptied) > 0:
+		risk = "empties the variable " + emptied[0]
 	case isIrreversible:
 		risk = "cannot be undone"
 	}
@@ -146,7 +156,16 @@ func (a *appVerbs) carryOut(ctx *ucli.Context, store *clientv3.Client, c *group.
 	watcher.Go(func() {
 		appstatus.Follow(watching, store, c.Access, d.Group, func(line string) { g.say("  %s", line) })
 	})
-	return g.commit(ctx, store, c, d)
+	interruptible := *ctx
+	var release context.CancelFunc
+	interruptible.Context, release = signal.NotifyContext(ctx.Context, os.Interrupt)
+	defer release()
+	context.AfterFunc(interruptible.Context, release) // so that a second interrupt ends the command at once
+	err := g.commit(&interruptible, store, c, d)
+	if interruptible.Context.Err() != nil {
+		return errors.New("interrupted; a revision that was stored is still rolled out, and 'appctl status' shows how it ends")
+	}
+	return err
 }
 
 // sayAddresses ends a deploy.

@@ -235,7 +235,10 @@ func (g groupVerbs) adjustProxy(ctx *ucli.Context, store *clientv3.Client, expec
 // presentProxy is the part of a plan about HTTPS.
 func (a *appVerbs) presentProxy(ctx *ucli.Context, c *group.Catalog, d group.Draft, p group.Plan) error {
 	nodes, isOperator, err := c.ProxiesFor(ctx.Context, d)
-	if err != nil || len(nodes) == 0 {
+	hasNewNames := slices.ContainsFunc(p.Services, func(s group.ServicePlan) bool {
+		return len(s.Hosts) > 0 && (slices.Contains(s.Changes, "added") || slices.Contains(s.Changes, "x-corebox.https"))
+	})
+	if err != nil || len(nodes) == 0 || !hasNewNames {
 		return err
 	}
 	lookups, cancel := context.WithTimeout(ctx.Context, 3*time.Second)

@@ -58,6 +58,9 @@ func RunApp(c *cli.Call, applets cli.Table) error {
 	}
 	refuseOperands(app.Commands)
 	c.Args = verb.OptionsAnywhere(app, respell(verbFirst(c.Args)), "exec", "run")
+	if typed := cmp.Or(c.Args...); composeVerb(typed) != "" {
+		return cli.Usagef("unknown command %s: did you mean 'appctl %s'?", typed, composeVerb(typed))
+	}
 	err := explainHost(verb.Run(c, app))
 	if unknown, is := errors.AsType[group.UnknownError](err); is {
 		err = fmt.Errorf("no application is named %q; 'appctl ls' lists them, and 'appctl deploy' creates one", string(unknown))
@@ -66,6 +69,11 @@ func RunApp(c *cli.Call, applets cli.Table) error {
 		return rewordedError{err, a.reword(err.Error())}
 	}
 	return nil
+}
+
+// composeVerb returns the counterpart of a verb that only `docker compose` has, or "".
+func composeVerb(name string) string {
+	return map[string]string{"up": "deploy", "down": "rm", "ps": "status", "stats": "status", "pull": "deploy --pull"}[name]
 }
 
 // A rewordedError keeps the exit status of its cause.
@@ -90,6 +98,7 @@ func (g groupVerbs) reword(message string) string {
 
 func (a *appVerbs) changeCommands(groups *ucli.Command) []*ucli.Command {
 	dryRun := &ucli.BoolFlag{Name: "dry-run", Usage: "only print the plan"}
+	to := &ucli.IntFlag{Name: "to", Usage: "the `REVISION`", DefaultText: "what ran before the last deploy"}
 	return []*ucli.Command{{
 		Name: "deploy", Usage: "Print the plan for the project, and roll it out", Description: "appctl deploy\nappctl deploy -f compose.yaml -f production.yaml --yes",
 		Flags: append([]ucli.Flag{
@@ -101,7 +110,7 @@ func (a *appVerbs) changeCommands(groups *ucli.Command) []*ucli.Command {
 		Action: a.propose(a.fromProject),
 	}, {
 		Name: "rollback", ArgsUsage: "[REVISION]", Usage: "Roll out an earlier revision again", Description: "appctl rollback\nappctl rollback 3",
-		Flags: append([]ucli.Flag{yesFlag(), dryRun}, borrowFlags(groups.Command("rollback"), "no-wait")...), Action: a.propose(fromHistory),
+		Flags: append([]ucli.Flag{yesFlag(), dryRun, to}, borrowFlags(groups.Command("rollback"), "no-wait", "to")...), Action: a.propose(fromHistory),
 	}, {
 		Name: "stop", ArgsUsage: "[SERVICE...]", Usage: "Stop services until the next start or deploy", Description: "appctl stop", Action: a.adjust(stopping),
 	}, {
@@ -126,7 +135,8 @@ func (a *appVerbs) inspectCommands(groups *ucli.Command) []*ucli.Command {
 		Flags: []ucli.Flag{formatFlag()}, Action: named(a.showStatus),
 	}, {
 		Name: "logs", ArgsUsage: "[SERVICE...]", Usage: "Print the logs of all containers, merged by time", Description: "appctl logs --since 10m\nappctl logs -f web worker",
-		Flags: append(borrowFlags(&ucli.Command{Flags: logsFlags()}, "unit", "container"),
+		Flags: append(borrowFlags(&ucli.Command{Flags: logsFlags()}, "unit", "container", "lines"),
+			&ucli.IntFlag{Name: "lines", Aliases: []string{"n", "tail"}, Value: 100, DefaultText: "100; all with --since", Usage: "the newest `NUMBER` of lines of each container, up to 10000 on a node"},
 			&ucli.BoolFlag{Name: "timestamps", Aliases: []string{"t"}, Hidden: true}, // each line has one
 			&ucli.BoolFlag{Name: "no-color", Hidden: true},                           // and no colour
 			formatFlag(), timeoutFlag(30*time.Second)),

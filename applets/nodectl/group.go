@@ -183,6 +183,8 @@ func (g groupVerbs) commit(ctx *ucli.Context, store *clientv3.Client, c *group.C
 		g.say("%s: stored revision %d", name, r.Number)
 	} else {
 		g.say("%s: unchanged at revision %d", name, r.Number)
+	}
+	if !stored && g.app == nil { // appctl reports only what the repair leaves
 		g.warnOfNodes(ctx.Context, store, name)
 	}
 	if ctx.Bool("no-wait") {

@@ -133,7 +133,7 @@ func (g groupVerbs) restore(ctx *ucli.Context, t group.Transfers) (err error) {
 			return errDryRun
 		}
 		if g.app != nil {
-			return g.app.agree(ctx, "") // --undo takes it back
+			return g.app.agreeToRestore(ctx, t.Catalog)
 		}
 		return nil
 	}

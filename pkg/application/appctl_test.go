@@ -157,6 +157,8 @@ services:
 		n.WriteFile("/shop/half.yaml", "x-corebox: {"+half+"}")
 		n.refuses("cd shop; appctl -f compose.yaml -f half.yaml deploy", "name both there")
 	}
+	n.WriteFile("/shop/unset.yaml", "services: {web: {environment: {WORD: $FORGOTTEN}}}")
+	n.refuses("cd shop; appctl -f compose.yaml -f unset.yaml deploy", "this empties the variable WORD")
 	n.WriteFile("/shop/spread.yaml", "services: {web: {deploy: {mode: global}}}")
 	n.refuses("cd shop; appctl -f compose.yaml -f spread.yaml deploy", "say which nodes it may use with x-corebox.selector")
 	n.sh("sed -i s/web:/blog:/ shop/compose.yaml")
@@ -172,14 +174,15 @@ x-corebox: {settle: 0s}
 services:
   db: {image: 127.0.0.1:5000/app:1, `+politely+`, volumes: ["rows:/rows"], x-corebox: {backup: {`+v.settings("db")+`}}}
 volumes: {rows: {}}`)
-	n.says("cd shop; appctl deploy; appctl exec db sh -c 'echo paid >/rows/order'; appctl status", "none yet")
+	n.says("cd shop; appctl deploy; appctl exec db sh -c 'echo paid >/rows/order'; appctl status", "none on record")
 	n.says("cd shop; appctl backup; appctl snapshots")
 	require.Regexp(t, `shop_rows n1 db .* UTC.* (restored|verified)`, n.says("appctl -p shop status"))
 	n.inside("db", "echo lost >/rows/order")
-	n.says("cd shop; appctl stop; appctl restore; appctl start; appctl exec db cat /rows/order", "paid")
+	n.refuses("cd shop; appctl restore", "replaces the data that shop has now", "add --yes")
+	n.says("cd shop; appctl stop; appctl restore -y; appctl start; appctl exec db cat /rows/order", "paid")
 	n.says("appctl leftovers --all --delete --yes", "a replaced copy of the volume shop_rows", "only with --copies")
 	n.refuses("cd shop; echo n | script -qec 'appctl restore --undo' /dev/null", "Continue? [y/N]", "nothing was changed")
-	n.says("cd shop; appctl restore --undo; appctl start; appctl exec db cat /rows/order", "lost")
+	n.says("cd shop; appctl restore --undo -y; appctl start; appctl exec db cat /rows/order", "lost")
 	n.says("cd shop; appctl leftovers --delete --copies --yes; appctl leftovers -o json", "[]")
 
 	t.Log("a deploy that cannot be undone begins with a backup, and a stopped service can have one")
@@ -201,6 +204,7 @@ services: {db: {image: "${IMAGE}", command: sleep 9999, volumes: [`+volumes+`]}}
 	n.WriteFile("/shop/.env", "IMAGE=127.0.0.1:5000/app:1\n")
 	write("/rows, /cache, ./uploads:/uploads")
 	n.says("cd shop; appctl deploy; appctl exec db sh -c 'for dir in rows cache uploads; do echo kept >/$dir/file; done'", "127.0.0.1:5000/app:1@")
+	n.refuses("cd shop; appctl backup", "no backup has ./uploads of service db")
 	write("/rows")
 	n.says("cd shop; appctl deploy --empty-volumes db --yes; appctl stop")
 	n.says("cd shop; appctl leftovers --delete --yes; appctl leftovers -o json", "the anonymous volume", "./uploads", "[]")
@@ -232,6 +236,6 @@ services: {web: {image: 127.0.0.1:5000/app:1, command: "sh -c 'echo hello; exec 
 	first.says("appctl -p shop backup")
 	second.PowerOff()
 	first.await("is down with its node", "appctl -p shop status")
-	require.NotContains(t, first.says("cd shop; appctl restore --to n1; appctl deploy; appctl exec db cat /rows/order", "paid"), "constraints")
+	require.NotContains(t, first.says("cd shop; appctl restore -y --to n1; appctl deploy; appctl exec db cat /rows/order", "paid"), "constraints")
 	first.runs("blog-web-1 shop-db-1 shop-web-1")
 }

@@ -109,9 +109,14 @@ func byHome(r rollout.Revision, names []string) iter.Seq2[string, []string] {
 }
 
 func (t Transfers) backUp(ctx context.Context, group string, names []string, b transfer.Backup) error {
-	_, names, err := t.planFor(ctx, Draft{Group: group}, names)
+	p, names, err := t.planFor(ctx, Draft{Group: group}, names)
 	if err != nil {
 		return err
+	}
+	for _, s := range p.services(names) {
+		if s.IsStopped() && len(s.Tasks().Backup.Dump) > 0 {
+			return fmt.Errorf("service %s is stopped, and has to run for its dump; first run 'appctl start -p %s %[1]s'", s.Name, group)
+		}
 	}
 	b.Run = strings.ToLower(rand.Text()[:8])
 	var failures []string

@@ -24,7 +24,8 @@ type ServicePlan struct {
 	Changes []string `json:"changes"`
 	Data    []string `json:"data,omitempty"`
 	URLs    []string `json:"urls,omitempty"`
-	Hosts   []string `json:"hosts,omitempty"` // for HTTPS
+	Hosts   []string `json:"hosts,omitempty"`   // for HTTPS
+	Emptied []string `json:"emptied,omitempty"` // the variables that it still names, but that lose their values
 }
 
 // planServices compares a placed draft with the document in effect.
@@ -41,12 +42,15 @@ func (c *Catalog) planServices(ctx context.Context, d Draft, old []byte) ([]Serv
 	goal := c.rollouts[d.Group].Goal()
 	for i, s := range after {
 		p := ServicePlan{Name: s.Name, Nodes: c.nodesFor(d.Selector, d.Services[i]), Mode: modeOf(s), Image: describeImage(s), Changes: []string{"added"}}
-		p.Data, p.URLs = s.Data, c.urlsOf(s, p.Nodes)
+		p.Data = s.Data
+		if d.Group != project.ProxyGroup { // which responds only to its names
+			p.URLs = c.urlsOf(s, p.Nodes)
+		}
 		for _, route := range s.Routes() {
 			p.Hosts = append(p.Hosts, route.Host)
 		}
 		if at := slices.IndexFunc(before, func(o project.Service) bool { return o.Name == s.Name }); at >= 0 {
-			p.Changes = differences(before[at], s)
+			p.Changes, p.Emptied = differences(before[at], s), emptied(before[at], s)
 			if at < len(goal.Services) {
 				p.Changes = append(p.Changes, moves(c.nodesFor(goal.Selector, goal.Services[at]), p.Nodes)...)
 			}
@@ -135,6 +139,12 @@ func differences(old, now project.Service) []string {
 	}
 	old, now = old.Start(), now.Start()
 	for _, key := range changedKeys(old.Definition, now.Definition) {
+		if key == project.RoutesKey && slices.EqualFunc(old.Routes(), now.Routes(), isWrittenAlike) {
+			continue
+		}
+		if key == project.RoutesKey || key == project.AutoUpdateKey {
+			key = strings.Replace(key, "x-corebox-", "x-corebox.", 1)
+		}
 		if key != "environment" {
 			changes = append(changes, key)
 			continue
@@ -165,6 +175,22 @@ func differences(old, now project.Service) []string {
 		}
 	}
 	return changes
+}
+
+func isWrittenAlike(a, b project.Route) bool {
+	return a.Host == b.Host && a.Port == b.Port && a.Certificate == b.Certificate
+}
+
+// emptied finds what a missing line of .env does.
+func emptied(old, now project.Service) (names []string) {
+	var before, after map[string]string
+	_, _ = json.Unmarshal(old.Definition["environment"], &before), json.Unmarshal(now.Definition["environment"], &after) // either may be absent
+	for _, name := range slices.Sorted(maps.Keys(after)) {
+		if _, isSecret := now.Variables[name]; after[name] == "" && before[name] != "" && !isSecret {
+			names = append(names, name)
+		}
+	}
+	return names
 }
 
 func contents(files []project.File) map[string]json.RawMessage {

@@ -141,7 +141,7 @@ func (s Service) describeBackup(d Data) string {
 	text, proved := r.Succeeded.UTC().Format(layout), r.Proved.UTC().Format(layout)
 	switch {
 	case r.Succeeded.IsZero():
-		text = "none yet"
+		text = "none on record; see 'appctl snapshots'" // a removal deletes the record, and no snapshot
 	case r.Proved.IsZero():
 		text += ", not proved"
 	case proved == text:

@@ -231,10 +231,14 @@ func Follow(ctx context.Context, store *clientv3.Client, access local.Access, na
 
 func describeProgress(v group.Vitals) string {
 	switch {
+	case v.State == starting, v.Problem != "" && len(v.Containers) < v.Wanted, v.Problem == "has not started":
+		return starting
 	case v.Problem != "":
 		return v.Problem
 	case v.Wanted == 0 && v.Running > 0:
 		return "stopping"
+	case v.Running > v.Wanted:
+		return "handing over"
 	case v.Running == 0:
 		return string(v.State)
 	}

@@ -142,9 +142,6 @@ func (b *backup) dump(ctx context.Context) error {
 	if len(b.Dump) == 0 {
 		return nil
 	}
-	if b.service.IsStopped() {
-		return errors.New("a dump needs the service to run; first run 'appctl start " + b.service.Name + "'")
-	}
 	c, err := b.awaitService(ctx, b.service, startPatience)
 	if err != nil {
 		b.notef("%v", err)
