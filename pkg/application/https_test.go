@@ -215,7 +215,7 @@ func testHTTPS(t *testing.T, proxies int) {
 	w.serves("blog.test", "b2")
 	if proxies > 1 {
 		last := w.proxies[proxies-1]
-		last.sh("nft 'add table ip hoster; add chain ip hoster out { type filter hook output priority 0; }; add rule ip hoster out tcp flags syn tcp dport 32768-65535 drop'")
+		last.sh("nft 'add table ip hoster; add chain ip hoster out { type filter hook output priority 0; }; add rule ip hoster out tcp flags == syn tcp dport 32768-65535 drop'")
 		w.says("nodectl label n1 looks=again")
 		w.await("problem: https://shop.test on "+last.Name+": the proxy cannot connect to the service on n1", "appctl -p shop status")
 	}
