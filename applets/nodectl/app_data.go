@@ -45,7 +45,7 @@ func (a *appVerbs) storageCommands(groups *ucli.Command) []*ucli.Command {
 			Flags: []ucli.Flag{
 				&ucli.BoolFlag{Name: "all", Aliases: []string{"a"}, Usage: "those of all applications"},
 				&ucli.BoolFlag{Name: "delete", Usage: "delete them for good"},
-				&ucli.BoolFlag{Name: "copies", Usage: "with --delete: also the data that a restore has replaced"},
+				&ucli.BoolFlag{Name: "copies", Usage: "with --delete: also the copies that 'restore --undo' can still bring back"},
 				&ucli.StringSliceFlag{Name: "node", Usage: "only on the node `NAME`; may be repeated"},
 				yesFlag(), formatFlag(), timeoutFlag(5 * time.Minute),
 			},

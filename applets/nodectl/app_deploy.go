@@ -125,8 +125,14 @@ func (a *appVerbs) present(ctx *ucli.Context, c *group.Catalog, d group.Draft) (
 		// A node that is down, or has an earlier release, shows no steps.
 		isIrreversible = isIrreversible || slices.Contains(s.Changes, "runs") || len(s.Data) > 0 && slices.Contains(s.Changes, "image")
 	}
+	isReturning := d.Number > 1 && c.InEffect(d.Group).Digest == ""
 	err = a.foreseeSteps(ctx.Context, c, d, func(s serviceStep) bool {
 		isIrreversible = isIrreversible || s.Irreversible != ""
+		for _, data := range s.Data {
+			if isReturning && !data.Written {
+				a.warnf("%s has no data from before; if it had backups, run 'appctl restore' instead", data.Name)
+			}
+		}
 		return s.Action != "keep"
 	})
 	if isIrreversible {

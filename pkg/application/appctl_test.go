@@ -190,7 +190,9 @@ volumes: {rows: {}}`)
 	n.says("cd shop; appctl deploy --pull --yes", "backing up db first")
 	n.inside("db", "echo paid >/rows/order")
 	n.says("cd shop; appctl stop; appctl backup; appctl status", "backed up db", "shop: stopped", "; suspended")
-	n.says("cd shop; appctl rm -y; appctl leftovers --delete -y; appctl restore; appctl exec db cat /rows/order", "paid")
+	require.NotContains(t, n.says("cd shop; appctl rm -y; appctl rollback --dry-run 2>&1"), "no data from before")
+	n.says("cd shop; appctl leftovers --delete -y; appctl rollback --dry-run 2>&1", "the volume shop_rows has no data from before")
+	n.says("cd shop; appctl restore; appctl exec db cat /rows/order", "paid")
 }
 
 func TestAppctlFindsDataThatAServiceHasDropped(t *testing.T) {

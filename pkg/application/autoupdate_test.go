@@ -33,6 +33,7 @@ services:
 	n.await("reverted new image for web", "nodectl group history shop")
 	n.await("is not tried again", "nodectl nodes 2>&1")
 	n.says("appctl -p shop status", "does not try it again", "'appctl deploy' takes that", "'appctl deploy --pull' starts that on the data")
+	n.says("cd shop; appctl deploy --dry-run 2>&1", "service web gets an image that has failed")
 	n.says(versions, "one one one")
 	n.push("app:1", "two")
 	n.await("revision 3 is on 1 of 1 nodes (done)", "nodectl group status shop")

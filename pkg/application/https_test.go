@@ -294,6 +294,8 @@ func TestHTTPSAfterARestore(t *testing.T) {
 	w.proxies[0].runs("")
 	w.says("cd shop; appctl restore", "the names of shop have to lead to n1")
 	w.awaitSite("shop.test")
+	require.NotContains(t, w.says("nodectl nodes 2>&1"), "the proxy is stopped")
+	w.says("appctl stop -p corebox-https; nodectl nodes 2>&1", "group shop: https: the proxy is stopped")
 }
 
 func TestHTTPSWithAWrongPort(t *testing.T) {

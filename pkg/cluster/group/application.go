@@ -111,6 +111,7 @@ func (c *Catalog) ReadApplication(ctx context.Context, name string, s Source, no
 	if err != nil {
 		return d, err
 	}
+	c.warnOfTried(ctx, p)
 	isPlaced := options.Selector != nil || p.hasPlacement()
 	if isPlaced && options.Selector == nil && d.OnlyNode() != "" { // a wider selector also widens what its deployers may do
 		const format = "%s runs on %s alone, and the file now places its services; say which nodes it may use with x-corebox.selector, such as %q, or \"\" for all"

@@ -87,3 +87,18 @@ func (p plan) adviseOnTag(s project.Service, check tagCheck) string {
 	}
 	return "'appctl deploy' takes that"
 }
+
+// warnOfTried is for an operator's deploy, which takes what a tag stands for in any case.
+func (c *Catalog) warnOfTried(ctx context.Context, p plan) {
+	name := p.draft.Group
+	checks, _ := c.readTagChecks(ctx, name) // the deploy needs the store too
+	for _, s := range p.parts {
+		if !slices.Contains(checks[s.Name].Tried, s.ImageDigest()) {
+			continue
+		}
+		hasIt := func(now project.Service) bool { return now.Name == s.Name && now.ImageDigest() == s.ImageDigest() }
+		if !slices.ContainsFunc(c.servicesAt(ctx, name, c.InEffect(name)), hasIt) {
+			c.warn(name, []string{"service " + s.Name + " gets an image that has failed or was rolled back after an auto-update; 'pull_policy: missing' keeps the one that runs"})
+		}
+	}
+}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
 // A Problem is something that the cluster's owner should act on. Node, Group and Topic identify it,
@@ -63,6 +64,9 @@ func (c Cluster) Problems(groups []rollout.Status) []Problem {
 		if g.Problem != "" {
 			all = append(all, Problem{Group: g.Name, Topic: placementTopic, Text: g.Problem, Next: next})
 		}
+		if len(g.Goal().Routes) > 0 && !slices.ContainsFunc(groups, isProxy) {
+			all = append(all, Problem{Group: g.Name, Topic: "https", Text: "the proxy is stopped or removed, so nobody serves its names", Next: "appctl status -p " + g.Name})
+		}
 		if g.Halted() {
 			all = append(all, Problem{Group: g.Name, Topic: "rollout", Text: g.Summary(), Next: next, Warning: true})
 		}
@@ -70,6 +74,10 @@ func (c Cluster) Problems(groups []rollout.Status) []Problem {
 	all = append(all, c.expiring...)
 	warnings := slices.DeleteFunc(slices.Clone(all), func(p Problem) bool { return !p.Warning })
 	return append(slices.DeleteFunc(all, func(p Problem) bool { return p.Warning }), warnings...)
+}
+
+func isProxy(g rollout.Status) bool {
+	return g.Name == project.ProxyGroup && g.Goal().Digest != "" && len(g.Goal().Stopped) == 0
 }
 
 func (n Node) problems() (all []Problem) {
