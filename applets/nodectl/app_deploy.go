@@ -168,7 +168,7 @@ func (a *appVerbs) carryOut(ctx *ucli.Context, store *clientv3.Client, c *group.
 	defer release()
 	context.AfterFunc(interruptible.Context, release) // so that a second interrupt ends the command at once
 	err := g.commit(&interruptible, store, c, d)
-	if interruptible.Context.Err() != nil {
+	if interruptible.Err() != nil {
 		return errors.New("interrupted; a revision that was stored is still rolled out, and 'appctl status' shows how it ends")
 	}
 	return err
