@@ -50,7 +50,13 @@ func (s Status) problem() string {
 	case len(selected) == 0:
 		return fmt.Sprintf("no live node: none matches the selector %q", s.Goal().Selector)
 	}
-	return "no live node: all its nodes are down (" + some(selected) + ")"
+	text := "no live node: all its nodes are down (" + some(selected) + ")"
+	for _, service := range s.Goal().Services {
+		if service.Home.Node != "" && !service.Once {
+			return fmt.Sprintf("%s; if %s is lost, restore a backup with 'nodectl group restore %s --to NODE'", text, service.Home.Node, s.Name)
+		}
+	}
+	return text
 }
 
 // some lists the first few names.
