@@ -125,3 +125,34 @@ func TestAVolumeThatIsNewerThanTheLastBackup(t *testing.T) {
 	n.refuses(restore+"--undo", "some earlier data of service db is gone")
 	n.says(restore + "--undo --empty-volumes db")
 }
+
+func TestMigrationsAfterARetryAndAfterARemoval(t *testing.T) {
+	t.Parallel()
+	v := newVault(t)
+	n := v.newLab().first
+	deploy := func(migration string) string {
+		return n.deploy("shop", `
+volumes: {data: }
+services:
+  migrate: {<<: *app, command: [sh, -c, '`+migration+`'], volumes: ['data:/data']}
+  db:
+    <<: *app
+    volumes: ['data:/data']
+    depends_on: {migrate: {condition: service_completed_successfully}}
+    x-corebox: {backup: {`+v.settings("db")+`, live: true, trial: off}}`)
+	}
+	const good, bad, remove = "echo row >>/data/rows", "echo damage >/data/rows; exit 1", "appctl rm -p shop --yes"
+	n.says(deploy(good))
+	n.refuses(deploy(bad))
+	n.says(restore + "--dry-run")
+	n.refuses(deploy(bad))
+	first := "--snapshot " + n.snapshots("db")[0].ID[:8]
+	n.refuses(restore, "after revision 2 had failed", "before that with "+first)
+
+	n.says(remove)
+	n.refuses(deploy(bad), "no backup can be taken", "rollback shop --to 1")
+	n.says("nodectl group rollback shop --to 1 2>&1; "+remove, "without a backup first")
+	deploy(good)
+	n.says(restore + "-f shop " + first)
+	require.Equal(t, "row", n.inside("db", "cat /data/rows"))
+}

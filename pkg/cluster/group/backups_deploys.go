@@ -18,8 +18,11 @@ import (
 
 // BackUpBefore saves the data that the steps which were given to Agree may change.
 func (t Transfers) BackUpBefore(ctx context.Context, d Draft) error {
-	if !project.IsManifest(d.Text) || len(t.InEffect(d.Group).Services) == 0 {
+	if !project.IsManifest(d.Text) {
 		return nil
+	}
+	if len(t.InEffect(d.Group).Services) == 0 {
+		return t.checkKeptData(ctx, d)
 	}
 	d, err := t.Place(ctx, d)
 	if err != nil {
@@ -29,6 +32,45 @@ func (t Transfers) BackUpBefore(ctx context.Context, d Draft) error {
 		return fmt.Errorf("group %s was left as it is, because the change cannot be undone and its backup has failed; fix that, or go on without one with --no-backup: %w", d.Group, err)
 	}
 	return nil
+}
+
+// checkKeptData is for a group that was removed. Its data may have stayed, and no backup can run without its services.
+func (t Transfers) checkKeptData(ctx context.Context, d Draft) error {
+	var last rollout.Revision
+	for _, old := range t.groups[d.Group].Revisions {
+		if len(old.Services) > 0 && t.wasDone(d.Group, old) {
+			last = old
+		}
+	}
+	if last.Number == 0 {
+		return nil
+	}
+	then := plan{parts: t.servicesAt(ctx, d.Group, last)}
+	names := slices.DeleteFunc(then.withBackups(), func(name string) bool { return slices.Contains(t.EmptyVolumes, name) })
+	if len(names) == 0 {
+		return nil
+	}
+	next, err := t.planOf(ctx, d)
+	if err != nil {
+		return err
+	}
+	advice := fmt.Sprintf("if its data is gone, bring it back with 'nodectl group restore %s -f FILE'", d.Group)
+	for _, s := range next.parts {
+		at := slices.IndexFunc(then.parts, func(old project.Service) bool { return old.Name == s.Name })
+		migrates := s.Once && (at < 0 || !isSameCode(then.parts[at], s))
+		upgrades := len(s.Data) > 0 && at >= 0 && then.parts[at].ImageDigest() != s.ImageDigest()
+		if migrates || upgrades {
+			const format = "group %s was removed, so no backup can be taken before service %s changes the data that it has left; " +
+				"first start it as it was with 'nodectl group rollback %[1]s --to %[3]d'; %s; --no-backup goes on without one"
+			return fmt.Errorf(format, d.Group, s.Name, last.Number, advice)
+		}
+	}
+	t.warn(d.Group, []string{"it was removed, so it starts without a backup first; " + advice})
+	return nil
+}
+
+func isSameCode(a, b project.Service) bool {
+	return a.ImageDigest() == b.ImageDigest() && a.Summary().Digest == b.Summary().Digest
 }
 
 func (t Transfers) backUpBefore(ctx context.Context, d Draft) error {

@@ -9,6 +9,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/corebox-os/corebox/pkg/cluster/group/internal/rewind"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
@@ -51,6 +52,9 @@ func (r *restoration) chooseSnapshots(ctx context.Context) (sources []source, er
 		} else {
 			from.Snapshot, err = owner.Companion(lists[name], chosen[0])
 		}
+		if err == nil && r.Snapshot == "" {
+			err = r.checkFailedMigrations(ctx, owner.Own(lists[name]), from.Snapshot)
+		}
 		if err == nil {
 			from.isForeign = from.Tag(transfer.ClusterTag) != cluster
 			from.written, err = r.describe(ctx, from)
@@ -67,6 +71,39 @@ func (r *restoration) chooseSnapshots(ctx context.Context) (sources []source, er
 	}
 	r.sayPoint(r.group, chosen)
 	return sources, nil
+}
+
+// wasDone reports whether the rollout of a revision has succeeded.
+func (c *Catalog) wasDone(group string, r rollout.Revision) bool {
+	state := c.rollouts[group]
+	return r.Is(state.Stable) || state.Earlier[r.Number] == rollout.Done
+}
+
+// checkFailedMigrations lets the operator choose if the latest snapshot may have what a failed migration has
+// done, as that of a repeated deploy does. After a day, another backup counts as one of data that was accepted.
+func (r *restoration) checkFailedMigrations(ctx context.Context, own []transfer.Snapshot, latest transfer.Snapshot) error {
+	var failed rollout.Revision // the first since one that was done
+	for _, old := range slices.Backward(r.groups[r.group].Revisions) {
+		if old.Time.After(latest.Time) {
+			continue
+		}
+		if r.wasDone(r.group, old) {
+			break
+		}
+		m, _ := r.manifest(ctx, r.group, old) // a deletion has none
+		migrates := slices.ContainsFunc(m.Services, func(e project.Entry) bool { return e.Once && !m.Skips(e) })
+		isRecent := latest.Tag(transfer.ByTag) == transfer.ByDeploy || latest.Time.Sub(old.Time) < 24*time.Hour
+		if migrates && isRecent {
+			failed = old
+		}
+	}
+	for _, s := range slices.Backward(own) {
+		if s.Time.Before(failed.Time) {
+			const format = "its latest snapshot was taken after revision %d had failed, whose migration may have changed the data; restore the last one before that with --snapshot %.8s (%s), or the latest with --snapshot %.8s"
+			return fmt.Errorf(format, failed.Number, s.ID, runs.Format(s.Time), latest.ID)
+		}
+	}
+	return nil
 }
 
 // checkDirectory refuses to take a stale copy of a repository for the one that has the latest snapshot.
@@ -95,10 +132,8 @@ func (r *restoration) describe(ctx context.Context, from source) (*transfer.Defi
 		}
 		return reply.Definition, nil
 	}
-	state := r.rollouts[r.group]
 	for _, old := range slices.Backward(r.groups[r.group].Revisions) {
-		wasDone := old.Is(state.Stable) || state.Earlier[old.Number] == rollout.Done
-		if wasDone && old.Time.Before(from.Time) && !from.isForeign && from.Group == r.group {
+		if r.wasDone(r.group, old) && old.Time.Before(from.Time) && !from.isForeign && from.Group == r.group {
 			m, err := r.manifest(ctx, r.group, old)
 			return &transfer.Definition{Revision: old.Number, Manifest: m, Services: r.servicesAt(ctx, r.group, old)}, err
 		}
@@ -148,8 +183,8 @@ func (r *restoration) chooseDefinitions(ctx context.Context, sources []source) e
 	}
 	_, isRecorded := first.recorded(first.service)
 	lacksDefinition := !isRecorded || first.Group != r.group || first.written.Revision == 0
-	if isNew && (r.DataOnly || lacksDefinition) {
-		r.skipLaterMigrations(first)
+	if isNew && (r.DataOnly || lacksDefinition || !first.isForeign) {
+		r.skipMigrationsOfNewGroup(first)
 	}
 	switch {
 	case r.DataOnly:
@@ -326,13 +361,13 @@ func (r *restoration) skip(migration string) {
 	}
 }
 
-// skipLaterMigrations leaves one to run only if it is that of the snapshot, or if it has to fill volumes of its own.
-func (r *restoration) skipLaterMigrations(from source) {
+// skipMigrationsOfNewGroup leaves one to run only if it is that of another cluster's snapshot, or if it has to fill volumes of its own.
+func (r *restoration) skipMigrationsOfNewGroup(from source) {
 	for _, s := range r.plan.parts {
 		old, _ := from.recorded(s.Name)
-		isSame := old.ImageDigest() == s.ImageDigest() && old.Summary().Settings == s.Summary().Settings
+		setsUp := from.isForeign && isSameCode(old, s)
 		fillsVolumes := slices.ContainsFunc(r.plan.uncovered(s.Name, r.Services), func(data string) bool { return strings.HasPrefix(data, "the volume ") })
-		if s.Once && !isSame && !fillsVolumes {
+		if s.Once && !setsUp && !fillsVolumes {
 			r.skip(s.Name)
 		}
 	}
