@@ -188,8 +188,13 @@ services:
 	n.says(n.deploy("shop", service+recipe+"        trial: off\n        image: "+resticImage))
 	const psql = "psql -At -U my-app shop -c "
 	n.inside("db", psql+`"alter system set work_mem = '7MB'"; echo host all guest all reject >>$PGDATA/pg_hba.conf`)
-	n.says(backUp + "; " + restore)
+	n.inside("db", psql+"'create table orders (id int)'")
+	require.NotContains(t, n.says(backUp+"; "+restore), "correct its dump command")
 	require.Equal(t, "7MB\n{guest}", n.inside("db", psql+`'show work_mem' -c "select user_name from pg_hba_file_rules where auth_method = 'reject'"`))
+
+	wrongDatabase := strings.Replace(recipe, "pg_dumpall -U my-app --clean --if-exists", "pg_dump -U my-app template1", 1)
+	n.says(n.deploy("shop", service+wrongDatabase+"        image: "+resticImage))
+	n.says(backUp+"; nodectl group status shop", "correct its dump command", "a snapshot was restored on trial, but its dump looks empty")
 
 	n.says(n.deploy("shop", service+`
     healthcheck: {test: [CMD, pg_isready, -h, 127.0.0.1], interval: 5s, start_period: 5m}

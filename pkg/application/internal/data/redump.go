@@ -18,6 +18,8 @@ import (
 const (
 	// plenty is more than a new instance dumps. It also stands for a size that is not known.
 	plenty = 64 << 20
+	// little is more than the dump of a database without tables has.
+	little = 64 << 10
 	// jitter is how much the header of a dump may vary.
 	jitter = 8
 )
@@ -60,7 +62,8 @@ func (i *instance) dumpAgain(ctx context.Context) (int64, error) {
 // checkLoaded takes the sizes of the snapshot's dump and of the instance's own. It fails if the second has
 // shrunk to that of an empty instance, which it starts below dir in the place of this one.
 func (i *instance) checkLoaded(ctx context.Context, saved, loaded int64, dir string) error {
-	if loaded >= plenty || saved-loaded < max(jitter, saved/20) {
+	hasShrunk := saved-loaded >= max(jitter, saved/20)
+	if loaded >= plenty || !hasShrunk && saved > little {
 		return nil
 	}
 	i.remove(ctx)
@@ -82,6 +85,13 @@ func (i *instance) checkLoaded(ctx context.Context, saved, loaded int64, dir str
 		return err
 	}
 	empty := fresh.dumpSize(ctx)
+	if !hasShrunk { // a new database is empty too, so this is no failure
+		i.looksEmpty = max(saved-empty, empty-saved) < max(jitter, saved/200)
+		if i.looksEmpty {
+			i.notef("warning: the dump of %s has no more than that of a new instance; if the service has data, correct its dump command", i.service.Name)
+		}
+		return nil
+	}
 	if empty >= plenty { // there is nothing to dump yet
 		empty = 0
 	}

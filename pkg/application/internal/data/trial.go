@@ -69,6 +69,9 @@ func (b *backup) prove(ctx context.Context) error {
 	if err != nil {
 		return b.reject(ctx, fmt.Errorf("the snapshot is saved, but its trial restore has failed: %w", err))
 	}
+	if b.looksEmpty {
+		proof += ", but its dump looks empty"
+	}
 	b.notef("the snapshot of %s was %s", b.service.Name, proof)
 	b.proof = proof
 	return b.retag(ctx, "--add", transfer.TrialTag+result, "--add", fmt.Sprintf("%s%.16s", transfer.TreeTag, b.snapshot.Tree))
