@@ -177,6 +177,9 @@ func TestDisk(t *testing.T) {
 func TestCorrupt(t *testing.T) {
 	g := newGroup(t, "a", "b", "c")
 	put(t, g.members["a"].Server, "key", "value")
+	for _, n := range g.members {
+		g.caughtUp(n)
+	}
 	leader := g.leader()
 	if err := leader.compareHashes(t.Context()); err != nil || len(leader.Alarms()) > 0 {
 		t.Fatal(err, leader.Alarms())
@@ -192,9 +195,8 @@ func TestCorrupt(t *testing.T) {
 		if alarms := leader.Alarms(); len(alarms) != 1 || alarms[0].MemberID != bad.ID() || alarms[0].Alarm != etcdserverpb.AlarmType_CORRUPT {
 			t.Errorf("the alarms are %v", alarms)
 		}
-		if err := bad.checkStart(t.Context()); !errors.Is(err, errInconsistent) {
-			t.Errorf("the bad member starts: %v", err)
-		}
+		// It is outvoted only if both peers respond within an election timeout.
+		g.wait("the bad member may not start", func() bool { return errors.Is(bad.checkStart(t.Context()), errInconsistent) })
 		return
 	}
 }
