@@ -147,7 +147,8 @@ func (a *agent) validate(ctx context.Context) error {
 	if u := a.record.Update; u.Urgency != plan.Force {
 		err := a.Host.Validate(ctx, a.slots.Other.Device)
 		if errors.Is(err, context.DeadlineExceeded) {
-			return errors.Join(fmt.Errorf("cannot check this node's configuration with %s, perhaps because the node is busy: %w", u.Image.Version, err), a.deactivate())
+			stillActive := a.deactivate()
+			return errors.Join(fmt.Errorf("cannot check this node's configuration with %s, perhaps because the node is busy: %w", u.Image.Version, err), stillActive)
 		}
 		if err != nil {
 			return errors.Join(fmt.Errorf("%s does not accept this node's configuration: %w", u.Image.Version, err), a.deactivate())
