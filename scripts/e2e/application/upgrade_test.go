@@ -30,17 +30,20 @@ services:
 `
 )
 
-// newSmallSite returns a cluster of one without a channel, whose health gate never passes badVersion.
-func newSmallSite(t *testing.T, build, firewall string) *operator {
+// newSmallSite returns a cluster without a channel, whose health gate never passes badVersion.
+func newSmallSite(t *testing.T, nodes int, build, firewall string) *operator {
 	o := &operator{binary: need.Build(t) + "/corebox", site: newSite(lab.NewOf(t, build))}
-	n := o.addNode()
-	o.Check(os.Remove(n.Dir + "/etc/corebox/update-root.json"))
-	o.Write(n.Dir+"/etc/corebox/update.conf", "REBOOT_STRATEGY=lock\nHEALTH_TIMEOUT=20m\n")
-	o.Write(n.Dir+"/etc/corebox/health.d/50-version", "! grep -qx "+badVersion+" "+bootedFile+"\n")
-	o.Write(n.Dir+"/etc/corebox/firewall.conf", firewall)
+	for range nodes {
+		n := o.addNode()
+		o.Check(os.Remove(n.Dir + "/etc/corebox/update-root.json"))
+		o.Write(n.Dir+"/etc/corebox/update.conf", "REBOOT_STRATEGY=lock\nHEALTH_TIMEOUT=20m\n")
+		o.Write(n.Dir+"/etc/corebox/health.d/50-version", "! grep -qx "+badVersion+" "+bootedFile+"\n")
+		o.Write(n.Dir+"/etc/corebox/firewall.conf", firewall)
+	}
 	o.push("registry.test/busybox:1", o.layer(nil), v1.Config{})
 	o.Boot()
 	o.FormCluster(1)
+	n := o.Nodes[0]
 	n.Await("", "nodectl settings --heartbeat 10s")
 	n.Await("", "rm -rf /var/credentials; nodectl credentials workstation --role operator --dir /var/credentials")
 	return o
@@ -115,7 +118,7 @@ func (o *operator) upgradeAndFallBack() {
 }
 
 func TestUpgradeBehindTheFirewall(t *testing.T) {
-	o := newSmallSite(t, "", "allow tcp 22\nallow deployed\n")
+	o := newSmallSite(t, 1, "", "allow tcp 22\nallow deployed\n")
 	rules := func() string { return o.Nodes[0].Run("nodectl firewall") }
 	o.Step("a deploy opens its port", func() {
 		require.Regexp(o.T, "(?s)opens the firewall with 'allow tcp 8080'.*<nil>$", o.setWeb("httpd -f", 8080))
@@ -133,9 +136,24 @@ func TestUpgradeBehindTheFirewall(t *testing.T) {
 	})
 }
 
+func TestUpgradeOfTwoNodes(t *testing.T) {
+	o := newSmallSite(t, 2, "", "allow tcp 22\nallow deployed\n")
+	o.Nodes[0].AwaitLines(2, " healthy ", "nodectl nodes")
+	o.Step("one after the other", func() {
+		o.upgradeTo("2", "node1: runs 2\nnode2: sending.*node2: runs 2\n<nil>")
+	})
+	o.Step("it stops at the first failure", func() {
+		o.upgradeTo(badVersion, "node1: 3 has failed.*no further node was upgraded.*exit status 1")
+		o.upgradeTo("2", "node2: runs 2, and is up to date\n<nil>")
+	})
+	o.Step("the next version goes through", func() {
+		o.upgradeTo("4", "node1: runs 4\n.*node2: runs 4\n<nil>")
+	})
+}
+
 func TestUpgradeOfARelease(t *testing.T) {
 	t.Setenv("COREBOX_TEST_RELEASE", "0.5.0")
-	o := newSmallSite(t, sequence.Build(t), "allow tcp 22,8080\n")
+	o := newSmallSite(t, 1, sequence.Build(t), "allow tcp 22,8080\n")
 	require.Contains(t, o.setWeb("httpd -f", 8080), "<nil>")
 	o.upgradeAndFallBack()
 }
