@@ -1,0 +1,106 @@
+package network
+
+import (
+	"encoding/hex"
+	"net/netip"
+	"slices"
+
+	"github.com/containerd/errdefs"
+	api "github.com/moby/moby/api/types/network"
+	"github.com/vishvananda/netlink"
+)
+
+// addresses fills in the subnets of a new network: those asked for, or a free one.
+func (n *Networks) addresses(one *api.Network, ask *api.IPAM) error {
+	used := n.used()
+	if ask != nil {
+		taken := n.subnets()
+		for _, config := range ask.Config {
+			if !config.Subnet.IsValid() {
+				continue
+			}
+			config.Subnet, config.IPRange = config.Subnet.Masked(), config.IPRange.Masked()
+			if overlapsAny(config.Subnet, taken) {
+				return errdefs.ErrPermissionDenied.WithMessage("invalid pool request: Pool overlaps with other one on this address space")
+			}
+			taken = append(taken, config.Subnet)
+			one.IPAM.Config = append(one.IPAM.Config, config)
+		}
+		one.IPAM.Options = ask.Options
+	}
+	has := func(v6 bool) bool {
+		return slices.ContainsFunc(one.IPAM.Config, func(c api.IPAMConfig) bool { return c.Subnet.Addr().Is6() == v6 })
+	}
+	if one.EnableIPv4 && !has(false) {
+		pools := n.config.pools(false)
+		if len(pools) == 0 {
+			pools = defaultPools()
+		}
+		subnet, err := freeSubnet(pools, used)
+		if err != nil {
+			return errdefs.ErrResourceExhausted.WithMessage(err.Error())
+		}
+		one.IPAM.Config = append(one.IPAM.Config, api.IPAMConfig{Subnet: subnet})
+	}
+	if one.EnableIPv6 && !has(true) {
+		subnet := localSubnet(one.ID)
+		if pools := n.config.pools(true); len(pools) > 0 {
+			var err error
+			if subnet, err = freeSubnet(pools, used); err != nil {
+				return errdefs.ErrResourceExhausted.WithMessage(err.Error())
+			}
+		}
+		one.IPAM.Config = append(one.IPAM.Config, api.IPAMConfig{Subnet: subnet})
+	}
+	for i, config := range one.IPAM.Config {
+		if !config.Gateway.IsValid() && needsGateway(one, config.Subnet.Addr().Is6()) {
+			one.IPAM.Config[i].Gateway = defaultGateway(config)
+		}
+	}
+	if one.Name == "bridge" { // in one order, for configureBridge to compare
+		slices.SortFunc(one.IPAM.Config, func(a, b api.IPAMConfig) int { return a.Subnet.Addr().Compare(b.Subnet.Addr()) })
+	}
+	return nil
+}
+
+// localSubnet derives a unique local IPv6 subnet from a random ID (RFC 4193).
+func localSubnet(id string) netip.Prefix {
+	bytes, _ := hex.DecodeString(id[:14])
+	address := [16]byte{0xfd}
+	copy(address[1:8], bytes)
+	return netip.PrefixFrom(netip.AddrFrom16(address), 64)
+}
+
+func (n *Networks) subnets() (all []netip.Prefix) {
+	for _, u := range n.unreadable {
+		all = append(all, u.subnets...)
+	}
+	for _, one := range n.all {
+		if one.ConfigOnly {
+			continue
+		}
+		for _, config := range one.IPAM.Config {
+			all = append(all, config.Subnet)
+		}
+	}
+	return all
+}
+
+// used returns the subnets that this machine can reach in another way.
+func (n *Networks) used() []netip.Prefix {
+	all := n.subnets()
+	routes, err := netlink.RouteList(nil, netlink.FAMILY_V4)
+	if err != nil {
+		return all
+	}
+	for _, route := range routes {
+		if route.Dst == nil {
+			continue
+		}
+		address, _ := netip.AddrFromSlice(route.Dst.IP.To4())
+		if bits, _ := route.Dst.Mask.Size(); address.IsValid() && bits > 0 {
+			all = append(all, netip.PrefixFrom(address, bits))
+		}
+	}
+	return all
+}
