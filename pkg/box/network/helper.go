@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/sirupsen/logrus"
+	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/netx"
 )
@@ -46,6 +47,11 @@ func RunHelper(path string, log *logrus.Entry) error {
 	if !ok {
 		return errors.New("cannot use the socket that boxd passes: it is not a unix socket")
 	}
+	lock, err := lockPID(path)
+	if err != nil {
+		log.WithError(err).Warn("cannot take the lock by which boxd would replace this boxnet if it hangs")
+	}
+	defer func() { _ = lock.Close() }()
 	s := newService(log)
 	defer s.close()
 	for {
@@ -86,6 +92,8 @@ var errHelperLost = errors.New("lost the connection to boxnet")
 // A helperConn is boxd's connection to boxnet.
 type helperConn struct {
 	conn    net.Conn
+	socket  string
+	timeout time.Duration
 	replies chan reply
 	lost    context.Context // done when the connection has ended
 }
@@ -97,7 +105,7 @@ func (h *Helper) dial() (*helperConn, error) {
 		return nil, err
 	}
 	lost, lose := context.WithCancel(context.Background())
-	c := &helperConn{conn: conn, replies: make(chan reply, 1), lost: lost}
+	c := &helperConn{conn: conn, socket: h.Socket, timeout: helperTimeout, replies: make(chan reply, 1), lost: lost}
 	go func() {
 		defer lose()
 		for in := json.NewDecoder(conn); ; {
@@ -158,10 +166,27 @@ func (h *Helper) listen() (*os.File, error) {
 	return l.File()
 }
 
+// apply kills a boxnet that does not respond, so that the caller starts another.
 func (c *helperConn) apply(u update) error {
-	ctx, cancel := context.WithTimeout(c.lost, helperTimeout)
+	deadline := time.Now().Add(c.timeout)
+	err := c.exchange(u, deadline)
+	if !errors.Is(err, errHelperLost) || time.Now().Before(deadline) {
+		return err
+	}
+	if failed := killHelper(c.socket); failed != nil {
+		return errors.Join(err, failed)
+	}
+	select {
+	case <-c.lost.Done(): // or the caller would dial it again
+	case <-time.After(c.timeout):
+	}
+	return err
+}
+
+func (c *helperConn) exchange(u update, deadline time.Time) error {
+	ctx, cancel := context.WithDeadline(c.lost, deadline)
 	defer cancel()
-	_ = c.conn.SetWriteDeadline(time.Now().Add(helperTimeout))
+	_ = c.conn.SetWriteDeadline(deadline)
 	if err := json.NewEncoder(c.conn).Encode(u); err != nil {
 		return fmt.Errorf("%w: %v", errHelperLost, err)
 	}
@@ -177,3 +202,25 @@ func (c *helperConn) apply(u update) error {
 }
 
 func (c *helperConn) close() { _ = c.conn.Close() }
+
+// lockPID lets killHelper find this process. Unlike a PID file, a lock cannot outlive it.
+func lockPID(socket string) (*os.File, error) {
+	file, err := os.OpenFile(socket+".lock", os.O_CREATE|os.O_RDONLY, 0o600)
+	if err != nil {
+		return nil, err
+	}
+	return file, unix.FcntlFlock(file.Fd(), unix.F_SETLK, &unix.Flock_t{Type: unix.F_RDLCK})
+}
+
+func killHelper(socket string) error {
+	file, err := os.Open(socket + ".lock")
+	if err != nil {
+		return err
+	}
+	defer func() { _ = file.Close() }()
+	holder := unix.Flock_t{Type: unix.F_WRLCK}
+	if err := unix.FcntlFlock(file.Fd(), unix.F_GETLK, &holder); err != nil || holder.Pid <= 0 {
+		return err
+	}
+	return unix.Kill(int(holder.Pid), unix.SIGKILL)
+}
