@@ -124,6 +124,8 @@ type Container struct {
 	unstored atomic.Bool // its record has a change that the disk lacks
 	settling atomic.Bool // a task retries its clean-up
 
+	destination atomic.Pointer[string] // see PinSettings
+
 	kills   atomic.Int64     // for memory, in this run, that were told of
 	retired []string         // IDs of its execs that have ended, the oldest first; under the ENGINE's mu
 	execs   map[string]*Exec // by ID; likewise

@@ -80,6 +80,9 @@ func (e *Engine) Rename(c *Container, name string) error {
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
+	if err := c.checkUnpinned(); err != nil {
+		return err
+	}
 	if err := e.checkUnreadable(name); err != nil {
 		return err
 	}
@@ -106,6 +109,9 @@ func (e *Engine) Update(c *Container, ask container.UpdateConfig) error {
 func (e *Engine) UpdateUnified(c *Container, ask container.UpdateConfig, settings map[string]string) error {
 	c.work.Lock()
 	defer c.work.Unlock()
+	if err := c.checkUnpinned(); err != nil {
+		return err
+	}
 	r := c.Record()
 	host := *r.Host
 	change(&host.Resources, &ask.Resources)

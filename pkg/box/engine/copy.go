@@ -100,6 +100,9 @@ func (e *Engine) CopyTo(c *Container, folder string, how Copy, r io.Reader) erro
 		}
 	}
 	return e.inside(c, func() error {
+		if err := departing(new(c.Record())); err != nil {
+			return err
+		}
 		folder := place(folder)
 		if info, err := os.Stat(folder); errors.Is(err, unix.ENOTDIR) {
 			return wrong("%s: not a directory", folder)
@@ -117,7 +120,10 @@ func (e *Engine) CopyTo(c *Container, folder string, how Copy, r io.Reader) erro
 		if err := x.Open("/"); err != nil {
 			return err
 		}
-		return errors.Join(unpack(x, folder, how.KeepKinds, edit, tar.NewReader(content)), x.Close())
+		if err := errors.Join(unpack(x, folder, how.KeepKinds, edit, tar.NewReader(content)), x.Close()); err != nil {
+			return err
+		}
+		return departing(new(c.Record())) // a migration may have packed the files meanwhile
 	})
 }
 

@@ -46,6 +46,9 @@ func (e *Engine) Unlink(c *Container, alias string) error {
 	}
 	c.work.Lock()
 	defer c.work.Unlock()
+	if err := c.checkUnpinned(); err != nil {
+		return err
+	}
 	before := c.Record()
 	err := e.update(c, func(r *Record) {
 		r.Links = maps.Clone(r.Links)

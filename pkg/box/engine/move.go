@@ -28,6 +28,26 @@ type Departure struct {
 	Transfer string `json:",omitempty"` // with Decided: the ID under which the other side has it
 }
 
+// PinSettings refuses changes to a container's name, limits and networks until unpin is called.
+// A migration sends them first, while the container still runs, so a later change would be lost.
+func (e *Engine) PinSettings(c *Container, to string) (unpin func()) {
+	c.work.Lock()
+	defer c.work.Unlock()
+	e.mu.Lock() // under which Rename checks
+	defer e.mu.Unlock()
+	c.destination.Store(&to)
+	return func() { c.destination.Store(nil) }
+}
+
+// checkUnpinned refuses to change settings that another host has, or may have.
+func (c *Container) checkUnpinned() error {
+	r := c.Record()
+	if to := c.destination.Load(); to != nil {
+		return errdefs.ErrConflict.WithMessage(fmt.Sprintf("container %s is being migrated to %s; change it there afterwards", r.Name, *to))
+	}
+	return departing(&r)
+}
+
 // Depart stops a container that is to go to another machine; live saves its processes, so that
 // they go on from there. One that is on its way already stays as it is.
 func (e *Engine) Depart(c *Container, to string, live bool) error {

@@ -312,6 +312,9 @@ func (e *Engine) Sandbox(r *Record) string {
 func (e *Engine) Connect(c *Container, name string, ask *api.EndpointSettings) error {
 	c.work.Lock()
 	defer c.work.Unlock()
+	if err := c.checkUnpinned(); err != nil {
+		return err
+	}
 	r := c.Record()
 	if !plugged(&r) || r.More.Outside {
 		return errdefs.ErrInvalidArgument.WithMessage("container sharing network namespace with another container or host cannot be connected to any other network")
@@ -382,6 +385,9 @@ func with[V any](m map[string]V, name string, value V) map[string]V {
 func (e *Engine) Disconnect(c *Container, name string) error {
 	c.work.Lock()
 	defer c.work.Unlock()
+	if err := c.checkUnpinned(); err != nil {
+		return err
+	}
 	r := c.Record()
 	if r.Host.NetworkMode.IsHost() {
 		return wrong("container cannot be disconnected from host network or connected to host network")
@@ -400,7 +406,16 @@ func (e *Engine) Disconnect(c *Container, name string) error {
 	delete(r.Networks, name)
 	r.MACs = maps.Clone(r.MACs)
 	delete(r.MACs, name)
-	err := e.update(c, func(to *Record) { to.Networks, to.MACs = r.Networks, r.MACs })
+	released, err := e.Networks.ReleasePorts(r.ID)
+	if err != nil {
+		e.config.Log.WithError(err).WithField("container", r.ID).Error("cannot hand over the container's ports")
+	}
+	err = e.update(c, func(to *Record) {
+		to.Networks, to.MACs = r.Networks, r.MACs
+		if released { // Connect publishes them again
+			to.Ports = nil
+		}
+	})
 	if err == nil && r.Running() && before && !named(e.withDNS(&r)) { // the next engine would not answer it
 		err = e.writeResolver(&r)
 	}

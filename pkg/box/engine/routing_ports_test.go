@@ -63,3 +63,21 @@ func TestFailedConnectLeavesNoInterface(t *testing.T) {
 		return nil
 	}))
 }
+
+func TestLeavingTheLastNetworkFreesThePorts(t *testing.T) {
+	d := newDaemon(t, enginetest.Config(t))
+	host := container.HostConfig{PortBindings: publishing("5332")}
+	first := newPeer(t, d.Engine, "", host).serve()
+	must(t, d.Disconnect(first.Container, "bridge"))
+	if ports := first.Record().Ports; len(ports) > 0 {
+		t.Errorf("it still lists %v", ports)
+	}
+	second := newPeer(t, d.Engine, "", host)
+	if d.Connect(first.Container, "bridge", nil) == nil {
+		t.Fatal("two containers have one port")
+	}
+	must(t, d.Disconnect(second.Container, "bridge"))
+	must(t, d.Connect(first.Container, "bridge", nil))
+	must(t, asking("tcp", "127.0.0.1:5332", "any", long)())
+	must(t, asking("tcp", "[::1]:5332", "any", long)())
+}

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/moby/moby/api/types/container"
+	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/box/engine"
 	"github.com/corebox-os/corebox/pkg/box/engine/enginetest"
@@ -232,5 +233,30 @@ func TestStateChangesDuringTransfer(t *testing.T) {
 			t.Fatalf("it has arrived: %v; it runs: %v, want %v", is, running, want)
 		}
 		here, there = there, here
+	}
+}
+
+func TestChangesThatWouldBeLostAreRefused(t *testing.T) {
+	here, there := movers(t)
+	e := here.Engine
+	c := create(t, here, "web", "true", container.HostConfig{})
+	change := func() []error {
+		return []error{e.Rename(c, "other"), e.Update(c, container.UpdateConfig{}), e.Connect(c, "bridge", nil), e.Disconnect(c, "none")}
+	}
+	order := move.Order{To: "there"}
+
+	early := sync.OnceValue(change)
+	require.Error(t, sendTapped(t, here, there, order, `"Blob"`, func([]byte, <-chan struct{}) error {
+		early()
+		return io.ErrClosedPipe
+	}))
+	for _, err := range early() {
+		require.ErrorContains(t, err, "being migrated to there")
+	}
+	require.NoError(t, e.Update(c, container.UpdateConfig{}), "after a migration that has failed")
+
+	require.Error(t, sendTapped(t, here, there, order, `"Commit"`, loseAck))
+	for _, err := range append(change(), e.CopyTo(c, "/data", engine.Copy{}, strings.NewReader(""))) {
+		require.ErrorContains(t, err, "being migrated to there")
 	}
 }

@@ -80,6 +80,11 @@ func (m *Mover) send(c *engine.Container, order Order, w *link) (err error) {
 		delete(m.leaving, id)
 		m.mu.Unlock()
 	}()
+	if !order.Copy {
+		unpin := m.Engine.PinSettings(c, order.To)
+		defer unpin()
+		r = c.Record()
+	}
 	volumes, err := m.volumes(&r)
 	if err != nil {
 		return err

@@ -160,6 +160,13 @@ func (n *Networks) aliases(m *member, all []string) []string {
 // bequeath gives the twins of a member that has ended its traffic, and the reservations of their ports.
 func (n *Networks) bequeath(m *member) {
 	err := n.advance(m, ended)
+	err = errors.Join(err, n.passSockets(m))
+	if err != nil {
+		n.log.WithError(err).WithField("container", m.id).Error("cannot hand over the container's ports")
+	}
+}
+
+func (n *Networks) passSockets(m *member) (err error) {
 	for _, twin := range n.twins(m) {
 		for _, p := range twin.published {
 			if p.socket == nil && !p.proxied {
@@ -167,9 +174,7 @@ func (n *Networks) bequeath(m *member) {
 			}
 		}
 	}
-	if err != nil {
-		n.log.WithError(err).WithField("container", m.id).Error("cannot hand over the container's ports")
-	}
+	return err
 }
 
 // inherit takes a socket as it is if it can, so that the port is never free.

@@ -71,6 +71,26 @@ func (n *Networks) Publish(id string, ports api.PortMap) (api.PortMap, error) {
 	return chosen, n.lead(m)
 }
 
+// ReleasePorts frees a container's published ports if none of its networks can carry them, and
+// reports whether that is so, also with an error.
+func (n *Networks) ReleasePorts(id string) (released bool, err error) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	m := n.members[id]
+	if m == nil || m.outside != nil || len(n.waysIn(m)) > 0 {
+		return false, nil
+	}
+	err = n.passSockets(m)
+	for _, p := range m.published {
+		p.close()
+	}
+	m.published, m.open = nil, nil
+	for _, twin := range n.twins(m) {
+		err = errors.Join(err, n.sync(twin.id), n.lead(twin))
+	}
+	return true, err
+}
+
 // follow leads a container's ports to its preferred network, or nowhere, after it has joined or
 // left one.
 func (n *Networks) follow(m *member) error {
