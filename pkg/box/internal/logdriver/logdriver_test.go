@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	"github.com/tinylib/msgp/msgp"
 )
 
@@ -217,4 +218,18 @@ func TestFluentdBufferLimitCountsLines(t *testing.T) {
 		t.Errorf("%d lines wait", waiting)
 	}
 	s.link.abort()
+}
+
+func TestSyslogTagIsOneField(t *testing.T) {
+	server := need(net.ListenPacket("udp", "127.0.0.1:0"))(t)
+	defer func() { _ = server.Close() }()
+	options := map[string]string{"syslog-address": "udp://" + server.LocalAddr().String(), "syslog-format": "rfc5424"}
+	for tag, want := range map[string]string{"a b\nc/d": "a_b_c/d", "": "-"} {
+		s := need(openSyslog(Config{Options: options, Tag: tag}))(t)
+		s.deliver(Entry{Line: []byte("text")})
+		message := make([]byte, 1024)
+		n, _, err := server.ReadFrom(message)
+		require.NoError(t, err)
+		require.Contains(t, string(message[:n]), fmt.Sprintf(" %s %d %s - text", want, os.Getpid(), want))
+	}
 }

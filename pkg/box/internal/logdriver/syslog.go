@@ -2,6 +2,7 @@ package logdriver
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -9,7 +10,9 @@ import (
 	"os"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
+	"unicode"
 
 	"github.com/corebox-os/corebox/pkg/syslog"
 )
@@ -98,13 +101,23 @@ func openSyslog(c Config) (*Sender, error) {
 	if err := l.connect(); err != nil {
 		return nil, err
 	}
-	from := origin{host, c.Tag, os.Getpid()}
+	from := origin{host, headerField(c.Tag), os.Getpid()}
 	return &Sender{link: l, deliver: func(e Entry) {
 		message := o.message(from, e)
 		if message != nil && l.write(message) != nil {
 			_ = l.write(message) // as in dockerd, the line is lost if a new connection does not help
 		}
 	}}, nil
+}
+
+// headerField makes one field of a tag. A space would end the field, and a line break the message.
+func headerField(tag string) string {
+	return strings.Map(func(r rune) rune {
+		if r == ' ' || unicode.IsControl(r) {
+			return '_'
+		}
+		return r
+	}, cmp.Or(tag, "-"))
 }
 
 type origin struct {
