@@ -21,8 +21,10 @@ import (
 	"github.com/moby/buildkit/session/auth/authprovider"
 	"github.com/moby/buildkit/session/filesync"
 	"github.com/moby/moby/client"
+	"github.com/stretchr/testify/require"
 	"github.com/tonistiigi/fsutil"
 	"golang.org/x/sync/errgroup"
+	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/box/engine/enginetest"
 )
@@ -34,6 +36,17 @@ func (h buildHost) connect() *client.Client {
 	docker, err := client.New(client.WithHost("tcp://" + server.Listener.Addr().String()))
 	h.check(err)
 	return docker
+}
+
+// control returns BuildKit's client for the host.
+func (h buildHost) control() *buildclient.Client {
+	docker := h.connect()
+	control, err := buildclient.New(h.Context(), "", buildclient.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) {
+		return docker.DialHijack(ctx, "/grpc", "h2c", nil)
+	}))
+	h.check(err)
+	h.Cleanup(func() { h.check(control.Close()) })
+	return control
 }
 
 // TestBuildSession builds with files and registry credentials from a session at /session.
@@ -80,12 +93,7 @@ func TestBuildSession(t *testing.T) {
 // TestPushedDigest expects the digest by which the registry serves the image, which is not its ID.
 func TestPushedDigest(t *testing.T) {
 	h := newBuildHost(t, enginetest.Config(t))
-	docker, dir, tag := h.connect(), t.TempDir(), h.ref("pushed")
-	control, err := buildclient.New(t.Context(), "", buildclient.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) {
-		return docker.DialHijack(ctx, "/grpc", "h2c", nil)
-	}))
-	h.check(err)
-	defer func() { h.check(control.Close()) }()
+	control, dir, tag := h.control(), t.TempDir(), h.ref("pushed")
 	h.check(os.WriteFile(filepath.Join(dir, "Dockerfile"), []byte("FROM scratch\nCOPY Dockerfile /"), 0o644))
 	files, err := fsutil.NewFS(dir)
 	h.check(err)
@@ -120,4 +128,22 @@ func TestBuildCancel(t *testing.T) {
 	if !strings.Contains(string(said), `context canceled"}`) {
 		t.Errorf("the build ended with %s", said[max(0, len(said)-300):])
 	}
+}
+
+// TestSessionLeavesFreeSpace sends a context that fits on the disk, but only by taking its reserve.
+func TestSessionLeavesFreeSpace(t *testing.T) {
+	config := enginetest.Config(t)
+	small := filepath.Join(config.Root, "buildkit")
+	require.NoError(t, os.Mkdir(small, 0o700))
+	require.NoError(t, unix.Mount("small", small, "tmpfs", 0, "size=64m"))
+	t.Cleanup(func() { _ = unix.Unmount(small, unix.MNT_DETACH) })
+	h, dir := newBuildHost(t, config), t.TempDir()
+	h.check(os.WriteFile(filepath.Join(dir, "Dockerfile"), []byte("FROM scratch\nCOPY big /"), 0o644))
+	h.check(os.WriteFile(filepath.Join(dir, "big"), []byte(strings.Repeat("x", 61<<20)), 0o644))
+	files, err := fsutil.NewFS(dir)
+	h.check(err)
+	_, err = h.control().Solve(t.Context(), nil, buildclient.SolveOpt{
+		Frontend: "dockerfile.v0", FrontendAttrs: map[string]string{}, LocalMounts: map[string]fsutil.FS{"context": files, "dockerfile": files},
+	}, nil)
+	require.ErrorContains(t, err, "free for images")
 }

@@ -24,6 +24,7 @@ import (
 	"github.com/moby/buildkit/solver/pb"
 	"github.com/moby/buildkit/source/containerimage"
 	httpsource "github.com/moby/buildkit/source/http"
+	localsource "github.com/moby/buildkit/source/local"
 	"github.com/moby/buildkit/util/db/boltutil"
 	"github.com/moby/buildkit/util/disk"
 	"github.com/moby/buildkit/util/leaseutil"
@@ -77,6 +78,11 @@ func (b *Builder) newWorker(images *images, open *closers) (*engineWorker, error
 	if w.HTTPSource, err = httpsource.NewSource(httpsource.Opt{CacheAccessor: w.CacheMgr, Transport: &b.uploads}); err != nil {
 		return nil, err
 	}
+	files, err := localsource.NewSource(localsource.Opt{CacheAccessor: w.CacheMgr})
+	if err != nil {
+		return nil, err
+	}
+	w.SourceManager.Register(localSource{files, b.dir})
 	ours := &engineWorker{Worker: w, images: images}
 	w.SourceManager.Register(w.HTTPSource)
 	w.SourceManager.Register(imageSource{w.ImageSource, ours})
