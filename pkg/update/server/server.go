@@ -23,6 +23,7 @@ import (
 	"time"
 
 	"github.com/sirupsen/logrus"
+	"golang.org/x/net/netutil"
 
 	"github.com/corebox-os/corebox/pkg/atomicfile"
 	"github.com/corebox-os/corebox/pkg/update/release"
@@ -35,7 +36,8 @@ const (
 	// TokenFile, in the state directory, holds the generated admin token.
 	TokenFile = "admin-token"
 
-	minToken = 16
+	minToken       = 16
+	maxConnections = 10_000 // further ones wait
 )
 
 // Config needs only its directories.
@@ -56,6 +58,8 @@ type Server struct {
 	routes     *http.ServeMux
 	repository *repository
 	store      *store
+
+	maxConnections int
 
 	requests, untracked atomic.Uint64
 
@@ -79,7 +83,7 @@ func Open(config Config) (s *Server, err error) {
 	if release.Inside(config.Repository, config.StateDir) {
 		return nil, fmt.Errorf("cannot keep the state in %s: everything in %s is published", config.StateDir, config.Repository)
 	}
-	s = &Server{config: config, started: config.Now(), repository: &repository{dir: config.Repository}, unsaved: newChanges()}
+	s = &Server{config: config, started: config.Now(), repository: &repository{dir: config.Repository}, unsaved: newChanges(), maxConnections: maxConnections}
 	if _, err := s.repository.current(); err != nil {
 		return nil, err
 	}
@@ -123,6 +127,7 @@ func (c *Config) prepareTokens() (err error) {
 
 // Serve handles connections until ctx is done. tlsConfig is nil for plain HTTP.
 func (s *Server) Serve(ctx context.Context, listener net.Listener, tlsConfig *tls.Config) error {
+	listener = netutil.LimitListener(listener, s.maxConnections)
 	if tlsConfig != nil {
 		listener = tls.NewListener(listener, tlsConfig)
 	}

@@ -1,7 +1,10 @@
 package server
 
 import (
+	"context"
 	"fmt"
+	"net"
+	"net/http"
 	"os"
 	"strings"
 	"testing"
@@ -209,4 +212,30 @@ func TestMisplacedVersionDoesNotEndAPause(t *testing.T) {
 		f.admin("POST groups/stable/resume"+rest, 400, "parameter")
 	}
 	f.check(f.node("a"), "is paused")
+}
+
+func TestFurtherConnectionsWait(t *testing.T) {
+	f := newFixture(t, Config{})
+	f.maxConnections = 1
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	f.must(err)
+	ctx, stop := context.WithCancel(t.Context())
+	served := make(chan error, 1)
+	go func() { served <- f.Serve(ctx, listener, nil) }()
+	get := func(timeout time.Duration) error {
+		response, err := (&http.Client{Timeout: timeout}).Get("http://" + listener.Addr().String())
+		if err != nil {
+			return err
+		}
+		return response.Body.Close()
+	}
+	first, err := net.Dial("tcp", listener.Addr().String())
+	f.must(err)
+	if get(200*time.Millisecond) == nil {
+		t.Error("a second connection was served")
+	}
+	f.must(first.Close())
+	f.must(get(time.Minute))
+	stop()
+	f.must(<-served)
 }
