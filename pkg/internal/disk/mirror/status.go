@@ -111,12 +111,34 @@ func (n Node) Status() Status {
 		}
 		s.Disks = append(s.Disks, d)
 	}
+	for _, path := range n.attachedHalves() {
+		if _, listed := s.Find(path); !listed {
+			s.Disks = append(s.Disks, Disk{Path: path, State: LeftOut, Problem: "has a half that the mirror does not use"})
+		}
+	}
 	var done, total int64
 	_, err := fmt.Sscanf(n.text(sysDir, "sync_completed"), "%d / %d", &done, &total)
 	if err == nil && total > 0 && s.Count(Rebuilding) > 0 {
 		s.Rebuilt = int(100 * done / total)
 	}
 	return s
+}
+
+// attachedHalves returns the disks on which udev has found the array's UUID, also after the boot.
+func (n Node) attachedHalves() (disks []string) {
+	uuid := n.text(sysDir, "uuid")
+	if uuid == "" || !n.Active() {
+		return nil
+	}
+	partitions, _ := filepath.Glob(n.path("/sys/class/block/*/partition")) // the pattern is valid
+	for _, partition := range partitions {
+		name := filepath.Base(filepath.Dir(partition))
+		properties := n.text("/run/udev/data", "b"+n.text("/sys/class/block", name, "dev"))
+		if strings.Contains(properties, "E:ID_FS_UUID="+uuid) {
+			disks = append(disks, "/dev/"+diskOf(name))
+		}
+	}
+	return disks
 }
 
 // diskOf undoes disk.Partition. sysfs cannot tell, once the disk is gone.

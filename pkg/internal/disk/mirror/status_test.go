@@ -99,3 +99,25 @@ func TestRebuildEndsADisksProblem(t *testing.T) {
 		t.Errorf("active: %t; %s", n.Active(), got)
 	}
 }
+
+func TestAHalfThatIsAttachedLaterIsListed(t *testing.T) {
+	const ours, other = "6f3a9c1e-2b4d-4e5f-8a70-1c2d3e4f5a6b", "0fc63daf-8483-4772-8e79-3d69d8477de4"
+	n := withMembers(t, "sda6 in_sync")
+	write := func(name, text string) {
+		require.NoError(t, os.MkdirAll(filepath.Dir(n.path(name)), 0o755))
+		require.NoError(t, os.WriteFile(n.path(name), []byte(text+"\n"), 0o644))
+	}
+	attach := func(name, number, uuid string) {
+		write("/sys/class/block/"+name+"/partition", "6")
+		write("/sys/class/block/"+name+"/dev", number)
+		write("/run/udev/data/b"+number, "E:ID_FS_UUID="+uuid+"\nE:ID_FS_TYPE=linux_raid_member")
+	}
+	write(sysDir+"/uuid", ours)
+	attach("sda6", "8:6", ours)
+	attach("sdb6", "8:22", other)
+	require.Len(t, n.Status().Disks, 1)
+
+	attach("sdc6", "8:38", ours)
+	require.ErrorContains(t, n.Status().Problem(), "/dev/sdc has a half")
+	require.ErrorContains(t, n.Status().CheckReachesAll(), "/dev/sdc is not in the mirror")
+}
