@@ -10,6 +10,7 @@ import (
 	"github.com/coreos/ignition/v2/config/v3_5/types"
 
 	"github.com/corebox-os/corebox/pkg/node/change"
+	"github.com/corebox-os/corebox/pkg/node/config/document"
 	"github.com/corebox-os/corebox/pkg/sshd/authorized"
 )
 
@@ -36,6 +37,8 @@ func (p *planner) userEntry(at locator, u types.PasswdUser) {
 		return
 	case u.UID != nil && *u.UID != number(entry[fieldID]):
 		p.Errorf(at("uid"), "user %s exists with ID %s, which cannot be changed", u.Name, entry[fieldID])
+	case p.InService && valueOr(u.HomeDir, "") != "":
+		p.warnOfOldHome(at("homeDir"), entry[fieldHome], *u.HomeDir)
 	}
 	p.setField(at("gecos"), &entry[fieldComment], u.Gecos)
 	p.setField(at("homeDir"), &entry[fieldHome], u.HomeDir)
@@ -54,6 +57,17 @@ func (p *planner) userEntry(at locator, u types.PasswdUser) {
 	}
 	if !path.IsAbs(shell) || p.lacks(at("shell"), shell) {
 		p.Errorf(at("shell"), "the image has no %s; use /bin/bash or /bin/sh", shell)
+	}
+}
+
+// warnOfOldHome stands in for Ignition's move of a home, which a revert could not undo.
+func (p *planner) warnOfOldHome(at position, old, next string) {
+	quiet := *p
+	quiet.Report = new(document.Report) // a home such as /dev/null is no error
+	from, found := quiet.resolve(at, old, true)
+	to, _ := quiet.resolve(at, next, true)
+	if found && from != to && quiet.lookup(at, from).Kind == change.Directory {
+		p.Warnf(at, "the files in %s are not moved to %s; move them yourself, with .ssh", old, next)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 )
 
@@ -76,4 +77,15 @@ func TestEditOfAccountsExcludesOtherChanges(t *testing.T) {
 	if !errors.Is(err, unix.EWOULDBLOCK) {
 		t.Errorf("a second lock gives %v", err)
 	}
+}
+
+func TestANewHomeWarnsOfTheOldOne(t *testing.T) {
+	n := newNode(t)
+	n.must(n.boot(butane + "passwd: {users: [{name: app}]}"))
+	n.write("/var/home/app/notes", "mine")
+	n.must(n.apply(butane+"passwd: {users: [{name: app, home_dir: /home/app}]}", 0))
+	require.NotContains(t, n.log.String(), "not moved")
+	n.must(n.apply(butane+"passwd: {users: [{name: app, home_dir: /var/app}]}", 0))
+	require.Contains(t, n.log.String(), "the files in /home/app are not moved to /var/app")
+	n.expect("/var/home/app/notes", "<mine>", "/etc/passwd", ":/var/app:")
 }
