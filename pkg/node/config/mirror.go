@@ -18,6 +18,9 @@ type Mirror struct {
 	Size  int64 // of STATE in bytes, or 0 for all that the smaller disk has
 }
 
+// MinMirrorSize holds a new STATE, plain or encrypted.
+const MinMirrorSize = 272 << 20
+
 // A MirrorDisk is one of the two disks of a mirror.
 type MirrorDisk struct {
 	Device string
@@ -179,6 +182,8 @@ func (l *loader) takeMirrorDisk(c *Config, i int, d types.Disk, sized string) bo
 			l.Errorf(at, hint)
 		case p.StartMiB != nil || p.GUID != nil || p.TypeGUID != nil || p.ShouldExist != nil:
 			l.Errorf(at, "this is STATE, of which only the size can be set")
+		case p.SizeMiB != nil && *p.SizeMiB < 0:
+			l.Errorf(at, "the size must not be negative")
 		case p.SizeMiB != nil && is(p, sized):
 			c.Mirror.Size = max(c.Mirror.Size, int64(*p.SizeMiB)<<20)
 		}

@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/corebox-os/corebox/pkg/node/config"
 )
 
@@ -41,4 +43,8 @@ func TestBootDiskIsOneOfTheTwo(t *testing.T) {
 			t.Errorf("%v: got %q, %v", devices, got.Device, err)
 		}
 	}
+}
+
+func TestConfigCheckKnowsTheLeastSize(t *testing.T) {
+	require.EqualValues(t, leastSize, config.MinMirrorSize)
 }

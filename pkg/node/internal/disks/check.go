@@ -7,6 +7,7 @@ package disks
 import (
 	"fmt"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -26,6 +27,9 @@ func entry(c *config.Config, list string, index int) locator {
 
 // Check reports what cannot be carried out on any node.
 func Check(c *config.Config, report *document.Report) {
+	if c.Mirror != nil {
+		checkMirror(*c.Mirror, report)
+	}
 	for i, d := range c.Storage.Disks {
 		checkDisk(entry(c, "disks", i), d, report)
 	}
@@ -41,6 +45,18 @@ func Check(c *config.Config, report *document.Report) {
 		checkDevice(at("device"), f.Device, report)
 		checkFormat(at, f, isNew(c.Storage, f.Device), report)
 		checkRoot(at, f, c.Storage, report)
+	}
+}
+
+func checkMirror(m config.Mirror, report *document.Report) {
+	partition := regexp.MustCompile(`^/dev/((s|h|v|xv)d[a-z]+\d+|\w+\dp\d+|disk/by-part(label|uuid)/.+|disk/.+-part\d+)$`)
+	for _, d := range m.Disks {
+		if partition.MatchString(d.Device) {
+			report.Errorf(m.At, "%s is a partition; a mirror takes two whole disks", d.Device)
+		}
+	}
+	if m.Size != 0 && m.Size < config.MinMirrorSize {
+		report.Errorf(m.At, "STATE would have %d MiB, and needs %d", m.Size>>20, config.MinMirrorSize>>20)
 	}
 }
 
