@@ -58,6 +58,9 @@ func (b *boot) applyWithDisks(ctx context.Context, d Document, c, toSetUp *confi
 	if err := work.Apply(context.WithoutCancel(ctx)); err != nil {
 		return err
 	}
+	if err := b.undoDiskWrites(); err != nil {
+		return err
+	}
 	if err := b.populate(work.Mounted(), data); err != nil {
 		return err
 	}
@@ -76,6 +79,10 @@ func (b *boot) applyWithDisks(ctx context.Context, d Document, c, toSetUp *confi
 		return err
 	}
 	volumes, err := b.recordVolumes(work.Encrypted())
+	if err != nil {
+		return err
+	}
+	changes, err = b.logDiskWrites(changes, work.Mounted())
 	if err != nil {
 		return err
 	}

@@ -1,11 +1,13 @@
 package provision
 
 import (
+	"os"
 	"strings"
 	"testing"
 
 	"github.com/corebox-os/corebox/pkg/node/config"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
+	"github.com/corebox-os/corebox/pkg/node/source"
 )
 
 func TestStorageVerdicts(t *testing.T) {
@@ -13,6 +15,9 @@ func TestStorageVerdicts(t *testing.T) {
 	filesystem := func(settings string) string { return "storage: {filesystems: [{" + settings + "}]}" }
 	bootDisk := func(settings string) string {
 		return "storage: {disks: [{device: /dev/disk/by-id/coreos-boot-disk, " + settings + "}]}"
+	}
+	mirror := func(device, size string) string {
+		return "boot_device: {mirror: {devices: [/dev/vda, " + device + "]}}\nstorage: {disks: [{device: /dev/vda, partitions: [{label: root-1, size_mib: " + size + "}]}]}"
 	}
 	const two = "devices: [/dev/vdb, /dev/vdc]"
 	expectVerdicts(t, []verdict{
@@ -34,6 +39,14 @@ func TestStorageVerdicts(t *testing.T) {
 		{filesystem("device: /dev/disk/by-id/coreos-boot-disk-part7, format: xfs"), "error: by-partlabel"},
 		{bootDisk("partitions: [{number: 4, label: root, size_mib: 8192, resize: true}, {label: data}]"), ""},
 		{bootDisk("partitions: [{label: boot}]"), "error: a partition of the system"},
+		{mirror("/dev/nvme0n1", "0"), ""},
+		{mirror("/dev/disk/by-id/virtio-p1", "272"), ""},
+		{mirror("/dev/vdb", "271"), "error: needs 272"},
+		{mirror("/dev/vdb", "-1"), "error: must not be negative"},
+		{mirror("/dev/vdb1", "0"), "error: is a partition"},
+		{mirror("/dev/nvme0n1p2", "0"), "error: is a partition"},
+		{mirror("/dev/disk/by-id/virtio-a-part1", "0"), "error: is a partition"},
+		{mirror("/dev/disk/by-partlabel/a", "0"), "error: is a partition"},
 		{bootDisk("wipe_table: true"), "error: cannot be wiped"},
 	})
 }
@@ -80,5 +93,37 @@ func TestStateGrowsWhenNoConfigCanWantTheSpace(t *testing.T) {
 		if !grown {
 			t.Errorf("%q: a corrected config did not grow STATE", config)
 		}
+	}
+}
+
+func TestAnInterruptedFirstBootAppendsOnceOnADataDisk(t *testing.T) {
+	const disk = "/var/data"
+	n := newNode(t)
+	n.write(disk+"/old", "own,")
+	d := Document{Name: "f", Text: []byte(butane + `storage:
+  files:
+    - {path: /var/data/old, append: [{inline: more}]}
+    - {path: /var/data/new, append: [{inline: more}]}
+    - {path: /var/data/edited, append: [{inline: more}]}
+`)}
+	b := &boot{Node: &n.Node}
+	c := n.load(t.Context(), d, &b.report)
+	changes, err := n.plan(d, c, false, &b.report)
+	n.must(err)
+	changes, err = n.logDiskWrites(changes, []string{disk})
+	n.must(err)
+	n.must(n.begin(changes))
+	n.write(disk+"/edited", "own,")
+
+	// The power fails, and the next boot rolls back without the disk.
+	n.must(os.Rename(n.path(disk), n.path("/unmounted")))
+	_, err = n.undoLog().Rollback()
+	n.must(err)
+	n.must(os.Rename(n.path("/unmounted"), n.path(disk)))
+
+	n.must(b.applyWithDisks(t.Context(), d, c, c, source.Data{}))
+	n.expect(disk+"/old", "<own,more>", disk+"/new", "<more>", disk+"/edited", "<own,more>")
+	if n.exists(diskUndoFile) {
+		t.Error("a template's copy would undo the files")
 	}
 }
