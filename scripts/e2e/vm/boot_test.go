@@ -149,6 +149,9 @@ func TestNode(t *testing.T) {
 		if err := n.Wait(t.Context()); err != nil {
 			t.Fatal(err)
 		}
+		if strings.Contains(n.Console.String(), "Failed unmounting") {
+			t.Error("the console says that a file system could not be unmounted")
+		}
 		// The first copy of the partition table is lost meanwhile.
 		command(t, exec.Command("qemu-io", "-c", "write -P 0 512 16k", n.Disk))
 		if err := n.Start(t.Context()); err != nil {
