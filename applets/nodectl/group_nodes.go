@@ -108,16 +108,16 @@ func (g groupVerbs) askForPlans(ctx context.Context, c *group.Catalog, d group.D
 	request := askAbout(c, d.Group, "foresee", foreseeTimeout)
 	request.Bodies = map[string][]byte{}
 	var nodes []registry.Node
-	var down []string
+	var unasked []string
 	for _, o := range outlines {
 		if o.Request == nil {
-			down = append(down, o.Node.Name)
+			unasked = append(unasked, o.Node.Name)
 			continue
 		}
 		nodes, request.Bodies[o.Node.Name] = append(nodes, o.Node), o.Request
 	}
-	if len(down) > 0 {
-		g.warnf("%s: down, so it is not known what would fail there, or which written files a service would leave behind", strings.Join(down, ", "))
+	if len(unasked) > 0 {
+		g.warnf("%s: down, so it is not known what would fail there, or which written files a service would leave behind", strings.Join(unasked, ", "))
 	}
 	agreed := map[string][]string{}
 	for _, n := range nodes {
@@ -133,12 +133,13 @@ func (g groupVerbs) askForPlans(ctx context.Context, c *group.Catalog, d group.D
 		End: func(node string, err error) {
 			if err != nil {
 				delete(agreed, node)
+				unasked = append(unasked, node)
 				g.warnf("%s: cannot ask what would fail there: %v", node, explainRefusal(err))
 			}
 		},
 	})
 	c.Agree(d.Group, agreed)
-	return lines, nil
+	return lines, c.CheckUnasked(ctx, d, unasked)
 }
 
 // printLines prints once what several nodes have said, and returns their refusals.

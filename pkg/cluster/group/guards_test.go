@@ -125,3 +125,29 @@ func TestOnlyAMemberGetsTheImagesOfAMove(t *testing.T) {
 	withoutID := f.callers.Chain(f.callers.Issue("gone", "", layout.Node))
 	require.ErrorContains(t, f.depot.mayRun(t.Context(), withoutID, "shop", "moved"), "not a member")
 }
+
+func TestAServiceLeavesNoFileOnANodeThatCannotBeAsked(t *testing.T) {
+	for _, readOnly := range []bool{false, true} {
+		f := newFleet(t, 0)
+		f.put(layout.Nodes+"n1", `{"name":"n1","labels":{"site":"a"}}`)
+		f.put(layout.Nodes+"n2", `{"name":"n2","labels":{"site":"b"}}`)
+		mounts := fmt.Appendf(nil, `[{"type":"bind","source":"./files/project/app.ini","read_only":%t}]`, readOnly)
+		require.NoError(t, f.setProject(project.Service{Name: "web", Definition: map[string]json.RawMessage{"volumes": mounts}}))
+		c := f.open()
+		before := c.InEffect("shop")
+		text, err := c.Document(t.Context(), "shop", before)
+		require.NoError(t, err)
+		before.Selector, err = rollout.ParseSelector("site=a")
+		require.NoError(t, err)
+		c.rollouts["shop"] = rollout.Rollout{Target: before, Stable: before, Phase: rollout.Done}
+		d := c.Draft("shop", text)
+		d.Selector = before.Selector
+		require.NoError(t, c.CheckUnasked(t.Context(), d, []string{"n1"}), "it stays")
+		d.Selector, err = rollout.ParseSelector("site=b")
+		require.NoError(t, err)
+		require.NoError(t, c.CheckUnasked(t.Context(), d, []string{"n2"}), "its node has answered")
+		require.Equal(t, readOnly, c.CheckUnasked(t.Context(), d, []string{"n1"}) == nil)
+		c.EmptyVolumes = []string{"web"}
+		require.NoError(t, c.CheckUnasked(t.Context(), d, []string{"n1"}))
+	}
+}

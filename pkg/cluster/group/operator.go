@@ -62,6 +62,8 @@ type Catalog struct {
 
 	conditions []clientv3.Cmp // further ones for Set
 	renaming   bool           // the group of Adopt is about to be deleted
+
+	isTransfer bool // the draft is that of a move or a restore
 }
 
 // Open reads the groups. Configs are checked against an image with these applets.

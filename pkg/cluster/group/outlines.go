@@ -3,8 +3,10 @@ package group
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
@@ -92,6 +94,32 @@ func (c *Catalog) Outlines(ctx context.Context, d Draft) (outlines []Outline, er
 		outlines = append(outlines, Outline{c.nodes[name], request})
 	}
 	return outlines, nil
+}
+
+// CheckUnasked refuses a draft that takes a service away from files that it may have written, on nodes that have not
+// answered their Outline. A restore is exempt, because it is the way to go on without a node.
+func (c *Catalog) CheckUnasked(ctx context.Context, d Draft, unasked []string) error {
+	if len(unasked) == 0 || c.isTransfer {
+		return nil
+	}
+	d, err := c.Place(ctx, d)
+	if err != nil {
+		return err
+	}
+	for _, s := range c.servicesAt(ctx, d.Group, c.rollouts[d.Group].Goal()) {
+		at := slices.IndexFunc(d.Services, func(p project.Placement) bool { return p.Name == s.Name })
+		files := s.WritableFiles()
+		if at < 0 || len(files) == 0 || slices.Contains(c.EmptyVolumes, s.Name) {
+			continue
+		}
+		for _, node := range c.leftFor(d.Group, s, c.nodesFor(d.Selector, d.Services[at])) {
+			if slices.Contains(unasked, node) {
+				return fmt.Errorf("service %s would leave %s, which cannot be asked whether it wrote to %s; bring that node back, or start from the project's files with --empty-volumes %[1]s",
+					s.Name, node, strings.Join(files, ", "))
+			}
+		}
+	}
+	return nil
 }
 
 // leftFor returns the nodes that a service has now, if it would leave them all for others.

@@ -159,6 +159,7 @@ func (t Transfers) assign(ctx context.Context, p plan, names, replaced []string,
 	if err := t.Check(ctx, placed); err != nil {
 		return p, err
 	}
+	t.isTransfer = true
 	if err := t.Foresee(ctx, placed); err != nil {
 		return p, err
 	}

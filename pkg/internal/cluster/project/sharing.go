@@ -78,3 +78,18 @@ func (s Service) boundVolumes() map[string]string {
 	}
 	return dirs
 }
+
+// WritableFiles returns the relative bind mounts without :ro. Only the service's node knows whether it has written to them.
+func (s Service) WritableFiles() (names []string) {
+	var mounts []struct {
+		Type, Source string
+		ReadOnly     bool `json:"read_only"`
+	}
+	_ = json.Unmarshal(s.Definition["volumes"], &mounts) // it may have none
+	for _, m := range mounts {
+		if m.Type == "bind" && !path.IsAbs(m.Source) && !m.ReadOnly {
+			names = append(names, asWritten(m.Source))
+		}
+	}
+	return names
+}
