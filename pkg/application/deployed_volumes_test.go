@@ -12,7 +12,8 @@ func TestDockersCommandsKeepDeployedData(t *testing.T) {
 	set := n.deploy("shop", `
 services:
   db: {<<: *app, volumes: [data:/named, /anonymous, "outside:/read:ro"]}
-volumes: {data: , outside: {external: true}}`) + "--selector role=shop"
+  cache: {<<: *app, volumes: [own:/own], x-corebox: {volumes: per-node}}
+volumes: {data: , own: , outside: {external: true}}`) + "--selector role=shop"
 	n.says(set)
 	n.sh("box exec shop-db-1 sh -c 'echo one >/named/file; echo two >/anonymous/file'")
 
@@ -27,6 +28,12 @@ volumes: {data: , outside: {external: true}}`) + "--selector role=shop"
 	n.sh("nodectl label n1 role=other")
 	n.await("[]", "echo [$(box ps -aq)]")
 	n.refuses("box volume rm shop_data", verb)
+	n.refuses("box volume rm shop_own", verb)
+	deleteLeftover := func(name string) string {
+		return `box volume inspect -f '{"Group": "shop", "Delete": ["{{.Mountpoint}}"]}' ` + name + " | box group compose inventory; "
+	}
+	n.says(deleteLeftover("shop_data"), verb)
+	n.says(deleteLeftover("shop_own") + "! box volume inspect shop_own")
 
 	n.says(verb)
 	n.says("box volume rm shop_data; box volume prune -af; echo [$(box volume ls -q)]", "[]")

@@ -61,6 +61,12 @@ func (d *daemon) serveRequests(ctx context.Context, listener net.Listener) {
 		has, err := group.HasData(ctx, d.Store, r.FormValue("group"), r.FormValue("service"), d.Node)
 		respond(w, has, err)
 	})
+	routes.HandleFunc("POST "+noded.BelongsPath, func(w http.ResponseWriter, r *http.Request) {
+		ctx, cancel := context.WithTimeout(r.Context(), noded.SettleTimeout)
+		defer cancel()
+		belongs, err := group.Belongs(ctx, d.Store, r.FormValue("group"), r.FormValue("service"), d.Node)
+		respond(w, belongs, err)
+	})
 	routes.HandleFunc("POST "+noded.RedundantPath, func(w http.ResponseWriter, r *http.Request) {
 		scope, err := d.redundant(r.Context())
 		respond(w, scope, err)

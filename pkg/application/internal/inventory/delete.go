@@ -7,12 +7,14 @@ import (
 	"maps"
 	"os"
 
+	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/mount"
 	"github.com/moby/moby/client"
 
 	"github.com/corebox-os/corebox/pkg/application/internal/observe"
 	"github.com/corebox-os/corebox/pkg/application/internal/spec"
 	"github.com/corebox-os/corebox/pkg/application/internal/state"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/noded"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
@@ -32,7 +34,7 @@ func Delete(ctx context.Context, boxd client.APIClient, l project.Local, paths [
 	}
 	for _, one := range doomed {
 		if one.volume != "" {
-			_, err = boxd.VolumeRemove(ctx, one.volume, client.VolumeRemoveOptions{})
+			err = s.removeVolume(ctx, boxd, l, one)
 		} else {
 			err = os.RemoveAll(one.Path)
 		}
@@ -44,6 +46,26 @@ func Delete(ctx context.Context, boxd client.APIClient, l project.Local, paths [
 		}
 	}
 	return nil
+}
+
+// removeVolume also removes a per-node volume of a service that has left the node, which boxd guards for as long as it is
+// in the record. A service's only data stays guarded.
+func (s *survey) removeVolume(ctx context.Context, boxd client.APIClient, l project.Local, one item) error {
+	_, refusal := boxd.VolumeRemove(ctx, one.volume, client.VolumeRemoveOptions{})
+	if !errdefs.IsPermissionDenied(refusal) {
+		return refusal
+	}
+	for _, service := range one.Services {
+		isOnlyData, err := noded.Client{Root: l.Root}.HasData(ctx, l.Group, service)
+		if isOnlyData || err != nil {
+			return errors.Join(refusal, err)
+		}
+	}
+	if err := s.forget(l, one); err != nil {
+		return err
+	}
+	_, err := boxd.VolumeRemove(ctx, one.volume, client.VolumeRemoveOptions{})
+	return err
 }
 
 func (s *survey) choose(group string, paths []string) (chosen []item, err error) {

@@ -22,7 +22,7 @@ type Guard struct{ services []service }
 // A service is one that the node runs, or has run.
 type service struct {
 	group, name string
-	// isDeployed is true while the node runs it, or is the node of its data.
+	// isDeployed is true while the node runs it, or its data has not moved to another node.
 	isDeployed func() (bool, error)
 	// recorded has the volumes that its containers have written to, and declared those that its definition names.
 	recorded, declared func() ([]string, error)
@@ -42,7 +42,7 @@ func Read(ctx context.Context, root string) Guard {
 					if part != "" || damage != nil {
 						return true, damage
 					}
-					return noded.Client{Root: root}.HasData(ctx, l.Group, name)
+					return noded.Client{Root: root}.Belongs(ctx, l.Group, name)
 				}),
 			})
 		}

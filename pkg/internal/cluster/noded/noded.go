@@ -30,6 +30,7 @@ const clusterDir = "/var/lib/corebox/cluster"
 const (
 	CheckPath     = "/check"     // returns a []Result
 	DataPath      = "/data"      // ?group=NAME&service=NAME; returns a bool
+	BelongsPath   = "/belongs"   // likewise
 	RedundantPath = "/redundant" // returns a Scope
 	SettlePath    = "/settle"    // applies the holds; returns a Wait
 	StoppingPath  = "/stopping"  // ?container=ID; returns a Wait
@@ -98,10 +99,19 @@ func (c Client) Check(ctx context.Context) ([]Result, error) {
 
 // HasData reports whether the node has the data of a deployed service. In a cluster, that takes a quorum.
 func (c Client) HasData(ctx context.Context, group, service string) (bool, error) {
+	return c.askAbout(ctx, DataPath, group, service)
+}
+
+// Belongs is HasData, and is also true of a deployed service that is tied to no node, such as one with per-node volumes.
+func (c Client) Belongs(ctx context.Context, group, service string) (bool, error) {
+	return c.askAbout(ctx, BelongsPath, group, service)
+}
+
+func (c Client) askAbout(ctx context.Context, route, group, service string) (bool, error) {
 	if !c.InCluster() {
 		return false, nil
 	}
-	return post[bool](ctx, c, DataPath+"?"+url.Values{"group": {group}, "service": {service}}.Encode(), SettleTimeout)
+	return post[bool](ctx, c, route+"?"+url.Values{"group": {group}, "service": {service}}.Encode(), SettleTimeout)
 }
 
 // A Wait is how long the clients of withdrawn services still need.
