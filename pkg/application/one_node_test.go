@@ -108,7 +108,7 @@ func TestAProjectOnOneNode(t *testing.T) {
 	n.PowerOn()
 	n.stopEngine() // PowerOn has emptied /run, where its socket was
 	n.startEngine()
-	// The node is down for a moment when the lease of its last boot expires, and then registers this one.
+	// The node registers this boot when the lease of its last one expires.
 	n.await(n.sh("cat proc/sys/kernel/random/boot_id"), asNode+layout.Live)
 
 	n.await("no node has its config", "nodectl group delete shop")

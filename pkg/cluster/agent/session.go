@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -9,8 +10,10 @@ import (
 	"slices"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
@@ -117,8 +120,12 @@ func claim(ctx context.Context, env *Env, lease clientv3.LeaseID, bootID, value 
 		var other registry.Status
 		revision = kv.ModRevision
 		err := json.Unmarshal(kv.Value, &other)
-		if err == nil && other.BootID != bootID && kv.Lease != 0 {
-			return fmt.Errorf("%s is live under another boot ID: that was its last boot, or else this node is a clone", env.Name)
+		hasOtherLease := kv.Lease != 0 && kv.Lease != int64(lease)
+		if err == nil && other.BootID != bootID && hasOtherLease {
+			revision, err = outlast(ctx, env, lease, kv)
+			if err != nil {
+				return err
+			}
 		}
 	}
 	reply, err := env.Store.Txn(ctx).If(clientv3.Compare(clientv3.ModRevision(key), "=", revision)).Then(clientv3.OpPut(key, value, clientv3.WithLease(lease))).Commit()
@@ -126,6 +133,39 @@ func claim(ctx context.Context, env *Env, lease clientv3.LeaseID, bootID, value 
 		err = errors.New("this node's status changed while it registered")
 	}
 	return err
+}
+
+// outlast carries the status of another boot over the end of its lease, so that a node which has rebooted quickly never shows
+// as down. It returns the key's revision AFTER that lease has expired. If the lease is renewed instead, it gets the key back.
+func outlast(ctx context.Context, env *Env, lease clientv3.LeaseID, held *mvccpb.KeyValue) (revision int64, err error) {
+	key, theirs := string(held.Key), clientv3.LeaseID(held.Lease)
+	refusal := fmt.Errorf("%s is live under another boot ID: that was its last boot, or else this node is a clone", env.Name)
+	left, err := env.Store.TimeToLive(ctx, theirs)
+	if err != nil {
+		return 0, err
+	}
+	ending := min(2, left.GrantedTTL/3) // seconds; a running node keeps two thirds
+	if left.TTL >= ending {
+		return 0, refusal
+	}
+	attach := func(ctx context.Context, to clientv3.LeaseID, at int64) (*clientv3.TxnResponse, error) {
+		return env.Store.Txn(ctx).If(clientv3.Compare(clientv3.ModRevision(key), "=", at)).Then(clientv3.OpPut(key, string(held.Value), clientv3.WithLease(to))).Commit()
+	}
+	taken, err := attach(ctx, lease, held.ModRevision)
+	if err != nil || !taken.Succeeded {
+		return 0, cmp.Or(err, refusal)
+	}
+	for err == nil && left.TTL < ending {
+		if left.GrantedTTL == 0 { // the store no longer has it
+			return taken.Header.Revision, nil
+		}
+		clock.Sleep(ctx, 100*time.Millisecond)
+		left, err = env.Store.TimeToLive(ctx, theirs)
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
+	defer cancel()
+	_, err = attach(ctx, theirs, taken.Header.Revision)
+	return 0, cmp.Or(err, refusal)
 }
 
 // signOff shows the node as down at once. Its services stay for a whole TTL, in which a noded

@@ -8,7 +8,9 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
+	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/mirror"
@@ -131,4 +133,36 @@ func TestAFailedHealthCheckIsReported(t *testing.T) {
 	if got := status(f.Env, ""); !strings.Contains(got, `"failed health checks: bad"`) {
 		t.Errorf("got %s", got)
 	}
+}
+
+func TestTheStatusOutlastsTheLeaseOfTheLastBoot(t *testing.T) {
+	for _, isRenewed := range []bool{false, true} {
+		f, _, _ := watcher(t)
+		key, ours, theirs := layout.Live+f.Name, get(f.Store.Grant(t.Context(), 600)).ID, get(f.Store.Grant(t.Context(), 600)).ID
+		created := get(f.Store.Put(t.Context(), key, `{"bootID":"other"}`, clientv3.WithLease(theirs))).Header.Revision
+		f.Store.Lease = &endingLease{Lease: f.Store.Lease, isRenewed: isRenewed}
+		err := claim(t.Context(), f.Env, ours, "own", "{}")
+		now := get(f.Store.Get(t.Context(), key)).Kvs[0]
+		require.LessOrEqual(t, now.CreateRevision, created, "it was deleted")
+		require.Equal(t, isRenewed, err != nil, err)
+		require.Equal(t, isRenewed, now.Lease == int64(theirs))
+		require.Equal(t, isRenewed, string(now.Value) != "{}")
+	}
+}
+
+// An endingLease has a second left at the first request, and has expired or was renewed at the next.
+type endingLease struct {
+	clientv3.Lease
+	isRenewed, wasAsked bool
+}
+
+func (l *endingLease) TimeToLive(ctx context.Context, id clientv3.LeaseID, _ ...clientv3.LeaseOption) (*clientv3.LeaseTimeToLiveResponse, error) {
+	if !l.wasAsked {
+		l.wasAsked = true
+		return &clientv3.LeaseTimeToLiveResponse{TTL: 1, GrantedTTL: int64(registry.Settings{}.LeaseTTL() / time.Second)}, nil
+	}
+	if !l.isRenewed {
+		get(l.Revoke(ctx, id))
+	}
+	return l.Lease.TimeToLive(ctx, id)
 }
