@@ -106,6 +106,9 @@ func (b *boot) run(ctx context.Context) (err error) {
 	if len(b.changes) > 0 {
 		b.logf("rolled back a config that was interrupted or not confirmed")
 	}
+	if err := b.followFallback(); err != nil { // the slot that has to work must not fail for it
+		b.logf("warning: cannot record which configs the fallback has undone: %v", err)
+	}
 	if !b.state().Pending() {
 		return nil
 	}

@@ -40,6 +40,9 @@ func (n *Node) begin(changes []change.Change) error {
 	if err := n.keepCopies(foreign); err != nil {
 		return err
 	}
+	if err := n.saveRecords(); err != nil {
+		return fmt.Errorf("cannot store the configs for a fallback: %w", err)
+	}
 	return n.trialLog().Apply(changes)
 }
 
