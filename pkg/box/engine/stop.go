@@ -80,6 +80,7 @@ func (e *Engine) stop(c *Container, how Halt) error {
 	if handedOver && e.finishConnections(c, timeout) {
 		return nil
 	}
+	timeout = e.preStop(c, timeout)
 	exited := false
 	if err := e.send(&r, cmp.Or(how.Signal, stopSignal(&r))); err == nil {
 		if r.Status == container.StatePaused {

@@ -2,16 +2,20 @@ package engine
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"sync"
 
+	"github.com/compose-spec/compose-go/v2/types"
 	"github.com/docker/cli/cli/command"
 	"github.com/docker/compose/v5/pkg/api"
 	"github.com/docker/compose/v5/pkg/compose"
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/client"
 
+	"github.com/corebox-os/corebox/pkg/application/internal/spec"
 	"github.com/corebox-os/corebox/pkg/application/internal/state"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
 // Only Compose can turn a service into a container, and it does that only as a part of `up` or `run`.
@@ -35,6 +39,7 @@ func (c withClient) Client() client.APIClient { return c.engine }
 type creator struct {
 	client.APIClient
 	inherit state.Volumes
+	service types.ServiceConfig // zero for a one-off container
 	mu      sync.Mutex
 	created []string // the IDs of those that are no hooks
 }
@@ -47,6 +52,7 @@ func (c *creator) ContainerCreate(ctx context.Context, options client.ContainerC
 	for _, m := range c.inherit[options.Config.Labels[api.ContainerNumberLabel]] {
 		addMount(options.HostConfig, m)
 	}
+	options.HostConfig.Annotations = c.annotate(options.HostConfig.Annotations)
 	result, err := c.APIClient.ContainerCreate(ctx, options)
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -54,6 +60,23 @@ func (c *creator) ContainerCreate(ctx context.Context, options client.ContainerC
 		c.created = append(c.created, result.ID)
 	}
 	return result, err
+}
+
+// annotate adds what boxd has to know of the service, whoever starts or stops its container.
+func (c *creator) annotate(own map[string]string) map[string]string {
+	all := map[string]string{}
+	maps.Copy(all, own)
+	var hooks []container.ExecCreateRequest
+	for _, h := range c.service.PreStop {
+		hooks = append(hooks, container.ExecCreateRequest{Cmd: h.Command, User: h.User, Privileged: h.Privileged, WorkingDir: h.WorkingDir, Env: compose.ToMobyEnv(h.Environment)})
+	}
+	if len(hooks) > 0 {
+		all[project.PreStopAnnotation] = string(spec.Encode(hooks))
+	}
+	if d := c.service.Deploy; d != nil && d.UpdateConfig != nil && d.UpdateConfig.Order == project.StartFirst {
+		all[project.StartFirstAnnotation] = "true"
+	}
+	return all
 }
 
 func (*creator) ContainerStart(context.Context, string, client.ContainerStartOptions) (client.ContainerStartResult, error) {

@@ -121,7 +121,7 @@ func (e *Engine) create(ctx context.Context, service, recreate string, inherit s
 	if err != nil {
 		return nil, err
 	}
-	boxd := &creator{APIClient: e.Engine, inherit: inherit}
+	boxd := &creator{APIClient: e.Engine, inherit: inherit, service: one.Services[service]}
 	library, err := e.composeOn(boxd)
 	if err != nil {
 		return nil, err

@@ -98,9 +98,6 @@ func (d *draft) warnIgnored() error {
 	ignored(refreshes, "pull_policy", "each deploy resolves the tag, and x-corebox.auto-update does so on a schedule")
 	ignored(c.CPUCount != 0, "cpu_count", "it is for Windows; use cpus")
 	ignored(c.CPUPercent != 0, "cpu_percent", "it is for Windows; use cpus")
-	if len(c.PreStop) > 0 {
-		d.warnf("service %s: pre_stop does not run when the node stops the service; let the program handle its stop_signal", d.Name)
-	}
 	if c.Deploy == nil {
 		return nil
 	}

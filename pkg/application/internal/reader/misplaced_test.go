@@ -37,12 +37,11 @@ services:
     image: a
     pull_policy: daily
     cpu_count: 2
-    pre_stop: [{command: flush}]
     deploy: {update_config: {delay: 5s}, restart_policy: {delay: 5s}, resources: {reservations: {cpus: "1"}}}`), 0o600))
 	r := testReader(t, project.LoadRequest{Files: []string{file}})
 	_, err := r.read(t.Context())
 	require.NoError(t, err)
-	for _, key := range []string{"pull_policy", "cpu_count", "pre_stop", "deploy.update_config.delay", "deploy.restart_policy.delay", "deploy.resources.reservations.cpus"} {
+	for _, key := range []string{"pull_policy", "cpu_count", "deploy.update_config.delay", "deploy.restart_policy.delay", "deploy.resources.reservations.cpus"} {
 		require.Contains(t, strings.Join(r.warnings, "\n"), "service web: "+key)
 	}
 }
