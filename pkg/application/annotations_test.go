@@ -27,3 +27,28 @@ volumes: {data: }`)
 	n.says("nodectl restart shop/db")
 	n.says("echo [$(box exec shop-db-1 cat /data/log)]", "[hangs fails exits]")
 }
+
+func TestAnAddedReplicaIsInDNSOnceItIsHealthy(t *testing.T) {
+	t.Parallel()
+	n := newLab(t, "role=shop").first
+	revision := func(replicas string) string {
+		return n.deploy("shop", `
+services:
+  client: *app
+  web:
+    <<: *app
+    healthcheck: {test: [CMD, cat, /ready], interval: 1s, start_period: 5m}
+    deploy: {replicas: `+replicas+`, update_config: {order: start-first}}`) + "--no-wait"
+	}
+	const count = "echo [$(box exec shop-client-1 nslookup -type=a web. | grep -c ^Name)]"
+	n.says(revision("1"))
+	n.await("[1]", count) // no other replica could serve
+	n.await("shop-web-1", "box ps")
+	n.sh("box exec shop-web-1 sh -c 'echo >/ready'")
+	n.says("nodectl group status shop --wait")
+	n.says(revision("2"))
+	n.await("shop-web-2", "box ps")
+	n.says(count, "[1]")
+	n.sh("box exec shop-web-2 sh -c 'echo >/ready'")
+	n.await("[2]", count)
+}

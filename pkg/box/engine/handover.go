@@ -7,6 +7,7 @@ import (
 	"github.com/moby/moby/api/types/events"
 
 	"github.com/corebox-os/corebox/pkg/internal/box/hostport"
+	group "github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
 // ActionHandOver is the event of a container whose traffic has passed to its successor.
@@ -49,6 +50,16 @@ func (e *Engine) handOver(r *Record) bool {
 		e.Events.Container(ActionHandOver, r, nil)
 	}
 	return handedOver
+}
+
+// setReady says whether a container has passed its health check since it started. That matters only with start-first.
+func (e *Engine) setReady(r *Record, ready bool) {
+	if r.Host.Annotations[group.StartFirstAnnotation] == "" || healthCommand(r) == nil {
+		return
+	}
+	if err := e.Networks.SetReady(r.ID, ready); err != nil {
+		e.config.Log.WithError(err).WithField("container", r.ID).Error("cannot update container DNS")
+	}
 }
 
 // finishConnections waits until a container has no clients, for at most limit. It reports whether

@@ -89,6 +89,7 @@ func (e *Engine) check(ctx context.Context, c *Container, command []string) {
 		switch {
 		case result.ExitCode == 0:
 			now.Status, now.FailingStreak = container.Healthy, 0
+			e.setReady(&r, true)
 		case before == container.Starting && result.End.Sub(r.StartedAt) < h.StartPeriod: // it may take its time
 		default:
 			if now.FailingStreak++; now.FailingStreak >= retries {

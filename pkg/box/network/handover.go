@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"maps"
+	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -20,6 +21,7 @@ type tenure struct {
 	created time.Time
 	stage   stage
 	lingers bool // see Linger
+	unready bool // see SetReady
 }
 
 type stage int
@@ -49,6 +51,18 @@ func (n *Networks) Enter(id, name string, labels map[string]string, created time
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.member(id, name).tenure = tenure{replica: replica, created: created}
+}
+
+// SetReady comes AFTER Enter. A container that is not ready has the service's names only if no replica that serves is ready.
+func (n *Networks) SetReady(id string, ready bool) error {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	m := n.members[id]
+	if m == nil || m.unready != ready {
+		return nil
+	}
+	m.unready = !ready
+	return n.sync(id)
 }
 
 // Retire reports whether another container now gets the new connections that this one got. Those that it has stay.
@@ -104,7 +118,8 @@ func (n *Networks) leaders() map[string]*member {
 
 func (n *Networks) advance(m *member, to stage) error {
 	m.stage = to
-	if len(n.twins(m)) == 0 {
+	hasUnready := slices.ContainsFunc(n.siblings(m), func(other *member) bool { return other.unready })
+	if len(n.twins(m)) == 0 && !hasUnready {
 		return nil
 	}
 	n.updateRedirects() // BEFORE a name gives out the successor's address
@@ -112,12 +127,17 @@ func (n *Networks) advance(m *member, to stage) error {
 }
 
 // twins returns the other members that are the same replica.
-func (n *Networks) twins(m *member) (all []*member) {
+func (n *Networks) twins(m *member) []*member {
+	return slices.DeleteFunc(n.siblings(m), func(other *member) bool { return other.replica != m.replica })
+}
+
+// siblings returns the other members of the same service.
+func (n *Networks) siblings(m *member) (all []*member) {
 	if m == nil || m.replica == "" {
 		return nil
 	}
 	for _, other := range n.members {
-		if other != m && other.replica == m.replica {
+		if other != m && path.Dir(other.replica) == path.Dir(m.replica) {
 			all = append(all, other)
 		}
 	}
@@ -151,7 +171,9 @@ func (n *Networks) leading(m *member) []*published {
 
 // aliases leaves a waiting member only the alias by which it finds its group's services.
 func (n *Networks) aliases(m *member, all []string) []string {
-	if len(n.ahead(m)) == 0 {
+	serves := func(other *member) bool { return other.stage == serving && !other.unready && len(n.ahead(other)) == 0 }
+	isSpared := m.unready && slices.ContainsFunc(n.siblings(m), serves)
+	if len(n.ahead(m)) == 0 && !isSpared {
 		return all
 	}
 	return slices.DeleteFunc(all, func(alias string) bool { return !strings.HasSuffix(alias, groupSuffix) })

@@ -40,8 +40,8 @@ func (n *Networks) sync(id string) error {
 	h := n.describe(id)
 	if n.backend != nil {
 		u := update{Hosts: map[string]*host{id: h}}
-		for _, twin := range n.twins(n.members[id]) { // in one update, so that a name or a port always leads somewhere
-			u.Hosts[twin.id] = n.describe(twin.id)
+		for _, sibling := range n.siblings(n.members[id]) { // in one update, so that a name or a port always leads somewhere
+			u.Hosts[sibling.id] = n.describe(sibling.id)
 		}
 		if err := n.backend.apply(u); !errors.Is(err, errHelperLost) {
 			return err
