@@ -2,7 +2,12 @@
 
 package application_test
 
-import "testing"
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
 
 func TestPreStopRunsAtEveryStop(t *testing.T) {
 	t.Parallel()
@@ -51,4 +56,20 @@ services:
 	n.says(count, "[1]")
 	n.sh("box exec shop-web-2 sh -c 'echo >/ready'")
 	n.await("[2]", count)
+}
+
+func TestDiffShowsEditsAndImpossibleLimits(t *testing.T) {
+	t.Parallel()
+	n := newLab(t, "role=shop").first
+	set := func(limit string) string {
+		return n.deploy("shop", "\nservices: {web: {<<: *app, ulimits: {nofile: "+limit+"}}}")
+	}
+	diff := func(limit string) string { return strings.Replace(set(limit), "group set", "group diff", 1) }
+	n.refuses(diff("-1"), "cannot be unlimited")
+	n.refuses(diff("{soft: 200, hard: 100}"), "above the hard limit")
+	n.says(set("100"))
+	require.NotContains(t, n.says(diff("100")), "keeps what")
+	n.sh("box update --restart always shop-web-1; box rename shop-web-1 other")
+	n.says(diff("100"), "'docker update' did", "'docker rename' did")
+	require.NotContains(t, n.says(diff("200")), "keeps what")
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/box/runtime"
 	"github.com/corebox-os/corebox/pkg/box/spec"
+	group "github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
 // Pause stops all processes of a container, without their noticing, until Unpause.
@@ -115,6 +116,10 @@ func (e *Engine) UpdateUnified(c *Container, ask container.UpdateConfig, setting
 	r := c.Record()
 	host := *r.Host
 	change(&host.Resources, &ask.Resources)
+	if r.Config.Labels[group.GroupLabel] != "" {
+		host.Annotations = map[string]string{group.UpdatedAnnotation: "true"}
+		maps.Copy(host.Annotations, r.Host.Annotations)
+	}
 	if ask.RestartPolicy.Name != "" {
 		if r.Host.AutoRemove && !ask.RestartPolicy.IsNone() {
 			return errdefs.ErrConflict.WithMessage("Restart policy cannot be updated because AutoRemove is enabled for the container")

@@ -85,6 +85,7 @@ func (v observation) inspected(from container.InspectResponse) *state.Container 
 	}
 	c.Condition, c.Health, c.Restarts = condition.Of(from.State), from.State.Health, from.RestartCount
 	c.StartedAt, _ = time.Parse(time.RFC3339Nano, from.State.StartedAt) // zero if it never ran
+	c.WasUpdated = from.HostConfig.Annotations[project.UpdatedAnnotation] != ""
 	c.Targets = slices.Collect(maps.Keys(from.HostConfig.Tmpfs))
 	subpaths := map[string]string{}
 	for _, m := range from.HostConfig.Mounts {

@@ -3,6 +3,7 @@ package plan
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/application/internal/spec"
@@ -83,6 +84,25 @@ func describeAction(action project.Action, order spec.Order) string {
 		return "is removed"
 	}
 	return "stays as it is"
+}
+
+// checkEdits warns of what was changed by hand in a container that stays. Compose does not notice that.
+func (p *planner) checkEdits(u Update) {
+	if !p.Preview || u.Step.Action == project.Replace || u.Step.Action == project.Migrate {
+		return
+	}
+	const text = "keeps what 'docker %s' did to the container %s; if you remove that container, the node creates it from the file again"
+	s := u.Service
+	for _, c := range p.containers.Of(s.Name) {
+		name := cmp.Or(s.ContainerName, p.facts.Local.Group+"-"+s.Name+"-"+c.Number)
+		isSuccessor := strings.HasSuffix(c.Name, "_"+name)
+		if c.Name != name && !isSuccessor {
+			p.warnf(s.Name, text, "rename", c.Name)
+		}
+		if c.WasUpdated {
+			p.warnf(s.Name, text, "update", c.Name)
+		}
+	}
 }
 
 // checkTraffic warns where requests may be lost although the file asks for no downtime.

@@ -26,6 +26,7 @@ func (p *planner) bringUp() {
 		if !isNeeded {
 			u.Step = project.Step{Action: project.Keep, Data: u.Step.Data}
 			p.show(s.Name, u.Step, u.Order)
+			p.checkEdits(u)
 			continue
 		}
 		actions[s.Name] = u.Step.Action

@@ -161,6 +161,7 @@ type Container struct {
 	StartedAt   time.Time
 	Restarts    int
 	Health      *container.Health
+	WasUpdated  bool // by `docker update`
 	IsListening bool // on all its published ports; known only of a successor that Facts has
 }
 
