@@ -64,6 +64,7 @@ func (c inspectVerbs) restart(ctx *ucli.Context) error {
 		return err
 	}
 	restarted, ends := 0, tally{call: c.Call}
+	hasStandby := false
 	for _, node := range nodes {
 		state, err := c.order(ctx.Context, request, node)
 		if state == "restarting" && err != nil {
@@ -72,11 +73,14 @@ func (c inspectVerbs) restart(ctx *ucli.Context) error {
 		if state == "restarting" {
 			restarted++
 		}
+		hasStandby = hasStandby || state == "standby"
 		ends.end(node.Name, err)
 	}
 	switch {
 	case ends.failed > 0:
 		return fmt.Errorf("%s was restarted on %d nodes, and %d could not be asked", name, restarted, ends.failed)
+	case restarted == 0 && hasStandby:
+		return fmt.Errorf("none of the nodes runs %q, which has only standbys there; if its lock is moving, the next holder starts it anew; see 'nodectl locks'", name)
 	case restarted == 0:
 		return fmt.Errorf("none of the nodes runs a unit, container or service named %q; see 'nodectl ps --all'", name)
 	}

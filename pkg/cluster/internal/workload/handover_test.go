@@ -19,7 +19,7 @@ func TestAUnitThatAHandoverStopsHasNotFailed(t *testing.T) {
 		require.NoError(t, os.WriteFile(n.Root.Path(name), []byte(text), 0o700))
 	}
 	const own, generated = "/etc/own.conf", "/run/systemd/generator/a.service.d/" + lockfile.DropIn
-	write("/bin/systemctl", "#!/bin/sh\nprintf 'Id=a.service\\nActiveState=failed\\nDropInPaths="+own+" "+generated+"\\n'\n")
+	write("/bin/systemctl", "#!/bin/sh\nprintf 'Id=a.service\\nActiveState=failed\\nDropInPaths="+own+" "+generated+"\\n'\ntest $1 != restart\n")
 	t.Setenv("PATH", n.Root.Path("/bin"))
 	write(own, "[Unit]\nConditionPathExists=/missing\n")
 	write("/etc/systemd/system/a.service", "[Unit]\n")
@@ -32,6 +32,9 @@ func TestAUnitThatAHandoverStopsHasNotFailed(t *testing.T) {
 		restarted.Units = []string{"a.service"}
 		_, err = n.look(t.Context(), restarted)
 		require.Equal(t, hasFailed, err != nil, why)
+		require.Equal(t, hasFailed, n.restart(t.Context(), restarted.Set) != nil, why)
+		restarted.Services = []string{"withdrawn"}
+		require.Equal(t, hasFailed, n.Await(t.Context(), restarted) != nil, why)
 	}
 
 	expect(true, "its lock is not known")

@@ -22,6 +22,9 @@ import (
 // new password takes a moment to do so.
 const settle = 3 * time.Second
 
+// blameless is how soon after a restart a lock moves only for other reasons. A broken workload keeps it for 15 seconds.
+const blameless = 10 * time.Second
+
 // restarts is held during one, because all of them share the drain's holder.
 var restarts sync.Mutex
 
@@ -148,7 +151,8 @@ func (n Node) Restart(ctx context.Context, s Set) error {
 func (n Node) restart(ctx context.Context, s Set) error {
 	for _, unit := range s.Units {
 		_, _ = systemctl(ctx, "reset-failed", "--", unit) // or its start limit would refuse; it fails for a unit that is not loaded
-		if _, err := systemctl(ctx, "restart", "--", unit); err != nil {
+		_, err := systemctl(ctx, "restart", "--", unit)
+		if err != nil && !n.standsBy(ctx, Set{Units: []string{unit}}) { // a handover cancels the job
 			return err
 		}
 	}
@@ -162,6 +166,13 @@ func (n Node) restart(ctx context.Context, s Set) error {
 		}
 	}
 	return nil
+}
+
+// standsBy reports whether all of a set has a lock that the node does not hold.
+func (n Node) standsBy(ctx context.Context, s Set) bool {
+	units, err := n.showUnits(ctx, s.Units)
+	hasOthers := len(s.Containers) > 0 || slices.ContainsFunc(units, func(u unit) bool { return !u.standsBy })
+	return err == nil && len(units) > 0 && !hasOthers
 }
 
 // guestsOf returns what runs in the network namespaces of some containers. A restart of those
@@ -188,6 +199,7 @@ type failure struct{ error }
 
 // Await returns nil once everything has been healthy, without a new start, for a few seconds.
 func (n Node) Await(ctx context.Context, p Proof) error {
+	began := time.Now()
 	var since time.Time
 	var seen string
 	last := errors.New("it starts again and again")
@@ -196,6 +208,11 @@ func (n Node) Await(ctx context.Context, p Proof) error {
 		switch {
 		case errors.As(err, new(failure)):
 			return err
+		case err != nil && n.standsBy(ctx, p.Set):
+			if time.Since(began) < blameless {
+				return nil // the next holder starts it anew
+			}
+			return fmt.Errorf("its lock has moved on before it was healthy: %w", err)
 		case err != nil && ctx.Err() == nil:
 			since, last = time.Time{}, err
 		case err != nil:

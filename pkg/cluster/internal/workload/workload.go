@@ -56,6 +56,7 @@ type unit struct {
 	invocation                     string // changes at each start
 	restarts                       int    // automatic ones
 	barred                         bool   // by the condition of its lock, on a standby
+	standsBy                       bool   // it has a lock that the node does not hold
 }
 
 func (u unit) restarting() bool { return strings.HasPrefix(u.sub, "auto-restart") }
@@ -88,7 +89,8 @@ func (n Node) showUnits(ctx context.Context, names []string) (units []unit, err 
 		u.restarts, _ = strconv.Atoi(p["NRestarts"]) // only services have it
 		wasSkipped := p["ConditionResult"] == "no" && p["ConditionTimestampMonotonic"] != "0"
 		u.barred = wasSkipped && strings.Contains(p["DropInPaths"], "/"+lockfile.DropIn)
-		if u.state == "failed" && project.UnitStandsBy(string(n.Root), p["DropInPaths"]) {
+		u.standsBy = project.UnitStandsBy(string(n.Root), p["DropInPaths"])
+		if u.state == "failed" && u.standsBy {
 			u.state = "inactive"
 		}
 		if u.name != "" {
