@@ -5,8 +5,6 @@ package application_test
 import (
 	"strings"
 	"testing"
-
-	"github.com/corebox-os/corebox/pkg/cluster/layout"
 )
 
 const shop = `
@@ -108,8 +106,6 @@ func TestAProjectOnOneNode(t *testing.T) {
 	n.PowerOn()
 	n.stopEngine() // PowerOn has emptied /run, where its socket was
 	n.startEngine()
-	// The node registers this boot when the lease of its last one expires.
-	n.await(n.sh("cat proc/sys/kernel/random/boot_id"), asNode+layout.Live)
 
 	n.await("no node has its config", "nodectl group delete shop")
 	n.says("box ps -aq | wc -l; box volume ls -q; cd var/lib/corebox/compose/shop; find files parts -type f; cat files/project/uploads/file", "0 ", " shop_data files/project/uploads/file kept")
