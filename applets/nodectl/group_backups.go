@@ -112,12 +112,13 @@ func (g groupVerbs) restore(ctx *ucli.Context, t group.Transfers) (err error) {
 	name := ctx.Args().First()
 	r := group.Recovery{Services: ctx.Args().Tail(), Snapshot: ctx.String("snapshot"), To: ctx.String("to"), DataOnly: ctx.Bool("data-only"), Undo: ctx.Bool("undo")}
 	r.TrustsSnapshot, r.LoadTimeout = ctx.Bool("trust-snapshot"), ctx.Duration("load-timeout")
+	r.AcceptsGaps = ctx.Bool("accept-incomplete")
 	switch {
 	case ctx.IsSet("load-timeout") && r.LoadTimeout <= 0:
 		return cli.Usagef("--load-timeout takes a positive duration, such as 12h")
 	case ctx.IsSet("snapshot") && r.Snapshot == "":
 		return cli.Usagef("--snapshot takes the ID of a backup; 'nodectl group snapshots' lists them")
-	case r.Undo && (len(r.Services) > 0 || slices.ContainsFunc([]string{"snapshot", "to", "data-only", "trust-snapshot", "load-timeout"}, ctx.IsSet)), r.Undo && g.app == nil && ctx.IsSet("file"):
+	case r.Undo && (len(r.Services) > 0 || slices.ContainsFunc([]string{"snapshot", "to", "data-only", "trust-snapshot", "accept-incomplete", "load-timeout"}, ctx.IsSet)), r.Undo && g.app == nil && ctx.IsSet("file"):
 		return cli.Usagef("--undo takes back the whole of the last restore, so it takes no service, node or file, and no option about a snapshot")
 	}
 	t.EmptyVolumes, t.Downgrade = repeated.Of(ctx, "empty-volumes"), repeated.Of(ctx, "downgrade")

@@ -31,6 +31,7 @@ func (g groupVerbs) dataCommands(file, files, envFile, profile, empty, share, sp
 	accept := &ucli.BoolFlag{Name: "accept-size", Usage: "agree that the data has shrunk, so that the larger snapshots may expire"}
 	dataOnly := &ucli.BoolFlag{Name: "data-only", Usage: "keep the present images and definitions, instead of those that wrote the data"}
 	trust := &ucli.BoolFlag{Name: "trust-snapshot", Usage: "run the snapshot's definitions and commands even if the cluster does not know them"}
+	incomplete := &ucli.BoolFlag{Name: "accept-incomplete", Usage: "restore a dump even if it is empty, lacks roles or loads only in part"}
 	loadTimeout := &ucli.DurationFlag{Name: "load-timeout", DefaultText: "an hour, and another for each GiB", Usage: "the longest `DURATION` for loading a dump"}
 	downgrade := &ucli.GenericFlag{Name: "downgrade", Value: new(repeated.Values), Usage: "let a `SERVICE` go back to its earlier image although its own data stays; may be repeated"}
 	dryRun := &ucli.BoolFlag{Name: "dry-run", Usage: "only show which data and which revision would come back"}
@@ -47,7 +48,7 @@ func (g groupVerbs) dataCommands(file, files, envFile, profile, empty, share, sp
 	}, {
 		Name: "restore", ArgsUsage: "NAME [SERVICE...]", Usage: "Bring Compose services back from a backup, and keep what that replaces",
 		Description: "sudo nodectl group restore shop db --snapshot 4f1c9a2e\nsudo nodectl group restore shop --to node3 -f compose.yaml\nsudo nodectl group restore shop --undo",
-		Flags:       []ucli.Flag{to, snapshot, dataOnly, trust, loadTimeout, undo, dryRun, file, files, envFile, profile, empty, share, split, downgrade, credentialsFlag()}, Action: g.withTransfers(1, g.restore),
+		Flags:       []ucli.Flag{to, snapshot, dataOnly, trust, incomplete, loadTimeout, undo, dryRun, file, files, envFile, profile, empty, share, split, downgrade, credentialsFlag()}, Action: g.withTransfers(1, g.restore),
 	}, {
 		Name: "run-job", ArgsUsage: "NAME SERVICE", Usage: "Run a Compose service that has a schedule now", Description: "sudo nodectl group run-job shop report",
 		Flags: []ucli.Flag{credentialsFlag()}, Action: g.withTransfers(2, g.runJob),

@@ -164,7 +164,7 @@ services:
     healthcheck: {test: pg_isready, interval: 2s, start_period: 5m, retries: 30}
     x-corebox: {backup: {`+v.settings("db")+`, dump: pg_dump -U postgres shop, restore: psql -U postgres -v ON_ERROR_STOP=1 shop}}`), "pg_dump saves one database")
 	n.await("accepting", "box exec shop-db-1 pg_isready -h 127.0.0.1")
-	n.says(backUp, "already exists", "trying again without the scripts", "a restore lacks the roles", "restored on trial")
+	n.says(backUp, "already exists", "trying again without the scripts", "a restore lacks what they create", "restored on trial")
 	n.inside("db", "psql -U postgres shop -c 'create role reader; grant select on orders to reader'")
 	n.says(backUp)
 	n.refuses(restore, `role "reader" does not exist`, "nothing has changed")
@@ -194,10 +194,16 @@ services:
 
 	wrongDatabase := strings.Replace(recipe, "pg_dumpall -U my-app --clean --if-exists", "pg_dump -U my-app template1", 1)
 	n.says(n.deploy("shop", service+wrongDatabase+"        image: "+resticImage))
-	n.says(backUp+"; nodectl group status shop", "correct its dump command", "a snapshot was restored on trial, but its dump looks empty")
+	n.says(backUp+"; nodectl group status shop", "correct its dump command", "no snapshot has passed a trial")
+	n.refuses(restore, "no more than that of a new instance", "nothing has changed")
 
 	n.says(n.deploy("shop", service+`
     healthcheck: {test: [CMD, pg_isready, -h, 127.0.0.1], interval: 5s, start_period: 5m}
     x-corebox: {backup: {`+v.settings("db")+`, dump: echo nonsense, restore: psql -U my-app shop}}`))
 	n.refuses(backUp, "psql has reported errors")
+
+	n.inside("db", psql+"'create role reader; grant select on orders to reader'")
+	n.says("sed -i 's/echo nonsense/pg_dump -U my-app shop/' shop/compose.yaml; nodectl group set shop -f shop")
+	n.refuses(backUp, "needs roles that it does not have")
+	n.refuses(restore, "needs roles that it does not have", "--accept-incomplete")
 }

@@ -28,6 +28,7 @@ type Recovery struct {
 	Undo     bool     // brings back what the last restore has displaced
 
 	TrustsSnapshot bool          // its definitions run even if the cluster does not know them
+	AcceptsGaps    bool          // a dump is restored even if it is empty or incomplete
 	LoadTimeout    time.Duration // for each dump; 0 goes by its size
 
 	// Confirm, if set, is called when the plan has been shown. Nothing has changed by then.
@@ -122,7 +123,10 @@ func (r *restoration) planRestore(ctx context.Context) (err error) {
 		if !r.TrustsSnapshot && !r.known.HasCommandsOf(s) {
 			return fmt.Errorf("the snapshot has a restore command for service %s that the cluster does not know; %s", s.Name, trustAdvice)
 		}
-		r.requests[s.Name] = transfer.Request{Verb: transfer.Fetch, Services: []project.Service{s}, Snapshot: from.ID, LoadTimeout: r.LoadTimeout, IsNamed: r.Snapshot != "" && from.HasID(r.Snapshot)}
+		r.requests[s.Name] = transfer.Request{
+			Verb: transfer.Fetch, Services: []project.Service{s}, Snapshot: from.ID,
+			LoadTimeout: r.LoadTimeout, AcceptsGaps: r.AcceptsGaps, IsNamed: r.Snapshot != "" && from.HasID(r.Snapshot),
+		}
 	}
 	return nil
 }

@@ -64,7 +64,7 @@ func (r *restoration) chooseSnapshots(ctx context.Context) (sources []source, er
 		}
 		r.sayf("service %s gets the data of %s", name, describeSnapshot(from.Snapshot))
 		passed := slices.DeleteFunc(owner.Complete(lists[name]), func(s transfer.Snapshot) bool { return !s.HasPassed() })
-		if from.Tag(transfer.TrialTag) == transfer.Failed && len(passed) > 0 { // a corrected command may load it all the same
+		if from.Trial() != "" && !from.HasPassed() && len(passed) > 0 { // a corrected command may load it all the same
 			r.sayf("if that fails, --snapshot takes the last one that has passed: %s", describeSnapshot(passed[len(passed)-1]))
 		}
 		sources, chosen = append(sources, from), append(chosen, from.Snapshot)

@@ -86,7 +86,7 @@ func (o *operation) backUp(ctx context.Context, all []*backup, request transfer.
 	}
 	for _, b := range all {
 		b.step(ctx, b.check)
-		b.step(ctx, b.prove)
+		b.step(ctx, func(ctx context.Context) error { return b.prove(ctx, request.AcceptsSize) })
 		b.step(ctx, b.forget)
 		b.failure = cmp.Or(b.failure, b.harm)
 	}

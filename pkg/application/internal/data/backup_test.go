@@ -114,7 +114,10 @@ func TestADeployerCanNeitherReadNorReplaceData(t *testing.T) {
 
 func TestWhichErrorsOfPsqlFailARestore(t *testing.T) {
 	psql := []string{"sh", "-c", "psql shop"}
-	require.True(t, isIgnoredByPsql(psql, `ERROR:  invalid byte sequence for encoding "UTF8": 0x8b`))
-	require.False(t, isIgnoredByPsql(psql, `ERROR:  role "postgres" already exists`))
-	require.False(t, isIgnoredByPsql([]string{"tar", "-xv"}, "ERROR: a file"))
+	one, all := []string{"pg_dump", "shop"}, []string{"pg_dumpall", "--clean"}
+	require.Equal(t, errPsql, gapOfPsql(one, psql, `ERROR:  invalid byte sequence for encoding "UTF8": 0x8b`))
+	require.Equal(t, errMissingRole, gapOfPsql(one, psql, `ERROR:  role "app" does not exist`))
+	require.Empty(t, gapOfPsql(all, psql, `ERROR:  role "app" does not exist`))
+	require.Empty(t, gapOfPsql(all, psql, `ERROR:  role "postgres" already exists`))
+	require.Empty(t, gapOfPsql(one, []string{"tar", "-xv"}, "ERROR: a file"))
 }

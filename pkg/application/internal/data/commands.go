@@ -28,6 +28,7 @@ type execution struct {
 	words  []string
 	stdin  io.Reader
 	stdout io.Writer
+	watch  func(line string) // if set, it sees standard error
 }
 
 // exec keeps the command's messages out of its error, which everybody may read.
@@ -47,9 +48,11 @@ func (o *operation) exec(ctx context.Context, id string, c execution) error {
 	fed := make(chan error, 1)
 	go func() { fed <- feed(attached.HijackedResponse, c.stdin) }()
 	const mostLines = 50
-	count, hasLostData := 0, false
+	count := 0
 	_, err = stdcopy.StdCopy(c.stdout, &lines{each: func(line string) {
-		hasLostData = hasLostData || c.stdin != nil && isIgnoredByPsql(c.words, line)
+		if c.watch != nil {
+			c.watch(line)
+		}
 		if count++; count <= mostLines {
 			o.notef("%s: %s", c.name, line)
 		}
@@ -67,19 +70,10 @@ func (o *operation) exec(ctx context.Context, id string, c execution) error {
 		return fmt.Errorf("the output of the %s command has ended before it did", c.name)
 	case result.ExitCode != 0:
 		return fmt.Errorf("the %s command has exited with code %d", c.name, result.ExitCode)
-	case hasLostData:
-		return fmt.Errorf("the %s command has exited with 0, but psql has reported errors", c.name)
 	case unread != nil:
 		return fmt.Errorf("the %s command has not read all its input: %w", c.name, unread)
 	}
 	return nil
-}
-
-// isIgnoredByPsql reports whether a line is an error that may lose data, and after which psql goes on unless it is told to stop.
-func isIgnoredByPsql(command []string, line string) bool {
-	has := func(text string) bool { return strings.Contains(line, text) }
-	isUsual := slices.ContainsFunc([]string{"already exists", "does not exist", "cannot be dropped"}, has)
-	return (has("ERROR:") || has("invalid command")) && !isUsual && strings.Contains(strings.Join(command, " "), "psql")
 }
 
 func feed(to client.HijackedResponse, stdin io.Reader) error {

@@ -36,9 +36,9 @@ func (r *repository) loadDump(ctx context.Context, s transfer.Snapshot, dir stri
 		return nil, nil, err
 	}
 	r.notef("loading the dump into a new instance of %s, which has no network", r.service.Name)
-	command := strings.Join(r.Dump, " ")
-	u.skipsInit = strings.Contains(command, "pg_dumpall") || strings.Contains(command, "--all-databases")
+	u.skipsInit = mentions(r.Dump, "pg_dumpall") || mentions(r.Dump, "--all-databases")
 	var failure error
+	losesRoles := false
 	for {
 		i, err := r.startInstance(ctx, u)
 		if err != nil && i.withheld != "" {
@@ -48,13 +48,18 @@ func (r *repository) loadDump(ctx context.Context, s transfer.Snapshot, dir stri
 		if err == nil {
 			written, err = i.load(ctx, dump, u.arrivals)
 		}
+		if err == nil && losesRoles {
+			err = r.unlessAccepted(errRolesOfInit)
+			failure = err
+		}
 		if err == nil && failure != nil && u.skipsInit {
-			r.notef("warning: the dump of %s loads only without its init scripts, so a restore lacks the roles and databases that they create, unless the dump has them", r.service.Name)
+			r.notef("warning: the dump of %s loads only without its init scripts, so a restore lacks what they create outside the dump", r.service.Name)
 		}
 		if err == nil {
 			return i, written, nil
 		}
 		hasOtherWay := failure == nil && ctx.Err() == nil && !errors.Is(err, errStopped) && i.takesInitScripts(ctx)
+		losesRoles = hasOtherWay && !u.skipsInit && i.initCreatesRoles(ctx)
 		i.remove(ctx)
 		failure = cmp.Or(failure, err)
 		if !hasOtherWay && u.isTrial && hasInitScriptsOfNode(r.service) {
@@ -147,7 +152,13 @@ func (i *instance) runRestore(ctx context.Context, dump *os.File) error {
 		ctx, cancel = context.WithTimeoutCause(ctx, timeout, fmt.Errorf("the restore command has not ended, and %w; --load-timeout gives it longer", timedOut(timeout)))
 		defer cancel()
 	}
-	return orCause(ctx, i.exec(ctx, i.container.ID, execution{name: "restore", words: i.Restore, stdin: dump, stdout: io.Discard}))
+	var found gap
+	watch := func(line string) { found = cmp.Or(found, gapOfPsql(i.Dump, i.Restore, line)) }
+	err = i.exec(ctx, i.container.ID, execution{name: "restore", words: i.Restore, stdin: dump, stdout: io.Discard, watch: watch})
+	if err != nil || found == "" {
+		return orCause(ctx, err)
+	}
+	return i.unlessAccepted(found)
 }
 
 // sourceOf returns "" for a target at which the instance has no files of the node.

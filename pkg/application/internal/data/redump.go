@@ -1,14 +1,18 @@
 package data
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
 
+	"github.com/corebox-os/corebox/pkg/application/internal/treecopy"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
 	"github.com/corebox-os/corebox/pkg/size"
 )
 
@@ -24,10 +28,11 @@ const (
 	jitter = 8
 )
 
+// A dumpCounter leaves out zeros, with which tar and SQLite pad a little data to the size of none.
 type dumpCounter struct{ bytes int64 }
 
 func (c *dumpCounter) Write(p []byte) (int, error) {
-	c.bytes += int64(len(p))
+	c.bytes += int64(len(p) - bytes.Count(p, []byte{0}))
 	if c.bytes >= plenty {
 		return 0, errors.New("that is enough")
 	}
@@ -52,22 +57,41 @@ func (i *instance) dumpAgain(ctx context.Context) (int64, error) {
 	if i.OnlyVerifies {
 		return plenty, nil
 	}
-	bytes := int64(plenty)
+	count := int64(plenty)
 	if i.restart(ctx) == nil {
-		bytes = i.dumpSize(ctx)
+		count = i.dumpSize(ctx)
 	}
-	return bytes, i.stop(ctx)
+	return count, i.stop(ctx)
 }
 
-// checkLoaded takes the sizes of the snapshot's dump and of the instance's own. It fails if the second has
-// shrunk to that of an empty instance, which it starts below dir in the place of this one.
-func (i *instance) checkLoaded(ctx context.Context, saved, loaded int64, dir string) error {
+// savedSize measures the snapshot's dump, which loadDump has put into dir.
+func savedSize(dir string) (int64, error) {
+	file, err := os.Open(filepath.Join(dir, transfer.DumpPath))
+	if err != nil {
+		return 0, err
+	}
+	defer func() { _ = file.Close() }() // it was only read
+	var counter dumpCounter
+	_, err = io.Copy(&counter, file)
+	if counter.bytes >= plenty {
+		return file.Seek(0, io.SeekEnd)
+	}
+	return counter.bytes, err
+}
+
+// checkLoaded takes the size of the instance's own dump. It compares that with the snapshot's, and with
+// that of an empty instance, which it starts below dir in the place of this one.
+func (i *instance) checkLoaded(ctx context.Context, loaded int64, dir string) error {
+	saved, err := savedSize(dir)
+	if err != nil {
+		return err
+	}
 	hasShrunk := saved-loaded >= max(jitter, saved/20)
 	if loaded >= plenty || !hasShrunk && saved > little {
 		return nil
 	}
 	i.remove(ctx)
-	dir, err := os.MkdirTemp(dir, "empty")
+	dir, err = os.MkdirTemp(dir, "empty")
 	if err != nil {
 		return err
 	}
@@ -85,21 +109,37 @@ func (i *instance) checkLoaded(ctx context.Context, saved, loaded int64, dir str
 		return err
 	}
 	empty := fresh.dumpSize(ctx)
-	if !hasShrunk { // a new database is empty too, so this is no failure
-		i.looksEmpty = max(saved-empty, empty-saved) < max(jitter, saved/200)
-		if i.looksEmpty {
-			i.notef("warning: the dump of %s has no more than that of a new instance; if the service has data, correct its dump command", i.service.Name)
-		}
+	if !hasShrunk && max(saved-empty, empty-saved) < max(jitter, saved/200) {
+		return i.unlessAccepted(fresh.explainEmptiness())
+	}
+	if !hasShrunk {
 		return nil
 	}
 	if empty >= plenty { // there is nothing to dump yet
 		empty = 0
 	}
 	if max(loaded-empty, empty-loaded) >= jitter {
-		i.notef("warning: the snapshot's dump has %s, and after its load %s dumps only %s", size.Human(uint64(saved)), i.service.Name, size.Human(uint64(loaded)))
+		text := fmt.Sprintf("the snapshot's dump has %s, and after its load %s dumps only %s", size.Human(uint64(saved)), i.service.Name, size.Human(uint64(loaded)))
+		if loaded < saved/2 {
+			return i.unlessAccepted(gap(text))
+		}
+		i.notef("warning: %s", text)
 		return nil
 	}
 	const format = "after the restore command and a restart, the service dumps no more than an empty one (%s of %s); " +
 		"that command must load the data through the running server, and not replace its files; if it cannot, back up the files, without a dump"
 	return fmt.Errorf(format, size.Human(uint64(loaded)), size.Human(uint64(saved)))
+}
+
+// explainEmptiness compares the files of an empty instance with those of the service, which may be new itself.
+func (i *instance) explainEmptiness() gap {
+	var live, empty int64
+	for _, a := range i.arrivals {
+		live += treecopy.Usage(a.place.Path)
+		empty += treecopy.Usage(i.sourceOf(a.Target))
+	}
+	if live > 2*empty+little {
+		return errWrongDump
+	}
+	return errEmptyDump
 }

@@ -30,7 +30,7 @@ type repository struct {
 	owner       transfer.Owner
 	hostname    string        // in restic's locks
 	isMisread   bool          // MisreadPassword is in use
-	looksEmpty  bool          // the dump that was loaded is like that of a new instance
+	acceptsGaps bool          // the operator wants a dump restored even if it is incomplete
 	loadTimeout time.Duration // of a restore, if the operator has given one
 }
 

@@ -49,8 +49,11 @@ func (s *session) fetch(ctx context.Context, request transfer.Request) error {
 	if err := r.checkWhole(ctx, snapshot, request.IsNamed); err != nil {
 		return err
 	}
-	r.loadTimeout = request.LoadTimeout
+	r.loadTimeout, r.acceptsGaps = request.LoadTimeout, request.AcceptsGaps
 	arrivals, err := r.fetch(ctx, snapshot)
+	if errors.As(err, new(gap)) {
+		err = fmt.Errorf("%w; choose another snapshot with --snapshot, or take this one as it is with --accept-incomplete", err)
+	}
 	if errors.Is(err, errDamaged) { // later snapshots may share the damage
 		unrecorded := s.withTask(s.local.Group, r.service.Name, func(t *task) error { return t.record(ctx, errDamaged, func(*runs.Record) {}) })
 		err = errors.Join(err, unrecorded)
@@ -227,7 +230,7 @@ func (r *repository) fetchDump(ctx context.Context, facts *state.Facts, s transf
 		if err != nil {
 			return err
 		}
-		return loaded.checkLoaded(ctx, s.Bytes(), bytes, dir)
+		return loaded.checkLoaded(ctx, bytes, dir)
 	})
 	return filled, err
 }

@@ -53,7 +53,7 @@ func isTrialDue(earlier []transfer.Snapshot, latest transfer.Snapshot, interval 
 	return true
 }
 
-func (b *backup) prove(ctx context.Context) error {
+func (b *backup) prove(ctx context.Context, acceptsSize bool) error {
 	if !b.isSuspect && !isTrialDue(b.owner.Own(b.earlier), b.snapshot, b.TrialInterval) {
 		return nil
 	}
@@ -66,11 +66,18 @@ func (b *backup) prove(ctx context.Context) error {
 		result, proof = transfer.Verified, observe.Redact(b.local, "verified by reading its files, because "+string(reason))
 		err = b.do(ctx, "dump", "--no-lock", "--no-cache", b.snapshot.ID, "/") // restic checks each block against its hash
 	}
-	if err != nil {
-		return b.reject(ctx, fmt.Errorf("the snapshot is saved, but its trial restore has failed: %w", err))
-	}
-	if b.looksEmpty {
+	isEmpty := errors.Is(err, errEmptyDump) || errors.Is(err, errWrongDump)
+	advice := fmt.Sprintf("if the service has no data yet, agree with 'nodectl group backup %s %s --accept-size'", b.local.Group, b.service.Name)
+	switch {
+	case isEmpty && acceptsSize:
 		proof += ", but its dump looks empty"
+	case errors.Is(err, errEmptyDump): // a failure would hold up the first migration of a new database
+		b.saved.Warning = cmp.Or(b.saved.Warning, fmt.Sprintf("%v, so its trial proves nothing; correct its dump command or, %s", err, advice))
+		return b.retag(ctx, "--add", transfer.TrialTag+transfer.Empty)
+	case isEmpty:
+		return b.reject(ctx, fmt.Errorf("the snapshot is saved, but %w or, %s", err, advice))
+	case err != nil:
+		return b.reject(ctx, fmt.Errorf("the snapshot is saved, but its trial restore has failed: %w", err))
 	}
 	b.notef("the snapshot of %s was %s", b.service.Name, proof)
 	b.proof = proof
@@ -172,7 +179,7 @@ func (b *backup) tryDump(ctx context.Context, dir string) error {
 	if err := loaded.restart(ctx); err != nil {
 		return err
 	}
-	return loaded.checkLoaded(ctx, b.bytes, loaded.dumpSize(ctx), dir)
+	return loaded.checkLoaded(ctx, loaded.dumpSize(ctx), dir)
 }
 
 // tryFiles blames the snapshot only if the service works without any data. Otherwise it cannot start alone.

@@ -54,6 +54,7 @@ const (
 	Restored = "restored"
 	Verified = "verified"
 	Failed   = "failed"
+	Empty    = "empty"   // its dump is like that of a new instance
 	Altered  = "altered" // since its trial, as by `restic repair`. No tag has this value
 )
 

@@ -63,6 +63,7 @@ type Request struct {
 	LoadTimeout time.Duration `json:",omitempty"` // for a dump; 0 goes by its size
 	Backup      Backup        `json:",omitzero"`
 	IsNamed     bool          `json:",omitempty"` // the operator has chosen the Snapshot
+	AcceptsGaps bool          `json:",omitempty"` // a dump is restored even if it is empty or incomplete
 	Document    string        `json:",omitempty"`
 	Stable      string        `json:",omitempty"` // the document that a failure of Document is reverted to
 }
