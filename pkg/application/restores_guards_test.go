@@ -156,3 +156,26 @@ services:
 	n.says(restore + "-f shop " + first)
 	require.Equal(t, "row", n.inside("db", "cat /data/rows"))
 }
+
+// The dump of manager runs after the backup has found the data of the others, and before it has saved that.
+func TestDataBelowADirectoryThatAnotherServiceWritesTo(t *testing.T) {
+	t.Parallel()
+	v := newVault(t)
+	disk, outside := v.disk("disk", "400m"), t.TempDir()
+	n := v.newLab().first
+	n.shrinkSystemDisk()
+	n.says(n.deploy("shop", `
+services:
+  live: {<<: *app, volumes: ['`+disk+`/live:/data'], x-corebox: {backup: {`+v.settings("live")+`, live: true, trial: off}}}
+  copied: {<<: *app, volumes: ['`+disk+`/copied:/data'], x-corebox: {backup: {`+v.settings("copied")+`, trial: off}}}
+  manager: {<<: *app, volumes: ['`+disk+`:/all'], x-corebox: {backup: {`+v.settings("manager")+`, dump: sh /all/script, restore: cat, trial: off}}}`))
+	n.inside("manager", "head -c 20000000 /dev/zero >/all/copied/large; echo saved >/all/live/rows; echo 'ls -A /all | tee /all/seen' >/all/script")
+	n.says(backUp)
+	require.NotContains(t, n.inside("manager", "cat /all/seen"), "staging", "although that disk has more space")
+	n.says(restore+"live", "manager", "until the data has arrived")
+
+	n.inside("manager", "echo 'cd /all; for dir in live copied; do mv $dir $dir.old; ln -s "+outside+" $dir; done; ls' >/all/script")
+	n.refuses(backUp, "its data was replaced during the backup", "it was replaced by a symbolic link")
+	require.Len(t, n.snapshots("live"), 1)
+	require.Len(t, n.snapshots("copied"), 1)
+}

@@ -85,6 +85,7 @@ func (o *operation) backUp(ctx context.Context, all []*backup, request transfer.
 		}
 	}
 	for _, b := range all {
+		b.step(ctx, b.checkInodes)
 		b.step(ctx, b.check)
 		b.step(ctx, func(ctx context.Context) error { return b.prove(ctx, request.AcceptsSize) })
 		b.step(ctx, b.forget)

@@ -44,6 +44,7 @@ type capture struct {
 	dir        string // has all that was written for it
 	copies     []localCopy
 	mounts     []mount.Mount
+	inodes     map[string]uint64 // of the exposed data that restic reads in place, by its path in the snapshot
 	bytes      int64
 	harm       error // what no longer works since the pause
 }
@@ -119,7 +120,7 @@ func (b *backup) gatherFiles(ctx context.Context) error {
 		b.mounts = append(b.mounts, bind(source, transfer.FilesPath+stagedName(l.Target), true))
 	}
 	if b.Live {
-		return nil
+		return b.noteInodes()
 	}
 	if err := requireSpace(map[string]int64{b.dir: b.bytes}); err != nil {
 		return fmt.Errorf("%w; a backup of files first copies them, unless it is live, and can use their own disk only if they are in a directory below its mount point", err)

@@ -32,6 +32,8 @@ import (
 type location struct {
 	transfer.Mount
 	place spec.Place
+	// isExposed says that a container can write to a directory above it, and so replace it, or what is beside it, by a link.
+	isExposed bool
 }
 
 // localPlaces leaves out those that are not copied.
@@ -136,7 +138,7 @@ func hasData(f *state.Facts, l location) (bool, error) {
 }
 
 func locate(f *state.Facts, s spec.Service, p spec.Place) (location, error) {
-	l := location{transfer.Mount{Service: s.Name, Target: p.Target, Name: observe.Redact(f.Local, p.String())}, p}
+	l := location{Mount: transfer.Mount{Service: s.Name, Target: p.Target, Name: observe.Redact(f.Local, p.String())}, place: p}
 	base := p.Source
 	found, exists := f.Volumes[p.Volume]
 	switch {
@@ -158,6 +160,7 @@ func locate(f *state.Facts, s spec.Service, p spec.Place) (location, error) {
 		return l, fmt.Errorf("%s of service %s is a symbolic link to %s", l.Name, s.Name, l.place.Path)
 	}
 	l.IsRemote = isOnNetwork(l.place.Path)
+	l.isExposed = isWritable(f, path.Dir(l.place.Path))
 	return l, nil
 }
 

@@ -18,6 +18,7 @@ import (
 )
 
 // Data for a mount point can only be staged inside it, where its services could replace any directory by a link.
+// The same goes for data below a directory that another service writes to.
 // So the node, restic and a second instance work there ONLY while those services are held. See docs/adr/0155-distrust.md.
 
 // A vacancy is what vacate has stopped.
@@ -26,9 +27,9 @@ type vacancy struct {
 	healthy    state.Containers
 }
 
-// vacate holds the services that can write to some mount points, until reopen, an installation or the end of the operation.
-func (o *operation) vacate(ctx context.Context, mountPoints []spec.Place) error {
-	if len(mountPoints) == 0 {
+// vacate holds the services that can write to some places, until reopen, an installation or the end of the operation.
+func (o *operation) vacate(ctx context.Context, places []spec.Place) error {
+	if len(places) == 0 {
 		return nil
 	}
 	err := o.inTurn(ctx, func() error {
@@ -41,11 +42,11 @@ func (o *operation) vacate(ctx context.Context, mountPoints []spec.Place) error 
 		}
 		return o.carryOut(ctx, services, func(f *state.Facts) (plan.Plan, error) {
 			o.vacancy = &vacancy{a, f.Containers.Where(func(c *state.Container) bool { return c.Condition == condition.Healthy })}
-			return plan.Vacate(f, mountPoints)
+			return plan.Vacate(f, places)
 		})
 	})
 	if held := slices.Compact(o.local.Hold().Services); err == nil && len(held) > 0 {
-		o.notef("stopped %s until the data has arrived, because %s is a mount point", strings.Join(held, " and "), mountPoints[0].Path)
+		o.notef("stopped %s until the data has arrived, because containers can write to where %s is staged", strings.Join(held, " and "), places[0].Path)
 	}
 	return err
 }

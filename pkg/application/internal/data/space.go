@@ -122,7 +122,8 @@ func (o *operation) scratch(bytes int64, data []location) (string, error) {
 		return "", err
 	}
 	for _, l := range data {
-		if treecopy.IsMountPoint(l.place.Path) && o.vacancy == nil { // its services can reach all of it
+		isInReach := l.isExposed || treecopy.IsMountPoint(l.place.Path) // of containers
+		if isInReach && o.vacancy == nil {
 			continue
 		}
 		if spare, err := spareSpace(l.place.Path); err == nil && most < 2*bytes && spare > most {

@@ -52,7 +52,7 @@ func stagedName(target string) string {
 
 // expect returns an arrival for each mount that is copied, if all of them fit.
 func (o *operation) expect(ctx context.Context, facts *state.Facts, mounts []transfer.Mount) (arrivals []arrival, err error) {
-	var mountPoints []spec.Place
+	var inReach []spec.Place
 	for _, m := range mounts {
 		l, err := o.destination(ctx, facts, m.Service, m.Target)
 		switch {
@@ -70,7 +70,9 @@ func (o *operation) expect(ctx context.Context, facts *state.Facts, mounts []tra
 			if err := requireSpace(map[string]int64{l.place.Path: m.Bytes}); err != nil { // BEFORE a service is stopped for nothing
 				return nil, err
 			}
-			mountPoints = append(mountPoints, l.place)
+			inReach = append(inReach, l.place)
+		} else if l.isExposed {
+			inReach = append(inReach, l.place)
 		}
 		l.Bytes = m.Bytes
 		arrivals = append(arrivals, arrival{location: l})
@@ -78,7 +80,7 @@ func (o *operation) expect(ctx context.Context, facts *state.Facts, mounts []tra
 	if err := obstacle(plan.Install(facts, recordsOf(arrivals, 0), nil)); err != nil {
 		return nil, err
 	}
-	if err := o.vacate(ctx, mountPoints); err != nil {
+	if err := o.vacate(ctx, inReach); err != nil {
 		return nil, err
 	}
 	return arrivals, o.makeSpace(facts, arrivals)

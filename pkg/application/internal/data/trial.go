@@ -169,7 +169,7 @@ func (b *backup) tryDump(ctx context.Context, dir string) error {
 	var arrivals []arrival
 	for i, target := range writableDirs(facts.Services[0]) {
 		m, _ := facts.Services[0].MountAt(target)
-		arrivals = append(arrivals, arrival{location{transfer.Mount{Target: target}, m.Place}, filepath.Join(dir, strconv.Itoa(i))})
+		arrivals = append(arrivals, arrival{location{Mount: transfer.Mount{Target: target}, place: m.Place}, filepath.Join(dir, strconv.Itoa(i))})
 	}
 	loaded, _, err := b.loadDump(ctx, b.snapshot, dir, setup{arrivals: arrivals, isTrial: true})
 	if err != nil {

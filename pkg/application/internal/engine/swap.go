@@ -50,6 +50,9 @@ func rename(from, to string) error {
 // release 0.5.0 can finish it too, wherever swapEntries was interrupted. The services must have stopped.
 func asRenames(swaps []state.Swap) (all []state.Swap, err error) {
 	for _, s := range swaps {
+		if dir := filepath.Dir(s.Staged); s.Staged != "" && observe.RealPath(dir) != dir { // a service may write to its parent
+			return nil, fmt.Errorf("cannot replace %s: %s leads through a symbolic link", s.Path, dir)
+		}
 		if !spec.IsBelow(s.Path, s.Staged) {
 			all = append(all, s)
 			continue

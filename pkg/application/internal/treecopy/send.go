@@ -132,6 +132,9 @@ func (p *pass) update(ctx context.Context, dir int, base, name string, old *entr
 		return nil, err
 	}
 	now, kind := versionOf(&info), info.Mode&unix.S_IFMT
+	if kind == unix.S_IFLNK && name == "." { // whoever mounts the copy would follow it
+		return nil, errors.New("it was replaced by a symbolic link")
+	}
 	if kind == unix.S_IFSOCK || name == LostAndFound && IsMountPoint(p.path) {
 		return nil, nil
 	}
