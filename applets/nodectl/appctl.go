@@ -14,10 +14,10 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/applets/internal/repeated"
-	"github.com/corebox-os/corebox/applets/nodectl/internal/appstatus"
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/cli/verb"
 	"github.com/corebox-os/corebox/pkg/cluster/group"
+	"github.com/corebox-os/corebox/pkg/cluster/overview"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 )
 
@@ -89,7 +89,7 @@ func (g groupVerbs) reword(message string) string {
 	if g.app == nil {
 		return message
 	}
-	message = appstatus.Reword(message, g.app.name)
+	message = overview.Reword(message, g.app.name)
 	if g.app.cluster == "" {
 		return message
 	}

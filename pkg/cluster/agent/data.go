@@ -49,7 +49,7 @@ func runSchedules(ctx context.Context, env *Env) error {
 			for _, topic := range topics[maxWorkloads:] {
 				delete(problems, topic)
 			}
-			problems["further jobs and backups"] = fmt.Sprintf("%d more have a problem; see 'nodectl group status'", len(topics)-maxWorkloads)
+			problems["further jobs and backups"] = fmt.Sprintf("%d more have a problem; see 'appctl status'", len(topics)-maxWorkloads)
 		}
 		replaceProblems(env, reported, problems)
 		reported = problems

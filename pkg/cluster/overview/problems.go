@@ -71,6 +71,9 @@ func (c Cluster) Problems(groups []rollout.Status) []Problem {
 			all = append(all, Problem{Group: g.Name, Topic: "rollout", Text: g.Summary(), Next: next, Warning: true})
 		}
 	}
+	for i, p := range all {
+		all[i] = p.reworded(groups)
+	}
 	all = append(all, c.expiring...)
 	warnings := slices.DeleteFunc(slices.Clone(all), func(p Problem) bool { return !p.Warning })
 	return append(slices.DeleteFunc(all, func(p Problem) bool { return p.Warning }), warnings...)
@@ -108,7 +111,7 @@ func nextCommand(topic, text string) string {
 	kind, name, _ := strings.Cut(topic, " ")
 	if kind == "backup" || kind == "job" { // their texts may quote a container, which must not choose a command
 		group, _, _ := strings.Cut(name, "/")
-		return "nodectl group status " + group
+		return "appctl status -p " + group
 	}
 	if matches := quotedCommand().FindAllStringSubmatch(text, -1); matches != nil {
 		return matches[len(matches)-1][1]

@@ -9,6 +9,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
 func TestOneListWithNextCommands(t *testing.T) {
@@ -24,7 +25,7 @@ func TestOneListWithNextCommands(t *testing.T) {
 		lines = append(lines, p.String()+" => "+p.Next)
 	}
 	require.Equal(t, []string{
-		"b: backup shop/db: try 'sudo rm x' => nodectl group status shop",
+		"b: backup shop/db: try 'sudo rm x' => appctl status -p shop",
 		"b: new: trouble => sudo journalctl -u noded",
 		"c: down: it is off, or cut off from the store => nodectl nodes",
 		"group shop: no live node => nodectl group status shop",
@@ -47,4 +48,25 @@ func TestExpiringCredentials(t *testing.T) {
 	require.Len(t, problems, 2)
 	require.Equal(t, "credentials expired", problems[0].Topic)
 	require.Equal(t, "credentials soon", problems[1].Topic)
+}
+
+func TestProblemsOfApplicationsAdviseAppctl(t *testing.T) {
+	status := &registry.Status{Problems: []string{
+		"workload shop-web-1: see 'nodectl logs --container shop-web-1'",
+		"workload shop-other-1: see 'nodectl logs --container shop-other-1'",
+		"backup shop/web: run 'nodectl group backup shop web'",
+	}}
+	c := facts{quorum: true, entries: []registry.Entry{{Node: registry.Node{Name: "a"}, Status: status}}}.cluster()
+	shop := rollout.Status{Name: "shop", Problem: "run 'nodectl group restore GROUP --to NODE'"}
+	shop.Target.Services = []project.Placement{{Name: "web"}}
+	var lines []string
+	for _, p := range c.Problems([]rollout.Status{shop}) {
+		lines = append(lines, p.Text+" => "+p.Next)
+	}
+	require.Equal(t, []string{
+		"see 'appctl logs -p shop web' => appctl logs -p shop web",
+		"see 'nodectl logs --container shop-other-1' => nodectl logs --container shop-other-1",
+		"run 'appctl backup -p shop web' => appctl status -p shop",
+		"run 'appctl restore -p shop --to NODE' => appctl status -p shop",
+	}, lines)
 }

@@ -85,7 +85,7 @@ func TestNotifications(t *testing.T) {
 	o.Step("a failed backup", func() {
 		first.Run("docker exec shop-db-1 touch /broken")
 		o.fail("dump", "group", "backup", "shop", "db")
-		phone.expect("^PROBLEM node1: backup shop/db: .*\nNext: nodectl group status shop$")
+		phone.expect("^PROBLEM node1: backup shop/db: .*\nNext: appctl status -p shop$")
 		first.Run("docker exec shop-db-1 rm /broken")
 		o.succeed("group", "backup", "shop", "db")
 		phone.expect("^RESOLVED node1: backup shop/db$")

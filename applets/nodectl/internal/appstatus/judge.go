@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/cluster/group"
+	"github.com/corebox-os/corebox/pkg/cluster/overview"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 )
@@ -32,7 +33,7 @@ type facts struct {
 func judge(f facts) Application {
 	goal := f.Goal()
 	a := Application{
-		Name: f.Name, Revision: goal.Number, Rollout: Reword(f.Summary(), f.Name), Nodes: []string{}, Services: []Service{},
+		Name: f.Name, Revision: goal.Number, Rollout: overview.Reword(f.Summary(), f.Name), Nodes: []string{}, Services: []Service{},
 		Data: append([]Data{}, f.data...), Problems: []string{}, Notes: append([]string{}, f.warnings...),
 	}
 	for _, m := range f.Members {
@@ -55,11 +56,11 @@ func judge(f facts) Application {
 }
 
 func (a *Application) problemf(format string, args ...any) {
-	a.Problems = append(a.Problems, Reword(fmt.Sprintf(format, args...), a.Name))
+	a.Problems = append(a.Problems, overview.Reword(fmt.Sprintf(format, args...), a.Name))
 }
 
 func (a *Application) notef(format string, args ...any) {
-	a.Notes = append(a.Notes, Reword(fmt.Sprintf(format, args...), a.Name))
+	a.Notes = append(a.Notes, overview.Reword(fmt.Sprintf(format, args...), a.Name))
 }
 
 func (f facts) problemsOf(node string) []string {

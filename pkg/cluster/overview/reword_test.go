@@ -1,4 +1,4 @@
-package appstatus
+package overview
 
 import (
 	"cmp"

@@ -1,10 +1,12 @@
-package appstatus
+package overview
 
 import (
 	"regexp"
 	"slices"
 	"strings"
 	"sync"
+
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 )
 
 var groupCommand = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`'nodectl group \w[^']*'`) })
@@ -39,4 +41,20 @@ func rewordCommand(quoted string) string {
 		verb += " -p " + strings.Join(operands, " ")
 	}
 	return "'appctl " + verb + "'"
+}
+
+// reworded leaves a problem as it is unless it is about an application.
+func (p Problem) reworded(groups []rollout.Status) Problem {
+	_, subject, _ := strings.Cut(p.Topic, " ")
+	for _, g := range groups {
+		for _, s := range slices.Concat(g.Target.Services, g.Stable.Services) {
+			isContainer := strings.TrimRight(subject, "0123456789") == g.Name+"-"+s.Name+"-"
+			if p.Group == g.Name || subject == g.Name+"/"+s.Name || isContainer {
+				p.Text = Reword(p.Text, g.Name)
+				p.Next = strings.Trim(Reword("'"+p.Next+"'", g.Name), "'")
+				return p
+			}
+		}
+	}
+	return p
 }
