@@ -96,6 +96,9 @@ func (d *draft) warnIgnored() error {
 	policy := d.project.Services[d.Name].PullPolicy
 	refreshes := slices.Contains([]string{"daily", "weekly", types.PullPolicyRefresh}, policy) || strings.HasPrefix(policy, "every_")
 	ignored(refreshes, "pull_policy", "each deploy resolves the tag, and x-corebox.auto-update does so on a schedule")
+	if deploy := d.project.Services[d.Name].Deploy; deploy != nil {
+		ignored(deploy.Mode != "" && deploy.Mode != "global", "deploy.mode", "only global has one")
+	}
 	ignored(c.CPUCount != 0, "cpu_count", "it is for Windows; use cpus")
 	ignored(c.CPUPercent != 0, "cpu_percent", "it is for Windows; use cpus")
 	if c.Deploy == nil {

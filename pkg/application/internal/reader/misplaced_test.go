@@ -33,15 +33,17 @@ func TestKeysThatAreNotObeyedAreNamed(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "compose.yaml")
 	require.NoError(t, os.WriteFile(file, []byte(`
 services:
+  agent: {image: a, deploy: {mode: global}}
   web:
     image: a
     pull_policy: daily
     cpu_count: 2
-    deploy: {update_config: {delay: 5s}, restart_policy: {delay: 5s}, resources: {reservations: {cpus: "1"}}}`), 0o600))
+    deploy: {mode: replicated-job, update_config: {delay: 5s}, restart_policy: {delay: 5s}, resources: {reservations: {cpus: "1"}}}`), 0o600))
 	r := testReader(t, project.LoadRequest{Files: []string{file}})
 	_, err := r.read(t.Context())
 	require.NoError(t, err)
-	for _, key := range []string{"pull_policy", "cpu_count", "deploy.update_config.delay", "deploy.restart_policy.delay", "deploy.resources.reservations.cpus"} {
+	require.NotContains(t, strings.Join(r.warnings, "\n"), "service agent")
+	for _, key := range []string{"deploy.mode", "pull_policy", "cpu_count", "deploy.update_config.delay", "deploy.restart_policy.delay", "deploy.resources.reservations.cpus"} {
 		require.Contains(t, strings.Join(r.warnings, "\n"), "service web: "+key)
 	}
 }

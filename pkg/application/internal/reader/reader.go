@@ -274,6 +274,7 @@ func (r *reader) warnUnsupported(found []api.UnsupportedAttribute) {
 	for _, a := range found {
 		switch {
 		case a.Path == "deploy.placement": // see placement
+		case a.Path == "deploy.mode": // see warnIgnored
 		case a.Path == "deploy.update_config": // see warnOfUpdateConfig
 		case strings.HasPrefix(a.Path, "storage_opt."): // Compose passes it on, and the engine refuses what it does not know
 		case a.Service != "":
