@@ -197,3 +197,16 @@ func (c *Catalog) urlsOf(s project.Service, nodes []string) (urls []string) {
 	}
 	return urls
 }
+
+func jobsAndLocksOf(services []project.Service) (jobs []string, locks map[string]string) {
+	locks = map[string]string{}
+	for _, s := range services {
+		if s.Tasks().Job != nil {
+			jobs = append(jobs, s.Name)
+		}
+		if s.Lock != nil {
+			locks[s.Name] = s.Lock.Name
+		}
+	}
+	return jobs, locks
+}

@@ -73,6 +73,7 @@ func (c *Catalog) Place(ctx context.Context, d Draft) (Draft, error) {
 	}
 	m.Homes, d.Services = pl.Homes, nil
 	d.Stopped, d.Routes = stoppedOf(pl.Services), routesOf(pl.Services)
+	d.Jobs, d.Locks = jobsAndLocksOf(pl.Services)
 	for _, e := range m.Services {
 		d.Services = append(d.Services, e.Placement)
 	}

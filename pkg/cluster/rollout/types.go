@@ -29,6 +29,9 @@ type Revision struct {
 	Services []project.Placement `json:"services,omitempty"`
 	// Stopped names those that an operator has stopped. Their nodes know that from their parts.
 	Stopped []string `json:"stopped,omitempty"`
+	// Jobs names those that have a schedule, and Locks has the lock of each that has standbys. Both are for readers, who get no parts.
+	Jobs  []string          `json:"jobs,omitempty"`
+	Locks map[string]string `json:"locks,omitempty"`
 	// Routes are the names that the proxy for HTTPS serves.
 	Routes []project.Route `json:"routes,omitempty"`
 }

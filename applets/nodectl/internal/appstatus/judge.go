@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/cluster/discovery"
 	"github.com/corebox-os/corebox/pkg/cluster/group"
 	"github.com/corebox-os/corebox/pkg/cluster/overview"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
@@ -20,6 +21,7 @@ type facts struct {
 	proxy     group.Proxy
 	nodes     map[string]registry.Entry
 	placed    map[string][]string // the nodes of each service
+	locks     []discovery.Candidate
 
 	// The rest needs an operator, or a deployer of the application.
 	plans    []group.ServicePlan
@@ -174,10 +176,20 @@ func (f facts) instance(s Service, node string) (i Instance, problem string) {
 		i.State, problem = starting, "has not been created"
 	case isInDoubt, !f.hasQuorum, !isCurrent, slices.Contains(f.silent, node):
 		i.State, problem = unknown, "is not known to work; see 'nodectl nodes'"
+	case slices.Contains(f.Goal().Jobs, s.Name):
+		i.State = scheduled
+	case f.standsBy(s.Name, node):
+		i.State = standby
 	default:
 		i.State = running
 	}
 	return i, problem
+}
+
+func (f facts) standsBy(service, node string) bool {
+	lock, hasStandbys := f.Goal().Locks[service]
+	isActive := slices.ContainsFunc(f.locks, func(c discovery.Candidate) bool { return c.Lock == lock && c.Node == node && c.State == "active" })
+	return hasStandbys && !isActive
 }
 
 // reportedOf finds a service among a node's problems. isInDoubt says that another might be about it: one of

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/pkg/cluster/discovery"
 	"github.com/corebox-os/corebox/pkg/cluster/group"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 )
@@ -61,4 +62,20 @@ func TestABackupIsNotOverstated(t *testing.T) {
 	}
 	require.Equal(t, "only what the dump has: 2001-09-09 01:46 UTC, restored; the last run has failed; suspended", of("uploads"))
 	require.Equal(t, "none", of("cache"))
+}
+
+func TestAReaderSeesJobsAndStandbys(t *testing.T) {
+	up := registry.Entry{Status: new(registry.Status)}
+	f := facts{
+		hasQuorum: true, placed: map[string][]string{"report": {"n1"}, "web": {"n1", "n2"}}, nodes: map[string]registry.Entry{"n1": up, "n2": up},
+		locks: []discovery.Candidate{{Lock: "other", Node: "n1", State: "active"}, {Lock: "front", Node: "n2", State: "active"}},
+	}
+	const status = `{"name": "shop", "phase": "done", "nodes": [{"node": "n1", "state": "current"}, {"node": "n2", "state": "current"}],
+		"target": {"digest": "d", "services": [{"name": "report"}, {"name": "web"}], "jobs": ["report"], "locks": {"web": "front"}}}`
+	require.NoError(t, json.Unmarshal([]byte(status), &f.Status))
+	app := judge(f)
+	require.Equal(t, scheduled, app.Services[0].State)
+	require.Equal(t, []Instance{{Node: "n1", State: standby}, {Node: "n2", State: running}}, app.Services[1].Instances)
+	f.locks = nil
+	require.Equal(t, failing, judge(f).State)
 }

@@ -12,6 +12,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/applets/nodectl/internal/fanout"
+	"github.com/corebox-os/corebox/pkg/cluster/discovery"
 	"github.com/corebox-os/corebox/pkg/cluster/group"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
@@ -103,6 +104,13 @@ func (r *Reader) readStore(ctx context.Context, name string) (all []facts, err e
 	if err != nil {
 		return nil, err
 	}
+	var locks []discovery.Candidate
+	if hasQuorum {
+		locks, err = discovery.Candidates(ctx, r.Store)
+	}
+	if err != nil {
+		return nil, err
+	}
 	nodes := map[string]registry.Entry{}
 	for _, e := range entries {
 		nodes[e.Name] = e
@@ -110,7 +118,7 @@ func (r *Reader) readStore(ctx context.Context, name string) (all []facts, err e
 	for _, s := range statuses {
 		isApplication := len(s.Target.Services)+len(s.Stable.Services) > 0
 		if isApplication && (name == "" || s.Name == name) {
-			all = append(all, facts{Status: s, hasQuorum: hasQuorum, now: time.Now(), proxy: proxy, nodes: nodes, placed: group.NodesOfServices(s.Goal(), entries)})
+			all = append(all, facts{Status: s, hasQuorum: hasQuorum, now: time.Now(), proxy: proxy, nodes: nodes, locks: locks, placed: group.NodesOfServices(s.Goal(), entries)})
 		}
 	}
 	return all, nil
