@@ -45,7 +45,7 @@ func (a *appVerbs) storageCommands(groups *ucli.Command) []*ucli.Command {
 			Flags: []ucli.Flag{
 				&ucli.BoolFlag{Name: "all", Aliases: []string{"a"}, Usage: "those of all applications"},
 				&ucli.BoolFlag{Name: "delete", Usage: "delete them for good"},
-				&ucli.BoolFlag{Name: "copies", Usage: "with --delete: also the copies that 'restore --undo' can still bring back"},
+				&ucli.BoolFlag{Name: "copies", Usage: "with --delete: also the copies that restores and moves have left"},
 				&ucli.StringSliceFlag{Name: "node", Usage: "only on the node `NAME`; may be repeated"},
 				yesFlag(), formatFlag(), timeoutFlag(5 * time.Minute),
 			},
@@ -129,6 +129,9 @@ func (a *appVerbs) leftovers(ctx *ucli.Context) error {
 		},
 		End: func(node string, err error) { ends.end(node, appstatus.Explain(err)) },
 	})
+	if err := withStore(ctx, func(store *clientv3.Client) error { return markLeftBehind(ctx, store, found) }); err != nil {
+		return err
+	}
 	slices.SortStableFunc(found, func(x, y appstatus.Data) int {
 		return cmp.Or(cmp.Compare(x.Group, y.Group), cmp.Compare(x.Node, y.Node))
 	})
@@ -152,13 +155,26 @@ func (a *appVerbs) leftovers(ctx *ucli.Context) error {
 	return a.deleteLeftovers(ctx.Context, request, nodes, found)
 }
 
+// markLeftBehind adds what no node knows of its own leftovers.
+func markLeftBehind(ctx *ucli.Context, store *clientv3.Client, leftovers []appstatus.Data) error {
+	list := group.List
+	if ctx.Bool("delete") {
+		list = group.ListCurrent
+	}
+	statuses, err := list(ctx.Context, store)
+	for i, d := range leftovers {
+		leftovers[i].Displaced = d.Displaced || slices.ContainsFunc(statuses, d.IsLeftBehind)
+	}
+	return explainStore(ctx, err)
+}
+
 // whyKept returns "" for a leftover that --delete takes.
 func whyKept(ctx *ucli.Context, d appstatus.Data) string {
 	switch {
 	case d.External:
 		return "--delete leaves it; it is at " + d.Path
 	case d.Displaced && !ctx.Bool("copies"):
-		return "'restore --undo' may need it; --delete takes it only with --copies"
+		return "it may have what the data in use lacks; --delete takes it only with --copies"
 	}
 	return ""
 }

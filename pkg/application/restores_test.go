@@ -175,6 +175,7 @@ services:
 	n.refuses(restore+"--to n2", "is in a directory of n1")
 	n.says(restore + "--to n2 --snapshot " + n.snapshots("db")[0].ID)
 	require.Equal(t, "saved", other.inside("db", "cat /data/rows"))
+	n.says("appctl leftovers -p shop --delete --yes", "only with --copies")
 	n.says(restore + "--undo")
 	require.Equal(t, "later", n.inside("db", "cat /data/rows"))
 	other.runs("")

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/cluster/group"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 	"github.com/corebox-os/corebox/pkg/size"
 )
 
@@ -74,6 +75,17 @@ func (d Data) Size() string {
 		return "over " + size.Human(d.Bytes)
 	}
 	return size.Human(d.Bytes)
+}
+
+// IsLeftBehind reports whether its service now has its data on another node. After a restore, that data is the older one.
+func (d Data) IsLeftBehind(s rollout.Status) bool {
+	for _, p := range s.Goal().Services {
+		isElsewhere := p.Home.Node != "" && p.Home.Node != d.Node
+		if s.Name == d.Group && isElsewhere && slices.Contains(d.Services, p.Name) {
+			return true
+		}
+	}
+	return false
 }
 
 // IsIdle reports whether a service is not meant to have a running container.

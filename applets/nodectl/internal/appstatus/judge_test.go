@@ -79,3 +79,15 @@ func TestAReaderSeesJobsAndStandbys(t *testing.T) {
 	f.locks = nil
 	require.Equal(t, failing, judge(f).State)
 }
+
+func TestWhichDataIsLeftBehind(t *testing.T) {
+	var f facts
+	require.NoError(t, json.Unmarshal([]byte(`{"name": "shop", "target": {"services": [{"name": "db", "home": {"node": "n2"}}]}}`), &f.Status))
+	isLeftBehind := func(node, application, service string) bool {
+		return Data{node, group.Stored{Group: application, Services: []string{service}}}.IsLeftBehind(f.Status)
+	}
+	require.True(t, isLeftBehind("n1", "shop", "db"))
+	require.False(t, isLeftBehind("n2", "shop", "db"))
+	require.False(t, isLeftBehind("n1", "shop", "removed"))
+	require.False(t, isLeftBehind("n1", "blog", "db"))
+}
