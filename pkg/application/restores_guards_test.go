@@ -62,7 +62,8 @@ services:
     <<: [{`+politely+`}, *app]
     environment: [WORD=honest]
     volumes: [/data]
-    x-corebox: {backup: {`+v.settings("db")+`, dump: echo rows, restore: tee /data/rows, trial: off}}`))
+    x-corebox: {backup: {`+v.settings("db")+`, dump: cat /data/rows, restore: tee /data/rows, trial: off}}`))
+	n.inside("db", "echo rows >/data/rows")
 	n.says(backUp)
 	first := n.snapshots("db")[0]
 	forge := func(edit string) {

@@ -30,7 +30,7 @@ type Snapshot struct {
 
 	Bytes    int64  `json:"bytes,omitempty"`    // of its data
 	Revision int    `json:"revision,omitempty"` // that has written it
-	Trial    string `json:"trial,omitempty"`    // restored, verified, failed or altered, if it had one
+	Trial    string `json:"trial,omitempty"`    // restored, verified, empty, failed or altered, if it had one
 }
 
 // planFor takes a draft without a text for the revision in effect. Without names, it returns all services that have backups.
@@ -173,6 +173,9 @@ func describeSnapshot(s transfer.Snapshot) string {
 	}
 	if s.Trial() == transfer.Failed {
 		details = append(details, "it has failed its trial")
+	}
+	if s.Trial() == transfer.Empty {
+		details = append(details, "its dump looks empty")
 	}
 	return fmt.Sprintf("snapshot %.8s (%s)", s.ID, strings.Join(details, ", "))
 }

@@ -47,7 +47,7 @@ services:
         repository: /var/backups/db
         password: hunter2-of-restic
         schedule: "0 0 29 2 *"
-        dump: test ! -e /broken && echo rows
+        dump: test ! -e /broken && cat /data/rows
         restore: cat >/data/rows
 `
 
@@ -86,7 +86,7 @@ func TestNotifications(t *testing.T) {
 		first.Run("docker exec shop-db-1 touch /broken")
 		o.fail("dump", "group", "backup", "shop", "db")
 		phone.expect("^PROBLEM node1: backup shop/db: .*\nNext: appctl status -p shop$")
-		first.Run("docker exec shop-db-1 rm /broken")
+		first.Run("docker exec shop-db-1 sh -c 'rm /broken; echo rows >/data/rows'")
 		o.succeed("group", "backup", "shop", "db")
 		phone.expect("^RESOLVED node1: backup shop/db$")
 		o.Boot()

@@ -128,7 +128,7 @@ func (r *recorder) operation(j state.Journal) *operation {
 
 func (r *recorder) arrivals() []arrival {
 	dir := observe.RealPath(r.swap().Path)
-	l := location{transfer.Mount{Service: "db", Target: "/data"}, spec.Place{Target: "/data", Source: dir, Location: dir, Path: dir}}
+	l := location{Mount: transfer.Mount{Service: "db", Target: "/data"}, place: spec.Place{Target: "/data", Source: dir, Location: dir, Path: dir}}
 	return []arrival{{l, r.swap().Staged}}
 }
 
