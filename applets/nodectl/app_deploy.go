@@ -80,9 +80,14 @@ func (a *appVerbs) deploy(ctx *ucli.Context, store *clientv3.Client, from drafte
 	if err != nil {
 		return err
 	}
-	risk, err := a.present(ctx, c, d)
-	if err != nil || ctx.Bool("dry-run") {
+	risk, err := a.present(ctx, store, c, d)
+	switch {
+	case err != nil:
 		return err
+	case ctx.Bool("dry-run") && c.InEffect(d.Group).Digest == "":
+		return a.backUpBefore(ctx, store, c, d) // with no service to back up, it only says what the deploy would
+	case ctx.Bool("dry-run"):
+		return nil
 	}
 	if err := a.agree(ctx, risk); err != nil {
 		return err
@@ -94,7 +99,7 @@ func (a *appVerbs) deploy(ctx *ucli.Context, store *clientv3.Client, from drafte
 }
 
 // present prints a plan, and returns why a script has to agree to it, or "".
-func (a *appVerbs) present(ctx *ucli.Context, c *group.Catalog, d group.Draft) (risk string, err error) {
+func (a *appVerbs) present(ctx *ucli.Context, store *clientv3.Client, c *group.Catalog, d group.Draft) (risk string, err error) {
 	p, err := c.Plan(ctx.Context, d)
 	if err != nil {
 		return "", err
@@ -126,7 +131,11 @@ func (a *appVerbs) present(ctx *ucli.Context, c *group.Catalog, d group.Draft) (
 		isIrreversible = isIrreversible || slices.Contains(s.Changes, "runs") || len(s.Data) > 0 && slices.Contains(s.Changes, "image")
 	}
 	isReturning := d.Number > 1 && c.InEffect(d.Group).Digest == ""
-	err = a.foreseeSteps(ctx.Context, c, d, func(s serviceStep) bool {
+	lines, err := a.askForPlans(ctx.Context, c, d)
+	if err != nil {
+		return "", err
+	}
+	err = a.printLines(d.Group, lines, func(s serviceStep) bool {
 		isIrreversible = isIrreversible || s.Irreversible != ""
 		for _, data := range s.Data {
 			if isReturning && !data.Written {
@@ -135,6 +144,11 @@ func (a *appVerbs) present(ctx *ucli.Context, c *group.Catalog, d group.Draft) (
 		}
 		return s.Action != "keep"
 	})
+	for _, line := range lines {
+		if d.Text != nil && line.Step.lacksData() {
+			a.transfers(ctx, store, c).OfferRestore(ctx.Context, d, line.Service, line.Node)
+		}
+	}
 	if isIrreversible {
 		a.warnOfUnsaved(ctx, c)
 	}
@@ -264,7 +278,7 @@ func (a *appVerbs) remove(ctx *ucli.Context, store *clientv3.Client, c *group.Ca
 	if err != nil {
 		return err
 	}
-	if _, err := a.present(ctx, c, d); err != nil {
+	if _, err := a.present(ctx, store, c, d); err != nil {
 		return err
 	}
 	if err := a.agree(ctx, "removes the application "+name); err != nil {

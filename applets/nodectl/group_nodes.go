@@ -53,6 +53,12 @@ type serviceStep struct {
 	Data         []stepData `json:"data,omitempty"`
 }
 
+// lacksData reports whether the service has volumes or directories, and has written to none.
+func (s serviceStep) lacksData() bool {
+	own := slices.DeleteFunc(slices.Clone(s.Data), func(d stepData) bool { return d.ReadOnly })
+	return len(own) > 0 && !slices.ContainsFunc(own, func(d stepData) bool { return d.Written })
+}
+
 // stepData is a volume or a directory of a step's service.
 type stepData struct {
 	Name     string `json:"name"`

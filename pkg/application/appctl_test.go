@@ -242,3 +242,27 @@ services: {web: {image: 127.0.0.1:5000/app:1, command: "sh -c 'echo hello; exec 
 	require.NotContains(t, first.says("cd shop; appctl restore -y --to n1; appctl deploy; appctl exec db cat /rows/order", "paid"), "constraints")
 	first.runs("blog-web-1 shop-db-1 shop-web-1")
 }
+
+func TestADryRunOffersTheRestore(t *testing.T) {
+	t.Parallel()
+	v := newVault(t)
+	file := `
+x-corebox: {settle: 0s}
+services: {db: {image: 127.0.0.1:5000/app:1, ` + politely + `, volumes: ["rows:/rows"], x-corebox: {backup: {` + v.settings("db") + `}}}}
+volumes: {rows: {}}`
+	const dryRun, offer = "cd shop; appctl deploy --dry-run 2>&1", "run 'appctl restore -p shop' instead"
+	n := v.newLab().first
+	n.WriteFile("/shop/compose.yaml", file)
+	n.says("cd shop; appctl deploy; appctl backup")
+	require.NotContains(t, n.says(dryRun), offer, "its backup is empty too")
+	n.inside("db", "busybox seq 9999 >/rows/orders")
+	require.NotContains(t, n.says(backUp+"; "+dryRun), offer)
+	n.inside("db", "rm /rows/orders")
+	n.says(dryRun, offer)
+	n.says("appctl -p shop rm -y; "+dryRun, offer, "starts without a backup first")
+
+	n.PowerOff()
+	n = v.newLab().first
+	n.WriteFile("/shop/compose.yaml", file)
+	n.says(dryRun, offer)
+}

@@ -107,7 +107,7 @@ func TestOneCommandBringsAnApplicationBack(t *testing.T) {
 			n, doomed := l.first, l.join("--watcher")
 			d.push(n)
 			after := func(disaster string) string {
-				return strings.Replace(fromManual(t, `\| `+disaster+" \\| `(.*?)`"), "node3", "n1", 1) + " 2>&1"
+				return "cd shop; " + strings.Replace(fromManual(t, `\| `+disaster+" \\| `(.*?)`"), "node3", "n1", 1) + " --yes 2>&1"
 			}
 			order := func(at *node, id string) {
 				at.inside("web", d.client("app")+"'insert into orders values ("+id+")'; echo photo"+id+" >/uploads/"+id)
@@ -142,7 +142,7 @@ func TestOneCommandBringsAnApplicationBack(t *testing.T) {
 			next := newLab(t, "role=shop")
 			next.registry = l.registry
 			d.project(next.first, v, "", destructive)
-			t.Log(next.first.sh("cd shop; " + after("the loss of the cluster")))
+			t.Log(next.first.sh(after("the loss of the cluster")))
 			has(next.first, "1 2 3 photo2 photo3")
 		})
 	}

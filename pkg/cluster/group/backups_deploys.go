@@ -69,6 +69,28 @@ func (t Transfers) checkKeptData(ctx context.Context, d Draft) error {
 	return nil
 }
 
+// OfferRestore tells Warn if a service that has no data on its node has some in a backup. It is silent about a
+// repository that it cannot read: a new application has none yet, and TryRepositories reports the rest.
+func (t Transfers) OfferRestore(ctx context.Context, d Draft, service, node string) {
+	const emptyDirectory = 4096 // bytes
+	p, _, err := t.planFor(ctx, d, []string{service})
+	if err != nil || t.allowed != nil || slices.Contains(t.EmptyVolumes, service) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
+	defer cancel()
+	all, _ := t.list(ctx, p, service, node)
+	for _, s := range slices.Backward(transfer.Owner{Group: d.Group, Service: service}.Complete(all)) {
+		mounts := slices.DeleteFunc(slices.Clone(s.Paths), func(name string) bool { return !strings.HasPrefix(name, transfer.FilesPath) })
+		isMeasured := s.Tag(transfer.BytesTag) != "" // in blocks, as by no backup of release 0.5.0
+		if !isMeasured || s.Bytes() > int64(emptyDirectory*len(mounts)) {
+			const format = "service %s has written no data on %s, but has the %s; if its data is gone, run 'nodectl group restore %s' instead"
+			t.warn(d.Group, []string{fmt.Sprintf(format, service, node, describeSnapshot(s), d.Group)})
+			return
+		}
+	}
+}
+
 func isSameCode(a, b project.Service) bool {
 	return a.ImageDigest() == b.ImageDigest() && a.Summary().Digest == b.Summary().Digest
 }
