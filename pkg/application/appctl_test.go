@@ -260,9 +260,5 @@ volumes: {rows: {}}`
 	n.inside("db", "rm /rows/orders")
 	n.says(dryRun, offer)
 	n.says("appctl -p shop rm -y; "+dryRun, offer, "starts without a backup first")
-
-	n.PowerOff()
-	n = v.newLab().first
-	n.WriteFile("/shop/compose.yaml", file)
-	n.says(dryRun, offer)
+	n.says("appctl -p shop leftovers --delete -y; "+dryRun, offer)
 }

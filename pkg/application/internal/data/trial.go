@@ -169,6 +169,9 @@ func (b *backup) tryDump(ctx context.Context, dir string) error {
 	var arrivals []arrival
 	for i, target := range writableDirs(facts.Services[0]) {
 		m, _ := facts.Services[0].MountAt(target)
+		if at := slices.IndexFunc(b.data, func(l location) bool { return l.Target == target }); at >= 0 {
+			m.Place = b.data[at].place // the definition does not say where an anonymous volume is
+		}
 		arrivals = append(arrivals, arrival{location{Mount: transfer.Mount{Target: target}, place: m.Place}, filepath.Join(dir, strconv.Itoa(i))})
 	}
 	loaded, _, err := b.loadDump(ctx, b.snapshot, dir, setup{arrivals: arrivals, isTrial: true})
