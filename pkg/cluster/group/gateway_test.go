@@ -200,3 +200,14 @@ func TestWhichTransactionsADeployerRelays(t *testing.T) {
 		}
 	}
 }
+
+func TestADeployerOfRelease050MayDropJobsAndLocks(t *testing.T) {
+	who := gateway.Deployer{Name: "ci", Limits: limits()}
+	kept := rollout.Revision{Number: 1, Author: who.Name, Parallel: 1, Timeout: time.Minute}
+	stored, added := kept, kept
+	stored.Jobs, stored.Locks, added.Number = []string{"report"}, map[string]string{"web": "front"}, 2
+	old, next := rollout.Group{Revisions: []rollout.Revision{stored}}, rollout.Group{Revisions: []rollout.Revision{kept, added}}
+	if err := who.CheckRevisions("web", old, next, rollout.Rollout{Stable: stored}); err != nil {
+		t.Error(err)
+	}
+}
