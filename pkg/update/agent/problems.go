@@ -33,6 +33,8 @@ type lag struct {
 	gauges
 	checkErr  error
 	installed time.Time // of the running version; zero if that is unknown
+	kept      string    // the last version that has passed the health gate
+	failed    []string  // newer ones that have not
 }
 
 // problems returns control.Status.Problems. They leave the node, so they lack the reasons that may
@@ -46,10 +48,8 @@ func (l lag) problems(now time.Time) map[string]string {
 	} else if l.status.Error != "" {
 		problems["updater"] = "it has an error" + see
 	}
-	failed := maps.Clone(l.status.Rejected)
-	maps.DeleteFunc(failed, func(_, reason string) bool { return strings.HasPrefix(reason, wentBackTo) })
-	for version := range failed {
-		problems["update to "+version] = "that version has failed, and the node fell back to " + l.status.Running.Version + see
+	for _, version := range l.failed {
+		problems["update to "+version] = "that version has failed, and the node fell back to " + l.kept + see
 	}
 	hasStalled := slices.ContainsFunc([]plan.Cause{plan.ForLock, plan.ForHook, plan.ForRetry, plan.ForBoot}, func(cause plan.Cause) bool {
 		return l.waits.total(cause, now) > maxStall
@@ -70,6 +70,36 @@ func (l lag) problems(now time.Time) map[string]string {
 		problems["old release"] = l.status.Running.Version + " is over 60 days old" + advice
 	}
 	return problems
+}
+
+// failures returns lag.kept and lag.failed. A failure ends only when a version at least as new has PASSED the health gate.
+func (a *agent) failures() (kept string, failed []string) {
+	kept = a.slots.Running.Version
+	if a.record.Update != nil {
+		kept = a.record.Update.From
+	}
+	reasons := map[string]string{}
+	maps.Copy(reasons, a.record.Rejected)
+	maps.Copy(reasons, a.rejected())
+	for version, reason := range reasons {
+		if esp.CompareVersions(version, kept) > 0 && !strings.HasPrefix(reason, wentBackTo) && !a.wasSuperseded(version) {
+			failed = append(failed, version)
+		}
+	}
+	return kept, failed
+}
+
+// wasSuperseded reports whether a newer version has passed since this one last failed.
+func (a *agent) wasSuperseded(version string) bool {
+	for _, event := range slices.Backward(a.record.History) {
+		switch {
+		case event.Kind == "failed" && event.Version == version:
+			return false
+		case event.Kind == "completed" && esp.CompareVersions(event.Version, version) > 0:
+			return true
+		}
+	}
+	return false
 }
 
 // installed returns when the node FIRST got a version, so going back to it does not make it new.

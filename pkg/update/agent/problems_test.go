@@ -38,13 +38,34 @@ func TestProblemsQuoteNoSecret(t *testing.T) {
 	for topic, l := range map[string]lag{
 		"update check": {checkErr: errors.New("cannot get https://a:hunter2@example.com/hunter2")},
 		"updater":      {status: control.Status{Error: "a hook said hunter2"}},
-		"update to 2":  {status: control.Status{Rejected: map[string]string{"2": "a check said hunter2", "3": wentBackTo + "1"}}},
+		"update to 2":  {status: control.Status{Rejected: map[string]string{"2": "a check said hunter2"}}, failed: []string{"2"}},
 	} {
 		problems := l.problems(time.Now())
 		require.Len(t, problems, 1)
 		require.Contains(t, problems[topic], "'updatectl status'")
 		require.NotContains(t, problems[topic], "hunter2")
 	}
+}
+
+func TestAFailureLastsUntilAVersionPasses(t *testing.T) {
+	a := &agent{}
+	failures := func() string { return fmt.Sprint(a.failures()) }
+	failure := control.Event{Kind: "failed", Version: "3"}
+	a.record.Rejected = map[string]string{"3": "boxd failed"}
+	a.record.History = []control.Event{failure}
+	a.record.Update = &update{From: "2"}
+	for _, running := range []string{"2", "3", "4"} {
+		a.slots.Running.Version = running
+		require.Equal(t, "2[3]", failures(), "during an update, on %s", running)
+	}
+	a.record.Update = nil
+	a.record.History = append(a.record.History, control.Event{Kind: "completed", Version: "4"})
+	require.Equal(t, "4[]", failures())
+	a.slots.Running.Version = "2"
+	a.record.Rejected["4"] = wentBackTo + "2"
+	require.Equal(t, "2[]", failures(), "after a rollback")
+	a.record.History = append(a.record.History, failure)
+	require.Equal(t, "2[3]", failures(), "after another failure")
 }
 
 func TestAVersionIsAsOldAsItsInstallation(t *testing.T) {

@@ -124,7 +124,9 @@ func (a *agent) publish(step plan.Step) {
 		}
 	}
 	a.postGauges(step)
-	s.Problems = lag{status: s, gauges: a.board.readGauges(), checkErr: a.checks.err, installed: a.installed(s.Running.Version)}.problems(time.Now())
+	l := lag{status: s, gauges: a.board.readGauges(), checkErr: a.checks.err, installed: a.installed(s.Running.Version)}
+	l.kept, l.failed = a.failures()
+	s.Problems = l.problems(time.Now())
 	a.board.post(s, slices.Clone(a.record.History))
 }
 
