@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/applets/nodectl/internal/slotdir"
+	"github.com/corebox-os/corebox/pkg/update/control"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
 )
 
@@ -19,6 +20,7 @@ const (
 	// maxStruggles is for how many polls a step may keep failing. The store may still be electing a leader.
 	maxStruggles = 10
 	leftRunning  = "the node keeps trying until you run 'sudo updatectl cancel' on it"
+	leftOnTrial  = "the node keeps that version or falls back by itself; repeat this command to see which"
 )
 
 // Options are those of the command.
@@ -135,12 +137,15 @@ func (o Options) take(ctx context.Context, t turn, bundles signer) (outcome, err
 }
 
 func (o Options) watch(ctx context.Context, t turn) (outcome, error) {
-	shown, struggles := "", 0
+	shown, struggles, advice := "", 0, leftRunning
 	for {
 		result, text := working, "waiting for it to respond again"
 		f, unreachable := t.node.observe(ctx)
 		if unreachable == nil {
 			result, text = judge(f.Status, t.target.Version)
+		}
+		if f.Status.State == control.Trial { // which cannot be cancelled
+			advice = leftOnTrial
 		}
 		if result == struggling {
 			struggles++
@@ -159,7 +164,7 @@ func (o Options) watch(ctx context.Context, t turn) (outcome, error) {
 		}
 		select {
 		case <-ctx.Done():
-			return failed, fmt.Errorf("%w (%s); %s", context.Cause(ctx), shown, leftRunning)
+			return failed, fmt.Errorf("%w (%s); %s", context.Cause(ctx), shown, advice)
 		case <-time.After(pollInterval):
 		}
 	}

@@ -127,6 +127,7 @@ func TestOneNodeHoldsUpTheOthers(t *testing.T) {
 		"pass --retry":                     running("1", rejected),
 		"needs an image for arm64/metal":   running("1", func(f *facts) { f.Status.Platform = "arm64/metal" }),
 		"within 1h0m0s (waiting: the lock": running("1", underWay(control.Waiting, "the lock is held")),
+		"falls back by itself":             running("2", underWay(control.Trial, "")),
 		"is halted; no further":            running("1", underWay(control.Waiting, "the rollout of 2 is halted")),
 		"no extension; the node keeps":     running("1", underWay(control.Rebooting, ""), broken),
 	} {
