@@ -36,7 +36,11 @@ func (s *session) showStatus(status control.Status) error {
 		return value
 	}
 	row("state", headline(status))
-	row("until", moment(status.Until))
+	if status.State == control.Trial {
+		row("falls back", moment(status.Until))
+	} else {
+		row("until", moment(status.Until))
+	}
 	row("error", status.Error)
 	if s.embedded {
 		row("daemon", "not running: nothing happens by itself")
@@ -90,6 +94,8 @@ func headline(s control.Status) string {
 	switch {
 	case s.State == control.Rebooting && s.Reason != "":
 		return s.Reason
+	case s.Manual:
+		return "manual: " + s.Reason
 	case s.Reason != "":
 		return fmt.Sprintf("%s: %s", s.State, s.Reason)
 	case s.Update != nil:

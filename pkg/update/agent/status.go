@@ -13,6 +13,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/update/bootdisk"
 	"github.com/corebox-os/corebox/pkg/update/control"
+	"github.com/corebox-os/corebox/pkg/update/gate"
 	"github.com/corebox-os/corebox/pkg/update/internal/lock"
 	"github.com/corebox-os/corebox/pkg/update/internal/plan"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
@@ -97,6 +98,7 @@ func (a *agent) publish(step plan.Step) {
 	if step.Action == plan.Wait || step.Cause != "" {
 		s.Reason, s.Until = printable(step.Reason), step.Until
 	}
+	a.explain(&s)
 	if ids := a.vulnerabilities(); len(ids) > 0 && s.State == control.Idle {
 		s.Reason = strings.TrimPrefix(s.Reason+"; the running version is vulnerable to "+strings.Join(ids, ", "), "; ")
 	}
@@ -128,6 +130,20 @@ func (a *agent) publish(step plan.Step) {
 	l.kept, l.failed = a.failures()
 	s.Problems = l.problems(time.Now())
 	a.board.post(s, slices.Clone(a.record.History))
+}
+
+// explain adds what the planner does not know of a state.
+func (a *agent) explain(s *control.Status) {
+	hasPublisher := len(a.config.Repositories) > 0 || a.config.TrustedRoot != ""
+	switch {
+	case s.State == control.Trial:
+		if p, found := gate.ReadProgress(a.Root); found {
+			s.Reason, s.Until = printable(p.Reason), p.Deadline.In(a.now().Location())
+		}
+	case s.State == control.Unconfigured && !hasPublisher && a.configErr == nil:
+		s.Manual = true
+		s.Reason = "updates come from 'nodectl upgrade' on a workstation, or from a bundle; /etc/corebox/update.conf names no repository"
+	}
 }
 
 func (a *agent) vulnerabilities() []string {

@@ -43,6 +43,8 @@ type Status struct {
 	Error  string    `json:"error,omitempty"`
 	// Failed says that the last step of an update failed, not just a check or a report.
 	Failed bool `json:"failed,omitempty"`
+	// Manual says that the state is Unconfigured by choice: the node has neither a repository nor a trusted root.
+	Manual bool `json:"manual,omitempty"`
 	// Problems say, by topic, why the node is falling behind. They contain no secret.
 	Problems map[string]string `json:"problems,omitempty"`
 

@@ -33,11 +33,14 @@ func (n Node) Pass(ctx context.Context, timeout time.Duration) error {
 	}
 	wait := newPatience(n.uptime(), timeout)
 	if t.awaitsBoot() {
+		n.reportProgress(t, verdict{Reason: "units are still starting, which 'systemctl list-jobs' shows"}, wait)
 		n.joinBoot(ctx, timeout)
 	}
+	n.reportProgress(t, verdict{Reason: "the checks are running"}, wait)
 	for pause := time.Second; ; pause = min(pause+time.Second, 10*time.Second) {
 		now := n.uptime()
 		v := n.compare(ctx, t, wait.overdue(now))
+		n.reportProgress(t, v, wait)
 		if v.passed() {
 			return nil
 		}

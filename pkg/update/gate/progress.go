@@ -1,0 +1,44 @@
+package gate
+
+import (
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/atomicfile"
+)
+
+const progressFile = "/run/corebox/trial-progress"
+
+// Progress is what the gate tells the updater while a new version is on trial.
+type Progress struct {
+	Reason   string    `json:"reason"`   // why the version has not passed yet
+	Deadline time.Time `json:"deadline"` // when the node falls back if that does not change
+}
+
+// ReadProgress reports false unless the gate of the host below root is waiting, or has given up.
+func ReadProgress(root string) (p Progress, found bool) {
+	text, err := os.ReadFile(filepath.Join(root, progressFile))
+	if err == nil {
+		err = json.Unmarshal(text, &p)
+	}
+	return p, err == nil
+}
+
+// reportProgress ignores failures, which must not decide a trial.
+func (n Node) reportProgress(t trial, v verdict, wait patience) {
+	if !t.newVersion {
+		return
+	}
+	if v.passed() {
+		_ = os.Remove(n.path(progressFile))
+		return
+	}
+	deadline := wait.deadline
+	if v.Outage || wait.extended {
+		deadline = wait.outageDeadline
+	}
+	text, _ := json.Marshal(Progress{Reason: v.Reason, Deadline: time.Now().Add(deadline - n.uptime()).Round(time.Second)})
+	_ = atomicfile.Write(n.path(progressFile), text, 0o644)
+}

@@ -1,0 +1,32 @@
+package gate
+
+import (
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/update/internal/lock"
+)
+
+func TestProgressNamesTheFailureAndTheDeadline(t *testing.T) {
+	for left, failure := range map[time.Duration]error{5 * time.Minute: errors.New("damaged"), 10 * time.Minute: lock.ErrOutage} {
+		synctest.Test(t, func(t *testing.T) {
+			h := newHost(t)
+			h.reboot(h.capture())
+			h.storeErr = failure
+			var p Progress
+			h.at(justBooted, func() {
+				p, _ = ReadProgress(h.root)
+				h.storeErr = nil
+			})
+			require.NoError(t, h.node().Pass(t.Context(), 5*time.Minute))
+			require.Equal(t, "kvd: "+failure.Error(), p.Reason)
+			require.Equal(t, left, time.Until(p.Deadline))
+			_, found := ReadProgress(h.root)
+			require.False(t, found, "after it has passed")
+		})
+	}
+}
