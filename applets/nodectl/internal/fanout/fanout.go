@@ -43,6 +43,16 @@ type Failure string
 
 func (f Failure) Error() string { return string(f) }
 
+// A Refusal is the reason that a node has given for not accepting a request.
+type Refusal string
+
+func (r Refusal) Error() string { return string(r) }
+
+// HasResponded reports whether an error comes from the node itself, which therefore is up.
+func HasResponded(err error) bool {
+	return errors.As(err, new(Failure)) || errors.As(err, new(Refusal))
+}
+
 // A Request is the same for every node.
 type Request struct {
 	Access local.Access      // an operator's
@@ -130,7 +140,7 @@ func open(ctx context.Context, r Request, n registry.Node) (io.ReadCloser, error
 	if response.StatusCode == http.StatusMisdirectedRequest {
 		return nil, ErrElsewhere
 	}
-	return nil, errors.New(string(bytes.TrimSpace(reason)))
+	return nil, Refusal(bytes.TrimSpace(reason))
 }
 
 // Transport connects to the ports of one node.

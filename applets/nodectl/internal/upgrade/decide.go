@@ -87,6 +87,8 @@ func judge(s control.Status, version string) (outcome, string) {
 	isUnderWay := s.Update != nil && s.Update.Version == version
 	reason, isRejected := s.Rejected[version]
 	switch {
+	case s.State == control.Trial && !s.Until.IsZero():
+		return working, fmt.Sprintf("checking the health of %s, which must pass by %s or the node falls back: %s", s.Running.Version, s.Until.Format("15:04 MST"), s.Reason)
 	case s.State == control.Trial:
 		return working, "checking the health of " + s.Running.Version
 	case !isUnderWay && s.Running.Version == version:

@@ -97,7 +97,7 @@ func (m *member) runScript(ctx context.Context, input []byte, script string, arg
 	var output, messages bytes.Buffer
 	_, err = stdcopy.StdCopy(&output, &messages, io.LimitReader(stream, 1<<20))
 	if !json.Valid(output.Bytes()) {
-		return nil, errors.Join(fmt.Errorf("cannot use the updater: %s", strings.TrimSpace(output.String()+" "+messages.String())), err)
+		return nil, errors.Join(fanout.Failure("cannot use the updater: "+strings.TrimSpace(output.String()+" "+messages.String())), err)
 	}
 	return output.Bytes(), nil
 }
@@ -152,11 +152,11 @@ func (m *member) openEngine(ctx context.Context, method, path string, header htt
 	request.Header = header
 	response, err := fanout.Transport(m.access, m.node).RoundTrip(request)
 	if err != nil {
-		return nil, fmt.Errorf("cannot reach its Docker API, which a release before 0.6.0 needs for an upgrade: %w", err)
+		return nil, fanout.Failure("cannot reach its Docker API, which a release before 0.6.0 needs for an upgrade: " + err.Error()) // its noded has responded
 	}
 	if response.StatusCode < http.StatusBadRequest {
 		return response.Body, nil
 	}
 	reason, _ := io.ReadAll(io.LimitReader(response.Body, 500)) // as much as there is
-	return nil, errors.Join(fmt.Errorf("its engine refuses the helper container: %s", bytes.TrimSpace(reason)), response.Body.Close())
+	return nil, errors.Join(fanout.Refusal("its engine refuses the helper container: "+string(bytes.TrimSpace(reason))), response.Body.Close())
 }

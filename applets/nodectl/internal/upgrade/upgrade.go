@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/corebox-os/corebox/applets/nodectl/internal/fanout"
 	"github.com/corebox-os/corebox/applets/nodectl/internal/slotdir"
 	"github.com/corebox-os/corebox/pkg/update/control"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
@@ -54,12 +55,28 @@ type turn struct {
 	target slotdir.Slot
 }
 
+// describe ends the line of the plan that begins with the version that the node runs.
+func (t turn) describe(s control.Status) string {
+	switch {
+	case t.action == leave:
+		return ", and is up to date"
+	case t.action == send:
+		return ", and gets " + t.target.Version
+	case s.State == control.Trial:
+		return " on trial"
+	}
+	return ", and its update to " + t.target.Version + " is under way"
+}
+
 // Run changes nothing unless every node responds and can take its release. It stops at the first failure.
 func Run(ctx context.Context, nodes []Node, o Options) error {
 	for _, n := range nodes {
 		defer n.cleanUp(context.WithoutCancel(ctx))
 	}
 	turns, err := o.plan(ctx, nodes)
+	if ctx.Err() != nil {
+		return errors.New("interrupted, and nothing was changed; you can repeat this command")
+	}
 	if err != nil || o.DryRun {
 		return err
 	}
@@ -67,6 +84,9 @@ func Run(ctx context.Context, nodes []Node, o Options) error {
 	waiting := 0
 	for _, t := range turns {
 		result, err := o.take(ctx, t, bundles)
+		if err != nil && ctx.Err() != nil {
+			return fmt.Errorf("interrupted; if %s has received %s, it goes on by itself, and falls back if that fails; repeat this command to follow it and to upgrade the rest", t.node.name(), t.target.Version)
+		}
 		if err != nil {
 			return fmt.Errorf("%s: %w; no further node was upgraded", t.node.name(), err)
 		}
@@ -85,6 +105,9 @@ func (o Options) plan(ctx context.Context, nodes []Node) ([]turn, error) {
 	exempt := 0
 	for _, n := range nodes {
 		f, err := n.observe(ctx)
+		if fanout.HasResponded(err) {
+			return nil, fmt.Errorf("cannot upgrade %s, so nothing was changed: %w; correct that, or choose other nodes with --node", n.name(), err)
+		}
 		if err != nil {
 			return nil, fmt.Errorf("cannot ask %s, so nothing was changed: %w; bring it back, or choose nodes with --node", n.name(), err)
 		}
@@ -102,11 +125,10 @@ func (o Options) plan(ctx context.Context, nodes []Node) ([]turn, error) {
 		if err != nil {
 			return nil, fmt.Errorf("cannot upgrade %s, so nothing was changed: %w", n.name(), err)
 		}
+		o.Say(state + t.describe(f.Status))
 		if t.action == leave {
-			o.Say(state + ", and is up to date")
 			continue
 		}
-		o.Say(state + ", and gets " + t.target.Version)
 		// A node that has begun may hold the lock, and one that has failed is the best test.
 		if _, hasFailed := f.Status.Rejected[t.target.Version]; hasFailed || f.Status.Update != nil {
 			begun = append(begun, t)
@@ -140,9 +162,11 @@ func (o Options) watch(ctx context.Context, t turn) (outcome, error) {
 	shown, struggles, advice := "", 0, leftRunning
 	for {
 		result, text := working, "waiting for it to respond again"
-		f, unreachable := t.node.observe(ctx)
-		if unreachable == nil {
+		f, err := t.node.observe(ctx)
+		if err == nil {
 			result, text = judge(f.Status, t.target.Version)
+		} else if fanout.HasResponded(err) {
+			text = "waiting: " + err.Error()
 		}
 		if f.Status.State == control.Trial { // which cannot be cancelled
 			advice = leftOnTrial

@@ -1,6 +1,7 @@
 package upgrade
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/applets/nodectl/internal/fanout"
 	"github.com/corebox-os/corebox/applets/nodectl/internal/slotdir"
 	"github.com/corebox-os/corebox/pkg/testbed/need"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk/disktest"
@@ -71,6 +73,7 @@ func TestDecide(t *testing.T) {
 type scripted struct {
 	states []facts
 	orders []order
+	err    error // instead of no response
 }
 
 func reports(states ...facts) *scripted { return &scripted{states: states} }
@@ -89,20 +92,26 @@ func (s *scripted) observe(context.Context) (facts, error) {
 		s.states = s.states[1:]
 	}
 	if f.Status.State == "" {
-		return f, errors.New("no route")
+		return f, cmp.Or(s.err, errors.New("no route"))
 	}
 	return f, nil
 }
 
 // upgradeTo2 returns the output, and the error as its last line.
-func upgradeTo2(t *testing.T, nodes ...Node) string {
+func upgradeTo2(t *testing.T, nodes ...Node) string { return interruptAfter(t, 24*time.Hour, nodes...) }
+
+func interruptAfter(t *testing.T, delay time.Duration, nodes ...Node) string {
 	dir := t.TempDir()
 	require.NoError(t, disktest.MakeSlot(dir, "2"))
 	source, err := slotdir.Find([]string{dir}, "", nil)
 	require.NoError(t, err)
 	var lines []string
 	o := Options{Source: source, Scratch: t.TempDir(), Timeout: time.Hour, Say: func(line string) { lines = append(lines, line) }}
-	synctest.Test(t, func(t *testing.T) { err = Run(t.Context(), nodes, o) })
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), delay)
+		defer cancel()
+		err = Run(ctx, nodes, o)
+	})
 	return fmt.Sprint(strings.Join(lines, "\n"), "\n", err)
 }
 
@@ -135,4 +144,25 @@ func TestOneNodeHoldsUpTheOthers(t *testing.T) {
 		require.Contains(t, upgradeTo2(t, other, reports(f)), want)
 		require.Empty(t, other.orders, want)
 	}
+}
+
+func TestANodeThatHasBegun(t *testing.T) {
+	trial := running("2", underWay(control.Trial, "check db: refused"))
+	trial.Status.Until = time.Date(2030, 1, 1, 3, 4, 0, 0, time.UTC)
+	require.Regexp(t, "^node: runs 2 on trial\n.*by 03:04 UTC or the node falls back: check db: refused\n", upgradeTo2(t, reports(trial)))
+	require.Contains(t, upgradeTo2(t, reports(running("1", underWay(control.Waiting, "")))), "runs 1, and its update to 2 is under way")
+}
+
+func TestANodeThatRespondsWithAnError(t *testing.T) {
+	require.Contains(t, upgradeTo2(t, reports(facts{})), "no route; bring it back")
+	for _, err := range []error{fanout.Failure("invalid"), fanout.Refusal("invalid")} {
+		require.Contains(t, upgradeTo2(t, &scripted{states: []facts{{}}, err: err}), "invalid; correct that")
+		later := &scripted{states: []facts{running("1", underWay(control.Waiting, "")), {}}, err: err}
+		require.Contains(t, upgradeTo2(t, later), "node: waiting: invalid")
+	}
+}
+
+func TestInterruption(t *testing.T) {
+	require.Regexp(t, "\ninterrupted, and nothing was changed.*repeat", interruptAfter(t, 0, reports(facts{})))
+	require.Regexp(t, "\ninterrupted; .*goes on by itself.*repeat", interruptAfter(t, time.Minute, reports(running("2", underWay(control.Trial, "")))))
 }
