@@ -115,7 +115,7 @@ func (c clusterVerbs) problems(ctx *ucli.Context) error {
 		c.note("no problems")
 	}
 	for _, p := range problems {
-		_, _ = fmt.Fprintf(c.Out, "%s\n  next: %s\n", oneLine(p.String()), oneLine(p.Next)) // Flush reports the error
+		_, _ = fmt.Fprintf(c.Out, "%s\n  next, on %s: %s\n", oneLine(p.String()), oneLine(p.Where), oneLine(p.Next)) // Flush reports the error
 	}
 	return errors.Join(err, c.Out.Flush())
 }

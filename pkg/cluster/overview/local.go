@@ -17,5 +17,5 @@ func LocalWarnings(ctx context.Context, root local.Root) []Problem {
 	texts := aging.Warnings(root, time.Now())
 	status, _ := control.Client{Socket: root.Path(control.Socket)}.Status(ctx) // updated may be off
 	maps.Copy(texts, status.Problems)
-	return warningsOf("this node", texts)
+	return locate(warningsOf("this node", texts))
 }

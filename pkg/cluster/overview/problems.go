@@ -21,7 +21,8 @@ type Problem struct {
 	Group string `json:"group,omitempty"`
 	Topic string `json:"topic"`
 	Text  string `json:"text"`
-	Next  string `json:"next"` // a command to type, on Node if that is up
+	Next  string `json:"next"`  // a command to type
+	Where string `json:"where"` // to type it: Node, "a replica" or "your workstation"
 	// Warning is set for what only ages. It makes no node unhealthy, and holds up nothing.
 	Warning bool `json:"warning,omitempty"`
 }
@@ -74,7 +75,7 @@ func (c Cluster) Problems(groups []rollout.Status) []Problem {
 	for i, p := range all {
 		all[i] = p.reworded(groups)
 	}
-	all = append(all, c.expiring...)
+	all = locate(append(all, c.expiring...))
 	warnings := slices.DeleteFunc(slices.Clone(all), func(p Problem) bool { return !p.Warning })
 	return append(slices.DeleteFunc(all, func(p Problem) bool { return p.Warning }), warnings...)
 }
@@ -106,6 +107,29 @@ func warningsOf(node string, texts map[string]string) (all []Problem) {
 
 var quotedCommand = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`'((?:sudo|df|\w+ctl) [^']*[^' ])'`) })
 
+// incompleteCommand matches one that has a placeholder, or lacks its operand.
+var incompleteCommand = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`\b(URL|NODE|NAME|FILE|LABELS|TOKEN|TIME|ADDRESS|VALUE|SERVICE)\b|^appctl status$| (set|remove|label|--keep-value)$`)
+})
+
+// clusterCommand matches those that take an operator's credentials, which root on most nodes lacks.
+var clusterCommand = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^appctl |^nodectl (credentials|demote|group|label|locks|logs|nodes|notify|ps|remove|restart|secret|ticket|upgrade)\b`)
+})
+
+// locate says where each next command belongs, and makes those for a node work for the user core.
+func locate(all []Problem) []Problem {
+	for i, p := range all {
+		command := strings.TrimPrefix(p.Next, "sudo ")
+		if clusterCommand().MatchString(command) {
+			all[i].Next, all[i].Where = command, "your workstation"
+		} else {
+			all[i].Next, all[i].Where = "sudo "+command, cmp.Or(p.Node, "a replica")
+		}
+	}
+	return all
+}
+
 // nextCommand prefers the last one in the problem's text, because a node's advice follows what it quotes.
 func nextCommand(topic, text string) string {
 	kind, name, _ := strings.Cut(topic, " ")
@@ -113,19 +137,23 @@ func nextCommand(topic, text string) string {
 		group, _, _ := strings.Cut(name, "/")
 		return "appctl status -p " + group
 	}
-	if matches := quotedCommand().FindAllStringSubmatch(text, -1); matches != nil {
-		return matches[len(matches)-1][1]
+	for _, match := range slices.Backward(quotedCommand().FindAllStringSubmatch(text, -1)) {
+		if !incompleteCommand().MatchString(match[1]) {
+			return match[1]
+		}
 	}
 	byKind := map[string]string{
-		"failed":   "sudo nodectl health",
-		"disk":     "df -h",
-		"firewall": "sudo nodectl firewall",
-		"lock":     "nodectl locks",
-		"replica":  "sudo journalctl -u kvd",
-		"store":    "sudo journalctl -u kvd",
-		"service":  "sudo nodectl services --local",
-		"template": "sudo nodectl services --local",
-		"workload": "nodectl ps --all",
+		"failed":        "sudo nodectl health",
+		"disk":          "df -h",
+		"firewall":      "sudo nodectl firewall",
+		"further":       "nodectl ps --all",
+		"notifications": "nodectl notify",
+		"lock":          "nodectl locks",
+		"replica":       "sudo journalctl -u kvd",
+		"store":         "sudo journalctl -u kvd",
+		"service":       "sudo nodectl services --local",
+		"template":      "sudo nodectl services --local",
+		"workload":      "nodectl ps --all",
 	}
 	return cmp.Or(byKind[kind], "sudo journalctl -u noded")
 }

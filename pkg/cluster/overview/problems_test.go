@@ -70,3 +70,22 @@ func TestProblemsOfApplicationsAdviseAppctl(t *testing.T) {
 		"run 'appctl restore -p shop --to NODE' => appctl status -p shop",
 	}, lines)
 }
+
+func TestNextCommandsWorkAsTyped(t *testing.T) {
+	for line, want := range map[string]string{
+		"service web: see 'nodectl services --local'":       "a: sudo nodectl services --local",
+		"store: see 'journalctl -u kvd'":                    "a: sudo journalctl -u kvd",
+		"failed: see 'sudo nodectl health'":                 "a: sudo nodectl health",
+		"store: run 'sudo nodectl demote NODE'":             "a: sudo journalctl -u kvd",
+		"store: run 'sudo nodectl remove b'":                "your workstation: nodectl remove b",
+		"workload x: see 'nodectl logs --unit x'":           "your workstation: nodectl logs --unit x",
+		"further jobs and backups: see 'appctl status'":     "your workstation: nodectl ps --all",
+		"notifications: run 'nodectl notify --webhook URL'": "your workstation: nodectl notify",
+	} {
+		entry := registry.Entry{Node: registry.Node{Name: "a"}, Status: &registry.Status{Problems: []string{line}}}
+		p := facts{quorum: true, entries: []registry.Entry{entry}}.cluster().Problems(nil)[0]
+		require.Equal(t, want, p.Where+": "+p.Next)
+	}
+	p := Cluster{}.Problems(nil)[0]
+	require.Equal(t, "a replica: sudo nodectl cluster", p.Where+": "+p.Next)
+}

@@ -85,7 +85,7 @@ func TestNotifications(t *testing.T) {
 	o.Step("a failed backup", func() {
 		first.Run("docker exec shop-db-1 touch /broken")
 		o.fail("dump", "group", "backup", "shop", "db")
-		phone.expect("^PROBLEM node1: backup shop/db: .*\nNext: appctl status -p shop$")
+		phone.expect("^PROBLEM node1: backup shop/db: .*\nNext, on your workstation: appctl status -p shop$")
 		first.Run("docker exec shop-db-1 sh -c 'rm /broken; echo rows >/data/rows'")
 		o.succeed("group", "backup", "shop", "db")
 		phone.expect("^RESOLVED node1: backup shop/db$")
@@ -94,7 +94,7 @@ func TestNotifications(t *testing.T) {
 	o.Step("an expired channel is listed everywhere, and holds up nothing", func() {
 		o.RenewChannel(time.Now().AddDate(0, 0, -30))
 		first.Run("! updatectl check")
-		phone.expect("^PROBLEM node1: warning: update check: .*expired.*\nNext: updatectl status$")
+		phone.expect("^PROBLEM node1: warning: update check: .*expired.*\nNext, on node1: sudo updatectl status$")
 		for _, command := range []string{"nodectl nodes", "nodectl health", "nodectl problems", "echo | sudo -u core sh -il"} {
 			second.Await("node1: warning: update check: ", command)
 		}
@@ -108,19 +108,19 @@ func TestNotifications(t *testing.T) {
 	})
 	o.Step("a crash loop", func() {
 		first.Run("docker exec shop-web-1 touch /crash")
-		phone.expect("^PROBLEM node1: workload shop-web-1: .*\nNext: .*logs.*$")
+		phone.expect("^PROBLEM node1: workload shop-web-1: .*\nNext, on your workstation: .*logs.*$")
 		deploy("3")
 		phone.expect("^RESOLVED node1: workload shop-web-1$")
 	})
 	o.Step("a filling disk", func() {
 		o.Host("sh", "-ec", `mount -o remount,size=$(($(df -k --output=used "$0" | tail -n 1) * 110 / 100))k "$0"`, second.Dir+"/var")
-		phone.expect("^PROBLEM node2: warning: disk /var: .*\nNext: sudo du .*$")
+		phone.expect("^PROBLEM node2: warning: disk /var: .*\nNext, on node2: sudo du .*$")
 		o.Host("mount", "-o", "remount,size=1g", second.Dir+"/var")
 		phone.expect("^RESOLVED node2: disk /var$")
 	})
 	o.Step("a dead node", func() {
 		second.CutPower()
-		phone.expect("^PROBLEM node2: down: .*\nNext: nodectl nodes$")
+		phone.expect("^PROBLEM node2: down: .*\nNext, on your workstation: nodectl nodes$")
 		o.Boot()
 		phone.expect("^RESOLVED node2: down$")
 	})

@@ -125,9 +125,9 @@ function groupCard(group) {
 
 export function problems({ problems }) {
   if (problems.length === 0) return [];
-  const line = ({ node, group, topic, text, next, warning }) =>
+  const line = ({ node, group, topic, text, next, where, warning }) =>
     html("p", { class: "reason" }, html("strong", { class: warning ? "warn" : "bad" }, `${group ?? node ?? "cluster"}: ${topic}`), " ", text,
-      text.includes(next) ? null : [" ", html("code", { class: "chip" }, next)]);
+      `. Next, on ${where}: `, html("code", { class: "chip" }, next));
   return [html("h2", {}, count(problems.length, "problem")), html("div", { class: "scroll" }, problems.slice(0, maxRows).map(line), beyond(problems, "problem"))];
 }
 

@@ -40,7 +40,7 @@ func (n news) message() (text string, part news) {
 	}
 	for _, isWarning := range []bool{false, true} {
 		for _, p := range n.begun {
-			if p.Warning == isWarning && fits("PROBLEM "+plain(p.String())+"\nNext: "+plain(p.Next)) {
+			if p.Warning == isWarning && fits("PROBLEM "+plain(p.String())+"\nNext, on "+plain(p.Where+": "+p.Next)) {
 				part.begun = append(part.begun, p)
 			}
 		}

@@ -110,7 +110,7 @@ func TestEachProblemArrivesOnce(t *testing.T) {
 	warning, _ := f.warnings.Load("a webhook")
 	require.Contains(t, fmt.Sprint(warning), "502")
 	f.status.Store(http.StatusOK)
-	require.Equal(t, []string{"PROBLEM b: warning: disk /var: full\nNext: df -h"}, f.pass(a, b))
+	require.Equal(t, []string{"PROBLEM b: warning: disk /var: full\nNext, on b: sudo df -h"}, f.pass(a, b))
 	warning, _ = f.warnings.Load("a webhook")
 	require.Nil(t, warning)
 
@@ -121,7 +121,7 @@ func TestEachProblemArrivesOnce(t *testing.T) {
 	f.put(layout.Live+"a", `{"notifies": true}`)
 	require.Empty(t, f.pass(f.replica("a"), b))
 	f.delete(layout.Live + "a")
-	require.Equal(t, []string{"PROBLEM a: down: it is off, or cut off from the store\nNext: nodectl nodes"}, f.pass(b))
+	require.Equal(t, []string{"PROBLEM a: down: it is off, or cut off from the store\nNext, on your workstation: nodectl nodes"}, f.pass(b))
 
 	t.Log("it returns with 0.5.0, and the store is full")
 	f.put(layout.Live+"a", `{}`)
