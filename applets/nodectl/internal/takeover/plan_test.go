@@ -33,7 +33,7 @@ func TestPlan(t *testing.T) {
 		change func()
 		want   string
 	}{
-		{func() {}, "sdb <nil>"},
+		{func() {}, "sdb <nil> []"},
 		{func() { i.Disk = "sda" }, "sda <nil>"},
 		{func() { i.Disk = "sdb1" }, "with --disk"},
 		{func() { i.Disk = "" }, "with --disk"},
@@ -62,6 +62,7 @@ func TestPlan(t *testing.T) {
 		{func() { f.Disks[0].HasCorebox = true }, "pass --replace"},
 		{func() { f.Disks[1].HasCorebox, i.Replace = true, true }, "sdb <nil>"},
 		{func() { f.Disks[0].HasCorebox, i.Replace = true, true }, "might boot"},
+		{func() { f.Disks[0].HasCorebox, f.Disks[1].HasCorebox, i.Replace = true, true, true }, "sdb <nil>"},
 		{func() { f.Disks[1].Sector = 4096 }, "switch the server to UEFI"},
 		{func() { f.Disks[1].Sector, f.UEFI = 4096, true }, "sdb <nil>"},
 		{func() { f.Disks[1].Drivers = []driver{{"r8169", ""}} }, "needs the driver r8169"},

@@ -47,6 +47,11 @@ func TestDecide(t *testing.T) {
 		{facts: running("1"), want: send},
 		{facts: running("2", func(f *facts) { f.CommandLine = "roothash=ab quiet" }), want: leave},
 		{facts: running("2", func(f *facts) { f.CommandLine = "roothash=abc" }), refusal: "another build"},
+		{facts: running("1", func(f *facts) { f.CommandLine = "roothash=abc" }), want: send},
+		{facts: running("1", waiting, func(f *facts) { f.Status.Update.Version = "1.5" }), want: send},
+		{facts: running("2", waiting), want: await},
+		{facts: running("1", waiting), options: Options{Retry: true}, want: send},
+		{facts: running("1", rejected, waiting), options: Options{Now: true}, want: send},
 		{facts: running("10"), refusal: "newer"},
 		{facts: running("1", func(f *facts) { f.Status.Pin = "1" }), refusal: "pinned"},
 		{facts: running("1", func(f *facts) { f.Status.Pin = "2" }), want: send},
@@ -65,8 +70,18 @@ func TestDecide(t *testing.T) {
 		require.Contains(t, fmt.Sprint(err), c.refusal)
 	}
 	target.CommandLine = []string{"corebox.dev"}
-	_, err := decide(running("1"), target, Options{})
+	got, err := decide(running("1"), target, Options{})
 	require.ErrorContains(t, err, "development image")
+	require.Equal(t, leave, got)
+	got, err = decide(running("1", func(f *facts) { f.CommandLine = "corebox.dev" }), target, Options{})
+	require.NoError(t, err)
+	require.Equal(t, send, got)
+}
+
+func TestExemption(t *testing.T) {
+	require.Empty(t, facts{}.exemption())
+	require.Contains(t, facts{Publisher: true}.exemption(), "its publisher")
+	require.Contains(t, facts{SecureBoot: true}.exemption(), "Secure Boot")
 }
 
 // A scripted node reports one state after the other, and stays in the last. The zero state is no response.
