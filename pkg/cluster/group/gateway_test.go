@@ -17,6 +17,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/group/internal/keys"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
 // The client checks a draft too, so these go to the replica's side directly.
@@ -201,13 +202,28 @@ func TestWhichTransactionsADeployerRelays(t *testing.T) {
 	}
 }
 
-func TestADeployerOfRelease050MayDropJobsAndLocks(t *testing.T) {
-	who := gateway.Deployer{Name: "ci", Limits: limits()}
-	kept := rollout.Revision{Number: 1, Author: who.Name, Parallel: 1, Timeout: time.Minute}
-	stored, added := kept, kept
-	stored.Jobs, stored.Locks, added.Number = []string{"report"}, map[string]string{"web": "front"}, 2
-	old, next := rollout.Group{Revisions: []rollout.Revision{stored}}, rollout.Group{Revisions: []rollout.Revision{kept, added}}
-	if err := who.CheckRevisions("web", old, next, rollout.Rollout{Stable: stored}); err != nil {
-		t.Error(err)
+func TestADeployerOfRelease050LosesNoFields(t *testing.T) {
+	f := newDepotFleet(t)
+	who := gateway.Deployer{Name: "ci", Groups: []string{"web"}, Store: f.store, Limits: limits()}
+	plain := func(number int, text string) rollout.Revision {
+		return rollout.Revision{Number: number, Digest: Digest([]byte(text)), Author: who.Name, Parallel: 1, Timeout: time.Minute}
 	}
+	served, stopped := plain(1, "served"), plain(2, "stopped")
+	served.Routes = []project.Route{{Host: "shop.example"}}
+	stopped.Stopped, stopped.Jobs, stopped.Locks = []string{"web"}, []string{"report"}, map[string]string{"web": "front"}
+	deploy := func(stable rollout.Revision, text string) error {
+		f.put(keys.Specs+"web", encode(rollout.Group{Revisions: []rollout.Revision{served, stopped}}))
+		f.put(keys.Rollouts+"web", encode(rollout.Rollout{Stable: stable, Target: stopped}))
+		next := rollout.Group{Revisions: []rollout.Revision{plain(1, "served"), plain(2, "stopped"), plain(3, text)}}
+		put := &pb.PutRequest{Key: []byte(keys.Specs + "web"), Value: []byte(encode(next))}
+		_, err := who.CarryOut(t.Context(), &pb.TxnRequest{Success: []*pb.RequestOp{{Request: &pb.RequestOp_RequestPut{RequestPut: put}}}})
+		return err
+	}
+	require.NoError(t, deploy(stopped, "new"))
+	require.Equal(t, []rollout.Revision{served, stopped, plain(3, "new")}, f.open().groups["web"].Revisions)
+	require.ErrorContains(t, deploy(served, "new"), "would take offline")
+	require.NoError(t, deploy(stopped, "served"))
+	require.Equal(t, served.Routes, f.open().groups["web"].Latest().Routes)
+	f.put(keys.Specs+"other", encode(rollout.Group{Revisions: []rollout.Revision{served}}))
+	require.ErrorContains(t, deploy(stopped, "served"), "belongs to other")
 }

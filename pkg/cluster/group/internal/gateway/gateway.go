@@ -81,7 +81,7 @@ func (who Deployer) CheckRevisions(name string, old, next rollout.Group, state r
 	}
 	kept := next.Revisions[:len(next.Revisions)-1]
 	for _, r := range old.Revisions {
-		if len(kept) > 0 && isKept(kept[0], r) {
+		if len(kept) > 0 && reflect.DeepEqual(kept[0], r) {
 			kept = kept[1:]
 		} else if r.Number > added.Number-who.Limits.History || r.Is(state.Stable) {
 			return Denial("a deployer cannot change a group's history")
@@ -94,14 +94,6 @@ func (who Deployer) CheckRevisions(name string, old, next rollout.Group, state r
 		return Denial(err.Error())
 	}
 	return nil
-}
-
-// isKept lets a client of release 0.5.0 drop the fields that are only for display, which it does not know.
-func isKept(kept, old rollout.Revision) bool {
-	if kept.Jobs == nil && kept.Locks == nil {
-		old.Jobs, old.Locks = nil, nil
-	}
-	return reflect.DeepEqual(kept, old)
 }
 
 // CheckSelector accepts the selector that an operator has last given the group or, if that

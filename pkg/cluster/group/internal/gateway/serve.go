@@ -64,7 +64,7 @@ func (who Deployer) CarryOut(ctx context.Context, request *pb.TxnRequest) (*pb.T
 		case !isPlain:
 			return nil, Denial("a deployer uses no leases")
 		case isSpec && i < len(request.Success) && slices.Contains(who.Groups, group):
-			condition, err := who.checkSpec(ctx, group, put.Value)
+			condition, err := who.checkSpec(ctx, group, put)
 			if err != nil {
 				return nil, err
 			}
@@ -79,8 +79,8 @@ func (who Deployer) CarryOut(ctx context.Context, request *pb.TxnRequest) (*pb.T
 	return pb.NewKVClient(who.Store.ActiveConnection()).Txn(ctx, request)
 }
 
-// checkSpec accepts a group's next value, and returns the condition that the present one is still there.
-func (who Deployer) checkSpec(ctx context.Context, name string, value []byte) (*pb.Compare, error) {
+// checkSpec accepts and completes a group's next value, and returns the condition that the present one is still there.
+func (who Deployer) checkSpec(ctx context.Context, name string, put *pb.PutRequest) (*pb.Compare, error) {
 	var old, next rollout.Group
 	var state rollout.Rollout
 	var revision int64
@@ -97,11 +97,15 @@ func (who Deployer) checkSpec(ctx context.Context, name string, value []byte) (*
 	if err := keys.GetJSON(ctx, who.Store, keys.Rollouts+name, &state); err != nil {
 		return nil, err
 	}
-	err = json.Unmarshal(value, &next)
+	err = json.Unmarshal(put.Value, &next)
 	known, _ := json.Marshal(next) // no field can fail
-	if err != nil || !bytes.Equal(known, value) {
+	if err != nil || !bytes.Equal(known, put.Value) {
 		return nil, Denial("the revision has fields that this replica does not know")
 	}
+	if err := restoreDropped(old, next, state); err != nil {
+		return nil, err
+	}
+	put.Value, _ = json.Marshal(next) // no field can fail
 	condition := &pb.Compare{Key: []byte(keys.Specs + name), Target: pb.Compare_MOD, TargetUnion: &pb.Compare_ModRevision{ModRevision: revision}}
 	if err := who.CheckRevisions(name, old, next, state); err != nil {
 		return nil, err
