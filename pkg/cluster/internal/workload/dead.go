@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/client"
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/engine"
@@ -104,7 +105,7 @@ func (w *Watch) findLoops(wants []condition.Want, facts condition.Facts, now tim
 	for _, c := range facts.Containers {
 		histories[c.ID] = w.ofEngine[c.ID].observe(c.RestartCount, now)
 		goesOn := c.State.Running || c.State.Restarting
-		if !goesOn || !histories[c.ID].loops(c.State.Restarting, now) {
+		if !goesOn || !histories[c.ID].loops(c.State.Restarting, now) || histories[c.ID].hasRecovered(c.State, now) {
 			continue
 		}
 		f := condition.Finding{Container: strings.TrimPrefix(c.Name, "/"), Kind: condition.Failing, Problem: w.describeLoop(c)}
@@ -220,4 +221,17 @@ func (h history) loops(waiting bool, now time.Time) bool {
 	}
 	first, previous, last := h.times[0], h.times[loopRestarts-2], h.times[loopRestarts-1]
 	return last.Sub(first) <= loopWindow && now.Sub(last) < recovery+2*last.Sub(previous)
+}
+
+// hasRecovered goes by how long a container ran before its last exit. The time between its restarts
+// also has the engine's back-off, of up to a minute, which says nothing about when it would crash again.
+func (h history) hasRecovered(state *container.State, now time.Time) bool {
+	started, _ := time.Parse(time.RFC3339Nano, state.StartedAt) // zero if there is none
+	exited, _ := time.Parse(time.RFC3339Nano, state.FinishedAt) // likewise
+	if state.Restarting || exited.IsZero() || len(h.times) < loopRestarts {
+		return false
+	}
+	interval := h.times[loopRestarts-1].Sub(h.times[loopRestarts-2])
+	lastRun := max(0, interval-started.Sub(exited))
+	return now.Sub(started) >= recovery+2*lastRun
 }

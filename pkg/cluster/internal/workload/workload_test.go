@@ -6,6 +6,10 @@ import (
 	"time"
 
 	"github.com/moby/moby/api/types/container"
+	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/condition"
 )
 
 func TestCrashLoops(t *testing.T) {
@@ -57,5 +61,23 @@ func TestNames(t *testing.T) {
 		if got := ownerOf(container, units); got != want {
 			t.Errorf("the owner of %s is %q, want %q", container, got, want)
 		}
+	}
+}
+
+func TestALoopEndsSoonAfterItsCause(t *testing.T) {
+	for run, backOff := range map[time.Duration]time.Duration{time.Second: time.Minute, 9 * time.Second: time.Minute, time.Minute: 0} {
+		w, started := NewWatch(Node{Root: local.Root(t.TempDir())}), time.Unix(1000, 0)
+		loops := func(id string, restarts int, up time.Duration) bool {
+			state := &container.State{Running: true, StartedAt: started.Format(time.RFC3339), FinishedAt: started.Add(-backOff).Format(time.RFC3339)}
+			facts := condition.Facts{Containers: []container.InspectResponse{{ID: id, Name: "/web", RestartCount: restarts, State: state}}}
+			return len(w.findLoops(nil, facts, started.Add(up))) > 0
+		}
+		for restarts := range 6 {
+			started = started.Add(run + backOff)
+			require.Equal(t, restarts >= loopRestarts, loops("old", restarts, 0))
+			require.Equal(t, restarts >= loopRestarts, loops("old", restarts, run), "it flaps")
+		}
+		require.False(t, loops("old", 5, recovery+2*run))
+		require.False(t, loops("new", 0, 0))
 	}
 }
