@@ -259,7 +259,7 @@ func (g groupVerbs) repairOnce(ctx context.Context, store *clientv3.Client, c *g
 			allAsked = false
 			g.warnf("%s: cannot ask whether its services run: %v", node, explainRefusal(err))
 			for _, problem := range reported[node] {
-				if isAbout(problem, statuses[at]) {
+				if strings.HasPrefix(problem, "workload ") && isAbout(problem, statuses[at]) {
 					failures = append(failures, oneLine(node+": "+problem))
 				}
 			}
@@ -275,8 +275,11 @@ func (g groupVerbs) repairOnce(ctx context.Context, store *clientv3.Client, c *g
 
 // isAbout knows a group's containers only by their default names.
 func isAbout(problem string, s rollout.Status) bool {
-	for _, service := range s.Target.Services {
-		if strings.HasPrefix(problem, "workload "+s.Name+"/"+service.Name+":") || strings.HasPrefix(problem, "workload "+s.Name+"-"+service.Name+"-") {
+	topic, _, _ := strings.Cut(problem, ":")
+	subject := topic[strings.LastIndexAny(topic, " (")+1:] // of "workload NAME", or of "service NAME (CONTAINER:PORT)"
+	for _, service := range slices.Concat(s.Target.Services, s.Stable.Services) {
+		isContainer := strings.TrimRight(subject, "0123456789") == s.Name+"-"+service.Name+"-"
+		if isContainer || subject == s.Name+"/"+service.Name {
 			return true
 		}
 	}

@@ -2,6 +2,7 @@ package nodectl
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"testing"
 	"testing/synctest"
@@ -29,4 +30,17 @@ func TestFollowingARolloutEndsWithoutTheStore(t *testing.T) {
 		_, err := awaitRollout(ctx, store, "shop", 2, func(rollout.Status) {}, func(error) {})
 		require.ErrorContains(t, err, "nodectl group status shop --wait")
 	})
+}
+
+func TestStatusLeavesOutOtherApplications(t *testing.T) {
+	all := []rollout.Status{{Name: "shop"}, {Name: "shop-web"}}
+	for i := range all {
+		require.NoError(t, json.Unmarshal([]byte(`[{"name": "web"}]`), &all[i].Target.Services))
+	}
+	for topic, want := range map[string]bool{
+		"workload shop-web-1": true, "workload shop/web": true, "service web (shop-web-1:80)": true, "backup shop/web": true, "workload named": true,
+		"workload shop-web-web-1": false, "workload shop-web/web": false, "service web (shop-web-web-1:80)": false, "backup shop-web/web": false,
+	} {
+		require.Equal(t, want, mayConcern(topic+": it fails", all[0], all), topic)
+	}
 }

@@ -175,11 +175,19 @@ func (g groupVerbs) warnOfNodes(ctx context.Context, store *clientv3.Client, nam
 			continue
 		}
 		for _, problem := range n.Status.Problems {
-			if strings.HasPrefix(problem, "workload ") || strings.HasPrefix(problem, "service ") || isAboutRuns(problem, name) {
+			if mayConcern(problem, groups[i], groups) {
 				g.warnf("%s: %s", n.Name, problem)
 			}
 		}
 	}
+}
+
+// mayConcern also accepts a unit or a container whose name does not tell its group.
+func mayConcern(problem string, own rollout.Status, all []rollout.Status) bool {
+	if !strings.HasPrefix(problem, "workload ") && !strings.HasPrefix(problem, "service ") {
+		return isAboutRuns(problem, own.Name)
+	}
+	return isAbout(problem, own) || !slices.ContainsFunc(all, func(s rollout.Status) bool { return isAbout(problem, s) })
 }
 
 func (g groupVerbs) history(ctx *ucli.Context, store *clientv3.Client, name string) error {
