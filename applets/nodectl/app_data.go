@@ -36,10 +36,11 @@ func (a *appVerbs) storageCommands(groups *ucli.Command) []*ucli.Command {
 		a.warnOfUnsaved(ctx, t.Catalog)
 		return backUp(ctx, t)
 	})
+	deploy := &ucli.BoolFlag{Name: "deploy", Usage: "take the images and definitions of the Compose file, as for a later version of a database"}
 	return []*ucli.Command{
 		move, backup,
 		borrow("snapshots", "List the backups", "appctl snapshots db"),
-		borrow("restore", "Bring the application back from a backup", "appctl restore\nappctl restore db --snapshot 4f1c9a2e", yesFlag()),
+		borrow("restore", "Bring the application back from a backup", "appctl restore\nappctl restore db --snapshot 4f1c9a2e", yesFlag(), deploy),
 		{
 			Name: "leftovers", Usage: "List the data that no service uses any more, on all nodes", Description: "appctl leftovers --all\nappctl leftovers -p shop --delete",
 			Flags: []ucli.Flag{
@@ -100,8 +101,14 @@ func (a *appVerbs) moving(move ucli.ActionFunc) ucli.ActionFunc {
 	})
 }
 
-// draftIfGone reads the project's files only if the cluster does not have the application, as after its loss.
+// draftIfGone reads the project's files only with --deploy, or if the cluster does not have the application, as after its loss.
 func (a *appVerbs) draftIfGone(ctx *ucli.Context, c *group.Catalog) (group.Draft, error) {
+	if err := exclusive(ctx, "deploy", "undo", "data-only"); err != nil {
+		return group.Draft{}, err
+	}
+	if ctx.Bool("deploy") {
+		return a.fromProject(ctx, c)
+	}
 	name := ctx.Args().First()
 	if c.InEffect(name).Digest != "" || len(a.project.Files) == 0 {
 		if ctx.IsSet("env-file") || ctx.IsSet("profile") {

@@ -130,6 +130,8 @@ services:
 	n.await("keeps restarting, because it runs out of memory", "nodectl nodes")
 	n.refuses(in+"status", "shop: failing", "(out of memory)")
 	n.refuses(in+"status"+asReader, "shop: failing", "out of memory")
+	write(politely)
+	require.NotContains(t, n.says(in+"deploy"+asDeployer+"; nodectl nodes 2>&1"), "keeps restarting")
 	n.says(in + "stop" + asDeployer)
 	n.says(in+"status"+asReader, "shop: stopped")
 }
@@ -193,6 +195,13 @@ volumes: {rows: {}}`)
 	require.NotContains(t, n.says("cd shop; appctl rm -y; appctl rollback --dry-run 2>&1"), "no data from before")
 	n.says("cd shop; appctl leftovers --delete -y; appctl rollback --dry-run 2>&1", "the volume shop_rows has no data from before")
 	n.says("cd shop; appctl restore; appctl exec db cat /rows/order", "paid")
+
+	t.Log("a later version gets the backup")
+	n.push("app:2", "later")
+	n.inside("db", "echo lost >/rows/order")
+	n.refuses("cd shop; appctl restore --deploy --undo", "cannot be combined")
+	n.refuses("appctl -p shop restore --deploy", "there is no compose.yaml")
+	n.says("cd shop; sed -i s/app:1/app:2/ compose.yaml; appctl restore --deploy -y; appctl exec db cat /rows/order /version", "paid later")
 }
 
 func TestAppctlFindsDataThatAServiceHasDropped(t *testing.T) {
