@@ -29,7 +29,7 @@ func runRollouts(ctx context.Context, env *Env) error {
 	var images sync.WaitGroup
 	defer images.Wait()
 	images.Go(func() { depot(env, store).KeepImages(ctx) })
-	images.Go(func() { group.AutoUpdate(ctx, store, env.Name, env.warn) })
+	images.Go(func() { group.AutoUpdate(ctx, store, env.Name) })
 	group.Coordinate(ctx, store, env.Name, leaseTTL, env.Log)
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -15,20 +16,24 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/cluster/group/internal/keys"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/cron"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/internal/redact"
 )
 
 // This file lets services follow their tags. It only stores revisions, which roll out and fail as any other.
 
 const (
 	autoUpdateInterval = 20 * time.Second
-	autoUpdateAuthor   = "auto-update"
 	// lookupRetry replaces a longer schedule after lookupFailed.
-	lookupRetry  = time.Hour
-	lookupFailed = "its registry has not said whether its tag has moved"
-	maxTried     = 32
+	lookupRetry   = time.Hour
+	lookupFailed  = "its registry has not said whether its tag has moved"
+	notTriedAgain = "its tag has moved to an image that has failed or was rolled back, and is not tried again"
+	// autoUpdateNote is followed by the names of the services.
+	autoUpdateNote = "new image for "
+	maxTried       = 32
 )
 
 type autoUpdater struct {
@@ -37,36 +42,25 @@ type autoUpdater struct {
 	projects map[string][]project.Service // by the digests of their documents; nil if no service has opted in
 }
 
-// AutoUpdate runs on each replica until ctx ends, and acts on the one that coordinates. It calls warn with nil when a report has ended.
-func AutoUpdate(ctx context.Context, store clientv3.KV, node string, warn func(topic string, report error)) {
+// AutoUpdate runs on each replica until ctx ends, and acts on the one that coordinates.
+func AutoUpdate(ctx context.Context, store clientv3.KV, node string) {
 	u := autoUpdater{store: store, node: node}
-	var last map[string]error
 	for clock.Sleep(ctx, autoUpdateInterval) {
-		reports, err := u.round(ctx, time.Now())
-		if err != nil { // the node reports a store that is away
-			continue
-		}
-		for topic := range last {
-			warn(topic, reports[topic])
-		}
-		for topic, report := range reports {
-			warn(topic, report)
-		}
-		last = reports
+		_ = u.round(ctx, time.Now()) // the node reports a store that is away
 	}
 }
 
-// round writes nothing, and starts no program, unless a check is due.
-func (u *autoUpdater) round(ctx context.Context, now time.Time) (map[string]error, error) {
+// round writes nothing, and starts no program, unless a check is due or a warning changes.
+func (u *autoUpdater) round(ctx context.Context, now time.Time) error {
 	leader, err := keys.Get(ctx, u.store, keys.Coordinator)
 	if err != nil || string(leader) != u.node {
-		return nil, err
+		return err
 	}
 	m, err := load(ctx, u.store, true)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	reports, projects := map[string]error{}, map[string][]project.Service{}
+	projects := map[string][]project.Service{}
 	for name, state := range m.rollouts {
 		c := &Catalog{cache: m, store: u.store, projects: map[string]*parts{}}
 		services, err := u.servicesOf(ctx, c, name, state.Stable)
@@ -74,31 +68,60 @@ func (u *autoUpdater) round(ctx context.Context, now time.Time) (map[string]erro
 			continue
 		}
 		projects[state.Stable.Digest] = services
-		if services == nil {
-			continue
-		}
-		checks, err := c.checkTags(ctx, name, services, now)
-		if err != nil && !errors.Is(err, ErrStale) {
-			reports["images "+name] = fmt.Errorf("cannot check its tags: %w", err)
-		}
-		for _, s := range services {
-			if check := checks[s.Name]; check.Report != "" && check.Digest == s.ImageDigest() && followsTag(s) {
-				reports["image "+name+"/"+s.Name] = fmt.Errorf("%s; see 'appctl status -p %s'", check.Report, name)
-			}
+		if err := c.storeWarnings(ctx, name, c.followTags(ctx, name, services, now)); err != nil {
+			return err
 		}
 	}
 	u.projects = projects
-	return reports, u.sweep(ctx, m)
+	return errors.Join(u.sweep(ctx, m, tagChecks), u.sweep(ctx, m, layout.ImageWarnings))
 }
 
-// sweep deletes the checks of the groups that are gone.
-func (u *autoUpdater) sweep(ctx context.Context, m *cache) error {
-	reply, err := keys.Commit(ctx, u.store, nil, clientv3.OpGet(tagChecks, clientv3.WithPrefix(), clientv3.WithKeysOnly()))
+// followTags returns the group's warnings by topic.
+func (c *Catalog) followTags(ctx context.Context, name string, services []project.Service, now time.Time) map[string]string {
+	if services == nil {
+		return nil
+	}
+	checks, err := c.checkTags(ctx, name, services, now)
+	if checks == nil { // nothing new is known
+		return c.warnings[name]
+	}
+	warnings := map[string]string{}
+	if err != nil {
+		warnings["images"] = fmt.Sprintf("cannot check its tags: %.300s", redact.URLs(err.Error()))
+	}
+	for _, s := range services {
+		check := checks[s.Name]
+		isReported := check.Report == notTriedAgain && hasFailedToUpdate(c.rollouts[name], s.Name)
+		if check.Report != "" && check.Digest == s.ImageDigest() && followsTag(s) && !isReported {
+			warnings["image "+s.Name] = check.Report
+		}
+	}
+	return warnings
+}
+
+// hasFailedToUpdate reports whether the warning about a halted rollout is about a service's new image.
+func hasFailedToUpdate(r rollout.Rollout, service string) bool {
+	names, isUpdate := strings.CutPrefix(r.Target.Note, autoUpdateNote)
+	return r.Halted() && isUpdate && slices.Contains(strings.Split(names, ", "), service)
+}
+
+func (c *Catalog) storeWarnings(ctx context.Context, name string, warnings map[string]string) error {
+	if maps.Equal(warnings, c.warnings[name]) {
+		return nil
+	}
+	value, _ := json.Marshal(warnings) // strings always encode
+	_, err := keys.Commit(ctx, c.store, nil, clientv3.OpPut(layout.ImageWarnings+name, string(value)))
+	return err
+}
+
+// sweep deletes the keys of the groups that are gone.
+func (u *autoUpdater) sweep(ctx context.Context, m *cache, prefix string) error {
+	reply, err := keys.Commit(ctx, u.store, nil, clientv3.OpGet(prefix, clientv3.WithPrefix(), clientv3.WithKeysOnly()))
 	if err != nil {
 		return err
 	}
 	for _, kv := range reply.Responses[0].GetResponseRange().Kvs {
-		if m.rollouts[strings.TrimPrefix(string(kv.Key), tagChecks)].Stable.Digest != "" {
+		if m.rollouts[strings.TrimPrefix(string(kv.Key), prefix)].Stable.Digest != "" {
 			continue
 		}
 		if _, err := keys.Commit(ctx, u.store, nil, clientv3.OpDelete(string(kv.Key))); err != nil {
@@ -127,7 +150,7 @@ func (u *autoUpdater) servicesOf(ctx context.Context, c *Catalog, name string, r
 	for i := range services {
 		services[i].Files = nil
 	}
-	return services, nil
+	return services, err
 }
 
 // checkTags takes the stable revision's services. It takes one tag at a time, so that a bad image does not condemn a good one.
@@ -222,7 +245,7 @@ func (t tagCheck) next(s project.Service, found project.Lookup, obstacle string,
 	case !slices.Equal(found.Image.Volumes, s.Images[0].Volumes):
 		t.Report = "its tag has moved to an image with other volumes"
 	case slices.Contains(t.Tried, digest), slices.Contains(past, digest):
-		t.Report = "its tag has moved to an image that has failed or was replaced, and is not tried again"
+		t.Report = notTriedAgain
 	default:
 		return t, true
 	}
@@ -243,10 +266,10 @@ func (c *Catalog) takeImage(ctx context.Context, group string, names []string, i
 	if len(names) == 0 {
 		return nil
 	}
-	d, err := c.edit(ctx, group, "new image for "+strings.Join(names, ", "), names, func(s project.Service) (project.Service, error) { return s.WithImage(image), nil })
+	d, err := c.edit(ctx, group, autoUpdateNote+strings.Join(names, ", "), names, func(s project.Service) (project.Service, error) { return s.WithImage(image), nil })
 	if err != nil {
 		return err
 	}
-	_, _, err = c.Set(ctx, d, autoUpdateAuthor)
+	_, _, err = c.Set(ctx, d, project.AutoUpdateAuthor)
 	return err
 }

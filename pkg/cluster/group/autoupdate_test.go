@@ -4,9 +4,12 @@ import (
 	"encoding/json"
 	"errors"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/pkg/cluster/group/internal/keys"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
@@ -33,4 +36,36 @@ func TestWhichImagesAreTakenUnattended(t *testing.T) {
 	require.Contains(t, front.WhyNotUnattended("shop", []project.Service{{Name: "migrate", Once: true}, web, front}), "the migration migrate")
 	require.NotEmpty(t, db.WhyNotUnattended("shop", nil))
 	require.Empty(t, db.WhyNotUnattended(project.ProxyGroup, nil))
+}
+
+func TestAFailedUpdateHasOneWarningThatOutlastsTheCoordinator(t *testing.T) {
+	f, now := newDepotFleet(t), time.Now()
+	web := project.Service{
+		Name: "web", Images: []project.Image{{Name: "app:1", Pinned: "app:1@sha256:old"}},
+		Definition: map[string]json.RawMessage{project.AutoUpdateKey: []byte(`"0 0 * * *"`)},
+	}
+	checks, err := json.Marshal(map[string]tagCheck{"web": {At: now, Digest: "old", Report: notTriedAgain}})
+	require.NoError(t, err)
+	f.put(tagChecks+"shop", string(checks))
+	warnings := func(coordinator string, state rollout.Rollout) map[string]string {
+		f.put(keys.Coordinator, coordinator)
+		f.put(keys.Rollouts+"shop", encode(state))
+		u := autoUpdater{store: f.store, node: "a", projects: map[string][]project.Service{"one": {web}}}
+		require.NoError(t, u.round(t.Context(), now))
+		return f.open().warnings["shop"]
+	}
+	done := rollout.Rollout{Stable: rollout.Revision{Digest: "one"}, Phase: rollout.Done}
+	failed := rollout.Rollout{Stable: done.Stable, Target: rollout.Revision{Note: autoUpdateNote + "api, web"}, Phase: rollout.Reverted}
+	require.Empty(t, warnings("a", failed), "the rollout has a warning")
+	require.Contains(t, warnings("a", done), "image web")
+	require.Contains(t, warnings("b", done), "image web")
+	web.Images[0].Pinned = "app:1@sha256:new"
+	require.Empty(t, warnings("a", done))
+}
+
+func TestAdviceOnATagHoldsForEachPullPolicy(t *testing.T) {
+	web := project.Service{Images: []project.Image{{Name: "app:1"}}}
+	db := project.Service{Images: []project.Image{{Name: "db:1"}}, Data: []string{"rows"}}
+	require.Equal(t, "'appctl deploy --pull' takes that", plan{parts: []project.Service{web}}.adviseOnTag(web, tagCheck{}))
+	require.Contains(t, plan{parts: []project.Service{web, db}}.adviseOnTag(web, tagCheck{}), "--pull, which also updates the services with data")
 }

@@ -49,7 +49,8 @@ type cache struct {
 	bars      map[string]stage.Bars
 	claims    map[string]transfer.Claim
 	baselines map[string]baseline
-	queued    map[string]bool // the keys below layout.Locks, for the coordinator
+	warnings  map[string]map[string]string // about images
+	queued    map[string]bool              // the keys below layout.Locks, for the coordinator
 }
 
 // abilities is the part of a registry.Status that groups depend on.
@@ -83,7 +84,7 @@ func loadWith(ctx context.Context, store clientv3.KV, more []string, options ...
 		prefixes: append([]string{layout.Rollouts, layout.Nodes, layout.Live}, more...), versions: map[string]version{},
 		groups: map[string]rollout.Group{}, rollouts: map[string]rollout.Rollout{}, progress: map[string]rollout.Progress{},
 		nodes: map[string]registry.Node{}, live: map[string]abilities{}, bars: map[string]stage.Bars{}, queued: map[string]bool{},
-		claims: map[string]transfer.Claim{}, baselines: map[string]baseline{},
+		claims: map[string]transfer.Claim{}, baselines: map[string]baseline{}, warnings: map[string]map[string]string{},
 	}
 	var ops []clientv3.Op
 	for _, prefix := range m.prefixes {
@@ -116,6 +117,7 @@ func (m *cache) put(key string, value []byte, revision int64, deleted bool) {
 	decode(m.bars, stage.BarsPrefix, key, value)
 	decode(m.claims, transfer.Claims, key, value)
 	decode(m.baselines, keys.Baselines, key, value)
+	decode(m.warnings, layout.ImageWarnings, key, value)
 	if place, isPlace := strings.CutPrefix(key, layout.Locks); isPlace && deleted {
 		delete(m.queued, place)
 	} else if isPlace {

@@ -74,9 +74,10 @@ func (c *Catalog) MovedTags(ctx context.Context, name string) (notes []string, e
 	return notes, err
 }
 
-// adviseOnTag takes a service with its new image.
+// adviseOnTag takes a service with its new image. Only the Compose file has its pull_policy, so the advice must hold for each.
 func (p plan) adviseOnTag(s project.Service, check tagCheck) string {
-	isOnData := slices.ContainsFunc(p.parts, func(other project.Service) bool { return len(other.Data) > 0 && !other.Once && other.Tag() == s.Tag() })
+	hasTagOnData := func(other project.Service) bool { return len(other.Data) > 0 && !other.Once && other.Tag() != "" }
+	isOnData := slices.ContainsFunc(p.parts, func(other project.Service) bool { return hasTagOnData(other) && other.Tag() == s.Tag() })
 	switch {
 	case slices.Contains(check.Tried, s.ImageDigest()):
 		return "that image has failed or was rolled back, and auto-update does not try it again"
@@ -84,8 +85,10 @@ func (p plan) adviseOnTag(s project.Service, check tagCheck) string {
 		return "'appctl https --image " + s.Tag() + "' takes that"
 	case isOnData:
 		return "'appctl deploy --pull' starts that on the data, which cannot be undone"
+	case slices.ContainsFunc(p.parts, hasTagOnData):
+		return "'appctl deploy' takes that; with 'pull_policy: missing' add --pull, which also updates the services with data"
 	}
-	return "'appctl deploy' takes that"
+	return "'appctl deploy --pull' takes that"
 }
 
 // warnOfTried is for an operator's deploy, which takes what a tag stands for in any case.

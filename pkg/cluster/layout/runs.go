@@ -2,3 +2,6 @@ package layout
 
 // Runs + GROUP.SERVICE/NODE/last says how a scheduled job or backup has last run. Everybody reads it; a node writes its own.
 const Runs = Rollouts + "runs/"
+
+// ImageWarnings + GROUP has auto-update's warnings by topic. In a node's status they would end with a reboot, or a change of the coordinator.
+const ImageWarnings = Rollouts + "image-warnings/"

@@ -73,7 +73,8 @@ type Cluster struct {
 	Store    Store
 	Revision int64
 
-	expiring []Problem // credentials
+	expiring      []Problem                    // credentials
+	imageWarnings map[string]map[string]string // by group and topic
 }
 
 // facts are what Read has found in the store.

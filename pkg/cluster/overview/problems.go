@@ -69,7 +69,11 @@ func (c Cluster) Problems(groups []rollout.Status) []Problem {
 			all = append(all, Problem{Group: g.Name, Topic: "https", Text: "the proxy is stopped or removed, so nobody serves its names", Next: "appctl status -p " + g.Name})
 		}
 		if g.Halted() {
-			all = append(all, Problem{Group: g.Name, Topic: "rollout", Text: g.Summary(), Next: next, Warning: true})
+			all = append(all, Problem{Group: g.Name, Topic: "rollout", Text: describeHalt(g), Next: next, Warning: true})
+		}
+		for _, p := range warningsOf("", c.imageWarnings[g.Name]) {
+			p.Group, p.Next = g.Name, next
+			all = append(all, p)
 		}
 	}
 	for i, p := range all {
@@ -78,6 +82,14 @@ func (c Cluster) Problems(groups []rollout.Status) []Problem {
 	all = locate(append(all, c.expiring...))
 	warnings := slices.DeleteFunc(slices.Clone(all), func(p Problem) bool { return !p.Warning })
 	return append(slices.DeleteFunc(all, func(p Problem) bool { return p.Warning }), warnings...)
+}
+
+// describeHalt says what an auto-update has tried, because nobody has watched it.
+func describeHalt(g rollout.Status) string {
+	if g.Target.Author != project.AutoUpdateAuthor {
+		return g.Summary()
+	}
+	return g.Summary() + "; that was an auto-update (" + g.Target.Note + "), which is not tried again"
 }
 
 func isProxy(g rollout.Status) bool {
@@ -134,7 +146,11 @@ func locate(all []Problem) []Problem {
 func nextCommand(topic, text string) string {
 	kind, name, _ := strings.Cut(topic, " ")
 	if kind == "backup" || kind == "job" { // their texts may quote a container, which must not choose a command
-		group, _, _ := strings.Cut(name, "/")
+		group, service, _ := strings.Cut(name, "/")
+		lacksRun := strings.HasPrefix(text, "the last run has failed") || strings.HasSuffix(text, " was missed")
+		if kind == "backup" && lacksRun {
+			return "appctl backup -p " + group + " " + service
+		}
 		return "appctl status -p " + group
 	}
 	for _, match := range slices.Backward(quotedCommand().FindAllStringSubmatch(text, -1)) {

@@ -10,6 +10,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/runs"
 )
 
 func TestOneListWithNextCommands(t *testing.T) {
@@ -88,4 +89,19 @@ func TestNextCommandsWorkAsTyped(t *testing.T) {
 	}
 	p := Cluster{}.Problems(nil)[0]
 	require.Equal(t, "a replica: sudo nodectl cluster", p.Where+": "+p.Next)
+}
+
+func TestAFailedBackupAdvisesAnother(t *testing.T) {
+	text := runs.Record{Failure: "try 'sudo rm x'"}.Problem("@daily", time.Now(), time.Now())
+	require.Equal(t, "appctl backup -p shop db", nextCommand("backup shop/db", text))
+	require.Equal(t, "appctl status -p shop", nextCommand("job shop/db", text))
+}
+
+func TestWarningsAboutImagesNeedNoNode(t *testing.T) {
+	c := facts{quorum: true}.cluster()
+	c.imageWarnings = map[string]map[string]string{"shop": {"image web": "moved"}, "gone": {"image web": "moved"}}
+	shop := rollout.Status{Name: "shop"}
+	shop.Target.Services = []project.Placement{{Name: "web"}}
+	want := Problem{Group: "shop", Topic: "image web", Text: "moved", Next: "appctl status -p shop", Where: "your workstation", Warning: true}
+	require.Equal(t, []Problem{want}, c.Problems([]rollout.Status{shop}))
 }

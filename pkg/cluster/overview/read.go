@@ -59,11 +59,15 @@ func read(ctx context.Context, store *clientv3.Client, quorum bool, options ...c
 	c := f.cluster()
 	c.expiring = expiring(credentials, time.Now())
 	c.Revision = revision
+	c.imageWarnings, err = readAll[map[string]string](ctx, store, layout.ImageWarnings, options)
+	if err != nil {
+		return Cluster{}, err
+	}
 	return c, nil
 }
 
 // readAll returns the values below a prefix by name, without those that it cannot decode.
-func readAll[T registry.DrainOrder | time.Time | authority.Credential](ctx context.Context, store clientv3.KV, prefix string, options []clientv3.OpOption) (map[string]T, error) {
+func readAll[T registry.DrainOrder | time.Time | authority.Credential | map[string]string](ctx context.Context, store clientv3.KV, prefix string, options []clientv3.OpOption) (map[string]T, error) {
 	reply, err := store.Get(ctx, prefix, append([]clientv3.OpOption{clientv3.WithPrefix()}, options...)...)
 	if err != nil {
 		return nil, fmt.Errorf("cannot read %s: %w", prefix, err)

@@ -85,7 +85,7 @@ func TestNotifications(t *testing.T) {
 	o.Step("a failed backup", func() {
 		first.Run("docker exec shop-db-1 touch /broken")
 		o.fail("dump", "group", "backup", "shop", "db")
-		phone.expect("^PROBLEM node1: backup shop/db: .*\nNext, on your workstation: appctl status -p shop$")
+		phone.expect("^PROBLEM node1: backup shop/db: .*\nNext, on your workstation: appctl backup -p shop db$")
 		first.Run("docker exec shop-db-1 sh -c 'rm /broken; echo rows >/data/rows'")
 		o.succeed("group", "backup", "shop", "db")
 		phone.expect("^RESOLVED node1: backup shop/db$")

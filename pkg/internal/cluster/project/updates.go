@@ -10,6 +10,9 @@ import (
 // AutoUpdateKey is the key of a Definition that has the schedule on which the service follows its image's tag.
 const AutoUpdateKey = "x-corebox-auto-update"
 
+// AutoUpdateAuthor is the author of the revisions that follow a tag.
+const AutoUpdateAuthor = "auto-update"
+
 // AutoUpdate returns "" for most services.
 func (s Service) AutoUpdate() (schedule string) {
 	_ = json.Unmarshal(s.Definition[AutoUpdateKey], &schedule) // the reader has written it, if it is there
