@@ -6,6 +6,7 @@ import * as views from "./views.js";
 
 let snapshot, connection;
 let status; // of the applications
+let isLoading = true; // until the first response about them
 const logs = new Map();
 let pages = [""]; // the first key of each page up to the one shown
 
@@ -21,7 +22,7 @@ function draw() {
   show("problems", views.problems(snapshot));
   show("figures", views.figures(snapshot));
   show("nodes", views.nodes(snapshot, $("filter").value));
-  show("groups", views.groups(snapshot, status?.applications ?? []));
+  show("groups", views.groups(snapshot, status?.applications));
   show("services", views.services(snapshot));
   show("keys", views.keys(snapshot, $("prefix").value));
   $("page").textContent = `Page ${pages.length}; ${snapshot.keys.total.toLocaleString()} keys`;
@@ -32,6 +33,7 @@ function draw() {
 }
 
 function setState(text, tone, problem = "") {
+  if (text === "Live" && isLoading) [text, tone] = ["Loading", "busy"];
   $("connection").textContent = text;
   $("connection").className = `badge ${tone}`;
   document.body.classList.toggle("stale", text !== "Live");
@@ -60,17 +62,21 @@ async function readLogs() {
 // The nodes know what the applications do, and no key of the store says when that changes.
 async function pollApplications() {
   if (document.hidden || !snapshot) return setTimeout(pollApplications, 200);
+  let isOffered = true;
   try {
     const response = await request("applications");
-    if (response.status === 404) return;
-    status = await decode(response);
-    await readLogs();
+    isOffered = response.status !== 404;
+    status = isOffered ? await decode(response) : { applications: [] };
+    if (isOffered) await readLogs();
+    else show("applications");
   } catch (error) {
     status = undefined;
     show("applications", html("p", { class: "card warn" }, `Cannot read the applications: ${error.message}`));
   }
+  isLoading = false;
+  if ($("connection").textContent === "Loading") setState("Live", "good");
   draw();
-  setTimeout(pollApplications, 5000);
+  if (isOffered) setTimeout(pollApplications, 5000);
 }
 
 async function follow(signal) {

@@ -135,7 +135,9 @@ export function problems({ problems }) {
 export function groups({ groups, problems, store }, applications) {
   const ailing = new Set(problems.filter(({ topic }) => /^(workload|service)/.test(topic)).map(({ node }) => node));
   const inDoubt = (group) => !store.quorum || group.nodes.some(({ node }) => ailing.has(node));
-  const others = groups.filter((group) => !applications.some(({ name }) => name === group.name));
+  // Without the applications' status, a rollout that is done says nothing about whether one works.
+  const isLeftOut = (group) => (applications ? applications.some(({ name }) => name === group.name) : group.phase === "done" && group.target.services?.length > 0);
+  const others = groups.filter((group) => !isLeftOut(group));
   if (groups.length > 0) return others.map((group) => groupCard({ ...group, inDoubt: inDoubt(group) }));
   return [html("div", { class: "card" }, html("h2", {}, "Rollouts"), empty("No group yet. ", code("nodectl group set NAME -f FILE"), " gives nodes one config."))];
 }
