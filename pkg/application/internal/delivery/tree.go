@@ -153,6 +153,20 @@ func (s *Tree) EditedByHand(one spec.Service) (names []string) {
 	return names
 }
 
+// Rewritten returns the files in a service's read-only directories that a delivery replaces or deletes.
+func (s *Tree) Rewritten(one spec.Service) (names []string) {
+	dirs := map[string]bool{}
+	for _, f := range one.Files {
+		dirs[f.Path] = f.Mode.IsDir()
+	}
+	for _, name := range slices.Sorted(maps.Keys(s.receipts)) {
+		if dirs[path.Dir(name)] && s.isReadOnly(name) && s.receipts[name] != s.wanted[name] {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
 // IsWritten reports whether a mount has a file more, less or other than was delivered. In doubt it has.
 func (s *Tree) IsWritten(source string) bool {
 	written, known := s.written[source]

@@ -21,6 +21,7 @@ const maxStamped = 50000
 // inspectData looks into the places, and at the project's files.
 func (v observation) inspectData() {
 	v.Written, v.Stamps, v.Edited = map[string]bool{}, map[string]string{}, map[string][]string{}
+	v.Rewritten = map[string][]string{}
 	tree, err := delivery.Open(v.Facts)
 	if err != nil {
 		v.Unreadable = cmp.Or(v.Unreadable, err)
@@ -30,6 +31,7 @@ func (v observation) inspectData() {
 	for _, s := range v.Services {
 		if v.Preview {
 			v.Edited[s.Name] = tree.EditedByHand(s)
+			v.Rewritten[s.Name] = tree.Rewritten(s)
 		}
 	}
 	v.compareWithDonor(tree)

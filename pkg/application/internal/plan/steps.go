@@ -118,6 +118,9 @@ func (p *planner) checkTraffic(u Update, actions map[string]project.Action) {
 	if name := p.inheritedName(s); name != "" {
 		p.warnf(s.Name, "takes the name %s to another address; what depends on it is restarted, and any other proxy that resolves names once needs a restart", name)
 	}
+	if files := p.facts.Rewritten[s.Name]; len(files) > 0 && len(own) > 0 && !u.Step.Downtime {
+		p.warnf(s.Name, "sees the change of %s at once, also in its old container, and until the revert if the deploy fails; to avoid that, put the files into the image", describeFiles(files))
+	}
 	if s.Order != spec.StartFirst || u.Step.Action != project.Replace || len(own) == 0 {
 		return
 	}

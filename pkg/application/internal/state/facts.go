@@ -57,6 +57,7 @@ type Facts struct {
 	Unsent    map[string]string   // by the location of a donor's directory, a file that its successor would not get from the project
 	Differing map[string]string   // likewise, a file of the project that the directory lacks, or has in another version
 	Edited    map[string][]string // by service, its read-only files that somebody has changed on the node
+	Rewritten map[string][]string // by service, the files in its read-only directories that the request changes or drops
 
 	Paths      map[string]Path    // those of the node that the services or the journal name
 	Interfaces map[string]bool    // those that networks need
