@@ -25,9 +25,7 @@ func (e *Engine) watch(c *Container, shimPID int) {
 		e.tasks.Go(func() { e.completeResolver(ctx, c, written) })
 	}
 	var memory sync.WaitGroup
-	if r.Host.Memory > 0 {
-		memory.Go(func() { e.watchMemory(ctx, c) })
-	}
+	memory.Go(func() { e.watchMemory(ctx, c) })
 	e.tasks.Go(func() {
 		gone := e.gone(shimPID)
 		stop()
@@ -40,7 +38,11 @@ func (e *Engine) watch(c *Container, shimPID int) {
 // watchMemory tells of processes that are killed for memory while their container lives on. (To be
 // told by the kernel would take a thread for each container, and one of the user's 128 inotify queues.)
 func (e *Engine) watchMemory(ctx context.Context, c *Container) {
-	for cadence.Wait(ctx, time.Second) {
+	interval := time.Second
+	if c.Record().Host.Memory == 0 { // then a kill is rare: the whole host has to run short
+		interval = 10 * time.Second
+	}
+	for cadence.Wait(ctx, interval) {
 		r := c.Record()
 		if kills, _ := runtime.OOMKills(e.cgroup(&r)); kills > c.kills.Load() && e.update(c, func(r *Record) { r.OOMKilled = true }) == nil {
 			c.kills.Store(kills)

@@ -133,6 +133,7 @@ func (a *Application) addService(f facts, s Service) {
 		if problem != "" {
 			a.problemf("service %s on %s %s", s.Name, node, problem)
 		}
+		a.noteMemory(i)
 		if slices.Index(worstLast, i.State) > slices.Index(worstLast, s.State) {
 			s.State = i.State
 		}
@@ -149,6 +150,17 @@ func (a *Application) addService(f facts, s Service) {
 		s.Schedule = f.reports[at]
 	}
 	a.Services = append(a.Services, s)
+}
+
+func (a *Application) noteMemory(i Instance) {
+	if i.Vitals == nil || !i.OOMKilled {
+		return
+	}
+	when := ""
+	if !i.LastOOMKill.IsZero() {
+		when = ", last at " + i.LastOOMKill.UTC().Format(time.DateTime) + " UTC"
+	}
+	a.notef("service %s on %s ran out of memory, and the kernel killed one of its processes%s", i.Service, i.Node, when)
 }
 
 // instance joins what a node says now with what it has told the store. Only that has crash loops and closed ports.

@@ -212,13 +212,21 @@ func Explain(err error) error {
 // Follow says what each service of an application does whenever that changes, until ctx ends.
 func Follow(ctx context.Context, store *clientv3.Client, access local.Access, name string, say func(line string)) {
 	r, said := &Reader{Store: store, Access: access}, map[string]string{}
+	finished := map[string]time.Time{} // the last run that is known to have completed
 	look := func(ctx context.Context, isSilent bool) {
 		all, _ := r.readStore(ctx, name) // the caller follows the rollout, and reports its failures
 		for _, f := range all {
 			for node, services := range ask[group.Vitals](ctx, access, &f, "vitals", "") {
 				for _, v := range services {
 					subject, progress := node+"/"+v.Service, describeProgress(v)
-					if said[subject] != progress && !isSilent {
+					isNews := said[subject] != progress
+					if v.State == completed { // which it also is by an earlier deploy's run
+						isNews = v.Finished.After(finished[subject])
+					}
+					if v.State == completed || isSilent {
+						finished[subject] = v.Finished
+					}
+					if isNews && !isSilent && !v.IsWaiting() {
 						say(subject + ": " + progress)
 					}
 					said[subject] = progress

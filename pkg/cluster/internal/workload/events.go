@@ -31,7 +31,7 @@ func (w *Watch) follow(ctx context.Context, boxd *client.Client, changed func())
 	filters.Add("event", "create", "start", "die", "oom", "stop", "destroy", "pause", "unpause", "health_status", "disconnect")
 	stream := boxd.Events(ctx, client.EventsListOptions{Filters: filters})
 	changed() // AFTER subscribing, so that no change falls between
-	kills := map[string]int64{}
+	kills := map[string]time.Time{}
 	for {
 		select {
 		case err := <-stream.Err:
@@ -40,7 +40,7 @@ func (w *Watch) follow(ctx context.Context, boxd *client.Client, changed func())
 			if event.Type == events.ContainerEventType && event.Actor.Attributes[project.GroupLabel] == "" {
 				continue
 			}
-			if err := w.noteExit(event, kills); err != nil {
+			if err := w.noteExit(ctx, boxd, event, kills); err != nil {
 				return err
 			}
 			if err := w.noteStop(event); err != nil {

@@ -1,11 +1,16 @@
 package workload
 
 import (
+	"context"
+	"errors"
 	"os"
 	"path"
+	"slices"
+	"time"
 
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/events"
+	"github.com/moby/moby/client"
 
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
@@ -23,32 +28,67 @@ func (n Node) lastExit(id string) string {
 	return string(cause)
 }
 
-// noteExit takes when the kernel last killed a process of each container, and keeps that up to date.
-func (n Node) noteExit(event events.Message, kills map[string]int64) error {
-	const aftermath = 10 // the seconds within which an exit is due to a kill
-	id := event.Actor.ID
+// killFile has the time at which the kernel last killed a process of a container for memory.
+func (n Node) killFile(id string) string { return n.exitFile(id) + ".oom" }
+
+// lastKill is zero if noded has seen none.
+func (n Node) lastKill(id string) time.Time {
+	text, _ := os.ReadFile(n.killFile(id))
+	return parseTime(string(text))
+}
+
+// parseTime returns zero for what has not happened.
+func parseTime(text string) time.Time {
+	at, _ := time.Parse(time.RFC3339Nano, text)
+	return at
+}
+
+// noteExit takes when the kernel last killed a process in each container's present run, and keeps that up to date.
+func (n Node) noteExit(ctx context.Context, boxd *client.Client, event events.Message, kills map[string]time.Time) error {
+	id, at := event.Actor.ID, time.Unix(0, event.TimeNano)
 	switch event.Action {
 	case events.ActionOOM:
-		kills[id] = event.Time
+		kills[id] = at
+		return writeNote(n.killFile(id), at.Format(time.RFC3339Nano))
 	case events.ActionDestroy:
-		return os.RemoveAll(n.exitFile(id))
+		return errors.Join(os.RemoveAll(n.exitFile(id)), os.RemoveAll(n.killFile(id)))
 	case events.ActionDie:
-		cause := "exit code " + event.Actor.Attributes["exitCode"]
-		if event.Time-kills[id] <= aftermath {
-			cause = outOfMemory
-		}
+		killed, wasKilled := kills[id]
 		delete(kills, id)
-		if err := os.MkdirAll(path.Dir(n.exitFile(id)), 0o755); err != nil {
-			return err
+		if wasKilled { // the event comes only after the engine has cleaned up
+			if found, err := boxd.ContainerInspect(ctx, id, client.ContainerInspectOptions{}); err == nil {
+				at = slices.MinFunc([]time.Time{at, parseTime(found.Container.State.FinishedAt)}, time.Time.Compare)
+			}
 		}
-		return os.WriteFile(n.exitFile(id), []byte(cause), 0o600)
+		return writeNote(n.exitFile(id), causeOfExit(event.Actor.Attributes["exitCode"], at.Sub(killed)))
 	}
 	return nil
 }
 
+// causeOfExit goes by the time, because the kernel does not say which process it has killed.
+func causeOfExit(code string, sinceKill time.Duration) string {
+	aftermath := 10 * time.Second // for a program that shuts down because it has lost a child
+	if code == "137" {
+		aftermath = 250 * time.Millisecond // SIGKILL acts at once, so a later one is somebody else's
+	}
+	if sinceKill <= aftermath {
+		return outOfMemory
+	}
+	return "exit code " + code
+}
+
+func writeNote(file, text string) error {
+	if err := os.MkdirAll(path.Dir(file), 0o755); err != nil {
+		return err
+	}
+	return os.WriteFile(file, []byte(text), 0o600)
+}
+
 // describeLoop leaves the exit code out, because a problem's text must stay the same.
 func (n Node) describeLoop(c container.InspectResponse) string {
-	if c.State.OOMKilled || n.lastExit(c.ID) == outOfMemory {
+	cause := n.lastExit(c.ID)
+	isPresumed := cause == "" && c.State.OOMKilled // which is about any process, at any time of the run
+	if cause == outOfMemory || isPresumed {
 		return "keeps restarting, because it runs out of memory"
 	}
 	return "keeps restarting"

@@ -22,6 +22,7 @@ func (n Node) Vitals(ctx context.Context, group string) (all []project.Vitals, e
 	if err != nil || len(a.Services) == 0 {
 		return nil, err
 	}
+	began := n.trialStart(group)
 	var facts condition.Facts
 	err = n.withEngine(func(boxd *client.Client) (err error) {
 		facts, err = new(census.Census).Facts(ctx, boxd, client.Filters{}.Add("label", project.GroupLabel+"="+group))
@@ -35,7 +36,7 @@ func (n Node) Vitals(ctx context.Context, group string) (all []project.Vitals, e
 		if err != nil {
 			return nil, fmt.Errorf("cannot read service %s: %w", assigned.Name, err)
 		}
-		v := n.vitalsOf(census.WantOf(l, s), facts)
+		v := n.vitalsOf(census.WantOf(l, s), facts, trial{began: began, changesService: assigned.Changed})
 		if s.Tasks().Job != nil {
 			v.State = project.Scheduled
 		}
@@ -44,9 +45,9 @@ func (n Node) Vitals(ctx context.Context, group string) (all []project.Vitals, e
 	return all, nil
 }
 
-func (n Node) vitalsOf(w condition.Want, facts condition.Facts) project.Vitals {
+func (n Node) vitalsOf(w condition.Want, facts condition.Facts, t trial) project.Vitals {
 	v := project.Vitals{Service: w.Service, Wanted: w.Scale}
-	findings := w.Compare(facts)
+	findings := t.compare(w, facts)
 	for _, c := range facts.Containers {
 		if !w.Owns(c) {
 			continue
@@ -54,9 +55,11 @@ func (n Node) vitalsOf(w condition.Want, facts condition.Facts) project.Vitals {
 		v.Containers = append(v.Containers, strings.TrimPrefix(c.Name, "/"))
 		if condition.Of(c.State).Runs() {
 			v.Running++
-			started, _ := time.Parse(time.RFC3339Nano, c.State.StartedAt) // the engine has set it
-			v.Started = slices.MaxFunc([]time.Time{v.Started, started}, time.Time.Compare)
+			v.Started = latest(v.Started, parseTime(c.State.StartedAt))
 		}
+		v.Finished = latest(v.Finished, parseTime(c.State.FinishedAt))
+		v.LastOOMKill = latest(v.LastOOMKill, n.lastKill(c.ID))
+		v.OOMKilled = v.OOMKilled || c.State.OOMKilled || !v.LastOOMKill.IsZero()
 		if c.RestartCount > 0 {
 			v.Restarts += c.RestartCount
 			v.LastExit = n.lastExit(c.ID)
@@ -83,3 +86,5 @@ func (n Node) vitalsOf(w condition.Want, facts condition.Facts) project.Vitals {
 	}
 	return v
 }
+
+func latest(times ...time.Time) time.Time { return slices.MaxFunc(times, time.Time.Compare) }

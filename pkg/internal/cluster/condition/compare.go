@@ -235,8 +235,8 @@ func describe(c container.InspectResponse) Finding {
 }
 
 func describeExit(state *container.State) string {
-	if state.OOMKilled {
-		return "has run out of memory"
+	if state.OOMKilled { // at any time of its run, so it need not be the cause
+		return fmt.Sprintf("has exited with code %d, and one of its processes had run out of memory", state.ExitCode)
 	}
 	return fmt.Sprint("has exited with code ", state.ExitCode)
 }

@@ -84,7 +84,7 @@ func TestAContainerOfNoGroup(t *testing.T) {
 		"a one-off that failed":    {exited(1), never, "", ""},
 		"a service that crashed":   {exited(1), never, declared, "ended: has exited with code 1"},
 		"a service that's stopped": {exited(143), never, declared, ""},
-		"out of memory":            {`{"Status":"exited","ExitCode":137,"OOMKilled":true}`, never, declared, "ended: has run out of memory"},
+		"out of memory":            {`{"Status":"exited","ExitCode":137,"OOMKilled":true}`, never, declared, "ended: has exited with code 137, and one of its processes had run out of memory"},
 		"out of retries":           {exited(2), threeTries, "", "ended: has exited with code 2"},
 		"cannot start":             {refused, always, "", "ended: cannot start"},
 		"unhealthy":                {unhealthy, always, "", "failing: is unhealthy"},

@@ -16,6 +16,9 @@ const (
 	Scheduled State = "scheduled"
 )
 
+// WaitsForDeploy is the Problem of a service that is between two steps of a deploy.
+const WaitsForDeploy = "waits for the deploy"
+
 // Vitals are what a service does on one node. They have no hidden value, and no output of a container.
 type Vitals struct {
 	Service    string    `json:"service"`
@@ -24,12 +27,20 @@ type Vitals struct {
 	Containers []string  `json:"containers"`
 	Running    int       `json:"running"`
 	Wanted     int       `json:"wanted"`
-	Started    time.Time `json:"started,omitzero"` // of the newest container that runs
+	Started    time.Time `json:"started,omitzero"`  // of the newest container that runs
+	Finished   time.Time `json:"finished,omitzero"` // the last exit of a container
 	Restarts   int       `json:"restarts"`
 	LastExit   string    `json:"lastExit,omitempty"` // the cause of the last restart
 	Usage      Usage     `json:"usage,omitzero"`
 	History    []Usage   `json:"history,omitempty"` // of the last hour, oldest first
+
+	// OOMKilled says that the kernel has killed some process of the containers for memory, also if they ran on.
+	OOMKilled   bool      `json:"oomKilled,omitempty"`
+	LastOOMKill time.Time `json:"lastOOMKill,omitzero"` // zero if noded did not see it
 }
+
+// IsWaiting reports whether the next step is up to a deploy.
+func (v Vitals) IsWaiting() bool { return v.Problem == WaitsForDeploy }
 
 // Usage is that of all containers of a service on a node.
 type Usage struct {
