@@ -40,7 +40,7 @@ func (a *appVerbs) storageCommands(groups *ucli.Command) []*ucli.Command {
 	return []*ucli.Command{
 		move, backup,
 		borrow("snapshots", "List the backups", "appctl snapshots db"),
-		borrow("restore", "Bring the application back from a backup", "appctl restore\nappctl restore db --snapshot 4f1c9a2e", yesFlag(), deploy),
+		borrow("restore", "Bring the application back from a backup", "appctl restore\nappctl restore db --snapshot 4f1c9a2e", yesFlag(), deploy, changeEnvFileFlag()),
 		{
 			Name: "leftovers", Usage: "List the data that no service uses any more, on all nodes", Description: "appctl leftovers --all\nappctl leftovers -p shop --delete",
 			Flags: []ucli.Flag{

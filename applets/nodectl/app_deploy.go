@@ -26,6 +26,11 @@ func yesFlag() ucli.Flag {
 	return &ucli.BoolFlag{Name: "yes", Aliases: []string{"y"}, Usage: "do not ask; a script needs it for a removal, or for what cannot be undone"}
 }
 
+// changeEnvFileFlag is apart from --yes, which every scripted deploy with a migration has.
+func changeEnvFileFlag() ucli.Flag {
+	return &ucli.BoolFlag{Name: "change-env-file", Usage: "accept another x-corebox.env-file than at the last deploy"}
+}
+
 // agree asks on a terminal. Elsewhere it refuses what has a risk, which completes the sentence "this ...".
 func (a *appVerbs) agree(ctx *ucli.Context, risk string) error {
 	switch {
@@ -52,7 +57,11 @@ func (a *appVerbs) fromProject(ctx *ucli.Context, c *group.Catalog) (group.Draft
 	}
 	s := a.projectSource(ctx)
 	s.Pull, s.SparesData = ctx.Bool("pull"), !ctx.Bool("pull")
-	return c.ReadApplication(ctx.Context, ctx.Args().First(), s, ctx.String("node"))
+	d, err := c.ReadApplication(ctx.Context, ctx.Args().First(), s, ctx.String("node"))
+	if err != nil || ctx.Bool("change-env-file") || ctx.Command.Name == "snapshots" { // which changes nothing
+		return d, err
+	}
+	return d, c.CheckEnvFile(ctx.Context, d)
 }
 
 func fromHistory(ctx *ucli.Context, c *group.Catalog) (group.Draft, error) {
@@ -138,7 +147,7 @@ func (a *appVerbs) present(ctx *ucli.Context, store *clientv3.Client, c *group.C
 	err = a.printLines(d.Group, lines, func(s serviceStep) bool {
 		isIrreversible = isIrreversible || s.Irreversible != ""
 		for _, data := range s.Data {
-			if isReturning && !data.Written {
+			if isReturning && !data.Written && s.Action != "migrate" { // the data that a migration changes is another service's
 				a.warnf("%s has no data from before; if it had backups, run 'appctl restore' instead", data.Name)
 			}
 		}

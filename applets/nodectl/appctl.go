@@ -105,7 +105,7 @@ func (a *appVerbs) changeCommands(groups *ucli.Command) []*ucli.Command {
 			yesFlag(), dryRun,
 			&ucli.BoolFlag{Name: "pull", Usage: "resolve all tags again, also those of services with data"},
 			&ucli.StringFlag{Name: "node", Usage: "run a project without placement on the node `NAME` (default: as before, or one with few groups)"},
-			buildOnFlag(),
+			buildOnFlag(), changeEnvFileFlag(),
 		}, borrowFlags(groups.Command("set"), "selector", "no-wait")...),
 		Action: a.propose(a.fromProject),
 	}, {
@@ -227,6 +227,9 @@ func (a *appVerbs) inProject(action ucli.ActionFunc) ucli.ActionFunc {
 		if slices.Contains(repeated.Of(ctx, "file"), "-") {
 			return cli.Usagef("cannot read a project from standard input; save it as a file")
 		}
+		if ctx.Command.Name == "logs" && ctx.Bool("follow") && slices.ContainsFunc(ctx.Args().Slice(), isYAML) {
+			return cli.Usagef("after logs, -f means --follow; name a Compose file with --file")
+		}
 		a.project, err = a.projectSource(ctx).Identify(ctx.Context)
 		if err != nil && ctx.Command.Name != "deploy" { // the file may name another cluster
 			return fmt.Errorf("%w; outside the project's directory, 'appctl -p NAME %s' needs no file", err, ctx.Command.Name)
@@ -252,6 +255,10 @@ func (a *appVerbs) inProject(action ucli.ActionFunc) ucli.ActionFunc {
 			return action(withOperands(ctx, append([]string{a.name}, ctx.Args().Slice()...)...))
 		})
 	}
+}
+
+func isYAML(name string) bool {
+	return strings.HasSuffix(name, ".yaml") || strings.HasSuffix(name, ".yml")
 }
 
 func isCredentialsOption(arg string) bool { return strings.HasPrefix(arg+"=", "--credentials=") }

@@ -167,6 +167,61 @@ services:
 	n.refuses("cd shop; appctl deploy", "this removes web from shop")
 }
 
+func TestAppctlKeepsAnApplicationToItsEnvFile(t *testing.T) {
+	t.Parallel()
+	n := newLab(t, "role=any").first
+	n.WriteFile("/shop/compose.yaml", "x-corebox: {settle: 0s}\nservices: {web: {image: 127.0.0.1:5000/app:1, "+politely+", environment: [WORD]}}")
+	for _, name := range []string{"production", "staging"} {
+		n.WriteFile("/shop/"+name+".env", "WORD=of-"+name)
+		n.WriteFile("/shop/"+name+".yaml", "x-corebox: {env-file: "+name+".env}")
+	}
+	const deploy = "cd shop; appctl deploy -y -f compose.yaml "
+	n.sh("nodectl credentials ci --group shop")
+	n.says(deploy + "-f production.yaml; appctl stop")
+	n.says(deploy + "-f production.yaml --credentials ../ci --dry-run")
+	n.refuses(deploy, "shop was deployed with the env file production.env", "no x-corebox.env-file")
+	n.refuses(deploy+"-f staging.yaml", "have the env file staging.env")
+	n.WriteFile("/shop/beside.yaml", "name: shop-staging\nx-corebox: {env-file: staging.env}")
+	n.says(deploy+"-f beside.yaml --dry-run", "application: shop-staging")
+	n.says("appctl -p shop rm -y")
+	n.refuses(deploy, "production.env")
+	n.says(deploy+"-f staging.yaml --change-env-file; appctl exec web sh -c 'echo $WORD'", "of-staging")
+}
+
+func TestAppctlSaysOnlyWhatHappens(t *testing.T) {
+	t.Parallel()
+	n := newLab(t, "role=any").first
+	n.WriteFile("/shop/www/index.html", "first")
+	n.WriteFile("/shop/compose.yaml", `
+x-corebox: {settle: 0s}
+services:
+  db: {image: 127.0.0.1:5000/app:1, `+politely+`, healthcheck: {test: sleep 2, interval: 1s}}
+  migrate: {image: 127.0.0.1:5000/app:1, command: "sh -c 'exit ${CODE:-0}'", volumes: [/rows], depends_on: {db: {condition: service_healthy}}}
+  web:
+    image: 127.0.0.1:5000/app:1
+    command: sh -c 'sleep 9999 & echo $$! >/pid; wait $$!'
+    restart: always
+    stop_grace_period: 1s
+    mem_limit: 24m
+    memswap_limit: 24m
+    volumes: ["./www:/www:ro"]
+    deploy: {update_config: {order: start-first}}
+    depends_on: {migrate: {condition: service_completed_successfully}}`)
+	const in, fails = "cd shop; appctl ", "cd shop; CODE=2 appctl deploy -y"
+	require.NotContains(t, n.refuses(fails, "exit code 2"), "migrate: completed")
+	require.NotContains(t, n.says(in+"deploy -y 2>&1", "migrate: completed"), "no data from before")
+	require.NotRegexp(t, "migrate: completed|sees the change", n.refuses(fails, "exit code 2"))
+	n.WriteFile("/shop/www/index.html", "second")
+	require.NotContains(t, n.says(in+"deploy -y 2>&1", "sees the change of ./www/index.html at once", "migrate: completed"), "has exited")
+
+	t.Log("a kill for memory that the container survives, and then another kill")
+	n.says(in+"exec web missing || echo status=$?", "status=127")
+	n.says(in+"exec web busybox awk 'BEGIN { s = 1; for (i = 0; i < 27; i++) s = s s }' || echo status=$?", "status=137")
+	n.await("the kernel killed one of its processes, last at", in+"status")
+	n.sh(in + "exec web sh -c 'sleep 1; kill -9 $(cat /pid)' || true")
+	n.await("1 (exit code 137)", in+"status")
+}
+
 func TestAppctlRestores(t *testing.T) {
 	t.Parallel()
 	v := newVault(t)

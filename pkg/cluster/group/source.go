@@ -215,16 +215,21 @@ func (c *Catalog) Written(ctx context.Context, name string, r rollout.Revision) 
 	if err != nil || !project.IsManifest(text) {
 		return text, err
 	}
-	m, err := project.ParseManifest(text)
+	return c.composeFiles(ctx, Draft{name, r, text})
+}
+
+// composeFiles returns them as one YAML stream.
+func (c *Catalog) composeFiles(ctx context.Context, d Draft) (text []byte, err error) {
+	m, err := project.ParseManifest(d.Text)
 	if err != nil {
 		return nil, err
 	}
-	packed, err := c.parts(name).read(ctx, m.Source)
+	packed, err := c.parts(d.Group).read(ctx, m.Source)
 	if err == nil {
 		text, err = project.Unpack(packed)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("cannot read the Compose files of revision %d: %w", r.Number, err)
+		return nil, fmt.Errorf("cannot read the Compose files of revision %d: %w", d.Number, err)
 	}
 	return text, nil
 }
