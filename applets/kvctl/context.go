@@ -1,6 +1,7 @@
 package kvctl
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"slices"
@@ -57,6 +58,22 @@ func (t *tool) useContext(o *remote.Options, flags *ucli.Context) error {
 	}
 	o.Route = &remote.Route{TLS: access.TLS(), DialContext: access.DialContext}
 	return nil
+}
+
+// untilRevoked ends an action when the context's credentials are revoked.
+func (t *tool) untilRevoked(ctx context.Context, r *request, do action) error {
+	if t.relayed == nil {
+		return do(ctx, r)
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	t.relayed.OnRevoked(cancel)
+	defer context.AfterFunc(ctx, func() { _ = r.store.Close() })() // the release of a lock outlasts ctx
+	err := do(ctx, r)
+	if cause := context.Cause(ctx); contexts.IsRevoked(cause) {
+		return exitcode.With(exitcode.BadConnection, cause)
+	}
+	return err
 }
 
 func (t *tool) disconnect() {

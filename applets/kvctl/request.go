@@ -138,6 +138,6 @@ func (t *tool) connected(want operands, do action) ucli.ActionFunc {
 			return exitcode.With(exitcode.Failure, err)
 		}
 		defer r.store.Close()
-		return exitcode.With(exitcode.Failure, do(flags.Context, r))
+		return exitcode.With(exitcode.Failure, t.untilRevoked(flags.Context, r, do))
 	}
 }

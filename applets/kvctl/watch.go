@@ -75,6 +75,8 @@ func (w *watcher) interactive(ctx context.Context) error {
 	}()
 	for {
 		select {
+		case <-ctx.Done():
+			return ctx.Err()
 		case err := <-failed:
 			return err
 		case text, ok := <-lines:

@@ -2,6 +2,7 @@ package nodectl
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"path/filepath"
 	"time"
@@ -20,9 +21,12 @@ func buildOnFlag() ucli.Flag {
 
 // withEngineOf points this process and its children, which read Compose files, at a node's engine.
 func withEngineOf(ctx *ucli.Context, name string, action ucli.ActionFunc) error {
+	if _, err := findAccess(ctx); err != nil {
+		return err
+	}
 	access, err := operatorAccess(ctx)
 	if err != nil {
-		return err
+		return fmt.Errorf("cannot use --build-on: %w; without that option, this host's engine builds", err)
 	}
 	var node registry.Node
 	err = withStore(ctx, func(store *clientv3.Client) (err error) {

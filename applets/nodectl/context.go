@@ -82,12 +82,22 @@ func (c clusterVerbs) addContext(ctx *ucli.Context, store contexts.Store) error 
 	if ctx.Duration("ttl") <= 0 {
 		return cli.Usagef("--ttl must be positive")
 	}
+	old, _ := store.Get(ctx.Args().First()) // there is rarely one
+	oldID := holderOf(old).SerialNumber
 	added, err := store.Add(ctx.Context, contexts.Request{
 		Name: ctx.Args().First(), Addresses: ctx.Args().Tail(), Replace: ctx.Bool("replace"), Credentials: ctx.String("credentials"),
 		User: ctx.String("user"), Role: layout.Role(ctx.String("role")), TTL: ctx.Duration("ttl"),
 	})
 	if err != nil {
 		return err
+	}
+	for _, other := range store.Trusting(added.CAs()) {
+		if other != added.Name {
+			c.note("warning: %s is the same cluster as the context %s, with the same applications and data", added.Name, other)
+		}
+	}
+	if oldID != holderOf(added).SerialNumber {
+		c.noteUnrevoked(oldID)
 	}
 	all, _ := store.List()        // damaged ones count too
 	current, _ := store.Current() // the same as none
@@ -169,9 +179,19 @@ func updateContext(ctx *ucli.Context, store contexts.Store) error {
 }
 
 func (c clusterVerbs) removeContext(ctx *ucli.Context, store contexts.Store) error {
+	old, _ := store.Get(ctx.Args().First()) // Remove reports it
+	oldID := holderOf(old).SerialNumber
 	if err := store.Remove(ctx.Args().First()); err != nil {
 		return err
 	}
+	c.noteUnrevoked(oldID)
 	_, err := fmt.Fprintf(c.Out, "removed the context %s; the cluster is unchanged\n", ctx.Args().First())
 	return err
+}
+
+// noteUnrevoked is for credentials that were deleted here. Another host may rightly have a copy.
+func (c clusterVerbs) noteUnrevoked(id string) {
+	if id != "" {
+		c.note("this does not revoke the old certificate; if it is still valid, run this in its cluster: nodectl credentials --revoke %s", id)
+	}
 }

@@ -22,7 +22,7 @@ import (
 func (c clusterVerbs) contextLoginCommands() []*ucli.Command {
 	return []*ucli.Command{
 		{Name: "dial-stdio", Hidden: true, Action: c.dialStdio},
-		{Name: "issue", Hidden: true, Flags: append(holderFlags(), timeoutFlag(20*time.Second)), Action: c.issueForContext},
+		{Name: "issue", Hidden: true, Flags: append(holderFlags(), &ucli.StringFlag{Name: "host", Usage: "the workstation's `NAME`"}, timeoutFlag(20*time.Second)), Action: c.issueForContext},
 		{Name: "renew", Hidden: true, Flags: []ucli.Flag{timeoutFlag(20 * time.Second)}, Action: c.renewForContext},
 	}
 }
@@ -55,7 +55,7 @@ func (c clusterVerbs) dialStdio(*ucli.Context) error {
 
 func (c clusterVerbs) issueForContext(ctx *ucli.Context) error {
 	return asOperator(ctx, func(call context.Context, a authority.Authority) error {
-		bundle, err := a.Issue(call, ctx.String("user"), layout.Role(ctx.String("role")), ctx.Duration("ttl"))
+		bundle, err := a.IssueToHost(call, ctx.String("user"), ctx.String("host"), layout.Role(ctx.String("role")), ctx.Duration("ttl"))
 		if err != nil {
 			return err
 		}

@@ -8,6 +8,7 @@ import (
 
 	ucli "github.com/urfave/cli/v2"
 
+	"github.com/corebox-os/corebox/applets/internal/contexts"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 )
 
@@ -48,7 +49,20 @@ func onlyHere(err error) error {
 // explainHost replaces the advice to join a cluster, which only a node can follow.
 func explainHost(err error) error {
 	if errors.Is(err, local.ErrAlone) && !isNode() {
+		if hasOnlyUnselectedContexts() {
+			return errors.New("no context is selected; run 'nodectl context use NAME' with one from 'nodectl context list', or give --context NAME")
+		}
 		return errors.New("cannot do this here: not a corebox node; the commands for a cluster also work with --credentials DIR, or after 'nodectl context add NAME ssh://core@HOST'")
 	}
 	return err
+}
+
+func hasOnlyUnselectedContexts() bool {
+	store, err := contexts.UserStore()
+	if err != nil {
+		return false
+	}
+	all, _ := store.List()        // damaged ones count too
+	current, _ := store.Current() // the same as none
+	return len(all) > 0 && current == ""
 }

@@ -15,6 +15,7 @@ import (
 
 	ucli "github.com/urfave/cli/v2"
 
+	"github.com/corebox-os/corebox/applets/internal/contexts"
 	"github.com/corebox-os/corebox/applets/internal/openssh"
 	"github.com/corebox-os/corebox/applets/nodectl/internal/slotdir"
 	"github.com/corebox-os/corebox/applets/nodectl/internal/takeover"
@@ -90,8 +91,11 @@ func (v installVerb) run() (err error) {
 		return err
 	}
 	v.members, err = v.currentMembers()
+	if contexts.IsRevoked(err) {
+		return err
+	}
 	if err != nil {
-		return fmt.Errorf("cannot add a node to the current cluster: %w; --new-cluster starts another", err)
+		return fmt.Errorf("cannot add a node to the current cluster: %w; for a separate, empty cluster, pass --new-cluster", err)
 	}
 	if err := v.install(request); err != nil {
 		return errors.New(oneLine(v.target.Host + ": " + err.Error()))

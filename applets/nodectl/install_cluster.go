@@ -5,7 +5,6 @@ package nodectl
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -24,12 +23,18 @@ import (
 
 // This file is the end of `nodectl install`: it makes a node a member. Each step can be repeated.
 
-// settingsScript prints a node's update settings in the order in which they apply.
+// unfinishedFile is on a node from before the command starts a cluster there until that has a context.
+const unfinishedFile = "/var/lib/corebox/install-unfinished"
+
+// settingsScript prints a node's update settings in the order in which they apply, and its place in a cluster.
 const settingsScript = `cd /etc/corebox
 grep -hs = /usr/lib/corebox/update.conf update.conf update.conf.d/*.conf
 date +zone=%Z
 if [ -e update-root.json ] || [ -e /usr/lib/corebox/update-root.json ]; then echo publisher=yes; fi
-if [ -e cluster.conf ] || [ -e ` + local.Dir + `/state.json ]; then echo member=yes; fi`
+if [ -e ` + unfinishedFile + ` ]; then echo unfinished=yes; fi
+state=` + local.StateFile + `
+if [ -e $state ]; then printf state=; tr -d '\n' <$state; echo; fi
+if [ -e cluster.conf ] || [ -e $state ]; then echo member=yes; fi`
 
 // currentMembers also proves, before anything is erased, that the cluster would give this user a token.
 func (v installVerb) currentMembers() (members []registry.Entry, err error) {
@@ -106,8 +111,8 @@ func (v installVerb) enroll(node takeover.Login, isNew bool) error {
 		key, value, _ := strings.Cut(line, "=")
 		settings[strings.TrimSpace(key)] = strings.Trim(value, "\"' \r\n")
 	}
-	if err := v.makeMember(node, isNew, settings["member"] != ""); err != nil {
-		return fmt.Errorf("corebox is installed, and you can repeat this command, but: %w", err)
+	if err := v.makeMember(node, isNew, settings); err != nil {
+		return err
 	}
 	v.say("log in with 'ssh " + v.address(node.User) + "'")
 	v.explainUpdates(settings)
@@ -117,16 +122,26 @@ func (v installVerb) enroll(node takeover.Login, isNew bool) error {
 	return nil
 }
 
-func (v installVerb) makeMember(node takeover.Login, isNew, isMember bool) error {
-	if v.ctx.Bool("no-cluster") {
-		return nil
-	}
-	if !isMember {
+func (v installVerb) makeMember(node takeover.Login, isNew bool, settings map[string]string) (err error) {
+	const repeatable = "corebox is installed, and you can repeat this command, but: %w"
+	hasContext := false
+	switch {
+	case settings["member"] != "":
+		hasContext, err = v.checkMember(node, settings)
+	case !v.ctx.Bool("no-cluster"):
 		if err := v.enter(node, isNew); err != nil {
-			return err
+			return fmt.Errorf(repeatable, err)
 		}
+	case v.ctx.IsSet("name") && v.ctx.String("name") != node.Hostname:
+		err = fmt.Errorf("its host name is %s, and --name does not rename it", node.Hostname)
 	}
-	return v.remember(node)
+	if err != nil || v.ctx.Bool("no-cluster") {
+		return err
+	}
+	if err := v.remember(node, hasContext); err != nil {
+		return fmt.Errorf(repeatable, err)
+	}
+	return nil
 }
 
 func (v installVerb) enter(node takeover.Login, isNew bool) error {
@@ -143,6 +158,9 @@ func (v installVerb) enter(node takeover.Login, isNew bool) error {
 		options = append(options, "--subnet", v.ctx.String("subnet"))
 	}
 	if len(v.members) == 0 {
+		if _, err := node.AsRoot(v.ctx.Context, nil, "touch", unfinishedFile); err != nil {
+			return err
+		}
 		_, err := node.AsRoot(v.ctx.Context, nil, append([]string{"nodectl", "init"}, options...)...)
 		return err
 	}
@@ -157,7 +175,7 @@ func (v installVerb) enter(node takeover.Login, isNew bool) error {
 }
 
 // remember gives a new cluster a context, and the current one a further address.
-func (v installVerb) remember(node takeover.Login) error {
+func (v installVerb) remember(node takeover.Login, hasContext bool) error {
 	store, err := contexts.UserStore()
 	if err != nil {
 		return err
@@ -166,18 +184,20 @@ func (v installVerb) remember(node takeover.Login) error {
 	if len(v.members) == 0 {
 		old, _ := store.Get(name) // there is rarely one
 		request := contexts.Request{Name: name, Addresses: []string{address}, Replace: slices.Equal(old.Addresses, []string{address})}
-		if _, err := store.Add(v.ctx.Context, request); err != nil {
+		if hasContext {
+			v.say("no cluster is started: it is already a node of " + old.String() + ", with its applications and data")
+			err = old.Try(v.ctx.Context)
+		} else {
+			_, err = store.Add(v.ctx.Context, request)
+		}
+		if err != nil {
+			return err
+		}
+		if _, err := node.AsRoot(v.ctx.Context, nil, "rm", "-f", unfinishedFile); err != nil {
 			return err
 		}
 		v.say("the current context is now " + name)
 		return store.Use(name)
-	}
-	members, err := v.currentMembers()
-	if err != nil {
-		return err
-	}
-	if !slices.ContainsFunc(members, func(e registry.Entry) bool { return e.MachineID == node.MachineID }) {
-		return errors.New("it belongs to another cluster than the current one; 'nodectl context add' gives you access to that")
 	}
 	current := selectedCluster(v.ctx)
 	v.say("it is a node of the cluster " + current.String())

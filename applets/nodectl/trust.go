@@ -3,6 +3,7 @@ package nodectl
 import (
 	"cmp"
 	"context"
+	"crypto/x509/pkix"
 	"fmt"
 	"slices"
 	"strings"
@@ -10,6 +11,7 @@ import (
 
 	ucli "github.com/urfave/cli/v2"
 
+	"github.com/corebox-os/corebox/applets/internal/contexts"
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/cluster/group"
@@ -71,21 +73,22 @@ func (c clusterVerbs) credentials(ctx *ucli.Context) error {
 	name := ctx.Args().First()
 	return asOperator(ctx, func(call context.Context, a authority.Authority) error {
 		if ctx.Bool("revoke") {
-			n, err := a.Revoke(call, name)
-			if err == nil {
-				_, err = fmt.Fprintf(c.Out, "revoked %d certificate(s)\n", n)
-			}
-			return err
+			return c.revokeCredentials(call, selectedCluster(ctx), a, name)
 		}
 		if ctx.Bool("list") {
 			all, err := a.Review(call)
 			if err != nil {
 				return err
 			}
-			rows := [][]string{{"NAME", "ROLE", "STATUS", "EXPIRES", "ID"}}
+			rows := [][]string{{"NAME", "ROLE", "STATUS", "EXPIRES", "ID", "HOST"}}
+			own := holderOf(selectedCluster(ctx))
 			for _, one := range all {
 				role := strings.TrimSuffix(string(one.Role)+":"+one.Groups, ":")
-				rows = append(rows, []string{one.Name, role, one.Status, one.Expires.Format(time.RFC3339), one.ID})
+				host := cmp.Or(oneLine(one.Host), "-")
+				if one.ID == own.SerialNumber {
+					host += " (in use)"
+				}
+				rows = append(rows, []string{one.Name, role, one.Status, one.Expires.Format(time.RFC3339), one.ID, host})
 			}
 			return printRows(c.Out, ctx, all, rows)
 		}
@@ -103,6 +106,36 @@ func (c clusterVerbs) credentials(ctx *ucli.Context) error {
 		_, err = fmt.Fprintf(c.Out, "wrote %s; in that directory, '. ./env' sets up nodectl, etcdctl and docker\n", dir)
 		return err
 	})
+}
+
+// holderOf returns the subject of a context's certificate, whose SerialNumber is the ID. It is zero if there is none.
+func holderOf(c contexts.Context) pkix.Name {
+	if c.Dir == "" {
+		return pkix.Name{}
+	}
+	cert, err := c.Certificate()
+	if err != nil {
+		return pkix.Name{}
+	}
+	return cert.Subject
+}
+
+// revokeCredentials takes a context's own only by their ID, because a person's workstations share a name.
+func (c clusterVerbs) revokeCredentials(ctx context.Context, used contexts.Context, a authority.Authority, which string) error {
+	own := holderOf(used)
+	if used.Name != "" && which == own.CommonName {
+		return fmt.Errorf("nothing was revoked, because the context %s has credentials named %s too, and you would lock yourself out; "+
+			"give an ID from 'nodectl credentials --list' instead", used.Name, which)
+	}
+	n, err := a.Revoke(ctx, which)
+	if err != nil {
+		return err
+	}
+	if which == own.CommonName || which == own.SerialNumber {
+		c.note("warning: you have revoked the credentials that this command has used")
+	}
+	_, err = fmt.Fprintf(c.Out, "revoked %d certificate(s)\n", n)
+	return err
 }
 
 // issue warns where the limit of a deployer is worth less than it seems.

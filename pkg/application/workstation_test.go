@@ -54,7 +54,7 @@ x-corebox: {settle: 0s}
 
 	laptop.sh("nodectl credentials ci --group shop; nodectl context add ci --credentials ci" + address)
 	laptop.refuses("nodectl exec --context ci shop/db cat /built", "permission denied")
-	laptop.refuses("nodectl group set shop -f shop --context ci --build-on n2", "permission denied")
+	laptop.refuses("nodectl group set shop -f shop --context ci --build-on n2", "--build-on: permission denied")
 	laptop.says("sed -i s/n2/n1/ shop/compose.yaml; echo by the pipeline >shop/built; DOCKER_HOST=unix://" + second.Root.Path("/run/docker.sock") + " nodectl group set shop -f shop --context ci")
 	laptop.says("nodectl exec shop/db cat /built", "by the pipeline")
 }

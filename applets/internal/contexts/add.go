@@ -102,7 +102,8 @@ func (r Request) credentials(ctx context.Context) (map[string]string, error) {
 	if !hasSSH(addresses) {
 		return nil, errors.New("cannot get credentials: give an address such as ssh://core@HOST, or --credentials DIR")
 	}
-	b, err := askReplica(ctx, addresses, "", "issue", "--user="+cmp.Or(r.User, accountName()),
+	host, _ := os.Hostname() // it is only shown
+	b, err := askReplica(ctx, addresses, "", "issue", "--host="+host, "--user="+cmp.Or(r.User, accountName()),
 		"--role="+string(cmp.Or(r.Role, layout.Operator)), "--ttl="+cmp.Or(r.TTL, DefaultTTL).String())
 	if err != nil {
 		return nil, fmt.Errorf("cannot get credentials, which needs sudo on a node with a replica: %w", err)

@@ -38,10 +38,11 @@ type Connection struct {
 	cancel    context.CancelFunc
 	opening   singleflight.Group
 
-	mu      sync.Mutex
-	relay   *relay
-	failure error // of the last attempt
-	retryAt time.Time
+	mu        sync.Mutex
+	relay     *relay
+	failure   error // of the last attempt
+	retryAt   time.Time
+	onRevoked func(error)
 }
 
 // Connect renews the credentials if they are due, and reaches one of the addresses. ssh may prompt
@@ -87,6 +88,13 @@ func (c *Connection) useAddresses(ctx context.Context) (err error) {
 	return nil
 }
 
+// OnRevoked names a function to call, in place of a warning, if the credentials turn out to be revoked. It must not block.
+func (c *Connection) OnRevoked(end func(error)) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.onRevoked = end
+}
+
 // Close ends the relay, with the connections through it.
 func (c *Connection) Close() {
 	c.cancel()
@@ -118,12 +126,25 @@ func (c *Connection) currentRelay() (*relay, error) {
 		return nil, c.failure
 	}
 	c.relay.close()
+	wasRefused := isRefusal(c.failure)
 	c.relay, c.failure = c.enter(c.open, nil)
 	c.retryAt = time.Now().Add(retryDelay)
 	if _, rejected := errors.AsType[rejection](c.failure); rejected {
 		c.retryAt = time.Now().Add(rejectedDelay)
 	}
+	switch { // the store's client dials again for ever, and says nothing
+	case IsRevoked(c.failure) && c.onRevoked != nil:
+		c.onRevoked(c.failure)
+	case isRefusal(c.failure) && !wasRefused && len(c.context.Addresses) > 0:
+		c.warn(c.failure.Error())
+	}
 	return c.relay, c.failure
+}
+
+// isRefusal tells a fault of the credentials from one of the network.
+func isRefusal(err error) bool {
+	_, rejected := errors.AsType[rejection](err)
+	return rejected || errors.Is(err, errExpired)
 }
 
 // enter opens a relay, and renews the credentials if they are due or their CA was retired.
@@ -132,13 +153,21 @@ func (c *Connection) enter(ctx context.Context, terminal *os.File) (*relay, erro
 		return nil, err
 	}
 	r, err := c.chooseRelay(ctx, terminal)
-	if _, rejected := errors.AsType[rejection](err); !rejected || !hasSSH(c.addresses) {
+	if _, rejected := errors.AsType[rejection](err); !rejected {
 		return r, err
 	}
-	if failure := c.renew(ctx); failure != nil {
-		return nil, fmt.Errorf("%w\nthe credentials are not accepted: %v", err, failure)
+	if hasSSH(c.addresses) {
+		failure := c.renew(ctx)
+		if failure == nil {
+			return c.chooseRelay(ctx, terminal)
+		}
+		err = fmt.Errorf("%w\nthe credentials are not accepted: %v", err, failure)
 	}
-	return c.chooseRelay(ctx, terminal)
+	cert, unreadable := c.context.Certificate()
+	if unreadable != nil {
+		return nil, err
+	}
+	return nil, fmt.Errorf("%w\n%s", err, c.context.howToReplace(cert))
 }
 
 // chooseRelay takes a node that is cut off from the quorum only if no other responds.

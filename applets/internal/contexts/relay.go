@@ -38,6 +38,12 @@ var errNoRelay = errors.New("the node has no relay: it needs a later corebox tha
 // A rejection says that the node and the credentials do not accept each other.
 type rejection struct{ error }
 
+// IsRevoked reports whether a node has said that the user's certificate was revoked. Nodes say that only in words.
+func IsRevoked(err error) bool {
+	_, rejected := errors.AsType[rejection](err)
+	return rejected && strings.Contains(err.Error(), " was revoked")
+}
+
 // unreachable says that the relay works, but could not connect to a node.
 type unreachable struct{ error }
 
@@ -61,7 +67,7 @@ func openRelay(ctx context.Context, a address, access local.Access, terminal *os
 		r.carrier, err = (&net.Dialer{Timeout: 5 * time.Second}).DialContext(ctx, "tcp", a.String())
 	}
 	if err != nil {
-		return nil, explainLogin(err)
+		return nil, a.explainLogin(err)
 	}
 	ctx, cancel := context.WithTimeout(ctx, openTimeout)
 	defer cancel()
@@ -77,12 +83,15 @@ func openRelay(ctx context.Context, a address, access local.Access, terminal *os
 	return r, nil
 }
 
-// explainLogin knows the exit codes for an unknown verb and for a missing program.
-func explainLogin(err error) error {
+// explainLogin knows the exit codes for an unknown verb, a refused login and a missing program.
+func (a address) explainLogin(err error) error {
 	exit, exited := errors.AsType[*exec.ExitError](err)
 	switch {
 	case exited && exit.ExitCode() == 2:
 		return fmt.Errorf("%w; %w", err, errNoRelay)
+	case exited && exit.ExitCode() == 255 && cmp.Or(a.User, "root") == "root" && strings.Contains(err.Error(), "Permission denied"):
+		a.User = "core"
+		return fmt.Errorf("%w; a node's default user is core, so try %s", err, a)
 	case exited && exit.ExitCode() == 127:
 		return fmt.Errorf("the host does not run corebox: %w", err)
 	}

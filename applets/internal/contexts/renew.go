@@ -19,6 +19,8 @@ import (
 	"github.com/corebox-os/corebox/pkg/quote"
 )
 
+var errExpired = errors.New("the credentials have expired")
+
 // Certificate reads the user's certificate.
 func (c Context) Certificate() (*x509.Certificate, error) {
 	file := filepath.Join(c.Dir, "cert.pem")
@@ -54,7 +56,7 @@ func (c *Connection) keepValid(ctx context.Context) error {
 		advice = fmt.Sprintf("%v; %s", err, advice)
 	}
 	if now := time.Now(); now.After(cert.NotAfter) {
-		return fmt.Errorf("the credentials have expired: %s is valid from %s to %s, and the clock says %s; %s", c.Access.Cert,
+		return fmt.Errorf("%w: %s is valid from %s to %s, and the clock says %s; %s", errExpired, c.Access.Cert,
 			cert.NotBefore.Format(time.RFC3339), cert.NotAfter.Format(time.RFC3339), now.UTC().Format(time.RFC3339), advice)
 	}
 	c.warned.Do(func() {
@@ -79,6 +81,10 @@ func (c Context) howToReplace(cert *x509.Certificate) string {
 	operands := c.Name
 	for _, address := range c.Addresses {
 		operands += " " + quote.Needed(address)
+	}
+	addresses, _ := parseAddresses(c.Addresses) // Connect has read them
+	if hasSSH(addresses) && !pki.HasRole(cert, layout.Deployer) {
+		advice = fmt.Sprintf("if you have sudo on a replica, run 'nodectl context add --replace --user %s %s %s'; otherwise %s", cert.Subject.CommonName, rights, operands, advice)
 	}
 	return fmt.Sprintf("%s; store them with: nodectl context add --replace --credentials DIR %s", advice, operands)
 }
@@ -108,8 +114,12 @@ func askReplica(ctx context.Context, addresses []address, input string, verb ...
 			continue
 		}
 		out, err := a.login(!hasSSH(addresses[i+1:])).Output(ctx, strings.NewReader(input), command...)
+		if bytes.Contains(out, []byte(Greeting+"\n")) {
+			failures = append(failures, fmt.Sprintf("%s: this SSH key may only use the relay, so ask an operator for credentials, and give 'context add' --credentials DIR", a))
+			continue
+		}
 		if err != nil {
-			failures = append(failures, fmt.Sprintf("%s: %v", a, explainLogin(err)))
+			failures = append(failures, fmt.Sprintf("%s: %v", a, a.explainLogin(err)))
 			continue
 		}
 		var b local.Bundle

@@ -6,10 +6,12 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 
 	"github.com/corebox-os/corebox/pkg/atomicfile"
+	"github.com/corebox-os/corebox/pkg/cluster/pki"
 )
 
 // The files of a context, beside those of its credentials.
@@ -79,6 +81,26 @@ func (s Store) List() ([]Context, error) {
 		failures = append(failures, err)
 	}
 	return all, errors.Join(failures...)
+}
+
+// Trusting returns the names of the contexts that trust one of some CAs, which are PEM. They lead to one cluster.
+func (s Store) Trusting(cas string) (names []string) {
+	all, _ := s.List() // damaged ones count too
+	for _, c := range all {
+		for _, ca := range pki.Certificates(c.CAs()) {
+			if slices.ContainsFunc(pki.Certificates(cas), ca.Equal) {
+				names = append(names, c.Name)
+				break
+			}
+		}
+	}
+	return names
+}
+
+// CAs returns the CAs that the context trusts, as PEM.
+func (c Context) CAs() string {
+	text, _ := os.ReadFile(filepath.Join(c.Dir, "ca.pem")) // Connect reports it
+	return string(text)
 }
 
 // Current returns the name that Use has selected, or "".

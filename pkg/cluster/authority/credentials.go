@@ -28,6 +28,8 @@ type Credential struct {
 	Lifetime time.Duration `json:"lifetime,omitempty"`
 	// Renewal is how long a renewed certificate lasts. It is zero until the first renewal.
 	Renewal time.Duration `json:"renewal,omitempty"`
+	// Host is the workstation whose context has asked for it, as that names itself.
+	Host string `json:"host,omitempty"`
 }
 
 // MaxCredentialTTL is the longest life of a client certificate.
@@ -35,10 +37,15 @@ const MaxCredentialTTL = 10 * 366 * 24 * time.Hour
 
 // Issue returns new credentials for a person or an application.
 func (a Authority) Issue(ctx context.Context, name string, role layout.Role, ttl time.Duration) (b local.Bundle, err error) {
+	return a.IssueToHost(ctx, name, "", role, ttl)
+}
+
+// IssueToHost is Issue, and records which host gets them.
+func (a Authority) IssueToHost(ctx context.Context, name, host string, role layout.Role, ttl time.Duration) (b local.Bundle, err error) {
 	if !slices.Contains([]layout.Role{layout.Operator, layout.Reader, layout.Application}, role) {
 		return b, fmt.Errorf("invalid role %q: use operator, reader or application, or --group for a deployer", role)
 	}
-	return a.issue(ctx, Credential{Name: name, Role: role}, ttl)
+	return a.issue(ctx, Credential{Name: name, Role: role, Host: fmt.Sprintf("%.64s", host)}, ttl)
 }
 
 // maxDeployerGroups keeps a certificate small. It is also how many groups a cluster may have.

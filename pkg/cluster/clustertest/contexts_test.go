@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/cluster/clustertest"
+	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/internal/testing/workstation"
 )
 
@@ -56,7 +57,8 @@ func TestContextOverSSH(t *testing.T) {
 	require.Contains(t, both(w.Node, "kvctl endpoint health --cluster"), "is healthy")
 	require.Contains(t, both(w.Node, "kvctl quota set g --keys 77; kvctl quota list"), "77")
 
-	both(w.Node, "nodectl context add view root@server --user bob --role reader")
+	require.Contains(t, both(w.Node, "nodectl context add view root@server --user bob --role reader"), "same cluster as the context prod")
+	refused(t, w.Node, "--build-on: permission denied", "nodectl", "group", "set", "shop", "--context", "view", "--build-on", "n1")
 	require.Equal(t, "prod", both(w.Node, "nodectl context show"))
 	require.Equal(t, "hello", both(w.Node, "kvctl --context view get greeting --print-value-only"))
 	refused(t, w.Node, "permission denied", "env", "NODECTL_CONTEXT=view", "kvctl", "put", "a", "b")
@@ -73,6 +75,80 @@ func TestContextOverSSH(t *testing.T) {
 	await(t, w.Node, "was revoked", "nodectl", "nodes", "--context", "view")
 	require.NotContains(t, both(w.Node, "nodectl credentials --list"), "bob")
 	require.True(t, strings.HasSuffix(both(w.Node, "nodectl context rm prod; nodectl context show"), "\ndefault"))
+	refused(t, w.Node, "nodectl context use", "nodectl", "nodes")
+
+	n.WriteFile("/etc/ssh/authorized_keys.d/root", `restrict,command="nodectl context dial-stdio" `+readFile(t, w.Node, "key.pub"))
+	refused(t, w.Node, "may only use the relay", "nodectl", "context", "add", "prod", "root@server")
+	n.WriteFile("/etc/ssh/authorized_keys.d/root", "")
+	refused(t, w.Node, "try ssh://core@server", "nodectl", "context", "add", "prod", "root@server")
+}
+
+func TestContextOfALostLaptop(t *testing.T) {
+	t.Parallel()
+	c := startWithJournals(t, 0)
+	n, w := c.Nodes[0], workstation.New(t, c)
+	w.StartSSH(n)
+	addProd := "nodectl context add --replace --user ann --role operator prod root@" + w.Forward(n, "22")
+	require.NotContains(t, both(w.Node, addProd), "--revoke")
+	_, advice, _ := strings.Cut(both(w.Node, addProd), "in its cluster: ")
+	revokeOld, _, _ := strings.Cut(advice, "\n")
+	require.Equal(t, 1, strings.Count(both(w.Node, "nodectl credentials --list"), both(w.Node, "uname -n")+" (in use)"))
+	refused(t, w.Node, "lock yourself out", "nodectl", "credentials", "--revoke", "ann")
+	require.Contains(t, both(w.Node, revokeOld), "revoked 1")
+
+	put(t, n, "key", "value")
+	verbs := map[string]string{"watch": "key --rev 1", "lock": "key", "elect": "key2 me"}
+	for verb, operands := range verbs {
+		require.NoError(t, w.Start(w.Command("sh", "-c", fmt.Sprintf("exec >%s 2>&1; kvctl %[1]s %s || echo has failed", verb, operands))))
+		await(t, w.Node, "key", "cat", verb)
+	}
+	n.MustRun("nodectl", "credentials", "--revoke", "ann")
+	for verb := range verbs {
+		await(t, w.Node, "has failed", "cat", verb)
+		require.Contains(t, readFile(t, w.Node, verb), "revoked")
+	}
+	await(t, w.Node, addProd, "nodectl", "nodes")
+	require.NotContains(t, both(w.Node, "! nodectl install root@203.0.113.99"), "--new-cluster")
+	require.Contains(t, both(w.Node, addProd+" 2>/dev/null; nodectl context rm prod"), "credentials --revoke")
+}
+
+// installedSSH lets only a context's commands through. The installer's would see the test's host, and get the file facts.
+const installedSSH = `#!/bin/sh
+case "$*" in
+*"nodectl context"*) exec bin/real-ssh "$@" ;;
+*" rm "*) sed -i /^unfinished/d facts ;;
+*) cat facts ;;
+esac`
+
+func TestInstallOnAMember(t *testing.T) {
+	t.Parallel()
+	c := startWithJournals(t, 0)
+	n, w := c.Nodes[0], workstation.New(t, c)
+	w.StartSSH(n)
+	both(w.Node, "cp -p bin/ssh bin/real-ssh; cat >bin/ssh <<'END'\n"+installedSSH+"\nEND")
+	w.WriteFile("facts", "stage=the installed system\nhostname=n1\nmember=yes\nstate="+strings.ReplaceAll(readFile(t, n, local.StateFile), "\n", "")+"\n")
+	install := "nodectl install --yes root@" + w.Forward(n, "22") + " "
+	refuses := func(options, reason string) { refused(t, w.Node, reason, strings.Fields(install+options)...) }
+
+	refuses("", "nodectl context add")
+	refuses("--new-cluster --name n1", "cannot start a new cluster")
+	both(w.Node, "echo unfinished=yes >>facts")
+	refuses("--new-cluster --name staging", "cannot start a new cluster")
+	require.Contains(t, both(w.Node, install+"--new-cluster --name n1"), "context is now n1")
+	require.NotContains(t, readFile(t, w.Node, "facts"), "unfinished")
+	require.Contains(t, both(w.Node, install+"--new-cluster --name n1"), "no cluster is started")
+	both(w.Node, install+"--name n1 --subnet 10.77.0.0/24")
+
+	refuses("--new-cluster --name staging", "already the node n1 of the context n1")
+	refuses("--name staging", "--name does not")
+	refuses("--subnet 10.9.0.0/24", "--subnet does not")
+	refuses("--no-cluster", "--no-cluster does not")
+	refuses("--ssh-key key.pub", "not installed with this --ssh-key")
+	both(w.Node, `sed -i 's/"id": "/&0/g' facts`)
+	refuses("", "another cluster")
+	both(w.Node, "nodectl context use default")
+	refuses("--name staging", "of the context n1")
+	require.Equal(t, 1, strings.Count(both(n, "nodectl credentials --list"), "operator"))
 }
 
 func TestCredentialsBehindNAT(t *testing.T) {

@@ -21,7 +21,7 @@ func (b *boot) writeCarried(data source.Data) error {
 	}
 	for _, carried := range data.Files {
 		file := types.File{Node: types.Node{Path: carried.Path}}
-		if carried.IsHostKey {
+		if carried.IsPrivate {
 			file.Mode = new(0o600)
 		}
 		if err := b.commit(b.platformFile(file, carried.Text)); err != nil {

@@ -21,7 +21,8 @@ func TestCarriedSettings(t *testing.T) {
 	key, err := ssh.MarshalPrivateKey(ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize)), "")
 	require.NoError(t, err)
 	seed := source.Data{Keys: []string{publicKey}, Files: []source.File{
-		{Path: hostKey, Text: string(pem.EncodeToMemory(key)), IsHostKey: true},
+		{Path: hostKey, Text: string(pem.EncodeToMemory(key)), IsPrivate: true},
+		{Path: "/var/lib/corebox/install-options", Text: "--disk=00", IsPrivate: true},
 		{Path: sshd, Text: "Port 2222\nHostKey " + hostKey},
 		{Path: firewall, Text: "allow tcp 2222\nallow deployed"},
 	}}

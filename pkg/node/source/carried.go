@@ -20,7 +20,7 @@ const carriedFile = "files"
 type File struct {
 	Path      string `json:"path"`
 	Text      string `json:"text"`
-	IsHostKey bool   `json:"hostKey,omitempty"`
+	IsPrivate bool   `json:"hostKey,omitempty"` // only root may read it
 }
 
 func (d Data) isCarried() bool { return len(d.Files) > 0 }

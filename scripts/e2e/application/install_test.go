@@ -50,12 +50,14 @@ func TestInstallBeforeAndAfterKexec(t *testing.T) {
 		nodectl("is healthy\nlog in with.*<nil>", "install", "--no-cluster", "root@"+first.Address)
 		nodectl("context is now node1.*make upgrade.*in the window 03:00 2h .UTC.\n<nil>", "install", "--yes", "root@"+first.Address)
 		nodectl("is a node of the cluster node1.*<nil>", "install", "root@"+first.Address)
+		nodectl("already the node node1 of the context node1.*status 1", "install", "--new-cluster", "--name", "staging", "root@"+first.Address)
+		nodectl("not installed with this --window.*status 1", "install", "--window", "01:00 1h", "root@"+first.Address)
 		nodectl("node1: runs 1, and is up to date\n<nil>", "upgrade", "--image", o.Slot)
 	})
 	o.Step("a key for the relay alone", func() {
 		first.Run(`sed -i 's/^/restrict,command="nodectl context dial-stdio" /' /etc/ssh/authorized_keys.d/core`)
 		nodectl("node1.*<nil>", "nodes")
-		nodectl("cannot get credentials.*", "context", "add", "more", "core@"+first.Address)
+		nodectl("cannot get credentials.*may only use the relay.*", "context", "add", "more", "core@"+first.Address)
 	})
 	o.Step("second", func() {
 		second := add()
@@ -66,8 +68,9 @@ func TestInstallBeforeAndAfterKexec(t *testing.T) {
 	o.Step("another cluster", func() {
 		third := add()
 		nodectl("context is now node3.*<nil>", "install", "--yes", "--new-cluster", "root@"+third.Address)
+		nodectl("no cluster is started.*<nil>", "install", "--yes", "--new-cluster", "root@"+third.Address)
 		nodectl("node3.*<nil>", "nodes")
 		nodectl("node1.*node2.*<nil>", "nodes", "--context", "node1")
-		nodectl("belongs to another cluster.*", "install", "--context", "node1", "root@"+third.Address)
+		nodectl("of the context node3, and it belongs to another cluster.*", "install", "--context", "node1", "root@"+third.Address)
 	})
 }

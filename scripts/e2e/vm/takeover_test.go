@@ -45,7 +45,7 @@ func TestInstallOverSSH(t *testing.T) {
 	w := newWorkstation(t)
 	w.rentDebian()
 	w.expect(`printf 'yes\n\n' | nodectl install --timeout 20m root@server`,
-		`erases +/dev/vda.*mounted on /\n.*10.0.2.50/32, .*gateway 10.0.2.2.*context is now debian.*make upgrade.*window 03:00 2h .UTC.\n<nil>`)
+		`erases +/dev/vda.*mounted on /\n.*10.0.2.50/32, .*gateway 10.0.2.2.*login keys +SHA256:.*context is now debian.*make upgrade.*window 03:00 2h .UTC.\n<nil>`)
 	w.deploy("debian")
 	w.expect("ssh core@server 'test ! -e /run/corebox/live && sudo nodectl firewall'", "allow tcp 22\n.*site/web +allow tcp 8080\n.*<nil>")
 	w.expect("nodectl context list; nodectl nodes; cd site; appctl status; appctl exec web /busybox cat /www/index.html | cmp - ../page", "running.*<nil>")
@@ -84,5 +84,7 @@ func TestInstallOverSSHInARescueSystem(t *testing.T) {
 		until grep -q 'writing the disk' log || ! kill -0 $!; do sleep 1; done
 		cat log; kill $!`, "erases +/dev/vda.*ext4\n.*DHCP.*port 2222.*writing the disk.*<nil>")
 	w.expect(install, "was interrupted.*context is now shop.*<nil>")
+	w.expect(install, "runs corebox already.*<nil>")
+	w.expect("sed -i s/configured/changed/ config; "+install, "not installed with this --config.*exit status 1")
 	w.expect("ssh core@server 'hostname; cat /etc/note'; nodectl nodes", "shop\nconfigured.*shop.*<nil>")
 }

@@ -64,7 +64,6 @@ echo "stage=$stage"
 echo "architecture=$(uname -m)"
 echo "hostname=$(uname -n)"
 echo "port=${SSH_CONNECTION##* }"
-echo "machine=$(cat /etc/machine-id)"
 sed -n "s/^MemTotal: *\([0-9]*\).*/memory=\1/p" /proc/meminfo
 sed s/^/notice=/ ` + refusalFile + ` 2>/dev/null
 grep ^PRETTY_NAME= /etc/os-release
@@ -79,8 +78,8 @@ const (
 
 // A Login is a way into the server, with what was found there.
 type Login struct {
-	User                string // as for a Shell
-	Hostname, MachineID string
+	User     string // as for a Shell
+	Hostname string
 
 	shell                Shell
 	stage                stage
@@ -108,7 +107,7 @@ func probe(ctx context.Context, shell Shell, user string) (Login, error) {
 		return l, fmt.Errorf("cannot run commands there; it says: %.200s", bytes.TrimSpace(output))
 	}
 	l.stage, l.architecture, l.system = stage(values["stage"]), values["architecture"], strings.Trim(values["PRETTY_NAME"], `"`)
-	l.Hostname, l.MachineID = values["hostname"], values["machine"]
+	l.Hostname = values["hostname"]
 	l.port, _ = strconv.Atoi(values["port"]) // the plan refuses zeros
 	kibibytes, _ := strconv.ParseInt(values["memory"], 10, 64)
 	l.memory = kibibytes << 10
@@ -122,7 +121,7 @@ func (l Login) checkProvisioned() error {
 		return nil
 	}
 	reason, _, _ = strings.Cut(reason, "Supply a config")
-	return fmt.Errorf("corebox is installed, but has not applied its config (%s); log in as %s, run 'sudo nodectl config apply' with a corrected one, and repeat this command", strings.TrimSpace(reason), NodeUser)
+	return fmt.Errorf("corebox is installed, but has not applied its config (%s); log in as %s, run 'sudo nodectl config apply' with a corrected one, and repeat this command without --config", strings.TrimSpace(reason), NodeUser)
 }
 
 // logIn also tries NodeUser, because an earlier run may have replaced the system.

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/crypto/ssh"
+
 	"github.com/corebox-os/corebox/applets/nodectl/internal/netplan"
 	"github.com/corebox-os/corebox/pkg/disk/layout"
 	"github.com/corebox-os/corebox/pkg/kmod"
@@ -165,6 +167,26 @@ func (o *order) takeKeys(lines []string) {
 		}
 		o.Keys = append(o.Keys, key)
 	}
+}
+
+// describeKeys quotes and shortens the comments, which come from the server.
+func (o order) describeKeys() (lines []string) {
+	if len(o.Keys) == 0 {
+		return []string{"only those of the config"}
+	}
+	for _, text := range o.Keys {
+		key, comment, options, _, err := ssh.ParseAuthorizedKey([]byte(text))
+		if err != nil {
+			lines = append(lines, fmt.Sprintf("%.60q", text))
+			continue
+		}
+		line := fmt.Sprintf("%s %.60q", ssh.FingerprintSHA256(key), comment)
+		if len(options) > 0 {
+			line += fmt.Sprintf(", with the options %.60q", strings.Join(options, ","))
+		}
+		lines = append(lines, line)
+	}
+	return lines
 }
 
 func (o *order) takeDisks(all []disk, replace bool) (err error) {

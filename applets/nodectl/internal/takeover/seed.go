@@ -3,6 +3,7 @@ package takeover
 import (
 	"encoding/json"
 	"fmt"
+	"strings"
 
 	"golang.org/x/crypto/ssh"
 
@@ -34,7 +35,7 @@ func (s Server) hostKeys() (keys []source.File) {
 		name := "ssh_host_" + kind + "_key"
 		text := s.read("/etc/ssh/" + name)
 		if _, err := ssh.ParsePrivateKey([]byte(text)); err == nil {
-			keys = append(keys, source.File{Path: "/var/lib/corebox/ssh/" + name, Text: text, IsHostKey: true})
+			keys = append(keys, source.File{Path: "/var/lib/corebox/ssh/" + name, Text: text, IsPrivate: true})
 		}
 	}
 	return keys
@@ -55,6 +56,9 @@ func (o order) files(hostKeys []source.File) carried {
 			file += ".d/90-install.conf"
 		}
 		settings = append(settings, source.File{Path: file, Text: "REBOOT_WINDOW=" + o.Window})
+	}
+	if digests := o.Request.digests(); len(digests) > 0 { // private, because a config may have a password that can be guessed
+		settings = append(settings, source.File{Path: optionsFile, Text: strings.Join(digests, "\n"), IsPrivate: true})
 	}
 	files := carried{
 		espDir + "/" + source.SeedDir + "/network-config": o.Network,

@@ -78,7 +78,10 @@ func (i *Installation) Run(ctx context.Context) (node Login, isNew bool, err err
 		if i.Replace {
 			return login, false, errors.New("it runs corebox, which allows no kexec; 'sudo nodectl reset' on it erases its data, or start the hoster's rescue system and repeat this command")
 		}
-		return login, false, login.checkProvisioned()
+		if err := login.checkProvisioned(); err != nil {
+			return login, false, err
+		}
+		return login, false, i.checkInstalled(ctx, login)
 	case otherLive:
 		return login, false, errors.New("it runs a live system from an ISO or the network; run 'sudo corebox install' on it")
 	case live:
@@ -182,7 +185,8 @@ func (i *Installation) ask(old Login, f facts, o order, slot slotdir.Slot) error
 	if i.Network == nil {
 		i.show("network", f.Network.Summary...)
 	}
-	i.show("SSH", fmt.Sprintf("user %s on port %d, with the present host keys; authorized keys: %d", NodeUser, o.Port, len(o.Keys)))
+	i.show("SSH", fmt.Sprintf("user %s on port %d, with the present host keys", NodeUser, o.Port))
+	i.show("login keys", o.describeKeys()...)
 	if i.writes(firewallFile) {
 		i.show("firewall", "as the config says; deployed applications need its rule 'allow deployed'")
 	} else {

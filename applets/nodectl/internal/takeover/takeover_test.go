@@ -131,6 +131,9 @@ func (r *rented) shell(_ context.Context, user string, stdin io.Reader, words ..
 		r.dropsKexec = false
 		return nil, exec.Command("sh", "-c", "exit 255").Run()
 	}
+	if slices.Contains(words, optionsFile) {
+		return []byte(r.read(espDir + "/" + source.SeedDir + "/files")), nil
+	}
 	if !slices.Contains(words, HelperVerb) {
 		return fmt.Appendf(nil, "stage=%s\narchitecture=x86_64\nhostname=web\nport=2222\nmemory=1000000\nkey=%s\nnotice=%s\n", r.stage, publicKey, r.notice), nil
 	}
@@ -161,7 +164,7 @@ func (r *rented) holds() []string {
 func TestInstallation(t *testing.T) {
 	r := newRented(t)
 	r.declines = true
-	require.Regexp(t, `(?s)erases .*vd1 4.0G.*ext4 old1, mounted on /.*other disk.*hoster's reset.*declined; nothing was changed$`, r.install(Installation{}))
+	require.Regexp(t, `(?s)erases .*vd1 4.0G.*ext4 old1, mounted on /.*other disk.*login keys  SHA256:.*hoster's reset.*declined; nothing was changed$`, r.install(Installation{}))
 	require.NoFileExists(t, r.path("initramfs"))
 
 	r.declines, r.unreachable = false, true
@@ -197,6 +200,8 @@ func TestInstallation(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, "1", version)
 	require.Equal(t, "\n<nil>", r.install(Installation{}))
+	other := Request{Disk: "vd2", Wipe: []string{"vd1"}, Window: "01:00 1h", Image: "metal", Keys: []string{publicKey}, Config: []byte("a"), Network: []byte("b")}
+	require.Contains(t, r.install(Installation{Request: other}), "this --config, --disk, --image/--flavor, --network, --ssh-key, --window, --wipe; nothing")
 	r.notice = "This node is not provisioned: no such disk."
 	require.Contains(t, r.install(Installation{}), "has not applied its config (no such disk.)")
 
@@ -252,4 +257,9 @@ func TestTheLiveSystemLacksWhatWasAskedFor(t *testing.T) {
 func TestAConfigDoesNotReplaceTheWindow(t *testing.T) {
 	o := order{Window: "03:00 2h", Request: Request{Config: []byte("#cloud-config\nwrite_files: [{path: /etc/corebox/update.conf, content: CHANNEL=beta}]")}}
 	require.Contains(t, string(o.files(nil)[espDir+"/"+source.SeedDir+"/files"]), "/update.conf.d/")
+}
+
+func TestAKeysCommentCannotControlTheTerminal(t *testing.T) {
+	o := order{Keys: []string{"restrict " + publicKey + " ann@\x1b[2J" + strings.Repeat("x", 999)}}
+	require.Regexp(t, `^SHA256:\S+ "ann@\\x1b\[2Jx{52}", with the options "restrict"$`, o.describeKeys()[0])
 }

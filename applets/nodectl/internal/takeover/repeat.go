@@ -1,0 +1,46 @@
+package takeover
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// optionsFile lets a node tell the command that has installed it from one that asks for something else.
+const optionsFile = "/var/lib/corebox/install-options"
+
+// digests returns OPTION=DIGEST for each given option that takes effect only when the disk is written.
+func (r Request) digests() (lines []string) {
+	for option, value := range map[string]string{
+		"--disk": r.Disk, "--wipe": strings.Join(r.Wipe, "\n"), "--window": r.Window, "--image/--flavor": r.Image,
+		"--ssh-key": strings.Join(r.Keys, "\n"), "--config": string(r.Config), "--network": string(r.Network),
+	} {
+		if value != "" {
+			lines = append(lines, fmt.Sprintf("%s=%x", option, sha256.Sum256([]byte(value))))
+		}
+	}
+	slices.Sort(lines)
+	return lines
+}
+
+// checkInstalled refuses the options that a node was not installed with.
+func (r Request) checkInstalled(ctx context.Context, node Login) error {
+	recorded, err := node.AsRoot(ctx, nil, "sh", "-c", `[ ! -e "$0" ] || cat "$0"`, optionsFile)
+	if err != nil {
+		return err
+	}
+	var others []string
+	for _, line := range r.digests() {
+		if !strings.Contains(string(recorded), line) {
+			option, _, _ := strings.Cut(line, "=")
+			others = append(others, option)
+		}
+	}
+	if len(others) > 0 {
+		return fmt.Errorf("it runs corebox already, and was not installed with this %s; nothing was changed. "+
+			"Leave that out, and change the node itself, with 'nodectl config apply' or 'nodectl upgrade'", strings.Join(others, ", "))
+	}
+	return nil
+}
