@@ -90,6 +90,9 @@ func (a *appVerbs) deploy(ctx *ucli.Context, store *clientv3.Client, from drafte
 		return err
 	}
 	risk, err := a.present(ctx, store, c, d)
+	if err == nil && ctx.Bool("dry-run") {
+		err = a.foreseeProxy(ctx, store, c, d)
+	}
 	switch {
 	case err != nil:
 		return err
@@ -101,10 +104,18 @@ func (a *appVerbs) deploy(ctx *ucli.Context, store *clientv3.Client, from drafte
 	if err := a.agree(ctx, risk); err != nil {
 		return err
 	}
+	dropped, err := c.DroppedNames(ctx.Context, d)
+	if err != nil {
+		return err
+	}
 	if err := a.carryOut(ctx, store, c, d); err != nil || d.Text == nil {
 		return err
 	}
-	return a.sayAddresses(ctx, store, d.Group)
+	err = a.sayAddresses(ctx, store, d.Group)
+	if err != nil && len(dropped) > 0 {
+		return fmt.Errorf("%w; 'appctl rollback -p %s' brings %s back", err, d.Group, someNames(dropped))
+	}
+	return err
 }
 
 // present prints a plan, and returns why a script has to agree to it, or "".
@@ -118,6 +129,10 @@ func (a *appVerbs) present(ctx *ucli.Context, store *clientv3.Client, c *group.C
 		return "", err
 	}
 	if err := a.presentProxy(ctx, c, d, p); err != nil {
+		return "", err
+	}
+	dropping, err := a.presentDropped(ctx, c, d)
+	if err != nil {
 		return "", err
 	}
 	var removed, stopped, emptied []string
@@ -164,6 +179,8 @@ func (a *appVerbs) present(ctx *ucli.Context, store *clientv3.Client, c *group.C
 	switch {
 	case len(removed) > 0:
 		risk = "removes " + strings.Join(removed, ", ") + " from " + d.Group
+	case dropping != "":
+		risk = dropping
 	case len(stopped) > 0:
 		risk = "stops " + strings.Join(stopped, ", ")
 	case len(emptied) > 0:
@@ -219,7 +236,7 @@ func (a *appVerbs) sayAddresses(ctx *ucli.Context, store *clientv3.Client, name 
 	return err
 }
 
-// adjust rolls out a revision that the verb itself describes, so there is nothing to ask.
+// adjust rolls out a revision that the verb itself describes, so it asks only before it stops the proxy.
 func (a *appVerbs) adjust(from drafter) ucli.ActionFunc {
 	return a.withCatalog(func(ctx *ucli.Context, store *clientv3.Client, c *group.Catalog) error {
 		d, err := from(ctx, c)
@@ -227,6 +244,13 @@ func (a *appVerbs) adjust(from drafter) ucli.ActionFunc {
 			return err
 		}
 		if err := a.foresee(ctx.Context, c, d); err != nil {
+			return err
+		}
+		risk, err := a.presentDropped(ctx, c, d)
+		if risk != "" {
+			err = a.agree(ctx, risk)
+		}
+		if err != nil {
 			return err
 		}
 		return a.carryOut(ctx, store, c, d)

@@ -190,7 +190,7 @@ func (g groupVerbs) prepareProxy(ctx *ucli.Context, store *clientv3.Client, c *g
 		}
 	}
 	return func() {
-		if err := g.adjustProxy(ctx, store, nil); err != nil {
+		if err := g.adjustProxy(ctx, store, nil); err != nil && ctx.Err() == nil { // after an interrupt the rollout goes on
 			g.warnf("cannot stop the proxy for HTTPS, if no name needs it: %v", err)
 		}
 	}, nil
@@ -230,6 +230,35 @@ func (g groupVerbs) adjustProxy(ctx *ucli.Context, store *clientv3.Client, expec
 		return err
 	}
 	return g.rollOut(ctx, store, c, d)
+}
+
+// foreseeProxy fails if a draft needs the proxy, and that could not start. A real deploy finds that in prepareProxy.
+func (g groupVerbs) foreseeProxy(ctx *ucli.Context, store *clientv3.Client, c *group.Catalog, d group.Draft) error {
+	nodes, isConcerned, err := c.ProxiesFor(ctx.Context, d)
+	if err != nil || !isConcerned || len(nodes) == 0 {
+		return err
+	}
+	own, err := g.openQuietly(ctx, store)
+	if err != nil {
+		return err
+	}
+	proxy, err := own.DraftProxy(ctx.Context, group.ProxyOptions{}, nodes, io.Discard)
+	if err != nil || proxy.Text == nil {
+		return err
+	}
+	return g.foresee(ctx.Context, own, proxy)
+}
+
+// presentDropped prints the names that a draft takes away, and returns that as a risk, or "".
+func (a *appVerbs) presentDropped(ctx *ucli.Context, c *group.Catalog, d group.Draft) (risk string, err error) {
+	names, err := c.DroppedNames(ctx.Context, d)
+	if err != nil || len(names) == 0 {
+		return "", err
+	}
+	for _, name := range names {
+		a.say("https: %s will no longer be served", name)
+	}
+	return "stops serving " + someNames(names), nil
 }
 
 // presentProxy is the part of a plan about HTTPS.

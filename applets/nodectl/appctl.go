@@ -112,7 +112,8 @@ func (a *appVerbs) changeCommands(groups *ucli.Command) []*ucli.Command {
 		Name: "rollback", ArgsUsage: "[REVISION]", Usage: "Roll out an earlier revision again", Description: "appctl rollback\nappctl rollback 3",
 		Flags: append([]ucli.Flag{yesFlag(), dryRun, to}, borrowFlags(groups.Command("rollback"), "no-wait", "to")...), Action: a.propose(fromHistory),
 	}, {
-		Name: "stop", ArgsUsage: "[SERVICE...]", Usage: "Stop services until the next start or deploy", Description: "appctl stop", Action: a.adjust(stopping),
+		Name: "stop", ArgsUsage: "[SERVICE...]", Usage: "Stop services until the next start or deploy", Description: "appctl stop",
+		Flags: []ucli.Flag{yesFlag()}, Action: a.adjust(stopping),
 	}, {
 		Name: "start", ArgsUsage: "[SERVICE...]", Usage: "Start services that do not run", Description: "appctl start", Action: a.adjust(starting),
 	}, {
@@ -120,7 +121,7 @@ func (a *appVerbs) changeCommands(groups *ucli.Command) []*ucli.Command {
 		Flags: []ucli.Flag{timeoutFlag(5 * time.Minute)}, Action: a.withCatalog(a.restart),
 	}, {
 		Name: "scale", ArgsUsage: "SERVICE=NUMBER...", Usage: "Set the number of containers on each node, until the next deploy", Description: "appctl scale web=3",
-		Action: a.adjust(scaling),
+		Flags: []ucli.Flag{yesFlag()}, Action: a.adjust(scaling),
 	}, {
 		Name: "rm", Usage: "Remove the application, and keep its data", Description: "appctl rm", Flags: []ucli.Flag{yesFlag()}, Action: a.withCatalog(a.remove),
 	}, a.httpsCommand()}

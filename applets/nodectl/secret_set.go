@@ -20,6 +20,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
+	"github.com/corebox-os/corebox/pkg/cluster/group"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 )
@@ -81,6 +82,11 @@ func (c secretVerbs) set(ctx *ucli.Context) error {
 		nodes, _, err = registry.List(call, a.Store)
 		if err != nil {
 			return err
+		}
+		if !ctx.Bool("keep-value") {
+			if err := group.CheckCertificateSecret(call, a.Store, name, value); err != nil {
+				return err
+			}
 		}
 		spec, err := a.SetSecret(call, name, edit)
 		if err != nil {

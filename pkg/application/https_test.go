@@ -228,6 +228,7 @@ func TestHTTPSWhenThingsGoWrong(t *testing.T) {
 	n := w.proxies[0]
 	n.sh("box run -d --name mine -p 443:80 127.0.0.1:5000/app:1 httpd -f")
 	w.refuses(w.write("shop", "s1", shop), "443/tcp, which the container mine has", "appctl https --node")
+	w.refuses("cd shop; appctl deploy --dry-run", "which the container mine has")
 	n.runs("mine")
 	n.sh("box rm -f mine")
 	w.says("mkdir repo; cp -r shop repo; nodectl apply repo; nodectl apply repo --prune")
@@ -257,9 +258,9 @@ func TestHTTPSWhenThingsGoWrong(t *testing.T) {
 	w.refuses(w.write("blog", "b1", `https: "blog.test:8080", certificate: own`), "nodectl secret set")
 	w.says("nodectl secret set own --all --file acme.pem")
 	w.refuses("cd blog; appctl deploy", "its certificate is not for blog.test")
-	w.says(w.write("blog", "b1", `https: "blog.own.test:8080", certificate: own`))
-	w.says("nodectl secret set own --all --file acme.crt")
-	w.await("cannot use its secret", "appctl -p blog status")
+	w.says(w.write("blog", "b1", `https: "blog.own.test:8080", certificate: own`) + " -y")
+	w.says("nodectl secret delete own")
+	w.await("does not have the secret own", "appctl -p blog status")
 	w.serves("blog.own.test", "b1")
 	w.await("https shop.test: its certificate was not renewed", "nodectl nodes 2>&1")
 	w.says("appctl -p blog stop; appctl -p blog status; appctl -p shop rm -y")
@@ -295,7 +296,7 @@ func TestHTTPSAfterARestore(t *testing.T) {
 	w.says("cd shop; appctl restore", "the names of shop have to lead to n1")
 	w.awaitSite("shop.test")
 	require.NotContains(t, w.says("nodectl nodes 2>&1"), "the proxy is stopped")
-	w.says("appctl stop -p corebox-https; nodectl nodes 2>&1", "group shop: https: the proxy is stopped")
+	w.says("appctl stop -p corebox-https -y; nodectl nodes 2>&1", "group shop: https: the proxy is stopped")
 }
 
 func TestHTTPSWithAWrongPort(t *testing.T) {
@@ -313,4 +314,35 @@ func TestHTTPSWithAWrongPort(t *testing.T) {
 	w.refuses(w.write("shop", "s1", wrong)+" --timeout 30s", cause)
 	w.WriteFile("/shop/compose.override.yaml", "services: {web: {ports: ['80:8080']}}")
 	w.refuses(w.write("shop", "s1", right), "which the proxy for HTTPS has")
+}
+
+func TestHTTPSGuardsALiveSite(t *testing.T) {
+	t.Parallel()
+	const shop = `https: "shop.own.test:8080", certificate: own`
+	w := newInternet(t, 1)
+	n := w.proxies[0]
+	w.says("nodectl secret set own --all --file acme.pem")
+	deploy := w.write("shop", "s1", shop)
+	w.WriteFile("/shop/compose.override.yaml", "services: {web: {ports: ['80:8080']}}")
+	w.refuses(deploy+" --dry-run", "which the proxy for HTTPS needs")
+	w.says("rm shop/compose.override.yaml; " + deploy)
+
+	for method, want := range map[string]string{"GET": "2", "POST": "1"} {
+		w.says("curl -si --cacert acme.crt --resolve shop.own.test:443:"+n.Address.String()+" https://shop.own.test/die -X "+method, " 502")
+		n.await("sent="+want+";", `echo "sent=$(box logs shop-web-1 2>&1 | grep -c 'dropped `+method+`');"`)
+	}
+	w.refuses("openssl ecparam -name prime256v1 -genkey | cat acme.crt - | nodectl secret set own", "private key does not match")
+	for _, verb := range []string{"stop", "rm"} {
+		w.refuses("appctl -p corebox-https "+verb, "shop.own.test will no longer be served", "add --yes")
+	}
+	first := n.start("shop-web-1")
+	w.WriteFile("/shop/compose.override.yaml", "services: {web: {command: 'nc -ll -p 6379 -e sh -c \"read line; echo ERROR; sleep 1\"', stop_grace_period: 1s}}")
+	w.refuses(w.write("shop", "s1", strings.Replace(shop, "8080", "6379", 1))+" --timeout 1m", "another protocol than HTTP on its port 6379")
+	require.Equal(t, first, n.start("shop-web-1"))
+	w.serves("shop.own.test", "s1")
+
+	w.says("rm shop/compose.override.yaml")
+	typo := w.write("shop", "s1", `https: "typo.test:8080"`)
+	w.refuses(typo, "this stops serving shop.own.test", "add --yes")
+	w.refuses(typo+" --yes", "'appctl rollback -p shop' brings shop.own.test back")
 }

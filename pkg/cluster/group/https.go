@@ -121,7 +121,74 @@ func (c *Catalog) checkRoutes(ctx context.Context, d Draft) error {
 			return fmt.Errorf("service %s needs the secret %s with its certificate: %w", route.Service, route.Certificate, err)
 		}
 	}
+	if err := c.checkProxyPorts(ctx, d); err != nil {
+		return err
+	}
 	return gateway.CheckRoutes(d.Group, d.Routes, c.groups, c.rollouts)
+}
+
+// checkProxyPorts is for a proxy that the draft would start. A node's own plan knows of one that runs.
+func (c *Catalog) checkProxyPorts(ctx context.Context, d Draft) error {
+	if len(d.Routes) == 0 || isServing(c.InEffect(project.ProxyGroup)) {
+		return nil
+	}
+	services, err := c.servicesOf(ctx, d.Group, d.Text)
+	if err != nil {
+		return err
+	}
+	proxies := c.proxyNodes(d)
+	for i, s := range services {
+		isBeside := slices.ContainsFunc(c.nodesFor(d.Selector, d.Services[i]), func(node string) bool { return slices.Contains(proxies, node) })
+		for _, p := range s.Ports() {
+			isOfProxy := p.Protocol == "tcp" && (p.Published == "80" || p.Published == "443")
+			if isBeside && isOfProxy && !p.IsPrivate() {
+				return fmt.Errorf("service %s publishes the port %s/tcp, which the proxy for HTTPS needs; remove it from ports, and reach the service through x-corebox.https", s.Name, p.Published)
+			}
+		}
+	}
+	return nil
+}
+
+// DroppedNames returns the names for HTTPS that a draft takes away: all of them, if it stops or removes the proxy.
+func (c *Catalog) DroppedNames(ctx context.Context, d Draft) (names []string, err error) {
+	services, err := c.servicesOf(ctx, d.Group, d.Text)
+	if err != nil {
+		return nil, err
+	}
+	isProxy := d.Group == project.ProxyGroup && isServing(c.InEffect(d.Group))
+	endsProxy := isProxy && (len(services) == 0 || services[0].IsStopped())
+	kept := routesOf(services)
+	for name := range c.groups {
+		if name != d.Group && !endsProxy {
+			continue
+		}
+		for _, route := range c.InEffect(name).Routes {
+			if !slices.ContainsFunc(kept, func(r project.Route) bool { return r.Host == route.Host }) {
+				names = append(names, route.Host)
+			}
+		}
+	}
+	slices.Sort(names)
+	return names, nil
+}
+
+// CheckCertificateSecret refuses a new value for a secret from which the proxy could no longer serve a name.
+func CheckCertificateSecret(ctx context.Context, store clientv3.KV, name string, value []byte) error {
+	groups, err := List(ctx, store)
+	if err != nil {
+		return err
+	}
+	for _, g := range groups {
+		for _, route := range g.Goal().Routes {
+			if route.Certificate != name {
+				continue
+			}
+			if err := route.CheckCertificate(value); err != nil {
+				return fmt.Errorf("%s was left as it is, because https://%s cannot use the new value: %w; correct it, or use another secret", name, route.Host, err)
+			}
+		}
+	}
+	return nil
 }
 
 func (c *Catalog) checkCertificate(ctx context.Context, route project.Route, proxies []string) error {

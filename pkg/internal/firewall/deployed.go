@@ -35,7 +35,7 @@ func (h Host) withGroups(list []rules.Rule) []rules.Rule {
 		assignment, _ := l.Assignment()
 		for _, assigned := range assignment.Services {
 			service, _ := l.Part(assigned.Part)
-			all = append(all, serviceRules(list, l.Group, service)...)
+			all = append(all, serviceRules(list, l.Group, service, service.Ports())...)
 		}
 	}
 	return all
@@ -68,7 +68,9 @@ func (h Host) Foresee(group string, s project.Service) (added []string, warning 
 	if err != nil || !slices.ContainsFunc(list, isDeployed) {
 		return nil, "", err
 	}
-	for _, r := range serviceRules(list, group, s) {
+	// A private port with a random number is how the proxy reaches a service, and nothing for a user to decide.
+	chosen := slices.DeleteFunc(s.Ports(), func(p project.Port) bool { return p.IsPrivate() && p.Published == "" })
+	for _, r := range serviceRules(list, group, s, chosen) {
 		if !slices.ContainsFunc(list, func(loaded rules.Rule) bool { return isSameRule(loaded, r) }) {
 			added = append(added, r.String())
 		}
@@ -82,8 +84,8 @@ func (h Host) Foresee(group string, s project.Service) (added []string, warning 
 }
 
 // serviceRules gives published ports the sources of each "allow deployed". Private ports are always for the cluster alone.
-func serviceRules(list []rules.Rule, group string, s project.Service) (all []rules.Rule) {
-	for _, port := range s.Ports() {
+func serviceRules(list []rules.Rule, group string, s project.Service, ports []project.Port) (all []rules.Rule) {
+	for _, port := range ports {
 		r, isFixed := portRule(s, port)
 		r.Group, r.Origin = group, rules.Origin{File: group + "/" + s.Name}
 		address := hostAddress(port)

@@ -62,7 +62,7 @@ func TestDeployedPorts(t *testing.T) {
 	require.Empty(t, added)
 	require.Contains(t, warning, `write "90:90"`)
 	added, _ = foresee(publishing(`{"target": 90, "host_ip": "127.198.19.1"}`))
-	require.Regexp(t, `^\[allow tcp \d+-\d+ from nodes containers]$`, added)
+	require.Empty(t, added)
 	onHost := publishing(`{"target": 90}, {"target": 91, "published": "1"}, {"target": 443}`)
 	onHost.Definition["network_mode"] = []byte(`"host"`)
 	added, warning = foresee(onHost)

@@ -62,6 +62,8 @@ type run struct {
 	record   state.Record
 	status   *state.Status // until a container changes, or time passes
 	interval time.Duration // of the last sleep
+
+	httpPorts []containerPort // those that have passed speaksHTTP
 }
 
 // Run executes the plan that was made from some facts.

@@ -7,6 +7,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/application/internal/plan"
 	"github.com/corebox-os/corebox/pkg/application/internal/spec"
 	"github.com/corebox-os/corebox/pkg/application/internal/state"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/httpprobe"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
@@ -28,6 +29,8 @@ type Observer interface {
 	Status(ctx context.Context, r spec.Request) (state.Status, error)
 	// Ports says of each TCP port that a container publishes whether it accepts connections.
 	Ports(ctx context.Context, c *state.Container) ([]state.Listener, error)
+	// Protocol says what a container speaks on the port of a route.
+	Protocol(ctx context.Context, c *state.Container, r project.Route) (httpprobe.Result, error)
 	// Probe runs a container's health check now.
 	Probe(ctx context.Context, c *state.Container) (passes bool, err error)
 	// Output returns a container's last lines, redacted, or "" if they cannot be had.

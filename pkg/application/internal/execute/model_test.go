@@ -16,6 +16,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/application/internal/spec"
 	"github.com/corebox-os/corebox/pkg/application/internal/state"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/condition"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/httpprobe"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
@@ -315,6 +316,10 @@ func (n *node) SetHold(h project.Hold) error     { return n.change(func() { n.ho
 func (n *node) SetJournal(j state.Journal) error { return n.change(func() { n.journal = &j }) }
 
 // The model has no ports, output, standbys, networks, donors or shipped files.
+
+func (n *node) Protocol(context.Context, *state.Container, project.Route) (httpprobe.Result, error) {
+	return httpprobe.Plausible, n.call()
+}
 
 func (n *node) Ports(context.Context, *state.Container) ([]state.Listener, error) {
 	return nil, n.call()

@@ -8,9 +8,10 @@ import (
 	"github.com/corebox-os/corebox/pkg/application/internal/plan"
 	"github.com/corebox-os/corebox/pkg/application/internal/state"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/condition"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/httpprobe"
 )
 
-// awaitRoutes fails a trial whose service does not open the port of x-corebox.https, which its health check need not
+// awaitRoutes fails a trial whose service does not speak HTTP on the port of x-corebox.https, which its health check need not
 // notice. It comes AFTER all updates, because a service may need the others before it listens.
 func (r *run) awaitRoutes(ctx context.Context) error {
 	for _, planned := range r.plan.Updates {
@@ -37,6 +38,31 @@ func (u update) servesRoutes(ctx context.Context, status state.Status) condition
 	for _, c := range status.Containers.Of(u.Service.Name) {
 		if f := u.listens(ctx, c, nil); f.Problem != "" {
 			return f
+		}
+	}
+	return condition.Finding{}
+}
+
+type containerPort struct {
+	id   string
+	port uint16
+}
+
+// speaksHTTP sends no further request to a port that has passed. Only a trial has something to return to.
+func (u update) speaksHTTP(ctx context.Context, c *state.Container) condition.Finding {
+	for _, route := range u.Service.Routes() {
+		port := containerPort{c.ID, route.Port}
+		if !u.isTrial() || slices.Contains(u.httpPorts, port) {
+			continue
+		}
+		result, err := u.Host.Protocol(context.WithoutCancel(ctx), c, route) // the deadline must not hide the cause
+		switch {
+		case err != nil:
+			return condition.Finding{Problem: "could not be checked", Detail: ": " + err.Error()}
+		case result.IsWrong():
+			return judge.WrongProtocol(result, route)
+		case result == httpprobe.Plausible:
+			u.httpPorts = append(u.httpPorts, port)
 		}
 	}
 	return condition.Finding{}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/application/internal/state"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/condition"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/httpprobe"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
@@ -20,4 +21,9 @@ func ServesRoutes(ports []state.Listener, routes []project.Route) condition.Find
 		}
 	}
 	return condition.Finding{}
+}
+
+// WrongProtocol gives time to a service that closes connections, because some do that while they start.
+func WrongProtocol(result httpprobe.Result, r project.Route) condition.Finding {
+	return condition.Finding{Problem: fmt.Sprintf("%s on its port %d", result, r.Port), Detail: httpprobe.Advice, Final: result != httpprobe.Closes}
 }

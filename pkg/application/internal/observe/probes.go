@@ -21,6 +21,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/application/internal/state"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	discovery "github.com/corebox-os/corebox/pkg/cluster/service"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/httpprobe"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
@@ -31,6 +32,24 @@ func (o Observer) Ports(ctx context.Context, c *state.Container) ([]state.Listen
 		return nil, err
 	}
 	return listeners(found.Container), nil
+}
+
+// Protocol sends a request for a route to the container's own address.
+func (o Observer) Protocol(ctx context.Context, c *state.Container, r project.Route) (httpprobe.Result, error) {
+	found, err := o.Engine.ContainerInspect(ctx, c.ID, client.ContainerInspectOptions{})
+	if err != nil {
+		return "", err
+	}
+	for _, e := range found.Container.NetworkSettings.Networks {
+		if !e.IPAddress.IsValid() {
+			continue
+		}
+		result := httpprobe.Check(ctx, netip.AddrPortFrom(e.IPAddress, r.Port), r.Host)
+		if result != httpprobe.Unreachable {
+			return result, nil
+		}
+	}
+	return httpprobe.Unreachable, nil
 }
 
 func listeners(c container.InspectResponse) (all []state.Listener) {

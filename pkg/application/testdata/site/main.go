@@ -1,4 +1,4 @@
-// Command site responds with its VERSION and the client's address, and echoes a WebSocket at /echo. The version "bad" never listens.
+// Command site responds with its VERSION and the client's address, drops requests for /die, and echoes a WebSocket at /echo. The version "bad" never listens.
 package main
 
 import (
@@ -24,6 +24,10 @@ func main() {
 			conn := websocket.NetConn(r.Context(), socket, websocket.MessageText)
 			_, _ = io.Copy(conn, conn) // until the client has gone
 		}
+	})
+	http.HandleFunc("/die", func(_ http.ResponseWriter, r *http.Request) {
+		log.Print("dropped ", r.Method)
+		panic(http.ErrAbortHandler)
 	})
 	log.Fatal(http.ListenAndServe(":8080", nil))
 }

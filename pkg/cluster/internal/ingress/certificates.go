@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/internal/cluster/httpprobe"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
@@ -82,11 +83,33 @@ func (p *proxy) checkWay(ctx context.Context, s site, members []member) (problem
 			return "the proxy cannot connect to the service on " + m.Name + "; let the nodes reach each other on all TCP ports, also in the hoster's firewall", true
 		}
 	}
+	if wrong := p.checkProtocol(ctx, s, upstreams); wrong != "" {
+		return wrong, true
+	}
 	_, err := net.DefaultResolver.LookupNetIP(ctx, "ip", s.Host+".")
 	if failure, is := errors.AsType[*net.DNSError](err); is && failure.IsNotFound {
 		return explainAddresses(nil, members), false
 	}
 	return "", false
+}
+
+// checkProtocol returns a problem if no upstream speaks HTTP. One that does gets a single request, so that an idle
+// application stays idle. A rollout has its own check, and may be the repair.
+func (p *proxy) checkProtocol(ctx context.Context, s site, upstreams []netip.AddrPort) (problem string) {
+	if !p.cluster.isSettled(s.Route) || slices.Contains(upstreams, p.probed[s.Host]) || slices.Contains(upstreams, nowhere()) {
+		return ""
+	}
+	for _, upstream := range upstreams {
+		result := httpprobe.Check(ctx, upstream, s.Host)
+		if result == httpprobe.Plausible {
+			p.probed[s.Host] = upstream
+			return ""
+		}
+		if result.IsWrong() {
+			problem = fmt.Sprintf("the service %s on its port %d%s", result, s.Port, httpprobe.Advice)
+		}
+	}
+	return problem
 }
 
 // isFiltered does not count a refusal, because a deploy may just have removed the container.

@@ -20,7 +20,7 @@ func render(sites []site, account account, handler func(site) object) []byte {
 		redirect := respond(http.StatusPermanentRedirect)
 		redirect["headers"] = http.Header{"Location": {"https://" + s.Host + "{http.request.uri}"}}
 		plain = append(plain, object{"match": match, "handle": []object{redirect}})
-		handle := handler(s)
+		handle := repeatOnce(handler(s))
 		if s.isStopped {
 			handle = respond(http.StatusServiceUnavailable)
 		}
@@ -61,11 +61,26 @@ func forward(s site) object {
 	return object{
 		"handler":           "reverse_proxy",
 		"dynamic_upstreams": lookup(s.Host+upstreamZone, resolverAddress),
-		// A request waits while the only container is replaced.
-		"load_balancing": object{"try_duration": "20s", "try_interval": "200ms"},
+		// A request waits while the only container is replaced. retry_match is for those that were already sent, and matches none.
+		"load_balancing": object{"try_duration": "20s", "try_interval": "200ms", "retry_match": []object{{"method": []string{}}}},
 		// Many servers close an idle connection after two to five seconds, and a request that crosses that is lost.
 		"transport":          object{"protocol": "http", "dial_timeout": "2s", "keep_alive": object{"idle_timeout": "1500ms", "max_idle_conns_per_host": 64}},
 		"stream_close_delay": "168h", // a reload would close the WebSockets of all projects
+	}
+}
+
+// repeatOnce sends a GET again that got no response, as from a container that has just stopped. Caddy's own limit on
+// retries would also count the attempts to connect, and so end the wait for a container.
+func repeatOnce(proxy object) object {
+	hasWaited := object{"vars_regexp": object{"{http.error.message}": object{"pattern": "^dial |^no upstreams"}}}
+	fail := object{"handler": "error", "status_code": "{http.error.status_code}", "error": "{http.error.message}"}
+	return object{
+		"handler": "subroute",
+		"routes":  []object{{"handle": []object{proxy}}},
+		"errors": object{"routes": []object{
+			{"match": []object{{"method": []string{http.MethodGet}, "not": []object{hasWaited}}}, "handle": []object{proxy}},
+			{"handle": []object{fail}},
+		}},
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"os"
 	"slices"
 	"sync"
@@ -60,7 +61,7 @@ func Run(ctx context.Context, c Config) error {
 		if err != nil {
 			return err
 		}
-		if err := (&proxy{Config: c, account: account, diagnoses: map[string]string{}}).run(ctx, part); err != nil {
+		if err := (&proxy{Config: c, account: account, diagnoses: map[string]string{}, probed: map[string]netip.AddrPort{}}).run(ctx, part); err != nil {
 			return err
 		}
 	}
@@ -89,10 +90,11 @@ type proxy struct {
 
 	registration error // of the last attempt
 	registerAt   time.Time
-	orderAt      map[string]time.Time // by name
-	retryAt      time.Time            // of the next forced order, at the earliest
-	diagnoses    map[string]string    // by name, as of its last order
-	missingSince map[string]time.Time // by name
+	orderAt      map[string]time.Time      // by name
+	retryAt      time.Time                 // of the next forced order, at the earliest
+	diagnoses    map[string]string         // by name, as of its last order
+	missingSince map[string]time.Time      // by name
+	probed       map[string]netip.AddrPort // by name, an upstream that has passed checkProtocol
 	warned       map[string]project.Certificate
 	stored       []byte
 }

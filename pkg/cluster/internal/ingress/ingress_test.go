@@ -2,6 +2,7 @@ package ingress
 
 import (
 	"crypto/x509"
+	"net/http/httptest"
 	"net/netip"
 	"testing"
 	"time"
@@ -122,4 +123,29 @@ func TestDiagnoses(t *testing.T) {
 	leaf := &x509.Certificate{NotBefore: issued, NotAfter: issued.AddDate(0, 0, 64)}
 	require.Empty(t, describeAge(leaf, issued.AddDate(0, 0, 45)))
 	require.Contains(t, describeAge(leaf, issued.AddDate(0, 0, 49)), "was not renewed")
+}
+
+func TestAWrongPortGetsNoRequestsBesideTheOldOneAndIsReported(t *testing.T) {
+	server := httptest.NewTLSServer(nil)
+	defer server.Close()
+	wrong := netip.MustParseAddrPort(server.Listener.Addr().String())
+	revision := func(number int, port uint16) rollout.Revision {
+		return rollout.Revision{Number: number, Services: []project.Placement{{Name: "web"}}, Routes: []project.Route{{Host: "shop.test", Service: "web", Port: port, Container: "web-"}}}
+	}
+	old, next := revision(1, 80), revision(2, 443)
+	p := proxy{probed: map[string]netip.AddrPort{}, cluster: view{
+		groups:   map[string]rollout.Group{"shop": {Revisions: []rollout.Revision{old, next}}},
+		rollouts: map[string]rollout.Rollout{"shop": {Stable: old, Target: next, Phase: rollout.Rolling}},
+		nodes:    map[string]registry.Node{"n1": {Name: "n1", Address: wrong.Addr()}},
+		instances: map[string]service.Instance{
+			"web/n1/web-1": {Service: "web", Node: "n1", ID: "web-1", Port: 1, Target: 80, Protocol: service.TCP},
+			"web/n1/web-2": {Service: "web", Node: "n1", ID: "web-2", Port: wrong.Port(), Target: 443, Protocol: service.TCP},
+		},
+	}}
+	require.Equal(t, []netip.AddrPort{netip.AddrPortFrom(wrong.Addr(), 1)}, p.cluster.upstreams("shop.test"))
+	delete(p.cluster.instances, "web/n1/web-1")
+	s, upstreams := site{Route: next.Routes[0]}, p.cluster.upstreams("shop.test")
+	require.Empty(t, p.checkProtocol(t.Context(), s, upstreams))
+	p.cluster.rollouts["shop"] = rollout.Rollout{Stable: next, Target: next}
+	require.Contains(t, p.checkProtocol(t.Context(), s, upstreams), "speaks TLS on its port 443")
 }

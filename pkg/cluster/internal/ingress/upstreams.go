@@ -14,6 +14,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 	"github.com/corebox-os/corebox/pkg/cluster/service"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 	"github.com/corebox-os/corebox/pkg/internal/privateport"
@@ -57,12 +58,19 @@ func (v *view) upstreams(host string) []netip.AddrPort {
 		return nil
 	}
 	found := map[netip.AddrPort]bool{}
-	for _, r := range v.revisions() {
+	revisions := v.revisions()
+	slices.SortFunc(revisions, func(a, b rollout.Revision) int { return a.Number - b.Number })
+	var earlier project.Route
+	for _, r := range revisions {
 		at := slices.IndexFunc(r.Routes, func(route project.Route) bool { return route.Host == host })
 		if at < 0 {
 			continue
 		}
 		route := r.Routes[at]
+		if len(found) > 0 && route.Service == earlier.Service && route.Port != earlier.Port {
+			continue // the new port may be a mistake, which a health check need not notice
+		}
+		earlier = route
 		for key, i := range v.instances {
 			if !isBehind(route, i) || i.Key() != layout.Services+key { // the store checks only the node in the key
 				continue

@@ -94,6 +94,18 @@ func (v *view) revisions() (all []rollout.Revision) {
 	return all
 }
 
+// isSettled reports whether a route belongs to a group that is not being rolled out.
+func (v *view) isSettled(route project.Route) bool {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	for name, state := range v.rollouts {
+		if stable, _ := v.groups[name].Find(state.Stable.Number); slices.Contains(stable.Routes, route) {
+			return state.Goal().Number == stable.Number && state.Phase != rollout.Reverting
+		}
+	}
+	return false
+}
+
 func (v *view) proxyRevision() int {
 	v.mu.Lock()
 	defer v.mu.Unlock()

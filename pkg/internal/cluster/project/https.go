@@ -89,7 +89,7 @@ const ProxyReports = ProxyGroup + "." + ProxyService + "/"
 type Certificate struct {
 	Expires time.Time `json:"expires,omitzero"` // zero while it has none
 	Problem string    `json:"problem,omitempty"`
-	// IsCutOff says that the proxy cannot connect to the node of a container.
+	// IsCutOff says that the proxy cannot connect to the node of a container, or that the service does not speak HTTP.
 	IsCutOff bool `json:"cutOff,omitempty"`
 	Revision int  `json:"revision"` // the proxy's stable one, when it was checked
 }
@@ -97,6 +97,9 @@ type Certificate struct {
 // CheckCertificate takes the value of the route's secret.
 func (r Route) CheckCertificate(text []byte) error {
 	pair, err := tls.X509KeyPair(text, text)
+	if err != nil && strings.Contains(err.Error(), "does not match") { // its other errors may quote the secret
+		return errors.New("its private key does not match its first certificate")
+	}
 	if err != nil {
 		return errors.New("it must have a certificate, its chain and its private key, in PEM")
 	}
