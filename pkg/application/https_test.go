@@ -264,8 +264,7 @@ func TestHTTPSWhenThingsGoWrong(t *testing.T) {
 	w.serves("blog.own.test", "b1")
 	w.await("https shop.test: its certificate was not renewed", "nodectl nodes 2>&1")
 	w.says("appctl -p blog stop; appctl -p blog status; appctl -p shop rm -y")
-	_, _, err := post(w.browser(n, true), "blog.own.test")
-	require.ErrorContains(t, err, "503")
+	w.await(" 503", "curl -si --cacert acme.crt --resolve blog.own.test:443:"+n.Address.String()+" https://blog.own.test") // Caddy may be reloading
 	w.says("appctl -p blog rm -y")
 	n.runs("")
 }
