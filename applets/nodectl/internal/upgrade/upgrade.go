@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/corebox-os/corebox/applets/nodectl/internal/fanout"
@@ -163,9 +164,12 @@ func (o Options) watch(ctx context.Context, t turn) (outcome, error) {
 	for {
 		result, text := working, "waiting for it to respond again"
 		f, err := t.node.observe(ctx)
-		if err == nil {
+		switch {
+		case err == nil:
 			result, text = judge(f.Status, t.target.Version)
-		} else if fanout.HasResponded(err) {
+		case strings.Contains(err.Error(), control.ErrNotRunning.Error()): // as at each reboot
+			text = "waiting for updated.service to start"
+		case fanout.HasResponded(err):
 			text = "waiting: " + err.Error()
 		}
 		if f.Status.State == control.Trial { // which cannot be cancelled

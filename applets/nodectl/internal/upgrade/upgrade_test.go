@@ -175,6 +175,9 @@ func TestANodeThatRespondsWithAnError(t *testing.T) {
 		later := &scripted{states: []facts{running("1", underWay(control.Waiting, "")), {}}, err: err}
 		require.Contains(t, upgradeTo2(t, later), "node: waiting: invalid")
 	}
+	rebooting := reports(running("1", underWay(control.Waiting, "")), facts{})
+	rebooting.err = fanout.Failure(control.ErrNotRunning.Error())
+	require.Contains(t, upgradeTo2(t, rebooting), "node: waiting for updated.service to start\n")
 }
 
 func TestInterruption(t *testing.T) {
