@@ -44,14 +44,14 @@ func TestInstallBeforeAndAfterKexec(t *testing.T) {
 		first.Run("echo ID=debian >/run/other; mount --bind /run/other /usr/lib/os-release")
 		nodectl("100%.*it is a container.*nothing was changed.*", "install", "--image", build+"/slot", "--window", "Sun 03:00 2h", "core@"+first.Address)
 		first.Run("test ! -e /run/corebox-install; umount /usr/lib/os-release")
-		nodectl("runs corebox already.*you have not agreed.*", "install", "root@"+first.Address)
+		nodectl("runs corebox already.*you have not agreed.*", "install", "core@"+first.Address)
 	})
 	o.Step("first", func() {
-		nodectl("is healthy\nlog in with.*<nil>", "install", "--no-cluster", "root@"+first.Address)
+		nodectl("is healthy\nlog in with.*<nil>", "install", "--no-cluster", "core@"+first.Address)
 		nodectl("context is now node1.*make upgrade.*in the window 03:00 2h .UTC.\n<nil>", "install", "--yes", "root@"+first.Address)
 		nodectl("is a node of the cluster node1.*<nil>", "install", "root@"+first.Address)
-		nodectl("already the node node1 of the context node1.*status 1", "install", "--new-cluster", "--name", "staging", "root@"+first.Address)
-		nodectl("not installed with this --window.*status 1", "install", "--window", "01:00 1h", "root@"+first.Address)
+		nodectl("already the node node1 of the context node1.*status 1", "install", "--new-cluster", "--name", "staging", "core@"+first.Address)
+		nodectl("not installed with this --window.*status 1", "install", "--window", "01:00 1h", "core@"+first.Address)
 		nodectl("node1: runs 1, and is up to date\n<nil>", "upgrade", "--image", o.Slot)
 	})
 	o.Step("a key for the relay alone", func() {
@@ -71,6 +71,11 @@ func TestInstallBeforeAndAfterKexec(t *testing.T) {
 		nodectl("no cluster is started.*<nil>", "install", "--yes", "--new-cluster", "root@"+third.Address)
 		nodectl("node3.*<nil>", "nodes")
 		nodectl("node1.*node2.*<nil>", "nodes", "--context", "node1")
-		nodectl("of the context node3, and it belongs to another cluster.*", "install", "--context", "node1", "root@"+third.Address)
+		nodectl("of the context node3, and it belongs to another cluster.*", "install", "--context", "node1", "core@"+third.Address)
+	})
+	o.Step("sshd blocks a client that keeps trying root", func() {
+		fourth := add()
+		output := o.Host("sh", "-c", `cd "$0"; for i in $(seq 20); do HOME=$0 PATH=$0/bin "$1" nodectl install --window '01:00 1h' "root@$2" 2>&1; done; true`, o.Dir, o.binary, fourth.Address)
+		require.Contains(o.T, output, "wait a minute, and log in as core")
 	})
 }

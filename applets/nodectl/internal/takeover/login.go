@@ -130,11 +130,17 @@ func (i *Installation) logIn(ctx context.Context) (Login, error) {
 	if !isDisconnected(err) {
 		return login, err
 	}
-	if ours, err := probe(ctx, i.Shell, NodeUser); err == nil && ours.stage != foreign {
+	ours, second := probe(ctx, i.Shell, NodeUser)
+	if second == nil && ours.stage != foreign {
 		return ours, nil
+	}
+	if isDenied(err) && isDisconnected(second) && !isDenied(second) {
+		return login, fmt.Errorf("%w; the server then turned a connection away, as it does after several failed logins: wait a minute, and log in as %s if it runs corebox", err, NodeUser)
 	}
 	return login, err
 }
+
+func isDenied(err error) bool { return strings.Contains(err.Error(), "Permission denied") }
 
 func (i *Installation) await(ctx context.Context, wanted stage) (Login, error) {
 	ctx, cancel := context.WithTimeout(ctx, i.Timeout)
@@ -147,7 +153,7 @@ func (i *Installation) await(ctx context.Context, wanted stage) (Login, error) {
 			return login, fmt.Errorf("%s was not reached: %w", wanted, last)
 		case err != nil:
 			last = err
-			if strings.Contains(err.Error(), "Permission denied") { // the old system is up, and may ban a client that keeps failing
+			if isDenied(err) { // the old system is up, and may ban a client that keeps failing
 				pause *= 2
 			}
 		case login.stage == wanted:
