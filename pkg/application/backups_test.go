@@ -149,7 +149,7 @@ volumes: {uploads: , data: }`))
 	require.Equal(t, started, n.start("shop-db-1"), "web only reads its volume")
 	n.says("nodectl group status shop", "not of one point")
 
-	n.refuses(backUp+"db", "was killed", "stop_grace_period")
+	n.refuses(backUp+"db", "was killed", "stop_grace_period", "stop_signal")
 	require.Len(t, n.snapshots("db"), 2)
 	n.runs("shop-client-1 shop-db-1 shop-web-1")
 }

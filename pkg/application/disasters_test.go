@@ -75,7 +75,7 @@ func (d dbms) project(n *node, v *vault, constraint, migration string) string {
 	recipe := func(heading string) string {
 		return fromManual(n.t, "### "+heading+"\n.*?```yaml\n(.*?)```") + "        image: " + resticImage
 	}
-	n.WriteFile("/shop/.env", "BACKUP_PASSWORD=of-restic\nBACKUPS="+v.dir+"\n")
+	n.WriteFile("/shop/.env", "S3_KEY=unused-key\nS3_SECRET=unused-secret\nBACKUP_PASSWORD=of-restic\nBACKUPS="+v.dir+"\n")
 	n.WriteFile("/shop/init.sql", d.init)
 	n.sh("chmod 644 shop/init.sql; mkdir -p " + v.dir + "/db " + v.dir + "/uploads")
 	return n.deploy("shop", `

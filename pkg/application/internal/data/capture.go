@@ -234,7 +234,7 @@ func (o *operation) checkStops(ctx context.Context, stopped state.Containers) er
 		}
 		wantsKill := slices.Contains([]string{"9", "KILL", "SIGKILL"}, strings.ToUpper(found.Container.Config.StopSignal))
 		if found.Container.State.ExitCode == 128+int(unix.SIGKILL) && !wantsKill {
-			return fmt.Errorf("service %s did not exit at its stop signal and was killed, so its files may be half written; raise its stop_grace_period or, if it ignores the signal, give it 'init: true'", c.Service)
+			return fmt.Errorf("service %s did not exit at its stop signal and was killed, so its files may be half written; raise its stop_grace_period or, if it ignores the signal, set stop_signal to one that it obeys, or give it 'init: true'", c.Service)
 		}
 	}
 	return nil

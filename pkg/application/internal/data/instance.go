@@ -141,7 +141,7 @@ func (i *instance) blame(ctx context.Context, failure error) error {
 func (i *instance) stop(ctx context.Context) error {
 	patience := max(instancePatience, i.service.StopGrace())
 	slow := time.AfterFunc(30*time.Second, func() {
-		i.notef("waiting up to %v for the new instance of %s to exit; if it ignores its stop signal, give it 'init: true'", patience, i.service.Name)
+		i.notef("waiting up to %v for the new instance of %s to exit; if it ignores its stop signal, set stop_signal to one that it obeys, or give it 'init: true'", patience, i.service.Name)
 	})
 	defer slow.Stop()
 	if _, err := i.Docker.Client().ContainerStop(ctx, i.container.ID, client.ContainerStopOptions{Timeout: new(int(patience.Seconds()))}); err != nil {
