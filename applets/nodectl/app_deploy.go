@@ -193,15 +193,8 @@ func (a *appVerbs) present(ctx *ucli.Context, store *clientv3.Client, c *group.C
 
 // carryOut stores a draft, and follows its rollout service by service.
 func (a *appVerbs) carryOut(ctx *ucli.Context, store *clientv3.Client, c *group.Catalog, d group.Draft) error {
-	g := a.groupVerbs
-	g.printing = new(sync.Mutex)
-	watching, stop := context.WithCancel(ctx.Context)
-	var watcher sync.WaitGroup
-	defer watcher.Wait()
+	g, stop := a.withProgress(ctx.Context, store, c, d.Group)
 	defer stop()
-	watcher.Go(func() {
-		appstatus.Follow(watching, store, c.Access, d.Group, func(line string) { g.say("  %s", line) })
-	})
 	interruptible := *ctx
 	var release context.CancelFunc
 	interruptible.Context, release = signal.NotifyContext(ctx.Context, os.Interrupt)
@@ -212,6 +205,23 @@ func (a *appVerbs) carryOut(ctx *ucli.Context, store *clientv3.Client, c *group.
 		return errors.New("interrupted; a revision that was stored is still rolled out, and 'appctl status' shows how it ends")
 	}
 	return err
+}
+
+// withProgress lets appctl say what the services do, until stop is called. Only the returned verbs may print meanwhile.
+func (g groupVerbs) withProgress(ctx context.Context, store *clientv3.Client, c *group.Catalog, name string) (_ groupVerbs, stop func()) {
+	if g.app == nil {
+		return g, func() {}
+	}
+	g.printing = new(sync.Mutex)
+	ctx, cancel := context.WithCancel(ctx)
+	var watcher sync.WaitGroup
+	watcher.Go(func() {
+		appstatus.Follow(ctx, store, c.Access, name, func(line string) { g.say("  %s", line) })
+	})
+	return g, func() {
+		cancel()
+		watcher.Wait()
+	}
 }
 
 // sayAddresses ends a deploy.

@@ -140,7 +140,9 @@ func (g groupVerbs) restore(ctx *ucli.Context, t group.Transfers) (err error) {
 	}
 	r.Follow = func(stored rollout.Revision) error {
 		g.say("%s: stored revision %d", name, stored.Number)
-		return g.conclude(ctx.Context, t.Store, t.Catalog, name, stored)
+		following, stop := g.withProgress(ctx.Context, t.Store, t.Catalog, name)
+		defer stop()
+		return following.conclude(ctx.Context, t.Store, t.Catalog, name, stored)
 	}
 	switch err := t.Recover(ctx.Context, r); {
 	case errors.Is(err, errDryRun):

@@ -345,3 +345,17 @@ func TestHTTPSGuardsALiveSite(t *testing.T) {
 	w.refuses(typo, "this stops serving shop.own.test", "add --yes")
 	w.refuses(typo+" --yes", "'appctl rollback -p shop' brings shop.own.test back")
 }
+
+func TestADeploySaysThatItsSiteIsDown(t *testing.T) {
+	t.Parallel()
+	const cause = "does not accept connections on its port 81 for https://shop.own.test; it listens on 8080"
+	w := newInternet(t, 1)
+	w.WriteFile("/shop/compose.override.yaml", "services: {web: {volumes: [data:/data]}}\nvolumes: {data: }")
+	w.says("nodectl secret set own --all --file acme.pem; " + w.write("shop", "s1", `https: "shop.own.test:8080", certificate: own`))
+	w.sh(w.write("shop", "s2", `https: "shop.own.test:81", certificate: own`) + " --timeout 10m >progress 2>&1 &")
+	w.await("to give up, press Ctrl-C and run 'appctl rollback -p shop 1'", "cat shop/progress")
+	w.says("cat shop/progress", cause)
+	w.refuses("appctl status -p shop", "deploying", cause)
+	w.says("timeout 60 appctl rollback -p shop 1; appctl status -p shop")
+	w.serves("shop.own.test", "s1")
+}

@@ -91,3 +91,14 @@ func TestWhichDataIsLeftBehind(t *testing.T) {
 	require.False(t, isLeftBehind("n1", "shop", "removed"))
 	require.False(t, isLeftBehind("n1", "blog", "db"))
 }
+
+func TestAProblemThatLastsIsRepeated(t *testing.T) {
+	w, worker := waits{}, group.Vitals{Problem: "keeps restarting", Restarts: 9}
+	var due []int64
+	for second := range int64(84) {
+		if w.isDue("n1/worker", worker, time.Unix(second, 0)) {
+			due = append(due, second)
+		}
+	}
+	require.Equal(t, []int64{5, 65}, due)
+}

@@ -213,6 +213,7 @@ func Explain(err error) error {
 func Follow(ctx context.Context, store *clientv3.Client, access local.Access, name string, say func(line string)) {
 	r, said := &Reader{Store: store, Access: access}, map[string]string{}
 	finished := map[string]time.Time{} // the last run that is known to have completed
+	waiting := waits{}
 	look := func(ctx context.Context, isSilent bool) {
 		all, _ := r.readStore(ctx, name) // the caller follows the rollout, and reports its failures
 		for _, f := range all {
@@ -230,6 +231,9 @@ func Follow(ctx context.Context, store *clientv3.Client, access local.Access, na
 						say(subject + ": " + progress)
 					}
 					said[subject] = progress
+					if waiting.isDue(subject, v, f.now) {
+						say(subject + ": " + f.describeWait(v))
+					}
 				}
 			}
 		}

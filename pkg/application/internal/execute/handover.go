@@ -102,7 +102,7 @@ func (u update) keepsServing(ctx context.Context, c *state.Container, before []s
 func (u update) listens(ctx context.Context, c *state.Container, before []state.Listener) condition.Finding {
 	now, err := u.Host.Ports(ctx, c)
 	if err != nil {
-		return condition.Finding{Problem: "could not be checked", Detail: ": " + err.Error()}
+		return condition.Finding{Problem: unchecked, Detail: ": " + err.Error()}
 	}
 	if f := judge.ServesRoutes(now, u.Service.Routes()); f.Problem != "" {
 		return f

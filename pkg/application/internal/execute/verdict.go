@@ -73,7 +73,7 @@ func (r *run) judgeRest(ctx context.Context, status state.Status, bystanders []s
 	for _, c := range judge.Stale(status, r.plan.Request, r.record.Trial, bystanders) {
 		passes, err := r.Host.Probe(ctx, c)
 		if err != nil {
-			return condition.Finding{Want: status.Wants[c.Service], Problem: "could not be checked", Detail: ": " + err.Error()}
+			return condition.Finding{Want: status.Wants[c.Service], Problem: unchecked, Detail: ": " + err.Error()}
 		}
 		if !passes {
 			failing = append(failing, c.Service)

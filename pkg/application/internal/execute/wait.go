@@ -19,6 +19,9 @@ const (
 	maxInterval = 250 * time.Millisecond
 )
 
+// unchecked is the Problem of a check that has itself failed.
+const unchecked = "could not be checked"
+
 // A waiter lets time pass. It returns false when there is none left, or the plan has ended.
 type waiter func() bool
 
@@ -57,12 +60,15 @@ func (r *run) until(end time.Time, wait waiter) waiter {
 	return func() bool { return r.Host.Now().Before(end) && wait() }
 }
 
-// await returns the zero value once a goal is reached, and otherwise the last finding.
+// await returns the zero value once a goal is reached, and otherwise the last finding. A check that has itself
+// failed, as one does that the deadline cuts, does not replace what an earlier one has found.
 func (r *run) await(ctx context.Context, wait waiter, goal func(state.Status) condition.Finding) condition.Finding {
-	last := condition.Finding{Problem: "could not be checked"}
+	last := condition.Finding{Problem: unchecked}
 	for {
 		if status, err := r.look(ctx); err == nil { // otherwise boxd may be restarting
-			last = goal(status)
+			if f := goal(status); f.Problem != unchecked || last.Problem == unchecked {
+				last = f
+			}
 		}
 		if last.Problem == "" || last.Final || !wait() {
 			return last

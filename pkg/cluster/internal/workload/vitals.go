@@ -36,7 +36,11 @@ func (n Node) Vitals(ctx context.Context, group string) (all []project.Vitals, e
 		if err != nil {
 			return nil, fmt.Errorf("cannot read service %s: %w", assigned.Name, err)
 		}
-		v := n.vitalsOf(census.WantOf(l, s), facts, trial{began: began, changesService: assigned.Changed})
+		w, t := census.WantOf(l, s), trial{began: began, changesService: assigned.Changed}
+		v := n.vitalsOf(w, facts, t)
+		if v.State == project.Running && w.Scale > 0 {
+			v.State, v.Problem = t.judgeRoutes(ctx, w, facts, s.Routes())
+		}
 		if s.Tasks().Job != nil {
 			v.State = project.Scheduled
 		}

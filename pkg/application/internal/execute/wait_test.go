@@ -1,0 +1,24 @@
+package execute
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/application/internal/state"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/condition"
+)
+
+func TestACheckThatIsCutKeepsTheCause(t *testing.T) {
+	cause, cut := condition.Finding{Problem: "has not opened its port 80"}, condition.Finding{Problem: unchecked, Detail: ": closed"}
+	await := func(findings ...condition.Finding) condition.Finding {
+		next := func() bool {
+			findings = findings[1:]
+			return len(findings) > 0
+		}
+		r := run{status: new(state.Status)}
+		return r.await(t.Context(), next, func(state.Status) condition.Finding { return findings[0] })
+	}
+	require.Equal(t, cause, await(cut, cause, cut))
+	require.Equal(t, cut, await(cut))
+}

@@ -1,0 +1,72 @@
+package workload
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/netip"
+	"strings"
+	"time"
+
+	"github.com/moby/moby/api/types/container"
+
+	"github.com/corebox-os/corebox/pkg/internal/box/hostport"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/condition"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/httpprobe"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+)
+
+// startUp is how long a container commonly takes to listen.
+const startUp = 10 * time.Second
+
+// judgeRoutes takes a service that runs, and says whether the proxy for HTTPS can use it. The node's own
+// checks are silent about that during a trial.
+func (t trial) judgeRoutes(ctx context.Context, w condition.Want, facts condition.Facts, routes []project.Route) (_ project.State, problem string) {
+	isOnTrial := t.changesService && !t.began.IsZero()
+	for _, c := range facts.Containers {
+		started := parseTime(c.State.StartedAt)
+		isReplaced := isOnTrial && started.Before(t.began) // its port may be another one
+		if !w.Owns(c) || !c.State.Running || isReplaced {
+			continue
+		}
+		isYoung := time.Since(started) < startUp
+		for _, route := range routes {
+			problem = checkRoute(ctx, c, route, isOnTrial && !isYoung)
+			switch {
+			case problem == "":
+			case isOnTrial, isYoung:
+				return project.Starting, problem
+			default:
+				return project.Failing, problem
+			}
+		}
+	}
+	return project.Running, ""
+}
+
+// checkRoute connects to the container's own address, because the node's port may lead to its predecessor.
+func checkRoute(ctx context.Context, c container.InspectResponse, route project.Route, sendsRequest bool) (problem string) {
+	for _, endpoint := range c.NetworkSettings.Networks {
+		address := netip.AddrPortFrom(endpoint.IPAddress, route.Port)
+		if !address.IsValid() {
+			continue
+		}
+		conn, err := (&net.Dialer{Timeout: time.Second}).DialContext(ctx, "tcp", address.String())
+		if err != nil {
+			problem = fmt.Sprintf("does not accept connections on its port %d for https://%s", route.Port, route.Host)
+			continue
+		}
+		_ = conn.Close() // nothing was sent
+		if !sendsRequest {
+			return ""
+		}
+		if result := httpprobe.Check(ctx, address, route.Host); result.IsWrong() {
+			return fmt.Sprintf("%s on its port %d for https://%s", result, route.Port, route.Host)
+		}
+		return ""
+	}
+	if others := hostport.Listening(c.State.Pid); problem != "" && len(others) > 0 {
+		problem += "; it listens on " + strings.Join(others, ", ")
+	}
+	return problem
+}
