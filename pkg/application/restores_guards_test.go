@@ -180,3 +180,19 @@ services:
 	require.Len(t, n.snapshots("live"), 1)
 	require.Len(t, n.snapshots("copied"), 1)
 }
+
+func TestARestoreNamesTheServicesThatHaveSnapshots(t *testing.T) {
+	t.Parallel()
+	v := newVault(t)
+	n := v.newLab().first
+	n.says(n.deploy("shop", `
+services:
+  db: {<<: [{`+politely+`}, *app], volumes: [/data], x-corebox: {backup: {`+v.settings("db")+`, trial: off}}}
+  web: {<<: *app, volumes: [/data], x-corebox: {backup: {`+v.settings("web")+`, dump: exit 1, restore: cat}}}`))
+	n.inside("db", "echo saved >/data/rows")
+	n.says(backUp + "db")
+	n.refuses("appctl restore -p shop --yes", "does not exist", "nothing has changed", "'appctl restore -p shop db'")
+	n.refuses(backUp+"web", "web")
+	n.refuses("appctl restore -p shop --yes", "service web has no snapshot", "nothing has changed", "'appctl restore -p shop db'")
+	n.says("appctl restore -p shop db --yes", "n1/db: running")
+}

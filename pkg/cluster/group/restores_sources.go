@@ -35,12 +35,9 @@ func (r *restoration) chooseSnapshots(ctx context.Context) (sources []source, er
 	if err != nil {
 		return nil, err
 	}
-	lists := map[string][]transfer.Snapshot{}
-	for _, e := range r.plan.entries(r.Services) {
-		lists[e.Name], err = r.list(ctx, r.plan, e.Name, e.Home.Node)
-		if err := cmp.Or(r.checkDirectory(ctx, e, lists[e.Name], err), err); err != nil {
-			return nil, err
-		}
+	lists, err := r.listSnapshots(ctx)
+	if err != nil {
+		return nil, err
 	}
 	isNamed := func(s transfer.Snapshot) bool { return s.HasID(r.Snapshot) }
 	first := max(0, slices.IndexFunc(r.Services, func(name string) bool { return slices.ContainsFunc(lists[name], isNamed) }))
@@ -60,7 +57,7 @@ func (r *restoration) chooseSnapshots(ctx context.Context) (sources []source, er
 			from.written, err = r.describe(ctx, from)
 		}
 		if err != nil {
-			return nil, fmt.Errorf("cannot restore service %s: %w", name, err)
+			return nil, fmt.Errorf("cannot restore service %s, so nothing has changed: %w", name, err)
 		}
 		r.sayf("service %s gets the data of %s", name, describeSnapshot(from.Snapshot))
 		passed := slices.DeleteFunc(owner.Complete(lists[name]), func(s transfer.Snapshot) bool { return !s.HasPassed() })
@@ -71,6 +68,36 @@ func (r *restoration) chooseSnapshots(ctx context.Context) (sources []source, er
 	}
 	r.sayPoint(r.group, chosen)
 	return sources, nil
+}
+
+// listSnapshots returns those in each service's repository. If a service has none to restore, it names the others.
+func (r *restoration) listSnapshots(ctx context.Context) (map[string][]transfer.Snapshot, error) {
+	lists := map[string][]transfer.Snapshot{}
+	var failure error
+	var others []string
+	for _, e := range r.plan.entries(r.Services) {
+		found, err := r.list(ctx, r.plan, e.Name, e.Home.Node)
+		err = cmp.Or(r.checkDirectory(ctx, e, found, err), err)
+		owner := transfer.Owner{Group: r.group, Service: e.Name}
+		switch {
+		case err != nil:
+		case len(found) == 0:
+			err = fmt.Errorf("service %s has no snapshot", e.Name)
+		case r.Snapshot == "" && len(owner.Complete(found)) == 0:
+			_, err = owner.Choose(found, "")
+		default:
+			others = append(others, e.Name)
+		}
+		lists[e.Name], failure = found, cmp.Or(failure, err)
+	}
+	switch {
+	case failure == nil:
+		return lists, nil
+	case len(others) == 0:
+		return nil, fmt.Errorf("%w; nothing has changed", failure)
+	}
+	const format = "%w; nothing has changed; to restore the others, run 'nodectl group restore %s %s' with the same options"
+	return nil, fmt.Errorf(format, failure, r.group, strings.Join(others, " "))
 }
 
 // wasDone reports whether the rollout of a revision has succeeded.
