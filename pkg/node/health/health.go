@@ -6,6 +6,7 @@
 package health
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -30,6 +31,8 @@ type Check struct {
 	Advisory bool
 	// NeedsRoot is set by the comment line "# needs root". For another user the result means nothing.
 	NeedsRoot bool
+	// Script is the path of a file whose lines depend on each other. One command then runs them all.
+	Script string
 }
 
 // Load reads the checks of all dirs, sorted by name. A missing dir holds none; an empty
@@ -52,7 +55,7 @@ func Load(dirs []string) ([]Check, error) {
 				problems = errors.Join(problems, fmt.Errorf("cannot read a health check: %w", err))
 				continue
 			}
-			byName[file.Name()] = parse(file.Name(), string(text))
+			byName[file.Name()] = parse(filepath.Join(dir, file.Name()), string(text))
 		}
 	}
 	var checks []Check
@@ -65,11 +68,14 @@ func Load(dirs []string) ([]Check, error) {
 	return checks, problems
 }
 
-func parse(name, text string) Check {
-	check := Check{Name: name}
+func parse(file, text string) Check {
+	check := Check{Name: filepath.Base(file)}
 	var reason []string
 	for line := range strings.Lines(text) {
 		line = strings.TrimSpace(line)
+		if strings.HasPrefix(line, "#!") {
+			continue
+		}
 		if line == "# advisory" {
 			check.Advisory = true
 		} else if line == "# needs root" {
@@ -81,6 +87,12 @@ func parse(name, text string) Check {
 		}
 	}
 	check.Reason = strings.Join(reason, " ")
+	if len(check.Commands) == 0 {
+		return check
+	}
+	if command := wholeCommand(file, text, check.Commands); command != "" {
+		check.Script, check.Commands = file, []string{command}
+	}
 	return check
 }
 
@@ -118,7 +130,7 @@ func (b Builtins) Run(ctx context.Context, checks []Check) []Failure {
 		for _, command := range check.Commands {
 			output, err := b.execute(ctx, command)
 			if err != nil {
-				failures = append(failures, Failure{check, command, strings.TrimSpace(string(output)), err})
+				failures = append(failures, Failure{check, cmp.Or(check.Script, command), strings.TrimSpace(string(output)), err})
 			}
 		}
 	}

@@ -193,12 +193,16 @@ func (p *planner) lintShell(at position, text []byte) {
 
 // lintHealthCheck warns of a line that can never succeed, and so would guard no update.
 func (p *planner) lintHealthCheck(at position, text []byte) {
+	if bytes.HasPrefix(text, []byte("#!/")) {
+		p.lintScript(at, bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n")))
+		return
+	}
 	if len(text) > maxScript {
 		return
 	}
 	for _, line := range settingLines(text) {
 		if _, err := syntax.NewParser().Parse(strings.NewReader(line), ""); err != nil {
-			p.Warnf(at, "each line of a health check is a command of its own, and %.60q is incomplete or invalid", line)
+			p.Warnf(at, "each line of a health check is a command of its own, and %.60q is incomplete or invalid; begin a script with #!/bin/sh", line)
 			return
 		}
 	}

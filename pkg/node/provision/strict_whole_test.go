@@ -95,6 +95,7 @@ func TestHealthChecksThatCannotPass(t *testing.T) {
 	expectVerdicts(t, []verdict{
 		{check("# The shop isn't up.\ngrep -q up /run/shop"), ""},
 		{check("if true; then\necho\nfi"), "a command of its own"},
+		{check("#!/bin/sh\nif true; then\necho\nfi"), ""},
 		{check("nc -z localhost 80"), "no program nc"},
 	})
 }

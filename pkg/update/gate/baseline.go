@@ -65,6 +65,12 @@ func (b Baseline) dropStale() {
 	}
 }
 
+func (b Baseline) revealScripts() {
+	for _, name := range b.worked(scriptPrefix) {
+		b.Works[checkPrefix+name] = true
+	}
+}
+
 // worked lists the names with a prefix that worked, without the prefix.
 func (b Baseline) worked(prefix string) []string {
 	var names []string

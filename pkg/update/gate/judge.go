@@ -33,6 +33,7 @@ const (
 	servicePrefix   = "service "           // registered with noded
 	extensionPrefix = "extension "         // a signed one: has to be merged
 	checkPrefix     = "check "             // a file in health.d
+	scriptPrefix    = "script "            // one that is run whole; only in a stored baseline
 )
 
 // A result is the state of one thing that a node depends on.
@@ -83,8 +84,9 @@ func (s survey) active(unit string) bool {
 
 // A verdict says what keeps a version from passing. It is zero if nothing does.
 type verdict struct {
-	Reason string `json:"reason"`
-	Outage bool   `json:"outage,omitempty"` // an outage elsewhere can explain all of it
+	Reason   string `json:"reason"`
+	Outage   bool   `json:"outage,omitempty"` // an outage elsewhere can explain all of it
+	settling bool   // nothing has failed, but something has only just started
 }
 
 func (v verdict) passed() bool { return v.Reason == "" }
@@ -92,6 +94,7 @@ func (v verdict) passed() bool { return v.Reason == "" }
 // judge compares a survey with the baseline.
 func (b Baseline) judge(now survey) verdict {
 	var reasons []string
+	hasFailure := false
 	excused, cutOff := true, b.cutOff(now)
 	for _, name := range slices.Sorted(maps.Keys(now)) {
 		reason := b.regression(name, now[name])
@@ -99,11 +102,12 @@ func (b Baseline) judge(now survey) verdict {
 			continue
 		}
 		reasons = append(reasons, name+": "+reason)
+		hasFailure = hasFailure || now[name].problem != ""
 		needsNetwork := cutOff && mayNeedNetwork(name)
 		explained := needsNetwork || now.excuses(name)
 		excused = excused && explained
 	}
-	return verdict{Reason: strings.Join(reasons, "; "), Outage: excused && len(reasons) > 0}
+	return verdict{Reason: strings.Join(reasons, "; "), Outage: excused && len(reasons) > 0, settling: !hasFailure && len(reasons) > 0}
 }
 
 // regression says what is wrong with something that worked before, or is new and required.

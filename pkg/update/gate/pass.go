@@ -77,6 +77,7 @@ func (n Node) beginTrial(ctx context.Context) (trial, error) {
 		return t, err
 	}
 	t.dropStale()
+	t.revealScripts()
 	t.dropLoopback()
 	if !t.Reached {
 		t.reached, _ = n.reachedUnits(ctx) // without them, every unit of the baseline counts

@@ -35,6 +35,9 @@ func (n Node) reportProgress(t trial, v verdict, wait patience) {
 		_ = os.Remove(n.path(progressFile))
 		return
 	}
+	if v.settling {
+		v.Reason = "waiting for its services to run for " + settle.String()
+	}
 	deadline := wait.deadline
 	if v.Outage || wait.extended {
 		deadline = wait.outageDeadline

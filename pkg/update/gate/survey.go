@@ -28,6 +28,7 @@ func (n Node) Capture(ctx context.Context) (Baseline, error) {
 	maps.Copy(s, n.network())
 	n.surveyChecks(ctx, s, Baseline{})
 	n.captureAdvisoryChecks(s)
+	n.captureScripts(s)
 	n.surveyExtensions(s)
 	if s.active("kvd.service") {
 		n.surveyStore(ctx, s)
@@ -98,6 +99,18 @@ func (n Node) captureAdvisoryChecks(s survey) {
 	}
 }
 
+// captureScripts hides their results from the gate of 0.5.0, which would run them line by line
+// after a rollback, and fail. Baseline.revealScripts undoes that.
+func (n Node) captureScripts(s survey) {
+	checks, _ := n.loadChecks() // surveyChecks reports the error
+	for _, check := range health.Binding(checks) {
+		if check.Script != "" {
+			s[scriptPrefix+check.Name] = s[checkPrefix+check.Name]
+			s[checkPrefix+check.Name] = result{problem: "script"}
+		}
+	}
+}
+
 // surveyChecks runs the health.d files, except those that failed before.
 func (n Node) surveyChecks(ctx context.Context, s survey, b Baseline) {
 	checks, err := n.loadChecks()
@@ -106,9 +119,15 @@ func (n Node) surveyChecks(ctx context.Context, s survey, b Baseline) {
 		name := checkPrefix + check.Name
 		worked, known := b.Works[name]
 		brokenBefore := known && !worked
-		if !brokenBefore {
-			s[name] = result{problem: problem(run(ctx, check)), required: true}
+		if brokenBefore {
+			continue
 		}
+		failure := run(ctx, check)
+		passedByLines := worked && !b.Works[scriptPrefix+check.Name]
+		if failure != nil && check.Script != "" && passedByLines {
+			failure = fmt.Errorf("%w; the earlier version ran each line of it alone, so it may fail there too as a script", failure)
+		}
+		s[name] = result{problem: problem(failure), required: true}
 	}
 }
 

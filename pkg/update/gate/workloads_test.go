@@ -349,11 +349,28 @@ func TestChecks(t *testing.T) {
 		{"passes", check("true"), nothing, kept},
 		{"fails", check("true"), check("# Why.\necho oh; false"), "rejected: check shop: oh (Why.)"},
 		{"failed before", check("false"), nothing, kept},
+		{"is a script", check("#!/bin/sh\nv=5\ntest x$v != x6"), check("#!/bin/sh\nv=6\ntest x$v != x6"), "rejected: check shop: exit status 1"},
+		{"is a script that failed before", check("#!/bin/sh\nv=6\ntest x$v != x6"), nothing, kept},
 		{"is dropped", check("true"), check(""), kept},
 		{"is new and fails", nothing, check("exit 3"), "rejected: check shop: exit status 3"},
 		{"becomes advisory", check("true"), check("# advisory\nfalse"), kept},
 		{"is advisory", check("# advisory\ntrue"), check("# advisory\nfalse"), kept},
 	})
+}
+
+func TestScriptsInBaselinesOfRelease050(t *testing.T) {
+	h := newHost(t)
+	h.write("/etc/corebox/health.d/list", "#!/bin/sh\ntrue\ntrue")
+	h.write("/etc/corebox/health.d/shop", "#!/bin/sh\nv=1\ntest $v = 1")
+	require.Subset(t, h.capture().Works, map[string]bool{"check list": true, "check shop": false})
+	for worked, want := range map[bool]string{false: kept, true: "ran each line of it alone"} {
+		h = newHost(t)
+		old := h.capture()
+		old.Works["check shop"] = worked
+		h.write("/etc/corebox/health.d/shop", "#!/bin/sh\nv=6\ntest x$v != x6")
+		h.reboot(old)
+		require.Contains(t, h.outcome(), want)
+	}
 }
 
 func TestOutages(t *testing.T) {
