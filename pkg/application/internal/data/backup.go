@@ -134,6 +134,9 @@ func (b *backup) prepare(ctx context.Context, o *operation, request transfer.Bac
 		b.Backup, b.service = &settings, b.service.WithBackup(settings)
 		b.service.Hidden = slices.Concat(b.service.Hidden, request.Hidden)
 	}
+	if request.By == transfer.BySchedule {
+		b.onStall = func(cause string) { b.task.recordStall(ctx, cause) }
+	}
 	b.task.hasBegun = true
 	if b.limit.cause == nil {
 		b.limit = limitOf(b.service.Start().Tasks(), time.Now())

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/moby/moby/client"
 	"github.com/stretchr/testify/require"
@@ -17,6 +18,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/application/internal/spec"
 	"github.com/corebox-os/corebox/pkg/application/internal/state"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/runs"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
 	"github.com/corebox-os/corebox/pkg/internal/testing/fsynctest"
 	"github.com/corebox-os/corebox/pkg/testbed/need"
@@ -120,4 +122,17 @@ func TestWhichErrorsOfPsqlFailARestore(t *testing.T) {
 	require.Empty(t, gapOfPsql(all, psql, `ERROR:  role "app" does not exist`))
 	require.Empty(t, gapOfPsql(all, psql, `ERROR:  role "postgres" already exists`))
 	require.Empty(t, gapOfPsql(one, []string{"tar", "-xv"}, "ERROR: a file"))
+}
+
+func TestARepositoryThatFailsDuringARunIsAProblem(t *testing.T) {
+	now := time.Now()
+	r := runs.Record{Schedule: "0 0 * * *", Began: now, Running: true}
+	said := complaints{onStall: func(cause string) { r.Stall = cause }}
+	for range stallRetries {
+		require.Empty(t, r.Problem(r.Schedule, now, now))
+		said.add("Save(<lock/1>) returned error, retrying after 1s: connection refused")
+	}
+	require.Contains(t, r.Problem(r.Schedule, now, now), "keeps trying: connection refused")
+	said.add("Save(<lock/1>) operation successful after 4 retries")
+	require.Empty(t, r.Problem(r.Schedule, now, now))
 }

@@ -56,7 +56,7 @@ func (n Node) begin(ctx context.Context, l project.Local, notef func(string, ...
 		return nil, err
 	}
 	waiting := time.AfterFunc(3*time.Second, func() {
-		notef("waiting for another move, backup or restore of the group; 'systemctl stop backup-%s.SERVICE.service' on the node ends a scheduled one", l.Group)
+		notef("waiting for another move, backup or restore of the group; 'sudo systemctl stop backup-%s.*.service' on the node ends a scheduled one", l.Group)
 	})
 	defer waiting.Stop()
 	unlock, err := n.host(l).Lock(ctx, project.DataLock)

@@ -28,10 +28,11 @@ type repository struct {
 	*project.Backup
 	service     project.Service
 	owner       transfer.Owner
-	hostname    string        // in restic's locks
-	isMisread   bool          // MisreadPassword is in use
-	acceptsGaps bool          // the operator wants a dump restored even if it is incomplete
-	loadTimeout time.Duration // of a restore, if the operator has given one
+	hostname    string             // in restic's locks
+	isMisread   bool               // MisreadPassword is in use
+	acceptsGaps bool               // the operator wants a dump restored even if it is incomplete
+	loadTimeout time.Duration      // of a restore, if the operator has given one
+	onStall     func(cause string) // if set, it hears why restic keeps trying, and "" when that is over
 }
 
 func (o *operation) repositoryOf(s project.Service) (*repository, error) {

@@ -40,6 +40,8 @@ const (
 	lockPatience = time.Minute
 	// briefRetries is how often a brief run lets restic try again. It would go on for 15 minutes.
 	briefRetries = 2
+	// stallRetries is how many retries in a row are more than a passing fault.
+	stallRetries = 4
 )
 
 // noProbes is a seccomp profile under which no process seems to exist: restic probes one with SIGHUP.
@@ -143,7 +145,8 @@ func (r *repository) runOnce(ctx context.Context, one run) error {
 		silence := time.AfterFunc(15*time.Second, func() { r.notef("waiting for a response from the repository of %s", r.service.Name) })
 		defer silence.Stop()
 	}
-	var said complaints
+	said := complaints{onStall: r.onStall}
+	defer said.endStall()
 	code, err := r.attend(ctx, created.ID, one.stdout, &lines{each: func(line string) {
 		switch isRetry := said.add(line); {
 		case isRetry && one.isBrief && said.retries >= briefRetries:
@@ -171,6 +174,15 @@ type complaints struct {
 	retries   int
 	cause     string // of the last retry
 	hasUnread bool   // a file that still exists
+	inARow    int    // retries since the last success
+	onStall   func(cause string)
+}
+
+func (c *complaints) endStall() {
+	if c.inARow >= stallRetries && c.onStall != nil {
+		c.onStall("")
+	}
+	c.inARow = 0
 }
 
 func (c *complaints) add(line string) (isRetry bool) {
@@ -181,9 +193,17 @@ func (c *complaints) add(line string) (isRetry bool) {
 	if _, rest, found := strings.Cut(line, "returned error, retrying after "); found {
 		_, c.cause, _ = strings.Cut(rest, ": ")
 		c.retries++
+		c.inARow++
+		if c.inARow == stallRetries && c.onStall != nil {
+			c.onStall(c.cause)
+		}
 		return true
 	}
-	isHarmless := strings.HasSuffix(line, "no such file or directory") || strings.HasPrefix(line, "Warning: at least one") || strings.Contains(line, "operation successful after")
+	hasRecovered := strings.Contains(line, "operation successful after")
+	if hasRecovered {
+		c.endStall()
+	}
+	isHarmless := strings.HasSuffix(line, "no such file or directory") || strings.HasPrefix(line, "Warning: at least one") || hasRecovered
 	c.hasUnread = c.hasUnread || !isHarmless
 	if len(c.first) < 3 {
 		c.first = append(c.first, line)

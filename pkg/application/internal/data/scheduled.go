@@ -169,6 +169,19 @@ func (t *task) record(ctx context.Context, failure error, also func(*runs.Record
 	})
 }
 
+// recordStall is for a run that nobody watches. It outlasts ctx, which is that of one step.
+func (t *task) recordStall(ctx context.Context, cause string) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Second)
+	defer cancel()
+	err := t.Update(ctx, t.store, t.node, func(r runs.Record) runs.Record {
+		r.Stall = observe.Redact(t.local, cause)
+		return r
+	})
+	if err != nil {
+		t.host(t.local).Warnf("cannot record the state of the backup of %s: %v", t.Service, err)
+	}
+}
+
 // runBackups runs ALL the group's backups that are due on the node, so that they have their services at one point.
 func (t *task) runBackups(ctx context.Context) error {
 	unlock, err := t.host(t.local).Lock(ctx, scheduleLock)

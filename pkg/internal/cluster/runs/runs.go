@@ -34,6 +34,7 @@ type Record struct {
 	Running   bool      `json:"running,omitempty"`
 	Missed    time.Time `json:"missed,omitzero"` // the first time that was left out before the last run
 	Failure   string    `json:"failure,omitempty"`
+	Stall     string    `json:"stall,omitempty"`   // the error at which the running backup keeps trying
 	Retries   int       `json:"retries,omitempty"` // of the last scheduled backup
 	Succeeded time.Time `json:"succeeded,omitzero"`
 	Saved
@@ -70,6 +71,7 @@ func (r Record) next(after time.Time) time.Time {
 
 // Begin returns the record after a timer has fired, and whether to run. No other run may be going on.
 func (r Record) Begin(schedule string, now time.Time) (_ Record, isDue bool) {
+	r.Stall = ""
 	if r.Running {
 		r.Running, r.Failure = false, "it was interrupted"
 	}
@@ -130,6 +132,8 @@ func (r Record) Problem(schedule string, since, now time.Time) string {
 	switch isOverdue := now.Sub(due) > grace; {
 	case r.Failure != "":
 		return "the last run has failed: " + r.Failure
+	case r.Running && r.Stall != "":
+		return fmt.Sprintf("the run of %s cannot use the repository, and keeps trying: %.*s", Format(r.Began), maxFailure, r.Stall)
 	case !r.follows(schedule, now) && now.Sub(since) > grace:
 		return "its timer has not run"
 	case !r.follows(schedule, now):
