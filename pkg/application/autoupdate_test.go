@@ -41,3 +41,24 @@ services:
 	n.says("kvctl get --prefix --keys-only "+layout.Rollouts+"tags/; appctl -p shop rm -y", "tags/shop")
 	n.await("left= ", "keys=$(kvctl get --prefix --keys-only "+layout.Rollouts+"tags/); echo left=$keys")
 }
+
+func TestStatusAfterADeployOfABadTag(t *testing.T) {
+	t.Parallel()
+	n := newLab(t, "role=any").first
+	n.WriteFile("/shop/compose.yaml", `
+x-corebox: {settle: 2s}
+services:
+  web:
+    image: 127.0.0.1:5000/app:1
+    command: sh -c 'test $$(cat /version) != bad && exec sleep 9999'
+    stop_grace_period: 1s`)
+	n.says("cd shop; appctl deploy 2>&1")
+	n.push("app:1", "bad")
+	n.says("cd shop; ! appctl deploy --pull 2>&1", "revision 2 failed")
+	const failed, remedy = "revision 2 has failed with that image", "appctl rollback -p shop --to 1"
+	n.says("appctl -p shop status || true", failed, remedy)
+	n.says("nodectl problems || true", remedy)
+	n.says("cd shop; appctl deploy --pull --dry-run 2>&1", "with which revision 2 has failed")
+	n.says(remedy)
+	require.NotContains(t, n.says("appctl -p shop status; nodectl problems || true", failed), remedy)
+}

@@ -29,8 +29,7 @@ const (
 	autoUpdateInterval = 20 * time.Second
 	// lookupRetry replaces a longer schedule after lookupFailed.
 	lookupRetry   = time.Hour
-	lookupFailed  = "its registry has not said whether its tag has moved"
-	notTriedAgain = "its tag has moved to an image that has failed or was rolled back, and is not tried again"
+	notTriedAgain = "its tag has moved to an image that has failed or was rolled back, and is not tried again; this warning ends when the tag moves on, or with a deploy without auto-update"
 	// autoUpdateNote is followed by the names of the services.
 	autoUpdateNote = "new image for "
 	maxTried       = 32
@@ -202,7 +201,7 @@ func dueServices(services []project.Service, checks map[string]tagCheck, now tim
 			continue
 		}
 		last := checks[s.Name]
-		isRetry := last.Report == lookupFailed && now.Sub(last.At) >= lookupRetry
+		isRetry := strings.HasPrefix(last.Report, lookupFailed) && now.Sub(last.At) >= lookupRetry
 		if isRetry || !schedule.Next(last.At).After(now) {
 			due = append(due, s)
 		}
@@ -238,7 +237,7 @@ func (t tagCheck) next(s project.Service, found project.Lookup, obstacle string,
 	t.Digest, t.Report = s.ImageDigest(), ""
 	switch digest := s.WithImage(found.Image).ImageDigest(); {
 	case found.Failure != "":
-		t.Report = lookupFailed
+		t.Report = describeLookupFailure(s, found.Failure)
 	case digest == t.Digest:
 	case obstacle != "":
 		t.Report = "its tag has moved, and it is not updated, because " + obstacle
@@ -250,6 +249,12 @@ func (t tagCheck) next(s project.Service, found project.Lookup, obstacle string,
 		return t, true
 	}
 	return t, false
+}
+
+// describeLookupFailure is for a text that everybody can read.
+func describeLookupFailure(s project.Service, failure string) string {
+	cause := project.Redact(redact.URLs(failure), project.HiddenOf("", s))
+	return fmt.Sprintf("%s: %s: %.300s", lookupFailed, s.Tag(), cause)
 }
 
 // after notes the attempt to store a revision. Its error could quote the project, which not everybody may read.

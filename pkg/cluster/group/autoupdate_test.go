@@ -66,6 +66,14 @@ func TestAFailedUpdateHasOneWarningThatOutlastsTheCoordinator(t *testing.T) {
 func TestAdviceOnATagHoldsForEachPullPolicy(t *testing.T) {
 	web := project.Service{Images: []project.Image{{Name: "app:1"}}}
 	db := project.Service{Images: []project.Image{{Name: "db:1"}}, Data: []string{"rows"}}
-	require.Equal(t, "'appctl deploy --pull' takes that", plan{parts: []project.Service{web}}.adviseOnTag(web, tagCheck{}))
-	require.Contains(t, plan{parts: []project.Service{web, db}}.adviseOnTag(web, tagCheck{}), "--pull, which also updates the services with data")
+	require.Equal(t, "'appctl deploy --pull' takes that", plan{parts: []project.Service{web}}.adviseOnTag(web, tagCheck{}, 0))
+	require.Contains(t, plan{parts: []project.Service{web, db}}.adviseOnTag(web, tagCheck{}, 0), "--pull, which also updates the services with data")
+}
+
+func TestAFailedLookupHasItsCause(t *testing.T) {
+	web := project.Service{Name: "web", Images: []project.Image{{Name: "registry.test/app:1"}}, Hidden: []string{"hidden-canary"}, Definition: map[string]json.RawMessage{}}
+	check, _ := tagCheck{}.next(web, project.Lookup{Failure: "hidden-canary: connection refused"}, "", nil)
+	c := Catalog{cache: &cache{}}
+	c.warnings = map[string]map[string]string{"shop": {"image web": check.Report, "image db": notTriedAgain}}
+	require.Equal(t, []string{"image web: " + lookupFailed + ": registry.test/app:1: [redacted]: connection refused"}, c.failedLookups("shop"))
 }

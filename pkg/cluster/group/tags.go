@@ -6,15 +6,20 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/cluster/group/internal/keys"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
 // tagChecks + GROUP has a tagCheck by service. Everybody can read it.
 const tagChecks = layout.Rollouts + "tags/"
+
+// lookupFailed begins a report, and is followed by the cause.
+const lookupFailed = "the cluster cannot tell whether its tag has moved"
 
 // A tagCheck is the last look at a service's tag.
 type tagCheck struct {
@@ -61,6 +66,7 @@ func (c *Catalog) MovedTags(ctx context.Context, name string) (notes []string, e
 		return nil, err
 	}
 	lookups, err := c.lookUp(ctx, p.parts, 10*time.Second)
+	notes = c.failedLookups(name)
 	for _, s := range p.parts {
 		switch found, isTag := lookups[s.Tag()]; {
 		case !isTag:
@@ -68,19 +74,56 @@ func (c *Catalog) MovedTags(ctx context.Context, name string) (notes []string, e
 			notes = append(notes, fmt.Sprintf("service %s: cannot tell whether its tag has moved: %s", s.Name, project.Redact(found.Failure, project.HiddenOf(name, s))))
 		case found.Image.Pinned != s.Images[0].Pinned:
 			next := s.WithImage(found.Image)
-			notes = append(notes, fmt.Sprintf("service %s: its tag has moved to %s; %s", s.Name, describeImage(next), p.adviseOnTag(next, checks[s.Name])))
+			notes = append(notes, fmt.Sprintf("service %s: its tag has moved to %s; %s", s.Name, describeImage(next), p.adviseOnTag(next, checks[s.Name], c.failedWith(ctx, name, next))))
 		}
 	}
 	return notes, err
 }
 
+// failedLookups returns those of auto-update. A node may not reach a registry that the workstation does.
+func (c *Catalog) failedLookups(group string) (notes []string) {
+	for topic, text := range c.warnings[group] {
+		if topic == "images" || strings.HasPrefix(text, lookupFailed) {
+			notes = append(notes, topic+": "+text)
+		}
+	}
+	slices.Sort(notes)
+	return notes
+}
+
+// failedWith returns the last revision that failed with a service's image, or 0 if none has or another has succeeded with it.
+func (c *Catalog) failedWith(ctx context.Context, group string, s project.Service) (number int) {
+	state := c.rollouts[group]
+	if state.Stable.Digest == "" || s.Tag() == "" { // no tag has moved
+		return 0
+	}
+	hasIt := func(then project.Service) bool { return then.Name == s.Name && then.ImageDigest() == s.ImageDigest() }
+	gaveIt := func(r rollout.Revision) bool { return slices.ContainsFunc(c.servicesAt(ctx, group, r), hasIt) }
+	for _, r := range slices.Backward(c.groups[group].Revisions) {
+		hasFailed := state.Earlier[r.Number] == rollout.Reverted || r.Is(state.Target) && state.Halted()
+		if hasFailed && gaveIt(r) {
+			number = r.Number
+			break
+		}
+	}
+	provesIt := func(r rollout.Revision) bool {
+		return (r.Is(state.Stable) || state.Earlier[r.Number] == rollout.Done) && gaveIt(r)
+	}
+	if number > 0 && slices.ContainsFunc(c.groups[group].Revisions, provesIt) {
+		return 0
+	}
+	return number
+}
+
 // adviseOnTag takes a service with its new image. Only the Compose file has its pull_policy, so the advice must hold for each.
-func (p plan) adviseOnTag(s project.Service, check tagCheck) string {
+func (p plan) adviseOnTag(s project.Service, check tagCheck, failedRevision int) string {
 	hasTagOnData := func(other project.Service) bool { return len(other.Data) > 0 && !other.Once && other.Tag() != "" }
 	isOnData := slices.ContainsFunc(p.parts, func(other project.Service) bool { return hasTagOnData(other) && other.Tag() == s.Tag() })
 	switch {
 	case slices.Contains(check.Tried, s.ImageDigest()):
 		return "that image has failed or was rolled back, and auto-update does not try it again"
+	case failedRevision > 0:
+		return fmt.Sprintf("revision %d has failed with that image", failedRevision)
 	case p.draft.Group == project.ProxyGroup:
 		return "'appctl https --image " + s.Tag() + "' takes that"
 	case isOnData:
@@ -97,6 +140,9 @@ func (c *Catalog) warnOfTried(ctx context.Context, p plan) {
 	checks, _ := c.readTagChecks(ctx, name) // the deploy needs the store too
 	for _, s := range p.parts {
 		if !slices.Contains(checks[s.Name].Tried, s.ImageDigest()) {
+			if number := c.failedWith(ctx, name, s); number > 0 {
+				c.warn(name, []string{fmt.Sprintf("service %s gets the image with which revision %d has failed", s.Name, number)})
+			}
 			continue
 		}
 		hasIt := func(now project.Service) bool { return now.Name == s.Name && now.ImageDigest() == s.ImageDigest() }

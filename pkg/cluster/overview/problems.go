@@ -2,6 +2,7 @@ package overview
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"regexp"
 	"slices"
@@ -86,10 +87,26 @@ func (c Cluster) Problems(groups []rollout.Status) []Problem {
 
 // describeHalt says what an auto-update has tried, because nobody has watched it.
 func describeHalt(g rollout.Status) string {
-	if g.Target.Author != project.AutoUpdateAuthor {
-		return g.Summary()
+	text := g.Summary()
+	if g.Target.Author == project.AutoUpdateAuthor {
+		text += "; that was an auto-update (" + g.Target.Note + "), which is not tried again"
 	}
-	return g.Summary() + "; that was an auto-update (" + g.Target.Note + "), which is not tried again"
+	if g.Phase == rollout.Reverted {
+		text += "; " + AdviseOnRevert(g)
+	}
+	return text
+}
+
+// AdviseOnRevert says how to end the warning about a reverted rollout.
+func AdviseOnRevert(g rollout.Status) string {
+	const advice = "to end the warning, set a corrected revision, or "
+	switch {
+	case g.Target.Author == project.AutoUpdateAuthor: // after a rollback, the moved tag would be the warning
+		return "the warning ends when the tag moves to an image that works, or with a deploy without auto-update"
+	case g.Stable.Digest == "":
+		return advice + "run 'nodectl group delete " + g.Name + "'"
+	}
+	return advice + fmt.Sprintf("keep the earlier one with 'nodectl group rollback %s --to %d'", g.Name, g.Stable.Number)
 }
 
 func isProxy(g rollout.Status) bool {

@@ -97,6 +97,9 @@ func (a *Application) judgeRollout(f facts) {
 		report = a.problemf
 	}
 	report("revision %d failed on %s: %s", f.Target.Number, f.Failure.Node, f.Failure.Reason)
+	if f.Phase == rollout.Reverted && len(a.Services) > 0 {
+		a.notef("%s", overview.Reword(overview.AdviseOnRevert(f.Status), f.Name))
+	}
 }
 
 func (a *Application) has(state string) bool {
