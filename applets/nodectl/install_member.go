@@ -42,7 +42,7 @@ func (v installVerb) checkMember(node takeover.Login, settings map[string]string
 	wantsNew := len(members) == 0
 	hasContext = slices.Contains(known, name)
 	isBegun := hasOurConfig || (settings["unfinished"] != "" && name == state.Node.Name)
-	isRepeat := hasContext || (isBegun && len(known) == 0)
+	isRepeat := (hasContext && settings["unfinished"] != "") || (isBegun && len(known) == 0)
 	subnet, _ := join.ParseSubnet(v.ctx.String("subnet")) // checkOptions has read it
 	var conflict string
 	switch {

@@ -136,6 +136,8 @@ func TestInstallOnAMember(t *testing.T) {
 	refuses("--new-cluster --name staging", "cannot start a new cluster")
 	require.Contains(t, both(w.Node, install+"--new-cluster --name n1"), "context is now n1")
 	require.NotContains(t, readFile(t, w.Node, "facts"), "unfinished")
+	refuses("--new-cluster", "of the context n1, and it cannot start a new cluster")
+	both(w.Node, "echo unfinished=yes >>facts")
 	require.Contains(t, both(w.Node, install+"--new-cluster --name n1"), "no cluster is started")
 	both(w.Node, install+"--name n1 --subnet 10.77.0.0/24")
 

@@ -68,7 +68,7 @@ func TestInstallBeforeAndAfterKexec(t *testing.T) {
 	o.Step("another cluster", func() {
 		third := add()
 		nodectl("context is now node3.*<nil>", "install", "--yes", "--new-cluster", "root@"+third.Address)
-		nodectl("no cluster is started.*<nil>", "install", "--yes", "--new-cluster", "root@"+third.Address)
+		nodectl("cannot start a new cluster.*status 1", "install", "--yes", "--new-cluster", "root@"+third.Address)
 		nodectl("node3.*<nil>", "nodes")
 		nodectl("node1.*node2.*<nil>", "nodes", "--context", "node1")
 		nodectl("of the context node3, and it belongs to another cluster.*", "install", "--context", "node1", "core@"+third.Address)

@@ -3,6 +3,7 @@ package takeover
 import (
 	"context"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -41,6 +42,18 @@ func (r Request) checkInstalled(ctx context.Context, node Login) error {
 	if len(others) > 0 {
 		return fmt.Errorf("it runs corebox already, and was not installed with this %s; nothing was changed. "+
 			"Leave that out, and change the node itself, with 'nodectl config apply' or 'nodectl upgrade'", strings.Join(others, ", "))
+	}
+	return r.checkKeys(node)
+}
+
+// checkKeys refuses a key of the installation that has been removed since.
+func (r Request) checkKeys(node Login) error {
+	var wanted order
+	wanted.takeKeys(r.Keys)
+	for _, key := range wanted.Keys {
+		if !slices.Contains(node.keys, strings.TrimSpace(key)) {
+			return errors.New("it runs corebox already, and no longer has a key of --ssh-key; nothing was changed. Leave that out, and add the key to ~/.ssh/authorized_keys on the node")
+		}
 	}
 	return nil
 }

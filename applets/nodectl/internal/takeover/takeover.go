@@ -76,7 +76,8 @@ func (i *Installation) Run(ctx context.Context) (node Login, isNew bool, err err
 	switch login.stage {
 	case installed:
 		if i.Replace {
-			return login, false, errors.New("it runs corebox, which allows no kexec; 'sudo nodectl reset' on it erases its data, or start the hoster's rescue system and repeat this command")
+			return login, false, fmt.Errorf("it is the corebox node %q, which may hold applications and their data; nothing was changed. "+
+				"A node allows no kexec: to erase it, run 'sudo nodectl reset' on it, or start the hoster's rescue system and repeat this command", login.Hostname)
 		}
 		if err := login.checkProvisioned(); err != nil {
 			return login, false, err

@@ -263,3 +263,13 @@ func TestAKeysCommentCannotControlTheTerminal(t *testing.T) {
 	o := order{Keys: []string{"restrict " + publicKey + " ann@\x1b[2J" + strings.Repeat("x", 999)}}
 	require.Regexp(t, `^SHA256:\S+ "ann@\\x1b\[2Jx{52}", with the options "restrict"$`, o.describeKeys()[0])
 }
+
+func TestARepeatNoticesARemovedKey(t *testing.T) {
+	r := Request{Keys: []string{publicKey, "ssh-dss AAAA which was left out"}}
+	node := Login{shell: func(context.Context, string, io.Reader, ...string) ([]byte, error) {
+		return []byte(r.digests()[0]), nil
+	}}
+	require.ErrorContains(t, r.checkInstalled(t.Context(), node), "no longer has a key")
+	node.keys = []string{publicKey}
+	require.NoError(t, r.checkInstalled(t.Context(), node))
+}
