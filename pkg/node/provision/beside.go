@@ -58,14 +58,16 @@ func (n *Node) trialLocked(work func() error) error {
 	return work()
 }
 
-// withoutOtherTrials clears the problems of what another project's trial has changed meanwhile.
-func (n *Node) withoutOtherTrials(g serviceGate, results []noded.Result) []noded.Result {
+// withoutOtherProjects clears the problems of other projects for a project's trial. The proxy for HTTPS serves
+// this project too, so it counts unless it has been changed meanwhile.
+func (n *Node) withoutOtherProjects(g serviceGate, results []noded.Result) []noded.Result {
 	onTrial := project.GroupsOnTrial(n.Root)
 	for i, r := range results {
 		old, _ := find(g.Before, r)
 		isOthers := n.project != "" && r.Group != "" && r.Group != n.project
 		hasChanged := old.Version != r.Version || slices.Contains(onTrial, r.Group)
-		if isOthers && hasChanged {
+		isUnchangedProxy := r.Group == project.ProxyGroup && !hasChanged
+		if isOthers && !isUnchangedProxy {
 			results[i].Problem = ""
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/internal/cluster/noded"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
 func TestTrialsOfProjectsEndApart(t *testing.T) {
@@ -65,4 +66,25 @@ func TestAPublishedPortNeedsAListenerOnlyIfItHadOne(t *testing.T) {
 	require.NoError(t, serviceGate{}.judge(now))
 	require.NoError(t, serviceGate{Before: []noded.Result{closed}, awaitsListeners: true}.judge(now))
 	require.Error(t, serviceGate{Before: []noded.Result{open}}.judge(now))
+}
+
+func TestAProjectIsNotJudgedByAnother(t *testing.T) {
+	n := groupNode(t, "")
+	for _, c := range []struct {
+		onTrial, broken string
+		counts          bool
+	}{
+		{"blog", "shop", false},
+		{"blog", "blog", true},
+		{"blog", project.ProxyGroup, true},
+		{"blog", "", true},
+		{"", "shop", true},
+	} {
+		web := noded.Result{Kind: noded.Service, ID: "web:80", Version: "1", Group: c.broken}
+		gate := serviceGate{Before: []noded.Result{web}}
+		web.Problem = "refused"
+		now := n.Project(c.onTrial).withoutOtherProjects(gate, []noded.Result{web})
+		require.Equal(t, c.counts, gate.judge(now) != nil, c)
+		require.Equal(t, c.counts, gate.regression(now) != nil, c)
+	}
 }

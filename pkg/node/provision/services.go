@@ -175,5 +175,5 @@ func (n *Node) recovered(ctx context.Context, state trialState) error {
 	if err != nil {
 		return err
 	}
-	return state.Services.regression(n.withoutOtherTrials(state.Services, now))
+	return state.Services.regression(n.withoutOtherProjects(state.Services, now))
 }

@@ -132,7 +132,7 @@ func (n *Node) checkHealth(ctx context.Context, state trialState) (starts string
 	if err != nil {
 		return starts, false, err
 	}
-	if err := state.Services.judge(n.withoutOtherTrials(state.Services, services)); err != nil {
+	if err := state.Services.judge(n.withoutOtherProjects(state.Services, services)); err != nil {
 		return starts, false, err
 	}
 	return starts, false, n.noteUnusedPorts(state, services)
