@@ -10,6 +10,7 @@ import (
 	ucli "github.com/urfave/cli/v2"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/applets/internal/repeated"
 	"github.com/corebox-os/corebox/applets/nodectl/internal/appstatus"
 	"github.com/corebox-os/corebox/pkg/cluster/group"
 )
@@ -57,6 +58,9 @@ func (a *appVerbs) showStatus(ctx *ucli.Context, store *clientv3.Client, name st
 	if err != nil {
 		return err
 	}
+	for i, note := range app.Notes {
+		app.Notes[i] = withProjectOptions(ctx, note)
+	}
 	if len(app.Problems) > 0 {
 		a.Fail()
 	}
@@ -81,6 +85,27 @@ func (a *appVerbs) showStatus(ctx *ucli.Context, store *clientv3.Client, name st
 		a.say("problem: %s", problem)
 	}
 	return nil
+}
+
+// withProjectOptions makes the advice to deploy mean the project that the command line has chosen.
+func withProjectOptions(ctx *ucli.Context, note string) string {
+	command := "'appctl deploy"
+	add := func(option string, values ...string) {
+		for _, value := range values {
+			if strings.Contains(value, " ") {
+				value = `"` + value + `"`
+			}
+			if value != "" {
+				command += " " + option + " " + value
+			}
+		}
+	}
+	add("-f", repeated.Of(ctx, "file")...)
+	add("-p", ctx.String("project-name"))
+	add("--project-directory", ctx.String("project-directory"))
+	add("--env-file", repeated.Of(ctx, "env-file")...)
+	add("--context", ctx.String("context"))
+	return strings.NewReplacer("'appctl deploy'", command+"'", "'appctl deploy --pull'", command+" --pull'").Replace(note)
 }
 
 func (a *appVerbs) logs(ctx *ucli.Context) error {

@@ -32,7 +32,7 @@ services:
 	n.await("group shop: warning: image db: its tag has moved, and it is not updated, because it has data", "nodectl nodes 2>&1")
 	n.await("reverted new image for web", "nodectl group history shop")
 	n.await("that was an auto-update (new image for web), which is not tried again", "nodectl nodes 2>&1")
-	n.says("appctl -p shop status", "does not try it again", "'appctl deploy' takes that", "'appctl deploy --pull' starts that on the data")
+	n.says("appctl -p shop status", "does not try it again", "'appctl deploy -p shop' takes that", "'appctl deploy -p shop --pull' starts that on the data")
 	n.says("cd shop; appctl deploy --dry-run 2>&1", "service web gets an image that has failed")
 	n.says(versions, "one one one")
 	n.push("app:1", "two")
@@ -61,4 +61,13 @@ services:
 	n.says("cd shop; appctl deploy --pull --dry-run 2>&1", "with which revision 2 has failed")
 	n.says(remedy)
 	require.NotContains(t, n.says("appctl -p shop status; nodectl problems || true", failed), remedy)
+}
+
+func TestAdviceOnATagKeepsTheProjectsOptions(t *testing.T) {
+	n := newLab(t, "a=b").first
+	n.deploy("shop", "services: {web: *app}")
+	const options = "-f shop/compose.yaml -p staging"
+	n.says("appctl deploy " + options)
+	n.push("app:1", "two")
+	n.says("appctl status "+options, "'appctl deploy "+options+" --pull' takes that")
 }
