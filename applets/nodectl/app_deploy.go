@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"time"
 
 	ucli "github.com/urfave/cli/v2"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -108,7 +109,11 @@ func (a *appVerbs) deploy(ctx *ucli.Context, store *clientv3.Client, from drafte
 	if err != nil {
 		return err
 	}
+	began := time.Now()
 	if err := a.carryOut(ctx, store, c, d); err != nil || d.Text == nil {
+		return err
+	}
+	if err := a.awaitServing(ctx, store, d, nil, began); err != nil {
 		return err
 	}
 	err = a.sayAddresses(ctx, store, d.Group)
@@ -224,6 +229,27 @@ func (g groupVerbs) withProgress(ctx context.Context, store *clientv3.Client, c 
 	}
 }
 
+// awaitServing judges services that a rollout has left alone, or only started. One that has started since began gets the rollout's timeout.
+func (a *appVerbs) awaitServing(ctx *ucli.Context, store *clientv3.Client, d group.Draft, services []string, began time.Time) error {
+	const patience = 15 * time.Second // for a node to report a recovery
+	announce := sync.OnceFunc(func() { a.say("%s: waiting until its services work", d.Group) })
+	for since := time.Now(); ; time.Sleep(time.Second) {
+		apps, err := readApplications(ctx, store, d.Group, appstatus.Brief)
+		if err != nil || len(apps) == 0 {
+			return err
+		}
+		isNew, err := apps[0].CheckServing(services, began)
+		if err == nil {
+			return nil
+		}
+		mayBeStarting := isNew && time.Since(since) < d.Timeout
+		if !mayBeStarting && time.Since(since) > patience {
+			return errors.New(oneLine(d.Group + ": " + err.Error()))
+		}
+		announce()
+	}
+}
+
 // sayAddresses ends a deploy.
 func (a *appVerbs) sayAddresses(ctx *ucli.Context, store *clientv3.Client, name string) error {
 	if _, err := awaitCertificates(ctx, store, name); err != nil {
@@ -263,7 +289,11 @@ func (a *appVerbs) adjust(from drafter) ucli.ActionFunc {
 		if err != nil {
 			return err
 		}
-		return a.carryOut(ctx, store, c, d)
+		began := time.Now()
+		if err := a.carryOut(ctx, store, c, d); err != nil || ctx.Command.Name != "start" {
+			return err
+		}
+		return a.awaitServing(ctx, store, d, ctx.Args().Tail(), began)
 	})
 }
 

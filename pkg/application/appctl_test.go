@@ -326,3 +326,14 @@ volumes: {rows: {}}`
 	n.says("appctl -p shop rm -y; "+dryRun, offer, "starts without a backup first")
 	n.says("appctl -p shop leftovers --delete -y; "+dryRun, offer)
 }
+
+func TestAnUnchangedDeployFailsWithoutItsListener(t *testing.T) {
+	n := newLab(t, "a=b").first
+	n.deploy("shop", `services: {web: {<<: *app, ports: ['8080:80'], stop_grace_period: 1s, command: [sh, -c, 'httpd -p 80; exec sleep 9999']}}`)
+	n.says("cd shop; appctl deploy; appctl exec web busybox killall httpd")
+	n.await("fails its check", "appctl status -p shop || true")
+	for _, verb := range []string{"deploy", "start"} {
+		n.refuses("cd shop; appctl "+verb, "fails its check", "'appctl restart -p shop web'")
+	}
+	n.says("cd shop; appctl restart web; appctl deploy")
+}

@@ -61,6 +61,8 @@ type Instance struct {
 	State string `json:"state"`
 	// Vitals is nil if the node was not asked, or has not responded.
 	*group.Vitals
+
+	cause string // of its state, also if only the store has it
 }
 
 // Data is a volume or a directory on a node.

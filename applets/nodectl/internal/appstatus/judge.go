@@ -13,6 +13,8 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 )
 
+const failsCheck = "fails its check: "
+
 // facts are what is known of one application.
 type facts struct {
 	rollout.Status
@@ -130,6 +132,7 @@ func (a *Application) addService(f facts, s Service) {
 	worstLast := []string{standby, completed, scheduled, stopped, running, starting, unknown, down, failing}
 	for _, node := range s.Nodes {
 		i, problem := f.instance(s, node)
+		i.cause = problem
 		if i.State == failing && !strings.Contains(problem, "ctl ") {
 			problem += fmt.Sprintf("; see 'appctl logs -p %s %s'", a.Name, s.Name)
 		}
@@ -216,7 +219,7 @@ func (f facts) reportedOf(name, node string, containers []string) (problem strin
 		if kind == "service" { // NAME (CONTAINER:PORT)
 			_, subject, _ = strings.Cut(subject, " (")
 			subject, _, _ = strings.Cut(subject, ":")
-			text = "fails its check: " + text
+			text = failsCheck + text
 		}
 		stem := strings.TrimRight(subject, "0123456789")
 		switch {

@@ -1,0 +1,45 @@
+package appstatus
+
+import (
+	"encoding/json"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/cluster/group"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+)
+
+func TestARunningServiceHasToServe(t *testing.T) {
+	const deaf, closed = "does not accept connections", "service shop-web (shop-web-1:80): refused"
+	began := time.Unix(1e9, 0)
+	later := began.Add(time.Second)
+	for name, c := range map[string]struct {
+		vitals         group.Vitals
+		reported, want string
+	}{
+		"its listener has died":   {vitals: group.Vitals{State: failing, Problem: deaf}, want: deaf},
+		"it does not listen yet":  {vitals: group.Vitals{State: starting, Problem: deaf, Started: later}, want: deaf},
+		"a published port closes": {vitals: group.Vitals{State: running}, reported: closed, want: "fails its check: refused"},
+		"the store is behind":     {vitals: group.Vitals{State: running, Started: later}, reported: closed},
+		"a backup fails":          {vitals: group.Vitals{State: running}, reported: "backup shop/web: the last run has failed"},
+	} {
+		c.vitals.Service, c.vitals.Running = "web", 1
+		f := facts{
+			hasQuorum: true, placed: map[string][]string{"web": {"n1"}}, vitals: map[string][]group.Vitals{"n1": {c.vitals}},
+			nodes: map[string]registry.Entry{"n1": {Status: &registry.Status{Problems: []string{c.reported}}}},
+		}
+		const status = `{"name": "shop", "phase": "done", "target": {"digest": "d", "services": [{"name": "web"}]}, "nodes": [{"node": "n1", "state": "current"}]}`
+		require.NoError(t, json.Unmarshal([]byte(status), &f.Status))
+		_, err := judge(f).CheckServing([]string{"db"}, began)
+		require.NoError(t, err, name)
+		isNew, err := judge(f).CheckServing(nil, began)
+		if c.want == "" {
+			require.NoError(t, err, name)
+			continue
+		}
+		require.EqualError(t, err, "service web on n1 "+c.want+"; see 'appctl logs -p shop web', and try 'appctl restart -p shop web'", name)
+		require.Equal(t, c.vitals.Started.Equal(later), isNew, name)
+	}
+}
