@@ -72,7 +72,10 @@ func (u *autoUpdater) round(ctx context.Context, now time.Time) error {
 		}
 	}
 	u.projects = projects
-	return errors.Join(u.sweep(ctx, m, tagChecks), u.sweep(ctx, m, layout.ImageWarnings))
+	if err := u.sweep(ctx, m, tagChecks); err != nil {
+		return err
+	}
+	return u.sweep(ctx, m, layout.ImageWarnings)
 }
 
 // followTags returns the group's warnings by topic.

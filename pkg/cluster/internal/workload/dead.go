@@ -226,8 +226,8 @@ func (h history) loops(waiting bool, now time.Time) bool {
 // hasRecovered goes by how long a container ran before its last exit. The time between its restarts
 // also has the engine's back-off, of up to a minute, which says nothing about when it would crash again.
 func (h history) hasRecovered(state *container.State, now time.Time) bool {
-	started, _ := time.Parse(time.RFC3339Nano, state.StartedAt) // zero if there is none
-	exited, _ := time.Parse(time.RFC3339Nano, state.FinishedAt) // likewise
+	started := parseTime(state.StartedAt)
+	exited := parseTime(state.FinishedAt)
 	if state.Restarting || exited.IsZero() || len(h.times) < loopRestarts {
 		return false
 	}

@@ -2,7 +2,6 @@ package workload
 
 import (
 	"context"
-	"errors"
 	"os"
 	"path"
 	"slices"
@@ -51,7 +50,10 @@ func (n Node) noteExit(ctx context.Context, boxd *client.Client, event events.Me
 		kills[id] = at
 		return writeNote(n.killFile(id), at.Format(time.RFC3339Nano))
 	case events.ActionDestroy:
-		return errors.Join(os.RemoveAll(n.exitFile(id)), os.RemoveAll(n.killFile(id)))
+		if err := os.RemoveAll(n.exitFile(id)); err != nil {
+			return err
+		}
+		return os.RemoveAll(n.killFile(id))
 	case events.ActionDie:
 		killed, wasKilled := kills[id]
 		delete(kills, id)
