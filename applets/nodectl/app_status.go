@@ -13,6 +13,7 @@ import (
 	"github.com/corebox-os/corebox/applets/internal/repeated"
 	"github.com/corebox-os/corebox/applets/nodectl/internal/appstatus"
 	"github.com/corebox-os/corebox/pkg/cluster/group"
+	"github.com/corebox-os/corebox/pkg/quote"
 )
 
 func readApplication(ctx *ucli.Context, store *clientv3.Client, name string, depth appstatus.Depth) (appstatus.Application, error) {
@@ -92,11 +93,8 @@ func withProjectOptions(ctx *ucli.Context, note string) string {
 	command := "'appctl deploy"
 	add := func(option string, values ...string) {
 		for _, value := range values {
-			if strings.Contains(value, " ") {
-				value = `"` + value + `"`
-			}
 			if value != "" {
-				command += " " + option + " " + value
+				command += " " + option + " " + quote.Needed(value)
 			}
 		}
 	}

@@ -193,11 +193,12 @@ func (v installVerb) remember(node takeover.Login, hasContext bool) error {
 		if err != nil {
 			return err
 		}
-		if _, err := node.AsRoot(v.ctx.Context, nil, "rm", "-f", unfinishedFile); err != nil {
+		if err := store.Use(name); err != nil {
 			return err
 		}
 		v.say("the current context is now " + name)
-		return store.Use(name)
+		_, err = node.AsRoot(v.ctx.Context, nil, "rm", "-f", unfinishedFile) // LAST, because it ends the right to repeat --new-cluster
+		return err
 	}
 	current := selectedCluster(v.ctx)
 	v.say("it is a node of the cluster " + current.String())
