@@ -106,6 +106,7 @@ func (n *notifier) round(ctx context.Context, s stored, now time.Time) {
 	}
 	span := min(now.Sub(n.looked), 2*s.settings.interval()) // one look says little about a long gap
 	n.looked = now
+	v.mergeFailedImages(n.sent)
 	n.tracker.observe(v, n.sent, span, s.settings.Delay)
 	if sender != n.node {
 		n.standBy()

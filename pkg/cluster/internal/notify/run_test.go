@@ -160,7 +160,7 @@ func TestOnlyTestedSettingsAreStored(t *testing.T) {
 		require.NoError(t, err)
 		return s
 	}
-	good := configure(Change{Webhook: &f.url, Template: new("hunter2 {{message}}")})
+	good := configure(Change{Webhook: &f.url, Template: new("hunter2 {{message}}"), Delay: new(maxCalm)})
 	require.Contains(t, <-f.bodies, "hunter2 TEST from a")
 	require.NotContains(t, fmt.Sprint(good.Redacted()), "hunter2")
 
@@ -183,9 +183,15 @@ func TestOnlyTestedSettingsAreStored(t *testing.T) {
 		require.Equal(t, good, configure(Change{}))
 	}
 
+	f.status.Store(http.StatusOK)
 	f.put(sentKey, encode(record{"b: down": {}}))
-	require.Equal(t, Settings{Delay: defaultDelay}, configure(Change{Webhook: new("")}))
+	configure(Change{Webhook: new(f.url + "x")})
 	s, err := load(t.Context(), f.store)
+	require.NoError(t, err)
+	require.Equal(t, record{"b: down": {Stage: unheard}}, s.sent)
+
+	require.Equal(t, Settings{Delay: defaultDelay}, configure(Change{Webhook: new("")}))
+	s, err = load(t.Context(), f.store)
 	require.NoError(t, err)
 	require.Empty(t, s.sent, "the next receiver would miss these")
 	require.Empty(t, s.tests)

@@ -130,8 +130,15 @@ func Configure(ctx context.Context, store *clientv3.Client, c Change) (_ Setting
 		return s, tester, err
 	}
 	writes := []clientv3.Op{clientv3.OpPut(settingsKey, encode(s))}
-	if s.Webhook != before.settings.Webhook { // the new receiver knows of no problem
-		writes = append(writes, clientv3.OpPut(sentKey, encode(record{})))
+	if s.Webhook != before.settings.Webhook {
+		latest, err := load(ctx, store) // messages may have gone out during the test
+		if err != nil {
+			return s, tester, err
+		}
+		if s.Webhook == "" {
+			clear(latest.sent)
+		}
+		writes = append(writes, clientv3.OpPut(sentKey, encode(latest.sent.forNewReceiver())))
 	}
 	reply, err := store.Txn(ctx).If(isAt(settingsKey, before.settingsRevision)).Then(writes...).Commit()
 	if err == nil && !reply.Succeeded {

@@ -30,6 +30,25 @@ type told struct {
 	Stage    int    `json:"stage,omitempty"`
 }
 
+// unheard is the stage of a problem that only an earlier receiver was told of. It is below all others.
+const unheard = -1
+
+// forNewReceiver keeps the open problems, so that each is reported again or else gets its end.
+func (r record) forNewReceiver() record {
+	next := record{}
+	for subject, last := range r {
+		if !last.Ended {
+			next[subject] = told{Node: last.Node, Stage: unheard}
+		}
+	}
+	return next
+}
+
+func (r record) isOpen(subject string) bool {
+	last, wasSent := r[subject]
+	return wasSent && !last.Ended
+}
+
 // A finding is a problem that is there now.
 type finding struct {
 	overview.Problem
@@ -77,11 +96,12 @@ func (t tracker) observe(v view, sent record, span, delay time.Duration) {
 		}
 		last, wasSent := sent[subject]
 		times.absent += span
-		isOpen := wasSent && !last.Ended
+		isOpen := sent.isOpen(subject)
 		if isOpen && v.down[last.Node] {
 			times.absent = 0
 		}
-		if times.absent >= delay || isOpen { // a return has to last by itself
+		isKnown := isOpen && last.Stage != unheard
+		if times.absent >= delay || isKnown { // a return has to last by itself
 			times.present, times.excused = 0, 0
 		}
 		t[subject] = times
@@ -108,8 +128,7 @@ func (t tracker) due(v view, sent record, delay time.Duration) news {
 	isDue := false
 	for _, subject := range slices.Sorted(maps.Keys(t)) {
 		f, isPresent := v.findings[subject]
-		last, wasSent := sent[subject]
-		isOpen := wasSent && !last.Ended
+		last, isOpen := sent[subject], sent.isOpen(subject)
 		times := t[subject]
 		calm := min(delay<<(2*min(last.Relapses, 5)), maxCalm) // four times as long at each relapse
 		isNew := !isOpen || stage(f.Problem) > last.Stage

@@ -21,6 +21,7 @@ type story struct {
 	tracker   tracker
 	sent      record
 	groups    []rollout.Status
+	others    []overview.Problem
 	rebooting bool
 }
 
@@ -33,8 +34,12 @@ func (s *story) pass(d time.Duration, problems ...string) (messages []string) {
 		n.Health, n.Status = overview.Down, nil
 	}
 	cluster := overview.Cluster{Nodes: []overview.Node{n}, Store: overview.Store{Quorum: true}}
-	v := newView(cluster, s.groups, map[string]bool{"n": s.rebooting})
 	for range d / maxInterval {
+		v := newView(cluster, s.groups, map[string]bool{"n": s.rebooting})
+		for _, p := range s.others {
+			v.findings[p.Subject()] = finding{Problem: p}
+		}
+		v.mergeFailedImages(s.sent)
 		s.tracker.observe(v, s.sent, maxInterval, defaultDelay)
 		text, due := s.tracker.due(v, s.sent, defaultDelay).message()
 		s.sent = s.tracker.after(s.sent, due)
@@ -140,4 +145,44 @@ func TestRemovingANodeResolvesNothing(t *testing.T) {
 	s := newStory()
 	s.sent = record{"old: down": {Node: "old"}}
 	require.Equal(t, []string{"CLOSED old: down: the node is no longer in the cluster"}, s.pass(time.Hour))
+}
+
+func TestANewReceiverHearsOfWhatWasOpen(t *testing.T) {
+	s := newStory()
+	require.Len(t, s.pass(time.Hour, "ends: x", "stays: x"), 1)
+	require.Empty(t, s.pass(maxInterval, "stays: x"))
+	s.sent = s.sent.forNewReceiver()
+	require.Equal(t, []string{"PROBLEM n: stays: x\nNext, on n: sudo journalctl -u noded", "RESOLVED n: ends"}, s.pass(time.Hour, "stays: x"))
+
+	s.sent, s.tracker = s.sent.forNewReceiver(), tracker{}
+	var messages []string
+	for range 10 {
+		messages = append(messages, s.pass(maxInterval)...)
+		messages = append(messages, s.pass(maxInterval, "stays: x")...)
+	}
+	require.Len(t, messages, 1, "it comes and goes")
+}
+
+func TestABrokenImageIsOneProblem(t *testing.T) {
+	failed := overview.Problem{Group: "shop", Topic: "rollout", Text: "revision 2 failed on n"}
+	image := overview.Problem{Group: "shop", Topic: "image web", Text: "its tag has moved to an image that has failed or was rolled back, and is not tried again"}
+	s := newStory()
+	pass := func(problems ...overview.Problem) []string {
+		s.others = problems
+		return s.pass(3 * time.Hour)
+	}
+	require.Len(t, pass(failed), 1)
+	require.Empty(t, pass(failed, image))
+	require.Empty(t, pass(image))
+	failed.Text = "revision 4 failed on n"
+	require.Len(t, pass(failed, image), 1)
+	require.Equal(t, []string{"RESOLVED group shop: rollout"}, pass())
+
+	t.Log("an image that was reported first has its own end")
+	require.Len(t, pass(image), 1)
+	require.NotContains(t, fmt.Sprint(pass(failed, image)), "RESOLVED")
+	require.Equal(t, []string{"RESOLVED group shop: image web"}, pass(failed))
+
+	image.Text = "the cluster cannot tell whether its tag has moved"
+	require.Len(t, pass(failed, image), 1, "it has another cause")
 }

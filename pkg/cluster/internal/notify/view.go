@@ -3,6 +3,7 @@ package notify
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -95,6 +96,25 @@ func newView(cluster overview.Cluster, groups []rollout.Status, rebooting map[st
 		}
 	}
 	return v
+}
+
+// mergeFailedImages counts the warning that a tag points to a failed image as part of the group's
+// failed rollout, which it accompanies or outlasts. One that was reported by itself keeps its own end.
+func (v view) mergeFailedImages(sent record) {
+	for subject, f := range maps.Clone(v.findings) {
+		isFailedImage := strings.HasPrefix(f.Topic, "image ") && strings.Contains(f.Text, "is not tried again")
+		if !isFailedImage || sent.isOpen(subject) {
+			continue
+		}
+		cause := overview.Problem{Group: f.Group, Topic: "rollout"}.Subject()
+		switch {
+		case stage(v.findings[cause].Problem) > 0:
+			delete(v.findings, subject)
+		case sent.isOpen(cause) && sent[cause].Stage > 0:
+			delete(v.findings, subject)
+			v.findings[cause] = f // which only keeps it open
+		}
+	}
 }
 
 // stage rises when an open problem has become so much worse that it is worth another message. It
