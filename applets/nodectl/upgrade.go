@@ -51,6 +51,7 @@ func (c inspectVerbs) upgrade(ctx *ucli.Context) error {
 	if err != nil {
 		return err
 	}
+	o.Problems, _ = readProblems(ctx, 5*time.Second) // they only add a warning, and an upgrade may be what repairs the store
 	var nodes []upgrade.Node
 	for _, member := range members {
 		nodes = append(nodes, upgrade.Member(request.Access, member))

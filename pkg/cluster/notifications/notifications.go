@@ -10,6 +10,9 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/internal/notify"
 )
 
+// HealthTopic is that of the problem which lists a node's failed checks.
+const HealthTopic = notify.HealthTopic
+
 type (
 	// Settings say where a cluster reports to.
 	Settings = notify.Settings

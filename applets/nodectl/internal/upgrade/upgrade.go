@@ -13,6 +13,8 @@ import (
 
 	"github.com/corebox-os/corebox/applets/nodectl/internal/fanout"
 	"github.com/corebox-os/corebox/applets/nodectl/internal/slotdir"
+	"github.com/corebox-os/corebox/pkg/cluster/notifications"
+	"github.com/corebox-os/corebox/pkg/cluster/overview"
 	"github.com/corebox-os/corebox/pkg/update/control"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
 )
@@ -30,7 +32,8 @@ type Options struct {
 	Now, Retry, DryRun bool
 	Timeout            time.Duration // for each node
 	Source             *slotdir.Source
-	Scratch            string // a private directory, which the caller removes
+	Scratch            string             // a private directory, which the caller removes
+	Problems           []overview.Problem // of the cluster, before the upgrade
 	Say                func(line string)
 }
 
@@ -130,6 +133,9 @@ func (o Options) plan(ctx context.Context, nodes []Node) ([]turn, error) {
 		if t.action == leave {
 			continue
 		}
+		if f.Status.Running.Version != t.target.Version {
+			o.warnOfFailedChecks(n.name())
+		}
 		// A node that has begun may hold the lock, and one that has failed is the best test.
 		if _, hasFailed := f.Status.Rejected[t.target.Version]; hasFailed || f.Status.Update != nil {
 			begun = append(begun, t)
@@ -141,6 +147,15 @@ func (o Options) plan(ctx context.Context, nodes []Node) ([]turn, error) {
 		return nil, errors.New("none of the nodes takes releases from a workstation")
 	}
 	return slices.Concat(begun, fresh), nil
+}
+
+// warnOfFailedChecks refuses nothing, because the new version may be the fix.
+func (o Options) warnOfFailedChecks(node string) {
+	for _, p := range o.Problems {
+		if p.Node == node && p.Topic == notifications.HealthTopic {
+			o.Say(node + ": warning: these health checks fail already: " + p.Text + "; the health gate ignores a check that failed before the update; see 'sudo nodectl health' on the node")
+		}
+	}
 }
 
 func (o Options) take(ctx context.Context, t turn, bundles signer) (outcome, error) {
@@ -183,6 +198,8 @@ func (o Options) watch(ctx context.Context, t turn) (outcome, error) {
 			return failed, errors.New(text)
 		case struggles > maxStruggles:
 			return failed, errors.New(text + "; " + leftRunning)
+		case text == string(control.Preparing): // the updater's word for any brief step, also after the health gate
+			shown = text
 		case text != shown && ctx.Err() == nil:
 			o.Say(t.node.name() + ": " + text)
 			shown = text

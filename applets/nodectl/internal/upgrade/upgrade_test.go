@@ -14,6 +14,8 @@ import (
 
 	"github.com/corebox-os/corebox/applets/nodectl/internal/fanout"
 	"github.com/corebox-os/corebox/applets/nodectl/internal/slotdir"
+	"github.com/corebox-os/corebox/pkg/cluster/notifications"
+	"github.com/corebox-os/corebox/pkg/cluster/overview"
 	"github.com/corebox-os/corebox/pkg/testbed/need"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk/disktest"
 	"github.com/corebox-os/corebox/pkg/update/control"
@@ -115,13 +117,18 @@ func (s *scripted) observe(context.Context) (facts, error) {
 // upgradeTo2 returns the output, and the error as its last line.
 func upgradeTo2(t *testing.T, nodes ...Node) string { return interruptAfter(t, 24*time.Hour, nodes...) }
 
-func interruptAfter(t *testing.T, delay time.Duration, nodes ...Node) string {
+func sourceOf2(t *testing.T) *slotdir.Source {
 	dir := t.TempDir()
 	require.NoError(t, disktest.MakeSlot(dir, "2"))
 	source, err := slotdir.Find([]string{dir}, "", nil)
 	require.NoError(t, err)
+	return source
+}
+
+func interruptAfter(t *testing.T, delay time.Duration, nodes ...Node) string {
+	var err error
 	var lines []string
-	o := Options{Source: source, Scratch: t.TempDir(), Timeout: time.Hour, Say: func(line string) { lines = append(lines, line) }}
+	o := Options{Source: sourceOf2(t), Scratch: t.TempDir(), Timeout: time.Hour, Say: func(line string) { lines = append(lines, line) }}
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), delay)
 		defer cancel()
@@ -183,4 +190,26 @@ func TestANodeThatRespondsWithAnError(t *testing.T) {
 func TestInterruption(t *testing.T) {
 	require.Regexp(t, "\ninterrupted, and nothing was changed.*repeat", interruptAfter(t, 0, reports(facts{})))
 	require.Regexp(t, "\ninterrupted; .*goes on by itself.*repeat", interruptAfter(t, time.Minute, reports(running("2", underWay(control.Trial, "")))))
+}
+
+func TestThePlanNamesChecksThatFailAlready(t *testing.T) {
+	o := Options{Source: sourceOf2(t), DryRun: true, Problems: []overview.Problem{
+		{Node: "other", Topic: notifications.HealthTopic, Text: "web"},
+		{Node: "node", Topic: "disk /var", Text: "full"},
+		{Node: "node", Topic: notifications.HealthTopic, Text: "db, mail"},
+	}}
+	plan := func(f facts) (output string) {
+		o.Say = func(line string) { output += line + "\n" }
+		require.NoError(t, Run(t.Context(), []Node{reports(f)}, o))
+		return output
+	}
+	require.Regexp(t, "^node: runs 1, and gets 2\nnode: warning: .* fail already: db, mail;.*\n$", plan(running("1")))
+	require.NotContains(t, plan(running("2")), "warning")
+	require.NotContains(t, plan(running("2", underWay(control.Trial, ""))), "warning")
+}
+
+func TestNothingIsPreparedAfterTheHealthGate(t *testing.T) {
+	n := reports(running("2", underWay(control.Trial, "")), running("2", underWay(control.Preparing, "")),
+		running("2", underWay(control.Preparing, "running the post-reboot hooks")), running("2"))
+	require.Equal(t, "node: runs 2 on trial\nnode: running the post-reboot hooks\nnode: runs 2\n<nil>", upgradeTo2(t, n))
 }
