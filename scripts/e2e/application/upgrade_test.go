@@ -97,7 +97,7 @@ func (o *operator) upgradeAndFallBack() {
 	o.Step("it waits for the window", func() {
 		n.Run("echo 'REBOOT_WINDOW=" + time.Now().UTC().Add(12*time.Hour).Format("15:04") + " 1h' >>/etc/corebox/update.conf")
 		o.upgradeTo("2", "sending.*reboots into 2 in its window.*<nil>")
-		o.upgradeTo("2", "gets 2\nnode1: reboots into 2 in its window.*<nil>")
+		o.upgradeTo("2", "its update to 2 is under way\n.*node1: reboots into 2 in its window.*<nil>")
 	})
 	o.Step("it upgrades at once", func() {
 		o.upgradeTo("2", "node1: runs 2\n<nil>", "--now")
