@@ -270,6 +270,8 @@ func TestARepeatNoticesARemovedKey(t *testing.T) {
 		return []byte(r.digests()[0]), nil
 	}}
 	require.ErrorContains(t, r.checkInstalled(t.Context(), node), "no longer has a key")
+	require.ErrorContains(t, Request{Keys: []string{"another"}}.checkInstalled(t.Context(), node), "and add the key to ~core/.ssh/authorized_keys")
+	require.ErrorContains(t, Request{Window: "04:44 4h"}.checkInstalled(t.Context(), node), "and set REBOOT_WINDOW")
 	node.keys = []string{publicKey}
 	require.NoError(t, r.checkInstalled(t.Context(), node))
 }
