@@ -38,7 +38,7 @@ func (c clusterVerbs) contextCommands() []*ucli.Command {
 				Name: "show", Usage: "Print the name of the context in effect", Description: "nodectl context show", Action: c.showContext,
 			}, {
 				Name: "update", ArgsUsage: "NAME ADDRESS...", Usage: "Replace the addresses of a context",
-				Description: "nodectl context update prod ssh://core@node1 ssh://core@node3", Action: withContextStore(2, math.MaxInt, updateContext),
+				Description: "nodectl context update prod ssh://core@node1 ssh://core@node3", Action: withContextStore(2, math.MaxInt, c.updateContext),
 			}, {
 				Name: "remove", Aliases: []string{"rm"}, ArgsUsage: "NAME", Usage: "Delete a context and its credentials from this host",
 				Description: "nodectl context remove staging", Action: withContextStore(1, 1, c.removeContext),
@@ -98,6 +98,9 @@ func (c clusterVerbs) addContext(ctx *ucli.Context, store contexts.Store) error 
 	}
 	if oldID != holderOf(added).SerialNumber {
 		c.noteUnrevoked(oldID)
+	}
+	if err := c.trySpares(ctx, added); err != nil {
+		return err
 	}
 	all, _ := store.List()        // damaged ones count too
 	current, _ := store.Current() // the same as none
@@ -166,7 +169,7 @@ func (c clusterVerbs) listContexts(ctx *ucli.Context, store contexts.Store) erro
 	return cmp.Or(printRows(c.Out, ctx, values, rows), failure)
 }
 
-func updateContext(ctx *ucli.Context, store contexts.Store) error {
+func (c clusterVerbs) updateContext(ctx *ucli.Context, store contexts.Store) error {
 	changed, err := store.Get(ctx.Args().First())
 	if err != nil {
 		return err
@@ -175,7 +178,14 @@ func updateContext(ctx *ucli.Context, store contexts.Store) error {
 	if err := changed.Try(ctx.Context); err != nil {
 		return err
 	}
-	return store.SetAddresses(changed.Name, changed.Addresses)
+	if err := store.SetAddresses(changed.Name, changed.Addresses); err != nil {
+		return err
+	}
+	return c.trySpares(ctx, changed)
+}
+
+func (c clusterVerbs) trySpares(ctx *ucli.Context, stored contexts.Context) error {
+	return stored.TrySpares(ctx.Context, func(text string) { c.note("warning: %s", text) })
 }
 
 func (c clusterVerbs) removeContext(ctx *ucli.Context, store contexts.Store) error {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"os/signal"
 	"os/user"
 	"path/filepath"
 	"slices"
@@ -154,4 +155,31 @@ func (c Context) Try(ctx context.Context) error {
 		return conn.Access.Diagnose(ctx)
 	}
 	return err
+}
+
+// TrySpares follows Try, which stops at the first address that works. It only warns of those that
+// do not, because a node may be down. It renews nothing, because an address may be another cluster's.
+func (c Context) TrySpares(ctx context.Context, warn func(string)) error {
+	addresses, err := parseAddresses(c.Addresses)
+	if err != nil || len(addresses) < 2 {
+		return err
+	}
+	access, err := local.FindRoot().FindAccess(c.Dir)
+	if err != nil {
+		return err
+	}
+	ctx, stop := signal.NotifyContext(ctx, os.Interrupt) // which ssh itself ignores
+	defer stop()
+	for _, a := range addresses {
+		a.Target = a.login(false)
+		r, err := openRelay(ctx, a, access, findTerminal())
+		r.close()
+		if ctx.Err() != nil {
+			return errors.New("interrupted; the context is stored, but not all of its addresses were tested")
+		}
+		if err != nil {
+			warn(fmt.Sprintf("the address %s is stored, but does not work now: %v", a, err))
+		}
+	}
+	return nil
 }

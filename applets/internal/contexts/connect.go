@@ -76,15 +76,19 @@ func (c *Connection) useAddresses(ctx context.Context) (err error) {
 	}
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt) // which ssh itself ignores
 	defer stop()
-	var terminal *os.File
-	if term.IsTerminal(int(os.Stderr.Fd())) { // where ssh asks to touch a security key
-		terminal = os.Stderr
-	}
-	c.relay, err = c.enter(ctx, terminal)
+	c.relay, err = c.enter(ctx, findTerminal())
 	if err != nil {
 		return err
 	}
 	c.Access.Endpoints, c.Access.DialContext = c.relay.Endpoints, c.dialRelayed
+	return nil
+}
+
+// findTerminal returns where ssh asks to touch a security key, or nil.
+func findTerminal() *os.File {
+	if term.IsTerminal(int(os.Stderr.Fd())) {
+		return os.Stderr
+	}
 	return nil
 }
 

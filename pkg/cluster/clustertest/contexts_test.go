@@ -71,6 +71,14 @@ func TestContextOverSSH(t *testing.T) {
 	refused(t, w.Node, "Permission denied", "nodectl", "context", "add", "prod", "ssh://nobody@server", "--replace")
 	refused(t, w.Node, "Permission denied", "nodectl", "context", "update", "prod", "ssh://nobody@server")
 
+	// A spare address is tested, although the first one works.
+	for _, verb := range []string{"update prod", "add spare --user carol"} {
+		output = both(w.Node, "nodectl context "+verb+" ssh://server ssh://127.0.0.1:1")
+		require.Contains(t, output, "ssh://127.0.0.1:1 is stored, but does not work")
+		require.NotContains(t, output, "ssh://server is stored")
+	}
+	require.Empty(t, both(w.Node, "nodectl context update prod ssh://server root@server"))
+
 	both(w.Node, "nodectl credentials --revoke bob")
 	await(t, w.Node, "was revoked", "nodectl", "nodes", "--context", "view")
 	require.NotContains(t, both(w.Node, "nodectl credentials --list"), "bob")
