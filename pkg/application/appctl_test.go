@@ -131,7 +131,8 @@ services:
 	n.refuses(in+"status", "shop: failing", "(out of memory)")
 	n.refuses(in+"status"+asReader, "shop: failing", "out of memory")
 	write(politely)
-	require.NotContains(t, n.says(in+"deploy"+asDeployer+"; nodectl nodes 2>&1"), "keeps restarting")
+	n.says(in + "deploy" + asDeployer) // whose progress may still show the old container
+	require.NotContains(t, n.says("nodectl nodes 2>&1"), "keeps restarting")
 	n.says(in + "stop" + asDeployer)
 	n.says(in+"status"+asReader, "shop: stopped")
 }
