@@ -39,6 +39,31 @@ func (r *reader) placeOf(source, written string) (string, error) {
 	return path.Join("project", relative), nil
 }
 
+// checkPaths refuses those in the container that the engine would refuse in a node's turn.
+func (d *draft) checkPaths() error {
+	if dir := d.config.WorkingDir; dir != "" && !path.IsAbs(dir) {
+		return fmt.Errorf("its working_dir %s has to be an absolute path", dir)
+	}
+	for _, tmpfs := range d.config.Tmpfs {
+		target, _, _ := strings.Cut(tmpfs, ":")
+		if err := checkTarget("", target); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func checkTarget(source, target string) error {
+	if path.IsAbs(target) && path.Clean(target) != "/" {
+		return nil
+	}
+	written := cmp.Or(source, target)
+	if strings.Index(written, ":") == 1 {
+		return fmt.Errorf("cannot mount %s: Compose takes one letter before a colon for a drive of Windows; give the volume a longer name", written)
+	}
+	return fmt.Errorf("cannot mount at %q: the path in the container has to be absolute, and cannot be /", target)
+}
+
 // takeMounts packs the sources of relative bind mounts, and notes where the service keeps data.
 func (d *draft) takeMounts() error {
 	written := d.written.Services[d.Name]
@@ -70,6 +95,9 @@ func (d *draft) takeVolumes(mounts, written []types.ServiceVolumeConfig) error {
 		source := m.Source
 		if at := slices.IndexFunc(written, func(w types.ServiceVolumeConfig) bool { return path.Clean(w.Target) == path.Clean(m.Target) }); at >= 0 {
 			source = written[at].Source
+		}
+		if err := checkTarget(source, m.Target); err != nil {
+			return err
 		}
 		var err error
 		switch {
