@@ -103,6 +103,7 @@ func (c *Catalog) ReadApplication(ctx context.Context, name string, s Source, no
 	if name == project.ProxyGroup {
 		return Draft{}, fmt.Errorf("%s is the proxy for HTTPS; change it with 'appctl https'", name)
 	}
+	s.isCompose = true
 	d, options, err := c.read(ctx, name, s)
 	if err != nil {
 		return d, err

@@ -35,6 +35,8 @@ type Source struct {
 
 	// Pull resolves every tag anew. SparesData resolves none that a service with data has.
 	Pull, SparesData bool
+
+	isCompose bool // whatever the files look like
 }
 
 // Read drafts the next revision of a group from any kind of config, with the options of its
@@ -66,7 +68,7 @@ func (c *Catalog) read(ctx context.Context, name string, s Source) (Draft, proje
 	switch {
 	case isCompose(d.Text) && first == "-":
 		return c.readPipedCompose(ctx, request, d.Text, s.Log)
-	case isCompose(d.Text), isNamedSo:
+	case isCompose(d.Text), isNamedSo, s.isCompose:
 		return c.readCompose(ctx, request, s.Log)
 	case len(s.Files) > 1:
 		return Draft{}, project.Options{}, cli.Usagef("give -f only once: %s is no Compose file, and only those have override files", d.Name)

@@ -11,7 +11,6 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -25,12 +24,13 @@ import (
 	"github.com/docker/compose/v5/pkg/compose"
 	"github.com/sirupsen/logrus"
 
-	"github.com/corebox-os/corebox/pkg/image"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
 // maxSource bounds one Compose file.
 const maxSource = 1 << 20
+
+const overrideHint = "an override file needs the main file before it, as in '-f compose.yaml -f production.yaml'"
 
 // A reader has one project.
 type reader struct {
@@ -106,22 +106,6 @@ func (r *reader) warnf(format string, args ...any) {
 	}
 }
 
-// redact keeps the longer values out of a message, which may end in the log of a CI job.
-func (r *reader) redact(message string) string {
-	const short = 8 // a port or a tag is what the message is about
-	// compose-go quotes the line of an environment file that it cannot parse.
-	message = regexp.MustCompile(`(?s)(failed to read .*?(?:unterminated quoted value|unexpected character|Invalid template)).*`).ReplaceAllString(message, "$1")
-	all := project.Service{Hidden: slices.DeleteFunc(slices.Collect(maps.Keys(r.values)), func(v string) bool { return len(v) < short })}
-	if r.project != nil {
-		for _, s := range r.project.Services {
-			if _, err := image.Parse(s.Image); err == nil { // otherwise it may have a login
-				all.Images = append(all.Images, project.Image{Name: s.Image})
-			}
-		}
-	}
-	return project.Redact(message, project.HiddenOf(r.request.Group, all))
-}
-
 // read does all that needs neither a registry nor an engine.
 func (r *reader) read(ctx context.Context) (loaded project.Loaded, err error) {
 	loaded.Source, err = readSources(r.request.Files)
@@ -137,6 +121,9 @@ func (r *reader) read(ctx context.Context) (loaded project.Loaded, err error) {
 	if err := r.parse(ctx); err != nil {
 		if key, isUnknown := strings.CutSuffix(err.Error(), " false schema"); isUnknown { // the validator's words
 			err = fmt.Errorf("%s is no key of a Compose file", key)
+		}
+		if len(r.request.Files) == 1 && strings.Contains(err.Error(), "neither an image nor a build") {
+			err = fmt.Errorf("%w; %s", err, overrideHint)
 		}
 		return loaded, fmt.Errorf("cannot read the Compose project: %w", err)
 	}
@@ -292,7 +279,7 @@ func (r *reader) checkProject() error {
 	case len(r.project.Services) == 0 && len(r.project.DisabledServices) > 0:
 		return errors.New("all services of the project have profiles; choose one with --profile")
 	case len(r.project.Services) == 0:
-		return errors.New("the project has no services")
+		return errors.New("the project has no services; " + overrideHint)
 	case len(r.project.Services) > project.MaxServices:
 		return fmt.Errorf("the project has %d services, and a group may have %d", len(r.project.Services), project.MaxServices)
 	}

@@ -42,3 +42,30 @@ func TestAMistakeInAnEnvironmentFileShowsNoValue(t *testing.T) {
 		}
 	}
 }
+
+func TestARefusalShowsNamesAndNoSecrets(t *testing.T) {
+	const site = `x-corebox: {https: "${VALUE}:80"}`
+	for _, c := range []struct{ keys, value, want string }{
+		{site, "*.Example.com", "*.example.com"},
+		{site, "a.example.com,b.example.com", "a.example.com,b.example.com"},
+		{site, "Plum-Otter-47", "[redacted]"},
+		{site, "plum-otter@example.com", "[redacted]"},
+		{`volumes: [{type: bind, source: "${VALUE}", target: /a, bind: {create_host_path: false}}]`, "./not/there", "./not/there"},
+		{`runtime: "${VALUE}"`, "plum-otter-47", "[redacted]"},
+	} {
+		t.Setenv("VALUE", c.value)
+		file := filepath.Join(t.TempDir(), "compose.yaml")
+		require.NoError(t, os.WriteFile(file, []byte("services: {web: {image: a, "+c.keys+"}}"), 0o600))
+		r := testReader(t, project.LoadRequest{Files: []string{file}})
+		require.Contains(t, Load(t.Context(), r.docker, r.request, nil).Failure, c.want)
+	}
+}
+
+func TestANodeHidesNoPortAndNoSite(t *testing.T) {
+	services, _, err := read(t, map[string]string{
+		"compose.yaml": `services: {web: {image: a, env_file: .env, ports: ["$OUT:$IN"], volumes: ["$DIR:/a:ro"], x-corebox: {https: "a.example:$PORT"}}}`,
+		".env":         "PORT=8080\nOUT=2222\nIN=2200\nDIR=/srv/media\nURL=https://a.example\nPIN=4711\nHOOK=https://a.example/token\n",
+	})
+	require.NoError(t, err)
+	equal(t, "hidden", project.HiddenOf("shop", services["web"]), "4711", "https://a.example/token")
+}

@@ -1,24 +1,47 @@
 package project
 
 import (
+	"encoding/json"
+	"fmt"
+	"path"
 	"slices"
 	"strings"
 )
 
-// HiddenOf returns the hidden values of some services. It leaves out those that are whole words in the name of the group,
-// or of a service, its data, its image or its site, as POSTGRES_USER and TAG often are: the gap would give them away.
+// HiddenOf returns the hidden values of some services, without the names of the group and of what the services have.
 func HiddenOf(group string, services ...Service) (hidden []string) {
 	names := []string{group}
 	for _, s := range services {
 		hidden = append(hidden, s.Hidden...)
-		names = slices.Concat(names, []string{s.Name}, s.Data)
-		for _, image := range s.Images {
-			names = append(names, image.Name)
-		}
-		for _, route := range s.Routes() {
-			names = append(names, route.Host)
+		names = append(names, s.names()...)
+	}
+	return WithoutNames(hidden, names)
+}
+
+// names returns what messages call a service, its container, data, images, sites and ports, and the node's paths that it mounts.
+func (s Service) names() []string {
+	names := slices.Concat([]string{s.Name}, s.Data, s.Claims)
+	for _, image := range s.Images {
+		names = append(names, image.Name)
+	}
+	for _, route := range s.Routes() {
+		names = append(names, fmt.Sprintf("https://%s:%d", route.Host, route.Port))
+	}
+	for _, port := range s.Ports() {
+		names = append(names, fmt.Sprint(port.Target))
+	}
+	var mounts []struct{ Source string }
+	_ = json.Unmarshal(s.Definition["volumes"], &mounts) // many have none
+	for _, m := range mounts {
+		if path.IsAbs(m.Source) {
+			names = append(names, m.Source)
 		}
 	}
+	return names
+}
+
+// WithoutNames deletes the values that are whole words in a name, as POSTGRES_USER and TAG often are: the gap would give them away.
+func WithoutNames(hidden, names []string) []string {
 	return slices.DeleteFunc(hidden, func(value string) bool {
 		return slices.ContainsFunc(names, func(name string) bool { return hasWords(name, value) })
 	})

@@ -309,7 +309,7 @@ func (p Request) checkClaims(i int) error {
 		}
 		for _, n := range p.NodesOf(i) {
 			if p.runsOn(other.Name, n) {
-				return fmt.Errorf("and service %s would both need the %s on %s; change one, or give them different nodes", other.Name, project.Redact(claim, s.Hidden), n.Name)
+				return fmt.Errorf("and service %s would both need the %s on %s; change one, or give them different nodes", other.Name, claim, n.Name)
 			}
 		}
 	}
