@@ -159,7 +159,7 @@ func (a *appVerbs) present(ctx *ucli.Context, store *clientv3.Client, c *group.C
 		// A node that is down, or has an earlier release, shows no steps.
 		isIrreversible = isIrreversible || slices.Contains(s.Changes, "runs") || len(s.Data) > 0 && slices.Contains(s.Changes, "image")
 	}
-	isReturning := d.Number > 1 && c.InEffect(d.Group).Digest == ""
+	former := c.DataBeforeRemoval(ctx.Context, d.Group)
 	lines, err := a.askForPlans(ctx.Context, c, d)
 	if err != nil {
 		return "", err
@@ -167,9 +167,16 @@ func (a *appVerbs) present(ctx *ucli.Context, store *clientv3.Client, c *group.C
 	err = a.printLines(d.Group, lines, func(s serviceStep) bool {
 		isIrreversible = isIrreversible || s.Irreversible != ""
 		for _, data := range s.Data {
-			if isReturning && !data.Written && s.Action != "migrate" { // the data that a migration changes is another service's
-				a.warnf("%s has no data from before; if it had backups, run 'appctl restore' instead", data.Name)
+			hadBackups, existed := former[data.Name]
+			switch {
+			case !existed, data.Written:
+				continue
+			case hadBackups:
+				a.warnf("%s has no data from before; to get that from a backup, run 'appctl restore -p %s' instead", data.Name, d.Group)
+			default:
+				a.warnf("%s has no data from before", data.Name)
 			}
+			delete(former, data.Name) // several services may have it
 		}
 		return s.Action != "keep"
 	})
@@ -238,7 +245,7 @@ func (a *appVerbs) awaitServing(ctx *ucli.Context, store *clientv3.Client, d gro
 		if err != nil || len(apps) == 0 {
 			return err
 		}
-		isNew, err := apps[0].CheckServing(services, began)
+		isNew, err := apps[0].CheckServing(services, time.Since(began))
 		if err == nil {
 			return nil
 		}

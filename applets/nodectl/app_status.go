@@ -22,9 +22,22 @@ func readApplication(ctx *ucli.Context, store *clientv3.Client, name string, dep
 		return appstatus.Application{}, err
 	}
 	if len(all) == 0 {
-		return appstatus.Application{}, group.UnknownError(name)
+		return appstatus.Application{}, explainAbsence(ctx, store, name)
 	}
 	return all[0], nil
+}
+
+// explainAbsence names the way back to a removed application, if the caller has one.
+func explainAbsence(ctx *ucli.Context, store *clientv3.Client, name string) error {
+	access, err := findAccess(ctx)
+	if err != nil {
+		return err
+	}
+	c, err := group.OpenAs(ctx.Context, store, access, nil)
+	if err != nil || len(c.BeforeRemoval(name).Services) == 0 {
+		return group.UnknownError(name)
+	}
+	return fmt.Errorf("%s was removed; 'appctl rollback -p %[1]s' brings it back, and 'appctl leftovers -p %[1]s' lists its data", name)
 }
 
 func readApplications(ctx *ucli.Context, store *clientv3.Client, name string, depth appstatus.Depth) ([]appstatus.Application, error) {
@@ -120,8 +133,9 @@ func (a *appVerbs) logs(ctx *ucli.Context) error {
 	if err != nil {
 		return err
 	}
-	if _, err := app.Select(ctx.Args().Tail()); err != nil {
+	nodes, err := app.NodesWithLogs(ctx.Args().Tail())
+	if err != nil {
 		return err
 	}
-	return inspectVerbs{a.Call}.printLogs(onNodes(ctx, app.Nodes), query)
+	return inspectVerbs{a.Call}.printLogs(onNodes(ctx, nodes), query)
 }

@@ -21,6 +21,8 @@ const (
 	stopped       = "stopped"
 	partlyStopped = "partly stopped"
 	completed     = "completed"
+	failed        = "failed"
+	runsOnce      = "runs once" // only its node knows how that has ended
 	scheduled     = "scheduled"
 	standby       = "standby"
 	failing       = "failing"
@@ -40,6 +42,9 @@ type Application struct {
 	Certificates []Certificate `json:"certificates,omitempty"`
 	Problems     []string      `json:"problems"` // why it does not work, or is not known to
 	Notes        []string      `json:"notes"`    // what needs attention, although it may work
+
+	failedOn   string   // the node of a failed revision
+	failedWith []string // the services of that revision
 }
 
 // A Service is one of an application, on all its nodes.
@@ -103,6 +108,16 @@ func (a Application) Select(names []string) ([]Service, error) {
 		}
 	}
 	return slices.DeleteFunc(slices.Clone(a.Services), func(s Service) bool { return len(names) > 0 && !slices.Contains(names, s.Name) }), nil
+}
+
+// NodesWithLogs returns those to ask for some services, or for all. A failed revision may have had other nodes and services.
+func (a Application) NodesWithLogs(names []string) ([]string, error) {
+	others := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return slices.Contains(a.failedWith, name) })
+	_, err := a.Select(others)
+	if a.failedOn == "" || slices.Contains(a.Nodes, a.failedOn) {
+		return a.Nodes, err
+	}
+	return append(slices.Clone(a.Nodes), a.failedOn), err
 }
 
 // Tables returns that of the services, and that of the data if there is some. The first row of each has its headings.

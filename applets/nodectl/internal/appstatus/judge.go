@@ -94,6 +94,12 @@ func (a *Application) judgeRollout(f facts) {
 	if f.Failure == nil {
 		return
 	}
+	if f.nodes[f.Failure.Node].Status != nil {
+		a.failedOn = f.Failure.Node
+	}
+	for _, p := range f.Target.Services {
+		a.failedWith = append(a.failedWith, p.Name)
+	}
 	report := a.notef
 	if len(a.Services) == 0 || f.Phase == rollout.Paused {
 		report = a.problemf
@@ -129,14 +135,19 @@ func (a *Application) state(f facts) string {
 }
 
 func (a *Application) addService(f facts, s Service) {
-	worstLast := []string{standby, completed, scheduled, stopped, running, starting, unknown, down, failing}
+	worstLast := []string{standby, completed, runsOnce, scheduled, stopped, running, starting, failed, unknown, down, failing}
 	for _, node := range s.Nodes {
 		i, problem := f.instance(s, node)
 		i.cause = problem
-		if i.State == failing && !strings.Contains(problem, "ctl ") {
-			problem += fmt.Sprintf("; see 'appctl logs -p %s %s'", a.Name, s.Name)
+		if i.State == failing {
+			problem += a.pointToCause(s.Name, problem)
 		}
-		if problem != "" {
+		switch {
+		case i.State == failed:
+			a.notef("the last run of service %s on %s has failed; the next deploy with a change runs it again", s.Name, node)
+		case i.Vitals != nil && i.IsCovered:
+			a.notef("service %s on %s serves during its handover, in which one container %s", s.Name, node, problem)
+		case problem != "":
 			a.problemf("service %s on %s %s", s.Name, node, problem)
 		}
 		a.noteMemory(i)
@@ -156,6 +167,19 @@ func (a *Application) addService(f facts, s Service) {
 		s.Schedule = f.reports[at]
 	}
 	a.Services = append(a.Services, s)
+}
+
+// pointToCause continues a problem. It names the log only for what the service's own program does.
+func (a *Application) pointToCause(service, problem string) string {
+	has := func(words string) bool { return strings.Contains(problem, words) }
+	switch {
+	case has("ctl "):
+	case has("cannot start"):
+		return fmt.Sprintf("; 'appctl start -p %s %s' tries again, and prints the cause", a.Name, service)
+	case slices.ContainsFunc([]string{"has exited", "keeps restarting", "is unhealthy", "health check", failsCheck, "on its port"}, has):
+		return fmt.Sprintf("; see 'appctl logs -p %s %s'", a.Name, service)
+	}
+	return ""
 }
 
 func (a *Application) noteMemory(i Instance) {
@@ -187,7 +211,7 @@ func (f facts) instance(s Service, node string) (i Instance, problem string) {
 	case reported != "":
 		i.State, problem = failing, reported
 	case s.isMigration && isCurrent:
-		i.State = completed
+		i.State = runsOnce
 	case f.nodes[node].Status == nil:
 		i.State, problem = down, "is down with its node; see 'nodectl nodes'"
 	case hasResponded:

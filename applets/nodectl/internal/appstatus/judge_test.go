@@ -31,6 +31,9 @@ func TestOnlyWhatWorksIsRunning(t *testing.T) {
 		"the node is down":          {func(f *facts) { clear(f.nodes) }, failing},
 		"no node matches":           {func(f *facts) { clear(f.placed) }, failing},
 		"only standbys":             {func(f *facts) { f.vitals["n1"] = []group.Vitals{{Service: "web", State: standby}} }, failing},
+		"only a successor is not ready": {func(f *facts) {
+			f.vitals["n1"] = []group.Vitals{{Service: "web", State: starting, Problem: "has not passed its health check", IsCovered: true}}
+		}, running},
 		"between two crashes": {func(f *facts) {
 			f.vitals["n1"] = []group.Vitals{{Service: "web", State: running, Running: 1, Containers: []string{"front"}}}
 			reports("workload front: it keeps restarting")(f)
@@ -101,4 +104,14 @@ func TestAProblemThatLastsIsRepeated(t *testing.T) {
 		}
 	}
 	require.Equal(t, []int64{5, 65}, due)
+}
+
+func TestOnlyALogWithTheCauseIsAdvised(t *testing.T) {
+	a := Application{Name: "shop"}
+	for _, problem := range []string{"cannot start", "has no container", "lacks the secret health", "is paused", "is not on its network back"} {
+		require.NotContains(t, a.pointToCause("web", problem), "logs", problem)
+	}
+	for _, problem := range []string{"has exited with code 1", "is unhealthy", "keeps restarting"} {
+		require.Contains(t, a.pointToCause("web", problem), "appctl logs -p shop web", problem)
+	}
 }

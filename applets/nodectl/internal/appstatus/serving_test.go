@@ -12,18 +12,18 @@ import (
 )
 
 func TestARunningServiceHasToServe(t *testing.T) {
-	const deaf, closed = "does not accept connections", "service shop-web (shop-web-1:80): refused"
-	began := time.Unix(1e9, 0)
-	later := began.Add(time.Second)
+	const deaf, closed = "does not accept connections on its port 80", "service shop-web (shop-web-1:80): refused"
+	const elapsed, young = time.Minute, time.Second
+	ahead, behind := time.Now().Add(time.Hour), time.Now().Add(-time.Hour) // the node's clock
 	for name, c := range map[string]struct {
 		vitals         group.Vitals
 		reported, want string
 	}{
-		"its listener has died":   {vitals: group.Vitals{State: failing, Problem: deaf}, want: deaf},
-		"it does not listen yet":  {vitals: group.Vitals{State: starting, Problem: deaf, Started: later}, want: deaf},
-		"a published port closes": {vitals: group.Vitals{State: running}, reported: closed, want: "fails its check: refused"},
-		"the store is behind":     {vitals: group.Vitals{State: running, Started: later}, reported: closed},
-		"a backup fails":          {vitals: group.Vitals{State: running}, reported: "backup shop/web: the last run has failed"},
+		"its listener has died":   {vitals: group.Vitals{State: failing, Problem: deaf, Started: ahead, Uptime: 2 * elapsed}, want: deaf},
+		"it does not listen yet":  {vitals: group.Vitals{State: starting, Problem: deaf, Started: behind, Uptime: young}, want: deaf},
+		"a published port closes": {vitals: group.Vitals{State: running, Started: ahead, Uptime: 2 * elapsed}, reported: closed, want: "fails its check: refused"},
+		"the store is behind":     {vitals: group.Vitals{State: running, Started: behind, Uptime: young}, reported: closed},
+		"a backup fails":          {vitals: group.Vitals{State: running, Uptime: 2 * elapsed}, reported: "backup shop/web: the last run has failed"},
 	} {
 		c.vitals.Service, c.vitals.Running = "web", 1
 		f := facts{
@@ -32,14 +32,14 @@ func TestARunningServiceHasToServe(t *testing.T) {
 		}
 		const status = `{"name": "shop", "phase": "done", "target": {"digest": "d", "services": [{"name": "web"}]}, "nodes": [{"node": "n1", "state": "current"}]}`
 		require.NoError(t, json.Unmarshal([]byte(status), &f.Status))
-		_, err := judge(f).CheckServing([]string{"db"}, began)
+		_, err := judge(f).CheckServing([]string{"db"}, elapsed)
 		require.NoError(t, err, name)
-		isNew, err := judge(f).CheckServing(nil, began)
+		isNew, err := judge(f).CheckServing(nil, elapsed)
 		if c.want == "" {
 			require.NoError(t, err, name)
 			continue
 		}
-		require.EqualError(t, err, "service web on n1 "+c.want+"; see 'appctl logs -p shop web', and try 'appctl restart -p shop web'", name)
-		require.Equal(t, c.vitals.Started.Equal(later), isNew, name)
+		require.EqualError(t, err, "service web on n1 "+c.want+"; see 'appctl logs -p shop web'; try 'appctl restart -p shop web'", name)
+		require.Equal(t, c.vitals.Uptime == young, isNew, name)
 	}
 }

@@ -189,6 +189,9 @@ func (r *run) remove(ctx context.Context, containers ...*state.Container) error 
 		if err := r.stop(ctx, c); err != nil {
 			return err
 		}
+		if r.plan.Purpose == spec.Revert || r.record.Runs[c.Service].HasFailed {
+			r.keepLog(ctx, c)
+		}
 		if err := r.Host.Remove(ctx, c); err != nil {
 			return fmt.Errorf("cannot remove service %s: %w", c.Service, err)
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/application/internal/spec"
 	"github.com/corebox-os/corebox/pkg/application/internal/state"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/condition"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
 // How long a service waits for another outside a trial. Then it starts anyway.
@@ -160,12 +161,6 @@ func (u update) deliver(ctx context.Context) error {
 }
 
 func (u update) create(ctx context.Context) (ids []string, err error) {
-	if traces := u.record.Trial.Traces; u.Trace != "" && !slices.Contains(traces, u.Trace) {
-		u.record.Trial.Traces = append(slices.Clip(traces), u.Trace)
-		if err := u.save(); err != nil {
-			return nil, err
-		}
-	}
 	if err := u.remove(ctx, u.Remove...); err != nil {
 		return nil, err
 	}
@@ -228,7 +223,14 @@ func (u update) noteStart(ctx context.Context, containers state.Containers) erro
 		stamps = facts.Stamps
 	}
 	u.record.NoteStart(containers, state.Start{Stamps: stamps, IsOwn: state.Owns(u.plan.Request, s), IsOnTrial: u.isTrial() && s.Changed})
+	if traces := u.record.Trial.Traces; u.Trace != "" && !slices.Contains(traces, u.Trace) {
+		u.record.Trial.Traces = append(slices.Clip(traces), u.Trace)
+	}
 	last := u.record.Runs[s.Name]
+	if last.HasFailed {
+		last.HasFailed = false
+		u.record.Outputs = state.Without(u.record.Outputs, func(o project.Output) bool { return o.Service == s.Name })
+	}
 	last.Part, last.Fingerprint, last.ConfigHash = s.Part, u.Fingerprint, containers[0].ConfigHash
 	last.IsMigration, last.MigratesUntil, last.DependsOn = s.Once, time.Time{}, nil
 	if u.Migrates {
@@ -241,12 +243,15 @@ func (u update) noteStart(ctx context.Context, containers state.Containers) erro
 	return nil
 }
 
-// forgetStart takes back the places and the image of containers that are known never to have run.
+// forgetStart takes back the places, the image and the trace of containers that are known never to have run.
 func (u update) forgetStart(ctx context.Context, before state.Record) error {
 	status, err := u.look(ctx)
 	own := status.Containers.Of(u.Service.Name)
 	if err != nil || len(own) == 0 || slices.ContainsFunc(own, func(c *state.Container) bool { return c.HasStarted }) {
 		return nil
+	}
+	if u.Service.HasPreStart() {
+		before.Trial.Traces = u.record.Trial.Traces
 	}
 	u.record = before
 	return u.save()

@@ -37,7 +37,11 @@ func (p *planner) markIrreversible(u *Update) {
 	switch {
 	case s.Once:
 		u.Step.Irreversible = "no revert takes back what it does"
-		u.Trace = "the migration " + s.Name + " has started, and what it did stays; set a corrected revision, or restore a backup"
+		u.Trace = "the migration " + s.Name
+		if s.HasPreStart() {
+			u.Trace += " or its pre_start hook"
+		}
+		u.Trace += " has started, and what it did stays; set a corrected revision, or restore a backup"
 	case converted != "":
 		u.Step.Irreversible = "another image starts on " + converted + ", and may convert it"
 	}
@@ -113,6 +117,13 @@ func (p *planner) takesPortOfAnother(s spec.Service) bool {
 		holder := p.holderOf(port)
 		return holder != nil && holder.Service != s.Name
 	})
+}
+
+// noteFailure comes BEFORE a migration's containers are removed. Without any, it would pass for completed.
+func (p *planner) noteFailure(migration string) {
+	run := p.Record.Runs[migration]
+	run.HasFailed = run.HasFailed || judge.Completed(p.facts.Status, migration).Final
+	p.Record.Runs[migration] = run
 }
 
 func (p *planner) findMigrations() {

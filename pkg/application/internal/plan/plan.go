@@ -263,4 +263,8 @@ func (p *planner) noteTrial() {
 		next.Donors, next.NewWriters = last.Donors, slices.Clip(last.NewWriters)
 	}
 	p.Record.Trial = next
+	p.Record.Outputs = state.Without(p.Record.Outputs, func(o project.Output) bool {
+		stays := p.Partial || p.Includes(o.Service)
+		return !stays || !p.Record.Runs[o.Service].HasFailed
+	})
 }

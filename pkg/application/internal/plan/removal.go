@@ -29,6 +29,7 @@ func (p *planner) removeUnwanted() {
 		case isWanted:
 			isFailedMigration := s.Once && p.goesBack() && len(p.migrating.Of(s.Name)) == 0 && !p.hasCompleted(s)
 			if isFailedMigration {
+				p.noteFailure(s.Name)
 				p.remove(own)
 			}
 		case p.isProtected(c.Service):

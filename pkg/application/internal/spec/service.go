@@ -179,3 +179,6 @@ func (i Image) Repository() string {
 	name, _, _ := strings.Cut(path.Base(image), ":")
 	return path.Join(path.Dir(image), name)
 }
+
+// HasPreStart reports whether a start runs hooks first, so that one which fails may have changed data.
+func (s Service) HasPreStart() bool { return s.Definition["pre_start"] != nil }

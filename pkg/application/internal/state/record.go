@@ -13,6 +13,7 @@ import (
 	"github.com/moby/moby/api/types/mount"
 
 	"github.com/corebox-os/corebox/pkg/application/internal/spec"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
 // A Record is what the engine cannot tell, or would forget with a container. Its slices and inner maps are
@@ -43,6 +44,8 @@ type Record struct {
 	Trial   Trial                 `json:"trial,omitzero"`
 	// Restores has the last one of each service.
 	Restores map[string]Restore `json:"restores,omitempty"`
+	// Outputs stay until the next trial. Those of a failed migration stay until it runs again.
+	Outputs []project.Output `json:"outputs,omitempty"`
 
 	stored map[string]string // the files as this process has last read or written them; clones share it
 }
@@ -126,6 +129,7 @@ type Run struct {
 	ConfigHash  string       `json:"configHash,omitempty"`
 	Images      []spec.Image `json:"images,omitempty"` // the last that it has run, oldest first
 	IsMigration bool         `json:"isMigration,omitempty"`
+	HasFailed   bool         `json:"hasFailed,omitempty"` // as a migration, whose containers were then removed
 	DependsOn   []string     `json:"dependsOn,omitempty"`
 	// MigratesUntil is the deadline of the trial that has started it as a migration, or with a new image on its data.
 	MigratesUntil time.Time `json:"migratesUntil,omitzero"`

@@ -2,7 +2,7 @@
 
 import { badge, code, html, muted, svg, table } from "./dom.js";
 
-const tones = { running: "good", deploying: "busy", starting: "busy", unknown: "warn", failing: "bad", down: "bad" };
+const tones = { running: "good", deploying: "busy", starting: "busy", unknown: "warn", failing: "bad", failed: "bad", down: "bad" };
 const state = (text) => badge(text, Object.hasOwn(tones, text) ? tones[text] : "");
 const link = (url) => (/^https?:\/\//.test(url) ? html("a", { href: url, target: "_blank", rel: "noreferrer" }, url) : code(url));
 const hour = 3600;

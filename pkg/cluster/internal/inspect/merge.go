@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -15,6 +16,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/engine"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/condition"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
 // rescan is how soon a request that follows finds a new or restarted container.
@@ -55,9 +57,32 @@ func (m *merger) list(ctx context.Context) ([]container.Summary, error) {
 		return nil, fmt.Errorf("cannot list the containers: %w", err)
 	}
 	return slices.DeleteFunc(found.Items, func(c container.Summary) bool {
-		isNamed := len(m.query.services) == 0 || slices.Contains(m.query.services, c.Labels[condition.ServiceLabel])
-		return !isNamed || c.Labels[condition.OneOffLabel] == "True"
+		return !m.isNamed(c.Labels[condition.ServiceLabel]) || c.Labels[condition.OneOffLabel] == "True"
 	}), nil
+}
+
+func (m *merger) isNamed(service string) bool {
+	return len(m.query.services) == 0 || slices.Contains(m.query.services, service)
+}
+
+// sendReverted sends what the node has kept of the containers of a failed deploy.
+func (m *merger) sendReverted() error {
+	l := project.Local{Root: string(m.Root), Group: m.query.project}
+	if !slices.Contains(project.Locals(l.Root), l) {
+		return nil
+	}
+	remains, _ := l.Remains() // a damaged record must not withhold the other logs
+	var entries []entry
+	for _, o := range remains.Outputs {
+		if !m.isNamed(o.Service) || o.Removed.Before(m.query.since) {
+			continue
+		}
+		lines := slices.Collect(strings.Lines(o.Text))
+		for _, line := range lines[max(0, len(lines)-m.query.lines):] {
+			entries = append(entries, entry{Time: o.Removed.UTC(), Source: o.Service + "-" + o.Number + " (reverted)", Message: strings.TrimRight(line, "\r\n")})
+		}
+	}
+	return m.out.sendAll(entries)
 }
 
 // sendPast sends the newest entries of each container. The client sorts them.
@@ -65,6 +90,9 @@ func (m *merger) sendPast(ctx context.Context) error {
 	began := time.Now()
 	all, err := m.list(ctx)
 	if err != nil {
+		return err
+	}
+	if err := m.sendReverted(); err != nil {
 		return err
 	}
 	for _, c := range all {

@@ -128,6 +128,10 @@ func (c Comparison) Dead() map[string]string {
 		case f.Kind == condition.Pending, isBetweenStarts, isBeingMade:
 		case f.Container == "":
 			dead[strings.TrimSuffix(f.Want.Group+"/"+f.Want.Service, "/")] = "it " + f.Problem
+		case f.Problem == project.CannotStart:
+			dead[f.Container] = fmt.Sprintf("it %s; 'nodectl restart %s' tries again, and prints the cause", f.Problem, f.Container)
+		case f.Kind == condition.Missing: // the cause is not in its log
+			dead[f.Container] = "it " + f.Problem
 		case f.Kind == condition.Ended && f.Want.Group != "":
 			dead[f.Container] = fmt.Sprintf("it %s; see 'nodectl logs --container %s', and start it with 'nodectl restart %[2]s'", f.Problem, f.Container)
 		default:

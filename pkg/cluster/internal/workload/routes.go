@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 	"strings"
 	"time"
 
@@ -42,6 +43,35 @@ func (t trial) judgeRoutes(ctx context.Context, w condition.Want, facts conditio
 		}
 	}
 	return project.Running, ""
+}
+
+// isCovered reports whether a service on trial has as many containers that serve as it should have.
+func (t trial) isCovered(ctx context.Context, w condition.Want, facts condition.Facts, routes []project.Route) bool {
+	if t.began.IsZero() || w.Once {
+		return false
+	}
+	serving := 0
+	for _, c := range facts.Containers {
+		if w.Owns(c) && condition.Of(c.State) == condition.Healthy && t.listens(ctx, c, routes) {
+			serving++
+		}
+	}
+	return serving >= w.Scale
+}
+
+// listens takes any published port of a predecessor, whose routes may have been others.
+func (t trial) listens(ctx context.Context, c container.InspectResponse, routes []project.Route) bool {
+	isClosed := func(r project.Route) bool { return checkRoute(ctx, c, r, false) != "" }
+	if !slices.ContainsFunc(routes, isClosed) {
+		return true
+	}
+	isPredecessor := parseTime(c.State.StartedAt).Before(t.began)
+	for port := range c.NetworkSettings.Ports {
+		if isPredecessor && !isClosed(project.Route{Port: port.Num()}) {
+			return true
+		}
+	}
+	return false
 }
 
 // checkRoute connects to the container's own address, because the node's port may lead to its predecessor.

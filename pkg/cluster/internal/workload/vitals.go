@@ -41,12 +41,30 @@ func (n Node) Vitals(ctx context.Context, group string) (all []project.Vitals, e
 		if v.State == project.Running && w.Scale > 0 {
 			v.State, v.Problem = t.judgeRoutes(ctx, w, facts, s.Routes())
 		}
+		if v.Problem != "" && len(v.Containers) > w.Scale {
+			v.IsCovered = t.isCovered(ctx, w, facts, s.Routes())
+		}
+		if v.State == project.Completed && w.Once && len(v.Containers) == 0 {
+			v.State, v.Problem = lastRun(l, s.Name)
+		}
 		if s.Tasks().Job != nil {
 			v.State = project.Scheduled
 		}
 		all = append(all, v)
 	}
 	return all, nil
+}
+
+// lastRun judges a migration whose containers a revert or a prune has removed.
+func lastRun(l project.Local, migration string) (_ project.State, problem string) {
+	remains, err := l.Remains()
+	switch {
+	case err != nil:
+		return project.Failing, "is not known to have completed: " + err.Error()
+	case remains.Runs[migration].HasFailed:
+		return project.Failed, ""
+	}
+	return project.Completed, ""
 }
 
 func (n Node) vitalsOf(w condition.Want, facts condition.Facts, t trial) project.Vitals {
@@ -60,6 +78,7 @@ func (n Node) vitalsOf(w condition.Want, facts condition.Facts, t trial) project
 		if condition.Of(c.State).Runs() {
 			v.Running++
 			v.Started = latest(v.Started, parseTime(c.State.StartedAt))
+			v.Uptime = time.Since(v.Started)
 		}
 		v.Finished = latest(v.Finished, parseTime(c.State.FinishedAt))
 		v.LastOOMKill = latest(v.LastOOMKill, n.lastKill(c.ID))

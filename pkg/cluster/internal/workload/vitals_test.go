@@ -1,10 +1,14 @@
 package workload
 
 import (
+	"fmt"
+	"net"
+	"net/netip"
 	"testing"
 	"time"
 
 	"github.com/moby/moby/api/types/container"
+	"github.com/moby/moby/api/types/network"
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/cluster/local"
@@ -43,5 +47,37 @@ func TestVitalsDuringADeploy(t *testing.T) {
 		"a successor's crash":         {n.vitalsOf(web, ran(11, 12, 1), deploy), project.Failing},
 	} {
 		require.Equal(t, test.want, test.got.State, name)
+	}
+}
+
+func TestOnlyAPredecessorThatListensCoversAHandover(t *testing.T) {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	defer func() { require.NoError(t, listener.Close()) }()
+	address := netip.MustParseAddrPort(listener.Addr().String())
+	const closed = 0 // no program can listen on it
+	covers := func(started int64, port uint16, scale int) bool {
+		c := container.InspectResponse{
+			Config: &container.Config{},
+			State:  &container.State{Status: container.StateRunning, StartedAt: time.Unix(started, 0).Format(time.RFC3339)},
+			NetworkSettings: &container.NetworkSettings{
+				Ports:    network.PortMap{network.MustParsePort(fmt.Sprint(port)): nil},
+				Networks: map[string]*network.EndpointSettings{"default": {IPAddress: address.Addr()}},
+			},
+		}
+		facts := condition.Facts{Containers: []container.InspectResponse{c}}
+		return trial{began: time.Unix(10, 0)}.isCovered(t.Context(), condition.Want{Scale: scale}, facts, []project.Route{{Port: closed}})
+	}
+	require.True(t, covers(1, address.Port(), 1))
+	require.False(t, covers(1, closed, 1), "its listener has died")
+	require.False(t, covers(1, address.Port(), 2), "a replica is missing")
+	require.False(t, covers(11, address.Port(), 1), "a successor on the wrong port")
+}
+
+func TestAContainerThatHasNotRunHasNoLogToSee(t *testing.T) {
+	for _, problem := range []string{project.CannotStart, "has not started"} {
+		dead := Comparison{Findings: []condition.Finding{{Container: "web", Kind: condition.Missing, Problem: problem}}}.Dead()
+		require.Contains(t, dead["web"], problem)
+		require.NotContains(t, dead["web"], "logs")
 	}
 }

@@ -216,7 +216,7 @@ func describe(c container.InspectResponse) Finding {
 	case Created:
 		return Finding{Kind: Missing, Problem: "has not started"}
 	case CannotStart:
-		return Finding{Kind: Missing, Problem: "cannot start", Detail: ": " + state.Error, Final: true}
+		return Finding{Kind: Missing, Problem: project.CannotStart, Detail: ": " + state.Error, Final: true}
 	case Starting:
 		return Finding{Kind: Pending, Problem: "has not passed its health check", Detail: lastCheck(state.Health)}
 	case Unhealthy:

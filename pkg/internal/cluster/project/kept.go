@@ -6,22 +6,43 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"time"
 )
 
 // StateFile, in a group's directory, has the record of package application/internal/state.
 const StateFile = "state.json"
 
-// KeptParts returns the parts of failed revisions that services still run with, by service.
-func (l Local) KeptParts() (map[string]string, error) {
-	var record struct{ KeptParts map[string]string }
+// An Output is the end of the log of a container that a failed deploy has removed.
+type Output struct {
+	Service string    `json:"service"`
+	Number  string    `json:"number"`
+	Removed time.Time `json:"removed"`
+	Text    string    `json:"text"` // redacted
+}
+
+// Remains are what StateFile says of failed revisions.
+type Remains struct {
+	KeptParts map[string]string
+	Runs      map[string]struct{ HasFailed bool } // by service
+	Outputs   []Output
+}
+
+// Remains returns the zero value for a group that the node has never had.
+func (l Local) Remains() (record Remains, err error) {
 	text, err := os.ReadFile(l.Path(StateFile))
 	if err == nil {
 		err = json.Unmarshal(text, &record)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("cannot read %s: %w", l.Path(StateFile), err)
+		return Remains{}, fmt.Errorf("cannot read %s: %w", l.Path(StateFile), err)
 	}
-	return record.KeptParts, nil
+	return record, nil
+}
+
+// KeptParts returns the parts of failed revisions that services still run with, by service.
+func (l Local) KeptParts() (map[string]string, error) {
+	remains, err := l.Remains()
+	return remains.KeptParts, err
 }
 
 // KeptImages returns, by service, the digests of the images that run in the place of the assigned ones.

@@ -12,12 +12,16 @@ const (
 	Failing   State = "failing"
 	Stopped   State = "stopped"
 	Completed State = "completed"
+	Failed    State = "failed" // the last run of a migration, whose deploy was reverted
 	Standby   State = "standby"
 	Scheduled State = "scheduled"
 )
 
 // WaitsForDeploy is the Problem of a service that is between two steps of a deploy.
 const WaitsForDeploy = "waits for the deploy"
+
+// CannotStart is the Problem of a container that the engine has failed to start.
+const CannotStart = "cannot start"
 
 // Vitals are what a service does on one node. They have no hidden value, and no output of a container.
 type Vitals struct {
@@ -33,6 +37,11 @@ type Vitals struct {
 	LastExit   string    `json:"lastExit,omitempty"` // the cause of the last restart
 	Usage      Usage     `json:"usage,omitzero"`
 	History    []Usage   `json:"history,omitempty"` // of the last hour, oldest first
+
+	// Uptime is the time since Started by the node's clock, from which the caller's may differ.
+	Uptime time.Duration `json:"uptime,omitempty"`
+	// IsCovered says that Problem is that of a handover, during which enough other containers serve.
+	IsCovered bool `json:"covered,omitempty"`
 
 	// OOMKilled says that the kernel has killed some process of the containers for memory, also if they ran on.
 	OOMKilled   bool      `json:"oomKilled,omitempty"`
