@@ -57,8 +57,8 @@ func mariaDB(t *testing.T) dbms {
 func (d dbms) push(n *node) {
 	scripts, err := filepath.Abs("testdata/backups")
 	require.NoError(n.t, err)
-	script := fmt.Sprintf("mkdir docker-entrypoint-initdb.d; ln -s /usr/bin/bash bin; install %s/healthcheck.sh bin; install %[1]s/%s.sh bin/docker-entrypoint.sh", scripts, strings.ToLower(d.heading))
-	n.pushPrograms("db:1", script, d.options+` -c 'CMD ["docker-entrypoint.sh"]'`, append(d.paths, "/usr/bin/bash")...)
+	script := fmt.Sprintf("mkdir docker-entrypoint-initdb.d; ln -s /usr/bin/bash bin; ln -sf /usr/bin/dash bin/sh; install %s/healthcheck.sh bin; install %[1]s/%s.sh bin/docker-entrypoint.sh", scripts, strings.ToLower(d.heading))
+	n.pushPrograms("db:1", script, d.options+` -c 'CMD ["docker-entrypoint.sh"]'`, append(d.paths, "/usr/bin/bash", "/usr/bin/dash")...)
 }
 
 // fromManual returns the first match of a pattern's group in the manual's page.
