@@ -136,3 +136,18 @@ func TestARepositoryThatFailsDuringARunIsAProblem(t *testing.T) {
 	said.add("Save(<lock/1>) operation successful after 4 retries")
 	require.Empty(t, r.Problem(r.Schedule, now, now))
 }
+
+func TestAnUnknownAccessKeyIsNoMissingRepository(t *testing.T) {
+	for cause, isMissing := range map[string]bool{
+		"Stat: The specified bucket does not exist":                               true,
+		"Stat: The AWS Access Key Id you provided does not exist in our records.": false,
+	} {
+		var retrying, exiting complaints
+		retrying.add("Stat(<config/>) returned error, retrying after 1.2s: " + cause)
+		exiting.add("Fatal: unable to open config file: " + cause) // as version 0.14 does
+		exiting.add("Is there a repository at the following location?")
+		for _, err := range []error{retrying.unreachable(), exiting.explain("snapshots", 1)} {
+			require.Equal(t, isMissing, errors.Is(err, errNoRepository), err)
+		}
+	}
+}

@@ -213,8 +213,14 @@ func (c *complaints) add(line string) (isRetry bool) {
 	return false
 }
 
+// isAboutAbsence reports whether a message of restic says that a file or a bucket is missing.
+func isAboutAbsence(text string) bool {
+	isAboutKey := strings.Contains(text, "does not exist in our records") // S3's InvalidAccessKeyId
+	return strings.Contains(text, "does not exist") && !isAboutKey
+}
+
 func (c *complaints) unreachable() error {
-	if strings.Contains(c.cause, "does not exist") { // its bucket
+	if isAboutAbsence(c.cause) { // of its bucket
 		return fmt.Errorf("%w: %s", errNoRepository, c.cause)
 	}
 	return fmt.Errorf("cannot reach the repository: %s", c.cause)
@@ -234,7 +240,7 @@ func (c *complaints) explain(verb string, code int) error {
 		return fmt.Errorf("%w: %s", errLocked, text)
 	case strings.Contains(text, "ciphertext verification failed"), strings.Contains(text, "invalid data returned"), strings.Contains(text, "not found in repository"):
 		return fmt.Errorf("%w: %s", errDamaged, text)
-	case lacksConfig && (strings.Contains(text, "does not exist") || strings.Contains(text, "no such file")):
+	case lacksConfig && (isAboutAbsence(text) || strings.Contains(text, "no such file")):
 		return errNoRepository
 	}
 	return fmt.Errorf("restic %s has exited with code %d: %s", verb, code, text)
