@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -150,4 +151,23 @@ func TestAnUnknownAccessKeyIsNoMissingRepository(t *testing.T) {
 			require.Equal(t, isMissing, errors.Is(err, errNoRepository), err)
 		}
 	}
+}
+
+func TestALoadIntoAVolumeOnTheNetworkIsNoRestore(t *testing.T) {
+	dir := t.TempDir()
+	fsynctest.Write(t, dir, "data/rows=loaded logs/log=started")
+	remote := location{Mount: transfer.Mount{Target: "/data", Name: "the volume nfs", IsRemote: true}, place: spec.Place{Volume: "nfs"}}
+	logs := location{Mount: transfer.Mount{Target: "/logs"}}
+	i := instance{
+		repository: &repository{},
+		container:  &state.Container{Mounts: []spec.Place{{Target: "/data", Source: dir + "/data"}, {Target: "/logs", Source: dir + "/logs"}}},
+		setup:      setup{arrivals: []arrival{{logs, dir + "/staged"}}},
+	}
+	_, err := i.handOver(t.Context(), []location{remote, logs}, []string{"/logs"})
+	require.ErrorAs(t, err, new(gap))
+
+	require.NoError(t, os.Remove(dir+"/data/rows"))
+	filled, err := i.handOver(t.Context(), []location{remote, logs}, []string{"/logs"})
+	require.NoError(t, err)
+	require.Equal(t, i.arrivals, filled)
 }

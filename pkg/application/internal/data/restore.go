@@ -226,7 +226,7 @@ func (r *repository) fetchDump(ctx context.Context, facts *state.Facts, s transf
 		if err != nil {
 			return err
 		}
-		filled, err = loaded.handOver(ctx, arrivals, written)
+		filled, err = loaded.handOver(ctx, data, written)
 		if err != nil {
 			return err
 		}
@@ -236,8 +236,17 @@ func (r *repository) fetchDump(ctx context.Context, facts *state.Facts, s transf
 }
 
 // handOver stages what the load has written to. What only the image has filled, as with a key, is taken if the service has nothing there.
-func (i *instance) handOver(ctx context.Context, arrivals []arrival, written []string) (filled []arrival, err error) {
-	for _, a := range arrivals {
+func (i *instance) handOver(ctx context.Context, data []location, written []string) (filled []arrival, err error) {
+	for _, l := range data {
+		hasStandIn := l.IsRemote && l.place.Volume != "" // an empty volume, which goes with the instance
+		if !hasStandIn || !observe.HasContent(i.sourceOf(l.Target), nil) {
+			continue
+		}
+		if err := i.unlessAccepted(gap(l.Name + " is on a network file system, so it does not get what the load has written there")); err != nil {
+			return nil, err
+		}
+	}
+	for _, a := range i.arrivals {
 		source := i.sourceOf(a.Target)
 		fillsGap := a.place.Shipped == "" && observe.HasContent(source, nil) && !observe.HasContent(a.place.Path, nil)
 		if !slices.Contains(written, a.Target) && !fillsGap {
