@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/client"
 	"github.com/stretchr/testify/require"
 
@@ -170,4 +171,42 @@ func TestALoadIntoAVolumeOnTheNetworkIsNoRestore(t *testing.T) {
 	filled, err := i.handOver(t.Context(), []location{remote, logs}, []string{"/logs"})
 	require.NoError(t, err)
 	require.Equal(t, i.arrivals, filled)
+}
+
+// A flooder is an engine whose one container writes twice maxOutput, and exits with 0.
+type flooder struct{ *recorder }
+
+func (flooder) ContainerCreate(context.Context, client.ContainerCreateOptions) (client.ContainerCreateResult, error) {
+	return client.ContainerCreateResult{}, nil
+}
+
+func (flooder) ContainerStart(context.Context, string, client.ContainerStartOptions) (client.ContainerStartResult, error) {
+	return client.ContainerStartResult{}, nil
+}
+
+func (flooder) ContainerAttach(context.Context, string, client.ContainerAttachOptions) (client.ContainerAttachResult, error) {
+	ours, theirs := net.Pipe()
+	go func() {
+		mebibyte := append([]byte{1, 0, 0, 0, 0, 0x10, 0, 0}, make([]byte, 1<<20)...)
+		for range 2 * maxOutput >> 20 {
+			_, _ = theirs.Write(mebibyte) // the reader may have left
+		}
+		_ = theirs.Close() // it never fails
+	}()
+	return client.ContainerAttachResult{HijackedResponse: client.HijackedResponse{Conn: ours, Reader: bufio.NewReader(ours)}}, nil
+}
+
+func (flooder) ContainerWait(context.Context, string, client.ContainerWaitOptions) client.ContainerWaitResult {
+	exit := make(chan container.WaitResponse, 1)
+	exit <- container.WaitResponse{}
+	return client.ContainerWaitResult{Result: exit}
+}
+
+func TestAForgedDefinitionCannotFillTheMemory(t *testing.T) {
+	boxd := flooder{newRecorder(t)}
+	o := boxd.operation(state.Journal{})
+	o.Docker = silentCli{boxd: boxd}
+	r := &repository{operation: o, Backup: &project.Backup{Repository: "rest:"}, service: project.Service{Images: []project.Image{{}}}}
+	_, err := decode[*transfer.Definition](t.Context(), r, run{args: []string{"dump"}})
+	require.ErrorContains(t, err, "restic dump prints more than 64 MiB")
 }

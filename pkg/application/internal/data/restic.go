@@ -42,6 +42,8 @@ const (
 	briefRetries = 2
 	// stallRetries is how many retries in a row are more than a passing fault.
 	stallRetries = 4
+	// maxOutput is as much as a reply of package transfer can have.
+	maxOutput = 64 << 20
 )
 
 // noProbes is a seccomp profile under which no process seems to exist: restic probes one with SIGHUP.
@@ -246,15 +248,32 @@ func (c *complaints) explain(verb string, code int) error {
 	return fmt.Errorf("restic %s has exited with code %d: %s", verb, code, text)
 }
 
+// A boundedBuffer drops what exceeds maxOutput. It never fails, because restic would then block on its output.
+type boundedBuffer struct {
+	content    []byte
+	onOverflow func()
+}
+
+func (b *boundedBuffer) Write(p []byte) (int, error) {
+	fits := min(len(p), maxOutput-len(b.content))
+	b.content = append(b.content, p[:fits]...)
+	if fits < len(p) {
+		b.onOverflow()
+	}
+	return len(p), nil
+}
+
 // decode runs a command that only reads. It takes no lock, so that one of a dead node is not in the way.
 func decode[T []transfer.Snapshot | *transfer.Definition | []expiry](ctx context.Context, r *repository, one run) (value T, err error) {
-	var output bytes.Buffer
+	ctx, giveUp := context.WithCancelCause(ctx)
+	defer giveUp(nil)
+	output := boundedBuffer{onOverflow: func() { giveUp(fmt.Errorf("restic %s prints more than %d MiB", one.args[0], maxOutput>>20)) }}
 	one.args, one.stdout = append(one.args, "--json", "--quiet", "--no-lock"), &output
 	if err := r.restic(ctx, one); err != nil {
 		return value, err
 	}
-	if err := json.Unmarshal(output.Bytes(), &value); err != nil {
-		return value, fmt.Errorf("cannot read the output of restic %s: %w", one.args[0], err)
+	if err := json.Unmarshal(output.content, &value); err != nil {
+		return value, orCause(ctx, fmt.Errorf("cannot read the output of restic %s: %w", one.args[0], err))
 	}
 	return value, nil
 }
