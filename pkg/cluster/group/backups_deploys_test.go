@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
@@ -24,4 +25,11 @@ func TestANodeWithoutAPlanIsTakenToMigrateAndUpgrade(t *testing.T) {
 	require.Empty(t, c.irreversibleSteps(revision("1"), revision("1")))
 	c.Agree("shop", map[string][]string{"n1": nil})
 	require.Empty(t, c.irreversibleSteps(revision("1"), revision("2")))
+}
+
+func TestARestoreOfOnlyTheDataDeploysNoFile(t *testing.T) {
+	groups := map[string]rollout.Group{"shop": {Revisions: []rollout.Revision{{Number: 1, Digest: "present"}}}}
+	c := Transfers{Catalog: &Catalog{cache: &cache{groups: groups}, projects: map[string]*parts{}}}
+	err := c.Recover(t.Context(), Recovery{Draft: c.Draft("shop", project.Manifest{}.Encode()), DataOnly: true})
+	require.ErrorContains(t, err, "give only one of the two")
 }

@@ -91,6 +91,10 @@ func (r *restoration) sayf(format string, args ...any) {
 }
 
 func (r *restoration) planRestore(ctx context.Context) (err error) {
+	hasDefinitions := r.InEffect(r.group).Digest != ""
+	if r.DataOnly && r.Draft.Text != nil && hasDefinitions {
+		return errors.New("--data-only keeps the present definitions, and a file would replace them; give only one of the two")
+	}
 	r.plan, r.Services, err = r.planFor(ctx, r.Draft, r.Services)
 	if err != nil {
 		return err
