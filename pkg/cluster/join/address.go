@@ -85,7 +85,7 @@ func chooseAddress(subnet netip.Prefix, peers []netip.Addr) (assigned, error) {
 		routes, _ := netlink.RouteList(nil, netlink.FAMILY_ALL) // without routes, the last rule remains
 		for _, r := range routes {
 			if r.Dst == nil || r.Dst.IP.IsUnspecified() {
-				tests = append(tests, func(a assigned) bool { return a.index == r.LinkIndex })
+				tests = append(tests, func(a assigned) bool { return a.suits(r) })
 			}
 		}
 		tests = append(tests, func(a assigned) bool { return len(outward) == 1 && !a.hostOnly })
@@ -102,6 +102,13 @@ func chooseAddress(subnet netip.Prefix, peers []netip.Addr) (assigned, error) {
 		return assigned{}, errors.New("this node has no network address")
 	}
 	return assigned{}, errors.New("this node has several addresses and no default route: choose one with --subnet")
+}
+
+// suits reports whether an address may be chosen for a default route. An IPv4 /32 has no neighbors, so it
+// needs a route of its own family: on an IPv6-only server, Hetzner's leads only to the metadata service.
+func (a assigned) suits(r netlink.Route) bool {
+	isIsolated := a.address.Is4() && a.hostPrefix && r.Family == netlink.FAMILY_V6
+	return a.index == r.LinkIndex && !isIsolated
 }
 
 // CurrentAddress returns the address that a member should have now. It keeps the recorded one

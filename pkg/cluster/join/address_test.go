@@ -53,3 +53,24 @@ func TestWhichAddressANodeChooses(t *testing.T) {
 		t.Errorf("the floating addresses are %v", got)
 	}
 }
+
+func TestAnIPv6OnlyServerHasAnIPv4AddressToo(t *testing.T) {
+	n := newNode(t)
+	runtime.LockOSThread() // the thread ends with the test
+	n.must(unix.Unshare(unix.CLONE_NEWNET))
+	n.must(netlink.LinkAdd(&netlink.Veth{LinkAttrs: netlink.LinkAttrs{Name: "eth0"}, PeerName: "switch"}))
+	card := get(netlink.LinkByName("eth0"))
+	n.must(netlink.LinkSetUp(card))
+	n.must(netlink.LinkSetUp(get(netlink.LinkByName("switch"))))
+	for _, text := range []string{"100.64.0.9/32", "2001:db8::1/64"} {
+		address := get(netlink.ParseAddr(text))
+		address.Flags = unix.IFA_F_NODAD
+		n.must(netlink.AddrAdd(card, address))
+	}
+	for _, c := range []struct{ gateway, want string }{{"fe80::1", "2001:db8::1"}, {"192.0.2.1", "100.64.0.9"}} {
+		n.must(netlink.RouteAdd(&netlink.Route{LinkIndex: card.Attrs().Index, Gw: net.ParseIP(c.gateway), Flags: int(netlink.FLAG_ONLINK)}))
+		if got := get(chooseAddress(netip.Prefix{}, nil)); got.address.String() != c.want {
+			t.Errorf("with the gateway %s: got %s, want %s", c.gateway, got.address, c.want)
+		}
+	}
+}
