@@ -3,7 +3,6 @@
 package openssh
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -96,14 +95,33 @@ func (t Target) Command(ctx context.Context, words ...string) *exec.Cmd {
 // Output runs a remote command. The error has its standard error, and wraps an *exec.ExitError,
 // whose code is 255 if ssh itself has failed.
 func (t Target) Output(ctx context.Context, stdin io.Reader, words ...string) ([]byte, error) {
-	var stderr bytes.Buffer
+	var stdout, stderr tail
 	cmd := t.Command(ctx, words...)
-	cmd.Stdin, cmd.Stderr = stdin, &stderr
-	out, err := cmd.Output()
-	if err != nil && !errors.Is(err, exec.ErrWaitDelay) {
-		return out, explain(err, stderr.String())
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = stdin, &stdout, &stderr
+	err := cmd.Run()
+	if stdout.isCut {
+		return nil, fmt.Errorf("the remote command has printed more than %d MiB", maxOutput>>20)
 	}
-	return out, nil
+	if err != nil && !errors.Is(err, exec.ErrWaitDelay) {
+		return stdout.data, explain(err, string(stderr.data))
+	}
+	return stdout.data, nil
+}
+
+const maxOutput = 4 << 20
+
+// A tail keeps the last maxOutput bytes, so that a server cannot fill the workstation's memory.
+type tail struct {
+	data  []byte
+	isCut bool
+}
+
+func (t *tail) Write(p []byte) (int, error) {
+	t.data = append(t.data, p...)
+	if excess := len(t.data) - maxOutput; excess > 0 {
+		t.data, t.isCut = t.data[excess:], true
+	}
+	return len(p), nil
 }
 
 // AsRoot returns the words of a command that runs through sudo, unless the user is root.

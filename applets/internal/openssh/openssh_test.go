@@ -53,6 +53,14 @@ func TestWordsArriveUnchanged(t *testing.T) {
 	require.Equal(t, strings.Join(words, "|")+"|", string(out))
 }
 
+func TestOutputIsBounded(t *testing.T) {
+	useLocalShell(t)
+	_, err := Target{Host: "a"}.Output(t.Context(), nil, "head", "-c", "5000000", "/dev/zero")
+	require.ErrorContains(t, err, "more than 4 MiB")
+	_, err = Target{Host: "a"}.Output(t.Context(), nil, "sh", "-c", "exec >&2; head -c 5000000 /dev/zero; echo the cause; false")
+	require.EqualError(t, err, "the cause (exit status 1)")
+}
+
 func TestStream(t *testing.T) {
 	useLocalShell(t)
 	conn, err := Target{Host: "a"}.Stream(t.Context(), nil, "ready", "printf", `welcome\nready\ndata`)

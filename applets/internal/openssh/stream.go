@@ -20,7 +20,7 @@ func (t Target) Stream(ctx context.Context, terminal *os.File, greeting string, 
 	running, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer context.AfterFunc(ctx, stop)()
 	near, far := net.Pipe()
-	var stderr bytes.Buffer
+	var stderr tail
 	// If this process is killed while the server is gone, nothing else would ever end ssh.
 	t.Options = slices.Concat(t.Options, []string{"-o", "ServerAliveInterval=15", "-o", "ServerAliveCountMax=4"})
 	cmd := t.Command(running, words...)
@@ -52,7 +52,7 @@ func (t Target) Stream(ctx context.Context, terminal *os.File, greeting string, 
 		line, err := s.in.ReadSlice('\n')
 		if err != nil {
 			_ = s.Close()
-			return nil, explain(cmp.Or(failure, errors.New("the login did not run "+strings.Join(words, " "))), stderr.String())
+			return nil, explain(cmp.Or(failure, errors.New("the login did not run "+strings.Join(words, " "))), string(stderr.data))
 		}
 		if bytes.HasSuffix(line, []byte(greeting+"\n")) {
 			return s, nil
