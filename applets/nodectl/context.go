@@ -117,13 +117,17 @@ func (c clusterVerbs) useContext(ctx *ucli.Context, store contexts.Store) error 
 	if err := store.Use(name); err != nil {
 		return err
 	}
+	c.warnOfOverrides()
+	_, err := fmt.Fprintf(c.Out, "the current context is now %s\n", name)
+	return err
+}
+
+func (c clusterVerbs) warnOfOverrides() {
 	for _, variable := range []string{contexts.NameVariable, contexts.DirVariable, "KVCTL_ENDPOINTS", "ETCDCTL_ENDPOINTS"} {
 		if os.Getenv(variable) != "" {
 			c.note("warning: %s overrides the current context until you unset it", variable)
 		}
 	}
-	_, err := fmt.Fprintf(c.Out, "the current context is now %s\n", name)
-	return err
 }
 
 func (c clusterVerbs) showContext(*ucli.Context) error {

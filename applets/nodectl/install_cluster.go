@@ -196,6 +196,7 @@ func (v installVerb) remember(node takeover.Login, hasContext bool) error {
 		if err := store.Use(name); err != nil {
 			return err
 		}
+		clusterVerbs{v.Call}.warnOfOverrides()
 		v.say("the current context is now " + name)
 		_, err = node.AsRoot(v.ctx.Context, nil, "rm", "-f", unfinishedFile) // LAST, because it ends the right to repeat --new-cluster
 		return err

@@ -146,7 +146,7 @@ func TestInstallOnAMember(t *testing.T) {
 	require.NotContains(t, readFile(t, w.Node, "facts"), "unfinished")
 	refuses("--new-cluster", "of the context n1, and it cannot start a new cluster")
 	both(w.Node, "echo unfinished=yes >>facts")
-	require.Contains(t, both(w.Node, install+"--new-cluster --name n1"), "no cluster is started")
+	require.Regexp(t, "(?s)no cluster is started.*NODECTL_CONTEXT overrides", both(w.Node, "NODECTL_CONTEXT=default "+install+"--new-cluster --name n1"))
 	both(w.Node, install+"--name n1 --subnet 10.77.0.0/24")
 
 	refuses("--new-cluster --name staging", "already the node n1 of the context n1")
