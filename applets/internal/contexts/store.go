@@ -20,9 +20,6 @@ const (
 	lastFile      = "last"      // the address that worked last
 )
 
-// ErrUnknown says that no context has a name.
-var ErrUnknown = errors.New("'nodectl context list' shows the contexts")
-
 // A Store is a directory with contexts/NAME and the file current-context.
 type Store string
 
@@ -47,14 +44,14 @@ func (s Store) isReadable() bool {
 	return err == nil
 }
 
-// Get returns an error that wraps ErrUnknown if there is no such context.
+// Get returns a damaged context with its error, and the zero value if there is no such context.
 func (s Store) Get(name string) (Context, error) {
 	if err := CheckName(name); err != nil {
 		return Context{}, err
 	}
 	c := Context{Name: name, Dir: s.dir(name)}
 	if _, err := os.Stat(c.Dir); errors.Is(err, fs.ErrNotExist) {
-		return Context{}, fmt.Errorf("there is no context %s; %w", name, ErrUnknown)
+		return Context{}, fmt.Errorf("there is no context %s; 'nodectl context list' shows the contexts", name)
 	}
 	text, err := os.ReadFile(filepath.Join(c.Dir, addressesFile))
 	if err != nil {
