@@ -40,6 +40,7 @@ type rented struct {
 	declines    bool   // the operator
 	cluster     string // the current one
 	notice      string // of the installed system
+	differences string // lines that override those of the probe
 	dropsKexec  bool   // once, before the login
 	denials     int
 }
@@ -135,7 +136,7 @@ func (r *rented) shell(_ context.Context, user string, stdin io.Reader, words ..
 		return []byte(r.read(espDir + "/" + source.SeedDir + "/files")), nil
 	}
 	if !slices.Contains(words, HelperVerb) {
-		return fmt.Appendf(nil, "stage=%s\narchitecture=x86_64\nhostname=web\nport=2222\nmemory=1000000\nkey=%s\nnotice=%s\n", r.stage, publicKey, r.notice), nil
+		return fmt.Appendf(nil, "stage=%s\narchitecture=x86_64\nhostname=web\nport=2222\nmemory=1000000\nkey=%s\nnotice=%s\n%s", r.stage, publicKey, r.notice, r.differences), nil
 	}
 	var output bytes.Buffer
 	err := r.serve(words[len(words)-1], stdin, &output)
@@ -208,6 +209,21 @@ func TestInstallation(t *testing.T) {
 	r.stage = foreign // a rescue system
 	r.sh("rm -r run/corebox")
 	require.Contains(t, r.install(Installation{}), "holds a corebox node")
+}
+
+func TestAnUnsuitableServerStaysAsItIs(t *testing.T) {
+	for want, change := range map[string]func(*rented){
+		"its architecture is i686":  func(r *rented) { r.differences = "architecture=i686" },
+		"it has 64 MiB of memory, ": func(r *rented) { r.differences = "memory=65536" },
+		"built without kexec":       func(r *rented) { r.sh("rm proc/sys/kernel/kexec_load_disabled") },
+		"forbids kexec":             func(r *rented) { r.sh("echo 1 >proc/sys/kernel/kexec_load_disabled") },
+		"refuses kexec":             func(r *rented) { r.load = func(int, int, string, int) error { return unix.EPERM } },
+	} {
+		r := newRented(t)
+		change(r)
+		require.Regexp(t, want+".*nothing was changed$", r.install(Installation{}))
+		require.Equal(t, foreign, r.stage)
+	}
 }
 
 func TestTheLiveSystemErasesNothing(t *testing.T) {
