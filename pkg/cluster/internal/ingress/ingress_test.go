@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/miekg/dns"
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
@@ -40,6 +41,15 @@ func TestOnlyTheGroupsOwnContainersGetItsRequests(t *testing.T) {
 	config := string(render(sites, account{}, forward))
 	require.Contains(t, config, `"automate":["shop.test"]`)
 	require.NotContains(t, config, "env.HOME")
+}
+
+func TestTheResolverIgnoresARequestThatEndsAfterItsHeader(t *testing.T) {
+	whole, err := new(dns.Msg).SetQuestion("shop.test"+upstreamZone, dns.TypeSRV).Pack()
+	require.NoError(t, err)
+	const headerSize = 12
+	var request dns.Msg
+	require.NoError(t, request.Unpack(whole[:headerSize]))
+	require.NotPanics(t, func() { new(view).ServeDNS(nil, &request) })
 }
 
 func TestARouteHasOnePortOfOneService(t *testing.T) {

@@ -34,7 +34,10 @@ const (
 
 // ServeDNS responds with the healthy containers behind a name. After an error, Caddy keeps the last ones.
 func (v *view) ServeDNS(w dns.ResponseWriter, request *dns.Msg) {
-	response, name := new(dns.Msg).SetReply(request), request.Question[0].Name // the server has refused any other number
+	if len(request.Question) != 1 { // the server checks only the count in the header
+		return
+	}
+	response, name := new(dns.Msg).SetReply(request), request.Question[0].Name
 	response.Authoritative, response.Compress = true, true
 	for _, upstream := range v.upstreams(strings.TrimSuffix(name, upstreamZone)) {
 		response.Answer = append(response.Answer, &dns.SRV{
