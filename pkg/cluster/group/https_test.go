@@ -33,7 +33,7 @@ func TestAReplicaGivesADeployerOnlyFreeNames(t *testing.T) {
 		who := gateway.Deployer{Name: "ci", Groups: []string{"site"}, Store: f.store, Limits: limits()}
 		return who.CarryOut(t.Context(), &pb.TxnRequest{Success: []*pb.RequestOp{{Request: &pb.RequestOp_RequestPut{RequestPut: put}}}})
 	}
-	for _, host := range []string{"stable.test", "rolling.test", "pending.test", "Stable.test", "stable.test.", "*.test", "own.test"} {
+	for _, host := range []string{"stable.test", "rolling.test", "pending.test", "Stable.test", "stable.test.", "*.test", "xn--0.test", "xn--shop-.test", "own.test"} {
 		_, err := set(host)
 		require.ErrorAs(t, err, new(gateway.Denial), host)
 	}
@@ -46,6 +46,7 @@ func TestAReplicaGivesADeployerOnlyFreeNames(t *testing.T) {
 	}
 	require.NoError(t, gateway.CheckRoutes("site", many[1:], nil, nil))
 	require.Error(t, gateway.CheckRoutes("site", many, nil, nil))
+	require.NoError(t, gateway.CheckRoutes("site", []project.Route{{Host: "xn--bcher-kva.r3--a.test"}}, nil, nil))
 	reply, err := set("former.test")
 	require.NoError(t, err)
 	require.True(t, reply.Succeeded)

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/net/idna"
+
 	"github.com/corebox-os/corebox/pkg/internal/cluster/labels"
 )
 
@@ -57,6 +59,9 @@ func CheckHost(host string) error {
 	isInvalid := slices.ContainsFunc(parts, func(part string) bool { return labels.CheckName(part) != nil })
 	if len(host) > longest || len(parts) < 2 || isAddress || isInvalid {
 		return fmt.Errorf("%.80q is no name such as shop.example.com: use up to %d letters, digits, hyphens and dots, and Punycode for other letters", host, longest)
+	}
+	if _, err := idna.ToASCII(host); err != nil { // Caddy would refuse its whole config, which has the names of all projects
+		return fmt.Errorf("%.80q has a label that begins with xn-- and is not valid Punycode", host)
 	}
 	return nil
 }
