@@ -180,6 +180,7 @@ func nextCommand(topic, text string) string {
 		"disk":          "df -h",
 		"firewall":      "sudo nodectl firewall",
 		"further":       "nodectl ps --all",
+		"https":         "appctl https",
 		"notifications": "nodectl notify",
 		"lock":          "nodectl locks",
 		"replica":       "sudo journalctl -u kvd",

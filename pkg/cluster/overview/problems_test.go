@@ -81,6 +81,7 @@ func TestNextCommandsWorkAsTyped(t *testing.T) {
 		"store: run 'sudo nodectl remove b'":                "your workstation: nodectl remove b",
 		"workload x: see 'nodectl logs --unit x'":           "your workstation: nodectl logs --unit x",
 		"further jobs and backups: see 'appctl status'":     "your workstation: nodectl ps --all",
+		"https shop.test: the name does not resolve":        "your workstation: appctl https",
 		"notifications: run 'nodectl notify --webhook URL'": "your workstation: nodectl notify",
 	} {
 		entry := registry.Entry{Node: registry.Node{Name: "a"}, Status: &registry.Status{Problems: []string{line}}}
