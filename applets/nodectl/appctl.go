@@ -244,7 +244,8 @@ func (a *appVerbs) inProject(action ucli.ActionFunc) ucli.ActionFunc {
 		}
 		isReadOnly := slices.Contains([]string{"ls", "status", "logs", "history", "snapshots"}, ctx.Command.Name)
 		cluster := cmp.Or(ctx.String("context"), a.project.Context)
-		isElsewhere := cluster != a.project.Context && !isReadOnly || slices.ContainsFunc(a.Args, isCredentialsOption)
+		options := a.Args[:len(a.Args)-ctx.NArg()] // without the command of exec or run
+		isElsewhere := cluster != a.project.Context && !isReadOnly || slices.ContainsFunc(options, isCredentialsOption)
 		if a.project.Context != "" && isElsewhere {
 			return fmt.Errorf("the project is for the context %s; leave --context and --credentials out, or add an override file with another x-corebox.context", a.project.Context)
 		}
