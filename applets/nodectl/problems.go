@@ -15,9 +15,9 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
+	"github.com/corebox-os/corebox/pkg/cluster/dashboard"
 	"github.com/corebox-os/corebox/pkg/cluster/group"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
-	"github.com/corebox-os/corebox/pkg/cluster/notifications"
 	"github.com/corebox-os/corebox/pkg/cluster/overview"
 )
 
@@ -121,7 +121,7 @@ func (c clusterVerbs) problems(ctx *ucli.Context) error {
 }
 
 func (c clusterVerbs) notify(ctx *ucli.Context) (err error) {
-	change := notifications.Change{Test: ctx.Bool("test")}
+	change := dashboard.NotificationChange{Test: ctx.Bool("test")}
 	change.Webhook, err = c.urlOption(ctx, "webhook")
 	if err != nil {
 		return err
@@ -137,7 +137,7 @@ func (c clusterVerbs) notify(ctx *ucli.Context) (err error) {
 		change.Delay = new(ctx.Duration("delay"))
 	}
 	return asOperator(ctx, func(call context.Context, a authority.Authority) error {
-		s, tester, err := notifications.Configure(call, a.Store, change)
+		s, tester, err := dashboard.ConfigureNotifications(call, a.Store, change)
 		if err != nil {
 			return err
 		}

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/notify"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/cluster/overview"
 	"github.com/corebox-os/corebox/pkg/node/health"
 	"github.com/corebox-os/corebox/pkg/update/control"
 	"github.com/corebox-os/corebox/pkg/version"
@@ -60,7 +60,7 @@ func runHealth(ctx context.Context, env *Env) error {
 		if len(names) > 0 {
 			err, interval = errors.New(strings.Join(names, ", ")), unhealthyInterval
 		}
-		env.Report(notify.HealthTopic, err)
+		env.Report(overview.HealthTopic, err)
 		if !clock.Sleep(ctx, interval) {
 			return nil
 		}

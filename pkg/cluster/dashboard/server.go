@@ -1,6 +1,7 @@
 // Package dashboard is the cluster's web page: applications, nodes, versions, services, rollouts and keys,
 // live and read-only. `nodectl dashboard` serves it with the caller's own credentials, so it
-// shows nothing that the caller could not read with kvctl and appctl.
+// shows nothing that the caller could not read with kvctl and appctl. The package also sets the
+// webhook and the heartbeat, for `nodectl notify`.
 package dashboard
 
 import (

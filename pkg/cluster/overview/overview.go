@@ -123,6 +123,9 @@ func aboutKVD(problem string) bool { return strings.HasPrefix(problem, "replica:
 // AddressTopic begins the problem of a node that a replica cannot connect to.
 const AddressTopic = "unreachable: "
 
+// HealthTopic is that of the problem which lists a node's failed checks.
+const HealthTopic = "failed health checks"
+
 type endpoint struct {
 	node    string
 	address netip.Addr

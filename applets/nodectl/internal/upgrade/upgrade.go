@@ -13,7 +13,6 @@ import (
 
 	"github.com/corebox-os/corebox/applets/nodectl/internal/fanout"
 	"github.com/corebox-os/corebox/applets/nodectl/internal/slotdir"
-	"github.com/corebox-os/corebox/pkg/cluster/notifications"
 	"github.com/corebox-os/corebox/pkg/cluster/overview"
 	"github.com/corebox-os/corebox/pkg/update/control"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
@@ -152,7 +151,7 @@ func (o Options) plan(ctx context.Context, nodes []Node) ([]turn, error) {
 // warnOfFailedChecks refuses nothing, because the new version may be the fix.
 func (o Options) warnOfFailedChecks(node string) {
 	for _, p := range o.Problems {
-		if p.Node == node && p.Topic == notifications.HealthTopic {
+		if p.Node == node && p.Topic == overview.HealthTopic {
 			o.Say(node + ": warning: these health checks fail already: " + p.Text + "; the health gate ignores a check that failed before the update; see 'sudo nodectl health' on the node")
 		}
 	}

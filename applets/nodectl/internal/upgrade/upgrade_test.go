@@ -14,7 +14,6 @@ import (
 
 	"github.com/corebox-os/corebox/applets/nodectl/internal/fanout"
 	"github.com/corebox-os/corebox/applets/nodectl/internal/slotdir"
-	"github.com/corebox-os/corebox/pkg/cluster/notifications"
 	"github.com/corebox-os/corebox/pkg/cluster/overview"
 	"github.com/corebox-os/corebox/pkg/testbed/need"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk/disktest"
@@ -194,9 +193,9 @@ func TestInterruption(t *testing.T) {
 
 func TestThePlanNamesChecksThatFailAlready(t *testing.T) {
 	o := Options{Source: sourceOf2(t), DryRun: true, Problems: []overview.Problem{
-		{Node: "other", Topic: notifications.HealthTopic, Text: "web"},
+		{Node: "other", Topic: overview.HealthTopic, Text: "web"},
 		{Node: "node", Topic: "disk /var", Text: "full"},
-		{Node: "node", Topic: notifications.HealthTopic, Text: "db, mail"},
+		{Node: "node", Topic: overview.HealthTopic, Text: "db, mail"},
 	}}
 	plan := func(f facts) (output string) {
 		o.Say = func(line string) { output += line + "\n" }

@@ -64,11 +64,11 @@ func TestOneCauseIsOneMessageAndItsEndAnother(t *testing.T) {
 
 func TestADeadNodeResolvesNothing(t *testing.T) {
 	s := newStory()
-	require.Len(t, s.pass(time.Hour, HealthTopic+": a"), 1)
-	require.Len(t, s.pass(time.Hour, HealthTopic+": a, b"), 1)
+	require.Len(t, s.pass(time.Hour, overview.HealthTopic+": a"), 1)
+	require.Len(t, s.pass(time.Hour, overview.HealthTopic+": a, b"), 1)
 	require.Equal(t, []string{"PROBLEM n: down: it is off, or cut off from the store\nNext, on your workstation: nodectl nodes"}, s.pass(time.Hour, "down"))
 	require.Empty(t, s.pass(maxInterval))
-	require.Equal(t, []string{"RESOLVED n: down"}, s.pass(time.Hour, HealthTopic+": a, b"))
+	require.Equal(t, []string{"RESOLVED n: down"}, s.pass(time.Hour, overview.HealthTopic+": a, b"))
 }
 
 func TestPlannedWorkIsExcusedForAWhile(t *testing.T) {

@@ -15,9 +15,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 )
 
-// HealthTopic is that of the problem which lists a node's failed checks.
-const HealthTopic = "failed health checks"
-
 // look needs a quorum. The sender is the first live replica whose release can notify. The store's
 // leader would not do: its noded may be the one that has died.
 func look(ctx context.Context, store *clientv3.Client) (v view, sender string, err error) {
@@ -86,7 +83,7 @@ func newView(cluster overview.Cluster, groups []rollout.Status, rebooting map[st
 		case "update check": // a channel's outage may pass by itself, but not its expiry
 			f.excused = f.excused || !strings.Contains(p.Text, "expired")
 			v.findings[f.Subject()] = f
-		case HealthTopic: // one check must not hide the next
+		case overview.HealthTopic: // one check must not hide the next
 			for check := range strings.SplitSeq(p.Text, ", ") {
 				f.Topic, f.Text = "health check "+check, "it fails"
 				v.findings[f.Subject()] = f
