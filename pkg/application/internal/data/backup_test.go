@@ -88,6 +88,17 @@ func TestAScriptFailsWithAnyLine(t *testing.T) {
 	require.Equal(t, []string{"psql", "-c", "select"}, strictly([]string{"psql", "-c", "select"}))
 }
 
+func TestAPipelineFailsAlsoInDash(t *testing.T) {
+	need.Programs(t, "bash", "dash")
+	words := strictly([]string{"dash", "-c", "false | cat"})
+	require.Error(t, exec.Command(words[0], words[1:]...).Run())
+
+	words = strictly([]string{"dash", "-c", `set -o pipefail || exit; echo 'a\tb' "it's $0 $1" | cat`, "name", "one word"})
+	output, err := exec.Command(words[0], words[1:]...).Output()
+	require.NoError(t, err)
+	require.Equal(t, "a\tb it's name one word\n", string(output))
+}
+
 func TestOnlyFilesThatAreGoneMayBeMissing(t *testing.T) {
 	var said complaints
 	said.add("error: lstat /backup/data/a: no such file or directory")

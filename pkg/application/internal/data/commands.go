@@ -96,8 +96,20 @@ func strictly(words []string) []string {
 		return words
 	}
 	words = slices.Clone(words)
-	words[at] = "set -e; (set -o pipefail) 2>/dev/null && set -o pipefail; " + exitAfterLists(words[at])
+	script := exitAfterLists(words[at])
+	words[at] = "set -e; (set -o pipefail) 2>/dev/null && set -o pipefail; " + script
+	if strings.Contains(script, "|") {
+		words[at] = inBashForPipefail(script) + words[at]
+	}
 	return words
+}
+
+// inBashForPipefail returns a command that hands a script over to bash if the shell has no pipefail, as in images of Debian 12.
+// The options make bash behave like that shell.
+func inBashForPipefail(script string) string {
+	quoted := "'" + strings.ReplaceAll(script, "'", `'\''`) + "'"
+	return "if ! (set -o pipefail) 2>/dev/null && command -v bash >/dev/null; then " +
+		"exec bash --posix -O xpg_echo -o pipefail -ec " + quoted + ` "$0" "$@"; fi; `
 }
 
 // exitAfterLists is for a line such as `a && b`, whose failure `set -e` ignores unless it is that of b.
