@@ -55,7 +55,8 @@ func expendable(expired []expiry, all []transfer.Snapshot) (ids []string) {
 		if s.Trial() == transfer.Restored {
 			restored = s.ID
 		}
-		if s.Trial() == transfer.Failed && all[len(all)-1].Time.Sub(s.Time) > 7*24*time.Hour {
+		hasFailed := s.Trial() == transfer.Failed || s.Tag(transfer.StateTag) == transfer.Incomplete
+		if hasFailed && all[len(all)-1].Time.Sub(s.Time) > 7*24*time.Hour {
 			ids = append(ids, s.ID)
 		}
 	}
@@ -74,7 +75,8 @@ func (b *backup) forget(ctx context.Context) error {
 		return nil
 	}
 	expired, err := decode[[]expiry](ctx, b.repository, run{args: append([]string{"forget", "--dry-run"}, retention(b.owner, b.snapshot, b.Keep)...)})
-	if ids := expendable(expired, append(b.owner.Own(b.earlier), b.snapshot)); len(ids) > 0 {
+	ids := expendable(expired, append(b.owner.Made(b.earlier), b.snapshot))
+	if err == nil && len(ids) > 0 {
 		err = whileSpaceLasts(ctx, b.disks(), func(ctx context.Context) error { return b.do(ctx, append([]string{"forget", "--prune"}, ids...)...) })
 	}
 	if err != nil {

@@ -41,6 +41,8 @@ func TestWhichSnapshotsExpire(t *testing.T) {
 	require.Empty(t, expendable([]expiry{{all[:2]}}, all[:2]))
 	require.Empty(t, expendable(nil, append(all, snapshotOn(11))))
 	require.Equal(t, []string{"4"}, expendable(nil, append(all, snapshotOn(12))))
+	lacking := []transfer.Snapshot{snapshotOn(1, "state=incomplete"), snapshotOn(6, "state=incomplete"), snapshotOn(9)}
+	require.Equal(t, []string{"1"}, expendable(nil, lacking))
 	shrunk := []transfer.Snapshot{all[0], snapshotOn(2, "trial=verified", "state=shrunk")}
 	require.Empty(t, expendable([]expiry{{shrunk}}, shrunk))
 }

@@ -115,10 +115,15 @@ func (o Owner) Complete(all []Snapshot) []Snapshot {
 	})
 }
 
-// Own returns those of Complete that its cluster has made.
-func (o Owner) Own(all []Snapshot) []Snapshot {
-	return slices.DeleteFunc(o.Complete(all), func(s Snapshot) bool { return s.Tag(ClusterTag) != o.Cluster })
+// Made returns those that its cluster has made of it, also the incomplete ones.
+func (o Owner) Made(all []Snapshot) []Snapshot {
+	return slices.DeleteFunc(slices.Clone(all), func(s Snapshot) bool {
+		return s.Group != o.Group || !slices.Contains(s.Tags, o.Service) || s.Tag(ClusterTag) != o.Cluster
+	})
 }
+
+// Own returns those of Complete that its cluster has made.
+func (o Owner) Own(all []Snapshot) []Snapshot { return o.Complete(o.Made(all)) }
 
 // Baseline returns the last snapshot that had not shrunk, or the zero value. Another cluster's counts if its own has none.
 func (o Owner) Baseline(all []Snapshot) Snapshot {
