@@ -244,8 +244,7 @@ func (a *appVerbs) inProject(action ucli.ActionFunc) ucli.ActionFunc {
 		}
 		isReadOnly := slices.Contains([]string{"ls", "status", "logs", "history", "snapshots"}, ctx.Command.Name)
 		cluster := cmp.Or(ctx.String("context"), a.project.Context)
-		options := a.Args[:len(a.Args)-ctx.NArg()] // without the command of exec or run
-		isElsewhere := cluster != a.project.Context && !isReadOnly || slices.ContainsFunc(options, isCredentialsOption)
+		isElsewhere := cluster != a.project.Context && !isReadOnly || hasCredentialsOption(a.Call, ctx)
 		if a.project.Context != "" && isElsewhere {
 			return fmt.Errorf("the project is for the context %s; leave --context and --credentials out, or add an override file with another x-corebox.context", a.project.Context)
 		}
@@ -262,8 +261,6 @@ func (a *appVerbs) inProject(action ucli.ActionFunc) ucli.ActionFunc {
 func isYAML(name string) bool {
 	return strings.HasSuffix(name, ".yaml") || strings.HasSuffix(name, ".yml")
 }
-
-func isCredentialsOption(arg string) bool { return strings.HasPrefix(arg+"=", "--credentials=") }
 
 func (a *appVerbs) announce(ctx *ucli.Context) {
 	cluster := "that of this node"

@@ -147,6 +147,10 @@ func (v installVerb) checkOptions() error {
 			return fmt.Errorf("invalid window %.80q: write it like '03:00 2h' or 'Sat,Sun 02:00 3h'", window)
 		}
 	}
+	isApart := v.ctx.Bool("new-cluster") || v.ctx.Bool("no-cluster")
+	if isApart && hasCredentialsOption(v.Call, v.ctx) {
+		return cli.Usagef("--credentials names a cluster to join, so it cannot be combined with --new-cluster or --no-cluster")
+	}
 	for _, other := range []string{"new-cluster", "context", "subnet"} {
 		if err := exclusive(v.ctx, "no-cluster", other); err != nil {
 			return err

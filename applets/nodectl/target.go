@@ -82,6 +82,15 @@ func readOnly(verb string, ctx *ucli.Context) bool {
 	return ctx.Bool("list")
 }
 
+// hasCredentialsOption tells the option from its variable, which the parser does not, and from a word in the command of exec or run.
+func hasCredentialsOption(c *cli.Call, ctx *ucli.Context) bool {
+	count := func(args []string) int {
+		isOther := func(arg string) bool { return !strings.HasPrefix(arg+"=", "--credentials=") }
+		return len(slices.DeleteFunc(slices.Clone(args), isOther))
+	}
+	return count(c.Args) > count(ctx.Args().Slice())
+}
+
 // onCluster runs an action for the context with a name or, if that is empty, for the cluster that
 // --credentials, the environment or the current context selects. Within the action, the option
 // credentials is that cluster's directory, and empty only for this node's own access.
@@ -91,7 +100,7 @@ func onCluster(c *cli.Call, ctx *ucli.Context, name string, announce bool, actio
 		return cli.Usagef("--context needs a name")
 	}
 	dir := ctx.String("credentials")
-	isOption := slices.ContainsFunc(c.Args, func(arg string) bool { return arg == "--credentials" || strings.HasPrefix(arg, "--credentials=") })
+	isOption := hasCredentialsOption(c, ctx)
 	if isOption && ctx.IsSet("credentials") && dir == "" && name == "" {
 		name = contexts.Default
 	}

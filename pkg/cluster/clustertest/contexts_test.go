@@ -140,6 +140,7 @@ func TestInstallOnAMember(t *testing.T) {
 
 	refuses("", "nodectl context add")
 	refuses("--new-cluster --name n1", "cannot start a new cluster")
+	refuses("--new-cluster --credentials alice", "cannot be combined")
 	both(w.Node, "echo unfinished=yes >>facts")
 	refuses("--new-cluster --name staging", "cannot start a new cluster")
 	require.Contains(t, both(w.Node, install+"--new-cluster --name n1"), "context is now n1")
