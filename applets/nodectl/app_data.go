@@ -59,7 +59,7 @@ func (a *appVerbs) warnOfUnsaved(ctx *ucli.Context, c *group.Catalog) {
 	reports, _ := c.Reports(ctx.Context, a.name) // a new application has none
 	for _, r := range reports {
 		for _, data := range r.Unsaved {
-			a.warnf("no backup has %s of service %s", data, r.Service)
+			a.warnf("service %s: no backup has %s", r.Service, data)
 		}
 	}
 }

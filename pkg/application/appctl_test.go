@@ -271,7 +271,7 @@ services: {db: {image: "${IMAGE}", command: sleep 9999, volumes: [`+volumes+`]}}
 	n.WriteFile("/shop/.env", "IMAGE=127.0.0.1:5000/app:1\n")
 	write("/rows, /cache, ./uploads:/uploads")
 	n.says("cd shop; appctl deploy; appctl exec db sh -c 'for dir in rows cache uploads; do echo kept >/$dir/file; done'", "127.0.0.1:5000/app:1@")
-	n.refuses("cd shop; appctl backup", "no backup has ./uploads of service db")
+	n.refuses("cd shop; appctl backup", "service db: no backup has ./uploads")
 	write("/rows")
 	n.says("cd shop; appctl deploy --empty-volumes db --yes; appctl stop")
 	n.says("cd shop; appctl leftovers --delete --yes; appctl leftovers -o json", "the anonymous volume", "./uploads", "[]")
