@@ -71,3 +71,11 @@ func TestAdviceOnATagKeepsTheProjectsOptions(t *testing.T) {
 	n.push("app:1", "two")
 	n.says("appctl status "+options, "'appctl deploy "+options+" --pull' takes that")
 }
+
+// TestTheProxyFollowsItsTagByDefault leaves the effect of a schedule to TestServicesFollowTheirTags.
+func TestTheProxyFollowsItsTagByDefault(t *testing.T) {
+	t.Parallel()
+	n := newLab(t, "role=any").first
+	require.NotContains(t, n.says("appctl https --image 127.0.0.1:5000/app:1 2>&1"), "only reports")
+	n.says("nodectl group show corebox-https", "auto-update", "17 3 * * *")
+}
