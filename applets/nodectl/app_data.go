@@ -219,7 +219,7 @@ func (a *appVerbs) deleteLeftovers(ctx context.Context, request fanout.Request, 
 					failure = errors.New(oneLine(node + ": " + err.Error()))
 					return
 				}
-				a.say("%s: deleted the leftovers of %s", node, first.Group)
+				a.say("%s: deleted %d of the leftovers of %s", node, len(paths), first.Group)
 			},
 		})
 	}

@@ -51,7 +51,7 @@ func TestGeneratedBackups(t *testing.T) {
 	a := &archivist{node: v.newLab().first, vault: v, random: rand.New(rand.NewPCG(seed, 0))}
 	a.upgrade()
 	a.backUp()
-	deck := []func(){a.upgrade, a.upgrade, a.backUp, a.backUp, a.restoreLatest, a.restoreLatest, a.restoreAny, a.restoreAny, a.undo, a.damage, a.repair, a.backUp}
+	deck := []func(){a.upgrade, a.upgrade, a.backUp, a.backUp, a.restoreLatest, a.restoreLatest, a.restoreAny, a.restoreAny, a.undo, a.damage, a.repair, a.backUp, a.tidy}
 	for i := range *backupSteps {
 		if i%len(deck) == 0 {
 			a.random.Shuffle(len(deck), func(i, j int) { deck[i], deck[j] = deck[j], deck[i] })
@@ -135,6 +135,11 @@ func (a *archivist) undo() {
 		require.NotNil(a.t, a.displaced)
 		a.want, *a.displaced = *a.displaced, a.want
 	}
+}
+
+// tidy has nothing to delete, because every leftover of this application is a copy that a restore has displaced.
+func (a *archivist) tidy() {
+	require.NotContains(a.t, a.says("appctl leftovers -p shop --delete --yes"), "deleted")
 }
 
 // damage deletes, cuts or alters a pack or an index. Their names are random, so it chooses by age.

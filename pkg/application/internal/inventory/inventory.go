@@ -12,6 +12,7 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -23,6 +24,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/application/internal/state"
 	"github.com/corebox-os/corebox/pkg/application/internal/treecopy"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/runs"
 )
 
 // An item is a volume, a directory or a file.
@@ -67,6 +69,9 @@ func take(ctx context.Context, boxd client.APIClient, root string) (*survey, err
 		}
 	}
 	for i, one := range s.items {
+		if one.copyOf != "" { // so that it is kept like its original when those services have left the node
+			s.items[i].Services = s.items[s.find(one.Group, one.copyOf)].Services
+		}
 		isInsideOriginal := one.copyOf != "" && one.External
 		s.items[i].Leftover = isInsideOriginal || !s.isUsed(one.Path)
 		isCopyOfUsed := one.copyOf != "" && s.isUsed(one.copyOf)
@@ -216,7 +221,11 @@ func copiesOf(one item, dir string) (copies []item) {
 		stamp, isBeside := strings.CutPrefix(entry.Name(), path.Base(one.Path)+".")
 		kind := strings.TrimLeft(stamp, "0123456789")
 		if isBeside && (kind == ".replaced" || kind == ".rejected") {
-			stored := project.Stored{Group: one.Group, Name: "a " + kind[1:] + " copy of " + one.Name, Path: path.Join(dir, entry.Name())}
+			name := "a " + kind[1:] + " copy of " + one.Name
+			if seconds, err := strconv.ParseInt(strings.TrimSuffix(stamp, kind), 10, 64); err == nil {
+				name += " (" + runs.Format(time.Unix(seconds, 0)) + ")"
+			}
+			stored := project.Stored{Group: one.Group, Name: name, Path: path.Join(dir, entry.Name())}
 			copies = append(copies, item{Stored: stored, copyOf: one.Path})
 		}
 	}
