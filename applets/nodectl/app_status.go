@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -136,6 +137,11 @@ func (a *appVerbs) logs(ctx *ucli.Context) error {
 	nodes, err := app.NodesWithLogs(ctx.Args().Tail())
 	if err != nil {
 		return err
+	}
+	for _, s := range app.Services {
+		if s.IsScheduled() && slices.Contains(ctx.Args().Tail(), s.Name) {
+			a.warnf("service %s runs on a schedule; 'nodectl logs --unit job-%s.%[1]s.service' has the output of its runs", s.Name, app.Name)
+		}
 	}
 	return inspectVerbs{a.Call}.printLogs(onNodes(ctx, nodes), query)
 }

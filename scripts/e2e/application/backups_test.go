@@ -102,6 +102,7 @@ func TestBackups(t *testing.T) {
 		n.Await("would create the repository anew", "nodectl group status shop")
 	})
 	d.Step("the job runs each minute, and its failure is a problem", func() {
+		n.Await("'nodectl logs --unit job-shop.report.service'", "appctl logs -p shop report")
 		n.Await("reporting", "nodectl logs --unit job-shop.report.service")
 		d.fail("has a schedule", "run", "shop/report")
 		n.Run("touch " + reports + "broken")

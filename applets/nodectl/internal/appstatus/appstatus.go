@@ -95,6 +95,9 @@ func (d Data) IsLeftBehind(s rollout.Status) bool {
 	return false
 }
 
+// IsScheduled reports whether a service is a job, whose runs leave no container.
+func (s Service) IsScheduled() bool { return s.State == scheduled }
+
 // IsIdle reports whether a service is not meant to have a running container.
 func (s Service) IsIdle() bool {
 	return s.isMigration || slices.Contains([]string{stopped, completed, scheduled}, s.State)
