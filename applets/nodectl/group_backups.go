@@ -147,6 +147,12 @@ func (g groupVerbs) restore(ctx *ucli.Context, t group.Transfers) (err error) {
 	switch err := t.Recover(ctx.Context, r); {
 	case errors.Is(err, errDryRun):
 		return nil
+	case err != nil && r.Draft.Text == nil && strings.Contains(err.Error(), "cannot list the backups"):
+		option := "--file"
+		if g.app != nil {
+			option = "--deploy"
+		}
+		return fmt.Errorf("%w; that was with the deployed backup settings, and %s takes those of your Compose file", err, option)
 	case err != nil:
 		return err
 	case r.To != "" && t.Draft(name, nil).OnlyNode() == "":

@@ -17,6 +17,7 @@ import (
 	"github.com/corebox-os/corebox/applets/nodectl/internal/fanout"
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/cluster/group"
+	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 	"github.com/corebox-os/corebox/pkg/size"
@@ -115,6 +116,9 @@ func (g groupVerbs) followTransfer(ctx *ucli.Context, t group.Transfers, store f
 	interruptible, stop := signal.NotifyContext(ctx.Context, os.Interrupt, syscall.SIGTERM)
 	r, err := store(interruptible)
 	stop()
+	if err != nil && local.NoQuorum(err) {
+		g.warnf("the move may or may not have been stored; if it was not, the services start again where they were; see 'nodectl group status %s'", name)
+	}
 	if err != nil {
 		return err
 	}

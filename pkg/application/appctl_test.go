@@ -294,11 +294,12 @@ x-corebox: {settle: 0s}
 services: {web: {image: 127.0.0.1:5000/app:1, command: "sh -c 'echo hello; exec sleep 9999'"}}`)
 	first.says("cd shop; appctl deploy; appctl exec db sh -c 'echo paid >/rows/order'; cd ../blog; appctl deploy")
 	second.runs("blog-web-1")
+	first.says("cd shop; appctl backup; appctl restore --yes")
 	first.says("cd blog; appctl move --to n1; cd ../shop; appctl move --to n2; appctl deploy; appctl exec db cat /rows/order", "paid")
 	first.runs("blog-web-1")
 	second.runs("shop-db-1 shop-web-1")
-	first.says("appctl leftovers --all --delete --yes", "shop n1 the volume shop_rows", "only with --copies")
-	first.says("appctl leftovers --all --delete --copies --yes", "n1: deleted the leftovers of shop")
+	require.NotContains(t, first.says("appctl leftovers --all --delete --yes", "shop n1 the volume shop_rows", "shop n1 a replaced copy of the volume shop_rows (20"), "deleted")
+	first.says("appctl leftovers --all --delete --copies --yes", "n1: deleted 2 of the leftovers of shop")
 	first.says("appctl -p shop exec db cat /rows/order", "paid")
 	first.says("cd blog; sed -i 's/settle:/selector: \"\", &/' compose.yaml; appctl deploy; appctl logs", "n1 web-1: hello", "n2 web-1: hello")
 	first.says("appctl -p shop backup")
@@ -306,6 +307,31 @@ services: {web: {image: 127.0.0.1:5000/app:1, command: "sh -c 'echo hello; exec 
 	first.await("is down with its node", "appctl -p shop status")
 	require.NotContains(t, first.says("cd shop; appctl restore -y --to n1; appctl deploy; appctl exec db cat /rows/order", "paid"), "constraints")
 	first.runs("blog-web-1 shop-db-1 shop-web-1")
+}
+
+func TestALostNodeIsRemovedBeforeItsRestore(t *testing.T) {
+	t.Parallel()
+	v := newVault(t)
+	l := v.newLab()
+	first, second := l.first, l.join("--watcher")
+	first.WriteFile("/shop/compose.yaml", `
+x-corebox: {settle: 0s}
+services: {db: {image: 127.0.0.1:5000/app:1, `+politely+`, volumes: ["rows:/rows"], x-corebox: {backup: {`+v.settings("db")+`}}}}
+volumes: {rows: {}}`)
+	first.WriteFile("/blog/compose.yaml", `
+x-corebox: {settle: 0s}
+services: {web: {image: 127.0.0.1:5000/app:1, command: sleep 9999}}`)
+	first.says("cd blog; appctl deploy --node n2; cd ../shop; appctl deploy --node n2; appctl exec db sh -c 'echo paid >/rows/order'; appctl backup")
+	first.says("cd shop; sed s/of-restic/outdated/ compose.yaml >outdated.yaml; appctl deploy -f outdated.yaml")
+	second.PowerOff()
+	first.await("is down with its node", "appctl -p shop status")
+	first.says("nodectl remove n2")
+	first.await("if n2 is lost, restore a backup with 'appctl restore -p shop --to NODE'", "nodectl problems")
+	first.await("'appctl move -p blog --to NODE'", "nodectl problems")
+	first.refuses("cd shop; appctl deploy", "n2 is gone, so restore a backup with 'appctl restore -p shop --to NODE'")
+	first.refuses("cd shop; appctl restore -y --to n1", "--deploy takes those of your Compose file")
+	first.says("cd shop; appctl restore -y --to n1 --deploy; appctl exec db cat /rows/order; appctl move -p blog --to n1", "paid")
+	first.runs("blog-web-1 shop-db-1")
 }
 
 func TestADryRunOffersTheRestore(t *testing.T) {

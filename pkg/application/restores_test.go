@@ -176,7 +176,7 @@ services:
 	n.says(restore + "--to n2 --snapshot " + n.snapshots("db")[0].ID)
 	require.Equal(t, "saved", other.inside("db", "cat /data/rows"))
 	n.says("appctl leftovers -p shop --delete --yes", "only with --copies")
-	n.says(restore + "--undo")
+	n.says(restore+"--undo", "service db returns to n1")
 	require.Equal(t, "later", n.inside("db", "cat /data/rows"))
 	other.runs("")
 

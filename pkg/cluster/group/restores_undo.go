@@ -98,6 +98,11 @@ func (r *restoration) planUndo(ctx context.Context) (err error) {
 	} else if err := r.rewind(then.rewindable(), r.Downgrade, then.manifest.Source); err != nil {
 		return err
 	}
+	for _, name := range r.Services {
+		if before, now := homeIn(displaced, name), homeIn(restore, name); before != now {
+			r.sayf("service %s returns to %s; what it has written since the restore stays on %s", name, before.Node, now.Node)
+		}
+	}
 	if len(r.requests) < len(r.Services) {
 		if err := r.moveBack(displaced); err != nil {
 			return err

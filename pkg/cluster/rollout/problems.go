@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
 // Orphaned is the Phase of a group that nodes have and the store has not, and the Standing of those
@@ -48,15 +50,26 @@ func (s Status) problem() string {
 	case s.Goal().Digest == "", s.Live() > 0:
 		return ""
 	case len(selected) == 0:
-		return fmt.Sprintf("no live node: none matches the selector %q", s.Goal().Selector)
+		return fmt.Sprintf("no live node: none matches the selector %q", s.Goal().Selector) + s.afterLoss()
 	}
-	text := "no live node: all its nodes are down (" + some(selected) + ")"
-	for _, service := range s.Goal().Services {
+	return "no live node: all its nodes are down (" + some(selected) + ")" + s.afterLoss()
+}
+
+// afterLoss continues the problem of a group without a live node. It is empty if another node with the right labels is all that it takes.
+func (s Status) afterLoss() string {
+	goal := s.Goal()
+	if s.Name == project.ProxyGroup {
+		return "; no site is served under HTTPS; if its node is lost, run 'appctl https --node NODE', and change the DNS records"
+	}
+	for _, service := range goal.Services {
 		if service.Home.Node != "" && !service.Once {
-			return fmt.Sprintf("%s; if %s is lost, restore a backup with 'nodectl group restore %s --to NODE'", text, service.Home.Node, s.Name)
+			return fmt.Sprintf("; if %s is lost, restore a backup with 'nodectl group restore %s --to NODE'", service.Home.Node, s.Name)
 		}
 	}
-	return text
+	if len(goal.Services) > 0 && strings.HasPrefix(goal.Selector.String(), project.NameLabel+"=") {
+		return fmt.Sprintf("; if that node is lost, run 'appctl move -p %s --to NODE'", s.Name)
+	}
+	return ""
 }
 
 // some lists the first few names.

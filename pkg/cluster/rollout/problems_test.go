@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
 func TestGroupsWithoutALiveNode(t *testing.T) {
@@ -22,6 +24,26 @@ func TestGroupsWithoutALiveNode(t *testing.T) {
 		}
 		if s := w.Status("v"); s.Summary() != c.summary || s.Problem != c.problem {
 			t.Errorf("%s: %q and %q, want %q and %q", c.commands, s.Summary(), s.Problem, c.summary, c.problem)
+		}
+	}
+}
+
+func TestAdviceOutlastsTheRemovalOfALostNode(t *testing.T) {
+	selector, err := ParseSelector(project.NameLabel + "=a")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct{ name, home, advice string }{
+		{"shop", "a", "'nodectl group restore shop --to NODE'"},
+		{"blog", "", "'appctl move -p blog --to NODE'"},
+		{project.ProxyGroup, "", "'appctl https --node NODE'"},
+	} {
+		s := Status{Name: c.name}
+		s.Target = Revision{Digest: "v1", Selector: selector, Services: []project.Placement{{Name: "web", Home: project.Home{Node: c.home}}}}
+		for _, s.Members = range [][]Member{{{Node: "a", Selected: true, Down: true}}, nil} {
+			if problem := s.problem(); !strings.Contains(problem, c.advice) {
+				t.Errorf("%s with %v: %q", c.name, s.Members, problem)
+			}
 		}
 	}
 }

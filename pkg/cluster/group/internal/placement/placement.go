@@ -78,7 +78,13 @@ func (p Request) Place() error {
 		}
 	}
 	if !slices.ContainsFunc(p.Nodes, func(n registry.Node) bool { return p.Selector.Matches(n.Labels) }) {
-		return fmt.Errorf("the selector %q matches no node; 'nodectl nodes' shows the labels", p.Selector)
+		advice := "'nodectl nodes' shows the labels"
+		for _, s := range p.Before {
+			if s.Home.Node != "" && p.isGone(s.Home) && s.Tasks().Backup != nil {
+				advice = fmt.Sprintf("%s is gone, so restore a backup with 'nodectl group restore %s --to NODE'", s.Home.Node, p.Group)
+			}
+		}
+		return fmt.Errorf("the selector %q matches no node; %s", p.Selector, advice)
 	}
 	for i := range p.Entries {
 		p.Entries[i].Home = project.Home{}
