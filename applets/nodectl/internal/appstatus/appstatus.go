@@ -45,6 +45,8 @@ type Application struct {
 
 	failedOn   string   // the node of a failed revision
 	failedWith []string // the services of that revision
+
+	lacksReports bool // so its backups are unknown
 }
 
 // A Service is one of an application, on all its nodes.
@@ -158,6 +160,9 @@ func (i Instance) figures() []string {
 func (a Application) backupOf(d Data) string {
 	if d.Leftover {
 		return "none; it is a leftover"
+	}
+	if a.lacksReports {
+		return unknown
 	}
 	for _, s := range a.Services {
 		if slices.Contains(d.Services, s.Name) && s.Schedule.Kind == "backup" && !slices.Contains(s.Schedule.Unsaved, d.Name) {

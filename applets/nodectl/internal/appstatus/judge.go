@@ -31,6 +31,7 @@ type facts struct {
 	vitals   map[string][]group.Vitals // by node
 	data     []Data
 	silent   []string // the nodes that should have responded
+	isUnread bool     // the store has not given its reports
 	warnings []string // about moved tags, and what could not be read
 }
 
@@ -38,7 +39,7 @@ func judge(f facts) Application {
 	goal := f.Goal()
 	a := Application{
 		Name: f.Name, Revision: goal.Number, Rollout: overview.Reword(f.Summary(), f.Name), Nodes: []string{}, Services: []Service{},
-		Data: append([]Data{}, f.data...), Problems: []string{}, Notes: append([]string{}, f.warnings...),
+		Data: append([]Data{}, f.data...), Problems: []string{}, Notes: append([]string{}, f.warnings...), lacksReports: f.isUnread,
 	}
 	for _, m := range f.Members {
 		a.Nodes = append(a.Nodes, m.Node)
@@ -89,7 +90,7 @@ func (a *Application) judgeRollout(f facts) {
 		a.problemf("%s", f.Problem)
 	}
 	if !f.hasQuorum {
-		a.notef("the store has no quorum, so this may be out of date")
+		a.problemf("the store has no quorum, so nothing is known of its proxy, its checks and its backups; see 'nodectl nodes'")
 	}
 	if f.Failure == nil {
 		return
@@ -119,10 +120,11 @@ func (a *Application) isStopped() bool {
 }
 
 func (a *Application) state(f facts) string {
+	isInDoubt := a.has(unknown) || !f.hasQuorum
 	switch {
 	case !f.Settled():
 		return deploying
-	case a.has(unknown) && !a.has(failing) && !a.has(down):
+	case isInDoubt && !a.has(failing) && !a.has(down):
 		return unknown
 	case len(a.Problems) > 0:
 		return failing

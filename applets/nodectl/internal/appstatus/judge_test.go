@@ -34,6 +34,9 @@ func TestOnlyWhatWorksIsRunning(t *testing.T) {
 		"only a successor is not ready": {func(f *facts) {
 			f.vitals["n1"] = []group.Vitals{{Service: "web", State: starting, Problem: "has not passed its health check", IsCovered: true}}
 		}, running},
+		"no quorum, and its node responds": {func(f *facts) {
+			f.hasQuorum, f.vitals["n1"] = false, []group.Vitals{{Service: "web", State: running, Running: 1}}
+		}, unknown},
 		"between two crashes": {func(f *facts) {
 			f.vitals["n1"] = []group.Vitals{{Service: "web", State: running, Running: 1, Containers: []string{"front"}}}
 			reports("workload front: it keeps restarting")(f)
@@ -65,6 +68,11 @@ func TestABackupIsNotOverstated(t *testing.T) {
 	}
 	require.Equal(t, "only what the dump has: 2001-09-09 01:46 UTC, restored; the last run has failed; suspended", of("uploads"))
 	require.Equal(t, "none", of("cache"))
+
+	var withoutQuorum facts
+	new(Reader).readCatalog(t.Context(), &withoutQuorum)
+	a = judge(withoutQuorum)
+	require.Equal(t, unknown, of("uploads"))
 }
 
 func TestAReaderSeesJobsAndStandbys(t *testing.T) {

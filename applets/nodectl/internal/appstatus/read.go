@@ -136,6 +136,7 @@ func (r *Reader) mayAsk(name string) bool {
 
 func (r *Reader) readCatalog(ctx context.Context, f *facts) {
 	if !f.hasQuorum {
+		f.isUnread = true
 		return
 	}
 	c, err := group.OpenAs(ctx, r.Store, r.Access, nil)
@@ -147,6 +148,7 @@ func (r *Reader) readCatalog(ctx context.Context, f *facts) {
 		f.warnings = append(f.warnings, r.tags.get(ctx, f, time.Hour, func() []string { return movedTags(ctx, c, f.Name) })...)
 	}
 	if err != nil {
+		f.isUnread = true
 		f.warnings = append(f.warnings, "cannot read its images and backups: "+err.Error())
 	}
 }
