@@ -39,8 +39,8 @@ func (a *appVerbs) storageCommands(groups *ucli.Command) []*ucli.Command {
 	deploy := &ucli.BoolFlag{Name: "deploy", Usage: "take the images and definitions of the Compose file, as for a later version of a database"}
 	return []*ucli.Command{
 		move, backup,
-		borrow("snapshots", "List the backups", "appctl snapshots db"),
-		borrow("restore", "Bring the application back from a backup", "appctl restore\nappctl restore db --snapshot 4f1c9a2e", yesFlag(), deploy, changeEnvFileFlag()),
+		borrow("snapshots", "List the backups", "appctl snapshots db", buildOnFlag()),
+		borrow("restore", "Bring the application back from a backup", "appctl restore\nappctl restore db --snapshot 4f1c9a2e", yesFlag(), deploy, buildOnFlag(), changeEnvFileFlag()),
 		{
 			Name: "leftovers", Usage: "List the data that no service uses any more, on all nodes", Description: "appctl leftovers --all\nappctl leftovers -p shop --delete",
 			Flags: []ucli.Flag{

@@ -56,7 +56,7 @@ func addContexts(c *cli.Call, parent string, commands []*ucli.Command) {
 			continue
 		}
 		command.Flags = slices.Insert(slices.Clone(command.Flags), at, contextFlag())
-		if slices.Contains([]string{"group set", "group diff", "apply"}, verb) {
+		if slices.Contains([]string{"group set", "group diff", "group restore", "group snapshots", "apply"}, verb) {
 			command.Flags = slices.Insert(command.Flags, at, buildOnFlag())
 		}
 		command.Action = func(ctx *ucli.Context) error {
