@@ -332,6 +332,10 @@ services: {web: {image: 127.0.0.1:5000/app:1, command: sleep 9999}}`)
 	first.refuses("cd shop; appctl restore -y --to n1", "--deploy takes those of your Compose file")
 	first.says("cd shop; appctl restore -y --to n1 --deploy; appctl exec db cat /rows/order; appctl move -p blog --to n1", "paid")
 	first.runs("blog-web-1 shop-db-1")
+
+	first.says("cd shop; appctl deploy -p staging; appctl exec -p staging db sh -c 'echo test >/rows/order'; appctl backup -p staging")
+	all := first.snapshots("db")
+	first.says("appctl restore -p shop --dry-run --snapshot "+all[len(all)-1].ID+" 2>&1", `another service or application ("staging")`)
 }
 
 func TestADryRunOffersTheRestore(t *testing.T) {

@@ -60,6 +60,9 @@ func (r *restoration) chooseSnapshots(ctx context.Context) (sources []source, er
 			return nil, fmt.Errorf("cannot restore service %s, so nothing has changed: %w", name, err)
 		}
 		r.sayf("service %s gets the data of %s", name, describeSnapshot(from.Snapshot))
+		if from.Group != r.group || !slices.Contains(from.Tags, name) {
+			r.warn(r.group, []string{fmt.Sprintf("that snapshot is not of %s/%s, but of another service or application (%q); 'nodectl group snapshots %[1]s' shows whose", r.group, name, from.Group)})
+		}
 		passed := slices.DeleteFunc(owner.Complete(lists[name]), func(s transfer.Snapshot) bool { return !s.HasPassed() })
 		if from.Trial() != "" && !from.HasPassed() && len(passed) > 0 { // a corrected command may load it all the same
 			r.sayf("if that fails, --snapshot takes the last one that has passed: %s", describeSnapshot(passed[len(passed)-1]))

@@ -146,7 +146,7 @@ func (o Owner) Choose(all []Snapshot, id string) (Snapshot, error) {
 		found = o.Complete(all)
 	}
 	if len(found) == 0 {
-		return Snapshot{}, fmt.Errorf("the repository has no snapshot %s; 'nodectl group snapshots' lists those that --snapshot takes", cmp.Or(id, "of "+o.Group+"/"+o.Service+" that is complete"))
+		return Snapshot{}, fmt.Errorf("the repository has no snapshot %s; 'nodectl group snapshots' lists those that --snapshot takes", cmp.Or(id, "that is complete and has the names "+o.Group+"/"+o.Service))
 	}
 	latest, baseline := found[len(found)-1], o.Baseline(all)
 	switch {
