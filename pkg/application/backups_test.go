@@ -183,6 +183,9 @@ services:
 	require.Subset(t, n.snapshots("db"), good)
 	n.await("backup shop/db: the data has shrunk", "nodectl nodes")
 	n.refuses(restore, "had suddenly shrunk", "--snapshot "+good[1].ID[:8])
+	require.NotContains(t, n.says(restore+"--snapshot "+good[1].ID+"; nodectl group status shop"), "shrunk")
+	n.inside("db", "mv /data/photo /tmp")
+	n.says(backUp+"2>&1", "has shrunk")
 	require.NotContains(t, n.says(backUp+"--accept-size; nodectl group status shop"), "shrunk")
 
 	n.says(deploy("always"))

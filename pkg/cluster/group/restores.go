@@ -12,6 +12,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/group/internal/rewind"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/runs"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
 )
 
@@ -255,7 +256,22 @@ func (r *restoration) carryOut(ctx context.Context) error {
 	if slices.ContainsFunc(r.staged, r.isOf050) { // which completes the revision, with or without its data
 		return errors.New("the restore was interrupted")
 	}
+	r.endShrinkage(ctx)
 	return nil
+}
+
+// endShrinkage ends the problem that has asked for a restore. The next backup compares the sizes again.
+func (r *restoration) endShrinkage(ctx context.Context) {
+	for _, e := range r.plan.entries(r.Services) {
+		task := runs.Task{Group: r.group, Service: e.Name}
+		last, err := task.Read(ctx, r.Store)
+		if err == nil && last.AfterRestore().Warning != last.Warning {
+			err = task.Update(ctx, r.Store, e.Home.Node, runs.Record.AfterRestore)
+		}
+		if err != nil {
+			r.warn(r.group, []string{fmt.Sprintf("service %s is restored, but a problem about its backups may stay until the next one: %v", e.Name, err)})
+		}
+	}
 }
 
 // reload fails if the group has got a revision after the restore's.

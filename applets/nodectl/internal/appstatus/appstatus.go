@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/cluster/group"
+	"github.com/corebox-os/corebox/pkg/cluster/overview"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 	"github.com/corebox-os/corebox/pkg/size"
 )
@@ -166,7 +167,7 @@ func (a Application) backupOf(d Data) string {
 	}
 	for _, s := range a.Services {
 		if slices.Contains(d.Services, s.Name) && s.Schedule.Kind == "backup" && !slices.Contains(s.Schedule.Unsaved, d.Name) {
-			return s.describeBackup(d)
+			return overview.Reword(s.describeBackup(d), a.Name)
 		}
 	}
 	return "none"

@@ -177,7 +177,7 @@ func (b *backup) upload(ctx context.Context, request transfer.Backup) error {
 	series := transfer.ByTag + request.By
 	if baseline := b.owner.Baseline(b.earlier); b.hasShrunkFrom(baseline) && !request.AcceptsSize {
 		series = transfer.StateTag + transfer.Shrunk
-		const format = "the data has shrunk to less than half of %s, so the earlier snapshots all stay; bring it back with 'nodectl group restore %s --snapshot %.8s', or agree with 'nodectl group backup %[2]s %[4]s --accept-size'"
+		const format = runs.Shrinkage + " to less than half of %s, so the earlier snapshots all stay; bring it back with 'nodectl group restore %s --snapshot %.8s', or agree with 'nodectl group backup %[2]s %[4]s --accept-size'"
 		b.saved.Warning = fmt.Sprintf(format, size.Human(uint64(baseline.Bytes())), b.local.Group, baseline.ID, b.service.Name)
 	}
 	tags := []string{

@@ -53,6 +53,17 @@ type Saved struct {
 	Data []uint32 `json:"data,omitempty"`
 }
 
+// Shrinkage begins the Warning about data that has shrunk.
+const Shrinkage = "the data has shrunk"
+
+// AfterRestore returns the record without that warning, whose advice would now replace newer data.
+func (r Record) AfterRestore() Record {
+	if strings.HasPrefix(r.Warning, Shrinkage) {
+		r.Warning = ""
+	}
+	return r
+}
+
 // DataID stands for an item of project.Service.Data in a repository. Either name may have the value of a variable.
 func DataID(name, repository string) uint32 {
 	withoutLogin := repository[strings.LastIndex(repository, "@")+1:]
