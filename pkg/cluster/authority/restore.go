@@ -228,6 +228,8 @@ func (a Authority) succeed(s *snapshot, c *change, n, heir registry.Node) {
 		}
 		n.Replica, n.Lost = false, true
 		put(c, layout.Nodes+n.Name, n)
+		// The store has renewed every lease, so a dead node would show as healthy. A live one reports the new trust, and so registers again.
+		c.delete(layout.Live + n.Name)
 	}
 }
 

@@ -215,8 +215,10 @@ func TestTakeOver(t *testing.T) {
 			heir.request.Address, heir.request.Member, heir.request.Replica = address(1), true, true
 			f.members.list = f.members.list[:1]
 			record := registry.Node{Name: "n5", Address: address(1), ID: heir.id(), Replica: true}
+			get(f.Store.Put(f.ctx, layout.Live+"n2", "{}"))
 			for range 2 {
 				g := get(f.TakeOver(f.ctx, record, f.testimony()))
+				f.check(get(f.Store.Get(f.ctx, layout.Live+"n2")).Count == 0, "a lost replica is still live")
 				f.check(len(g.Settings.Replicas) == 1 && slices.Equal(g.Settings.LostReplicas(), []string{"n2", "n3"}), "%+v", g.Settings)
 			}
 			f.refused(f.ask(f.newMember(), t), Denied, "older than a restore")
