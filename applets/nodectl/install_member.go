@@ -30,6 +30,9 @@ func (v installVerb) checkMember(node takeover.Login, settings map[string]string
 	if err := json.Unmarshal([]byte(settings["state"]), &state); err != nil {
 		return false, fmt.Errorf("cannot read which cluster it is in: %w", err)
 	}
+	if state.Expelled != "" {
+		return false, fmt.Errorf("%s; run 'sudo nodectl leave' on it, and repeat this command", state.Expelled)
+	}
 	store, err := contexts.UserStore()
 	if err != nil {
 		return false, err

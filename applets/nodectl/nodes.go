@@ -219,10 +219,28 @@ func (c clusterVerbs) remove(ctx *ucli.Context) error {
 		if err := a.Avoid(call, name); err != nil {
 			return err
 		}
+		groups, _ := group.List(call, a.Store) // no warning may hold up the removal of a lost node
 		n, err := a.Remove(call, name)
-		if err == nil && n.Replica {
+		if err == nil {
+			c.warnOfData(groups, name)
+		}
+		if err == nil && (n.Replica || n.Lost) {
 			_, err = fmt.Fprintf(c.Err, "%s held the CA's key; unless its disk is destroyed or trusted, run 'sudo nodectl ca rotate --retire'\n", name)
 		}
 		return err
 	})
+}
+
+// warnOfData names the applications whose data has left the cluster with a node.
+func (c clusterVerbs) warnOfData(groups []rollout.Status, node string) {
+	const format = "warning: %s has the data of %s; if it still works, run 'sudo nodectl leave' there and add it again under the same name; " +
+		"if it is lost, run 'appctl restore -p %[2]s --to NODE'"
+	for _, g := range groups {
+		for _, s := range g.Goal().Services {
+			if s.Home.Node == node && !s.Once {
+				c.note(format, node, g.Name)
+				break
+			}
+		}
+	}
 }

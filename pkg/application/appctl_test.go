@@ -309,6 +309,21 @@ services: {web: {image: 127.0.0.1:5000/app:1, command: "sh -c 'echo hello; exec 
 	first.runs("blog-web-1 shop-db-1 shop-web-1")
 }
 
+func TestANodeThatWasRemovedByMistakeReturnsWithItsData(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, "role=any")
+	first, second := l.first, l.join("--watcher")
+	first.WriteFile("/shop/compose.yaml", `
+x-corebox: {settle: 0s}
+services: {db: {image: 127.0.0.1:5000/app:1, `+politely+`, volumes: [/rows]}}`)
+	first.says("cd shop; appctl deploy --node n2; appctl exec db sh -c 'echo paid >/rows/order'")
+	first.says("nodectl remove n2 2>&1", "n2 has the data of shop", "'sudo nodectl leave'")
+	second.await("expelled", "nodectl cluster 2>&1")
+	second.says("nodectl leave; nodectl join " + first.MustRun("nodectl", "ticket", "--watcher"))
+	first.await("shop: running", "appctl -p shop status")
+	first.says("appctl -p shop exec db cat /rows/order", "paid")
+}
+
 func TestALostNodeIsRemovedBeforeItsRestore(t *testing.T) {
 	t.Parallel()
 	v := newVault(t)

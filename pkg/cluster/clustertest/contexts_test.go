@@ -159,6 +159,8 @@ func TestInstallOnAMember(t *testing.T) {
 	refuses("", "another cluster")
 	both(w.Node, "nodectl context use default")
 	refuses("--name staging", "of the context n1")
+	both(w.Node, `sed -i 's/^state={/&"expelled": "it was removed",/' facts`)
+	refuses("", "it was removed; run 'sudo nodectl leave'")
 	require.Equal(t, 1, strings.Count(both(n, "nodectl credentials --list"), "operator"))
 }
 
