@@ -150,8 +150,12 @@ func (a *appVerbs) leftovers(ctx *ucli.Context) error {
 		return err
 	}
 	found = slices.DeleteFunc(found, func(d appstatus.Data) bool { return whyKept(ctx, d) != "" })
-	if ends.err() != nil || !ctx.Bool("delete") || len(found) == 0 {
+	if ends.err() != nil || !ctx.Bool("delete") {
 		return ends.err()
+	}
+	if len(found) == 0 {
+		a.say("nothing to delete")
+		return nil
 	}
 	if err := a.agree(ctx, "deletes that data for good"); err != nil {
 		return err

@@ -149,7 +149,11 @@ func connectSession(ctx *ucli.Context, name, service string) (node string, conn 
 	if ctx.IsSet("node") {
 		return "", nil, fmt.Errorf("%s does not run %s/%s; see 'nodectl group status %[2]s'", ctx.String("node"), name, service)
 	}
-	return "", nil, fmt.Errorf("no node runs %s/%s, of those that are up; see 'nodectl group status %[1]s', or name one with --node", name, service)
+	advice := "or name one with --node"
+	if ctx.Command.Name == "exec" {
+		advice = "and if its container keeps exiting, use 'run' instead of 'exec'"
+	}
+	return "", nil, fmt.Errorf("no node runs %s/%s, of those that are up; see 'nodectl group status %[1]s', %[3]s", name, service, advice)
 }
 
 // sessionAccess spares other roles a refusal from every node. It is the nodes that decide.

@@ -5,6 +5,7 @@ package nodectl
 import (
 	"cmp"
 	"context"
+	"errors"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -91,7 +92,7 @@ func (c clusterVerbs) recover(ctx *ucli.Context) error {
 		return err
 	}
 	if !ctx.Bool("yes") && !c.Ask("writes that only other replicas have will be lost; make this node the only replica") {
-		return cli.Exit(1)
+		return errors.New("nothing was changed; --yes agrees without a question")
 	}
 	return c.takeOver(ctx, func(ctx context.Context, h join.Host, o join.Options) error { return h.Recover(ctx, o.Subnet) })
 }

@@ -51,7 +51,7 @@ func TestExecAndRun(t *testing.T) {
 	}
 	w.says("nodectl run shop/tool; nodectl run --entrypoint '' shop/tool sh -c 'echo two'", "one two")
 	w.says("nodectl run shop/tool -- -n /version", "1 one")
-	w.refuses("nodectl exec shop/tool", "no node runs shop/tool", "exit status 125")
+	w.refuses("nodectl exec shop/tool", "no node runs shop/tool", "use 'run'", "exit status 125")
 	w.refuses("nodectl run shop/web", "must not run twice")
 	w.refuses("nodectl exec web", "GROUP/SERVICE", "exit status 2")
 	w.refuses("nodectl exec shop/web --node n1", "options come before")
