@@ -2,7 +2,6 @@ package transfer
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -153,7 +152,8 @@ func (o Owner) Choose(all []Snapshot, id string) (Snapshot, error) {
 	case len(found) > 1 && id != "":
 		return latest, fmt.Errorf("several snapshots begin with %s", id)
 	case slices.ContainsFunc(found, func(s Snapshot) bool { return s.Tag(ClusterTag) != latest.Tag(ClusterTag) }):
-		return latest, errors.New("several other clusters have snapshots in the repository; choose one of 'nodectl group snapshots' with --snapshot")
+		return latest, fmt.Errorf("several other clusters have snapshots in the repository, as after a rehearsal or a recovery of the store; "+
+			"choose one of 'nodectl group snapshots' with --snapshot; the latest is %.8s", latest.ID)
 	case id == "" && latest.Tag(StateTag) == Shrunk && baseline.ID != "":
 		return latest, fmt.Errorf("the data had suddenly shrunk before its latest snapshot; restore the last one before that with --snapshot %.8s, or the latest with --snapshot %.8s", baseline.ID, latest.ID)
 	}

@@ -25,6 +25,7 @@ func TestWhichSnapshotARestoreTakes(t *testing.T) {
 		{count: 6, id: "d1", cluster: "live", want: "d1"},
 		{count: 3, cluster: "new", want: "a2"},
 		{count: 4, cluster: "new", failure: "several other clusters"},
+		{count: 4, cluster: "new", failure: "the latest is b1"},
 		{count: 4, id: "a3", cluster: "new", want: "a3"},
 		{count: 4, id: "b", cluster: "live", want: "b1"},
 		{count: 4, id: "a", cluster: "live", failure: "several snapshots"},
