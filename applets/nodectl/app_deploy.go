@@ -24,7 +24,7 @@ import (
 )
 
 func yesFlag() ucli.Flag {
-	return &ucli.BoolFlag{Name: "yes", Aliases: []string{"y"}, Usage: "do not ask; a script needs it for a removal, or for what cannot be undone"}
+	return &ucli.BoolFlag{Name: "yes", Aliases: []string{"y"}, Usage: "do not ask; a script needs it for a step that takes something away or cannot be undone"}
 }
 
 // changeEnvFileFlag is apart from --yes, which every scripted deploy with a migration has.

@@ -215,7 +215,7 @@ func (v installVerb) explainUpdates(settings map[string]string) {
 	case settings["REPOSITORY"] == "" && settings["publisher"] != "":
 		v.say("updates: none until you put your publisher's REPOSITORY into its /etc/corebox/update.conf")
 	case settings["REPOSITORY"] == "":
-		v.say("updates: only when you run 'make upgrade' in your clone, or 'nodectl upgrade'; have a daily timer do that")
+		v.say("updates: only when you run 'make upgrade' in your clone; have a daily timer do that")
 	case settings["UPDATES"] == "off":
 		v.say("updates: only when you run 'sudo updatectl apply' on the node")
 	default:
