@@ -185,7 +185,7 @@ disk: build check-pins ## the development image: build/corebox.raw alone, which 
 release: needs-image needs-release build check-pins ## images, packages, SBOM, checksums and an update repository in build/release, for both architectures or for ARCH=
 	@scripts/release/make '$(VERSION)' $(if $(filter command line,$(origin ARCH)),$(TARGET))
 
-clients: needs-release ## nodectl and kvctl for macOS and Windows, in build/clients; CLIENTS=darwin-arm64 selects some, also for release and publish
+clients: needs-release ## appctl, nodectl and kvctl for macOS and Windows, in build/clients; CLIENTS=darwin-arm64 selects some, also for release and publish
 	@scripts/install-needs go
 	@scripts/release/clients build/clients '$(VERSION)'
 
