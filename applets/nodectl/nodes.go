@@ -203,10 +203,17 @@ func (c clusterVerbs) label(ctx *ucli.Context) error {
 		return cli.Usagef("%w", err)
 	}
 	return asOperator(ctx, func(call context.Context, a authority.Authority) error {
-		_, err := registry.Change(call, a.Store, ctx.Args().First(), func(n *registry.Node) error {
+		groups, unreadable := group.Open(call, a.Store, nil) // only for the warnings
+		n, err := registry.Change(call, a.Store, ctx.Args().First(), func(n *registry.Node) error {
 			return n.Grant(set, unset)
 		})
-		return err
+		if err != nil || unreadable != nil {
+			return err
+		}
+		for _, warning := range groups.FilesLeftOn(call, n) {
+			c.note("warning: %s", warning)
+		}
+		return nil
 	})
 }
 
