@@ -35,7 +35,7 @@ func (c configVerbs) encryptionCommands() []*ucli.Command {
 			Action: c.onNode(0, func(*ucli.Context, *provision.Node) error { return encryption.ShowRecoveryKey(c.printKey) }),
 		}, {
 			Name: "rotate-keys", Usage: "Replace the recovery key and the key that the TPM and the cluster hold, and print the new recovery key", Description: "sudo nodectl state rotate-keys",
-			Action: c.onNode(0, func(*ucli.Context, *provision.Node) error { return encryption.RotateKeys(c.printKey) }),
+			Action: c.onNode(0, c.rotateKeys),
 		}, {
 			Name: "reseal", Usage: "Seal the key to the TPM's present state; a locked node reads the recovery key, and reboots",
 			Description: "sudo nodectl state reseal\nsudo nodectl state reseal --add-policy-key policy.pub",
@@ -54,6 +54,14 @@ func (c configVerbs) encryptionCommands() []*ucli.Command {
 		{Name: "sync", Hidden: true, Action: c.onNode(0, syncState)},  // for corebox-state-sync.service
 		{Name: "appeal", Hidden: true, Action: c.onNode(0, c.appeal)}, // for corebox-unlock.service
 	}
+}
+
+func (c configVerbs) rotateKeys(_ *ucli.Context, n *provision.Node) error {
+	if err := encryption.RotateKeys(c.printKey); err != nil {
+		return err
+	}
+	n.WarnOfDetachedDisk()
+	return nil
 }
 
 // openStateCommand is for init.

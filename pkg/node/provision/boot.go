@@ -311,6 +311,7 @@ func (n *Node) Reset() error {
 	if err := mirror.Node(n.Root).Status().CheckReachesAll(); err != nil {
 		return fmt.Errorf("cannot reset: %w", err)
 	}
+	n.WarnOfDetachedDisk()
 	if n.exists(handover.PartitionLink) {
 		return n.resetEncrypted()
 	}

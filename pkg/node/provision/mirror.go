@@ -147,3 +147,10 @@ func StartMirror(ctx context.Context, root, bootDisk string, wait, catchUp bool)
 	}
 	return "", nil
 }
+
+// WarnOfDetachedDisk is for a command that destroys data or keys, which it does only on the attached disks.
+func (n *Node) WarnOfDetachedDisk() {
+	if mirror.Node(n.Root).LacksHalf() {
+		n.logf("warning: a disk of the mirror is detached, and keeps its data and its old keys; erase or destroy it")
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -138,6 +139,21 @@ func TestMirrorIsRefusedWhereItWouldErase(t *testing.T) {
 	n.must(n.boot(butane + withAdmin))
 	if err := n.apply(text, 0); err == nil || !strings.Contains(n.log.String(), "only a first boot mirrors it") {
 		t.Errorf("%v\n%s", err, &n.log)
+	}
+}
+
+func TestResetWarnsOfADetachedDisk(t *testing.T) {
+	for members, warns := range map[string]bool{"": false, "sda6": true, "sda6 sdb6": false} {
+		n := newNode(t)
+		for member := range strings.FieldsSeq(members) {
+			n.must(os.MkdirAll(n.path(mirror.Dir), 0o755))
+			n.write("/sys/block/md0/md/dev-"+member+"/state", "in_sync")
+			n.write("/sys/class/block/"+member+"/dev", "")
+		}
+		n.must(n.Reset())
+		if strings.Contains(n.log.String(), "is detached, and keeps its data") != warns {
+			t.Errorf("with the members %q: %q", members, &n.log)
+		}
 	}
 }
 

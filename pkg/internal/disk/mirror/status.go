@@ -208,6 +208,9 @@ func (s Status) Problem() error {
 	return errors.New("the mirror of the boot disk is degraded: " + strings.Join(problems, "; "))
 }
 
+// LacksHalf reports whether the node has a mirror, and one of its disks is detached.
+func (n Node) LacksHalf() bool { return n.Active() && len(n.Status().Disks) < 2 }
+
 // CheckReachesAll refuses to destroy data or keys while a disk with an old copy of them is attached.
 func (s Status) CheckReachesAll() error {
 	for _, d := range s.Disks {
