@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
+	"unicode/utf8"
 )
 
 // A client is the user's side of a session.
@@ -12,6 +14,11 @@ type client struct{ wire wire }
 
 // start has the node run a command. The caller closes conn.
 func start(conn io.ReadWriter, r Request) (*client, error) {
+	for _, word := range slices.Concat(r.Entrypoint, r.Command, r.Env, []string{r.User, r.Dir}) {
+		if !utf8.ValidString(word) { // JSON would replace those bytes, and another command would run
+			return nil, errors.New("cannot pass an argument or a variable that is not valid UTF-8; send such data through the standard input")
+		}
+	}
 	c := &client{wire{conn: conn}}
 	return c, sendJSON(&c.wire, request, r)
 }

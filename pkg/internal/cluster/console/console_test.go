@@ -64,6 +64,18 @@ func TestAnInputThatFailsHasNoEnd(t *testing.T) {
 	require.NotEmpty(t, (<-outcome).Error, "cat has seen the end of its input")
 }
 
+func TestNoCommandIsAlteredOnItsWay(t *testing.T) {
+	const latin1 = "caf\xe9"
+	for _, r := range []Request{{Command: []string{"rm", latin1}}, {Entrypoint: []string{latin1}}, {Env: []string{"A=" + latin1}}, {User: latin1}, {Dir: latin1}} {
+		var sent bytes.Buffer
+		_, err := start(&sent, r)
+		require.ErrorContains(t, err, "not valid UTF-8")
+		require.Zero(t, sent.Len())
+	}
+	_, err := start(new(bytes.Buffer), Request{Command: []string{"rm", "café"}})
+	require.NoError(t, err)
+}
+
 func TestNothingStartsWithoutARequest(t *testing.T) {
 	for _, sent := range []string{"", "i\x00\x00\x00\x02{}", "q\x00\x00\x00\x01{", "q\x00\x00\x00\x09{}", "q\xff\xff\xff\xff"} {
 		conn, outcome := serve(t, nil)
