@@ -174,6 +174,9 @@ func (m mirrored) firstBoot() {
 	m.becomesWhole()
 	expectAll(m.t, m.run("df -m /var"), ` [89]\d\d +\d+ +\d+ +\d+% /var`)
 	m.refuses("sudo nodectl mirror add --erase --confirm vdc /dev/vdc", "has two disks already")
+	m.run("systemctl is-active corebox-mirror-check.timer && sudo systemctl start corebox-mirror-check")
+	m.eventually("cd /sys/block/md0/md && echo $(cat last_sync_action sync_action)", "check idle")
+	m.becomesWhole()
 }
 
 func (m mirrored) loseFirst() {
