@@ -152,6 +152,9 @@ func (x *exchange) ask(ctx context.Context, q *question) error {
 		if r, ok := x.conn.(*recorder); ok && r.isNotHTTP() {
 			return failf(1, "Received HTTP/0.9 when not allowed")
 		}
+		if isBadHeader(err) {
+			return failf(8, "Weird server reply: %s", plain(err))
+		}
 		return err
 	}
 	x.tool.jar.update(q.url, x.response)

@@ -7,8 +7,10 @@ import (
 	"errors"
 	"io"
 	"net"
+	"net/textproto"
 	"os"
 	"regexp"
+	"strings"
 	"syscall"
 	"time"
 )
@@ -47,6 +49,11 @@ func (r *recorder) isNotHTTP() bool {
 	defer r.mu.Unlock()
 	line := string(r.received) + example[min(len(r.received), len(example)):]
 	return !regexp.MustCompile(`^HTTP/\d\.\d +\d{3}\s`).MatchString(line)
+}
+
+// isBadHeader reports whether a response has a header that cannot be parsed. net/http has no type for a bad length.
+func isBadHeader(err error) bool {
+	return errors.As(err, new(textproto.ProtocolError)) || strings.Contains(err.Error(), "bad Content-Length")
 }
 
 // classify finds curl's number for an error.

@@ -17,7 +17,9 @@ func TestAResponseThatIsNotHTTP(t *testing.T) {
 		"+OK":                   "(1)",
 		"HTTP/1.1 fine\r\n\r\n": "(1)",
 		"":                      "(52)",
-		"HTTP/1.1 200 OK\r\nmalformed HTTP\r\n\r\n": "(56)",
+		"HTTP/1.1 200 OK\r\nmalformed HTTP\r\n\r\n":    "(8)",
+		"HTTP/1.1 200 OK\r\nContent-Length: x\r\n\r\n": "(8)",
+		"HTTP/1.1 200 OK\r\nA: \x00\r\n\r\n":           "(8)",
 	} {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			conn, _, err := http.NewResponseController(w).Hijack()
