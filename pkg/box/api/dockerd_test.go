@@ -150,6 +150,11 @@ func TestPlatformParameters(t *testing.T) {
 	c.expect("DELETE /images/busybox?force=1&platforms="+other, "", 404, "linux/s390x")
 	c.expect("POST /images/create?fromSrc=-&repo=foreign&platform=linux/s390x", string(imagetest.Layer(t, map[string]string{"a": "b"})), 200)
 	c.expect("GET /images/foreign/json?platform="+other, "", 200, `"Architecture":"s390x"`)
+
+	saved := httptest.NewRecorder()
+	c.handler.ServeHTTP(saved, httptest.NewRequest("GET", "/images/get?names=foreign&names=busybox", nil))
+	c.expect("POST /images/load?platform="+other, saved.Body.String(), 200, "Loaded image: foreign", "!busybox")
+	c.expect("POST /images/load?platform="+other+"&platform="+other, saved.Body.String(), 400, "several platforms")
 }
 
 func TestRemovingADigestKeepsTheTag(t *testing.T) {

@@ -314,11 +314,12 @@ func (a *API) loadImages(w http.ResponseWriter, r *http.Request) error {
 	if err := a.allowFile(); err != nil {
 		return err
 	}
-	if own := image.Platform(); checkPlatforms(r, "", &own) != nil {
-		return invalid("cannot select a platform other than %s from an archive: load it without --platform", own)
+	only, err := foreignPlatform(r)
+	if err != nil {
+		return err
 	}
 	p := newProgress(w)
-	images, err := bundle.Load(r.Context(), a.Engine.Images, r.Body)
+	images, err := bundle.LoadFor(r.Context(), a.Engine.Images, r.Body, only)
 	named := map[string]bool{} // an archive may have an image twice
 	for _, i := range images {
 		a.tellImage(events.ActionLoad, i)

@@ -60,3 +60,21 @@ func checkPlatforms(r *http.Request, what string, has *v1.Platform) error {
 	}
 	return errdefs.ErrNotFound.WithMessage(fmt.Sprintf("%s is not available for the specified platform (%s)", what, wanted[0]))
 }
+
+// foreignPlatform returns the platform that a request names, or nil if it names none or the host's.
+func foreignPlatform(r *http.Request) (*v1.Platform, error) {
+	own := image.Platform()
+	err := checkPlatforms(r, "", &own)
+	if !errdefs.IsNotFound(err) {
+		return nil, err
+	}
+	texts := r.URL.Query()["platform"]
+	if len(texts) != 1 {
+		return nil, invalid("cannot load several platforms, because a name has only one image")
+	}
+	var p v1.Platform
+	if err := json.Unmarshal([]byte(texts[0]), &p); err != nil {
+		return nil, invalid("invalid platform %q: %v", texts[0], err)
+	}
+	return &p, nil
+}

@@ -20,13 +20,40 @@ type candidate struct {
 	manifest v1.Hash
 }
 
-// beaten reports whether an image of the same name suits the host better.
-func (c candidate) beaten(all []candidate) bool {
-	host := image.Match(image.Platform())
+func (l *loader) platform() v1.Platform {
+	if l.only != nil {
+		return *l.only
+	}
+	return image.Platform()
+}
+
+// beaten reports whether an image of the same name suits a platform better.
+func (c candidate) beaten(all []candidate, wanted v1.Platform) bool {
+	host := image.Match(wanted)
 	return slices.ContainsFunc(all, func(other candidate) bool {
 		related := c.name != "" || c.platform != nil // unnamed images without platforms are unrelated
 		return other.name == c.name && related && host.Prefers(other.platform, c.platform)
 	})
+}
+
+// savedForPlatform leaves out the images that do not suit the platform that was asked for.
+func (l *loader) savedForPlatform(list []saved) (kept []saved, err error) {
+	if l.only == nil {
+		return list, nil
+	}
+	if len(list) > maxCandidates {
+		return nil, errTooMany
+	}
+	for _, entry := range list {
+		var config v1.Platform
+		if err := l.json(entry.Config, &config); err != nil {
+			return nil, err
+		}
+		if image.Match(*l.only).Accepts(&config) {
+			kept = append(kept, entry)
+		}
+	}
+	return kept, nil
 }
 
 // savedCandidates returns a candidate for each name in the manifest.json of `docker save`.

@@ -59,5 +59,15 @@ func TestArchiveOfSeveralPlatforms(t *testing.T) {
 		if p := got[0].Config.Platform().String(); p != "linux/"+runtime.GOARCH || !slices.Equal(got[0].Names, []string{"app:1"}) {
 			t.Errorf("%s: %q is for %s", form, got[0].Names, p)
 		}
+		for architecture, count := range map[string]int{"s390x": 1, "riscv64": 0} {
+			only := &v1.Platform{OS: "linux", Architecture: architecture}
+			got, err := LoadFor(t.Context(), imagetest.Store(t), bytes.NewReader(imagetest.Layer(t, f)), only)
+			if len(got) != count || (err == nil) != (count == 1) {
+				t.Fatalf("%s for %s: %d images, %v", form, only, len(got), err)
+			}
+			if count == 1 && got[0].Config.Architecture != architecture {
+				t.Errorf("%s for %s: got %s", form, only, got[0].Config.Platform())
+			}
+		}
 	}
 }

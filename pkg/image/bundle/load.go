@@ -27,14 +27,21 @@ type loader struct {
 	files  map[string]v1.Descriptor
 	links  map[string]string
 	system system
+	// only is the platform that was asked for. Without one, the host's is preferred.
+	only *v1.Platform
 }
 
 // Load adds the images of an archive, compressed or not, that `docker save` or a tool for
 // OCI layouts wrote, and returns them with the names that it gives them. An image for LXC or Incus is taken as well, as the one
 // file that it is or, packed into an archive, as two.
 func Load(ctx context.Context, store *image.Store, r io.Reader) (images []*image.Image, err error) {
+	return LoadFor(ctx, store, r, nil)
+}
+
+// LoadFor is Load for only the images of one platform, unless that is nil.
+func LoadFor(ctx context.Context, store *image.Store, r io.Reader, only *v1.Platform) (images []*image.Image, err error) {
 	defer store.Attempt()(&err)
-	l := &loader{store, map[string]v1.Descriptor{}, map[string]string{}, system{store: store, templates: map[string]string{}, named: map[string]string{}}}
+	l := &loader{store, map[string]v1.Descriptor{}, map[string]string{}, system{store: store, templates: map[string]string{}, named: map[string]string{}}, only}
 	err = l.read(r)
 	if err == nil && !l.has(manifestFile) && !l.has("index.json") && l.system.root == nil {
 		store.Untidy() // no image consists of these files
@@ -51,11 +58,15 @@ func Load(ctx context.Context, store *image.Store, r io.Reader) (images []*image
 		return []*image.Image{made}, nil
 	}
 	if l.has(manifestFile) {
-		return l.docker(ctx)
+		images, err = l.docker(ctx)
+		if err == nil && len(images) == 0 && only != nil {
+			err = fmt.Errorf("cannot load the archive: it has no image for %s", only)
+		}
+		return images, err
 	}
 	if l.has("index.json") {
 		if images, err = l.layout(ctx); err == nil && len(images) == 0 {
-			err = fmt.Errorf("cannot load the archive: it has no image for %s; save one with --platform", image.Platform())
+			err = fmt.Errorf("cannot load the archive: it has no image for %s; save one with --platform", l.platform())
 		}
 		return images, err
 	}
@@ -136,6 +147,10 @@ func (l *loader) docker(ctx context.Context) (images []*image.Image, err error) 
 	if err := l.json(manifestFile, &list); err != nil {
 		return nil, err
 	}
+	list, err = l.savedForPlatform(list)
+	if err != nil {
+		return nil, err
+	}
 	candidates, err := l.savedCandidates(list)
 	if err != nil {
 		return nil, err
@@ -144,7 +159,7 @@ func (l *loader) docker(ctx context.Context) (images []*image.Image, err error) 
 	for _, entry := range list {
 		var tags []string // of those that several platforms share, the host's gets them
 		for _, c := range candidates[next : next+len(entry.RepoTags)] {
-			if !c.beaten(candidates) {
+			if !c.beaten(candidates, l.platform()) {
 				tags = append(tags, c.name)
 			}
 		}
@@ -210,7 +225,7 @@ func (l *loader) layout(ctx context.Context) (images []*image.Image, err error) 
 		return nil, err
 	}
 	for _, c := range candidates {
-		if c.beaten(candidates) {
+		if c.beaten(candidates, l.platform()) {
 			continue
 		}
 		var tags []string
@@ -238,7 +253,7 @@ func (l *loader) index(file, inherited string, seen map[candidate]bool) (all []c
 	if err := l.json(file, &index); err != nil {
 		return nil, err
 	}
-	host := image.Match(image.Platform())
+	host := image.Match(l.platform())
 	for _, d := range index.Manifests {
 		part := blobPath(d.Digest)
 		if l.has(part) && l.files[part].Digest != d.Digest { // so none can hold itself
