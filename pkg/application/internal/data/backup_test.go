@@ -167,7 +167,7 @@ func TestAnUnknownAccessKeyIsNoMissingRepository(t *testing.T) {
 
 func TestALoadIntoAVolumeOnTheNetworkIsNoRestore(t *testing.T) {
 	dir := t.TempDir()
-	fsynctest.Write(t, dir, "data/rows=loaded logs/log=started")
+	fsynctest.Write(t, dir, "dump=rows data/rows=loaded logs/log=started")
 	remote := location{Mount: transfer.Mount{Target: "/data", Name: "the volume nfs", IsRemote: true}, place: spec.Place{Volume: "nfs"}}
 	logs := location{Mount: transfer.Mount{Target: "/logs"}}
 	i := instance{
@@ -177,8 +177,10 @@ func TestALoadIntoAVolumeOnTheNetworkIsNoRestore(t *testing.T) {
 	}
 	_, err := i.handOver(t.Context(), []location{remote, logs}, []string{"/logs"})
 	require.ErrorAs(t, err, new(gap))
+	require.ErrorAs(t, i.judge(t.Context(), []location{remote}, plenty, dir), new(hindrance), "its trial must not say restored")
 
 	require.NoError(t, os.Remove(dir+"/data/rows"))
+	require.NoError(t, i.judge(t.Context(), []location{remote}, plenty, dir))
 	filled, err := i.handOver(t.Context(), []location{remote, logs}, []string{"/logs"})
 	require.NoError(t, err)
 	require.Equal(t, i.arrivals, filled)

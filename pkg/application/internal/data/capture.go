@@ -41,6 +41,7 @@ type capture struct {
 	revision   int
 	point      string
 	data       []location
+	remote     []location // on a network file system, and saved only by a dump
 	dir        string // has all that was written for it
 	copies     []localCopy
 	mounts     []mount.Mount
@@ -94,6 +95,8 @@ func (b *backup) gather(ctx context.Context) error {
 		case len(b.Dump) == 0:
 			b.notef("%s is on a network file system, and is left out", l.Name)
 			b.saved.LeftOut = append(b.saved.LeftOut, l.Name)
+		default:
+			b.remote = append(b.remote, l)
 		}
 	}
 	b.point = newID()

@@ -235,14 +235,21 @@ func (r *repository) fetchDump(ctx context.Context, facts *state.Facts, s transf
 	return filled, err
 }
 
-// handOver stages what the load has written to. What only the image has filled, as with a key, is taken if the service has nothing there.
-func (i *instance) handOver(ctx context.Context, data []location, written []string) (filled []arrival, err error) {
+// unrestorable returns the volumes on a network file system to which the load has written.
+func (i *instance) unrestorable(data []location) (names []string) {
 	for _, l := range data {
 		hasStandIn := l.IsRemote && l.place.Volume != "" // an empty volume, which goes with the instance
-		if !hasStandIn || !observe.HasContent(i.sourceOf(l.Target), nil) {
-			continue
+		if hasStandIn && observe.HasContent(i.sourceOf(l.Target), nil) {
+			names = append(names, l.Name)
 		}
-		if err := i.unlessAccepted(gap(l.Name + " is on a network file system, so it does not get what the load has written there")); err != nil {
+	}
+	return names
+}
+
+// handOver stages what the load has written to. What only the image has filled, as with a key, is taken if the service has nothing there.
+func (i *instance) handOver(ctx context.Context, data []location, written []string) (filled []arrival, err error) {
+	for _, name := range i.unrestorable(data) {
+		if err := i.unlessAccepted(gap(name + " is on a network file system, so it does not get what the load has written there")); err != nil {
 			return nil, err
 		}
 	}

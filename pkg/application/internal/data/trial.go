@@ -182,7 +182,19 @@ func (b *backup) tryDump(ctx context.Context, dir string) error {
 	if err := loaded.restart(ctx); err != nil {
 		return err
 	}
-	return loaded.checkLoaded(ctx, loaded.dumpSize(ctx), dir)
+	return loaded.judge(ctx, b.remote, loaded.dumpSize(ctx), dir)
+}
+
+// judge counts a load as a restore only if a real one could put its result in place.
+func (i *instance) judge(ctx context.Context, remote []location, bytes int64, dir string) error {
+	stranded := i.unrestorable(remote)
+	if err := i.checkLoaded(ctx, bytes, dir); err != nil {
+		return err
+	}
+	if len(stranded) > 0 {
+		return hindrance(stranded[0] + " is on a network file system, and cannot be restored")
+	}
+	return nil
 }
 
 // tryFiles blames the snapshot only if the service works without any data. Otherwise it cannot start alone.
