@@ -72,6 +72,14 @@ func fromHistory(ctx *ucli.Context, c *group.Catalog) (group.Draft, error) {
 	if ctx.NArg() == 2 && (ctx.IsSet("to") || ctx.Set("to", ctx.Args().Get(1)) != nil) {
 		return group.Draft{}, cli.Usagef("name one revision by its number; 'appctl history' lists them")
 	}
+	d, err := earlierDraft(ctx, c)
+	if err != nil {
+		return d, err
+	}
+	return c.KeepNode(ctx.Context, d)
+}
+
+func earlierDraft(ctx *ucli.Context, c *group.Catalog) (group.Draft, error) {
 	if ctx.IsSet("to") {
 		return rollBack(ctx, c)
 	}

@@ -309,6 +309,23 @@ services: {web: {image: 127.0.0.1:5000/app:1, command: "sh -c 'echo hello; exec 
 	first.runs("blog-web-1 shop-db-1 shop-web-1")
 }
 
+func TestARollbackStaysOnTheNodeOfAMove(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, "role=any")
+	first, second := l.first, l.join("--watcher")
+	first.WriteFile("/shop/compose.yaml", `
+x-corebox: {settle: 0s}
+services:
+  db: {image: 127.0.0.1:5000/app:1, `+politely+`, volumes: ["rows:/rows"], environment: {VERSION: first}}
+  web: {image: 127.0.0.1:5000/app:1, command: sleep 9999}
+volumes: {rows: {}}`)
+	const show = "; appctl exec db sh -c 'echo $VERSION $(cat /rows/order)'"
+	first.says("cd shop; appctl deploy --node n1; sed -i s/first/second/ compose.yaml; appctl deploy; appctl move --to n2")
+	first.says("cd shop; appctl exec db sh -c 'echo paid >/rows/order'; appctl rollback -y"+show, "first paid")
+	first.says("cd shop; appctl rollback -y 2"+show, "second paid")
+	second.runs("shop-db-1 shop-web-1")
+}
+
 func TestANodeThatWasRemovedByMistakeReturnsWithItsData(t *testing.T) {
 	t.Parallel()
 	l := newLab(t, "role=any")
@@ -351,6 +368,25 @@ services: {web: {image: 127.0.0.1:5000/app:1, command: sleep 9999}}`)
 	first.says("cd shop; appctl deploy -p staging; appctl exec -p staging db sh -c 'echo test >/rows/order'; appctl backup -p staging")
 	all := first.snapshots("db")
 	first.says("appctl restore -p shop --dry-run --snapshot "+all[len(all)-1].ID+" 2>&1", `another service or application ("staging")`)
+}
+
+func TestALostNodeWithDataThatHasNoBackup(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, "role=any")
+	first, second := l.first, l.join("--watcher")
+	first.WriteFile("/shop/compose.yaml", `
+x-corebox: {settle: 0s}
+services: {db: {image: 127.0.0.1:5000/app:1, `+politely+`, volumes: ["rows:/rows"]}}
+volumes: {rows: {}}`)
+	first.says("cd shop; appctl deploy --node n2")
+	second.PowerOff()
+	first.await("is down with its node", "appctl -p shop status")
+	const wayOn = "appctl deploy -p shop --node n1 --empty-volumes db"
+	first.refuses("cd shop; appctl restore -y --to n1", "appctl deploy -p shop --node NODE --empty-volumes db")
+	first.refuses("cd shop; appctl move --to n1", wayOn)
+	first.refuses("cd shop; appctl deploy --node n1", "that node is down, and the service has no backup")
+	first.says("cd shop; " + wayOn + " --yes")
+	first.runs("shop-db-1")
 }
 
 func TestADryRunOffersTheRestore(t *testing.T) {

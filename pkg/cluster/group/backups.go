@@ -49,10 +49,27 @@ func (c *Catalog) planFor(ctx context.Context, d Draft, names []string) (p plan,
 			return p, nil, fmt.Errorf("group %s has no service %q with x-corebox.backup", d.Group, name)
 		}
 	}
+	if len(all) == 0 && slices.ContainsFunc(p.manifest.Services, func(e project.Entry) bool { return c.isLost(e.Home) }) {
+		return p, nil, fmt.Errorf("no service of group %s has x-corebox.backup, and a node with its data is down or gone; %s", d.Group, c.adviseOnLoss(p, "NODE"))
+	}
 	if len(all) == 0 {
 		return p, nil, fmt.Errorf("no service of group %s has x-corebox.backup", d.Group)
 	}
 	return p, slices.DeleteFunc(all, func(name string) bool { return len(names) > 0 && !slices.Contains(names, name) }), nil
+}
+
+// adviseOnLoss says how a project goes on when data without a backup is on a node that is down or gone.
+func (c *Catalog) adviseOnLoss(p plan, to string) string {
+	options := ""
+	for _, e := range p.manifest.Services {
+		if p.hasData(e.Name) && c.isLost(e.Home) {
+			options += " --empty-volumes " + e.Name
+		}
+	}
+	if p.draft.OnlyNode() == "" {
+		return "wait for that node or, to start without the data, change the constraints and deploy with" + options
+	}
+	return fmt.Sprintf("wait for that node or, to start without the data, run 'appctl deploy -p %s --node %s%s'", p.draft.Group, to, options)
 }
 
 func (p plan) withBackups() (names []string) {

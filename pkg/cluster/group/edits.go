@@ -104,7 +104,7 @@ func scale(s project.Service, replicas int) (project.Service, error) {
 	return s.WithScale(replicas), nil
 }
 
-// Undeploy is Rollback to the last completed revision before the last deploy. It passes over stops, starts and changes of scale.
+// Undeploy is Rollback to the last completed revision before the last deploy. It passes over stops, starts, moves and changes of scale.
 func (c *Catalog) Undeploy(ctx context.Context, group string) (Draft, error) {
 	history, state, err := c.History(group)
 	if err != nil {
@@ -116,14 +116,34 @@ func (c *Catalog) Undeploy(ctx context.Context, group string) (Draft, error) {
 	isBefore := false
 	for _, r := range slices.Backward(history.Revisions) {
 		verb, _, _ := strings.Cut(r.Note, " ")
-		isAdjustment := slices.Contains([]string{"stop", "start", "scale"}, verb)
 		isCompleted := r.Is(state.Stable) || state.Earlier[r.Number] == rollout.Done
+		isAdjustment := slices.Contains([]string{"stop", "start", "scale"}, verb) || verb == "move" && isCompleted
 		if isBefore && isCompleted && verb != "stop" && r.Digest != "" {
 			return c.Rollback(ctx, group, r.Number)
 		}
 		isBefore = isBefore || !isAdjustment
 	}
 	return Draft{}, fmt.Errorf("%s has no earlier deploy; name a revision of 'appctl history'", group)
+}
+
+// KeepNode leaves a project that runs on one node there, although the draft is of a revision from before a move.
+func (c *Catalog) KeepNode(ctx context.Context, d Draft) (Draft, error) {
+	node := Draft{Revision: c.rollouts[d.Group].Stable}.OnlyNode()
+	_, exists := c.nodes[node]
+	if !exists || d.OnlyNode() == "" || d.OnlyNode() == node || !project.IsManifest(d.Text) {
+		return d, nil
+	}
+	p, err := c.planOf(ctx, d)
+	if err != nil {
+		return d, err
+	}
+	var names []string
+	for _, s := range p.parts {
+		names = append(names, s.Name)
+	}
+	err = c.repin(&p, names, node)
+	p.draft.Digest = Digest(p.draft.Text)
+	return p.draft, err
 }
 
 // Relocation drafts a revision that runs a project on another node. It takes no data along.

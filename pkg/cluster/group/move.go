@@ -109,12 +109,14 @@ func (t Transfers) ownerOf(p plan, names []string, to string) (from project.Home
 			from = home
 		}
 	}
-	switch _, isUp := t.live[from.Node]; {
+	switch {
 	case !slices.ContainsFunc(names, p.hasData):
 		return from, fmt.Errorf("service %s has no data; change its constraints to move it", names[0])
 	case from == project.Home{}:
 		return from, fmt.Errorf("service %s is on %s already", names[0], to)
-	case !isUp || t.homeAt(from.Node) != from:
+	case t.isLost(from) && len(p.withBackups()) == 0:
+		return from, fmt.Errorf("the data is on %s, which is down or gone, and has no backup; %s", from.Node, t.adviseOnLoss(p, to))
+	case t.isLost(from):
 		return from, fmt.Errorf("the data is on %s, which is down or gone; restore a backup with 'nodectl group restore %s %s --to %s', or wait for that node", from.Node, p.draft.Group, names[0], to)
 	}
 	return from, t.requireUpdated(from.Node)

@@ -224,6 +224,9 @@ func (p Request) waysToKeep(service string, home project.Home, to registry.Node)
 	if p.isGone(home) {
 		return "that node is gone, and the service has no backup"
 	}
+	if !slices.Contains(p.Online, home.Node) {
+		return "that node is down, and the service has no backup, so only that node can bring the data back"
+	}
 	return fmt.Sprintf("bring the data along first with 'nodectl group move %s %s --to %s', or let the service match %s again", p.Group, service, to.Name, home.Node)
 }
 
