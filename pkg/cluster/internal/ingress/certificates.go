@@ -77,10 +77,14 @@ func (p *proxy) retry(ctx context.Context, s site, diagnosis string) {
 // checkWay is for a name that has its certificate. An address that is not the proxy's may be that of a load balancer.
 func (p *proxy) checkWay(ctx context.Context, s site, members []member) (problem string, isCutOff bool) {
 	upstreams := p.cluster.upstreams(s.Host)
+	isBetweenContainers := slices.Contains(upstreams, nowhere()) && !s.isStopped && p.cluster.isSettled(s.Route)
+	if last := p.warned[s.Host]; last.IsCutOff && isBetweenContainers { // as during a restart, which is no repair
+		return last.Problem, true
+	}
 	for _, m := range members {
 		at := slices.IndexFunc(upstreams, func(u netip.AddrPort) bool { return u.Addr() == addressOf(m.Node) })
 		if at >= 0 && m.Name != p.Node && isFiltered(ctx, upstreams[at]) {
-			return "the proxy cannot connect to the service on " + m.Name + "; let the nodes reach each other on all TCP ports, also in the hoster's firewall", true
+			return "the proxy cannot connect to the service on " + m.Name + "; its firewall needs 'allow deployed', and the hoster's must let the nodes reach each other on all TCP ports", true
 		}
 	}
 	if wrong := p.checkProtocol(ctx, s, upstreams); wrong != "" {

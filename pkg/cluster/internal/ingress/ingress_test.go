@@ -158,4 +158,10 @@ func TestAWrongPortGetsNoRequestsBesideTheOldOneAndIsReported(t *testing.T) {
 	require.Empty(t, p.checkProtocol(t.Context(), s, upstreams))
 	p.cluster.rollouts["shop"] = rollout.Rollout{Stable: next, Target: next}
 	require.Contains(t, p.checkProtocol(t.Context(), s, upstreams), "speaks TLS on its port 443")
+
+	p.warned = map[string]project.Certificate{"shop.test": {Problem: "as before", IsCutOff: true}}
+	clear(p.cluster.instances)
+	problem, isCutOff := p.checkWay(t.Context(), s, nil)
+	require.Equal(t, "as before", problem, "a restart of the service must not end the problem")
+	require.True(t, isCutOff)
 }
