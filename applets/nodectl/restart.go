@@ -13,6 +13,7 @@ import (
 	ucli "github.com/urfave/cli/v2"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/applets/nodectl/internal/appstatus"
 	"github.com/corebox-os/corebox/applets/nodectl/internal/fanout"
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/cluster/overview"
@@ -104,6 +105,11 @@ func (c inspectVerbs) reboot(ctx *ucli.Context) error {
 		if err != nil {
 			return explainStore(ctx, err)
 		}
+		apps := &appstatus.Reader{Store: store, Access: access, Depth: appstatus.Brief}
+		var services []string
+		if !ctx.Bool("no-wait") {
+			services, _ = apps.RunningOn(call, node.Name) // a reboot may be the repair of what prevents this
+		}
 		request := fanout.Request{Access: access, Path: "/v1/reboot?timeout=" + url.QueryEscape(timeout.String()), Timeout: timeout}
 		state, err := c.order(call, request, node.Node)
 		_, refused := errors.AsType[fanout.Failure](err)
@@ -113,7 +119,7 @@ func (c inspectVerbs) reboot(ctx *ucli.Context) error {
 		if ctx.Bool("no-wait") {
 			return nil
 		}
-		return c.awaitReturn(call, store, node)
+		return c.awaitReturn(call, apps, node, services)
 	})
 }
 
@@ -140,8 +146,8 @@ func rebootable(ctx context.Context, store *clientv3.Client, name string, force 
 	return node, nil
 }
 
-// awaitReturn waits until a node is up under another boot ID, and has no problem that it did not have before.
-func (c inspectVerbs) awaitReturn(ctx context.Context, store *clientv3.Client, before overview.Node) error {
+// awaitReturn waits until a node is up under another boot ID, has no problem that it did not have before, and its services work again.
+func (c inspectVerbs) awaitReturn(ctx context.Context, apps *appstatus.Reader, before overview.Node, services []string) error {
 	var old registry.Status
 	if before.Status != nil {
 		old = *before.Status
@@ -153,18 +159,25 @@ func (c inspectVerbs) awaitReturn(ctx context.Context, store *clientv3.Client, b
 	waitsFor := "is not back"
 	for {
 		limited, cancel := context.WithTimeout(ctx, 5*time.Second)
-		entries, _, _ := registry.List(limited, store) // the store may be away with the node
+		entries, _, _ := registry.List(limited, apps.Store) // the store may be away with the node
 		cancel()
 		for _, e := range entries {
 			if e.Name != before.Name || e.Status == nil || e.Status.BootID == old.BootID {
 				continue
 			}
 			problems := slices.DeleteFunc(e.Status.Problems, isOld)
-			if len(problems) == 0 {
+			if len(problems) > 0 {
+				waitsFor = "is back with a problem (" + problems[0] + ")"
+				continue
+			}
+			err := apps.CheckReturned(ctx, e.Name, services)
+			if err == nil {
 				c.say(e.Name + ": up again")
 				return nil
 			}
-			waitsFor = "is back with a problem (" + problems[0] + ")"
+			if ctx.Err() == nil {
+				waitsFor = "is back with a problem (" + err.Error() + ")"
+			}
 		}
 		select {
 		case <-ctx.Done():

@@ -22,6 +22,18 @@ Exec=/bin/sh -c 'echo started; exec sleep 1d'
 WantedBy=multi-user.target
 `
 
+// slowToStart is a project whose service works only a while after each start.
+const slowToStart = `x-corebox: {settle: 0s}
+services:
+  app:
+    image: web
+    pull_policy: never
+    command: [sh, -c, "sleep 15; echo ready >/run/state; exec sleep 1d"]
+    tmpfs: [/run]
+    stop_grace_period: 0s
+    healthcheck: {test: "cat /run/state", interval: 1s, start_period: 5m}
+`
+
 // TestOperatingAQuadlet runs a directory with a Quadlet file on a watcher, and operates it from another node.
 func TestOperatingAQuadlet(t *testing.T) {
 	l := lab.New(t)
@@ -69,5 +81,11 @@ func TestOperatingAQuadlet(t *testing.T) {
 		worker.Await("", "! "+boot+" | grep "+before)
 		worker.Await("second, second", values)
 		operator.AwaitLines(2, " healthy ", "nodectl nodes")
+	})
+	l.Step("a reboot waits for the applications", func() {
+		l.Write(operator.Dir+"/var/root/slow/compose.yaml", slowToStart)
+		operator.Run("cd slow; appctl deploy --node " + worker.Name)
+		operator.Run("nodectl reboot " + worker.Name)
+		worker.Run("box exec slow-app-1 cat /run/state")
 	})
 }
