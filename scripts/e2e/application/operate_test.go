@@ -84,7 +84,8 @@ func TestOperatingAQuadlet(t *testing.T) {
 	})
 	l.Step("a reboot waits for the applications", func() {
 		l.Write(operator.Dir+"/var/root/slow/compose.yaml", slowToStart)
-		operator.Run("cd slow; appctl deploy --node " + worker.Name)
+		l.Host("cp", "-a", worker.Dir+"/var/srv/image", operator.Dir+"/var/root/slow")
+		operator.Run("cd slow; tar -c -C image . | box import - web; appctl deploy --node " + worker.Name)
 		operator.Run("nodectl reboot " + worker.Name)
 		worker.Run("box exec slow-app-1 cat /run/state")
 	})
