@@ -86,7 +86,8 @@ func TestOperatingAQuadlet(t *testing.T) {
 		l.Write(operator.Dir+"/var/root/slow/compose.yaml", slowToStart)
 		l.Host("cp", "-a", worker.Dir+"/var/srv/image", operator.Dir+"/var/root/slow")
 		operator.Run("cd slow; tar -c -C image . | box import - web; appctl deploy --node " + worker.Name)
-		operator.Run("nodectl reboot " + worker.Name)
+		operator.Run("systemd-run --unit=order --property=StandardOutput=file:/var/root/rebooted nodectl reboot " + worker.Name)
+		operator.Await("up again", "cat rebooted") // the lab starts the node again only while it awaits something
 		worker.Run("box exec slow-app-1 cat /run/state")
 	})
 }
