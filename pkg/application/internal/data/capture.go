@@ -42,7 +42,7 @@ type capture struct {
 	point      string
 	data       []location
 	remote     []location // on a network file system, and saved only by a dump
-	dir        string // has all that was written for it
+	dir        string     // has all that was written for it
 	copies     []localCopy
 	mounts     []mount.Mount
 	inodes     map[string]uint64 // of the exposed data that restic reads in place, by its path in the snapshot
