@@ -103,7 +103,7 @@ func explainStore(ctx *ucli.Context, err error) error {
 	if report.Via.IsValid() {
 		return fmt.Errorf("%s; run the command again with sudo to use that replica too", report.Reason)
 	}
-	return errors.New("the store has no quorum, or did not respond in time; start the voters that are down or, if they are gone for good, see 'nodectl recover --help'")
+	return errors.New("the store has no quorum, or did not respond in time; start the voters that are down or, if they are gone for good, see 'nodectl recover --help' on a surviving replica")
 }
 
 // printRows prints value as JSON, or else rows as a table.

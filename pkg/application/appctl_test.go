@@ -320,10 +320,16 @@ services:
   web: {image: 127.0.0.1:5000/app:1, command: sleep 9999}
 volumes: {rows: {}}`)
 	const show = "; appctl exec db sh -c 'echo $VERSION $(cat /rows/order)'"
-	first.says("cd shop; appctl deploy --node n1; sed -i s/first/second/ compose.yaml; appctl deploy; appctl move --to n2")
+	first.says("cd shop; appctl deploy --node n1; appctl exec db sh -c 'echo open >/rows/order'")
+	first.says("cd shop; sed -i s/first/second/ compose.yaml; appctl deploy; appctl move --to n2")
 	first.says("cd shop; appctl exec db sh -c 'echo paid >/rows/order'; appctl rollback -y"+show, "first paid")
 	first.says("cd shop; appctl rollback -y 2"+show, "second paid")
 	second.runs("shop-db-1 shop-web-1")
+
+	second.PowerOff()
+	first.await("is down with its node", "appctl -p shop status")
+	first.refuses("cd shop; appctl rollback -y 2", "--empty-volumes db")
+	first.says("cd shop; appctl rollback -y --empty-volumes db 2"+show, "second open")
 }
 
 func TestANodeThatWasRemovedByMistakeReturnsWithItsData(t *testing.T) {

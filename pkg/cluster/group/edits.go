@@ -127,10 +127,13 @@ func (c *Catalog) Undeploy(ctx context.Context, group string) (Draft, error) {
 }
 
 // KeepNode leaves a project that runs on one node there, although the draft is of a revision from before a move.
+// If that node is lost, or the operator gives up its data, the earlier node is the way back to the earlier copy.
 func (c *Catalog) KeepNode(ctx context.Context, d Draft) (Draft, error) {
 	node := Draft{Revision: c.rollouts[d.Group].Stable}.OnlyNode()
-	_, exists := c.nodes[node]
-	if !exists || d.OnlyNode() == "" || d.OnlyNode() == node || !project.IsManifest(d.Text) {
+	if _, isUp := c.live[node]; !isUp || len(c.EmptyVolumes) > 0 {
+		return d, nil
+	}
+	if d.OnlyNode() == "" || d.OnlyNode() == node || !project.IsManifest(d.Text) {
 		return d, nil
 	}
 	p, err := c.planOf(ctx, d)

@@ -149,7 +149,7 @@ func (m *move) open(ctx context.Context, client *transfer.Client, from, to strin
 	m.mounts = offer.Mounts
 	for _, mount := range m.mounts {
 		m.total += mount.Bytes
-		amount := size.Human(uint64(mount.Bytes))
+		amount := describeBytes(mount.Bytes)
 		if mount.IsRemote {
 			amount = "on a network file system, and not copied"
 		}
@@ -179,6 +179,14 @@ func (m *move) copy() error {
 	return err
 }
 
+// describeBytes gives a unit also to the small amounts, for which size.Human has none.
+func describeBytes(bytes int64) string {
+	if bytes < 1<<10 {
+		return fmt.Sprint(bytes, " bytes")
+	}
+	return size.Human(uint64(bytes))
+}
+
 func (m *move) pass(what string, expected int64) (time.Duration, error) {
 	began := time.Now()
 	bytes, err := m.source.CopyTo(m.target, func(bytes int64) { m.Progress(bytes, expected) })
@@ -186,6 +194,6 @@ func (m *move) pass(what string, expected int64) (time.Duration, error) {
 		return 0, err
 	}
 	took := time.Since(began)
-	m.Say(fmt.Sprintf("%s: %s in %v", what, size.Human(uint64(bytes)), took.Round(10*time.Millisecond)))
+	m.Say(fmt.Sprintf("%s: %s in %v", what, describeBytes(bytes), took.Round(10*time.Millisecond)))
 	return took, nil
 }
