@@ -7,4 +7,6 @@ const (
 	Concurrent = 3
 	// Guarding nodes never put an older image on data in a revert, and let a migration end before one.
 	Guarding = 4
+	// Judging nodes report typed findings, restart services through their planner, and know that a move or a restore brings data.
+	Judging = 5
 )

@@ -25,6 +25,8 @@ type Consents struct {
 	EmptyVolumes, ReplaceFiles, KeepFiles []string
 	ShareData, SplitData, Downgrade       []string
 	Adopt                                 string // for all services
+	// Arriving is no consent. It names the services whose data a move or a restore brings to their nodes.
+	Arriving []string `json:",omitempty"`
 }
 
 func (c Consents) byOption() map[string][]string {
