@@ -260,8 +260,10 @@ func redacted(l project.Local, line project.Problem) project.Problem {
 	line.Text = observe.Redact(l, line.Text)
 	if step := line.Step; step != nil {
 		step.Irreversible = observe.Redact(l, step.Irreversible)
-		for i, d := range step.Data {
-			step.Data[i].Name, step.Data[i].Target = observe.Redact(l, d.Name), observe.Redact(l, d.Target)
+		for _, list := range [][]project.Data{step.Data, step.Leaves} {
+			for i, d := range list {
+				list[i].Name, list[i].Target = observe.Redact(l, d.Name), observe.Redact(l, d.Target)
+			}
 		}
 	}
 	return line

@@ -85,12 +85,12 @@ func (s delivery) accept(root roots, receipts map[string]string, selects func(na
 	}
 	for name, f := range s.files {
 		treatment := s.treat(name)
-		countsAsDelivered := treatment == state.Accept || treatment == state.Withhold
+		countsAsDelivered := treatment == state.Accept || treatment == state.Withhold || treatment == state.Receive
 		if !selects(name) || !countsAsDelivered {
 			continue
 		}
-		isNews := contentOf(receipts[name]) != contentOf(fingerprint(f)) && !isAsWritten(root, name, fingerprint(f))
-		if treatment == state.Withhold && isNews && !f.Mode.IsDir() {
+		isNews := treatment == state.Receive || treatment == state.Withhold && contentOf(receipts[name]) != contentOf(fingerprint(f))
+		if isNews && !f.Mode.IsDir() && !isAsWritten(root, name, fingerprint(f)) {
 			withheld[name] = withholding{}
 		}
 		receipts[name] = fingerprint(f)

@@ -52,7 +52,7 @@ func (o *operator) restore(role int) {
 	earlier := snapshot{o.disk[place.Location], d.version, next.number, d.name, place.Location}
 	from, kind := o.stage(role, place, next.number)
 	next.file[role].version, next.file[role].flaw = from.version, pick(o, sound, sound, sound, crashes, sick)
-	next.consents[role] = project.Consent{EmptyVolumes: true, Downgrade: true, Revision: next.number}
+	next.consents[role] = project.Consent{Arriving: true, Revision: next.number}
 	o.restoring = &restoring{strconv.Itoa(next.number), role, from.data}
 	defer func() { o.restoring = nil }()
 

@@ -44,7 +44,7 @@ func (v observation) inspectData() {
 		switch {
 		case p.Shipped != "":
 			v.Written[p.Location] = tree.IsWritten(p.Shipped)
-		case p.Volume != "" && !exists, found.Options["type"] == "tmpfs":
+		case p.Volume != "" && !exists && !filepath.IsAbs(p.Path), found.Options["type"] == "tmpfs":
 			v.Written[p.Location] = false
 		case found.Options["device"] != "" && found.BoundPath() == "": // it is mounted only while a container runs
 			v.Written[p.Location] = true

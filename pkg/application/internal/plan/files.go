@@ -2,6 +2,7 @@ package plan
 
 import (
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 
@@ -15,32 +16,42 @@ import (
 
 // Treatments returns what a delivery does to each writable mount, by its source.
 func Treatments(f *state.Facts) map[string]state.Treatment {
-	all := map[string]state.Treatment{}
+	p, all := newPlanner(f), map[string]state.Treatment{}
 	for _, m := range f.Files {
-		all[m.Source] = treat(f.Request, m)
+		all[m.Source] = p.treat(m)
 	}
 	return all
 }
 
-func treat(r spec.Request, m state.FileMount) state.Treatment {
+func (p *planner) treat(m state.FileMount) state.Treatment {
 	if !m.IsWritten {
 		return state.Update
 	}
 	for _, name := range m.Services { // one's consent counts for all that share the mount
-		switch s, _ := r.Find(name); {
-		case s.Consent.KeepFiles:
-			return state.Withhold
+		switch s, _ := p.Find(name); {
 		case s.Consent.ReplaceFiles:
 			return state.Update
+		case p.receives(s, m):
+			return state.Receive
+		case s.Consent.KeepFiles:
+			return state.Withhold
 		}
 	}
-	if r.Purpose != spec.Trial && m.CanTakeBack {
+	if p.Purpose != spec.Trial && m.CanTakeBack {
 		return state.Update
 	}
 	if !m.IsKnown { // an operator has copied it from another node
 		return state.Accept
 	}
 	return state.Leave
+}
+
+// receives reports whether a relative mount of a service gets its content from a move or a restore.
+func (p *planner) receives(s spec.Service, m state.FileMount) bool {
+	return slices.ContainsFunc(s.VolumeEntries(), func(entry spec.VolumeEntry) bool {
+		mount, _ := s.MountAt(path.Clean(entry.Target)) // which may be an adopted directory
+		return entry.Source == spec.FilesPrefix+m.Source && p.arrives(s, mount.Place)
+	})
 }
 
 // outdatedFiles returns the writable mounts of a service that differ from the project.
@@ -55,13 +66,13 @@ func (p *planner) changesWritableFiles(s spec.Service) bool {
 	if s.Part != "" && p.Record.KeptParts[s.Name] == s.Part && !s.Changed { // it has its files, and the facts are about the requested ones
 		return false
 	}
-	return slices.ContainsFunc(p.outdatedFiles(s), func(m state.FileMount) bool { return treat(p.Request, m) == state.Update })
+	return slices.ContainsFunc(p.outdatedFiles(s), func(m state.FileMount) bool { return p.treat(m) == state.Update })
 }
 
 func (p *planner) checkFiles(s spec.Service) {
 	for _, m := range p.outdatedFiles(s) {
 		source := spec.DescribeShipped(m.Source)
-		switch treatment := treat(p.Request, m); {
+		switch treatment := p.treat(m); {
 		case treatment == state.Update:
 		case len(m.Changed) == 0:
 			p.warnf(s.Name, "has written to %s, so nothing there is deleted, although the project no longer has %s", source, describeFiles(m.Dropped))

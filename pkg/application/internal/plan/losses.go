@@ -38,6 +38,8 @@ func (p *planner) placesOf(s spec.Service) (places []spec.Place) {
 	return places
 }
 
+func (p *planner) isWritten(place spec.Place) bool { return p.facts.Written[place.Location] }
+
 // guardData returns a service with the mounts that it may start with.
 func (p *planner) guardData(s spec.Service) spec.Service {
 	if p.checks(s) {
@@ -47,9 +49,7 @@ func (p *planner) guardData(s spec.Service) spec.Service {
 		return p.keepData(s)
 	}
 	renames := p.lossesOfRename(s)
-	if s.Consent.EmptyVolumes {
-		p.giveUp(s)
-	}
+	p.giveUp(s)
 	for _, l := range renames { // so that a revert can hand back what it writes
 		own, theirs := p.Record.Data[s.Name], p.Record.Data[l.owner]
 		own.Succeeds, theirs.Succeeds = l.owner, ""
@@ -89,7 +89,7 @@ func (p *planner) checkTargets(s spec.Service) {
 		at := slices.IndexFunc(s.Mounts, func(m spec.Mount) bool { return m.Location == place.Location })
 		_, keepsTarget := s.MountAt(place.Target)
 		switch {
-		case at < 0, keepsTarget, s.Once, s.Consent.EmptyVolumes, !p.facts.Written[place.Location]:
+		case at < 0, keepsTarget, s.Once, s.Consent.EmptyVolumes, !p.isWritten(place), p.isSuperseded(s, place):
 		case slices.ContainsFunc(p.Record.Data[s.Name].Places, func(old spec.Place) bool {
 			return old.Location == place.Location && old.Target == s.Mounts[at].Target
 		}): // it had the data at both paths
@@ -139,19 +139,28 @@ func (p *planner) handOverVolumes(from state.Volumes, to, target string) {
 	}
 }
 
-// giveUp forgets places. A standby's container may not start for long, and would be taken back to them.
+// giveUp forgets the places that a service may leave. A standby's container may not start for long, and would be taken back to them.
 func (p *planner) giveUp(s spec.Service) {
 	own := p.Record.Data[s.Name]
 	givenUp := map[string]bool{} // by location
-	for _, l := range p.leftBehind(s) {
+	for _, l := range p.unmounted(s) {
+		if !s.Consent.EmptyVolumes && !p.isSuperseded(s, l.Place) {
+			continue
+		}
+		if s.Consent.Arriving && p.isNewcomer(s) && p.isWritten(l.Place) && !p.isReplaced(s, l.Place) {
+			p.warnf(s.Name, "does not use %s, which it wrote when it last ran on this node; that stays as a leftover", l.Place)
+		}
 		givenUp[l.Location] = true
 		own.Targets = append(slices.Clone(own.Targets), l.Target)
+	}
+	if !s.Consent.EmptyVolumes && len(givenUp) == 0 {
+		return
 	}
 	p.Record.Data[s.Name] = own
 	for owner, d := range p.Record.Data {
 		mayBeIts := owner == s.Name || p.wentEarlier(d) // it may have had another name
 		d.Places = state.Without(d.Places, func(place spec.Place) bool {
-			isLost := slices.Contains(d.Deleted, place.Volume) && p.dependsOn(s, owner, place)
+			isLost := s.Consent.EmptyVolumes && slices.Contains(d.Deleted, place.Volume) && p.dependsOn(s, owner, place)
 			return isLost || mayBeIts && givenUp[place.Location]
 		})
 		p.Record.Data[owner] = d
@@ -160,6 +169,11 @@ func (p *planner) giveUp(s spec.Service) {
 
 // leftBehind returns the places that are losses if they have data.
 func (p *planner) leftBehind(s spec.Service) []loss {
+	return slices.DeleteFunc(p.unmounted(s), func(l loss) bool { return p.isSuperseded(s, l.Place) })
+}
+
+// unmounted returns the places that a service had, and that its next containers would not see.
+func (p *planner) unmounted(s spec.Service) []loss {
 	if s.Once { // the data that it changes is that of another service
 		return nil
 	}
@@ -190,12 +204,7 @@ func (p *planner) continuesAnother(s spec.Service, target string) bool {
 // unreachable returns a place, or the parts of it, that a container with some mounts would not see.
 // before are the targets that its predecessor had.
 func unreachable(place spec.Place, before []string, mounts []spec.Mount) (lost []spec.Place) {
-	var over spec.Mount // the one that has the place's target in it
-	for _, m := range mounts {
-		if spec.IsBelow(m.Target, place.Target) && len(m.Target) > len(over.Target) {
-			over = m
-		}
-	}
+	over := spec.Service{Mounts: mounts}.MountOver(place.Target)
 	rest, _ := spec.Below(over.Target, place.Target)
 	isTakenOver := over.Target == place.Target && (over.Kind == spec.Inherited || over.Kind == spec.Borrowed)
 	if !isTakenOver && path.Join(over.Location, rest) != place.Location {
@@ -257,22 +266,31 @@ func (p *planner) wentEarlier(d state.Data) bool {
 // lostVolume completes the sentence "service NAME ...", or returns "" if the service may start. With an empty volume in
 // the place of a deleted one it would look like a working database to its clients, and they would write to it.
 func (p *planner) lostVolume(s spec.Service) string {
-	arrivedFor := p.Record.Data[s.Name].ArrivedFor
-	expectsData := arrivedFor != 0 && arrivedFor == s.Consent.Revision // that consent is only for what the data has replaced
-	if s.Consent.EmptyVolumes && !expectsData || s.PerNode {
+	if s.PerNode {
 		return ""
 	}
 	var texts []string
 	for owner, d := range p.Record.Data {
 		for _, place := range d.Places {
-			if slices.Contains(d.Deleted, place.Volume) && p.dependsOn(s, owner, place) && !p.facts.Written[place.Location] {
-				const format = "has lost the volume %s, at %s; restore it from a backup with 'nodectl group restore %s %s', or give 'nodectl group set' the option --empty-volumes %[4]s"
+			if slices.Contains(d.Deleted, place.Volume) && p.dependsOn(s, owner, place) && !p.isWritten(place) && !p.mayLack(s, place) {
+				const format = "has lost the volume %s, at %s; restore it from a backup with 'appctl restore -p %s %s', or start without it with 'appctl deploy --empty-volumes %[4]s'"
 				texts = append(texts, fmt.Sprintf(format, place.Volume, place.Target, p.facts.Local.Group, s.Name))
 			}
 		}
 	}
 	slices.Sort(texts)
 	return cmp.Or(texts...)
+}
+
+// mayLack reports whether a service may start although a place has lost its data.
+func (p *planner) mayLack(s spec.Service, place spec.Place) bool {
+	if p.Preview {
+		return s.Consent.EmptyVolumes || p.isReplaced(s, place)
+	}
+	arrivedFor := p.Record.Data[s.Name].ArrivedFor
+	// A client of release 0.6.0 adds --empty-volumes to each move and restore, and means only what the data replaces.
+	isAdded := !s.Consent.Arriving && arrivedFor != 0 && arrivedFor == s.Consent.Revision
+	return s.Consent.EmptyVolumes && !isAdded && !p.arrives(s, place)
 }
 
 // dependsOn reports whether a service would mount a volume, and its data was in there. With a device it is elsewhere, or in memory.

@@ -69,6 +69,7 @@ func Make(f *state.Facts, isLast bool) (Plan, error) {
 	p.findReturning()
 	p.mayStop = false
 	p.check()
+	p.checkOverrides()
 	if !p.Preview && p.settle() {
 		p.IsProvisional = true
 		return p.Plan, nil

@@ -76,7 +76,7 @@ func (p *planner) checkClients(removed string) {
 func (p *planner) showRemoval(service string) {
 	step := project.Step{Action: project.Remove, Downtime: true}
 	for _, place := range p.Record.Data[service].Places {
-		step.Data = append(step.Data, project.Data{Name: place.String(), Target: place.Target, ReadOnly: place.ReadOnly, Written: p.facts.Written[place.Location]})
+		step.Data = append(step.Data, p.describe(p.lastDefinition(service), place))
 	}
 	p.show(service, step, spec.AtOnce)
 }

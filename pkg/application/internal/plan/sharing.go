@@ -192,7 +192,7 @@ func (p *planner) checkLeaving(name string, consent project.Consent) {
 		if place.ReadOnly {
 			continue
 		}
-		if !consent.EmptyVolumes && p.facts.Written[place.Location] {
+		if !consent.EmptyVolumes && !consent.Arriving && p.isWritten(place) {
 			p.refusef(name, "would move to another node without what it wrote to %s; keep it here, or give that up with --empty-volumes %s", place, name)
 		}
 		if !consent.SplitData {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/application/internal/spec"
+	"github.com/corebox-os/corebox/pkg/application/internal/state"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
@@ -46,16 +47,58 @@ func (p *planner) describeData(s spec.Service) (all []project.Data) {
 	if !p.Preview {
 		return nil
 	}
+	requested, _ := p.facts.Find(s.Name) // whose names count, also for a place that is adopted or inherited
 	for _, place := range p.placesOf(s) {
-		isWritten := p.facts.Written[place.Location]
-		if isWritten || !place.ReadOnly {
-			all = append(all, project.Data{Name: place.String(), Target: place.Target, ReadOnly: place.ReadOnly, Written: isWritten})
+		if p.isWritten(place) || !place.ReadOnly {
+			all = append(all, p.describe(requested, place))
+		}
+	}
+	return all
+}
+
+// describe names a place as a definition of its service names the mount at that target.
+func (p *planner) describe(s spec.Service, place spec.Place) project.Data {
+	named := place
+	if m, isMounted := s.MountAt(place.Target); isMounted && (m.Kind == spec.Named || m.Kind == spec.Inherited) {
+		named = m.Place
+	}
+	return project.Data{Name: s.DataName(named), Target: place.Target, ReadOnly: place.ReadOnly, Written: p.isWritten(place)}
+}
+
+// lastDefinition returns the one that a service has run with. It has only a name if that is not known.
+func (p *planner) lastDefinition(service string) spec.Service {
+	if s, isKnown := p.facts.Parts[p.facts.Record.Runs[service].Part]; isKnown {
+		return s
+	}
+	return spec.Service{Service: &project.Service{Name: service}}
+}
+
+// describeLeft returns project.Step.Leaves. It goes by the record as it was BEFORE the plan gave anything up.
+func (p *planner) describeLeft(service string) (all []project.Data) {
+	if !p.Preview || p.Leaving[service].Arriving {
+		return nil
+	}
+	left := state.Without(p.facts.Record.Data[service].Places, func(place spec.Place) bool {
+		return slices.ContainsFunc(p.Services, func(s spec.Service) bool { return writes(p.placesOf(s), place) })
+	})
+	if s, stays := p.Find(service); stays {
+		left = nil
+		for _, l := range newPlanner(p.facts).leftBehind(s) {
+			if l.owner == service {
+				left = append(left, l.Place)
+			}
+		}
+	}
+	for _, place := range left {
+		if p.isWritten(place) {
+			all = append(all, p.describe(p.lastDefinition(service), place))
 		}
 	}
 	return all
 }
 
 func (p *planner) show(service string, step project.Step, order spec.Order) {
+	step.Leaves = p.describeLeft(service)
 	text := describeAction(step.Action, order)
 	if step.Downtime && step.Action != project.Remove {
 		text += ", with downtime"

@@ -13,7 +13,7 @@ import (
 
 // historyOf finds none for a place that the service only reads.
 func (p *planner) historyOf(s spec.Service, place spec.Place) (state.History, bool) {
-	if place.ReadOnly || s.Once {
+	if place.ReadOnly || s.Once || p.Preview && p.arrives(s, place) { // an arrival ends the history
 		return state.History{}, false
 	}
 	return p.Record.HistoryOf(place.Location, s.Name, state.Owns(p.Request, s))

@@ -85,6 +85,32 @@ func (s Service) MountAt(target string) (Mount, bool) {
 	return Mount{}, false
 }
 
+// MountOver returns the innermost mount that has a path of the container in it, or the zero value.
+func (s Service) MountOver(name string) (over Mount) {
+	for _, m := range s.Mounts {
+		if IsBelow(m.Target, name) && len(m.Target) > len(over.Target) {
+			over = m
+		}
+	}
+	return over
+}
+
+// DataName returns the name that project.Service.Data has for a place of a service, or would have.
+func (s Service) DataName(p Place) string {
+	switch {
+	case p.HasGeneratedName(), p.Volume == "" && p.Source == "":
+		return "the volume at " + p.Target + " of " + s.Name
+	case p.Volume != "":
+		return "the volume " + p.Volume
+	}
+	for _, written := range s.Data { // a path outside the project is there as the Compose file spells it
+		if path.Clean(written) == path.Clean(p.String()) {
+			return written
+		}
+	}
+	return p.String()
+}
+
 // Redirect returns a service that has a place instead of its own mount at that target.
 func (s Service) Redirect(p Place) Service {
 	next := Mount{Place: p}

@@ -81,7 +81,8 @@ func (f *Facts) Places() (places []spec.Place) {
 	}
 	for _, s := range f.Services {
 		for _, m := range s.Mounts {
-			if m.Kind == spec.Named && !m.IsSystem && !m.ReadOnly {
+			isConfig := m.ReadOnly && m.Volume == ""
+			if m.Kind == spec.Named && !m.IsSystem && !isConfig {
 				places = append(places, m.Place)
 			}
 			if m.Kind == spec.Inherited {
@@ -285,6 +286,7 @@ const (
 	Leave
 	Accept   // leave it, and count the project's files as delivered
 	Withhold // accept it until a consent replaces those files
+	Receive  // withhold whatever differs, because a move or a restore has replaced what was delivered
 )
 
 // A Listener is a published or exposed TCP port of a container.

@@ -42,12 +42,24 @@ type Record struct {
 	// Adopted has the places of another project that stand for locations of this one.
 	Adopted map[string]spec.Place `json:"adopted,omitempty"`
 	Trial   Trial                 `json:"trial,omitzero"`
+	Arrived Arrived               `json:"arrived,omitzero"`
 	// Restores has the last one of each service.
 	Restores map[string]Restore `json:"restores,omitempty"`
 	// Outputs stay until the next trial. Those of a failed migration stay until it runs again.
 	Outputs []project.Output `json:"outputs,omitempty"`
 
 	stored map[string]string // the files as this process has last read or written them; clones share it
+}
+
+// Arrived has the locations to which the last move or restore has brought data.
+type Arrived struct {
+	Revision  int      `json:"revision"`
+	Locations []string `json:"locations"`
+}
+
+// Covers reports whether a location has got its data for a revision.
+func (a Arrived) Covers(revision int, location string) bool {
+	return revision != 0 && revision == a.Revision && slices.ContainsFunc(a.Locations, func(brought string) bool { return spec.IsBelow(brought, location) })
 }
 
 // A Claim stays after its service has left, for a group that adopts the data.
@@ -270,10 +282,17 @@ func (r Record) NoteDeleted(existing map[string]Volume) {
 
 // NoteArrival keeps a service from being taken back to another place that it once had here, and from starting
 // empty if the volume is deleted first.
-func (r Record) NoteArrival(a Arrival) {
+func (r *Record) NoteArrival(a Arrival) {
+	if r.Arrived.Revision != a.Revision {
+		r.Arrived = Arrived{Revision: a.Revision}
+	}
+	r.Arrived.Locations = append(Without(r.Arrived.Locations, func(location string) bool { return location == a.Location }), a.Location)
+	for name, d := range r.Data { // several services may share the volume
+		d.Deleted = Without(d.Deleted, func(volume string) bool { return volume == a.Place.Volume })
+		r.Data[name] = d
+	}
 	d := r.Data[a.Service]
 	d.Places = append(Without(d.Places, func(p spec.Place) bool { return p.Target == a.Place.Target }), a.Place)
-	d.Deleted = Without(d.Deleted, func(name string) bool { return name == a.Place.Volume })
 	d.ArrivedFor = a.Revision
 	r.Data[a.Service] = d
 	if a.Place.IsAnonymous() {

@@ -1,6 +1,8 @@
 package project
 
 import (
+	"cmp"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -18,6 +20,9 @@ type Consent struct {
 	// Adopt is the Compose project, or the deleted group, whose service of the same name it takes over with its data.
 	Adopt    string `json:"adopt,omitempty"`
 	Revision int    `json:"revision,omitempty"` // that it was given for
+	// Arriving permits nothing. It says that a move or a restore brings data of the service with this revision, so
+	// that the places which get that data are not lost, older or in conflict. The other places keep their guards.
+	Arriving bool `json:"arriving,omitempty"`
 }
 
 // Consents names the services that have each kind of Consent.
@@ -32,7 +37,7 @@ type Consents struct {
 func (c Consents) byOption() map[string][]string {
 	return map[string][]string{
 		emptyVolumes: c.EmptyVolumes, replaceFiles: c.ReplaceFiles, keepFiles: c.KeepFiles,
-		shareData: c.ShareData, splitData: c.SplitData, downgrade: c.Downgrade,
+		shareData: c.ShareData, splitData: c.SplitData, downgrade: c.Downgrade, arriving: c.Arriving,
 	}
 }
 
@@ -40,7 +45,7 @@ func (c Consents) byOption() map[string][]string {
 func (c *Consent) grant(option string) {
 	flags := map[string]*bool{
 		emptyVolumes: &c.EmptyVolumes, replaceFiles: &c.ReplaceFiles, keepFiles: &c.KeepFiles,
-		shareData: &c.ShareData, splitData: &c.SplitData, downgrade: &c.Downgrade,
+		shareData: &c.ShareData, splitData: &c.SplitData, downgrade: &c.Downgrade, arriving: &c.Arriving,
 	}
 	if flag, known := flags[option]; known {
 		*flag = true
@@ -50,20 +55,105 @@ func (c *Consent) grant(option string) {
 	}
 }
 
-// Of returns the consent for one service.
-func (c Consents) Of(service string) Consent {
-	consent := Consent{Adopt: c.Adopt}
+// optionsOf returns the options that name a service.
+func (c Consents) optionsOf(service string) (options []string) {
 	for option, names := range c.byOption() {
 		if slices.Contains(names, service) {
-			consent.grant(option)
+			options = append(options, option)
 		}
+	}
+	if c.Adopt != "" {
+		options = append(options, adopt+c.Adopt)
+	}
+	return options
+}
+
+// Of returns the consent for one service.
+func (c Consents) Of(service string) (consent Consent) {
+	for _, option := range c.optionsOf(service) {
+		consent.grant(option)
 	}
 	return consent
 }
 
-// IsZero reports whether nothing is permitted.
+// IsZero reports whether nothing is permitted, and no data arrives.
 func (c Consents) IsZero() bool {
-	return len(c.EmptyVolumes)+len(c.ReplaceFiles)+len(c.KeepFiles)+len(c.ShareData)+len(c.SplitData)+len(c.Downgrade) == 0 && c.Adopt == ""
+	for _, names := range c.byOption() {
+		if len(names) > 0 {
+			return false
+		}
+	}
+	return c.Adopt == ""
+}
+
+// Releases 0.5.0 and 0.6.0 do not know Arriving, and would refuse a move or a restore without three overrides. So
+// wherever consents are stored or sent, those releases find the three added. Later ones find the exact consents beside
+// them, and ignore the rest.
+
+// forEarlierReleases returns the consent with the overrides that stand for Arriving.
+func (c Consent) forEarlierReleases() Consent {
+	if c.Arriving {
+		c.EmptyVolumes, c.Downgrade = true, true
+		c.KeepFiles = !c.ReplaceFiles
+	}
+	return c
+}
+
+// forEarlierReleases returns the consents with the overrides that stand for Arriving.
+func (c Consents) forEarlierReleases() Consents {
+	keeping := slices.DeleteFunc(slices.Clone(c.Arriving), func(name string) bool { return slices.Contains(c.ReplaceFiles, name) })
+	c.EmptyVolumes = slices.Concat(c.EmptyVolumes, c.Arriving)
+	c.Downgrade = slices.Concat(c.Downgrade, c.Arriving)
+	c.KeepFiles = slices.Concat(c.KeepFiles, keeping)
+	return c
+}
+
+// These types are the two as JSON. The plain ones have no methods of their own for that.
+type (
+	plainConsent  Consent
+	plainConsents Consents
+	storedConsent struct {
+		plainConsent
+		Exact *plainConsent `json:"exact,omitempty"`
+	}
+	sentConsents struct {
+		plainConsents
+		Exact *plainConsents `json:",omitempty"`
+	}
+)
+
+// MarshalJSON is for an Assignment, which an earlier release reads after a fallback.
+func (c Consent) MarshalJSON() ([]byte, error) {
+	stored := storedConsent{plainConsent: plainConsent(c.forEarlierReleases())}
+	if c.Arriving {
+		stored.Exact = (*plainConsent)(&c)
+	}
+	return json.Marshal(stored)
+}
+
+// UnmarshalJSON undoes MarshalJSON.
+func (c *Consent) UnmarshalJSON(text []byte) error {
+	var stored storedConsent
+	err := json.Unmarshal(text, &stored)
+	*c = Consent(*cmp.Or(stored.Exact, &stored.plainConsent))
+	return err
+}
+
+// MarshalJSON is for an Outline, which goes to nodes of any release.
+func (c Consents) MarshalJSON() ([]byte, error) {
+	sent := sentConsents{plainConsents: plainConsents(c.forEarlierReleases())}
+	if len(c.Arriving) > 0 {
+		sent.Exact = (*plainConsents)(&c)
+	}
+	return json.Marshal(sent)
+}
+
+// UnmarshalJSON undoes MarshalJSON.
+func (c *Consents) UnmarshalJSON(text []byte) error {
+	var sent sentConsents
+	err := json.Unmarshal(text, &sent)
+	*c = Consents(*cmp.Or(sent.Exact, &sent.plainConsents))
+	return err
 }
 
 // Release 0.4.0 refuses a manifest with a field that it does not know. So a consent is a key of
@@ -77,7 +167,9 @@ const (
 	shareData    = "share-data"
 	splitData    = "split-data"
 	downgrade    = "downgrade"
+	arriving     = "arriving"
 	adopt        = "adopt=" // + the project
+	exact        = "exact=" // + an option that an arriving service really has
 )
 
 // SetConsents replaces those that a manifest has from earlier revisions.
@@ -88,28 +180,33 @@ func (m *Manifest) SetConsents(c Consents, revision int) error {
 			return fmt.Errorf("give service %s either --%s or --%s", name, replaceFiles, keepFiles)
 		}
 	}
-	options := c.byOption()
-	if c.Adopt != "" {
-		if !IsName(c.Adopt) {
-			return fmt.Errorf("cannot adopt %q: a project's name has only lowercase letters, digits, hyphens and underscores", c.Adopt)
-		}
-		for _, e := range m.Services {
-			options[adopt+c.Adopt] = append(options[adopt+c.Adopt], e.Name)
-		}
+	if c.Adopt != "" && !IsName(c.Adopt) {
+		return fmt.Errorf("cannot adopt %q: a project's name has only lowercase letters, digits, hyphens and underscores", c.Adopt)
 	}
-	for option, names := range options {
+	for option, names := range c.byOption() {
 		for _, name := range names {
-			at := slices.IndexFunc(m.Services, func(e Entry) bool { return e.Name == name })
-			if at < 0 {
+			if !slices.ContainsFunc(m.Services, func(e Entry) bool { return e.Name == name }) {
 				return fmt.Errorf("--%s: the project has no service %q", option, name)
 			}
-			m.Homes[fmt.Sprint(consentKey(option, m.Services[at]), revision)] = Home{}
+		}
+	}
+	for _, e := range m.Services {
+		for _, option := range c.forEarlierReleases().optionsOf(e.Name) {
+			m.Homes[consentKey(option, e, revision)] = Home{}
+		}
+		if !slices.Contains(c.Arriving, e.Name) {
+			continue
+		}
+		for _, option := range c.optionsOf(e.Name) {
+			m.Homes[consentKey(exact+option, e, revision)] = Home{}
 		}
 	}
 	return nil
 }
 
-func consentKey(option string, e Entry) string { return consentPrefix + option + " " + e.Part + " " }
+func consentKey(option string, e Entry, revision int) string {
+	return fmt.Sprintf("%s%s %s %d", consentPrefix, option, e.Part, revision)
+}
 
 // WithoutConsents returns a copy that permits nothing.
 func (m Manifest) WithoutConsents() Manifest {
@@ -121,7 +218,8 @@ func (m Manifest) WithoutConsents() Manifest {
 }
 
 // ConsentOf returns what SetConsents has last stored for a service.
-func (m Manifest) ConsentOf(e Entry) (latest Consent) {
+func (m Manifest) ConsentOf(e Entry) Consent {
+	var latest, exactly Consent
 	for key := range m.Homes {
 		var option, part string
 		var revision int
@@ -130,9 +228,16 @@ func (m Manifest) ConsentOf(e Entry) (latest Consent) {
 			continue
 		}
 		if revision > latest.Revision {
-			latest = Consent{Revision: revision}
+			latest, exactly = Consent{Revision: revision}, Consent{Revision: revision}
 		}
-		latest.grant(option)
+		if rest, isExact := strings.CutPrefix(option, exact); isExact {
+			exactly.grant(rest)
+		} else {
+			latest.grant(option)
+		}
+	}
+	if exactly.Arriving {
+		return exactly
 	}
 	return latest
 }

@@ -18,6 +18,9 @@ type Step struct {
 	// Irreversible says why a revert cannot undo the step, or is empty.
 	Irreversible string `json:"irreversible,omitempty"`
 	Data         []Data `json:"data,omitempty"`
+	// Leaves has the written places that the service has now, and would no longer have. It lacks those that a move or
+	// a restore replaces, and those of a removed service that another service goes on writing to.
+	Leaves []Data `json:"leaves,omitempty"`
 }
 
 // An Action is the kind of a Step.
@@ -37,7 +40,7 @@ const (
 
 // Data is a volume or a directory of a service, as its node has found it.
 type Data struct {
-	Name     string `json:"name"`   // for people
+	Name     string `json:"name"`   // as in Service.Data, if it is there
 	Target   string `json:"target"` // in the container
 	ReadOnly bool   `json:"readOnly,omitempty"`
 	Written  bool   `json:"written,omitempty"` // it has more than the project's own files
