@@ -9,27 +9,28 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/corebox-os/corebox/applets/nodectl/internal/appstatus"
-	"github.com/corebox-os/corebox/applets/nodectl/internal/fanout"
+	"github.com/corebox-os/corebox/applets/internal/ctl"
+	"github.com/corebox-os/corebox/applets/internal/fanout"
+	"github.com/corebox-os/corebox/pkg/cluster/apps"
 )
 
 // dashboardApplications implements dashboard.Applications.
 type dashboardApplications struct {
-	*appstatus.Reader
+	*apps.Reader
 	mayReadLogs bool // it is the nodes that decide
 }
 
 func (d dashboardApplications) Status(ctx context.Context) ([]byte, error) {
-	apps, err := d.Read(ctx, "")
+	found, err := d.Read(ctx, "")
 	if err != nil {
 		return nil, err
 	}
 	type card struct {
-		appstatus.Application
+		apps.Application
 		Tables [][][]string `json:"tables"`
 	}
 	cards := []card{}
-	for _, app := range apps {
+	for _, app := range found {
 		cards = append(cards, card{app, app.Tables()})
 	}
 	return json.Marshal(struct {
@@ -48,18 +49,18 @@ func (d dashboardApplications) Logs(ctx context.Context, name string) ([]byte, e
 		return nil, err
 	}
 	query := url.Values{"project": {name}, "lines": {strconv.Itoa(newest)}}
-	entries := []logEntry{}
-	fanout.Run(ctx, fanout.Request{Access: d.Access, Path: "/v1/logs?" + query.Encode(), Timeout: 30 * time.Second}, nodes, fanout.Handler[logEntry]{
-		Object: func(node string, e logEntry) {
+	entries := []ctl.LogEntry{}
+	fanout.Run(ctx, fanout.Request{Access: d.Access, Path: "/v1/logs?" + query.Encode(), Timeout: 30 * time.Second}, nodes, fanout.Handler[ctl.LogEntry]{
+		Object: func(node string, e ctl.LogEntry) {
 			e.Node = node
 			entries = append(entries, e)
 		},
 		End: func(node string, err error) {
 			if err != nil {
-				entries = append(entries, logEntry{time.Now(), node, "nodectl", "cannot read the logs: " + err.Error()})
+				entries = append(entries, ctl.LogEntry{Time: time.Now(), Node: node, Source: "nodectl", Message: "cannot read the logs: " + err.Error()})
 			}
 		},
 	})
-	slices.SortStableFunc(entries, func(a, b logEntry) int { return a.Time.Compare(b.Time) })
+	slices.SortStableFunc(entries, func(a, b ctl.LogEntry) int { return a.Time.Compare(b.Time) })
 	return json.Marshal(entries[max(0, len(entries)-newest):])
 }

@@ -14,9 +14,10 @@ import (
 	ucli "github.com/urfave/cli/v2"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/corebox-os/corebox/applets/nodectl/internal/appstatus"
-	"github.com/corebox-os/corebox/applets/nodectl/internal/fanout"
+	"github.com/corebox-os/corebox/applets/internal/ctl"
+	"github.com/corebox-os/corebox/applets/internal/fanout"
 	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/cluster/apps"
 	"github.com/corebox-os/corebox/pkg/cluster/group"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
@@ -39,8 +40,8 @@ func (a *appVerbs) storageCommands(groups *ucli.Command) []*ucli.Command {
 	deploy := &ucli.BoolFlag{Name: "deploy", Usage: "take the images and definitions of the Compose file, as for a later version of a database"}
 	return []*ucli.Command{
 		move, backup,
-		borrow("snapshots", "List the backups", "appctl snapshots db", buildOnFlag()),
-		borrow("restore", "Bring the application back from a backup", "appctl restore\nappctl restore db --snapshot 4f1c9a2e", yesFlag(), deploy, buildOnFlag(), changeEnvFileFlag()),
+		borrow("snapshots", "List the backups", "appctl snapshots db", ctl.BuildOnFlag()),
+		borrow("restore", "Bring the application back from a backup", "appctl restore\nappctl restore db --snapshot 4f1c9a2e", yesFlag(), deploy, ctl.BuildOnFlag(), changeEnvFileFlag()),
 		{
 			Name: "leftovers", Usage: "List the data that no service uses any more, on all nodes", Description: "appctl leftovers --all\nappctl leftovers -p shop --delete",
 			Flags: []ucli.Flag{
@@ -48,7 +49,7 @@ func (a *appVerbs) storageCommands(groups *ucli.Command) []*ucli.Command {
 				&ucli.BoolFlag{Name: "delete", Usage: "delete them for good"},
 				&ucli.BoolFlag{Name: "copies", Usage: "with --delete: also the copies that restores and moves have left"},
 				&ucli.StringSliceFlag{Name: "node", Usage: "only on the node `NAME`; may be repeated"},
-				yesFlag(), formatFlag(), timeoutFlag(5 * time.Minute),
+				yesFlag(), ctl.FormatFlag(), ctl.TimeoutFlag(5 * time.Minute),
 			},
 			Action: a.leftovers,
 		},
@@ -93,7 +94,7 @@ func (a *appVerbs) moving(move ucli.ActionFunc) ucli.ActionFunc {
 			}
 		}
 		if len(operands) > 1 {
-			return move(withOperands(ctx, operands...))
+			return move(ctl.WithOperands(ctx, operands...))
 		}
 		return a.adjust(func(ctx *ucli.Context, c *group.Catalog) (group.Draft, error) {
 			return c.Relocation(ctx.Context, name, ctx.String("to"))
@@ -103,7 +104,7 @@ func (a *appVerbs) moving(move ucli.ActionFunc) ucli.ActionFunc {
 
 // draftIfGone reads the project's files only with --deploy, or if the cluster does not have the application, as after its loss.
 func (a *appVerbs) draftIfGone(ctx *ucli.Context, c *group.Catalog) (group.Draft, error) {
-	if err := exclusive(ctx, "deploy", "undo", "data-only"); err != nil {
+	if err := ctl.Exclusive(ctx, "deploy", "undo", "data-only"); err != nil {
 		return group.Draft{}, err
 	}
 	if ctx.Bool("deploy") {
@@ -120,38 +121,38 @@ func (a *appVerbs) draftIfGone(ctx *ucli.Context, c *group.Catalog) (group.Draft
 }
 
 func (a *appVerbs) leftovers(ctx *ucli.Context) error {
-	if err := cmp.Or(exclusive(ctx, "all", "project-name"), exclusive(ctx, "delete", "output")); err != nil {
+	if err := cmp.Or(ctl.Exclusive(ctx, "all", "project-name"), ctl.Exclusive(ctx, "delete", "output")); err != nil {
 		return err
 	}
-	request, nodes, err := targets(ctx, "/v1/data")
+	request, nodes, err := ctl.Targets(ctx, "/v1/data")
 	if err != nil {
 		return err
 	}
-	found, ends := []appstatus.Data{}, tally{call: a.Call}
+	found, ends := []apps.Data{}, ctl.Tally{Call: a.Call}
 	fanout.Run(ctx.Context, request, nodes, fanout.Handler[group.Stored]{
 		Object: func(node string, s group.Stored) {
 			if s.Leftover && (ctx.Bool("all") || s.Group == ctx.Args().First()) {
-				found = append(found, appstatus.Data{Node: node, Stored: s})
+				found = append(found, apps.Data{Node: node, Stored: s})
 			}
 		},
-		End: func(node string, err error) { ends.end(node, appstatus.Explain(err)) },
+		End: func(node string, err error) { ends.End(node, err) },
 	})
-	if err := withStore(ctx, func(store *clientv3.Client) error { return markLeftBehind(ctx, store, found) }); err != nil {
+	if err := ctl.WithStore(ctx, func(store *clientv3.Client) error { return markLeftBehind(ctx, store, found) }); err != nil {
 		return err
 	}
-	slices.SortStableFunc(found, func(x, y appstatus.Data) int {
+	slices.SortStableFunc(found, func(x, y apps.Data) int {
 		return cmp.Or(cmp.Compare(x.Group, y.Group), cmp.Compare(x.Node, y.Node))
 	})
 	rows := [][]string{{"APPLICATION", "NODE", "DATA", "SIZE", "NOTE"}}
 	for _, d := range found {
 		rows = append(rows, []string{d.Group, d.Node, d.Name, d.Size(), whyKept(ctx, d)})
 	}
-	if err := printRows(a.Out, ctx, found, rows); err != nil {
+	if err := ctl.PrintRows(a.Out, ctx, found, rows); err != nil {
 		return err
 	}
-	found = slices.DeleteFunc(found, func(d appstatus.Data) bool { return whyKept(ctx, d) != "" })
-	if ends.err() != nil || !ctx.Bool("delete") {
-		return ends.err()
+	found = slices.DeleteFunc(found, func(d apps.Data) bool { return whyKept(ctx, d) != "" })
+	if ends.Err() != nil || !ctx.Bool("delete") {
+		return ends.Err()
 	}
 	if len(found) == 0 {
 		a.say("nothing to delete")
@@ -160,14 +161,16 @@ func (a *appVerbs) leftovers(ctx *ucli.Context) error {
 	if err := a.agree(ctx, "deletes that data for good"); err != nil {
 		return err
 	}
-	if err := withStore(ctx, func(store *clientv3.Client) error { return explainStore(ctx, checkAtRest(ctx.Context, store, found)) }); err != nil {
+	if err := ctl.WithStore(ctx, func(store *clientv3.Client) error {
+		return ctl.ExplainStore(ctx, checkAtRest(ctx.Context, store, found))
+	}); err != nil {
 		return err
 	}
 	return a.deleteLeftovers(ctx.Context, request, nodes, found)
 }
 
 // markLeftBehind adds what no node knows of its own leftovers.
-func markLeftBehind(ctx *ucli.Context, store *clientv3.Client, leftovers []appstatus.Data) error {
+func markLeftBehind(ctx *ucli.Context, store *clientv3.Client, leftovers []apps.Data) error {
 	list := group.List
 	if ctx.Bool("delete") {
 		list = group.ListCurrent
@@ -176,11 +179,11 @@ func markLeftBehind(ctx *ucli.Context, store *clientv3.Client, leftovers []appst
 	for i, d := range leftovers {
 		leftovers[i].Displaced = d.Displaced || slices.ContainsFunc(statuses, d.IsLeftBehind)
 	}
-	return explainStore(ctx, err)
+	return ctl.ExplainStore(ctx, err)
 }
 
 // whyKept returns "" for a leftover that --delete takes.
-func whyKept(ctx *ucli.Context, d appstatus.Data) string {
+func whyKept(ctx *ucli.Context, d apps.Data) string {
 	switch {
 	case d.External:
 		return "--delete leaves it; it is at " + d.Path
@@ -191,10 +194,10 @@ func whyKept(ctx *ucli.Context, d appstatus.Data) string {
 }
 
 // checkAtRest refuses while a node's copy may be the only good one, as when its service has lost its labels.
-func checkAtRest(ctx context.Context, store *clientv3.Client, doomed []appstatus.Data) error {
+func checkAtRest(ctx context.Context, store *clientv3.Client, doomed []apps.Data) error {
 	statuses, err := group.ListCurrent(ctx, store)
 	for _, s := range statuses {
-		isConcerned := slices.ContainsFunc(doomed, func(d appstatus.Data) bool { return d.Group == s.Name })
+		isConcerned := slices.ContainsFunc(doomed, func(d apps.Data) bool { return d.Group == s.Name })
 		lacksNode := slices.ContainsFunc(s.Members, func(m rollout.Member) bool { return m.Down || m.Standing != rollout.Current })
 		isFinished := s.Phase == rollout.Done || s.Phase == rollout.Reverted
 		if isConcerned && (!isFinished || lacksNode || s.Problem != "") {
@@ -204,7 +207,7 @@ func checkAtRest(ctx context.Context, store *clientv3.Client, doomed []appstatus
 	return err
 }
 
-func (a *appVerbs) deleteLeftovers(ctx context.Context, request fanout.Request, nodes []registry.Node, doomed []appstatus.Data) (failure error) {
+func (a *appVerbs) deleteLeftovers(ctx context.Context, request fanout.Request, nodes []registry.Node, doomed []apps.Data) (failure error) {
 	request.Method = http.MethodPost
 	for len(doomed) > 0 && failure == nil {
 		first := doomed[0]
@@ -220,7 +223,7 @@ func (a *appVerbs) deleteLeftovers(ctx context.Context, request fanout.Request, 
 			Object: func(string, group.Stored) {},
 			End: func(node string, err error) {
 				if err != nil {
-					failure = errors.New(oneLine(node + ": " + err.Error()))
+					failure = errors.New(ctl.OneLine(node + ": " + err.Error()))
 					return
 				}
 				a.say("%s: deleted %d of the leftovers of %s", node, len(paths), first.Group)

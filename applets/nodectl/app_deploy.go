@@ -18,8 +18,10 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"golang.org/x/term"
 
-	"github.com/corebox-os/corebox/applets/nodectl/internal/appstatus"
+	"github.com/corebox-os/corebox/applets/internal/ctl"
+	"github.com/corebox-os/corebox/applets/internal/fanout"
 	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/cluster/apps"
 	"github.com/corebox-os/corebox/pkg/cluster/group"
 )
 
@@ -66,7 +68,7 @@ func (a *appVerbs) fromProject(ctx *ucli.Context, c *group.Catalog) (group.Draft
 }
 
 func fromHistory(ctx *ucli.Context, c *group.Catalog) (group.Draft, error) {
-	if err := cmp.Or(wantOperands(ctx, 1, 2), requireApplication(c, ctx.Args().First())); err != nil {
+	if err := cmp.Or(ctl.WantOperands(ctx, 1, 2), requireApplication(c, ctx.Args().First())); err != nil {
 		return group.Draft{}, err
 	}
 	if ctx.NArg() == 2 && (ctx.IsSet("to") || ctx.Set("to", ctx.Args().Get(1)) != nil) {
@@ -89,7 +91,7 @@ func earlierDraft(ctx *ucli.Context, c *group.Catalog) (group.Draft, error) {
 // propose shows the plan of a revision, asks, and rolls it out.
 func (a *appVerbs) propose(from drafter) ucli.ActionFunc {
 	return func(ctx *ucli.Context) error {
-		return withStore(ctx, func(store *clientv3.Client) error { return explainStore(ctx, a.deploy(ctx, store, from)) })
+		return ctl.WithStore(ctx, func(store *clientv3.Client) error { return ctl.ExplainStore(ctx, a.deploy(ctx, store, from)) })
 	}
 }
 
@@ -126,7 +128,7 @@ func (a *appVerbs) deploy(ctx *ucli.Context, store *clientv3.Client, from drafte
 	}
 	err = a.sayAddresses(ctx, store, d.Group)
 	if err != nil && len(dropped) > 0 {
-		return fmt.Errorf("%w; 'appctl rollback -p %s' brings %s back", err, d.Group, someNames(dropped))
+		return fmt.Errorf("%w; 'appctl rollback -p %s' brings %s back", err, d.Group, ctl.SomeNames(dropped))
 	}
 	return err
 }
@@ -236,7 +238,7 @@ func (g groupVerbs) withProgress(ctx context.Context, store *clientv3.Client, c 
 	ctx, cancel := context.WithCancel(ctx)
 	var watcher sync.WaitGroup
 	watcher.Go(func() {
-		appstatus.Follow(ctx, store, c.Access, name, func(line string) { g.say("  %s", line) })
+		(&apps.Reader{Store: store, Access: c.Access, Nodes: fanout.Nodes{Access: c.Access}}).Follow(ctx, name, func(line string) { g.say("  %s", line) })
 	})
 	return g, func() {
 		cancel()
@@ -249,17 +251,17 @@ func (a *appVerbs) awaitServing(ctx *ucli.Context, store *clientv3.Client, d gro
 	const patience = 15 * time.Second // for a node to report a recovery
 	announce := sync.OnceFunc(func() { a.say("%s: waiting until its services work", d.Group) })
 	for since := time.Now(); ; time.Sleep(time.Second) {
-		apps, err := readApplications(ctx, store, d.Group, appstatus.Brief)
-		if err != nil || len(apps) == 0 {
+		found, err := readApplications(ctx, store, d.Group, apps.Brief)
+		if err != nil || len(found) == 0 {
 			return err
 		}
-		isNew, err := apps[0].CheckServing(services, time.Since(began))
+		isNew, err := found[0].CheckServing(services, time.Since(began))
 		if err == nil {
 			return nil
 		}
 		mayBeStarting := isNew && time.Since(since) < d.Timeout
 		if !mayBeStarting && time.Since(since) > patience {
-			return errors.New(oneLine(d.Group + ": " + err.Error()))
+			return errors.New(ctl.OneLine(d.Group + ": " + err.Error()))
 		}
 		announce()
 	}
@@ -270,10 +272,10 @@ func (a *appVerbs) sayAddresses(ctx *ucli.Context, store *clientv3.Client, name 
 	if _, err := awaitCertificates(ctx, store, name); err != nil {
 		return err
 	}
-	app, err := readApplication(ctx, store, name, appstatus.Brief)
+	app, err := readApplication(ctx, store, name, apps.Brief)
 	for _, c := range app.Certificates {
 		if !c.Valid {
-			return errors.New(oneLine(fmt.Sprintf("%s is deployed, but cannot be reached at %s", name, c)))
+			return errors.New(ctl.OneLine(fmt.Sprintf("%s is deployed, but cannot be reached at %s", name, c)))
 		}
 		if c.Problem != "" {
 			a.warnf("%s", c)
@@ -322,7 +324,7 @@ func starting(ctx *ucli.Context, c *group.Catalog) (group.Draft, error) {
 
 func scaling(ctx *ucli.Context, c *group.Catalog) (group.Draft, error) {
 	const maxReplicas = 100
-	if err := wantOperands(ctx, 2, ctx.NArg()); err != nil {
+	if err := ctl.WantOperands(ctx, 2, ctx.NArg()); err != nil {
 		return group.Draft{}, err
 	}
 	replicas := map[string]int{}
@@ -340,7 +342,7 @@ func scaling(ctx *ucli.Context, c *group.Catalog) (group.Draft, error) {
 // restart goes in the order of the dependencies. It never runs a migration or a job.
 func (a *appVerbs) restart(ctx *ucli.Context, store *clientv3.Client, _ *group.Catalog) error {
 	name, chosen := ctx.Args().First(), ctx.Args().Tail()
-	app, err := readApplication(ctx, store, name, appstatus.Brief)
+	app, err := readApplication(ctx, store, name, apps.Brief)
 	if err != nil {
 		return err
 	}
@@ -348,12 +350,12 @@ func (a *appVerbs) restart(ctx *ucli.Context, store *clientv3.Client, _ *group.C
 	if err != nil {
 		return err
 	}
-	due := slices.DeleteFunc(slices.Clone(services), appstatus.Service.IsIdle)
+	due := slices.DeleteFunc(slices.Clone(services), apps.Service.IsIdle)
 	if len(due) == 0 || len(chosen) > 0 && len(due) < len(services) {
 		return errors.New("only a service that keeps running can be restarted; 'appctl start' starts a stopped one, and 'appctl run' runs one once")
 	}
 	for _, s := range due {
-		if err := (inspectVerbs{a.Call}).restart(onNodes(withOperands(ctx, name+"/"+s.Name), s.Nodes)); err != nil {
+		if err := (inspectVerbs{a.Call}).restart(ctl.OnNodes(ctl.WithOperands(ctx, name+"/"+s.Name), s.Nodes)); err != nil {
 			return err
 		}
 	}
@@ -372,7 +374,7 @@ func (a *appVerbs) remove(ctx *ucli.Context, store *clientv3.Client, c *group.Ca
 	if err := a.agree(ctx, "removes the application "+name); err != nil {
 		return err
 	}
-	before, _ := readApplication(ctx, store, name, appstatus.Sized) // the plan has named the data too
+	before, _ := readApplication(ctx, store, name, apps.Sized) // the plan has named the data too
 	if err := a.carryOut(ctx, store, c, d); err != nil {
 		return err
 	}

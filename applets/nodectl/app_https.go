@@ -14,8 +14,9 @@ import (
 	ucli "github.com/urfave/cli/v2"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/corebox-os/corebox/applets/nodectl/internal/appstatus"
+	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/cluster/apps"
 	"github.com/corebox-os/corebox/pkg/cluster/group"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
@@ -26,7 +27,7 @@ func (a *appVerbs) httpsCommand() *ucli.Command {
 		Name: "https", Usage: "Show or change the proxy that serves x-corebox.https for all applications", Description: "appctl https\nappctl https --selector https=yes",
 		Flags: []ucli.Flag{
 			&ucli.StringFlag{Name: "node", Usage: "run it on the node `NAME`"},
-			&ucli.GenericFlag{Name: "selector", Aliases: []string{"l"}, Value: new(allTerms), Usage: "run it on up to three nodes, which have these `LABELS`"},
+			&ucli.GenericFlag{Name: "selector", Aliases: []string{"l"}, Value: new(ctl.AllTerms), Usage: "run it on up to three nodes, which have these `LABELS`"},
 			&ucli.StringFlag{Name: "image", Usage: "an `IMAGE` with Caddy 2.11 or later"},
 			&ucli.StringFlag{Name: "acme-server", Usage: "the `URL` of an ACME directory, instead of Let's Encrypt"},
 			&ucli.StringFlag{Name: "acme-ca", Usage: "trust the CA in `FILE` for the connection to that server"},
@@ -37,11 +38,11 @@ func (a *appVerbs) httpsCommand() *ucli.Command {
 			if err != nil {
 				return err
 			}
-			return withStore(ctx, func(store *clientv3.Client) error {
+			return ctl.WithStore(ctx, func(store *clientv3.Client) error {
 				if err := a.changeProxy(ctx, store, o); err != nil {
-					return explainStore(ctx, err)
+					return ctl.ExplainStore(ctx, err)
 				}
-				return explainStore(ctx, a.showProxy(ctx, store))
+				return ctl.ExplainStore(ctx, a.showProxy(ctx, store))
 			})
 		},
 	}
@@ -68,7 +69,7 @@ func proxyOptions(ctx *ucli.Context) (group.ProxyOptions, error) {
 		}
 		o.Roots = string(text) + "\n" // so that an empty file is refused
 	}
-	return o, exclusive(ctx, "node", "selector")
+	return o, ctl.Exclusive(ctx, "node", "selector")
 }
 
 // openQuietly returns a catalog without warnings, which would advise changes to a file that nobody has.
@@ -93,11 +94,11 @@ func (a *appVerbs) changeProxy(ctx *ucli.Context, store *clientv3.Client, o grou
 	if err != nil {
 		return err
 	}
-	apps, err := readApplications(ctx, store, "", appstatus.Public)
+	found, err := readApplications(ctx, store, "", apps.Public)
 	if err != nil {
 		return err
 	}
-	served, earlier := servedNames(apps), c.InEffect(d.Group).Number
+	served, earlier := servedNames(found), c.InEffect(d.Group).Number
 	if len(served) > 0 {
 		a.say("this can interrupt %s", strings.Join(served, ", "))
 		if err := a.agree(ctx, "can interrupt those sites"); err != nil {
@@ -107,9 +108,9 @@ func (a *appVerbs) changeProxy(ctx *ucli.Context, store *clientv3.Client, o grou
 	if err := a.rollOut(ctx, store, c, d); err != nil {
 		return err
 	}
-	apps, err = awaitCertificates(ctx, store, "")
-	for _, one := range certificatesOf(apps) {
-		if slices.Contains(served, one.Host) && !slices.Contains(servedNames(apps), one.Host) {
+	found, err = awaitCertificates(ctx, store, "")
+	for _, one := range certificatesOf(found) {
+		if slices.Contains(served, one.Host) && !slices.Contains(servedNames(found), one.Host) {
 			a.say("%s", one)
 			return a.takeBack(ctx, store, d.Group, earlier)
 		}
@@ -133,16 +134,16 @@ func (a *appVerbs) takeBack(ctx *ucli.Context, store *clientv3.Client, proxy str
 	return errors.Join(errors.New("the proxy has its earlier settings again, because a site did not work with the new ones"), err)
 }
 
-func certificatesOf(apps []appstatus.Application) (all []appstatus.Certificate) {
-	for _, app := range apps {
+func certificatesOf(found []apps.Application) (all []apps.Certificate) {
+	for _, app := range found {
 		all = append(all, app.Certificates...)
 	}
 	return all
 }
 
 // servedNames returns those that work on at least one proxy.
-func servedNames(apps []appstatus.Application) (names []string) {
-	for _, c := range certificatesOf(apps) {
+func servedNames(found []apps.Application) (names []string) {
+	for _, c := range certificatesOf(found) {
 		if c.Valid {
 			names = append(names, c.Host)
 		}
@@ -159,14 +160,14 @@ func (a *appVerbs) showProxy(ctx *ucli.Context, store *clientv3.Client) error {
 	if err != nil {
 		return err
 	}
-	apps, err := readApplications(ctx, store, "", appstatus.Public)
+	found, err := readApplications(ctx, store, "", apps.Public)
 	if err != nil {
 		return err
 	}
 	a.say("image: %s", settings.Image)
 	a.say("ACME server: %s", settings.Directory)
 	rows := [][]string{{"NAME", "APPLICATION", "PROXY", "VALID UNTIL", "PROBLEM"}}
-	for _, app := range apps {
+	for _, app := range found {
 		for _, one := range app.Certificates {
 			until := ""
 			if !one.Expires.IsZero() {
@@ -175,7 +176,7 @@ func (a *appVerbs) showProxy(ctx *ucli.Context, store *clientv3.Client) error {
 			rows = append(rows, []string{one.Host, app.Name, one.Node, until, one.Problem})
 		}
 	}
-	return printRows(a.Out, ctx, apps, rows)
+	return ctl.PrintRows(a.Out, ctx, found, rows)
 }
 
 // prepareProxy starts the proxy before a rollout that needs it. finish stops it if no name is left afterwards.
@@ -258,7 +259,7 @@ func (a *appVerbs) presentDropped(ctx *ucli.Context, c *group.Catalog, d group.D
 	for _, name := range names {
 		a.say("https: %s will no longer be served", name)
 	}
-	return "stops serving " + someNames(names), nil
+	return "stops serving " + ctl.SomeNames(names), nil
 }
 
 // presentProxy is the part of a plan about HTTPS.
@@ -307,12 +308,12 @@ func describeRecords(ctx context.Context, host string, proxies []registry.Node) 
 }
 
 // awaitCertificates returns one application, or all for "", once each proxy has their certificates or knows why not.
-func awaitCertificates(ctx *ucli.Context, store *clientv3.Client, name string) ([]appstatus.Application, error) {
+func awaitCertificates(ctx *ucli.Context, store *clientv3.Client, name string) ([]apps.Application, error) {
 	const patience = 2 * time.Minute // longer than a proxy's own
 	for began := time.Now(); ; time.Sleep(time.Second) {
-		apps, err := readApplications(ctx, store, name, appstatus.Public)
-		if err != nil || !slices.ContainsFunc(certificatesOf(apps), appstatus.Certificate.IsPending) || time.Since(began) > patience {
-			return apps, err
+		found, err := readApplications(ctx, store, name, apps.Public)
+		if err != nil || !slices.ContainsFunc(certificatesOf(found), apps.Certificate.IsPending) || time.Since(began) > patience {
+			return found, err
 		}
 	}
 }

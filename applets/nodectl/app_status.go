@@ -11,26 +11,28 @@ import (
 	ucli "github.com/urfave/cli/v2"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/applets/internal/ctl"
+	"github.com/corebox-os/corebox/applets/internal/fanout"
 	"github.com/corebox-os/corebox/applets/internal/repeated"
-	"github.com/corebox-os/corebox/applets/nodectl/internal/appstatus"
+	"github.com/corebox-os/corebox/pkg/cluster/apps"
 	"github.com/corebox-os/corebox/pkg/cluster/group"
 	"github.com/corebox-os/corebox/pkg/quote"
 )
 
-func readApplication(ctx *ucli.Context, store *clientv3.Client, name string, depth appstatus.Depth) (appstatus.Application, error) {
+func readApplication(ctx *ucli.Context, store *clientv3.Client, name string, depth apps.Depth) (apps.Application, error) {
 	all, err := readApplications(ctx, store, name, depth)
 	if err != nil {
-		return appstatus.Application{}, err
+		return apps.Application{}, err
 	}
 	if len(all) == 0 {
-		return appstatus.Application{}, explainAbsence(ctx, store, name)
+		return apps.Application{}, explainAbsence(ctx, store, name)
 	}
 	return all[0], nil
 }
 
 // explainAbsence names the way back to a removed application, if the caller has one.
 func explainAbsence(ctx *ucli.Context, store *clientv3.Client, name string) error {
-	access, err := findAccess(ctx)
+	access, err := ctl.FindAccess(ctx)
 	if err != nil {
 		return err
 	}
@@ -41,18 +43,18 @@ func explainAbsence(ctx *ucli.Context, store *clientv3.Client, name string) erro
 	return fmt.Errorf("%s was removed; 'appctl rollback -p %[1]s' brings it back, and 'appctl leftovers -p %[1]s' lists its data", name)
 }
 
-func readApplications(ctx *ucli.Context, store *clientv3.Client, name string, depth appstatus.Depth) ([]appstatus.Application, error) {
-	access, err := findAccess(ctx)
+func readApplications(ctx *ucli.Context, store *clientv3.Client, name string, depth apps.Depth) ([]apps.Application, error) {
+	access, err := ctl.FindAccess(ctx)
 	if err != nil {
 		return nil, err
 	}
-	all, err := (&appstatus.Reader{Store: store, Access: access, Depth: depth}).Read(ctx.Context, name)
-	return all, explainStore(ctx, err)
+	all, err := (&apps.Reader{Store: store, Access: access, Nodes: fanout.Nodes{Access: access}, Depth: depth}).Read(ctx.Context, name)
+	return all, ctl.ExplainStore(ctx, err)
 }
 
 func (a *appVerbs) listApplications(ctx *ucli.Context) error {
-	return withStore(ctx, func(store *clientv3.Client) error {
-		all, err := readApplications(ctx, store, ctx.Args().First(), appstatus.Brief)
+	return ctl.WithStore(ctx, func(store *clientv3.Client) error {
+		all, err := readApplications(ctx, store, ctx.Args().First(), apps.Brief)
 		if err != nil {
 			return err
 		}
@@ -64,12 +66,12 @@ func (a *appVerbs) listApplications(ctx *ucli.Context) error {
 			}
 			rows = append(rows, []string{app.Name, app.State, fmt.Sprint(app.Revision), fmt.Sprint(len(app.Services)), strings.Join(app.Nodes, ","), cmp.Or(urls...)})
 		}
-		return printRows(a.Out, ctx, all, rows)
+		return ctl.PrintRows(a.Out, ctx, all, rows)
 	})
 }
 
 func (a *appVerbs) showStatus(ctx *ucli.Context, store *clientv3.Client, name string) error {
-	app, err := readApplication(ctx, store, name, appstatus.Full)
+	app, err := readApplication(ctx, store, name, apps.Full)
 	if err != nil {
 		return err
 	}
@@ -86,7 +88,7 @@ func (a *appVerbs) showStatus(ctx *ucli.Context, store *clientv3.Client, name st
 	a.say("%s: %s; %s", name, app.State, app.Rollout)
 	for _, rows := range app.Tables() {
 		a.say("")
-		if err := printRows(a.Out, ctx, app, rows); err != nil {
+		if err := ctl.PrintRows(a.Out, ctx, app, rows); err != nil {
 			return err
 		}
 	}
@@ -121,14 +123,14 @@ func withProjectOptions(ctx *ucli.Context, note string) string {
 }
 
 func (a *appVerbs) logs(ctx *ucli.Context) error {
-	query, err := logsQuery(withOperands(ctx), time.Now())
+	query, err := ctl.LogsQuery(ctl.WithOperands(ctx), time.Now())
 	if err != nil {
 		return err
 	}
 	query["project"], query["service"] = []string{ctx.Args().First()}, ctx.Args().Tail()
-	var app appstatus.Application
-	err = withStore(ctx, func(store *clientv3.Client) (err error) {
-		app, err = readApplication(ctx, store, ctx.Args().First(), appstatus.Public)
+	var app apps.Application
+	err = ctl.WithStore(ctx, func(store *clientv3.Client) (err error) {
+		app, err = readApplication(ctx, store, ctx.Args().First(), apps.Public)
 		return err
 	})
 	if err != nil {
@@ -143,5 +145,5 @@ func (a *appVerbs) logs(ctx *ucli.Context) error {
 			a.warnf("service %s runs on a schedule; 'nodectl logs --unit job-%s.%[1]s.service' has the output of its runs", s.Name, app.Name)
 		}
 	}
-	return inspectVerbs{a.Call}.printLogs(onNodes(ctx, nodes), query)
+	return ctl.PrintLogs(a.Call, ctl.OnNodes(ctx, nodes), query)
 }

@@ -3,7 +3,6 @@ package nodectl
 import (
 	"cmp"
 	"errors"
-	"flag"
 	"fmt"
 	"os"
 	"slices"
@@ -13,6 +12,7 @@ import (
 	ucli "github.com/urfave/cli/v2"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/applets/internal/repeated"
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/cli/verb"
@@ -44,24 +44,24 @@ func RunApp(c *cli.Call, applets cli.Table) error {
 		Usage:       "Deploy and operate Compose applications on a cluster",
 		Description: "appctl deploy\nappctl logs -f web\nappctl -p shop status",
 		Commands: slices.Concat(
-			section("Change", a.changeCommands(groups)),
-			section("Inspect", a.inspectCommands(groups)),
-			section("Data", a.storageCommands(groups)),
+			ctl.Section("Change", a.changeCommands(groups)),
+			ctl.Section("Inspect", a.inspectCommands(groups)),
+			ctl.Section("Data", a.storageCommands(groups)),
 		),
 	}
 	for _, command := range app.Commands {
-		command.Flags = slices.Concat(command.Flags, projectFlags(command.Name), []ucli.Flag{contextFlag(), credentialsFlag()})
+		command.Flags = slices.Concat(command.Flags, projectFlags(command.Name), []ucli.Flag{ctl.ContextFlag(), ctl.CredentialsFlag()})
 		if !slices.ContainsFunc(command.Flags, func(f ucli.Flag) bool { return f.Names()[0] == "profile" }) { // it covers all that are deployed
 			command.Flags = append(command.Flags, &ucli.GenericFlag{Name: "profile", Value: new(repeated.Values), Hidden: true})
 		}
 		command.Action = a.inProject(command.Action)
 	}
-	refuseOperands(app.Commands)
+	ctl.RefuseOperands(app.Commands)
 	c.Args = verb.OptionsAnywhere(app, respell(verbFirst(c.Args)), "exec", "run")
 	if typed := cmp.Or(c.Args...); composeVerb(typed) != "" {
 		return cli.Usagef("unknown command %s: did you mean 'appctl %s'?", typed, composeVerb(typed))
 	}
-	err := explainHost(verb.Run(c, app))
+	err := ctl.ExplainHost(verb.Run(c, app))
 	if unknown, is := errors.AsType[group.UnknownError](err); is {
 		err = fmt.Errorf("no application is named %q; 'appctl ls' lists them, and 'appctl deploy' creates one", string(unknown))
 	}
@@ -105,7 +105,7 @@ func (a *appVerbs) changeCommands(groups *ucli.Command) []*ucli.Command {
 			yesFlag(), dryRun,
 			&ucli.BoolFlag{Name: "pull", Usage: "resolve all tags again, also those of services with data"},
 			&ucli.StringFlag{Name: "node", Usage: "run a project without placement on the node `NAME` (default: as before, or one with few groups)"},
-			buildOnFlag(), changeEnvFileFlag(),
+			ctl.BuildOnFlag(), changeEnvFileFlag(),
 		}, borrowFlags(groups.Command("set"), "selector", "no-wait")...),
 		Action: a.propose(a.fromProject),
 	}, {
@@ -118,7 +118,7 @@ func (a *appVerbs) changeCommands(groups *ucli.Command) []*ucli.Command {
 		Name: "start", ArgsUsage: "[SERVICE...]", Usage: "Start services that do not run", Description: "appctl start", Action: a.adjust(starting),
 	}, {
 		Name: "restart", ArgsUsage: "[SERVICE...]", Usage: "Restart services, on one node after the other", Description: "appctl restart web",
-		Flags: []ucli.Flag{timeoutFlag(5 * time.Minute)}, Action: a.withCatalog(a.restart),
+		Flags: []ucli.Flag{ctl.TimeoutFlag(5 * time.Minute)}, Action: a.withCatalog(a.restart),
 	}, {
 		Name: "scale", ArgsUsage: "SERVICE=NUMBER...", Usage: "Set the number of containers on each node, until the next deploy", Description: "appctl scale web=3",
 		Flags: []ucli.Flag{yesFlag()}, Action: a.adjust(scaling),
@@ -128,22 +128,22 @@ func (a *appVerbs) changeCommands(groups *ucli.Command) []*ucli.Command {
 }
 
 func (a *appVerbs) inspectCommands(groups *ucli.Command) []*ucli.Command {
-	sessions := sessionCommands()
+	sessions := ctl.SessionCommands()
 	return []*ucli.Command{{
-		Name: "ls", Usage: "List the cluster's applications", Description: "appctl ls", Flags: []ucli.Flag{formatFlag()}, Action: a.listApplications,
+		Name: "ls", Usage: "List the cluster's applications", Description: "appctl ls", Flags: []ucli.Flag{ctl.FormatFlag()}, Action: a.listApplications,
 	}, {
 		Name: "status", Usage: "Show what each service does; fails if the application does not work", Description: "appctl status -o json",
-		Flags: []ucli.Flag{formatFlag()}, Action: named(a.showStatus),
+		Flags: []ucli.Flag{ctl.FormatFlag()}, Action: named(a.showStatus),
 	}, {
 		Name: "logs", ArgsUsage: "[SERVICE...]", Usage: "Print the logs of all containers, merged by time", Description: "appctl logs --since 10m\nappctl logs -f web worker",
-		Flags: append(borrowFlags(&ucli.Command{Flags: logsFlags()}, "unit", "container", "lines"),
+		Flags: append(borrowFlags(&ucli.Command{Flags: ctl.LogsFlags()}, "unit", "container", "lines"),
 			&ucli.IntFlag{Name: "lines", Aliases: []string{"n", "tail"}, Value: 100, DefaultText: "100; all with --since", Usage: "the newest `NUMBER` of lines of each container, up to 10000 on a node"},
 			&ucli.BoolFlag{Name: "timestamps", Aliases: []string{"t"}, Hidden: true}, // each line has one
 			&ucli.BoolFlag{Name: "no-color", Hidden: true},                           // and no colour
-			formatFlag(), timeoutFlag(30*time.Second)),
+			ctl.FormatFlag(), ctl.TimeoutFlag(30*time.Second)),
 		Action: a.logs,
 	}, {
-		Name: "history", Usage: "List the revisions", Description: "appctl history", Flags: []ucli.Flag{formatFlag()}, Action: groups.Command("history").Action,
+		Name: "history", Usage: "List the revisions", Description: "appctl history", Flags: []ucli.Flag{ctl.FormatFlag()}, Action: groups.Command("history").Action,
 	}, {
 		Name: "exec", ArgsUsage: "SERVICE [COMMAND [ARG...]]", Usage: "Run a command, or /bin/sh, in a container of a service", Description: "appctl exec db psql",
 		Flags: borrowFlags(sessions[0]), Action: inService,
@@ -202,7 +202,7 @@ func verbFirst(args []string) []string {
 // respell replaces the values that only `docker compose` gives to an option. The verb comes first.
 func respell(args []string) []string {
 	spellings := map[string]string{
-		"logs --tail=all": fmt.Sprint("--tail=", maxLogLines), "logs -n=all": fmt.Sprint("-n=", maxLogLines), "deploy --pull=always": "--pull",
+		"logs --tail=all": fmt.Sprint("--tail=", ctl.MaxLogLines), "logs -n=all": fmt.Sprint("-n=", ctl.MaxLogLines), "deploy --pull=always": "--pull",
 	}
 	args = slices.Clone(args)
 	for i := 1; i < len(args); i++ {
@@ -213,13 +213,6 @@ func respell(args []string) []string {
 		}
 	}
 	return args
-}
-
-// withOperands returns a context with the same options.
-func withOperands(ctx *ucli.Context, operands ...string) *ucli.Context {
-	set := flag.NewFlagSet(ctx.Command.Name, flag.ContinueOnError)
-	_ = set.Parse(append([]string{"--"}, operands...)) // there is no option to refuse
-	return innerContext(ctx, set)
 }
 
 // inProject runs an action on the project's cluster, with the project's name before the operands.
@@ -244,16 +237,16 @@ func (a *appVerbs) inProject(action ucli.ActionFunc) ucli.ActionFunc {
 		}
 		isReadOnly := slices.Contains([]string{"ls", "status", "logs", "history", "snapshots"}, ctx.Command.Name)
 		cluster := cmp.Or(ctx.String("context"), a.project.Context)
-		isElsewhere := cluster != a.project.Context && !isReadOnly || hasCredentialsOption(a.Call, ctx)
+		isElsewhere := cluster != a.project.Context && !isReadOnly || ctl.HasCredentialsOption(a.Call, ctx)
 		if a.project.Context != "" && isElsewhere {
 			return fmt.Errorf("the project is for the context %s; leave --context and --credentials out, or add an override file with another x-corebox.context", a.project.Context)
 		}
 		a.cluster = cluster
-		return onCluster(a.Call, ctx, cluster, false, func(ctx *ucli.Context) error {
+		return ctl.OnCluster(a.Call, ctx, cluster, false, func(ctx *ucli.Context) error {
 			if !isReadOnly && ctx.Command.Name != "exec" && ctx.Command.Name != "run" {
 				a.announce(ctx)
 			}
-			return action(withOperands(ctx, append([]string{a.name}, ctx.Args().Slice()...)...))
+			return action(ctl.WithOperands(ctx, append([]string{a.name}, ctx.Args().Slice()...)...))
 		})
 	}
 }
@@ -264,7 +257,7 @@ func isYAML(name string) bool {
 
 func (a *appVerbs) announce(ctx *ucli.Context) {
 	cluster := "that of this node"
-	if selected := selectedCluster(ctx); selected.Dir != "" {
+	if selected := ctl.SelectedCluster(ctx); selected.Dir != "" {
 		cluster = selected.String()
 	}
 	if ctx.String("output") != "json" {
@@ -307,15 +300,15 @@ func (a *appVerbs) projectSource(ctx *ucli.Context) group.Source {
 // withCatalog is for a verb that needs an application which exists.
 func (a *appVerbs) withCatalog(action func(*ucli.Context, *clientv3.Client, *group.Catalog) error) ucli.ActionFunc {
 	return func(ctx *ucli.Context) error {
-		return withStore(ctx, func(store *clientv3.Client) error {
+		return ctl.WithStore(ctx, func(store *clientv3.Client) error {
 			c, err := a.open(ctx, store)
 			if err != nil {
-				return explainStore(ctx, err)
+				return ctl.ExplainStore(ctx, err)
 			}
 			if err := requireApplication(c, ctx.Args().First()); err != nil {
 				return err
 			}
-			return explainStore(ctx, action(ctx, store, c))
+			return ctl.ExplainStore(ctx, action(ctx, store, c))
 		})
 	}
 }
@@ -343,18 +336,5 @@ func inService(ctx *ucli.Context) error {
 	}
 	operands := ctx.Args().Tail()
 	operands[0] = ctx.Args().First() + "/" + operands[0]
-	return runSession(withOperands(ctx, operands...))
-}
-
-// onNodes returns a context that has --node for each of some nodes, so that no other has to be up.
-func onNodes(ctx *ucli.Context, nodes []string) *ucli.Context {
-	set := flag.NewFlagSet(ctx.Command.Name, flag.ContinueOnError)
-	set.Var(ucli.NewStringSlice(nodes...), "node", "")
-	return withOperands(innerContext(ctx, set), ctx.Args().Slice()...)
-}
-
-func innerContext(ctx *ucli.Context, set *flag.FlagSet) *ucli.Context {
-	inner := ucli.NewContext(ctx.App, set, ctx)
-	inner.Command = ctx.Command
-	return inner
+	return ctl.RunSession(ctl.WithOperands(ctx, operands...))
 }

@@ -9,6 +9,7 @@ import (
 	ucli "github.com/urfave/cli/v2"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/cluster/group"
 )
@@ -25,20 +26,20 @@ func (g groupVerbs) applyCommand() *ucli.Command {
 			&ucli.BoolFlag{Name: "prune", Usage: "also delete the groups that the directory does not have"},
 			&ucli.BoolFlag{Name: "keep-going", Usage: "after a group has failed, still roll out the others, but delete none"},
 			noBackupFlag(),
-			credentialsFlag(),
+			ctl.CredentialsFlag(),
 		}, scopedConsentFlags()...),
 		Action: func(ctx *ucli.Context) error {
-			if err := wantOperands(ctx, 1, 1); err != nil {
+			if err := ctl.WantOperands(ctx, 1, 1); err != nil {
 				return err
 			}
-			return withStore(ctx, func(store *clientv3.Client) error { return explainStore(ctx, g.apply(ctx, store)) })
+			return ctl.WithStore(ctx, func(store *clientv3.Client) error { return ctl.ExplainStore(ctx, g.apply(ctx, store)) })
 		},
 	}
 }
 
 // open returns the groups, as the caller's credentials may see and set them.
 func (g groupVerbs) open(ctx *ucli.Context, store *clientv3.Client) (*group.Catalog, error) {
-	access, err := findAccess(ctx)
+	access, err := ctl.FindAccess(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -46,7 +47,7 @@ func (g groupVerbs) open(ctx *ucli.Context, store *clientv3.Client) (*group.Cata
 	if err != nil {
 		return nil, err
 	}
-	c.Context = selectedCluster(ctx).Name
+	c.Context = ctl.SelectedCluster(ctx).Name
 	c.Warn = func(text string) { g.warnf("%s", text) }
 	return c, nil
 }

@@ -7,6 +7,7 @@ import (
 
 	ucli "github.com/urfave/cli/v2"
 
+	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/applets/internal/linuxonly"
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/cli/verb"
@@ -23,10 +24,10 @@ func Run(c *cli.Call, applets cli.Table) error {
 		Usage:       "Manage a cluster, and check configs",
 		Description: "nodectl nodes --credentials ./alice\nnodectl config check web.bu",
 		Commands: slices.Concat(
-			section("Configs", []*ucli.Command{config.command()}),
-			section("Cluster", clusterCommands(c)),
-			section("Workloads", groupCommands(c, applets), []*ucli.Command{kubernetesCommand(c, applets)},
-				discoveryCommands(c), lockCommands(c), secretCommands(c), inspectCommands(c), sessionCommands()),
+			ctl.Section("Configs", []*ucli.Command{config.command()}),
+			ctl.Section("Cluster", clusterCommands(c)),
+			ctl.Section("Workloads", groupCommands(c, applets), []*ucli.Command{kubernetesCommand(c, applets)},
+				discoveryCommands(c), lockCommands(c), secretCommands(c), inspectCommands(c), ctl.SessionCommands()),
 		),
 	}
 	linuxonly.Refuse(app, "log in to the node, and run it there",
@@ -36,9 +37,9 @@ func Run(c *cli.Call, applets cli.Table) error {
 		"drain-for-shutdown", "prepare-dns", "guard-lock", group.HelperVerb)
 	linuxonly.Refuse(app, "it needs the whole corebox, on a node or another Linux host", "install", "upgrade", "netboot")
 	withContexts(c, app)
-	refuseOperands(app.Commands)
+	ctl.RefuseOperands(app.Commands)
 	c.Args = verb.OptionsAnywhere(app, c.Args, "exec", "run")
-	return explainHost(verb.Run(c, app))
+	return ctl.ExplainHost(verb.Run(c, app))
 }
 
 // The shared tables name these, and Run keeps them from being called.

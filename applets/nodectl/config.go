@@ -9,6 +9,7 @@ import (
 	ucli "github.com/urfave/cli/v2"
 	"golang.org/x/term"
 
+	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/pkg/atomicfile"
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/node/provision"
@@ -50,7 +51,7 @@ func (c configVerbs) command() *ucli.Command {
 }
 
 // operands refuses extra arguments.
-func operands(ctx *ucli.Context, most int) error { return wantOperands(ctx, 0, most) }
+func operands(ctx *ucli.Context, most int) error { return ctl.WantOperands(ctx, 0, most) }
 
 func readDocument(ctx *ucli.Context, most int) (provision.Document, error) {
 	if !ctx.Args().Present() {

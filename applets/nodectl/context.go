@@ -11,6 +11,7 @@ import (
 	ucli "github.com/urfave/cli/v2"
 
 	"github.com/corebox-os/corebox/applets/internal/contexts"
+	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 )
@@ -30,7 +31,7 @@ func (c clusterVerbs) contextCommands() []*ucli.Command {
 				Action: withContextStore(1, math.MaxInt, c.addContext),
 			}, {
 				Name: "list", Aliases: []string{"ls"}, Usage: "List the contexts", Description: "nodectl context list -o json",
-				Flags: []ucli.Flag{formatFlag()}, Action: withContextStore(0, 0, c.listContexts),
+				Flags: []ucli.Flag{ctl.FormatFlag()}, Action: withContextStore(0, 0, c.listContexts),
 			}, {
 				Name: "use", ArgsUsage: "NAME", Usage: "Select the context of later commands; default selects none", Description: "nodectl context use prod",
 				Action: withContextStore(1, 1, c.useContext),
@@ -58,7 +59,7 @@ func holderFlags() []ucli.Flag {
 
 func withContextStore(least, most int, action func(*ucli.Context, contexts.Store) error) ucli.ActionFunc {
 	return func(ctx *ucli.Context) error {
-		if err := wantOperands(ctx, least, most); err != nil {
+		if err := ctl.WantOperands(ctx, least, most); err != nil {
 			return err
 		}
 		store, err := contexts.UserStore()
@@ -71,7 +72,7 @@ func withContextStore(least, most int, action func(*ucli.Context, contexts.Store
 
 // addContext selects a workstation's first context. On a node, commands already have a cluster.
 func (c clusterVerbs) addContext(ctx *ucli.Context, store contexts.Store) error {
-	if err := exclusive(ctx, "credentials", "user", "role", "ttl"); err != nil {
+	if err := ctl.Exclusive(ctx, "credentials", "user", "role", "ttl"); err != nil {
 		return err
 	}
 	for _, option := range []string{"credentials", "user", "role"} {
@@ -104,7 +105,7 @@ func (c clusterVerbs) addContext(ctx *ucli.Context, store contexts.Store) error 
 	}
 	all, _ := store.List()        // damaged ones count too
 	current, _ := store.Current() // the same as none
-	isFirst := len(all) == 1 && !isNode()
+	isFirst := len(all) == 1 && !ctl.IsNode()
 	if isFirst || current == added.Name {
 		return c.useContext(ctx, store)
 	}
@@ -170,7 +171,7 @@ func (c clusterVerbs) listContexts(ctx *ucli.Context, store contexts.Store) erro
 		values = append(values, row)
 		rows = append(rows, []string{name, row.User, row.Role, expires, strings.Join(one.Entries(), " ")})
 	}
-	return cmp.Or(printRows(c.Out, ctx, values, rows), failure)
+	return cmp.Or(ctl.PrintRows(c.Out, ctx, values, rows), failure)
 }
 
 func (c clusterVerbs) updateContext(ctx *ucli.Context, store contexts.Store) error {

@@ -13,6 +13,7 @@ import (
 	ucli "github.com/urfave/cli/v2"
 
 	"github.com/corebox-os/corebox/applets/internal/contexts"
+	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
@@ -22,8 +23,8 @@ import (
 func (c clusterVerbs) contextLoginCommands() []*ucli.Command {
 	return []*ucli.Command{
 		{Name: "dial-stdio", Hidden: true, Action: c.dialStdio},
-		{Name: "issue", Hidden: true, Flags: append(holderFlags(), &ucli.StringFlag{Name: "host", Usage: "the workstation's `NAME`"}, timeoutFlag(20*time.Second)), Action: c.issueForContext},
-		{Name: "renew", Hidden: true, Flags: []ucli.Flag{timeoutFlag(20 * time.Second)}, Action: c.renewForContext},
+		{Name: "issue", Hidden: true, Flags: append(holderFlags(), &ucli.StringFlag{Name: "host", Usage: "the workstation's `NAME`"}, ctl.TimeoutFlag(20*time.Second)), Action: c.issueForContext},
+		{Name: "renew", Hidden: true, Flags: []ucli.Flag{ctl.TimeoutFlag(20 * time.Second)}, Action: c.renewForContext},
 	}
 }
 

@@ -11,9 +11,11 @@ import (
 	ucli "github.com/urfave/cli/v2"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/corebox-os/corebox/applets/nodectl/internal/appstatus"
+	"github.com/corebox-os/corebox/applets/internal/ctl"
+	"github.com/corebox-os/corebox/applets/internal/fanout"
 	"github.com/corebox-os/corebox/applets/nodectl/internal/opener"
 	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/cluster/apps"
 	"github.com/corebox-os/corebox/pkg/cluster/dashboard"
 )
 
@@ -23,19 +25,19 @@ func dashboardCommand(c *cli.Call) *ucli.Command {
 		Description: "nodectl dashboard --credentials ~/cluster\nssh -t -L 8480:127.0.0.1:8480 core@NODE nodectl dashboard",
 		Flags: []ucli.Flag{
 			&ucli.StringFlag{Name: "listen", Value: "127.0.0.1:8480", Usage: "a loopback `ADDRESS`; port 0 takes a free one"},
-			&ucli.BoolFlag{Name: "no-open", Usage: "only print the URL, even on a desktop"}, credentialsFlag(),
+			&ucli.BoolFlag{Name: "no-open", Usage: "only print the URL, even on a desktop"}, ctl.CredentialsFlag(),
 		},
 		Action: func(ctx *ucli.Context) error {
-			if err := wantOperands(ctx, 0, 0); err != nil {
+			if err := ctl.WantOperands(ctx, 0, 0); err != nil {
 				return err
 			}
-			return withStore(ctx, func(store *clientv3.Client) error { return serveDashboard(c, ctx, store) })
+			return ctl.WithStore(ctx, func(store *clientv3.Client) error { return serveDashboard(c, ctx, store) })
 		},
 	}
 }
 
 func serveDashboard(c *cli.Call, ctx *ucli.Context, store *clientv3.Client) error {
-	access, err := findAccess(ctx)
+	access, err := ctl.FindAccess(ctx)
 	if err != nil {
 		return err
 	}
@@ -43,8 +45,8 @@ func serveDashboard(c *cli.Call, ctx *ucli.Context, store *clientv3.Client) erro
 	if err != nil {
 		return err
 	}
-	_, denied := operatorAccess(ctx)
-	server.ShowApplications(dashboardApplications{&appstatus.Reader{Store: store, Access: access, Depth: appstatus.Full}, denied == nil})
+	_, denied := ctl.OperatorAccess(ctx)
+	server.ShowApplications(dashboardApplications{&apps.Reader{Store: store, Access: access, Nodes: fanout.Nodes{Access: access}, Depth: apps.Full}, denied == nil})
 	running, stop := signal.NotifyContext(ctx.Context, syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)
 	defer stop()
 	_, _ = fmt.Fprintln(c.Out, server.URL()) // Flush reports the error

@@ -11,6 +11,7 @@ import (
 
 	ucli "github.com/urfave/cli/v2"
 
+	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/disk/ext4"
 	"github.com/corebox-os/corebox/pkg/mountinfo"
@@ -27,7 +28,7 @@ func (c configVerbs) fsckCommand() *ucli.Command {
 }
 
 func (c configVerbs) fsck(ctx *ucli.Context, n *provision.Node) error {
-	if err := wantOperands(ctx, 1, 1); err != nil {
+	if err := ctl.WantOperands(ctx, 1, 1); err != nil {
 		return err
 	}
 	device := ctx.Args().First()
@@ -45,7 +46,7 @@ func (c configVerbs) growCommand() *ucli.Command {
 }
 
 func (c configVerbs) grow(ctx *ucli.Context, n *provision.Node) error {
-	if err := wantOperands(ctx, 1, 1); err != nil {
+	if err := ctl.WantOperands(ctx, 1, 1); err != nil {
 		return err
 	}
 	name := ctx.Args().First()

@@ -11,6 +11,7 @@ import (
 	ucli "github.com/urfave/cli/v2"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
@@ -23,10 +24,10 @@ func (c clusterVerbs) drainCommands() []*ucli.Command {
 		{
 			Name: "drain", Usage: "Take a node's services out of DNS and templates, and wait for their clients", ArgsUsage: "[NODE]",
 			Description: "sudo nodectl drain web1\nsudo nodectl drain",
-			Flags:       []ucli.Flag{credentialsFlag(), timeoutFlag(2 * time.Minute)}, Action: onNode(c.drain),
+			Flags:       []ucli.Flag{ctl.CredentialsFlag(), ctl.TimeoutFlag(2 * time.Minute)}, Action: onNode(c.drain),
 		}, {
 			Name: "undrain", Usage: "Put a drained node's healthy services back", ArgsUsage: "[NODE]", Description: "sudo nodectl undrain web1",
-			Flags: []ucli.Flag{credentialsFlag(), timeoutFlag(2 * time.Minute)}, Action: onNode(c.undrain),
+			Flags: []ucli.Flag{ctl.CredentialsFlag(), ctl.TimeoutFlag(2 * time.Minute)}, Action: onNode(c.undrain),
 		}, {
 			Name: "drain-for-shutdown", Hidden: true, Usage: "Withdraw this node's services until the next boot (run by corebox-shutdown.service)",
 			Description: "nodectl drain-for-shutdown",
@@ -47,7 +48,7 @@ type nodeCall struct {
 // onNode takes the node from the operand, or else the one that nodectl runs on.
 func onNode(action func(nodeCall) error) ucli.ActionFunc {
 	return func(ctx *ucli.Context) error {
-		if err := wantOperands(ctx, 0, 1); err != nil {
+		if err := ctl.WantOperands(ctx, 0, 1); err != nil {
 			return err
 		}
 		state, stateErr := local.FindRoot().State()
@@ -64,10 +65,10 @@ func onNode(action func(nodeCall) error) ucli.ActionFunc {
 		if err := registry.CheckName(name); err != nil {
 			return cli.Usagef("%w", err)
 		}
-		return withStore(ctx, func(store *clientv3.Client) error {
+		return ctl.WithStore(ctx, func(store *clientv3.Client) error {
 			call, cancel := context.WithTimeout(ctx.Context, ctx.Duration("timeout"))
 			defer cancel()
-			return explainStore(ctx, action(nodeCall{call, ctx, store, name, name == state.Node.Name && !withCredentials}))
+			return ctl.ExplainStore(ctx, action(nodeCall{call, ctx, store, name, name == state.Node.Name && !withCredentials}))
 		})
 	}
 }
@@ -89,7 +90,7 @@ func (c clusterVerbs) drain(n nodeCall) error {
 	if err != nil {
 		return err
 	}
-	if err := discovery.Drain(n, n.store, n.name, author(n.options)); err != nil {
+	if err := discovery.Drain(n, n.store, n.name, ctl.Author(n.options)); err != nil {
 		return err
 	}
 	if sole := soleServices(instances, n.name); len(sole) > 0 {
@@ -138,7 +139,7 @@ func (c clusterVerbs) undrain(n nodeCall) error {
 	case status == nil:
 		result = "is down, and will return in service"
 	case len(status.Drain.By) > 0:
-		result = "stays drained until its " + oneLine(strings.Join(status.Drain.By, " and ")) + " is over"
+		result = "stays drained until its " + ctl.OneLine(strings.Join(status.Drain.By, " and ")) + " is over"
 	}
 	_, err = fmt.Fprintln(c.Out, n.name, result)
 	return err

@@ -14,6 +14,7 @@ import (
 	ucli "github.com/urfave/cli/v2"
 	"golang.org/x/term"
 
+	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/cluster/escrow"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
@@ -29,7 +30,7 @@ func (c configVerbs) encryptionCommands() []*ucli.Command {
 	return []*ucli.Command{
 		{
 			Name: "encryption", Usage: "Show whether STATE is encrypted, and what unlocks it", Description: "sudo nodectl state encryption",
-			Flags: []ucli.Flag{formatFlag()}, Action: c.onNode(0, c.showEncryption),
+			Flags: []ucli.Flag{ctl.FormatFlag()}, Action: c.onNode(0, c.showEncryption),
 		}, {
 			Name: "recovery-key", Usage: "Print the recovery key of an encrypted STATE", Description: "sudo nodectl state recovery-key",
 			Action: c.onNode(0, func(*ucli.Context, *provision.Node) error { return encryption.ShowRecoveryKey(c.printKey) }),

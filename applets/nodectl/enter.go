@@ -16,6 +16,7 @@ import (
 	"github.com/sirupsen/logrus"
 	ucli "github.com/urfave/cli/v2"
 
+	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/cluster/join"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
@@ -72,7 +73,7 @@ func (c clusterVerbs) enter(ctx *ucli.Context, step func(context.Context, join.H
 
 func (c clusterVerbs) init(ctx *ucli.Context) error {
 	settings := registry.Settings{MaxReplicas: ctx.Int("replicas"), CertLifetime: ctx.Duration("cert-lifetime")}
-	if err := wantOperands(ctx, 0, 0); err != nil {
+	if err := ctl.WantOperands(ctx, 0, 0); err != nil {
 		return cli.Usagef("%w", err)
 	}
 	if err := settings.Check(); err != nil {
@@ -96,7 +97,7 @@ func (c clusterVerbs) init(ctx *ucli.Context) error {
 }
 
 func (c clusterVerbs) join(ctx *ucli.Context) error {
-	if err := wantOperands(ctx, 1, max(1, ctx.NArg())); err != nil {
+	if err := ctl.WantOperands(ctx, 1, max(1, ctx.NArg())); err != nil {
 		return err
 	}
 	text := strings.Join(ctx.Args().Slice(), "\n") // a pasted token may be wrapped
@@ -136,7 +137,7 @@ func (c clusterVerbs) join(ctx *ucli.Context) error {
 }
 
 func (c clusterVerbs) leave(ctx *ucli.Context) error {
-	if err := wantOperands(ctx, 0, 0); err != nil {
+	if err := ctl.WantOperands(ctx, 0, 0); err != nil {
 		return err
 	}
 	return c.host().Leave(ctx.Context, ctx.Bool("force"))

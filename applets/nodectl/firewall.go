@@ -13,6 +13,7 @@ import (
 
 	ucli "github.com/urfave/cli/v2"
 
+	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/node/provision"
@@ -21,12 +22,12 @@ import (
 func firewallCommand(c *cli.Call) *ucli.Command {
 	return &ucli.Command{
 		Name: "firewall", Usage: "Show the host firewall's rules and their counters", Description: "sudo nodectl firewall\nsudo nodectl firewall reload",
-		Flags:  []ucli.Flag{formatFlag()},
+		Flags:  []ucli.Flag{ctl.FormatFlag()},
 		Action: onFirewall(func(ctx *ucli.Context, host provision.Firewall) error { return showFirewall(c, ctx, host) }),
 		Subcommands: []*ucli.Command{
 			{
 				Name: "check", ArgsUsage: "FILE...", Usage: "Check files of rules and print the rules; works on any host", Description: "nodectl firewall check firewall.conf",
-				Flags: []ucli.Flag{formatFlag()}, Action: func(ctx *ucli.Context) error { return checkFirewall(c, ctx) },
+				Flags: []ucli.Flag{ctl.FormatFlag()}, Action: func(ctx *ucli.Context) error { return checkFirewall(c, ctx) },
 			}, {
 				Name: "reload", Usage: "Load the node's files after an edit, unless they are invalid", Description: "sudo nodectl firewall reload",
 				Action: onFirewall(func(_ *ucli.Context, host provision.Firewall) error { return reloadFirewall(c, host) }),
@@ -45,7 +46,7 @@ func firewallCommand(c *cli.Call) *ucli.Command {
 // onFirewall wraps a verb that needs root on a node.
 func onFirewall(action func(*ucli.Context, provision.Firewall) error) ucli.ActionFunc {
 	return func(ctx *ucli.Context) error {
-		if !isNode() {
+		if !ctl.IsNode() {
 			return errors.New("cannot do this here: not a corebox node; 'nodectl firewall check' works on any host")
 		}
 		if os.Geteuid() != 0 {
@@ -125,7 +126,7 @@ func showFirewall(c *cli.Call, ctx *ucli.Context, host provision.Firewall) error
 	if !s.On {
 		rows = [][]string{{"the firewall is off: all ports are open"}}
 	}
-	if err := printRows(c.Out, ctx, s, rows); err != nil {
+	if err := ctl.PrintRows(c.Out, ctx, s, rows); err != nil {
 		return err
 	}
 	if s.Problem != "" {

@@ -11,6 +11,7 @@ import (
 	ucli "github.com/urfave/cli/v2"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/applets/internal/repeated"
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/cluster/group"
@@ -44,15 +45,15 @@ func (g groupVerbs) commands() []*ucli.Command {
 	split := &ucli.GenericFlag{Name: "split-data", Value: new(repeated.Values), Usage: "separate a Compose `SERVICE` from others that read or write its data; may be repeated"}
 	downgrade := &ucli.GenericFlag{Name: "downgrade", Value: new(repeated.Values), Usage: "start a Compose `SERVICE`'s earlier image on data that a failed revision has written; may be repeated"}
 	adopt := &ucli.StringFlag{Name: "adopt", Usage: "take over the data of a `PROJECT` that 'docker compose up' runs, or of a deleted group"}
-	files := &ucli.GenericFlag{Name: "files-dir", Aliases: []string{"d"}, Value: new(onePath), Usage: "read Butane's local files, or Compose's relative paths, from `DIR` (default: the config's directory)"}
-	selector := &ucli.GenericFlag{Name: "selector", Aliases: []string{"l"}, Value: new(allTerms), Usage: "the nodes, by `LABELS` such as role=web,zone!=a; may be repeated; '' is all (default: as before, or all)"}
+	files := &ucli.GenericFlag{Name: "files-dir", Aliases: []string{"d"}, Value: new(ctl.OnePath), Usage: "read Butane's local files, or Compose's relative paths, from `DIR` (default: the config's directory)"}
+	selector := &ucli.GenericFlag{Name: "selector", Aliases: []string{"l"}, Value: new(ctl.AllTerms), Usage: "the nodes, by `LABELS` such as role=web,zone!=a; may be repeated; '' is all (default: as before, or all)"}
 	parallel := &ucli.IntFlag{Name: "parallel", Usage: "change `N` nodes at a time", DefaultText: "as before, or 1"}
 	timeout := &ucli.DurationFlag{Name: "timeout", Usage: "a node must be healthy within `DURATION`", DefaultText: "as before, or 5m"}
 	settle := &ucli.DurationFlag{Name: "settle", Usage: "and must stay healthy for `DURATION`", DefaultText: "as before, or 5s"}
 	noWait := &ucli.BoolFlag{Name: "no-wait", Usage: "return when the rollout has begun"}
-	output := formatFlag()
+	output := ctl.FormatFlag()
 	verb := func(name, usage, example string, action groupAction, flags ...ucli.Flag) *ucli.Command {
-		return &ucli.Command{Name: name, ArgsUsage: "NAME", Usage: usage, Description: example, Flags: append(flags, credentialsFlag()), Action: named(action)}
+		return &ucli.Command{Name: name, ArgsUsage: "NAME", Usage: usage, Description: example, Flags: append(flags, ctl.CredentialsFlag()), Action: named(action)}
 	}
 	return []*ucli.Command{{
 		Name: "group", Usage: "Give one config to a group of nodes", Description: "sudo nodectl group set web -f web.bu --selector role=web\nnodectl group status web",
@@ -61,7 +62,7 @@ func (g groupVerbs) commands() []*ucli.Command {
 				g.change(g.fromFile), file, files, envFile, profile, empty, replace, keep, share, split, downgrade, adopt, selector, parallel, timeout, settle, noWait, noBackupFlag()),
 			verb("diff", "Show what 'set' or, with --to, 'rollback' would change", "sudo nodectl group diff web -f web.bu",
 				g.plan, file, files, envFile, profile, empty, replace, keep, share, split, downgrade, adopt, selector, &ucli.IntFlag{Name: "to", Usage: "an earlier `REVISION` instead of a file", DefaultText: "none"}, output),
-			{Name: "list", Usage: "List the groups", Description: "nodectl group list", Flags: []ucli.Flag{output, credentialsFlag()}, Action: g.list},
+			{Name: "list", Usage: "List the groups", Description: "nodectl group list", Flags: []ucli.Flag{output, ctl.CredentialsFlag()}, Action: g.list},
 			verb("status", "Show a group's rollout, node by node", "nodectl group status web --wait",
 				g.status, output, &ucli.BoolFlag{Name: "wait", Aliases: []string{"w"}, Usage: "follow the rollout to its end; fail if it halts"}),
 			verb("show", "Print a group's config", "sudo nodectl group show web > web.bu",
@@ -80,13 +81,15 @@ type groupAction func(ctx *ucli.Context, store *clientv3.Client, name string) er
 
 func named(action groupAction) ucli.ActionFunc {
 	return func(ctx *ucli.Context) error {
-		if err := wantOperands(ctx, 1, 1); err != nil {
+		if err := ctl.WantOperands(ctx, 1, 1); err != nil {
 			return err
 		}
 		if err := registry.CheckName(ctx.Args().First()); err != nil {
 			return cli.Usagef("%w", err)
 		}
-		return withStore(ctx, func(store *clientv3.Client) error { return explainStore(ctx, action(ctx, store, ctx.Args().First())) })
+		return ctl.WithStore(ctx, func(store *clientv3.Client) error {
+			return ctl.ExplainStore(ctx, action(ctx, store, ctx.Args().First()))
+		})
 	}
 }
 
@@ -201,7 +204,7 @@ func (g groupVerbs) commit(ctx *ucli.Context, store *clientv3.Client, c *group.C
 func setAmongOthers(ctx *ucli.Context, c *group.Catalog, d group.Draft) (rollout.Revision, bool, error) {
 	const attempts = 10
 	for attempt := 1; ; attempt++ {
-		r, stored, err := c.Set(ctx.Context, d, author(ctx))
+		r, stored, err := c.Set(ctx.Context, d, ctl.Author(ctx))
 		if !errors.Is(err, group.ErrStale) || attempt == attempts {
 			return r, stored, err
 		}
@@ -209,16 +212,6 @@ func setAmongOthers(ctx *ucli.Context, c *group.Catalog, d group.Draft) (rollout
 			return r, false, err
 		}
 	}
-}
-
-// author is the name in the caller's certificate.
-func author(ctx *ucli.Context) string {
-	if access, err := findAccess(ctx); err == nil {
-		if pair, err := access.Certificate(); err == nil {
-			return pair.Leaf.Subject.CommonName
-		}
-	}
-	return "unknown"
 }
 
 func (g groupVerbs) lockOutput() (unlock func()) {
@@ -232,7 +225,7 @@ func (g groupVerbs) lockOutput() (unlock func()) {
 // say prints a line of progress at once. A lost terminal is no reason to stop.
 func (g groupVerbs) say(format string, args ...any) {
 	defer g.lockOutput()()
-	_, _ = fmt.Fprintln(g.Out, oneLine(g.reword(fmt.Sprintf(format, args...))))
+	_, _ = fmt.Fprintln(g.Out, ctl.OneLine(g.reword(fmt.Sprintf(format, args...))))
 	_ = g.Out.Flush()
 }
 
@@ -259,7 +252,7 @@ func (g groupVerbs) follow(ctx context.Context, store *clientv3.Client, name str
 	case status.Target.Number != revision:
 		return fmt.Errorf("%s: revision %d was superseded by revision %d", name, revision, status.Target.Number)
 	case hasFailed(status):
-		return errors.New(oneLine(name + ": " + status.Summary()))
+		return errors.New(ctl.OneLine(name + ": " + status.Summary()))
 	}
 	isCompose := len(status.Target.Services) > 0 // each of whose services needs a node
 	if current, _ := status.Count(); current == 0 || !wasLive || isCompose {

@@ -13,6 +13,7 @@ import (
 	ucli "github.com/urfave/cli/v2"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/applets/internal/repeated"
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/cluster/group"
@@ -46,7 +47,7 @@ func (g groupVerbs) concludeDeploy(ctx *ucli.Context, store *clientv3.Client, c 
 }
 
 func (g groupVerbs) runJob(ctx *ucli.Context, t group.Transfers) error {
-	if err := wantOperands(ctx, 2, 2); err != nil {
+	if err := ctl.WantOperands(ctx, 2, 2); err != nil {
 		return err
 	}
 	name, service := ctx.Args().First(), ctx.Args().Get(1)
@@ -95,9 +96,9 @@ func (g groupVerbs) snapshots(ctx *ucli.Context, t group.Transfers) error {
 		if s.Revision > 0 {
 			revision = strconv.Itoa(s.Revision)
 		}
-		rows = append(rows, []string{s.Service, oneLine(fmt.Sprintf("%.8s", s.ID)), s.Time.UTC().Format(time.RFC3339), oneLine(s.Group), oneLine(tags), oneLine(paths), amount, revision, oneLine(cmp.Or(s.Trial, "-"))})
+		rows = append(rows, []string{s.Service, ctl.OneLine(fmt.Sprintf("%.8s", s.ID)), s.Time.UTC().Format(time.RFC3339), ctl.OneLine(s.Group), ctl.OneLine(tags), ctl.OneLine(paths), amount, revision, ctl.OneLine(cmp.Or(s.Trial, "-"))})
 	}
-	return printRows(g.Out, ctx, all, rows)
+	return ctl.PrintRows(g.Out, ctx, all, rows)
 }
 
 // isInternalTag selects those that have a column of their own, or that only a restore reads.

@@ -13,8 +13,9 @@ import (
 	ucli "github.com/urfave/cli/v2"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/applets/internal/ctl"
+	"github.com/corebox-os/corebox/applets/internal/fanout"
 	"github.com/corebox-os/corebox/applets/internal/repeated"
-	"github.com/corebox-os/corebox/applets/nodectl/internal/fanout"
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/cluster/group"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
@@ -39,42 +40,42 @@ func (g groupVerbs) dataCommands(file, files, envFile, profile, empty, share, sp
 	undo := &ucli.BoolFlag{Name: "undo", Usage: "bring back the data and the revision that the last restore has replaced"}
 	return []*ucli.Command{{
 		Name: "move", ArgsUsage: "NAME SERVICE...", Usage: "Move Compose services with their data to another node", Description: "sudo nodectl group move shop db --to node2",
-		Flags: []ucli.Flag{to, share, split, credentialsFlag()}, Action: g.withTransfers(2, g.move),
+		Flags: []ucli.Flag{to, share, split, ctl.CredentialsFlag()}, Action: g.withTransfers(2, g.move),
 	}, {
 		Name: "backup", ArgsUsage: "NAME [SERVICE...]", Usage: "Back up the data of Compose services now", Description: "sudo nodectl group backup shop",
-		Flags: []ucli.Flag{accept, credentialsFlag()}, Action: g.withTransfers(1, backUp),
+		Flags: []ucli.Flag{accept, ctl.CredentialsFlag()}, Action: g.withTransfers(1, backUp),
 	}, {
 		Name: "snapshots", ArgsUsage: "NAME [SERVICE...]", Usage: "List the backups of Compose services", Description: "sudo nodectl group snapshots shop db",
-		Flags: []ucli.Flag{file, files, envFile, profile, formatFlag(), credentialsFlag()}, Action: g.withTransfers(1, g.snapshots),
+		Flags: []ucli.Flag{file, files, envFile, profile, ctl.FormatFlag(), ctl.CredentialsFlag()}, Action: g.withTransfers(1, g.snapshots),
 	}, {
 		Name: "restore", ArgsUsage: "NAME [SERVICE...]", Usage: "Bring Compose services back from a backup, and keep what that replaces",
 		Description: "sudo nodectl group restore shop db --snapshot 4f1c9a2e\nsudo nodectl group restore shop --to node3 -f compose.yaml\nsudo nodectl group restore shop --undo",
-		Flags:       []ucli.Flag{to, snapshot, dataOnly, trust, incomplete, loadTimeout, undo, dryRun, file, files, envFile, profile, empty, share, split, downgrade, credentialsFlag()}, Action: g.withTransfers(1, g.restore),
+		Flags:       []ucli.Flag{to, snapshot, dataOnly, trust, incomplete, loadTimeout, undo, dryRun, file, files, envFile, profile, empty, share, split, downgrade, ctl.CredentialsFlag()}, Action: g.withTransfers(1, g.restore),
 	}, {
 		Name: "run-job", ArgsUsage: "NAME SERVICE", Usage: "Run a Compose service that has a schedule now", Description: "sudo nodectl group run-job shop report",
-		Flags: []ucli.Flag{credentialsFlag()}, Action: g.withTransfers(2, g.runJob),
+		Flags: []ucli.Flag{ctl.CredentialsFlag()}, Action: g.withTransfers(2, g.runJob),
 	}}
 }
 
 // withTransfers takes the least number of operands. The first is a group, and the others are its services.
 func (g groupVerbs) withTransfers(operands int, action func(*ucli.Context, group.Transfers) error) ucli.ActionFunc {
 	return func(ctx *ucli.Context) error {
-		if err := wantOperands(ctx, operands, max(operands, ctx.NArg())); err != nil {
+		if err := ctl.WantOperands(ctx, operands, max(operands, ctx.NArg())); err != nil {
 			return err
 		}
 		if err := registry.CheckName(ctx.Args().First()); err != nil {
 			return cli.Usagef("%w", err)
 		}
-		if _, err := operatorAccess(ctx); err != nil {
+		if _, err := ctl.OperatorAccess(ctx); err != nil {
 			return err
 		}
-		return withStore(ctx, func(store *clientv3.Client) error {
+		return ctl.WithStore(ctx, func(store *clientv3.Client) error {
 			c, err := g.open(ctx, store)
 			if err != nil {
-				return explainStore(ctx, err)
+				return ctl.ExplainStore(ctx, err)
 			}
 			c.ShareData, c.SplitData = repeated.Of(ctx, "share-data"), repeated.Of(ctx, "split-data")
-			return explainStore(ctx, action(ctx, g.transfers(ctx, store, c)))
+			return ctl.ExplainStore(ctx, action(ctx, g.transfers(ctx, store, c)))
 		})
 	}
 }
@@ -82,7 +83,7 @@ func (g groupVerbs) withTransfers(operands int, action func(*ucli.Context, group
 func (g groupVerbs) transfers(ctx *ucli.Context, store *clientv3.Client, c *group.Catalog) group.Transfers {
 	shown := time.Now()
 	return group.Transfers{
-		Catalog: c, Store: store, Author: author(ctx),
+		Catalog: c, Store: store, Author: ctl.Author(ctx),
 		Dial: func(ctx context.Context, n registry.Node, path, protocol string) (io.ReadWriteCloser, error) {
 			return fanout.Upgrade(ctx, fanout.Request{Access: c.Access, Method: http.MethodPost, Path: path, Protocol: protocol, Timeout: time.Minute}, n)
 		},

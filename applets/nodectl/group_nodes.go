@@ -12,7 +12,8 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/corebox-os/corebox/applets/nodectl/internal/fanout"
+	"github.com/corebox-os/corebox/applets/internal/ctl"
+	"github.com/corebox-os/corebox/applets/internal/fanout"
 	"github.com/corebox-os/corebox/pkg/cluster/group"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
@@ -82,7 +83,7 @@ func askAbout(c *group.Catalog, name, verb string, timeout time.Duration) fanout
 func (g groupVerbs) warnf(format string, args ...any) {
 	defer g.lockOutput()()
 	_ = g.Out.Flush() // for the order of the lines
-	_, _ = fmt.Fprintln(g.Err, oneLine("warning: "+g.reword(fmt.Sprintf(format, args...))))
+	_, _ = fmt.Fprintln(g.Err, ctl.OneLine("warning: "+g.reword(fmt.Sprintf(format, args...))))
 }
 
 func explainRefusal(err error) error {
@@ -163,7 +164,7 @@ func (g groupVerbs) printLines(name string, lines []planLine, shows func(service
 		line := strings.Join(slices.Compact(slices.Sorted(slices.Values(nodes[p.sentence()]))), ", ") + ": " + p.sentence()
 		switch {
 		case p.Fatal:
-			failures = append(failures, oneLine(line))
+			failures = append(failures, ctl.OneLine(line))
 		case p.Step.Action == "":
 			g.warnf("%s", line)
 		case shows(p.Step):
@@ -243,7 +244,7 @@ func (g groupVerbs) repairOnce(ctx context.Context, store *clientv3.Client, c *g
 	fanout.Run(ctx, askAbout(c, name, "repair", timeout), nodes, fanout.Handler[repairVerdict]{
 		Object: func(node string, v repairVerdict) {
 			if v.Problem != "" {
-				failures = append(failures, oneLine(node+": "+v.Problem))
+				failures = append(failures, ctl.OneLine(node+": "+v.Problem))
 			}
 			for _, note := range v.Notes {
 				g.warnf("%s: %s", node, note)
@@ -260,7 +261,7 @@ func (g groupVerbs) repairOnce(ctx context.Context, store *clientv3.Client, c *g
 			g.warnf("%s: cannot ask whether its services run: %v", node, explainRefusal(err))
 			for _, problem := range reported[node] {
 				if strings.HasPrefix(problem, "workload ") && isAbout(problem, statuses[at]) {
-					failures = append(failures, oneLine(node+": "+problem))
+					failures = append(failures, ctl.OneLine(node+": "+problem))
 				}
 			}
 		},

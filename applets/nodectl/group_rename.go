@@ -8,6 +8,7 @@ import (
 	ucli "github.com/urfave/cli/v2"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/cluster/group"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
@@ -17,9 +18,9 @@ import (
 func (g groupVerbs) renameCommand(flags ...ucli.Flag) *ucli.Command {
 	return &ucli.Command{
 		Name: "rename", ArgsUsage: "NAME NEW-NAME", Usage: "Stop a Compose group, and start it with its data under another name",
-		Description: "sudo nodectl group rename shop store -f compose.yaml", Flags: append(flags, credentialsFlag()),
+		Description: "sudo nodectl group rename shop store -f compose.yaml", Flags: append(flags, ctl.CredentialsFlag()),
 		Action: func(ctx *ucli.Context) error {
-			if err := wantOperands(ctx, 2, 2); err != nil {
+			if err := ctl.WantOperands(ctx, 2, 2); err != nil {
 				return err
 			}
 			if err := registry.CheckName(ctx.Args().Get(1)); err != nil {
@@ -28,7 +29,7 @@ func (g groupVerbs) renameCommand(flags ...ucli.Flag) *ucli.Command {
 			if ctx.String("file") == "" {
 				return cli.Usagef("missing config: give the group's Compose file with -f FILE")
 			}
-			return withStore(ctx, func(store *clientv3.Client) error { return explainStore(ctx, g.rename(ctx, store)) })
+			return ctl.WithStore(ctx, func(store *clientv3.Client) error { return ctl.ExplainStore(ctx, g.rename(ctx, store)) })
 		},
 	}
 }

@@ -12,6 +12,7 @@ import (
 	ucli "github.com/urfave/cli/v2"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/pkg/cluster/group"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
@@ -91,13 +92,13 @@ func (g groupVerbs) statuses(ctx *ucli.Context, store *clientv3.Client) ([]rollo
 }
 
 func (g groupVerbs) list(ctx *ucli.Context) error {
-	if err := wantOperands(ctx, 0, 0); err != nil {
+	if err := ctl.WantOperands(ctx, 0, 0); err != nil {
 		return err
 	}
-	return withStore(ctx, func(store *clientv3.Client) error {
+	return ctl.WithStore(ctx, func(store *clientv3.Client) error {
 		list, err := g.statuses(ctx, store)
 		if err != nil {
-			return explainStore(ctx, err)
+			return ctl.ExplainStore(ctx, err)
 		}
 		list = slices.DeleteFunc(list, rollout.Status.Gone)
 		rows := [][]string{{"NAME", "SELECTOR", "PHASE", "STATUS"}}
@@ -108,7 +109,7 @@ func (g groupVerbs) list(ctx *ucli.Context) error {
 			}
 			rows = append(rows, []string{s.Name, describeSelector(s.Limits()), string(s.Phase), summary})
 		}
-		return printRows(g.Out, ctx, list, rows)
+		return ctl.PrintRows(g.Out, ctx, list, rows)
 	})
 }
 
@@ -156,7 +157,7 @@ func (g groupVerbs) status(ctx *ucli.Context, store *clientv3.Client, name strin
 		rows = append(rows, []string{m.Node, describeHeld(m), describeStanding(m), cmp.Or(m.Reason, m.Kept)})
 	}
 	defer g.warnOfNodes(ctx.Context, store, name)
-	return printRows(g.Out, ctx, s, rows)
+	return ctl.PrintRows(g.Out, ctx, s, rows)
 }
 
 // warnOfNodes prints what is broken on a group's nodes: to have a revision is not yet to run it.
@@ -215,7 +216,7 @@ func (g groupVerbs) history(ctx *ucli.Context, store *clientv3.Client, name stri
 			fmt.Sprint(r.Number), r.Time.Format(time.RFC3339), r.Author, describeSelector(r), fmt.Sprintf("%.12s", cmp.Or(r.Digest, "(deleted)")), string(phase), r.Note,
 		})
 	}
-	return printRows(g.Out, ctx, entries, rows)
+	return ctl.PrintRows(g.Out, ctx, entries, rows)
 }
 
 func (g groupVerbs) document(ctx *ucli.Context, store *clientv3.Client, name string) error {
@@ -242,7 +243,7 @@ func (g groupVerbs) document(ctx *ucli.Context, store *clientv3.Client, name str
 }
 
 func (g groupVerbs) plan(ctx *ucli.Context, store *clientv3.Client, _ string) error {
-	if err := exclusive(ctx, "to", "file", "files-dir", "env-file", "profile", "selector"); err != nil {
+	if err := ctl.Exclusive(ctx, "to", "file", "files-dir", "env-file", "profile", "selector"); err != nil {
 		return err
 	}
 	from := g.fromFile
@@ -323,7 +324,7 @@ func (g groupVerbs) printServices(ctx *ucli.Context, p group.Plan) error {
 		}
 		rows = append(rows, []string{s.Name, nodes, s.Image, cmp.Or(strings.Join(s.Changes, ", "), "none")})
 	}
-	if err := printRows(g.Out, ctx, p.Services, rows); err != nil || len(p.Changes) == 0 {
+	if err := ctl.PrintRows(g.Out, ctx, p.Services, rows); err != nil || len(p.Changes) == 0 {
 		return err
 	}
 	return g.printChanges(ctx, p.Changes, true)

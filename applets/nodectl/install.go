@@ -16,6 +16,7 @@ import (
 	ucli "github.com/urfave/cli/v2"
 
 	"github.com/corebox-os/corebox/applets/internal/contexts"
+	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/applets/internal/openssh"
 	"github.com/corebox-os/corebox/applets/nodectl/internal/slotdir"
 	"github.com/corebox-os/corebox/applets/nodectl/internal/takeover"
@@ -47,7 +48,7 @@ func installCommands(c *cli.Call, applets cli.Table) []*ucli.Command {
 				&ucli.BoolFlag{Name: "replace", Usage: "from a rescue system: erase the disk although it holds a corebox node"},
 				&ucli.BoolFlag{Name: "yes", Aliases: []string{"y"}, Usage: "ask no questions"},
 				&ucli.DurationFlag{Name: "timeout", Value: 10 * time.Minute, Usage: "wait for `DURATION` at each boot; after it, the live system returns to the old one"},
-				credentialsFlag(),
+				ctl.CredentialsFlag(),
 			},
 			Action: func(ctx *ucli.Context) error {
 				v := installVerb{inspectVerbs: inspectVerbs{c}, ctx: ctx, answers: bufio.NewReader(c.In)}
@@ -76,7 +77,7 @@ type installVerb struct {
 }
 
 func (v installVerb) run() (err error) {
-	if err := wantOperands(v.ctx, 1, 1); err != nil {
+	if err := ctl.WantOperands(v.ctx, 1, 1); err != nil {
 		return err
 	}
 	v.target, err = openssh.Parse(v.ctx.Args().First())
@@ -98,7 +99,7 @@ func (v installVerb) run() (err error) {
 		return fmt.Errorf("cannot add a node to the current cluster: %w; for a separate, empty cluster, pass --new-cluster", err)
 	}
 	if err := v.install(request); err != nil {
-		return errors.New(oneLine(v.target.Host + ": " + err.Error()))
+		return errors.New(ctl.OneLine(v.target.Host + ": " + err.Error()))
 	}
 	return nil
 }
@@ -143,20 +144,20 @@ func (v installVerb) checkOptions() error {
 	}
 	if window := v.ctx.String("window"); window != "" {
 		text := fmt.Appendf(nil, "#cloud-config\nwrite_files: [{path: /etc/corebox/update.conf, content: %q}]", "REBOOT_WINDOW="+window)
-		if oneLine(window) != window || provision.Check(provision.Document{Text: text}, v.applets).Failed() {
+		if ctl.OneLine(window) != window || provision.Check(provision.Document{Text: text}, v.applets).Failed() {
 			return fmt.Errorf("invalid window %.80q: write it like '03:00 2h' or 'Sat,Sun 02:00 3h'", window)
 		}
 	}
 	isApart := v.ctx.Bool("new-cluster") || v.ctx.Bool("no-cluster")
-	if isApart && hasCredentialsOption(v.Call, v.ctx) {
+	if isApart && ctl.HasCredentialsOption(v.Call, v.ctx) {
 		return cli.Usagef("--credentials names a cluster to join, so it cannot be combined with --new-cluster or --no-cluster")
 	}
 	for _, other := range []string{"new-cluster", "context", "subnet"} {
-		if err := exclusive(v.ctx, "no-cluster", other); err != nil {
+		if err := ctl.Exclusive(v.ctx, "no-cluster", other); err != nil {
 			return err
 		}
 	}
-	return exclusive(v.ctx, "new-cluster", "context")
+	return ctl.Exclusive(v.ctx, "new-cluster", "context")
 }
 
 func (v installVerb) request() (r takeover.Request, err error) {
@@ -192,7 +193,7 @@ func (v installVerb) request() (r takeover.Request, err error) {
 
 // answer returns "" at the end of the input too.
 func (v installVerb) answer(question string) string {
-	_, _ = fmt.Fprint(v.Err, oneLine(question)+" ") // there is nowhere else to ask
+	_, _ = fmt.Fprint(v.Err, ctl.OneLine(question)+" ") // there is nowhere else to ask
 	line, _ := v.answers.ReadString('\n')
 	return strings.ToLower(strings.TrimSpace(line))
 }

@@ -14,6 +14,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/applets/internal/contexts"
+	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/applets/nodectl/internal/takeover"
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
@@ -39,18 +40,18 @@ if [ -e cluster.conf ] || [ -e $state ]; then echo member=yes; fi`
 // currentMembers also proves, before anything is erased, that the cluster would give this user a token.
 func (v installVerb) currentMembers() (members []registry.Entry, err error) {
 	_, alone := local.FindRoot().State()
-	hasNoCluster := selectedCluster(v.ctx).Dir == "" && alone != nil
+	hasNoCluster := ctl.SelectedCluster(v.ctx).Dir == "" && alone != nil
 	if v.ctx.Bool("new-cluster") || v.ctx.Bool("no-cluster") || hasNoCluster {
 		return nil, nil
 	}
-	if _, err := operatorAccess(v.ctx); err != nil {
+	if _, err := ctl.OperatorAccess(v.ctx); err != nil {
 		return nil, err
 	}
-	err = withStore(v.ctx, func(store *clientv3.Client) (err error) {
+	err = ctl.WithStore(v.ctx, func(store *clientv3.Client) (err error) {
 		call, cancel := context.WithTimeout(v.ctx.Context, time.Minute)
 		defer cancel()
 		members, _, err = registry.List(call, store)
-		return explainStore(v.ctx, err)
+		return ctl.ExplainStore(v.ctx, err)
 	})
 	return members, err
 }
@@ -86,7 +87,7 @@ func (v installVerb) role(hostname string) (string, error) {
 		return "", fmt.Errorf("the cluster has a node %s; pass another --name or, if this server replaces it, run 'nodectl remove %[1]s'", name)
 	}
 	if len(v.members) > 0 {
-		current := selectedCluster(v.ctx) // without its addresses, which may change before a command is repeated
+		current := ctl.SelectedCluster(v.ctx) // without its addresses, which may change before a command is repeated
 		return "a node of the cluster " + cmp.Or(current.Name, current.String()), nil
 	}
 	store, err := contexts.UserStore()
@@ -201,7 +202,7 @@ func (v installVerb) remember(node takeover.Login, hasContext bool) error {
 		_, err = node.AsRoot(v.ctx.Context, nil, "rm", "-f", unfinishedFile) // LAST, because it ends the right to repeat --new-cluster
 		return err
 	}
-	current := selectedCluster(v.ctx)
+	current := ctl.SelectedCluster(v.ctx)
 	v.say("it is a node of the cluster " + current.String())
 	const enough = 5
 	if current.Name == "" || len(current.Entries()) >= enough || slices.Contains(current.Addresses, address) {

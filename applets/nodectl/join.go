@@ -9,6 +9,7 @@ import (
 
 	ucli "github.com/urfave/cli/v2"
 
+	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
@@ -22,7 +23,7 @@ func (c clusterVerbs) joinCommands() []*ucli.Command {
 			&ucli.StringFlag{Name: "name", Usage: "the node's `NAME` (default: the host name, with a suffix if that is taken)"},
 			&ucli.StringFlag{Name: "subnet", Usage: "advertise the node's address in `CIDR`"},
 			&ucli.StringSliceFlag{Name: "label", Usage: "give the node the label `KEY=VALUE`; may be repeated"},
-			timeoutFlag(2 * time.Minute),
+			ctl.TimeoutFlag(2 * time.Minute),
 		}, more...)
 	}
 	return []*ucli.Command{
@@ -45,7 +46,7 @@ func (c clusterVerbs) joinCommands() []*ucli.Command {
 				&ucli.StringSliceFlag{Name: "peers", Usage: "`ADDRESSES` of the first nodes, for --new"},
 				&ucli.BoolFlag{Name: "list", Usage: "list the tokens"},
 				&ucli.StringFlag{Name: "revoke", Usage: "revoke the token with this `ID`"},
-				formatFlag(), credentialsFlag(), timeoutFlag(20 * time.Second),
+				ctl.FormatFlag(), ctl.CredentialsFlag(), ctl.TimeoutFlag(20 * time.Second),
 			},
 			Action: c.ticket,
 		}, {
@@ -69,8 +70,8 @@ func (c clusterVerbs) ticket(ctx *ucli.Context) error {
 	if err != nil {
 		return cli.Usagef("%w", err)
 	}
-	err = cmp.Or(wantOperands(ctx, 0, 0), exclusive(ctx, "new", "watcher", "list", "revoke"), exclusive(ctx, "label", "new", "list", "revoke"),
-		exclusive(ctx, "list", "ttl", "uses", "watcher", "revoke"), exclusive(ctx, "revoke", "ttl", "uses", "watcher", "output"))
+	err = cmp.Or(ctl.WantOperands(ctx, 0, 0), ctl.Exclusive(ctx, "new", "watcher", "list", "revoke"), ctl.Exclusive(ctx, "label", "new", "list", "revoke"),
+		ctl.Exclusive(ctx, "list", "ttl", "uses", "watcher", "revoke"), ctl.Exclusive(ctx, "revoke", "ttl", "uses", "watcher", "output"))
 	switch {
 	case err != nil:
 		return err
@@ -104,7 +105,7 @@ func (c clusterVerbs) ticket(ctx *ucli.Context) error {
 			for _, t := range tickets {
 				rows = append(rows, []string{t.ID, t.Expires.Format(time.RFC3339), fmt.Sprintf("%d/%d", t.Used, t.Uses), t.Labels.String()})
 			}
-			return printRows(c.Out, ctx, tickets, rows)
+			return ctl.PrintRows(c.Out, ctx, tickets, rows)
 		}
 		t, err := a.NewLabeledToken(call, ttl, uses, ctx.Bool("watcher"), labels)
 		if err != nil {
@@ -118,7 +119,7 @@ func (c clusterVerbs) ticket(ctx *ucli.Context) error {
 }
 
 func (c clusterVerbs) printToken(ctx *ucli.Context, t token.Token) error {
-	return printRows(c.Out, ctx, struct {
+	return ctl.PrintRows(c.Out, ctx, struct {
 		Token   string    `json:"token"`
 		ID      string    `json:"id"`
 		Peers   []string  `json:"peers"`

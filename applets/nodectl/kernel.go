@@ -8,6 +8,7 @@ import (
 
 	ucli "github.com/urfave/cli/v2"
 
+	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/node/provision"
 	"github.com/corebox-os/corebox/pkg/node/slots"
@@ -18,7 +19,7 @@ func kernelArgumentsCommand(c *cli.Call) *ucli.Command {
 	return &ucli.Command{
 		Name: "kernel-arguments", Usage: "Show the kernel arguments of the config, and prepare the next boot to try new ones",
 		Description: "sudo nodectl kernel-arguments\nsudo nodectl kernel-arguments --retry",
-		Flags:       []ucli.Flag{&ucli.BoolFlag{Name: "retry", Usage: "give arguments that were reverted another boot"}, formatFlag()},
+		Flags:       []ucli.Flag{&ucli.BoolFlag{Name: "retry", Usage: "give arguments that were reverted another boot"}, ctl.FormatFlag()},
 		Action: configVerbs{Call: c}.onNode(0, func(ctx *ucli.Context, _ *provision.Node) error {
 			a, err := slots.ApplyArguments(ctx.Bool("retry"))
 			if err != nil {

@@ -14,6 +14,7 @@ import (
 	ucli "github.com/urfave/cli/v2"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/kubernetes"
 )
@@ -27,7 +28,7 @@ type kubernetesVerbs struct {
 func kubernetesCommand(call *cli.Call, applets cli.Table) *ucli.Command {
 	k := kubernetesVerbs{call, applets}
 	flags := func(timeout time.Duration, own ...ucli.Flag) []ucli.Flag {
-		return append(own, timeoutFlag(timeout), credentialsFlag())
+		return append(own, ctl.TimeoutFlag(timeout), ctl.CredentialsFlag())
 	}
 	return &ucli.Command{
 		Name: "kubernetes", Usage: "Run Kubernetes on the cluster", Description: "sudo nodectl kubernetes enable\nnodectl kubernetes status",
@@ -42,7 +43,7 @@ func kubernetesCommand(call *cli.Call, applets cli.Table) *ucli.Command {
 				&ucli.StringFlag{Name: "registry", Usage: "pull the images from `HOST[/PATH]`", DefaultText: "as before, or upstream"}),
 		}, {
 			Name: "status", Usage: "Show each node's part in Kubernetes; fails unless all, DNS and the add-ons are ready", Description: "nodectl kubernetes status -o json", Action: k.status,
-			Flags: flags(30*time.Second, formatFlag()),
+			Flags: flags(30*time.Second, ctl.FormatFlag()),
 		}, {
 			Name: "kubeconfig", Usage: "Print a kubeconfig for an administrator", Description: "ssh core@node1 sudo nodectl kubernetes kubeconfig > kubeconfig", Action: k.kubeconfig,
 			Flags: flags(30*time.Second,
@@ -76,18 +77,18 @@ func kubernetesCommand(call *cli.Call, applets cli.Table) *ucli.Command {
 }
 
 func (k kubernetesVerbs) operate(ctx *ucli.Context, command func(context.Context, kubernetes.Operator) error) error {
-	return withStore(ctx, func(store *clientv3.Client) error {
+	return ctl.WithStore(ctx, func(store *clientv3.Client) error {
 		call, cancel := context.WithTimeout(ctx.Context, ctx.Duration("timeout"))
 		defer cancel()
 		say := func(line string) {
-			_, _ = fmt.Fprintln(k.Out, oneLine(line)) // a lost terminal is no reason to stop
+			_, _ = fmt.Fprintln(k.Out, ctl.OneLine(line)) // a lost terminal is no reason to stop
 			_ = k.Out.Flush()
 		}
 		var applets []string
 		for _, a := range k.applets {
 			applets = append(applets, a.Name)
 		}
-		return explainStore(ctx, command(call, kubernetes.NewOperator(store, author(ctx), applets, say, k.Err)))
+		return ctl.ExplainStore(ctx, command(call, kubernetes.NewOperator(store, ctl.Author(ctx), applets, say, k.Err)))
 	})
 }
 
@@ -110,14 +111,14 @@ func (k kubernetesVerbs) enable(ctx *ucli.Context) error {
 }
 
 func (k kubernetesVerbs) upgrade(ctx *ucli.Context) error {
-	if err := wantOperands(ctx, 1, 1); err != nil {
+	if err := ctl.WantOperands(ctx, 1, 1); err != nil {
 		return err
 	}
 	return k.operate(ctx, func(call context.Context, o kubernetes.Operator) error { return o.Upgrade(call, ctx.Args().First()) })
 }
 
 func (k kubernetesVerbs) bundle(ctx *ucli.Context) error {
-	if err := wantOperands(ctx, 1, 1); err != nil {
+	if err := ctl.WantOperands(ctx, 1, 1); err != nil {
 		return err
 	}
 	arch := cmp.Or(ctx.String("arch"), runtime.GOARCH)
@@ -137,7 +138,7 @@ func (k kubernetesVerbs) bundle(ctx *ucli.Context) error {
 }
 
 func (k kubernetesVerbs) remove(ctx *ucli.Context) error {
-	if err := wantOperands(ctx, 1, 1); err != nil {
+	if err := ctl.WantOperands(ctx, 1, 1); err != nil {
 		return err
 	}
 	return k.operate(ctx, func(call context.Context, o kubernetes.Operator) error {
@@ -184,7 +185,7 @@ func (k kubernetesVerbs) status(ctx *ucli.Context) error {
 			}
 			rows = append(rows, []string{n.Name, n.Role, n.APIServer, n.Kubelet, expires, n.State})
 		}
-		if err := printRows(k.Out, ctx, status, rows); err != nil {
+		if err := ctl.PrintRows(k.Out, ctx, status, rows); err != nil {
 			return err
 		}
 		return status.Err()

@@ -11,6 +11,7 @@ import (
 	ucli "github.com/urfave/cli/v2"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/pkg/kubernetes"
 )
 
@@ -20,7 +21,7 @@ func kubernetesUnitCommands() []*ucli.Command {
 		{Name: "agent", Hidden: true, Action: runKubernetesAgent},
 		{Name: "pre-kubelet", Hidden: true, Action: func(*ucli.Context) error { return kubernetes.BeforeKubelet() }},
 		{Name: "pre-reboot", Hidden: true, Action: func(ctx *ucli.Context) error {
-			return withStore(ctx, func(store *clientv3.Client) error { return kubernetes.BeforeReboot(ctx.Context, store) })
+			return ctl.WithStore(ctx, func(store *clientv3.Client) error { return kubernetes.BeforeReboot(ctx.Context, store) })
 		}},
 		{Name: "post-reboot", Hidden: true, Action: func(ctx *ucli.Context) error {
 			return kubernetes.AfterReboot(ctx.Context, os.Getenv("UPDATE_OUTCOME") != "cancelled")

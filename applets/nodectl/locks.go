@@ -8,6 +8,7 @@ import (
 	ucli "github.com/urfave/cli/v2"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery"
 )
@@ -15,7 +16,7 @@ import (
 func lockCommands(c *cli.Call) []*ucli.Command {
 	return []*ucli.Command{{
 		Name: "locks", Usage: "List the active node and the standbys of each lock", Description: "nodectl locks",
-		Flags:  []ucli.Flag{formatFlag(), credentialsFlag()},
+		Flags:  []ucli.Flag{ctl.FormatFlag(), ctl.CredentialsFlag()},
 		Action: func(ctx *ucli.Context) error { return listLocks(c, ctx) },
 	}, {
 		Name: "guard-lock", Hidden: true, Usage: "Run the units of a lock while this node holds it (run by corebox-lock@.service)", ArgsUsage: "NAME",
@@ -25,12 +26,12 @@ func lockCommands(c *cli.Call) []*ucli.Command {
 }
 
 func listLocks(c *cli.Call, ctx *ucli.Context) error {
-	return withStore(ctx, func(store *clientv3.Client) error {
+	return ctl.WithStore(ctx, func(store *clientv3.Client) error {
 		call, cancel := context.WithTimeout(ctx.Context, 10*time.Second)
 		defer cancel()
 		candidates, err := discovery.Candidates(call, store)
 		if err != nil {
-			return explainStore(ctx, err)
+			return ctl.ExplainStore(ctx, err)
 		}
 		rows := [][]string{{"LOCK", "NODE", "STATE", "ADDRESS"}}
 		for _, n := range candidates {
@@ -39,8 +40,8 @@ func listLocks(c *cli.Call, ctx *ucli.Context) error {
 			for _, address := range n.Addresses {
 				addresses = append(addresses, address.String())
 			}
-			rows = append(rows, []string{oneLine(n.Lock), oneLine(n.Node), oneLine(state), strings.Join(addresses, ",")})
+			rows = append(rows, []string{ctl.OneLine(n.Lock), ctl.OneLine(n.Node), ctl.OneLine(state), strings.Join(addresses, ",")})
 		}
-		return printRows(c.Out, ctx, candidates, rows)
+		return ctl.PrintRows(c.Out, ctx, candidates, rows)
 	})
 }

@@ -8,6 +8,7 @@ import (
 
 	ucli "github.com/urfave/cli/v2"
 
+	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
@@ -18,17 +19,17 @@ func (c clusterVerbs) membershipCommands() []*ucli.Command {
 	return []*ucli.Command{
 		{
 			Name: "promote", Usage: "Give a watcher a replica of the store, and with it the CA's key", ArgsUsage: "NODE", Description: "sudo nodectl promote web1",
-			Flags: []ucli.Flag{credentialsFlag(), timeoutFlag(2 * time.Minute)}, Action: c.promote,
+			Flags: []ucli.Flag{ctl.CredentialsFlag(), ctl.TimeoutFlag(2 * time.Minute)}, Action: c.promote,
 		}, {
 			Name: "demote", Usage: "Take a node's replica away, and keep it a watcher", ArgsUsage: "NODE", Description: "sudo nodectl demote web1",
-			Flags: []ucli.Flag{credentialsFlag(), timeoutFlag(time.Minute)}, Action: c.demote,
+			Flags: []ucli.Flag{ctl.CredentialsFlag(), ctl.TimeoutFlag(time.Minute)}, Action: c.demote,
 		}, {
 			Name: "settings", Usage: "Show or change the cluster's settings", Description: "nodectl settings\nsudo nodectl settings --replicas 5 --reap-after 30d",
 			Flags: []ucli.Flag{
 				&ucli.IntFlag{Name: "replicas", DefaultText: "unchanged", Usage: "`NUMBER` of nodes that hold a replica of the store, and so the CA's key"},
 				&ucli.DurationFlag{Name: "reap-after", DefaultText: "unchanged", Usage: "remove watchers that have been down for `DURATION`; 0 never does"},
 				&ucli.DurationFlag{Name: "heartbeat", DefaultText: "unchanged", Usage: "nodes renew their lease every `DURATION`, and count as down after three"},
-				formatFlag(), credentialsFlag(), timeoutFlag(20 * time.Second),
+				ctl.FormatFlag(), ctl.CredentialsFlag(), ctl.TimeoutFlag(20 * time.Second),
 			},
 			Action: c.settings,
 		}, {
@@ -36,7 +37,7 @@ func (c clusterVerbs) membershipCommands() []*ucli.Command {
 			Flags: []ucli.Flag{
 				&ucli.StringFlag{Name: "subnet", Usage: "advertise the node's address in `CIDR`"},
 				&ucli.BoolFlag{Name: "yes", Usage: "do not prompt for confirmation"},
-				timeoutFlag(5 * time.Minute),
+				ctl.TimeoutFlag(5 * time.Minute),
 			},
 			Action: c.recover,
 		},
@@ -44,7 +45,7 @@ func (c clusterVerbs) membershipCommands() []*ucli.Command {
 }
 
 func (c clusterVerbs) promote(ctx *ucli.Context) error {
-	if err := wantOperands(ctx, 1, 1); err != nil {
+	if err := ctl.WantOperands(ctx, 1, 1); err != nil {
 		return err
 	}
 	name := ctx.Args().First()
@@ -58,7 +59,7 @@ func (c clusterVerbs) promote(ctx *ucli.Context) error {
 }
 
 func (c clusterVerbs) demote(ctx *ucli.Context) error {
-	if err := wantOperands(ctx, 1, 1); err != nil {
+	if err := ctl.WantOperands(ctx, 1, 1); err != nil {
 		return err
 	}
 	name := ctx.Args().First()
@@ -79,7 +80,7 @@ func (c clusterVerbs) demote(ctx *ucli.Context) error {
 }
 
 func (c clusterVerbs) settings(ctx *ucli.Context) error {
-	if err := wantOperands(ctx, 0, 0); err != nil {
+	if err := ctl.WantOperands(ctx, 0, 0); err != nil {
 		return err
 	}
 	if ctx.IsSet("heartbeat") {
@@ -124,7 +125,7 @@ func (c clusterVerbs) printSettings(ctx *ucli.Context, s registry.Settings) erro
 	if s.ReapAfter > 0 {
 		reapAfter = span.Format(s.ReapAfter)
 	}
-	return printRows(c.Out, ctx, s, [][]string{
+	return ctl.PrintRows(c.Out, ctx, s, [][]string{
 		{"replicas", strconv.Itoa(s.MaxReplicas)},
 		{"cert-lifetime", span.Format(s.CertLifetime)},
 		{"reap-after", reapAfter},

@@ -10,6 +10,7 @@ import (
 
 	ucli "github.com/urfave/cli/v2"
 
+	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/node/health"
 	"github.com/corebox-os/corebox/pkg/node/provision"
@@ -18,7 +19,7 @@ import (
 func (c configVerbs) mirrorCommand() *ucli.Command {
 	return &ucli.Command{
 		Name: "mirror", Usage: "Show the disks of a mirrored boot disk, or replace one", Description: "nodectl mirror\nsudo nodectl mirror add /dev/sdb",
-		Flags: []ucli.Flag{formatFlag()}, Action: c.showMirror,
+		Flags: []ucli.Flag{ctl.FormatFlag()}, Action: c.showMirror,
 		Subcommands: []*ucli.Command{{
 			Name: "add", Usage: "Make DISK the second disk of a degraded mirror", ArgsUsage: "DISK",
 			Description: "sudo nodectl mirror add /dev/sdb\nsudo nodectl mirror add --erase --confirm sdb /dev/sdb",
@@ -32,7 +33,7 @@ func (c configVerbs) mirrorCommand() *ucli.Command {
 }
 
 func (c configVerbs) showMirror(ctx *ucli.Context) error {
-	if err := wantOperands(ctx, 0, 0); err != nil {
+	if err := ctl.WantOperands(ctx, 0, 0); err != nil {
 		return err
 	}
 	status, mirrored := health.ReadMirror()
@@ -41,16 +42,16 @@ func (c configVerbs) showMirror(ctx *ucli.Context) error {
 	}
 	rows := [][]string{{"DISK", "STATE", "PROBLEM"}}
 	for _, d := range status.Disks {
-		rows = append(rows, []string{d.Path, string(d.State), oneLine(d.Problem)})
+		rows = append(rows, []string{d.Path, string(d.State), ctl.OneLine(d.Problem)})
 	}
-	if err := printRows(c.Out, ctx, status, rows); err != nil {
+	if err := ctl.PrintRows(c.Out, ctx, status, rows); err != nil {
 		return err
 	}
 	return status.Problem()
 }
 
 func (c configVerbs) addToMirror(ctx *ucli.Context, n *provision.Node) error {
-	if err := wantOperands(ctx, 1, 1); err != nil {
+	if err := ctl.WantOperands(ctx, 1, 1); err != nil {
 		return err
 	}
 	device := ctx.Args().First()

@@ -17,6 +17,7 @@ import (
 	ucli "github.com/urfave/cli/v2"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/applets/nodectl/internal/netboot"
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
@@ -52,19 +53,19 @@ func netbootCommand(call *cli.Call, applets cli.Table) *ucli.Command {
 				Flags: []ucli.Flag{
 					&ucli.StringFlag{Name: "interface", Aliases: []string{"i"}, Usage: "serve only on the interface `NAME`; required"},
 					&ucli.StringFlag{Name: "release", Usage: "serve the ISO or netboot directory at `PATH` (default: the version that this node runs)"},
-					dir, credentialsFlag(),
+					dir, ctl.CredentialsFlag(),
 				},
 				Action: explainDir(c.serve),
 			}, {
 				Name: "list", Usage: "List the waiting and the approved hosts", Description: "sudo nodectl netboot list",
-				Flags: []ucli.Flag{dir, formatFlag()}, Action: explainDir(c.list),
+				Flags: []ucli.Flag{dir, ctl.FormatFlag()}, Action: explainDir(c.list),
 			}, {
 				Name: "approve", ArgsUsage: "MAC|UUID...", Usage: "Let hosts install themselves once, and join this cluster",
 				Description: "sudo nodectl netboot approve 52:54:00:12:34:56 --name web1 --label role=web --config web.bu",
-				Flags:       append(approvalFlags(), dir, credentialsFlag()), Action: explainDir(c.approve),
+				Flags:       append(approvalFlags(), dir, ctl.CredentialsFlag()), Action: explainDir(c.approve),
 			}, {
 				Name: "forget", ArgsUsage: "MAC|UUID...", Usage: "Withdraw approvals, and revoke their unused tokens", Description: "sudo nodectl netboot forget 52:54:00:12:34:56",
-				Flags: []ucli.Flag{dir, credentialsFlag()}, Action: explainDir(c.forget),
+				Flags: []ucli.Flag{dir, ctl.CredentialsFlag()}, Action: explainDir(c.forget),
 			},
 		},
 	}
@@ -89,10 +90,10 @@ func explainDir(action ucli.ActionFunc) ucli.ActionFunc {
 
 // asNetbootOperator is asOperator for a command that outlasts each use of the store.
 func asNetbootOperator(parent context.Context, ctx *ucli.Context, use func(context.Context, authority.Authority) error) error {
-	return explainHost(withStore(ctx, func(store *clientv3.Client) error {
+	return ctl.ExplainHost(ctl.WithStore(ctx, func(store *clientv3.Client) error {
 		call, cancel := context.WithTimeout(parent, netbootStoreTimeout)
 		defer cancel()
-		return explainStore(ctx, use(call, authority.New(store)))
+		return ctl.ExplainStore(ctx, use(call, authority.New(store)))
 	}))
 }
 
@@ -100,7 +101,7 @@ func openRelease(path string) (*liveimage.Files, error) {
 	switch {
 	case path != "":
 		return liveimage.Open(path)
-	case isNode():
+	case ctl.IsNode():
 		return liveimage.Running()
 	}
 	return nil, errors.New("cannot serve the running version: not a corebox node; name a release with --release")
@@ -151,7 +152,7 @@ func (c netbootVerbs) serve(ctx *ucli.Context) error {
 }
 
 func warnOfFirewall(log *logrus.Logger, iface string) {
-	if !isNode() {
+	if !ctl.IsNode() {
 		return
 	}
 	status, err := provision.Firewall{Root: local.FindRoot()}.Status()
@@ -179,7 +180,7 @@ func (c netbootVerbs) list(ctx *ucli.Context) error {
 		rows = append(rows, []string{string(h.ID), string(h.State), h.Name, h.Labels.String(), h.Firmware, string(other), seen, h.Problem})
 	}
 	c.noteNoServer(dir)
-	return printRows(c.Out, ctx, hosts, rows)
+	return ctl.PrintRows(c.Out, ctx, hosts, rows)
 }
 
 func (c netbootVerbs) noteNoServer(dir netboot.Dir) {

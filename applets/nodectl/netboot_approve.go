@@ -13,6 +13,7 @@ import (
 
 	ucli "github.com/urfave/cli/v2"
 
+	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/applets/nodectl/internal/netboot"
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
@@ -38,7 +39,7 @@ func approvalFlags() []ucli.Flag {
 }
 
 func hostOperands(ctx *ucli.Context) (ids []netboot.ID, err error) {
-	if err := wantOperands(ctx, 1, max(1, ctx.NArg())); err != nil {
+	if err := ctl.WantOperands(ctx, 1, max(1, ctx.NArg())); err != nil {
 		return nil, err
 	}
 	for _, text := range ctx.Args().Slice() {
@@ -91,7 +92,7 @@ func approvalOf(ctx *ucli.Context, hosts int) (a netboot.Approval, err error) {
 	case ctx.IsSet("files-dir") && !ctx.IsSet("config"):
 		return a, cli.Usagef("--files-dir needs --config")
 	}
-	return a, exclusive(ctx, "no-join", "label", "replica")
+	return a, ctl.Exclusive(ctx, "no-join", "label", "replica")
 }
 
 func (c netbootVerbs) configOf(ctx *ucli.Context, a netboot.Approval) ([]byte, error) {

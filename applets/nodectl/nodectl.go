@@ -11,6 +11,7 @@ import (
 
 	ucli "github.com/urfave/cli/v2"
 
+	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/cli/verb"
 	"github.com/corebox-os/corebox/pkg/node/resolv"
@@ -26,48 +27,48 @@ func Run(c *cli.Call, applets cli.Table) error {
 		Usage:       "Inspect and manage this node and its cluster",
 		Description: "nodectl status\nnodectl health --wait 1m\nnodectl nodes -o json",
 		Commands: slices.Concat(
-			section("This node",
+			ctl.Section("This node",
 				statusCommands(c),
 				provisionCommands(c, applets),
 				[]*ucli.Command{kernelArgumentsCommand(c), firewallCommand(c)},
 			),
-			section("Recovery",
+			ctl.Section("Recovery",
 				recoveryCommands(c),
 				[]*ucli.Command{scrubCommand(c), reportCommand(c)},
 			),
-			section("Cluster",
+			ctl.Section("Cluster",
 				clusterCommands(c),
 				installCommands(c, applets),
 				[]*ucli.Command{upgradeCommand(c), netbootCommand(c, applets)},
 			),
-			section("Workloads",
+			ctl.Section("Workloads",
 				groupCommands(c, applets),
 				[]*ucli.Command{kubernetesCommand(c, applets)},
 				discoveryCommands(c),
 				lockCommands(c),
 				secretCommands(c),
 				inspectCommands(c),
-				sessionCommands(),
+				ctl.SessionCommands(),
 			),
 			unitCommands(c),
 		),
 	}
 	requireNode(app, "status", "health", "scrub", "report", "init", "join", "leave", "recover", "cluster", "bless", "fallback", "resolv", "dhcp-hostname")
 	withContexts(c, app)
-	refuseOperands(app.Commands)
+	ctl.RefuseOperands(app.Commands)
 	c.Args = verb.OptionsAnywhere(app, c.Args, "exec", "run")
-	return explainHost(verb.Run(c, app))
+	return ctl.ExplainHost(verb.Run(c, app))
 }
 
 func statusCommands(c *cli.Call) []*ucli.Command {
 	return []*ucli.Command{
 		{
 			Name: "status", Usage: "Show the running version and the other boot entries", Description: "nodectl status -o json",
-			Flags:  []ucli.Flag{formatFlag()},
+			Flags:  []ucli.Flag{ctl.FormatFlag()},
 			Action: func(ctx *ucli.Context) error { return status(c, ctx.String("output")) },
 		}, {
 			Name: "health", Usage: "Run the health checks; fails if any check fails", Description: "nodectl health --wait 5m",
-			Flags:  []ucli.Flag{&ucli.DurationFlag{Name: "wait", Usage: "retry until all checks pass or `DURATION` has elapsed"}, formatFlag()},
+			Flags:  []ucli.Flag{&ucli.DurationFlag{Name: "wait", Usage: "retry until all checks pass or `DURATION` has elapsed"}, ctl.FormatFlag()},
 			Action: func(ctx *ucli.Context) error { return showHealth(c, ctx) },
 		},
 	}

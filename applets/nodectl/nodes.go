@@ -14,6 +14,7 @@ import (
 	ucli "github.com/urfave/cli/v2"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/cluster/group"
@@ -28,26 +29,26 @@ func (c clusterVerbs) nodeCommands() []*ucli.Command {
 	return append([]*ucli.Command{
 		{
 			Name: "cluster", Usage: "Show whether this node is connected to its cluster; fails if it is not", Description: "nodectl cluster",
-			Flags: []ucli.Flag{formatFlag()}, Action: c.cluster,
+			Flags: []ucli.Flag{ctl.FormatFlag()}, Action: c.cluster,
 		}, {
 			Name: "nodes", Usage: "List the nodes of the cluster", Description: "nodectl nodes\nnodectl nodes -w -o json",
 			Flags: []ucli.Flag{
-				formatFlag(), &ucli.BoolFlag{Name: "watch", Aliases: []string{"w"}, Usage: "print the list again whenever it changes"},
-				credentialsFlag(), timeoutFlag(5 * time.Second),
+				ctl.FormatFlag(), &ucli.BoolFlag{Name: "watch", Aliases: []string{"w"}, Usage: "print the list again whenever it changes"},
+				ctl.CredentialsFlag(), ctl.TimeoutFlag(5 * time.Second),
 			},
 			Action: c.nodes,
 		}, {
 			Name: "label", Usage: "Set labels of a node; KEY- removes one", ArgsUsage: "NODE KEY=VALUE...", Description: "sudo nodectl label web1 role=web canary-",
-			Flags: []ucli.Flag{credentialsFlag(), timeoutFlag(20 * time.Second)}, Action: c.label,
+			Flags: []ucli.Flag{ctl.CredentialsFlag(), ctl.TimeoutFlag(20 * time.Second)}, Action: c.label,
 		}, {
 			Name: "remove", Usage: "Remove a node from the cluster, and revoke its certificates", ArgsUsage: "NODE", Description: "sudo nodectl remove web1",
-			Flags: []ucli.Flag{credentialsFlag(), timeoutFlag(time.Minute)}, Action: c.remove,
+			Flags: []ucli.Flag{ctl.CredentialsFlag(), ctl.TimeoutFlag(time.Minute)}, Action: c.remove,
 		},
 	}, c.problemCommands()...)
 }
 
 func (c clusterVerbs) cluster(ctx *ucli.Context) error {
-	if err := wantOperands(ctx, 0, 0); err != nil {
+	if err := ctl.WantOperands(ctx, 0, 0); err != nil {
 		return err
 	}
 	root := local.FindRoot()
@@ -61,7 +62,7 @@ func (c clusterVerbs) cluster(ctx *ucli.Context) error {
 		rows = append(rows, []string{"name", s.Node.Name}, []string{"address", s.Node.Address.String()},
 			[]string{"replicas", strings.Join(slices.Sorted(maps.Keys(s.Replicas)), " ")})
 	}
-	err = printRows(c.Out, ctx, struct {
+	err = ctl.PrintRows(c.Out, ctx, struct {
 		local.Report
 		Node registry.Node `json:"node,omitzero"`
 	}{report, s.Node}, rows)
@@ -129,11 +130,11 @@ func renderNodes(ctx *ucli.Context, nodes []overview.Node, problems []overview.P
 		state := strings.TrimSuffix(string(n.Health)+","+n.Drain, ",")
 		rows = append(rows, []string{n.Name, n.Address.String(), state, string(n.Store), s.Version, s.Update, n.Labels.String()})
 		for _, note := range nodeNotes(n) {
-			notes.WriteString(oneLine(n.Name+": "+note) + "\n")
+			notes.WriteString(ctl.OneLine(n.Name+": "+note) + "\n")
 		}
 	}
 	var text bytes.Buffer
-	err := printRows(&text, ctx, nodes, rows)
+	err := ctl.PrintRows(&text, ctx, nodes, rows)
 	if notes.Len() > 0 && ctx.String("output") != "json" {
 		text.WriteString("\n" + notes.String())
 	}
@@ -141,10 +142,10 @@ func renderNodes(ctx *ucli.Context, nodes []overview.Node, problems []overview.P
 }
 
 func (c clusterVerbs) nodes(ctx *ucli.Context) error {
-	if err := wantOperands(ctx, 0, 0); err != nil {
+	if err := ctl.WantOperands(ctx, 0, 0); err != nil {
 		return err
 	}
-	return withStore(ctx, func(store *clientv3.Client) error {
+	return ctl.WithStore(ctx, func(store *clientv3.Client) error {
 		var nodesChanged, liveChanged clientv3.WatchChan
 		for last := ""; ; {
 			cluster, failure := listNodes(ctx, store)
@@ -164,10 +165,10 @@ func (c clusterVerbs) nodes(ctx *ucli.Context) error {
 				return err
 			}
 			if !ctx.Bool("watch") || failure != nil && (!local.NoQuorum(failure) || nodes == nil && nodesChanged == nil) {
-				return explainStore(ctx, failure)
+				return ctl.ExplainStore(ctx, failure)
 			}
 			if failure != nil && text != last {
-				_, _ = fmt.Fprintf(c.Err, "%s: %v\n", c.Name, explainStore(ctx, failure)) // there is nowhere else to say it
+				_, _ = fmt.Fprintf(c.Err, "%s: %v\n", c.Name, ctl.ExplainStore(ctx, failure)) // there is nowhere else to say it
 			}
 			if last = text; nodesChanged == nil {
 				nodesChanged, liveChanged = store.Watch(ctx.Context, layout.Nodes, clientv3.WithPrefix()), store.Watch(ctx.Context, layout.Live, clientv3.WithPrefix())
@@ -187,7 +188,7 @@ func (c clusterVerbs) nodes(ctx *ucli.Context) error {
 }
 
 func (c clusterVerbs) label(ctx *ucli.Context) error {
-	if err := wantOperands(ctx, 2, math.MaxInt); err != nil {
+	if err := ctl.WantOperands(ctx, 2, math.MaxInt); err != nil {
 		return err
 	}
 	var pairs, unset []string
@@ -218,7 +219,7 @@ func (c clusterVerbs) label(ctx *ucli.Context) error {
 }
 
 func (c clusterVerbs) remove(ctx *ucli.Context) error {
-	if err := wantOperands(ctx, 1, 1); err != nil {
+	if err := ctl.WantOperands(ctx, 1, 1); err != nil {
 		return err
 	}
 	name := ctx.Args().First()

@@ -13,6 +13,7 @@ import (
 	ucli "github.com/urfave/cli/v2"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/cluster/dashboard"
@@ -33,7 +34,7 @@ func (c clusterVerbs) problemCommands() []*ucli.Command {
 			Name: "problems", Usage: "List what needs attention, each with the next command to type", Description: "nodectl problems\nnodectl problems -o json",
 			Flags: []ucli.Flag{
 				&ucli.BoolFlag{Name: "login", Hidden: true}, // for /etc/profile
-				formatFlag(), credentialsFlag(), timeoutFlag(5 * time.Second),
+				ctl.FormatFlag(), ctl.CredentialsFlag(), ctl.TimeoutFlag(5 * time.Second),
 			},
 			Action: c.problems,
 		}, {
@@ -45,7 +46,7 @@ func (c clusterVerbs) problemCommands() []*ucli.Command {
 				&ucli.DurationFlag{Name: "delay", DefaultText: "2m", Usage: "report a problem, or its end, once it has lasted for `DURATION`"},
 				&ucli.StringFlag{Name: "heartbeat", Usage: "request `URL` each minute while the cluster works; also takes - and off"},
 				&ucli.BoolFlag{Name: "test", Usage: "send a test again"},
-				formatFlag(), credentialsFlag(), timeoutFlag(time.Minute),
+				ctl.FormatFlag(), ctl.CredentialsFlag(), ctl.TimeoutFlag(time.Minute),
 			},
 			Action: c.notify,
 		},
@@ -54,18 +55,18 @@ func (c clusterVerbs) problemCommands() []*ucli.Command {
 
 // readProblems falls back to what a node finds by itself. It returns that together with the error.
 func readProblems(ctx *ucli.Context, timeout time.Duration) (problems []overview.Problem, err error) {
-	err = withStore(ctx, func(store *clientv3.Client) error {
+	err = ctl.WithStore(ctx, func(store *clientv3.Client) error {
 		call, cancel := context.WithTimeout(ctx.Context, timeout)
 		defer cancel()
 		cluster, err := overview.Read(call, store)
 		if err != nil {
-			return explainStore(ctx, err)
+			return ctl.ExplainStore(ctx, err)
 		}
 		groups, err := group.List(call, store)
 		problems = cluster.Problems(groups)
-		return explainStore(ctx, err)
+		return ctl.ExplainStore(ctx, err)
 	})
-	if err == nil || !isNode() || ctx.String("credentials") != "" {
+	if err == nil || !ctl.IsNode() || ctx.String("credentials") != "" {
 		return problems, err
 	}
 	if errors.Is(err, local.ErrAlone) {
@@ -79,7 +80,7 @@ func readProblems(ctx *ucli.Context, timeout time.Duration) (problems []overview
 func problemLines(problems []overview.Problem) string {
 	var lines strings.Builder
 	for _, p := range problems {
-		lines.WriteString(oneLine(p.String()) + "\n")
+		lines.WriteString(ctl.OneLine(p.String()) + "\n")
 	}
 	return lines.String()
 }
@@ -92,7 +93,7 @@ func briefProblems(ctx *ucli.Context, limit int, timeout time.Duration) string {
 		text += fmt.Sprintf("and %d more\n", len(problems)-limit)
 	}
 	if err != nil {
-		text += oneLine("cannot read the cluster's problems: "+err.Error()) + "\n"
+		text += ctl.OneLine("cannot read the cluster's problems: "+err.Error()) + "\n"
 	}
 	if text == "" {
 		return ""
@@ -115,7 +116,7 @@ func (c clusterVerbs) problems(ctx *ucli.Context) error {
 		c.note("no problems")
 	}
 	for _, p := range problems {
-		_, _ = fmt.Fprintf(c.Out, "%s\n  next, on %s: %s\n", oneLine(p.String()), oneLine(p.Where), oneLine(p.Next)) // Flush reports the error
+		_, _ = fmt.Fprintf(c.Out, "%s\n  next, on %s: %s\n", ctl.OneLine(p.String()), ctl.OneLine(p.Where), ctl.OneLine(p.Next)) // Flush reports the error
 	}
 	return errors.Join(err, c.Out.Flush())
 }
@@ -144,7 +145,7 @@ func (c clusterVerbs) notify(ctx *ucli.Context) (err error) {
 		if tester != "" {
 			c.note("%s has sent a test, and it was accepted", tester)
 		}
-		return printRows(c.Out, ctx, s, [][]string{
+		return ctl.PrintRows(c.Out, ctx, s, [][]string{
 			{"webhook", cmp.Or(s.Webhook, "off")},
 			{"template", cmp.Or(s.Template, "default")},
 			{"delay", s.Delay.String()},

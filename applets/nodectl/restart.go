@@ -13,9 +13,10 @@ import (
 	ucli "github.com/urfave/cli/v2"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/corebox-os/corebox/applets/nodectl/internal/appstatus"
-	"github.com/corebox-os/corebox/applets/nodectl/internal/fanout"
+	"github.com/corebox-os/corebox/applets/internal/ctl"
+	"github.com/corebox-os/corebox/applets/internal/fanout"
 	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/cluster/apps"
 	"github.com/corebox-os/corebox/pkg/cluster/overview"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 )
@@ -47,12 +48,12 @@ func (c inspectVerbs) order(ctx context.Context, request fanout.Request, node re
 
 // say prints a line of progress at once. A lost terminal is no reason to stop.
 func (c inspectVerbs) say(line string) {
-	_, _ = fmt.Fprintln(c.Out, oneLine(line))
+	_, _ = fmt.Fprintln(c.Out, ctl.OneLine(line))
 	_ = c.Out.Flush()
 }
 
 func (c inspectVerbs) restart(ctx *ucli.Context) error {
-	if err := wantOperands(ctx, 1, 1); err != nil {
+	if err := ctl.WantOperands(ctx, 1, 1); err != nil {
 		return err
 	}
 	name := ctx.Args().First()
@@ -60,26 +61,26 @@ func (c inspectVerbs) restart(ctx *ucli.Context) error {
 		return cli.Usagef("invalid name %q: name one unit, container or service", name)
 	}
 	query := url.Values{"name": {name}, "timeout": {ctx.Duration("timeout").String()}}
-	request, nodes, err := targets(ctx, "/v1/restart?"+query.Encode())
+	request, nodes, err := ctl.Targets(ctx, "/v1/restart?"+query.Encode())
 	if err != nil {
 		return err
 	}
-	restarted, ends := 0, tally{call: c.Call}
+	restarted, ends := 0, ctl.Tally{Call: c.Call}
 	hasStandby := false
 	for _, node := range nodes {
 		state, err := c.order(ctx.Context, request, node)
 		if state == "restarting" && err != nil {
-			return errors.New(oneLine(fmt.Sprintf("%s: %v; no further node was restarted", node.Name, err)))
+			return errors.New(ctl.OneLine(fmt.Sprintf("%s: %v; no further node was restarted", node.Name, err)))
 		}
 		if state == "restarting" {
 			restarted++
 		}
 		hasStandby = hasStandby || state == "standby"
-		ends.end(node.Name, err)
+		ends.End(node.Name, err)
 	}
 	switch {
-	case ends.failed > 0:
-		return fmt.Errorf("%s was restarted on %d nodes, and %d could not be asked", name, restarted, ends.failed)
+	case ends.Failed > 0:
+		return fmt.Errorf("%s was restarted on %d nodes, and %d could not be asked", name, restarted, ends.Failed)
 	case restarted == 0 && hasStandby:
 		return fmt.Errorf("none of the nodes runs %q, which has only standbys there; if its lock is moving, the next holder starts it anew; see 'nodectl locks'", name)
 	case restarted == 0:
@@ -90,36 +91,36 @@ func (c inspectVerbs) restart(ctx *ucli.Context) error {
 }
 
 func (c inspectVerbs) reboot(ctx *ucli.Context) error {
-	if err := wantOperands(ctx, 1, 1); err != nil {
+	if err := ctl.WantOperands(ctx, 1, 1); err != nil {
 		return err
 	}
-	access, err := operatorAccess(ctx)
+	access, err := ctl.OperatorAccess(ctx)
 	if err != nil {
 		return err
 	}
 	timeout := ctx.Duration("timeout")
 	call, cancel := context.WithTimeout(ctx.Context, timeout)
 	defer cancel()
-	return withStore(ctx, func(store *clientv3.Client) error {
+	return ctl.WithStore(ctx, func(store *clientv3.Client) error {
 		node, err := rebootable(call, store, ctx.Args().First(), ctx.Bool("force"))
 		if err != nil {
-			return explainStore(ctx, err)
+			return ctl.ExplainStore(ctx, err)
 		}
-		apps := &appstatus.Reader{Store: store, Access: access, Depth: appstatus.Brief}
+		reader := &apps.Reader{Store: store, Access: access, Nodes: fanout.Nodes{Access: access}, Depth: apps.Brief}
 		var services []string
 		if !ctx.Bool("no-wait") {
-			services, _ = apps.RunningOn(call, node.Name) // a reboot may be the repair of what prevents this
+			services, _ = reader.RunningOn(call, node.Name) // a reboot may be the repair of what prevents this
 		}
 		request := fanout.Request{Access: access, Path: "/v1/reboot?timeout=" + url.QueryEscape(timeout.String()), Timeout: timeout}
 		state, err := c.order(call, request, node.Node)
 		_, refused := errors.AsType[fanout.Failure](err)
 		if state != "rebooting" || refused { // any other error is noded stopping
-			return errors.New(oneLine(fmt.Sprintf("%s: %v", node.Name, err)))
+			return errors.New(ctl.OneLine(fmt.Sprintf("%s: %v", node.Name, err)))
 		}
 		if ctx.Bool("no-wait") {
 			return nil
 		}
-		return c.awaitReturn(call, apps, node, services)
+		return c.awaitReturn(call, reader, node, services)
 	})
 }
 
@@ -147,7 +148,7 @@ func rebootable(ctx context.Context, store *clientv3.Client, name string, force 
 }
 
 // awaitReturn waits until a node is up under another boot ID, has no problem that it did not have before, and its services work again.
-func (c inspectVerbs) awaitReturn(ctx context.Context, apps *appstatus.Reader, before overview.Node, services []string) error {
+func (c inspectVerbs) awaitReturn(ctx context.Context, reader *apps.Reader, before overview.Node, services []string) error {
 	var old registry.Status
 	if before.Status != nil {
 		old = *before.Status
@@ -159,7 +160,7 @@ func (c inspectVerbs) awaitReturn(ctx context.Context, apps *appstatus.Reader, b
 	waitsFor := "is not back"
 	for {
 		limited, cancel := context.WithTimeout(ctx, 5*time.Second)
-		entries, _, _ := registry.List(limited, apps.Store) // the store may be away with the node
+		entries, _, _ := registry.List(limited, reader.Store) // the store may be away with the node
 		cancel()
 		for _, e := range entries {
 			if e.Name != before.Name || e.Status == nil || e.Status.BootID == old.BootID {
@@ -170,7 +171,7 @@ func (c inspectVerbs) awaitReturn(ctx context.Context, apps *appstatus.Reader, b
 				waitsFor = "is back with a problem (" + problems[0] + ")"
 				continue
 			}
-			err := apps.CheckReturned(ctx, e.Name, services)
+			err := reader.CheckReturned(ctx, e.Name, services)
 			if err == nil {
 				c.say(e.Name + ": up again")
 				return nil
@@ -181,7 +182,7 @@ func (c inspectVerbs) awaitReturn(ctx context.Context, apps *appstatus.Reader, b
 		}
 		select {
 		case <-ctx.Done():
-			return errors.New(oneLine(fmt.Sprintf("%s %s, and the time is up; see 'nodectl nodes'", before.Name, waitsFor)))
+			return errors.New(ctl.OneLine(fmt.Sprintf("%s %s, and the time is up; see 'nodectl nodes'", before.Name, waitsFor)))
 		case <-time.After(time.Second):
 		}
 	}

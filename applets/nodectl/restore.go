@@ -13,6 +13,7 @@ import (
 
 	ucli "github.com/urfave/cli/v2"
 
+	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/applets/internal/repeated"
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/cluster/join"
@@ -74,7 +75,7 @@ func backupOf(ctx *ucli.Context) (b join.Backup, err error) {
 }
 
 func (c clusterVerbs) restore(ctx *ucli.Context) error {
-	if err := cmp.Or(exclusive(ctx, "from-backup", "replicas", "cert-lifetime"), exclusive(ctx, "to-revision", "to-time")); err != nil {
+	if err := cmp.Or(ctl.Exclusive(ctx, "from-backup", "replicas", "cert-lifetime"), ctl.Exclusive(ctx, "to-revision", "to-time")); err != nil {
 		return err
 	}
 	backup, err := backupOf(ctx)
@@ -85,7 +86,7 @@ func (c clusterVerbs) restore(ctx *ucli.Context) error {
 }
 
 func (c clusterVerbs) recover(ctx *ucli.Context) error {
-	if err := wantOperands(ctx, 0, 0); err != nil {
+	if err := ctl.WantOperands(ctx, 0, 0); err != nil {
 		return err
 	}
 	if _, err := local.FindRoot().State(); err != nil {

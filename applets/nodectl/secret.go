@@ -14,6 +14,7 @@ import (
 
 	ucli "github.com/urfave/cli/v2"
 
+	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
@@ -35,10 +36,10 @@ func secretCommands(call *cli.Call) []*ucli.Command {
 				Flags:       secretSetFlags(), Action: c.set,
 			}, {
 				Name: "list", Usage: "List the secrets and the nodes that have them, without values", Description: "sudo nodectl secret list -o json",
-				Flags: []ucli.Flag{formatFlag(), credentialsFlag(), timeoutFlag(20 * time.Second)}, Action: c.list,
+				Flags: []ucli.Flag{ctl.FormatFlag(), ctl.CredentialsFlag(), ctl.TimeoutFlag(20 * time.Second)}, Action: c.list,
 			}, {
 				Name: "delete", Usage: "Delete a secret from the store and from the nodes", ArgsUsage: "NAME", Description: "sudo nodectl secret delete db-password",
-				Flags: []ucli.Flag{credentialsFlag(), timeoutFlag(20 * time.Second)}, Action: c.delete,
+				Flags: []ucli.Flag{ctl.CredentialsFlag(), ctl.TimeoutFlag(20 * time.Second)}, Action: c.delete,
 			}, {
 				Name: "wait", Usage: "Wait until this node has a secret (run by corebox-secret@NAME.service)", ArgsUsage: "NAME", Description: "nodectl secret wait db-password --timeout 1m",
 				Flags: []ucli.Flag{&ucli.DurationFlag{Name: "timeout", Usage: "give up after `DURATION`", DefaultText: "never"}}, Action: c.wait,
@@ -49,7 +50,7 @@ func secretCommands(call *cli.Call) []*ucli.Command {
 
 // secretName returns the only operand.
 func secretName(ctx *ucli.Context) (string, error) {
-	if err := wantOperands(ctx, 1, 1); err != nil {
+	if err := ctl.WantOperands(ctx, 1, 1); err != nil {
 		return "", err
 	}
 	name := ctx.Args().First()
@@ -67,7 +68,7 @@ type secretRow struct {
 }
 
 func (c secretVerbs) list(ctx *ucli.Context) error {
-	if err := wantOperands(ctx, 0, 0); err != nil {
+	if err := ctl.WantOperands(ctx, 0, 0); err != nil {
 		return err
 	}
 	return asOperator(ctx, func(call context.Context, a authority.Authority) error {
@@ -89,7 +90,7 @@ func (c secretVerbs) list(ctx *ucli.Context) error {
 			rows = append(rows, []string{s.Name, cmp.Or(s.Selector.String(), "(all)"), deliveredShare(row.Nodes), cmp.Or(s.Owner, "root"), row.Mode, users, s.Updated.Format(time.RFC3339)})
 			notes = append(notes, secretNotes(s, row.Nodes)...)
 		}
-		if err := printRows(c.Out, ctx, secrets, rows); err != nil {
+		if err := ctl.PrintRows(c.Out, ctx, secrets, rows); err != nil {
 			return err
 		}
 		if len(notes) > 0 && ctx.String("output") != "json" {
@@ -127,19 +128,10 @@ func secretNotes(s authority.SecretSpec, states map[string]authority.SecretState
 	} {
 		nodes := nodesIn(states, kind.state)
 		if len(nodes) > 0 {
-			notes = append(notes, s.Name+": "+fmt.Sprintf(kind.note, someNames(nodes)))
+			notes = append(notes, s.Name+": "+fmt.Sprintf(kind.note, ctl.SomeNames(nodes)))
 		}
 	}
 	return notes
-}
-
-// someNames keeps a message about many nodes to one line.
-func someNames(names []string) string {
-	const shown = 10
-	if len(names) > shown {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:shown], ", "), len(names)-shown)
-	}
-	return strings.Join(names, ", ")
 }
 
 func (c secretVerbs) delete(ctx *ucli.Context) error {
@@ -162,7 +154,7 @@ func (c secretVerbs) wait(ctx *ucli.Context) error {
 	}
 	dir := local.FindRoot().Path(local.SecretsDir)
 	_, err = os.Stat(dir)
-	if err != nil && !isNode() { // a container may have the node's directory mounted
+	if err != nil && !ctl.IsNode() { // a container may have the node's directory mounted
 		return errNoNode
 	}
 	path := filepath.Join(dir, name)

@@ -18,6 +18,7 @@ import (
 	ucli "github.com/urfave/cli/v2"
 	"golang.org/x/term"
 
+	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/cluster/group"
@@ -27,16 +28,16 @@ import (
 
 func secretSetFlags() []ucli.Flag {
 	return []ucli.Flag{
-		&ucli.GenericFlag{Name: "file", Aliases: []string{"f"}, Value: new(onePath), Usage: "read the value from `FILE` (default: standard input)"},
+		&ucli.GenericFlag{Name: "file", Aliases: []string{"f"}, Value: new(ctl.OnePath), Usage: "read the value from `FILE` (default: standard input)"},
 		&ucli.BoolFlag{Name: "keep-value", Usage: "read no value, and change only the settings"},
-		&ucli.GenericFlag{Name: "selector", Aliases: []string{"l"}, Value: new(allTerms), Usage: "the nodes, by `LABELS` that an operator granted, such as role=db; may be repeated (default: as before)"},
+		&ucli.GenericFlag{Name: "selector", Aliases: []string{"l"}, Value: new(ctl.AllTerms), Usage: "the nodes, by `LABELS` that an operator granted, such as role=db; may be repeated (default: as before)"},
 		&ucli.BoolFlag{Name: "all", Usage: "give the secret to every node, also to those that join later"},
 		&ucli.StringFlag{Name: "owner", Usage: "the file's `USER[:GROUP]`, by name or number", DefaultText: "as before, or root"},
 		&ucli.StringFlag{Name: "mode", Usage: "the file's `MODE`: 0400, 0440, 0600 or 0640", DefaultText: "as before, or 0400"},
 		&ucli.StringSliceFlag{Name: "restart", Usage: "restart `UNIT` when the file changes; may be repeated; '' is none", DefaultText: "as before"},
 		&ucli.StringSliceFlag{Name: "restart-container", Usage: "restart the container `NAME` when the file changes; may be repeated; '' is none", DefaultText: "as before"},
 		&ucli.BoolFlag{Name: "no-wait", Usage: "return when the store has the secret"},
-		credentialsFlag(), timeoutFlag(2 * time.Minute),
+		ctl.CredentialsFlag(), ctl.TimeoutFlag(2 * time.Minute),
 	}
 }
 
@@ -116,7 +117,7 @@ func isEchoed(value []byte) bool {
 
 // secretSettings checks the options, and returns a function that applies those that were given.
 func secretSettings(ctx *ucli.Context) (func(*authority.SecretSpec), error) {
-	if err := cmp.Or(exclusive(ctx, "all", "selector"), exclusive(ctx, "keep-value", "file")); err != nil {
+	if err := cmp.Or(ctl.Exclusive(ctx, "all", "selector"), ctl.Exclusive(ctx, "keep-value", "file")); err != nil {
 		return nil, err
 	}
 	selector, err := rollout.ParseSelector(ctx.String("selector"))
@@ -231,7 +232,7 @@ func (c secretVerbs) awaitDelivery(ctx context.Context, a authority.Authority, s
 		}
 	}
 	for _, note := range notes {
-		_, _ = fmt.Fprintln(c.Err, oneLine(note)) // only a note
+		_, _ = fmt.Fprintln(c.Err, ctl.OneLine(note)) // only a note
 	}
 	if len(lacking) > 0 {
 		return errors.New("the secret is stored, but not all running nodes use it; they keep trying")

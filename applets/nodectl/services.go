@@ -13,6 +13,7 @@ import (
 	ucli "github.com/urfave/cli/v2"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
@@ -24,16 +25,16 @@ func discoveryCommands(c *cli.Call) []*ucli.Command {
 		Name: "services", Usage: "List the cluster's healthy services", ArgsUsage: "[NAME]",
 		Description: "nodectl services\nnodectl services web -o json -w\nnodectl services --local",
 		Flags: []ucli.Flag{
-			formatFlag(),
+			ctl.FormatFlag(),
 			&ucli.BoolFlag{Name: "watch", Aliases: []string{"w"}, Usage: "print the list again after each change"},
 			&ucli.BoolFlag{Name: "local", Usage: "show this node's services, healthy or not, and its errors"},
-			credentialsFlag(),
+			ctl.CredentialsFlag(),
 		},
 		Action:      func(ctx *ucli.Context) error { return listServices(c, ctx) },
 		Subcommands: registerCommands(c),
 	}, {
 		Name: "render", Usage: "Print what a template renders to", ArgsUsage: "FILE", Description: "nodectl render /etc/corebox/templates.d/proxy.tmpl",
-		Flags:  []ucli.Flag{credentialsFlag()},
+		Flags:  []ucli.Flag{ctl.CredentialsFlag()},
 		Action: func(ctx *ucli.Context) error { return renderTemplate(c, ctx) },
 	}, {
 		Name: "prepare-dns", Hidden: true, Usage: "In a cluster, put noded first in resolv.conf (run by corebox-dns.service)", Description: "nodectl prepare-dns",
@@ -53,10 +54,10 @@ func listServices(c *cli.Call, ctx *ucli.Context) error {
 	case ctx.Bool("local"):
 		return printLocalServices(c.Out, ctx)
 	}
-	return withStore(ctx, func(store *clientv3.Client) error {
+	return ctl.WithStore(ctx, func(store *clientv3.Client) error {
 		shown, err := discovery.List(ctx.Context, store, name)
 		if err != nil {
-			return explainStore(ctx, err)
+			return ctl.ExplainStore(ctx, err)
 		}
 		if err := printServices(c.Out, ctx, shown); err != nil || !ctx.Bool("watch") {
 			return err
@@ -87,7 +88,7 @@ func printServices(out *bufio.Writer, ctx *ucli.Context, instances []service.Ins
 		}
 		rows = append(rows, []string{i.Service, i.Node, strings.Join(addresses, ","), fmt.Sprintf("%d/%s", i.Port, i.Protocol), i.ID})
 	}
-	return cmp.Or(printRows(out, ctx, instances, rows), out.Flush())
+	return cmp.Or(ctl.PrintRows(out, ctx, instances, rows), out.Flush())
 }
 
 func printLocalServices(out io.Writer, ctx *ucli.Context) error {
@@ -116,7 +117,7 @@ func printLocalServices(out io.Writer, ctx *ucli.Context) error {
 	for _, p := range status.Problems {
 		rows = append(rows, []string{"error: " + p.Source + ": " + p.Error})
 	}
-	return printRows(out, ctx, status, rows)
+	return ctl.PrintRows(out, ctx, status, rows)
 }
 
 func renderTemplate(c *cli.Call, ctx *ucli.Context) error {
@@ -127,10 +128,10 @@ func renderTemplate(c *cli.Call, ctx *ucli.Context) error {
 		_, _ = fmt.Fprintf(c.Err, "%s: warning: %s\n", c.Name, mistake) // only a note
 	}
 	state, _ := local.FindRoot().State() // on a workstation, self is empty
-	return withStore(ctx, func(store *clientv3.Client) error {
+	return ctl.WithStore(ctx, func(store *clientv3.Client) error {
 		content, err := discovery.Render(ctx.Context, store, state.Node.Name, ctx.Args().First())
 		if err != nil {
-			return explainStore(ctx, err)
+			return ctl.ExplainStore(ctx, err)
 		}
 		_, err = c.Out.Write(content)
 		return err

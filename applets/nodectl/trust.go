@@ -12,6 +12,7 @@ import (
 	ucli "github.com/urfave/cli/v2"
 
 	"github.com/corebox-os/corebox/applets/internal/contexts"
+	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/cluster/group"
@@ -34,7 +35,7 @@ func (c clusterVerbs) trustCommands() []*ucli.Command {
 				&ucli.StringFlag{Name: "dir", DefaultText: "NAME", Usage: "write the files to `DIR`; - writes a tar archive of NAME/ to standard output"},
 				&ucli.BoolFlag{Name: "revoke", Usage: "revoke the credentials with this name or ID instead"},
 				&ucli.BoolFlag{Name: "list", Usage: "list the credentials instead"},
-				formatFlag(), credentialsFlag(), timeoutFlag(20 * time.Second),
+				ctl.FormatFlag(), ctl.CredentialsFlag(), ctl.TimeoutFlag(20 * time.Second),
 			},
 			Action: c.credentials,
 		}, {
@@ -44,12 +45,12 @@ func (c clusterVerbs) trustCommands() []*ucli.Command {
 					Name: "rotate", Usage: "Make a new CA, and wait until the nodes use it; join tokens end", Description: "sudo nodectl ca rotate",
 					Flags: []ucli.Flag{
 						&ucli.BoolFlag{Name: "retire", Usage: "after a leak: also replace the nodes' keys, lock out nodes that are down, and stop trusting the previous CAs at once"},
-						credentialsFlag(), timeoutFlag(2 * time.Minute),
+						ctl.CredentialsFlag(), ctl.TimeoutFlag(2 * time.Minute),
 					},
 					Action: c.rotate,
 				}, {
 					Name: "retire", Usage: "Stop trusting previous CAs, and with them all credentials issued before the rotation", Description: "sudo nodectl ca retire",
-					Flags: []ucli.Flag{credentialsFlag(), timeoutFlag(2 * time.Minute)}, Action: c.retire,
+					Flags: []ucli.Flag{ctl.CredentialsFlag(), ctl.TimeoutFlag(2 * time.Minute)}, Action: c.retire,
 				},
 			},
 		},
@@ -66,14 +67,14 @@ func (c clusterVerbs) credentials(ctx *ucli.Context) error {
 	if ctx.IsSet("exec") && !ctx.IsSet("group") {
 		return cli.Usagef("--exec needs --group")
 	}
-	if err := cmp.Or(wantOperands(ctx, operands, operands), exclusive(ctx, "list", "role", "group", "ttl", "dir", "revoke"),
-		exclusive(ctx, "revoke", "role", "group", "ttl", "dir"), exclusive(ctx, "group", "role")); err != nil {
+	if err := cmp.Or(ctl.WantOperands(ctx, operands, operands), ctl.Exclusive(ctx, "list", "role", "group", "ttl", "dir", "revoke"),
+		ctl.Exclusive(ctx, "revoke", "role", "group", "ttl", "dir"), ctl.Exclusive(ctx, "group", "role")); err != nil {
 		return err
 	}
 	name := ctx.Args().First()
 	return asOperator(ctx, func(call context.Context, a authority.Authority) error {
 		if ctx.Bool("revoke") {
-			return c.revokeCredentials(call, selectedCluster(ctx), a, name)
+			return c.revokeCredentials(call, ctl.SelectedCluster(ctx), a, name)
 		}
 		if ctx.Bool("list") {
 			all, err := a.Review(call)
@@ -81,16 +82,16 @@ func (c clusterVerbs) credentials(ctx *ucli.Context) error {
 				return err
 			}
 			rows := [][]string{{"NAME", "ROLE", "STATUS", "EXPIRES", "ID", "HOST"}}
-			own := holderOf(selectedCluster(ctx))
+			own := holderOf(ctl.SelectedCluster(ctx))
 			for _, one := range all {
 				role := strings.TrimSuffix(string(one.Role)+":"+one.Groups, ":")
-				host := cmp.Or(oneLine(one.Host), "-")
+				host := cmp.Or(ctl.OneLine(one.Host), "-")
 				if one.ID == own.SerialNumber {
 					host += " (in use)"
 				}
 				rows = append(rows, []string{one.Name, role, one.Status, one.Expires.Format(time.RFC3339), one.ID, host})
 			}
-			return printRows(c.Out, ctx, all, rows)
+			return ctl.PrintRows(c.Out, ctx, all, rows)
 		}
 		bundle, err := c.issue(call, ctx, a, name)
 		if err != nil {
@@ -175,7 +176,7 @@ func (c clusterVerbs) issue(call context.Context, ctx *ucli.Context, a authority
 }
 
 func (c clusterVerbs) rotate(ctx *ucli.Context) error {
-	if err := wantOperands(ctx, 0, 0); err != nil {
+	if err := ctl.WantOperands(ctx, 0, 0); err != nil {
 		return err
 	}
 	leaked := ctx.Bool("retire")
@@ -199,7 +200,7 @@ func (c clusterVerbs) rotate(ctx *ucli.Context) error {
 }
 
 func (c clusterVerbs) retire(ctx *ucli.Context) error {
-	if err := wantOperands(ctx, 0, 0); err != nil {
+	if err := ctl.WantOperands(ctx, 0, 0); err != nil {
 		return err
 	}
 	return asOperator(ctx, func(call context.Context, a authority.Authority) error {

@@ -9,6 +9,7 @@ import (
 	"github.com/sirupsen/logrus"
 	ucli "github.com/urfave/cli/v2"
 
+	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery"
 	"github.com/corebox-os/corebox/pkg/cluster/group"
@@ -34,7 +35,7 @@ func (g groupVerbs) trial(ctx *ucli.Context) (err error) {
 }
 
 func guardLock(c *cli.Call, ctx *ucli.Context) error {
-	if err := wantOperands(ctx, 1, 1); err != nil {
+	if err := ctl.WantOperands(ctx, 1, 1); err != nil {
 		return err
 	}
 	name := ctx.Args().First()

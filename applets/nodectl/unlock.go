@@ -10,6 +10,7 @@ import (
 
 	ucli "github.com/urfave/cli/v2"
 
+	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/cluster/escrow"
@@ -21,14 +22,14 @@ func (c clusterVerbs) unlockCommands() []*ucli.Command {
 		Description: "sudo nodectl unlock\nsudo nodectl unlock web1",
 		Flags: []ucli.Flag{
 			&ucli.StringFlag{Name: "fingerprint", Usage: "approve only the state with the `FINGERPRINT` that the node's console shows; required for more than a firmware update"},
-			formatFlag(), credentialsFlag(), timeoutFlag(20 * time.Second),
+			ctl.FormatFlag(), ctl.CredentialsFlag(), ctl.TimeoutFlag(20 * time.Second),
 		},
 		Action: c.unlock,
 	}}
 }
 
 func (c clusterVerbs) unlock(ctx *ucli.Context) error {
-	if err := wantOperands(ctx, 0, 1); err != nil {
+	if err := ctl.WantOperands(ctx, 0, 1); err != nil {
 		return err
 	}
 	if !ctx.Args().Present() && ctx.IsSet("fingerprint") {

@@ -11,6 +11,7 @@ import (
 
 	ucli "github.com/urfave/cli/v2"
 
+	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/applets/nodectl/internal/slotdir"
 	"github.com/corebox-os/corebox/applets/nodectl/internal/upgrade"
 	"github.com/corebox-os/corebox/pkg/cli"
@@ -28,14 +29,14 @@ func upgradeCommand(c *cli.Call) *ucli.Command {
 			&ucli.BoolFlag{Name: "retry", Usage: "try a version again that has failed on a node"},
 			&ucli.BoolFlag{Name: "dry-run", Usage: "only show which node would get which version"},
 			&ucli.DurationFlag{Name: "timeout", Value: time.Hour, Usage: "give up on a node after `DURATION`"},
-			credentialsFlag(),
+			ctl.CredentialsFlag(),
 		},
 		Action: inspectVerbs{c}.upgrade,
 	}
 }
 
 func (c inspectVerbs) upgrade(ctx *ucli.Context) error {
-	request, members, err := targets(ctx, "")
+	request, members, err := ctl.Targets(ctx, "")
 	if err != nil {
 		return err
 	}
@@ -57,7 +58,7 @@ func (c inspectVerbs) upgrade(ctx *ucli.Context) error {
 		nodes = append(nodes, upgrade.Member(request.Access, member))
 	}
 	if err := upgrade.Run(untilSignal, nodes, o); err != nil {
-		return errors.New(oneLine(err.Error()))
+		return errors.New(ctl.OneLine(err.Error()))
 	}
 	return nil
 }

@@ -58,7 +58,7 @@ func TestDashboardOfARealCluster(t *testing.T) {
 	b.Sees("#figure-nodes", "1 unhealthy, 1 down, 1 drained")
 	b.Sees("#figure-store", "3 of 3 voters up, leader db-")
 	b.Sees("#figure-backup", "last snapshot; the log follows")
-	b.Sees("#nodes", "service cache: dial tcp 10.77.0.5:6379")
+	b.Sees("#nodes", "service Cache: dial tcp 10.77.0.5:6379")
 	b.Sees("#nodes tr:last-child td:nth-child(3)", ":") // a time
 	b.Sees("#group-base .badge:not(.good)", "Done")     // a service of one of its nodes fails
 	b.Sees("#group-web:not(:has(.good)) .chip.bad", "web-1 failed")

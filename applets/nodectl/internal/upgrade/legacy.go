@@ -16,7 +16,7 @@ import (
 
 	"github.com/moby/moby/api/pkg/stdcopy"
 
-	"github.com/corebox-os/corebox/applets/nodectl/internal/fanout"
+	"github.com/corebox-os/corebox/applets/internal/fanout"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/update/control"

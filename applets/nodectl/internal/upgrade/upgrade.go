@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/corebox-os/corebox/applets/nodectl/internal/fanout"
+	"github.com/corebox-os/corebox/applets/internal/fanout"
 	"github.com/corebox-os/corebox/applets/nodectl/internal/slotdir"
 	"github.com/corebox-os/corebox/pkg/cluster/overview"
 	"github.com/corebox-os/corebox/pkg/update/control"

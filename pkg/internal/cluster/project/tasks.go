@@ -144,3 +144,9 @@ func (s Service) WithBackupOf(other Service) Service {
 	s.Hidden = slices.Compact(slices.Sorted(slices.Values(slices.Concat(s.Hidden, other.Hidden))))
 	return s.WithBackup(*b)
 }
+
+// OnlyRepository returns a copy of the service with only what restic needs to reach its repository.
+func (s Service) OnlyRepository() Service {
+	s.Files, s.Archive, s.Secrets, s.Images = nil, nil, nil, s.Images[len(s.Images)-1:]
+	return s
+}

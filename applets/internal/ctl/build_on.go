@@ -1,0 +1,55 @@
+package ctl
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	ucli "github.com/urfave/cli/v2"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/applets/internal/contexts"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+)
+
+// BuildOnFlag is read by onCluster.
+func BuildOnFlag() ucli.Flag {
+	return &ucli.StringFlag{Name: "build-on", Usage: "build images with the engine of `NODE` instead of this host's"}
+}
+
+// withEngineOf points this process and its children, which read Compose files, at a node's engine.
+func withEngineOf(ctx *ucli.Context, name string, action ucli.ActionFunc) error {
+	if _, err := FindAccess(ctx); err != nil {
+		return err
+	}
+	access, err := OperatorAccess(ctx)
+	if err != nil {
+		return fmt.Errorf("cannot use --build-on: %w; without that option, this host's engine builds", err)
+	}
+	var node registry.Node
+	err = WithStore(ctx, func(store *clientv3.Client) (err error) {
+		call, cancel := context.WithTimeout(ctx.Context, 20*time.Second)
+		defer cancel()
+		node, _, err = registry.Get(call, store, name)
+		return ExplainStore(ctx, err)
+	})
+	if err != nil {
+		return err
+	}
+	socket, stop, err := contexts.ForwardEngine(ctx.Context, access, node)
+	if err != nil {
+		return err
+	}
+	defer stop()
+	for _, variable := range []string{"DOCKER_CONTEXT", "DOCKER_TLS", "DOCKER_TLS_VERIFY", "DOCKER_CERT_PATH", "BUILDX_BUILDER"} {
+		if err := os.Unsetenv(variable); err != nil {
+			return err
+		}
+	}
+	if err := os.Setenv("DOCKER_HOST", "unix://"+filepath.ToSlash(socket)); err != nil {
+		return err
+	}
+	return action(ctx)
+}

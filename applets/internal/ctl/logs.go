@@ -1,0 +1,161 @@
+package ctl
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	ucli "github.com/urfave/cli/v2"
+
+	"github.com/corebox-os/corebox/applets/internal/fanout"
+	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/cluster/service"
+	"github.com/corebox-os/corebox/pkg/date"
+	"github.com/corebox-os/corebox/pkg/span"
+)
+
+// MaxLogLines is the most that a node sends.
+const MaxLogLines = 10_000
+
+// LogsFlags are the options that LogsQuery reads.
+func LogsFlags() []ucli.Flag {
+	return []ucli.Flag{
+		&ucli.StringSliceFlag{Name: "unit", Aliases: []string{"u"}, Usage: "only the messages of `UNIT`; may be repeated"},
+		&ucli.StringFlag{Name: "container", Aliases: []string{"c"}, Usage: "the logs of the container, Quadlet file or Compose service `NAME` instead of the journal"},
+		&ucli.IntFlag{Name: "lines", Aliases: []string{"n", "tail"}, Value: 100, DefaultText: "100; 10000 with --since", Usage: "the newest `NUMBER` of messages of each node, up to 10000"},
+		&ucli.StringFlag{Name: "since", Usage: "only the messages since `TIME`, such as 2026-05-01T12:00:00Z, or of the last 10m", DefaultText: "no limit"},
+		&ucli.BoolFlag{Name: "follow", Aliases: []string{"f"}, Usage: "keep printing messages as they arrive"},
+	}
+}
+
+// A LogEntry is a message of `nodectl logs`.
+type LogEntry struct {
+	Time    time.Time `json:"time"`
+	Node    string    `json:"node"`
+	Source  string    `json:"source"`
+	Message string    `json:"message"`
+}
+
+// parseSince reads a duration before now, or a time as date(1) does.
+func parseSince(text string, now time.Time) (time.Time, error) {
+	if ago, err := span.WithDays(text); err == nil {
+		if ago <= 0 {
+			return time.Time{}, cli.Usagef("--since must be greater than 0")
+		}
+		return now.Add(-ago), nil
+	}
+	since, err := date.Parse(text, now)
+	lacksUnit := strings.Trim(text, "0123456789 ") == "" // date would take it for a time of the day
+	if err != nil || lacksUnit {
+		return time.Time{}, cli.Usagef("invalid --since %.40q: use a duration such as 10m, or a time such as 2026-05-01T12:00:00Z", text)
+	}
+	if since.After(now) {
+		return time.Time{}, cli.Usagef("--since is in the future: %s", since.Format(time.RFC3339))
+	}
+	return since, nil
+}
+
+// LogsQuery checks the options, and returns the query for the nodes' route /v1/logs.
+func LogsQuery(ctx *ucli.Context, now time.Time) (url.Values, error) {
+	if err := cmp.Or(WantOperands(ctx, 0, 0), Exclusive(ctx, "container", "unit")); err != nil {
+		return nil, err
+	}
+	query := url.Values{"follow": {strconv.FormatBool(ctx.Bool("follow"))}}
+	for _, unit := range ctx.StringSlice("unit") {
+		if err := service.CheckUnit(unit); err != nil {
+			return nil, cli.Usagef("%w", err)
+		}
+		query.Add("unit", unit)
+	}
+	lines := ctx.Int("lines")
+	switch {
+	case lines < 0 || lines > MaxLogLines:
+		return nil, cli.Usagef("--lines must be from 0 to %d", MaxLogLines)
+	case ctx.IsSet("container") && ctx.String("container") == "":
+		return nil, cli.Usagef("--container needs a name")
+	case ctx.IsSet("since") && !ctx.IsSet("lines"):
+		lines = MaxLogLines
+	}
+	query.Set("lines", strconv.Itoa(lines))
+	if ctx.IsSet("since") {
+		since, err := parseSince(ctx.String("since"), now)
+		if err != nil {
+			return nil, err
+		}
+		query.Set("since", since.UTC().Format(time.RFC3339Nano))
+	}
+	if ctx.IsSet("container") {
+		query.Set("container", ctx.String("container"))
+	}
+	return query, nil
+}
+
+// PrintLogs asks the nodes that the options choose for the logs of a query, and prints them merged by time.
+func PrintLogs(c *cli.Call, ctx *ucli.Context, query url.Values) error {
+	request, nodes, err := Targets(ctx, "/v1/logs?"+query.Encode())
+	if err != nil {
+		return err
+	}
+	request.Follow = ctx.Bool("follow")
+	if request.Follow && len(nodes) > fanout.MaxFollowed {
+		return fmt.Errorf("cannot follow %d nodes: choose up to %d with --selector or --node", len(nodes), fanout.MaxFollowed)
+	}
+
+	call, cancel := context.WithCancelCause(ctx.Context)
+	defer cancel(nil)
+	var entries []LogEntry
+	counts := map[string]int{}
+	ends := Tally{Call: c}
+	fanout.Run(call, request, nodes, fanout.Handler[LogEntry]{
+		Object: func(node string, e LogEntry) {
+			e.Node = node
+			if !request.Follow {
+				entries = append(entries, e)
+				counts[node]++
+			} else if err := printEntries(c, ctx, e); err != nil {
+				cancel(err)
+			}
+		},
+		End: func(node string, err error) {
+			if call.Err() == nil {
+				ends.End(node, err)
+			}
+			if counts[node] == MaxLogLines && !ctx.IsSet("lines") {
+				_, _ = fmt.Fprintf(c.Err, "%s: %s: only the newest %d messages are shown\n", c.Name, node, MaxLogLines) // only a note
+			}
+		},
+	})
+	if call.Err() != nil {
+		return context.Cause(call)
+	}
+	slices.SortStableFunc(entries, func(a, b LogEntry) int { return cmp.Or(a.Time.Compare(b.Time), cmp.Compare(a.Node, b.Node)) })
+	if err := printEntries(c, ctx, entries...); err != nil {
+		return err
+	}
+	if ends.NotFound == len(nodes) {
+		return fmt.Errorf("none of the nodes has a container named %q; 'nodectl ps --all' lists them", ctx.String("container"))
+	}
+	return ends.Err()
+}
+
+// printEntries starts every line with its node, so that a message cannot pose as another node's.
+func printEntries(c *cli.Call, ctx *ucli.Context, entries ...LogEntry) error {
+	asJSON := ctx.String("output") == "json"
+	for _, e := range entries {
+		if asJSON {
+			_ = json.NewEncoder(c.Out).Encode(e) // Flush reports the error
+			continue
+		}
+		stamp := e.Time.UTC().Format("2006-01-02T15:04:05.000Z")
+		for line := range strings.SplitSeq(strings.TrimRight(e.Message, "\n"), "\n") {
+			_, _ = fmt.Fprintln(c.Out, stamp, OneLine(e.Node+" "+e.Source+": "+line)) // the same
+		}
+	}
+	return c.Out.Flush()
+}

@@ -1,0 +1,89 @@
+package ctl
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	ucli "github.com/urfave/cli/v2"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/applets/internal/fanout"
+	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+)
+
+// Targets returns the request for a path, and the nodes that the options choose. It needs no quorum.
+func Targets(ctx *ucli.Context, path string) (fanout.Request, []registry.Node, error) {
+	request := fanout.Request{Path: path, Timeout: ctx.Duration("timeout")}
+	selector, err := rollout.ParseSelector(ctx.String("selector"))
+	if err != nil {
+		return request, nil, cli.Usagef("%w", err)
+	}
+	request.Access, err = OperatorAccess(ctx)
+	if err != nil {
+		return request, nil, err
+	}
+	var entries []registry.Entry
+	err = WithStore(ctx, func(store *clientv3.Client) (err error) {
+		call, cancel := context.WithTimeout(ctx.Context, min(request.Timeout, time.Minute))
+		defer cancel()
+		entries, _, err = registry.List(call, store, clientv3.WithSerializable())
+		return ExplainStore(ctx, err)
+	})
+	if err != nil {
+		return request, nil, err
+	}
+	nodes, err := ChooseNodes(entries, selector, ctx.StringSlice("node"))
+	return request, nodes, err
+}
+
+// ChooseNodes includes nodes that are down: they may only be cut off from the store.
+func ChooseNodes(entries []registry.Entry, selector rollout.Selector, names []string) ([]registry.Node, error) {
+	for _, name := range names {
+		if !slices.ContainsFunc(entries, func(e registry.Entry) bool { return e.Name == name }) {
+			return nil, registry.UnknownError(name)
+		}
+	}
+	var nodes []registry.Node
+	for _, e := range entries {
+		named := len(names) == 0 || slices.Contains(names, e.Name)
+		if named && selector.Matches(e.Labels) {
+			nodes = append(nodes, e.Node)
+		}
+	}
+	if len(nodes) == 0 {
+		return nil, fmt.Errorf("no node matches the selector %q; 'nodectl nodes' shows their labels", selector)
+	}
+	return nodes, nil
+}
+
+// A Tally counts how the responses of nodes ended, and prints the failures.
+type Tally struct {
+	Call             *cli.Call
+	Failed, NotFound int
+	nodes            int
+}
+
+// End counts the response of one node.
+func (t *Tally) End(node string, err error) {
+	t.nodes++
+	switch {
+	case errors.Is(err, fanout.ErrNotFound):
+		t.NotFound++
+	case err != nil:
+		t.Failed++
+		_, _ = fmt.Fprintf(t.Call.Err, "%s: %s\n", t.Call.Name, OneLine(node+": "+err.Error())) // there is nowhere else to say it
+	}
+}
+
+// Err fails if a response has.
+func (t *Tally) Err() error {
+	if t.Failed > 0 {
+		return fmt.Errorf("the output is incomplete: %d of %d nodes failed", t.Failed, t.nodes)
+	}
+	return nil
+}

@@ -1,0 +1,93 @@
+package ctl
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	ucli "github.com/urfave/cli/v2"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc/codes"
+	grpcstatus "google.golang.org/grpc/status"
+
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/cluster/pki"
+)
+
+// CredentialsFlag belongs to every verb that calls withStore.
+func CredentialsFlag() ucli.Flag {
+	return &ucli.StringFlag{Name: "credentials", EnvVars: []string{"NODECTL_CREDENTIALS"}, Usage: "use the credentials in `DIR` instead of this node's"}
+}
+
+// WithStore connects to the cluster's store for the duration of use. Calls wait while the store
+// is unreachable, so they need a deadline.
+func WithStore(ctx *ucli.Context, use func(*clientv3.Client) error) error {
+	access, err := FindAccess(ctx)
+	if err != nil {
+		return err
+	}
+	isRoot := ctx.String("credentials") == "" && access.Cert != ""
+	if via := local.FindRoot().Report().Via; isRoot && via.IsValid() {
+		access.Endpoints = []string{local.URL(via, layout.ClientPort)}
+	}
+	return access.Use(ctx.Context, use)
+}
+
+// ExplainStore turns the store's errors into advice.
+func ExplainStore(ctx *ucli.Context, err error) error {
+	var failure interface{ GRPCStatus() *grpcstatus.Status }
+	switch {
+	case errors.As(err, &failure) && failure.GRPCStatus().Code() == codes.PermissionDenied:
+		if reason := failure.GRPCStatus().Message(); strings.Contains(reason, "revoked") {
+			return errors.New(reason)
+		}
+		return errors.New("permission denied: this needs the role operator; use sudo on a node with a replica, or --credentials")
+	case !local.NoQuorum(err):
+		return err
+	case ctx.String("credentials") != "":
+		access, err := FindAccess(ctx)
+		if err != nil {
+			return err
+		}
+		return access.Diagnose(ctx.Context)
+	}
+	report := local.FindRoot().Report()
+	if report.Phase != local.Connected {
+		return fmt.Errorf("this node is %s: %s", report.Phase, report.Reason)
+	}
+	if report.Via.IsValid() {
+		return fmt.Errorf("%s; run the command again with sudo to use that replica too", report.Reason)
+	}
+	return errors.New("the store has no quorum, or did not respond in time; start the voters that are down or, if they are gone for good, see 'nodectl recover --help' on a surviving replica")
+}
+
+// OperatorAccess spares other roles a refusal from every node. It is the nodes that decide.
+func OperatorAccess(ctx *ucli.Context) (local.Access, error) {
+	denied := errors.New("permission denied: this needs the role operator; use sudo on a node with a replica, or --credentials")
+	access, err := FindAccess(ctx)
+	if err != nil {
+		return access, err
+	}
+	if access.Cert == "" {
+		return access, denied
+	}
+	pair, err := access.Certificate()
+	if err != nil {
+		return access, err
+	}
+	if !pki.HasRole(pair.Leaf, layout.Operator) {
+		return access, denied
+	}
+	return access, nil
+}
+
+// Author is the name in the caller's certificate.
+func Author(ctx *ucli.Context) string {
+	if access, err := FindAccess(ctx); err == nil {
+		if pair, err := access.Certificate(); err == nil {
+			return pair.Leaf.Subject.CommonName
+		}
+	}
+	return "unknown"
+}

@@ -1,0 +1,204 @@
+// Package appstatus says what applications do, for appctl and for the dashboard. read.go collects as many facts as
+// the caller's role may see, and judge.go draws the conclusions without I/O.
+package appstatus
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/catalog"
+	"github.com/corebox-os/corebox/pkg/cluster/overview"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/size"
+)
+
+// The states. Those of a service include the ones that its nodes report.
+const (
+	running       = "running"
+	starting      = "starting"
+	deploying     = "deploying"
+	stopped       = "stopped"
+	partlyStopped = "partly stopped"
+	completed     = "completed"
+	failed        = "failed"
+	runsOnce      = "runs once" // only its node knows how that has ended
+	scheduled     = "scheduled"
+	standby       = "standby"
+	failing       = "failing"
+	down          = "down"
+	unknown       = "unknown"
+)
+
+// An Application is a group that has a Compose project.
+type Application struct {
+	Name         string        `json:"name"`
+	State        string        `json:"state"` // running, deploying, stopped, partly stopped, failing or unknown
+	Revision     int           `json:"revision"`
+	Rollout      string        `json:"rollout"`
+	Nodes        []string      `json:"nodes"`
+	Services     []Service     `json:"services"`
+	Data         []Data        `json:"data"`
+	Certificates []Certificate `json:"certificates,omitempty"`
+	Problems     []string      `json:"problems"` // why it does not work, or is not known to
+	Notes        []string      `json:"notes"`    // what needs attention, although it may work
+
+	failedOn   string   // the node of a failed revision
+	failedWith []string // the services of that revision
+
+	lacksReports bool // so its backups are unknown
+}
+
+// A Service is one of an application, on all its nodes.
+type Service struct {
+	Name      string                `json:"name"`
+	State     string                `json:"state"` // the worst of its instances
+	Nodes     []string              `json:"nodes"`
+	Image     string                `json:"image,omitempty"`
+	URLs      []string              `json:"urls,omitempty"`
+	Instances []Instance            `json:"instances"`
+	Schedule  catalog.ServiceReport `json:"schedule,omitzero"` // its backups, or its runs as a job
+
+	isMigration bool
+}
+
+// An Instance is a service on one node.
+type Instance struct {
+	Node  string `json:"node"`
+	State string `json:"state"`
+	// Vitals is nil if the node was not asked, or has not responded.
+	*project.Vitals
+
+	cause string // of its state, also if only the store has it
+}
+
+// Data is a volume or a directory on a node.
+type Data struct {
+	Node string `json:"node"`
+	project.Stored
+}
+
+// Size is for people.
+func (d Data) Size() string {
+	if d.AtLeast {
+		return "over " + size.Human(d.Bytes)
+	}
+	return size.Human(d.Bytes)
+}
+
+// IsLeftBehind reports whether its service now has its data on another node. After a restore, that data is the older one.
+func (d Data) IsLeftBehind(s rollout.Status) bool {
+	for _, p := range s.Goal().Services {
+		isElsewhere := p.Home.Node != "" && p.Home.Node != d.Node
+		if s.Name == d.Group && isElsewhere && slices.Contains(d.Services, p.Name) {
+			return true
+		}
+	}
+	return false
+}
+
+// IsScheduled reports whether a service is a job, whose runs leave no container.
+func (s Service) IsScheduled() bool { return s.State == scheduled }
+
+// IsIdle reports whether a service is not meant to have a running container.
+func (s Service) IsIdle() bool {
+	return s.isMigration || slices.Contains([]string{stopped, completed, scheduled}, s.State)
+}
+
+// Select returns the services with some names, or all.
+func (a Application) Select(names []string) ([]Service, error) {
+	for _, name := range names {
+		if !slices.ContainsFunc(a.Services, func(s Service) bool { return s.Name == name }) {
+			return nil, fmt.Errorf("%s has no service %q; 'appctl status' lists them", a.Name, name)
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(a.Services), func(s Service) bool { return len(names) > 0 && !slices.Contains(names, s.Name) }), nil
+}
+
+// NodesWithLogs returns those to ask for some services, or for all. A failed revision may have had other nodes and services.
+func (a Application) NodesWithLogs(names []string) ([]string, error) {
+	others := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return slices.Contains(a.failedWith, name) })
+	_, err := a.Select(others)
+	if a.failedOn == "" || slices.Contains(a.Nodes, a.failedOn) {
+		return a.Nodes, err
+	}
+	return append(slices.Clone(a.Nodes), a.failedOn), err
+}
+
+// Tables returns that of the services, and that of the data if there is some. The first row of each has its headings.
+func (a Application) Tables() [][][]string {
+	services := [][]string{{"SERVICE", "NODE", "STATE", "RUNNING", "RESTARTS", "CPU", "MEMORY", "URL"}}
+	for _, s := range a.Services {
+		for _, i := range s.Instances {
+			services = append(services, slices.Concat([]string{s.Name, i.Node, i.State}, i.figures(), []string{strings.Join(s.URLs, " ")}))
+		}
+	}
+	data := [][]string{{"DATA", "NODE", "SERVICE", "SIZE", "BACKUP"}}
+	for _, d := range a.Data {
+		data = append(data, []string{d.Name, d.Node, strings.Join(d.Services, ","), d.Size(), a.backupOf(d)})
+	}
+	if len(a.Data) == 0 {
+		return [][][]string{services}
+	}
+	return [][][]string{services, data}
+}
+
+func (i Instance) figures() []string {
+	if i.Vitals == nil {
+		return make([]string, 4)
+	}
+	restarts, cpu, memory := strconv.Itoa(i.Restarts), "", ""
+	if i.LastExit != "" {
+		restarts += " (" + i.LastExit + ")"
+	}
+	if !i.Usage.Time.IsZero() {
+		cpu, memory = fmt.Sprintf("%.1f%%", i.Usage.CPU), size.Human(i.Usage.Memory)
+	}
+	return []string{fmt.Sprintf("%d/%d", i.Running, i.Wanted), restarts, cpu, memory}
+}
+
+func (a Application) backupOf(d Data) string {
+	if d.Leftover {
+		return "none; it is a leftover"
+	}
+	if a.lacksReports {
+		return unknown
+	}
+	for _, s := range a.Services {
+		if slices.Contains(d.Services, s.Name) && s.Schedule.Kind == "backup" && !slices.Contains(s.Schedule.Unsaved, d.Name) {
+			return overview.Reword(s.describeBackup(d), a.Name)
+		}
+	}
+	return "none"
+}
+
+func (s Service) describeBackup(d Data) string {
+	const layout = "2006-01-02 15:04 UTC"
+	r := s.Schedule
+	text, proved := r.Succeeded.UTC().Format(layout), r.Proved.UTC().Format(layout)
+	switch {
+	case r.Succeeded.IsZero():
+		text = "none on record; see 'appctl snapshots'" // a removal deletes the record, and no snapshot
+	case r.Proved.IsZero():
+		text += ", not proved"
+	case proved == text:
+		text += ", " + r.Proof
+	default:
+		text += "; on " + proved + " one was " + r.Proof
+	}
+	if slices.Contains(r.Dumped, d.Name) {
+		text = "only what the dump has: " + text
+	}
+	if r.Failure != "" {
+		text += "; the last run has failed"
+	}
+	if r.Warning != "" {
+		text += "; " + r.Warning
+	}
+	if s.State == stopped {
+		text += "; suspended"
+	}
+	return text
+}

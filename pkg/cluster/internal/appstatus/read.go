@@ -1,0 +1,269 @@
+package appstatus
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/pkg/cluster/discovery"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/catalog"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/records"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/nodeapi"
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/cluster/pki"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+)
+
+const (
+	storeTimeout = 5 * time.Second
+	nodeTimeout  = 30 * time.Second
+	// parallel leaves most of a node's requests to deploys.
+	parallel = 4
+)
+
+// A Depth says how much a Reader finds out. Each includes those before it.
+type Depth int
+
+// The depths.
+const (
+	Public Depth = iota // what every role can read in the store
+	Brief               // what the containers do now
+	Sized               // the data
+	Full                // CPU, memory, backups and tags
+)
+
+// A Reader has a caller's way to a cluster.
+type Reader struct {
+	Store  *clientv3.Client
+	Access local.Access
+	Nodes  nodeapi.Transport
+	Depth  Depth
+
+	tags   memo[[]string]
+	stored memo[map[string][]project.Stored]
+}
+
+// Read returns the application with a name, if there is one, or all for "". It needs no quorum.
+func (r *Reader) Read(ctx context.Context, name string) ([]Application, error) {
+	all, err := r.readStore(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	apps := make([]Application, len(all))
+	var readers sync.WaitGroup
+	slots := make(chan struct{}, parallel)
+	for i, f := range all {
+		slots <- struct{}{}
+		readers.Go(func() {
+			defer func() { <-slots }()
+			if r.Depth > Public && r.mayAsk(f.Name) && len(f.Goal().Services) > 0 {
+				r.readCatalog(ctx, &f)
+				r.askNodes(ctx, &f)
+			}
+			apps[i] = judge(f)
+		})
+	}
+	readers.Wait()
+	return apps, nil
+}
+
+// NodesOf returns those that have an application, or should have it.
+func (r *Reader) NodesOf(ctx context.Context, name string) (nodes []registry.Node, err error) {
+	all, err := r.readStore(ctx, name)
+	for _, f := range all {
+		for _, m := range f.Members {
+			nodes = append(nodes, f.nodes[m.Node].Node)
+		}
+	}
+	return nodes, err
+}
+
+func (r *Reader) readStore(ctx context.Context, name string) (all []facts, err error) {
+	ctx, cancel := context.WithTimeout(ctx, 3*storeTimeout)
+	defer cancel()
+	brief, cancelBrief := context.WithTimeout(ctx, storeTimeout)
+	defer cancelBrief()
+	statuses, err := records.ListCurrent(brief, r.Store)
+	hasQuorum := !local.NoQuorum(err)
+	if !hasQuorum {
+		statuses, err = records.List(ctx, r.Store)
+	}
+	if err != nil {
+		return nil, err
+	}
+	entries, _, err := registry.List(ctx, r.Store, clientv3.WithSerializable())
+	if err != nil {
+		return nil, err
+	}
+	proxy, err := records.ReadProxy(ctx, r.Store, statuses)
+	if err != nil {
+		return nil, err
+	}
+	var locks []discovery.Candidate
+	if hasQuorum {
+		locks, err = discovery.Candidates(ctx, r.Store)
+	}
+	if err != nil {
+		return nil, err
+	}
+	nodes := map[string]registry.Entry{}
+	for _, e := range entries {
+		nodes[e.Name] = e
+	}
+	for _, s := range statuses {
+		isApplication := len(s.Target.Services)+len(s.Stable.Services) > 0
+		if isApplication && (name == "" || s.Name == name) {
+			all = append(all, facts{Status: s, hasQuorum: hasQuorum, now: time.Now(), proxy: proxy, nodes: nodes, locks: locks, placed: records.NodesOfServices(s.Goal(), entries)})
+		}
+	}
+	return all, nil
+}
+
+// mayAsk spares other roles a refusal from every node. It is the nodes that decide.
+func (r *Reader) mayAsk(name string) bool {
+	pair, err := r.Access.Certificate()
+	if r.Access.Cert == "" || err != nil {
+		return false
+	}
+	isOwn := pki.HasRole(pair.Leaf, layout.Deployer) && slices.Contains(pair.Leaf.Subject.OrganizationalUnit, name)
+	return isOwn || pki.HasRole(pair.Leaf, layout.Operator)
+}
+
+func (r *Reader) readCatalog(ctx context.Context, f *facts) {
+	if !f.hasQuorum {
+		f.isUnread = true
+		return
+	}
+	c, err := catalog.OpenAs(ctx, r.Store, r.Access, nil)
+	if err == nil {
+		f.plans, err = c.Services(ctx, f.Name)
+	}
+	if err == nil && r.Depth == Full {
+		f.reports, err = c.Reports(ctx, f.Name)
+		f.warnings = append(f.warnings, r.tags.get(ctx, f, time.Hour, func() []string { return movedTags(ctx, c, f.Name) })...)
+	}
+	if err != nil {
+		f.isUnread = true
+		f.warnings = append(f.warnings, "cannot read its images and backups: "+err.Error())
+	}
+}
+
+func movedTags(ctx context.Context, c *catalog.Catalog, name string) []string {
+	notes, err := c.MovedTags(ctx, name)
+	if err != nil {
+		return []string{"cannot tell whether its tags have moved: " + err.Error()}
+	}
+	return notes
+}
+
+func (r *Reader) askNodes(ctx context.Context, f *facts) {
+	query := ""
+	if r.Depth == Full {
+		query = "&usage"
+	}
+	f.vitals = ask[project.Vitals](ctx, r.Nodes, f, "vitals", query)
+	if r.Depth < Sized {
+		return
+	}
+	stored := r.stored.get(ctx, f, 5*time.Minute, func() map[string][]project.Stored { return ask[project.Stored](ctx, r.Nodes, f, "data", "") })
+	for _, node := range slices.Sorted(maps.Keys(stored)) {
+		for _, s := range stored[node] {
+			f.data = append(f.data, Data{node, s})
+		}
+	}
+}
+
+// ask returns the complete responses of the application's nodes that are up, and adds a warning for each other one.
+func ask[T project.Vitals | project.Stored](ctx context.Context, transport nodeapi.Transport, f *facts, route, query string) map[string][]T {
+	var nodes []registry.Node
+	for _, m := range f.Members {
+		if !m.Down {
+			nodes = append(nodes, f.nodes[m.Node].Node)
+		}
+	}
+	request := nodeapi.Request{Path: fmt.Sprintf("/v1/groups/%s/%s?timeout=%v%s", f.Name, route, nodeTimeout, query), Timeout: nodeTimeout}
+	responses := map[string][]T{}
+	for _, r := range nodeapi.Ask[T](ctx, transport, nodes, func(string) nodeapi.Request { return request }) {
+		if r.Err == nil {
+			responses[r.Node] = r.Values
+			continue
+		}
+		f.warnings = append(f.warnings, fmt.Sprintf("cannot get the %s of %s: %v", route, r.Node, Explain(r.Err)))
+		if !errors.Is(r.Err, errors.ErrUnsupported) {
+			f.silent = append(f.silent, r.Node)
+		}
+	}
+	return responses
+}
+
+// Explain says why a node lacks a route.
+func Explain(err error) error {
+	if errors.Is(err, errors.ErrUnsupported) {
+		return errors.New("it has release 0.5.0 or earlier; update it")
+	}
+	return err
+}
+
+// Follow says what each service of an application does whenever that changes, until ctx ends.
+func (r *Reader) Follow(ctx context.Context, name string, say func(line string)) {
+	said := map[string]string{}
+	finished := map[string]time.Time{} // the last run that is known to have completed
+	waiting := waits{}
+	look := func(ctx context.Context, isSilent bool) {
+		all, _ := r.readStore(ctx, name) // the caller follows the rollout, and reports its failures
+		for _, f := range all {
+			for node, services := range ask[project.Vitals](ctx, r.Nodes, &f, "vitals", "") {
+				for _, v := range services {
+					subject, progress := node+"/"+v.Service, describeProgress(v)
+					isNews := said[subject] != progress
+					if v.State == completed { // which it also is by an earlier deploy's run
+						isNews = v.Finished.After(finished[subject])
+					}
+					if v.State == completed || isSilent {
+						finished[subject] = v.Finished
+					}
+					if isNews && !isSilent && !v.IsWaiting() {
+						say(subject + ": " + progress)
+					}
+					said[subject] = progress
+					if waiting.isDue(subject, v, f.now) {
+						say(subject + ": " + f.describeWait(v))
+					}
+				}
+			}
+		}
+	}
+	for look(ctx, true); ctx.Err() == nil; look(ctx, false) {
+		select {
+		case <-ctx.Done():
+		case <-time.After(time.Second):
+		}
+	}
+	last, cancel := context.WithTimeout(context.WithoutCancel(ctx), storeTimeout)
+	defer cancel()
+	look(last, false)
+}
+
+func describeProgress(v project.Vitals) string {
+	switch {
+	case v.State == starting, v.Problem != "" && len(v.Containers) < v.Wanted, v.Problem == "has not started":
+		return starting
+	case v.Problem != "":
+		return v.Problem
+	case v.Wanted == 0 && v.Running > 0:
+		return "stopping"
+	case v.Running > v.Wanted:
+		return "handing over"
+	case v.Running == 0:
+		return string(v.State)
+	}
+	return fmt.Sprintf("running %d/%d since %s", v.Running, v.Wanted, v.Started.Local().Format(time.TimeOnly))
+}

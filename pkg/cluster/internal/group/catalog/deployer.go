@@ -1,0 +1,46 @@
+package catalog
+
+import (
+	"context"
+	"slices"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/gateway"
+	"github.com/corebox-os/corebox/pkg/cluster/local"
+)
+
+// OpenAs is Open for a client with these credentials, which may be a deployer's.
+func OpenAs(ctx context.Context, store *clientv3.Client, access local.Access, applets []string) (*Catalog, error) {
+	var kv clientv3.KV = store
+	groups := deployerGroups(access)
+	if groups != nil {
+		kv = clientv3.NewKVFromKVClient(gateway.Relay{KVClient: clientv3.RetryKVClient(store), Store: store, Access: access}, store)
+	}
+	c, err := Open(ctx, kv, applets)
+	if err != nil {
+		return nil, err
+	}
+	c.Access, c.allowed = access, groups
+	return c, nil
+}
+
+// deployerGroups returns nil for any other role. It is the replicas that decide.
+func deployerGroups(access local.Access) []string {
+	pair, err := access.Certificate()
+	if err != nil {
+		return nil
+	}
+	return gateway.GroupsOf(pair.Leaf)
+}
+
+// checkAllowed tells a deployer early what a replica would refuse.
+func (c *Catalog) checkAllowed(d Draft) error {
+	if c.allowed == nil {
+		return nil
+	}
+	if !slices.Contains(c.allowed, d.Group) {
+		return gateway.NotAllowed(c.allowed)
+	}
+	return gateway.CheckSelector(d.Group, d.Revision, c.Groups[d.Group], c.Rollouts[d.Group])
+}

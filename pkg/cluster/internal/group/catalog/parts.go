@@ -1,0 +1,286 @@
+package catalog
+
+import (
+	"bytes"
+	"context"
+	"crypto/hmac"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"io"
+	"maps"
+	"net/netip"
+	"os"
+	"slices"
+	"strings"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/blobstore"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/keys"
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/internal/hostfile"
+)
+
+// saltID is the part with the key of a group's hashes. Plain hashes would let every node test guesses.
+const saltID = "salt"
+
+// parts are those of one group: the stored ones, and those that Read has made.
+type parts struct {
+	store clientv3.KV
+	group string
+	salt  []byte
+	fresh map[string][]byte            // packed, by ID
+	spool *os.File                     // has no name, and so ends with the process
+	blobs map[string]*io.SectionReader // in spool, by digest
+
+	warned []string
+	agreed map[string][]string // see Catalog.Agree
+}
+
+func (c *Catalog) parts(group string) *parts {
+	if c.projects[group] == nil {
+		c.projects[group] = &parts{store: c.store, group: group, fresh: map[string][]byte{}, blobs: map[string]*io.SectionReader{}}
+	}
+	return c.projects[group]
+}
+
+func (p *parts) loadSalt(ctx context.Context) error {
+	if p.salt != nil {
+		return nil
+	}
+	salt, err := keys.Get(ctx, p.store, keys.Part(p.group, saltID))
+	if err != nil {
+		return fmt.Errorf("cannot read group %s: %w", p.group, err)
+	}
+	if salt == nil {
+		salt = []byte(rand.Text())
+	}
+	p.salt = salt
+	return nil
+}
+
+// prepare must come before a project is loaded.
+func (p *parts) prepare(ctx context.Context) (err error) {
+	if err := p.loadSalt(ctx); err != nil {
+		return err
+	}
+	p.spool, err = hostfile.Scratch("nodectl")
+	if err != nil {
+		return fmt.Errorf("cannot create a file for images: %w", err)
+	}
+	return nil
+}
+
+func (p *parts) hash(data []byte) string {
+	h := hmac.New(sha256.New, p.salt)
+	h.Write(data)
+	return fmt.Sprintf("%x", h.Sum(nil)[:16])
+}
+
+func (p *parts) add(what string, plain []byte) (id string, err error) {
+	packed := project.Pack(plain)
+	if len(packed) > project.MaxPart {
+		return "", fmt.Errorf("%s has %d KiB after compression, and the limit is %d KiB; put large files into the image, or mount an absolute path of the node",
+			what, len(packed)>>10, project.MaxPart>>10)
+	}
+	id = p.hash(plain)
+	p.fresh[id] = packed
+	return id, nil
+}
+
+func (p *parts) addService(s project.Service) (id string, err error) {
+	plain, _ := json.Marshal(s) // it was JSON before
+	return p.add("service "+s.Name+" with the names of its files", plain)
+}
+
+// fitsInStore reports whether a service can have its files in its part, where every release finds them.
+func fitsInStore(s project.Service) bool {
+	const maxBytes = 4 << 20
+	size := 0
+	for _, f := range s.Files {
+		size += len(f.Data)
+	}
+	if size > maxBytes {
+		return false
+	}
+	plain, _ := json.Marshal(s) // it was JSON before
+	return len(project.Pack(plain)) <= project.MaxPart
+}
+
+// seal takes the values out of a project.
+func (p *parts) seal(loaded project.Loaded) (m project.Manifest, err error) {
+	m.Compose, p.blobs = project.Format, map[string]*io.SectionReader{}
+	m.Source, err = p.add("the Compose file", loaded.Source)
+	if err != nil {
+		return m, err
+	}
+	for i, s := range loaded.Services {
+		e, err := p.entryFor(s, loaded.Placements[i])
+		if err != nil {
+			return m, err
+		}
+		for _, image := range s.Images {
+			for _, blob := range image.Blobs {
+				p.blobs[blob.Digest] = io.NewSectionReader(p.spool, loaded.Offsets[blob.Digest], blob.Size)
+			}
+		}
+		m.Services = append(m.Services, e)
+	}
+	return m, nil
+}
+
+// entryFor adds the part of a service.
+func (p *parts) entryFor(s project.Service, placement project.Placement) (e project.Entry, err error) {
+	if s.Archive == nil && !fitsInStore(s) {
+		var blob []byte
+		s, blob = s.Archived(p.hash([]byte("archive")))
+		p.blobs[s.Archive.Digest] = io.NewSectionReader(bytes.NewReader(blob), 0, s.Archive.Size)
+	}
+	e = project.Entry{Placement: placement, Private: len(s.Hidden) > 0, Blobs: blobsOf(s)}
+	e.Part, err = p.addService(s)
+	return e, err
+}
+
+func blobsOf(s project.Service) (digests []string) {
+	if s.Archive != nil {
+		digests = append(digests, s.Archive.Digest)
+	}
+	for _, image := range s.Images {
+		for _, blob := range image.Blobs {
+			digests = append(digests, blob.Digest)
+		}
+	}
+	return digests
+}
+
+func (p *parts) read(ctx context.Context, id string) ([]byte, error) {
+	if packed := p.fresh[id]; packed != nil {
+		return packed, nil
+	}
+	packed, err := keys.Get(ctx, p.store, keys.Part(p.group, id))
+	if err == nil && packed == nil {
+		err = fmt.Errorf("the store lacks a part of group %s; set it from its Compose file again", p.group)
+	}
+	return packed, err
+}
+
+func (p *parts) service(ctx context.Context, id string) (project.Service, error) {
+	packed, err := p.read(ctx, id)
+	if err != nil {
+		return project.Service{}, err
+	}
+	return project.ParseService(packed)
+}
+
+// services returns those of a manifest, in its order.
+func (p *parts) services(ctx context.Context, m project.Manifest) ([]project.Service, error) {
+	var all []project.Service
+	for _, e := range m.Services {
+		s, err := p.service(ctx, e.Part)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, s)
+	}
+	return all, nil
+}
+
+// manifest returns the zero value for a revision that is no Compose project.
+func (c *Catalog) manifest(ctx context.Context, name string, r rollout.Revision) (project.Manifest, error) {
+	text, err := c.Document(ctx, name, r)
+	if err != nil || !project.IsManifest(text) {
+		return project.Manifest{}, err
+	}
+	return project.ParseManifest(text)
+}
+
+// storeParts writes what Read has made, BEFORE the revision that refers to it. One transaction
+// could not hold it all.
+func (c *Catalog) storeParts(ctx context.Context, d Draft) error {
+	p := c.parts(d.Group)
+	if !project.IsManifest(d.Text) || len(p.fresh) == 0 {
+		return nil
+	}
+	if err := c.uploadImages(ctx, p); err != nil {
+		return err
+	}
+	saltKey := keys.Part(d.Group, saltID)
+	reply, err := c.store.Txn(ctx).If(keys.Unchanged(saltKey, 0)).Then(clientv3.OpPut(saltKey, string(p.salt))).Else(clientv3.OpGet(saltKey)).Commit()
+	if err != nil {
+		return fmt.Errorf("cannot store group %s: %w", d.Group, err)
+	}
+	if !reply.Succeeded && !hmac.Equal(reply.Responses[0].GetResponseRange().Kvs[0].Value, p.salt) {
+		return ErrStale
+	}
+	for id, packed := range p.fresh {
+		if _, err := keys.Commit(ctx, c.store, nil, clientv3.OpPut(keys.Part(d.Group, id), string(packed))); err != nil {
+			return fmt.Errorf("cannot store group %s: %w", d.Group, err)
+		}
+	}
+	return nil
+}
+
+// sweepParts deletes the parts that no revision uses. One that was written after the store's
+// revision `at` may belong to another operator's Set.
+func (c *Catalog) sweepParts(ctx context.Context, name string, kept []rollout.Revision, at int64) error {
+	reply, err := keys.Commit(ctx, c.store, nil, clientv3.OpGet(keys.Part(name, ""), clientv3.WithPrefix(), clientv3.WithKeysOnly()))
+	if err != nil {
+		return err
+	}
+	stored := reply.Responses[0].GetResponseRange().Kvs
+	if len(stored) == 0 {
+		return nil
+	}
+	used := []string{keys.Part(name, saltID)}
+	for _, r := range kept {
+		m, err := c.manifest(ctx, name, r)
+		if err != nil {
+			return err
+		}
+		used = append(used, keys.Part(name, m.Source))
+		for _, e := range m.Services {
+			used = append(used, keys.Part(name, e.Part))
+		}
+	}
+	for _, kv := range stored {
+		key := string(kv.Key)
+		if kv.ModRevision > at || slices.Contains(used, key) {
+			continue
+		}
+		if _, err := keys.Commit(ctx, c.store, []clientv3.Cmp{keys.Unchanged(key, kv.ModRevision)}, clientv3.OpDelete(key)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// uploadImages gives the built images to the replicas. A majority must have them, as of a key;
+// the others copy them later.
+func (c *Catalog) uploadImages(ctx context.Context, p *parts) error {
+	if len(p.blobs) == 0 {
+		return nil
+	}
+	all := blobstore.Replicas{Access: c.Access, Addresses: map[string]netip.Addr{}}
+	for name, n := range c.Nodes {
+		if n.Replica {
+			all.Addresses[name] = n.Address
+		}
+	}
+	var failures []string
+	for _, name := range slices.Sorted(maps.Keys(all.Addresses)) {
+		for digest, blob := range p.blobs {
+			if err := all.Upload(ctx, name, p.group+"/"+blobstore.Blobs+"/"+digest, blob); err != nil {
+				failures = append(failures, fmt.Sprintf("%s: %v", name, err))
+				break
+			}
+		}
+	}
+	if 2*len(failures) >= len(all.Addresses) {
+		return fmt.Errorf("cannot send the built images and large files to a majority of the replicas, on port %d: %s", layout.JoinPort, strings.Join(failures, "; "))
+	}
+	return nil
+}

@@ -1,0 +1,257 @@
+package catalog
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/keys"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/placement"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/records"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/secret"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/stage"
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+)
+
+// Place returns the draft with its final digest. For a Compose project it ties the services that
+// have data, or run once, to one node, and refuses a project that cannot work on the nodes that it
+// selects. Set and Plan call it.
+func (c *Catalog) Place(ctx context.Context, d Draft) (Draft, error) {
+	if !project.IsManifest(d.Text) {
+		if !c.consents().IsZero() {
+			return d, fmt.Errorf("options for the data of services, such as --empty-volumes, are for Compose projects, and group %s is none", d.Group)
+		}
+		return d, nil
+	}
+	m, err := project.ParseManifest(d.Text)
+	if err != nil {
+		return d, err
+	}
+	p := c.parts(d.Group)
+	if err := p.loadSalt(ctx); err != nil {
+		return d, err
+	}
+	pl := placement.Request{Group: d.Group, Selector: d.Selector, Entries: m.Services, Hash: p.hash, MayMove: c.EmptyVolumes, MaySplit: c.SplitData, Online: slices.Collect(maps.Keys(c.Live))}
+	pl.Services, err = p.services(ctx, m)
+	if err != nil {
+		return d, err
+	}
+	pl.Running = c.servicesInUse(ctx, d.Group)
+	pl.Ran, pl.Unchanged = c.compareWithEffect(ctx, d.Group, m)
+	pl.Homes, pl.Before, err = c.pastHomes(ctx, d.Group)
+	if err != nil {
+		return d, err
+	}
+	for _, name := range slices.Sorted(maps.Keys(c.Nodes)) {
+		pl.Nodes = append(pl.Nodes, c.Nodes[name])
+	}
+	if err := c.inheritHomes(ctx, pl); err != nil {
+		return d, err
+	}
+	if err := pl.Place(); err != nil {
+		return d, err
+	}
+	if err := c.addDetours(ctx, d.Group, pl); err != nil {
+		return d, err
+	}
+	c.warn(d.Group, pl.Warnings())
+	if err := c.checkSecrets(ctx, pl); err != nil {
+		return d, err
+	}
+	if err := c.checkTimers(pl); err != nil {
+		return d, err
+	}
+	if err := c.checkAbilities(pl); err != nil {
+		return d, err
+	}
+	if err := c.checkGuards(pl); err != nil {
+		return d, err
+	}
+	m.Homes, d.Services = pl.Homes, nil
+	d.Stopped, d.Routes = stoppedOf(pl.Services), routesOf(pl.Services)
+	d.Jobs, d.Locks = jobsAndLocksOf(pl.Services)
+	for _, e := range m.Services {
+		d.Services = append(d.Services, e.Placement)
+	}
+	if err := c.addConsents(ctx, d, &m); err != nil {
+		return d, err
+	}
+	d.Text = m.Encode()
+	d.Digest = records.Digest(d.Text)
+	if err := c.checkReleases(d); err != nil {
+		return d, err
+	}
+	return d, c.checkStops(ctx, d)
+}
+
+// compareWithEffect returns the nodes of each service in the revision in effect, and whether a manifest has the same services.
+func (c *Catalog) compareWithEffect(ctx context.Context, name string, m project.Manifest) (nodes map[string][]string, same bool) {
+	r := c.InEffect(name)
+	nodes = map[string][]string{}
+	for _, s := range r.Services {
+		nodes[s.Name] = c.NodesFor(r.Selector, s)
+	}
+	last, _ := c.manifest(ctx, name, r) // a new revision may repair that
+	return nodes, haveSameParts(last, m)
+}
+
+// warn passes each text on once, although a command places its draft several times.
+func (c *Catalog) warn(group string, texts []string) {
+	p := c.parts(group)
+	for _, text := range texts {
+		if c.Warn != nil && !slices.Contains(p.warned, text) {
+			p.warned = append(p.warned, text)
+			c.Warn(group + ": " + text)
+		}
+	}
+}
+
+// servicesInUse leaves out what cannot be read, so that a new revision can repair that.
+func (c *Catalog) servicesInUse(ctx context.Context, name string) (all []project.Service) {
+	for _, r := range c.inUse(name) {
+		all = append(all, c.servicesAt(ctx, name, r)...)
+	}
+	return all
+}
+
+// pastHomes returns where a group's data is, and the last services. The revision in effect counts most, then
+// later ones before earlier ones, and those that were reverted least, so the memory also outlasts a deletion.
+func (c *Catalog) pastHomes(ctx context.Context, name string) (homes map[string]project.Home, last []placement.Earlier, err error) {
+	r := c.Rollouts[name]
+	var failed, others, inEffect []rollout.Revision
+	for _, old := range c.Groups[name].Revisions {
+		reverted := old.Is(r.Target) && !old.Is(r.Goal())
+		switch {
+		case old.Is(c.InEffect(name)):
+			inEffect = append(inEffect, old)
+		case reverted, r.Earlier[old.Number] == rollout.Reverted:
+			failed = append(failed, old)
+		default:
+			others = append(others, old)
+		}
+	}
+	homes = map[string]project.Home{}
+	var entries []project.Entry
+	for _, old := range slices.Concat(failed, others, inEffect) {
+		m, err := c.manifest(ctx, name, old)
+		if err != nil {
+			return nil, nil, err
+		}
+		maps.Copy(homes, m.Homes)
+		if len(m.Services) > 0 {
+			entries = m.Services
+		}
+	}
+	for _, e := range entries {
+		s, _ := c.parts(name).service(ctx, e.Part) // a new revision may repair that
+		s.Name = e.Name
+		_, isUp := c.Live[e.Home.Node]
+		mayNotHaveStarted := r.Phase == rollout.Paused && !slices.ContainsFunc(r.Stable.Services, func(p project.Placement) bool { return p.Name == e.Name })
+		last = append(last, placement.Earlier{Service: s, Home: e.Home, Unguarded: !isUp || mayNotHaveStarted})
+	}
+	return homes, c.asTheyRun(ctx, name, last), nil
+}
+
+// checkReleases refuses early what a node or a coordinator of release 0.3.0 would refuse in a turn.
+func (c *Catalog) checkReleases(d Draft) error {
+	var old []string
+	for _, name := range slices.Sorted(maps.Keys(c.Live)) {
+		n := c.Nodes[name]
+		concerned := n.Replica || d.For(n.Labels) != ""
+		if concerned && c.Live[name].Compose < project.Format {
+			old = append(old, name)
+		}
+	}
+	if len(old) > 0 {
+		return fmt.Errorf("a Compose project needs release 0.4.0 on its nodes and on all replicas; update %s first", strings.Join(old, ", "))
+	}
+	return nil
+}
+
+// checkGuards refuses what a node of release 0.4.0 would do to the data of a service without asking.
+func (c *Catalog) checkGuards(pl placement.Request) error {
+	for i, s := range pl.Services {
+		at := slices.IndexFunc(pl.Before, func(old placement.Earlier) bool { return old.Name == s.Name && len(old.Data) > 0 })
+		if at < 0 {
+			continue
+		}
+		old := pl.Before[at]
+		dropsData := slices.ContainsFunc(old.Data, func(data string) bool { return !slices.Contains(s.Data, data) })
+		abandons := dropsData && !slices.Contains(c.EmptyVolumes, s.Name)
+		overwrites := len(changedKeys(contents(old.Files), contents(s.Files))) > 0 && !slices.Contains(c.ReplaceFiles, s.Name)
+		if !abandons && !overwrites {
+			continue
+		}
+		for _, n := range pl.NodesOf(i) {
+			if can, isUp := c.Live[n.Name]; isUp && can.Compose < project.Stopping {
+				return fmt.Errorf("service %s gets other files or mounts, and release 0.4.0 does not guard what it has written; update %s first, or agree with --replace-files %[1]s or --empty-volumes %[1]s", s.Name, n.Name)
+			}
+		}
+	}
+	return nil
+}
+
+// checkStops refuses a draft whose order a node or a coordinator of release 0.4.0 would not keep.
+func (c *Catalog) checkStops(ctx context.Context, d Draft) error {
+	var old []string
+	for _, name := range slices.Sorted(maps.Keys(c.Live)) {
+		concerned := c.Nodes[name].Replica || c.Progress[name].Held[d.Group] != ""
+		if concerned && c.Live[name].Compose < project.Stopping {
+			old = append(old, name)
+		}
+	}
+	if len(old) == 0 || len(c.Nodes) == 1 {
+		return nil
+	}
+	before := c.InEffect(d.Group)
+	text, _ := c.Document(ctx, d.Group, before) // a new revision may repair that
+	change := stage.Change{Goal: c.staged(ctx, d), History: []stage.Revision{c.staged(ctx, Draft{d.Group, before, text})}}
+	for _, n := range c.Nodes {
+		if _, needed := change.Stop(stage.Node{Facts: n.Labels, Held: project.ParseShare(before.For(n.Labels))}); needed {
+			return fmt.Errorf("a service with data or standbys would move or get another name, and could run twice under release 0.4.0; update %s first", strings.Join(old, ", "))
+		}
+	}
+	return nil
+}
+
+// staged leaves out what cannot be read.
+func (c *Catalog) staged(ctx context.Context, d Draft) stage.Revision {
+	r := stage.Revision{Document: d.Digest, Selector: d.Selector}
+	m, _ := project.ParseManifest(d.Text)
+	for _, e := range m.Services {
+		s, _ := c.parts(d.Group).service(ctx, e.Part)
+		r.Services = append(r.Services, stage.Service{Placement: e.Placement, Details: stage.DetailsOf(e.Part, s)})
+	}
+	return r
+}
+
+// checkSecrets refuses a service whose secrets would never reach one of its nodes.
+func (c *Catalog) checkSecrets(ctx context.Context, pl placement.Request) error {
+	for i, s := range pl.Services {
+		names := slices.Sorted(maps.Values(s.Secrets))
+		if s.RegistryAuth != "" {
+			names = append(names, s.RegistryAuth)
+		}
+		for _, name := range names {
+			value, err := keys.Get(ctx, c.store, layout.SecretIndex+name)
+			if err != nil {
+				return err
+			}
+			var index secret.Index
+			if json.Unmarshal(value, &index) != nil {
+				return fmt.Errorf("service %s needs the secret %s, which the cluster does not have; create it with 'nodectl secret set %[2]s'", s.Name, name)
+			}
+			for _, n := range pl.NodesOf(i) {
+				if !secret.Earns(n, index.Selector) {
+					return fmt.Errorf("service %s would run on %s, which does not get the secret %s; change that with 'nodectl secret set %[3]s --keep-value --selector LABELS'", s.Name, n.Name, name)
+				}
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,153 @@
+package catalog
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/keys"
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+)
+
+// tagChecks + GROUP has a tagCheck by service. Everybody can read it.
+const tagChecks = layout.Rollouts + "tags/"
+
+// lookupFailed begins a report, and is followed by the cause.
+const lookupFailed = "the cluster cannot tell whether its tag has moved"
+
+// A tagCheck is the last look at a service's tag.
+type tagCheck struct {
+	At     time.Time `json:"at"`
+	Digest string    `json:"digest"`           // that the service had then
+	Report string    `json:"report,omitempty"` // why it has kept that
+	// Tried are the digests that it was given. One that has failed, or was rolled back, does not come again.
+	Tried []string `json:"tried,omitempty"`
+}
+
+func (c *Catalog) readTagChecks(ctx context.Context, group string) (map[string]tagCheck, error) {
+	value, err := keys.Get(ctx, c.store, tagChecks+group)
+	checks := map[string]tagCheck{}
+	_ = json.Unmarshal(value, &checks) // there are none at first
+	return checks, err
+}
+
+// lookUp asks the registries what the tags of some services stand for now.
+func (c *Catalog) lookUp(ctx context.Context, services []project.Service, limit time.Duration) (map[string]project.Lookup, error) {
+	request := project.LoadRequest{Pinned: map[string]project.Image{}, LookUpWithin: limit}
+	for _, s := range services {
+		if s.Tag() != "" {
+			request.Pinned[s.Tag()] = s.Images[0]
+		}
+	}
+	if len(request.Pinned) == 0 {
+		return nil, nil
+	}
+	if name := services[0].RegistryAuth; name != "" {
+		request.Auth = c.secretValue(ctx, name)
+	}
+	loaded, err := askLoader(ctx, request, io.Discard)
+	return loaded.Lookups, err
+}
+
+// MovedTags returns a sentence for each service whose tag has moved, or cannot be checked.
+func (c *Catalog) MovedTags(ctx context.Context, name string) (notes []string, err error) {
+	p, err := c.inEffect(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	checks, err := c.readTagChecks(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	lookups, err := c.lookUp(ctx, p.parts, 10*time.Second)
+	notes = c.failedLookups(name)
+	for _, s := range p.parts {
+		switch found, isTag := lookups[s.Tag()]; {
+		case !isTag:
+		case found.Failure != "":
+			notes = append(notes, fmt.Sprintf("service %s: cannot tell whether its tag has moved: %s", s.Name, project.Redact(found.Failure, project.HiddenOf(name, s))))
+		case found.Image.Pinned != s.Images[0].Pinned:
+			next := s.WithImage(found.Image)
+			notes = append(notes, fmt.Sprintf("service %s: its tag has moved to %s; %s", s.Name, describeImage(next), p.adviseOnTag(next, checks[s.Name], c.failedWith(ctx, name, next))))
+		}
+	}
+	return notes, err
+}
+
+// failedLookups returns those of auto-update. A node may not reach a registry that the workstation does.
+func (c *Catalog) failedLookups(group string) (notes []string) {
+	for topic, text := range c.Warnings[group] {
+		if topic == "images" || strings.HasPrefix(text, lookupFailed) {
+			notes = append(notes, topic+": "+text)
+		}
+	}
+	slices.Sort(notes)
+	return notes
+}
+
+// failedWith returns the last revision that failed with a service's image, or 0 if none has or another has succeeded with it.
+func (c *Catalog) failedWith(ctx context.Context, group string, s project.Service) (number int) {
+	state := c.Rollouts[group]
+	if state.Stable.Digest == "" || s.Tag() == "" { // no tag has moved
+		return 0
+	}
+	hasIt := func(then project.Service) bool { return then.Name == s.Name && then.ImageDigest() == s.ImageDigest() }
+	gaveIt := func(r rollout.Revision) bool { return slices.ContainsFunc(c.servicesAt(ctx, group, r), hasIt) }
+	for _, r := range slices.Backward(c.Groups[group].Revisions) {
+		hasFailed := state.Earlier[r.Number] == rollout.Reverted || r.Is(state.Target) && state.Halted()
+		if hasFailed && gaveIt(r) {
+			number = r.Number
+			break
+		}
+	}
+	provesIt := func(r rollout.Revision) bool {
+		return (r.Is(state.Stable) || state.Earlier[r.Number] == rollout.Done) && gaveIt(r)
+	}
+	if number > 0 && slices.ContainsFunc(c.Groups[group].Revisions, provesIt) {
+		return 0
+	}
+	return number
+}
+
+// adviseOnTag takes a service with its new image. Only the Compose file has its pull_policy, so the advice must hold for each.
+func (p plan) adviseOnTag(s project.Service, check tagCheck, failedRevision int) string {
+	hasTagOnData := func(other project.Service) bool { return len(other.Data) > 0 && !other.Once && other.Tag() != "" }
+	isOnData := slices.ContainsFunc(p.parts, func(other project.Service) bool { return hasTagOnData(other) && other.Tag() == s.Tag() })
+	switch {
+	case slices.Contains(check.Tried, s.ImageDigest()):
+		return "that image has failed or was rolled back, and auto-update does not try it again"
+	case failedRevision > 0:
+		return fmt.Sprintf("revision %d has failed with that image", failedRevision)
+	case p.draft.Group == project.ProxyGroup:
+		return "'appctl https --image " + s.Tag() + "' takes that"
+	case isOnData:
+		return "'appctl deploy --pull' starts that on the data, which cannot be undone"
+	case slices.ContainsFunc(p.parts, hasTagOnData):
+		return "'appctl deploy' takes that; with 'pull_policy: missing' add --pull, which also updates the services with data"
+	}
+	return "'appctl deploy --pull' takes that"
+}
+
+// warnOfTried is for an operator's deploy, which takes what a tag stands for in any case.
+func (c *Catalog) warnOfTried(ctx context.Context, p plan) {
+	name := p.draft.Group
+	checks, _ := c.readTagChecks(ctx, name) // the deploy needs the store too
+	for _, s := range p.parts {
+		if !slices.Contains(checks[s.Name].Tried, s.ImageDigest()) {
+			if number := c.failedWith(ctx, name, s); number > 0 {
+				c.warn(name, []string{fmt.Sprintf("service %s gets the image with which revision %d has failed", s.Name, number)})
+			}
+			continue
+		}
+		hasIt := func(now project.Service) bool { return now.Name == s.Name && now.ImageDigest() == s.ImageDigest() }
+		if !slices.ContainsFunc(c.servicesAt(ctx, name, c.InEffect(name)), hasIt) {
+			c.warn(name, []string{"service " + s.Name + " gets an image that has failed or was rolled back after an auto-update; 'pull_policy: missing' keeps the one that runs"})
+		}
+	}
+}

@@ -1,0 +1,44 @@
+package records
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+)
+
+// The limits of groups.
+const (
+	MaxDocument = 1 << 20 // bytes, with local files embedded
+	MaxGroups   = 64
+	MaxHistory  = 20 // revisions of a group, besides the stable one
+	MaxParallel = 1000
+	MaxTimeout  = time.Hour
+)
+
+// Digest names a document.
+func Digest(text []byte) string { return fmt.Sprintf("%x", sha256.Sum256(text)) }
+
+// IsHex reports whether a text has a length, and only the digits of a digest.
+func IsHex(text string, length int) bool {
+	return len(text) == length && strings.Trim(text, "0123456789abcdef") == ""
+}
+
+// CheckLimits refuses a revision whose name or rollout settings are out of bounds.
+func CheckLimits(name string, r rollout.Revision) error {
+	switch {
+	case r.Parallel < 1 || r.Parallel > MaxParallel:
+		return fmt.Errorf("--parallel takes 1 to %d", MaxParallel)
+	case r.Timeout < time.Second || r.Timeout > MaxTimeout:
+		return fmt.Errorf("--timeout takes 1s to %v", MaxTimeout)
+	case r.Settle < 0 || r.Settle >= r.Timeout:
+		return fmt.Errorf("--settle, now %v, must be from 0 to less than --timeout, now %v", r.Settle, r.Timeout)
+	}
+	return registry.CheckName(name)
+}
+
+// HelperVerb is the hidden verb of nodectl that runs follower.Serve.
+const HelperVerb = "group-trial"
