@@ -8,9 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/signal"
 	"strings"
-	"syscall"
 	"time"
 
 	ucli "github.com/urfave/cli/v2"
@@ -56,12 +54,6 @@ func installCommands(c *cli.Call, applets cli.Table) []*ucli.Command {
 					v.applets = append(v.applets, a.Name)
 				}
 				return v.run()
-			},
-		}, {
-			Name: takeover.HelperVerb, Hidden: true,
-			Action: func(ctx *ucli.Context) error {
-				signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE)             // a lost connection must not cut a write short
-				return takeover.Serve(ctx.Args().First(), c.In, os.Stdout) // c.Out would buffer
 			},
 		},
 	}

@@ -1,5 +1,5 @@
-// Package netplan describes a host's network as a network-config of version 2, for `nodectl install`.
-// It reads the kernel, and so does not care which program has set the network up.
+//go:build !client
+
 package netplan
 
 import (
@@ -14,15 +14,6 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 )
-
-// A Description has the cards that are in use, and the bonds, bridges and VLANs on them.
-type Description struct {
-	Config    []byte
-	Cards     []string // their names on this host
-	Addresses []netip.Addr
-	HasDNS    bool
-	Summary   []string // for people; it also names what is left out
-}
 
 type config struct {
 	Version   int                `json:"version"`

@@ -1,3 +1,5 @@
+//go:build !client
+
 package takeover
 
 import (
@@ -17,23 +19,6 @@ import (
 	"github.com/corebox-os/corebox/applets/nodectl/internal/netplan"
 	"github.com/corebox-os/corebox/pkg/node/installer"
 	"github.com/corebox-os/corebox/pkg/node/provision"
-)
-
-// Paths on the server.
-const (
-	helperDir    = "/run/corebox-install"
-	unitDir      = "/run/systemd/system/"
-	liveDir      = "/run/corebox/live"
-	espDir       = liveDir + "/esp" // the installer copies it
-	orderFile    = liveDir + "/order.json"
-	sshdFile     = "/etc/ssh/sshd_config.d/90-install.conf"
-	firewallFile = "/etc/corebox/firewall.conf"
-	// refusalFile says why a boot has not applied its settings.
-	refusalFile = "/run/issue.d/50-config.issue"
-	// decisionLink can be made only once: by the timer, to givenUp, or by the installer, to its disks.
-	decisionLink = "/run/corebox/install-decision"
-	givenUp      = "given-up"
-	writtenFile  = "/run/corebox/install-written"
 )
 
 // A Server is the host that this process runs on.
@@ -73,13 +58,6 @@ func (s Server) serve(verb string, in io.Reader, out io.Writer) error {
 		return s.restart(verb)
 	}
 	return fmt.Errorf("cannot %.20q now; this verb is for 'nodectl install'", verb)
-}
-
-// A boot is the first line of a load. Size bytes follow: the kernel, and the initramfs.
-type boot struct {
-	Order            order
-	CommandLine      string
-	KernelSize, Size int64
 }
 
 func (s Server) loadLive(in *bufio.Reader) error {

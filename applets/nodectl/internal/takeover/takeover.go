@@ -7,7 +7,8 @@
 //     ONLY way to a write is a login to this system that finds the agreed disk, and ends the timer first.
 //  3. It is a node.
 //
-// Installation is the workstation's side, and Server the other.
+// Installation is the workstation's side, and is also in the client for macOS and Windows. Server is the
+// other side, and its files have the tag !client.
 package takeover
 
 import (
