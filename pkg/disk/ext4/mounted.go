@@ -1,3 +1,5 @@
+//go:build !client
+
 package ext4
 
 import (

@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/internal/boot/live"
-	"github.com/corebox-os/corebox/pkg/node/installer"
 )
 
 // A Boot says what a live boot does. All of it becomes kernel arguments, and any field may be empty.
@@ -59,7 +58,7 @@ func (b Boot) arguments(source string) ([]string, error) {
 }
 
 func (b Boot) checkValues() error {
-	if _, err := installer.ParseRule(cmp.Or(b.Install, "auto")); err != nil {
+	if _, err := b.installedFile(); err != nil {
 		return err
 	}
 	if _, err := live.ParseDirectory(b.URL); err != nil && b.URL != "" {

@@ -12,7 +12,6 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/internal/boot/grub"
 	"github.com/corebox-os/corebox/pkg/internal/boot/live"
-	"github.com/corebox-os/corebox/pkg/node/installer"
 )
 
 // The ISO's files for a BIOS.
@@ -38,14 +37,7 @@ func (f *Files) grubScript(b Boot, arguments []string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	installed := ""
-	if b.Install != "" {
-		rule, _ := installer.ParseRule(b.Install) // it is among the arguments, which are checked
-		installed = "/" + grub.ScriptFile
-		if rule.Reinstall != "" {
-			installed = "/" + rule.IDFile()
-		}
-	}
+	installed, _ := b.installedFile() // the rule is among the arguments, which are checked
 	const settings = "set image=/%s\nset kernel=%s\nset initramfs=%s\nset installed='%s'\nset arguments='%s'\n\n%s"
 	return fmt.Appendf(nil, settings, EFI, sections.Linux, sections.Initrd, installed, line, grubScriptBody), nil
 }

@@ -15,7 +15,6 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/arch"
 	"github.com/corebox-os/corebox/pkg/internal/boot/live"
-	"github.com/corebox-os/corebox/pkg/node/installer"
 )
 
 // The files that firmware and iPXE fetch.
@@ -39,23 +38,6 @@ type Files struct {
 	grub            []byte                       // see Release.GRUB
 	extensions      map[string]*io.SectionReader // by their names on the ISO
 	release         []func()
-}
-
-// Running derives the files from the slot that this node runs. The root is read through dm-verity.
-func Running() (*Files, error) {
-	slot, err := installer.Running()
-	if err != nil {
-		return nil, err
-	}
-	r := Release{Version: slot.Version, ReadFile: func(name string) ([]byte, error) { return os.ReadFile("/" + name) }}
-	r.Root, r.Tree, r.UKI = slot.Parts()
-	f, err := Build(r)
-	if err != nil {
-		slot.Close()
-		return nil, err
-	}
-	f.release = append(f.release, slot.Close)
-	return f, nil
 }
 
 // Open opens a release's ISO, or its directory of network boot files.

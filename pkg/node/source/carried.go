@@ -13,16 +13,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/boot/live"
 )
 
-// carriedFile has Data.Files. Only a seed of `nodectl install` has it.
-const carriedFile = "files"
-
-// A File is a setting that `nodectl install` gives a node beside its config.
-type File struct {
-	Path      string `json:"path"`
-	Text      string `json:"text"`
-	IsPrivate bool   `json:"hostKey,omitempty"` // only root may read it
-}
-
 func (d Data) isCarried() bool { return len(d.Files) > 0 }
 
 func (d *Data) readCarried(read fileReader) error {

@@ -20,24 +20,11 @@ import (
 	"github.com/corebox-os/corebox/pkg/node/internal/network"
 )
 
-// SeedDir is the directory on the ESP where the installer leaves a NoCloud seed.
-const SeedDir = "corebox-seed"
-
 // installedLabel names that seed in messages.
 const installedLabel = "installed"
 
-// A layout names the files of a kind of config drive.
-type layout struct {
-	label, dir                          string
-	userData, metadata, vendor, network string
-}
-
 func layouts() []layout {
 	return []layout{noCloud("cidata", "."), {"config-2", "openstack/latest", "user_data", "meta_data.json", "vendor_data.json", "network_data.json"}}
-}
-
-func noCloud(label, dir string) layout {
-	return layout{label, dir, "user-data", "meta-data", "vendor-data", "network-config"}
 }
 
 // Drives reads a filesystem labelled cidata or config-2, or else the installer's seed. A

@@ -21,23 +21,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/node/internal/network"
 )
 
-// Data is what a source provides. Any part may be empty.
-type Data struct {
-	Name     string // of the source, for messages; "" if there is none
-	Config   []byte
-	Keys     []string // for the default user
-	Hostname string
-	Warnings []string
-	Vendor   []byte // cloud-init's vendor data
-	Files    []File // in the order of writing
-
-	// network is read late, so that a mistake in it does not cost the keys.
-	network func(*document.Report) *network.Config
-	// networkConfig is the text of that, if it is a NoCloud network-config.
-	networkConfig []byte
-	instance      string
-}
-
 // Network returns the network that the source describes, or nil.
 func (d Data) Network(report *document.Report) *network.Config {
 	if d.network == nil {
@@ -183,15 +166,4 @@ func (d *Data) addKeys(n *document.Node) {
 	for _, child := range n.Children {
 		d.addKeys(child)
 	}
-}
-
-// Lines returns the lines of a text that are neither blank nor comments.
-func Lines(text string) (lines []string) {
-	for line := range strings.Lines(text) {
-		line = strings.TrimSpace(line)
-		if line != "" && line[0] != '#' {
-			lines = append(lines, line)
-		}
-	}
-	return lines
 }

@@ -1,5 +1,3 @@
-//go:build !client
-
 // Package manifest is the list of releases in an update repository: their images, their
 // payloads and their rollout on each channel. It does no I/O and checks no signature: the
 // manifest is a TUF target, which package release signs and package fetch verifies.

@@ -28,20 +28,7 @@ func extract(ctx context.Context, file string, info Info, want Image, dir string
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(staging)) }()
-	var files [4]File
-	var names []string
-	for i, p := range want.parts() {
-		f, createErr := os.Create(filepath.Join(staging, p.name))
-		if createErr != nil {
-			return createErr
-		}
-		defer func() { err = errors.Join(err, f.Close()) }()
-		files[i], names = f, append(names, p.name)
-	}
-	err = Apply(ctx, Job{
-		Info: info, Want: want, Root: files[0], Verity: files[1], UKI: files[2], Loader: files[3],
-		Open: func(context.Context, int64) (io.ReadCloser, error) { return os.Open(file) },
-	})
+	err = stage(ctx, file, info, want, staging)
 	if errors.Is(err, io.ErrUnexpectedEOF) {
 		return corrupt("the file is shorter than %d bytes", info.Size)
 	}
@@ -51,8 +38,8 @@ func extract(ctx context.Context, file string, info Info, want Image, dir string
 	if err := os.Remove(filepath.Join(dir, loaderFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	for _, name := range names {
-		if err := os.Rename(filepath.Join(staging, name), filepath.Join(dir, name)); err != nil {
+	for _, p := range want.parts() {
+		if err := os.Rename(filepath.Join(staging, p.name), filepath.Join(dir, p.name)); err != nil {
 			return err
 		}
 	}
@@ -60,4 +47,21 @@ func extract(ctx context.Context, file string, info Info, want Image, dir string
 		return err
 	}
 	return os.WriteFile(filepath.Join(dir, versionFile), []byte(want.Version+"\n"), 0o666)
+}
+
+// stage writes the parts of an image to a directory. It closes them, because Windows renames no open file.
+func stage(ctx context.Context, file string, info Info, want Image, dir string) (err error) {
+	var files [4]File
+	for i, p := range want.parts() {
+		f, createErr := os.Create(filepath.Join(dir, p.name))
+		if createErr != nil {
+			return createErr
+		}
+		defer func() { err = errors.Join(err, f.Close()) }()
+		files[i] = f
+	}
+	return Apply(ctx, Job{
+		Info: info, Want: want, Root: files[0], Verity: files[1], UKI: files[2], Loader: files[3],
+		Open: func(context.Context, int64) (io.ReadCloser, error) { return os.Open(file) },
+	})
 }

@@ -8,8 +8,6 @@ import (
 	"io"
 	"syscall"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/corebox-os/corebox/pkg/disk/verity"
 )
 
@@ -66,7 +64,7 @@ func readBack(ctx context.Context, f File) io.ReaderAt {
 	if conn, ok := f.(syscall.Conn); ok {
 		if raw, err := conn.SyscallConn(); err == nil {
 			// Only advice: where it fails, the comparison still covers the cached copy.
-			_ = raw.Control(func(fd uintptr) { _ = unix.Fadvise(int(fd), 0, 0, unix.FADV_DONTNEED) })
+			_ = raw.Control(dropCache)
 		}
 	}
 	return writtenReader{ctx, f}

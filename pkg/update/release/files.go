@@ -8,8 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-
-	"golang.org/x/sys/unix"
+	"syscall"
 
 	"github.com/corebox-os/corebox/pkg/atomicfile"
 )
@@ -31,10 +30,8 @@ func (r *Repository) lock() (unlock func(), err error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot lock the repository: %w", err)
 	}
-	for err = unix.EINTR; err == unix.EINTR; {
-		err = unix.Flock(int(f.Fd()), unix.LOCK_EX)
-	}
-	isUnlockable := err == unix.EBADF && flags == os.O_RDONLY // NFS locks only what is open for writing
+	err = lockExclusively(f)
+	isUnlockable := err == syscall.EBADF && flags == os.O_RDONLY // NFS locks only what is open for writing
 	if err != nil && !isUnlockable {
 		_ = f.Close()
 		return nil, fmt.Errorf("cannot lock the repository: %w", err)

@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/url"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -94,7 +95,8 @@ func openLocation(location string, cfg fetch.Config) (*fetch.Client, error) {
 				return nil, err
 			}
 		}
-		location = (&url.URL{Scheme: "file", Path: resolve(location)}).String()
+		path := strings.TrimPrefix(filepath.ToSlash(resolve(location)), "/") // on Windows, it begins with a drive
+		location = (&url.URL{Scheme: "file", Path: "/" + path}).String()
 	case cfg.Root == nil:
 		return nil, errors.New("cannot verify a URL or bundle without a trusted root: name it with --root")
 	case !isURL:

@@ -10,6 +10,14 @@ import (
 // A directory is a repository on a mounted file system.
 type directory string
 
+// directoryAt takes the path of a file URL, which has a slash before a drive of Windows.
+func directoryAt(path string) directory {
+	if filepath.VolumeName(path[1:]) != "" {
+		return directory(path[1:])
+	}
+	return directory(path)
+}
+
 func (d directory) String() string { return string(d) }
 
 func (d directory) metadata(_ context.Context, name string) (io.ReadCloser, error) {

@@ -41,7 +41,7 @@ func newSource(address string, cfg Config) (source, error) {
 	case err != nil: // its text would repeat a password
 		return nil, fmt.Errorf("cannot use a repository URL: %w", errors.Unwrap(err))
 	case base.Scheme == "file" && base.Host == "" && base.Path != "":
-		return directory(base.Path), nil
+		return directoryAt(base.Path), nil
 	case registry.IsScheme(base.Scheme):
 	case base.Scheme != "http" && base.Scheme != "https", base.Host == "":
 		return nil, fmt.Errorf("cannot use the repository URL %q: it must begin with https://, http://, oci:// or file:///", base.Redacted())
