@@ -26,7 +26,7 @@ func Table() cli.Table {
 		{Name: "corebox", Group: "node", Summary: "Run appctl, nodectl or kvctl from a workstation", Main: describeClient},
 		{Name: "etcdctl", Group: "node", Summary: "Manage a kvd or etcd key-value store", Main: kvctl.Main},
 		{Name: "kvctl", Group: "node", Summary: "Manage a kvd or etcd key-value store", Main: kvctl.Main},
-		{Name: "nodectl", Group: "node", Summary: "Manage a cluster, and check configs", Main: func(c *cli.Call) error {
+		{Name: "nodectl", Group: "node", Summary: "Install servers, manage a cluster, and check configs", Main: func(c *cli.Call) error {
 			application.Link()
 			return nodectl.Run(c, inventory.Applets())
 		}},

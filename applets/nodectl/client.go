@@ -21,11 +21,11 @@ func Run(c *cli.Call, applets cli.Table) error {
 		config.applets = append(config.applets, a.Name)
 	}
 	app := &ucli.App{
-		Usage:       "Manage a cluster, and check configs",
+		Usage:       "Install servers, manage a cluster, and check configs",
 		Description: "nodectl nodes --credentials ./alice\nnodectl config check web.bu",
 		Commands: slices.Concat(
 			ctl.Section("Configs", []*ucli.Command{config.command()}),
-			ctl.Section("Cluster", clusterCommands(c)),
+			ctl.Section("Cluster", clusterCommands(c), installCommands(c, applets), []*ucli.Command{upgradeCommand(c)}),
 			ctl.Section("Workloads", groupCommands(c, applets), []*ucli.Command{kubernetesCommand(c, applets)},
 				discoveryCommands(c), lockCommands(c), secretCommands(c), inspectCommands(c), ctl.SessionCommands()),
 		),
@@ -35,7 +35,7 @@ func Run(c *cli.Call, applets cli.Table) error {
 		"init", "join", "leave", "cluster", "recover", "secret wait", "services register", "services deregister", "services --local",
 		"config show", "config diff", "config apply", "config confirm", "config revert",
 		"drain-for-shutdown", "prepare-dns", "guard-lock", group.HelperVerb)
-	linuxonly.Refuse(app, "it needs the whole corebox, on a node or another Linux host", "install", "upgrade", "netboot")
+	linuxonly.Refuse(app, "it needs the whole corebox, on a node or another Linux host", "netboot")
 	withContexts(c, app)
 	ctl.RefuseOperands(app.Commands)
 	c.Args = verb.OptionsAnywhere(app, c.Args, "exec", "run")

@@ -1,5 +1,3 @@
-//go:build !client
-
 package nodectl
 
 import (
@@ -7,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 	"os"
 	"strings"
 	"time"
@@ -19,10 +18,9 @@ import (
 	"github.com/corebox-os/corebox/applets/nodectl/internal/slotdir"
 	"github.com/corebox-os/corebox/applets/nodectl/internal/takeover"
 	"github.com/corebox-os/corebox/pkg/cli"
-	"github.com/corebox-os/corebox/pkg/cluster/join"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
-	"github.com/corebox-os/corebox/pkg/node/installer"
 	"github.com/corebox-os/corebox/pkg/node/provision"
+	"github.com/corebox-os/corebox/pkg/node/source"
 )
 
 func installCommands(c *cli.Call, applets cli.Table) []*ucli.Command {
@@ -38,7 +36,7 @@ func installCommands(c *cli.Call, applets cli.Table) []*ucli.Command {
 				&ucli.StringFlag{Name: "config", Usage: "also apply the config in `FILE`"},
 				&ucli.StringFlag{Name: "network", Usage: "use the network-config in `FILE` instead of the present settings"},
 				&ucli.StringFlag{Name: "window", Usage: "reboot for updates only in this `WINDOW` of the node's time, which is UTC: [DAYS] HH:MM LENGTH"},
-				&ucli.StringSliceFlag{Name: "image", Usage: "use the slot directory `DIR` instead of the installed release or the channel's"},
+				imageFlag(), repositoryFlag(), rootFlag(), releaseFlag(),
 				&ucli.StringFlag{Name: "flavor", Usage: "require the image's `FLAVOR` to be default or metal"},
 				&ucli.BoolFlag{Name: "new-cluster", Usage: "start a cluster, although there is a current one"},
 				&ucli.BoolFlag{Name: "no-cluster", Usage: "leave the node in no cluster, for example to restore one on it"},
@@ -107,11 +105,11 @@ func (v installVerb) install(request takeover.Request) error {
 		Command: "nodectl " + strings.Join(v.Args, " "), Replicas: v.replicas(),
 		Role: v.role, Confirm: v.confirm, OfferWindow: v.offerWindow, Say: v.say,
 		Slot: func(ctx context.Context, architecture string) (slotdir.Slot, error) {
-			source, err := slotdir.Find(v.ctx.StringSlice("image"), scratch, v.say)
+			images, err := slotdir.Find(imageChoice(v.ctx), scratch, v.say)
 			if err != nil {
 				return slotdir.Slot{}, err
 			}
-			return source.For(ctx, architecture, v.ctx.String("flavor"))
+			return images.For(ctx, architecture, v.ctx.String("flavor"))
 		},
 	}
 	node, isNew, err := i.Run(v.ctx.Context)
@@ -125,13 +123,16 @@ func (v installVerb) install(request takeover.Request) error {
 }
 
 func (v installVerb) checkOptions() error {
+	if err := checkImageChoice(v.ctx); err != nil {
+		return err
+	}
 	if v.ctx.Duration("timeout") < time.Minute {
 		return errors.New("--timeout must be at least 1m")
 	}
 	if err := registry.CheckName(v.ctx.String("name")); err != nil && v.ctx.IsSet("name") {
 		return err
 	}
-	if _, err := join.ParseSubnet(v.ctx.String("subnet")); err != nil && v.ctx.IsSet("subnet") {
+	if _, err := parseSubnet(v.ctx.String("subnet")); err != nil && v.ctx.IsSet("subnet") {
 		return err
 	}
 	if window := v.ctx.String("window"); window != "" {
@@ -154,10 +155,10 @@ func (v installVerb) checkOptions() error {
 
 func (v installVerb) request() (r takeover.Request, err error) {
 	r = takeover.Request{Disk: v.ctx.String("disk"), Name: v.ctx.String("name"), Window: v.ctx.String("window"), Wipe: v.ctx.StringSlice("wipe")}
-	r.Image = strings.Join(v.ctx.StringSlice("image"), ",") + v.ctx.String("flavor")
-	r.Subnet, _ = join.ParseSubnet(v.ctx.String("subnet")) // checkOptions has read it
+	r.Image = imageChoice(v.ctx).String() + v.ctx.String("flavor")
+	r.Subnet, _ = parseSubnet(v.ctx.String("subnet")) // checkOptions has read it
 	if v.ctx.IsSet("ssh-key") {
-		r.Keys, err = installer.ReadKeys(v.ctx.String("ssh-key"))
+		r.Keys, err = source.ReadKeys(v.ctx.String("ssh-key"))
 		if err != nil {
 			return r, fmt.Errorf("cannot use --ssh-key: %w", err)
 		}
@@ -181,6 +182,15 @@ func (v installVerb) request() (r takeover.Request, err error) {
 		err = errors.New("cannot encrypt STATE this way, because the host keys would stay unencrypted on the disk; use 'corebox install' in a rescue system")
 	}
 	return r, err
+}
+
+// parseSubnet reads CIDR notation as `nodectl join` does, whose package the client lacks.
+func parseSubnet(text string) (netip.Prefix, error) {
+	subnet, err := netip.ParsePrefix(text)
+	if err != nil {
+		return subnet, fmt.Errorf("invalid subnet %.60q: use the form 10.0.0.0/24", text)
+	}
+	return subnet.Masked(), nil
 }
 
 // answer returns "" at the end of the input too.

@@ -1,5 +1,3 @@
-//go:build !client
-
 package nodectl
 
 import (
@@ -11,7 +9,6 @@ import (
 
 	"github.com/corebox-os/corebox/applets/internal/contexts"
 	"github.com/corebox-os/corebox/applets/nodectl/internal/takeover"
-	"github.com/corebox-os/corebox/pkg/cluster/join"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 )
@@ -46,7 +43,7 @@ func (v installVerb) checkMember(node takeover.Login, settings map[string]string
 	hasContext = slices.Contains(known, name)
 	isBegun := hasOurConfig || (settings["unfinished"] != "" && name == state.Node.Name)
 	isRepeat := (hasContext && settings["unfinished"] != "") || (isBegun && len(known) == 0)
-	subnet, _ := join.ParseSubnet(v.ctx.String("subnet")) // checkOptions has read it
+	subnet, _ := parseSubnet(v.ctx.String("subnet")) // checkOptions has read it
 	var conflict string
 	switch {
 	case v.ctx.Bool("no-cluster"):

@@ -1,5 +1,3 @@
-//go:build !client
-
 package nodectl
 
 import (
@@ -19,10 +17,10 @@ import (
 
 func upgradeCommand(c *cli.Call) *ucli.Command {
 	return &ucli.Command{
-		Name: "upgrade", Usage: "Bring the cluster's nodes to the release that is installed on this workstation",
-		Description: "nodectl upgrade\nnodectl upgrade --now --node web1\nnodectl upgrade --image build/slot --image build/arm64/slot",
+		Name: "upgrade", Usage: "Bring the cluster's nodes to a release: by default the one on this workstation, or its publisher's",
+		Description: "nodectl upgrade\nnodectl upgrade --now --node web1\nnodectl upgrade --image corebox-1.2.0.iso --image corebox-1.2.0-arm64.iso",
 		Flags: []ucli.Flag{
-			&ucli.StringSliceFlag{Name: "image", Usage: "use the slot directory `DIR` instead of the installed release; one for each platform"},
+			imageFlag(), repositoryFlag(), rootFlag(), releaseFlag(),
 			&ucli.StringSliceFlag{Name: "node", Usage: "upgrade only the node `NAME`"},
 			&ucli.StringFlag{Name: "selector", Usage: "upgrade only the nodes with these `LABELS`"},
 			&ucli.BoolFlag{Name: "now", Usage: "reboot outside the nodes' reboot windows too; the lock and the drain still apply"},
@@ -36,6 +34,9 @@ func upgradeCommand(c *cli.Call) *ucli.Command {
 }
 
 func (c inspectVerbs) upgrade(ctx *ucli.Context) error {
+	if err := checkImageChoice(ctx); err != nil {
+		return err
+	}
 	request, members, err := ctl.Targets(ctx, "")
 	if err != nil {
 		return err
@@ -48,7 +49,7 @@ func (c inspectVerbs) upgrade(ctx *ucli.Context) error {
 		return err
 	}
 	defer func() { _ = os.RemoveAll(o.Scratch) }()
-	o.Source, err = slotdir.Find(ctx.StringSlice("image"), o.Scratch, c.say)
+	o.Source, err = slotdir.Find(imageChoice(ctx), o.Scratch, c.say)
 	if err != nil {
 		return err
 	}

@@ -32,12 +32,12 @@ func TestTheChannelsRelease(t *testing.T) {
 	defer server.Close()
 
 	s := Source{scratch: t.TempDir(), say: func(string) {}}
-	s.publisher.URL = server.URL
-	_, s.publisher.Root = newRepository(t)
+	s.repository.location = server.URL
+	_, s.repository.root = newRepository(t)
 	_, err = s.For(t.Context(), "x86-64", "")
 	require.ErrorContains(t, err, "cannot download", "the root is another publisher's")
 
-	s.publisher.Root = root
+	s.repository.root = root
 	slot, err := s.For(t.Context(), "x86-64", "")
 	require.NoError(t, err)
 	require.Equal(t, "7", slot.Version)

@@ -119,7 +119,7 @@ func upgradeTo2(t *testing.T, nodes ...Node) string { return interruptAfter(t, 2
 func sourceOf2(t *testing.T) *slotdir.Source {
 	dir := t.TempDir()
 	require.NoError(t, disktest.MakeSlot(dir, "2"))
-	source, err := slotdir.Find([]string{dir}, "", nil)
+	source, err := slotdir.Find(slotdir.Choice{Images: []string{dir}}, "", nil)
 	require.NoError(t, err)
 	return source
 }
