@@ -28,9 +28,9 @@ CROSS := $(filter-out $(HOST_ARCH),$(TARGET))
 ifeq ($(filter x86-64 arm64,$(TARGET)),)
 $(error cannot build for ARCH='$(ARCH)': use x86-64 or arm64)
 endif
-HOST_ONLY := $(filter-out help build disk image run release refresh rebuild needs%,$(MAKECMDGOALS))
+HOST_ONLY := $(filter-out help build disk image install install-image run release refresh rebuild needs%,$(MAKECMDGOALS))
 ifneq ($(and $(CROSS),$(HOST_ONLY)),)
-$(error cannot make $(HOST_ONLY) with ARCH=$(ARCH): only build, disk, image, run, release, refresh and rebuild take it)
+$(error cannot make $(HOST_ONLY) with ARCH=$(ARCH): only build, disk, image, install, run, release, refresh and rebuild take it)
 endif
 
 .DEFAULT_GOAL := help
@@ -193,12 +193,14 @@ PREFIX := /usr/local
 # The shell leaves a ~ alone in PREFIX=~/.local unless it is bash.
 DESTINATION = $(DESTDIR)$(if $(filter ~/%,$(firstword $(PREFIX))),$(HOME)$(PREFIX:~/%=/%),$(PREFIX))
 .PHONY: install-image upgrade
+# The other architecture gets only the image for servers, and none for this host's VMs.
+INSTALL_OUT := build$(CROSS:%=/%)/install
 install-image: needs-image build check-pins
-	go run ./scripts/image -version '$(VERSION)' $(UPDATE) -out build/install -formats qcow2 $(CONTENTS)
+	go run ./scripts/image -version '$(VERSION)' $(UPDATE) -out $(INSTALL_OUT) -formats '$(if $(CROSS),,qcow2)' $(CONTENTS)
 	@scripts/restore-owner
 
-install: install-image ## install our own commands, their man pages and completions, and an image for VMs and servers under PREFIX=/usr/local
-	scripts/release/install "$(DESTINATION)" build/install/corebox.qcow2 build/install/slot
+install: install-image ## install our own commands, their man pages and completions, and an image for VMs and servers under PREFIX=/usr/local; ARCH= adds the image for servers of the other architecture
+	scripts/release/install "$(DESTINATION)" '$(if $(CROSS),,$(INSTALL_OUT)/corebox.qcow2)' $(INSTALL_OUT)/slot
 
 # The later steps use the Go that the first one pins, unless the caller has chosen one.
 upgrade: ## daily: take the fixes of Debian and Go, install the next version under PREFIX, and bring the cluster to it; OPTIONS= are those of `nodectl upgrade`
