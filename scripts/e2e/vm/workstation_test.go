@@ -18,8 +18,9 @@ import (
 	"github.com/corebox-os/corebox/scripts/vm"
 )
 
-// A workstation has the tools of `make install` in its home directory. Its ssh knows the host "server", and
-// refuses a host key that has changed.
+// A workstation has the tools of `make install` in its home directory. Its appctl, kvctl and nodectl are those
+// of the client for macOS and Windows, compiled for Linux. Its ssh knows the host "server", and refuses a host
+// key that has changed.
 type workstation struct {
 	t              *testing.T
 	home           string
@@ -35,9 +36,16 @@ func newWorkstation(t *testing.T) *workstation {
 	w.port = listener.Addr().(*net.TCPAddr).Port
 	require.NoError(t, listener.Close())
 	command(t, exec.Command("make", "-C", filepath.Dir(build), "install", "PREFIX="+w.home))
+	w.addClient()
 	w.write("bin/ssh", fmt.Sprintf("#!/bin/sh\nexec /usr/bin/ssh -F none -o HostName=127.0.0.1 -o Port=%d -i %s -o BatchMode=yes -o LogLevel=ERROR "+
 		"-o UserKnownHostsFile=%s/known -o StrictHostKeyChecking=accept-new \"$@\"\n", w.port, w.key, w.home))
 	return w
+}
+
+// addClient puts the client in client/bin, from where it finds the images of `make install`.
+func (w *workstation) addClient() {
+	command(w.t, exec.Command("go", "-C", filepath.Dir(build), "build", "-ldflags=-s -w", "-tags=client,netgo,osusergo,urfave_cli_no_docs", "-o", w.home+"/client/bin/corebox", "."))
+	w.expect("ln -s ../share client/share; for name in appctl kvctl nodectl; do ln -s corebox client/bin/$name; done; nodectl netboot", "with this client.*")
 }
 
 func (w *workstation) write(name, text string) {
@@ -51,7 +59,7 @@ func (w *workstation) expect(script, want string) {
 	w.t.Helper()
 	var output strings.Builder
 	cmd := exec.CommandContext(w.t.Context(), "sh", "-ec", script)
-	cmd.Dir, cmd.Env = w.home, []string{"HOME=" + w.home, "PATH=" + w.home + "/bin:/usr/bin:/usr/sbin", "TZ=UTC"}
+	cmd.Dir, cmd.Env = w.home, []string{"HOME=" + w.home, "PATH=" + w.home + "/client/bin:" + w.home + "/bin:/usr/bin:/usr/sbin", "TZ=UTC"}
 	cmd.Stdout = io.MultiWriter(&output, w.t.Output())
 	cmd.Stderr = cmd.Stdout
 	err := cmd.Run()
