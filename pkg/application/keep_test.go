@@ -70,7 +70,7 @@ func TestNoServiceStartsWithoutItsData(t *testing.T) {
 
 	// After a revision that has written nothing, the node returns to the old mounts.
 	set := n.deploy("shop", "services: {db: {<<: *app, command: /absent, volumes: [va:/moved, vb:/b, vc:/own]}}\nvolumes: {va: , vb: , vc: }")
-	n.refuses(set+"--empty-volumes db", "cannot start", "paused")
+	n.refuses(set+"--empty-volumes db", "cannot start")
 	n.await("A B C", "box exec shop-db-1 cat /moved/sub/rows /b/rows /own/rows")
 
 	// What one has written stays live.

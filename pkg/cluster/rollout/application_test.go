@@ -40,8 +40,32 @@ func TestOnlyANodeThatGuardsItsDataIsRevertedAfterAnUpgrade(t *testing.T) {
 		s := newSiteOf(t, 2, ability, database("a"), web("b"))
 		s.deploy(1, database("a").upgraded(), web("b").upgraded("db"))
 		s.play("ok b; ok a; fail b", want)
-		require.Contains(t, s.Rollouts["v"].Failure.Reason, "set a corrected revision")
+		require.Equal(t, ability == project.Guarding, s.Rollouts["v"].Failure.Reason == "broken", "only a pause has more to say")
 	}
+}
+
+func TestARevisionWithNewDataIsPausedOnlyWhileThatIsInUse(t *testing.T) {
+	next := database("a").upgraded()
+	next.volume = "declared by its new image"
+	for ability, want := range map[int]Phase{project.Stopping: Paused, project.Guarding: Reverted} {
+		s := newSiteOf(t, 1, ability, database("a"))
+		s.deploy(1, next)
+		s.take("fail a")
+		s.rest()
+		require.Equal(t, want, s.Rollouts["v"].Phase)
+	}
+
+	s := newSiteOf(t, 2, project.Guarding, database("a"), web("b"))
+	s.deploy(1, next, web("b").upgraded("db"))
+	s.take("ok a; fail b")
+	s.rest()
+	require.Equal(t, Paused, s.Rollouts["v"].Phase)
+
+	s = newSiteOf(t, 2, project.Guarding, database("a"))
+	s.deploy(1, database("b"))
+	s.take("ok b; ok a; fail b")
+	s.rest()
+	require.Equal(t, Paused, s.Rollouts["v"].Phase, "what it has written stays on the other node")
 }
 
 func TestAnEarlierReleaseKeepsAnUpgradeThroughLaterFailures(t *testing.T) {

@@ -7,32 +7,27 @@ import (
 	"strings"
 )
 
-// whatStays continues the reason of a failure with the steps that no revert undoes. A node that does not guard
-// its data would undo them all the same, so then there must be no revert.
+// whatStays continues the reason of a failure with the migrations that have run. A node that guards its data reports itself
+// which images its revert has kept. Any other would put the old image on converted data, so then there must be no revert.
 func (d decider) whatStays(group string) (note string, mustPause bool) {
-	stable := d.Rollouts[group].Stable
-	if len(stable.Services) == 0 {
+	if len(d.Rollouts[group].Stable.Services) == 0 {
 		return "", false
 	}
-	var upgraded, migrated []string
+	var unguarded, migrated []string
 	plan, between := d.plan(group), d.sinceStable(group, Paused, Superseded)
 	for _, n := range plan.Nodes {
-		own := plan.Upgraded(n, between...)
-		if len(own) > 0 && !n.Guards {
-			mustPause = true
+		migrated = append(migrated, plan.Migrated(n)...)
+		if !n.Guards {
+			unguarded = append(unguarded, plan.Upgraded(n, between...)...)
 		}
-		upgraded, migrated = append(upgraded, own...), append(migrated, plan.Migrated(n)...)
 	}
 	if len(migrated) > 0 {
 		note = fmt.Sprintf("; %s has run, and nothing undoes what it did", listed(migrated))
 	}
-	switch {
-	case mustPause:
-		note += fmt.Sprintf("; not reverted, because the old image of %s may not read what the new one has written; set a corrected revision or, if it can, run 'nodectl group rollback %s'", listed(upgraded), group)
-	case len(upgraded) > 0:
-		note += fmt.Sprintf("; %s keeps its new image if that has written to its data; set a corrected revision with that image, or restore a backup", listed(upgraded))
+	if len(unguarded) > 0 {
+		note += fmt.Sprintf("; not reverted, because the old image of %s may not read what the new one has written; deploy a corrected revision or, if it can, run 'appctl rollback -p %s'", listed(unguarded), group)
 	}
-	return note, mustPause
+	return note, len(unguarded) > 0
 }
 
 // isAheadOfStable reports whether a node has a Compose project of a later revision than the stable one. Its way back is

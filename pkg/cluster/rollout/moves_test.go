@@ -255,7 +255,7 @@ func TestAServiceWithDataStopsBeforeItStartsElsewhere(t *testing.T) {
 	s.play("ok a; fail b", "paused a:v2+3 b:v2+0+web..")
 	status := s.Status("v")
 	require.True(t, status.Settled() && status.Halted())
-	require.Contains(t, status.Failure.Reason, "nodectl group rollback v --empty-volumes db")
+	require.Contains(t, status.Failure.Reason, "appctl rollback -p v --empty-volumes db")
 
 	// Neither must that of the next revision, although that changes no node.
 	s.deploy(1, web("a"), database("a"))

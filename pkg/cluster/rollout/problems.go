@@ -63,7 +63,7 @@ func (s Status) afterLoss() string {
 	}
 	for _, service := range goal.Services {
 		if service.Home.Node != "" && !service.Once {
-			return fmt.Sprintf("; if %s is lost, restore a backup with 'nodectl group restore %s --to NODE'", service.Home.Node, s.Name)
+			return fmt.Sprintf("; if %s is lost, restore a backup with 'appctl restore -p %s --to NODE'", service.Home.Node, s.Name)
 		}
 	}
 	if len(goal.Services) > 0 && strings.HasPrefix(goal.Selector.String(), project.NameLabel+"=") {

@@ -34,7 +34,7 @@ func TestAdviceOutlastsTheRemovalOfALostNode(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, c := range []struct{ name, home, advice string }{
-		{"shop", "a", "'nodectl group restore shop --to NODE'"},
+		{"shop", "a", "'appctl restore -p shop --to NODE'"},
 		{"blog", "", "'appctl move -p blog --to NODE'"},
 		{project.ProxyGroup, "", "'appctl https --node NODE'"},
 	} {

@@ -167,7 +167,7 @@ func (d decider) sinceStable(group string, phases ...Phase) (between []stage.Rev
 func (d decider) halt(group string, f Failure) Rollout {
 	r := d.Rollouts[group]
 	r.Phase, r.Failure = Reverting, &f
-	if r.Earlier[r.Target.Number] != writing {
+	if r.Earlier[r.Target.Number] != writing || d.plan(group).HasGoneBack(d.pausedBefore(group)...) {
 		note, mustPause := d.whatStays(group)
 		f.Reason += note
 		if mustPause {
@@ -177,7 +177,7 @@ func (d decider) halt(group string, f Failure) Rollout {
 	}
 	services := d.plan(group).Outgrown(d.pausedBefore(group)...)
 	r.Phase = Paused
-	f.Reason += fmt.Sprintf("; not reverted, because revision %d would abandon what %s may have written since; set a corrected revision, %sor give that data up with 'nodectl group rollback %s --empty-volumes %s'",
+	f.Reason += fmt.Sprintf("; not reverted, because revision %d would abandon what %s may have written since; deploy a corrected revision, %sor give that data up with 'appctl rollback -p %s --empty-volumes %s'",
 		r.Stable.Number, strings.Join(services, " and "), r.waysBack(group, services), group, strings.Join(services, " --empty-volumes "))
 	return r
 }
@@ -187,7 +187,7 @@ func (r Rollout) waysBack(group string, services []string) (advice string) {
 	for _, old := range r.Stable.Services {
 		hasMoved := slices.ContainsFunc(r.Target.Services, func(p project.Placement) bool { return p.Name == old.Name && p.Home != old.Home })
 		if hasMoved && old.Home.Node != "" && slices.Contains(services, old.Name) {
-			advice += fmt.Sprintf("bring it back with 'nodectl group move %s %s --to %s', ", group, old.Name, old.Home.Node)
+			advice += fmt.Sprintf("bring it back with 'appctl move -p %s %s --to %s', ", group, old.Name, old.Home.Node)
 		}
 	}
 	return advice
@@ -228,7 +228,7 @@ func (r Rollout) withServices(group Group) (next Rollout, changed bool) {
 }
 
 // idleService says which service of a revision has no live node, or returns "".
-func (s State) idleService(r Revision) string {
+func (s State) idleService(group string, r Revision) string {
 	var placed, live project.Set
 	for _, n := range s.Nodes {
 		placed |= r.share(n.Labels)
@@ -240,11 +240,11 @@ func (s State) idleService(r Revision) string {
 		switch {
 		case service.Once, live.Has(i):
 		case placed.Has(i) && service.Home != project.Home{}:
-			return fmt.Sprintf("service %s has no live node: all its nodes are down; if %s is lost, restore a backup with 'nodectl group restore GROUP --to NODE'", service.Name, service.Home.Node)
+			return fmt.Sprintf("service %s has no live node: all its nodes are down; if %s is lost, restore a backup with 'appctl restore -p %s --to NODE'", service.Name, service.Home.Node, group)
 		case placed.Has(i):
 			return fmt.Sprintf("service %s has no live node: all its nodes are down", service.Name)
 		case service.Home != project.Home{}:
-			return fmt.Sprintf("service %s runs nowhere: its data is on %s, which no longer matches; restore that node's labels or, if it is lost, a backup with 'nodectl group restore GROUP --to NODE'; otherwise run 'nodectl group set' with --empty-volumes %[1]s", service.Name, service.Home.Node)
+			return fmt.Sprintf("service %s runs nowhere: its data is on %s, which no longer matches; restore that node's labels or, if it is lost, a backup with 'appctl restore -p %s --to NODE'; otherwise run 'appctl deploy' with --empty-volumes %[1]s", service.Name, service.Home.Node, group)
 		default:
 			return fmt.Sprintf("service %s runs nowhere: no node matches its constraints", service.Name)
 		}

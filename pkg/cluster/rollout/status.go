@@ -67,7 +67,7 @@ func (s State) Status(name string) Status {
 		}
 		status.Members = append(status.Members, m)
 	}
-	idle := s.idleService(r.Goal())
+	idle := s.idleService(name, r.Goal())
 	status.Problem = cmp.Or(status.problem(), idle)
 	_, selected := status.Count()
 	selectorMatches := slices.ContainsFunc(s.Nodes, func(n Node) bool { return r.Goal().Selector.Matches(n.Labels) })

@@ -87,3 +87,26 @@ func (p Plan) Wrote(between ...Revision) bool {
 		return ran&p.Goal.outgrowing(p.Stable, old) != 0 || p.outgrownBetween(old, between)
 	})
 }
+
+// HasGoneBack reports whether the services that may have written to new places run the stable revision again, because
+// their own turns have failed. The revert on a node that guards its data keeps each such place that has any.
+func (p Plan) HasGoneBack(between ...Revision) bool {
+	var outgrowing, reverted project.Set
+	for _, old := range p.Stable.Services {
+		heirs := p.Goal.outgrowing(p.Stable, old)
+		isElsewhere := heirs != 0 && !p.Goal.has(old.Name) || heirs&p.moved != 0 // under another name, or on another node
+		if isElsewhere || p.outgrownBetween(old, between) {
+			return false
+		}
+		outgrowing |= heirs
+	}
+	for _, n := range p.Nodes {
+		failed := p.Goal.in(n.Failed) & outgrowing
+		stillHas := (p.Goal.in(n.Held) | p.Goal.in(n.Trying)) & outgrowing
+		if stillHas != 0 || failed != 0 && !n.Guards {
+			return false
+		}
+		reverted |= failed
+	}
+	return reverted != 0
+}
