@@ -17,6 +17,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/corebox-os/corebox/pkg/application/internal/data"
+	"github.com/corebox-os/corebox/pkg/application/internal/observe"
 	"github.com/corebox-os/corebox/pkg/application/internal/reader"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
@@ -39,6 +40,7 @@ func Command(docker command.Cli) *cobra.Command {
 	add("boot", cobra.NoArgs, func(ctx context.Context, _ []string) error { return node.boot(ctx) })
 	add("foresee", cobra.NoArgs, func(ctx context.Context, _ []string) error { return foresee(ctx, node) })
 	add(project.OneOffVerb, cobra.NoArgs, func(ctx context.Context, _ []string) error { return createOneOff(ctx, node) })
+	add(project.RestartVerb, cobra.NoArgs, func(ctx context.Context, _ []string) error { return restart(ctx, node) })
 	add(project.InventoryVerb, cobra.NoArgs, node.takeInventory)
 	add("start", cobra.ExactArgs(2), func(ctx context.Context, args []string) error { return node.startStandby(ctx, args[0], args[1]) })
 	for _, verb := range []project.Verb{project.Try, project.Restore, project.Check, project.Recreate, project.Repair} {
@@ -78,6 +80,19 @@ func createOneOff(ctx context.Context, node node) error {
 		return err
 	}
 	return json.NewEncoder(os.Stdout).Encode(node.oneOff(ctx, o))
+}
+
+// restart decodes the request of project.Restart.Run, and encodes its result.
+func restart(ctx context.Context, node node) error {
+	var r project.Restart
+	if err := json.NewDecoder(os.Stdin).Decode(&r); err != nil {
+		return err
+	}
+	var v project.Verdict
+	if err := node.restart(ctx, r); err != nil {
+		v.Problem = observe.Redact(project.Local{Root: node.root, Group: r.Group}, err.Error())
+	}
+	return json.NewEncoder(os.Stdout).Encode(v)
 }
 
 // foresee is the other side of project.Foresee.

@@ -42,9 +42,9 @@ func (n node) createOneOff(ctx context.Context, o project.OneOff) error {
 		isSingle := len(s.Data) > 0 || s.Lock != nil
 		switch runsItself := len(o.Command) == 0 && o.Entrypoint == nil; {
 		case runsItself && s.HasSchedule:
-			return fmt.Errorf("%s has a schedule, and must not run beside one of its runs; start one with 'nodectl group run-job', or name a command", o.Service)
+			return fmt.Errorf("%s has a schedule, and must not run beside one of its runs; start one with 'appctl run-job -p %s %[1]s', or name a command", o.Service, o.Group)
 		case runsItself && isSingle:
-			return fmt.Errorf("%s has data or standbys, and must not run twice; name a command, or use 'nodectl exec'", o.Service)
+			return fmt.Errorf("%s has data or standbys, and must not run twice; name a command, or use 'appctl exec'", o.Service)
 		}
 		detachFromService(config)
 		return nil

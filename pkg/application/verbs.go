@@ -140,7 +140,7 @@ func takeTurn(ctx context.Context, e *engine.Engine, a project.Assignment, purpo
 		return held < 0
 	})
 	if held >= 0 && errors.Is(err, context.DeadlineExceeded) {
-		return nil, fmt.Errorf("service %s %w", a.Services[held].Name, plan.ErrHeld)
+		return nil, e.Local.Hold().Explain(e.Local.Group, a.Services[held].Name)
 	}
 	return unlock, err
 }
@@ -150,6 +150,11 @@ func carryOut(ctx context.Context, e *engine.Engine, a project.Assignment, purpo
 	if err != nil {
 		return nil, err
 	}
+	unlock, err := e.LockSteps(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer unlock()
 	if purpose == spec.Revert {
 		return e.Executor(ctx).Revert(ctx, request)
 	}
@@ -163,6 +168,11 @@ func check(ctx context.Context, e *engine.Engine) (v project.Verdict, err error)
 		return v, err
 	}
 	defer unlock()
+	unlockSteps, err := e.LockSteps(ctx) // or a restart would look like an exit
+	if err != nil {
+		return v, err
+	}
+	defer unlockSteps()
 	request, err := observe.Assigned(e.Local, spec.Trial)
 	if err != nil || len(request.Services) == 0 {
 		return v, err
@@ -214,6 +224,7 @@ func repair(ctx context.Context, e *engine.Engine) (v project.Verdict, err error
 		judged = status
 		return judge.Repaired(status, request, began)
 	})
+	v.Notes = append(v.Notes, reportCrashes(ctx, e, request)...)
 	if err != nil {
 		return v, err
 	}
@@ -224,6 +235,44 @@ func repair(ctx context.Context, e *engine.Engine) (v project.Verdict, err error
 		}
 	}
 	return v, nil
+}
+
+// reportCrashes returns notes on the crashes during the last trial. It has time of its own, because the repair may have used up all.
+func reportCrashes(ctx context.Context, e *engine.Engine, request spec.Request) (notes []string) {
+	if len(request.Services) == 0 || e.IsOnTrial() {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 20*time.Second)
+	defer cancel()
+	unlock, err := e.Lock(ctx, project.TurnLock)
+	if err == nil {
+		defer unlock()
+		notes, err = e.Executor(ctx).ReportCrashes(ctx, request)
+	}
+	if err != nil {
+		return append(notes, "cannot tell whether a service has crashed during the deploy: "+err.Error())
+	}
+	return notes
+}
+
+// restart is the other side of project.Restart.Run.
+func (n node) restart(ctx context.Context, r project.Restart) error {
+	e := n.engine(r.Group)
+	patient, cancel := context.WithTimeout(ctx, r.Patience)
+	defer cancel()
+	unlock, err := e.LockSteps(patient)
+	if errors.Is(err, context.DeadlineExceeded) {
+		return errors.New("another command is still stopping a service, or running its hooks; try again when that has ended")
+	}
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	request, err := observe.Assigned(e.Local, spec.Repair)
+	if err != nil { // the containers say enough
+		request = spec.Request{Purpose: spec.Repair}
+	}
+	return e.Executor(patient).Restart(ctx, request, r)
 }
 
 // preview returns the plan of the turn that an outline would lead to. It changes nothing.

@@ -101,6 +101,7 @@ func (d *daemon) loadJob(f dirwatch.File) (job templater.Job, err error) {
 		return job, err
 	}
 	job.Source, job.Destination = d.Root.Path(job.Source), d.Root.Path(job.Destination)
+	job.Root = string(d.Root)
 	job.Pending = filepath.Join(d.Root.Path(pendingDir), f.ID)
 	job.Text, err = dirwatch.Read(job.Source, render.MaxSource)
 	if err != nil {

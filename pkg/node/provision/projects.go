@@ -98,7 +98,7 @@ func (n *Node) withLeft(failure error, id string) error {
 	if state.ID != id || state.Left == "" {
 		return failure
 	}
-	return fmt.Errorf("%w; %s: %s", failure, project.PartlyReverted, state.Left)
+	return fmt.Errorf("%w; not everything was reverted: %s", failure, state.Left)
 }
 
 // noteUnusedPorts keeps the new ports that a trial accepts without a listener from being problems of the node. A port

@@ -196,6 +196,12 @@ func (o *operation) observe(ctx context.Context, parts ...project.Service) (*sta
 
 // carryOut observes, plans and executes. The caller has project.TurnLock.
 func (o *operation) carryOut(ctx context.Context, parts []project.Service, makePlan func(*state.Facts) (plan.Plan, error)) error {
+	host := o.host(o.local)
+	unlock, err := host.LockSteps(ctx)
+	if err != nil {
+		return err
+	}
+	defer unlock()
 	facts, err := o.look(ctx, parts...)
 	if err != nil {
 		return err
@@ -204,7 +210,7 @@ func (o *operation) carryOut(ctx context.Context, parts []project.Service, makeP
 	if err != nil {
 		return err
 	}
-	return o.host(o.local).Executor(ctx).Run(ctx, facts, p)
+	return host.Executor(ctx).Run(ctx, facts, p)
 }
 
 // errOnTrial makes inTurn wait for the end of the group's trial, which is bounded.

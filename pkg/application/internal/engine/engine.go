@@ -5,6 +5,7 @@ package engine
 import (
 	"context"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -27,6 +28,7 @@ type Engine struct {
 	project *types.Project // the node's compose.yaml, once it was read
 	// preStart has an entry for each service that this process has created. It says whether the hooks are still to run.
 	preStart map[string]bool
+	steps    *os.File // locked between LockSteps and its unlock, except during Sleep
 }
 
 // New does not yet connect to the engine.
@@ -49,13 +51,6 @@ func (e *Engine) Executor(ctx context.Context) execute.Executor {
 // Now implements execute.Host, as do the other methods without a comment.
 func (*Engine) Now() time.Time { return time.Now() }
 
-func (*Engine) Sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
-}
-
 func (e *Engine) Warnf(format string, args ...any) {
 	text := observe.Redact(e.Local, fmt.Sprintf(format, args...))
 	_, _ = fmt.Fprintf(e.docker.Err(), "group %s: %s\n", e.Local.Group, strings.TrimSpace(text)) // a lost log must not stop a service
@@ -71,6 +66,11 @@ func unlessGone(err error) error {
 func (e *Engine) Stop(ctx context.Context, c *state.Container) error {
 	_, err := e.Engine.ContainerStop(ctx, c.ID, client.ContainerStopOptions{})
 	return unlessGone(err)
+}
+
+func (e *Engine) Restart(ctx context.Context, c *state.Container) error {
+	_, err := e.Engine.ContainerRestart(ctx, c.ID, client.ContainerRestartOptions{})
+	return err
 }
 
 func (e *Engine) Remove(ctx context.Context, c *state.Container) error {

@@ -92,6 +92,7 @@ func (o *operator) editOne(r *revision) (isHarmless bool) {
 
 // try is a node's trial, without a settle time.
 func (o *operator) try(ctx context.Context, r spec.Request) error {
+	o.pass(time.Millisecond) // so that no start is as old as the trial
 	e := o.executor()
 	o.mayMigrate = true
 	_, err := e.Converge(ctx, r)
@@ -105,7 +106,7 @@ func (o *operator) try(ctx context.Context, r spec.Request) error {
 		case v.Final, o.now.After(e.Deadline):
 			return errors.New(v.Problem)
 		}
-		o.pass(conversion / 2)
+		o.idle(conversion / 2)
 	}
 	return err
 }

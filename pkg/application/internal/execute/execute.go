@@ -1,5 +1,5 @@
 // Package execute carries out the plans of package plan on a Host, and has package judge look at the result. It
-// decides nothing. The caller holds project.TurnLock.
+// decides nothing. The caller holds project.TurnLock, except for a restart.
 //
 // It may crash between any two calls of its host. So it stores the record BEFORE it removes a container, which knows
 // where its data is, and BEFORE it starts one, which may then write. Only waits end with the context: a change to a
@@ -128,6 +128,8 @@ func (r *run) do(waits context.Context, op plan.Operation) error {
 		return r.remove(ctx, op.Containers...)
 	case plan.Resume:
 		return r.resume(ctx, op.Containers)
+	case plan.Cycle:
+		return about(op.Container.Service, cannotStart(r.Host.Restart(ctx, op.Container)))
 	case plan.Reinstate:
 		return r.reinstate(ctx, op.Donor)
 	case plan.Promote:

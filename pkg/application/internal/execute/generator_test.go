@@ -45,7 +45,7 @@ func TestAnyHistoryOfANode(t *testing.T) {
 				}
 			}
 			t.Log(counts)
-			for _, outcome := range []string{"deployed", "refused", "reverted", "partly reverted", "resumed", "superseded", "crash", "backup", "arrival", "move", "restored", "undone", "failed restore"} {
+			for _, outcome := range []string{"deployed", "refused", "reverted", "partly reverted", "resumed", "superseded", "crash", "backup", "arrival", "move", "restored", "undone", "failed restore", "restarted", "refused restart"} {
 				require.True(t, counts[outcome] > 0 || testing.Short(), "no step was of the kind %q", outcome)
 			}
 		})
@@ -126,6 +126,8 @@ func (o *operator) step() {
 		for range pick(o, 1, 2, 4) {
 			o.restore(role)
 		}
+	case n < 50:
+		o.restart(pick(o, 0, time.Minute))
 	case n < 62:
 		o.note("clients")
 		o.pass(time.Minute)
@@ -186,9 +188,20 @@ func (o *operator) disturbed(calls int, run func(context.Context)) (hasCrashed b
 		}
 		return nil
 	}
+	if o.oneIn(2) {
+		o.meanwhile = func() {
+			if o.oneIn(3) {
+				o.meanwhile, o.isDisturbed = nil, true
+				o.restart(0)
+			}
+		}
+	}
 	run(ctx)
 	hasCrashed = o.hasCrashed
-	o.countdown, o.hasCrashed = 0, false
+	o.countdown, o.hasCrashed, o.meanwhile = 0, false, nil
+	if hasCrashed && o.oneIn(3) {
+		o.restart(0)
+	}
 	if hasCrashed && o.oneIn(2) { // the containers go on without it
 		o.serveClients()
 		o.accident()
@@ -216,7 +229,7 @@ func (o *operator) converge(ctx context.Context, purpose spec.Purpose) error {
 
 // checkRuns is for the end of a command that nothing has disturbed. Only a migration may keep it from succeeding.
 func (o *operator) checkRuns(what string, err error) {
-	if o.isMigrating() || err != nil && strings.Contains(err.Error(), "is still migrating") {
+	if o.isMigrating() || errors.As(err, new(plan.BusyError)) {
 		return
 	}
 	o.pass(conversion)
@@ -288,6 +301,9 @@ func (o *operator) transfer() {
 	o.check(err == nil || o.isDisturbed || o.isMigrating(), "the %s has failed: %v", kind, err)
 	if err == nil && kind != "arrival" {
 		err := o.converge(context.Background(), pick(o, spec.Repair, spec.Boot)) // a second command, during the copy
+		if o.oneIn(2) {
+			o.restart(0)
+		}
 		isAtRest := !slices.ContainsFunc(o.of(d.name), (*box).runs)
 		o.check(err == nil && (isAtRest || o.isDisturbed), "the data is not at rest: %v", err)
 	}

@@ -94,7 +94,7 @@ func (u update) keepsServing(ctx context.Context, c *state.Container, before []s
 			since, started = status.Now, now.StartedAt
 		}
 		if status.Now.Sub(since) < judge.Steady && (now.Restarts > 0 || !judge.HasPassed(now)) {
-			f.Problem = "has not kept running"
+			f.Problem, f.IsAwaited = "has not kept running", true
 		}
 		return f
 	}
@@ -103,7 +103,7 @@ func (u update) keepsServing(ctx context.Context, c *state.Container, before []s
 func (u update) listens(ctx context.Context, c *state.Container, before []state.Listener) condition.Finding {
 	now, err := u.Host.Ports(ctx, c)
 	if err != nil {
-		return condition.Finding{Problem: unchecked, Detail: ": " + err.Error()}
+		return unchecked(err)
 	}
 	if f := judge.ServesRoutes(now, u.Service.Routes()); f.Problem != "" {
 		return f

@@ -35,6 +35,8 @@ type Observer interface {
 	Probe(ctx context.Context, c *state.Container) (passes bool, err error)
 	// Output returns a container's last lines, redacted, or "" if they cannot be had.
 	Output(ctx context.Context, c *state.Container) string
+	// LastExit returns the exit code and the output of a container's last exit, as far as they can be had.
+	LastExit(ctx context.Context, c *state.Container) state.Crash
 }
 
 // A Runtime changes containers, networks and images. To stop or remove what is gone is no error.
@@ -48,6 +50,8 @@ type Runtime interface {
 	Start(ctx context.Context, c *state.Container) error
 	// Stop is the ONE way in which it stops: drained, and with its signal and its grace period.
 	Stop(ctx context.Context, c *state.Container) error
+	// Restart stops a container as Stop does, and starts it again even if the caller crashes.
+	Restart(ctx context.Context, c *state.Container) error
 	Remove(ctx context.Context, c *state.Container) error
 	Rename(ctx context.Context, c *state.Container, name string) error
 	// Reinstate creates a donor's container unless it exists, and starts it if it ran.

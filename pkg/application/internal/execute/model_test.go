@@ -37,6 +37,8 @@ type box struct {
 	hasPassed bool      // its health check
 	workEnds  time.Time // of a migration or a conversion
 	deadline  time.Time // of the command that has started it
+	start     int       // the value of node.starts at its last one
+	refused   directory // the data that it could not read
 	unsaved   int       // acknowledged records that it saves when it exits
 }
 
@@ -47,6 +49,7 @@ type node struct {
 	oracle
 	now    time.Time
 	serial int
+	starts int                   // of all containers
 	schema int                   // the latest version of web that has started
 	boxes  []*box                // newest first
 	disk   map[string]*directory // by location
@@ -63,6 +66,7 @@ type node struct {
 	countdown    int // calls until the interruption
 	interruption func() error
 	hasCrashed   bool
+	meanwhile    func() // is what somebody else does while a command sleeps, or nil
 }
 
 // call is each point at which the executor can be interrupted.
@@ -125,7 +129,15 @@ func (b *box) location() string {
 func (n *node) Now() time.Time { return n.now }
 
 // Sleep oversleeps, as on a very slow node, so that a timeout takes few rounds.
-func (n *node) Sleep(_ context.Context, d time.Duration) { n.pass(min(100*d, 10*time.Second)) }
+func (n *node) Sleep(_ context.Context, d time.Duration) { n.idle(min(100*d, 10*time.Second)) }
+
+// idle is the time in which a command holds up no restart.
+func (n *node) idle(d time.Duration) {
+	if n.meanwhile != nil {
+		n.meanwhile()
+	}
+	n.pass(d)
+}
 
 func (*node) Warnf(string, ...any) {}
 
@@ -141,7 +153,7 @@ func (n *node) Status(_ context.Context, r spec.Request) (state.Status, error) {
 		c, now := b.Container, &container.State{Status: b.status, ExitCode: b.exitCode, Error: b.failure, Health: n.health(b)}
 		c.Condition, c.Health, c.IsActive, c.IsListening = condition.Of(now), now.Health, b.runs(), true
 		status.Containers = append(status.Containers, &c)
-		status.Engine.Containers = append(status.Engine.Containers, container.InspectResponse{ID: c.ID, Name: c.Name, State: now, Config: b.config})
+		status.Engine.Containers = append(status.Engine.Containers, container.InspectResponse{ID: c.ID, Name: c.Name, State: now, Config: b.config, HostConfig: &container.HostConfig{}})
 	}
 	return status, nil
 }
@@ -261,6 +273,19 @@ func (n *node) Stop(_ context.Context, c *state.Container) error {
 		n.checkStop(b)
 		n.exit(b, 143)
 	})
+}
+
+func (n *node) Restart(ctx context.Context, c *state.Container) error {
+	n.check(!n.hold.Has(c.Service), "%s is restarted while its data is copied", c.Name)
+	if b := n.find(c.ID); b.writes() && b.refused == *n.disk[b.location()] { // it was asked to start on just this data
+		defer func(asked [roles]int) { n.asked = asked }(n.asked)
+		n.asked[b.role] = b.format()
+	}
+	return cmp.Or(n.Stop(ctx, c), n.Start(ctx, c))
+}
+
+func (*node) LastExit(context.Context, *state.Container) state.Crash {
+	return state.Crash{ExitCode: "3", Output: "no such role\n"}
 }
 
 func (n *node) Remove(_ context.Context, c *state.Container) error {

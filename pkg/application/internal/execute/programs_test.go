@@ -40,6 +40,7 @@ const (
 	crashes           // after it has converted its data
 	sick              // it never passes its health check
 	incompatible      // web works, but not for proxy
+	stumbles          // it crashes in its first run, and then skips the rest of its import or conversion
 )
 
 // A definition is a service in the operator's file. Without a name, the file does not have it.
@@ -49,6 +50,7 @@ type definition struct {
 	source                           string // of its one mount
 	order                            spec.Order
 	duration                         time.Duration // of a migration
+	imports                          time.Duration // on empty data
 	flaw                             flaw
 	needs                            string
 }
@@ -106,19 +108,27 @@ func (n *node) start(b *box) error {
 		return errors.New(b.failure)
 	}
 	n.checkStart(b)
-	b.status, b.HasStarted, b.hasPassed = container.StateRunning, true, false
+	n.starts++
+	b.status, b.HasStarted, b.hasPassed, b.start, b.Restarts = container.StateRunning, true, false, n.starts, 0
 	b.StartedAt, b.workEnds, b.deadline = n.now, n.now.Add(b.duration), n.deadline
 	if b.role == web && b.format() > max(n.schema, 1) {
 		n.schema, b.workEnds = b.format(), n.now.Add(conversion)
 	}
 	switch d := n.disk[b.location()]; {
+	case b.imports > 0 && d.format == 0:
+		b.workEnds = n.now.Add(b.imports)
+		n.write(b, 0)
 	case !b.writes(), d.format == 0, d.format == b.format():
 	case !canRead(b.format(), d):
+		b.refused = *d
 		n.exit(b, 1)
 	default:
 		n.noteIrreversible(b)
 		b.workEnds = n.now.Add(conversion)
 		n.write(b, 0)
+	}
+	if b.flaw == stumbles {
+		b.Restarts, b.workEnds = 1, n.now
 	}
 	if b.flaw == crashes && b.role != migrate {
 		n.exit(b, 1)

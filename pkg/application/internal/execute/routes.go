@@ -58,7 +58,7 @@ func (u update) speaksHTTP(ctx context.Context, c *state.Container) condition.Fi
 		result, err := u.Host.Protocol(context.WithoutCancel(ctx), c, route) // the deadline must not hide the cause
 		switch {
 		case err != nil:
-			return condition.Finding{Problem: unchecked, Detail: ": " + err.Error()}
+			return unchecked(err)
 		case result.IsWrong():
 			return judge.WrongProtocol(result, route)
 		case result == httpprobe.Plausible:

@@ -21,6 +21,9 @@ const (
 	bootPatience = 5 * time.Minute
 )
 
+// firstStartPatience is how long even a trial or a revert waits for a first start on empty data, which mostly takes seconds.
+const firstStartPatience = time.Minute
+
 // An update is a plan.Update that is under way. Its errors complete the sentence "service NAME ...".
 type update struct {
 	*run
@@ -233,8 +236,14 @@ func (u update) noteStart(ctx context.Context, containers state.Containers) erro
 	}
 	last.Part, last.Fingerprint, last.ConfigHash = s.Part, u.Fingerprint, containers[0].ConfigHash
 	last.IsMigration, last.MigratesUntil, last.DependsOn = s.Once, time.Time{}, nil
-	if u.Migrates {
+	if u.Prepares != "" {
+		last.Preparation = state.Preparation{Kind: u.Prepares, Began: u.Host.Now()}
+	}
+	if u.Migrates || u.Prepares != "" {
 		last.MigratesUntil = u.Deadline
+		if soon := u.Host.Now().Add(firstStartPatience); !u.Migrates && soon.Before(u.Deadline) {
+			last.MigratesUntil = soon
+		}
 		for _, d := range s.Dependencies {
 			last.DependsOn = append(last.DependsOn, d.Name)
 		}

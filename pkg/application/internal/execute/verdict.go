@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/application/internal/judge"
@@ -36,6 +35,7 @@ func (e Executor) Check(ctx context.Context, request spec.Request) (v project.Ve
 	if err != nil {
 		return v, err
 	}
+	r.noteCrashes(ctx, status)
 	bystanders := judge.Bystanders(status, request, record.Trial)
 	f := judge.Changed(status, request, record.Trial)
 	if f.Problem == "" {
@@ -73,7 +73,9 @@ func (r *run) judgeRest(ctx context.Context, status state.Status, bystanders []s
 	for _, c := range judge.Stale(status, r.plan.Request, r.record.Trial, bystanders) {
 		passes, err := r.Host.Probe(ctx, c)
 		if err != nil {
-			return condition.Finding{Want: status.Wants[c.Service], Problem: unchecked, Detail: ": " + err.Error()}
+			f := unchecked(err)
+			f.Want = status.Wants[c.Service]
+			return f
 		}
 		if !passes {
 			failing = append(failing, c.Service)
@@ -118,7 +120,7 @@ func (r *run) failure(ctx context.Context, service string, last condition.Findin
 	if r.isTrial() && (last.Final || isLate) {
 		r.keepOutput(ctx, service)
 	}
-	if isLate && strings.HasPrefix(last.Problem, "has not ") {
+	if isLate && last.IsAwaited {
 		last.Problem += " in time"
 	}
 	return errors.New(last.Problem + last.Detail)

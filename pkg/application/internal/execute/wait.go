@@ -19,8 +19,14 @@ const (
 	maxInterval = 250 * time.Millisecond
 )
 
-// unchecked is the Problem of a check that has itself failed.
-const unchecked = "could not be checked"
+// unchecked is the finding of a check that has itself failed. The cause may be nil.
+func unchecked(cause error) condition.Finding {
+	f := condition.Finding{Problem: "could not be checked", IsUnknown: true}
+	if cause != nil {
+		f.Detail = ": " + cause.Error()
+	}
+	return f
+}
 
 // A waiter lets time pass. It returns false when there is none left, or the plan has ended.
 type waiter func() bool
@@ -63,10 +69,13 @@ func (r *run) until(end time.Time, wait waiter) waiter {
 // await returns the zero value once a goal is reached, and otherwise the last finding. A check that has itself
 // failed, as one does that the deadline cuts, does not replace what an earlier one has found.
 func (r *run) await(ctx context.Context, wait waiter, goal func(state.Status) condition.Finding) condition.Finding {
-	last := condition.Finding{Problem: unchecked}
+	last := unchecked(nil)
 	for {
 		if status, err := r.look(ctx); err == nil { // otherwise boxd may be restarting
-			if f := goal(status); f.Problem != unchecked || last.Problem == unchecked {
+			if r.isTrial() {
+				r.noteCrashes(ctx, status)
+			}
+			if f := goal(status); !f.IsUnknown || last.IsUnknown {
 				last = f
 			}
 		}

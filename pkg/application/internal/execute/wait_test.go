@@ -1,6 +1,7 @@
 package execute
 
 import (
+	"io"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -10,7 +11,7 @@ import (
 )
 
 func TestACheckThatIsCutKeepsTheCause(t *testing.T) {
-	cause, cut := condition.Finding{Problem: "has not opened its port 80"}, condition.Finding{Problem: unchecked, Detail: ": closed"}
+	cause, cut := condition.Finding{Problem: "has not opened its port 80"}, unchecked(io.ErrClosedPipe)
 	await := func(findings ...condition.Finding) condition.Finding {
 		next := func() bool {
 			findings = findings[1:]

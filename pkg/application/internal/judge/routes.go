@@ -15,8 +15,9 @@ func ServesRoutes(ports []state.Listener, routes []project.Route) condition.Find
 	for _, l := range ports {
 		if !l.Accepts && slices.ContainsFunc(routes, func(r project.Route) bool { return r.Port == l.Port }) {
 			return condition.Finding{
-				Problem: fmt.Sprint("has not opened its port ", l.Port),
-				Detail:  "; x-corebox.https has to name a port on which the container listens, and not only at 127.0.0.1",
+				Problem:   fmt.Sprint("has not opened its port ", l.Port),
+				Detail:    "; x-corebox.https has to name a port on which the container listens, and not only at 127.0.0.1",
+				IsAwaited: true,
 			}
 		}
 	}

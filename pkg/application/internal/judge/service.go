@@ -93,7 +93,7 @@ func completed(status state.Status, w condition.Want) condition.Finding {
 		switch now := condition.Of(c.State); {
 		case !w.Owns(c):
 		case now.Runs():
-			return condition.Finding{Want: w, Problem: "has not completed"}
+			return condition.Finding{Want: w, Problem: "has not completed", IsAwaited: true}
 		case now == condition.Exited && c.State.ExitCode != 0 && !c.State.OOMKilled:
 			return condition.Finding{Want: w, Problem: fmt.Sprintf("has failed (exit code %d)", c.State.ExitCode), Final: true}
 		}
@@ -142,7 +142,7 @@ func Listens(before, now []state.Listener, exposed []string) condition.Finding {
 			return old.Accepts && (old.Port == l.Port || l.Published != "" && old.Published == l.Published)
 		})
 		if didAccept && !l.Accepts {
-			return condition.Finding{Problem: fmt.Sprint("has not opened its port ", l.Port)}
+			return condition.Finding{Problem: fmt.Sprint("has not opened its port ", l.Port), IsAwaited: true}
 		}
 	}
 	return condition.Finding{}

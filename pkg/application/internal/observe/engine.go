@@ -143,6 +143,14 @@ func (v observation) findOthers(ctx context.Context) error {
 		}
 	}
 	v.Donor.Note(donors)
+	for i, c := range v.Containers {
+		isPrepared := func(other *state.Container) bool {
+			return other.Image.Is(c.Image) && v.Record.Runs[other.Service].Preparation.Kind != ""
+		}
+		if c.Condition.Runs() && slices.ContainsFunc(v.Containers, isPrepared) {
+			c.Listeners = listeners(v.Engine.Containers[i])
+		}
+	}
 	for _, s := range v.Services {
 		for _, h := range v.Containers.Handovers(s) {
 			found := v.Engine.Containers[slices.Index(v.Containers, h.New)]

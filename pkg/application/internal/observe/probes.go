@@ -117,11 +117,34 @@ func (o Observer) Probe(ctx context.Context, c *state.Container) (passes bool, e
 
 // Output returns the last lines of a container, redacted, or "".
 func (o Observer) Output(ctx context.Context, c *state.Container) string {
+	return o.output(ctx, c, client.ContainerLogsOptions{Tail: "20"})
+}
+
+// LastExit asks the engine's recent events, because a container forgets its exit code when it is restarted.
+func (o Observer) LastExit(ctx context.Context, c *state.Container) (crash state.Crash) {
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	until := time.Now().Format(time.RFC3339Nano)
+	filters := client.Filters{}.Add("container", c.ID).Add("event", "die")
+	past := o.Engine.Events(ctx, client.EventsListOptions{Since: "1", Until: until, Filters: filters})
+	for {
+		select {
+		case event := <-past.Messages:
+			crash.ExitCode, until = event.Actor.Attributes["exitCode"], time.Unix(0, event.TimeNano).Format(time.RFC3339Nano)
+		case <-past.Err: // which is also the end of the list
+			crash.Output = o.output(ctx, c, client.ContainerLogsOptions{Tail: "200", Until: until}) // the tail includes the next run
+			return crash
+		}
+	}
+}
+
+func (o Observer) output(ctx context.Context, c *state.Container, options client.ContainerLogsOptions) string {
+	options.ShowStdout, options.ShowStderr = true, true
 	found, err := o.Engine.ContainerInspect(ctx, c.ID, client.ContainerInspectOptions{})
 	if err != nil {
 		return ""
 	}
-	stream, err := o.Engine.ContainerLogs(ctx, c.ID, client.ContainerLogsOptions{ShowStdout: true, ShowStderr: true, Tail: "20"})
+	stream, err := o.Engine.ContainerLogs(ctx, c.ID, options)
 	if err != nil {
 		return ""
 	}

@@ -28,7 +28,11 @@ func (p *planner) markIrreversible(u *Update) {
 			converted = place.String()
 		}
 	}
-	if !p.changes(s) || u.Step.Action == project.Keep {
+	if !p.changes(s) {
+		return
+	}
+	p.planFirstStart(u)
+	if u.Step.Action == project.Keep {
 		return
 	}
 	if u.ChangesWriter {
@@ -41,15 +45,17 @@ func (p *planner) markIrreversible(u *Update) {
 		if s.HasPreStart() {
 			u.Trace += " or its pre_start hook"
 		}
-		u.Trace += " has started, and what it did stays; set a corrected revision, or restore a backup"
+		u.Trace += " has started, and what it did stays; deploy a corrected revision, or restore a backup"
 	case converted != "":
 		u.Step.Irreversible = "another image starts on " + converted + ", and may convert it"
+		u.Prepares = state.Converting
 	}
 	// A service without data of its own may migrate that of a database.
 	hasNewImage := !slices.ContainsFunc(p.containers.Of(s.Name), func(c *state.Container) bool { return c.Image.Is(s.Image) })
 	mayUseData := len(s.Dependencies) > 0 || slices.ContainsFunc(p.Services, func(other spec.Service) bool { return len(other.Data) > 0 })
 	isUpgraded := len(ran) > 0 && !ran[len(ran)-1].Is(s.Image)
-	isResumed := p.facts.Now.Before(p.Record.Runs[s.Name].MigratesUntil) // a crash may have come between the record and the start
+	last := p.Record.Runs[s.Name]
+	isResumed := p.facts.Now.Before(last.MigratesUntil) && last.Preparation.Kind != state.Initialising // a crash may have come between the record and the start
 	u.Migrates = u.Step.Irreversible != "" || isResumed || isUpgraded && len(s.Dependencies) > 0
 	if len(s.Data) > 0 || u.ChangesWriter || hasNewImage && mayUseData {
 		p.Record.Trial.MayMigrate = append(p.Record.Trial.MayMigrate, s.Name)
@@ -126,28 +132,47 @@ func (p *planner) noteFailure(migration string) {
 	p.Record.Runs[migration] = run
 }
 
+// findMigrations finds the containers that must not be stopped, which includes those in a first import.
 func (p *planner) findMigrations() {
-	for _, c := range p.containers {
-		if !judge.IsMigrating(c, p.Record.Runs[c.Service], p.facts.Now) {
-			continue
-		}
-		if p.Preview {
-			p.warnf(c.Service, "is still migrating, and the change waits for that")
-			continue
-		}
-		p.migrating = append(p.migrating, c)
+	p.migrating = p.containers.Where(func(c *state.Container) bool { return p.isMigrating(c) || p.isInitialising(c) })
+}
+
+func (p *planner) isMigrating(c *state.Container) bool {
+	return judge.IsMigrating(c, p.Record.Runs[c.Service], p.facts.Now)
+}
+
+// overruleMigrations lets an operator's change or removal go on beside a long first start. A preview waits for nothing.
+func (p *planner) overruleMigrations() {
+	isRemoval := p.Purpose == spec.Repair && p.Document == ""
+	if p.Purpose == spec.Trial || isRemoval {
+		p.migrating = p.migrating.Where(p.isMigrating)
 	}
+	if !p.Preview {
+		return
+	}
+	for _, c := range p.migrating {
+		p.warnf(c.Service, stillMigrating+", and the change waits for that")
+	}
+	p.migrating = nil
 }
 
 // isProtected reports whether a service migrates, or runs with data that a migration may be working on.
-func (p *planner) isProtected(service string) bool {
-	if len(p.migrating) == 0 || len(p.containers.Of(service).Active()) == 0 {
-		return false
+func (p *planner) isProtected(service string) bool { return p.protector(service) != nil }
+
+// protector returns the migrating container for whose sake a service must keep running, or nil.
+func (p *planner) protector(service string) *state.Container {
+	if len(p.containers.Of(service).Active()) == 0 {
+		return nil
 	}
 	hasData := len(p.facts.Record.Data[service].Places) > 0
-	return hasData || slices.ContainsFunc(p.migrating, func(c *state.Container) bool {
-		return c.Service == service || slices.Contains(p.Record.Runs[c.Service].DependsOn, service)
-	})
+	for _, c := range p.migrating {
+		run := p.Record.Runs[c.Service]
+		mayUseAnyData := run.Preparation.Kind != state.Initialising
+		if c.Service == service || slices.Contains(run.DependsOn, service) || hasData && mayUseAnyData {
+			return c
+		}
+	}
+	return nil
 }
 
 // succeedsProtected reports whether a service would write beside one that has to go, and cannot yet.
@@ -161,9 +186,11 @@ func (p *planner) succeedsProtected(s spec.Service) bool {
 	})
 }
 
-// StillMigrating is the reason why something has to wait for a container.
+const stillMigrating = "is still migrating or initialising its data"
+
+// StillMigrating is the reason why something has to wait for a container. It is a BusyError.
 func StillMigrating(c *state.Container) error {
-	return fmt.Errorf("service %s is still migrating; wait until it has ended, or cut it short with 'docker stop %s' on its node", c.Service, c.Name)
+	return BusyError{fmt.Errorf("service %s %s; wait until it has ended, or cut it short with 'docker stop %s' on its node", c.Service, stillMigrating, c.Name)}
 }
 
 func (p *planner) postpone() { p.Postponed = StillMigrating(p.migrating[0]) }

@@ -70,7 +70,9 @@ type Update struct {
 	// ChangesWriter says that another image starts on the service's data, which is stamped first.
 	ChangesWriter bool
 	// Migrates says that nothing may stop the service while it starts.
-	Migrates    bool
+	Migrates bool
+	// Prepares is what the service may do to its data as it starts.
+	Prepares    state.PreparationKind
 	Fingerprint string // for state.Run
 }
 
@@ -95,6 +97,8 @@ type (
 	Remove struct{ Containers state.Containers }
 	// Resume starts containers as they are.
 	Resume struct{ Containers state.Containers }
+	// Cycle stops a container and starts it again, without its hooks for a start.
+	Cycle struct{ Container *state.Container }
 	// Reinstate creates a donor's container again, and forgets it.
 	Reinstate struct{ state.Donor }
 	// Promote ends a handover in favour of the new container.
@@ -125,6 +129,7 @@ func (AwaitMigration) isOperation() {}
 func (Stop) isOperation()           {}
 func (Remove) isOperation()         {}
 func (Resume) isOperation()         {}
+func (Cycle) isOperation()          {}
 func (Reinstate) isOperation()      {}
 func (Promote) isOperation()        {}
 func (CreateNetwork) isOperation()  {}

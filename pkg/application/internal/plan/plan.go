@@ -8,6 +8,7 @@
 //   - No image starts unasked on data that a later one has written (upgrades.go).
 //   - Data gets no writer from another project, and a reader stays with its writer (sharing.go).
 //   - A migration is not cut short, and neither is what it works on (migrations.go).
+//   - A first start on empty data is not cut short unnoticed (preparations.go).
 //   - A held service does not start, and data is copied or replaced only at rest (transfers.go).
 //   - Restored data comes and goes with its revision (restores.go).
 //
@@ -58,7 +59,9 @@ func Make(f *state.Facts, isLast bool) (Plan, error) {
 	if p.Purpose != spec.Trial {
 		p.Record.NoteSettled(f.Request)
 	}
+	p.notePreparations()
 	p.findMigrations()
+	p.overruleMigrations()
 	if p.exchangesData() {
 		p.IsProvisional = true
 		return p.Plan, nil
@@ -155,6 +158,7 @@ func (p *planner) check() {
 		}
 		p.checkFiles(s)
 		p.checkTargets(s)
+		p.checkOutdatedVolumes(s)
 		p.checkWriters(s)
 		p.checkReplicas(s)
 		p.checkRequirements(s)
@@ -243,7 +247,7 @@ func (p *planner) spendConsents() {
 // noteTrial records what worked before a trial. That outlasts a crash, and the turns that lead to one document.
 func (p *planner) noteTrial() {
 	last := p.Record.Trial
-	next := state.Trial{Document: p.Document, Partial: p.Partial, Healthy: judge.Working(p.facts.Status)}
+	next := state.Trial{Document: p.Document, Partial: p.Partial, Began: p.facts.Now, Healthy: judge.Working(p.facts.Status)}
 	for _, s := range p.facts.Services {
 		next.Assignment += s.Part + " "
 	}
@@ -251,6 +255,7 @@ func (p *planner) noteTrial() {
 	p.undoesTrial = p.Purpose == spec.Revert && isAnother && !last.Reverted
 	if p.undoesTrial {
 		p.Notes, p.Worked = append(p.Notes, last.Traces...), last.Healthy
+		p.noteUnfinished()
 	}
 	if p.goesBack() {
 		p.forgetAdoptions()
@@ -262,6 +267,10 @@ func (p *planner) noteTrial() {
 	if last.Document == p.Document && !last.Reverted && isNextTurn {
 		next.Healthy, next.MayMigrate, next.Traces = last.Healthy, slices.Clip(last.MayMigrate), last.Traces
 		next.Donors, next.NewWriters = last.Donors, slices.Clip(last.NewWriters)
+		next.Crashes = last.Crashes
+		if !last.Began.IsZero() {
+			next.Began = last.Began
+		}
 	}
 	p.Record.Trial = next
 	p.Record.Outputs = state.Without(p.Record.Outputs, func(o project.Output) bool {

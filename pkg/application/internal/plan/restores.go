@@ -45,8 +45,7 @@ func Keep(f *state.Facts) (Plan, error) {
 	p := newPlanner(f)
 	for name, r := range p.Record.Restores {
 		if r.Phase == state.Installed {
-			r.Phase = state.Kept
-			p.Record.Restores[name] = r
+			p.Record.KeepRestore(name)
 		}
 	}
 	return p.Plan, nil
@@ -150,8 +149,7 @@ func (p *planner) advanceRestore(name string, journal *state.Journal) {
 		}
 		journal.Restores[name] = r
 	case r.Phase == state.Installed && p.Purpose == spec.Trial && p.Document != r.Document:
-		r.Phase = state.Kept
-		p.Record.Restores[name] = r
+		p.Record.KeepRestore(name)
 	case r.Phase == state.Cancelled && isItsTurn && p.Purpose == spec.Trial && len(r.Exchanges) > 0:
 		p.refusef(name, "was not restored, because the restore was interrupted; repeat it")
 	}

@@ -1,19 +1,87 @@
 package plan
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
 
+	"github.com/moby/moby/api/types/container"
+
 	"github.com/corebox-os/corebox/pkg/application/internal/spec"
 	"github.com/corebox-os/corebox/pkg/application/internal/state"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/condition"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
-// This file decides about the containers that somebody else starts.
+// This file decides about the starts that are no part of a revision: restarts, one-off containers and standbys.
 
 // ErrNotAssigned is about a service that the node no longer has.
 var ErrNotAssigned = errors.New("the service no longer belongs to this node")
+
+// Restart plans the restart of all of some containers, or of none. It also does so if the record cannot be read.
+func Restart(f *state.Facts, r project.Restart) (Plan, error) {
+	p := newPlanner(f)
+	p.findMigrations()
+	p.migrating = append(p.migrating, p.containers.Where(func(c *state.Container) bool { return p.isPreparing(c, state.Converting) })...)
+	if r.Standby != "" {
+		return p.Plan, p.checkRestart(r.Standby)
+	}
+	for _, name := range r.Containers {
+		at := slices.IndexFunc(p.containers, func(c *state.Container) bool { return c.Name == name })
+		if at < 0 && r.SkipsIdle {
+			continue
+		}
+		if at < 0 {
+			return Plan{}, fmt.Errorf("the container %s has just been replaced or removed; run the command again", name)
+		}
+		c := p.containers[at]
+		if p.isWaitingSuccessor(c) || r.SkipsIdle && p.isIdle(c) {
+			continue
+		}
+		if err := p.checkRestart(c.Service); err != nil {
+			return Plan{}, err
+		}
+		if c.Condition == condition.Created { // whoever has created it records the start first
+			return Plan{}, BusyError{fmt.Errorf("service %s has not been started yet; 'appctl start -p %s' starts it", c.Service, f.Local.Group)}
+		}
+		p.Prepare = append(p.Prepare, Cycle{c})
+	}
+	return p.Plan, nil
+}
+
+// checkRestart returns what is in the way of a service's restart.
+func (p *planner) checkRestart(service string) error {
+	if p.facts.Hold.Has(service) {
+		return BusyError{p.facts.Hold.Explain(p.facts.Local.Group, service)}
+	}
+	if c := p.protector(service); c != nil {
+		return StillMigrating(c)
+	}
+	if p.Record.Runs[service].IsMigration && len(p.migrating) > 0 { // two must not run at once
+		return StillMigrating(p.migrating[0])
+	}
+	return nil
+}
+
+// isWaitingSuccessor reports whether a container must not start before its predecessor has stopped.
+func (p *planner) isWaitingSuccessor(c *state.Container) bool {
+	s, isWanted := p.Find(c.Service)
+	if !isWanted {
+		s = spec.Service{Service: &project.Service{Name: c.Service}}
+	}
+	return !c.IsActive && slices.ContainsFunc(p.containers.Handovers(s), func(h state.Handover) bool { return h.New == c })
+}
+
+// isIdle reports whether a container has no use for a new secret. The old value may be why one has crashed or could not start.
+func (p *planner) isIdle(c *state.Container) bool {
+	if p.Record.Runs[c.Service].IsMigration { // it runs once for a revision
+		return true
+	}
+	hasCrashed := slices.ContainsFunc(p.facts.Engine.Containers, func(found container.InspectResponse) bool {
+		return found.ID == c.ID && condition.Crashed(found)
+	})
+	return !c.IsActive && c.Condition != condition.CannotStart && !hasCrashed
+}
 
 // OneOff returns a service if it may get a one-off container now.
 func OneOff(f *state.Facts, name string) (spec.Service, error) {
@@ -22,7 +90,7 @@ func OneOff(f *state.Facts, name string) (spec.Service, error) {
 	case !isWanted:
 		return s, ErrNotAssigned
 	case f.Hold.Has(name): // it would write to a copy that is about to be left
-		return s, cmp.Or(f.Hold.Unreadable, fmt.Errorf("service %s %w", name, ErrHeld))
+		return s, f.Hold.Explain(f.Local.Group, name)
 	}
 	return s, CheckData(f, WithAdopted(f.Request, f.Record, s))
 }

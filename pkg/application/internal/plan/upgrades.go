@@ -94,7 +94,7 @@ func (p *planner) guardImage(s spec.Service) spec.Service {
 		run.KeepsImage = keeps
 		p.Record.Runs[s.Name] = run
 	}
-	const waysOn = "set a revision with that image, restore a backup, or start the earlier image on that data with --downgrade"
+	const waysOn = "deploy a revision with that image, restore a backup, or start the earlier image on that data with --downgrade"
 	switch {
 	case isAskedFor:
 	case !found:
@@ -106,6 +106,28 @@ func (p *planner) guardImage(s spec.Service) spec.Service {
 		return p.withImage(s, writer)
 	}
 	return s
+}
+
+// checkOutdatedVolumes is about an anonymous volume that an earlier image has declared, and that a later revision has
+// left. The node hands it back to that image, which would then serve the data of that time.
+func (p *planner) checkOutdatedVolumes(s spec.Service) {
+	current := p.facts.Record.Data[s.Name]
+	for _, old := range p.placesOf(s) {
+		if !old.IsAnonymous() || !p.facts.Written[old.Location] || current.Has(old.Location) || s.Once {
+			continue
+		}
+		at := slices.IndexFunc(current.Places, func(since spec.Place) bool {
+			return since.Target != old.Target && spec.Overlap(since.Target, old.Target) && !since.ReadOnly && p.facts.Written[since.Location]
+		})
+		const outdated = "%s back at %s, which lacks what it has written to %s since"
+		switch isAgreed := s.Consent.Downgrade || s.Consent.EmptyVolumes || s.Limits.IsReturning; {
+		case at < 0:
+		case isAgreed:
+			p.warnf(s.Name, "gets "+outdated, old, old.Target, current.Places[at])
+		default:
+			p.refusef(s.Name, "would get "+outdated+"; keep the present image, or go back to that older data with --downgrade %s", old, old.Target, current.Places[at], s.Name)
+		}
+	}
 }
 
 // withImage keeps the whole definition that has worked with an image, which may need other settings than the

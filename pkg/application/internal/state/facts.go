@@ -165,6 +165,8 @@ type Container struct {
 	Health      *container.Health
 	WasUpdated  bool // by `docker update`
 	IsListening bool // on all its published ports; known only of a successor that Facts has
+	// Listeners are known only in Facts, and only while a service with the container's image has a Preparation.
+	Listeners []Listener
 }
 
 // PlaceholderHash is the ConfigHash of a container that only carries volumes to its successor.

@@ -95,6 +95,7 @@ func (r Record) NoteSettled(request spec.Request) {
 func (r Record) NoteWorking(service string) {
 	run := r.Runs[service]
 	run.MigratesUntil = time.Time{}
+	run.Preparation.HasWorked = run.Preparation.Kind != ""
 	r.Runs[service] = run
 	delete(r.KeptParts, service)
 	r.SetUnproven(service, false)

@@ -145,6 +145,8 @@ type Run struct {
 	DependsOn   []string     `json:"dependsOn,omitempty"`
 	// MigratesUntil is the deadline of the trial that has started it as a migration, or with a new image on its data.
 	MigratesUntil time.Time `json:"migratesUntil,omitzero"`
+	// Preparation stays until it is known to have ended well, or until the data is replaced.
+	Preparation Preparation `json:"preparation,omitzero"`
 	// KeepsImage says that it runs the image of a failed revision.
 	KeepsImage  bool   `json:"keepsImage,omitempty"`
 	HasLeft     bool   `json:"hasLeft,omitempty"` // a plan has been without it since
@@ -162,6 +164,9 @@ type Trial struct {
 	MayMigrate []string  `json:"mayMigrate,omitempty"` // as they start, so that they get the whole timeout
 	NewWriters []string  `json:"newWriters,omitempty"` // that it gives another image on their data
 	ReadySince time.Time `json:"readySince,omitzero"`  // when the changed services first worked
+
+	Began   time.Time `json:"began,omitzero"` // zero once its crashes have been reported
+	Crashes []Crash   `json:"crashes,omitempty"`
 
 	Donors []Donor           `json:"donors,omitempty"`
 	Traces []string          `json:"traces,omitempty"` // a sentence for each migration that it has begun
@@ -295,6 +300,10 @@ func (r *Record) NoteArrival(a Arrival) {
 	d.Places = append(Without(d.Places, func(p spec.Place) bool { return p.Target == a.Place.Target }), a.Place)
 	d.ArrivedFor = a.Revision
 	r.Data[a.Service] = d
+	if run, hasRun := r.Runs[a.Service]; hasRun {
+		run.Preparation = Preparation{}
+		r.Runs[a.Service] = run
+	}
 	if a.Place.IsAnonymous() {
 		r.Volumes[a.Service] = r.Volumes[a.Service].With("1", a.Place)
 	}

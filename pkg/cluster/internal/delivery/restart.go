@@ -4,16 +4,14 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"os"
 	"os/exec"
 	"strings"
 	"time"
 
-	"github.com/containerd/errdefs"
-	"github.com/moby/moby/client"
-
-	"github.com/corebox-os/corebox/pkg/cluster/internal/engine"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/workload"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/condition"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
 const restartTime = 3 * time.Minute
@@ -29,9 +27,12 @@ type Restarter interface {
 type System struct{ Root local.Root }
 
 // RestartUnit also starts a unit that has failed: the old value may have been the cause.
-func (System) RestartUnit(ctx context.Context, name string) error {
+func (s System) RestartUnit(ctx context.Context, name string) error {
 	ctx, cancel := context.WithTimeout(ctx, restartTime)
 	defer cancel()
+	if err := project.AwaitRestartable(ctx, string(s.Root), os.Stderr, name); err != nil {
+		return err
+	}
 	state, err := systemctl(ctx, "show", "--property=ActiveState", "--value", name)
 	if err != nil {
 		return err
@@ -66,32 +67,7 @@ func systemctl(ctx context.Context, args ...string) (string, error) {
 // RestartContainer restarts a running container, which binds its mounts anew. It also starts one
 // that has crashed, and one whose last start failed, as it does after a boot while the secret is missing.
 func (s System) RestartContainer(ctx context.Context, name string) error {
-	if !engine.InUse(s.Root) {
-		return nil
-	}
-	boxd, err := engine.Client(s.Root)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = boxd.Close() }() // idle connections
 	ctx, cancel := context.WithTimeout(ctx, restartTime)
 	defer cancel()
-	found, err := boxd.ContainerInspect(ctx, name, client.ContainerInspectOptions{})
-	if errdefs.IsNotFound(err) {
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	c := found.Container
-	named := c.Name == "/"+name // the engine also takes "db" for the start of an ID
-	if !named || c.State == nil {
-		return nil
-	}
-	stopped := !c.State.Running && c.State.Error == "" && !condition.Crashed(c)
-	if stopped {
-		return nil
-	}
-	_, err = boxd.ContainerRestart(ctx, c.ID, client.ContainerRestartOptions{})
-	return err
+	return workload.Node{Root: s.Root}.RestartContainers(ctx, []string{name}, true)
 }

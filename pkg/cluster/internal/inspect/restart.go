@@ -4,9 +4,11 @@ import (
 	"context"
 	"net/url"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/workload"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
 const maxTimeout = time.Hour
@@ -43,6 +45,11 @@ func (s Server) restart(ctx context.Context, values url.Values, out *response[st
 	case len(set.Names()) == 0 && standby:
 		return out.send(step{State: "standby"})
 	case len(set.Names()) == 0:
+		group, service, _ := strings.Cut(values.Get("name"), "/")
+		hold := project.Local{Root: string(s.Root), Group: group}.Hold
+		if project.IsName(group) && slices.Contains(hold().Services, service) { // a move or a restore has removed its containers
+			return hold().Explain(group, service)
+		}
 		return out.send(step{State: "absent"})
 	}
 	if err := out.send(step{"restarting", set.Names()}); err != nil {

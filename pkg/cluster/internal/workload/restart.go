@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -16,6 +17,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/condition"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/noded"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
 // settle is how long a workload must stay healthy after its restart. A program that rejects its
@@ -149,6 +151,9 @@ func (n Node) Restart(ctx context.Context, s Set) error {
 }
 
 func (n Node) restart(ctx context.Context, s Set) error {
+	if err := project.AwaitRestartable(ctx, string(n.Root), os.Stderr, s.Units...); err != nil {
+		return err
+	}
 	for _, unit := range s.Units {
 		_, _ = systemctl(ctx, "reset-failed", "--", unit) // or its start limit would refuse; it fails for a unit that is not loaded
 		_, err := systemctl(ctx, "restart", "--", unit)
@@ -156,16 +161,65 @@ func (n Node) restart(ctx context.Context, s Set) error {
 			return err
 		}
 	}
-	for _, name := range s.Containers {
-		err := n.withEngine(func(boxd *client.Client) error {
-			_, err := boxd.ContainerRestart(ctx, name, client.ContainerRestartOptions{})
+	return n.RestartContainers(ctx, s.Containers, false)
+}
+
+// RestartContainers hands those of deployed services to the node's planner, which knows what must not be cut short, and
+// restarts the others itself. With skipsIdle it leaves out those that are gone or were stopped, but not those that have
+// crashed or could not start.
+func (n Node) RestartContainers(ctx context.Context, names []string, skipsIdle bool) error {
+	if len(names) == 0 {
+		return nil
+	}
+	all, err := n.containers(ctx)
+	if err != nil {
+		return err
+	}
+	deployed := map[string][]string{} // by group
+	for _, name := range names {
+		at := slices.IndexFunc(all, func(c container.Summary) bool { return nameOf(c) == name })
+		switch {
+		case at < 0 && skipsIdle:
+		case at < 0:
+			return fmt.Errorf("cannot restart the container %s: it has just been removed", name)
+		case isDeployed(all[at].Labels):
+			group := all[at].Labels[project.GroupLabel]
+			deployed[group] = append(deployed[group], name)
+		default:
+			if err := n.restartOther(ctx, all[at].ID, skipsIdle); err != nil {
+				return fmt.Errorf("cannot restart the container %s: %w", name, err)
+			}
+		}
+	}
+	for group, own := range deployed {
+		if err := (project.Restart{Group: group, Containers: own, SkipsIdle: skipsIdle}).Run(ctx, string(n.Root), os.Stderr); err != nil {
 			return err
-		})
-		if err != nil {
-			return fmt.Errorf("cannot restart the container %s: %w", name, err)
 		}
 	}
 	return nil
+}
+
+// isDeployed reports whether a container's labels are those of a group's service. An image may bring some of them.
+func isDeployed(labels map[string]string) bool {
+	group := labels[project.GroupLabel]
+	return project.IsName(group) && labels[projectLabel] == group && labels[oneOffLabel] == "False" && labels["com.docker.compose.config-hash"] != ""
+}
+
+// restartOther takes a container that is no deployed service's.
+func (n Node) restartOther(ctx context.Context, id string, skipsIdle bool) error {
+	return n.withEngine(func(boxd *client.Client) error {
+		found, err := boxd.ContainerInspect(ctx, id, client.ContainerInspectOptions{})
+		if err != nil {
+			return err
+		}
+		c := found.Container
+		isIdle := !c.State.Running && c.State.Error == "" && !condition.Crashed(c)
+		if isIdle && skipsIdle {
+			return nil
+		}
+		_, err = boxd.ContainerRestart(ctx, id, client.ContainerRestartOptions{})
+		return err
+	})
 }
 
 // standsBy reports whether all of a set has a lock that the node does not hold.

@@ -67,6 +67,10 @@ type Finding struct {
 	// Detail continues Problem. It may have the container's output.
 	Detail string
 	Final  bool // waiting is of no use
+	// IsAwaited says that Problem names something that has not happened yet, so that "in time" can follow it.
+	IsAwaited bool
+	// IsUnknown says that the check itself has failed, which is neither health nor its absence.
+	IsUnknown bool
 }
 
 // Owns reports whether a container is one of the service. Those of `docker compose run` are not.
@@ -130,7 +134,7 @@ func (w Want) Compare(facts Facts) (findings []Finding) {
 	switch {
 	case !needsContainers, count >= w.Scale:
 	case len(w.Stopped) >= w.Scale-count+stillThere:
-		findings = append(findings, Finding{Want: w, Kind: Ended, Problem: "was stopped and then removed; 'nodectl group set' starts it again"})
+		findings = append(findings, Finding{Want: w, Kind: Ended, Problem: "was stopped and then removed; 'appctl start -p " + w.Group + "' starts it again"})
 	case count == 0:
 		findings = append(findings, Finding{Want: w, Kind: Missing, Problem: "has no container"})
 	default:
@@ -214,11 +218,11 @@ func describe(c container.InspectResponse) Finding {
 	state := c.State
 	switch Of(state) {
 	case Created:
-		return Finding{Kind: Missing, Problem: "has not started"}
+		return Finding{Kind: Missing, Problem: "has not started", IsAwaited: true}
 	case CannotStart:
 		return Finding{Kind: Missing, Problem: project.CannotStart, Detail: ": " + state.Error, Final: true}
 	case Starting:
-		return Finding{Kind: Pending, Problem: "has not passed its health check", Detail: lastCheck(state.Health)}
+		return Finding{Kind: Pending, Problem: "has not passed its health check", Detail: lastCheck(state.Health), IsAwaited: true}
 	case Unhealthy:
 		if state.OOMKilled {
 			return Finding{Kind: Failing, Problem: "is unhealthy, and has run out of memory", Detail: lastCheck(state.Health), Final: true}

@@ -1,6 +1,8 @@
 package project
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -92,7 +94,8 @@ type Verdict struct {
 	Problem string
 	Final   bool   // waiting is of no use
 	Starts  string // changes whenever a container has started anew
-	// Notes say what a revert has not undone, and the ways on.
+	// Notes say what a revert has not undone, and the ways on. Those of a Repair also tell of the crashes during the last
+	// trial, with the containers' output, so only who may deploy the group may see them.
 	Notes []string `json:",omitempty"`
 	// Locks says after a Repair, for each lock of the node's services, whether those work here.
 	Locks map[string]bool `json:",omitempty"`
@@ -112,6 +115,21 @@ func Run(ctx context.Context, root string, verb Verb, groups []string, log io.Wr
 	var v Verdict
 	err := call(cmd, &v)
 	return v, err
+}
+
+// ask sends a request to a verb of the helper, and returns the problem of its verdict as an error.
+func ask[T OneOff | Restart](ctx context.Context, root, verb string, request T, log io.Writer) error {
+	text, _ := json.Marshal(request) // no field can fail
+	cmd := helper(ctx, log, verb)
+	cmd.Env, cmd.Stdin = nodeEnvironment(root), bytes.NewReader(text)
+	var v Verdict
+	if err := call(cmd, &v); err != nil {
+		return cmp.Or(ctx.Err(), err)
+	}
+	if v.Problem != "" {
+		return errors.New(v.Problem)
+	}
+	return nil
 }
 
 func nodeEnvironment(root string) []string {

@@ -45,7 +45,7 @@ func (l Local) Hold() (h Hold) {
 		err = json.Unmarshal(text, &h)
 	}
 	if err != nil {
-		const format = "cannot read %s, which keeps services stopped while their data moves: %w; if 'nodectl group status %s' has them on this node, delete that file"
+		const format = "cannot read %s, which keeps services stopped while their data moves: %w; if 'appctl status -p %s' has them on this node, delete that file"
 		return Hold{Unreadable: fmt.Errorf(format, l.Path(HoldFile), err, l.Group)}
 	}
 	return h
@@ -66,6 +66,19 @@ func (l Local) SetHold(h Hold) error {
 // Has reports whether a service must not start.
 func (h Hold) Has(service string) bool {
 	return h.Unreadable != nil || slices.Contains(h.Services, service)
+}
+
+// Explain says why a service that the hold has cannot start, and how to give the hold up.
+func (h Hold) Explain(group, service string) error {
+	switch {
+	case h.Unreadable != nil:
+		return h.Unreadable
+	case h.Move != "":
+		return fmt.Errorf("service %s is stopped while its data is copied by a move; wait until that has ended, or interrupt 'appctl move' to give it up", service)
+	}
+	const format = "service %s is stopped while its data is copied by a backup or a restore; wait until that has ended, or give it up: " +
+		"interrupt its command or, for a scheduled backup, run \"systemctl stop 'backup-%s.*.service'\" on its node"
+	return fmt.Errorf(format, service, group)
 }
 
 // The helper's verbs for data. Each takes a group.

@@ -1,10 +1,7 @@
 package project
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
-	"errors"
 	"io"
 
 	"github.com/corebox-os/corebox/pkg/internal/cluster/console"
@@ -22,15 +19,5 @@ type OneOff struct {
 
 // CreateOneOff leaves the container to be attached and started. The engine removes it when it exits.
 func CreateOneOff(ctx context.Context, root string, o OneOff, log io.Writer) error {
-	text, _ := json.Marshal(o) // no field can fail
-	cmd := helper(ctx, log, OneOffVerb)
-	cmd.Env, cmd.Stdin = nodeEnvironment(root), bytes.NewReader(text)
-	var v Verdict
-	if err := call(cmd, &v); err != nil {
-		return err
-	}
-	if v.Problem != "" {
-		return errors.New(v.Problem)
-	}
-	return nil
+	return ask(ctx, root, OneOffVerb, o, log)
 }

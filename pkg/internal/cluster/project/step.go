@@ -46,9 +46,6 @@ type Data struct {
 	Written  bool   `json:"written,omitempty"` // it has more than the project's own files
 }
 
-// PartlyReverted is in the failure of a turn whose revert has left something. The notes of the revert follow it.
-const PartlyReverted = "not everything was reverted"
-
 // summaryKey is the key of an outlined Definition that has its Summary.
 const summaryKey = "x-corebox-summary"
 

@@ -21,6 +21,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/atomicfile"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/probe"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/nodedconf"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/render"
 	"github.com/corebox-os/corebox/pkg/owner"
 )
@@ -38,6 +39,7 @@ const (
 type Job struct {
 	nodedconf.Template
 	Text string
+	Root string // the node's root directory
 	// Pending is a file that exists while a reload is owed, so that a restart of noded loses none.
 	Pending string
 	Secrets Secrets
@@ -100,6 +102,9 @@ func (j Job) apply(ctx context.Context, content []byte, log *logrus.Entry) (relo
 	if j.Reload != "" {
 		ctx, cancel := context.WithTimeout(ctx, reloadTimeout)
 		defer cancel()
+		if err := project.AwaitRestartable(ctx, j.Root, os.Stderr, strings.Fields(j.Reload)...); err != nil {
+			return true, fmt.Errorf("cannot reload %s: %w", j.Reload, err)
+		}
 		if err := probe.Run(ctx, nil, append([]string{"systemctl", "try-reload-or-restart"}, strings.Fields(j.Reload)...)...); err != nil {
 			return true, fmt.Errorf("cannot reload %s: %w", j.Reload, err)
 		}

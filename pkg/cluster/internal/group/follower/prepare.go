@@ -10,7 +10,6 @@ import (
 	"io"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/blobstore"
@@ -34,8 +33,7 @@ func try(ctx context.Context, node *provision.Node, t provision.Trial, limits ma
 	for _, d := range t.Documents {
 		hidden = append(hidden, project.Local{Root: node.Root, Group: d.Group}.Hidden()...)
 	}
-	text := strings.Replace(err.Error(), "\n"+project.PartlyReverted, "; "+project.PartlyReverted, 1) // the reason becomes one line
-	return errors.New(project.Redact(text, hidden))
+	return errors.New(project.Redact(err.Error(), hidden))
 }
 
 func prepareAndTry(ctx context.Context, node *provision.Node, t provision.Trial, limits map[string]project.Limits) error {

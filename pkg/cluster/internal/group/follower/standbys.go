@@ -43,7 +43,7 @@ func addStandbys(config *butane.Config, group string, services []project.Service
 		if s.Lock == nil {
 			continue
 		}
-		unit := "compose-" + group + "." + s.Name + ".service"
+		unit := project.StandbyUnit(group, s.Name)
 		follow := strings.Join(quadlet.Follow(s.Lock.Container), "\n")
 		if grace := s.StopGrace(); grace > longGrace {
 			follow += fmt.Sprintf("\nTimeoutStopSec=%.0f", (grace + longGrace).Seconds())
