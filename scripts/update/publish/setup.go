@@ -55,10 +55,13 @@ func (r *run) setUp() (err error) {
 		r.terminal.Logf("\nWARNING: %s", warning)
 	}
 	r.terminal.Logf("\n%s", s.tryURL())
-	if s.settings.GitHub == "" {
-		return nil
+	if s.settings.GitHub != "" {
+		if err := s.setUpGitHub(); err != nil {
+			return err
+		}
 	}
-	return s.setUpGitHub()
+	r.terminal.Logf("\n%s", s.readme(s.downloadPage()))
+	return nil
 }
 
 // tryURL is no reason to fail, because a web server or a package's visibility is often set up afterwards.
