@@ -1,0 +1,30 @@
+package upgrade
+
+import (
+	"os"
+	"os/exec"
+	"testing"
+	"testing/fstest"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/applets/nodectl/internal/slotdir"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
+	"github.com/corebox-os/corebox/pkg/update/payload/payloadtest"
+)
+
+func TestThePlanWarnsOfAReleaseThatHasAPublisher(t *testing.T) {
+	need.Programs(t, "mkfs.erofs")
+	dir := t.TempDir()
+	require.NoError(t, os.CopyFS(dir+"/tree", fstest.MapFS{"usr/lib/corebox/update-root.json": {}}))
+	require.NoError(t, exec.Command("mkfs.erofs", "-x-1", dir+"/root", dir+"/tree").Run())
+	root, err := os.ReadFile(dir + "/root")
+	require.NoError(t, err)
+	source, err := slotdir.Find(slotdir.Choice{Images: []string{payloadtest.Slot(t, "2", root)}}, "", nil)
+	require.NoError(t, err)
+
+	var output string
+	o := Options{Source: source, DryRun: true, Say: func(line string) { output += line + "\n" }}
+	require.NoError(t, Run(t.Context(), []Node{reports(running("1")), reports(running("2"))}, o))
+	require.Regexp(t, "^node: runs 1, and gets 2\nnode: warning: 2 has a publisher's keys.*\nnode: runs 2, and is up to date\n$", output)
+}
