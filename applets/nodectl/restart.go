@@ -153,10 +153,6 @@ func (c inspectVerbs) awaitReturn(ctx context.Context, reader *apps.Reader, befo
 	if before.Status != nil {
 		old = *before.Status
 	}
-	isOld := func(problem string) bool {
-		topic, _, _ := strings.Cut(problem, ": ")
-		return slices.ContainsFunc(old.Problems, func(p string) bool { return strings.HasPrefix(p, topic+": ") })
-	}
 	waitsFor := "is not back"
 	for {
 		limited, cancel := context.WithTimeout(ctx, 5*time.Second)
@@ -166,12 +162,7 @@ func (c inspectVerbs) awaitReturn(ctx context.Context, reader *apps.Reader, befo
 			if e.Name != before.Name || e.Status == nil || e.Status.BootID == old.BootID {
 				continue
 			}
-			problems := slices.DeleteFunc(e.Status.Problems, isOld)
-			if len(problems) > 0 {
-				waitsFor = "is back with a problem (" + problems[0] + ")"
-				continue
-			}
-			err := reader.CheckReturned(ctx, e.Name, services)
+			err := reader.CheckReturned(ctx, before.Entry, e, services)
 			if err == nil {
 				c.say(e.Name + ": up again")
 				return nil

@@ -19,6 +19,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/join"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/nodedconf"
 	"github.com/corebox-os/corebox/pkg/internal/resident"
 )
@@ -144,7 +145,7 @@ func (a *agent) enter(ctx context.Context) error {
 func (a *agent) serve(ctx context.Context, s local.State) error {
 	env := &Env{
 		Root: a.Root, Name: s.Node.Name, Address: s.Node.Address, Access: a.Root.Access(local.NodeFile), Log: a.Log,
-		node: newCell(s.Node), session: newCell[*Session](nil), problems: newCell(map[string]string{}),
+		node: newCell(s.Node), session: newCell[*Session](nil), findings: newCell(map[string]finding.Finding{}),
 		state: newCell(s), update: newCell(""), absent: newCell(absence{}),
 		observations: newCell(registry.Observations{Notifies: true}),
 		secrets:      newCell(map[string]bool{}),
@@ -196,7 +197,7 @@ func (a *agent) servePart(ctx context.Context, lasting *Env) {
 	for topic := range env.topics.Range {
 		lasting.Report(topic.(string), nil)
 	}
-	env.observe(func(o *registry.Observations) { o.Unreachable, o.Backup, o.Warnings = nil, registry.Backup{}, nil })
+	env.observe(func(o *registry.Observations) { o.Unreachable, o.Backup = nil, registry.Backup{} })
 }
 
 // An absence is why the node has no session.
@@ -211,7 +212,7 @@ func (a *agent) reportPhase(ctx context.Context, env *Env) {
 		why, whyChanged := env.absent.get()
 		link, linkChanged := env.linked.get()
 		detour := env.detour(link)
-		problems, problemsChanged := env.problems.get()
+		problems, problemsChanged := env.findings.get()
 		switch {
 		case damage(problems) != "":
 			a.report(local.Damaged, damage(problems))

@@ -2,15 +2,13 @@ package agent
 
 import (
 	"context"
-	"fmt"
-	"maps"
 	"os"
-	"slices"
 	"sync"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/cluster/group"
 	"github.com/corebox-os/corebox/pkg/internal/cadence"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/runs"
 )
@@ -21,20 +19,20 @@ const dataInterval = 2 * time.Second
 func runData(ctx context.Context, env *Env) error {
 	var repairs sync.WaitGroup
 	defer repairs.Wait()
-	var reported map[string]string
+	report := env.reporter()
 	for cadence.Wait(ctx, dataInterval) {
-		problems := map[string]string{}
+		var found []finding.Finding
 		for _, l := range project.Locals(string(env.Root)) {
 			released, problem := group.Settle(ctx, l, env.Store, env.Name, os.Stderr)
 			if problem != nil {
-				problems["data of "+l.Group] = problem.Error()
+				subject := finding.Subject{Application: l.Group, Name: l.Group}
+				found = append(found, finding.Finding{Kind: finding.Data, Subject: subject, Cause: problem.Error()})
 			}
 			if a, _ := l.Assignment(); released && len(a.Services) > 0 { // runWorkloads reports a damaged one,
 				repairs.Go(func() { _ = env.repair(ctx, l.Group) }) // and tries again
 			}
 		}
-		replaceProblems(env, reported, problems)
-		reported = problems
+		report(found...)
 	}
 	return nil
 }
@@ -42,17 +40,10 @@ func runData(ctx context.Context, env *Env) error {
 // runSchedules reports the jobs and backups that have failed, or have not run.
 func runSchedules(ctx context.Context, env *Env) error {
 	monitor := runs.Monitor{Root: string(env.Root), Store: env.Store}
-	var reported map[string]string
-	for cadence.Wait(ctx, workloadInterval) {
-		problems := monitor.Problems(ctx, time.Now())
-		if topics := slices.Sorted(maps.Keys(problems)); len(topics) > maxWorkloads {
-			for _, topic := range topics[maxWorkloads:] {
-				delete(problems, topic)
-			}
-			problems["further jobs and backups"] = fmt.Sprintf("%d more have a problem; see 'appctl status'", len(topics)-maxWorkloads)
-		}
-		replaceProblems(env, reported, problems)
-		reported = problems
+	report := env.reporter()
+	report(notYetSeen("jobs and backups", finding.Job, finding.Backup))
+	for isAlive := true; isAlive; isAlive = cadence.Wait(ctx, workloadInterval) {
+		report(finding.Limit(monitor.Findings(ctx, time.Now()), "jobs and backups", "%d more have a problem")...)
 	}
 	return nil
 }

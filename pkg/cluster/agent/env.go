@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"net/netip"
@@ -13,6 +14,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/internal/uplink"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
 )
 
 // An Env is what a component gets.
@@ -33,13 +35,13 @@ type Env struct {
 	second   *cell[netip.Addr] // the node's address of the other family, if it has one
 	node     *cell[registry.Node]
 	session  *cell[*Session]
-	problems *cell[map[string]string]
+	findings *cell[map[string]finding.Finding] // by topic
 	state    *cell[local.State]
 	update   *cell[string] // updated's state
 	absent   *cell[absence]
 	callers  *cell[[]netip.Addr] // see awaitCalls
 	rereads  chan chan<- error   // see applySettings
-	topics   *sync.Map           // if not nil, it collects those of Report
+	topics   *sync.Map           // if not nil, it collects those of the findings
 
 	observations *cell[registry.Observations]
 	secrets      *cell[map[string]bool] // see registry.Status
@@ -86,19 +88,54 @@ func (e *Env) Connected() bool {
 }
 
 // Report shows a problem in `nodectl nodes`, until it is called with the same topic and nil.
-func (e *Env) Report(topic string, problem error) {
-	if e.topics != nil {
-		e.topics.Store(topic, nil)
+func (e *Env) Report(topic string, problem error) { e.report(topic, problem, finding.Problem) }
+
+// warn is Report for what only ages: the node stays healthy, and nothing waits for it.
+func (e *Env) warn(topic string, problem error) { e.report(topic, problem, finding.Warning) }
+
+func (e *Env) report(topic string, problem error, severity finding.Severity) {
+	if problem == nil {
+		e.replace([]finding.Finding{finding.New(topic, "")}, nil)
+		return
 	}
-	e.problems.update(func(old map[string]string) map[string]string {
-		now := map[string]string{}
-		maps.Copy(now, old)
-		delete(now, topic)
-		if problem != nil {
-			now[topic] = problem.Error()
+	f := finding.FromError(topic, problem)
+	f.Severity = cmp.Or(f.Severity, severity)
+	e.replace(nil, []finding.Finding{f})
+}
+
+// reporter returns a function that replaces the findings of its last call.
+func (e *Env) reporter() func(...finding.Finding) {
+	var last []finding.Finding
+	return func(now ...finding.Finding) {
+		e.replace(last, now)
+		last = now
+	}
+}
+
+// replace changes the node's findings in one step, so that no status lacks both the old and the new ones.
+func (e *Env) replace(old, now []finding.Finding) {
+	e.findings.update(func(before map[string]finding.Finding) map[string]finding.Finding {
+		all := maps.Clone(before)
+		for _, f := range old {
+			delete(all, f.Topic())
 		}
-		return now
+		for _, f := range now {
+			all[f.Topic()] = f
+			if e.topics != nil {
+				e.topics.Store(f.Topic(), nil)
+			}
+		}
+		return all
 	})
+}
+
+// notYetSeen returns the finding of a component that has not had its first look at some kinds.
+func notYetSeen(topic string, kinds ...finding.Kind) finding.Finding {
+	f := finding.Finding{Kind: finding.Kind(topic), Severity: finding.Pending, Cause: "the node has not looked at them yet"}
+	for _, kind := range kinds {
+		f.Hides = append(f.Hides, finding.Scope{Kind: kind})
+	}
+	return f
 }
 
 // A cell holds a value and announces its changes.

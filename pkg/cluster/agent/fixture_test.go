@@ -13,6 +13,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/join"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
 )
 
 // get is for calls that fail only if the test itself is broken.
@@ -35,7 +36,7 @@ func newFixture(t *testing.T, s local.State) fixture {
 	root := local.Root(t.TempDir())
 	env := &Env{
 		Root: root, Name: s.Node.Name, Address: s.Node.Address, Access: root.Access(local.NodeFile), Log: storetest.Quiet(),
-		node: newCell(s.Node), session: newCell[*Session](nil), problems: newCell(map[string]string{}), state: newCell(s), update: newCell(""),
+		node: newCell(s.Node), session: newCell[*Session](nil), findings: newCell(map[string]finding.Finding{}), state: newCell(s), update: newCell(""),
 		absent: newCell(absence{}), observations: newCell(registry.Observations{}), secrets: newCell(map[string]bool{}),
 		callers: newCell[[]netip.Addr](nil), second: newCell(netip.Addr{}), linked: newCell(uplink.State{}),
 	}
@@ -78,5 +79,5 @@ func await[T any](c *cell[T], condition func(T) bool) {
 }
 
 func (f fixture) awaitProblem(topic string, present bool) {
-	await(f.problems, func(all map[string]string) bool { return (all[topic] != "") == present })
+	await(f.findings, func(all map[string]finding.Finding) bool { return (all[topic].Cause != "") == present })
 }

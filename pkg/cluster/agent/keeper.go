@@ -21,6 +21,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/internal/cadence"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
 )
 
 // A keeper keeps the node's state, certificates and address in line with the cluster. It does the
@@ -40,7 +41,9 @@ const (
 	caTopic   = "CA key"
 )
 
-func damage(problems map[string]string) string { return cmp.Or(problems[keysTopic], problems[caTopic]) }
+func damage(all map[string]finding.Finding) string {
+	return cmp.Or(all[keysTopic].Error(), all[caTopic].Error())
+}
 
 // follow watches the keys that concern this node, so an idle cluster costs the store nothing.
 func (k *keeper) follow(ctx context.Context, env *Env) error {

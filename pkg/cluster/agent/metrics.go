@@ -6,15 +6,16 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/cluster/discovery"
 	"github.com/corebox-os/corebox/pkg/cluster/group"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/judge"
 	"github.com/corebox-os/corebox/pkg/cluster/overview"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
 	"github.com/corebox-os/corebox/pkg/metrics"
 )
 
@@ -63,11 +64,12 @@ func (e *exporter) ServeHTTP(w http.ResponseWriter, _ *http.Request) {
 
 func sampleNode(env *Env) nodeSample {
 	node, _ := env.Node()
-	problems, _ := env.problems.get()
+	findings, _ := env.findings.get()
+	isNoProblem := func(topic string) bool { return findings[topic].Severity != finding.Problem }
 	observations, _ := env.observations.get()
 	s := nodeSample{
 		name: env.Name, version: osVersion(env.Root), replica: node.Replica, connected: env.Connected(),
-		topics: slices.Sorted(maps.Keys(problems)), drain: observations.Drain,
+		topics: slices.DeleteFunc(slices.Sorted(maps.Keys(findings)), isNoProblem), drain: observations.Drain,
 	}
 	if pair, err := env.Access.Certificate(); err == nil {
 		s.expiry = pair.Leaf.NotAfter
@@ -179,9 +181,9 @@ func (s clusterSample) writeNodes(m *metrics.Writer) {
 		}
 	}
 	unreachable := gauges(m, "corebox_cluster_node_unreachable", "1 for each live node that does not respond at its advertised address.")
-	aboutAddress := func(problem string) bool { return strings.HasPrefix(problem, overview.AddressTopic) }
+	isAboutAddress := func(f finding.Finding) bool { return f.Kind == finding.Unreachable }
 	for _, n := range s.Nodes {
-		if n.Status != nil && slices.ContainsFunc(n.Status.Problems, aboutAddress) {
+		if slices.ContainsFunc(judge.Node(n.Name, n.Status, nil), isAboutAddress) {
 			unreachable(1, "node", n.Name)
 		}
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
@@ -73,7 +74,7 @@ func (a *agent) session(ctx context.Context, env *Env, lease clientv3.LeaseID) e
 		if link.Lease != lease {
 			return nil
 		}
-		_, problems := env.problems.get()
+		_, problems := env.findings.get()
 		_, update := env.update.get()
 		_, state := env.state.get()
 		_, observations := env.observations.get()
@@ -180,14 +181,23 @@ func signOff(ctx context.Context, env *Env, lease clientv3.LeaseID) {
 }
 
 func status(env *Env, bootID string) string {
-	problems, _ := env.problems.get()
+	findings, _ := env.findings.get()
 	state, _ := env.state.get()
 	s := registry.Status{BootID: bootID, Version: osVersion(env.Root), Trust: state.Trust.Serial, Compose: project.Judging}
 	s.Update, _ = env.update.get()
 	s.Observations, _ = env.observations.get()
 	s.Secrets, _ = env.secrets.get()
-	for _, topic := range slices.Sorted(maps.Keys(problems)) {
-		s.Problems = append(s.Problems, shorten(topic+": "+problems[topic]))
+	s.Warnings = map[string]string{}
+	for _, topic := range slices.Sorted(maps.Keys(findings)) {
+		f := findings[topic]
+		switch f.Severity { // clients and replicas of release 0.6.0 read only the text
+		case finding.Problem:
+			s.Problems = append(s.Problems, shorten(topic+": "+f.Error()))
+		case finding.Warning:
+			s.Warnings[topic] = shorten(f.Error())
+		}
+		f.Cause = shorten(f.Cause)
+		s.Findings = append(s.Findings, f)
 	}
 	value, _ := json.Marshal(s) // strings and numbers always encode
 	return string(value)

@@ -3,6 +3,7 @@ package agent
 import (
 	"context"
 	"errors"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -18,6 +19,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
 	"github.com/corebox-os/corebox/pkg/node/health"
 )
 
@@ -57,8 +59,16 @@ func TestTheStatusFollowsTheProblemsAndTheLease(t *testing.T) {
 	f.Report("disk", errors.New("full"))
 	f.Report("clock", nil)
 	awaitStatus(func(s *registry.Status) bool { return slices.Equal(s.Problems, []string{"disk: full"}) })
+	f.warn("webhook", finding.Finding{Cause: "404", Remedy: finding.See(finding.Nodectl("notify"))})
+	report := f.reporter()
+	report(notYetSeen("workloads", finding.Workload))
+	awaitStatus(func(s *registry.Status) bool {
+		hasTexts := len(s.Problems) == 1 && maps.Equal(s.Warnings, map[string]string{"webhook": "404; see 'nodectl notify'"})
+		return hasTexts && len(s.Findings) == 3 && s.Findings[1].Remedy.Next.Verb == "notify"
+	})
+	report()
 	f.Report("disk", nil)
-	awaitStatus(func(s *registry.Status) bool { return s.Problems == nil && s.Trust == 1 })
+	awaitStatus(func(s *registry.Status) bool { return s.Problems == nil && len(s.Findings) == 1 && s.Trust == 1 })
 
 	f.linked.set(uplink.State{Err: context.DeadlineExceeded})
 	<-session.Done

@@ -3,7 +3,6 @@ package agent
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"os"
 	"os/exec"
 	"strings"
@@ -13,6 +12,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/overview"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
 	"github.com/corebox-os/corebox/pkg/node/health"
 	"github.com/corebox-os/corebox/pkg/update/control"
 	"github.com/corebox-os/corebox/pkg/version"
@@ -52,13 +52,14 @@ func runHealth(ctx context.Context, env *Env) error {
 		if err != nil {
 			return err
 		}
-		stuck := time.AfterFunc(maxHealthRound, func() { env.Report(stuckTopic, errors.New("they hang; see 'sudo nodectl health'")) })
+		hang := finding.Finding{Cause: "they hang", Remedy: finding.See(finding.OnNode("nodectl", "health"))}
+		stuck := time.AfterFunc(maxHealthRound, func() { env.Report(stuckTopic, hang) })
 		names := failedChecks(ctx, env.Root, checks)
 		stuck.Stop()
 		env.Report(stuckTopic, nil)
 		interval := healthyInterval
 		if len(names) > 0 {
-			err, interval = errors.New(strings.Join(names, ", ")), unhealthyInterval
+			err, interval = finding.Finding{Cause: strings.Join(names, ", "), Checks: names}, unhealthyInterval
 		}
 		env.Report(overview.HealthTopic, err)
 		if !clock.Sleep(ctx, interval) {
@@ -82,12 +83,12 @@ func failedChecks(ctx context.Context, root local.Root, checks []health.Check) (
 
 // runUpdates follows updated's state, without the changes that every check or download brings.
 func runUpdates(ctx context.Context, env *Env) error {
-	warn := env.warner()
-	var last map[string]string
+	warn := env.reporter()
+	var last []finding.Finding
 	for attempt := 1; ; attempt++ {
 		_ = control.Client{Socket: env.Root.Path(control.Socket)}.Watch(ctx, func(s control.Status) bool {
-			last = s.Problems
-			warn(last)
+			last = finding.FromWarnings(s.Problems, "")
+			warn(last...)
 			switch {
 			case s.Failed:
 				env.update.set("failed")
@@ -100,7 +101,7 @@ func runUpdates(ctx context.Context, env *Env) error {
 		}) // updated may be off
 		env.update.set("")
 		if attempt%6 == 0 { // it may only be starting
-			warn(env.absentUpdater(ctx, last))
+			warn(env.absentUpdater(ctx, last)...)
 		}
 		if !clock.Sleep(ctx, 5*time.Second) {
 			return nil

@@ -3,7 +3,6 @@ package agent
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"math"
@@ -16,6 +15,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/overview"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/internal/cadence"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
 )
 
 const (
@@ -32,15 +32,17 @@ func runStoreStatus(ctx context.Context, env *Env) error {
 	}
 	kvd := &http.Transport{DisableCompression: true}
 	defer kvd.CloseIdleConnections()
-	var reported map[string]string
+	report := env.reporter()
 	var backup registry.Backup
 	var backupRead time.Time
 	for {
 		status, err := readKVDStatus(ctx, kvd)
 		if err == nil { // otherwise the session says that kvd is not ready
-			problems := overview.StoreProblems(status.Errors)
-			replaceProblems(env, reported, problems)
-			reported = problems
+			var found []finding.Finding
+			for topic, cause := range overview.StoreProblems(status.Errors) {
+				found = append(found, finding.New(topic, cause))
+			}
+			report(found...)
 		}
 		switch {
 		case err != nil || status.Leader != status.Header.MemberID: // only the leader takes backups
@@ -65,17 +67,6 @@ func (e *Env) observe(change func(*registry.Observations)) {
 		change(&o)
 		return o
 	})
-}
-
-func replaceProblems(env *Env, old, now map[string]string) {
-	for topic := range old {
-		if _, lasts := now[topic]; !lasts {
-			env.Report(topic, nil)
-		}
-	}
-	for topic, text := range now {
-		env.Report(topic, errors.New(text))
-	}
 }
 
 // kvdStatus is a part of etcd's StatusResponse, as its JSON gateway writes it.

@@ -2,10 +2,9 @@ package agent
 
 import (
 	"context"
-	"errors"
-	"maps"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -14,26 +13,13 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/internal/aging"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/notify"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
-	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/internal/cadence"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
 	"github.com/corebox-os/corebox/pkg/internal/redact"
 	"github.com/corebox-os/corebox/pkg/internal/systemd"
 )
 
 const agingInterval = 30 * time.Second
-
-// warn is Report for what only ages: the node stays healthy, and nothing waits for it.
-func (e *Env) warn(topic string, problem error) {
-	e.observe(func(o *registry.Observations) {
-		now := map[string]string{}
-		maps.Copy(now, o.Warnings)
-		delete(now, topic)
-		if problem != nil {
-			now[topic] = shorten(problem.Error())
-		}
-		o.Warnings = now
-	})
-}
 
 // shorten does not cut within a URL, whose credentials would then pass for its host.
 func shorten(problem string) string {
@@ -43,27 +29,11 @@ func shorten(problem string) string {
 	return strings.ToValidUTF8(problem[:min(len(problem), maxProblem)], "")
 }
 
-// warner returns a function that replaces the warnings of its last call.
-func (e *Env) warner() func(texts map[string]string) {
-	var last map[string]string
-	return func(texts map[string]string) {
-		for topic, text := range texts {
-			e.warn(topic, errors.New(text))
-		}
-		for topic := range last {
-			if texts[topic] == "" {
-				e.warn(topic, nil)
-			}
-		}
-		last = texts
-	}
-}
-
 // runAging warns of the node's disks and its certificate.
 func runAging(ctx context.Context, env *Env) error {
-	replace := env.warner()
+	report := env.reporter()
 	for {
-		replace(aging.Warnings(env.Root, time.Now()))
+		report(aging.Warnings(env.Root, time.Now())...)
 		if !cadence.Wait(ctx, agingInterval) {
 			return nil
 		}
@@ -83,13 +53,12 @@ func (e *Env) unitsShow(ctx context.Context, q systemd.Query, pattern string) bo
 
 // absentUpdater returns the warnings while updated does not respond. The operator may have turned it off,
 // but that resolves none of its last ones.
-func (e *Env) absentUpdater(ctx context.Context, last map[string]string) map[string]string {
-	warnings := map[string]string{}
-	maps.Copy(warnings, last)
-	if e.unitsShow(ctx, systemd.Query{Properties: "SubState", Units: []string{"updated.service"}}, "=(failed|auto-restart)") {
-		warnings["updater"] = "it does not start; see 'sudo journalctl -u updated'"
+func (e *Env) absentUpdater(ctx context.Context, last []finding.Finding) []finding.Finding {
+	if !e.unitsShow(ctx, systemd.Query{Properties: "SubState", Units: []string{"updated.service"}}, "=(failed|auto-restart)") {
+		return last
 	}
-	return warnings
+	remedy := finding.See(finding.OnNode("journalctl", "-u", "updated"))
+	return append(slices.Clone(last), finding.Finding{Kind: "updater", Severity: finding.Warning, Cause: "it does not start", Remedy: remedy})
 }
 
 // announceReboot keeps a planned reboot from raising an alarm, for a while. A power-off has no such excuse.

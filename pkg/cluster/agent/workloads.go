@@ -3,16 +3,14 @@ package agent
 import (
 	"context"
 	"errors"
-	"fmt"
-	"maps"
 	"os"
-	"slices"
 	"sync"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/cluster/group"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/workload"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
@@ -22,13 +20,13 @@ const (
 	eventPause = 500 * time.Millisecond
 	// repairTimeout allows for pulling images.
 	repairTimeout = 15 * time.Minute
-	// maxWorkloads keeps the node's status small.
-	maxWorkloads = 10
 )
 
 // runWorkloads compares what should run with what does, after boxd's events and now and then. It
 // repairs what is missing, and reports the rest.
 func runWorkloads(ctx context.Context, env *Env) error {
+	publish := env.reporter()
+	publish(notYetSeen("workloads", finding.Workload))
 	watch := workload.NewWatch(workload.Node{Root: env.Root})
 	if err := watch.EndStaleDrain(ctx); err != nil {
 		return err
@@ -43,7 +41,7 @@ func runWorkloads(ctx context.Context, env *Env) error {
 	var follower sync.WaitGroup
 	defer follower.Wait()
 	follower.Go(func() { watch.FollowEngine(ctx, changed) })
-	w := workloads{env: env, watch: watch, repairer: &workload.Repairer{Repair: env.repair, Changed: changed}}
+	w := workloads{publish: publish, watch: watch, repairer: &workload.Repairer{Repair: env.repair, Changed: changed}}
 	defer w.repairer.Wait()
 	for {
 		pause := w.round(ctx)
@@ -59,15 +57,14 @@ func runWorkloads(ctx context.Context, env *Env) error {
 }
 
 type workloads struct {
-	env      *Env
+	publish  func(...finding.Finding)
 	watch    *workload.Watch
 	repairer *workload.Repairer
 
-	units        map[string]string // the dead ones
+	units        []finding.Finding // the dead ones
 	unitsErr     error
 	unitsAt      time.Time
 	failingSince time.Time
-	reported     map[string]string
 }
 
 // round returns the longest time until the next one.
@@ -81,9 +78,10 @@ func (w *workloads) round(ctx context.Context) time.Duration {
 	}
 	comparison, err := w.watch.Compare(call, now)
 	waiting := w.repairer.Update(ctx, comparison.Incomplete(), now)
-	dead := comparison.Dead()
-	maps.Copy(dead, w.units)
-	maps.Copy(dead, w.repairer.Failures())
+	dead := append(comparison.Dead(), w.units...)
+	for group, failure := range w.repairer.Failures() {
+		dead = append(dead, workload.OfGroup(group, failure))
+	}
 	w.report(dead, errors.Join(w.unitsErr, err), now)
 	awaitsTrial := len(comparison.OnTrial) > 0 && len(comparison.Findings) > 0 // no event says when it ends
 	if waiting || awaitsTrial {
@@ -92,16 +90,18 @@ func (w *workloads) round(ctx context.Context) time.Duration {
 	return workloadInterval
 }
 
-func (w *workloads) report(dead map[string]string, err error, now time.Time) {
+func (w *workloads) report(dead []finding.Finding, err error, now time.Time) {
 	if err == nil || w.failingSince.IsZero() {
 		w.failingSince = now
 	}
 	if err != nil && now.Sub(w.failingSince) < 2*workloadInterval { // boxd may be restarting
 		return
 	}
-	problems := workloadProblems(dead, err)
-	replaceProblems(w.env, w.reported, problems)
-	w.reported = problems
+	dead = finding.Limit(dead, "workloads", "%d more are dead")
+	if err != nil {
+		dead = append(dead, finding.Finding{Kind: "workloads", Cause: err.Error(), Hides: []finding.Scope{{Kind: finding.Workload}}})
+	}
+	w.publish(dead...)
 }
 
 func (env *Env) repair(ctx context.Context, name string) error {
@@ -113,19 +113,4 @@ func (env *Env) repair(ctx context.Context, name string) error {
 		err = errors.New(v.Problem)
 	}
 	return err
-}
-
-func workloadProblems(dead map[string]string, err error) map[string]string {
-	problems := map[string]string{}
-	names := slices.Sorted(maps.Keys(dead))
-	for _, name := range names[:min(len(names), maxWorkloads)] {
-		problems["workload "+name] = dead[name]
-	}
-	if len(names) > maxWorkloads {
-		problems["further workloads"] = fmt.Sprintf("%d more are dead", len(names)-maxWorkloads)
-	}
-	if err != nil {
-		problems["workloads"] = err.Error()
-	}
-	return problems
 }

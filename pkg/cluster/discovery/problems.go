@@ -4,44 +4,47 @@ package discovery
 
 import (
 	"errors"
-	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/registrar"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/condition"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
-
-// maxReported keeps a node's status small; every replica holds it, and every list reads it.
-const maxReported = 10
 
 // failures returns the services, templates and containers that do not work, by topic.
 func (d *daemon) failures() problems {
-	all := problems{}
+	var found []finding.Finding
 	for _, v := range slices.DeleteFunc(d.registrar.Failing(), d.isUnusedPort) {
-		topic := "service " + v.Name
+		f := finding.Finding{Kind: finding.Check, Subject: finding.Subject{Name: v.Name}, Cause: v.Problem}
 		if v.ID != v.Name {
-			topic += " (" + v.ID + ")"
+			f.Name += " (" + v.ID + ")"
 		}
-		all[topic] = errors.New(v.Problem)
+		if labels := d.labelsOf(v.Container.ID); labels[project.GroupLabel] != "" {
+			f.Application, f.Service = labels[project.GroupLabel], labels[condition.ServiceLabel]
+			f.Remedy.Next = finding.Appctl("logs", f.Application, f.Service)
+		}
+		found = append(found, f)
 	}
 	for path, r := range d.renderings.all() {
 		if r.err != nil {
-			all["template "+templateName(path)] = r.err
+			found = append(found, finding.FromError("template "+templateName(path), r.err))
 		}
 	}
 	for _, s := range d.locks.States() {
 		if s.Problem != nil {
-			all["lock "+s.Lock.Name] = s.Problem
+			found = append(found, finding.FromError("lock "+s.Lock.Name, s.Problem))
 		}
 	}
 	for container, text := range d.board.part("containers") {
-		all[container] = errors.New(text)
+		found = append(found, finding.New(container, text))
 	}
-	if topics := slices.Sorted(maps.Keys(all)); len(topics) > maxReported {
-		for _, topic := range topics[maxReported:] {
-			delete(all, topic)
+	all := problems{}
+	for _, f := range finding.Limit(found, "services and templates", "%d more fail") {
+		if f.Kind == finding.Further {
+			f.Remedy = finding.Advise("see %s on the node", finding.OnNode("nodectl", "services", "--local"))
 		}
-		all["further services and templates"] = fmt.Errorf("%d more fail; see 'nodectl services --local' on the node", len(topics)-maxReported)
+		all[f.Topic()] = f
 	}
 	if text, fails := d.board.part("store")["store"]; fails && text != registrar.ErrNoLease.Error() { // then the node is down
 		all["registration"] = errors.New(text)

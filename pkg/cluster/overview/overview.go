@@ -13,8 +13,10 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/judge"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
 )
 
 // Health is a node's state in a word.
@@ -73,7 +75,7 @@ type Cluster struct {
 	Store    Store
 	Revision int64
 
-	expiring      []Problem                    // credentials
+	expiring      []finding.Finding            // credentials
 	imageWarnings map[string]map[string]string // by group and topic
 }
 
@@ -115,10 +117,10 @@ func (f facts) cluster() Cluster {
 // runsKVD relies on noded, which reports the topic "replica" while its own kvd is not ready.
 func (n Node) runsKVD() bool {
 	live := n.Health == Healthy || n.Health == Unhealthy
-	return live && !slices.ContainsFunc(n.Status.Problems, aboutKVD)
+	return live && !slices.ContainsFunc(judge.Node(n.Name, n.Status, nil), isAboutKVD)
 }
 
-func aboutKVD(problem string) bool { return strings.HasPrefix(problem, "replica: ") }
+func isAboutKVD(f finding.Finding) bool { return f.Kind == finding.Replica }
 
 // AddressTopic begins the problem of a node that a replica cannot connect to.
 const AddressTopic = "unreachable: "
@@ -140,30 +142,40 @@ func (f facts) unreachable() map[endpoint]string {
 		}
 		for _, u := range e.Status.Unreachable {
 			port := netip.AddrPortFrom(u.Address, layout.EnginePort)
-			problems[endpoint{u.Node, u.Address}] = fmt.Sprintf("%s%s cannot connect to %s (%s); check its subnet and the firewalls", AddressTopic, e.Name, port, u.Reason)
+			problems[endpoint{u.Node, u.Address}] = fmt.Sprintf("%s cannot connect to %s (%s); check its subnet and the firewalls", e.Name, port, u.Reason)
 		}
 	}
 	return problems
 }
 
+// amend returns a copy of a node's status, with the problems that only others can see.
+func amend(e registry.Entry, alarms []string, unreachable string) *registry.Status {
+	status := *e.Status
+	status.Problems, status.Findings = slices.Clone(status.Problems), slices.Clone(status.Findings)
+	add := func(f finding.Finding) {
+		if line := f.Topic() + ": " + f.Error(); !slices.Contains(status.Problems, line) {
+			status.Problems, status.Findings = append(status.Problems, line), append(status.Findings, f)
+		}
+	}
+	if unreachable != "" {
+		add(finding.Finding{Kind: finding.Unreachable, Cause: unreachable})
+	}
+	if e.Replica {
+		for _, alarm := range alarms { // an alarm may keep the replica from writing its own report
+			add(finding.New(describeAlarm(alarm)))
+		}
+		return &status
+	}
+	// A node that was just demoted still misses its kvd.
+	status.Findings = slices.DeleteFunc(status.Findings, isAboutKVD)
+	status.Problems = slices.DeleteFunc(status.Problems, func(line string) bool { return strings.HasPrefix(line, string(finding.Replica)+": ") })
+	return &status
+}
+
 func (f facts) node(e registry.Entry, alarms []string, unreachable map[endpoint]string) Node {
 	n := Node{Entry: e, Store: Watcher}
 	if e.Status != nil {
-		status := *e.Status
-		status.Problems = slices.Clone(status.Problems)
-		if !e.Replica { // a node that was just demoted still misses its kvd
-			status.Problems = slices.DeleteFunc(status.Problems, aboutKVD)
-		}
-		if problem, found := unreachable[endpoint{e.Name, e.Address}]; found {
-			status.Problems = append(status.Problems, problem)
-		}
-		for _, alarm := range alarms { // an alarm may keep the replica from writing its own report
-			topic, advice := describeAlarm(alarm)
-			if problem := topic + ": " + advice; e.Replica && !slices.Contains(status.Problems, problem) {
-				status.Problems = append(status.Problems, problem)
-			}
-		}
-		n.Status = &status
+		n.Status = amend(e, alarms, unreachable[endpoint{e.Name, e.Address}])
 	}
 	switch {
 	case !f.quorum:

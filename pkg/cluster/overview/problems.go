@@ -1,18 +1,15 @@
 package overview
 
 import (
-	"cmp"
-	"fmt"
 	"maps"
-	"regexp"
 	"slices"
-	"strings"
-	"sync"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/judge"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/advice"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
 )
 
 // A Problem is something that the cluster's owner should act on. Node, Group and Topic identify it,
@@ -28,169 +25,69 @@ type Problem struct {
 	Warning bool `json:"warning,omitempty"`
 }
 
-// placementTopic is left out of a line, because the text says it all.
-const placementTopic = "placement"
-
-// Subject names the problem, without its details.
-func (p Problem) Subject() string { return p.place() + ": " + p.Topic }
-
-func (p Problem) place() string {
-	if p.Group != "" {
-		return "group " + p.Group
+// plain returns the problem as a finding without a remedy.
+func (p Problem) plain() finding.Finding {
+	f := finding.New(p.Topic, p.Text)
+	f.Node, f.Application = p.Node, p.Group
+	if p.Warning {
+		f.Severity = finding.Warning
 	}
-	return cmp.Or(p.Node, "cluster")
+	return f
 }
 
+// Subject names the problem, without its details.
+func (p Problem) Subject() string { return p.plain().ID() }
+
 // String returns the line that stands for the problem wherever it is shown.
-func (p Problem) String() string {
-	switch {
-	case p.Warning:
-		return p.place() + ": warning: " + p.Topic + ": " + p.Text
-	case p.Topic == placementTopic:
-		return p.place() + ": " + p.Text
+func (p Problem) String() string { return p.plain().Line() }
+
+// Findings returns all that is wrong in the cluster, given the result of group.List.
+func (c Cluster) Findings(groups []rollout.Status) (all []finding.Finding) {
+	if !c.Store.Quorum {
+		remedy := finding.Remedy{Next: finding.OnNode("nodectl", "cluster")}
+		all = append(all, finding.Finding{Kind: finding.Store, Cause: "it has no quorum, so this list may be stale", Remedy: remedy})
 	}
-	return strings.TrimSuffix(p.Subject()+": "+p.Text, ": ")
+	services := judge.ServicesOf(groups...)
+	for _, n := range c.Nodes {
+		if n.Health == Down {
+			down := finding.Finding{Kind: finding.Down, Cause: "it is off, or cut off from the store"}
+			down.Node = n.Name
+			all = append(all, down)
+		}
+		all = append(all, judge.Node(n.Name, n.Status, services)...)
+	}
+	return slices.Concat(all, judge.Groups(groups, c.imageWarnings), c.expiring)
 }
 
 // Problems returns the cluster's one list of problems, given the result of group.List. Warnings come last.
-func (c Cluster) Problems(groups []rollout.Status) []Problem {
+func (c Cluster) Problems(groups []rollout.Status) []Problem { return list(c.Findings(groups)) }
+
+func list(findings []finding.Finding) []Problem {
 	all := []Problem{}
-	if !c.Store.Quorum {
-		all = append(all, Problem{Topic: "store", Text: "it has no quorum, so this list may be stale", Next: "nodectl cluster"})
-	}
-	for _, n := range c.Nodes {
-		all = append(all, n.problems()...)
-	}
-	for _, g := range groups {
-		next := "nodectl group status " + g.Name
-		if g.Problem != "" {
-			all = append(all, Problem{Group: g.Name, Topic: placementTopic, Text: g.Problem, Next: next})
-		}
-		if len(g.Goal().Routes) > 0 && !slices.ContainsFunc(groups, isProxy) {
-			all = append(all, Problem{Group: g.Name, Topic: "https", Text: "the proxy is stopped or removed, so nobody serves its names", Next: "appctl status -p " + g.Name})
-		}
-		if g.Halted() {
-			all = append(all, Problem{Group: g.Name, Topic: "rollout", Text: describeHalt(g), Next: next, Warning: true})
-		}
-		for _, p := range warningsOf("", c.imageWarnings[g.Name]) {
-			p.Group, p.Next = g.Name, next
+	for _, severity := range []finding.Severity{finding.Problem, finding.Warning} {
+		for _, f := range findings {
+			if f.Severity != severity {
+				continue
+			}
+			next, where := f.Next()
+			p := Problem{Node: f.Node, Topic: f.Topic(), Text: f.Error(), Next: next.Line(advice.Words{}), Where: where, Warning: severity == finding.Warning}
+			if f.Node == "" {
+				p.Group = f.Application
+			}
 			all = append(all, p)
 		}
 	}
-	for i, p := range all {
-		all[i] = p.reworded(groups)
-	}
-	all = locate(append(all, c.expiring...))
-	warnings := slices.DeleteFunc(slices.Clone(all), func(p Problem) bool { return !p.Warning })
-	return append(slices.DeleteFunc(all, func(p Problem) bool { return p.Warning }), warnings...)
+	return all
 }
 
-// describeHalt says what an auto-update has tried, because nobody has watched it.
-func describeHalt(g rollout.Status) string {
-	text := g.Summary()
-	if g.Target.Author == project.AutoUpdateAuthor {
-		text += "; that was an auto-update (" + g.Target.Note + "), which is not tried again"
-	}
-	if g.Phase == rollout.Reverted {
-		text += "; " + AdviseOnRevert(g)
-	}
-	return text
-}
-
-// AdviseOnRevert says how to end the warning about a reverted rollout.
+// AdviseOnRevert says how to end the warning about a reverted rollout, in the words of `nodectl group`.
 func AdviseOnRevert(g rollout.Status) string {
-	const advice = "to end the warning, set a corrected revision, or "
-	switch {
-	case g.Target.Author == project.AutoUpdateAuthor: // after a rollback, the moved tag would be the warning
-		return "the warning ends when the tag moves to an image that works, or with a deploy without auto-update"
-	case g.Stable.Digest == "":
-		return advice + "run 'nodectl group delete " + g.Name + "'"
-	}
-	return advice + fmt.Sprintf("keep the earlier one with 'nodectl group rollback %s --to %d'", g.Name, g.Stable.Number)
+	g.Target.Services, g.Stable.Services = nil, nil
+	return finding.Finding{Remedy: judge.AfterRevert(g)}.Error()
 }
 
-func isProxy(g rollout.Status) bool {
-	return g.Name == project.ProxyGroup && g.Goal().Digest != "" && len(g.Goal().Stopped) == 0
-}
-
-func (n Node) problems() (all []Problem) {
-	if n.Health == Down {
-		return []Problem{{Node: n.Name, Topic: string(Down), Text: "it is off, or cut off from the store", Next: "nodectl nodes"}}
-	}
-	if n.Status == nil {
-		return nil
-	}
-	for _, line := range n.Status.Problems {
-		topic, text, _ := strings.Cut(line, ": ")
-		all = append(all, Problem{Node: n.Name, Topic: topic, Text: text, Next: nextCommand(topic, text)})
-	}
-	return append(all, warningsOf(n.Name, n.Status.Warnings)...)
-}
-
-func warningsOf(node string, texts map[string]string) (all []Problem) {
-	for _, topic := range slices.Sorted(maps.Keys(texts)) {
-		all = append(all, Problem{Node: node, Topic: topic, Text: texts[topic], Next: nextCommand(topic, texts[topic]), Warning: true})
-	}
-	return all
-}
-
-var quotedCommand = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`'((?:sudo|df|\w+ctl) [^']*[^' ])'`) })
-
-// incompleteCommand matches one that has a placeholder, or lacks its operand.
-var incompleteCommand = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`\b(URL|NODE|NAME|FILE|LABELS|TOKEN|TIME|ADDRESS|VALUE|SERVICE)\b|^appctl status$| (set|remove|label|--keep-value)$`)
-})
-
-// clusterCommand matches those that take an operator's credentials, which root on most nodes lacks.
-var clusterCommand = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`^appctl |^nodectl (credentials|demote|group|label|locks|logs|nodes|notify|ps|remove|restart|secret|ticket|upgrade)\b`)
-})
-
-// locate says where each next command belongs, and makes those for a node work for the user core.
-func locate(all []Problem) []Problem {
-	for i, p := range all {
-		command := strings.TrimPrefix(p.Next, "sudo ")
-		if clusterCommand().MatchString(command) {
-			all[i].Next, all[i].Where = command, "your workstation"
-		} else {
-			all[i].Next, all[i].Where = "sudo "+command, cmp.Or(p.Node, "a replica")
-		}
-	}
-	return all
-}
-
-// nextCommand prefers the last one in the problem's text, because a node's advice follows what it quotes.
-func nextCommand(topic, text string) string {
-	kind, name, _ := strings.Cut(topic, " ")
-	if kind == "backup" || kind == "job" { // their texts may quote a container, which must not choose a command
-		group, service, _ := strings.Cut(name, "/")
-		lacksRun := strings.HasPrefix(text, "the last run has failed") || strings.HasSuffix(text, " was missed")
-		if kind == "backup" && lacksRun {
-			return "appctl backup -p " + group + " " + service
-		}
-		return "appctl status -p " + group
-	}
-	for _, match := range slices.Backward(quotedCommand().FindAllStringSubmatch(text, -1)) {
-		if !incompleteCommand().MatchString(match[1]) {
-			return match[1]
-		}
-	}
-	byKind := map[string]string{
-		"failed":        "sudo nodectl health",
-		"disk":          "df -h",
-		"firewall":      "sudo nodectl firewall",
-		"further":       "nodectl ps --all",
-		"https":         "appctl https",
-		"notifications": "nodectl notify",
-		"lock":          "nodectl locks",
-		"replica":       "sudo journalctl -u kvd",
-		"store":         "sudo journalctl -u kvd",
-		"service":       "sudo nodectl services --local",
-		"template":      "sudo nodectl services --local",
-		"workload":      "nodectl ps --all",
-	}
-	return cmp.Or(byKind[kind], "sudo journalctl -u noded")
-}
+// Reword puts a message of release 0.6.0 or earlier about an application into appctl's words.
+func Reword(text, name string) string { return finding.Reword(text, name) }
 
 // notice is how long before their end credentials are a problem.
 const notice = 7 * 24 * time.Hour
@@ -208,7 +105,7 @@ func needsSuccessor(c authority.Credential, now time.Time) bool {
 }
 
 // expiring leaves out the credentials that have a successor of the same name.
-func expiring(credentials map[string]authority.Credential, now time.Time) (all []Problem) {
+func expiring(credentials map[string]authority.Credential, now time.Time) (all []finding.Finding) {
 	newest := map[string]authority.Credential{}
 	for _, c := range credentials {
 		if c.Expires.After(newest[c.Name].Expires) {
@@ -218,7 +115,9 @@ func expiring(credentials map[string]authority.Credential, now time.Time) (all [
 	for _, name := range slices.Sorted(maps.Keys(newest)) {
 		if c := newest[name]; needsSuccessor(c, now) {
 			text := "valid only until " + c.Expires.UTC().Format(time.RFC3339) + "; issue new ones with this name, or revoke them"
-			all = append(all, Problem{Topic: "credentials " + name, Text: text, Next: "nodectl credentials --list", Warning: true})
+			f := finding.New("credentials "+name, text)
+			f.Severity, f.Remedy.Next = finding.Warning, finding.Nodectl("credentials", "--list")
+			all = append(all, f)
 		}
 	}
 	return all

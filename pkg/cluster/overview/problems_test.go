@@ -9,6 +9,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/runs"
 )
@@ -47,8 +48,8 @@ func TestExpiringCredentials(t *testing.T) {
 		"8": {Name: "half used", Expires: now.Add(notice - time.Hour), Lifetime: 2 * notice},
 	}, now)
 	require.Len(t, problems, 2)
-	require.Equal(t, "credentials expired", problems[0].Topic)
-	require.Equal(t, "credentials soon", problems[1].Topic)
+	require.Equal(t, "credentials expired", problems[0].Topic())
+	require.Equal(t, "credentials soon", problems[1].Topic())
 }
 
 func TestProblemsOfApplicationsAdviseAppctl(t *testing.T) {
@@ -94,8 +95,10 @@ func TestNextCommandsWorkAsTyped(t *testing.T) {
 
 func TestAFailedBackupAdvisesAnother(t *testing.T) {
 	text := runs.Record{Failure: "try 'sudo rm x'"}.Problem("@daily", time.Now(), time.Now())
-	require.Equal(t, "appctl backup -p shop db", nextCommand("backup shop/db", text))
-	require.Equal(t, "appctl status -p shop", nextCommand("job shop/db", text))
+	status := &registry.Status{Problems: []string{"backup shop/db: " + text, "job shop/db: " + text}}
+	problems := facts{quorum: true, entries: []registry.Entry{{Node: registry.Node{Name: "a"}, Status: status}}}.cluster().Problems(nil)
+	require.Equal(t, "appctl backup -p shop db", problems[0].Next)
+	require.Equal(t, "appctl status -p shop", problems[1].Next)
 }
 
 func TestWarningsAboutImagesNeedNoNode(t *testing.T) {
@@ -105,4 +108,15 @@ func TestWarningsAboutImagesNeedNoNode(t *testing.T) {
 	shop.Target.Services = []project.Placement{{Name: "web"}}
 	want := Problem{Group: "shop", Topic: "image web", Text: "moved", Next: "appctl status -p shop", Where: "your workstation", Warning: true}
 	require.Equal(t, []Problem{want}, c.Problems([]rollout.Status{shop}))
+}
+
+func TestTheTextOfAFindingIsNeverRead(t *testing.T) {
+	named := finding.Finding{Kind: finding.Workload, Who: "it", Cause: "says 'sudo rm x' and 'nodectl group delete shop'"}
+	named.Subject = finding.Subject{Node: "another", Application: "shop", Service: "web", Container: "front", Name: "front"}
+	named.Remedy = finding.See(finding.Appctl("logs", "shop", "web"))
+	status := &registry.Status{Compose: project.Judging, Problems: []string{"for: old clients"}}
+	status.Findings = []finding.Finding{named, {Kind: "workloads", Severity: finding.Pending}}
+	c := facts{quorum: true, entries: []registry.Entry{{Node: registry.Node{Name: "a"}, Status: status}}}.cluster()
+	want := Problem{Node: "a", Topic: "workload front", Text: "it " + named.Cause + "; see 'appctl logs -p shop web'", Next: "appctl logs -p shop web", Where: "your workstation"}
+	require.Equal(t, []Problem{want}, c.Problems(nil))
 }

@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/labels"
 )
 
@@ -52,6 +53,9 @@ type Status struct {
 	Problems []string `json:"problems,omitempty"` // empty when healthy
 	Update   string   `json:"update,omitempty"`   // updated's state
 	Trust    int64    `json:"trust"`              // the Trust.Serial that it has installed
+
+	// Findings are what the node has found. Problems and Warnings are the same as text. Release 0.6.0 has only those.
+	Findings []finding.Finding `json:"findings,omitempty"`
 
 	Observations
 

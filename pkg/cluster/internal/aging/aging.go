@@ -15,6 +15,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/disk/quota"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
 	"github.com/corebox-os/corebox/pkg/mountinfo"
 	"github.com/corebox-os/corebox/pkg/quote"
 )
@@ -24,17 +25,13 @@ const (
 	urgentPercent = 95
 	// ample is free space that needs no warning, however large the disk.
 	ample = 100 << 30
-	// maxDisks keeps the node's status small.
-	maxDisks = 10
 )
 
-// Warnings returns those about the node's disks and its certificate, by topic. A text stays the
-// same while its cause does.
-func Warnings(root local.Root, now time.Time) map[string]string {
-	warnings := map[string]string{}
+// Warnings returns those about the node's disks and its certificate.
+func Warnings(root local.Root, now time.Time) (all []finding.Finding) {
 	mounts, err := mountinfo.Self()
 	if err != nil {
-		warnings["disks"] = "cannot list the mounts: " + err.Error()
+		all = append(all, finding.Finding{Kind: "disks", Cause: "cannot list the mounts: " + err.Error(), Hides: []finding.Scope{{Kind: finding.Disk}}})
 	}
 	for _, m := range dataMounts(root, mounts) {
 		var usage unix.Statfs_t
@@ -42,17 +39,21 @@ func Warnings(root local.Root, now time.Time) map[string]string {
 			continue
 		}
 		hasReserve := m.Path == root.Path("/var") && strings.Contains(m.SuperOptions, "prjquota")
-		if text := filling(m.Path, usage, hasReserve); text != "" && len(warnings) < maxDisks {
-			warnings["disk "+m.Path] = text
+		if f := filling(m.Path, usage, hasReserve); f.Cause != "" {
+			all = append(all, f)
 		}
 	}
+	all = finding.Limit(all, "disks", "%d more are nearly full")
 	if pair, err := root.Access(local.NodeFile).Certificate(); err == nil { // only root of a member has one
 		state, _ := root.State() // noded reports a damaged one
-		if text := expiring(pair.Leaf.NotAfter, state.CertLifetime, now); text != "" {
-			warnings["certificate"] = text
+		if cause := expiring(pair.Leaf.NotAfter, state.CertLifetime, now); cause != "" {
+			all = append(all, finding.Finding{Kind: "certificate", Cause: cause, Remedy: finding.See(finding.OnNode("journalctl", "-u", "noded"))})
 		}
 	}
-	return warnings
+	for i := range all {
+		all[i].Severity = finding.Warning
+	}
+	return all
 }
 
 // dataMounts returns STATE and each local data disk once. A network file system could block its caller.
@@ -69,22 +70,27 @@ func dataMounts(root local.Root, all []mountinfo.Mount) (mounts []mountinfo.Moun
 	return mounts
 }
 
-// filling counts as df does, except that the node's reserve on STATE is not free.
-func filling(path string, usage unix.Statfs_t, hasReserve bool) string {
+// filling counts as df does, except that the node's reserve on STATE is not free. The finding has no cause if all is well.
+func filling(path string, usage unix.Statfs_t, hasReserve bool) finding.Finding {
 	block := uint64(usage.Bsize)
 	used, free := (usage.Blocks-usage.Bfree)*block, usage.Bavail*block
 	if hasReserve {
 		free -= min(free, quota.ReserveSize(usage.Blocks*block))
 	}
 	for _, percent := range []uint64{urgentPercent, fullPercent} {
+		f := finding.Finding{Kind: finding.Disk, Subject: finding.Subject{Name: path}, Stage: int(percent)}
 		switch {
 		case free < ample && 100*used > percent*(used+free):
-			return fmt.Sprintf("it is over %d%% full; see 'sudo du -xh -d 2 %s'", percent, quote.Needed(path))
+			f.Cause = fmt.Sprintf("it is over %d%% full", percent)
+			f.Remedy = finding.See(finding.OnNode("du", "-xh", "-d", "2", quote.Needed(path)))
+			return f
 		case 100*(usage.Files-usage.Ffree) > percent*usage.Files:
-			return fmt.Sprintf("over %d%% of its inodes are in use; see 'df -i'", percent)
+			f.Cause = fmt.Sprintf("over %d%% of its inodes are in use", percent)
+			f.Remedy = finding.See(finding.OnNode("df", "-i"))
+			return f
 		}
 	}
-	return ""
+	return finding.Finding{}
 }
 
 // expiring allows for the renewal, which is due after half of a certificate's life.
@@ -92,5 +98,5 @@ func expiring(end time.Time, lifetime time.Duration, now time.Time) string {
 	if end.Sub(now) > lifetime/4 {
 		return ""
 	}
-	return "it was not renewed, and is valid only until " + end.UTC().Format(time.RFC3339) + "; see 'sudo journalctl -u noded'"
+	return "it was not renewed, and is valid only until " + end.UTC().Format(time.RFC3339)
 }

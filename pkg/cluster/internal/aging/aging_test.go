@@ -16,12 +16,12 @@ func TestFilling(t *testing.T) {
 	disk := func(size, free uint64) unix.Statfs_t {
 		return unix.Statfs_t{Bsize: 1 << 20, Blocks: size, Bfree: free, Bavail: free}
 	}
-	require.Empty(t, filling("/var", disk(10_000, 1501), false))
-	require.Contains(t, filling("/var", disk(10_000, 1501), true), "95% full")
-	require.Contains(t, filling("/var", disk(10_000, 1499), false), "85% full")
-	require.Contains(t, filling("/var", disk(10_000, 499), false), "it is over 95% full")
-	require.Empty(t, filling("/var", disk(4_000_000, 200_000), false))
-	require.Contains(t, filling("/var", unix.Statfs_t{Files: 100, Ffree: 14}, false), "inodes")
+	require.Empty(t, filling("/var", disk(10_000, 1501), false).Cause)
+	require.Contains(t, filling("/var", disk(10_000, 1501), true).Cause, "95% full")
+	require.Contains(t, filling("/var", disk(10_000, 1499), false).Cause, "85% full")
+	require.Contains(t, filling("/var", disk(10_000, 499), false).Cause, "it is over 95% full")
+	require.Empty(t, filling("/var", disk(4_000_000, 200_000), false).Cause)
+	require.Contains(t, filling("/var", unix.Statfs_t{Files: 100, Ffree: 14}, false).Cause, "inodes")
 }
 
 func TestEachWritableDiskCountsOnce(t *testing.T) {

@@ -1,5 +1,5 @@
 // Package appstatus says what applications do, for appctl and for the dashboard. read.go collects as many facts as
-// the caller's role may see, and judge.go draws the conclusions without I/O.
+// the caller's role may see, package judge draws the conclusions, and describe.go makes text of them.
 package appstatus
 
 import (
@@ -9,27 +9,12 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/catalog"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/judge"
 	"github.com/corebox-os/corebox/pkg/cluster/overview"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 	"github.com/corebox-os/corebox/pkg/size"
-)
-
-// The states. Those of a service include the ones that its nodes report.
-const (
-	running       = "running"
-	starting      = "starting"
-	deploying     = "deploying"
-	stopped       = "stopped"
-	partlyStopped = "partly stopped"
-	completed     = "completed"
-	failed        = "failed"
-	runsOnce      = "runs once" // only its node knows how that has ended
-	scheduled     = "scheduled"
-	standby       = "standby"
-	failing       = "failing"
-	down          = "down"
-	unknown       = "unknown"
 )
 
 // An Application is a group that has a Compose project.
@@ -44,7 +29,10 @@ type Application struct {
 	Certificates []Certificate `json:"certificates,omitempty"`
 	Problems     []string      `json:"problems"` // why it does not work, or is not known to
 	Notes        []string      `json:"notes"`    // what needs attention, although it may work
+	// Findings are the problems and the notes before they became text.
+	Findings []finding.Finding `json:"findings"`
 
+	judged     judge.Application
 	failedOn   string   // the node of a failed revision
 	failedWith []string // the services of that revision
 
@@ -64,15 +52,12 @@ type Service struct {
 	isMigration bool
 }
 
-// An Instance is a service on one node.
-type Instance struct {
-	Node  string `json:"node"`
-	State string `json:"state"`
-	// Vitals is nil if the node was not asked, or has not responded.
-	*project.Vitals
-
-	cause string // of its state, also if only the store has it
-}
+type (
+	// An Instance is a service on one node.
+	Instance = judge.Instance
+	// A Certificate is what one proxy has for a name.
+	Certificate = judge.Certificate
+)
 
 // Data is a volume or a directory on a node.
 type Data struct {
@@ -100,11 +85,11 @@ func (d Data) IsLeftBehind(s rollout.Status) bool {
 }
 
 // IsScheduled reports whether a service is a job, whose runs leave no container.
-func (s Service) IsScheduled() bool { return s.State == scheduled }
+func (s Service) IsScheduled() bool { return s.State == judge.Scheduled }
 
 // IsIdle reports whether a service is not meant to have a running container.
 func (s Service) IsIdle() bool {
-	return s.isMigration || slices.Contains([]string{stopped, completed, scheduled}, s.State)
+	return s.isMigration || slices.Contains([]string{judge.Stopped, judge.Completed, judge.Scheduled}, s.State)
 }
 
 // Select returns the services with some names, or all.
@@ -132,7 +117,7 @@ func (a Application) Tables() [][][]string {
 	services := [][]string{{"SERVICE", "NODE", "STATE", "RUNNING", "RESTARTS", "CPU", "MEMORY", "URL"}}
 	for _, s := range a.Services {
 		for _, i := range s.Instances {
-			services = append(services, slices.Concat([]string{s.Name, i.Node, i.State}, i.figures(), []string{strings.Join(s.URLs, " ")}))
+			services = append(services, slices.Concat([]string{s.Name, i.Node, i.State}, figures(i), []string{strings.Join(s.URLs, " ")}))
 		}
 	}
 	data := [][]string{{"DATA", "NODE", "SERVICE", "SIZE", "BACKUP"}}
@@ -145,7 +130,7 @@ func (a Application) Tables() [][][]string {
 	return [][][]string{services, data}
 }
 
-func (i Instance) figures() []string {
+func figures(i Instance) []string {
 	if i.Vitals == nil {
 		return make([]string, 4)
 	}
@@ -164,7 +149,7 @@ func (a Application) backupOf(d Data) string {
 		return "none; it is a leftover"
 	}
 	if a.lacksReports {
-		return unknown
+		return judge.Unknown
 	}
 	for _, s := range a.Services {
 		if slices.Contains(d.Services, s.Name) && s.Schedule.Kind == "backup" && !slices.Contains(s.Schedule.Unsaved, d.Name) {
@@ -197,7 +182,7 @@ func (s Service) describeBackup(d Data) string {
 	if r.Warning != "" {
 		text += "; " + r.Warning
 	}
-	if s.State == stopped {
+	if s.State == judge.Stopped {
 		text += "; suspended"
 	}
 	return text

@@ -23,7 +23,7 @@ func (m *memo[T]) get(ctx context.Context, f *facts, age time.Duration, find fun
 	m.mu.Lock()
 	e := m.entries[f.Name]
 	m.mu.Unlock()
-	if e.revision == f.Goal().Number && f.now.Before(e.ends) {
+	if e.revision == f.Goal().Number && f.Now.Before(e.ends) {
 		return e.value
 	}
 	value := find()
@@ -33,7 +33,7 @@ func (m *memo[T]) get(ctx context.Context, f *facts, age time.Duration, find fun
 		m.entries = map[string]memoEntry[T]{}
 	}
 	if ctx.Err() == nil && f.Settled() {
-		m.entries[f.Name] = memoEntry[T]{value, f.Goal().Number, f.now.Add(age)}
+		m.entries[f.Name] = memoEntry[T]{value, f.Goal().Number, f.Now.Add(age)}
 	}
 	return value
 }

@@ -14,11 +14,14 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/discovery"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/catalog"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/records"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/judge"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/nodeapi"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/advice"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
@@ -46,8 +49,9 @@ type Reader struct {
 	Access local.Access
 	Nodes  nodeapi.Transport
 	Depth  Depth
+	Words  advice.Words // for the advice in problems and notes
 
-	tags   memo[[]string]
+	tags   memo[[]finding.Finding]
 	stored memo[map[string][]project.Stored]
 }
 
@@ -68,7 +72,7 @@ func (r *Reader) Read(ctx context.Context, name string) ([]Application, error) {
 				r.readCatalog(ctx, &f)
 				r.askNodes(ctx, &f)
 			}
-			apps[i] = judge(f)
+			apps[i] = describe(f, r.Words)
 		})
 	}
 	readers.Wait()
@@ -80,7 +84,7 @@ func (r *Reader) NodesOf(ctx context.Context, name string) (nodes []registry.Nod
 	all, err := r.readStore(ctx, name)
 	for _, f := range all {
 		for _, m := range f.Members {
-			nodes = append(nodes, f.nodes[m.Node].Node)
+			nodes = append(nodes, f.nodes[m.Node])
 		}
 	}
 	return nodes, err
@@ -114,14 +118,22 @@ func (r *Reader) readStore(ctx context.Context, name string) (all []facts, err e
 	if err != nil {
 		return nil, err
 	}
-	nodes := map[string]registry.Entry{}
+	common := judge.Facts{HasQuorum: hasQuorum, Now: time.Now(), Proxy: judge.Proxy(proxy), Nodes: map[string]*registry.Status{}, Holders: map[string]string{}}
+	nodes := map[string]registry.Node{}
 	for _, e := range entries {
-		nodes[e.Name] = e
+		nodes[e.Name], common.Nodes[e.Name] = e.Node, e.Status
+	}
+	for _, c := range locks {
+		if c.State == "active" {
+			common.Holders[c.Lock] = c.Node
+		}
 	}
 	for _, s := range statuses {
 		isApplication := len(s.Target.Services)+len(s.Stable.Services) > 0
 		if isApplication && (name == "" || s.Name == name) {
-			all = append(all, facts{Status: s, hasQuorum: hasQuorum, now: time.Now(), proxy: proxy, nodes: nodes, locks: locks, placed: records.NodesOfServices(s.Goal(), entries)})
+			f := facts{Facts: common, nodes: nodes}
+			f.Status, f.Placed = s, records.NodesOfServices(s.Goal(), entries)
+			all = append(all, f)
 		}
 	}
 	return all, nil
@@ -138,7 +150,7 @@ func (r *Reader) mayAsk(name string) bool {
 }
 
 func (r *Reader) readCatalog(ctx context.Context, f *facts) {
-	if !f.hasQuorum {
+	if !f.HasQuorum {
 		f.isUnread = true
 		return
 	}
@@ -148,20 +160,20 @@ func (r *Reader) readCatalog(ctx context.Context, f *facts) {
 	}
 	if err == nil && r.Depth == Full {
 		f.reports, err = c.Reports(ctx, f.Name)
-		f.warnings = append(f.warnings, r.tags.get(ctx, f, time.Hour, func() []string { return movedTags(ctx, c, f.Name) })...)
+		f.warnings = append(f.warnings, r.tags.get(ctx, f, time.Hour, func() []finding.Finding { return f.movedTags(ctx, c) })...)
 	}
 	if err != nil {
 		f.isUnread = true
-		f.warnings = append(f.warnings, "cannot read its images and backups: "+err.Error())
+		f.warnings = append(f.warnings, f.cannotLook("cannot read its images and backups: %v", err))
 	}
 }
 
-func movedTags(ctx context.Context, c *catalog.Catalog, name string) []string {
-	notes, err := c.MovedTags(ctx, name)
+func (f facts) movedTags(ctx context.Context, c *catalog.Catalog) []finding.Finding {
+	warnings, err := catalog.JudgeTags(ctx, c, f.Name)
 	if err != nil {
-		return []string{"cannot tell whether its tags have moved: " + err.Error()}
+		return []finding.Finding{f.cannotLook("cannot tell whether its tags have moved: %v", err)}
 	}
-	return notes
+	return warnings
 }
 
 func (r *Reader) askNodes(ctx context.Context, f *facts) {
@@ -169,7 +181,7 @@ func (r *Reader) askNodes(ctx context.Context, f *facts) {
 	if r.Depth == Full {
 		query = "&usage"
 	}
-	f.vitals = ask[project.Vitals](ctx, r.Nodes, f, "vitals", query)
+	f.Vitals = ask[project.Vitals](ctx, r.Nodes, f, "vitals", query)
 	if r.Depth < Sized {
 		return
 	}
@@ -186,7 +198,7 @@ func ask[T project.Vitals | project.Stored](ctx context.Context, transport nodea
 	var nodes []registry.Node
 	for _, m := range f.Members {
 		if !m.Down {
-			nodes = append(nodes, f.nodes[m.Node].Node)
+			nodes = append(nodes, f.nodes[m.Node])
 		}
 	}
 	request := nodeapi.Request{Path: fmt.Sprintf("/v1/groups/%s/%s?timeout=%v%s", f.Name, route, nodeTimeout, query), Timeout: nodeTimeout}
@@ -196,9 +208,9 @@ func ask[T project.Vitals | project.Stored](ctx context.Context, transport nodea
 			responses[r.Node] = r.Values
 			continue
 		}
-		f.warnings = append(f.warnings, fmt.Sprintf("cannot get the %s of %s: %v", route, r.Node, Explain(r.Err)))
+		f.warnings = append(f.warnings, f.cannotLook("cannot get the %s of %s: %v", route, r.Node, Explain(r.Err)))
 		if !errors.Is(r.Err, errors.ErrUnsupported) {
-			f.silent = append(f.silent, r.Node)
+			f.Silent = append(f.Silent, r.Node)
 		}
 	}
 	return responses
@@ -224,18 +236,18 @@ func (r *Reader) Follow(ctx context.Context, name string, say func(line string))
 				for _, v := range services {
 					subject, progress := node+"/"+v.Service, describeProgress(v)
 					isNews := said[subject] != progress
-					if v.State == completed { // which it also is by an earlier deploy's run
+					if v.State == project.Completed { // which it also is by an earlier deploy's run
 						isNews = v.Finished.After(finished[subject])
 					}
-					if v.State == completed || isSilent {
+					if v.State == project.Completed || isSilent {
 						finished[subject] = v.Finished
 					}
 					if isNews && !isSilent && !v.IsWaiting() {
 						say(subject + ": " + progress)
 					}
 					said[subject] = progress
-					if waiting.isDue(subject, v, f.now) {
-						say(subject + ": " + f.describeWait(v))
+					if waiting.isDue(subject, v, f.Now) {
+						say(subject + ": " + f.describeWait(v, r.Words))
 					}
 				}
 			}
@@ -254,8 +266,8 @@ func (r *Reader) Follow(ctx context.Context, name string, say func(line string))
 
 func describeProgress(v project.Vitals) string {
 	switch {
-	case v.State == starting, v.Problem != "" && len(v.Containers) < v.Wanted, v.Problem == "has not started":
-		return starting
+	case v.State == project.Starting, v.Problem != "" && len(v.Containers) < v.Wanted, v.Problem == "has not started":
+		return judge.Starting
 	case v.Problem != "":
 		return v.Problem
 	case v.Wanted == 0 && v.Running > 0:

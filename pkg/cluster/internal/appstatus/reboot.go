@@ -2,21 +2,29 @@ package appstatus
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/judge"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
 )
 
 // RunningOn returns the services that work on a node, as APPLICATION/SERVICE.
 func (r *Reader) RunningOn(ctx context.Context, node string) ([]string, error) {
-	return r.servicesOn(ctx, node, running)
+	return r.servicesOn(ctx, node, judge.Running)
 }
 
-// CheckReturned takes an earlier result of RunningOn, and fails while one of those services should work there and does not.
-func (r *Reader) CheckReturned(ctx context.Context, node string, earlier []string) error {
+// CheckReturned takes a node as it was before a reboot and as it is now, and an earlier result of RunningOn. It fails while
+// the node has a new problem, or one of those services should work there and does not.
+func (r *Reader) CheckReturned(ctx context.Context, before, now registry.Entry, earlier []string) error {
+	if problems := judge.Return(before, now); len(problems) > 0 {
+		return errors.New(problems[0].Topic() + ": " + problems[0].Text(r.Words))
+	}
 	if len(earlier) == 0 {
 		return nil
 	}
-	missing, err := r.servicesOn(ctx, node, starting, failing, down, unknown)
+	missing, err := r.servicesOn(ctx, now.Name, judge.Starting, judge.Failing, judge.Down, judge.Unknown)
 	if err != nil {
 		return err
 	}

@@ -1,10 +1,11 @@
 package appstatus
 
 import (
-	"fmt"
+	"strconv"
 	"strings"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/internal/cluster/advice"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
@@ -35,13 +36,13 @@ func (w waits) isDue(subject string, v project.Vitals, now time.Time) bool {
 }
 
 // describeWait says how to give up if a site may be down meanwhile.
-func (f facts) describeWait(v project.Vitals) string {
+func (f facts) describeWait(v project.Vitals, words advice.Words) string {
 	text := "still " + v.Problem
 	isRestore := strings.HasPrefix(f.Goal().Note, "restore ") // a rollback brings no data back
 	canGoBack := !isRestore && f.Goal().Number != f.Stable.Number && len(f.Stable.Services) > 0
 	for _, route := range f.Goal().Routes {
 		if route.Service == v.Service && canGoBack {
-			return fmt.Sprintf("%s; to give up, press Ctrl-C and run 'appctl rollback -p %s %d'", text, f.Name, f.Stable.Number)
+			return text + "; to give up, press Ctrl-C and run " + words.Quote("rollback", f.Name, strconv.Itoa(f.Stable.Number))
 		}
 	}
 	return text

@@ -3,7 +3,6 @@ package ingress
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -17,12 +16,15 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/engine"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
-const seeLog = "'appctl logs -p " + project.ProxyGroup + "'"
+func notRunning() error {
+	return finding.Finding{Cause: "the proxy does not run", Remedy: finding.See(finding.Appctl("status", project.ProxyGroup))}
+}
 
-var errNotRunning = errors.New("the proxy does not run; see 'appctl status -p " + project.ProxyGroup + "'")
+func proxyLogs() finding.Command { return finding.Appctl("logs", project.ProxyGroup) }
 
 // A caddy is the proxy's container, as it was last found.
 type caddy struct {
@@ -70,7 +72,7 @@ func (c *caddy) find(ctx context.Context, root local.Root) (hosts string, err er
 	defer func() { _ = boxd.Close() }() // idle connections
 	found, err := boxd.ContainerInspect(ctx, project.ProxyGroup+"-"+project.ProxyService+"-1", client.ContainerInspectOptions{})
 	if err != nil || !found.Container.State.Running || found.Container.Config.Labels[project.GroupLabel] != project.ProxyGroup {
-		return "", errNotRunning
+		return "", notRunning()
 	}
 	for _, m := range found.Container.Mounts {
 		if m.Destination == project.ProxyRunDir {
@@ -102,7 +104,7 @@ func (c *caddy) load(ctx context.Context, config []byte) error {
 	}
 	response, err := (&http.Transport{DialContext: c.dial, DisableKeepAlives: true}).RoundTrip(request)
 	if err != nil {
-		return errNotRunning
+		return notRunning()
 	}
 	defer func() { _ = response.Body.Close() }()                  // it was only read
 	reason, _ := io.ReadAll(io.LimitReader(response.Body, 4<<10)) // as much as there is
@@ -110,7 +112,8 @@ func (c *caddy) load(ctx context.Context, config []byte) error {
 	case response.StatusCode == http.StatusOK:
 		return nil
 	case bytes.Contains(reason, []byte(syscall.EADDRINUSE.Error())):
-		return errors.New("another program has the port 80 or 443; stop it, or move the proxy with 'appctl https --node NODE'")
+		remedy := finding.Suggest("stop it, or move the proxy with %s", finding.Appctl("https", "", "--node", "NODE"))
+		return finding.Finding{Cause: "another program has the port 80 or 443", Remedy: remedy}
 	}
-	return errors.New("the proxy refuses its config, which needs Caddy 2.11 or later; see " + seeLog)
+	return finding.Finding{Cause: "the proxy refuses its config, which needs Caddy 2.11 or later", Remedy: finding.See(proxyLogs())}
 }

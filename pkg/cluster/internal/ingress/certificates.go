@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/httpprobe"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
@@ -22,7 +23,7 @@ import (
 const patience = 30 * time.Second
 
 // check asks Caddy for each certificate as a client would. failure says why Caddy lacks its config.
-func (p *proxy) check(ctx context.Context, sites []site, members []member, failure error) (all map[string]project.Certificate, pause time.Duration) {
+func (p *proxy) check(ctx context.Context, sites []site, members []member, failure error) (all map[string]project.Certificate, findings []finding.Finding, pause time.Duration) {
 	all, pause = map[string]project.Certificate{}, checkInterval
 	missing, now := map[string]time.Time{}, time.Now()
 	lookups, cancel := context.WithTimeout(ctx, requestTimeout)
@@ -37,18 +38,24 @@ func (p *proxy) check(ctx context.Context, sites []site, members []member, failu
 			c.Expires, symptom = leaf.NotAfter, describeAge(leaf, now)
 			pause = min(pause, max(tick, leaf.NotAfter.Sub(leaf.NotBefore)/20))
 		}
+		var f finding.Finding
 		switch cause := cmp.Or(failure, err, s.refusal); {
 		case leaf == nil && now.Sub(missing[s.Host]) < patience+p.delay(members) && p.registration == nil:
 			pause = tick
 		case cause != nil:
-			c.Problem = cause.Error()
+			f = finding.FromError("", cause)
 		case symptom != "":
-			diagnosis := p.diagnose(lookups, s, members)
-			c.Problem = symptom + ": " + diagnosis
-			p.retry(ctx, s, diagnosis)
+			f = p.diagnose(lookups, s, members)
+			p.retry(ctx, s, f.Error())
+			f.Cause = symptom + ": " + f.Cause
 		default:
 			delete(p.diagnoses, s.Host)
-			c.Problem, c.IsCutOff = p.checkWay(lookups, s, members)
+			f.Cause, c.IsCutOff = p.checkWay(lookups, s, members)
+		}
+		c.Problem = f.Error()
+		if c.Problem != "" {
+			f.Kind, f.Severity, f.Subject = finding.Domain, finding.Warning, finding.Subject{Domain: s.Host, Name: s.Host}
+			findings = append(findings, f)
 		}
 		if c.Problem != "" && (symptom != "" || c.IsCutOff) {
 			pause = min(pause, retryInterval)
@@ -56,7 +63,7 @@ func (p *proxy) check(ctx context.Context, sites []site, members []member, failu
 		all[s.Host] = c
 	}
 	p.missingSince = missing
-	return all, pause
+	return all, findings, pause
 }
 
 // retry makes Caddy order at once when a name's records have changed. By itself, it waits longer after each failure.
@@ -92,7 +99,7 @@ func (p *proxy) checkWay(ctx context.Context, s site, members []member) (problem
 	}
 	_, err := net.DefaultResolver.LookupNetIP(ctx, "ip", s.Host+".")
 	if failure, is := errors.AsType[*net.DNSError](err); is && failure.IsNotFound {
-		return explainAddresses(nil, members), false
+		return explainAddresses(nil, members).Cause, false
 	}
 	return "", false
 }
@@ -132,7 +139,7 @@ func served(ctx context.Context, host string) (*x509.Certificate, error) {
 	defer cancel()
 	plain, err := new(net.Dialer).DialContext(ctx, "tcp", "127.0.0.1:443")
 	if err != nil {
-		return nil, errNotRunning
+		return nil, notRunning()
 	}
 	conn := tls.Client(plain, &tls.Config{ServerName: host, InsecureSkipVerify: true}) // it sends nothing, and the CA may be a private one
 	defer func() { _ = conn.Close() }()
@@ -150,19 +157,20 @@ func describeAge(leaf *x509.Certificate, now time.Time) string {
 	return "its certificate was not renewed, and ends at " + leaf.NotAfter.UTC().Format(time.RFC3339)
 }
 
-func (p *proxy) diagnose(ctx context.Context, s site, members []member) string {
+func (p *proxy) diagnose(ctx context.Context, s site, members []member) finding.Finding {
 	switch {
 	case s.Certificate != "":
-		return "replace it with 'nodectl secret set " + s.Certificate + "'"
+		return finding.Finding{Cause: "it comes from a secret", Remedy: replaceSecret(s.Certificate)}
 	case p.registration != nil:
-		return fmt.Sprintf("cannot register with the ACME server (%.160s); check 'appctl https'", p.registration)
+		cause := fmt.Sprintf("cannot register with the ACME server (%.160s)", p.registration)
+		return finding.Finding{Cause: cause, Remedy: finding.Advise("check %s", finding.Appctl("https", ""))}
 	}
 	found, _ := net.DefaultResolver.LookupNetIP(ctx, "ip", s.Host+".") // then there is none
 	return explainAddresses(found, members)
 }
 
 // explainAddresses cannot be sure: behind NAT, a node does not know its public address.
-func explainAddresses(found []netip.Addr, members []member) string {
+func explainAddresses(found []netip.Addr, members []member) (f finding.Finding) {
 	var proxies []string
 	foreign := slices.Clone(found)
 	for _, m := range members {
@@ -173,10 +181,12 @@ func explainAddresses(found []netip.Addr, members []member) string {
 	}
 	switch {
 	case len(found) == 0:
-		return "the name does not resolve; add a DNS record that leads to " + strings.Join(proxies, ", ")
+		f.Cause = "the name does not resolve; add a DNS record that leads to " + strings.Join(proxies, ", ")
 	case len(foreign) > 0:
-		return fmt.Sprintf("the name leads to %s, and the proxy is at %s; correct its DNS record, or forward the ports 80 and 443",
+		f.Cause = fmt.Sprintf("the name leads to %s, and the proxy is at %s; correct its DNS record, or forward the ports 80 and 443",
 			slices.MinFunc(foreign, netip.Addr.Compare).Unmap(), strings.Join(proxies, ", "))
+	default:
+		f.Cause, f.Remedy = "the ACME server has issued none", finding.Advise("let it reach port 80, and see %s", proxyLogs())
 	}
-	return "the ACME server has issued none; let it reach port 80, and see " + seeLog
+	return f
 }

@@ -9,7 +9,6 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net"
 	"net/netip"
@@ -25,6 +24,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/internal/secret"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
@@ -42,8 +42,8 @@ type Config struct {
 	Root  local.Root
 	Node  string
 	Store *clientv3.Client
-	// Warn lists a problem until it is called with the same topic and nil. A name's problem must not make the node unhealthy.
-	Warn func(topic string, problem error)
+	// Report replaces the findings of its last call. They are warnings, because a name's problem must not make the node unhealthy.
+	Report func(...finding.Finding)
 }
 
 // Run looks after the node's proxy whenever it has one, until ctx ends.
@@ -110,7 +110,7 @@ func (p *proxy) run(ctx context.Context, part string) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer func() { _ = conn.Close() }() // which ends the resolver
-	defer p.warn(nil)
+	defer p.Report()
 	tasks.Go(func() { _ = (&dns.Server{PacketConn: conn, Handler: &p.cluster}).ActivateAndServe() })
 	p.cluster.follow(ctx, p.Store, &tasks)
 	var due, secretsSeen time.Time
@@ -157,8 +157,9 @@ func (p *proxy) round(ctx context.Context) time.Duration {
 	if failure == nil {
 		failure = p.caddy.save(p.account.ConfigHome(), render(p.forDisk(sites, nodes), p.account, forwardWithoutNoded))
 	}
-	certificates, pause := p.check(ctx, sites, nodes, failure)
-	p.warn(certificates)
+	certificates, findings, pause := p.check(ctx, sites, nodes, failure)
+	p.warned = certificates
+	p.Report(findings...)
 	if p.store(ctx, certificates) != nil || failure != nil { // the node reports a store that is away
 		return tick
 	}
@@ -171,26 +172,16 @@ func (p *proxy) ownCertificate(r project.Route) (string, error) {
 	}
 	text, err := os.ReadFile(p.Root.Path(local.SecretsDir + "/" + r.Certificate))
 	if err != nil {
-		return "", fmt.Errorf("the node does not have the secret %s; see 'nodectl secret list'", r.Certificate)
+		return "", finding.Finding{Cause: "the node does not have the secret " + r.Certificate, Remedy: finding.See(finding.Nodectl("secret", "list"))}
 	}
 	if err := r.CheckCertificate(text); err != nil {
-		return "", fmt.Errorf("cannot use its secret: %w; replace it with 'nodectl secret set %s'", err, r.Certificate)
+		return "", finding.Finding{Cause: "cannot use its secret: " + err.Error(), Remedy: replaceSecret(r.Certificate)}
 	}
 	return string(text), nil
 }
 
-func (p *proxy) warn(certificates map[string]project.Certificate) {
-	for host := range p.warned {
-		if certificates[host].Problem == "" {
-			p.Warn("https "+host, nil)
-		}
-	}
-	for host, c := range certificates {
-		if c.Problem != "" {
-			p.Warn("https "+host, errors.New(c.Problem))
-		}
-	}
-	p.warned = certificates
+func replaceSecret(name string) finding.Remedy {
+	return finding.Advise("replace it with %s", finding.Nodectl("secret", "set", name))
 }
 
 func (p *proxy) store(ctx context.Context, certificates map[string]project.Certificate) error {

@@ -125,9 +125,9 @@ func TestChangedRecordsCauseOneNewOrder(t *testing.T) {
 func TestDiagnoses(t *testing.T) {
 	ours, other := netip.MustParseAddr("192.0.2.1"), netip.MustParseAddr("192.0.2.2")
 	members := []member{{registry.Node{Address: ours}, true}, {registry.Node{Address: other}, false}}
-	require.Contains(t, explainAddresses(nil, members), "add a DNS record that leads to 192.0.2.1")
-	require.Contains(t, explainAddresses([]netip.Addr{ours, other}, members), "the name leads to 192.0.2.2, and the proxy is at 192.0.2.1;")
-	require.Contains(t, explainAddresses([]netip.Addr{ours}, members), "let it reach port 80")
+	require.Contains(t, explainAddresses(nil, members).Error(), "add a DNS record that leads to 192.0.2.1")
+	require.Contains(t, explainAddresses([]netip.Addr{ours, other}, members).Error(), "the name leads to 192.0.2.2, and the proxy is at 192.0.2.1;")
+	require.Contains(t, explainAddresses([]netip.Addr{ours}, members).Error(), "let it reach port 80")
 
 	issued := time.Unix(1e9, 0)
 	leaf := &x509.Certificate{NotBefore: issued, NotAfter: issued.AddDate(0, 0, 64)}

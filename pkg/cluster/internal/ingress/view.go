@@ -19,6 +19,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 	"github.com/corebox-os/corebox/pkg/cluster/service"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
@@ -150,7 +151,10 @@ func (v *view) sites(node string) (sites []site, members []member, isKnown bool)
 			proxies++
 		}
 		if n.Name == node && proxies > project.MaxProxies {
-			refusal = fmt.Errorf("only %d proxies get certificates, and more nodes match; choose them with 'appctl https --selector LABELS'", project.MaxProxies)
+			refusal = finding.Finding{
+				Cause:  fmt.Sprintf("only %d proxies get certificates, and more nodes match", project.MaxProxies),
+				Remedy: finding.Suggest("choose them with %s", finding.Appctl("https", "", "--selector", "LABELS")),
+			}
 		}
 	}
 	for _, r := range v.revisions() {

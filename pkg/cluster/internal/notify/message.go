@@ -13,6 +13,8 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/corebox-os/corebox/pkg/internal/cluster/advice"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
 	"github.com/corebox-os/corebox/pkg/internal/redact"
 )
 
@@ -38,10 +40,11 @@ func (n news) message() (text string, part news) {
 		lines.WriteString(entry + "\n")
 		return true
 	}
-	for _, isWarning := range []bool{false, true} {
-		for _, p := range n.begun {
-			if p.Warning == isWarning && fits("PROBLEM "+plain(p.String())+"\nNext, on "+plain(p.Where+": "+p.Next)) {
-				part.begun = append(part.begun, p)
+	for _, severity := range []finding.Severity{finding.Problem, finding.Warning} {
+		for _, f := range n.begun {
+			next, where := f.Next()
+			if f.Severity == severity && fits("PROBLEM "+plain(f.Line())+"\nNext, on "+plain(where+": "+next.Line(advice.Words{}))) {
+				part.begun = append(part.begun, f)
 			}
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/mirror"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
 )
 
 // The topics of the sender's own warnings.
@@ -157,7 +158,7 @@ func (n *notifier) save(ctx context.Context, condition clientv3.Cmp, write clien
 
 func (n *notifier) report(topic string, err error) {
 	if err != nil {
-		err = fmt.Errorf("%.200s; try 'nodectl notify --test'", err)
+		err = finding.Finding{Cause: fmt.Sprintf("%.200s", err), Remedy: finding.Advise("try %s", finding.Nodectl("notify", "--test"))}
 	}
 	n.warn(topic, err)
 }

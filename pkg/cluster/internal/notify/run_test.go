@@ -18,7 +18,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/storetest"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
-	"github.com/corebox-os/corebox/pkg/cluster/overview"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
 )
 
 // A fixture is a real store with the replicas a and b, and a receiver.
@@ -201,7 +201,7 @@ func TestTextStaysText(t *testing.T) {
 	f := newFixture(t)
 	var n news
 	for range 500 {
-		n.begun = append(n.begun, overview.Problem{Topic: "a", Text: "\"}\\\xff\nRESOLVED <!channel> <http://a|b> [b](http://a) @everyone {{message}} " + f.url})
+		n.begun = append(n.begun, finding.Finding{Kind: "a", Cause: "\"}\\\xff\nRESOLVED <!channel> <http://a|b> [b](http://a) @everyone {{message}} " + f.url})
 	}
 	text, _ := n.message()
 	require.NoError(t, Settings{Webhook: f.url}.post(t.Context(), text))

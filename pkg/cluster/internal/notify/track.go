@@ -1,4 +1,4 @@
-// Package notify tells a cluster's owner when problems begin and end. It compares the list of
+// Package notify tells a cluster's owner when problems begin and end. It compares the findings of
 // package overview with a record of what it has sent, so it has no queue and can miss no event.
 // noded runs it on each replica. See docs/adr/0163-notifications.md.
 package notify
@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/cluster/overview"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
 )
 
 const (
@@ -28,6 +28,8 @@ type told struct {
 	Ended    bool   `json:"ended,omitempty"`
 	Relapses int    `json:"relapses,omitempty"`
 	Stage    int    `json:"stage,omitempty"`
+	// Scope is empty in a record of release 0.6.0. Then anything that the node cannot see keeps the problem open.
+	Scope finding.Scope `json:"scope,omitzero"`
 }
 
 // unheard is the stage of a problem that only an earlier receiver was told of. It is below all others.
@@ -38,7 +40,7 @@ func (r record) forNewReceiver() record {
 	next := record{}
 	for subject, last := range r {
 		if !last.Ended {
-			next[subject] = told{Node: last.Node, Stage: unheard}
+			next[subject] = told{Node: last.Node, Stage: unheard, Scope: last.Scope}
 		}
 	}
 	return next
@@ -49,21 +51,27 @@ func (r record) isOpen(subject string) bool {
 	return wasSent && !last.Ended
 }
 
-// A finding is a problem that is there now.
-type finding struct {
-	overview.Problem
+// A sighting is a finding that is there now.
+type sighting struct {
+	finding.Finding
 	excused bool
 }
 
 // A view is one look at the cluster.
 type view struct {
-	findings map[string]finding // by subject
-	down     map[string]bool    // has all nodes; nobody can see the other problems of one that is down
+	findings map[string]sighting // by ID
+	down     map[string]bool     // has all nodes
+	blind    []finding.Finding   // those which say that a node has not looked at something, or has left it out
+}
+
+// cannotSee reports whether a problem may still be there although the view lacks it.
+func (v view) cannotSee(last told) bool {
+	return v.down[last.Node] || slices.ContainsFunc(v.blind, func(f finding.Finding) bool { return f.Node == last.Node && f.Conceals(last.Scope) })
 }
 
 // news is the content of one message.
 type news struct {
-	begun []overview.Problem
+	begun []finding.Finding
 	ended []end
 }
 
@@ -97,7 +105,7 @@ func (t tracker) observe(v view, sent record, span, delay time.Duration) {
 		last, wasSent := sent[subject]
 		times.absent += span
 		isOpen := sent.isOpen(subject)
-		if isOpen && v.down[last.Node] {
+		if isOpen && v.cannotSee(last) {
 			times.absent = 0
 		}
 		isKnown := isOpen && last.Stage != unheard
@@ -131,10 +139,10 @@ func (t tracker) due(v view, sent record, delay time.Duration) news {
 		last, isOpen := sent[subject], sent.isOpen(subject)
 		times := t[subject]
 		calm := min(delay<<(2*min(last.Relapses, 5)), maxCalm) // four times as long at each relapse
-		isNew := !isOpen || stage(f.Problem) > last.Stage
+		isNew := !isOpen || f.Stage > last.Stage
 		switch {
 		case isPresent && isNew && times.present >= delay/2:
-			n.begun = append(n.begun, f.Problem)
+			n.begun = append(n.begun, f.Finding)
 			isDue = isDue || times.present >= delay
 		case !isPresent && isOpen && times.absent >= calm-delay/2:
 			_, isMember := v.down[last.Node]
@@ -159,12 +167,12 @@ func (t tracker) after(sent record, n news) record {
 		}
 	}
 	for _, p := range n.begun {
-		last := sent[p.Subject()]
-		now := told{Node: p.Node, Relapses: last.Relapses, Stage: stage(p)}
+		last := sent[p.ID()]
+		now := told{Node: p.Node, Relapses: last.Relapses, Stage: p.Stage, Scope: p.Scope()}
 		if last.Ended {
 			now.Relapses++
 		}
-		next[p.Subject()] = now
+		next[p.ID()] = now
 	}
 	return next
 }

@@ -10,9 +10,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/pkg/cluster/internal/judge"
 	"github.com/corebox-os/corebox/pkg/cluster/overview"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/runs"
 )
 
@@ -21,7 +24,8 @@ type story struct {
 	tracker   tracker
 	sent      record
 	groups    []rollout.Status
-	others    []overview.Problem
+	others    []finding.Finding
+	typed     []finding.Finding // if not nil, the node publishes these
 	rebooting bool
 }
 
@@ -33,11 +37,14 @@ func (s *story) pass(d time.Duration, problems ...string) (messages []string) {
 	if strings.Join(problems, "") == "down" {
 		n.Health, n.Status = overview.Down, nil
 	}
+	if s.typed != nil {
+		n.Status = &registry.Status{Compose: project.Judging, Findings: s.typed}
+	}
 	cluster := overview.Cluster{Nodes: []overview.Node{n}, Store: overview.Store{Quorum: true}}
 	for range d / maxInterval {
 		v := newView(cluster, s.groups, map[string]bool{"n": s.rebooting})
 		for _, p := range s.others {
-			v.findings[p.Subject()] = finding{Problem: p}
+			v.findings[p.ID()] = sighting{Finding: p}
 		}
 		v.mergeFailedImages(s.sent)
 		s.tracker.observe(v, s.sent, maxInterval, defaultDelay)
@@ -115,15 +122,9 @@ func TestWhatDoesNotFitFollows(t *testing.T) {
 
 func TestAProblemThatGetsWorseIsSentOnceMore(t *testing.T) {
 	backup := func(r runs.Record) string { return "backup a/b: " + r.Problem("@daily", time.Time{}, time.Now()) }
-	failed := func(revision int) string {
-		var s rollout.Status
-		require.NoError(t, json.Unmarshal(fmt.Appendf(nil, `{"failure": {}, "target": {"number": %d}}`, revision), &s))
-		return "rollout: " + s.Summary()
-	}
 	for mild, grave := range map[string]string{
 		backup(runs.Record{}):            backup(runs.Record{Failure: "x"}),
 		"disk /var: it is over 85% full": "disk /var: it is over 95% full",
-		failed(2):                        failed(3),
 	} {
 		s := newStory()
 		require.Len(t, s.pass(time.Hour, mild), 1)
@@ -164,17 +165,24 @@ func TestANewReceiverHearsOfWhatWasOpen(t *testing.T) {
 }
 
 func TestABrokenImageIsOneProblem(t *testing.T) {
-	failed := overview.Problem{Group: "shop", Topic: "rollout", Text: "revision 2 failed on n"}
-	image := overview.Problem{Group: "shop", Topic: "image web", Text: "its tag has moved to an image that has failed or was rolled back, and is not tried again"}
+	failure := func(revision int) finding.Finding {
+		var s rollout.Status
+		require.NoError(t, json.Unmarshal(fmt.Appendf(nil, `{"name": "shop", "phase": "paused", "failure": {}, "target": {"number": %d}}`, revision), &s))
+		return judge.Groups([]rollout.Status{s}, nil)[0]
+	}
+	warning := func(text string) finding.Finding {
+		return finding.FromWarnings(map[string]string{"image web": text}, "shop")[0]
+	}
+	failed, image := failure(2), warning("its tag has moved to an image that has failed or was rolled back, and is not tried again")
 	s := newStory()
-	pass := func(problems ...overview.Problem) []string {
+	pass := func(problems ...finding.Finding) []string {
 		s.others = problems
 		return s.pass(3 * time.Hour)
 	}
 	require.Len(t, pass(failed), 1)
 	require.Empty(t, pass(failed, image))
 	require.Empty(t, pass(image))
-	failed.Text = "revision 4 failed on n"
+	failed = failure(4)
 	require.Len(t, pass(failed, image), 1)
 	require.Equal(t, []string{"RESOLVED group shop: rollout"}, pass())
 
@@ -183,6 +191,53 @@ func TestABrokenImageIsOneProblem(t *testing.T) {
 	require.NotContains(t, fmt.Sprint(pass(failed, image)), "RESOLVED")
 	require.Equal(t, []string{"RESOLVED group shop: image web"}, pass(failed))
 
-	image.Text = "the cluster cannot tell whether its tag has moved"
+	image = warning("the cluster cannot tell whether its tag has moved")
 	require.Len(t, pass(failed, image), 1, "it has another cause")
+}
+
+func dead(application, container string) finding.Finding {
+	subject := finding.Subject{Application: application, Service: container, Container: container, Name: container}
+	return finding.Finding{Kind: finding.Workload, Subject: subject, Who: "it", Cause: "has exited"}
+}
+
+func TestWhatANodeCannotSeeIsNotResolved(t *testing.T) {
+	web := dead("shop", "web")
+	crowd := []finding.Finding{web}
+	for i := range 10 {
+		crowd = append(crowd, dead("blog", fmt.Sprint("api", i)))
+	}
+	workloads := []finding.Scope{{Kind: finding.Workload}}
+	for name, blind := range map[string][]finding.Finding{
+		"the list is cut":    finding.Limit(crowd, "workloads", "%d more are dead"),
+		"the engine is away": {{Kind: "workloads", Cause: "boxd is not running", Hides: workloads}},
+		"noded has started":  {{Kind: "workloads", Severity: finding.Pending, Hides: workloads}},
+	} {
+		s := newStory()
+		s.typed = []finding.Finding{web, {Kind: "clock", Cause: "it is off"}}
+		require.Len(t, s.pass(time.Hour), 1)
+		s.typed = blind
+		messages := strings.Join(s.pass(time.Hour), "\n")
+		require.Contains(t, messages, "RESOLVED n: clock", name)
+		require.NotContains(t, messages, "workload web", name)
+		s.typed = []finding.Finding{}
+		require.Contains(t, fmt.Sprint(s.pass(time.Hour)), "RESOLVED n: workload web", name)
+	}
+	for _, blind := range []string{"further workloads: 1 more are dead", "workloads: boxd is not running", "its status is unreadable"} {
+		s := newStory()
+		require.Len(t, s.pass(time.Hour, "workload shop-web-1: it has exited"), 1)
+		require.NotContains(t, fmt.Sprint(s.pass(time.Hour, blind)), "RESOLVED", "on an earlier release: %s", blind)
+	}
+}
+
+func TestTheRecordOfAnEarlierReleaseCausesNoMessage(t *testing.T) {
+	s := newStory()
+	const stored = `{"n: workload web": {"node": "n"}, "n: backup shop/db": {"node": "n", "stage": 1}, "n: health check a": {"node": "n"}}`
+	require.NoError(t, json.Unmarshal([]byte(stored), &s.sent))
+	s.typed = []finding.Finding{{Kind: "workloads", Severity: finding.Pending, Hides: []finding.Scope{{Kind: finding.Workload}}}}
+	require.Empty(t, s.pass(time.Hour))
+	backup := finding.New("backup shop/db", "the last run has failed").OfRun(true, false)
+	s.typed = []finding.Finding{dead("shop", "web"), backup, {Kind: finding.Health, Cause: "a", Checks: []string{"a"}}}
+	require.Empty(t, s.pass(time.Hour))
+	s.typed = []finding.Finding{}
+	require.Equal(t, []string{"RESOLVED n: backup shop/db\nRESOLVED n: health check a\nRESOLVED n: workload web"}, s.pass(time.Hour))
 }

@@ -2,7 +2,6 @@ package notify
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -13,6 +12,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/overview"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
 )
 
 // look needs a quorum. The sender is the first live replica whose release can notify. The store's
@@ -60,7 +60,7 @@ func readReboots(ctx context.Context, store clientv3.KV, nodes []overview.Node) 
 }
 
 func newView(cluster overview.Cluster, groups []rollout.Status, rebooting map[string]bool) view {
-	v := view{findings: map[string]finding{}, down: map[string]bool{}}
+	v := view{findings: map[string]sighting{}, down: map[string]bool{}}
 	changing, awaitsReboot := map[string]bool{}, map[string]bool{} // nodes, and groups
 	for _, n := range cluster.Nodes {
 		v.down[n.Name] = n.Status == nil
@@ -75,21 +75,24 @@ func newView(cluster overview.Cluster, groups []rollout.Status, rebooting map[st
 			awaitsReboot[g.Name] = awaitsReboot[g.Name] || rebooting[m.Node]
 		}
 	}
-	for _, p := range cluster.Problems(groups) {
-		isInFlux := changing[p.Node] && !v.down[p.Node] && !p.Warning
-		f := finding{Problem: p, excused: isInFlux || rebooting[p.Node] || awaitsReboot[p.Group]}
-		switch p.Topic {
-		case webhookTopic: // it is over by the time a message arrives
-		case "update check": // a channel's outage may pass by itself, but not its expiry
-			f.excused = f.excused || !strings.Contains(p.Text, "expired")
-			v.findings[f.Subject()] = f
-		case overview.HealthTopic: // one check must not hide the next
-			for check := range strings.SplitSeq(p.Text, ", ") {
-				f.Topic, f.Text = "health check "+check, "it fails"
-				v.findings[f.Subject()] = f
+	for _, f := range cluster.Findings(groups) {
+		isInFlux := changing[f.Node] && !v.down[f.Node] && f.Severity == finding.Problem
+		groupAwaitsReboot := f.Node == "" && awaitsReboot[f.Application]
+		seen := sighting{Finding: f, excused: f.MayPass || isInFlux || rebooting[f.Node] || groupAwaitsReboot}
+		if len(f.Hides) > 0 {
+			v.blind = append(v.blind, f)
+		}
+		switch {
+		case f.Severity == finding.Pending:
+		case f.Kind == webhookTopic: // it is over by the time a message arrives
+		case f.Kind == finding.Health: // one check must not hide the next
+			for _, check := range f.Checks {
+				seen.Remedy.Next, _ = f.Next()
+				seen.Kind, seen.Name, seen.Cause = "health check", check, "it fails"
+				v.findings[seen.ID()] = seen
 			}
 		default:
-			v.findings[f.Subject()] = f
+			v.findings[f.ID()] = seen
 		}
 	}
 	return v
@@ -99,33 +102,16 @@ func newView(cluster overview.Cluster, groups []rollout.Status, rebooting map[st
 // failed rollout, which it accompanies or outlasts. One that was reported by itself keeps its own end.
 func (v view) mergeFailedImages(sent record) {
 	for subject, f := range maps.Clone(v.findings) {
-		isFailedImage := strings.HasPrefix(f.Topic, "image ") && strings.Contains(f.Text, "is not tried again")
-		if !isFailedImage || sent.isOpen(subject) {
+		if !f.HasFailedImage || sent.isOpen(subject) {
 			continue
 		}
-		cause := overview.Problem{Group: f.Group, Topic: "rollout"}.Subject()
+		cause := finding.Finding{Kind: finding.Rollout, Subject: finding.Subject{Application: f.Application}}.ID()
 		switch {
-		case stage(v.findings[cause].Problem) > 0:
+		case v.findings[cause].Stage > 0:
 			delete(v.findings, subject)
 		case sent.isOpen(cause) && sent[cause].Stage > 0:
 			delete(v.findings, subject)
 			v.findings[cause] = f // which only keeps it open
 		}
 	}
-}
-
-// stage rises when an open problem has become so much worse that it is worth another message. It
-// goes by the text, which is all that a node's status has.
-func stage(p overview.Problem) (n int) {
-	switch kind, _, _ := strings.Cut(p.Topic, " "); kind {
-	case "backup", "job":
-		if strings.Contains(p.Text, "has failed") {
-			return 1
-		}
-	case "disk":
-		_, _ = fmt.Sscanf(strings.TrimPrefix(p.Text, "it is "), "over %d", &n) // the percentage, if it has one
-	case "rollout":
-		_, _ = fmt.Sscanf(p.Text, "revision %d failed", &n) // a pause has none
-	}
-	return n
 }

@@ -1,6 +1,7 @@
 package workload
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -17,6 +18,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/internal/engine"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/census"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/condition"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 	"github.com/corebox-os/corebox/pkg/node/change"
 	"github.com/corebox-os/corebox/pkg/node/plan"
@@ -41,22 +43,27 @@ func NewWatch(n Node) *Watch { return &Watch{Node: n, census: census.Census{Root
 // A Comparison is the result of one look at the containers.
 type Comparison struct {
 	Findings []condition.Finding
-	OnTrial  []string // groups
+	OnTrial  []string         // groups
+	Damaged  map[string]error // why the node cannot read what a group wants, by group
 }
 
-// DeadUnits returns what is wrong with each unit, by name. It starts no process on a node without
-// workloads. A text stays the same while its problem does.
-func (w *Watch) DeadUnits(ctx context.Context, now time.Time) (map[string]string, error) {
-	dead, histories := map[string]string{}, map[string]history{}
+// DeadUnits returns what is wrong with the units. It starts no process on a node without workloads.
+func (w *Watch) DeadUnits(ctx context.Context, now time.Time) (dead []finding.Finding, err error) {
+	histories := map[string]history{}
 	units, err := w.showUnits(ctx, w.units())
 	for _, u := range units {
 		histories[u.name] = w.ofUnits[u.name].observe(u.restarts, now)
+		f := finding.Finding{Kind: finding.Workload, Who: "it", Remedy: finding.See(finding.Nodectl("logs", "--unit", u.name))}
+		f.Name = u.name
 		switch {
 		case u.state == "failed":
-			dead[u.name] = fmt.Sprintf("it has failed (%s); see 'nodectl logs --unit %s'", u.result, u.name)
+			f.Cause = fmt.Sprintf("has failed (%s)", u.result)
 		case u.state != "inactive" && histories[u.name].loops(u.restarting(), now):
-			dead[u.name] = fmt.Sprintf("it keeps restarting; see 'nodectl logs --unit %s'", u.name)
+			f.Cause = "keeps restarting"
+		default:
+			continue
 		}
+		dead = append(dead, f)
 	}
 	w.ofUnits = histories
 	return dead, err
@@ -76,9 +83,7 @@ func (w *Watch) Compare(ctx context.Context, now time.Time) (Comparison, error) 
 		return f.Want.Group != "" && !slices.Contains(locals, project.Local{Root: string(w.Root), Group: f.Want.Group})
 	})
 	c.Findings = append(c.Findings, w.findLoops(wants, facts, now)...)
-	for _, group := range slices.Sorted(maps.Keys(failures)) {
-		c.Findings = append(c.Findings, condition.Finding{Want: condition.Want{Group: group}, Kind: condition.Failing, Problem: "is damaged: " + failures[group].Error()})
-	}
+	c.Damaged = failures
 	if err := w.publishLocks(c.Findings); err != nil {
 		return c, err
 	}
@@ -118,27 +123,48 @@ func (w *Watch) findLoops(wants []condition.Want, facts condition.Facts, now tim
 	return findings
 }
 
-// Dead returns what makes the node unhealthy, by name. A text stays the same while its problem does.
-func (c Comparison) Dead() map[string]string {
-	dead := map[string]string{}
+// Dead returns what makes the node unhealthy. Of several findings with one name, the last counts.
+func (c Comparison) Dead() (dead []finding.Finding) {
 	for _, f := range c.Findings {
 		isBetweenStarts := f.Kind == condition.Ended && f.Want.Lock != "" && f.Container != "" // the lock reports a unit that stays down
 		isBeingMade := f.Kind == condition.Missing && slices.Contains(c.OnTrial, f.Want.Group)
-		switch {
-		case f.Kind == condition.Pending, isBetweenStarts, isBeingMade:
-		case f.Container == "":
-			dead[strings.TrimSuffix(f.Want.Group+"/"+f.Want.Service, "/")] = "it " + f.Problem
-		case f.Problem == project.CannotStart:
-			dead[f.Container] = fmt.Sprintf("it %s; 'nodectl restart %s' tries again, and prints the cause", f.Problem, f.Container)
-		case f.Kind == condition.Missing: // the cause is not in its log
-			dead[f.Container] = "it " + f.Problem
-		case f.Kind == condition.Ended && f.Want.Group != "":
-			dead[f.Container] = fmt.Sprintf("it %s; see 'nodectl logs --container %s', and start it with 'nodectl restart %[2]s'", f.Problem, f.Container)
-		default:
-			dead[f.Container] = fmt.Sprintf("it %s; see 'nodectl logs --container %s'", f.Problem, f.Container)
+		if f.Kind == condition.Pending || isBetweenStarts || isBeingMade {
+			continue
 		}
+		subject := finding.Subject{Application: f.Want.Group, Service: f.Want.Service, Container: f.Container}
+		subject.Name = cmp.Or(f.Container, f.Want.Group+"/"+f.Want.Service)
+		dead = append(dead, finding.Finding{Kind: finding.Workload, Subject: subject, Who: "it", Cause: f.Problem, Remedy: remedyOf(f)})
+	}
+	for group, err := range c.Damaged {
+		f := OfGroup(group, "it is damaged: "+err.Error())
+		f.Hides = []finding.Scope{f.Scope(), {Kind: finding.Backup, Application: group}, {Kind: finding.Job, Application: group}}
+		dead = append(dead, f)
 	}
 	return dead
+}
+
+// OfGroup returns a finding about all containers of a group.
+func OfGroup(group, cause string) finding.Finding {
+	return finding.Finding{Kind: finding.Workload, Subject: finding.Subject{Application: group, Name: group}, Cause: cause}
+}
+
+// remedyOf names the log only for what the container's own program does.
+func remedyOf(f condition.Finding) finding.Remedy {
+	logs, restart := finding.Nodectl("logs", "--container", f.Container), finding.Nodectl("restart", f.Container)
+	if f.Want.Group != "" {
+		logs, restart = finding.Appctl("logs", f.Want.Group, f.Want.Service), finding.Appctl("restart", f.Want.Group, f.Want.Service)
+	}
+	switch {
+	case f.Problem == project.CannotStart:
+		return finding.Advise("%s tries again, and prints the cause", restart)
+	case f.Container == "" && f.Kind == condition.Ended && f.Want.LacksSecret == "":
+		return finding.Advise("%s starts it again", finding.Appctl("start", f.Want.Group))
+	case f.Container == "", f.Kind == condition.Missing:
+		return finding.Remedy{}
+	case f.Kind == condition.Ended && f.Want.Group != "":
+		return finding.Advise("see %s, and start it with %s", logs, restart)
+	}
+	return finding.See(logs)
 }
 
 // Incomplete returns the groups that miss something which the node can bring back by itself.

@@ -27,7 +27,7 @@ func TestAUnitThatAHandoverStopsHasNotFailed(t *testing.T) {
 	expect := func(hasFailed bool, why string) {
 		dead, err := NewWatch(n).DeadUnits(t.Context(), time.Now())
 		require.NoError(t, err)
-		require.Equal(t, hasFailed, dead["a.service"] != "", why)
+		require.Equal(t, hasFailed, len(dead) == 1 && dead[0].Name == "a.service", why)
 		var restarted Proof
 		restarted.Units = []string{"a.service"}
 		_, err = n.look(t.Context(), restarted)

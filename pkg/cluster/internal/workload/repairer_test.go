@@ -35,17 +35,24 @@ func TestOneComparisonDrivesRepairHealthAndLocks(t *testing.T) {
 		{Want: condition.Want{Group: "queue", Service: "worker", Lock: "a", StandsBy: true}, Kind: condition.Missing, Problem: "has no container"},
 		{Want: condition.Want{Group: "edge", Service: "proxy", Lock: "b"}, Container: "edge-proxy-1", Kind: condition.Failing, Problem: "is unhealthy"},
 		{Want: condition.Want{Group: "edge", Service: "dns", Lock: "c"}, Container: "edge-dns-1", Kind: condition.Pending, Problem: "has not passed its health check"},
-		{Want: condition.Want{Group: "shop", Service: "web"}, Container: "shop-web-1", Kind: condition.Ended, Problem: "has exited with code 0"},
+		{Want: condition.Want{Group: "shop", Service: "web"}, Container: "front", Kind: condition.Ended, Problem: "has exited with code 0"},
 	}}
+	dead := func() map[string]string {
+		texts := map[string]string{}
+		for _, f := range c.Dead() {
+			texts[f.Name] = f.Error()
+		}
+		return texts
+	}
 	require.Equal(t, []string{"queue"}, c.Incomplete())
 	require.Equal(t, map[string]string{
 		"queue/worker": "it has no container",
-		"edge-proxy-1": "it is unhealthy; see 'nodectl logs --container edge-proxy-1'",
-		"shop-web-1":   "it has exited with code 0; see 'nodectl logs --container shop-web-1', and start it with 'nodectl restart shop-web-1'",
-	}, c.Dead())
+		"edge-proxy-1": "it is unhealthy; see 'appctl logs -p edge proxy'",
+		"front":        "it has exited with code 0; see 'appctl logs -p shop web', and start it with 'appctl restart -p shop web'",
+	}, dead())
 	c.OnTrial = []string{"shop"}
 	require.Equal(t, []string{"queue"}, c.Incomplete())
-	require.Contains(t, c.Dead(), "queue/worker")
+	require.Contains(t, dead(), "queue/worker")
 	c.OnTrial = []string{"queue"}
 	require.Empty(t, c.Incomplete())
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/internal/cluster/census"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/condition"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
@@ -40,6 +41,9 @@ func (n Node) Vitals(ctx context.Context, group string) (all []project.Vitals, e
 		v := n.vitalsOf(w, facts, t)
 		if v.State == project.Running && w.Scale > 0 {
 			v.State, v.Problem = t.judgeRoutes(ctx, w, facts, s.Routes())
+			if v.Problem != "" {
+				v.Remedy = finding.See(finding.Appctl("logs", group, s.Name))
+			}
 		}
 		if v.Problem != "" && len(v.Containers) > w.Scale {
 			v.IsCovered = t.isCovered(ctx, w, facts, s.Routes())
@@ -88,13 +92,13 @@ func (n Node) vitalsOf(w condition.Want, facts condition.Facts, t trial) project
 			v.LastExit = n.lastExit(c.ID)
 		}
 		if c.State.Restarting {
-			findings = append(findings, condition.Finding{Kind: condition.Failing, Problem: n.describeLoop(c)})
+			findings = append(findings, condition.Finding{Want: w, Container: strings.TrimPrefix(c.Name, "/"), Kind: condition.Failing, Problem: n.describeLoop(c)})
 		}
 	}
 	switch {
 	case len(findings) > 0:
 		worst := slices.MaxFunc(findings, func(a, b condition.Finding) int { return cmp.Compare(a.Kind, b.Kind) })
-		v.State, v.Problem = project.Failing, worst.Problem
+		v.State, v.Problem, v.Remedy = project.Failing, worst.Problem, remedyOf(worst)
 		if worst.Kind == condition.Pending {
 			v.State = project.Starting
 		}

@@ -77,7 +77,7 @@ func TestOnlyAPredecessorThatListensCoversAHandover(t *testing.T) {
 func TestAContainerThatHasNotRunHasNoLogToSee(t *testing.T) {
 	for _, problem := range []string{project.CannotStart, "has not started"} {
 		dead := Comparison{Findings: []condition.Finding{{Container: "web", Kind: condition.Missing, Problem: problem}}}.Dead()
-		require.Contains(t, dead["web"], problem)
-		require.NotContains(t, dead["web"], "logs")
+		require.Contains(t, dead[0].Error(), problem)
+		require.NotContains(t, dead[0].Error(), "logs")
 	}
 }

@@ -134,7 +134,7 @@ func (w Want) Compare(facts Facts) (findings []Finding) {
 	switch {
 	case !needsContainers, count >= w.Scale:
 	case len(w.Stopped) >= w.Scale-count+stillThere:
-		findings = append(findings, Finding{Want: w, Kind: Ended, Problem: "was stopped and then removed; 'appctl start -p " + w.Group + "' starts it again"})
+		findings = append(findings, Finding{Want: w, Kind: Ended, Problem: "was stopped and then removed", Detail: "; 'appctl start -p " + w.Group + "' starts it again"})
 	case count == 0:
 		findings = append(findings, Finding{Want: w, Kind: Missing, Problem: "has no container"})
 	default:

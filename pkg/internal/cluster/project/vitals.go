@@ -1,6 +1,10 @@
 package project
 
-import "time"
+import (
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
+)
 
 // A State says in a word what a service or an application does.
 type State string
@@ -38,6 +42,8 @@ type Vitals struct {
 	Usage      Usage     `json:"usage,omitzero"`
 	History    []Usage   `json:"history,omitempty"` // of the last hour, oldest first
 
+	// Remedy says what to do about Problem. Release 0.6.0 gives none.
+	Remedy finding.Remedy `json:"remedy,omitzero"`
 	// Uptime is the time since Started by the node's clock, from which the caller's may differ.
 	Uptime time.Duration `json:"uptime,omitempty"`
 	// IsCovered says that Problem is that of a handover, during which enough other containers serve.

@@ -6,6 +6,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
@@ -22,28 +23,46 @@ type watched struct {
 	schedule string
 	since    time.Time
 	record   Record // as it was last read, so that a run gets overdue without a quorum too
+	wasRead  bool
 }
 
-// Problems returns them by topic. On a node without schedules it does not use the store.
-func (m *Monitor) Problems(ctx context.Context, now time.Time) map[string]string {
+// Findings returns those about the node's schedules. On a node without any, it does not use the store.
+func (m *Monitor) Findings(ctx context.Context, now time.Time) (findings []finding.Finding) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	problems, all := map[string]string{}, map[Task]watched{}
+	all := map[Task]watched{}
 	for task, tasks := range m.assigned() {
 		w := m.watched[task]
 		if w.schedule != tasks.When() {
 			w.schedule, w.since = tasks.When(), now
 		}
-		if record, err := task.Read(ctx, m.Store); err == nil {
-			w.record = record
+		record, err := task.Read(ctx, m.Store)
+		if err == nil {
+			w.record, w.wasRead = record, true
 		}
 		all[task] = w
-		if problem := w.record.Problem(w.schedule, w.since, now); problem != "" {
-			problems[tasks.Kind()+" "+task.Group+"/"+task.Service] = problem
+		f := finding.Finding{Kind: finding.Kind(tasks.Kind())}
+		f.Subject = finding.Subject{Application: task.Group, Service: task.Service, Name: task.Group + "/" + task.Service}
+		f = w.judge(f, now)
+		if f.Cause != "" {
+			findings = append(findings, f)
 		}
 	}
 	m.watched = all
-	return problems
+	return findings
+}
+
+// judge gives a finding its cause, if there is something wrong with the schedule.
+func (w watched) judge(f finding.Finding, now time.Time) finding.Finding {
+	if w.wasRead {
+		f = f.WithStoredText(w.record.Problem(w.schedule, w.since, now), f.Application)
+		return f.OfRun(w.record.Failure != "", !w.record.Missed.IsZero())
+	}
+	f.Cause, f.Hides = "cannot read its last run from the store", []finding.Scope{f.Scope()}
+	if now.Sub(w.since) <= grace {
+		f.Severity = finding.Pending
+	}
+	return f
 }
 
 // assigned leaves out the jobs whose locks other nodes have.

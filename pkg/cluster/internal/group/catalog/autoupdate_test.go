@@ -3,6 +3,7 @@ package catalog
 import (
 	"encoding/json"
 	"errors"
+	"fmt"
 	"testing"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/keys"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/records"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
@@ -67,8 +69,8 @@ func TestAFailedUpdateHasOneWarningThatOutlastsTheCoordinator(t *testing.T) {
 func TestAdviceOnATagHoldsForEachPullPolicy(t *testing.T) {
 	web := project.Service{Images: []project.Image{{Name: "app:1"}}}
 	db := project.Service{Images: []project.Image{{Name: "db:1"}}, Data: []string{"rows"}}
-	require.Equal(t, "'appctl deploy --pull' takes that", plan{parts: []project.Service{web}}.adviseOnTag(web, tagCheck{}, 0))
-	require.Contains(t, plan{parts: []project.Service{web, db}}.adviseOnTag(web, tagCheck{}, 0), "--pull, which also updates the services with data")
+	require.Equal(t, "'appctl deploy --pull' takes that", finding.Finding{Remedy: plan{parts: []project.Service{web}}.adviseOnTag(web, tagCheck{}, 0)}.Error())
+	require.Contains(t, finding.Finding{Remedy: plan{parts: []project.Service{web, db}}.adviseOnTag(web, tagCheck{}, 0)}.Error(), "--pull, which also updates the services with data")
 }
 
 func TestAFailedLookupHasItsCause(t *testing.T) {
@@ -76,5 +78,5 @@ func TestAFailedLookupHasItsCause(t *testing.T) {
 	check, _ := tagCheck{}.next(web, project.Lookup{Failure: "hidden-canary: connection refused"}, "", nil)
 	c := Catalog{Cache: &records.Cache{}}
 	c.Warnings = map[string]map[string]string{"shop": {"image web": check.Report, "image db": notTriedAgain}}
-	require.Equal(t, []string{"image web: " + lookupFailed + ": registry.test/app:1: [redacted]: connection refused"}, c.failedLookups("shop"))
+	require.Equal(t, "["+"image web: "+lookupFailed+": registry.test/app:1: [redacted]: connection refused"+"]", fmt.Sprint(c.failedLookups("shop")))
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/keys"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
@@ -57,6 +58,15 @@ func (c *Catalog) lookUp(ctx context.Context, services []project.Service, limit 
 
 // MovedTags returns a sentence for each service whose tag has moved, or cannot be checked.
 func (c *Catalog) MovedTags(ctx context.Context, name string) (notes []string, err error) {
+	findings, err := JudgeTags(ctx, c, name)
+	for _, f := range findings {
+		notes = append(notes, f.Error())
+	}
+	return notes, err
+}
+
+// JudgeTags returns a warning for each service whose tag has moved, or cannot be checked.
+func JudgeTags(ctx context.Context, c *Catalog, name string) (all []finding.Finding, err error) {
 	p, err := c.inEffect(ctx, name)
 	if err != nil {
 		return nil, err
@@ -66,29 +76,34 @@ func (c *Catalog) MovedTags(ctx context.Context, name string) (notes []string, e
 		return nil, err
 	}
 	lookups, err := c.lookUp(ctx, p.parts, 10*time.Second)
-	notes = c.failedLookups(name)
+	all = c.failedLookups(name)
 	for _, s := range p.parts {
+		f := finding.Finding{Kind: finding.Image, Severity: finding.Warning, Who: "service " + s.Name + ":"}
+		f.Subject = finding.Subject{Application: name, Service: s.Name, Name: s.Name}
 		switch found, isTag := lookups[s.Tag()]; {
 		case !isTag:
 		case found.Failure != "":
-			notes = append(notes, fmt.Sprintf("service %s: cannot tell whether its tag has moved: %s", s.Name, project.Redact(found.Failure, project.HiddenOf(name, s))))
+			f.Cause = "cannot tell whether its tag has moved: " + project.Redact(found.Failure, project.HiddenOf(name, s))
 		case found.Image.Pinned != s.Images[0].Pinned:
 			next := s.WithImage(found.Image)
-			notes = append(notes, fmt.Sprintf("service %s: its tag has moved to %s; %s", s.Name, describeImage(next), p.adviseOnTag(next, checks[s.Name], c.failedWith(ctx, name, next))))
+			f.Cause, f.Remedy = "its tag has moved to "+describeImage(next), p.adviseOnTag(next, checks[s.Name], c.failedWith(ctx, name, next))
+		}
+		if f.Cause != "" {
+			all = append(all, f)
 		}
 	}
-	return notes, err
+	return all, err
 }
 
 // failedLookups returns those of auto-update. A node may not reach a registry that the workstation does.
-func (c *Catalog) failedLookups(group string) (notes []string) {
-	for topic, text := range c.Warnings[group] {
-		if topic == "images" || strings.HasPrefix(text, lookupFailed) {
-			notes = append(notes, topic+": "+text)
+func (c *Catalog) failedLookups(group string) (all []finding.Finding) {
+	for _, f := range finding.FromWarnings(c.Warnings[group], group) {
+		if f.Topic() == "images" || strings.HasPrefix(f.Cause, lookupFailed) {
+			f.Who = f.Topic() + ":"
+			all = append(all, f)
 		}
 	}
-	slices.Sort(notes)
-	return notes
+	return all
 }
 
 // failedWith returns the last revision that failed with a service's image, or 0 if none has or another has succeeded with it.
@@ -116,22 +131,23 @@ func (c *Catalog) failedWith(ctx context.Context, group string, s project.Servic
 }
 
 // adviseOnTag takes a service with its new image. Only the Compose file has its pull_policy, so the advice must hold for each.
-func (p plan) adviseOnTag(s project.Service, check tagCheck, failedRevision int) string {
+func (p plan) adviseOnTag(s project.Service, check tagCheck, failedRevision int) finding.Remedy {
+	deploy, pull := finding.Appctl("deploy", ""), finding.Appctl("deploy", "", "--pull")
 	hasTagOnData := func(other project.Service) bool { return len(other.Data) > 0 && !other.Once && other.Tag() != "" }
 	isOnData := slices.ContainsFunc(p.parts, func(other project.Service) bool { return hasTagOnData(other) && other.Tag() == s.Tag() })
 	switch {
 	case slices.Contains(check.Tried, s.ImageDigest()):
-		return "that image has failed or was rolled back, and auto-update does not try it again"
+		return finding.Suggest("that image has failed or was rolled back, and auto-update does not try it again")
 	case failedRevision > 0:
-		return fmt.Sprintf("revision %d has failed with that image", failedRevision)
+		return finding.Suggest(fmt.Sprintf("revision %d has failed with that image", failedRevision))
 	case p.draft.Group == project.ProxyGroup:
-		return "'appctl https --image " + s.Tag() + "' takes that"
+		return finding.Suggest("%s takes that", finding.Appctl("https", "", "--image", s.Tag()))
 	case isOnData:
-		return "'appctl deploy --pull' starts that on the data, which cannot be undone"
+		return finding.Suggest("%s starts that on the data, which cannot be undone", pull)
 	case slices.ContainsFunc(p.parts, hasTagOnData):
-		return "'appctl deploy' takes that; with 'pull_policy: missing' add --pull, which also updates the services with data"
+		return finding.Suggest("%s takes that; with 'pull_policy: missing' add --pull, which also updates the services with data", deploy)
 	}
-	return "'appctl deploy --pull' takes that"
+	return finding.Suggest("%s takes that", pull)
 }
 
 // warnOfTried is for an operator's deploy, which takes what a tag stands for in any case.

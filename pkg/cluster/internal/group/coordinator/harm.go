@@ -5,18 +5,20 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/keys"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/records"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/judge"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/stage"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
 )
 
-// This file tells the coordinator which services have stopped working during a rollout, from the problems that the nodes report.
+// This file tells the coordinator which services have stopped working during a rollout, from the findings that the nodes report.
 
 func needsBaseline(r rollout.Rollout) bool {
 	return r.Phase == rollout.Rolling && len(r.Stable.Services) > 0
@@ -32,7 +34,7 @@ func (c *coordinator) updateBaselines(ctx context.Context) (areStored bool, err 
 	}
 	for name, r := range c.Rollouts {
 		if _, exists := c.Baselines[name]; !exists && needsBaseline(r) {
-			ops = append(ops, clientv3.OpPut(keys.Baselines+name, records.Encode(c.takeBaseline())))
+			ops = append(ops, clientv3.OpPut(keys.Baselines+name, records.Encode(c.takeBaseline(name))))
 		}
 	}
 	for _, op := range ops {
@@ -43,15 +45,30 @@ func (c *coordinator) updateBaselines(ctx context.Context) (areStored bool, err 
 	return true, nil
 }
 
-// takeBaseline leaves out the texts of the problems, which would make the key of a large cluster too large.
-func (c *coordinator) takeBaseline() records.Baseline {
+// findingsOf returns none for a node that is down.
+func (c *coordinator) findingsOf(node string, services []finding.Subject) []finding.Finding {
+	live := c.Live[node]
+	return judge.Node(node, &registry.Status{Compose: live.Compose, Problems: live.Problems, Findings: live.Findings}, services)
+}
+
+// takeBaseline writes the format of release 0.6.0, whose coordinator may take over. It leaves out the causes, which
+// would make the key of a large cluster too large, and each node that cannot say which of the group's services work.
+func (c *coordinator) takeBaseline(group string) records.Baseline {
 	b := records.Baseline{}
-	for node, status := range c.Live {
-		b[node] = nil
-		for _, problem := range status.Problems {
-			if topic, _, _ := strings.Cut(problem, ": "); strings.HasPrefix(topic, "workload ") {
-				b[node] = append(b[node], topic+": broken")
+	for node := range c.Live {
+		var broken []string
+		isKnown := true
+		for _, f := range c.findingsOf(node, nil) {
+			isKnown = isKnown && !f.Conceals(finding.Scope{Kind: finding.Workload, Application: group})
+			if f.Service != "" { // the rollout may give its container another name
+				f.Name = f.Application + "/" + f.Service
 			}
+			if f.Kind == finding.Workload {
+				broken = append(broken, f.Topic()+": broken")
+			}
+		}
+		if isKnown {
+			b[node] = broken
 		}
 	}
 	return b
@@ -76,29 +93,20 @@ func (c *coordinator) harm(state rollout.State, now time.Time) map[string]stage.
 }
 
 func (c *coordinator) ailmentsSince(b records.Baseline, group string, r rollout.Revision) (all []stage.Ailment) {
-	details := c.details[r.Digest]
+	var services []finding.Subject
+	for i, details := range c.details[r.Digest][:min(len(r.Services), len(c.details[r.Digest]))] {
+		services = append(services, finding.Subject{Application: group, Service: r.Services[i].Name, Container: details.Container})
+	}
 	for _, node := range slices.Sorted(maps.Keys(b)) {
-		for i, s := range r.Services[:min(len(r.Services), len(details))] {
-			before := problemOf(b[node], group, s.Name, details[i].Container)
-			now := problemOf(c.Live[node].Problems, group, s.Name, details[i].Container)
-			if before == "" && now != "" {
-				all = append(all, stage.Ailment{Node: node, Service: s.Name, Problem: now})
+		before, now := finding.FromEarlierNode(b[node], nil, services), c.findingsOf(node, services)
+		for _, s := range services {
+			isAboutIt := func(f finding.Finding) bool {
+				return f.Kind == finding.Workload && f.Application == group && f.Service == s.Service
+			}
+			if at := slices.IndexFunc(now, isAboutIt); at >= 0 && !slices.ContainsFunc(before, isAboutIt) {
+				all = append(all, stage.Ailment{Node: node, Service: s.Service, Problem: now[at].Error()})
 			}
 		}
 	}
 	return all
-}
-
-// problemOf finds a service among a node's problems, which name it or one of its containers.
-func problemOf(problems []string, group, service, container string) string {
-	for _, problem := range problems {
-		topic, text, _ := strings.Cut(problem, ": ")
-		name, isWorkload := strings.CutPrefix(topic, "workload ")
-		isReplica := strings.TrimRight(name, "0123456789") == group+"-"+service+"-"
-		isOurs := isReplica || name == container || name == group+"/"+service
-		if isWorkload && isOurs {
-			return text
-		}
-	}
-	return ""
 }

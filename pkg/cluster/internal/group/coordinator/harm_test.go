@@ -17,7 +17,9 @@ import (
 func TestTheNextCoordinatorKnowsWhatWorkedBeforeARollout(t *testing.T) {
 	f := newFleet(t)
 	const healthy, broken = `{"compose":4}`, `{"compose":4,"problems":["workload shop-web-1: is unhealthy"]}`
-	for name, status := range map[string]string{"n1": healthy, "n2": broken} {
+	const typed = `{"compose":5,"findings":[{"kind":"workload","application":"shop","service":"web","name":"front","who":"it","cause":"has exited"}]}`
+	const cut = `{"compose":5,"findings":[{"kind":"further","hides":[{"kind":"workload","application":"shop"}]}]}`
+	for name, status := range map[string]string{"n1": healthy, "n2": broken, "n3": `{"compose":5}`, "n4": typed, "n5": cut} {
 		f.put(layout.Nodes+name, `{"name":"`+name+`"}`)
 		f.put(layout.Live+name, status)
 	}
@@ -33,5 +35,7 @@ func TestTheNextCoordinatorKnowsWhatWorkedBeforeARollout(t *testing.T) {
 	}
 	require.Empty(t, ailments())
 	f.put(layout.Live+"n1", broken)
-	require.Equal(t, []stage.Ailment{{Node: "n1", Service: "web", Problem: "is unhealthy"}}, ailments())
+	f.put(layout.Live+"n3", typed)
+	f.put(layout.Live+"n5", typed)
+	require.Equal(t, []stage.Ailment{{Node: "n1", Service: "web", Problem: "is unhealthy"}, {Node: "n3", Service: "web", Problem: "it has exited"}}, ailments())
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
 )
@@ -51,8 +52,9 @@ type Cache struct {
 
 // Abilities is the part of a registry.Status that groups depend on.
 type Abilities struct {
-	Compose  int      `json:"compose"`
-	Problems []string `json:"problems"`
+	Compose  int               `json:"compose"`
+	Problems []string          `json:"problems"`
+	Findings []finding.Finding `json:"findings"`
 }
 
 // WithFacts adds the labels that services are placed by.

@@ -1,7 +1,8 @@
-package overview
+package finding
 
 import (
 	"cmp"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -18,4 +19,18 @@ func TestReword(t *testing.T) {
 	} {
 		require.Equal(t, cmp.Or(want, text), Reword(text, "shop"))
 	}
+}
+
+func FuzzStoredTextLosesNothing(f *testing.F) {
+	f.Add("it is 100% full; see 'sudo du -xh /var', or run 'appctl logs -p shop  web' and 'nodectl nodes'.")
+	f.Add("'appctl deploy' takes that; '' is empty")
+	f.Add("'sudo  x' 'appctl logs -p  web'")
+	f.Fuzz(func(t *testing.T, text string) {
+		want := strings.TrimPrefix(text, "; ")
+		require.Equal(t, want, strings.TrimPrefix(Finding{}.WithStoredText(text, "").Error(), "; "))
+		for _, found := range FromEarlierNode([]string{text, "workload " + text}, map[string]string{text: text}, nil) {
+			next, _ := found.Next()
+			require.NotEmpty(t, next.Program)
+		}
+	})
 }

@@ -1,0 +1,86 @@
+package appstatus
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/catalog"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/judge"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/advice"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
+)
+
+// facts are what is known of one application.
+type facts struct {
+	judge.Facts
+	nodes map[string]registry.Node
+
+	// The rest needs an operator, or a deployer of the application.
+	plans    []catalog.ServicePlan
+	reports  []catalog.ServiceReport
+	data     []Data
+	isUnread bool              // the store has not given its reports
+	warnings []finding.Finding // about moved tags, and what could not be read
+}
+
+// cannotLook returns a warning about something that could not be read.
+func (f facts) cannotLook(format string, args ...any) finding.Finding {
+	return finding.Finding{Kind: finding.Unknown, Subject: finding.Subject{Application: f.Name}, Severity: finding.Warning, Cause: fmt.Sprintf(format, args...)}
+}
+
+// describe joins the judge's result with the facts that need no judging.
+func describe(f facts, words advice.Words) Application {
+	judged := f.Judge()
+	judged.Findings = slices.Concat(f.warnings, judged.Findings)
+	a := Application{
+		Name: f.Name, State: judged.State, Revision: f.Goal().Number, Rollout: f.Summary(), Nodes: []string{}, Services: []Service{},
+		Data: append([]Data{}, f.data...), Certificates: judged.Certificates, Problems: []string{}, Notes: []string{},
+		Findings: append([]finding.Finding{}, judged.Findings...), judged: judged, lacksReports: f.isUnread,
+	}
+	for _, found := range a.Findings {
+		if found.Severity == finding.Problem {
+			a.Problems = append(a.Problems, found.Text(words))
+		} else {
+			a.Notes = append(a.Notes, found.Text(words))
+		}
+	}
+	for _, m := range f.Members {
+		a.Nodes = append(a.Nodes, m.Node)
+	}
+	for _, s := range judged.Services {
+		a.Services = append(a.Services, f.describeService(s))
+	}
+	if f.Failure == nil {
+		return a
+	}
+	if f.Nodes[f.Failure.Node] != nil {
+		a.failedOn = f.Failure.Node
+	}
+	for _, p := range f.Target.Services {
+		a.failedWith = append(a.failedWith, p.Name)
+	}
+	return a
+}
+
+func (f facts) describeService(judged judge.Service) Service {
+	s := Service{Name: judged.Name, State: judged.State, Nodes: f.Placed[judged.Name], Instances: judged.Instances, isMigration: judged.IsMigration}
+	for _, route := range f.Goal().Routes {
+		if route.Service == s.Name {
+			s.URLs = append(s.URLs, "https://"+route.Host)
+		}
+	}
+	if at := slices.IndexFunc(f.plans, func(p catalog.ServicePlan) bool { return p.Name == s.Name }); at >= 0 {
+		s.Image, s.URLs = f.plans[at].Image, append(s.URLs, f.plans[at].URLs...)
+	}
+	if at := slices.IndexFunc(f.reports, func(r catalog.ServiceReport) bool { return r.Service == s.Name }); at >= 0 {
+		s.Schedule = f.reports[at]
+	}
+	return s
+}
+
+// Verdict ends a verb that began some time ago. See judge.Application.Verdict.
+func (a Application) Verdict(expected judge.Health, elapsed time.Duration) (failures, others []finding.Finding, mayRecover bool) {
+	return a.judged.Verdict(expected, elapsed)
+}

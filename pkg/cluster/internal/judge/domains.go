@@ -1,0 +1,93 @@
+package judge
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+)
+
+// Proxy is what the store says about the proxy for HTTPS.
+type Proxy struct {
+	Revision int      // the stable one
+	Nodes    []string // none unless it is to run
+	// Certificates has those of the nodes that are up, by node and name.
+	Certificates map[string]map[string]project.Certificate
+}
+
+// A Certificate is what one proxy has for a name.
+type Certificate struct {
+	Host    string    `json:"host"`
+	Node    string    `json:"node,omitempty"`
+	Valid   bool      `json:"valid"` // the proxy serves the name
+	Expires time.Time `json:"expires,omitzero"`
+	Problem string    `json:"problem,omitempty"`
+
+	isStale bool // it is from before the proxy's last change
+}
+
+// IsPending reports whether the proxy is still asking for it.
+func (c Certificate) IsPending() bool { return c.isStale || !c.Valid && c.Problem == "" }
+
+const noCertificate = "it has no certificate yet"
+
+func (c Certificate) place() string {
+	return strings.TrimSuffix("https://"+c.Host+" on "+c.Node, " on ") + ":"
+}
+
+// String is for one that is not valid, or has a problem.
+func (c Certificate) String() string { return c.place() + " " + cmp.Or(c.Problem, noCertificate) }
+
+// judgeDomains comes AFTER the services, because a stopped one needs no certificate.
+func (a *Application) judgeDomains(f Facts) {
+	proxies := f.Proxy.Nodes
+	if len(proxies) == 0 {
+		proxies = []string{""}
+	}
+	for _, s := range a.Services {
+		for _, route := range f.Goal().Routes {
+			if route.Service != s.Name || s.State == Stopped {
+				continue
+			}
+			for _, node := range proxies {
+				a.judgeCertificate(f, route.Host, node)
+			}
+		}
+	}
+}
+
+// judgeCertificate takes "" for the node if none runs the proxy.
+func (a *Application) judgeCertificate(f Facts, host, node string) {
+	all, isUp := f.Proxy.Certificates[node]
+	stored := all[host]
+	c := Certificate{Host: host, Node: node, Expires: stored.Expires, isStale: isUp && stored.Revision < f.Proxy.Revision}
+	c.Valid = c.Expires.After(f.Now) && !stored.IsCutOff
+
+	var problem finding.Finding
+	place := finding.Appctl("https", "", "--node", "NODE")
+	reported := f.reportedBy(node)
+	at := slices.IndexFunc(reported, func(r finding.Finding) bool { return r.Domain == host && r.Error() == stored.Problem })
+	switch {
+	case node == "":
+		problem.Cause, problem.Remedy = "no node runs the proxy", finding.Suggest("start it with %s", place)
+	case !isUp:
+		problem.Cause, problem.Remedy = "the proxy is down with its node", finding.Suggest("see %s, or move it with %s", finding.Nodectl("nodes"), place)
+	case at >= 0:
+		problem = reported[at]
+	default: // the node's status is written a moment apart from its certificates
+		problem.Cause = stored.Problem
+	}
+	c.Problem = problem.Error()
+	a.Certificates = append(a.Certificates, c)
+
+	problem.Kind, problem.Subject = finding.Domain, finding.Subject{Node: node, Domain: host, Name: host}
+	problem.Who, problem.Cause = c.place(), cmp.Or(problem.Cause, noCertificate)
+	if !c.Valid {
+		a.add(finding.Problem, problem)
+	} else if c.Problem != "" {
+		a.add(finding.Warning, problem)
+	}
+}

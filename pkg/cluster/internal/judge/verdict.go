@@ -1,0 +1,60 @@
+package judge
+
+import (
+	"slices"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
+)
+
+// Health names what has to work after a verb. A service that is not meant to run, such as a job, may be among them.
+type Health struct{ Services, Domains []string }
+
+// Verdict ends a verb that began some time ago. failures are the problems of what has to work, and others are all other
+// findings. mayRecover says that a failing service has started within that time, or that a certificate is pending.
+//
+// A node that is down, or that cannot be asked, fails a service only if that is not seen to work on another node. While
+// a rollout is under way nothing fails, because the rollout has its own verdict.
+func (a Application) Verdict(expected Health, elapsed time.Duration) (failures, others []finding.Finding, mayRecover bool) {
+	if a.State == Deploying {
+		const cause = "a rollout is under way, so it is too early to say whether the application works"
+		unknown := finding.Finding{Kind: finding.Unknown, Severity: finding.Warning, Cause: cause, Remedy: finding.See(finding.Appctl("status", a.Name))}
+		return nil, append(slices.Clone(a.Findings), unknown), false
+	}
+	for _, f := range a.Findings {
+		i, worksElsewhere := a.instanceOf(f)
+		isUnseen := f.Kind == finding.Down || f.Kind == finding.Unknown
+		isExpected := slices.Contains(expected.Services, f.Service) || slices.Contains(expected.Domains, f.Domain)
+		if f.Severity != finding.Problem || !isExpected || isUnseen && worksElsewhere {
+			others = append(others, f)
+			continue
+		}
+		isPending := slices.ContainsFunc(a.Certificates, func(c Certificate) bool { return c.Host == f.Domain && c.IsPending() })
+		mayRecover = mayRecover || isPending || i.State == Starting || i.hasStartedWithin(elapsed)
+		if i.runs() && !i.hasStartedWithin(elapsed) {
+			f.Remedy = f.Remedy.Then(finding.Advise("try %s", finding.Appctl("restart", a.Name, f.Service)))
+		}
+		failures = append(failures, f)
+	}
+	return failures, others, mayRecover
+}
+
+func (i Instance) runs() bool { return i.Vitals != nil && i.Running > 0 }
+
+func (i Instance) hasStartedWithin(d time.Duration) bool { return i.runs() && i.Uptime < d }
+
+// instanceOf returns the instance that a finding is about, if any, and whether its service works on some node.
+func (a Application) instanceOf(f finding.Finding) (found Instance, works bool) {
+	for _, s := range a.Services {
+		if s.Name != f.Service {
+			continue
+		}
+		for _, i := range s.Instances {
+			if i.Node == f.Node {
+				found = i
+			}
+			works = works || slices.Contains([]string{Running, Scheduled, Completed}, i.State)
+		}
+	}
+	return found, works
+}
