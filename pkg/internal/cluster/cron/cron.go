@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math/bits"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -32,6 +33,11 @@ type field struct {
 
 const weekdayNames = "sun mon tue wed thu fri sat"
 
+// Normalize returns the text to store for a schedule. Release 0.6.0 reads a range that ends on Sunday only as mon-7.
+func Normalize(text string) string {
+	return regexp.MustCompile(`(?i)\b(mon|tue|wed|thu|fri|sat|[1-6])-sun\b`).ReplaceAllString(text, "$1-7")
+}
+
 // Parse also takes @hourly, @daily, @weekly and @monthly, with or without the @.
 func Parse(text string) (s Schedule, err error) {
 	text, s.zone, err = cutZone(text)
@@ -39,7 +45,7 @@ func Parse(text string) (s Schedule, err error) {
 		return s, err
 	}
 	shorthands := map[string]string{"hourly": "0 * * * *", "daily": "0 0 * * *", "weekly": "0 0 * * 0", "monthly": "0 0 1 * *"}
-	words := strings.Fields(text)
+	words := strings.Fields(Normalize(text))
 	if long, isShort := shorthands[strings.TrimPrefix(text, "@")]; isShort {
 		words = strings.Fields(long)
 	}
@@ -48,7 +54,7 @@ func Parse(text string) (s Schedule, err error) {
 		{"month", 1, 12, "jan feb mar apr may jun jul aug sep oct nov dec"}, {"weekday", 0, 7, weekdayNames},
 	}
 	if len(words) != len(fields) {
-		return s, fmt.Errorf(`invalid schedule %.80q: use hourly, daily, weekly, monthly, or cron's "MINUTE HOUR DAY MONTH WEEKDAY"`, text)
+		return s, fmt.Errorf(`invalid schedule %.80q: use hourly, daily, weekly, monthly, or cron's "MINUTE HOUR DAY MONTH WEEKDAY", such as "30 3 * * *" for 03:30, without a length or a time zone`, text)
 	}
 	for i, into := range []*set{&s.minutes, &s.hours, &s.days, &s.months, &s.weekdays} {
 		*into, err = fields[i].parse(words[i])
@@ -85,14 +91,25 @@ func (f field) parse(text string) (values set, err error) {
 			step, _ = strconv.Atoi(stepText) // 0 is refused
 		}
 		first, last := f.value(from), f.value(to)
-		if first < f.first || last > f.last || first > last || step < 1 || step > f.last {
-			return 0, fmt.Errorf("takes %d to %d, in lists, ranges and steps", f.first, f.last)
+		switch {
+		case min(first, last) < f.first, max(first, last) > f.last, step < 1, step > f.last:
+			return 0, fmt.Errorf("takes %s, in lists, ranges and steps", f.describe())
+		case first > last:
+			return 0, fmt.Errorf("has the range %s, which runs backwards; write %d-%d,%d-%d", span, first, f.last, f.first, last)
 		}
 		for value := first; value <= last; value += step {
 			values |= 1 << value
 		}
 	}
 	return values, nil
+}
+
+func (f field) describe() string {
+	numbers := fmt.Sprintf("%d to %d", f.first, f.last)
+	if words := strings.Fields(f.words); len(words) > 0 {
+		return fmt.Sprintf("%s or %s to %s", numbers, words[0], words[len(words)-1])
+	}
+	return numbers
 }
 
 // value returns -1 for a text that is none.
