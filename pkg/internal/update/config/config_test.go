@@ -141,7 +141,7 @@ func TestWindowNeverOpensBeforeASkippedStart(t *testing.T) {
 }
 
 func TestWindowWithATimeZoneIsExplained(t *testing.T) {
-	for _, text := range []string{"Sat 02:00 3h Europe/Berlin", "02:00 3h UTC"} {
+	for _, text := range []string{"Sat 02:00 3h Europe/Berlin", "02:00 3h UTC", "03:00 2h CET", "03:00 CET 2h", "Sun 03:00 2h cest", "03:00 2h UTC+1", "03:00 2h +01:00"} {
 		_, err := ParseWindows(text)
 		if err == nil || !strings.Contains(err.Error(), "node's time zone") {
 			t.Errorf("%q: %v", text, err)

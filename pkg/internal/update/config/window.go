@@ -2,6 +2,7 @@ package config
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 	"time"
 )
@@ -28,8 +29,8 @@ func ParseWindows(text string) (Windows, error) {
 			return nil, fmt.Errorf("%q is not [DAYS] HH:MM LENGTH, such as \"Sat,Sun 02:00 3h\"", one)
 		}
 		days, clock, length := words[:len(words)-2], words[len(words)-2], words[len(words)-1]
-		if length == "UTC" || strings.Contains(length, "/") {
-			return nil, fmt.Errorf("a window is in the node's time zone, which /etc/localtime sets: leave out %q", length)
+		if zone := zoneIn(words); zone != "" {
+			return nil, fmt.Errorf("a window is in the node's time zone, which /etc/localtime sets: leave out %q", zone)
 		}
 		start, err := time.Parse("15:04", clock)
 		if err != nil {
@@ -47,6 +48,19 @@ func ParseWindows(text string) (Windows, error) {
 		all = append(all, w)
 	}
 	return all, nil
+}
+
+// zoneIn returns the word after a window's start that names a time zone, such as CET, UTC+1, +01:00 or Europe/Berlin, or "".
+func zoneIn(words []string) string {
+	zone := regexp.MustCompile(`^\(?([A-Z]{1,5}|(?i:utc|gmt|[a-z]{1,3}t)|\pL+/.+)([+-][\d:]+)?\)?$|^[+-]\d\d:?\d\d$`)
+	hasStarted := false
+	for _, word := range words {
+		if hasStarted && zone.MatchString(word) && weekday(word) < 0 {
+			return word
+		}
+		hasStarted = hasStarted || strings.Contains(word, ":")
+	}
+	return ""
 }
 
 // refuseTimeRange explains a window such as "Sat 02:00-05:00", which has an end for a length.
