@@ -20,6 +20,7 @@ import (
 	"go.yaml.in/yaml/v3"
 	"golang.org/x/crypto/ssh"
 
+	"github.com/corebox-os/corebox/pkg/internal/cluster/cron"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
 )
@@ -85,23 +86,34 @@ func readBackup(config types.ServiceConfig) (*backupSettings, error) {
 	if !isGiven {
 		return nil, nil
 	}
-	given, isMap := value.(map[string]any)
-	keys := strings.Fields(backupKeys)
-	if !isMap {
-		return nil, fmt.Errorf("%s.backup must be a mapping with the keys %s", extension, strings.Join(keys, ", "))
+	given, err := checkKeys(extension+"."+backupKey, value, strings.Fields(backupKeys))
+	if err != nil {
+		return nil, err
 	}
 	b := backupSettings{given: given}
 	for _, key := range slices.Sorted(maps.Keys(given)) {
-		if !slices.Contains(keys, key) {
-			return nil, fmt.Errorf("%s.backup has no key %q; valid are %s", extension, key, strings.Join(keys, ", "))
-		}
 		text, err := yaml.Marshal(map[string]any{key: given[key]})
 		if err != nil || yaml.Unmarshal(text, &b) != nil { // the error may quote a password
-			return nil, fmt.Errorf("%s.backup.%s has the wrong type", extension, key)
+			return nil, fmt.Errorf("%s.backup.%s takes %s", extension, key, shapeOf(key))
 		}
 	}
-	b.Schedule, b.Image = cmp.Or(b.Schedule, "daily"), cmp.Or(b.Image, resticImage)
+	b.Schedule, b.Image = cron.Normalize(cmp.Or(b.Schedule, "daily")), cmp.Or(b.Image, resticImage)
 	return &b, nil
+}
+
+// shapeOf describes the value of a key of x-corebox.backup.
+func shapeOf(key string) string {
+	switch key {
+	case "keep":
+		return "a number for each period, such as {daily: 7, weekly: 4}, or {last: 7} for the latest seven backups"
+	case "environment":
+		return "a mapping such as {NAME: VALUE}"
+	case "files":
+		return "a mapping such as {/PATH/IN/CONTAINER: ./FILE}"
+	case "dump", "restore":
+		return "a command, as one text or as a list of words"
+	}
+	return "one value, and no list or mapping"
 }
 
 func (d *draft) takeBackup(b backupSettings) error {

@@ -1,11 +1,9 @@
 package reader
 
 import (
-	"bytes"
 	"cmp"
-	"errors"
+	"context"
 	"fmt"
-	"io"
 	"maps"
 	"os"
 	"path/filepath"
@@ -13,11 +11,7 @@ import (
 	"strings"
 
 	"github.com/compose-spec/compose-go/v2/cli"
-	"github.com/compose-spec/compose-go/v2/dotenv"
 	"github.com/compose-spec/compose-go/v2/loader"
-	"github.com/compose-spec/compose-go/v2/template"
-	"github.com/compose-spec/compose-go/v2/types"
-	"go.yaml.in/yaml/v3"
 
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
@@ -52,20 +46,15 @@ func (h *header) override(later header, file string) {
 }
 
 // readHeader returns what it has read so far with an error.
-func readHeader(files []string) (h header, err error) {
+func readHeader(files []*source) (h header, err error) {
 	for _, file := range files {
-		text, err := readSources([]string{file})
-		if err != nil {
-			return h, err
-		}
-		documents := yaml.NewDecoder(bytes.NewReader(text))
-		for err == nil {
+		for _, document := range file.documents {
 			var later header
-			err = documents.Decode(&later)
-			h.override(later, file)
+			err = cmp.Or(err, document.Decode(&later))
+			h.override(later, file.name)
 		}
-		if !errors.Is(err, io.EOF) {
-			return h, fmt.Errorf("cannot read %s: %w", file, err)
+		if err := cmp.Or(err, file.syntax); err != nil {
+			return h, fmt.Errorf("cannot read %s: %w", file.name, err)
 		}
 	}
 	return h, nil
@@ -95,59 +84,70 @@ func (h header) envFiles(request project.LoadRequest) ([]string, error) {
 	return []string{named}, nil
 }
 
-// obeyHeader keeps a project that names its cluster and its variables from getting others, whatever the command.
-func (r *reader) obeyHeader() (err error) {
-	h, _ := readHeader(r.request.Files) // Compose has the better message
+// obeyHeader returns options with the project's variables. It keeps a project that names its cluster and its variables
+// from getting others, whatever the command.
+func (r *reader) obeyHeader(ctx context.Context, files []*source) (options *cli.ProjectOptions, err error) {
+	h, _ := readHeader(files) // Compose has the better message
 	r.request.EnvFiles, err = h.envFiles(r.request)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if name := h.Settings.Context; name != "" && name != r.request.Context {
-		return fmt.Errorf("the project is for the context %s; give --context %[1]s, or change %s.%s", name, extension, contextKey)
+		return nil, fmt.Errorf("the project is for the context %s; give --context %[1]s, or change %s.%s", name, extension, contextKey)
 	}
-	if h.Settings.EnvFile == "" {
-		return nil
-	}
-	own, err := dotenv.GetEnvFromFile(types.NewMapping(os.Environ()), r.request.EnvFiles)
-	if err != nil {
-		return nil // Compose reports it
+	options, own, err := r.findVariables(ctx)
+	if err != nil || h.Settings.EnvFile == "" {
+		return options, err
 	}
 	for _, variable := range slices.Sorted(maps.Keys(own)) {
 		if value, isSet := os.LookupEnv(variable); isSet && value != own[variable] {
-			return fmt.Errorf("the shell's variable %s would replace that of %s; unset it, or remove it from the file", variable, h.Settings.EnvFile)
+			return nil, fmt.Errorf("the shell's variable %s would replace that of %s; unset it, or remove it from the file", variable, h.Settings.EnvFile)
 		}
 	}
-	return nil
+	return options, nil
 }
 
 // identify finds a project as `docker compose` does. Its Files are empty if there is none.
-func identify(request project.LoadRequest) (id project.Identity, err error) {
-	options := func(more ...cli.ProjectOptionsFn) (*cli.ProjectOptions, error) {
-		first := []cli.ProjectOptionsFn{cli.WithWorkingDirectory(request.Dir), cli.WithOsEnv, cli.WithEnvFiles(request.EnvFiles...), cli.WithDotEnv}
-		return cli.NewProjectOptions(request.Files, append(first, more...)...)
-	}
-	found, err := options(cli.WithConfigFileEnv, cli.WithDefaultConfigPath)
-	if err != nil || len(found.ConfigPaths) == 0 {
-		return id, err
-	}
-	request.Files = found.ConfigPaths
-	h, err := readHeader(request.Files)
+func (r *reader) identify(ctx context.Context) (id project.Identity, err error) {
+	found, _, err := r.findVariables(ctx)
 	if err != nil {
 		return id, err
 	}
-	request.EnvFiles, err = h.envFiles(request)
+	if err := cli.WithConfigFileEnv(found); err != nil {
+		return id, err
+	}
+	if err := cli.WithDefaultConfigPath(found); err != nil || len(found.ConfigPaths) == 0 {
+		return id, err
+	}
+	r.request.Files = found.ConfigPaths
+	files, err := r.readMainFiles()
 	if err != nil {
 		return id, err
 	}
-	found, err = options() // only now is it known where the variables are
+	for _, file := range files {
+		for _, e := range file.entries {
+			if err := r.sources.checkExtension(e); err != nil && len(e.parent) == 0 { // it may name another cluster
+				return id, err
+			}
+		}
+	}
+	h, err := readHeader(files)
 	if err != nil {
 		return id, err
 	}
-	name, err := template.Substitute(h.Name, found.Environment.Resolve)
+	r.request.EnvFiles, err = h.envFiles(r.request)
+	if err != nil {
+		return id, err
+	}
+	found, _, err = r.findVariables(ctx) // only now is it known where the variables are
+	if err != nil {
+		return id, err
+	}
+	name, err := r.substitute(h.Name, found.Environment.Resolve)
 	if err != nil {
 		return id, err
 	}
 	dir, err := found.GetWorkingDir()
 	name = cmp.Or(found.Environment["COMPOSE_PROJECT_NAME"], name, filepath.Base(dir))
-	return project.Identity{Name: loader.NormalizeProjectName(name), Context: h.Settings.Context, Files: request.Files}, err
+	return project.Identity{Name: loader.NormalizeProjectName(name), Context: h.Settings.Context, Files: r.request.Files}, err
 }

@@ -1,10 +1,7 @@
 package reader
 
 import (
-	"bytes"
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -15,74 +12,90 @@ import (
 )
 
 // Compose accepts an x- key almost anywhere, and drops those at the top of an included file. An
-// x-corebox that is lost in this way would send a group to every node.
+// x-corebox that is lost in this way would send a group to every node, or leave it without backups.
+
+func isExtension(key string) bool {
+	return strings.HasPrefix(strings.ToLower(key), "x-") || strings.HasPrefix(strings.ToLower(key), "x_")
+}
 
 func isLikeExtension(key string) bool {
-	return cli.Table{{Name: "corebox"}}.Nearest(strings.TrimLeft(strings.TrimPrefix(strings.ToLower(key), "x"), "-_")) != ""
+	return isExtension(key) && cli.Table{{Name: "corebox"}}.Nearest(strings.TrimLeft(strings.ToLower(key[1:]), "-_")) != ""
 }
 
-// noteInclude is a listener of Compose's loader.
-func (r *reader) noteInclude(event string, metadata map[string]any) {
-	files, _ := metadata["path"].(types.StringList) // other events have none
-	dir, _ := metadata["workingdir"].(string)
-	for _, file := range files {
-		if !filepath.IsAbs(file) {
-			file = filepath.Join(dir, file)
-		}
-		if event == "include" && !slices.Contains(r.included, file) {
-			r.included = append(r.included, file)
+// cutSetting returns the setting of a key that joins it to x-corebox, such as backup.keep for x-corebox.backup.keep.
+func cutSetting(key string) (setting string, isJoined bool) {
+	if at := strings.IndexAny(key, ".:/ "); at >= 0 && isLikeExtension(key[:at]) {
+		return key[at+1:], true
+	}
+	setting, isJoined = strings.CutPrefix(strings.ReplaceAll(key, "_", "-"), extension+"-")
+	first, _, _ := strings.Cut(setting, ".")
+	return setting, isJoined && slices.Contains(slices.Concat(projectKeys(), serviceKeys()), first)
+}
+
+// nested returns the YAML that a key with dots stands for.
+func nested(key string) string {
+	return strings.ReplaceAll(key, ".", ": {") + ": ..." + strings.Repeat("}", strings.Count(key, "."))
+}
+
+// checkExtension refuses an x-corebox that Compose would accept and nobody would read.
+func (all *sources) checkExtension(e entry) error {
+	isAtTop, isInServices := len(e.parent) == 0, len(e.parent) > 0 && e.parent[0] == "services"
+	for level, key := range e.parent {
+		isServiceName := isInServices && level == 1
+		if isExtension(key) && !isServiceName { // it may hold anchors, which count where they are used
+			return nil
 		}
 	}
-}
-
-// checkExtensions refuses an x-corebox that is neither at the top of the project nor directly in a service.
-func (r *reader) checkExtensions() error {
-	for _, file := range slices.Concat(r.project.ComposeFiles, r.included) {
-		text, _ := os.ReadFile(file) // Compose has read it, unless it is remote
-		documents := yaml.NewDecoder(bytes.NewReader(text))
-		for {
-			var document yaml.Node
-			if documents.Decode(&document) != nil { // the end; Compose has parsed it
-				break
-			}
-			key, where := findMisplaced(&document, nil, slices.Contains(r.project.ComposeFiles, file))
-			if key != nil {
-				return fmt.Errorf("%s:%d: %s would be ignored here; %s belongs at the top of the main file, or directly in a service", file, key.Line, strings.Join(where, "."), extension)
-			}
-		}
+	if e.file.role == extendedFile && !isInServices {
+		return nil
+	}
+	if e.key == "" && !isAtTop && e.parent[len(e.parent)-1] == "labels" {
+		e.key, _, _ = strings.Cut(e.value.Value, "=")
+	}
+	setting, isJoined := cutSetting(e.key)
+	isRead := isAtTop && e.file.role == mainFile || isInServices && len(e.parent) == 2
+	switch {
+	case !isJoined && !isLikeExtension(e.key):
+		return nil
+	case isJoined && isAtTop && all.aliased[e.value]: // it only holds an anchor
+		return nil
+	case !isRead:
+		return e.errorf("%s would be ignored here; %s belongs at the top of the main file, or directly in a service", strings.Join(e.path(), "."), extension)
+	case isJoined:
+		return e.errorf("%s would be ignored; nest the keys, as in '%s'", e.key, nested(extension+"."+setting))
+	case e.key != extension:
+		return e.errorf("%s would be ignored; write %s, or a name that is less like it", e.key, extension)
 	}
 	return nil
 }
 
-// findMisplaced returns the first such key below a node, and its path.
-func findMisplaced(node *yaml.Node, at []string, isMain bool) (*yaml.Node, []string) {
-	if node.Kind == yaml.AliasNode {
-		return findMisplaced(node.Alias, at, isMain)
-	}
-	for i, child := range node.Content {
-		where := at
-		if node.Kind == yaml.MappingNode {
-			if i%2 == 0 {
-				continue
-			}
-			key := node.Content[i-1]
-			if key.Value != "<<" {
-				where = append(slices.Clone(at), key.Value)
-			}
-			isExtension := strings.HasPrefix(strings.ToLower(key.Value), "x-") || strings.HasPrefix(strings.ToLower(key.Value), "x_")
-			isRead := len(at) == 0 && isMain || len(at) == 2 && at[0] == "services" // which also refuses other spellings
-			if isExtension && isLikeExtension(key.Value) && !isRead {
-				return key, where
-			}
-			if isExtension { // it may hold anchors, which count where they are used
-				continue
-			}
+// warnOfMergedLists finds the lists of a service's x-corebox to which Compose has added those of an earlier file.
+// An override file for staging would otherwise take the names of production without a word.
+func (r *reader) warnOfMergedLists() {
+	seen := map[string]bool{}
+	for _, e := range slices.Backward(r.sources.entries()) {
+		path := e.path()
+		if len(path) < 4 || path[0] != "services" || path[2] != extension || seen[strings.Join(path, " ")] {
+			continue
 		}
-		if key, path := findMisplaced(child, where, isMain); key != nil {
-			return key, path
+		seen[strings.Join(path, " ")] = true
+		service, keys := path[1], path[2:]
+		var merged any = map[string]any(r.project.Services[service].Extensions)
+		for _, key := range keys {
+			settings, _ := merged.(map[string]any) // takeSettings refuses another type
+			merged = settings[key]
 		}
+		list, _ := merged.([]any)
+		if e.value.Kind != yaml.SequenceNode || len(list) <= len(e.value.Content) {
+			continue
+		}
+		result := fmt.Sprint(list)
+		if slices.Contains(keys, backupKey) { // a command may have a password
+			result = "one command of both"
+		}
+		r.warnf("service %s: %s:%d adds to an earlier %s, which gives %s; to replace the list, write '%s: !override [...]'",
+			service, e.file.name, e.line, strings.Join(keys, "."), result, e.key)
 	}
-	return nil, nil
 }
 
 // warnIgnored adds to the keys that Compose itself warns of.

@@ -10,10 +10,10 @@ import (
 	"io"
 	"maps"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/compose-spec/compose-go/v2/cli"
 	"github.com/compose-spec/compose-go/v2/loader"
@@ -23,12 +23,10 @@ import (
 	"github.com/docker/compose/v5/pkg/api"
 	"github.com/docker/compose/v5/pkg/compose"
 	"github.com/sirupsen/logrus"
+	"go.yaml.in/yaml/v3"
 
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
-
-// maxSource bounds one Compose file.
-const maxSource = 1 << 20
 
 const overrideHint = "an override file needs the main file before it, as in '-f compose.yaml -f production.yaml'"
 
@@ -43,7 +41,9 @@ type reader struct {
 	written  *types.Project
 	settings projectSettings
 	warnings []string
-	included []string // the files of include
+	sources  sources
+	streams  map[string][]byte // what was read from pipes, by their names
+	inserted atomic.Int64      // the bytes that variables have inserted
 
 	mu     sync.Mutex
 	values map[string]bool // of the variables that the files use
@@ -70,7 +70,10 @@ func Load(ctx context.Context, docker command.Cli, request project.LoadRequest, 
 
 func newReader(docker command.Cli, request project.LoadRequest) (*reader, error) {
 	service, err := compose.NewComposeService(docker, compose.WithOutputStream(docker.Err()))
-	return &reader{request: request, docker: docker, compose: service, values: map[string]bool{}, passed: map[string]bool{}}, err
+	return &reader{
+		request: request, docker: docker, compose: service, values: map[string]bool{}, passed: map[string]bool{},
+		sources: sources{seen: map[reference]bool{}, aliased: map[*yaml.Node]bool{}}, streams: map[string][]byte{},
+	}, err
 }
 
 func (r *reader) load(ctx context.Context, spool io.Writer) (project.Loaded, error) {
@@ -78,7 +81,8 @@ func (r *reader) load(ctx context.Context, spool io.Writer) (project.Loaded, err
 		return project.Loaded{Lookups: r.lookUpTags(ctx)}, nil
 	}
 	if r.request.Identify {
-		id, err := identify(r.request)
+		id, err := r.identify(ctx)
+		r.warnings = nil // the request that reads the project prints them
 		return project.Loaded{Identity: id}, err
 	}
 	loaded, err := r.read(ctx)
@@ -108,31 +112,14 @@ func (r *reader) warnf(format string, args ...any) {
 
 // read does all that needs neither a registry nor an engine.
 func (r *reader) read(ctx context.Context) (loaded project.Loaded, err error) {
-	loaded.Source, err = readSources(r.request.Files)
+	loaded.Source, err = r.parse(ctx)
 	if err != nil {
 		return loaded, err
-	}
-	if err := r.obeyHeader(); err != nil {
-		return loaded, err
-	}
-	if err := r.checkVariableFiles(); err != nil {
-		return loaded, err
-	}
-	if err := r.parse(ctx); err != nil {
-		if key, isUnknown := strings.CutSuffix(err.Error(), " false schema"); isUnknown { // the validator's words
-			err = fmt.Errorf("%s is no key of a Compose file", key)
-		}
-		if len(r.request.Files) == 1 && strings.Contains(err.Error(), "neither an image nor a build") {
-			err = fmt.Errorf("%w; %s", err, overrideHint)
-		}
-		return loaded, fmt.Errorf("cannot read the Compose project: %w", err)
 	}
 	if err := r.checkProject(); err != nil {
 		return loaded, err
 	}
-	if err := r.checkExtensions(); err != nil {
-		return loaded, err
-	}
+	r.warnOfMergedLists()
 	r.settings, err = readProjectSettings(r.project.Extensions)
 	if err != nil {
 		return loaded, err
@@ -158,25 +145,6 @@ func (r *reader) read(ctx context.Context) (loaded project.Loaded, err error) {
 	return loaded, checkLocks(loaded.Services, loaded.Placements)
 }
 
-// readSources returns the files as one YAML stream, which Compose merges as it does the files.
-func readSources(files []string) ([]byte, error) {
-	var all []byte
-	for i, name := range files {
-		if info, err := os.Stat(name); err == nil && info.Size() > maxSource {
-			return nil, fmt.Errorf("cannot read %s: a Compose file may have %d KiB", name, maxSource>>10)
-		}
-		text, err := os.ReadFile(name)
-		if err != nil {
-			return nil, fmt.Errorf("cannot read the Compose project: %w", err)
-		}
-		if i > 0 {
-			all = fmt.Appendf(all, "\n--- # %s\n", filepath.Base(name))
-		}
-		all = append(all, text...)
-	}
-	return all, nil
-}
-
 // Levels implements logrus.Hook, through which compose-go's warnings arrive.
 func (r *reader) Levels() []logrus.Level { return []logrus.Level{logrus.WarnLevel} }
 
@@ -186,7 +154,8 @@ func (r *reader) Fire(entry *logrus.Entry) error {
 	return nil
 }
 
-func (r *reader) parse(ctx context.Context) (err error) {
+// parse reads the project, and returns the text of its main files.
+func (r *reader) parse(ctx context.Context) ([]byte, error) {
 	log := logrus.StandardLogger()
 	output, hooks := log.Out, log.ReplaceHooks(logrus.LevelHooks{})
 	log.SetOutput(io.Discard)
@@ -194,30 +163,72 @@ func (r *reader) parse(ctx context.Context) (err error) {
 	defer log.SetOutput(output)
 	defer log.ReplaceHooks(hooks)
 
-	options := api.ProjectLoadOptions{
-		ProjectName: r.request.Group, ConfigPaths: r.request.Files, WorkingDir: r.request.Dir, EnvFiles: r.request.EnvFiles, Profiles: r.request.Profiles,
-		OnUnsupportedAttribute: r.warnUnsupported,
-		LoadListeners:          []api.LoadListener{r.noteInclude},
-		ProjectOptionsFns:      []cli.ProjectOptionsFn{substituteWith(r.substitute)},
-	}
-	r.project, err = r.compose.LoadProject(ctx, options)
+	files, err := r.readMainFiles()
 	if err != nil {
-		return err
+		return nil, err
+	}
+	found, err := r.obeyHeader(ctx, files)
+	if err != nil {
+		return nil, err
+	}
+	dir, err := found.GetWorkingDir()
+	if err != nil {
+		return nil, err
+	}
+	for _, file := range files {
+		if err := r.addSource(ctx, file, dir, found.Environment); err != nil {
+			return nil, err
+		}
+	}
+	for _, e := range r.sources.entries() {
+		if err := r.sources.checkExtension(e); err != nil {
+			return nil, err
+		}
+	}
+	r.project, err = r.loadProject(ctx, found.Environment, r.substitute, true)
+	if err != nil {
+		return nil, err
 	}
 	r.project = r.project.WithoutUnresolvedOptionalDependencies()
-	options.ProjectOptionsFns = []cli.ProjectOptionsFn{substituteWith(substituteRelatively), cli.WithLoadOptions(func(o *loader.Options) {
-		o.ResolvePaths, o.SkipResolveEnvironment, o.SkipResolveLabels = false, true, true
-	})}
-	r.written, err = r.compose.LoadProject(ctx, options)
-	return err
+	r.written, err = r.loadProject(ctx, found.Environment, substituteRelatively, false)
+	if err != nil {
+		return nil, err
+	}
+	return joined(files), r.readServiceFiles(ctx)
 }
 
-func substituteWith(substitute func(string, template.Mapping) (string, error)) cli.ProjectOptionsFn {
-	return cli.WithLoadOptions(func(o *loader.Options) {
+// loadProject has Compose read the project, but none of its files of variables and labels.
+func (r *reader) loadProject(ctx context.Context, variables types.Mapping, substitute func(string, template.Mapping) (string, error), resolvesPaths bool) (*types.Project, error) {
+	configure := cli.WithLoadOptions(func(o *loader.Options) {
+		o.ResolvePaths, o.SkipResolveEnvironment, o.SkipResolveLabels = resolvesPaths, true, true
 		if o.Interpolate != nil { // it is nil while the loader only looks for the files
 			o.Interpolate.Substitute = substitute
 		}
 	})
+	loaded, err := r.compose.LoadProject(ctx, api.ProjectLoadOptions{
+		ProjectName: r.request.Group, ConfigPaths: r.request.Files, WorkingDir: r.request.Dir, Profiles: r.request.Profiles,
+		EnvFiles:               []string{os.DevNull}, // or it would read .env
+		OnUnsupportedAttribute: r.warnUnsupported,
+		ProjectOptionsFns:      []cli.ProjectOptionsFn{cli.WithEnv(variables.Values()), configure},
+	})
+	if err != nil {
+		return nil, fmt.Errorf("cannot read the Compose project: %w", r.explain(err))
+	}
+	return loaded, nil
+}
+
+// explain adds the way on to some errors of Compose, which have no types.
+func (r *reader) explain(err error) error {
+	key, isUnknown := strings.CutSuffix(err.Error(), " false schema") // the validator's words
+	switch {
+	case isUnknown:
+		return fmt.Errorf("%s is no key of a Compose file", key)
+	case len(r.request.Files) == 1 && strings.Contains(err.Error(), "neither an image nor a build"):
+		return fmt.Errorf("%w; %s", err, overrideHint)
+	case strings.HasPrefix(err.Error(), "cannot override "):
+		return fmt.Errorf("%w with a value of another type; to replace the earlier value, write !override before the later one", err)
+	}
+	return err
 }
 
 // isPublic reports whether a variable says nothing about the application.
@@ -233,15 +244,16 @@ func (r *reader) substitute(text string, lookup template.Mapping) (string, error
 		r.passed[text+"="+value] = true
 		r.mu.Unlock()
 	}
-	return template.Substitute(text, func(variable string) (string, bool) {
+	text, err := template.Substitute(text, func(variable string) (string, bool) {
 		value, found := lookup(variable)
 		if value != "" && !isPublic(variable) {
 			r.mu.Lock()
 			defer r.mu.Unlock()
 			r.values[value] = true
 		}
-		return value, found
+		return r.insert(value), found
 	})
+	return text, r.checkInserted(err)
 }
 
 // substituteRelatively keeps a path that begins with $PWD or $HOME from looking like one of the node.

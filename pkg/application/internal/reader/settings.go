@@ -19,9 +19,35 @@ import (
 
 const extension = "x-corebox"
 
+func projectKeys() []string {
+	return []string{"selector", "parallel", "timeout", "settle", "registry-auth", contextKey, envFileKey}
+}
+
+func serviceKeys() []string {
+	return []string{"volumes", "standby", "lock", "address", "ttl", scheduleKey, timezoneKey, timeoutKey, backupKey, privatePorts, httpsKey, certificateKey, autoUpdateKey}
+}
+
+// checkKeys refuses a mapping that has other keys than the valid ones.
+func checkKeys(name string, value any, valid []string) (map[string]any, error) {
+	given, isMap := value.(map[string]any)
+	if !isMap {
+		return nil, fmt.Errorf("%s must be a mapping with the keys %s", name, strings.Join(valid, ", "))
+	}
+	for _, key := range slices.Sorted(maps.Keys(given)) {
+		first, _, isDotted := strings.Cut(key, ".")
+		switch {
+		case !slices.Contains(valid, first):
+			return nil, fmt.Errorf("%s has no key %q here; valid are %s", name, key, strings.Join(valid, ", "))
+		case isDotted:
+			return nil, fmt.Errorf("%s has no key %q; nest the keys, as in '%s'", name, key, nested(key))
+		}
+	}
+	return given, nil
+}
+
 // readExtension returns the values of x-corebox as text, and refuses other keys.
-func readExtension(extensions types.Extensions, keys ...string) (map[string]string, error) {
-	for name := range extensions {
+func readExtension(extensions types.Extensions, keys []string) (map[string]string, error) {
+	for name := range extensions { // checkExtension has not seen the files of a remote include
 		if isLikeExtension(name) && name != extension {
 			return nil, fmt.Errorf("%s would be ignored; write %s, or a name that is less like it", name, extension)
 		}
@@ -30,15 +56,12 @@ func readExtension(extensions types.Extensions, keys ...string) (map[string]stri
 	if value == nil {
 		return nil, nil
 	}
-	given, isMap := value.(map[string]any)
-	if !isMap {
-		return nil, fmt.Errorf("%s must be a mapping with the keys %s", extension, strings.Join(keys, ", "))
+	given, err := checkKeys(extension, value, keys)
+	if err != nil {
+		return nil, err
 	}
 	settings := map[string]string{}
 	for _, key := range slices.Sorted(maps.Keys(given)) {
-		if !slices.Contains(keys, key) {
-			return nil, fmt.Errorf("%s has no key %q here; valid are %s", extension, key, strings.Join(keys, ", "))
-		}
 		if key == backupKey || key == privatePorts || key == httpsKey { // see readBackup, publishPrivatePorts and takeRoutes
 			continue
 		}
@@ -59,7 +82,7 @@ type projectSettings struct {
 }
 
 func readProjectSettings(extensions types.Extensions) (projectSettings, error) {
-	values, err := readExtension(extensions, "selector", "parallel", "timeout", "settle", "registry-auth", contextKey, envFileKey)
+	values, err := readExtension(extensions, projectKeys())
 	s := projectSettings{RegistryAuth: values["registry-auth"], values: values}
 	if err == nil && s.RegistryAuth != "" && !isSecretName(s.RegistryAuth) {
 		err = fmt.Errorf("%s.registry-auth must be the name of a secret of the cluster", extension)
@@ -104,10 +127,7 @@ func parseSetting[T any](values map[string]string, key string, parse func(string
 
 // takeSettings reads a service's x-corebox.
 func (r *reader) takeSettings(config types.ServiceConfig, s *project.Service) error {
-	if config.Deploy != nil && config.Deploy.Extensions[extension] != nil { // as from a file of extends
-		return fmt.Errorf("%s belongs beside deploy, and not below it", extension)
-	}
-	values, err := readExtension(config.Extensions, "volumes", "standby", "lock", "address", "ttl", scheduleKey, timezoneKey, timeoutKey, backupKey, privatePorts, httpsKey, certificateKey, autoUpdateKey)
+	values, err := readExtension(config.Extensions, serviceKeys())
 	if err != nil {
 		return err
 	}

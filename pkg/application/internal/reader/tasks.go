@@ -64,7 +64,7 @@ func (d *draft) setting(key string) string {
 func scheduleOf(config types.ServiceConfig) (schedule string, isJob bool) {
 	settings, _ := config.Extensions[extension].(map[string]any) // takeSettings refuses another type
 	value, isJob := settings[scheduleKey]
-	return fmt.Sprint(value), isJob
+	return cron.Normalize(fmt.Sprint(value)), isJob
 }
 
 // takeTasks comes after takeSettings.

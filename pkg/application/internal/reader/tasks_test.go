@@ -1,7 +1,6 @@
 package reader
 
 import (
-	"os"
 	"strings"
 	"testing"
 	"time"
@@ -33,7 +32,7 @@ func TestMistakesInBackupsAndSchedules(t *testing.T) {
 		"x-corebox: {backup: {password: canary}}":                      "repository must be",
 		"x-corebox: {backup: {repository: /tmp/b}}":                    "temporary files",
 		"x-corebox: {backup: {repository: /nas}}":                      "password is missing",
-		"x-corebox: {backup: {password: [canary]}}":                    "wrong type",
+		"x-corebox: {backup: {password: [canary]}}":                    "takes one value",
 		backup + ", retain: 3}}":                                       `no key "retain"`,
 		backup + ", keep: {daily: 0}}}":                                "keep takes",
 		backup + ", trial: 7}}":                                        "trial takes",
@@ -86,8 +85,7 @@ func TestAnEnvFileThatWouldBeMisread(t *testing.T) {
 		_, _, err := read(t, files)
 		require.ErrorContains(t, err, name+":1: lines end with a carriage return alone")
 	}
-	r, name := &reader{}, t.TempDir()+"/.env"
-	require.NoError(t, os.WriteFile(name, []byte("A=1\r\nB=\u00a0canary\r\n"), 0o600))
-	require.NoError(t, r.checkEnvFiles(name))
+	r := &reader{}
+	require.NoError(t, r.checkLines(".env", "A=1\r\nB=\u00a0canary\r\n"))
 	require.Contains(t, strings.Join(r.warnings, ""), ".env:2 has a no-break")
 }

@@ -26,7 +26,7 @@ func (r *reader) takeAutoUpdates(services []project.Service) error {
 		if !isGiven {
 			continue
 		}
-		schedule := fmt.Sprint(value)
+		schedule := cron.Normalize(fmt.Sprint(value))
 		if _, err := cron.Parse(schedule); err != nil {
 			return fmt.Errorf("service %s: %s.%s: %w", s.Name, extension, autoUpdateKey, err)
 		}
