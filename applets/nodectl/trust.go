@@ -164,15 +164,25 @@ func (c clusterVerbs) issue(call context.Context, ctx *ucli.Context, a authority
 	for _, one := range groups {
 		i := slices.IndexFunc(statuses, func(s rollout.Status) bool { return s.Name == one && s.Target.Number != 0 })
 		if i < 0 {
-			c.note("group %s does not exist yet: an operator has to set it first, because %s cannot choose its nodes", one, name)
+			c.note("group %s does not exist yet: an operator has to set it first, because %s cannot choose its nodes; if it selects a replica, %[2]s can become an operator", one, name)
 			continue
 		}
-		selector := statuses[i].Limits().Selector
-		if j := slices.IndexFunc(nodes, func(n registry.Entry) bool { return n.Replica && selector.Matches(n.Labels) }); j >= 0 {
-			c.note("group %s selects the replica %s, so %s can get the CA's key and become an operator", one, nodes[j].Name, name)
+		if replica := selectedReplica(statuses[i].Limits(), nodes); replica != "" {
+			c.note("group %s selects the replica %s, so %s can get the CA's key and become an operator", one, replica, name)
 		}
 	}
 	return bundle, nil
+}
+
+// selectedReplica returns the name of a replica that a group's selector matches, or "". The constraints of its
+// services do not count, because a deployer can change them.
+func selectedReplica(r rollout.Revision, nodes []registry.Entry) string {
+	for _, n := range nodes {
+		if n.Replica && r.Selects(n.Node) {
+			return n.Name
+		}
+	}
+	return ""
 }
 
 func (c clusterVerbs) rotate(ctx *ucli.Context) error {

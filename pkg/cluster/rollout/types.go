@@ -47,6 +47,11 @@ func (r Revision) For(labels registry.Labels) string {
 	return project.Share{Document: r.Digest, Services: share}.String()
 }
 
+// Selects reports whether the selector matches a node, also by the labels that placement adds, such as the node's name.
+func (r Revision) Selects(n registry.Node) bool {
+	return r.Selector.Matches(project.Facts(n.Labels, n.Name, n.MachineID, n.Replica))
+}
+
 // Is reports whether two values are the same revision, even if the group was erased in between.
 func (r Revision) Is(other Revision) bool {
 	return r.Number == other.Number && r.Time.Equal(other.Time)
