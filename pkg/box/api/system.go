@@ -22,6 +22,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/box/engine"
 	"github.com/corebox-os/corebox/pkg/box/spec"
+	"github.com/corebox-os/corebox/pkg/internal/box/infokey"
 	"github.com/corebox-os/corebox/pkg/version"
 )
 
@@ -78,6 +79,9 @@ func (a *API) info(w http.ResponseWriter, r *http.Request) error {
 	}
 	if !older(r, 49) {
 		i.FirewallBackend = &system.FirewallInfo{Driver: "nftables"}
+	}
+	if a.Engine.Networks != nil {
+		i.SystemStatus = [][2]string{{infokey.FreeSubnets, fmt.Sprint(a.Engine.Networks.FreeSubnets())}}
 	}
 	a.describeProcess(&i)
 	devices, warnings := a.Engine.CDIDevices()

@@ -2,6 +2,7 @@ package network
 
 import (
 	"errors"
+	"iter"
 	"math/big"
 	"net/netip"
 	"slices"
@@ -10,30 +11,44 @@ import (
 // errFull says that a subnet has no free address.
 var errFull = errors.New("no available IPv4 addresses on this network's address pools")
 
-// defaultPools are where subnets come from if a person gives none, as Docker has them:
-// first a /16 each, then smaller ones.
+// defaultPools are where subnets come from if a person gives none. They cover the same addresses as Docker's, and the
+// first eleven subnets are the same. The rest are smaller, because Docker's 31 are too few for a node's 64 applications.
 func defaultPools() []Pool {
 	return []Pool{
 		{netip.MustParsePrefix("172.17.0.0/16"), 16}, {netip.MustParsePrefix("172.18.0.0/16"), 16}, {netip.MustParsePrefix("172.19.0.0/16"), 16},
-		{netip.MustParsePrefix("172.20.0.0/14"), 16}, {netip.MustParsePrefix("172.24.0.0/14"), 16}, {netip.MustParsePrefix("172.28.0.0/14"), 16},
-		{netip.MustParsePrefix("192.168.0.0/16"), 20},
+		{netip.MustParsePrefix("172.20.0.0/14"), 16}, {netip.MustParsePrefix("172.24.0.0/14"), 16}, {netip.MustParsePrefix("172.28.0.0/14"), 22},
+		{netip.MustParsePrefix("192.168.0.0/16"), 24},
+	}
+}
+
+// freeSubnets yields the subnets of the pools that overlap neither each other nor anything in use.
+func freeSubnets(pools []Pool, used []netip.Prefix) iter.Seq[netip.Prefix] {
+	return func(yield func(netip.Prefix) bool) {
+		used := slices.Clone(used)
+		for _, pool := range pools {
+			for subnet := netip.PrefixFrom(pool.Base.Masked().Addr(), pool.Size); pool.Base.Contains(subnet.Addr()); {
+				bits := pool.Size
+				if at := slices.IndexFunc(used, subnet.Overlaps); at >= 0 {
+					bits = min(bits, used[at].Bits())
+				} else if yield(subnet) {
+					used = append(used, subnet) // pools may overlap
+				} else {
+					return
+				}
+				next := after(netip.PrefixFrom(subnet.Addr(), bits).Masked()).Addr()
+				if next.Compare(subnet.Addr()) <= 0 { // past the last address
+					break
+				}
+				subnet = netip.PrefixFrom(next, pool.Size)
+			}
+		}
 	}
 }
 
 // freeSubnet returns the first subnet of the pools that overlaps nothing in use.
 func freeSubnet(pools []Pool, used []netip.Prefix) (netip.Prefix, error) {
-	for _, pool := range pools {
-		for subnet := netip.PrefixFrom(pool.Base.Masked().Addr(), pool.Size); pool.Base.Contains(subnet.Addr()); {
-			at := slices.IndexFunc(used, subnet.Overlaps)
-			if at < 0 {
-				return subnet, nil
-			}
-			next := after(netip.PrefixFrom(subnet.Addr(), min(pool.Size, used[at].Bits())).Masked()).Addr()
-			if next.Compare(subnet.Addr()) <= 0 { // past the last address
-				break
-			}
-			subnet = netip.PrefixFrom(next, pool.Size)
-		}
+	for subnet := range freeSubnets(pools, used) {
+		return subnet, nil
 	}
 	return netip.Prefix{}, errors.New("all predefined address pools have been fully subnetted")
 }

@@ -32,11 +32,7 @@ func (n *Networks) addresses(one *api.Network, ask *api.IPAM) error {
 		return slices.ContainsFunc(one.IPAM.Config, func(c api.IPAMConfig) bool { return c.Subnet.Addr().Is6() == v6 })
 	}
 	if one.EnableIPv4 && !has(false) {
-		pools := n.config.pools(false)
-		if len(pools) == 0 {
-			pools = defaultPools()
-		}
-		subnet, err := freeSubnet(pools, used)
+		subnet, err := freeSubnet(n.poolsIPv4(), used)
 		if err != nil {
 			return errdefs.ErrResourceExhausted.WithMessage(err.Error())
 		}
@@ -61,6 +57,27 @@ func (n *Networks) addresses(one *api.Network, ask *api.IPAM) error {
 		slices.SortFunc(one.IPAM.Config, func(a, b api.IPAMConfig) int { return a.Subnet.Addr().Compare(b.Subnet.Addr()) })
 	}
 	return nil
+}
+
+func (n *Networks) poolsIPv4() []Pool {
+	if pools := n.config.pools(false); len(pools) > 0 {
+		return pools
+	}
+	return defaultPools()
+}
+
+// FreeSubnets returns how many more networks can get an IPv4 subnet from the pools. It stops counting at 1,000.
+func (n *Networks) FreeSubnets() (count int) {
+	const enough = 1000
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for range freeSubnets(n.poolsIPv4(), n.used()) {
+		count++
+		if count == enough {
+			break
+		}
+	}
+	return count
 }
 
 // localSubnet derives a unique local IPv6 subnet from a random ID (RFC 4193).

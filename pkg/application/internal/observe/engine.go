@@ -6,6 +6,7 @@ import (
 	"maps"
 	"path"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -21,6 +22,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/application/internal/spec"
 	"github.com/corebox-os/corebox/pkg/application/internal/state"
+	"github.com/corebox-os/corebox/pkg/internal/box/infokey"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/census"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/condition"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
@@ -199,7 +201,22 @@ func (v observation) findNetworks(ctx context.Context) error {
 				return fmt.Errorf("cannot read the network %s: %w", n.Key, err)
 			}
 		}
+		for _, config := range found.IPAM.Config {
+			n.Subnets = append(n.Subnets, config.Subnet)
+		}
 		v.Networks = append(v.Networks, n)
+	}
+	if v.Purpose != spec.Trial && !v.Preview { // no other plan can refuse
+		return nil
+	}
+	info, err := v.boxd.Info(ctx, client.InfoOptions{})
+	if err != nil {
+		return fmt.Errorf("cannot count the free subnets: %w", err)
+	}
+	for _, pair := range info.Info.SystemStatus {
+		if count, err := strconv.Atoi(pair[1]); err == nil && pair[0] == infokey.FreeSubnets {
+			v.FreeSubnets = &count
+		}
 	}
 	return nil
 }

@@ -38,6 +38,50 @@ func (p *planner) guestsOn(n state.Network) (names []string) {
 	return names
 }
 
+// isRemoved reports whether a network gives up its subnets before the plan creates any.
+func (p *planner) isRemoved(n state.Network) bool { return n.IsOutdated && len(p.guestsOn(n)) == 0 }
+
+// isCreated reports whether the plan has to create a network.
+func (p *planner) isCreated(wanted spec.Network) bool {
+	found, exists := p.network(wanted.Name)
+	return !isBuiltIn(wanted.Name) && (!exists || p.isRemoved(found))
+}
+
+// subnetsNeeded returns how many more subnets of the engine's pools the project has after the plan.
+func (p *planner) subnetsNeeded() int {
+	created := map[string]bool{}
+	for _, s := range p.Services {
+		for _, n := range s.Networks {
+			if n.NeedsSubnet && p.isCreated(n) {
+				created[n.Name] = true
+			}
+		}
+	}
+	removed := state.Without(p.facts.Networks, func(n state.Network) bool { return !p.isRemoved(n) })
+	return len(created) - len(removed)
+}
+
+// checkSubnets refuses a service with a new network for which the engine would find no addresses.
+func (p *planner) checkSubnets(s spec.Service) {
+	for _, wanted := range s.Networks {
+		if !p.isCreated(wanted) {
+			continue
+		}
+		for _, other := range p.facts.Networks {
+			for _, subnet := range wanted.Subnets {
+				if slices.ContainsFunc(other.Subnets, subnet.Overlaps) && !p.isRemoved(other) {
+					p.refusef(s.Name, "needs the subnet %s for the network %s, which overlaps that of the network %s; choose another subnet, or leave ipam out", subnet, wanted.Name, other.Name)
+				}
+			}
+		}
+		if free := p.facts.FreeSubnets; wanted.NeedsSubnet && free != nil && p.subnetsNeeded() > *free {
+			p.refusef(s.Name, "needs a subnet for the network %s, but the node has %d left, and the project needs %d; "+
+				"remove unused networks with 'docker network prune', or add default-address-pools to the node's /etc/docker/daemon.json", wanted.Name, *free, p.subnetsNeeded())
+			return
+		}
+	}
+}
+
 // planNetworks creates the external networks that nobody has, and removes the outdated ones, which Compose then creates anew.
 func (p *planner) planNetworks() {
 	for _, s := range p.Services {

@@ -3,6 +3,7 @@ package spec
 import (
 	"encoding/json"
 	"maps"
+	"net/netip"
 	"path"
 	"slices"
 	"strings"
@@ -84,9 +85,18 @@ func hostsOf(d Object) (hosts []string) {
 func networksOf(part project.Service) (networks []Network) {
 	all, settings := part.Resources["networks"], Field[map[string]Object](part.Definition, "networks")
 	for _, key := range slices.Sorted(maps.Keys(all)) {
+		definition := Field[Object](all, key)
+		var subnets []netip.Prefix
+		for _, config := range Field[[]Object](Field[Object](definition, "ipam"), "config") {
+			if subnet, err := netip.ParsePrefix(Field[string](config, "subnet")); err == nil {
+				subnets = append(subnets, subnet)
+			}
+		}
+		hasIPv4 := slices.ContainsFunc(subnets, func(p netip.Prefix) bool { return p.Addr().Is4() })
 		networks = append(networks, Network{
+			Subnets: subnets, NeedsSubnet: !hasIPv4 && string(definition["enable_ipv4"]) != "false",
 			Resource: Field[Resource](all, key), Key: key, Aliases: Field[[]string](settings[key], "aliases"),
-			HasOptions: len(Field[Object](all, key)) > 2, // beyond its name and an empty ipam
+			HasOptions: len(definition) > 2, // beyond its name and an empty ipam
 			HasAddress: settings[key]["ipv4_address"] != nil || settings[key]["ipv6_address"] != nil,
 		})
 	}

@@ -123,10 +123,12 @@ func (r Resource) BoundPath() string {
 // A Network is one that a service is on.
 type Network struct {
 	Resource
-	Key        string
-	Aliases    []string // of the service
-	HasOptions bool
-	HasAddress bool // the service needs a certain subnet, which only an operator knows
+	Key         string
+	Aliases     []string       // of the service
+	Subnets     []netip.Prefix // those that the project chooses
+	NeedsSubnet bool           // the engine has to choose its IPv4 subnet
+	HasOptions  bool
+	HasAddress  bool // the service needs a certain subnet, which only an operator knows
 }
 
 // Parent returns the node's interface that the network needs, or "". The engine adds a VLAN to it.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"maps"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -41,12 +42,13 @@ type Facts struct {
 	Parts  map[string]spec.Service
 	Booted map[string]bool // the services that a Boot has started
 
-	Others     Containers           // of the whole node: one-off containers, and those of other projects
-	Neighbours map[string]Neighbour // the node's other groups, also the deleted ones
-	Donor      Record               // of the project that a consent adopts
-	Networks   []Network
-	Volumes    map[string]Volume
-	ImageIDs   map[string]string // of the names that the group's containers were created with
+	Others      Containers           // of the whole node: one-off containers, and those of other projects
+	Neighbours  map[string]Neighbour // the node's other groups, also the deleted ones
+	Donor       Record               // of the project that a consent adopts
+	Networks    []Network
+	FreeSubnets *int // how many more networks can get an IPv4 subnet; nil if that is not known
+	Volumes     map[string]Volume
+	ImageIDs    map[string]string // of the names that the group's containers were created with
 
 	// Written says of each location of Places whether it has anything but directories and the project's files. In doubt it has.
 	Written map[string]bool
@@ -250,7 +252,8 @@ type Neighbour struct {
 type Network struct {
 	ID, Name     string
 	Project, Key string // its labels
-	IsOutdated   bool   // it is the group's, and the request has other options or another name for its key
+	Subnets      []netip.Prefix
+	IsOutdated   bool // it is the group's, and the request has other options or another name for its key
 }
 
 // A Volume is one of the engine.
