@@ -220,7 +220,10 @@ func (r *reader) loadProject(ctx context.Context, variables types.Mapping, subst
 // explain adds the way on to some errors of Compose, which have no types.
 func (r *reader) explain(err error) error {
 	key, isUnknown := strings.CutSuffix(err.Error(), " false schema") // the validator's words
+	broken := slices.IndexFunc(r.sources.files, func(s *source) bool { return s.syntax != nil })
 	switch {
+	case broken >= 0 && strings.HasPrefix(err.Error(), "failed to parse "):
+		return fmt.Errorf("%w%s", err, pastingHint(string(r.sources.files[broken].text)))
 	case isUnknown:
 		return fmt.Errorf("%s is no key of a Compose file", key)
 	case len(r.request.Files) == 1 && strings.Contains(err.Error(), "neither an image nor a build"):

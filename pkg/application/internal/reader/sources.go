@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/compose-spec/compose-go/v2/loader"
 	"github.com/compose-spec/compose-go/v2/template"
@@ -42,7 +43,7 @@ type source struct {
 	text      []byte
 	documents []*yaml.Node
 	entries   []entry
-	syntax    error // why the documents end early. Compose reports that in better words
+	syntax    error // why the documents end early
 }
 
 // An entry is a key with its value, or an item of a list. What an alias refers to has entries wherever it is used.
@@ -94,9 +95,10 @@ func (all *sources) parse(name string, as role) (*source, error) {
 	for decoder := yaml.NewDecoder(bytes.NewReader(text)); ; {
 		document := new(yaml.Node)
 		if err := decoder.Decode(document); err != nil {
-			if !errors.Is(err, io.EOF) {
-				s.syntax = err
+			if errors.Is(err, io.EOF) {
+				return s, nil
 			}
+			s.syntax = fmt.Errorf("%w%s", err, pastingHint(string(text)))
 			return s, nil
 		}
 		s.documents = append(s.documents, document)
@@ -104,6 +106,21 @@ func (all *sources) parse(name string, as role) (*source, error) {
 			return nil, err
 		}
 	}
+}
+
+// pastingHint returns a clause about the first line with a mistake that is hard to see, or "".
+func pastingHint(text string) string {
+	for i, line := range strings.Split(text, "\n") {
+		switch {
+		case strings.HasPrefix(strings.TrimLeft(line, " "), "\t"):
+			return fmt.Sprintf("; line %d is indented with a tab, and YAML takes only spaces", i+1)
+		case strings.ContainsAny(line, oddSpaces):
+			return fmt.Sprintf("; line %d has a no-break or zero-width space, so retype it", i+1)
+		case strings.HasPrefix(line, "```"):
+			return fmt.Sprintf("; line %d is a code fence of Markdown, so remove it", i+1)
+		}
+	}
+	return ""
 }
 
 // walk adds the entries below one. taken has the keys that its mapping has already, which a merge with << does not replace.

@@ -167,6 +167,21 @@ func TestAMistakeInTheSettingsGetsTheRightSpelling(t *testing.T) {
 	}
 }
 
+func TestASyntaxErrorFromPastingNamesItsCause(t *testing.T) {
+	for text, want := range map[string]string{
+		"services:\n\tweb: {image: a}":         "line 2 is indented with a tab",
+		"name:\u00a0shop\nservices: {}":        "line 1 has a no-break",
+		"```yaml\nservices: {web: {image: a}}": "line 1 is a code fence",
+	} {
+		inProject(t, map[string]string{"compose.yaml": text})
+		request := project.LoadRequest{Files: []string{"compose.yaml"}}
+		_, err := testReader(t, request).identify(t.Context())
+		require.ErrorContains(t, err, want)
+		_, err = testReader(t, request).read(t.Context())
+		require.ErrorContains(t, err, want)
+	}
+}
+
 // A command such as `appctl rm` reads no more than this, and would go to the current context.
 func TestADottedContextIdentifiesNoProject(t *testing.T) {
 	inProject(t, map[string]string{"compose.yaml": "x-corebox.context: staging\nservices: {web: {image: a}}"})

@@ -31,6 +31,8 @@ const (
 	maxExpansion = 16 << 20
 	// pipeWait is the time that a program has to write a file of variables to a pipe.
 	pipeWait = 10 * time.Second
+	// oddSpaces come with text that is pasted from a web page, and no parser takes them for spaces.
+	oddSpaces = "\u00a0\u202f\u200b"
 )
 
 func readLimited(name string) ([]byte, error) {
@@ -159,7 +161,7 @@ func (r *reader) checkLines(name, text string) error {
 		switch {
 		case strings.Contains(strings.TrimSpace(line), "\r"):
 			return fmt.Errorf("%s:%d: lines end with a carriage return alone, and would be read as one; save the file with LF or CRLF line ends", name, i+1)
-		case strings.ContainsAny(line, "\u00a0\u202f\u200b") && !strings.HasPrefix(line, "#"):
+		case strings.ContainsAny(line, oddSpaces) && !strings.HasPrefix(line, "#"):
 			r.warnf("%s:%d has a no-break or zero-width space, which is not read as a space; retype the line if it was pasted", name, i+1)
 		}
 	}
