@@ -138,7 +138,7 @@ func (v installVerb) checkOptions() error {
 	if window := v.ctx.String("window"); window != "" {
 		text := fmt.Appendf(nil, "#cloud-config\nwrite_files: [{path: /etc/corebox/update.conf, content: %q}]", "REBOOT_WINDOW="+window)
 		if ctl.OneLine(window) != window || provision.Check(provision.Document{Text: text}, v.applets).Failed() {
-			return fmt.Errorf("invalid window %.80q: write it like '03:00 2h' or 'Sat,Sun 02:00 3h'", window)
+			return fmt.Errorf("invalid window %.80q: write it like '03:00 2h' or 'Sat,Sun 02:00 3h', in UTC and without a time zone", window)
 		}
 	}
 	isApart := v.ctx.Bool("new-cluster") || v.ctx.Bool("no-cluster")
