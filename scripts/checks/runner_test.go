@@ -26,8 +26,8 @@ case $call in $FAIL) exit 1 ;; esac
 `
 
 const standInCheckout = `mkdir -p bin scripts/kv/peers scripts/box/peers/moby scripts/box/peers/tools scripts/peers scripts/e2e/vm scripts/e2e/application/testdata pkg/a
-for name in bin/go bin/make bin/id scripts/install-needs scripts/restore-owner scripts/released scripts/kv/peers/build scripts/e2e/application/testdata/conda.sh \
-	scripts/peers/unpack scripts/kv/peers/minio scripts/box/peers/build scripts/box/peers/moby/build scripts/box/peers/tools/build; do printf %s "$STAND_IN" >$name; done
+for name in bin/go bin/make bin/id scripts/install-needs scripts/restore-owner scripts/released scripts/kv/peers/build scripts/e2e/application/testdata/prepare.sh \
+	scripts/peers/unpack scripts/box/peers/build scripts/box/peers/moby/build scripts/box/peers/tools/build; do printf %s "$STAND_IN" >$name; done
 cp "$SCRIPTS/test" "$SCRIPTS/test-steps" scripts; chmod -R +x bin scripts; echo build >.gitignore; touch Makefile
 printf '//go:build full\npackage vm\nfunc TestOne() {}\nfunc TestTwo() {}\n' >scripts/e2e/vm/vm_test.go
 printf '//go:build full && soak\npackage vm\nfunc TestSoak() {}\n' >scripts/e2e/vm/soak_test.go

@@ -210,10 +210,6 @@ func (w *world) edit(words []string) bool {
 	return true
 }
 
-func (w *world) node(name string) *lab.Node {
-	return w.Nodes[slices.IndexFunc(w.Nodes, func(n *lab.Node) bool { return n.Name == name })]
-}
-
 func (w *world) up() []*lab.Node {
 	return slices.DeleteFunc(slices.Clone(w.Nodes), func(n *lab.Node) bool { return n == w.away })
 }
@@ -465,7 +461,7 @@ func (w *world) crash() error {
 	marker := w.node(victim.node).Dir + witnessDir + "/crash"
 	w.Write(marker, "")
 	defer func() { w.Check(os.Remove(marker)) }()
-	return w.eventually("broken holder", func() error {
+	return eventually("broken holder", func() error {
 		if !slices.ContainsFunc(w.containers(), func(c container) bool { return c.program == victim.program && c.node != victim.node }) {
 			return fmt.Errorf("%s keeps crashing on %s, and no standby has taken over", victim.program, victim.node)
 		}

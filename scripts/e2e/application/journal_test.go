@@ -59,7 +59,7 @@ func (w *world) checkJournal() error {
 	}
 	statuses := w.statuses()
 	await := func(kind string, fails func(container) bool) error {
-		return w.eventually(kind, func() error {
+		return eventually(kind, func() error {
 			running := w.containers()
 			if at := slices.IndexFunc(running, fails); at >= 0 {
 				return cmp.Or(w.witness.check(), fmt.Errorf("%s on %s", running[at].name, running[at].node))
@@ -74,7 +74,7 @@ func (w *world) checkJournal() error {
 		return isBehind && w.away == nil && !s.isStuck() && w.revisions[c.project][s.goal()].services[c.program].hasReader()
 	})
 	defer clear(w.witness.migrating)
-	return cmp.Or(silent, blind, w.eventually("migration cut short", func() error {
+	return cmp.Or(silent, blind, eventually("migration cut short", func() error {
 		for _, e := range w.witness.migrating {
 			if !w.witness.away[e.node] {
 				return cmp.Or(w.witness.check(), fmt.Errorf("that of %s on %s", e.program, e.node))

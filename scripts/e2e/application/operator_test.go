@@ -42,8 +42,13 @@ func newOperator(l *lab.Lab, build, heartbeat string) *operator {
 
 // command is nodectl on the workstation, in the lab's directory.
 func (o *operator) command(args ...string) *exec.Cmd {
-	cmd := exec.CommandContext(o.T.Context(), o.binary, append([]string{"nodectl"}, args...)...)
-	cmd.Dir = o.Dir
+	return o.commandIn(o.Dir, append([]string{"nodectl"}, args...)...)
+}
+
+// commandIn runs an applet on the workstation. The first word is its name.
+func (o *operator) commandIn(dir string, words ...string) *exec.Cmd {
+	cmd := exec.CommandContext(o.T.Context(), o.binary, words...)
+	cmd.Dir = dir
 	cmd.Env = []string{"HOME=" + o.Dir, "SSL_CERT_FILE=" + o.cert, "NODECTL_CREDENTIALS=" + o.Nodes[0].Dir + "/var/credentials"}
 	return cmd
 }

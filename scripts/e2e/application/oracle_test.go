@@ -99,7 +99,7 @@ func (w *world) containers() (running []container) {
 }
 
 // eventually repeats a check for the time of recovery. A violation ends it at once.
-func (w *world) eventually(kind string, check func() error) error {
+func eventually(kind string, check func() error) error {
 	for deadline := time.Now().Add(recovery); ; time.Sleep(150 * time.Millisecond) {
 		err := check()
 		if _, isViolation := errors.AsType[*sequence.Violation](err); err == nil || isViolation {
@@ -115,7 +115,7 @@ func (w *world) eventually(kind string, check func() error) error {
 func (w *world) converge() error {
 	began, text := time.Now(), ""
 	defer func() { w.reported = text }() // a run that ignores a violation must not wait for it at every step
-	return w.eventually("not running", func() error {
+	return eventually("not running", func() error {
 		if err := cmp.Or(w.witness.check(), w.checkDNS()); err != nil {
 			return err
 		}
@@ -240,7 +240,7 @@ func (w *world) checkDNS() error {
 // checkCaughtUp fails if a node that has returned goes on with a service that has left it, or runs one without its records.
 func (w *world) checkCaughtUp(n *lab.Node) error {
 	var running []container
-	violation := w.eventually("old instance stays", func() error {
+	violation := eventually("old instance stays", func() error {
 		running = slices.DeleteFunc(w.containers(), func(c container) bool { return c.node != n.Name || w.files[c.project].services[c.program] == nil })
 		if at := slices.IndexFunc(running, func(c container) bool { return w.hasLeft(c.program, n.Name) }); at >= 0 {
 			return fmt.Errorf("%s still runs on %s", running[at].name, n.Name)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -30,9 +31,18 @@ func newPlainOperator(t *testing.T, nodes int) *operator {
 	return o
 }
 
+func (s *site) node(name string) *lab.Node {
+	return s.Nodes[slices.IndexFunc(s.Nodes, func(n *lab.Node) bool { return n.Name == name })]
+}
+
+// conda returns the directory of NAME=VERSION from conda-forge. testdata/prepare.sh must name it.
+func (s *site) conda(pkg string) string {
+	return strings.TrimSpace(s.Host("sh", "testdata/conda.sh", pkg))
+}
+
 // pushFromConda makes an image of some programs of a package.
 func (s *site) pushFromConda(reference, pkg string, programs ...string) {
-	prefix := strings.TrimSpace(s.Host("sh", "testdata/conda.sh", pkg))
+	prefix := s.conda(pkg)
 	for i := range programs {
 		programs[i] = prefix + "/" + programs[i]
 	}

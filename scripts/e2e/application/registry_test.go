@@ -37,11 +37,17 @@ func gatewayNames() []string {
 	return []string{"registry.test", "acme.test", "docker.io", "index.docker.io", "registry-1.docker.io"}
 }
 
+// proxiedDomains lead to the first node, which runs the proxy for HTTPS.
+func proxiedDomains() []string { return []string{"first.test", "second.test", "third.test"} }
+
 func newSite(l *lab.Lab) *site {
 	s := &site{Lab: l, cert: l.Dir + "/gateway.pem", key: l.Dir + "/gateway.key"}
 	addresses := map[string]string{"shop.test": floating}
 	for _, host := range gatewayNames() {
 		addresses[host] = lab.Gateway
+	}
+	for _, domain := range proxiedDomains() {
+		addresses[domain] = lab.Subnet + "11"
 	}
 	l.ServeDNS(addresses)
 	l.Write(l.Dir+"/resolv.conf", "nameserver "+lab.Gateway+"\n")
@@ -83,18 +89,27 @@ func (s *site) layer(programs map[string]string, paths ...string) v1.Layer {
 	}
 	archive := filepath.Join(s.T.TempDir(), "layer.tar")
 	s.Host("sh", append([]string{"testdata/image.sh", archive, root}, paths...)...)
+	return s.layerOf(archive)
+}
+
+// layerOf returns the layer in a tar file.
+func (s *site) layerOf(archive string) v1.Layer {
 	layer, err := tarball.LayerFromFile(archive, tarball.WithCompressionLevel(gzip.NoCompression))
 	s.Check(err)
 	return layer
 }
 
 func (s *site) push(reference string, layer v1.Layer, config v1.Config) {
+	s.pushLayers(reference, config, layer)
+}
+
+func (s *site) pushLayers(reference string, config v1.Config, layers ...v1.Layer) {
 	if !slices.ContainsFunc(config.Env, func(variable string) bool { return strings.HasPrefix(variable, "PATH=") }) {
 		config.Env = append(config.Env, "PATH=/usr/local/bin:/usr/bin:/bin")
 	}
 	image, err := mutate.ConfigFile(empty.Image, &v1.ConfigFile{OS: "linux", Architecture: runtime.GOARCH, Config: config, RootFS: v1.RootFS{Type: "layers"}})
 	s.Check(err)
-	image, err = mutate.AppendLayers(image, layer)
+	image, err = mutate.AppendLayers(image, layers...)
 	s.Check(err)
 	tag, err := name.NewTag(reference)
 	s.Check(err)

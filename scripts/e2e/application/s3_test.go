@@ -23,7 +23,7 @@ const (
 
 // pushRestic puts conda-forge's build of the same version in the place of the default image.
 func (s *site) pushRestic() {
-	program := strings.TrimSpace(s.Host("sh", "testdata/conda.sh", "restic=0.18.1")) + "/bin/restic"
+	program := s.conda("restic=0.18.1") + "/bin/restic"
 	s.push("restic/restic:0.18.1", s.layer(map[string]string{"restic": program}, "/usr/bin/env"), v1.Config{}) // which brings the dynamic loader
 }
 

@@ -5,11 +5,9 @@ package application
 import (
 	"fmt"
 	"net/http"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -68,20 +66,9 @@ func (s *shop) pushImages() {
 	}
 }
 
-// startACME runs Pebble, which validates each challenge at the floating address.
+// startACME gives the customers the ACME server's root.
 func (s *shop) startACME() {
-	s.Write(s.Dir+"/pebble.json", fmt.Sprintf(`{"pebble": {"listenAddress": "%s:14000", "managementListenAddress": "%[1]s:15000",
-		"certificate": %q, "privateKey": %q, "httpPort": 80, "tlsPort": 443}}`, lab.Gateway, s.cert, s.key))
-	pebble := exec.CommandContext(s.T.Context(), "pebble", "-config", s.Dir+"/pebble.json", "-dnsserver", lab.Gateway+":53")
-	pebble.Env = append(os.Environ(), "PEBBLE_VA_NOSLEEP=1", "PEBBLE_WFE_NONCEREJECT=0")
-	pebble.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	s.Check(pebble.Start())
-	s.T.Cleanup(func() { _ = pebble.Wait() }) // the end of the test kills it
-	var root string
-	s.Await("Pebble runs", func() (err error) {
-		root, err = get(s.client, "https://acme.test:15000/roots/0")
-		return err
-	})
+	root := s.startPebble()
 	for _, reconnects := range []bool{true, false} {
 		transport := trusting(root)
 		transport.DisableKeepAlives = reconnects

@@ -194,7 +194,7 @@ func (w *traffic) session(verb, service, status string) error {
 	})
 }
 
-func within(kind string, check func() error) error { return new(world).eventually(kind, check) }
+func within(kind string, check func() error) error { return eventually(kind, check) }
 
 func (w *traffic) checkRequests() error {
 	for _, path := range []string{"/version", "/cgi-bin/api"} {

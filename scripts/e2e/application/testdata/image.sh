@@ -9,10 +9,13 @@ mkdir -p -m 777 "$root/data" # so that every user can write to a new volume ther
 chmod 755 "$root"
 cp /bin/busybox "$root/bin"
 chroot "$root" /bin/busybox --install -s /bin
-printf 'root:x:0:0::/:/bin/sh\npostgres:x:70:70::/:/bin/sh\n' >"$root/etc/passwd"
-printf 'root:x:0:\npostgres:x:70:\n' >"$root/etc/group"
+for user in root:0 www-data:33 postgres:70 mysql:999 git:1001; do
+	echo "${user%:*}:x:${user#*:}:${user#*:}::/:/bin/sh" >>"$root/etc/passwd"
+	echo "${user%:*}:x:${user#*:}:" >>"$root/etc/group"
+done
 for path; do
 	cp -RL --parents "$path" "$root"
 	for library in $(ldd "$path" 2>/dev/null | grep -o '/[^ ]*'); do cp -L --parents "$library" "$root"; done
 done
+find "$root" -type d ! -perm -005 -exec chmod a+rx {} + # a path may lead through a home directory
 tar -cf "$archive" -C "$root" .

@@ -1,0 +1,66 @@
+//go:build full
+
+package application
+
+import (
+	"encoding/json"
+	"fmt"
+	"path/filepath"
+	"strings"
+
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"github.com/stretchr/testify/require"
+)
+
+const (
+	giteaURL      = "https://second.test/"
+	giteaPassword = "of-the-author"
+)
+
+// gitea is conda-forge's Gitea with its Postgres. A note is a repository with one commit.
+type gitea struct{ *owner }
+
+func (g gitea) pushImages() (old, upgraded string) {
+	postgres := g.conda("postgresql=17.10")
+	files := []string{"/usr/bin/bash"}
+	for pattern := range strings.FieldsSeq(`bin/postgres bin/initdb bin/pg_isready bin/pg_dump* bin/psql lib/plpgsql.so lib/dict_snowball.so
+		share/*.* share/extension/plpgsql* share/timezonesets share/tsearch_data share/zoneinfo/UTC`) {
+		matches, err := filepath.Glob(postgres + "/" + pattern)
+		g.Check(err)
+		files = append(files, matches...)
+	}
+	g.push("postgres:17", g.layer(map[string]string{"entrypoint": "testdata/postgres.sh"}, files...), v1.Config{
+		Cmd: []string{"entrypoint"}, Volumes: map[string]struct{}{"/var/lib/postgresql/data": {}}, StopSignal: "SIGINT",
+		Env: []string{"PATH=/usr/local/bin:/usr/bin:/bin:" + postgres + "/bin"},
+	})
+	for _, version := range []string{"1.25.4", "1.25.5"} {
+		bin := g.conda("gitea="+version) + "/bin"
+		layer := g.layer(map[string]string{"entrypoint": "testdata/gitea/gitea.sh"}, bin+"/gitea", bin+"/git", bin+"/git-receive-pack", bin+"/git-upload-pack", "/usr/bin/env", "/usr/bin/bash")
+		g.push("gitea/gitea:"+version, layer, v1.Config{
+			Cmd: []string{"entrypoint", "web"}, Volumes: map[string]struct{}{"/data": {}}, Env: []string{"PATH=/usr/local/bin:/usr/bin:/bin:" + bin},
+		})
+	}
+	return "1.25.4", "1.25.5"
+}
+
+func (g gitea) setUp() {
+	g.appctl(g.dir, "exec", "server", "entrypoint", "admin", "user", "create", "--admin", "--must-change-password=false",
+		"--username", "author", "--password", giteaPassword, "--email", "author@second.test")
+}
+
+func (g gitea) publish(title string) {
+	repository := fmt.Sprintf(`{"name": %q, "auto_init": true, "readme": "Default"}`, title)
+	g.post("https://author:"+giteaPassword+"@second.test/api/v1/user/repos", "application/json", repository)
+}
+
+func (g gitea) published() (titles []string) {
+	var found struct{ Data []struct{ Name string } }
+	g.Check(json.Unmarshal([]byte(g.visit(giteaURL+"api/v1/repos/search")), &found))
+	for _, repository := range found.Data {
+		require.Contains(g.T, g.visit(giteaURL+"author/"+repository.Name+"/raw/branch/main/README.md"), "# "+repository.Name)
+		titles = append(titles, repository.Name)
+	}
+	return titles
+}
+
+func (g gitea) versions() []string { return []string{g.visit(giteaURL + "api/v1/version")} }

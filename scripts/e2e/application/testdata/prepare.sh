@@ -1,0 +1,12 @@
+# Downloads what the tests with the tag full make their images of. They cannot, because the lab has no way out.
+set -eu
+cd "$(dirname "$0")"
+../../../kv/peers/minio
+for package in restic=0.18.1 caddy=2.11.2 gitea=1.25.4 gitea=1.25.5 postgresql=17.10 \
+	redis-server=7.4.7 redis-server=8.8.0 nginx=1.31.1 traefik=3.7.1; do
+	sh conda.sh $package
+done
+for age in old new; do
+	sh debian.sh $age wordpress wordpress-theme-twentytwentythree php-xml
+	sh debian.sh $age mariadb-server bash coreutils sed
+done
