@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/application/internal/spec"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
 // newImport returns a story whose application lacks the service app, and the edit that adds it with a first import.
@@ -77,6 +78,25 @@ func TestTheRetryOfAFirstStartThatHasFailedWarns(t *testing.T) {
 	require.Contains(t, fmt.Sprint(notes), doubt)
 	require.Contains(t, fmt.Sprint(s.preview(request).Problems), doubt)
 	require.NoError(t, s.preview(request).Refusal())
+}
+
+func TestAFirstStartOnANewVolumeIsProtectedButDoesNotHoldUpTheRevertForever(t *testing.T) {
+	s := newStory(t)
+	s.mustDeploy(proxy, func(d *definition) { *d = definition{} })
+	_, request := s.next(app, func(d *definition) { d.source, d.imports, d.flaw = "new", conversion, sick })
+	request.Services[app].Consent, s.owed[app] = project.Consent{EmptyVolumes: true, Revision: s.revisions}, ""
+	s.meanwhile = func() {
+		if s.of("app")[0].location() == "volume:new" {
+			s.meanwhile = nil
+			require.ErrorContains(t, s.restartService("app", false, 0), "still migrating or initialising")
+		}
+	}
+	require.Error(t, s.try(t.Context(), request))
+	require.Nil(t, s.meanwhile)
+	notes, err := s.goBack()
+	require.NoError(t, err)
+	require.Contains(t, fmt.Sprint(notes), "its data may be half initialised")
+	require.True(t, s.works(s.of("app")[0]))
 }
 
 func TestACrashDuringADeployIsReportedOnce(t *testing.T) {

@@ -237,7 +237,7 @@ func (u update) noteStart(ctx context.Context, containers state.Containers) erro
 	last.Part, last.Fingerprint, last.ConfigHash = s.Part, u.Fingerprint, containers[0].ConfigHash
 	last.IsMigration, last.MigratesUntil, last.DependsOn = s.Once, time.Time{}, nil
 	if u.Prepares != "" {
-		last.Preparation = state.Preparation{Kind: u.Prepares, Began: u.Host.Now()}
+		last.Preparation = state.Preparation{Kind: u.Prepares, Began: u.Host.Now(), Replaces: len(u.facts.Containers.Of(s.Name).Active()) > 0}
 	}
 	if u.Migrates || u.Prepares != "" {
 		last.MigratesUntil = u.Deadline

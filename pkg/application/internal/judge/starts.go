@@ -36,7 +36,8 @@ func IsPreparing(status state.Status, c *state.Container, p state.Preparation) b
 	}
 	if IsStarting(c) && !p.HasWorked {
 		// An open port means that the health check is at fault. An import often outlasts the retries of a check.
-		mayBeAtWork := p.Kind == state.Initialising || len(c.Listeners) > 0
+		// Without ports there is no sign of that, which is not enough to keep a predecessor from coming back.
+		mayBeAtWork := len(c.Listeners) > 0 || p.Kind == state.Initialising && !p.Replaces
 		return c.Condition == condition.Starting || mayBeAtWork && !accepts(c)
 	}
 	// A database opens its port only after its init scripts, while a check through its socket passes earlier.

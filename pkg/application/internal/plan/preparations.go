@@ -43,12 +43,16 @@ func (p *planner) notePreparations() {
 func (p *planner) planFirstStart(u *Update) {
 	s := u.Service
 	isWritten := slices.ContainsFunc(p.placesOf(s), func(place spec.Place) bool { return !place.ReadOnly && p.facts.Written[place.Location] })
+	isNew := slices.ContainsFunc(p.placesOf(s), func(place spec.Place) bool {
+		return !place.ReadOnly && !p.facts.Record.Data[s.Name].Has(place.Location)
+	})
 	goesOn := slices.ContainsFunc(p.containers.Of(s.Name), p.isInitialising)
 	switch {
 	case len(s.Data) == 0, s.Once, s.Replicas == 0:
-	case !isWritten && len(p.containers.Of(s.Name).Active()) == 0:
-		u.Prepares = state.Initialising
 	case !isWritten:
+		if isNew || len(p.containers.Of(s.Name).Active()) == 0 {
+			u.Prepares = state.Initialising
+		}
 	case goesOn && u.Step.Action == project.Keep:
 		p.Record.Trial.MayMigrate = append(p.Record.Trial.MayMigrate, s.Name)
 	case goesOn:

@@ -7,6 +7,8 @@ import "time"
 type Preparation struct {
 	Kind  PreparationKind `json:"kind"`
 	Began time.Time       `json:"began"`
+	// Replaces says that another container of the service ran until then, which a revert would bring back.
+	Replaces bool `json:"replaces,omitempty"`
 	// HasWorked says that a trial has passed the service. Without a health check, that says little about the work.
 	HasWorked bool `json:"hasWorked,omitempty"`
 }
