@@ -52,8 +52,3 @@ func Bundle(name string, d provision.Document, applets []string, problems io.Wri
 func CheckCertificateSecret(ctx context.Context, store clientv3.KV, name string, value []byte) error {
 	return catalog.CheckCertificateSecret(ctx, store, name, value)
 }
-
-// AutoUpdate follows the tags of the services that ask for it, until ctx ends. It runs on every replica, with the operator role.
-func AutoUpdate(ctx context.Context, store clientv3.KV, node string) {
-	catalog.AutoUpdate(ctx, store, node)
-}

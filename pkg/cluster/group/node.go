@@ -9,6 +9,7 @@ import (
 	"github.com/sirupsen/logrus"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/catalog"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/depot"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/follower"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
@@ -83,4 +84,9 @@ func HasData(ctx context.Context, store clientv3.KV, group, service, node string
 // DefinitionOf returns what a snapshot records of the document that a node runs, without its services.
 func DefinitionOf(ctx context.Context, store clientv3.KV, group, document string) (transfer.Definition, error) {
 	return follower.DefinitionOf(ctx, store, group, document)
+}
+
+// AutoUpdate follows the tags of the services that ask for it, until ctx ends. It runs on every replica, with the operator role.
+func AutoUpdate(ctx context.Context, store clientv3.KV, node string) {
+	catalog.AutoUpdate(ctx, store, node)
 }
