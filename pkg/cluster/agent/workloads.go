@@ -26,7 +26,7 @@ const (
 // repairs what is missing, and reports the rest.
 func runWorkloads(ctx context.Context, env *Env) error {
 	publish := env.reporter()
-	publish(notYetSeen("workloads", finding.Workload))
+	publish(notYetSeen("workloads", finding.Workload, finding.Check))
 	watch := workload.NewWatch(workload.Node{Root: env.Root})
 	if err := watch.EndStaleDrain(ctx); err != nil {
 		return err
@@ -99,7 +99,7 @@ func (w *workloads) report(dead []finding.Finding, err error, now time.Time) {
 	}
 	dead = finding.Limit(dead, "workloads", "%d more are dead")
 	if err != nil {
-		dead = append(dead, finding.Finding{Kind: "workloads", Cause: err.Error(), Hides: []finding.Scope{{Kind: finding.Workload}}})
+		dead = append(dead, finding.Finding{Kind: "workloads", Cause: err.Error(), Hides: []finding.Scope{{Kind: finding.Workload}, {Kind: finding.Check}}})
 	}
 	w.publish(dead...)
 }

@@ -31,9 +31,9 @@ function storeFigure({ quorum, leader, voters, liveVoters, alarms }) {
     [[liveVoters, alarms ? "bad" : "good"], [voters - liveVoters, "bad"]]);
 }
 
-function backupFigure({ quorum, backup }, nodes) {
+function backupFigure({ quorum, backup }, problems) {
   if (!backup?.snapshot) return figure("The store's backup", html("span", { class: "warn" }, "None known"), "the leader reports no snapshot", [[1, "warn"]]);
-  const fails = nodes.some((node) => node.status?.problems?.some((problem) => problem.startsWith("store backup: ")));
+  const fails = problems.some(({ topic }) => topic === "store backup");
   let [note, tone] = ["last snapshot; the log follows", "good"];
   if (backup.missingSince) [note, tone] = [`lacks writes since ${when(backup.missingSince)}`, "bad"];
   else if (fails) [note, tone] = ["last snapshot; backups fail", "bad"];
@@ -41,7 +41,7 @@ function backupFigure({ quorum, backup }, nodes) {
   return figure("The store's backup", when(backup.snapshot), `${note}; it has no volumes`, [[1, tone]]);
 }
 
-export function figures({ nodes, store, groups, services }) {
+export function figures({ nodes, store, groups, services, problems }) {
   const by = (state) => nodes.filter((node) => node.health === state).length;
   const drained = nodes.filter((node) => node.drain).length;
   const versions = [...Map.groupBy(nodes.filter((node) => node.status), (node) => node.status.version)]
@@ -56,7 +56,7 @@ export function figures({ nodes, store, groups, services }) {
       store.quorum ? `${by("unhealthy")} unhealthy, ${by("down")} down, ${drained} drained` : "their health is unknown",
       Object.entries(healthTones).map(([state, tone]) => [by(state), tone])),
     storeFigure(store),
-    backupFigure(store, nodes),
+    backupFigure(store, problems),
     figure("Versions", versions[0]?.[0] ?? "none", versions.map(([version, list]) => `${list.length} on ${version}`).join(", "),
       versions.map(([, list], i) => [list.length, i === 0 ? "busy" : "idle"])),
     figure("Rollouts", count(groups.length, "group"), `${rolling} rolling out, ${halted} halted${troubled ? `, ${troubled} with a problem` : ""}`,

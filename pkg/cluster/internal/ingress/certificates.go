@@ -42,6 +42,7 @@ func (p *proxy) check(ctx context.Context, sites []site, members []member, failu
 		switch cause := cmp.Or(failure, err, s.refusal); {
 		case leaf == nil && now.Sub(missing[s.Host]) < patience+p.delay(members) && p.registration == nil:
 			pause = tick
+			findings = append(findings, finding.Finding{Kind: "new certificates", Severity: finding.Pending, Hides: []finding.Scope{{Kind: finding.Domain}}})
 		case cause != nil:
 			f = finding.FromError("", cause)
 		case symptom != "":
