@@ -292,7 +292,8 @@ func (sh *Shell) findIn(dirs, name string) (string, error) {
 		if err == nil {
 			return path, nil
 		}
-		if errors.Is(err, fs.ErrPermission) {
+		// EACCES comes from a directory that cannot be searched. As in bash, the command is then just not there.
+		if errors.Is(err, fs.ErrPermission) && !errors.Is(err, unix.EACCES) {
 			result = err
 		}
 	}

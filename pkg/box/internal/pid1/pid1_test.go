@@ -16,6 +16,7 @@ func asInit(command ...string) *exec.Cmd {
 }
 
 func TestStatus(t *testing.T) {
+	t.Setenv("PATH", "/usr/bin:/bin") // with a directory that it cannot search, execvp fails with EACCES
 	for _, test := range []struct {
 		command []string
 		output  string
