@@ -107,6 +107,13 @@ func TestTheRunner(t *testing.T) {
 			AT='apt-get*install*' DO='touch $WANTS/new.service' scripts/install-needs tests; echo "[$(ls $WANTS)]"`,
 				false, `\[old.service\].*disable --now new.service`, "now old"},
 		},
+		"installing waits for another apt, and for nothing else": {
+			{`cp "$SCRIPTS/install-needs" scripts; echo 'new # build: a library' >scripts/needs
+			for name in apt-get dpkg-query sleep; do cp bin/go bin/$name; done; ln -s ../build scripts
+			AT='apt-get*' DO='mkdir build/$2 2>/dev/null || exit 0; echo "E: Could not get lock" >&2; exit 100' scripts/install-needs build`,
+				false, `waiting for another apt.*update\nsleep.*update\n.*install[^\n]*\nsleep.*install`, "Could not"},
+			{`AT='apt-get*' DO='echo "E: No space" >&2; exit 100' scripts/install-needs build`, true, "E: No space", "sleep"},
+		},
 		"make test-full goes on, and resumes": {
 			{"FAIL='make*' STEPS='compat|pkg/a' scripts/test --resume kv slow", true, "kv FAILED to prepare.*slow FAILED to prepare", "go run"},
 			{"FAIL='*-distant' STEPS='distant|robust' scripts/test --resume kv", true, "kv/distant FAILED.*kv/robust passed in", "compat"},
