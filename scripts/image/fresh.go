@@ -13,7 +13,7 @@ import (
 // input is the hash of all that an image is made of, this program included.
 func (b *builder) input(s *base) (string, error) {
 	sum := sha256.New()
-	fmt.Fprintln(sum, b.version, b.arch, b.flavor, b.dev, b.updates.url, s.packages, b.extensions)
+	fmt.Fprintln(sum, b.version, b.arch, b.flavor, b.dev, b.updates.url, s.packages, b.extensions, os.Getenv(sourceDateVariable))
 	self, err := os.Executable()
 	if err != nil {
 		return "", err

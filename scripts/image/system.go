@@ -227,5 +227,5 @@ func (b *builder) release(t *root.Tree) error {
 	}
 	filled := strings.NewReplacer("@VERSION@", b.version, "@ARCHITECTURE@", string(b.arch), "@FLAVOR@", b.flavor, "@BIOS@", bios).Replace(string(text))
 	t.Text("usr/lib/os-release", []byte(filled))
-	return nil
+	return addSourceDate(t, os.Getenv(sourceDateVariable))
 }

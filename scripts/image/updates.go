@@ -8,6 +8,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/theupdateframework/go-tuf/v2/metadata/trustedmetadata"
 
@@ -62,5 +63,21 @@ func (u updateSource) add(t *root.Tree) error {
 		}
 	}
 	t.Text("usr/lib/corebox/update.conf", []byte("REPOSITORY="+u.url+"\n"))
+	return nil
+}
+
+// sourceDateVariable has the day of corebox's source, as scripts/source-date prints it. The builder does not ask
+// git itself, so that the same files give the same image wherever they come from.
+const sourceDateVariable = "COREBOX_SOURCE_DATE"
+
+// addSourceDate lets a node warn of old source, however new its build is.
+func addSourceDate(t *root.Tree, date string) error {
+	if date == "" {
+		return nil
+	}
+	if _, err := time.Parse(time.DateOnly, date); err != nil {
+		return fmt.Errorf("cannot use %s=%s: expected a day such as 2027-01-31", sourceDateVariable, date)
+	}
+	t.Text("usr/lib/corebox/source-date", []byte(date+"\n"))
 	return nil
 }

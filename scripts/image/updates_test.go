@@ -50,3 +50,13 @@ func TestAnImageFollowsTheCheckoutsPublisher(t *testing.T) {
 	check(updateSource{url: "http://mirror"}, "http://mirror", publisher.File)
 	check(updateSource{url: "http://other", root: "other.json"}, "http://other", "other.json")
 }
+
+func TestAnImageNamesTheDayOfItsSource(t *testing.T) {
+	for date, isNamed := range map[string]bool{"2027-01-31": true, "": false, "yesterday": false} {
+		tree := root.NewTree()
+		err := addSourceDate(tree, date)
+		if tree.Has("usr/lib/corebox/source-date") != isNamed || (err != nil) != (date == "yesterday") {
+			t.Errorf("%q: got %v", date, err)
+		}
+	}
+}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/disk/esp"
 	"github.com/corebox-os/corebox/pkg/internal/redact"
+	"github.com/corebox-os/corebox/pkg/internal/update/config"
 	"github.com/corebox-os/corebox/pkg/update/control"
 	"github.com/corebox-os/corebox/pkg/update/internal/plan"
 )
@@ -24,6 +25,9 @@ const (
 	maxLockAge    = 2 * time.Hour
 )
 
+// maxSilence is how long a node without a repository waits for its workstation. It is a day short of two weeks.
+const maxSilence = 13 * day
+
 // wentBackTo begins the reason for a version that is rejected although it has not failed.
 const wentBackTo = "an operator went back to "
 
@@ -33,6 +37,9 @@ type lag struct {
 	gauges
 	checkErr  error
 	installed time.Time // of the running version; zero if that is unknown
+	source    time.Time // the day of the running version's source; zero if that is unknown
+	confirmed time.Time // when 'nodectl upgrade' last found the node up to date; zero if it never has
+	awaitsJob bool      // the node has no repository, and its updates are not turned off
 	kept      string    // the last version that has passed the health gate
 	failed    []string  // newer ones that have not
 }
@@ -68,6 +75,17 @@ func (l lag) problems(now time.Time) map[string]string {
 			advice = "; install a newer one on your workstation, and run 'nodectl upgrade'"
 		}
 		problems["old release"] = l.status.Running.Version + " is over 60 days old" + advice
+	} else if olderThan(maxReleaseAge, l.source) {
+		advice := "its publisher has to take corebox's own fixes"
+		if l.status.Manual {
+			advice = "take corebox's own fixes with 'make upgrade PULL=yes'"
+		}
+		problems["old release"] = fmt.Sprintf("%s is built from source of %s, which is over 60 days old; %s", l.status.Running.Version, l.source.Format(time.DateOnly), advice)
+	}
+	last := slices.MaxFunc([]time.Time{l.installed, l.confirmed}, time.Time.Compare)
+	if l.awaitsJob && olderThan(maxSilence, last) {
+		problems["upgrade job"] = "no workstation has upgraded this node or found it up to date since " + last.Format(time.DateOnly) +
+			"; check the daily job that runs 'make upgrade' or 'nodectl upgrade'"
 	}
 	return problems
 }
@@ -103,7 +121,7 @@ func (a *agent) wasSuperseded(version string) bool {
 }
 
 // installed returns when the node FIRST got a version, so going back to it does not make it new.
-// An image is reproducible, so it has no date.
+// An image is reproducible, so it does not say when it was built.
 func (a *agent) installed(version string) time.Time {
 	var at time.Time
 	if info, err := os.Stat(filepath.Join(a.Root, "var/lib/corebox/machine-id")); err == nil {
@@ -127,4 +145,20 @@ func (a *agent) installed(version string) time.Time {
 		return time.Time{}
 	}
 	return at
+}
+
+// sourceDate returns the day of the source that the running image was built from, or the zero value.
+func (a *agent) sourceDate() time.Time {
+	text, _ := os.ReadFile(filepath.Join(a.Root, "usr/lib/corebox/source-date")) // not every image has one
+	date, _ := time.Parse(time.DateOnly, strings.TrimSpace(string(text)))
+	return date
+}
+
+// confirmed returns lag.confirmed.
+func (a *agent) confirmed() time.Time {
+	info, err := os.Stat(filepath.Join(a.Root, config.ConfirmedFile))
+	if err != nil {
+		return time.Time{}
+	}
+	return info.ModTime()
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/pkg/internal/update/config"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk"
 	"github.com/corebox-os/corebox/pkg/update/control"
 	"github.com/corebox-os/corebox/pkg/update/internal/lock"
@@ -23,15 +24,43 @@ func TestProblemsComeWithAge(t *testing.T) {
 		lag
 		after time.Duration
 	}{
-		"60 days old; see":   {lag{gauges: gauges{released: began}}, 60 * day},
-		"'nodectl upgrade'":  {lag{installed: began, status: control.Status{State: control.Unconfigured}}, 60 * day},
-		"over 8 days":        {waiting(plan.ForWindow), 8 * day},
-		"over 6 hours":       {waiting(plan.ForHook), 6 * time.Hour},
-		"n2 has held the re": {lag{gauges: gauges{lock: lock.Holder{Name: "n2", Since: began}}}, 2 * time.Hour},
+		"60 days old; see":        {lag{gauges: gauges{released: began}}, 60 * day},
+		"'nodectl upgrade'":       {lag{installed: began, status: control.Status{State: control.Unconfigured}}, 60 * day},
+		"'make upgrade PULL=yes'": {lag{source: began, installed: began.Add(59 * day), status: control.Status{Manual: true}}, 60 * day},
+		"its publisher has to":    {lag{source: began, gauges: gauges{released: began.Add(59 * day)}}, 60 * day},
+		"check the daily job":     {lag{awaitsJob: true, installed: began, confirmed: began.Add(-day)}, 13 * day},
+		"found it up to date":     {lag{awaitsJob: true, installed: began.Add(-20 * day), confirmed: began}, 13 * day},
+		"over 8 days":             {waiting(plan.ForWindow), 8 * day},
+		"over 6 hours":            {waiting(plan.ForHook), 6 * time.Hour},
+		"n2 has held the re":      {lag{gauges: gauges{lock: lock.Holder{Name: "n2", Since: began}}}, 2 * time.Hour},
 	} {
 		require.Empty(t, c.problems(began.Add(c.after-time.Minute)), want)
 		require.Contains(t, fmt.Sprint(c.problems(began.Add(c.after+time.Minute))), want)
 	}
+}
+
+func TestANodeWarnsOfAStoppedJobAndOfOldSource(t *testing.T) {
+	n := newWorld(t).node("a", "")
+	problems := func() string {
+		s, err := n.client.Status(t.Context())
+		require.NoError(t, err)
+		return fmt.Sprint(s.State, s.Problems)
+	}
+	confirm := func(age time.Duration) {
+		n.write(config.ConfirmedFile, "", 0o644)
+		require.NoError(t, os.Chtimes(n.dir+config.ConfirmedFile, time.Time{}, time.Now().Add(-age)))
+	}
+	confirm(14 * day)
+	await(t, `^idlemap\[\]$`, problems)
+	n.configure("REPOSITORY=")
+	require.NoError(t, os.Remove(n.dir+"/etc/corebox/update-root.json"))
+	await(t, `^unconfiguredmap\[upgrade job:no workstation`, problems)
+	n.configure("REPOSITORY= UPDATES=off")
+	await(t, `^unconfiguredmap\[\]$`, problems)
+	confirm(day)
+	n.configure("REPOSITORY=")
+	n.write("usr/lib/corebox/source-date", "2026-01-31\n", 0o644)
+	await(t, `^unconfiguredmap\[old release:1 is built from source of 2026-01-31, [^]]*PULL=yes'\]$`, problems)
 }
 
 func TestProblemsQuoteNoSecret(t *testing.T) {

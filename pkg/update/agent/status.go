@@ -127,6 +127,8 @@ func (a *agent) publish(step plan.Step) {
 	}
 	a.postGauges(step)
 	l := lag{status: s, gauges: a.board.readGauges(), checkErr: a.checks.err, installed: a.installed(s.Running.Version)}
+	l.source, l.confirmed = a.sourceDate(), a.confirmed()
+	l.awaitsJob = s.Manual && a.config.Automatic
 	l.kept, l.failed = a.failures()
 	s.Problems = l.problems(time.Now())
 	a.board.post(s, slices.Clone(a.record.History))

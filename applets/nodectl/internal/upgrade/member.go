@@ -47,6 +47,18 @@ func (m *member) apply(ctx context.Context, o order, bundle []byte) error {
 	return err
 }
 
+func (m *member) confirm(ctx context.Context) (err error) {
+	r := fanout.Request{Access: m.access, Method: http.MethodPost, Path: "/v1/upgrade/confirm", Timeout: requestTimeout}
+	fanout.Run(ctx, r, []registry.Node{m.node}, fanout.Handler[facts]{
+		Object: func(string, facts) {},
+		End:    func(_ string, failure error) { err = failure },
+	})
+	if errors.Is(err, fanout.ErrNotFound) { // releases up to 0.6.0 do not keep track
+		return nil
+	}
+	return err
+}
+
 // request needs a context with a deadline.
 func (m *member) request(ctx context.Context, method string, body []byte) (f facts, err error) {
 	deadline, _ := ctx.Deadline()

@@ -41,6 +41,7 @@ type Node interface {
 	name() string
 	observe(context.Context) (facts, error)
 	apply(ctx context.Context, o order, bundle []byte) error
+	confirm(context.Context) error // tells the node that it is up to date, or it warns after two weeks
 	cleanUp(context.Context)
 }
 
@@ -130,6 +131,7 @@ func (o Options) plan(ctx context.Context, nodes []Node) ([]turn, error) {
 		}
 		o.Say(state + t.describe(f.Status))
 		if t.action == leave {
+			o.confirm(ctx, n)
 			continue
 		}
 		if f.Status.Running.Version != t.target.Version {
@@ -149,6 +151,16 @@ func (o Options) plan(ctx context.Context, nodes []Node) ([]turn, error) {
 		return nil, errors.New("none of the nodes takes releases from a workstation")
 	}
 	return slices.Concat(begun, fresh), nil
+}
+
+// confirm holds up no other node's upgrade if it fails.
+func (o Options) confirm(ctx context.Context, n Node) {
+	if o.DryRun {
+		return
+	}
+	if err := n.confirm(ctx); err != nil {
+		o.Say(n.name() + ": warning: cannot record that it is up to date: " + err.Error())
+	}
 }
 
 // warnOfFailedChecks refuses nothing, because the new version may be the fix.

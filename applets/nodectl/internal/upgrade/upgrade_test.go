@@ -90,6 +90,8 @@ type scripted struct {
 	states []facts
 	orders []order
 	err    error // instead of no response
+
+	confirmations int
 }
 
 func reports(states ...facts) *scripted { return &scripted{states: states} }
@@ -100,6 +102,11 @@ func (*scripted) cleanUp(context.Context) {}
 func (s *scripted) apply(_ context.Context, o order, _ []byte) error {
 	s.orders = append(s.orders, o)
 	return nil
+}
+
+func (s *scripted) confirm(context.Context) error {
+	s.confirmations++
+	return s.err
 }
 
 func (s *scripted) observe(context.Context) (facts, error) {
@@ -184,6 +191,16 @@ func TestANodeThatRespondsWithAnError(t *testing.T) {
 	rebooting := reports(running("1", underWay(control.Waiting, "")), facts{})
 	rebooting.err = fanout.Failure(control.ErrNotRunning.Error())
 	require.Contains(t, upgradeTo2(t, rebooting), "node: waiting for updated.service to start\n")
+}
+
+func TestOnlyACurrentNodeIsConfirmed(t *testing.T) {
+	current, refused := reports(running("2")), reports(running("1", rejected))
+	require.NoError(t, Run(t.Context(), []Node{current}, Options{Source: sourceOf2(t), DryRun: true, Say: func(string) {}}))
+	require.Zero(t, current.confirmations)
+	current.err = errors.New("disk full")
+	require.Contains(t, upgradeTo2(t, current, refused), "cannot record that it is up to date: disk full")
+	require.Equal(t, 1, current.confirmations)
+	require.Zero(t, refused.confirmations)
 }
 
 func TestInterruption(t *testing.T) {

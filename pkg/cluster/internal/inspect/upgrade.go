@@ -58,6 +58,9 @@ func (s Server) handleUpgrades(mux *http.ServeMux, stall time.Duration) {
 		return out.send(facts)
 	})
 	mux.Handle("GET /v1/upgrade", report)
+	mux.Handle("POST /v1/upgrade/confirm", stream(stall, func(context.Context, url.Values, *response[upgradeFacts]) error {
+		return atomicfile.Write(s.Root.Path(config.ConfirmedFile), nil, 0o644)
+	}))
 	mux.HandleFunc("POST /v1/upgrade", func(w http.ResponseWriter, r *http.Request) {
 		if !receiving.TryLock() {
 			http.Error(w, "the node is receiving another upgrade", http.StatusConflict)

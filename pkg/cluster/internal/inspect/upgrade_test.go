@@ -16,6 +16,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/disk/esp"
+	"github.com/corebox-os/corebox/pkg/internal/update/config"
 	"github.com/corebox-os/corebox/pkg/update/control"
 )
 
@@ -82,4 +83,18 @@ func TestWhoMayUpgrade(t *testing.T) {
 	require.EqualValues(t, 2, applied.Load())
 	kept, _ := filepath.Glob(f.root.Path(uploadsDir) + "/*/bundle")
 	require.Len(t, kept, 1)
+}
+
+func TestOnlyAnOperatorConfirmsAVersion(t *testing.T) {
+	f := newFixture(t, "")
+	file := f.root.Path(config.ConfirmedFile)
+	require.NoError(t, os.MkdirAll(filepath.Dir(file), 0o755))
+	for name, c := range f.Callers(layout.Operator) {
+		client := http.Client{Transport: &http.Transport{TLSClientConfig: f.ClientTLS(c.Certificate)}}
+		response, err := client.Post(f.url+"/v1/upgrade/confirm", "", nil)
+		require.NoError(t, err)
+		require.NoError(t, response.Body.Close())
+		require.Equal(t, c.Allowed, response.StatusCode == http.StatusOK, name)
+		require.Equal(t, c.Allowed, os.Remove(file) == nil, name)
+	}
 }

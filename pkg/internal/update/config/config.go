@@ -66,6 +66,10 @@ type KV struct {
 	UserFile          string // holds NAME:PASSWORD
 }
 
+// ConfirmedFile is written by noded when `nodectl upgrade` has found the node up to date. From its modification
+// time, updated tells a daily job that has stopped from one that had nothing to send.
+const ConfirmedFile = "/var/lib/corebox/update/confirmed"
+
 // Default is the configuration of a node without any file.
 func Default() Config {
 	return Config{
