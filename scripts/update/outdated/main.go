@@ -100,7 +100,7 @@ func (c check) modules() error {
 	if err != nil {
 		return err
 	}
-	args, messages := []string{"-tags", c.tags}, c.out
+	args, messages := []string{"-mode", "binary"}, c.out
 	if c.json {
 		args, messages = append(args, "-format", "json"), os.Stderr
 	}
@@ -111,11 +111,14 @@ func (c check) modules() error {
 		}
 		args = append(args, "-db", location)
 	}
-	cmd := exec.Command(govulncheck, append(args, ".")...)
+	if err := c.listSymbols(govulncheck); err != nil {
+		return err
+	}
+	cmd := exec.Command(govulncheck, append(args, symbolsFile)...)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = c.dir, c.out, messages
 	err = cmd.Run()
 	if cmd.ProcessState.ExitCode() == vulnerableStatus {
-		return errors.New("the binary calls vulnerable code: 'make publish' takes the fixes; or raise the versions in go.mod, and run 'make refresh'")
+		return errors.New("the binary has vulnerable code: 'make upgrade' and 'make publish' take the fixes, and 'make pins' puts them into go.mod")
 	}
 	if err != nil {
 		return fmt.Errorf("cannot check the Go modules: %w; VULNDB= names a copy of the vulnerability database", err)

@@ -29,8 +29,8 @@ func write(t *testing.T, dir string, files map[string]string) string {
 	return dir
 }
 
-// database has one made-up vulnerability, in a function of the package strings.
-func database(t *testing.T, function string) string {
+// database has one made-up vulnerability, in a function of the standard library.
+func database(t *testing.T, pkg, function string) string {
 	const date = "2000-01-01T00:00:00Z"
 	return write(t, t.TempDir(), map[string]string{
 		"index/db.json":      `{"modified": "` + date + `"}`,
@@ -38,8 +38,25 @@ func database(t *testing.T, function string) string {
 		"ID/GO-2000-0001.json": `{"id": "GO-2000-0001", "modified": "` + date + `", "details": "Made up for a test.",
 			"database_specific": {"url": "https://example.com"},
 			"affected": [{"package": {"name": "stdlib", "ecosystem": "Go"}, "ranges": [{"type": "SEMVER", "events": [{"introduced": "0"}]}],
-			"ecosystem_specific": {"imports": [{"path": "strings", "symbols": ["` + function + `"]}]}}]}`,
+			"ecosystem_specific": {"imports": [{"path": "` + pkg + `", "symbols": ["` + function + `"]}]}}]}`,
 	})
+}
+
+func TestGenericAndTrivialFunctionsAreFound(t *testing.T) {
+	t.Setenv("GOFLAGS", "-buildvcs=false -trimpath")
+	dir := write(t, t.TempDir(), map[string]string{
+		"go.mod": "module example.com/node\n\ngo 1.21\n",
+		"main.go": `package main; import ("runtime"; "slices"; "sync/atomic")
+			func main() { println(runtime.Version(), slices.Index([]int{1}, 1), new(atomic.Pointer[struct{ A []int "tag" }]).Swap(nil)) }`,
+	})
+	for function, isFound := range map[string]bool{"runtime Version": true, "slices Index": true, "sync/atomic Pointer.Swap": true, "slices Repeat": false} {
+		pkg, name, _ := strings.Cut(function, " ")
+		var out strings.Builder
+		err := check{dir: dir, database: database(t, pkg, name), out: &out}.modules()
+		if isFound != strings.Contains(fmt.Sprint(err), "has vulnerable code") || !isFound && err != nil {
+			t.Errorf("%s: got %v\n%s", function, err, &out)
+		}
+	}
 }
 
 func TestOutdated(t *testing.T) {
@@ -64,9 +81,9 @@ func TestOutdated(t *testing.T) {
 			t.Errorf("got %s\nwant %s", got, pattern)
 		}
 	}
-	harmless, harmful := database(t, "ToTitle"), database(t, "ToUpper")
+	harmless, harmful := database(t, "strings", "ToTitle"), database(t, "strings", "ToUpper")
 	expect(harmless, true, "All 2 packages are current.*No vulnerabilities found")
-	expect(harmful, false, "GO-2000-0001.*calls vulnerable code")
+	expect(harmful, false, "GO-2000-0001.*has vulnerable code")
 	expect(t.TempDir(), false, "cannot use .* as the vulnerability database")
 
 	mirror.Clear(debiantest.Updates)
