@@ -202,9 +202,14 @@ install-image: needs-image build check-pins
 install: install-image ## install our own commands, their man pages and completions, and an image for VMs and servers under PREFIX=/usr/local; ARCH= adds the image for servers of the other architecture
 	scripts/release/install "$(DESTINATION)" '$(if $(CROSS),,$(INSTALL_OUT)/corebox.qcow2)' $(INSTALL_OUT)/slot
 
-# The later steps use the Go that the first one pins, unless the caller has chosen one.
-upgrade: ## daily: take the fixes of Debian and Go, install the next version under PREFIX, and bring the cluster to it; OPTIONS= are those of `nodectl upgrade`
-	@GOTOOLCHAIN=$(CHOSEN_GO) scripts/release/upgrade "$(DESTINATION)" '$(VERSION)' $(OPTIONS)
+upgrade: export PULL := $(PULL)
+upgrade: export BOOT := $(BOOT)
+upgrade: needs-image ## daily: take the fixes of Debian and Go, boot-test and install the next version under PREFIX, and bring the cluster to it; PULL=yes also takes corebox's own fixes, ARCH= adds the other architecture, OPTIONS= are those of `nodectl upgrade`
+	@COREBOX_DEBIAN_DOWNGRADE='$(DOWNGRADE)' go run ./scripts/update/publish upgrade -prefix "$(DESTINATION)" -chosen-go '$(CHOSEN_GO)' \
+		$(NAMED_VERSION) $(UPDATE) $(CONTENTS) -- $(OPTIONS)
+
+# A node warns when the source of its release is old.
+install-image: export COREBOX_SOURCE_DATE = $(shell scripts/source-date)
 
 uninstall: ## remove what `make install` put under PREFIX
 	scripts/release/install --remove "$(DESTINATION)"
@@ -215,8 +220,8 @@ lock: ## pin the current Debian packages for the image in rootfs/packages*.lock,
 	COREBOX_DEBIAN_DOWNGRADE='$(DOWNGRADE)' go run ./scripts/peers lock
 
 .PHONY: pins check-pins
-pins: lock ## take the fixes of Debian, of Go and of the Go modules into the locks and go.mod
-	@scripts/pins refresh
+pins: lock ## take the fixes of Debian, of Go and of vulnerable Go modules into the locks and go.mod
+	@go run ./scripts/update/publish pins -chosen-go '$(CHOSEN_GO)'
 
 check-pins:
 	@scripts/pins check

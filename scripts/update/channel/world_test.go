@@ -75,6 +75,7 @@ func newWorld(t *testing.T, p product, s store) *world {
 	for i, keys := range []string{"keys/online/release", "copy"} {
 		arrivals, name := make(chan *held), fmt.Sprint("checkout-", i)
 		w.write(name+"/VERSION", "1.0.0\n")
+		w.write(name+"/scripts/source-date", "#!/bin/sh\n")
 		require.NoError(t, os.Mkdir(w.path(name+"/rootfs"), 0o755))
 		w.hosts[i] = host{checkout: w.path(name), keys: w.path(keys), destination: s.at(serve(t, gate(server, arrivals))), arrivals: arrivals}
 	}

@@ -2,29 +2,63 @@ package main
 
 import (
 	"fmt"
+	"os/exec"
 	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/arch"
 	"github.com/corebox-os/corebox/pkg/vm/qemu"
 	"github.com/corebox-os/corebox/scripts/update/lab"
 	"github.com/corebox-os/corebox/scripts/vm"
 )
 
-// bootTest returns only if the new image boots, and a node updates to it with its data. The node
-// follows a trial repository, so that the real keys sign nothing that has not passed.
-func (r *refresh) bootTest() {
+// bootNewNode returns only if the disk in a directory boots, is healthy, and runs a container.
+func (r *run) bootNewNode(dir, version string) *lab.Lab {
 	l := lab.New(r.terminal, ".")
 	l.Arch = r.arch
-	l.Accel = qemu.For(r.arch).BestAccel(r.terminal.Context(), newDir+"/vmlinuz")
-
-	r.step("Booting a new node with %s (%s); its console is in build/logs/%s.log", r.next, l.Accel, r.terminal.Name())
-	node := l.Start(newDir + "/corebox.raw")
-	awaitHealthy(node, r.next)
+	l.Accel = qemu.For(r.arch).BestAccel(r.terminal.Context(), dir+"/vmlinuz")
+	r.step("Booting a new node with %s (%s); its console is in build/logs/%s.log", version, l.Accel, r.terminal.Name())
+	node := l.Start(dir + "/corebox.raw")
+	awaitHealthy(node, version)
 	node.AddData()
 	node.CheckData()
 	node.PowerCut()
+	return l
+}
 
+// bootIfPossible is the boot test of an upgrade. A host that cannot run a VM only gets a warning, because
+// its nodes need the fixes all the same, and have their health gate.
+func (r *run) bootIfPossible() error {
+	_ = r.command("scripts/install-needs", "run", "run-"+string(r.arch), "demo") // checkRunsVMs names what is still missing
+	if err := checkRunsVMs(r.arch); err != nil {
+		r.terminal.Logf("WARNING: this host cannot boot the image for %s, so the nodes get it untested: %v", r.arch, err)
+		return nil
+	}
+	r.bootNewNode(imageDir(r.arch), r.version)
+	r.terminal.Logf("It has booted, and is healthy.")
+	return nil
+}
+
+func checkRunsVMs(a arch.Arch) error {
+	if err := qemu.For(a).CheckInstalled(); err != nil {
+		return err
+	}
+	if _, _, err := qemu.For(a).Firmware(); err != nil {
+		return err
+	}
+	for _, program := range []string{"socat", "ssh", "ssh-keygen"} {
+		if _, err := exec.LookPath(program); err != nil {
+			return fmt.Errorf("cannot find %s: 'make needs-demo' installs it", program)
+		}
+	}
+	return nil
+}
+
+// bootTest returns only if the new image boots, and a node updates to it with its data. The node
+// follows a trial repository, so that the real keys sign nothing that has not passed.
+func (r *refresh) bootTest() {
+	l := r.bootNewNode(newDir, r.next)
 	trial := slices.Concat(r.addArguments(), []string{"--new-channel"})
 	if r.first() {
 		r.terminal.Logf("There is no earlier release to update from.")
@@ -34,7 +68,7 @@ func (r *refresh) bootTest() {
 	r.step("Updating a node from %s", previous)
 	l.Release(append(trial, "--from", previousDir+"/slot")...)
 	l.Command("go", "run", "./scripts/image", "-arch", string(r.arch), "-out", previousDir, "disk")
-	node = l.Start(previousDir + "/corebox.raw")
+	node := l.Start(previousDir + "/corebox.raw")
 	node.Blessed(previous)
 	node.AddData()
 	node.Run("mkdir -p /etc/corebox/update.conf.d")

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"go/version"
 	"maps"
@@ -8,87 +9,82 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/corebox-os/corebox/pkg/update/manifest"
-	"github.com/corebox-os/corebox/pkg/update/release"
 )
 
 // maxScans limits how often the fix of one vulnerability is searched for further ones.
 const maxScans = 4
 
+// pinPackages takes Debian's fixes into the locks. It never lowers a version unless DOWNGRADE= names it.
+func (r *run) pinPackages() error {
+	r.step("Pinning Debian's current packages")
+	return r.command("go", "run", "./scripts/image", "lock")
+}
+
 // goFixes are what one run knows of the Go code. No failure to get a fix holds back a release.
 type goFixes struct {
-	*job
-	checkout        goUpdates                       // only the host's toolchain
-	shipped         map[manifest.Platform]goUpdates // in each platform's last release
-	wanted          goUpdates                       // all of those and today's, as far as they build
-	broken          []goUpdates                     // that do not build
+	*run
+	checkout        goUpdates   // only the host's toolchain
+	wanted          goUpdates   // those of earlier releases and today's, as far as they build
+	broken          []goUpdates // that do not build
 	vulnerabilities []vulnerability
 	cannotScan      bool
 	failures        []error
 }
 
-func (j *job) findGoFixes() (*goFixes, error) {
-	j.step("Looking for fixes of Go and its modules")
-	toolchain, err := j.output("go", "env", "GOVERSION")
+func (r *run) newGoFixes() (*goFixes, error) {
+	r.step("Looking for fixes of Go and its modules")
+	toolchain, err := r.output("go", "env", "GOVERSION")
 	if err != nil {
 		return nil, err
 	}
-	f := &goFixes{job: j, checkout: parseUpdates(toolchain, nil), shipped: map[manifest.Platform]goUpdates{}}
-	if err := j.at(f.readShipped); err != nil {
-		return nil, err
-	}
+	f := &goFixes{run: r, checkout: parseUpdates(toolchain, nil)}
 	if err := checkGoSupport(toolchain, time.Now()); err != nil {
 		f.failures = append(f.failures, err)
-	}
-	fixes := f.scan(f.checkout)
-	f.wanted = f.checkout
-	for _, platform := range f.settings.Platforms {
-		f.wanted = f.extend(f.wanted, f.shipped[platform].each())
-	}
-	f.wanted = f.extend(f.wanted, slices.Insert(fixes, 0, f.newestPatch())) // a fix may need it
-	// A fixed version may have a vulnerability of its own.
-	scanned := f.checkout
-	for scans := 1; scans < maxScans && !maps.Equal(f.wanted.modules, scanned.modules); scans++ {
-		scanned = f.wanted
-		f.wanted = f.extend(f.wanted, f.scan(scanned))
 	}
 	return f, nil
 }
 
-// readShipped keeps a fix in later releases, also on a day when the database cannot be reached.
-func (f *goFixes) readShipped(published release.Summary) error {
-	for _, platform := range f.settings.Platforms {
-		f.shipped[platform] = f.checkout
-		last := lastOnBeta(published.Manifest, platform)
-		if !hasFile(last, provenanceFile) {
-			continue
-		}
-		built, err := f.readParameters(f.settings, platform, last.Image.Version)
-		if err != nil {
-			f.failures = append(f.failures, fmt.Errorf("cannot tell which fixes %s has: %w", release.Name(platform, last.Image.Version), err))
-			continue
-		}
-		f.shipped[platform] = f.checkout.with(parseUpdates(built.Go, built.Modules))
+// search sets f.wanted. It begins with updates that are taken in any case. To those it adds the earlier
+// ones, Go's newest patch release, and the least update of each module that has a known vulnerability.
+func (f *goFixes) search(start goUpdates, earlier ...goUpdates) {
+	fixes := f.scan(start)
+	f.wanted = start
+	for _, updates := range earlier {
+		f.wanted = f.extend(f.wanted, updates.each())
 	}
-	return nil
+	f.wanted = f.extend(f.wanted, slices.Insert(fixes, 0, f.newestPatch())) // a fix may need it
+	// A fixed version may have a vulnerability of its own.
+	scanned := start
+	for scans := 1; scans < maxScans && !maps.Equal(f.wanted.modules, scanned.modules); scans++ {
+		scanned = f.wanted
+		f.wanted = f.extend(f.wanted, f.scan(scanned))
+	}
 }
 
-// lastOnBeta returns the zero value if there is none that is not withdrawn.
-func lastOnBeta(m manifest.Manifest, platform manifest.Platform) (last manifest.Release) {
-	for _, r := range lineOf(m.For(platform).Releases, beta) {
-		if r.Withdrawn == "" {
-			last = r
+// checkRemaining names the vulnerabilities that a build with these updates still has. It fails for those that have a fix.
+func (f *goFixes) checkRemaining(taken goUpdates) error {
+	var failures []error
+	for _, v := range f.vulnerabilities {
+		updated := taken.modules[v.module]
+		if v.module == standardLibrary {
+			updated = taken.toolchain
+		}
+		switch {
+		case updated != "" && !v.affects(updated):
+		case v.fixed == "":
+			f.terminal.Logf("WARNING: the binary has %s, for which %s has no fix yet", v.id, v.module)
+		default:
+			failures = append(failures, fmt.Errorf("cannot take the fix of %s: it needs %s %s", v.id, v.module, v.fixed))
 		}
 	}
-	return last
-}
-
-func hasFile(r manifest.Release, suffix string) bool {
-	return slices.ContainsFunc(r.Files, func(f manifest.File) bool { return strings.HasSuffix(f.Name, suffix) })
+	return errors.Join(failures...)
 }
 
 func (f *goFixes) newestPatch() goUpdates {
+	if f.chosenGo != "" {
+		f.terminal.Logf("Go gets no patch release, because GOTOOLCHAIN names %s.", f.chosenGo)
+		return goUpdates{}
+	}
 	series := strings.TrimPrefix(version.Lang(f.checkout.toolchain), "go")
 	newest, err := f.output("go", "list", "-m", "-f", "{{.Version}}", "go@"+series)
 	if err != nil {
@@ -97,7 +93,7 @@ func (f *goFixes) newestPatch() goUpdates {
 	return goUpdates{toolchain: "go" + newest}
 }
 
-// scan returns, for each vulnerability that a build with these updates reaches, the least update of its module.
+// scan returns, for each vulnerability that a build with these updates has, the least update of its module.
 func (f *goFixes) scan(updates goUpdates) (fixes []goUpdates) {
 	if f.cannotScan {
 		return nil
@@ -105,7 +101,7 @@ func (f *goFixes) scan(updates goUpdates) (fixes []goUpdates) {
 	found, err := f.scanWith(updates)
 	if err != nil {
 		f.cannotScan = true
-		f.failures = append(f.failures, fmt.Errorf("cannot look for vulnerabilities: %w", err), f.at(f.recallVulnerabilities))
+		f.failures = append(f.failures, fmt.Errorf("cannot look for vulnerabilities: %w", err))
 	}
 	for _, v := range found {
 		f.vulnerabilities = addVulnerability(f.vulnerabilities, v)
@@ -114,23 +110,6 @@ func (f *goFixes) scan(updates goUpdates) (fixes []goUpdates) {
 		}
 	}
 	return fixes
-}
-
-// recallVulnerabilities takes those of the last releases, so that the next does not pass for free of them.
-func (f *goFixes) recallVulnerabilities(published release.Summary) error {
-	for _, platform := range f.settings.Platforms {
-		last := lastOnBeta(published.Manifest, platform)
-		for _, id := range last.Vulnerabilities() {
-			record, err := f.download(f.settings, platform, last.Image.Version, id+manifest.AdvisorySuffix)
-			if err != nil {
-				return err
-			}
-			for _, v := range inRecord(id, record) {
-				f.vulnerabilities = addVulnerability(f.vulnerabilities, v)
-			}
-		}
-	}
-	return nil
 }
 
 func (f *goFixes) scanWith(updates goUpdates) ([]vulnerability, error) {

@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/update/bootdisk/disktest"
+	"github.com/corebox-os/corebox/scripts/internal/publisher"
 )
 
 // TestMain lets the test's binary be the job, with a boot test that only runs the built program.
@@ -26,7 +27,8 @@ func TestMain(m *testing.M) {
 		m.Run()
 		return
 	}
-	r := run{bootTests: func(p platformJob) error { return p.command("build/node") }}
+	boot := func(r *run) error { return r.command("build/node") }
+	r := run{bootTests: func(p platformJob) error { return boot(p.run) }, bootImage: boot}
 	r.main()
 }
 
@@ -39,7 +41,7 @@ toolchain=${GOTOOLCHAIN#local}
 export GOTOOLCHAIN=local
 case $* in
 'env GOVERSION') [ -z "$toolchain" ] || exec echo "$toolchain" ;;
-'list -m'*' go@'*) exec cat "$WORLD/patch" ;;
+'list -m'*' go@'*) [ -d "$WORLD/proxy/golang.org" ] || exec cat "$WORLD/patch" ;;
 'run ./scripts/update/outdated'*) shift 2; exec "$WORLD/outdated" "$@" ;;
 'run ./scripts/image lock') exec cp "$WORLD/debian" rootfs/packages.lock ;;
 'run ./scripts/image'*) exec "$WORLD/image" -test.run '^TestStandInImage$' -- "$@" ;;
@@ -49,8 +51,10 @@ exec "$REAL_GO" "$@"
 	standInMakefile = `needs-demo needs-release:
 .PHONY: build
 build:
-	go build -ldflags "-s -X main.toolchain=$$(go env GOVERSION)" -o build/node .
+	go build -ldflags "-s -buildid= -X main.toolchain=$$(go env GOVERSION)" -o build/node .
 	ln -sf "$$COREBOX" build/corebox
+upgrade:
+	"$$WORLD/publish" upgrade -prefix "$$WORLD/prefix" -chosen-go '$(GOTOOLCHAIN:local=)' -arch $(or $(ARCH),x86-64) -- $(OPTIONS)
 `
 	standInFiles = `#!/bin/sh -e
 cp rootfs/packages*.lock "$1/node.spdx.json" "$2"
@@ -79,6 +83,10 @@ func TestStandInImage(t *testing.T) {
 	}
 	tree, image, out := t.TempDir(), t.TempDir()+"/root", options["-out"]
 	writeAll(t, tree, map[string]string{"usr/bin/corebox": contentOf(t, "build/node"), "usr/share/corebox/manifest": contentOf(t, "rootfs/packages.lock")})
+	writeAll(t, tree, map[string]string{sourceDateFile: os.Getenv(sourceDateVariable)})
+	if settings, err := os.ReadFile(publisher.File); err == nil {
+		writeAll(t, tree, map[string]string{"usr/lib/corebox/publisher.json": string(settings)})
+	}
 	require.NoError(t, exec.Command("mkfs.erofs", "-T0", "-U", "00000000-0000-0000-0000-000000000001", "--all-root", image, tree).Run())
 	require.NoError(t, os.RemoveAll(out+"/slot"))
 	require.NoError(t, disktest.MakeSlotWithRoot(out+"/slot", options["-version"], []byte(contentOf(t, image))))
@@ -174,11 +182,12 @@ func newUpstream(t *testing.T) upstream {
 	require.NoError(t, err)
 	corebox, err := filepath.Abs("../../../build/corebox")
 	require.NoError(t, err)
+	sourceDate := contentOf(t, "../../source-date")
 	u.report("GO-2000-0001", "other", "Unused", "0", "1.0.1")
 	t.Setenv("WORLD", u.dir)
 	t.Setenv("VULNDB", u.dir+"/db")
 	// Its first run installs govulncheck, for which it needs the real proxy.
-	succeeds(t, `go build -o "$WORLD/outdated" ../outdated; cd "$WORLD"; mkdir empty; cd empty; go mod init empty; echo 'package empty' >empty.go; ../outdated -json -db "$VULNDB" >/dev/null`)
+	succeeds(t, `go build -o "$WORLD/outdated" ../outdated; cd "$WORLD"; mkdir empty; cd empty; go mod init empty; echo 'package main; func main() {}' >empty.go; ../outdated -json -db "$VULNDB" >/dev/null`)
 	series := succeeds(t, "go env GOVERSION")[2:6]
 
 	inCheckout(t)
@@ -198,7 +207,7 @@ func newUpstream(t *testing.T) upstream {
 	writeAll(t, ".", map[string]string{
 		"go.mod": "module example.com/node\n\ngo 1.21\n\nrequire (\n\texample.com/lib v1.0.0\n\texample.com/other v1.0.0\n)\n", "main.go": nodeSource,
 		"Makefile": standInMakefile, "scripts/release/files": standInFiles, "VERSION": "1.0.0\n", ".gitignore": "build\n",
-		"rootfs/packages.lock": "", "rootfs/packages-arm64.lock": "",
+		"rootfs/packages.lock": "", "rootfs/packages-arm64.lock": "", "scripts/source-date": sourceDate,
 	})
 	succeeds(t, `cp '`+self+`' "$WORLD/publish"; ln "$WORLD/publish" "$WORLD/image"; "$WORLD/publish" setup; go mod tidy
 		sed -i 's/"3d"/"0s"/; s/"10%.*"/""/' rootfs/publisher.json
@@ -235,12 +244,19 @@ func TestGoFixesShip(t *testing.T) {
 	require.Contains(t, succeeds(t, rebuild+"1.0.1"), "is what its source builds")
 	require.Contains(t, succeeds(t, `. "$WORLD/keys/env"; build/corebox updatectl release list`), "1.0.0 is vulnerable to GO-2000-0002\n")
 
+	t.Log("a commit of another day that changes nothing in the image")
+	succeeds(t, `GIT_COMMITTER_DATE=2001-02-03T12:00:00Z git -c user.name=Owner -c user.email=owner@example.org commit --allow-empty -qm 'Change nothing'`)
+	require.Contains(t, succeeds(t, job), "1.0.1 is up to date")
+
 	t.Log("a killed run has left go.mod changed, a fix does not pass, and Debian has one too")
 	writeAll(t, ".", map[string]string{"go.mod": contentOf(t, "go.mod") + borrowedMark})
 	u.release("lib", "v1.0.3", `panic("broken")`)
 	u.report("GO-2000-0004", "lib", "Version", "1.0.2", "1.0.3")
 	writeAll(t, u.dir, map[string]string{"debian": "libssl 2 0\n"})
 	day("cannot ship the fix of GO-2000-0004", "1.0.2", `^v1.0.2 v1.0.0 go1.\d+.999 libssl 2`, "GO-2000-0004")
+	date, err := readFromSlot(newDir+"/slot", sourceDateFile)
+	require.NoError(t, err)
+	require.Equal(t, "2001-02-03", date, "Debian's fix does not make the source new")
 
 	t.Log("that is fixed, and the fix of another module does not build")
 	u.report("GO-2000-0004", "lib", "Version", "1.0.2", "1.5.0")

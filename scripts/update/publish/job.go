@@ -170,29 +170,28 @@ func (j *job) versionArguments() (args []string, err error) {
 }
 
 func (j *job) publishPlatforms(version []string) (failures []error) {
-	j.step("Pinning Debian's current packages")
-	if err := j.command("go", "run", "./scripts/image", "lock"); err != nil {
-		return []error{err}
-	}
-	fixes, err := j.findGoFixes()
-	if err != nil {
+	if err := j.pinPackages(); err != nil {
 		return []error{err}
 	}
 	defer func() { failures = append(failures, j.restoreModules()) }()
+	fixes, shipped, err := j.findGoFixes()
+	if err != nil {
+		return []error{err}
+	}
 	for _, platform := range j.settings.Platforms {
-		failures = append(failures, j.publishWithFixes(platform, version, fixes))
+		failures = append(failures, j.publishWithFixes(platform, version, fixes, shipped[platform]))
 	}
 	return slices.Concat(fixes.failures, failures, []error{j.reportVulnerabilities(fixes.vulnerabilities)})
 }
 
 // publishWithFixes falls back on the Go code of the platform's last release, so that Debian's fixes
 // still ship, and no earlier fix is undone.
-func (j *job) publishWithFixes(platform manifest.Platform, version []string, fixes *goFixes) error {
+func (j *job) publishWithFixes(platform manifest.Platform, version []string, fixes *goFixes, shipped goUpdates) error {
 	err := j.publishWith(platform, version, fixes.wanted)
 	if err == nil || j.terminal.Context().Err() != nil {
 		return err
 	}
-	last := fixes.extend(fixes.checkout, fixes.shipped[platform].each())
+	last := fixes.extend(fixes.checkout, shipped.each())
 	if last.equal(fixes.wanted) {
 		return err
 	}

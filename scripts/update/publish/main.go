@@ -1,5 +1,5 @@
-// Command publish is behind the make targets that put releases on a channel. docs/publishing.md and
-// docs/security-fixes.md describe their settings.
+// Command publish is behind the make targets that take fixes and ship them, on a channel or from a
+// workstation. docs/publishing.md, docs/security-fixes.md and docs/updates.md describe their settings.
 //
 //	setup    `make publisher`: keys, an empty repository, and rootfs/publisher.json
 //	job      `make publish`: everything that a day needs, on a host that keeps nothing
@@ -7,6 +7,8 @@
 //	pages    `make pages`: the download page for GitHub Pages, and stable's downloads as GitHub Releases
 //	rebuild  `make rebuild`: a published release from its source, and a comparison
 //	refresh  `make refresh`: one platform's next release, into a repository that a person looks after
+//	upgrade  `make upgrade`: the next release of a workstation, which it installs and sends to its cluster
+//	pins     `make pins`: the fixes of Go code, into go.mod
 package main
 
 import (
@@ -17,6 +19,7 @@ import (
 	"go/version"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -35,10 +38,13 @@ type run struct {
 	servingDelay time.Duration
 	toolchain    string // the version of Go for all commands; "" for the host's
 	bootTests    func(platformJob) error
+	bootImage    func(*run) error // the boot test of an upgrade
+	// moduleFiles are the checkout's go.mod and go.sum, by name, if the run works in a copy of it.
+	moduleFiles map[string][]byte
 }
 
 func main() {
-	r := run{servingDelay: 5 * time.Minute, bootTests: platformJob.boot}
+	r := run{servingDelay: 5 * time.Minute, bootTests: platformJob.boot, bootImage: (*run).bootIfPossible}
 	r.main()
 }
 
@@ -46,17 +52,19 @@ func (r *run) main() {
 	verbs := map[string]func(*run) error{
 		"setup": (*run).setUp, "job": (*run).job, "platform": (*run).publishPlatform, "renew": (*run).renew,
 		"rebuild": (*run).rebuild, "refresh": (*run).refresh, "pages": (*run).pages,
+		"upgrade": (*run).upgrade, "boot": r.bootImage, "pins": (*run).pins,
 	}
 	if len(os.Args) < 2 || verbs[os.Args[1]] == nil {
-		_, _ = fmt.Fprintln(os.Stderr, "usage: publish setup|job|renew|pages|rebuild|refresh [OPTION...]")
+		_, _ = fmt.Fprintln(os.Stderr, "usage: publish setup|job|renew|pages|rebuild|refresh|upgrade|pins [OPTION...]")
 		os.Exit(2)
 	}
 	// A web server must be able to read the directories of a destination. Keys have modes of their own.
 	syscall.Umask(syscall.Umask(0) & 0o022)
-	r.options, r.terminal = parseOptions(os.Args[2:]), lab.NewTerminal("publish")
-	if os.Args[1] == "refresh" {
-		r.terminal = lab.NewTerminal("refresh")
+	name := "publish"
+	if slices.Contains([]string{"refresh", "upgrade", "boot", "pins"}, os.Args[1]) {
+		name = os.Args[1]
 	}
+	r.options, r.terminal = parseOptions(os.Args[2:]), lab.NewTerminal(name)
 	if err := verbs[os.Args[1]](r); err != nil {
 		r.terminal.Fatalf("%v", err)
 	}
@@ -83,7 +91,10 @@ func parseOptions(args []string) options {
 	flags.StringVar(&o.extra, "extra", "", "directory of extra files")
 	flags.StringVar(&o.updateURL, "update-url", "", "URL of the repository (default: that in the previous release)")
 	flags.StringVar(&o.updateRoot, "update-root", "", "root that nodes trust (default: the repository's)")
+	flags.StringVar(&o.chosenGo, "chosen-go", "", "the Go that the caller has chosen, which gets no patch release")
+	flags.StringVar(&o.prefix, "prefix", "", "where an upgrade installs the release")
 	_ = flags.Parse(args) // it exits
+	o.nodectlOptions = flags.Args()
 	o.allowDropping = strings.Fields(strings.ReplaceAll(os.Getenv("ALLOW_DROPPING"), ",", " "))
 	return o
 }

@@ -67,7 +67,7 @@ func (p platformJob) followsLast() bool {
 	return !p.next.first() && !isAsked
 }
 
-// isNeeded builds the checkout under the last release's version. Builds are reproducible, so other
+// isNeeded builds the checkout under the last release's version and date. Builds are reproducible, so other
 // bytes mean that something has changed: a package, Go, the code, a file of the image. The manual has no part in them.
 func (p platformJob) isNeeded() (bool, error) {
 	if !p.followsLast() {
@@ -76,6 +76,10 @@ func (p platformJob) isNeeded() (bool, error) {
 	last := p.next.previous.Image
 	p.step("Comparing the checkout with %s", release.Name(p.platform, last.Version))
 	if err := p.next.buildBinary(last.Version); err != nil {
+		return false, err
+	}
+	date, _ := readFromSlot(previousDir+"/slot", sourceDateFile) // without it the bytes differ, which is the safe side
+	if err := useSourceDate(date); err != nil {
 		return false, err
 	}
 	built, err := p.buildSlot(".", newDir, last.Version, p.settings.Extra)
@@ -101,6 +105,9 @@ func (r *run) buildSlot(tree, out, version, extra string) (payload.Image, error)
 func (p platformJob) build() error {
 	p.step("Building %s", release.Name(p.platform, p.next.next))
 	if err := p.next.buildBinary(p.next.next); err != nil {
+		return err
+	}
+	if err := p.useCheckoutsDate(); err != nil {
 		return err
 	}
 	if err := p.command("go", "run", "./scripts/image", "-arch", string(p.arch), "-flavor", p.flavor, "-extra", p.extra, "-version", p.next.next, "-out", newDir, "-formats", "raw"); err != nil {

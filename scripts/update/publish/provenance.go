@@ -47,6 +47,8 @@ type parameters struct {
 	Extra    string            `json:"extra,omitempty"`
 	Go       string            `json:"go"`
 	Modules  []string          `json:"modules,omitempty"` // updates beyond the commit's go.mod, as PATH@VERSION
+	// SourceDate is the day of corebox's source that the image names. Releases up to 0.6.0 have none.
+	SourceDate string `json:"sourceDate,omitempty"`
 }
 
 func (p platformJob) writeProvenance(commit string) error {
@@ -63,6 +65,7 @@ func (p platformJob) writeProvenance(commit string) error {
 	definition := &s.Predicate.BuildDefinition
 	definition.BuildType = "https://github.com/corebox-os/corebox/blob/main/docs/publishing.md#check-a-release"
 	definition.ExternalParameters = parameters{Commit: commit, Version: image.Version, Platform: p.platform, Extra: p.extra, Go: goVersion, Modules: p.modules}
+	definition.ExternalParameters.SourceDate = os.Getenv(sourceDateVariable)
 	definition.ResolvedDependencies = []resource{{"corebox", map[string]string{"gitCommit": commit}}}
 	s.Predicate.RunDetails.Builder.ID = p.settings.URL
 	entries, err := os.ReadDir(filesDir)

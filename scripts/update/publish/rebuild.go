@@ -49,6 +49,9 @@ func (r *run) rebuild() error {
 	if err := os.Setenv("COREBOX_DEBIAN_SNAPSHOT", "1"); err != nil {
 		return err
 	}
+	if err := useSourceDate(from.SourceDate); err != nil {
+		return err
+	}
 	if err := r.command("make", "-C", source, "build", "ARCH="+string(r.arch), "VERSION="+from.Version); err != nil {
 		return err
 	}

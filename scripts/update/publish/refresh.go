@@ -37,6 +37,9 @@ type options struct {
 	updateURL, updateRoot string
 	allowDropping         []string
 	modules               []string // see goUpdates.list
+	chosenGo              string
+	prefix                string
+	nodectlOptions        []string
 }
 
 // A refresh turns Debian's current packages into a signed release that has booted and updated a
@@ -53,11 +56,13 @@ func (r *refresh) publish() error {
 	if err := r.prepare(); err != nil {
 		return err
 	}
-	r.step("Pinning Debian's current packages")
-	if err := r.command("go", "run", "./scripts/image", "lock"); err != nil {
+	if err := r.pinPackages(); err != nil {
 		return err
 	}
 	r.step("Building %s", r.next)
+	if err := r.useCheckoutsDate(); err != nil {
+		return err
+	}
 	if err := r.build(); err != nil {
 		return err
 	}
@@ -123,16 +128,8 @@ func (r *refresh) read(repository *release.Repository) error {
 
 // claimWorkDir empties the work directory, and keeps other runs out of it until this one exits.
 func (r *refresh) claimWorkDir() error {
-	if err := os.MkdirAll(workDir, 0o777); err != nil {
+	if err := r.lockDir(workDir); err != nil {
 		return err
-	}
-	dir, err := os.Open(workDir)
-	if err != nil {
-		return err
-	}
-	r.terminal.Cleanup(func() { _ = dir.Close() })
-	if err := syscall.Flock(int(dir.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
-		return fmt.Errorf("cannot lock %s, so another run is using this checkout: %w", workDir, err)
 	}
 	for _, made := range []string{previousDir, newDir, filesDir} {
 		if err := os.RemoveAll(made); err != nil {
@@ -142,9 +139,37 @@ func (r *refresh) claimWorkDir() error {
 	return nil
 }
 
+// lockDir creates a directory, and keeps other runs out of it until this one exits.
+func (r *run) lockDir(name string) error {
+	if err := os.MkdirAll(name, 0o777); err != nil {
+		return err
+	}
+	dir, err := os.Open(name)
+	if err != nil {
+		return err
+	}
+	r.terminal.Cleanup(func() { _ = dir.Close() })
+	if err := syscall.Flock(int(dir.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
+		return fmt.Errorf("cannot lock %s, so another run is using this checkout: %w", name, err)
+	}
+	return nil
+}
+
 // builtInURL returns the repository that a slot follows by default, or "". A release that
 // lacked it would be the last one that such nodes ever install.
 func builtInURL(slotDir string) (string, error) {
+	config, err := readFromSlot(slotDir, "usr/lib/corebox/update.conf")
+	url := ""
+	for line := range strings.Lines(config) {
+		if value, ok := strings.CutPrefix(strings.TrimSpace(line), "REPOSITORY="); ok {
+			url = value
+		}
+	}
+	return url, err
+}
+
+// readFromSlot returns the text of a file in a slot's root, or "" if there is no such file.
+func readFromSlot(slotDir, name string) (string, error) {
 	image, err := os.Open(filepath.Join(slotDir, "root.erofs"))
 	if err != nil {
 		return "", err
@@ -154,17 +179,11 @@ func builtInURL(slotDir string) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("cannot read the previous release: %w", err)
 	}
-	config, err := fs.ReadFile(root, "usr/lib/corebox/update.conf")
+	text, err := fs.ReadFile(root, name)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return "", fmt.Errorf("cannot read the previous release: %w", err)
 	}
-	url := ""
-	for line := range strings.Lines(string(config)) {
-		if value, ok := strings.CutPrefix(strings.TrimSpace(line), "REPOSITORY="); ok {
-			url = value
-		}
-	}
-	return url, nil
+	return strings.TrimSpace(string(text)), nil
 }
 
 // buildBinary also installs what the architecture's VMs and packages need.

@@ -144,13 +144,21 @@ func (r *run) restoreModules() error {
 		return nil
 	}
 	for _, name := range []string{"go.sum", "go.mod"} { // the mark goes last
-		committed, err := exec.Command("git", "show", "HEAD:./"+name).Output()
+		original, err := r.originalOf(name)
 		if err == nil {
-			err = atomicfile.Write(name, committed, 0o644)
+			err = atomicfile.Write(name, original, 0o644)
 		}
 		if err != nil {
-			return fmt.Errorf("cannot restore %s from git: %w", name, err)
+			return fmt.Errorf("cannot restore %s: %w", name, err)
 		}
 	}
 	return nil
+}
+
+// originalOf returns go.mod or go.sum as it was before the run.
+func (r *run) originalOf(name string) ([]byte, error) {
+	if r.moduleFiles != nil {
+		return r.moduleFiles[name], nil
+	}
+	return exec.Command("git", "show", "HEAD:./"+name).Output()
 }

@@ -19,7 +19,7 @@ const (
 	sbomSuffix      = ".spdx.json"
 )
 
-// A vulnerability is in code that the binary reaches.
+// A vulnerability is in code that is linked into the binary.
 type vulnerability struct {
 	id, module string
 	fixed      string // the least version without it; "" if there is none
