@@ -71,6 +71,19 @@ func decide(f facts, target slotdir.Slot, o Options) (action, error) {
 	return send, nil
 }
 
+// checkChannel lets a node get a publisher if, and only if, its owner has asked for that.
+func checkChannel(a action, target slotdir.Slot, o Options) error {
+	hasPublisher := target.HasPublisher()
+	switch {
+	case o.FollowChannel && !hasPublisher:
+		return fmt.Errorf("%s has no publisher, so there is no channel to follow", target.Version)
+	case !o.FollowChannel && hasPublisher && a == send:
+		return fmt.Errorf("%s has a publisher's keys, so the node would then take releases only from that publisher's channel; "+
+			"pass --follow-channel if you want that, or run 'make upgrade', which builds a release without them", target.Version)
+	}
+	return nil
+}
+
 // An outcome is how far a node has come.
 type outcome int
 

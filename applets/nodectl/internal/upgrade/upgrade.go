@@ -29,6 +29,7 @@ const (
 // Options are those of the command.
 type Options struct {
 	Now, Retry, DryRun bool
+	FollowChannel      bool          // the owner hands the nodes to the release's publisher
 	Timeout            time.Duration // for each node
 	Source             *slotdir.Source
 	Scratch            string             // a private directory, which the caller removes
@@ -125,6 +126,9 @@ func (o Options) plan(ctx context.Context, nodes []Node) ([]turn, error) {
 		t.target, err = o.Source.For(ctx, platform.Architecture(), platform.Flavor())
 		if err == nil {
 			t.action, err = decide(f, t.target, o)
+		}
+		if err == nil {
+			err = checkChannel(t.action, t.target, o)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("cannot upgrade %s, so nothing was changed: %w", n.name(), err)
