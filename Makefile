@@ -28,9 +28,9 @@ CROSS := $(filter-out $(HOST_ARCH),$(TARGET))
 ifeq ($(filter x86-64 arm64,$(TARGET)),)
 $(error cannot build for ARCH='$(ARCH)': use x86-64 or arm64)
 endif
-HOST_ONLY := $(filter-out help build disk image install install-image run release refresh rebuild needs%,$(MAKECMDGOALS))
+HOST_ONLY := $(filter-out help build disk image install install-image upgrade run release refresh rebuild needs%,$(MAKECMDGOALS))
 ifneq ($(and $(CROSS),$(HOST_ONLY)),)
-$(error cannot make $(HOST_ONLY) with ARCH=$(ARCH): only build, disk, image, install, run, release, refresh and rebuild take it)
+$(error cannot make $(HOST_ONLY) with ARCH=$(ARCH): only build, disk, image, install, upgrade, run, release, refresh and rebuild take it)
 endif
 
 .DEFAULT_GOAL := help

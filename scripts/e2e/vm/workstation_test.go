@@ -29,15 +29,21 @@ type workstation struct {
 }
 
 func newWorkstation(t *testing.T) *workstation {
+	w := newEmptyWorkstation(t)
+	command(t, exec.Command("make", "-C", filepath.Dir(build), "install", "PREFIX="+w.home))
+	w.addClient()
+	return w
+}
+
+// newEmptyWorkstation has only its ssh, which leaves a call with a configuration of its own alone.
+func newEmptyWorkstation(t *testing.T) *workstation {
 	w := &workstation{t: t, home: t.TempDir()}
 	w.key, w.publicKey = newKey(t, w.home)
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	w.port = listener.Addr().(*net.TCPAddr).Port
 	require.NoError(t, listener.Close())
-	command(t, exec.Command("make", "-C", filepath.Dir(build), "install", "PREFIX="+w.home))
-	w.addClient()
-	w.write("bin/ssh", fmt.Sprintf("#!/bin/sh\nexec /usr/bin/ssh -F none -o HostName=127.0.0.1 -o Port=%d -i %s -o BatchMode=yes -o LogLevel=ERROR "+
+	w.write("bin/ssh", fmt.Sprintf("#!/bin/sh\n[ \"$1\" != -F ] || exec /usr/bin/ssh \"$@\"\nexec /usr/bin/ssh -F none -o HostName=127.0.0.1 -o Port=%d -i %s -o BatchMode=yes -o LogLevel=ERROR "+
 		"-o UserKnownHostsFile=%s/known -o StrictHostKeyChecking=accept-new \"$@\"\n", w.port, w.key, w.home))
 	return w
 }

@@ -26,7 +26,7 @@ prepare() {
 	echo 127.0.0.1 shop.test blog.test >>/etc/hosts
 	for name in caddy site pebble; do docker import $name.tar images.invalid/$name:2; done
 	echo '{"pebble": {"listenAddress": ":14000", "managementListenAddress": ":15000", "certificate": "acme.crt", "privateKey": "acme.key",
-		"httpPort": 80, "tlsPort": 443, "certificateValidityPeriod": 240}}' >pebble.json
+		"httpPort": 80, "tlsPort": 443, "certificateValidityPeriod": '"${VALIDITY:-240}"'}}' >pebble.json
 	docker run -d --network host -v "$PWD:/work:ro" -w /work -e PEBBLE_VA_NOSLEEP=1 -e PEBBLE_WFE_NONCEREJECT=0 -e PEBBLE_AUTHZREUSE=0 images.invalid/pebble:2 /usr/bin/pebble -config pebble.json
 	until curl -sf --cacert acme.crt https://127.0.0.1:15000/roots/0 >root.pem; do sleep 1; done
 	appctl https --image images.invalid/caddy:2 --acme-server https://127.0.0.1:14000/dir --acme-ca acme.crt
