@@ -13,7 +13,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/update/payload/payloadtest"
 )
 
-func TestThePlanWarnsOfAReleaseThatHasAPublisher(t *testing.T) {
+func TestANodeGetsAPublisherOnlyIfAsked(t *testing.T) {
 	need.Programs(t, "mkfs.erofs")
 	dir := t.TempDir()
 	require.NoError(t, os.CopyFS(dir+"/tree", fstest.MapFS{"usr/lib/corebox/update-root.json": {}}))
@@ -25,6 +25,13 @@ func TestThePlanWarnsOfAReleaseThatHasAPublisher(t *testing.T) {
 
 	var output string
 	o := Options{Source: source, DryRun: true, Say: func(line string) { output += line + "\n" }}
-	require.NoError(t, Run(t.Context(), []Node{reports(running("1")), reports(running("2"))}, o))
-	require.Regexp(t, "^node: runs 1, and gets 2\nnode: warning: 2 has a publisher's keys.*\nnode: runs 2, and is up to date\n$", output)
+	old := reports(running("1"))
+	require.ErrorContains(t, Run(t.Context(), []Node{old}, Options{Source: source}), "pass --follow-channel")
+	require.Empty(t, old.orders)
+
+	o.FollowChannel = true
+	require.NoError(t, Run(t.Context(), []Node{old, reports(running("2"))}, o))
+	require.Regexp(t, "^node: runs 1, and gets 2\nnode: then follows the channel.*\nnode: runs 2, and is up to date\n$", output)
+	o.Source = sourceOf2(t)
+	require.ErrorContains(t, Run(t.Context(), []Node{old}, o), "no channel to follow")
 }

@@ -142,7 +142,7 @@ func (o Options) plan(ctx context.Context, nodes []Node) ([]turn, error) {
 			o.warnOfFailedChecks(n.name())
 		}
 		if t.action == send && t.target.HasPublisher() {
-			o.Say(n.name() + ": warning: " + t.target.Version + " has a publisher's keys, so the node then updates itself from that publisher, and takes no more releases from a workstation")
+			o.Say(n.name() + ": then follows the channel of that release's publisher, and takes no more releases from a workstation")
 		}
 		// A node that has begun may hold the lock, and one that has failed is the best test.
 		if _, hasFailed := f.Status.Rejected[t.target.Version]; hasFailed || f.Status.Update != nil {
