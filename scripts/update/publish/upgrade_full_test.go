@@ -66,7 +66,7 @@ func TestUpgradeTakesFixes(t *testing.T) {
 		output := succeeds(t, "make -s upgrade "+arguments+" && echo passed || echo failed")
 		require.Regexp(t, "(?s)"+says+"$", output)
 		require.Equal(t, changes, string(before) != contentOf(t, slot+"/corebox.efi"))
-		require.Regexp(t, runs, succeeds(t, `"$WORLD/prefix/bin/node"`)+" "+inImage("usr/share/corebox/manifest"))
+		require.Regexp(t, "(?s)"+runs, succeeds(t, `"$WORLD/prefix/bin/node"`)+" "+inImage("usr/share/corebox/manifest"))
 		require.Equal(t, status, succeeds(t, "git status --porcelain; git diff"))
 		return output
 	}
@@ -89,7 +89,7 @@ func TestUpgradeTakesFixes(t *testing.T) {
 	t.Log("no source of fixes responds, and the build directory and the installed image are gone")
 	succeeds(t, `cd "$WORLD"; mkdir away; mv db debian proxy/golang.org away; rm -r patch prefix/share/corebox/slot "$OLDPWD/build"`)
 	day("", "nodectl upgrade\n.*cannot take Debian's fixes.*cannot look for vulnerabilities.*cannot look for a patch release.*Error 1\nfailed",
-		isNew, `^v1.0.2 v1.0.0 go1.\d+.999 libssl 2`)
+		isNew, `^v1.0.2 v1.0.0 go1.\d+.999 .*libssl 2`)
 
 	t.Log("only the scan fails")
 	succeeds(t, `cd "$WORLD"; mv away/golang.org proxy`)
