@@ -3,12 +3,14 @@ package engine
 import (
 	"bytes"
 	"context"
+	"errors"
 	"os"
 	"path/filepath"
 	"time"
 
 	"github.com/moby/moby/api/types/container"
 
+	"github.com/corebox-os/corebox/pkg/box/internal/deployed"
 	"github.com/corebox-os/corebox/pkg/box/network"
 )
 
@@ -23,9 +25,9 @@ func startsWithDaemon(r *Record) bool {
 	}
 	policy := r.Host.RestartPolicy
 	switch {
-	case policy.IsAlways():
+	case policy.IsAlways() && r.Config.Labels["io.corebox.group"] == "": // the node starts a deployed service, unless that is stopped
 		return true
-	case policy.IsUnlessStopped():
+	case policy.IsAlways(), policy.IsUnlessStopped():
 		return !r.Stopped
 	case policy.IsOnFailure():
 		return restarts(r, r.ExitCode)
@@ -42,6 +44,9 @@ func (e *Engine) startByPolicy(c *Container) {
 	}
 	log := e.config.Log.WithField("container", c.Record().ID)
 	log.WithError(err).Error("cannot restart the container")
+	if errors.Is(err, deployed.ErrNoDisk) { // the node reports that, and tries again
+		return
+	}
 	again := false
 	err = e.update(c, func(r *Record) {
 		launchFailed := r.Status == container.StateExited && r.Error != ""

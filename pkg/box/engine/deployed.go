@@ -15,10 +15,13 @@ import (
 	"github.com/corebox-os/corebox/pkg/box/internal/deployed"
 )
 
+// nodeRoot is another directory than / in tests, which run several nodes on one host.
+func nodeRoot() string { return cmp.Or(os.Getenv("COREBOX_ROOT"), "/") }
+
 // guardDeployed returns a function that fails for a volume of a deployed application. That may
 // wait for noded, so its caller does NOT hold deleting.
 func (e *Engine) guardDeployed() func(volume string, writer map[string]string) error {
-	guard := deployed.Read(e.ctx, cmp.Or(os.Getenv("COREBOX_ROOT"), "/")) // tests run several nodes on one host
+	guard := deployed.Read(e.ctx, nodeRoot())
 	return func(name string, writer map[string]string) error {
 		v, err := e.Volumes.Find(name)
 		if errdefs.IsNotFound(err) {

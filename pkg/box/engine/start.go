@@ -16,6 +16,7 @@ import (
 	"github.com/moby/moby/api/types/events"
 	"github.com/opencontainers/runtime-spec/specs-go"
 
+	"github.com/corebox-os/corebox/pkg/box/internal/deployed"
 	"github.com/corebox-os/corebox/pkg/box/runtime"
 	"github.com/corebox-os/corebox/pkg/box/shim"
 	"github.com/corebox-os/corebox/pkg/box/spec"
@@ -97,6 +98,9 @@ func (e *Engine) start(c *Container) error {
 
 // launch makes the container's process, which waits. r has its PID then, and its shim's.
 func (e *Engine) launch(r *Record) (*shim.Starting, error) {
+	if err := deployed.CheckDisks(nodeRoot(), r.Config.Labels); err != nil {
+		return nil, err
+	}
 	if err := e.clean(r.ID); err != nil { // after a power cut
 		return nil, err
 	}

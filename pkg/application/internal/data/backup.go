@@ -62,6 +62,9 @@ func failAll(all []*backup, err error) {
 // note adds the backup's results to the record of its runs.
 func (b *backup) note(r *runs.Record) {
 	if !b.saved.Snapshot.IsZero() {
+		if !r.IsIn(b.Repository, b.names) { // that trial was of a snapshot in another repository
+			r.Proved, r.Proof = time.Time{}, ""
+		}
 		r.Saved = b.saved
 	}
 	if b.proof != "" {
@@ -146,8 +149,8 @@ func (b *backup) prepare(ctx context.Context, o *operation, request transfer.Bac
 		return err
 	}
 	b.isSuspect = strings.Contains(last.Failure, errDamaged.Error())
-	b.earlier, err = b.open(ctx, isNew || request.By == transfer.ByOperator || last.Succeeded.IsZero())
-	if b.IsInDirectory() && last.Node != b.task.node && transfer.Lacks(b.earlier, last.Snapshot) {
+	b.earlier, err = b.open(ctx, isNew || request.By == transfer.ByOperator || !b.wasUsed(last))
+	if b.IsInDirectory() && b.wasUsed(last) && last.Node != b.task.node && transfer.Lacks(b.earlier, last.Snapshot) {
 		b.saved.Warning = fmt.Sprintf("its repository is a directory, and the snapshots up to %s have stayed on %s", runs.Format(last.Snapshot), last.Node)
 	}
 	return err
@@ -177,7 +180,7 @@ func (b *backup) upload(ctx context.Context, request transfer.Backup) error {
 	series := transfer.ByTag + request.By
 	if baseline := b.owner.Baseline(b.earlier); b.hasShrunkFrom(baseline) && !request.AcceptsSize {
 		series = transfer.StateTag + transfer.Shrunk
-		const format = runs.Shrinkage + " to less than half of %s, so the earlier snapshots all stay; bring it back with 'nodectl group restore %s --snapshot %.8s', or agree with 'nodectl group backup %[2]s %[4]s --accept-size'"
+		const format = runs.Shrinkage + " to less than half of %s, so the earlier snapshots all stay; bring it back with 'appctl restore -p %s --snapshot %.8s', or agree with 'appctl backup -p %[2]s %[4]s --accept-size'"
 		b.saved.Warning = fmt.Sprintf(format, size.Human(uint64(baseline.Bytes())), b.local.Group, baseline.ID, b.service.Name)
 	}
 	tags := []string{
@@ -250,8 +253,6 @@ func (b *backup) check(ctx context.Context) error {
 		return fmt.Errorf("the repository fails its check; if it is damaged, run 'restic repair index' on it and back up again, and only if that fails too, 'restic repair snapshots --forget': %w", err)
 	}
 	b.saved.Node, b.saved.Snapshot, b.saved.Point = b.task.node, b.snapshot.Time, b.point
-	for _, name := range b.service.SavedData() {
-		b.saved.Data = append(b.saved.Data, runs.DataID(name, b.Repository))
-	}
+	b.saved.SetData(b.Repository, b.names)
 	return nil
 }

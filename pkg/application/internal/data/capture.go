@@ -41,6 +41,7 @@ type capture struct {
 	revision   int
 	point      string
 	data       []location
+	names      []string   // of the places that it has
 	remote     []location // on a network file system, and saved only by a dump
 	dir        string     // has all that was written for it
 	copies     []localCopy
@@ -83,7 +84,7 @@ func (b *backup) gather(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	all, err := dataWhere(facts, isSaved)
+	all, err := savedData(facts, len(b.Dump) > 0)
 	if err != nil && len(b.Dump) == 0 {
 		return err
 	}
@@ -99,6 +100,7 @@ func (b *backup) gather(ctx context.Context) error {
 			b.remote = append(b.remote, l)
 		}
 	}
+	b.names = slices.Concat(state.Without(b.service.SavedData(), func(name string) bool { return slices.Contains(b.saved.LeftOut, name) }), savedNames(facts, b.data))
 	b.point = newID()
 	b.dir, err = b.scratch(b.bytes, b.data)
 	if err != nil {

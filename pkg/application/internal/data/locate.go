@@ -9,6 +9,7 @@ import (
 	"os"
 	"path"
 	"slices"
+	"strings"
 
 	"github.com/compose-spec/compose-go/v2/loader"
 	"github.com/compose-spec/compose-go/v2/types"
@@ -46,30 +47,17 @@ func localPlaces(all []location) (places []spec.Place) {
 	return places
 }
 
-func mayHaveData(s spec.Service, m spec.Mount) bool {
-	switch {
-	case m.Kind == spec.Inherited:
-		return !s.Once && !project.IsScratchPath(m.Target)
-	case m.Kind != spec.Named:
-		return false
-	case m.Volume != "":
-		return !slices.ContainsFunc(s.Volumes, func(v spec.Resource) bool { return v.Name == m.Volume && v.Options["type"] == "tmpfs" })
-	}
-	isOfProject := spec.IsBelow(project.DataDir, m.Source) || m.Shipped != "" || slices.Contains(s.Redirected, m.Place)
-	return isOfProject || !project.IsSystemPath(m.Source)
-}
-
 // placesOf returns those of a service by target. What its containers had wins over its definition.
 func placesOf(f *state.Facts, s spec.Service) (map[string]spec.Place, error) {
 	places, hadContainer := map[string]spec.Place{}, map[string]bool{}
 	for _, m := range s.Mounts {
-		if isConfig := m.ReadOnly && m.Volume == ""; m.Kind == spec.Named && mayHaveData(s, m) && !isConfig {
+		if isConfig := m.ReadOnly && m.Volume == ""; m.Kind == spec.Named && s.KeepsDataIn(m) && !isConfig {
 			places[m.Target] = m.Place
 		}
 	}
 	for _, p := range f.Record.Data[s.Name].Places {
 		switch m, isKnown := s.MountAt(p.Target); {
-		case isKnown && !mayHaveData(s, m):
+		case isKnown && !s.KeepsDataIn(m):
 		case hadContainer[p.Target]:
 			return nil, fmt.Errorf("each replica of service %s has a volume of its own at %s; only data that they share can be copied", s.Name, p.Target)
 		default:
@@ -86,6 +74,28 @@ func dataOf(f *state.Facts) ([]location, error) {
 
 // isSaved leaves out of a backup what is another service's. See project.Service.SavedData.
 func isSaved(s spec.Service, p spec.Place) bool { return !p.ReadOnly || len(s.WrittenData()) == 0 }
+
+// isBesideDump reports whether a place is a directory such as /etc/mysql. A dump does not stand for that, and is loaded with it as it is.
+func isBesideDump(s spec.Service, p spec.Place) bool {
+	isOfProject := p.Volume != "" || p.Shipped != "" || slices.Contains(s.Redirected, p)
+	return !isOfProject && project.IsSystemPath(p.Source) && !strings.Contains(p.Source, project.DataDir+"/")
+}
+
+// savedData is dataOf for what the service's backup has.
+func savedData(f *state.Facts, isDump bool) ([]location, error) {
+	return dataWhere(f, func(s spec.Service, p spec.Place) bool { return isSaved(s, p) && (!isDump || !isBesideDump(s, p)) })
+}
+
+// savedNames returns the names of a service's places that are in some saved data, as the status and the plan have them.
+func savedNames(f *state.Facts, saved []location) (names []string) {
+	s := f.Services[0]
+	for _, p := range f.Record.Data[s.Name].Places {
+		if slices.ContainsFunc(saved, func(l location) bool { return spec.IsBelow(l.place.Path, p.Path) }) {
+			names = append(names, s.DataName(p))
+		}
+	}
+	return names
+}
 
 func dataWhere(f *state.Facts, counts func(spec.Service, spec.Place) bool) ([]location, error) {
 	var all []location
@@ -178,7 +188,7 @@ func (o *operation) destination(ctx context.Context, f *state.Facts, name, targe
 	}
 	m, exists := s.MountAt(target)
 	switch {
-	case !exists, !mayHaveData(s, m):
+	case !exists, !s.KeepsDataIn(m):
 		return l, fmt.Errorf("service %s has data at %s, and this revision mounts nothing there to keep it in", name, target)
 	case m.Kind == spec.Inherited:
 		m.Place, err = o.anonymousVolume(ctx, f, s, target)
@@ -241,14 +251,14 @@ func (o *operation) namedVolume(ctx context.Context, f *state.Facts, s spec.Serv
 	return err
 }
 
-// writableDirs returns the targets at which a service has volumes and directories.
-func writableDirs(s spec.Service) (targets []string) {
+// writableDirs returns the targets at which a service has volumes and directories for its backup.
+func writableDirs(s spec.Service, isDump bool) (targets []string) {
 	for _, m := range s.Mounts {
 		isFile := m.Volume == "" && isOtherThanDir(m.Path)
 		if m.Shipped != "" {
 			isFile = slices.ContainsFunc(s.Files, func(f project.File) bool { return f.Path == m.Shipped && !f.Mode.IsDir() })
 		}
-		if mayHaveData(s, m) && !m.ReadOnly && !isFile {
+		if s.KeepsDataIn(m) && !m.ReadOnly && !isFile && (!isDump || !isBesideDump(s, m.Place)) {
 			targets = append(targets, m.Target)
 		}
 	}

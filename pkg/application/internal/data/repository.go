@@ -16,6 +16,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/group"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/runs"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
 )
 
@@ -97,8 +98,13 @@ func (r *repository) open(ctx context.Context, mayCreate bool) ([]transfer.Snaps
 	return nil, r.create(ctx)
 }
 
+// wasUsed reports whether the service's last good backup went to this repository, which must then exist.
+func (r *repository) wasUsed(last runs.Record) bool {
+	return !last.Succeeded.IsZero() && last.IsIn(r.Repository, r.service.SavedData())
+}
+
 func (r *repository) vanished(err error) error {
-	return fmt.Errorf("%w, although there were backups; if its disk is not mounted, or it has stayed on another node, bring it back; 'nodectl group backup %s' would create the repository anew", err, r.local.Group)
+	return fmt.Errorf("%w, although there were backups; if its disk is not mounted, or it has stayed on another node, bring it back; 'appctl backup -p %s' would create the repository anew", err, r.local.Group)
 }
 
 // create never replaces a repository.
@@ -158,10 +164,10 @@ func (s *session) tryRepositories(ctx context.Context, parts []string) ([]string
 // checkRestorable only reads, because a turn may be under way.
 func (o *operation) checkRestorable(ctx context.Context, s project.Service) error {
 	facts, err := o.observe(ctx, s)
-	if err != nil || len(facts.Record.Data[s.Name].Places) == 0 { // it has not started yet
+	if err != nil || len(facts.Record.Data[s.Name].Places) == 0 || s.Tasks().Backup == nil { // it has not started yet, or needs no restore
 		return err
 	}
-	data, err := dataWhere(facts, isSaved)
+	data, err := savedData(facts, len(s.Tasks().Backup.Dump) > 0)
 	for _, l := range data {
 		if l.IsRemote {
 			return fmt.Errorf("%s is on a network file system, and cannot be restored", l.Name)
@@ -183,7 +189,7 @@ func (r *repository) probe(ctx context.Context, t *task) error {
 	defer cancel()
 	all, err := r.snapshots(ctx)
 	switch isMissing := errors.Is(err, errNoRepository); {
-	case isMissing && !last.Succeeded.IsZero():
+	case isMissing && r.wasUsed(last):
 		return r.vanished(err)
 	case isMissing && r.IsInDirectory(): // the owner may be about to copy one there
 		return nil
@@ -194,7 +200,7 @@ func (r *repository) probe(ctx context.Context, t *task) error {
 	case r.isMisread:
 		return errors.New("release 0.5.0 has read the password as a number, so plain restic needs that number; see docs/upgrading.md")
 	case len(r.owner.Own(all)) == 0 && len(r.owner.Complete(all)) > 0 && !r.wasRestored():
-		return fmt.Errorf("the repository has snapshots from another cluster; if the service lacks that data, bring it back with 'nodectl group restore %s'", r.local.Group)
+		return fmt.Errorf("the repository has snapshots from another cluster; if the service lacks that data, bring it back with 'appctl restore -p %s'", r.local.Group)
 	}
 	// A backup may run beside this, and must not take its lock for stale.
 	r.hostname += "-p"

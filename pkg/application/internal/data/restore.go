@@ -37,23 +37,7 @@ func (s *session) fetch(ctx context.Context, request transfer.Request) error {
 	if err := s.withTask(s.local.Group, r.service.Name, func(t *task) error { return r.identify(ctx, t) }); err != nil {
 		return err
 	}
-	all, err := r.snapshots(ctx)
-	if err != nil {
-		return err
-	}
-	snapshot, err := r.owner.Choose(all, request.Snapshot)
-	if err != nil {
-		return err
-	}
-	r.notef("restoring %s from the snapshot %.8s of %s", r.service.Name, snapshot.ID, runs.Format(snapshot.Time))
-	if err := r.checkWhole(ctx, snapshot, request.IsNamed); err != nil {
-		return err
-	}
-	r.loadTimeout, r.acceptsGaps = request.LoadTimeout, request.AcceptsGaps
-	arrivals, err := r.fetch(ctx, snapshot)
-	if errors.As(err, new(gap)) {
-		err = fmt.Errorf("%w; choose another snapshot with --snapshot, or take this one as it is with --accept-incomplete", err)
-	}
+	arrivals, err := r.fetchRequested(ctx, request)
 	if errors.Is(err, errDamaged) { // later snapshots may share the damage
 		unrecorded := s.withTask(s.local.Group, r.service.Name, func(t *task) error { return t.record(ctx, errDamaged, func(*runs.Record) {}) })
 		err = errors.Join(err, unrecorded)
@@ -72,6 +56,27 @@ func (s *session) fetch(ctx context.Context, request transfer.Request) error {
 	}
 	s.fetched = append(s.fetched, r.service.Name)
 	return nil
+}
+
+func (r *repository) fetchRequested(ctx context.Context, request transfer.Request) ([]arrival, error) {
+	all, err := r.snapshots(ctx)
+	if err != nil {
+		return nil, err
+	}
+	snapshot, err := r.owner.Choose(all, request.Snapshot)
+	if err != nil {
+		return nil, err
+	}
+	r.notef("restoring %s from the snapshot %.8s of %s", r.service.Name, snapshot.ID, runs.Format(snapshot.Time))
+	if err := r.checkWhole(ctx, snapshot, request.IsNamed); err != nil {
+		return nil, err
+	}
+	r.loadTimeout, r.acceptsGaps = request.LoadTimeout, request.AcceptsGaps
+	arrivals, err := r.fetch(ctx, snapshot)
+	if errors.As(err, new(gap)) {
+		err = fmt.Errorf("%w; choose another snapshot with --snapshot, or take this one as it is with --accept-incomplete", err)
+	}
+	return arrivals, err
 }
 
 // checkWhole notices that `restic repair snapshots` has cut lost data out of a snapshot, which keeps its summary.
@@ -181,7 +186,7 @@ func (r *repository) mountsIn(service spec.Service, s transfer.Snapshot) (mounts
 	if len(paths) == 1 && len(mounts) == 1 { // several may be on different disks
 		mounts[0].Bytes = s.Bytes()
 	}
-	for _, target := range writableDirs(service) {
+	for _, target := range writableDirs(service, false) {
 		if !slices.ContainsFunc(mounts, func(m transfer.Mount) bool { return m.Target == target }) {
 			r.notef("the snapshot has nothing of its own for %s, which stays as it is on this node", target)
 		}
@@ -195,7 +200,7 @@ func (r *repository) fetchDump(ctx context.Context, facts *state.Facts, s transf
 	}
 	var mounts []transfer.Mount
 	var data []location
-	for _, target := range writableDirs(facts.Services[0]) {
+	for _, target := range writableDirs(facts.Services[0], true) {
 		l, err := r.destination(ctx, facts, r.service.Name, target)
 		if err != nil {
 			return nil, err

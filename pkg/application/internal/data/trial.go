@@ -67,7 +67,7 @@ func (b *backup) prove(ctx context.Context, acceptsSize bool) error {
 		err = b.do(ctx, "dump", "--no-lock", "--no-cache", b.snapshot.ID, "/") // restic checks each block against its hash
 	}
 	isEmpty := errors.Is(err, errEmptyDump) || errors.Is(err, errWrongDump)
-	advice := fmt.Sprintf("if the service has no data yet, agree with 'nodectl group backup %s %s --accept-size'", b.local.Group, b.service.Name)
+	advice := fmt.Sprintf("if the service has no data yet, agree with 'appctl backup -p %s %s --accept-size'", b.local.Group, b.service.Name)
 	switch {
 	case isEmpty && acceptsSize:
 		proof += ", but its dump looks empty"
@@ -167,7 +167,7 @@ func (b *backup) tryDump(ctx context.Context, dir string) error {
 		return err
 	}
 	var arrivals []arrival
-	for i, target := range writableDirs(facts.Services[0]) {
+	for i, target := range writableDirs(facts.Services[0], len(b.Dump) > 0) {
 		m, _ := facts.Services[0].MountAt(target)
 		if at := slices.IndexFunc(b.data, func(l location) bool { return l.Target == target }); at >= 0 {
 			m.Place = b.data[at].place // the definition does not say where an anonymous volume is

@@ -21,8 +21,16 @@ func (s delivery) noteOverwrites(one spec.Service) error {
 	}
 	for _, source := range s.sourcesOf(one) {
 		changed, dropped := s.differences(source)
-		names := slices.Concat(changed, dropped)
-		if len(names) == 0 || !s.IsWritten(source) || s.treat(source) != state.Update {
+		var names []string
+		switch treatment := s.treat(source); {
+		case treatment == state.Merge:
+			names = changed
+		case treatment == state.Update && s.IsWritten(source):
+			names = slices.Concat(changed, dropped)
+		}
+		// Once a trial has dropped a file and left it on the node, no revert may take it for the addition of a failed one.
+		isOutdated := slices.ContainsFunc(dropped, func(name string) bool { return s.overwrites[source][name] != "" })
+		if len(names) == 0 && !isOutdated {
 			continue
 		}
 		s.overwrites[source] = map[string]string{}

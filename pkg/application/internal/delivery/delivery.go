@@ -76,7 +76,16 @@ func Sweep(f *state.Facts, treatments map[string]state.Treatment) error {
 }
 
 func (s delivery) update(selects func(name string) bool, write bool) error {
-	concerns := func(name string) bool { return selects(name) && s.treat(name) == state.Update }
+	merged := map[string]bool{}
+	for source, treatment := range s.treatments {
+		if treatment != state.Merge {
+			continue
+		}
+		for _, name := range s.mergeable(source) {
+			merged[name] = true
+		}
+	}
+	concerns := func(name string) bool { return selects(name) && (s.treat(name) == state.Update || merged[name]) }
 	receipts := s.delivered
 	if err := os.MkdirAll(s.local.Path(project.FilesDir), 0o755); err != nil {
 		return err

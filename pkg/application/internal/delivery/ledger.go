@@ -41,7 +41,7 @@ type ledger struct {
 	// receipts alone would take those changes for a service's own.
 	intents  map[string]string
 	replaced map[string]replacedVersion // the last of each file that a service had changed
-	// overwrites has what the last --replace-files has made of each file, by mount: a receipt, or "" for a deletion.
+	// overwrites has what the last merge or --replace-files has made of each file, by mount: a receipt, or "" for a deletion.
 	overwrites map[string]map[string]string
 	// withheld has the files that --keep-files has counted as delivered. A later --replace-files releases them, and its revert takes them back.
 	withheld map[string]withholding

@@ -94,6 +94,7 @@ func (s *Tree) Mounts() (mounts []state.FileMount) {
 		}
 		m := state.FileMount{Source: source, Services: users[source], IsWritten: s.IsWritten(source), Withheld: s.withheldIn(source), CanTakeBack: s.canTakeBack(source)}
 		m.Changed, m.Dropped = s.differences(source)
+		m.CanMerge = m.IsWritten && len(s.mergeable(source)) > 0
 		hasReceipts := slices.ContainsFunc(slices.Collect(maps.Keys(s.receipts)), func(name string) bool { return spec.IsBelow(source, name) })
 		m.IsKnown = hasReceipts || slices.ContainsFunc(s.used, func(dir string) bool { return spec.Overlap(dir, source) })
 		mounts = append(mounts, m)

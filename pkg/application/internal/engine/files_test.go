@@ -19,7 +19,7 @@ import (
 func TestAMountFollowsTheProjectUntilItsServiceWritesToIt(t *testing.T) {
 	for name, write := range map[string]func(site){
 		"a change":   func(s site) { s.write("data/db", "rows") },
-		"a new file": func(s site) { s.write("data/sub/log", "rows") },
+		"a new file": func(s site) { s.write("data/db-journal", "rows") },
 		"a deletion": func(s site) { require.NoError(t, os.Remove(s.path("data/db"))) },
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -30,16 +30,16 @@ func TestAMountFollowsTheProjectUntilItsServiceWritesToIt(t *testing.T) {
 			require.Equal(t, "second", s.read("data/db"))
 
 			write(s)
-			live := s.read("data/db")
+			live := s.read("data/db") + s.read("data/db-journal")
 			require.Empty(t, s.refusal(db("data:/data", "data/db=second")))
 			for _, next := range []spec.Service{
 				db("data:/data", "data/db=third"),
-				db("data:/data", "data/db=second", "data/db-wal=stale"),
+				db("data:/data", "data/db=second", "data/db-journal=stale"),
 				db("data:/data:ro", "data/db=third"),
 			} {
 				require.Contains(t, s.refusal(next), "has written to ./data")
 				s.revert(next)
-				require.Equal(t, live, s.read("data/db")+s.read("data/db-wal"))
+				require.Equal(t, live, s.read("data/db")+s.read("data/db-journal"))
 			}
 		})
 	}
@@ -145,7 +145,7 @@ func TestARevertTakesBackAnOverwriteThatWasNotBuiltOn(t *testing.T) {
 		s.run(second)
 		s.write(written, "later")
 
-		require.Contains(t, s.refusal(first), "has written", "only a revert takes it back")
+		require.Equal(t, written != "data/pid", strings.Contains(s.refusal(first), "has written"), written)
 		s.revert(first)
 		require.Equal(t, want, s.read("data/db"), written)
 	}

@@ -83,7 +83,8 @@ func (o *operator) editOne(r *revision) (isHarmless bool) {
 		return false
 	case 12:
 		r.file[db].name = pick(o, "db", "store")
-		return o.last[db].source != anonymous
+		hasAnonymous := slices.ContainsFunc(o.boxes, func(b *box) bool { return b.role == db && len(b.Mounts[0].Volume) == 64 })
+		return o.last[db].source != anonymous || hasAnonymous
 	default:
 		d.setting = o.random.IntN(3)
 	}

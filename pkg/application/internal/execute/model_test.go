@@ -53,6 +53,8 @@ type node struct {
 	schema int                   // the latest version of web that has started
 	boxes  []*box                // newest first
 	disk   map[string]*directory // by location
+	// fallsThrough is the mount point that secondDisk is below while that is not mounted.
+	fallsThrough string
 
 	record    state.Record
 	hold      project.Hold
@@ -147,7 +149,7 @@ func (n *node) Status(_ context.Context, r spec.Request) (state.Status, error) {
 	}
 	status := state.Status{Now: n.now, Wants: map[string]condition.Want{}}
 	for _, s := range r.Services {
-		status.Wants[s.Name] = condition.Want{Group: "shop", Service: s.Name, Scale: s.Replicas, Once: s.Once, MayEnd: s.Once, IsHeld: n.hold.Has(s.Name)}
+		status.Wants[s.Name] = condition.Want{Group: "shop", Service: s.Name, Scale: s.Replicas, Once: s.Once, MayEnd: s.Once, IsHeld: n.hold.Has(s.Name), IsStopped: s.IsStopped()}
 	}
 	for _, b := range n.boxes {
 		c, now := b.Container, &container.State{Status: b.status, ExitCode: b.exitCode, Error: b.failure, Health: n.health(b)}
@@ -166,7 +168,7 @@ func (n *node) Observe(ctx context.Context, r spec.Request) (*state.Facts, error
 	f := &state.Facts{
 		Status: status, Request: r, Local: project.Local{Group: "shop"}, Record: n.record.Clone(), Hold: n.hold, IsDefined: n.isDefined, Unreadable: n.damage,
 		Others:  state.Containers{{Name: "other-db-1", Project: "other", IsActive: true, Mounts: []spec.Place{placeAt("/data", foreignVolume)}}},
-		Written: map[string]bool{}, Stamps: map[string]string{}, Parts: map[string]spec.Service{},
+		Written: map[string]bool{}, Stamps: map[string]string{}, Parts: map[string]spec.Service{}, Disks: map[string]string{secondDisk: cmp.Or(n.fallsThrough, secondDisk)},
 	}
 	if n.damage != nil {
 		f.Record = state.Record{}.Clone()

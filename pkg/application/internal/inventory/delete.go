@@ -81,12 +81,9 @@ func (s *survey) choose(group string, paths []string) (chosen []item, err error)
 
 // forget lets a service that comes back start anew. Otherwise the node would take its data for lost.
 func (s *survey) forget(l project.Local, gone item) error {
-	record, err := state.Load(l)
-	if err != nil {
-		return err
-	}
+	record := s.records[l.Group]
 	for name, d := range record.Data {
-		d.Places = state.Without(d.Places, func(p spec.Place) bool { return s.itemAt(l, p).Path == gone.Path })
+		d.Places = state.Without(d.Places, func(p spec.Place) bool { return s.itemAt(l.Group, p).Path == gone.Path })
 		record.Data[name] = d
 	}
 	for _, volumes := range record.Volumes {

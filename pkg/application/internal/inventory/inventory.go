@@ -17,15 +17,19 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/client"
 
 	"github.com/corebox-os/corebox/pkg/application/internal/observe"
 	"github.com/corebox-os/corebox/pkg/application/internal/spec"
 	"github.com/corebox-os/corebox/pkg/application/internal/state"
 	"github.com/corebox-os/corebox/pkg/application/internal/treecopy"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/condition"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/runs"
 )
+
+const projectLabel = "com.docker.compose.project"
 
 // An item is a volume, a directory or a file.
 type item struct {
@@ -36,16 +40,21 @@ type item struct {
 
 // A survey is the node at one moment.
 type survey struct {
-	volumes map[string]item // by name; Group is the project that has created it
-	items   []item
-	used    []string // the real paths that a container or an assigned service mounts
-	forUndo []string // those that were in use before the last restore of such a service
+	volumes    map[string]state.Volume
+	containers []container.Summary
+	records    map[string]state.Record // by group
+	items      []item
+	used       []string // the real paths that a container or an assigned service mounts
+	forUndo    []string // those that were in use before the last restore of such a service
 }
 
 // List returns the data of one group, or of all for "".
 func List(ctx context.Context, boxd client.APIClient, root, group string) (all []project.Stored, err error) {
 	s, err := take(ctx, boxd, root)
 	if err != nil {
+		return nil, err
+	}
+	if err := s.findStrays(ctx, boxd, group); err != nil {
 		return nil, err
 	}
 	for _, one := range s.items {
@@ -57,14 +66,32 @@ func List(ctx context.Context, boxd client.APIClient, root, group string) (all [
 	return all, nil
 }
 
+// findStrays marks the empty places of one group, or of all for "", whose containers have data of their own.
+func (s *survey) findStrays(ctx context.Context, boxd client.APIClient, group string) error {
+	for _, c := range s.containers {
+		owner := c.Labels[project.GroupLabel]
+		if group != "" && owner != group {
+			continue
+		}
+		stray, err := observe.FindStray(ctx, boxd, c.ID, s.records[owner].Data[c.Labels[condition.ServiceLabel]].Places)
+		if err != nil {
+			return err
+		}
+		if at := s.find(owner, stray.Place.Path); at >= 0 {
+			s.items[at].Stray = stray.Bytes
+		}
+	}
+	return nil
+}
+
 // take fails if any project cannot be read, because that might use the data of another.
 func take(ctx context.Context, boxd client.APIClient, root string) (*survey, error) {
-	s := &survey{volumes: map[string]item{}}
+	s := &survey{records: map[string]state.Record{}}
 	if err := s.readEngine(ctx, boxd); err != nil {
 		return nil, err
 	}
 	for _, l := range project.Locals(root) {
-		if err := s.readProject(l); err != nil {
+		if err := s.readProject(ctx, l); err != nil {
 			return nil, err
 		}
 	}
@@ -92,83 +119,74 @@ func (s *survey) use(source string) {
 	}
 }
 
-func (s *survey) readEngine(ctx context.Context, boxd client.APIClient) error {
-	volumes, err := boxd.VolumeList(ctx, client.VolumeListOptions{})
+func (s *survey) readEngine(ctx context.Context, boxd client.APIClient) (err error) {
+	s.volumes, err = observe.Volumes(ctx, boxd)
 	if err != nil {
-		return fmt.Errorf("cannot list the volumes: %w", err)
-	}
-	for _, v := range volumes.Items {
-		dir := cmp.Or(spec.Resource{Options: v.Options}.BoundPath(), v.Mountpoint)
-		s.volumes[v.Name] = item{volume: v.Name, Stored: project.Stored{
-			Group: v.Labels["com.docker.compose.project"], Name: spec.Place{Volume: v.Name}.String(), Path: observe.RealPath(dir), External: v.Options["device"] != "",
-		}}
+		return err
 	}
 	containers, err := boxd.ContainerList(ctx, client.ContainerListOptions{All: true})
 	if err != nil {
 		return fmt.Errorf("cannot list the containers: %w", err)
 	}
+	s.containers = containers.Items
 	for _, c := range containers.Items {
 		for _, m := range c.Mounts {
-			s.use(cmp.Or(s.volumes[m.Name].Path, m.Source))
+			s.use(cmp.Or(s.pathOf(m.Name), m.Source))
 		}
 	}
 	return nil
 }
 
-func (s *survey) readProject(l project.Local) error {
-	request, err := observe.Assigned(l, spec.Repair)
+func (s *survey) readProject(ctx context.Context, l project.Local) error {
+	f, err := observe.Places(ctx, l, s.volumes)
 	if err != nil {
 		return err
 	}
-	record, err := state.Load(l)
-	if err != nil {
-		return err
-	}
-	for _, assigned := range request.Services {
-		s.useMounts(l, assigned, record)
-		if last := record.Restores[assigned.Name].InEffect(); last != nil {
+	s.records[l.Group] = f.Record
+	for _, assigned := range f.Services {
+		s.useMounts(f, assigned)
+		if last := f.Record.Restores[assigned.Name].InEffect(); last != nil {
 			for _, paths := range last.InUse {
 				s.forUndo = append(s.forUndo, paths...)
 			}
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(record.Data)) {
-		for _, p := range slices.Concat(record.Data[name].Places, anonymousVolumes(record.Volumes[name])) {
-			s.add(s.itemAt(l, p), name)
+	for _, name := range slices.Sorted(maps.Keys(f.Record.Data)) {
+		places := slices.Concat(f.Record.Data[name].Places, anonymousVolumes(f.Record.Volumes[name]))
+		for _, dir := range f.Record.Data[name].Writable { // also in earlier revisions
+			places = append(places, spec.Place{Source: l.Path(project.FilesDir, dir), Path: observe.RealPath(l.Path(project.FilesDir, dir)), Shipped: dir})
 		}
-		for _, dir := range record.Data[name].Writable { // also in earlier revisions
-			s.add(s.itemAt(l, spec.Place{Source: l.Path(project.FilesDir), Subpath: dir}), name)
+		for _, p := range places {
+			one := s.itemAt(l.Group, p)
+			one.Services, one.DataNames = []string{name}, []string{f.Definition(name).DataName(p)}
+			s.add(one)
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.volumes)) {
-		if s.volumes[name].Group == l.Group {
-			s.add(s.volumes[name])
+		if s.volumes[name].Labels[projectLabel] == l.Group {
+			s.add(s.itemAt(l.Group, spec.Place{Volume: name}))
 		}
 	}
 	return nil
 }
 
-// useMounts is for a service that has no container now: it is stopped, or runs on a schedule.
-func (s *survey) useMounts(l project.Local, assigned spec.Service, record state.Record) {
-	for _, v := range assigned.Volumes {
-		s.use(s.volumes[v.Name].Path)
+// useMounts is for a service that has no container now, as one that runs on a schedule.
+func (s *survey) useMounts(f *state.Facts, assigned spec.Service) {
+	own := f.Record.Data[assigned.Name].Places
+	places := slices.AppendSeq(slices.Clone(own), maps.Values(f.Record.Adopted))
+	for _, m := range assigned.Mounts {
+		places = append(places, m.Place)
 	}
-	for _, entry := range spec.Field[[]spec.VolumeEntry](assigned.Definition, "volumes") {
-		switch {
-		case entry.Type != "bind":
-		case path.IsAbs(entry.Source):
-			s.use(entry.Source)
-		default:
-			s.use(l.Path(entry.Source))
+	for _, v := range assigned.Volumes { // also those of its hooks
+		places = append(places, spec.Place{Volume: v.Name})
+	}
+	for _, v := range anonymousVolumes(f.Record.Volumes[assigned.Name]) { // a replica that comes back gets its own again
+		if slices.ContainsFunc(own, func(p spec.Place) bool { return p.IsAnonymous() && p.Target == v.Target }) {
+			places = append(places, v)
 		}
 	}
-	for _, p := range slices.Concat(record.Data[assigned.Name].Places, slices.Collect(maps.Values(record.Adopted))) {
-		s.use(s.itemAt(l, p).Path)
-	}
-	for _, v := range anonymousVolumes(record.Volumes[assigned.Name]) { // a replica that comes back gets its own again
-		if slices.ContainsFunc(record.Data[assigned.Name].Places, func(p spec.Place) bool { return p.IsAnonymous() && p.Target == v.Target }) {
-			s.use(s.volumes[v.Volume].Path)
-		}
+	for _, p := range places {
+		s.use(s.itemAt(f.Local.Group, p).Path)
 	}
 }
 
@@ -182,31 +200,36 @@ func anonymousVolumes(volumes state.Volumes) (places []spec.Place) {
 	return places
 }
 
-// itemAt has no Path for a volume that is gone.
-func (s *survey) itemAt(l project.Local, p spec.Place) item {
-	if p.Volume != "" {
-		one := s.volumes[p.Volume]
-		isOwn := one.Group == l.Group || p.HasGeneratedName()
-		one.Group, one.External = l.Group, one.External || !isOwn
-		return one
+// pathOf returns "" for a volume that is gone.
+func (s *survey) pathOf(volume string) string {
+	v, exists := s.volumes[volume]
+	if !exists {
+		return ""
 	}
-	name := observe.RealPath(path.Join(p.Source, p.Subpath))
-	if shipped, isShipped := spec.Below(observe.RealPath(l.Path(project.FilesDir)), name); isShipped {
-		p.Shipped = shipped
+	return observe.RealPath(cmp.Or(v.BoundPath(), v.Mountpoint))
+}
+
+// itemAt returns the whole volume for a place that is a part of one.
+func (s *survey) itemAt(group string, p spec.Place) item {
+	if p.Volume == "" {
+		return item{Stored: project.Stored{Group: group, Name: p.String(), Path: p.Path, External: p.Shipped == ""}}
 	}
-	return item{Stored: project.Stored{Group: l.Group, Name: p.String(), Path: name, External: p.Shipped == ""}}
+	v := s.volumes[p.Volume]
+	isOwn := v.Labels[projectLabel] == group || p.HasGeneratedName()
+	stored := project.Stored{Group: group, Name: spec.Place{Volume: p.Volume}.String(), Path: s.pathOf(p.Volume), External: !isOwn || v.Options["device"] != ""}
+	return item{Stored: stored, volume: p.Volume}
 }
 
 // add also adds the copies that moves and restores have displaced.
-func (s *survey) add(one item, services ...string) {
+func (s *survey) add(one item) {
 	if at := s.find(one.Group, one.Path); at >= 0 {
-		s.items[at].Services = slices.Compact(append(s.items[at].Services, services...))
+		known := &s.items[at]
+		known.Services, known.DataNames = slices.Compact(append(known.Services, one.Services...)), slices.Compact(append(known.DataNames, one.DataNames...))
 		return
 	}
 	if !observe.Exists(one.Path) {
 		return
 	}
-	one.Services = services
 	s.items = append(s.items, one)
 	s.items = append(s.items, copiesOf(one, path.Dir(one.Path))...)
 	for _, inside := range copiesOf(one, path.Join(one.Path, treecopy.LostAndFound)) { // of a mount point

@@ -2,6 +2,7 @@ package observe
 
 import (
 	"cmp"
+	"context"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -9,10 +10,14 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/containerd/errdefs"
+	"github.com/moby/moby/client"
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/application/internal/delivery"
 	"github.com/corebox-os/corebox/pkg/application/internal/spec"
+	"github.com/corebox-os/corebox/pkg/application/internal/state"
+	"github.com/corebox-os/corebox/pkg/internal/box/hostpath"
 )
 
 // maxStamped bounds the walk for a stamp, during which the service is stopped.
@@ -42,9 +47,11 @@ func (v observation) inspectData() {
 		}
 		found, exists := v.Volumes[p.Volume]
 		switch {
+		case v.Record.MissingDisk(p.Path, v.Disks[p.Path]) != "":
+			v.Written[p.Location] = true
 		case p.Shipped != "":
 			v.Written[p.Location] = tree.IsWritten(p.Shipped)
-		case p.Volume != "" && !exists && !filepath.IsAbs(p.Path), found.Options["type"] == "tmpfs":
+		case p.Volume != "" && !exists && !filepath.IsAbs(p.Path), found.IsInMemory():
 			v.Written[p.Location] = false
 		case found.Options["device"] != "" && found.BoundPath() == "": // it is mounted only while a container runs
 			v.Written[p.Location] = true
@@ -121,4 +128,67 @@ func Stamp(top string) string {
 		return ""
 	}
 	return fmt.Sprintf("%.16x", sum.Sum(nil))
+}
+
+// findDisks notes the file system that each directory of the node is on now.
+func (v observation) findDisks() error {
+	points, err := hostpath.MountPoints()
+	if err != nil {
+		return err
+	}
+	v.Disks, v.OwnDisk = map[string]string{}, points.Of(v.filesDir)
+	for _, p := range v.Places() {
+		found, exists := v.Volumes[p.Volume]
+		isOfEngine := exists && found.BoundPath() == ""
+		if filepath.IsAbs(p.Path) && p.Shipped == "" && !isOfEngine {
+			v.Disks[p.Path] = points.Of(p.Path)
+		}
+	}
+	return nil
+}
+
+// findStrays costs a walk, so only a preview has it.
+func (v observation) findStrays(ctx context.Context) error {
+	if !v.Preview {
+		return nil
+	}
+	v.Strays = map[string]state.Stray{}
+	for _, c := range v.Containers {
+		found, err := FindStray(ctx, v.boxd, c.ID, c.Mounts)
+		if err != nil {
+			return err
+		}
+		if found.Bytes > v.Strays[c.Service].Bytes {
+			v.Strays[c.Service] = found
+		}
+	}
+	return nil
+}
+
+// The least that a container must have written to itself for an empty place to be suspect. A service that uses another
+// of its places may just have no uploads yet.
+const (
+	minStray            = 1 << 20
+	minStrayBesideOther = 32 << 20
+)
+
+// FindStray returns the zero value unless a container has written much to its own layer, and nothing to one of its places.
+func FindStray(ctx context.Context, boxd client.APIClient, id string, places []spec.Place) (state.Stray, error) {
+	writable := state.Without(places, func(p spec.Place) bool { return p.ReadOnly || p.IsSystem })
+	empty := state.Without(writable, func(p spec.Place) bool { return HasContent(p.Path, nil) })
+	if len(empty) == 0 {
+		return state.Stray{}, nil
+	}
+	found, err := boxd.ContainerInspect(ctx, id, client.ContainerInspectOptions{Size: true})
+	if err != nil && !errdefs.IsNotFound(err) {
+		return state.Stray{}, fmt.Errorf("cannot measure the container %.12s: %w", id, err)
+	}
+	least := int64(minStray)
+	if len(empty) < len(writable) {
+		least = minStrayBesideOther
+	}
+	if bytes := found.Container.SizeRw; bytes != nil && *bytes >= least {
+		return state.Stray{Place: empty[0], Bytes: uint64(*bytes)}, nil
+	}
+	return state.Stray{}, nil
 }

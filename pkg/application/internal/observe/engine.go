@@ -35,21 +35,31 @@ func (v observation) findContainers(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	volumes, err := v.boxd.VolumeList(ctx, client.VolumeListOptions{}) // AFTER the containers, so that it has theirs
+	v.Volumes, err = Volumes(ctx, v.boxd) // AFTER the containers, so that it has theirs
 	if err != nil {
-		return fmt.Errorf("cannot list the volumes: %w", err)
-	}
-	for _, found := range volumes.Items {
-		one := state.Volume{Resource: spec.Resource{Name: found.Name, Options: found.Options, Labels: found.Labels}, Mountpoint: found.Mountpoint}
-		if found.Labels[api.ConfigHashLabel] != "" {
-			one.Project = found.Labels[api.ProjectLabel]
-		}
-		v.Volumes[found.Name] = one
+		return err
 	}
 	for _, c := range v.Engine.Containers {
 		v.Containers = append(v.Containers, v.inspected(c))
 	}
 	return nil
+}
+
+// Volumes returns those of the engine by name.
+func Volumes(ctx context.Context, boxd client.APIClient) (map[string]state.Volume, error) {
+	volumes, err := boxd.VolumeList(ctx, client.VolumeListOptions{})
+	if err != nil {
+		return nil, fmt.Errorf("cannot list the volumes: %w", err)
+	}
+	all := map[string]state.Volume{}
+	for _, found := range volumes.Items {
+		one := state.Volume{Resource: spec.Resource{Name: found.Name, Options: found.Options, Labels: found.Labels}, Mountpoint: found.Mountpoint}
+		if found.Labels[api.ConfigHashLabel] != "" {
+			one.Project = found.Labels[api.ProjectLabel]
+		}
+		all[found.Name] = one
+	}
+	return all, nil
 }
 
 // findDeleted asks for each volume that the list lacks, because that leaves out one that the engine cannot read.

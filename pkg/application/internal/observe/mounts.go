@@ -31,7 +31,8 @@ func RealPath(source string) string {
 func (v observation) locate(p spec.Place) spec.Place {
 	if p.Volume == "" {
 		p.Path = RealPath(path.Join(p.Source, p.Subpath))
-		p.Location, p.IsSystem = p.Path, isSystem(path.Clean(p.Source))
+		p.Location = p.Path
+		p.IsSystem = isSystem(p)
 		if name, isShipped := spec.Below(v.filesDir, p.Path); isShipped {
 			p.Shipped = name
 		}
@@ -42,19 +43,35 @@ func (v observation) locate(p spec.Place) spec.Place {
 	if found, exists := v.Volumes[p.Volume]; exists {
 		p.Source = cmp.Or(p.Source, found.Mountpoint)
 		p.Path = RealPath(path.Join(cmp.Or(found.BoundPath(), found.Mountpoint), p.Subpath))
+		p.IsSystem = p.IsSystem || found.IsInMemory()
 	}
 	return p
 }
 
-func isSystem(source string) bool {
-	if strings.Contains(source, project.DataDir+"/") {
+// isSystem reports whether a bind mount is for no application's data. This decides for guards, backups, moves and the status.
+func isSystem(p spec.Place) bool {
+	source := path.Clean(p.Source)
+	switch {
+	case strings.Contains(source, project.DataDir+"/"):
 		return false
-	}
-	if strings.HasPrefix(source, "/etc/") || strings.HasPrefix(source, "/usr/local/") { // a directory such as /etc/letsencrypt is data
-		info, err := os.Stat(source)
-		return err != nil || !info.IsDir()
+	case strings.HasPrefix(source, "/etc/"):
+		return Exists(path.Join(factoryDir, source)) || !isDir(p)
+	case strings.HasPrefix(source, "/usr/local/"):
+		return hostpath.IsReadOnly(source) || !isDir(p)
 	}
 	return project.IsSystemPath(source) || isSpecial(source)
+}
+
+// factoryDir has the part of /etc that belongs to the operating system. Another directory, such as /etc/letsencrypt, is data.
+const factoryDir = "/usr/share/factory"
+
+// isDir also counts a missing source that a service is to write to, for which the engine makes a directory.
+func isDir(p spec.Place) bool {
+	info, err := os.Stat(p.Path)
+	if err != nil {
+		return !p.ReadOnly && p.Path != hostpath.Timezone
+	}
+	return info.IsDir()
 }
 
 func isSpecial(name string) bool {
@@ -164,6 +181,7 @@ func (v observation) mountOf(s spec.Service, entry spec.VolumeEntry) spec.Mount 
 	wanted := s.Volume(entry.Source)
 	p.Volume, p.Subpath = wanted.Name, entry.Volume.Subpath
 	p = v.locate(p)
+	p.IsSystem = p.IsSystem || wanted.IsInMemory()
 	if dir := wanted.BoundPath(); dir != "" && p.Source == "" { // it does not exist yet
 		p.Path = RealPath(path.Join(dir, p.Subpath))
 	}

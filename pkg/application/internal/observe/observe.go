@@ -128,15 +128,32 @@ func (o Observer) Observe(ctx context.Context, r spec.Request) (*state.Facts, er
 		return nil, err
 	}
 	if v.boxd != nil {
-		for _, find := range []func(context.Context) error{v.findOthers, v.findNetworks, v.findImageNames, v.findDeleted} {
+		for _, find := range []func(context.Context) error{v.findOthers, v.findNetworks, v.findImageNames, v.findDeleted, v.findStrays} {
 			if err := find(ctx); err != nil {
 				return nil, err
 			}
 		}
 	}
+	if err := v.findDisks(); err != nil {
+		return nil, err
+	}
 	v.inspectData()
 	v.inspectNode()
 	return v.Facts, nil
+}
+
+// Places returns only the assigned services of a project and its record, with their places found on the node.
+func Places(ctx context.Context, l project.Local, volumes map[string]state.Volume) (*state.Facts, error) {
+	request, err := Assigned(l, spec.Repair)
+	if err != nil {
+		return nil, err
+	}
+	v := observation{&state.Facts{Request: request, Local: l, Volumes: volumes}, nil, RealPath(l.Path(project.FilesDir))}
+	v.Record, err = v.load(l)
+	if err != nil {
+		return nil, err
+	}
+	return v.Facts, v.resolveServices(ctx)
 }
 
 // load reads the record of any group, and finds its places on the node.

@@ -80,7 +80,7 @@ func (p *planner) adoptService(s spec.Service, from string) {
 	abandoned := slices.IndexFunc(own.Places, func(place spec.Place) bool { return p.facts.Written[place.Location] && !theirs.Has(place.Location) })
 	switch {
 	case len(p.facts.Neighbours[from].Services) > 0 && !p.Preview: // a rename asks BEFORE it stops that group
-		p.refusef(s.Name, "cannot be taken from group %s, which the node still runs; 'nodectl group delete %[1]s' stops it, and keeps its data", from)
+		p.refusef(s.Name, "cannot be taken from group %s, which the node still runs; 'appctl rm -p %[1]s' stops it, and keeps its data", from)
 		return
 	case run.AdoptedFrom == from && len(p.donors(s)) == 0: // in an earlier trial
 		return

@@ -11,8 +11,9 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
-// A mount that a service can write to follows the project only until the service has written to it. From then on it is
-// the service's as a whole, because a file that is added beside a database can ruin it as well as one that replaces it.
+// A mount that a service can write to follows the project only until the service has written to it. From then on the
+// project can edit only those of its files that the service has left alone. Any other change needs a decision for the
+// mount as a whole, because a file that is added beside a database can ruin it as well as one that replaces it.
 
 // Treatments returns what a delivery does to each writable mount, by its source.
 func Treatments(f *state.Facts) map[string]state.Treatment {
@@ -36,6 +37,9 @@ func (p *planner) treat(m state.FileMount) state.Treatment {
 		case s.Consent.KeepFiles:
 			return state.Withhold
 		}
+	}
+	if m.CanMerge {
+		return state.Merge
 	}
 	if p.Purpose != spec.Trial && m.CanTakeBack {
 		return state.Update
@@ -66,15 +70,15 @@ func (p *planner) changesWritableFiles(s spec.Service) bool {
 	if s.Part != "" && p.Record.KeptParts[s.Name] == s.Part && !s.Changed { // it has its files, and the facts are about the requested ones
 		return false
 	}
-	return slices.ContainsFunc(p.outdatedFiles(s), func(m state.FileMount) bool { return p.treat(m) == state.Update })
+	return slices.ContainsFunc(p.outdatedFiles(s), func(m state.FileMount) bool { return p.treat(m) == state.Update || p.treat(m) == state.Merge })
 }
 
 func (p *planner) checkFiles(s spec.Service) {
 	for _, m := range p.outdatedFiles(s) {
 		source := spec.DescribeShipped(m.Source)
 		switch treatment := p.treat(m); {
-		case treatment == state.Update:
-		case len(m.Changed) == 0:
+		case treatment == state.Update, treatment == state.Merge && len(m.Dropped) == 0:
+		case len(m.Changed) == 0, treatment == state.Merge:
 			p.warnf(s.Name, "has written to %s, so nothing there is deleted, although the project no longer has %s", source, describeFiles(m.Dropped))
 		case treatment != state.Leave:
 			p.warnf(s.Name, "keeps %s as it is on the node, and does not get the project's %s", source, describeFiles(m.Changed))

@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"maps"
 	"path"
 	"slices"
+	"strings"
 
 	"github.com/corebox-os/corebox/pkg/application/internal/spec"
 	"github.com/corebox-os/corebox/pkg/application/internal/state"
@@ -42,6 +42,10 @@ func (p *planner) isWritten(place spec.Place) bool { return p.facts.Written[plac
 
 // guardData returns a service with the mounts that it may start with.
 func (p *planner) guardData(s spec.Service) spec.Service {
+	p.yieldVolumes(s)
+	if p.changes(s) && !s.Consent.EmptyVolumes {
+		p.inheritVolumes(s)
+	}
 	if p.checks(s) {
 		p.refuseLosses(s)
 	}
@@ -74,8 +78,27 @@ func (p *planner) refuseLosses(s spec.Service) {
 		if l.owner != s.Name {
 			writer = "service " + l.owner
 		}
-		p.refusef(s.Name, "would start without what %s wrote to %s, at %s; mount that there again, or give it up with --empty-volumes %s", writer, l.Place, l.Target, s.Name)
+		p.refusef(s.Name, "would start without what %s wrote to %s, at %s; mount that there again, or give it up with --empty-volumes %s%s", writer, l.Place, l.Target, s.Name, p.wayToCopy(s, l))
 	}
+}
+
+// wayToCopy continues the refusal of a loss whose target gets another volume or directory, and is otherwise empty.
+func (p *planner) wayToCopy(s spec.Service, l loss) string {
+	next, isMounted := s.MountAt(l.Target)
+	if !isMounted || next.Kind != spec.Named || next.ReadOnly || l.ReadOnly {
+		return ""
+	}
+	group, containers := p.facts.Local.Group, p.facts.Containers.Of(l.owner)
+	copying := fmt.Sprintf("'appctl run -p %s -u 0 --entrypoint cp %s -a %s/. /new'", group, l.owner, l.Target)
+	if l.IsAnonymous() { // of which a one-off container gets a new one
+		if len(containers) != 1 {
+			return ""
+		}
+		image := strings.TrimPrefix(containers[0].Image.ID, "sha256:")
+		copying = fmt.Sprintf("on the node 'docker run --rm -u 0 --volumes-from %s --entrypoint cp %.12s -a %s/. /new'", containers[0].Name, image, l.Target)
+	}
+	const format = "; to take the data along, first deploy service %s as it was, with %s added at /new, then run 'appctl stop -p %s %[1]s' and %[4]s, and deploy this file with that option"
+	return fmt.Sprintf(format, l.owner, next.Place, group, copying)
 }
 
 // checkTargets is about data that a service still mounts, but at another path. If nothing tells its program of that, it
@@ -131,14 +154,6 @@ func (p *planner) staysEmpty(l loss) bool {
 	return len(writers) == 0 || p.awaitsStop(writers)
 }
 
-func (p *planner) handOverVolumes(from state.Volumes, to, target string) {
-	for number := range from {
-		if name := from.At(number, target); name != "" {
-			p.Record.Volumes[to] = p.Record.Volumes[to].With(number, spec.Place{Target: target, Volume: name})
-		}
-	}
-}
-
 // giveUp forgets the places that a service may leave. A standby's container may not start for long, and would be taken back to them.
 func (p *planner) giveUp(s spec.Service) {
 	own := p.Record.Data[s.Name]
@@ -177,7 +192,8 @@ func (p *planner) unmounted(s spec.Service) []loss {
 	if s.Once { // the data that it changes is that of another service
 		return nil
 	}
-	losses, own := p.lossesOfRename(s), p.Record.Data[s.Name]
+	losses := slices.DeleteFunc(p.lossesOfRename(s), func(l loss) bool { return p.inherits(s, l.Place) })
+	own := p.Record.Data[s.Name]
 	for _, place := range own.Places {
 		if p.comesBack(s) && p.continuesAnother(s, place.Target) {
 			continue
@@ -223,32 +239,6 @@ func unreachable(place spec.Place, before []string, mounts []spec.Mount) (lost [
 	return lost
 }
 
-// lossesOfRename takes a new service for the successor of one that goes and had data at the same
-// target. So is a service that comes back for its own successor.
-func (p *planner) lossesOfRename(s spec.Service) (losses []loss) {
-	if slices.ContainsFunc(p.facts.Containers.Of(s.Name), hasStarted) {
-		return nil
-	}
-	own := p.Record.Data[s.Name]
-	isNew := len(own.Targets) == 0 || p.comesBack(s)
-	for _, name := range slices.Sorted(maps.Keys(p.Record.Data)) {
-		old := p.Record.Data[name]
-		maySucceed := isNew || old.Succeeds == s.Name
-		if p.wentEarlier(old) || !maySucceed || p.Includes(name) {
-			continue
-		}
-		for _, place := range old.Places {
-			m, hasTarget := s.MountAt(place.Target)
-			keepsVolume := m.Kind == spec.Inherited && s.Replicas > 0 // a job's goes with each run
-			writesThere := hasTarget && !m.ReadOnly && (m.Kind == spec.Named || keepsVolume)
-			if writesThere && !isMounted(p.Services, func(m spec.Mount) bool { return m.Location == place.Location }) {
-				losses = append(losses, loss{place, name})
-			}
-		}
-	}
-	return losses
-}
-
 func isMounted(services []spec.Service, matches func(spec.Mount) bool) bool {
 	return slices.ContainsFunc(services, func(s spec.Service) bool { return slices.ContainsFunc(s.Mounts, matches) })
 }
@@ -266,8 +256,8 @@ func (p *planner) wentEarlier(d state.Data) bool {
 // lostVolume completes the sentence "service NAME ...", or returns "" if the service may start. With an empty volume in
 // the place of a deleted one it would look like a working database to its clients, and they would write to it.
 func (p *planner) lostVolume(s spec.Service) string {
-	if s.PerNode {
-		return ""
+	if text := p.lostDisk(s); text != "" || s.PerNode {
+		return text
 	}
 	var texts []string
 	for owner, d := range p.Record.Data {

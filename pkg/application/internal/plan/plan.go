@@ -79,6 +79,7 @@ func Make(f *state.Facts, isLast bool) (Plan, error) {
 	}
 	p.noteTrial()
 	p.noteClaims()
+	p.noteDisks()
 	p.noteDonors()
 	p.removeUnwanted()
 	if len(p.Services) == 0 {

@@ -184,7 +184,7 @@ func TestAnAdoptionLeavesNoDataBehind(t *testing.T) {
 	runs(f, f.Services[0])
 	require.ErrorContains(t, planOf(t, f).Refusal(), "instead of what it wrote to the volume shop_data")
 	f.Neighbours["old"] = state.Neighbour{Services: []string{"db"}}
-	require.ErrorContains(t, planOf(t, f).Refusal(), "nodectl group delete old")
+	require.ErrorContains(t, planOf(t, f).Refusal(), "appctl rm -p old")
 }
 
 func TestADeletedGroupLeavesOnlyWhatOthersUse(t *testing.T) {

@@ -57,6 +57,29 @@ func (p *planner) removeUnwanted() {
 	}
 }
 
+// keepsContainers reports whether a stopped service keeps its containers, and so the files that are in no mount, as with
+// `docker compose stop`. A standby does not, because its unit could start the container again.
+func (p *planner) keepsContainers(s spec.Service) bool {
+	own := p.containers.Of(s.Name)
+	mustGo := func(c *state.Container) bool { return c.HasLock || !c.HasStarted || !c.Image.Is(s.Image) }
+	return s.IsStopped() && len(own) > 0 && s.Consent == project.Consent{} && !slices.ContainsFunc(own, mustGo)
+}
+
+// stopOnly is the whole update of a service that keepsContainers.
+func (p *planner) stopOnly(s spec.Service) {
+	active := p.containers.Of(s.Name).Active()
+	step := project.Step{Action: project.Keep, Data: p.describeData(s)}
+	switch {
+	case len(active) == 0:
+	case p.isProtected(s.Name):
+		p.postpone()
+	default:
+		step.Action, step.Downtime = project.Scale, true
+		p.Prepare = append(p.Prepare, Stop{active})
+	}
+	p.show(s.Name, step, spec.AtOnce)
+}
+
 // checkClients warns of the services whose depends_on follows a rename, while their settings do not.
 func (p *planner) checkClients(removed string) {
 	if slices.ContainsFunc(p.Services, func(s spec.Service) bool { return hasName(s, removed) }) {
@@ -76,7 +99,7 @@ func (p *planner) checkClients(removed string) {
 func (p *planner) showRemoval(service string) {
 	step := project.Step{Action: project.Remove, Downtime: true}
 	for _, place := range p.Record.Data[service].Places {
-		step.Data = append(step.Data, p.describe(p.lastDefinition(service), place))
+		step.Data = append(step.Data, p.describe(p.facts.Definition(service), place))
 	}
 	p.show(service, step, spec.AtOnce)
 }

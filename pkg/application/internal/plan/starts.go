@@ -35,7 +35,8 @@ func Restart(f *state.Facts, r project.Restart) (Plan, error) {
 			return Plan{}, fmt.Errorf("the container %s has just been replaced or removed; run the command again", name)
 		}
 		c := p.containers[at]
-		if p.isWaitingSuccessor(c) || r.SkipsIdle && p.isIdle(c) {
+		s, isWanted := p.Find(c.Service)
+		if isWanted && s.IsStopped() || p.isWaitingSuccessor(c) || r.SkipsIdle && p.isIdle(c) {
 			continue
 		}
 		if err := p.checkRestart(c.Service); err != nil {

@@ -65,14 +65,6 @@ func (p *planner) describe(s spec.Service, place spec.Place) project.Data {
 	return project.Data{Name: s.DataName(named), Target: place.Target, ReadOnly: place.ReadOnly, Written: p.isWritten(place)}
 }
 
-// lastDefinition returns the one that a service has run with. It has only a name if that is not known.
-func (p *planner) lastDefinition(service string) spec.Service {
-	if s, isKnown := p.facts.Parts[p.facts.Record.Runs[service].Part]; isKnown {
-		return s
-	}
-	return spec.Service{Service: &project.Service{Name: service}}
-}
-
 // describeLeft returns project.Step.Leaves. It goes by the record as it was BEFORE the plan gave anything up.
 func (p *planner) describeLeft(service string) (all []project.Data) {
 	if !p.Preview || p.Leaving[service].Arriving {
@@ -91,7 +83,7 @@ func (p *planner) describeLeft(service string) (all []project.Data) {
 	}
 	for _, place := range left {
 		if p.isWritten(place) {
-			all = append(all, p.describe(p.lastDefinition(service), place))
+			all = append(all, p.describe(p.facts.Definition(service), place))
 		}
 	}
 	return all
@@ -99,6 +91,7 @@ func (p *planner) describeLeft(service string) (all []project.Data) {
 
 func (p *planner) show(service string, step project.Step, order spec.Order) {
 	step.Leaves = p.describeLeft(service)
+	p.checkStray(service)
 	text := describeAction(step.Action, order)
 	if step.Downtime && step.Action != project.Remove {
 		text += ", with downtime"

@@ -21,7 +21,13 @@ func (p *planner) bringUp() {
 	removals := len(p.Prepare)
 	p.planNetworks()
 	actions := map[string]project.Action{}
-	for _, s := range p.inOrder() {
+	ordered := p.inOrder()
+	for _, s := range slices.Backward(ordered) { // a client stops BEFORE its database
+		if p.keepsContainers(s) {
+			p.stopOnly(s)
+		}
+	}
+	for _, s := range slices.DeleteFunc(ordered, p.keepsContainers) {
 		u, isNeeded := p.update(s, actions)
 		if !isNeeded {
 			u.Step = project.Step{Action: project.Keep, Data: u.Step.Data}

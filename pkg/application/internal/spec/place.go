@@ -5,6 +5,8 @@ import (
 	"path"
 	"slices"
 	"strings"
+
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
 // A Place is a volume or a path of the node, at a target in a container.
@@ -22,7 +24,7 @@ type Place struct {
 	// Path is where its files really are, so a volume and a bind mount can have the same. For a volume that does not exist it is Location.
 	Path    string `json:"-"`
 	Shipped string `json:"-"` // its name below project.FilesDir, if it is there
-	// IsSystem says that it is for no application's data: a system directory, a socket, or an anonymous volume for logs.
+	// IsSystem says that it is for no application's data: a system directory, a socket, a tmpfs, or an anonymous volume for logs.
 	IsSystem bool `json:"-"`
 }
 
@@ -83,6 +85,14 @@ func (s Service) MountAt(target string) (Mount, bool) {
 		}
 	}
 	return Mount{}, false
+}
+
+// KeepsDataIn reports whether a mount of the service is a place for data, or gets one with its container.
+func (s Service) KeepsDataIn(m Mount) bool {
+	if m.Kind == Inherited {
+		return !s.Once && !project.IsScratchPath(m.Target)
+	}
+	return m.Kind == Named && !m.IsSystem
 }
 
 // MountOver returns the innermost mount that has a path of the container in it, or the zero value.

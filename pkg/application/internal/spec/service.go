@@ -120,6 +120,9 @@ func (r Resource) BoundPath() string {
 	return path.Clean(r.Options["device"])
 }
 
+// IsInMemory reports whether a volume is a tmpfs.
+func (r Resource) IsInMemory() bool { return r.Options["type"] == "tmpfs" }
+
 // A Network is one that a service is on.
 type Network struct {
 	Resource

@@ -61,6 +61,11 @@ type Facts struct {
 	Edited    map[string][]string // by service, its read-only files that somebody has changed on the node
 	Rewritten map[string][]string // by service, the files in its read-only directories that the request changes or drops
 
+	// Disks has the mount point that each directory of the node among Places is below now, by its path. OwnDisk is the project's.
+	Disks   map[string]string
+	OwnDisk string
+	Strays  map[string]Stray // by service; known only to a preview
+
 	Paths      map[string]Path    // those of the node that the services or the journal name
 	Interfaces map[string]bool    // those that networks need
 	BusyPorts  map[spec.Port]bool // on which a program listens
@@ -93,6 +98,18 @@ func (f *Facts) Places() (places []spec.Place) {
 		}
 	}
 	return slices.AppendSeq(places, maps.Values(f.Record.Adopted))
+}
+
+// Definition returns the one that a service has last run with, or one with only its name if that is not known.
+func (f *Facts) Definition(service string) spec.Service {
+	part := f.Record.Runs[service].Part
+	if s, isKnown := f.Parts[part]; isKnown {
+		return s
+	}
+	if s, isWanted := f.Find(service); isWanted && s.Part == part && part != "" {
+		return s
+	}
+	return spec.Service{Service: &project.Service{Name: service}}
 }
 
 // ReadByDonor returns the path that a container of `docker compose up` only reads, where its successor has a relative mount.
@@ -263,6 +280,12 @@ type Volume struct {
 	Project    string // if Compose has created it
 }
 
+// A Stray is what a container has written to its own layer while a place of it is empty, as with a mistyped target.
+type Stray struct {
+	Place spec.Place
+	Bytes uint64
+}
+
 // A Path is one of the node.
 type Path struct {
 	Resolved          string // where the engine looks for it
@@ -280,6 +303,8 @@ type FileMount struct {
 	Withheld         []string // by an earlier --keep-files
 	// CanTakeBack says that the differences come from a --replace-files that the service has not built on.
 	CanTakeBack bool
+	// CanMerge says that the differences concern no file that the service has written.
+	CanMerge bool
 }
 
 // A Treatment is what a delivery does to a FileMount.
@@ -292,6 +317,7 @@ const (
 	Accept   // leave it, and count the project's files as delivered
 	Withhold // accept it until a consent replaces those files
 	Receive  // withhold whatever differs, because a move or a restore has replaced what was delivered
+	Merge    // write only the files that the project has changed, and delete only those of a failed revision
 )
 
 // A Listener is a published or exposed TCP port of a container.

@@ -10,7 +10,6 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/catalog"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/judge"
-	"github.com/corebox-os/corebox/pkg/cluster/overview"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
@@ -67,6 +66,9 @@ type Data struct {
 
 // Size is for people.
 func (d Data) Size() string {
+	if d.Stray > 0 {
+		return "empty, but " + size.Human(d.Stray) + " is in the container; check the mount's path"
+	}
 	if d.AtLeast {
 		return "over " + size.Human(d.Bytes)
 	}
@@ -152,14 +154,14 @@ func (a Application) backupOf(d Data) string {
 		return judge.Unknown
 	}
 	for _, s := range a.Services {
-		if slices.Contains(d.Services, s.Name) && s.Schedule.Kind == "backup" && !slices.Contains(s.Schedule.Unsaved, d.Name) {
-			return overview.Reword(s.describeBackup(d), a.Name)
+		if catalog.Covers(s.Schedule, d.Stored) && slices.Contains(d.Services, s.Name) {
+			return s.describeBackup()
 		}
 	}
 	return "none"
 }
 
-func (s Service) describeBackup(d Data) string {
+func (s Service) describeBackup() string {
 	const layout = "2006-01-02 15:04 UTC"
 	r := s.Schedule
 	text, proved := r.Succeeded.UTC().Format(layout), r.Proved.UTC().Format(layout)
@@ -173,7 +175,7 @@ func (s Service) describeBackup(d Data) string {
 	default:
 		text += "; on " + proved + " one was " + r.Proof
 	}
-	if slices.Contains(r.Dumped, d.Name) {
+	if len(r.Dumped) > 0 {
 		text = "only what the dump has: " + text
 	}
 	if r.Failure != "" {

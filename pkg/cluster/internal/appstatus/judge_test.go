@@ -11,17 +11,33 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/internal/judge"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/advice"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/runs"
 )
 
 func TestABackupIsNotOverstated(t *testing.T) {
 	at := time.Unix(1e9, 0)
-	report := catalog.ServiceReport{Kind: "backup", Succeeded: at, Proved: at, Proof: "restored", Failure: "full", Dumped: []string{"uploads"}, Unsaved: []string{"cache"}}
-	a := Application{Services: []Service{{Name: "db", State: judge.Stopped, Schedule: report}}}
-	of := func(name string) string {
-		return a.backupOf(Data{Stored: project.Stored{Name: name, Services: []string{"db"}}})
+	record := runs.Record{Succeeded: at, Proved: at, Proof: "restored", Failure: "full"}
+	record.SetData("/srv/first", []string{"uploads", "the volume at /data of db", "/etc/keys"})
+	var a Application
+	backsUpTo := func(repository string) {
+		db := project.Service{Name: "db", Data: []string{"uploads", "cache", "the volume at /data of db"}, Definition: map[string]json.RawMessage{}}
+		db = db.WithBackup(project.Backup{Repository: repository, Schedule: "daily", Dump: []string{"dump"}})
+		a = Application{Services: []Service{{Name: "db", State: judge.Stopped, Schedule: catalog.ReportOf(db, record)}}}
 	}
-	require.Equal(t, "only what the dump has: 2001-09-09 01:46 UTC, restored; the last run has failed; suspended", of("uploads"))
-	require.Equal(t, "none", of("cache"))
+	of := func(name string, dataNames ...string) string {
+		return a.backupOf(Data{Stored: project.Stored{Name: name, DataNames: dataNames, Services: []string{"db"}}})
+	}
+	const saved = "only what the dump has: 2001-09-09 01:46 UTC, restored; the last run has failed; suspended"
+	for repository, want := range map[string]string{"/srv/first": saved, "/srv/second": "none"} {
+		backsUpTo(repository)
+		require.Equal(t, want, of("uploads"))
+		require.Equal(t, want, of("/etc/keys", "/etc/keys"))
+		require.Equal(t, want, of("the anonymous volume 0123", "the volume at /data of db"))
+		require.Equal(t, want, of("the anonymous volume 0123"), "on a node of release 0.6.0")
+		require.Equal(t, want == saved, a.Services[0].Schedule.Proof != "")
+		require.Equal(t, "none", of("cache"))
+		require.Equal(t, "none", of("/etc/other", "/etc/other"))
+	}
 
 	var withoutQuorum facts
 	new(Reader).readCatalog(t.Context(), &withoutQuorum)

@@ -111,6 +111,22 @@ func containerOf(r noded.Result) string {
 	return name
 }
 
+// isOfStoppedService reports whether a container is only kept until its service is started again.
+func (n Node) isOfStoppedService(labels map[string]string) bool {
+	if !isDeployed(labels) {
+		return false
+	}
+	l := project.Local{Root: string(n.Root), Group: labels[project.GroupLabel]}
+	a, _ := l.Assignment() // the restart reports what cannot be read
+	return slices.ContainsFunc(a.Services, func(assigned project.Assigned) bool {
+		if assigned.Name != labels[serviceLabel] {
+			return false
+		}
+		s, err := l.Part(assigned.Part)
+		return err == nil && s.IsStopped()
+	})
+}
+
 // owners puts a unit in the place of a container that it owns: it would remove one that stops.
 func (n Node) owners(containers []container.Summary) (s Set, standby bool) {
 	units := n.containerUnits()
@@ -119,6 +135,7 @@ func (n Node) owners(containers []container.Summary) (s Set, standby bool) {
 		switch {
 		case c.State != container.StateRunning && mayStandBy(c.Labels):
 			standby = true
+		case n.isOfStoppedService(c.Labels):
 		case owner != "":
 			s.Units = append(s.Units, owner)
 		default:

@@ -65,7 +65,7 @@ func WantOf(l project.Local, s project.Service) condition.Want {
 		w.LockedSince = s.Lock.HeldSince(l.Root)
 		w.StandsBy = w.LockedSince.IsZero()
 	}
-	w.IsHeld = l.Hold().Has(s.Name)
+	w.IsHeld, w.IsStopped = l.Hold().Has(s.Name), s.IsStopped()
 	if mayBeSetUp(s) {
 		w.MayEnd, w.MayBeSetUp = true, true
 	}

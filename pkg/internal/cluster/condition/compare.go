@@ -36,6 +36,7 @@ type Want struct {
 	MayBeSetUp     bool // MayEnd is only presumed, because nothing in its definition says that it has to keep running
 	HasCompleted   bool // in this boot, so that it needs no container
 	IsHeld         bool // its data is being copied
+	IsStopped      bool // by its revision. It may keep its containers
 	LacksSecret    string
 	Stopped        []string // the numbers of the containers that somebody has stopped, and nobody has started since
 }
@@ -149,6 +150,12 @@ func (w Want) Compare(facts Facts) (findings []Finding) {
 
 func (w Want) judge(c container.InspectResponse, facts Facts) Finding {
 	now := Of(c.State)
+	if w.IsStopped && (now.Runs() || now == Restarting) {
+		return Finding{Kind: Missing, Problem: "runs, although it was stopped"}
+	}
+	if w.IsStopped {
+		return Finding{}
+	}
 	needsNetworks := now.Runs() || w.Lock != ""
 	if network := w.Detached(c, facts.Networks); network != "" && needsNetworks && !w.Once {
 		return Finding{Kind: Missing, Problem: "is not on its network " + network}

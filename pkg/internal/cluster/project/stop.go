@@ -8,7 +8,8 @@ import (
 )
 
 // A stopped service is one with no replicas, no lock and no schedule, which every release can run. It keeps
-// its node, its images and its volumes. stoppedKey is the key of its Definition that has what it was before.
+// its node, its images and its volumes and, after release 0.6.0, its containers. stoppedKey is the key of its
+// Definition that has what it was before.
 const stoppedKey = "x-corebox-stopped"
 
 type beforeStop struct {

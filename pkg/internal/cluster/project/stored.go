@@ -16,10 +16,14 @@ type Stored struct {
 	Group    string   `json:"application"`
 	Services []string `json:"services,omitempty"`
 	Name     string   `json:"name"` // for people
-	Path     string   `json:"path"`
-	Bytes    uint64   `json:"bytes"`
-	AtLeast  bool     `json:"atLeast,omitempty"`  // not all files were counted
-	Leftover bool     `json:"leftover,omitempty"` // nothing on the node uses it
+	// DataNames are its names in Service.Data, in a Step and in the record of a backup. Release 0.6.0 sends none.
+	DataNames []string `json:"dataNames,omitempty"`
+	Path      string   `json:"path"`
+	Bytes     uint64   `json:"bytes"`
+	AtLeast   bool     `json:"atLeast,omitempty"`  // not all files were counted
+	Leftover  bool     `json:"leftover,omitempty"` // nothing on the node uses it
+	// Stray is set if it is empty, while its service has written this many bytes to its container.
+	Stray uint64 `json:"stray,omitempty"`
 	// Displaced marks a copy beside data that is in use. It may be all that can undo a restore.
 	Displaced bool `json:"displaced,omitempty"`
 	// External says that the project has not created it, so that it is never deleted.

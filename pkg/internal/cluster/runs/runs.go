@@ -7,6 +7,7 @@ package runs
 import (
 	"fmt"
 	"hash/crc32"
+	"slices"
 	"strings"
 	"time"
 
@@ -51,6 +52,33 @@ type Saved struct {
 	Point    string    `json:"point,omitempty"` // see transfer.PointTag
 	// Data has the DataID of each volume and directory that it covers. Release 0.5.0 has recorded none.
 	Data []uint32 `json:"data,omitempty"`
+	// Repository is the DataID of no name. Release 0.6.0 has recorded none.
+	Repository uint32 `json:"repository,omitempty"`
+}
+
+// SetData records the repository of the backup, and the names of the places that it has.
+func (s *Saved) SetData(repository string, names []string) {
+	s.Data, s.Repository = nil, DataID("", repository)
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
+		s.Data = append(s.Data, DataID(name, repository))
+	}
+}
+
+// Has reports whether the backup is in a repository, and has a place. For a record of release 0.5.0, which does not
+// say, it goes by the places that the service declares.
+func (s Saved) Has(repository, name string, declared []string) bool {
+	if len(s.Data) == 0 && s.Repository == 0 {
+		return slices.Contains(declared, name) && !slices.Contains(s.LeftOut, name)
+	}
+	return slices.Contains(s.Data, DataID(name, repository)) && !slices.Contains(s.LeftOut, name)
+}
+
+// IsIn reports whether the backup is in a repository. A record of an earlier release tells that only by the declared places.
+func (s Saved) IsIn(repository string, declared []string) bool {
+	if s.Repository != 0 {
+		return s.Repository == DataID("", repository)
+	}
+	return len(s.Data) == 0 || slices.ContainsFunc(declared, func(name string) bool { return slices.Contains(s.Data, DataID(name, repository)) })
 }
 
 // Shrinkage begins the Warning about data that has shrunk.

@@ -3,6 +3,7 @@ package catalog
 import (
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
@@ -33,6 +34,58 @@ type ServiceReport struct {
 	Warning string    `json:"warning,omitempty"`
 	// Point is the same for the services whose last backups are of one point in time.
 	Point string `json:"point,omitempty"`
+
+	last *lastBackup // nil for a job
+}
+
+// A lastBackup is the record of a service's last good backup, with what its definition says now.
+type lastBackup struct {
+	runs.Saved
+	repository string
+	declared   []string
+}
+
+// ReportOf takes the record of a service's runs. The report has nothing about another repository than the present one.
+func ReportOf(s project.Service, record runs.Record) ServiceReport {
+	r, tasks := ServiceReport{Service: s.Name}, s.Start().Tasks()
+	if tasks.When() == "" {
+		return r
+	}
+	r.Kind, r.Schedule, r.Failure, r.Warning = tasks.Kind(), tasks.When(), record.Failure, record.Warning
+	if tasks.Backup == nil {
+		r.Succeeded = record.Succeeded
+		return r
+	}
+	repository, declared := tasks.Backup.Repository, s.SavedData()
+	r.last = &lastBackup{record.Saved, repository, declared}
+	if record.IsIn(repository, declared) {
+		r.Succeeded, r.Proved, r.Proof, r.Point = record.Succeeded, record.Proved, record.Proof, record.Point
+	}
+	if len(tasks.Backup.Dump) > 0 && len(s.Data) > 1 {
+		r.Dumped = slices.Clone(s.Data)
+	}
+	r.Unsaved = slices.Clone(record.LeftOut)
+	for _, name := range declared {
+		if !record.Has(repository, name, declared) && !slices.Contains(r.Unsaved, name) {
+			r.Unsaved = append(r.Unsaved, name)
+		}
+	}
+	return r
+}
+
+// Covers reports whether the last backup of a service has some data, or its first one will.
+func Covers(r ServiceReport, d project.Stored) bool {
+	if r.last == nil {
+		return false
+	}
+	names := d.DataNames
+	if len(names) == 0 { // a node of release 0.6.0 names an anonymous volume by its ID
+		names = []string{d.Name}
+		if strings.HasPrefix(d.Name, "the anonymous volume ") {
+			names = slices.DeleteFunc(slices.Clone(r.last.declared), func(name string) bool { return !strings.HasPrefix(name, "the volume at ") })
+		}
+	}
+	return slices.ContainsFunc(names, func(name string) bool { return r.last.Has(r.last.repository, name, r.last.declared) })
 }
 
 // Reports returns one for each service of a Compose project that has a schedule, or data without backups.
@@ -42,25 +95,15 @@ func (c *Catalog) Reports(ctx context.Context, group string) (all []ServiceRepor
 		return nil, err
 	}
 	for _, s := range p.parts {
-		one, tasks := ServiceReport{Service: s.Name}, s.Start().Tasks()
-		one.Unsaved = append(one.Unsaved, p.uncovered(s.Name, p.withBackups())...)
-		if tasks.Backup != nil && len(tasks.Backup.Dump) > 0 && len(s.Data) > 1 {
-			one.Dumped = append(one.Dumped, s.Data...)
-		}
-		if tasks.When() != "" {
-			record, err := runs.Task{Group: group, Service: s.Name}.Read(ctx, c.store)
+		var record runs.Record
+		if s.Start().Tasks().When() != "" {
+			record, err = runs.Task{Group: group, Service: s.Name}.Read(ctx, c.store)
 			if err != nil {
 				return nil, err
 			}
-			one.Kind, one.Schedule, one.Succeeded, one.Failure = tasks.Kind(), tasks.When(), record.Succeeded, record.Failure
-			one.Unsaved = append(one.Unsaved, record.LeftOut...)
-			for _, name := range s.SavedData() {
-				if tasks.Backup != nil && len(record.Data) > 0 && !slices.Contains(record.Data, runs.DataID(name, tasks.Backup.Repository)) { // either is new
-					one.Unsaved = append(one.Unsaved, name)
-				}
-			}
-			one.Proved, one.Proof, one.Warning, one.Point = record.Proved, record.Proof, record.Warning, record.Point
 		}
+		one := ReportOf(s, record)
+		one.Unsaved = append(p.uncovered(s.Name, p.withBackups()), one.Unsaved...)
 		if one.Kind != "" || len(one.Unsaved) > 0 {
 			all = append(all, one)
 		}

@@ -1,0 +1,108 @@
+package plan
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/application/internal/spec"
+	"github.com/corebox-os/corebox/pkg/application/internal/state"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+)
+
+func TestAServiceDoesNotStartWithoutTheDiskOfItsDirectory(t *testing.T) {
+	f := trialOf(service("db", "/data=/srv/disk/db", "/music=/srv/music:ro", "/plain=/var/plain"))
+	f.Disks, f.OwnDisk = map[string]string{"/srv/disk/db": "/srv/disk", "/srv/music": "/srv/music", "/var/plain": "/var"}, "/var"
+	f.Record = planOf(t, f).Record
+	runs(f, f.Services[0]).IsActive = false
+	require.Equal(t, map[string]string{"/srv/disk/db": "/srv/disk"}, f.Record.Data["db"].Disks)
+
+	f.Disks = map[string]string{"/srv/disk/db": "/srv/disk/db", "/srv/music": "/"}
+	require.NoError(t, planOf(t, f).Refusal(), "it has got a disk of its own")
+	f.Disks["/srv/disk/db"] = "/"
+	require.ErrorContains(t, planOf(t, f).Refusal(), "nothing is mounted at /srv/disk;")
+	require.ErrorContains(t, CheckData(f, f.Services[0]), "has lost /srv/disk/db", "its backup would be empty")
+	f.Purpose = spec.Boot
+	for range 2 {
+		p := planOf(t, f)
+		require.Contains(t, p.Updates[0].Obstacle, "has lost /srv/disk/db")
+		f.Record = p.Record
+	}
+
+	f.Purpose = spec.Trial
+	f.Record.Arrived = state.Arrived{Revision: 3, Locations: []string{"/srv/disk/db"}}
+	for _, consent := range []project.Consent{{EmptyVolumes: true, Revision: 2}, {Arriving: true, Revision: 3}} {
+		f.Services[0].Consent = consent
+		p := planOf(t, f)
+		require.NoError(t, p.Refusal())
+		require.Empty(t, p.Updates[0].Obstacle)
+		require.NotContains(t, fmt.Sprint(p.Record.Data["db"].Disks), "/srv/disk", "or boxd would not start it")
+	}
+}
+
+// withAnonymousVolume returns a container of a service whose only mount is an anonymous volume.
+func withAnonymousVolume(f *state.Facts, name, digit string) *state.Container {
+	return runs(f, service(name, "/data="+strings.Repeat(digit, 64)))
+}
+
+func TestARenamedServiceKeepsItsAnonymousVolume(t *testing.T) {
+	f := trialOf(service("store", "/data="))
+	volume := withAnonymousVolume(f, "db", "a").Mounts[0].Volume
+	p := planOf(t, f)
+	require.NoError(t, p.Refusal())
+	require.Equal(t, volume, p.Updates[0].Inherit["1"][0].Source)
+
+	f.Record, f.Containers = p.Record, nil
+	withAnonymousVolume(f, "store", "a")
+	f.Document, f.Services = "both", append(f.Services, service("db", "/data="))
+	p = planOf(t, f)
+	require.NoError(t, p.Refusal())
+	require.Equal(t, volume, p.Updates[0].Inherit["1"][0].Source)
+	require.Empty(t, p.Updates[1].Inherit["1"], "two databases would write to it")
+}
+
+func TestWhoGetsNoAnonymousVolumeOfAnother(t *testing.T) {
+	for name, change := range map[string]func(*state.Facts){
+		"another program":       func(f *state.Facts) { f.Services[0].Image.Name = "other:1" },
+		"one with a new volume": func(f *state.Facts) { f.Services[0].Mounts[0] = mountOf("/data=new") },
+		"the second of two":     func(f *state.Facts) { f.Services = append(f.Services, service("twin", "/data=")) },
+		"the successor of two":  func(f *state.Facts) { withAnonymousVolume(f, "twin", "b") },
+	} {
+		f := trialOf(service("store", "/data="))
+		withAnonymousVolume(f, "db", "a")
+		change(f)
+		require.ErrorContains(t, planOf(t, f).Refusal(), "would start without what service db wrote", name)
+	}
+	f := trialOf(service("store", "/data="))
+	withAnonymousVolume(f, "db", "a")
+	f.Services[0].Consent = project.Consent{EmptyVolumes: true, Revision: 2}
+	require.Empty(t, planOf(t, f).Updates[0].Inherit["1"])
+}
+
+func TestAStoppedServiceKeepsItsContainers(t *testing.T) {
+	db := service("db", "/data=v")
+	db.Definition = spec.Object{}
+	stopped := db
+	stopped.Service, stopped.Replicas = new(db.Stop()), 0
+	f := trialOf(stopped)
+	c := runs(f, db)
+	p := planOf(t, f)
+	require.Equal(t, []Operation{Define{}, Stop{state.Containers{c}}}, p.Prepare)
+	require.Empty(t, p.Updates)
+	require.True(t, p.Steps[0].Step.Downtime)
+
+	c.IsActive, f.Purpose = false, spec.Boot
+	require.Empty(t, planOf(t, f).Updates)
+
+	c.HasLock, f.Purpose = true, spec.Trial
+	require.Equal(t, state.Containers{c}, planOf(t, f).Updates[0].Remove, "its unit could start it")
+}
+
+func TestThePlanWarnsOfDataInAContainer(t *testing.T) {
+	f := trialOf(service("db", "/dta=v"))
+	c := runs(f, f.Services[0])
+	f.Strays = map[string]state.Stray{"db": {Place: c.Mounts[0], Bytes: 40 << 20}}
+	require.Contains(t, fmt.Sprint(planOf(t, f).Problems), "to its container, and nothing to the volume v at /dta")
+}

@@ -1,0 +1,25 @@
+package deployed
+
+import (
+	"os"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+)
+
+func TestNoContainerOfAServiceStartsWithoutItsDisk(t *testing.T) {
+	l := project.Local{Root: t.TempDir(), Group: "shop"}
+	require.NoError(t, os.MkdirAll(l.Path(), 0o700))
+	for service, record := range map[string]string{"db": `{"disks": {"/no/disk/db": "/no/disk"}}`, "web": `{"disks": {"/proc/files": "/proc"}}`, "cache": "{"} {
+		require.NoError(t, os.WriteFile(l.Path(placesPrefix+service), []byte(record), 0o600))
+	}
+	check := func(group, service string) error {
+		return CheckDisks(l.Root, map[string]string{project.GroupLabel: group, "com.docker.compose.service": service})
+	}
+	require.ErrorIs(t, check("shop", "db"), ErrNoDisk)
+	require.NoError(t, check("shop", "web"))
+	require.NoError(t, check("shop", "cache"))
+	require.NoError(t, check("", "db"))
+}
