@@ -28,6 +28,7 @@ type change struct {
 }
 
 // changes compares a service with what it was when it last ran. It has no instances if it has stopped.
+// isRemoved says that the step has removed the application.
 func changes(service string, was, is observed, isRemoved bool) (all []change) {
 	risk := func(kind, name, hint string) { all = append(all, change{kind, service, name, true, hint}) }
 	if !slices.Equal(was.instances, is.instances) {
@@ -124,7 +125,7 @@ func (w *verbWorld) checkPlan(plan string, now view, mayLoseData bool) error {
 		was, is := w.last[service], now[service]
 		hasRunThroughout := len(was.instances) > 0
 		w.plans[service] += plan
-		for _, c := range changes(service, was, is, w.isRemoved) {
+		for _, c := range changes(service, was, is, w.isRemoved && !w.wasRemoved) {
 			detail := fmt.Sprintf("%s %s\nbefore: %s\nafter: %s\nThe plan was:\n%s", service, c.name, view{service: was}, view{service: is}, w.plans[service])
 			if !c.isIn(w.plans[service]) {
 				violations = append(violations, sequence.Violated("unplanned "+c.kind, detail))
@@ -139,6 +140,7 @@ func (w *verbWorld) checkPlan(plan string, now view, mayLoseData bool) error {
 }
 
 func (w *verbWorld) remember(now view) {
+	w.wasRemoved = w.isRemoved
 	for service, was := range w.last {
 		was.instances = nil
 		w.last[service] = was

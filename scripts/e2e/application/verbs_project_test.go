@@ -34,7 +34,7 @@ func (s settings) nextEdit(random *rand.Rand, number int) string {
 	other := func(key string, values ...string) string {
 		return key + "=" + pickOne(random, slices.DeleteFunc(values, func(value string) bool { return value == s[key] })...)
 	}
-	switch key := pickOne(random, "web", "db", "db", "password", "password", "quota", "domains", "domains", "port", "port", "backup", "cache", "worker"); key {
+	switch key := pickOne(random, "web", "db", "password", "password", "quota", "domains", "domains", "port", "port", "backup", "cache", "worker"); key {
 	case "domains":
 		return other(key, "first.test", "first.test,second.test", "second.test,third.test", "")
 	case "port":

@@ -45,12 +45,13 @@ type verbWorld struct {
 	serial      int      // the highest number in a step so far
 	published   string   // the release that the worker's tag has
 
-	last      view              // each service when it last ran, but with its present instances
-	plans     map[string]string // by service, those since then
-	isRemoved bool
-	records   int // the number of the latest one
-	saved     int // a record that the latest backup has, or 0 if that is unknown
-	replaced  int // the latest record in the data that the last restore has replaced, or 0 if that is unknown
+	last                  view              // each service when it last ran, but with its present instances
+	plans                 map[string]string // by service, those since then
+	isRemoved, wasRemoved bool              // the application, now and in that view
+	hasNews               bool              // a deploy has succeeded since the last rollback or restore, so there is something to go back from
+	records               int               // the number of the latest one
+	saved                 int               // a record that the latest backup has, or 0 if that is unknown
+	replaced              int               // the latest record in the data that the last restore has replaced, or 0 if that is unknown
 }
 
 func newVerbWorld(t *testing.T) sequence.World {
@@ -87,21 +88,24 @@ func (w *verbWorld) runs(service string) bool { return len(w.last[service].insta
 
 // Next deals the verbs from a shuffled deck, so that a short run has them all.
 func (w *verbWorld) Next(random *rand.Rand) string {
-	if len(w.deck) < 3 { // the rest may never become possible
-		w.deck = strings.Fields(strings.Repeat("deploy ", 8) + strings.Repeat("pair ", 6) + strings.Repeat("rollback restore ", 3) +
+	if len(w.deck) < 6 { // the rest may never become possible
+		w.deck = strings.Fields(strings.Repeat("deploy ", 8) + strings.Repeat("pair ", 6) + strings.Repeat("rollback restore ", 4) +
 			"backup backup undo move stop start restart scale rm rename secret publish remove")
 		random.Shuffle(len(w.deck), func(i, j int) { w.deck[i], w.deck[j] = w.deck[j], w.deck[i] })
 	}
 	at := slices.IndexFunc(w.deck, w.isWorthTyping)
 	if at < 0 {
-		return "deploy backup=plain worker=yes consent"
+		return pickOne(random, "deploy backup=plain worker=yes consent", "rollback consent")
 	}
 	verb := w.deck[at]
 	w.deck = slices.Delete(w.deck, at, at+1)
 	if verb != "pair" {
 		return w.nextOrder(random, verb) + w.nextMishap(random, verb)
 	}
-	verbs := strings.Fields("deploy rollback restore undo move stop start restart restart scale rm backup secret")
+	verbs := strings.Fields("deploy rollback restore move stop start restart restart scale rm backup secret")
+	if w.isWorthTyping("undo") {
+		verbs = append(verbs, "undo")
+	}
 	first := w.nextOrder(random, pickOne(random, verbs...))
 	if random.IntN(2) == 0 { // the longest step that cannot be undone
 		w.serial++
@@ -115,10 +119,12 @@ func (w *verbWorld) Next(random *rand.Rand) string {
 
 func (w *verbWorld) isWorthTyping(verb string) bool {
 	switch verb {
-	case "deploy", "rollback":
-		return true
+	case "deploy": // most edits are refused until a removed application is back
+		return !w.isRemoved
+	case "rollback":
+		return w.isRemoved || w.hasNews
 	case "restore":
-		return w.last["db"].isBackedUp
+		return w.last["db"].isBackedUp && (w.isRemoved || w.hasNews)
 	case "backup":
 		return w.runs("db") && w.last["db"].isBackedUp
 	case "undo":
@@ -138,14 +144,14 @@ func (w *verbWorld) nextOrder(random *rand.Rand, verb string) string {
 	words := []string{verb}
 	switch verb {
 	case "deploy":
-		for range 1 + random.IntN(3) {
+		for range 2 + random.IntN(3) {
 			words = append(words, w.file.nextEdit(random, w.serial))
 		}
 		words = append(words, pickOne(random, "consent", "consent", ""))
 	case "rollback":
 		words = append(words, pickOne(random, "", "", strconv.Itoa(1+random.IntN(w.serial/3+1))), pickOne(random, "consent", "consent", ""))
 	case "restore":
-		words = append(words, pickOne(random, "", "", "data-only"), pickOne(random, "consent", ""))
+		words = append(words, pickOne(random, "", "", "", "data-only"), pickOne(random, "consent", ""))
 	case "move":
 		words = append(words, pickOne(random, slices.DeleteFunc([]string{"node1", "node2", "node3"}, func(n string) bool { return slices.Contains(w.last["db"].nodes, n) })...))
 	case "remove": // the first node has the store
@@ -271,6 +277,7 @@ func (w *verbWorld) noteOutcomes(orders []*order, before view) {
 		if o.failure != nil {
 			continue
 		}
+		w.hasNews = o.verb == "deploy" || w.hasNews && o.verb != "rollback" && o.verb != "restore"
 		switch o.verb {
 		case "deploy", "rename":
 			w.file, w.application = o.file, o.application
