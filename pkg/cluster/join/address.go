@@ -26,6 +26,9 @@ type assigned struct {
 	alias      bool // it has a label such as eth0:1
 	leased     bool // it has a lifetime, as from DHCP or a router advertisement
 	hostOnly   bool // it is on a bridge for containers or pods
+
+	// Only chooseAddress sets these two, which say that a default route has it as its source.
+	routed, routedByDHCP bool
 }
 
 // addresses lists them, IPv4 first.
@@ -73,20 +76,22 @@ func chooseAddress(subnet netip.Prefix, peers []netip.Addr) (assigned, error) {
 	if err != nil {
 		return assigned{}, err
 	}
+	defaults, _ := netlink.RouteList(nil, netlink.FAMILY_ALL) // without routes, the last rule remains
+	defaults = slices.DeleteFunc(defaults, func(r netlink.Route) bool { return r.Dst != nil && !r.Dst.IP.IsUnspecified() })
+	for i := range all {
+		all[i].noteSource(defaults)
+	}
 	all = ownFirst(all)
 	outward := slices.DeleteFunc(slices.Clone(all), func(a assigned) bool { return a.hostOnly })
 	tests := []func(assigned) bool{func(a assigned) bool { return subnet.Contains(a.address) }}
 	if !subnet.IsValid() {
 		for _, peer := range peers {
 			if routes, err := netlink.RouteGet(peer.AsSlice()); err == nil && len(routes) > 0 {
-				tests = append(tests, func(a assigned) bool { return routes[0].Src.Equal(a.address.AsSlice()) })
+				tests = append(tests, leadsToPeer(routes[0], all))
 			}
 		}
-		routes, _ := netlink.RouteList(nil, netlink.FAMILY_ALL) // without routes, the last rule remains
-		for _, r := range routes {
-			if r.Dst == nil || r.Dst.IP.IsUnspecified() {
-				tests = append(tests, func(a assigned) bool { return a.suits(r) })
-			}
+		for _, r := range defaults {
+			tests = append(tests, func(a assigned) bool { return a.suits(r) })
 		}
 		tests = append(tests, func(a assigned) bool { return len(outward) == 1 && !a.hostOnly })
 	}
@@ -102,6 +107,28 @@ func chooseAddress(subnet netip.Prefix, peers []netip.Addr) (assigned, error) {
 		return assigned{}, errors.New("this node has no network address")
 	}
 	return assigned{}, errors.New("this node has several addresses and no default route: choose one with --subnet")
+}
+
+func (a *assigned) noteSource(defaults []netlink.Route) {
+	for _, r := range defaults {
+		if r.Src.Equal(a.address.AsSlice()) {
+			a.routed = true
+			a.routedByDHCP = a.routedByDHCP || r.Protocol == unix.RTPROT_DHCP
+		}
+	}
+}
+
+// leadsToPeer returns a test for the source address of a route to a peer. A server may send through its
+// gateway from a floating address, and then the lease on that link passes instead.
+func leadsToPeer(r netlink.Route, all []assigned) func(assigned) bool {
+	address, _ := netip.AddrFromSlice(r.Src) // find reports one that is not valid
+	source, found := find(all, address.Unmap())
+	if r.Gw != nil && source.hasLeaseBeside(all) {
+		return func(a assigned) bool {
+			return a.leased && a.index == source.index && a.address.Is4() == source.address.Is4()
+		}
+	}
+	return func(a assigned) bool { return found && a == source }
 }
 
 // suits reports whether an address may be chosen for a default route. An IPv4 /32 has no neighbors, so it

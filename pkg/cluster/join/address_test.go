@@ -6,10 +6,14 @@ import (
 	"runtime"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/testbed"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 func TestWhichAddressANodeChooses(t *testing.T) {
@@ -71,6 +75,37 @@ func TestAnIPv6OnlyServerHasAnIPv4AddressToo(t *testing.T) {
 		n.must(netlink.RouteAdd(&netlink.Route{LinkIndex: card.Attrs().Index, Gw: net.ParseIP(c.gateway), Flags: int(netlink.FLAG_ONLINK)}))
 		if got := get(chooseAddress(netip.Prefix{}, nil)); got.address.String() != c.want {
 			t.Errorf("with the gateway %s: got %s, want %s", c.gateway, got.address, c.want)
+		}
+	}
+}
+
+// In each layout the floating address is assigned first, as networkd does with a static one.
+func TestAFloatingAddressIsNotChosen(t *testing.T) {
+	need.Root(t)
+	need.Programs(t, "ip")
+	const (
+		lease = " valid_lft 600 preferred_lft 600"
+		route = "default via 198.51.100.1 dev eth0 onlink"
+	)
+	for name, c := range map[string]struct{ floating, own, route string }{
+		"beside a leased /32":       {"/32", "/32" + lease, " proto dhcp src 203.0.113.5"},
+		"with dhclient":             {"/32", "/32" + lease, ""},
+		"as the source of traffic":  {"/32", "/32" + lease, " src 192.0.2.77"},
+		"from a routed subnet":      {"/29", "/32" + lease, " proto dhcp src 203.0.113.5"},
+		"beside a static /32":       {"/32", "/32", " src 203.0.113.5"},
+		"beside a static subnet":    {"/16", "/24", " src 203.0.113.5"},
+		"as an alias of the leased": {"/24 label eth0:1", "/24" + lease, ""},
+	} {
+		host := get(testbed.NewHost())
+		defer host.Close()
+		require.NoError(t, host.Shell("ip link add eth0 up type veth peer name switch; ip link set switch up\n"+
+			"ip address add 192.0.2.77"+c.floating+" dev eth0; ip address add 203.0.113.5"+c.own+" dev eth0; ip route add "+route+c.route))
+		for _, peers := range [][]netip.Addr{nil, {netip.MustParseAddr("198.51.100.9")}} {
+			require.NoError(t, host.Do(func() error {
+				chosen, err := chooseAddress(netip.Prefix{}, peers)
+				assert.Equal(t, "203.0.113.5", chosen.address.String(), "%s, with the peers %v", name, peers)
+				return err
+			}))
 		}
 	}
 }

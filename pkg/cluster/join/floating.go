@@ -1,6 +1,7 @@
 package join
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
 	"time"
@@ -69,15 +70,27 @@ func currentAddress(s local.State, all []assigned, now time.Time) netip.Addr {
 	return s.Node.Address
 }
 
-// ownFirst moves the addresses that look floating behind the others of their family.
+// doubt ranks an address by how likely it is to move to another host. The order in which the kernel
+// lists addresses says little, because networkd assigns the static ones before it has a lease.
+func (a assigned) doubt() int {
+	looksOwn := !a.looksFloating(false)
+	signs := []bool{a.routedByDHCP, looksOwn && a.routed, looksOwn, a.leased, a.routed, true}
+	return slices.Index(signs, true)
+}
+
+// ownFirst sorts the addresses of each family, so that those that may be floating come last.
 func ownFirst(all []assigned) []assigned {
-	rank := func(a assigned) int {
-		if a.looksFloating(false) {
-			return a.address.BitLen() + 1
-		}
-		return a.address.BitLen()
+	return slices.SortedStableFunc(slices.Values(all), func(a, b assigned) int {
+		return cmp.Or(a.address.BitLen()-b.address.BitLen(), a.doubt()-b.doubt())
+	})
+}
+
+// hasLeaseBeside reports whether a static address that looks floating shares its link with a lease of its family.
+func (a assigned) hasLeaseBeside(all []assigned) bool {
+	isLease := func(other assigned) bool {
+		return other.leased && other.index == a.index && other.address.Is4() == a.address.Is4()
 	}
-	return slices.SortedStableFunc(slices.Values(all), func(a, b assigned) int { return rank(a) - rank(b) })
+	return !a.leased && a.looksFloating(false) && slices.ContainsFunc(all, isLease)
 }
 
 // observe returns the history after a look at the addresses. It learns only while the node holds its own.
