@@ -294,10 +294,22 @@ func (u *unit) addDNS(dns resolver) {
 	}
 }
 
+// replacesSubnet reports whether a route leads to an IPv4 address's own subnet through a gateway, for a switch
+// that keeps neighbors apart. The kernel's route to that subnet has the same metric, and would come first.
+func (r route) replacesSubnet(a address) bool {
+	ranksApart := func(s setting) bool {
+		return (s.key == "Metric" && s.value != "0") || (s.key == "Table" && s.value != "254")
+	}
+	return a.Addr().Is4() && r.via.IsValid() && r.to == a.Masked() && !slices.ContainsFunc(r.settings, ranksApart)
+}
+
 func (u *unit) addStatic(l *link) {
 	for _, a := range l.addresses {
 		u.open("Address")
 		u.set("Address", "Address", a.String())
+		if slices.ContainsFunc(l.routes, func(r route) bool { return r.replacesSubnet(a) }) {
+			u.set("Address", "RouteMetric", "1")
+		}
 		u.take(a.settings, "Address", "Address")
 	}
 	for _, r := range l.routes {
