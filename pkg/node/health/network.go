@@ -4,19 +4,28 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
 	"slices"
 	"strings"
 
 	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
 )
 
-// Connected returns an error, with the next step, if the host has none of the Addresses.
+// Connected returns an error, with the next step, if the host has none of the Addresses, or lacks a default route that it needs.
 func Connected() error {
 	addresses, err := Addresses()
-	if err == nil && len(addresses) == 0 {
+	if err != nil {
+		return err
+	}
+	if len(addresses) == 0 {
 		return errors.New("this node has no network address; check the cable, DHCP and /etc/systemd/network, and see 'networkctl'")
 	}
-	return err
+	routes, err := netlink.RouteListFiltered(netlink.FAMILY_ALL, &netlink.Route{Table: unix.RT_TABLE_UNSPEC}, netlink.RT_FILTER_TABLE)
+	if err != nil && !errors.Is(err, netlink.ErrDumpInterrupted) {
+		return fmt.Errorf("cannot list the routes: %w", err)
+	}
+	return checkDefaultRoute(os.DirFS("/"), addresses, routes)
 }
 
 // Addresses returns those at which other hosts can reach this one. The addresses of loopback, of
