@@ -39,6 +39,7 @@ func recoveryCommands(call *cli.Call) []*ucli.Command {
 					Name: "mount", Usage: "In a rescue boot, mount the node's /etc and /var below " + boot.NodeDir, Description: "sudo nodectl rescue mount",
 					Action: c.onNode(0, c.mountNode),
 				},
+				c.rescueNetworkCommand(),
 				{Name: "begin", Hidden: true, Action: c.onNode(0, c.beginRescue)}, // for corebox-rescue.service
 			},
 		},
@@ -83,7 +84,7 @@ func (c configVerbs) diagnose(ctx *ucli.Context) error {
 func (c configVerbs) beginRescue(ctx *ucli.Context, n *provision.Node) error {
 	for _, step := range []func() error{
 		rearm,
-		func() error { return c.findNetwork(n) },
+		func() error { return c.findNetwork(ctx.Context, n) },
 		func() error { return c.admitConfigKeys(ctx.Context, n) },
 	} {
 		if err := step(); err != nil {
@@ -115,16 +116,21 @@ func mayRearm(s bootdisk.State) bool {
 	return s.Running.Status == bootdisk.Good && s.Next == s.Running.Version
 }
 
-// findNetwork falls back on the node's own network files where there is no DHCP server.
-func (c configVerbs) findNetwork(n *provision.Node) error {
+// findNetwork falls back on the node's own network files where DHCP does not replace them.
+func (c configVerbs) findNetwork(ctx context.Context, n *provision.Node) error {
 	if saved, _ := os.ReadDir(boot.SavedNetwork); len(saved) == 0 {
 		return nil
 	}
 	_ = n.Run("udevadm", "settle") // the minute counts from when the network cards are there
+	lacking := "address"
 	if n.Run("/usr/lib/systemd/systemd-networkd-wait-online", "--any", "--operational-state=routable", "--timeout=60") == nil {
-		return nil
+		// A rented server may get IPv6 or a private address by itself, and its public one only from its files.
+		if !namesIPv4Gateway(boot.SavedNetwork) || awaitIPv4Gateway(ctx) {
+			return nil
+		}
+		lacking = "gateway"
 	}
-	_, _ = fmt.Fprintln(c.Err, "DHCP gave no address: using the node's own /etc/systemd/network")
+	_, _ = fmt.Fprintf(c.Err, "DHCP gave no %s: using the node's own /etc/systemd/network\n", lacking)
 	if err := etc.Copy("/etc/systemd/network", boot.SavedNetwork); err != nil {
 		return fmt.Errorf("cannot copy the node's network files: %w", err)
 	}

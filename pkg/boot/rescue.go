@@ -144,6 +144,7 @@ func (b *boot) prepareRescue() error {
 	text := fmt.Sprintf(`This is a rescue boot, because %s.
 The node's services and its changes to /etc are not in use. Log in as core, then:
   sudo nodectl rescue mount    shows the node's /etc and /var below %s
+  sudo nodectl rescue network  gives the node another address
   sudo nodectl state repair    repairs the file system of STATE
   sudo reboot                  boots normally`, b.rescue, NodeDir)
 	if b.rescue == rescueFailures {

@@ -16,6 +16,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/account"
 	"github.com/corebox-os/corebox/pkg/disk/ext4"
 	"github.com/corebox-os/corebox/pkg/node/etc"
+	"github.com/corebox-os/corebox/pkg/node/firstboot"
 )
 
 // SavedNetwork holds the node's own /etc/systemd/network during a rescue boot, which tries DHCP first.
@@ -76,7 +77,7 @@ type salvage struct {
 	from, to string
 	defaults string // the image's /etc
 	network  string // where the node's network files go
-	hostname bool   // not where the config is applied again, which would find the file in its way
+	hostname bool   // only in a rescue boot: a config that is applied again would find the file in its way
 	keys     bool   // whether core gets the administrators' keys
 }
 
@@ -96,10 +97,41 @@ func (s salvage) run() error {
 			problems = errors.Join(problems, etc.Copy(to, from))
 		}
 	}
+	if s.hostname {
+		problems = errors.Join(problems, s.copyPorts())
+	}
 	if s.keys {
 		problems = errors.Join(problems, s.copyKeys())
 	}
 	return problems
+}
+
+// copyPorts adds the SSH port that `nodectl install` has kept to the default one, because the hoster's firewall
+// may let no other through. The rest of that file may hold the mistake that has led to the rescue boot.
+func (s salvage) copyPorts() error {
+	const file = "/ssh/sshd_config.d/90-install.conf"
+	root, err := os.OpenRoot(s.from)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = root.Close() }()
+	text, _ := readSmall(root, changesDir+file) // other nodes have none
+	for line := range strings.Lines(string(text)) {
+		var port uint16
+		if _, err := fmt.Sscanf(line, "Port %d", &port); err == nil && port != 0 && port != 22 {
+			return s.importFile(file, fmt.Appendf(nil, "Port 22\nPort %d\n", port))
+		}
+	}
+	return nil
+}
+
+// importFile puts a file into the /etc of this boot.
+func (s salvage) importFile(name string, text []byte) error {
+	file := filepath.Join(s.to, importsDir, name)
+	if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
+		return err
+	}
+	return os.WriteFile(file, text, 0o644)
 }
 
 func (s salvage) adminKeys() ([]byte, error) {
@@ -118,16 +150,16 @@ func (s salvage) adminKeys() ([]byte, error) {
 	return keys, nil
 }
 
+// copyKeys writes even an empty file in the rescue boot of a provisioned node. It tells package source that STATE
+// has been read, so that a key which is not in it has been revoked.
 func (s salvage) copyKeys() error {
 	keys, err := s.adminKeys()
-	if keys == nil {
+	provisioned := exists(filepath.Join(s.from, "lib/corebox/machine-id")) && !firstboot.State(s.from).Pending()
+	allAreRevoked := err == nil && s.hostname && provisioned
+	if keys == nil && !allAreRevoked {
 		return err
 	}
-	dir := filepath.Join(s.to, importsDir, "ssh/authorized_keys.d")
-	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return err
-	}
-	return os.WriteFile(filepath.Join(dir, "core"), keys, 0o644)
+	return s.importFile("ssh/authorized_keys.d/core", keys)
 }
 
 // table returns the node's own account file, or else the image's. One that cannot be read is empty.

@@ -22,6 +22,13 @@ func (v variables) networkEntries(order [][]byte) (int, error) {
 	return len(order), nil
 }
 
+// StartedFromNetwork reports whether the firmware, whose EFI variables are in dir, has started this boot from the network.
+func StartedFromNetwork(dir string) bool {
+	current, _ := variables(dir).read("BootCurrent") // a BIOS has none
+	found, _ := variables(dir).networkEntries([][]byte{current})
+	return found > 0
+}
+
 // bootsFromNetwork decodes a load option (UEFI specification, sections 3.1.3 and 10.3). Some
 // firmware has only a vendor's device path for its cards, so the title counts too.
 func bootsFromNetwork(option []byte) bool {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/coreos/ignition/v2/config/v3_5/types"
 
+	"github.com/corebox-os/corebox/pkg/internal/boot/live"
 	"github.com/corebox-os/corebox/pkg/internal/firewall/rules"
 	"github.com/corebox-os/corebox/pkg/node/config"
 	"github.com/corebox-os/corebox/pkg/node/source"
@@ -20,6 +21,9 @@ func (b *boot) writeCarried(data source.Data) error {
 		return nil
 	}
 	for _, carried := range data.Files {
+		if carried.Path == "/etc/fstab" && b.exists(live.ESPDir) { // the live system must not touch a disk
+			continue
+		}
 		file := types.File{Node: types.Node{Path: carried.Path}}
 		if carried.IsPrivate {
 			file.Mode = new(0o600)

@@ -25,6 +25,7 @@ func TestCarriedSettings(t *testing.T) {
 		{Path: "/var/lib/corebox/install-options", Text: "--disk=00", IsPrivate: true},
 		{Path: sshd, Text: "Port 2222\nHostKey " + hostKey},
 		{Path: firewall, Text: "allow tcp 2222\nallow deployed"},
+		{Path: "/etc/fstab", Text: "UUID=da /srv ext4 nofail 0 0"},
 	}}
 
 	trial := newNode(t)
@@ -32,7 +33,7 @@ func TestCarriedSettings(t *testing.T) {
 	trial.write(live.ESPDir+"/file", "")
 	trial.must(trial.boot(config))
 	trial.expect(hostKey, "0600", sshd, "Port 2222", firewall, "allow all")
-	require.False(t, trial.exists("/etc/note") || trial.exists(units+"runcmd.service"))
+	require.False(t, trial.exists("/etc/note") || trial.exists("/etc/fstab") || trial.exists(units+"runcmd.service"))
 	require.Contains(t, trial.commands.String(), "nodectl firewall load")
 
 	n := newNode(t)
@@ -41,7 +42,7 @@ func TestCarriedSettings(t *testing.T) {
 	require.NotContains(t, n.log.String(), "warning: the platform")
 	n.expect(firewall, "allow all", "/etc/note", "text")
 	n.must(n.apply(butane, 0))
-	n.expect(hostKey, "PRIVATE", sshd, "Port 2222", firewall, "allow deployed")
+	n.expect(hostKey, "PRIVATE", sshd, "Port 2222", firewall, "allow deployed", "/etc/fstab", "UUID=da /srv")
 }
 
 func TestTheLiveSystemTriesWhatCouldLockTheOwnerOut(t *testing.T) {

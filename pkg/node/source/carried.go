@@ -23,7 +23,9 @@ func (d *Data) readCarried(read fileReader) error {
 	if err := json.Unmarshal(text, &d.Files); err != nil {
 		return fmt.Errorf("cannot read the installer's settings: %w", err)
 	}
-	return nil
+	d.hiddenDrive = labelledDrive
+	d.hosterKeys, err = read(SeedDir + "/" + hosterKeysFile)
+	return err
 }
 
 // carriedSeed returns the seed of `nodectl install`, if there is one. It comes BEFORE the drives,

@@ -29,6 +29,10 @@ type Data struct {
 	// networkConfig is the text of that, if it is a NoCloud network-config.
 	networkConfig []byte
 	instance      string
+
+	// Only a seed of `nodectl install` has these: the drive that it hides, and the text of its hosterKeysFile.
+	hiddenDrive func() (Data, error)
+	hosterKeys  []byte
 }
 
 // carriedFile has Data.Files. Only a seed of `nodectl install` has it.

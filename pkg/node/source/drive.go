@@ -33,6 +33,22 @@ func Drives() (Data, error) {
 	if data, err := carriedSeed(); data.Name != "" || err != nil {
 		return data, err
 	}
+	if data, err := labelledDrive(); data.Name != "" || err != nil {
+		return data, err
+	}
+	if live.Active() {
+		return embedded(os.DirFS(live.Dir))
+	}
+	origin, err := esp.BootOrigin(os.DirFS("/"))
+	device := origin.Device()
+	if _, missing := os.Stat(device); err != nil || missing != nil {
+		return Data{}, nil // not started from an ESP
+	}
+	return noCloud(installedLabel, SeedDir).mountAndRead(device, "vfat")
+}
+
+// labelledDrive returns no Name if there is no config drive.
+func labelledDrive() (Data, error) {
 	devices, err := block.Host().Devices()
 	if err != nil {
 		return Data{}, err
@@ -45,15 +61,7 @@ func Drives() (Data, error) {
 			}
 		}
 	}
-	if live.Active() {
-		return embedded(os.DirFS(live.Dir))
-	}
-	origin, err := esp.BootOrigin(os.DirFS("/"))
-	device := origin.Device()
-	if _, missing := os.Stat(device); err != nil || missing != nil {
-		return Data{}, nil // not started from an ESP
-	}
-	return noCloud(installedLabel, SeedDir).mountAndRead(device, "vfat")
+	return Data{}, nil
 }
 
 // AzureDisc returns ovf-env.xml from the UDF disc that has one, or nil.

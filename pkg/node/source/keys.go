@@ -16,8 +16,17 @@ import (
 // and users with sudo. The config may have errors. After an error in the source, it returns the
 // keys that it has found until then.
 func (h Host) AdminKeys(ctx context.Context) ([]string, error) {
-	data, err := h.Find(ctx)
-	keys := slices.DeleteFunc(data.Keys, func(key string) bool { return authorized.Check(key) != nil })
+	data, err := h.find(ctx)
+	if data.isCarried() && err == nil {
+		return h.rescueKeys(ctx, data)
+	}
+	keys, _ := h.adminKeysIn(ctx, data)
+	return keys, err
+}
+
+// adminKeysIn also reports whether it could read all that the config includes.
+func (h Host) adminKeysIn(ctx context.Context, data Data) (keys []string, isComplete bool) {
+	keys = slices.DeleteFunc(data.Keys, func(key string) bool { return authorized.Check(key) != nil })
 	options := config.Options{OnlyConfigs: true, Fetch: func(r config.Request) ([]byte, error) { return h.Fetch(ctx, r) }}
 	c := config.Load(data.Name, config.WithVendorData(data.Config, data.Vendor), options, new(document.Report))
 	for _, login := range c.Logins() {
@@ -27,5 +36,5 @@ func (h Host) AdminKeys(ctx context.Context) ([]string, error) {
 			}
 		}
 	}
-	return keys, err
+	return keys, !c.Partial
 }

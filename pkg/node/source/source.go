@@ -58,6 +58,14 @@ type Host struct {
 // Find returns the first source that is present. One that is present and cannot be read is
 // an error: the node must not come up as if it had no config.
 func (h Host) Find(ctx context.Context) (Data, error) {
+	data, err := h.find(ctx)
+	if data.isCarried() && h.hasKeysOfState() { // the owner cannot take a revoked key out of the installer's seed
+		data.Keys = nil
+	}
+	return data, err
+}
+
+func (h Host) find(ctx context.Context) (Data, error) {
 	if url := h.Parameter("corebox.config.url", "ignition.config.url", "cloud-config-url"); url != "" {
 		text, err := h.Client.Do(ctx, http.MethodGet, config.Request{URL: url, Limit: document.MaxSize})
 		return Data{Name: "config.url", Config: text}, err
