@@ -30,7 +30,7 @@ func installCommands(c *cli.Call, applets cli.Table) []*ucli.Command {
 			Description: "nodectl install root@192.0.2.7\nnodectl install --new-cluster --name shop --window 'Sun 03:00 2h' admin@shop.example",
 			Flags: []ucli.Flag{
 				&ucli.StringFlag{Name: "disk", Usage: "install to `DEVICE` (default: the only disk)"},
-				&ucli.StringSliceFlag{Name: "wipe", Usage: "also erase `DEVICE`, such as the other half of a RAID"},
+				&ucli.StringSliceFlag{Name: "wipe", Usage: "also erase `DEVICE`; the other half of a RAID 1 becomes the node's mirror"},
 				&ucli.StringFlag{Name: "name", Usage: "give the node, and a new cluster's context, this `NAME` (default: the host name)"},
 				&ucli.StringFlag{Name: "ssh-key", Usage: "also authorize a public `KEY`, or a file of them"},
 				&ucli.StringFlag{Name: "config", Usage: "also apply the config in `FILE`"},

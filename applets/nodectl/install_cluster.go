@@ -100,7 +100,7 @@ func (v installVerb) role(hostname string) (string, error) {
 
 func (v installVerb) enroll(node takeover.Login, isNew bool) error {
 	v.say("waiting until the node is healthy")
-	report, unhealthy := node.AsRoot(v.ctx.Context, nil, "nodectl", "health", "--wait", v.ctx.Duration("timeout").String())
+	isCopying, unhealthy := node.AwaitHealth(v.ctx.Context, v.ctx.Duration("timeout"))
 	output, err := node.AsRoot(v.ctx.Context, strings.NewReader(settingsScript), "sh")
 	if err != nil {
 		return err
@@ -115,8 +115,11 @@ func (v installVerb) enroll(node takeover.Login, isNew bool) error {
 	}
 	v.say("log in with 'ssh " + v.address(node.User) + "'")
 	v.explainUpdates(settings)
+	if isCopying {
+		v.say("mirror: the second disk protects the data only once its copy is complete; 'nodectl mirror' on the node shows the progress")
+	}
 	if unhealthy != nil {
-		return fmt.Errorf("the node is not healthy: %s %w", report, unhealthy)
+		return fmt.Errorf("the node is not healthy: %w", unhealthy)
 	}
 	return nil
 }

@@ -10,5 +10,7 @@ type Description struct {
 	Cards     []string // their names on this host
 	Addresses []netip.Addr
 	HasDNS    bool
-	Summary   []string // for people; it also names what is left out
+	Summary   []string // for people
+	Lacks     []string // what Config leaves out, for people
+	State     State    // of the links of Config
 }

@@ -3,6 +3,7 @@
 package netplan
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"fmt"
@@ -43,32 +44,17 @@ type device struct {
 	Nameservers map[string][]string `json:"nameservers,omitempty"`
 }
 
-// A lease says what becomes of DHCP's routes, so that the default route stays with its card.
-type lease struct {
-	Metric    *int  `json:"route-metric,omitempty"`
-	UseRoutes *bool `json:"use-routes,omitempty"`
-}
-
-type route struct {
-	To     string `json:"to"`
-	Via    net.IP `json:"via,omitempty"`
-	From   net.IP `json:"from,omitempty"`
-	OnLink bool   `json:"on-link,omitempty"`
-	Metric int    `json:"metric,omitempty"`
-	Table  int    `json:"table,omitempty"`
-}
-
-type rule struct {
-	From     string `json:"from,omitempty"`
-	To       string `json:"to,omitempty"`
-	Table    int    `json:"table"`
-	Priority int    `json:"priority"`
+// A Host is what the kernel does not tell.
+type Host struct {
+	IsCard     func(name string) bool
+	ResolvConf string // the text of that file
+	Leases     string // the text of dhclient's lease files
 }
 
 type reader struct {
 	Description
+	Host
 	config    config
-	isCard    func(name string) bool
 	links     []netlink.Link
 	addresses []netlink.Addr
 	routes    []netlink.Route
@@ -76,42 +62,62 @@ type reader struct {
 	added     map[int]*device // by index
 }
 
-func newReader(isCard func(name string) bool) *reader {
-	r := reader{isCard: isCard, added: map[int]*device{}}
+func newReader(h Host) *reader {
+	r := reader{Host: h, added: map[int]*device{}}
 	r.config = config{2, map[string]*device{}, map[string]*device{}, map[string]*device{}, map[string]*device{}}
 	return &r
 }
 
-// Describe reads the network namespace of the calling thread. resolvConf is the text of that file.
-func Describe(isCard func(name string) bool, resolvConf string) (Description, error) {
-	r := newReader(isCard)
+// Describe reads the network namespace of the calling thread.
+func Describe(h Host) (Description, error) {
+	r := newReader(h)
 	if err := r.read(); err != nil {
 		return Description{}, fmt.Errorf("cannot read the network settings: %w", err)
 	}
+	var devices []*device
+	var names []string
 	for _, link := range r.links {
 		addresses := slices.DeleteFunc(slices.Clone(r.addresses), func(a netlink.Addr) bool {
 			return a.LinkIndex != link.Attrs().Index || !a.IP.IsGlobalUnicast()
 		})
-		if len(addresses) == 0 {
+		if len(addresses) == 0 || !r.leadsToCard(link) {
+			r.leaveOut(link, addresses)
 			continue
 		}
-		summary := "is not carried over"
-		if r.leadsToCard(link) {
-			d := r.add(link)
-			r.takeAddresses(d, addresses)
-			r.takeRoutes(d, link.Attrs().Index, addresses)
-			r.takeResolver(d, resolvConf)
-			r.HasDNS = r.HasDNS || d.DHCP4 || len(d.Nameservers["addresses"]) > 0
-			summary = d.String()
-		}
-		r.Summary = append(r.Summary, link.Attrs().Name+" "+summary)
+		d := r.add(link)
+		r.takeAddresses(d, link, addresses)
+		r.takeRoutes(d, link, addresses)
+		r.takeResolver(d)
+		r.HasDNS = r.HasDNS || d.DHCP4 || len(d.Nameservers["addresses"]) > 0
+		devices, names = append(devices, d), append(names, link.Attrs().Name)
 	}
-	if slices.ContainsFunc(r.routes, func(given netlink.Route) bool { return len(given.MultiPath) > 0 || given.Via != nil }) {
-		r.Summary = append(r.Summary, "routes with several gateways, or with one of another family, are not carried over")
+	if len(devices) > 0 {
+		r.takeOtherRoutes(devices[0])
+		r.takeRules(devices)
 	}
+	for i, d := range devices {
+		r.Summary = append(r.Summary, names[i]+" "+d.String())
+	}
+	r.Lacks = abridged(r.Lacks, maxLines)
 	var err error
 	r.Config, err = json.MarshalIndent(r.config, "", " ")
 	return r.Description, err
+}
+
+// leaveOut names the addresses and routes of a link that a node will not have, such as a tunnel.
+func (r *reader) leaveOut(link netlink.Link, addresses []netlink.Addr) {
+	var parts []string
+	for _, a := range addresses {
+		parts = append(parts, a.IPNet.String())
+	}
+	for _, given := range r.routesOf(link) {
+		if given.Protocol != unix.RTPROT_KERNEL {
+			parts = append(parts, observed(given, link).String())
+		}
+	}
+	if len(parts) > 0 {
+		r.Lacks = append(r.Lacks, link.Attrs().Name+" with "+strings.Join(abridged(parts, maxInLine), ", "))
+	}
 }
 
 func (r *reader) read() (err error) {
@@ -124,7 +130,8 @@ func (r *reader) read() (err error) {
 		return err
 	}
 	r.rules, _ = netlink.RuleList(netlink.FAMILY_ALL) // a kernel may lack policy routing
-	r.routes, err = netlink.RouteListFiltered(netlink.FAMILY_ALL, &netlink.Route{Table: unix.RT_TABLE_UNSPEC}, netlink.RT_FILTER_TABLE)
+	routes, err := netlink.RouteListFiltered(netlink.FAMILY_ALL, &netlink.Route{Table: unix.RT_TABLE_UNSPEC}, netlink.RT_FILTER_TABLE)
+	r.routes = r.flatten(routes)
 	return err
 }
 
@@ -142,7 +149,7 @@ func (r *reader) lower(link netlink.Link) (found []netlink.Link) {
 }
 
 func (r *reader) leadsToCard(link netlink.Link) bool {
-	return r.isCard(link.Attrs().Name) || len(r.lower(link)) > 0
+	return r.IsCard(link.Attrs().Name) || len(r.lower(link)) > 0
 }
 
 // add finds cards by their permanent addresses, because another system gives them other names.
@@ -185,72 +192,36 @@ func (r *reader) add(link netlink.Link) *device {
 	return d
 }
 
-// takeAddresses tells a lease from a static address by its lifetime.
-// One that never ends counts as static, with its routes.
-func (r *reader) takeAddresses(d *device, addresses []netlink.Addr) {
+// isDynamic tells a lease from a static address by its lifetime. One that never ends counts as static.
+func isDynamic(a netlink.Addr) bool { return a.Flags&unix.IFA_F_PERMANENT == 0 }
+
+func (r *reader) takeAddresses(d *device, link netlink.Link, addresses []netlink.Addr) {
 	for _, a := range addresses {
-		address, _ := netip.AddrFromSlice(a.IP) // the kernel's is valid
-		r.Addresses = append(r.Addresses, address.Unmap())
-		prefix, bits := a.Mask.Size()
+		address := prefixOf(a.IPNet)
+		isPassing := address.Addr().Is6() && isDynamic(a) && a.Flags&(unix.IFA_F_TEMPORARY|unix.IFA_F_DEPRECATED) != 0
+		if isPassing {
+			continue
+		}
+		r.Addresses = append(r.Addresses, address.Addr())
+		r.State.Addresses = append(r.State.Addresses, address)
 		switch {
-		case a.Flags&unix.IFA_F_PERMANENT != 0:
-			d.Addresses = append(d.Addresses, a.IPNet.String())
-		case a.IP.To4() != nil:
+		case !isDynamic(a):
+			d.Addresses = append(d.Addresses, address.String())
+		case address.Addr().Is4():
 			d.DHCP4, d.Identifier = true, "mac"
-		default:
+		case address.IsSingleIP():
+			d.AcceptRA, d.DHCP6 = true, true
+		case isFromMAC(address.Addr(), link.Attrs().HardwareAddr):
 			d.AcceptRA = true
-			d.DHCP6 = d.DHCP6 || prefix == bits
+		default: // It comes from a secret of the old system (RFC 7217), so a node can have it only as a static one.
+			d.AcceptRA, d.Addresses = true, append(d.Addresses, address.String())
 		}
 	}
 }
 
-func (r *reader) takeRoutes(d *device, index int, addresses []netlink.Addr) {
-	for _, given := range r.routes {
-		if given.LinkIndex != index || given.Type != unix.RTN_UNICAST || given.Table == unix.RT_TABLE_LOCAL || given.Via != nil {
-			continue
-		}
-		d.AcceptRA = d.AcceptRA || given.Protocol == unix.RTPROT_RA
-		if given.Protocol == unix.RTPROT_KERNEL || given.Protocol == unix.RTPROT_RA {
-			continue
-		}
-		if d.leases(given) {
-			d.Lease.Metric = &given.Priority
-			continue
-		}
-		isNeighbor := given.Gw.IsLinkLocalUnicast() && given.Family == netlink.FAMILY_V6
-		isInSubnet := slices.ContainsFunc(addresses, func(a netlink.Addr) bool { return a.Contains(given.Gw) })
-		taken := route{To: given.Dst.String(), Via: given.Gw, From: given.Src, Metric: given.Priority, OnLink: given.Gw != nil && !isNeighbor && !isInSubnet}
-		if given.Table != unix.RT_TABLE_MAIN {
-			taken.Table = given.Table
-		}
-		d.Routes = append(d.Routes, taken)
-	}
-	if d.DHCP4 && d.Lease.Metric == nil {
-		d.Lease.UseRoutes = new(false)
-	}
-	for _, given := range r.rules {
-		isUsed := slices.ContainsFunc(d.Routes, func(taken route) bool { return taken.Table != 0 && taken.Table == given.Table })
-		if isUsed && cmp.Or(given.Src, given.Dst) != nil {
-			d.Rules = append(d.Rules, rule{From: subnet(given.Src), To: subnet(given.Dst), Table: given.Table, Priority: given.Priority})
-		}
-	}
-}
-
-// leases reports whether DHCP will bring a route back. dhclient does not mark its routes, so all but its
-// default route count as the administrator's.
-func (d *device) leases(given netlink.Route) bool {
-	if !d.DHCP4 || given.Family != netlink.FAMILY_V4 || given.Table != unix.RT_TABLE_MAIN {
-		return false
-	}
-	isDefault := given.Dst.String() == "0.0.0.0/0"
-	return given.Protocol == unix.RTPROT_DHCP || (given.Protocol == unix.RTPROT_BOOT && isDefault)
-}
-
-func subnet(n *net.IPNet) string {
-	if n == nil {
-		return ""
-	}
-	return n.String()
+// isFromMAC reports whether an IPv6 address is the one that a node makes too (RFC 4291, appendix A).
+func isFromMAC(address netip.Addr, mac net.HardwareAddr) bool {
+	return len(mac) == 6 && bytes.Equal(address.AsSlice()[8:], []byte{mac[0] ^ 2, mac[1], mac[2], 0xff, 0xfe, mac[3], mac[4], mac[5]})
 }
 
 // goesAway reports whether an address is on the host itself, or behind a tunnel or a container's bridge.
@@ -261,9 +232,9 @@ func (r *reader) goesAway(server netip.Addr) bool {
 	})
 }
 
-func (r *reader) takeResolver(d *device, resolvConf string) {
+func (r *reader) takeResolver(d *device) {
 	d.Nameservers = map[string][]string{}
-	for line := range strings.Lines(resolvConf) {
+	for line := range strings.Lines(r.ResolvConf) {
 		line, _, _ = strings.Cut(line, "#")
 		words := strings.Fields(line)
 		if len(words) < 2 {
@@ -287,11 +258,18 @@ func (d *device) String() string {
 	if d.AcceptRA {
 		parts = append(parts, "automatic IPv6")
 	}
+	var routes []string
 	for _, r := range d.Routes {
-		if strings.HasSuffix(r.To, "/0") && r.Via != nil {
+		switch {
+		case strings.HasSuffix(r.To, "/0") && r.Via != nil:
 			parts = append(parts, "gateway "+r.Via.String())
+		case r.Via != nil:
+			routes = append(routes, "route to "+r.To+" via "+r.Via.String())
+		default:
+			routes = append(routes, cmp.Or(r.Type, "direct")+" route to "+r.To)
 		}
 	}
+	parts = append(parts, abridged(routes, maxInLine)...)
 	if servers := d.Nameservers["addresses"]; len(servers) > 0 {
 		parts = append(parts, "DNS "+strings.Join(servers, " "))
 	} else if !d.DHCP4 {

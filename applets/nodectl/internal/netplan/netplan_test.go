@@ -42,6 +42,17 @@ func TestHostersNetworks(t *testing.T) {
 			ip route add 10.0.0.0/8 via 192.0.2.9`,
 			"RouteMetric=200 Destination=10.0.0.0/8 Gateway=192.0.2.9", "192.0.2.1 UseRoutes",
 		},
+		"a lease with an added default route": {
+			"ip address add 192.0.2.5/24 dev eth0 valid_lft 600 preferred_lft 600; ip route add default via 192.0.2.9", "DHCP=ipv4 Gateway=192.0.2.9", "RouteMetric",
+		},
+		"the own subnet through the gateway": {
+			"ip address add 192.0.2.5/27 dev eth0; ip route prepend 192.0.2.0/27 via 192.0.2.1", "Destination=192.0.2.0/27 RouteMetric=1", "",
+		},
+		"IPv6 addresses from the MAC and from a secret": {
+			`ip address add 2001:db8::5054:ff:fe00:1/64 dev eth0 valid_lft 600 preferred_lft 600 nodad
+			ip address add 2001:db8::9c1d:77aa:1:2/64 dev eth0 valid_lft 600 preferred_lft 600 nodad`,
+			"IPv6AcceptRA=yes Address=2001:db8::9c1d:77aa:1:2/64", "fe00",
+		},
 		"a lease without its routes": {
 			"ip address add 192.0.2.5/24 dev eth0 valid_lft 600 preferred_lft 600", "DHCP=ipv4 UseRoutes=no", "RouteMetric",
 		},
@@ -65,7 +76,11 @@ func TestHostersNetworks(t *testing.T) {
 			require.NoError(t, host.Shell(card+c.script))
 			var d Description
 			require.NoError(t, host.Do(func() (err error) {
-				d, err = Describe(func(name string) bool { return name == "eth0" }, "nameserver 127.0.0.53\nnameserver 192.0.2.53\nsearch example.org\n")
+				d, err = Describe(Host{
+					IsCard:     func(name string) bool { return name == "eth0" },
+					ResolvConf: "nameserver 127.0.0.53\nnameserver 192.0.2.53\nsearch example.org\n",
+					Leases:     "lease {\n  option routers 192.0.2.1,192.0.2.2;\n}\n",
+				})
 				return err
 			}))
 			require.Equal(t, []string{"eth0"}, d.Cards)
@@ -91,7 +106,7 @@ func TestAVLANOnABond(t *testing.T) {
 	}
 	bond := &netlink.Bond{LinkAttrs: netlink.LinkAttrs{Index: 3, Name: "bond0", HardwareAddr: mac(1)}, Mode: netlink.BOND_MODE_802_3AD, LacpRate: netlink.BOND_LACP_RATE_FAST}
 	vlan := &netlink.Vlan{LinkAttrs: netlink.LinkAttrs{Index: 4, Name: "bond0.7", ParentIndex: 3, HardwareAddr: mac(1)}, VlanId: 7}
-	r := newReader(func(name string) bool { return strings.HasPrefix(name, "eth") })
+	r := newReader(Host{IsCard: func(name string) bool { return strings.HasPrefix(name, "eth") }})
 	r.links = []netlink.Link{member(1, "eth0"), member(2, "eth1"), bond, vlan}
 	r.add(vlan).Addresses = []string{"192.0.2.5/24"}
 	text, err := json.Marshal(r.config)

@@ -24,6 +24,12 @@ func (r Request) writes(file string) bool {
 	return slices.ContainsFunc(r.config().Storage.Files, func(f types.File) bool { return f.Path == file })
 }
 
+// setsUpDisks reports whether the config has plans of its own for any disk.
+func (r Request) setsUpDisks() bool {
+	c := r.config()
+	return c.Mirror != nil || len(c.Storage.Disks)+len(c.Storage.Filesystems)+len(c.Storage.Raid)+len(c.Storage.Luks) > 0
+}
+
 // configDisks returns the whole disks that the config names.
 func (r Request) configDisks() (devices []string) {
 	c := r.config()

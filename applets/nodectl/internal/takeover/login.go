@@ -61,6 +61,7 @@ if grep -qsx ID=corebox /usr/lib/os-release; then stage="` + string(installed) +
 if [ -e ` + liveDir + ` ]; then stage="` + string(otherLive) + `"; fi
 if [ -e ` + orderFile + ` ]; then stage="` + string(live) + `"; fi
 echo "stage=$stage"
+echo "provisioning=$(systemctl is-active corebox-provision.service 2>/dev/null)"
 echo "architecture=$(uname -m)"
 echo "hostname=$(uname -n)"
 echo "port=${SSH_CONNECTION##* }"
@@ -88,6 +89,7 @@ type Login struct {
 	memory               int64 // bytes
 	keys                 []string
 	notice               string // of refusalFile
+	isProvisioning       bool   // a slow boot starts sshd early, and may yet reboot
 }
 
 func probe(ctx context.Context, shell Shell, user string) (Login, error) {
@@ -107,7 +109,7 @@ func probe(ctx context.Context, shell Shell, user string) (Login, error) {
 		return l, fmt.Errorf("cannot run commands there; it says: %.200s", bytes.TrimSpace(output))
 	}
 	l.stage, l.architecture, l.system = stage(values["stage"]), values["architecture"], strings.Trim(values["PRETTY_NAME"], `"`)
-	l.Hostname = values["hostname"]
+	l.Hostname, l.isProvisioning = values["hostname"], values["provisioning"] == "activating"
 	l.port, _ = strconv.Atoi(values["port"]) // the plan refuses zeros
 	kibibytes, _ := strconv.ParseInt(values["memory"], 10, 64)
 	l.memory = kibibytes << 10
@@ -142,8 +144,8 @@ func (i *Installation) logIn(ctx context.Context) (Login, error) {
 
 func isDenied(err error) bool { return strings.Contains(err.Error(), "Permission denied") }
 
-func (i *Installation) await(ctx context.Context, wanted stage) (Login, error) {
-	ctx, cancel := context.WithTimeout(ctx, i.Timeout)
+func (i *Installation) await(ctx context.Context, wanted stage, timeout time.Duration) (Login, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	last, pause := errors.New("no response"), 5*time.Second
 	for {
@@ -156,6 +158,8 @@ func (i *Installation) await(ctx context.Context, wanted stage) (Login, error) {
 			if isDenied(err) { // the old system is up, and may ban a client that keeps failing
 				pause *= 2
 			}
+		case login.isProvisioning:
+			last = errors.New("it is still applying its settings")
 		case login.stage == wanted:
 			return login, nil
 		default:
@@ -221,7 +225,22 @@ func (l Login) survey(ctx context.Context, q query) (f facts, err error) {
 	if err != nil {
 		return f, fmt.Errorf("cannot survey it, which needs an image of release 0.6.0 or later: %w", err)
 	}
-	output = bytes.TrimSpace(output)
-	err = json.Unmarshal(output[bytes.LastIndexByte(output, '\n')+1:], &f) // a shell's start-up file may print something
+	err = json.Unmarshal(lastLine(output), &f)
 	return f, err
+}
+
+// compare returns what the live system's network lacks.
+func (l Login) compare(ctx context.Context) (missing []string, err error) {
+	output, err := l.helper(ctx, nil, "compare")
+	if err != nil {
+		return nil, err
+	}
+	err = json.Unmarshal(lastLine(output), &missing)
+	return missing, err
+}
+
+// lastLine skips what a shell's start-up file may have printed.
+func lastLine(output []byte) []byte {
+	output = bytes.TrimSpace(output)
+	return output[bytes.LastIndexByte(output, '\n')+1:]
 }

@@ -39,6 +39,14 @@ type facts struct {
 	NoKexec     string // why not
 	NoCluster   string // why it reaches no replica
 	Order       order  // of the live system
+
+	// IsComplete is false from the installer of 0.6.0, which lacks what follows, and the later fields of a disk.
+	IsComplete  bool
+	Mounts      []mounted
+	Swap        []string
+	Workloads   []workload
+	Vendor      string // of the server, by SMBIOS
+	NetworkBoot bool   // UEFI has started it from the network
 }
 
 type disk struct {
@@ -50,8 +58,12 @@ type disk struct {
 	Drivers             []driver
 	Names               []string // those of the query that mean it
 	Volumes             []string // the partitions, arrays and volumes on it
+	Redundant           []string // those of them that survive the loss of a disk, or may do so
 
 	HasRoot, HasCorebox, Removable bool
+	HasBootCode, HasESP            bool
+	IsBare                         bool // it has a file system in place of a partition table
+	IsRemote, Encrypted            bool
 }
 
 func (d disk) describe() []string {
@@ -97,6 +109,11 @@ type order struct {
 	Keys             []string
 	Network          []byte
 	Timeout          time.Duration
+
+	Mirror string // the path of the one of Wiped that becomes the boot disk's mirror, or ""
+	Mounts []carriedMount
+	Lacks  []string      // what the server has, and the node will not
+	Before netplan.State // of the old system's network
 }
 
 // erased returns the boot disk first.
@@ -152,6 +169,9 @@ func (i *Installation) plan(old Login, f facts, n needs) (o order, err error) {
 	}
 	if module := cmp.Or(n.disks.missing(o.Disk.Drivers), n.cards.missing(f.CardDrivers)); module != "" {
 		return o, fmt.Errorf("its disk or network card needs the driver %s, which this image lacks; the flavor metal has more: 'make install FLAVOR=metal', or --flavor metal for a channel's", module)
+	}
+	if f.IsComplete {
+		o.compare(f, n)
 	}
 	return o, nil
 }

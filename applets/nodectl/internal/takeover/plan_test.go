@@ -15,7 +15,7 @@ const publicKey = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIDrQUUe8tpojXOKy7S9TEfte+
 
 const dataDisk = `{"ignition": {"version": "3.4.0"}, "storage": {"disks": [{"device": "/dev/sdc", "wipeTable": true}]}}`
 
-func staticNetwork(func(string) bool, string) (netplan.Description, error) {
+func staticNetwork(netplan.Host) (netplan.Description, error) {
 	return netplan.Description{
 		Cards: []string{"eth0"}, HasDNS: true, Addresses: []netip.Addr{netip.MustParseAddr("192.0.2.5")},
 		Config: []byte(`{"version": 2, "ethernets": {"eth0": {"addresses": ["192.0.2.5/24"]}}}`),
@@ -82,7 +82,7 @@ func TestPlan(t *testing.T) {
 			{Path: "sda", Names: []string{"sda"}, Size: 8 << 30, IDs: "a"},
 			{Path: "sdb", Names: []string{"sdb"}, Volumes: []string{"md0"}, Size: 8 << 30, IDs: "b", HasRoot: true, Drivers: []driver{{"ahci", ""}}},
 		}}
-		f.Network, _ = staticNetwork(nil, "")
+		f.Network, _ = staticNetwork(netplan.Host{})
 		c.change()
 		o, err := i.plan(old, f, image)
 		require.Contains(t, fmt.Sprint(o.Disk.Path, " ", err, o.Warnings), c.want, "case %d", n)

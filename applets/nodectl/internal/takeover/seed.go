@@ -59,6 +59,13 @@ func (o order) files(hostKeys []source.File) carried {
 		}
 		settings = append(settings, source.File{Path: file, Text: "REBOOT_WINDOW=" + o.Window})
 	}
+	if len(o.Mounts) > 0 {
+		var lines []string
+		for _, m := range o.Mounts {
+			lines = append(lines, m.fstabLine())
+		}
+		settings = append(settings, source.File{Path: fstabFile, Text: strings.Join(lines, "\n")})
+	}
 	if digests := o.Request.digests(); len(digests) > 0 { // private, because a config may have a password that can be guessed
 		settings = append(settings, source.File{Path: optionsFile, Text: strings.Join(digests, "\n"), IsPrivate: true})
 	}

@@ -4,6 +4,7 @@ package takeover
 
 import (
 	"bufio"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -11,12 +12,14 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/applets/nodectl/internal/netplan"
+	"github.com/corebox-os/corebox/pkg/disk/esp"
 	"github.com/corebox-os/corebox/pkg/node/installer"
 	"github.com/corebox-os/corebox/pkg/node/provision"
 )
@@ -24,15 +27,27 @@ import (
 // A Server is the host that this process runs on.
 type Server struct {
 	root    string
-	network func(isCard func(string) bool, resolvConf string) (netplan.Description, error)
+	network func(netplan.Host) (netplan.Description, error)
 	load    func(kernel, initramfs int, commandLine string, flags int) error
 	restart func(how string) error
 	release func() (*installer.Source, error)
+	// recordKeys adds to the seed which SSH keys the hoster lists now.
+	recordKeys func(*installer.Source) error
 }
 
 // Serve carries out one step of an Installation.
 func Serve(verb string, in io.Reader, out io.Writer) error {
-	return Server{"/", netplan.Describe, unix.KexecFileLoad, restart, installer.Running}.serve(verb, in, out)
+	return Server{"/", netplan.Describe, unix.KexecFileLoad, restart, installer.Running, recordHosterKeys}.serve(verb, in, out)
+}
+
+func recordHosterKeys(release *installer.Source) error {
+	node, err := provision.Local(io.Discard)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
+	defer cancel()
+	return node.Host.RecordHosterKeys(ctx, release.SeedFile)
 }
 
 func (s Server) path(name string) string { return filepath.Join(s.root, name) }
@@ -51,6 +66,12 @@ func (s Server) serve(verb string, in io.Reader, out io.Writer) error {
 		return json.NewEncoder(out).Encode(f)
 	case verb == "load":
 		return s.loadLive(bufio.NewReader(in))
+	case verb == "compare":
+		missing, err := s.compare()
+		if err != nil {
+			return err
+		}
+		return json.NewEncoder(out).Encode(missing)
 	case verb == "write":
 		return s.write(out)
 	case verb == "kexec" && s.has(helperDir+"/loaded"), verb == "reboot" && s.has(writtenFile):
@@ -80,9 +101,31 @@ func (s Server) loadLive(in *bufio.Reader) error {
 	}
 	defer func() { _ = initramfs.Close() }()
 	if err := s.load(int(kernel.Fd()), int(initramfs.Fd()), b.CommandLine+" corebox.live=initramfs", 0); err != nil {
-		return fmt.Errorf("its kernel refuses kexec, as one in lockdown does (%w); %s", err, useRescue)
+		return fmt.Errorf("its kernel refuses kexec%s (%w); %s", kexecCause(err), err, useRescue)
 	}
 	return os.WriteFile(s.path(helperDir+"/loaded"), nil, 0o600)
+}
+
+// kexecCause explains an error of kexec_file_load(2), if it can.
+func kexecCause(err error) string {
+	errno, _ := errors.AsType[unix.Errno](err) // another error has no known cause
+	switch errno {
+	case unix.EPERM:
+		return ", because it is in lockdown, or a security policy forbids that"
+	case unix.EKEYREJECTED, unix.ENOKEY, unix.ENODATA, unix.EBADMSG:
+		return ", because it starts only kernels that its distribution has signed"
+	case unix.ENOMEM:
+		return ", because it has too little free memory, which stopping services may cure"
+	case unix.EADDRNOTAVAIL:
+		return ", because it finds no range of memory that is large enough; from Linux 6.16 on, a reboot with the kernel parameter kho=off may cure that"
+	case unix.ENOSYS:
+		return ", because it was built without kexec_file_load"
+	case unix.ENOEXEC:
+		return ", because it does not know the format of our kernel"
+	case unix.EBUSY:
+		return ", because another load is under way, or it cannot stop its other CPUs"
+	}
+	return ""
 }
 
 // receive opens the file anew, because the kernel loads none that is open for writing.
@@ -116,6 +159,25 @@ func restart(how string) error {
 	return unix.Reboot(unix.LINUX_REBOOT_CMD_KEXEC)
 }
 
+// compare names the addresses and routes of the old system that the live system lacks.
+func (s Server) compare() ([]string, error) {
+	var o order
+	if err := json.Unmarshal([]byte(s.read(orderFile)), &o); err != nil {
+		return nil, err
+	}
+	if _, err := os.Readlink(s.path(decisionLink)); err == nil { // it is too late to keep the old system
+		return nil, nil
+	}
+	// A card may still be waiting for its lease, or for a router advertisement.
+	for deadline := time.Now().Add(30 * time.Second); ; time.Sleep(time.Second) {
+		now, err := s.describeNetwork()
+		missing := o.Before.Missing(now.State)
+		if (err == nil && len(missing) == 0) || time.Now().After(deadline) {
+			return missing, err
+		}
+	}
+}
+
 // write may be repeated, also while an earlier call is still running.
 func (s Server) write(out io.Writer) error {
 	f, err := os.Open(s.path(orderFile))
@@ -142,6 +204,13 @@ func (s Server) write(out io.Writer) error {
 	if err != nil {
 		return fmt.Errorf("%w; nothing was erased, and the server returns to its old system within %v", err, o.Timeout)
 	}
+	if err := s.recordKeys(release); err != nil {
+		o.Warnings = append(o.Warnings, "a rescue boot will take no SSH key from the hoster's user data, which cannot be read now: "+err.Error())
+	}
+	if o.Mirror != "" {
+		other := targets[slices.IndexFunc(o.erased(), func(d disk) bool { return d.Path == o.Mirror })]
+		release.SeedFile("vendor-data", mirrorConfig(s.lastingName(other)))
+	}
 	if err := writeDisks(release, targets[0], targets[1:]); err != nil {
 		return fmt.Errorf("%w; the live system stays up, so that you can repeat this command", err)
 	}
@@ -149,11 +218,26 @@ func (s Server) write(out io.Writer) error {
 		if err := installer.BootFirst(targets[0]); err != nil {
 			o.Warnings = append(o.Warnings, err.Error()) // the firmware may find the disk by itself
 		}
+		// BootNext would hide it from this command if all later boots go another way.
+		_ = os.Remove(s.path(esp.Vars + "/BootNext-8be4df61-93ca-11d2-aa0d-00e098032b8c")) // it may not be set
 	}
 	for _, warning := range o.Warnings {
 		_, _ = fmt.Fprintln(out, "warning:", warning) // the operator may have gone
 	}
 	return os.WriteFile(s.path(writtenFile), nil, 0o600)
+}
+
+// lastingName returns a link to a disk that does not depend on the order in which the kernel finds the disks.
+func (s Server) lastingName(device string) string {
+	for _, dir := range []string{"/dev/disk/by-id/", "/dev/disk/by-path/"} {
+		links, _ := os.ReadDir(s.path(dir)) // Xen's disks have none, and fixed names
+		for _, link := range links {
+			if target, _ := filepath.EvalSymlinks(s.path(dir + link.Name())); target == device {
+				return dir + link.Name()
+			}
+		}
+	}
+	return device
 }
 
 // claim returns the disks to erase, the boot disk first, AFTER it has ended the timer. A disk that is

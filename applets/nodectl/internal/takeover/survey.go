@@ -4,6 +4,7 @@ package takeover
 
 import (
 	"cmp"
+	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -18,11 +19,13 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/applets/nodectl/internal/netplan"
 	"github.com/corebox-os/corebox/pkg/blkid"
 	"github.com/corebox-os/corebox/pkg/block"
 	"github.com/corebox-os/corebox/pkg/disk/esp"
 	"github.com/corebox-os/corebox/pkg/disk/gpt"
 	"github.com/corebox-os/corebox/pkg/mountinfo"
+	"github.com/corebox-os/corebox/pkg/node/installer"
 	"github.com/corebox-os/corebox/pkg/secureboot"
 	"github.com/corebox-os/corebox/pkg/size"
 )
@@ -56,7 +59,7 @@ func (s Server) survey(q query) (f facts, err error) {
 	if err != nil {
 		return f, err
 	}
-	f.Network, err = s.network(s.isCard, cmp.Or(s.read("/run/systemd/resolve/resolv.conf"), s.read("/etc/resolv.conf")))
+	f.Network, err = s.describeNetwork()
 	if err != nil {
 		return f, err
 	}
@@ -66,8 +69,23 @@ func (s Server) survey(q query) (f facts, err error) {
 	if err := reachOne(q.Replicas); err != nil {
 		f.NoCluster = err.Error()
 	}
+	st, err := s.storage()
+	if err != nil {
+		return f, err
+	}
+	f.Mounts, f.Swap, f.Workloads = st.mounted(s.read(fstabFile)), s.swap(), s.workloads(st)
+	f.Vendor, f.NetworkBoot = s.read("/sys/class/dmi/id/sys_vendor"), installer.StartedFromNetwork(s.path(esp.Vars))
+	f.IsComplete = true
 	f.Disks, err = s.disks(q.Disks...)
 	return f, err
+}
+
+func (s Server) describeNetwork() (netplan.Description, error) {
+	h := netplan.Host{IsCard: s.isCard, ResolvConf: cmp.Or(s.read("/run/systemd/resolve/resolv.conf"), s.read("/etc/resolv.conf"))}
+	for _, file := range s.glob("/var/lib/dhcp/dhclient*.lease*", "/var/lib/dhclient/*.lease*") {
+		h.Leases += s.read(file) + "\n"
+	}
+	return s.network(h)
 }
 
 // reachOne tests only the way there. The join tests the rest, but after the old system is gone.
@@ -123,16 +141,21 @@ func (s Server) drivers(device string) (all []driver) {
 	return all
 }
 
-func (s Server) disks(names ...string) (disks []disk, err error) {
-	all, err := block.System{Sys: s.path("/sys"), Dev: s.path("/dev")}.Devices()
+func (s Server) storage() (st storage, err error) {
+	st.devices, err = block.System{Sys: s.path("/sys"), Dev: s.path("/dev")}.Devices()
 	if err != nil {
-		return nil, fmt.Errorf("cannot list the disks: %w", err)
+		return st, fmt.Errorf("cannot list the disks: %w", err)
 	}
-	mounts, err := mountinfo.Parse(strings.NewReader(s.read("/proc/self/mountinfo")))
+	st.mounts, err = mountinfo.Parse(strings.NewReader(s.read("/proc/self/mountinfo")))
+	return st, err
+}
+
+func (s Server) disks(names ...string) (disks []disk, err error) {
+	st, err := s.storage()
 	if err != nil {
 		return nil, err
 	}
-	for _, device := range all {
+	for _, device := range st.devices {
 		dir := "/sys/class/block/" + device.Name
 		if device.Kind != "disk" || device.Size == 0 || device.ReadOnly || !s.has(dir+"/device") || s.read(dir+"/hidden") == "1" {
 			continue
@@ -148,7 +171,9 @@ func (s Server) disks(names ...string) (disks []disk, err error) {
 		if err := d.identify(); err != nil {
 			return nil, fmt.Errorf("cannot read %s: %w", d.Path, err)
 		}
-		d.addContents(device, all, mounts)
+		place, _ := os.Readlink(s.path(dir)) // it is a link in a real sysfs
+		d.IsRemote = strings.Contains(place, "/session") || strings.Contains(place, "/nvme-fabrics/")
+		s.addContents(&d, device, st)
 		disks = append(disks, d)
 	}
 	return disks, nil
@@ -166,33 +191,93 @@ func (d *disk) identify() error {
 		return err
 	}
 	defer func() { _ = f.Close() }()
+	d.IsBare = content.Type != "" && content.Table == ""
+	d.readMBR(f)
 	if table, err := gpt.Read(f, d.Size, d.Sector); err == nil && content.Table == "gpt" {
+		_, d.HasESP = table.FindType(gpt.ESP)
 		state, _ := table.FindType(gpt.Var)
 		d.HasCorebox = state.Name == "STATE"
 	}
 	return nil
 }
 
+// readMBR looks for a BIOS's boot code, and for an ESP in a table of the older kind.
+func (d *disk) readMBR(f *os.File) {
+	const codeSize, tableAt, entrySize, typeAt, espType = 440, 446, 16, 4, 0xef
+	var sector [512]byte
+	_, _ = f.ReadAt(sector[:], 0) // what cannot be read does not boot
+	if string(sector[510:]) != "\x55\xaa" {
+		return
+	}
+	d.HasBootCode = [codeSize]byte(sector[:]) != [codeSize]byte{}
+	for entry := range slices.Chunk(sector[tableAt:510], entrySize) {
+		d.HasESP = d.HasESP || entry[typeAt] == espType
+	}
+}
+
+// addArray notes what a device has in common with those of other disks. A rescue system may not have assembled
+// an array, so its members count too.
+func (s Server) addArray(d *disk, device block.Device, content blkid.Content) {
+	name, isRedundant := content.Type+" "+content.UUID, false
+	switch {
+	case content.Type == "linux_raid_member" && content.UUID != "":
+		isRedundant = raidLevel(device.Path, content.Version) > 0
+	case content.Type == "btrfs": // one that is not mounted does not tell
+		data := "/sys/fs/btrfs/" + content.UUID + "/allocation/data"
+		isRedundant = !s.has(data) || len(s.glob(data+"/raid[156]*")) > 0
+	case content.Type == "zfs_member": // nor does any pool
+		isRedundant = true
+	default:
+		name = ""
+	}
+	if name != "" {
+		d.Volumes = append(d.Volumes, name)
+	}
+	if isRedundant {
+		d.Redundant = append(d.Redundant, name)
+	}
+	level := s.read("/sys/class/block/" + device.Name + "/md/level")
+	isMirroredLV := slices.ContainsFunc(device.Parents, func(parent string) bool {
+		mapped := s.read("/sys/class/block/" + parent + "/dm/name")
+		return strings.Contains(mapped, "_rmeta_") || strings.Contains(mapped, "_mimage_")
+	})
+	if isMirroredLV || (strings.HasPrefix(level, "raid") && level != "raid0") {
+		d.Redundant = append(d.Redundant, device.Name)
+	}
+}
+
+// raidLevel reads an md superblock of the version 1.1 or 1.2. Striped and linear arrays have 0 and -1.
+func raidLevel(member, version string) int32 {
+	const levelAt = 72
+	f, err := os.Open(member)
+	if err != nil {
+		return 0
+	}
+	defer func() { _ = f.Close() }()
+	var level [4]byte
+	_, _ = f.ReadAt(level[:], levelAt+map[string]int64{"1.2": 4096}[version]) // blkid has just read it
+	return int32(binary.LittleEndian.Uint32(level[:]))
+}
+
 // addContents follows partitions, arrays and volumes.
-func (d *disk) addContents(device block.Device, all []block.Device, mounts []mountinfo.Mount) {
-	content, _ := device.Content() // it is only shown
+func (s Server) addContents(d *disk, device block.Device, st storage) {
+	content, _ := device.Content() // the plan shows that it is not known
+	s.addArray(d, device, content)
+	d.Encrypted = d.Encrypted || content.Type == "crypto_LUKS"
 	kind := cmp.Or(content.Type, "no known file system")
 	if content.Type == "" && content.Table != "" {
 		kind = "partition table (" + content.Table + ")"
 	}
 	text := strings.TrimSpace(fmt.Sprintf("%s: %s, %s %s", filepath.Base(device.Path), size.Human(uint64(device.Size)), kind, content.Label))
-	mounted := slices.IndexFunc(mounts, func(m mountinfo.Mount) bool {
-		return m.Device == unix.Mkdev(device.Major, device.Minor) || m.Source == device.Path
-	})
-	if mounted >= 0 {
-		text += ", mounted on " + mounts[mounted].Path
-		d.HasRoot = d.HasRoot || mounts[mounted].Path == "/"
+	if i := slices.IndexFunc(st.mounts, func(m mountinfo.Mount) bool { return isMountOf(m, device) }); i >= 0 {
+		text += ", mounted on " + st.mounts[i].Path
+		d.HasRoot = d.HasRoot || st.mounts[i].Path == "/"
 	}
 	d.Contents = append(d.Contents, text)
-	for _, upper := range all {
+	for _, upper := range st.devices {
 		if slices.Contains(upper.Parents, device.Name) {
 			d.Volumes = append(d.Volumes, upper.Name)
-			d.addContents(upper, all, mounts)
+			s.addContents(d, upper, st)
 		}
 	}
 }

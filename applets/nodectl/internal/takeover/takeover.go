@@ -74,6 +74,7 @@ func (i *Installation) Run(ctx context.Context) (node Login, isNew bool, err err
 	if err != nil {
 		return login, false, err
 	}
+	var o order
 	switch login.stage {
 	case installed:
 		if i.Replace {
@@ -87,11 +88,19 @@ func (i *Installation) Run(ctx context.Context) (node Login, isNew bool, err err
 	case otherLive:
 		return login, false, errors.New("it runs a live system from an ISO or the network; run 'sudo corebox install' on it")
 	case live:
-		err = i.resume(ctx, login)
+		o, err = i.resume(ctx, login)
 	default:
+		o, err = i.load(ctx, login)
+		if err != nil {
+			login.removeHelper(ctx)
+			return login, false, fmt.Errorf("%w; nothing was changed", err)
+		}
 		login, err = i.startLive(ctx, login)
 	}
 	if err != nil {
+		return login, false, err
+	}
+	if err := i.compareNetworks(ctx, login, o); err != nil {
 		return login, false, err
 	}
 	if err := i.write(ctx, login); err != nil {
@@ -101,7 +110,12 @@ func (i *Installation) Run(ctx context.Context) (node Login, isNew bool, err err
 	if err := login.disconnectBy(ctx, "reboot"); err != nil {
 		return login, false, err
 	}
-	login, err = i.await(ctx, installed)
+	timeout := i.Timeout
+	if o.Mirror != "" {
+		i.Say("it reboots once more, to mirror its disk")
+		timeout *= 2
+	}
+	login, err = i.await(ctx, installed, timeout)
 	if err != nil {
 		return login, false, fmt.Errorf("corebox is installed, but %w; check at the hoster that it boots from that disk, and repeat this command", err)
 	}
@@ -110,40 +124,37 @@ func (i *Installation) Run(ctx context.Context) (node Login, isNew bool, err err
 
 // startLive changes no disk.
 func (i *Installation) startLive(ctx context.Context, old Login) (Login, error) {
-	if err := i.load(ctx, old); err != nil {
-		old.removeHelper(ctx)
-		return old, fmt.Errorf("%w; nothing was changed", err)
-	}
 	i.Say("starting the live system")
 	if err := old.disconnectBy(ctx, "kexec"); err != nil {
 		return old, err
 	}
-	login, err := i.await(ctx, live)
+	login, err := i.await(ctx, live, i.Timeout)
 	if err != nil {
 		return login, fmt.Errorf("nothing was erased, because %w. It reboots into its old system %v after the live system has started; if it hangs, reset it at the hoster. --network and --ssh-key give it other settings", err, i.Timeout)
 	}
 	return login, nil
 }
 
-func (i *Installation) load(ctx context.Context, old Login) error {
+// load returns what the operator has agreed to, once the server is ready to start the live system.
+func (i *Installation) load(ctx context.Context, old Login) (o order, err error) {
 	architecture, err := arch.Parse(old.architecture)
 	if err != nil {
-		return fmt.Errorf("its architecture is %.20s, and corebox runs on x86-64 and arm64", old.architecture)
+		return o, fmt.Errorf("its architecture is %.20s, and corebox runs on x86-64 and arm64", old.architecture)
 	}
 	slot, err := i.Slot(ctx, string(architecture))
 	if err != nil {
-		return err
+		return o, err
 	}
 	i.Say("preparing the live system of corebox " + slot.Version)
 	image, err := buildImage(slot)
 	if err != nil {
-		return fmt.Errorf("cannot prepare the live system: %w", err)
+		return o, fmt.Errorf("cannot prepare the live system: %w", err)
 	}
 	if old.memory < image.memory {
-		return fmt.Errorf("it has %d MiB of memory, and the live system needs %d; swap does not count", old.memory>>20, image.memory>>20)
+		return o, fmt.Errorf("it has %d MiB of memory, and the live system needs %d; swap does not count", old.memory>>20, image.memory>>20)
 	}
 	if err := old.sendHelper(ctx, i.progress("the installer", image.helper)); err != nil {
-		return err
+		return o, err
 	}
 	q := query{Disks: append([]string{i.Disk}, i.Wipe...)}
 	if i.keepsNetwork() {
@@ -151,25 +162,25 @@ func (i *Installation) load(ctx context.Context, old Login) error {
 	}
 	f, err := old.survey(ctx, q)
 	if err != nil {
-		return err
+		return o, err
 	}
-	o, err := i.plan(old, f, image.needs)
+	o, err = i.plan(old, f, image.needs)
 	if err != nil {
-		return err
+		return o, err
 	}
 	o.Role, err = i.Role(o.Hostname)
 	if err != nil {
-		return err
+		return o, err
 	}
 	if err := i.ask(old, f, o, slot); err != nil {
-		return err
+		return o, err
 	}
 	if o.Window == "" && o.Request.Config == nil {
 		o.Window = i.OfferWindow()
 	}
 	header, _ := json.Marshal(boot{o, strings.Join(slot.CommandLine, " "), image.kernelSize, int64(len(image.data))}) // no field can fail
 	_, err = old.helper(ctx, io.MultiReader(strings.NewReader(string(header)+"\n"), i.progress("the live system", image.data)), "load")
-	return err
+	return o, err
 }
 
 func (i *Installation) ask(old Login, f facts, o order, slot slotdir.Slot) error {
@@ -180,10 +191,19 @@ func (i *Installation) ask(old Login, f facts, o order, slot slotdir.Slot) error
 		i.show("erases", d.describe()...)
 		erased = append(erased, d.Path)
 	}
+	lost, left := o.describeWorkloads(f.Workloads)
+	i.show("erases", lost...)
 	for _, other := range o.spared(f.Disks) {
 		i.show("other disk", other.describe()...)
 	}
+	i.show("unused", left...)
 	i.show("installs", fmt.Sprintf("corebox %s as %s, %s", slot.Version, o.Hostname, o.Role))
+	if o.Mirror != "" {
+		i.show("mirror", fmt.Sprintf("%s and %s: each can boot the node, and has all of its data", o.Disk.Path, o.Mirror))
+	}
+	for _, m := range o.Mounts {
+		i.show("mounts", m.String())
+	}
 	if i.Network == nil {
 		i.show("network", f.Network.Summary...)
 	}
@@ -196,6 +216,10 @@ func (i *Installation) ask(old Login, f facts, o order, slot slotdir.Slot) error
 	}
 	if i.Config != nil {
 		i.show("config", "takes precedence over these settings, and may erase other disks")
+	}
+	i.show("will lack", o.Lacks...)
+	if !f.IsComplete {
+		i.show("warning", "an image of 0.6.0 keeps no mirror and no mounts, and does not tell what else the node will lack")
 	}
 	for _, warning := range o.Warnings {
 		i.show("warning", warning)
@@ -217,25 +241,46 @@ func (i *Installation) show(label string, lines ...string) {
 }
 
 // resume asks again, because it may be another operator who has begun.
-func (i *Installation) resume(ctx context.Context, login Login) error {
+func (i *Installation) resume(ctx context.Context, login Login) (order, error) {
 	f, err := login.survey(ctx, query{})
 	if err != nil {
-		return err
+		return order{}, err
 	}
 	o := f.Order
 	role, err := i.Role(o.Hostname)
 	if err != nil {
-		return err
+		return o, err
 	}
 	if role != o.Role || !o.Request.isRepeatedBy(i.Request) {
-		return fmt.Errorf("an installation with other options has begun, to make it %s; repeat that command: %s", o.Role, o.Command)
+		return o, fmt.Errorf("an installation with other options has begun, to make it %s; repeat that command: %s", o.Role, o.Command)
 	}
 	i.Say(i.Host + " runs the live system of an installation that was interrupted")
 	for _, d := range o.erased() {
 		i.show("erases", d.describe()...)
 	}
 	i.show("installs", o.Hostname+", "+role)
-	return i.Confirm("Go on?")
+	return o, i.Confirm("Go on?")
+}
+
+// compareNetworks asks again if the live system lacks an address or a route that the old system had.
+func (i *Installation) compareNetworks(ctx context.Context, login Login, o order) error {
+	if len(o.Before.Addresses) == 0 {
+		return nil
+	}
+	missing, err := login.compare(ctx)
+	if err != nil {
+		return fmt.Errorf("cannot compare its network with that of the old system: %w; repeat this command", err)
+	}
+	if len(missing) == 0 {
+		return nil
+	}
+	for _, what := range missing {
+		i.Say("warning: the old system had " + what + ", and the node will not")
+	}
+	if err := i.Confirm("Erase the old system all the same?"); err != nil {
+		return fmt.Errorf("%w; nothing was erased, and the server returns to its old system within %v. --network gives it other settings", err, o.Timeout)
+	}
+	return nil
 }
 
 func (i *Installation) write(ctx context.Context, login Login) error {

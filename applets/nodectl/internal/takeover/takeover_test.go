@@ -21,6 +21,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/applets/nodectl/internal/netplan"
 	"github.com/corebox-os/corebox/applets/nodectl/internal/slotdir"
 	"github.com/corebox-os/corebox/pkg/mount"
 	"github.com/corebox-os/corebox/pkg/node/installer"
@@ -33,16 +34,17 @@ import (
 // A rented server is a directory with two loop devices. Its kexec unpacks the initramfs, and swaps the disks' names.
 type rented struct {
 	Server
-	t           *testing.T
-	stage       stage
-	unreachable bool   // the live system
-	afterKexec  string // a script
-	declines    bool   // the operator
-	cluster     string // the current one
-	notice      string // of the installed system
-	differences string // lines that override those of the probe
-	dropsKexec  bool   // once, before the login
-	denials     int
+	t            *testing.T
+	stage        stage
+	unreachable  bool   // the live system
+	afterKexec   string // a script
+	declines     bool   // the operator
+	declinesOnly string // a question
+	cluster      string // the current one
+	notice       string // of the installed system
+	differences  string // lines that override those of the probe
+	dropsKexec   bool   // once, before the login
+	denials      int
 }
 
 const rentedFiles = `mkdir -p etc/ssh proc/sys/kernel proc/self dev run/corebox-install slot tree/usr/bin tree/usr/lib/modules/6
@@ -61,7 +63,7 @@ func newRented(t *testing.T) *rented {
 	need.Root(t)
 	need.Programs(t, "ssh-keygen", "mkfs.ext4", "mkfs.erofs", "zstd", "bsdtar")
 	r := &rented{t: t, stage: foreign}
-	r.Server = Server{t.TempDir(), staticNetwork, r.keepInitramfs, r.boot, r.openRelease}
+	r.Server = Server{t.TempDir(), staticNetwork, r.keepInitramfs, r.boot, r.openRelease, func(*installer.Source) error { return nil }}
 	r.sh(rentedFiles)
 	for _, n := range []string{"1", "2"} {
 		loop, err := mount.AttachLoop("", r.path("disk"+n), unix.LoopConfig{Info: unix.LoopInfo64{Flags: unix.LO_FLAGS_AUTOCLEAR}})
@@ -151,7 +153,9 @@ func (r *rented) install(i Installation) string {
 	i.Slot = func(context.Context, string) (slotdir.Slot, error) { return slotdir.Open(r.path("slot")) }
 	i.Role = func(string) (string, error) { return "a node of " + r.cluster, nil }
 	i.OfferWindow = func() string { return "03:00 2h" }
-	i.Confirm = func(string) error { return map[bool]error{true: errors.New("declined")}[r.declines] }
+	i.Confirm = func(question string) error {
+		return map[bool]error{true: errors.New("declined")}[r.declines || question == r.declinesOnly]
+	}
 	var err error
 	synctest.Test(r.t, func(t *testing.T) { _, _, err = i.Run(t.Context()) })
 	return fmt.Sprint(strings.Join(lines, "\n"), "\n", err)
@@ -259,7 +263,7 @@ func TestASecondServerWithTwoDisks(t *testing.T) {
 }
 
 func TestTheLiveSystemLacksWhatWasAskedFor(t *testing.T) {
-	network, _ := staticNetwork(nil, "")
+	network, _ := staticNetwork(netplan.Host{})
 	for want, i := range map[string]Installation{
 		"the config names /dev/sdc":             {Request: Request{Config: []byte(dataDisk)}},
 		"cannot connect to the current cluster": {Request: Request{Network: network.Config}, Replicas: []netip.AddrPort{netip.MustParseAddrPort("127.0.0.1:0")}},

@@ -1,0 +1,200 @@
+//go:build !client
+
+package takeover
+
+import (
+	"encoding/json"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/corebox-os/corebox/pkg/block"
+	"github.com/corebox-os/corebox/pkg/mount"
+	"github.com/corebox-os/corebox/pkg/mountinfo"
+)
+
+// This file surveys what the old system has mounted, and its containers. It reads only files, because
+// an engine may be stopped, or hang.
+
+// storage is what the kernel says about block devices and mounts.
+type storage struct {
+	devices []block.Device
+	mounts  []mountinfo.Mount
+}
+
+func isMountOf(m mountinfo.Mount, d block.Device) bool {
+	return m.Device == unix.Mkdev(d.Major, d.Minor) || m.Source == d.Path
+}
+
+func (st storage) deviceOf(m mountinfo.Mount) (block.Device, bool) {
+	i := slices.IndexFunc(st.devices, func(d block.Device) bool { return isMountOf(m, d) })
+	if i < 0 {
+		return block.Device{}, false
+	}
+	return st.devices[i], true
+}
+
+// deviceBelow returns the kernel's name of the device that stores a file, or "".
+func (st storage) deviceBelow(file string) string {
+	var closest mountinfo.Mount
+	for _, m := range st.mounts {
+		if (m.Path == "/" || isWithin(file, m.Path)) && len(m.Path) >= len(closest.Path) {
+			closest = m
+		}
+	}
+	device, _ := st.deviceOf(closest)
+	return device.Name
+}
+
+// mounted leaves out the file systems without data of their own, and those that an engine has mounted.
+func (st storage) mounted(fstab string) (all []mounted) {
+	var seen []mountinfo.Mount
+	for _, m := range st.mounts {
+		device, onDevice := st.deviceOf(m)
+		options := strings.Split(m.Options+","+m.SuperOptions, ",")
+		isPart := m.Root != "/" && !slices.Contains(options, "subvol="+m.Root)
+		isRepeated := slices.ContainsFunc(seen, func(other mountinfo.Mount) bool { return other.Device == m.Device && other.Root == m.Root })
+		isTransient := isWithin(path.Dir(m.Path), "/proc", "/sys", "/dev", "/run", "/snap", "/var/lib/docker", "/var/lib/containers", "/var/lib/kubelet")
+		if isPart || isRepeated || isTransient || holdsNoData(m.Type) || (!onDevice && !needsNoDevice(m.Type)) {
+			continue
+		}
+		seen = append(seen, m)
+		found := mounted{Path: m.Path, Source: m.Source, Type: m.Type, Device: device.Name}
+		found.Options = slices.Compact(slices.Sorted(slices.Values(slices.DeleteFunc(options, isImplied))))
+		if device.Kind == "disk" || device.Kind == "part" {
+			content, _ := device.Content() // without a UUID, the plan names it
+			found.UUID = content.UUID
+		}
+		all = append(all, found)
+	}
+	for _, e := range mount.ParseTable(fstab) {
+		isListed := slices.ContainsFunc(all, func(m mounted) bool { return m.Path == e.Target })
+		if !isListed && path.IsAbs(e.Target) && !holdsNoData(e.Type) {
+			all = append(all, mounted{Path: e.Target, Source: e.Source, Type: e.Type})
+		}
+	}
+	return all
+}
+
+func holdsNoData(fsType string) bool {
+	return slices.Contains(strings.Fields("swap tmpfs proc sysfs devpts debugfs squashfs iso9660 udf udf,iso9660 fuse.lxcfs fuse.portal fuse.gvfsd-fuse"), fsType)
+}
+
+// needsNoDevice knows the file systems whose mounts name no block device, although they hold data.
+func needsNoDevice(fsType string) bool {
+	return strings.HasPrefix(fsType, "fuse.") || slices.Contains(strings.Fields("nfs nfs4 cifs smb3 ceph 9p virtiofs lustre zfs"), fsType)
+}
+
+// isImplied is true for the mount options that are defaults, or that another kernel may not know.
+func isImplied(option string) bool {
+	name, _, _ := strings.Cut(option, "=")
+	return !slices.Contains(strings.Fields("ro noatime nosuid nodev noexec discard subvol compress compress-force usrquota grpquota prjquota uid gid"), name)
+}
+
+// swap leaves out zram, which is no part of a disk.
+func (s Server) swap() (names []string) {
+	for line := range strings.Lines(s.read("/proc/swaps")) {
+		if name, _, _ := strings.Cut(line, " "); path.IsAbs(name) && !strings.HasPrefix(name, "/dev/zram") {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// glob takes and returns paths of the server.
+func (s Server) glob(patterns ...string) (names []string) {
+	for _, pattern := range patterns {
+		found, _ := filepath.Glob(s.path(pattern)) // an invalid one matches nothing
+		for _, name := range found {
+			names = append(names, s.resolve(name))
+		}
+	}
+	return names
+}
+
+// resolve turns a path of this process into one of the server, without links.
+func (s Server) resolve(name string) string {
+	if real, err := filepath.EvalSymlinks(name); err == nil {
+		name = real
+	}
+	return path.Join("/", strings.TrimPrefix(name, s.path("/")))
+}
+
+func (s Server) workloads(st storage) (all []workload) {
+	add := func(kind, name, dir string) {
+		all = append(all, workload{Kind: kind, Name: name, Device: st.deviceBelow(dir)})
+	}
+	addVolumes := func(kind, root string) {
+		for _, dir := range s.glob(root + "/volumes/*") {
+			name := path.Base(dir)
+			if isAnonymous := len(name) == 64 && strings.Trim(name, "0123456789abcdef") == ""; isAnonymous {
+				name = ""
+			}
+			if info, err := os.Stat(s.path(dir)); err == nil && info.IsDir() {
+				add(kind, name, dir)
+			}
+		}
+	}
+	for _, root := range s.dockerRoots() {
+		var bound []string
+		for _, dir := range s.glob(root + "/containers/*") {
+			name, dirs := s.dockerContainer(dir)
+			add("containers of Docker", name, dir)
+			bound = append(bound, dirs...)
+		}
+		addVolumes("volumes of Docker", root)
+		for _, dir := range slices.Compact(slices.Sorted(slices.Values(bound))) {
+			add("directories that its containers write to", dir, s.resolve(s.path(dir)))
+		}
+	}
+	for _, root := range s.glob("/var/lib/containers/storage", "/home/*/.local/share/containers/storage") {
+		for _, index := range s.glob(root + "/*-containers/containers.json") {
+			var containers []struct{ Names []string }
+			_ = json.Unmarshal([]byte(s.read(index)), &containers) // Podman cannot read it either
+			for _, c := range containers {
+				add("containers of Podman", strings.Join(c.Names, " "), index)
+			}
+		}
+		addVolumes("volumes of Podman", root)
+	}
+	for _, dir := range s.glob("/var/lib/lxc/*", "/var/lib/incus/containers/*", "/var/snap/lxd/common/lxd/containers/*") {
+		add("containers of LXC", path.Base(dir), dir)
+	}
+	return all
+}
+
+func (s Server) dockerRoots() []string {
+	var daemon struct {
+		Root string `json:"data-root"`
+	}
+	_ = json.Unmarshal([]byte(s.read("/etc/docker/daemon.json")), &daemon) // most hosts have none
+	roots := s.glob("/var/lib/docker", "/var/snap/docker/common/var-lib-docker", "/home/*/.local/share/docker")
+	if daemon.Root != "" {
+		roots = append(roots, s.resolve(s.path(daemon.Root)))
+	}
+	return slices.Compact(slices.Sorted(slices.Values(roots)))
+}
+
+// dockerContainer returns a container's name, and the directories of the host that it may write to.
+func (s Server) dockerContainer(dir string) (name string, bound []string) {
+	var c struct {
+		Name        string
+		MountPoints map[string]struct {
+			Type, Source string
+			RW           bool
+		}
+	}
+	_ = json.Unmarshal([]byte(s.read(dir+"/config.v2.json")), &c) // it still counts, without a name
+	for _, m := range c.MountPoints {
+		info, err := os.Stat(s.path(m.Source))
+		isData := err == nil && info.IsDir() && !isWithin(m.Source, "/proc", "/sys", "/dev", "/run", "/var/run")
+		if m.Type == "bind" && m.RW && isData {
+			bound = append(bound, m.Source)
+		}
+	}
+	return strings.TrimPrefix(c.Name, "/"), bound
+}
