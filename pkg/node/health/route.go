@@ -30,17 +30,19 @@ func checkDefaultRoute(root fs.FS, addresses []string, routes []netlink.Route) e
 	return nil
 }
 
-// hasIPv4Gateway reads networkd's settings and its leases.
+// hasIPv4Gateway reads networkd's leases, and the settings that it has applied to a link.
 func hasIPv4Gateway(root fs.FS) bool {
 	const leased, short, long = `^ROUTER=\d`, `^\[Network\][^[]*^Gateway=\d+\.`, `^Destination=0\.0\.0\.0/0$`
 	gateway := regexp.MustCompile("(?m)" + leased + "|" + short + "|" + long)
-	for _, pattern := range []string{"etc/systemd/network/*.network", "run/systemd/netif/leases/*"} {
-		names, _ := fs.Glob(root, pattern) // the pattern is valid
-		for _, name := range names {
-			text, _ := fs.ReadFile(root, name) // one with a secret is only for root's check
-			if gateway.Match(text) {
-				return true
-			}
+	applied := regexp.MustCompile(`(?m)^NETWORK_FILE=/(.+)$`)
+	states, _ := fs.Glob(root, "run/systemd/netif/l*/*") // the directories links and leases
+	for _, name := range states {
+		text, _ := fs.ReadFile(root, name) // a link may have gone
+		if file := applied.FindSubmatch(text); file != nil {
+			text, _ = fs.ReadFile(root, string(file[1])) // one with a secret is only for root's check
+		}
+		if gateway.Match(text) {
+			return true
 		}
 	}
 	return false

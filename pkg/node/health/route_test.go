@@ -31,9 +31,10 @@ func TestWhichNodesNeedADefaultRoute(t *testing.T) {
 		{"10.0.0.2", settings, "[Route]\nDestination=0.0.0.0/0\nGateway=10.0.0.1\n", six, "for IPv4"},
 		{"10.0.0.2", settings, "[Network]\n[Route]\nDestination=10.1.0.0/16\nGateway=10.0.0.1\n", six, "<nil>"},
 		{"10.0.0.2", lease, "ADDRESS=10.0.0.2\nROUTER=10.0.0.1\n", six, "for IPv4"},
+		{"10.0.0.2", "etc/systemd/network/absent-card.network", "[Network]\nGateway=10.0.0.1\n", six, "<nil>"},
 		{"10.0.0.2", lease, "ADDRESS=10.0.0.2\n", six, "<nil>"},
 	} {
-		root := fstest.MapFS{}
+		root := fstest.MapFS{"run/systemd/netif/links/2": {Data: []byte("NETWORK_FILE=/" + settings + "\n")}}
 		if c.file != "" {
 			root[c.file] = &fstest.MapFile{Data: []byte(c.text)}
 		}
