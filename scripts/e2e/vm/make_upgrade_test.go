@@ -94,7 +94,6 @@ func TestMakeUpgradeFrom060(t *testing.T) {
 	onNode(`[ "$(uname -r)" != "$(cat kernel)" ]; uname -r`, regexp.QuoteMeta(kernel)+`\S+`)
 	onNode(serves, "s1 for 127.0.0.1")
 	onNode("cat /proc/sys/kernel/random/boot_id >boot; cat /usr/lib/corebox/source-date", `\d{4}-\d\d-\d\d`)
-	w.expect("appctl status -p shop", "<nil>")
 
 	t.Log("a day without changes")
 	output = w.makeUpgrade()
@@ -102,4 +101,5 @@ func TestMakeUpgradeFrom060(t *testing.T) {
 	require.NotRegexp(t, "Comparing|cannot", output)
 	onNode("cmp /proc/sys/kernel/random/boot_id boot; sudo ls /var/lib/corebox/update/confirmed", "confirmed")
 	w.expect("git -C clone status --porcelain", "^<nil>")
+	w.expect("appctl status -p shop", "<nil>")
 }

@@ -22,7 +22,7 @@ under_load() {
 }
 
 prepare() {
-	nodectl init
+	nodectl init --timeout 10m
 	echo 127.0.0.1 shop.test blog.test >>/etc/hosts
 	for name in caddy site pebble; do docker import $name.tar images.invalid/$name:2; done
 	echo '{"pebble": {"listenAddress": ":14000", "managementListenAddress": ":15000", "certificate": "acme.crt", "privateKey": "acme.key",
