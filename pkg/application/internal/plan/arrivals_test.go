@@ -153,3 +153,21 @@ func TestAnOverrideWithoutEffectIsWarnedOf(t *testing.T) {
 		require.Equal(t, f.Record.Data, p.Record.Data, "the data stays the service's")
 	}
 }
+
+func TestAnArrivalReplacesWhatAnAnonymousTargetHad(t *testing.T) {
+	for mounts, isRefused := range map[string]bool{"/var=": false, "/elsewhere=": true} {
+		f := restoreOf(service("db", "/var/data=v"), service("db", mounts))
+		f.Preview = true
+		require.Equal(t, isRefused, planOf(t, f).Refusal() != nil, mounts)
+		f.Services[0].Consent = project.Consent{}
+		require.Error(t, planOf(t, f).Refusal(), mounts)
+	}
+}
+
+func TestTheUndoOfARestoreMayLeaveWhatThatHasBrought(t *testing.T) {
+	f := restoreOf(service("db", "/old=restored"), service("db", "/new=earlier"))
+	f.Preview = true
+	require.Error(t, planOf(t, f).Refusal())
+	f.Record.Restores["db"] = state.Restore{Phase: state.Kept, Exchanges: []state.Exchange{{Arrival: state.Arrival{Location: "volume:restored"}}}}
+	require.NoError(t, planOf(t, f).Refusal())
+}

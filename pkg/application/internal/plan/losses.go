@@ -277,9 +277,8 @@ func (p *planner) mayLack(s spec.Service, place spec.Place) bool {
 	if p.Preview {
 		return s.Consent.EmptyVolumes || p.isReplaced(s, place)
 	}
-	arrivedFor := p.Record.Data[s.Name].ArrivedFor
 	// A client of release 0.6.0 adds --empty-volumes to each move and restore, and means only what the data replaces.
-	isAdded := !s.Consent.Arriving && arrivedFor != 0 && arrivedFor == s.Consent.Revision
+	isAdded := !s.Consent.Arriving && p.Record.Data[s.Name].ArrivedFor == s.Consent.Revision
 	return s.Consent.EmptyVolumes && !isAdded && !p.arrives(s, place)
 }
 

@@ -99,6 +99,7 @@ func TestWhoMayStartWithoutADeletedVolume(t *testing.T) {
 		"with the data on a device":            {volume: spec.Resource{Name: "v", Options: device}},
 		"with a device beside it":              {volume: spec.Resource{Name: "nfs", Options: device}, refused: true},
 		"with the consent of a preview":        {consent: project.Consent{EmptyVolumes: true}, preview: true},
+		"in a preview without consent":         {preview: true, refused: true},
 		"with options that are no device":      {volume: spec.Resource{Name: "v"}, refused: true},
 		"with another volume":                  {mount: "/data=w"},
 		"at another target":                    {mount: "/cache="},

@@ -50,8 +50,11 @@ func withAnonymousVolume(f *state.Facts, name, digit string) *state.Container {
 func TestARenamedServiceKeepsItsAnonymousVolume(t *testing.T) {
 	f := trialOf(service("store", "/data="))
 	volume := withAnonymousVolume(f, "db", "a").Mounts[0].Volume
+	f.Services[0].Mounts = append(f.Services[0].Mounts, mountOf("/queue="))
+	runs(f, service("queue", "/queue="+strings.Repeat("c", 64)))
 	p := planOf(t, f)
 	require.NoError(t, p.Refusal())
+	require.Contains(t, fmt.Sprint(p.Problems), "at /data from service db")
 	require.Equal(t, volume, p.Updates[0].Inherit["1"][0].Source)
 
 	f.Record, f.Containers = p.Record, nil
@@ -67,13 +70,16 @@ func TestWhoGetsNoAnonymousVolumeOfAnother(t *testing.T) {
 	for name, change := range map[string]func(*state.Facts){
 		"another program":       func(f *state.Facts) { f.Services[0].Image.Name = "other:1" },
 		"one with a new volume": func(f *state.Facts) { f.Services[0].Mounts[0] = mountOf("/data=new") },
+		"after a named volume":  func(f *state.Facts) { f.Containers = nil; runs(f, service("db", "/data=named")) },
 		"the second of two":     func(f *state.Facts) { f.Services = append(f.Services, service("twin", "/data=")) },
 		"the successor of two":  func(f *state.Facts) { withAnonymousVolume(f, "twin", "b") },
 	} {
 		f := trialOf(service("store", "/data="))
 		withAnonymousVolume(f, "db", "a")
 		change(f)
-		require.ErrorContains(t, planOf(t, f).Refusal(), "would start without what service db wrote", name)
+		p := planOf(t, f)
+		require.ErrorContains(t, p.Refusal(), "would start without what service db wrote", name)
+		require.Equal(t, len(f.Services) > 1, strings.Contains(fmt.Sprint(p.Problems), "takes over"), name)
 	}
 	f := trialOf(service("store", "/data="))
 	withAnonymousVolume(f, "db", "a")

@@ -51,7 +51,7 @@ func (p *planner) inheritVolumes(s spec.Service) {
 		m, _ := s.MountAt(l.Target)
 		isSameProgram := p.Record.Data[l.owner].Repository == s.Image.Repository()
 		isAmbiguous := slices.ContainsFunc(renames, func(other loss) bool { return other.Target == l.Target && other.owner != l.owner })
-		isTaken := slices.ContainsFunc(p.Services, func(other spec.Service) bool { return other.Name != s.Name && p.inherits(other, l.Place) })
+		isTaken := slices.ContainsFunc(p.Services, func(other spec.Service) bool { return p.inherits(other, l.Place) })
 		if l.IsAnonymous() && m.Kind == spec.Inherited && isSameProgram && !isAmbiguous && !isTaken {
 			p.handOverVolumes(p.Record.Volumes[l.owner], s.Name, l.Target)
 			p.warnf(s.Name, "takes over %s at %s from service %s; to start without it, add --empty-volumes %s", l.Place, l.Target, l.owner, s.Name)

@@ -145,7 +145,7 @@ func (o Owner) Choose(all []Snapshot, id string) (Snapshot, error) {
 		found = o.Complete(all)
 	}
 	if len(found) == 0 {
-		return Snapshot{}, fmt.Errorf("the repository has no snapshot %s; 'nodectl group snapshots' lists those that --snapshot takes", cmp.Or(id, "that is complete and has the names "+o.Group+"/"+o.Service))
+		return Snapshot{}, fmt.Errorf("the repository has no snapshot %s; 'appctl snapshots' lists those that --snapshot takes", cmp.Or(id, "that is complete and has the names "+o.Group+"/"+o.Service))
 	}
 	latest, baseline := found[len(found)-1], o.Baseline(all)
 	switch {
@@ -153,7 +153,7 @@ func (o Owner) Choose(all []Snapshot, id string) (Snapshot, error) {
 		return latest, fmt.Errorf("several snapshots begin with %s", id)
 	case slices.ContainsFunc(found, func(s Snapshot) bool { return s.Tag(ClusterTag) != latest.Tag(ClusterTag) }):
 		return latest, fmt.Errorf("several other clusters have snapshots in the repository, as after a rehearsal or a recovery of the store; "+
-			"choose one of 'nodectl group snapshots' with --snapshot; the latest is %.8s", latest.ID)
+			"choose one of 'appctl snapshots' with --snapshot; the latest is %.8s", latest.ID)
 	case id == "" && latest.Tag(StateTag) == Shrunk && baseline.ID != "":
 		return latest, fmt.Errorf("the data had suddenly shrunk before its latest snapshot; restore the last one before that with --snapshot %.8s, or the latest with --snapshot %.8s", baseline.ID, latest.ID)
 	}
