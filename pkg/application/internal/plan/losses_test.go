@@ -190,3 +190,11 @@ func TestFilesThatAreWrittenDuringAStopAreNotReplaced(t *testing.T) {
 	f.Purpose = spec.Revert
 	require.NoError(t, Confirm(f, f.Services[0]))
 }
+
+func TestOnlyARevertTakesBackAnOverwriteThatCannotBeMerged(t *testing.T) {
+	f := trialOf(service("db"))
+	f.Files = []state.FileMount{{Source: "project/data", IsWritten: true, IsKnown: true, CanTakeBack: true}}
+	require.Equal(t, state.Leave, Treatments(f)["project/data"])
+	f.Purpose = spec.Revert
+	require.Equal(t, state.Update, Treatments(f)["project/data"])
+}
