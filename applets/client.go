@@ -9,6 +9,7 @@ import (
 	"strings"
 	_ "time/tzdata" // for the check of a config's time zone: Windows has no zoneinfo
 
+	"github.com/corebox-os/corebox/applets/appctl"
 	"github.com/corebox-os/corebox/applets/internal/inventory"
 	"github.com/corebox-os/corebox/applets/kvctl"
 	"github.com/corebox-os/corebox/applets/nodectl"
@@ -21,7 +22,7 @@ func Table() cli.Table {
 	return cli.Table{
 		{Name: "appctl", Group: "containers", Summary: "Deploy and operate Compose applications on a cluster", Main: func(c *cli.Call) error {
 			application.Link()
-			return nodectl.RunApp(c, inventory.Applets())
+			return appctl.Run(c, inventory.Applets())
 		}},
 		{Name: "corebox", Group: "node", Summary: "Run appctl, nodectl or kvctl from a workstation", Main: describeClient},
 		{Name: "etcdctl", Group: "node", Summary: "Manage a kvd or etcd key-value store", Main: kvctl.Main},

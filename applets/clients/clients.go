@@ -8,6 +8,7 @@ import (
 	"os"
 	"slices"
 
+	"github.com/corebox-os/corebox/applets/appctl"
 	"github.com/corebox-os/corebox/applets/base"
 	"github.com/corebox-os/corebox/applets/box"
 	"github.com/corebox-os/corebox/applets/early"
@@ -28,7 +29,7 @@ func init() {
 // Table is sorted by name. docker is box, with or without Compose.
 func Table(docker func(*cli.Call) error) cli.Table {
 	return cli.Table{
-		{Name: "appctl", Group: "containers", Summary: "Deploy and operate Compose applications on a cluster", Main: func(c *cli.Call) error { return nodectl.RunApp(c, Names()) }},
+		{Name: "appctl", Group: "containers", Summary: "Deploy and operate Compose applications on a cluster", Main: func(c *cli.Call) error { return appctl.Run(c, Names()) }},
 		{Name: "box", Group: "containers", Summary: "Manage containers (Docker-compatible client)", Main: docker},
 		{Name: "docker", Group: "containers", Summary: "Manage containers (alias of box)", Main: docker},
 		{Name: "install", Group: "node", Summary: "Copy files and set their mode and owner; with --disk, install corebox on a disk", Main: func(c *cli.Call) error { return install.Run(c, Names()) }},

@@ -1,265 +1,172 @@
 package nodectl
 
 import (
-	"context"
-	"errors"
-	"fmt"
+	"cmp"
+	"math"
 	"slices"
-	"sync"
-	"time"
+	"strings"
 
 	ucli "github.com/urfave/cli/v2"
-	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/applets/appctl"
+	"github.com/corebox-os/corebox/applets/internal/appverb"
 	"github.com/corebox-os/corebox/applets/internal/ctl"
-	"github.com/corebox-os/corebox/applets/internal/repeated"
 	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/cluster/apps"
 	"github.com/corebox-os/corebox/pkg/cluster/group"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
-	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 )
 
-// groupVerbs are the verbs of `nodectl group`.
-type groupVerbs struct {
-	configVerbs
-	app      *appVerbs   // set if appctl runs the verb
-	printing *sync.Mutex // set while several goroutines print
+// groupVerbs are the verbs of `nodectl group`. Those that change something pass an intent to package apps, as appctl does.
+type groupVerbs struct{ *appverb.Command }
+
+func newGroupVerbs(call *cli.Call, applets cli.Table) groupVerbs {
+	return groupVerbs{appverb.New(call, applets, apps.Words{OfNodectl: true})}
 }
+
+// RunApp is the applet appctl. applets are those of a node's image.
+func RunApp(c *cli.Call, applets cli.Table) error { return appctl.Run(c, applets) }
 
 func groupCommands(call *cli.Call, applets cli.Table) []*ucli.Command {
-	g := groupVerbs{configVerbs: configVerbs{Call: call}}
-	for _, a := range applets {
-		g.applets = append(g.applets, a.Name)
-	}
-	return g.commands()
-}
-
-func (g groupVerbs) commands() []*ucli.Command {
-	file := &ucli.GenericFlag{Name: "file", Aliases: []string{"f"}, Value: new(repeated.Values), Usage: "the config: a Compose, Butane, Ignition or cloud-config `FILE`, a directory with a Compose file or Quadlet files, or - for standard input; repeat it for Compose's override files; without it, the other options change the config in effect"}
-	envFile := &ucli.GenericFlag{Name: "env-file", Value: new(repeated.Values), Usage: "read Compose's variables from `FILE`; may be repeated (default: .env)"}
-	profile := &ucli.GenericFlag{Name: "profile", Value: new(repeated.Values), Usage: "enable the Compose services of a `PROFILE`; may be repeated"}
-	empty := &ucli.GenericFlag{Name: "empty-volumes", Value: new(repeated.Values), Usage: "let a Compose `SERVICE` start without its data, on another node or with other mounts; may be repeated"}
-	replace := &ucli.GenericFlag{Name: "replace-files", Value: new(repeated.Values), Usage: "overwrite what a Compose `SERVICE` has written with the project's files; may be repeated"}
-	keep := &ucli.GenericFlag{Name: "keep-files", Value: new(repeated.Values), Usage: "keep what a Compose `SERVICE` has written, although the project's files differ; may be repeated"}
-	share := &ucli.GenericFlag{Name: "share-data", Value: new(repeated.Values), Usage: "let a Compose `SERVICE` write to data that another container writes; may be repeated"}
-	split := &ucli.GenericFlag{Name: "split-data", Value: new(repeated.Values), Usage: "separate a Compose `SERVICE` from others that read or write its data; may be repeated"}
-	downgrade := &ucli.GenericFlag{Name: "downgrade", Value: new(repeated.Values), Usage: "start a Compose `SERVICE`'s earlier image on data that a failed revision has written; may be repeated"}
-	adopt := &ucli.StringFlag{Name: "adopt", Usage: "take over the data of a `PROJECT` that 'docker compose up' runs, or of a deleted group"}
-	files := &ucli.GenericFlag{Name: "files-dir", Aliases: []string{"d"}, Value: new(ctl.OnePath), Usage: "read Butane's local files, or Compose's relative paths, from `DIR` (default: the config's directory)"}
-	selector := &ucli.GenericFlag{Name: "selector", Aliases: []string{"l"}, Value: new(ctl.AllTerms), Usage: "the nodes, by `LABELS` such as role=web,zone!=a; may be repeated; '' is all (default: as before, or all)"}
-	parallel := &ucli.IntFlag{Name: "parallel", Usage: "change `N` nodes at a time", DefaultText: "as before, or 1"}
-	timeout := &ucli.DurationFlag{Name: "timeout", Usage: "a node must be healthy within `DURATION`", DefaultText: "as before, or 5m"}
-	settle := &ucli.DurationFlag{Name: "settle", Usage: "and must stay healthy for `DURATION`", DefaultText: "as before, or 5s"}
-	noWait := &ucli.BoolFlag{Name: "no-wait", Usage: "return when the rollout has begun"}
-	output := ctl.FormatFlag()
-	verb := func(name, usage, example string, action groupAction, flags ...ucli.Flag) *ucli.Command {
-		return &ucli.Command{Name: name, ArgsUsage: "NAME", Usage: usage, Description: example, Flags: append(flags, ctl.CredentialsFlag()), Action: named(action)}
+	g := newGroupVerbs(call, applets)
+	files, overrides, pace := []string{"file", "files-dir", "env-file", "profile"}, appverb.OverrideOptions(), []string{"parallel", "timeout", "settle", "no-wait"}
+	config := slices.Concat(files, overrides, []string{"adopt", "selector"})
+	verb := func(name, operands, usage, example string, action ucli.ActionFunc, flags []ucli.Flag, more ...ucli.Flag) *ucli.Command {
+		checked := func(ctx *ucli.Context) error {
+			least, most := strings.Count(operands, " ")+1-strings.Count(operands, "["), strings.Count(operands, " ")+1
+			if strings.Contains(operands, "...") {
+				most = math.MaxInt
+			}
+			if err := ctl.WantOperands(ctx, least, most); err != nil {
+				return err
+			}
+			if err := registry.CheckName(ctx.Args().First()); err != nil {
+				return cli.Usagef("%w", err)
+			}
+			return action(ctx)
+		}
+		flags = slices.Concat(flags, more, []ucli.Flag{ctl.CredentialsFlag()})
+		return &ucli.Command{Name: name, ArgsUsage: operands, Usage: usage, Description: example, Flags: flags, Action: checked}
 	}
 	return []*ucli.Command{{
 		Name: "group", Usage: "Give one config to a group of nodes", Description: "sudo nodectl group set web -f web.bu --selector role=web\nnodectl group status web",
-		Subcommands: append([]*ucli.Command{
-			verb("set", "Store a group's config and roll it out", "sudo nodectl group set shop -f compose.yaml\nsudo nodectl group set web -f web.bu --selector role=web --parallel 2",
-				g.change(g.fromFile), file, files, envFile, profile, empty, replace, keep, share, split, downgrade, adopt, selector, parallel, timeout, settle, noWait, noBackupFlag()),
-			verb("diff", "Show what 'set' or, with --to, 'rollback' would change", "sudo nodectl group diff web -f web.bu",
-				g.plan, file, files, envFile, profile, empty, replace, keep, share, split, downgrade, adopt, selector, &ucli.IntFlag{Name: "to", Usage: "an earlier `REVISION` instead of a file", DefaultText: "none"}, output),
-			{Name: "list", Usage: "List the groups", Description: "nodectl group list", Flags: []ucli.Flag{output, ctl.CredentialsFlag()}, Action: g.list},
-			verb("status", "Show a group's rollout, node by node", "nodectl group status web --wait",
-				g.status, output, &ucli.BoolFlag{Name: "wait", Aliases: []string{"w"}, Usage: "follow the rollout to its end; fail if it halts"}),
-			verb("show", "Print a group's config", "sudo nodectl group show web > web.bu",
-				g.document, &ucli.IntFlag{Name: "revision", Usage: "print that of `REVISION`", DefaultText: "the one in effect"}),
-			verb("history", "List a group's revisions", "sudo nodectl group history web", g.history, output),
-			verb("rollback", "Roll out an earlier revision again", "sudo nodectl group rollback web --to 3",
-				g.change(rollBack), &ucli.IntFlag{Name: "to", Usage: "the `REVISION`", DefaultText: "the last good one before the latest"}, empty, replace, keep, share, split, downgrade, parallel, timeout, settle, noWait, noBackupFlag()),
-			verb("delete", "Remove a group's config from its nodes", "sudo nodectl group delete web",
-				g.change(func(ctx *ucli.Context, c *group.Catalog) (group.Draft, error) { return c.Deletion(ctx.Args().First()) }), parallel, timeout, settle, noWait),
-			g.renameCommand(file, files, envFile, profile),
-		}, g.dataCommands(file, files, envFile, profile, empty, share, split)...),
-	}, g.applyCommand(), dashboardCommand(g.Call), {Name: group.HelperVerb, Hidden: true, Action: g.trial}}
+		Subcommands: []*ucli.Command{
+			verb("set", "NAME", "Store a group's config and roll it out", "sudo nodectl group set shop -f compose.yaml\nsudo nodectl group set web -f web.bu --selector role=web --parallel 2",
+				g.set, appverb.ChangeFlags(slices.Concat(config, pace, []string{"no-backup"})...)),
+			verb("diff", "NAME", "Show what 'set' or, with --to, 'rollback' would change", "sudo nodectl group diff web -f web.bu",
+				g.diff, appverb.Flags(config...), &ucli.IntFlag{Name: "to", Usage: "an earlier `REVISION` instead of a file", DefaultText: "none"}, ctl.FormatFlag()),
+			{Name: "list", Usage: "List the groups", Description: "nodectl group list", Flags: []ucli.Flag{ctl.FormatFlag(), ctl.CredentialsFlag()}, Action: g.list},
+			verb("status", "NAME", "Show a group's rollout, node by node", "nodectl group status web --wait",
+				g.withClient(g.status), nil, ctl.FormatFlag(), &ucli.BoolFlag{Name: "wait", Aliases: []string{"w"}, Usage: "follow the rollout to its end; fail if it halts"}),
+			verb("show", "NAME", "Print a group's config", "sudo nodectl group show web > web.bu",
+				g.withClient(g.document), nil, &ucli.IntFlag{Name: "revision", Usage: "print that of `REVISION`", DefaultText: "the one in effect"}),
+			verb("history", "NAME", "List a group's revisions", "sudo nodectl group history web", g.History, nil, ctl.FormatFlag()),
+			verb("rollback", "NAME", "Roll out an earlier revision again", "sudo nodectl group rollback web --to 3",
+				g.Action(apps.Rollback), appverb.ChangeFlags(slices.Concat(overrides, pace, []string{"no-backup"})...),
+				&ucli.IntFlag{Name: "to", Usage: "the `REVISION`", DefaultText: "the last good one before the latest"}),
+			verb("delete", "NAME", "Remove a group's config from its nodes", "sudo nodectl group delete web", g.Action(apps.Remove), appverb.ChangeFlags(pace...)),
+			verb("rename", "NAME NEW-NAME", "Stop a Compose group, and start it with its data under another name", "sudo nodectl group rename shop store -f compose.yaml",
+				g.rename, appverb.ChangeFlags(append(slices.Clone(files), "no-backup")...)),
+			verb("move", "NAME SERVICE...", "Move Compose services with their data to another node", "sudo nodectl group move shop db --to node2",
+				g.Action(apps.Move), appverb.ChangeFlags("to", "share-data", "split-data")),
+			verb("backup", "NAME [SERVICE...]", "Back up the data of Compose services now", "sudo nodectl group backup shop", g.Action(apps.BackUp), appverb.ChangeFlags("accept-size")),
+			verb("snapshots", "NAME [SERVICE...]", "List the backups of Compose services", "sudo nodectl group snapshots shop db", g.snapshots, appverb.Flags(files...), ctl.FormatFlag()),
+			verb("restore", "NAME [SERVICE...]", "Bring Compose services back from a backup, and keep what that replaces",
+				"sudo nodectl group restore shop db --snapshot 4f1c9a2e\nsudo nodectl group restore shop --to node3 -f compose.yaml\nsudo nodectl group restore shop --undo",
+				g.restore, appverb.ChangeFlags(slices.Concat(appverb.RestoreOptions(), files)...)),
+			verb("run-job", "NAME SERVICE", "Run a Compose service that has a schedule now", "sudo nodectl group run-job shop report", g.Action(apps.RunJob), appverb.ChangeFlags()),
+		},
+	}, g.applyCommand(), dashboardCommand(call), {Name: group.HelperVerb, Hidden: true, Action: g.trial}}
 }
 
-type groupAction func(ctx *ucli.Context, store *clientv3.Client, name string) error
-
-func named(action groupAction) ucli.ActionFunc {
+func (g groupVerbs) withClient(action func(*ucli.Context, *apps.Client, string) error) ucli.ActionFunc {
 	return func(ctx *ucli.Context) error {
-		if err := ctl.WantOperands(ctx, 1, 1); err != nil {
-			return err
-		}
-		if err := registry.CheckName(ctx.Args().First()); err != nil {
-			return cli.Usagef("%w", err)
-		}
-		return ctl.WithStore(ctx, func(store *clientv3.Client) error {
-			return ctl.ExplainStore(ctx, action(ctx, store, ctx.Args().First()))
-		})
+		return g.WithClient(ctx, func(client *apps.Client) error { return action(ctx, client, ctx.Args().First()) })
 	}
 }
 
-type drafter func(*ucli.Context, *group.Catalog) (group.Draft, error)
-
-func (g groupVerbs) fromFile(ctx *ucli.Context, c *group.Catalog) (group.Draft, error) {
-	if ctx.String("file") == "" {
-		return g.keepConfig(ctx, c)
+// requireFile refuses options that only make sense together with -f FILE.
+func requireFile(ctx *ucli.Context) error {
+	if ctx.String("file") == "" && slices.ContainsFunc([]string{"file", "files-dir", "env-file", "profile"}, ctx.IsSet) {
+		return errNoConfig()
 	}
-	return c.Read(ctx.Context, ctx.Args().First(), g.source(ctx))
+	return nil
 }
 
-func (g groupVerbs) source(ctx *ucli.Context) group.Source {
-	return group.Source{
-		Files: repeated.Of(ctx, "file"), Dir: ctx.String("files-dir"), EnvFiles: repeated.Of(ctx, "env-file"), Profiles: repeated.Of(ctx, "profile"), Log: g.Err,
-	}
+func errNoConfig() error {
+	return cli.Usagef("missing config: give -f FILE, or -f - for standard input")
 }
 
-// keepConfig drafts a revision that changes only options.
-func (g groupVerbs) keepConfig(ctx *ucli.Context, c *group.Catalog) (group.Draft, error) {
-	name := ctx.Args().First()
-	r := c.InEffect(name)
-	needsFile := slices.ContainsFunc([]string{"file", "files-dir", "env-file", "profile"}, ctx.IsSet)
-	if r.Digest == "" || needsFile || !slices.ContainsFunc([]string{"selector", "parallel", "timeout", "settle", "empty-volumes", "replace-files", "keep-files", "share-data", "split-data", "downgrade"}, ctx.IsSet) {
-		return group.Draft{}, cli.Usagef("missing config: give -f FILE, or -f - for standard input")
+// deployIntent is that of set. Without a file, some option must change the config in effect.
+func (g groupVerbs) deployIntent(ctx *ucli.Context) (apps.Intent, error) {
+	changesOptions := slices.ContainsFunc(append(appverb.OverrideOptions(), "selector", "parallel", "timeout", "settle"), ctx.IsSet)
+	if ctx.String("file") == "" && !changesOptions {
+		return apps.Intent{}, errNoConfig()
 	}
-	if ctx.Command.Name == "set" {
-		g.say("%s: keeping the config of revision %d", name, r.Number)
-	}
-	text, err := c.Document(ctx.Context, name, r)
-	return c.Draft(name, text), err
+	i, err := g.Intent(ctx, apps.Deploy)
+	return i, cmp.Or(requireFile(ctx), err)
 }
 
-func rollBack(ctx *ucli.Context, c *group.Catalog) (group.Draft, error) {
-	if ctx.IsSet("to") && ctx.Int("to") < 1 {
-		return group.Draft{}, cli.Usagef("revisions are numbered from 1")
-	}
-	return c.Rollback(ctx.Context, ctx.Args().First(), ctx.Int("to"))
-}
-
-// draft opens the catalog, and applies the options to what from returns.
-func (g groupVerbs) draft(ctx *ucli.Context, store *clientv3.Client, from drafter) (*group.Catalog, group.Draft, error) {
-	c, err := g.open(ctx, store)
+func (g groupVerbs) set(ctx *ucli.Context) error {
+	i, err := g.deployIntent(ctx)
 	if err != nil {
-		return nil, group.Draft{}, err
+		return err
 	}
-	setConsents(c, func(option string) []string { return repeated.Of(ctx, option) })
-	c.Adopt = ctx.String("adopt")
-	d, err := from(ctx, c)
-	if err == nil && ctx.IsSet("selector") {
-		d.Selector, err = rollout.ParseSelector(ctx.String("selector"))
-	}
-	if ctx.IsSet("parallel") {
-		d.Parallel = ctx.Int("parallel")
-	}
-	if ctx.IsSet("timeout") {
-		d.Timeout = ctx.Duration("timeout")
-	}
-	if ctx.IsSet("settle") {
-		d.Settle = ctx.Duration("settle")
-	}
-	return c, d, err
+	return g.Do(ctx, i)
 }
 
-func (g groupVerbs) change(from drafter) groupAction {
-	return func(ctx *ucli.Context, store *clientv3.Client, _ string) error {
-		c, d, err := g.draft(ctx, store, from)
+// diff is the dry run of set or rollback, which it can also print as JSON.
+func (g groupVerbs) diff(ctx *ucli.Context) error {
+	if err := ctl.Exclusive(ctx, "to", "file", "files-dir", "env-file", "profile", "selector"); err != nil {
+		return err
+	}
+	i, err := g.deployIntent(ctx)
+	if ctx.IsSet("to") {
+		i, err = g.Intent(ctx, apps.Rollback)
+	}
+	if err != nil {
+		return err
+	}
+	i.DryRun = true
+	if ctx.String("output") != "json" {
+		return g.Do(ctx, i)
+	}
+	return g.WithClient(ctx, func(client *apps.Client) error {
+		change, err := client.Plan(ctx.Context, i)
 		if err != nil {
 			return err
 		}
-		if err := g.foresee(ctx.Context, c, d); err != nil {
-			return err
-		}
-		return g.commit(ctx, store, c, d)
-	}
+		client.ShowWarnings(change)
+		return cmp.Or(g.PrintPlanAsJSON(change), change.Refusal)
+	})
 }
 
-// commit stores a draft that was foreseen, and follows its rollout.
-func (g groupVerbs) commit(ctx *ucli.Context, store *clientv3.Client, c *group.Catalog, d group.Draft) error {
-	if err := g.backUpBefore(ctx, store, c, d); err != nil {
-		return err
-	}
-	name := d.Group
-	finish, err := g.prepareProxy(ctx, store, c, d)
+func (g groupVerbs) rename(ctx *ucli.Context) error {
+	i, err := g.Intent(ctx, apps.Rename)
 	if err != nil {
 		return err
 	}
-	defer finish()
-	r, stored, err := setAmongOthers(ctx, c, d)
-	if err != nil {
+	i.NewName, i.Services = ctx.Args().Get(1), nil
+	if err := registry.CheckName(i.NewName); err != nil {
+		return cli.Usagef("%w", err)
+	}
+	if ctx.String("file") == "" {
+		return cli.Usagef("missing config: give the group's Compose file with -f FILE")
+	}
+	return g.Do(ctx, i)
+}
+
+func (g groupVerbs) snapshots(ctx *ucli.Context) error {
+	i, err := g.Intent(ctx, apps.Restore)
+	if err := cmp.Or(err, requireFile(ctx)); err != nil {
 		return err
 	}
-	if stored {
-		g.say("%s: stored revision %d", name, r.Number)
-	} else {
-		g.say("%s: unchanged at revision %d", name, r.Number)
-	}
-	if !stored && g.app == nil { // appctl reports only what the repair leaves
-		g.warnOfNodes(ctx.Context, store, name)
-	}
-	if ctx.Bool("no-wait") {
-		// Until the rollout has begun, a following 'status' would show the previous one.
-		brief, begun := context.WithTimeout(ctx.Context, 15*time.Second)
-		defer begun()
-		_, _ = group.Wait(brief, store, name, r.Number, func(rollout.Status) { begun() }, func(error) {})
-	}
-	return g.concludeDeploy(ctx, store, c, name, r)
+	return g.Snapshots(ctx, i)
 }
 
-// setAmongOthers is Set, which it repeats with all its checks if only other groups have changed since
-// the catalog was read. A build may have taken minutes.
-func setAmongOthers(ctx *ucli.Context, c *group.Catalog, d group.Draft) (rollout.Revision, bool, error) {
-	const attempts = 10
-	for attempt := 1; ; attempt++ {
-		r, stored, err := c.Set(ctx.Context, d, ctl.Author(ctx))
-		if !errors.Is(err, group.ErrStale) || attempt == attempts {
-			return r, stored, err
-		}
-		if err := c.Reload(ctx.Context, d); err != nil {
-			return r, false, err
-		}
-	}
-}
-
-func (g groupVerbs) lockOutput() (unlock func()) {
-	if g.printing == nil {
-		return func() {}
-	}
-	g.printing.Lock()
-	return g.printing.Unlock
-}
-
-// say prints a line of progress at once. A lost terminal is no reason to stop.
-func (g groupVerbs) say(format string, args ...any) {
-	defer g.lockOutput()()
-	_, _ = fmt.Fprintln(g.Out, ctl.OneLine(g.reword(fmt.Sprintf(format, args...))))
-	_ = g.Out.Flush()
-}
-
-// follow prints what each node does, and fails unless the revision reaches all that are online, and at least one.
-func (g groupVerbs) follow(ctx context.Context, store *clientv3.Client, name string, revision int) error {
-	printed, halted := map[string]string{}, false
-	wasLive := false // a config that restarts noded may end its turn before the node is up again
-	status, err := awaitRollout(ctx, store, name, revision, func(s rollout.Status) {
-		wasLive = wasLive || s.Live() > 0
-		if s.Failure != nil && !halted {
-			halted = true
-			g.say("%s: halted, because %s failed: %s", name, s.Failure.Node, s.Failure.Reason)
-		}
-		for _, m := range s.Members {
-			if line := describeMember(m); m.Standing != rollout.Waiting && printed[m.Node] != line && (m.Standing != rollout.Failed || s.Phase != rollout.Rolling) {
-				printed[m.Node] = line
-				g.say("  %s: %s", m.Node, line)
-			}
-		}
-	}, func(err error) { _, _ = fmt.Fprintf(g.Err, "%v; still waiting\n", err) })
-	switch {
-	case err != nil:
+func (g groupVerbs) restore(ctx *ucli.Context) error {
+	if err := requireFile(ctx); err != nil {
 		return err
-	case status.Target.Number != revision:
-		return fmt.Errorf("%s: revision %d was superseded by revision %d", name, revision, status.Target.Number)
-	case hasFailed(status):
-		return errors.New(ctl.OneLine(name + ": " + status.Summary()))
 	}
-	isCompose := len(status.Target.Services) > 0 // each of whose services needs a node
-	if current, _ := status.Count(); current == 0 || !wasLive || isCompose {
-		if err := reachedNoNode(status); err != nil {
-			return err
-		}
-	}
-	g.say("%s: %s", name, status.Summary())
-	return nil
+	return g.Action(apps.Restore)(ctx)
 }

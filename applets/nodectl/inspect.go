@@ -9,6 +9,7 @@ import (
 
 	ucli "github.com/urfave/cli/v2"
 
+	"github.com/corebox-os/corebox/applets/internal/appverb"
 	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/applets/internal/fanout"
 	"github.com/corebox-os/corebox/pkg/cli"
@@ -42,7 +43,7 @@ func inspectCommands(call *cli.Call) []*ucli.Command {
 		}, {
 			Name: "restart", Usage: "Restart a unit, a container or a Compose service on one node after the other", ArgsUsage: "NAME",
 			Description: "sudo nodectl restart shop/web\nsudo nodectl restart haproxy.service --selector role=edge",
-			Flags:       append(nodeFlags(), ctl.CredentialsFlag(), ctl.TimeoutFlag(5*time.Minute)), Action: c.restart,
+			Flags:       append(slices.Concat(appverb.ChangeFlags(), nodeFlags()), ctl.CredentialsFlag(), ctl.TimeoutFlag(5*time.Minute)), Action: c.restart,
 		}, {
 			Name: "reboot", Usage: "Drain and reboot a node, and wait until it is back", ArgsUsage: "NODE", Description: "sudo nodectl reboot web1",
 			Flags: []ucli.Flag{

@@ -14,8 +14,10 @@ import (
 	ucli "github.com/urfave/cli/v2"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/applets/internal/appverb"
 	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/cluster/apps"
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/cluster/group"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
@@ -42,7 +44,7 @@ func (c clusterVerbs) nodeCommands() []*ucli.Command {
 			Flags: []ucli.Flag{ctl.CredentialsFlag(), ctl.TimeoutFlag(20 * time.Second)}, Action: c.label,
 		}, {
 			Name: "remove", Usage: "Remove a node from the cluster, and revoke its certificates", ArgsUsage: "NODE", Description: "sudo nodectl remove web1",
-			Flags: []ucli.Flag{ctl.CredentialsFlag(), ctl.TimeoutFlag(time.Minute)}, Action: c.remove,
+			Flags: append(appverb.ChangeFlags(), ctl.CredentialsFlag(), ctl.TimeoutFlag(time.Minute)), Action: c.remove,
 		},
 	}, c.problemCommands()...)
 }
@@ -223,32 +225,21 @@ func (c clusterVerbs) remove(ctx *ucli.Context) error {
 		return err
 	}
 	name := ctx.Args().First()
+	i := apps.Intent{Verb: apps.RemoveNode, Node: name, DryRun: ctx.Bool("dry-run"), NoWait: true} // this may be the node that goes
+	return newGroupVerbs(c.Call, nil).WithClient(ctx, func(client *apps.Client) error {
+		return client.Around(ctx.Context, i, func() error { return c.removeNode(ctx, name) })
+	})
+}
+
+func (c clusterVerbs) removeNode(ctx *ucli.Context, name string) error {
 	return asOperator(ctx, func(call context.Context, a authority.Authority) error {
 		if err := a.Avoid(call, name); err != nil {
 			return err
 		}
-		groups, _ := group.List(call, a.Store) // no warning may hold up the removal of a lost node
 		n, err := a.Remove(call, name)
-		if err == nil {
-			c.warnOfData(groups, name)
-		}
 		if err == nil && (n.Replica || n.Lost) {
 			_, err = fmt.Fprintf(c.Err, "%s held the CA's key; unless its disk is destroyed or trusted, run 'sudo nodectl ca rotate --retire'\n", name)
 		}
 		return err
 	})
-}
-
-// warnOfData names the applications whose data has left the cluster with a node.
-func (c clusterVerbs) warnOfData(groups []rollout.Status, node string) {
-	const format = "warning: %s has the data of %s; if it still works, run 'sudo nodectl leave' there and add it again under the same name; " +
-		"if it is lost, run 'appctl restore -p %[2]s --to NODE'"
-	for _, g := range groups {
-		for _, s := range g.Goal().Services {
-			if s.Home.Node == node && !s.Once {
-				c.note(format, node, g.Name)
-				break
-			}
-		}
-	}
 }

@@ -14,6 +14,7 @@ import (
 
 	ucli "github.com/urfave/cli/v2"
 
+	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/applets/nodectl/internal/clouddisk"
 	"github.com/corebox-os/corebox/applets/nodectl/internal/hostclock"
 	"github.com/corebox-os/corebox/pkg/cli"
@@ -146,7 +147,7 @@ func (c configVerbs) diff(ctx *ucli.Context, n *provision.Node) error {
 	if err != nil {
 		return err
 	}
-	return c.printChanges(ctx, changes, true)
+	return ctl.PrintChanges(c.Call, ctx, changes, true)
 }
 
 func (c configVerbs) drift(ctx *ucli.Context, n *provision.Node) error {
@@ -178,7 +179,7 @@ func (c configVerbs) apply(ctx *ucli.Context, n *provision.Node) error {
 		return err
 	}
 	defer noteArguments(c.Call)
-	if err = errors.Join(err, c.printChanges(ctx, changes, false)); trial > 0 {
+	if err = errors.Join(err, ctl.PrintChanges(c.Call, ctx, changes, false)); trial > 0 {
 		_, _ = fmt.Fprintf(c.Err, "reverting in %v unless you run 'sudo nodectl config confirm'\n", trial)
 	}
 	if hint := n.RequireNewConnection(); hint != nil {
@@ -196,5 +197,5 @@ func confirm(ctx *ucli.Context, n *provision.Node) error {
 
 func (c configVerbs) revert(ctx *ucli.Context, n *provision.Node) error {
 	changes, err := n.Revert()
-	return errors.Join(err, c.printChanges(ctx, changes, false))
+	return errors.Join(err, ctl.PrintChanges(c.Call, ctx, changes, false))
 }

@@ -21,7 +21,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 )
 
-// A nodeStep is how far a restart or a reboot has come on a node.
+// A nodeStep is how far a reboot has come on a node.
 type nodeStep struct {
 	State string   `json:"state"`
 	Names []string `json:"names"`
@@ -60,34 +60,19 @@ func (c inspectVerbs) restart(ctx *ucli.Context) error {
 	if name == "" || strings.ContainsAny(name, "*?[") {
 		return cli.Usagef("invalid name %q: name one unit, container or service", name)
 	}
-	query := url.Values{"name": {name}, "timeout": {ctx.Duration("timeout").String()}}
-	request, nodes, err := ctl.Targets(ctx, "/v1/restart?"+query.Encode())
+	_, nodes, err := ctl.Targets(ctx, "")
 	if err != nil {
 		return err
 	}
-	restarted, ends := 0, ctl.Tally{Call: c.Call}
-	hasStandby := false
-	for _, node := range nodes {
-		state, err := c.order(ctx.Context, request, node)
-		if state == "restarting" && err != nil {
-			return errors.New(ctl.OneLine(fmt.Sprintf("%s: %v; no further node was restarted", node.Name, err)))
+	if ctx.Bool("dry-run") {
+		for _, n := range nodes {
+			c.say(fmt.Sprintf("%s: would restart %s, if it runs that; it is down for a while", n.Name, name))
 		}
-		if state == "restarting" {
-			restarted++
-		}
-		hasStandby = hasStandby || state == "standby"
-		ends.End(node.Name, err)
+		return nil
 	}
-	switch {
-	case ends.Failed > 0:
-		return fmt.Errorf("%s was restarted on %d nodes, and %d could not be asked", name, restarted, ends.Failed)
-	case restarted == 0 && hasStandby:
-		return fmt.Errorf("none of the nodes runs %q, which has only standbys there; if its lock is moving, the next holder starts it anew; see 'nodectl locks'", name)
-	case restarted == 0:
-		return fmt.Errorf("none of the nodes runs a unit, container or service named %q; see 'nodectl ps --all'", name)
-	}
-	c.say(fmt.Sprintf("%s: restarted on %d nodes", name, restarted))
-	return nil
+	return newGroupVerbs(c.Call, nil).WithClient(ctx, func(client *apps.Client) error {
+		return client.RestartOn(ctx.Context, name, nodes, ctx.Duration("timeout"))
+	})
 }
 
 func (c inspectVerbs) reboot(ctx *ucli.Context) error {

@@ -12,14 +12,15 @@ import (
 	"os"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	ucli "github.com/urfave/cli/v2"
 	"golang.org/x/term"
 
+	"github.com/corebox-os/corebox/applets/internal/appverb"
 	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/cluster/apps"
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/cluster/group"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
@@ -27,7 +28,7 @@ import (
 )
 
 func secretSetFlags() []ucli.Flag {
-	return []ucli.Flag{
+	return append(appverb.ChangeFlags(),
 		&ucli.GenericFlag{Name: "file", Aliases: []string{"f"}, Value: new(ctl.OnePath), Usage: "read the value from `FILE` (default: standard input)"},
 		&ucli.BoolFlag{Name: "keep-value", Usage: "read no value, and change only the settings"},
 		&ucli.GenericFlag{Name: "selector", Aliases: []string{"l"}, Value: new(ctl.AllTerms), Usage: "the nodes, by `LABELS` that an operator granted, such as role=db; may be repeated (default: as before)"},
@@ -37,8 +38,8 @@ func secretSetFlags() []ucli.Flag {
 		&ucli.StringSliceFlag{Name: "restart", Usage: "restart `UNIT` when the file changes; may be repeated; '' is none", DefaultText: "as before"},
 		&ucli.StringSliceFlag{Name: "restart-container", Usage: "restart the container `NAME` when the file changes; may be repeated; '' is none", DefaultText: "as before"},
 		&ucli.BoolFlag{Name: "no-wait", Usage: "return when the store has the secret"},
-		ctl.CredentialsFlag(), ctl.TimeoutFlag(2 * time.Minute),
-	}
+		ctl.CredentialsFlag(), ctl.TimeoutFlag(2*time.Minute),
+	)
 }
 
 func (c secretVerbs) set(ctx *ucli.Context) error {
@@ -79,7 +80,7 @@ func (c secretVerbs) set(ctx *ucli.Context) error {
 		}
 		return nil
 	}
-	return asOperator(ctx, func(call context.Context, a authority.Authority) error {
+	store := func(call context.Context, a authority.Authority) error {
 		nodes, _, err = registry.List(call, a.Store)
 		if err != nil {
 			return err
@@ -100,6 +101,10 @@ func (c secretVerbs) set(ctx *ucli.Context) error {
 			return nil
 		}
 		return c.awaitDelivery(ctx.Context, a, spec, ctx.Duration("timeout"))
+	}
+	i := apps.Intent{Verb: apps.Rotate, Secret: name, DryRun: ctx.Bool("dry-run"), NoWait: ctx.Bool("no-wait")}
+	return newGroupVerbs(c.Call, nil).WithClient(ctx, func(client *apps.Client) error {
+		return client.Around(ctx.Context, i, func() error { return asOperator(ctx, store) })
 	})
 }
 
@@ -225,9 +230,9 @@ func (c secretVerbs) awaitDelivery(ctx context.Context, a authority.Authority, s
 		if !slices.Contains(lacking, n.Name) {
 			continue
 		}
-		for _, problem := range n.Status.Problems {
-			if strings.HasPrefix(problem, "secrets: ") {
-				notes = append(notes, n.Name+": "+problem)
+		for _, found := range apps.FindingsOf(n) {
+			if found.Kind == "secrets" {
+				notes = append(notes, found.Line())
 			}
 		}
 	}

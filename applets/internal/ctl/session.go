@@ -21,6 +21,7 @@ import (
 	"github.com/corebox-os/corebox/applets/internal/fanout"
 	"github.com/corebox-os/corebox/applets/internal/repeated"
 	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/cluster/apps"
 	"github.com/corebox-os/corebox/pkg/cluster/group"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
@@ -44,21 +45,22 @@ func SessionCommands() []*ucli.Command {
 			&ucli.BoolFlag{Name: "interactive", Aliases: []string{"i"}, Usage: "pass standard input on, which is the default"},
 			CredentialsFlag(), &ucli.DurationFlag{Name: "timeout", Value: 30 * time.Second, Usage: "give up connecting to a node after `DURATION`"})
 	}
+	run := func(ctx *ucli.Context) error { return RunSession(ctx, apps.Words{OfNodectl: true}) }
 	return []*ucli.Command{
 		{
 			Name: "exec", Usage: "Run a command, or /bin/sh, in a container of a Compose service", ArgsUsage: "GROUP/SERVICE [COMMAND [ARG...]]",
 			Description: "sudo nodectl exec shop/web\nsudo nodectl exec --user postgres shop/db pg_dump shop >shop.sql",
-			Flags:       flags(), Action: RunSession,
+			Flags:       flags(), Action: run,
 		}, {
 			Name: "run", Usage: "Run a command in a one-off container with the settings of a Compose service", ArgsUsage: "GROUP/SERVICE [COMMAND [ARG...]]",
 			Description: "sudo nodectl run shop/web ./manage createsuperuser",
-			Flags:       flags(&ucli.StringFlag{Name: "entrypoint", Usage: "run `PROGRAM` instead of the service's entrypoint; '' for none"}), Action: RunSession,
+			Flags:       flags(&ucli.StringFlag{Name: "entrypoint", Usage: "run `PROGRAM` instead of the service's entrypoint; '' for none"}), Action: run,
 		},
 	}
 }
 
 // RunSession is the action of exec and run. Its first operand is GROUP/SERVICE.
-func RunSession(ctx *ucli.Context) error {
+func RunSession(ctx *ucli.Context, words apps.Words) error {
 	name, service, _ := strings.Cut(ctx.Args().First(), "/")
 	if registry.CheckName(name) != nil || strings.Trim(service, ".") == "" {
 		return cli.Usagef("name a service as GROUP/SERVICE, such as shop/web; 'nodectl group list' shows the groups")
@@ -67,7 +69,7 @@ func RunSession(ctx *ucli.Context) error {
 	if err != nil {
 		return err
 	}
-	node, conn, err := connectSession(ctx, name, service)
+	node, conn, err := connectSession(ctx, words, name, service)
 	if err != nil {
 		return cli.ExitWith(exitNoStatus, err)
 	}
@@ -116,7 +118,7 @@ func sessionRequest(ctx *ucli.Context) (group.Session, error) {
 }
 
 // connectSession asks one node after the other. Nothing has started when it returns.
-func connectSession(ctx *ucli.Context, name, service string) (node string, conn io.ReadWriteCloser, err error) {
+func connectSession(ctx *ucli.Context, words apps.Words, name, service string) (node string, conn io.ReadWriteCloser, err error) {
 	path := "/v1/sessions/" + name + "/" + url.PathEscape(service) + "/" + ctx.Command.Name
 	release := "0.5.0"
 	if ctx.IsSet("env") || ctx.IsSet("workdir") {
@@ -148,13 +150,13 @@ func connectSession(ctx *ucli.Context, name, service string) (node string, conn 
 		return "", nil, fmt.Errorf("cannot reach %s/%s:\n  %s", name, service, strings.Join(failures, "\n  "))
 	}
 	if ctx.IsSet("node") {
-		return "", nil, fmt.Errorf("%s does not run %s/%s; see 'nodectl group status %[2]s'", ctx.String("node"), name, service)
+		return "", nil, fmt.Errorf("%s does not run %s/%s; see %s", ctx.String("node"), name, service, words.Quote("status", name))
 	}
 	advice := "or name one with --node"
 	if ctx.Command.Name == "exec" {
 		advice = "and if its container keeps exiting, use 'run' instead of 'exec'"
 	}
-	return "", nil, fmt.Errorf("no node runs %s/%s, of those that are up; see 'nodectl group status %[1]s', %[3]s", name, service, advice)
+	return "", nil, fmt.Errorf("no node runs %s/%s, of those that are up; see %s, %s", name, service, words.Quote("status", name), advice)
 }
 
 // sessionAccess spares other roles a refusal from every node. It is the nodes that decide.

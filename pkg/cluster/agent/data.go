@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/cluster/group"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/follower"
 	"github.com/corebox-os/corebox/pkg/internal/cadence"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
@@ -23,7 +23,7 @@ func runData(ctx context.Context, env *Env) error {
 	for cadence.Wait(ctx, dataInterval) {
 		var found []finding.Finding
 		for _, l := range project.Locals(string(env.Root)) {
-			released, problem := group.Settle(ctx, l, env.Store, env.Name, os.Stderr)
+			released, problem := follower.Settle(ctx, l, env.Store, env.Name, os.Stderr)
 			if problem != nil {
 				subject := finding.Subject{Application: l.Group, Name: l.Group}
 				found = append(found, finding.Finding{Kind: finding.Data, Subject: subject, Cause: problem.Error()})

@@ -8,13 +8,16 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/corebox-os/corebox/pkg/cluster/group"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/autoupdate"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/coordinator"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/follower"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 )
 
 // runGroups applies the configs of the node's groups.
 func runGroups(ctx context.Context, env *Env) error {
-	machine := sparingNewConnections(env, sparingReplica(env, group.Helper(env.Root)))
-	group.Follow(ctx, env.Store, env.Name, machine, env.Log)
+	machine := sparingNewConnections(env, sparingReplica(env, follower.Helper(env.Root)))
+	follower.Follow(ctx, env.Store, env.Name, machine, env.Log)
 	return nil
 }
 
@@ -29,8 +32,8 @@ func runRollouts(ctx context.Context, env *Env) error {
 	var images sync.WaitGroup
 	defer images.Wait()
 	images.Go(func() { depot(env, store).KeepImages(ctx) })
-	images.Go(func() { group.AutoUpdate(ctx, store, env.Name) })
-	group.Coordinate(ctx, store, env.Name, leaseTTL, env.Log)
+	images.Go(func() { autoupdate.Run(ctx, store, env.Name) })
+	coordinator.Run(ctx, store, env.Name, leaseTTL, env.Log)
 	return nil
 }
 

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"syscall"
 
-	"github.com/corebox-os/corebox/pkg/cluster/group"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/follower"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/inspect"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/workload"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
@@ -27,7 +27,7 @@ func runInspect(ctx context.Context, env *Env) error {
 		return err
 	}
 	repair := func(ctx context.Context, name string) (project.Verdict, error) {
-		return group.Repair(ctx, env.Root, project.Repair, name, os.Stderr)
+		return follower.Repair(ctx, env.Root, project.Repair, name, os.Stderr)
 	}
 	meter := &workload.Meter{Node: workload.Node{Root: env.Root}}
 	var sampler sync.WaitGroup

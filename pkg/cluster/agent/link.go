@@ -6,8 +6,8 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/cluster/group"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/follower"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/uplink"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
@@ -67,11 +67,11 @@ func (e *Env) ownReplicaReady() bool { return e.Connected() && e.link.AtOwn() }
 
 // sparingReplica fails a config that cuts the node's own replica off. The follower would not
 // notice, since noded goes on through another replica.
-func sparingReplica(env *Env, machine group.Machine) group.Machine {
-	return func(ctx context.Context, request group.Request) (group.Reply, error) {
+func sparingReplica(env *Env, machine follower.Machine) follower.Machine {
+	return func(ctx context.Context, request follower.Request) (follower.Reply, error) {
 		readyBefore := env.ownReplicaReady()
 		reply, err := machine(ctx, request)
-		applied := request.Verb == group.Try && err == nil && reply.Failure == ""
+		applied := request.Verb == follower.Try && err == nil && reply.Failure == ""
 		if !applied || !readyBefore {
 			return reply, err
 		}

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/cluster/discovery"
-	"github.com/corebox-os/corebox/pkg/cluster/group"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/records"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/judge"
 	"github.com/corebox-os/corebox/pkg/cluster/overview"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
@@ -91,7 +91,7 @@ func (e *exporter) sampleCluster() clusterSample {
 	var err error
 	s.Cluster, err = overview.Read(ctx, e.env.Store)
 	if err == nil {
-		s.groups, err = group.List(ctx, e.env.Store)
+		s.groups, err = records.List(ctx, e.env.Store)
 	}
 	if err != nil {
 		s = clusterSample{}

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/atomicfile"
-	"github.com/corebox-os/corebox/pkg/cluster/group"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/follower"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/reach"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 )
@@ -30,14 +30,14 @@ type baseline struct {
 
 // sparingNewConnections fails a config after which a kind of connection between the node and the
 // other replicas can no longer be opened. One that was blocked before does not count.
-func sparingNewConnections(env *Env, machine group.Machine) group.Machine {
-	return func(ctx context.Context, request group.Request) (group.Reply, error) {
-		if request.Verb != group.Try {
+func sparingNewConnections(env *Env, machine follower.Machine) follower.Machine {
+	return func(ctx context.Context, request follower.Request) (follower.Reply, error) {
+		if request.Verb != follower.Try {
 			return machine(ctx, request)
 		}
 		before, err := pathsBefore(ctx, env, request.Trial.ID)
 		if err != nil {
-			return group.Reply{}, err
+			return follower.Reply{}, err
 		}
 		reply, err := machine(ctx, request)
 		if err != nil || reply.Failure != "" {

@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/cluster/group"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/follower"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/workload"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
@@ -108,7 +108,7 @@ func (env *Env) repair(ctx context.Context, name string) error {
 	ctx, cancel := context.WithTimeout(ctx, repairTimeout)
 	defer cancel()
 	env.Log.WithField("group", name).Info("bringing back missing containers")
-	v, err := group.Repair(ctx, env.Root, project.Recreate, name, os.Stderr)
+	v, err := follower.Repair(ctx, env.Root, project.Recreate, name, os.Stderr)
 	if err == nil && v.Problem != "" {
 		err = errors.New(v.Problem)
 	}

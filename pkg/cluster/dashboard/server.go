@@ -10,6 +10,7 @@ import (
 	"crypto/rand"
 	"crypto/subtle"
 	"embed"
+	_ "embed"
 	"errors"
 	"fmt"
 	"net"

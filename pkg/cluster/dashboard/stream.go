@@ -13,7 +13,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
 	"github.com/corebox-os/corebox/pkg/cluster/discovery"
-	"github.com/corebox-os/corebox/pkg/cluster/group"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/records"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/mirror"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/overview"
@@ -57,7 +57,7 @@ func (s *Server) read(ctx context.Context, keys *browser, quorum bool) (_ *snaps
 		return nil, 0, err
 	}
 	now := &snapshot{Nodes: cluster.Nodes, Store: cluster.Store, Groups: []groupStatus{}}
-	groups, groupsErr := group.List(ctx, s.store)
+	groups, groupsErr := records.List(ctx, s.store)
 	now.Problems = cluster.Problems(groups)
 	for _, g := range groups {
 		if !g.Gone() {

@@ -13,8 +13,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/cluster/group"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/follower"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/noded"
 )
 
@@ -58,13 +58,13 @@ func (d *daemon) serveRequests(ctx context.Context, listener net.Listener) {
 	routes.HandleFunc("POST "+noded.DataPath, func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithTimeout(r.Context(), noded.SettleTimeout)
 		defer cancel()
-		has, err := group.HasData(ctx, d.Store, r.FormValue("group"), r.FormValue("service"), d.Node)
+		has, err := follower.HasData(ctx, d.Store, r.FormValue("group"), r.FormValue("service"), d.Node)
 		respond(w, has, err)
 	})
 	routes.HandleFunc("POST "+noded.BelongsPath, func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithTimeout(r.Context(), noded.SettleTimeout)
 		defer cancel()
-		belongs, err := group.Belongs(ctx, d.Store, r.FormValue("group"), r.FormValue("service"), d.Node)
+		belongs, err := follower.Belongs(ctx, d.Store, r.FormValue("group"), r.FormValue("service"), d.Node)
 		respond(w, belongs, err)
 	})
 	routes.HandleFunc("POST "+noded.RedundantPath, func(w http.ResponseWriter, r *http.Request) {

@@ -9,7 +9,7 @@ import (
 	"github.com/sirupsen/logrus"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/group/catalog"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/autoupdate"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/depot"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/follower"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
@@ -88,5 +88,5 @@ func DefinitionOf(ctx context.Context, store clientv3.KV, group, document string
 
 // AutoUpdate follows the tags of the services that ask for it, until ctx ends. It runs on every replica, with the operator role.
 func AutoUpdate(ctx context.Context, store clientv3.KV, node string) {
-	catalog.AutoUpdate(ctx, store, node)
+	autoupdate.Run(ctx, store, node)
 }

@@ -33,7 +33,7 @@ func (r *reader) takeAutoUpdates(services []project.Service) error {
 		if s.Tag() == "" && r.request.Group != project.ProxyGroup { // whose owner turns its updates off in this way
 			return fmt.Errorf("service %s: %s.%s needs an image from a registry, with a tag and no digest", s.Name, extension, autoUpdateKey)
 		}
-		if reason := s.WhyNotUnattended(r.request.Group, services); reason != "" {
+		if reason := s.WhyNewImageIsIrreversible(r.request.Group, services); reason != "" {
 			r.warnf("service %s: %s only reports a new image, because %s", s.Name, autoUpdateKey, reason)
 		}
 		s.Definition[project.AutoUpdateKey], _ = json.Marshal(schedule) // a string always encodes

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/catalog"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/plan"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/judge"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/advice"
@@ -18,7 +19,7 @@ type facts struct {
 	nodes map[string]registry.Node
 
 	// The rest needs an operator, or a deployer of the application.
-	plans    []catalog.ServicePlan
+	plans    []plan.ServicePlan
 	reports  []catalog.ServiceReport
 	data     []Data
 	isUnread bool              // the store has not given its reports
@@ -71,7 +72,7 @@ func (f facts) describeService(judged judge.Service) Service {
 			s.URLs = append(s.URLs, "https://"+route.Host)
 		}
 	}
-	if at := slices.IndexFunc(f.plans, func(p catalog.ServicePlan) bool { return p.Name == s.Name }); at >= 0 {
+	if at := slices.IndexFunc(f.plans, func(p plan.ServicePlan) bool { return p.Name == s.Name }); at >= 0 {
 		s.Image, s.URLs = f.plans[at].Image, append(s.URLs, f.plans[at].URLs...)
 	}
 	if at := slices.IndexFunc(f.reports, func(r catalog.ServiceReport) bool { return r.Service == s.Name }); at >= 0 {

@@ -12,6 +12,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/cluster/discovery"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/autoupdate"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/catalog"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/records"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/judge"
@@ -169,7 +170,7 @@ func (r *Reader) readCatalog(ctx context.Context, f *facts) {
 }
 
 func (f facts) movedTags(ctx context.Context, c *catalog.Catalog) []finding.Finding {
-	warnings, err := catalog.JudgeTags(ctx, c, f.Name)
+	warnings, err := autoupdate.MovedTags(ctx, c, f.Name)
 	if err != nil {
 		return []finding.Finding{f.cannotLook("cannot tell whether its tags have moved: %v", err)}
 	}
@@ -225,7 +226,7 @@ func Explain(err error) error {
 }
 
 // Follow says what each service of an application does whenever that changes, until ctx ends.
-func (r *Reader) Follow(ctx context.Context, name string, say func(line string)) {
+func (r *Reader) Follow(ctx context.Context, name string, replacesData bool, say func(line string)) {
 	said := map[string]string{}
 	finished := map[string]time.Time{} // the last run that is known to have completed
 	waiting := waits{}
@@ -247,7 +248,7 @@ func (r *Reader) Follow(ctx context.Context, name string, say func(line string))
 					}
 					said[subject] = progress
 					if waiting.isDue(subject, v, f.Now) {
-						say(subject + ": " + f.describeWait(v, r.Words))
+						say(subject + ": " + f.describeWait(v, r.Words, replacesData))
 					}
 				}
 			}
@@ -278,4 +279,9 @@ func describeProgress(v project.Vitals) string {
 		return string(v.State)
 	}
 	return fmt.Sprintf("running %d/%d since %s", v.Running, v.Wanted, v.Started.Local().Format(time.TimeOnly))
+}
+
+// At returns a Reader for the same caller, with another depth.
+func (r *Reader) At(depth Depth) *Reader {
+	return &Reader{Store: r.Store, Access: r.Access, Nodes: r.Nodes, Words: r.Words, Depth: depth}
 }

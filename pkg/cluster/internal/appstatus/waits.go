@@ -2,7 +2,6 @@ package appstatus
 
 import (
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/internal/cluster/advice"
@@ -35,11 +34,10 @@ func (w waits) isDue(subject string, v project.Vitals, now time.Time) bool {
 	return true
 }
 
-// describeWait says how to give up if a site may be down meanwhile.
-func (f facts) describeWait(v project.Vitals, words advice.Words) string {
+// describeWait says how to give up if a site may be down meanwhile. A rollback brings no replaced data back.
+func (f facts) describeWait(v project.Vitals, words advice.Words, replacesData bool) string {
 	text := "still " + v.Problem
-	isRestore := strings.HasPrefix(f.Goal().Note, "restore ") // a rollback brings no data back
-	canGoBack := !isRestore && f.Goal().Number != f.Stable.Number && len(f.Stable.Services) > 0
+	canGoBack := !replacesData && f.Goal().Number != f.Stable.Number && len(f.Stable.Services) > 0
 	for _, route := range f.Goal().Routes {
 		if route.Service == v.Service && canGoBack {
 			return text + "; to give up, press Ctrl-C and run " + words.Quote("rollback", f.Name, strconv.Itoa(f.Stable.Number))

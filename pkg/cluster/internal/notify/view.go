@@ -8,7 +8,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/corebox-os/corebox/pkg/cluster/group"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/records"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/overview"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
@@ -22,7 +22,7 @@ func look(ctx context.Context, store *clientv3.Client) (v view, sender string, e
 	if err != nil {
 		return v, "", err
 	}
-	groups, err := group.List(ctx, store)
+	groups, err := records.List(ctx, store)
 	if err != nil {
 		return v, "", err
 	}

@@ -74,3 +74,9 @@ func join(words, args []string) string {
 	isEmpty := func(word string) bool { return word == "" }
 	return strings.Join(slices.DeleteFunc(slices.Concat(words, args), isEmpty), " ")
 }
+
+// OfAppctl returns the words for a command with options that only appctl has.
+func (w Words) OfAppctl() Words {
+	w.OfNodectl = false
+	return w
+}

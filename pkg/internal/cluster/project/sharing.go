@@ -93,3 +93,13 @@ func (s Service) WritableFiles() (names []string) {
 	}
 	return names
 }
+
+// ShipsInto reports whether the project fills one of the service's directories, so that the service need never have written to it.
+func (s Service) ShipsInto(data string) bool {
+	if !strings.HasPrefix(data, ".") {
+		return false
+	}
+	isInProject := !strings.HasPrefix(data, "..")
+	isInside := func(f File) bool { return strings.HasPrefix(f.Path, path.Join("project", data)+"/") }
+	return !isInProject || s.Archive != nil || slices.ContainsFunc(s.Files, isInside) // in doubt it does
+}

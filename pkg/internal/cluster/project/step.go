@@ -108,3 +108,8 @@ func (s Service) namedTargets() string {
 	}
 	return strings.Join(named, "\n")
 }
+
+// HasSameCode reports whether two definitions have the same image, and make the same containers from it.
+func (s Service) HasSameCode(other Service) bool {
+	return s.ImageDigest() == other.ImageDigest() && s.Summary().Digest == other.Summary().Digest
+}

@@ -14,6 +14,16 @@ type Terms struct {
 	// Returning are the services that go back to the stable revision's image from that of a revision which was never
 	// done. Like a revert, that is no request to downgrade their data.
 	Returning []string `json:"returning,omitempty"`
+	// Causes has those of the revisions in the history, by number. A client of release 0.6.0 or earlier drops them.
+	Causes map[int]Cause `json:"causes,omitempty"`
+}
+
+// A Cause says which command has stored a revision, for the commands that take it back.
+type Cause struct {
+	Verb     string   `json:"verb"`
+	Services []string `json:"services,omitempty"` // that it has restored, or given new images
+	// Displaced is the revision that was in effect before a restore, or 0.
+	Displaced int `json:"displaced,omitempty"`
 }
 
 // Limits are the Terms for one service on one node.

@@ -27,8 +27,8 @@ func (s Service) Tag() string {
 	return s.Images[0].Name
 }
 
-// WhyNotUnattended returns why a revert may not undo what a new image of the service does, or "". It takes all services of its group.
-func (s Service) WhyNotUnattended(group string, all []Service) string {
+// WhyNewImageIsIrreversible returns why a revert may not undo what a new image of the service does, or "". It takes all services of its group.
+func (s Service) WhyNewImageIsIrreversible(group string, all []Service) string {
 	switch {
 	case group == ProxyGroup: // its data are certificates, which it can get again
 		return ""

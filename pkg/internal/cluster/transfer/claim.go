@@ -1,6 +1,7 @@
 package transfer
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -19,10 +20,18 @@ func ClaimKey(group string) string { return Claims + group }
 // A Claim announces data that is on its way to some nodes.
 type Claim struct {
 	ID string `json:"id"`
+	// Verb and Author say what is going on, to a command that has to wait. Release 0.6.0 stores neither.
+	Verb   string `json:"verb,omitempty"`
+	Author string `json:"author,omitempty"`
 	// Blobs are the files of the built images that each node may get before a revision gives it their services.
 	Blobs map[string][]string `json:"blobs,omitempty"`
 	// Handoff is set once a move has copied everything. The old node holds the services for as long as the claim exists.
 	Handoff Handoff `json:"handoff,omitzero"`
+}
+
+// String names the operation for people.
+func (c Claim) String() string {
+	return "a " + cmp.Or(c.Verb, "move or restore") + " by " + cmp.Or(c.Author, "another command")
 }
 
 // A Handoff says that some services are stopped on one node, and that another has their data and images.

@@ -6,18 +6,19 @@ import (
 	"slices"
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/placement"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/plan"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
 // inheritHomes keeps the services that adopt a deleted group's data on the nodes that have it.
-func (c *Catalog) inheritHomes(ctx context.Context, pl placement.Request) error {
-	if c.Adopt == "" || c.Adopt == pl.Group {
+func (c *Catalog) inheritHomes(ctx context.Context, d Draft, pl placement.Request) error {
+	if d.Consents.Adopt == "" || d.Consents.Adopt == pl.Group {
 		return nil
 	}
-	if c.InEffect(c.Adopt).Digest != "" && !c.renaming {
-		return fmt.Errorf("group %s still uses its data; 'nodectl group rename %[1]s %s -f FILE' stops it, and hands that over", c.Adopt, pl.Group)
+	if c.InEffect(d.Consents.Adopt).Digest != "" && !d.IsRename {
+		return fmt.Errorf("group %s still uses its data; 'nodectl group rename %[1]s %s -f FILE' stops it, and hands that over", d.Consents.Adopt, pl.Group)
 	}
-	_, before, err := c.pastHomes(ctx, c.Adopt)
+	_, before, err := c.pastHomes(ctx, d.Consents.Adopt)
 	if err != nil {
 		return err
 	}
@@ -27,7 +28,7 @@ func (c *Catalog) inheritHomes(ctx context.Context, pl placement.Request) error 
 		}
 		at := slices.IndexFunc(pl.Services, func(s project.Service) bool { return s.Name == old.Name })
 		if at < 0 {
-			return fmt.Errorf("service %s of group %s has data, and the project has no service of that name; rename or remove it in a later revision", old.Name, c.Adopt)
+			return fmt.Errorf("service %s of group %s has data, and the project has no service of that name; rename or remove it in a later revision", old.Name, d.Consents.Adopt)
 		}
 		for _, data := range pl.Services[at].Data {
 			if old.Home != (project.Home{}) {
@@ -38,30 +39,25 @@ func (c *Catalog) inheritHomes(ctx context.Context, pl placement.Request) error 
 	return nil
 }
 
-// Renaming drafts the deletion of a Compose group, and the first revision of the group that adopts its data. The file is read
-// again, because the names of volumes and networks come from the group's. The caller sets Adopt AFTER the deletion is done.
-func (c *Catalog) Renaming(ctx context.Context, from, to string, s Source, foresee func(Draft) error) (deletion, successor Draft, err error) {
-	old, err := c.inEffect(ctx, from)
+// Renaming drafts the deletion of a Compose group, and the first revision of the group that adopts its data. The file is
+// read again, because the names of volumes and networks come from the group's.
+func (c *Catalog) Renaming(ctx context.Context, from, to string, s plan.Source) (deletion, successor Draft, err error) {
+	old, err := c.Current(ctx, from)
 	if err != nil {
 		return deletion, successor, err
 	}
 	if c.InEffect(to).Digest != "" {
 		return deletion, successor, fmt.Errorf("there is a group %s already; choose another name", to)
 	}
-	c.Adopt, c.renaming = from, true
-	defer func() { c.Adopt, c.renaming = "", false }()
-	successor, options, err := c.read(ctx, to, s)
+	successor, options, err := c.read(ctx, to, source{Source: s, imagesOf: from})
 	if err != nil {
 		return deletion, successor, err
 	}
-	successor.Selector, successor.Parallel = old.draft.Selector, old.draft.Parallel
-	successor.Timeout, successor.Settle = old.draft.Timeout, old.draft.Settle
-	takeOptions(&successor.Revision, options)
+	successor.Consents.Adopt, successor.IsRename = from, true
+	successor.Selector, successor.Parallel = old.Draft.Selector, old.Draft.Parallel
+	successor.Timeout, successor.Settle = old.Draft.Timeout, old.Draft.Settle
+	successor.TakeOptions(options)
 	deletion = c.Draft(from, nil)
 	deletion.Settle, deletion.Note, successor.Note = 0, "renamed to "+to, "renamed from "+from
-	// Nothing may stop for a project that would be refused.
-	if _, err := c.Plan(ctx, successor); err != nil {
-		return deletion, successor, err
-	}
-	return deletion, successor, foresee(successor)
+	return deletion, successor, nil
 }

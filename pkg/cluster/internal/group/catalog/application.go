@@ -3,41 +3,28 @@ package catalog
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"net/netip"
 	"os"
-	"slices"
 	"strconv"
-	"strings"
 
-	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/plan"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
-// This file has what appctl needs beyond the verbs of nodectl group.
-
-type (
-	// An Identity is the name, the context and the files of a Compose project.
-	Identity = project.Identity
-	// Vitals are a line of noded's response to /v1/groups/NAME/vitals.
-	Vitals = project.Vitals
-	// Stored is a line of noded's response to /v1/groups/NAME/data.
-	Stored = project.Stored
-)
+// This file reads an application's project, and describes the states that package plan compares.
 
 // Identify finds a Compose project as `docker compose` does, without a cluster. It has no files if there is none.
-func (s Source) Identify(ctx context.Context) (Identity, error) {
-	loaded, err := askLoader(ctx, project.LoadRequest{Identify: true, Files: s.Files, Dir: s.Dir, EnvFiles: s.EnvFiles}, s.Log)
+func Identify(ctx context.Context, s plan.Source) (project.Identity, error) {
+	loaded, err := AskLoader(ctx, project.LoadRequest{Identify: true, Files: s.Files, Dir: s.Dir, EnvFiles: s.EnvFiles}, s.Log)
 	return loaded.Identity, err
 }
 
-// askLoader is for a request that exports no image.
-func askLoader(ctx context.Context, request project.LoadRequest, log io.Writer) (project.Loaded, error) {
+// AskLoader is for a request that exports no image.
+func AskLoader(ctx context.Context, request project.LoadRequest, log io.Writer) (project.Loaded, error) {
 	spool, err := os.Open(os.DevNull)
 	if err != nil {
 		return project.Loaded{}, err
@@ -46,79 +33,29 @@ func askLoader(ctx context.Context, request project.LoadRequest, log io.Writer) 
 	return project.Load(ctx, request, spool, log)
 }
 
-// addImages tells a request what its tags have stood for so far.
-func (c *Catalog) addImages(ctx context.Context, request *project.LoadRequest, s Source) (err error) {
-	if !s.Pull {
-		request.Pinned = c.pinnedImages(ctx, request.Group)
-	}
-	if s.SparesData {
-		request.Kept, err = c.imagesOnData(ctx, request.Group)
-	}
-	return err
-}
-
-// imagesOnData returns, by their tags, the images of the services that have data. That outlasts a deletion, as the data does.
-func (c *Catalog) imagesOnData(ctx context.Context, name string) (map[string]project.Image, error) {
-	_, last, err := c.pastHomes(ctx, name)
-	if err != nil || c.Rollouts[name].Stable.Number == 0 { // no image has worked yet
-		return nil, err
-	}
-	images, pinned := map[string]project.Image{}, c.pinnedImages(ctx, name)
-	for _, s := range last {
-		if len(s.Data) == 0 || s.Once || len(s.Images[0].Blobs) > 0 {
-			continue
-		}
-		image := s.Images[0]
-		if running, found := pinned[image.Name]; found {
-			image = running
-		}
-		images[image.Name] = image
-	}
-	return images, nil
-}
-
-// OnlyNode returns the node of a draft whose selector is just that node's name, or "".
-func (d Draft) OnlyNode() string {
-	name, isByName := strings.CutPrefix(d.Selector.String(), project.NameLabel+"=")
-	if !isByName || len(d.Selector) > 1 {
-		return ""
-	}
-	return name
-}
-
-// onNode returns a draft that selects one node.
-func (c *Catalog) onNode(d Draft, node string) (_ Draft, err error) {
-	if _, exists := c.Nodes[node]; !exists {
-		return d, registry.UnknownError(node)
-	}
-	d.Selector, err = rollout.ParseSelector(project.NameLabel + "=" + node)
-	return d, err
-}
-
 // ReadApplication is Read for a Compose project. A new one whose files do not say where it runs gets one node: the given one, if any.
-func (c *Catalog) ReadApplication(ctx context.Context, name string, s Source, node string) (Draft, error) {
+func (c *Catalog) ReadApplication(ctx context.Context, name string, s plan.Source, node string, consents project.Consents) (Draft, error) {
 	if r := c.InEffect(name); r.Digest != "" && len(r.Services) == 0 {
 		return Draft{}, fmt.Errorf("%s is a group with a config for nodes; give the application another name with -p", name)
 	}
 	if name == project.ProxyGroup {
 		return Draft{}, fmt.Errorf("%s is the proxy for HTTPS; change it with 'appctl https'", name)
 	}
-	s.isCompose = true
-	d, options, err := c.read(ctx, name, s)
+	d, options, err := c.read(ctx, name, source{Source: s, isCompose: true})
 	if err != nil {
 		return d, err
 	}
-	p, err := c.planOf(ctx, d)
+	d.Consents = consents
+	p, err := c.ProjectOf(ctx, d)
 	if err != nil {
 		return d, err
 	}
-	c.warnOfTried(ctx, p)
 	isPlaced := options.Selector != nil || p.hasPlacement()
 	if isPlaced && options.Selector == nil && d.OnlyNode() != "" { // a wider selector also widens what its deployers may do
 		const format = "%s runs on %s alone, and the file now places its services; say which nodes it may use with x-corebox.selector, such as %q, or \"\" for all"
 		return d, fmt.Errorf(format, name, d.OnlyNode(), d.Selector)
 	}
-	takeOptions(&d.Revision, options)
+	d.TakeOptions(options)
 	switch {
 	case isPlaced && node != "":
 		return d, errors.New("the project says where it runs; leave --node out, or remove its selector, constraints and standbys")
@@ -126,46 +63,10 @@ func (c *Catalog) ReadApplication(ctx context.Context, name string, s Source, no
 		return c.onNode(d, node)
 	case isPlaced, d.Number > 1:
 		return d, nil
-	case c.Adopt != "" && len(c.Nodes) > 1:
-		return d, fmt.Errorf("name the node that has the data of %s with --node", c.Adopt)
+	case d.Consents.Adopt != "" && len(c.Nodes) > 1:
+		return d, fmt.Errorf("name the node that has the data of %s with --node", d.Consents.Adopt)
 	}
 	return c.onIdlestNode(ctx, d)
-}
-
-func (p plan) hasPlacement() bool {
-	return slices.ContainsFunc(p.parts, func(s project.Service) bool {
-		var deploy struct{ Mode string }
-		_ = json.Unmarshal(s.Definition["deploy"], &deploy) // most have none
-		return len(p.entry(s.Name).Constraints) > 0 || s.Lock != nil || s.PerNode || deploy.Mode == "global"
-	})
-}
-
-// onIdlestNode takes the node with the fewest groups, of those that are up and can have the project.
-func (c *Catalog) onIdlestNode(ctx context.Context, d Draft) (Draft, error) {
-	var refusal error
-	for _, node := range slices.SortedFunc(maps.Keys(c.Live), func(a, b string) int {
-		return cmp.Or(len(c.Progress[a].Held)-len(c.Progress[b].Held), strings.Compare(a, b))
-	}) {
-		pinned, err := c.onNode(d, node)
-		if err == nil {
-			_, err = c.Place(ctx, pinned)
-		}
-		if err == nil {
-			return pinned, nil
-		}
-		refusal = cmp.Or(refusal, err)
-	}
-	return d, cmp.Or(refusal, errors.New("no node is up; see 'nodectl nodes'"))
-}
-
-// Services describes the revision in effect.
-func (c *Catalog) Services(ctx context.Context, name string) ([]ServicePlan, error) {
-	p, err := c.inEffect(ctx, name)
-	if err != nil {
-		return nil, err
-	}
-	p.draft.Revision = c.InEffect(name)
-	return c.planServices(ctx, p.draft, p.draft.Text)
 }
 
 // urlsOf returns the public ports of a service on the first of its nodes. Only a port's number hints at its protocol.
@@ -196,4 +97,46 @@ func jobsAndLocksOf(services []project.Service) (jobs []string, locks map[string
 		}
 	}
 	return jobs, locks
+}
+
+// StateOf describes a revision, or a placed draft. That of a config for nodes, or of a deletion, has no services.
+func (c *Catalog) StateOf(ctx context.Context, d Draft) (plan.State, error) {
+	state := plan.State{Name: d.Group, Revision: d.Revision}
+	if !project.IsManifest(d.Text) {
+		return state, nil
+	}
+	p, err := c.ProjectOf(ctx, d)
+	if err != nil {
+		return state, err
+	}
+	for i, definition := range p.Services {
+		entry := p.Manifest.Services[i]
+		if i < len(d.Services) { // which has the homes that the coordinator has added
+			entry.Placement = d.Services[i]
+		}
+		s := plan.Service{Service: definition, Nodes: c.NodesFor(d.Selector, entry.Placement), IsSkipped: p.Manifest.Skips(entry)}
+		if d.Group != project.ProxyGroup { // which responds only to its names
+			s.URLs = c.urlsOf(definition, s.Nodes)
+		}
+		state.Services = append(state.Services, s)
+	}
+	return state, nil
+}
+
+// StateAt is StateOf for a stored revision.
+func (c *Catalog) StateAt(ctx context.Context, name string, r rollout.Revision) (plan.State, error) {
+	text, err := c.Document(ctx, name, r)
+	if err != nil {
+		return plan.State{Name: name}, err
+	}
+	return c.StateOf(ctx, Draft{Group: name, Revision: r, Text: text})
+}
+
+// Services describes the revision in effect.
+func (c *Catalog) Services(ctx context.Context, name string) ([]plan.ServicePlan, error) {
+	if _, err := c.Current(ctx, name); err != nil {
+		return nil, err
+	}
+	now, err := c.StateAt(ctx, name, c.InEffect(name))
+	return plan.Compare(now, now), err
 }

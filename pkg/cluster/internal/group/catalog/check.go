@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/plan"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 	"github.com/corebox-os/corebox/pkg/node/change"
@@ -61,8 +62,8 @@ func (c *Catalog) Check(ctx context.Context, d Draft) error {
 		return err
 	}
 	if now := c.selected(c.InEffect(d.Group)); len(now) > 0 && len(c.selected(d.Revision)) == 0 {
-		return fmt.Errorf("the selector %q matches no node, so all nodes of group %s would lose its config; 'nodectl nodes' shows the labels, and 'nodectl group delete %[2]s' removes the config",
-			d.Selector, d.Group)
+		return fmt.Errorf("the selector %q matches no node, so all nodes of %s would lose its config; 'nodectl nodes' shows the labels, and %s removes the config",
+			d.Selector, c.Words.Subject(d.Group), c.Words.Quote("rm", d.Group))
 	}
 	for _, name := range slices.Sorted(maps.Keys(c.Groups)) {
 		for _, other := range c.inUse(name) {
@@ -74,7 +75,7 @@ func (c *Catalog) Check(ctx context.Context, d Draft) error {
 			if err != nil {
 				return err
 			}
-			if problems := c.conflicts(d, Draft{name, other, text}); len(problems) > 0 {
+			if problems := c.conflicts(d, Draft{Group: name, Revision: other, Text: text}); len(problems) > 0 {
 				return fmt.Errorf("group %s conflicts with revision %d of group %s, and a node could be in both; change the config, or make the selectors (%q and %q) exclude each other:\n  %s",
 					d.Group, other.Number, name, d.Selector, other.Selector, strings.Join(problems, "\n  "))
 			}
@@ -103,10 +104,10 @@ func (c *Catalog) conflicts(a, b Draft) (problems []string) {
 
 // A Plan is what a draft would do.
 type Plan struct {
-	Join, Change, Leave []string        // nodes
-	Changes             []change.Change // on a node that has only the revision in effect
-	Gained, Lost        []change.Change // on a node that joins, and on one that leaves
-	Services            []ServicePlan   // of a Compose project
+	Join, Change, Leave []string           // nodes
+	Changes             []change.Change    // on a node that has only the revision in effect
+	Gained, Lost        []change.Change    // on a node that joins, and on one that leaves
+	Services            []plan.ServicePlan // of a Compose project
 }
 
 // Plan compares a draft with the revision in effect.
@@ -122,10 +123,15 @@ func (c *Catalog) Plan(ctx context.Context, d Draft) (p Plan, err error) {
 	if err != nil {
 		return p, err
 	}
-	p.Services, err = c.planServices(ctx, d, old)
+	now, err := c.StateAt(ctx, d.Group, c.Rollouts[d.Group].Goal())
 	if err != nil {
 		return p, err
 	}
+	wanted, err := c.StateOf(ctx, d)
+	if err != nil {
+		return p, err
+	}
+	p.Services = plan.Compare(now, wanted)
 	p.Changes = c.changes(d.Group, old, d.Text)
 	p.Join, p.Change, p.Leave = []string{}, []string{}, []string{}
 	for _, name := range slices.Sorted(maps.Keys(c.Nodes)) {

@@ -6,14 +6,15 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"strconv"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/keys"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/records"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
 )
 
@@ -24,21 +25,32 @@ import (
 // claimTTL is how long a service stays stopped after the command that moves it has died.
 const claimTTL = 15 * time.Second
 
-var errClaimLost = errors.New("this command was out of touch with the store for too long")
+var errClaimLost = errors.New("another command has given this one up, or it was out of touch with the store for too long")
 
-// withClaim takes the services that the nodes get. While use runs, Set depends on the claim, and ctx ends with it.
-func (c *Catalog) withClaim(ctx context.Context, store clientv3.Lease, group string, arriving []project.Entry, use func(context.Context, transfer.Claim) error) error {
-	claim := transfer.Claim{ID: rand.Text(), Blobs: map[string][]string{}}
-	for _, e := range arriving {
-		claim.Blobs[e.Home.Node] = append(claim.Blobs[e.Home.Node], e.Blobs...)
+// A Claim is one that this command holds.
+type Claim struct {
+	transfer.Claim
+	store    clientv3.KV
+	key      string
+	revision int64 // of the store, when the key was last written
+}
+
+// WithClaim holds a claim for some services of a project while use runs, and lets their nodes get their built images.
+// The context of use ends with the claim.
+func (c *Catalog) WithClaim(ctx context.Context, store *clientv3.Client, p Project, services []string, value transfer.Claim, use func(context.Context, *Claim) error) error {
+	group := p.Draft.Group
+	if err := c.UploadImages(ctx, group); err != nil {
+		return err
 	}
+	value.ID, value.Blobs = rand.Text(), map[string][]string{}
+	for _, e := range p.Entries(services) {
+		value.Blobs[e.Home.Node] = append(value.Blobs[e.Home.Node], e.Blobs...)
+	}
+	claim := &Claim{Claim: value, store: c.store, key: transfer.ClaimKey(group)}
 	return records.WithLease(ctx, store, claimTTL, func(lease clientv3.LeaseID) error {
-		revision, err := c.claim(ctx, group, claim, lease)
-		if err != nil {
+		if err := c.take(ctx, group, claim, lease); err != nil {
 			return err
 		}
-		c.conditions = []clientv3.Cmp{keys.Unchanged(transfer.ClaimKey(group), revision)}
-		defer func() { c.conditions = nil }()
 		ctx, cancel := context.WithCancelCause(ctx)
 		defer cancel(nil)
 		renewals, err := store.KeepAlive(ctx, lease)
@@ -50,37 +62,75 @@ func (c *Catalog) withClaim(ctx context.Context, store clientv3.Lease, group str
 			}
 			cancel(errClaimLost)
 		}()
-		return use(ctx, claim)
+		err = use(ctx, claim)
+		if err != nil && errors.Is(context.Cause(ctx), errClaimLost) {
+			return fmt.Errorf("%w: %w", errClaimLost, err)
+		}
+		return err
 	})
 }
 
-// claim waits for that of a command that has died.
-func (c *Catalog) claim(ctx context.Context, group string, claim transfer.Claim, lease clientv3.LeaseID) (revision int64, err error) {
-	key := transfer.ClaimKey(group)
-	value, _ := json.Marshal(claim) // strings always encode
+// take waits for the claim of a command that has died.
+func (c *Catalog) take(ctx context.Context, group string, claim *Claim, lease clientv3.LeaseID) error {
 	for began := time.Now(); time.Since(began) < claimTTL+5*time.Second; clock.Sleep(ctx, time.Second) {
-		reply, err := keys.Commit(ctx, c.store, []clientv3.Cmp{keys.Unchanged(key, 0)}, clientv3.OpPut(key, string(value), clientv3.WithLease(lease)))
-		if err != nil {
-			return 0, err
-		}
-		if reply.Succeeded {
-			return reply.Header.Revision, nil
+		isWritten, err := claim.write(ctx, clientv3.WithLease(lease))
+		if isWritten || err != nil {
+			return err
 		}
 	}
-	return 0, fmt.Errorf("another command is moving or restoring data of group %s", group)
-}
-
-// amend replaces the claim of withClaim, if that is still there.
-func (c *Catalog) amend(ctx context.Context, group string, claim transfer.Claim) error {
-	key := transfer.ClaimKey(group)
-	value, _ := json.Marshal(claim) // strings always encode
-	reply, err := keys.Commit(ctx, c.store, c.conditions, clientv3.OpPut(key, string(value), clientv3.WithIgnoreLease()))
-	if err != nil {
+	if err := c.Refresh(ctx); err != nil {
 		return err
 	}
-	if !reply.Succeeded {
+	return fmt.Errorf("another command is moving or restoring data of %s: %s", c.Words.Subject(group), c.DescribeClaim(group))
+}
+
+// DescribeClaim says which operation is in the way, and how to give it up.
+func (c *Catalog) DescribeClaim(group string) string {
+	way := "end that command"
+	if stable := c.Rollouts[group].Stable; stable.Digest != "" {
+		way = "run " + c.Words.Quote("rollback", group, "--to", strconv.Itoa(stable.Number))
+	}
+	return fmt.Sprintf("%s has not ended; to give it up, %s", c.Claims[group], way)
+}
+
+// EndClaim gives up another command's move or restore. That command notices within seconds, and the old node starts
+// the services again. A deployer cannot end a claim, but its revision makes that of the other command stale.
+func (c *Catalog) EndClaim(ctx context.Context, store clientv3.Lease, group string) error {
+	reply, err := keys.Commit(ctx, c.store, nil, clientv3.OpGet(transfer.ClaimKey(group)))
+	if err != nil || c.IsDeployer() {
+		return err
+	}
+	for _, kv := range reply.Responses[0].GetResponseRange().Kvs {
+		var present transfer.Claim
+		if json.Unmarshal(kv.Value, &present) != nil || present.ID != c.Claims[group].ID { // not the one that the plan has shown
+			return ErrStale
+		}
+		if _, err := store.Revoke(ctx, clientv3.LeaseID(kv.Lease)); err != nil && !errors.Is(err, rpctypes.ErrLeaseNotFound) {
+			return fmt.Errorf("cannot give up %s: %w", present, err)
+		}
+	}
+	return nil
+}
+
+// Condition holds while the claim is there. Give it to Set.
+func (c *Claim) Condition() clientv3.Cmp { return keys.Unchanged(c.key, c.revision) }
+
+// HandOff tells the coordinator that a move has copied everything.
+func (c *Claim) HandOff(ctx context.Context, h transfer.Handoff) error {
+	c.Handoff = h
+	isWritten, err := c.write(ctx, clientv3.WithIgnoreLease())
+	if err == nil && !isWritten {
 		return errClaimLost
 	}
-	c.conditions = []clientv3.Cmp{keys.Unchanged(key, reply.Header.Revision)}
-	return nil
+	return err
+}
+
+func (c *Claim) write(ctx context.Context, lease clientv3.OpOption) (isWritten bool, err error) {
+	value, _ := json.Marshal(c.Claim) // strings always encode
+	reply, err := keys.Commit(ctx, c.store, []clientv3.Cmp{c.Condition()}, clientv3.OpPut(c.key, string(value), lease))
+	if err != nil || !reply.Succeeded {
+		return false, err
+	}
+	c.revision = reply.Header.Revision
+	return true, nil
 }

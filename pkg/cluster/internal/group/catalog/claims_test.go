@@ -5,24 +5,24 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/storetest"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
 )
 
 func TestARevisionDependsOnItsClaim(t *testing.T) {
-	store := storetest.Start(t).Client()
-	c, err := Open(t.Context(), store, nil)
-	require.NoError(t, err)
-	err = c.withClaim(t.Context(), store, "shop", nil, func(ctx context.Context, _ transfer.Claim) error {
-		_, err := store.Delete(ctx, transfer.ClaimKey("shop"), clientv3.WithPrefix())
-		require.NoError(t, err)
-		_, _, err = c.Set(ctx, c.Draft("shop", []byte("variant: fcos\nversion: 1.5.0\n")), "alice")
+	f := newFleet(t, 0)
+	c := f.open()
+	d := c.Draft("shop", file("/etc/a", "1"))
+	err := c.WithClaim(t.Context(), f.store, Project{Draft: d}, nil, transfer.Claim{Verb: "move", Author: "alice"}, func(ctx context.Context, claim *Claim) error {
+		other := f.open()
+		require.Contains(t, other.DescribeClaim("shop"), "a move by alice has not ended")
+		require.NoError(t, other.EndClaim(ctx, f.store, "shop"))
+		require.ErrorIs(t, claim.HandOff(ctx, transfer.Handoff{To: "n2"}), errClaimLost)
+		_, _, err := c.Set(ctx, d, "alice", claim.Condition())
 		return err
 	})
 	require.ErrorIs(t, err, ErrStale)
-	_, stored, err := c.Set(t.Context(), c.Draft("shop", []byte("variant: fcos\nversion: 1.5.0\n")), "alice")
+	_, stored, err := c.Set(t.Context(), d, "alice")
 	require.NoError(t, err)
 	require.True(t, stored)
 }

@@ -9,11 +9,11 @@ import (
 )
 
 // addDetours gives a private port another number on the nodes if another group has its own there.
-func (c *Catalog) addDetours(ctx context.Context, group string, pl placement.Request) (err error) {
+func (c *Catalog) addDetours(ctx context.Context, draft Draft, pl placement.Request) (err error) {
 	if !slices.ContainsFunc(pl.Services, project.Service.HasPrivatePorts) {
 		return nil
 	}
-	for _, d := range pl.Detours(c.claimsOfOthers(ctx, group)) {
+	for _, d := range pl.Detours(c.claimsOfOthers(ctx, draft)) {
 		var owners []string
 		for i, s := range pl.Services {
 			if slices.Contains(s.Claims, project.PrivateClaim(d.From, d.Protocol)) {
@@ -23,7 +23,7 @@ func (c *Catalog) addDetours(ctx context.Context, group string, pl placement.Req
 		}
 		for i, s := range pl.Services {
 			pl.Services[i] = s.WithDetour(d, owners...)
-			pl.Entries[i].Part, err = c.parts(group).addService(pl.Services[i])
+			pl.Entries[i].Part, err = c.parts(draft.Group).addService(pl.Services[i])
 			if err != nil {
 				return err
 			}
@@ -33,14 +33,15 @@ func (c *Catalog) addDetours(ctx context.Context, group string, pl placement.Req
 }
 
 // claimsOfOthers returns them by node. It leaves out the groups that the caller cannot read; the node then reports the port as taken.
-func (c *Catalog) claimsOfOthers(ctx context.Context, group string) map[string][]string {
+func (c *Catalog) claimsOfOthers(ctx context.Context, d Draft) map[string][]string {
 	claims := map[string][]string{}
 	for name := range c.Groups {
 		for _, r := range c.inUse(name) {
-			if name == group || name == c.Adopt || len(r.Services) == 0 {
+			isReadable := c.allowed == nil || slices.Contains(c.allowed, name)
+			if !isReadable || name == d.Group || name == d.Consents.Adopt || len(r.Services) == 0 {
 				continue
 			}
-			m, _ := c.manifest(ctx, name, r)
+			m, _ := c.Manifest(ctx, name, r)
 			services, _ := c.parts(name).services(ctx, m)
 			for i, s := range services {
 				for _, node := range c.NodesFor(r.Selector, m.Services[i].Placement) {

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/group/records"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/plan"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
@@ -28,24 +28,20 @@ type Directory struct {
 	Extra []Draft
 }
 
-// ReadDirectory drafts a group from each config in a directory, and checks them all. The options that
-// a config lacks have their defaults, so the result does not depend on earlier revisions.
-func (c *Catalog) ReadDirectory(ctx context.Context, dir string, log io.Writer) (all Directory, err error) {
-	return c.ReadDirectoryWith(ctx, dir, log, func(string, []string) error { return nil })
-}
-
-// ReadDirectoryWith calls prepare before it drafts each of the directory's groups, so that each can have its own consents.
-func (c *Catalog) ReadDirectoryWith(ctx context.Context, dir string, log io.Writer, prepare func(name string, all []string) error) (all Directory, err error) {
+// ReadDirectory drafts a group from each config in a directory, and checks them all. The options that a config lacks have
+// their defaults, so the result does not depend on earlier revisions. consentsOf also gets the names of all its groups.
+func (c *Catalog) ReadDirectory(ctx context.Context, dir string, log io.Writer, consentsOf func(name string, all []string) (project.Consents, error)) (all Directory, err error) {
 	configs, ignored, err := listConfigs(dir)
 	if err != nil {
 		return all, err
 	}
 	names := slices.Sorted(maps.Keys(configs))
 	for _, name := range names {
-		if err := prepare(name, names); err != nil {
+		consents, err := consentsOf(name, names)
+		if err != nil {
 			return all, err
 		}
-		d, err := c.readDeclared(ctx, name, configs[name], log)
+		d, err := c.readDeclared(ctx, name, configs[name], consents, log)
 		if err == nil && c.repeats(d, c.Groups[name].Latest()) {
 			all.Unchanged = append(all.Unchanged, name)
 			continue
@@ -73,16 +69,17 @@ func (c *Catalog) ReadDirectoryWith(ctx context.Context, dir string, log io.Writ
 	return all, nil
 }
 
-func (c *Catalog) readDeclared(ctx context.Context, name, path string, log io.Writer) (Draft, error) {
-	d, options, err := c.read(ctx, name, Source{Files: []string{path}, Log: log})
+func (c *Catalog) readDeclared(ctx context.Context, name, path string, consents project.Consents, log io.Writer) (Draft, error) {
+	d, options, err := c.read(ctx, name, source{Source: plan.Source{Files: []string{path}, Log: log}})
 	if err != nil {
 		return d, err
 	}
 	if options.Selector == nil && len(d.Selector) > 0 {
 		return d, fmt.Errorf("%s has no selector, so the group would spread from %q to all nodes; give it one in x-corebox, or \"\" for all", path, d.Selector)
 	}
+	d.Consents = consents
 	d.Parallel, d.Timeout, d.Settle = defaultParallel, defaultTimeout, defaultSettle
-	takeOptions(&d.Revision, options)
+	d.TakeOptions(options)
 	return c.Place(ctx, d)
 }
 
@@ -160,18 +157,4 @@ func configAt(path string) (name, config string, err error) {
 		return name, path, nil
 	}
 	return "", "", err
-}
-
-// Reload reads the groups again, so that a second draft can be set after the first. It fails if
-// that draft's group has changed.
-func (c *Catalog) Reload(ctx context.Context, next Draft) error {
-	m, err := records.Load(ctx, c.store, true)
-	if err != nil {
-		return err
-	}
-	if m.Groups[next.Group].Latest().Number+1 != next.Number {
-		return ErrStale
-	}
-	c.Cache = m
-	return nil
 }

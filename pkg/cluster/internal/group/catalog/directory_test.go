@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
 func TestWhichGroupsADirectoryDeletes(t *testing.T) {
@@ -37,7 +39,7 @@ func TestWhichGroupsADirectoryDeletes(t *testing.T) {
 		if test.allowed != "" {
 			c.allowed = strings.Fields(test.allowed)
 		}
-		all, err := c.ReadDirectory(t.Context(), dir, io.Discard)
+		all, err := c.ReadDirectory(t.Context(), dir, io.Discard, func(string, []string) (project.Consents, error) { return project.Consents{}, nil })
 		var deleted []string
 		for _, d := range all.Extra {
 			deleted = append(deleted, d.Group)

@@ -45,7 +45,7 @@ func TestPlacingARevisionAgainChangesOnlyItsConsents(t *testing.T) {
 	_, err = c.Place(t.Context(), config)
 	require.NoError(t, err)
 
-	c.KeepFiles = []string{"typo"}
+	again.Consents.KeepFiles, config.Consents.KeepFiles = []string{"typo"}, []string{"typo"}
 	_, err = c.Place(t.Context(), again)
 	require.ErrorContains(t, err, `no service "typo"`)
 	_, err = c.Place(t.Context(), config)
@@ -95,8 +95,9 @@ func TestWhichChangesNeedNoGuardOnTheNode(t *testing.T) {
 		f.put(layout.Live+node, live)
 	}
 	c, files := f.open(), []project.File{{Path: "project/data/app.db"}}
+	var d Draft
 	check := func(node string, before, after project.Service) error {
-		return c.checkGuards(placement.Request{
+		return c.checkGuards(d, placement.Request{
 			Nodes: []registry.Node{{Name: node}}, Before: []placement.Earlier{{Service: before}},
 			Services: []project.Service{after}, Entries: []project.Entry{{}},
 		})
@@ -109,7 +110,7 @@ func TestWhichChangesNeedNoGuardOnTheNode(t *testing.T) {
 	require.NoError(t, check("down", db, abandons))
 	require.NoError(t, check("old", db, project.Service{Name: "web"}))
 	require.NoError(t, check("old", project.Service{Name: "db"}, overwrites))
-	c.EmptyVolumes, c.ReplaceFiles = []string{"db"}, []string{"db"}
+	d.Consents.EmptyVolumes, d.Consents.ReplaceFiles = []string{"db"}, []string{"db"}
 	require.NoError(t, check("old", db, abandons))
 	require.NoError(t, check("old", db, overwrites))
 }
@@ -135,7 +136,7 @@ func TestAServiceLeavesNoFileOnANodeThatCannotBeAsked(t *testing.T) {
 		require.NoError(t, err)
 		require.NoError(t, c.CheckUnasked(t.Context(), d, []string{"n2"}), "its node has answered")
 		require.Equal(t, readOnly, c.CheckUnasked(t.Context(), d, []string{"n1"}) == nil)
-		c.EmptyVolumes = []string{"web"}
+		d.Consents.EmptyVolumes = []string{"web"}
 		require.NoError(t, c.CheckUnasked(t.Context(), d, []string{"n1"}))
 	}
 }

@@ -24,11 +24,10 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/gateway"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/keys"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/plan"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/records"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/secret"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
-	"github.com/corebox-os/corebox/pkg/cluster/registry"
-	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
@@ -41,14 +40,6 @@ const (
 
 //go:embed proxy.yaml
 var proxyProject string
-
-// ProxyOptions are the settings of the proxy. An empty one stays as it is.
-type ProxyOptions struct {
-	Image, Directory string
-	Roots            string // in PEM, for the connection to the ACME server
-	Node             string
-	Selector         *rollout.Selector
-}
 
 func routesOf(services []project.Service) (routes []project.Route) {
 	for _, s := range services {
@@ -81,14 +72,18 @@ func (c *Catalog) checkRoutes(ctx context.Context, d Draft) error {
 		if slices.Contains(c.InEffect(d.Group).Routes, route) { // a certificate that has expired must not prevent a repair
 			continue
 		}
-		if err := c.checkCertificate(ctx, route, c.proxyNodes(d)); err != nil {
+		if err := c.checkCertificate(ctx, route, c.ProxyNodes(d)); err != nil {
 			return fmt.Errorf("service %s needs the secret %s with its certificate: %w", route.Service, route.Certificate, err)
 		}
 	}
 	if err := c.checkProxyPorts(ctx, d); err != nil {
 		return err
 	}
-	return gateway.CheckRoutes(d.Group, d.Routes, c.Groups, c.Rollouts)
+	others := maps.Clone(c.Groups)
+	if d.IsRename { // which hands its names over
+		delete(others, d.Consents.Adopt)
+	}
+	return gateway.CheckRoutes(d.Group, d.Routes, others, c.Rollouts)
 }
 
 // checkProxyPorts is for a proxy that the draft would start. A node's own plan knows of one that runs.
@@ -100,7 +95,7 @@ func (c *Catalog) checkProxyPorts(ctx context.Context, d Draft) error {
 	if err != nil {
 		return err
 	}
-	proxies := c.proxyNodes(d)
+	proxies := c.ProxyNodes(d)
 	for i, s := range services {
 		isBeside := slices.ContainsFunc(c.NodesFor(d.Selector, d.Services[i]), func(node string) bool { return slices.Contains(proxies, node) })
 		for _, p := range s.Ports() {
@@ -111,29 +106,6 @@ func (c *Catalog) checkProxyPorts(ctx context.Context, d Draft) error {
 		}
 	}
 	return nil
-}
-
-// DroppedNames returns the names for HTTPS that a draft takes away: all of them, if it stops or removes the proxy.
-func (c *Catalog) DroppedNames(ctx context.Context, d Draft) (names []string, err error) {
-	services, err := c.servicesOf(ctx, d.Group, d.Text)
-	if err != nil {
-		return nil, err
-	}
-	isProxy := d.Group == project.ProxyGroup && records.IsServing(c.InEffect(d.Group))
-	endsProxy := isProxy && (len(services) == 0 || services[0].IsStopped())
-	kept := routesOf(services)
-	for name := range c.Groups {
-		if name != d.Group && !endsProxy {
-			continue
-		}
-		for _, route := range c.InEffect(name).Routes {
-			if !slices.ContainsFunc(kept, func(r project.Route) bool { return r.Host == route.Host }) {
-				names = append(names, route.Host)
-			}
-		}
-	}
-	slices.Sort(names)
-	return names, nil
 }
 
 // CheckCertificateSecret refuses a new value for a secret from which the proxy could no longer serve a name.
@@ -172,14 +144,14 @@ func (c *Catalog) checkCertificate(ctx context.Context, route project.Route, pro
 			return fmt.Errorf("the proxy on %s does not get it; change its selector with 'nodectl secret set --keep-value'", node)
 		}
 	}
-	if text := c.secretValue(ctx, route.Certificate); text != nil { // for a deployer, only the proxy can check it
+	if text := c.SecretValue(ctx, route.Certificate); text != nil { // for a deployer, only the proxy can check it
 		return route.CheckCertificate(text)
 	}
 	return nil
 }
 
-// proxyNodes takes a placed draft that has routes. The first such draft gets the proxy beside its service.
-func (c *Catalog) proxyNodes(d Draft) []string {
+// ProxyNodes takes a placed draft that has routes. The first such draft gets the proxy beside its service.
+func (c *Catalog) ProxyNodes(d Draft) []string {
 	if proxy := c.InEffect(project.ProxyGroup); proxy.Digest != "" {
 		return c.selected(proxy)
 	}
@@ -188,27 +160,10 @@ func (c *Catalog) proxyNodes(d Draft) []string {
 	return nodes[:min(len(nodes), 1)]
 }
 
-// ProxiesFor returns the nodes that will serve a draft's names, if it has any. isConcerned says that the
-// caller may have to start or stop the proxy for it.
-func (c *Catalog) ProxiesFor(ctx context.Context, d Draft) (nodes []registry.Node, isConcerned bool, err error) {
-	services, err := c.servicesOf(ctx, d.Group, d.Text)
-	if err != nil || len(routesOf(services)) == 0 {
-		return nil, c.allowed == nil && len(gateway.Routes(c.Groups[d.Group], c.Rollouts[d.Group])) > 0, err
-	}
-	d, err = c.Place(ctx, d)
-	if err != nil {
-		return nil, false, err
-	}
-	for _, name := range c.proxyNodes(d) {
-		nodes = append(nodes, c.Nodes[name])
-	}
-	return nodes, c.allowed == nil, c.checkRoutes(ctx, d)
-}
-
 // ProxySettings returns the last ones, also if the proxy has failed or was removed.
-func (c *Catalog) ProxySettings(ctx context.Context) (ProxyOptions, error) {
+func (c *Catalog) ProxySettings(ctx context.Context) (plan.ProxyOptions, error) {
 	image, account, err := c.lastProxy(ctx)
-	return ProxyOptions{Image: image, Directory: account.Directory}, err
+	return plan.ProxyOptions{Image: image, Directory: account.Directory}, err
 }
 
 func (c *Catalog) lastProxy(ctx context.Context) (image string, account project.ACME, err error) {
@@ -224,14 +179,14 @@ func (c *Catalog) lastProxy(ctx context.Context) (image string, account project.
 }
 
 // DraftProxy drafts the revision in which the proxy has some options, and runs only if a group has a name, or is about
-// to get one for the nodes of ProxiesFor. The draft has no text if nothing has to change.
-func (c *Catalog) DraftProxy(ctx context.Context, o ProxyOptions, expected []registry.Node, log io.Writer) (Draft, error) {
+// to get one for the expected nodes. The draft has no text if nothing has to change.
+func (c *Catalog) DraftProxy(ctx context.Context, o plan.ProxyOptions, expected []string, log io.Writer) (Draft, error) {
 	isNeeded, now := len(expected) > 0, c.InEffect(project.ProxyGroup)
 	for name, g := range c.Groups {
 		isNeeded = isNeeded || len(gateway.Routes(g, c.Rollouts[name])) > 0
 	}
 	switch {
-	case o != ProxyOptions{}:
+	case o != plan.ProxyOptions{}:
 	case isNeeded == records.IsServing(now):
 		return Draft{}, nil
 	case !isNeeded:
@@ -239,7 +194,7 @@ func (c *Catalog) DraftProxy(ctx context.Context, o ProxyOptions, expected []reg
 	case now.Digest != "":
 		return c.Starting(ctx, project.ProxyGroup, nil)
 	case len(expected) > 0:
-		o.Node = expected[0].Name
+		o.Node = expected[0]
 	}
 	d, err := c.readProxy(ctx, o, log)
 	switch {
@@ -254,7 +209,7 @@ func (c *Catalog) DraftProxy(ctx context.Context, o ProxyOptions, expected []reg
 	if err != nil || isNeeded {
 		return d, err
 	}
-	p, err := c.planOf(ctx, d)
+	p, err := c.ProjectOf(ctx, d)
 	if err != nil {
 		return d, err
 	}
@@ -262,12 +217,12 @@ func (c *Catalog) DraftProxy(ctx context.Context, o ProxyOptions, expected []reg
 }
 
 // readProxy writes the proxy's project to a directory, and reads it as any other.
-func (c *Catalog) readProxy(ctx context.Context, o ProxyOptions, log io.Writer) (Draft, error) {
+func (c *Catalog) readProxy(ctx context.Context, o plan.ProxyOptions, log io.Writer) (Draft, error) {
 	image, account, err := c.lastProxy(ctx)
 	if err != nil {
 		return Draft{}, err
 	}
-	account, err = o.apply(account)
+	account, err = withOptions(o, account)
 	if err != nil {
 		return Draft{}, err
 	}
@@ -288,10 +243,11 @@ func (c *Catalog) readProxy(ctx context.Context, o ProxyOptions, log io.Writer) 
 			return Draft{}, err
 		}
 	}
-	return c.Read(ctx, project.ProxyGroup, Source{Files: []string{dir}, Log: log, SparesData: o.Image == ""})
+	return c.Read(ctx, project.ProxyGroup, plan.Source{Files: []string{dir}, Log: log, SparesData: o.Image == ""})
 }
 
-func (o ProxyOptions) apply(account project.ACME) (project.ACME, error) {
+// withOptions returns the account with the options' server, and with a key.
+func withOptions(o plan.ProxyOptions, account project.ACME) (project.ACME, error) {
 	if o.Directory != "" && o.Directory != account.Directory {
 		account = project.ACME{Directory: o.Directory}
 	}

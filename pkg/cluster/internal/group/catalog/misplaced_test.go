@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/plan"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/records"
 )
 
@@ -29,7 +30,7 @@ func readFiles(t *testing.T, files map[string]string) (Draft, error) {
 		}
 	}
 	c := &Catalog{Cache: &records.Cache{}}
-	return c.Read(t.Context(), "db", Source{Files: []string{path}, Log: io.Discard})
+	return c.Read(t.Context(), "db", plan.Source{Files: []string{path}, Log: io.Discard})
 }
 
 func TestOptionsThatWouldBeIgnoredAreRefused(t *testing.T) {

@@ -13,33 +13,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
-func (c *Catalog) consents() project.Consents {
-	return project.Consents{
-		EmptyVolumes: c.EmptyVolumes, ReplaceFiles: c.ReplaceFiles, KeepFiles: c.KeepFiles,
-		ShareData: c.ShareData, SplitData: c.SplitData, Downgrade: c.Downgrade, Adopt: c.Adopt,
-	}
-}
-
-// addConsents comes last in Place. Setting the latest revision again without its consents changes nothing.
-func (c *Catalog) addConsents(ctx context.Context, d Draft, m *project.Manifest) error {
-	if err := m.SetConsents(c.consents(), d.Number); err != nil {
-		return err
-	}
-	m.SkipMigrations(c.SkipMigrations)
-	if !c.consents().IsZero() {
-		return nil
-	}
-	latest := c.Groups[d.Group].Latest()
-	if !latest.Is(c.InEffect(d.Group)) || !latest.Is(c.Rollouts[d.Group].Stable) {
-		return nil
-	}
-	last, _ := c.manifest(ctx, d.Group, latest) // a new revision may repair that
-	if slices.Equal(last.WithoutConsents().Encode(), m.WithoutConsents().Encode()) {
-		*m = last
-	}
-	return nil
-}
-
 // An Outline asks one node what a draft would run into there.
 type Outline struct {
 	Node    registry.Node
@@ -88,7 +61,7 @@ func (c *Catalog) Outlines(ctx context.Context, d Draft) (outlines []Outline, er
 		var request []byte
 		if _, online := c.Live[name]; online {
 			o := byNode[name]
-			o.Consents, o.Steps, o.Document, o.Returning = c.consents(), true, d.Digest, returning
+			o.Consents, o.Steps, o.Document, o.Returning = d.Consents, true, d.Digest, returning
 			request, _ = json.Marshal(o) // it was JSON before
 		}
 		outlines = append(outlines, Outline{c.Nodes[name], request})
@@ -99,17 +72,17 @@ func (c *Catalog) Outlines(ctx context.Context, d Draft) (outlines []Outline, er
 // CheckUnasked refuses a draft that takes a service away from files that it may have written, on nodes that have not
 // answered their Outline. A restore is exempt, because it is the way to go on without a node.
 func (c *Catalog) CheckUnasked(ctx context.Context, d Draft, unasked []string) error {
-	if len(unasked) == 0 || c.isTransfer {
+	if len(unasked) == 0 || len(d.Consents.Arriving) > 0 {
 		return nil
 	}
 	d, err := c.Place(ctx, d)
 	if err != nil {
 		return err
 	}
-	for _, s := range c.servicesAt(ctx, d.Group, c.Rollouts[d.Group].Goal()) {
+	for _, s := range c.ServicesAt(ctx, d.Group, c.Rollouts[d.Group].Goal()) {
 		at := slices.IndexFunc(d.Services, func(p project.Placement) bool { return p.Name == s.Name })
 		files := s.WritableFiles()
-		if at < 0 || len(files) == 0 || slices.Contains(c.EmptyVolumes, s.Name) {
+		if at < 0 || len(files) == 0 || slices.Contains(d.Consents.EmptyVolumes, s.Name) {
 			continue
 		}
 		for _, node := range c.leftFor(d.Group, s, c.NodesFor(d.Selector, d.Services[at])) {

@@ -30,7 +30,7 @@ const saltID = "salt"
 
 // parts are those of one group: the stored ones, and those that Read has made.
 type parts struct {
-	store clientv3.KV
+	store *memo
 	group string
 	salt  []byte
 	fresh map[string][]byte            // packed, by ID
@@ -38,7 +38,6 @@ type parts struct {
 	blobs map[string]*io.SectionReader // in spool, by digest
 
 	warned []string
-	agreed map[string][]string // see Catalog.Agree
 }
 
 func (c *Catalog) parts(group string) *parts {
@@ -140,12 +139,13 @@ func (p *parts) entryFor(s project.Service, placement project.Placement) (e proj
 		s, blob = s.Archived(p.hash([]byte("archive")))
 		p.blobs[s.Archive.Digest] = io.NewSectionReader(bytes.NewReader(blob), 0, s.Archive.Size)
 	}
-	e = project.Entry{Placement: placement, Private: len(s.Hidden) > 0, Blobs: blobsOf(s)}
+	e = project.Entry{Placement: placement, Private: len(s.Hidden) > 0, Blobs: BlobsOf(s)}
 	e.Part, err = p.addService(s)
 	return e, err
 }
 
-func blobsOf(s project.Service) (digests []string) {
+// BlobsOf returns the digests of the files of a service that only the replicas have.
+func BlobsOf(s project.Service) (digests []string) {
 	if s.Archive != nil {
 		digests = append(digests, s.Archive.Digest)
 	}
@@ -161,9 +161,9 @@ func (p *parts) read(ctx context.Context, id string) ([]byte, error) {
 	if packed := p.fresh[id]; packed != nil {
 		return packed, nil
 	}
-	packed, err := keys.Get(ctx, p.store, keys.Part(p.group, id))
+	packed, err := p.store.get(ctx, keys.Part(p.group, id))
 	if err == nil && packed == nil {
-		err = fmt.Errorf("the store lacks a part of group %s; set it from its Compose file again", p.group)
+		err = fmt.Errorf("the store lacks a part of %s; deploy it from its Compose file again", p.group)
 	}
 	return packed, err
 }
@@ -189,8 +189,8 @@ func (p *parts) services(ctx context.Context, m project.Manifest) ([]project.Ser
 	return all, nil
 }
 
-// manifest returns the zero value for a revision that is no Compose project.
-func (c *Catalog) manifest(ctx context.Context, name string, r rollout.Revision) (project.Manifest, error) {
+// Manifest returns the zero value for a revision that is no Compose project.
+func (c *Catalog) Manifest(ctx context.Context, name string, r rollout.Revision) (project.Manifest, error) {
 	text, err := c.Document(ctx, name, r)
 	if err != nil || !project.IsManifest(text) {
 		return project.Manifest{}, err
@@ -205,7 +205,7 @@ func (c *Catalog) storeParts(ctx context.Context, d Draft) error {
 	if !project.IsManifest(d.Text) || len(p.fresh) == 0 {
 		return nil
 	}
-	if err := c.uploadImages(ctx, p); err != nil {
+	if err := c.UploadImages(ctx, d.Group); err != nil {
 		return err
 	}
 	saltKey := keys.Part(d.Group, saltID)
@@ -237,7 +237,7 @@ func (c *Catalog) sweepParts(ctx context.Context, name string, kept []rollout.Re
 	}
 	used := []string{keys.Part(name, saltID)}
 	for _, r := range kept {
-		m, err := c.manifest(ctx, name, r)
+		m, err := c.Manifest(ctx, name, r)
 		if err != nil {
 			return err
 		}
@@ -258,9 +258,10 @@ func (c *Catalog) sweepParts(ctx context.Context, name string, kept []rollout.Re
 	return nil
 }
 
-// uploadImages gives the built images to the replicas. A majority must have them, as of a key;
+// UploadImages gives the built images to the replicas. A majority must have them, as of a key;
 // the others copy them later.
-func (c *Catalog) uploadImages(ctx context.Context, p *parts) error {
+func (c *Catalog) UploadImages(ctx context.Context, group string) error {
+	p := c.parts(group)
 	if len(p.blobs) == 0 {
 		return nil
 	}
@@ -283,4 +284,42 @@ func (c *Catalog) uploadImages(ctx context.Context, p *parts) error {
 		return fmt.Errorf("cannot send the built images and large files to a majority of the replicas, on port %d: %s", layout.JoinPort, strings.Join(failures, "; "))
 	}
 	return nil
+}
+
+func (c *Catalog) servicesOf(ctx context.Context, group string, text []byte) ([]project.Service, error) {
+	if !project.IsManifest(text) {
+		return nil, nil
+	}
+	m, err := project.ParseManifest(text)
+	if err != nil {
+		return nil, err
+	}
+	return c.parts(group).services(ctx, m)
+}
+
+// ServicesAt returns none if they cannot be read, so that a new revision can repair that.
+func (c *Catalog) ServicesAt(ctx context.Context, group string, r rollout.Revision) []project.Service {
+	m, _ := c.Manifest(ctx, group, r)
+	services, _ := c.parts(group).services(ctx, m)
+	return services
+}
+
+// Service returns the definition that is a part of a group.
+func (c *Catalog) Service(ctx context.Context, group, part string) (project.Service, error) {
+	return c.parts(group).service(ctx, part)
+}
+
+// HasPart reports whether the store still has a part of a group.
+func (c *Catalog) HasPart(ctx context.Context, group, part string) bool {
+	_, err := c.parts(group).read(ctx, part)
+	return err == nil
+}
+
+// AddService returns the entry for a definition that is to be stored with the group's next revision.
+func (c *Catalog) AddService(ctx context.Context, group string, s project.Service, placement project.Placement) (project.Entry, error) {
+	p := c.parts(group)
+	if err := p.loadSalt(ctx); err != nil {
+		return project.Entry{}, err
+	}
+	return p.entryFor(s, placement)
 }

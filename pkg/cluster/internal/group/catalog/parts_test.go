@@ -80,7 +80,7 @@ func TestOnlyUnusedPartsAreDeleted(t *testing.T) {
 	want := map[string]bool{keys.Part("shop2", "unused"): true, keys.Part("shop", "of another operator"): true, keys.Part("shop", saltID): true}
 	want[keys.Part("shop", "the last write")] = false
 	for _, r := range c.Groups["shop"].Revisions {
-		m, err := c.manifest(t.Context(), "shop", r)
+		m, err := c.Manifest(t.Context(), "shop", r)
 		f.must(err)
 		want[keys.Part("shop", m.Source)], want[keys.Part("shop", m.Services[0].Part)] = true, true
 	}

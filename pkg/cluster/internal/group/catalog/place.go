@@ -6,13 +6,11 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/keys"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/placement"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/records"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/secret"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/stage"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
@@ -23,7 +21,7 @@ import (
 // selects. Set and Plan call it.
 func (c *Catalog) Place(ctx context.Context, d Draft) (Draft, error) {
 	if !project.IsManifest(d.Text) {
-		if !c.consents().IsZero() {
+		if !d.Consents.IsZero() {
 			return d, fmt.Errorf("options for the data of services, such as --empty-volumes, are for Compose projects, and group %s is none", d.Group)
 		}
 		return d, nil
@@ -36,7 +34,7 @@ func (c *Catalog) Place(ctx context.Context, d Draft) (Draft, error) {
 	if err := p.loadSalt(ctx); err != nil {
 		return d, err
 	}
-	pl := placement.Request{Group: d.Group, Selector: d.Selector, Entries: m.Services, Hash: p.hash, MayMove: c.EmptyVolumes, MaySplit: c.SplitData, Online: slices.Collect(maps.Keys(c.Live))}
+	pl := placement.Request{Group: d.Group, Selector: d.Selector, Entries: m.Services, Hash: p.hash, MayMove: slices.Concat(d.Consents.EmptyVolumes, d.Consents.Arriving), Words: c.Words, MaySplit: d.Consents.SplitData, Online: slices.Collect(maps.Keys(c.Live))}
 	pl.Services, err = p.services(ctx, m)
 	if err != nil {
 		return d, err
@@ -50,26 +48,26 @@ func (c *Catalog) Place(ctx context.Context, d Draft) (Draft, error) {
 	for _, name := range slices.Sorted(maps.Keys(c.Nodes)) {
 		pl.Nodes = append(pl.Nodes, c.Nodes[name])
 	}
-	if err := c.inheritHomes(ctx, pl); err != nil {
+	if err := c.inheritHomes(ctx, d, pl); err != nil {
 		return d, err
 	}
 	if err := pl.Place(); err != nil {
 		return d, err
 	}
-	if err := c.addDetours(ctx, d.Group, pl); err != nil {
+	if err := c.addDetours(ctx, d, pl); err != nil {
 		return d, err
 	}
-	c.warn(d.Group, pl.Warnings())
+	c.WarnOnce(d.Group, pl.Warnings()...)
 	if err := c.checkSecrets(ctx, pl); err != nil {
 		return d, err
 	}
 	if err := c.checkTimers(pl); err != nil {
 		return d, err
 	}
-	if err := c.checkAbilities(pl); err != nil {
+	if err := c.checkAbilities(d, pl); err != nil {
 		return d, err
 	}
-	if err := c.checkGuards(pl); err != nil {
+	if err := c.checkGuards(d, pl); err != nil {
 		return d, err
 	}
 	m.Homes, d.Services = pl.Homes, nil
@@ -96,25 +94,14 @@ func (c *Catalog) compareWithEffect(ctx context.Context, name string, m project.
 	for _, s := range r.Services {
 		nodes[s.Name] = c.NodesFor(r.Selector, s)
 	}
-	last, _ := c.manifest(ctx, name, r) // a new revision may repair that
-	return nodes, haveSameParts(last, m)
-}
-
-// warn passes each text on once, although a command places its draft several times.
-func (c *Catalog) warn(group string, texts []string) {
-	p := c.parts(group)
-	for _, text := range texts {
-		if c.Warn != nil && !slices.Contains(p.warned, text) {
-			p.warned = append(p.warned, text)
-			c.Warn(group + ": " + text)
-		}
-	}
+	last, _ := c.Manifest(ctx, name, r) // a new revision may repair that
+	return nodes, HaveSameParts(last, m)
 }
 
 // servicesInUse leaves out what cannot be read, so that a new revision can repair that.
 func (c *Catalog) servicesInUse(ctx context.Context, name string) (all []project.Service) {
 	for _, r := range c.inUse(name) {
-		all = append(all, c.servicesAt(ctx, name, r)...)
+		all = append(all, c.ServicesAt(ctx, name, r)...)
 	}
 	return all
 }
@@ -138,7 +125,7 @@ func (c *Catalog) pastHomes(ctx context.Context, name string) (homes map[string]
 	homes = map[string]project.Home{}
 	var entries []project.Entry
 	for _, old := range slices.Concat(failed, others, inEffect) {
-		m, err := c.manifest(ctx, name, old)
+		m, err := c.Manifest(ctx, name, old)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -155,79 +142,6 @@ func (c *Catalog) pastHomes(ctx context.Context, name string) (homes map[string]
 		last = append(last, placement.Earlier{Service: s, Home: e.Home, Unguarded: !isUp || mayNotHaveStarted})
 	}
 	return homes, c.asTheyRun(ctx, name, last), nil
-}
-
-// checkReleases refuses early what a node or a coordinator of release 0.3.0 would refuse in a turn.
-func (c *Catalog) checkReleases(d Draft) error {
-	var old []string
-	for _, name := range slices.Sorted(maps.Keys(c.Live)) {
-		n := c.Nodes[name]
-		concerned := n.Replica || d.For(n.Labels) != ""
-		if concerned && c.Live[name].Compose < project.Format {
-			old = append(old, name)
-		}
-	}
-	if len(old) > 0 {
-		return fmt.Errorf("a Compose project needs release 0.4.0 on its nodes and on all replicas; update %s first", strings.Join(old, ", "))
-	}
-	return nil
-}
-
-// checkGuards refuses what a node of release 0.4.0 would do to the data of a service without asking.
-func (c *Catalog) checkGuards(pl placement.Request) error {
-	for i, s := range pl.Services {
-		at := slices.IndexFunc(pl.Before, func(old placement.Earlier) bool { return old.Name == s.Name && len(old.Data) > 0 })
-		if at < 0 {
-			continue
-		}
-		old := pl.Before[at]
-		dropsData := slices.ContainsFunc(old.Data, func(data string) bool { return !slices.Contains(s.Data, data) })
-		abandons := dropsData && !slices.Contains(c.EmptyVolumes, s.Name)
-		overwrites := len(changedKeys(contents(old.Files), contents(s.Files))) > 0 && !slices.Contains(c.ReplaceFiles, s.Name)
-		if !abandons && !overwrites {
-			continue
-		}
-		for _, n := range pl.NodesOf(i) {
-			if can, isUp := c.Live[n.Name]; isUp && can.Compose < project.Stopping {
-				return fmt.Errorf("service %s gets other files or mounts, and release 0.4.0 does not guard what it has written; update %s first, or agree with --replace-files %[1]s or --empty-volumes %[1]s", s.Name, n.Name)
-			}
-		}
-	}
-	return nil
-}
-
-// checkStops refuses a draft whose order a node or a coordinator of release 0.4.0 would not keep.
-func (c *Catalog) checkStops(ctx context.Context, d Draft) error {
-	var old []string
-	for _, name := range slices.Sorted(maps.Keys(c.Live)) {
-		concerned := c.Nodes[name].Replica || c.Progress[name].Held[d.Group] != ""
-		if concerned && c.Live[name].Compose < project.Stopping {
-			old = append(old, name)
-		}
-	}
-	if len(old) == 0 || len(c.Nodes) == 1 {
-		return nil
-	}
-	before := c.InEffect(d.Group)
-	text, _ := c.Document(ctx, d.Group, before) // a new revision may repair that
-	change := stage.Change{Goal: c.staged(ctx, d), History: []stage.Revision{c.staged(ctx, Draft{d.Group, before, text})}}
-	for _, n := range c.Nodes {
-		if _, needed := change.Stop(stage.Node{Facts: n.Labels, Held: project.ParseShare(before.For(n.Labels))}); needed {
-			return fmt.Errorf("a service with data or standbys would move or get another name, and could run twice under release 0.4.0; update %s first", strings.Join(old, ", "))
-		}
-	}
-	return nil
-}
-
-// staged leaves out what cannot be read.
-func (c *Catalog) staged(ctx context.Context, d Draft) stage.Revision {
-	r := stage.Revision{Document: d.Digest, Selector: d.Selector}
-	m, _ := project.ParseManifest(d.Text)
-	for _, e := range m.Services {
-		s, _ := c.parts(d.Group).service(ctx, e.Part)
-		r.Services = append(r.Services, stage.Service{Placement: e.Placement, Details: stage.DetailsOf(e.Part, s)})
-	}
-	return r
 }
 
 // checkSecrets refuses a service whose secrets would never reach one of its nodes.
@@ -252,6 +166,31 @@ func (c *Catalog) checkSecrets(ctx context.Context, pl placement.Request) error 
 				}
 			}
 		}
+	}
+	return nil
+}
+
+// HaveSameParts reports whether two manifests have the same definitions of all services.
+func HaveSameParts(a, b project.Manifest) bool {
+	return slices.EqualFunc(a.Services, b.Services, func(x, y project.Entry) bool { return x.Part == y.Part })
+}
+
+// addConsents comes last in Place. Setting the latest revision again without its consents changes nothing.
+func (c *Catalog) addConsents(ctx context.Context, d Draft, m *project.Manifest) error {
+	if err := m.SetConsents(d.Consents, d.Number); err != nil {
+		return err
+	}
+	m.SkipMigrations(d.Skips)
+	if !d.Consents.IsZero() {
+		return nil
+	}
+	latest := c.Groups[d.Group].Latest()
+	if !latest.Is(c.InEffect(d.Group)) || !latest.Is(c.Rollouts[d.Group].Stable) {
+		return nil
+	}
+	last, _ := c.Manifest(ctx, d.Group, latest) // a new revision may repair that
+	if slices.Equal(last.WithoutConsents().Encode(), m.WithoutConsents().Encode()) {
+		*m = last
 	}
 	return nil
 }

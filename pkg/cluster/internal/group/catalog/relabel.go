@@ -18,7 +18,7 @@ func (c *Catalog) FilesLeftOn(ctx context.Context, relabelled registry.Node) (wa
 	before, after := c.Nodes[relabelled.Name].Labels, records.WithFacts(relabelled).Labels
 	for _, group := range slices.Sorted(maps.Keys(c.Rollouts)) {
 		goal := c.Rollouts[group].Goal()
-		for _, s := range c.servicesAt(ctx, group, goal) {
+		for _, s := range c.ServicesAt(ctx, group, goal) {
 			at := slices.IndexFunc(goal.Services, func(p project.Placement) bool { return p.Name == s.Name })
 			files := s.WritableFiles()
 			if at < 0 || len(files) == 0 || len(s.Data) > 0 || s.Once {

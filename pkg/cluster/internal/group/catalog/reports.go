@@ -10,14 +10,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/cluster/runs"
 )
 
-// uncovered returns the data of a service that the backups of some services lack.
-func (p plan) uncovered(name string, by []string) []string {
-	others := p.services(by)
-	return slices.DeleteFunc(slices.Clone(p.parts[p.index(name)].Data), func(data string) bool {
-		return slices.ContainsFunc(others, func(s project.Service) bool { return slices.Contains(s.SavedData(), data) })
-	})
-}
-
 // A ServiceReport says whether a service's data has backups, or how its job has last run.
 type ServiceReport struct {
 	Service   string    `json:"service"`
@@ -90,11 +82,11 @@ func Covers(r ServiceReport, d project.Stored) bool {
 
 // Reports returns one for each service of a Compose project that has a schedule, or data without backups.
 func (c *Catalog) Reports(ctx context.Context, group string) (all []ServiceReport, err error) {
-	p, err := c.inEffect(ctx, group)
+	p, err := c.Current(ctx, group)
 	if err != nil {
 		return nil, err
 	}
-	for _, s := range p.parts {
+	for _, s := range p.Services {
 		var record runs.Record
 		if s.Start().Tasks().When() != "" {
 			record, err = runs.Task{Group: group, Service: s.Name}.Read(ctx, c.store)
@@ -103,7 +95,7 @@ func (c *Catalog) Reports(ctx context.Context, group string) (all []ServiceRepor
 			}
 		}
 		one := ReportOf(s, record)
-		one.Unsaved = append(p.uncovered(s.Name, p.withBackups()), one.Unsaved...)
+		one.Unsaved = append(p.Uncovered(s.Name, p.WithBackups()), one.Unsaved...)
 		if one.Kind != "" || len(one.Unsaved) > 0 {
 			all = append(all, one)
 		}

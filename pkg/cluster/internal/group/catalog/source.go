@@ -16,6 +16,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/keys"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/plan"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/secret"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
@@ -24,30 +25,22 @@ import (
 	"github.com/corebox-os/corebox/pkg/node/provision"
 )
 
-// A Source is a group's config as the user has it.
-type Source struct {
-	// Files are one config or directory, or a Compose file and its override files. "-" is standard input.
-	Files []string
-	Dir   string // where relative paths begin; empty for the directory of the first file
-
-	EnvFiles, Profiles []string  // for Compose
-	Log                io.Writer // for warnings, and the output of builds
-
-	// Pull resolves every tag anew. SparesData resolves none that a service with data has.
-	Pull, SparesData bool
-
-	isCompose bool // whatever the files look like
+// A source is a config, with what the verb knows of it.
+type source struct {
+	plan.Source
+	isCompose bool   // whatever the files look like
+	imagesOf  string // another group, whose images stay although their tags may have moved
 }
 
 // Read drafts the next revision of a group from any kind of config, with the options of its
 // x-corebox. It resolves tags and builds images, but changes nothing in the cluster.
-func (c *Catalog) Read(ctx context.Context, name string, s Source) (Draft, error) {
-	d, options, err := c.read(ctx, name, s)
-	takeOptions(&d.Revision, options)
+func (c *Catalog) Read(ctx context.Context, name string, s plan.Source) (Draft, error) {
+	d, options, err := c.read(ctx, name, source{Source: s})
+	d.TakeOptions(options)
 	return d, err
 }
 
-func (c *Catalog) read(ctx context.Context, name string, s Source) (Draft, project.Options, error) {
+func (c *Catalog) read(ctx context.Context, name string, s source) (Draft, project.Options, error) {
 	if len(s.Files) == 0 {
 		return Draft{}, project.Options{}, errors.New("no config was given")
 	}
@@ -146,12 +139,9 @@ func (c *Catalog) readCompose(ctx context.Context, request project.LoadRequest, 
 	if err := p.prepare(ctx); err != nil {
 		return Draft{}, project.Options{}, err
 	}
-	if c.renaming {
-		request.Pinned, request.KeepsImages = c.pinnedImages(ctx, c.Adopt), true
-	}
 	loaded, err := project.Load(ctx, request, p.spool, log)
 	if err == nil && loaded.NeedsAuth != "" {
-		request.Auth, request.AuthKnown = c.secretValue(ctx, loaded.NeedsAuth), true
+		request.Auth, request.AuthKnown = c.SecretValue(ctx, loaded.NeedsAuth), true
 		loaded, err = project.Load(ctx, request, p.spool, log)
 	}
 	if err == nil && loaded.Options.Selector == nil {
@@ -167,44 +157,24 @@ func (c *Catalog) readCompose(ctx context.Context, request project.LoadRequest, 
 	return c.Draft(name, m.Encode()), loaded.Options, nil
 }
 
-func takeOptions(r *rollout.Revision, o project.Options) {
+// TakeOptions replaces the settings of the rollout with those that are given.
+func (d *Draft) TakeOptions(o project.Options) {
 	if o.Selector != nil {
-		r.Selector = *o.Selector
+		d.Selector = *o.Selector
 	}
 	if o.Parallel != nil {
-		r.Parallel = *o.Parallel
+		d.Parallel = *o.Parallel
 	}
 	if o.Timeout != nil {
-		r.Timeout = *o.Timeout
+		d.Timeout = *o.Timeout
 	}
 	if o.Settle != nil {
-		r.Settle = *o.Settle
+		d.Settle = *o.Settle
 	}
 }
 
-// pinnedImages returns what the tags of the revision in effect were resolved to. What cannot be
-// read is resolved anew.
-func (c *Catalog) pinnedImages(ctx context.Context, name string) map[string]project.Image {
-	pinned := map[string]project.Image{}
-	m, _ := c.manifest(ctx, name, c.InEffect(name))
-	for _, e := range m.Services {
-		s, _ := c.parts(name).service(ctx, e.Part)
-		for _, image := range s.Images {
-			if len(image.Blobs) == 0 {
-				pinned[image.Name] = image
-			}
-		}
-	}
-	for _, image := range c.keptImages(ctx, name) {
-		if len(image.Blobs) == 0 {
-			pinned[image.Name] = image
-		}
-	}
-	return pinned
-}
-
-// secretValue returns nil if the caller may not read the secret. Then the caller's own login is used.
-func (c *Catalog) secretValue(ctx context.Context, name string) []byte {
+// SecretValue returns nil if the caller may not read the secret. Then the caller's own login is used.
+func (c *Catalog) SecretValue(ctx context.Context, name string) []byte {
 	var s secret.Secret
 	value, _ := keys.Get(ctx, c.store, layout.SecretValues+name)
 	_ = json.Unmarshal(value, &s)
@@ -217,7 +187,7 @@ func (c *Catalog) Written(ctx context.Context, name string, r rollout.Revision) 
 	if err != nil || !project.IsManifest(text) {
 		return text, err
 	}
-	return c.composeFiles(ctx, Draft{name, r, text})
+	return c.composeFiles(ctx, Draft{Group: name, Revision: r, Text: text})
 }
 
 // composeFiles returns them as one YAML stream.

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/plan"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/records"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
 	"github.com/corebox-os/corebox/pkg/node/provision"
@@ -37,7 +38,7 @@ func TestADirectoryOfQuadletFiles(t *testing.T) {
 	}
 	read := func() (paths []string, err error) {
 		c := &Catalog{Cache: &records.Cache{}}
-		d, err := c.Read(t.Context(), "web", Source{Files: []string{dir}, Log: io.Discard})
+		d, err := c.Read(t.Context(), "web", plan.Source{Files: []string{dir}, Log: io.Discard})
 		for _, change := range provision.NewModel(nil).Put("web", provision.Document{Text: d.Text}, new(document.Report)) {
 			if name, found := strings.CutPrefix(change.Path, quadletDir+"/"); found {
 				paths = append(paths, name)

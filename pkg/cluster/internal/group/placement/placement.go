@@ -1,5 +1,5 @@
 // Package placement decides on which nodes the services of a Compose project run, and refuses a project
-// that cannot work there. It has no I/O. Package group calls it before it stores a revision.
+// that cannot work there. It has no I/O. Package catalog calls it before it stores a revision.
 // Package project defines the terms part, home and earn.
 package placement
 
@@ -12,12 +12,14 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/advice"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
 // A Request is a project and the nodes of a cluster.
 type Request struct {
 	Group    string
+	Words    advice.Words // of the advice in refusals
 	Selector rollout.Selector
 	Entries  []project.Entry
 	Services []project.Service // in the order of Entries
@@ -25,7 +27,7 @@ type Request struct {
 	Running  []project.Service // of the revisions that nodes may have
 	Homes    map[string]project.Home
 	Hash     func([]byte) string // for the keys of Homes
-	MayMove  []string            // the services that may start without their data
+	MayMove  []string            // the services that may start without their data, or whose data is brought
 	MaySplit []string            // those that may be separated from data that they share
 
 	Ran       map[string][]string // the nodes of each service in the revision in effect
@@ -78,13 +80,13 @@ func (p Request) Place() error {
 		}
 	}
 	if !slices.ContainsFunc(p.Nodes, func(n registry.Node) bool { return p.Selector.Matches(n.Labels) }) {
-		advice := "'nodectl nodes' shows the labels"
+		way := "'nodectl nodes' shows the labels"
 		for _, s := range p.Before {
 			if s.Home.Node != "" && p.isGone(s.Home) && s.Tasks().Backup != nil {
-				advice = fmt.Sprintf("%s is gone, so restore a backup with 'nodectl group restore %s --to NODE'", s.Home.Node, p.Group)
+				way = fmt.Sprintf("%s is gone, so restore a backup with %s", s.Home.Node, p.Words.Quote("restore", p.Group, "--to", "NODE"))
 			}
 		}
-		return fmt.Errorf("the selector %q matches no node; %s", p.Selector, advice)
+		return fmt.Errorf("the selector %q matches no node; %s", p.Selector, way)
 	}
 	for i := range p.Entries {
 		p.Entries[i].Home = project.Home{}
@@ -178,9 +180,9 @@ func (p Request) checkLeftBehind(i int) error {
 	for _, old := range p.Before {
 		hadData := len(old.Data) > 0 && old.Home != project.Home{}
 		if hadData && p.succeeds(s, old) && p.leavesUnnoticed(i, old) && !slices.Contains(p.MayMove, s.Name) {
-			advice := cmp.Or(p.offerRestore(old.Name, old.Home, nodes[0]), "keep its node and its mounts, and change its name in a revision of its own")
+			way := cmp.Or(p.offerRestore(old.Name, old.Home, nodes[0]), "keep its node and its mounts, and change its name in a revision of its own")
 			return fmt.Errorf("would start on %s without the data that %s has on %s; %s, or give the data up with --empty-volumes %s",
-				strings.Join(namesOf(nodes), ", "), old.Name, describeHome(old.Home, nodes), advice, s.Name)
+				strings.Join(namesOf(nodes), ", "), old.Name, describeHome(old.Home, nodes), way, s.Name)
 		}
 	}
 	return nil
@@ -227,7 +229,7 @@ func (p Request) waysToKeep(service string, home project.Home, to registry.Node)
 	if !slices.Contains(p.Online, home.Node) {
 		return "that node is down, and the service has no backup, so only that node can bring the data back"
 	}
-	return fmt.Sprintf("bring the data along first with 'nodectl group move %s %s --to %s', or let the service match %s again", p.Group, service, to.Name, home.Node)
+	return fmt.Sprintf("bring the data along first with %s, or let the service match %s again", p.Words.Quote("move", p.Group, service, "--to", to.Name), home.Node)
 }
 
 func (p Request) isGone(home project.Home) bool {
@@ -241,7 +243,7 @@ func (p Request) offerRestore(service string, home project.Home, to registry.Nod
 	}
 	for _, s := range p.Services {
 		if s.Tasks().Backup != nil && p.earlier(service).SharedWith(s) != "" {
-			return fmt.Sprintf("that node is down or gone, so restore a backup with 'nodectl group restore %s %s --to %s'", p.Group, s.Name, to.Name)
+			return fmt.Sprintf("that node is down or gone, so restore a backup with %s", p.Words.Quote("restore", p.Group, s.Name, "--to", to.Name))
 		}
 	}
 	return ""

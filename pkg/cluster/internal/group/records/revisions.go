@@ -56,3 +56,13 @@ func NodesOfServices(r rollout.Revision, nodes []registry.Entry) map[string][]st
 	}
 	return placed
 }
+
+// HomeIn returns the node that has a service's data in a revision, or the zero value.
+func HomeIn(r rollout.Revision, service string) project.Home {
+	for _, p := range r.Services {
+		if p.Name == service {
+			return p.Home
+		}
+	}
+	return project.Home{}
+}

@@ -1,0 +1,68 @@
+// Package appctl deploys and operates Compose applications. Its verbs find a project, and then pass an intent to
+// package apps. They take the application's name as their first operand, which inProject supplies.
+package appctl
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+
+	ucli "github.com/urfave/cli/v2"
+
+	"github.com/corebox-os/corebox/applets/internal/appverb"
+	"github.com/corebox-os/corebox/applets/internal/ctl"
+	"github.com/corebox-os/corebox/applets/internal/repeated"
+	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/cli/verb"
+	"github.com/corebox-os/corebox/pkg/cluster/apps"
+	"github.com/corebox-os/corebox/pkg/cluster/group"
+)
+
+// verbs are those of one call.
+type verbs struct {
+	*appverb.Command
+	project apps.Identity // known once a verb has begun
+}
+
+// Run is the applet. applets are those of a node's image.
+func Run(c *cli.Call, applets cli.Table) error {
+	app := newApp(c, applets)
+	c.Args = verb.OptionsAnywhere(app, respell(verbFirst(c.Args)), "exec", "run")
+	if typed := cmp.Or(c.Args...); composeVerb(typed) != "" {
+		return cli.Usagef("unknown command %s: did you mean 'appctl %s'?", typed, composeVerb(typed))
+	}
+	err := ctl.ExplainHost(verb.Run(c, app))
+	if unknown, is := errors.AsType[group.UnknownError](err); is {
+		return fmt.Errorf("no application is named %q; 'appctl ls' lists them, and 'appctl deploy' creates one", string(unknown))
+	}
+	return err
+}
+
+func newApp(c *cli.Call, applets cli.Table) *ucli.App {
+	a := &verbs{Command: appverb.New(c, applets, apps.Words{})}
+	a.Source = a.projectFiles
+	app := &ucli.App{
+		Usage:       "Deploy and operate Compose applications on a cluster",
+		Description: "appctl deploy\nappctl logs -f web\nappctl -p shop status",
+		Commands: slices.Concat(
+			ctl.Section("Change", a.changeCommands()),
+			ctl.Section("Inspect", a.inspectCommands()),
+			ctl.Section("Data", a.dataCommands()),
+		),
+	}
+	for _, command := range app.Commands {
+		command.Flags = slices.Concat(command.Flags, projectFlags(command.Name), []ucli.Flag{ctl.ContextFlag(), ctl.CredentialsFlag()})
+		if !slices.ContainsFunc(command.Flags, func(f ucli.Flag) bool { return f.Names()[0] == "profile" }) { // it covers all that are deployed
+			command.Flags = append(command.Flags, &ucli.GenericFlag{Name: "profile", Value: new(repeated.Values), Hidden: true})
+		}
+		command.Action = a.inProject(command.Action)
+	}
+	ctl.RefuseOperands(app.Commands)
+	return app
+}
+
+// without returns some options, less those with some names and less --credentials, which all verbs get.
+func without(flags []ucli.Flag, names ...string) []ucli.Flag {
+	return slices.DeleteFunc(flags, func(f ucli.Flag) bool { return f.Names()[0] == "credentials" || slices.Contains(names, f.Names()[0]) })
+}

@@ -1,0 +1,146 @@
+package appctl
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	ucli "github.com/urfave/cli/v2"
+
+	"github.com/corebox-os/corebox/applets/internal/appverb"
+	"github.com/corebox-os/corebox/applets/internal/ctl"
+	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/cluster/apps"
+)
+
+func (a *verbs) changeCommands() []*ucli.Command {
+	overrides, pace := appverb.OverrideOptions(), []string{"parallel", "timeout", "settle", "no-backup"}
+	return []*ucli.Command{{
+		Name: "deploy", Usage: "Print the plan for the project, and roll it out", Description: "appctl deploy\nappctl deploy -f compose.yaml -f production.yaml --yes",
+		Flags: append(appverb.ChangeFlags(slices.Concat([]string{"change-env-file", "profile", "adopt"}, overrides, pace)...),
+			&ucli.BoolFlag{Name: "pull", Usage: "resolve all tags again, also those of services with data"},
+			&ucli.StringFlag{Name: "node", Usage: "run a project without placement on the node `NAME` (default: as before, or one with few groups)"},
+			ctl.BuildOnFlag()),
+		Action: a.deploy,
+	}, {
+		Name: "rollback", ArgsUsage: "[REVISION]", Usage: "Roll out an earlier revision again", Description: "appctl rollback\nappctl rollback 3",
+		Flags:  append(appverb.ChangeFlags(slices.Concat(overrides, pace)...), &ucli.IntFlag{Name: "to", Usage: "the `REVISION`", DefaultText: "what ran before the last deploy"}),
+		Action: a.rollBack,
+	}, {
+		Name: "stop", ArgsUsage: "[SERVICE...]", Usage: "Stop services until the next start or deploy", Description: "appctl stop",
+		Flags: appverb.ChangeFlags(), Action: a.Action(apps.Stop),
+	}, {
+		Name: "start", ArgsUsage: "[SERVICE...]", Usage: "Start services that do not run", Description: "appctl start",
+		Flags: appverb.ChangeFlags(), Action: a.Action(apps.Start),
+	}, {
+		Name: "restart", ArgsUsage: "[SERVICE...]", Usage: "Restart services, on one node after the other", Description: "appctl restart web",
+		Flags: append(appverb.ChangeFlags(), ctl.TimeoutFlag(5*time.Minute)), Action: a.Action(apps.Restart),
+	}, {
+		Name: "scale", ArgsUsage: "SERVICE=NUMBER...", Usage: "Set the number of containers on each node, until the next deploy", Description: "appctl scale web=3",
+		Flags: appverb.ChangeFlags(), Action: a.scale,
+	}, {
+		Name: "rm", Usage: "Remove the application, and keep its data", Description: "appctl rm", Flags: appverb.ChangeFlags(), Action: a.remove,
+	}, a.httpsCommand()}
+}
+
+// requireFiles is for a verb that reads the project.
+func (a *verbs) requireFiles() error {
+	if len(a.project.Files) == 0 {
+		return cli.Usagef("there is no compose.yaml here or above; go to the project's directory, or give -f FILE")
+	}
+	return nil
+}
+
+func (a *verbs) deploy(ctx *ucli.Context) error {
+	i, err := a.Intent(ctx, apps.Deploy)
+	if err := cmp.Or(err, a.requireFiles()); err != nil {
+		return err
+	}
+	i.Node = ctx.String("node")
+	return a.Do(ctx, i)
+}
+
+func (a *verbs) rollBack(ctx *ucli.Context) error {
+	if err := ctl.WantOperands(ctx, 1, 2); err != nil {
+		return err
+	}
+	if ctx.NArg() == 2 && (ctx.IsSet("to") || ctx.Set("to", ctx.Args().Get(1)) != nil) {
+		return cli.Usagef("name one revision by its number; 'appctl history' lists them")
+	}
+	return a.Action(apps.Rollback)(ctl.WithOperands(ctx, ctx.Args().First()))
+}
+
+func (a *verbs) scale(ctx *ucli.Context) error {
+	const maxReplicas = 100
+	i, err := a.Intent(ctx, apps.Scale)
+	if err := cmp.Or(err, ctl.WantOperands(ctx, 2, max(2, ctx.NArg()))); err != nil {
+		return err
+	}
+	i.Services, i.Replicas = nil, map[string]int{}
+	for _, operand := range ctx.Args().Tail() {
+		name, digits, _ := strings.Cut(operand, "=")
+		number, err := strconv.Atoi(digits)
+		if _, isRepeated := i.Replicas[name]; err != nil || isRepeated || number < 0 || number > maxReplicas {
+			return cli.Usagef("cannot use %q: give each service once, as SERVICE=NUMBER with 0 to %d", operand, maxReplicas)
+		}
+		i.Replicas[name] = number
+	}
+	return a.Do(ctx, i)
+}
+
+// remove also says what stays, with its size.
+func (a *verbs) remove(ctx *ucli.Context) error {
+	i, err := a.Intent(ctx, apps.Remove)
+	if err != nil {
+		return err
+	}
+	return a.WithClient(ctx, func(client *apps.Client) error {
+		before, _ := client.Status(ctx.Context, i.Application, apps.Sized) // the plan names the data too
+		if err := a.DoWith(ctx.Context, client, i); err != nil || i.DryRun {
+			return err
+		}
+		for _, data := range before.Data {
+			a.Sayf("%s keeps %s (%s)", data.Node, data.Name, data.Size())
+		}
+		a.Sayf("no data was deleted; %s brings the application back, and %s deletes its data", a.Words.Quote("rollback", i.Application), a.Words.Quote("leftovers", i.Application, "--delete"))
+		return nil
+	})
+}
+
+func (a *verbs) dataCommands() []*ucli.Command {
+	deploy := &ucli.BoolFlag{Name: "deploy", Usage: "take the images and definitions of the Compose file, as for a later version of a database"}
+	return []*ucli.Command{{
+		Name: "move", ArgsUsage: "[SERVICE...]", Usage: "Move the application, or some services, with the data to another node", Description: "appctl move --to node2",
+		Flags: appverb.ChangeFlags("to", "share-data", "split-data"), Action: a.Action(apps.Move),
+	}, {
+		Name: "backup", ArgsUsage: "[SERVICE...]", Usage: "Back up the data now", Description: "appctl backup",
+		Flags: appverb.ChangeFlags("accept-size"), Action: a.Action(apps.BackUp),
+	}, {
+		Name: "snapshots", ArgsUsage: "[SERVICE...]", Usage: "List the backups", Description: "appctl snapshots db",
+		Flags: append(appverb.Flags("profile"), ctl.BuildOnFlag(), ctl.FormatFlag()), Action: a.withProjectIfGone(a.Snapshots),
+	}, {
+		Name: "restore", ArgsUsage: "[SERVICE...]", Usage: "Bring the application back from a backup", Description: "appctl restore\nappctl restore db --snapshot 4f1c9a2e",
+		Flags:  append(appverb.ChangeFlags(append(appverb.RestoreOptions(), "change-env-file", "profile")...), deploy, ctl.BuildOnFlag()),
+		Action: a.withProjectIfGone(a.Do),
+	}, a.leftoversCommand()}
+}
+
+// withProjectIfGone reads the project's files only with --deploy, or if the cluster does not have the application, as after its loss.
+func (a *verbs) withProjectIfGone(action func(*ucli.Context, apps.Intent) error) ucli.ActionFunc {
+	return func(ctx *ucli.Context) error {
+		if err := ctl.Exclusive(ctx, "deploy", "undo", "data-only"); err != nil {
+			return err
+		}
+		i, err := a.Intent(ctx, apps.Restore)
+		if err == nil && ctx.Bool("deploy") {
+			err = a.requireFiles()
+		}
+		if err != nil {
+			return err
+		}
+		i.Restore.OnlyIfGone = !ctx.Bool("deploy")
+		return action(ctx, i)
+	}
+}

@@ -1,0 +1,168 @@
+package appctl
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"time"
+
+	ucli "github.com/urfave/cli/v2"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/applets/internal/appverb"
+	"github.com/corebox-os/corebox/applets/internal/ctl"
+	"github.com/corebox-os/corebox/applets/internal/fanout"
+	"github.com/corebox-os/corebox/pkg/cluster/apps"
+	"github.com/corebox-os/corebox/pkg/cluster/group"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+)
+
+func (a *verbs) leftoversCommand() *ucli.Command {
+	return &ucli.Command{
+		Name: "leftovers", Usage: "List the data that no service uses any more, on all nodes", Description: "appctl leftovers --all\nappctl leftovers -p shop --delete",
+		Flags: append(appverb.ChangeFlags(),
+			&ucli.BoolFlag{Name: "all", Aliases: []string{"a"}, Usage: "those of all applications"},
+			&ucli.BoolFlag{Name: "delete", Usage: "delete them for good"},
+			&ucli.BoolFlag{Name: "copies", Usage: "with --delete: also the copies that restores and moves have left"},
+			&ucli.StringSliceFlag{Name: "node", Usage: "only on the node `NAME`; may be repeated"},
+			ctl.FormatFlag(), ctl.TimeoutFlag(5*time.Minute),
+		),
+		Action: a.leftovers,
+	}
+}
+
+func (a *verbs) leftovers(ctx *ucli.Context) error {
+	if err := cmp.Or(ctl.Exclusive(ctx, "all", "project-name"), ctl.Exclusive(ctx, "delete", "output")); err != nil {
+		return err
+	}
+	request, nodes, err := ctl.Targets(ctx, "/v1/data")
+	if err != nil {
+		return err
+	}
+	found, ends := []apps.Data{}, ctl.Tally{Call: a.Call}
+	fanout.Run(ctx.Context, request, nodes, fanout.Handler[group.Stored]{
+		Object: func(node string, s group.Stored) {
+			if s.Leftover && (ctx.Bool("all") || s.Group == ctx.Args().First()) {
+				found = append(found, apps.Data{Node: node, Stored: s})
+			}
+		},
+		End: func(node string, err error) { ends.End(node, err) },
+	})
+	if err := ctl.WithStore(ctx, func(store *clientv3.Client) error { return markLeftBehind(ctx, store, found) }); err != nil {
+		return err
+	}
+	slices.SortStableFunc(found, func(x, y apps.Data) int {
+		return cmp.Or(cmp.Compare(x.Group, y.Group), cmp.Compare(x.Node, y.Node))
+	})
+	rows := [][]string{{"APPLICATION", "NODE", "DATA", "SIZE", "NOTE"}}
+	for _, d := range found {
+		rows = append(rows, []string{d.Group, d.Node, d.Name, d.Size(), whyKept(d, ctx.Bool("copies"))})
+	}
+	if err := ctl.PrintRows(a.Out, ctx, found, rows); err != nil {
+		return err
+	}
+	found = slices.DeleteFunc(found, func(d apps.Data) bool { return whyKept(d, ctx.Bool("copies")) != "" })
+	if ends.Err() != nil || !ctx.Bool("delete") {
+		return ends.Err()
+	}
+	if len(found) == 0 {
+		a.Sayf("nothing to delete")
+		return nil
+	}
+	isAgreed, err := a.agreeToDelete(ctx, len(found))
+	if !isAgreed {
+		return err
+	}
+	err = ctl.WithStore(ctx, func(store *clientv3.Client) error {
+		statuses, err := group.ListCurrent(ctx.Context, store)
+		return cmp.Or(ctl.ExplainStore(ctx, err), checkAtRest(statuses, found))
+	})
+	if err != nil {
+		return err
+	}
+	return a.deleteLeftovers(ctx.Context, request, nodes, found)
+}
+
+// markLeftBehind adds what no node knows of its own leftovers.
+func markLeftBehind(ctx *ucli.Context, store *clientv3.Client, leftovers []apps.Data) error {
+	list := group.List
+	if ctx.Bool("delete") {
+		list = group.ListCurrent
+	}
+	statuses, err := list(ctx.Context, store)
+	for i, d := range leftovers {
+		leftovers[i].Displaced = d.Displaced || slices.ContainsFunc(statuses, d.IsLeftBehind)
+	}
+	return ctl.ExplainStore(ctx, err)
+}
+
+// whyKept returns "" for a leftover that --delete takes.
+func whyKept(d apps.Data, takesCopies bool) string {
+	switch {
+	case d.External:
+		return "--delete leaves it; it is at " + d.Path
+	case d.Displaced && !takesCopies:
+		return "it may have what the data in use lacks; --delete takes it only with --copies"
+	}
+	return ""
+}
+
+// checkAtRest refuses while a node's copy may be the only good one, as when its service has lost its labels.
+func checkAtRest(statuses []rollout.Status, doomed []apps.Data) error {
+	for _, s := range statuses {
+		isConcerned := slices.ContainsFunc(doomed, func(d apps.Data) bool { return d.Group == s.Name })
+		lacksNode := slices.ContainsFunc(s.Members, func(m rollout.Member) bool { return m.Down || m.Standing != rollout.Current })
+		isFinished := s.Phase == rollout.Done || s.Phase == rollout.Reverted
+		if isConcerned && (!isFinished || lacksNode || s.Problem != "") {
+			return fmt.Errorf("nothing was deleted, because %s may still need its data: %s; repair or remove it first", s.Name, cmp.Or(s.Problem, s.Summary()))
+		}
+	}
+	return nil
+}
+
+func (a *verbs) deleteLeftovers(ctx context.Context, request fanout.Request, nodes []registry.Node, doomed []apps.Data) (failure error) {
+	request.Method = http.MethodPost
+	for len(doomed) > 0 && failure == nil {
+		first := doomed[0]
+		var paths []string
+		for len(doomed) > 0 && doomed[0].Group == first.Group && doomed[0].Node == first.Node {
+			paths, doomed = append(paths, doomed[0].Path), doomed[1:]
+		}
+		body, _ := json.Marshal(paths) // strings always encode
+		request.Path = "/v1/groups/" + url.PathEscape(first.Group) + "/delete-leftovers?timeout=" + request.Timeout.String()
+		request.Bodies = map[string][]byte{first.Node: body}
+		at := slices.IndexFunc(nodes, func(n registry.Node) bool { return n.Name == first.Node })
+		fanout.Run(ctx, request, nodes[at:at+1], fanout.Handler[group.Stored]{
+			Object: func(string, group.Stored) {},
+			End: func(node string, err error) {
+				if err != nil {
+					failure = errors.New(ctl.OneLine(node + ": " + err.Error()))
+					return
+				}
+				a.Sayf("%s: deleted %d of the leftovers of %s", node, len(paths), first.Group)
+			},
+		})
+	}
+	return failure
+}
+
+// agreeToDelete asks on a terminal, and refuses a script without --yes. A dry run agrees to nothing, and is no error.
+func (a *verbs) agreeToDelete(ctx *ucli.Context, count int) (bool, error) {
+	switch {
+	case ctx.Bool("dry-run"):
+		a.Sayf("risk: %d of these leftovers are deleted for good", count)
+		return false, nil
+	case ctx.Bool("yes"):
+	case !appverb.IsInteractive():
+		return false, errors.New("nothing was changed, because this deletes that data for good; if that is what you want, add --yes")
+	case !a.Ask():
+		return false, errors.New("nothing was changed")
+	}
+	return true, nil
+}

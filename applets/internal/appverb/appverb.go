@@ -1,0 +1,171 @@
+// Package appverb is the command line of the verbs that appctl and `nodectl group` share. It turns options into an intent of
+// package apps, and prints what that package says. Each verb takes the name of an application as its first operand.
+package appverb
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"os"
+	"os/signal"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	ucli "github.com/urfave/cli/v2"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"golang.org/x/term"
+
+	"github.com/corebox-os/corebox/applets/internal/ctl"
+	"github.com/corebox-os/corebox/applets/internal/fanout"
+	"github.com/corebox-os/corebox/applets/internal/repeated"
+	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/cluster/apps"
+	"github.com/corebox-os/corebox/pkg/size"
+)
+
+// A Command is one call of appctl or nodectl.
+type Command struct {
+	*cli.Call
+	Applets []string // those of a node's image
+	Words   apps.Words
+	// Source finds the files of a config.
+	Source func(*ucli.Context) apps.Source
+
+	printing sync.Mutex
+	reported time.Time // the last progress
+}
+
+// New returns a Command that finds configs by the options of nodectl.
+func New(call *cli.Call, applets cli.Table, words apps.Words) *Command {
+	c := &Command{Call: call, Words: words}
+	c.Source = c.NamedFiles
+	for _, applet := range applets {
+		c.Applets = append(c.Applets, applet.Name)
+	}
+	return c
+}
+
+// NamedFiles returns the files that the options name.
+func (c *Command) NamedFiles(ctx *ucli.Context) apps.Source {
+	return apps.Source{
+		Files: repeated.Of(ctx, "file"), Dir: ctx.String("files-dir"), EnvFiles: repeated.Of(ctx, "env-file"), Profiles: repeated.Of(ctx, "profile"), Log: c.Err,
+	}
+}
+
+// Sayf prints a line at once. A lost terminal is no reason to stop.
+func (c *Command) Sayf(format string, args ...any) {
+	c.printing.Lock()
+	defer c.printing.Unlock()
+	_, _ = fmt.Fprintln(c.Out, ctl.OneLine(fmt.Sprintf(format, args...)))
+	_ = c.Out.Flush()
+}
+
+// Warnf prints a warning.
+func (c *Command) Warnf(format string, args ...any) {
+	c.printing.Lock()
+	defer c.printing.Unlock()
+	_ = c.Out.Flush() // for the order of the lines
+	_, _ = fmt.Fprintln(c.Err, ctl.OneLine("warning: "+fmt.Sprintf(format, args...)))
+}
+
+// IsInteractive reports whether a person can be asked.
+func IsInteractive() bool { return term.IsTerminal(int(os.Stdin.Fd())) }
+
+// Ask asks the person at the terminal whether to go on.
+func (c *Command) Ask() bool {
+	_ = c.Out.Flush()                            // for the order of the lines
+	_, _ = fmt.Fprint(c.Err, "Continue? [y/N] ") // without it nobody agrees
+	answer, _ := bufio.NewReader(c.In).ReadString('\n')
+	return slices.Contains([]string{"y", "yes"}, strings.ToLower(strings.TrimSpace(answer)))
+}
+
+func (c *Command) showProgress(bytes, total int64) {
+	const interval = 2 * time.Second
+	if time.Since(c.reported) < interval {
+		return
+	}
+	c.reported = time.Now()
+	line := size.Human(uint64(bytes))
+	if bytes < total {
+		line += fmt.Sprintf(" of %s (%d%%)", size.Human(uint64(total)), 100*bytes/total)
+	}
+	c.Sayf("  %s", line)
+}
+
+// WithClient connects to the command's cluster for the duration of use.
+func (c *Command) WithClient(ctx *ucli.Context, use func(*apps.Client) error) error {
+	access, err := ctl.FindAccess(ctx)
+	if err != nil {
+		return err
+	}
+	return ctl.WithStore(ctx, func(store *clientv3.Client) error {
+		client := &apps.Client{
+			Store: store, Access: access, Nodes: fanout.Nodes{Access: access},
+			Context: ctl.SelectedCluster(ctx).Name, Applets: c.Applets, Author: ctl.Author(ctx), Words: c.Words,
+			Say:   func(line string) { c.Sayf("%s", line) },
+			Warn:  func(line string) { c.Warnf("%s", line) },
+			Table: func(change *apps.Change) error { return c.printPlan(ctx, change) }, Progress: c.showProgress,
+		}
+		if IsInteractive() {
+			client.Ask = c.Ask
+		}
+		return ctl.ExplainStore(ctx, printable(use(client)))
+	})
+}
+
+// Action returns the action of a verb whose options say all about its intent.
+func (c *Command) Action(verb apps.Verb) ucli.ActionFunc {
+	return func(ctx *ucli.Context) error {
+		i, err := c.Intent(ctx, verb)
+		if err != nil {
+			return err
+		}
+		return c.Do(ctx, i)
+	}
+}
+
+// Do takes an intent the whole way: it plans, asks, runs and judges.
+func (c *Command) Do(ctx *ucli.Context, i apps.Intent) error {
+	return c.WithClient(ctx, func(client *apps.Client) error { return c.DoWith(ctx.Context, client, i) })
+}
+
+// DoWith is Do for a command that has several intents. An interrupt ends a claim, so that a service which was stopped
+// for a move starts again at once.
+func (c *Command) DoWith(ctx context.Context, client *apps.Client, i apps.Intent) error {
+	change, err := client.Propose(ctx, i)
+	if err != nil {
+		return err
+	}
+	interruptible, release := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
+	defer release()
+	context.AfterFunc(interruptible, release) // so that a second interrupt ends the command at once
+	c.reported = time.Now()
+	err = client.Run(interruptible, change)
+	if err != nil && interruptible.Err() != nil {
+		return fmt.Errorf("interrupted; a revision that was stored is still rolled out, and %s shows how it ends", c.Words.Quote("status", change.Application))
+	}
+	return err
+}
+
+// An unprintable is an error whose text may come from nodes and containers.
+type unprintable struct{ error }
+
+func printable(err error) error {
+	if err == nil {
+		return nil
+	}
+	return unprintable{err}
+}
+
+func (e unprintable) Unwrap() error { return e.error }
+
+func (e unprintable) Error() string {
+	lines := strings.Split(e.error.Error(), "\n")
+	for i, line := range lines {
+		lines[i] = ctl.OneLine(line)
+	}
+	return strings.Join(lines, "\n")
+}

@@ -1,0 +1,88 @@
+package appverb
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	ucli "github.com/urfave/cli/v2"
+
+	"github.com/corebox-os/corebox/applets/internal/ctl"
+	"github.com/corebox-os/corebox/pkg/cluster/apps"
+	"github.com/corebox-os/corebox/pkg/cluster/group"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/size"
+)
+
+// History lists the revisions of the group that is the first operand.
+func (c *Command) History(ctx *ucli.Context) error {
+	var spec rollout.Group
+	var state rollout.Rollout
+	err := c.WithClient(ctx, func(client *apps.Client) (err error) {
+		spec, state, err = client.History(ctx.Context, ctx.Args().First())
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	type entry struct {
+		rollout.Revision
+		Phase rollout.Phase `json:"phase"`
+	}
+	var entries []entry
+	rows := [][]string{{"REVISION", "TIME", "AUTHOR", "SELECTOR", "CONFIG", "PHASE", "NOTE"}}
+	for _, r := range spec.Revisions {
+		phase := cmp.Or(state.Earlier[r.Number], "pending")
+		if r.Is(state.Target) {
+			phase = state.Phase
+		}
+		entries = append(entries, entry{r, phase})
+		rows = append(rows, []string{
+			fmt.Sprint(r.Number), r.Time.Format(time.RFC3339), r.Author, DescribeSelector(r), fmt.Sprintf("%.12s", cmp.Or(r.Digest, "(deleted)")), string(phase), r.Note,
+		})
+	}
+	return ctl.PrintRows(c.Out, ctx, entries, rows)
+}
+
+// Snapshots lists those that a restore with an intent could choose from.
+func (c *Command) Snapshots(ctx *ucli.Context, i apps.Intent) error {
+	var all []group.Snapshot
+	err := c.WithClient(ctx, func(client *apps.Client) (err error) {
+		all, err = client.Snapshots(ctx.Context, i)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	rows := [][]string{{"SERVICE", "ID", "TIME", "GROUP", "TAGS", "PATHS", "SIZE", "REVISION", "TRIAL"}}
+	for _, s := range all {
+		tags := strings.Join(slices.DeleteFunc(slices.Clone(s.Tags), isInternalTag), ",")
+		paths := strings.Join(slices.DeleteFunc(slices.Clone(s.Paths), func(name string) bool { return name == "/definition.json" }), ",")
+		amount, revision := "-", "-"
+		if s.Bytes > 0 {
+			amount = size.Human(uint64(s.Bytes))
+		}
+		if s.Revision > 0 {
+			revision = strconv.Itoa(s.Revision)
+		}
+		rows = append(rows, []string{s.Service, ctl.OneLine(fmt.Sprintf("%.8s", s.ID)), s.Time.UTC().Format(time.RFC3339), ctl.OneLine(s.Group), ctl.OneLine(tags), ctl.OneLine(paths), amount, revision, ctl.OneLine(cmp.Or(s.Trial, "-"))})
+	}
+	return ctl.PrintRows(c.Out, ctx, all, rows)
+}
+
+// isInternalTag selects those that have a column of their own, or that only a restore reads.
+func isInternalTag(tag string) bool {
+	key, _, hasValue := strings.Cut(tag, "=")
+	return hasValue && slices.Contains([]string{"bytes", "point", "recipe", "revision", "run", "tree", "trial"}, key)
+}
+
+// DescribeSelector returns that of a revision for people.
+func DescribeSelector(r rollout.Revision) string {
+	if r.Number == 0 { // of an orphaned group
+		return ""
+	}
+	return cmp.Or(r.Selector.String(), "(all)")
+}

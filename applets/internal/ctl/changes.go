@@ -1,0 +1,42 @@
+package ctl
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+
+	ucli "github.com/urfave/cli/v2"
+
+	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/diff"
+	"github.com/corebox-os/corebox/pkg/node/change"
+)
+
+// PrintChanges prints how files change. With content, it adds a diff of each that is short text and no secret.
+func PrintChanges(c *cli.Call, ctx *ucli.Context, changes []change.Change, content bool) error {
+	if ctx.String("output") == "json" {
+		return json.NewEncoder(c.Out).Encode(ChangeRows(changes))
+	}
+	for _, one := range changes {
+		_, _ = fmt.Fprintln(c.Out, one) // Flush reports the error
+		if content && printable(one.Old) && printable(one.New) {
+			a, b := diff.Lines(one.Old.Data), diff.Lines(one.New.Data)
+			diff.Unified(c.Out, a, b, diff.Changes(a, b, func(line []byte) string { return string(line) }), 3)
+		}
+	}
+	return c.Out.Flush()
+}
+
+// printable reports whether content is short text that is no secret.
+func printable(e change.Entry) bool {
+	return e.Kind == change.Absent || e.Kind == change.File && e.Mode&0o004 != 0 && len(e.Data) <= 256<<10 && !bytes.ContainsRune(e.Data, 0)
+}
+
+// ChangeRows returns changes of files as JSON has them.
+func ChangeRows(changes []change.Change) []map[string]string {
+	rows := []map[string]string{}
+	for _, one := range changes {
+		rows = append(rows, map[string]string{"path": one.Path, "old": one.Old.String(), "new": one.New.String()})
+	}
+	return rows
+}

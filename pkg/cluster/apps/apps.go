@@ -1,0 +1,169 @@
+// Package apps is the way to the applications of a cluster, for appctl and `nodectl group`. Every verb takes the same one:
+//
+//	Intent + facts of the cluster --> plan --> show, ask --> run --> judge
+//
+// Propose takes the steps up to the question, and Run the rest. They are the packages facts, plan and run below
+// pkg/cluster/internal/group, and pkg/cluster/internal/judge. This package has the names that callers need of those.
+package apps
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/appstatus"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/catalog"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/facts"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/plan"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/run"
+	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+)
+
+// A Client serves one command, on one cluster. Set all its exported fields.
+type Client struct {
+	Store  *clientv3.Client
+	Access local.Access
+	Nodes  Transport
+	// Context is the name of the context that Access comes from, if any. A project may insist on one.
+	Context string
+	Applets []string // those of a node's image, against which configs are checked
+	Author  string
+	Words   Words
+
+	// Say and Warn print a line, which may have text from nodes and containers. Several goroutines call them.
+	Say, Warn func(line string)
+	// Table prints what would run where or, for a config for nodes, how their files would change.
+	Table func(*Change) error
+	// Ask asks a person whether to go on. It is nil for a script.
+	Ask func() bool
+	// Progress is told how much of a move has been copied. total is an estimate, or 0.
+	Progress func(bytes, total int64)
+
+	reader *facts.Reader
+}
+
+// A Change is an intent with its plan.
+type Change struct {
+	Plan
+	// Config has the nodes and files that a revision would change. It is set only for a dry run.
+	Config ConfigPlan
+	// Revision is the one that would be stored, if any.
+	Revision rollout.Revision
+
+	facts       *facts.Change
+	isConsented bool
+}
+
+func (c *Client) runner() run.Runner {
+	if c.reader == nil {
+		status := &appstatus.Reader{Store: c.Store, Access: c.Access, Nodes: c.Nodes, Words: c.Words}
+		c.reader = &facts.Reader{Status: status, Open: c.open, Say: c.Say, Warn: c.Warn}
+	}
+	return run.Runner{Reader: c.reader, Author: c.Author, Progress: c.Progress}
+}
+
+func (c *Client) open(ctx context.Context) (*catalog.Catalog, error) {
+	groups, err := catalog.OpenAs(ctx, c.Store, c.Access, c.Applets)
+	if err != nil {
+		return nil, err
+	}
+	groups.Context, groups.Words, groups.Warn = c.Context, c.Words, c.Warn
+	return groups, nil
+}
+
+// Plan reads the facts for an intent, and makes its plan. It changes nothing, and prints only warnings.
+func (c *Client) Plan(ctx context.Context, i Intent) (*Change, error) {
+	i.Words = c.Words
+	r := c.runner()
+	found, err := r.Gather(ctx, i)
+	if err != nil {
+		return nil, err
+	}
+	change := &Change{Plan: plan.Make(found.Facts, i), Revision: found.Project.Draft.Revision, facts: found}
+	if !i.DryRun || !found.IsRevision {
+		return change, nil
+	}
+	change.Config, err = r.Catalog.Plan(ctx, found.Project.Draft)
+	if err == nil && change.Refusal == nil {
+		change.Refusal = r.ForeseeProxy(ctx, change.Plan)
+	}
+	return change, err
+}
+
+// Propose shows the plan for an intent, and fails unless it may run. Nothing has changed when it returns.
+func (c *Client) Propose(ctx context.Context, i Intent) (*Change, error) {
+	change, err := c.Plan(ctx, i)
+	if err != nil {
+		return nil, err
+	}
+	if err := c.Show(change); err != nil {
+		return nil, err
+	}
+	return change, c.consent(change)
+}
+
+// consent asks a person, or refuses a script the risks that its command needs --yes for.
+func (c *Client) consent(change *Change) error {
+	i := change.facts.Intent
+	unconsented := change.Unconsented(i)
+	switch {
+	case i.DryRun:
+		return nil
+	case c.Ask != nil && change.Asks(i):
+		if !c.Ask() {
+			return errors.New("nothing was changed")
+		}
+	case len(unconsented) > 0:
+		return fmt.Errorf("nothing was changed, because this %s; if that is what you want, add --yes", plan.Summarize(unconsented, change.Application))
+	}
+	change.isConsented = true
+	return nil
+}
+
+// Run takes the steps of a change from Propose, and fails unless the application then works as its plan expects.
+// It does nothing for a dry run.
+func (c *Client) Run(ctx context.Context, change *Change) error {
+	if !change.isConsented {
+		return nil
+	}
+	return c.runner().Run(ctx, change.facts, change.Plan)
+}
+
+// Around is for an intent that concerns the whole cluster, and that act carries out. It first shows the plan of each
+// application that the intent touches, and afterwards judges them. A plan that cannot be made holds nothing up, because
+// the rotation of a secret and the removal of a node may be what repairs the cluster.
+func (c *Client) Around(ctx context.Context, i Intent, act func() error) error {
+	const patience = 10 * time.Second
+	i.Words = c.Words
+	reading, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	all, err := c.runner().GatherAll(reading, i)
+	if err != nil && i.DryRun {
+		return err
+	}
+	var changes []*Change
+	for _, found := range all {
+		change := &Change{Plan: plan.Make(found.Facts, found.Intent), facts: found}
+		c.showSteps(change)
+		changes = append(changes, change)
+	}
+	if i.DryRun {
+		return nil
+	}
+	began := time.Now()
+	if failure := act(); failure != nil {
+		return failure
+	}
+	if err != nil {
+		c.Warn(fmt.Sprintf("cannot tell what this has done to the applications: %v", err))
+	}
+	var failures []error
+	for _, change := range changes {
+		failures = append(failures, c.runner().Judge(ctx, change.facts, change.Plan, began))
+	}
+	return errors.Join(failures...)
+}

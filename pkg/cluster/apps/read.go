@@ -1,0 +1,90 @@
+package apps
+
+import (
+	"context"
+	"io"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/catalog"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/facts"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/plan"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/judge"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/nodeapi"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
+)
+
+// Identify finds a Compose project as `docker compose` does, without a cluster. It has no files if there is none.
+func Identify(ctx context.Context, s Source) (Identity, error) { return catalog.Identify(ctx, s) }
+
+// List returns the application with a name, if there is one, or all for "". It needs no quorum.
+func (c *Client) List(ctx context.Context, name string, depth Depth) ([]Application, error) {
+	return c.runner().Status.At(depth).Read(ctx, name)
+}
+
+// Status returns one application. For one that was removed, the error names the way back.
+func (c *Client) Status(ctx context.Context, name string, depth Depth) (Application, error) {
+	return c.runner().Application(ctx, name, depth)
+}
+
+// Snapshots lists those of the intent's services, or of all. It finds their repositories as a restore with that intent would.
+func (c *Client) Snapshots(ctx context.Context, i Intent) ([]facts.Snapshot, error) {
+	i.Words, i.ChangesEnvFile = c.Words, true // nothing changes
+	r := c.runner()
+	if err := r.NeedCatalog(ctx); err != nil {
+		return nil, err
+	}
+	d, err := r.SourceOfRestore(ctx, i)
+	if err != nil {
+		return nil, err
+	}
+	return r.Snapshots(ctx, d, i.Services)
+}
+
+// ProxySettings returns the last ones of the proxy for HTTPS, also if it has failed or was removed.
+func (c *Client) ProxySettings(ctx context.Context) (plan.ProxyOptions, error) {
+	if err := c.runner().NeedCatalog(ctx); err != nil {
+		return plan.ProxyOptions{}, err
+	}
+	return c.runner().ProxySettings(ctx)
+}
+
+// ReadDirectory drafts a group from each config in a directory, and checks them all. An intent with the verb Apply then
+// deploys or deletes one of them. overridesOf also gets the names of all the directory's groups.
+func (c *Client) ReadDirectory(ctx context.Context, dir string, log io.Writer, overridesOf func(name string, all []string) (Overrides, error)) (catalog.Directory, error) {
+	return c.runner().ReadDirectory(ctx, dir, log, overridesOf)
+}
+
+// Rollouts has what `nodectl group status` and `nodectl apply` share with Run.
+type Rollouts interface {
+	// Follow prints what each node does, and fails unless the revision reaches all that are online, and at least one.
+	Follow(ctx context.Context, name string, revision int) error
+	// AwaitRollout returns when a rollout has settled. It calls changed with each state, and lost whenever it has to reconnect.
+	AwaitRollout(ctx context.Context, name string, revision int, changed func(rollout.Status), lost func(error)) (rollout.Status, error)
+	// Resume follows the latest revision of a group unless that has settled, and then has the nodes start what does not run.
+	Resume(ctx context.Context, name string) error
+	// WarnOfNodes prints what is broken on a group's nodes.
+	WarnOfNodes(ctx context.Context, name string)
+}
+
+// Rollouts returns the way to those that another command has begun.
+func (c *Client) Rollouts() Rollouts { return c.runner() }
+
+// RestartOn restarts a unit, a container or GROUP/SERVICE on one node after the other. The nodes guard deployed services.
+func (c *Client) RestartOn(ctx context.Context, name string, nodes []registry.Node, timeout time.Duration) error {
+	return nodeapi.Restart(ctx, c.Nodes, name, nodes, timeout, c.Say, c.Warn)
+}
+
+// History returns a group's revisions and its rollout.
+func (c *Client) History(ctx context.Context, name string) (rollout.Group, rollout.Rollout, error) {
+	if err := c.runner().NeedCatalog(ctx); err != nil {
+		return rollout.Group{}, rollout.Rollout{}, err
+	}
+	return c.runner().History(name)
+}
+
+// FindingsOf returns what a node of any release reports.
+func FindingsOf(node registry.Entry) []finding.Finding {
+	return judge.Node(node.Name, node.Status, nil)
+}

@@ -1,0 +1,64 @@
+package apps
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/plan"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+)
+
+// Show prints a plan, and returns its refusal. Outside a dry run, nodectl prints only the risks and what leads to them.
+func (c *Client) Show(change *Change) error {
+	found := change.facts
+	isFull := !c.Words.OfNodectl || found.Intent.DryRun
+	if !c.Words.OfNodectl {
+		c.Say("application: " + strings.TrimSuffix(change.Application+"; "+change.Revision.Note, "; "))
+	}
+	if isFull && found.IsRevision {
+		if err := c.Table(change); err != nil {
+			return err
+		}
+	}
+	for _, s := range change.Services {
+		if len(s.Data) > 0 && found.IsRevision && !c.Words.OfNodectl {
+			c.Say(fmt.Sprintf("data of %s: %s", s.Name, strings.Join(s.Data, ", ")))
+		}
+	}
+	for _, note := range found.Notes {
+		c.Say(note)
+	}
+	c.ShowWarnings(change)
+	isShown := func(line plan.Line) bool {
+		if line.Step == nil {
+			return false
+		}
+		isWorthALine := line.Step.Action != project.Keep || c.Words.OfNodectl
+		return isFull && isWorthALine || line.Step.Irreversible != ""
+	}
+	for _, sentence := range plan.Sentences(change.Lines, isShown) {
+		c.Say(sentence)
+	}
+	if change.Refusal == nil {
+		c.showSteps(change)
+	}
+	return change.Refusal
+}
+
+// ShowWarnings prints only those of the nodes, for a caller that prints the plan as JSON.
+func (c *Client) ShowWarnings(change *Change) {
+	for _, sentence := range plan.Sentences(change.Lines, func(line plan.Line) bool { return line.Step == nil && !line.Fatal }) {
+		c.Warn(sentence)
+	}
+}
+
+func (c *Client) showSteps(change *Change) {
+	for _, step := range change.Steps {
+		if text := step.Text(); text != "" {
+			c.Say(change.Application + ": " + text)
+		}
+	}
+	for _, risk := range change.Risks {
+		c.Say("risk: " + risk.Text(c.Words, change.Application))
+	}
+}

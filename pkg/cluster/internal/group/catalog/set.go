@@ -1,0 +1,129 @@
+package catalog
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/gateway"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/keys"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/records"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+)
+
+// ErrStale says that a group was changed after Open. Nothing was stored.
+var ErrStale = gateway.ErrStale
+
+// Set checks a draft and stores it, which starts its rollout. If the draft changes nothing
+// and no failure awaits a retry, it returns the latest revision and false. It fails with ErrStale unless all conditions hold.
+func (c *Catalog) Set(ctx context.Context, d Draft, author string, conditions ...clientv3.Cmp) (_ rollout.Revision, stored bool, err error) {
+	d, err = c.Place(ctx, d)
+	if err != nil {
+		return rollout.Revision{}, false, err
+	}
+	if err := c.Check(ctx, d); err != nil {
+		return rollout.Revision{}, false, err
+	}
+	group, r := c.Groups[d.Group], c.Rollouts[d.Group]
+	if last := group.Latest(); c.repeats(d, last) {
+		return last, false, nil
+	}
+	if err := c.storeParts(ctx, d); err != nil {
+		return rollout.Revision{}, false, err
+	}
+	d.Time, d.Author = time.Now().UTC().Truncate(time.Millisecond), author
+	all := append(slices.Clone(group.Revisions), d.Revision)
+	kept := slices.DeleteFunc(slices.Clone(all), func(old rollout.Revision) bool {
+		return old.Number <= d.Number-records.MaxHistory && !old.Is(r.Stable) && !old.Is(r.Target)
+	})
+	ops := []clientv3.Op{clientv3.OpPut(keys.Specs+d.Group, records.Encode(rollout.Group{Revisions: kept})), c.termsOf(ctx, d, kept)}
+	if d.Text != nil {
+		ops = append(ops, clientv3.OpPut(keys.Document(d.Group, d.Digest), string(d.Text)))
+	}
+	for _, old := range all {
+		if old.Digest != "" && !slices.ContainsFunc(kept, func(k rollout.Revision) bool { return k.Digest == old.Digest }) {
+			ops = append(ops, clientv3.OpDelete(keys.Document(d.Group, old.Digest)))
+		}
+	}
+	// The check for conflicts holds only if no group has changed since.
+	noneChanged := clientv3.Compare(clientv3.ModRevision(keys.Specs), "<", c.Loaded+1).WithPrefix()
+	reply, err := keys.Commit(ctx, c.store, append(slices.Clone(conditions), noneChanged), ops...)
+	if err != nil {
+		return d.Revision, false, fmt.Errorf("cannot store group %s: %w", d.Group, err)
+	} else if !reply.Succeeded {
+		return d.Revision, false, ErrStale
+	}
+	_ = c.sweepParts(ctx, d.Group, kept, reply.Header.Revision) // the next revision tries again
+	return d.Revision, true, nil
+}
+
+func (c *Catalog) repeats(d Draft, last rollout.Revision) bool {
+	status := c.State().Status(d.Group)
+	failed := status.Halted() || slices.ContainsFunc(status.Members, func(m rollout.Member) bool { return m.Standing == rollout.Failed })
+	retries := failed && status.Target.Is(last)
+	return last.Number != 0 && !retries && slices.Equal(d.Selector, last.Selector) && d.Digest == last.Digest &&
+		slices.Equal(d.Routes, last.Routes) && // an earlier nodectl drops them
+		len(d.Services) == len(last.Services) && d.Parallel == last.Parallel && d.Timeout == last.Timeout && d.Settle == last.Settle
+}
+
+// termsOf returns the write that tells the nodes what the operator has agreed to, and keeps the causes of the history.
+func (c *Catalog) termsOf(ctx context.Context, d Draft, history []rollout.Revision) clientv3.Op {
+	if !slices.ContainsFunc(history, func(r rollout.Revision) bool { return len(r.Services) > 0 }) {
+		return clientv3.OpDelete(keys.Terms(d.Group))
+	}
+	recorded, causes := c.causes(ctx, d.Group), map[int]project.Cause{}
+	for _, r := range history {
+		if cause, isRecorded := recorded[r.Number]; isRecorded {
+			causes[r.Number] = cause
+		}
+	}
+	causes[d.Number] = d.Cause
+	terms := project.Terms{Revision: d.Number, Document: d.Digest, Agreed: d.Agreed, Returning: c.returning(ctx, d), Causes: causes}
+	return clientv3.OpPut(keys.Terms(d.Group), records.Encode(terms))
+}
+
+// returning names the services that go back to the stable revision's image from that of a revision which was never done.
+// As in a revert, that is no request to downgrade their data.
+func (c *Catalog) returning(ctx context.Context, d Draft) (names []string) {
+	stable := c.Rollouts[d.Group].Stable
+	if c.Groups[d.Group].Latest().Is(stable) {
+		return nil
+	}
+	before := c.ServicesAt(ctx, d.Group, stable)
+	services, _ := c.servicesOf(ctx, d.Group, d.Text) // Place has read them
+	for _, s := range services {
+		hadImage := func(old project.Service) bool { return old.Name == s.Name && old.ImageDigest() == s.ImageDigest() }
+		if slices.ContainsFunc(before, hadImage) {
+			names = append(names, s.Name)
+		}
+	}
+	return names
+}
+
+// Refresh reads the groups again.
+func (c *Catalog) Refresh(ctx context.Context) error {
+	m, err := records.Load(ctx, c.store, true)
+	if err != nil {
+		return err
+	}
+	c.Cache = m
+	for name := range m.Groups {
+		delete(c.store.values, keys.Terms(name)) // the one key of the memo that is written again
+	}
+	return nil
+}
+
+// Reload is Refresh before a draft is set. It fails if that draft's group has got another revision.
+func (c *Catalog) Reload(ctx context.Context, next Draft) error {
+	if err := c.Refresh(ctx); err != nil {
+		return err
+	}
+	if c.Groups[next.Group].Latest().Number+1 != next.Number {
+		return ErrStale
+	}
+	return nil
+}

@@ -1,0 +1,178 @@
+package facts
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/catalog"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
+	"github.com/corebox-os/corebox/pkg/size"
+)
+
+// This file reads the repositories of an application's backups, through its nodes.
+
+// withBackups returns a project with some of its services, or with all that have backups. A draft without a text stands for the revision in effect.
+func (r *Reader) withBackups(ctx context.Context, d catalog.Draft, names []string) (p catalog.Project, _ []string, err error) {
+	if d.Text == nil {
+		p, err = r.Current(ctx, d.Group)
+	} else {
+		p, err = r.ProjectOf(ctx, d)
+	}
+	if err != nil {
+		return p, nil, err
+	}
+	all, subject := p.WithBackups(), r.Words.Subject(d.Group)
+	for _, name := range names {
+		if !slices.Contains(all, name) {
+			return p, nil, fmt.Errorf("%s has no service %q with x-corebox.backup", subject, name)
+		}
+	}
+	if len(all) == 0 && slices.ContainsFunc(p.Manifest.Services, func(e project.Entry) bool { return r.IsLost(e.Home) }) {
+		return p, nil, fmt.Errorf("no service of %s has x-corebox.backup, and a node with its data is down or gone; %s", subject, r.adviseOnLoss(p, "NODE"))
+	}
+	if len(all) == 0 {
+		return p, nil, fmt.Errorf("no service of %s has x-corebox.backup", subject)
+	}
+	return p, slices.DeleteFunc(all, func(name string) bool { return len(names) > 0 && !slices.Contains(names, name) }), nil
+}
+
+// adviseOnLoss says how a project goes on when data without a backup is on a node that is down or gone.
+func (r *Reader) adviseOnLoss(p catalog.Project, to string) string {
+	var options []string
+	for _, e := range p.Manifest.Services {
+		if p.HasData(e.Name) && r.IsLost(e.Home) {
+			options = append(options, "--empty-volumes", e.Name)
+		}
+	}
+	if p.Draft.OnlyNode() == "" {
+		return "wait for that node or, to start without the data, change the constraints and deploy with " + strings.Join(options, " ")
+	}
+	return "wait for that node or, to start without the data, run " + r.Words.OfAppctl().Quote("deploy", p.Draft.Group, append([]string{"--node", to}, options...)...)
+}
+
+// NewClient returns one for the sessions of an operation on data. It prints what the nodes say.
+func (r *Reader) NewClient(ctx context.Context) *transfer.Client {
+	return transfer.NewClient(ctx, func(node, text string) { r.Say(node + ": " + text) })
+}
+
+// Connect opens a session with a node.
+func (r *Reader) Connect(ctx context.Context, client *transfer.Client, group, node string) (*transfer.Session, error) {
+	route := project.TransferVerb
+	if r.IsDeployer() {
+		route = project.BackUpVerb
+	}
+	conn, err := r.Status.Nodes.Upgrade(ctx, r.Nodes[node], "/v1/groups/"+group+"/"+route, transfer.Protocol)
+	if err != nil {
+		return nil, fmt.Errorf("cannot connect to %s: %w", node, err)
+	}
+	return client.Open(node, conn), nil
+}
+
+// Call makes a request in a session of its own.
+func (r *Reader) Call(ctx context.Context, group, node string, request transfer.Request) (transfer.Reply, error) {
+	if err := r.RequireUpdated(node); err != nil {
+		return transfer.Reply{}, err
+	}
+	client := r.NewClient(ctx)
+	defer client.Close()
+	session, err := r.Connect(ctx, client, group, node)
+	if err != nil {
+		return transfer.Reply{}, err
+	}
+	return session.Call(request)
+}
+
+// DescribePoint says whether several snapshots fit together. It returns "" for one.
+func DescribePoint(all []transfer.Snapshot) string {
+	switch {
+	case len(all) < 2:
+		return ""
+	case transfer.AtOnePoint(all):
+		return "these snapshots are of one point in time"
+	}
+	return "these snapshots are not of one point in time, so one may have changes that another lacks"
+}
+
+// onlyRepository returns a service with only what restic needs, as a request has it.
+func onlyRepository(p catalog.Project, name string) []project.Service {
+	return []project.Service{p.Services[p.Index(name)].OnlyRepository()}
+}
+
+// errUnlisted marks the failure to read a repository.
+var errUnlisted = errors.New("cannot list the backups")
+
+func (r *Reader) list(ctx context.Context, p catalog.Project, name, node string) ([]transfer.Snapshot, error) {
+	reply, err := r.Call(ctx, p.Draft.Group, node, transfer.Request{Verb: transfer.List, Services: onlyRepository(p, name)})
+	if err != nil {
+		return nil, fmt.Errorf("%w of service %s: %w", errUnlisted, name, err)
+	}
+	return reply.Snapshots, nil
+}
+
+// A Snapshot is one backup of a service.
+type Snapshot struct {
+	Service string    `json:"service"`
+	ID      string    `json:"id"` // restic's
+	Time    time.Time `json:"time"`
+	Group   string    `json:"group"` // that has made it. Its first tag is the name that the service had then
+	Paths   []string  `json:"paths"`
+	Tags    []string  `json:"tags"`
+
+	Bytes    int64  `json:"bytes,omitempty"`    // of its data
+	Revision int    `json:"revision,omitempty"` // that has written it
+	Trial    string `json:"trial,omitempty"`    // restored, verified, empty, failed or altered, if it had one
+}
+
+// DescribeSnapshot names one for people, with its time, its size and a bad result of its trial.
+func DescribeSnapshot(s transfer.Snapshot) string {
+	details := []string{s.Time.UTC().Format(time.RFC3339)}
+	if s.Bytes() > 0 {
+		details = append(details, size.Human(uint64(s.Bytes())))
+	}
+	if s.Trial() == transfer.Failed {
+		details = append(details, "it has failed its trial")
+	}
+	if s.Trial() == transfer.Empty {
+		details = append(details, "its dump looks empty")
+	}
+	return fmt.Sprintf("snapshot %.8s (%s)", s.ID, strings.Join(details, ", "))
+}
+
+// Snapshots lists those of some services, or of all. A draft without a text stands for the revision in effect.
+func (r *Reader) Snapshots(ctx context.Context, d catalog.Draft, names []string) ([]Snapshot, error) {
+	p, names, err := r.withBackups(ctx, d, names)
+	if err != nil {
+		return nil, err
+	}
+	all := []Snapshot{}
+	for _, name := range names {
+		found, err := r.list(ctx, p, name, r.readerOf(p.Entry(name)))
+		if err != nil {
+			return nil, err
+		}
+		for _, s := range found {
+			revision, _ := strconv.Atoi(s.Tag(transfer.RevisionTag)) // release 0.5.0 has recorded none
+			all = append(all, Snapshot{name, s.ID, s.Time, s.Group, s.Paths, s.Tags, s.Bytes(), revision, s.Trial()})
+		}
+	}
+	return all, nil
+}
+
+// readerOf returns a node that may know the password of a service's backups: its own, or else a replica.
+func (r *Reader) readerOf(e project.Entry) string {
+	replicas := slices.DeleteFunc(slices.Sorted(maps.Keys(r.Nodes)), func(name string) bool { return !r.Nodes[name].Replica })
+	for _, name := range append([]string{e.Home.Node}, replicas...) {
+		if r.RequireUpdated(name) == nil {
+			return name
+		}
+	}
+	return cmp.Or(replicas...)
+}

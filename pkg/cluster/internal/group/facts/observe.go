@@ -1,0 +1,192 @@
+package facts
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/appstatus"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/catalog"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/plan"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/nodeapi"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
+)
+
+// Observe adds to a Change what the store, the judge and the nodes know. It fails if the store has not given all of that.
+func (r *Reader) Observe(ctx context.Context, c *Change) error {
+	if err := r.ReadStates(ctx, c); err != nil {
+		return err
+	}
+	if len(c.Now.Services)+len(c.Wanted.Services) == 0 { // a config for nodes
+		return r.Err()
+	}
+	if err := r.readHealth(ctx, c); err != nil {
+		return err
+	}
+	if c.IsRevision {
+		if err := r.askNodes(ctx, c); err != nil {
+			return err
+		}
+	}
+	r.noteDomains(ctx, c)
+	r.findUnrestored(ctx, c)
+	return r.Err()
+}
+
+// ReadStates sets the facts that come from the Catalog. Package run calls it again before it stores a revision.
+func (r *Reader) ReadStates(ctx context.Context, c *Change) (err error) {
+	name := c.Intent.Application
+	c.Now, err = r.StateAt(ctx, name, r.InEffect(name))
+	if err != nil && (r.Err() != nil || !c.IsRevision) {
+		return err
+	}
+	if err != nil { // a new revision may repair it
+		r.WarnOnce(name, fmt.Sprintf("the plan cannot say what changes: %v", err))
+	}
+	c.Removed, _ = r.StateAt(ctx, name, r.BeforeRemoval(name)) // likewise
+	c.Wanted = c.Now
+	if c.IsRevision {
+		c.Wanted, err = r.StateOf(ctx, c.Project.Draft)
+		if err != nil {
+			return err
+		}
+	}
+	c.Rolling = rollout.Revision{}
+	if latest := r.Groups[name].Latest(); r.isRolling(name) {
+		c.Rolling = latest
+	}
+	c.Lost = nil
+	for _, s := range slices.Concat(c.Now.Revision.Services, c.Removed.Revision.Services) {
+		if r.IsLost(s.Home) {
+			c.Lost = append(c.Lost, s.Home.Node)
+		}
+	}
+	r.readProxy(c)
+	if len(c.Wanted.Services) == 0 || !c.IsRevision && len(c.Saves) == 0 {
+		return nil
+	}
+	if c.IsRevision && c.Wanted.Revision.Digest != c.Now.Revision.Digest {
+		c.Earlier = append(c.Earlier, r.PastServices(ctx, name)...)
+	}
+	return r.readUnsaved(ctx, c)
+}
+
+// isRolling reports whether the latest revision of a group has neither failed nor reached its nodes.
+func (r *Reader) isRolling(name string) bool {
+	state := r.Rollouts[name]
+	return !r.Groups[name].Latest().Is(state.Target) || state.Phase == rollout.Rolling
+}
+
+func (r *Reader) readUnsaved(ctx context.Context, c *Change) error {
+	if len(c.Now.Services) == 0 {
+		return nil
+	}
+	reports, err := r.Reports(ctx, c.Now.Name)
+	if err != nil {
+		return fmt.Errorf("cannot tell which data has backups: %w", err)
+	}
+	c.Unsaved = map[string][]string{}
+	for _, report := range reports {
+		c.Unsaved[report.Service] = report.Unsaved
+	}
+	return nil
+}
+
+// readHealth asks the judge what works before the change. That is what has to work afterwards.
+func (r *Reader) readHealth(ctx context.Context, c *Change) error {
+	only := c.Now.Name
+	if only == project.ProxyGroup { // which serves the domains of all
+		only = ""
+	}
+	all, err := r.Status.At(appstatus.Public).Read(ctx, only)
+	if err != nil {
+		return err
+	}
+	c.takeHealth(all)
+	return nil
+}
+
+func (c *Change) takeHealth(all []appstatus.Application) {
+	for _, app := range all {
+		for _, s := range app.Services {
+			if app.Name == c.Now.Name && s.State == string(project.Running) {
+				c.Working = append(c.Working, s.Name)
+			}
+		}
+		for _, certificate := range app.Certificates {
+			if certificate.Valid && !slices.Contains(c.Proxy.Served, certificate.Host) {
+				c.Proxy.Served = append(c.Proxy.Served, certificate.Host)
+			}
+		}
+	}
+}
+
+// askNodes has each node plan its turn. A node that cannot be asked still guards its data when that turn comes.
+func (r *Reader) askNodes(ctx context.Context, c *Change) error {
+	d := c.Project.Draft
+	outlines, err := r.Outlines(ctx, d)
+	if err != nil {
+		return err
+	}
+	var nodes []registry.Node
+	var unasked []string
+	bodies := map[string][]byte{}
+	for _, o := range outlines {
+		if o.Request == nil {
+			unasked = append(unasked, o.Node.Name)
+			continue
+		}
+		nodes = append(nodes, o.Node)
+		bodies[o.Node.Name] = o.Request
+	}
+	if len(unasked) > 0 {
+		r.Warnf("%s: down, so it is not known what would fail there, or which written files a service would leave behind", strings.Join(unasked, ", "))
+	}
+	for _, response := range nodeapi.Foresee(ctx, r.Status.Nodes, d.Group, nodes, bodies) {
+		if response.Err != nil {
+			unasked = append(unasked, response.Node)
+			r.Warnf("%s: cannot ask what would fail there: %v", response.Node, response.Err)
+			continue
+		}
+		c.Planned = append(c.Planned, response.Node)
+		for _, problem := range response.Values {
+			c.Lines = append(c.Lines, plan.Line{Node: response.Node, Problem: problem})
+		}
+	}
+	return r.CheckUnasked(ctx, d, unasked)
+}
+
+// findUnrestored looks for backups of the services that would start with no data, as in a new cluster after the loss of the old.
+func (r *Reader) findUnrestored(ctx context.Context, c *Change) {
+	c.Unrestored = map[string]string{}
+	for _, s := range c.Wanted.Services {
+		if c.StartsEmpty(s.Name) && len(s.Nodes) > 0 {
+			c.Unrestored[s.Name] = r.LatestWithData(ctx, c.Project, s.Name, s.Nodes[0])
+		}
+	}
+}
+
+// LatestWithData describes the last snapshot of a service that has any data, or returns "". It is silent about a repository
+// that it cannot read: a new application has none yet, and the rollout tries each repository and reports the rest.
+func (r *Reader) LatestWithData(ctx context.Context, p catalog.Project, service, node string) string {
+	const emptyDirectory = 4096 // bytes
+	if r.IsDeployer() || !slices.Contains(p.WithBackups(), service) {
+		return ""
+	}
+	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
+	defer cancel()
+	all, _ := r.list(ctx, p, service, node)
+	for _, s := range slices.Backward(transfer.Owner{Group: p.Draft.Group, Service: service}.Complete(all)) {
+		mounts := slices.DeleteFunc(slices.Clone(s.Paths), func(name string) bool { return !strings.HasPrefix(name, transfer.FilesPath) })
+		isMeasured := s.Tag(transfer.BytesTag) != "" // in blocks, as by no backup of release 0.5.0
+		if !isMeasured || s.Bytes() > int64(emptyDirectory*len(mounts)) {
+			return DescribeSnapshot(s)
+		}
+	}
+	return ""
+}

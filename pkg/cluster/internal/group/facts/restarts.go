@@ -1,0 +1,108 @@
+package facts
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/appstatus"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/plan"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/records"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+)
+
+// This file has the intents that store no revision, and change what runs all the same.
+
+// gatherRestart needs no quorum. It knows the services only as every role can read them.
+func (r *Reader) gatherRestart(ctx context.Context, i plan.Intent) (*Change, error) {
+	app, err := r.Application(ctx, i.Application, appstatus.Brief)
+	if err != nil {
+		return nil, err
+	}
+	chosen, err := app.Select(i.Services)
+	if err != nil {
+		return nil, err
+	}
+	c := &Change{Intent: i}
+	c.Now.Name = app.Name
+	for _, s := range app.Services {
+		if s.IsIdle() {
+			continue
+		}
+		c.Now.Services = append(c.Now.Services, plan.Service{Service: project.Service{Name: s.Name}, Nodes: s.Nodes})
+		if slices.ContainsFunc(chosen, func(other appstatus.Service) bool { return other.Name == s.Name }) {
+			c.Restarts = append(c.Restarts, s.Name)
+		}
+	}
+	if len(c.Restarts) == 0 || len(i.Services) > 0 && len(c.Restarts) < len(chosen) {
+		const format = "only a service that keeps running can be restarted; %s starts a stopped one, and %s runs one once"
+		return nil, fmt.Errorf(format, i.Words.Quote("start", app.Name), i.Words.Quote("run", app.Name))
+	}
+	c.Wanted = c.Now
+	return c, r.readHealth(ctx, c)
+}
+
+// Application returns the status of one. For one that was removed, the error names the way back.
+func (r *Reader) Application(ctx context.Context, name string, depth appstatus.Depth) (appstatus.Application, error) {
+	all, err := r.Status.At(depth).Read(ctx, name)
+	if err != nil {
+		return appstatus.Application{}, err
+	}
+	if len(all) > 0 {
+		return all[0], nil
+	}
+	if r.NeedCatalog(ctx) != nil || len(r.BeforeRemoval(name).Services) == 0 { // not every role can read the history
+		return appstatus.Application{}, records.UnknownError(name)
+	}
+	return appstatus.Application{}, fmt.Errorf("%s was removed; %s brings it back, and %s lists its data", name, r.Words.Quote("rollback", name), r.Words.Quote("leftovers", name))
+}
+
+// GatherAll returns the facts of each application that the rotation of a secret, or the removal of a node, would touch.
+func (r *Reader) GatherAll(ctx context.Context, i plan.Intent) (all []*Change, err error) {
+	if err := r.NeedCatalog(ctx); err != nil {
+		return nil, err
+	}
+	if _, isMember := r.Nodes[i.Node]; i.Node != "" && !isMember {
+		return nil, registry.UnknownError(i.Node)
+	}
+	for _, name := range slices.Sorted(maps.Keys(r.Groups)) {
+		if len(r.InEffect(name).Services) == 0 {
+			continue
+		}
+		c := &Change{Intent: i}
+		c.Intent.Application = name
+		if err := r.ReadStates(ctx, c); err != nil {
+			return all, err
+		}
+		if !c.loseNode(i.Node) && !c.restartUsersOf(i.Secret) {
+			continue
+		}
+		if err := r.readHealth(ctx, c); err != nil {
+			return all, err
+		}
+		all = append(all, c)
+	}
+	return all, nil
+}
+
+// loseNode wants the services without a node, and reports whether any has it.
+func (c *Change) loseNode(node string) (isConcerned bool) {
+	c.Wanted.Services = slices.Clone(c.Now.Services)
+	for at, s := range c.Now.Services {
+		isConcerned = isConcerned || slices.Contains(s.Nodes, node)
+		c.Wanted.Services[at].Nodes = slices.DeleteFunc(slices.Clone(s.Nodes), func(name string) bool { return name == node })
+	}
+	return isConcerned
+}
+
+// restartUsersOf wants the restarts that the nodes make when a secret changes, and reports whether there are any.
+func (c *Change) restartUsersOf(secret string) bool {
+	for _, s := range c.Now.Services {
+		if s.KeepsRunning() && slices.Contains(slices.Collect(maps.Values(s.Secrets)), secret) {
+			c.Restarts = append(c.Restarts, s.Name)
+		}
+	}
+	return len(c.Restarts) > 0
+}

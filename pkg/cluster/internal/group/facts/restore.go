@@ -1,0 +1,213 @@
+package facts
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/catalog"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/plan"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/rewind"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
+)
+
+// This file chooses the nodes and the revision of a restore. snapshots.go chooses its snapshots, and definitions.go what
+// runs on their data. See docs/adr/0153-restores.md.
+
+// A restoration is a restore, or its undoing, whose wanted state is being drafted.
+type restoration struct {
+	*Reader
+	plan.RestoreOptions
+	change  *Change
+	group   string
+	file    catalog.Draft // from the operator's files; without a text if the revision in effect is the basis
+	project catalog.Project
+	to      string // empty for the nodes where the services belong
+	// restored are the services that get data. isWhole says that those are all that have backups.
+	restored []string
+	isWhole  bool
+	known    rewind.Known
+	skips    []string // the migrations that do not run
+}
+
+// SourceOfRestore drafts the revision that a restore or a list of snapshots begins with. It has no text if that is the one in effect.
+func (r *Reader) SourceOfRestore(ctx context.Context, i plan.Intent) (catalog.Draft, error) {
+	hasIt := r.InEffect(i.Application).Digest != ""
+	if len(i.Source.Files) == 0 || hasIt && i.Restore.OnlyIfGone {
+		if len(i.Source.EnvFiles)+len(i.Source.Profiles) > 0 {
+			r.Warn("the variables and profiles of the revision in effect apply; to change them, deploy first")
+		}
+		return catalog.Draft{Group: i.Application}, nil
+	}
+	i.Node = "" // that is where the data goes, also if the project places its services
+	return r.readSource(ctx, i)
+}
+
+// WantRestore wants some services with the data of an earlier time, and with the definitions that wrote it.
+func (r *Reader) WantRestore(ctx context.Context, c *Change, file catalog.Draft) error {
+	i := c.Intent
+	c.Requests = map[string]transfer.Request{}
+	restore := &restoration{Reader: r, RestoreOptions: i.Restore, change: c, group: file.Group, file: file, to: i.Node, restored: i.Services}
+	if i.Verb == plan.Undo {
+		return restore.wantUndo(ctx)
+	}
+	err := restore.want(ctx)
+	if errors.Is(err, errUnlisted) && file.Text == nil {
+		option := "--deploy"
+		if r.Words.OfNodectl {
+			option = "--file"
+		}
+		return fmt.Errorf("%w; that was with the deployed backup settings, and %s takes those of your Compose file", err, option)
+	}
+	return err
+}
+
+func (r *restoration) notef(format string, args ...any) {
+	r.change.notef("%s: %s", r.group, fmt.Sprintf(format, args...))
+}
+
+func (r *restoration) overrides() project.Consents { return r.change.Intent.Overrides }
+
+func (r *restoration) want(ctx context.Context) (err error) {
+	if r.DataOnly && r.file.Text != nil && r.InEffect(r.group).Digest != "" {
+		return errors.New("--data-only keeps the present definitions, and a file would replace them; give only one of the two")
+	}
+	r.project, r.restored, err = r.withBackups(ctx, r.file, r.restored)
+	if err != nil {
+		return err
+	}
+	if err := r.chooseNodes(ctx); err != nil {
+		return err
+	}
+	r.isWhole = len(r.restored) == len(r.project.WithBackups())
+	var sources []source
+	err = r.withImageOfRestic(ctx, func(ctx context.Context) (err error) {
+		sources, err = r.chooseSnapshots(ctx)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	r.known = slices.Concat(r.project.Services, r.PastServices(ctx, r.group))
+	if err := r.chooseDefinitions(ctx, sources); err != nil {
+		return err
+	}
+	origins := map[string]string{}
+	for _, from := range sources {
+		origins[from.service] = "the " + DescribeSnapshot(from.Snapshot)
+	}
+	if err := r.complete(ctx, fmt.Sprintf("snapshot %.8s", sources[0].ID), origins); err != nil {
+		return err
+	}
+	for _, from := range sources {
+		s := from.withCommands(r.project.Services[r.project.Index(from.service)])
+		if !r.TrustsSnapshot && !r.known.HasCommandsOf(s) {
+			return fmt.Errorf("the snapshot has a restore command for service %s that the cluster does not know; %s", s.Name, trustAdvice)
+		}
+		r.change.Requests[s.Name] = transfer.Request{
+			Verb: transfer.Fetch, Services: []project.Service{s}, Snapshot: from.ID,
+			LoadTimeout: r.LoadTimeout, AcceptsGaps: r.AcceptsGaps, IsNamed: r.Snapshot != "" && from.HasID(r.Snapshot),
+		}
+	}
+	return nil
+}
+
+// withImageOfRestic lets the nodes get that image before a revision has it, if no registry has it either.
+func (r *restoration) withImageOfRestic(ctx context.Context, use func(context.Context) error) error {
+	isBuilt := func(s project.Service) bool { return len(catalog.BlobsOf(s.OnlyRepository())) > 0 }
+	if !slices.ContainsFunc(r.project.Only(r.restored), isBuilt) {
+		return use(ctx)
+	}
+	claim := transfer.Claim{Verb: string(plan.Restore)}
+	return r.WithClaim(ctx, r.Status.Store, r.project, r.restored, claim, func(ctx context.Context, _ *catalog.Claim) error { return use(ctx) })
+}
+
+// arriving returns the services that get all their data from the restore: the restored ones, and those that share their data.
+func (r *restoration) arriving() (names []string) {
+	for _, s := range r.project.Services {
+		if slices.Contains(r.restored, s.Name) || len(s.Data) > 0 && len(r.project.Uncovered(s.Name, r.restored)) == 0 {
+			names = append(names, s.Name)
+		}
+	}
+	return names
+}
+
+// complete makes the project the wanted state. origins names the data of each restored service for people.
+func (r *restoration) complete(ctx context.Context, origin string, origins map[string]string) error {
+	d, displaced := &r.project.Draft, r.InEffect(r.group).Number
+	d.Skips = r.skips
+	d.Cause = project.Cause{Verb: string(plan.Restore), Services: r.restored, Displaced: displaced}
+	// Release 0.6.0 reads this note when it undoes a restore.
+	d.Note = "restore " + strings.Join(r.restored, ", ") + " from " + origin
+	if displaced != 0 {
+		d.Note += fmt.Sprint(", in place of revision ", displaced)
+	}
+	for _, name := range r.restored {
+		r.change.Arrivals = append(r.change.Arrivals, plan.Arrival{Service: name, Origin: origins[name]})
+	}
+	err := r.wantArrivals(ctx, r.change, r.project, r.arriving())
+	r.project = r.change.Project
+	return err
+}
+
+// chooseNodes gives the services their homes, so that each repository is read where it will be used.
+func (r *restoration) chooseNodes(ctx context.Context) error {
+	if r.to != "" {
+		if err := r.moveTo(r.to); err != nil {
+			return err
+		}
+	}
+	for _, e := range r.project.Entries(r.restored) {
+		if r.to == "" && r.IsLost(e.Home) {
+			return fmt.Errorf("the node of service %s, %s, is down or gone; choose another with --to NODE", e.Name, e.Home.Node)
+		}
+	}
+	d := r.project.Draft
+	d.Consents = r.overrides()
+	d.Consents.Arriving = r.arriving()
+	placed, err := r.Place(ctx, d)
+	if err != nil && r.to == "" && len(r.Nodes) > 1 && r.InEffect(r.group).Digest == "" {
+		return fmt.Errorf("cannot place the services; --to NODE chooses the node for their data: %w", err)
+	}
+	if err != nil {
+		return err
+	}
+	r.project, err = r.ProjectOf(ctx, placed)
+	return err
+}
+
+// moveTo takes along the services that must be beside the restored ones, and those without data that have no node left.
+func (r *restoration) moveTo(node string) (err error) {
+	p, names := &r.project, r.restored
+	isOnOneNode := !p.Draft.Selector.Matches(r.Nodes[node].Labels) // Pin takes such a project along as a whole, or refuses
+	for count := 0; count < len(names); {
+		count = len(names)
+		names, err = p.WithSharers(names, r.overrides().SplitData...)
+		if err != nil {
+			return err
+		}
+		for _, s := range p.Services {
+			nodes := r.NodesFor(p.Draft.Selector, p.Entry(s.Name).Placement)
+			isStranded := len(s.Data) == 0 && !slices.ContainsFunc(nodes, func(name string) bool { return !r.IsLost(r.HomeAt(name)) })
+			isTied := slices.ContainsFunc(p.Only(names), func(moved project.Service) bool {
+				return s.Beside[moved.Name] != "" || moved.Beside[s.Name] != "" && !slices.Contains(nodes, node)
+			})
+			if (isStranded || isTied || isOnOneNode) && !s.PerNode && !slices.Contains(names, s.Name) {
+				names = append(names, s.Name)
+			}
+		}
+	}
+	for _, name := range p.WithBackups() {
+		if slices.Contains(names, name) && r.IsLost(p.Entry(name).Home) && !slices.Contains(slices.Concat(r.restored, r.overrides().EmptyVolumes), name) {
+			r.restored = append(r.restored, name)
+		}
+	}
+	if err := r.Pin(p, names, node); err != nil {
+		return err
+	}
+	r.notef("on %s: %s", node, strings.Join(names, ", "))
+	return nil
+}

@@ -1,0 +1,210 @@
+package facts
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/autoupdate"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/catalog"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/plan"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/records"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+)
+
+// Want returns a Change with the state that a verb asks for. Observe adds the other facts.
+func (r *Reader) Want(ctx context.Context, i plan.Intent) (*Change, error) {
+	c := &Change{Intent: i}
+	if err := r.requireApplication(i); err != nil {
+		return nil, err
+	}
+	switch i.Verb {
+	case plan.BackUp:
+		return c, r.wantBackup(ctx, c)
+	case plan.RunJob:
+		return c, r.wantJob(ctx, c)
+	case plan.Restore, plan.Undo:
+		d, err := r.SourceOfRestore(ctx, i)
+		if err != nil {
+			return nil, err
+		}
+		return c, r.WantRestore(ctx, c, d)
+	case plan.Move:
+		return c, r.wantMove(ctx, c)
+	}
+	d, err := r.draft(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	d.TakeOptions(i.Rollout)
+	return c, r.WantDraft(ctx, c, d)
+}
+
+// WantDraft makes a draft the wanted state. It refuses one that cannot work on the cluster's nodes.
+func (r *Reader) WantDraft(ctx context.Context, c *Change, d catalog.Draft) error {
+	d, err := r.Place(ctx, d)
+	if err != nil {
+		return err
+	}
+	if err := r.Check(ctx, d); err != nil {
+		return err
+	}
+	c.IsRevision, c.Project = true, catalog.Project{Draft: d}
+	if project.IsManifest(d.Text) {
+		c.Project, err = r.ProjectOf(ctx, d)
+	}
+	return err
+}
+
+// draft is for the verbs that only store a revision.
+func (r *Reader) draft(ctx context.Context, c *Change) (d catalog.Draft, err error) {
+	i := c.Intent
+	switch i.Verb {
+	case plan.Deploy:
+		return r.readSource(ctx, i)
+	case plan.Apply:
+		return r.declared[i.Application], r.Reload(ctx, r.declared[i.Application])
+	case plan.Rollback:
+		return r.earlier(ctx, i)
+	case plan.Stop:
+		return r.Stopping(ctx, i.Application, i.Services)
+	case plan.Start:
+		return r.Starting(ctx, i.Application, i.Services)
+	case plan.Scale:
+		return r.Scaling(ctx, i.Application, i.Replicas)
+	case plan.Remove:
+		return r.Deletion(i.Application)
+	case plan.SetProxy:
+		return r.DraftProxy(ctx, i.Proxy, nil, io.Discard)
+	case plan.Rename:
+		c.Former, d, err = r.Renaming(ctx, i.Application, i.NewName, i.Source)
+		return d, err
+	}
+	return d, fmt.Errorf("cannot plan the unknown verb %q", i.Verb)
+}
+
+// requireApplication keeps appctl from the groups that configure nodes.
+func (r *Reader) requireApplication(i plan.Intent) error {
+	needsIt := slices.Contains([]plan.Verb{plan.Rollback, plan.Stop, plan.Start, plan.Scale, plan.Remove, plan.Move}, i.Verb)
+	if i.Words.OfNodectl || !needsIt {
+		return nil
+	}
+	history, _, err := r.History(i.Application)
+	if err != nil {
+		return err
+	}
+	for _, revision := range slices.Backward(append(slices.Clone(history.Revisions), r.InEffect(i.Application))) {
+		if len(revision.Services) > 0 {
+			return nil
+		}
+		if revision.Digest != "" {
+			break
+		}
+	}
+	return records.UnknownError(i.Application)
+}
+
+// readSource drafts a revision from the operator's files. Without any, the config in effect stays.
+func (r *Reader) readSource(ctx context.Context, i plan.Intent) (d catalog.Draft, err error) {
+	name, now := i.Application, r.InEffect(i.Application)
+	switch {
+	case len(i.Source.Files) == 0 && now.Digest == "":
+		return d, cli.Usagef("missing config: give -f FILE, or -f - for standard input")
+	case len(i.Source.Files) == 0:
+		r.Say(fmt.Sprintf("%s: keeping the config of revision %d", name, now.Number))
+		d = r.Draft(name, nil)
+		d.Text, err = r.Document(ctx, name, now)
+		d.Digest = now.Digest
+	case i.Words.OfNodectl:
+		d, err = r.Read(ctx, name, i.Source)
+	default:
+		d, err = r.ReadApplication(ctx, name, i.Source, i.Node, i.Overrides)
+		if err == nil && !i.ChangesEnvFile {
+			err = r.CheckEnvFile(ctx, d)
+		}
+		if err == nil {
+			autoupdate.WarnOfTried(ctx, r.Catalog, d)
+		}
+	}
+	d.Consents = i.Overrides
+	return d, err
+}
+
+// earlier drafts a rollback. That of appctl passes over stops and moves, and leaves the application on its node.
+func (r *Reader) earlier(ctx context.Context, i plan.Intent) (d catalog.Draft, err error) {
+	if i.Revision == 0 && !i.Words.OfNodectl {
+		d, err = r.Undeploy(ctx, i.Application)
+	} else {
+		d, err = r.Rollback(ctx, i.Application, i.Revision)
+	}
+	d.Consents = i.Overrides
+	if err != nil || i.Words.OfNodectl {
+		return d, err
+	}
+	return r.KeepNode(ctx, d)
+}
+
+// ReadDirectory drafts a group from each config in a directory. An intent with the verb Apply then wants one of them.
+func (r *Reader) ReadDirectory(ctx context.Context, dir string, log io.Writer, consentsOf func(name string, all []string) (project.Consents, error)) (catalog.Directory, error) {
+	if err := r.NeedCatalog(ctx); err != nil {
+		return catalog.Directory{}, err
+	}
+	all, err := r.Catalog.ReadDirectory(ctx, dir, log, consentsOf)
+	r.declared = map[string]catalog.Draft{}
+	for _, d := range slices.Concat(all.Changes, all.Extra) {
+		r.declared[d.Group] = d
+	}
+	return all, err
+}
+
+func (r *Reader) wantBackup(ctx context.Context, c *Change) (err error) {
+	name := c.Intent.Application
+	c.Project, c.Saves, err = r.withBackups(ctx, catalog.Draft{Group: name}, c.Intent.Services)
+	if err != nil {
+		return err
+	}
+	return r.CheckSavable(c.Project, c.Saves)
+}
+
+// CheckSavable refuses the backup of a service that cannot give its dump.
+func (r *Reader) CheckSavable(p catalog.Project, names []string) error {
+	for _, s := range p.Only(names) {
+		if s.IsStopped() && len(s.Tasks().Backup.Dump) > 0 {
+			return fmt.Errorf("service %s is stopped, and has to run for its dump; first run %s", s.Name, r.Words.Quote("start", p.Draft.Group, s.Name))
+		}
+	}
+	return nil
+}
+
+func (r *Reader) wantJob(ctx context.Context, c *Change) (err error) {
+	c.Project, err = r.Current(ctx, c.Intent.Application)
+	if err != nil {
+		return err
+	}
+	for _, name := range c.Intent.Services {
+		if at := c.Project.Index(name); at < 0 || c.Project.Services[at].Tasks().Job == nil {
+			return fmt.Errorf("%s has no service %q with x-corebox.schedule", r.Words.Subject(c.Intent.Application), name)
+		}
+	}
+	c.Jobs = c.Intent.Services
+	return nil
+}
+
+// wantArrivals is WantDraft for a project in which some services get their data from elsewhere. The stable revision's
+// migrations have run on that data, so they do not run again.
+func (r *Reader) wantArrivals(ctx context.Context, c *Change, p catalog.Project, arriving []string) error {
+	stable, err := r.Manifest(ctx, p.Draft.Group, r.Rollouts[p.Draft.Group].Stable)
+	if err != nil {
+		return err
+	}
+	if catalog.HaveSameParts(stable, p.Manifest) {
+		for _, e := range stable.Services {
+			p.Draft.Skips = append(p.Draft.Skips, e.Name)
+		}
+	}
+	p.Draft.Consents = c.Intent.Overrides
+	p.Draft.Consents.Arriving = arriving
+	return r.WantDraft(ctx, c, p.Draft)
+}

@@ -1,0 +1,211 @@
+package plan
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/corebox-os/corebox/pkg/internal/cluster/advice"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+)
+
+// This file has the risks for data, and decides on the backup before a change.
+
+// risksOfLeaving finds the data that a service has now, and that nothing would use afterwards.
+func risksOfLeaving(f Facts, now Service, overrides project.Consents) (all []Risk) {
+	wanted, stays := f.Wanted.Find(now.Name)
+	node := strings.Join(now.Nodes, ", ")
+	if gone := without(now.Nodes, wanted.Nodes); stays && !f.IsRevision && len(gone) > 0 { // nothing but the loss of a node does that
+		node = strings.Join(gone, ", ")
+		for _, place := range now.WrittenData() {
+			savesIt := func(s Service) bool { return s.Tasks().Backup != nil && slices.Contains(s.SavedData(), place) }
+			hasBackup := slices.ContainsFunc(f.Now.Services, savesIt)
+			all = append(all, Risk{Kind: DataStranded, Service: now.Name, Object: place, Detail: node, HasBackup: hasBackup})
+		}
+		return all
+	}
+	isAdopted := overrides.Adopt != "" || f.Now.Name != f.Wanted.Name // under other names
+	if len(f.Wanted.Services) == 0 || isAdopted {
+		return nil
+	}
+	left := slices.DeleteFunc(now.WrittenData(), func(place string) bool { return f.Wanted.uses(place, now.Nodes) || f.brings(place) })
+	for _, step := range f.stepsOf(now.Name) { // a node also knows of written files, and of volumes that only an image declares
+		for _, place := range step.Leaves {
+			left = append(left, without([]string{place.Name}, left)...)
+		}
+	}
+	for _, place := range left {
+		all = append(all, Risk{Kind: DataGivenUp, Service: now.Name, Object: place, Detail: node})
+	}
+	return all
+}
+
+// brings reports whether a place arrives as the data of some service.
+func (f Facts) brings(place string) bool {
+	return slices.ContainsFunc(f.Arrivals, func(a Arrival) bool {
+		s, _ := f.Wanted.Find(a.Service)
+		return slices.Contains(s.Data, place)
+	})
+}
+
+// risksOfData is about the data that a service would start on.
+func risksOfData(f Facts, wanted Service, override project.Consent) (all []Risk) {
+	add := func(kind Kind, object, detail string) {
+		all = append(all, Risk{Kind: kind, Service: wanted.Name, Object: object, Detail: detail})
+	}
+	arrival, arrives := f.arrival(wanted.Name)
+	written, empty := f.placesOf(wanted.Name)
+	last, existed := f.last().Find(wanted.Name)
+	// After a removal, only the nodes know whether the data is still there.
+	staysElsewhere := existed && len(without(last.Nodes, slices.Concat(wanted.Nodes, f.Lost))) > 0
+	mayHaveData := len(f.Now.Services) > 0 || len(written) > 0 || staysElsewhere || existed && !f.isPlanned(wanted)
+	if arrives && arrival.Origin != "" && mayHaveData {
+		add(DataReplaced, strings.Join(wanted.SavedData(), ", "), arrival.Origin)
+	}
+	for _, place := range written {
+		wasUsed := slices.ContainsFunc(f.Earlier, func(s project.Service) bool { return slices.Contains(s.Data, place) })
+		isKnown := wasUsed || slices.Contains(last.Data, place)
+		if existed && isKnown && !arrives && !f.last().uses(place, wanted.Nodes) && !f.brings(place) {
+			add(DataOlder, place, strings.Join(wanted.Nodes, ", "))
+		}
+	}
+	for _, place := range empty {
+		hadIt := slices.Contains(last.Data, place) && !wanted.Once && !wanted.ShipsInto(place) && !f.brings(place)
+		mayHaveLostIt := len(f.Now.Services) == 0 || override.EmptyVolumes
+		if hadIt && mayHaveLostIt {
+			add(DataMissing, place, "")
+		}
+	}
+	if snapshot := f.Unrestored[wanted.Name]; snapshot != "" && !override.EmptyVolumes {
+		add(DataMissing, "", snapshot)
+	}
+	for kind, isGiven := range map[Kind]bool{
+		DataSplit: override.SplitData, DataShared: override.ShareData, DataDowngrade: override.Downgrade, FilesReplaced: override.ReplaceFiles,
+	} {
+		if isGiven {
+			add(kind, "", "")
+		}
+	}
+	return all
+}
+
+// risksOfBackups compares the backups of a service with those that its data would have.
+func risksOfBackups(f Facts, now Service) []Risk {
+	backup := now.Tasks().Backup
+	if backup == nil {
+		return nil
+	}
+	savesIt := func(s Service) bool {
+		isSuccessor := s.Name == now.Name || overlaps(s.SavedData(), now.SavedData())
+		return isSuccessor && s.Tasks().Backup != nil && len(s.Nodes) > 0
+	}
+	at := slices.IndexFunc(f.Wanted.Services, savesIt)
+	switch {
+	case at < 0:
+		return []Risk{{Kind: BackupsEnd, Service: now.Name}}
+	case f.Wanted.Services[at].IsStopped() && !now.IsStopped():
+		return []Risk{{Kind: BackupsSuspended, Service: now.Name}}
+	case f.Wanted.Services[at].Tasks().Backup.Repository != backup.Repository:
+		return []Risk{{Kind: BackupsElsewhere, Service: now.Name}}
+	}
+	return nil
+}
+
+// backUpFirst returns the services to back up before the risks that cannot be undone, and the data that no backup protects then.
+func backUpFirst(f Facts, i Intent, risks []Risk) (saved []string, unprotected []Risk, refusal error) {
+	var irreversible []Service
+	for _, r := range risks {
+		if s, _ := f.Wanted.Find(r.Service); r.Kind == Irreversible {
+			irreversible = append(irreversible, s)
+		}
+	}
+	if len(f.Now.Services) == 0 {
+		return nil, nil, refuseWithoutBackup(f, i, irreversible)
+	}
+	var candidates []Service
+	for _, s := range f.Now.Services {
+		if s.Tasks().Backup != nil && keepsDataInUse(f, s, i.Overrides.Of(s.Name)) {
+			candidates = append(candidates, s)
+		}
+	}
+	mayChangeThem := slices.ContainsFunc(irreversible, func(s Service) bool { return mayReach(f.Wanted, s, candidates) })
+	if mayChangeThem && !i.NoBackup {
+		for _, s := range candidates {
+			saved = append(saved, s.Name)
+		}
+	}
+	if len(irreversible) == 0 && len(f.Saves) == 0 {
+		return saved, nil, nil
+	}
+	for _, s := range f.Now.Services {
+		for _, place := range f.Unsaved[s.Name] {
+			isSavedNow := slices.Contains(saved, s.Name) || slices.Contains(f.Saves, s.Name)
+			if !isSavedNow || !slices.Contains(s.SavedData(), place) {
+				unprotected = append(unprotected, Risk{Kind: DataUnsaved, Service: s.Name, Object: place, Detail: whyUnsaved(f, s)})
+			}
+		}
+	}
+	return saved, unprotected, nil
+}
+
+func whyUnsaved(f Facts, now Service) string {
+	wanted, _ := f.Wanted.Find(now.Name)
+	if now.Tasks().Backup == nil && wanted.Tasks().Backup != nil {
+		return "its backups begin only with this revision"
+	}
+	return ""
+}
+
+// keepsDataInUse reports whether some data that a service has now stays in use, so that a step could change it.
+// Giving up one volume says nothing about the others.
+func keepsDataInUse(f Facts, now Service, override project.Consent) bool {
+	if arrival, arrives := f.arrival(now.Name); arrives {
+		return arrival.Node != ""
+	}
+	if !override.EmptyVolumes {
+		return true
+	}
+	wanted, _ := f.Wanted.Find(now.Name)
+	written, _ := f.placesOf(now.Name)
+	return slices.ContainsFunc(now.Data, func(place string) bool {
+		isThere := slices.Contains(written, place) || !f.isPlanned(wanted)
+		return isThere && f.Wanted.uses(place, without(now.Nodes, f.Lost))
+	})
+}
+
+// mayReach reports whether a service can change the data of some others: in their files, or as a client of their servers.
+func mayReach(wanted State, s Service, others []Service) bool {
+	sharesData := slices.ContainsFunc(others, func(other Service) bool { return other.Name == s.Name || s.SharedWith(other.Service) != "" })
+	hasDependencies := slices.ContainsFunc(wanted.Revision.Services, func(p project.Placement) bool { return p.Name == s.Name && len(p.After) > 0 })
+	return len(others) > 0 && (s.Once || sharesData || hasDependencies || len(s.Beside) > 0)
+}
+
+// refuseWithoutBackup is for an application that was removed. Its data may have stayed, and no backup can run without its services.
+func refuseWithoutBackup(f Facts, i Intent, irreversible []Service) error {
+	hadBackups := slices.ContainsFunc(f.Removed.Services, func(s Service) bool {
+		return s.Tasks().Backup != nil && !i.Overrides.Of(s.Name).EmptyVolumes
+	})
+	if !hadBackups || i.NoBackup || len(f.Arrivals) > 0 {
+		return nil
+	}
+	name := f.Wanted.Name
+	for _, s := range irreversible {
+		if last, existed := f.Removed.Find(s.Name); existed && last.HasSameCode(s.Service) {
+			continue
+		}
+		const format = "%s was removed, so no backup can be taken before service %s changes the data that it has left; " +
+			"first start it as it was with %s; if its data is gone, bring it back with %s; --no-backup goes on without one"
+		rollback := i.Words.Quote("rollback", name, "--to", strconv.Itoa(f.Removed.Revision.Number))
+		return fmt.Errorf(format, i.Words.Subject(name), s.Name, rollback, restoreFromFile(i.Words, name))
+	}
+	return nil
+}
+
+// restoreFromFile advises the restore of an application that the cluster does not have. appctl finds the file by itself.
+func restoreFromFile(words advice.Words, name string) string {
+	if words.OfNodectl {
+		return words.Quote("restore", name, "-f", "FILE")
+	}
+	return words.Quote("restore", name)
+}

@@ -1,0 +1,172 @@
+package plan
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/judge"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/advice"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+)
+
+// A Plan is all that an intent would do. The question, --dry-run and the backup before a change read the same Risks.
+type Plan struct {
+	Application string
+	// Services says what would run where, and what changes in each definition.
+	Services []ServicePlan
+	Steps    []Step
+	// Lines are the steps, warnings and refusals of the nodes.
+	Lines []Line
+	Risks []Risk
+	// Health is what has to work afterwards for the command to succeed.
+	Health judge.Health
+	// Agreed has, for each node that has shown its plan, the services that may take a step that cannot be undone.
+	// A node refuses any other such step. It is nil if the nodes cannot know yet, because data is still to arrive.
+	Agreed map[string][]string
+	// Refusal says why the plan must not run, and names a way on.
+	Refusal error
+}
+
+// A Step is one that package run takes. The Steps of a plan are in the order of their effects.
+type Step struct {
+	Action   Action
+	Services []string
+	Nodes    []string
+}
+
+// An Action is the kind of a Step.
+type Action int
+
+// The actions.
+const (
+	EndTransfer  Action = iota // gives up another command's move or restore
+	SaveFirst                  // backs up the data that a later step may change for good
+	Save                       // backs up data, because that was asked for
+	StartProxy                 // starts the proxy for HTTPS
+	RemoveFormer               // removes the application under the name that it has had
+	RollOut                    // stores the revision, and follows its rollout
+	CopyData                   // copies the services' data from their node, and then rolls out
+	StageData                  // has the nodes fetch data of an earlier time, and then rolls out
+	StopProxy                  // stops the proxy, if no domain needs it then
+	RestartOn                  // restarts one service on its nodes, one after the other
+	RunOnce                    // runs a job
+)
+
+// Make returns the plan for an intent.
+func Make(f Facts, i Intent) Plan {
+	p := Plan{Application: f.Wanted.Name, Services: Compare(f.Now, f.Wanted), Lines: f.Lines, Agreed: agreed(f)}
+	p.Risks = risks(f, i)
+	saved, unprotected, refusal := backUpFirst(f, i, p.Risks)
+	p.Risks = append(p.Risks, unprotected...)
+	p.Steps = steps(f, saved)
+	p.Health = health(f, i, p.Services)
+	p.Refusal = cmp.Or(refusalOfNodes(f, i.Words), refusal)
+	return p
+}
+
+func steps(f Facts, saved []string) (all []Step) {
+	if f.Transfer.ID != "" {
+		all = append(all, Step{Action: EndTransfer})
+	}
+	if len(saved) > 0 {
+		all = append(all, Step{Action: SaveFirst, Services: saved})
+	}
+	if f.IsRevision {
+		all = append(all, stepsOfRevision(f)...)
+	}
+	if len(f.Saves) > 0 {
+		all = append(all, Step{Action: Save, Services: f.Saves})
+	}
+	for _, s := range f.Wanted.Services {
+		if slices.Contains(f.Restarts, s.Name) {
+			all = append(all, Step{Action: RestartOn, Services: []string{s.Name}, Nodes: s.Nodes})
+		}
+		if slices.Contains(f.Jobs, s.Name) {
+			all = append(all, Step{Action: RunOnce, Services: []string{s.Name}, Nodes: s.Nodes})
+		}
+	}
+	return all
+}
+
+func stepsOfRevision(f Facts) (all []Step) {
+	rollOut := Step{Action: RollOut}
+	for _, a := range f.Arrivals {
+		s, _ := f.Wanted.Find(a.Service)
+		rollOut.Services = append(rollOut.Services, a.Service)
+		rollOut.Nodes = append(rollOut.Nodes, without(s.Nodes, rollOut.Nodes)...)
+		rollOut.Action = CopyData
+		if a.Node == "" {
+			rollOut.Action = StageData
+		}
+	}
+	if f.Now.Name != f.Wanted.Name {
+		all = append(all, Step{Action: RemoveFormer})
+	}
+	all = append(all, rollOut)
+	if !f.Proxy.IsManaged || f.Wanted.Name == project.ProxyGroup {
+		return all
+	}
+	hasDomains := len(f.Wanted.domains()) > 0
+	hadLastDomains := len(f.Now.domains()) > 0 && len(f.Proxy.Others) == 0
+	start := Step{Action: StartProxy, Nodes: f.Proxy.Nodes}
+	switch {
+	case hasDomains && !f.Proxy.IsServing && rollOut.Action == StageData: // a proxy that cannot start must not keep the data away
+		return append(all, start)
+	case hasDomains && !f.Proxy.IsServing:
+		return slices.Insert(all, 0, start)
+	case !hasDomains && hadLastDomains && f.Proxy.IsServing:
+		return append(all, Step{Action: StopProxy})
+	}
+	return all
+}
+
+func agreed(f Facts) map[string][]string {
+	if len(f.Arrivals) > 0 {
+		return nil
+	}
+	byNode := map[string][]string{}
+	for _, node := range f.Planned {
+		byNode[node] = nil
+	}
+	for _, line := range f.Lines {
+		if line.Step != nil && line.Step.Irreversible != "" {
+			byNode[line.Node] = append(byNode[line.Node], line.Service)
+		}
+	}
+	return byNode
+}
+
+// health expects what works now to go on working, and what the plan starts or changes to work too.
+// A thorough command also vouches for all else that it names.
+func health(f Facts, i Intent, changes []ServicePlan) (h judge.Health) {
+	isThorough := habitOf(i).isThorough
+	for at, s := range f.Wanted.Services {
+		if !s.KeepsRunning() {
+			continue
+		}
+		_, arrives := f.arrival(s.Name)
+		isTouched := len(changes[at].Changes) > 0 || arrives || slices.Contains(f.Restarts, s.Name)
+		isNamed := len(i.Services) == 0 || slices.Contains(i.Services, s.Name)
+		if isTouched || slices.Contains(f.Working, s.Name) || isThorough && isNamed {
+			h.Services = append(h.Services, s.Name)
+		}
+		for _, route := range s.Routes() {
+			// DNS may not lead to this cluster yet, which is no failure of a restore or a start.
+			if slices.Contains(f.Proxy.Served, route.Host) || isThorough && i.Verb != Start {
+				h.Domains = append(h.Domains, route.Host)
+			}
+		}
+	}
+	if f.Wanted.Name == project.ProxyGroup && len(h.Services) > 0 {
+		h.Domains = f.Proxy.Served
+	}
+	return h
+}
+
+func refusalOfNodes(f Facts, words advice.Words) error {
+	refusals := Sentences(f.Lines, func(line Line) bool { return line.Fatal })
+	if len(refusals) == 0 {
+		return nil
+	}
+	return Listing(words.Subject(f.Now.Name)+" would fail, and was left as it is", refusals)
+}

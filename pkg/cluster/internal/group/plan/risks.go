@@ -1,0 +1,221 @@
+package plan
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"net"
+	"net/netip"
+	"slices"
+
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+)
+
+// A Risk is something that a plan takes away, exposes or cannot take back.
+type Risk struct {
+	Kind    Kind
+	Service string
+	// Object is the place of data, the domain, the port or the variable that the risk is about.
+	Object string
+	// Detail is a node, an origin of data or a cause, as the Kind says.
+	Detail string
+	// HasBackup says that a backup has the data of DataStranded.
+	HasBackup bool
+}
+
+// A Kind is that of a Risk. A question names the first that it is about, in this order.
+type Kind int
+
+// The kinds.
+const (
+	ApplicationRemoved Kind = iota
+	DataReplaced            // by that of an earlier time; Detail is its origin
+	ServiceRemoved
+	DomainGoes
+	SiteInterrupted // because the proxy restarts or moves
+	ServiceStopped
+	VariableEmptied
+	Irreversible  // a step that no revert undoes; Detail says why
+	DataGivenUp   // Detail is the node on which it stays
+	DataOlder     // a copy from before comes into use; Detail is its node
+	DataStranded  // its node, in Detail, leaves the cluster
+	DataMissing   // the service has had data, and starts with none; Detail is a snapshot that has some
+	DataSplit     // from the services that share it
+	DataShared    // with another writer
+	DataDowngrade // an earlier image starts on it
+	FilesReplaced // what the service has written is overwritten with the project's files
+	DataUnsaved   // no backup has it, although a step may change it or a backup was asked for
+	BackupsEnd
+	BackupsSuspended
+	BackupsElsewhere // they go to another repository
+	PortOpens
+	VariableGoesBack
+	Superseded // another command's change is given up; Object names that
+	Downtime
+)
+
+// risks compares the two states. It knows the operator's overrides, and not the verb.
+func risks(f Facts, i Intent) []Risk {
+	all := slices.Concat(risksOfApplication(f), risksOfDomains(f))
+	for _, now := range f.Now.Services {
+		all = append(all, risksOfLeaving(f, now, i.Overrides)...)
+		all = append(all, risksOfBackups(f, now)...)
+	}
+	for _, wanted := range f.Wanted.Services {
+		all = append(all, risksOfData(f, wanted, i.Overrides.Of(wanted.Name))...)
+		all = append(all, risksOfDefinition(f, wanted)...)
+		if why := whyIrreversible(f, wanted); why != "" {
+			all = append(all, Risk{Kind: Irreversible, Service: wanted.Name, Detail: why})
+		}
+		if goesDown(f, wanted) {
+			all = append(all, Risk{Kind: Downtime, Service: wanted.Name})
+		}
+	}
+	slices.SortStableFunc(all, func(a, b Risk) int { return cmp.Compare(a.Kind, b.Kind) })
+	return all
+}
+
+func risksOfApplication(f Facts) (all []Risk) {
+	if f.Transfer.ID != "" {
+		all = append(all, Risk{Kind: Superseded, Object: f.Transfer.String()})
+	}
+	if f.IsRevision && f.Rolling.Number != 0 && f.Rolling.Digest != f.Wanted.Revision.Digest {
+		all = append(all, Risk{Kind: Superseded, Object: fmt.Sprintf("the rollout of revision %d by %s", f.Rolling.Number, f.Rolling.Author)})
+	}
+	if len(f.Wanted.Services) == 0 && len(f.Now.Services) > 0 {
+		return append(all, Risk{Kind: ApplicationRemoved, Object: f.Now.Name})
+	}
+	for _, now := range f.Now.Services {
+		wanted, stays := f.Wanted.Find(now.Name)
+		switch {
+		case !stays:
+			all = append(all, Risk{Kind: ServiceRemoved, Service: now.Name})
+		case wanted.IsStopped() && !now.IsStopped(), now.KeepsRunning() && len(wanted.Nodes) == 0:
+			all = append(all, Risk{Kind: ServiceStopped, Service: now.Name})
+		}
+	}
+	return all
+}
+
+func risksOfDomains(f Facts) (all []Risk) {
+	kind, domains := DomainGoes, without(f.Now.domains(), f.Wanted.domains())
+	if now, isProxy := f.Now.Find(project.ProxyService); isProxy && f.Now.Name == project.ProxyGroup && now.KeepsRunning() {
+		wanted, _ := f.Wanted.Find(now.Name)
+		switch {
+		case !wanted.KeepsRunning():
+			domains = f.Proxy.Others
+		case f.Wanted.Revision.Digest != f.Now.Revision.Digest, !slices.Equal(now.Nodes, wanted.Nodes), len(f.Restarts) > 0:
+			kind, domains = SiteInterrupted, f.Proxy.Served
+		}
+	}
+	for _, host := range slices.Sorted(slices.Values(domains)) {
+		all = append(all, Risk{Kind: kind, Object: host})
+	}
+	return all
+}
+
+// risksOfDefinition finds the ports that open, and the variables that lose their values or get earlier ones back.
+func risksOfDefinition(f Facts, wanted Service) (all []Risk) {
+	now, exists := f.Now.Find(wanted.Name)
+	for _, port := range without(publicPorts(wanted), publicPorts(now)) {
+		all = append(all, Risk{Kind: PortOpens, Service: wanted.Name, Object: port})
+	}
+	if !exists {
+		return all
+	}
+	empty := emptied(now.Service, wanted.Service)
+	before, after := variables(now.Service), variables(wanted.Service)
+	for _, name := range slices.Sorted(maps.Keys(after)) {
+		hadValue := func(earlier project.Service) bool {
+			value, isSet := variables(earlier)[name]
+			return earlier.Name == wanted.Name && isSet && value == after[name]
+		}
+		switch present, isSet := before[name]; {
+		case slices.Contains(empty, name):
+			all = append(all, Risk{Kind: VariableEmptied, Service: wanted.Name, Object: name})
+		case isSet && present == after[name]:
+		case slices.ContainsFunc(f.Earlier, hadValue):
+			all = append(all, Risk{Kind: VariableGoesBack, Service: wanted.Name, Object: name})
+		}
+	}
+	return all
+}
+
+// variables returns the environment of a service, and the variables that its secrets are read from.
+func variables(s project.Service) map[string]string {
+	all := map[string]string{}
+	_ = json.Unmarshal(s.Definition["environment"], &all) // many have none
+	maps.Copy(all, s.Variables)
+	return all
+}
+
+// publicPorts returns those that other hosts than the cluster's nodes can connect to, each as [ADDRESS:]NUMBER/PROTOCOL.
+func publicPorts(s Service) (ports []string) {
+	var mode string
+	_ = json.Unmarshal(s.Definition["network_mode"], &mode) // most have none
+	if mode == "host" {
+		ports = append(ports, "range of the host's network")
+	}
+	for _, p := range s.Ports() {
+		address, _ := netip.ParseAddr(p.HostIP) // without one it is on all addresses
+		if p.IsPrivate() || address.IsLoopback() {
+			continue
+		}
+		number := cmp.Or(p.Published, fmt.Sprint("chosen by the node for ", p.Target))
+		if address.IsValid() && !address.IsUnspecified() {
+			number = net.JoinHostPort(p.HostIP, number)
+		}
+		ports = append(ports, number+"/"+p.Protocol)
+	}
+	return ports
+}
+
+// whyIrreversible is the one place that decides whether a change cannot be undone. It returns "" for one that can.
+// A node's planner knows best, because it sees what was written. For a node that has shown no plan, the definitions decide.
+func whyIrreversible(f Facts, wanted Service) string {
+	_, arrives := f.arrival(wanted.Name)
+	if !f.IsRevision || arrives && !wanted.Once { // the data that arrives is a copy, and what it replaces is kept
+		return ""
+	}
+	for _, step := range f.stepsOf(wanted.Name) {
+		if step.Irreversible != "" {
+			return step.Irreversible
+		}
+	}
+	if f.isPlanned(wanted) {
+		return ""
+	}
+	if runs(f.Now, f.Wanted, wanted) {
+		return "it is a migration"
+	}
+	last, exists := f.last().Find(wanted.Name)
+	if !exists || last.ImageDigest() == wanted.ImageDigest() {
+		return ""
+	}
+	return wanted.WhyNewImageIsIrreversible(f.Wanted.Name, f.Wanted.definitions())
+}
+
+// last returns the state that has last written the application's data.
+func (f Facts) last() State {
+	if len(f.Now.Services) == 0 {
+		return f.Removed
+	}
+	return f.Now
+}
+
+// goesDown reports whether a service that runs before and after has no container on some node in between.
+func goesDown(f Facts, wanted Service) bool {
+	now, _ := f.Now.Find(wanted.Name)
+	if !now.KeepsRunning() || !wanted.KeepsRunning() {
+		return false
+	}
+	_, arrives := f.arrival(wanted.Name)
+	changesPlace := !overlaps(now.Nodes, wanted.Nodes) || f.Now.Name != f.Wanted.Name
+	isReplaced := slices.ContainsFunc(f.stepsOf(wanted.Name), func(step project.Step) bool { return step.Downtime })
+	restsForBackup := slices.ContainsFunc(f.Now.Services, func(saved Service) bool {
+		isAtRest := slices.Contains(f.Saves, saved.Name) && saved.Tasks().Backup.IsAtRest()
+		return isAtRest && (saved.Name == now.Name || overlaps(now.WrittenData(), saved.SavedData()))
+	})
+	return arrives || changesPlace || isReplaced || restsForBackup || slices.Contains(f.Restarts, wanted.Name)
+}

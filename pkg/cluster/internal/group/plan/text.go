@@ -1,0 +1,164 @@
+package plan
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/corebox-os/corebox/pkg/internal/cluster/advice"
+)
+
+// This file makes the text of a plan, from its types.
+
+// Text returns a risk as a sentence. application is the one that the plan is for.
+func (r Risk) Text(words advice.Words, application string) string {
+	service := "service " + r.Service
+	switch r.Kind {
+	case ApplicationRemoved:
+		return r.Object + " is removed; its data stays on its nodes"
+	case DataReplaced:
+		return fmt.Sprintf("%s loses what it has written to %s since %s; its node keeps the replaced data", service, r.Object, r.Detail)
+	case ServiceRemoved:
+		return service + " is removed"
+	case DomainGoes:
+		return r.Object + " will no longer be served"
+	case SiteInterrupted:
+		return r.Object + " can be down for a while, because the proxy for HTTPS restarts"
+	case ServiceStopped:
+		return service + " stops, and stays down"
+	case VariableEmptied:
+		return fmt.Sprintf("the variable %s of %s becomes empty; check the env file", r.Object, service)
+	case Irreversible:
+		return fmt.Sprintf("the change of %s cannot be undone: %s", service, r.Detail)
+	case DataGivenUp:
+		return fmt.Sprintf("%s no longer uses %s, which stays on %s", service, r.Object, r.Detail)
+	case DataOlder:
+		return fmt.Sprintf("%s starts on an older copy of %s, which %s has kept from before", service, r.Object, r.Detail)
+	case DataStranded:
+		const format = "%s has the data of %s, %s of %s; if that node still works, run 'sudo nodectl leave' there and add it again under the same name; if it is lost, "
+		return fmt.Sprintf(format, r.Detail, application, r.Object, service) + r.wayWithoutNode(words, application)
+	case DataMissing:
+		if r.Object != "" {
+			return fmt.Sprintf("%s has no data from before, so %s starts without it", r.Object, service)
+		}
+		return fmt.Sprintf("%s has written no data on its node, but has the %s; if its data is gone, run %s instead", service, r.Detail, words.Quote("restore", application))
+	case DataSplit:
+		return service + " may be separated from the services that share its data, by --split-data"
+	case DataShared:
+		return service + " may write to data that another container writes, by --share-data"
+	case DataDowngrade:
+		return service + " may start an earlier image on data that a later one has written, by --downgrade"
+	case FilesReplaced:
+		return "the project's files overwrite what " + service + " has written to them, by --replace-files"
+	case DataUnsaved:
+		return strings.TrimSuffix(fmt.Sprintf("%s: no backup has %s, because %s", service, r.Object, r.Detail), ", because ")
+	case BackupsEnd:
+		return "the backups of " + service + " end"
+	case BackupsSuspended:
+		return "the backups of " + service + " are suspended until it starts again"
+	case BackupsElsewhere:
+		return "the backups of " + service + " go to another repository, and the earlier snapshots stay behind"
+	case PortOpens:
+		return fmt.Sprintf("%s opens the port %s to other hosts", service, r.Object)
+	case VariableGoesBack:
+		return fmt.Sprintf("the variable %s of %s goes back to an earlier value", r.Object, service)
+	case Superseded:
+		return r.Object + " has not ended, and is given up"
+	}
+	return service + " is down for a while"
+}
+
+// wayWithoutNode continues the text of DataStranded.
+func (r Risk) wayWithoutNode(words advice.Words, application string) string {
+	words = words.OfAppctl() // only appctl can choose the node of a whole application
+	if r.HasBackup {
+		return "run " + words.Quote("restore", application, "--to", "NODE")
+	}
+	return "no backup has that data, and " + words.Quote("deploy", application, "--node", "NODE", "--empty-volumes", r.Service) + " starts without it"
+}
+
+// Summarize completes the sentence "this ..." for the result of Unconsented.
+func Summarize(risks []Risk, application string) string {
+	const shown = 10
+	var names []string
+	for _, r := range risks[:min(len(risks), shown)] {
+		names = append(names, cmp.Or(r.Object, r.Service))
+	}
+	list := strings.Join(names, ", ")
+	if len(risks) > shown {
+		list += fmt.Sprintf(" and %d more", len(risks)-shown)
+	}
+	switch risks[0].Kind {
+	case ApplicationRemoved:
+		return "removes the application " + list
+	case DataReplaced:
+		return "replaces the data that " + application + " has now"
+	case ServiceRemoved:
+		return "removes " + list + " from " + application
+	case DomainGoes:
+		return "stops serving " + list
+	case SiteInterrupted:
+		return "can interrupt " + list
+	case ServiceStopped:
+		return "stops " + list
+	case VariableEmptied:
+		return "empties the variable " + list
+	}
+	return "cannot be undone"
+}
+
+// Text completes the sentence "APPLICATION: ...". It is empty for a plain rollout, which the nodes' own steps describe.
+func (s Step) Text() string {
+	services, nodes := strings.Join(s.Services, " and "), strings.Join(s.Nodes, ", ")
+	switch s.Action {
+	case SaveFirst:
+		return "backs up " + services + " first"
+	case Save:
+		return "backs up " + services
+	case StartProxy:
+		return "starts the proxy for HTTPS on " + nodes
+	case RemoveFormer:
+		return "takes over the data, after the services have stopped under their former name"
+	case CopyData:
+		return "copies the data of " + services + " to " + nodes + ", and keeps the old copy"
+	case StageData:
+		return "puts the data of " + services + " in place on " + nodes
+	case StopProxy:
+		return "stops the proxy for HTTPS, which no other application needs"
+	case RestartOn:
+		return "restarts " + services + " on " + nodes
+	case RunOnce:
+		return "runs the job " + services
+	}
+	return ""
+}
+
+// Sentences returns some of the nodes' lines. What several nodes have said comes once, after all their names.
+func Sentences(lines []Line, selects func(Line) bool) (sentences []string) {
+	nodes := map[string][]string{} // by sentence
+	var distinct []string
+	for _, line := range lines {
+		if !selects(line) {
+			continue
+		}
+		if nodes[line.String()] == nil {
+			distinct = append(distinct, line.String())
+		}
+		nodes[line.String()] = append(nodes[line.String()], line.Node)
+	}
+	for _, sentence := range distinct {
+		names := slices.Compact(slices.Sorted(slices.Values(nodes[sentence])))
+		sentences = append(sentences, strings.Join(names, ", ")+": "+sentence)
+	}
+	return sentences
+}
+
+// Listing returns an error with a line for each of several causes, which may have text from nodes and containers.
+func Listing(heading string, causes []string) error {
+	for _, cause := range causes {
+		heading += "\n  " + strings.ReplaceAll(cause, "\n", " ")
+	}
+	return errors.New(strings.Replace(heading, "\n", ":\n", 1))
+}

@@ -1,0 +1,130 @@
+package run
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/appstatus"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/facts"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/plan"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/records"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/judge"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+)
+
+const (
+	// recoveryPatience is how long a node may take to report that a service works again.
+	recoveryPatience = 15 * time.Second
+	// certificatePatience is longer than a proxy's own.
+	certificatePatience = 2 * time.Minute
+)
+
+// Judge ends every verb. It fails unless what a plan expects to work does so, and prints the judge's other findings.
+// A service that has started since the command began gets the whole timeout of the rollout.
+func (r Runner) Judge(ctx context.Context, c *facts.Change, p plan.Plan, began time.Time) error {
+	if len(c.Wanted.Services) == 0 || c.Intent.NoWait { // a config for nodes and a removal leave nothing to judge
+		return nil
+	}
+	limit := max(c.Wanted.Revision.Timeout, c.Intent.Timeout, certificatePatience)
+	announce := sync.OnceFunc(func() { r.Sayf("%s: waiting until its services work", p.Application) })
+	for since := time.Now(); ; {
+		v, err := r.verdict(ctx, p, time.Since(began))
+		if err != nil {
+			return fmt.Errorf("cannot tell whether %s works: %w", p.Application, err)
+		}
+		patience := recoveryPatience
+		if v.mayRecover {
+			patience = limit
+		}
+		if len(v.failures) == 0 || time.Since(since) > patience {
+			return r.report(c, v)
+		}
+		announce()
+		if !clock.Sleep(ctx, time.Second) {
+			return ctx.Err()
+		}
+	}
+}
+
+// A verdict is one look at an application.
+type verdict struct {
+	application      appstatus.Application
+	failures, others []finding.Finding
+	mayRecover       bool
+}
+
+func (r Runner) verdict(ctx context.Context, p plan.Plan, elapsed time.Duration) (v verdict, err error) {
+	only := p.Application
+	if only == project.ProxyGroup { // whose domains are those of the others
+		only = ""
+	}
+	all, err := r.Status.At(appstatus.Brief).Read(ctx, only)
+	for _, app := range all {
+		expected := judge.Health{Domains: p.Health.Domains}
+		if app.Name == p.Application {
+			expected = p.Health
+		}
+		failures, others, mayRecover := app.Verdict(expected, elapsed)
+		v.failures, v.mayRecover = append(v.failures, failures...), v.mayRecover || mayRecover
+		if app.Name == p.Application {
+			v.application, v.others = app, others
+		}
+	}
+	return v, err
+}
+
+func (r Runner) report(c *facts.Change, v verdict) error {
+	words := c.Intent.Words
+	for _, f := range v.others {
+		r.Warn(f.Text(words))
+	}
+	var failures []string
+	for _, f := range v.failures {
+		failures = append(failures, f.Text(words))
+	}
+	if len(failures) > 0 {
+		return plan.Listing(c.Wanted.Name+" does not work"+wayBack(c), failures)
+	}
+	for _, s := range v.application.Services {
+		for _, address := range s.URLs {
+			if c.IsRevision && !words.OfNodectl && s.State != judge.Stopped {
+				r.Sayf("%s: %s", s.Name, address)
+			}
+		}
+	}
+	return nil
+}
+
+// wayBack continues the heading of a failure, if the change has dropped a domain in favor of one that does not work.
+func wayBack(c *facts.Change) string {
+	for _, route := range c.Now.Revision.Routes {
+		if !slices.ContainsFunc(c.Wanted.Revision.Routes, func(kept project.Route) bool { return kept.Host == route.Host }) {
+			return fmt.Sprintf("; %s brings %s back", c.Intent.Words.Quote("rollback", c.Wanted.Name), route.Host)
+		}
+	}
+	return ""
+}
+
+// WarnOfNodes prints what is broken on a group's nodes: to have a revision is not yet to run it.
+func (r Runner) WarnOfNodes(ctx context.Context, name string) {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+	groups, _ := records.List(ctx, r.Status.Store) // the caller reports a store that is away
+	nodes, _, _ := registry.List(ctx, r.Status.Store)
+	at := slices.IndexFunc(groups, func(s rollout.Status) bool { return s.Name == name })
+	for _, n := range nodes {
+		if at < 0 || !slices.ContainsFunc(groups[at].Members, func(m rollout.Member) bool { return m.Node == n.Name }) {
+			continue
+		}
+		for _, f := range judge.GroupOnNode(name, n, groups) {
+			r.Warnf("%s: %s: %s", n.Name, f.Topic(), f.Text(r.Status.Words))
+		}
+	}
+}

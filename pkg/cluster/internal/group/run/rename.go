@@ -1,0 +1,61 @@
+package run
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/plan"
+)
+
+// removeFormer stops the services under the name that they have had, so that their successors can take the data over.
+func (j job) removeFormer(ctx context.Context) error {
+	if err := j.Reload(ctx, j.Former); err != nil {
+		return err
+	}
+	return j.runQuietly(ctx, j.Former)
+}
+
+// undoRename returns a failure with what became of the application. Unless a new image may have converted the data,
+// it brings back the revision that the application had under its former name.
+func (j job) undoRename(ctx context.Context, failure error) error {
+	from := j.Former.Group
+	if from == "" {
+		return failure
+	}
+	mayHaveConverted := slices.ContainsFunc(j.plan.Risks, func(r plan.Risk) bool {
+		s, _ := j.Wanted.Find(r.Service)
+		return r.Kind == plan.Irreversible && !s.Once
+	})
+	if !mayHaveConverted {
+		err := j.Refresh(ctx)
+		if err == nil && j.InEffect(j.name).Digest != "" {
+			err = fmt.Errorf("group %s was not reverted", j.name)
+		}
+		if err == nil {
+			err = j.rollBack(ctx, from, j.Now.Revision.Number)
+		}
+		if err == nil {
+			return fmt.Errorf("%w\ngroup %s runs again with its data", failure, from)
+		}
+		failure = errors.Join(failure, err)
+	}
+	const format = "%w\nthe data is unmoved, but no group protects it from a prune; go on with %s, or go back with %s"
+	return fmt.Errorf(format, failure, j.Words.Quote("deploy", j.name, "-f", "FILE", "--adopt", from), j.Words.Quote("rollback", from))
+}
+
+// rollBack brings back a revision that was in effect a moment ago, without its migrations.
+func (r Runner) rollBack(ctx context.Context, name string, revision int) error {
+	if err := r.Refresh(ctx); err != nil {
+		return err
+	}
+	d, err := r.Rollback(ctx, name, revision)
+	if err != nil {
+		return err
+	}
+	for _, s := range d.Services {
+		d.Skips = append(d.Skips, s.Name)
+	}
+	return r.runQuietly(ctx, d)
+}

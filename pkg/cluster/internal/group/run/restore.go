@@ -1,0 +1,186 @@
+package run
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/catalog"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/facts"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/plan"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/runs"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
+)
+
+// The nodes stage the data of a restore beside what is in use. They swap it in during the trial of the restore's revision,
+// and out again if that fails. See docs/adr/0153-restores.md.
+
+// A restore is one under way.
+type restore struct {
+	job
+	// follow returns at the end of a revision's rollout, and fails unless the application works.
+	follow   func(rollout.Revision) error
+	services []string
+	stored   rollout.Revision
+	staged   []string // the nodes that have left the swap to their trial
+}
+
+// Restore gives services the data of an earlier time. If they then do not work, it puts the displaced data back.
+func (r Runner) Restore(ctx context.Context, c *facts.Change, p plan.Plan, follow func(rollout.Revision) error) error {
+	under := &restore{job: r.job(c, p), follow: follow, services: c.Project.Draft.Cause.Services}
+	err := under.carryOut(ctx)
+	if err != nil && under.stored.Number != 0 {
+		return under.afterFailure(ctx, err)
+	}
+	return err
+}
+
+// carryOut keeps its sessions until the rollout has ended, because a node deletes what was staged when they end.
+// It keeps its claim as long, so that other commands wait.
+func (r *restore) carryOut(ctx context.Context) error {
+	client := r.NewClient(ctx)
+	defer client.Close()
+	sessions := map[string]*transfer.Session{}
+	claim := transfer.Claim{Verb: string(plan.Restore), Author: r.Author}
+	err := r.WithClaim(ctx, r.Status.Store, r.Project, r.services, claim, func(claimed context.Context, claim *catalog.Claim) error {
+		keepSessions := context.AfterFunc(claimed, client.Close)
+		if err := r.stage(claimed, client, sessions); err != nil {
+			return err
+		}
+		stored, _, err := r.store(claimed, claim.Condition())
+		if err != nil {
+			return r.doubt(err)
+		}
+		r.stored = stored
+		keepSessions() // from here on the revision decides, and no longer the claim
+		return r.follow(stored)
+	})
+	if err != nil {
+		return err
+	}
+	if r.reload(ctx) == nil && r.Rollouts[r.name].Stable.Is(r.stored) {
+		for _, session := range sessions {
+			_, _ = session.Call(transfer.Request{Verb: transfer.Keep}) // the node's next trial does that too
+		}
+	}
+	if slices.ContainsFunc(r.staged, r.IsOf050) { // which completes the revision, with or without its data
+		return errors.New("the restore was interrupted")
+	}
+	r.endShrinkage(ctx)
+	return nil
+}
+
+func (r *restore) stage(ctx context.Context, client *transfer.Client, sessions map[string]*transfer.Session) (err error) {
+	d := r.Project.Draft
+	for _, e := range r.Project.Entries(slices.Collect(maps.Keys(r.Requests))) {
+		node := e.Home.Node
+		if sessions[node] == nil {
+			sessions[node], err = r.Connect(ctx, client, r.name, node)
+			if err != nil {
+				return err
+			}
+		}
+		if _, err := sessions[node].Call(r.Requests[e.Name]); err != nil {
+			return fmt.Errorf("cannot restore service %s, so nothing has changed: %w%s", e.Name, err, r.adviseOnImages())
+		}
+	}
+	if err := r.Reload(ctx, d); err != nil {
+		return err
+	}
+	for node, session := range sessions {
+		request := transfer.Request{Verb: transfer.Stage, Revision: d.Number, Document: d.Digest, Stable: r.Rollouts[r.name].Stable.Digest}
+		if r.IsOf050(node) {
+			request.Verb = transfer.Install
+		} else {
+			r.staged = append(r.staged, node)
+		}
+		if _, err := session.Call(request); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// adviseOnImages continues the error of a restore that would bring an earlier image back, which may be gone.
+func (r *restore) adviseOnImages() string {
+	bringsImageBack := slices.ContainsFunc(r.Wanted.Services, func(s plan.Service) bool {
+		now, exists := r.Now.Find(s.Name)
+		return exists && now.ImageDigest() != s.ImageDigest()
+	})
+	if !bringsImageBack || r.Intent.Verb == plan.Undo {
+		return ""
+	}
+	return "; if the registry no longer has the image of then, --data-only keeps the present one"
+}
+
+// endShrinkage ends the problem that has asked for a restore. The next backup compares the sizes again.
+func (r *restore) endShrinkage(ctx context.Context) {
+	for _, e := range r.Project.Entries(r.services) {
+		task := runs.Task{Group: r.name, Service: e.Name}
+		last, err := task.Read(ctx, r.Status.Store)
+		if err == nil && last.AfterRestore().Warning != last.Warning {
+			err = task.Update(ctx, r.Status.Store, e.Home.Node, runs.Record.AfterRestore)
+		}
+		if err != nil {
+			r.Warnf("%s: service %s is restored, but a problem about its backups may stay until the next one: %v", r.name, e.Name, err)
+		}
+	}
+}
+
+// reload fails if the group has got a revision after the restore's.
+func (r *restore) reload(ctx context.Context) error {
+	return r.Reload(ctx, catalog.Draft{Group: r.name, Revision: rollout.Revision{Number: r.stored.Number + 1}})
+}
+
+// afterFailure undoes a restore that no revert has, and says which data the services have then.
+func (r *restore) afterFailure(ctx context.Context, failure error) error {
+	if r.reload(ctx) != nil || !r.State().Status(r.name).Settled() {
+		return fmt.Errorf("%w; %s shows how the restore has ended, and %s takes it back", failure, r.Words.Quote("history", r.name), r.Words.Quote("restore", r.name, "--undo"))
+	}
+	phase := r.Rollouts[r.name].Phase
+	switch {
+	case slices.ContainsFunc(r.staged, r.IsOf050):
+		return fmt.Errorf("%w; a node has fallen back to release 0.5.0, so its services may have either data; update it, and repeat the restore", failure)
+	case slices.ContainsFunc(r.Project.Entries(r.services), func(e project.Entry) bool { return r.IsOf050(e.Home.Node) }):
+		return fmt.Errorf("%w; release 0.5.0 does not put the earlier data back, which is beside the restored data as NAME.TIME.replaced", failure)
+	case phase == rollout.Done && r.restoredServicesWork(ctx): // or one broken service would prevent every restore
+		return fmt.Errorf("the data of %s is restored and in use, but %w", strings.Join(r.services, " and "), failure)
+	case r.Project.Draft.Cause.Displaced == 0, phase != rollout.Reverted && r.Intent.Verb == plan.Undo:
+		return failure
+	case phase != rollout.Reverted:
+		if err := r.undo(ctx); err != nil {
+			return fmt.Errorf("%w; cannot undo the restore: %w", failure, err)
+		}
+	}
+	return fmt.Errorf("%w; the services have their earlier data again, and the node keeps the other copy beside it%s", failure, r.adviseOnImages())
+}
+
+func (r *restore) undo(ctx context.Context) error {
+	given := r.Intent.Overrides
+	overrides := project.Consents{ShareData: given.ShareData, SplitData: given.SplitData} // the others were for the restored data
+	c, err := r.Gather(ctx, plan.Intent{Verb: plan.Undo, Application: r.name, Words: r.Words, Overrides: overrides, NoBackup: true})
+	if err != nil {
+		return err
+	}
+	p := plan.Make(c.Facts, c.Intent)
+	if p.Refusal != nil {
+		return p.Refusal
+	}
+	return r.Restore(ctx, c, p, r.follow)
+}
+
+// restoredServicesWork asks their nodes.
+func (r *restore) restoredServicesWork(ctx context.Context) bool {
+	for node, names := range byHome(r.stored, r.services) {
+		reply, err := r.Call(ctx, r.name, node, transfer.Request{Verb: transfer.Examine, Names: names})
+		if err != nil || len(reply.Failures) > 0 {
+			return false
+		}
+	}
+	return true
+}

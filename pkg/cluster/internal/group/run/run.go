@@ -1,0 +1,160 @@
+// Package run carries out the steps of a plan, and then asks the judge whether the application works. It decides nothing.
+//
+// What a step does is recorded before it starts: a rollout as a revision in the store, a move or a restore as a claim under a
+// lease and in the journals of its nodes. So the cluster finishes or undoes a step whose command has died.
+package run
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/catalog"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/facts"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/plan"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
+)
+
+// A Runner runs plans for one operator.
+type Runner struct {
+	*facts.Reader
+	Author string
+	// Progress is told how much of a move has been copied. total is an estimate, or 0.
+	Progress func(bytes, total int64)
+}
+
+// A job is one plan under way.
+type job struct {
+	Runner
+	*facts.Change
+	plan plan.Plan
+	name string
+}
+
+func (r Runner) job(c *facts.Change, p plan.Plan) job { return job{r, c, p, p.Application} }
+
+// Run takes the steps of a plan, and fails unless the application then has the health that the plan expects.
+func (r Runner) Run(ctx context.Context, c *facts.Change, p plan.Plan) error {
+	j, began := r.job(c, p), time.Now()
+	for _, step := range p.Steps {
+		if err := j.take(ctx, step); err != nil {
+			j.stopUnneededProxy(ctx)
+			return err
+		}
+	}
+	err := r.Judge(ctx, c, p, began)
+	if err != nil && c.Intent.Verb == plan.SetProxy && ctx.Err() == nil {
+		return j.takeProxyBack(ctx, err)
+	}
+	return err
+}
+
+func (j job) take(ctx context.Context, step plan.Step) error {
+	switch step.Action {
+	case plan.EndTransfer:
+		return j.EndClaim(ctx, j.Status.Store, j.Now.Name)
+	case plan.SaveFirst:
+		return j.SaveFirst(ctx, j.Change, step.Services)
+	case plan.Save:
+		return j.Save(ctx, j.name, step.Services, transfer.Backup{By: transfer.ByOperator, AcceptsSize: j.Intent.AcceptsSize})
+	case plan.StartProxy:
+		return j.startProxy(ctx, step.Nodes)
+	case plan.StopProxy:
+		j.stopProxy(ctx)
+		return nil
+	case plan.RemoveFormer:
+		return j.removeFormer(ctx)
+	case plan.RollOut:
+		return j.rollOut(ctx)
+	case plan.CopyData:
+		return j.move(ctx)
+	case plan.StageData:
+		return j.Restore(ctx, j.Change, j.plan, func(stored rollout.Revision) error { return j.conclude(ctx, stored, true) })
+	case plan.RestartOn:
+		return j.restart(ctx, step.Services[0], step.Nodes)
+	case plan.RunOnce:
+		return j.RunJob(ctx, j.name, step.Services[0], step.Nodes)
+	}
+	return fmt.Errorf("cannot take a step of the unknown kind %d", step.Action)
+}
+
+// Sayf prints a line of progress.
+func (r Runner) Sayf(format string, args ...any) { r.Say(fmt.Sprintf(format, args...)) }
+
+// store stores the wanted revision, unless the facts that its plan was made from have changed. It repeats that with all
+// checks while only other groups change, because a build or a copy may have taken minutes.
+func (j job) store(ctx context.Context, conditions ...clientv3.Cmp) (r rollout.Revision, isNew bool, err error) {
+	const attempts = 10
+	d := j.Project.Draft
+	d.Agreed = j.plan.Agreed
+	for range attempts {
+		if err := j.Reload(ctx, d); err != nil {
+			return r, false, err
+		}
+		if err := j.checkFacts(ctx); err != nil {
+			return r, false, err
+		}
+		r, isNew, err = j.Set(ctx, d, j.Author, conditions...)
+		if !errors.Is(err, catalog.ErrStale) {
+			break
+		}
+	}
+	return r, isNew, err
+}
+
+// errChanged says that a plan no longer fits the cluster.
+var errChanged = errors.New("the cluster has changed since the plan was shown, and nothing was stored; run the command again for the present plan")
+
+// checkFacts fails if data would get another node by now, or if another revision is in effect and that brings new risks.
+func (j job) checkFacts(ctx context.Context) error {
+	shown := j.Project.Draft
+	again, err := j.Place(ctx, shown)
+	if err != nil {
+		return err
+	}
+	for at, s := range again.Services {
+		if j.Project.HasData(s.Name) && s.Home != shown.Services[at].Home {
+			return errChanged
+		}
+	}
+	if len(j.Requests) > 0 && again.Digest != shown.Digest { // the nodes wait for that digest
+		return errChanged
+	}
+	if j.Former.Group != "" || j.InEffect(j.name).Is(j.Now.Revision) {
+		return nil
+	}
+	later := *j.Change
+	if err := j.ReadStates(ctx, &later); err != nil {
+		return err
+	}
+	if !j.plan.Covers(plan.Make(later.Facts, later.Intent)) {
+		return errChanged
+	}
+	return nil
+}
+
+// planQuietly plans a change that belongs to another one, such as the start of the proxy. Its own plan is not shown.
+func (r Runner) planQuietly(ctx context.Context, d catalog.Draft) (job, error) {
+	c := &facts.Change{Intent: plan.Intent{Verb: plan.Deploy, Application: d.Group, Words: r.Words, NoBackup: true}}
+	if err := r.WantDraft(ctx, c, d); err != nil {
+		return job{}, err
+	}
+	if err := r.Observe(ctx, c); err != nil {
+		return job{}, err
+	}
+	p := plan.Make(c.Facts, c.Intent)
+	return r.job(c, p), p.Refusal
+}
+
+// runQuietly rolls out what planQuietly plans.
+func (r Runner) runQuietly(ctx context.Context, d catalog.Draft) error {
+	j, err := r.planQuietly(ctx, d)
+	if err != nil {
+		return err
+	}
+	return j.rollOut(ctx)
+}
