@@ -20,9 +20,10 @@ import (
 
 // A change is a difference between two views of a service.
 type change struct {
-	kind, service string
-	name          string // what a line of the plan must have beside the service, if anything
-	isRisk        bool   // that line must begin with "risk:"
+	kind    string
+	subject string // the service, application or domain that a line of the plan must name
+	name    string // what that line must also have, if anything
+	isRisk  bool   // that line must begin with "risk:"
 	// hint is enough anywhere in the output of a release, whose plans have no lines for risks.
 	hint string
 }
@@ -32,10 +33,12 @@ type change struct {
 func changes(service string, was, is observed, isRemoved bool) (all []change) {
 	risk := func(kind, name, hint string) { all = append(all, change{kind, service, name, true, hint}) }
 	if !slices.Equal(was.instances, is.instances) {
-		all = append(all, change{kind: "container", service: service, hint: service})
+		all = append(all, change{kind: "container", subject: service, hint: service})
 	}
 	hasStopped := len(is.instances) == 0
-	if hasStopped && len(was.instances) > 0 {
+	if isRemoved {
+		all = append(all, change{"removal", was.application, "", true, service})
+	} else if hasStopped && len(was.instances) > 0 {
 		risk("stop", "", service)
 	}
 	if !hasStopped && wasInterrupted(was, is) {
@@ -46,7 +49,7 @@ func changes(service string, was, is observed, isRemoved bool) (all []change) {
 	}
 	for _, domain := range was.domains {
 		if !slices.Contains(is.domains, domain) {
-			risk("loss of a domain", domain, domain)
+			all = append(all, change{"loss of a domain", domain, "", true, domain})
 		}
 	}
 	if was.isBackedUp && !is.isBackedUp {
@@ -86,7 +89,7 @@ func wasInterrupted(was, is observed) bool {
 
 // isIn reports whether a plan names the change. It depends on no wording.
 func (c change) isIn(plan string) bool {
-	service := regexp.MustCompile(`\b` + c.service + `\b`)
+	subject := regexp.MustCompile(`\b` + regexp.QuoteMeta(c.subject) + `\b`)
 	for line := range strings.Lines(plan) {
 		isInventory := strings.HasSuffix(line, " none\n") || strings.HasPrefix(line, "data of ")
 		switch {
@@ -96,7 +99,7 @@ func (c change) isIn(plan string) bool {
 				return true
 			}
 		case c.isRisk && !strings.HasPrefix(line, "risk:"):
-		case service.MatchString(line) && strings.Contains(line, c.name):
+		case subject.MatchString(line) && strings.Contains(line, c.name):
 			return true
 		}
 	}
@@ -126,7 +129,7 @@ func (w *verbWorld) checkPlan(plan string, now view, mayLoseData bool) error {
 		hasRunThroughout := len(was.instances) > 0
 		w.plans[service] += plan
 		for _, c := range changes(service, was, is, w.isRemoved && !w.wasRemoved) {
-			detail := fmt.Sprintf("%s %s\nbefore: %s\nafter: %s\nThe plan was:\n%s", service, c.name, view{service: was}, view{service: is}, w.plans[service])
+			detail := fmt.Sprintf("%s %s\nbefore: %s\nafter: %s\nThe plan was:\n%s", c.subject, c.name, view{service: was}, view{service: is}, w.plans[service])
 			if !c.isIn(w.plans[service]) {
 				violations = append(violations, sequence.Violated("unplanned "+c.kind, detail))
 			}

@@ -331,7 +331,7 @@ func (w *verbWorld) removeNode(o *order, before view) error {
 	}
 	n, hasData := w.node(o.operand), slices.Contains(before["db"].nodes, o.operand)
 	var silent error
-	if hasData && o.hasDryRun && !(change{kind: dataLoss, service: "db", name: "orders", isRisk: true}).isIn(o.promise()) {
+	if hasData && o.hasDryRun && !(change{kind: dataLoss, subject: "db", name: "orders", isRisk: true}).isIn(o.promise()) {
 		silent = sequence.Violated("unplanned "+dataLoss, fmt.Sprintf("%s has the data of db, and the plan was:\n%s", n.Name, o.promise()))
 	}
 	n.Await("", "nodectl leave") // it learns of its removal a moment later
