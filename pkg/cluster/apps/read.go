@@ -44,10 +44,11 @@ func (c *Client) Snapshots(ctx context.Context, i Intent) ([]facts.Snapshot, err
 
 // ProxySettings returns the last ones of the proxy for HTTPS, also if it has failed or was removed.
 func (c *Client) ProxySettings(ctx context.Context) (plan.ProxyOptions, error) {
-	if err := c.runner().NeedCatalog(ctx); err != nil {
+	groups, err := c.open(ctx) // the catalog of an earlier plan lacks what that plan has stored
+	if err != nil {
 		return plan.ProxyOptions{}, err
 	}
-	return c.runner().ProxySettings(ctx)
+	return groups.ProxySettings(ctx)
 }
 
 // ReadDirectory drafts a group from each config in a directory, and checks them all. An intent with the verb Apply then
