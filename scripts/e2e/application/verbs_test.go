@@ -147,6 +147,9 @@ func (w *verbWorld) nextOrder(random *rand.Rand, verb string) string {
 		for range 2 + random.IntN(3) {
 			words = append(words, w.file.nextEdit(random, w.serial))
 		}
+		if w.file["backup"] == "" { // three verbs have nothing to do without one
+			words = append(words, pickOne(random, "backup=plain", "backup=plain", ""))
+		}
 		words = append(words, pickOne(random, "consent", "consent", ""))
 	case "rollback":
 		words = append(words, pickOne(random, "", "", strconv.Itoa(1+random.IntN(w.serial/3+1))), pickOne(random, "consent", "consent", ""))
@@ -274,13 +277,15 @@ func (w *verbWorld) hasBegun(o *order, before, now view) bool {
 func (w *verbWorld) noteOutcomes(orders []*order, before view) {
 	for _, o := range orders {
 		w.Count(o.verb, o.failure == nil)
+		if o.verb == "rollback" || o.verb == "restore" {
+			w.hasNews = false
+		}
 		if o.failure != nil {
 			continue
 		}
-		w.hasNews = o.verb == "deploy" || w.hasNews && o.verb != "rollback" && o.verb != "restore"
 		switch o.verb {
 		case "deploy", "rename":
-			w.file, w.application = o.file, o.application
+			w.file, w.application, w.hasNews = o.file, o.application, true
 			w.saved, w.replaced = 0, 0 // the repository may be another one
 		case "rollback", "undo":
 			w.saved, w.replaced = 0, 0
