@@ -43,7 +43,8 @@ type Client struct {
 	// Progress is told how much of a move has been copied. total is an estimate, or 0.
 	Progress func(bytes, total int64)
 
-	reader *facts.Reader
+	reader   *facts.Reader
+	patience time.Duration // tests shorten run.Runner.Patience
 }
 
 // A Change is an intent with its plan.
@@ -63,7 +64,7 @@ func (c *Client) runner() run.Runner {
 		status := &appstatus.Reader{Store: c.Store, Access: c.Access, Nodes: c.Nodes, Words: c.Words}
 		c.reader = &facts.Reader{Status: status, Open: c.open, Say: c.Say, Warn: c.Warn}
 	}
-	return run.Runner{Reader: c.reader, Author: c.Author, Progress: c.Progress}
+	return run.Runner{Reader: c.reader, Author: c.Author, Progress: c.Progress, Patience: c.patience}
 }
 
 func (c *Client) open(ctx context.Context) (*catalog.Catalog, error) {

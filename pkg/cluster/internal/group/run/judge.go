@@ -1,6 +1,7 @@
 package run
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -39,7 +40,7 @@ func (r Runner) Judge(ctx context.Context, c *facts.Change, p plan.Plan, began t
 		if err != nil {
 			return fmt.Errorf("cannot tell whether %s works: %w", p.Application, err)
 		}
-		patience := recoveryPatience
+		patience := cmp.Or(r.Patience, recoveryPatience)
 		if v.mayRecover {
 			patience = limit
 		}

@@ -25,6 +25,8 @@ type Runner struct {
 	Author string
 	// Progress is told how much of a move has been copied. total is an estimate, or 0.
 	Progress func(bytes, total int64)
+	// Patience is how long the judge waits for a service to work again, or 0 for the default.
+	Patience time.Duration
 }
 
 // A job is one plan under way.

@@ -1,0 +1,345 @@
+package apps
+
+import (
+	"context"
+	"maps"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/keys"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/plan"
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
+)
+
+// This file has an example for each decision that deletes, restores or authorizes.
+
+// newShop has the application shop on n1. Its first snapshot has the row 1, and its volume the rows 1 and 2.
+func newShop(t *testing.T) *cluster {
+	t.Parallel()
+	c := newCluster(t)
+	c.succeed(command{Intent: Intent{Verb: Deploy, Application: "shop", Node: "n1"}, file: new(firstFile())})
+	c.locked(c.write)
+	c.succeed(yes(Intent{Verb: BackUp}))
+	c.locked(c.write)
+	c.reset()
+	return c
+}
+
+// yes returns a script's command for shop, with --yes.
+func yes(i Intent) command {
+	i.Application, i.Yes = "shop", true
+	return command{Intent: i}
+}
+
+func deploy(edit func(*file)) command {
+	cmd := yes(Intent{Verb: Deploy})
+	cmd.file = new(firstFile())
+	edit(cmd.file)
+	return cmd
+}
+
+func (c *cluster) succeed(cmd command) {
+	c.t.Helper()
+	o := c.do(cmd)
+	require.NoError(c.t, o.err, strings.Join(o.output, "\n"))
+	c.settle()
+}
+
+func (c *cluster) fail(cmd command, why string) {
+	c.t.Helper()
+	o := c.do(cmd)
+	require.ErrorContains(c.t, o.err, why, "%s\n%s", cmd.Verb, strings.Join(o.output, "\n"))
+	c.settle()
+}
+
+// changesNothing compares the nodes, the snapshots and the store's revisions.
+func (c *cluster) changesNothing(act func()) {
+	c.t.Helper()
+	before, revisions, snapshots := c.view(), c.histories(), len(c.snapshots)
+	act()
+	require.Equal(c.t, before, c.view())
+	require.Equal(c.t, revisions, c.histories())
+	require.Len(c.t, c.snapshots, snapshots)
+}
+
+// everyVerb returns commands that can all run after a restore.
+func everyVerb() []command {
+	rename := yes(Intent{Verb: Rename, NewName: "store"})
+	rename.file = new(firstFile())
+	return []command{
+		deploy(func(f *file) { f.DB = "2" }), yes(Intent{Verb: Rollback, Revision: 1}), yes(Intent{Verb: Restore}), yes(Intent{Verb: Undo}),
+		yes(Intent{Verb: Move, Node: "n2"}), yes(Intent{Verb: Remove}), rename, yes(Intent{Verb: Stop}), yes(Intent{Verb: Start}),
+		yes(Intent{Verb: Restart}), yes(Intent{Verb: Scale, Replicas: map[string]int{"web": 2}}), yes(Intent{Verb: BackUp}),
+		yes(Intent{Verb: RunJob, Services: []string{"cron"}}), yes(Intent{Verb: Rotate, Secret: "token"}), yes(Intent{Verb: RemoveNode, Node: "n1"}),
+	}
+}
+
+func TestADryRunChangesNothing(t *testing.T) {
+	c := newShop(t)
+	c.succeed(yes(Intent{Verb: Restore}))
+	c.reset()
+	for _, cmd := range everyVerb() {
+		cmd.DryRun = true
+		c.changesNothing(func() { c.succeed(cmd) })
+		require.Zero(t, c.effects, cmd.Verb)
+	}
+}
+
+func TestNothingRunsWithoutConsent(t *testing.T) {
+	c := newShop(t)
+	c.succeed(yes(Intent{Verb: Restore}))
+	for _, cmd := range everyVerb()[:6] {
+		cmd.Yes, cmd.answer = false, "no"
+		c.changesNothing(func() { c.fail(cmd, "nothing was changed") })
+		if cmd.Verb != Move && cmd.Verb != Rollback { // which lose nothing here
+			cmd.answer = ""
+			c.changesNothing(func() { c.fail(cmd, "add --yes") })
+		}
+	}
+	c.succeed(command{Intent: Intent{Verb: Remove, Application: "shop"}, answer: "yes"})
+	require.Empty(t, c.view().Name)
+}
+
+func TestARestoreTakesTheLatestSnapshotOrTheNamedOne(t *testing.T) {
+	c := newShop(t)
+	c.succeed(yes(Intent{Verb: BackUp}))
+	c.locked(c.write)
+	c.succeed(yes(Intent{Verb: Restore}))
+	require.Equal(t, []int{1, 2}, c.view().Rows)
+	c.succeed(yes(Intent{Verb: Undo}))
+	require.Equal(t, []int{1, 2, 3}, c.view().Rows)
+	c.succeed(yes(Intent{Verb: Restore, Restore: plan.RestoreOptions{Snapshot: c.snapshots[0].ID[:8]}}))
+	require.Equal(t, []int{1}, c.view().Rows)
+	c.changesNothing(func() {
+		c.fail(yes(Intent{Verb: Restore, Restore: plan.RestoreOptions{Snapshot: "ffff"}}), "no snapshot ffff")
+	})
+}
+
+func TestARestoreBringsTheImageOfThenAndRunsNoMigration(t *testing.T) {
+	c := newShop(t)
+	upgrade := deploy(func(f *file) { f.DB, f.Migration = "2", "2" })
+	upgrade.NoBackup = true
+	c.succeed(upgrade)
+	c.reset()
+	c.succeed(yes(Intent{Verb: Restore, Restore: plan.RestoreOptions{DataOnly: true}}))
+	require.Equal(t, *upgrade.file, c.view().file)
+	require.Equal(t, []int{1}, c.view().Rows)
+	c.succeed(yes(Intent{Verb: Move, Node: "n2"}))
+	require.Empty(t, c.irreversible)
+	c.succeed(yes(Intent{Verb: Restore}))
+	require.Equal(t, firstFile(), c.view().file)
+}
+
+func TestASnapshotsOwnCodeRunsOnlyIfItIsTrusted(t *testing.T) {
+	for name, forge := range map[string]func(project.Service) project.Service{
+		"entrypoint": func(s project.Service) project.Service {
+			s.Definition = maps.Clone(s.Definition)
+			s.Definition["entrypoint"] = encode([]string{"forged"})
+			return s
+		},
+		"restore command": func(s project.Service) project.Service {
+			return s.WithBackup(project.Backup{Dump: []string{"dump"}, Restore: []string{"forged"}})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newShop(t)
+			db := &c.snapshots[0].definition.Services[1]
+			require.Equal(t, "db", db.Name)
+			*db = forge(*db)
+			c.changesNothing(func() { c.fail(yes(Intent{Verb: Restore}), "--trust-snapshot") })
+			c.succeed(yes(Intent{Verb: Restore, Restore: plan.RestoreOptions{TrustsSnapshot: true}}))
+			require.Equal(t, []int{1}, c.view().Rows)
+		})
+	}
+}
+
+func TestTheSnapshotAfterAFailedMigrationIsNotTakenUnasked(t *testing.T) {
+	c := newShop(t)
+	c.locked(func() { c.broken = "web" })
+	c.fail(deploy(func(f *file) { f.Web, f.Migration = "2", "2" }), "failed on n1")
+	c.succeed(yes(Intent{Verb: BackUp}))
+	c.changesNothing(func() { c.fail(yes(Intent{Verb: Restore}), "--snapshot "+c.snapshots[1].ID[:8]) })
+}
+
+func TestARestoreThatDoesNotWorkLeavesTheEarlierData(t *testing.T) {
+	c := newShop(t)
+	c.locked(func() { c.broken = "db" })
+	c.fail(yes(Intent{Verb: Restore}), "have their earlier data again")
+	require.Equal(t, []int{1, 2}, c.view().Rows)
+	c.changesNothing(func() { c.fail(yes(Intent{Verb: Undo}), "no restore to undo") })
+}
+
+func TestDataOnALostNodeComesBackOnlyByARestore(t *testing.T) {
+	c := newShop(t)
+	c.succeed(yes(Intent{Verb: RemoveNode, Node: "n1", NoWait: true}))
+	c.changesNothing(func() { c.fail(yes(Intent{Verb: Move, Node: "n2"}), "restore a backup") })
+	c.changesNothing(func() { c.fail(yes(Intent{Verb: Restore}), "--to NODE") })
+	c.succeed(yes(Intent{Verb: Restore, Node: "n2"}))
+	require.Equal(t, "n2", c.view().Owner)
+	require.Equal(t, []int{1}, c.view().Rows)
+}
+
+func TestDataIsBackedUpBeforeAChangeThatCannotBeUndone(t *testing.T) {
+	c := newShop(t)
+	upgrade := deploy(func(f *file) { f.DB = "2" })
+	c.locked(func() { c.backupsFail = true })
+	c.changesNothing(func() { c.fail(upgrade, "--no-backup") })
+	c.changesNothing(func() { c.fail(yes(Intent{Verb: BackUp}), "the repository is full") })
+	c.reset()
+	c.succeed(upgrade)
+	require.Equal(t, volume{"data", "1", []int{1, 2}}, c.snapshots[1].data)
+
+	c.succeed(yes(Intent{Verb: Remove}))
+	upgrade = deploy(func(f *file) { f.DB = "3" })
+	c.changesNothing(func() { c.fail(upgrade, "no backup can be taken") })
+	upgrade.NoBackup = true
+	c.succeed(upgrade)
+}
+
+func TestDataIsGivenUpOnlyWithItsOverride(t *testing.T) {
+	c := newShop(t)
+	cmd := deploy(func(f *file) { f.Volume = "other" })
+	c.changesNothing(func() { c.fail(cmd, "would leave its data behind") })
+	cmd.Overrides.EmptyVolumes = []string{"db"}
+	c.succeed(cmd)
+	require.Empty(t, c.view().Rows)
+	c.locked(c.write)
+	c.changesNothing(func() { c.fail(yes(Intent{Verb: Rollback}), "would leave its data behind") })
+}
+
+func TestAFailedRenameBringsTheFormerNameBack(t *testing.T) {
+	c := newShop(t)
+	before := c.view()
+	c.locked(func() { c.broken = "web" })
+	c.fail(command{Intent: Intent{Verb: Rename, Application: "shop", NewName: "store"}, file: &before.file, isNodectl: true}, "runs again with its data")
+	require.Equal(t, before, c.view())
+}
+
+// A watchedKV calls a function before each transaction.
+type watchedKV struct {
+	clientv3.KV
+	before func()
+}
+
+func (w watchedKV) Txn(ctx context.Context) clientv3.Txn {
+	w.before()
+	return w.KV.Txn(ctx)
+}
+
+func TestAMoveOrARestoreStoresNothingWithoutItsClaim(t *testing.T) {
+	c, claim := newShop(t), transfer.ClaimKey("shop")
+	move := yes(Intent{Verb: Move, Node: "n2"})
+	move.kv = func(kv clientv3.KV) clientv3.KV {
+		return watchedKV{kv, func() {
+			value, err := keys.Get(t.Context(), c.store, claim)
+			require.NoError(t, err)
+			if strings.Contains(string(value), "handoff") { // the last write before the revision
+				c.delete(claim)
+			}
+		}}
+	}
+	c.onRequest = func(ctx context.Context, verb transfer.Verb) {
+		if verb == transfer.Stage {
+			_, _ = c.store.Delete(ctx, claim) // otherwise the restore succeeds, and the test fails
+		}
+	}
+	for _, cmd := range []command{move, yes(Intent{Verb: Restore})} {
+		require.Error(t, c.do(cmd).err, cmd.Verb)
+		c.settle()
+		require.Equal(t, 1, c.history("shop").Latest().Number)
+		require.Equal(t, "n1", c.view().Owner)
+		require.Equal(t, 1, c.view().Running["db"])
+	}
+}
+
+func TestARollbackGivesUpAStuckMove(t *testing.T) {
+	c := newShop(t)
+	isStuck, goesOn := make(chan struct{}), make(chan struct{})
+	c.onRequest = func(ctx context.Context, verb transfer.Verb) {
+		if verb == transfer.Install {
+			close(isStuck)
+			select {
+			case <-goesOn:
+			case <-ctx.Done():
+			}
+		}
+	}
+	moved := make(chan error, 1)
+	c.running.Go(func() { moved <- c.do(yes(Intent{Verb: Move, Node: "n2"})).err })
+	select {
+	case <-isStuck:
+	case err := <-moved:
+		t.Fatal("the move has ended early:", err)
+	}
+	require.Zero(t, c.view().Running["db"])
+	waiting := c.do(yes(Intent{Verb: Stop, DryRun: true}))
+	require.Contains(t, waiting.output[0], "a move by test has not ended; to give it up, run 'appctl rollback")
+
+	c.succeed(yes(Intent{Verb: Rollback, Revision: 1}))
+	close(goesOn)
+	require.Error(t, <-moved)
+	c.settle()
+	v := c.view()
+	require.Equal(t, "n1", v.Owner)
+	require.Equal(t, 1, v.Running["db"])
+	require.Empty(t, missing(c.written, v.Rows))
+}
+
+func TestAPlanDoesNotRunOnAChangedCluster(t *testing.T) {
+	t.Parallel()
+	t.Run("another revision", func(t *testing.T) {
+		c, cmd := newShop(t), yes(Intent{Verb: Remove})
+		cmd.meanwhile = func() { c.succeed(deploy(func(f *file) { f.Web = "2" })) }
+		require.Error(t, c.do(cmd).err)
+		require.Equal(t, "2", c.view().Web)
+	})
+	t.Run("another node for the data", func(t *testing.T) {
+		t.Parallel()
+		c, cmd := newCluster(t), deploy(func(*file) {})
+		cmd.Node = "n1"
+		cmd.meanwhile = func() { c.put(layout.Nodes+"n1", encode(registry.Node{Name: "n1", MachineID: "reinstalled"})) }
+		c.changesNothing(func() { c.fail(cmd, "has changed since the plan") })
+	})
+	t.Run("a new risk after a revert", func(t *testing.T) {
+		c, goesOn := newShop(t), make(chan struct{})
+		release := sync.OnceFunc(func() { close(goesOn) })
+		defer release()
+		c.locked(func() { c.broken, c.gate = "web", goesOn })
+		first, second := deploy(func(f *file) { f.Port = "8080" }), deploy(func(f *file) { f.Port, f.Web = "8080", "2" })
+		first.NoWait = true
+		require.NoError(t, c.do(first).err)
+		second.meanwhile = func() {
+			release()
+			c.settle()
+		}
+		c.fail(second, "has changed since the plan")
+		require.Empty(t, c.view().Port)
+	})
+	t.Run("data that was not there", func(t *testing.T) {
+		t.Parallel()
+		c, cmd := newCluster(t), deploy(func(f *file) { f.DB = "2" })
+		c.succeed(deploy(func(*file) {}))
+		cmd.meanwhile = func() { c.locked(c.write) }
+		c.fail(cmd, "failed on")
+		require.Empty(t, c.irreversible)
+	})
+}
+
+func TestEveryVerbEndsWithTheJudge(t *testing.T) {
+	c := newShop(t)
+	for _, cmd := range []command{
+		deploy(func(f *file) { f.Web = "2" }), yes(Intent{Verb: Rollback}), yes(Intent{Verb: Restore}), yes(Intent{Verb: Undo}), yes(Intent{Verb: Restart}),
+		yes(Intent{Verb: Stop, Services: []string{"db"}}), yes(Intent{Verb: Start}), yes(Intent{Verb: BackUp}), yes(Intent{Verb: Rotate, Secret: "token"}),
+	} {
+		cmd.meanwhile = func() { c.report("n1", "shop") }
+		c.fail(cmd, "service web on n1 fails its check")
+		c.report("n1")
+	}
+}

@@ -1,0 +1,185 @@
+package apps
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"testing"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+)
+
+// This file stands in for Compose and for the registries.
+
+// TestMain also responds to project.Load, which runs this program as box.
+func TestMain(m *testing.M) {
+	if os.Args[0] == "box" {
+		if err := load(); err != nil {
+			fmt.Fprintln(os.Stderr, err)
+			os.Exit(1)
+		}
+		return
+	}
+	// A plan looks up new domains, and no request may leave this host.
+	noServer := func(context.Context, string, string) (net.Conn, error) {
+		return nil, errors.New("the tests have no DNS")
+	}
+	net.DefaultResolver = &net.Resolver{PreferGo: true, Dial: noServer}
+	os.Exit(m.Run())
+}
+
+// A file is the operator's project. Its services are db, which has the data, web, the job cron, and perhaps a migration.
+type file struct {
+	DB, Web, Migration     string // the digests of their images
+	Volume, Repository     string // of db
+	Domain, Port, Password string // of web
+}
+
+// A source is what the loader reads. With a Home, that node has db, and all nodes have the other services.
+type source struct {
+	File file
+	Home string
+}
+
+func firstFile() file {
+	return file{DB: "1", Web: "1", Volume: "data", Repository: "s3:one", Password: "first"}
+}
+
+func load() error {
+	var request project.LoadRequest
+	if err := json.NewDecoder(os.Stdin).Decode(&request); err != nil {
+		return err
+	}
+	loaded := project.Loaded{Source: []byte("services: {}"), Options: project.Options{Settle: new(time.Duration)}}
+	add := func(s project.Service, after ...string) {
+		loaded.Services = append(loaded.Services, s)
+		loaded.Placements = append(loaded.Placements, project.Placement{Name: s.Name, After: after, Once: s.Once})
+	}
+	if request.LookUpWithin > 0 { // every tag has moved
+		loaded.Lookups = map[string]project.Lookup{}
+		for tag := range request.Pinned {
+			loaded.Lookups[tag] = project.Lookup{Image: image(tag, "moved")}
+		}
+		return json.NewEncoder(os.Stdout).Encode(loaded)
+	}
+	if request.Group == project.ProxyGroup {
+		proxy := service(project.ProxyService, "1")
+		proxy.Files = []project.File{{Path: "secrets/acme", Data: []byte(`{"directory": "https://ca.test/directory"}`)}}
+		add(proxy)
+		return json.NewEncoder(os.Stdout).Encode(loaded)
+	}
+	text, err := os.ReadFile(request.Files[0])
+	if err != nil {
+		return err
+	}
+	var written source
+	if err := json.Unmarshal(text, &written); err != nil {
+		return err
+	}
+	f := written.File
+	add(f.db(request.Group))
+	if written.Home != "" {
+		loaded.Placements[0].Constraints, err = rollout.ParseSelector(project.NameLabel + "=" + written.Home)
+		if err != nil {
+			return err
+		}
+	}
+	if f.Migration == "" {
+		add(f.web(request.Group), "db")
+	} else {
+		migration := service("migrate", f.Migration)
+		migration.Once, migration.Completes = true, true
+		add(migration, "db")
+		add(f.web(request.Group), "db", "migrate")
+	}
+	for _, s := range loaded.Services {
+		s.Definition[project.AutoUpdateKey] = encode("* * * * *")
+	}
+	job := service("cron", "1")
+	job.Definition[project.TasksKey] = encode(project.Tasks{Job: &project.Job{Schedule: "@daily", Lock: request.Group + "-cron"}})
+	add(job)
+	return json.NewEncoder(os.Stdout).Encode(loaded)
+}
+
+func image(name, digest string) project.Image {
+	return project.Image{Name: name, Pinned: name + "@sha256:" + digest}
+}
+
+func service(name, digest string) project.Service {
+	pinned := image(name, digest)
+	return project.Service{Name: name, Images: []project.Image{pinned}, Definition: map[string]json.RawMessage{"image": encode(pinned.Pinned)}}
+}
+
+func volumeName(group, volume string) string { return "the volume " + group + "_" + volume }
+
+func (f file) db(group string) project.Service {
+	s := service("db", f.DB)
+	s.Data = []string{volumeName(group, f.Volume)}
+	s.Definition["volumes"] = fmt.Appendf(nil, `[{"type": "volume", "source": %q, "target": "/data"}]`, f.Volume)
+	s.Resources = map[string]map[string]json.RawMessage{"volumes": {f.Volume: fmt.Appendf(nil, `{"name": "%s_%s"}`, group, f.Volume)}}
+	if f.Repository == "" {
+		return s
+	}
+	s.Images = append(s.Images, image("restic", "1"))
+	return s.WithBackup(project.Backup{Schedule: "@daily", Repository: f.Repository})
+}
+
+func (f file) web(group string) project.Service {
+	s := service("web", f.Web)
+	s.Secrets = map[string]string{"token": "token"}
+	s.Definition["environment"] = encode(map[string]string{"PASSWORD": f.Password})
+	if f.Port != "" {
+		s.Definition["ports"] = encode([]project.Port{{Target: 80, Published: f.Port, Protocol: "tcp"}})
+	}
+	if f.Domain != "" {
+		s.Definition[project.RoutesKey] = encode([]project.Route{{Host: f.Domain, Service: "web", Port: 80, Upstream: group + "-web", Container: group + "-web"}})
+	}
+	return s
+}
+
+// A definition is what the model and the oracle read in a service, without the product's methods.
+type definition struct {
+	Image, Volume, Repository, Schedule string
+	Domain, Port, Password              string
+	Scale                               int
+}
+
+func decode(s project.Service) definition {
+	var keys struct {
+		Scale       *int
+		Environment struct{ Password string }
+		Volumes     [1]struct{ Source string }
+		Ports       [1]struct{ Published string }
+		Routes      [1]struct{ Host string } `json:"x-corebox-https"`
+		Tasks       struct {
+			Backup struct{ Repository, Schedule string }
+		} `json:"x-corebox"`
+	}
+	if err := json.Unmarshal(encode(s.Definition), &keys); err != nil {
+		panic(err)
+	}
+	d := definition{
+		Volume: keys.Volumes[0].Source, Repository: keys.Tasks.Backup.Repository, Schedule: keys.Tasks.Backup.Schedule,
+		Domain: keys.Routes[0].Host, Port: keys.Ports[0].Published, Password: keys.Environment.Password, Scale: 1,
+	}
+	if len(s.Images) > 0 {
+		d.Image = s.Images[0].Pinned[len(s.Name+"@sha256:"):]
+	}
+	if keys.Scale != nil {
+		d.Scale = *keys.Scale
+	}
+	return d
+}
+
+func encode[T any](value T) []byte {
+	text, err := json.Marshal(value)
+	if err != nil {
+		panic(err)
+	}
+	return text
+}
