@@ -159,7 +159,7 @@ func (a *verbs) agreeToDelete(ctx *ucli.Context, count int) (bool, error) {
 		a.Sayf("risk: %d of these leftovers are deleted for good", count)
 		return false, nil
 	case ctx.Bool("yes"):
-	case !appverb.IsInteractive():
+	case !a.IsInteractive():
 		return false, errors.New("nothing was changed, because this deletes that data for good; if that is what you want, add --yes")
 	case !a.Ask():
 		return false, errors.New("nothing was changed")

@@ -72,7 +72,10 @@ func (c *Command) Warnf(format string, args ...any) {
 }
 
 // IsInteractive reports whether a person can be asked.
-func IsInteractive() bool { return term.IsTerminal(int(os.Stdin.Fd())) }
+func (c *Command) IsInteractive() bool {
+	file, isFile := c.In.(*os.File)
+	return isFile && term.IsTerminal(int(file.Fd()))
+}
 
 // Ask asks the person at the terminal whether to go on.
 func (c *Command) Ask() bool {
@@ -109,7 +112,7 @@ func (c *Command) WithClient(ctx *ucli.Context, use func(*apps.Client) error) er
 			Warn:  func(line string) { c.Warnf("%s", line) },
 			Table: func(change *apps.Change) error { return c.printPlan(ctx, change) }, Progress: c.showProgress,
 		}
-		if IsInteractive() {
+		if c.IsInteractive() {
 			client.Ask = c.Ask
 		}
 		return ctl.ExplainStore(ctx, printable(use(client)))

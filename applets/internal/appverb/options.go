@@ -110,8 +110,21 @@ func Overrides(of func(option string) []string) apps.Overrides {
 	}
 }
 
-// Intent returns what a command line asks for. An option that the verb lacks has its zero value.
+// Intent returns what a command line asks for. It spares other roles the refusals of the nodes, for a verb that only an operator may use.
 func (c *Command) Intent(ctx *ucli.Context, verb apps.Verb) (apps.Intent, error) {
+	i, err := c.intent(ctx, verb)
+	if err == nil && (isAboutData(verb) || verb == apps.Restart) {
+		_, err = ctl.OperatorAccess(ctx)
+	}
+	return i, err
+}
+
+func isAboutData(verb apps.Verb) bool {
+	return slices.Contains([]apps.Verb{apps.Move, apps.Restore, apps.BackUp, apps.RunJob}, verb)
+}
+
+// intent reads the options. One that the verb lacks has its zero value.
+func (c *Command) intent(ctx *ucli.Context, verb apps.Verb) (apps.Intent, error) {
 	i := apps.Intent{
 		Verb: verb, Application: ctx.Args().First(), Services: ctx.Args().Tail(), Source: c.Source(ctx),
 		Overrides: Overrides(func(option string) []string { return repeated.Of(ctx, option) }),
@@ -125,13 +138,13 @@ func (c *Command) Intent(ctx *ucli.Context, verb apps.Verb) (apps.Intent, error)
 	if err := registry.CheckName(i.Application); err != nil {
 		return i, cli.Usagef("%w", err)
 	}
-	switch verb {
-	case apps.Restart:
+	switch {
+	case verb == apps.Restart:
 		i.Timeout = ctx.Duration("timeout")
 		return i, nil
-	case apps.Move, apps.Restore, apps.BackUp, apps.RunJob:
+	case isAboutData(verb):
 		return c.dataIntent(ctx, i)
-	case apps.Rollback:
+	case verb == apps.Rollback:
 		i.Revision = ctx.Int("to")
 		if ctx.IsSet("to") && i.Revision < 1 {
 			return i, cli.Usagef("revisions are numbered from 1")
@@ -158,7 +171,7 @@ func withRolloutOptions(ctx *ucli.Context, i apps.Intent) (apps.Intent, error) {
 	return i, err
 }
 
-// dataIntent completes the intent of a verb that only an operator may use.
+// dataIntent completes the intent of a move, a restore, a backup or a job.
 func (c *Command) dataIntent(ctx *ucli.Context, i apps.Intent) (apps.Intent, error) {
 	i.Node = ctx.String("to")
 	o := &i.Restore
@@ -180,6 +193,5 @@ func (c *Command) dataIntent(ctx *ucli.Context, i apps.Intent) (apps.Intent, err
 	case ctx.Bool("undo"):
 		i.Verb = apps.Undo
 	}
-	_, err := ctl.OperatorAccess(ctx)
-	return i, err
+	return i, nil
 }

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
-	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/scripts/internal/lab"
 )
@@ -43,13 +42,4 @@ func (o *operator) startHTTPS() *http.Client {
 	settings := o.appctl(o.Dir, "https", "--node", o.Nodes[0].Name, "--acme-server", directory, "--acme-ca", o.cert)
 	require.Contains(o.T, settings, "ACME server: "+directory)
 	return &http.Client{Transport: transport, Timeout: time.Minute}
-}
-
-// appctl runs in a project's directory, and must succeed.
-func (o *operator) appctl(dir string, args ...string) string {
-	o.T.Helper()
-	output, err := o.commandIn(dir, append([]string{"appctl"}, args...)...).CombinedOutput()
-	require.NoError(o.T, err, "appctl %q:\n%s", args, output)
-	o.T.Logf("appctl %q:\n%s", args, output)
-	return string(output)
 }

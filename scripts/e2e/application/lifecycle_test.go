@@ -2,6 +2,7 @@ package application
 
 import (
 	"os"
+	"strings"
 	"testing"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
@@ -30,32 +31,36 @@ func TestDeployMoveBackUpAndRestore(t *testing.T) {
 	o.Write(o.Dir+"/shop/compose.yaml", o.Read("testdata/lifecycle.yaml"))
 	o.Write(o.Dir+"/shop/.env", "BACKUP_PASSWORD=of-restic\n")
 
-	nodectl := func(args ...string) {
-		output, err := o.nodectl(args...)
-		require.NoError(o.T, err, output)
-		o.T.Log(output)
-	}
-	add := func(row string) { nodectl("exec", "shop/db", "sh", "-c", "echo "+row+" >>/tmp/unsaved") }
+	appctl := func(line string) string { return o.appctl(o.Dir+"/shop", strings.Fields(line)...) }
+	add := func(row string) { o.appctl(o.Dir+"/shop", "exec", "db", "sh", "-c", "echo "+row+" >>/tmp/unsaved") }
 	const savedRows = "docker exec shop-db-1 cat /data/rows"
 
 	o.Step("deploy", func() {
-		nodectl("group", "set", "shop", "-f", "shop")
+		appctl("deploy")
 		require.Empty(o.T, first.Run(savedRows))
 	})
 	o.Step("move", func() {
 		add("one")
-		nodectl("group", "move", "shop", "db", "--to", second.Name)
+		require.Contains(o.T, appctl("move --dry-run --to "+second.Name), "risk: service db is down")
+		require.Empty(o.T, second.Run("docker volume ls -q"))
+		appctl("move --to " + second.Name)
 		require.Equal(o.T, "one", second.Run(savedRows))
 		require.Empty(o.T, first.Run("docker ps -q -f name=shop-db"))
 	})
 	o.Step("backup", func() {
 		add("two")
-		nodectl("group", "backup", "shop", "db")
+		output, err := o.nodectl("group", "backup", "shop", "db")
+		require.NoError(o.T, err, output)
 		second.Await("one\ntwo", savedRows)
 	})
 	o.Step("restore", func() {
 		second.Run("docker exec shop-db-1 sh -c 'echo mistake >/data/rows'")
-		nodectl("group", "restore", "shop", "db")
+		require.Contains(o.T, appctl("restore --dry-run --yes"), "risk: service db loses what it has written")
+		refusal, err := o.commandIn(o.Dir+"/shop", "appctl", "restore").CombinedOutput()
+		require.Error(o.T, err)
+		require.Contains(o.T, string(refusal), "add --yes")
+		require.Equal(o.T, "mistake", second.Run(savedRows))
+		appctl("restore --yes")
 		require.Equal(o.T, "one\ntwo", second.Run(savedRows))
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"os/exec"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/scripts/internal/lab"
 )
@@ -56,4 +57,13 @@ func (o *operator) commandIn(dir string, words ...string) *exec.Cmd {
 func (o *operator) nodectl(args ...string) (string, error) {
 	output, err := o.command(args...).CombinedOutput()
 	return string(output), err
+}
+
+// appctl runs in a project's directory, and must succeed.
+func (o *operator) appctl(dir string, args ...string) string {
+	o.T.Helper()
+	output, err := o.commandIn(dir, append([]string{"appctl"}, args...)...).CombinedOutput()
+	require.NoError(o.T, err, "appctl %q:\n%s", args, output)
+	o.T.Logf("appctl %q:\n%s", args, output)
+	return string(output)
 }

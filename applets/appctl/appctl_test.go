@@ -1,0 +1,88 @@
+package appctl
+
+import (
+	"bufio"
+	"io"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	ucli "github.com/urfave/cli/v2"
+
+	"github.com/corebox-os/corebox/applets/internal/appverb"
+	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/cluster/apps"
+	"github.com/corebox-os/corebox/pkg/cluster/group"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+)
+
+func TestEveryVerbThatChangesSomethingHasDryRunAndYes(t *testing.T) {
+	others := []string{"ls", "status", "logs", "history", "snapshots", "exec", "run"}
+	for _, command := range newApp(&cli.Call{}, nil).Commands {
+		var names []string
+		for _, flag := range command.Flags {
+			names = append(names, flag.Names()[0])
+		}
+		changes := !slices.Contains(others, command.Name)
+		require.Equal(t, changes, slices.Contains(names, "dry-run"), command.Name)
+		require.Equal(t, changes, slices.Contains(names, "yes"), command.Name)
+	}
+}
+
+// withOptions calls use with the context of a verb's command line.
+func withOptions(t *testing.T, verb, options string, use func(*verbs, *ucli.Context)) {
+	call := &cli.Call{In: strings.NewReader("y\n"), Out: bufio.NewWriter(io.Discard), Err: io.Discard}
+	app := &ucli.App{Flags: newApp(call, nil).Command(verb).Flags, Action: func(ctx *ucli.Context) error {
+		use(&verbs{Command: appverb.New(call, nil, apps.Words{})}, ctx)
+		return nil
+	}}
+	require.NoError(t, app.Run(strings.Fields("appctl "+options)))
+}
+
+func TestAScriptDeletesLeftoversOnlyWithYes(t *testing.T) {
+	for options, want := range map[string]bool{"--yes": true, "": false, "--dry-run": false, "--dry-run --yes": false} {
+		withOptions(t, "leftovers", "--delete "+options, func(a *verbs, ctx *ucli.Context) {
+			isAgreed, err := a.agreeToDelete(ctx, 1)
+			require.Equal(t, want, isAgreed, options)
+			require.Equal(t, options == "", err != nil, options)
+		})
+	}
+}
+
+func TestWhichLeftoversAreKept(t *testing.T) {
+	external, displaced := apps.Data{Stored: group.Stored{External: true}}, apps.Data{Stored: group.Stored{Displaced: true}}
+	require.Empty(t, whyKept(apps.Data{}, false))
+	require.NotEmpty(t, whyKept(external, true))
+	require.NotEmpty(t, whyKept(displaced, false))
+	require.Empty(t, whyKept(displaced, true))
+}
+
+func TestNoLeftoverIsDeletedWhileItsApplicationMayNeedIt(t *testing.T) {
+	doomed := []apps.Data{{Stored: group.Stored{Group: "shop"}}}
+	check := func(edit func(*rollout.Status)) error {
+		s := rollout.Status{Name: "shop", Members: []rollout.Member{{Standing: rollout.Current}}}
+		s.Phase = rollout.Done
+		edit(&s)
+		return checkAtRest([]rollout.Status{s}, doomed)
+	}
+	require.NoError(t, check(func(*rollout.Status) {}))
+	require.NoError(t, check(func(s *rollout.Status) { s.Name, s.Phase = "other", rollout.Rolling }))
+	require.Error(t, check(func(s *rollout.Status) { s.Phase = rollout.Rolling }))
+	require.Error(t, check(func(s *rollout.Status) { s.Members[0].Down = true }))
+	require.Error(t, check(func(s *rollout.Status) { s.Members[0].Standing = rollout.Waiting }))
+	require.Error(t, check(func(s *rollout.Status) { s.Problem = "no node matches" }))
+}
+
+func TestTheProxysOptions(t *testing.T) {
+	withOptions(t, "https", "--dry-run --image caddy:2", func(_ *verbs, ctx *ucli.Context) {
+		i, err := proxyIntent(ctx)
+		require.NoError(t, err)
+		require.True(t, i.DryRun)
+		require.False(t, i.Yes)
+	})
+	withOptions(t, "https", "--acme-ca /dev/zero", func(_ *verbs, ctx *ucli.Context) {
+		_, err := proxyIntent(ctx)
+		require.ErrorContains(t, err, "up to 512 KiB")
+	})
+}
