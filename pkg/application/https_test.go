@@ -253,7 +253,7 @@ func TestHTTPSWhenThingsGoWrong(t *testing.T) {
 	require.Equal(t, before, w.serves("shop.test", "s1"))
 
 	t.Log("names and certificates")
-	w.refuses(w.write("blog", "b1", `https: "typo.test:8080"`), "blog is deployed, but cannot be reached", "add a DNS record that leads to "+n.Address.String())
+	w.refuses(w.write("blog", "b1", `https: "typo.test:8080"`), "blog does not work", "add a DNS record that leads to "+n.Address.String())
 	w.refuses(w.write("blog", "b1", `https: "SHOP.test.:8080"`)+" --credentials "+n.Root.Path("/ci"), "the name shop.test belongs to shop")
 	w.refuses(w.write("blog", "b1", `https: "blog.test:8080", certificate: own`), "nodectl secret set")
 	w.says("nodectl secret set own --all --file acme.pem")
@@ -292,7 +292,7 @@ func TestHTTPSAfterARestore(t *testing.T) {
 	w.WriteFile("/shop/compose.override.yaml", `services: {db: {image: 127.0.0.1:5000/app:1, `+politely+`, volumes: [/rows], x-corebox: {backup: {`+v.settings("db")+`}}}}`)
 	w.says(deploy + "; appctl exec db sh -c 'echo paid >/rows/order'; appctl backup; appctl rm -y")
 	w.proxies[0].runs("")
-	w.says("cd shop; appctl restore", "the names of shop have to lead to n1")
+	w.says("cd shop; appctl restore", "shop.test has to lead to the ports 80 and 443 of n1")
 	w.awaitSite("shop.test")
 	require.NotContains(t, w.says("nodectl nodes 2>&1"), "the proxy is stopped")
 	w.says("appctl stop -p corebox-https -y; nodectl nodes 2>&1", "group shop: https: the proxy is stopped")

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -122,8 +123,13 @@ func (c *Catalog) Reload(ctx context.Context, next Draft) error {
 	if err := c.Refresh(ctx); err != nil {
 		return err
 	}
-	if c.Groups[next.Group].Latest().Number+1 != next.Number {
+	latest := c.Groups[next.Group].Latest()
+	switch {
+	case latest.Number+1 == next.Number:
+		return nil
+	case latest.Number < next.Number: // its history was deleted
 		return ErrStale
 	}
-	return nil
+	revision := strings.TrimSuffix(fmt.Sprintf("revision %d by %s (%s)", latest.Number, latest.Author, latest.Note), " ()")
+	return fmt.Errorf("%s has got %s, so this plan no longer holds: %w", c.Words.Subject(next.Group), revision, ErrStale)
 }

@@ -121,7 +121,8 @@ func backUpFirst(f Facts, i Intent, risks []Risk) (saved []string, unprotected [
 		}
 	}
 	if len(f.Now.Services) == 0 {
-		return nil, nil, refuseWithoutBackup(f, i, irreversible)
+		unprotected, refusal = afterRemoval(f, i, irreversible)
+		return nil, unprotected, refusal
 	}
 	var candidates []Service
 	for _, s := range f.Now.Services {
@@ -130,7 +131,10 @@ func backUpFirst(f Facts, i Intent, risks []Risk) (saved []string, unprotected [
 		}
 	}
 	mayChangeThem := slices.ContainsFunc(irreversible, func(s Service) bool { return mayReach(f.Wanted, s, candidates) })
-	if mayChangeThem && !i.NoBackup {
+	switch {
+	case mayChangeThem && i.NoBackup:
+		unprotected = append(unprotected, Risk{Kind: BackupSkipped, Detail: "of --no-backup"})
+	case mayChangeThem:
 		for _, s := range candidates {
 			saved = append(saved, s.Name)
 		}
@@ -181,25 +185,25 @@ func mayReach(wanted State, s Service, others []Service) bool {
 	return len(others) > 0 && (s.Once || sharesData || hasDependencies || len(s.Beside) > 0)
 }
 
-// refuseWithoutBackup is for an application that was removed. Its data may have stayed, and no backup can run without its services.
-func refuseWithoutBackup(f Facts, i Intent, irreversible []Service) error {
+// afterRemoval is backUpFirst for an application that was removed. Its data may have stayed, and no backup can run without its services.
+func afterRemoval(f Facts, i Intent, irreversible []Service) (unprotected []Risk, refusal error) {
 	hadBackups := slices.ContainsFunc(f.Removed.Services, func(s Service) bool {
 		return s.Tasks().Backup != nil && !i.Overrides.Of(s.Name).EmptyVolumes
 	})
-	if !hadBackups || i.NoBackup || len(f.Arrivals) > 0 {
-		return nil
+	if !hadBackups || len(f.Wanted.Services) == 0 || len(f.Arrivals) > 0 {
+		return nil, nil
 	}
 	name := f.Wanted.Name
 	for _, s := range irreversible {
-		if last, existed := f.Removed.Find(s.Name); existed && last.HasSameCode(s.Service) {
+		if last, existed := f.Removed.Find(s.Name); i.NoBackup || existed && last.HasSameCode(s.Service) {
 			continue
 		}
 		const format = "%s was removed, so no backup can be taken before service %s changes the data that it has left; " +
 			"first start it as it was with %s; if its data is gone, bring it back with %s; --no-backup goes on without one"
 		rollback := i.Words.Quote("rollback", name, "--to", strconv.Itoa(f.Removed.Revision.Number))
-		return fmt.Errorf(format, i.Words.Subject(name), s.Name, rollback, restoreFromFile(i.Words, name))
+		return nil, fmt.Errorf(format, i.Words.Subject(name), s.Name, rollback, restoreFromFile(i.Words, name))
 	}
-	return nil
+	return []Risk{{Kind: BackupSkipped, Detail: "it was removed; if its data is gone, bring it back with " + restoreFromFile(i.Words, name)}}, nil
 }
 
 // restoreFromFile advises the restore of an application that the cluster does not have. appctl finds the file by itself.

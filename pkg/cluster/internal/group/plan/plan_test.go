@@ -227,6 +227,7 @@ func TestTheBackupBeforeAChangeReadsItsRisks(t *testing.T) {
 	require.Equal(t, []string{"db"}, savedFirst(Make(release(db, found(rows, true)), Intent{})))
 	require.Equal(t, []Action{SaveFirst, RollOut}, actionsOf(Make(release(db, found(rows, true)), Intent{})))
 	require.Empty(t, savedFirst(Make(release(db, found(rows, true)), Intent{NoBackup: true})))
+	require.Contains(t, kindsOf(Make(release(db, found(rows, true)), Intent{NoBackup: true})), BackupSkipped)
 	require.Empty(t, savedFirst(Make(change(list(db), list(db)), Intent{})), "all can be undone")
 	require.Equal(t, []string{"db"}, savedFirst(Make(release(db.keeping(rows), found(rows, true)), givenUp)), "only its cache is given up")
 	require.Empty(t, savedFirst(Make(release(db, found(rows, false)), givenUp)), "its volume is lost")
@@ -243,14 +244,15 @@ func TestTheBackupBeforeAChangeReadsItsRisks(t *testing.T) {
 }
 
 func TestNewCodeDoesNotStartWithoutABackupOnWhatARemovalHasLeft(t *testing.T) {
-	again := func(wanted Service, i Intent) error {
+	again := func(wanted Service, i Intent) Plan {
 		f := change(nil, list(database("1"), wanted)).planning("n1", "migrate", project.Step{Irreversible: "it migrates"})
 		f.Removed = state("removed", database("1"), migration("1"))
-		return Make(f, i).Refusal
+		return Make(f, i)
 	}
-	require.ErrorContains(t, again(migration("2"), Intent{}), "'appctl rollback -p shop --to 7'")
-	require.NoError(t, again(migration("2"), Intent{NoBackup: true}))
-	require.NoError(t, again(migration("1"), Intent{}))
+	require.ErrorContains(t, again(migration("2"), Intent{}).Refusal, "'appctl rollback -p shop --to 7'")
+	require.NoError(t, again(migration("2"), Intent{NoBackup: true}).Refusal)
+	require.NoError(t, again(migration("1"), Intent{}).Refusal)
+	require.Contains(t, kindsOf(again(migration("1"), Intent{})), BackupSkipped)
 }
 
 func TestEachCommandKeepsItsHabitOfAsking(t *testing.T) {

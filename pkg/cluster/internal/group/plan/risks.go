@@ -46,6 +46,7 @@ const (
 	DataDowngrade // an earlier image starts on it
 	FilesReplaced // what the service has written is overwritten with the project's files
 	DataUnsaved   // no backup has it, although a step may change it or a backup was asked for
+	BackupSkipped // none is taken first, although the data has backups; Detail says why
 	BackupsEnd
 	BackupsSuspended
 	BackupsElsewhere // they go to another repository

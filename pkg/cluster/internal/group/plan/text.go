@@ -54,6 +54,8 @@ func (r Risk) Text(words advice.Words, application string) string {
 		return "the project's files overwrite what " + service + " has written to them, by --replace-files"
 	case DataUnsaved:
 		return strings.TrimSuffix(fmt.Sprintf("%s: no backup has %s, because %s", service, r.Object, r.Detail), ", because ")
+	case BackupSkipped:
+		return application + " starts without a backup first, because " + r.Detail
 	case BackupsEnd:
 		return "the backups of " + service + " end"
 	case BackupsSuspended:
