@@ -60,7 +60,7 @@ func (g groupVerbs) apply(ctx *ucli.Context, client *apps.Client, path string) e
 	var left []string
 	for _, d := range drafts {
 		goesOn := ctx.Bool("keep-going") && d.Text != nil // a group that has failed may be the successor of a deleted one
-		if len(left) > 0 || failures != nil && !goesOn {
+		if len(left) > 0 || failures != nil && !goesOn || errors.Is(failures, appverb.ErrInterrupted) {
 			left = append(left, d.Group)
 			continue
 		}

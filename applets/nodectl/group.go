@@ -132,6 +132,7 @@ func (g groupVerbs) diff(ctx *ucli.Context) error {
 		return g.Do(ctx, i)
 	}
 	return g.WithClient(ctx, func(client *apps.Client) error {
+		client.Say = client.Warn // the output has nothing but JSON
 		change, err := client.Plan(ctx.Context, i)
 		if err != nil {
 			return err

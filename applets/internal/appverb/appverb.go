@@ -5,6 +5,7 @@ package appverb
 import (
 	"bufio"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/signal"
@@ -135,6 +136,9 @@ func (c *Command) Do(ctx *ucli.Context, i apps.Intent) error {
 	return c.WithClient(ctx, func(client *apps.Client) error { return c.DoWith(ctx.Context, client, i) })
 }
 
+// ErrInterrupted says that a signal has ended a verb. A command with several intents must not go on to the next.
+var ErrInterrupted = errors.New("interrupted")
+
 // DoWith is Do for a command that has several intents. An interrupt ends a claim, so that a service which was stopped
 // for a move starts again at once.
 func (c *Command) DoWith(ctx context.Context, client *apps.Client, i apps.Intent) error {
@@ -148,7 +152,7 @@ func (c *Command) DoWith(ctx context.Context, client *apps.Client, i apps.Intent
 	c.reported = time.Now()
 	err = client.Run(interruptible, change)
 	if err != nil && interruptible.Err() != nil {
-		return fmt.Errorf("interrupted; a revision that was stored is still rolled out, and %s shows how it ends", c.Words.Quote("status", change.Application))
+		return fmt.Errorf("%w; a revision that was stored is still rolled out, and %s shows how it ends", ErrInterrupted, c.Words.Quote("status", change.Application))
 	}
 	return err
 }

@@ -149,6 +149,7 @@ func (c *Client) Around(ctx context.Context, i Intent, act func() error) error {
 	var changes []*Change
 	for _, found := range all {
 		change := &Change{Plan: plan.Make(found.Facts, found.Intent), facts: found}
+		c.Say("application: " + change.Application)
 		c.showSteps(change)
 		changes = append(changes, change)
 	}

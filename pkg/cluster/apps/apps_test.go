@@ -14,6 +14,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/plan"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
 )
@@ -336,10 +337,47 @@ func TestEveryVerbEndsWithTheJudge(t *testing.T) {
 	c := newShop(t)
 	for _, cmd := range []command{
 		deploy(func(f *file) { f.Web = "2" }), yes(Intent{Verb: Rollback}), yes(Intent{Verb: Restore}), yes(Intent{Verb: Undo}), yes(Intent{Verb: Restart}),
-		yes(Intent{Verb: Stop, Services: []string{"db"}}), yes(Intent{Verb: Start}), yes(Intent{Verb: BackUp}), yes(Intent{Verb: Rotate, Secret: "token"}),
+		yes(Intent{Verb: Start}), yes(Intent{Verb: BackUp}), yes(Intent{Verb: Rotate, Secret: "token"}),
 	} {
 		cmd.meanwhile = func() { c.report("n1", "shop") }
 		c.fail(cmd, "service web on n1 fails its check")
 		c.report("n1")
 	}
+}
+
+func TestOneOfSeveralProxiesIsEnoughExceptForADeploy(t *testing.T) {
+	c := newShop(t)
+	withDomain := deploy(func(f *file) { f.Domain = "a.test" })
+	c.succeed(withDomain)
+	c.succeed(command{Intent: Intent{Verb: SetProxy, Application: ProxyApplication, Yes: true, Proxy: plan.ProxyOptions{Selector: &rollout.Selector{}}}})
+	c.powerOff("n3")
+	c.settle()
+	c.succeed(yes(Intent{Verb: BackUp}))
+	c.fail(withDomain, "the proxy is down with its node")
+}
+
+func TestARemovalNeedsConsentAlsoIfTheDefinitionsAreLost(t *testing.T) {
+	c := newShop(t)
+	documents, err := c.store.Get(t.Context(), strings.TrimSuffix(keys.Document("shop", "x"), "x"), clientv3.WithPrefix())
+	require.NoError(t, err)
+	for _, document := range documents.Kvs {
+		c.delete(string(document.Key))
+	}
+	require.ErrorContains(t, c.do(command{Intent: Intent{Verb: Remove, Application: "shop"}}).err, "add --yes")
+}
+
+func TestAnOutdatedPlanTakesNoStep(t *testing.T) {
+	c := newShop(t)
+	upgrade, snapshots := deploy(func(f *file) { f.DB = "2" }), len(c.snapshots)
+	upgrade.meanwhile = func() { c.succeed(yes(Intent{Verb: Scale, Replicas: map[string]int{"web": 2}})) }
+	c.fail(upgrade, "has got revision 2")
+	require.Len(t, c.snapshots, snapshots)
+}
+
+func TestAStopOnlyWarnsOfTheServicesThatNeedTheStoppedOne(t *testing.T) {
+	c, stop := newShop(t), yes(Intent{Verb: Stop, Services: []string{"db"}})
+	stop.meanwhile = func() { c.report("n1", "shop") }
+	o := c.do(stop)
+	require.NoError(t, o.err)
+	require.Contains(t, strings.Join(o.output, "\n"), "service web on n1 fails its check")
 }

@@ -158,7 +158,11 @@ func TestVerdict(t *testing.T) {
 		"one node is down":   {change: secondNode, other: "service web on n2 is down with its node; see 'nodectl nodes'"},
 		"no certificate yet": {change: certificate(project.Certificate{}), failure: "https://shop.test on n1: it has no certificate yet", mayRecover: true},
 		"no certificate":     {change: certificate(project.Certificate{Problem: "no record"}), failure: "https://shop.test on n1: no record"},
-		"it is not renewed":  {change: certificate(project.Certificate{Expires: valid, Problem: "old"}), other: "https://shop.test on n1: old"},
+		"one proxy is down": {
+			change: both(certificate(project.Certificate{Expires: valid}), func(f *Facts) { f.Proxy.Nodes = []string{"n1", "n2"} }),
+			other:  "https://shop.test on n2: the proxy is down with its node; see 'nodectl nodes', or move it with 'appctl https --node NODE'",
+		},
+		"it is not renewed": {change: certificate(project.Certificate{Expires: valid, Problem: "old"}), other: "https://shop.test on n1: old"},
 	} {
 		f := shop(t)
 		c.change(&f)
@@ -169,6 +173,13 @@ func TestVerdict(t *testing.T) {
 		require.Empty(t, unexpected, name)
 		require.Len(t, rest, len(failures)+len(others), name)
 	}
+
+	f := shop(t)
+	certificate(project.Certificate{Expires: valid})(&f)
+	f.Proxy.Revision = 2
+	failures, _, mayRecover := f.Judge().Verdict(Health{Domains: []string{"shop.test"}}, elapsed)
+	require.Equal(t, []string{"https://shop.test on n1: it has not been checked since the proxy changed"}, texts(failures))
+	require.True(t, mayRecover)
 }
 
 func TestWhichFindingsConcernAGroup(t *testing.T) {

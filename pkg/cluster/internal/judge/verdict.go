@@ -8,7 +8,11 @@ import (
 )
 
 // Health names what has to work after a verb. A service that is not meant to run, such as a job, may be among them.
-type Health struct{ Services, Domains []string }
+type Health struct {
+	Services, Domains []string
+	// OnEveryProxy says that it is not enough for one of several proxies to serve a domain.
+	OnEveryProxy bool
+}
 
 // Verdict ends a verb that began some time ago. failures are the problems of what has to work, and others are all other
 // findings. mayRecover says that a failing service has started within that time, or that a certificate is pending.
@@ -25,7 +29,8 @@ func (a Application) Verdict(expected Health, elapsed time.Duration) (failures, 
 		i, worksElsewhere := a.instanceOf(f)
 		isUnseen := f.Kind == finding.Down || f.Kind == finding.Unknown
 		isExpected := slices.Contains(expected.Services, f.Service) || slices.Contains(expected.Domains, f.Domain)
-		if f.Severity != finding.Problem || !isExpected || isUnseen && worksElsewhere {
+		isServed := !expected.OnEveryProxy && a.serves(f.Domain)
+		if f.Severity != finding.Problem || !isExpected || isUnseen && worksElsewhere || isServed {
 			others = append(others, f)
 			continue
 		}
@@ -36,7 +41,27 @@ func (a Application) Verdict(expected Health, elapsed time.Duration) (failures, 
 		}
 		failures = append(failures, f)
 	}
-	return failures, others, mayRecover
+	unconfirmed := a.unconfirmed(expected)
+	return append(failures, unconfirmed...), others, mayRecover || len(unconfirmed) > 0
+}
+
+// serves reports whether some proxy has been seen to serve a domain since its last change.
+func (a Application) serves(host string) bool {
+	return slices.ContainsFunc(a.Certificates, func(c Certificate) bool { return c.Host == host && c.Valid && !c.isStale })
+}
+
+// unconfirmed finds the domains that were last seen to work before the proxy changed.
+func (a Application) unconfirmed(expected Health) (all []finding.Finding) {
+	for _, c := range a.Certificates {
+		isNeeded := slices.Contains(expected.Domains, c.Host) && (expected.OnEveryProxy || !a.serves(c.Host))
+		if isNeeded && c.Valid && c.isStale {
+			all = append(all, finding.Finding{
+				Kind: finding.Unknown, Severity: finding.Problem, Subject: finding.Subject{Node: c.Node, Domain: c.Host, Name: c.Host},
+				Who: c.place(), Cause: "it has not been checked since the proxy changed",
+			})
+		}
+	}
+	return all
 }
 
 func (i Instance) runs() bool { return i.Vitals != nil && i.Running > 0 }

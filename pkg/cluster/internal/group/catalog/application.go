@@ -127,7 +127,7 @@ func (c *Catalog) StateOf(ctx context.Context, d Draft) (plan.State, error) {
 func (c *Catalog) StateAt(ctx context.Context, name string, r rollout.Revision) (plan.State, error) {
 	text, err := c.Document(ctx, name, r)
 	if err != nil {
-		return plan.State{Name: name}, err
+		return plan.State{Name: name, Revision: r}, err
 	}
 	return c.StateOf(ctx, Draft{Group: name, Revision: r, Text: text})
 }

@@ -113,7 +113,9 @@ func (r *Reader) readSource(ctx context.Context, i plan.Intent) (d catalog.Draft
 	case len(i.Source.Files) == 0 && now.Digest == "":
 		return d, cli.Usagef("missing config: give -f FILE, or -f - for standard input")
 	case len(i.Source.Files) == 0:
-		r.Say(fmt.Sprintf("%s: keeping the config of revision %d", name, now.Number))
+		if !i.DryRun {
+			r.Say(fmt.Sprintf("%s: keeping the config of revision %d", name, now.Number))
+		}
 		d = r.Draft(name, nil)
 		d.Text, err = r.Document(ctx, name, now)
 		d.Digest = now.Digest
@@ -203,6 +205,9 @@ func (r *Reader) wantArrivals(ctx context.Context, c *Change, p catalog.Project,
 		for _, e := range stable.Services {
 			p.Draft.Skips = append(p.Draft.Skips, e.Name)
 		}
+	}
+	if c.Intent.Node != "" && p.Draft.OnlyNode() == "" {
+		c.notef("%s: before the next deploy, make sure that the constraints in the Compose file match %s", p.Draft.Group, c.Intent.Node)
 	}
 	p.Draft.Consents = c.Intent.Overrides
 	p.Draft.Consents.Arriving = arriving

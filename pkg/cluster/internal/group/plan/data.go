@@ -16,6 +16,9 @@ import (
 func risksOfLeaving(f Facts, now Service, overrides project.Consents) (all []Risk) {
 	wanted, stays := f.Wanted.Find(now.Name)
 	node := strings.Join(now.Nodes, ", ")
+	if f.Now.Name == project.ProxyGroup { // which gets its certificates anew
+		return nil
+	}
 	if gone := without(now.Nodes, wanted.Nodes); stays && !f.IsRevision && len(gone) > 0 { // nothing but the loss of a node does that
 		node = strings.Join(gone, ", ")
 		for _, place := range now.WrittenData() {
@@ -139,7 +142,8 @@ func backUpFirst(f Facts, i Intent, risks []Risk) (saved []string, unprotected [
 			saved = append(saved, s.Name)
 		}
 	}
-	if len(irreversible) == 0 && len(f.Saves) == 0 {
+	isRestore := slices.ContainsFunc(risks, func(r Risk) bool { return r.Kind == DataReplaced }) // which leaves such data as it is now
+	if len(irreversible) == 0 && len(f.Saves) == 0 && !isRestore {
 		return saved, nil, nil
 	}
 	for _, s := range f.Now.Services {

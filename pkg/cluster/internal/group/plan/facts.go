@@ -151,10 +151,14 @@ func (f Facts) isPlanned(s Service) bool {
 	return len(s.Nodes) > 0 && len(without(s.Nodes, f.Planned)) == 0
 }
 
-// placesOf returns the places that a service would write to, as its nodes have found them.
+// placesOf returns the places that a service would write to, as its wanted nodes have found them.
 func (f Facts) placesOf(service string) (written, empty []string) {
-	for _, step := range f.stepsOf(service) {
-		for _, place := range step.Data {
+	wanted, _ := f.Wanted.Find(service)
+	for _, line := range f.Lines {
+		if line.Service != service || line.Step == nil || !slices.Contains(wanted.Nodes, line.Node) {
+			continue
+		}
+		for _, place := range line.Step.Data {
 			switch {
 			case place.ReadOnly:
 			case place.Written:

@@ -59,7 +59,7 @@ func Make(f Facts, i Intent) Plan {
 	saved, unprotected, refusal := backUpFirst(f, i, p.Risks)
 	p.Risks = append(p.Risks, unprotected...)
 	p.Steps = steps(f, saved)
-	p.Health = health(f, i, p.Services)
+	p.Health = health(f, i, p)
 	p.Refusal = cmp.Or(refusalOfNodes(f, i.Words), refusal)
 	return p
 }
@@ -137,22 +137,26 @@ func agreed(f Facts) map[string][]string {
 }
 
 // health expects what works now to go on working, and what the plan starts or changes to work too.
-// A thorough command also vouches for all else that it names.
-func health(f Facts, i Intent, changes []ServicePlan) (h judge.Health) {
+// A thorough command also vouches for all else that it names. One that is meant to stop a service cannot know who needs that one.
+func health(f Facts, i Intent, p Plan) (h judge.Health) {
 	isThorough := habitOf(i).isThorough
+	// DNS may not lead to this cluster yet, which is no failure of a restore or a start.
+	h.OnEveryProxy = isThorough && i.Verb != Start
+	mayStopOne := slices.Contains([]Verb{Stop, Scale, RemoveNode}, i.Verb)
+	stopsOne := mayStopOne && slices.ContainsFunc(p.Risks, func(r Risk) bool { return r.Kind == ServiceStopped || r.Kind == ScaledToZero })
 	for at, s := range f.Wanted.Services {
 		if !s.KeepsRunning() {
 			continue
 		}
 		_, arrives := f.arrival(s.Name)
-		isTouched := len(changes[at].Changes) > 0 || arrives || slices.Contains(f.Restarts, s.Name)
+		isRestarted := slices.Contains(f.Restarts, s.Name) && i.Verb != Rotate // a service may need several new secrets before it works
+		isTouched := len(p.Services[at].Changes) > 0 || arrives || isRestarted
 		isNamed := len(i.Services) == 0 || slices.Contains(i.Services, s.Name)
-		if isTouched || slices.Contains(f.Working, s.Name) || isThorough && isNamed {
+		if isTouched || slices.Contains(f.Working, s.Name) && !stopsOne || isThorough && isNamed {
 			h.Services = append(h.Services, s.Name)
 		}
 		for _, route := range s.Routes() {
-			// DNS may not lead to this cluster yet, which is no failure of a restore or a start.
-			if slices.Contains(f.Proxy.Served, route.Host) || isThorough && i.Verb != Start {
+			if slices.Contains(f.Proxy.Served, route.Host) || h.OnEveryProxy {
 				h.Domains = append(h.Domains, route.Host)
 			}
 		}

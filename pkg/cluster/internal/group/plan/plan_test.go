@@ -330,6 +330,10 @@ func TestWhatHasToWorkAfterwards(t *testing.T) {
 	f.Working, f.Proxy.Served = []string{"working", "db"}, []string{"served.test"}
 	require.Equal(t, judge.Health{Services: []string{"working", "changed"}, Domains: []string{"served.test"}}, Make(f, Intent{Verb: Restore}).Health)
 	require.Equal(t, []string{"broken", "working", "changed"}, Make(f, Intent{Verb: Start, Services: []string{"broken"}}).Health.Services)
-	all := judge.Health{Services: []string{"broken", "working", "changed", "web"}, Domains: []string{"new.test", "served.test"}}
+	all := judge.Health{Services: []string{"broken", "working", "changed", "web"}, Domains: []string{"new.test", "served.test"}, OnEveryProxy: true}
 	require.Equal(t, all, Make(f, Intent{Verb: Deploy}).Health)
+	require.Equal(t, []string{"changed"}, Make(f, Intent{Verb: Stop}).Health.Services, "the others may need the database")
+	f.Restarts = []string{"broken", "working"}
+	require.Equal(t, []string{"working", "changed"}, Make(f, Intent{Verb: Rotate}).Health.Services)
+	require.Contains(t, Make(f, Intent{Verb: Restart}).Health.Services, "broken")
 }

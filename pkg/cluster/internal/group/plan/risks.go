@@ -35,6 +35,7 @@ const (
 	DomainGoes
 	SiteInterrupted // because the proxy restarts or moves
 	ServiceStopped
+	ScaledToZero
 	VariableEmptied
 	Irreversible  // a step that no revert undoes; Detail says why
 	DataGivenUp   // Detail is the node on which it stays
@@ -45,7 +46,7 @@ const (
 	DataShared    // with another writer
 	DataDowngrade // an earlier image starts on it
 	FilesReplaced // what the service has written is overwritten with the project's files
-	DataUnsaved   // no backup has it, although a step may change it or a backup was asked for
+	DataUnsaved   // no backup has it, although a step may change it, or a backup or a restore was asked for
 	BackupSkipped // none is taken first, although the data has backups; Detail says why
 	BackupsEnd
 	BackupsSuspended
@@ -74,7 +75,7 @@ func risks(f Facts, i Intent) []Risk {
 		}
 	}
 	slices.SortStableFunc(all, func(a, b Risk) int { return cmp.Compare(a.Kind, b.Kind) })
-	return all
+	return slices.Compact(all) // several nodes report the same
 }
 
 func risksOfApplication(f Facts) (all []Risk) {
@@ -84,7 +85,7 @@ func risksOfApplication(f Facts) (all []Risk) {
 	if f.IsRevision && f.Rolling.Number != 0 && f.Rolling.Digest != f.Wanted.Revision.Digest {
 		all = append(all, Risk{Kind: Superseded, Object: fmt.Sprintf("the rollout of revision %d by %s", f.Rolling.Number, f.Rolling.Author)})
 	}
-	if len(f.Wanted.Services) == 0 && len(f.Now.Services) > 0 {
+	if len(f.Wanted.Services) == 0 && len(f.Now.Services)+len(f.Now.Revision.Services) > 0 { // also if its definitions cannot be read
 		return append(all, Risk{Kind: ApplicationRemoved, Object: f.Now.Name})
 	}
 	for _, now := range f.Now.Services {
@@ -94,6 +95,8 @@ func risksOfApplication(f Facts) (all []Risk) {
 			all = append(all, Risk{Kind: ServiceRemoved, Service: now.Name})
 		case wanted.IsStopped() && !now.IsStopped(), now.KeepsRunning() && len(wanted.Nodes) == 0:
 			all = append(all, Risk{Kind: ServiceStopped, Service: now.Name})
+		case now.KeepsRunning() && wanted.Scale() == 0:
+			all = append(all, Risk{Kind: ScaledToZero, Service: now.Name})
 		}
 	}
 	return all

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/internal/cluster/advice"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
 // This file makes the text of a plan, from its types.
@@ -27,7 +28,12 @@ func (r Risk) Text(words advice.Words, application string) string {
 	case SiteInterrupted:
 		return r.Object + " can be down for a while, because the proxy for HTTPS restarts"
 	case ServiceStopped:
+		if application == project.ProxyGroup {
+			return "the proxy for HTTPS stops; " + words.OfAppctl().Quote("https", "", "--node", "NODE") + " starts it on a node"
+		}
 		return service + " stops, and stays down"
+	case ScaledToZero:
+		return service + " has no replica left"
 	case VariableEmptied:
 		return fmt.Sprintf("the variable %s of %s becomes empty; check the env file", r.Object, service)
 	case Irreversible:

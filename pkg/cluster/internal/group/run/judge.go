@@ -91,7 +91,7 @@ func (r Runner) report(c *facts.Change, v verdict) error {
 		failures = append(failures, f.Text(words))
 	}
 	if len(failures) > 0 {
-		return plan.Listing(c.Wanted.Name+" does not work"+wayBack(c), failures)
+		return plan.Listing("all steps are done, but "+c.Wanted.Name+" does not work"+wayBack(c), failures)
 	}
 	for _, s := range v.application.Services {
 		for _, address := range s.URLs {

@@ -42,6 +42,11 @@ func (r Runner) job(c *facts.Change, p plan.Plan) job { return job{r, c, p, p.Ap
 // Run takes the steps of a plan, and fails unless the application then has the health that the plan expects.
 func (r Runner) Run(ctx context.Context, c *facts.Change, p plan.Plan) error {
 	j, began := r.job(c, p), time.Now()
+	if c.IsRevision && p.Steps[0].Action != plan.RollOut { // nothing is stopped or copied for a plan that a later revision has outdated
+		if err := r.Reload(ctx, c.Project.Draft); err != nil {
+			return err
+		}
+	}
 	for _, step := range p.Steps {
 		if err := j.take(ctx, step); err != nil {
 			j.stopUnneededProxy(ctx)
