@@ -13,7 +13,7 @@ import (
 // This file has the risks for data, and decides on the backup before a change.
 
 // risksOfLeaving finds the data that a service has now, and that nothing would use afterwards.
-func risksOfLeaving(f Facts, now Service, overrides project.Consents) (all []Risk) {
+func risksOfLeaving(f Facts, now Service) (all []Risk) {
 	wanted, stays := f.Wanted.Find(now.Name)
 	node := strings.Join(now.Nodes, ", ")
 	if f.Now.Name == project.ProxyGroup { // which gets its certificates anew
@@ -28,8 +28,7 @@ func risksOfLeaving(f Facts, now Service, overrides project.Consents) (all []Ris
 		}
 		return all
 	}
-	isAdopted := overrides.Adopt != "" || f.Now.Name != f.Wanted.Name // under other names
-	if len(f.Wanted.Services) == 0 || isAdopted {
+	if len(f.Wanted.Services) == 0 || f.Now.Name != f.Wanted.Name { // a rename takes the data over, under other names
 		return nil
 	}
 	left := slices.DeleteFunc(now.WrittenData(), func(place string) bool { return f.Wanted.uses(place, now.Nodes) || f.brings(place) })
@@ -111,8 +110,19 @@ func risksOfBackups(f Facts, now Service) []Risk {
 		return []Risk{{Kind: BackupsSuspended, Service: now.Name}}
 	case f.Wanted.Services[at].Tasks().Backup.Repository != backup.Repository:
 		return []Risk{{Kind: BackupsElsewhere, Service: now.Name}}
+	case keepsFewer(backup.Keep, f.Wanted.Services[at].Tasks().Backup.Keep):
+		return []Risk{{Kind: BackupsExpire, Service: now.Name}}
 	}
 	return nil
+}
+
+// keepsFewer compares two policies. An empty one keeps every snapshot.
+func keepsFewer(now, wanted map[string]int) bool {
+	isShorter := len(now) == 0
+	for period, count := range now {
+		isShorter = isShorter || wanted[period] < count
+	}
+	return isShorter && len(wanted) > 0
 }
 
 // backUpFirst returns the services to back up before the risks that cannot be undone, and the data that no backup protects then.

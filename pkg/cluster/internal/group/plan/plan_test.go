@@ -135,19 +135,38 @@ func TestRisksComeFromTheStatesWhateverTheVerb(t *testing.T) {
 	removed := func(f *Facts) { f.Removed = state("removed", db) }
 	inPlace := func(f *Facts) { f.IsRevision = false }
 	converts := project.Step{Irreversible: "another image starts"}
+	keeps := func(days int) Service {
+		s := db
+		s.Service = s.WithBackup(project.Backup{Repository: "/backups", Schedule: "daily", Keep: map[string]int{"daily": days}})
+		return s
+	}
+	secret := func(value string) Service {
+		s := web
+		s.Files = []project.File{{Path: "secrets/key", Data: []byte(value)}}
+		return s
+	}
 	for name, test := range map[string]struct {
 		facts     Facts
 		overrides project.Consents
 		want      []Kind
 		names     string // in the text of the first risk
 	}{
-		"nothing changes":             {facts: change(list(db, web), list(db, web))},
-		"a removal":                   {facts: change(list(db), nil), want: []Kind{ApplicationRemoved, BackupsEnd}, names: "shop"},
-		"a service goes":              {facts: change(list(db, web), list(web)), want: []Kind{ServiceRemoved, DataGivenUp, BackupsEnd}, names: "db"},
-		"a stop":                      {facts: change(list(db), list(db.stopped())), want: []Kind{ServiceStopped, BackupsSuspended}, names: "db"},
-		"a start":                     {facts: change(list(db.stopped()), list(db))},
-		"backups end":                 {facts: change(list(db), list(service("db", "1").keeping(rows))), want: []Kind{BackupsEnd}, names: "backups of service db"},
-		"another repository":          {facts: change(list(db), list(db.savedTo("/other"))), want: []Kind{BackupsElsewhere}},
+		"nothing changes":           {facts: change(list(db, web), list(db, web))},
+		"a removal":                 {facts: change(list(db), nil), want: []Kind{ApplicationRemoved, BackupsEnd}, names: "shop"},
+		"a service goes":            {facts: change(list(db, web), list(web)), want: []Kind{ServiceRemoved, DataGivenUp, BackupsEnd}, names: "db"},
+		"a stop":                    {facts: change(list(db), list(db.stopped())), want: []Kind{ServiceStopped, BackupsSuspended}, names: "db"},
+		"a start":                   {facts: change(list(db.stopped()), list(db))},
+		"backups end":               {facts: change(list(db), list(service("db", "1").keeping(rows))), want: []Kind{BackupsEnd}, names: "backups of service db"},
+		"another repository":        {facts: change(list(db), list(db.savedTo("/other"))), want: []Kind{BackupsElsewhere}},
+		"a shorter keep":            {facts: change(list(keeps(365)), list(keeps(7))), want: []Kind{BackupsExpire}},
+		"a first keep":              {facts: change(list(db), list(keeps(7))), want: []Kind{BackupsExpire}},
+		"a longer keep":             {facts: change(list(keeps(7)), list(keeps(365)))},
+		"no keep any more":          {facts: change(list(keeps(7)), list(db))},
+		"a secret goes back":        {facts: change(list(secret("b")), list(secret("a"))).with(earlier(secret("a"))), want: []Kind{VariableGoesBack}, names: "the secret key of"},
+		"an adoption gives data up": {facts: change(list(db.keeping(rows, cache)), list(db)), overrides: project.Consents{Adopt: "old"}, want: []Kind{DataGivenUp}},
+		"the old node's data is no older copy": {
+			facts: change(list(db.on("n2")), list(db)).planning("n1", "db", found(rows, false)).planning("n2", "db", found(rows, true)), want: []Kind{DataGivenUp, Downtime},
+		},
 		"a domain goes":               {facts: change(list(site("a.test", "b.test")), list(site("a.test"))), want: []Kind{DomainGoes}, names: "b.test"},
 		"a domain comes":              {facts: change(list(site("a.test")), list(site("a.test", "b.test")))},
 		"a port opens":                {facts: change(list(web), list(port(""))), want: []Kind{PortOpens}, names: "8080/tcp"},

@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
@@ -51,9 +52,10 @@ const (
 	BackupsEnd
 	BackupsSuspended
 	BackupsElsewhere // they go to another repository
+	BackupsExpire    // fewer snapshots are kept
 	PortOpens
-	VariableGoesBack
-	Superseded // another command's change is given up; Object names that
+	VariableGoesBack // or a secret; Detail says which
+	Superseded       // another command's change is given up; Object names that
 	Downtime
 )
 
@@ -61,7 +63,7 @@ const (
 func risks(f Facts, i Intent) []Risk {
 	all := slices.Concat(risksOfApplication(f), risksOfDomains(f))
 	for _, now := range f.Now.Services {
-		all = append(all, risksOfLeaving(f, now, i.Overrides)...)
+		all = append(all, risksOfLeaving(f, now)...)
 		all = append(all, risksOfBackups(f, now)...)
 	}
 	for _, wanted := range f.Wanted.Services {
@@ -129,28 +131,43 @@ func risksOfDefinition(f Facts, wanted Service) (all []Risk) {
 		return all
 	}
 	empty := emptied(now.Service, wanted.Service)
-	before, after := variables(now.Service), variables(wanted.Service)
-	for _, name := range slices.Sorted(maps.Keys(after)) {
-		hadValue := func(earlier project.Service) bool {
-			value, isSet := variables(earlier)[name]
-			return earlier.Name == wanted.Name && isSet && value == after[name]
+	for _, name := range empty {
+		all = append(all, Risk{Kind: VariableEmptied, Service: wanted.Name, Object: name})
+	}
+	before := settings(now.Service)
+	for _, s := range settings(wanted.Service) {
+		hadIt := func(earlier project.Service) bool {
+			return earlier.Name == wanted.Name && slices.Contains(settings(earlier), s)
 		}
-		switch present, isSet := before[name]; {
-		case slices.Contains(empty, name):
-			all = append(all, Risk{Kind: VariableEmptied, Service: wanted.Name, Object: name})
-		case isSet && present == after[name]:
-		case slices.ContainsFunc(f.Earlier, hadValue):
-			all = append(all, Risk{Kind: VariableGoesBack, Service: wanted.Name, Object: name})
+		if !slices.Contains(before, s) && !slices.Contains(empty, s.name) && slices.ContainsFunc(f.Earlier, hadIt) {
+			all = append(all, Risk{Kind: VariableGoesBack, Service: wanted.Name, Object: s.name, Detail: s.noun})
 		}
 	}
 	return all
 }
 
-// variables returns the environment of a service, and the variables that its secrets are read from.
-func variables(s project.Service) map[string]string {
-	all := map[string]string{}
-	_ = json.Unmarshal(s.Definition["environment"], &all) // many have none
-	maps.Copy(all, s.Variables)
+// A setting is a value of a service that may be a password.
+type setting struct{ noun, name, value string }
+
+// settings returns the environment of a service and of its backups, and what its secrets are read from.
+func settings(s project.Service) (all []setting) {
+	add := func(noun string, values map[string]string) {
+		for _, name := range slices.Sorted(maps.Keys(values)) {
+			all = append(all, setting{noun, name, values[name]})
+		}
+	}
+	variables := map[string]string{}
+	_ = json.Unmarshal(s.Definition["environment"], &variables) // many have none
+	maps.Copy(variables, s.Variables)
+	add("variable", variables)
+	if backup := s.Tasks().Backup; backup != nil {
+		add("backup variable", backup.Environment)
+	}
+	for _, file := range s.Sums() {
+		if name, isSecret := strings.CutPrefix(file.Path, "secrets/"); isSecret {
+			all = append(all, setting{"secret", name, string(file.Data)})
+		}
+	}
 	return all
 }
 

@@ -68,10 +68,12 @@ func (r Risk) Text(words advice.Words, application string) string {
 		return "the backups of " + service + " are suspended until it starts again"
 	case BackupsElsewhere:
 		return "the backups of " + service + " go to another repository, and the earlier snapshots stay behind"
+	case BackupsExpire:
+		return service + " keeps fewer snapshots, so its next backup can delete some"
 	case PortOpens:
 		return fmt.Sprintf("%s opens the port %s to other hosts", service, r.Object)
 	case VariableGoesBack:
-		return fmt.Sprintf("the variable %s of %s goes back to an earlier value", r.Object, service)
+		return fmt.Sprintf("the %s %s of %s goes back to an earlier value", r.Detail, r.Object, service)
 	case Superseded:
 		return r.Object + " has not ended, and is given up"
 	}
