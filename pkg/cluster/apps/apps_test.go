@@ -177,6 +177,31 @@ func TestARestoreThatDoesNotWorkLeavesTheEarlierData(t *testing.T) {
 	c.changesNothing(func() { c.fail(yes(Intent{Verb: Undo}), "no restore to undo") })
 }
 
+func TestARestoreIsUndoneOnlyIfARestoredServiceCrashes(t *testing.T) {
+	c := newShop(t)
+	c.onRequest = func(_ context.Context, verb transfer.Verb) {
+		if verb == transfer.Recall {
+			c.reset()
+		}
+	}
+	c.locked(func() { c.crashed = "db" })
+	c.fail(yes(Intent{Verb: Restore}), "have their earlier data again")
+	require.Equal(t, []int{1, 2}, c.view().Rows)
+	c.locked(func() { c.crashed = "web" })
+	c.fail(yes(Intent{Verb: Restore}), "is restored and in use, but")
+	require.Equal(t, []int{1}, c.view().Rows)
+}
+
+func TestAMoveAndARestoreBringTheDataAndGrantNoOverride(t *testing.T) {
+	c := newShop(t)
+	c.succeed(yes(Intent{Verb: Move, Node: "n2"}))
+	require.NotEmpty(t, c.written, "db has written nothing during the copy")
+	require.Equal(t, append([]int{1, 2}, c.written...), c.view().Rows)
+	require.Equal(t, project.Consent{Revision: 2, Arriving: true}, c.nodes["n2"].groups["shop"].services["db"].consent)
+	c.succeed(yes(Intent{Verb: Restore, Node: "n3"}))
+	require.Equal(t, project.Consent{Revision: 3, Arriving: true}, c.nodes["n3"].groups["shop"].services["db"].consent)
+}
+
 func TestDataOnALostNodeComesBackOnlyByARestore(t *testing.T) {
 	c := newShop(t)
 	c.succeed(yes(Intent{Verb: RemoveNode, Node: "n1", NoWait: true}))

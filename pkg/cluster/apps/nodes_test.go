@@ -331,7 +331,11 @@ func (c *cluster) Call(ctx context.Context, target registry.Node, r Request, eac
 			each(encode(line))
 		}
 	case "repair":
-		each(encode(project.Verdict{}))
+		var v project.Verdict
+		if c.crashed != "" {
+			v.Problem = "service " + c.crashed + " has exited"
+		}
+		each(encode(v))
 	case "vitals":
 		for _, s := range n.groups[group].services {
 			each(encode(n.vitals(s)))
@@ -435,6 +439,10 @@ func (s *session) serve(ctx context.Context, r transfer.Request) (reply transfer
 		s.swap = &swap{r, s.group, s.data}
 		s.staged = s.swap
 		s.effects++
+	case transfer.Examine:
+		if slices.Contains(r.Names, s.crashed) {
+			reply.Failures = map[string]string{s.crashed: "has exited"}
+		}
 	case transfer.Keep:
 		s.swapped = nil
 	case transfer.RunJob:
