@@ -474,7 +474,7 @@ func (s *session) backUp(ctx context.Context, db container, b transfer.Backup) (
 	made.Time, made.Group, made.Paths = time.Now(), s.group, []string{transfer.FilesPath + "data", transfer.DefinitionPath}
 	made.Tags = []string{"db", transfer.ClusterTag + cluster, transfer.ByTag + b.By, transfer.RunTag + b.Run, fmt.Sprint(transfer.RevisionTag, made.definition.Revision)}
 	s.snapshots = append(s.snapshots, made)
-	s.interrupted["db"] = s.interrupted["db"] || b.By == transfer.ByOperator // its files are saved at rest
+	s.interrupted["db"] = true // its files are saved at rest
 	s.effects++
 	return transfer.Reply{Snapshots: []transfer.Snapshot{made.Snapshot}}, err
 }

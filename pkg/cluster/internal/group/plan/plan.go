@@ -57,7 +57,7 @@ func Make(f Facts, i Intent) Plan {
 	p := Plan{Application: f.Wanted.Name, Services: Compare(f.Now, f.Wanted), Lines: f.Lines, Agreed: agreed(f)}
 	p.Risks = risks(f, i)
 	saved, unprotected, refusal := backUpFirst(f, i, p.Risks)
-	p.Risks = append(p.Risks, unprotected...)
+	p.Risks = slices.Concat(p.Risks, risksOfDowntime(f, slices.Concat(saved, f.Saves)), unprotected)
 	p.Steps = steps(f, saved)
 	p.Health = health(f, i, p)
 	p.Refusal = cmp.Or(refusalOfNodes(f, i.Words), refusal)

@@ -199,9 +199,9 @@ func TestRisksComeFromTheStatesWhateverTheVerb(t *testing.T) {
 		"a deploy beside a backup": {
 			facts: change(nil, list(db)).with(func(f *Facts) { f.Unrestored = map[string]string{"db": "snapshot 1"} }), want: []Kind{DataMissing}, names: "appctl restore -p shop",
 		},
-		"the node says it converts":      {facts: change(list(db), list(database("2"))).planning("n1", "db", converts), want: []Kind{Irreversible}},
+		"the node says it converts":      {facts: change(list(db), list(database("2"))).planning("n1", "db", converts), want: []Kind{Irreversible, Downtime}},
 		"the node says it does not":      {facts: change(list(db), list(database("2")))},
-		"a new image on an unasked node": {facts: change(list(db), list(database("2"))).with(unasked), want: []Kind{Irreversible}},
+		"a new image on an unasked node": {facts: change(list(db), list(database("2"))).with(unasked), want: []Kind{Irreversible, Downtime}},
 		"a migration on an unasked node": {facts: change(list(web), list(web, migration("1"))).with(unasked), want: []Kind{Irreversible}},
 		"no data on an unasked node":     {facts: change(list(web), list(service("web", "2"))).with(unasked)},
 		"a split":                        {facts: change(list(db), list(db)), overrides: project.Consents{SplitData: []string{"db"}}, want: []Kind{DataSplit}},

@@ -72,9 +72,6 @@ func risks(f Facts, i Intent) []Risk {
 		if why := whyIrreversible(f, wanted); why != "" {
 			all = append(all, Risk{Kind: Irreversible, Service: wanted.Name, Detail: why})
 		}
-		if goesDown(f, wanted) {
-			all = append(all, Risk{Kind: Downtime, Service: wanted.Name})
-		}
 	}
 	slices.SortStableFunc(all, func(a, b Risk) int { return cmp.Compare(a.Kind, b.Kind) })
 	return slices.Compact(all) // several nodes report the same
@@ -225,8 +222,18 @@ func (f Facts) last() State {
 	return f.Now
 }
 
+// risksOfDowntime takes the services that are backed up, whether that was asked for or comes before a change.
+func risksOfDowntime(f Facts, saves []string) (all []Risk) {
+	for _, wanted := range f.Wanted.Services {
+		if goesDown(f, wanted, saves) {
+			all = append(all, Risk{Kind: Downtime, Service: wanted.Name})
+		}
+	}
+	return all
+}
+
 // goesDown reports whether a service that runs before and after has no container on some node in between.
-func goesDown(f Facts, wanted Service) bool {
+func goesDown(f Facts, wanted Service, saves []string) bool {
 	now, _ := f.Now.Find(wanted.Name)
 	if !now.KeepsRunning() || !wanted.KeepsRunning() {
 		return false
@@ -235,7 +242,7 @@ func goesDown(f Facts, wanted Service) bool {
 	changesPlace := !overlaps(now.Nodes, wanted.Nodes) || f.Now.Name != f.Wanted.Name
 	isReplaced := slices.ContainsFunc(f.stepsOf(wanted.Name), func(step project.Step) bool { return step.Downtime })
 	restsForBackup := slices.ContainsFunc(f.Now.Services, func(saved Service) bool {
-		isAtRest := slices.Contains(f.Saves, saved.Name) && saved.Tasks().Backup.IsAtRest()
+		isAtRest := slices.Contains(saves, saved.Name) && saved.Tasks().Backup.IsAtRest()
 		return isAtRest && (saved.Name == now.Name || overlaps(now.WrittenData(), saved.SavedData()))
 	})
 	return arrives || changesPlace || isReplaced || restsForBackup || slices.Contains(f.Restarts, wanted.Name)
