@@ -150,16 +150,13 @@ func (o *operator) checkData(r result) {
 	for _, name := range r.irreversible {
 		o.require(r, r.foresaw(name, plan.Irreversible), "service %s has taken a step that cannot be undone without a word", name)
 	}
+	// Of two commands at once, one may end the backups before the other needs them.
+	mayHaveNone := r.before.Repository == "" || len(r.commands) > 1 && r.foresaw("db", plan.BackupsEnd)
 	isExempt := slices.ContainsFunc(r.ran(), func(cmd command) bool {
 		return cmd.NoBackup || len(cmd.Overrides.EmptyVolumes) > 0 || cmd.Verb == Restore || cmd.Verb == Undo
 	})
 	unsaved := missing(r.unsaved, r.written)
-	o.require(r, len(unsaved) == 0 || isExempt || r.before.Repository == "" || !r.isQuietOnBackups(), "no snapshot had the rows %v before a step that cannot be undone", unsaved)
-}
-
-// isQuietOnBackups is false for two commands of which one may end the backups before the other needs them.
-func (r result) isQuietOnBackups() bool {
-	return len(r.commands) == 1 || !r.foresaw("db", plan.BackupsEnd)
+	o.require(r, len(unsaved) == 0 || isExempt || mayHaveNone, "no snapshot had the rows %v before a step that cannot be undone", unsaved)
 }
 
 func (o *operator) checkRisks(r result) {
@@ -202,9 +199,11 @@ func (o *operator) checkExit(r result) {
 		o.require(r, isReverted || mayHaveRun, "the command has failed, and the application is not as it was")
 		return
 	}
+	// The other services may need one that was stopped on purpose, so they are not expected to work.
+	hasStoppedOne := cmd.Verb == Stop || cmd.Verb == Scale && r.after.Scale["web"] == 0
 	for name := range r.working {
 		isSick := name == "web" && r.fault == "web fails its check"
-		isJudged := r.after.Scale[name] > 0 && (cmd.Verb != Rotate || r.working["web"] > 0)
+		isJudged := r.after.Scale[name] > 0 && !hasStoppedOne
 		o.require(r, !isJudged || r.atExit[name] > 0 && !isSick, "the command has succeeded, and service %s no longer works", name)
 	}
 	o.require(r, o.isDone(r, cmd), "the command has succeeded, and the application is not as it should be")
