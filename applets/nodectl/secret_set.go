@@ -78,6 +78,9 @@ func (c secretVerbs) set(ctx *ucli.Context) error {
 		if !isNew && reachesNodes(before, nodes) && !reachesNodes(s.Spec, nodes) {
 			return fmt.Errorf("no node earns a secret for the selector %s, so all nodes that have %s would lose it; 'nodectl secret delete' does that", s.Selector, name)
 		}
+		if ctx.Bool("dry-run") {
+			return errOnlyChecked
+		}
 		return nil
 	}
 	store := func(call context.Context, a authority.Authority) error {
@@ -103,10 +106,18 @@ func (c secretVerbs) set(ctx *ucli.Context) error {
 		return c.awaitDelivery(ctx.Context, a, spec, ctx.Duration("timeout"))
 	}
 	i := apps.Intent{Verb: apps.Rotate, Secret: name, DryRun: ctx.Bool("dry-run"), NoWait: ctx.Bool("no-wait")}
+	if i.DryRun {
+		if err := asOperator(ctx, store); !errors.Is(err, errOnlyChecked) {
+			return err
+		}
+	}
 	return newGroupVerbs(c.Call, nil).WithClient(ctx, func(client *apps.Client) error {
 		return client.Around(ctx.Context, i, func() error { return asOperator(ctx, store) })
 	})
 }
+
+// errOnlyChecked ends the edit of a dry run, after its checks and before anything is stored.
+var errOnlyChecked = errors.New("this is a dry run")
 
 // reachesNodes reports whether any node earns a secret, be it running or not.
 func reachesNodes(spec authority.SecretSpec, nodes []registry.Entry) bool {

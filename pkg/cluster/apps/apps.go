@@ -143,9 +143,6 @@ func (c *Client) Around(ctx context.Context, i Intent, act func() error) error {
 	reading, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	all, err := c.runner().GatherAll(reading, i)
-	if err != nil && i.DryRun {
-		return err
-	}
 	var changes []*Change
 	for _, found := range all {
 		change := &Change{Plan: plan.Make(found.Facts, found.Intent), facts: found}
@@ -154,7 +151,7 @@ func (c *Client) Around(ctx context.Context, i Intent, act func() error) error {
 		changes = append(changes, change)
 	}
 	if i.DryRun {
-		return nil
+		return err
 	}
 	began := time.Now()
 	if failure := act(); failure != nil {

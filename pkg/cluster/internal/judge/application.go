@@ -67,6 +67,9 @@ type Instance struct {
 	State string `json:"state"`
 	// Vitals is nil if the node was not asked, or has not responded.
 	*project.Vitals
+
+	// isVouchedFor says that its node could not be asked, but has told the store that it runs the revision without a problem.
+	isVouchedFor bool
 }
 
 // Judge says what an application does.

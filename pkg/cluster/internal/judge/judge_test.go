@@ -148,16 +148,17 @@ func TestVerdict(t *testing.T) {
 		failure, other string
 		mayRecover     bool
 	}{
-		"it works":           {change: certificate(project.Certificate{Expires: valid})},
-		"its port closes":    {change: both(closed, responds(project.Vitals{State: Running, Running: 1, Uptime: old})), failure: "service web on n1 fails its check: is broken" + logs + restart},
-		"its port is new":    {change: both(closed, responds(project.Vitals{State: Running, Running: 1, Uptime: young})), failure: "service web on n1 fails its check: is broken" + logs, mayRecover: true},
-		"it is starting":     {change: responds(project.Vitals{State: Starting, Problem: "is deaf", Running: 1, Uptime: young}), failure: "service web on n1 is deaf", mayRecover: true},
-		"it has exited":      {change: responds(project.Vitals{State: Failing, Problem: "has exited"}), failure: "service web on n1 has exited"},
-		"its backup fails":   {change: publishes(about(finding.Backup, "shop", "web", "shop/web")), other: "backup shop/web: is broken"},
-		"nobody can look":    {change: func(f *Facts) { f.Silent = []string{"n1"} }, failure: "service web on n1 is not known to work; see 'nodectl nodes'"},
-		"one node is down":   {change: secondNode, other: "service web on n2 is down with its node; see 'nodectl nodes'"},
-		"no certificate yet": {change: certificate(project.Certificate{}), failure: "https://shop.test on n1: it has no certificate yet", mayRecover: true},
-		"no certificate":     {change: certificate(project.Certificate{Problem: "no record"}), failure: "https://shop.test on n1: no record"},
+		"it works":             {change: certificate(project.Certificate{Expires: valid})},
+		"its port closes":      {change: both(closed, responds(project.Vitals{State: Running, Running: 1, Uptime: old})), failure: "service web on n1 fails its check: is broken" + logs + restart},
+		"its port is new":      {change: both(closed, responds(project.Vitals{State: Running, Running: 1, Uptime: young})), failure: "service web on n1 fails its check: is broken" + logs, mayRecover: true},
+		"it is starting":       {change: responds(project.Vitals{State: Starting, Problem: "is deaf", Running: 1, Uptime: young}), failure: "service web on n1 is deaf", mayRecover: true},
+		"it has exited":        {change: responds(project.Vitals{State: Failing, Problem: "has exited"}), failure: "service web on n1 has exited"},
+		"its backup fails":     {change: publishes(about(finding.Backup, "shop", "web", "shop/web")), other: "backup shop/web: is broken"},
+		"nobody can look":      {change: func(f *Facts) { f.Silent, f.Members = []string{"n1"}, nil }, failure: "service web on n1 is not known to work; see 'nodectl nodes'"},
+		"only the store knows": {change: func(f *Facts) { f.Silent = []string{"n1"} }, other: "service web on n1 is not known to work; see 'nodectl nodes'"},
+		"one node is down":     {change: secondNode, other: "service web on n2 is down with its node; see 'nodectl nodes'"},
+		"no certificate yet":   {change: certificate(project.Certificate{}), failure: "https://shop.test on n1: it has no certificate yet", mayRecover: true},
+		"no certificate":       {change: certificate(project.Certificate{Problem: "no record"}), failure: "https://shop.test on n1: no record"},
 		"one proxy is down": {
 			change: both(certificate(project.Certificate{Expires: valid}), func(f *Facts) { f.Proxy.Nodes = []string{"n1", "n2"} }),
 			other:  "https://shop.test on n2: the proxy is down with its node; see 'nodectl nodes', or move it with 'appctl https --node NODE'",

@@ -85,6 +85,7 @@ func (f Facts) instance(s Service, node string) (Instance, finding.Finding) {
 		i.State, problem.Cause = Starting, "has not been created"
 	case isInDoubt, !f.HasQuorum, !isCurrent, slices.Contains(f.Silent, node):
 		i.State, problem.Kind, problem.Cause, problem.Remedy = Unknown, finding.Unknown, "is not known to work", seeNodes()
+		i.isVouchedFor = !isInDoubt && f.HasQuorum && isCurrent
 	case slices.Contains(f.Goal().Jobs, s.Name):
 		i.State = Scheduled
 	case hasStandbys && f.Holders[lock] != node:

@@ -17,7 +17,7 @@ type Health struct {
 // Verdict ends a verb that began some time ago. failures are the problems of what has to work, and others are all other
 // findings. mayRecover says that a failing service has started within that time, or that a certificate is pending.
 //
-// A node that is down, or that cannot be asked, fails a service only if that is not seen to work on another node. While
+// A node that is down, or that cannot be asked, fails a service only if neither another node nor the store vouches for it. While
 // a rollout is under way nothing fails, because the rollout has its own verdict.
 func (a Application) Verdict(expected Health, elapsed time.Duration) (failures, others []finding.Finding, mayRecover bool) {
 	if a.State == Deploying {
@@ -30,7 +30,7 @@ func (a Application) Verdict(expected Health, elapsed time.Duration) (failures, 
 		isUnseen := f.Kind == finding.Down || f.Kind == finding.Unknown
 		isExpected := slices.Contains(expected.Services, f.Service) || slices.Contains(expected.Domains, f.Domain)
 		isServed := !expected.OnEveryProxy && a.serves(f.Domain)
-		if f.Severity != finding.Problem || !isExpected || isUnseen && worksElsewhere || isServed {
+		if f.Severity != finding.Problem || !isExpected || isUnseen && (worksElsewhere || i.isVouchedFor) || isServed {
 			others = append(others, f)
 			continue
 		}

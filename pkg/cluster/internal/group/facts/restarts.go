@@ -2,6 +2,7 @@ package facts
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -60,6 +61,7 @@ func (r *Reader) Application(ctx context.Context, name string, depth appstatus.D
 }
 
 // GatherAll returns the facts of each application that the rotation of a secret, or the removal of a node, would touch.
+// One that cannot be read gives an error, and does not keep the others from their plans.
 func (r *Reader) GatherAll(ctx context.Context, i plan.Intent) (all []*Change, err error) {
 	if err := r.NeedCatalog(ctx); err != nil {
 		return nil, err
@@ -73,18 +75,17 @@ func (r *Reader) GatherAll(ctx context.Context, i plan.Intent) (all []*Change, e
 		}
 		c := &Change{Intent: i}
 		c.Intent.Application = name
-		if err := r.ReadStates(ctx, c); err != nil {
-			return all, err
+		if unread := r.ReadStates(ctx, c); unread != nil {
+			err = errors.Join(err, fmt.Errorf("%s: %w", name, unread))
+			continue
 		}
 		if !c.loseNode(i.Node) && !c.restartUsersOf(i.Secret) {
 			continue
 		}
-		if err := r.readHealth(ctx, c); err != nil {
-			return all, err
-		}
+		err = errors.Join(err, r.readHealth(ctx, c))
 		all = append(all, c)
 	}
-	return all, nil
+	return all, err
 }
 
 // loseNode wants the services without a node, and reports whether any has it.

@@ -33,18 +33,19 @@ func (r Runner) Judge(ctx context.Context, c *facts.Change, p plan.Plan, began t
 	if len(c.Wanted.Services) == 0 || c.Intent.NoWait { // a config for nodes and a removal leave nothing to judge
 		return nil
 	}
-	limit := max(c.Wanted.Revision.Timeout, c.Intent.Timeout, certificatePatience)
+	limit := cmp.Or(c.Intent.Timeout, max(c.Wanted.Revision.Timeout, certificatePatience))
 	announce := sync.OnceFunc(func() { r.Sayf("%s: waiting until its services work", p.Application) })
 	for since := time.Now(); ; {
 		v, err := r.verdict(ctx, p, time.Since(began))
-		if err != nil {
-			return fmt.Errorf("cannot tell whether %s works: %w", p.Application, err)
-		}
-		patience := cmp.Or(r.Patience, recoveryPatience)
-		if v.mayRecover {
+		patience := cmp.Or(r.Patience, recoveryPatience) // also for the store, which may be electing a leader
+		if v.mayRecover || v.isPending {
 			patience = limit
 		}
-		if len(v.failures) == 0 || time.Since(since) > patience {
+		isOverdue := time.Since(since) > patience
+		switch {
+		case err != nil && isOverdue:
+			return fmt.Errorf("cannot tell whether %s works: %w", p.Application, err)
+		case isOverdue, err == nil && len(v.failures) == 0 && !v.isPending:
 			return r.report(c, v)
 		}
 		announce()
@@ -59,6 +60,8 @@ type verdict struct {
 	application      appstatus.Application
 	failures, others []finding.Finding
 	mayRecover       bool
+	// isPending says that the application is the proxy, and is still asking for some certificate.
+	isPending bool
 }
 
 func (r Runner) verdict(ctx context.Context, p plan.Plan, elapsed time.Duration) (v verdict, err error) {
@@ -75,7 +78,12 @@ func (r Runner) verdict(ctx context.Context, p plan.Plan, elapsed time.Duration)
 		failures, others, mayRecover := app.Verdict(expected, elapsed)
 		v.failures, v.mayRecover = append(v.failures, failures...), v.mayRecover || mayRecover
 		if app.Name == p.Application {
-			v.application, v.others = app, others
+			v.application, v.others = app, append(v.others, others...)
+			continue
+		}
+		if len(p.Health.Services) > 0 { // the proxy is meant to run
+			v.isPending = v.isPending || slices.ContainsFunc(app.Certificates, judge.Certificate.IsPending)
+			v.others = append(v.others, slices.DeleteFunc(others, func(f finding.Finding) bool { return f.Kind != finding.Domain })...)
 		}
 	}
 	return v, err
