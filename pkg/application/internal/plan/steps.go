@@ -93,7 +93,10 @@ func (p *planner) show(service string, step project.Step, order spec.Order) {
 	step.Leaves = p.describeLeft(service)
 	p.checkStray(service)
 	text := describeAction(step.Action, order)
-	if step.Downtime && step.Action != project.Remove {
+	switch s, _ := p.facts.Find(service); {
+	case step.Action == project.Scale && s.IsStopped():
+		text = "is stopped"
+	case step.Downtime && step.Action != project.Remove:
 		text += ", with downtime"
 	}
 	if step.Irreversible != "" {

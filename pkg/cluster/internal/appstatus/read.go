@@ -240,6 +240,9 @@ func (r *Reader) Follow(ctx context.Context, name string, replacesData bool, say
 					if v.State == project.Completed { // which it also is by an earlier deploy's run
 						isNews = v.Finished.After(finished[subject])
 					}
+					if v.Running == 0 && v.Problem != "" && !v.Finished.IsZero() && v.Finished.Equal(finished[subject]) {
+						isNews = false // it was stopped earlier, and waits for its start
+					}
 					if v.State == project.Completed || isSilent {
 						finished[subject] = v.Finished
 					}
@@ -269,10 +272,10 @@ func describeProgress(v project.Vitals) string {
 	switch {
 	case v.State == project.Starting, v.Problem != "" && len(v.Containers) < v.Wanted, v.Problem == "has not started":
 		return judge.Starting
-	case v.Problem != "":
-		return v.Problem
 	case v.Wanted == 0 && v.Running > 0:
 		return "stopping"
+	case v.Problem != "":
+		return v.Problem
 	case v.Running > v.Wanted:
 		return "handing over"
 	case v.Running == 0:

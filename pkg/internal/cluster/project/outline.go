@@ -43,6 +43,9 @@ func (s Service) Outlined() Service {
 			outline.Definition[key] = value
 		}
 	}
+	if s.IsStopped() {
+		outline.Definition[stoppedKey] = json.RawMessage("{}") // the real one has the password of the backups
+	}
 	outline.Data = s.Data
 	outline.Definition[summaryKey], _ = json.Marshal(s.Summary()) // no field can fail
 	outline.Files = s.Sums()

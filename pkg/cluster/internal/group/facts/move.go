@@ -32,7 +32,7 @@ func (r *Reader) wantMove(ctx context.Context, c *Change) error {
 		return r.WantDraft(ctx, c, d)
 	}
 	if status := r.State().Status(name); !status.Settled() || !status.Target.Is(r.Groups[name].Latest()) {
-		return fmt.Errorf("%s is in a rollout; wait for its end with 'nodectl group status %s --wait'", r.Words.Subject(name), name)
+		return fmt.Errorf("%s is in a rollout; wait for its end, which %s shows", r.Words.Subject(name), r.Words.Quote("status", name))
 	}
 	names, err = p.WithSharers(names, c.Intent.Overrides.SplitData...)
 	if err != nil {

@@ -109,8 +109,10 @@ func stepsOfRevision(f Facts) (all []Step) {
 	hasDomains := len(f.Wanted.domains()) > 0
 	hadLastDomains := len(f.Now.domains()) > 0 && len(f.Proxy.Others) == 0
 	start := Step{Action: StartProxy, Nodes: f.Proxy.Nodes}
+	// A proxy that cannot start must not keep restored data away, and none can start while the application has its ports.
+	startsLast := rollOut.Action == StageData || hasPortsOfProxy(f)
 	switch {
-	case hasDomains && !f.Proxy.IsServing && rollOut.Action == StageData: // a proxy that cannot start must not keep the data away
+	case hasDomains && !f.Proxy.IsServing && startsLast:
 		return append(all, start)
 	case hasDomains && !f.Proxy.IsServing:
 		return slices.Insert(all, 0, start)
@@ -118,6 +120,19 @@ func stepsOfRevision(f Facts) (all []Step) {
 		return append(all, Step{Action: StopProxy})
 	}
 	return all
+}
+
+// hasPortsOfProxy reports whether some service now publishes the port 80 or 443 on a node of the proxy.
+func hasPortsOfProxy(f Facts) bool {
+	isOfProxy := func(p project.Port) bool { return p.Published == "80" || p.Published == "443" }
+	return slices.ContainsFunc(f.Now.Services, func(service Service) bool {
+		return !service.IsStopped() && overlaps(service.Nodes, f.Proxy.Nodes) && slices.ContainsFunc(service.Ports(), isOfProxy)
+	})
+}
+
+// StartsProxyLast reports whether the proxy for HTTPS starts only after the application has changed.
+func (p Plan) StartsProxyLast() bool {
+	return len(p.Steps) > 0 && p.Steps[len(p.Steps)-1].Action == StartProxy
 }
 
 func agreed(f Facts) map[string][]string {

@@ -167,18 +167,19 @@ func TestRisksComeFromTheStatesWhateverTheVerb(t *testing.T) {
 		"the old node's data is no older copy": {
 			facts: change(list(db.on("n2")), list(db)).planning("n1", "db", found(rows, false)).planning("n2", "db", found(rows, true)), want: []Kind{DataGivenUp, Downtime},
 		},
-		"a domain goes":               {facts: change(list(site("a.test", "b.test")), list(site("a.test"))), want: []Kind{DomainGoes}, names: "b.test"},
-		"a domain comes":              {facts: change(list(site("a.test")), list(site("a.test", "b.test")))},
-		"a port opens":                {facts: change(list(web), list(port(""))), want: []Kind{PortOpens}, names: "8080/tcp"},
-		"a local port becomes public": {facts: change(list(port("127.0.0.1")), list(port("0.0.0.0"))), want: []Kind{PortOpens}},
-		"a local port":                {facts: change(list(web), list(port("127.0.0.1")))},
-		"a port closes":               {facts: change(list(port("")), list(web))},
-		"a new password":              {facts: change(list(password("a")), list(password("b"))).with(earlier(password("a")))},
-		"a password goes back":        {facts: change(list(password("b")), list(password("a"))).with(earlier(password("a"))), want: []Kind{VariableGoesBack}, names: "PASSWORD"},
-		"a dropped variable returns":  {facts: change(list(web), list(password("a"))).with(earlier(password("a"))), want: []Kind{VariableGoesBack}},
-		"a password is emptied":       {facts: change(list(password("a")), list(password(""))), want: []Kind{VariableEmptied}, names: "PASSWORD"},
-		"a replacement":               {facts: change(list(web), list(web)).planning("n1", "web", project.Step{Downtime: true}), want: []Kind{Downtime}, names: "down"},
-		"a volume is dropped":         {facts: change(list(db.keeping(rows, cache)), list(db)), want: []Kind{DataGivenUp}, names: cache},
+		"a domain goes":                 {facts: change(list(site("a.test", "b.test")), list(site("a.test"))), want: []Kind{DomainGoes}, names: "b.test"},
+		"a domain comes":                {facts: change(list(site("a.test")), list(site("a.test", "b.test")))},
+		"a port opens":                  {facts: change(list(web), list(port(""))), want: []Kind{PortOpens}, names: "8080/tcp"},
+		"a local port becomes public":   {facts: change(list(port("127.0.0.1")), list(port("0.0.0.0"))), want: []Kind{PortOpens}},
+		"a local port":                  {facts: change(list(web), list(port("127.0.0.1")))},
+		"a stopped service has no port": {facts: change(nil, list(port("").stopped()))},
+		"a port closes":                 {facts: change(list(port("")), list(web))},
+		"a new password":                {facts: change(list(password("a")), list(password("b"))).with(earlier(password("a")))},
+		"a password goes back":          {facts: change(list(password("b")), list(password("a"))).with(earlier(password("a"))), want: []Kind{VariableGoesBack}, names: "PASSWORD"},
+		"a dropped variable returns":    {facts: change(list(web), list(password("a"))).with(earlier(password("a"))), want: []Kind{VariableGoesBack}},
+		"a password is emptied":         {facts: change(list(password("a")), list(password(""))), want: []Kind{VariableEmptied}, names: "PASSWORD"},
+		"a replacement":                 {facts: change(list(web), list(web)).planning("n1", "web", project.Step{Downtime: true}), want: []Kind{Downtime}, names: "down"},
+		"a volume is dropped":           {facts: change(list(db.keeping(rows, cache)), list(db)), want: []Kind{DataGivenUp}, names: cache},
 		"written files are left": {
 			facts: change(list(web), list(web)).planning("n1", "web", project.Step{Leaves: []project.Data{{Name: "./uploads"}}}), want: []Kind{DataGivenUp}, names: "./uploads",
 		},
@@ -355,4 +356,12 @@ func TestWhatHasToWorkAfterwards(t *testing.T) {
 	f.Restarts = []string{"broken", "working"}
 	require.Equal(t, []string{"working", "changed"}, Make(f, Intent{Verb: Rotate}).Health.Services)
 	require.Contains(t, Make(f, Intent{Verb: Restart}).Health.Services, "broken")
+}
+
+func TestTheProxyStartsAfterTheApplicationHasGivenUpItsPort(t *testing.T) {
+	f := change(list(service("web", "1", "ports", `[{"target":8080,"published":"80","protocol":"tcp"}]`)), list(site("a.test")))
+	f.Proxy = Proxy{Nodes: []string{"n1"}, IsManaged: true}
+	require.Equal(t, []Action{RollOut, StartProxy}, actionsOf(Make(f, Intent{})))
+	f.Proxy.Nodes = []string{"n2"}
+	require.Equal(t, []Action{StartProxy, RollOut}, actionsOf(Make(f, Intent{})))
 }

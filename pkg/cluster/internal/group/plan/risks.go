@@ -170,6 +170,9 @@ func settings(s project.Service) (all []setting) {
 
 // publicPorts returns those that other hosts than the cluster's nodes can connect to, each as [ADDRESS:]NUMBER/PROTOCOL.
 func publicPorts(s Service) (ports []string) {
+	if s.IsStopped() {
+		return nil
+	}
 	var mode string
 	_ = json.Unmarshal(s.Definition["network_mode"], &mode) // most have none
 	if mode == "host" {

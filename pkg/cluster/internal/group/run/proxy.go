@@ -21,6 +21,8 @@ func (j job) startProxy(ctx context.Context, nodes []string) error {
 		return nil
 	case len(j.Requests) > 0:
 		return fmt.Errorf("%s is restored, but the proxy for HTTPS cannot start: %w", j.name, err)
+	case j.plan.StartsProxyLast():
+		return fmt.Errorf("%s has given up its ports, but the proxy for HTTPS cannot start; %s goes back: %w", j.name, j.Words.Quote("rollback", j.name), err)
 	}
 	return fmt.Errorf("%s was left as it is, because the proxy for HTTPS cannot start: %w", j.name, err)
 }
@@ -64,10 +66,10 @@ func (j job) takeProxyBack(ctx context.Context, failure error) error {
 	return errors.Join(errors.New("the proxy has its earlier settings again, because a site did not work with the new ones"), j.Judge(ctx, j.Change, j.plan, began))
 }
 
-// ForeseeProxy fails if a plan starts the proxy, and that could not start. It is for a dry run.
+// ForeseeProxy fails if a plan starts the proxy before anything else, and that could not start. It is for a dry run.
 func (r Runner) ForeseeProxy(ctx context.Context, p plan.Plan) error {
 	at := slices.IndexFunc(p.Steps, func(s plan.Step) bool { return s.Action == plan.StartProxy })
-	if at < 0 {
+	if at < 0 || p.StartsProxyLast() {
 		return nil
 	}
 	d, err := r.DraftProxy(ctx, plan.ProxyOptions{}, p.Steps[at].Nodes, io.Discard)
