@@ -10,6 +10,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -107,6 +108,8 @@ func (c *Client) Propose(ctx context.Context, i Intent) (*Change, error) {
 	return change, c.consent(change)
 }
 
+var errDeclined = errors.New("nothing was changed")
+
 // consent asks a person, or refuses a script the risks that its command needs --yes for.
 func (c *Client) consent(change *Change) error {
 	i := change.facts.Intent
@@ -116,7 +119,7 @@ func (c *Client) consent(change *Change) error {
 		return nil
 	case c.Ask != nil && change.Asks(i):
 		if !c.Ask() {
-			return errors.New("nothing was changed")
+			return errDeclined
 		}
 	case len(unconsented) > 0:
 		return fmt.Errorf("nothing was changed, because this %s; if that is what you want, add --yes", plan.Summarize(unconsented, change.Application))
@@ -152,6 +155,9 @@ func (c *Client) Around(ctx context.Context, i Intent, act func() error) error {
 	}
 	if i.DryRun {
 		return err
+	}
+	if c.Ask != nil && slices.ContainsFunc(changes, func(change *Change) bool { return change.Asks(i) }) && !c.Ask() {
+		return errDeclined
 	}
 	began := time.Now()
 	if failure := act(); failure != nil {

@@ -406,3 +406,10 @@ func TestAStopOnlyWarnsOfTheServicesThatNeedTheStoppedOne(t *testing.T) {
 	require.NoError(t, o.err)
 	require.Contains(t, strings.Join(o.output, "\n"), "service web on n1 fails its check")
 }
+
+func TestAPersonIsAskedBeforeANodeLeavesWithData(t *testing.T) {
+	c := newShop(t)
+	c.changesNothing(func() {
+		c.fail(command{Intent: Intent{Verb: RemoveNode, Node: "n1"}, answer: "no"}, "nothing was changed")
+	})
+}

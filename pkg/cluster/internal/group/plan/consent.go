@@ -13,8 +13,11 @@ type habit struct {
 	isThorough bool
 }
 
-// habitOf is the table of commands. nodectl asks nothing.
+// habitOf is the table of commands. nodectl refuses no script.
 func habitOf(i Intent) habit {
+	if i.Verb == RemoveNode {
+		return habit{asks: true}
+	}
 	if i.Words.OfNodectl {
 		return habit{}
 	}

@@ -93,7 +93,7 @@ func risksOfData(f Facts, wanted Service, override project.Consent) (all []Risk)
 }
 
 // risksOfBackups compares the backups of a service with those that its data would have.
-func risksOfBackups(f Facts, now Service) []Risk {
+func risksOfBackups(f Facts, now Service) (all []Risk) {
 	backup := now.Tasks().Backup
 	if backup == nil {
 		return nil
@@ -103,17 +103,22 @@ func risksOfBackups(f Facts, now Service) []Risk {
 		return isSuccessor && s.Tasks().Backup != nil && len(s.Nodes) > 0
 	}
 	at := slices.IndexFunc(f.Wanted.Services, savesIt)
-	switch {
-	case at < 0:
+	if at < 0 {
 		return []Risk{{Kind: BackupsEnd, Service: now.Name}}
-	case f.Wanted.Services[at].IsStopped() && !now.IsStopped():
-		return []Risk{{Kind: BackupsSuspended, Service: now.Name}}
-	case f.Wanted.Services[at].Tasks().Backup.Repository != backup.Repository:
-		return []Risk{{Kind: BackupsElsewhere, Service: now.Name}}
-	case keepsFewer(backup.Keep, f.Wanted.Services[at].Tasks().Backup.Keep):
-		return []Risk{{Kind: BackupsExpire, Service: now.Name}}
 	}
-	return nil
+	add := func(kind Kind, applies bool) {
+		if applies {
+			all = append(all, Risk{Kind: kind, Service: now.Name})
+		}
+	}
+	successor := f.Wanted.Services[at]
+	next := successor.Tasks().Backup
+	staysThere := next.Repository == backup.Repository
+	add(BackupsSuspended, successor.IsStopped() && !now.IsStopped())
+	add(BackupsElsewhere, !staysThere)
+	add(BackupsRekeyed, staysThere && next.Environment[project.PasswordVariable] != backup.Environment[project.PasswordVariable])
+	add(BackupsExpire, staysThere && keepsFewer(backup.Keep, next.Keep))
+	return all
 }
 
 // keepsFewer compares two policies. An empty one keeps every snapshot.

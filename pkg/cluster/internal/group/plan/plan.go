@@ -130,6 +130,11 @@ func hasPortsOfProxy(f Facts) bool {
 	})
 }
 
+// StopsAService reports whether one that runs now has no container afterwards.
+func (p Plan) StopsAService() bool {
+	return slices.ContainsFunc(p.Risks, func(r Risk) bool { return r.Kind == ServiceStopped || r.Kind == ScaledToZero })
+}
+
 // StartsProxyLast reports whether the proxy for HTTPS starts only after the application has changed.
 func (p Plan) StartsProxyLast() bool {
 	return len(p.Steps) > 0 && p.Steps[len(p.Steps)-1].Action == StartProxy
@@ -158,7 +163,7 @@ func health(f Facts, i Intent, p Plan) (h judge.Health) {
 	// DNS may not lead to this cluster yet, which is no failure of a restore or a start.
 	h.OnEveryProxy = isThorough && i.Verb != Start
 	mayStopOne := slices.Contains([]Verb{Stop, Scale, RemoveNode}, i.Verb)
-	stopsOne := mayStopOne && slices.ContainsFunc(p.Risks, func(r Risk) bool { return r.Kind == ServiceStopped || r.Kind == ScaledToZero })
+	stopsOne := mayStopOne && p.StopsAService()
 	for at, s := range f.Wanted.Services {
 		if !s.KeepsRunning() {
 			continue

@@ -140,6 +140,8 @@ func TestRisksComeFromTheStatesWhateverTheVerb(t *testing.T) {
 		s.Service = s.WithBackup(project.Backup{Repository: "/backups", Schedule: "daily", Keep: map[string]int{"daily": days}})
 		return s
 	}
+	rekeyed := db
+	rekeyed.Service = db.WithBackup(project.Backup{Repository: "/backups", Schedule: "daily", Environment: map[string]string{project.PasswordVariable: "new"}})
 	secret := func(value string) Service {
 		s := web
 		s.Files = []project.File{{Path: "secrets/key", Data: []byte(value)}}
@@ -151,19 +153,21 @@ func TestRisksComeFromTheStatesWhateverTheVerb(t *testing.T) {
 		want      []Kind
 		names     string // in the text of the first risk
 	}{
-		"nothing changes":           {facts: change(list(db, web), list(db, web))},
-		"a removal":                 {facts: change(list(db), nil), want: []Kind{ApplicationRemoved, BackupsEnd}, names: "shop"},
-		"a service goes":            {facts: change(list(db, web), list(web)), want: []Kind{ServiceRemoved, DataGivenUp, BackupsEnd}, names: "db"},
-		"a stop":                    {facts: change(list(db), list(db.stopped())), want: []Kind{ServiceStopped, BackupsSuspended}, names: "db"},
-		"a start":                   {facts: change(list(db.stopped()), list(db))},
-		"backups end":               {facts: change(list(db), list(service("db", "1").keeping(rows))), want: []Kind{BackupsEnd}, names: "backups of service db"},
-		"another repository":        {facts: change(list(db), list(db.savedTo("/other"))), want: []Kind{BackupsElsewhere}},
-		"a shorter keep":            {facts: change(list(keeps(365)), list(keeps(7))), want: []Kind{BackupsExpire}},
-		"a first keep":              {facts: change(list(db), list(keeps(7))), want: []Kind{BackupsExpire}},
-		"a longer keep":             {facts: change(list(keeps(7)), list(keeps(365)))},
-		"no keep any more":          {facts: change(list(keeps(7)), list(db))},
-		"a secret goes back":        {facts: change(list(secret("b")), list(secret("a"))).with(earlier(secret("a"))), want: []Kind{VariableGoesBack}, names: "the secret key of"},
-		"an adoption gives data up": {facts: change(list(db.keeping(rows, cache)), list(db)), overrides: project.Consents{Adopt: "old"}, want: []Kind{DataGivenUp}},
+		"nothing changes":                 {facts: change(list(db, web), list(db, web))},
+		"a removal":                       {facts: change(list(db), nil), want: []Kind{ApplicationRemoved, BackupsEnd}, names: "shop"},
+		"a service goes":                  {facts: change(list(db, web), list(web)), want: []Kind{ServiceRemoved, DataGivenUp, BackupsEnd}, names: "db"},
+		"a stop":                          {facts: change(list(db), list(db.stopped())), want: []Kind{ServiceStopped, BackupsSuspended}, names: "db"},
+		"a start":                         {facts: change(list(db.stopped()), list(db))},
+		"backups end":                     {facts: change(list(db), list(service("db", "1").keeping(rows))), want: []Kind{BackupsEnd}, names: "backups of service db"},
+		"another repository":              {facts: change(list(db), list(db.savedTo("/other"))), want: []Kind{BackupsElsewhere}},
+		"a site stops":                    {facts: change(list(site("a.test")), list(site("a.test").stopped())), want: []Kind{SiteStopped, ServiceStopped}, names: "a.test is down"},
+		"another password of the backups": {facts: change(list(db), list(rekeyed)), want: []Kind{BackupsRekeyed}},
+		"a shorter keep":                  {facts: change(list(keeps(365)), list(keeps(7))), want: []Kind{BackupsExpire}},
+		"a first keep":                    {facts: change(list(db), list(keeps(7))), want: []Kind{BackupsExpire}},
+		"a longer keep":                   {facts: change(list(keeps(7)), list(keeps(365)))},
+		"no keep any more":                {facts: change(list(keeps(7)), list(db))},
+		"a secret goes back":              {facts: change(list(secret("b")), list(secret("a"))).with(earlier(secret("a"))), want: []Kind{VariableGoesBack}, names: "the secret key of"},
+		"an adoption gives data up":       {facts: change(list(db.keeping(rows, cache)), list(db)), overrides: project.Consents{Adopt: "old"}, want: []Kind{DataGivenUp}},
 		"the old node's data is no older copy": {
 			facts: change(list(db.on("n2")), list(db)).planning("n1", "db", found(rows, false)).planning("n2", "db", found(rows, true)), want: []Kind{DataGivenUp, Downtime},
 		},
@@ -293,10 +297,10 @@ func TestEachCommandKeepsItsHabitOfAsking(t *testing.T) {
 		for kind := range Downtime + 1 {
 			p, isNeeded := Plan{Risks: []Risk{{Kind: kind}}}, slices.Contains(needs[verb], kind)
 			require.Equal(t, isNeeded, len(p.Unconsented(Intent{Verb: verb})) > 0, "%s, risk %d", verb, kind)
-			require.Equal(t, isNeeded || slices.Contains(alwaysAsk, verb) || verb == Move, p.Asks(Intent{Verb: verb}), "%s, risk %d", verb, kind)
+			require.Equal(t, isNeeded || slices.Contains(alwaysAsk, verb) || verb == Move || verb == RemoveNode, p.Asks(Intent{Verb: verb}), "%s, risk %d", verb, kind)
 			for _, exempt := range []Intent{{Verb: verb, Yes: true}, {Verb: verb, Words: advice.Words{OfNodectl: true}}} {
 				require.Empty(t, p.Unconsented(exempt))
-				require.False(t, p.Asks(exempt))
+				require.Equal(t, verb == RemoveNode && !exempt.Yes, p.Asks(exempt))
 			}
 		}
 	}

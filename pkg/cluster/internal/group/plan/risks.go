@@ -35,6 +35,7 @@ const (
 	ServiceRemoved
 	DomainGoes
 	SiteInterrupted // because the proxy restarts or moves
+	SiteStopped     // with the service behind its domain
 	ServiceStopped
 	ScaledToZero
 	VariableEmptied
@@ -52,6 +53,7 @@ const (
 	BackupsEnd
 	BackupsSuspended
 	BackupsElsewhere // they go to another repository
+	BackupsRekeyed   // they get another password, and the same repository
 	BackupsExpire    // fewer snapshots are kept
 	PortOpens
 	VariableGoesBack // or a secret; Detail says which
@@ -114,6 +116,14 @@ func risksOfDomains(f Facts) (all []Risk) {
 	}
 	for _, host := range slices.Sorted(slices.Values(domains)) {
 		all = append(all, Risk{Kind: kind, Object: host})
+	}
+	for _, wanted := range f.Wanted.Services {
+		now, _ := f.Now.Find(wanted.Name)
+		for _, route := range wanted.Routes() {
+			if now.KeepsRunning() && len(wanted.Nodes) > 0 && !wanted.KeepsRunning() {
+				all = append(all, Risk{Kind: SiteStopped, Service: wanted.Name, Object: route.Host})
+			}
+		}
 	}
 	return all
 }

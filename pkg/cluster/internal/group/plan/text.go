@@ -26,7 +26,9 @@ func (r Risk) Text(words advice.Words, application string) string {
 	case DomainGoes:
 		return r.Object + " will no longer be served"
 	case SiteInterrupted:
-		return r.Object + " can be down for a while, because the proxy for HTTPS restarts"
+		return r.Object + " can be down for a while, because the proxy for HTTPS restarts or leaves a node"
+	case SiteStopped:
+		return r.Object + " is down until " + service + " runs again"
 	case ServiceStopped:
 		if application == project.ProxyGroup {
 			return "the proxy for HTTPS stops; " + words.OfAppctl().Quote("https", "", "--node", "NODE") + " starts it on a node"
@@ -43,8 +45,9 @@ func (r Risk) Text(words advice.Words, application string) string {
 	case DataOlder:
 		return fmt.Sprintf("%s starts on an older copy of %s, which %s has kept from before", service, r.Object, r.Detail)
 	case DataStranded:
-		const format = "%s has the data of %s, %s of %s; if that node still works, run 'sudo nodectl leave' there and add it again under the same name; if it is lost, "
-		return fmt.Sprintf(format, r.Detail, application, r.Object, service) + r.wayWithoutNode(words, application)
+		const format = "%s has the data of %s, %s of %s; %s takes it elsewhere first; " +
+			"after the removal, run 'sudo nodectl leave' there and add it again under the same name; if the node is lost, "
+		return fmt.Sprintf(format, r.Detail, application, r.Object, service, words.OfAppctl().Quote("move", application, "--to", "NODE")) + r.wayWithoutNode(words, application)
 	case DataMissing:
 		if r.Object != "" {
 			return fmt.Sprintf("%s has no data from before, so %s starts without it", r.Object, service)
@@ -68,6 +71,8 @@ func (r Risk) Text(words advice.Words, application string) string {
 		return "the backups of " + service + " are suspended until it starts again"
 	case BackupsElsewhere:
 		return "the backups of " + service + " go to another repository, and the earlier snapshots stay behind"
+	case BackupsRekeyed:
+		return "the backups of " + service + " get another password, and fail unless their repository has that key"
 	case BackupsExpire:
 		return service + " keeps fewer snapshots, so its next backup can delete some"
 	case PortOpens:

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strconv"
 	"sync"
 	"time"
 
@@ -46,7 +47,7 @@ func (r Runner) Judge(ctx context.Context, c *facts.Change, p plan.Plan, began t
 		case err != nil && isOverdue:
 			return fmt.Errorf("cannot tell whether %s works: %w", p.Application, err)
 		case isOverdue, err == nil && len(v.failures) == 0 && !v.isPending:
-			return r.report(c, v)
+			return r.report(c, p, v)
 		}
 		announce()
 		if !clock.Sleep(ctx, time.Second) {
@@ -89,7 +90,7 @@ func (r Runner) verdict(ctx context.Context, p plan.Plan, elapsed time.Duration)
 	return v, err
 }
 
-func (r Runner) report(c *facts.Change, v verdict) error {
+func (r Runner) report(c *facts.Change, p plan.Plan, v verdict) error {
 	words := c.Intent.Words
 	for _, f := range v.others {
 		r.Warn(f.Text(words))
@@ -101,9 +102,13 @@ func (r Runner) report(c *facts.Change, v verdict) error {
 	if len(failures) > 0 {
 		return plan.Listing("all steps are done, but "+c.Wanted.Name+" does not work"+wayBack(c), failures)
 	}
+	isUnserved := slices.ContainsFunc(v.others, func(f finding.Finding) bool { return f.Kind == finding.Domain && f.Severity == finding.Problem })
+	if !c.IsRevision || words.OfNodectl || p.StopsAService() || isUnserved { // an address at the end says that the site works
+		return nil
+	}
 	for _, s := range v.application.Services {
 		for _, address := range s.URLs {
-			if c.IsRevision && !words.OfNodectl && s.State != judge.Stopped {
+			if s.State != judge.Stopped {
 				r.Sayf("%s: %s", s.Name, address)
 			}
 		}
@@ -111,12 +116,15 @@ func (r Runner) report(c *facts.Change, v verdict) error {
 	return nil
 }
 
-// wayBack continues the heading of a failure, if the change has dropped a domain in favor of one that does not work.
+// wayBack continues the heading of a failure, if a deploy may have caused it, or the change has dropped a domain.
 func wayBack(c *facts.Change) string {
 	for _, route := range c.Now.Revision.Routes {
 		if !slices.ContainsFunc(c.Wanted.Revision.Routes, func(kept project.Route) bool { return kept.Host == route.Host }) {
 			return fmt.Sprintf("; %s brings %s back", c.Intent.Words.Quote("rollback", c.Wanted.Name), route.Host)
 		}
+	}
+	if c.Intent.Verb == plan.Deploy && len(c.Working) > 0 && c.Wanted.Revision.Digest != c.Now.Revision.Digest {
+		return fmt.Sprintf("; %s goes back", c.Intent.Words.Quote("rollback", c.Wanted.Name, "--to", strconv.Itoa(c.Now.Revision.Number)))
 	}
 	return ""
 }
