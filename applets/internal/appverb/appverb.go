@@ -152,7 +152,7 @@ func (c *Command) DoWith(ctx context.Context, client *apps.Client, i apps.Intent
 	c.reported = time.Now()
 	err = client.Run(interruptible, change)
 	if err != nil && interruptible.Err() != nil {
-		return fmt.Errorf("%w; a revision that was stored is still rolled out, and %s shows how it ends", ErrInterrupted, c.Words.Quote("status", change.Application))
+		return fmt.Errorf("%w; if a revision was stored, it is still rolled out, and %s shows how it ends", ErrInterrupted, c.Words.Quote("status", change.Application))
 	}
 	return err
 }

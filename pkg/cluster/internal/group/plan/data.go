@@ -92,6 +92,26 @@ func risksOfData(f Facts, wanted Service, override project.Consent) (all []Risk)
 	return all
 }
 
+// risksOfClient is for a service that gets another image, newer or older. Many migrate their database as they start, and
+// nothing shows that from outside. Data that a restore brings is that of the image that starts.
+func risksOfClient(f Facts, wanted Service) []Risk {
+	now, exists := f.Now.Find(wanted.Name)
+	if !exists || !wanted.KeepsRunning() || now.ImageDigest() == wanted.ImageDigest() {
+		return nil
+	}
+	var owners []string
+	for _, s := range f.Now.Services {
+		arrival, arrives := f.arrival(s.Name)
+		if s.Name != wanted.Name && len(s.WrittenData()) > 0 && (!arrives || arrival.Node != "") {
+			owners = append(owners, s.Name)
+		}
+	}
+	if len(owners) == 0 {
+		return nil
+	}
+	return []Risk{{Kind: MayMigrate, Service: wanted.Name, Object: strings.Join(owners, " and ")}}
+}
+
 // risksOfBackups compares the backups of a service with those that its data would have.
 func risksOfBackups(f Facts, now Service) (all []Risk) {
 	backup := now.Tasks().Backup
@@ -152,13 +172,16 @@ func backUpFirst(f Facts, i Intent, risks []Risk) (saved []string, unprotected [
 	switch {
 	case mayChangeThem && i.NoBackup:
 		unprotected = append(unprotected, Risk{Kind: BackupSkipped, Detail: "of --no-backup"})
+	case !mayChangeThem && len(candidates) > 0 && has(risks, MayMigrate):
+		detail := "it declares no migration; " + i.Words.Quote("backup", f.Now.Name) + " takes one"
+		unprotected = append(unprotected, Risk{Kind: BackupSkipped, Detail: detail})
 	case mayChangeThem:
 		for _, s := range candidates {
 			saved = append(saved, s.Name)
 		}
 	}
-	isRestore := slices.ContainsFunc(risks, func(r Risk) bool { return r.Kind == DataReplaced }) // which leaves such data as it is now
-	if len(irreversible) == 0 && len(f.Saves) == 0 && !isRestore {
+	// A restore leaves the data without a backup as it is now.
+	if len(f.Saves) == 0 && !has(risks, Irreversible, MayMigrate, DataReplaced) {
 		return saved, nil, nil
 	}
 	for _, s := range f.Now.Services {

@@ -131,9 +131,7 @@ func hasPortsOfProxy(f Facts) bool {
 }
 
 // StopsAService reports whether one that runs now has no container afterwards.
-func (p Plan) StopsAService() bool {
-	return slices.ContainsFunc(p.Risks, func(r Risk) bool { return r.Kind == ServiceStopped || r.Kind == ScaledToZero })
-}
+func (p Plan) StopsAService() bool { return has(p.Risks, ServiceStopped, ScaledToZero) }
 
 // StartsProxyLast reports whether the proxy for HTTPS starts only after the application has changed.
 func (p Plan) StartsProxyLast() bool {

@@ -40,6 +40,7 @@ const (
 	ScaledToZero
 	VariableEmptied
 	Irreversible  // a step that no revert undoes; Detail says why
+	MayMigrate    // another image starts that can reach the data of the services in Object
 	DataGivenUp   // Detail is the node on which it stays
 	DataOlder     // a copy from before comes into use; Detail is its node
 	DataStranded  // its node, in Detail, leaves the cluster
@@ -56,10 +57,15 @@ const (
 	BackupsRekeyed   // they get another password, and the same repository
 	BackupsExpire    // fewer snapshots are kept
 	PortOpens
+	PortCloses
 	VariableGoesBack // or a secret; Detail says which
 	Superseded       // another command's change is given up; Object names that
 	Downtime
 )
+
+func has(risks []Risk, kinds ...Kind) bool {
+	return slices.ContainsFunc(risks, func(r Risk) bool { return slices.Contains(kinds, r.Kind) })
+}
 
 // risks compares the two states. It knows the operator's overrides, and not the verb.
 func risks(f Facts, i Intent) []Risk {
@@ -73,6 +79,8 @@ func risks(f Facts, i Intent) []Risk {
 		all = append(all, risksOfDefinition(f, wanted)...)
 		if why := whyIrreversible(f, wanted); why != "" {
 			all = append(all, Risk{Kind: Irreversible, Service: wanted.Name, Detail: why})
+		} else {
+			all = append(all, risksOfClient(f, wanted)...)
 		}
 	}
 	slices.SortStableFunc(all, func(a, b Risk) int { return cmp.Compare(a.Kind, b.Kind) })
@@ -128,7 +136,7 @@ func risksOfDomains(f Facts) (all []Risk) {
 	return all
 }
 
-// risksOfDefinition finds the ports that open, and the variables that lose their values or get earlier ones back.
+// risksOfDefinition finds the ports that open or close, and the variables that lose their values or get earlier ones back.
 func risksOfDefinition(f Facts, wanted Service) (all []Risk) {
 	now, exists := f.Now.Find(wanted.Name)
 	for _, port := range without(publicPorts(wanted), publicPorts(now)) {
@@ -136,6 +144,11 @@ func risksOfDefinition(f Facts, wanted Service) (all []Risk) {
 	}
 	if !exists {
 		return all
+	}
+	for _, port := range without(publicPorts(now), publicPorts(wanted)) {
+		if !wanted.IsStopped() {
+			all = append(all, Risk{Kind: PortCloses, Service: wanted.Name, Object: port})
+		}
 	}
 	empty := emptied(now.Service, wanted.Service)
 	for _, name := range empty {

@@ -40,6 +40,8 @@ func (r Risk) Text(words advice.Words, application string) string {
 		return fmt.Sprintf("the variable %s of %s becomes empty; check the env file", r.Object, service)
 	case Irreversible:
 		return fmt.Sprintf("the change of %s cannot be undone: %s", service, r.Detail)
+	case MayMigrate:
+		return fmt.Sprintf("%s gets another image, which may migrate the data of %s, or not understand it; a rollback takes no data back", service, r.Object)
 	case DataGivenUp:
 		return fmt.Sprintf("%s no longer uses %s, which stays on %s", service, r.Object, r.Detail)
 	case DataOlder:
@@ -77,6 +79,8 @@ func (r Risk) Text(words advice.Words, application string) string {
 		return service + " keeps fewer snapshots, so its next backup can delete some"
 	case PortOpens:
 		return fmt.Sprintf("%s opens the port %s to other hosts", service, r.Object)
+	case PortCloses:
+		return fmt.Sprintf("%s closes the port %s to other hosts", service, r.Object)
 	case VariableGoesBack:
 		return fmt.Sprintf("the %s %s of %s goes back to an earlier value", r.Detail, r.Object, service)
 	case Superseded:
