@@ -89,7 +89,7 @@ func (c *Client) Plan(ctx context.Context, i Intent) (*Change, error) {
 	if !i.DryRun || !found.IsRevision {
 		return change, nil
 	}
-	change.Config, err = r.Catalog.Plan(ctx, found.Project.Draft)
+	change.Config, err = r.Plan(ctx, found.Project.Draft)
 	if err == nil && change.Refusal == nil {
 		change.Refusal = r.ForeseeProxy(ctx, change.Plan)
 	}

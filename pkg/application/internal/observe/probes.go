@@ -3,6 +3,7 @@ package observe
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -131,7 +132,10 @@ func (o Observer) LastExit(ctx context.Context, c *state.Container) (crash state
 		select {
 		case event := <-past.Messages:
 			crash.ExitCode, until = event.Actor.Attributes["exitCode"], time.Unix(0, event.TimeNano).Format(time.RFC3339Nano)
-		case <-past.Err: // which is also the end of the list
+		case err := <-past.Err:
+			if !errors.Is(err, io.EOF) { // which is the end of the list
+				crash.ExitCode = "" // a later exit may be missing
+			}
 			crash.Output = o.output(ctx, c, client.ContainerLogsOptions{Tail: "200", Until: until}) // the tail includes the next run
 			return crash
 		}

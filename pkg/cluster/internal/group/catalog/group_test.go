@@ -263,9 +263,3 @@ func TestASelectorCannotEmptyAGroup(t *testing.T) {
 	_, err := f.set("web", "role=wbe", file("/etc/a", "1"))
 	f.refused(err, "matches no node")
 }
-
-func (f *fleet) selector(text string) rollout.Selector {
-	s, err := rollout.ParseSelector(text)
-	f.must(err)
-	return s
-}
