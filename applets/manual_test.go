@@ -77,7 +77,7 @@ func checkCall(help map[string]checks.Command, program string, words []string) e
 				return fmt.Errorf("`%s` has no command %s", command, word)
 			}
 			return nil // a hidden one
-		case slices.Contains([]string{"box", "docker", "toolbox", "corebox"}, program), slices.Equal(command.Path, []string{"appctl", "run"}):
+		case slices.Contains([]string{"box", "docker", "toolbox", "corebox"}, program):
 			return nil // the rest may be a command for the container or the VM
 		}
 		afterFlag = strings.HasPrefix(word, "-") && flag == word

@@ -89,7 +89,7 @@ func (p *planner) wayToCopy(s spec.Service, l loss) string {
 		return ""
 	}
 	group, containers := p.facts.Local.Group, p.facts.Containers.Of(l.owner)
-	copying := fmt.Sprintf("'appctl run -p %s -u 0 --entrypoint cp %s -a %s/. /new'", group, l.owner, l.Target)
+	copying := fmt.Sprintf("'appctl run -p %s -u 0 --entrypoint cp %s -- -a %s/. /new'", group, l.owner, l.Target)
 	if l.IsAnonymous() { // of which a one-off container gets a new one
 		if len(containers) != 1 {
 			return ""
