@@ -42,10 +42,10 @@ func checkAPI(t *testing.T, version string) {
 	if info, err := os.Stat(export); err != nil || info.Size() == 0 {
 		t.Fatalf("apidiff found no API in the release: %v", err)
 	}
-	// These changes break no program: nothing can import a command, and the search path only gained a directory.
+	// These changes break no program: nothing can import a command or tests, and the search path only gained a directory.
 	harmless := []string{`./pkg/session.Path: value changed`}
 	harmless = append(harmless, `./pkg/box/api.Oldest: value changed`) // more versions are served
-	for command := range strings.FieldsSeq(run(t, source, "go", "list", "-f", `{{if eq .Name "main"}}{{.ImportPath}}{{end}}`, "./...")) {
+	for command := range strings.FieldsSeq(run(t, source, "go", "list", "-f", `{{if or (eq .Name "main") (not .GoFiles)}}{{.ImportPath}}{{end}}`, "./...")) {
 		harmless = append(harmless, "package "+command+": removed")
 	}
 	changes := slices.Collect(strings.Lines(run(t, "../..", tool, "-m", "-incompatible", export, module)))

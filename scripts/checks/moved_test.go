@@ -15,7 +15,7 @@ import (
 type movedType struct{ name, from, to string }
 
 func movedTypes() []movedType {
-	return []movedType{
+	all := []movedType{
 		{"Labels", "pkg/cluster/registry", "pkg/internal/cluster/labels"},
 		{"Selector", "pkg/cluster/rollout", "pkg/internal/cluster/labels"},
 		{"Access", "pkg/internal/sealed", "pkg/internal/disk/sealed"},
@@ -24,6 +24,19 @@ func movedTypes() []movedType {
 		{"Sealed", "pkg/internal/tpm", "pkg/internal/disk/tpm"},
 		{"Edit", "pkg/internal/kargs", "pkg/internal/boot/kargs"},
 	}
+	for _, part := range []struct{ dir, names string }{
+		{"catalog", "Outline Plan ServiceReport"},
+		{"depot", "Depot"},
+		{"facts", "Snapshot"},
+		{"follower", "Machine Reply Request Verb"},
+		{"plan", "ProxyOptions ServicePlan"},
+		{"records", "Proxy UnknownError"},
+	} {
+		for name := range strings.FieldsSeq(part.names) {
+			all = append(all, movedType{name, "pkg/cluster/group", "pkg/cluster/internal/group/" + part.dir})
+		}
+	}
+	return all
 }
 
 // isOnlyMoved reports whether a line of apidiff has no other difference than the package of a movedType.
@@ -41,13 +54,21 @@ func isOnlyMoved(change string) bool {
 // movedMemberChanges compares the fields and methods of each movedType that a release has.
 func movedMemberChanges(t *testing.T, tool, source string) (changes []string) {
 	export := filepath.Join(t.TempDir(), "package.export")
+	var last movedType
+	var differences string // between the packages of the last type
 	for _, m := range movedTypes() {
 		if _, err := os.Stat(filepath.Join(source, m.from)); err != nil {
 			continue
 		}
-		run(t, source, tool, "-allow-internal", "-w", export, "./"+m.from)
+		if m.from != last.from {
+			run(t, source, tool, "-allow-internal", "-w", export, "./"+m.from)
+		}
+		if m.from != last.from || m.to != last.to {
+			differences = run(t, "../..", tool, "-allow-internal", "-incompatible", export, "./"+m.to)
+		}
+		last = m
 		isMember := regexp.MustCompile(`^- (\(\*)?` + m.name + `\b`)
-		for change := range strings.Lines(run(t, "../..", tool, "-allow-internal", "-incompatible", export, "./"+m.to)) {
+		for change := range strings.Lines(differences) {
 			if isMember.MatchString(change) {
 				changes = append(changes, m.from+" "+change)
 			}
