@@ -63,7 +63,8 @@ func (j job) takeProxyBack(ctx context.Context, failure error) error {
 	if err := j.rollBack(ctx, j.name, earlier); err != nil {
 		return fmt.Errorf("cannot take the change back; run %s: %w", j.Words.Quote("rollback", j.name, strconv.Itoa(earlier)), err)
 	}
-	return errors.Join(errors.New("the proxy has its earlier settings again, because a site did not work with the new ones"), j.Judge(ctx, j.Change, j.plan, began))
+	afterwards := j.Judge(ctx, j.Change, j.plan, began)
+	return errors.Join(errors.New("the proxy has its earlier settings again, because a site did not work with the new ones"), afterwards)
 }
 
 // ForeseeProxy fails if a plan starts the proxy before anything else, and that could not start. It is for a dry run.
