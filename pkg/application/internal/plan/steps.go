@@ -93,13 +93,15 @@ func (p *planner) show(service string, step project.Step, order spec.Order) {
 	step.Leaves = p.describeLeft(service)
 	p.checkStray(service)
 	text := describeAction(step.Action, order)
-	switch s, _ := p.facts.Find(service); {
+	s, _ := p.facts.Find(service)
+	switch {
 	case step.Action == project.Scale && s.IsStopped():
 		text = "is stopped"
 	case step.Downtime && step.Action != project.Remove:
 		text += ", with downtime"
 	}
-	if step.Irreversible != "" {
+	isOnACopy := s.Consent.Arriving && !s.Once // and what that replaces is kept
+	if step.Irreversible != "" && !isOnACopy {
 		text += "; that cannot be undone, because " + step.Irreversible
 	}
 	p.Steps = append(p.Steps, project.Problem{Service: service, Text: text, Step: &step})

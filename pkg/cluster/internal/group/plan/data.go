@@ -95,12 +95,12 @@ func risksOfData(f Facts, wanted Service, override project.Consent) (all []Risk)
 // risksOfClient is for a service that gets another image, newer or older. Many migrate their database as they start, and
 // nothing shows that from outside. Data that a restore brings is that of the image that starts.
 func risksOfClient(f Facts, wanted Service) []Risk {
-	now, exists := f.Now.Find(wanted.Name)
+	now, exists := f.last().Find(wanted.Name)
 	if !exists || !wanted.KeepsRunning() || now.ImageDigest() == wanted.ImageDigest() {
 		return nil
 	}
 	var owners []string
-	for _, s := range f.Now.Services {
+	for _, s := range f.last().Services {
 		arrival, arrives := f.arrival(s.Name)
 		if s.Name != wanted.Name && len(s.WrittenData()) > 0 && (!arrives || arrival.Node != "") {
 			owners = append(owners, s.Name)

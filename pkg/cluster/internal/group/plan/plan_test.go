@@ -183,9 +183,16 @@ func TestRisksComeFromTheStatesWhateverTheVerb(t *testing.T) {
 		"a new password":                         {facts: change(list(password("a")), list(password("b"))).with(earlier(password("a")))},
 		"a password goes back":                   {facts: change(list(password("b")), list(password("a"))).with(earlier(password("a"))), want: []Kind{VariableGoesBack}, names: "PASSWORD"},
 		"a dropped variable returns":             {facts: change(list(web), list(password("a"))).with(earlier(password("a"))), want: []Kind{VariableGoesBack}},
-		"a password is emptied":                  {facts: change(list(password("a")), list(password(""))), want: []Kind{VariableEmptied}, names: "PASSWORD"},
-		"a replacement":                          {facts: change(list(web), list(web)).planning("n1", "web", project.Step{Downtime: true}), want: []Kind{Downtime}, names: "down"},
-		"a volume is dropped":                    {facts: change(list(db.keeping(rows, cache)), list(db)), want: []Kind{DataGivenUp}, names: cache},
+		"a password goes back after a removal": {
+			facts: change(nil, list(password("a"))).with(earlier(password("a"))).with(func(f *Facts) { f.Removed = state("removed", password("b")) }), want: []Kind{VariableGoesBack},
+		},
+		"a service returns with an old password": {
+			facts: change(list(db), list(db, password("a"))).with(earlier(password("a"))).with(func(f *Facts) { f.Earlier = append(f.Earlier, password("b").Service) }), want: []Kind{VariableGoesBack},
+		},
+		"a service returns as it was": {facts: change(list(db), list(db, password("a"))).with(earlier(password("a")))},
+		"a password is emptied":       {facts: change(list(password("a")), list(password(""))), want: []Kind{VariableEmptied}, names: "PASSWORD"},
+		"a replacement":               {facts: change(list(web), list(web)).planning("n1", "web", project.Step{Downtime: true}), want: []Kind{Downtime}, names: "down"},
+		"a volume is dropped":         {facts: change(list(db.keeping(rows, cache)), list(db)), want: []Kind{DataGivenUp}, names: cache},
 		"written files are left": {
 			facts: change(list(web), list(web)).planning("n1", "web", project.Step{Leaves: []project.Data{{Name: "./uploads"}}}), want: []Kind{DataGivenUp}, names: "./uploads",
 		},

@@ -142,25 +142,43 @@ func risksOfDefinition(f Facts, wanted Service) (all []Risk) {
 	for _, port := range without(publicPorts(wanted), publicPorts(now)) {
 		all = append(all, Risk{Kind: PortOpens, Service: wanted.Name, Object: port})
 	}
-	if !exists {
-		return all
-	}
 	for _, port := range without(publicPorts(now), publicPorts(wanted)) {
 		if !wanted.IsStopped() {
 			all = append(all, Risk{Kind: PortCloses, Service: wanted.Name, Object: port})
 		}
 	}
-	empty := emptied(now.Service, wanted.Service)
+	var empty []string
+	if exists {
+		empty = emptied(now.Service, wanted.Service)
+	}
 	for _, name := range empty {
 		all = append(all, Risk{Kind: VariableEmptied, Service: wanted.Name, Object: name})
 	}
-	before := settings(now.Service)
-	for _, s := range settings(wanted.Service) {
-		hadIt := func(earlier project.Service) bool {
-			return earlier.Name == wanted.Name && slices.Contains(settings(earlier), s)
-		}
-		if !slices.Contains(before, s) && !slices.Contains(empty, s.name) && slices.ContainsFunc(f.Earlier, hadIt) {
+	for _, s := range returning(f, wanted) {
+		if !slices.Contains(empty, s.name) {
 			all = append(all, Risk{Kind: VariableGoesBack, Service: wanted.Name, Object: s.name, Detail: s.noun})
+		}
+	}
+	return all
+}
+
+// returning finds the settings that get an earlier value back, also after a removal: a password that has leaked stays leaked.
+// For a service that left in some earlier revision it finds each that has ever had another value.
+func returning(f Facts, wanted Service) (all []setting) {
+	var past []setting
+	for _, earlier := range f.Earlier {
+		if earlier.Name == wanted.Name {
+			past = append(past, settings(earlier)...)
+		}
+	}
+	last, existed := f.last().Find(wanted.Name)
+	for _, s := range settings(wanted.Service) {
+		changes := !slices.Contains(settings(last.Service), s)
+		if !existed {
+			changes = slices.ContainsFunc(past, func(other setting) bool { return other.noun == s.noun && other.name == s.name && other != s })
+		}
+		if changes && slices.Contains(past, s) {
+			all = append(all, s)
 		}
 	}
 	return all
