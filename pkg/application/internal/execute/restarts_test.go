@@ -35,6 +35,11 @@ func (o *operator) restart(patience time.Duration) {
 	own := o.of(service)
 	mayBeRefused := o.hold.Has(service) || slices.ContainsFunc(own, func(b *box) bool { return !b.HasStarted }) ||
 		slices.ContainsFunc(o.boxes, func(b *box) bool { return b.runs() && (b.role == migrate || !b.hasPassed && o.now.Before(b.deadline)) })
+	// The model's restores end as if their command had died, so only a later trial makes them final.
+	hasRestored := slices.ContainsFunc(o.displaced[:], func(s snapshot) bool { return s.name != "" })
+	if own[0].role == migrate && (o.restoring != nil || hasRestored) {
+		mayBeRefused = true
+	}
 	runs := o.starts
 	o.log("restart", service)
 	err := o.restartService(service, isForSecret, patience)

@@ -61,6 +61,12 @@ func (p *planner) checkRestart(service string) error {
 	if p.Record.Runs[service].IsMigration && len(p.migrating) > 0 { // two must not run at once
 		return StillMigrating(p.migrating[0])
 	}
+	for _, r := range p.Record.Restores {
+		isOnTrial := r.Phase == state.Staged || r.Phase == state.Installed // so its data may be swapped under the migration
+		if isOnTrial && p.Record.Runs[service].IsMigration {
+			return BusyError{fmt.Errorf("service %s is a migration, and the restore of revision %d has not ended; wait for that, or deploy", service, r.Revision)}
+		}
+	}
 	return nil
 }
 
