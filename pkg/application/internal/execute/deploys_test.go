@@ -19,6 +19,7 @@ func (o *operator) edit() (next revision, isHarmless bool) {
 	o.revisions++
 	next, isHarmless = revision{file: o.last, number: o.revisions}, true
 	if o.oneIn(40) { // the group is deleted
+		o.wasDeleted = true
 		return revision{number: next.number}, true
 	}
 	if !o.oneIn(4) {
@@ -84,7 +85,7 @@ func (o *operator) editOne(r *revision) (isHarmless bool) {
 	case 12:
 		r.file[db].name = pick(o, "db", "store")
 		hasAnonymous := slices.ContainsFunc(o.boxes, func(b *box) bool { return b.role == db && len(b.Mounts[0].Volume) == 64 })
-		return o.last[db].source != anonymous || hasAnonymous
+		return o.last[db].source != anonymous || hasAnonymous && !o.wasDeleted // after that, the node cannot tell a rename from a return
 	default:
 		d.setting = o.random.IntN(3)
 	}

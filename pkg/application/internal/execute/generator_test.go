@@ -74,6 +74,7 @@ type operator struct {
 	revisions   int
 	habits      []int // the kinds of edits that it makes most, so that rare ones meet
 	isDisturbed bool  // the last command was
+	wasDeleted  bool  // the group, at some time
 }
 
 func newOperator(random *rand.Rand, counts map[string]int) *operator {

@@ -33,8 +33,11 @@ func (o *operator) restart(patience time.Duration) {
 	service, isForSecret := pick(o, o.boxes[0], pick(o, o.boxes...)).Service, o.oneIn(3)
 	o.mayMigrate = !isForSecret // an operator may ask for another run of a migration
 	own := o.of(service)
+	// A first import may outlast its deploy.
 	mayBeRefused := o.hold.Has(service) || slices.ContainsFunc(own, func(b *box) bool { return !b.HasStarted }) ||
-		slices.ContainsFunc(o.boxes, func(b *box) bool { return b.runs() && (b.role == migrate || !b.hasPassed && o.now.Before(b.deadline)) })
+		slices.ContainsFunc(o.boxes, func(b *box) bool {
+			return b.runs() && (b.role == migrate || !b.hasPassed && (o.now.Before(b.deadline) || b.writes()))
+		})
 	// The model's restores end as if their command had died, so only a later trial makes them final.
 	hasRestored := slices.ContainsFunc(o.displaced[:], func(s snapshot) bool { return s.name != "" })
 	if own[0].role == migrate && (o.restoring != nil || hasRestored) {

@@ -121,7 +121,7 @@ func (d *draft) takeVolumes(mounts, written []types.ServiceVolumeConfig) error {
 }
 
 func anonymousVolume(service, target string) string {
-	return "the volume at " + path.Clean(target) + " of " + service
+	return project.AnonymousVolume(service, target)
 }
 
 // dataOfImage returns the anonymous volumes that a service gets only because its image declares them.

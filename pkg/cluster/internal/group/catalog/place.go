@@ -35,6 +35,11 @@ func (c *Catalog) Place(ctx context.Context, d Draft) (Draft, error) {
 		return d, err
 	}
 	pl := placement.Request{Group: d.Group, Selector: d.Selector, Entries: m.Services, Hash: p.hash, MayMove: slices.Concat(d.Consents.EmptyVolumes, d.Consents.Arriving), Words: c.Words, MaySplit: d.Consents.SplitData, Online: slices.Collect(maps.Keys(c.Live))}
+	for name, can := range c.Live {
+		if can.Compose >= project.Judging {
+			pl.Renaming = append(pl.Renaming, name)
+		}
+	}
 	pl.Services, err = p.services(ctx, m)
 	if err != nil {
 		return d, err

@@ -74,7 +74,7 @@ func Covers(r ServiceReport, d project.Stored) bool {
 	if len(names) == 0 { // a node of release 0.6.0 names an anonymous volume by its ID
 		names = []string{d.Name}
 		if strings.HasPrefix(d.Name, "the anonymous volume ") {
-			names = slices.DeleteFunc(slices.Clone(r.last.declared), func(name string) bool { return !strings.HasPrefix(name, "the volume at ") })
+			names = slices.DeleteFunc(slices.Clone(r.last.declared), func(name string) bool { return !project.IsAnonymousVolume(name) })
 		}
 	}
 	return slices.ContainsFunc(names, func(name string) bool { return r.last.Has(r.last.repository, name, r.last.declared) })

@@ -27,6 +27,7 @@ type Request struct {
 	Running  []project.Service // of the revisions that nodes may have
 	Homes    map[string]project.Home
 	Hash     func([]byte) string // for the keys of Homes
+	Renaming []string            // the nodes that hand the anonymous volumes of a renamed service over
 	MayMove  []string            // the services that may start without their data, or whose data is brought
 	MaySplit []string            // those that may be separated from data that they share
 
@@ -197,7 +198,13 @@ func (p Request) leavesUnnoticed(i int, old Earlier) bool {
 	case !stays:
 		return true
 	case s.Name != old.Name:
-		return !keepAll(old.Data, p.Services...)
+		places := slices.Clone(old.Data)
+		for at := range places {
+			if slices.Contains(p.Renaming, old.Home.Node) {
+				places[at] = project.RenameData(places[at], old.Name, s.Name)
+			}
+		}
+		return !keepAll(places, p.Services...)
 	}
 	return old.Unguarded && !keepAll(old.Data, s)
 }

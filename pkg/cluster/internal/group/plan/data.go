@@ -2,6 +2,7 @@ package plan
 
 import (
 	"fmt"
+	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -32,6 +33,9 @@ func risksOfLeaving(f Facts, now Service) (all []Risk) {
 		return nil
 	}
 	left := slices.DeleteFunc(now.WrittenData(), func(place string) bool { return f.Wanted.uses(place, now.Nodes) || f.brings(place) })
+	if !stays && f.isPlanned(now) { // only its node knows whether a successor takes those over
+		left = slices.DeleteFunc(left, func(place string) bool { return project.IsAnonymousVolume(place) && f.hasSuccessorFor(now, place) })
+	}
 	for _, step := range f.stepsOf(now.Name) { // a node also knows of written files, and of volumes that only an image declares
 		for _, place := range step.Leaves {
 			left = append(left, without([]string{place.Name}, left)...)
@@ -41,6 +45,15 @@ func risksOfLeaving(f Facts, now Service) (all []Risk) {
 		all = append(all, Risk{Kind: DataGivenUp, Service: now.Name, Object: place, Detail: node})
 	}
 	return all
+}
+
+// hasSuccessorFor reports whether a node has found an anonymous volume with data at the same target of another service.
+func (f Facts) hasSuccessorFor(gone Service, place string) bool {
+	return slices.ContainsFunc(f.Wanted.Services, func(s Service) bool {
+		written, _ := f.placesOf(s.Name)
+		_, existed := f.Now.Find(s.Name)
+		return !existed && slices.Contains(written, project.RenameData(place, gone.Name, s.Name))
+	})
 }
 
 // brings reports whether a place arrives as the data of some service.
@@ -63,7 +76,12 @@ func risksOfData(f Facts, wanted Service, override project.Consent) (all []Risk)
 	staysElsewhere := existed && len(without(last.Nodes, slices.Concat(wanted.Nodes, f.Lost))) > 0
 	mayHaveData := len(f.Now.Services) > 0 || len(written) > 0 || staysElsewhere || existed && !f.isPlanned(wanted)
 	if arrives && arrival.Origin != "" && mayHaveData {
-		add(DataReplaced, strings.Join(wanted.SavedData(), ", "), arrival.Origin)
+		replaced := wanted.SavedData()
+		if backup := wanted.Tasks().Backup; backup != nil && len(backup.Dump) == 0 { // only the node knows which directories below /etc are data
+			directories := slices.DeleteFunc(without(written, wanted.Data), func(place string) bool { return !path.IsAbs(place) })
+			replaced = slices.Concat(replaced, directories)
+		}
+		add(DataReplaced, strings.Join(replaced, ", "), arrival.Origin)
 	}
 	for _, place := range written {
 		wasUsed := slices.ContainsFunc(f.Earlier, func(s project.Service) bool { return slices.Contains(s.Data, place) })
