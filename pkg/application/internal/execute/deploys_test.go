@@ -104,6 +104,7 @@ func (o *operator) try(ctx context.Context, r spec.Request) error {
 		v, err = e.Check(ctx, r)
 		switch {
 		case err != nil, ctx.Err() != nil, v.Problem == "":
+			o.isOnTrial = err != nil || ctx.Err() != nil
 			return cmp.Or(err, ctx.Err())
 		case v.Final, o.now.After(e.Deadline):
 			return errors.New(v.Problem)

@@ -74,6 +74,7 @@ type operator struct {
 	revisions   int
 	habits      []int // the kinds of edits that it makes most, so that rare ones meet
 	isDisturbed bool  // the last command was
+	isOnTrial   bool  // a trial has been requested, and has not been seen to succeed
 	wasDeleted  bool  // the group, at some time
 }
 
@@ -156,6 +157,7 @@ func (o *operator) executor() execute.Executor {
 }
 
 func (o *operator) request(r revision, purpose spec.Purpose, before file) spec.Request {
+	o.isOnTrial = o.isOnTrial || purpose == spec.Trial
 	request := spec.Request{Purpose: purpose, Document: strconv.Itoa(r.number)}
 	for role, d := range r.file {
 		if d.name != "" {

@@ -40,7 +40,7 @@ func (o *operator) restart(patience time.Duration) {
 		})
 	// The model's restores end as if their command had died, so only a later trial makes them final.
 	hasRestored := slices.ContainsFunc(o.displaced[:], func(s snapshot) bool { return s.name != "" })
-	if own[0].role == migrate && (o.restoring != nil || hasRestored) {
+	if own[0].role == migrate && (o.isOnTrial || o.restoring != nil || hasRestored) {
 		mayBeRefused = true
 	}
 	runs := o.starts

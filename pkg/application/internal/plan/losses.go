@@ -176,7 +176,8 @@ func (p *planner) giveUp(s spec.Service) {
 		mayBeIts := owner == s.Name || p.wentEarlier(d) // it may have had another name
 		d.Places = state.Without(d.Places, func(place spec.Place) bool {
 			isLost := s.Consent.EmptyVolumes && slices.Contains(d.Deleted, place.Volume) && p.dependsOn(s, owner, place)
-			return isLost || mayBeIts && givenUp[place.Location]
+			wasHandedOver := place.IsAnonymous() && !p.Includes(owner) // a rename leaves it under both names
+			return isLost || (mayBeIts || wasHandedOver) && givenUp[place.Location]
 		})
 		p.Record.Data[owner] = d
 	}

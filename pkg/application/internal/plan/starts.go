@@ -58,14 +58,19 @@ func (p *planner) checkRestart(service string) error {
 	if c := p.protector(service); c != nil {
 		return StillMigrating(c)
 	}
-	if p.Record.Runs[service].IsMigration && len(p.migrating) > 0 { // two must not run at once
+	if !p.Record.Runs[service].IsMigration {
+		return nil
+	}
+	if len(p.migrating) > 0 { // two must not run at once
 		return StillMigrating(p.migrating[0])
 	}
+	trial := p.Record.Trial
+	isOnTrial := !trial.Began.IsZero() && trial.ReadySince.IsZero() && !trial.Reverted
 	for _, r := range p.Record.Restores {
-		isOnTrial := r.Phase == state.Staged || r.Phase == state.Installed // so its data may be swapped under the migration
-		if isOnTrial && p.Record.Runs[service].IsMigration {
-			return BusyError{fmt.Errorf("service %s is a migration, and the restore of revision %d has not ended; wait for that, or deploy", service, r.Revision)}
-		}
+		isOnTrial = isOnTrial || r.Phase == state.Staged || r.Phase == state.Installed
+	}
+	if isOnTrial { // which would replace the migration, or swap the data under it
+		return BusyError{fmt.Errorf("service %s is a migration, and a deploy or a restore has not ended; wait for that, or deploy again", service)}
 	}
 	return nil
 }
