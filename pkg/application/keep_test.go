@@ -62,11 +62,11 @@ func TestNoServiceStartsWithoutItsData(t *testing.T) {
 		"{db: {<<: *app, volumes: [va:/a, vb:/b, /own], tmpfs: /a/sub}}",
 		"{db: {<<: *app, volumes: [va:/a, vb:/b, /elsewhere]}}",
 		"{db: {<<: *app, volumes: [va:/a, /own]}, other: {<<: *app, volumes: [vb:/b]}}",
-		"{renamed: {<<: *app, volumes: [va:/a, vb:/b, /own]}}",
+		"{db: {<<: *app, volumes: [va:/moved, vb:/b, /own]}}",
 	} {
 		n.refuses(n.deploy("shop", "services: "+services+volumes), "--empty-volumes")
 	}
-	n.says(n.deploy("shop", "services: {db: {<<: *app, volumes: [va:/moved, vb:/b, /own]}}"+volumes)+"; box exec shop-db-1 cat /moved/sub/rows /own/rows", "A C")
+	n.says(n.deploy("shop", "services: {db: {<<: *app, volumes: [va:/moved, vb:/b, /own]}}"+volumes)+"--empty-volumes db; box exec shop-db-1 cat /moved/sub/rows /own/rows", "A C")
 
 	// After a revision that has written nothing, the node returns to the old mounts.
 	set := n.deploy("shop", "services: {db: {<<: *app, command: /absent, volumes: [va:/moved, vb:/b, vc:/own]}}\nvolumes: {va: , vb: , vc: }")

@@ -151,6 +151,9 @@ func (p *planner) staysEmpty(l loss) bool {
 		return false
 	}
 	writers := p.active(l.owner)
+	if len(writers) == 0 { // it may run under another name
+		writers = p.containers.Active().Where(func(c *state.Container) bool { return writes(c.Mounts, l.Place) })
+	}
 	return len(writers) == 0 || p.awaitsStop(writers)
 }
 
@@ -176,7 +179,7 @@ func (p *planner) giveUp(s spec.Service) {
 		mayBeIts := owner == s.Name || p.wentEarlier(d) // it may have had another name
 		d.Places = state.Without(d.Places, func(place spec.Place) bool {
 			isLost := s.Consent.EmptyVolumes && slices.Contains(d.Deleted, place.Volume) && p.dependsOn(s, owner, place)
-			wasHandedOver := place.IsAnonymous() && !p.Includes(owner) // a rename leaves it under both names
+			wasHandedOver := !p.Includes(owner) // a reverted rename leaves it under both names
 			return isLost || (mayBeIts || wasHandedOver) && givenUp[place.Location]
 		})
 		p.Record.Data[owner] = d
