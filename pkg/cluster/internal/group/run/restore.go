@@ -110,9 +110,9 @@ func (r *restore) stage(ctx context.Context, client *transfer.Client, sessions m
 func (r *restore) adviseOnImages() string {
 	bringsImageBack := slices.ContainsFunc(r.Wanted.Services, func(s plan.Service) bool {
 		now, exists := r.Now.Find(s.Name)
-		return exists && now.ImageDigest() != s.ImageDigest()
+		return !exists || now.ImageDigest() != s.ImageDigest()
 	})
-	if !bringsImageBack || r.Intent.Verb == plan.Undo {
+	if !bringsImageBack || r.Intent.Verb == plan.Undo || r.Intent.Restore.DataOnly {
 		return ""
 	}
 	return "; if the registry no longer has the image of then, --data-only keeps the present one"
