@@ -155,7 +155,7 @@ services:
 	n.refuses("cd shop; echo n | script -qec 'appctl deploy' /dev/null", "Continue? [y/N]", "nothing was changed")
 	n.says("cd shop; echo y | script -qec 'appctl deploy' /dev/null", "cluster: production", "web: http://"+n.Address.String()+":81")
 	n.says("cd shop; appctl exec web sh -c 'echo $WORD'", "of-production")
-	n.refuses("cd shop; appctl stop typo", "'appctl --context production status'")
+	n.refuses("cd shop; appctl stop typo", "'appctl --context production status -p shop'")
 	for _, half := range []string{"context: staging", "env-file: .env"} {
 		n.WriteFile("/shop/half.yaml", "x-corebox: {"+half+"}")
 		n.refuses("cd shop; appctl -f compose.yaml -f half.yaml deploy", "name both there")
