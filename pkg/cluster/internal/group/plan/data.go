@@ -2,7 +2,6 @@ package plan
 
 import (
 	"fmt"
-	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -33,13 +32,13 @@ func risksOfLeaving(f Facts, now Service) (all []Risk) {
 		return nil
 	}
 	left := slices.DeleteFunc(now.WrittenData(), func(place string) bool { return f.Wanted.uses(place, now.Nodes) || f.brings(place) })
-	if !stays && f.isPlanned(now) { // only its node knows whether a successor takes those over
-		left = slices.DeleteFunc(left, func(place string) bool { return project.IsAnonymousVolume(place) && f.hasSuccessorFor(now, place) })
-	}
 	for _, step := range f.stepsOf(now.Name) { // a node also knows of written files, and of volumes that only an image declares
 		for _, place := range step.Leaves {
 			left = append(left, without([]string{place.Name}, left)...)
 		}
+	}
+	if !stays && f.isPlanned(now) { // only its node knows whether a successor takes those over
+		left = slices.DeleteFunc(left, func(place string) bool { return project.IsAnonymousVolume(place) && f.hasSuccessorFor(now, place) })
 	}
 	for _, place := range left {
 		all = append(all, Risk{Kind: DataGivenUp, Service: now.Name, Object: place, Detail: node})
@@ -76,12 +75,7 @@ func risksOfData(f Facts, wanted Service, override project.Consent) (all []Risk)
 	staysElsewhere := existed && len(without(last.Nodes, slices.Concat(wanted.Nodes, f.Lost))) > 0
 	mayHaveData := len(f.Now.Services) > 0 || len(written) > 0 || staysElsewhere || existed && !f.isPlanned(wanted)
 	if arrives && arrival.Origin != "" && mayHaveData {
-		replaced := wanted.SavedData()
-		if backup := wanted.Tasks().Backup; backup != nil && len(backup.Dump) == 0 { // only the node knows which directories below /etc are data
-			directories := slices.DeleteFunc(without(written, wanted.Data), func(place string) bool { return !path.IsAbs(place) })
-			replaced = slices.Concat(replaced, directories)
-		}
-		add(DataReplaced, strings.Join(replaced, ", "), arrival.Origin)
+		add(DataReplaced, strings.Join(wanted.SavedData(), ", "), arrival.Origin)
 	}
 	for _, place := range written {
 		wasUsed := slices.ContainsFunc(f.Earlier, func(s project.Service) bool { return slices.Contains(s.Data, place) })

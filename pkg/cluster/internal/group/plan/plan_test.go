@@ -206,12 +206,10 @@ func TestRisksComeFromTheStatesWhateverTheVerb(t *testing.T) {
 			facts: change(list(db), list(db)).planning("n1", "db", found(rows, false)), overrides: project.Consents{EmptyVolumes: []string{"db"}}, want: []Kind{DataMissing}, names: rows,
 		},
 		"a restore": {facts: change(list(db), list(db)).with(restored), want: []Kind{DataReplaced, Downtime}, names: "a snapshot"},
-		"a restore of a directory below /etc": {
-			facts: change(list(db), list(db)).with(restored).planning("n1", "db", found("/etc/shop", true)), want: []Kind{DataReplaced, Downtime}, names: "/etc/shop",
-		},
 		"a renamed service takes its anonymous volume along": {
-			facts: change(list(web.keeping("the volume at /a of web")), list(service("new", "1").keeping("the volume at /a of new"))).planning("n1", "new", found("the volume at /a of new", true)),
-			want:  []Kind{ServiceRemoved},
+			facts: change(list(web.keeping("the volume at /a of web")), list(service("new", "1").keeping("the volume at /a of new"))).planning("n1", "new", found("the volume at /a of new", true)).
+				planning("n1", "web", project.Step{Leaves: []project.Data{{Name: "the volume at /a of web"}}}),
+			want: []Kind{ServiceRemoved},
 		},
 		"a restore with an earlier image":    {facts: change(list(database("2")), list(db)).with(restored).planning("n1", "db", converts), want: []Kind{DataReplaced, Downtime}},
 		"a restore into a new cluster":       {facts: change(nil, list(db)).with(restored).planning("n1", "db", found(rows, false))},
