@@ -292,7 +292,7 @@ func TestHTTPSAfterARestore(t *testing.T) {
 	w.WriteFile("/shop/compose.override.yaml", `services: {db: {image: 127.0.0.1:5000/app:1, `+politely+`, volumes: [/rows], x-corebox: {backup: {`+v.settings("db")+`}}}}`)
 	w.says(deploy + "; appctl exec db sh -c 'echo paid >/rows/order'; appctl backup; appctl rm -y")
 	w.proxies[0].runs("")
-	w.says("cd shop; appctl restore", "shop.test has to lead to the ports 80 and 443 of n1")
+	w.says("cd shop; appctl restore --yes", "shop.test has to lead to the ports 80 and 443 of n1")
 	w.awaitSite("shop.test")
 	require.NotContains(t, w.says("nodectl nodes 2>&1"), "the proxy is stopped")
 	w.says("appctl stop -p corebox-https -y; nodectl nodes 2>&1", "group shop: https: the proxy is stopped")

@@ -165,9 +165,20 @@ func (r *Reader) wantBackup(ctx context.Context, c *Change) (err error) {
 	name := c.Intent.Application
 	c.Project, c.Saves, err = r.withBackups(ctx, catalog.Draft{Group: name}, c.Intent.Services)
 	if err != nil {
+		r.warnOfUnsaved(ctx, name)
 		return err
 	}
 	return r.CheckSavable(c.Project, c.Saves)
+}
+
+// warnOfUnsaved is for a backup that is refused, and so has no plan to name the data without one.
+func (r *Reader) warnOfUnsaved(ctx context.Context, name string) {
+	reports, _ := r.Reports(ctx, name) // the refusal is what counts
+	for _, report := range reports {
+		for _, place := range report.Unsaved {
+			r.Warn(plan.Risk{Kind: plan.DataUnsaved, Service: report.Service, Object: place}.Text(r.Words, name))
+		}
+	}
 }
 
 // CheckSavable refuses the backup of a service that cannot give its dump.
