@@ -42,6 +42,7 @@ func TestNoRevertPutsAnImageOnLaterData(t *testing.T) {
 	n.runs("shop-db-1 shop-web-1")
 	n.sh("box rm -f shop-db-1")
 	n.await("2 2", versions)
+	n.await("status=healthy", "box inspect --format 'status={{.State.Health.Status}}' shop-db-1")
 
 	started = n.start("shop-db-1")
 	n.says(n.deploy("shop", database("2", "sleep 9998")))
