@@ -1,7 +1,6 @@
 package apps
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -33,11 +32,11 @@ var verbs = []Verb{
 // oracle_test.go has what it checks. To repeat a failure, set COREBOX_TEST_SEED to the number in the name of its subtest.
 func TestAnyHistoryOfAnApplication(t *testing.T) {
 	t.Parallel()
-	histories, duration := uint64(16), 100*time.Second
+	histories := uint64(72) // about two minutes; a number, so that a fast host takes no other seeds than a slow one
 	if testing.Short() {
-		histories, duration = 2, 0
+		histories = 2
 	}
-	first, end := need.Seed(t), time.Now().Add(cmp.Or(need.Time(t), duration))
+	first, end := need.Seed(t), time.Now().Add(need.Time(t))
 	var begun atomic.Uint64
 	var workers sync.WaitGroup
 	counts := &tally{counts: map[string]int{}}

@@ -167,7 +167,7 @@ func (o *operator) checkRisks(r result) {
 	}{
 		{"the application is gone", before.Name != "" && after.Name == "" && !r.hasRun(RemoveNode), r.foresaw("", plan.ApplicationRemoved)},
 		{"a domain is gone", before.Domain != "" && after.Domain != before.Domain, r.foresaw(before.Domain, plan.DomainGoes)},
-		{"a port has opened", after.Port != "" && after.Port != before.Port, r.foresaw(after.Port+"/tcp", plan.PortOpens)},
+		{"a port has opened", after.openPort() != "" && after.openPort() != before.openPort(), r.foresaw(after.Port+"/tcp", plan.PortOpens)},
 		{
 			"a variable has gone back", before.Name != "" && after.Password != before.Password && slices.Contains(o.passwords, after.Password),
 			r.foresaw("PASSWORD", plan.VariableGoesBack),
@@ -184,6 +184,14 @@ func (o *operator) checkRisks(r result) {
 		wasForeseen := r.foresaw(name, plan.Downtime, plan.ServiceStopped) || r.foresaw("", plan.ApplicationRemoved)
 		o.require(r, !r.interrupted[name] || wasForeseen || strings.HasPrefix(r.fault, "node"), "service %s was down, and the plan did not say so", name)
 	}
+}
+
+// openPort returns the port that web publishes while it is meant to run.
+func (v view) openPort() string {
+	if v.Scale["web"] == 0 {
+		return ""
+	}
+	return v.Port
 }
 
 // checkExit compares the error of a command with the application. Of two commands at once, either may undo the other's work.

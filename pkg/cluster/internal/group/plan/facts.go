@@ -128,6 +128,9 @@ func (s Service) KeepsRunning() bool {
 	return len(s.Nodes) > 0 && !s.Once && !s.IsStopped() && s.Tasks().Job == nil && s.Scale() > 0
 }
 
+// isIdle reports whether the service is stopped, or scaled to zero.
+func (s Service) isIdle() bool { return s.IsStopped() || s.Scale() == 0 }
+
 func (f Facts) arrival(service string) (Arrival, bool) {
 	at := slices.IndexFunc(f.Arrivals, func(a Arrival) bool { return a.Service == service })
 	if at < 0 {

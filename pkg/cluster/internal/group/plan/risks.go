@@ -143,7 +143,7 @@ func risksOfDefinition(f Facts, wanted Service) (all []Risk) {
 		all = append(all, Risk{Kind: PortOpens, Service: wanted.Name, Object: port})
 	}
 	for _, port := range without(publicPorts(now), publicPorts(wanted)) {
-		if !wanted.IsStopped() {
+		if !wanted.isIdle() {
 			all = append(all, Risk{Kind: PortCloses, Service: wanted.Name, Object: port})
 		}
 	}
@@ -211,7 +211,7 @@ func settings(s project.Service) (all []setting) {
 
 // publicPorts returns those that other hosts than the cluster's nodes can connect to, each as [ADDRESS:]NUMBER/PROTOCOL.
 func publicPorts(s Service) (ports []string) {
-	if s.IsStopped() {
+	if s.isIdle() {
 		return nil
 	}
 	var mode string
