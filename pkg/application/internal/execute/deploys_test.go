@@ -232,7 +232,9 @@ func (o *operator) revert() {
 	}
 	if err != nil {
 		o.pass(2 * timeout)
-		o.checkRuns("the migration", o.converge(context.Background(), spec.Boot))
+		err := o.converge(context.Background(), spec.Boot)
+		o.check(err == nil || o.isMigrating(), "a revert waits forever: %v", err)
+		o.checkRuns("the migration", err)
 		return
 	}
 	if o.difference(o.assigned.file, true) == "" {

@@ -38,7 +38,7 @@ func TestAnyHistoryOfANode(t *testing.T) {
 			t.Parallel()
 			counts := map[string]int{}
 			for history := shard; history < steps/length || time.Now().Before(end); history += shards {
-				o := newOperator(rand.New(rand.NewPCG(seed, uint64(history))), counts)
+				o := newOperator(rand.New(rand.NewPCG(seed, uint64(history))), counts, "data", anonymous, secondDisk)
 				for range length {
 					o.step()
 					o.report(t)
@@ -78,13 +78,14 @@ type operator struct {
 	wasDeleted  bool  // the group, at some time
 }
 
-func newOperator(random *rand.Rand, counts map[string]int) *operator {
+// newOperator deploys the application, with one of some sources for its database.
+func newOperator(random *rand.Rand, counts map[string]int, sources ...string) *operator {
 	n := &node{now: time.Unix(1e9, 0), disk: map[string]*directory{}, programs: map[string]program{}}
 	o := &operator{node: n, random: random, counts: counts, habits: random.Perm(16)[:3]}
 	for role, name := range []string{"db", "migrate", "app", "web", "proxy"} {
 		o.last[role] = definition{name: name, role: role, version: 1, replicas: 1}
 	}
-	o.last[db].source, o.last[app].source, o.last[proxy].source = pick(o, "data", anonymous, "/srv/db"), "/srv/uploads", "/srv/uploads"
+	o.last[db].source, o.last[app].source, o.last[proxy].source = pick(o, sources...), "/srv/uploads", "/srv/uploads"
 	o.last[migrate].needs = "db"
 	o.begin()
 	o.assigned = revision{file: o.last}

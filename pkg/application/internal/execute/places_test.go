@@ -1,9 +1,13 @@
 package execute_test
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strconv"
+	"testing"
+
+	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/application/internal/plan"
 	"github.com/corebox-os/corebox/pkg/application/internal/spec"
@@ -36,9 +40,12 @@ func (o *operator) bootWithoutDisk() {
 // stopAndStart stops a service, which has to keep its containers through whatever else would start them.
 func (o *operator) stopAndStart() {
 	d := o.assigned.file[pick(o, db, app, web)]
-	if d.name == "" || o.isMigrating() || o.difference(o.assigned.file, true) != "" {
-		return
+	if d.name != "" && !o.isMigrating() && o.difference(o.assigned.file, false) == "" {
+		o.stopAndStartService(d)
 	}
+}
+
+func (o *operator) stopAndStartService(d definition) {
 	o.note("stop", d.name)
 	o.revisions++
 	stopped, started := o.request(o.assigned, spec.Trial, o.assigned.file), o.request(o.assigned, spec.Trial, o.assigned.file)
@@ -54,7 +61,7 @@ func (o *operator) stopAndStart() {
 		stopped.Services[i] = s
 	}
 	before := o.of(d.name)
-	_, err := o.executor().Converge(context.Background(), stopped)
+	err := cmp.Or(o.preview(stopped).Refusal(), o.try(context.Background(), stopped))
 	o.check(err == nil, "a stop has failed: %v", err)
 	stopped.Purpose = pick(o, spec.Boot, spec.Repair)
 	_, _ = o.executor().Converge(context.Background(), stopped) // another service may need it
@@ -62,7 +69,41 @@ func (o *operator) stopAndStart() {
 		return plan.Restart(f, project.Restart{Containers: []string{before[0].Name}})
 	})
 	o.check(err == nil && !slices.ContainsFunc(o.of(d.name), (*box).runs), "%s runs, although it is stopped: %v", d.name, err)
-	_, err = o.executor().Converge(context.Background(), started)
+	err = cmp.Or(o.preview(started).Refusal(), o.try(context.Background(), started))
 	o.check(slices.Equal(before, o.of(d.name)), "%s has lost the files in its containers", d.name)
 	o.checkRuns("a start", err)
+}
+
+// failDeploy deploys an edit with --empty-volumes, lets clients write, and reverts it.
+func (s story) failDeploy(role int, edit func(*definition)) {
+	r, _ := s.next(role, edit)
+	r.file[migrate].needs = r.file[db].name
+	r.consents[role], s.owed[role] = project.Consent{EmptyVolumes: true, Revision: r.number}, ""
+	_ = s.try(s.t.Context(), s.request(r, spec.Trial, s.assigned.file)) // or another node fails
+	s.serveClients()
+	_, err := s.goBack()
+	require.NoError(s.t, err)
+}
+
+func TestAServiceIsStoppedAndStartedWithWhatItKeepsOfAFailedRevision(t *testing.T) {
+	for name, edit := range map[string]func(*definition){
+		"an image":                 func(d *definition) { d.version = 2 },
+		"an image with a setting":  func(d *definition) { d.version, d.setting = 2, 2 },
+		"a volume":                 func(d *definition) { d.source = "new" },
+		"a volume of another name": func(d *definition) { d.name, d.source = "store", "new" },
+		"another name":             func(d *definition) { d.name = "store" },
+	} {
+		for _, source := range []string{anonymous, "data"} {
+			t.Run(name+" after "+source, func(t *testing.T) {
+				s := newStoryOn(t, source)
+				s.failDeploy(db, edit)
+				kept := s.of("db")[0]
+				require.NoError(t, s.converge(t.Context(), spec.Boot))
+				for _, role := range []int{db, web, db} {
+					s.stopAndStartService(s.assigned.file[role])
+				}
+				require.Same(t, kept, s.of("db")[0])
+			})
+		}
+	}
 }

@@ -77,8 +77,14 @@ type story struct {
 
 // newStory begins with an application that runs, and whose database has a record.
 func newStory(t *testing.T) story {
-	s := story{newOperator(rand.New(rand.NewPCG(1, 2)), map[string]int{}), t}
+	s := newStoryOn(t, "data")
 	s.serveClients()
+	return s
+}
+
+// newStoryOn begins with a database whose data is in a source, and still empty.
+func newStoryOn(t *testing.T, source string) story {
+	s := story{newOperator(rand.New(rand.NewPCG(1, 2)), map[string]int{}, source), t}
 	t.Cleanup(func() { s.report(t) })
 	return s
 }

@@ -133,3 +133,32 @@ func TestACrashDuringADeployIsReportedOnce(t *testing.T) {
 		require.Empty(t, notes, "%s: the crash was before this deploy", name)
 	}
 }
+
+func TestARenamedServiceThatHangsDoesNotKeepItsPredecessorFromComingBack(t *testing.T) {
+	for name, edit := range map[string]func(*definition){
+		"on what that saves as it stops": func(*definition) {},
+		"in its import":                  func(d *definition) { d.source, d.imports = "new", conversion },
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newStory(t)
+			s.failDeploy(db, func(d *definition) {
+				d.name, d.flaw = "store", sick
+				edit(d)
+			})
+			require.Empty(t, s.difference(s.assigned.file, false))
+		})
+	}
+}
+
+func TestAFirstStartOnAnotherVolumeCastsNoDoubtOnTheEarlierData(t *testing.T) {
+	s := newStory(t)
+	r, _ := s.next(db, func(d *definition) { d.source, d.flaw = "new", crashes })
+	r.consents[db], s.owed[db] = project.Consent{EmptyVolumes: true, Revision: r.number}, ""
+	require.Error(t, s.try(t.Context(), s.request(r, spec.Trial, s.assigned.file)))
+	_, err := s.goBack()
+	require.NoError(t, err)
+	require.Equal(t, "volume:data", s.of("db")[0].location())
+	s.exit(s.of("db")[0], 137)
+	_, request := s.next(db, func(d *definition) { d.setting = 1 })
+	require.NotContains(t, fmt.Sprint(s.preview(request).Problems), "initialis")
+}

@@ -225,6 +225,7 @@ func (u update) noteStart(ctx context.Context, containers state.Containers) erro
 		}
 		stamps = facts.Stamps
 	}
+	before := u.record.Data[s.Name]
 	u.record.NoteStart(containers, state.Start{Stamps: stamps, IsOwn: state.Owns(u.plan.Request, s), IsOnTrial: u.isTrial() && s.Changed})
 	if traces := u.record.Trial.Traces; u.Trace != "" && !slices.Contains(traces, u.Trace) {
 		u.record.Trial.Traces = append(slices.Clip(traces), u.Trace)
@@ -236,8 +237,12 @@ func (u update) noteStart(ctx context.Context, containers state.Containers) erro
 	}
 	last.Part, last.Fingerprint, last.ConfigHash = s.Part, u.Fingerprint, containers[0].ConfigHash
 	last.IsMigration, last.MigratesUntil, last.DependsOn = s.Once, time.Time{}, nil
+	keepsData := slices.ContainsFunc(u.record.Data[s.Name].Places, func(place spec.Place) bool { return before.Has(place.Location) })
+	if !keepsData { // what it has left unfinished is in other places
+		last.Preparation = state.Preparation{}
+	}
 	if u.Prepares != "" {
-		last.Preparation = state.Preparation{Kind: u.Prepares, Began: u.Host.Now(), Replaces: len(u.facts.Containers.Of(s.Name).Active()) > 0}
+		last.Preparation = state.Preparation{Kind: u.Prepares, Began: u.Host.Now(), Replaces: u.Replaces}
 	}
 	if u.Migrates || u.Prepares != "" {
 		last.MigratesUntil = u.Deadline

@@ -43,6 +43,12 @@ func (p *planner) isWritten(place spec.Place) bool { return p.facts.Written[plac
 // guardData returns a service with the mounts that it may start with.
 func (p *planner) guardData(s spec.Service) spec.Service {
 	p.yieldVolumes(s)
+	if p.checks(s) {
+		p.refuseLostVolume(s)
+	}
+	if p.rescales(s) {
+		return p.keepData(s)
+	}
 	if p.changes(s) && !s.Consent.EmptyVolumes {
 		p.inheritVolumes(s)
 	}
@@ -62,10 +68,14 @@ func (p *planner) guardData(s spec.Service) spec.Service {
 	return s
 }
 
-func (p *planner) refuseLosses(s spec.Service) {
-	if text := p.lostVolume(s); text != "" {
+// refuseLostVolume lets a service be stopped without its data.
+func (p *planner) refuseLostVolume(s spec.Service) {
+	if text := p.lostVolume(s); text != "" && !s.IsStopped() {
 		p.refusef(s.Name, "%s", text)
 	}
+}
+
+func (p *planner) refuseLosses(s spec.Service) {
 	for _, l := range p.leftBehind(s) {
 		if s.Consent.EmptyVolumes || !p.facts.Written[l.Location] {
 			continue
@@ -135,12 +145,15 @@ func (p *planner) keepData(s spec.Service) spec.Service {
 		if !isOwn || slices.Contains(kept, l.Target) || p.staysEmpty(l) {
 			continue
 		}
-		if l.owner != s.Name && l.IsAnonymous() {
-			p.handOverVolumes(p.Record.Volumes[l.owner], s.Name, l.Target)
+		if l.owner != s.Name {
+			p.takeBack(s, l)
 		}
 		p.notef(s.Name, "keeps %s at %s, because it has data that a later revision wrote", l.Place, l.Target)
 		kept = append(kept, l.Target)
-		s = s.Redirect(l.Place)
+		m, _ := s.MountAt(l.Target)
+		if m.Kind != spec.Inherited || l.Subpath != "" { // otherwise it inherits the place, as it will in every later plan
+			s = s.Redirect(l.Place)
+		}
 	}
 	return s
 }
@@ -307,6 +320,7 @@ func Confirm(f *state.Facts, s spec.Service, claims ...spec.Place) error {
 		p.checkForeignWriters(s, place)
 	}
 	if p.changes(s) {
+		p.refuseLostVolume(s)
 		p.refuseLosses(s)
 		p.checkFiles(s)
 	}

@@ -175,17 +175,6 @@ func (p *planner) protector(service string) *state.Container {
 	return nil
 }
 
-// succeedsProtected reports whether a service would write beside one that has to go, and cannot yet.
-func (p *planner) succeedsProtected(s spec.Service) bool {
-	return slices.ContainsFunc(p.containers, func(c *state.Container) bool {
-		if p.Includes(c.Service) || p.Record.Runs[c.Service].IsMigration {
-			return false
-		}
-		wasRenamed := p.Record.Data[c.Service].Succeeds == s.Name
-		return wasRenamed || slices.ContainsFunc(p.placesOf(s), func(place spec.Place) bool { return !place.ReadOnly && writes(c.Mounts, place) })
-	})
-}
-
 const stillMigrating = "is still migrating or initialising its data"
 
 // StillMigrating is the reason why something has to wait for a container. It is a BusyError.

@@ -73,6 +73,7 @@ type Update struct {
 	Migrates bool
 	// Prepares is what the service may do to its data as it starts.
 	Prepares    state.PreparationKind
+	Replaces    bool   // for state.Preparation
 	Fingerprint string // for state.Run
 }
 

@@ -112,3 +112,42 @@ func TestThePlanWarnsOfDataInAContainer(t *testing.T) {
 	f.Strays = map[string]state.Stray{"db": {Place: c.Mounts[0], Bytes: 40 << 20}}
 	require.Contains(t, fmt.Sprint(planOf(t, f).Problems), "to its container, and nothing to the volume v at /dta")
 }
+
+func TestAServiceThatHasLostItsDiskCanBeStoppedAndNotStarted(t *testing.T) {
+	db, web := service("db", "/data=/srv/disk/db"), service("web")
+	db.Definition, db.Digest, web.Definition, web.Digest = spec.Object{}, "db", spec.Object{}, "web"
+	f := trialOf(db, web)
+	f.Record.NoteSettled(f.Request)
+	f.Record.Data["db"] = state.Data{Disks: map[string]string{"/srv/disk/db": "/srv/disk"}}
+	f.Disks, f.Preview = map[string]string{"/srv/disk/db": "/"}, true
+	f.Services[0].Changed = false
+	require.ErrorContains(t, planOf(t, f).Refusal(), "has lost /srv/disk/db")
+
+	f.Services[1].Service, f.Services[1].Replicas = new(web.Stop()), 0
+	require.NoError(t, planOf(t, f).Refusal(), "it is not in the way of another's stop")
+	f.Services[0].Service, f.Services[0].Replicas, f.Services[0].Changed = new(db.Stop()), 0, true
+	require.NoError(t, planOf(t, f).Refusal())
+	require.Empty(t, planOf(t, f).Updates[0].Obstacle)
+
+	f.Record.NoteSettled(f.Request)
+	f.Services[0] = db
+	require.ErrorContains(t, planOf(t, f).Refusal(), "has lost /srv/disk/db")
+}
+
+func TestOnlyAnotherNumberOfContainersKeepsWhatAFailedRevisionHasLeft(t *testing.T) {
+	for name, change := range map[string]func(*spec.Service){
+		"":                   func(*spec.Service) {},
+		"the same number":    func(s *spec.Service) { s.Replicas = 0 },
+		"another definition": func(s *spec.Service) { s.Digest = "next" },
+		"another image":      func(s *spec.Service) { s.Image.Name = "app:2" },
+		"an override":        func(s *spec.Service) { s.Consent = project.Consent{KeepFiles: true, Revision: 2} },
+	} {
+		f := trialOf(service("db", "/data=old"))
+		f.Services[0].Digest, f.Services[0].Replicas = "settled", 0
+		f.Record.NoteSettled(f.Request)
+		runs(f, service("db", "/data=kept")).IsActive = false
+		f.Services[0].Replicas = 1
+		change(&f.Services[0])
+		require.Equal(t, name != "", planOf(t, f).Refusal() != nil, name)
+	}
+}

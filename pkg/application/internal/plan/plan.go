@@ -36,6 +36,7 @@ type planner struct {
 	// unsettled are the containers that must stop before it is known what they have written.
 	unsettled            state.Containers
 	mayStop, undoesTrial bool
+	onlyRescales         bool // all the services that the request changes
 	keptNetworks         []state.Network
 	returning            []state.Donor
 }
@@ -99,8 +100,19 @@ func (p *planner) goesBack() bool { return p.Purpose == spec.Revert || p.Purpose
 // changes reports whether an operator has asked for this definition of a service, and waits for the result.
 func (p *planner) changes(s spec.Service) bool { return p.Purpose == spec.Trial && s.Changed }
 
-// checks reports whether a service's problems are reported. A preview also has those that it has already.
-func (p *planner) checks(s spec.Service) bool { return p.changes(s) || p.Preview }
+// rescales reports whether a trial only stops or starts a service, or changes the number of its containers. That does
+// not ask for the image and the mounts of its definition, so it keeps those of a failed revision.
+func (p *planner) rescales(s spec.Service) bool {
+	settled, isKnown := p.Record.Settled[s.Name]
+	isAsSettled := isKnown && settled.Digest != "" && settled.Digest == s.Digest && settled.Is(s.Image)
+	return p.changes(s) && isAsSettled && settled.Replicas != s.Replicas && s.Consent == project.Consent{}
+}
+
+// checks reports whether a service's problems are reported. A preview also has those that it has already, unless
+// they would only stand in the way of another service's stop or start.
+func (p *planner) checks(s spec.Service) bool {
+	return p.changes(s) || p.Preview && !p.onlyRescales
+}
 
 func (p *planner) refusef(service, format string, args ...any) {
 	p.Problems = append(p.Problems, project.Problem{Service: service, Text: fmt.Sprintf(format, args...), Fatal: true})
@@ -138,6 +150,8 @@ func hasStarted(c *state.Container) bool { return c.HasStarted }
 // resolve decides which mounts and which image each service gets.
 func (p *planner) resolve() {
 	p.spendConsents()
+	changed := state.Without(p.Services, func(s spec.Service) bool { return !p.changes(s) })
+	p.onlyRescales = len(changed) > 0 && len(state.Without(changed, p.rescales)) == 0
 	p.adopt()
 	for i, s := range p.Services {
 		p.Services[i] = WithAdopted(p.facts.Request, p.Record, s)

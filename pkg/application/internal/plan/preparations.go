@@ -43,14 +43,16 @@ func (p *planner) notePreparations() {
 func (p *planner) planFirstStart(u *Update) {
 	s := u.Service
 	isWritten := slices.ContainsFunc(p.placesOf(s), func(place spec.Place) bool { return !place.ReadOnly && p.facts.Written[place.Location] })
-	isNew := slices.ContainsFunc(p.placesOf(s), func(place spec.Place) bool {
-		return !place.ReadOnly && !p.facts.Record.Data[s.Name].Has(place.Location)
+	running := p.predecessors(s).Active()
+	isNew := slices.ContainsFunc(p.placesOf(s), func(place spec.Place) bool { // a predecessor may fill its own as it stops
+		return !place.ReadOnly && !slices.ContainsFunc(running, func(c *state.Container) bool { return writes(c.Mounts, place) })
 	})
-	goesOn := slices.ContainsFunc(p.containers.Of(s.Name), p.isInitialising)
+	goesOn := slices.ContainsFunc(running, p.isInitialising)
+	u.Replaces = len(running) > 0
 	switch {
 	case len(s.Data) == 0, s.Once, s.Replicas == 0:
 	case !isWritten:
-		if isNew || len(p.containers.Of(s.Name).Active()) == 0 {
+		if isNew || len(running) == 0 {
 			u.Prepares = state.Initialising
 		}
 	case goesOn && u.Step.Action == project.Keep:

@@ -12,6 +12,20 @@ import (
 
 // This file lets data follow a service that gets another name. A Compose file does not say that, so it goes by the targets.
 
+// isOtherName reports whether a container is that of a service under a name that now goes.
+func (p *planner) isOtherName(s spec.Service, c *state.Container) bool {
+	if p.Includes(c.Service) || p.Record.Runs[c.Service].IsMigration {
+		return false
+	}
+	wasRenamed := p.Record.Data[c.Service].Succeeds == s.Name || p.Record.Data[s.Name].Succeeds == c.Service
+	return wasRenamed || slices.ContainsFunc(p.placesOf(s), func(place spec.Place) bool { return !place.ReadOnly && writes(c.Mounts, place) })
+}
+
+// predecessors returns the containers whose place a service's next ones take, under either name of a rename.
+func (p *planner) predecessors(s spec.Service) state.Containers {
+	return p.facts.Containers.Where(func(c *state.Container) bool { return c.Service == s.Name || p.isOtherName(s, c) })
+}
+
 // lossesOfRename takes a new service for the successor of one that goes and had data at the same
 // target. So is a service that comes back for its own successor.
 func (p *planner) lossesOfRename(s spec.Service) (losses []loss) {
@@ -65,6 +79,16 @@ func (p *planner) handOverVolumes(from state.Volumes, to, target string) {
 			p.Record.Volumes[to] = p.Record.Volumes[to].With(number, spec.Place{Target: target, Volume: name})
 		}
 	}
+}
+
+// takeBack gives a service the place that it has had under the name of a reverted rename.
+func (p *planner) takeBack(s spec.Service, l loss) {
+	if l.IsAnonymous() {
+		p.handOverVolumes(p.Record.Volumes[l.owner], s.Name, l.Target)
+	}
+	own := p.Record.Data[s.Name]
+	own.Places = append(state.Without(own.Places, func(had spec.Place) bool { return had.Target == l.Target }), l.Place)
+	p.Record.Data[s.Name] = own
 }
 
 // yieldVolumes keeps a service that comes back off the anonymous volumes that it has handed over. The record has those

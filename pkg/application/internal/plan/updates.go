@@ -85,7 +85,10 @@ func (p *planner) inOrder() []spec.Service {
 
 // update takes the actions of the services that come before this one, and have updates.
 func (p *planner) update(s spec.Service, actions map[string]project.Action) (u Update, isNeeded bool) {
-	u = Update{Service: s, Fingerprint: p.fingerprint(s), Order: p.orderOf(s), Obstacle: p.lostVolume(s)}
+	u = Update{Service: s, Fingerprint: p.fingerprint(s), Order: p.orderOf(s)}
+	if !s.IsStopped() {
+		u.Obstacle = p.lostVolume(s)
+	}
 	u.Step.Data = p.describeData(s)
 	if !p.isDue(s, actions) {
 		return u, false
@@ -104,7 +107,8 @@ func (p *planner) update(s spec.Service, actions map[string]project.Action) (u U
 	if u.Step.Action == project.Keep && !p.needsComparison(s) {
 		return u, false
 	}
-	if p.isProtected(s.Name) || p.succeedsProtected(s) {
+	succeedsProtected := slices.ContainsFunc(p.containers, func(c *state.Container) bool { return p.isOtherName(s, c) }) // the others are removed by now
+	if p.isProtected(s.Name) || succeedsProtected {
 		if u.Step.Action != project.Keep {
 			p.postpone()
 		}

@@ -89,7 +89,8 @@ func (p *planner) guardImage(s spec.Service) spec.Service {
 	h, _ := p.historyOf(s, place)
 	// After a failed revision, a file that still names the old image does not ask for a change of the image.
 	namesOldImage := p.Record.Runs[h.Service].KeepsImage || s.Limits.IsReturning || p.isSettled(s)
-	isAskedFor := p.changes(s) && (!namesOldImage || s.Consent.Downgrade)
+	isRedefined := p.changes(s) && !p.rescales(s)
+	isAskedFor := isRedefined && (!namesOldImage || s.Consent.Downgrade)
 	if keeps := found && !isAskedFor; keeps != run.KeepsImage {
 		run.KeepsImage = keeps
 		p.Record.Runs[s.Name] = run
@@ -99,7 +100,7 @@ func (p *planner) guardImage(s spec.Service) spec.Service {
 	case isAskedFor:
 	case !found:
 		delete(p.Record.KeptParts, s.Name)
-	case p.changes(s):
+	case isRedefined:
 		p.refusef(s.Name, "would go back to an earlier image, although %s has written to %s; %s %s", writer.Name, place, waysOn, s.Name)
 	default:
 		p.notef(s.Name, "keeps the image %s, which has written to %s; %s %s", writer.Name, place, waysOn, s.Name)

@@ -87,7 +87,7 @@ func (r Record) NoteSettled(request spec.Request) {
 	}
 	clear(r.Settled)
 	for _, s := range request.Services {
-		r.Settled[s.Name] = spec.Image{Name: s.Image.Name}
+		r.Settled[s.Name] = Definition{spec.Image{Name: s.Image.Name}, s.Digest, s.Replicas}
 	}
 }
 
@@ -97,6 +97,9 @@ func (r Record) NoteWorking(service string) {
 	run.MigratesUntil = time.Time{}
 	run.Preparation.HasWorked = run.Preparation.Kind != ""
 	r.Runs[service] = run
+	if run.KeepsImage { // the trial has only stopped or started it
+		return
+	}
 	delete(r.KeptParts, service)
 	r.SetUnproven(service, false)
 }

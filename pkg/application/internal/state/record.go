@@ -35,8 +35,8 @@ type Record struct {
 	Writers map[string][]History `json:"writers,omitempty"`
 	// KeptParts has, by service, the definition of a failed revision that has worked with its new image.
 	KeptParts map[string]string `json:"keptParts,omitempty"`
-	// Settled has, by service, the images that the revision in effect names, whichever ones run.
-	Settled map[string]spec.Image `json:"settled,omitempty"`
+	// Settled has, by service, what the revision in effect names, whatever runs.
+	Settled map[string]Definition `json:"settled,omitempty"`
 	// Claims has, by service, the named places that its last plan lets it write to. Other groups see them BEFORE it
 	// starts, and between the runs of a job.
 	Claims map[string]Claim `json:"claims,omitempty"`
@@ -50,6 +50,13 @@ type Record struct {
 	Outputs []project.Output `json:"outputs,omitempty"`
 
 	stored map[string]string // the files as this process has last read or written them; clones share it
+}
+
+// A Definition identifies that of a service. Release 0.6.0 records only the image.
+type Definition struct {
+	spec.Image
+	Digest   string `json:"digest,omitempty"`
+	Replicas int    `json:"replicas,omitempty"`
 }
 
 // Arrived has the locations to which the last move or restore has brought data.

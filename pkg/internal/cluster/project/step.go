@@ -76,8 +76,8 @@ func (s Service) Summary() (summary Summary) {
 	delete(deploy, "placement")
 	delete(deploy, "replicas")
 	lock := ""
-	if s.Lock != nil {
-		lock = s.Lock.Name
+	if started := s.Start(); started.Lock != nil { // a stop changes no summary
+		lock = started.Lock.Name
 	}
 	sum := sha256.New()
 	inputs := Service{Definition: definition, Resources: s.Resources, Variables: s.Variables, Files: s.Sums(), Secrets: s.Secrets, Completes: s.Completes}

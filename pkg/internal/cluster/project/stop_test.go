@@ -16,6 +16,7 @@ func TestStartUndoesStop(t *testing.T) {
 		s, err := ParseService(Pack([]byte(text)))
 		require.NoError(t, err)
 		stopped := s.Stop().Stop()
+		require.Equal(t, s.Summary(), stopped.Summary())
 		require.True(t, stopped.IsStopped())
 		require.False(t, s.IsStopped())
 		require.Zero(t, stopped.Scale())
