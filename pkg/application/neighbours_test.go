@@ -37,7 +37,7 @@ services:
 	// The next move fails on its new node.
 	n1.sh("mkdir -p etc/corebox/health.d; printf '#!/bin/sh\\nexit 1\\n' >etc/corebox/health.d/broken; chmod +x etc/corebox/health.d/broken")
 	n1.says("nodectl group set shop --timeout 45s")
-	n1.refuses("nodectl group move shop app --to n1", "nodectl group move shop app --to n2")
+	n1.refuses("nodectl group move shop app --to n1", "appctl move -p shop app --to n2")
 	n1.says("nodectl group move shop app --to n2")
 	n1.runs("")
 	n2.runs(all)
