@@ -62,7 +62,11 @@ func (p *planner) describe(s spec.Service, place spec.Place) project.Data {
 	if m, isMounted := s.MountAt(place.Target); isMounted && (m.Kind == spec.Named || m.Kind == spec.Inherited) {
 		named = m.Place
 	}
-	return project.Data{Name: s.DataName(named), Target: place.Target, ReadOnly: place.ReadOnly, Written: p.isWritten(place)}
+	d := project.Data{Name: s.DataName(named), Target: place.Target, ReadOnly: place.ReadOnly, Written: p.isWritten(place)}
+	if name := s.DataName(place); name != d.Name {
+		d.RealName = name
+	}
+	return d
 }
 
 // describeLeft returns project.Step.Leaves. It goes by the record as it was BEFORE the plan gave anything up.

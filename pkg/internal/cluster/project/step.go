@@ -40,7 +40,9 @@ const (
 
 // Data is a volume or a directory of a service, as its node has found it.
 type Data struct {
-	Name     string `json:"name"`   // as in Service.Data, if it is there
+	Name string `json:"name"` // as in Service.Data, if it is there
+	// RealName is what the node calls it, if the service has another place than the one that it names, as after an adoption.
+	RealName string `json:"realName,omitempty"`
 	Target   string `json:"target"` // in the container
 	ReadOnly bool   `json:"readOnly,omitempty"`
 	Written  bool   `json:"written,omitempty"` // it has more than the project's own files

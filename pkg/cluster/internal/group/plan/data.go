@@ -75,7 +75,7 @@ func risksOfData(f Facts, wanted Service, override project.Consent) (all []Risk)
 	staysElsewhere := existed && len(without(last.Nodes, slices.Concat(wanted.Nodes, f.Lost))) > 0
 	mayHaveData := len(f.Now.Services) > 0 || len(written) > 0 || staysElsewhere || existed && !f.isPlanned(wanted)
 	if arrives && arrival.Origin != "" && mayHaveData {
-		add(DataReplaced, strings.Join(wanted.SavedData(), ", "), arrival.Origin)
+		add(DataReplaced, strings.Join(replacedPlaces(f, wanted), ", "), arrival.Origin)
 	}
 	for _, place := range written {
 		wasUsed := slices.ContainsFunc(f.Earlier, func(s project.Service) bool { return slices.Contains(s.Data, place) })
@@ -102,6 +102,33 @@ func risksOfData(f Facts, wanted Service, override project.Consent) (all []Risk)
 		}
 	}
 	return all
+}
+
+// replacedPlaces names what a restore replaces. Only the node knows that a directory below /etc is data, and a dump leaves that as it is.
+func replacedPlaces(f Facts, wanted Service) (names []string) {
+	written, _ := f.placesOf(wanted.Name)
+	if backup := wanted.Tasks().Backup; backup != nil && len(backup.Dump) > 0 {
+		written = slices.DeleteFunc(written, project.IsSystemPath)
+	}
+	for _, place := range slices.Concat(wanted.SavedData(), written) {
+		names = append(names, without([]string{f.realName(place)}, names)...)
+	}
+	return names
+}
+
+// realName returns what the nodes call a place of data. A renamed application has the volumes of its former name.
+func (f Facts) realName(place string) string {
+	for _, line := range f.Lines {
+		if line.Step == nil {
+			continue
+		}
+		for _, d := range slices.Concat(line.Step.Data, line.Step.Leaves) {
+			if d.Name == place && d.RealName != "" {
+				return d.RealName
+			}
+		}
+	}
+	return place
 }
 
 // risksOfClient is for a service that gets another image, newer or older. Many migrate their database as they start, and

@@ -58,6 +58,9 @@ func Make(f Facts, i Intent) Plan {
 	p.Risks = risks(f, i)
 	saved, unprotected, refusal := backUpFirst(f, i, p.Risks)
 	p.Risks = slices.Concat(p.Risks, risksOfDowntime(f, slices.Concat(saved, f.Saves)), unprotected)
+	for at, r := range p.Risks {
+		p.Risks[at].Object = f.realName(r.Object)
+	}
 	p.Steps = steps(f, saved)
 	p.Health = health(f, i, p)
 	p.Refusal = cmp.Or(refusalOfNodes(f, i.Words), refusal)
