@@ -107,3 +107,24 @@ func TestAServiceIsStoppedAndStartedWithWhatItKeepsOfAFailedRevision(t *testing.
 		}
 	}
 }
+
+func TestAnImageThatRefusesArrivedDataIsRevertedAlsoAfterARename(t *testing.T) {
+	s := newStoryOn(t, anonymous)
+	s.serveClients()
+	s.mustDeploy(db, func(d *definition) { d.setting = 1 }) // it saves its record
+	place := s.of("db")[0].Mounts[0]
+	require.NoError(t, s.carryOut(t.Context(), spec.Request{}, func(f *state.Facts) (plan.Plan, error) {
+		return plan.Install(f, []state.Arrival{{Service: "db", Place: place, Location: place.Location}}, nil)
+	}))
+	require.NoError(t, s.carryOut(t.Context(), spec.Request{}, plan.Release))
+
+	r, _ := s.next(db, func(d *definition) { d.name, d.version = "store", strictVersion })
+	r.file[migrate].needs, s.asked[db] = "store", strictVersion
+	require.ErrorContains(t, s.try(t.Context(), s.request(r, spec.Trial, s.assigned.file)), "has exited")
+	_, err := s.goBack()
+	require.NoError(t, err)
+	require.Empty(t, s.difference(s.assigned.file, true))
+
+	s.mustDeploy(db, func(d *definition) { d.name = "third" }) // two names have had its volume by now
+	require.Equal(t, place.Location, s.of("third")[0].location())
+}

@@ -24,6 +24,7 @@ func TestAServiceDoesNotStartWithoutTheDiskOfItsDirectory(t *testing.T) {
 	f.Disks["/srv/disk/db"] = "/"
 	require.ErrorContains(t, planOf(t, f).Refusal(), "nothing is mounted at /srv/disk;")
 	require.ErrorContains(t, CheckData(f, f.Services[0]), "has lost /srv/disk/db", "its backup would be empty")
+	require.ErrorContains(t, Confirm(f, f.Services[0]), "has lost /srv/disk/db", "it may have gone since the plan")
 	f.Purpose = spec.Boot
 	for range 2 {
 		p := planOf(t, f)

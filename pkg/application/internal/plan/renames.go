@@ -64,7 +64,9 @@ func (p *planner) inheritVolumes(s spec.Service) {
 	for _, l := range renames {
 		m, _ := s.MountAt(l.Target)
 		isSameProgram := p.Record.Data[l.owner].Repository == s.Image.Repository()
-		isAmbiguous := slices.ContainsFunc(renames, func(other loss) bool { return other.Target == l.Target && other.owner != l.owner })
+		isAmbiguous := slices.ContainsFunc(renames, func(other loss) bool {
+			return other.Target == l.Target && other.owner != l.owner && !p.Record.Data[l.owner].Has(other.Location)
+		})
 		isTaken := slices.ContainsFunc(p.Services, func(other spec.Service) bool { return p.inherits(other, l.Place) })
 		if l.IsAnonymous() && m.Kind == spec.Inherited && isSameProgram && !isAmbiguous && !isTaken {
 			p.handOverVolumes(p.Record.Volumes[l.owner], s.Name, l.Target)

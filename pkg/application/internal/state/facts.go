@@ -146,7 +146,10 @@ func (f *Facts) NeedsStamp(location string) bool {
 		if found {
 			return !h.Image.Is(s.Image) || h.IsUnproven || f.UndoesImageOf(s.Name)
 		}
-		mountsIt := f.Record.Data[s.Name].Has(location) || slices.ContainsFunc(s.Mounts, func(m spec.Mount) bool { return m.Location == location && !m.ReadOnly })
+		mountsIt := f.Record.Data[s.Name].Has(location) || slices.ContainsFunc(s.Mounts, func(m spec.Mount) bool {
+			inheritsIt := Data{Places: f.Anonymous(f.Record.Volumes[s.Name], m.Target)}.Has(location) // maybe from its former name
+			return !m.ReadOnly && (m.Location == location || inheritsIt)
+		})
 		return mountsIt && f.Purpose == spec.Trial && s.Changed && !s.Once && s.Replicas > 0
 	})
 }
