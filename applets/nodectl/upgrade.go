@@ -26,6 +26,7 @@ func upgradeCommand(c *cli.Call) *ucli.Command {
 			&ucli.BoolFlag{Name: "now", Usage: "reboot outside the nodes' reboot windows too; the lock and the drain still apply"},
 			&ucli.BoolFlag{Name: "retry", Usage: "try a version again that has failed on a node"},
 			&ucli.BoolFlag{Name: "follow-channel", Usage: "hand the nodes to the channel of the release's publisher, for good"},
+			&ucli.BoolFlag{Name: "lacks-fixes", Hidden: true}, // for `make upgrade`
 			&ucli.BoolFlag{Name: "dry-run", Usage: "only show which node would get which version"},
 			&ucli.DurationFlag{Name: "timeout", Value: time.Hour, Usage: "give up on a node after `DURATION`"},
 			ctl.CredentialsFlag(),
@@ -45,7 +46,7 @@ func (c inspectVerbs) upgrade(ctx *ucli.Context) error {
 	untilSignal, stop := signal.NotifyContext(ctx.Context, os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	o := upgrade.Options{Now: ctx.Bool("now"), Retry: ctx.Bool("retry"), DryRun: ctx.Bool("dry-run"), Timeout: ctx.Duration("timeout"), Say: c.say}
-	o.FollowChannel = ctx.Bool("follow-channel")
+	o.FollowChannel, o.LacksFixes = ctx.Bool("follow-channel"), ctx.Bool("lacks-fixes")
 	o.Scratch, err = os.MkdirTemp("", "nodectl-upgrade")
 	if err != nil {
 		return err

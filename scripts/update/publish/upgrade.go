@@ -122,8 +122,8 @@ func (u *upgrade) startAgain() error {
 	return execute(cmd)
 }
 
-// ship goes to the nodes only if the installed release has all that can be had today. So if no release can be
-// built for two weeks, the nodes warn.
+// ship lets the nodes count as up to date only if the installed release has all of today's fixes. So they warn
+// of a job that runs but ships nothing, as they do of one that has stopped.
 func (u *upgrade) ship() (err error) {
 	u.sourceDate, err = u.output("scripts/source-date")
 	if err != nil {
@@ -147,6 +147,9 @@ func (u *upgrade) ship() (err error) {
 	}
 	if err := u.installWithFixes(); err != nil {
 		return err
+	}
+	if errors.Join(u.failures...) != nil {
+		u.nodectlOptions = slices.Insert(u.nodectlOptions, 0, "--lacks-fixes")
 	}
 	u.step("Upgrading the nodes")
 	cmd := u.prepareCommand(filepath.Join(u.prefix, "bin/nodectl"), append([]string{"upgrade"}, u.nodectlOptions...)...)

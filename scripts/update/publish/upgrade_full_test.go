@@ -88,20 +88,20 @@ func TestUpgradeTakesFixes(t *testing.T) {
 
 	t.Log("no source of fixes responds, and the build directory and the installed image are gone")
 	succeeds(t, `cd "$WORLD"; mkdir away; mv db debian proxy/golang.org away; rm -r patch prefix/share/corebox/slot "$OLDPWD/build"`)
-	day("", "nodectl upgrade\n.*cannot take Debian's fixes.*cannot look for vulnerabilities.*cannot look for a patch release.*Error 1\nfailed",
+	day("", "nodectl upgrade --lacks-fixes\n.*cannot take Debian's fixes.*cannot look for vulnerabilities.*cannot look for a patch release.*Error 1\nfailed",
 		isNew, `^v1.0.2 v1.0.0 go1.\d+.999 .*libssl 2`)
 
 	t.Log("only the scan fails")
 	succeeds(t, `cd "$WORLD"; mv away/golang.org proxy`)
 	u.releasePackage("3")
-	day("", "nodectl upgrade\nupgrade: cannot look for vulnerabilities.*failed", isNew, `^v1.0.2 v1.0.0 go1.\d+.999 libssl 3`)
+	day("", "nodectl upgrade --lacks-fixes\nupgrade: cannot look for vulnerabilities.*failed", isNew, `^v1.0.2 v1.0.0 go1.\d+.999 libssl 3`)
 
 	t.Log("a fix does not boot, and Debian has one too")
 	succeeds(t, `mv "$WORLD/away/db" "$WORLD"`)
 	u.release("lib", "v1.0.3", `panic("broken")`)
 	u.report("GO-2000-0004", "lib", "Version", "1.0.2", "1.0.3")
 	u.releasePackage("4")
-	day("", "nodectl upgrade\n.*failed its boot test.*cannot take the fix of GO-2000-0004.*failed", isNew, `^v1.0.2 v1.0.0 .* libssl 4`)
+	day("", "nodectl upgrade --lacks-fixes\n.*failed its boot test.*cannot take the fix of GO-2000-0004.*failed", isNew, `^v1.0.2 v1.0.0 .* libssl 4`)
 	u.report("GO-2000-0004", "lib", "Version", "1.0.2", "1.5.0")
 	day("", "passed", isNew, `^v1.5.0 v1.0.0 `)
 

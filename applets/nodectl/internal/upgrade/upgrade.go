@@ -30,6 +30,7 @@ const (
 type Options struct {
 	Now, Retry, DryRun bool
 	FollowChannel      bool          // the owner hands the nodes to the release's publisher
+	LacksFixes         bool          // the job could not take all fixes, so no node is told that it is up to date
 	Timeout            time.Duration // for each node
 	Source             *slotdir.Source
 	Scratch            string             // a private directory, which the caller removes
@@ -159,7 +160,7 @@ func (o Options) plan(ctx context.Context, nodes []Node) ([]turn, error) {
 
 // confirm holds up no other node's upgrade if it fails.
 func (o Options) confirm(ctx context.Context, n Node) {
-	if o.DryRun {
+	if o.DryRun || o.LacksFixes {
 		return
 	}
 	if err := n.confirm(ctx); err != nil {

@@ -196,6 +196,7 @@ func TestANodeThatRespondsWithAnError(t *testing.T) {
 func TestOnlyACurrentNodeIsConfirmed(t *testing.T) {
 	current, refused := reports(running("2")), reports(running("1", rejected))
 	require.NoError(t, Run(t.Context(), []Node{current}, Options{Source: sourceOf2(t), DryRun: true, Say: func(string) {}}))
+	require.NoError(t, Run(t.Context(), []Node{current}, Options{Source: sourceOf2(t), LacksFixes: true, Say: func(string) {}}))
 	require.Zero(t, current.confirmations)
 	current.err = errors.New("disk full")
 	require.Contains(t, upgradeTo2(t, current, refused), "cannot record that it is up to date: disk full")
