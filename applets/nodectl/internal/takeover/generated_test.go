@@ -221,12 +221,20 @@ func (m *madeServer) addData() string {
 }
 
 func (m *madeServer) addRest(spared string) {
-	switch m.choose("engine", "none", "docker", "docker elsewhere", "podman") {
+	switch m.choose("engine", "none", "docker", "docker elsewhere", "docker with an option", "podman", "k3s") {
 	case "docker":
 		m.addDocker("/var/lib/docker", spared == "/var/lib/docker")
 	case "docker elsewhere":
 		m.add("/etc/docker/daemon.json", `{"data-root": "/srv/engine"}`)
 		m.addDocker("/srv/engine", spared == "/srv")
+	case "docker with an option":
+		m.add("/run/docker.pid", "7")
+		m.add("/proc/7/cmdline", "dockerd\x00--data-root"+m.choose("separator", "=", "\x00")+"/data/engine\x00-H\x00fd://\x00")
+		m.addDocker("/data/engine", spared == "/data")
+	case "k3s":
+		m.add("/var/log/pods/shop_db_1/db/0.log", "")
+		m.add("/var/lib/rancher/k3s/storage/pvc-1_shop_db/file", "")
+		m.says = append(m.says, `erases +pods of Kubernetes: shop_db_1\n +volumes of Kubernetes: pvc-1_shop_db\n`)
 	case "podman":
 		const root = "/home/ann/.local/share/containers/storage"
 		m.add(root+"/overlay-containers/containers.json", `[{"names": ["blog"]}]`)

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -164,6 +165,12 @@ func (s Server) workloads(st storage) (all []workload) {
 	for _, dir := range s.glob("/var/lib/lxc/*", "/var/lib/incus/containers/*", "/var/snap/lxd/common/lxd/containers/*") {
 		add("containers of LXC", path.Base(dir), dir)
 	}
+	for _, dir := range s.glob("/var/log/pods/*") {
+		add("pods of Kubernetes", path.Base(dir), "/var/lib/kubelet")
+	}
+	for _, dir := range s.glob("/var/lib/rancher/k3s/storage/*", "/opt/local-path-provisioner/*") {
+		add("volumes of Kubernetes", path.Base(dir), dir)
+	}
 	return all
 }
 
@@ -173,6 +180,10 @@ func (s Server) dockerRoots() []string {
 	}
 	_ = json.Unmarshal([]byte(s.read("/etc/docker/daemon.json")), &daemon) // most hosts have none
 	roots := s.glob("/var/lib/docker", "/var/snap/docker/common/var-lib-docker", "/home/*/.local/share/docker")
+	commandLine := s.read("/proc/" + s.read("/run/docker.pid") + "/cmdline")
+	if option := regexp.MustCompile(`\x00--data-root[=\x00]([^\x00]+)`).FindStringSubmatch(commandLine); option != nil {
+		daemon.Root = option[1]
+	}
 	if daemon.Root != "" {
 		roots = append(roots, s.resolve(s.path(daemon.Root)))
 	}

@@ -214,6 +214,9 @@ func (i *Installation) ask(old Login, f facts, o order, slot slotdir.Slot) error
 	} else {
 		i.show("firewall", "open for SSH, the cluster, and the ports of deployed applications")
 	}
+	if slot.HasPublisher() {
+		i.show("updates", "only from the channel of this image's publisher, and not from 'make upgrade'")
+	}
 	if i.Config != nil {
 		i.show("config", "takes precedence over these settings, and may erase other disks")
 	}

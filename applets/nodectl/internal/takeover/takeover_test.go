@@ -57,6 +57,7 @@ for n in 1 2; do
 	mkdir -p sys/class/block/vd$n/device; echo 8:$n >sys/class/block/vd$n/dev; echo 8388608 >sys/class/block/vd$n/size
 done
 for name in bin/corebox lib/modules/6/modules.alias lib/modules/6/modules.dep lib/modules/6/modules.builtin; do echo >tree/usr/$name; done
+install -D /dev/null tree/usr/lib/corebox/update-root.json
 mkfs.erofs --quiet root.erofs tree`
 
 func newRented(t *testing.T) *rented {
@@ -169,7 +170,7 @@ func (r *rented) holds() []string {
 func TestInstallation(t *testing.T) {
 	r := newRented(t)
 	r.declines = true
-	require.Regexp(t, `(?s)erases .*vd1 4.0G.*ext4 old1, mounted on /.*other disk.*login keys  SHA256:.*hoster's reset.*declined; nothing was changed$`, r.install(Installation{}))
+	require.Regexp(t, `(?s)erases .*vd1 4.0G.*ext4 old1, mounted on /.*other disk.*login keys  SHA256:.*updates +only from the channel.*hoster's reset.*declined; nothing was changed$`, r.install(Installation{}))
 	require.NoFileExists(t, r.path("initramfs"))
 
 	r.declines, r.unreachable = false, true
