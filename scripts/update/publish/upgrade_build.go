@@ -132,6 +132,9 @@ func (u *upgrade) build(as shipment, formats string) (map[arch.Arch]payload.Imag
 			return nil, err
 		}
 		images[a] = image
+		if formats != "" {
+			formats = "raw" // only the host's disk is installed, and the boot test needs no more
+		}
 	}
 	return images, nil
 }
