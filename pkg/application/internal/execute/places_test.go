@@ -128,3 +128,15 @@ func TestAnImageThatRefusesArrivedDataIsRevertedAlsoAfterARename(t *testing.T) {
 	s.mustDeploy(db, func(d *definition) { d.name = "third" }) // two names have had its volume by now
 	require.Equal(t, place.Location, s.of("third")[0].location())
 }
+
+func TestAStartDoesNotBringBackAnAnonymousVolumeThatWasGivenUp(t *testing.T) {
+	s := newStoryOn(t, anonymous)
+	s.serveClients()
+	r, _ := s.next(db, func(d *definition) { d.source = "new" })
+	r.consents[db], s.owed[db] = project.Consent{EmptyVolumes: true, Revision: r.number}, ""
+	require.NoError(t, s.try(t.Context(), s.request(r, spec.Trial, s.assigned.file)))
+	s.assigned.file = r.file
+	s.mustDeploy(db, func(d *definition) { d.source = anonymous })
+	s.stopAndStartService(s.assigned.file[db])
+	require.Equal(t, "volume:new", s.of("db")[0].location())
+}

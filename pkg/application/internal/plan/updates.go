@@ -306,7 +306,7 @@ func (p *planner) inheritance(s spec.Service, number string) (mounts []mount.Mou
 }
 
 // inheritedByName returns what an earlier revision has mounted at an anonymous target. Compose hands that on too.
-// While it is empty, the service gets its own last anonymous volume instead.
+// While it is empty, the service gets its own last anonymous volume instead, unless its definition has started on it already.
 func (p *planner) inheritedByName(s spec.Service, target string) (spec.Place, bool) {
 	if slices.ContainsFunc(s.Redirected, func(kept spec.Place) bool { return kept.Target == target }) {
 		return spec.Place{}, false
@@ -317,7 +317,9 @@ func (p *planner) inheritedByName(s spec.Service, target string) (spec.Place, bo
 		}
 		restore := p.Record.Restores[s.Name].InEffect()
 		isRestored := restore != nil && restore.Covers(old.Location) // also from an empty snapshot
-		hasChoice := p.Record.Volumes[s.Name].At("1", target) != "" && !isRestored
+		isInUse := slices.ContainsFunc(p.facts.Containers.Of(s.Name), func(c *state.Container) bool { return c.HasStarted && writes(c.Mounts, old) })
+		hasChosen := isInUse && p.Record.Runs[s.Name].Fingerprint == p.fingerprint(s)
+		hasChoice := p.Record.Volumes[s.Name].At("1", target) != "" && !isRestored && !hasChosen
 		if !hasChoice || !p.staysEmpty(loss{old, s.Name}) {
 			return old, true
 		}
