@@ -93,7 +93,9 @@ func (r Runner) verdict(ctx context.Context, p plan.Plan, elapsed time.Duration)
 func (r Runner) report(c *facts.Change, p plan.Plan, v verdict) error {
 	words := c.Intent.Words
 	for _, f := range v.others {
-		r.Warn(f.Text(words))
+		if !mayBeOutdated(f, p) {
+			r.Warn(f.Text(words))
+		}
 	}
 	var failures []string
 	for _, f := range v.failures {
@@ -114,6 +116,16 @@ func (r Runner) report(c *facts.Change, p plan.Plan, v verdict) error {
 		}
 	}
 	return nil
+}
+
+// mayBeOutdated reports whether a finding is about a backup or a job that a plan has just run or restored. A node takes
+// some seconds to withdraw it, and its remedy would be wrong by then.
+func mayBeOutdated(f finding.Finding, p plan.Plan) bool {
+	isAboutRun := f.Kind == finding.Backup || f.Kind == finding.Job
+	return isAboutRun && slices.ContainsFunc(p.Steps, func(s plan.Step) bool {
+		mayEndIt := slices.Contains([]plan.Action{plan.SaveFirst, plan.Save, plan.StageData, plan.RunOnce}, s.Action)
+		return mayEndIt && slices.Contains(s.Services, f.Service)
+	})
 }
 
 // wayBack continues the heading of a failure, if a deploy may have caused it, or the change has dropped a domain.
