@@ -99,6 +99,7 @@ func TestARenamedGroupStaysWithItsData(t *testing.T) {
 	n1.says("nodectl group rename shop store -f shop")
 	n1.runs("store-db-1")
 	n1.says(rows, "a b c one")
+	n1.says(n1.deploy("store", "services: {db: {<<: *app, volumes: [/own, ./data:/shipped]}}")+"--empty-volumes db --dry-run 2>&1", "no longer uses the volume shop_data")
 	n1.refuses("nodectl group rollback shop", "--share-data db")
 	n1.says("nodectl group move store db --to n2")
 	n2.says(rows, "a b c one")

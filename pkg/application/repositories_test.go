@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"errors"
 	"net"
+	"os"
 	"os/exec"
 	"strings"
 	"sync"
@@ -103,7 +104,8 @@ func TestRepositoriesAsPeopleHaveThem(t *testing.T) {
 	sftp := "repository: 'sftp://backup@127.0.0.1:2222/" + v.dir + "/db', ssh-key: ./key, known-hosts: '${HOST} " + n.sh("cat shop/key.pub") + "', password: "
 	n.says("HOST=another "+deploy(sftp+"012345"), "Host key verification failed")
 	n.WriteFile("/shop/.env", "HOST=[127.0.0.1]:2222")
-	n.says(deploy(sftp+"012345"), "the repository does not exist")
+	n.says(deploy(sftp+"012345"), "created the repository of db") // the earlier backup has gone to another
+	require.NoError(t, os.RemoveAll(v.dir+"/db"))
 	n.refuses("nodectl group snapshots shop", "the repository does not exist")
 	n.inside("db", "echo saved >/data/rows")
 	n.says(backUp+"; "+strings.Replace(v.plain("db"), "of-restic", "012345", 1)+"dump latest /backup/data/rows", "saved")
