@@ -109,6 +109,7 @@ func (r *Record) active() bool { return r.Running() || r.Status == container.Sta
 // A Container is one that the engine keeps.
 type Container struct {
 	work sync.Mutex // held by whoever starts, stops or removes it; taken BEFORE mu
+	exit sync.Mutex // held from the record of an exit until its event, so that no later event overtakes that; taken BEFORE mu
 
 	mu        sync.Mutex
 	record    Record
@@ -351,7 +352,9 @@ func (e *Engine) erase(c *Container, volumes bool) error {
 	c.tell()
 	c.mu.Unlock()
 	c.refuse(errdefs.ErrNotFound.WithMessage("No such container: " + r.ID))
+	c.exit.Lock()
 	e.Events.Container("destroy", &r, nil)
+	c.exit.Unlock()
 	e.releaseImages(&r)
 	return leftover
 }

@@ -54,6 +54,7 @@ func (e *Engine) ended(c *Container, atStart bool) {
 	}
 	ending := e.ending.Load()
 	again, off := false, spec.IsSystem(r.Host) && end.Code == poweredOff && !ending
+	c.exit.Lock()
 	err = e.insist(c, func(r *Record) {
 		r.Status, r.PID, r.Shim, r.Ports = container.StateExited, 0, 0, nil
 		r.Networks = unplugged(r)
@@ -70,6 +71,7 @@ func (e *Engine) ended(c *Container, atStart bool) {
 	}
 	e.tellNetworks(events.ActionDisconnect, &r)
 	e.Events.Container("die", &r, map[string]string{"exitCode": strconv.Itoa(end.Code), "execDuration": strconv.Itoa(int(end.At.Sub(r.StartedAt).Seconds()))})
+	c.exit.Unlock()
 	for _, p := range r.Mounts {
 		if p.Type == mount.TypeVolume {
 			e.tellVolume(events.ActionUnmount, &r, p)
