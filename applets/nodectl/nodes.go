@@ -225,7 +225,7 @@ func (c clusterVerbs) remove(ctx *ucli.Context) error {
 		return err
 	}
 	name := ctx.Args().First()
-	i := apps.Intent{Verb: apps.RemoveNode, Node: name, DryRun: ctx.Bool("dry-run"), Yes: ctx.Bool("yes"), NoWait: true} // this may be the node that goes
+	i := apps.Intent{Verb: apps.RemoveNode, Node: name, DryRun: ctx.Bool("dry-run"), Yes: ctx.Bool("yes")}
 	return newGroupVerbs(c.Call, nil).WithClient(ctx, func(client *apps.Client) error {
 		return client.Around(ctx.Context, i, func() error { return c.removeNode(ctx, name) })
 	})

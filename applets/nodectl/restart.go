@@ -64,14 +64,8 @@ func (c inspectVerbs) restart(ctx *ucli.Context) error {
 	if err != nil {
 		return err
 	}
-	if ctx.Bool("dry-run") {
-		for _, n := range nodes {
-			c.say(fmt.Sprintf("%s: would restart %s, if it runs that; it is down for a while", n.Name, name))
-		}
-		return nil
-	}
 	return newGroupVerbs(c.Call, nil).WithClient(ctx, func(client *apps.Client) error {
-		return client.RestartOn(ctx.Context, name, nodes, ctx.Duration("timeout"))
+		return client.RestartOn(ctx.Context, name, nodes, ctx.Duration("timeout"), ctx.Bool("dry-run"))
 	})
 }
 

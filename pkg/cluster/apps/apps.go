@@ -166,9 +166,27 @@ func (c *Client) Around(ctx context.Context, i Intent, act func() error) error {
 	if err != nil {
 		c.Warn(fmt.Sprintf("cannot tell what this has done to the applications: %v", err))
 	}
+	if i.Verb == RemoveNode {
+		c.reportRemoval(ctx, changes, began)
+		return nil
+	}
 	var failures []error
 	for _, change := range changes {
 		failures = append(failures, c.runner().Judge(ctx, change.facts, change.Plan, began))
 	}
 	return errors.Join(failures...)
+}
+
+// reportRemoval only warns, and waits for nothing: the node is gone in any case, and it may have been the way to the store.
+func (c *Client) reportRemoval(ctx context.Context, changes []*Change, began time.Time) {
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	r := c.runner()
+	r.Patience = time.Nanosecond
+	for _, change := range changes {
+		change.facts.Intent.Timeout = r.Patience
+		if err := r.Judge(ctx, change.facts, change.Plan, began); err != nil {
+			c.Warn(err.Error())
+		}
+	}
 }

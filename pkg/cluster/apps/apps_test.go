@@ -413,3 +413,17 @@ func TestAPersonIsAskedBeforeANodeLeavesWithData(t *testing.T) {
 		c.fail(command{Intent: Intent{Verb: RemoveNode, Node: "n1"}, answer: "no"}, "nothing was changed")
 	})
 }
+
+func TestTheRemovalOfANodeEndsWithTheJudgesWarnings(t *testing.T) {
+	c, removal := newShop(t), yes(Intent{Verb: RemoveNode, Node: "n3"})
+	c.report("n1", "shop")
+	o := c.do(removal)
+	require.NoError(t, o.err)
+	require.Contains(t, strings.Join(o.output, "\n"), "service web on n1 fails its check")
+}
+
+func TestAFailedRotationNamesTheWayBack(t *testing.T) {
+	c, rotation := newShop(t), yes(Intent{Verb: Rotate, Secret: "token"})
+	rotation.meanwhile = func() { c.report("n1", "shop") }
+	c.fail(rotation, "'nodectl secret set token' with the earlier value")
+}

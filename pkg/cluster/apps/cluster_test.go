@@ -344,6 +344,9 @@ func (c *cluster) do(cmd command) (o outcome) {
 		client.Store = c.kvd.Client()
 		client.Store.KV = cmd.kv(client.Store.KV)
 	}
+	if cmd.Verb == Restart {
+		cmd.Timeout = time.Second
+	}
 	if cmd.meanwhile == nil {
 		cmd.meanwhile = func() {}
 	}

@@ -133,7 +133,7 @@ func runHistory(t *testing.T, seed uint64, counts *tally) {
 			return
 		}
 	}
-	o.take(step{commands: []command{{Intent: Intent{Verb: RemoveNode, Node: pick(o.random, nodeNames...), DryRun: o.chance(4), NoWait: true}, isNodectl: true}}})
+	o.take(step{commands: []command{{Intent: Intent{Verb: RemoveNode, Node: pick(o.random, nodeNames...), DryRun: o.chance(4)}, isNodectl: true}}})
 }
 
 func pick[T any](random *rand.Rand, all ...T) T { return all[random.IntN(len(all))] }

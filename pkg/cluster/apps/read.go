@@ -73,8 +73,9 @@ type Rollouts interface {
 func (c *Client) Rollouts() Rollouts { return c.runner() }
 
 // RestartOn restarts a unit, a container or GROUP/SERVICE on one node after the other. The nodes guard deployed services.
-func (c *Client) RestartOn(ctx context.Context, name string, nodes []registry.Node, timeout time.Duration) error {
-	return nodeapi.Restart(ctx, c.Nodes, name, nodes, timeout, c.Say, c.Warn)
+func (c *Client) RestartOn(ctx context.Context, name string, nodes []registry.Node, timeout time.Duration, isDryRun bool) error {
+	restart := nodeapi.Restart{Name: name, Timeout: timeout, DryRun: isDryRun, Say: c.Say, Warn: c.Warn}
+	return restart.Run(ctx, c.Nodes, nodes)
 }
 
 // History returns a group's revisions and its rollout.

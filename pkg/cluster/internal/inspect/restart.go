@@ -7,23 +7,22 @@ import (
 	"strings"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/cluster/internal/nodeapi"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/workload"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
-const maxTimeout = time.Hour
-
 // A step is how far a restart or a reboot has come.
 type step struct {
-	State string   `json:"state"` // absent, standby or restarting; draining or rebooting
+	State string   `json:"state"` // absent, standby, restarting or would restart; draining or rebooting
 	Names []string `json:"names,omitempty"`
 }
 
 // withTimeout applies the request's parameter timeout.
 func withTimeout(ctx context.Context, values url.Values) (context.Context, context.CancelFunc, error) {
 	timeout, err := time.ParseDuration(values.Get("timeout"))
-	if err != nil || timeout <= 0 || timeout > maxTimeout {
-		return nil, nil, invalid("the timeout must be above 0, and at most %v", maxTimeout)
+	if err != nil || timeout <= 0 || timeout > nodeapi.MaxTimeout {
+		return nil, nil, invalid("the timeout must be above 0, and at most %v", nodeapi.MaxTimeout)
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	return ctx, cancel, nil
@@ -35,27 +34,38 @@ func (s Server) restart(ctx context.Context, values url.Values, out *response[st
 		return err
 	}
 	defer cancel()
-	node := workload.Node{Root: s.Root}
-	set, standby, err := node.Find(ctx, values.Get("name"))
+	set, err := s.announceRestart(ctx, values.Get("name"), "restarting", out)
+	if err != nil || len(set.Names()) == 0 {
+		return err
+	}
+	return workload.Node{Root: s.Root}.Restart(ctx, set)
+}
+
+// planRestart has a route of its own, because an earlier release would ignore a parameter, and restart.
+func (s Server) planRestart(ctx context.Context, values url.Values, out *response[step]) error {
+	_, err := s.announceRestart(ctx, values.Get("name"), "would restart", out)
+	return err
+}
+
+// announceRestart returns what a name means on this node, and sends that as a step. state is for a name that means something.
+func (s Server) announceRestart(ctx context.Context, name, state string, out *response[step]) (workload.Set, error) {
+	set, standby, err := workload.Node{Root: s.Root}.Find(ctx, name)
 	switch {
 	case err != nil:
-		return err
+		return set, err
 	case slices.Contains(set.Units, "noded.service"):
-		return invalid("noded cannot restart itself; use 'nodectl reboot'")
+		return set, invalid("noded cannot restart itself; use 'nodectl reboot'")
 	case len(set.Names()) == 0 && standby:
-		return out.send(step{State: "standby"})
+		return set, out.send(step{State: "standby"})
 	case len(set.Names()) == 0:
-		group, service, _ := strings.Cut(values.Get("name"), "/")
+		group, service, _ := strings.Cut(name, "/")
 		hold := project.Local{Root: string(s.Root), Group: group}.Hold
 		if project.IsName(group) && slices.Contains(hold().Services, service) { // a move or a restore has removed its containers
-			return hold().Explain(group, service)
+			return set, hold().Explain(group, service)
 		}
-		return out.send(step{State: "absent"})
+		return set, out.send(step{State: "absent"})
 	}
-	if err := out.send(step{"restarting", set.Names()}); err != nil {
-		return err
-	}
-	return node.Restart(ctx, set)
+	return set, out.send(step{state, set.Names()})
 }
 
 func (s Server) reboot(ctx context.Context, values url.Values, out *response[step]) error {

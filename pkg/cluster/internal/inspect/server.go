@@ -70,6 +70,7 @@ func (s Server) Serve(ctx context.Context, listener net.Listener) error {
 	mux.Handle("GET /v1/containers", stream(stall, s.containers))
 	s.handleApplications(mux, stall)
 	mux.Handle("POST /v1/restart", stream(stall, s.restart))
+	mux.Handle("POST /v1/restart/plan", stream(stall, s.planRestart))
 	mux.HandleFunc("POST "+groupsPath+"{name}/"+project.TransferVerb, s.transfer)
 	mux.HandleFunc("POST "+groupsPath+"{name}/"+project.BackUpVerb, s.transfer)
 	mux.Handle("POST /v1/reboot", stream(stall, s.reboot))

@@ -3,10 +3,8 @@ package nodeapi
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net/http"
 	"net/url"
-	"strings"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
@@ -37,51 +35,4 @@ func post[T project.Problem | project.Verdict](ctx context.Context, t Transport,
 		}
 	}
 	return responses
-}
-
-// A restartStep is how far a restart has come on a node.
-type restartStep struct {
-	State string   `json:"state"`
-	Names []string `json:"names"`
-}
-
-// Restart restarts a unit, a container or GROUP/SERVICE on one node after the other, and stops at the first that fails.
-// It needs no quorum. say gets the progress, and warn each node that cannot be asked.
-func Restart(ctx context.Context, t Transport, name string, nodes []registry.Node, timeout time.Duration, say, warn func(string)) error {
-	query := url.Values{"name": {name}, "timeout": {timeout.String()}}
-	request := Request{Method: http.MethodPost, Path: "/v1/restart?" + query.Encode(), Timeout: timeout + 15*time.Second} // the node's own error says more
-	restarted, unasked, hasStandby := 0, 0, false
-	for _, n := range nodes {
-		state := ""
-		err := Each(ctx, t, n, request, func(step restartStep) {
-			state = step.State
-			if state != "absent" {
-				say(strings.TrimSpace(n.Name + ": " + state + " " + strings.Join(step.Names, " ")))
-			}
-		})
-		if errors.Is(err, errors.ErrUnsupported) {
-			err = errors.New("its release is older than 0.4.0, and cannot do this; update it")
-		}
-		switch {
-		case err != nil && state == "restarting":
-			return fmt.Errorf("%s: %w; no further node was restarted", n.Name, err)
-		case err != nil:
-			unasked++
-			warn(n.Name + ": " + err.Error())
-		case state == "restarting":
-			restarted++
-		case state == "standby":
-			hasStandby = true
-		}
-	}
-	switch {
-	case unasked > 0:
-		return fmt.Errorf("%s was restarted on %d nodes, and %d could not be asked", name, restarted, unasked)
-	case restarted == 0 && hasStandby:
-		return fmt.Errorf("none of the nodes runs %q, which has only standbys there; if its lock is moving, the next holder starts it anew; see 'nodectl locks'", name)
-	case restarted == 0:
-		return fmt.Errorf("none of the nodes runs a unit, container or service named %q; see 'nodectl ps --all'", name)
-	}
-	say(fmt.Sprintf("%s: restarted on %d nodes", name, restarted))
-	return nil
 }

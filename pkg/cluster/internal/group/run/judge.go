@@ -128,12 +128,15 @@ func mayBeOutdated(f finding.Finding, p plan.Plan) bool {
 	})
 }
 
-// wayBack continues the heading of a failure, if a deploy may have caused it, or the change has dropped a domain.
+// wayBack continues the heading of a failure, if a deploy or a secret may have caused it, or the change has dropped a domain.
 func wayBack(c *facts.Change) string {
 	for _, route := range c.Now.Revision.Routes {
 		if !slices.ContainsFunc(c.Wanted.Revision.Routes, func(kept project.Route) bool { return kept.Host == route.Host }) {
 			return fmt.Sprintf("; %s brings %s back", c.Intent.Words.Quote("rollback", c.Wanted.Name), route.Host)
 		}
+	}
+	if c.Intent.Secret != "" {
+		return fmt.Sprintf("; '%s' with the earlier value goes back", finding.Nodectl("secret", "set", c.Intent.Secret).Line(c.Intent.Words))
 	}
 	if c.Intent.Verb == plan.Deploy && len(c.Working) > 0 && c.Wanted.Revision.Digest != c.Now.Revision.Digest {
 		return fmt.Sprintf("; %s goes back", c.Intent.Words.Quote("rollback", c.Wanted.Name, "--to", strconv.Itoa(c.Now.Revision.Number)))

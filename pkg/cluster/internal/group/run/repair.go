@@ -116,7 +116,8 @@ func (j job) restart(ctx context.Context, service string, names []string) error 
 			nodes = append(nodes, e.Node)
 		}
 	}
-	return nodeapi.Restart(ctx, j.Status.Nodes, j.name+"/"+service, nodes, j.Intent.Timeout, j.Say, j.Warn)
+	restart := nodeapi.Restart{Name: j.name + "/" + service, Timeout: j.Intent.Timeout, Say: j.Say, Warn: j.Warn}
+	return restart.Run(ctx, j.Status.Nodes, nodes)
 }
 
 // RunJob runs a service that has a schedule now, on the one of its nodes that has its lock, and passes its output to Say.
