@@ -415,11 +415,10 @@ func TestAPersonIsAskedBeforeANodeLeavesWithData(t *testing.T) {
 }
 
 func TestTheRemovalOfANodeEndsWithTheJudgesWarnings(t *testing.T) {
-	c, removal := newShop(t), yes(Intent{Verb: RemoveNode, Node: "n3"})
-	c.report("n1", "shop")
+	c, removal := newShop(t), yes(Intent{Verb: RemoveNode, Node: "n1"})
 	o := c.do(removal)
 	require.NoError(t, o.err)
-	require.Contains(t, strings.Join(o.output, "\n"), "service web on n1 fails its check")
+	require.Contains(t, strings.Join(o.output, "\n"), "service db runs on no node")
 }
 
 func TestAFailedRotationNamesTheWayBack(t *testing.T) {

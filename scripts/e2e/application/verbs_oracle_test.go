@@ -231,7 +231,8 @@ func (w *verbWorld) missesGoal(o *order, before, now view) string {
 			return isGone(was, was) && isGone(was, is) || slices.Equal(is.nodes, []string{o.operand})
 		})
 	case "restore":
-		isOfBackup := w.lastRecord(now) >= max(w.saved, 1) && (before["db"].records == nil || w.lastRecord(now) < w.records)
+		mayHaveLatest := before["db"].records == nil || o.isPaired // the other command may have taken a backup
+		isOfBackup := w.lastRecord(now) >= max(w.saved, 1) && (mayHaveLatest || w.lastRecord(now) < w.records)
 		return unless(isGone(now["db"], now["db"]) && isGone(before["db"], before["db"]) || isOfBackup, "the data is not that of the latest backup")
 	case "undo":
 		return unless(w.replaced == 0 || now["db"].records == nil || w.lastRecord(now) == w.replaced, "the replaced data is not back")

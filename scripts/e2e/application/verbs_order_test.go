@@ -27,6 +27,7 @@ const commandTimeout = 5 * time.Minute
 type order struct {
 	verb, operand string
 	options       map[string]string
+	isPaired      bool // with another command in its step
 
 	file         settings // what a deploy or a rename reads
 	application  string   // the name in that file

@@ -201,6 +201,9 @@ func (w *verbWorld) Do(step string) error {
 	for text := range strings.SplitSeq(strings.Replace(step, " then ", " with ", 1), " with ") {
 		orders = append(orders, parseOrder(text))
 	}
+	for _, o := range orders {
+		o.isPaired = len(orders) > 1
+	}
 	if err := w.preview(orders, before); err != nil {
 		return err
 	}
