@@ -16,6 +16,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/atomicfile"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/ingress"
 	"github.com/corebox-os/corebox/pkg/cluster/join"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
@@ -151,6 +152,7 @@ func (a *agent) serve(ctx context.Context, s local.State) error {
 		secrets:      newCell(map[string]bool{}),
 	}
 	env.callers = newCell[[]netip.Addr](nil)
+	env.visitor = &ingress.Visitor{}
 	env.rereads = make(chan chan<- error)
 	env.second = newCell(join.SecondAddress(s))
 	if err := env.connect(); err != nil {

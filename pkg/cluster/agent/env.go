@@ -11,6 +11,7 @@ import (
 	"github.com/sirupsen/logrus"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/cluster/internal/ingress"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/uplink"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
@@ -41,7 +42,8 @@ type Env struct {
 	absent   *cell[absence]
 	callers  *cell[[]netip.Addr] // see awaitCalls
 	rereads  chan chan<- error   // see applySettings
-	topics   *sync.Map           // if not nil, it collects those of the findings
+	visitor  *ingress.Visitor
+	topics   *sync.Map // if not nil, it collects those of the findings
 
 	observations *cell[registry.Observations]
 	secrets      *cell[map[string]bool] // see registry.Status

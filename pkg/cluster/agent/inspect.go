@@ -35,5 +35,9 @@ func runInspect(ctx context.Context, env *Env) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	sampler.Go(func() { meter.Run(ctx) })
-	return inspect.Server{Root: env.Root, Certificate: env.Access.Certificate, Trust: env.trust, Log: env.Log, Repair: repair, Relay: relayServer(env), Meter: meter}.Serve(ctx, listener)
+	server := inspect.Server{
+		Root: env.Root, Certificate: env.Access.Certificate, Trust: env.trust, Log: env.Log,
+		Repair: repair, Visit: env.visitor.Visit, Relay: relayServer(env), Meter: meter,
+	}
+	return server.Serve(ctx, listener)
 }

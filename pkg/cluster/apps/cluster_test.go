@@ -66,6 +66,7 @@ type faults struct {
 	// broken is a service that fails to start, in the first document that starts it.
 	broken, brokenDocument string
 	backupsFail            bool
+	visit                  project.Visit // of every domain
 	crashed                string        // a service that has passed its trial, and does not run
 	gate                   chan struct{} // no turn begins until it is closed
 }

@@ -340,6 +340,10 @@ func (c *cluster) Call(ctx context.Context, target registry.Node, r Request, eac
 		for _, s := range n.groups[group].services {
 			each(encode(n.vitals(s)))
 		}
+	case "visits":
+		for _, domain := range domains {
+			each(encode(project.FreshVisit{Host: domain, Visit: c.visit}))
+		}
 	case "restart":
 		group, name, _ := strings.Cut(address.Query().Get("name"), "/")
 		if !n.runs(n.groups[group].services[name]) {

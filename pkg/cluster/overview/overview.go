@@ -17,6 +17,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
 // Health is a node's state in a word.
@@ -77,6 +78,8 @@ type Cluster struct {
 
 	expiring      []finding.Finding            // credentials
 	imageWarnings map[string]map[string]string // by group and topic
+	// proxyReports are by node and domain.
+	proxyReports map[string]map[string]project.Certificate
 }
 
 // facts are what Read has found in the store.

@@ -11,6 +11,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/records"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 )
@@ -60,6 +61,10 @@ func read(ctx context.Context, store *clientv3.Client, quorum bool, options ...c
 	c.expiring = expiring(credentials, time.Now())
 	c.Revision = revision
 	c.imageWarnings, err = readAll[map[string]string](ctx, store, layout.ImageWarnings, options)
+	if err != nil {
+		return Cluster{}, err
+	}
+	c.proxyReports, err = records.ReadProxyReports(ctx, store)
 	if err != nil {
 		return Cluster{}, err
 	}

@@ -21,6 +21,7 @@ const commandTimeout = 5 * time.Minute
 //	unasked         leave out --yes
 //	data-only       the option of restore
 //	crash=SERVICE   deploy a revision in which it crashes
+//	crash=page      deploy one in which web runs, and responds with 500
 //	broken=SERVICE  its new containers crash while the command runs, whatever the revision
 //
 // Any other key is an edit of the settings.

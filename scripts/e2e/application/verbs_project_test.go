@@ -61,7 +61,7 @@ func (s settings) services() []string {
 	return []string{"db", "web", "worker"}
 }
 
-// compose returns the file. The service that crashes may be "".
+// compose returns the file. The service that crashes may be "", or "page" for a web that runs and responds with 500.
 func (s settings) compose(application, crashing string) string {
 	var file strings.Builder
 	line := func(isWanted bool, format string, args ...any) {
@@ -72,6 +72,9 @@ func (s settings) compose(application, crashing string) string {
 	service := func(name, tag string, variables ...string) {
 		if name == crashing {
 			variables = append(variables, "CRASH=yes")
+		}
+		if name == "web" && crashing == "page" {
+			variables = append(variables, "ERROR=yes")
 		}
 		line(true, "  %s:\n    image: registry.test/%[1]s:%s\n    command: [program, %[1]s]", name, tag)
 		line(true, "    init: true\n    restart: unless-stopped\n    environment: [%s]", strings.Join(variables, ", "))

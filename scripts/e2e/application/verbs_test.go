@@ -90,7 +90,7 @@ func (w *verbWorld) runs(service string) bool { return len(w.last[service].insta
 func (w *verbWorld) Next(random *rand.Rand) string {
 	if len(w.deck) < 6 { // the rest may never become possible
 		w.deck = strings.Fields(strings.Repeat("deploy ", 8) + strings.Repeat("pair ", 6) + strings.Repeat("rollback restore ", 4) +
-			"backup backup undo move stop start restart scale rm rename secret publish remove")
+			"backup backup undo move stop start restart scale rm rename secret publish remove error")
 		random.Shuffle(len(w.deck), func(i, j int) { w.deck[i], w.deck[j] = w.deck[j], w.deck[i] })
 	}
 	at := slices.IndexFunc(w.deck, w.isWorthTyping)
@@ -99,6 +99,10 @@ func (w *verbWorld) Next(random *rand.Rand) string {
 	}
 	verb := w.deck[at]
 	w.deck = slices.Delete(w.deck, at, at+1)
+	if verb == "error" {
+		w.serial++
+		return pickOne(random, "deploy crash=page", fmt.Sprint("deploy crash=page web=", w.serial))
+	}
 	if verb != "pair" {
 		return w.nextOrder(random, verb) + w.nextMishap(random, verb)
 	}
@@ -127,6 +131,9 @@ func (w *verbWorld) isWorthTyping(verb string) bool {
 		return w.last["db"].isBackedUp && (w.isRemoved || w.hasNews)
 	case "backup":
 		return w.runs("db") && w.last["db"].isBackedUp
+	case "error": // nothing else changes, so the old container has to stay
+		isAsInFile := w.missesFile(&order{file: w.file, application: w.application}, w.last) == ""
+		return w.runs("db") && w.runs("web") && len(w.last["web"].domains) > 0 && isAsInFile
 	case "undo":
 		return w.replaced > 0
 	case "start":

@@ -63,7 +63,8 @@ type run struct {
 	status   *state.Status // until a container changes, or time passes
 	interval time.Duration // of the last sleep
 
-	httpPorts []containerPort // those that have passed speaksHTTP
+	probes       map[containerRoute]probe // the last of each
+	deadlockedAt map[string]time.Time     // by domain, since when neither its new nor its old containers answer
 }
 
 // Run executes the plan that was made from some facts.
@@ -71,7 +72,8 @@ func (e Executor) Run(ctx context.Context, facts *state.Facts, p plan.Plan) erro
 	if err := p.Refusal(); err != nil {
 		return err
 	}
-	r := &run{Executor: e, plan: p, facts: facts, record: p.Record.Clone()}
+	r := &run{Executor: e, plan: p, facts: facts, record: p.Record.Clone(), probes: map[containerRoute]probe{}, deadlockedAt: map[string]time.Time{}}
+	r.noteAnswers(ctx)
 	if facts.Unreadable == nil { // or what could not be read would be overwritten
 		if err := r.save(); err != nil {
 			return err

@@ -108,7 +108,7 @@ func (u update) listens(ctx context.Context, c *state.Container, before []state.
 	if f := judge.ServesRoutes(now, u.Service.Routes()); f.Problem != "" {
 		return f
 	}
-	if f := u.speaksHTTP(ctx, c); f.Problem != "" {
+	if f := u.responds(ctx, c); f.Problem != "" {
 		return f
 	}
 	return judge.Listens(before, now, u.Service.Exposed)

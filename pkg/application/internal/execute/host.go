@@ -29,8 +29,8 @@ type Observer interface {
 	Status(ctx context.Context, r spec.Request) (state.Status, error)
 	// Ports says of each TCP port that a container publishes whether it accepts connections.
 	Ports(ctx context.Context, c *state.Container) ([]state.Listener, error)
-	// Protocol says what a container speaks on the port of a route.
-	Protocol(ctx context.Context, c *state.Container, r project.Route) (httpprobe.Result, error)
+	// Request says what a container speaks on the port of a route, and how it responds to a request for the route's page.
+	Request(ctx context.Context, c *state.Container, r project.Route, patience time.Duration) (httpprobe.Response, error)
 	// Probe runs a container's health check now.
 	Probe(ctx context.Context, c *state.Container) (passes bool, err error)
 	// Output returns a container's last lines, redacted, or "" if they cannot be had.

@@ -68,7 +68,8 @@ type node struct {
 	countdown    int // calls until the interruption
 	interruption func() error
 	hasCrashed   bool
-	meanwhile    func() // is what somebody else does while a command sleeps, or nil
+	page         func(*box) project.Status // is how a container responds, if its service has a domain
+	meanwhile    func()                    // is what somebody else does while a command sleeps, or nil
 }
 
 // call is each point at which the executor can be interrupted.
@@ -344,8 +345,8 @@ func (n *node) SetJournal(j state.Journal) error { return n.change(func() { n.jo
 
 // The model has no ports, output, standbys, networks, donors or shipped files.
 
-func (n *node) Protocol(context.Context, *state.Container, project.Route) (httpprobe.Result, error) {
-	return httpprobe.Plausible, n.call()
+func (n *node) Request(_ context.Context, c *state.Container, _ project.Route, _ time.Duration) (httpprobe.Response, error) {
+	return httpprobe.Response{Result: httpprobe.Plausible, Status: n.page(n.find(c.ID))}, n.call()
 }
 
 func (n *node) Ports(context.Context, *state.Container) ([]state.Listener, error) {

@@ -1,6 +1,7 @@
 package execute_test
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -53,6 +54,7 @@ type definition struct {
 	imports                          time.Duration // on empty data
 	flaw                             flaw
 	needs                            string
+	domain                           string
 }
 
 type program struct {
@@ -71,6 +73,9 @@ func (n *node) serviceOf(d definition) spec.Service {
 	s := spec.Service{
 		Service: &project.Service{Name: d.name, Once: d.role == migrate, Completes: d.role == migrate},
 		Part:    id, Digest: fmt.Sprint(d.setting, d.source, d.order, d.duration, d.flaw), Image: spec.Image{Name: image, ID: image}, Replicas: d.replicas, Order: d.order,
+	}
+	if d.domain != "" {
+		s.Definition = map[string]json.RawMessage{project.RoutesKey: json.RawMessage(`[{"host": "` + d.domain + `"}]`)}
 	}
 	switch d.role {
 	case db, app:

@@ -3,28 +3,70 @@ package execute
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/corebox-os/corebox/pkg/application/internal/judge"
 	"github.com/corebox-os/corebox/pkg/application/internal/plan"
 	"github.com/corebox-os/corebox/pkg/application/internal/state"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/condition"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/httpprobe"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
-// awaitRoutes fails a trial whose service does not speak HTTP on the port of x-corebox.https, which its health check need not
-// notice. It comes AFTER all updates, because a service may need the others before it listens.
+// This file holds a trial to the sites of x-corebox.https, whose failures a health check need not notice. A container has to
+// speak HTTP. If its site answered before the trial, it also has to answer, unless a revert could make things worse.
+// Whoever has asked for the change then hears of the failure from the cluster's judge. See docs/adr/0168-visits.md.
+
+// probeInterval is the least time between two equal requests.
+const probeInterval = time.Second
+
+// noteAnswers comes BEFORE a trial changes anything. It is brief, because the trial may be the repair of a site that hangs.
+func (r *run) noteAnswers(ctx context.Context) {
+	trial := &r.record.Trial
+	if !r.isTrial() || trial.HasVisited {
+		return
+	}
+	trial.HasVisited = true
+	for _, s := range r.plan.Services {
+		for _, route := range s.Routes() {
+			if !route.IsUnchecked && r.anyAnswers(ctx, r.facts.Containers.Of(s.Name), route) {
+				trial.Answered = append(trial.Answered, route.Host)
+			}
+		}
+	}
+}
+
+func (r *run) anyAnswers(ctx context.Context, containers state.Containers, route project.Route) bool {
+	return slices.ContainsFunc(containers, func(c *state.Container) bool {
+		if !c.Condition.Runs() {
+			return false
+		}
+		response, err := r.probe(ctx, c, route, httpprobe.Brief)
+		return err == nil && response.Status.IsAnswer()
+	})
+}
+
+// awaitRoutes comes AFTER all updates, because a service may need the others, and may suffer from their changes.
 func (r *run) awaitRoutes(ctx context.Context) error {
-	for _, planned := range r.plan.Updates {
-		if len(planned.Service.Routes()) == 0 || planned.Service.Lock != nil { // its unit starts it, maybe never
+	clear(r.probes) // an earlier answer says nothing any more
+	judgesBystanders := !r.plan.Partial && !r.plan.StopsAService() && !r.record.Trial.MayChangeData
+	for _, s := range r.plan.Services {
+		isUpdated := slices.ContainsFunc(r.plan.Updates, func(u plan.Update) bool { return u.Service.Name == s.Name })
+		isBystander := judgesBystanders && slices.ContainsFunc(s.Routes(), r.hasAnswered)
+		if len(s.Routes()) == 0 || s.Lock != nil || !isUpdated && !isBystander { // the unit of a lock starts it, maybe never
 			continue
 		}
-		u, name := update{run: r, Update: planned}, planned.Service.Name
+		u := update{run: r, Update: plan.Update{Service: s}}
 		last := r.await(ctx, r.sleeper(ctx), func(status state.Status) condition.Finding { return u.servesRoutes(ctx, status) })
-		if err := r.failure(ctx, name, last); err != nil {
-			return about(name, err)
+		if err := r.failure(ctx, s.Name, last); err != nil {
+			return about(s.Name, err)
 		}
 	}
 	return nil
+}
+
+func (r *run) hasAnswered(route project.Route) bool {
+	return slices.Contains(r.record.Trial.Answered, route.Host)
 }
 
 // servesRoutes leaves a container that has failed to the trial's verdict, which names the better cause.
@@ -43,27 +85,77 @@ func (u update) servesRoutes(ctx context.Context, status state.Status) condition
 	return condition.Finding{}
 }
 
-type containerPort struct {
-	id   string
-	port uint16
-}
-
-// speaksHTTP sends no further request to a port that has passed. Only a trial has something to return to.
-func (u update) speaksHTTP(ctx context.Context, c *state.Container) condition.Finding {
+// responds judges the responses of a container. Only a trial has something to return to.
+func (u update) responds(ctx context.Context, c *state.Container) condition.Finding {
+	if !u.isTrial() {
+		return condition.Finding{}
+	}
 	for _, route := range u.Service.Routes() {
-		port := containerPort{c.ID, route.Port}
-		if !u.isTrial() || slices.Contains(u.httpPorts, port) {
-			continue
+		mustAnswer := u.hasAnswered(route) && !u.plan.StopsAService() && u.canGoBack(ctx, c, route)
+		// The deadline must not hide the cause, and cuts only the wait for a slow page short.
+		limit, patience := context.WithoutCancel(ctx), httpprobe.Brief
+		if mustAnswer {
+			limit, patience = ctx, httpprobe.Patient
 		}
-		result, err := u.Host.Protocol(context.WithoutCancel(ctx), c, route) // the deadline must not hide the cause
+		response, err := u.probe(limit, c, route, patience)
 		switch {
 		case err != nil:
 			return unchecked(err)
-		case result.IsWrong():
-			return judge.WrongProtocol(result, route)
-		case result == httpprobe.Plausible:
-			u.httpPorts = append(u.httpPorts, port)
+		case response.Result.IsWrong():
+			return judge.WrongProtocol(response.Result, route)
+		case mustAnswer && !response.Status.IsAnswer():
+			return judge.NoAnswer(response.Status, route)
 		}
 	}
 	return condition.Finding{}
+}
+
+// canGoBack reports whether the state before the trial is still a way out. If the data may have changed, that takes an
+// old container that still answers. It may fail for a moment, as while its database restarts.
+func (u update) canGoBack(ctx context.Context, c *state.Container, route project.Route) bool {
+	if !u.record.Trial.MayChangeData {
+		return true
+	}
+	status, err := u.look(ctx)
+	if err != nil {
+		return true
+	}
+	old := status.Containers.Of(c.Service).Where(func(other *state.Container) bool {
+		return other.ConfigHash != c.ConfigHash || !other.Image.Is(c.Image)
+	})
+	if len(old.Active()) == 0 {
+		return false
+	}
+	if u.anyAnswers(ctx, old, route) {
+		delete(u.deadlockedAt, route.Host)
+		return true
+	}
+	if u.deadlockedAt[route.Host].IsZero() {
+		u.deadlockedAt[route.Host] = status.Now
+	}
+	return status.Now.Sub(u.deadlockedAt[route.Host]) < patience
+}
+
+type containerRoute struct{ id, host string }
+
+type probe struct {
+	httpprobe.Response
+	at time.Time
+}
+
+// probe returns the last response if that is recent.
+func (r *run) probe(ctx context.Context, c *state.Container, route project.Route, patience time.Duration) (httpprobe.Response, error) {
+	key := containerRoute{c.ID, route.Host}
+	if last, exists := r.probes[key]; exists && r.Host.Now().Sub(last.at) < probeInterval {
+		return last.Response, nil
+	}
+	response, err := r.Host.Request(ctx, c, route, patience)
+	if err != nil {
+		return response, err
+	}
+	if last, exists := r.probes[key]; exists && ctx.Err() != nil { // it was cut short
+		return last.Response, nil
+	}
+	r.probes[key] = probe{response, r.Host.Now()}
+	return response, nil
 }

@@ -28,3 +28,11 @@ func ServesRoutes(ports []state.Listener, routes []project.Route) condition.Find
 func WrongProtocol(result httpprobe.Result, r project.Route) condition.Finding {
 	return condition.Finding{Problem: fmt.Sprintf("%s on its port %d", result, r.Port), Detail: httpprobe.Advice, Final: result != httpprobe.Closes}
 }
+
+// NoAnswer is for a site that answered before the change. It gets the whole timeout, because it may only be slow to start.
+func NoAnswer(status project.Status, r project.Route) condition.Finding {
+	return condition.Finding{
+		Problem: fmt.Sprintf("%s for https://%s%s, which answered before the change", status, r.Host, r.Path),
+		Detail:  "; if that is meant, as for a maintenance page, set x-corebox.https-check to off",
+	}
+}

@@ -35,22 +35,22 @@ func (o Observer) Ports(ctx context.Context, c *state.Container) ([]state.Listen
 	return listeners(found.Container), nil
 }
 
-// Protocol sends a request for a route to the container's own address.
-func (o Observer) Protocol(ctx context.Context, c *state.Container, r project.Route) (httpprobe.Result, error) {
+// Request sends one for a route to the container's own address.
+func (o Observer) Request(ctx context.Context, c *state.Container, r project.Route, patience time.Duration) (httpprobe.Response, error) {
 	found, err := o.Engine.ContainerInspect(ctx, c.ID, client.ContainerInspectOptions{})
 	if err != nil {
-		return "", err
+		return httpprobe.Response{}, err
 	}
 	for _, e := range found.Container.NetworkSettings.Networks {
 		if !e.IPAddress.IsValid() {
 			continue
 		}
-		result := httpprobe.Check(ctx, netip.AddrPortFrom(e.IPAddress, r.Port), r.Host)
-		if result != httpprobe.Unreachable {
-			return result, nil
+		response := httpprobe.Check(ctx, netip.AddrPortFrom(e.IPAddress, r.Port), r, patience)
+		if response.Result != httpprobe.Unreachable {
+			return response, nil
 		}
 	}
-	return httpprobe.Unreachable, nil
+	return httpprobe.Response{Result: httpprobe.Unreachable}, nil
 }
 
 func listeners(c container.InspectResponse) (all []state.Listener) {
@@ -118,7 +118,7 @@ func (o Observer) Probe(ctx context.Context, c *state.Container) (passes bool, e
 
 // Output returns the last lines of a container, redacted, or "".
 func (o Observer) Output(ctx context.Context, c *state.Container) string {
-	return o.output(ctx, c, client.ContainerLogsOptions{Tail: "20"})
+	return o.output(ctx, c, 20, "")
 }
 
 // LastExit asks the engine's recent events, because a container forgets its exit code when it is restarted.
@@ -136,14 +136,16 @@ func (o Observer) LastExit(ctx context.Context, c *state.Container) (crash state
 			if !errors.Is(err, io.EOF) { // which is the end of the list
 				crash.ExitCode = "" // a later exit may be missing
 			}
-			crash.Output = o.output(ctx, c, client.ContainerLogsOptions{Tail: "200", Until: until}) // the tail includes the next run
+			crash.Output = o.output(ctx, c, 200, until) // the tail includes the next run
 			return crash
 		}
 	}
 }
 
-func (o Observer) output(ctx context.Context, c *state.Container, options client.ContainerLogsOptions) string {
-	options.ShowStdout, options.ShowStderr = true, true
+// output returns some last lines up to a time, or up to now for "".
+func (o Observer) output(ctx context.Context, c *state.Container, lines int, until string) string {
+	const probes = 1000 // those of a trial
+	options := client.ContainerLogsOptions{ShowStdout: true, ShowStderr: true, Tail: strconv.Itoa(lines + probes), Until: until}
 	found, err := o.Engine.ContainerInspect(ctx, c.ID, client.ContainerInspectOptions{})
 	if err != nil {
 		return ""
@@ -154,13 +156,17 @@ func (o Observer) output(ctx context.Context, c *state.Container, options client
 	}
 	defer func() { _ = stream.Close() }() // it was only read
 	var output strings.Builder
-	if limited := io.LimitReader(stream, 64<<10); found.Container.Config.Tty {
+	if limited := io.LimitReader(stream, 16<<20); found.Container.Config.Tty {
 		_, _ = io.Copy(&output, limited) // a part is better than nothing
 	} else {
 		_, _ = stdcopy.StdCopy(&output, &output, limited) // likewise
 	}
+	excerpt := httpprobe.Excerpt[string]{Limit: lines, Text: func(line string) string { return line }}
+	for line := range strings.Lines(output.String()) {
+		excerpt.Add(line)
+	}
 	const longest = 8 << 10
-	text := Redact(o.Local, output.String())
+	text := Redact(o.Local, strings.Join(excerpt.Lines(), ""))
 	return strings.ToValidUTF8(text[max(0, len(text)-longest):], "?")
 }
 

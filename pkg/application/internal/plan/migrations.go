@@ -57,6 +57,9 @@ func (p *planner) markIrreversible(u *Update) {
 	last := p.Record.Runs[s.Name]
 	isResumed := p.facts.Now.Before(last.MigratesUntil) && last.Preparation.Kind != state.Initialising // a crash may have come between the record and the start
 	u.Migrates = u.Step.Irreversible != "" || isResumed || isUpgraded && len(s.Dependencies) > 0
+	if s.Once || hasNewImage || s.Consent.Arriving { // also without data of its own, because a database may be anywhere
+		p.Record.Trial.MayChangeData = true
+	}
 	if len(s.Data) > 0 || u.ChangesWriter || hasNewImage && mayUseData {
 		p.Record.Trial.MayMigrate = append(p.Record.Trial.MayMigrate, s.Name)
 	}

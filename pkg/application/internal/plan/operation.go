@@ -2,6 +2,7 @@ package plan
 
 import (
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/application/internal/spec"
@@ -140,3 +141,8 @@ func (Sweep) isOperation()          {}
 func (SetHold) isOperation()        {}
 func (SetJournal) isOperation()     {}
 func (Swap) isOperation()           {}
+
+// StopsAService reports whether the plan leaves a service without containers on purpose. The others may need it.
+func (p Plan) StopsAService() bool {
+	return slices.ContainsFunc(p.Services, func(s spec.Service) bool { return s.Changed && s.Replicas == 0 && !s.HasSchedule })
+}

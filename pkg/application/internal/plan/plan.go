@@ -265,6 +265,7 @@ func (p *planner) noteTrial() {
 	next := state.Trial{Document: p.Document, Partial: p.Partial, Began: p.facts.Now, Healthy: judge.Working(p.facts.Status)}
 	for _, s := range p.facts.Services {
 		next.Assignment += s.Part + " "
+		next.MayChangeData = next.MayChangeData || s.Limits.MayChangeData // on another node
 	}
 	isAnother := last.Document != next.Document || last.Assignment != next.Assignment
 	p.undoesTrial = p.Purpose == spec.Revert && isAnother && !last.Reverted
@@ -283,6 +284,8 @@ func (p *planner) noteTrial() {
 		next.Healthy, next.MayMigrate, next.Traces = last.Healthy, slices.Clip(last.MayMigrate), last.Traces
 		next.Donors, next.NewWriters = last.Donors, slices.Clip(last.NewWriters)
 		next.Crashes = last.Crashes
+		next.Answered, next.HasVisited = last.Answered, last.HasVisited
+		next.MayChangeData = next.MayChangeData || last.MayChangeData
 		if !last.Began.IsZero() {
 			next.Began = last.Began
 		}

@@ -21,6 +21,7 @@ import (
 const (
 	httpsKey       = "https"
 	certificateKey = "certificate"
+	checkKey       = "https-check"
 )
 
 // A site is an entry of x-corebox.https.
@@ -54,10 +55,18 @@ func readSites(value any) (sites []site, err error) {
 func (d *draft) takeRoutes() error {
 	settings, _ := d.config.Extensions[extension].(map[string]any) // takeSettings refuses another type
 	value, isGiven := settings[httpsKey]
-	certificate := ""
+	var common project.Route
+	if check, hasCheck := settings[checkKey]; hasCheck {
+		if !isGiven {
+			return fmt.Errorf("%s.%s needs %s", extension, checkKey, httpsKey)
+		}
+		if err := readCheck(fmt.Sprint(check), &common); err != nil {
+			return fmt.Errorf("%s.%s must be a path, or off: %w", extension, checkKey, err)
+		}
+	}
 	if name, hasOwn := settings[certificateKey]; hasOwn {
-		certificate = fmt.Sprint(name)
-		if !isGiven || !isSecretName(certificate) {
+		common.Certificate = fmt.Sprint(name)
+		if !isGiven || !isSecretName(common.Certificate) {
 			return fmt.Errorf("%s.%s needs %s, and must be the name of a secret of the cluster", extension, certificateKey, httpsKey)
 		}
 	}
@@ -66,7 +75,7 @@ func (d *draft) takeRoutes() error {
 	}
 	sites, err := readSites(value)
 	if err == nil {
-		err = d.addRoutes(sites, certificate)
+		err = d.addRoutes(sites, common)
 	}
 	if err != nil {
 		return fmt.Errorf("%s.%s: %w", extension, httpsKey, err)
@@ -74,7 +83,21 @@ func (d *draft) takeRoutes() error {
 	return nil
 }
 
-func (d *draft) addRoutes(sites []site, certificate string) error {
+// readCheck takes a boolean as text, because a variable can give only that.
+func readCheck(text string, route *project.Route) error {
+	switch text {
+	case "off", "false":
+		route.IsUnchecked = true
+	case "on", "true", "/":
+	default:
+		route.Path = text
+		return project.CheckPath(text)
+	}
+	return nil
+}
+
+// addRoutes takes the settings that all names of the service have in common.
+func (d *draft) addRoutes(sites []site, common project.Route) error {
 	switch {
 	case d.Once, d.tasks.Job != nil:
 		return errors.New("the service has to keep running")
@@ -93,10 +116,10 @@ func (d *draft) addRoutes(sites []site, certificate string) error {
 		if at < 0 {
 			return fmt.Errorf("the proxy finds the port %d through service discovery; remove the label %signore", s.port, service.LabelPrefix)
 		}
-		d.routes = append(d.routes, project.Route{
-			Host: s.host, Service: d.Name, Port: s.port, Upstream: registered[at].Name, Certificate: certificate,
-			Container: cmp.Or(d.config.ContainerName, d.request.Group+"-"+d.Name+"-"),
-		})
+		route := common
+		route.Host, route.Service, route.Port, route.Upstream = s.host, d.Name, s.port, registered[at].Name
+		route.Container = cmp.Or(d.config.ContainerName, d.request.Group+"-"+d.Name+"-")
+		d.routes = append(d.routes, route)
 	}
 	return nil
 }

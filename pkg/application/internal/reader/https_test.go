@@ -23,7 +23,16 @@ func TestRoutes(t *testing.T) {
 		_, err := load("x-corebox: {https: " + value + "}")
 		require.ErrorContains(t, err, "service web: x-corebox.https: ", value)
 	}
+	for value, want := range map[string]project.Route{"/up?deep=1": {Path: "/up?deep=1"}, "off": {IsUnchecked: true}, "false": {IsUnchecked: true}, "/": {}} {
+		s, err := load(`x-corebox: {https: "a.example:80", https-check: ` + value + " }")
+		require.NoError(t, err)
+		require.Equal(t, want, project.Route{Path: s.Routes()[0].Path, IsUnchecked: s.Routes()[0].IsUnchecked})
+	}
 	for keys, want := range map[string]string{
+		`x-corebox: {https-check: /up}`:                                                "https-check needs https",
+		`x-corebox: {https: "a.example:80", https-check: up}`:                          "must be a path, or off",
+		`x-corebox: {https: "a.example:80", https-check: "/a b"}`:                      "must be a path, or off",
+		`x-corebox: {https: "a.example:80", https-check: [/up]}`:                       "https-check must be a word",
 		`x-corebox: {certificate: own}`:                                                "needs https",
 		`network_mode: host, x-corebox: {https: "a.example:80"}`:                       "needs a bridge network",
 		`labels: [io.corebox.service.ignore=true], x-corebox: {https: "a.example:80"}`: "remove the label",

@@ -186,6 +186,12 @@ type Trial struct {
 	NewWriters []string  `json:"newWriters,omitempty"` // that it gives another image on their data
 	ReadySince time.Time `json:"readySince,omitzero"`  // when the changed services first worked
 
+	// Answered has the domains whose containers on this node answered BEFORE it, once HasVisited is set.
+	Answered   []string `json:"answered,omitempty"`
+	HasVisited bool     `json:"hasVisited,omitempty"`
+	// MayChangeData says that it runs a migration or a new image, or brings other data. An earlier image may not understand the result.
+	MayChangeData bool `json:"mayChangeData,omitempty"`
+
 	Began   time.Time `json:"began,omitzero"` // zero once its crashes have been reported
 	Crashes []Crash   `json:"crashes,omitempty"`
 

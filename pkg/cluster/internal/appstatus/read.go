@@ -51,6 +51,8 @@ type Reader struct {
 	Nodes  nodeapi.Transport
 	Depth  Depth
 	Words  advice.Words // for the advice in problems and notes
+	// Visits is how long to wait for the proxies to request an application's sites now. With 0, their last reports count.
+	Visits time.Duration
 
 	tags   memo[[]finding.Finding]
 	stored memo[map[string][]project.Stored]
@@ -72,6 +74,9 @@ func (r *Reader) Read(ctx context.Context, name string) ([]Application, error) {
 			if r.Depth > Public && r.mayAsk(f.Name) && len(f.Goal().Services) > 0 {
 				r.readCatalog(ctx, &f)
 				r.askNodes(ctx, &f)
+			}
+			if r.Visits > 0 && len(f.Goal().Routes) > 0 && r.mayAsk(f.Name) {
+				r.askProxies(ctx, &f)
 			}
 			apps[i] = describe(f, r.Words)
 		})
@@ -217,6 +222,22 @@ func ask[T project.Vitals | project.Stored](ctx context.Context, transport nodea
 	return responses
 }
 
+// askProxies says nothing of one whose release sends no requests.
+func (r *Reader) askProxies(ctx context.Context, f *facts) {
+	var proxies []registry.Node
+	for _, name := range slices.Sorted(maps.Keys(f.Proxy.Certificates)) {
+		proxies = append(proxies, f.nodes[name])
+	}
+	request := nodeapi.Request{Path: fmt.Sprintf("/v1/groups/%s/visits?timeout=%v", f.Name, r.Visits), Timeout: r.Visits + storeTimeout}
+	f.Visits = map[string][]project.FreshVisit{}
+	for _, response := range nodeapi.Ask[project.FreshVisit](ctx, r.Nodes, proxies, func(string) nodeapi.Request { return request }) {
+		f.Visits[response.Node] = response.Values
+		if response.Err != nil && !errors.Is(response.Err, errors.ErrUnsupported) {
+			f.warnings = append(f.warnings, f.cannotLook("cannot have the proxy on %s request its sites: %v", response.Node, response.Err))
+		}
+	}
+}
+
 // Explain says why a node lacks a route.
 func Explain(err error) error {
 	if errors.Is(err, errors.ErrUnsupported) {
@@ -287,4 +308,14 @@ func describeProgress(v project.Vitals) string {
 // At returns a Reader for the same caller, with another depth.
 func (r *Reader) At(depth Depth) *Reader {
 	return &Reader{Store: r.Store, Access: r.Access, Nodes: r.Nodes, Words: r.Words, Depth: depth}
+}
+
+// Glance is how long a command that only looks waits for a site.
+const Glance = 3 * time.Second
+
+// Visiting returns a Reader for the same caller that also has the sites requested.
+func (r *Reader) Visiting(patience time.Duration) *Reader {
+	visiting := r.At(r.Depth)
+	visiting.Visits = patience
+	return visiting
 }

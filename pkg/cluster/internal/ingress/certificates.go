@@ -112,7 +112,7 @@ func (p *proxy) checkProtocol(ctx context.Context, s site, upstreams []netip.Add
 		return ""
 	}
 	for _, upstream := range upstreams {
-		result := httpprobe.Check(ctx, upstream, s.Host)
+		result := httpprobe.Check(ctx, upstream, s.Route, httpprobe.Brief).Result
 		if result == httpprobe.Plausible {
 			p.probed[s.Host] = upstream
 			return ""
@@ -138,7 +138,7 @@ func isFiltered(ctx context.Context, upstream netip.AddrPort) bool {
 func served(ctx context.Context, host string) (*x509.Certificate, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	plain, err := new(net.Dialer).DialContext(ctx, "tcp", "127.0.0.1:443")
+	plain, err := new(net.Dialer).DialContext(ctx, "tcp", caddyAddress)
 	if err != nil {
 		return nil, notRunning()
 	}

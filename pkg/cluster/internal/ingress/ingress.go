@@ -6,9 +6,7 @@
 package ingress
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"fmt"
 	"net"
 	"net/netip"
@@ -22,7 +20,6 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/secret"
-	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
@@ -43,7 +40,8 @@ type Config struct {
 	Node  string
 	Store *clientv3.Client
 	// Report replaces the findings of its last call. They are warnings, because a name's problem must not make the node unhealthy.
-	Report func(...finding.Finding)
+	Report  func(...finding.Finding)
+	Visitor *Visitor
 }
 
 // Run looks after the node's proxy whenever it has one, until ctx ends.
@@ -97,6 +95,8 @@ type proxy struct {
 	probed       map[string]netip.AddrPort // by name, an upstream that has passed checkProtocol
 	warned       map[string]project.Certificate
 	stored       []byte
+	storeAt      time.Time                // of the next attempt, at the earliest
+	earlier      map[string]project.Visit // by name, from the proxies' reports when this one began; nil until those are read
 }
 
 // run returns when the node has another definition.
@@ -111,6 +111,7 @@ func (p *proxy) run(ctx context.Context, part string) error {
 	defer cancel()
 	defer func() { _ = conn.Close() }() // which ends the resolver
 	defer p.Report()
+	defer p.Visitor.follow(nil, nil)
 	tasks.Go(func() { _ = (&dns.Server{PacketConn: conn, Handler: &p.cluster}).ActivateAndServe() })
 	p.cluster.follow(ctx, p.Store, &tasks)
 	var due, secretsSeen time.Time
@@ -121,6 +122,7 @@ func (p *proxy) run(ctx context.Context, part string) error {
 			pause := p.round(ctx)
 			due = time.Now().Add(pause)
 		}
+		p.store(ctx)
 	}
 	return nil
 }
@@ -157,10 +159,11 @@ func (p *proxy) round(ctx context.Context) time.Duration {
 	if failure == nil {
 		failure = p.caddy.save(p.account.ConfigHome(), render(p.forDisk(sites, nodes), p.account, forwardWithoutNoded))
 	}
+	p.followSites(ctx, sites)
 	certificates, findings, pause := p.check(ctx, sites, nodes, failure)
 	p.warned = certificates
 	p.Report(findings...)
-	if p.store(ctx, certificates) != nil || failure != nil { // the node reports a store that is away
+	if p.earlier == nil || failure != nil {
 		return tick
 	}
 	return pause
@@ -182,18 +185,4 @@ func (p *proxy) ownCertificate(r project.Route) (string, error) {
 
 func replaceSecret(name string) finding.Remedy {
 	return finding.Advise("replace it with %s", finding.Nodectl("secret", "set", name))
-}
-
-func (p *proxy) store(ctx context.Context, certificates map[string]project.Certificate) error {
-	value, _ := json.Marshal(certificates) // no field can fail
-	if bytes.Equal(value, p.stored) {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, retryInterval)
-	defer cancel()
-	_, err := p.Store.Put(ctx, layout.Runs+project.ProxyReports+p.Node+"/certificates", string(value))
-	if err == nil {
-		p.stored = value
-	}
-	return err
 }

@@ -14,7 +14,6 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
-	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 	"github.com/corebox-os/corebox/pkg/cluster/service"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 	"github.com/corebox-os/corebox/pkg/internal/privateport"
@@ -62,7 +61,7 @@ func (v *view) upstreams(host string) []netip.AddrPort {
 	}
 	found := map[netip.AddrPort]bool{}
 	revisions := v.revisions()
-	slices.SortFunc(revisions, func(a, b rollout.Revision) int { return a.Number - b.Number })
+	slices.SortFunc(revisions, func(a, b revision) int { return a.Number - b.Number })
 	var earlier project.Route
 	for _, r := range revisions {
 		at := slices.IndexFunc(r.Routes, func(route project.Route) bool { return route.Host == host })
@@ -78,7 +77,7 @@ func (v *view) upstreams(host string) []netip.AddrPort {
 			if !isBehind(route, i) || i.Key() != layout.Services+key { // the store checks only the node in the key
 				continue
 			}
-			if n := v.nodes[i.Node]; addressOf(n).Is4() && runs(r, route.Service, n) && len(found) < maxUpstreams {
+			if n := v.nodes[i.Node]; addressOf(n).Is4() && runs(r.Revision, route.Service, n) && len(found) < maxUpstreams {
 				found[netip.AddrPortFrom(addressOf(n), i.Port)] = true
 			}
 		}

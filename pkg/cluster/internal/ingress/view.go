@@ -78,8 +78,14 @@ func (v *view) isKnown() bool {
 	return v.groups != nil && v.rollouts != nil && v.nodes != nil && v.instances != nil
 }
 
+// A revision is one of some group.
+type revision struct {
+	rollout.Revision
+	group string
+}
+
 // revisions returns those whose containers may run now, a group's goal first.
-func (v *view) revisions() (all []rollout.Revision) {
+func (v *view) revisions() (all []revision) {
 	for _, name := range slices.Sorted(maps.Keys(v.rollouts)) {
 		state := v.rollouts[name]
 		numbers := []int{state.Goal().Number, state.Stable.Number}
@@ -88,7 +94,7 @@ func (v *view) revisions() (all []rollout.Revision) {
 		}
 		for _, number := range slices.Compact(numbers) {
 			if r, found := v.groups[name].Find(number); found { // a coordinator of release 0.5.0 drops the routes from its own copy
-				all = append(all, r)
+				all = append(all, revision{r, name})
 			}
 		}
 	}
@@ -122,6 +128,7 @@ func runs(r rollout.Revision, name string, n registry.Node) bool {
 // A site is a name that the proxy serves.
 type site struct {
 	project.Route
+	group     string
 	isStopped bool
 	waits     bool   // Caddy is not to order its certificate yet
 	pem       string // the owner's certificate with its key
@@ -160,7 +167,7 @@ func (v *view) sites(node string) (sites []site, members []member, isKnown bool)
 	for _, r := range v.revisions() {
 		for _, route := range r.Routes {
 			if project.CheckHost(route.Host) == nil {
-				sites = append(sites, site{Route: route, isStopped: slices.Contains(r.Stopped, route.Service), refusal: refusal})
+				sites = append(sites, site{Route: route, group: r.group, isStopped: slices.Contains(r.Stopped, route.Service), refusal: refusal})
 			}
 		}
 	}

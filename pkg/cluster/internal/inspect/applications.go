@@ -12,10 +12,11 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
-// handleApplications adds the routes of appctl. Only vitals and data are open to the group's deployers.
+// handleApplications adds the routes of appctl. Only vitals, data and visits are open to the group's deployers.
 func (s Server) handleApplications(mux *http.ServeMux, stall time.Duration) {
 	mux.Handle("GET "+groupsPath+"{name}/vitals", ofGroup(stall, s.vitals))
 	mux.Handle("GET "+groupsPath+"{name}/data", ofGroup(stall, s.data))
+	mux.Handle("GET "+groupsPath+"{name}/visits", ofGroup(stall, s.visits))
 	mux.Handle("POST "+groupsPath+"{name}/delete-leftovers", ofGroup(stall, s.deleteLeftovers))
 	mux.Handle("GET /v1/data", stream(stall, func(ctx context.Context, _ url.Values, out *response[project.Stored]) error {
 		return s.inventory(ctx, project.InventoryRequest{}, out)
@@ -31,6 +32,11 @@ func (s Server) vitals(ctx context.Context, r *http.Request, out *response[proje
 		s.Meter.AddUsage(ctx, r.PathValue("name"), all)
 	}
 	return out.sendAll(all)
+}
+
+// visits has the node's proxy request the group's sites. It waits for them until the request's timeout.
+func (s Server) visits(ctx context.Context, r *http.Request, out *response[project.FreshVisit]) error {
+	return out.sendAll(s.Visit(ctx, r.PathValue("name")))
 }
 
 func (s Server) data(ctx context.Context, r *http.Request, out *response[project.Stored]) error {

@@ -28,11 +28,13 @@ func (s Server) roleFor(r *http.Request, chain []*x509.Certificate) layout.Role 
 	}
 	rest, isGroups := strings.CutPrefix(r.URL.Path, groupsPath)
 	name, verb, _ := strings.Cut(rest, "/")
-	if !isGroups || !slices.Contains([]string{"foresee", "repair", project.BackUpVerb, "vitals", "data"}, verb) || len(chain) == 0 {
+	if !isGroups || !slices.Contains([]string{"foresee", "repair", project.BackUpVerb, "vitals", "data", "visits"}, verb) || len(chain) == 0 {
 		return layout.Operator
 	}
 	isOwn := pki.HasRole(chain[0], layout.Deployer) && slices.Contains(chain[0].Subject.OrganizationalUnit, name)
-	if _, err := os.Stat(s.Root.Path(project.AssignmentPath(name))); err != nil || !isOwn {
+	_, err := os.Stat(s.Root.Path(project.AssignmentPath(name)))
+	isConcerned := err == nil || verb == "visits" // the proxy may be on another node than the group
+	if !isConcerned || !isOwn {
 		return layout.Operator
 	}
 	return layout.Deployer

@@ -16,6 +16,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/engine"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/condition"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/httpprobe"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
@@ -96,12 +97,35 @@ func (m *merger) sendPast(ctx context.Context) error {
 		return err
 	}
 	for _, c := range all {
-		if err := m.copy(ctx, c, query{lines: min(m.query.lines, maxLines/len(all)), since: m.query.since}); err != nil {
+		entries, err := m.excerpt(ctx, c, min(m.query.lines, maxLines/len(all)))
+		if err != nil {
+			return err
+		}
+		if err := m.out.sendAll(entries); err != nil {
 			return err
 		}
 		m.last[c.ID] = cmp.Or(m.last[c.ID], began)
 	}
 	return m.out.start()
+}
+
+// excerpt returns the newest entries of a container. It reads further back if corebox's own requests have filled them.
+func (m *merger) excerpt(ctx context.Context, c container.Summary, limit int) ([]entry, error) {
+	var excerpt httpprobe.Excerpt[entry]
+	for _, lines := range []int{limit, httpprobe.SearchedLines} {
+		excerpt = httpprobe.Excerpt[entry]{Limit: limit, Text: func(e entry) string { return e.Message }}
+		err := m.read(ctx, c, query{lines: lines, since: m.query.since}, func(e entry) error {
+			excerpt.Add(e)
+			return nil
+		})
+		if err != nil {
+			return nil, err
+		}
+		if !excerpt.IsShort() {
+			break
+		}
+	}
+	return excerpt.Lines(), nil
 }
 
 func (m *merger) follow(ctx context.Context) error {
@@ -124,7 +148,7 @@ func (m *merger) follow(ctx context.Context) error {
 			m.open[c.ID], statuses[c.ID] = true, c.Status
 			q := query{lines: maxLines, since: m.last[c.ID].Add(time.Nanosecond), follow: true}
 			readers.Go(func() {
-				if err := m.copy(ctx, c, q); err != nil {
+				if err := m.read(ctx, c, q, m.out.send); err != nil {
 					cancel(err)
 				}
 				m.mu.Lock()
@@ -139,8 +163,8 @@ func (m *merger) follow(ctx context.Context) error {
 	}
 }
 
-// copy skips a container that a deploy has just removed, or that keeps no log.
-func (m *merger) copy(ctx context.Context, c container.Summary, q query) error {
+// read skips a container that a deploy has just removed, or that keeps no log. It calls each under the mutex.
+func (m *merger) read(ctx context.Context, c container.Summary, q query, each func(entry) error) error {
 	q.container = c.Labels[condition.ServiceLabel] + "-" + c.Labels[condition.NumberLabel]
 	source, err := openLogOf(ctx, m.boxd, c.ID, q)
 	if errdefs.IsNotFound(err) || errdefs.IsConflict(err) || errdefs.IsNotImplemented(err) {
@@ -154,6 +178,6 @@ func (m *merger) copy(ctx context.Context, c container.Summary, q query) error {
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		m.last[c.ID] = e.Time
-		return m.out.send(e)
+		return each(e)
 	})
 }

@@ -48,6 +48,7 @@ type Server struct {
 	Log         *logrus.Entry
 	Meter       *workload.Meter
 	Repair      func(ctx context.Context, group string) (project.Verdict, error)
+	Visit       func(ctx context.Context, group string) []project.FreshVisit
 	Relay       relay.Server
 
 	stall time.Duration // zero is maxStall

@@ -41,6 +41,8 @@ type Facts struct {
 	// Only an operator, or a deployer of the application, may ask the nodes.
 	Vitals map[string][]project.Vitals // by node, for those that have responded
 	Silent []string                    // the nodes that should have responded
+	// Visits are those that the proxies have just made, by node.
+	Visits map[string][]project.FreshVisit
 }
 
 // An Application is the result of judging its Facts.

@@ -25,6 +25,8 @@ type Certificate struct {
 	Valid   bool      `json:"valid"` // the proxy serves the name
 	Expires time.Time `json:"expires,omitzero"`
 	Problem string    `json:"problem,omitempty"`
+	// Visit has the responses of the site through this proxy.
+	Visit project.Visit `json:"visit,omitzero"`
 
 	isStale bool // it is from before the proxy's last change
 }
@@ -53,14 +55,18 @@ func (a *Application) judgeDomains(f Facts) {
 				continue
 			}
 			for _, node := range proxies {
-				a.judgeCertificate(f, route.Host, node)
+				c := a.judgeCertificate(f, route.Host, node)
+				if c.Valid && !route.IsUnchecked {
+					c.Visit = a.judgeSite(f, route, node)
+				}
+				a.Certificates = append(a.Certificates, c)
 			}
 		}
 	}
 }
 
 // judgeCertificate takes "" for the node if none runs the proxy.
-func (a *Application) judgeCertificate(f Facts, host, node string) {
+func (a *Application) judgeCertificate(f Facts, host, node string) Certificate {
 	all, isUp := f.Proxy.Certificates[node]
 	stored := all[host]
 	c := Certificate{Host: host, Node: node, Expires: stored.Expires, isStale: isUp && stored.Revision < f.Proxy.Revision}
@@ -81,7 +87,6 @@ func (a *Application) judgeCertificate(f Facts, host, node string) {
 		problem.Cause = stored.Problem
 	}
 	c.Problem = problem.Error()
-	a.Certificates = append(a.Certificates, c)
 
 	problem.Kind, problem.Subject = finding.Domain, finding.Subject{Node: node, Domain: host, Name: host}
 	problem.Who, problem.Cause = c.place(), cmp.Or(problem.Cause, noCertificate)
@@ -90,4 +95,5 @@ func (a *Application) judgeCertificate(f Facts, host, node string) {
 	} else if c.Problem != "" {
 		a.add(finding.Warning, problem)
 	}
+	return c
 }

@@ -9,7 +9,8 @@ import (
 
 // Health names what has to work after a verb. A service that is not meant to run, such as a job, may be among them.
 type Health struct {
-	Services, Domains []string
+	// Domains have to be served by the proxy, and Sites, which are domains too, have to answer.
+	Services, Domains, Sites []string
 	// OnEveryProxy says that it is not enough for one of several proxies to serve a domain.
 	OnEveryProxy bool
 }
@@ -30,12 +31,16 @@ func (a Application) Verdict(expected Health, elapsed time.Duration) (failures, 
 		isUnseen := f.Kind == finding.Down || f.Kind == finding.Unknown
 		isExpected := slices.Contains(expected.Services, f.Service) || slices.Contains(expected.Domains, f.Domain)
 		isServed := !expected.OnEveryProxy && a.serves(f.Domain)
+		if f.Kind == finding.Site {
+			isExpected, isServed = slices.Contains(expected.Sites, f.Domain), !expected.OnEveryProxy && a.Answers(f.Domain)
+		}
 		if f.Severity != finding.Problem || !isExpected || isUnseen && (worksElsewhere || i.isVouchedFor) || isServed {
 			others = append(others, f)
 			continue
 		}
 		isPending := slices.ContainsFunc(a.Certificates, func(c Certificate) bool { return c.Host == f.Domain && c.IsPending() })
 		mayRecover = mayRecover || isPending || i.State == Starting || i.hasStartedWithin(elapsed)
+		mayRecover = mayRecover || f.Kind == finding.Site && a.hasStartedWithin(elapsed) // it may wait for any of its services
 		if i.runs() && !i.hasStartedWithin(elapsed) {
 			f.Remedy = f.Remedy.Then(finding.Advise("try %s", finding.Appctl("restart", a.Name, f.Service)))
 		}
@@ -48,6 +53,17 @@ func (a Application) Verdict(expected Health, elapsed time.Duration) (failures, 
 // serves reports whether some proxy has been seen to serve a domain since its last change.
 func (a Application) serves(host string) bool {
 	return slices.ContainsFunc(a.Certificates, func(c Certificate) bool { return c.Host == host && c.Valid && !c.isStale })
+}
+
+// Answers reports whether the last request for a domain got an answer through some proxy.
+func (a Application) Answers(host string) bool {
+	return slices.ContainsFunc(a.Certificates, func(c Certificate) bool { return c.Host == host && c.Visit.Status.IsAnswer() })
+}
+
+func (a Application) hasStartedWithin(d time.Duration) bool {
+	return slices.ContainsFunc(a.Services, func(s Service) bool {
+		return slices.ContainsFunc(s.Instances, func(i Instance) bool { return i.hasStartedWithin(d) })
+	})
 }
 
 // unconfirmed finds the domains that were last seen to work before the proxy changed.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"net/http"
 	"net/netip"
 	"slices"
 	"strings"
@@ -90,8 +91,11 @@ func checkRoute(ctx context.Context, c container.InspectResponse, route project.
 		if !sendsRequest {
 			return ""
 		}
-		if result := httpprobe.Check(ctx, address, route.Host); result.IsWrong() {
-			return fmt.Sprintf("%s on its port %d for https://%s", result, route.Port, route.Host)
+		switch response := httpprobe.Check(ctx, address, route, httpprobe.Brief); {
+		case response.Result.IsWrong():
+			return fmt.Sprintf("%s on its port %d for https://%s", response.Result, route.Port, route.Host)
+		case response.Status >= http.StatusInternalServerError && !route.IsUnchecked:
+			return fmt.Sprintf("%s for https://%s%s", response.Status, route.Host, route.Path)
 		}
 		return ""
 	}

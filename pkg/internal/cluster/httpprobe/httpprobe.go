@@ -1,21 +1,29 @@
-// Package httpprobe finds out whether a port speaks plain HTTP, for a deploy and for the proxy's reports.
-// It is no health check: any status will do.
+// Package httpprobe has the requests that corebox itself sends to a site. It finds out whether a container's port speaks plain
+// HTTP and with which status, and recognises the lines that those requests leave in a log.
 package httpprobe
 
 import (
+	"bufio"
 	"context"
 	"crypto/tls"
 	"errors"
 	"io"
 	"net"
+	"net/http"
 	"net/netip"
 	"os"
 	"strings"
 	"time"
+
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
-// patience is for each connection.
-const patience = 2 * time.Second
+const (
+	// Brief is the patience for a connection, and for a response whose status does not matter.
+	Brief = 2 * time.Second
+	// Patient is how long a visitor is taken to wait for a page. It is longer than the proxy waits for a container.
+	Patient = 30 * time.Second
+)
 
 // A Result completes the sentence "the service ...".
 type Result string
@@ -35,43 +43,98 @@ const Advice = "; x-corebox.https has to name a port with plain HTTP"
 // IsWrong reports whether the proxy could connect, and would get no page.
 func (r Result) IsWrong() bool { return r != Plausible && r != Unreachable }
 
-// Check requests / of a site, as the proxy would.
-func Check(ctx context.Context, address netip.AddrPort, host string) Result {
-	headers := "Host: " + host + "\r\nUser-Agent: corebox\r\nX-Forwarded-Proto: https\r\nConnection: close\r\n"
-	result, isBadRequest := get(ctx, address, headers)
-	if (result.IsWrong() || isBadRequest) && shakesHands(ctx, address, host) { // many servers for TLS send 400 in plain text
-		return TLS
-	}
-	if result == Closes { // a server that drops this path or client still has to refuse a request without Host (RFC 9112, section 3.2)
-		result, _ = get(ctx, address, "")
-	}
-	return result
+// A Response is what a container has sent.
+type Response struct {
+	Result Result
+	Status project.Status
 }
 
-func get(ctx context.Context, address netip.AddrPort, headers string) (result Result, isBadRequest bool) {
-	conn, err := (&net.Dialer{Timeout: patience}).DialContext(ctx, "tcp", address.String())
+// Check requests the page of a route, as the proxy would. It waits for the status until its patience or ctx ends.
+func Check(ctx context.Context, address netip.AddrPort, route project.Route, patience time.Duration) Response {
+	request := "GET " + Target(route) + " HTTP/1.1\r\n"
+	headers := "Host: " + route.Host + "\r\nUser-Agent: " + Mark + "\r\nX-Forwarded-Proto: https\r\nConnection: close\r\n"
+	response := get(ctx, address, request+headers, patience)
+	mayBeTLS := response.Result.IsWrong() || response.Status == http.StatusBadRequest // many servers for TLS send 400 in plain text
+	if mayBeTLS && shakesHands(ctx, address, route.Host) {
+		return Response{Result: TLS}
+	}
+	if response.Result == Closes { // a server that drops this path or client still has to refuse a request without Host (RFC 9112, section 3.2)
+		response.Result = get(ctx, address, request, Brief).Result
+	}
+	return response
+}
+
+func get(ctx context.Context, address netip.AddrPort, head string, patience time.Duration) Response {
+	conn, err := (&net.Dialer{Timeout: Brief}).DialContext(ctx, "tcp", address.String())
 	if err != nil {
-		return Unreachable, false
+		return Response{Result: Unreachable}
 	}
-	defer func() { _ = conn.Close() }()                              // the response counts
-	_ = conn.SetDeadline(time.Now().Add(patience))                   // it is open
-	_, _ = io.WriteString(conn, "GET / HTTP/1.1\r\n"+headers+"\r\n") // then reading fails too
-	start, err := io.ReadAll(io.LimitReader(conn, int64(len("HTTP/1.1 400"))))
+	defer func() { _ = conn.Close() }()            // the response counts
+	_ = conn.SetDeadline(time.Now().Add(patience)) // it is open
+	defer context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Now()) })()
+	_, _ = io.WriteString(conn, head+"\r\n") // then reading fails too
+	reader := bufio.NewReader(io.LimitReader(conn, maxResponse))
+	start, err := reader.Peek(len("HTTP/"))
 	switch text := string(start); {
-	case strings.HasPrefix(text, "HTTP/"):
-		_, _ = io.CopyN(io.Discard, conn, 1<<20) // or the application would log a reset
-		return Plausible, strings.HasSuffix(text, " 400")
+	case text == "HTTP/":
+		status := readStatus(reader)
+		_ = conn.SetDeadline(time.Now().Add(Brief)) // it is open
+		_, _ = io.Copy(io.Discard, reader)          // or the application would log a reset
+		return Response{Plausible, status}
 	case !strings.HasPrefix("HTTP/", text): //nolint:gocritic // the text may be cut short
-		return Foreign, false
+		return Response{Result: Foreign}
 	case errors.Is(err, os.ErrDeadlineExceeded):
-		return Plausible, false
+		return Response{Result: Plausible}
 	}
-	return Closes, false
+	return Response{Result: Closes}
+}
+
+// maxResponse is how many bytes are read of one.
+const maxResponse = 1 << 20
+
+// readStatus passes over interim responses, such as 103 Early Hints.
+func readStatus(reader *bufio.Reader) project.Status {
+	for {
+		response, err := http.ReadResponse(reader, nil)
+		if err != nil {
+			return project.NoResponse
+		}
+		if response.StatusCode >= http.StatusOK {
+			return project.Status(response.StatusCode)
+		}
+	}
+}
+
+// Visit requests the page of a route through the proxy at an address. It fails only if it cannot talk to the proxy.
+func Visit(ctx context.Context, proxy string, route project.Route) (project.Status, error) {
+	ctx, cancel := context.WithTimeout(ctx, Patient)
+	defer cancel()
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+route.Host+Target(route), nil)
+	if err != nil {
+		return project.NoResponse, err
+	}
+	request.Header.Set("User-Agent", Mark)
+	config := &tls.Config{ServerName: route.Host, InsecureSkipVerify: true} // it sends no secret, and the CA may be a private one
+	conn, err := (&tls.Dialer{Config: config}).DialContext(ctx, "tcp", proxy)
+	if err != nil {
+		return project.NoResponse, err
+	}
+	defer func() { _ = conn.Close() }() // the response counts
+	defer context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Now()) })()
+	request.Close = true
+	if err := request.Write(conn); err != nil {
+		return project.NoResponse, err
+	}
+	reader := bufio.NewReader(io.LimitReader(conn, maxResponse))
+	status := readStatus(reader)
+	_ = conn.SetDeadline(time.Now().Add(Brief)) // it is open
+	_, _ = io.Copy(io.Discard, reader)          // or the application would log a reset
+	return status, nil
 }
 
 func shakesHands(ctx context.Context, address netip.AddrPort, host string) bool {
 	config := &tls.Config{ServerName: host, InsecureSkipVerify: true} // it sends nothing
-	conn, err := (&tls.Dialer{NetDialer: &net.Dialer{Timeout: patience}, Config: config}).DialContext(ctx, "tcp", address.String())
+	conn, err := (&tls.Dialer{NetDialer: &net.Dialer{Timeout: Brief}, Config: config}).DialContext(ctx, "tcp", address.String())
 	if err != nil {
 		failure, is := errors.AsType[*net.OpError](err)
 		return is && failure.Op == "remote error" // an alert

@@ -1,18 +1,28 @@
 package httpprobe
 
 import (
+	"cmp"
+	"context"
+	"fmt"
 	"io"
+	"math/rand/v2"
 	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 func check(t *testing.T, l net.Listener) Result {
-	return Check(t.Context(), netip.MustParseAddrPort(l.Addr().String()), "shop.test")
+	return Check(t.Context(), netip.MustParseAddrPort(l.Addr().String()), project.Route{Host: "shop.test"}, Brief).Result
 }
 
 func TestAnyWebServerPassesUnlessItHasTLS(t *testing.T) {
@@ -42,5 +52,70 @@ func TestOtherProtocols(t *testing.T) {
 		}()
 		require.Equal(t, want, check(t, l))
 		require.NoError(t, l.Close())
+	}
+}
+
+func TestTheStatusIsThatOfTheFinalResponseForTheRoutesPath(t *testing.T) {
+	handler := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Host != "shop.test" || r.UserAgent() != Mark || !r.URL.Query().Has(Mark) {
+			return
+		}
+		w.Header().Set("Location", "https://elsewhere.test/")
+		w.WriteHeader(http.StatusEarlyHints)
+		status, _ := strconv.Atoi(r.URL.Query().Get("status"))
+		w.WriteHeader(cmp.Or(status, http.StatusNotFound))
+	})
+	container, proxy := httptest.NewServer(handler), httptest.NewTLSServer(handler)
+	defer container.Close()
+	for path, want := range map[string]project.Status{"": 404, "/a?status=302": 302, "/a?status=503": 503} {
+		route := project.Route{Host: "shop.test", Path: path}
+		require.Equal(t, Response{Plausible, want}, Check(t.Context(), netip.MustParseAddrPort(container.Listener.Addr().String()), route, Patient))
+		status, err := Visit(t.Context(), proxy.Listener.Addr().String(), route)
+		require.NoError(t, err)
+		require.Equal(t, want, status)
+	}
+	proxy.Close()
+	_, err := Visit(t.Context(), proxy.Listener.Addr().String(), project.Route{Host: "shop.test"})
+	require.Error(t, err)
+}
+
+func TestASiteThatHangsGivesNoResponse(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	proxy := httptest.NewTLSServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		cancel()
+		<-r.Context().Done()
+	}))
+	defer proxy.Close()
+	status, err := Visit(ctx, proxy.Listener.Addr().String(), project.Route{Host: "shop.test"})
+	require.NoError(t, err)
+	require.Equal(t, project.NoResponse, status)
+}
+
+func TestAnExcerptHasTheNewestOwnLinesAndAFewProbes(t *testing.T) {
+	random := rand.New(rand.NewPCG(need.Seed(t), 0))
+	for range 200 {
+		excerpt := Excerpt[string]{Limit: random.IntN(30), Text: func(line string) string { return line }}
+		var all []string
+		for number, oneIn := 0, 1+random.IntN(100); number < 500; number++ {
+			line := strconv.Itoa(number)
+			if random.IntN(oneIn) > 0 {
+				line += " GET /?" + Mark
+			}
+			all = append(all, line)
+			excerpt.Add(line)
+		}
+		var want []string
+		probes := 0
+		for _, line := range slices.Backward(all) {
+			isProbe := strings.Contains(line, Mark)
+			if isProbe {
+				probes++
+			}
+			if len(want) < excerpt.Limit && (!isProbe || probes <= min(KeptLines, excerpt.Limit/2)) {
+				want = slices.Insert(want, 0, line)
+			}
+		}
+		require.Equal(t, fmt.Sprint(want), fmt.Sprint(excerpt.Lines()))
+		require.Equal(t, len(want) < excerpt.Limit, excerpt.IsShort())
 	}
 }

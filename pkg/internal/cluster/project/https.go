@@ -43,6 +43,9 @@ type Route struct {
 	Upstream    string `json:"upstream"`
 	Container   string `json:"container"`
 	Certificate string `json:"certificate,omitempty"` // the name of a secret that takes the place of ACME
+	// Path is the page that shows whether the site works, or "" for /. IsUnchecked says that none does.
+	Path        string `json:"path,omitempty"`
+	IsUnchecked bool   `json:"unchecked,omitempty"`
 }
 
 // Routes returns nil for most services.
@@ -97,6 +100,8 @@ type Certificate struct {
 	// IsCutOff says that the proxy cannot connect to the node of a container, or that the service does not speak HTTP.
 	IsCutOff bool `json:"cutOff,omitempty"`
 	Revision int  `json:"revision"` // the proxy's stable one, when it was checked
+	// Visit has the responses of the site.
+	Visit Visit `json:"visit,omitzero"`
 }
 
 // CheckCertificate takes the value of the route's secret.

@@ -11,6 +11,8 @@ type Terms struct {
 	Document string `json:"document"`
 	// Agreed has, for each node whose plan was shown, the services that may take a step that cannot be undone.
 	Agreed map[string][]string `json:"agreed,omitempty"`
+	// MayChangeData says that the rollout runs a migration or another image on some node, or brings other data.
+	MayChangeData bool `json:"mayChangeData,omitempty"`
 	// Returning are the services that go back to the stable revision's image from that of a revision which was never
 	// done. Like a revert, that is no request to downgrade their data.
 	Returning []string `json:"returning,omitempty"`
@@ -30,10 +32,15 @@ type Cause struct {
 type Limits struct {
 	MustBeReversible bool `json:"mustBeReversible,omitempty"`
 	IsReturning      bool `json:"isReturning,omitempty"`
+	MayChangeData    bool `json:"mayChangeData,omitempty"`
 }
 
 // For returns no limit on the steps of a node that could not be asked.
 func (t Terms) For(node, service string) Limits {
 	agreed, wasShown := t.Agreed[node]
-	return Limits{MustBeReversible: wasShown && !slices.Contains(agreed, service), IsReturning: slices.Contains(t.Returning, service)}
+	return Limits{
+		MustBeReversible: wasShown && !slices.Contains(agreed, service),
+		IsReturning:      slices.Contains(t.Returning, service),
+		MayChangeData:    t.MayChangeData,
+	}
 }

@@ -70,7 +70,9 @@ type Draft struct {
 	Skips    []string         // the migrations that do not run for it
 	// Agreed limits its rollout to the irreversible steps that the operator has seen. See plan.Plan.
 	Agreed map[string][]string
-	Cause  project.Cause
+	// MayChangeData is that of its plan too.
+	MayChangeData bool
+	Cause         project.Cause
 	// IsRename says that the group of Consents.Adopt is deleted before this draft is stored.
 	IsRename bool
 }

@@ -43,7 +43,10 @@ var proxyProject string
 
 func routesOf(services []project.Service) (routes []project.Route) {
 	for _, s := range services {
-		routes = append(routes, s.Routes()...)
+		for _, route := range s.Routes() {
+			route.IsUnchecked = route.IsUnchecked || s.Scale() == 0 // nobody is meant to answer
+			routes = append(routes, route)
+		}
 	}
 	return routes
 }

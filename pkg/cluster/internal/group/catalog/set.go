@@ -83,7 +83,7 @@ func (c *Catalog) termsOf(ctx context.Context, d Draft, history []rollout.Revisi
 		}
 	}
 	causes[d.Number] = d.Cause
-	terms := project.Terms{Revision: d.Number, Document: d.Digest, Agreed: d.Agreed, Returning: c.returning(ctx, d), Causes: causes}
+	terms := project.Terms{Revision: d.Number, Document: d.Digest, Agreed: d.Agreed, MayChangeData: d.MayChangeData, Returning: c.returning(ctx, d), Causes: causes}
 	return clientv3.OpPut(keys.Terms(d.Group), records.Encode(terms))
 }
 

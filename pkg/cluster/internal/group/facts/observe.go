@@ -103,7 +103,7 @@ func (r *Reader) readHealth(ctx context.Context, c *Change) error {
 	if only == project.ProxyGroup { // which serves the domains of all
 		only = ""
 	}
-	all, err := r.Status.At(appstatus.Public).Read(ctx, only)
+	all, err := r.Status.At(appstatus.Public).Visiting(appstatus.Glance).Read(ctx, only)
 	if err != nil {
 		return err
 	}
@@ -121,6 +121,9 @@ func (c *Change) takeHealth(all []appstatus.Application) {
 		for _, certificate := range app.Certificates {
 			if certificate.Valid && !slices.Contains(c.Proxy.Served, certificate.Host) {
 				c.Proxy.Served = append(c.Proxy.Served, certificate.Host)
+			}
+			if certificate.Visit.Status.IsAnswer() && !slices.Contains(c.Proxy.Answering, certificate.Host) {
+				c.Proxy.Answering = append(c.Proxy.Answering, certificate.Host)
 			}
 		}
 	}

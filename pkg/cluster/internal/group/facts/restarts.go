@@ -47,7 +47,11 @@ func (r *Reader) gatherRestart(ctx context.Context, i plan.Intent) (*Change, err
 
 // Application returns the status of one. For one that was removed, the error names the way back.
 func (r *Reader) Application(ctx context.Context, name string, depth appstatus.Depth) (appstatus.Application, error) {
-	all, err := r.Status.At(depth).Read(ctx, name)
+	reader := r.Status.At(depth)
+	if depth == appstatus.Full {
+		reader.Visits = appstatus.Glance
+	}
+	all, err := reader.Read(ctx, name)
 	if err != nil {
 		return appstatus.Application{}, err
 	}

@@ -84,8 +84,8 @@ type Proxy struct {
 	IsManaged bool
 	// Others are the domains of all other applications.
 	Others []string
-	// Served are those that it serves now, of any application.
-	Served []string
+	// Served are those that it serves now, of any application. Answering are those of them whose sites answer.
+	Served, Answering []string
 }
 
 // Find returns a service by its name.

@@ -23,6 +23,9 @@ type Plan struct {
 	// Agreed has, for each node that has shown its plan, the services that may take a step that cannot be undone.
 	// A node refuses any other such step. It is nil if the nodes cannot know yet, because data is still to arrive.
 	Agreed map[string][]string
+	// MayChangeData says that it runs a migration or another image, or brings other data. The present revision may not work on the
+	// result, so a site that fails afterwards is no reason for a revert.
+	MayChangeData bool
 	// Refusal says why the plan must not run, and names a way on.
 	Refusal error
 }
@@ -62,6 +65,7 @@ func Make(f Facts, i Intent) Plan {
 		p.Risks[at].Object = f.realName(r.Object)
 	}
 	p.Steps = steps(f, saved)
+	p.MayChangeData = mayChangeData(f)
 	p.Health = health(f, i, p)
 	p.Refusal = cmp.Or(refusalOfNodes(f, i.Words), refusal)
 	return p
@@ -141,6 +145,14 @@ func (p Plan) StartsProxyLast() bool {
 	return len(p.Steps) > 0 && p.Steps[len(p.Steps)-1].Action == StartProxy
 }
 
+// mayChangeData counts any other image, because a database may be anywhere.
+func mayChangeData(f Facts) bool {
+	return len(f.Arrivals) > 0 || slices.ContainsFunc(f.Wanted.Services, func(wanted Service) bool {
+		now, _ := f.Now.Find(wanted.Name)
+		return now.ImageDigest() != wanted.ImageDigest() || runs(f.Now, f.Wanted, wanted)
+	})
+}
+
 func agreed(f Facts) map[string][]string {
 	if len(f.Arrivals) > 0 {
 		return nil
@@ -185,7 +197,20 @@ func health(f Facts, i Intent, p Plan) (h judge.Health) {
 	if f.Wanted.Name == project.ProxyGroup && len(h.Services) > 0 {
 		h.Domains = f.Proxy.Served
 	}
+	if !stopsOne {
+		h.Sites = sites(f, i)
+	}
 	return h
+}
+
+// sites returns those that answer now. A command that may be meant as the repair of the others vouches for them too.
+func sites(f Facts, i Intent) []string {
+	isRestore := slices.ContainsFunc(f.Arrivals, func(a Arrival) bool { return a.Origin != "" })
+	mayRepair := habitOf(i).isThorough || isRestore || i.Verb == Restart
+	if !mayRepair || f.Wanted.Name == project.ProxyGroup {
+		return f.Proxy.Answering
+	}
+	return slices.Concat(f.Proxy.Served, without(f.Wanted.domains(), f.Proxy.Served))
 }
 
 func refusalOfNodes(f Facts, words advice.Words) error {

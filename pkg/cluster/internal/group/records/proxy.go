@@ -5,10 +5,10 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strings"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/group/keys"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
@@ -29,24 +29,39 @@ func ReadProxy(ctx context.Context, store clientv3.KV, groups []rollout.Status) 
 	if at < 0 {
 		return p, nil
 	}
+	reports, err := ReadProxyReports(ctx, store)
+	if err != nil {
+		return p, err
+	}
 	p.Revision = groups[at].Stable.Number
 	for _, m := range groups[at].Members {
 		if !m.Selected {
 			continue
 		}
 		p.Nodes = append(p.Nodes, m.Node)
-		if m.Down {
-			continue
+		if !m.Down {
+			p.Certificates[m.Node] = reports[m.Node] // nil until it has reported
 		}
-		value, err := keys.Get(ctx, store, layout.Runs+project.ProxyReports+m.Node+"/certificates", clientv3.WithSerializable())
-		if err != nil {
-			return p, fmt.Errorf("cannot read the state of the proxy: %w", err)
-		}
-		certificates := map[string]project.Certificate{}
-		_ = json.Unmarshal(value, &certificates) // it has not reported yet
-		p.Certificates[m.Node] = certificates
 	}
 	return p, nil
+}
+
+// ReadProxyReports returns the last one of each node that has run the proxy, by node and name. It needs no quorum.
+func ReadProxyReports(ctx context.Context, store clientv3.KV) (map[string]map[string]project.Certificate, error) {
+	const prefix = layout.Runs + project.ProxyReports
+	reply, err := store.Get(ctx, prefix, clientv3.WithPrefix(), clientv3.WithSerializable())
+	if err != nil {
+		return nil, fmt.Errorf("cannot read the state of the proxy: %w", err)
+	}
+	reports := map[string]map[string]project.Certificate{}
+	for _, kv := range reply.Kvs {
+		var report map[string]project.Certificate
+		node, isReport := strings.CutSuffix(strings.TrimPrefix(string(kv.Key), prefix), "/certificates")
+		if isReport && json.Unmarshal(kv.Value, &report) == nil {
+			reports[node] = report
+		}
+	}
+	return reports, nil
 }
 
 // IsServing reports whether a revision of the proxy's group runs the proxy.

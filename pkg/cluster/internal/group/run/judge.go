@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"sync"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/appstatus"
@@ -18,6 +17,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/httpprobe"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
@@ -35,7 +35,7 @@ func (r Runner) Judge(ctx context.Context, c *facts.Change, p plan.Plan, began t
 		return nil
 	}
 	limit := cmp.Or(c.Intent.Timeout, max(c.Wanted.Revision.Timeout, certificatePatience))
-	announce := sync.OnceFunc(func() { r.Sayf("%s: waiting until its services work", p.Application) })
+	announced := ""
 	for since := time.Now(); ; {
 		v, err := r.verdict(ctx, p, time.Since(began))
 		patience := cmp.Or(r.Patience, recoveryPatience) // also for the store, which may be electing a leader
@@ -46,10 +46,13 @@ func (r Runner) Judge(ctx context.Context, c *facts.Change, p plan.Plan, began t
 		switch {
 		case err != nil && isOverdue:
 			return fmt.Errorf("cannot tell whether %s works: %w", p.Application, err)
-		case isOverdue, err == nil && len(v.failures) == 0 && !v.isPending:
+		case isOverdue, err == nil && len(v.failures) == 0 && !v.isPending && !v.awaitsFirstAnswer(p):
 			return r.report(c, p, v)
 		}
-		announce()
+		if waitsFor := v.describeWait(); waitsFor != announced {
+			r.Sayf("%s: waiting until %s", p.Application, waitsFor)
+			announced = waitsFor
+		}
 		if !clock.Sleep(ctx, time.Second) {
 			return ctx.Err()
 		}
@@ -65,14 +68,30 @@ type verdict struct {
 	isPending bool
 }
 
+// awaitsFirstAnswer reports whether a new site fails. It gets a moment to start before it is warned of.
+func (v verdict) awaitsFirstAnswer(p plan.Plan) bool {
+	return slices.ContainsFunc(v.others, func(f finding.Finding) bool {
+		return f.Kind == finding.Site && f.Severity == finding.Warning && slices.Contains(p.Health.Sites, f.Domain)
+	})
+}
+
+func (v verdict) describeWait() string {
+	for _, f := range v.failures {
+		if f.Kind == finding.Site {
+			return fmt.Sprintf("%s answers; it %s", f.Who, f.Cause)
+		}
+	}
+	return "its services work"
+}
+
 func (r Runner) verdict(ctx context.Context, p plan.Plan, elapsed time.Duration) (v verdict, err error) {
 	only := p.Application
 	if only == project.ProxyGroup { // whose domains are those of the others
 		only = ""
 	}
-	all, err := r.Status.At(appstatus.Brief).Read(ctx, only)
+	all, err := r.Status.At(appstatus.Brief).Visiting(httpprobe.Patient+time.Second).Read(ctx, only)
 	for _, app := range all {
-		expected := judge.Health{Domains: p.Health.Domains}
+		expected := judge.Health{Domains: p.Health.Domains, Sites: p.Health.Sites}
 		if app.Name == p.Application {
 			expected = p.Health
 		}
@@ -102,9 +121,11 @@ func (r Runner) report(c *facts.Change, p plan.Plan, v verdict) error {
 		failures = append(failures, f.Text(words))
 	}
 	if len(failures) > 0 {
-		return plan.Listing("all steps are done, but "+c.Wanted.Name+" does not work"+wayBack(c), failures)
+		return plan.Listing("all steps are done, but "+c.Wanted.Name+" does not work"+wayBack(c, p), failures)
 	}
-	isUnserved := slices.ContainsFunc(v.others, func(f finding.Finding) bool { return f.Kind == finding.Domain && f.Severity == finding.Problem })
+	isUnserved := slices.ContainsFunc(v.others, func(f finding.Finding) bool {
+		return f.Kind == finding.Site || f.Kind == finding.Domain && f.Severity == finding.Problem
+	})
 	if !c.IsRevision || words.OfNodectl || p.StopsAService() || isUnserved { // an address at the end says that the site works
 		return nil
 	}
@@ -129,7 +150,7 @@ func mayBeOutdated(f finding.Finding, p plan.Plan) bool {
 }
 
 // wayBack continues the heading of a failure, if a deploy or a secret may have caused it, or the change has dropped a domain.
-func wayBack(c *facts.Change) string {
+func wayBack(c *facts.Change, p plan.Plan) string {
 	for _, route := range c.Now.Revision.Routes {
 		if !slices.ContainsFunc(c.Wanted.Revision.Routes, func(kept project.Route) bool { return kept.Host == route.Host }) {
 			return fmt.Sprintf("; %s brings %s back", c.Intent.Words.Quote("rollback", c.Wanted.Name), route.Host)
@@ -138,10 +159,16 @@ func wayBack(c *facts.Change) string {
 	if c.Intent.Secret != "" {
 		return fmt.Sprintf("; '%s' with the earlier value goes back", finding.Nodectl("secret", "set", c.Intent.Secret).Line(c.Intent.Words))
 	}
-	if c.Intent.Verb == plan.Deploy && len(c.Working) > 0 && c.Wanted.Revision.Digest != c.Now.Revision.Digest {
-		return fmt.Sprintf("; %s goes back", c.Intent.Words.Quote("rollback", c.Wanted.Name, "--to", strconv.Itoa(c.Now.Revision.Number)))
+	isNewRevision := c.Intent.Verb == plan.Deploy || c.Intent.Verb == plan.Rollback
+	if !isNewRevision || len(c.Working) == 0 || c.Wanted.Revision.Digest == c.Now.Revision.Digest {
+		return ""
 	}
-	return ""
+	rollback := c.Intent.Words.Quote("rollback", c.Wanted.Name, "--to", strconv.Itoa(c.Now.Revision.Number))
+	if !p.MayChangeData {
+		return fmt.Sprintf("; %s goes back", rollback)
+	}
+	const format = "; nothing was reverted, because an image may have migrated the data; %s goes back with the data as it is, and %s with that of a backup"
+	return fmt.Sprintf(format, rollback, c.Intent.Words.Quote("restore", c.Wanted.Name))
 }
 
 // WarnOfNodes prints what is broken on a group's nodes: to have a revision is not yet to run it.

@@ -97,7 +97,7 @@ func (r Runner) Sayf(format string, args ...any) { r.Say(fmt.Sprintf(format, arg
 func (j job) store(ctx context.Context, conditions ...clientv3.Cmp) (r rollout.Revision, isNew bool, err error) {
 	const attempts = 10
 	d := j.Project.Draft
-	d.Agreed = j.plan.Agreed
+	d.Agreed, d.MayChangeData = j.plan.Agreed, j.plan.MayChangeData
 	for range attempts {
 		if err := j.Reload(ctx, d); err != nil {
 			return r, false, err

@@ -13,7 +13,12 @@ if [ "$1" = db ]; then
 	fi
 	echo "$RELEASE" >/orders/format
 fi
-mkdir -p /www
-echo "$1" >/www/index.html
+mkdir -p /www/cgi-bin
+if [ -n "$ERROR" ]; then
+	printf '#!/bin/sh\nprintf "Status: 500 Error\\r\\n\\r\\n"\n' >/www/cgi-bin/index.cgi
+	chmod +x /www/cgi-bin/index.cgi
+else
+	echo "$1" >/www/index.html
+fi
 httpd -p 81 -h /www # for the published port, because the port for HTTPS must not be one
 exec httpd -f -h /www

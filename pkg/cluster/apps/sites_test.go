@@ -1,0 +1,74 @@
+package apps
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+)
+
+// newSite has the application shop behind the domain a.test, which answers.
+func newSite(t *testing.T) *cluster {
+	c := newShop(t)
+	c.respond(200)
+	c.succeed(deploySite("1"))
+	return c
+}
+
+func deploySite(image string) command {
+	return deploy(func(f *file) { f.Domain, f.Web = "a.test", image })
+}
+
+func (c *cluster) respond(status project.Status) {
+	c.locked(func() {
+		c.visit = project.Visit{IsChecked: true, Status: status, HasAnswered: c.visit.HasAnswered || status.IsAnswer()}
+	})
+}
+
+func TestAVerbFailsIfASiteThatAnsweredNoLongerDoes(t *testing.T) {
+	c := newSite(t)
+	for _, cmd := range []command{
+		yes(Intent{Verb: BackUp}), deploySite("2"), yes(Intent{Verb: Rollback}), yes(Intent{Verb: Restore}), yes(Intent{Verb: Undo}), yes(Intent{Verb: Restart}),
+		yes(Intent{Verb: Scale, Replicas: map[string]int{"web": 2}}), yes(Intent{Verb: Rotate, Secret: "token"}), yes(Intent{Verb: Move, Node: "n2"}),
+	} {
+		cmd.meanwhile = func() { c.respond(500) }
+		c.fail(cmd, "https://a.test responds with 500")
+		c.respond(302)
+	}
+}
+
+func TestABadResponseAfterANewImageRevertsNothingAndNamesTheWaysBack(t *testing.T) {
+	c, upgrade := newSite(t), deploySite("2")
+	upgrade.meanwhile = func() { c.respond(project.NoResponse) }
+	c.fail(upgrade, "'appctl rollback -p shop --to 2' goes back with the data as it is, and 'appctl restore -p shop' with that of a backup")
+	require.Equal(t, "2", c.view().Web)
+}
+
+func TestASiteThatFailsAlreadyFailsOnlyTheVerbsThatShouldRepairIt(t *testing.T) {
+	c := newSite(t)
+	c.respond(500)
+	c.succeed(yes(Intent{Verb: BackUp}))
+	c.fail(yes(Intent{Verb: Restart}), "responds with 500")
+	c.fail(yes(Intent{Verb: Restore}), "responds with 500")
+	c.fail(deploySite("2"), "responds with 500")
+	repair := deploySite("3")
+	repair.meanwhile = func() { c.respond(200) }
+	c.succeed(repair)
+}
+
+func TestASiteIsNotExpectedToAnswerWithoutAServiceThatWasStopped(t *testing.T) {
+	c, stop := newSite(t), yes(Intent{Verb: Stop, Services: []string{"db"}})
+	stop.meanwhile = func() { c.respond(500) }
+	c.succeed(stop)
+}
+
+func TestASiteThatHasNeverAnsweredIsAWarning(t *testing.T) {
+	c := newShop(t)
+	c.respond(503)
+	o := c.do(deploySite("1"))
+	require.NoError(t, o.err)
+	require.Contains(t, o.output[len(o.output)-1], "https://a.test responds with 503, and has never answered")
+	require.NotContains(t, strings.Join(o.output, "\n"), "web: https://a.test")
+}

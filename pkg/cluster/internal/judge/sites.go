@@ -1,0 +1,71 @@
+package judge
+
+import (
+	"slices"
+
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+)
+
+// This file judges what a visitor gets from a site whose domain a proxy serves.
+
+// aboutSite returns the finding for a site that gives no answer. That is only a warning if it has never given one, because
+// a new application may need to be set up first.
+func aboutSite(application string, route project.Route, v project.Visit) finding.Finding {
+	f := finding.Finding{
+		Kind: finding.Site, Subject: finding.Subject{Application: application, Service: route.Service, Domain: route.Host, Name: route.Host},
+		Who: "https://" + route.Host + route.Path, Cause: v.Status.String(), Remedy: finding.See(finding.Appctl("logs", application, route.Service)),
+	}
+	if !v.HasAnswered {
+		f.Severity, f.Cause = finding.Warning, f.Cause+", and has never answered"
+		f.Remedy.Advice = slices.Concat(f.Remedy.Advice, finding.Suggest("x-corebox.https-check chooses another path, or is off").Advice)
+	}
+	return f
+}
+
+// judgeSite returns the visit that it has gone by. One failure counts only if a command has just asked for the request.
+func (a *Application) judgeSite(f Facts, route project.Route, node string) project.Visit {
+	v := project.FreshVisit{Visit: f.Proxy.Certificates[node][route.Host].Visit}
+	at := slices.IndexFunc(f.Visits[node], func(fresh project.FreshVisit) bool { return fresh.Host == route.Host })
+	if at >= 0 {
+		v = f.Visits[node][at]
+	}
+	about := aboutSite(a.Name, route, v.Visit)
+	if len(f.Proxy.Nodes) > 1 {
+		about.Who += " on " + node
+	}
+	switch {
+	case v.Fails() && (v.IsLasting || at >= 0):
+		a.add(about.Severity, about)
+	case v.IsOverdue:
+		about.Cause, about.Remedy = "is slow, and has not responded yet", finding.Remedy{}
+		a.add(finding.Warning, about)
+	}
+	return v.Visit
+}
+
+// Sites returns a finding for each site that has given no answer for some time. reports are those of the proxies, by node
+// and name. That of a proxy which is down still counts, unless another proxy is up: nobody has seen the site work again.
+func Sites(groups []rollout.Status, reports map[string]map[string]project.Certificate) (all []finding.Finding) {
+	at := slices.IndexFunc(groups, isProxy)
+	if at < 0 {
+		return nil
+	}
+	proxies := slices.DeleteFunc(slices.Clone(groups[at].Members), func(m rollout.Member) bool { return !m.Selected })
+	if slices.ContainsFunc(proxies, func(m rollout.Member) bool { return !m.Down }) {
+		proxies = slices.DeleteFunc(proxies, func(m rollout.Member) bool { return m.Down })
+	}
+	for _, g := range groups {
+		for _, route := range g.Goal().Routes {
+			failing := slices.IndexFunc(proxies, func(m rollout.Member) bool { return reports[m.Node][route.Host].Visit.IsLasting })
+			if failing < 0 || route.IsUnchecked || slices.Contains(g.Goal().Stopped, route.Service) {
+				continue
+			}
+			f := aboutSite(g.Name, route, reports[proxies[failing].Node][route.Host].Visit)
+			f.MayPass = !g.Settled()
+			all = append(all, f)
+		}
+	}
+	return all
+}
