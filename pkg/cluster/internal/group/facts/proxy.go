@@ -18,7 +18,7 @@ import (
 
 // readProxy sets the facts about the proxy for HTTPS, except for what it serves now, which the judge knows.
 func (r *Reader) readProxy(c *Change) {
-	c.Proxy = plan.Proxy{IsServing: records.IsServing(r.InEffect(project.ProxyGroup)), IsManaged: !r.IsDeployer(), Served: c.Proxy.Served}
+	c.Proxy = plan.Proxy{IsServing: records.IsServing(r.InEffect(project.ProxyGroup)), IsManaged: !r.IsDeployer(), Served: c.Proxy.Served, Answering: c.Proxy.Answering}
 	if d := c.Project.Draft; len(d.Routes) > 0 {
 		c.Proxy.Nodes = r.ProxyNodes(d)
 	}
