@@ -369,6 +369,7 @@ func TestWhatHasToWorkAfterwards(t *testing.T) {
 	require.Equal(t, judge.Health{Services: []string{"working", "changed"}, Domains: []string{"served.test"}}, Make(f, Intent{Verb: Restore}).Health)
 	require.Equal(t, []string{"broken", "working", "changed"}, Make(f, Intent{Verb: Start, Services: []string{"broken"}}).Health.Services)
 	all := judge.Health{Services: []string{"broken", "working", "changed", "web"}, Domains: []string{"new.test", "served.test"}, OnEveryProxy: true}
+	all.Sites = []string{"served.test", "new.test"}
 	require.Equal(t, all, Make(f, Intent{Verb: Deploy}).Health)
 	require.Equal(t, []string{"changed"}, Make(f, Intent{Verb: Stop}).Health.Services, "the others may need the database")
 	f.Restarts = []string{"broken", "working"}
