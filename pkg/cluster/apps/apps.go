@@ -150,6 +150,9 @@ func (c *Client) Around(ctx context.Context, i Intent, act func() error) error {
 	for _, found := range all {
 		change := &Change{Plan: plan.Make(found.Facts, found.Intent), facts: found}
 		c.Say("application: " + change.Application)
+		for _, note := range found.Notes {
+			c.Say(note)
+		}
 		c.showSteps(change)
 		changes = append(changes, change)
 	}

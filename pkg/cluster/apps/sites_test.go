@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/plan"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
@@ -71,4 +72,20 @@ func TestASiteThatHasNeverAnsweredIsAWarning(t *testing.T) {
 	require.NoError(t, o.err)
 	require.Contains(t, o.output[len(o.output)-1], "https://a.test responds with 503, and has never answered")
 	require.NotContains(t, strings.Join(o.output, "\n"), "web: https://a.test")
+}
+
+func TestAPlanThatMovesASiteOrItsProxySaysWhereTheDomainHasToLead(t *testing.T) {
+	c := newSite(t)
+	for want, cmd := range map[string]command{
+		"a.test has to lead to the ports 80 and 443 of n1":             yes(Intent{Verb: Move, Node: "n2"}),
+		"the proxy stays on n1; 'appctl https --node NODE' moves it":   yes(Intent{Verb: Move, Node: "n3"}),
+		"a.test has to lead to the ports 80 and 443 of n2":             {Intent: Intent{Verb: SetProxy, Application: ProxyApplication, Proxy: plan.ProxyOptions{Node: "n2"}}},
+		"a.test has to lead to the node on which 'appctl https --node": yes(Intent{Verb: RemoveNode, Node: "n1"}),
+	} {
+		cmd.DryRun = true
+		o := c.do(cmd)
+		require.NoError(t, o.err)
+		require.Contains(t, strings.Join(o.output, "\n"), want)
+	}
+	require.NotContains(t, strings.Join(c.do(deploySite("2")).output, "\n"), "has to lead")
 }

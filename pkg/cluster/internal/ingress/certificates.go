@@ -29,7 +29,7 @@ func (p *proxy) check(ctx context.Context, sites []site, members []member, failu
 	lookups, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	for _, s := range sites {
-		c := project.Certificate{Revision: p.cluster.proxyRevision()}
+		c := project.Certificate{Revision: p.cluster.proxyRevision(), Way: p.warned[s.Host].Way}
 		leaf, err := served(ctx, s.Host)
 		symptom := "it has no certificate"
 		if leaf == nil {
@@ -52,13 +52,17 @@ func (p *proxy) check(ctx context.Context, sites []site, members []member, failu
 		default:
 			delete(p.diagnoses, s.Host)
 			f.Cause, c.IsCutOff = p.checkWay(lookups, s, members)
+			c.Way = p.followName(lookups, s, members, c.Way)
+			if f.Cause == "" && !c.Way.IsLost && !c.Way.IsUnclear { // the judge reports the others
+				f.Cause = c.Way.Doubt
+			}
 		}
 		c.Problem = f.Error()
 		if c.Problem != "" {
 			f.Kind, f.Severity, f.Subject = finding.Domain, finding.Warning, finding.Subject{Domain: s.Host, Name: s.Host}
 			findings = append(findings, f)
 		}
-		if c.Problem != "" && (symptom != "" || c.IsCutOff) {
+		if c.Problem != "" && (symptom != "" || c.IsCutOff) || c.Way.IsLost {
 			pause = min(pause, retryInterval)
 		}
 		all[s.Host] = c
@@ -82,7 +86,7 @@ func (p *proxy) retry(ctx context.Context, s site, diagnosis string) {
 	}
 }
 
-// checkWay is for a name that has its certificate. An address that is not the proxy's may be that of a load balancer.
+// checkWay is for a name that has its certificate. It looks at the way from the proxy to the service.
 func (p *proxy) checkWay(ctx context.Context, s site, members []member) (problem string, isCutOff bool) {
 	upstreams := p.cluster.upstreams(s.Host)
 	isBetweenContainers := slices.Contains(upstreams, nowhere()) && !s.isStopped && p.cluster.isSettled(s.Route)
@@ -97,10 +101,6 @@ func (p *proxy) checkWay(ctx context.Context, s site, members []member) (problem
 	}
 	if wrong := p.checkProtocol(ctx, s, upstreams); wrong != "" {
 		return wrong, true
-	}
-	_, err := net.DefaultResolver.LookupNetIP(ctx, "ip", s.Host+".")
-	if failure, is := errors.AsType[*net.DNSError](err); is && failure.IsNotFound {
-		return explainAddresses(nil, members).Cause, false
 	}
 	return "", false
 }

@@ -26,6 +26,7 @@ func (p *proxy) followSites(ctx context.Context, sites []site) {
 			return
 		}
 		p.earlier = visitsIn(reports, p.Node)
+		p.warned = reports[p.Node]
 	}
 	p.Visitor.follow(sites, p.earlier)
 	maps.DeleteFunc(p.earlier, func(host string, _ project.Visit) bool {

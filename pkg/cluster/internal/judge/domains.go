@@ -61,6 +61,9 @@ func (a *Application) judgeDomains(f Facts) {
 				}
 				a.Certificates = append(a.Certificates, c)
 			}
+			if !route.IsUnchecked {
+				a.judgeWay(f, route.Host)
+			}
 		}
 	}
 }
@@ -96,4 +99,27 @@ func (a *Application) judgeCertificate(f Facts, host, node string) Certificate {
 		a.add(finding.Warning, problem)
 	}
 	return c
+}
+
+// judgeWay goes by the first proxy that has a doubt. One that cannot tell raises no alarm.
+func (a *Application) judgeWay(f Facts, host string) {
+	for _, node := range f.Proxy.Nodes {
+		switch way := f.Proxy.Certificates[node][host].Way; {
+		case way.IsLost:
+			a.add(finding.Problem, aboutWay(a.Name, host, way))
+			return
+		case way.IsUnclear:
+			a.add(finding.Warning, aboutWay(a.Name, host, way))
+			return
+		}
+	}
+}
+
+func aboutWay(application, host string, way project.Way) finding.Finding {
+	f := finding.Finding{Kind: finding.Records, Subject: finding.Subject{Application: application, Domain: host, Name: host}, Who: "https://" + host + ":", Cause: way.Doubt}
+	if way.IsLost {
+		f.Remedy = finding.Suggest("correct its DNS record, or move the proxy with %s", finding.Appctl("https", "", "--node", "NODE"))
+		f.Remedy.Next = finding.Appctl("https", "")
+	}
+	return f
 }

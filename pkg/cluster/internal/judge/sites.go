@@ -45,8 +45,8 @@ func (a *Application) judgeSite(f Facts, route project.Route, node string) proje
 	return v.Visit
 }
 
-// Sites returns a finding for each site that has given no answer for some time. reports are those of the proxies, by node
-// and name. That of a proxy which is down still counts, unless another proxy is up: nobody has seen the site work again.
+// Sites returns a finding for each site that has given no answer for some time, and for each domain that leads to no proxy.
+// reports are by node and name. That of a proxy which is down still counts, unless another proxy is up: nobody has seen the site work again.
 func Sites(groups []rollout.Status, reports map[string]map[string]project.Certificate) (all []finding.Finding) {
 	at := slices.IndexFunc(groups, isProxy)
 	if at < 0 {
@@ -58,13 +58,19 @@ func Sites(groups []rollout.Status, reports map[string]map[string]project.Certif
 	}
 	for _, g := range groups {
 		for _, route := range g.Goal().Routes {
-			failing := slices.IndexFunc(proxies, func(m rollout.Member) bool { return reports[m.Node][route.Host].Visit.IsLasting })
-			if failing < 0 || route.IsUnchecked || slices.Contains(g.Goal().Stopped, route.Service) {
+			if route.IsUnchecked || slices.Contains(g.Goal().Stopped, route.Service) {
 				continue
 			}
-			f := aboutSite(g.Name, route, reports[proxies[failing].Node][route.Host].Visit)
-			f.MayPass = !g.Settled()
-			all = append(all, f)
+			lost := slices.IndexFunc(proxies, func(m rollout.Member) bool { return reports[m.Node][route.Host].Way.IsLost })
+			if lost >= 0 {
+				all = append(all, aboutWay(g.Name, route.Host, reports[proxies[lost].Node][route.Host].Way))
+			}
+			failing := slices.IndexFunc(proxies, func(m rollout.Member) bool { return reports[m.Node][route.Host].Visit.IsLasting })
+			if failing >= 0 {
+				f := aboutSite(g.Name, route, reports[proxies[failing].Node][route.Host].Visit)
+				f.MayPass = !g.Settled()
+				all = append(all, f)
+			}
 		}
 	}
 	return all

@@ -34,6 +34,9 @@ func (a Application) Verdict(expected Health, elapsed time.Duration) (failures, 
 		if f.Kind == finding.Site {
 			isExpected, isServed = slices.Contains(expected.Sites, f.Domain), !expected.OnEveryProxy && a.Answers(f.Domain)
 		}
+		if f.Kind == finding.Records { // the owner may change them only after a move of the proxy, or after a restore
+			isExpected = expected.OnEveryProxy && isExpected
+		}
 		if f.Severity != finding.Problem || !isExpected || isUnseen && (worksElsewhere || i.isVouchedFor) || isServed {
 			others = append(others, f)
 			continue

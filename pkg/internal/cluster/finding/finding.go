@@ -28,6 +28,7 @@ const (
 	Data        Kind = "data of" // a move or a restore has left services stopped
 	Domain      Kind = "https"
 	Site        Kind = "site"  // a visitor gets no page, although the proxy serves the domain
+	Records     Kind = "dns"   // a domain does not lead to a proxy
 	Image       Kind = "image" // auto-update cannot follow a tag
 	Rollout     Kind = "rollout"
 	Placement   Kind = "placement"
@@ -107,7 +108,7 @@ func (f Finding) Conceals(s Scope) bool {
 
 // New returns a problem without a remedy of its own.
 func New(topic, cause string) Finding {
-	for _, kind := range []Kind{Workload, Check, Lock, Template, Backup, Job, Data, Domain, Site, Image, Disk, Store, Further} {
+	for _, kind := range []Kind{Workload, Check, Lock, Template, Backup, Job, Data, Domain, Site, Records, Image, Disk, Store, Further} {
 		if name, isOfKind := strings.CutPrefix(topic, string(kind)+" "); isOfKind {
 			return Finding{Kind: kind, Subject: Subject{Name: name}, Cause: cause}
 		}

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -102,6 +103,20 @@ type Certificate struct {
 	Revision int  `json:"revision"` // the proxy's stable one, when it was checked
 	// Visit has the responses of the site.
 	Visit Visit `json:"visit,omitzero"`
+	Way   Way   `json:"way,omitzero"`
+}
+
+// MaxAddresses is how many of a name's addresses a proxy follows.
+const MaxAddresses = 4
+
+// A Way says whether the DNS records of a name lead to a proxy.
+type Way struct {
+	// Doubt is a sentence, or "" if they do. IsLost says that they do not, and IsUnclear that the cluster cannot tell.
+	Doubt     string `json:"doubt,omitempty"`
+	IsLost    bool   `json:"lost,omitempty"`
+	IsUnclear bool   `json:"unclear,omitempty"`
+	// Proven has the addresses through which the name has last led to a proxy.
+	Proven []netip.Addr `json:"proven,omitempty"`
 }
 
 // CheckCertificate takes the value of the route's secret.

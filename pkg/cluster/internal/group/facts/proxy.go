@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"net"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/plan"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/records"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/advice"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
@@ -31,23 +33,35 @@ func (r *Reader) readProxy(c *Change) {
 	}
 }
 
-// noteDomains says where each new domain has to lead.
+// noteDomains says where a domain leads and has to lead, if it is new, or if its service or the proxy gets other nodes.
 func (r *Reader) noteDomains(ctx context.Context, c *Change) {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
-	var proxies []registry.Node
-	var places []string
-	for _, name := range c.Proxy.Nodes {
-		proxies = append(proxies, r.Nodes[name])
-		places = append(places, fmt.Sprintf("%s (%s)", name, r.Nodes[name].Address))
+	proxies, hosts := c.Proxy.Nodes, []string(nil)
+	if c.Now.Name == project.ProxyGroup {
+		wanted, _ := c.Wanted.Find(project.ProxyService)
+		proxies = wanted.Nodes
+		if c.changesNodesOf(project.ProxyService) {
+			hosts = c.Proxy.Others
+		}
 	}
 	hasNewDomain := false
 	for _, route := range c.Wanted.Revision.Routes {
-		if slices.ContainsFunc(c.Now.Revision.Routes, func(old project.Route) bool { return old.Host == route.Host }) {
-			continue
+		isNew := !slices.ContainsFunc(c.Now.Revision.Routes, func(old project.Route) bool { return old.Host == route.Host })
+		if c.IsRevision && (isNew || c.changesNodesOf(route.Service)) {
+			hosts = append(hosts, route.Host)
 		}
-		hasNewDomain = true
-		c.notef("https: %s has to lead to the ports 80 and 443 of %s%s", route.Host, strings.Join(places, ", "), describeRecords(ctx, route.Host, proxies))
+		hasNewDomain = hasNewDomain || isNew
+	}
+	for _, host := range hosts {
+		c.notef("https: %s %s", host, r.describeWay(ctx, host, proxies, c.Intent.Words))
+	}
+	isLeftBehind := slices.ContainsFunc(c.Wanted.Revision.Routes, func(route project.Route) bool {
+		wanted, _ := c.Wanted.Find(route.Service)
+		return c.changesNodesOf(route.Service) && len(wanted.Nodes) > 0 && !slices.ContainsFunc(wanted.Nodes, func(node string) bool { return slices.Contains(proxies, node) })
+	})
+	if c.IsRevision && isLeftBehind && c.Proxy.IsServing {
+		c.notef("https: the proxy stays on %s; %s moves it", strings.Join(proxies, ", "), c.Intent.Words.OfAppctl().Quote("https", "", "--node", "NODE"))
 	}
 	if !hasNewDomain || r.IsDeployer() {
 		return
@@ -57,17 +71,48 @@ func (r *Reader) noteDomains(ctx context.Context, c *Change) {
 	}
 }
 
-// describeRecords returns "" if a name leads only to the proxies, or if the resolver does not say.
-func describeRecords(ctx context.Context, host string, proxies []registry.Node) string {
+// changesNodesOf reports whether a service that exists gets other nodes.
+func (c *Change) changesNodesOf(service string) bool {
+	now, exists := c.Now.Find(service)
+	wanted, _ := c.Wanted.Find(service)
+	return exists && !slices.Equal(now.Nodes, wanted.Nodes)
+}
+
+// describeWay continues a sentence about a domain, given the nodes that will run the proxy.
+func (r *Reader) describeWay(ctx context.Context, host string, proxies []string, words advice.Words) string {
+	var places []string
+	for _, name := range proxies {
+		places = append(places, fmt.Sprintf("%s (%s)", name, r.Nodes[name].Address))
+	}
+	text := "has to lead to the ports 80 and 443 of " + strings.Join(places, ", ")
+	if len(proxies) == 0 {
+		text = "has to lead to the node on which " + words.OfAppctl().Quote("https", "", "--node", "NODE") + " starts the proxy"
+	}
 	found, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host+".")
 	if failure, is := errors.AsType[*net.DNSError](err); is && failure.IsNotFound {
-		return "; it has no DNS record yet"
+		return text + "; it has no DNS record yet"
 	}
+	return text + describeRecords(found, proxies, r.Nodes)
+}
+
+// describeRecords names the first address of a domain that is no proxy's. It returns "" if the resolver has given none.
+func describeRecords(found []netip.Addr, proxies []string, nodes map[string]registry.Node) string {
 	for _, address := range found {
-		address = address.Unmap()
-		if !slices.ContainsFunc(proxies, func(n registry.Node) bool { return n.Address == address || n.SecondAddress == address }) {
-			return fmt.Sprintf("; it resolves to %s, which has to forward them", address)
+		owner := ""
+		for name, n := range nodes {
+			if n.Address == address.Unmap() || n.SecondAddress == address.Unmap() {
+				owner = name
+			}
 		}
+		switch {
+		case owner == "":
+			return fmt.Sprintf("; it resolves to %s, which has to forward them", address.Unmap())
+		case !slices.Contains(proxies, owner):
+			return fmt.Sprintf("; it leads to %s (%s) now, so change its DNS record", owner, address.Unmap())
+		}
+	}
+	if len(found) > 0 {
+		return ", and does"
 	}
 	return ""
 }

@@ -87,6 +87,7 @@ func (r *Reader) GatherAll(ctx context.Context, i plan.Intent) (all []*Change, e
 			continue
 		}
 		err = errors.Join(err, r.readHealth(ctx, c))
+		r.noteDomains(ctx, c)
 		all = append(all, c)
 	}
 	return all, err

@@ -103,7 +103,7 @@ func (r Runner) verdict(ctx context.Context, p plan.Plan, elapsed time.Duration)
 		}
 		if len(p.Health.Services) > 0 { // the proxy is meant to run
 			v.isPending = v.isPending || slices.ContainsFunc(app.Certificates, judge.Certificate.IsPending)
-			v.others = append(v.others, slices.DeleteFunc(others, func(f finding.Finding) bool { return f.Kind != finding.Domain })...)
+			v.others = append(v.others, slices.DeleteFunc(others, func(f finding.Finding) bool { return f.Kind != finding.Domain && f.Kind != finding.Records })...)
 		}
 	}
 	return v, err
@@ -124,7 +124,7 @@ func (r Runner) report(c *facts.Change, p plan.Plan, v verdict) error {
 		return plan.Listing("all steps are done, but "+c.Wanted.Name+" does not work"+wayBack(c, p), failures)
 	}
 	isUnserved := slices.ContainsFunc(v.others, func(f finding.Finding) bool {
-		return f.Kind == finding.Site || f.Kind == finding.Domain && f.Severity == finding.Problem
+		return f.Kind == finding.Site || f.Domain != "" && f.Severity == finding.Problem
 	})
 	if !c.IsRevision || words.OfNodectl || p.StopsAService() || isUnserved { // an address at the end says that the site works
 		return nil

@@ -1,0 +1,115 @@
+package ingress
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/corebox-os/corebox/pkg/internal/cluster/httpprobe"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+)
+
+// This file finds out whether a name still leads to a proxy. An address that is no proxy's own may be that of a CDN, a load
+// balancer or a NAT. All proxies respond to any ACME challenge alike, so a made-up one shows whether it forwards to them.
+
+// An echo is the response of an address to a made-up challenge.
+type echo int
+
+const (
+	unclear    echo = iota // such as the redirect or the refusal of a CDN
+	ofProxy                // it is that of the cluster's proxies
+	ofStranger             // another web server has responded, or none
+)
+
+// followName takes what the last look has found. It keeps that if the resolver does not say.
+func (p *proxy) followName(ctx context.Context, s site, members []member, last project.Way) project.Way {
+	found, err := net.DefaultResolver.LookupNetIP(ctx, "ip", s.Host+".")
+	failure, isDNS := errors.AsType[*net.DNSError](err)
+	if err != nil && (!isDNS || !failure.IsNotFound) {
+		return last
+	}
+	for i := range found {
+		found[i] = found[i].Unmap()
+	}
+	slices.SortFunc(found, netip.Addr.Compare)
+	return judgeWay(found[:min(len(found), project.MaxAddresses)], members, last, func(address netip.Addr) echo {
+		if !address.IsGlobalUnicast() { // a deployer chooses the name, and must not have the node call its own or its hoster's services
+			return unclear
+		}
+		return challenge(ctx, netip.AddrPortFrom(address, 80), s, p.account.thumbprint)
+	})
+}
+
+// judgeWay calls a name lost only if that is certain, or if it has led to a proxy and its records have changed since. A node
+// behind NAT may never reach its own public address, and one without IPv6 reaches no such address.
+func judgeWay(found []netip.Addr, members []member, last project.Way, ask func(netip.Addr) echo) project.Way {
+	way := project.Way{Proven: last.Proven}
+	if len(found) == 0 {
+		way.IsLost = len(last.Proven) > 0
+		way.Doubt = explainAddresses(nil, members).Cause
+		return way
+	}
+	var proven, strange []netip.Addr
+	for _, address := range found {
+		at := slices.IndexFunc(members, func(m member) bool { return address == m.Address || address == m.SecondAddress })
+		if at >= 0 && members[at].isProxy {
+			proven = append(proven, address)
+			continue
+		}
+		switch response := ask(address); {
+		case response == ofProxy:
+			proven = append(proven, address)
+		case response == ofStranger && at >= 0:
+			way.IsLost, way.Doubt = true, fmt.Sprintf("the name leads to %s (%s), which does not run the proxy", members[at].Name, address)
+			return way
+		case response == ofStranger && !slices.Contains(last.Proven, address):
+			strange = append(strange, address)
+		}
+	}
+	switch {
+	case len(proven) > 0:
+		way.Proven = proven
+	case len(strange) == len(found) && len(last.Proven) > 0:
+		way.IsLost, way.Doubt = true, fmt.Sprintf("the name has led to the proxy, and now leads to %s, which does not forward to it", found[0])
+	default:
+		way.Doubt = fmt.Sprintf("the cluster cannot tell whether %s forwards the name to the proxy, as a CDN, a load balancer or a NAT would", found[0])
+		way.IsUnclear = true
+	}
+	return way
+}
+
+func challenge(ctx context.Context, address netip.AddrPort, s site, thumbprint string) echo {
+	limited, cancel := context.WithTimeout(ctx, httpprobe.Brief)
+	defer cancel()
+	token := rand.Text()
+	request, err := http.NewRequestWithContext(limited, http.MethodGet, "http://"+address.String()+"/.well-known/acme-challenge/"+token, nil)
+	if err != nil {
+		return unclear
+	}
+	request.Host = s.Host
+	request.Header.Set("User-Agent", httpprobe.Mark)
+	response, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(request)
+	if ctx.Err() != nil { // other names have used up the round's time
+		return unclear
+	}
+	if err != nil {
+		return ofStranger
+	}
+	defer func() { _ = response.Body.Close() }()              // it was only read
+	body, _ := io.ReadAll(io.LimitReader(response.Body, 256)) // as much as there is
+	switch {
+	case strings.TrimSpace(string(body)) == token+"."+thumbprint:
+		return ofProxy
+	case !s.usesACME(): // so a CDN is free to keep the challenges to itself
+	case response.StatusCode == http.StatusOK, response.StatusCode == http.StatusNotFound:
+		return ofStranger
+	}
+	return unclear
+}

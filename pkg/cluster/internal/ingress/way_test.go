@@ -1,0 +1,69 @@
+package ingress
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"net/netip"
+	"path"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+)
+
+func TestANameIsLostOnlyIfTheClusterCanTell(t *testing.T) {
+	address := netip.MustParseAddr
+	proxy, node, foreign, second := address("192.0.2.1"), address("192.0.2.2"), address("198.51.100.1"), address("2001:db8::1")
+	members := []member{{registry.Node{Name: "n1", Address: proxy}, true}, {registry.Node{Name: "n2", Address: node}, false}}
+	type addresses = []netip.Addr
+	for name, test := range map[string]struct {
+		before, now addresses
+		echoes      map[netip.Addr]echo
+		want        string
+	}{
+		"the proxy":                      {now: addresses{proxy}, want: "proven"},
+		"another node":                   {now: addresses{node}, echoes: map[netip.Addr]echo{node: ofStranger}, want: "lost"},
+		"another node beside the proxy":  {now: addresses{proxy, node}, echoes: map[netip.Addr]echo{node: ofStranger}, want: "lost"},
+		"a load balancer on a node":      {now: addresses{node}, echoes: map[netip.Addr]echo{node: ofProxy}, want: "proven"},
+		"NAT without hairpinning":        {now: addresses{foreign}, echoes: map[netip.Addr]echo{foreign: ofStranger}, want: "unclear"},
+		"a new CDN that redirects":       {addresses{proxy}, addresses{foreign, second}, map[netip.Addr]echo{second: ofStranger}, "unclear"},
+		"a new CDN, and no IPv6":         {addresses{proxy}, addresses{foreign, second}, map[netip.Addr]echo{foreign: ofProxy, second: ofStranger}, "proven"},
+		"a load balancer that is silent": {addresses{foreign}, addresses{foreign}, map[netip.Addr]echo{foreign: ofStranger}, "unclear"},
+		"a changed record":               {addresses{proxy}, addresses{foreign}, map[netip.Addr]echo{foreign: ofStranger}, "lost"},
+		"a domain that has expired":      {before: addresses{proxy}, want: "lost"},
+		"a name that only clients know":  {want: "doubted"},
+	} {
+		way := project.Way{Proven: test.before}
+		for range 2 { // the result stays as long as the records do
+			way = judgeWay(test.now, members, way, func(a netip.Addr) echo { return test.echoes[a] })
+			results := map[string]bool{"proven": way.Doubt == "", "lost": way.IsLost, "unclear": way.IsUnclear, "doubted": way.Doubt != "" && !way.IsLost && !way.IsUnclear}
+			require.True(t, results[test.want], "%s: %+v", name, way)
+		}
+		require.Equal(t, project.Way{Proven: addresses{proxy}}, judgeWay(addresses{proxy}, members, way, nil), name)
+	}
+}
+
+func TestOnlyTheClustersProxiesEchoAChallenge(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch r.Host {
+		case "cdn.test":
+			http.Redirect(w, r, "https://cdn.test/", http.StatusMovedPermanently)
+		case "parked.test":
+			http.NotFound(w, r)
+		default:
+			_, _ = w.Write([]byte(path.Base(r.URL.Path) + ".ours")) // the client sees a failure
+		}
+	}))
+	ask := func(route project.Route, thumbprint string) echo {
+		return challenge(t.Context(), netip.MustParseAddrPort(server.Listener.Addr().String()), site{Route: route}, thumbprint)
+	}
+	require.Equal(t, ofProxy, ask(project.Route{Host: "shop.test"}, "ours"))
+	require.Equal(t, ofStranger, ask(project.Route{Host: "shop.test"}, "of another cluster"))
+	require.Equal(t, ofStranger, ask(project.Route{Host: "parked.test"}, "ours"))
+	require.Equal(t, unclear, ask(project.Route{Host: "parked.test", Certificate: "own"}, "ours"))
+	require.Equal(t, unclear, ask(project.Route{Host: "cdn.test"}, "ours"))
+	server.Close()
+	require.Equal(t, ofStranger, ask(project.Route{Host: "shop.test"}, "ours"))
+}
