@@ -40,6 +40,8 @@ const (
 
 // runHealth reports the checks of `nodectl health` that fail.
 func runHealth(ctx context.Context, env *Env) error {
+	const firstRound = "first health checks"
+	env.Report(firstRound, notYetSeen(firstRound, finding.HealthCheck))
 	var dirs []string
 	for _, dir := range health.Dirs {
 		dirs = append(dirs, env.Root.Path(dir))
@@ -62,6 +64,7 @@ func runHealth(ctx context.Context, env *Env) error {
 			err, interval = finding.Finding{Cause: strings.Join(names, ", "), Checks: names}, unhealthyInterval
 		}
 		env.Report(overview.HealthTopic, err)
+		env.Report(firstRound, nil)
 		if !clock.Sleep(ctx, interval) {
 			return nil
 		}

@@ -5,6 +5,7 @@ package discovery
 import (
 	"errors"
 	"slices"
+	"strings"
 
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/registrar"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/condition"
@@ -19,6 +20,9 @@ func (d *daemon) failures() problems {
 		f := finding.Finding{Kind: finding.Check, Subject: finding.Subject{Name: v.Name}, Cause: v.Problem}
 		if v.ID != v.Name {
 			f.Name += " (" + v.ID + ")"
+		}
+		if v.Container.ID != "" {
+			f.Container, _, _ = strings.Cut(v.ID, ":")
 		}
 		if labels := d.labelsOf(v.Container.ID); labels[project.GroupLabel] != "" {
 			f.Application, f.Service = labels[project.GroupLabel], labels[condition.ServiceLabel]

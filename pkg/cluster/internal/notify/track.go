@@ -29,7 +29,9 @@ type told struct {
 	Relapses int    `json:"relapses,omitempty"`
 	Stage    int    `json:"stage,omitempty"`
 	// Scope is empty in a record of release 0.6.0. Then anything that the node cannot see keeps the problem open.
-	Scope finding.Scope `json:"scope,omitzero"`
+	Scope     finding.Scope `json:"scope,omitzero"`
+	Service   string        `json:"service,omitempty"`
+	Container string        `json:"container,omitempty"`
 }
 
 // unheard is the stage of a problem that only an earlier receiver was told of. It is below all others.
@@ -40,7 +42,8 @@ func (r record) forNewReceiver() record {
 	next := record{}
 	for subject, last := range r {
 		if !last.Ended {
-			next[subject] = told{Node: last.Node, Stage: unheard, Scope: last.Scope}
+			last.Stage, last.Relapses = unheard, 0
+			next[subject] = last
 		}
 	}
 	return next
@@ -59,14 +62,11 @@ type sighting struct {
 
 // A view is one look at the cluster.
 type view struct {
-	findings map[string]sighting // by ID
-	down     map[string]bool     // has all nodes
-	blind    []finding.Finding   // those which say that a node has not looked at something, or has left it out
-}
-
-// cannotSee reports whether a problem may still be there although the view lacks it.
-func (v view) cannotSee(last told) bool {
-	return v.down[last.Node] || slices.ContainsFunc(v.blind, func(f finding.Finding) bool { return f.Node == last.Node && f.Conceals(last.Scope) })
+	findings     map[string]sighting // by ID
+	down         map[string]bool     // has all nodes
+	all          []finding.Finding   // also those that are pending
+	deploying    map[string]bool     // the groups whose rollout has no outcome yet
+	lacksReplica bool                // one is down
 }
 
 // news is the content of one message.
@@ -105,7 +105,7 @@ func (t tracker) observe(v view, sent record, span, delay time.Duration) {
 		last, wasSent := sent[subject]
 		times.absent += span
 		isOpen := sent.isOpen(subject)
-		if isOpen && v.cannotSee(last) {
+		if isOpen && v.isInDoubt(last) {
 			times.absent = 0
 		}
 		isKnown := isOpen && last.Stage != unheard
@@ -168,7 +168,7 @@ func (t tracker) after(sent record, n news) record {
 	}
 	for _, p := range n.begun {
 		last := sent[p.ID()]
-		now := told{Node: p.Node, Relapses: last.Relapses, Stage: p.Stage, Scope: p.Scope()}
+		now := told{Node: p.Node, Relapses: last.Relapses, Stage: p.Stage, Scope: p.Scope(), Service: p.Service, Container: p.Container}
 		if last.Ended {
 			now.Relapses++
 		}

@@ -60,35 +60,34 @@ func readReboots(ctx context.Context, store clientv3.KV, nodes []overview.Node) 
 }
 
 func newView(cluster overview.Cluster, groups []rollout.Status, rebooting map[string]bool) view {
-	v := view{findings: map[string]sighting{}, down: map[string]bool{}}
+	v := view{findings: map[string]sighting{}, down: map[string]bool{}, all: cluster.Findings(groups), deploying: map[string]bool{}}
 	changing, awaitsReboot := map[string]bool{}, map[string]bool{} // nodes, and groups
 	for _, n := range cluster.Nodes {
 		v.down[n.Name] = n.Status == nil
+		v.lacksReplica = v.lacksReplica || n.Replica && n.Status == nil
 		if n.Status != nil {
 			isStopping := slices.Contains(n.DrainedBy, "shutdown") || slices.Contains(n.DrainedBy, "update")
 			changing[n.Name] = isStopping || strings.HasPrefix(n.Status.Update, "trial")
 		}
 	}
 	for _, g := range groups {
+		v.deploying[g.Name] = !g.Settled()
 		for _, m := range g.Members {
 			changing[m.Node] = changing[m.Node] || m.Standing == rollout.Applying
 			awaitsReboot[g.Name] = awaitsReboot[g.Name] || rebooting[m.Node]
 		}
 	}
-	for _, f := range cluster.Findings(groups) {
+	for _, f := range v.all {
 		isInFlux := changing[f.Node] && !v.down[f.Node] && f.Severity == finding.Problem
 		groupAwaitsReboot := f.Node == "" && awaitsReboot[f.Application]
 		seen := sighting{Finding: f, excused: f.MayPass || isInFlux || rebooting[f.Node] || groupAwaitsReboot}
-		if len(f.Hides) > 0 {
-			v.blind = append(v.blind, f)
-		}
 		switch {
 		case f.Severity == finding.Pending:
 		case f.Kind == webhookTopic: // it is over by the time a message arrives
 		case f.Kind == finding.Health: // one check must not hide the next
 			for _, check := range f.Checks {
 				seen.Remedy.Next, _ = f.Next()
-				seen.Kind, seen.Name, seen.Cause = "health check", check, "it fails"
+				seen.Kind, seen.Name, seen.Cause = finding.HealthCheck, check, "it fails"
 				v.findings[seen.ID()] = seen
 			}
 		default:

@@ -143,6 +143,22 @@ func (c Comparison) Dead() (dead []finding.Finding) {
 	return dead
 }
 
+// Undecided returns a pending finding for each group, and each container of none, that is neither dead nor seen to work.
+// Its earlier problems are not resolved while it starts, or is stopped for a copy of its data.
+func (c Comparison) Undecided() (all []finding.Finding) {
+	for _, f := range c.Findings {
+		if f.Kind != condition.Pending {
+			continue
+		}
+		subject := finding.Subject{Application: f.Want.Group, Name: f.Want.Group}
+		if f.Want.Group == "" {
+			subject = finding.Subject{Container: f.Container, Name: f.Container}
+		}
+		all = append(all, finding.Finding{Kind: finding.Unknown, Subject: subject, Severity: finding.Pending, Cause: "it is not known to work yet"})
+	}
+	return all
+}
+
 // OfGroup returns a finding about all containers of a group.
 func OfGroup(group, cause string) finding.Finding {
 	return finding.Finding{Kind: finding.Workload, Subject: finding.Subject{Application: group, Name: group}, Cause: cause}

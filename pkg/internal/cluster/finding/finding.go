@@ -37,6 +37,7 @@ const (
 	Store       Kind = "store"
 	Replica     Kind = "replica" // the node's own kvd is not ready
 	Health      Kind = "failed health checks"
+	HealthCheck Kind = "health check" // one of those, as notifications report it
 	Down        Kind = "down"
 	Unreachable Kind = "unreachable"
 	Further     Kind = "further" // it stands for the findings that a node has cut from a long list

@@ -1,0 +1,60 @@
+package notify
+
+import (
+	"slices"
+
+	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
+)
+
+// This file says when a problem that has left the list is not resolved: nobody could look at its subject, or that has
+// become worse, and so has another finding now.
+
+// isInDoubt reports whether a problem may still be there although the view lacks it.
+func (v view) isInDoubt(last told) bool {
+	hasLostAWitness := last.Scope.Kind == finding.Unreachable && v.lacksReplica // only replicas try to connect
+	if v.down[last.Node] || v.deploying[last.Scope.Application] || hasLostAWitness {
+		return true
+	}
+	return slices.ContainsFunc(v.all, func(f finding.Finding) bool { return last.isHiddenBy(f) || last.continuesAs(f) })
+}
+
+// isHiddenBy reports whether a finding says that the problem's node does not look at it.
+func (t told) isHiddenBy(f finding.Finding) bool {
+	return f.Node == t.Node && (f.Conceals(t.Scope) || slices.Contains(unwatched(f.Topic()), t.Scope.Kind))
+}
+
+// unwatched returns the kinds that a node cannot find while it has a finding about its own means of finding them. They
+// are not in the finding's Hides, with which it would count against every rollout on the node.
+func unwatched(topic string) []finding.Kind {
+	switch topic {
+	case "discovery failed":
+		return []finding.Kind{finding.Check, finding.Template, finding.Lock}
+	case "https failed":
+		return []finding.Kind{finding.Domain}
+	case string(finding.Replica):
+		return []finding.Kind{finding.Store}
+	}
+	return nil
+}
+
+// continuesAs reports whether a finding says that the problem's subject does not work, or is not known to.
+func (t told) continuesAs(f finding.Finding) bool {
+	switch t.Scope.Kind {
+	case finding.Workload, finding.Check: // a port closes, then its container exits, and then that is removed
+		isAboutContainers := slices.Contains([]finding.Kind{finding.Workload, finding.Check, finding.Data, finding.Unknown}, f.Kind)
+		return isAboutContainers && f.Node == t.Node && t.sharesServiceWith(f)
+	case finding.Job, finding.Backup: // the schedule has moved to another node
+		return f.Kind == t.Scope.Kind && t.sharesServiceWith(f)
+	case finding.Site: // the application has no proxy
+		return f.Kind == finding.Domain && f.Application == t.Scope.Application
+	}
+	return false
+}
+
+// sharesServiceWith takes a finding without a service to be about all of its application.
+func (t told) sharesServiceWith(f finding.Finding) bool {
+	if t.Scope.Application == "" {
+		return t.Container != "" && t.Container == f.Container
+	}
+	return f.Application == t.Scope.Application && (t.Service == "" || f.Service == "" || t.Service == f.Service)
+}
