@@ -56,6 +56,7 @@ func (c Cluster) Findings(groups []rollout.Status) (all []finding.Finding) {
 		}
 		all = append(all, judge.Node(n.Name, n.Status, services)...)
 	}
+	all = judge.WithoutStoppedDomains(all, groups)
 	return slices.Concat(all, judge.Groups(groups, c.imageWarnings), judge.Sites(groups, c.proxyReports), c.expiring)
 }
 

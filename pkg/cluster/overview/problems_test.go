@@ -120,3 +120,20 @@ func TestTheTextOfAFindingIsNeverRead(t *testing.T) {
 	want := Problem{Node: "a", Topic: "workload front", Text: "it " + named.Cause + "; see 'appctl logs -p shop web'", Next: "appctl logs -p shop web", Where: "your workstation"}
 	require.Equal(t, []Problem{want}, c.Problems(nil))
 }
+
+func TestAStoppedApplicationHasNoProblems(t *testing.T) {
+	certificate := finding.Finding{Kind: finding.Domain, Subject: finding.Subject{Domain: "shop.test", Name: "shop.test"}, Cause: "it has no certificate"}
+	status := &registry.Status{Compose: project.Judging, Findings: []finding.Finding{certificate}}
+	c := facts{quorum: true, entries: []registry.Entry{{Node: registry.Node{Name: "a"}, Status: status}}}.cluster()
+	problems := func(stopped ...string) []Problem {
+		r := rollout.Revision{
+			Services: []project.Placement{{Name: "migrate", Once: true}, {Name: "db"}, {Name: "web"}},
+			Routes:   []project.Route{{Host: "shop.test", Service: "web"}}, Stopped: stopped,
+		}
+		return c.Problems([]rollout.Status{{Name: "shop", Problem: "no live node", Rollout: rollout.Rollout{Target: r, Stable: r}}})
+	}
+	require.Len(t, problems(), 3, "its certificate, its placement and the missing proxy")
+	require.Len(t, problems("db"), 3)
+	require.Len(t, problems("web"), 1)
+	require.Empty(t, problems("db", "web"))
+}

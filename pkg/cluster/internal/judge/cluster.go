@@ -68,10 +68,11 @@ func Groups(groups []rollout.Status, imageWarnings map[string]map[string]string)
 	hasProxy := slices.ContainsFunc(groups, isProxy)
 	for _, g := range groups {
 		var own []finding.Finding
-		if g.Problem != "" {
+		if g.Problem != "" && !isStopped(g.Goal()) {
 			own = append(own, placement(g))
 		}
-		if len(g.Goal().Routes) > 0 && !hasProxy {
+		needsProxy := slices.ContainsFunc(g.Goal().Routes, func(r project.Route) bool { return !slices.Contains(g.Goal().Stopped, r.Service) })
+		if needsProxy && !hasProxy {
 			own = append(own, finding.Finding{Kind: finding.Domain, Cause: "the proxy is stopped or removed, so nobody serves its names"})
 		}
 		if g.Halted() {
@@ -84,6 +85,23 @@ func Groups(groups []rollout.Status, imageWarnings map[string]map[string]string)
 		}
 	}
 	return all
+}
+
+// isStopped reports whether an operator has stopped all services. A migration has nothing to stop.
+func isStopped(r rollout.Revision) bool {
+	runs := func(s project.Placement) bool { return !s.Once && !slices.Contains(r.Stopped, s.Name) }
+	return len(r.Stopped) > 0 && !slices.ContainsFunc(r.Services, runs)
+}
+
+// WithoutStoppedDomains removes what the proxies report about the domains of stopped services, which need no certificate.
+func WithoutStoppedDomains(all []finding.Finding, groups []rollout.Status) []finding.Finding {
+	stopped := map[string]bool{}
+	for _, g := range groups {
+		for _, route := range g.Goal().Routes {
+			stopped[route.Host] = slices.Contains(g.Goal().Stopped, route.Service)
+		}
+	}
+	return slices.DeleteFunc(all, func(f finding.Finding) bool { return f.Kind == finding.Domain && stopped[f.Domain] })
 }
 
 func isProxy(g rollout.Status) bool {

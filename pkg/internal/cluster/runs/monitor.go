@@ -81,7 +81,8 @@ func (m *Monitor) assigned() map[Task]project.Tasks {
 			}
 			parts[assigned.Part] = tasks
 			hasJob := tasks.Job != nil && project.Lock{Name: tasks.Job.Lock}.Holds(m.Root)
-			if tasks.Backup != nil || hasJob {
+			hasBackups := tasks.Backup != nil && tasks.When() != "" // a stopped service keeps only its repository
+			if hasBackups || hasJob {
 				all[Task{l.Group, assigned.Name}] = tasks
 			}
 		}
