@@ -56,6 +56,7 @@ type node struct {
 	// fallsThrough is the mount point that secondDisk is below while that is not mounted.
 	fallsThrough string
 
+	group     string // as the planner sees it, if that is not shop
 	record    state.Record
 	hold      project.Hold
 	journal   *state.Journal
@@ -167,7 +168,7 @@ func (n *node) Observe(ctx context.Context, r spec.Request) (*state.Facts, error
 		return nil, err
 	}
 	f := &state.Facts{
-		Status: status, Request: r, Local: project.Local{Group: "shop"}, Record: n.record.Clone(), Hold: n.hold, IsDefined: n.isDefined, Unreadable: n.damage,
+		Status: status, Request: r, Local: project.Local{Group: cmp.Or(n.group, "shop")}, Record: n.record.Clone(), Hold: n.hold, IsDefined: n.isDefined, Unreadable: n.damage,
 		Others:  state.Containers{{Name: "other-db-1", Project: "other", IsActive: true, Mounts: []spec.Place{placeAt("/data", foreignVolume)}}},
 		Written: map[string]bool{}, Stamps: map[string]string{}, Parts: map[string]spec.Service{}, Disks: map[string]string{secondDisk: cmp.Or(n.fallsThrough, secondDisk)},
 	}

@@ -13,6 +13,9 @@ import (
 // This file orders the steps that cannot be undone, and protects those that are under way.
 
 func (p *planner) markIrreversible(u *Update) {
+	if p.isProxy() {
+		return
+	}
 	s := u.Service
 	converted, ran := "", p.Record.Runs[s.Name].Images
 	for _, place := range p.placesOf(s) {

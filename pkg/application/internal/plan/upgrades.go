@@ -7,13 +7,18 @@ import (
 	"github.com/corebox-os/corebox/pkg/application/internal/judge"
 	"github.com/corebox-os/corebox/pkg/application/internal/spec"
 	"github.com/corebox-os/corebox/pkg/application/internal/state"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
 // This file keeps an image off the data that a later one has written.
 
+// isProxy reports whether the group is the proxy for HTTPS. Its data are certificates, which it can get again, so any
+// image may start on them, and one that fails is always reverted.
+func (p *planner) isProxy() bool { return p.facts.Local.Group == project.ProxyGroup }
+
 // historyOf finds none for a place that the service only reads.
 func (p *planner) historyOf(s spec.Service, place spec.Place) (state.History, bool) {
-	if place.ReadOnly || s.Once || p.Preview && p.arrives(s, place) { // an arrival ends the history
+	if place.ReadOnly || s.Once || p.isProxy() || p.Preview && p.arrives(s, place) { // an arrival ends the history
 		return state.History{}, false
 	}
 	return p.Record.HistoryOf(place.Location, s.Name, state.Owns(p.Request, s))
