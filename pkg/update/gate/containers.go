@@ -3,6 +3,7 @@ package gate
 import (
 	"context"
 	"fmt"
+	"net/netip"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -21,13 +22,14 @@ type engineState struct {
 }
 
 type containerState struct {
-	id, name string
-	policy   container.RestartPolicy
-	status   container.ContainerState
-	exit     string // how it ended
-	age      time.Duration
-	restarts int
-	labels   map[string]string
+	id, name  string
+	policy    container.RestartPolicy
+	status    container.ContainerState
+	exit      string // how it ended
+	age       time.Duration
+	restarts  int
+	labels    map[string]string
+	addresses []netip.Addr
 
 	health      container.HealthStatus // "" without a health check
 	healthTest  []string               // the command
@@ -100,7 +102,7 @@ func (n Node) surveyEngine(ctx context.Context, s survey) ([]containerState, boo
 	return state.containers, true
 }
 
-// captureContainers surveys the containers that will come back, and returns their longest start period.
+// captureContainers surveys the containers that will come back with their sites, and returns their longest start period.
 func (n Node) captureContainers(ctx context.Context, s survey, units map[string]unit) (startPeriod time.Duration) {
 	containers, _ := n.surveyEngine(ctx, s)
 	for _, c := range containers {
@@ -115,10 +117,11 @@ func (n Node) captureContainers(ctx context.Context, s survey, units map[string]
 		s[prefix+c.name] = r
 		startPeriod = max(startPeriod, c.startPeriod)
 	}
+	n.captureSites(ctx, s, containers)
 	return startPeriod
 }
 
-// surveyContainers looks for the containers of the baseline.
+// surveyContainers looks for the containers and the sites of the baseline.
 func (n Node) surveyContainers(ctx context.Context, s survey, b Baseline) {
 	containers, responds := n.surveyEngine(ctx, s)
 	if !responds {
@@ -134,6 +137,7 @@ func (n Node) surveyContainers(ctx context.Context, s survey, b Baseline) {
 			s[prefix+name] = n.containerResult(ctx, containers[i], container.Starting, container.Unhealthy)
 		}
 	}
+	n.surveySites(ctx, s, b, containers)
 }
 
 // containerResult runs the container's health check itself if its health is one of recheck,

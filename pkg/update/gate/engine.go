@@ -70,6 +70,13 @@ func describe(c container.InspectResponse) containerState {
 	if c.State.Health != nil {
 		state.health = c.State.Health.Status
 	}
+	if c.NetworkSettings != nil {
+		for _, endpoint := range c.NetworkSettings.Networks {
+			if endpoint != nil && endpoint.IPAddress.IsValid() {
+				state.addresses = append(state.addresses, endpoint.IPAddress)
+			}
+		}
+	}
 	if c.Config != nil {
 		state.labels = c.Config.Labels
 	}

@@ -31,6 +31,7 @@ const (
 	managedPrefix   = "managed container " // started by a unit
 	groupPrefix     = "group container "   // started by its Compose group
 	servicePrefix   = "service "           // registered with noded
+	sitePrefix      = "site "              // served by a container of this node: has to answer
 	extensionPrefix = "extension "         // a signed one: has to be merged
 	checkPrefix     = "check "             // a file in health.d
 	scriptPrefix    = "script "            // one that is run whole; only in a stored baseline
@@ -62,7 +63,7 @@ func isWorkload(name string) bool {
 	if isUnit {
 		return !isCore(unit)
 	}
-	return slices.ContainsFunc([]string{bootPrefix, containerPrefix, managedPrefix, groupPrefix, servicePrefix}, func(prefix string) bool {
+	return slices.ContainsFunc([]string{bootPrefix, containerPrefix, managedPrefix, groupPrefix, servicePrefix, sitePrefix}, func(prefix string) bool {
 		return strings.HasPrefix(name, prefix)
 	})
 }
