@@ -92,6 +92,7 @@ func (a *agent) facts() plan.Facts {
 	}
 	if u := a.record.Update; u != nil {
 		f.Version, f.Requested, f.Offline, f.Urgency = u.Image.Version, u.Requested, u.offline(), u.Urgency
+		f.Task = a.runningTask()
 		f.PostponedUntil = a.record.postponement(f.Version).Until
 	}
 	if a.Manual && f.Urgency == plan.ByStrategy {

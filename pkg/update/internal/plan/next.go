@@ -7,6 +7,10 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/update/config"
 )
 
+// rebootReserve is the end of a window in which the node no longer waits for a job or a backup. It is for the lock, the
+// hooks and the warning.
+const rebootReserve = 15 * time.Minute
+
 // Next returns the next step.
 func Next(f Facts) Step {
 	booted := !f.Trial && !f.Booting
@@ -94,7 +98,9 @@ func (f Facts) updating() Step {
 	nothingToAwait := f.Checked || !f.polls()
 	// An outage or a typing error is no decision against an update that is already activated.
 	blockedOnPurpose := blocked && !f.Invalid && nothingToAwait
-	windowOpens, _ := f.Config.Windows.Next(f.Now)
+	windowOpens, windowCloses := f.Config.Windows.Next(f.Now)
+	lastChance := windowCloses.Add(-rebootReserve) // long past without a window
+	awaitsTask := f.Task != "" && !f.due(lastChance) && !f.Countdown.Drained
 	switch {
 	case !f.due(f.RetryAt) && f.Refused == "":
 		return f.hold(f.retry())
@@ -122,6 +128,8 @@ func (f Facts) updating() Step {
 		return f.leaveToOperator()
 	case f.Urgency == ByStrategy && !f.due(windowOpens):
 		return f.hold(waitFor(ForWindow, "outside the reboot window", windowOpens))
+	case f.Urgency == ByStrategy && awaitsTask:
+		return f.hold(waitFor(ForWindow, f.Task+" is still running", lastChance))
 	}
 	return f.countDown()
 }

@@ -40,6 +40,7 @@ type Facts struct {
 	Trial     bool // the running version has not passed the health gate
 	Booting   bool // the health gate is still running
 	Rebooting bool
+	Task      string // the unit of a scheduled job or backup that is running, or ""
 
 	Offer   Offer
 	Checked bool // the last check succeeded, so Offer is current
