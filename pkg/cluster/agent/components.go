@@ -38,6 +38,7 @@ func components() []component {
 		{"rollouts", onReplica(runRollouts)},
 		{"schedules", runSchedules},
 		{"secrets", runSecrets},
+		{"space", runSpace},
 		{"store status", onReplica(runStoreStatus)},
 		{"updates", runUpdates},
 		{"upkeep", onReplica(runUpkeep)},

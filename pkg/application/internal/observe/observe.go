@@ -26,6 +26,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/cluster/census"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/condition"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/space"
 )
 
 // An Observer looks at one project.
@@ -139,6 +140,7 @@ func (o Observer) Observe(ctx context.Context, r spec.Request) (*state.Facts, er
 	}
 	v.inspectData()
 	v.inspectNode()
+	v.IsShortOfSpace = space.IsShort(v.Local.Root)
 	return v.Facts, nil
 }
 

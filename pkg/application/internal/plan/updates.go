@@ -53,8 +53,10 @@ func (p *planner) bringUp() {
 	case p.goesBack(), len(p.Updates) > 0: // whatever else fails, a service that has moved away must not go on here
 		p.Prepare = slices.Insert(p.Prepare, removals, harmless...)
 	default: // there is nothing to repair
+		p.makeRoom()
 		return
 	}
+	p.noteFailedImages()
 	p.noteImages()
 	if !p.outlastsMigrations() {
 		p.Finish = append(p.Finish, p.forgetImages(state.KeptRevisions), Sweep{})

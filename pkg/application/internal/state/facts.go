@@ -50,6 +50,9 @@ type Facts struct {
 	Volumes     map[string]Volume
 	ImageIDs    map[string]string // of the names that the group's containers were created with
 
+	// IsShortOfSpace says that the disk with the images and the volumes is nearly full.
+	IsShortOfSpace bool
+
 	// Written says of each location of Places whether it has anything but directories and the project's files. In doubt it has.
 	Written map[string]bool
 	// Stamps change with the content of the locations that NeedsStamp selects. One is missing if the data is too large.

@@ -152,6 +152,8 @@ type Consents struct {
 type DocumentImages struct {
 	Document string   `json:"document"`
 	Images   []string `json:"images"`
+	// HasFailed says that the node has gone back from this revision to an earlier one.
+	HasFailed bool `json:"hasFailed,omitempty"`
 }
 
 // A Run is how a service was last started.
