@@ -21,6 +21,8 @@ const (
 	maxUpkeepInterval = 5 * time.Minute
 	// maxReapGrace is how long the watchers have to return after the store was away.
 	maxReapGrace = 15 * time.Minute
+	// notifiedFile has what this replica has told the webhook about its quorum.
+	notifiedFile = local.Dir + "/notified.json"
 )
 
 // runUpkeep looks after the CA's key, the watchers that are down and notifications, on a replica.
@@ -34,7 +36,7 @@ func runUpkeep(ctx context.Context, env *Env) error {
 	tasks.Go(func() { guardCA(ctx, env, store) })
 	tasks.Go(func() { recall(ctx, env, store) })
 	tasks.Go(func() { reap(ctx, env, authority.New(store)) })
-	tasks.Go(func() { notify.Run(ctx, store, env.Name, env.warn) })
+	tasks.Go(func() { notify.Run(ctx, store, env.Name, env.Root.Path(notifiedFile), env.warn) })
 	tasks.Wait()
 	return nil
 }

@@ -52,15 +52,18 @@ type notifier struct {
 	beats        sync.WaitGroup
 }
 
-// Run serves until ctx ends. The store has the role operator. warn takes nil when a warning is over.
-func Run(ctx context.Context, store *clientv3.Client, node string, warn func(topic string, problem error)) {
+// Run serves until ctx ends. The store has the role operator. file is for what the node has sent without the store.
+// warn takes nil when a warning is over.
+func Run(ctx context.Context, store *clientv3.Client, node, file string, warn func(topic string, problem error)) {
 	n := &notifier{store: store, node: node, warn: warn, tracker: tracker{}, started: time.Now()}
+	quorum := newQuorumAlarm(store, node, file)
 	defer n.standBy()
 	defer warn(settingsTopic, nil)
 	for clock.Sleep(ctx, 200*time.Millisecond) {
 		call, cancel := context.WithTimeout(ctx, storeTimeout)
 		s, err := load(call, store)
 		cancel()
+		quorum.round(ctx, err == nil, time.Now())
 		if err != nil { // the node's session reports that
 			clock.Sleep(ctx, time.Second)
 			continue

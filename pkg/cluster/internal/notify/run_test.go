@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"path/filepath"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -154,7 +155,8 @@ func TestOnlyTestedSettingsAreStored(t *testing.T) {
 	f := newFixture(t)
 	var running sync.WaitGroup
 	t.Cleanup(running.Wait)
-	running.Go(func() { Run(t.Context(), f.store, "a", func(string, error) {}) })
+	file := filepath.Join(t.TempDir(), "sent")
+	running.Go(func() { Run(t.Context(), f.store, "a", file, func(string, error) {}) })
 	configure := func(c Change) Settings {
 		s, _, err := Configure(t.Context(), f.store, c)
 		require.NoError(t, err)

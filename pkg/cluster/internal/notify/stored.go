@@ -20,9 +20,9 @@ type stored struct {
 	revision, settingsRevision, sentRevision int64
 }
 
-// load needs a quorum.
-func load(ctx context.Context, store clientv3.KV) (stored, error) {
-	reply, err := store.Get(ctx, layout.Notifications, clientv3.WithPrefix())
+// load needs a quorum, unless an option says otherwise.
+func load(ctx context.Context, store clientv3.KV, options ...clientv3.OpOption) (stored, error) {
+	reply, err := store.Get(ctx, layout.Notifications, append(options, clientv3.WithPrefix())...)
 	if err != nil {
 		return stored{}, fmt.Errorf("cannot read the settings of notifications: %w", err)
 	}

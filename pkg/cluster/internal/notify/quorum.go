@@ -1,0 +1,124 @@
+package notify
+
+import (
+	"context"
+	"encoding/json"
+	"maps"
+	"net"
+	"net/netip"
+	"os"
+	"slices"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/pkg/atomicfile"
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
+)
+
+// A quorumAlarm reports the one problem that cannot go through the store: that its replica cannot read from a quorum.
+//
+// Replicas without a quorum cannot agree on a sender. So each stays silent while it can connect to one whose name sorts
+// earlier, and each part of a split cluster sends one message. The replica that has sent it also sends its end.
+type quorumAlarm struct {
+	store clientv3.KV
+	node  string
+	// file keeps the record through a restart.
+	file     string
+	responds func(context.Context, netip.Addr) bool
+
+	// These are from the replica's own copy of the store, and outlast its kvd.
+	settings    Settings
+	earlier     []netip.Addr // of the replicas whose names sort before this one's
+	isRebooting bool         // some node has announced that
+
+	tracker  tracker
+	sent     record
+	looked   time.Time
+	nextPost time.Time
+}
+
+func newQuorumAlarm(store clientv3.KV, node, file string) *quorumAlarm {
+	q := &quorumAlarm{store: store, node: node, file: file, responds: hasNoded, tracker: tracker{}}
+	text, _ := os.ReadFile(file)      // it is missing until the first message
+	_ = json.Unmarshal(text, &q.sent) // what it has lost is sent again
+	return q
+}
+
+func hasNoded(ctx context.Context, address netip.Addr) bool {
+	conn, err := (&net.Dialer{Timeout: 3 * time.Second}).DialContext(ctx, "tcp", netip.AddrPortFrom(address, layout.EnginePort).String())
+	if err == nil {
+		_ = conn.Close() // nothing was sent
+	}
+	return err == nil
+}
+
+// readCopy needs no quorum. It keeps what it knows if the replica does not respond at all.
+func (q *quorumAlarm) readCopy(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
+	s, err := load(ctx, q.store, clientv3.WithSerializable())
+	if err != nil {
+		return
+	}
+	q.settings = s.settings
+	if q.settings.Webhook == "" {
+		return
+	}
+	entries, _, err := registry.List(ctx, q.store, clientv3.WithSerializable())
+	if err != nil {
+		return
+	}
+	q.earlier = nil
+	for _, e := range entries {
+		if e.Replica && e.Name < q.node {
+			q.earlier = append(q.earlier, e.Address)
+		}
+	}
+	marks, err := q.store.Get(ctx, layout.Reboots, clientv3.WithPrefix(), clientv3.WithCountOnly(), clientv3.WithSerializable())
+	q.isRebooting = err == nil && marks.Count > 0
+}
+
+// round takes whether the last read has reached a quorum.
+func (q *quorumAlarm) round(ctx context.Context, hasQuorum bool, now time.Time) {
+	q.readCopy(ctx)
+	span := min(now.Sub(q.looked), 2*maxInterval) // one look says little about a long gap
+	if q.looked.IsZero() {
+		span = 0
+	}
+	q.looked = now
+	if q.settings.Webhook == "" || ctx.Err() != nil {
+		return
+	}
+	lost := finding.Finding{
+		Kind: "quorum", Subject: finding.Subject{Node: q.node}, Remedy: finding.Remedy{Next: finding.OnNode("nodectl", "cluster")},
+		Cause: "its replica of the store is down or has no quorum, so other problems may go unreported",
+	}
+	v := view{findings: map[string]sighting{}, down: map[string]bool{q.node: false}}
+	if !hasQuorum {
+		v.findings[lost.ID()] = sighting{Finding: lost, excused: q.isRebooting}
+	}
+	q.tracker.observe(v, q.sent, span, q.settings.Delay)
+	text, due := q.tracker.due(v, q.sent, q.settings.Delay).message()
+	if !due.isEmpty() && !q.deliver(ctx, text, len(due.begun) > 0, now) {
+		return
+	}
+	if next := q.tracker.after(q.sent, due); !maps.Equal(next, q.sent) {
+		q.sent = next
+		_ = atomicfile.Write(q.file, []byte(encode(next)), 0o600) // a restart then repeats a message, or loses its end
+	}
+}
+
+// deliver reports whether the receiver has taken a message.
+func (q *quorumAlarm) deliver(ctx context.Context, text string, isBeginning bool, now time.Time) bool {
+	if now.Before(q.nextPost) {
+		return false
+	}
+	q.nextPost = now.Add(q.settings.Delay / 2)
+	if isBeginning && slices.ContainsFunc(q.earlier, func(other netip.Addr) bool { return q.responds(ctx, other) }) {
+		return false
+	}
+	return q.settings.post(ctx, text) == nil // the heartbeat's silence reports a failure
+}
