@@ -77,14 +77,22 @@ func (p *pinner) lookUp(ctx context.Context, tag string) (project.Image, error) 
 	brief, cancel := context.WithTimeout(ctx, p.request.LookUpWithin/2)
 	defer cancel()
 	head, err := remote.Head(ref, remote.WithContext(brief), remote.WithAuth(authenticator(login)), remote.WithTransport(onlyTLS{}))
-	if err == nil && strings.HasSuffix(before.Pinned, "@"+head.Digest.String()) {
-		return before, nil
+	var digest string
+	if err == nil {
+		digest = head.Digest.String()
+	} else {
+		digest, err = p.digestOf(ctx, ref, refreshTimeout)
 	}
-	digest, err := p.digestOf(ctx, ref, refreshTimeout)
-	if err != nil {
+	pinned := image.Full(ref.Context()) + ":" + ref.Identifier() + "@" + digest
+	switch {
+	case err != nil:
 		return project.Image{}, err
+	case strings.HasSuffix(before.Pinned, "@"+digest):
+		return before, nil
+	case p.request.OnlyDigests:
+		return project.Image{Name: tag, Pinned: pinned}, nil
 	}
-	return p.describe(ctx, tag, image.Full(ref.Context())+":"+ref.Identifier()+"@"+digest)
+	return p.describe(ctx, tag, pinned)
 }
 
 // onlyTLS keeps a login from the plain HTTP that the library tries for private addresses.

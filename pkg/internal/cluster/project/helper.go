@@ -37,6 +37,8 @@ type LoadRequest struct {
 	Identify bool             // only the Identity is wanted
 	// LookUpWithin asks only for Lookups of the tags of Pinned.
 	LookUpWithin time.Duration
+	// OnlyDigests says that those need not have the volumes of their images, which cost a pull to read.
+	OnlyDigests bool
 }
 
 // An Identity is what appctl needs of a project before it connects to a cluster.

@@ -176,7 +176,7 @@ func (c tags) checkTags(ctx context.Context, name string, services []project.Ser
 	if len(due) == 0 || !c.mayUpdateUnattended(name) {
 		return checks, nil
 	}
-	lookups, err := c.lookUp(ctx, due, time.Minute)
+	lookups, err := c.lookUp(ctx, due, project.LoadRequest{LookUpWithin: time.Minute})
 	if err != nil {
 		return checks, err
 	}

@@ -45,9 +45,9 @@ func (c tags) readTagChecks(ctx context.Context, group string) (map[string]tagCh
 	return checks, err
 }
 
-// lookUp asks the registries what the tags of some services stand for now.
-func (c tags) lookUp(ctx context.Context, services []project.Service, limit time.Duration) (map[string]project.Lookup, error) {
-	request := project.LoadRequest{Pinned: map[string]project.Image{}, LookUpWithin: limit}
+// lookUp asks the registries what the tags of some services stand for now. It adds their images to the request.
+func (c tags) lookUp(ctx context.Context, services []project.Service, request project.LoadRequest) (map[string]project.Lookup, error) {
+	request.Pinned = map[string]project.Image{}
 	for _, s := range services {
 		if s.Tag() != "" {
 			request.Pinned[s.Tag()] = s.Images[0]
@@ -74,7 +74,7 @@ func MovedTags(ctx context.Context, groups *catalog.Catalog, name string) (all [
 	if err != nil {
 		return nil, err
 	}
-	lookups, err := c.lookUp(ctx, p.Services, 10*time.Second)
+	lookups, err := c.lookUp(ctx, p.Services, project.LoadRequest{LookUpWithin: 10 * time.Second, OnlyDigests: true})
 	all = c.failedLookups(name)
 	for _, s := range p.Services {
 		f := finding.Finding{Kind: finding.Image, Severity: finding.Warning, Who: "service " + s.Name + ":"}
