@@ -13,6 +13,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/internal/aging"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/notify"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/internal/cadence"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
 	"github.com/corebox-os/corebox/pkg/internal/redact"
@@ -29,10 +30,13 @@ func shorten(problem string) string {
 	return strings.ToValidUTF8(problem[:min(len(problem), maxProblem)], "")
 }
 
-// runAging warns of the node's disks and its certificate.
+// runAging warns of the node's disks and its certificate, and publishes how full its disk and its memory are.
 func runAging(ctx context.Context, env *Env) error {
 	report := env.reporter()
+	var usage registry.Usage
 	for {
+		usage = aging.Usage(env.Root, usage)
+		env.observe(func(o *registry.Observations) { o.Usage = usage })
 		report(aging.Warnings(env.Root, time.Now())...)
 		if !cadence.Wait(ctx, agingInterval) {
 			return nil

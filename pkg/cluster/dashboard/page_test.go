@@ -3,9 +3,11 @@
 package dashboard
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -48,6 +50,7 @@ func (f *fixture) populate() {
 			continue
 		}
 		status := registry.Status{Version: "0.3.0", Update: "idle"}
+		status.Usage = registry.Usage{DiskPercent: 42, DiskBytes: 80 << 30, MemoryPercent: 61, MemoryBytes: 4 << 30}
 		if name == "db-2" {
 			status = registry.Status{Version: "0.2.0", Update: "downloading:0.3.0"}
 		}
@@ -90,6 +93,8 @@ func TestPage(t *testing.T) {
 	b.Sees("#figure-versions", "4 on 0.3.0, 1 on 0.2.0")
 	b.Sees("#group-web", "Revision 8 is on 2 of 4 nodes")
 	b.Sees("#group-db", "postgres.service failed")
+	b.Sees("#nodes tbody tr", "42% of 80 GiB")
+	b.Sees("#nodes tbody tr", "61% of 4 GiB")
 	b.Sees("#services", "db-2:5432")
 	b.Sees("#keys", "Hello from corebox")
 	b.Sees("#group-db:not(:has(.good)) .chip.bad", "db-1 failed")
@@ -135,4 +140,41 @@ func TestPage(t *testing.T) {
 	b.Screenshot("narrow")
 	f.stopServer()
 	b.Sees("#connection", "Disconnected")
+}
+
+// fixedApplications is the JSON of their status.
+type fixedApplications string
+
+func (a fixedApplications) Status(context.Context) ([]byte, error) { return []byte(a), nil }
+
+func (fixedApplications) Logs(context.Context, string) ([]byte, error) { return []byte("[]"), nil }
+
+func TestSitesAndWholeWords(t *testing.T) {
+	backup := strings.Repeat("restored on trial, ", 20)
+	f := newFixture(t, func(s *Server) {
+		s.ShowApplications(fixedApplications(`{"applications": [{"name": "shop", "state": "failing", "nodes": [], "services": [], "problems": [], "notes": [],
+			"certificates": [
+				{"host": "a.test", "valid": true, "visit": {"checked": true, "status": 302}},
+				{"host": "b.test", "valid": true, "visit": {"checked": true, "status": 500}},
+				{"host": "c.test", "valid": true, "visit": {"checked": true}},
+				{"host": "d.test", "valid": true},
+				{"host": "e.test"}],
+			"tables": [[["DATA", "NODE", "SIZE", "BACKUP"], ["the volume shop_orders", "falkenstein-1", "310.0MiB", "` + backup + `"]]]}]}`))
+	})
+	b := webdriver.New(t, 1280, 800)
+	b.Open(f.server.URL())
+	for i, want := range []string{"302", "500", "no response", "not checked", "not served"} {
+		tone := []string{".good", ".bad", ".bad", ":not(.good, .bad)", ".bad"}[i]
+		b.Sees(fmt.Sprintf("#application-shop tr:nth-child(%d) .badge%s", i+1, tone), want)
+	}
+	const lines = `const range = document.createRange();
+		return [...document.querySelectorAll("td[data-heading=Node], td[data-heading=Size]")].map((td) => {
+			range.selectNodeContents(td);
+			return Math.round(range.getBoundingClientRect().height / parseFloat(getComputedStyle(td).lineHeight));
+		})`
+	var counts []int
+	f.must(b.Send("POST", "/execute/sync", webdriver.Object{"script": lines, "args": []string{}}, &counts))
+	if !slices.Equal(counts, []int{1, 1}) {
+		t.Errorf("the node and the size take %v lines", counts)
+	}
 }

@@ -27,12 +27,15 @@ type fixture struct {
 	stopServer func()
 }
 
-func newFixture(t *testing.T) *fixture {
+func newFixture(t *testing.T, setUp ...func(*Server)) *fixture {
 	f := &fixture{T: t, kvd: storetest.Start(t)}
 	f.store = f.kvd.Client()
 	var err error
 	f.server, err = Listen(f.store, "localhost:0")
 	f.must(err)
+	for _, change := range setUp {
+		change(f.server)
+	}
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
 	running.Go(func() {

@@ -14,7 +14,16 @@ type Observations struct {
 	// Warnings are the problems that leave the node healthy, by topic.
 	Warnings map[string]string `json:"warnings,omitempty"`
 	// Notifies says that the node can send notifications if it is a replica, as 0.5.0 cannot.
-	Notifies bool `json:"notifies,omitempty"`
+	Notifies bool  `json:"notifies,omitempty"`
+	Usage    Usage `json:"usage,omitzero"`
+}
+
+// Usage is how full a node's STATE and memory are, to within a few percentage points. A size is 0 if it is not known.
+type Usage struct {
+	DiskPercent   int    `json:"diskPercent"`
+	DiskBytes     uint64 `json:"diskBytes"`
+	MemoryPercent int    `json:"memoryPercent"`
+	MemoryBytes   uint64 `json:"memoryBytes"`
 }
 
 // Backup is how far the store's scheduled backups have come.

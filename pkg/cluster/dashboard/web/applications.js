@@ -1,6 +1,6 @@
 // Turns what appctl status shows into elements.
 
-import { badge, code, html, muted, svg, table } from "./dom.js";
+import { badge, code, html, muted, svg, table, words } from "./dom.js";
 
 const tones = { running: "good", deploying: "busy", starting: "busy", unknown: "warn", failing: "bad", failed: "bad", down: "bad" };
 const state = (text) => badge(text, Object.hasOwn(tones, text) ? tones[text] : "");
@@ -9,10 +9,20 @@ const hour = 3600;
 const longestGap = 75; // seconds between two samples of one line
 const colours = 6;
 
+// A status below 500 is an answer, as for the cluster's own check.
+function response({ valid, visit: { checked, status } = {} }) {
+  if (!valid) return badge("not served", "bad");
+  if (!checked) return badge("not checked");
+  return badge(status ? String(status) : "no response", status && status < 500 ? "good" : "bad");
+}
+
+const sites = ({ certificates = [] }) => [["SITE", "PROXY", "RESPONSE"], ...certificates.map((one) => [`https://${one.host}`, one.node, one])];
+
 function cell(heading, text) {
   if (!text) return null;
   if (heading === "STATE") return state(text);
-  return heading === "URL" ? text.split(" ").map(link) : text;
+  if (heading === "RESPONSE") return response(text);
+  return heading === "URL" || heading === "SITE" ? text.split(" ").map(link) : words(text);
 }
 
 // Each cell gets its heading, which a narrow screen shows beside it.
@@ -56,7 +66,7 @@ function card(application, logs) {
   return html("article", { class: "card", id: `application-${name}` },
     html("div", { class: "row" }, html("h3", {}, name, " ", muted(rollout)), state(application.state)),
     html("div", {}, lines(problems, "bad"), lines(notes, "warn")),
-    html("div", { class: "tables" }, tables.filter((rows) => rows.length > 1).map(listing)),
+    html("div", { class: "tables" }, [sites(application), ...tables].filter((rows) => rows.length > 1).map(listing)),
     html("div", {}, plots(application)),
     logs && html("details", { id: `logs-${name}`, "data-application": name },
       html("summary", {}, "Logs"), html("div", { class: "scroll" }, html("pre", {}, logs.get(name) ?? "Loading…"))));

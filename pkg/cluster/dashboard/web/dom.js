@@ -35,6 +35,9 @@ export const badge = (text, tone = "") => html("span", { class: `badge ${tone}` 
 
 export const code = (text) => html("code", {}, text);
 
+// A browser would also break a line at a hyphen, as in the name of a node.
+export const words = (text) => text.split(/(?<=[ ,])/).map((word) => html("span", { class: "word" }, word));
+
 export function table(headings, rows) {
   const row = (tag, cells) => html("tr", {}, cells.map((cell) => html(tag, {}, cell)));
   return html("table", {}, html("thead", {}, row("th", headings)), html("tbody", {}, rows.map((cells) => row("td", cells))));

@@ -1,6 +1,6 @@
 // Turns a snapshot of the cluster into elements.
 
-import { badge, code, html, muted, table } from "./dom.js";
+import { badge, code, html, muted, table, words } from "./dom.js";
 
 const maxRows = 500;
 
@@ -72,6 +72,14 @@ function lastSeen(node) {
   return node.lastSeen ? when(node.lastSeen) : muted("unknown");
 }
 
+function gauge(percent, bytes) {
+  if (!bytes) return null;
+  const size = (bytes / 2 ** 30).toLocaleString(undefined, { maximumFractionDigits: bytes < 10 * 2 ** 30 ? 1 : 0 });
+  return [`${percent}% `, muted(`of ${size} GiB`), bar([[percent, percent < 85 ? "busy" : "warn"], [100 - percent, "idle"]])];
+}
+
+const usage = ({ diskPercent, diskBytes, memoryPercent, memoryBytes } = {}) => [gauge(diskPercent, diskBytes), gauge(memoryPercent, memoryBytes)];
+
 // Nodes with a problem come first, so that none hides beyond maxRows.
 const needsAttention = (node) => node.health === "unhealthy" || node.health === "down";
 
@@ -81,13 +89,13 @@ export function nodes({ nodes }, filter) {
   if (found.length === 0) return [empty("No node matches.")];
   if (found.length > maxRows) found.sort((a, b) => needsAttention(b) - needsAttention(a));
   const rows = found.slice(0, maxRows).map((node) => [
-    html("strong", {}, node.name),
+    [html("strong", {}, node.name), html("div", {}, code(node.address))],
     [badge(node.health, healthTones[node.health]), node.drain && " ", node.drain && badge(node.drain, "busy")],
-    lastSeen(node), code(node.address), node.leader ? html("strong", {}, "leader") : node.store,
-    node.status?.version, node.status?.update, labels(node).map((label) => html("span", { class: "chip" }, label)),
-    (node.status?.problems ?? []).map((problem) => html("p", { class: "warn" }, problem)),
+    ...usage(node.status?.usage), lastSeen(node), node.leader ? html("strong", {}, "leader") : node.store,
+    [node.status?.version, html("div", { class: "muted" }, node.status?.update)], labels(node).map((label) => html("span", { class: "chip" }, label)),
+    (node.status?.problems ?? []).map((problem) => html("p", { class: "warn" }, words(problem))),
   ]);
-  return [table(["Name", "Status", "Last seen", "Address", "Store", "Version", "Update", "Labels", "Problems"], rows), ...beyond(found, "node")];
+  return [table(["Name", "Status", "Disk", "Memory", "Last seen", "Store", "Version", "Labels", "Problems"], rows), ...beyond(found, "node")];
 }
 
 const phases = { rolling: ["Rolling out", "busy"], done: ["Done", "good"], reverting: ["Halted, reverting", "bad"], reverted: ["Halted and reverted", "bad"], paused: ["Halted, not reverted", "bad"], orphaned: ["Not in the store", "bad"] };
