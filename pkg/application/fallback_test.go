@@ -28,6 +28,12 @@ func release050(t *testing.T) string {
 
 // bootInto does what a reboot into other programs does, or with "" into these.
 func (n *node) bootInto(programs string) {
+	n.beginBoot(programs)
+	n.await(n.Name+" "+n.Address.String()+" healthy", "nodectl nodes")
+}
+
+// beginBoot is the part of bootInto that needs no store.
+func (n *node) beginBoot(programs string) {
 	n.StopUnit("noded", syscall.SIGTERM)
 	n.sh("box ps -q | xargs -r box kill")
 	n.stopEngine()
@@ -35,7 +41,6 @@ func (n *node) bootInto(programs string) {
 	n.startEngine()
 	n.MustRun("box", "group", "compose", "boot")
 	n.StartUnit("noded")
-	n.await(n.Name+" "+n.Address.String()+" healthy", "nodectl nodes")
 }
 
 func TestRelease050RunsLargeFilesAndAKeptImage(t *testing.T) {

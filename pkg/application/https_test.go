@@ -303,7 +303,7 @@ func TestHTTPSWithAWrongPort(t *testing.T) {
 	const right, wrong, cause = `https: "shop.test:8080"`, `https: "shop.test:80"`, "has not opened its port 80 in time; x-corebox.https has to name"
 	w := newInternet(t, 1)
 	n := w.proxies[0]
-	w.says(w.write("shop", "s1", right) + "; appctl restart") // which changes the node's random port
+	w.says(w.write("shop", "s1", right) + "; appctl restart")
 	first := n.start("shop-web-1")
 	w.refuses(w.write("shop", "s1", wrong)+" --timeout 30s", cause)
 	require.Equal(t, first, n.start("shop-web-1"))

@@ -62,6 +62,7 @@ type Networks struct {
 	admitted admission               // by those rules
 
 	leases     []lease // the least recently used first
+	lasting    lastingPorts
 	unreadable []unreadable
 	opened     map[opening]bool // by those rules
 	hostBridge bool             // Bridge.Name has replaced the stored default network; see overrideBridge
@@ -98,6 +99,9 @@ func OpenWith(db *bbolt.DB, config Config, log *logrus.Entry) (*Networks, error)
 			return err
 		}
 		n.loadLeases(tx)
+		if n.lasting, err = readLastingPorts(tx); err != nil {
+			return err
+		}
 		return b.ForEach(func(id, data []byte) error {
 			n.load(string(id), data)
 			return nil

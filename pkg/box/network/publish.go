@@ -194,7 +194,12 @@ func (n *Networks) publish(m *member, port api.Port, binding api.PortBinding) (c
 	if len(group) == 0 && n.restored {
 		return nil, fmt.Errorf("the container has no address for %s", hosts[0])
 	}
-	if err := n.reserveAll(group, n.twins(m), string(port.Proto()), binding.HostPort); err != nil {
+	if isLasting(binding) {
+		err = n.reserveLasting(group, m.id, port)
+	} else {
+		err = n.reserveAll(group, n.twins(m), string(port.Proto()), binding.HostPort)
+	}
+	if err != nil {
 		return nil, err
 	}
 	for _, p := range group {

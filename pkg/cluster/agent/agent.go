@@ -153,6 +153,7 @@ func (a *agent) serve(ctx context.Context, s local.State) error {
 	}
 	env.callers = newCell[[]netip.Addr](nil)
 	env.visitor = &ingress.Visitor{}
+	env.serving = &ingress.OwnServices{}
 	env.rereads = make(chan chan<- error)
 	env.second = newCell(join.SecondAddress(s))
 	if err := env.connect(); err != nil {

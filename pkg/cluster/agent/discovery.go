@@ -22,7 +22,7 @@ func runDiscovery(ctx context.Context, env *Env) error {
 			session, err := env.Session(ctx)
 			return session.Lease, session.Done, err
 		},
-		Joined: node.Joined, ApplySettings: env.applySettings,
+		Joined: node.Joined, ApplySettings: env.applySettings, Offer: env.serving.Set,
 		Drained: func(drain registry.Drain) {
 			env.observe(func(o *registry.Observations) { o.Drain = drain })
 		},

@@ -43,6 +43,7 @@ type Env struct {
 	callers  *cell[[]netip.Addr] // see awaitCalls
 	rereads  chan chan<- error   // see applySettings
 	visitor  *ingress.Visitor
+	serving  *ingress.OwnServices
 	topics   *sync.Map // if not nil, it collects those of the findings
 
 	observations *cell[registry.Observations]

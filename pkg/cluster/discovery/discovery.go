@@ -26,6 +26,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/standby"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/cluster/service"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/lockfile"
 )
 
@@ -51,6 +52,8 @@ type Config struct {
 	Joined time.Time
 	// Drained, if not nil, takes each change of the node's drain.
 	Drained func(registry.Drain)
+	// Offer, if not nil, takes a function that lists the node's own healthy services without the store, and nil at the end.
+	Offer func(list func() []service.Instance)
 }
 
 // A daemon is one run of service discovery.
@@ -91,7 +94,7 @@ func Run(ctx context.Context, c Config) error {
 	d.locks = d.newLocks()
 	d.applyHolds() // BEFORE any service can be published
 	var tasks sync.WaitGroup
-	for _, task := range []func(context.Context){d.followOrder, d.followBars, d.reportDrains, d.serveSocket, d.admitNodes} {
+	for _, task := range []func(context.Context){d.followOrder, d.followBars, d.reportDrains, d.serveSocket, d.admitNodes, d.offerServices} {
 		tasks.Go(func() { task(ctx) })
 	}
 	for _, task := range []func(context.Context){d.serveDNS, d.followServices, d.followNodes, d.watchFiles, d.watchContainers, d.publish, d.renderTemplates, d.writeStatus} {

@@ -76,7 +76,7 @@ func (d *daemon) setOrder(ordered bool) {
 func (d *daemon) applyHolds() (by []string) {
 	d.drains.mu.Lock()
 	defer d.drains.mu.Unlock()
-	scope := noded.Scope{All: d.drains.ordered || !d.drains.known}
+	scope := noded.Scope{All: d.drains.ordered}
 	if d.drains.ordered {
 		by = append(by, registry.ByOperator)
 	}
@@ -87,7 +87,8 @@ func (d *daemon) applyHolds() (by []string) {
 			by = append(by, string(holder))
 		}
 	}
-	d.registrar.Hold(scope)
+	d.registrar.Hold(scope, !d.drains.known)
+	scope.All = scope.All || !d.drains.known
 	d.locks.SetDrain(d.drainOfLocks(scope))
 	return by
 }

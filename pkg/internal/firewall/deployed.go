@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"net/netip"
-	"os"
 	"reflect"
 	"slices"
 	"strings"
@@ -12,6 +11,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/cluster/labels"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 	"github.com/corebox-os/corebox/pkg/internal/firewall/rules"
+	"github.com/corebox-os/corebox/pkg/internal/privateport"
 )
 
 // This file turns "allow deployed" into rules for the ports of the node's Compose groups. They come from
@@ -124,8 +124,7 @@ func portRule(s project.Service, port project.Port) (r rules.Rule, isFixed bool)
 		number = fmt.Sprint(port.Target)
 	}
 	if port.IsPrivate() && cmp.Or(number, "0") == "0" {
-		ephemeral, _ := os.ReadFile("/proc/sys/net/ipv4/ip_local_port_range") // without it, nothing opens
-		number = strings.Join(strings.Fields(string(ephemeral)), "-")
+		number = fmt.Sprintf("%d-%d", privateport.FirstChosen, privateport.LastChosen)
 	}
 	parsed, _ := rules.Parse("", "allow "+cmp.Or(port.Protocol, "tcp")+" "+number)
 	if len(parsed) != 1 || len(parsed[0].Ports) != 1 {

@@ -48,6 +48,9 @@ func TestDeployedPorts(t *testing.T) {
 	client.reaches("tcp 10.77.0.1:81", "udp 10.77.0.1:84")
 	client.isDroppedBy(server, "tcp 10.77.0.1:80", "tcp 10.77.0.1:83")
 
+	server.assign("site", `{"target": 90, "host_ip": "127.198.19.1"}`)
+	server.says("nodectl firewall", "site/web allow tcp 62000-63999 from nodes containers")
+
 	server.load("allow deployed from fd77::/64")
 	client.reaches("tcp [fd77::1]:81")
 	client.isDroppedBy(server, "tcp 10.77.0.1:81")

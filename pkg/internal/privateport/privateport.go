@@ -18,6 +18,13 @@ import (
 // engine that does not know it opens the port to nobody else.
 func Address() netip.Addr { return netip.AddrFrom4([4]byte{127, 198, 19, 1}) }
 
+// A private port without a number gets one of this range, and keeps it for as long as its container exists. The range
+// is above the kernel's ephemeral ports, so no outgoing connection takes the number while the container restarts.
+const (
+	FirstChosen = 62000
+	LastChosen  = 63999
+)
+
 // NodesFile has the IPv4 addresses of the cluster's nodes, one a line. It lasts for a boot without the store.
 const NodesFile = "/var/lib/corebox/cluster/node-addresses"
 

@@ -134,7 +134,8 @@ func (d *draft) openToProxy(port uint16) {
 		if p.HostIP != private {
 			d.warnf("service %s: its port %d is also in ports, where everybody reaches it without HTTPS; remove it there", d.Name, port)
 		}
-		if p.HostIP == private || p.HostIP == "" {
+		hasFixedNumber := p.Published != "" && p.Published != "0" && !strings.Contains(p.Published, "-")
+		if p.HostIP == private || p.HostIP == "" && hasFixedNumber { // a restart changes neither
 			return
 		}
 	}

@@ -42,6 +42,7 @@ type Config struct {
 	// Report replaces the findings of its last call. They are warnings, because a name's problem must not make the node unhealthy.
 	Report  func(...finding.Finding)
 	Visitor *Visitor
+	Own     *OwnServices
 }
 
 // Run looks after the node's proxy whenever it has one, until ctx ends.
@@ -112,6 +113,10 @@ func (p *proxy) run(ctx context.Context, part string) error {
 	defer func() { _ = conn.Close() }() // which ends the resolver
 	defer p.Report()
 	defer p.Visitor.follow(nil, nil)
+	p.cluster.node, p.cluster.own = p.Node, p.Own
+	p.cluster.readCopy(p.project().Path(copyFile))
+	tasks.Go(func() { p.cluster.keepCopy(ctx, p.project().Path(copyFile)) })
+	tasks.Go(func() { p.cluster.followSilence(ctx, p.Store) })
 	tasks.Go(func() { _ = (&dns.Server{PacketConn: conn, Handler: &p.cluster}).ActivateAndServe() })
 	p.cluster.follow(ctx, p.Store, &tasks)
 	var due, secretsSeen time.Time

@@ -80,11 +80,11 @@ func TestARouteHasOnePortOfOneService(t *testing.T) {
 
 func TestAFourthProxyAsksForNoCertificate(t *testing.T) {
 	r := rollout.Revision{Number: 1, Services: []project.Placement{{Name: project.ProxyService}}, Routes: []project.Route{{Host: "shop.test"}}}
-	v := view{
+	v := view{keys: keys{
 		groups:   map[string]rollout.Group{project.ProxyGroup: {Revisions: []rollout.Revision{r}}},
 		rollouts: map[string]rollout.Rollout{project.ProxyGroup: {Target: r}},
 		nodes:    map[string]registry.Node{"a": {Name: "a", Joined: time.Unix(1, 0)}, "b": {Name: "b"}, "c": {Name: "c"}, "d": {Name: "d"}},
-	}
+	}}
 	for node := range v.nodes {
 		sites, _, _ := v.sites(node)
 		require.Equal(t, node != "a", sites[0].usesACME(), node)
@@ -143,7 +143,7 @@ func TestAWrongPortGetsNoRequestsBesideTheOldOneAndIsReported(t *testing.T) {
 		return rollout.Revision{Number: number, Services: []project.Placement{{Name: "web"}}, Routes: []project.Route{{Host: "shop.test", Service: "web", Port: port, Container: "web-"}}}
 	}
 	old, next := revision(1, 80), revision(2, 443)
-	p := proxy{probed: map[string]netip.AddrPort{}, cluster: view{
+	p := proxy{probed: map[string]netip.AddrPort{}, cluster: view{keys: keys{
 		groups:   map[string]rollout.Group{"shop": {Revisions: []rollout.Revision{old, next}}},
 		rollouts: map[string]rollout.Rollout{"shop": {Stable: old, Target: next, Phase: rollout.Rolling}},
 		nodes:    map[string]registry.Node{"n1": {Name: "n1", Address: wrong.Addr()}},
@@ -151,7 +151,7 @@ func TestAWrongPortGetsNoRequestsBesideTheOldOneAndIsReported(t *testing.T) {
 			"web/n1/web-1": {Service: "web", Node: "n1", ID: "web-1", Port: 1, Target: 80, Protocol: service.TCP},
 			"web/n1/web-2": {Service: "web", Node: "n1", ID: "web-2", Port: wrong.Port(), Target: 443, Protocol: service.TCP},
 		},
-	}}
+	}}}
 	require.Equal(t, []netip.AddrPort{netip.AddrPortFrom(wrong.Addr(), 1)}, p.cluster.upstreams("shop.test"))
 	delete(p.cluster.instances, "web/n1/web-1")
 	s, upstreams := site{Route: next.Routes[0]}, p.cluster.upstreams("shop.test")

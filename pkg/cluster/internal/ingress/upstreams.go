@@ -9,6 +9,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"github.com/miekg/dns"
 
@@ -38,7 +39,7 @@ func (v *view) ServeDNS(w dns.ResponseWriter, request *dns.Msg) {
 	}
 	response, name := new(dns.Msg).SetReply(request), request.Question[0].Name
 	response.Authoritative, response.Compress = true, true
-	for _, upstream := range v.upstreams(strings.TrimSuffix(name, upstreamZone)) {
+	for _, upstream := range v.targets(strings.TrimSuffix(name, upstreamZone)) {
 		response.Answer = append(response.Answer, &dns.SRV{
 			Hdr: dns.RR_Header{Name: name, Rrtype: dns.TypeSRV, Class: dns.ClassINET}, Port: upstream.Port(), Target: nameOf(upstream.Addr()),
 		})
@@ -52,14 +53,65 @@ func (v *view) ServeDNS(w dns.ResponseWriter, request *dns.Msg) {
 // nowhere refuses every connection. It makes Caddy forget a port that another container may get.
 func nowhere() netip.AddrPort { return netip.AddrPortFrom(privateport.Address(), 0) }
 
-// upstreams returns none while they are not known.
+// OwnServices lists the healthy services of this node without the store. Its zero value is ready to use.
+type OwnServices struct {
+	list atomic.Pointer[func() []service.Instance]
+}
+
+// Set takes the function that lists them, or nil while there is none.
+func (o *OwnServices) Set(list func() []service.Instance) { o.list.Store(&list) }
+
+func (o *OwnServices) get() (all []service.Instance, isKnown bool) {
+	if o == nil {
+		return nil, false
+	}
+	list := o.list.Load()
+	if list == nil || *list == nil {
+		return nil, false
+	}
+	return (*list)(), true
+}
+
+// targets returns the upstreams. If there are none, it returns the last known ones for which the store cannot speak.
+func (v *view) targets(host string) []netip.AddrPort {
+	upstreams := v.upstreams(host)
+	if !slices.Contains(upstreams, nowhere()) {
+		return upstreams
+	}
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	unheard := slices.DeleteFunc(slices.Clone(v.lastKnown[host]), func(i service.Instance) bool { return !v.silent[i.Node] })
+	return v.addresses(v.behind(host, unheard))
+}
+
+// upstreams returns the healthy containers behind a name, and none while they are not known.
 func (v *view) upstreams(host string) []netip.AddrPort {
+	own, knowsOwn := v.own.get()
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if !v.isKnown() {
 		return nil
 	}
-	found := map[netip.AddrPort]bool{}
+	instances := v.registered()
+	if knowsOwn {
+		others := slices.DeleteFunc(instances, func(i service.Instance) bool { return i.Node == v.node })
+		instances = slices.Concat(own, others)
+	}
+	return v.addresses(v.behind(host, instances))
+}
+
+// registered returns the instances in the store. The caller has the mutex, as for behind and addresses.
+func (v *view) registered() (all []service.Instance) {
+	for key, i := range v.instances {
+		if i.Key() == layout.Services+key { // the store checks only the node in the key
+			all = append(all, i)
+		}
+	}
+	return all
+}
+
+// behind returns those of some instances that are to get the requests for a name.
+func (v *view) behind(host string, instances []service.Instance) (found []service.Instance) {
 	revisions := v.revisions()
 	slices.SortFunc(revisions, func(a, b revision) int { return a.Number - b.Number })
 	var earlier project.Route
@@ -73,19 +125,36 @@ func (v *view) upstreams(host string) []netip.AddrPort {
 			continue // the new port may be a mistake, which a health check need not notice
 		}
 		earlier = route
-		for key, i := range v.instances {
-			if !isBehind(route, i) || i.Key() != layout.Services+key { // the store checks only the node in the key
-				continue
+		for _, i := range instances {
+			if isBehind(route, i) && v.addressFor(i.Node).Is4() && runs(r.Revision, route.Service, v.nodes[i.Node]) {
+				found = append(found, i)
 			}
-			if n := v.nodes[i.Node]; addressOf(n).Is4() && runs(r.Revision, route.Service, n) && len(found) < maxUpstreams {
-				found[netip.AddrPortFrom(addressOf(n), i.Port)] = true
-			}
+		}
+	}
+	return found
+}
+
+// addresses returns those of some instances, or nowhere.
+func (v *view) addresses(instances []service.Instance) []netip.AddrPort {
+	found := map[netip.AddrPort]bool{}
+	for _, i := range instances {
+		if len(found) < maxUpstreams {
+			found[netip.AddrPortFrom(v.addressFor(i.Node), i.Port)] = true
 		}
 	}
 	if len(found) == 0 {
 		found[nowhere()] = true
 	}
 	return slices.Collect(maps.Keys(found))
+}
+
+// addressFor returns where the proxy reaches a node's ports. A connection to its own node goes through loopback, so the
+// container sees its network's gateway. Many images believe X-Forwarded-For only from such a private address.
+func (v *view) addressFor(node string) netip.Addr {
+	if node == v.node {
+		return privateport.Address()
+	}
+	return addressOf(v.nodes[node])
 }
 
 // isBehind prefers the port to the registered name, which the next revision may give to another port.

@@ -23,22 +23,37 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
-// A view is a copy of the keys that the routes depend on. It stays as it is while the store is away.
-type view struct {
-	changed atomic.Bool // in more than the instances
-
-	mu        sync.Mutex
-	groups    map[string]rollout.Group // each map is nil until it has been read
+// keys are those of the store that the routes depend on. Each map is nil until it has been read.
+type keys struct {
+	groups    map[string]rollout.Group
 	rollouts  map[string]rollout.Rollout
 	nodes     map[string]registry.Node
 	instances map[string]service.Instance
 }
 
+func (k keys) isKnown() bool {
+	return k.groups != nil && k.rollouts != nil && k.nodes != nil && k.instances != nil
+}
+
+// A view is what one proxy knows of the cluster. It stays as it is while the store is away.
+type view struct {
+	node      string
+	own       *OwnServices
+	changed   atomic.Bool // in more than the instances
+	isUnsaved atomic.Bool
+
+	mu        sync.Mutex
+	keys      // from the copy on disk, until all of mirrored have been read
+	mirrored  keys
+	lastKnown map[string][]service.Instance // by name; see memory.go
+	silent    map[string]bool               // the nodes for which the store cannot speak
+}
+
 func (v *view) follow(ctx context.Context, store *clientv3.Client, tasks *sync.WaitGroup) {
-	tasks.Go(func() { copyKeys(ctx, store, layout.Groups+"specs/", v, &v.groups) })
-	tasks.Go(func() { copyKeys(ctx, store, layout.Rollouts+"groups/", v, &v.rollouts) })
-	tasks.Go(func() { copyKeys(ctx, store, layout.Nodes, v, &v.nodes) })
-	tasks.Go(func() { copyKeys(ctx, store, layout.Services, v, &v.instances) })
+	tasks.Go(func() { copyKeys(ctx, store, layout.Groups+"specs/", v, &v.mirrored.groups) })
+	tasks.Go(func() { copyKeys(ctx, store, layout.Rollouts+"groups/", v, &v.mirrored.rollouts) })
+	tasks.Go(func() { copyKeys(ctx, store, layout.Nodes, v, &v.mirrored.nodes) })
+	tasks.Go(func() { copyKeys(ctx, store, layout.Services, v, &v.mirrored.instances) })
 }
 
 func copyKeys[T any](ctx context.Context, store *clientv3.Client, prefix string, v *view, into *map[string]T) {
@@ -53,8 +68,14 @@ func copyKeys[T any](ctx context.Context, store *clientv3.Client, prefix string,
 	update := func(change func()) {
 		v.mu.Lock()
 		defer v.mu.Unlock()
+		wasKnown := v.mirrored.isKnown()
 		change()
-		if prefix != layout.Services {
+		if !v.mirrored.isKnown() {
+			return
+		}
+		v.keys = v.mirrored
+		v.isUnsaved.Store(true)
+		if prefix != layout.Services || !wasKnown {
 			v.changed.Store(true)
 		}
 	}
@@ -72,10 +93,6 @@ func copyKeys[T any](ctx context.Context, store *clientv3.Client, prefix string,
 		},
 		Failed: func(error) {}, // the node reports a store that is away
 	})
-}
-
-func (v *view) isKnown() bool {
-	return v.groups != nil && v.rollouts != nil && v.nodes != nil && v.instances != nil
 }
 
 // A revision is one of some group.

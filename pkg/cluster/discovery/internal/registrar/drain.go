@@ -4,6 +4,8 @@ package registrar
 
 import (
 	"context"
+	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/cluster/service"
@@ -16,8 +18,23 @@ type presence struct {
 	stopping  bool // its container is about to stop
 }
 
+// isWithdrawn reports whether a service is to get no clients even while it is healthy.
+func (r *Registrar) isWithdrawn(m *monitor) bool { return m.stopping || r.hold.Covers(m.definition.ID) }
+
 // held reports whether a service stays out of the store even while it is healthy.
-func (r *Registrar) held(m *monitor) bool { return m.stopping || r.hold.Covers(m.definition.ID) }
+func (r *Registrar) held(m *monitor) bool { return r.mayBeDrained || r.isWithdrawn(m) }
+
+// Serving returns the healthy services that listen on all IPv4 addresses and are not withdrawn. It needs no store.
+func (r *Registrar) Serving() (all []service.Instance) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, m := range r.monitors {
+		if m.health.Passing && !r.isWithdrawn(m) && slices.Contains(m.definition.Addresses, netip.IPv4Unspecified()) {
+			all = append(all, m.instance)
+		}
+	}
+	return all
+}
 
 // publish makes the store follow a service's health and the holds. The caller has the lock.
 func (r *Registrar) publish(m *monitor) {
@@ -35,11 +52,12 @@ func (r *Registrar) publish(m *monitor) {
 	r.Changed()
 }
 
-// Hold replaces the set of services that stay out of the store. Their checks go on.
-func (r *Registrar) Hold(scope noded.Scope) {
+// Hold replaces the set of services that stay out of the store. Their checks go on. mayBeDrained says that
+// the operator's order has not been read, which keeps all out of the store, but withdraws none.
+func (r *Registrar) Hold(scope noded.Scope, mayBeDrained bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.hold = scope
+	r.hold, r.mayBeDrained = scope, mayBeDrained
 	for _, m := range r.monitors {
 		r.publish(m)
 	}

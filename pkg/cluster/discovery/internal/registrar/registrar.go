@@ -39,7 +39,9 @@ type Registrar struct {
 	mu       sync.Mutex
 	monitors map[string]*monitor // by ID
 	running  sync.WaitGroup
-	hold     noded.Scope
+
+	hold         noded.Scope
+	mayBeDrained bool
 }
 
 type monitor struct {

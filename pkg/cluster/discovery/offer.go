@@ -1,0 +1,37 @@
+//go:build !client
+
+package discovery
+
+import (
+	"context"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
+)
+
+// ordersPatience is how long a starting node waits to hear whether it was drained, or a service has moved away.
+const ordersPatience = 10 * time.Second
+
+// offerServices gives the node's proxy the node's own services, also if the store never responds.
+func (d *daemon) offerServices(ctx context.Context) {
+	if d.Offer == nil {
+		return
+	}
+	waiting, cancel := context.WithTimeout(ctx, ordersPatience)
+	defer cancel()
+	for !d.knowsItsOrders() && waiting.Err() == nil {
+		clock.Sleep(waiting, 100*time.Millisecond)
+	}
+	d.Offer(d.registrar.Serving)
+	<-ctx.Done()
+	d.Offer(nil)
+}
+
+func (d *daemon) knowsItsOrders() bool {
+	d.drains.mu.Lock()
+	knowsDrain := d.drains.known
+	d.drains.mu.Unlock()
+	d.barred.mu.Lock()
+	defer d.barred.mu.Unlock()
+	return knowsDrain && d.barred.revision > 0
+}
