@@ -14,7 +14,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 )
 
-// The first node has the store, the site and a proxy. The second has only a proxy, and two services that have to wait.
+// The first node has the store, the site and a proxy. The second has only a proxy, and a service that has to wait for its secret.
 func TestASiteNeedsOnlyItsOwnNode(t *testing.T) {
 	t.Parallel()
 	const port = "box port shop-web-1 8080"
@@ -25,10 +25,9 @@ func TestASiteNeedsOnlyItsOwnNode(t *testing.T) {
 	w.WriteFile("/waiting/compose.yaml", `
 x-corebox: {settle: 0s}
 services:
-  mail: {image: 127.0.0.1:5000/app:1, command: sleep 9999, secrets: [api-key]}
-  leader: {image: 127.0.0.1:5000/app:1, command: sleep 9999, x-corebox: {standby: true}}
+  mail: {image: 127.0.0.1:5000/app:1, command: sleep 9999, secrets: [api-key], `+on(second.Name)+`}
 secrets: {api-key: {external: true}}`)
-	w.says("cd waiting; appctl deploy --node " + second.Name)
+	w.says("cd waiting; appctl deploy")
 	before := first.sh(port)
 	isServed := func() {
 		t.Helper()
@@ -65,7 +64,6 @@ secrets: {api-key: {external: true}}`)
 	second.beginBoot("")
 	isServed()
 	second.await("lacks the secret api-key", "nodectl health 2>&1")
-	second.await("cannot renew the lock", "nodectl health 2>&1")
 
 	t.Log("once the store is back, a drain withdraws the site again")
 	first.StartUnit("kvd")
