@@ -251,6 +251,7 @@ func (s *standbys) loseQuorum() {
 	for _, n := range s.Nodes {
 		n.Await("", "! systemctl is-active plain boxed job.timer corebox-lock@app")
 	}
+	s.holder.Await("", "nodectl health 2>&1 | grep 'lock app: cannot'")
 	for _, n := range s.Nodes {
 		n.Heal()
 	}
