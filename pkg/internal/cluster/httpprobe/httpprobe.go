@@ -77,10 +77,7 @@ func get(ctx context.Context, address netip.AddrPort, head string, patience time
 	start, err := reader.Peek(len("HTTP/"))
 	switch text := string(start); {
 	case text == "HTTP/":
-		status := readStatus(reader)
-		_ = conn.SetDeadline(time.Now().Add(Brief)) // it is open
-		_, _ = io.Copy(io.Discard, reader)          // or the application would log a reset
-		return Response{Plausible, status}
+		return Response{Plausible, readResponse(conn, reader)}
 	case !strings.HasPrefix("HTTP/", text): //nolint:gocritic // the text may be cut short
 		return Response{Result: Foreign}
 	case errors.Is(err, os.ErrDeadlineExceeded):
@@ -92,14 +89,16 @@ func get(ctx context.Context, address netip.AddrPort, head string, patience time
 // maxResponse is how many bytes are read of one.
 const maxResponse = 1 << 20
 
-// readStatus passes over interim responses, such as 103 Early Hints.
-func readStatus(reader *bufio.Reader) project.Status {
+// readResponse passes over interim responses, such as 103 Early Hints. Without a status, it ends at the connection's deadline.
+func readResponse(conn net.Conn, reader *bufio.Reader) project.Status {
 	for {
 		response, err := http.ReadResponse(reader, nil)
 		if err != nil {
 			return project.NoResponse
 		}
 		if response.StatusCode >= http.StatusOK {
+			_ = conn.SetDeadline(time.Now().Add(Brief)) // it is open
+			_, _ = io.Copy(io.Discard, reader)          // or the application would log a reset
 			return project.Status(response.StatusCode)
 		}
 	}
@@ -125,11 +124,7 @@ func Visit(ctx context.Context, proxy string, route project.Route) (project.Stat
 	if err := request.Write(conn); err != nil {
 		return project.NoResponse, err
 	}
-	reader := bufio.NewReader(io.LimitReader(conn, maxResponse))
-	status := readStatus(reader)
-	_ = conn.SetDeadline(time.Now().Add(Brief)) // it is open
-	_, _ = io.Copy(io.Discard, reader)          // or the application would log a reset
-	return status, nil
+	return readResponse(conn, bufio.NewReader(io.LimitReader(conn, maxResponse))), nil
 }
 
 func shakesHands(ctx context.Context, address netip.AddrPort, host string) bool {

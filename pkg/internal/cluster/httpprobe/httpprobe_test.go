@@ -14,6 +14,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -86,9 +87,11 @@ func TestASiteThatHangsGivesNoResponse(t *testing.T) {
 		<-r.Context().Done()
 	}))
 	defer proxy.Close()
+	began := time.Now()
 	status, err := Visit(ctx, proxy.Listener.Addr().String(), project.Route{Host: "shop.test"})
 	require.NoError(t, err)
 	require.Equal(t, project.NoResponse, status)
+	require.Less(t, time.Since(began), Brief, "a command waits hardly longer than the request's deadline")
 }
 
 func TestAnExcerptHasTheNewestOwnLinesAndAFewProbes(t *testing.T) {
