@@ -33,6 +33,7 @@ type visited struct {
 	project.Visit
 	due          time.Time
 	failingSince time.Time
+	isUnserved   bool          // the last request has not reached the proxy
 	pending      chan struct{} // closed when the request that is under way has ended; nil if there is none
 }
 
@@ -96,8 +97,12 @@ func (v *Visitor) Visit(ctx context.Context, group string) (all []project.FreshV
 		case <-ctx.Done():
 		}
 		v.mu.Lock()
-		all = append(all, project.FreshVisit{Host: s.Host, Visit: s.Visit, IsOverdue: s.pending == ended})
+		fresh := project.FreshVisit{Host: s.Host, Visit: s.Visit, IsOverdue: s.pending == ended}
+		if s.isUnserved && !fresh.IsOverdue { // the proxy's report may take a minute to say so
+			fresh.IsChecked, fresh.Status = true, project.NoResponse
+		}
 		v.mu.Unlock()
+		all = append(all, fresh)
 	}
 	return all
 }
@@ -119,7 +124,7 @@ func (v *Visitor) begin(s *visited, now time.Time) {
 		status, err := request(context.Background(), route)
 		v.mu.Lock()
 		defer v.mu.Unlock()
-		s.due = now.Add(revisitInterval)
+		s.due, s.isUnserved = now.Add(revisitInterval), err != nil
 		if err == nil { // otherwise the proxy or the certificate is missing, which says nothing about the site
 			s.note(status, now)
 		}

@@ -101,3 +101,14 @@ func TestARestartOrAMoveOfTheProxyForgetsNothing(t *testing.T) {
 		require.Equal(t, failing, w.after(2*tick))
 	})
 }
+
+func TestACommandHearsOfAProxyThatDoesNotRespond(t *testing.T) {
+	watchSite(t, func(t *testing.T, w *watchedSite) {
+		w.after(2 * tick)
+		w.status, w.failure = project.NoResponse, errors.New("the proxy is away")
+		require.True(t, w.Visit(t.Context(), "shop")[0].Fails())
+		require.False(t, w.after(time.Hour).Fails(), "the cluster's problem is that of the proxy")
+		w.status, w.failure = 200, nil
+		require.False(t, w.Visit(t.Context(), "shop")[0].Fails())
+	})
+}
