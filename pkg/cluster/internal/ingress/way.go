@@ -56,9 +56,17 @@ func judgeWay(found []netip.Addr, members []member, last project.Way, ask func(n
 		way.Doubt = explainAddresses(nil, members).Cause
 		return way
 	}
+	ownerOf := func(address netip.Addr) int {
+		return slices.IndexFunc(members, func(m member) bool { return address == m.Address || address == m.SecondAddress })
+	}
+	for _, address := range found {
+		if ownerOf(address) >= 0 || slices.Contains(last.OfNodes, address) {
+			way.OfNodes = append(way.OfNodes, address)
+		}
+	}
 	var proven, strange []netip.Addr
 	for _, address := range found {
-		at := slices.IndexFunc(members, func(m member) bool { return address == m.Address || address == m.SecondAddress })
+		at := ownerOf(address)
 		if at >= 0 && members[at].isProxy {
 			proven = append(proven, address)
 			continue
@@ -68,6 +76,9 @@ func judgeWay(found []netip.Addr, members []member, last project.Way, ask func(n
 			proven = append(proven, address)
 		case response == ofStranger && at >= 0:
 			way.IsLost, way.Doubt = true, fmt.Sprintf("the name leads to %s (%s), which does not run the proxy", members[at].Name, address)
+			return way
+		case response == ofStranger && slices.Contains(way.OfNodes, address):
+			way.IsLost, way.Doubt = true, fmt.Sprintf("the name leads to %s, which is no longer the address of a node", address)
 			return way
 		case response == ofStranger && !slices.Contains(last.Proven, address):
 			strange = append(strange, address)

@@ -41,7 +41,7 @@ func TestANameIsLostOnlyIfTheClusterCanTell(t *testing.T) {
 			results := map[string]bool{"proven": way.Doubt == "", "lost": way.IsLost, "unclear": way.IsUnclear, "doubted": way.Doubt != "" && !way.IsLost && !way.IsUnclear}
 			require.True(t, results[test.want], "%s: %+v", name, way)
 		}
-		require.Equal(t, project.Way{Proven: addresses{proxy}}, judgeWay(addresses{proxy}, members, way, nil), name)
+		require.Equal(t, project.Way{Proven: addresses{proxy}, OfNodes: addresses{proxy}}, judgeWay(addresses{proxy}, members, way, nil), name)
 	}
 }
 
@@ -66,4 +66,21 @@ func TestOnlyTheClustersProxiesEchoAChallenge(t *testing.T) {
 	require.Equal(t, unclear, ask(project.Route{Host: "cdn.test"}, "ours"))
 	server.Close()
 	require.Equal(t, ofStranger, ask(project.Route{Host: "shop.test"}, "ours"))
+}
+
+func TestANameThatLeadsToARemovedNodeIsLost(t *testing.T) {
+	old, next := netip.MustParseAddr("192.0.2.1"), netip.MustParseAddr("192.0.2.2")
+	n1, n2 := registry.Node{Name: "n1", Address: old}, registry.Node{Name: "n2", Address: next}
+	silence := func(netip.Addr) echo { return ofStranger }
+	for _, wasProxy := range []bool{true, false} {
+		way := judgeWay([]netip.Addr{old}, []member{{n1, wasProxy}, {n2, true}}, project.Way{}, silence)
+		require.Equal(t, !wasProxy, way.IsLost)
+		rest := []member{{n2, true}}
+		for range 2 {
+			way = judgeWay([]netip.Addr{old}, rest, way, silence)
+			require.True(t, way.IsLost, "%+v", way)
+		}
+		require.Empty(t, judgeWay([]netip.Addr{old}, rest, way, func(netip.Addr) echo { return ofProxy }).Doubt, "its address forwards now")
+		require.Empty(t, judgeWay([]netip.Addr{next}, rest, way, silence).Doubt)
+	}
 }

@@ -117,6 +117,8 @@ type Way struct {
 	IsUnclear bool   `json:"unclear,omitempty"`
 	// Proven has the addresses through which the name has last led to a proxy.
 	Proven []netip.Addr `json:"proven,omitempty"`
+	// OfNodes has those of the name's addresses that are a node's own, or were until that was removed.
+	OfNodes []netip.Addr `json:"ofNodes,omitempty"`
 }
 
 // CheckCertificate takes the value of the route's secret.
