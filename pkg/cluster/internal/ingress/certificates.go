@@ -28,6 +28,7 @@ func (p *proxy) check(ctx context.Context, sites []site, members []member, failu
 	missing, now := map[string]time.Time{}, time.Now()
 	lookups, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
+	var certified []site
 	for _, s := range sites {
 		c := project.Certificate{Revision: p.cluster.proxyRevision(), Way: p.warned[s.Host].Way}
 		leaf, err := served(ctx, s.Host)
@@ -52,23 +53,40 @@ func (p *proxy) check(ctx context.Context, sites []site, members []member, failu
 		default:
 			delete(p.diagnoses, s.Host)
 			f.Cause, c.IsCutOff = p.checkWay(lookups, s, members)
-			c.Way = p.followName(lookups, s, members, c.Way)
-			if f.Cause == "" && !c.Way.IsLost && !c.Way.IsUnclear { // the judge reports the others
-				f.Cause = c.Way.Doubt
-			}
+			certified = append(certified, s)
 		}
 		c.Problem = f.Error()
 		if c.Problem != "" {
-			f.Kind, f.Severity, f.Subject = finding.Domain, finding.Warning, finding.Subject{Domain: s.Host, Name: s.Host}
-			findings = append(findings, f)
+			findings = append(findings, aboutName(s.Host, f))
 		}
-		if c.Problem != "" && (symptom != "" || c.IsCutOff) || c.Way.IsLost {
+		if c.Problem != "" && (symptom != "" || c.IsCutOff) {
 			pause = min(pause, retryInterval)
 		}
 		all[s.Host] = c
 	}
 	p.missingSince = missing
+	follow := func(ctx context.Context, s site, last project.Way) project.Way {
+		return p.followName(ctx, s, members, last)
+	}
+	for i, way := range followNames(ctx, certified, p.warned, follow) {
+		host := certified[i].Host
+		c := all[host]
+		c.Way = way
+		if c.Problem == "" && way.Doubt != "" && !way.IsLost && !way.IsUnclear { // the judge reports the others
+			c.Problem = way.Doubt
+			findings = append(findings, aboutName(host, finding.Finding{Cause: way.Doubt}))
+		}
+		if way.IsLost {
+			pause = min(pause, retryInterval)
+		}
+		all[host] = c
+	}
 	return all, findings, pause
+}
+
+func aboutName(host string, f finding.Finding) finding.Finding {
+	f.Kind, f.Severity, f.Subject = finding.Domain, finding.Warning, finding.Subject{Domain: host, Name: host}
+	return f
 }
 
 // retry makes Caddy order at once when a name's records have changed. By itself, it waits longer after each failure.

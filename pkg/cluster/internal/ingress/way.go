@@ -12,6 +12,8 @@ import (
 	"slices"
 	"strings"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/corebox-os/corebox/pkg/internal/cluster/httpprobe"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
@@ -27,6 +29,28 @@ const (
 	ofProxy                // it is that of the cluster's proxies
 	ofStranger             // another web server has responded, or none
 )
+
+// followNames returns the way of each site. It follows them side by side, because an address that drops the challenge takes
+// seconds, and behind a NAT all may. A name for which the time is not enough keeps its last way.
+func followNames(ctx context.Context, sites []site, last map[string]project.Certificate, follow func(context.Context, site, project.Way) project.Way) []project.Way {
+	const atOnce = 64
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	ways := make([]project.Way, len(sites))
+	var tasks errgroup.Group
+	tasks.SetLimit(atOnce)
+	for i, s := range sites {
+		tasks.Go(func() error {
+			ways[i] = follow(ctx, s, last[s.Host].Way)
+			if ctx.Err() != nil {
+				ways[i] = last[s.Host].Way
+			}
+			return nil
+		})
+	}
+	_ = tasks.Wait() // none fails
+	return ways
+}
 
 // followName takes what the last look has found. It keeps that if the resolver does not say.
 func (p *proxy) followName(ctx context.Context, s site, members []member, last project.Way) project.Way {
@@ -107,9 +131,6 @@ func challenge(ctx context.Context, address netip.AddrPort, s site, thumbprint s
 	request.Host = s.Host
 	request.Header.Set("User-Agent", httpprobe.Mark)
 	response, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(request)
-	if ctx.Err() != nil { // other names have used up the round's time
-		return unclear
-	}
 	if err != nil {
 		return ofStranger
 	}

@@ -1,15 +1,20 @@
 package ingress
 
 import (
+	"context"
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
 	"path"
+	"slices"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/httpprobe"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
@@ -83,4 +88,19 @@ func TestANameThatLeadsToARemovedNodeIsLost(t *testing.T) {
 		require.Empty(t, judgeWay([]netip.Addr{old}, rest, way, func(netip.Addr) echo { return ofProxy }).Doubt, "its address forwards now")
 		require.Empty(t, judgeWay([]netip.Addr{next}, rest, way, silence).Doubt)
 	}
+}
+
+func TestSilentAddressesKeepNoNameFromBeingFollowed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		sites := slices.Repeat([]site{{Route: project.Route{Host: "shop.test"}}}, project.MaxRoutes)
+		lost, unclear := project.Way{IsLost: true}, project.Way{IsUnclear: true}
+		waysAfter := func(silence time.Duration) []project.Way {
+			return followNames(t.Context(), sites, map[string]project.Certificate{"shop.test": {Way: lost}}, func(context.Context, site, project.Way) project.Way {
+				time.Sleep(silence)
+				return unclear
+			})
+		}
+		require.Equal(t, slices.Repeat([]project.Way{unclear}, len(sites)), waysAfter(project.MaxAddresses*httpprobe.Brief))
+		require.Equal(t, slices.Repeat([]project.Way{lost}, len(sites)), waysAfter(2*requestTimeout), "a look that was cut short resolves nothing")
+	})
 }
