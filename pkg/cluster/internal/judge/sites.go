@@ -46,8 +46,26 @@ func (a *Application) judgeSite(f Facts, route project.Route, node string) proje
 }
 
 // Sites returns a finding for each site that has given no answer for some time, and for each domain that leads to no proxy.
-// reports are by node and name. That of a proxy which is down still counts, unless another proxy is up: nobody has seen the site work again.
+// It returns a pending one for each that no proxy has seen to work. reports are by node and name.
 func Sites(groups []rollout.Status, reports map[string]map[string]project.Certificate) (all []finding.Finding) {
+	proxies := witnesses(groups)
+	for _, g := range groups {
+		for _, route := range g.Goal().Routes {
+			if route.IsUnchecked || slices.Contains(g.Goal().Stopped, route.Service) {
+				continue
+			}
+			var seen []project.Certificate
+			for _, m := range proxies {
+				seen = append(seen, reports[m.Node][route.Host])
+			}
+			all = slices.Concat(all, reportedWay(g, route, seen), reportedSite(g, route, seen))
+		}
+	}
+	return all
+}
+
+// witnesses returns the proxies whose reports count. One that is down does unless another is up: nobody has seen its sites work again.
+func witnesses(groups []rollout.Status) []rollout.Member {
 	at := slices.IndexFunc(groups, isProxy)
 	if at < 0 {
 		return nil
@@ -56,22 +74,31 @@ func Sites(groups []rollout.Status, reports map[string]map[string]project.Certif
 	if slices.ContainsFunc(proxies, func(m rollout.Member) bool { return !m.Down }) {
 		proxies = slices.DeleteFunc(proxies, func(m rollout.Member) bool { return m.Down })
 	}
-	for _, g := range groups {
-		for _, route := range g.Goal().Routes {
-			if route.IsUnchecked || slices.Contains(g.Goal().Stopped, route.Service) {
-				continue
-			}
-			lost := slices.IndexFunc(proxies, func(m rollout.Member) bool { return reports[m.Node][route.Host].Way.IsLost })
-			if lost >= 0 {
-				all = append(all, aboutWay(g.Name, route.Host, reports[proxies[lost].Node][route.Host].Way))
-			}
-			failing := slices.IndexFunc(proxies, func(m rollout.Member) bool { return reports[m.Node][route.Host].Visit.IsLasting })
-			if failing >= 0 {
-				f := aboutSite(g.Name, route, reports[proxies[failing].Node][route.Host].Visit)
-				f.MayPass = !g.Settled()
-				all = append(all, f)
-			}
-		}
+	return proxies
+}
+
+func reportedWay(g rollout.Status, route project.Route, seen []project.Certificate) []finding.Finding {
+	if lost := slices.IndexFunc(seen, func(c project.Certificate) bool { return c.Way.IsLost }); lost >= 0 {
+		return []finding.Finding{aboutWay(g.Name, route.Host, seen[lost].Way)}
 	}
-	return all
+	mayArrive := func(c project.Certificate) bool { return c.Way.IsUnclear || c.Way.Doubt == "" && len(c.Way.Proven) > 0 }
+	return pendingUnless(mayArrive, seen, aboutWay(g.Name, route.Host, project.Way{}))
+}
+
+func reportedSite(g rollout.Status, route project.Route, seen []project.Certificate) []finding.Finding {
+	if failing := slices.IndexFunc(seen, func(c project.Certificate) bool { return c.Visit.IsLasting }); failing >= 0 {
+		f := aboutSite(g.Name, route, seen[failing].Visit)
+		f.MayPass = !g.Settled()
+		return []finding.Finding{f}
+	}
+	answers := func(c project.Certificate) bool { return c.Visit.Status.IsAnswer() }
+	return pendingUnless(answers, seen, aboutSite(g.Name, route, project.Visit{}))
+}
+
+// pendingUnless passes over a proxy without a certificate, whose results are old.
+func pendingUnless(works func(project.Certificate) bool, seen []project.Certificate, f finding.Finding) []finding.Finding {
+	if slices.ContainsFunc(seen, func(c project.Certificate) bool { return !c.Expires.IsZero() && works(c) }) {
+		return nil
+	}
+	return []finding.Finding{{Kind: f.Kind, Subject: f.Subject, Severity: finding.Pending, Cause: "no proxy has seen it work"}}
 }

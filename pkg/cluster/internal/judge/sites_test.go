@@ -1,11 +1,13 @@
 package judge
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
@@ -41,6 +43,7 @@ func TestASiteThatKeepsFailingIsAProblemOfTheCluster(t *testing.T) {
 		shop.Target, shop.Stable = c.shop, c.shop
 		proxy.Target.Digest, proxy.Stable.Digest = "b", "b"
 		found := Sites([]rollout.Status{shop, proxy}, map[string]map[string]project.Certificate{"n1": {"shop.test": {Visit: c.visit, Way: c.way}}})
+		found = slices.DeleteFunc(found, func(f finding.Finding) bool { return f.Severity == finding.Pending })
 		if test.want == "" {
 			require.Empty(t, found, name)
 			continue

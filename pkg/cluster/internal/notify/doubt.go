@@ -18,6 +18,11 @@ func (v view) isInDoubt(last told) bool {
 	return slices.ContainsFunc(v.all, func(f finding.Finding) bool { return last.isHiddenBy(f) || last.continuesAs(f) })
 }
 
+// isPending reports whether the view says of a problem's own subject that nobody has seen it work.
+func (v view) isPending(subject string) bool {
+	return slices.ContainsFunc(v.all, func(f finding.Finding) bool { return f.Severity == finding.Pending && f.ID() == subject })
+}
+
 // isHiddenBy reports whether a finding says that the problem's node does not look at it.
 func (t told) isHiddenBy(f finding.Finding) bool {
 	return f.Node == t.Node && (f.Conceals(t.Scope) || slices.Contains(unwatched(f.Topic()), t.Scope.Kind))
@@ -45,8 +50,6 @@ func (t told) continuesAs(f finding.Finding) bool {
 		return isAboutContainers && f.Node == t.Node && t.sharesServiceWith(f)
 	case finding.Job, finding.Backup: // the schedule has moved to another node
 		return f.Kind == t.Scope.Kind && t.sharesServiceWith(f)
-	case finding.Site: // the application has no proxy
-		return f.Kind == finding.Domain && f.Application == t.Scope.Application
 	}
 	return false
 }

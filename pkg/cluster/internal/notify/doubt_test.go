@@ -2,11 +2,13 @@ package notify
 
 import (
 	"fmt"
+	"net/netip"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/pkg/cluster/internal/judge"
 	"github.com/corebox-os/corebox/pkg/cluster/overview"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
@@ -77,16 +79,46 @@ func TestDoubtFromElsewhereInTheCluster(t *testing.T) {
 	require.True(t, view{all: []finding.Finding{job}}.isInDoubt(failedJob))
 	require.False(t, view{}.isInDoubt(failedJob))
 
-	shop := rollout.Status{Name: "shop"}
-	shop.Target.Routes = []project.Route{{Host: "shop.test", Service: "web"}}
-	shop.Stable = shop.Target
-	site := told{Scope: finding.Scope{Kind: finding.Site, Application: "shop"}}
-	require.True(t, newView(overview.Cluster{}, []rollout.Status{shop}, nil).isInDoubt(site), "the proxy is gone")
-	require.False(t, newView(overview.Cluster{}, nil, nil).isInDoubt(site), "the application is gone")
-
 	witness := overview.Node{Entry: registry.Entry{Node: registry.Node{Name: "other", Replica: true}}}
 	unreachable := told{Node: "n", Scope: finding.Scope{Kind: finding.Unreachable}}
 	require.True(t, newView(overview.Cluster{Nodes: []overview.Node{witness}}, nil, nil).isInDoubt(unreachable))
 	witness.Status = &registry.Status{}
 	require.False(t, newView(overview.Cluster{Nodes: []overview.Node{witness}}, nil, nil).isInDoubt(unreachable))
+}
+
+func TestWhatNoProxyHasLookedAtIsNotResolved(t *testing.T) {
+	type reports = map[string]map[string]project.Certificate
+	proxyOn := func(nodes ...string) rollout.Status {
+		proxy := rollout.Status{Name: project.ProxyGroup}
+		proxy.Target.Digest = "b"
+		for _, node := range nodes {
+			proxy.Members = append(proxy.Members, rollout.Member{Node: node, Selected: true})
+		}
+		return proxy
+	}
+	shop := rollout.Status{Name: "shop"}
+	shop.Target.Routes = []project.Route{{Host: "shop.test", Service: "web"}}
+	failing := project.Certificate{Visit: project.Visit{IsChecked: true, Status: 500, IsLasting: true}, Way: project.Way{IsLost: true, Doubt: "x"}}
+	fine := project.Certificate{Visit: project.Visit{IsChecked: true, Status: 200}, Way: project.Way{Proven: []netip.Addr{netip.IPv6Loopback()}}}
+	former := fine
+	fine.Expires = time.Now().Add(time.Hour)
+	for name, c := range map[string]struct {
+		proxy  rollout.Status
+		report project.Certificate // of n2
+	}{
+		"the proxy is removed":             {},
+		"its node is removed":              {proxy: proxyOn()},
+		"it moves, and has no certificate": {proxy: proxyOn("n2")},
+		"it moves, and sees a first 500":   {proxyOn("n2"), project.Certificate{Expires: fine.Expires, Visit: project.Visit{IsChecked: true, Status: 500}}},
+		"it returns, and has old results":  {proxyOn("n2"), former},
+	} {
+		s := newStory()
+		pass := func(proxy rollout.Status, onN2 project.Certificate) string {
+			s.others = judge.Sites([]rollout.Status{shop, proxy}, reports{"n1": {"shop.test": failing}, "n2": {"shop.test": onN2}})
+			return fmt.Sprint(s.pass(time.Hour))
+		}
+		require.Contains(t, pass(proxyOn("n1"), c.report), "PROBLEM", name)
+		require.Equal(t, "[]", pass(c.proxy, c.report), name)
+		require.Equal(t, "[RESOLVED group shop: dns shop.test\nRESOLVED group shop: site shop.test]", pass(proxyOn("n2"), fine), name)
+	}
 }

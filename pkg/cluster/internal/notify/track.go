@@ -105,7 +105,7 @@ func (t tracker) observe(v view, sent record, span, delay time.Duration) {
 		last, wasSent := sent[subject]
 		times.absent += span
 		isOpen := sent.isOpen(subject)
-		if isOpen && v.isInDoubt(last) {
+		if isOpen && (v.isPending(subject) || v.isInDoubt(last)) {
 			times.absent = 0
 		}
 		isKnown := isOpen && last.Stage != unheard

@@ -44,7 +44,10 @@ func (s *story) pass(d time.Duration, problems ...string) (messages []string) {
 	for range d / maxInterval {
 		v := newView(cluster, s.groups, map[string]bool{"n": s.rebooting})
 		for _, p := range s.others {
-			v.findings[p.ID()] = sighting{Finding: p}
+			v.all = append(v.all, p)
+			if p.Severity != finding.Pending {
+				v.findings[p.ID()] = sighting{Finding: p}
+			}
 		}
 		v.mergeFailedImages(s.sent)
 		s.tracker.observe(v, s.sent, maxInterval, defaultDelay)

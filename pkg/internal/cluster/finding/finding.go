@@ -51,7 +51,7 @@ type Severity string
 const (
 	Problem Severity = ""        // something does not work, or is not known to
 	Warning Severity = "warning" // it does no harm yet, makes no node unhealthy, and holds up nothing
-	Pending Severity = "pending" // the node has only just started, and has not looked yet; no list shows this
+	Pending Severity = "pending" // nobody has looked yet, as on a node that has only just started; no list shows this
 )
 
 // A Subject is what a finding is about. The fields that do not apply are empty.
