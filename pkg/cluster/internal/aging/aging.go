@@ -53,7 +53,7 @@ func Warnings(root local.Root, now time.Time) (all []finding.Finding) {
 	for i := range all {
 		all[i].Severity = finding.Warning
 	}
-	return all
+	return append(all, absentDisks(root, mounts)...)
 }
 
 // dataMounts returns STATE and each local data disk once. A network file system could block its caller.

@@ -25,6 +25,7 @@ func about(topic, application, service, container string) finding.Finding {
 func TestWhatHasBecomeWorseIsNotResolved(t *testing.T) {
 	port, exited := about("service web", "shop", "web", "shop-web-1"), about("workload shop-web-1", "shop", "web", "shop-web-1")
 	starting := finding.Finding{Kind: finding.Unknown, Subject: finding.Subject{Application: "shop"}, Severity: finding.Pending}
+	unmounted := finding.Finding{Kind: finding.Disk, Subject: finding.Subject{Name: "/var/mnt"}, Severity: finding.Pending}
 	firstRound := finding.Finding{Kind: "first health checks", Severity: finding.Pending, Hides: []finding.Scope{{Kind: finding.HealthCheck}}}
 	for name, c := range map[string]struct{ before, after finding.Finding }{
 		"the container of a closed port dies": {port, exited},
@@ -35,6 +36,7 @@ func TestWhatHasBecomeWorseIsNotResolved(t *testing.T) {
 		"a restore leaves it stopped":         {port, about("data of shop", "shop", "", "")},
 		"service discovery fails":             {port, finding.New("discovery failed", "x")},
 		"the proxy's component fails":         {finding.New("https shop.test", "x"), finding.New("https failed", "x")},
+		"a full disk is unmounted":            {finding.New("disk /var/mnt", "x"), unmounted},
 		"kvd dies":                            {finding.New("store backup", "x"), finding.New("replica", "x")},
 		"the checks hang since noded's start": {finding.Finding{Kind: finding.Health, Checks: []string{"a"}}, firstRound},
 	} {
