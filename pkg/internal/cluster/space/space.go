@@ -25,5 +25,7 @@ func IsShort(root string) bool {
 func isShort(usage unix.Statfs_t) bool {
 	block := uint64(usage.Bsize)
 	used, free := (usage.Blocks-usage.Bfree)*block, usage.Bavail*block
-	return free < ample && 100*used > fullPercent*(used+free)
+	lacksBlocks := free < ample && 100*used > fullPercent*(used+free)
+	lacksInodes := 100*(usage.Files-usage.Ffree) > fullPercent*usage.Files
+	return lacksBlocks || lacksInodes
 }

@@ -17,3 +17,8 @@ func TestIsShort(t *testing.T) {
 	require.True(t, isShort(disk(4000, 99)))
 	require.False(t, IsShort(t.TempDir()), "the node has no engine")
 }
+
+func TestImagesAlsoGiveWayForInodes(t *testing.T) {
+	require.True(t, isShort(unix.Statfs_t{Files: 100, Ffree: 19}))
+	require.False(t, isShort(unix.Statfs_t{Files: 100, Ffree: 20}))
+}
