@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/sirupsen/logrus"
@@ -167,17 +168,22 @@ func (c *coordinator) write(ctx context.Context, op clientv3.Op, conditions ...c
 	return reply.Succeeded, nil
 }
 
-// staleRuns returns the keys of the runs of services that are gone. One that comes back begins anew.
+// staleRuns returns the keys of the runs of services that are gone or stopped. One that comes back begins anew, so it has
+// missed no run. A stopped service keeps a record that describes a backup.
 func (c *coordinator) staleRuns() (stale []string) {
 	for key, v := range c.Versions {
 		task, isRecord := runs.TaskOf(key)
 		if !isRecord || v.Deleted {
 			continue
 		}
-		hasService := func(r rollout.Revision) bool {
-			return slices.ContainsFunc(r.Services, func(p project.Placement) bool { return p.Name == task.Service })
+		record := c.Runs[strings.TrimPrefix(key, layout.Runs)]
+		isOnlyASchedule := record.Schedule != "" && record.Snapshot.IsZero() // a proxy's report has neither
+		needsRecord := func(r rollout.Revision) bool {
+			hasService := slices.ContainsFunc(r.Services, func(p project.Placement) bool { return p.Name == task.Service })
+			isPaused := isOnlyASchedule && slices.Contains(r.Stopped, task.Service)
+			return hasService && !isPaused
 		}
-		if r := c.Rollouts[task.Group]; !hasService(r.Target) && !hasService(r.Stable) {
+		if r := c.Rollouts[task.Group]; !needsRecord(r.Target) && !needsRecord(r.Stable) {
 			stale = append(stale, key)
 		}
 	}

@@ -52,6 +52,22 @@ func TestANewNameWaitsForTheLockOfANodeThatIsDown(t *testing.T) {
 	require.Zero(t, project.ParseShare(c.Progress["up"].Turn.Moves["shop"].Digest).Services)
 }
 
+func TestAStoppedJobBeginsAnew(t *testing.T) {
+	const job, backup, report = layout.Runs + "shop.mail/n1/last", layout.Runs + "shop.db/n1/last", layout.Runs + "shop.caddy/n1/certificates"
+	c := &coordinator{Cache: records.New()}
+	c.Put(job, []byte(`{"schedule": "daily"}`), 1, false)
+	c.Put(backup, []byte(`{"schedule": "daily", "snapshot": "2027-01-01T00:00:00Z"}`), 1, false)
+	c.Put(report, []byte(`{"shop.test": {}}`), 1, false)
+	running := rollout.Revision{Services: []project.Placement{{Name: "mail"}, {Name: "db"}, {Name: "caddy"}}}
+	stopped := running
+	stopped.Stopped = []string{"mail", "db", "caddy"}
+
+	c.Rollouts["shop"] = rollout.Rollout{Stable: running, Target: stopped}
+	require.Empty(t, c.staleRuns(), "the stop may yet fail")
+	c.Rollouts["shop"] = rollout.Rollout{Stable: stopped, Target: stopped}
+	require.Equal(t, []string{job}, c.staleRuns())
+}
+
 // A fleet is a real store with no running node.
 type fleet struct {
 	*testing.T

@@ -23,6 +23,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/runs"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
 )
 
@@ -47,6 +48,7 @@ type Cache struct {
 	Claims    map[string]transfer.Claim
 	Baselines map[string]Baseline
 	Warnings  map[string]map[string]string // about images
+	Runs      map[string]runs.Record       // by the rest of their keys
 	Queued    map[string]bool              // the keys below layout.Locks, for the coordinator
 }
 
@@ -84,7 +86,7 @@ func New() *Cache {
 		Versions: map[string]Version{},
 		Groups:   map[string]rollout.Group{}, Rollouts: map[string]rollout.Rollout{}, Progress: map[string]rollout.Progress{},
 		Nodes: map[string]registry.Node{}, Live: map[string]Abilities{}, Bars: map[string]stage.Bars{}, Queued: map[string]bool{},
-		Claims: map[string]transfer.Claim{}, Baselines: map[string]Baseline{}, Warnings: map[string]map[string]string{},
+		Claims: map[string]transfer.Claim{}, Baselines: map[string]Baseline{}, Warnings: map[string]map[string]string{}, Runs: map[string]runs.Record{},
 	}
 }
 
@@ -124,6 +126,7 @@ func (m *Cache) Put(key string, value []byte, revision int64, deleted bool) {
 	Decode(m.Claims, transfer.Claims, key, value)
 	Decode(m.Baselines, keys.Baselines, key, value)
 	Decode(m.Warnings, layout.ImageWarnings, key, value)
+	Decode(m.Runs, layout.Runs, key, value)
 	if place, isPlace := strings.CutPrefix(key, layout.Locks); isPlace && deleted {
 		delete(m.Queued, place)
 	} else if isPlace {
