@@ -42,6 +42,8 @@ func choices() [][]part {
 			{script: "ip address add 192.0.2.5/32 dev eth0; ip route add default via 192.0.2.1 dev eth0 onlink"},
 			{script: "ip address add 192.0.2.5 peer 192.0.2.1 dev eth0; ip route add default via 192.0.2.1"},
 			{script: "ip address add 192.0.2.5/24 dev eth0; ip -4 route add default via inet6 fe80::1 dev eth0"},
+			{script: "ip address add 192.0.2.5/24 dev eth0 noprefixroute; ip route add default via 192.0.2.1 dev eth0 onlink"},
+			{script: "ip address add 192.0.2.5/24 dev eth0 noprefixroute; ip route add 192.0.2.1 dev eth0; ip route add default via 192.0.2.1"},
 			{script: leased0 + "ip route add default via 192.0.2.1 proto dhcp src 192.0.2.5 metric 100"},
 			{script: leased0 + "ip route add default via 192.0.2.1 proto dhcp src 192.0.2.5 metric 100; ip route add default via 192.0.2.9"},
 			{script: leased0 + "ip route add default via 192.0.2.1 proto dhcp src 192.0.2.5; ip route prepend default via 192.0.2.9"},
@@ -56,6 +58,8 @@ func choices() [][]part {
 			{script: "ip address add 2001:db8::5/64 dev eth0 nodad; ip route add default via fe80::1 dev eth0"},
 			{script: "ip address add 2001:db8::5/64 dev eth0 nodad; ip route add 2001:db8::/64 via fe80::1 dev eth0 metric 100"},
 			{script: "ip address add 2001:db8::9c1d:77aa:1:2/64 dev eth0 nodad valid_lft 600 preferred_lft 600"},
+			{script: "ip address add 2001:db8::9c1d:77aa:1:2/64 dev eth0 nodad noprefixroute valid_lft 600 preferred_lft 600; ip route add default via fe80::1 dev eth0"},
+			{"ip address add 2001:db8::5/64 dev eth0 nodad; ip route add 2001:db8:7::/48 from 2001:db8:9::/64 via fe80::9 dev eth0", "", "packets from 2001:db8:9::/64"},
 		},
 		{
 			{},
@@ -64,6 +68,10 @@ func choices() [][]part {
 			{script: leased1 + "ip route add 10.1.0.1 dev eth1 proto dhcp metric 0"},
 			{script: leased1 + "ip route add default via 10.1.0.1 proto dhcp metric 2000"},
 			{script: "ip address add 10.1.0.5/24 dev eth1; ip route add default via 10.1.0.1 table 7; ip rule add to 10.2.0.0/16 table 7 priority 70"},
+			{script: "ip address add 10.1.0.5/24 dev eth1; ip route add default via 10.1.0.1 table 7; ip rule add to 10.2.0.0/16 table 7 priority 0"},
+			{"ip rule add table 7 priority 40000", "", "routing rule 40000"},
+			{script: "ip address add 169.254.7.2/30 dev eth1; ip route add 10.2.0.0/16 via 169.254.7.1"},
+			{"ip address add 10.1.0.5/24 dev eth1; ip route add 10.2.0.0/16 tos 0x10 via 10.1.0.1", "", "type of service 0x10"},
 			{"ip address add 10.1.0.5/24 dev eth1; ip route add default via 10.1.0.1 table 7; ip rule add fwmark 5 table 7 priority 70", "", "routing rule 70"},
 			{"ip address add 10.1.0.5/24 dev eth1; ip route add 10.4.0.0/16 nexthop via 10.1.0.1 nexthop via 10.1.0.2", "", "10.4.0.0/16 over 2 gateways"},
 		},
@@ -71,13 +79,13 @@ func choices() [][]part {
 		{
 			{},
 			{"ip link add wg0 up type veth; ip address add 10.8.0.1/24 dev wg0; ip route add 10.9.0.0/16 dev wg0", "", "wg0 with 10.8.0.1/24, the route to 10.9.0.0/16"},
-			{"ip address add 203.0.113.99/32 dev lo", "", "lo with 203.0.113.99/32"},
+			{"ip address add 203.0.113.99/32 dev lo; ip route add 10.6.0.0/16 dev eth0 src 203.0.113.99", "", "lo with 203.0.113.99/32"},
 		},
 	}
 }
 
 // oracle prints the addresses of the cards, and which way the kernel sends packets to some places.
-const oracle = `for card in eth0 eth1; do ip -o address show dev $card scope global | awk '{ print $2, $4 }' | sed s,/32,, | sort; done
+const oracle = `for card in eth0 eth1; do ip -o address show dev $card | grep -v fe80: | awk '{ print $2, $4 }' | cut -d/ -f1 | sort; done
 for to in 203.0.113.1 192.0.2.1 192.0.2.20 10.1.0.20 10.2.0.1 10.3.0.1 2001:db8::20 2001:db8:1::1; do
 	echo $to $(ip route get $to 2>&1 | grep -oE '(via( inet6)?|dev) [^ ]+|RTNETLINK.*')
 done`
@@ -114,6 +122,16 @@ func TestGeneratedNetworks(t *testing.T) {
 		}
 		t.Run(fmt.Sprint(i), func(t *testing.T) { carryOver(t, parts) })
 	}
+}
+
+func TestContainersHideNoTunnel(t *testing.T) {
+	need.Root(t)
+	need.Programs(t, "ip")
+	const script = `for n in $(seq 25); do ip link add br$n up type bridge; ip address add 172.20.$n.1/24 dev br$n; done
+		ip link add tunnel type vxlan id 7 dstport 4789; ip address add 10.8.0.1/24 dev tunnel`
+	d := describe(t, newHost(t, script), Host{IsCard: func(string) bool { return false }})
+	require.Contains(t, d.Lacks, "tunnel with 10.8.0.1/24")
+	require.Contains(t, d.Lacks, "6 more")
 }
 
 func carryOver(t *testing.T, parts []part) {

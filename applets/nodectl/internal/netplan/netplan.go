@@ -76,12 +76,15 @@ func Describe(h Host) (Description, error) {
 	}
 	var devices []*device
 	var names []string
+	var ofContainers []netlink.Link
 	for _, link := range r.links {
-		addresses := slices.DeleteFunc(slices.Clone(r.addresses), func(a netlink.Addr) bool {
-			return a.LinkIndex != link.Attrs().Index || !a.IP.IsGlobalUnicast()
-		})
+		addresses := r.addressesOf(link)
 		if len(addresses) == 0 || !r.leadsToCard(link) {
-			r.leaveOut(link, addresses)
+			if link.Type() == "bridge" || link.Type() == "veth" {
+				ofContainers = append(ofContainers, link)
+			} else {
+				r.leaveOut(link)
+			}
 			continue
 		}
 		d := r.add(link)
@@ -95,6 +98,10 @@ func Describe(h Host) (Description, error) {
 		r.takeOtherRoutes(devices[0])
 		r.takeRules(devices)
 	}
+	r.nameRoutesBySource()
+	for _, link := range ofContainers { // they come last, so that the limit cuts them and not a tunnel
+		r.leaveOut(link)
+	}
 	for i, d := range devices {
 		r.Summary = append(r.Summary, names[i]+" "+d.String())
 	}
@@ -104,10 +111,19 @@ func Describe(h Host) (Description, error) {
 	return r.Description, err
 }
 
+// addressesOf leaves out the addresses that a system gives to itself, or to its own use.
+func (r *reader) addressesOf(link netlink.Link) []netlink.Addr {
+	return slices.DeleteFunc(slices.Clone(r.addresses), func(a netlink.Addr) bool {
+		isChosenLinkLocal := a.IP.To4() != nil && a.IP.IsLinkLocalUnicast() && prefixOf(a.IPNet).Bits() > 16
+		counts := a.IP.IsGlobalUnicast() || isChosenLinkLocal
+		return a.LinkIndex != link.Attrs().Index || !counts
+	})
+}
+
 // leaveOut names the addresses and routes of a link that a node will not have, such as a tunnel.
-func (r *reader) leaveOut(link netlink.Link, addresses []netlink.Addr) {
+func (r *reader) leaveOut(link netlink.Link) {
 	var parts []string
-	for _, a := range addresses {
+	for _, a := range r.addressesOf(link) {
 		parts = append(parts, a.IPNet.String())
 	}
 	for _, given := range r.routesOf(link) {
@@ -206,7 +222,7 @@ func (r *reader) takeAddresses(d *device, link netlink.Link, addresses []netlink
 		r.State.Addresses = append(r.State.Addresses, address)
 		switch {
 		case !isDynamic(a):
-			d.Addresses = append(d.Addresses, address.String())
+			d.Addresses = append(d.Addresses, r.asStatic(address, link))
 		case address.Addr().Is4():
 			d.DHCP4, d.Identifier = true, "mac"
 		case address.IsSingleIP():
@@ -214,9 +230,20 @@ func (r *reader) takeAddresses(d *device, link netlink.Link, addresses []netlink
 		case isFromMAC(address.Addr(), link.Attrs().HardwareAddr):
 			d.AcceptRA = true
 		default: // It comes from a secret of the old system (RFC 7217), so a node can have it only as a static one.
-			d.AcceptRA, d.Addresses = true, append(d.Addresses, address.String())
+			d.AcceptRA, d.Addresses = true, append(d.Addresses, r.asStatic(address, link))
 		}
 	}
+}
+
+// asStatic leaves out the subnet of an address if the old system has no route to it. The hoster then
+// keeps neighbors apart, and they are reached through the gateway.
+func (r *reader) asStatic(address netip.Prefix, link netlink.Link) string {
+	hasRoute := slices.ContainsFunc(r.routesOf(link), func(given netlink.Route) bool { return prefixOf(given.Dst) == address.Masked() })
+	isUp := link.Attrs().Flags&net.FlagRunning != 0
+	if isUp && !hasRoute {
+		address = netip.PrefixFrom(address.Addr(), address.Addr().BitLen())
+	}
+	return address.String()
 }
 
 // isFromMAC reports whether an IPv6 address is the one that a node makes too (RFC 4291, appendix A).

@@ -3,9 +3,11 @@
 package netplan
 
 import (
+	"encoding/hex"
 	"fmt"
 	"net"
 	"net/netip"
+	"os"
 	"slices"
 	"strings"
 
@@ -44,8 +46,13 @@ func (r *reader) flatten(routes []netlink.Route) (flat []netlink.Route) {
 			continue
 		}
 		isLocal := given.Table == unix.RT_TABLE_LOCAL
-		isOwn := given.Protocol == unix.RTPROT_KERNEL && (isLocal || given.Dst.IP.IsLinkLocalUnicast() || given.Dst.IP.IsLoopback())
+		isAutomatic := given.Dst.IP.IsLinkLocalUnicast() && (given.Family == netlink.FAMILY_V6 || prefixOf(given.Dst).Bits() == 16)
+		isOwn := given.Protocol == unix.RTPROT_KERNEL && (isLocal || isAutomatic || given.Dst.IP.IsLoopback())
 		if isOwn || (isLocal && given.Dst.IP.IsMulticast()) { // older kernels do not mark the latter
+			continue
+		}
+		if given.Tos != 0 {
+			r.Lacks = append(r.Lacks, fmt.Sprintf("the route to %s for the type of service %#x", given.Dst, given.Tos))
 			continue
 		}
 		hops := given.MultiPath
@@ -64,6 +71,20 @@ func (r *reader) flatten(routes []netlink.Route) (flat []netlink.Route) {
 		}
 	}
 	return flat
+}
+
+// nameRoutesBySource reads procfs, because package netlink drops the source prefix of an IPv6 route.
+func (r *reader) nameRoutesBySource() {
+	text, _ := os.ReadFile("/proc/thread-self/net/ipv6_route") // a kernel may lack IPv6
+	for line := range strings.Lines(string(text)) {
+		var to, from string
+		var toBits, fromBits int
+		_, _ = fmt.Sscanf(line, "%s %x %s %x", &to, &toBits, &from, &fromBits) // the kernel's format is fixed
+		if fromBits > 0 {
+			source, _ := hex.DecodeString(from)
+			r.Lacks = append(r.Lacks, fmt.Sprintf("the limit of a route to packets from %s/%d: the node takes it for all", net.IP(source), fromBits))
+		}
+	}
 }
 
 func (r *reader) routesOf(link netlink.Link) []netlink.Route {
@@ -105,6 +126,9 @@ func (r *reader) takeRoutes(d *device, link netlink.Link, addresses []netlink.Ad
 		case d.DHCP4 && r.isLeased(given):
 			leased = append(leased, given)
 		default:
+			if !r.keeps(given.Src) { // networkd would wait for that address, and never add the route
+				given.Src = nil
+			}
 			taken := staticRoute(given, addresses)
 			if replacesSubnet(given, addresses) {
 				taken.Metric = r.metricBesideSubnet(observed(given, link))
@@ -116,6 +140,13 @@ func (r *reader) takeRoutes(d *device, link netlink.Link, addresses []netlink.Ad
 	if d.DHCP4 {
 		d.Lease = r.leaseFor(leased, leastMetric)
 	}
+}
+
+// keeps reports whether the node gets an address.
+func (r *reader) keeps(address net.IP) bool {
+	return slices.ContainsFunc(r.links, func(link netlink.Link) bool {
+		return slices.ContainsFunc(r.addressesOf(link), func(a netlink.Addr) bool { return a.IP.Equal(address) }) && r.leadsToCard(link)
+	})
 }
 
 // isLeased reports whether DHCP will bring a route back. dhclient does not mark its routes, so a default
@@ -167,7 +198,8 @@ func staticRoute(given netlink.Route, addresses []netlink.Addr) route {
 	isNeighbor := given.Gw.IsLinkLocalUnicast() && given.Gw.To4() == nil
 	isInSubnet := slices.ContainsFunc(addresses, func(a netlink.Addr) bool { return a.Contains(given.Gw) })
 	taken := route{To: given.Dst.String(), Via: given.Gw, From: given.Src, Metric: given.Priority, MTU: given.MTU}
-	taken.OnLink = given.Gw != nil && !isNeighbor && !isInSubnet
+	wasOnLink := given.Flags&unix.RTNH_F_ONLINK != 0
+	taken.OnLink = given.Gw != nil && !isNeighbor && (wasOnLink || !isInSubnet)
 	if given.Table != unix.RT_TABLE_MAIN {
 		taken.Table = given.Table
 	}
@@ -180,7 +212,7 @@ func staticRoute(given netlink.Route, addresses []netlink.Addr) route {
 // impliedSource returns the one of several static IPv4 addresses that the kernel sends from, or else nil.
 // The kernel goes by their order, which a node may not repeat. The others may be floating addresses.
 func impliedSource(gateway net.IP, addresses []netlink.Addr) net.IP {
-	addresses = slices.DeleteFunc(slices.Clone(addresses), func(a netlink.Addr) bool { return a.IP.To4() == nil })
+	addresses = slices.DeleteFunc(slices.Clone(addresses), func(a netlink.Addr) bool { return a.IP.To4() == nil || !a.IP.IsGlobalUnicast() })
 	if len(addresses) < 2 || slices.ContainsFunc(addresses, isDynamic) {
 		return nil
 	}
@@ -226,9 +258,9 @@ func (r *reader) takeOtherRoutes(d *device) {
 
 // takeRules gives each rule to a device that has a route in its table, if it selects only by addresses.
 func (r *reader) takeRules(devices []*device) {
-	const mainPriority = 32766
+	kernels := map[int]int{0: unix.RT_TABLE_LOCAL, 32766: unix.RT_TABLE_MAIN, 32767: unix.RT_TABLE_DEFAULT} // the tables, by priority
 	for _, given := range r.rules {
-		if given.Priority <= 0 || given.Priority >= mainPriority { // the kernel's own
+		if table, isReserved := kernels[given.Priority]; isReserved && table == given.Table {
 			continue
 		}
 		owner := slices.IndexFunc(devices, func(d *device) bool {
