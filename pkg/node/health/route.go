@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io/fs"
 	"net/netip"
+	"path"
 	"regexp"
 	"slices"
 
@@ -30,18 +31,24 @@ func checkDefaultRoute(root fs.FS, addresses []string, routes []netlink.Route) e
 	return nil
 }
 
-// hasIPv4Gateway reads networkd's leases, and the settings that it has applied to a link.
+// hasIPv4Gateway reads the settings that networkd has applied to a link, and the link's lease.
 func hasIPv4Gateway(root fs.FS) bool {
-	const leased, short, long = `^ROUTER=\d`, `^\[Network\][^[]*^Gateway=\d+\.`, `^Destination=0\.0\.0\.0/0$`
-	gateway := regexp.MustCompile("(?m)" + leased + "|" + short + "|" + long)
 	applied := regexp.MustCompile(`(?m)^NETWORK_FILE=/(.+)$`)
-	states, _ := fs.Glob(root, "run/systemd/netif/l*/*") // the directories links and leases
-	for _, name := range states {
-		text, _ := fs.ReadFile(root, name) // a link may have gone
-		if file := applied.FindSubmatch(text); file != nil {
-			text, _ = fs.ReadFile(root, string(file[1])) // one with a secret is only for root's check
+	static := regexp.MustCompile(`(?m)^\[Network\][^[]*^Gateway=\d+\.|^Destination=0\.0\.0\.0/0$`)
+	leased := regexp.MustCompile(`(?m)^ROUTER=\d`)
+	declined := regexp.MustCompile(`(?m)^\[DHCP(v4)?\][^[]*^Use(Routes|Gateway)=(no|false|off|0)$`)
+	replaced := regexp.MustCompile(`(?m)^CLASSLESS_ROUTES=.`)
+	links, _ := fs.Glob(root, "run/systemd/netif/links/*") // the pattern is valid
+	for _, link := range links {
+		state, _ := fs.ReadFile(root, link) // a link may have gone
+		file := applied.FindSubmatch(state)
+		if file == nil {
+			continue
 		}
-		if gateway.Match(text) {
+		settings, _ := fs.ReadFile(root, string(file[1]))                          // one with a secret is only for root's check
+		lease, _ := fs.ReadFile(root, "run/systemd/netif/leases/"+path.Base(link)) // a static link has none
+		isIgnored := declined.Match(settings) || replaced.Match(lease)             // the latter by RFC 3442
+		if static.Match(settings) || (leased.Match(lease) && !isIgnored) {
 			return true
 		}
 	}

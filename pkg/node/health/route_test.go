@@ -33,11 +33,27 @@ func TestWhichNodesNeedADefaultRoute(t *testing.T) {
 		{"10.0.0.2", lease, "ADDRESS=10.0.0.2\nROUTER=10.0.0.1\n", six, "for IPv4"},
 		{"10.0.0.2", "etc/systemd/network/absent-card.network", "[Network]\nGateway=10.0.0.1\n", six, "<nil>"},
 		{"10.0.0.2", lease, "ADDRESS=10.0.0.2\n", six, "<nil>"},
+		{"10.0.0.2", lease, "ROUTER=10.0.0.1\nCLASSLESS_ROUTES=10.2.0.0/16,10.0.0.1\n", six, "<nil>"},
 	} {
 		root := fstest.MapFS{"run/systemd/netif/links/2": {Data: []byte("NETWORK_FILE=/" + settings + "\n")}}
 		if c.file != "" {
 			root[c.file] = &fstest.MapFile{Data: []byte(c.text)}
 		}
 		require.Contains(t, fmt.Sprint(checkDefaultRoute(root, []string{c.address}, []netlink.Route{c.route})), c.want, "%+v", c)
+	}
+}
+
+func TestAGatewayThatTheSettingsDeclineIsNotMissed(t *testing.T) {
+	for settings, isMissed := range map[string]bool{
+		"[DHCPv4]\nClientIdentifier=mac\nUseRoutes=no\n": false,
+		"[DHCPv4]\nUseGateway=false\n":                   false,
+		"[DHCPv4]\n[IPv6AcceptRA]\nUseGateway=no\n":      true,
+	} {
+		root := fstest.MapFS{
+			"run/systemd/netif/links/2":  {Data: []byte("NETWORK_FILE=/a.network\n")},
+			"run/systemd/netif/leases/2": {Data: []byte("ROUTER=10.0.0.1\n")},
+			"a.network":                  {Data: []byte(settings)},
+		}
+		require.Equal(t, isMissed, hasIPv4Gateway(root), settings)
 	}
 }
