@@ -123,9 +123,10 @@ func (m *madeServer) pool(kind string, members ...string) string {
 		for _, member := range members {
 			m.writeAt("/dev/"+member, 64<<10+32, "\xbb")
 			m.writeAt("/dev/"+member, 64<<10+64, "_BHRfS_M")
+			m.add("/sys/fs/btrfs/bb000000-0000-0000-0000-000000000000/devices/"+member+"/dev", "")
 		}
 		m.add("/sys/fs/btrfs/bb000000-0000-0000-0000-000000000000/allocation/data/"+level+"/used_bytes", "1")
-		m.add("/proc/self/mountinfo", "1 0 0:30 /@ / rw - btrfs /dev/sda1 rw,subvol=/@\n")
+		m.add("/proc/self/mountinfo", "1 0 0:30 /@ / rw - btrfs "+m.path("/dev/sda1")+" rw,subvol=/@\n")
 		return ""
 	case "zfs":
 		for _, member := range members {
@@ -268,9 +269,8 @@ func (m *madeServer) addDocker(root string, isSpared bool) {
 func TestGeneratedServers(t *testing.T) {
 	first, deadline := need.Seed(t), time.Now().Add(need.Time(t))
 	for i := uint64(0); i < 150 || time.Now().Before(deadline); i++ {
-		m := &madeServer{Server: Server{root: t.TempDir(), network: staticNetwork}, t: t, random: rand.New(rand.NewPCG(first, i)), request: Request{Disk: "sda"}}
-		m.add("/proc/sys/kernel/kexec_load_disabled", "0")
-		m.add("/proc/meminfo", "MemAvailable: 600000 kB")
+		m := newMadeServer(t)
+		m.random = rand.New(rand.NewPCG(first, i))
 		m.uefi = m.choose("firmware", "BIOS", "UEFI") == "UEFI"
 		if m.uefi {
 			require.NoError(t, os.MkdirAll(m.path("/sys/firmware/efi/efivars"), 0o755))

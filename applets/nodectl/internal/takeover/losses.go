@@ -93,7 +93,8 @@ func mirrorConfig(other string) []byte {
 func (o *order) checkBootPath(f facts) {
 	canBoot := func(d disk) bool { return (f.UEFI && d.HasESP) || (!f.UEFI && d.HasBootCode) }
 	rivals := matching(o.spared(f.Disks), func(d disk) bool {
-		return canBoot(d) && (d.HasRoot || !canBoot(o.Disk)) && !d.sharesVolume(o.Disk)
+		hasBootFiles := slices.ContainsFunc(f.Mounts, func(m mounted) bool { return isWithin(m.Path, "/boot", "/efi") && d.holds(m.Device) })
+		return canBoot(d) && (d.HasRoot || hasBootFiles || !canBoot(o.Disk)) && !d.sharesVolume(o.Disk)
 	})
 	atLinode := f.Vendor == "Linode" || f.Vendor == "Akamai"
 	const consequence = ", so the hoster's own loader starts the server, and will not start corebox; "
@@ -116,14 +117,18 @@ func (o *order) checkBootPath(f facts) {
 
 // A workload is a container or a volume of the old system.
 type workload struct {
-	Kind   string // in the plural, with the engine's name
-	Name   string // "" for an anonymous volume
-	Device string // that stores it, by the kernel's name, or "" if that is not known
+	Kind     string // in the plural, with the engine's name
+	Name     string // "" for an anonymous volume
+	Device   string // that stores it, by the kernel's name, or "" if that is not known
+	IsShared bool   // it is on another host
 }
 
-// describeWorkloads returns a line for each kind. The others are on a disk that is not erased.
-func (o order) describeWorkloads(all []workload) (erased, others []string) {
-	isErased := func(w workload) bool { return w.Device == "" || o.erases(w.Device) }
+// describeWorkloads returns a line for each kind. The others are KNOWN to be on a disk that is not erased, or on another host.
+func (o order) describeWorkloads(all []workload, disks []disk) (erased, others []string) {
+	isErased := func(w workload) bool {
+		isOnDisk := slices.ContainsFunc(disks, func(d disk) bool { return d.holds(w.Device) }) // an image file is not
+		return !w.IsShared && (!isOnDisk || o.erases(w.Device))
+	}
 	others = listWorkloads(slices.DeleteFunc(slices.Clone(all), isErased))
 	erased = listWorkloads(slices.DeleteFunc(slices.Clone(all), func(w workload) bool { return !isErased(w) }))
 	return erased, others

@@ -44,6 +44,11 @@ func isWithin(name string, dirs ...string) bool {
 	return slices.ContainsFunc(dirs, func(dir string) bool { return name == dir || strings.HasPrefix(name, dir+"/") })
 }
 
+// isShare knows the types of file systems whose data is on another host.
+func isShare(fsType string) bool {
+	return slices.Contains(strings.Fields("nfs nfs4 cifs smb3 ceph 9p virtiofs lustre fuse.sshfs fuse.rclone fuse.s3fs fuse.glusterfs"), fsType)
+}
+
 // target moves a mount point below /mnt if it is on a node's read-only root, or would hide a node's own files.
 func (m mounted) target() string {
 	isOwnMount := slices.Contains([]string{"/mnt", "/media", "/opt"}, m.Path)
@@ -73,12 +78,16 @@ func (o *order) takeMounts(f facts, n needs) {
 // whyNoMount returns "" if a line of fstab is all that the node needs for a file system.
 func (o order) whyNoMount(m mounted, all []disk, n needs) string {
 	holders := matching(all, func(d disk) bool { return d.holds(m.Device) })
-	isPooled := len(holders) == 1 && slices.ContainsFunc(all, func(d disk) bool { return d.Path != holders[0].Path && d.holds(m.Type+" "+m.UUID) })
+	namesakes := matching(o.spared(all), func(d disk) bool { return slices.Contains(d.UUIDs, m.UUID) })
 	switch {
-	case len(holders) == 0 || holders[0].IsRemote:
-		return "it is no mounted file system of a local disk; add it to the node's /etc/fstab"
-	case m.UUID == "" || isPooled:
+	case isShare(m.Type), len(holders) > 0 && holders[0].IsRemote:
+		return "it is on another host; add it to the node's /etc/fstab"
+	case len(holders) == 0: // such as a bind mount, an image file, or a dataset of ZFS
+		return "it is no mounted file system of another disk, so its data is lost if an erased disk stores it"
+	case m.UUID == "" || len(holders) > 1:
 		return "it is on an array or a volume, which stays as it is; see docs/storage.md"
+	case len(namesakes) > 1:
+		return fmt.Sprintf("%s and %s have the same UUID, so the node could mount the wrong one", namesakes[0].Path, namesakes[1].Path)
 	case !slices.Contains([]string{"ext2", "ext3", "ext4", "xfs", "btrfs", "vfat"}, m.Type):
 		return "a node cannot mount " + m.Type
 	case n.cards.missing(holders[0].Drivers) != "":

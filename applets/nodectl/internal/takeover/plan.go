@@ -59,6 +59,7 @@ type disk struct {
 	Names               []string // those of the query that mean it
 	Volumes             []string // the partitions, arrays and volumes on it
 	Redundant           []string // those of them that survive the loss of a disk, or may do so
+	UUIDs               []string // of what is directly on it, or on its partitions
 
 	HasRoot, HasCorebox, Removable bool
 	HasBootCode, HasESP            bool

@@ -4,7 +4,6 @@ package takeover
 
 import (
 	"cmp"
-	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -209,60 +208,20 @@ func (d *disk) readMBR(f *os.File) {
 	if string(sector[510:]) != "\x55\xaa" {
 		return
 	}
-	d.HasBootCode = [codeSize]byte(sector[:]) != [codeSize]byte{}
+	// An update of GRUB writes to a bare disk too, although the hoster's loader starts it.
+	d.HasBootCode = [codeSize]byte(sector[:]) != [codeSize]byte{} && !d.IsBare
 	for entry := range slices.Chunk(sector[tableAt:510], entrySize) {
 		d.HasESP = d.HasESP || entry[typeAt] == espType
 	}
-}
-
-// addArray notes what a device has in common with those of other disks. A rescue system may not have assembled
-// an array, so its members count too.
-func (s Server) addArray(d *disk, device block.Device, content blkid.Content) {
-	name, isRedundant := content.Type+" "+content.UUID, false
-	switch {
-	case content.Type == "linux_raid_member" && content.UUID != "":
-		isRedundant = raidLevel(device.Path, content.Version) > 0
-	case content.Type == "btrfs": // one that is not mounted does not tell
-		data := "/sys/fs/btrfs/" + content.UUID + "/allocation/data"
-		isRedundant = !s.has(data) || len(s.glob(data+"/raid[156]*")) > 0
-	case content.Type == "zfs_member": // nor does any pool
-		isRedundant = true
-	default:
-		name = ""
-	}
-	if name != "" {
-		d.Volumes = append(d.Volumes, name)
-	}
-	if isRedundant {
-		d.Redundant = append(d.Redundant, name)
-	}
-	level := s.read("/sys/class/block/" + device.Name + "/md/level")
-	isMirroredLV := slices.ContainsFunc(device.Parents, func(parent string) bool {
-		mapped := s.read("/sys/class/block/" + parent + "/dm/name")
-		return strings.Contains(mapped, "_rmeta_") || strings.Contains(mapped, "_mimage_")
-	})
-	if isMirroredLV || (strings.HasPrefix(level, "raid") && level != "raid0") {
-		d.Redundant = append(d.Redundant, device.Name)
-	}
-}
-
-// raidLevel reads an md superblock of the version 1.1 or 1.2. Striped and linear arrays have 0 and -1.
-func raidLevel(member, version string) int32 {
-	const levelAt = 72
-	f, err := os.Open(member)
-	if err != nil {
-		return 0
-	}
-	defer func() { _ = f.Close() }()
-	var level [4]byte
-	_, _ = f.ReadAt(level[:], levelAt+map[string]int64{"1.2": 4096}[version]) // blkid has just read it
-	return int32(binary.LittleEndian.Uint32(level[:]))
 }
 
 // addContents follows partitions, arrays and volumes.
 func (s Server) addContents(d *disk, device block.Device, st storage) {
 	content, _ := device.Content() // the plan shows that it is not known
 	s.addArray(d, device, content)
+	if content.UUID != "" && (device.Kind == "disk" || device.Kind == "part") {
+		d.UUIDs = append(d.UUIDs, content.UUID)
+	}
 	d.Encrypted = d.Encrypted || content.Type == "crypto_LUKS"
 	kind := cmp.Or(content.Type, "no known file system")
 	if content.Type == "" && content.Table != "" {

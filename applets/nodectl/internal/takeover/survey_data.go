@@ -39,27 +39,27 @@ func (st storage) deviceOf(m mountinfo.Mount) (block.Device, bool) {
 	return st.devices[i], true
 }
 
-// deviceBelow returns the kernel's name of the device that stores a file, or "".
-func (st storage) deviceBelow(file string) string {
-	var closest mountinfo.Mount
+// mountBelow returns the mount that has a file.
+func (st storage) mountBelow(file string) (closest mountinfo.Mount) {
 	for _, m := range st.mounts {
 		if (m.Path == "/" || isWithin(file, m.Path)) && len(m.Path) >= len(closest.Path) {
 			closest = m
 		}
 	}
-	device, _ := st.deviceOf(closest)
-	return device.Name
+	return closest
 }
 
 // mounted leaves out the file systems without data of their own, and those that an engine has mounted.
 func (st storage) mounted(fstab string) (all []mounted) {
 	var seen []mountinfo.Mount
+	table := mount.ParseTable(fstab)
 	for _, m := range st.mounts {
 		device, onDevice := st.deviceOf(m)
 		options := strings.Split(m.Options+","+m.SuperOptions, ",")
 		isPart := m.Root != "/" && !slices.Contains(options, "subvol="+m.Root)
 		isRepeated := slices.ContainsFunc(seen, func(other mountinfo.Mount) bool { return other.Device == m.Device && other.Root == m.Root })
-		isTransient := isWithin(path.Dir(m.Path), "/proc", "/sys", "/dev", "/run", "/snap", "/var/lib/docker", "/var/lib/containers", "/var/lib/kubelet")
+		isOwners := slices.ContainsFunc(table, func(e mount.Entry) bool { return path.Clean(e.Target) == m.Path })
+		isTransient := !isOwners && isWithin(path.Dir(m.Path), "/proc", "/sys", "/dev", "/run", "/snap", "/var/lib/docker", "/var/lib/containers", "/var/lib/kubelet")
 		if isPart || isRepeated || isTransient || holdsNoData(m.Type) || (!onDevice && !needsNoDevice(m.Type)) {
 			continue
 		}
@@ -72,8 +72,8 @@ func (st storage) mounted(fstab string) (all []mounted) {
 		}
 		all = append(all, found)
 	}
-	for _, e := range mount.ParseTable(fstab) {
-		isListed := slices.ContainsFunc(all, func(m mounted) bool { return m.Path == e.Target })
+	for _, e := range table {
+		isListed := slices.ContainsFunc(all, func(m mounted) bool { return m.Path == path.Clean(e.Target) })
 		if !isListed && path.IsAbs(e.Target) && !holdsNoData(e.Type) {
 			all = append(all, mounted{Path: e.Target, Source: e.Source, Type: e.Type})
 		}
@@ -87,7 +87,7 @@ func holdsNoData(fsType string) bool {
 
 // needsNoDevice knows the file systems whose mounts name no block device, although they hold data.
 func needsNoDevice(fsType string) bool {
-	return strings.HasPrefix(fsType, "fuse.") || slices.Contains(strings.Fields("nfs nfs4 cifs smb3 ceph 9p virtiofs lustre zfs"), fsType)
+	return strings.HasPrefix(fsType, "fuse.") || fsType == "zfs" || isShare(fsType)
 }
 
 // isImplied is true for the mount options that are defaults, or that another kernel may not know.
@@ -127,7 +127,9 @@ func (s Server) resolve(name string) string {
 
 func (s Server) workloads(st storage) (all []workload) {
 	add := func(kind, name, dir string) {
-		all = append(all, workload{Kind: kind, Name: name, Device: st.deviceBelow(dir)})
+		m := st.mountBelow(dir)
+		device, _ := st.deviceOf(m)
+		all = append(all, workload{Kind: kind, Name: name, Device: device.Name, IsShared: isShare(m.Type)})
 	}
 	addVolumes := func(kind, root string) {
 		for _, dir := range s.glob(root + "/volumes/*") {
@@ -136,7 +138,7 @@ func (s Server) workloads(st storage) (all []workload) {
 				name = ""
 			}
 			if info, err := os.Stat(s.path(dir)); err == nil && info.IsDir() {
-				add(kind, name, dir)
+				add(kind, name, s.resolve(s.path(dir+"/_data")))
 			}
 		}
 	}
@@ -162,13 +164,21 @@ func (s Server) workloads(st storage) (all []workload) {
 		}
 		addVolumes("volumes of Podman", root)
 	}
-	for _, dir := range s.glob("/var/lib/lxc/*", "/var/lib/incus/containers/*", "/var/snap/lxd/common/lxd/containers/*") {
-		add("containers of LXC", path.Base(dir), dir)
+	for _, plain := range []struct{ kind, patterns string }{
+		{"containers of LXC", "/var/lib/lxc/* /var/lib/incus/containers/* /var/lib/lxd/containers/* /var/snap/lxd/common/lxd/containers/*"},
+		{"containers of systemd-nspawn", "/var/lib/machines/[^.]*"},
+		{"containers of nerdctl", "/var/lib/nerdctl/*/names/*/*"},
+		{"volumes of nerdctl", "/var/lib/nerdctl/*/volumes/*/*"},
+		{"disks of virtual machines", "/var/lib/libvirt/images/* /var/lib/vz/images/*/*"},
+	} {
+		for _, name := range s.glob(strings.Fields(plain.patterns)...) {
+			add(plain.kind, path.Base(name), name)
+		}
 	}
 	for _, dir := range s.glob("/var/log/pods/*") {
 		add("pods of Kubernetes", path.Base(dir), "/var/lib/kubelet")
 	}
-	for _, dir := range s.glob("/var/lib/rancher/k3s/storage/*", "/opt/local-path-provisioner/*") {
+	for _, dir := range s.glob("/var/lib/rancher/k3s/storage/*", "/opt/local-path-provisioner/*", "/var/snap/microk8s/common/default-storage/*") {
 		add("volumes of Kubernetes", path.Base(dir), dir)
 	}
 	return all

@@ -191,7 +191,7 @@ func (i *Installation) ask(old Login, f facts, o order, slot slotdir.Slot) error
 		i.show("erases", d.describe()...)
 		erased = append(erased, d.Path)
 	}
-	lost, left := o.describeWorkloads(f.Workloads)
+	lost, left := o.describeWorkloads(f.Workloads, f.Disks)
 	i.show("erases", lost...)
 	for _, other := range o.spared(f.Disks) {
 		i.show("other disk", other.describe()...)
