@@ -16,6 +16,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
 // A quorumAlarm reports the one problem that cannot go through the store: that its replica cannot read from a quorum.
@@ -27,7 +28,7 @@ type quorumAlarm struct {
 	node  string
 	// file keeps the record through a restart.
 	file     string
-	responds func(context.Context, netip.Addr) bool
+	responds func(context.Context, netip.AddrPort) bool
 
 	// These are from the replica's own copy of the store, and outlast its kvd.
 	settings    Settings
@@ -41,14 +42,14 @@ type quorumAlarm struct {
 }
 
 func newQuorumAlarm(store clientv3.KV, node, file string) *quorumAlarm {
-	q := &quorumAlarm{store: store, node: node, file: file, responds: hasNoded, tracker: tracker{}}
+	q := &quorumAlarm{store: store, node: node, file: file, responds: accepts, tracker: tracker{}}
 	text, _ := os.ReadFile(file)      // it is missing until the first message
 	_ = json.Unmarshal(text, &q.sent) // what it has lost is sent again
 	return q
 }
 
-func hasNoded(ctx context.Context, address netip.Addr) bool {
-	conn, err := (&net.Dialer{Timeout: 3 * time.Second}).DialContext(ctx, "tcp", netip.AddrPortFrom(address, layout.EnginePort).String())
+func accepts(ctx context.Context, address netip.AddrPort) bool {
+	conn, err := (&net.Dialer{Timeout: 3 * time.Second}).DialContext(ctx, "tcp", address.String())
 	if err == nil {
 		_ = conn.Close() // nothing was sent
 	}
@@ -73,7 +74,8 @@ func (q *quorumAlarm) readCopy(ctx context.Context) {
 	}
 	q.earlier = nil
 	for _, e := range entries {
-		if e.Replica && e.Name < q.node {
+		lacksAlarm := e.Status != nil && e.Status.Compose < project.Judging
+		if e.Replica && e.Name < q.node && !lacksAlarm {
 			q.earlier = append(q.earlier, e.Address)
 		}
 	}
@@ -117,8 +119,13 @@ func (q *quorumAlarm) deliver(ctx context.Context, text string, isBeginning bool
 		return false
 	}
 	q.nextPost = now.Add(q.settings.Delay / 2)
-	if isBeginning && slices.ContainsFunc(q.earlier, func(other netip.Addr) bool { return q.responds(ctx, other) }) {
+	if isBeginning && slices.ContainsFunc(q.earlier, func(other netip.Addr) bool { return q.maySend(ctx, other) }) {
 		return false
 	}
 	return q.settings.post(ctx, text) == nil // the heartbeat's silence reports a failure
+}
+
+// maySend reports whether another replica has its noded, and the kvd from which that gets the webhook.
+func (q *quorumAlarm) maySend(ctx context.Context, other netip.Addr) bool {
+	return q.responds(ctx, netip.AddrPortFrom(other, layout.EnginePort)) && q.responds(ctx, netip.AddrPortFrom(other, layout.PeerPort))
 }
