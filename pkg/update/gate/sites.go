@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/netip"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/moby/moby/api/types/container"
@@ -57,10 +58,23 @@ func (s site) request(ctx context.Context, patience time.Duration) (status proje
 	return status
 }
 
+// requestAll returns the status of each site. It requests them side by side, so that one that hangs takes no time from the others.
+func requestAll(ctx context.Context, sites []site, patience time.Duration) []project.Status {
+	statuses := make([]project.Status, len(sites))
+	var requests sync.WaitGroup
+	for i, one := range sites {
+		requests.Go(func() { statuses[i] = one.request(ctx, patience) })
+	}
+	requests.Wait()
+	return statuses
+}
+
 func (n Node) captureSites(ctx context.Context, s survey, containers []containerState) {
-	for _, one := range n.sites(containers) {
+	sites := n.sites(containers)
+	for i, status := range requestAll(ctx, sites, capturePatience) {
+		one := sites[i]
 		var r result
-		if status := one.request(ctx, capturePatience); !status.IsAnswer() {
+		if !status.IsAnswer() {
 			r.problem = status.String()
 			// Draining may have put up a maintenance page, until the hooks after the gate.
 			r.exempt = slices.ContainsFunc(one.containers, func(c containerState) bool { return c.status == container.StateRunning })
@@ -77,12 +91,10 @@ func (n Node) surveySites(ctx context.Context, s survey, b Baseline, containers 
 	}
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	for _, one := range n.sites(containers) {
-		if !b.Works[sitePrefix+one.Host] {
-			continue
-		}
-		if status := one.request(ctx, httpprobe.Patient); !status.IsAnswer() {
-			s[sitePrefix+one.Host] = result{problem: status.String(), outage: true}
+	sites := slices.DeleteFunc(n.sites(containers), func(one site) bool { return !b.Works[sitePrefix+one.Host] })
+	for i, status := range requestAll(ctx, sites, httpprobe.Patient) {
+		if !status.IsAnswer() {
+			s[sitePrefix+sites[i].Host] = result{problem: status.String(), outage: true}
 		}
 	}
 }

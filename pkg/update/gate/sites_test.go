@@ -7,6 +7,7 @@ import (
 	"net/http/httptest"
 	"net/netip"
 	"path"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -25,6 +26,7 @@ type shop struct {
 	*host
 	status atomic.Int32
 	route  project.Route
+	others []project.Route
 }
 
 func newShop(t *testing.T) *shop {
@@ -49,7 +51,7 @@ func newShop(t *testing.T) *shop {
 }
 
 func (s *shop) assign() {
-	routes, err := json.Marshal([]project.Route{s.route})
+	routes, err := json.Marshal(append([]project.Route{s.route}, s.others...))
 	require.NoError(s.t, err)
 	part, err := json.Marshal(project.Service{Name: "web", Definition: map[string]json.RawMessage{project.RoutesKey: routes}})
 	require.NoError(s.t, err)
@@ -129,4 +131,21 @@ func TestSitesInTheBaselinesOfOtherReleases(t *testing.T) {
 	s.reboot(b)
 	s.breaks()
 	require.Equal(t, kept, s.outcome(), "an earlier updater records none")
+}
+
+func TestSitesThatHangDoNotAddUp(t *testing.T) {
+	const count = 8
+	var waiting sync.WaitGroup
+	waiting.Add(count)
+	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
+		waiting.Done()
+		waiting.Wait()
+	}))
+	t.Cleanup(server.Close)
+	s := newShop(t)
+	for i := range count {
+		s.others = append(s.others, project.Route{Host: fmt.Sprint(i, ".test"), Port: netip.MustParseAddrPort(server.Listener.Addr().String()).Port()})
+	}
+	s.assign()
+	require.Len(t, s.capture().worked(sitePrefix), 1+count, "each responds once all have their request")
 }
