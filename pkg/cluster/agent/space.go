@@ -3,6 +3,7 @@ package agent
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"time"
 
@@ -18,32 +19,53 @@ import (
 // roomPause follows each attempt, because a disk that is full of data stays so.
 const roomPause = 30 * time.Minute
 
-// runSpace makes room while the engine's disk is nearly full. A failure is only logged, because runAging warns of the disk.
+// A roomMaker frees space while the engine's disk is nearly full.
+type roomMaker struct {
+	*Env
+	isShort    func() bool
+	pruneCache func(context.Context) error
+	// recreate has a plan made for a group, which selects its old images.
+	recreate func(ctx context.Context, group string) (project.Verdict, error)
+}
+
 func runSpace(ctx context.Context, env *Env) error {
-	isShort := func() bool { return space.IsShort(string(env.Root)) }
-	for cadence.Wait(ctx, agingInterval) {
-		if !engine.Runs(env.Root) || !isShort() {
-			continue
-		}
-		if err := env.makeRoom(ctx, isShort); err != nil && ctx.Err() == nil {
-			env.Log.WithError(err).Warn("cannot make room on the engine's disk")
-		}
-		clock.Sleep(ctx, roomPause)
+	root := string(env.Root)
+	m := roomMaker{Env: env, pruneCache: env.pruneBuildCache}
+	m.isShort = func() bool { return engine.Runs(env.Root) && space.IsShort(root) }
+	m.recreate = func(ctx context.Context, group string) (project.Verdict, error) {
+		return project.Run(ctx, root, project.Recreate, []string{group}, os.Stderr)
 	}
+	m.run(ctx)
 	return nil
 }
 
-// makeRoom removes the build cache first, and then as many applications' old images as it takes.
-func (env *Env) makeRoom(ctx context.Context, isShort func() bool) error {
-	ctx, cancel := context.WithTimeout(ctx, repairTimeout)
-	defer cancel()
-	failures := env.pruneBuildCache(ctx)
-	for _, l := range project.Locals(string(env.Root)) {
-		a, _ := l.Assignment() // runWorkloads reports a damaged one
-		if len(a.Services) == 0 || !isShort() {
+// run only logs a failure, because runAging warns of the disk.
+func (m roomMaker) run(ctx context.Context) {
+	for cadence.Wait(ctx, agingInterval) {
+		if !m.isShort() {
 			continue
 		}
-		_, err := project.Run(ctx, l.Root, project.Recreate, []string{l.Group}, os.Stderr) // its plan selects the images
+		if err := m.makeRoom(ctx); err != nil && ctx.Err() == nil {
+			m.Log.WithError(err).Warn("cannot make room on the engine's disk")
+		}
+		clock.Sleep(ctx, roomPause)
+	}
+}
+
+// makeRoom removes the build cache first, and then as many applications' old images as it takes.
+func (m roomMaker) makeRoom(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, repairTimeout)
+	defer cancel()
+	failures := m.pruneCache(ctx)
+	for _, l := range project.Locals(string(m.Root)) {
+		a, _ := l.Assignment() // runWorkloads reports a damaged one
+		if len(a.Services) == 0 || !m.isShort() || ctx.Err() != nil {
+			continue
+		}
+		v, err := m.recreate(ctx, l.Group)
+		if v.Problem != "" {
+			err = fmt.Errorf("%s: %s", l.Group, v.Problem)
+		}
 		failures = errors.Join(failures, err)
 	}
 	return failures
