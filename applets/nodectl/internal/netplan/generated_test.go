@@ -70,7 +70,7 @@ func choices() [][]part {
 			{script: "ip address add 10.1.0.5/24 dev eth1; ip route add default via 10.1.0.1 table 7; ip rule add to 10.2.0.0/16 table 7 priority 70"},
 			{script: "ip address add 10.1.0.5/24 dev eth1; ip route add default via 10.1.0.1 table 7; ip rule add to 10.2.0.0/16 table 7 priority 0"},
 			{"ip rule add table 7 priority 40000", "", "routing rule 40000"},
-			{script: "ip address add 169.254.7.2/30 dev eth1; ip route add 10.2.0.0/16 via 169.254.7.1"},
+			{script: "ip address add 10.1.0.5/24 dev eth1; ip address add 169.254.7.2/30 dev eth1; ip route add 10.2.0.0/16 via 169.254.7.1"},
 			{"ip address add 10.1.0.5/24 dev eth1; ip route add 10.2.0.0/16 tos 0x10 via 10.1.0.1", "", "type of service 0x10"},
 			{"ip address add 10.1.0.5/24 dev eth1; ip route add default via 10.1.0.1 table 7; ip rule add fwmark 5 table 7 priority 70", "", "routing rule 70"},
 			{"ip address add 10.1.0.5/24 dev eth1; ip route add 10.4.0.0/16 nexthop via 10.1.0.1 nexthop via 10.1.0.2", "", "10.4.0.0/16 over 2 gateways"},
@@ -132,6 +132,15 @@ func TestContainersHideNoTunnel(t *testing.T) {
 	d := describe(t, newHost(t, script), Host{IsCard: func(string) bool { return false }})
 	require.Contains(t, d.Lacks, "tunnel with 10.8.0.1/24")
 	require.Contains(t, d.Lacks, "6 more")
+}
+
+func TestACardWithOnlyALinkLocalAddressIsNamed(t *testing.T) {
+	need.Root(t)
+	need.Programs(t, "ip")
+	host := newHost(t, cards+static0+"ip address add 169.254.1.2/24 dev eth1")
+	d := describe(t, host, Host{IsCard: func(name string) bool { return strings.HasPrefix(name, "eth") }})
+	require.Equal(t, []string{"eth0"}, d.Cards)
+	require.Equal(t, []string{"eth1 with 169.254.1.2/24"}, d.Lacks)
 }
 
 func carryOver(t *testing.T, parts []part) {

@@ -78,8 +78,7 @@ func Describe(h Host) (Description, error) {
 	var names []string
 	var ofContainers []netlink.Link
 	for _, link := range r.links {
-		addresses := r.addressesOf(link)
-		if len(addresses) == 0 || !r.leadsToCard(link) {
+		if !r.isKept(link) {
 			if link.Type() == "bridge" || link.Type() == "veth" {
 				ofContainers = append(ofContainers, link)
 			} else {
@@ -87,7 +86,7 @@ func Describe(h Host) (Description, error) {
 			}
 			continue
 		}
-		d := r.add(link)
+		d, addresses := r.add(link), r.addressesOf(link)
 		r.takeAddresses(d, link, addresses)
 		r.takeRoutes(d, link, addresses)
 		r.takeResolver(d)
@@ -118,6 +117,12 @@ func (r *reader) addressesOf(link netlink.Link) []netlink.Addr {
 		counts := a.IP.IsGlobalUnicast() || isChosenLinkLocal
 		return a.LinkIndex != link.Attrs().Index || !counts
 	})
+}
+
+// isKept is false for a card with only a link-local address, such as that to a server's management controller.
+// The image may lack its driver.
+func (r *reader) isKept(link netlink.Link) bool {
+	return slices.ContainsFunc(r.addressesOf(link), func(a netlink.Addr) bool { return a.IP.IsGlobalUnicast() }) && r.leadsToCard(link)
 }
 
 // leaveOut names the addresses and routes of a link that a node will not have, such as a tunnel.

@@ -145,7 +145,7 @@ func (r *reader) takeRoutes(d *device, link netlink.Link, addresses []netlink.Ad
 // keeps reports whether the node gets an address.
 func (r *reader) keeps(address net.IP) bool {
 	return slices.ContainsFunc(r.links, func(link netlink.Link) bool {
-		return slices.ContainsFunc(r.addressesOf(link), func(a netlink.Addr) bool { return a.IP.Equal(address) }) && r.leadsToCard(link)
+		return slices.ContainsFunc(r.addressesOf(link), func(a netlink.Addr) bool { return a.IP.Equal(address) }) && r.isKept(link)
 	})
 }
 
