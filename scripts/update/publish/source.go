@@ -42,15 +42,15 @@ func (r *run) git(args ...string) (string, error) {
 	return strings.TrimSpace(string(output)), nil
 }
 
-// origin returns the remote and its branch that the checkout follows. Without an upstream, as on a tag, that
-// is the default branch of origin.
+// origin returns the remote and its branch that the checkout follows. Without an upstream on a remote, as on
+// a tag, that is the default branch of origin.
 func (r *run) origin() (remote, branch string, err error) {
 	if _, err := os.Stat(".git"); err != nil {
 		return "", "", errors.New("this directory is not a clone")
 	}
 	upstream, err := r.git("for-each-ref", "--format=%(if)%(HEAD)%(then)%(upstream:remotename) %(upstream:remoteref)%(end)", "refs/heads")
 	remote, branch, hasUpstream := strings.Cut(upstream, " ")
-	if !hasUpstream {
+	if !hasUpstream || remote == "." {
 		return "origin", "HEAD", err
 	}
 	return remote, branch, nil

@@ -81,21 +81,34 @@ func (u goUpdates) beyondCheckout() (goUpdates, error) {
 	if len(u.modules) == 0 {
 		return u, nil
 	}
-	text, err := os.ReadFile("go.mod")
-	if err != nil {
-		return u, err
-	}
-	file, err := modfile.ParseLax("go.mod", text, nil)
+	required, err := readRequirements()
 	if err != nil {
 		return u, err
 	}
 	needed := parseUpdates(u.toolchain, nil)
-	for _, required := range file.Require {
-		if least := u.modules[required.Mod.Path]; semver.Compare(least, required.Mod.Version) > 0 {
-			needed.modules[required.Mod.Path] = least
+	for path, pinned := range required.modules {
+		if least := u.modules[path]; semver.Compare(least, pinned) > 0 {
+			needed.modules[path] = least
 		}
 	}
 	return needed, nil
+}
+
+// readRequirements returns the modules of go.mod.
+func readRequirements() (goUpdates, error) {
+	all := parseUpdates("", nil)
+	text, err := os.ReadFile("go.mod")
+	if err != nil {
+		return all, err
+	}
+	file, err := modfile.ParseLax("go.mod", text, nil)
+	if err != nil {
+		return all, err
+	}
+	for _, required := range file.Require {
+		all.modules[required.Mod.Path] = required.Mod.Version
+	}
+	return all, nil
 }
 
 // borrowedMark is in go.mod from BEFORE the job changes it or go.sum, so that the next run can tell

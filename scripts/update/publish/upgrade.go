@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/arch"
+	"github.com/corebox-os/corebox/pkg/disk/esp"
 	"github.com/corebox-os/corebox/scripts/internal/publisher"
 )
 
@@ -139,6 +140,9 @@ func (u *upgrade) ship() (err error) {
 	if err != nil {
 		return err
 	}
+	if err := u.checkNotOlder(); err != nil {
+		return fmt.Errorf("%w; no node was changed. To go back on purpose, delete %s", err, filepath.Join(u.prefix, shipmentFile))
+	}
 	if err := u.last.raiseLocks(); err != nil {
 		return err
 	}
@@ -157,20 +161,30 @@ func (u *upgrade) ship() (err error) {
 	return execute(cmd)
 }
 
+// checkNotOlder keeps an old checkout from taking corebox's own fixes back, which the time in its version would hide.
+func (u *upgrade) checkNotOlder() error {
+	if u.sourceDate < u.last.SourceDate {
+		return fmt.Errorf("cannot ship source of %s, because %s has that of %s: update the clone, for example with PULL=yes", u.sourceDate, u.last.Version, u.last.SourceDate)
+	}
+	if u.last.Version != "" && esp.CompareVersions(u.nextVersion(), u.last.Version) < 0 {
+		return fmt.Errorf("cannot follow %s with a version that begins with %s: pass a higher VERSION=", u.last.Version, u.base)
+	}
+	return nil
+}
+
 // chooseChannel keeps the checkout's publisher out of the image, unless the owner has asked for a channel. A
 // pull can bring a publisher, and nodes that trust one take no more releases from a workstation.
 func (u *upgrade) chooseChannel() error {
 	isAsked := slices.ContainsFunc(u.nodectlOptions, func(option string) bool {
 		return "--"+strings.TrimLeft(strings.TrimSuffix(option, "=true"), "-") == followOption
 	})
-	if u.updateURL != "" || u.updateRoot != "" {
-		u.nodectlOptions = append(u.nodectlOptions, followOption)
-		return nil
-	}
+	namesChannel := u.updateURL != "" || u.updateRoot != "" // perhaps only because a shell has exported them for `make release`
 	_, err := os.Stat(publisher.File)
 	hasPublisher := err == nil
 	switch {
-	case isAsked && !hasPublisher:
+	case namesChannel && !isAsked:
+		return fmt.Errorf("cannot use UPDATE_URL or UPDATE_ROOT, which hand the nodes to a channel for good, without OPTIONS=%s", followOption)
+	case isAsked && !hasPublisher && !namesChannel:
 		return fmt.Errorf("cannot hand the nodes to a channel: the checkout has no %s; name one with UPDATE_URL= and UPDATE_ROOT=", publisher.File)
 	case isAsked || !hasPublisher:
 		return nil

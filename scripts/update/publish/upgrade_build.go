@@ -27,8 +27,12 @@ func (u *upgrade) installWith(updates goUpdates) error {
 	if err != nil {
 		return err
 	}
+	required, err := readRequirements()
+	if err != nil {
+		return err
+	}
 	next := u.last
-	shipped := updates.with(parseUpdates(u.last.Go, u.last.Modules)) // also those that today's go.mod does not need
+	shipped := updates.with(required).with(parseUpdates(u.last.Go, u.last.Modules)) // also those that today's go.mod does not need
 	next.Input, next.Go, next.Modules = input, shipped.toolchain, shipped.list()
 	isNeeded, err := u.isNeeded(input)
 	if err != nil {

@@ -128,6 +128,24 @@ func TestUpgradeTakesFixes(t *testing.T) {
 	require.NotEmpty(t, inImage("usr/lib/corebox/publisher.json"))
 }
 
+func TestAnOlderCheckoutTakesNoFixBack(t *testing.T) {
+	u := newWorkstation(t)
+	u.report("GO-2000-0002", "lib", "Version", "0", "1.0.1")
+	succeeds(t, commitOn+`git -C "$WORLD/origin" branch old; commit 2026-03-01 "$WORLD/origin"; "$WORLD/publish" pins; make -s upgrade PULL=yes`)
+	slot := u.dir + "/prefix/share/corebox/slot/corebox.efi"
+	shipped := contentOf(t, slot)
+	for _, c := range []struct{ script, says string }{
+		{"git checkout -q .; VULNDB=missing make -s upgrade", "Nothing has changed"},
+		{"echo 0.9.0 >VERSION; make -s upgrade", "pass a higher VERSION="},
+		{"git checkout -q -f origin/old; make -s upgrade", "cannot ship source of 2026-02-01"},
+	} {
+		output, err := shell(t, c.script)
+		require.Error(t, err)
+		require.Contains(t, output, c.says)
+		require.Equal(t, shipped, contentOf(t, slot))
+	}
+}
+
 func TestPinsTakeEveryFixThatBuilds(t *testing.T) {
 	u := newWorkstation(t)
 	u.report("GO-2000-0002", "lib", "Version", "0", "1.0.1")

@@ -46,6 +46,7 @@ func TestTheSourceIsAsOldAsWhatItHasOfItsOrigin(t *testing.T) {
 	after("commit 2026-05-01 .", "^2026-04-01 false <nil>")
 	after(`commit 2026-06-01 "$ORIGIN"`, "^2026-04-01 true <nil>")
 	require.Error(t, r.pull(), "the histories have diverged")
+	after("git checkout -q -b mine; git checkout -q --track -b topic mine", "^2026-04-01 true <nil>")
 	after(`rm -rf "$ORIGIN/.git"`, "^2026-04-01 false git ls-remote")
 }
 
@@ -85,9 +86,10 @@ func TestAnUpgradeKeepsThePublisherOnlyIfAsked(t *testing.T) {
 	}
 	r.nodectlOptions = []string{followOption}
 	require.ErrorContains(t, (&upgrade{run: r}).chooseChannel(), "the checkout has no rootfs/publisher.json")
-	r.nodectlOptions, r.updateRoot = nil, "root.json"
+	r.updateRoot = "root.json"
 	require.NoError(t, (&upgrade{run: r}).chooseChannel())
-	require.Equal(t, []string{followOption}, r.nodectlOptions)
+	r.nodectlOptions = nil
+	require.ErrorContains(t, (&upgrade{run: r}).chooseChannel(), "without OPTIONS=--follow-channel")
 }
 
 func TestAHostWithoutQEMUStillUpgrades(t *testing.T) {
