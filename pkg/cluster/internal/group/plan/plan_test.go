@@ -256,6 +256,24 @@ func TestAChangeOfTheProxyConcernsTheDomainsOfAll(t *testing.T) {
 	require.Empty(t, proxy(caddy.stopped()).Health.Domains)
 }
 
+func TestAMoveOfTheProxyInTwoStepsHasOnlyItsRealRisk(t *testing.T) {
+	caddy := service(project.ProxyService, "1")
+	move := func(now, wanted Service) Facts {
+		f := change(list(now), list(wanted))
+		f.Now.Name, f.Wanted.Name, f.Wanted.Revision.Digest = project.ProxyGroup, project.ProxyGroup, f.Now.Revision.Digest
+		f.Proxy = Proxy{IsServing: true, IsManaged: true, Others: []string{"shop.test"}, Served: []string{"shop.test"}}
+		return f
+	}
+	joins := move(caddy.on("n1"), caddy.on("n1", "n2")).planning("n2", caddy.Name, project.Step{Action: project.Create})
+	require.Empty(t, Make(joins, Intent{}).Risks)
+
+	leaves := move(caddy.on("n1", "n2"), caddy.on("n2")).planning("n1", caddy.Name, project.Step{Action: project.Remove, Downtime: true})
+	require.Equal(t, []Kind{SiteInterrupted}, kindsOf(Make(leaves, Intent{})), "a DNS record may still lead to n1")
+
+	replaced := leaves.planning("n2", caddy.Name, project.Step{Action: project.Replace, Downtime: true})
+	require.Equal(t, []Kind{SiteInterrupted, Downtime}, kindsOf(Make(replaced, Intent{})))
+}
+
 func TestTheBackupBeforeAChangeReadsItsRisks(t *testing.T) {
 	db, migrates := database("1").keeping(rows, cache), project.Step{Action: project.Migrate, Irreversible: "no revert takes it back"}
 	release := func(wanted Service, onItsNode project.Step) Facts {

@@ -115,10 +115,12 @@ func risksOfDomains(f Facts) (all []Risk) {
 	kind, domains := DomainGoes, without(f.Now.domains(), f.Wanted.domains())
 	if now, isProxy := f.Now.Find(project.ProxyService); isProxy && f.Now.Name == project.ProxyGroup && now.KeepsRunning() {
 		wanted, _ := f.Wanted.Find(now.Name)
+		restarts := f.Wanted.Revision.Digest != f.Now.Revision.Digest || len(f.Restarts) > 0
+		leavesANode := len(without(now.Nodes, wanted.Nodes)) > 0 // a further node disturbs none of the others
 		switch {
 		case !wanted.KeepsRunning():
 			domains = f.Proxy.Others
-		case f.Wanted.Revision.Digest != f.Now.Revision.Digest, !slices.Equal(now.Nodes, wanted.Nodes), len(f.Restarts) > 0:
+		case restarts, leavesANode:
 			kind, domains = SiteInterrupted, f.Proxy.Served
 		}
 	}
@@ -284,7 +286,11 @@ func goesDown(f Facts, wanted Service, saves []string) bool {
 	}
 	_, arrives := f.arrival(wanted.Name)
 	changesPlace := !overlaps(now.Nodes, wanted.Nodes) || f.Now.Name != f.Wanted.Name
-	isReplaced := slices.ContainsFunc(f.stepsOf(wanted.Name), func(step project.Step) bool { return step.Downtime })
+	isReplaced := slices.ContainsFunc(f.Lines, func(line Line) bool {
+		// Where a service only leaves one of its nodes, the others go on serving. A standby has yet to start.
+		counts := slices.Contains(wanted.Nodes, line.Node) || now.Lock != nil
+		return counts && line.Service == wanted.Name && line.Step != nil && line.Step.Downtime
+	})
 	restsForBackup := slices.ContainsFunc(f.Now.Services, func(saved Service) bool {
 		isAtRest := slices.Contains(saves, saved.Name) && saved.Tasks().Backup.IsAtRest()
 		return isAtRest && (saved.Name == now.Name || overlaps(now.WrittenData(), saved.SavedData()))

@@ -7,6 +7,7 @@ import (
 	"io"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/plan"
@@ -59,7 +60,9 @@ func (j job) takeProxyBack(ctx context.Context, failure error) error {
 	if len(j.plan.Health.Domains) == 0 {
 		return failure
 	}
-	j.Say(failure.Error())
+	for line := range strings.SplitSeq(failure.Error(), "\n") {
+		j.Say(line)
+	}
 	if err := j.rollBack(ctx, j.name, earlier); err != nil {
 		return fmt.Errorf("cannot take the change back; run %s: %w", j.Words.Quote("rollback", j.name, strconv.Itoa(earlier)), err)
 	}
