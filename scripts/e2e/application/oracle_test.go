@@ -100,7 +100,12 @@ func (w *world) containers() (running []container) {
 
 // eventually repeats a check for the time of recovery. A violation ends it at once.
 func eventually(kind string, check func() error) error {
-	for deadline := time.Now().Add(recovery); ; time.Sleep(150 * time.Millisecond) {
+	return eventuallyWithin(recovery, kind, check)
+}
+
+// eventuallyWithin is eventually with another limit.
+func eventuallyWithin(limit time.Duration, kind string, check func() error) error {
+	for deadline := time.Now().Add(limit); ; time.Sleep(150 * time.Millisecond) {
 		err := check()
 		if _, isViolation := errors.AsType[*sequence.Violation](err); err == nil || isViolation {
 			return err

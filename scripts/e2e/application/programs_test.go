@@ -19,14 +19,16 @@ import (
 )
 
 // newPlainOperator has a cluster with one replica, and an empty registry.
-func newPlainOperator(t *testing.T, nodes int) *operator {
+func newPlainOperator(t *testing.T, nodes int) *operator { return newReplicatedOperator(t, nodes, 1) }
+
+func newReplicatedOperator(t *testing.T, nodes, replicas int) *operator {
 	build := sequence.Build(t)
 	o := &operator{site: newSite(lab.NewOf(t, build)), binary: build + "/corebox"}
 	for range nodes {
 		o.addNode()
 	}
 	o.Boot()
-	o.FormCluster(1)
+	o.FormCluster(replicas)
 	o.Nodes[0].Await("", "rm -rf /var/credentials; nodectl credentials workstation --role operator --dir /var/credentials")
 	return o
 }

@@ -238,7 +238,8 @@ func (w *verbWorld) missesGoal(o *order, before, now view) string {
 		return unless(w.replaced == 0 || now["db"].records == nil || w.lastRecord(now) == w.replaced, "the replaced data is not back")
 	case "secret":
 		return each([]string{"db", "worker"}, "has another secret", func(was, is observed) bool {
-			return isGone(was, was) || runs(was, is) && w.node(is.nodes[0]).Run("docker exec "+is.instances[0][:12]+" cat /run/secrets/token") == "token-"+o.operand
+			hasNoUse := isGone(was, was) || !was.hasSecret || runs(was, is) && !is.hasSecret
+			return hasNoUse || runs(was, is) && w.node(is.nodes[0]).Run("docker exec "+is.instances[0][:12]+" cat /run/secrets/token") == "token-"+o.operand
 		})
 	}
 	return each(slices.Collect(maps.Keys(now)), "crashes", runs)
@@ -261,13 +262,14 @@ func (w *verbWorld) missesFile(o *order, now view) string {
 // checkRefusal fails if a command that ran alone has failed without a cause, or has ended otherwise than its plan.
 func checkRefusal(o *order, before view) error {
 	isAlwaysPossible := slices.Contains([]string{"move", "rename", "stop", "start", "restart", "secret", "rm"}, o.verb)
-	isWhole := len(before["db"].instances) > 0 && len(before["web"].instances) > 0
+	isWhole := len(before["db"].instances) > 0 && len(before["web"].instances) > 0 && !before["web"].isFaulty
 	// A rename also deploys the file, which may have other mounts than the revision that runs.
 	needsConsent := o.verb == "rename" && overrideIn(o.output) != ""
 	if o.failure != nil && isAlwaysPossible && isWhole && !o.has("broken") && !needsConsent {
 		return sequence.Violated("needless failure", fmt.Sprintf("%q:\n%s", o.args, o.output))
 	}
 	mayFail := o.options["crash"] != "" || o.options["broken"] != "" || o.has("unasked") || o.verb == "rollback" && o.operand != ""
+	mayFail = mayFail || before["web"].isFaulty
 	isAsPlanned := (o.refusal == nil) == (o.failure == nil) || o.refusal == nil && mayFail
 	if !o.hasDryRun || isAsPlanned {
 		return nil
@@ -275,24 +277,20 @@ func checkRefusal(o *order, before view) error {
 	return sequence.Violated("differs from its dry run", fmt.Sprintf("%q\nwith --dry-run: %v\n%swithout: %v\n%s", o.args, o.refusal, o.plan, o.failure, o.output))
 }
 
-// settle waits until the status and a visitor agree that the application works, and returns the view of then.
+// settle waits until the status and a visitor agree, and returns the view of then.
 func (w *verbWorld) settle() (now view, violation error) {
 	violation = eventually("status disagrees", func() error {
-		status, err := w.try("appctl", "status")
+		a, err := w.askCluster()
 		now = w.look()
-		w.isRemoved = len(now) == 0 && err != nil
-		if w.isRemoved {
-			return nil
+		if err != nil {
+			return err
 		}
-		if err != nil || strings.Contains(status, ": deploying") {
-			return fmt.Errorf("no fault is left, and the status is (%v):\n%s%s", err, status, now)
+		w.isRemoved = len(now) == 0 && a.failure != nil
+		if err := w.checkCalm(a, now); err != nil {
+			return err
 		}
-		for name, s := range now {
-			if s.isCrashing || len(s.nodes) > 1 {
-				return fmt.Errorf("%s crashes, or is on two nodes:\n%s%s", name, status, now)
-			}
-		}
-		return w.checkDomains(now)
+		_, isMeantToServe := now["web"]
+		return a.checkVisitor(w.visit(), isMeantToServe)
 	})
 	for _, marker := range w.conversions(now) {
 		violation = cmp.Or(violation, sequence.Violated("conversion cut short", "db runs on data that is half converted"))
@@ -301,15 +299,21 @@ func (w *verbWorld) settle() (now view, violation error) {
 	return now, violation
 }
 
-func (w *verbWorld) checkDomains(now view) error {
-	web, runs := now["web"]
-	if !runs {
-		return nil
+// checkCalm fails while something is under way, or is reported although no fault is left.
+func (w *verbWorld) checkCalm(a account, now view) error {
+	failsInStatus := a.failure != nil && !w.isRemoved
+	hasProblem := slices.ContainsFunc(a.problems, func(p problem) bool { return !p.IsWarning })
+	hasFault := now["web"].isFaulty // a rollback can choose such a revision
+	if !hasFault && (failsInStatus || hasProblem) {
+		return fmt.Errorf("no fault is left, and %s%s", a, now)
 	}
-	listing, _ := w.try("appctl", "https") // an error lists no domain
-	listed := slices.DeleteFunc(proxiedDomains(), func(domain string) bool { return !strings.Contains(listing, "\n"+domain) })
-	if !slices.Equal(listed, web.domains) {
-		return fmt.Errorf("a visitor reaches %q, and the list is:\n%s", web.domains, listing)
+	if strings.Contains(a.status, ": deploying") {
+		return fmt.Errorf("no command is left, and %s%s", a, now)
+	}
+	for name, s := range now {
+		if s.isCrashing || len(s.nodes) > 1 {
+			return fmt.Errorf("%s crashes, or is on two nodes; %s%s", name, a, now)
+		}
 	}
 	return nil
 }

@@ -47,7 +47,7 @@ func parseOrder(text string) *order {
 	o := &order{verb: words[0], options: map[string]string{}}
 	for _, word := range words[1:] {
 		key, value, hasValue := strings.Cut(word, "=")
-		if hasValue || slices.Contains([]string{"consent", "unasked", "data-only"}, word) {
+		if hasValue || slices.Contains([]string{"consent", "unasked", "data-only", "unwatched"}, word) {
 			o.options[key] = value
 		} else {
 			o.operand = word

@@ -16,6 +16,9 @@ import (
 // faultsDir is a directory of each node. A service exits as it starts while a file there has its name.
 const faultsDir = "/var/faults"
 
+// tokenVariable marks the services that have the cluster's secret.
+const tokenVariable = "TOKEN_FILE=/run/secrets/token"
+
 // settings are what the owner edits in the file, by key. An empty value leaves something out.
 // Releases and the values of variables are numbers that only grow, so a lower one has gone back.
 type settings map[string]string
@@ -23,7 +26,7 @@ type settings map[string]string
 func firstSettings() settings {
 	return settings{
 		"web": "1", "db": "1", "worker": "yes", "password": "1", "quota": "1",
-		"domains": "first.test", "port": "8181", "cache": "yes", "backup": "plain",
+		"domains": "first.test", "port": "8181", "cache": "yes", "backup": "plain", "token": "",
 	}
 }
 
@@ -34,14 +37,14 @@ func (s settings) nextEdit(random *rand.Rand, number int) string {
 	other := func(key string, values ...string) string {
 		return key + "=" + pickOne(random, slices.DeleteFunc(values, func(value string) bool { return value == s[key] })...)
 	}
-	switch key := pickOne(random, "web", "db", "password", "password", "quota", "domains", "domains", "port", "port", "backup", "cache", "worker"); key {
+	switch key := pickOne(random, "web", "db", "password", "password", "quota", "domains", "domains", "port", "port", "backup", "cache", "worker", "token"); key {
 	case "domains":
 		return other(key, "first.test", "first.test,second.test", "second.test,third.test", "")
 	case "port":
 		return other(key, append(publishedPorts(), "", "")...)
 	case "backup":
 		return other(key, "", "", "plain", "plain", "keep", "elsewhere")
-	case "cache", "worker":
+	case "cache", "worker", "token":
 		return other(key, "", "yes")
 	default:
 		return key + "=" + strconv.Itoa(number)
@@ -70,6 +73,10 @@ func (s settings) compose(application, crashing string) string {
 		}
 	}
 	service := func(name, tag string, variables ...string) {
+		hasToken := name == "worker" || name == "db" && s["token"] != ""
+		if hasToken {
+			variables = append(variables, tokenVariable)
+		}
 		if name == crashing {
 			variables = append(variables, "CRASH=yes")
 		}
@@ -78,6 +85,7 @@ func (s settings) compose(application, crashing string) string {
 		}
 		line(true, "  %s:\n    image: registry.test/%[1]s:%s\n    command: [program, %[1]s]", name, tag)
 		line(true, "    init: true\n    restart: unless-stopped\n    environment: [%s]", strings.Join(variables, ", "))
+		line(hasToken, "    secrets: [token]")
 		line(true, "    volumes:\n      - %s:/faults:ro", faultsDir)
 	}
 	line(true, "name: %s\nx-corebox: {settle: 2s, timeout: 1m}", application)
@@ -86,7 +94,6 @@ func (s settings) compose(application, crashing string) string {
 	service("db", s["db"], "DISK_QUOTA=value-"+s["quota"])
 	line(true, "      - orders:/orders\n      - ./uploads:/uploads")
 	line(s["cache"] != "", "      - cache:/cache")
-	line(true, "    secrets: [token]")
 	line(true, `    healthcheck: {test: [CMD, wget, -qO-, "127.0.0.1"], interval: 10s, start_period: 1m, start_interval: 500ms}`)
 	if s["backup"] != "" {
 		repository := cmp.Or(map[string]string{"elsewhere": "other"}[s["backup"]], "usual")
@@ -103,7 +110,7 @@ func (s settings) compose(application, crashing string) string {
 
 	if s["worker"] != "" {
 		service("worker", "latest")
-		line(true, "    secrets: [token]\n    x-corebox: {auto-update: \"* * * * *\"}")
+		line(true, `    x-corebox: {auto-update: "* * * * *"}`)
 	}
 	return file.String()
 }

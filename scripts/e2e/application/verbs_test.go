@@ -5,7 +5,6 @@ package application
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"math/rand/v2"
 	"net/http"
 	"os"
@@ -26,12 +25,17 @@ import (
 //	A with B      both start together
 //	A then B      B starts as soon as A has changed a container
 //
-// verbs_order_test.go has the form of a command.
+// verbs_order_test.go has the form of a command, and verbs_accidents_test.go the steps that nobody types.
+// After each step, the cluster's status has to agree with what a visitor gets.
 func TestEveryVerb(t *testing.T) {
-	sequence.Run(t, sequence.Size{Seeds: 1, Steps: 45}, newVerbWorld)
+	for nodes := 1; nodes <= 3; nodes++ {
+		t.Run(fmt.Sprint("nodes-", nodes), func(t *testing.T) {
+			sequence.Run(t, sequence.Size{Seeds: 1, Steps: 30}, func(t *testing.T) sequence.World { return newVerbWorld(t, nodes) })
+		})
+	}
 }
 
-// A verbWorld is a cluster of three nodes, and what the owner knows of the application.
+// A verbWorld is a cluster whose nodes are all replicas, and what the owner knows of the application.
 type verbWorld struct {
 	*operator
 	sequence.Outcome
@@ -42,6 +46,8 @@ type verbWorld struct {
 	application string
 	file        settings
 	deck        []string // the verbs that are still to come in this round
+	accidents   []string // the same for accidents
+	quietSteps  int      // since the last accident
 	serial      int      // the highest number in a step so far
 	published   string   // the release that the worker's tag has
 
@@ -54,8 +60,9 @@ type verbWorld struct {
 	replaced              int               // the latest record in the data that the last restore has replaced, or 0 if that is unknown
 }
 
-func newVerbWorld(t *testing.T) sequence.World {
-	o := newPlainOperator(t, 3)
+// newVerbWorld has the proxy on the first node, and the application on the last.
+func newVerbWorld(t *testing.T, nodes int) *verbWorld {
+	o := newReplicatedOperator(t, nodes, nodes)
 	w := &verbWorld{
 		operator: o, browser: o.startHTTPS(), program: o.layer(map[string]string{"program": "testdata/verbs/program.sh"}), dir: o.Dir + "/project",
 		application: "shop", file: firstSettings(), serial: 1, published: "1", last: view{}, plans: map[string]string{},
@@ -69,7 +76,7 @@ func newVerbWorld(t *testing.T) sequence.World {
 	w.Nodes[0].Run("printf token-1 | nodectl secret set token --all")
 	w.pushRelease("worker:latest", w.published)
 	w.writeFile(w.file, w.application, "")
-	w.appctl(w.dir, "deploy", "--node", "node2")
+	w.appctl(w.dir, "deploy", "--node", w.Nodes[nodes-1].Name)
 	w.Check(w.Do("backup"))
 	return w
 }
@@ -86,12 +93,37 @@ func (w *verbWorld) writeFile(file settings, application, crashing string) {
 
 func (w *verbWorld) runs(service string) bool { return len(w.last[service].instances) > 0 }
 
-// Next deals the verbs from a shuffled deck, so that a short run has them all.
+func (w *verbWorld) isAsInFile() bool {
+	return w.missesFile(&order{file: w.file, application: w.application}, w.last) == ""
+}
+
+// nodesBut returns the names of all other nodes.
+func (w *verbWorld) nodesBut(names ...string) (others []string) {
+	for _, n := range w.Nodes {
+		if !slices.Contains(names, n.Name) {
+			others = append(others, n.Name)
+		}
+	}
+	return others
+}
+
 func (w *verbWorld) Next(random *rand.Rand) string {
+	if w.quietSteps >= verbsPerAccident && w.hasSite() {
+		w.quietSteps = 0
+		return w.nextAccident(random)
+	}
+	w.quietSteps++
+	return w.nextCommands(random)
+}
+
+// nextCommands deals the verbs from a shuffled deck, so that few steps have many of them.
+func (w *verbWorld) nextCommands(random *rand.Rand) string {
 	if len(w.deck) < 6 { // the rest may never become possible
 		w.deck = strings.Fields(strings.Repeat("deploy ", 8) + strings.Repeat("pair ", 6) + strings.Repeat("rollback restore ", 4) +
 			"backup backup undo move stop start restart scale rm rename secret publish remove error")
-		random.Shuffle(len(w.deck), func(i, j int) { w.deck[i], w.deck[j] = w.deck[j], w.deck[i] })
+		for range w.Nodes { // so that one seed gives each cluster other verbs
+			random.Shuffle(len(w.deck), func(i, j int) { w.deck[i], w.deck[j] = w.deck[j], w.deck[i] })
+		}
 	}
 	at := slices.IndexFunc(w.deck, w.isWorthTyping)
 	if at < 0 {
@@ -106,7 +138,10 @@ func (w *verbWorld) Next(random *rand.Rand) string {
 	if verb != "pair" {
 		return w.nextOrder(random, verb) + w.nextMishap(random, verb)
 	}
-	verbs := strings.Fields("deploy rollback restore move stop start restart restart scale rm backup secret")
+	verbs := strings.Fields("deploy rollback restore stop start restart restart scale rm backup secret")
+	if len(w.Nodes) > 1 {
+		verbs = append(verbs, "move")
+	}
 	if w.isWorthTyping("undo") {
 		verbs = append(verbs, "undo")
 	}
@@ -132,8 +167,9 @@ func (w *verbWorld) isWorthTyping(verb string) bool {
 	case "backup":
 		return w.runs("db") && w.last["db"].isBackedUp
 	case "error": // nothing else changes, so the old container has to stay
-		isAsInFile := w.missesFile(&order{file: w.file, application: w.application}, w.last) == ""
-		return w.runs("db") && w.runs("web") && len(w.last["web"].domains) > 0 && isAsInFile
+		return w.hasSite() && w.isAsInFile()
+	case "move", "remove":
+		return w.runs("db") && len(w.Nodes) > 1
 	case "undo":
 		return w.replaced > 0
 	case "start":
@@ -163,9 +199,9 @@ func (w *verbWorld) nextOrder(random *rand.Rand, verb string) string {
 	case "restore":
 		words = append(words, pickOne(random, "", "", "", "data-only"), pickOne(random, "consent", ""))
 	case "move":
-		words = append(words, pickOne(random, slices.DeleteFunc([]string{"node1", "node2", "node3"}, func(n string) bool { return slices.Contains(w.last["db"].nodes, n) })...))
-	case "remove": // the first node has the store
-		words = append(words, pickOne(random, "node2", "node3"))
+		words = append(words, pickOne(random, w.nodesBut(w.last["db"].nodes...)...))
+	case "remove": // the first node has the proxy, and the workstation's credentials
+		words = append(words, pickOne(random, w.nodesBut("node1")...))
 	case "stop", "restart":
 		words = append(words, pickOne(random, "", "db", "web"))
 	case "scale":
@@ -202,6 +238,8 @@ func (w *verbWorld) Do(step string) error {
 		return w.publish(o.operand)
 	case "remove":
 		return w.removeNode(o, before)
+	case "fail", "crash", "outage":
+		return w.suffer(o, before)
 	}
 
 	var orders []*order
@@ -280,7 +318,7 @@ func (w *verbWorld) hasBegun(o *order, before, now view) bool {
 	if o.options["db"] != "" {
 		return len(w.conversions(now)) > 0
 	}
-	return !maps.EqualFunc(before, now, func(was, is observed) bool { return slices.Equal(was.instances, is.instances) })
+	return !haveSameContainers(before, now)
 }
 
 // noteOutcomes keeps what the owner would remember. An edit that could not be deployed is taken back.
@@ -351,18 +389,7 @@ func (w *verbWorld) removeNode(o *order, before view) error {
 	}
 	n.Await("", "nodectl leave") // it learns of its removal a moment later
 	n.Run("nodectl join " + w.Nodes[0].Run("nodectl ticket 2>/dev/null"))
-	absent := eventually("not back", func() error {
-		if now := w.lookAtNodes(); len(now) < len(before) {
-			return fmt.Errorf("%s has joined again, and only this runs:\n%s", n.Name, now)
-		}
-		return nil
-	})
-	now, violation := w.settle()
-	for service, was := range before {
-		if slices.Contains(was.nodes, n.Name) { // its containers may have been replaced
-			was.instances = now[service].instances
-			w.last[service] = was
-		}
-	}
-	return errors.Join(silent, checkRefusal(o, before), absent, violation, w.checkPlan("", now, false))
+	// Its containers may have been replaced.
+	back := w.checkReturn(before, func(service string) bool { return slices.Contains(before[service].nodes, n.Name) })
+	return errors.Join(silent, checkRefusal(o, before), back)
 }

@@ -32,6 +32,8 @@ type observed struct {
 	nodes       []string
 	instances   []string // ID@START of each container that runs, or that its restart policy will start again
 	isCrashing  bool
+	isFaulty    bool // its revision responds with 500
+	hasSecret   bool
 	release     string
 	variables   map[string]int    // the numbers in their values
 	places      map[string]string // the host's paths of its data, by the name of the volume or directory
@@ -51,6 +53,10 @@ func (v view) String() string {
 	return strings.Join(lines, "\n")
 }
 
+func haveSameContainers(before, now view) bool {
+	return maps.EqualFunc(before, now, func(was, is observed) bool { return slices.Equal(was.instances, is.instances) })
+}
+
 // look returns the whole view.
 func (w *verbWorld) look() view {
 	v := w.lookAtNodes()
@@ -58,8 +64,9 @@ func (w *verbWorld) look() view {
 	if !runs || web.isCrashing {
 		return v
 	}
+	responses := w.visit()
 	for _, domain := range proxiedDomains() {
-		if page, _ := get(w.browser, "https://"+domain); page == "web\n" { // an error means that it is not served
+		if responses[domain].isPage() {
 			web.domains = append(web.domains, domain)
 		}
 	}
@@ -107,6 +114,8 @@ func (w *verbWorld) add(v view, n *lab.Node, root string, inspected client.Conta
 	s.instances = append(s.instances, c.ID[:12]+"@"+c.State.StartedAt)
 	slices.Sort(s.instances)
 	s.isCrashing = s.isCrashing || c.State.Restarting
+	s.isFaulty = slices.Contains(c.Config.Env, "ERROR=yes")
+	s.hasSecret = slices.Contains(c.Config.Env, tokenVariable)
 	s.variables, s.places, s.records = map[string]int{}, map[string]string{}, map[string]string{}
 	for _, variable := range c.Config.Env {
 		if key, value, isNumbered := strings.Cut(variable, "=value-"); isNumbered {

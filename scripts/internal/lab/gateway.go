@@ -26,19 +26,25 @@ func (l *Lab) Serve(listener net.Listener, handler http.Handler) {
 	l.test.Cleanup(func() { l.Check(server.Close()) })
 }
 
+// PointDNS adds or changes a name of the site's DNS server. No resolver may cache its records.
+func (l *Lab) PointDNS(name, address string) { l.records.Store(name, net.ParseIP(address)) }
+
 // ServeDNS starts the site's DNS server, which knows the IPv4 addresses of these names and no others.
 func (l *Lab) ServeDNS(addresses map[string]string) {
+	for name, address := range addresses {
+		l.PointDNS(name, address)
+	}
 	conn, err := net.ListenPacket("udp", Gateway+":53")
 	l.Check(err)
 	server := &dns.Server{PacketConn: conn, Handler: dns.HandlerFunc(func(w dns.ResponseWriter, request *dns.Msg) {
 		question, response := request.Question[0], new(dns.Msg).SetReply(request)
 		response.RecursionAvailable = true
-		address, known := addresses[strings.TrimSuffix(question.Name, ".")]
+		address, known := l.records.Load(strings.TrimSuffix(question.Name, "."))
 		switch {
 		case !known:
 			response.Rcode = dns.RcodeNameError
 		case question.Qtype == dns.TypeA:
-			response.Answer = []dns.RR{&dns.A{Hdr: dns.RR_Header{Name: question.Name, Rrtype: dns.TypeA, Class: dns.ClassINET}, A: net.ParseIP(address)}}
+			response.Answer = []dns.RR{&dns.A{Hdr: dns.RR_Header{Name: question.Name, Rrtype: dns.TypeA, Class: dns.ClassINET}, A: address.(net.IP)}}
 		}
 		_ = w.WriteMsg(response) // the client would retry
 	})}

@@ -14,6 +14,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -53,6 +54,7 @@ type Lab struct {
 	fabric     *testbed.Switch
 	root       string // the image's, mounted
 	repository *release.Repository
+	records    sync.Map // of the DNS server: a net.IP for each name
 }
 
 // New returns a switch without nodes, and an update repository with the release 1.
@@ -104,14 +106,18 @@ func (l *Lab) Boot() {
 	}
 }
 
-// FormCluster joins all nodes, and waits until the replicas have their votes.
+// FormCluster joins all nodes, and waits until the replicas have their votes. Of two replicas, only one votes.
 func (l *Lab) FormCluster(replicas int) {
 	first := l.Nodes[0]
 	first.Run(fmt.Sprintf("nodectl init --replicas %d", replicas))
 	for _, n := range l.Nodes[1:] {
 		n.Run("nodectl join " + first.Run("nodectl ticket 2>/dev/null"))
 	}
-	first.AwaitLines(replicas, "healthy +voter", "nodectl nodes")
+	role := "voter"
+	if replicas == 2 {
+		role = "(voter|learner)"
+	}
+	first.AwaitLines(replicas, "healthy +"+role, "nodectl nodes")
 }
 
 // Step runs a subtest, and ends the test if that fails.

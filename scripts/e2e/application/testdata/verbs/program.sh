@@ -14,8 +14,15 @@ if [ "$1" = db ]; then
 	echo "$RELEASE" >/orders/format
 fi
 mkdir -p /www/cgi-bin
-if [ -n "$ERROR" ]; then
-	printf '#!/bin/sh\nprintf "Status: 500 Error\\r\\n\\r\\n"\n' >/www/cgi-bin/index.cgi
+if [ "$1" = web ]; then
+	# The test makes it fail with these files. A restart repairs it.
+	rm -f /tmp/error /tmp/hang
+	[ -z "$ERROR" ] || touch /tmp/error
+	cat >/www/cgi-bin/index.cgi <<-'END'
+		#!/bin/sh
+		while [ -e /tmp/hang ]; do sleep 1; done
+		if [ -e /tmp/error ]; then printf 'Status: 500 Error\r\n\r\n'; else printf 'Content-Type: text/plain\r\n\r\nweb\n'; fi
+	END
 	chmod +x /www/cgi-bin/index.cgi
 else
 	echo "$1" >/www/index.html
