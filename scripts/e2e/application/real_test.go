@@ -80,6 +80,13 @@ func (w *owner) live() {
 		w.appctl(w.dir, "rollback", "--yes")
 		require.Equal(w.T, firstVersions, w.app.versions())
 	})
+	if blog, isWordPress := w.app.(wordpress); isWordPress {
+		w.step("broken-image", func() {
+			blog.deployBrokenImage()
+			w.appctl(w.dir, "rollback", "--yes")
+			require.Equal(w.T, firstVersions, w.app.versions())
+		})
+	}
 	w.step("move", func() {
 		w.appctl(w.dir, "move", "--to", to.Name)
 		const databases = "docker ps -q -f label=com.docker.compose.service=db -f label=com.docker.compose.project="
@@ -105,6 +112,15 @@ func (w *owner) step(name string, commands func()) {
 		require.ElementsMatch(w.T, w.titles, w.app.published())
 		w.appctl(w.dir, "status")
 	})
+}
+
+// failingAppctl returns the output of a command that must fail.
+func (w *owner) failingAppctl(args ...string) string {
+	w.T.Helper()
+	output, err := w.commandIn(w.dir, append([]string{"appctl"}, args...)...).CombinedOutput()
+	require.Error(w.T, err, "appctl %q:\n%s", args, output)
+	w.T.Logf("appctl %q:\n%s", args, output)
+	return string(output)
 }
 
 func (w *owner) choose(version string) {

@@ -6,6 +6,7 @@ import (
 	"encoding/base64"
 	"encoding/xml"
 	"fmt"
+	"net/http"
 	"net/url"
 	"strings"
 
@@ -16,6 +17,7 @@ import (
 const (
 	wordpressURL      = "https://first.test/"
 	wordpressPassword = "of-the-author"
+	wordpressPackages = "wordpress wordpress-theme-twentytwentythree php-xml"
 )
 
 // wordpress is Debian's WordPress with its MariaDB. A note is a post that links to an uploaded file.
@@ -31,10 +33,33 @@ func (w wordpress) pushImages() (old, upgraded string) {
 		}
 	}
 	for _, age := range []string{"old", "new"} {
-		w.pushLayers("wordpress:"+age, config("/var/www/html", "SIGWINCH"), web, w.debian(age, "wordpress wordpress-theme-twentytwentythree php-xml"))
+		w.pushLayers("wordpress:"+age, config("/var/www/html", "SIGWINCH"), web, w.debian(age, wordpressPackages))
 		w.pushLayers("mariadb:"+age, config("/var/lib/mysql", ""), db, w.debian(age, "mariadb-server bash coreutils sed"))
 	}
+	broken := config("/var/www/html", "SIGWINCH")
+	broken.Env = append(broken.Env, "MISSING_MODULE=mysqli")
+	w.pushLayers("wordpress:broken", broken, web, w.debian("old", wordpressPackages))
 	return "old", "new"
+}
+
+// deployBrokenImage takes every page from 200 to 500, with an image whose PHP lacks a module. Its container keeps running.
+func (w wordpress) deployBrokenImage() {
+	file := w.Read(w.dir + "/compose.yaml")
+	w.Write(w.dir+"/compose.yaml", strings.Replace(file, "wordpress:${VERSION}", "wordpress:broken", 1))
+	defer w.Write(w.dir+"/compose.yaml", file)
+	failure := w.failingAppctl("deploy", "--yes", "--timeout", "2m")
+	require.Contains(w.T, failure, "https://first.test responds with 500")
+	require.Contains(w.T, failure, "nothing was reverted") // the image may have migrated the data
+	for _, page := range []string{"", "?feed=rss2", "wp-login.php"} {
+		require.Equal(w.T, http.StatusInternalServerError, request(w.browser, wordpressURL+page).status, page)
+	}
+
+	status := w.failingAppctl("status")
+	require.Contains(w.T, status, "wordpress: failing")
+	require.Contains(w.T, status, "problem: https://first.test responds with 500")
+	problems, err := w.nodectl("problems")
+	w.Check(err)
+	require.Contains(w.T, problems, "https://first.test responds with 500")
 }
 
 // debian returns a layer with packages. testdata/prepare.sh must name the same ones.

@@ -21,7 +21,10 @@ require_once ABSPATH . 'wp-settings.php';
 END
 
 # Debian's maintainer scripts would have enabled the modules.
-for module in mysqlnd mysqli ctype dom xml simplexml fileinfo; do echo "extension=$module"; done >/tmp/php.ini
+for module in mysqlnd mysqli ctype dom xml simplexml fileinfo; do
+	[ "$module" = "$MISSING_MODULE" ] || echo "extension=$module"
+done >/tmp/php.ini
+echo display_errors=Off >>/tmp/php.ini # as in production; a fatal error would otherwise be a page with the status 200
 cat >/tmp/apache.conf <<'END'
 LoadModule mpm_prefork_module /usr/lib/apache2/modules/mod_mpm_prefork.so
 LoadModule authz_core_module /usr/lib/apache2/modules/mod_authz_core.so
