@@ -14,6 +14,8 @@ type operator struct {
 	*site
 	witness *witness
 	binary  string
+	// hasContext says that the workstation logs in with SSH, and does not use the credentials that the first node has issued.
+	hasContext bool
 }
 
 // newOperator takes a directory that `make disk` has filled, and the heartbeat of the nodes.
@@ -50,7 +52,12 @@ func (o *operator) command(args ...string) *exec.Cmd {
 func (o *operator) commandIn(dir string, words ...string) *exec.Cmd {
 	cmd := exec.CommandContext(o.T.Context(), o.binary, words...)
 	cmd.Dir = dir
-	cmd.Env = []string{"HOME=" + o.Dir, "SSL_CERT_FILE=" + o.cert, "NODECTL_CREDENTIALS=" + o.Nodes[0].Dir + "/var/credentials"}
+	cmd.Env = []string{"HOME=" + o.Dir, "SSL_CERT_FILE=" + o.cert}
+	if o.hasContext {
+		cmd.Env = append(cmd.Env, "PATH="+o.Dir+"/bin")
+	} else {
+		cmd.Env = append(cmd.Env, "NODECTL_CREDENTIALS="+o.Nodes[0].Dir+"/var/credentials")
+	}
 	return cmd
 }
 
