@@ -28,19 +28,19 @@ func release050(t *testing.T) string {
 
 // bootInto does what a reboot into other programs does, or with "" into these.
 func (n *node) bootInto(programs string) {
-	n.beginBoot(programs)
+	n.restartEngine(programs)
+	n.MustRun("box", "group", "compose", "boot")
+	n.StartUnit("noded")
 	n.await(n.Name+" "+n.Address.String()+" healthy", "nodectl nodes")
 }
 
-// beginBoot is the part of bootInto that needs no store.
-func (n *node) beginBoot(programs string) {
+// restartEngine leaves a node with boxd, but with no noded and no running container.
+func (n *node) restartEngine(programs string) {
 	n.StopUnit("noded", syscall.SIGTERM)
 	n.sh("box ps -q | xargs -r box kill")
 	n.stopEngine()
 	n.Programs = programs
 	n.startEngine()
-	n.MustRun("box", "group", "compose", "boot")
-	n.StartUnit("noded")
 }
 
 func TestRelease050RunsLargeFilesAndAKeptImage(t *testing.T) {

@@ -14,6 +14,18 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 )
 
+// beginBoot starts the groups beside noded, as their units do, and waits for neither.
+func (n *node) beginBoot() {
+	n.restartEngine("")
+	boot := n.Command("box", "group", "compose", "boot")
+	require.NoError(n.t, n.Start(boot))
+	n.t.Cleanup(func() {
+		_ = boot.Process.Kill() // it may have ended
+		_ = boot.Wait()
+	})
+	n.StartUnit("noded")
+}
+
 // The first node has the store, the site and a proxy. The second has only a proxy, and a service that has to wait for its secret.
 func TestASiteNeedsOnlyItsOwnNode(t *testing.T) {
 	t.Parallel()
@@ -60,8 +72,8 @@ secrets: {api-key: {external: true}}`)
 	t.Log("both nodes boot without it")
 	second.StopUnit("noded", syscall.SIGTERM)
 	require.NoError(t, os.RemoveAll(second.Root.Path(local.SecretsDir)))
-	first.beginBoot("")
-	second.beginBoot("")
+	first.beginBoot()
+	second.beginBoot()
 	isServed()
 	second.await("lacks the secret api-key", "nodectl health 2>&1")
 
