@@ -70,7 +70,8 @@ type node struct {
 	interruption func() error
 	hasCrashed   bool
 	page         func(*box) project.Status // is how a container responds, if its service has a domain
-	meanwhile    func()                    // is what somebody else does while a command sleeps, or nil
+	pageTime     time.Duration
+	meanwhile    func() // is what somebody else does while a command sleeps, or nil
 }
 
 // call is each point at which the executor can be interrupted.
@@ -346,7 +347,10 @@ func (n *node) SetJournal(j state.Journal) error { return n.change(func() { n.jo
 
 // The model has no ports, output, standbys, networks, donors or shipped files.
 
-func (n *node) Request(_ context.Context, c *state.Container, _ project.Route, _ time.Duration) (httpprobe.Response, error) {
+func (n *node) Request(_ context.Context, c *state.Container, _ project.Route, patience time.Duration) (httpprobe.Response, error) {
+	if n.pageTime > patience {
+		return httpprobe.Response{Result: httpprobe.Plausible}, n.call()
+	}
 	return httpprobe.Response{Result: httpprobe.Plausible, Status: n.page(n.find(c.ID))}, n.call()
 }
 

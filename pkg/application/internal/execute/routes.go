@@ -17,31 +17,53 @@ import (
 // speak HTTP. If its site answered before the trial, it also has to answer, unless a revert could make things worse.
 // Whoever has asked for the change then hears of the failure from the cluster's judge. See docs/adr/0168-visits.md.
 
-// probeInterval is the least time between two equal requests.
-const probeInterval = time.Second
+const (
+	// probeInterval is the least time between two equal requests.
+	probeInterval = time.Second
+	// oldPatience is the wait for an old container's page. It is less than a visitor's, because the trial may be the repair of a site that hangs.
+	oldPatience = 10 * time.Second
+)
 
-// noteAnswers comes BEFORE a trial changes anything. It is brief, because the trial may be the repair of a site that hangs.
+// noteAnswers comes BEFORE a trial changes anything. After the first site that is down, it waits only briefly for the others.
 func (r *run) noteAnswers(ctx context.Context) {
 	trial := &r.record.Trial
 	if !r.isTrial() || trial.HasVisited {
 		return
 	}
 	trial.HasVisited = true
+	patience := oldPatience
 	for _, s := range r.plan.Services {
+		containers := r.facts.Containers.Of(s.Name)
 		for _, route := range s.Routes() {
-			if !route.IsUnchecked && r.anyAnswers(ctx, r.facts.Containers.Of(s.Name), route) {
+			switch {
+			case route.IsUnchecked, len(containers) == 0:
+			case r.anyAnswers(ctx, containers, route, patience):
 				trial.Answered = append(trial.Answered, route.Host)
+			default:
+				patience = httpprobe.Brief
+				r.noteOutage()
 			}
 		}
 	}
 }
 
-func (r *run) anyAnswers(ctx context.Context, containers state.Containers, route project.Route) bool {
+// noteOutage marks the images that the node has run until this trial.
+func (r *run) noteOutage() {
+	before := r.facts.Record.Images
+	r.record.Images = slices.Clone(r.record.Images)
+	for i, d := range r.record.Images {
+		if len(before) > 0 && d.Document == before[len(before)-1].Document {
+			r.record.Images[i].WasDown = true
+		}
+	}
+}
+
+func (r *run) anyAnswers(ctx context.Context, containers state.Containers, route project.Route, patience time.Duration) bool {
 	return slices.ContainsFunc(containers, func(c *state.Container) bool {
 		if !c.Condition.Runs() {
 			return false
 		}
-		response, err := r.probe(ctx, c, route, httpprobe.Brief)
+		response, err := r.probe(ctx, c, route, patience)
 		return err == nil && response.Status.IsAnswer()
 	})
 }
@@ -126,7 +148,7 @@ func (u update) canGoBack(ctx context.Context, c *state.Container, route project
 	if len(old.Active()) == 0 {
 		return false
 	}
-	if u.anyAnswers(ctx, old, route) {
+	if u.anyAnswers(ctx, old, route, oldPatience) {
 		delete(u.deadlockedAt, route.Host)
 		return true
 	}

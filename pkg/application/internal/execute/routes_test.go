@@ -104,3 +104,20 @@ func TestASiteThatFailsAlreadyHoldsUpNoDeploy(t *testing.T) {
 	s.page = func(*box) project.Status { return http.StatusServiceUnavailable }
 	s.mustDeploy(web, func(d *definition) { d.setting++ })
 }
+
+func TestASiteWithSlowPagesKeepsItsOldContainer(t *testing.T) {
+	s := newSite(t, spec.StartFirst)
+	s.pageTime = 5 * time.Second
+	require.ErrorContains(t, s.tryEdit(web, breakImage), "which answered before")
+}
+
+func TestATrialNotesThatTheSiteOfTheLastImagesWasDown(t *testing.T) {
+	s := newSite(t, spec.AtOnce)
+	s.mustDeploy(web, breakImage)
+	s.mustDeploy(web, breakImage)
+	var down []bool
+	for _, d := range s.record.Images {
+		down = append(down, d.WasDown)
+	}
+	require.Equal(t, []bool{false, true, false}, down[len(down)-3:])
+}

@@ -19,7 +19,8 @@ func (p *planner) noteFailedImages() {
 	}
 }
 
-// makeRoom keeps the images of the present document, and those of the last good one that had others.
+// makeRoom keeps the images of the present document, and those of the last good one that had others. If its site was down at
+// the end, the cause may have been elsewhere, so the last one whose site answered stays too.
 func (p *planner) makeRoom() {
 	if !p.facts.IsShortOfSpace || p.Purpose != spec.Recreate || p.Partial || len(p.migrating) > 0 {
 		return
@@ -27,10 +28,14 @@ func (p *planner) makeRoom() {
 	p.noteImages()
 	last := len(p.Record.Images) - 1
 	earlier, kept := p.Record.Images[:last], p.Record.Images[last:]
-	isAnother := func(image string) bool { return !slices.Contains(kept[0].Images, image) }
+	present := kept[0]
+	isAnother := func(image string) bool { return !slices.Contains(present.Images, image) }
 	for i, d := range slices.Backward(earlier) {
-		if !d.HasFailed && slices.ContainsFunc(d.Images, isAnother) {
-			earlier, kept = slices.Concat(earlier[:i], earlier[i+1:]), []state.DocumentImages{d, kept[0]}
+		if d.HasFailed || !slices.ContainsFunc(d.Images, isAnother) || d.WasDown && len(kept) > 1 {
+			continue
+		}
+		earlier, kept = slices.Concat(earlier[:i], earlier[i+1:]), slices.Concat([]state.DocumentImages{d}, kept)
+		if !d.WasDown {
 			break
 		}
 	}

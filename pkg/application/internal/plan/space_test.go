@@ -39,4 +39,12 @@ func TestOldImagesGiveWayButNotThoseOfTheRunningAndTheLastGoodRevision(t *testin
 	require.Empty(t, removed(spec.Boot, "scaled", "web@13"))
 	require.Equal(t, []string{"web@10", "web@14"}, removed(spec.Recreate, "scaled", "web@13"))
 	require.Equal(t, []string{"web@10", "web@14"}, removed(spec.Recreate, "scaled", "web@13"), "what could not be removed is tried again")
+
+	f.Record.Images = []state.DocumentImages{
+		{Document: "old", Images: []string{"web@20"}},
+		{Document: "good", Images: []string{"web@21"}},
+		{Document: "bad", Images: []string{"web@22"}, WasDown: true},
+		{Document: "worse", Images: []string{"web@23"}, WasDown: true},
+	}
+	require.Equal(t, []string{"web@20", "web@22"}, removed(spec.Recreate, "worst", "web@24"))
 }

@@ -154,6 +154,8 @@ type DocumentImages struct {
 	Images   []string `json:"images"`
 	// HasFailed says that the node has gone back from this revision to an earlier one.
 	HasFailed bool `json:"hasFailed,omitempty"`
+	// WasDown says that one of its sites gave no answer when the next trial began.
+	WasDown bool `json:"wasDown,omitempty"`
 }
 
 // A Run is how a service was last started.
