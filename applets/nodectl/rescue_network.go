@@ -65,7 +65,7 @@ func (c configVerbs) setRescueNetwork(ctx *ucli.Context, n *provision.Node) erro
 		if err := os.MkdirAll(root+networkDir, 0o755); err != nil {
 			return err
 		}
-		if err := atomicfile.Write(root+file, []byte(settings.file(card)), 0o644); err != nil {
+		if err := atomicfile.Write(root+file, []byte(settings.file(matchFor(card, links))), 0o644); err != nil {
 			return err
 		}
 	}
@@ -96,6 +96,20 @@ func chooseCard(links []netlink.Link, given string) (string, error) {
 	return "", fmt.Errorf("name the card with --card; the node has %s", strings.Join(described, ", "))
 }
 
+// matchFor prefers a card's permanent address to its name, because the node's .link files may rename it in a
+// normal boot. At Azure, two cards have the same address.
+func matchFor(card string, links []netlink.Link) string {
+	chosen := slices.IndexFunc(links, func(link netlink.Link) bool { return link.Attrs().Name == card })
+	address := links[chosen].Attrs().PermHWAddr.String()
+	isShared := slices.ContainsFunc(links, func(link netlink.Link) bool {
+		return link.Attrs().Name != card && link.Attrs().PermHWAddr.String() == address
+	})
+	if address == "" || isShared {
+		return "Name=" + card
+	}
+	return "PermanentMACAddress=" + address
+}
+
 // staticSettings are what an operator types for a card. The gateway is optional.
 type staticSettings struct {
 	address netip.Prefix
@@ -124,8 +138,8 @@ func parseStatic(address, gateway string, dns []string) (s staticSettings, err e
 	return s, nil
 }
 
-func (s staticSettings) file(card string) string {
-	text := fmt.Sprintf("# Written by 'nodectl rescue network'. It hides the other files for this card.\n[Match]\nName=%s\n\n[Network]\nAddress=%s\n", card, s.address)
+func (s staticSettings) file(match string) string {
+	text := fmt.Sprintf("# Written by 'nodectl rescue network'. It hides the other files for this card.\n[Match]\n%s\n\n[Network]\nAddress=%s\n", match, s.address)
 	for _, server := range s.dns {
 		text += "DNS=" + server + "\n"
 	}

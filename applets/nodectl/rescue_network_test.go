@@ -2,6 +2,7 @@ package nodectl
 
 import (
 	"fmt"
+	"net"
 	"os"
 	"testing"
 
@@ -21,7 +22,7 @@ func TestRescueNetworkTakesOnlyAddresses(t *testing.T) {
 		{"203.0.113.9/24", "", "dns.example", "invalid DNS server"},
 	} {
 		s, err := parseStatic(c[0], c[1], []string{c[2]})
-		require.Contains(t, fmt.Sprint(s.file("ens3"), err), c[3])
+		require.Contains(t, fmt.Sprint(s.file("Name=ens3"), err), c[3])
 	}
 }
 
@@ -35,6 +36,16 @@ func TestRescueNetworkGuessesNoCard(t *testing.T) {
 	require.Equal(t, "ens4<nil>", fmt.Sprint(chooseCard(links, "ens4")))
 	require.Regexp(t, "--card.*ens3.*ens4", fmt.Sprint(chooseCard(links, "")))
 	require.Regexp(t, "--card", fmt.Sprint(chooseCard(links[:2], "lo")))
+}
+
+func TestRescueNetworkFindsARenamedCard(t *testing.T) {
+	card := func(name string, address ...byte) netlink.Link {
+		return &netlink.Device{LinkAttrs: netlink.LinkAttrs{Name: name, PermHWAddr: net.HardwareAddr(address)}}
+	}
+	links := []netlink.Link{card("ens2"), card("ens3", 2, 0, 0, 0, 0, 3), card("eth0", 2, 0, 0, 0, 0, 4), card("enP1s1", 2, 0, 0, 0, 0, 4)}
+	require.Equal(t, "Name=ens2", matchFor("ens2", links))
+	require.Equal(t, "PermanentMACAddress=02:00:00:00:00:03", matchFor("ens3", links))
+	require.Equal(t, "Name=eth0", matchFor("eth0", links))
 }
 
 func TestARescueBootReadsTheNodesNetworkFiles(t *testing.T) {
