@@ -75,7 +75,7 @@ secrets: {api-key: {external: true}}`)
 	first.beginBoot()
 	second.beginBoot()
 	isServed()
-	second.await("lacks the secret api-key", "nodectl health 2>&1")
+	second.await("lacks the secret api-key", "nodectl problems 2>&1")
 
 	t.Log("once the store is back, a drain withdraws the site again")
 	first.StartUnit("kvd")

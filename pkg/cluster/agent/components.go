@@ -34,6 +34,7 @@ func components() []component {
 		{"https", runHTTPS},
 		{"inspect", runInspect},
 		{"metrics", runMetrics},
+		{"offline findings", runOfflineFindings},
 		{"peers", onReplica(runPeers)},
 		{"rollouts", onReplica(runRollouts)},
 		{"schedules", runSchedules},

@@ -35,6 +35,8 @@ type drains struct {
 	mu      sync.Mutex
 	known   bool // the order has been read since noded started
 	ordered bool
+	// isOverdue says that it is still unknown after ordersPatience.
+	isOverdue bool
 }
 
 func (s *drains) touch() {
@@ -67,7 +69,9 @@ func (d *daemon) followOrder(ctx context.Context) {
 func (d *daemon) setOrder(ordered bool) {
 	d.drains.mu.Lock()
 	d.drains.known, d.drains.ordered = true, ordered
+	d.drains.isOverdue = false
 	d.drains.mu.Unlock()
+	d.board.touch()
 	d.applyHolds()
 	d.drains.touch()
 }

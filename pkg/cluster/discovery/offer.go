@@ -4,6 +4,7 @@ package discovery
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
@@ -14,13 +15,17 @@ const ordersPatience = 10 * time.Second
 
 // offerServices gives the node's proxy the node's own services, also if the store never responds.
 func (d *daemon) offerServices(ctx context.Context) {
-	if d.Offer == nil {
-		return
-	}
 	waiting, cancel := context.WithTimeout(ctx, ordersPatience)
 	defer cancel()
 	for !d.knowsItsOrders() && waiting.Err() == nil {
 		clock.Sleep(waiting, 100*time.Millisecond)
+	}
+	d.drains.mu.Lock()
+	d.drains.isOverdue = !d.drains.known
+	d.drains.mu.Unlock()
+	d.board.touch()
+	if d.Offer == nil {
+		return
 	}
 	d.Offer(d.registrar.Serving)
 	<-ctx.Done()
@@ -34,4 +39,14 @@ func (d *daemon) knowsItsOrders() bool {
 	d.barred.mu.Lock()
 	defer d.barred.mu.Unlock()
 	return knowsDrain && d.barred.revision > 0
+}
+
+// whyLocksWait returns nil unless the node has reached no quorum since noded started.
+func (d *daemon) whyLocksWait() error {
+	d.drains.mu.Lock()
+	defer d.drains.mu.Unlock()
+	if !d.drains.isOverdue {
+		return nil
+	}
+	return errors.New("cannot take the lock without a quorum of the store, so its units wait")
 }

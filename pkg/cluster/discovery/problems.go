@@ -3,6 +3,7 @@
 package discovery
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"strings"
@@ -36,8 +37,8 @@ func (d *daemon) failures() problems {
 		}
 	}
 	for _, s := range d.locks.States() {
-		if s.Problem != nil {
-			found = append(found, finding.FromError("lock "+s.Lock.Name, s.Problem))
+		if problem := cmp.Or(s.Problem, d.whyLocksWait()); problem != nil {
+			found = append(found, finding.FromError("lock "+s.Lock.Name, problem))
 		}
 	}
 	for container, text := range d.board.part("containers") {

@@ -23,6 +23,8 @@ func (r Root) Path(path string) string { return filepath.Join(string(r), path) }
 const (
 	ConfigFile = "/etc/corebox/cluster.conf"
 	ReportFile = "/run/corebox/noded.json"
+	// FindingsFile has the problems that noded cannot put into the store. It counts only beside ReportFile.
+	FindingsFile = "/run/corebox/noded-findings.json"
 
 	Dir         = "/var/lib/corebox/cluster"
 	StateFile   = Dir + "/state.json"

@@ -251,7 +251,9 @@ func (s *standbys) loseQuorum() {
 	for _, n := range s.Nodes {
 		n.Await("", "! systemctl is-active plain boxed job.timer corebox-lock@app")
 	}
-	s.holder.Await("", "nodectl health 2>&1 | grep 'lock app: cannot'")
+	s.holder.Await("cannot renew the lock", "nodectl problems || true")
+	s.holder.Run("systemctl restart noded")
+	s.holder.Await("without a quorum of the store, so its units wait", "nodectl problems || true")
 	for _, n := range s.Nodes {
 		n.Heal()
 	}

@@ -1,0 +1,49 @@
+package agent
+
+import (
+	"context"
+	"encoding/json"
+	"maps"
+	"os"
+	"slices"
+
+	"github.com/corebox-os/corebox/pkg/atomicfile"
+	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
+)
+
+// runOfflineFindings leaves the node's findings for nodectl while it has no session, such as why a service waits.
+func runOfflineFindings(ctx context.Context, env *Env) error {
+	file := env.Root.Path(local.FindingsFile)
+	defer func() { _ = os.Remove(file) }() // it may be missing
+	for {
+		session, sessionChanged := env.session.get()
+		findings, findingsChanged := env.findings.get()
+		if session != nil {
+			_ = os.Remove(file) // it may be missing
+		} else if err := writeFindings(file, findings); err != nil {
+			env.Log.WithError(err).Warn("cannot leave the node's problems for nodectl")
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-sessionChanged:
+		case <-findingsChanged:
+		}
+	}
+}
+
+// writeFindings lets everybody read them, as every local program can read the node's status in the store.
+func writeFindings(file string, byTopic map[string]finding.Finding) error {
+	var all []finding.Finding
+	for _, topic := range slices.Sorted(maps.Keys(byTopic)) {
+		f := byTopic[topic]
+		f.Cause = shorten(f.Cause)
+		all = append(all, f)
+	}
+	text, err := json.Marshal(all)
+	if err != nil {
+		return err
+	}
+	return atomicfile.Write(file, text, 0o644)
+}
