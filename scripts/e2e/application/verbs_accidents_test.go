@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/http"
-	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -34,7 +34,7 @@ const (
 	// noticing is how long a failing site may stay unreported: a minute until its next request, and two requests that hang.
 	noticing = 3 * time.Minute
 	// storeFault is a file of a node. While it exists, the node's replica does not start, not even at a boot.
-	storeFault = faultsDir + "/store"
+	storeFault = "/etc/systemd/system/kvd.service.d/fault.conf"
 )
 
 func (w *verbWorld) hasSite() bool {
@@ -224,14 +224,14 @@ func (w *verbWorld) quorumWithout(spared *lab.Node) []*lab.Node {
 	return others
 }
 
-// stopStore stops some replicas, and proves that a node can then write nothing.
+// stopStore kills some replicas, and proves that a node can then write nothing.
 func (w *verbWorld) stopStore(replicas []*lab.Node, writer *lab.Node) (start func()) {
 	const write = "kvctl --command-timeout 2s put probe 1"
 	writer.Await("", write)
 	for _, n := range replicas {
-		w.Write(n.Dir+"/etc/systemd/system/kvd.service.d/fault.conf", "[Unit]\nConditionPathExists=!"+storeFault+"\n")
-		w.Write(n.Dir+storeFault, "")
-		n.Run("systemctl daemon-reload; systemctl stop kvd")
+		// After SIGTERM, the only voter would hand its vote to a learner.
+		const settings = `[Unit]\nConditionPathExists=!` + storeFault + `\n[Service]\nKillSignal=SIGKILL\n`
+		n.Run(fmt.Sprintf("mkdir -p %s; printf '%s' >%s; systemctl daemon-reload; systemctl stop kvd", filepath.Dir(storeFault), settings, storeFault))
 	}
 	refusesWrite := func() {
 		if _, err := writer.Try(write); err == nil {
@@ -242,8 +242,7 @@ func (w *verbWorld) stopStore(replicas []*lab.Node, writer *lab.Node) (start fun
 	return func() {
 		refusesWrite()
 		for _, n := range replicas {
-			w.Check(os.Remove(n.Dir + storeFault))
-			n.Run("systemctl start --no-block kvd")
+			n.Run("rm " + storeFault + "; systemctl daemon-reload; systemctl start --no-block kvd")
 		}
 		writer.Await("", write)
 	}
