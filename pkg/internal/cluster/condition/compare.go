@@ -118,6 +118,7 @@ func (w Want) Compare(facts Facts) (findings []Finding) {
 		return []Finding{{Want: w, Kind: Pending, Problem: "is stopped while its data is copied"}}
 	}
 	count, stillThere := 0, 0 // the second of the stopped ones
+	awaitsStart := false      // as after a boot
 	for _, c := range facts.Containers {
 		if !w.Owns(c) {
 			continue
@@ -129,6 +130,7 @@ func (w Want) Compare(facts Facts) (findings []Finding) {
 		if f := w.judge(c, facts); f.Problem != "" {
 			f.Want, f.Container = w, strings.TrimPrefix(c.Name, "/")
 			findings = append(findings, f)
+			awaitsStart = awaitsStart || !w.Once && !w.WasStopped(c) && !Of(c.State).Runs()
 		}
 	}
 	needsContainers := !w.Once && !w.HasCompleted
@@ -141,7 +143,7 @@ func (w Want) Compare(facts Facts) (findings []Finding) {
 	default:
 		findings = append(findings, Finding{Want: w, Kind: Missing, Problem: fmt.Sprintf("has %d of its %d containers", count, w.Scale)})
 	}
-	cannotStart := w.StandsBy || slices.ContainsFunc(findings, func(f Finding) bool { return f.Kind == Missing })
+	cannotStart := w.StandsBy || awaitsStart || slices.ContainsFunc(findings, func(f Finding) bool { return f.Kind == Missing })
 	if w.LacksSecret != "" && cannotStart {
 		return []Finding{{Want: w, Kind: Ended, Problem: "lacks the secret " + w.LacksSecret}}
 	}

@@ -61,6 +61,7 @@ func TestAServiceOfAGroup(t *testing.T) {
 		"a pruned migration":        {Want{Once: true}, "", ""},
 		"removed, without a secret": {Want{LacksSecret: "key"}, "", "ended: lacks the secret key"},
 		"running, without a secret": {Want{LacksSecret: "key"}, running, ""},
+		"booted, without a secret":  {Want{LacksSecret: "key"}, exited(137), "ended: lacks the secret key"},
 		"a standby":                 {standby, exited(137), ""},
 		"a pruned standby":          {standby, "", "missing: has no container"},
 		"a standby's network":       {Want{Lock: "web", StandsBy: true, Networks: []string{"gone"}}, created, "missing: is not on its network gone"},
