@@ -14,8 +14,10 @@ import (
 )
 
 // release050 returns a directory with the programs of that release.
-func release050(t *testing.T) string {
-	build := exec.Command("../../scripts/released", "binary", "0.5.0")
+func release050(t *testing.T) string { return programsOf(t, "0.5.0") }
+
+func programsOf(t *testing.T, version string) string {
+	build := exec.Command("../../scripts/released", "binary", version)
 	build.Stderr = t.Output()
 	output, err := build.Output()
 	require.NoError(t, err)

@@ -283,6 +283,24 @@ func TestHTTPSAfterAFallback(t *testing.T) {
 	w.serves("shop.test", "s2")
 }
 
+func TestHTTPSAndDataAfterAFallbackTo060(t *testing.T) {
+	t.Parallel()
+	const shop, order = `https: "shop.test:8080", https-check: /healthz`, "appctl exec -p shop db cat /rows/order"
+	released := programsOf(t, "0.6.0")
+	w := newInternet(t, 1)
+	deploy := w.write("shop", "s1", shop)
+	w.WriteFile("/shop/compose.override.yaml", "services: {db: {image: 127.0.0.1:5000/app:1, command: sleep 9999, volumes: [/rows]}}")
+	w.says(deploy + "; appctl exec db sh -c 'echo paid >/rows/order'")
+	for i, programs := range []string{released, ""} {
+		w.proxies[0].bootInto(programs)
+		w.awaitSite("shop.test")
+		w.serves("shop.test", fmt.Sprint("s", i+1))
+		w.says(w.write("shop", fmt.Sprint("s", i+2), shop))
+		w.serves("shop.test", fmt.Sprint("s", i+2))
+		w.says(order, "paid")
+	}
+}
+
 func TestHTTPSAfterARestore(t *testing.T) {
 	t.Parallel()
 	v := newVault(t)
