@@ -52,7 +52,7 @@ func checkCall(help map[string]checks.Command, program string, words []string) e
 	name := regexp.MustCompile(`^[a-z][a-z-]*$`)
 	afterFlag := false
 	for i, word := range words {
-		flag, _, _ := strings.Cut(word, "=")
+		flag, _, _ := strings.Cut(strings.TrimSuffix(word, "'"), "=") // a message quotes the command that it advises
 		sub, found := command.Find(word)
 		switch _, isApplet := help[word]; {
 		case word == "--":
