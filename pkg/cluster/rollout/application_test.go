@@ -169,3 +169,13 @@ func TestOldClientsStopBeforeARenumberedPortOpens(t *testing.T) {
 	s.play("ok b", "rolling a:v1+3>v2+0+ b:v2+0++1")
 	s.play("ok a; ok b; fail a", "reverting a:v2+0+ b:v2+1>!")
 }
+
+func TestAStandbyThatHasGainedDataIsNotReverted(t *testing.T) {
+	standby := database("a")
+	standby.volume, standby.lock = "", "lock"
+	s := newSiteOf(t, 1, project.Guarding, standby)
+	s.deploy(1, database("a"))
+	s.take("fail a")
+	s.rest()
+	require.Equal(t, Paused, s.Rollouts["v"].Phase)
+}

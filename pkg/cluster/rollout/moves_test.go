@@ -132,7 +132,21 @@ func (s *site) endTurn(n *Node, reason string) {
 			s.known.Queues[n.Name] = append(s.known.Queues[n.Name], a.lock)
 		}
 	}
+	if reason != "" && s.known.Abilities[n.Name] >= project.Guarding {
+		s.keepWritten(n)
+	}
 	s.end(n, reason)
+}
+
+// keepWritten stands for the revert on a node that guards its data. A service that is there under the same name, and
+// has no lock, keeps the places that it has written.
+func (s *site) keepWritten(n *Node) {
+	for _, a := range s.after(n) {
+		isSame := func(old app) bool { return old.name == a.name && old.lock == "" }
+		if a.volume != "" && slices.ContainsFunc(s.runs[n.Name], isSame) {
+			delete(s.wrote, a.program)
+		}
+	}
 }
 
 // inUse returns the services of a node that clients can reach, or that may get a lock. During a

@@ -92,10 +92,14 @@ func (p Plan) Wrote(between ...Revision) bool {
 // their own turns have failed. The revert on a node that guards its data keeps each such place that has any.
 func (p Plan) HasGoneBack(between ...Revision) bool {
 	var outgrowing, reverted project.Set
-	for _, old := range p.Stable.Services {
+	for i, old := range p.Stable.Services {
 		heirs := p.Goal.outgrowing(p.Stable, old)
 		isElsewhere := heirs != 0 && !p.Goal.has(old.Name) || heirs&p.moved != 0 // under another name, or on another node
-		if isElsewhere || p.outgrownBetween(old, between) {
+		losesItsLock := heirs != 0 && old.Lock != "" // what the node keeps would run beside a standby
+		wasAbsent := slices.ContainsFunc(p.Nodes, func(n Node) bool { // so the node had nothing to go back to
+			return p.Goal.in(n.Failed)&heirs != 0 && !p.Stable.in(n.Held).Has(i) && !n.Held.Keeps(old.Part)
+		})
+		if isElsewhere || losesItsLock || wasAbsent || p.outgrownBetween(old, between) {
 			return false
 		}
 		outgrowing |= heirs
