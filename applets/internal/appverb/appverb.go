@@ -151,6 +151,9 @@ func (c *Command) DoWith(ctx context.Context, client *apps.Client, i apps.Intent
 	context.AfterFunc(interruptible, release) // so that a second interrupt ends the command at once
 	c.reported = time.Now()
 	err = client.Run(interruptible, change)
+	if err != nil && interruptible.Err() != nil && i.Verb == apps.BackUp {
+		return fmt.Errorf("%w; %s shows which snapshots were completed", ErrInterrupted, c.Words.Quote("snapshots", change.Application))
+	}
 	if err != nil && interruptible.Err() != nil {
 		return fmt.Errorf("%w; if a revision was stored, it is still rolled out, and %s shows how it ends", ErrInterrupted, c.Words.Quote("status", change.Application))
 	}

@@ -169,6 +169,16 @@ func TestTheSnapshotAfterAFailedMigrationIsNotTakenUnasked(t *testing.T) {
 	c.changesNothing(func() { c.fail(yes(Intent{Verb: Restore}), "--snapshot "+c.snapshots[1].ID[:8]) })
 }
 
+func TestTheSnapshotOfAnImageThatWasRolledBackIsNotTakenUnasked(t *testing.T) {
+	c := newShop(t)
+	c.succeed(deploy(func(f *file) { f.Web = "2" }))
+	c.succeed(yes(Intent{Verb: BackUp}))
+	c.succeed(yes(Intent{Verb: Rollback}))
+	c.changesNothing(func() { c.fail(yes(Intent{Verb: Restore}), "rolled back, and that may have changed the data since revision 2") })
+	c.succeed(yes(Intent{Verb: BackUp}))
+	c.succeed(yes(Intent{Verb: Restore}))
+}
+
 func TestARestoreThatDoesNotWorkLeavesTheEarlierData(t *testing.T) {
 	c := newShop(t)
 	c.locked(func() { c.broken = "db" })

@@ -89,3 +89,10 @@ func TestAPlanThatMovesASiteOrItsProxySaysWhereTheDomainHasToLead(t *testing.T) 
 	}
 	require.NotContains(t, strings.Join(c.do(deploySite("2")).output, "\n"), "has to lead")
 }
+
+func TestARestoreThatBreaksASiteNamesItsUndo(t *testing.T) {
+	c, restore := newSite(t), yes(Intent{Verb: Restore})
+	c.succeed(yes(Intent{Verb: BackUp}))
+	restore.meanwhile = func() { c.respond(500) }
+	c.fail(restore, "'appctl restore -p shop --undo' brings the earlier data")
+}

@@ -84,7 +84,7 @@ func (u update) keepsServing(ctx context.Context, c *state.Container, before []s
 			return f
 		}
 		if f.Problem == "" {
-			f = u.listens(ctx, c, before)
+			f = u.listens(ctx, now, before)
 		}
 		if f.Problem != "" {
 			since = time.Time{}
@@ -105,7 +105,7 @@ func (u update) listens(ctx context.Context, c *state.Container, before []state.
 	if err != nil {
 		return unchecked(err)
 	}
-	if f := judge.ServesRoutes(now, u.Service.Routes()); f.Problem != "" {
+	if f := judge.ServesRoutes(c, now, u.Service.Routes()); f.Problem != "" {
 		return f
 	}
 	if f := u.responds(ctx, c); f.Problem != "" {

@@ -11,14 +11,18 @@ import (
 )
 
 // ServesRoutes judges the ports to which the proxy for HTTPS connects, whatever a predecessor did there.
-func ServesRoutes(ports []state.Listener, routes []project.Route) condition.Finding {
+func ServesRoutes(c *state.Container, ports []state.Listener, routes []project.Route) condition.Finding {
 	for _, l := range ports {
-		if !l.Accepts && slices.ContainsFunc(routes, func(r project.Route) bool { return r.Port == l.Port }) {
-			return condition.Finding{
-				Problem:   fmt.Sprint("has not opened its port ", l.Port),
-				Detail:    "; x-corebox.https has to name a port on which the container listens, and not only at 127.0.0.1",
-				IsAwaited: true,
-			}
+		if l.Accepts || !slices.ContainsFunc(routes, func(r project.Route) bool { return r.Port == l.Port }) {
+			continue
+		}
+		if c.Restarts > 0 { // then the port is hardly the cause
+			return condition.Finding{Problem: fmt.Sprint("has crashed and restarted, and has not opened its port ", l.Port), IsAwaited: true}
+		}
+		return condition.Finding{
+			Problem:   fmt.Sprint("has not opened its port ", l.Port),
+			Detail:    "; x-corebox.https has to name a port on which the container listens, and not only at 127.0.0.1",
+			IsAwaited: true,
 		}
 	}
 	return condition.Finding{}

@@ -48,6 +48,8 @@ func (t told) continuesAs(f finding.Finding) bool {
 	case finding.Workload, finding.Check: // a port closes, then its container exits, and then that is removed
 		isAboutContainers := slices.Contains([]finding.Kind{finding.Workload, finding.Check, finding.Data, finding.Unknown}, f.Kind)
 		return isAboutContainers && f.Node == t.Node && t.sharesServiceWith(f)
+	case finding.Rollout: // the next revision is done, but serves no page
+		return f.Kind == finding.Site && f.Application == t.Scope.Application
 	case finding.Job, finding.Backup: // the schedule has moved to another node
 		return f.Kind == t.Scope.Kind && t.sharesServiceWith(f)
 	}

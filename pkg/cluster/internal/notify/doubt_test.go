@@ -124,3 +124,11 @@ func TestWhatNoProxyHasLookedAtIsNotResolved(t *testing.T) {
 		require.Equal(t, "[RESOLVED group shop: dns shop.test\nRESOLVED group shop: site shop.test]", pass(proxyOn("n2"), fine), name)
 	}
 }
+
+func TestAFailedRolloutIsNotResolvedByOneWhoseSiteIsDown(t *testing.T) {
+	rolledOut := told{Scope: finding.Scope{Kind: finding.Rollout, Application: "shop"}}
+	for application, isInDoubt := range map[string]bool{"shop": true, "blog": false} {
+		site := finding.Finding{Kind: finding.Site, Subject: finding.Subject{Application: application}, Severity: finding.Pending}
+		require.Equal(t, isInDoubt, view{all: []finding.Finding{site}}.isInDoubt(rolledOut), application)
+	}
+}

@@ -5,7 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
@@ -46,7 +48,7 @@ func (r *restoration) chooseSnapshots(ctx context.Context) (sources []source, er
 			from.Snapshot, err = owner.Companion(lists[name], chosen[0])
 		}
 		if err == nil && r.Snapshot == "" {
-			err = r.checkFailedMigrations(ctx, owner.Own(lists[name]), from.Snapshot)
+			err = r.checkLatest(ctx, owner.Own(lists[name]), from.Snapshot)
 		}
 		if err == nil {
 			from.isForeign = from.Tag(transfer.ClusterTag) != cluster
@@ -101,10 +103,61 @@ func (r *restoration) listSnapshots(ctx context.Context) (map[string][]transfer.
 	return nil, fmt.Errorf(format, failure, r.Words.Quote("restore", r.group, others...))
 }
 
-// checkFailedMigrations lets the operator choose if the latest snapshot may have what a failed migration has
-// done, as that of a repeated deploy does. After a day, another backup counts as one of data that was accepted.
-func (r *restoration) checkFailedMigrations(ctx context.Context, own []transfer.Snapshot, latest transfer.Snapshot) error {
-	var failed rollout.Revision // the first since one that was done
+// checkLatest lets the operator choose if the latest snapshot may have what a bad upgrade has done to the data.
+func (r *restoration) checkLatest(ctx context.Context, own []transfer.Snapshot, latest transfer.Snapshot) error {
+	bad, why := r.failedMigration(ctx, latest), "was taken after revision %d had failed, whose migration may have changed the data"
+	if bad.Number == 0 {
+		bad, why = r.revokedUpgrade(ctx, latest), "was taken under an image that was rolled back, and that may have changed the data since revision %d"
+	}
+	for _, s := range slices.Backward(own) {
+		if s.Time.Before(bad.Time) {
+			const format = "its latest snapshot %s; restore the last one before that with --snapshot %.8s (%s), or the latest with --snapshot %.8s"
+			return fmt.Errorf(format, fmt.Sprintf(why, bad.Number), s.ID, runs.Format(s.Time), latest.ID)
+		}
+	}
+	return nil
+}
+
+// revokedUpgrade returns the revision that has brought one of the images of a snapshot's time, if that service has since
+// gone back to the image that it had before. A rollback takes such a snapshot itself.
+func (r *restoration) revokedUpgrade(ctx context.Context, latest transfer.Snapshot) (upgrade rollout.Revision) {
+	history := r.Groups[r.group]
+	number, _ := strconv.Atoi(latest.Tag(transfer.RevisionTag)) // release 0.5.0 has recorded none
+	written, exists := history.Find(number)
+	if !exists || written.Time.After(latest.Time) { // the group has been erased since
+		return upgrade
+	}
+	then, now := r.imagesAt(ctx, written), r.imagesAt(ctx, history.Latest())
+	maps.DeleteFunc(then, func(service, image string) bool { return now[service] == "" || now[service] == image })
+	for _, old := range slices.Backward(history.Revisions) {
+		if old.Number > number || len(then) == 0 {
+			continue
+		}
+		images := r.imagesAt(ctx, old)
+		for service := range then {
+			if images[service] == now[service] {
+				return upgrade
+			}
+		}
+		upgrade = old
+	}
+	return rollout.Revision{}
+}
+
+// imagesAt returns the image of each service.
+func (r *restoration) imagesAt(ctx context.Context, revision rollout.Revision) map[string]string {
+	images := map[string]string{}
+	for _, s := range r.ServicesAt(ctx, r.group, revision) {
+		if len(s.Images) > 0 {
+			images[s.Name] = s.Images[0].Pinned
+		}
+	}
+	return images
+}
+
+// failedMigration returns the first revision with a migration that has failed before a snapshot, since one that was done.
+// After a day, a backup that is not that of a repeated deploy counts as one of data that was accepted.
+func (r *restoration) failedMigration(ctx context.Context, latest transfer.Snapshot) (failed rollout.Revision) {
 	for _, old := range slices.Backward(r.Groups[r.group].Revisions) {
 		if old.Time.After(latest.Time) {
 			continue
@@ -119,13 +172,7 @@ func (r *restoration) checkFailedMigrations(ctx context.Context, own []transfer.
 			failed = old
 		}
 	}
-	for _, s := range slices.Backward(own) {
-		if s.Time.Before(failed.Time) {
-			const format = "its latest snapshot was taken after revision %d had failed, whose migration may have changed the data; restore the last one before that with --snapshot %.8s (%s), or the latest with --snapshot %.8s"
-			return fmt.Errorf(format, failed.Number, s.ID, runs.Format(s.Time), latest.ID)
-		}
-	}
-	return nil
+	return failed
 }
 
 // checkDirectory refuses to take a stale copy of a repository for the one that has the latest snapshot.

@@ -34,13 +34,12 @@ func (r Runner) Judge(ctx context.Context, c *facts.Change, p plan.Plan, began t
 	if len(c.Wanted.Services) == 0 || c.Intent.NoWait { // a config for nodes and a removal leave nothing to judge
 		return nil
 	}
-	limit := cmp.Or(c.Intent.Timeout, max(c.Wanted.Revision.Timeout, certificatePatience))
 	announced := ""
 	for since := time.Now(); ; {
 		v, err := r.verdict(ctx, p, time.Since(began))
 		patience := cmp.Or(r.Patience, recoveryPatience) // also for the store, which may be electing a leader
 		if v.mayRecover || v.isPending {
-			patience = limit
+			patience = cmp.Or(c.Intent.Timeout, v.limit(c.Wanted.Revision.Timeout))
 		}
 		isOverdue := time.Since(since) > patience
 		switch {
@@ -66,6 +65,18 @@ type verdict struct {
 	mayRecover       bool
 	// isPending says that the application is the proxy, and is still asking for some certificate.
 	isPending bool
+}
+
+// limit returns how long to wait for a recovery. Only the wait for a site's response needs no more than the rollout's timeout.
+func (v verdict) limit(timeout time.Duration) time.Duration {
+	if v.failsOnlyBy(finding.Site) && !v.isPending {
+		return timeout
+	}
+	return max(timeout, certificatePatience)
+}
+
+func (v verdict) failsOnlyBy(kind finding.Kind) bool {
+	return !slices.ContainsFunc(v.failures, func(f finding.Finding) bool { return f.Kind != kind })
 }
 
 // awaitsFirstAnswer reports whether a new site fails. It gets a moment to start before it is warned of.
@@ -121,7 +132,7 @@ func (r Runner) report(c *facts.Change, p plan.Plan, v verdict) error {
 		failures = append(failures, f.Text(words))
 	}
 	if len(failures) > 0 {
-		return plan.Listing("all steps are done, but "+c.Wanted.Name+" does not work"+wayBack(c, p), failures)
+		return plan.Listing("all steps are done, but "+c.Wanted.Name+" does not work"+wayBack(c, p, v), failures)
 	}
 	isUnserved := slices.ContainsFunc(v.others, func(f finding.Finding) bool {
 		return f.Kind == finding.Site || f.Domain != "" && f.Severity == finding.Problem
@@ -149,12 +160,18 @@ func mayBeOutdated(f finding.Finding, p plan.Plan) bool {
 	})
 }
 
-// wayBack continues the heading of a failure, if a deploy or a secret may have caused it, or the change has dropped a domain.
-func wayBack(c *facts.Change, p plan.Plan) string {
+// wayBack continues the heading of a failure, if a deploy, a restore or a secret may have caused it, or the change has dropped a domain.
+func wayBack(c *facts.Change, p plan.Plan, v verdict) string {
 	for _, route := range c.Now.Revision.Routes {
 		if !slices.ContainsFunc(c.Wanted.Revision.Routes, func(kept project.Route) bool { return kept.Host == route.Host }) {
 			return fmt.Sprintf("; %s brings %s back", c.Intent.Words.Quote("rollback", c.Wanted.Name), route.Host)
 		}
+	}
+	if v.failsOnlyBy(finding.Records) { // no change of the cluster alters a DNS record
+		return ""
+	}
+	if c.Intent.Verb == plan.Restore && len(c.Now.Services) > 0 {
+		return fmt.Sprintf("; %s brings the earlier data and definitions back", c.Intent.Words.Quote("restore", c.Wanted.Name, "--undo"))
 	}
 	if c.Intent.Secret != "" {
 		return fmt.Sprintf("; '%s' with the earlier value goes back", finding.Nodectl("secret", "set", c.Intent.Secret).Line(c.Intent.Words))
