@@ -327,7 +327,8 @@ func (c *cluster) do(cmd command) (o outcome) {
 		printing.Lock()
 		defer printing.Unlock()
 		o.output = append(o.output, line)
-		if strings.HasPrefix(line, project.ProxyGroup+": revision") { // the coordinator deletes the reports of a proxy that it does not know
+		// The coordinator deletes the reports of a proxy that it does not know. One whose node was down starts without a command.
+		if strings.HasPrefix(line, project.ProxyGroup+": revision") || strings.HasPrefix(line, "https: ") {
 			_ = c.certify(ctx) // the judge would miss them
 		}
 	}
