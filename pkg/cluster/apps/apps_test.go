@@ -3,6 +3,7 @@ package apps
 import (
 	"context"
 	"maps"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -177,6 +178,18 @@ func TestTheSnapshotOfAnImageThatWasRolledBackIsNotTakenUnasked(t *testing.T) {
 	c.changesNothing(func() { c.fail(yes(Intent{Verb: Restore}), "rolled back, and that may have changed the data since revision 2") })
 	c.succeed(yes(Intent{Verb: BackUp}))
 	c.succeed(yes(Intent{Verb: Restore}))
+}
+
+func TestARestoreNamesTheDataOfARemovedApplicationOnANodeThatIsDown(t *testing.T) {
+	c, f := newShop(t), firstFile()
+	home := c.view().Owner
+	c.succeed(yes(Intent{Verb: Remove}))
+	c.powerOff(home)
+	restore := yes(Intent{Verb: Restore, Node: nodeNames[(slices.Index(nodeNames, home)+1)%len(nodeNames)]})
+	restore.file = &f
+	o := c.do(restore)
+	require.NoError(t, o.err)
+	require.Contains(t, o.risks, plan.Risk{Kind: plan.DataGivenUp, Service: "db", Object: "the volume shop_data", Detail: home})
 }
 
 func TestARestoreThatDoesNotWorkLeavesTheEarlierData(t *testing.T) {

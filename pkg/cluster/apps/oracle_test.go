@@ -209,6 +209,9 @@ func (o *operator) checkExit(r result) {
 	}
 	// The other services may need one that was stopped on purpose, so they are not expected to work.
 	hasStoppedOne := cmd.Verb == Stop || cmd.Verb == Scale && r.after.Scale["web"] == 0
+	if cmd.Verb == Rotate && r.before.Scale["web"] == 0 { // no container has the secret, so the command is not about this application
+		return
+	}
 	for name := range r.working {
 		isSick := name == "web" && r.fault == "web fails its check"
 		isJudged := r.after.Scale[name] > 0 && !hasStoppedOne

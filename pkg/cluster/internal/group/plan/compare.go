@@ -133,7 +133,8 @@ func differences(old, now project.Service) []string {
 	for _, file := range changedKeys(contents(old.Sums()), contents(now.Sums())) {
 		changes = append(changes, "file "+strings.TrimPrefix(file, "project/"))
 	}
-	if !maps.Equal(old.Variables, now.Variables) || !maps.Equal(old.Secrets, now.Secrets) {
+	hasOtherSecrets := !maps.Equal(old.Variables, now.Variables) || !maps.Equal(old.Secrets, now.Secrets)
+	if hasOtherSecrets && !slices.Contains(changes, "secrets") {
 		changes = append(changes, "secrets")
 	}
 	if !reflect.DeepEqual(old.Lock, now.Lock) || old.PerNode != now.PerNode || old.RegistryAuth != now.RegistryAuth {

@@ -77,6 +77,10 @@ func risksOfData(f Facts, wanted Service, override project.Consent) (all []Risk)
 	if arrives && arrival.Origin != "" && mayHaveData {
 		add(DataReplaced, strings.Join(replacedPlaces(f, wanted), ", "), arrival.Origin)
 	}
+	unreachable := without(last.Nodes, without(last.Nodes, f.Lost))
+	if arrives && arrival.Origin != "" && !mayHaveData && len(unreachable) > 0 { // it may be newer than the snapshot
+		add(DataGivenUp, strings.Join(last.WrittenData(), ", "), strings.Join(unreachable, ", "))
+	}
 	for _, place := range written {
 		wasUsed := slices.ContainsFunc(f.Earlier, func(s project.Service) bool { return slices.Contains(s.Data, place) })
 		isKnown := wasUsed || slices.Contains(last.Data, place)
