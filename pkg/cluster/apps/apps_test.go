@@ -175,7 +175,9 @@ func TestTheSnapshotOfAnImageThatWasRolledBackIsNotTakenUnasked(t *testing.T) {
 	c.succeed(deploy(func(f *file) { f.Web = "2" }))
 	c.succeed(yes(Intent{Verb: BackUp}))
 	c.succeed(yes(Intent{Verb: Rollback}))
-	c.changesNothing(func() { c.fail(yes(Intent{Verb: Restore}), "rolled back, and that may have changed the data since revision 2") })
+	c.changesNothing(func() {
+		c.fail(yes(Intent{Verb: Restore}), "rolled back, and that may have changed the data since revision 2")
+	})
 	c.succeed(yes(Intent{Verb: BackUp}))
 	c.succeed(yes(Intent{Verb: Restore}))
 }

@@ -95,8 +95,8 @@ func (p Plan) HasGoneBack(between ...Revision) bool {
 	for i, old := range p.Stable.Services {
 		heirs := p.Goal.outgrowing(p.Stable, old)
 		isElsewhere := heirs != 0 && !p.Goal.has(old.Name) || heirs&p.moved != 0 // under another name, or on another node
-		losesItsLock := heirs != 0 && old.Lock != "" // what the node keeps would run beside a standby
-		wasAbsent := slices.ContainsFunc(p.Nodes, func(n Node) bool { // so the node had nothing to go back to
+		losesItsLock := heirs != 0 && old.Lock != ""                             // what the node keeps would run beside a standby
+		wasAbsent := slices.ContainsFunc(p.Nodes, func(n Node) bool {            // so the node had nothing to go back to
 			return p.Goal.in(n.Failed)&heirs != 0 && !p.Stable.in(n.Held).Has(i) && !n.Held.Keeps(old.Part)
 		})
 		if isElsewhere || losesItsLock || wasAbsent || p.outgrownBetween(old, between) {
