@@ -72,7 +72,8 @@ func (c *Catalog) checkRoutes(ctx context.Context, d Draft) error {
 		}
 	}
 	for _, route := range d.Routes {
-		if slices.Contains(c.InEffect(d.Group).Routes, route) { // a certificate that has expired must not prevent a repair
+		hasItsCertificate := func(old project.Route) bool { return old.Host == route.Host && old.Certificate == route.Certificate }
+		if slices.ContainsFunc(c.InEffect(d.Group).Routes, hasItsCertificate) { // a certificate that has expired must not prevent a repair
 			continue
 		}
 		if err := c.checkCertificate(ctx, route, c.ProxyNodes(d)); err != nil {
