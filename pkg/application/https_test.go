@@ -339,7 +339,7 @@ func TestHTTPSGuardsALiveSite(t *testing.T) {
 	w := newInternet(t, 1)
 	n := w.proxies[0]
 	w.says("nodectl secret set own --all --file acme.pem")
-	deploy := w.write("shop", "s1", shop)
+	deploy := w.write("shop", "s1", shop+", https-check: off") // on a connection that a check has left open, Caddy would send a GET once more
 	w.WriteFile("/shop/compose.override.yaml", "services: {web: {ports: ['80:8080']}}")
 	w.refuses(deploy+" --dry-run", "which the proxy for HTTPS needs")
 	w.says("rm shop/compose.override.yaml; " + deploy)
