@@ -93,13 +93,17 @@ func flagNamed(name string) ucli.Flag {
 		return &ucli.DurationFlag{Name: name, DefaultText: "an hour, and another for each GiB", Usage: "the longest `DURATION` for loading a dump"}
 	case "undo":
 		return toggle("bring back the data and the revision that the last restore has replaced")
+	case "revision":
+		return &ucli.IntFlag{Name: name, Usage: "with --undo, the `REVISION` of an earlier restore", DefaultText: "the last"}
+	case "upgrade-database":
+		return &ucli.StringFlag{Name: name, Usage: "stop the application, and load the Postgres of a `SERVICE` into its new major version; the old data is kept"}
 	}
 	panic("no option is named " + name)
 }
 
 // RestoreOptions name those of a restore, apart from the ones that find its files.
 func RestoreOptions() []string {
-	return []string{"to", "snapshot", "data-only", "trust-snapshot", "accept-incomplete", "load-timeout", "undo", "empty-volumes", "share-data", "split-data", "downgrade", "no-backup"}
+	return []string{"to", "snapshot", "data-only", "trust-snapshot", "accept-incomplete", "load-timeout", "undo", "revision", "empty-volumes", "share-data", "split-data", "downgrade", "no-backup"}
 }
 
 // Overrides takes the services that each option names.
@@ -131,7 +135,7 @@ func (c *Command) intent(ctx *ucli.Context, verb apps.Verb) (apps.Intent, error)
 		DryRun:    ctx.Bool("dry-run"), Yes: ctx.Bool("yes"), NoWait: ctx.Bool("no-wait"), NoBackup: ctx.Bool("no-backup"),
 		ChangesEnvFile: ctx.Bool("change-env-file"), AcceptsSize: ctx.Bool("accept-size"),
 	}
-	i.Overrides.Adopt = ctx.String("adopt")
+	i.Overrides.Adopt, i.Database = ctx.String("adopt"), ctx.String("upgrade-database")
 	if err := ctl.WantOperands(ctx, 1, max(1, ctx.NArg())); err != nil {
 		return i, err
 	}
@@ -190,8 +194,10 @@ func (c *Command) dataIntent(ctx *ucli.Context, i apps.Intent) (apps.Intent, err
 		return i, cli.Usagef("--snapshot takes the ID of a backup; %s lists them", c.Words.Quote("snapshots", i.Application))
 	case ctx.Bool("undo") && (len(i.Services) > 0 || isAboutSnapshot || namesFile):
 		return i, cli.Usagef("--undo takes back the whole of the last restore, so it takes no service, node or file, and no option about a snapshot")
+	case ctx.IsSet("revision") && (!ctx.Bool("undo") || ctx.Int("revision") < 1):
+		return i, cli.Usagef("--revision goes with --undo, and takes the number that %s shows for a restore", c.Words.Quote("history", i.Application))
 	case ctx.Bool("undo"):
-		i.Verb = apps.Undo
+		i.Verb, i.Revision = apps.Undo, ctx.Int("revision")
 	}
 	return i, nil
 }

@@ -5,3 +5,10 @@ const Runs = Rollouts + "runs/"
 
 // ImageWarnings + GROUP has auto-update's warnings by topic. In a node's status they would end with a reboot, or a change of the coordinator.
 const ImageWarnings = Rollouts + "image-warnings/"
+
+// The cluster's setting for the backups of applications, as a project.ClusterBackup.
+const (
+	// Backups lacks the credentials, so that nodes and deployers can read it.
+	Backups       = Groups + "backups"
+	BackupsAccess = Secrets + "backups"
+)

@@ -9,4 +9,6 @@ const (
 	Guarding = 4
 	// Judging nodes report typed findings, restart services through their planner, and know that a move or a restore brings data.
 	Judging = 5
+	// Saving nodes take the cluster's backups, and as replicas give out its setting.
+	Saving = 6
 )

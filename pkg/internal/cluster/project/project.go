@@ -118,6 +118,9 @@ type Service struct {
 	Once      bool  `json:"once,omitempty"`      // others wait for it to complete
 	Completes bool  `json:"completes,omitempty"` // an exit with 0 is no failure
 	Lock      *Lock `json:"lock,omitempty"`
+
+	// Inherited is set by Inherit, and never stored or sent.
+	Inherited *Backup `json:"-"`
 }
 
 // Repository returns the name of a service's image without its tag and digest.

@@ -31,7 +31,7 @@ func (s Service) Stop() Service {
 	maps.DeleteFunc(before.Keys, func(key string, _ json.RawMessage) bool { return !slices.Contains(keysOfStop(), key) })
 	s = s.WithScale(0)
 	s.Lock = nil
-	backup := s.Tasks().Backup
+	backup := s.DeclaredTasks().Backup
 	delete(s.Definition, TasksKey)
 	if backup != nil { // a restore needs its repository
 		backup.Schedule, backup.Zone = "", ""

@@ -17,10 +17,19 @@ const TasksKey = "x-corebox"
 // ScheduledVerb is the helper's verb that a timer runs. It takes a group and a service.
 const ScheduledVerb = "scheduled"
 
-// Tasks is what a timer does for a service. At most one field is set.
+// InheritedVerb is the helper's verb that noded runs when the cluster's backups of a group are due. It takes the group.
+const InheritedVerb = "scheduled-backups"
+
+// Tasks is what happens to a service on a schedule. A job can have only the cluster's backups.
 type Tasks struct {
 	Job    *Job    `json:"job,omitempty"`
 	Backup *Backup `json:"backup,omitempty"`
+
+	// Release 0.6.0 ignores the rest.
+
+	BackupOptions *BackupOptions `json:"backupOptions,omitempty"`
+	// NoBackupFirst says that the project has turned off the backups before a deploy that release 0.6.0 did not take.
+	NoBackupFirst bool `json:"noBackupFirst,omitempty"`
 }
 
 // A Job is a service that has no containers, except for one at each time of its schedule.
@@ -36,7 +45,7 @@ type Timing struct {
 	Timeout time.Duration `json:"timeout,omitempty"` // of a run
 }
 
-// A Backup says how restic saves a service's data. restic's image is the last of the service's Images.
+// A Backup says how restic saves a service's data. See Service.Restic for its image.
 type Backup struct {
 	Schedule    string            `json:"schedule"`
 	Repository  string            `json:"repository"`
@@ -55,6 +64,13 @@ type Backup struct {
 	MisreadPassword string        `json:"misreadPassword,omitempty"`
 	TrialInterval   time.Duration `json:"trialInterval,omitempty"` // 0 for the default, or NoTrials
 	OnlyVerifies    bool          `json:"onlyVerifies,omitempty"`  // a trial does not start the service
+
+	// No stored service has the rest.
+
+	IsInherited bool     `json:"inherited,omitempty"` // from the cluster's setting. Without Dump and Stops, the node chooses the method
+	Image       *Image   `json:"image,omitempty"`
+	Stops       bool     `json:"stops,omitempty"`
+	Leaves      []string `json:"leaves,omitempty"` // the Data that is excluded, or is another service's to save
 }
 
 // Values in a Backup.
@@ -67,14 +83,34 @@ const (
 // IsInDirectory reports whether the repository is a path of the service's node.
 func (b Backup) IsInDirectory() bool { return strings.HasPrefix(b.Repository, "/") }
 
-// IsAtRest reports whether the service is stopped for its backup.
-func (b Backup) IsAtRest() bool { return len(b.Dump) == 0 && !b.Live }
+// IsAtRest reports whether the service has asked to be stopped for its backup.
+func (b Backup) IsAtRest() bool { return len(b.Dump) == 0 && !b.Live && (b.Stops || !b.IsInherited) }
+
+// When returns the schedule with its time zone, or "".
+func (b Backup) When() string { return cron.In(b.Schedule, b.Zone) }
 
 // WithBackup returns a copy of the service that has other settings.
 func (s Service) WithBackup(b Backup) Service {
+	tasks := s.DeclaredTasks()
+	tasks.Backup = &b
+	return s.withTasks(tasks)
+}
+
+func (s Service) withTasks(t Tasks) Service {
 	s.Definition = maps.Clone(s.Definition)
-	s.Definition[TasksKey], _ = json.Marshal(Tasks{Backup: &b}) // no field can fail
+	delete(s.Definition, TasksKey)
+	if t != (Tasks{}) {
+		s.Definition[TasksKey], _ = json.Marshal(t) // no field can fail
+	}
 	return s
+}
+
+// Restic returns the image for the backups of a service that has some.
+func (s Service) Restic() Image {
+	if image := s.Tasks().Backup.Image; image != nil {
+		return *image
+	}
+	return s.Images[len(s.Images)-1]
 }
 
 // WrittenData returns the service's Data without the volumes that it only reads.
@@ -96,15 +132,32 @@ func (s Service) WrittenData() []string {
 
 // SavedData returns the Data that the service's backup has. What it only reads is another's, unless it has nothing else.
 func (s Service) SavedData() []string {
-	if written := s.WrittenData(); len(written) > 0 {
+	written := s.WrittenData()
+	if b := s.Tasks().Backup; b != nil && b.IsInherited {
+		return slices.DeleteFunc(written, func(data string) bool { return slices.Contains(b.Leaves, data) })
+	}
+	if len(written) > 0 {
 		return written
 	}
 	return s.Data
 }
 
-// Tasks returns the zero value for most services.
-func (s Service) Tasks() (t Tasks) {
+// DeclaredTasks returns the zero value for most services.
+func (s Service) DeclaredTasks() (t Tasks) {
 	_ = json.Unmarshal(s.Definition[TasksKey], &t) // the reader has written it, if it is there
+	return t
+}
+
+// Tasks is DeclaredTasks with the backups that the service inherits.
+func (s Service) Tasks() Tasks {
+	t := s.DeclaredTasks()
+	if t.Backup != nil || s.Inherited == nil {
+		return t
+	}
+	t.Backup = new(*s.Inherited)
+	if s.IsStopped() {
+		t.Backup.Schedule, t.Backup.Zone = "", ""
+	}
 	return t
 }
 
@@ -114,7 +167,7 @@ func (t Tasks) When() string {
 	case t.Job != nil:
 		return cron.In(t.Job.Schedule, t.Job.Zone)
 	case t.Backup != nil:
-		return cron.In(t.Backup.Schedule, t.Backup.Zone)
+		return t.Backup.When()
 	}
 	return ""
 }
@@ -132,21 +185,30 @@ func (t Tasks) Unit(group, service string) string { return t.Kind() + "-" + grou
 
 // WithBackupOf returns a copy of the service that has the backups of another, which may have none.
 func (s Service) WithBackupOf(other Service) Service {
-	if s.Tasks().Backup != nil {
-		s.Definition, s.Images = maps.Clone(s.Definition), s.Images[:len(s.Images)-1]
-		delete(s.Definition, TasksKey)
+	if !s.IsStopped() {
+		other = other.Start()
 	}
-	b := other.Tasks().Backup
-	if b == nil {
+	tasks, theirs := s.DeclaredTasks(), other.DeclaredTasks()
+	if tasks.Backup != nil {
+		s.Images = s.Images[:len(s.Images)-1]
+	}
+	tasks.Backup, tasks.BackupOptions, tasks.NoBackupFirst = theirs.Backup, theirs.BackupOptions, theirs.NoBackupFirst
+	s = s.withTasks(tasks)
+	s.Inherited = other.Inherited
+	if theirs.Backup == nil {
 		return s
 	}
 	s.Images = append(slices.Clip(s.Images), other.Images[len(other.Images)-1])
 	s.Hidden = slices.Compact(slices.Sorted(slices.Values(slices.Concat(s.Hidden, other.Hidden))))
-	return s.WithBackup(*b)
+	return s
 }
 
-// OnlyRepository returns a copy of the service with only what restic needs to reach its repository.
+// OnlyRepository returns a copy of a service that has backups, with only what restic needs to reach its repository.
 func (s Service) OnlyRepository() Service {
-	s.Files, s.Archive, s.Secrets, s.Images = nil, nil, nil, s.Images[len(s.Images)-1:]
+	s = s.WithBackup(*s.Tasks().Backup)
+	s.Files, s.Archive, s.Secrets, s.Images = nil, nil, nil, []Image{s.Restic()}
+	if s.Tasks().Backup.IsInherited {
+		s.Images, s.RegistryAuth = nil, ""
+	}
 	return s
 }

@@ -2,6 +2,7 @@ package project
 
 import (
 	"slices"
+	"time"
 )
 
 // Terms limit the turns of one rollout to what its operator has been shown. They are stored beside the revision, because
@@ -26,6 +27,9 @@ type Cause struct {
 	Services []string `json:"services,omitempty"` // that it has restored, or given new images
 	// Displaced is the revision that was in effect before a restore, or 0.
 	Displaced int `json:"displaced,omitempty"`
+	// Snapshot is the ID of one that was taken just before the revision, at the time SavedAt.
+	Snapshot string    `json:"snapshot,omitempty"`
+	SavedAt  time.Time `json:"savedAt,omitzero"`
 }
 
 // Limits are the Terms for one service on one node.

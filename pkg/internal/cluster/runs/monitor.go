@@ -83,7 +83,7 @@ func (m *Monitor) assigned() map[Task]project.Tasks {
 			hasJob := tasks.Job != nil && project.Lock{Name: tasks.Job.Lock}.Holds(m.Root)
 			hasBackups := tasks.Backup != nil && tasks.When() != "" // a stopped service keeps only its repository
 			if hasBackups || hasJob {
-				all[Task{l.Group, assigned.Name}] = tasks
+				all[Task{Group: l.Group, Service: assigned.Name}] = tasks
 			}
 		}
 	}

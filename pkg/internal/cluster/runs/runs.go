@@ -54,6 +54,12 @@ type Saved struct {
 	Data []uint32 `json:"data,omitempty"`
 	// Repository is the DataID of no name. Release 0.6.0 has recorded none.
 	Repository uint32 `json:"repository,omitempty"`
+
+	// Release 0.6.0 has recorded none of the rest.
+
+	Method     string        `json:"method,omitempty"`  // that the node has chosen; it completes the sentence "it was saved ..."
+	HasStopped bool          `json:"stopped,omitempty"` // that method stops the service
+	Took       time.Duration `json:"took,omitempty"`    // with the group's other backups of that run on the node
 }
 
 // SetData records the repository of the backup, and the names of the places that it has.

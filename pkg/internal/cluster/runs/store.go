@@ -10,20 +10,39 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
 const timeout = 5 * time.Second
 
 // A Task is a service that has a schedule.
-type Task struct{ Group, Service string }
+type Task struct {
+	Group, Service string
+	// IsOfJobData says that it is the backups of a job, whose runs have the service's own record.
+	IsOfJobData bool
+}
+
+// BackupOf returns the task for the backups of a service.
+func BackupOf(group string, s project.Service) Task {
+	return Task{Group: group, Service: s.Name, IsOfJobData: s.Start().Tasks().Job != nil}
+}
+
+// jobData is in no service's name.
+const jobData = "+data"
 
 // prefix + NODE/last is the Record that a node has last written. The latest of them counts.
-func (t Task) prefix() string { return layout.Runs + t.Group + "." + t.Service + "/" }
+func (t Task) prefix() string {
+	if t.IsOfJobData {
+		return layout.Runs + t.Group + "." + t.Service + jobData + "/"
+	}
+	return layout.Runs + t.Group + "." + t.Service + "/"
+}
 
 // TaskOf returns whose a key of the store is.
 func TaskOf(key string) (t Task, isRecord bool) {
 	rest, isRecord := strings.CutPrefix(key, layout.Runs)
 	name, _, _ := strings.Cut(rest, "/")
+	name, t.IsOfJobData = strings.CutSuffix(name, jobData)
 	t.Group, t.Service, _ = strings.Cut(name, ".")
 	return t, isRecord
 }

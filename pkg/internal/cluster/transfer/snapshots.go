@@ -38,7 +38,13 @@ const (
 	PointTag    = "point="  // is the same for those that were at rest together
 	RecipeTag   = "recipe=" // changes with the commands for a dump, and with their image
 	TrialTag    = "trial="
-	TreeTag     = "tree=" // the beginning of the Tree that has passed
+	TreeTag     = "tree="   // the beginning of the Tree that has passed
+	TablesTag   = "tables=" // of a database, if they were counted
+
+	// restic takes a stream only as a snapshot of its own. That has DumpOfTag in the place of its service's name, and counts
+	// only once the service has a snapshot with the same DumpTag.
+	DumpTag   = "dump="
+	DumpOfTag = "dump-of="
 )
 
 // The values of ByTag, StateTag and TrialTag.
@@ -49,11 +55,12 @@ const (
 
 	Incomplete = "incomplete" // restic could not read all files
 	Shrunk     = "shrunk"
+	Partial    = "partial" // it lacks a volume or a directory that could not be copied
 
 	Restored = "restored"
 	Verified = "verified"
 	Failed   = "failed"
-	Empty    = "empty"   // its dump is like that of a new instance
+	Empty    = "empty"   // it has no files, or its dump is like that of a new instance
 	Altered  = "altered" // since its trial, as by `restic repair`. No tag has this value
 )
 
@@ -84,6 +91,9 @@ func (s Snapshot) Trial() string {
 // HasPassed reports whether it had a trial that succeeded.
 func (s Snapshot) HasPassed() bool { return s.Trial() == Restored || s.Trial() == Verified }
 
+// HasDump reports whether a dump stands for some of its data.
+func (s Snapshot) HasDump() bool { return slices.Contains(s.Paths, DumpPath) || s.Tag(DumpTag) != "" }
+
 // HasID takes the beginning of one.
 func (s Snapshot) HasID(id string) bool {
 	return strings.HasPrefix(s.ID, id) || strings.HasPrefix(s.Original, id)
@@ -94,6 +104,7 @@ const (
 	FilesPath      = "/backup/" // + a name for the target of each mount
 	DumpPath       = "/dump"
 	DefinitionPath = "/definition.json"
+	DatabasePath   = "/database.json" // describes the server that the node has recognised
 )
 
 // A Definition is the file in a snapshot that says what has written its data.
@@ -124,10 +135,10 @@ func (o Owner) Made(all []Snapshot) []Snapshot {
 // Own returns those of Complete that its cluster has made.
 func (o Owner) Own(all []Snapshot) []Snapshot { return o.Complete(o.Made(all)) }
 
-// Baseline returns the last snapshot that had not shrunk, or the zero value. Another cluster's counts if its own has none.
+// Baseline returns the last snapshot that had not shrunk and lacks nothing, or the zero value. Another cluster's counts if its own has none.
 func (o Owner) Baseline(all []Snapshot) Snapshot {
 	for _, s := range slices.Backward(slices.Concat(o.Complete(all), o.Own(all))) {
-		if s.Tag(StateTag) != Shrunk {
+		if s.Tag(StateTag) == "" {
 			return s
 		}
 	}

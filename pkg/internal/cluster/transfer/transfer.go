@@ -46,6 +46,10 @@ const (
 	Stage    Verb = "stage"    // leaves the staged data to the trial of a Document, for as long as the connection lasts
 	Keep     Verb = "keep"     // says that the trial has succeeded everywhere, so that no revert can be meant for it
 	RunJob   Verb = "run-job"  // runs a Service now, unless another node has its lock
+
+	// Release 0.6.0 does not know the rest.
+
+	Open Verb = "open" // creates the repository of a service unless that exists, and writes to it
 )
 
 // A Request is from the client.
@@ -75,6 +79,8 @@ type Backup struct {
 	// Settings take the place of those that services have. Hidden has their values.
 	Settings map[string]project.Backup `json:",omitempty"`
 	Hidden   []string                  `json:",omitempty"`
+	// Spares names the services that no inherited backup may stop. One that would have to is Skipped.
+	Spares []string `json:",omitempty"`
 }
 
 // A Reply ends a request that has succeeded.
@@ -84,6 +90,7 @@ type Reply struct {
 
 	Definition *Definition       `json:",omitempty"`
 	Failures   map[string]string `json:",omitempty"` // by service
+	Skipped    map[string]string `json:",omitempty"` // by service, why it would have to be stopped
 	Warnings   []string          `json:",omitempty"`
 	IsStandby  bool              `json:",omitempty"`
 }

@@ -46,6 +46,7 @@ func (c *Catalog) checkAbilities(d Draft, pl placement.Request) error {
 // checkTimers refuses a schedule that a node of release 0.4.0 would ignore, or whose runs such a replica would not record.
 func (c *Catalog) checkTimers(pl placement.Request) error {
 	for i, s := range pl.Services {
+		s.Inherited = nil // a node that takes no such backups is reported, and keeps no deploy from it
 		if s.Tasks().When() == "" {
 			continue
 		}

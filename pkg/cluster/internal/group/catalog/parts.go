@@ -37,12 +37,14 @@ type parts struct {
 	spool *os.File                     // has no name, and so ends with the process
 	blobs map[string]*io.SectionReader // in spool, by digest
 
-	warned []string
+	warned  []string
+	inherit func([]project.Service) []project.Service
 }
 
 func (c *Catalog) parts(group string) *parts {
 	if c.projects[group] == nil {
 		c.projects[group] = &parts{store: c.store, group: group, fresh: map[string][]byte{}, blobs: map[string]*io.SectionReader{}}
+		c.projects[group].inherit = func(all []project.Service) []project.Service { return project.Inherit(group, all, c.Backups) }
 	}
 	return c.projects[group]
 }
@@ -176,7 +178,7 @@ func (p *parts) service(ctx context.Context, id string) (project.Service, error)
 	return project.ParseService(packed)
 }
 
-// services returns those of a manifest, in its order.
+// services returns those of a manifest, in its order, with the backups that they inherit.
 func (p *parts) services(ctx context.Context, m project.Manifest) ([]project.Service, error) {
 	var all []project.Service
 	for _, e := range m.Services {
@@ -186,7 +188,7 @@ func (p *parts) services(ctx context.Context, m project.Manifest) ([]project.Ser
 		}
 		all = append(all, s)
 	}
-	return all, nil
+	return p.inherit(all), nil
 }
 
 // Manifest returns the zero value for a revision that is no Compose project.

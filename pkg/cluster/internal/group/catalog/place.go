@@ -142,6 +142,7 @@ func (c *Catalog) pastHomes(ctx context.Context, name string) (homes map[string]
 	for _, e := range entries {
 		s, _ := c.parts(name).service(ctx, e.Part) // a new revision may repair that
 		s.Name = e.Name
+		s = project.Inherit(name, []project.Service{s}, c.Backups)[0]
 		_, isUp := c.Live[e.Home.Node]
 		mayNotHaveStarted := r.Phase == rollout.Paused && !slices.ContainsFunc(r.Stable.Services, func(p project.Placement) bool { return p.Name == e.Name })
 		last = append(last, placement.Earlier{Service: s, Home: e.Home, Unguarded: !isUp || mayNotHaveStarted})

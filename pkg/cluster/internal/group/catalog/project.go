@@ -108,7 +108,7 @@ func staysWith(other, s project.Service) bool {
 	return other.SharedWith(s) != "" || s.SharedWith(other) != ""
 }
 
-// WithBackups names the services that have x-corebox.backup.
+// WithBackups names the services that have their own backups, or the cluster's.
 func (p Project) WithBackups() (names []string) {
 	for _, s := range p.Services {
 		if s.Tasks().Backup != nil {

@@ -27,6 +27,13 @@ type ServiceReport struct {
 	// Point is the same for the services whose last backups are of one point in time.
 	Point string `json:"point,omitempty"`
 
+	// Method completes the sentence "it was saved ...", if the node has chosen one. Stops says that this stops the service.
+	Method string        `json:"method,omitempty"`
+	Stops  bool          `json:"stops,omitempty"`
+	Took   time.Duration `json:"took,omitempty"` // with the other backups of that run on the node
+	// Excluded is the part of Unsaved that the project has asked to leave out.
+	Excluded []string `json:"excluded,omitempty"`
+
 	last *lastBackup // nil for a job
 }
 
@@ -37,21 +44,18 @@ type lastBackup struct {
 	declared   []string
 }
 
-// ReportOf takes the record of a service's runs. The report has nothing about another repository than the present one.
+// ReportOf takes the record of a service's backups. The report has nothing about another repository than the present one.
 func ReportOf(s project.Service, record runs.Record) ServiceReport {
 	r, tasks := ServiceReport{Service: s.Name}, s.Start().Tasks()
-	if tasks.When() == "" {
-		return r
-	}
-	r.Kind, r.Schedule, r.Failure, r.Warning = tasks.Kind(), tasks.When(), record.Failure, record.Warning
 	if tasks.Backup == nil {
-		r.Succeeded = record.Succeeded
 		return r
 	}
+	r.Kind, r.Schedule, r.Failure, r.Warning = "backup", tasks.Backup.When(), record.Failure, record.Warning
 	repository, declared := tasks.Backup.Repository, s.SavedData()
 	r.last = &lastBackup{record.Saved, repository, declared}
 	if record.IsIn(repository, declared) {
 		r.Succeeded, r.Proved, r.Proof, r.Point = record.Succeeded, record.Proved, record.Proof, record.Point
+		r.Method, r.Stops, r.Took = record.Method, record.HasStopped, record.Took
 	}
 	if len(tasks.Backup.Dump) > 0 && len(s.Data) > 1 {
 		r.Dumped = slices.Clone(s.Data)
@@ -80,25 +84,57 @@ func Covers(r ServiceReport, d project.Stored) bool {
 	return slices.ContainsFunc(names, func(name string) bool { return r.last.Has(r.last.repository, name, r.last.declared) })
 }
 
-// Reports returns one for each service of a Compose project that has a schedule, or data without backups.
+// Reports returns one for each job of a Compose project, and one for each service that has backups, or data without any.
+// A job has two only if its data has backups, and that of its runs comes first.
 func (c *Catalog) Reports(ctx context.Context, group string) (all []ServiceReport, err error) {
 	p, err := c.Current(ctx, group)
 	if err != nil {
 		return nil, err
 	}
 	for _, s := range p.Services {
-		var record runs.Record
-		if s.Start().Tasks().When() != "" {
-			record, err = runs.Task{Group: group, Service: s.Name}.Read(ctx, c.store)
+		one, err := c.reportOnData(ctx, p, s)
+		if err != nil {
+			return nil, err
+		}
+		if tasks := s.Start().Tasks(); tasks.Job != nil {
+			record, err := runs.Task{Group: group, Service: s.Name}.Read(ctx, c.store)
 			if err != nil {
 				return nil, err
 			}
+			job := ServiceReport{Service: s.Name, Kind: tasks.Kind(), Schedule: tasks.When(), Succeeded: record.Succeeded, Failure: record.Failure, Warning: record.Warning}
+			if one.Kind == "" {
+				job.Unsaved, job.Excluded, one = one.Unsaved, one.Excluded, ServiceReport{}
+			}
+			all = append(all, job)
 		}
-		one := ReportOf(s, record)
-		one.Unsaved = append(p.Uncovered(s.Name, p.WithBackups()), one.Unsaved...)
 		if one.Kind != "" || len(one.Unsaved) > 0 {
 			all = append(all, one)
 		}
 	}
 	return all, nil
+}
+
+func (c *Catalog) reportOnData(ctx context.Context, p Project, s project.Service) (r ServiceReport, err error) {
+	var record runs.Record
+	if s.Tasks().Backup != nil {
+		record, err = runs.BackupOf(p.Draft.Group, s).Read(ctx, c.store)
+	}
+	r = ReportOf(s, record)
+	r.Unsaved = append(p.Uncovered(s.Name, p.WithBackups()), r.Unsaved...)
+	r.Excluded = slices.DeleteFunc(slices.Clone(r.Unsaved), func(name string) bool { return !p.OptsOut(s, name) })
+	if node := p.Entry(s.Name).Home.Node; s.Inherited != nil && c.TakesNoBackups(node) {
+		r.Warning = node + " takes none of the cluster's backups until it is updated"
+	}
+	return r, err
+}
+
+// OptsOut reports whether the project has asked to leave some data of a service out of the cluster's backups.
+func (p Project) OptsOut(s project.Service, data string) bool {
+	return s.BackupOptions().IsOff || slices.Contains(project.Excluded(p.Services), data)
+}
+
+// TakesNoBackups reports whether a node is up, and has a release that does not know the cluster's backups.
+func (c *Catalog) TakesNoBackups(node string) bool {
+	can, isUp := c.Live[node]
+	return isUp && can.Compose < project.Saving
 }

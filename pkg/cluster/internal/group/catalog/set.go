@@ -12,6 +12,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/gateway"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/keys"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/records"
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
@@ -113,8 +114,9 @@ func (c *Catalog) Refresh(ctx context.Context) error {
 	}
 	c.Cache = m
 	for name := range m.Groups {
-		delete(c.store.values, keys.Terms(name)) // the one key of the memo that is written again
+		delete(c.store.values, keys.Terms(name)) // these keys of the memo are written again
 	}
+	delete(c.store.values, layout.BackupsAccess)
 	return nil
 }
 

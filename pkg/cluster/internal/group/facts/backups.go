@@ -81,6 +81,11 @@ func (r *Reader) Call(ctx context.Context, group, node string, request transfer.
 	if err := r.RequireUpdated(node); err != nil {
 		return transfer.Reply{}, err
 	}
+	services, err := r.WithAccess(ctx, group, request.Services)
+	if err != nil {
+		return transfer.Reply{}, err
+	}
+	request.Services = services
 	client := r.NewClient(ctx)
 	defer client.Close()
 	session, err := r.Connect(ctx, client, group, node)

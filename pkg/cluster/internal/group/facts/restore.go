@@ -107,8 +107,12 @@ func (r *restoration) want(ctx context.Context) (err error) {
 		if !r.TrustsSnapshot && !r.known.HasCommandsOf(s) {
 			return fmt.Errorf("the snapshot has a restore command for service %s that the cluster does not know; %s", s.Name, trustAdvice)
 		}
+		services, err := r.WithAccess(ctx, r.group, []project.Service{s})
+		if err != nil {
+			return err
+		}
 		r.change.Requests[s.Name] = transfer.Request{
-			Verb: transfer.Fetch, Services: []project.Service{s}, Snapshot: from.ID,
+			Verb: transfer.Fetch, Services: services, Snapshot: from.ID,
 			LoadTimeout: r.LoadTimeout, AcceptsGaps: r.AcceptsGaps, IsNamed: r.Snapshot != "" && from.HasID(r.Snapshot),
 		}
 	}

@@ -65,7 +65,7 @@ func GetRepository(ctx context.Context, root local.Root, group, part string) (s 
 		return s, err
 	}
 	s, err = project.ParseService(packed)
-	if err != nil || len(s.Images) == 0 {
+	if err != nil || s.Tasks().Backup == nil {
 		return project.Service{}, err
 	}
 	s = s.OnlyRepository()

@@ -81,6 +81,11 @@ func (p *preparation) getImages(ctx context.Context, boxd *client.Client, s proj
 			return fmt.Errorf("cannot get the image %s of service %s: %w", image.Name, s.Name, err)
 		}
 	}
+	if b := s.Tasks().Backup; b != nil && b.Image != nil {
+		if err := p.getImage(ctx, boxd, *b.Image, ""); err != nil {
+			return fmt.Errorf("cannot get the image %s for the backups: %w", b.Image.Name, err)
+		}
+	}
 	return nil
 }
 

@@ -50,11 +50,12 @@ type Intent struct {
 
 	Source   Source          // without files, the definitions in effect stay
 	Rollout  project.Options // replace those of the project, or of the last revision
-	Revision int             // for a rollback; 0 is the one before the last deploy
+	Revision int             // that a rollback goes to, or whose restore is undone; 0 is the usual one
 	Node     string          // that the application runs on, moves to, or loses
 	NewName  string
 	Replicas map[string]int
 	Secret   string
+	Database string // the service whose data a deploy converts for its next major version
 	Restore  RestoreOptions
 	Proxy    ProxyOptions
 	// Timeout limits the restart of a service on one node.

@@ -50,6 +50,7 @@ type Cache struct {
 	Warnings  map[string]map[string]string // about images
 	Runs      map[string]runs.Record       // by the rest of their keys
 	Queued    map[string]bool              // the keys below layout.Locks, for the coordinator
+	Backups   *project.ClusterBackup       // without its credentials; nil if the cluster has no such setting
 }
 
 // Abilities is the part of a registry.Status that groups depend on.
@@ -75,7 +76,7 @@ type Version struct {
 // Load copies what everybody may read and, with specs, what operators have asked for.
 func Load(ctx context.Context, store clientv3.KV, specs bool, options ...clientv3.OpOption) (*Cache, error) {
 	if specs {
-		return LoadWith(ctx, store, []string{keys.Specs}, options...)
+		return LoadWith(ctx, store, []string{keys.Specs, layout.Backups}, options...)
 	}
 	return LoadWith(ctx, store, nil, options...)
 }
@@ -127,6 +128,9 @@ func (m *Cache) Put(key string, value []byte, revision int64, deleted bool) {
 	Decode(m.Baselines, keys.Baselines, key, value)
 	Decode(m.Warnings, layout.ImageWarnings, key, value)
 	Decode(m.Runs, layout.Runs, key, value)
+	if key == layout.Backups && json.Unmarshal(value, &m.Backups) != nil {
+		m.Backups = nil
+	}
 	if place, isPlace := strings.CutPrefix(key, layout.Locks); isPlace && deleted {
 		delete(m.Queued, place)
 	} else if isPlace {

@@ -49,7 +49,7 @@ func differences(a, b project.Service) (keys []string) {
 	both := slices.AppendSeq(slices.Collect(maps.Keys(a.Definition)), maps.Keys(b.Definition))
 	slices.Sort(both)
 	for _, key := range slices.Compact(both) {
-		isBackup := key == project.TasksKey && a.Tasks().Backup != nil
+		isBackup := key == project.TasksKey && a.DeclaredTasks().Backup != nil
 		if key != "image" && !isBackup && !bytes.Equal(a.Definition[key], b.Definition[key]) {
 			keys = append(keys, key)
 		}

@@ -1,0 +1,207 @@
+package project
+
+import (
+	"cmp"
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+	"time"
+)
+
+// This file gives the cluster's backups to the services that declare none. No revision has them, so they hold for
+// whatever a client of any release deploys or rolls back to. See docs/adr/0170-the-clusters-backups.md.
+
+// A ClusterBackup is the setting for all applications. The Repository of its Backup is the destination that has theirs.
+type ClusterBackup struct {
+	Backup
+	Password string `json:"password,omitempty"` // from which theirs are derived
+}
+
+// CheckName has a repository in the destination that only proves the password. No application can have that name.
+const CheckName = "_check"
+
+// Public returns the setting without its credentials. That is enough for a plan, a status and a schedule.
+func (c ClusterBackup) Public() ClusterBackup {
+	c.Password, c.Environment, c.Files = "", nil, nil
+	if scheme, rest, isURL := strings.Cut(c.Repository, "://"); isURL && strings.Contains(rest, "@") && !strings.HasPrefix(scheme, "sftp") {
+		c.Repository = scheme + "://***" + rest[strings.LastIndex(rest, "@"):]
+	}
+	return c
+}
+
+// For returns the backups of one application.
+func (c ClusterBackup) For(group string) Backup {
+	b := c.Backup
+	b.IsInherited, b.Repository = true, repositoryIn(c.Repository, group)
+	if c.Password == "" {
+		return b
+	}
+	derived := hmac.New(sha256.New, []byte(c.Password))
+	derived.Write([]byte(group))
+	b.Environment = map[string]string{}
+	maps.Copy(b.Environment, c.Environment)
+	b.Environment[PasswordVariable] = hex.EncodeToString(derived.Sum(nil))
+	return b
+}
+
+// repositoryIn knows the separators of restic's backends.
+func repositoryIn(destination, name string) string {
+	backend, rest, _ := strings.Cut(destination, ":")
+	lacksPath := !strings.Contains(rest, ":")
+	switch {
+	case backend == "b2" && lacksPath:
+		return destination + ":" + name
+	case slices.Contains([]string{"azure", "gs", "swift"}, backend) && lacksPath:
+		return destination + ":/" + name
+	case strings.HasSuffix(destination, ":"), strings.HasSuffix(destination, "/"):
+		return destination + name
+	}
+	return destination + "/" + name
+}
+
+// WithAccess returns the settings with the repository and the credentials of others.
+func (b Backup) WithAccess(of Backup) Backup {
+	b.Repository, b.Environment, b.Files, b.Image = of.Repository, of.Environment, of.Files, of.Image
+	return b
+}
+
+// Secrets returns the values that no message may have.
+func (b Backup) Secrets() []string { return slices.Sorted(maps.Values(b.Environment)) }
+
+// BackupOptions are an x-corebox.backup without a repository. They adjust the cluster's setting for one service.
+type BackupOptions struct {
+	IsOff   bool     `json:"off,omitempty"`
+	Exclude []string `json:"exclude,omitempty"` // the targets of mounts
+	Live    bool     `json:"live,omitempty"`
+	Stops   bool     `json:"stops,omitempty"`
+	Dump    []string `json:"dump,omitempty"`
+	Restore []string `json:"restore,omitempty"`
+
+	Schedule string `json:"schedule,omitempty"`
+	Timing
+	Keep          map[string]int `json:"keep,omitempty"`
+	TrialInterval time.Duration  `json:"trialInterval,omitempty"`
+	OnlyVerifies  bool           `json:"onlyVerifies,omitempty"`
+}
+
+func (o BackupOptions) adjust(b Backup) Backup {
+	b.Live, b.Stops, b.Dump, b.Restore, b.OnlyVerifies = o.Live, o.Stops, o.Dump, o.Restore, o.OnlyVerifies
+	b.Schedule, b.Zone, b.Timeout = cmp.Or(o.Schedule, b.Schedule), cmp.Or(o.Zone, b.Zone), cmp.Or(o.Timeout, b.Timeout)
+	b.TrialInterval = cmp.Or(o.TrialInterval, b.TrialInterval)
+	if len(o.Keep) > 0 {
+		b.Keep = o.Keep
+	}
+	return b
+}
+
+// BackupOptions returns the zero value for most services.
+func (s Service) BackupOptions() BackupOptions {
+	return *cmp.Or(s.Start().DeclaredTasks().BackupOptions, &BackupOptions{})
+}
+
+// Inherit returns the services of a group with the cluster's backups, which may be nil. Services that share data are on
+// one node, so a node comes to the same result with only its own.
+func Inherit(group string, services []Service, setting *ClusterBackup) []Service {
+	if setting == nil {
+		return services
+	}
+	return InheritFrom(group, services, setting.For(group))
+}
+
+// InheritFrom is Inherit for a node, which has only the result of ClusterBackup.For.
+func InheritFrom(group string, services []Service, shared Backup) []Service {
+	all := slices.Clone(services)
+	for i, s := range services {
+		if group == ProxyGroup || !s.mayInherit() { // the proxy gets its certificates anew
+			continue
+		}
+		b, written := s.BackupOptions().adjust(shared), s.WrittenData()
+		b.Leaves = slices.DeleteFunc(slices.Clone(written), func(data string) bool { return s.inherits(data, services) })
+		b.Leaves = append(b.Leaves, Excluded(services)...)
+		if slices.ContainsFunc(written, func(data string) bool { return !slices.Contains(b.Leaves, data) }) {
+			all[i].Inherited = &b
+		}
+	}
+	return all
+}
+
+func (s Service) mayInherit() bool {
+	return s.DeclaredTasks().Backup == nil && !s.PerNode && !s.BackupOptions().IsOff
+}
+
+// inherits reports whether some data is for this service to save. Of several that write to it, the one with settings does.
+// If none has any, all do that keep running, so that a restore finds it whichever of them the project has by then.
+func (s Service) inherits(data string, all []Service) bool {
+	hasSeveral := s.Start().Scale() > 1
+	if IsAnonymousVolume(data) && (s.claimOnData() == 0 || hasSeveral) { // each container has its own
+		return false
+	}
+	return !slices.ContainsFunc(all, func(other Service) bool {
+		if other.DeclaredTasks().Backup != nil {
+			return slices.Contains(other.SavedData(), data)
+		}
+		return other.mayInherit() && slices.Contains(other.WrittenData(), data) && other.claimOnData() > s.claimOnData()
+	})
+}
+
+func (s Service) claimOnData() int {
+	switch tasks := s.Start().DeclaredTasks(); {
+	case s.Once, tasks.Job != nil:
+		return 0
+	case tasks.BackupOptions == nil:
+		return 1
+	}
+	return 2
+}
+
+// Excluded names the data that some service has asked to leave out of the cluster's backups.
+func Excluded(services []Service) (names []string) {
+	for _, s := range services {
+		for _, target := range s.BackupOptions().Exclude {
+			names = append(names, s.DataAt(target))
+		}
+	}
+	return names
+}
+
+// DataAt returns the name that Data has for the mount at a target, or would have.
+func (s Service) DataAt(target string) string {
+	var mounts []struct{ Type, Source, Target string }
+	_ = json.Unmarshal(s.Definition["volumes"], &mounts) // it may have none
+	for _, m := range mounts {
+		switch {
+		case path.Clean(m.Target) != target, m.Source == "":
+		case m.Type == "volume":
+			var volume struct{ Name string }
+			_ = json.Unmarshal(s.Resources["volumes"][m.Source], &volume) // the reader has written it
+			return volumePrefix + volume.Name
+		default:
+			source := asWritten(m.Source)
+			if at := slices.IndexFunc(s.Data, func(data string) bool { return path.Clean(data) == source }); at >= 0 {
+				return s.Data[at]
+			}
+			return source
+		}
+	}
+	return AnonymousVolume(s.Name, target)
+}
+
+// SystemMounts returns the directories and sockets of the system that a service can write to.
+func (s Service) SystemMounts() (sources []string) {
+	var mounts []struct {
+		Source   string
+		ReadOnly bool `json:"read_only"`
+	}
+	_ = json.Unmarshal(s.Definition["volumes"], &mounts) // it may have none
+	for _, m := range mounts {
+		if !m.ReadOnly && IsSystemPath(path.Clean(m.Source)) {
+			sources = append(sources, path.Clean(m.Source))
+		}
+	}
+	return sources
+}
