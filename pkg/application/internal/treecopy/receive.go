@@ -26,6 +26,14 @@ type receiver struct {
 // Receive applies one pass to the copy at top, and has it on the disk when it returns. Nobody else
 // may write to the directory that top is in. Whatever the stream says, nothing outside that is touched.
 func Receive(in *bufio.Reader, top string) error {
+	if err := Apply(in, top); err != nil {
+		return err
+	}
+	return syncFileSystem(filepath.Dir(top))
+}
+
+// Apply is Receive without the sync, for a pass during which the writers are paused.
+func Apply(in *bufio.Reader, top string) error {
 	root, err := os.OpenRoot(filepath.Dir(top))
 	if err != nil {
 		return err
@@ -42,7 +50,7 @@ func Receive(in *bufio.Reader, top string) error {
 			return fmt.Errorf("cannot read the next file: %w", err)
 		}
 		if s.Verb == endPass {
-			return syncFileSystem(root.Name())
+			return nil
 		}
 		if err := r.apply(s); err != nil {
 			return fmt.Errorf("cannot copy %q: %w", s.Path, err)

@@ -29,12 +29,17 @@ type Source struct {
 	granularity time.Duration
 	seed        maphash.Seed
 	top         *entry
+	skips       func(name string, isDir bool) bool // may be nil
 }
 
 // NewSource takes an absolute path without symbolic links.
 func NewSource(path string) *Source {
 	return &Source{path: path, granularity: granularity, seed: maphash.MakeSeed()}
 }
+
+// LeaveOut makes the following passes neither visit nor copy the entries for which skips is true.
+// Their names are relative to the top and have slashes. The top itself is never left out.
+func (s *Source) LeaveOut(skips func(name string, isDir bool) bool) { s.skips = skips }
 
 // An entry is a file as the receiver has it.
 type entry struct {
@@ -136,6 +141,9 @@ func (p *pass) update(ctx context.Context, dir int, base, name string, old *entr
 		return nil, errors.New("it was replaced by a symbolic link")
 	}
 	if kind == unix.S_IFSOCK || name == LostAndFound && IsMountPoint(p.path) {
+		return nil, nil
+	}
+	if name != "." && p.skips != nil && p.skips(name, kind == unix.S_IFDIR) {
 		return nil, nil
 	}
 	if first, isKnown := p.linked[now.inode]; isKnown && kind != unix.S_IFDIR && info.Nlink > 1 {
@@ -285,11 +293,22 @@ func (p *pass) sendBlock(name string, offset int64, block []byte) error {
 }
 
 // Usage returns about how much space a copy of a tree takes. It leaves out what it cannot read.
-func Usage(top string) (total int64) {
+func Usage(top string) int64 { return UsageWithout(top, nil) }
+
+// UsageWithout is Usage for a source that has got skips through LeaveOut. Nil skips nothing.
+func UsageWithout(top string, skips func(name string, isDir bool) bool) (total int64) {
 	counted := map[[2]uint64]bool{}
-	_ = filepath.WalkDir(top, func(name string, _ fs.DirEntry, _ error) error { // a copy reports what fails
+	_ = filepath.WalkDir(top, func(name string, file fs.DirEntry, _ error) error { // a copy reports what fails
 		if name == top+"/"+LostAndFound && IsMountPoint(top) {
 			return fs.SkipDir
+		}
+		relative, _ := filepath.Rel(top, name) // name is below top
+		isSkipped := name != top && skips != nil && skips(relative, file.IsDir())
+		if isSkipped && file.IsDir() {
+			return fs.SkipDir
+		}
+		if isSkipped {
+			return nil
 		}
 		var info unix.Stat_t
 		if unix.Lstat(name, &info) != nil || counted[versionOf(&info).inode] {

@@ -247,3 +247,29 @@ func FuzzAStreamStaysInItsDirectory(f *testing.F) {
 		require.Equal(t, before, list(t, dir+"/outside"))
 	})
 }
+
+func TestWhatIsLeftOutIsNeitherVisitedNorCopied(t *testing.T) {
+	c := newCopier(t)
+	require.NoError(t, os.MkdirAll(c.path+"/a/cache", 0o755))
+	for _, name := range []string{"a/cache/big", "a/log", "cache"} {
+		require.NoError(t, os.WriteFile(c.path+"/"+name, bytes.Repeat([]byte{1}, 1<<20), 0o644))
+	}
+	require.NoError(t, os.Link(c.path+"/a/cache/big", c.path+"/link"))
+	var asked []string
+	skips := func(name string, isDir bool) bool {
+		asked = append(asked, name)
+		return name == "a/log" || isDir && filepath.Base(name) == "cache"
+	}
+	all := []string{"a", "a/cache", "a/log", "cache", "link"}
+
+	c.LeaveOut(skips)
+	c.pass(true)
+	require.Equal(t, all, asked)
+	require.NoDirExists(t, c.copy+"/a/cache")
+	require.NoFileExists(t, c.copy+"/a/log")
+	require.InDelta(t, 2<<20, Usage(c.copy), 100<<10)
+
+	asked = nil
+	require.InDelta(t, 2<<20, UsageWithout(c.path, skips), 100<<10)
+	require.Equal(t, all, asked)
+}
