@@ -101,6 +101,7 @@ func (a *API) routes() map[string]handler {
 		"POST /containers/{name}/send":   a.send,
 		"DELETE /containers/{name}/send": a.cancelMove,
 		"POST /containers/receive":       a.receive,
+		"POST /containers/freeze":        a.freeze,
 
 		"POST /containers/{name}/exec": a.createExec,
 		"POST /exec/{id}/start":        a.startExec,

@@ -121,6 +121,7 @@ type Container struct {
 	waiting   []chan<- attached // attach as soon as there is a shim
 	stops     []*stopRequest
 	health    *container.Health // nil without checks
+	freeze    freezeState
 
 	unstored atomic.Bool // its record has a change that the disk lacks
 	settling atomic.Bool // a task retries its clean-up

@@ -85,6 +85,7 @@ func (e *Engine) FindExec(id string) (*Exec, error) {
 
 // ExecStart starts a process and, unless detach is set, returns its streams.
 func (e *Engine) ExecStart(_ context.Context, x *Exec, detach bool) (*Streams, error) {
+	defer x.Container.keepThawed()()
 	r := x.Container.Record()
 	if !r.Running() {
 		return nil, notRunning(&r)

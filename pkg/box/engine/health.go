@@ -76,12 +76,16 @@ func (e *Engine) check(ctx context.Context, c *Container, command []string) {
 		case <-ctx.Done():
 			return
 		}
-		if c.Record().Status == container.StatePaused {
+		began := time.Now()
+		if c.Record().Status == container.StatePaused || c.FrozenSince(began) {
 			continue
 		}
 		result := e.probe(ctx, c, command, either(h.Timeout, checkTimeout))
 		if ctx.Err() != nil {
 			return
+		}
+		if result.ExitCode != 0 && c.FrozenSince(began) {
+			continue
 		}
 		now := c.Health()
 		before := now.Status

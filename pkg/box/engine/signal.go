@@ -29,8 +29,11 @@ func notRunning(r *Record) error {
 
 // Kill sends a signal to a container's first process.
 func (e *Engine) Kill(c *Container, signal syscall.Signal) error {
+	allowFreeze := c.keepThawed()
+	defer allowFreeze()
 	r := c.Record()
 	if r.Status == container.StateRestarting && signal == unix.SIGKILL {
+		allowFreeze() // a freeze that has work would wait for it
 		c.work.Lock()
 		defer c.work.Unlock()
 		return e.kill(c)

@@ -1,0 +1,160 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"sync"
+	"time"
+
+	"github.com/moby/moby/api/types/container"
+
+	"github.com/corebox-os/corebox/pkg/internal/box/freezer"
+)
+
+// freezeState is a container's part in freezes. It is not stored, because adopt thaws what a killed
+// engine has left frozen. It is under the container's mu.
+type freezeState struct {
+	isHeld  bool      // a freeze has the container's work
+	callers int       // of keepThawed, for which a freeze waits
+	ended   time.Time // of the last freeze
+}
+
+// Freeze stops the processes of containers until ctx ends, and at most for freezer.Longest. It changes
+// no status and sends no event. It reports the stages of package freezer, and report must not block.
+// Until the last report has returned, nothing starts, stops, unpauses or enters any of the containers.
+func (e *Engine) Freeze(ctx context.Context, containers []*Container, report func(freezer.Report)) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(e.ctx, cancel)()
+	done := make(chan struct{})
+	defer close(done)
+	e.tasks.Go(func() { <-done }) // Close waits for the thaw
+
+	release, err := holdAll(ctx, containers)
+	if err == nil {
+		defer release()
+		err = e.freezeHeld(ctx, containers, report)
+	}
+	last := freezer.Report{Stage: freezer.Thawed}
+	if err != nil {
+		last.Error = err.Error()
+	}
+	report(last)
+}
+
+func (e *Engine) freezeHeld(ctx context.Context, containers []*Container, report func(freezer.Report)) error {
+	var files []freezer.File
+	for _, c := range containers {
+		r := c.Record()
+		if r.Status != container.StateRunning {
+			continue
+		}
+		file, err := e.runtime.Freezer(r.ID)
+		if errors.Is(err, fs.ErrNotExist) {
+			continue
+		}
+		if err != nil {
+			return err
+		}
+		files = append(files, file)
+	}
+	ctx, cancel := context.WithTimeout(ctx, freezer.Longest)
+	defer cancel()
+	report(freezer.Report{Stage: freezer.Freezing, Files: files})
+	err := freezer.Freeze(ctx, files)
+	if err == nil {
+		report(freezer.Report{Stage: freezer.Frozen})
+		<-ctx.Done()
+	}
+	return errors.Join(err, freezer.Thaw(files))
+}
+
+// holdAll takes the work of distinct containers, and waits for the callers of keepThawed.
+func holdAll(ctx context.Context, containers []*Container) (release func(), err error) {
+	for !tryLockAll(containers) {
+		select {
+		case <-time.After(20 * time.Millisecond):
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+	for _, c := range containers {
+		c.changeFreeze(func(f *freezeState) { f.isHeld = true })
+	}
+	release = func() {
+		for _, c := range containers {
+			c.changeFreeze(func(f *freezeState) { f.isHeld, f.ended = false, time.Now() })
+			c.work.Unlock()
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, freezer.Longest) // an exec that hangs must not block a stop for ever
+	defer cancel()
+	for _, c := range containers {
+		if !c.awaitCallers(ctx) {
+			release()
+			return nil, errors.New("an exec or a kill of container " + c.Record().Name + " is still under way")
+		}
+	}
+	return release, nil
+}
+
+// tryLockAll takes the work of all containers or of none, so that it cannot be part of a deadlock.
+func tryLockAll(containers []*Container) bool {
+	for i, c := range containers {
+		if c.work.TryLock() {
+			continue
+		}
+		for _, locked := range containers[:i] {
+			locked.work.Unlock()
+		}
+		return false
+	}
+	return true
+}
+
+func (c *Container) changeFreeze(change func(*freezeState)) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	change(&c.freeze)
+	c.tell()
+}
+
+// awaitCallers reports whether the callers of keepThawed have finished before ctx.
+func (c *Container) awaitCallers(ctx context.Context) bool {
+	for {
+		c.mu.Lock()
+		callers, changed := c.freeze.callers, c.changed
+		c.mu.Unlock()
+		if callers == 0 {
+			return true
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return false
+		}
+	}
+}
+
+// keepThawed waits for the end of a freeze, and delays the next until allow is called, once or more.
+// It is for operations that do not take the container's work.
+func (c *Container) keepThawed() (allow func()) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for c.freeze.isHeld {
+		changed := c.changed
+		c.mu.Unlock()
+		<-changed
+		c.mu.Lock()
+	}
+	c.freeze.callers++
+	return sync.OnceFunc(func() { c.changeFreeze(func(f *freezeState) { f.callers-- }) })
+}
+
+// FrozenSince reports whether a freeze has held the container at any time from then until now.
+func (c *Container) FrozenSince(then time.Time) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.freeze.isHeld || c.freeze.ended.After(then)
+}
