@@ -1,0 +1,118 @@
+// Package database has all that we know of database servers: how to recognise one in a container, log in, dump it,
+// and load the dump into a new one. Package data calls it, as root on the container's node, and does the rest of a backup.
+//
+// Errors and Server.Why may be read by everybody. They hold no passwords, and no messages of the clients.
+package database
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"path"
+	"slices"
+
+	"golang.org/x/sys/unix"
+)
+
+// A Method is a way to save a server's data.
+type Method int
+
+const (
+	// Pause copies the files as a power cut would leave them.
+	Pause Method = iota
+	// Dump calls Server.Dump.
+	Dump
+	// SaveFirst calls Server.Save, and then copies the files under the pause.
+	SaveFirst
+	// Stop copies the files while the service is stopped.
+	Stop
+)
+
+// A kind is a row of the table of servers.
+type kind struct {
+	name     string
+	programs []string // the names of the server's executable, after symlinks
+	marker   string   // if set, a file in the data directory that tells it from the next kind with such a program
+	lockFile string   // if set, an open file in the data directory. Otherwise that is the working directory
+	client   []string // the names of the program that loads and queries
+	dumper   []string // the names of the program that dumps
+	method   Method   // unless there is an obstacle
+
+	// logIn sets the login of a server that listens. It may return errStarting or an obstacle.
+	logIn func(context.Context, *Server) error
+
+	// The other fields are for the method Dump.
+
+	// survey completes the description after the login. It may return an obstacle.
+	survey     func(context.Context, *Server) error
+	owns       func(d Description, name string, isDir bool) bool
+	dump       func(context.Context, *Server, io.Writer) error
+	load       func(context.Context, *Server, Description, io.Reader) error
+	trailer    string                 // is near the end of every whole dump. If empty, the client notices a truncated one
+	configures func(name string) bool // if set, it picks the extras that must be in effect BEFORE the load
+	shutdown   unix.Signal
+}
+
+var kinds = []*kind{
+	{
+		name: "Postgres", programs: []string{"postgres"}, client: []string{"psql"}, dumper: []string{"pg_dumpall"}, method: Dump,
+		logIn: logInToPostgres, survey: surveyPostgres, owns: postgresOwns, dump: dumpPostgres, load: loadPostgres,
+		trailer: "\n-- PostgreSQL database cluster dump complete\n", configures: configuresPostgres, shutdown: unix.SIGINT,
+	},
+	{
+		name: "MariaDB", programs: []string{"mariadbd", "mysqld"}, marker: "aria_log_control",
+		client: []string{"mariadb", "mysql"}, dumper: []string{"mariadb-dump", "mysqldump"}, method: Dump,
+		logIn: logInToMySQL, survey: surveyMySQL, owns: mysqlOwns, dump: dumpMySQL, load: loadMySQL,
+		trailer: "\n-- Dump completed", shutdown: unix.SIGTERM,
+	},
+	{
+		name: "MySQL", programs: []string{"mysqld", "mariadbd"}, client: []string{"mysql"}, dumper: []string{"mysqldump"}, method: Dump,
+		logIn: logInToMySQL, survey: surveyMySQL, owns: mysqlOwns, dump: dumpMySQL, load: loadMySQL,
+		trailer: "\n-- Dump completed", shutdown: unix.SIGTERM,
+	},
+	{
+		name: "MongoDB", programs: []string{"mongod"}, lockFile: "mongod.lock",
+		client: []string{"mongorestore"}, dumper: []string{"mongodump"}, method: Dump,
+		logIn: logInToMongo, survey: surveyMongo, owns: mongoOwns, dump: dumpMongo, load: loadMongo, shutdown: unix.SIGTERM,
+	},
+	// In Debian's packages, the server is a symlink to the checker.
+	{name: "Redis", programs: []string{"redis-server", "redis-check-rdb"}, client: []string{"redis-cli"}, method: SaveFirst, logIn: logInToRedis},
+	{name: "Valkey", programs: []string{"valkey-server", "valkey-check-rdb"}, client: []string{"valkey-cli", "redis-cli"}, method: SaveFirst, logIn: logInToRedis},
+}
+
+// A Description is stored in a snapshot. One that was read from a repository must pass Check.
+type Description struct {
+	Engine string `json:"engine"` // "Postgres", "MariaDB", "MySQL", "MongoDB", "Redis" or "Valkey"
+	Dir    string `json:"dir"`    // the data directory in the container, without symlinks
+	Tables int    `json:"tables"` // how many tables its users have, or -1 if that is unknown
+	// NeedsInitScripts says that the dump lacks the accounts, so a new instance must run /docker-entrypoint-initdb.d.
+	NeedsInitScripts bool `json:"needsInitScripts,omitempty"`
+	// OtherDirs are the directories in Dir that are no databases, for a server that has a directory for each database.
+	OtherDirs []string `json:"otherDirs,omitempty"`
+}
+
+func (d Description) kind() *kind {
+	at := slices.IndexFunc(kinds, func(k *kind) bool { return k.name == d.Engine })
+	if at < 0 {
+		return nil
+	}
+	return kinds[at]
+}
+
+// Check fails unless the engine is known, and Dir is a clean absolute path.
+func (d Description) Check() error {
+	if d.kind() == nil {
+		return fmt.Errorf("the database engine %.40q is unknown", d.Engine)
+	}
+	if !path.IsAbs(d.Dir) || path.Clean(d.Dir) != d.Dir {
+		return errors.New("the database's directory is not a clean absolute path")
+	}
+	return nil
+}
+
+// Owns reports whether a dump stands for an entry at the top of Dir. All other entries must be saved as files.
+func (d Description) Owns(name string, isDir bool) bool {
+	k := d.kind()
+	return k != nil && k.owns != nil && k.owns(d, name, isDir)
+}

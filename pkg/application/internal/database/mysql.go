@@ -1,0 +1,234 @@
+package database
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/corebox-os/corebox/pkg/application/internal/command"
+)
+
+// This file is for MariaDB too.
+
+var (
+	mysqlFiles = regexp.MustCompile(`^(ibdata\d+|ibtmp\d+|ib_logfile\d+|ib_buffer_pool|undo_?\d+|.*\.(ibd|ibu|dblwr|pid|sock|sock\.lock)|aria_log.*|` +
+		`ddl_recovery.*\.log|tc\.log|multi-master\.info|auto\.cnf|mysql_upgrade_history|.*(bin|bin-?log)\.(\d{6,}(\.idx)?|index|state))$`)
+	// accountFiles go with the database "mysql": they have the password of one of its accounts, and the version of its tables.
+	accountFiles = []string{".my-healthcheck.cnf", "mysql_upgrade_info", "mariadb_upgrade_info"}
+	// internalDirs are those of the server and its storage engines.
+	internalDirs = regexp.MustCompile(`^(mysql|sys|performance_schema|#innodb_.*|[#.]rocksdb)$`)
+	tableFiles   = regexp.MustCompile(`^db\.opt$|\.(frm|ibd|sdi)$`)
+	grantOfAll   = regexp.MustCompile("(?m)^GRANT ALL PRIVILEGES ON [`\"](.+)[`\"]\\.\\* TO ")
+	grantOfSuper = regexp.MustCompile(`(?m)^GRANT (ALL PRIVILEGES|SELECT, .*\bSUPER\b.*) ON \*\.\* TO `)
+)
+
+const systemSchemas = "('mysql', 'sys', 'performance_schema', 'information_schema')"
+
+func mysqlOwns(d Description, name string, isDir bool) bool {
+	if isDir {
+		return !slices.Contains(d.OtherDirs, name)
+	}
+	return mysqlFiles.MatchString(name) || d.NeedsInitScripts && slices.Contains(accountFiles, name)
+}
+
+func mysqlLogins(c *container) (logins []login) {
+	for _, name := range []string{"MARIADB_ROOT_PASSWORD", "MYSQL_ROOT_PASSWORD"} {
+		if password := c.variable(name); password != "" {
+			logins = append(logins, login{user: cmp.Or(c.variable("MARIADB_ROOT_USER", "MYSQL_ROOT_USER"), "root"), password: password})
+		}
+	}
+	logins = append(logins, login{user: "root", asRoot: true}) // without a password, or by the socket's peer
+	if password := c.variable("MYSQL_PWD"); password != "" {
+		logins = append(logins, login{user: "root", password: password})
+	}
+	if user := c.variable("MARIADB_USER", "MYSQL_USER"); user != "" {
+		logins = append(logins, login{user: user, password: c.variable("MARIADB_PASSWORD", "MYSQL_PASSWORD")})
+	}
+	return logins
+}
+
+// mysqlSocket leaves out that of the X protocol. It returns "" if there is no other.
+func mysqlSocket(s *Server) string {
+	for _, socket := range s.listeners.sockets {
+		if !strings.Contains(path.Base(socket), "mysqlx") {
+			return socket
+		}
+	}
+	return ""
+}
+
+func mysqlCommand(s *Server, program string, args ...string) command.Command {
+	words := []string{
+		program, "--no-defaults", "--protocol=socket", "--host=localhost", "--socket=" + mysqlSocket(s), "--user=" + s.login.user,
+		"--default-character-set=utf8mb4", "--max-allowed-packet=1G",
+	}
+	return command.Command{Words: append(words, args...), Env: []string{"MYSQL_PWD=" + s.login.password}}
+}
+
+// queryMySQL returns a line for each row.
+func queryMySQL(ctx context.Context, s *Server, query string) (string, error) {
+	return s.output(ctx, mysqlCommand(s, s.client, "--batch", "--raw", "--skip-column-names", "--execute="+query))
+}
+
+// logInToMySQL sets NeedsInitScripts if it has only the application's account.
+func logInToMySQL(ctx context.Context, s *Server) error {
+	if mysqlSocket(s) == "" {
+		return errStarting
+	}
+	return s.tryLogins(mysqlLogins(s.container), func() error {
+		grants, err := queryMySQL(ctx, s, "SHOW GRANTS")
+		s.NeedsInitScripts = err == nil && !grantOfSuper.MatchString(grants)
+		return err
+	})
+}
+
+// listDatabases returns those of the users. MariaDB also lists directories whose names no database can have.
+func listDatabases(ctx context.Context, s *Server) ([]string, error) {
+	text, err := queryMySQL(ctx, s, "SELECT schema_name FROM information_schema.schemata WHERE schema_name NOT LIKE '#mysql50#%' AND schema_name NOT IN "+systemSchemas)
+	return strings.FieldsFunc(text, func(r rune) bool { return r == '\n' }), err
+}
+
+func surveyMySQL(ctx context.Context, s *Server) (err error) {
+	s.databases, err = listDatabases(ctx, s)
+	if err != nil {
+		return err
+	}
+	databaseDirs, err := sortDirs(s)
+	if err != nil {
+		return err
+	}
+	text, err := queryMySQL(ctx, s, `SELECT COUNT(*), COALESCE(SUM(engine <> 'InnoDB'), 0),
+		COALESCE(SUM(table_type = 'SYSTEM VERSIONED' OR create_options LIKE '%ENCRYPTION=_Y%'), 0)
+		FROM information_schema.tables WHERE table_type <> 'VIEW' AND table_schema NOT IN `+systemSchemas)
+	if err != nil {
+		return err
+	}
+	var withoutTransactions, intricate int
+	if _, err := fmt.Sscan(text, &s.Tables, &withoutTransactions, &intricate); err != nil {
+		return errors.New("cannot count the tables")
+	}
+	s.needsLocks = withoutTransactions > 0
+	if intricate > 0 {
+		return obstacle{Stop, "a dump would not restore its encrypted or system-versioned tables"}
+	}
+	if s.NeedsInitScripts {
+		return checkUser(ctx, s, databaseDirs)
+	}
+	return nil
+}
+
+// sortDirs sets OtherDirs, and counts the directories of the users' databases. That of an empty one may be empty.
+func sortDirs(s *Server) (databaseDirs int, err error) {
+	entries, err := s.container.list(s.Dir)
+	if err != nil {
+		return 0, err
+	}
+	for _, entry := range entries {
+		name := entry.Name()
+		if !entry.IsDir() || internalDirs.MatchString(name) {
+			continue
+		}
+		files, err := s.container.list(path.Join(s.Dir, name))
+		if err != nil {
+			return 0, err
+		}
+		hasTables := slices.ContainsFunc(files, func(f fs.DirEntry) bool { return tableFiles.MatchString(f.Name()) })
+		hasValidName := !strings.ContainsAny(name, ".+- ") // the server encodes those
+		if hasValidName && (hasTables || len(files) == 0) {
+			databaseDirs++
+		} else {
+			s.OtherDirs = append(s.OtherDirs, name)
+		}
+	}
+	return databaseDirs, nil
+}
+
+// checkUser returns an obstacle unless the application's account can dump all databases, and load them again.
+func checkUser(ctx context.Context, s *Server, databaseDirs int) error {
+	const noRoot = "root's password is not in the container's variables"
+	grants, err := queryMySQL(ctx, s, "SHOW GRANTS")
+	if err != nil {
+		return err
+	}
+	lacksOne := slices.ContainsFunc(s.databases, func(name string) bool { return !grantsAll(grants, name) })
+	if lacksOne || len(s.databases) < max(1, databaseDirs) {
+		return obstacle{Stop, noRoot + ", and the application's account does not own all databases"}
+	}
+	definers, err := queryMySQL(ctx, s, `SELECT COUNT(*) FROM (
+		SELECT definer, table_schema AS db FROM information_schema.views UNION ALL SELECT definer, trigger_schema FROM information_schema.triggers UNION ALL
+		SELECT definer, routine_schema FROM information_schema.routines UNION ALL SELECT definer, event_schema FROM information_schema.events
+		) AS objects WHERE BINARY definer <> BINARY CURRENT_USER() AND db NOT IN `+systemSchemas)
+	if err != nil {
+		return err
+	}
+	if definers != "0" {
+		return obstacle{Stop, noRoot + ", and another account has defined views, triggers, routines or events"}
+	}
+	s.Why = noRoot + ", so the dump lacks the accounts; a restore creates only those of the variables and init scripts"
+	return nil
+}
+
+// grantsAll reports whether the output of SHOW GRANTS has all privileges on a database. A grant names a pattern of LIKE.
+func grantsAll(grants, database string) bool {
+	toGlob := strings.NewReplacer(`\_`, "_", `\%`, "%", "_", "?", "%", "*", "*", `\*`, "?", `\?`, "[", `\[`)
+	return slices.ContainsFunc(grantOfAll.FindAllStringSubmatch(grants, -1), func(grant []string) bool {
+		matches, _ := path.Match(toGlob.Replace(grant[1]), database) // a bad pattern matches nothing
+		return matches
+	})
+}
+
+func dumpMySQL(ctx context.Context, s *Server, w io.Writer) error {
+	args := []string{"--routines", "--events", "--triggers", "--hex-blob", "--no-tablespaces"}
+	if s.Engine == "MySQL" {
+		args = append(args, "--set-gtid-purged=OFF")
+	}
+	switch {
+	case !s.needsLocks:
+		args = append(args, "--single-transaction")
+	case s.NeedsInitScripts:
+		args = append(args, "--lock-tables")
+	default:
+		args = append(args, "--lock-all-tables")
+	}
+	if s.needsLocks && s.notef != nil {
+		s.notef("writes to %s wait until its dump has ended, because some of its tables are not InnoDB's", s.Engine)
+	}
+	databases := s.databases
+	if !s.NeedsInitScripts { // the accounts come first, because views need their definers
+		args = append(args, "--flush-privileges")
+		databases = append([]string{"mysql"}, databases...)
+	}
+	c := mysqlCommand(s, s.dumper, slices.Concat(args, []string{"--databases", "--"}, databases)...)
+	c.Stdout = w
+	return s.run(ctx, c)
+}
+
+func loadMySQL(ctx context.Context, s *Server, d Description, dump io.Reader) error {
+	isRoot := !s.NeedsInitScripts
+	if !isRoot && !d.NeedsInitScripts {
+		return errors.New("it has the accounts, so root's password must be in the container's variables")
+	}
+	created, err := listDatabases(ctx, s)
+	if err != nil {
+		return err
+	}
+	var first strings.Builder
+	if isRoot {
+		first.WriteString("SET sql_log_bin = 0;\n")
+		// These last until the restart. The second fails if the scheduler is disabled, and then no event runs either.
+		_, _ = queryMySQL(ctx, s, "SET GLOBAL max_allowed_packet = 1073741824, GLOBAL log_bin_trust_function_creators = 1; SET GLOBAL event_scheduler = OFF")
+	}
+	for _, name := range created {
+		fmt.Fprintf(&first, "DROP DATABASE `%s`;\n", strings.ReplaceAll(name, "`", "``"))
+	}
+	c := mysqlCommand(s, s.client, "--binary-mode", "--comments")
+	c.Stdin = io.MultiReader(strings.NewReader(first.String()), dump)
+	return s.run(ctx, c)
+}

@@ -1,0 +1,159 @@
+package database
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"path"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/corebox-os/corebox/pkg/application/internal/command"
+)
+
+var (
+	postgresEntries = regexp.MustCompile(`^(PG_VERSION|base|global|postmaster\.(pid|opts)|current_logfiles|backup_(label|manifest).*|tablespace_map.*|` +
+		`pg_(clog|commit_ts|dynshmem|logical|multixact|notify|replslot|serial|snapshots|stat|stat_tmp|subtrans|tblspc|twophase|wal|xact|xlog))$`)
+	// intricateExtensions need steps of their own around a load, or stay connected to a database that the load drops.
+	intricateExtensions = regexp.MustCompile(`timescaledb|citus|pg_cron|pg_net`)
+)
+
+func postgresOwns(_ Description, name string, _ bool) bool { return postgresEntries.MatchString(name) }
+
+// configuresPostgres takes all that postgresql.conf may name. The rules for logins come after the load, which they could shut out.
+func configuresPostgres(name string) bool { return name != "pg_hba.conf" && name != "pg_ident.conf" }
+
+// postgresLogins has the likeliest first, because the server logs each failure.
+func postgresLogins(c *container) (logins []login) {
+	if password := c.variable("POSTGRESQL_POSTGRES_PASSWORD", "POSTGRES_POSTGRES_PASSWORD", "POSTGRESQL_ADMIN_PASSWORD"); password != "" {
+		logins = append(logins, login{user: "postgres", password: password})
+	}
+	user := cmp.Or(c.variable("POSTGRES_USER", "POSTGRES_USERNAME", "POSTGRESQL_USERNAME", "POSTGRESQL_USER"), "postgres")
+	password := c.variable("POSTGRES_PASSWORD", "POSTGRESQL_PASSWORD", "PGPASSWORD")
+	return append(logins,
+		login{user: user, password: password},
+		login{user: "postgres", password: password},
+		login{user: cmp.Or(c.variable("PGUSER"), user), password: cmp.Or(c.variable("PGPASSWORD"), password)},
+	)
+}
+
+// postgresCommand overrides the variables with which the container points its clients elsewhere.
+func postgresCommand(s *Server, database string, words ...string) command.Command {
+	var host, port string
+	if len(s.listeners.sockets) > 0 {
+		host, port, _ = strings.Cut(s.listeners.sockets[0], "/.s.PGSQL.")
+	} else {
+		address := dialable(s.listeners.ports[0])
+		host, port = address.Addr().String(), strconv.Itoa(int(address.Port()))
+	}
+	return command.Command{Words: append(words, "--no-password"), Env: []string{
+		"PGHOST=" + host, "PGHOSTADDR=", "PGPORT=" + port, "PGSSLMODE=prefer", "PGDATABASE=" + database,
+		"PGUSER=" + s.login.user, "PGPASSWORD=" + s.login.password,
+		"PGOPTIONS=-c synchronous_commit=off -c statement_timeout=0", // a load has no standby to wait for, and ends with a clean stop
+	}}
+}
+
+// queryPostgres returns the values of all rows.
+func queryPostgres(ctx context.Context, s *Server, database, query string) ([]string, error) {
+	text, err := s.output(ctx, postgresCommand(s, database, s.client, "-XAtz0", "-c", query))
+	return strings.Split(strings.TrimSuffix(text, "\x00"), "\x00"), err
+}
+
+func logInToPostgres(ctx context.Context, s *Server) error {
+	for _, name := range []string{"standby.signal", "recovery.signal", "recovery.conf"} {
+		if s.container.has(path.Join(s.Dir, name)) {
+			return obstacle{Pause, "it is a standby, or in recovery"}
+		}
+	}
+	// The last line of this file has the state, since version 10. A connection before "ready" would be logged as FATAL.
+	state := strings.Fields(s.container.read(path.Join(s.Dir, "postmaster.pid")))
+	isOld := strings.HasPrefix(s.container.read(path.Join(s.Dir, "PG_VERSION")), "9.")
+	if !isOld && !slices.Contains(state, "ready") {
+		return errStarting
+	}
+	return s.tryLogins(postgresLogins(s.container), func() error {
+		values, err := queryPostgres(ctx, s, "postgres", "SHOW is_superuser")
+		if err == nil && values[0] != "on" {
+			return errRefused
+		}
+		return err
+	})
+}
+
+func surveyPostgres(ctx context.Context, s *Server) error {
+	if tablespaces, _ := s.container.list(path.Join(s.Dir, "pg_tblspc")); len(tablespaces) > 0 {
+		return errElsewhere
+	}
+	values, err := queryPostgres(ctx, s, "postgres", "SHOW shared_preload_libraries")
+	if err != nil {
+		return err
+	}
+	if name := intricateExtensions.FindString(values[0]); name != "" {
+		return obstacle{Pause, "a plain dump may not load with its extension " + name}
+	}
+	databases, err := queryPostgres(ctx, s, "postgres", "SELECT datname FROM pg_database WHERE datallowconn AND datconnlimit <> -2 AND NOT datistemplate")
+	if err != nil {
+		return err
+	}
+	tables := 0
+	for _, database := range databases {
+		values, err := queryPostgres(ctx, s, database, "SELECT count(*) FROM pg_tables WHERE schemaname !~ '^(pg_|information_schema$)'")
+		if err != nil {
+			return err
+		}
+		count, _ := strconv.Atoi(values[0]) // it is only shown
+		tables += count
+	}
+	s.Tables = tables
+	return nil
+}
+
+func dumpPostgres(ctx context.Context, s *Server, w io.Writer) error {
+	c := postgresCommand(s, "postgres", s.dumper, "--clean", "--if-exists")
+	c.Stdout = w
+	return s.run(ctx, c)
+}
+
+func loadPostgres(ctx context.Context, s *Server, _ Description, dump io.Reader) error {
+	role, err := queryPostgres(ctx, s, "postgres", "SELECT quote_ident(current_user)")
+	if err != nil {
+		return err
+	}
+	c := postgresCommand(s, "postgres", s.client, "-Xq", "-v", "ON_ERROR_STOP=1", "-v", "VERBOSITY=terse")
+	c.Env[len(c.Env)-1] += " -c client_min_messages=warning"
+	c.Stdin, err = sparingRole(dump, role[0])
+	if err != nil {
+		return err
+	}
+	return s.run(ctx, c)
+}
+
+// sparingRole edits the header of a dump for the role that loads it. That role can be neither dropped nor created,
+// and gets its password at the very end, because psql logs in again for each database.
+func sparingRole(dump io.Reader, role string) (io.Reader, error) {
+	const mostBytes = 64 << 20
+	var header, last bytes.Buffer
+	limited := &io.LimitedReader{R: dump, N: mostBytes}
+	rest := bufio.NewReader(limited)
+	for {
+		line, err := rest.ReadString('\n')
+		if err != nil {
+			return nil, fmt.Errorf("cannot find a database in the dump: %w", err)
+		}
+		switch {
+		case line == "DROP ROLE IF EXISTS "+role+";\n", line == "CREATE ROLE "+role+";\n":
+		case strings.HasPrefix(line, "ALTER ROLE "+role+" WITH "):
+			last.WriteString(line)
+		default:
+			header.WriteString(line)
+		}
+		if strings.HasPrefix(line, `\connect `) {
+			return io.MultiReader(&header, rest, dump, &last), nil
+		}
+	}
+}
