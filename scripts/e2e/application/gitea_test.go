@@ -5,8 +5,6 @@ package application
 import (
 	"encoding/json"
 	"fmt"
-	"path/filepath"
-	"strings"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/stretchr/testify/require"
@@ -21,18 +19,7 @@ const (
 type gitea struct{ *owner }
 
 func (g gitea) pushImages() (old, upgraded string) {
-	postgres := g.conda("postgresql=17.10")
-	files := []string{"/usr/bin/bash"}
-	for pattern := range strings.FieldsSeq(`bin/postgres bin/initdb bin/pg_isready bin/pg_dump* bin/psql lib/plpgsql.so lib/dict_snowball.so
-		share/*.* share/extension/plpgsql* share/timezonesets share/tsearch_data share/zoneinfo/UTC`) {
-		matches, err := filepath.Glob(postgres + "/" + pattern)
-		g.Check(err)
-		files = append(files, matches...)
-	}
-	g.push("postgres:17", g.layer(map[string]string{"entrypoint": "testdata/postgres.sh"}, files...), v1.Config{
-		Cmd: []string{"entrypoint"}, Volumes: map[string]struct{}{"/var/lib/postgresql/data": {}}, StopSignal: "SIGINT",
-		Env: []string{"PATH=/usr/local/bin:/usr/bin:/bin:" + postgres + "/bin"},
-	})
+	g.pushPostgresVersion(17)
 	for _, version := range []string{"1.25.4", "1.25.5"} {
 		bin := g.conda("gitea="+version) + "/bin"
 		layer := g.layer(map[string]string{"entrypoint": "testdata/gitea/gitea.sh"}, bin+"/gitea", bin+"/git", bin+"/git-receive-pack", bin+"/git-upload-pack", "/usr/bin/env", "/usr/bin/bash")
