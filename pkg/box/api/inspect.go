@@ -14,6 +14,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/box/engine"
 	"github.com/corebox-os/corebox/pkg/box/runtime"
+	"github.com/corebox-os/corebox/pkg/internal/box/freezer"
 )
 
 // driver is what Docker calls the way in which containers keep their files.
@@ -25,6 +26,7 @@ type inspection struct {
 	Config          containerConfig
 	NetworkSettings networkSettings
 	Pressure        map[string]runtime.Pressure `json:",omitempty"` // which Docker does not tell
+	freezer.Inspection
 }
 
 // containerConfig has the MAC address that was requested for the first network, which the types have no more.
@@ -94,7 +96,7 @@ func (a *API) describe(request *http.Request, c *engine.Container) inspection {
 	if found, err := a.Engine.Networks.Find(first); err == nil {
 		first = found.Name
 	}
-	return inspection{i, containerConfig{r.Config, r.MACs[first]}, n, a.Engine.Pressure(&r)}
+	return inspection{i, containerConfig{r.Config, r.MACs[first]}, n, a.Engine.Pressure(&r), freezer.Inspection{LastFreeze: c.LastFreeze()}}
 }
 
 // active is what Docker calls running, which includes the wait before a restart.

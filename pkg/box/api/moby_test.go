@@ -26,7 +26,7 @@ func TestEndpoints(t *testing.T) {
 	m := startMoby(t)
 	areas := map[string]func(*testing.T){
 		"system": m.system, "absent": m.absent,
-		"life": m.life, "paused": m.paused, "wait": m.wait, "list": m.list, "usage": m.usage, "settings": m.settings, "config": m.config, "send": m.send,
+		"life": m.life, "paused": m.paused, "wait": m.wait, "list": m.list, "usage": m.usage, "settings": m.settings, "config": m.config, "send": m.send, "freeze": m.freeze,
 		"registry": m.registry, "images": m.images, "build": m.build, "files": m.files,
 		"networks": m.networks, "volumes": m.volumes,
 		"logs": m.logs, "websocket": m.websocket, "terminals": m.terminals, "exec": m.exec, "events": m.events,

@@ -4,20 +4,25 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/moby/moby/api/types/container"
 
 	"github.com/corebox-os/corebox/pkg/internal/box/freezer"
+	group "github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
 // freezeState is a container's part in freezes. It is not stored, because adopt thaws what a killed
 // engine has left frozen. It is under the container's mu.
 type freezeState struct {
-	isHeld  bool      // a freeze has the container's work
-	callers int       // of keepThawed, for which a freeze waits
-	ended   time.Time // of the last freeze
+	isHeld  bool // a freeze has the container's work
+	callers int  // of keepThawed, for which a freeze waits
+
+	// active counts the freezes of this container and of the others of its group. ended is when the last has ended.
+	active int
+	ended  time.Time
 }
 
 // Freeze stops the processes of containers until ctx ends, and at most for freezer.Longest. It changes
@@ -34,6 +39,7 @@ func (e *Engine) Freeze(ctx context.Context, containers []*Container, report fun
 	release, err := holdAll(ctx, containers)
 	if err == nil {
 		defer release()
+		defer e.noteFreeze(containers)()
 		err = e.freezeHeld(ctx, containers, report)
 	}
 	last := freezer.Report{Stage: freezer.Thawed}
@@ -84,7 +90,7 @@ func holdAll(ctx context.Context, containers []*Container) (release func(), err 
 	}
 	release = func() {
 		for _, c := range containers {
-			c.changeFreeze(func(f *freezeState) { f.isHeld, f.ended = false, time.Now() })
+			c.changeFreeze(func(f *freezeState) { f.isHeld = false })
 			c.work.Unlock()
 		}
 	}
@@ -152,9 +158,36 @@ func (c *Container) keepThawed() (allow func()) {
 	return sync.OnceFunc(func() { c.changeFreeze(func(f *freezeState) { f.callers-- }) })
 }
 
-// FrozenSince reports whether a freeze has held the container at any time from then until now.
-func (c *Container) FrozenSince(then time.Time) bool {
+// noteFreeze makes LastFreeze return the current time until end is called. That includes the other
+// containers of the same groups, because their health checks may need a frozen one.
+func (e *Engine) noteFreeze(containers []*Container) (end func()) {
+	groups := map[string]bool{}
+	for _, c := range containers {
+		groups[c.Record().Config.Labels[group.GroupLabel]] = true
+	}
+	delete(groups, "")
+	affected := slices.DeleteFunc(e.List(), func(c *Container) bool {
+		return !slices.Contains(containers, c) && !groups[c.Record().Config.Labels[group.GroupLabel]]
+	})
+	for _, c := range affected {
+		c.changeFreeze(func(f *freezeState) { f.active++ })
+	}
+	return func() {
+		for _, c := range affected {
+			c.changeFreeze(func(f *freezeState) { f.active, f.ended = f.active-1, time.Now() })
+		}
+	}
+}
+
+// LastFreeze returns the latest time at which the container, or another of its group, was in a freeze.
+// That is now during a freeze, and zero before the first. A check that began no later proves no failure.
+func (c *Container) LastFreeze() time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.freeze.isHeld || c.freeze.ended.After(then)
+	if c.freeze.active > 0 {
+		return time.Now()
+	}
+	return c.freeze.ended
 }
+
+func (c *Container) frozenSince(then time.Time) bool { return !c.LastFreeze().Before(then) }

@@ -77,14 +77,14 @@ func (e *Engine) check(ctx context.Context, c *Container, command []string) {
 			return
 		}
 		began := time.Now()
-		if c.Record().Status == container.StatePaused || c.FrozenSince(began) {
+		if c.Record().Status == container.StatePaused || c.frozenSince(began) {
 			continue
 		}
 		result := e.probe(ctx, c, command, either(h.Timeout, checkTimeout))
 		if ctx.Err() != nil {
 			return
 		}
-		if result.ExitCode != 0 && c.FrozenSince(began) {
+		if result.ExitCode != 0 && c.frozenSince(began) {
 			continue
 		}
 		now := c.Health()

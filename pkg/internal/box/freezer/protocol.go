@@ -32,3 +32,10 @@ type Report struct {
 	Files []File `json:",omitempty"` // comes with Freezing, and lacks the containers that do not run
 	Error string `json:",omitempty"` // comes with Thawed
 }
+
+// An Inspection is what boxd adds to Docker's description of a container.
+type Inspection struct {
+	// LastFreeze is the latest time at which the container, or another of its group, was in a freeze.
+	// During a freeze, it is the time of the response.
+	LastFreeze time.Time `json:",omitzero"`
+}
