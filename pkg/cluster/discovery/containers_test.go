@@ -24,6 +24,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/box/engine/enginetest"
 	nodeengine "github.com/corebox-os/corebox/pkg/cluster/internal/engine"
 	"github.com/corebox-os/corebox/pkg/cluster/service"
+	"github.com/corebox-os/corebox/pkg/internal/box/freezer"
 	"github.com/corebox-os/corebox/pkg/node/resolv"
 )
 
@@ -167,6 +168,30 @@ func TestRegistrationsSurviveABoxdRestart(t *testing.T) {
 	if after, _ := n.history("web"); after != before {
 		t.Errorf("the restart deregistered services:\n%s\n%s", before, after)
 	}
+}
+
+func TestRegistrationsSurviveAFreeze(t *testing.T) {
+	n := newNode(t)
+	b := newBoxd(n)
+	strict := []string{"interval=100ms", "timeout=1s", "failures=1"}
+	b.create("web-http", 8001, nil, append(strict, "check=http /passwd")...)
+	b.create("web-exec", 8002, nil, append(strict, "check=exec test ! -e /tmp/ill")...)
+	b.create("web-tcp", 8003, nil, strict...)
+	n.awaitServices("web-exec:8002 web-http:8001 web-tcp:8003")
+
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
+	defer cancel()
+	b.engine.Freeze(ctx, b.engine.List(), func(report freezer.Report) {
+		require.Empty(t, report.Error)
+		if report.Stage == freezer.Thawed {
+			require.Contains(t, n.status(), "a backup has paused the application")
+			require.NotContains(t, n.status(), `"passing":false`)
+		}
+	})
+	n.awaitServices("web-exec:8002 web-http:8001 web-tcp:8003")
+
+	b.exec("web-exec", "touch /tmp/ill")
+	n.awaitServices("web-http:8001 web-tcp:8003")
 }
 
 func TestUnusedBoxdIsNotStarted(t *testing.T) {

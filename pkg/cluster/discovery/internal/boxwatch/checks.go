@@ -2,6 +2,7 @@ package boxwatch
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"syscall"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/probe"
 	"github.com/corebox-os/corebox/pkg/cluster/service"
+	"github.com/corebox-os/corebox/pkg/internal/box/freezer"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/condition"
 )
 
@@ -81,6 +83,22 @@ func (w *Watcher) await(ctx context.Context, id string) (int, error) {
 		}
 		time.Sleep(50 * time.Millisecond)
 	}
+}
+
+// FrozenSince asks boxd, because a freeze sends no event. It is false if boxd does not respond.
+func (w *Watcher) FrozenSince(ctx context.Context, run service.Run, then time.Time) bool {
+	if !w.isConnected() { // a request would start an engine that was stopped
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+	result, err := w.client.ContainerInspect(ctx, run.ID, client.ContainerInspectOptions{})
+	if err != nil {
+		return false
+	}
+	var inspection freezer.Inspection
+	err = json.Unmarshal(result.Raw, &inspection)
+	return err == nil && !inspection.LastFreeze.Before(then)
 }
 
 func (w *Watcher) isConnected() bool {

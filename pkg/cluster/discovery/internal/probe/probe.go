@@ -31,6 +31,8 @@ func (d Down) Error() string { return string(d) }
 type Engine interface {
 	Health(service.Run) error
 	Exec(ctx context.Context, container service.Run, command string) error
+	// FrozenSince reports whether a backup has frozen the container, or another of its group, since then.
+	FrozenSince(ctx context.Context, container service.Run, then time.Time) bool
 }
 
 // Check returns nil if the service at endpoint is healthy.
@@ -38,6 +40,17 @@ func Check(ctx context.Context, d service.Definition, endpoint netip.AddrPort, e
 	if d.Process.PID != 0 && !Running(d.Process) {
 		return Down("the process has exited")
 	}
+	began := time.Now()
+	err := checkInTime(ctx, d, endpoint, engine)
+	_, isDown := errors.AsType[Down](err)
+	mayBeFrozen := err != nil && !isDown && d.Container.ID != ""
+	if mayBeFrozen && engine.FrozenSince(ctx, d.Container, began) {
+		return fmt.Errorf("%w: a backup has paused the application", ErrUnknown)
+	}
+	return err
+}
+
+func checkInTime(ctx context.Context, d service.Definition, endpoint netip.AddrPort, engine Engine) error {
 	ctx, cancel := context.WithTimeout(ctx, d.Check.Timeout)
 	defer cancel()
 	err := checkUnit(ctx, d.Unit)
