@@ -44,7 +44,7 @@ func flagNamed(name string) ucli.Flag {
 	case "no-wait":
 		return toggle("return when the rollout has begun")
 	case "no-backup":
-		return toggle("take no backup before a step that cannot be undone")
+		return toggle("take no backup before a new image or a migration")
 	case "change-env-file": // apart from --yes, which every scripted deploy with a migration has
 		return toggle("accept another x-corebox.env-file than at the last deploy")
 	case "env-file":

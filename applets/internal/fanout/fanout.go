@@ -7,8 +7,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"crypto/tls"
-	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -21,7 +19,6 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
-	"github.com/corebox-os/corebox/pkg/cluster/pki"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 )
 
@@ -29,7 +26,6 @@ const (
 	// MaxFollowed is how many nodes a request that follows may go to.
 	MaxFollowed = 256
 	parallel    = 64
-	dialTime    = 5 * time.Second
 	maxObject   = 256 << 10
 	// maxObjects bounds what is kept in memory for one node.
 	maxObjects = 20_000
@@ -122,7 +118,7 @@ func open(ctx context.Context, r Request, n registry.Node) (io.ReadCloser, error
 	if r.Protocol != "" {
 		request.Header = http.Header{"Connection": {"Upgrade"}, "Upgrade": {r.Protocol}}
 	}
-	response, err := Transport(r.Access, n).RoundTrip(request)
+	response, err := r.Access.NodeTransport(n).RoundTrip(request)
 	if errors.Is(err, syscall.ECONNREFUSED) {
 		return nil, fmt.Errorf("nothing listens on port %d: its noded is stopped, or older than release 0.3.0", layout.InspectPort)
 	}
@@ -141,32 +137,6 @@ func open(ctx context.Context, r Request, n registry.Node) (io.ReadCloser, error
 		return nil, ErrElsewhere
 	}
 	return nil, Refusal(bytes.TrimSpace(reason))
-}
-
-// Transport connects to the ports of one node.
-func Transport(access local.Access, n registry.Node) *http.Transport {
-	config := access.TLS()
-	config.VerifyConnection = func(state tls.ConnectionState) error {
-		roots, err := access.Roots()
-		if err != nil {
-			return err
-		}
-		return verifyNode(state.PeerCertificates, roots, n)
-	}
-	return access.Transport(config, dialTime)
-}
-
-// verifyNode accepts only the node itself, so that no other can supply its logs.
-func verifyNode(chain []*x509.Certificate, roots *x509.CertPool, n registry.Node) error {
-	leaf := chain[0]
-	if _, err := leaf.Verify(x509.VerifyOptions{Roots: roots, Intermediates: pki.Pool(chain[1:])}); err != nil {
-		return err
-	}
-	sameNode := leaf.Subject.CommonName == n.Name && leaf.Subject.SerialNumber == n.ID
-	if !sameNode || !pki.HasRole(leaf, layout.Node) {
-		return fmt.Errorf("another node responded at %s, with a certificate for %s", n.Address, leaf.Subject.CommonName)
-	}
-	return nil
 }
 
 // decode reads one object a line. One with the field "error" ends the response.

@@ -8,9 +8,10 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/corebox-os/corebox/pkg/cluster/group"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/group/autoupdate"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/coordinator"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/follower"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/run"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/nodeapi"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 )
 
@@ -24,7 +25,8 @@ func runGroups(ctx context.Context, env *Env) error {
 // runRollouts stands by to coordinate the rollouts of all groups, on a replica.
 func runRollouts(ctx context.Context, env *Env) error {
 	const window = 4 << 20 // to find a size itself, gRPC would send a ping after each renewal of the lease
-	store, err := env.Root.Access(local.OperatorFile).Dial(grpc.WithStaticStreamWindowSize(window), grpc.WithStaticConnWindowSize(window))
+	access := env.Root.Access(local.OperatorFile)
+	store, err := access.Dial(grpc.WithStaticStreamWindowSize(window), grpc.WithStaticConnWindowSize(window))
 	if err != nil {
 		return err
 	}
@@ -32,7 +34,7 @@ func runRollouts(ctx context.Context, env *Env) error {
 	var images sync.WaitGroup
 	defer images.Wait()
 	images.Go(func() { depot(env, store).KeepImages(ctx) })
-	images.Go(func() { autoupdate.Run(ctx, store, env.Name) })
+	images.Go(func() { run.AutoUpdate(ctx, store, nodeapi.DialerOf(access), env.Name, env.Log) })
 	coordinator.Run(ctx, store, env.Name, leaseTTL, env.Log)
 	return nil
 }

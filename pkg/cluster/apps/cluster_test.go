@@ -50,6 +50,8 @@ type cluster struct {
 	access  local.Access
 	running sync.WaitGroup
 	home    string // of the next source
+	// destination is that of the cluster's setting for backups, if it has one.
+	destination string
 	// onRequest is called before a node handles a request of package transfer.
 	onRequest func(context.Context, transfer.Verb)
 
@@ -66,6 +68,7 @@ type faults struct {
 	// broken is a service that fails to start, in the first document that starts it.
 	broken, brokenDocument string
 	backupsFail            bool
+	cannotLogIn            bool          // so that an inherited backup has to stop db
 	visit                  project.Visit // of every domain
 	crashed                string        // a service that has passed its trial, and does not run
 	gate                   chan struct{} // no turn begins until it is closed
@@ -79,6 +82,8 @@ type events struct {
 	// irreversible has the services that have taken such a step, and unsaved the rows that no snapshot had then, despite backups.
 	irreversible []string
 	unsaved      []int
+	// exposed has the rows that no snapshot had when a new image started, despite backups.
+	exposed      []int
 	hadTwoOwners bool
 }
 
@@ -244,14 +249,36 @@ func (c *cluster) noteRunning() {
 // noteIrreversible comes BEFORE such a step of a service.
 func (c *cluster) noteIrreversible(service string) {
 	c.irreversible = append(c.irreversible, service)
+	c.unsaved = append(c.unsaved, c.unsavedRows()...)
+}
+
+// unsavedRows returns those that the last snapshot lacks, if db has backups.
+func (c *cluster) unsavedRows() []int {
 	v := c.observe()
 	var saved []int
 	if len(c.snapshots) > 0 {
 		saved = c.snapshots[len(c.snapshots)-1].data.Rows
 	}
-	if v.Repository != "" {
-		c.unsaved = append(c.unsaved, missing(v.Rows, saved)...)
+	if v.SavedTo == "" {
+		return nil
 	}
+	return missing(v.Rows, saved)
+}
+
+// setBackups gives the cluster its setting.
+func (c *cluster) setBackups() {
+	c.locked(func() { c.destination = "s3:all" })
+	setting := project.ClusterBackup{Backup: project.Backup{Schedule: "@daily", Repository: c.destination, Image: new(image("restic", "1"))}, Password: "secret"}
+	c.put(layout.Backups, encode(setting.Public()))
+	c.put(layout.BackupsAccess, encode(setting))
+}
+
+// repositoryOf takes the one that db declares.
+func (c *cluster) repositoryOf(group, declared string) string {
+	if declared == "" && c.destination != "" {
+		return c.destination + "/" + group
+	}
+	return declared
 }
 
 // A view is the application as its nodes have it. The store has no part in it.
@@ -259,6 +286,7 @@ type view struct {
 	file
 	Name, Owner string
 	Rows        []int
+	SavedTo     string         // the repository that it declares or inherits
 	HasSchedule bool           // for its backups
 	Running     map[string]int // on how many nodes
 	Scale       map[string]int
@@ -277,7 +305,8 @@ func (c *cluster) observe() view {
 		}
 		switch s.Name {
 		case "db":
-			v.DB, v.Volume, v.Repository, v.HasSchedule = d.Image, d.Volume, d.Repository, d.Schedule != ""
+			v.DB, v.Volume, v.Repository, v.SavedTo = d.Image, d.Volume, d.Repository, c.repositoryOf(group, d.Repository)
+			v.HasSchedule = v.SavedTo != "" && d.Scale > 0
 			v.Owner, v.Rows = v.Owner+n.name, n.volumes[d.Volume].Rows
 		case "web":
 			v.Web, v.Domain, v.Port, v.Password = d.Image, d.Domain, d.Port, d.Password

@@ -14,10 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/group/autoupdate"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/group/keys"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/records"
-	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
@@ -48,9 +45,6 @@ func TestAnyHistoryOfAnApplication(t *testing.T) {
 			}
 		})
 	}
-	if !testing.Short() {
-		workers.Go(func() { t.Run("auto-update", followTags) })
-	}
 	workers.Wait()
 	t.Log(counts.counts)
 	if testing.Short() || t.Failed() {
@@ -59,22 +53,6 @@ func TestAnyHistoryOfAnApplication(t *testing.T) {
 	for _, verb := range append(slices.Clone(verbs), RemoveNode) {
 		require.Positive(t, counts.counts[string(verb)+" done"], "no %s has succeeded, so the run has not tested it", verb)
 	}
-}
-
-// followTags runs beside the histories, because auto-update looks at one tag in 20 seconds.
-func followTags(t *testing.T) {
-	c := newCluster(t)
-	c.succeed(deploy(func(*file) {}))
-	c.locked(c.write)
-	want := c.view()
-	want.Web = "moved" // and not db, whose change cannot be undone
-	c.running.Go(func() { autoupdate.Run(t.Context(), c.store, "n1") })
-	require.Eventually(t, func() bool { return c.view().Web == want.Web }, 5*time.Minute, 100*time.Millisecond)
-	c.settle()
-	require.Equal(t, want, c.view())
-	warnings, err := keys.Get(t.Context(), c.store, layout.ImageWarnings+"shop")
-	require.NoError(t, err)
-	require.Contains(t, string(warnings), "it is not updated, because it has data")
 }
 
 type tally struct {
@@ -122,6 +100,10 @@ func runHistory(t *testing.T, seed uint64, counts *tally) {
 		}
 	}()
 	o.home = pick(o.random, "", "n2")
+	if seed%2 == 1 {
+		o.setBackups()
+		o.file.Repository = ""
+	}
 	o.take(step{commands: []command{{Intent: Intent{Verb: Deploy, Application: o.name}, file: new(o.file)}}})
 	require.Equal(t, o.file, o.view().file)
 	o.take(step{commands: []command{{Intent: Intent{Verb: BackUp, Application: o.name}}}})

@@ -239,6 +239,9 @@ func (n *node) try(group string, next assignment, r follower.Request) (failure s
 	for name, step := range steps {
 		n.interrupted[name] = n.interrupted[name] || step.Downtime
 		starts := step.Action != project.Keep && !r.Trial.Restore
+		if old, existed := n.groups[group].services[name]; starts && existed && decode(old.Service).Image != decode(next.services[name].Service).Image {
+			n.exposed = append(n.exposed, n.unsavedRows()...)
+		}
 		if starts && name == n.broken && (n.brokenDocument == "" || n.brokenDocument == document) {
 			n.brokenDocument, failure = document, "service "+name+" has exited"
 		} else if starts && step.Irreversible != "" {
@@ -460,16 +463,20 @@ func (s *session) backUp(ctx context.Context, db container, b transfer.Backup) (
 	if s.backupsFail {
 		return transfer.Reply{Failures: map[string]string{"db": "the repository is full"}}, nil
 	}
+	d := decode(db.Service)
+	isInherited := d.Repository == ""
+	if isInherited && s.cannotLogIn && slices.Contains(b.Spares, "db") {
+		return transfer.Reply{Skipped: map[string]string{"db": "the node cannot log in"}}, nil
+	}
 	cluster, err := transfer.ClusterID(ctx, s.store)
 	if err != nil {
 		return reply, err
 	}
-	d := decode(db.Service)
-	made := snapshot{repository: d.Repository, data: s.volumes[d.Volume]}
+	made := snapshot{repository: s.repositoryOf(s.group, d.Repository), data: s.volumes[d.Volume]}
 	made.definition, err = follower.DefinitionOf(ctx, s.store, s.group, project.ParseShare(s.groups[s.group].share).Document)
 	for _, name := range slices.Sorted(maps.Keys(s.groups[s.group].services)) {
 		recorded := s.groups[s.group].services[name].Service
-		if name == "db" {
+		if name == "db" && !isInherited {
 			recorded = recorded.WithBackup(project.Backup{}) // a snapshot does not name its repository
 		}
 		made.definition.Services = append(made.definition.Services, recorded)
@@ -478,7 +485,7 @@ func (s *session) backUp(ctx context.Context, db container, b transfer.Backup) (
 	made.Time, made.Group, made.Paths = time.Now(), s.group, []string{transfer.FilesPath + "data", transfer.DefinitionPath}
 	made.Tags = []string{"db", transfer.ClusterTag + cluster, transfer.ByTag + b.By, transfer.RunTag + b.Run, fmt.Sprint(transfer.RevisionTag, made.definition.Revision)}
 	s.snapshots = append(s.snapshots, made)
-	s.interrupted["db"] = true // its files are saved at rest
+	s.interrupted["db"] = s.interrupted["db"] || !isInherited || s.cannotLogIn // its files are saved at rest
 	s.effects++
 	return transfer.Reply{Snapshots: []transfer.Snapshot{made.Snapshot}}, err
 }

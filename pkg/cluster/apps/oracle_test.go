@@ -62,6 +62,10 @@ func (r result) foresaw(subject string, kinds ...plan.Kind) bool {
 	return false
 }
 
+func (r result) said(text string) bool {
+	return slices.ContainsFunc(r.outcomes, func(seen outcome) bool { return strings.Contains(strings.Join(seen.output, "\n"), text) })
+}
+
 func (o *operator) require(r result, holds bool, format string, args ...any) {
 	o.t.Helper()
 	if holds {
@@ -151,12 +155,18 @@ func (o *operator) checkData(r result) {
 		o.require(r, r.foresaw(name, plan.Irreversible), "service %s has taken a step that cannot be undone without a word", name)
 	}
 	// Of two commands at once, one may end the backups before the other needs them.
-	mayHaveNone := r.before.Repository == "" || len(r.commands) > 1 && r.foresaw("db", plan.BackupsEnd)
+	mayHaveNone := r.before.SavedTo == "" || len(r.commands) > 1 && r.foresaw("db", plan.BackupsEnd)
 	isExempt := slices.ContainsFunc(r.ran(), func(cmd command) bool {
 		return cmd.NoBackup || len(cmd.Overrides.EmptyVolumes) > 0 || cmd.Verb == Restore || cmd.Verb == Undo
 	})
 	unsaved := missing(r.unsaved, r.written)
 	o.require(r, len(unsaved) == 0 || isExempt || mayHaveNone, "no snapshot had the rows %v before a step that cannot be undone", unsaved)
+
+	exposed := missing(r.exposed, r.written)
+	isReplaced := r.hasRun(Restore, Undo) || r.foresaw("db", plan.DataGivenUp)
+	o.require(r, len(exposed) == 0 || r.said("without a backup") || isReplaced || mayHaveNone, "a new image has started on the rows %v without a backup or a word", exposed)
+	needsNoStop := r.before.Repository == "" && len(r.commands) == 1 && r.hasRun(Deploy)
+	o.require(r, len(exposed) == 0 || !needsNoStop || isExempt, "the cluster's backups did not have the rows %v when a new image started", exposed)
 }
 
 func (o *operator) checkRisks(r result) {
@@ -174,7 +184,7 @@ func (o *operator) checkRisks(r result) {
 		},
 		{"the backups have ended", before.HasSchedule && !after.HasSchedule, r.foresaw("db", plan.BackupsEnd, plan.BackupsSuspended)},
 		{
-			"the backups go elsewhere", before.HasSchedule && after.HasSchedule && after.Repository != before.Repository,
+			"the backups go elsewhere", before.HasSchedule && after.HasSchedule && after.SavedTo != before.SavedTo,
 			r.foresaw("db", plan.BackupsElsewhere, plan.BackupsEnd),
 		},
 	} {
@@ -231,7 +241,7 @@ func (o *operator) isDone(r result, cmd command) bool {
 	case Rename:
 		return after.Name == cmd.NewName
 	case Restore:
-		return slices.Equal(after.Rows, r.chosenRows(cmd)) && (cmd.Node == "" || after.Owner == cmd.Node)
+		return slices.Equal(after.Rows, o.chosenRows(r, cmd)) && (cmd.Node == "" || after.Owner == cmd.Node)
 	case Undo:
 		return o.beforeRestore == nil || slices.Equal(after.Rows, o.beforeRestore)
 	case Move:
@@ -255,10 +265,10 @@ func (o *operator) isDone(r result, cmd command) bool {
 }
 
 // chosenRows returns those of the snapshot that a restore names, or of the application's latest in its repository.
-func (r result) chosenRows(cmd command) (rows []int) {
-	repository := r.before.Repository
+func (o *operator) chosenRows(r result, cmd command) (rows []int) {
+	repository := r.before.SavedTo
 	if cmd.file != nil {
-		repository = cmd.file.Repository
+		repository = o.repositoryOf(cmd.Application, cmd.file.Repository)
 	}
 	for _, s := range r.snapshots {
 		isLatest := cmd.Restore.Snapshot == "" && s.Group == cmd.Application && s.repository == repository

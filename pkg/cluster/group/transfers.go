@@ -3,8 +3,6 @@ package group
 import (
 	"cmp"
 	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -59,19 +57,8 @@ type Recovery struct {
 	Follow func(rollout.Revision) error
 }
 
-// A dialer is the transport of a caller that can only upgrade connections.
-type dialer func(ctx context.Context, n registry.Node, path, protocol string) (io.ReadWriteCloser, error)
-
-func (dialer) Call(context.Context, registry.Node, nodeapi.Request, func(json.RawMessage)) error {
-	return errors.New("this program asks the nodes by itself")
-}
-
-func (d dialer) Upgrade(ctx context.Context, n registry.Node, path, protocol string) (io.ReadWriteCloser, error) {
-	return d(ctx, n, path, protocol)
-}
-
 func (t Transfers) runner() run.Runner {
-	status := &appstatus.Reader{Store: t.Store, Access: t.Access, Nodes: dialer(t.Dial)}
+	status := &appstatus.Reader{Store: t.Store, Access: t.Access, Nodes: nodeapi.Dialer(t.Dial)}
 	reader := &facts.Reader{Catalog: t.get(), Status: status, Say: t.Say, Warn: t.Warn}
 	if t.Warn == nil {
 		reader.Warn = func(string) {}
@@ -185,7 +172,7 @@ func (t Transfers) BackUpBefore(ctx context.Context, d Draft) error {
 	if err != nil || at < 0 {
 		return cmp.Or(err, p.Refusal)
 	}
-	return t.runner().SaveFirst(ctx, c, p.Steps[at].Services)
+	return t.runner().SaveFirst(ctx, c, p.Steps[at])
 }
 
 // Snapshots lists those of some services, or of all. A draft without a text stands for the revision in effect.

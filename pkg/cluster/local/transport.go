@@ -3,9 +3,15 @@ package local
 import (
 	"context"
 	"crypto/tls"
+	"crypto/x509"
+	"fmt"
 	"net"
 	"net/http"
 	"time"
+
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/cluster/pki"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
 )
 
 // Transport sends requests from one member of a cluster to another, each on a new connection. Call
@@ -30,4 +36,31 @@ func (a Access) Transport(config *tls.Config, dialTimeout time.Duration) *http.T
 		}
 	}
 	return transport
+}
+
+// NodeTransport connects to the ports of one node.
+func (a Access) NodeTransport(n registry.Node) *http.Transport {
+	const dialTimeout = 5 * time.Second
+	config := a.TLS()
+	config.VerifyConnection = func(state tls.ConnectionState) error {
+		roots, err := a.Roots()
+		if err != nil {
+			return err
+		}
+		return verifyNode(state.PeerCertificates, roots, n)
+	}
+	return a.Transport(config, dialTimeout)
+}
+
+// verifyNode accepts only the node itself, so that no other can supply its logs.
+func verifyNode(chain []*x509.Certificate, roots *x509.CertPool, n registry.Node) error {
+	leaf := chain[0]
+	if _, err := leaf.Verify(x509.VerifyOptions{Roots: roots, Intermediates: pki.Pool(chain[1:])}); err != nil {
+		return err
+	}
+	sameNode := leaf.Subject.CommonName == n.Name && leaf.Subject.SerialNumber == n.ID
+	if !sameNode || !pki.HasRole(leaf, layout.Node) {
+		return fmt.Errorf("another node responded at %s, with a certificate for %s", n.Address, leaf.Subject.CommonName)
+	}
+	return nil
 }

@@ -150,7 +150,7 @@ func (m *member) openEngine(ctx context.Context, method, path string, header htt
 		return nil, err
 	}
 	request.Header = header
-	response, err := fanout.Transport(m.access, m.node).RoundTrip(request)
+	response, err := m.access.NodeTransport(m.node).RoundTrip(request)
 	if err != nil {
 		return nil, fanout.Failure("cannot reach its Docker API, which a release before 0.6.0 needs for an upgrade: " + err.Error()) // its noded has responded
 	}

@@ -30,6 +30,8 @@ type Cause struct {
 	// Snapshot is the ID of one that was taken just before the revision, at the time SavedAt.
 	Snapshot string    `json:"snapshot,omitempty"`
 	SavedAt  time.Time `json:"savedAt,omitzero"`
+	// Saved names the services that were backed up then, unless those were all that have backups.
+	Saved []string `json:"saved,omitempty"`
 }
 
 // Limits are the Terms for one service on one node.

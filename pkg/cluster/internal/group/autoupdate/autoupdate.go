@@ -26,7 +26,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/redact"
 )
 
-// This file lets services follow their tags. It only plans and stores revisions, which roll out and fail as any other.
+// This file lets services follow their tags. It backs their data up and stores revisions, which roll out and fail as any other.
 
 const (
 	autoUpdateInterval = 20 * time.Second
@@ -36,17 +36,26 @@ const (
 	// autoUpdateNote is followed by the names of the services.
 	autoUpdateNote = "new image for "
 	maxTried       = 32
+	// backupPatience bounds the backup before an update, for which the checks of all other groups wait.
+	backupPatience = time.Hour
 )
+
+// A Saver takes the backups before a draft is stored, and returns the draft's cause with their snapshot.
+type Saver func(context.Context, *catalog.Catalog, catalog.Draft) (project.Cause, error)
+
+// errUnsaved is a report that everybody can read.
+var errUnsaved = errors.New("its tag has moved, and it is not updated, because the backup before that has failed or taken over an hour; 'appctl backup' shows why")
 
 type autoUpdater struct {
 	store    clientv3.KV
 	node     string
+	save     Saver
 	projects map[string][]project.Service // by the digests of their documents; nil if no service has opted in
 }
 
 // Run runs on each replica until ctx ends, and acts on the one that coordinates.
-func Run(ctx context.Context, store clientv3.KV, node string) {
-	u := autoUpdater{store: store, node: node}
+func Run(ctx context.Context, store clientv3.KV, node string, save Saver) {
+	u := autoUpdater{store: store, node: node, save: save}
 	for clock.Sleep(ctx, autoUpdateInterval) {
 		_ = u.round(ctx, time.Now()) // the node reports a store that is away
 	}
@@ -64,7 +73,7 @@ func (u *autoUpdater) round(ctx context.Context, now time.Time) error {
 	}
 	projects := map[string][]project.Service{}
 	for name, state := range m.Rollouts {
-		c := tags{catalog.New(m, u.store)}
+		c := tags{Catalog: catalog.New(m, u.store), save: u.save}
 		services, err := u.servicesOf(ctx, c, name, state.Stable)
 		if err != nil { // its nodes report a damaged project
 			continue
@@ -268,11 +277,14 @@ func describeLookupFailure(s project.Service, failure string) string {
 
 // after notes the attempt to store a revision. Its error could quote the project, which not everybody may read.
 func (t tagCheck) after(digest string, failure error) tagCheck {
-	if failure != nil {
+	switch {
+	case errors.Is(failure, errUnsaved):
+		t.Report = errUnsaved.Error()
+	case failure != nil:
 		t.Report = "its tag has moved, and the cluster has refused the update; a deploy shows why"
-		return t
+	default:
+		t.Tried = append(t.Tried[max(0, len(t.Tried)+1-maxTried):], digest)
 	}
-	t.Tried = append(t.Tried[max(0, len(t.Tried)+1-maxTried):], digest)
 	return t
 }
 
@@ -308,6 +320,18 @@ func (c tags) takeImage(ctx context.Context, group string, names []string, image
 	d, err := c.Edit(ctx, group, plan.AutoUpdate, autoUpdateNote+strings.Join(names, ", "), names, withImage)
 	if err != nil {
 		return err
+	}
+	saving, cancel := context.WithTimeout(ctx, backupPatience)
+	defer cancel()
+	d.Cause, err = c.save(saving, c.Catalog, d)
+	if err != nil {
+		return errUnsaved
+	}
+	if err := c.Reload(ctx, d); err != nil {
+		return err
+	}
+	if !c.mayUpdateUnattended(group) { // an operator has begun something during the backup
+		return catalog.ErrStale
 	}
 	_, _, err = c.Set(ctx, d, project.AutoUpdateAuthor)
 	return err

@@ -84,7 +84,7 @@ func TestAdviceOnATagHoldsForEachPullPolicy(t *testing.T) {
 func TestAFailedLookupHasItsCause(t *testing.T) {
 	web := project.Service{Name: "web", Images: []project.Image{{Name: "registry.test/app:1"}}, Hidden: []string{"hidden-canary"}, Definition: map[string]json.RawMessage{}}
 	check, _ := tagCheck{}.next(web, project.Lookup{Failure: "hidden-canary: connection refused"}, "", nil)
-	c := tags{catalog.New(records.New(), nil)}
+	c := tags{Catalog: catalog.New(records.New(), nil)}
 	c.Warnings = map[string]map[string]string{"shop": {"image web": check.Report, "image db": notTriedAgain}}
 	require.Equal(t, "["+"image web: "+lookupFailed+": registry.test/app:1: [redacted]: connection refused"+"]", fmt.Sprint(c.failedLookups("shop")))
 }

@@ -27,7 +27,10 @@ const tagChecks = layout.Rollouts + "tags/"
 const lookupFailed = "the cluster cannot tell whether its tag has moved"
 
 // tags adds the methods of this package to a catalog.
-type tags struct{ *catalog.Catalog }
+type tags struct {
+	*catalog.Catalog
+	save Saver // only for updates
+}
 
 // A tagCheck is the last look at a service's tag.
 type tagCheck struct {
@@ -65,7 +68,7 @@ func (c tags) lookUp(ctx context.Context, services []project.Service, request pr
 
 // MovedTags returns a warning for each service whose tag has moved, or cannot be checked.
 func MovedTags(ctx context.Context, groups *catalog.Catalog, name string) (all []finding.Finding, err error) {
-	c := tags{groups}
+	c := tags{Catalog: groups}
 	p, err := c.Current(ctx, name)
 	if err != nil {
 		return nil, err
@@ -151,7 +154,7 @@ func adviseOnTag(p catalog.Project, s project.Service, check tagCheck, failedRev
 
 // WarnOfTried is for an operator's deploy, which takes what a tag stands for in any case.
 func WarnOfTried(ctx context.Context, groups *catalog.Catalog, d catalog.Draft) {
-	c, name := tags{groups}, d.Group
+	c, name := tags{Catalog: groups}, d.Group
 	p, _ := c.ProjectOf(ctx, d)             // the deploy reads it too
 	checks, _ := c.readTagChecks(ctx, name) // the deploy needs the store too
 	for _, s := range p.Services {

@@ -3,6 +3,7 @@ package facts
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -73,7 +74,7 @@ func (r *Reader) ReadStates(ctx context.Context, c *Change) (err error) {
 	if c.IsRevision && c.Wanted.Revision.Digest != c.Now.Revision.Digest {
 		c.Earlier = append(c.Earlier, r.PastServices(ctx, name)...)
 	}
-	return r.readUnsaved(ctx, c)
+	return r.readBackups(ctx, c)
 }
 
 // isRolling reports whether the latest revision of a group has neither failed nor reached its nodes.
@@ -82,7 +83,7 @@ func (r *Reader) isRolling(name string) bool {
 	return !r.Groups[name].Latest().Is(state.Target) || state.Phase == rollout.Rolling
 }
 
-func (r *Reader) readUnsaved(ctx context.Context, c *Change) error {
+func (r *Reader) readBackups(ctx context.Context, c *Change) error {
 	if len(c.Now.Services) == 0 {
 		return nil
 	}
@@ -90,10 +91,12 @@ func (r *Reader) readUnsaved(ctx context.Context, c *Change) error {
 	if err != nil {
 		return fmt.Errorf("cannot tell which data has backups: %w", err)
 	}
-	c.Unsaved = map[string][]string{}
-	for _, report := range reports {
-		c.Unsaved[report.Service] = report.Unsaved
+	c.Unsaved, c.LastBackups = map[string][]string{}, map[string]plan.LastBackup{}
+	for _, report := range reports { // that of a job's data comes after that of its runs
+		c.Unsaved[report.Service] = slices.DeleteFunc(report.Unsaved, func(place string) bool { return slices.Contains(report.Excluded, place) })
+		c.LastBackups[report.Service] = plan.LastBackup{Took: report.Took, HasStopped: report.Stops}
 	}
+	c.Outdated = slices.DeleteFunc(slices.Sorted(maps.Keys(r.Live)), func(node string) bool { return !r.TakesNoBackups(node) })
 	return nil
 }
 

@@ -1,6 +1,7 @@
 package facts
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -67,7 +68,7 @@ func (r *Reader) draft(ctx context.Context, c *Change) (d catalog.Draft, err err
 	case plan.Apply:
 		return r.declared[i.Application], r.Reload(ctx, r.declared[i.Application])
 	case plan.Rollback:
-		return r.earlier(ctx, i)
+		return r.earlier(ctx, c)
 	case plan.Stop:
 		return r.Stopping(ctx, i.Application, i.Services)
 	case plan.Start:
@@ -135,17 +136,36 @@ func (r *Reader) readSource(ctx context.Context, i plan.Intent) (d catalog.Draft
 }
 
 // earlier drafts a rollback. That of appctl passes over stops and moves, and leaves the application on its node.
-func (r *Reader) earlier(ctx context.Context, i plan.Intent) (d catalog.Draft, err error) {
+func (r *Reader) earlier(ctx context.Context, c *Change) (d catalog.Draft, err error) {
+	i := c.Intent
 	if i.Revision == 0 && !i.Words.OfNodectl {
 		d, err = r.Undeploy(ctx, i.Application)
 	} else {
 		d, err = r.Rollback(ctx, i.Application, i.Revision)
 	}
-	d.Consents = i.Overrides
-	if err != nil || i.Words.OfNodectl {
+	if err != nil {
 		return d, err
 	}
+	d.Consents = i.Overrides
+	r.noteSnapshot(ctx, c, d)
+	if i.Words.OfNodectl {
+		return d, nil
+	}
 	return r.KeepNode(ctx, d)
+}
+
+// noteSnapshot names the one that was taken before the first upgrade that a rollback takes back.
+func (r *Reader) noteSnapshot(ctx context.Context, c *Change, target catalog.Draft) {
+	advice := ""
+	for _, later := range slices.Backward(r.Groups[target.Group].Revisions) {
+		if later.Digest == target.Digest {
+			break
+		}
+		advice = cmp.Or(plan.WayBackToData(c.Intent.Words, target.Group, later.Number, r.CauseOf(ctx, target.Group, later)), advice)
+	}
+	if advice != "" {
+		c.notef("%s: a rollback leaves the data as it is; %s", target.Group, advice)
+	}
 }
 
 // ReadDirectory drafts a group from each config in a directory. An intent with the verb Apply then wants one of them.
@@ -176,7 +196,9 @@ func (r *Reader) warnOfUnsaved(ctx context.Context, name string) {
 	reports, _ := r.Reports(ctx, name) // the refusal is what counts
 	for _, report := range reports {
 		for _, place := range report.Unsaved {
-			r.Warn(plan.Risk{Kind: plan.DataUnsaved, Service: report.Service, Object: place}.Text(r.Words, name))
+			if !slices.Contains(report.Excluded, place) {
+				r.Warn(plan.Risk{Kind: plan.DataUnsaved, Service: report.Service, Object: place}.Text(r.Words, name))
+			}
 		}
 	}
 }

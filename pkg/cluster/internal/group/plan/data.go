@@ -1,16 +1,13 @@
 package plan
 
 import (
-	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/internal/cluster/advice"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
-// This file has the risks for data, and decides on the backup before a change.
+// This file has the risks for data.
 
 // risksOfLeaving finds the data that a service has now, and that nothing would use afterwards.
 func risksOfLeaving(f Facts, now Service) (all []Risk) {
@@ -96,7 +93,7 @@ func risksOfData(f Facts, wanted Service, override project.Consent) (all []Risk)
 		}
 	}
 	if snapshot := f.Unrestored[wanted.Name]; snapshot != "" && !override.EmptyVolumes {
-		add(DataMissing, "", snapshot)
+		all = append(all, Risk{Kind: DataMissing, Service: wanted.Name, Detail: snapshot, IsOfAll: len(f.last().Services) == 0})
 	}
 	for kind, isGiven := range map[Kind]bool{
 		DataSplit: override.SplitData, DataShared: override.ShareData, DataDowngrade: override.Downgrade, FilesReplaced: override.ReplaceFiles,
@@ -139,7 +136,7 @@ func (f Facts) realName(place string) string {
 // nothing shows that from outside. Data that a restore brings is that of the image that starts.
 func risksOfClient(f Facts, wanted Service) []Risk {
 	now, exists := f.last().Find(wanted.Name)
-	if !exists || !wanted.KeepsRunning() || now.ImageDigest() == wanted.ImageDigest() {
+	if !exists || !wanted.KeepsRunning() || now.ImageDigest() == wanted.ImageDigest() || isCutOff(f, wanted) {
 		return nil
 	}
 	var owners []string
@@ -191,110 +188,4 @@ func keepsFewer(now, wanted map[string]int) bool {
 		isShorter = isShorter || wanted[period] < count
 	}
 	return isShorter && len(wanted) > 0
-}
-
-// backUpFirst returns the services to back up before the risks that cannot be undone, and the data that no backup protects then.
-func backUpFirst(f Facts, i Intent, risks []Risk) (saved []string, unprotected []Risk, refusal error) {
-	var irreversible []Service
-	for _, r := range risks {
-		if s, _ := f.Wanted.Find(r.Service); r.Kind == Irreversible {
-			irreversible = append(irreversible, s)
-		}
-	}
-	if len(f.Now.Services) == 0 {
-		unprotected, refusal = afterRemoval(f, i, irreversible)
-		return nil, unprotected, refusal
-	}
-	var candidates []Service
-	for _, s := range f.Now.Services {
-		if s.Tasks().Backup != nil && keepsDataInUse(f, s, i.Overrides.Of(s.Name)) {
-			candidates = append(candidates, s)
-		}
-	}
-	mayChangeThem := slices.ContainsFunc(irreversible, func(s Service) bool { return mayReach(f.Wanted, s, candidates) })
-	switch {
-	case mayChangeThem && i.NoBackup:
-		unprotected = append(unprotected, Risk{Kind: BackupSkipped, Detail: "of --no-backup"})
-	case !mayChangeThem && len(candidates) > 0 && has(risks, MayMigrate):
-		detail := "it declares no migration; " + i.Words.Quote("backup", f.Now.Name) + " takes one"
-		unprotected = append(unprotected, Risk{Kind: BackupSkipped, Detail: detail})
-	case mayChangeThem:
-		for _, s := range candidates {
-			saved = append(saved, s.Name)
-		}
-	}
-	// A restore leaves the data without a backup as it is now.
-	if len(f.Saves) == 0 && !has(risks, Irreversible, MayMigrate, DataReplaced) {
-		return saved, nil, nil
-	}
-	for _, s := range f.Now.Services {
-		for _, place := range f.Unsaved[s.Name] {
-			isSavedNow := slices.Contains(saved, s.Name) || slices.Contains(f.Saves, s.Name)
-			if !isSavedNow || !slices.Contains(s.SavedData(), place) {
-				unprotected = append(unprotected, Risk{Kind: DataUnsaved, Service: s.Name, Object: place, Detail: whyUnsaved(f, s)})
-			}
-		}
-	}
-	return saved, unprotected, nil
-}
-
-func whyUnsaved(f Facts, now Service) string {
-	wanted, _ := f.Wanted.Find(now.Name)
-	if now.Tasks().Backup == nil && wanted.Tasks().Backup != nil {
-		return "its backups begin only with this revision"
-	}
-	return ""
-}
-
-// keepsDataInUse reports whether some data that a service has now stays in use, so that a step could change it.
-// Giving up one volume says nothing about the others.
-func keepsDataInUse(f Facts, now Service, override project.Consent) bool {
-	if arrival, arrives := f.arrival(now.Name); arrives {
-		return arrival.Node != ""
-	}
-	if !override.EmptyVolumes {
-		return true
-	}
-	wanted, _ := f.Wanted.Find(now.Name)
-	written, _ := f.placesOf(now.Name)
-	return slices.ContainsFunc(now.Data, func(place string) bool {
-		isThere := slices.Contains(written, place) || !f.isPlanned(wanted)
-		return isThere && f.Wanted.uses(place, without(now.Nodes, f.Lost))
-	})
-}
-
-// mayReach reports whether a service can change the data of some others: in their files, or as a client of their servers.
-func mayReach(wanted State, s Service, others []Service) bool {
-	sharesData := slices.ContainsFunc(others, func(other Service) bool { return other.Name == s.Name || s.SharedWith(other.Service) != "" })
-	hasDependencies := slices.ContainsFunc(wanted.Revision.Services, func(p project.Placement) bool { return p.Name == s.Name && len(p.After) > 0 })
-	return len(others) > 0 && (s.Once || sharesData || hasDependencies || len(s.Beside) > 0)
-}
-
-// afterRemoval is backUpFirst for an application that was removed. Its data may have stayed, and no backup can run without its services.
-func afterRemoval(f Facts, i Intent, irreversible []Service) (unprotected []Risk, refusal error) {
-	hadBackups := slices.ContainsFunc(f.Removed.Services, func(s Service) bool {
-		return s.Tasks().Backup != nil && !i.Overrides.Of(s.Name).EmptyVolumes
-	})
-	if !hadBackups || len(f.Wanted.Services) == 0 || len(f.Arrivals) > 0 {
-		return nil, nil
-	}
-	name := f.Wanted.Name
-	for _, s := range irreversible {
-		if last, existed := f.Removed.Find(s.Name); i.NoBackup || existed && last.HasSameCode(s.Service) {
-			continue
-		}
-		const format = "%s was removed, so no backup can be taken before service %s changes the data that it has left; " +
-			"first start it as it was with %s; if its data is gone, bring it back with %s; --no-backup goes on without one"
-		rollback := i.Words.Quote("rollback", name, "--to", strconv.Itoa(f.Removed.Revision.Number))
-		return nil, fmt.Errorf(format, i.Words.Subject(name), s.Name, rollback, restoreFromFile(i.Words, name))
-	}
-	return []Risk{{Kind: BackupSkipped, Detail: "it was removed; if its data is gone, bring it back with " + restoreFromFile(i.Words, name)}}, nil
-}
-
-// restoreFromFile advises the restore of an application that the cluster does not have. appctl finds the file by itself.
-func restoreFromFile(words advice.Words, name string) string {
-	if words.OfNodectl {
-		return words.Quote("restore", name, "-f", "FILE")
-	}
-	return words.Quote("restore", name)
 }

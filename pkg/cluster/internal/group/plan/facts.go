@@ -1,7 +1,9 @@
 package plan
 
 import (
+	"encoding/json"
 	"slices"
+	"time"
 
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
@@ -33,6 +35,9 @@ type Facts struct {
 
 	// Unsaved has, by service, the places of data that no backup has.
 	Unsaved map[string][]string
+	// LastBackups has that of each service. Outdated names the nodes whose release takes none of the cluster's backups.
+	LastBackups map[string]LastBackup
+	Outdated    []string
 	// Unrestored has, by service, the latest snapshot with data of a service that would start with none.
 	Unrestored map[string]string
 	Proxy      Proxy
@@ -67,6 +72,12 @@ type Arrival struct {
 	Node string
 	// Origin names data of an earlier time for people: a snapshot, or the copy that a restore has displaced.
 	Origin string
+}
+
+// A LastBackup says what to expect of a service's next one.
+type LastBackup struct {
+	Took       time.Duration // with the other backups of that run on the node
+	HasStopped bool
 }
 
 // A Line is a step, a warning or a refusal of one node's planner.
@@ -104,6 +115,13 @@ func (s State) definitions() (all []project.Service) {
 	return all
 }
 
+func (s State) names() (all []string) {
+	for _, service := range s.Services {
+		all = append(all, service.Name)
+	}
+	return all
+}
+
 // domains returns those of the services that have a node.
 func (s State) domains() (hosts []string) {
 	for _, service := range s.Services {
@@ -130,6 +148,11 @@ func (s Service) KeepsRunning() bool {
 
 // isIdle reports whether the service is stopped, or scaled to zero.
 func (s Service) isIdle() bool { return s.IsStopped() || s.Scale() == 0 }
+
+func (s Service) networkMode() (mode string) {
+	_ = json.Unmarshal(s.Definition["network_mode"], &mode) // most have none
+	return mode
+}
 
 func (f Facts) arrival(service string) (Arrival, bool) {
 	at := slices.IndexFunc(f.Arrivals, func(a Arrival) bool { return a.Service == service })

@@ -63,7 +63,7 @@ type Intent struct {
 
 	// Overrides each consent to one risk for the data of a service. Without them the nodes refuse that risk.
 	Overrides      project.Consents
-	NoBackup       bool // none is taken before a step that cannot be undone
+	NoBackup       bool // none is taken before an upgrade
 	ChangesEnvFile bool // the project may name another x-corebox.env-file than at the last deploy
 	AcceptsSize    bool // a backup is of data that has shrunk on purpose
 

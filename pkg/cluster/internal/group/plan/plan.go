@@ -3,6 +3,7 @@ package plan
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/judge"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/advice"
@@ -35,6 +36,12 @@ type Step struct {
 	Action   Action
 	Services []string
 	Nodes    []string
+
+	// The rest is for SaveFirst.
+
+	Optional []string      // the Services whose failure is only warned of
+	Spares   []string      // the services that must keep running
+	Took     time.Duration // last time, or 0
 }
 
 // An Action is the kind of a Step.
@@ -59,24 +66,24 @@ const (
 func Make(f Facts, i Intent) Plan {
 	p := Plan{Application: f.Wanted.Name, Services: Compare(f.Now, f.Wanted), Lines: f.Lines, Agreed: agreed(f)}
 	p.Risks = risks(f, i)
-	saved, unprotected, refusal := backUpFirst(f, i, p.Risks)
-	p.Risks = slices.Concat(p.Risks, risksOfDowntime(f, slices.Concat(saved, f.Saves)), unprotected)
+	first, unprotected, refusal := backUpFirst(f, i, p.Risks)
+	p.Risks = slices.Concat(p.Risks, risksOfDowntime(f, first), unprotected)
 	for at, r := range p.Risks {
 		p.Risks[at].Object = f.realName(r.Object)
 	}
-	p.Steps = steps(f, saved)
+	p.Steps = steps(f, first)
 	p.MayChangeData = mayChangeData(f)
 	p.Health = health(f, i, p)
 	p.Refusal = cmp.Or(refusalOfNodes(f, i.Words), refusal)
 	return p
 }
 
-func steps(f Facts, saved []string) (all []Step) {
+func steps(f Facts, saveFirst Step) (all []Step) {
 	if f.Transfer.ID != "" {
 		all = append(all, Step{Action: EndTransfer})
 	}
-	if len(saved) > 0 {
-		all = append(all, Step{Action: SaveFirst, Services: saved})
+	if len(saveFirst.Services) > 0 {
+		all = append(all, saveFirst)
 	}
 	if f.IsRevision {
 		all = append(all, stepsOfRevision(f)...)

@@ -122,7 +122,7 @@ func allVerbs() []Verb {
 }
 
 func TestRisksComeFromTheStatesWhateverTheVerb(t *testing.T) {
-	db, web := database("1"), service("web", "1")
+	db, web, cron := database("1"), service("web", "1"), service("cron", "1")
 	password := func(value string) Service { return service("web", "1", "environment", `{"PASSWORD": "`+value+`"}`) }
 	port := func(address string) Service {
 		return service("web", "1", "ports", `[{"host_ip": "`+address+`", "target": 80, "published": "8080", "protocol": "tcp"}]`)
@@ -187,9 +187,9 @@ func TestRisksComeFromTheStatesWhateverTheVerb(t *testing.T) {
 			facts: change(nil, list(password("a"))).with(earlier(password("a"))).with(func(f *Facts) { f.Removed = state("removed", password("b")) }), want: []Kind{VariableGoesBack},
 		},
 		"a service returns with an old password": {
-			facts: change(list(db), list(db, password("a"))).with(earlier(password("a"))).with(func(f *Facts) { f.Earlier = append(f.Earlier, password("b").Service) }), want: []Kind{VariableGoesBack},
+			facts: change(list(cron), list(cron, password("a"))).with(earlier(password("a"))).with(func(f *Facts) { f.Earlier = append(f.Earlier, password("b").Service) }), want: []Kind{VariableGoesBack},
 		},
-		"a service returns as it was": {facts: change(list(db), list(db, password("a"))).with(earlier(password("a")))},
+		"a service returns as it was": {facts: change(list(cron), list(cron, password("a"))).with(earlier(password("a")))},
 		"a password is emptied":       {facts: change(list(password("a")), list(password(""))), want: []Kind{VariableEmptied}, names: "PASSWORD"},
 		"a replacement":               {facts: change(list(web), list(web)).planning("n1", "web", project.Step{Downtime: true}), want: []Kind{Downtime}, names: "down"},
 		"a volume is dropped":         {facts: change(list(db.keeping(rows, cache)), list(db)), want: []Kind{DataGivenUp}, names: cache},
@@ -216,10 +216,13 @@ func TestRisksComeFromTheStatesWhateverTheVerb(t *testing.T) {
 		"a restore over what a removal left": {facts: change(nil, list(db)).with(restored).with(removed).planning("n1", "db", found(rows, true)), want: []Kind{DataReplaced}},
 		"a restore beside what it left":      {facts: change(nil, list(db.on("n2"))).with(restored).with(removed).planning("n2", "db", found(rows, false)), want: []Kind{DataReplaced}},
 		"a deploy beside a backup": {
-			facts: change(nil, list(db)).with(func(f *Facts) { f.Unrestored = map[string]string{"db": "snapshot 1"} }), want: []Kind{DataMissing}, names: "appctl restore -p shop",
+			facts: change(nil, list(db)).with(func(f *Facts) { f.Unrestored = map[string]string{"db": "snapshot 1"} }), want: []Kind{DataMissing}, names: "'appctl restore -p shop'",
+		},
+		"one service starts beside its backup": {
+			facts: change(list(web), list(web, db)).with(func(f *Facts) { f.Unrestored = map[string]string{"db": "snapshot 1"} }), want: []Kind{DataMissing}, names: "'appctl restore -p shop db'",
 		},
 		"the node says it converts":      {facts: change(list(db), list(database("2"))).planning("n1", "db", converts), want: []Kind{Irreversible, Downtime}},
-		"the node says it does not":      {facts: change(list(db), list(database("2")))},
+		"the node says it does not":      {facts: change(list(db), list(database("2"))), want: []Kind{BackupSkipped}},
 		"a new image on an unasked node": {facts: change(list(db), list(database("2"))).with(unasked), want: []Kind{Irreversible, Downtime}},
 		"a migration on an unasked node": {facts: change(list(web), list(web, migration("1"))).with(unasked), want: []Kind{Irreversible}},
 		"no data on an unasked node":     {facts: change(list(web), list(service("web", "2"))).with(unasked)},
@@ -295,8 +298,8 @@ func TestTheBackupBeforeAChangeReadsItsRisks(t *testing.T) {
 	files := service("files", "1").keeping("./uploads")
 	alone := change(list(db, files), list(db, files)).planning("n1", "files", project.Step{Irreversible: "another image starts"})
 	alone.Unsaved = map[string][]string{"files": {"./uploads"}}
-	require.Empty(t, savedFirst(Make(alone, Intent{})), "it cannot reach the database")
-	require.Equal(t, []Kind{Irreversible, DataUnsaved}, kindsOf(Make(alone, Intent{})))
+	require.Empty(t, savedFirst(Make(alone, Intent{})), "that would stop the database")
+	require.Equal(t, []Kind{Irreversible, BackupSkipped, DataUnsaved}, kindsOf(Make(alone, Intent{})))
 }
 
 func TestNewCodeDoesNotStartWithoutABackupOnWhatARemovalHasLeft(t *testing.T) {

@@ -23,6 +23,8 @@ type Risk struct {
 	Detail string
 	// HasBackup says that a backup has the data of DataStranded.
 	HasBackup bool
+	// IsOfAll says that the whole application lacks its data, as in a new cluster.
+	IsOfAll bool
 }
 
 // A Kind is that of a Risk. A question names the first that it is about, in this order.
@@ -50,7 +52,7 @@ const (
 	DataDowngrade // an earlier image starts on it
 	FilesReplaced // what the service has written is overwritten with the project's files
 	DataUnsaved   // no backup has it, although a step may change it, or a backup or a restore was asked for
-	BackupSkipped // none is taken first, although the data has backups; Detail says why
+	BackupSkipped // none is taken first of the Service, or of any, although the data has backups; Detail says why
 	BackupsEnd
 	BackupsSuspended
 	BackupsElsewhere // they go to another repository
@@ -216,9 +218,7 @@ func publicPorts(s Service) (ports []string) {
 	if s.isIdle() {
 		return nil
 	}
-	var mode string
-	_ = json.Unmarshal(s.Definition["network_mode"], &mode) // most have none
-	if mode == "host" {
+	if s.networkMode() == "host" {
 		ports = append(ports, "range of the host's network")
 	}
 	for _, p := range s.Ports() {
@@ -268,10 +268,10 @@ func (f Facts) last() State {
 	return f.Now
 }
 
-// risksOfDowntime takes the services that are backed up, whether that was asked for or comes before a change.
-func risksOfDowntime(f Facts, saves []string) (all []Risk) {
+// risksOfDowntime also counts the backups, whether they were asked for or come first.
+func risksOfDowntime(f Facts, first Step) (all []Risk) {
 	for _, wanted := range f.Wanted.Services {
-		if goesDown(f, wanted, saves) {
+		if goesDown(f, wanted, slices.Concat(first.Services, f.Saves)) && !slices.Contains(first.Spares, wanted.Name) {
 			all = append(all, Risk{Kind: Downtime, Service: wanted.Name})
 		}
 	}
@@ -292,8 +292,7 @@ func goesDown(f Facts, wanted Service, saves []string) bool {
 		return counts && line.Service == wanted.Name && line.Step != nil && line.Step.Downtime
 	})
 	restsForBackup := slices.ContainsFunc(f.Now.Services, func(saved Service) bool {
-		isAtRest := slices.Contains(saves, saved.Name) && saved.Tasks().Backup.IsAtRest()
-		return isAtRest && (saved.Name == now.Name || overlaps(now.WrittenData(), saved.SavedData()))
+		return slices.Contains(saves, saved.Name) && slices.Contains(f.stoppedByBackup(saved), now.Name)
 	})
 	return arrives || changesPlace || isReplaced || restsForBackup || slices.Contains(f.Restarts, wanted.Name)
 }

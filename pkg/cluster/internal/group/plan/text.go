@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/corebox-os/corebox/pkg/internal/cluster/advice"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
@@ -54,7 +55,11 @@ func (r Risk) Text(words advice.Words, application string) string {
 		if r.Object != "" {
 			return fmt.Sprintf("%s has no data from before, so %s starts without it", r.Object, service)
 		}
-		return fmt.Sprintf("%s has written no data on its node, but has the %s; if its data is gone, run %s instead", service, r.Detail, words.Quote("restore", application))
+		restore := words.Quote("restore", application, r.Service)
+		if r.IsOfAll {
+			restore = words.Quote("restore", application)
+		}
+		return fmt.Sprintf("%s has written no data on its node, but has the %s; if its data is gone, run %s instead", service, r.Detail, restore)
 	case DataSplit:
 		return service + " may be separated from the services that share its data, by --split-data"
 	case DataShared:
@@ -66,6 +71,9 @@ func (r Risk) Text(words advice.Words, application string) string {
 	case DataUnsaved:
 		return strings.TrimSuffix(fmt.Sprintf("%s: no backup has %s, because %s", service, r.Object, r.Detail), ", because ")
 	case BackupSkipped:
+		if r.Service != "" {
+			return fmt.Sprintf("%s starts without a backup of %s first, because %s", application, r.Service, r.Detail)
+		}
 		return application + " starts without a backup first, because " + r.Detail
 	case BackupsEnd:
 		return "the backups of " + service + " end"
@@ -93,9 +101,19 @@ func (r Risk) Text(words advice.Words, application string) string {
 func (r Risk) wayWithoutNode(words advice.Words, application string) string {
 	words = words.OfAppctl() // only appctl can choose the node of a whole application
 	if r.HasBackup {
-		return "run " + words.Quote("restore", application, "--to", "NODE")
+		return "run " + words.Quote("restore", application, r.Service, "--to", "NODE")
 	}
 	return "no backup has that data, and " + words.Quote("deploy", application, "--node", "NODE", "--empty-volumes", r.Service) + " starts without it"
+}
+
+// WayBackToData names the snapshot that was taken before a revision, and what it lacks. It returns "" if there is none.
+func WayBackToData(words advice.Words, application string, revision int, cause project.Cause) string {
+	if cause.Snapshot == "" {
+		return ""
+	}
+	restore := words.Quote("restore", application, append(slices.Clone(cause.Saved), "--snapshot", fmt.Sprintf("%.8s", cause.Snapshot))...)
+	const format = "%s brings back the data from before revision %d, which lacks what was written since %s"
+	return fmt.Sprintf(format, restore, revision, cause.SavedAt.UTC().Format(time.RFC3339))
 }
 
 // Summarize completes the sentence "this ..." for the result of Unconsented.
@@ -133,6 +151,9 @@ func (s Step) Text() string {
 	services, nodes := strings.Join(s.Services, " and "), strings.Join(s.Nodes, ", ")
 	switch s.Action {
 	case SaveFirst:
+		if s.Took > 0 {
+			return fmt.Sprintf("backs up %s first, which took %v last time", services, max(time.Second, s.Took.Round(time.Second)))
+		}
 		return "backs up " + services + " first"
 	case Save:
 		return "backs up " + services

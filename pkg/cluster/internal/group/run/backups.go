@@ -6,11 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"reflect"
+	"maps"
 	"slices"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/group/catalog"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/facts"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/records"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
@@ -18,71 +17,67 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
 )
 
-// SaveFirst backs some services up before a change that cannot be undone. If that fails, it tries their new backup settings,
-// which may be what the change is to correct.
-func (r Runner) SaveFirst(ctx context.Context, c *facts.Change, names []string) error {
-	name := c.Now.Name
-	r.Sayf("%s: backing up %s first", name, strings.Join(names, " and "))
-	b := transfer.Backup{By: transfer.ByDeploy, Settings: map[string]project.Backup{}}
-	failure := r.Save(ctx, name, names, b)
-	for _, s := range c.Project.Only(names) {
-		now, _ := c.Now.Find(s.Name)
-		if settings := s.Tasks().Backup; settings != nil && !reflect.DeepEqual(settings, now.Tasks().Backup) {
-			settings.Keep = nil // nothing expires by a revision that may never be stored
-			b.Settings[s.Name], b.Hidden = *settings, append(b.Hidden, s.Hidden...)
-		}
-	}
-	switch {
-	case failure == nil || len(b.Settings) == 0:
-	case r.IsDeployer():
-		failure = fmt.Errorf("%w; that was with the settings in effect, and only an operator's deploy tries the new ones", failure)
-	default:
-		r.Sayf("%s: %v; trying again with the new settings", name, failure)
-		failure = r.Save(ctx, name, names, b)
-	}
-	if failure != nil {
-		const format = "%s was left as it is, because the change cannot be undone and its backup has failed; fix that, or go on without one with --no-backup: %w"
-		return fmt.Errorf(format, r.Words.Subject(name), failure)
-	}
-	return nil
-}
-
 // Save backs some services up now. One that fails does not keep the others from it.
 func (r Runner) Save(ctx context.Context, group string, names []string, b transfer.Backup) error {
-	p, err := r.Current(ctx, group)
+	result, err := r.save(ctx, group, names, b)
 	if err != nil {
 		return err
 	}
+	return result.failureOf(names)
+}
+
+// A backup is the result of one run. Its maps are by service.
+type backup struct {
+	saved             []string
+	snapshots         []transfer.Snapshot // of those; a node of release 0.5.0 leaves them empty
+	failures, skipped map[string]string
+}
+
+func (b backup) failureOf(names []string) error {
+	var failures []string
+	for _, name := range names {
+		if b.failures[name] != "" {
+			failures = append(failures, fmt.Sprintf("cannot back up service %s: %s", name, b.failures[name]))
+		}
+	}
+	if len(failures) == 0 {
+		return nil
+	}
+	return errors.New(strings.Join(failures, "; "))
+}
+
+func (r Runner) save(ctx context.Context, group string, names []string, b transfer.Backup) (backup, error) {
+	result := backup{failures: map[string]string{}, skipped: map[string]string{}}
+	p, err := r.Current(ctx, group)
+	if err != nil {
+		return result, err
+	}
 	if err := r.CheckSavable(p, names); err != nil {
-		return err
+		return result, err
 	}
 	b.Run = strings.ToLower(rand.Text()[:8])
-	var failures []string
-	var made []transfer.Snapshot
 	for node, own := range byHome(r.InEffect(group), names) {
 		reply := r.saveOn(ctx, group, node, own, b)
+		maps.Copy(result.failures, reply.Failures)
+		maps.Copy(result.skipped, reply.Skipped)
 		for _, name := range own {
-			at := slices.IndexFunc(reply.Snapshots, func(s transfer.Snapshot) bool { return slices.Contains(s.Tags, name) })
-			switch {
-			case reply.Failures[name] != "":
-				failures = append(failures, fmt.Sprintf("cannot back up service %s: %s", name, reply.Failures[name]))
-			case at < 0:
-				r.Sayf("%s: backed up %s", group, name)
-				made = append(made, transfer.Snapshot{})
-			default:
-				r.Sayf("%s: backed up %s as %s", group, name, facts.DescribeSnapshot(reply.Snapshots[at]))
-				made = append(made, reply.Snapshots[at])
+			if reply.Failures[name] != "" || reply.Skipped[name] != "" {
+				continue
 			}
+			made, line := transfer.Snapshot{}, group+": backed up "+name
+			if at := slices.IndexFunc(reply.Snapshots, func(s transfer.Snapshot) bool { return slices.Contains(s.Tags, name) }); at >= 0 {
+				made = reply.Snapshots[at]
+				line += " as " + facts.DescribeSnapshot(made)
+			}
+			r.Say(line)
+			result.saved, result.snapshots = append(result.saved, name), append(result.snapshots, made)
 		}
 		r.WarnOnce(group, reply.Warnings...)
 	}
-	if point := facts.DescribePoint(made); point != "" {
+	if point := facts.DescribePoint(result.snapshots); point != "" {
 		r.Say(group + ": " + point)
 	}
-	if len(failures) > 0 {
-		return errors.New(strings.Join(failures, "; "))
-	}
-	return nil
+	return result, nil
 }
 
 // byHome returns some services of a revision by their nodes, in the order of the dependencies.
@@ -141,7 +136,13 @@ func (r Runner) CheckBackups(ctx context.Context, group string, revision rollout
 }
 
 func (r Runner) probe(ctx context.Context, group string, revision rollout.Revision, requestFor func(names []string) transfer.Request) {
-	for node, own := range byHome(revision, catalog.Project{Services: r.ServicesAt(ctx, group, revision)}.WithBackups()) {
+	var declared []string // the cluster's destination was tried when it was set
+	for _, s := range r.ServicesAt(ctx, group, revision) {
+		if s.DeclaredTasks().Backup != nil {
+			declared = append(declared, s.Name)
+		}
+	}
+	for node, own := range byHome(revision, declared) {
 		if r.Live[node].Compose < project.Guarding {
 			continue
 		}

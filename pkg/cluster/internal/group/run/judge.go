@@ -132,7 +132,7 @@ func (r Runner) report(c *facts.Change, p plan.Plan, v verdict) error {
 		failures = append(failures, f.Text(words))
 	}
 	if len(failures) > 0 {
-		return plan.Listing("all steps are done, but "+c.Wanted.Name+" does not work"+wayBack(c, p, v), failures)
+		return plan.Listing("all steps are done, but "+c.Wanted.Name+" does not work"+wayBack(c, p, v)+wayBackToData(c), failures)
 	}
 	isUnserved := slices.ContainsFunc(v.others, func(f finding.Finding) bool {
 		return f.Kind == finding.Site || f.Domain != "" && f.Severity == finding.Problem
@@ -184,8 +184,11 @@ func wayBack(c *facts.Change, p plan.Plan, v verdict) string {
 	if !p.MayChangeData {
 		return fmt.Sprintf("; %s goes back", rollback)
 	}
-	const format = "; nothing was reverted, because an image may have migrated the data; %s goes back with the data as it is, and %s with that of a backup"
-	return fmt.Sprintf(format, rollback, c.Intent.Words.Quote("restore", c.Wanted.Name))
+	text := fmt.Sprintf("; nothing was reverted, because an image may have migrated the data; %s goes back with the data as it is", rollback)
+	if wayBackToData(c) != "" {
+		return text
+	}
+	return fmt.Sprintf("%s, and %s with that of a backup", text, c.Intent.Words.Quote("restore", c.Wanted.Name))
 }
 
 // WarnOfNodes prints what is broken on a group's nodes: to have a revision is not yet to run it.

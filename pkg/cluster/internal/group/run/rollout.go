@@ -70,6 +70,7 @@ func (j job) conclude(ctx context.Context, r rollout.Revision, isNew bool) error
 		return failure
 	}
 	j.printLastOutput(ctx, status)
+	failure = fmt.Errorf("%w%s", failure, wayBackToData(j.Change))
 	if status.Phase != rollout.Reverted {
 		return failure
 	}

@@ -65,7 +65,7 @@ func (j job) take(ctx context.Context, step plan.Step) error {
 	case plan.EndTransfer:
 		return j.EndClaim(ctx, j.Status.Store, j.Now.Name)
 	case plan.SaveFirst:
-		return j.SaveFirst(ctx, j.Change, step.Services)
+		return j.SaveFirst(ctx, j.Change, step)
 	case plan.Save:
 		return j.Save(ctx, j.name, step.Services, transfer.Backup{By: transfer.ByOperator, AcceptsSize: j.Intent.AcceptsSize})
 	case plan.StartProxy:

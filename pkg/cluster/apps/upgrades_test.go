@@ -1,0 +1,129 @@
+package apps
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/keys"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/plan"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/run"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/storetest"
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
+)
+
+// newUndeclaredShop has the application shop on n1, with the cluster's backups. Its volume has the row 1, and no snapshot.
+func newUndeclaredShop(t *testing.T) *cluster {
+	t.Parallel()
+	c := newCluster(t)
+	c.setBackups()
+	first := upgrade("1")
+	first.Node = "n1"
+	c.succeed(first)
+	c.locked(c.write)
+	c.reset()
+	return c
+}
+
+// upgrade is a script's deploy without --yes, of a project that declares no backups.
+func upgrade(web string) command {
+	cmd := deploy(func(f *file) { f.Repository, f.Web = "", web })
+	cmd.Yes = false
+	return cmd
+}
+
+func (c *cluster) says(cmd command, text string) {
+	c.t.Helper()
+	o := c.do(cmd)
+	require.NoError(c.t, o.err)
+	require.Contains(c.t, strings.Join(o.output, "\n"), text)
+	c.settle()
+}
+
+// wayBackTo returns the advice for a snapshot that was taken before a revision.
+func wayBackTo(s snapshot, revision int) string {
+	const format = "'appctl restore -p shop --snapshot %.8s' brings back the data from before revision %d, which lacks what was written since %s"
+	return fmt.Sprintf(format, s.ID, revision, s.Time.UTC().Format(time.RFC3339))
+}
+
+func TestANewImageOfAClientGetsABackupFirst(t *testing.T) {
+	c := newUndeclaredShop(t)
+	c.locked(func() { c.backupsFail = true })
+	c.changesNothing(func() { c.fail(upgrade("2"), "--no-backup") })
+	c.reset()
+	c.says(upgrade("2"), "backs up db first")
+	require.Equal(t, []int{1}, c.snapshots[0].data.Rows)
+	require.False(t, c.interrupted["db"])
+
+	c.locked(func() { c.cannotLogIn = true })
+	c.says(upgrade("3"), "without a backup of db first, because the node cannot log in; 'appctl backup -p shop db' takes one")
+	require.False(t, c.interrupted["db"])
+	require.Len(t, c.snapshots, 1)
+}
+
+func TestAnAdditionalDeclaredBackupOnlyWarnsOfItsFailure(t *testing.T) {
+	c := newShop(t)
+	c.succeed(yes(Intent{Verb: Stop})) // so that its backup stops nothing
+	c.locked(func() { c.backupsFail = true })
+	c.says(deploy(func(f *file) { f.Web = "2" }), "without a backup of db first, because that has failed: the repository is full")
+	require.Equal(t, "2", c.view().Web)
+}
+
+func TestAFailedUpgradeAndARollbackNameTheSnapshot(t *testing.T) {
+	c := newUndeclaredShop(t)
+	c.locked(func() { c.broken = "web" })
+	failure := c.do(upgrade("2")).err
+	require.ErrorContains(t, failure, wayBackTo(c.snapshots[0], 2))
+	c.settle()
+	c.reset()
+
+	unhealthy := upgrade("3")
+	unhealthy.meanwhile = func() { c.report("n1", "shop") }
+	failure = c.do(unhealthy).err
+	require.ErrorContains(t, failure, wayBackTo(c.snapshots[1], 3))
+	c.report("n1")
+
+	c.locked(c.write)
+	c.succeed(upgrade("4"))
+	c.says(yes(Intent{Verb: Rollback, DryRun: true}), wayBackTo(c.snapshots[2], 4))
+	c.says(yes(Intent{Verb: Rollback, Revision: 1}), wayBackTo(c.snapshots[0], 2))
+	require.Len(t, c.snapshots, 3, "an earlier image needs none")
+	c.succeed(yes(Intent{Verb: Restore, Restore: plan.RestoreOptions{Snapshot: c.snapshots[0].ID[:8]}}))
+	require.Equal(t, []int{1}, c.view().Rows)
+}
+
+// followTags starts auto-update, which looks at one tag in 20 seconds.
+func (c *cluster) followTags() (warnings func() string) {
+	if testing.Short() {
+		c.t.Skip("it takes minutes")
+	}
+	c.running.Go(func() { run.AutoUpdate(c.t.Context(), c.store, c, "n1", storetest.Quiet()) })
+	return func() string {
+		text, _ := keys.Get(c.t.Context(), c.store, layout.ImageWarnings+"shop") // it is asked again
+		return string(text)
+	}
+}
+
+func TestAnAutomaticUpdateGetsABackupFirst(t *testing.T) {
+	c := newUndeclaredShop(t)
+	want, warnings := c.view(), c.followTags()
+	want.Web = "moved" // and not db, whose change cannot be undone
+	require.Eventually(t, func() bool { return c.view().Web == want.Web }, 5*time.Minute, 100*time.Millisecond)
+	c.settle()
+	require.Equal(t, want, c.view())
+	require.Contains(t, warnings(), "it is not updated, because it has data")
+	require.Empty(t, c.exposed)
+	c.says(yes(Intent{Verb: Rollback, DryRun: true}), wayBackTo(c.snapshots[0], 2))
+}
+
+func TestAnAutomaticUpdateWaitsForABackupThatWorks(t *testing.T) {
+	c := newUndeclaredShop(t)
+	c.locked(func() { c.backupsFail = true })
+	warnings := c.followTags()
+	c.changesNothing(func() {
+		require.Eventually(t, func() bool { return strings.Contains(warnings(), "the backup before that has failed") }, 5*time.Minute, 100*time.Millisecond)
+	})
+}
