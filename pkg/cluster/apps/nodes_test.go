@@ -422,7 +422,7 @@ func (s *session) serve(ctx context.Context, r transfer.Request) (reply transfer
 		s.hold.group, s.hold.move = s.group, r.Move
 		s.noteRunning()
 	case transfer.Install:
-		s.volumes[s.data.Name] = s.data
+		s.volumes[s.data.Name], s.lastVolume = s.data, s.data.Name
 		s.effects++
 	case transfer.BackUp:
 		return s.backUp(ctx, db, r.Backup)
