@@ -124,7 +124,7 @@ func (a *verbs) dataCommands() []*ucli.Command {
 		Name: "restore", ArgsUsage: "[SERVICE...]", Usage: "Bring the application back from a backup", Description: "appctl restore\nappctl restore db --snapshot 4f1c9a2e",
 		Flags:  append(appverb.ChangeFlags(append(appverb.RestoreOptions(), "change-env-file", "profile")...), deploy, ctl.BuildOnFlag()),
 		Action: a.withProjectIfGone(a.Do),
-	}, a.leftoversCommand()}
+	}, a.backupsCommand(), a.leftoversCommand()}
 }
 
 // withProjectIfGone reads the project's files only with --deploy, or if the cluster does not have the application, as after its loss.

@@ -51,7 +51,7 @@ func (a *verbs) inProject(action ucli.ActionFunc) ucli.ActionFunc {
 		if err != nil {
 			return err
 		}
-		isReadOnly := slices.Contains([]string{"ls", "status", "logs", "history", "snapshots"}, ctx.Command.Name)
+		isReadOnly := slices.Contains([]string{"ls", "status", "logs", "history", "snapshots"}, ctx.Command.Name) || ctx.Bool("show-password")
 		cluster := cmp.Or(ctx.String("context"), a.project.Context)
 		isElsewhere := cluster != a.project.Context && !isReadOnly || ctl.HasCredentialsOption(a.Call, ctx)
 		if a.project.Context != "" && isElsewhere {
@@ -85,9 +85,11 @@ func (a *verbs) announce(ctx *ucli.Context) {
 func (a *verbs) applicationName(ctx *ucli.Context) (string, error) {
 	name := cmp.Or(a.project.Name, os.Getenv("COMPOSE_PROJECT_NAME"))
 	switch {
+	case ctx.IsSet("project-name") && ctx.Command.Name == "backups" && !ctx.Bool("show-password"):
+		return "", cli.Usagef("the setting is for all applications, so -p goes only with --show-password")
 	case ctx.IsSet("project-name"):
 		name = ctx.String("project-name")
-	case ctx.Command.Name == "ls", ctx.Command.Name == "https", ctx.Bool("all"):
+	case ctx.Command.Name == "ls", ctx.Command.Name == "https", ctx.Bool("all"), ctx.Command.Name == "backups" && !ctx.Bool("show-password"):
 		return "", nil
 	case name == "" && len(a.project.Files) > 0:
 		return "", cli.Usagef("the project's name has no letter from a to z, and no digit; choose another with -p, or with 'name:' in the Compose file")

@@ -175,7 +175,7 @@ services:
 	}
 	good := n.snapshots("db")
 	require.Len(t, good, 2, "the last, and the last that has passed")
-	require.Equal(t, []string{"restored", ""}, []string{good[0].Trial, good[1].Trial})
+	require.Equal(t, []string{"verified", ""}, []string{good[0].Trial, good[1].Trial})
 	require.InDelta(t, 600000, good[1].Bytes, 20000)
 
 	n.inside("db", "mv /data/photo /tmp")
@@ -194,7 +194,7 @@ services:
 	n.await("its trial restore has failed", "nodectl nodes")
 
 	n.inside("db", "mv /tmp/photo /data; rm /data/corrupt")
-	n.says(backUp+"; nodectl group status shop", "a snapshot was restored on trial")
+	n.says(backUp+"; nodectl group status shop", "an instance has started on its files")
 	require.Equal(t, "shop-db-1", n.sh("box ps -a --format '{{.Names}}'"))
 
 	n.says(deploy("weekly"))

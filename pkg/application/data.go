@@ -22,6 +22,11 @@ func addDataVerbs(add func(string, cobra.PositionalArgs, func(context.Context, [
 		defer stop()
 		return node.RunScheduled(ctx, args[0], args[1])
 	})
+	add(project.InheritedVerb, cobra.ExactArgs(1), func(ctx context.Context, args []string) error {
+		ctx, stop := signal.NotifyContext(ctx, syscall.SIGTERM)
+		defer stop()
+		return node.RunBackups(ctx, args[0])
+	})
 	for _, verb := range []string{project.TransferVerb, project.BackUpVerb} {
 		add(verb, cobra.ExactArgs(1), func(ctx context.Context, args []string) error {
 			signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // it has to clean up when the client has gone

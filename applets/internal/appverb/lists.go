@@ -60,7 +60,7 @@ func (c *Command) Snapshots(ctx *ucli.Context, i apps.Intent) error {
 	rows := [][]string{{"SERVICE", "ID", "TIME", "GROUP", "TAGS", "PATHS", "SIZE", "REVISION", "TRIAL"}}
 	for _, s := range all {
 		tags := strings.Join(slices.DeleteFunc(slices.Clone(s.Tags), isInternalTag), ",")
-		paths := strings.Join(slices.DeleteFunc(slices.Clone(s.Paths), func(name string) bool { return name == "/definition.json" }), ",")
+		paths := strings.Join(slices.DeleteFunc(slices.Clone(s.Paths), func(name string) bool { return name == "/definition.json" || name == "/database.json" }), ",")
 		amount, revision := "-", "-"
 		if s.Bytes > 0 {
 			amount = size.Human(uint64(s.Bytes))

@@ -37,9 +37,15 @@ func runData(ctx context.Context, env *Env) error {
 	return nil
 }
 
-// runSchedules reports the jobs and backups that have failed, or have not run.
+// runSchedules starts the cluster's backups, and reports the jobs and backups that have failed, or have not run.
 func runSchedules(ctx context.Context, env *Env) error {
+	var backups sync.WaitGroup
+	defer backups.Wait()
 	monitor := runs.Monitor{Root: string(env.Root), Store: env.Store}
+	monitor.Start = func(group string) {
+		// It fails while the last run goes on. The monitor reports a run that does not happen.
+		backups.Go(func() { _ = project.RunInherited(ctx, project.Local{Root: monitor.Root, Group: group}, os.Stderr) })
+	}
 	report := env.reporter()
 	report(notYetSeen("jobs and backups", finding.Job, finding.Backup))
 	for isAlive := true; isAlive; isAlive = cadence.Wait(ctx, workloadInterval) {

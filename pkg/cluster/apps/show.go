@@ -25,6 +25,9 @@ func (c *Client) Show(change *Change) error {
 			c.Say(fmt.Sprintf("data of %s: %s", s.Name, strings.Join(s.Data, ", ")))
 		}
 	}
+	if !c.Words.OfNodectl {
+		c.showUnsaved(change)
+	}
 	for _, note := range found.Notes {
 		c.Say(note)
 	}
@@ -43,6 +46,17 @@ func (c *Client) Show(change *Change) error {
 		c.showSteps(change)
 	}
 	return change.Refusal
+}
+
+// showUnsaved names the data of a deploy that no backup will have, unless the project has chosen that.
+func (c *Client) showUnsaved(change *Change) {
+	found := change.facts
+	if found.Intent.Verb != Deploy {
+		return
+	}
+	if names := c.reader.AwaitingDestination(found.Project); len(names) > 0 {
+		c.Say(fmt.Sprintf("no backup has %s; %s saves the data of all applications", strings.Join(names, ", "), c.Words.Quote("backups", "", "DESTINATION")))
+	}
 }
 
 // ShowWarnings prints only those of the nodes, for a caller that prints the plan as JSON.

@@ -72,6 +72,11 @@ func GetRepository(ctx context.Context, root local.Root, group, part string) (pr
 	return follower.GetRepository(ctx, root, group, part)
 }
 
+// GetBackupAccess returns the cluster's backups for a group that has data on the node, with their credentials.
+func GetBackupAccess(ctx context.Context, root local.Root, group string) (project.Backup, error) {
+	return follower.GetBackupAccess(ctx, root, group)
+}
+
 // Belongs asks a quorum whether a service that a node has is still that node's.
 func Belongs(ctx context.Context, store clientv3.KV, group, service, node string) (bool, error) {
 	return follower.Belongs(ctx, store, group, service, node)

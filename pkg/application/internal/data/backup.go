@@ -16,9 +16,9 @@ import (
 	"github.com/corebox-os/corebox/pkg/application/internal/observe"
 	"github.com/corebox-os/corebox/pkg/application/internal/state"
 	"github.com/corebox-os/corebox/pkg/application/internal/treecopy"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/runs"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
-	"github.com/corebox-os/corebox/pkg/size"
 )
 
 // A backup is that of one service. Its steps end at its first failure, which does not hold up the other services.
@@ -29,6 +29,7 @@ type backup struct {
 	grace     time.Duration // of its service's stop
 	earlier   []transfer.Snapshot
 	isSuspect bool // the last backup or restore has found damage
+	isAlone   bool // no other service shares its disk and its pause, so what does not fit them is left out
 	capture
 
 	snapshot transfer.Snapshot
@@ -76,23 +77,54 @@ func (b *backup) note(r *runs.Record) {
 func (o *operation) backUp(ctx context.Context, all []*backup, request transfer.Backup) {
 	ctx, stop := o.untilRestore(ctx)
 	defer stop()
+	began, run := time.Now(), &backupRun{request: request, opened: map[string][]transfer.Snapshot{}, checked: map[string]error{}}
+	defer run.leaveQueue()
 	for _, b := range all { // BEFORE a service is stopped for nothing
-		b.step(ctx, func(ctx context.Context) error { return b.prepare(ctx, o, request) })
+		b.step(ctx, func(ctx context.Context) error { return b.prepare(ctx, o, run) })
 	}
 	o.saveTogether(ctx, all, request)
 	for _, b := range all {
-		if errors.Is(b.failure, errRedeployed) || errors.Is(b.failure, errNoSpace) && len(all) > 1 {
+		if errors.Is(b.failure, errRedeployed) || isTooLarge(b.failure) && len(all) > 1 {
 			b.failure = nil
-			b.step(ctx, func(ctx context.Context) error { return b.prepare(ctx, o, request) })
+			b.step(ctx, func(ctx context.Context) error { return b.prepare(ctx, o, run) })
 			o.saveTogether(ctx, []*backup{b}, request)
 		}
 	}
 	for _, b := range all {
 		b.step(ctx, b.checkInodes)
-		b.step(ctx, b.check)
+		b.step(ctx, func(ctx context.Context) error { return b.check(ctx, run) })
 		b.step(ctx, func(ctx context.Context) error { return b.prove(ctx, request.AcceptsSize) })
 		b.step(ctx, b.forget)
 		b.failure = cmp.Or(b.failure, b.harm)
+	}
+	for _, b := range all {
+		b.saved.Took = time.Since(began)
+		if b.failure != nil && b.repository != nil {
+			b.failure = redacted{b.failure, redactOf(o.local, []project.Service{b.service}, b.failure.Error())}
+		}
+	}
+}
+
+// A redacted error has none of the credentials that only its backup knows.
+type redacted struct {
+	cause error
+	text  string
+}
+
+func (r redacted) Error() string { return r.text }
+func (r redacted) Unwrap() error { return r.cause }
+
+// A backupRun has what the backups of one request share, because some have the same repository.
+type backupRun struct {
+	request transfer.Backup
+	opened  map[string][]transfer.Snapshot // by repository
+	checked map[string]error               // likewise
+	leave   func()                         // set while the node has its turn at the group's repository
+}
+
+func (r *backupRun) leaveQueue() {
+	if r.leave != nil {
+		r.leave()
 	}
 }
 
@@ -122,20 +154,22 @@ func (o *operation) untilRestore(ctx context.Context) (_ context.Context, stop f
 	}
 }
 
-func (b *backup) prepare(ctx context.Context, o *operation, request transfer.Backup) (err error) {
+func (b *backup) prepare(ctx context.Context, o *operation, run *backupRun) (err error) {
+	request := run.request
 	b.capture, b.saved = capture{}, runs.Saved{}
 	b.assignment, err = o.awaitCalm(ctx)
 	if err != nil {
 		return err
 	}
-	b.repository, err = o.ownRepository(ctx, b.task)
+	b.repository, err = o.ownRepository(ctx, b.task, request)
 	if err != nil {
 		return err
 	}
-	settings, isNew := request.Settings[b.service.Name]
-	if isNew {
-		b.Backup, b.service = &settings, b.service.WithBackup(settings)
-		b.service.Hidden = slices.Concat(b.service.Hidden, request.Hidden)
+	if b.IsInherited && run.leave == nil {
+		run.leave, err = b.task.awaitOtherNodes(ctx, o.notef)
+		if err != nil {
+			return err
+		}
 	}
 	if request.By == transfer.BySchedule {
 		b.onStall = func(cause string) { b.task.recordStall(ctx, cause) }
@@ -149,7 +183,15 @@ func (b *backup) prepare(ctx context.Context, o *operation, request transfer.Bac
 		return err
 	}
 	b.isSuspect = strings.Contains(last.Failure, errDamaged.Error())
-	b.earlier, err = b.open(ctx, isNew || request.By == transfer.ByOperator || !b.wasUsed(last))
+	_, isNew := request.Settings[b.service.Name]
+	earlier, isOpen := run.opened[b.Repository]
+	if !isOpen {
+		earlier, err = b.open(ctx, isNew || request.By == transfer.ByOperator || !b.wasUsed(last))
+	}
+	if err == nil {
+		run.opened[b.Repository] = earlier
+	}
+	b.earlier = earlier
 	if b.IsInDirectory() && b.wasUsed(last) && last.Node != b.task.node && transfer.Lacks(b.earlier, last.Snapshot) {
 		b.saved.Warning = fmt.Sprintf("its repository is a directory, and the snapshots up to %s have stayed on %s", runs.Format(last.Snapshot), last.Node)
 	}
@@ -158,34 +200,52 @@ func (b *backup) prepare(ctx context.Context, o *operation, request transfer.Bac
 
 // saveTogether takes the dumps BEFORE the files, so that each file which a row of a database names is there.
 func (o *operation) saveTogether(ctx context.Context, all []*backup, request transfer.Backup) {
+	copies := &copySet{}
+	defer copies.remove()
 	for _, b := range all {
-		b.step(ctx, b.gather)
+		b.isAlone = len(all) == 1
+		b.step(ctx, func(ctx context.Context) error { return b.gather(ctx, request.Spares) })
 	}
 	for _, b := range all {
 		b.step(ctx, b.dump)
 	}
-	o.finishCopies(ctx, state.Without(all, func(b *backup) bool { return b.failure != nil || !b.IsAtRest() }))
 	for _, b := range all {
-		if b.failure != nil {
-			_ = os.RemoveAll(b.dir) // for the space; the end of the operation reports it
-		}
+		b.step(ctx, func(ctx context.Context) error { return b.gatherFiles(ctx, copies) })
 	}
+	o.finishCopies(ctx, state.Without(all, func(b *backup) bool { return b.failure != nil || !b.stops }))
+	o.finishUnderPause(ctx, state.Without(all, func(b *backup) bool { return b.failure != nil || b.stops || len(b.copies) == 0 }))
 	for _, b := range all {
+		b.step(ctx, b.takeCopies)
+	}
+	for i, b := range all {
+		copies.removeUnused(all[i:])
 		b.step(ctx, func(ctx context.Context) error { return b.upload(ctx, request) })
-		_ = os.RemoveAll(b.dir) // likewise
+		_ = os.RemoveAll(b.dir) // for the space; the end of the operation reports it
 	}
 }
 
 func (b *backup) upload(ctx context.Context, request transfer.Backup) error {
 	series := transfer.ByTag + request.By
-	if baseline := b.owner.Baseline(b.earlier); b.hasShrunkFrom(baseline) && !request.AcceptsSize {
+	baseline := b.owner.Baseline(b.earlier)
+	if b.lack != nil {
+		series, b.saved.Warning = transfer.StateTag+transfer.Partial, b.lack.Error()
+	} else if before := b.shrinkageFrom(baseline); before != "" && !request.AcceptsSize {
 		series = transfer.StateTag + transfer.Shrunk
-		const format = runs.Shrinkage + " to less than half of %s, so the earlier snapshots all stay; bring it back with 'appctl restore -p %s --snapshot %.8s', or agree with 'appctl backup -p %[2]s %[4]s --accept-size'"
-		b.saved.Warning = fmt.Sprintf(format, size.Human(uint64(baseline.Bytes())), b.local.Group, baseline.ID, b.service.Name)
+		const format = runs.Shrinkage + " to less than half of %s, so the earlier snapshots all stay; bring it back with 'appctl restore -p %s %s --snapshot %.8s', or agree with 'appctl backup -p %[2]s %[3]s --accept-size'"
+		b.saved.Warning = fmt.Sprintf(format, before, b.local.Group, b.service.Name, baseline.ID)
 	}
 	tags := []string{
 		b.service.Name, transfer.ClusterTag + b.owner.Cluster, series, fmt.Sprint(transfer.RevisionTag, b.revision), fmt.Sprint(transfer.BytesTag, b.bytes),
 		transfer.RunTag + request.Run, transfer.PointTag + b.point, transfer.RecipeTag + b.recipe(),
+	}
+	if b.dumpID != "" {
+		tags = append(tags, transfer.DumpTag+b.dumpID)
+	}
+	if b.tables() >= 0 {
+		tags = append(tags, fmt.Sprint(transfer.TablesTag, b.tables()))
+	}
+	if b.isEmpty() {
+		tags = append(tags, transfer.TrialTag+transfer.Empty)
 	}
 	args := []string{"backup", "--host", b.local.Group, "--tag", strings.Join(tags, ",")}
 	for _, m := range b.mounts {
@@ -243,16 +303,22 @@ func (b *backup) findSnapshot(ctx context.Context) error {
 }
 
 // check is needed because restic uploads nothing that the repository's index has, even if its file is gone.
-func (b *backup) check(ctx context.Context) error {
-	err := whileSpaceLasts(ctx, b.disks(), func(ctx context.Context) error { return b.do(ctx, "check", "--no-lock") })
+func (b *backup) check(ctx context.Context, run *backupRun) error {
+	err, isChecked := run.checked[b.Repository]
+	if !isChecked {
+		err = whileSpaceLasts(ctx, b.disks(), func(ctx context.Context) error { return b.do(ctx, "check", "--no-lock") })
+	}
 	if errors.Is(err, errNoSpace) { // for its cache
 		err = b.do(ctx, "check", "--no-lock", "--no-cache")
+	}
+	if ctx.Err() == nil {
+		run.checked[b.Repository] = err
 	}
 	if err != nil {
 		err = b.reject(ctx, err)
 		return fmt.Errorf("the repository fails its check; if it is damaged, run 'restic repair index' on it and back up again, and only if that fails too, 'restic repair snapshots --forget': %w", err)
 	}
 	b.saved.Node, b.saved.Snapshot, b.saved.Point = b.task.node, b.snapshot.Time, b.point
-	b.saved.SetData(b.Repository, b.names)
+	b.saved.SetData(b.Repository, state.Without(b.names, func(name string) bool { return slices.Contains(b.saved.LeftOut, name) }))
 	return nil
 }

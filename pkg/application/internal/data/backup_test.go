@@ -173,7 +173,7 @@ func TestALoadIntoAVolumeOnTheNetworkIsNoRestore(t *testing.T) {
 	i := instance{
 		repository: &repository{},
 		container:  &state.Container{Mounts: []spec.Place{{Target: "/data", Source: dir + "/data"}, {Target: "/logs", Source: dir + "/logs"}}},
-		setup:      setup{arrivals: []arrival{{logs, dir + "/staged"}}},
+		setup:      setup{arrivals: []arrival{{location: logs, staged: dir + "/staged"}}},
 	}
 	_, err := i.handOver(t.Context(), []location{remote, logs}, []string{"/logs"})
 	require.ErrorAs(t, err, new(gap))

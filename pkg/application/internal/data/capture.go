@@ -10,7 +10,6 @@ import (
 	"path/filepath"
 	"reflect"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -18,6 +17,8 @@ import (
 	"github.com/moby/moby/client"
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/pkg/application/internal/observe"
+	"github.com/corebox-os/corebox/pkg/application/internal/pause"
 	"github.com/corebox-os/corebox/pkg/application/internal/plan"
 	"github.com/corebox-os/corebox/pkg/application/internal/spec"
 	"github.com/corebox-os/corebox/pkg/application/internal/state"
@@ -43,12 +44,16 @@ type capture struct {
 	data       []location
 	names      []string   // of the places that it has
 	remote     []location // on a network file system, and saved only by a dump
-	dir        string     // has all that was written for it
-	copies     []localCopy
-	mounts     []mount.Mount
-	inodes     map[string]uint64 // of the exposed data that restic reads in place, by its path in the snapshot
-	bytes      int64
-	harm       error // what no longer works since the pause
+	dir        string     // has the output of its dump command
+	copies     []*stagedCopy
+	stops      bool // the service is stopped for the last pass over them. Otherwise it is paused
+	databases
+	hasFiles bool
+	lack     error // why the snapshot is without some data
+	mounts   []mount.Mount
+	inodes   map[string]uint64 // of the exposed data that restic reads in place, by its path in the snapshot
+	bytes    int64
+	harm     error // what no longer works since the pause
 }
 
 // awaitCalm returns the assignment at a time when neither a trial nor a migration changes the data.
@@ -78,21 +83,21 @@ func (b *backup) checkAssignment() error {
 	return err
 }
 
-// gather records the definition, and makes a first copy of the files while the service runs.
-func (b *backup) gather(ctx context.Context) error {
+// gather finds the data, chooses the method, and records the definition.
+func (b *backup) gather(ctx context.Context, spares []string) error {
 	facts, err := b.look(ctx, b.service)
 	if err != nil {
 		return err
 	}
-	all, err := savedData(facts, len(b.Dump) > 0)
-	if err != nil && len(b.Dump) == 0 {
+	all, err := savedData(facts, *b.Backup)
+	hasNeverRun := b.IsInherited && len(facts.Record.Data[b.service.Name].Places) == 0 && errors.Is(err, os.ErrNotExist)
+	if err != nil && len(b.Dump) == 0 && !hasNeverRun {
 		return err
 	}
 	for _, l := range all {
 		switch {
 		case !l.IsRemote:
 			b.data = append(b.data, l)
-			b.bytes += treecopy.Usage(l.place.Path)
 		case len(b.Dump) == 0:
 			b.notef("%s is on a network file system, and is left out", l.Name)
 			b.saved.LeftOut = append(b.saved.LeftOut, l.Name)
@@ -100,53 +105,115 @@ func (b *backup) gather(ctx context.Context) error {
 			b.remote = append(b.remote, l)
 		}
 	}
-	b.names = slices.Concat(state.Without(b.service.SavedData(), func(name string) bool { return slices.Contains(b.saved.LeftOut, name) }), savedNames(facts, b.data))
-	b.point = newID()
-	b.dir, err = b.scratch(b.bytes, b.data)
-	if err != nil {
-		return err
+	b.names = slices.Concat(b.service.SavedData(), savedNames(facts, b.data))
+	b.point, b.stops = newID(), b.IsAtRest()
+	if b.IsInherited {
+		if err := b.chooseMethod(ctx, facts, spares); err != nil {
+			return err
+		}
 	}
-	if err := b.recordDefinition(ctx, facts); err != nil || len(b.Dump) > 0 {
-		return err
-	}
-	return b.gatherFiles(ctx)
+	return b.recordDefinition(ctx, facts)
 }
 
-func (b *backup) gatherFiles(ctx context.Context) error {
-	if len(b.data) == 0 {
+// gatherFiles makes a first copy of the files while the service runs.
+func (b *backup) gatherFiles(ctx context.Context, copies *copySet) error {
+	if len(b.Dump) > 0 {
+		return nil
+	}
+	if len(b.data) == 0 && !b.IsInherited {
 		return errors.New("the service has no data on this node")
 	}
-	for i, l := range b.data {
-		source := l.place.Path
-		if !b.Live {
-			source = filepath.Join(b.dir, strconv.Itoa(i))
-			b.copies = append(b.copies, localCopy{treecopy.NewSource(l.place.Path), source})
+	for _, l := range b.data {
+		if b.Live && b.skipsIn(l) == nil {
+			b.add(l, l.place.Path)
+			continue
 		}
-		b.mounts = append(b.mounts, bind(source, transfer.FilesPath+stagedName(l.Target), true))
+		c := copies.of(ctx, b, l)
+		b.copies = append(b.copies, c)
+		if c.err != nil && !b.mayLack(c) {
+			return b.explain(c)
+		}
 	}
 	if b.Live {
 		return b.noteInodes()
 	}
-	if err := requireSpace(map[string]int64{b.dir: b.bytes}); err != nil {
-		return fmt.Errorf("%w; a backup of files first copies them, unless it is live, and can use their own disk only if they are in a directory below its mount point", err)
-	}
-	return b.pass(ctx, false)
+	return nil
 }
 
-func (b *backup) pass(ctx context.Context, isLast bool) error {
-	return whileSpaceLasts(ctx, []string{b.dir}, func(ctx context.Context) error {
-		for _, c := range b.copies {
-			if err := c.pass(ctx, isLast); err != nil {
-				return err
-			}
+// add puts a directory or a file into the snapshot, in the place of some data.
+func (b *backup) add(l location, source string) {
+	b.mounts = append(b.mounts, bind(source, transfer.FilesPath+stagedName(l.Target), true))
+	b.bytes += treecopy.Usage(source)
+	b.hasFiles = b.hasFiles || b.skipsIn(l) == nil && observe.HasContent(source, nil)
+}
+
+// takeCopies adds those that are finished.
+func (b *backup) takeCopies(context.Context) error {
+	var lacking []string
+	for _, c := range b.copies {
+		l := b.locationOf(c)
+		if c.err == nil {
+			b.add(l, c.to)
+			continue
 		}
-		return nil
-	})
+		if !b.mayLack(c) || len(lacking) == len(b.data)-1 {
+			return b.explain(c)
+		}
+		lacking = append(lacking, b.explain(c).Error())
+		b.saved.LeftOut = append(b.saved.LeftOut, l.Name, b.service.DataAt(l.Target))
+	}
+	b.saved.LeftOut = slices.Compact(b.saved.LeftOut)
+	b.data = state.Without(b.data, func(l location) bool { return slices.Contains(b.saved.LeftOut, l.Name) })
+	if len(lacking) > 0 {
+		b.lack = errors.New(observe.Redact(b.local, "only the rest is saved, because "+strings.Join(lacking, "; ")))
+	}
+	return nil
 }
 
-func (b *backup) dump(ctx context.Context) error {
+// locationOf returns the service's own for a copy that it may share with others.
+func (b *backup) locationOf(c *stagedCopy) location {
+	return b.data[slices.IndexFunc(b.data, func(l location) bool { return l.place.Path == c.place.Path })]
+}
+
+// mayLack reports whether the snapshot is saved without a copy that has failed.
+func (b *backup) mayLack(c *stagedCopy) bool {
+	return b.IsInherited && b.isAlone && isTooLarge(c.err) && c.skips == nil
+}
+
+// explain adds the choices to the failure of a copy.
+func (b *backup) explain(c *stagedCopy) error {
+	const choices = "in its x-corebox.backup, %s\"live: true\" reads the files while they change, and \"exclude: [%s]\" leaves them out"
+	l := b.locationOf(c)
+	switch {
+	case errors.Is(c.err, pause.ErrTooLong):
+		return fmt.Errorf("%s cannot be copied: %w; "+choices, l.Name, c.err, `"stop: true" stops the service for as long as that takes, `, l.Target)
+	case errors.Is(c.err, errNoSpace) && b.IsInherited:
+		return fmt.Errorf("%s cannot be copied: %w; free some or, "+choices, l.Name, c.err, "", l.Target)
+	case errors.Is(c.err, errNoSpace):
+		return fmt.Errorf("%w; a backup of files first copies them, unless it is live, and can use their own disk only if they are in a directory below its mount point", c.err)
+	}
+	return c.err
+}
+
+func isTooLarge(err error) bool {
+	return errors.Is(err, errNoSpace) || errors.Is(err, pause.ErrTooLong)
+}
+
+// isEmpty reports whether the snapshot has no file and no table, so that no trial could prove anything.
+func (b *backup) isEmpty() bool {
+	return len(b.Dump) == 0 && !b.hasFiles && (b.dumpID == "" || b.tables() == 0)
+}
+
+func (b *backup) dump(ctx context.Context) (err error) {
 	if len(b.Dump) == 0 {
-		return nil
+		return b.askServers(ctx)
+	}
+	for _, l := range b.data {
+		b.bytes += treecopy.Usage(l.place.Path)
+	}
+	b.dir, err = b.scratch(b.bytes, b.data)
+	if err != nil {
+		return err
 	}
 	c, err := b.awaitService(ctx, b.service, startPatience)
 	if err != nil {
@@ -189,10 +256,7 @@ func (o *operation) finishCopies(ctx context.Context, all []*backup) {
 	}))
 	harm := o.bringBack(ctx, running, all[0].assignment)
 	for _, b := range all {
-		b.point, b.bytes, b.harm = all[0].point, 0, harm
-		for _, c := range b.copies {
-			b.bytes += treecopy.Usage(c.to)
-		}
+		b.point, b.harm = all[0].point, harm
 	}
 }
 
@@ -221,7 +285,10 @@ func (o *operation) lastPass(ctx context.Context, all []*backup) (healthy state.
 	stopped := slices.Compact(slices.Sorted(slices.Values(o.local.Hold().Services)))
 	for _, b := range all {
 		b.step(ctx, func(ctx context.Context) error { return o.checkStops(ctx, plan.Writers(active, localPlaces(b.data))) })
-		b.step(ctx, func(ctx context.Context) error { return b.pass(ctx, true) })
+		b.step(ctx, func(ctx context.Context) error {
+			finishAll(ctx, b.copies)
+			return ctx.Err()
+		})
 	}
 	if err := o.carryOut(context.WithoutCancel(ctx), nil, plan.Release); err != nil || len(stopped) == 0 {
 		return nil, err

@@ -19,14 +19,15 @@ type localCopy struct {
 	to string
 }
 
-func (c localCopy) pass(ctx context.Context, isLast bool) error {
+// pass takes treecopy.Receive, or treecopy.Apply for a copy that need not outlast a power cut.
+func (c localCopy) pass(ctx context.Context, isLast bool, receive func(*bufio.Reader, string) error) error {
 	in, out := io.Pipe()
 	sent := make(chan struct{})
 	go func() {
 		defer close(sent)
 		out.CloseWithError(c.Send(ctx, out, isLast))
 	}()
-	err := treecopy.Receive(bufio.NewReaderSize(in, treecopy.BufferSize), c.to)
+	err := receive(bufio.NewReaderSize(in, treecopy.BufferSize), c.to)
 	_ = in.Close() // it never fails
 	<-sent
 	return err
@@ -39,7 +40,7 @@ func relocate(ctx context.Context, from, to string) error {
 	}
 	err := unix.Rename(from, to) // which replaces an empty directory
 	if errors.Is(err, unix.EXDEV) {
-		return localCopy{treecopy.NewSource(observe.RealPath(from)), to}.pass(ctx, true)
+		return localCopy{treecopy.NewSource(observe.RealPath(from)), to}.pass(ctx, true, treecopy.Receive)
 	}
 	return err
 }

@@ -32,8 +32,14 @@ func (b *backup) recordDefinition(ctx context.Context, facts *state.Facts) error
 			s = withImage(s, run.Images[len(run.Images)-1].Name)
 		}
 		if s.Name == b.service.Name {
-			s = s.WithBackupOf(b.service)
-			b.service = s
+			own := s.WithBackupOf(b.service)
+			own.Hidden = slices.Concat(own.Hidden, b.service.Hidden)
+			b.service = own
+			if own.Inherited == nil {
+				s = own
+			} else if len(b.Dump) > 0 { // which a deploy may have corrected for this backup
+				s = s.WithBackupOptions(project.BackupOptions{Dump: b.Dump, Restore: b.Restore})
+			}
 		}
 		d.Services = append(d.Services, withoutRepository(s))
 	}

@@ -83,8 +83,8 @@ func (i *instance) define(u setup) (err error) {
 		return err
 	}
 	for _, a := range u.arrivals {
-		if u.hasData {
-			break
+		if u.fills(a) {
+			continue
 		}
 		if err := makeLike(a.staged, a.place.Path); err != nil {
 			return err
@@ -118,12 +118,20 @@ func (i *instance) containers(ctx context.Context) state.Containers {
 }
 
 func (i *instance) cannotStart(ctx context.Context, err error) error {
+	return i.explain(ctx, fmt.Errorf("the new instance of %w", err))
+}
+
+// explain prints the instance's last output, unless the failure is nil.
+func (i *instance) explain(ctx context.Context, failure error) error {
+	if failure == nil {
+		return nil
+	}
 	for _, c := range i.containers(ctx) {
 		for line := range strings.Lines(i.project.Output(ctx, c)) {
 			i.notef("%s | %s", c.Service, strings.TrimSpace(line))
 		}
 	}
-	return i.blame(ctx, fmt.Errorf("the new instance of %w", err))
+	return i.blame(ctx, failure)
 }
 
 // blame excuses a failure that the limit of a trial has caused.

@@ -38,11 +38,14 @@ const (
 // A setup says what a second instance gets.
 type setup struct {
 	arrivals  []arrival
-	hasData   bool // in their staged paths. Otherwise it starts empty
+	hasData   bool // in their staged paths, except for those that are empty. Otherwise it starts empty
+	isServer  bool // package database tells when it is ready, so it gets no health check
 	skipsInit bool
 	isTrial   bool
 	memory    int64 // the limit of a trial
 }
+
+func (u setup) fills(a arrival) bool { return u.hasData && !a.isEmpty }
 
 // isolate also returns the first thing that only a trial withholds from the service, or "".
 func (u setup) isolate(s project.Service, group string) (_ project.Service, withheld string) {
@@ -75,6 +78,10 @@ func (u setup) isolate(s project.Service, group string) (_ project.Service, with
 	s.Definition["volumes"] = spec.Encode(mounts)
 	s.Definition["network_mode"] = spec.Encode("none")
 	s.Definition["labels"] = spec.Encode(map[string]string{operationLabel: group, discovery.LabelPrefix + "ignore": "true", "traefik.enable": "false"})
+	if u.isServer {
+		s.Definition["healthcheck"] = spec.Encode(map[string]bool{"disable": true})
+		delete(s.Definition, "post_start")
+	}
 	if u.isTrial {
 		for key, value := range map[string]int64{"cpus": trialCPUs, "pids_limit": trialProcesses, "mem_limit": u.memory, "oom_score_adj": 1000} {
 			s.Definition[key] = spec.Encode(value)
@@ -98,7 +105,8 @@ func (u setup) mounts(s spec.Service) (entries []spec.Object, withheld string) {
 		add(types.VolumeTypeTmpfs, "", initScripts)
 	}
 	for _, a := range u.arrivals {
-		if u.hasData {
+		isMasked := u.skipsInit && spec.IsBelow(initScripts, a.Target)
+		if u.fills(a) && !isMasked {
 			add(types.VolumeTypeBind, a.staged, a.Target)
 		}
 	}
@@ -108,13 +116,15 @@ func (u setup) mounts(s spec.Service) (entries []spec.Object, withheld string) {
 		isVolume := kind == types.VolumeTypeVolume
 		isDirOfNode := path.IsAbs(source) || isVolume && s.Volume(source).BoundPath() != ""
 		switch {
-		case at >= 0 && u.hasData, u.skipsInit && spec.IsBelow(initScripts, target):
+		case at >= 0 && u.fills(u.arrivals[at]), u.skipsInit && spec.IsBelow(initScripts, target):
 		case at >= 0 && isDirOfNode:
 			add(types.VolumeTypeBind, u.arrivals[at].staged, target)
 		case isVolume: // the engine gives it the image's owner and files
 			add(kind, "", target)
 		case !isDirOfNode: // it gets its own copy of the project's files
 			entries = append(entries, entry)
+		case u.isServer && !spec.Field[bool](entry, "read_only") && !isOtherThanDir(source): // for its logs or its socket
+			add(types.VolumeTypeTmpfs, "", target)
 		case !u.isTrial:
 			entry["read_only"] = spec.Encode(true)
 			entries = append(entries, entry)

@@ -77,7 +77,7 @@ func (t *task) runJob(ctx context.Context, output io.Writer, notef func(string, 
 	ctx, cancel := context.WithTimeout(ctx, cmp.Or(timeout, math.MaxInt64))
 	defer cancel()
 	t.hasBegun = true
-	code, err := t.attend(ctx, name, output, output)
+	code, err := t.attend(ctx, name, nil, output, output)
 	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		return timedOut(timeout)
 	}

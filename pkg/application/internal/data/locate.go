@@ -48,7 +48,7 @@ func localPlaces(all []location) (places []spec.Place) {
 }
 
 // placesOf returns those of a service by target. What its containers had wins over its definition.
-func placesOf(f *state.Facts, s spec.Service) (map[string]spec.Place, error) {
+func placesOf(f *state.Facts, s spec.Service, counts func(spec.Service, spec.Place) bool) (map[string]spec.Place, error) {
 	places, hadContainer := map[string]spec.Place{}, map[string]bool{}
 	for _, m := range s.Mounts {
 		if isConfig := m.ReadOnly && m.Volume == ""; m.Kind == spec.Named && s.KeepsDataIn(m) && !isConfig {
@@ -57,7 +57,7 @@ func placesOf(f *state.Facts, s spec.Service) (map[string]spec.Place, error) {
 	}
 	for _, p := range f.Record.Data[s.Name].Places {
 		switch m, isKnown := s.MountAt(p.Target); {
-		case isKnown && !s.KeepsDataIn(m):
+		case isKnown && !s.KeepsDataIn(m), hadContainer[p.Target] && !counts(s, p):
 		case hadContainer[p.Target]:
 			return nil, fmt.Errorf("each replica of service %s has a volume of its own at %s; only data that they share can be copied", s.Name, p.Target)
 		default:
@@ -82,8 +82,11 @@ func isBesideDump(s spec.Service, p spec.Place) bool {
 }
 
 // savedData is dataOf for what the service's backup has.
-func savedData(f *state.Facts, isDump bool) ([]location, error) {
-	return dataWhere(f, func(s spec.Service, p spec.Place) bool { return isSaved(s, p) && (!isDump || !isBesideDump(s, p)) })
+func savedData(f *state.Facts, b project.Backup) ([]location, error) {
+	return dataWhere(f, func(s spec.Service, p spec.Place) bool {
+		isLeft := b.IsInherited && (p.ReadOnly || slices.Contains(b.Leaves, s.DataAt(p.Target)))
+		return isSaved(s, p) && !isLeft && (len(b.Dump) == 0 || !isBesideDump(s, p))
+	})
 }
 
 // savedNames returns the names of a service's places that are in some saved data, as the status and the plan have them.
@@ -103,7 +106,7 @@ func dataWhere(f *state.Facts, counts func(spec.Service, spec.Place) bool) ([]lo
 		if err := plan.CheckData(f, s); err != nil {
 			return nil, err
 		}
-		places, err := placesOf(f, s)
+		places, err := placesOf(f, s, counts)
 		if err != nil {
 			return nil, err
 		}
@@ -156,7 +159,7 @@ func locate(f *state.Facts, s spec.Service, p spec.Place) (location, error) {
 		base = f.Local.Path(project.FilesDir)
 	case p.Volume == "":
 	case !exists:
-		return l, fmt.Errorf("cannot find %s of service %s", l.Name, s.Name)
+		return l, fmt.Errorf("cannot find %s of service %s: %w", l.Name, s.Name, os.ErrNotExist)
 	case slices.Contains([]string{"nfs", "nfs4", "cifs", "smb3", "ceph"}, found.Options["type"]):
 		l.IsRemote = true
 		return l, nil

@@ -129,7 +129,7 @@ func (r *recorder) operation(j state.Journal) *operation {
 func (r *recorder) arrivals() []arrival {
 	dir := observe.RealPath(r.swap().Path)
 	l := location{Mount: transfer.Mount{Service: "db", Target: "/data"}, place: spec.Place{Target: "/data", Source: dir, Location: dir, Path: dir}}
-	return []arrival{{l, r.swap().Staged}}
+	return []arrival{{location: l, staged: r.swap().Staged}}
 }
 
 func (r *recorder) hasOldData() {

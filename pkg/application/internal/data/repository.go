@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/application/internal/observe"
 	"github.com/corebox-os/corebox/pkg/application/internal/state"
 	"github.com/corebox-os/corebox/pkg/cluster/group"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
@@ -23,7 +24,7 @@ import (
 // probeTimeout is how long a deploy waits for a repository that does not respond.
 const probeTimeout = 25 * time.Second
 
-// A repository is that of one service. Its snapshots have the group as their host, and the service as their tag.
+// A repository is that of one service, or of all that inherit their backups. Its snapshots have the group as their host, and the service as their tag.
 type repository struct {
 	*operation
 	*project.Backup
@@ -34,6 +35,8 @@ type repository struct {
 	acceptsGaps bool               // the operator wants a dump restored even if it is incomplete
 	loadTimeout time.Duration      // of a restore, if the operator has given one
 	onStall     func(cause string) // if set, it hears why restic keeps trying, and "" when that is over
+	staged      []arrival          // by the restore of other services
+	hasNoCache  bool
 }
 
 func (o *operation) repositoryOf(s project.Service) (*repository, error) {
@@ -58,8 +61,9 @@ func (r *repository) identify(ctx context.Context, t *task) error {
 }
 
 // ownRepository is for a service that the node runs. With an error it returns nil only if that has no backups here.
-func (o *operation) ownRepository(ctx context.Context, t *task) (*repository, error) {
-	s, err := t.service(ctx) // AFTER the wait for a move
+// The request may have other settings for it.
+func (o *operation) ownRepository(ctx context.Context, t *task, request transfer.Backup) (*repository, error) {
+	s, err := t.savedService(ctx) // AFTER the wait for a move
 	if err != nil {
 		return nil, err
 	}
@@ -67,6 +71,25 @@ func (o *operation) ownRepository(ctx context.Context, t *task) (*repository, er
 	if err != nil {
 		return r, err
 	}
+	settings, isNew := request.Settings[s.Name]
+	if !isNew {
+		settings = *r.Backup
+	}
+	if settings.IsInherited {
+		access, err := group.GetBackupAccess(ctx, local.Root(t.Root), t.Group)
+		if err != nil {
+			return r, err
+		}
+		settings = settings.WithAccess(access)
+		s.Hidden = slices.Concat(s.Hidden, access.Secrets())
+	}
+	s.Hidden = slices.Concat(s.Hidden, request.Hidden)
+	if s.Inherited != nil {
+		s.Inherited = &settings
+	} else if isNew {
+		s = s.WithBackup(settings)
+	}
+	r.Backup, r.service = &settings, s
 	if err := t.getImages(ctx, s); err != nil {
 		return r, err
 	}
@@ -109,11 +132,40 @@ func (r *repository) vanished(err error) error {
 
 // create never replaces a repository.
 func (r *repository) create(ctx context.Context) error {
+	if r.IsInherited && r.IsInDirectory() {
+		_ = os.Mkdir(observe.RealPath(r.Repository), 0o700) // restic reports the rest
+	}
 	if err := r.restic(ctx, run{args: []string{"init"}, stdout: io.Discard, isBrief: true}); err != nil {
 		return fmt.Errorf("cannot create the repository: %w", err)
 	}
-	r.notef("created the repository of %s", r.service.Name)
+	if !r.IsInherited {
+		r.notef("created the repository of %s", r.service.Name)
+	}
 	return nil
+}
+
+// openRepository proves the destination of the cluster's backups and their password. It leaves nothing on the node.
+func (s *session) openRepository(ctx context.Context) error {
+	if len(s.services) != 1 || s.services[0].Tasks().Backup == nil {
+		return errors.New("the request needs one service with backups")
+	}
+	if err := s.getImages(ctx); err != nil {
+		return err
+	}
+	r := &repository{operation: s.reading(), Backup: s.services[0].Tasks().Backup, service: s.services[0], hasNoCache: true}
+	ctx, cancel := context.WithTimeoutCause(ctx, startPatience, fmt.Errorf("the repository has not responded within %v", startPatience))
+	defer cancel()
+	_, err := r.snapshots(ctx)
+	if errors.Is(err, errNoRepository) {
+		return r.create(ctx)
+	}
+	if errors.Is(err, errPassword) {
+		return errors.New("it has backups with another password; give that one, or choose another destination")
+	}
+	if err != nil {
+		return err
+	}
+	return r.runOnce(ctx, run{args: []string{"cat", "config"}, stdout: io.Discard, isBrief: true}) // which writes a lock
 }
 
 // probe returns what stands in the way of backups and restores. It waits for no other operation.
@@ -167,7 +219,7 @@ func (o *operation) checkRestorable(ctx context.Context, s project.Service) erro
 	if err != nil || len(facts.Record.Data[s.Name].Places) == 0 || s.Tasks().Backup == nil { // it has not started yet, or needs no restore
 		return err
 	}
-	data, err := savedData(facts, len(s.Tasks().Backup.Dump) > 0)
+	data, err := savedData(facts, *s.Tasks().Backup)
 	for _, l := range data {
 		if l.IsRemote {
 			return fmt.Errorf("%s is on a network file system, and cannot be restored", l.Name)
@@ -200,7 +252,7 @@ func (r *repository) probe(ctx context.Context, t *task) error {
 	case r.isMisread:
 		return errors.New("release 0.5.0 has read the password as a number, so plain restic needs that number; see docs/upgrading.md")
 	case len(r.owner.Own(all)) == 0 && len(r.owner.Complete(all)) > 0 && !r.wasRestored():
-		return fmt.Errorf("the repository has snapshots from another cluster; if the service lacks that data, bring it back with 'appctl restore -p %s'", r.local.Group)
+		return fmt.Errorf("the repository has snapshots from another cluster; if the service lacks that data, bring it back with 'appctl restore -p %s %s'", r.local.Group, r.service.Name)
 	}
 	// A backup may run beside this, and must not take its lock for stale.
 	r.hostname += "-p"

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -56,6 +57,7 @@ type run struct {
 	mounts  []mount.Mount
 	stdout  io.Writer // without one, the operator sees its progress
 	isBrief bool      // it is the first contact with the repository
+	stdin   func(context.Context, io.Writer) error
 }
 
 func (r *repository) container(one run) client.ContainerCreateOptions {
@@ -64,7 +66,10 @@ func (r *repository) container(one run) client.ContainerCreateOptions {
 		environment = append(environment, name+"="+value)
 	}
 	host := &container.HostConfig{NetworkMode: "host", LogConfig: container.LogConfig{Type: "none"}}
-	host.Mounts = append(slices.Clip(one.mounts), bind(r.local.Path("restic"), "/cache", false))
+	host.Mounts = slices.Clip(one.mounts)
+	if !r.hasNoCache {
+		host.Mounts = append(host.Mounts, bind(r.local.Path("restic"), "/cache", false))
+	}
 	if r.IsInDirectory() {
 		host.Mounts, environment[0] = append(host.Mounts, bind(r.Repository, "/repository", false)), "RESTIC_REPOSITORY=/repository"
 	}
@@ -75,8 +80,11 @@ func (r *repository) container(one run) client.ContainerCreateOptions {
 		host.SecurityOpt = []string{noProbes}
 	}
 	config := &container.Config{
-		Image: r.service.Images[len(r.service.Images)-1].Pinned, Entrypoint: []string{"restic"}, Cmd: one.args, Env: environment, User: "0:0", Hostname: r.hostname,
+		Image: r.service.Restic().Pinned, Entrypoint: []string{"restic"}, Cmd: one.args, Env: environment, User: "0:0", Hostname: r.hostname,
 		StopSignal: "SIGINT", // at which it unlocks the repository
+	}
+	if one.stdin != nil {
+		config.OpenStdin, config.StdinOnce, config.AttachStdin = true, true, true
 	}
 	if name := project.CredentialsDir + "ca-cert"; r.Files[name] != nil {
 		config.Entrypoint = append(config.Entrypoint, "--cacert", name)
@@ -112,8 +120,8 @@ func (r *repository) do(ctx context.Context, args ...string) error {
 }
 
 func (r *repository) restic(ctx context.Context, one run) error {
-	if r.IsInDirectory() && !observe.Exists(observe.RealPath(r.Repository)) {
-		return fmt.Errorf("the repository's directory %s does not exist on the node; create it, or mount its disk", r.Repository)
+	if err := r.checkDirectory(); err != nil {
+		return err
 	}
 	for began := time.Now(); ; {
 		err := r.runOnce(ctx, one)
@@ -127,6 +135,21 @@ func (r *repository) restic(ctx context.Context, one run) error {
 			return err
 		}
 	}
+}
+
+// checkDirectory lets an application's own directory be missing in the cluster's destination.
+func (r *repository) checkDirectory() error {
+	dir := r.Repository
+	if !r.IsInDirectory() || observe.Exists(observe.RealPath(dir)) {
+		return nil
+	}
+	if r.IsInherited {
+		dir = path.Dir(dir)
+	}
+	if observe.Exists(observe.RealPath(dir)) {
+		return errNoRepository
+	}
+	return fmt.Errorf("the repository's directory %s does not exist on the node; create it, or mount its disk", dir)
 }
 
 func (r *repository) runOnce(ctx context.Context, one run) error {
@@ -149,7 +172,7 @@ func (r *repository) runOnce(ctx context.Context, one run) error {
 	}
 	said := complaints{onStall: r.onStall}
 	defer said.endStall()
-	code, err := r.attend(ctx, created.ID, one.stdout, &lines{each: func(line string) {
+	code, err := r.attend(ctx, created.ID, one.stdin, one.stdout, &lines{each: func(line string) {
 		switch isRetry := said.add(line); {
 		case isRetry && one.isBrief && said.retries >= briefRetries:
 			giveUp(said.unreachable())
@@ -157,6 +180,9 @@ func (r *repository) runOnce(ctx context.Context, one run) error {
 			r.notef("restic keeps trying: %s", redactOf(r.local, []project.Service{r.service}, said.cause))
 		}
 	}})
+	if input, hasFailed := errors.AsType[inputError](err); hasFailed {
+		return orCause(ctx, input.error)
+	}
 	if err != nil {
 		return orCause(ctx, fmt.Errorf("cannot run restic: %w", err))
 	}
@@ -264,7 +290,7 @@ func (b *boundedBuffer) Write(p []byte) (int, error) {
 }
 
 // decode runs a command that only reads. It takes no lock, so that one of a dead node is not in the way.
-func decode[T []transfer.Snapshot | *transfer.Definition | []expiry](ctx context.Context, r *repository, one run) (value T, err error) {
+func decode[T []transfer.Snapshot | *transfer.Definition | []expiry | savedServer](ctx context.Context, r *repository, one run) (value T, err error) {
 	ctx, giveUp := context.WithCancelCause(ctx)
 	defer giveUp(nil)
 	output := boundedBuffer{onOverflow: func() { giveUp(fmt.Errorf("restic %s prints more than %d MiB", one.args[0], maxOutput>>20)) }}

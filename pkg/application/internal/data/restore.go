@@ -37,12 +37,22 @@ func (s *session) fetch(ctx context.Context, request transfer.Request) error {
 	if err := s.withTask(s.local.Group, r.service.Name, func(t *task) error { return r.identify(ctx, t) }); err != nil {
 		return err
 	}
+	r.staged = s.arrivals
 	arrivals, err := r.fetchRequested(ctx, request)
 	if errors.Is(err, errDamaged) { // later snapshots may share the damage
-		unrecorded := s.withTask(s.local.Group, r.service.Name, func(t *task) error { return t.record(ctx, errDamaged, func(*runs.Record) {}) })
+		unrecorded := s.withTask(s.local.Group, r.service.Name, func(t *task) error {
+			t.Task = runs.BackupOf(t.Group, r.service)
+			return t.record(ctx, errDamaged, func(*runs.Record) {})
+		})
 		err = errors.Join(err, unrecorded)
 	}
+	all := s.arrivals
 	for _, a := range arrivals {
+		if err == nil {
+			all, err = withArrival(ctx, all, a)
+		}
+	}
+	for _, a := range all {
 		if err == nil {
 			err = atomicfile.SyncAll(filepath.Dir(a.staged))
 		}
@@ -51,10 +61,7 @@ func (s *session) fetch(ctx context.Context, request transfer.Request) error {
 	if err := cmp.Or(err, unopened); err != nil {
 		return err
 	}
-	for _, a := range arrivals {
-		s.arrivals = withArrival(s.arrivals, a)
-	}
-	s.fetched = append(s.fetched, r.service.Name)
+	s.arrivals, s.fetched = all, append(s.fetched, r.service.Name)
 	return nil
 }
 
@@ -103,18 +110,44 @@ func (r *repository) checkWhole(ctx context.Context, s transfer.Snapshot, isName
 	return nil
 }
 
-// withArrival keeps one copy of data that the snapshots of several services have.
-func withArrival(all []arrival, a arrival) []arrival {
-	if slices.ContainsFunc(all, func(other arrival) bool { return spec.IsBelow(other.place.Path, a.place.Path) }) {
-		return all
+// withArrival keeps one copy of data that the snapshots of several services have. That of a loaded dump counts most.
+func withArrival(ctx context.Context, all []arrival, a arrival) (kept []arrival, err error) {
+	for _, other := range all {
+		switch {
+		case spec.IsBelow(other.place.Path, a.place.Path):
+			return all, graft(ctx, other, a)
+		case spec.IsBelow(a.place.Path, other.place.Path):
+			err = errors.Join(err, graft(ctx, a, other))
+		default:
+			kept = append(kept, other)
+		}
 	}
-	return append(slices.DeleteFunc(all, func(other arrival) bool { return spec.IsBelow(a.place.Path, other.place.Path) }), a)
+	return append(kept, a), err
+}
+
+// graft puts a loaded database in the place of its files in another service's copy.
+func graft(ctx context.Context, outer, inner arrival) error {
+	rest, _ := spec.Below(outer.place.Path, inner.place.Path)
+	if !inner.isLoaded || outer.isLoaded && rest == "" {
+		return nil
+	}
+	to := filepath.Join(observe.RealPath(filepath.Dir(outer.staged)), filepath.Base(outer.staged), rest)
+	if observe.RealPath(to) != to {
+		return fmt.Errorf("%s leads through a symbolic link in the snapshot of service %s", inner.Name, outer.Service)
+	}
+	if err := os.RemoveAll(to); err != nil {
+		return err
+	}
+	return relocate(ctx, inner.staged, to)
 }
 
 func (r *repository) fetch(ctx context.Context, s transfer.Snapshot) ([]arrival, error) {
 	facts, err := r.look(ctx, r.service)
 	if err != nil {
 		return nil, err
+	}
+	if s.Tag(transfer.DumpTag) != "" {
+		return r.fetchServer(ctx, facts, s)
 	}
 	if slices.Contains(s.Paths, transfer.DumpPath) {
 		return r.fetchDump(ctx, facts, s)
@@ -147,18 +180,29 @@ func (r *repository) fetchFiles(ctx context.Context, facts *state.Facts, s trans
 	if err != nil {
 		return nil, err
 	}
+	mounts = slices.DeleteFunc(mounts, func(wanted transfer.Mount) bool {
+		m, _ := facts.Services[0].MountAt(wanted.Target)
+		return slices.ContainsFunc(r.staged, func(a arrival) bool {
+			return spec.IsBelow(a.place.Path, m.Path) || m.Location != "" && m.Location == a.place.Location
+		})
+	})
 	arrivals, err := r.expect(ctx, facts, mounts)
 	if err != nil {
 		return nil, err
 	}
-	return arrivals, whileSpaceLasts(ctx, roomsFor(arrivals), func(ctx context.Context) error {
-		for _, a := range arrivals {
-			if err := r.download(ctx, s, transfer.FilesPath+stagedName(a.Target), a.staged); err != nil {
-				return err
-			}
+	return arrivals, whileSpaceLasts(ctx, roomsFor(arrivals), func(ctx context.Context) error { return r.downloadAll(ctx, s, arrivals) })
+}
+
+func (r *repository) downloadAll(ctx context.Context, s transfer.Snapshot, arrivals []arrival) error {
+	for _, a := range arrivals {
+		if a.isEmpty {
+			continue
 		}
-		return nil
-	})
+		if err := r.download(ctx, s, transfer.FilesPath+stagedName(a.Target), a.staged); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func roomsFor(arrivals []arrival) (dirs []string) {
@@ -170,7 +214,7 @@ func roomsFor(arrivals []arrival) (dirs []string) {
 
 // mountsIn returns those that a service gets from a snapshot of files.
 func (r *repository) mountsIn(service spec.Service, s transfer.Snapshot) (mounts []transfer.Mount, err error) {
-	paths := state.Without(s.Paths, func(name string) bool { return name == transfer.DefinitionPath })
+	paths := state.Without(s.Paths, func(name string) bool { return name == transfer.DefinitionPath || name == transfer.DatabasePath })
 	for _, name := range paths {
 		at := slices.IndexFunc(service.Mounts, func(m spec.Mount) bool { return name == transfer.FilesPath+stagedName(m.Target) })
 		if at < 0 {

@@ -5,9 +5,11 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
+	"github.com/corebox-os/corebox/pkg/size"
 )
 
 // This file decides which snapshots stay. See docs/adr/0154-trials.md.
@@ -15,18 +17,27 @@ import (
 // minShrinkage keeps a few small files from counting as a loss.
 const minShrinkage = 16 << 10
 
-// hasShrunkFrom compares a dump only with a dump, and files with files.
-func (b *backup) hasShrunkFrom(s transfer.Snapshot) bool {
-	isComparable := slices.Contains(s.Paths, transfer.DumpPath) == (len(b.Dump) > 0)
-	return isComparable && b.bytes < s.Bytes()/2 && s.Bytes()-b.bytes >= minShrinkage
+// shrinkageFrom returns what an earlier snapshot had if less than half of that is left, or else "". It compares a dump
+// only with a dump. The files of Redis say nothing, because it compacts them.
+func (b *backup) shrinkageFrom(s transfer.Snapshot) string {
+	tables, _ := strconv.Atoi(s.Tag(transfer.TablesTag)) // they may not have been counted
+	if b.tables() >= 0 && 2*b.tables() < tables {
+		return fmt.Sprint(tables, " tables")
+	}
+	hasFewerMounts := b.IsInherited && len(b.mounts) < len(s.Paths) // the plan of a deploy has shown that
+	isComparable := s.HasDump() == (len(b.Dump) > 0 || b.dumped != nil) && len(b.savers) == 0 && !hasFewerMounts
+	if isComparable && b.bytes < s.Bytes()/2 && s.Bytes()-b.bytes >= minShrinkage {
+		return size.Human(uint64(s.Bytes()))
+	}
+	return ""
 }
 
 // retention returns the options of `restic forget` for the series of a snapshot. Each series counts by itself, so that
 // neither a backup after an accident, nor one in another cluster, displaces a good one.
 func retention(o transfer.Owner, s transfer.Snapshot, keep map[string]int) []string {
 	series := transfer.ByTag + s.Tag(transfer.ByTag)
-	if s.Tag(transfer.StateTag) == transfer.Shrunk {
-		series = transfer.StateTag + transfer.Shrunk
+	if state := s.Tag(transfer.StateTag); state != "" {
+		series = transfer.StateTag + state
 	}
 	options := []string{"--group-by=host", "--host=" + o.Group, "--tag=" + o.Service + "," + transfer.ClusterTag + o.Cluster + "," + series}
 	for _, period := range slices.Sorted(maps.Keys(keep)) {
@@ -42,14 +53,14 @@ func retention(o transfer.Owner, s transfer.Snapshot, keep map[string]int) []str
 type expiry struct{ Remove []transfer.Snapshot }
 
 // expendable returns the IDs of the expired snapshots, and of those that failed a week before the last of all. It spares
-// the last that has passed a trial, the last such that had not shrunk, and the last that was really restored.
+// the last that has passed a trial, the last such that was whole, and the last that was really restored.
 func expendable(expired []expiry, all []transfer.Snapshot) (ids []string) {
 	var passed, whole, restored string
 	for _, s := range all {
 		if s.HasPassed() {
 			passed = s.ID
 		}
-		if s.HasPassed() && s.Tag(transfer.StateTag) != transfer.Shrunk {
+		if s.HasPassed() && s.Tag(transfer.StateTag) == "" {
 			whole = s.ID
 		}
 		if s.Trial() == transfer.Restored {
@@ -70,12 +81,30 @@ func expendable(expired []expiry, all []transfer.Snapshot) (ids []string) {
 	return ids
 }
 
+// unusedDumps returns the IDs of a service's dumps that belong to no snapshot, or to one that is about to be forgotten.
+func unusedDumps(o transfer.Owner, all []transfer.Snapshot, forgotten []string) (ids []string) {
+	used := map[string]bool{}
+	for _, s := range all {
+		if s.Tag(transfer.DumpOfTag) == "" && !slices.Contains(forgotten, s.ID) {
+			used[s.Tag(transfer.DumpTag)] = true
+		}
+	}
+	for _, s := range all {
+		isOwn := s.Tag(transfer.DumpOfTag) == o.Service && s.Group == o.Group && s.Tag(transfer.ClusterTag) == o.Cluster
+		if isOwn && !used[s.Tag(transfer.DumpTag)] {
+			ids = append(ids, s.ID)
+		}
+	}
+	return ids
+}
+
 func (b *backup) forget(ctx context.Context) error {
 	if len(b.Keep) == 0 || len(b.earlier) == 0 {
 		return nil
 	}
 	expired, err := decode[[]expiry](ctx, b.repository, run{args: append([]string{"forget", "--dry-run"}, retention(b.owner, b.snapshot, b.Keep)...)})
 	ids := expendable(expired, append(b.owner.Made(b.earlier), b.snapshot))
+	ids = append(ids, unusedDumps(b.owner, b.earlier, ids)...)
 	if err == nil && len(ids) > 0 {
 		err = whileSpaceLasts(ctx, b.disks(), func(ctx context.Context) error { return b.do(ctx, append([]string{"forget", "--prune"}, ids...)...) })
 	}

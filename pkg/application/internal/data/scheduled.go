@@ -1,6 +1,7 @@
 package data
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -73,6 +74,31 @@ func (t *task) service(ctx context.Context) (project.Service, error) {
 		return project.Service{}, plan.ErrNotAssigned
 	}
 	return t.local.Service(a.Services[at].Part)
+}
+
+// savedService is service with the backups that it inherits. Those lack their credentials.
+func (t *task) savedService(ctx context.Context) (project.Service, error) {
+	s, err := t.service(ctx)
+	if err != nil || len(s.Data) == 0 || s.Tasks().Backup != nil {
+		return s, err
+	}
+	setting, _, err := runs.ReadSetting(ctx, t.store)
+	if err != nil {
+		return s, err
+	}
+	a, err := t.local.Assignment()
+	for _, other := range project.Inherit(t.Group, t.local.Definitions(a), setting) {
+		if other.Name == s.Name {
+			s.Inherited = other.Inherited
+		}
+	}
+	t.Task = runs.BackupOf(t.Group, s)
+	return s, err
+}
+
+// RunBackups is what noded starts in the place of a timer.
+func (n Node) RunBackups(ctx context.Context, group string) error {
+	return n.withTask(group, "", func(t *task) error { return t.runBackups(ctx) })
 }
 
 // RunScheduled is what a timer starts. It waits for the store. A run that fails is recorded there, and is no error.
@@ -194,15 +220,21 @@ func (t *task) runBackups(ctx context.Context) error {
 		return err
 	}
 	var due []*backup
+	isInherited := false
 	for _, assigned := range a.Services {
 		other := t.of(assigned.Name)
-		s, _ := other.service(ctx) // its own timer tries again
-		if tasks := s.Tasks(); tasks.Backup != nil && !s.IsStopped() && other.claim(ctx, tasks) {
+		s, _ := other.savedService(ctx) // its own timer tries again
+		tasks := project.Tasks{Backup: s.Tasks().Backup}
+		if tasks.Backup != nil && !s.IsStopped() && other.claim(ctx, tasks) {
 			due = append(due, &backup{task: other, limit: limitOf(tasks, time.Now()), grace: s.StopGrace()})
+			isInherited = isInherited || tasks.Backup.IsInherited
 		}
 	}
 	if len(due) == 0 {
 		return nil
+	}
+	if isInherited {
+		defer t.awaitOtherGroups(ctx)()
 	}
 	for _, b := range t.backUpInTime(ctx, due) {
 		b.task.conclude(ctx, b.failure, b.note)
@@ -220,7 +252,7 @@ func limitOf(tasks project.Tasks, now time.Time) limit {
 	if timeout := tasks.Backup.Timeout; timeout > 0 {
 		return limit{timeout, timedOut(timeout)}
 	}
-	deadline := runs.BackupDeadline(tasks.When(), now)
+	deadline := runs.BackupDeadline(tasks.Backup.When(), now)
 	return limit{deadline.Sub(now), fmt.Errorf("%w, because it had not ended when the backup of %s was due; the key timeout gives it longer", errStopped, runs.Format(deadline))}
 }
 
@@ -237,7 +269,9 @@ func (t *task) backUpInTime(ctx context.Context, due []*backup) []*backup {
 	patience := stopPatience
 	for _, b := range due {
 		patience += b.grace
-		stuck = append(stuck, &backup{task: t.of(b.task.Service), failure: errors.New("it hangs, and was given up; check the node's disks and mounts")})
+		same := t.of(b.task.Service)
+		same.Task = b.task.Task
+		stuck = append(stuck, &backup{task: same, failure: errors.New("it hangs, and was given up; check the node's disks and mounts")})
 	}
 	done := make(chan struct{})
 	go func() {
@@ -270,7 +304,7 @@ func (o *operation) backUpNow(ctx context.Context, r transfer.Request) (reply tr
 	if r.Service != "" { // from release 0.5.0
 		r.Names, r.Backup = []string{r.Service}, transfer.Backup{Run: newID(), By: transfer.ByOperator}
 	}
-	reply.Failures = map[string]string{}
+	reply.Failures, reply.Skipped = map[string]string{}, map[string]string{}
 	err = o.withTask(o.local.Group, "", func(t *task) error {
 		var all []*backup
 		for _, name := range r.Names {
@@ -278,21 +312,7 @@ func (o *operation) backUpNow(ctx context.Context, r transfer.Request) (reply tr
 		}
 		o.backUp(ctx, all, r.Backup)
 		for _, b := range all {
-			if b.failure != nil && b.repository != nil && len(r.Backup.Hidden) > 0 {
-				b.failure = errors.New(redactOf(o.local, []project.Service{b.service}, b.failure.Error()))
-			}
-			if ctx.Err() == nil && b.repository != nil {
-				unrecorded := b.task.record(ctx, b.failure, b.note)
-				b.failure = errors.Join(b.failure, unrecorded)
-			}
-			if b.failure != nil {
-				reply.Failures[b.task.Service] = observe.Redact(o.local, b.failure.Error())
-				continue
-			}
-			reply.Snapshots = append(reply.Snapshots, b.snapshot)
-			if b.saved.Warning != "" {
-				reply.Warnings = append(reply.Warnings, "service "+b.task.Service+": "+b.saved.Warning)
-			}
+			b.report(ctx, &reply)
 		}
 		return nil
 	})
@@ -300,4 +320,25 @@ func (o *operation) backUpNow(ctx context.Context, r transfer.Request) (reply tr
 		return reply, errors.New(failure)
 	}
 	return reply, err
+}
+
+// report records the end of a backup that an operator waits for, and adds it to the reply.
+func (b *backup) report(ctx context.Context, reply *transfer.Reply) {
+	name := b.task.Service
+	if why, isSpared := errors.AsType[spared](b.failure); isSpared {
+		reply.Skipped[name] = string(why)
+		return
+	}
+	if ctx.Err() == nil && b.repository != nil {
+		unrecorded := b.task.record(ctx, b.failure, b.note)
+		b.failure = errors.Join(b.failure, unrecorded)
+	}
+	if failure := cmp.Or(b.failure, b.lack); failure != nil {
+		reply.Failures[name] = observe.Redact(b.task.local, failure.Error())
+		return
+	}
+	reply.Snapshots = append(reply.Snapshots, b.snapshot)
+	if b.saved.Warning != "" {
+		reply.Warnings = append(reply.Warnings, "service "+name+": "+b.saved.Warning)
+	}
 }

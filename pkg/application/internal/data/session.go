@@ -59,7 +59,7 @@ func (s *session) handle(ctx context.Context, r transfer.Request, stream *transf
 	if r.Services != nil {
 		s.services = r.Services
 	}
-	if s.op == nil && !slices.Contains([]transfer.Verb{transfer.List, transfer.Describe, transfer.Probe, transfer.Examine, transfer.RunJob}, r.Verb) {
+	if s.op == nil && !slices.Contains([]transfer.Verb{transfer.List, transfer.Describe, transfer.Probe, transfer.Examine, transfer.RunJob, transfer.Open}, r.Verb) {
 		s.op, err = s.beginFor(ctx, r.Verb)
 		if err != nil {
 			return reply, err
@@ -70,6 +70,8 @@ func (s *session) handle(ctx context.Context, r transfer.Request, stream *transf
 		reply, err = s.op.backUpNow(ctx, r)
 	case transfer.Probe:
 		reply.Warnings, err = s.probe(ctx, r)
+	case transfer.Open:
+		err = s.openRepository(ctx)
 	case transfer.Examine:
 		reply.Failures, err = s.reading().examine(ctx, r.Names)
 	case transfer.RunJob:
@@ -227,7 +229,11 @@ func (s *session) list(ctx context.Context) ([]transfer.Snapshot, error) {
 	if err != nil {
 		return nil, err
 	}
-	return r.snapshots(ctx)
+	all, err := r.snapshots(ctx)
+	if errors.Is(err, errNoRepository) && r.IsInherited { // the application may be new
+		return nil, nil
+	}
+	return all, err
 }
 
 func (s *session) describe(ctx context.Context, id string) (*transfer.Definition, error) {

@@ -31,6 +31,8 @@ import (
 type arrival struct {
 	location
 	staged string // no service that runs can write to its directory, until operation.reopen
+	// isEmpty says that no files come for it, although a server may get its data directory there. isLoaded says that one has.
+	isEmpty, isLoaded bool
 }
 
 // stagedName is a file name for a mount's target. restic takes it literally as a pattern.

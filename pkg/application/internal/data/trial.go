@@ -10,8 +10,10 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/application/internal/database"
 	"github.com/corebox-os/corebox/pkg/application/internal/observe"
 	"github.com/corebox-os/corebox/pkg/application/internal/spec"
 	"github.com/corebox-os/corebox/pkg/application/internal/treecopy"
@@ -29,12 +31,12 @@ type hindrance string
 func (h hindrance) Error() string { return string(h) }
 
 // recipe changes with what decides whether a snapshot can be restored.
-func (r *repository) recipe() string {
+func (b *backup) recipe() string {
 	image := ""
-	if len(r.Dump) > 0 {
-		image = r.service.ImageDigest()
+	if len(b.Dump) > 0 || b.described.Engine != "" {
+		image = b.service.ImageDigest()
 	}
-	return fmt.Sprintf("%.4x", sha256.Sum256(fmt.Appendf(nil, "%q %q %q %v %q", image, r.Dump, r.Restore, r.OnlyVerifies, r.service.SavedData())))
+	return fmt.Sprintf("%.4x", sha256.Sum256(fmt.Appendf(nil, "%q %q %q %v %q", image, b.Dump, b.Restore, b.OnlyVerifies, b.service.SavedData())))
 }
 
 // isTrialDue takes a service's earlier snapshots.
@@ -54,17 +56,24 @@ func isTrialDue(earlier []transfer.Snapshot, latest transfer.Snapshot, interval 
 }
 
 func (b *backup) prove(ctx context.Context, acceptsSize bool) error {
+	if b.isEmpty() {
+		b.notef("the snapshot of %s has no data yet, so no trial could prove it", b.service.Name)
+		return nil
+	}
 	if !b.isSuspect && !isTrialDue(b.owner.Own(b.earlier), b.snapshot, b.TrialInterval) {
 		return nil
 	}
 	result, proof := transfer.Restored, "restored on trial"
+	if len(b.Dump) == 0 && b.described.Engine == "" { // many a damaged database passes its health check
+		result, proof = transfer.Verified, "verified, and an instance has started on its files"
+	}
 	err := b.restoreOnTrial(ctx)
 	if errors.Is(err, errNoSpace) && !b.failedBefore() {
 		err = hindrance("the node has no free space for a trial")
 	}
 	if reason, isHindered := errors.AsType[hindrance](err); isHindered {
-		result, proof = transfer.Verified, observe.Redact(b.local, "verified by reading its files, because "+string(reason))
-		err = b.do(ctx, "dump", "--no-lock", "--no-cache", b.snapshot.ID, "/") // restic checks each block against its hash
+		result, proof = transfer.Verified, observe.Redact(b.local, strings.TrimSuffix("verified by reading its files, because "+string(reason), ", because "))
+		err = b.readBack(ctx)
 	}
 	isEmpty := errors.Is(err, errEmptyDump) || errors.Is(err, errWrongDump)
 	advice := fmt.Sprintf("if the service has no data yet, agree with 'appctl backup -p %s %s --accept-size'", b.local.Group, b.service.Name)
@@ -76,12 +85,27 @@ func (b *backup) prove(ctx context.Context, acceptsSize bool) error {
 		return b.retag(ctx, "--add", transfer.TrialTag+transfer.Empty)
 	case isEmpty:
 		return b.reject(ctx, fmt.Errorf("the snapshot is saved, but %w or, %s", err, advice))
+	case err != nil && b.dumped != nil:
+		return b.reject(ctx, fmt.Errorf("the snapshot is saved, but its trial restore has failed: %w; \"stop: true\" in its x-corebox.backup saves the files instead", err))
 	case err != nil:
 		return b.reject(ctx, fmt.Errorf("the snapshot is saved, but its trial restore has failed: %w", err))
 	}
 	b.notef("the snapshot of %s was %s", b.service.Name, proof)
 	b.proof = proof
 	return b.retag(ctx, "--add", transfer.TrialTag+result, "--add", fmt.Sprintf("%s%.16s", transfer.TreeTag, b.snapshot.Tree))
+}
+
+// readBack has restic check each block against its hash.
+func (b *backup) readBack(ctx context.Context) error {
+	err := b.do(ctx, "dump", "--no-lock", "--no-cache", b.snapshot.ID, "/")
+	if err != nil || b.dumpID == "" {
+		return err
+	}
+	dump, err := b.dumpOf(ctx, b.snapshot)
+	if err != nil {
+		return err
+	}
+	return b.do(ctx, "dump", "--no-lock", "--no-cache", dump.ID, transfer.DumpPath)
 }
 
 // failedBefore reports whether the last trial has, and nothing was changed since. To verify the files would only hide that.
@@ -111,7 +135,10 @@ func (b *backup) restoreOnTrial(ctx context.Context) error {
 		return err
 	}
 	needed := b.bytes
-	if len(b.Dump) > 0 {
+	if b.dumped != nil { // its dump is streamed
+		needed = 0
+	}
+	if len(b.Dump) > 0 || b.dumped != nil {
 		for _, l := range b.data {
 			needed += treecopy.Usage(l.place.Path)
 		}
@@ -127,6 +154,8 @@ func (b *backup) restoreOnTrial(ctx context.Context) error {
 	try := b.tryFiles
 	if len(b.Dump) > 0 {
 		try = b.tryDump
+	} else if b.described.Engine != "" {
+		try = b.tryServer
 	}
 	return b.withInstanceSpace(ctx, []string{dir}, func(ctx context.Context) error { return try(ctx, dir) })
 }
@@ -139,8 +168,10 @@ func (b *backup) findHindrance(ctx context.Context) error {
 		return hindrance("trials are off")
 	case b.OnlyVerifies:
 		return hindrance("trial-start is off")
-	case len(b.Dump) > 0:
+	case len(b.Dump) > 0, b.described.Engine != "":
 		return nil
+	case b.IsInherited: // nobody has asked for a second instance, and its start would prove little
+		return hindrance("")
 	case len(s.Dependencies) > 0:
 		return hindrance("the service cannot start without " + s.Dependencies[0].Name)
 	}
@@ -172,7 +203,7 @@ func (b *backup) tryDump(ctx context.Context, dir string) error {
 		if at := slices.IndexFunc(b.data, func(l location) bool { return l.Target == target }); at >= 0 {
 			m.Place = b.data[at].place // the definition does not say where an anonymous volume is
 		}
-		arrivals = append(arrivals, arrival{location{Mount: transfer.Mount{Target: target}, place: m.Place}, filepath.Join(dir, strconv.Itoa(i))})
+		arrivals = append(arrivals, arrival{location: location{Mount: transfer.Mount{Target: target}, place: m.Place}, staged: filepath.Join(dir, strconv.Itoa(i))})
 	}
 	loaded, _, err := b.loadDump(ctx, b.snapshot, dir, setup{arrivals: arrivals, isTrial: true})
 	if err != nil {
@@ -197,15 +228,40 @@ func (i *instance) judge(ctx context.Context, remote []location, bytes int64, di
 	return nil
 }
 
+// arrivalsIn returns one for all the snapshot's data.
+func (b *backup) arrivalsIn(dir string) (arrivals []arrival) {
+	for i, l := range b.data {
+		arrivals = append(arrivals, arrival{location: l, staged: filepath.Join(dir, strconv.Itoa(i))})
+	}
+	return arrivals
+}
+
+// tryServer loads the dump, or has a server that reads all its files at its start do so.
+func (b *backup) tryServer(ctx context.Context, dir string) error {
+	u := setup{arrivals: b.arrivalsIn(dir), hasData: true, isServer: true, isTrial: true}
+	if b.dumped != nil {
+		_, err := b.restoreServer(ctx, b.snapshot, b.described, u)
+		return err
+	}
+	if err := b.downloadAll(ctx, b.snapshot, u.arrivals); err != nil {
+		return err
+	}
+	restored, err := b.startInstance(ctx, u)
+	defer restored.remove(ctx)
+	if err == nil {
+		err = restored.explain(ctx, database.Verify(ctx, b.Docker.Client(), restored.container.ID, b.described.Description))
+	}
+	if err != nil && restored.withheld != "" && ctx.Err() == nil {
+		return hindrance("the service does not start without " + restored.withheld)
+	}
+	return err
+}
+
 // tryFiles blames the snapshot only if the service works without any data. Otherwise it cannot start alone.
 func (b *backup) tryFiles(ctx context.Context, dir string) error {
-	var arrivals []arrival
-	for i, l := range b.data {
-		a := arrival{l, filepath.Join(dir, strconv.Itoa(i))}
-		arrivals = append(arrivals, a)
-		if err := b.download(ctx, b.snapshot, transfer.FilesPath+stagedName(a.Target), a.staged); err != nil {
-			return err
-		}
+	arrivals := b.arrivalsIn(dir)
+	if err := b.downloadAll(ctx, b.snapshot, arrivals); err != nil {
+		return err
 	}
 	b.notef("starting an instance of %s on the snapshot, without a network", b.service.Name)
 	restored, failure := b.startInstance(ctx, setup{arrivals: arrivals, hasData: true, isTrial: true})

@@ -57,7 +57,7 @@ func TestATrialGetsNothingOfTheNode(t *testing.T) {
 			{"type": "bind", "source": "/run/docker.sock", "target": "/sock", "read_only": true},
 			{"type": "bind", "source": "./files/project/conf", "target": "/conf"},
 			{"type": "volume", "source": "uploads", "target": "/www", "read_only": true}]}`), &s.Definition))
-	u := setup{arrivals: []arrival{{location{Mount: transfer.Mount{Target: "/data"}}, "/scratch"}}, isTrial: true, skipsInit: true, memory: 1000}
+	u := setup{arrivals: []arrival{{location: location{Mount: transfer.Mount{Target: "/data"}}, staged: "/scratch"}}, isTrial: true, skipsInit: true, memory: 1000}
 	for _, u.hasData = range []bool{false, true} {
 		isolated, withheld := u.isolate(s, "shop")
 		delete(isolated.Definition, "labels")

@@ -47,6 +47,18 @@ func (e *Engine) LockWhen(ctx context.Context, name string, holds func() bool) (
 	return func() { _ = file.Close() }, nil // it was not written
 }
 
+// LockFile takes a lock that is no project's.
+func LockFile(ctx context.Context, name string) (unlock func(), err error) {
+	if err := os.MkdirAll(filepath.Dir(name), 0o755); err != nil {
+		return nil, err
+	}
+	file, err := lock(ctx, name, func() bool { return true })
+	if err != nil {
+		return nil, err
+	}
+	return func() { _ = file.Close() }, nil // it was not written
+}
+
 // LockSteps keeps a restart apart from whatever else looks at the containers and then changes or judges them. Take it AFTER
 // project.TurnLock. Sleep gives it up for as long as it lasts, so a restart need not wait for a trial that is stuck.
 func (e *Engine) LockSteps(ctx context.Context) (unlock func(), err error) {

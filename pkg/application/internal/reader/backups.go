@@ -29,8 +29,8 @@ import (
 
 const (
 	backupKey   = "backup"
-	resticImage = "docker.io/restic/restic:0.18.1"
-	backupKeys  = "repository password environment ssh-key known-hosts ca-cert files schedule timezone timeout keep dump restore live trial trial-start image"
+	resticImage = project.DefaultRestic
+	backupKeys  = "repository password environment ssh-key known-hosts ca-cert files schedule timezone timeout keep dump restore live trial trial-start image exclude stop"
 	// maxCredential bounds a file that restic gets.
 	maxCredential = 256 << 10
 )
@@ -47,10 +47,11 @@ ServerAliveInterval 60
 
 // backupSettings are x-corebox.backup as it is written. A variable is always text, so numbers and switches are too.
 type backupSettings struct {
-	Repository, Password, Image              string
-	Schedule, Timezone, Timeout, Live, Trial string
-	Environment, Files, Keep                 map[string]string
-	Dump, Restore                            commandLine
+	Repository, Password, Image                    string
+	Schedule, Timezone, Timeout, Live, Trial, Stop string
+	Environment, Files, Keep                       map[string]string
+	Dump, Restore                                  commandLine
+	Exclude                                        []string
 
 	SSHKey     string `yaml:"ssh-key"`
 	KnownHosts string `yaml:"known-hosts"`
@@ -58,6 +59,7 @@ type backupSettings struct {
 	TrialStart string `yaml:"trial-start"`
 
 	given map[string]any // as YAML has read them
+	isOff bool
 }
 
 // pipefail makes `dump | gzip` fail with the dump. A shell without that option exits, which is better than an empty backup.
@@ -86,6 +88,11 @@ func readBackup(config types.ServiceConfig) (*backupSettings, error) {
 	if !isGiven {
 		return nil, nil
 	}
+	if isOn, err := parseSwitch(backupKey, fmt.Sprint(value)); err == nil && value != "" && !isOn {
+		return &backupSettings{isOff: true}, nil
+	} else if err == nil && isOn {
+		return nil, nil
+	}
 	given, err := checkKeys(extension+"."+backupKey, value, strings.Fields(backupKeys))
 	if err != nil {
 		return nil, err
@@ -110,6 +117,8 @@ func shapeOf(key string) string {
 		return "a mapping such as {NAME: VALUE}"
 	case "files":
 		return "a mapping such as {/PATH/IN/CONTAINER: ./FILE}"
+	case "exclude":
+		return "a list of paths in the container, such as [/cache]"
 	case "dump", "restore":
 		return "a command, as one text or as a list of words"
 	}
@@ -130,6 +139,8 @@ func checkRepository(b backupSettings) error {
 	backend, _, _ := strings.Cut(b.Repository, ":")
 	isRemote := slices.Contains(strings.Fields("s3 b2 azure gs swift rest sftp rclone"), backend)
 	switch {
+	case b.has("exclude", "stop"):
+		return errors.New("exclude and stop adjust the cluster's backups, so they cannot go with a repository of the service's own")
 	case !isRemote && !strings.HasPrefix(b.Repository, "/"):
 		return errors.New("repository must be one of restic, such as s3:https://HOST/BUCKET, or an absolute path of the node")
 	case !isRemote && project.IsScratchPath(path.Clean(b.Repository)):
@@ -318,6 +329,9 @@ func pinRestic(config types.ServiceConfig, s *project.Service, pin func(name str
 	b, err := readBackup(config)
 	if err != nil || b == nil {
 		return err
+	}
+	if !b.hasRepository() {
+		return checkOptions(*b, *s)
 	}
 	if len(s.Data) == 0 {
 		return errors.New("it has a backup, but no volume or directory of its own")

@@ -20,7 +20,7 @@ import (
 const extension = "x-corebox"
 
 func projectKeys() []string {
-	return []string{"selector", "parallel", "timeout", "settle", "registry-auth", contextKey, envFileKey}
+	return []string{"selector", "parallel", "timeout", "settle", "registry-auth", contextKey, envFileKey, backupFirstKey}
 }
 
 func serviceKeys() []string {

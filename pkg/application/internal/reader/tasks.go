@@ -70,22 +70,31 @@ func scheduleOf(config types.ServiceConfig) (schedule string, isJob bool) {
 // takeTasks comes after takeSettings.
 func (d *draft) takeTasks() error {
 	b, err := readBackup(d.config)
-	schedule, isJob := scheduleOf(d.config)
-	switch {
-	case err != nil:
+	if err := cmp.Or(err, d.takeBackupFirst()); err != nil {
 		return err
-	case b == nil && isJob:
-		return d.takeJob(schedule)
+	}
+	schedule, isJob := scheduleOf(d.config)
+	hasRepository := b != nil && b.hasRepository()
+	switch {
+	case !hasRepository && isJob:
+		err = d.takeJob(schedule)
 	case d.setting(timezoneKey) != "", d.setting(timeoutKey) != "":
 		return fmt.Errorf("%s has timezone or timeout, which belong beside a schedule, or below backup", extension)
-	case b == nil:
-		return nil
+	case !hasRepository:
 	case isJob, d.Once:
 		return errors.New("a service with a backup must keep running; give the backup to another that mounts the same data")
 	case d.PerNode:
 		return errors.New("a service with a backup must have its data on one node")
+	default:
+		return d.takeBackup(*b)
 	}
-	return d.takeBackup(*b)
+	if err != nil || b == nil {
+		return err
+	}
+	if err := d.takeOptions(*b); err != nil {
+		return fmt.Errorf("%s.backup: %w", extension, err)
+	}
+	return nil
 }
 
 // takeJob leaves the service no container, so that neither a turn nor a node of release 0.4.0 runs it.

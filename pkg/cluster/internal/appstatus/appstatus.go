@@ -49,6 +49,7 @@ type Service struct {
 	Schedule  catalog.ServiceReport `json:"schedule,omitzero"` // its backups, or its runs as a job
 
 	isMigration bool
+	saved       catalog.ServiceReport // differs from Schedule for a job
 }
 
 type (
@@ -154,8 +155,13 @@ func (a Application) backupOf(d Data) string {
 		return judge.Unknown
 	}
 	for _, s := range a.Services {
-		if catalog.Covers(s.Schedule, d.Stored) && slices.Contains(d.Services, s.Name) {
+		if catalog.Covers(s.saved, d.Stored) && slices.Contains(d.Services, s.Name) {
 			return s.describeBackup()
+		}
+	}
+	for _, s := range a.Services {
+		if slices.ContainsFunc(d.DataNames, func(name string) bool { return slices.Contains(s.saved.Excluded, name) }) {
+			return "none; the project leaves it out"
 		}
 	}
 	return "none"
@@ -163,7 +169,7 @@ func (a Application) backupOf(d Data) string {
 
 func (s Service) describeBackup() string {
 	const layout = "2006-01-02 15:04 UTC"
-	r := s.Schedule
+	r := s.saved
 	text, proved := r.Succeeded.UTC().Format(layout), r.Proved.UTC().Format(layout)
 	switch {
 	case r.Succeeded.IsZero():
@@ -174,6 +180,9 @@ func (s Service) describeBackup() string {
 		text += ", " + r.Proof
 	default:
 		text += "; on " + proved + " one was " + r.Proof
+	}
+	if r.Method != "" {
+		text += "; saved " + r.Method
 	}
 	if len(r.Dumped) > 0 {
 		text = "only what the dump has: " + text

@@ -24,6 +24,8 @@ type facts struct {
 	data     []Data
 	isUnread bool              // the store has not given its reports
 	warnings []finding.Finding // about moved tags, and what could not be read
+
+	lacksDestination bool // the cluster's backups would save some of its data
 }
 
 // cannotLook returns a warning about something that could not be read.
@@ -46,6 +48,9 @@ func describe(f facts, words advice.Words) Application {
 		} else {
 			a.Notes = append(a.Notes, found.Text(words))
 		}
+	}
+	if f.lacksDestination {
+		a.Notes = append(a.Notes, "some data has no backup; "+words.OfAppctl().Quote("backups", "", "DESTINATION")+" saves that of all applications")
 	}
 	for _, m := range f.Members {
 		a.Nodes = append(a.Nodes, m.Node)
@@ -75,8 +80,14 @@ func (f facts) describeService(judged judge.Service) Service {
 	if at := slices.IndexFunc(f.plans, func(p plan.ServicePlan) bool { return p.Name == s.Name }); at >= 0 {
 		s.Image, s.URLs = f.plans[at].Image, append(s.URLs, f.plans[at].URLs...)
 	}
-	if at := slices.IndexFunc(f.reports, func(r catalog.ServiceReport) bool { return r.Service == s.Name }); at >= 0 {
-		s.Schedule = f.reports[at]
+	for _, r := range slices.Backward(f.reports) { // those of a job's runs come first
+		if r.Service != s.Name {
+			continue
+		}
+		s.Schedule = r
+		if s.saved.Service == "" {
+			s.saved = r
+		}
 	}
 	return s
 }

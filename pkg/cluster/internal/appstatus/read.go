@@ -166,6 +166,8 @@ func (r *Reader) readCatalog(ctx context.Context, f *facts) {
 	}
 	if err == nil && r.Depth == Full {
 		f.reports, err = c.Reports(ctx, f.Name)
+		p, _ := c.Current(ctx, f.Name) // as for the reports
+		f.lacksDestination = len(c.AwaitingDestination(p)) > 0
 		f.warnings = append(f.warnings, r.tags.get(ctx, f, time.Hour, func() []finding.Finding { return f.movedTags(ctx, c) })...)
 	}
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"os/exec"
 	"slices"
 	"time"
 
@@ -103,4 +104,18 @@ func CleanUp(ctx context.Context, l Local, log io.Writer) error {
 		return fmt.Errorf("cannot finish an interrupted move, backup or restore: %w; see the node's log of noded", err)
 	}
 	return nil
+}
+
+// RunInherited runs the group's backups that are due. On a real node they get a unit of their own, and it returns at once.
+func RunInherited(ctx context.Context, l Local, log io.Writer) error {
+	cmd := helper(ctx, log, InheritedVerb, "--", l.Group)
+	if l.Root == "/" {
+		options := []string{
+			"--quiet", "--collect", "--unit=backup-" + l.Group + "._all", "--description=Scheduled backups of " + l.Group,
+			"--property=After=boxd.service noded.service kvd.service", "--property=TimeoutStopSec=10min", "/usr/bin/box",
+		}
+		cmd = exec.CommandContext(ctx, "systemd-run", append(options, cmd.Args[1:]...)...)
+	}
+	cmd.Env = nodeEnvironment(l.Root)
+	return cmd.Run()
 }

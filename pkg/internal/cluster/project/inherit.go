@@ -104,23 +104,25 @@ func (s Service) BackupOptions() BackupOptions {
 	return *cmp.Or(s.Start().DeclaredTasks().BackupOptions, &BackupOptions{})
 }
 
+// WithBackupOptions returns a copy of the service that has others.
+func (s Service) WithBackupOptions(o BackupOptions) Service {
+	tasks := s.DeclaredTasks()
+	tasks.BackupOptions = &o
+	return s.withTasks(tasks)
+}
+
 // Inherit returns the services of a group with the cluster's backups, which may be nil. Services that share data are on
 // one node, so a node comes to the same result with only its own.
 func Inherit(group string, services []Service, setting *ClusterBackup) []Service {
-	if setting == nil {
+	if setting == nil || group == ProxyGroup { // the proxy gets its certificates anew
 		return services
 	}
-	return InheritFrom(group, services, setting.For(group))
-}
-
-// InheritFrom is Inherit for a node, which has only the result of ClusterBackup.For.
-func InheritFrom(group string, services []Service, shared Backup) []Service {
 	all := slices.Clone(services)
 	for i, s := range services {
-		if group == ProxyGroup || !s.mayInherit() { // the proxy gets its certificates anew
+		if len(s.Data) == 0 || !s.mayInherit() {
 			continue
 		}
-		b, written := s.BackupOptions().adjust(shared), s.WrittenData()
+		b, written := s.BackupOptions().adjust(setting.For(group)), s.WrittenData()
 		b.Leaves = slices.DeleteFunc(slices.Clone(written), func(data string) bool { return s.inherits(data, services) })
 		b.Leaves = append(b.Leaves, Excluded(services)...)
 		if slices.ContainsFunc(written, func(data string) bool { return !slices.Contains(b.Leaves, data) }) {
@@ -137,16 +139,39 @@ func (s Service) mayInherit() bool {
 // inherits reports whether some data is for this service to save. Of several that write to it, the one with settings does.
 // If none has any, all do that keep running, so that a restore finds it whichever of them the project has by then.
 func (s Service) inherits(data string, all []Service) bool {
-	hasSeveral := s.Start().Scale() > 1
-	if IsAnonymousVolume(data) && (s.claimOnData() == 0 || hasSeveral) { // each container has its own
+	if !s.canSave(data) {
 		return false
 	}
 	return !slices.ContainsFunc(all, func(other Service) bool {
 		if other.DeclaredTasks().Backup != nil {
 			return slices.Contains(other.SavedData(), data)
 		}
-		return other.mayInherit() && slices.Contains(other.WrittenData(), data) && other.claimOnData() > s.claimOnData()
+		return other.mayInherit() && other.canSave(data) && other.claimOnData() > s.claimOnData()
 	})
+}
+
+// canSave is false for what a service only borrows by volumes_from, and for a volume that each of its containers has anew.
+func (s Service) canSave(data string) bool {
+	if IsAnonymousVolume(data) {
+		isOwn := strings.HasSuffix(data, " of "+s.Name) && slices.Contains(s.Data, data)
+		return isOwn && s.claimOnData() > 0 && s.Start().Scale() <= 1
+	}
+	return slices.ContainsFunc(s.WritableTargets(), func(target string) bool { return s.DataAt(target) == data })
+}
+
+// WritableTargets returns those of the service's volumes and bind mounts.
+func (s Service) WritableTargets() (targets []string) {
+	var mounts []struct {
+		Type, Target string
+		ReadOnly     bool `json:"read_only"`
+	}
+	_ = json.Unmarshal(s.Definition["volumes"], &mounts) // it may have none
+	for _, m := range mounts {
+		if !m.ReadOnly && (m.Type == "volume" || m.Type == "bind") {
+			targets = append(targets, path.Clean(m.Target))
+		}
+	}
+	return targets
 }
 
 func (s Service) claimOnData() int {
@@ -193,14 +218,9 @@ func (s Service) DataAt(target string) string {
 
 // SystemMounts returns the directories and sockets of the system that a service can write to.
 func (s Service) SystemMounts() (sources []string) {
-	var mounts []struct {
-		Source   string
-		ReadOnly bool `json:"read_only"`
-	}
-	_ = json.Unmarshal(s.Definition["volumes"], &mounts) // it may have none
-	for _, m := range mounts {
-		if !m.ReadOnly && IsSystemPath(path.Clean(m.Source)) {
-			sources = append(sources, path.Clean(m.Source))
+	for _, target := range s.WritableTargets() {
+		if source := s.DataAt(target); IsSystemPath(source) {
+			sources = append(sources, source)
 		}
 	}
 	return sources

@@ -111,6 +111,17 @@ func (l Local) Service(id string) (Service, error) {
 	return s.WithContents(contents)
 }
 
+// Definitions returns the assigned services without the contents of their files. It leaves out one that cannot be read.
+func (l Local) Definitions(a Assignment) (services []Service) {
+	for _, assigned := range a.Services {
+		if s, err := l.Part(assigned.Part); err == nil { // package census reports what is damaged
+			s.Files = nil
+			services = append(services, s)
+		}
+	}
+	return services
+}
+
 // Hidden is HiddenOf for all parts that the node has.
 func (l Local) Hidden() []string {
 	entries, _ := os.ReadDir(l.PartPath("")) // without parts nothing is hidden

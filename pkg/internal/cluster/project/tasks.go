@@ -76,6 +76,7 @@ type Backup struct {
 // Values in a Backup.
 const (
 	NoTrials         time.Duration = -1
+	DefaultRestic                  = "docker.io/restic/restic:0.18.1"
 	PasswordVariable               = "RESTIC_PASSWORD"
 	CredentialsDir                 = "/corebox/" // + the key of a file in the Compose file
 )

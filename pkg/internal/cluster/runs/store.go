@@ -86,3 +86,17 @@ func (t Task) Update(ctx context.Context, store clientv3.KV, node string, change
 		}
 	}
 }
+
+// ReadSetting returns the cluster's setting for backups without its credentials, or nil.
+func ReadSetting(ctx context.Context, store clientv3.KV, options ...clientv3.OpOption) (setting *project.ClusterBackup, revision int64, err error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	reply, err := store.Get(ctx, layout.Backups, options...)
+	if err == nil && len(reply.Kvs) > 0 {
+		revision, err = reply.Kvs[0].ModRevision, json.Unmarshal(reply.Kvs[0].Value, &setting)
+	}
+	if err != nil {
+		return nil, 0, fmt.Errorf("cannot read the cluster's setting for backups: %w", err)
+	}
+	return setting, revision, nil
+}

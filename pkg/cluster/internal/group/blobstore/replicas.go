@@ -26,6 +26,8 @@ const (
 	Path  = "/v1/groups/"
 	Parts = "parts"
 	Blobs = "blobs"
+	// Backups, with no ID, has the project.Backup that the group's services inherit, with its credentials.
+	Backups = "backups"
 )
 
 // Dir has GROUP/DIGEST for each file of a built image, on a replica.

@@ -36,7 +36,7 @@ func (c *Catalog) WithAccess(ctx context.Context, group string, services []proje
 	services = slices.Clone(services)
 	for i, s := range services {
 		b := s.Tasks().Backup
-		if b == nil || !b.IsInherited {
+		if b == nil || !b.IsInherited || b.Environment[project.PasswordVariable] != "" {
 			continue
 		}
 		setting, err := c.BackupAccess(ctx)

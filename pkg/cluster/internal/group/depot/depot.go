@@ -56,6 +56,9 @@ func (d *Depot) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	reads := r.Method == http.MethodGet || r.Method == http.MethodHead
 	uploads := isBlob && r.Method == http.MethodPut
 	switch {
+	case registry.CheckName(group) == nil && rest == blobstore.Backups && reads:
+		d.serveBackups(w, r, group)
+		return
 	case registry.CheckName(group) != nil, !isPart && !isBlob, !reads && !uploads:
 		http.Error(w, "no such request", http.StatusBadRequest)
 		return
@@ -82,21 +85,34 @@ func (d *Depot) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // mayRun returns nil if the client is a node that runs a service with this part or blob, in the
 // revision that is rolled out or in the last good one.
 func (d *Depot) mayRun(ctx context.Context, chain []*x509.Certificate, group, id string) error {
-	if err := caller.Verify(chain, layout.Node, d.Trust(), time.Now()); err != nil {
+	n, err := d.member(ctx, chain)
+	if err != nil {
 		return err
-	}
-	subject := chain[0].Subject
-	var n registry.Node
-	var state rollout.Rollout
-	if err := keys.GetJSON(ctx, d.Store, layout.Nodes+subject.CommonName, &n); err != nil {
-		return err
-	}
-	if n.ID == "" || n.ID != subject.SerialNumber || n.Leaving { // an earlier node may have had the same name
-		return fmt.Errorf("permission denied: %s is not a member of the cluster", subject.CommonName)
 	}
 	if isExpected(ctx, d.Store, group, n.Name, id) {
 		return nil
 	}
+	return d.runs(ctx, n, group, func(e *project.Entry) bool { return e.Part == id || slices.Contains(e.Blobs, id) })
+}
+
+// member returns the node that has a certificate.
+func (d *Depot) member(ctx context.Context, chain []*x509.Certificate) (n registry.Node, err error) {
+	if err := caller.Verify(chain, layout.Node, d.Trust(), time.Now()); err != nil {
+		return n, err
+	}
+	subject := chain[0].Subject
+	if err := keys.GetJSON(ctx, d.Store, layout.Nodes+subject.CommonName, &n); err != nil {
+		return n, err
+	}
+	if n.ID == "" || n.ID != subject.SerialNumber || n.Leaving { // an earlier node may have had the same name
+		return n, fmt.Errorf("permission denied: %s is not a member of the cluster", subject.CommonName)
+	}
+	return n, nil
+}
+
+// runs returns nil if a node is entitled to one of the services that selects chooses. That may also mark one as private.
+func (d *Depot) runs(ctx context.Context, n registry.Node, group string, selects func(*project.Entry) bool) error {
+	var state rollout.Rollout
 	if err := keys.GetJSON(ctx, d.Store, keys.Rollouts+group, &state); err != nil {
 		return err
 	}
@@ -110,9 +126,11 @@ func (d *Depot) mayRun(ctx context.Context, chain []*x509.Certificate, group, id
 		if err != nil {
 			return err
 		}
-		for _, e := range m.Services {
-			uses := e.Part == id || slices.Contains(e.Blobs, id)
-			if !uses || !e.Matches(n.Labels) {
+		for i, e := range m.Services {
+			if i < len(r.Services) { // which has the homes that the coordinator has added
+				e.Home = r.Services[i].Home
+			}
+			if !selects(&e) || !e.Matches(n.Labels) {
 				continue
 			}
 			if placement.Earns(n, r.Selector, e) {

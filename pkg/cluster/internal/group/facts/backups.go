@@ -30,16 +30,20 @@ func (r *Reader) withBackups(ctx context.Context, d catalog.Draft, names []strin
 		return p, nil, err
 	}
 	all, subject := p.WithBackups(), r.Words.Subject(d.Group)
+	why := "; it has no data to save, or has opted out"
+	if r.Backups == nil {
+		why = "; 'appctl backups DESTINATION' gives the cluster a destination, which a new cluster also needs before a restore"
+	}
 	for _, name := range names {
 		if !slices.Contains(all, name) {
-			return p, nil, fmt.Errorf("%s has no service %q with x-corebox.backup", subject, name)
+			return p, nil, fmt.Errorf("%s has no service %q with backups%s", subject, name, why)
 		}
 	}
 	if len(all) == 0 && slices.ContainsFunc(p.Manifest.Services, func(e project.Entry) bool { return r.IsLost(e.Home) }) {
-		return p, nil, fmt.Errorf("no service of %s has x-corebox.backup, and a node with its data is down or gone; %s", subject, r.adviseOnLoss(p, "NODE"))
+		return p, nil, fmt.Errorf("no service of %s has backups, and a node with its data is down or gone; %s", subject, r.adviseOnLoss(p, "NODE"))
 	}
 	if len(all) == 0 {
-		return p, nil, fmt.Errorf("no service of %s has x-corebox.backup", subject)
+		return p, nil, fmt.Errorf("no service of %s has backups%s", subject, why)
 	}
 	return p, slices.DeleteFunc(all, func(name string) bool { return len(names) > 0 && !slices.Contains(names, name) }), nil
 }
@@ -86,6 +90,9 @@ func (r *Reader) Call(ctx context.Context, group, node string, request transfer.
 		return transfer.Reply{}, err
 	}
 	request.Services = services
+	if request.Verb == transfer.BackUp {
+		clear(r.listed)
+	}
 	client := r.NewClient(ctx)
 	defer client.Close()
 	session, err := r.Connect(ctx, client, group, node)
@@ -114,12 +121,32 @@ func onlyRepository(p catalog.Project, name string) []project.Service {
 // errUnlisted marks the failure to read a repository.
 var errUnlisted = errors.New("cannot list the backups")
 
+// list returns the snapshots in a service's repository. Of one that it shares, it leaves out the dumps and those of the
+// project's other services.
 func (r *Reader) list(ctx context.Context, p catalog.Project, name, node string) ([]transfer.Snapshot, error) {
-	reply, err := r.Call(ctx, p.Draft.Group, node, transfer.Request{Verb: transfer.List, Services: onlyRepository(p, name)})
-	if err != nil {
-		return nil, fmt.Errorf("%w of service %s: %w", errUnlisted, name, err)
+	isShared, key := p.Services[p.Index(name)].Tasks().Backup.IsInherited, p.Draft.Group+" "+node
+	all, isListed := r.listed[key]
+	if isShared && r.TakesNoBackups(node) {
+		return nil, fmt.Errorf("the release of %s does not know the cluster's backups; update that node first", node)
 	}
-	return reply.Snapshots, nil
+	if !isShared || !isListed {
+		reply, err := r.Call(ctx, p.Draft.Group, node, transfer.Request{Verb: transfer.List, Services: onlyRepository(p, name)})
+		if err != nil {
+			return nil, fmt.Errorf("%w of service %s: %w", errUnlisted, name, err)
+		}
+		all = reply.Snapshots
+	}
+	if !isShared {
+		return all, nil
+	}
+	if r.listed == nil {
+		r.listed = map[string][]transfer.Snapshot{}
+	}
+	r.listed[key] = all
+	return slices.DeleteFunc(slices.Clone(all), func(s transfer.Snapshot) bool {
+		owner := cmp.Or(s.Tags...)
+		return s.Tag(transfer.DumpOfTag) != "" || owner != name && p.Index(owner) >= 0
+	}), nil
 }
 
 // A Snapshot is one backup of a service.
@@ -146,7 +173,10 @@ func DescribeSnapshot(s transfer.Snapshot) string {
 		details = append(details, "it has failed its trial")
 	}
 	if s.Trial() == transfer.Empty {
-		details = append(details, "its dump looks empty")
+		details = append(details, "it looks empty")
+	}
+	if s.Tag(transfer.StateTag) == transfer.Partial {
+		details = append(details, "it lacks a volume or a directory")
 	}
 	return fmt.Sprintf("snapshot %.8s (%s)", s.ID, strings.Join(details, ", "))
 }
@@ -158,14 +188,22 @@ func (r *Reader) Snapshots(ctx context.Context, d catalog.Draft, names []string)
 		return nil, err
 	}
 	all := []Snapshot{}
+	clear(r.listed)
 	for _, name := range names {
 		found, err := r.list(ctx, p, name, r.readerOf(p.Entry(name)))
 		if err != nil {
 			return nil, err
 		}
 		for _, s := range found {
+			service := name
+			if p.Services[p.Index(name)].Inherited != nil { // it may be of a service that the project no longer has
+				service = cmp.Or(s.Tags...)
+			}
+			if slices.ContainsFunc(all, func(other Snapshot) bool { return other.ID == s.ID }) {
+				continue
+			}
 			revision, _ := strconv.Atoi(s.Tag(transfer.RevisionTag)) // release 0.5.0 has recorded none
-			all = append(all, Snapshot{name, s.ID, s.Time, s.Group, s.Paths, s.Tags, s.Bytes(), revision, s.Trial()})
+			all = append(all, Snapshot{service, s.ID, s.Time, s.Group, s.Paths, s.Tags, s.Bytes(), revision, s.Trial()})
 		}
 	}
 	return all, nil

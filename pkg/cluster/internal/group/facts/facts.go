@@ -25,7 +25,8 @@ type Reader struct {
 	// Say prints progress, and Warn what a plan may lack.
 	Say, Warn func(line string)
 
-	declared map[string]catalog.Draft // what ReadDirectory has drafted, by group
+	declared map[string]catalog.Draft       // what ReadDirectory has drafted, by group
+	listed   map[string][]transfer.Snapshot // the shared repositories, by group and node
 }
 
 // A Change is an intent with its facts, and with what package run needs to carry it out.
@@ -47,6 +48,7 @@ type Change struct {
 
 // Gather returns the facts for an intent about one application.
 func (r *Reader) Gather(ctx context.Context, i plan.Intent) (*Change, error) {
+	clear(r.listed)
 	if i.Verb == plan.Restart {
 		return r.gatherRestart(ctx, i)
 	}

@@ -4,6 +4,7 @@ package follower
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -70,6 +71,26 @@ func GetRepository(ctx context.Context, root local.Root, group, part string) (s 
 	}
 	s = s.OnlyRepository()
 	return s, p.prepareEngine(ctx, []project.Service{s})
+}
+
+// GetBackupAccess returns the cluster's backups for a group, with their credentials. The replicas give them out only if the
+// node has data of that group.
+func GetBackupAccess(ctx context.Context, root local.Root, group string) (b project.Backup, err error) {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	depots, err := blobstore.ReplicasOf(root, local.NodeFile)
+	if err != nil {
+		return b, err
+	}
+	body, err := depots.Open(ctx, group+"/"+blobstore.Backups)
+	if err != nil {
+		return b, fmt.Errorf("cannot get the credentials for the cluster's backups: %w", err)
+	}
+	defer func() { _ = body.Close() }() // it was only read
+	if json.NewDecoder(io.LimitReader(body, 2*project.MaxPart)).Decode(&b) != nil {
+		return b, errors.New("cannot read the credentials for the cluster's backups") // json's error may quote them
+	}
+	return b, nil
 }
 
 // Settle is called by noded again and again. It ends what a move, a backup or a restore has left of a group on

@@ -1,0 +1,245 @@
+package appctl
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	ucli "github.com/urfave/cli/v2"
+	"golang.org/x/term"
+
+	"github.com/corebox-os/corebox/applets/internal/appverb"
+	"github.com/corebox-os/corebox/applets/internal/ctl"
+	"github.com/corebox-os/corebox/applets/internal/repeated"
+	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/cluster/apps"
+	"github.com/corebox-os/corebox/pkg/quote"
+)
+
+// settingFlags are those that go with a destination.
+func settingFlags() []ucli.Flag {
+	list := func(name, usage string) ucli.Flag {
+		return &ucli.GenericFlag{Name: name, Value: new(repeated.Values), Usage: usage}
+	}
+	return []ucli.Flag{
+		&ucli.StringFlag{Name: "password-file", Usage: "read the password from the first line of `FILE` (default: $RESTIC_PASSWORD, or ask)"},
+		list("env", "give restic a variable, as `NAME=VALUE`, or as NAME to take this shell's; may be repeated"),
+		&ucli.StringFlag{Name: "ssh-key", Usage: "the private key for SFTP, in `FILE`"},
+		&ucli.StringFlag{Name: "known-hosts", Usage: "the `FILE` with what ssh-keyscan prints for that server"},
+		&ucli.StringFlag{Name: "ca-cert", Usage: "trust the CA in `FILE` for the connection to the destination"},
+		list("add-file", "give restic's container a file, as `PATH=FILE`; may be repeated"),
+		&ucli.StringFlag{Name: "schedule", Usage: "the `TIMES`, as for cron", DefaultText: "daily"},
+		&ucli.StringFlag{Name: "timezone", Usage: "the `ZONE` of that schedule", DefaultText: "UTC"},
+		&ucli.StringFlag{Name: "keep", Usage: "how many snapshots stay, as `PERIOD=NUMBER,...`", DefaultText: "daily=7,weekly=4,monthly=6"},
+		&ucli.StringFlag{Name: "image", Usage: "an `IMAGE` that has restic"},
+		&ucli.BoolFlag{Name: "no-backup", Usage: "leave the first backups to the schedule"},
+	}
+}
+
+func (a *verbs) backupsCommand() *ucli.Command {
+	return &ucli.Command{
+		Name: "backups", ArgsUsage: "[DESTINATION]", Usage: "Show or set where the data of all applications is backed up",
+		Description: "appctl backups\nappctl backups s3:https://s3.example.com/my-bucket --env AWS_ACCESS_KEY_ID --env AWS_SECRET_ACCESS_KEY",
+		Flags: slices.Concat(appverb.ChangeFlags(), settingFlags(), []ucli.Flag{
+			&ucli.BoolFlag{Name: "off", Usage: "end these backups; their snapshots stay"},
+			&ucli.BoolFlag{Name: "show-password", Usage: "print the application's repository and password, for plain restic"},
+			ctl.FormatFlag(),
+		}),
+		Action: a.backups,
+	}
+}
+
+func (a *verbs) backups(ctx *ucli.Context) error {
+	if err := cmp.Or(ctl.WantOperands(ctx, 1, 2), checkBackupsOptions(ctx)); err != nil {
+		return err
+	}
+	if _, err := ctl.OperatorAccess(ctx); err != nil {
+		return err
+	}
+	i := apps.BackupsIntent{Log: a.Err, DryRun: ctx.Bool("dry-run"), Yes: ctx.Bool("yes")}
+	i.Show = func(b apps.Backups) error { return a.showBackups(ctx, b) }
+	if ctx.NArg() == 2 {
+		to, err := a.destination(ctx)
+		if err != nil {
+			return err
+		}
+		i.To = &to
+	}
+	return a.WithClient(ctx, func(client *apps.Client) error {
+		if ctx.Bool("show-password") {
+			return a.showPassword(ctx, client)
+		}
+		if i.To != nil || ctx.Bool("off") {
+			return a.setBackups(ctx, client, i)
+		}
+		b, err := client.Backups(ctx.Context)
+		if err != nil {
+			return err
+		}
+		return i.Show(b)
+	})
+}
+
+func checkBackupsOptions(ctx *ucli.Context) error {
+	hasDestination, destination := ctx.NArg() == 2, ctx.Args().Get(1)
+	changes := hasDestination || ctx.Bool("off")
+	switch {
+	case hasDestination && !strings.ContainsAny(destination, ":/"):
+		return cli.Usagef("%q is no destination, such as s3:https://HOST/BUCKET; 'appctl backup' backs up a service now", destination)
+	case hasDestination && ctx.Bool("off"), changes && ctx.Bool("show-password"):
+		return cli.Usagef("give only one of a destination, --off and --show-password")
+	case ctx.IsSet("output") && (changes && !ctx.Bool("dry-run") || ctx.Bool("show-password")):
+		return cli.Usagef("--output goes with the list of the data, or with --dry-run")
+	}
+	for _, flag := range settingFlags() {
+		if name := flag.Names()[0]; ctx.IsSet(name) && !hasDestination {
+			return cli.Usagef("--%s goes with a destination; the command always gives the whole setting", name)
+		}
+	}
+	return nil
+}
+
+func (a *verbs) destination(ctx *ucli.Context) (d apps.Destination, err error) {
+	d = apps.Destination{
+		Repository: ctx.Args().Get(1), Schedule: ctx.String("schedule"), Timezone: ctx.String("timezone"), Image: ctx.String("image"),
+		SSHKey: absolute(ctx.String("ssh-key")), KnownHosts: absolute(ctx.String("known-hosts")), CACert: absolute(ctx.String("ca-cert")),
+		Environment: map[string]string{}, Files: map[string]string{}, Keep: map[string]string{},
+	}
+	for _, variable := range repeated.Of(ctx, "env") {
+		name, value, hasValue := strings.Cut(variable, "=")
+		if !hasValue {
+			value = os.Getenv(name)
+		}
+		if name == "" || value == "" {
+			return d, cli.Usagef("--env %s has no value; export that variable, or give NAME=VALUE", name)
+		}
+		d.Environment[name] = value
+	}
+	for _, pair := range repeated.Of(ctx, "add-file") {
+		target, file, _ := strings.Cut(pair, "=")
+		if file == "" {
+			return d, cli.Usagef("--add-file takes PATH=FILE, such as /key.json=./key.json")
+		}
+		d.Files[target] = absolute(file)
+	}
+	for pair := range strings.FieldsFuncSeq(ctx.String("keep"), func(r rune) bool { return r == ',' || r == ' ' }) {
+		period, count, _ := strings.Cut(pair, "=")
+		d.Keep[period] = count
+	}
+	d.Password, err = a.password(ctx)
+	return d, err
+}
+
+// absolute leaves a name as it is if it cannot tell, and the reader then reports it.
+func absolute(name string) string {
+	if whole, err := filepath.Abs(name); err == nil && name != "" {
+		return whole
+	}
+	return name
+}
+
+func (a *verbs) password(ctx *ucli.Context) (string, error) {
+	const maxPassword = 1024
+	if ctx.IsSet("password-file") {
+		file, err := os.Open(ctx.String("password-file"))
+		if err != nil {
+			return "", fmt.Errorf("cannot read the password: %w", err)
+		}
+		defer func() { _ = file.Close() }() // it was only read
+		text, err := io.ReadAll(io.LimitReader(file, maxPassword+1))
+		line, _, _ := strings.Cut(strings.TrimPrefix(string(text), "\ufeff"), "\n")
+		if len(line) > maxPassword {
+			return "", fmt.Errorf("the password may have %d bytes", maxPassword)
+		}
+		return strings.TrimSuffix(line, "\r"), err
+	}
+	if password := os.Getenv("RESTIC_PASSWORD"); password != "" {
+		return password, nil
+	}
+	terminal, isFile := a.In.(*os.File)
+	if !isFile || !a.IsInteractive() {
+		return "", cli.Usagef("missing password: give --password-file FILE, or set RESTIC_PASSWORD")
+	}
+	var typed []string
+	for _, question := range []string{"Password for the backups: ", "The same again: "} {
+		_ = a.Out.Flush()                  // for the order of the lines
+		_, _ = fmt.Fprint(a.Err, question) // the read reports a lost terminal
+		password, err := term.ReadPassword(int(terminal.Fd()))
+		_, _ = fmt.Fprintln(a.Err)
+		if err != nil {
+			return "", fmt.Errorf("cannot read the password: %w", err)
+		}
+		typed = append(typed, string(password))
+	}
+	if typed[0] != typed[1] {
+		return "", errors.New("the two passwords differ")
+	}
+	return typed[0], nil
+}
+
+func (a *verbs) showBackups(ctx *ucli.Context, b apps.Backups) error {
+	rows := [][]string{{"APPLICATION", "DATA", "NODE", "SIZE", "BACKUP"}}
+	for _, d := range b.Data {
+		rows = append(rows, []string{d.Application, ctl.OneLine(d.Name), d.Node, d.Size, d.Backup})
+	}
+	if ctx.String("output") == "json" {
+		return ctl.PrintRows(a.Out, ctx, b, rows)
+	}
+	if len(b.Data) == 0 {
+		a.Sayf("no application has data yet")
+	} else if err := ctl.PrintRows(a.Out, ctx, b, rows); err != nil {
+		return err
+	}
+	for _, line := range b.Summary() {
+		a.Sayf("%s", line)
+	}
+	return nil
+}
+
+// setBackups also takes the first backup of each application, so that the owner sees now what would fail at night.
+func (a *verbs) setBackups(ctx *ucli.Context, client *apps.Client, i apps.BackupsIntent) error {
+	if ctx.String("output") == "json" {
+		client.Say = client.Warn
+	}
+	services, err := client.SetBackups(ctx.Context, i)
+	if err != nil || i.DryRun {
+		return err
+	}
+	if i.To == nil {
+		a.Sayf("the cluster's backups have ended; keep their password for as long as you may need a snapshot")
+		return nil
+	}
+	a.Sayf("the setting is stored, and also covers the applications that you deploy later")
+	a.Sayf("keep outside the cluster: this command, its password and credentials, and each project with its .env; nothing can be restored without them")
+	a.Sayf("each application has a repository and a password of its own, but the credentials are shared: a node that has one's data can delete the backups of all")
+	var failures []error
+	for _, name := range slices.Sorted(maps.Keys(services)) {
+		if ctx.Bool("no-backup") {
+			break
+		}
+		err := a.DoWith(ctx.Context, client, apps.Intent{Verb: apps.BackUp, Application: name, Services: services[name]})
+		if errors.Is(err, appverb.ErrInterrupted) {
+			return err
+		}
+		if err != nil {
+			failures = append(failures, fmt.Errorf("the setting is stored, but the first backup of %s has failed: %w", name, err))
+		}
+	}
+	return errors.Join(failures...)
+}
+
+func (a *verbs) showPassword(ctx *ucli.Context, client *apps.Client) error {
+	repository, password, err := client.BackupAccess(ctx.Context, ctx.Args().First())
+	if err != nil {
+		return err
+	}
+	a.Sayf("export RESTIC_REPOSITORY=%s", quote.Needed(repository))
+	a.Sayf("export RESTIC_PASSWORD=%s", password)
+	return nil
+}

@@ -1,0 +1,241 @@
+package apps
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/catalog"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
+	"github.com/corebox-os/corebox/pkg/size"
+)
+
+// This file shows and changes the cluster's setting for backups. That changes no application, so it has no revision.
+
+// A Destination is that setting as the operator gives it.
+type Destination = catalog.Destination
+
+// A SavedData is a volume or a directory of an application, with what saves it.
+type SavedData struct {
+	Application string `json:"application"`
+	Service     string `json:"service"`
+	Name        string `json:"name"`
+	Node        string `json:"node,omitempty"`
+	Size        string `json:"size,omitempty"` // for people; empty if its node has not said
+	Bytes       uint64 `json:"bytes"`
+	Backup      string `json:"backup"` // the schedule, or "none" with the reason
+	IsInherited bool   `json:"inherited"`
+}
+
+// Backups describes the cluster's setting, or one that it is about to get. It has no credentials.
+type Backups struct {
+	Destination string         `json:"destination"` // empty if there is none
+	Schedule    string         `json:"schedule,omitempty"`
+	Keep        map[string]int `json:"keep,omitempty"`
+	Data        []SavedData    `json:"data"`
+}
+
+// Summary returns the lines that follow the table of the data.
+func (b Backups) Summary() []string {
+	if b.Destination == "" {
+		return []string{catalog.ErrNoBackups.Error()}
+	}
+	var bytes uint64
+	for _, d := range b.Data {
+		if d.IsInherited {
+			bytes += d.Bytes
+		}
+	}
+	var periods []string
+	for _, period := range []string{"last", "hourly", "daily", "weekly", "monthly", "yearly"} {
+		if b.Keep[period] > 0 {
+			periods = append(periods, fmt.Sprint(b.Keep[period], " ", period))
+		}
+	}
+	return []string{
+		fmt.Sprintf("destination: %s, for %s of data before compression", b.Destination, size.Human(bytes)),
+		fmt.Sprintf("schedule: %s; keeps %s", b.Schedule, strings.Join(periods, ", ")),
+	}
+}
+
+// Backups returns the setting in effect.
+func (c *Client) Backups(ctx context.Context) (Backups, error) {
+	if err := c.runner().NeedCatalog(ctx); err != nil {
+		return Backups{}, err
+	}
+	return c.describeBackups(ctx, c.reader.Backups)
+}
+
+func (c *Client) describeBackups(ctx context.Context, setting *project.ClusterBackup) (b Backups, err error) {
+	b.Data = []SavedData{}
+	if setting != nil {
+		b.Destination, b.Schedule, b.Keep = setting.Public().Repository, setting.When(), setting.Keep
+	}
+	all, err := c.List(ctx, "", Sized)
+	if err != nil {
+		return b, err
+	}
+	for _, app := range all {
+		if app.Name == ProxyApplication || c.reader.InEffect(app.Name).Digest == "" {
+			continue
+		}
+		p, err := c.reader.Current(ctx, app.Name)
+		if err != nil {
+			c.Warn(fmt.Sprintf("cannot tell which data %s has: %v", app.Name, err))
+			continue
+		}
+		for _, covered := range p.With(setting).Coverage() {
+			d := SavedData{Application: app.Name, Service: covered.Service, Name: covered.Data, Backup: covered.Backup, IsInherited: covered.IsInherited}
+			d.Node = p.Entry(d.Service).Home.Node
+			if d.IsInherited && c.reader.TakesNoBackups(d.Node) {
+				d.Backup, d.IsInherited = "none until "+d.Node+" is updated", false
+			}
+			for _, stored := range app.Data {
+				if !stored.Leftover && (stored.Name == d.Name || slices.Contains(stored.DataNames, d.Name)) {
+					d.Size, d.Bytes = stored.Size(), d.Bytes+stored.Bytes
+				}
+			}
+			b.Data = append(b.Data, d)
+		}
+	}
+	return b, nil
+}
+
+// A BackupsIntent asks for another setting.
+type BackupsIntent struct {
+	To     *Destination // nil ends the cluster's backups
+	Log    io.Writer    // for warnings
+	Show   func(Backups) error
+	DryRun bool
+	Yes    bool
+}
+
+// SetBackups shows what a setting would save, asks, tries its destination, and stores it. It returns the services
+// that inherit it, by application.
+func (c *Client) SetBackups(ctx context.Context, i BackupsIntent) (services map[string][]string, err error) {
+	r := c.runner()
+	if err := r.NeedCatalog(ctx); err != nil {
+		return nil, err
+	}
+	var setting *project.ClusterBackup
+	if i.To != nil {
+		read, err := i.To.Read(ctx, i.Log)
+		if err := cmp.Or(err, c.checkReplicas()); err != nil {
+			return nil, err
+		}
+		setting = &read
+	}
+	wanted, err := c.describeBackups(ctx, setting)
+	if err != nil {
+		return nil, err
+	}
+	if err := i.Show(wanted); err != nil {
+		return nil, err
+	}
+	if err := c.consentToBackups(i, setting); err != nil || i.DryRun {
+		return nil, err
+	}
+	var nodes []string
+	for _, d := range wanted.Data {
+		if d.IsInherited {
+			nodes = append(nodes, d.Node)
+		}
+	}
+	if setting != nil {
+		if err := c.tryDestination(ctx, *setting, nodes); err != nil {
+			return nil, fmt.Errorf("nothing was changed: %w", err)
+		}
+	}
+	if err := r.SetBackups(ctx, setting); err != nil {
+		return nil, err
+	}
+	services = map[string][]string{}
+	for name := range r.Groups {
+		p, _ := r.Current(ctx, name) // one that is no application has no services
+		for _, s := range p.Services {
+			if s.Inherited != nil && !r.TakesNoBackups(p.Entry(s.Name).Home.Node) {
+				services[name] = append(services[name], s.Name)
+			}
+		}
+	}
+	return services, nil
+}
+
+func (c *Client) checkReplicas() error {
+	for _, name := range slices.Sorted(maps.Keys(c.reader.Live)) {
+		if c.reader.Nodes[name].Replica && c.reader.TakesNoBackups(name) {
+			return fmt.Errorf("backups for the whole cluster need release 0.7.0 on all replicas; update %s first", name)
+		}
+	}
+	return nil
+}
+
+// consentToBackups refuses a script only what ends backups, or lets snapshots expire.
+func (c *Client) consentToBackups(i BackupsIntent, wanted *project.ClusterBackup) error {
+	risk := ""
+	switch now := c.reader.Backups; {
+	case now == nil:
+	case wanted == nil:
+		risk = "ends the cluster's backups; their snapshots stay"
+	case now.For("").Repository != wanted.Public().For("").Repository:
+		risk = "leaves the earlier snapshots behind in " + now.Repository
+	case slices.ContainsFunc(slices.Collect(maps.Keys(now.Keep)), func(period string) bool { return wanted.Keep[period] < now.Keep[period] }):
+		risk = "keeps fewer snapshots, so the next backups can delete some"
+	}
+	if risk != "" {
+		c.Say("risk: this " + risk)
+	}
+	if wanted != nil && wanted.IsInDirectory() {
+		c.Say("risk: a directory is lost with its node, unless it is mounted from another machine")
+	}
+	switch {
+	case i.DryRun, i.Yes:
+	case c.Ask != nil && !c.Ask():
+		return errDeclined
+	case c.Ask == nil && risk != "":
+		return fmt.Errorf("nothing was changed, because this %s; if that is what you want, add --yes", risk)
+	}
+	return nil
+}
+
+// tryDestination asks the nodes that will use it, or else a replica. No other node gets its credentials.
+func (c *Client) tryDestination(ctx context.Context, setting project.ClusterBackup, nodes []string) error {
+	r := c.reader
+	isDown := func(name string) bool { return r.RequireUpdated(name) != nil }
+	nodes = slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(nodes))), isDown)
+	for _, name := range slices.Sorted(maps.Keys(r.Live)) {
+		if len(nodes) == 0 && r.Nodes[name].Replica {
+			nodes = append(nodes, name)
+		}
+	}
+	if len(nodes) == 0 {
+		return errors.New("no replica is up to try the destination; see 'nodectl nodes'")
+	}
+	b := setting.For(project.CheckName)
+	check := project.Service{Name: "backups", Definition: map[string]json.RawMessage{}, Hidden: b.Secrets()}.WithBackup(b)
+	for _, node := range nodes {
+		_, err := r.Call(ctx, ProxyApplication, node, transfer.Request{Verb: transfer.Open, Services: []project.Service{check}})
+		if err != nil {
+			return fmt.Errorf("cannot use the destination from %w", err)
+		}
+		c.Say(node + ": the destination and the password work")
+	}
+	return nil
+}
+
+// BackupAccess returns what plain restic needs for an application's repository, as the variables of its environment.
+func (c *Client) BackupAccess(ctx context.Context, application string) (repository, password string, err error) {
+	if err := c.runner().NeedCatalog(ctx); err != nil {
+		return "", "", err
+	}
+	setting, err := c.reader.BackupAccess(ctx)
+	b := setting.For(application)
+	return b.Repository, b.Environment[project.PasswordVariable], err
+}
