@@ -84,6 +84,7 @@ func TestAProjectOnSeveralNodes(t *testing.T) {
 	// A relabelling stops the database, and starts no empty one until the operator says so.
 	n1.says("nodectl label n2 db=no")
 	n1.await("service db runs nowhere: its data is on n2", "nodectl group status shop")
+	n1.await("'appctl restore -p shop db --to NODE'", "nodectl group status shop")
 	n1.refuses("nodectl group status shop --wait", "service db runs nowhere")
 	n2.runs("shop-front-1 shop-web-1")
 	n3.runs("shop-web-1")

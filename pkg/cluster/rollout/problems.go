@@ -62,9 +62,15 @@ func (s Status) afterLoss() string {
 		return "; no site is served under HTTPS; if its node is lost, run 'appctl https --node NODE', and change the DNS records"
 	}
 	for _, service := range goal.Services {
-		if service.Home.Node != "" && !service.Once {
-			return fmt.Sprintf("; if %s is lost, restore a backup with 'appctl restore -p %s --to NODE'", service.Home.Node, s.Name)
+		if service.Home.Node == "" || service.Once {
+			continue
 		}
+		what := s.Name
+		isElsewhere := func(other project.Placement) bool { return other.Home.Node != "" && other.Home != service.Home }
+		if slices.ContainsFunc(goal.Services, isElsewhere) { // that data may not be lost
+			what += " " + service.Name
+		}
+		return fmt.Sprintf("; if %s is lost, restore a backup with 'appctl restore -p %s --to NODE'", service.Home.Node, what)
 	}
 	if len(goal.Services) > 0 && strings.HasPrefix(goal.Selector.String(), project.NameLabel+"=") {
 		return fmt.Sprintf("; if that node is lost, run 'appctl move -p %s --to NODE'", s.Name)

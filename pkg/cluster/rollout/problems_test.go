@@ -48,6 +48,15 @@ func TestAdviceOutlastsTheRemovalOfALostNode(t *testing.T) {
 	}
 }
 
+func TestAdviceOnALostNodeSparesTheDataOfOthers(t *testing.T) {
+	const want = "'appctl restore -p shop db --to NODE'"
+	s := Status{Name: "shop", Members: []Member{{Node: "a", Selected: true, Down: true}, {Node: "b", Selected: true, Down: true}}}
+	s.Target = Revision{Digest: "v1", Services: []project.Placement{{Name: "db", Home: project.Home{Node: "a"}}, {Name: "web", Home: project.Home{Node: "b"}}}}
+	if problem := s.problem(); !strings.Contains(problem, want) {
+		t.Errorf("with no live node: %q", problem)
+	}
+}
+
 func TestAGroupThatOnlyNodesHaveIsShownUntilItIsDeleted(t *testing.T) {
 	w := newWorld(t, 3)
 	w.node("a").Progress.Held = map[string]string{"v": "v1"}

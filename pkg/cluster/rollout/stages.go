@@ -240,11 +240,11 @@ func (s State) idleService(group string, r Revision) string {
 		switch {
 		case service.Once, live.Has(i):
 		case placed.Has(i) && service.Home != project.Home{}:
-			return fmt.Sprintf("service %s has no live node: all its nodes are down; if %s is lost, restore a backup with 'appctl restore -p %s --to NODE'", service.Name, service.Home.Node, group)
+			return fmt.Sprintf("service %s has no live node: all its nodes are down; if %s is lost, restore a backup with 'appctl restore -p %s %[1]s --to NODE'", service.Name, service.Home.Node, group)
 		case placed.Has(i):
 			return fmt.Sprintf("service %s has no live node: all its nodes are down", service.Name)
 		case service.Home != project.Home{}:
-			return fmt.Sprintf("service %s runs nowhere: its data is on %s, which no longer matches; restore that node's labels or, if it is lost, a backup with 'appctl restore -p %s --to NODE'; otherwise run 'appctl deploy' with --empty-volumes %[1]s", service.Name, service.Home.Node, group)
+			return fmt.Sprintf("service %s runs nowhere: its data is on %s, which no longer matches; restore that node's labels or, if it is lost, a backup with 'appctl restore -p %s %[1]s --to NODE'; otherwise run 'appctl deploy' with --empty-volumes %[1]s", service.Name, service.Home.Node, group)
 		default:
 			return fmt.Sprintf("service %s runs nowhere: no node matches its constraints", service.Name)
 		}

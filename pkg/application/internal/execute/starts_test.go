@@ -106,7 +106,7 @@ func TestACrashDuringADeployIsReportedOnce(t *testing.T) {
 		want string
 	}{
 		"a client":     {web, func(d *definition) { d.setting = 1 }, ""},
-		"a conversion": {db, func(d *definition) { d.version = 2 }, "; its data may be half converted; if so, restore a backup with 'appctl restore -p shop'"},
+		"a conversion": {db, func(d *definition) { d.version = 2 }, "; its data may be half converted; if so, restore a backup with 'appctl restore -p shop db'"},
 		"an import":    {app, nil, "; its data may be half initialised; to start afresh, give its volume another name or path, and run 'appctl deploy -p shop --empty-volumes app'"},
 	} {
 		s, add := newImport(t, stumbles)

@@ -64,7 +64,7 @@ func Crashed(status state.Status, trial state.Trial) state.Containers {
 // Damage says what an interrupted preparation may have done to a service's data, and how to go on.
 func Damage(kind state.PreparationKind, group, service string) string {
 	if kind == state.Converting {
-		return fmt.Sprintf("its data may be half converted; if so, restore a backup with 'appctl restore -p %s'", group)
+		return fmt.Sprintf("its data may be half converted; if so, restore a backup with 'appctl restore -p %s %s'", group, service)
 	}
 	return fmt.Sprintf("its data may be half initialised; to start afresh, give its volume another name or path, and run 'appctl deploy -p %s --empty-volumes %s'", group, service)
 }
