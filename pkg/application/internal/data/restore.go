@@ -342,7 +342,7 @@ func (s *session) recall(ctx context.Context, r transfer.Request) error {
 		return nil
 	}
 	for _, name := range r.Names {
-		for _, dir := range facts.Record.Restores[r.Service].InEffect().InUse[name] {
+		for _, dir := range facts.Record.Restores[r.Service].Of(r.Revision).InUse[name] {
 			if !observe.Exists(dir) {
 				return fmt.Errorf("some earlier data of service %s is gone: there is no %s; --empty-volumes %[1]s goes on without it", name, dir)
 			}

@@ -70,7 +70,7 @@ type operator struct {
 	assigned    revision
 	last        file // that was deployed
 	snapshots   [roles][]snapshot
-	displaced   [roles]snapshot // by the last restore
+	displaced   [roles][]snapshot // by restores
 	revisions   int
 	habits      []int // the kinds of edits that it makes most, so that rare ones meet
 	isDisturbed bool  // the last command was

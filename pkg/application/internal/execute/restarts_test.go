@@ -39,7 +39,7 @@ func (o *operator) restart(patience time.Duration) {
 			return b.runs() && (b.role == migrate || !b.hasPassed && (o.now.Before(b.deadline) || b.writes()))
 		})
 	// The model's restores end as if their command had died, so only a later trial makes them final.
-	hasRestored := slices.ContainsFunc(o.displaced[:], func(s snapshot) bool { return s.name != "" })
+	hasRestored := slices.ContainsFunc(o.displaced[:], func(all []snapshot) bool { return len(all) > 0 })
 	if own[0].role == migrate && (o.isOnTrial || o.restoring != nil || hasRestored) {
 		mayBeRefused = true
 	}

@@ -40,7 +40,7 @@ func (o *operator) save(b *box) {
 	o.snapshots[b.role] = append(o.snapshots[b.role], snapshot{data: new(*o.disk[b.location()]), version: b.format()})
 }
 
-// restore brings back any snapshot of a service with its version, or undoes its last restore. Directories are compared by identity.
+// restore brings back any snapshot of a service with its version, or undoes any of its restores. Directories are compared by identity.
 func (o *operator) restore(role int) {
 	o.begin()
 	d := o.assigned.file[role]
@@ -69,7 +69,8 @@ func (o *operator) restore(role int) {
 		o.endTransfer()
 		o.check(o.disk[place.Location] == from.data, "a restore has succeeded without its data")
 		o.check(o.isDisturbed || o.difference(next.file, true) == "", "a restore has succeeded without its revision")
-		o.assigned, o.last, o.displaced[role] = next, next.file, earlier
+		others := slices.DeleteFunc(o.displaced[role], func(s snapshot) bool { return s.data == from.data })
+		o.assigned, o.last, o.displaced[role] = next, next.file, append(others, earlier)
 	}
 	hasUnsaved := slices.ContainsFunc(o.of(d.name), func(b *box) bool { return b.unsaved > 0 })
 	if o.disk[place.Location].version == 0 && !hasUnsaved { // all its records have gone aside
@@ -82,7 +83,9 @@ func (o *operator) restore(role int) {
 // stage does what the command does before it stores a revision.
 func (o *operator) stage(role int, place spec.Place, number int) (from snapshot, kind string) {
 	name, id := o.assigned.file[role].name, strconv.Itoa(number)
-	from, kind = o.displaced[role], "undone"
+	if len(o.displaced[role]) > 0 {
+		from, kind = pick(o, o.displaced[role]...), "undone"
+	}
 	if from.name != name || from.location != place.Location || o.oneIn(2) {
 		from, kind = pick(o, o.snapshots[role]...), "restored"
 		from.data = new(*from.data)

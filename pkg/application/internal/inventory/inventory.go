@@ -145,8 +145,8 @@ func (s *survey) readProject(ctx context.Context, l project.Local) error {
 	s.records[l.Group] = f.Record
 	for _, assigned := range f.Services {
 		s.useMounts(f, assigned)
-		if last := f.Record.Restores[assigned.Name].InEffect(); last != nil {
-			for _, paths := range last.InUse {
+		for _, done := range f.Record.Restores[assigned.Name].Done() {
+			for _, paths := range done.InUse {
 				s.forUndo = append(s.forUndo, paths...)
 			}
 		}

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/corebox-os/corebox/pkg/application/internal/spec"
+	"github.com/corebox-os/corebox/pkg/application/internal/state"
 )
 
 // This file says which places get their data from a move or a restore. What those had before is no loss, is not
@@ -14,8 +15,7 @@ func (p *planner) arrives(s spec.Service, place spec.Place) bool {
 	if !p.expectsAll(s) {
 		return p.Record.Arrived.Covers(s.Consent.Revision, place.Location)
 	}
-	last := p.Record.Restores[s.Name].InEffect()
-	mayBeUndone := last != nil && last.Covers(place.Location)
+	mayBeUndone := slices.ContainsFunc(p.Record.Restores[s.Name].Done(), func(r state.Restore) bool { return r.Covers(place.Location) })
 	return mayBeUndone || slices.ContainsFunc(p.placesOf(s), func(next spec.Place) bool { return spec.IsBelow(next.Location, place.Location) })
 }
 

@@ -20,8 +20,8 @@ func Stage(f *state.Facts, restores map[string]state.Restore) (Plan, error) {
 		return Plan{}, err
 	}
 	for name, r := range restores {
-		r.Phase, r.Previous = state.Staged, p.Record.Restores[name].InEffect()
-		p.Record.Restores[name] = r
+		r.Phase = state.Staged
+		p.Record.Restores[name] = r.After(p.Record.Restores[name])
 	}
 	p.Purpose = spec.Trial // so that it fails if the record cannot be stored
 	return p.Plan, nil
@@ -55,12 +55,13 @@ func Keep(f *state.Facts) (Plan, error) {
 // asideOf names a place for the data that it displaces in turn.
 func Undo(f *state.Facts, service string, revision int, asideOf func(path string) string) (undo state.Restore, err error) {
 	last := f.Record.Restores[service]
-	done := last.InEffect()
+	done := last.Of(revision)
 	switch {
 	case last.Revision == revision && last.Phase == state.Cancelled:
 		return undo, nil
-	case done == nil || done.Revision != revision:
-		return undo, fmt.Errorf("revision %d has displaced no data of service %s on this node", revision, service)
+	case done == nil:
+		const format = "revision %d has displaced no data of service %s that this node has a record of; release 0.6.0 has recorded only its last restore"
+		return undo, fmt.Errorf(format, revision, service)
 	}
 	undo.Brings = done.Displaced
 	for _, e := range done.Exchanges {

@@ -23,6 +23,8 @@ type Restore struct {
 	Displaced *Provenance `json:"displaced,omitempty"`
 	// Previous is the one that can be undone if this one fails. It has none of its own.
 	Previous *Restore `json:"previous,omitempty"`
+	// Earlier are those before Previous, newest first. They have neither of these two fields. Release 0.6.0 drops them.
+	Earlier []Restore `json:"earlier,omitempty"`
 }
 
 // A Phase is how far a Restore has come.
@@ -56,8 +58,37 @@ func (r Restore) InEffect() *Restore {
 	if r.Phase != Installed && r.Phase != Kept {
 		return r.Previous
 	}
-	r.Previous = nil
+	r.Previous, r.Earlier = nil, nil
 	return &r
+}
+
+// Done returns the restores whose data the service has got and kept, newest first. Each may have left a displaced copy.
+func (r Restore) Done() (all []Restore) {
+	if r.Phase == Installed || r.Phase == Kept {
+		all = append(all, *r.InEffect())
+	}
+	if r.Previous != nil {
+		all = append(all, *r.Previous)
+	}
+	return append(all, r.Earlier...)
+}
+
+// Of returns the one of Done that a revision has made, or nil.
+func (r Restore) Of(revision int) *Restore {
+	for _, done := range r.Done() {
+		if done.Revision == revision {
+			return &done
+		}
+	}
+	return nil
+}
+
+// After returns the restore as the successor of another. It remembers as many as a group's history can have.
+func (r Restore) After(last Restore) Restore {
+	if done := last.Done(); len(done) > 0 {
+		r.Previous, r.Earlier = &done[0], done[1:min(len(done), KeptRevisions)]
+	}
+	return r
 }
 
 // Covers reports whether the restore replaces a location.
