@@ -149,7 +149,7 @@ services:
 	n.says(restore + "--dry-run")
 	n.refuses(deploy(bad))
 	first := "--snapshot " + n.snapshots("db")[0].ID[:8]
-	n.refuses(restore, "after revision 2 had failed", "before that with "+first)
+	n.refuses(restore, "after revision 2 had failed", first)
 
 	n.says(remove)
 	n.refuses(deploy(bad), "no backup can be taken", "rollback shop --to 1")

@@ -235,3 +235,70 @@ func TestARepairedSnapshotIsNotRestoredUnasked(t *testing.T) {
 	n.refuses(restore+"--data-only", "in a repair of its repository")
 	n.says(restore+"--data-only --snapshot "+n.snapshots("db")[0].ID, "cut short")
 }
+
+func TestAnEarlierRestoreIsUndone(t *testing.T) {
+	t.Parallel()
+	v := newVault(t)
+	n := v.newLab().first
+	n.says(n.deploy("shop", "services: {db: {<<: *app, volumes: [/data], x-corebox: {backup: {"+v.settings("db")+", live: true, trial: off}}}}"))
+	n.says(backUp)
+	for _, revision := range []string{"2", "3", "4"} {
+		n.inside("db", "echo before"+revision+" >/data/rows")
+		n.says(restore)
+	}
+	n.says(restore+"--undo --dry-run 2>&1", "--undo --revision 2", "--undo --revision 3")
+	n.says(restore + "--undo --revision 2")
+	require.Equal(t, "before2", n.inside("db", "cat /data/rows"))
+	n.sh("rm -r $(dirname $(grep -rl before3 boxd/volumes))")
+	n.refuses(restore+"--undo --revision 3", "is gone")
+	n.says(restore + "--undo --revision 4")
+	require.Equal(t, "before4", n.inside("db", "cat /data/rows"))
+}
+
+func TestInANewClusterADatabaseOutlastsItsClients(t *testing.T) {
+	t.Parallel()
+	v := newVault(t)
+	l := v.newLab()
+	write := func(n *node, password string) string {
+		return n.deploy("shop", `
+volumes: {uploads: }
+x-client: &client {<<: *app, environment: [PASSWORD=`+password+`]}
+services:
+  db:
+    <<: *client
+    command: [sh, -c, 'test -e /data/role || echo $$PASSWORD >/data/role; exec httpd -f -h /data']
+    healthcheck: {test: wget -qO- http://127.0.0.1/role, interval: 1s}
+    volumes: [/data]
+    x-corebox: {backup: {`+v.settings("db")+`, live: true, trial: off}}
+  migrate:
+    <<: *client
+    command: [sh, -c, 'wget -qO- http://db/role | grep -qx $$PASSWORD']
+    depends_on: {db: {condition: service_healthy}}
+  web:
+    <<: *client
+    volumes: ['uploads:/uploads']
+    depends_on: {migrate: {condition: service_completed_successfully}}
+    x-corebox: {backup: {`+v.settings("web")+`, live: true, trial: off}}
+  worker:
+    <<: *client
+    command: [sh, -c, 'wget -qO- http://db/role | grep -qx $$PASSWORD && exec sleep 9999']
+    healthcheck: {test: cat /version, interval: 1s}
+    depends_on: {db: {condition: service_healthy}}`)
+	}
+	l.first.says(write(l.first, "earlier"))
+	l.first.inside("web", "echo photo >/uploads/1")
+	l.first.says(backUp)
+	l.first.PowerOff()
+	l.first.sh("box ps -q | xargs box kill")
+
+	next := newLab(t, "role=shop")
+	next.registry = l.registry
+	n := next.first
+	deploy := write(n, "later")
+	t.Log(n.refuses("cd shop; appctl restore --yes", "other values of PASSWORD", "runs without migrate, web, worker"))
+	require.Equal(t, "earlier", n.inside("db", "cat /data/role"))
+	n.says("appctl exec -p shop db sh -c 'echo later >/data/role'; appctl start -p shop")
+	n.runs("shop-db-1 shop-web-1 shop-worker-1")
+	n.says(deploy)
+	require.Equal(t, "photo", n.inside("web", "cat /uploads/1"))
+}

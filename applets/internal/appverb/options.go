@@ -193,7 +193,7 @@ func (c *Command) dataIntent(ctx *ucli.Context, i apps.Intent) (apps.Intent, err
 	case ctx.IsSet("snapshot") && o.Snapshot == "":
 		return i, cli.Usagef("--snapshot takes the ID of a backup; %s lists them", c.Words.Quote("snapshots", i.Application))
 	case ctx.Bool("undo") && (len(i.Services) > 0 || isAboutSnapshot || namesFile):
-		return i, cli.Usagef("--undo takes back the whole of the last restore, so it takes no service, node or file, and no option about a snapshot")
+		return i, cli.Usagef("--undo takes back the whole of a restore, so it takes no service, node or file, and no option about a snapshot")
 	case ctx.IsSet("revision") && (!ctx.Bool("undo") || ctx.Int("revision") < 1):
 		return i, cli.Usagef("--revision goes with --undo, and takes the number that %s shows for a restore", c.Words.Quote("history", i.Application))
 	case ctx.Bool("undo"):

@@ -78,6 +78,7 @@ type faults struct {
 type events struct {
 	effects     int
 	written     []int
+	fetches     []transfer.Request
 	interrupted map[string]bool
 	// irreversible has the services that have taken such a step, and unsaved the rows that no snapshot had then, despite backups.
 	irreversible []string

@@ -81,6 +81,8 @@ type operator struct {
 	passwords []string
 	// beforeRestore has the rows that an undo brings back, while no other revision has followed the restore.
 	beforeRestore []int
+	// displaced has them by APPLICATION/REVISION, for each restore that has succeeded on the node that had the data.
+	displaced map[string][]int
 }
 
 // A step has one command, or two.
@@ -93,7 +95,7 @@ type step struct {
 }
 
 func runHistory(t *testing.T, seed uint64, counts *tally) {
-	o := &operator{cluster: newCluster(t), random: rand.New(rand.NewPCG(seed, 0)), counts: counts, name: "shop", file: firstFile(), serial: 1}
+	o := &operator{cluster: newCluster(t), random: rand.New(rand.NewPCG(seed, 0)), counts: counts, name: "shop", file: firstFile(), serial: 1, displaced: map[string][]int{}}
 	defer func() {
 		if t.Failed() {
 			t.Log("the steps:\n" + strings.Join(o.log, "\n"))
@@ -157,6 +159,12 @@ func (o *operator) command(verb Verb) command {
 		}
 		if o.view().Name == "" {
 			cmd.file = new(o.file)
+		}
+	case Undo:
+		for _, revision := range o.history(o.name).Revisions {
+			if strings.HasPrefix(revision.Note, "restore") && o.chance(3) {
+				cmd.Revision = revision.Number
+			}
 		}
 	case Move:
 		cmd.Node = pick(o.random, nodeNames...)
@@ -241,6 +249,9 @@ func (o *operator) take(s step) bool {
 	}
 	if cmd := s.commands[0]; cmd.Verb == Restore && r.hasSucceeded() && r.before.Owner != "" {
 		o.beforeRestore = r.before.Rows
+	}
+	if r.hasRun(Restore, Undo) && r.hasSucceeded() && r.before.Owner == r.after.Owner {
+		o.displaced[fmt.Sprint(o.name, "/", o.history(o.name).Latest().Number)] = r.before.Rows
 	}
 	return true
 }

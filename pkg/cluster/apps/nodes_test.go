@@ -435,6 +435,10 @@ func (s *session) serve(ctx context.Context, r transfer.Request) (reply transfer
 	case transfer.Describe:
 		reply.Definition = &s.snapshots[at].definition
 	case transfer.Fetch:
+		s.fetches = append(s.fetches, r)
+		if r.Services[0].Name != "db" {
+			break
+		}
 		s.data = s.snapshots[at].data
 		s.data.Name = decode(r.Services[0]).Volume
 	case transfer.Recall:
@@ -443,6 +447,11 @@ func (s *session) serve(ctx context.Context, r transfer.Request) (reply transfer
 			return reply, errors.New("the node has nothing that this restore has displaced")
 		}
 	case transfer.Stage:
+		if _, exists := s.volumes[s.data.Name]; !hasDB && !exists { // it displaces nothing, and so stays after a revert
+			s.volumes[s.data.Name] = s.data
+			s.effects++
+			break
+		}
 		s.swap = &swap{r, s.group, s.data}
 		s.staged = s.swap
 		s.effects++

@@ -243,6 +243,10 @@ func (o *operator) isDone(r result, cmd command) bool {
 	case Restore:
 		return slices.Equal(after.Rows, o.chosenRows(r, cmd)) && (cmd.Node == "" || after.Owner == cmd.Node)
 	case Undo:
+		if cmd.Revision != 0 {
+			rows, isKnown := o.displaced[fmt.Sprint(cmd.Application, "/", cmd.Revision)]
+			return !isKnown || slices.Equal(after.Rows, rows)
+		}
 		return o.beforeRestore == nil || slices.Equal(after.Rows, o.beforeRestore)
 	case Move:
 		return after.Owner == cmd.Node

@@ -38,6 +38,7 @@ type file struct {
 	DB, Web, Migration     string // the digests of their images
 	Volume, Repository     string // of db
 	Domain, Port, Password string // of web
+	HasUploads             bool   // web and cron each write to a volume of their own, and to a common one
 }
 
 // A source is what the loader reads. With a Home, that node has db, and all nodes have the other services.
@@ -103,6 +104,12 @@ func load() error {
 	job := service("cron", "1")
 	job.Definition[project.TasksKey] = encode(project.Tasks{Job: &project.Job{Schedule: "@daily", Lock: request.Group + "-cron"}})
 	add(job)
+	for at, s := range loaded.Services {
+		if f.HasUploads && (s.Name == "web" || s.Name == "cron") {
+			loaded.Services[at] = withVolume(s, request.Group, "uploads")
+			loaded.Services[at].Data = append(loaded.Services[at].Data, volumeName(request.Group, s.Name))
+		}
+	}
 	return json.NewEncoder(os.Stdout).Encode(loaded)
 }
 
@@ -117,11 +124,15 @@ func service(name, digest string) project.Service {
 
 func volumeName(group, volume string) string { return "the volume " + group + "_" + volume }
 
+func withVolume(s project.Service, group, volume string) project.Service {
+	s.Data = []string{volumeName(group, volume)}
+	s.Definition["volumes"] = fmt.Appendf(nil, `[{"type": "volume", "source": %q, "target": "/data"}]`, volume)
+	s.Resources = map[string]map[string]json.RawMessage{"volumes": {volume: fmt.Appendf(nil, `{"name": "%s_%s"}`, group, volume)}}
+	return s
+}
+
 func (f file) db(group string) project.Service {
-	s := service("db", f.DB)
-	s.Data = []string{volumeName(group, f.Volume)}
-	s.Definition["volumes"] = fmt.Appendf(nil, `[{"type": "volume", "source": %q, "target": "/data"}]`, f.Volume)
-	s.Resources = map[string]map[string]json.RawMessage{"volumes": {f.Volume: fmt.Appendf(nil, `{"name": "%s_%s"}`, group, f.Volume)}}
+	s := withVolume(service("db", f.DB), group, f.Volume)
 	if f.Repository == "" {
 		return s
 	}

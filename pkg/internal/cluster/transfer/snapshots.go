@@ -137,38 +137,26 @@ func (o Owner) Own(all []Snapshot) []Snapshot { return o.Complete(o.Made(all)) }
 
 // Baseline returns the last snapshot that had not shrunk and lacks nothing, or the zero value. Another cluster's counts if its own has none.
 func (o Owner) Baseline(all []Snapshot) Snapshot {
-	for _, s := range slices.Backward(slices.Concat(o.Complete(all), o.Own(all))) {
-		if s.Tag(StateTag) == "" {
-			return s
-		}
-	}
-	return Snapshot{}
+	return o.last(all, func(s Snapshot) bool { return s.Tag(StateTag) == "" })
 }
 
-// Choose returns the snapshot with an ID or, without one, its latest. That is one of another cluster only if
-// this one has none, and no third has any: one of them may only have rehearsed a restore.
+// Choose returns the snapshot with an ID or, without one, its Latest unless there are Candidates.
 func (o Owner) Choose(all []Snapshot, id string) (Snapshot, error) {
-	found := o.Own(all)
+	found := slices.DeleteFunc(slices.Clone(all), func(s Snapshot) bool { return !s.HasID(id) })
+	const advice = "'appctl snapshots' lists those that --snapshot takes"
 	switch {
-	case id != "":
-		found = slices.DeleteFunc(slices.Clone(all), func(s Snapshot) bool { return !s.HasID(id) })
+	case id == "" && len(o.Complete(all)) == 0:
+		return Snapshot{}, fmt.Errorf("the repository has no snapshot that is complete and has the names %s/%s; %s", o.Group, o.Service, advice)
+	case id == "" && len(o.Candidates(all, Past{})) > 0:
+		return Snapshot{}, fmt.Errorf("the latest snapshot may not be the one that you mean; %s", advice)
+	case id == "":
+		return o.Latest(all), nil
 	case len(found) == 0:
-		found = o.Complete(all)
+		return Snapshot{}, fmt.Errorf("the repository has no snapshot %s; %s", id, advice)
+	case len(found) > 1:
+		return Snapshot{}, fmt.Errorf("several snapshots begin with %s", id)
 	}
-	if len(found) == 0 {
-		return Snapshot{}, fmt.Errorf("the repository has no snapshot %s; 'appctl snapshots' lists those that --snapshot takes", cmp.Or(id, "that is complete and has the names "+o.Group+"/"+o.Service))
-	}
-	latest, baseline := found[len(found)-1], o.Baseline(all)
-	switch {
-	case len(found) > 1 && id != "":
-		return latest, fmt.Errorf("several snapshots begin with %s", id)
-	case slices.ContainsFunc(found, func(s Snapshot) bool { return s.Tag(ClusterTag) != latest.Tag(ClusterTag) }):
-		return latest, fmt.Errorf("several other clusters have snapshots in the repository, as after a rehearsal or a recovery of the store; "+
-			"choose one of 'appctl snapshots' with --snapshot; the latest is %.8s", latest.ID)
-	case id == "" && latest.Tag(StateTag) == Shrunk && baseline.ID != "":
-		return latest, fmt.Errorf("the data had suddenly shrunk before its latest snapshot; restore the last one before that with --snapshot %.8s, or the latest with --snapshot %.8s", baseline.ID, latest.ID)
-	}
-	return latest, nil
+	return found[0], nil
 }
 
 // Companion returns its snapshot from the same backup as another service's, or else the nearest in time from the same cluster,

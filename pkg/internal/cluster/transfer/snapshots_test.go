@@ -24,8 +24,7 @@ func TestWhichSnapshotARestoreTakes(t *testing.T) {
 		{count: 6, cluster: "live", want: "a2"},
 		{count: 6, id: "d1", cluster: "live", want: "d1"},
 		{count: 3, cluster: "new", want: "a2"},
-		{count: 4, cluster: "new", failure: "several other clusters"},
-		{count: 4, cluster: "new", failure: "the latest is b1"},
+		{count: 4, cluster: "new", failure: "may not be the one"},
 		{count: 4, id: "a3", cluster: "new", want: "a3"},
 		{count: 4, id: "b", cluster: "live", want: "b1"},
 		{count: 4, id: "a", cluster: "live", failure: "several snapshots"},
@@ -50,7 +49,7 @@ func TestEmptyDataInANewClusterIsNotRestoredUnasked(t *testing.T) {
 	}
 	owner := Owner{"new", "shop", "db"}
 	_, err := owner.Choose(all, "")
-	require.ErrorContains(t, err, "before that with --snapshot a")
+	require.ErrorContains(t, err, "may not be the one")
 	_, err = owner.Choose(all, "b")
 	require.NoError(t, err)
 	_, err = owner.Choose(all[1:], "")

@@ -29,7 +29,7 @@ func (r *restoration) chooseDefinitions(ctx context.Context, sources []source) e
 		defer r.skipKnownMigrations(ctx)
 	}
 	for _, name := range r.project.WithBackups() {
-		if isNew && !slices.Contains(r.restored, name) {
+		if isNew && len(r.change.Intent.Services) > 0 && !slices.Contains(r.restored, name) {
 			r.notef("service %s is not restored; %s brings its data back", name, r.Words.Quote("restore", r.group, name))
 		}
 	}

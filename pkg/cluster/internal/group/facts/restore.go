@@ -95,15 +95,34 @@ func (r *restoration) want(ctx context.Context) (err error) {
 	if err := r.chooseDefinitions(ctx, sources); err != nil {
 		return err
 	}
-	origins := map[string]string{}
-	for _, from := range sources {
-		origins[from.service] = "the " + DescribeSnapshot(from.Snapshot)
+	for _, from := range r.inOrderOfFetching(sources) {
+		r.change.Arrivals = append(r.change.Arrivals, plan.Arrival{Service: from.service, Origin: "the " + DescribeSnapshot(from.Snapshot)})
 	}
-	if err := r.complete(ctx, fmt.Sprintf("snapshot %.8s", sources[0].ID), origins); err != nil {
+	if err := r.complete(ctx, fmt.Sprintf("snapshot %.8s", sources[0].ID)); err != nil {
 		return err
 	}
+	r.noteVariables(sources)
+	return r.requestFetches(ctx, sources)
+}
+
+// inOrderOfFetching puts the named snapshot first, and then the newest. Data that several have is taken from the first.
+func (r *restoration) inOrderOfFetching(sources []source) []source {
+	sources = slices.Clone(sources)
+	unnamed := sources
+	if r.Snapshot != "" {
+		unnamed = sources[1:]
+	}
+	slices.SortStableFunc(unnamed, func(a, b source) int { return b.Time.Compare(a.Time) })
+	return sources
+}
+
+func (r *restoration) requestFetches(ctx context.Context, sources []source) error {
 	for _, from := range sources {
-		s := from.withCommands(r.project.Services[r.project.Index(from.service)])
+		s := r.project.Services[r.project.Index(from.service)]
+		if s.Tasks().Backup == nil {
+			return fmt.Errorf("with its definition of then, the cluster's backups have no data of service %s; keep the present definitions with --data-only", s.Name)
+		}
+		s = from.withCommands(s)
 		if !r.TrustsSnapshot && !r.known.HasCommandsOf(s) {
 			return fmt.Errorf("the snapshot has a restore command for service %s that the cluster does not know; %s", s.Name, trustAdvice)
 		}
@@ -139,8 +158,8 @@ func (r *restoration) arriving() (names []string) {
 	return names
 }
 
-// complete makes the project the wanted state. origins names the data of each restored service for people.
-func (r *restoration) complete(ctx context.Context, origin string, origins map[string]string) error {
+// complete makes the project the wanted state. origin names the restored data in the history.
+func (r *restoration) complete(ctx context.Context, origin string) error {
 	d, displaced := &r.project.Draft, r.InEffect(r.group).Number
 	d.Skips = r.skips
 	d.Cause = project.Cause{Verb: string(plan.Restore), Services: r.restored, Displaced: displaced}
@@ -148,9 +167,6 @@ func (r *restoration) complete(ctx context.Context, origin string, origins map[s
 	d.Note = "restore " + strings.Join(r.restored, ", ") + " from " + origin
 	if displaced != 0 {
 		d.Note += fmt.Sprint(", in place of revision ", displaced)
-	}
-	for _, name := range r.restored {
-		r.change.Arrivals = append(r.change.Arrivals, plan.Arrival{Service: name, Origin: origins[name]})
 	}
 	err := r.wantArrivals(ctx, r.change, r.project, r.arriving())
 	r.project = r.change.Project

@@ -5,12 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
-	"strconv"
-	"time"
 
-	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/rewind"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/runs"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
@@ -28,6 +25,7 @@ type source struct {
 	written   *transfer.Definition // nil if nobody knows
 }
 
+// chooseSnapshots returns the named one first. It takes the services that it leaves out from r.restored.
 func (r *restoration) chooseSnapshots(ctx context.Context) (sources []source, err error) {
 	cluster, err := transfer.ClusterID(ctx, r.Status.Store)
 	if err != nil {
@@ -37,18 +35,24 @@ func (r *restoration) chooseSnapshots(ctx context.Context) (sources []source, er
 	if err != nil {
 		return nil, err
 	}
-	isNamed := func(s transfer.Snapshot) bool { return s.HasID(r.Snapshot) }
-	first := max(0, slices.IndexFunc(r.restored, func(name string) bool { return slices.ContainsFunc(lists[name], isNamed) }))
+	first, err := r.indexOfNamed(lists)
+	if err != nil {
+		return nil, err
+	}
 	var chosen []transfer.Snapshot
 	for _, name := range slices.Concat(r.restored[first:], r.restored[:first]) {
 		from, owner := source{service: name}, transfer.Owner{Cluster: cluster, Group: r.group, Service: name}
-		if r.Snapshot == "" || len(chosen) == 0 {
+		switch {
+		case r.Snapshot == "":
+			from.Snapshot, err = owner.Latest(lists[name]), r.checkLatest(ctx, owner, lists[name])
+		case len(sources) == 0:
 			from.Snapshot, err = owner.Choose(lists[name], r.Snapshot)
-		} else {
+		default:
 			from.Snapshot, err = owner.Companion(lists[name], chosen[0])
-		}
-		if err == nil && r.Snapshot == "" {
-			err = r.checkLatest(ctx, owner.Own(lists[name]), from.Snapshot)
+			if (err != nil || sources[0].predates(name)) && r.mayLeaveOut(name) {
+				r.leaveOut(name, fmt.Sprintf("has no snapshot that goes with %.8s", chosen[0].ID))
+				continue
+			}
 		}
 		if err == nil {
 			from.isForeign = from.Tag(transfer.ClusterTag) != cluster
@@ -57,14 +61,7 @@ func (r *restoration) chooseSnapshots(ctx context.Context) (sources []source, er
 		if err != nil {
 			return nil, fmt.Errorf("cannot restore service %s, so nothing has changed: %w", name, err)
 		}
-		r.notef("service %s gets the data of %s", name, DescribeSnapshot(from.Snapshot))
-		if from.Group != r.group || !slices.Contains(from.Tags, name) {
-			r.Warnf("%s: that snapshot is not of %[1]s/%s, but of another service or application (%q); %s shows whose", r.group, name, from.Group, r.Words.Quote("snapshots", r.group))
-		}
-		passed := slices.DeleteFunc(owner.Complete(lists[name]), func(s transfer.Snapshot) bool { return !s.HasPassed() })
-		if from.Trial() != "" && !from.HasPassed() && len(passed) > 0 { // a corrected command may load it all the same
-			r.notef("if that fails, --snapshot takes the last one that has passed: %s", DescribeSnapshot(passed[len(passed)-1]))
-		}
+		r.noteSource(from, owner.Complete(lists[name]))
 		sources, chosen = append(sources, from), append(chosen, from.Snapshot)
 	}
 	if point := DescribePoint(chosen); point != "" {
@@ -73,25 +70,87 @@ func (r *restoration) chooseSnapshots(ctx context.Context) (sources []source, er
 	return sources, nil
 }
 
-// listSnapshots returns those in each service's repository. If a service has none to restore, it names the others.
+// noteSource takes the complete snapshots of the same service.
+func (r *restoration) noteSource(from source, all []transfer.Snapshot) {
+	r.notef("service %s gets the data of %s", from.service, DescribeSnapshot(from.Snapshot))
+	if from.Group != r.group || !slices.Contains(from.Tags, from.service) {
+		r.Warnf("%s: that snapshot is not of %[1]s/%s, but of another service or application (%q); %s shows whose", r.group, from.service, from.Group, r.Words.Quote("snapshots", r.group))
+	}
+	passed := slices.DeleteFunc(all, func(s transfer.Snapshot) bool { return !s.HasPassed() })
+	if from.Trial() != "" && !from.HasPassed() && len(passed) > 0 { // a corrected command may load it all the same
+		r.notef("if that fails, --snapshot takes the last one that has passed: %s", DescribeSnapshot(passed[len(passed)-1]))
+	}
+}
+
+// indexOfNamed returns which of the restored services gets the snapshot that the operator has named, or 0.
+// That is the service whose name it has. A snapshot with another name goes by its repository, unless services share that.
+func (r *restoration) indexOfNamed(lists map[string][]transfer.Snapshot) (int, error) {
+	index, other := -1, ""
+	for i, name := range r.restored {
+		at := slices.IndexFunc(lists[name], func(s transfer.Snapshot) bool { return s.HasID(r.Snapshot) })
+		switch {
+		case r.Snapshot == "", at < 0:
+		case slices.Contains(lists[name][at].Tags, name):
+			return i, nil
+		case r.inherits(name) && len(r.restored) > 1:
+			other = cmp.Or(lists[name][at].Tags...)
+		case index < 0:
+			index = i
+		}
+	}
+	if index < 0 && other != "" {
+		command := r.Words.Quote("restore", r.group, "SERVICE", "--snapshot", r.Snapshot)
+		return 0, fmt.Errorf("the snapshot %s is of service %s, which is not among those to restore; name the one service that gets its data, with %s", r.Snapshot, other, command)
+	}
+	return max(0, index), nil
+}
+
+func (r *restoration) inherits(name string) bool {
+	return r.project.Services[r.project.Index(name)].Tasks().Backup.IsInherited
+}
+
+// mayLeaveOut reports whether the others are restored if a service has no snapshot. Nobody has asked for the backups of such a one.
+func (r *restoration) mayLeaveOut(name string) bool {
+	return r.inherits(name) && !slices.Contains(r.change.Intent.Services, name)
+}
+
+func (r *restoration) leaveOut(name, why string) {
+	r.restored = slices.DeleteFunc(slices.Clone(r.restored), func(other string) bool { return other == name })
+	r.notef("service %s %s, so it is not restored", name, why)
+}
+
+// predates reports whether the snapshot is of a revision that did not have a service.
+func (from source) predates(name string) bool {
+	isKnown := from.written != nil && len(from.written.Manifest.Services) > 0
+	return isKnown && !slices.ContainsFunc(from.written.Manifest.Services, func(e project.Entry) bool { return e.Name == name })
+}
+
+// listSnapshots returns those in each service's repository. If a service that it cannot leave out has none, it names the others.
 func (r *restoration) listSnapshots(ctx context.Context) (map[string][]transfer.Snapshot, error) {
 	lists := map[string][]transfer.Snapshot{}
-	var failure error
+	var failure, lack error
 	var others []string
 	for _, e := range r.project.Entries(r.restored) {
 		found, err := r.list(ctx, r.project, e.Name, e.Home.Node)
 		err = cmp.Or(r.checkDirectory(ctx, e, found, err), err)
 		owner := transfer.Owner{Group: r.group, Service: e.Name}
+		hasNone := len(found) == 0 || r.Snapshot == "" && len(owner.Complete(found)) == 0
 		switch {
 		case err != nil:
+		case hasNone && r.mayLeaveOut(e.Name):
+			_, lack = owner.Choose(found, r.Snapshot)
+			r.leaveOut(e.Name, "has no snapshot")
 		case len(found) == 0:
 			err = fmt.Errorf("service %s has no snapshot", e.Name)
-		case r.Snapshot == "" && len(owner.Complete(found)) == 0:
+		case hasNone:
 			_, err = owner.Choose(found, "")
 		default:
 			others = append(others, e.Name)
 		}
 		lists[e.Name], failure = found, cmp.Or(failure, err)
+	}
+	if len(r.restored) == 0 {
+		failure = lack
 	}
 	switch {
 	case failure == nil:
@@ -103,84 +162,13 @@ func (r *restoration) listSnapshots(ctx context.Context) (map[string][]transfer.
 	return nil, fmt.Errorf(format, failure, r.Words.Quote("restore", r.group, others...))
 }
 
-// checkLatest lets the operator choose if the latest snapshot may have what a bad upgrade has done to the data.
-func (r *restoration) checkLatest(ctx context.Context, own []transfer.Snapshot, latest transfer.Snapshot) error {
-	bad, why := r.failedMigration(ctx, latest), "was taken after revision %d had failed, whose migration may have changed the data"
-	if bad.Number == 0 {
-		bad, why = r.revokedUpgrade(ctx, latest), "was taken under an image that was rolled back, and that may have changed the data since revision %d"
-	}
-	for _, s := range slices.Backward(own) {
-		if s.Time.Before(bad.Time) {
-			const format = "its latest snapshot %s; restore the last one before that with --snapshot %.8s (%s), or the latest with --snapshot %.8s"
-			return fmt.Errorf(format, fmt.Sprintf(why, bad.Number), s.ID, runs.Format(s.Time), latest.ID)
-		}
-	}
-	return nil
-}
-
-// revokedUpgrade returns the revision that has brought one of the images of a snapshot's time, if that service has since
-// gone back to the image that it had before. A rollback takes such a snapshot itself.
-func (r *restoration) revokedUpgrade(ctx context.Context, latest transfer.Snapshot) (upgrade rollout.Revision) {
-	history := r.Groups[r.group]
-	number, _ := strconv.Atoi(latest.Tag(transfer.RevisionTag)) // release 0.5.0 has recorded none
-	written, exists := history.Find(number)
-	if !exists || written.Time.After(latest.Time) { // the group has been erased since
-		return upgrade
-	}
-	then, now := r.imagesAt(ctx, written), r.imagesAt(ctx, history.Latest())
-	maps.DeleteFunc(then, func(service, image string) bool { return now[service] == "" || now[service] == image })
-	for _, old := range slices.Backward(history.Revisions) {
-		if old.Number > number || len(then) == 0 {
-			continue
-		}
-		images := r.imagesAt(ctx, old)
-		for service := range then {
-			if images[service] == now[service] {
-				return upgrade
-			}
-		}
-		upgrade = old
-	}
-	return rollout.Revision{}
-}
-
-// imagesAt returns the image of each service.
-func (r *restoration) imagesAt(ctx context.Context, revision rollout.Revision) map[string]string {
-	images := map[string]string{}
-	for _, s := range r.ServicesAt(ctx, r.group, revision) {
-		if len(s.Images) > 0 {
-			images[s.Name] = s.Images[0].Pinned
-		}
-	}
-	return images
-}
-
-// failedMigration returns the first revision with a migration that has failed before a snapshot, since one that was done.
-// After a day, a backup that is not that of a repeated deploy counts as one of data that was accepted.
-func (r *restoration) failedMigration(ctx context.Context, latest transfer.Snapshot) (failed rollout.Revision) {
-	for _, old := range slices.Backward(r.Groups[r.group].Revisions) {
-		if old.Time.After(latest.Time) {
-			continue
-		}
-		if r.WasDone(r.group, old) {
-			break
-		}
-		m, _ := r.Manifest(ctx, r.group, old) // a deletion has none
-		migrates := slices.ContainsFunc(m.Services, func(e project.Entry) bool { return e.Once && !m.Skips(e) })
-		isRecent := latest.Tag(transfer.ByTag) == transfer.ByDeploy || latest.Time.Sub(old.Time) < 24*time.Hour
-		if migrates && isRecent {
-			failed = old
-		}
-	}
-	return failed
-}
-
 // checkDirectory refuses to take a stale copy of a repository for the one that has the latest snapshot.
 func (r *restoration) checkDirectory(ctx context.Context, e project.Entry, found []transfer.Snapshot, failure error) error {
-	if !r.project.Services[r.project.Index(e.Name)].Tasks().Backup.IsInDirectory() || r.Snapshot != "" {
+	s := r.project.Services[r.project.Index(e.Name)]
+	if !s.Tasks().Backup.IsInDirectory() || r.Snapshot != "" {
 		return nil
 	}
-	last, err := runs.Task{Group: r.group, Service: e.Name}.Read(ctx, r.Status.Store)
+	last, err := runs.BackupOf(r.group, s).Read(ctx, r.Status.Store)
 	if err != nil || last.Node == e.Home.Node || !transfer.Lacks(found, last.Snapshot) {
 		return err
 	}
@@ -224,11 +212,12 @@ func (from source) recorded(name string) (project.Service, bool) {
 // dump command is the same, that is the present one, which may have been corrected.
 func (from source) withCommands(s project.Service) project.Service {
 	old, _ := from.recorded(cmp.Or(from.Tags...))
-	now, then := *s.Tasks().Backup, old.Tasks().Backup
-	if then == nil || len(then.Dump) == 0 || slices.Equal(now.Dump, then.Dump) {
+	now := *s.Tasks().Backup
+	dump, restore := rewind.CommandsOf(old)
+	if len(dump) == 0 || slices.Equal(now.Dump, dump) {
 		return s
 	}
-	now.Dump, now.Restore = then.Dump, then.Restore
+	now.Dump, now.Restore = dump, restore
 	s.Hidden = slices.Concat(s.Hidden, old.Hidden)
 	return s.WithBackup(now)
 }

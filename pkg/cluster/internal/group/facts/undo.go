@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/plan"
@@ -16,22 +17,61 @@ import (
 
 // The undoing of a restore is a restore too, from the data that the first has displaced. So it can be undone in turn.
 
-// lastRestore leaves out those that were reverted.
-func (r *Reader) lastRestore(ctx context.Context, group string) (restore, displaced rollout.Revision, err error) {
-	state := r.Rollouts[group]
-	for _, restore := range slices.Backward(r.Groups[group].Revisions) {
-		cause := r.CauseOf(ctx, group, restore)
-		wasReverted := state.Earlier[restore.Number] == rollout.Reverted || restore.Is(state.Target) && !restore.Is(state.Goal())
-		if cause.Verb != string(plan.Restore) || wasReverted {
-			continue
+// originOfUndo is in the note of a revision that undoes the restore of another.
+func originOfUndo(restore rollout.Revision) string {
+	return fmt.Sprint("before revision ", restore.Number)
+}
+
+// after returns the group's revisions after a number that were not reverted, oldest first.
+func (r *restoration) after(number int) []rollout.Revision {
+	state := r.Rollouts[r.group]
+	return slices.DeleteFunc(slices.Clone(r.Groups[r.group].Revisions), func(old rollout.Revision) bool {
+		wasReverted := state.Earlier[old.Number] == rollout.Reverted || old.Is(state.Target) && !old.Is(state.Goal())
+		return old.Number <= number || wasReverted
+	})
+}
+
+// restoresAfter is after with only the restores.
+func (r *restoration) restoresAfter(ctx context.Context, number int) []rollout.Revision {
+	return slices.DeleteFunc(r.after(number), func(old rollout.Revision) bool { return r.CauseOf(ctx, r.group, old).Verb != string(plan.Restore) })
+}
+
+// restoreToUndo returns the one that the operator has named, or the last.
+func (r *restoration) restoreToUndo(ctx context.Context) (restore rollout.Revision, err error) {
+	all, number := r.restoresAfter(ctx, 0), r.change.Intent.Revision
+	if number != 0 {
+		named, exists := rollout.Group{Revisions: all}.Find(number)
+		if !exists {
+			const format = "revision %d of %s is no restore, was reverted, or has left the history; see %s"
+			return restore, fmt.Errorf(format, number, r.Words.Subject(r.group), r.Words.Quote("history", r.group))
 		}
-		displaced, exists := r.Groups[group].Find(cause.Displaced)
-		if !exists || displaced.Digest == "" {
-			return restore, displaced, fmt.Errorf("the history has nothing that the restore of revision %d has displaced", restore.Number)
-		}
-		return restore, displaced, nil
+		return named, nil
 	}
-	return restore, displaced, fmt.Errorf("the history of %s has no restore to undo", r.Words.Subject(group))
+	if len(all) == 0 {
+		return restore, fmt.Errorf("the history of %s has no restore to undo", r.Words.Subject(r.group))
+	}
+	for _, other := range slices.Backward(all[:len(all)-1]) {
+		if _, err := r.displacedBy(ctx, other); err == nil {
+			command := r.Words.Quote("restore", r.group, "--undo", "--revision", strconv.Itoa(other.Number))
+			names := strings.Join(r.CauseOf(ctx, r.group, other).Services, " and ")
+			r.notef("%s would bring back the data of %s from before %s, unless that copy was deleted", command, names, runs.Format(other.Time))
+		}
+	}
+	return all[len(all)-1], nil
+}
+
+// displacedBy returns the revision that was in effect before a restore, unless an undo has taken the data of that back into use.
+func (r *restoration) displacedBy(ctx context.Context, restore rollout.Revision) (rollout.Revision, error) {
+	displaced, exists := r.Groups[r.group].Find(r.CauseOf(ctx, r.group, restore).Displaced)
+	if !exists || displaced.Digest == "" {
+		return displaced, fmt.Errorf("the history has nothing that the restore of revision %d has displaced", restore.Number)
+	}
+	for _, later := range r.restoresAfter(ctx, restore.Number) {
+		if strings.Contains(later.Note, originOfUndo(restore)+",") {
+			return displaced, fmt.Errorf("revision %d has already brought back what revision %d had displaced; if a later restore has displaced that data again, undo that one", later.Number, restore.Number)
+		}
+	}
+	return displaced, nil
 }
 
 func (r *restoration) wantUndo(ctx context.Context) (err error) {
@@ -39,7 +79,11 @@ func (r *restoration) wantUndo(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	restore, displaced, err := r.lastRestore(ctx, r.group)
+	restore, err := r.restoreToUndo(ctx)
+	if err != nil {
+		return err
+	}
+	displaced, err := r.displacedBy(ctx, restore)
 	if err != nil {
 		return err
 	}
@@ -79,23 +123,32 @@ func (r *restoration) wantUndo(ctx context.Context) (err error) {
 		r.change.Requests[name] = request
 	}
 	r.skipKnownMigrations(ctx)
-	origins := map[string]string{}
 	for _, name := range r.restored {
-		origins[name] = "the restore of " + runs.Format(restore.Time)
+		r.change.Arrivals = append(r.change.Arrivals, plan.Arrival{Service: name, Origin: "the restore of " + runs.Format(restore.Time)})
 	}
-	return r.complete(ctx, fmt.Sprintf("before revision %d", restore.Number), origins)
+	return r.complete(ctx, originOfUndo(restore))
 }
 
 // recall stages nothing for a service that was restored on another node: its earlier node still has the data in place.
 func (r *restoration) recall(ctx context.Context, name string, restore, displaced rollout.Revision) error {
 	before, after := records.HomeIn(displaced, name), records.HomeIn(restore, name)
+	isRestoredAgain := slices.ContainsFunc(r.restoresAfter(ctx, restore.Number), func(later rollout.Revision) bool {
+		return slices.Contains(r.CauseOf(ctx, r.group, later).Services, name)
+	})
+	wasBack := slices.ContainsFunc(r.after(restore.Number), func(later rollout.Revision) bool { return records.HomeIn(later, name) == before })
 	switch {
+	case r.project.Index(name) < 0:
+		return fmt.Errorf("service %s has been removed since the restore; deploy it again first", name)
 	case before == project.Home{}:
 		return fmt.Errorf("service %s had no data before the restore", name)
 	case r.IsLost(before):
 		return fmt.Errorf("the earlier data of service %s is on %s, which is down or gone", name, before.Node)
 	case records.HomeIn(r.InEffect(r.group), name) != after:
 		return fmt.Errorf("service %s has left %s since the restore; move it back first", name, after.Node)
+	case before != after && wasBack:
+		return fmt.Errorf("service %s has been on %s again since the restore, which has set its earlier data aside there; %s lists that copy", name, before.Node, r.Words.Quote("leftovers", r.group))
+	case before == after && isRestoredAgain && r.TakesNoBackups(before.Node):
+		return fmt.Errorf("the release of %s keeps a record only of the last restore of service %s, so it cannot undo that of revision %d", before.Node, name, restore.Number)
 	case before == after:
 		r.change.Requests[name] = transfer.Request{Verb: transfer.Recall, Service: name, Revision: restore.Number}
 	case !r.IsOf050(before.Node):

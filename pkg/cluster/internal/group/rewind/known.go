@@ -68,10 +68,19 @@ func belongings(s project.Service) []byte {
 	return text
 }
 
-// HasCommandsOf reports whether the restore command of a service with backups is known.
+// HasCommandsOf reports whether the restore command of a service is known.
 func (k Known) HasCommandsOf(s project.Service) bool {
-	return slices.ContainsFunc(k, func(known project.Service) bool {
-		b := known.Tasks().Backup
-		return b != nil && slices.Equal(b.Restore, s.Tasks().Backup.Restore)
+	_, wanted := CommandsOf(s)
+	return len(wanted) == 0 || slices.ContainsFunc(k, func(known project.Service) bool {
+		_, restore := CommandsOf(known)
+		return slices.Equal(restore, wanted)
 	})
+}
+
+// CommandsOf returns those that a service's file gives for a dump, with a repository of its own or for the cluster's.
+func CommandsOf(s project.Service) (dump, restore []string) {
+	if b := s.DeclaredTasks().Backup; b != nil {
+		return b.Dump, b.Restore
+	}
+	return s.BackupOptions().Dump, s.BackupOptions().Restore
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -77,16 +76,20 @@ func (r *restore) carryOut(ctx context.Context) error {
 
 func (r *restore) stage(ctx context.Context, client *transfer.Client, sessions map[string]*transfer.Session) (err error) {
 	d := r.Project.Draft
-	for _, e := range r.Project.Entries(slices.Collect(maps.Keys(r.Requests))) {
-		node := e.Home.Node
+	for _, a := range r.Arrivals { // in their order, because data that several snapshots have is taken from the first
+		request, exists := r.Requests[a.Service]
+		if !exists {
+			continue
+		}
+		node := r.Project.Entry(a.Service).Home.Node
 		if sessions[node] == nil {
 			sessions[node], err = r.Connect(ctx, client, r.name, node)
 			if err != nil {
 				return err
 			}
 		}
-		if _, err := sessions[node].Call(r.Requests[e.Name]); err != nil {
-			return fmt.Errorf("cannot restore service %s, so nothing has changed: %w%s", e.Name, err, r.adviseOnImages())
+		if _, err := sessions[node].Call(request); err != nil {
+			return fmt.Errorf("cannot restore service %s, so nothing has changed: %w%s", a.Service, err, r.adviseOnImages())
 		}
 	}
 	if err := r.Reload(ctx, d); err != nil {
@@ -121,7 +124,7 @@ func (r *restore) adviseOnImages() string {
 // endShrinkage ends the problem that has asked for a restore. The next backup compares the sizes again.
 func (r *restore) endShrinkage(ctx context.Context) {
 	for _, e := range r.Project.Entries(r.services) {
-		task := runs.Task{Group: r.name, Service: e.Name}
+		task := runs.BackupOf(r.name, r.Project.Services[r.Project.Index(e.Name)])
 		last, err := task.Read(ctx, r.Status.Store)
 		if err == nil && last.AfterRestore().Warning != last.Warning {
 			err = task.Update(ctx, r.Status.Store, e.Home.Node, runs.Record.AfterRestore)
@@ -150,7 +153,9 @@ func (r *restore) afterFailure(ctx context.Context, failure error) error {
 		return fmt.Errorf("%w; release 0.5.0 does not put the earlier data back, which is beside the restored data as NAME.TIME.replaced", failure)
 	case phase == rollout.Done && r.restoredServicesWork(ctx): // or one broken service would prevent every restore
 		return fmt.Errorf("the data of %s is restored and in use, but %w", strings.Join(r.services, " and "), failure)
-	case r.Project.Draft.Cause.Displaced == 0, phase != rollout.Reverted && r.Intent.Verb == plan.Undo:
+	case r.Project.Draft.Cause.Displaced == 0:
+		return r.salvage(ctx, failure)
+	case phase != rollout.Reverted && r.Intent.Verb == plan.Undo:
 		return failure
 	case phase != rollout.Reverted:
 		if err := r.undo(ctx); err != nil {
@@ -174,9 +179,13 @@ func (r *restore) undo(ctx context.Context) error {
 	return r.Restore(ctx, c, p, r.follow)
 }
 
-// restoredServicesWork asks their nodes.
+// restoredServicesWork asks their nodes. A job or a migration has no container to ask about.
 func (r *restore) restoredServicesWork(ctx context.Context) bool {
-	for node, names := range byHome(r.stored, r.services) {
+	running := slices.DeleteFunc(slices.Clone(r.services), func(name string) bool {
+		s, _ := r.Wanted.Find(name)
+		return s.Once || s.Tasks().Job != nil
+	})
+	for node, names := range byHome(r.stored, running) {
 		reply, err := r.Call(ctx, r.name, node, transfer.Request{Verb: transfer.Examine, Names: names})
 		if err != nil || len(reply.Failures) > 0 {
 			return false

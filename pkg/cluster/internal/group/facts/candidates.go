@@ -1,0 +1,160 @@
+package facts
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/plan"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
+	"github.com/corebox-os/corebox/pkg/size"
+)
+
+// This file reads in a group's history where the data of a snapshot comes from, and has the operator choose if it is in doubt.
+
+// checkLatest fails with a list of candidates unless the operator can only mean a service's latest snapshot.
+func (r *restoration) checkLatest(ctx context.Context, owner transfer.Owner, all []transfer.Snapshot) error {
+	candidates := owner.Candidates(all, r.pastOf(ctx, owner.Service, owner.Latest(all)))
+	if len(candidates) == 0 {
+		return nil
+	}
+	var text strings.Builder
+	table := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(table, "  ID\tTIME\tSIZE\tTABLES\tCLUSTER\tWHY")
+	commands := "to choose one, run one of these with your other options:"
+	for _, c := range candidates {
+		id, bytes, cluster := fmt.Sprintf("%.8s", c.ID), "-", cmp.Or(c.Tag(transfer.ClusterTag), "-")
+		if c.Bytes() > 0 {
+			bytes = size.Human(uint64(c.Bytes()))
+		}
+		if cluster == owner.Cluster {
+			cluster = "this"
+		}
+		tables, why := cmp.Or(c.Tag(transfer.TablesTag), "-"), strings.Join(c.Reasons, "; ")
+		fmt.Fprintf(table, "  %s\t%s\t%s\t%s\t%s\t%s\n", id, c.Time.UTC().Format(time.RFC3339), bytes, tables, cluster, why)
+		command := r.Words.Quote("restore", r.group, slices.Concat(r.change.Intent.Services, []string{"--snapshot", id})...)
+		commands += "\n  " + strings.Trim(command, "'")
+	}
+	_ = table.Flush() // a Builder does not fail
+	return fmt.Errorf("you may mean any of these snapshots:\n%s%s", text.String(), commands)
+}
+
+func (r *restoration) pastOf(ctx context.Context, service string, latest transfer.Snapshot) (past transfer.Past) {
+	past.Began, past.FromNothing = r.beginningOf(ctx, service, latest.Time)
+	bad, harm := r.failedMigration(ctx, latest), "was taken after revision %d had failed, whose migration may have changed the data"
+	if bad.Number == 0 {
+		bad, harm = r.revokedUpgrade(ctx, latest), "was taken under code that was rolled back, and that may have changed the data since revision %d"
+	}
+	past.Harmed, past.Harm = bad.Time, fmt.Sprintf(harm, bad.Number)
+	return past
+}
+
+// beginningOf says when a service has last got the data that it had at some time, or has started without any.
+// It returns zero values if the history no longer goes back that far.
+func (r *restoration) beginningOf(ctx context.Context, service string, at time.Time) (_ time.Time, fromNothing bool) {
+	for _, old := range slices.Backward(r.Groups[r.group].Revisions) {
+		if old.Time.After(at) {
+			continue
+		}
+		cause, wasDone := r.CauseOf(ctx, r.group, old), r.WasDone(r.group, old)
+		isRestore := cause.Verb == string(plan.Restore) && slices.Contains(cause.Services, service)
+		if isRestore && (wasDone || cause.Displaced == 0) { // a revert leaves the data if there is no other
+			return old.Time, false
+		}
+		consent := r.consentOf(ctx, old, service)
+		isEmptied := wasDone && consent.EmptyVolumes && cause.Verb != string(plan.Move) // release 0.6.0 gives that consent to each move
+		if isEmptied || old.Number == 1 && consent.Adopt == "" {
+			return old.Time, true
+		}
+	}
+	return time.Time{}, false
+}
+
+// consentOf returns what the operator has permitted a service in one revision.
+func (r *restoration) consentOf(ctx context.Context, revision rollout.Revision, service string) project.Consent {
+	m, _ := r.Manifest(ctx, r.group, revision) // a deletion has none
+	for _, e := range m.Services {
+		if consent := m.ConsentOf(e); e.Name == service && consent.Revision == revision.Number {
+			return consent
+		}
+	}
+	return project.Consent{}
+}
+
+// revokedUpgrade returns the revision that has brought some code of a snapshot's time, if the application has since
+// gone back to the code that it had before. A rollback takes such a snapshot itself.
+func (r *restoration) revokedUpgrade(ctx context.Context, latest transfer.Snapshot) (upgrade rollout.Revision) {
+	history := r.Groups[r.group]
+	number, _ := strconv.Atoi(latest.Tag(transfer.RevisionTag)) // release 0.5.0 has recorded none
+	written, exists := history.Find(number)
+	if !exists || written.Time.After(latest.Time) { // the group has been erased since
+		return upgrade
+	}
+	then, now := r.codeAt(ctx, written), r.codeAt(ctx, r.InEffect(r.group))
+	maps.DeleteFunc(then, func(name, code string) bool { return now[name] == "" || now[name] == code })
+	isRollback := func(later rollout.Revision) bool {
+		return later.Number > number && r.CauseOf(ctx, r.group, later).Verb == string(plan.Rollback)
+	}
+	if !slices.ContainsFunc(history.Revisions, isRollback) { // a deploy may drop a migration that has done its work
+		delete(then, allMigrations)
+	}
+	for _, old := range slices.Backward(history.Revisions) {
+		if old.Number > number || len(then) == 0 {
+			continue
+		}
+		code := r.codeAt(ctx, old)
+		for name := range then {
+			if code[name] == now[name] {
+				return upgrade
+			}
+		}
+		upgrade = old
+	}
+	return rollout.Revision{}
+}
+
+// allMigrations is no service's name.
+const allMigrations = "+migrations"
+
+// codeAt identifies the image of each service, and under allMigrations the definitions of those.
+func (r *restoration) codeAt(ctx context.Context, revision rollout.Revision) map[string]string {
+	code := map[string]string{}
+	for _, s := range r.ServicesAt(ctx, r.group, revision) {
+		if len(s.Images) > 0 {
+			code[s.Name] = s.Images[0].Pinned
+		}
+		code[allMigrations] = cmp.Or(code[allMigrations], allMigrations)
+		if s.Once {
+			code[allMigrations] += s.Summary().Digest
+		}
+	}
+	return code
+}
+
+// failedMigration returns the first revision with a migration that has failed before a snapshot, since one that was done.
+// After a day, a backup that is not that of a repeated deploy counts as one of data that was accepted.
+func (r *restoration) failedMigration(ctx context.Context, latest transfer.Snapshot) (failed rollout.Revision) {
+	for _, old := range slices.Backward(r.Groups[r.group].Revisions) {
+		if old.Time.After(latest.Time) {
+			continue
+		}
+		if r.WasDone(r.group, old) {
+			break
+		}
+		m, _ := r.Manifest(ctx, r.group, old) // a deletion has none
+		migrates := slices.ContainsFunc(m.Services, func(e project.Entry) bool { return e.Once && !m.Skips(e) })
+		isRecent := latest.Tag(transfer.ByTag) == transfer.ByDeploy || latest.Time.Sub(old.Time) < 24*time.Hour
+		if migrates && isRecent {
+			failed = old
+		}
+	}
+	return failed
+}

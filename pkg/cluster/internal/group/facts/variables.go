@@ -1,0 +1,41 @@
+package facts
+
+import (
+	"encoding/json"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+)
+
+// noteVariables names those with which a service would run on restored data, and which had other values when that was
+// written. A database takes its password from a variable only once, and then keeps it in its data.
+func (r *restoration) noteVariables(sources []source) {
+	for _, s := range r.project.Services {
+		at := slices.IndexFunc(sources, func(from source) bool { return from.service == s.Name })
+		old, _ := sources[max(0, at)].recorded(s.Name)
+		then, now := valuesOf(old), valuesOf(s)
+		maps.DeleteFunc(then, func(name, value string) bool {
+			present, exists := now[name]
+			return !exists || present == value
+		})
+		if len(then) > 0 {
+			const format = "service %s had other values of %s when the snapshot was taken; if one is a password or a key, the data may need the earlier one"
+			r.notef(format, s.Name, strings.Join(slices.Sorted(maps.Keys(then)), ", "))
+		}
+	}
+}
+
+// valuesOf returns a service's variables, and its secrets from files.
+func valuesOf(s project.Service) map[string]string {
+	values := map[string]string{}
+	_ = json.Unmarshal(s.Definition["environment"], &values) // many have none
+	maps.Copy(values, s.Variables)
+	for _, file := range s.Sums() {
+		if name, isSecret := strings.CutPrefix(file.Path, "secrets/"); isSecret {
+			values["the secret "+name] = string(file.Data)
+		}
+	}
+	return values
+}

@@ -1,0 +1,106 @@
+package run
+
+import (
+	"context"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/catalog"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/plan"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+)
+
+// The revert of an application's first revision leaves the restored data on the nodes, and no container. The owner needs
+// a running database to repair what its client fails on, so this file rolls out again without the services that fail.
+
+// failedService finds the name in the reason of a node, which every release writes as "service NAME ...".
+var failedService = regexp.MustCompile(`service ([\w.-]+)`)
+
+// salvage continues the error of a restore into a cluster that did not have the application.
+func (r *restore) salvage(ctx context.Context, failure error) error {
+	var stopped []string
+	for r.Rollouts[r.name].Phase == rollout.Reverted {
+		more := r.withFailed(stopped)
+		leavesNone := !slices.ContainsFunc(r.Wanted.Services, func(s plan.Service) bool {
+			return s.KeepsRunning() && slices.Contains(r.services, s.Name) && !slices.Contains(more, s.Name)
+		})
+		if len(more) == len(stopped) || leavesNone {
+			return failure
+		}
+		stopped = more
+		r.Sayf("%s: starting the restored services again, without %s", r.name, strings.Join(stopped, ", "))
+		if err := r.rollOutWithout(ctx, stopped); err != nil {
+			return fmt.Errorf("%w; cannot start the other services: %w", failure, err)
+		}
+	}
+	if len(stopped) == 0 {
+		return failure
+	}
+	const format = "%w; the data is restored, and the application runs without %s; correct your files and run %s, or repair the data with %s and run %s"
+	exec := r.Words.Quote("exec", r.name, "SERVICE")
+	return fmt.Errorf(format, failure, strings.Join(stopped, ", "), r.Words.Quote("deploy", r.name), exec, r.Words.Quote("start", r.name))
+}
+
+// withFailed adds the service that has halted the last rollout, and those that depend on it.
+func (r *restore) withFailed(stopped []string) []string {
+	var failed string
+	if f := r.Rollouts[r.name].Failure; f != nil {
+		failed = strings.TrimPrefix(failedService.FindString(f.Reason), "service ")
+	}
+	var names []string
+	for _, e := range r.Project.Manifest.Services { // each comes after those that it depends on
+		needsOne := slices.ContainsFunc(e.After, func(other string) bool { return slices.Contains(names, other) })
+		if e.Name == failed || needsOne || slices.Contains(stopped, e.Name) {
+			names = append(names, e.Name)
+		}
+	}
+	return names
+}
+
+// rollOutWithout does not fail if that rollout is reverted too. The catalog has its end.
+func (r *restore) rollOutWithout(ctx context.Context, stopped []string) error {
+	d, err := r.draftWithout(ctx, stopped)
+	if err != nil {
+		return err
+	}
+	j, err := r.planQuietly(ctx, d)
+	if err != nil {
+		return err
+	}
+	r.stored, _, err = j.store(ctx)
+	if err != nil {
+		return err
+	}
+	failure := r.follow(r.stored)
+	if err := r.reload(ctx); err != nil {
+		return err
+	}
+	if r.Rollouts[r.name].Phase == rollout.Reverted {
+		return nil
+	}
+	return failure
+}
+
+// draftWithout returns the restore's revision with some services stopped, as by `appctl stop`. A migration among them is skipped.
+func (r *restore) draftWithout(ctx context.Context, stopped []string) (d catalog.Draft, err error) {
+	d = r.Project.Draft
+	d.Number, d.Note = r.stored.Number+1, "stop "+strings.Join(stopped, " ")
+	d.Cause = project.Cause{Verb: string(plan.Stop), Services: stopped}
+	d.Skips, d.Consents.Arriving = slices.Concat(d.Skips, stopped), nil
+	m := r.Project.Manifest
+	m.Services = slices.Clone(m.Services)
+	for i, s := range r.Project.Services {
+		if !slices.Contains(stopped, s.Name) {
+			continue
+		}
+		m.Services[i], err = r.AddService(ctx, r.name, s.Stop(), m.Services[i].Placement)
+		if err != nil {
+			return d, err
+		}
+	}
+	d.Text = m.Encode()
+	return d, nil
+}
