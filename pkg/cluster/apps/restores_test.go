@@ -22,7 +22,7 @@ func restoreOf(snapshot string, services ...string) command {
 	return yes(Intent{Verb: Restore, Services: services, Restore: plan.RestoreOptions{Snapshot: snapshot}})
 }
 
-func (c *cluster) says(cmd command) string {
+func (c *cluster) outputOf(cmd command) string {
 	c.t.Helper()
 	o := c.do(cmd)
 	require.NoError(c.t, o.err, strings.Join(o.output, "\n"))
@@ -120,7 +120,7 @@ func TestAnyDisplacedCopyComesBack(t *testing.T) {
 	require.Equal(t, []int{1, 2}, c.view().Rows)
 	require.Equal(t, "2", c.view().Web)
 	c.changesNothing(func() { c.fail(undo(3), "revision 6 has already brought back") })
-	output := c.says(undo(0))
+	output := c.outputOf(undo(0))
 	require.Contains(t, output, "'appctl restore -p shop --undo --revision 4' would bring back")
 	require.NotContains(t, output, "--revision 3")
 	c.succeed(undo(4))
@@ -165,16 +165,25 @@ func TestOnlyVariablesThatDoNotGoBackAreNamed(t *testing.T) {
 	c, restore := newShop(t), restoreOf("")
 	c.succeed(deploy(func(f *file) { f.Password = "later" }))
 	restore.DryRun = true
-	require.NotContains(t, c.says(restore), "other values")
+	require.NotContains(t, c.outputOf(restore), "other values")
 	restore.Restore.DataOnly = true
-	require.Contains(t, c.says(restore), "other values of PASSWORD")
+	require.Contains(t, c.outputOf(restore), "other values of PASSWORD")
+}
+
+func TestAServiceThatIsLeftOutLosesItsDataOnlyWithAnOverride(t *testing.T) {
+	c := newShop(t)
+	c.setBackups()
+	c.succeed(deploy(func(f *file) { f.HasUploads = true }))
+	c.powerOff("n1")
+	restore := yes(Intent{Verb: Restore, Node: "n2", Restore: plan.RestoreOptions{DataOnly: true}})
+	c.fail(restore, "--empty-volumes")
+	restore.Overrides.EmptyVolumes = []string{"web", "cron"}
+	c.succeed(restore)
 }
 
 func TestServicesThatShareARepository(t *testing.T) {
 	c := newShop(t)
-	setting := project.ClusterBackup{Backup: project.Backup{Schedule: "@daily", Repository: "s3:all"}, Password: "secret"}
-	c.put(layout.Backups, encode(setting.Public()))
-	c.put(layout.BackupsAccess, encode(setting))
+	c.setBackups()
 	c.succeed(deploy(func(f *file) { f.Repository = "" }))
 	c.fail(restoreOf(""), "has no snapshot")
 	model := c.snapshots[0]
@@ -193,7 +202,7 @@ func TestServicesThatShareARepository(t *testing.T) {
 		cmd.Restore.DataOnly = true
 		return cmd
 	}
-	require.Contains(t, c.says(dataOnly(restoreOf(""))), "service web has no snapshot, so it is not restored")
+	require.Contains(t, c.outputOf(dataOnly(restoreOf(""))), "service web has no snapshot, so it is not restored")
 	c.fail(restoreOf("", "db", "web"), "has no snapshot")
 	require.Equal(t, "db=db1", fetches(dataOnly(restoreOf("db1"))))
 

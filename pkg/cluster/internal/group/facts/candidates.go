@@ -26,9 +26,7 @@ func (r *restoration) checkLatest(ctx context.Context, owner transfer.Owner, all
 	if len(candidates) == 0 {
 		return nil
 	}
-	var text strings.Builder
-	table := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(table, "  ID\tTIME\tSIZE\tTABLES\tCLUSTER\tWHY")
+	rows := "  ID\tTIME\tSIZE\tTABLES\tCLUSTER\tWHY\n"
 	commands := "to choose one, run one of these with your other options:"
 	for _, c := range candidates {
 		id, bytes, cluster := fmt.Sprintf("%.8s", c.ID), "-", cmp.Or(c.Tag(transfer.ClusterTag), "-")
@@ -39,11 +37,14 @@ func (r *restoration) checkLatest(ctx context.Context, owner transfer.Owner, all
 			cluster = "this"
 		}
 		tables, why := cmp.Or(c.Tag(transfer.TablesTag), "-"), strings.Join(c.Reasons, "; ")
-		fmt.Fprintf(table, "  %s\t%s\t%s\t%s\t%s\t%s\n", id, c.Time.UTC().Format(time.RFC3339), bytes, tables, cluster, why)
+		rows += fmt.Sprintf("  %s\t%s\t%s\t%s\t%s\t%s\n", id, c.Time.UTC().Format(time.RFC3339), bytes, tables, cluster, why)
 		command := r.Words.Quote("restore", r.group, slices.Concat(r.change.Intent.Services, []string{"--snapshot", id})...)
 		commands += "\n  " + strings.Trim(command, "'")
 	}
-	_ = table.Flush() // a Builder does not fail
+	var text strings.Builder
+	table := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
+	_, _ = table.Write([]byte(rows)) // a Builder does not fail
+	_ = table.Flush()                // likewise
 	return fmt.Errorf("you may mean any of these snapshots:\n%s%s", text.String(), commands)
 }
 
