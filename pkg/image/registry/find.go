@@ -42,9 +42,17 @@ func (c *Client) findOn(ctx context.Context, host string, ref name.Reference, au
 	return found, nil
 }
 
-// Volumes returns the sorted paths that an image declares with VOLUME, without pulling its layers.
-// Of several platforms it reads x86-64, or else arm64.
+// Volumes returns the sorted paths that an image declares with VOLUME. See Config.
 func (c *Client) Volumes(ctx context.Context, ref name.Reference, auth authn.Authenticator) ([]string, error) {
+	config, err := c.Config(ctx, ref, auth)
+	if err != nil {
+		return nil, err
+	}
+	return slices.Sorted(maps.Keys(config.Volumes)), nil
+}
+
+// Config returns that of an image, without pulling its layers. Of several platforms it reads x86-64, or else arm64.
+func (c *Client) Config(ctx context.Context, ref name.Reference, auth authn.Authenticator) (*v1.Config, error) {
 	found, err := c.find(ctx, ref, auth)
 	if err != nil {
 		return nil, err
@@ -60,5 +68,5 @@ func (c *Client) Volumes(ctx context.Context, ref name.Reference, auth authn.Aut
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the image's config: %w", err)
 	}
-	return slices.Sorted(maps.Keys(config.Config.Volumes)), nil
+	return &config.Config, nil
 }

@@ -141,6 +141,7 @@ func (v observation) resolve(ctx context.Context, s spec.Service) (spec.Service,
 	switch {
 	case image.Config != nil: // which the reader cannot always reach
 		add(spec.Inherited, slices.Sorted(maps.Keys(image.Config.Volumes))...)
+		s.Postgres = project.PostgresOf(image.Config.Env)
 	case len(s.Images) > 0:
 		add(spec.Inherited, s.Images[0].Volumes...)
 	}

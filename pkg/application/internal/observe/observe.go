@@ -82,7 +82,7 @@ func Preview(l project.Local, o project.Outline) (spec.Request, error) {
 		if s.Once {
 			s.Changed = a.Owes(part, o.Document, slices.Contains(o.Skipped, s.Name), o.Services)
 		}
-		s.Limits.IsReturning = slices.Contains(o.Returning, s.Name)
+		s.Limits.IsReturning, s.Postgres = slices.Contains(o.Returning, s.Name), o.Postgres[s.Name]
 		r.Services = append(r.Services, s)
 	}
 	for _, name := range o.Leaving {
@@ -139,6 +139,7 @@ func (o Observer) Observe(ctx context.Context, r spec.Request) (*state.Facts, er
 		return nil, err
 	}
 	v.inspectData()
+	v.findPostgres()
 	v.inspectNode()
 	v.IsShortOfSpace = space.IsShort(v.Local.Root)
 	return v.Facts, nil

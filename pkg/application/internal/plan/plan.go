@@ -6,6 +6,7 @@
 //
 //   - A service starts with all that it has written (losses.go, files.go).
 //   - No image starts unasked on data that a later one has written (upgrades.go).
+//   - No Postgres starts on the data of another major version (postgres.go).
 //   - Data gets no writer from another project, and a reader stays with its writer (sharing.go).
 //   - A migration is not cut short, and neither is what it works on (migrations.go).
 //   - A first start on empty data is not cut short unnoticed (preparations.go).
@@ -174,6 +175,7 @@ func (p *planner) check() {
 		p.checkFiles(s)
 		p.checkTargets(s)
 		p.checkOutdatedVolumes(s)
+		p.checkPostgres(s)
 		p.checkWriters(s)
 		p.checkReplicas(s)
 		p.checkRequirements(s)

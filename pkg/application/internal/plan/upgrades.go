@@ -127,7 +127,7 @@ func (p *planner) checkOutdatedVolumes(s spec.Service) {
 		})
 		const outdated = "%s back at %s, which lacks what it has written to %s since"
 		switch isAgreed := s.Consent.Downgrade || s.Consent.EmptyVolumes || s.Limits.IsReturning; {
-		case at < 0:
+		case at < 0, p.isReplaced(s, current.Places[at]):
 		case isAgreed:
 			p.warnf(s.Name, "gets "+outdated, old, old.Target, current.Places[at])
 		default:

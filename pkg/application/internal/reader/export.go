@@ -21,12 +21,12 @@ func (p *pinner) export(ctx context.Context, name string) (project.Image, error)
 	if err != nil {
 		return project.Image{}, fmt.Errorf("cannot export the image %s: %w", name, err)
 	}
-	volumes, err := p.volumesInEngine(ctx, name)
+	config, err := p.configInEngine(ctx, name)
 	if err != nil {
 		return project.Image{}, fmt.Errorf("cannot export the image %s: %w", name, err)
 	}
 	// No registry has this name, and its tag is the image's ID.
-	return project.Image{Name: name, Pinned: "corebox.localhost/" + p.request.Group + ":" + blobs[0].Digest[:32], Blobs: blobs, Volumes: volumes}, nil
+	return withConfig(project.Image{Name: name, Pinned: "corebox.localhost/" + p.request.Group + ":" + blobs[0].Digest[:32], Blobs: blobs}, config), nil
 }
 
 func (p *pinner) save(ctx context.Context, name string) ([]project.Blob, error) {

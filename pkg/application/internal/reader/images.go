@@ -48,6 +48,16 @@ func (r *reader) pinImages(ctx context.Context, services []project.Service, spoo
 	return p.offsets, nil
 }
 
+func versionsOfPostgres(services []project.Service) map[string]string {
+	versions := map[string]string{}
+	for _, s := range services {
+		if major := s.Images[0].Postgres; major != "" {
+			versions[s.Name] = major
+		}
+	}
+	return versions
+}
+
 // build is `docker compose build`. It is done each time, so that a revision has the present source.
 func (p *pinner) build(ctx context.Context) error {
 	var built []string

@@ -14,6 +14,7 @@ import (
 	"github.com/containerd/errdefs"
 	"github.com/google/go-containerregistry/pkg/authn"
 	"github.com/google/go-containerregistry/pkg/name"
+	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/remote/transport"
 	"github.com/moby/moby/client"
 
@@ -122,7 +123,7 @@ func (p *pinner) digestOf(ctx context.Context, ref name.Reference, timeout time.
 	return viaEngine.Descriptor.Digest.String(), nil
 }
 
-// describe adds the volumes that a pinned image declares.
+// describe adds what the config of a pinned image says.
 func (p *pinner) describe(ctx context.Context, written, pinned string) (project.Image, error) {
 	if before := p.request.Pinned[written]; before.Pinned == pinned {
 		return before, nil
@@ -131,17 +132,25 @@ func (p *pinner) describe(ctx context.Context, written, pinned string) (project.
 	if err != nil {
 		return project.Image{}, fmt.Errorf("image %q: %w", written, err)
 	}
-	volumes, err := p.volumesInRegistry(ctx, ref)
+	config, err := p.configInRegistry(ctx, ref)
 	if err != nil {
-		volumes, err = p.volumesInEngine(ctx, pinned)
+		config, err = p.configInEngine(ctx, pinned)
 	}
 	if err != nil {
 		p.warnf("cannot read the config of the image %s from this host; if the image declares a VOLUME, mount a volume there, so that its service stays with its data", written)
 	}
-	return project.Image{Name: written, Pinned: pinned, Volumes: volumes}, nil
+	return withConfig(project.Image{Name: written, Pinned: pinned}, config), nil
 }
 
-func (p *pinner) volumesInRegistry(ctx context.Context, ref name.Reference) ([]string, error) {
+// withConfig takes nil for one that is not known.
+func withConfig(i project.Image, config *v1.Config) project.Image {
+	if config != nil {
+		i.Volumes, i.Postgres = slices.Sorted(maps.Keys(config.Volumes)), project.PostgresOf(config.Env)
+	}
+	return i
+}
+
+func (p *pinner) configInRegistry(ctx context.Context, ref name.Reference) (*v1.Config, error) {
 	if err := p.onlyByEngine[ref.Context().RegistryStr()]; err != nil {
 		return nil, err
 	}
@@ -151,15 +160,15 @@ func (p *pinner) volumesInRegistry(ctx context.Context, ref name.Reference) ([]s
 	}
 	ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
 	defer cancel()
-	return directClient().Volumes(ctx, ref, authenticator(login))
+	return directClient().Config(ctx, ref, authenticator(login))
 }
 
-func (p *pinner) volumesInEngine(ctx context.Context, name string) ([]string, error) {
+func (p *pinner) configInEngine(ctx context.Context, name string) (*v1.Config, error) {
 	found, err := p.docker.Client().ImageInspect(ctx, name)
 	if err != nil || found.Config == nil {
 		return nil, err
 	}
-	return slices.Sorted(maps.Keys(found.Config.Volumes)), nil
+	return &v1.Config{Volumes: found.Config.Volumes, Env: found.Config.Env}, nil
 }
 
 func authenticator(login project.Login) authn.Authenticator {

@@ -76,6 +76,9 @@ type Service struct {
 	FileOwners                            map[string]project.Owner
 	HasHealthcheck, HasLinks, HasSchedule bool
 
+	// Postgres is the major version in its image, or "". Package observe sets it. See project.PostgresOf.
+	Postgres string
+
 	// InPlaceOf is the assigned part, if a plan has given the service a later image, or the whole definition of one.
 	InPlaceOf string
 

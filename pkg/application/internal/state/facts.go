@@ -64,6 +64,9 @@ type Facts struct {
 	Edited    map[string][]string // by service, its read-only files that somebody has changed on the node
 	Rewritten map[string][]string // by service, the files in its read-only directories that the request changes or drops
 
+	// Postgres has the major versions of the data directories in each written location. It is known only to a trial that changes a service with such an image.
+	Postgres map[string][]string
+
 	// Disks has the mount point that each directory of the node among Places is below now, by its path. OwnDisk is the project's.
 	Disks   map[string]string
 	OwnDisk string

@@ -67,6 +67,7 @@ type Loaded struct {
 	Placements []Placement // in the order of their dependencies
 	Services   []Service   // in the same order
 	Offsets    map[string]int64
+	Postgres   map[string]string // see Outline
 }
 
 // Load reads a project, pins its images, and builds those that are built. It writes their

@@ -25,6 +25,8 @@ type Outline struct {
 	Balanced  []string `json:",omitempty"` // the services whose Entry says so
 	Skipped   []string `json:",omitempty"` // the migrations that the manifest skips
 	Returning []string `json:",omitempty"` // see Terms
+	// Postgres has, by service, the major version in an image that the node may lack so far. See PostgresOf.
+	Postgres map[string]string `json:",omitempty"`
 	// Output asks ONLY for the last output of the containers that failed the trial of Document.
 	Output bool `json:",omitempty"`
 	// NoEngine says that the node has never had a container, so that nobody starts boxd to ask.
@@ -50,6 +52,20 @@ func (s Service) Outlined() Service {
 	outline.Definition[summaryKey], _ = json.Marshal(s.Summary()) // no field can fail
 	outline.Files = s.Sums()
 	return outline
+}
+
+// PostgresOf takes the variables of an image, and returns the only major version of Postgres whose data it can start on, or "".
+// Derived images inherit PG_MAJOR. One with PGTARGET upgrades its data by itself.
+func PostgresOf(environment []string) (major string) {
+	for _, variable := range environment {
+		switch name, value, _ := strings.Cut(variable, "="); name {
+		case "PG_MAJOR":
+			major = value
+		case "PGTARGET":
+			return ""
+		}
+	}
+	return major
 }
 
 // A Problem is what a node expects of a service.

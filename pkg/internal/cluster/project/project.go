@@ -182,6 +182,9 @@ type Image struct {
 	Volumes  []string `json:"volumes,omitempty"` // the paths that it declares with VOLUME
 	// Blobs are the config and then the layers of an image that comes from the replicas.
 	Blobs []Blob `json:"blobs,omitempty"`
+
+	// Postgres is the result of PostgresOf. Only the reader has it, and only if it has read the image's config.
+	Postgres string `json:"-"`
 }
 
 // A Blob is a file of an image.

@@ -73,6 +73,8 @@ type Draft struct {
 	// MayChangeData is that of its plan too.
 	MayChangeData bool
 	Cause         project.Cause
+	// Postgres is that of project.Outline, for a draft that was read from files.
+	Postgres map[string]string
 	// IsRename says that the group of Consents.Adopt is deleted before this draft is stored.
 	IsRename bool
 }

@@ -61,7 +61,7 @@ func (c *Catalog) Outlines(ctx context.Context, d Draft) (outlines []Outline, er
 		var request []byte
 		if _, online := c.Live[name]; online {
 			o := byNode[name]
-			o.Consents, o.Steps, o.Document, o.Returning = d.Consents, true, d.Digest, returning
+			o.Consents, o.Steps, o.Document, o.Returning, o.Postgres = d.Consents, true, d.Digest, returning, d.Postgres
 			request, _ = json.Marshal(o) // it was JSON before
 		}
 		outlines = append(outlines, Outline{c.Nodes[name], request})

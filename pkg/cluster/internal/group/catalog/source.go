@@ -154,7 +154,9 @@ func (c *Catalog) readCompose(ctx context.Context, request project.LoadRequest, 
 	if err != nil {
 		return Draft{}, project.Options{}, err
 	}
-	return c.Draft(name, m.Encode()), loaded.Options, nil
+	d := c.Draft(name, m.Encode())
+	d.Postgres = loaded.Postgres
+	return d, loaded.Options, nil
 }
 
 // TakeOptions replaces the settings of the rollout with those that are given.

@@ -1,0 +1,78 @@
+package plan
+
+import (
+	"slices"
+	"strconv"
+
+	"github.com/corebox-os/corebox/pkg/application/internal/spec"
+	"github.com/corebox-os/corebox/pkg/application/internal/state"
+)
+
+// This file keeps Postgres off the data of another major version, on which it would exit, or start an empty database.
+
+// The official image has its volume at the first path up to version 17, and at the second since 18.
+const (
+	mountBefore18 = "/var/lib/postgresql/data"
+	mountSince18  = "/var/lib/postgresql"
+)
+
+func (p *planner) checkPostgres(s spec.Service) {
+	mayBeClient := s.Once || s.HasSchedule
+	isOverridden := s.Consent.EmptyVolumes || s.Consent.Downgrade
+	if s.Postgres == "" || mayBeClient || isOverridden || !p.changes(s) || p.rescales(s) {
+		return
+	}
+	nextPlace, next := p.postgresIn(p.placesOf(s))
+	place, present := p.postgresIn(p.Record.Data[s.Name].Places)
+	if len(present) == 0 {
+		place, present = nextPlace, next
+	}
+	if len(present) == 0 {
+		return
+	}
+	has, wants := majorOf(present[0]), majorOf(s.Postgres)
+	advice := ""
+	if mountsAt(s, mountBefore18) && has < 18 && wants >= 18 {
+		advice = "change its mount from " + mountBefore18 + " to " + mountSince18 + ", where the image has its data since version 18, and "
+	}
+	runsAlready := slices.ContainsFunc(p.active(s.Name), func(c *state.Container) bool { return c.Image.Is(s.Image) })
+	isPrepared := has < wants && slices.Contains(next, s.Postgres) // its owner has filled another volume
+	movesMount := place.Target == mountBefore18 && nextPlace.Target == mountSince18 && !slices.Contains(p.Record.Data[s.Name].Targets, mountSince18)
+	const mismatch = "would start Postgres %s on %s, which has the data of version %s; "
+	switch {
+	case s.Consent.Arriving && advice == "":
+	case wants < 18 && movesMount && mountsAt(s, mountSince18):
+		p.refusef(s.Name, "has Postgres %s, which looks for its data in %s; move the mount to %s only with the upgrade to version 18", s.Postgres, mountBefore18, mountSince18)
+	case slices.Contains(present, s.Postgres), runsAlready, isPrepared:
+	case has < wants:
+		p.refusef(s.Name, mismatch+"%srun 'appctl deploy --upgrade-database %s', which keeps the old data; if the image converts that by itself, add --downgrade %[5]s instead",
+			s.Postgres, place, present[0], advice, s.Name)
+	default:
+		p.refusef(s.Name, mismatch+"after --upgrade-database, 'appctl restore -p %s --undo' goes back to the old version, with the data as it was then",
+			s.Postgres, place, present[0], p.facts.Local.Group)
+	}
+}
+
+// postgresIn returns the versions of the data in some places that can be written to, and the first place that has any.
+func (p *planner) postgresIn(places []spec.Place) (first spec.Place, versions []string) {
+	for _, place := range places {
+		if len(versions) == 0 {
+			first = place
+		}
+		if !place.ReadOnly {
+			versions = append(versions, p.facts.Postgres[place.Location]...)
+		}
+	}
+	return first, versions
+}
+
+// mountsAt reports whether a service has a mount at a target that no variable such as PGDATA points to.
+func mountsAt(s spec.Service, target string) bool {
+	m, isMounted := s.MountAt(target)
+	return isMounted && m.Kind == spec.Named && !slices.Contains(s.NamedTargets, target)
+}
+
+func majorOf(version string) float64 {
+	major, _ := strconv.ParseFloat(version, 64) // any other text is older than all
+	return major
+}
