@@ -24,9 +24,9 @@ const startPatience = 2 * time.Minute
 
 var (
 	shells = regexp.MustCompile(`^(sh|ash|dash|bash)$`)
-	// helpers are the inits, supervisors and loggers, none of which writes to a database.
-	helpers = regexp.MustCompile(`^(tini.*|.*-init|init|catatonit|s6-.*|runit|runsv.*|svlogd|supervisord|gosu|su|su-exec|sudo|runuser|` +
-		`sleep|tail|cat|tee|logger|r?syslog.*|crond?)$`)
+	inits  = regexp.MustCompile(`^(tini.*|.*-init|init|catatonit)$`)
+	// helpers are the supervisors and loggers, none of which writes to a database.
+	helpers = regexp.MustCompile(`^(s6-.*|runit|runsv.*|svlogd|gosu|su|su-exec|sudo|runuser|sleep|tail|cat|tee|logger|r?syslog.*|crond?)$`)
 )
 
 // Find returns the servers that run in a container. At most one has the method Dump.
@@ -98,6 +98,12 @@ func (c *container) recognise(p process) *Server {
 
 func (p process) isShell() bool { return shells.MatchString(p.program()) }
 
+// isInit reports whether a process only reaps orphans and passes signals on.
+func (c *container) isInit(p process) bool {
+	isOfEngine := p.pid == c.init.pid && c.HostConfig.Init != nil && *c.HostConfig.Init
+	return isOfEngine || inits.MatchString(p.program())
+}
+
 // isSettingUp reports whether the entrypoint of a database's image has yet to start the real server.
 func (c *container) isSettingUp() bool {
 	if len(c.servers) > 0 {
@@ -161,10 +167,9 @@ func (s *Server) checkAlone() error {
 		return obstacle{Pause, "its container runs another server too"}
 	}
 	for _, p := range c.others {
-		isEnginesInit := p.pid == c.init.pid && c.HostConfig.Init != nil && *c.HostConfig.Init
 		script := strings.TrimSpace(p.read("comm")) // supervisord's program is Python
 		isHelper := p.isShell() || helpers.MatchString(p.program()) || script == "supervisord"
-		if !isEnginesInit && !isHelper {
+		if !c.isInit(p) && !isHelper {
 			return obstacle{Pause, fmt.Sprintf("its container runs %.40q too", p.program())}
 		}
 	}

@@ -162,6 +162,10 @@ func (i instance) await(ctx context.Context) (s *Server, err error) {
 // awaitResponse needs no login, because the restored accounts may have other passwords than the container's variables.
 func (i instance) awaitResponse(ctx context.Context) (*Server, error) {
 	s, err := i.await(ctx)
+	if errors.As(err, new(obstacle)) { // the server may have only begun to listen, so it must get this far twice
+		time.Sleep(time.Second)
+		s, err = i.await(ctx)
+	}
 	if errors.As(err, new(obstacle)) {
 		return s, nil
 	}

@@ -85,11 +85,19 @@ func logInToRedis(ctx context.Context, s *Server) error {
 		}
 		return err
 	})
-	isSnapshot := func(file string) bool { return strings.HasSuffix(file, ".rdb") }
-	if errors.Is(err, errRefused) && slices.ContainsFunc(s.process.openFiles(), isSnapshot) { // it refuses while it loads, too
-		return errStarting
+	if err != nil {
+		return err
+	}
+	help, err := askRedis(ctx, s, "COMMAND", "INFO", "bgsave")
+	if err == nil && strings.TrimSpace(help) == "" {
+		return obstacle{Stop, "its command BGSAVE is disabled"}
 	}
 	return err
+}
+
+// isReadingSnapshot tells without a login that Redis, which listens from its start, is still loading.
+func (s *Server) isReadingSnapshot() bool {
+	return slices.ContainsFunc(s.process.openFiles(), func(file string) bool { return strings.HasSuffix(file, ".rdb") })
 }
 
 // Save returns when the server's files have every write from before the call. It is for the method SaveFirst.

@@ -28,7 +28,7 @@ type Server struct {
 	listeners      listeners
 	client, dumper string // their paths in the container
 	login          login
-	notef          func(string, ...any) // if set, it gets the messages of the clients
+	notef          func(string, ...any) // if set, it gets the last messages of a client that fails
 
 	databases  []string // those that a dump of MySQL names
 	needsLocks bool     // some of their tables have no transactions
@@ -59,15 +59,13 @@ func (s *Server) connect(ctx context.Context) (err error) {
 		return errStarting
 	}
 	s.client, err = s.findProgram(s.kind.client)
-	if err != nil {
-		return err
+	if err == nil {
+		s.dumper, err = s.findProgram(s.kind.dumper)
 	}
-	s.dumper, err = s.findProgram(s.kind.dumper)
-	if err != nil {
-		return err
+	if err == nil {
+		err = s.kind.logIn(ctx, s)
 	}
-	err = s.kind.logIn(ctx, s)
-	if err != nil && !s.process.isAlive() {
+	if err != nil && (s.isReadingSnapshot() || !s.process.isAlive()) { // the failure says nothing of the next try
 		return errStarting
 	}
 	return err
@@ -118,13 +116,14 @@ func (s *Server) run(ctx context.Context, c command.Command) (err error) {
 	if c.Stdout == nil {
 		c.Stdout = io.Discard
 	}
-	messages := &tail{size: 4 << 10}
+	messages := &tail{size: 2 << 10}
 	c.Stderr = messages
 	err = command.Run(ctx, s.container.boxd, s.container.ID, c)
+	if err == nil || s.notef == nil {
+		return err
+	}
 	for line := range strings.Lines(string(messages.text)) {
-		if line = strings.TrimSpace(line); line != "" && s.notef != nil {
-			s.notef("%s: %s", c.Name, line)
-		}
+		s.notef("%s: %s", c.Name, strings.TrimSpace(line))
 	}
 	return err
 }
