@@ -44,9 +44,9 @@ services:
   worker: {<<: *app, volumes: ['uploads:/files', 'cache:/cache', /spool]}
   twin: {<<: *app, volumes: ['both:/both']}
   other: {<<: *app, volumes: ['both:/both']}
-  index: {<<: *app, volumes: ['index:/index'], x-corebox: {backup: false}}
+  index: {<<: *app, depends_on: {report: {condition: service_completed_successfully}}, volumes: ['index:/index'], x-corebox: {backup: false}}
   own: {<<: *app, volumes: [/data], x-corebox: {backup: {`+v.settings("own")+`, live: true}}}
-  report: {<<: *app, command: 'true', volumes: ['reports:/reports'], x-corebox: {schedule: yearly}}
+  report: {<<: *app, command: 'true', volumes: ['reports:/reports']}
 volumes: {uploads: , cache: , both: , index: , reports: }`))
 	n.inside("web", "echo photo >/uploads/file; echo early >/cache/file")
 	n.inside("twin", "echo shared >/both/file")
@@ -89,7 +89,7 @@ volumes: {uploads: , cache: , both: , index: , reports: }`))
 
 	t.Log("noded is the timer")
 	before := len(n.snapshotsOfAll())
-	n.await(`"schedule":"daily"`, n.kvctl()+"get --prefix "+layout.Runs+"shop.report+data/")
+	n.await(`"schedule":"daily"`, n.kvctl()+"get --prefix "+layout.Runs+"shop.web/")
 	n.sh(n.kvctl() + "put " + layout.Runs + `shop.web/n1/last '{"schedule": "daily", "began": "2020-01-01T00:00:00Z"}'`)
 	n.await("by=schedule", "appctl snapshots -p shop web")
 	require.Len(t, n.snapshotsOfAll(), before+1)
