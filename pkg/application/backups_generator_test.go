@@ -35,7 +35,9 @@ type memento struct {
 
 type archivist struct {
 	*node
-	vault     *vault
+	dir       string // of the repository
+	restic    string // begins a command of plain restic
+	settings  string // begin those of the backups
 	random    *rand.Rand
 	want      sight
 	displaced *sight
@@ -46,9 +48,23 @@ type archivist struct {
 
 func TestGeneratedBackups(t *testing.T) {
 	t.Parallel()
-	seed := need.Seed(t)
 	v := newVault(t)
-	a := &archivist{node: v.newLab().first, vault: v, random: rand.New(rand.NewPCG(seed, 0))}
+	a := &archivist{node: v.newLab().first, dir: v.dir + "/db", restic: v.plain("db"), settings: v.settings("db") + ", "}
+	a.live()
+}
+
+func TestGeneratedBackupsOfTheCluster(t *testing.T) {
+	t.Parallel()
+	v := newVault(t)
+	a := &archivist{node: v.newLab().first, dir: v.dir + "/shop"}
+	a.says(v.setting())
+	a.restic = `eval "$(appctl backups -p shop --show-password)"; ` + v.restic + " --no-cache -q "
+	a.live()
+}
+
+func (a *archivist) live() {
+	t := a.t
+	a.random = rand.New(rand.NewPCG(need.Seed(t), 0))
 	a.upgrade()
 	a.backUp()
 	deck := []func(){a.upgrade, a.upgrade, a.backUp, a.backUp, a.restoreLatest, a.restoreLatest, a.restoreAny, a.restoreAny, a.undo, a.damage, a.repair, a.backUp, a.tidy}
@@ -75,7 +91,7 @@ func (a *archivist) attempt(script string, mayFail bool) (hasSucceeded bool) {
 
 // listed asks plain restic for the snapshots, with the oldest first.
 func (a *archivist) listed() []string {
-	return regexp.MustCompile(`(?m)^[0-9a-f]{8}\b`).FindAllString(a.sh(a.vault.plain("db")+"snapshots --no-lock --compact"), -1)
+	return regexp.MustCompile(`(?m)^[0-9a-f]{8}\b`).FindAllString(a.sh(a.restic+"snapshots --no-lock --compact"), -1)
 }
 
 // save runs a command that takes a backup. One that fails may leave a snapshot too.
@@ -103,7 +119,7 @@ services:
   db:
     <<: [*version, *app]
     depends_on: {migrate: {condition: service_completed_successfully}}
-    x-corebox: {backup: {`+a.vault.settings("db")+`, trial: always}}`)
+    x-corebox: {backup: {`+a.settings+`trial: always}}`)
 	if a.step == 0 {
 		a.says(set)
 	} else if !a.save(set) {
@@ -144,8 +160,8 @@ func (a *archivist) tidy() {
 
 // damage deletes, cuts or alters a pack or an index. Their names are random, so it chooses by age.
 func (a *archivist) damage() {
-	names := strings.Fields(a.sh("cd " + a.vault.dir + "/db; ls -t data/*/* index/*"))
-	name := filepath.Join(a.vault.dir, "db", names[a.random.IntN(len(names))])
+	names := strings.Fields(a.sh("cd " + a.dir + "; ls -t data/*/* index/*"))
+	name := filepath.Join(a.dir, names[a.random.IntN(len(names))])
 	content, err := os.ReadFile(name)
 	require.NoError(a.t, err)
 	kind := []string{"delete", "cut", "alter"}[a.random.IntN(3)]
@@ -168,10 +184,10 @@ func (a *archivist) damage() {
 
 // repair takes the first step that a failed check advises. If the damage outlasts that, it may begin a new repository.
 func (a *archivist) repair() {
-	restic := a.vault.plain("db")
+	restic := a.restic
 	a.isDamaged = !a.attempt(restic+"repair index; "+restic+"check --read-data", a.isDamaged)
 	if a.isDamaged && a.random.IntN(2) == 0 {
-		a.sh("rm -r " + a.vault.dir + "/db/*")
+		a.sh("rm -r " + a.dir + "/*")
 		a.isDamaged, a.saved = false, nil
 		a.backUp()
 	}

@@ -70,11 +70,16 @@ func fromManual(t *testing.T, pattern string) string {
 	return string(match[1])
 }
 
-// project writes an application with the manual's recipes, and returns the command that deploys it.
+// recipeOf060 returns one from the manual of release 0.6.0, which its users still have in their files.
+func recipeOf060(t *testing.T, heading string) string {
+	text, err := os.ReadFile("testdata/backups/" + strings.ToLower(heading) + ".yaml")
+	require.NoError(t, err)
+	return string(text)
+}
+
+// project writes an application with those recipes, and returns the command that deploys it.
 func (d dbms) project(n *node, v *vault, constraint, migration string) string {
-	recipe := func(heading string) string {
-		return fromManual(n.t, "### "+heading+"\n.*?```yaml\n(.*?)```") + "        image: " + resticImage
-	}
+	recipe := func(heading string) string { return recipeOf060(n.t, heading) + "        image: " + resticImage }
 	n.WriteFile("/shop/.env", "S3_KEY=unused-key\nS3_SECRET=unused-secret\nBACKUP_PASSWORD=of-restic\nBACKUPS="+v.dir+"\n")
 	n.WriteFile("/shop/init.sql", d.init)
 	n.sh("chmod 644 shop/init.sql; mkdir -p " + v.dir + "/db " + v.dir + "/uploads")
@@ -124,7 +129,7 @@ func TestOneCommandBringsAnApplicationBack(t *testing.T) {
 			t.Log(n.says(d.project(n, v, there, destructive), "the snapshot of db was restored on trial", "not of one point in time"))
 			doomed.inside("web", "echo junk >/uploads/2")
 			has(doomed, "junk")
-			t.Log(n.sh(after("a bad migration or upgrade")))
+			t.Log(n.sh(after("a bad upgrade")))
 			has(doomed, "1 2 photo2")
 
 			order(doomed, "3")
@@ -177,7 +182,7 @@ func TestThePostgresRecipeKeepsSettingsAndTakesAnyUser(t *testing.T) {
 	postgres(t).push(n)
 	v.settings("db")
 	n.WriteFile("/shop/.env", "BACKUP_PASSWORD=of-restic\nBACKUPS="+v.dir+"\n")
-	recipe := strings.NewReplacer("-U postgres", "-U my-app", "?postgres", "?my-app").Replace(fromManual(t, "### Postgres\n.*?```yaml\n(.*?)```"))
+	recipe := strings.NewReplacer("-U postgres", "-U my-app", "?postgres", "?my-app").Replace(recipeOf060(t, "Postgres"))
 	const service = `
 services:
   db:

@@ -38,7 +38,7 @@ x-corebox: {settle: 0s}
 	laptop.says("nodectl group set shop -f shop --selector role --build-on n2 2>&1", "cluster: prod")
 	laptop.says("nodectl ps", "n2 shop-db-1")
 	for _, verb := range []string{"appctl restore -p lost -f", "appctl snapshots -p lost -f", "nodectl group restore lost -f", "nodectl group snapshots lost -f"} {
-		laptop.refuses(verb+" shop/compose.yaml --build-on n2", "x-corebox.backup") // the project has been built and read
+		laptop.refuses(verb+" shop/compose.yaml --build-on n2", "has backups") // the project has been built and read
 	}
 	laptop.sh("head -c 20000000 /dev/urandom >large; nodectl exec shop/db sh -c 'cat >/data/large' <large")
 	laptop.says("nodectl group move shop db --to n1")

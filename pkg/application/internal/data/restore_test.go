@@ -222,10 +222,10 @@ func TestABackupRecordsThePlacesThatItHas(t *testing.T) {
 	e.containers[0].Mounts = append(e.containers[0].Mounts, socket)
 	facts, err := r.look(t.Context(), r.service)
 	require.NoError(t, err)
-	saved, err := savedData(facts, false)
+	saved, err := savedData(facts, project.Backup{})
 	require.NoError(t, err)
 	b := &backup{repository: r, task: &task{}, snapshot: snapshotOf("new", 10), capture: capture{names: savedNames(facts, saved)}}
-	require.NoError(t, b.check(t.Context()))
+	require.NoError(t, b.check(t.Context(), &backupRun{checked: map[string]error{}}))
 
 	record := runs.Record{Proof: "restored", Proved: time.Now()}
 	record.SetData(r.Repository, nil)

@@ -41,6 +41,12 @@ func TestMistakesInBackupsAndSchedules(t *testing.T) {
 		backup + ", timezone: Berlin}}":                                "unknown time zone",
 		backup + ", ssh-key: canary}}":                                 "need each other",
 		backup + ", files: {/a: canary}}}":                             "no such file",
+		backup + ", exclude: [/data]}}":                                "cannot go with a repository",
+		"x-corebox: {backup: {repository: '', live: true}}":            "repository must be",
+		"x-corebox: {backup: {exclude: /data}}":                        "a list of paths",
+		"x-corebox: {backup: {stop: true, live: true}}":                "only one of",
+		"x-corebox: {backup: {stop: true}, volumes: per-node}":         "gets no backups",
+		"x-corebox: {backup: {dump: a, restore: b}, schedule: daily}":  "must keep running",
 		"x-corebox: {timeout: 1h}":                                     "beside a schedule",
 		backup + ", dump: a}}":                                         "need each other",
 		backup + ", dump: a, restore: b, live: true}}":                 "either dump or live",
@@ -67,6 +73,28 @@ services: {db: {image: a, x-corebox: {backup: {repository: "gs:$N", password: "0
 		Repository: "gs:3", Environment: map[string]string{"RESTIC_PASSWORD": "03"}, Keep: map[string]int{"daily": 7}, Live: true, TrialInterval: 3 * day,
 		OnlyVerifies: true, Timing: project.Timing{Zone: "Asia/Tokyo", Timeout: 3 * time.Hour}, Schedule: "3 * * * *", Files: map[string][]byte{"/key": []byte("key")},
 	}, services["db"].Tasks().Backup)
+}
+
+func TestSettingsWithoutARepositoryAdjustTheClustersBackups(t *testing.T) {
+	services, _, err := read(t, map[string]string{".env": "NO=false", "compose.yaml": `
+x-corebox: {backup-before-deploy: $NO}
+services:
+  plain: {image: a, x-corebox: {backup: true}}
+  cache: {image: a, x-corebox: {backup: $NO}}
+  job: {image: a, x-corebox: {schedule: daily, backup: {schedule: weekly}}}
+  web: {image: a, volumes: [./media:/media], x-corebox: {backup: {exclude: [/media/], stop: true, keep: {last: 2}}}}`})
+	require.NoError(t, err)
+	require.Equal(t, project.Tasks{NoBackupFirst: true}, services["plain"].Tasks())
+	require.Equal(t, project.BackupOptions{IsOff: true}, services["cache"].BackupOptions())
+	require.Equal(t, "weekly", services["job"].BackupOptions().Schedule)
+	require.Equal(t, "daily", services["job"].Tasks().When())
+
+	web := services["web"]
+	require.Equal(t, project.BackupOptions{Exclude: []string{"/media"}, Stops: true, Keep: map[string]int{"last": 2}}, web.BackupOptions())
+	require.Equal(t, web.Data, project.Excluded([]project.Service{web}))
+	web.Images = []project.Image{{}}
+	require.NoError(t, checkOptions(backupSettings{}, web))
+	require.ErrorContains(t, checkOptions(backupSettings{}, web.WithBackupOptions(project.BackupOptions{Exclude: []string{"/media/films"}})), "only whole mounts")
 }
 
 func TestAPasswordStaysAsItWasTyped(t *testing.T) {

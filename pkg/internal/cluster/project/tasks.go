@@ -108,8 +108,8 @@ func (s Service) withTasks(t Tasks) Service {
 
 // Restic returns the image for the backups of a service that has some.
 func (s Service) Restic() Image {
-	if image := s.Tasks().Backup.Image; image != nil {
-		return *image
+	if b := s.Tasks().Backup; b != nil && b.Image != nil {
+		return *b.Image
 	}
 	return s.Images[len(s.Images)-1]
 }

@@ -1,0 +1,84 @@
+package data
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/moby/moby/api/types/mount"
+	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/application/internal/database"
+	"github.com/corebox-os/corebox/pkg/application/internal/pause"
+	"github.com/corebox-os/corebox/pkg/application/internal/spec"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
+	"github.com/corebox-os/corebox/pkg/internal/testing/fsynctest"
+)
+
+func tagged(id, tags string) transfer.Snapshot {
+	return transfer.Snapshot{ID: id, Group: "shop", Tags: strings.Fields(tags)}
+}
+
+func TestADumpGoesWithItsSnapshot(t *testing.T) {
+	all := []transfer.Snapshot{
+		tagged("expired", "db cluster=c dump=1"), tagged("of-expired", "dump-of=db cluster=c dump=1"),
+		tagged("kept", "db cluster=c dump=2"), tagged("of-kept", "dump-of=db cluster=c dump=2"),
+		tagged("interrupted", "dump-of=db cluster=c dump=3"),
+		tagged("of-another-service", "dump-of=other cluster=c dump=4"), tagged("of-another-cluster", "dump-of=db cluster=d dump=5"),
+	}
+	owner := transfer.Owner{Cluster: "c", Group: "shop", Service: "db"}
+	require.Equal(t, []string{"of-expired", "interrupted"}, unusedDumps(owner, all, []string{"expired"}))
+	require.Len(t, owner.Complete(all), 2, "no dump counts by itself")
+}
+
+func TestTablesShowALossThatSizesDoNot(t *testing.T) {
+	b := &backup{repository: &repository{Backup: &project.Backup{IsInherited: true}}}
+	b.bytes, b.dumpID, b.dumped = 2_500_000, "1", &database.Server{}
+	before := tagged("", "db dump=0 bytes=2550000 tables=12")
+	require.Equal(t, "12 tables", b.shrinkageFrom(before))
+	require.True(t, b.isEmpty())
+	b.dumped.Tables = 11
+	require.Empty(t, b.shrinkageFrom(before))
+
+	b.databases, b.bytes, b.mounts = databases{savers: []*database.Server{{}}}, 100, []mount.Mount{{}}
+	require.Empty(t, b.shrinkageFrom(tagged("", "redis bytes=2550000")), "Redis has compacted its log")
+	b.savers = nil
+	require.NotEmpty(t, b.shrinkageFrom(tagged("", "web bytes=2550000")))
+}
+
+func TestACopyThatThePauseIsTooShortForIsLeftOut(t *testing.T) {
+	dir := t.TempDir()
+	fsynctest.Write(t, dir, "config/file=own")
+	at := func(target string) location {
+		return location{Mount: transfer.Mount{Target: target, Name: target}, place: spec.Place{Path: target}}
+	}
+	b := &backup{repository: &repository{operation: &operation{local: project.Local{Root: dir}}, Backup: &project.Backup{IsInherited: true}}}
+	b.data = []location{at("/config"), at("/index")}
+	b.copies = []*stagedCopy{{location: at("/config"), localCopy: localCopy{to: dir + "/config"}}, {location: at("/index"), err: pause.ErrTooLong}}
+	require.True(t, isTooLarge(b.takeCopies(t.Context())), "beside other services it is first tried again alone")
+
+	b.isAlone, b.mounts = true, nil
+	require.NoError(t, b.takeCopies(t.Context()))
+	require.Len(t, b.mounts, 1)
+	require.Contains(t, b.saved.LeftOut, "/index")
+	for _, choice := range []string{"stop: true", "live: true", "exclude: [/index]"} {
+		require.ErrorContains(t, b.lack, choice)
+	}
+}
+
+func TestALoadedDatabaseWinsOverAnotherServicesCopyOfItsFiles(t *testing.T) {
+	for _, isFirst := range []bool{true, false} {
+		dir := t.TempDir()
+		fsynctest.Write(t, dir, "all/db/table=torn all/upload=photo loaded/table=whole")
+		outer := arrival{location: location{place: spec.Place{Path: "/srv"}}, staged: dir + "/all"}
+		inner := arrival{location: location{place: spec.Place{Path: "/srv/db"}}, staged: dir + "/loaded", isLoaded: true}
+		have, next := outer, inner
+		if isFirst {
+			have, next = inner, outer
+		}
+		all, err := withArrival(t.Context(), []arrival{have}, next)
+		require.NoError(t, err)
+		require.Equal(t, []arrival{outer}, all)
+		require.Equal(t, "all/db/table=whole all/upload=photo", fsynctest.Files(t, dir))
+	}
+}
