@@ -441,6 +441,17 @@ func (s *session) serve(ctx context.Context, r transfer.Request) (reply transfer
 		}
 		s.data = s.snapshots[at].data
 		s.data.Name = decode(r.Services[0]).Volume
+	case transfer.Rehearse:
+		if s.cannotLogIn {
+			return reply, errors.New("it cannot be dumped")
+		}
+	case transfer.Convert:
+		if s.backupsFail {
+			return reply, errors.New("the dump does not load")
+		}
+		next := decode(r.Services[0])
+		s.data = volume{next.Volume, next.Image, s.volumes[decode(db.Service).Volume].Rows}
+		s.write() // so that only the dump of a stopped service has all rows
 	case transfer.Recall:
 		s.data = s.displaced[fmt.Sprint(s.group, "/", r.Revision)]
 		if r.Revision != 0 && s.data.Name == "" {

@@ -133,13 +133,17 @@ func (d *database) query(n *lab.Node, statement string) string {
 // write tries the old node first, so that it would find an instance that went on there.
 func (d *database) write() (stop func()) {
 	ctx, cancel := context.WithCancel(d.T.Context())
+	hosts := d.Nodes[0].Address
+	if len(d.Nodes) > 1 {
+		hosts += "," + d.Nodes[1].Address
+	}
 	var writing sync.WaitGroup
 	writing.Go(func() {
 		pace := time.NewTicker(50 * time.Millisecond)
 		defer pace.Stop()
 		for id, last := 1, time.Now(); ctx.Err() == nil; id++ {
 			<-pace.C
-			if _, err := d.sql(ctx, d.Nodes[0].Address+","+d.Nodes[1].Address, fmt.Sprintf("insert into orders values (%d)", id)); err != nil {
+			if _, err := d.sql(ctx, hosts, fmt.Sprintf("insert into orders values (%d)", id)); err != nil {
 				continue
 			}
 			d.mu.Lock()

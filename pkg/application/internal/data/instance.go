@@ -61,7 +61,7 @@ func spareMemory() (int64, error) {
 // startInstance returns when it is healthy. The caller removes it, also after an error.
 func (r *repository) startInstance(ctx context.Context, u setup) (*instance, error) {
 	root, err := r.stage(r.local.Path())
-	l := project.Local{Root: root, Group: r.local.Group + "_restore"} // no group can have that name
+	l := project.Local{Root: root, Group: r.local.Group + cmp.Or(u.suffix, "_restore")} // no group can have that name
 	i := &instance{repository: r, project: r.host(l), setup: u}
 	if err != nil {
 		return i, err

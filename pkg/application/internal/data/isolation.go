@@ -42,7 +42,8 @@ type setup struct {
 	isServer  bool // package database tells when it is ready, so it gets no health check
 	skipsInit bool
 	isTrial   bool
-	memory    int64 // the limit of a trial
+	memory    int64  // the limit of a trial
+	suffix    string // of its project's name, if another instance runs at the same time
 }
 
 func (u setup) fills(a arrival) bool { return u.hasData && !a.isEmpty }

@@ -32,6 +32,7 @@ func (o *operation) vacate(ctx context.Context, places []spec.Place) error {
 	if len(places) == 0 {
 		return nil
 	}
+	wasRunning := false
 	err := o.inTurn(ctx, func() error {
 		if o.host(o.local).IsOnTrial() { // which would take the stop for a failure
 			return errOnTrial
@@ -42,10 +43,11 @@ func (o *operation) vacate(ctx context.Context, places []spec.Place) error {
 		}
 		return o.carryOut(ctx, services, func(f *state.Facts) (plan.Plan, error) {
 			o.vacancy = &vacancy{a, f.Containers.Where(func(c *state.Container) bool { return c.Condition == condition.Healthy })}
+			wasRunning = len(f.Containers.Active()) > 0
 			return plan.Vacate(f, places)
 		})
 	})
-	if held := slices.Compact(o.local.Hold().Services); err == nil && len(held) > 0 {
+	if held := slices.Compact(o.local.Hold().Services); err == nil && len(held) > 0 && wasRunning {
 		o.notef("stopped %s until the data has arrived, because containers can write to where %s is staged", strings.Join(held, " and "), places[0].Path)
 	}
 	return err

@@ -156,12 +156,7 @@ func (r *repository) loadServer(ctx context.Context, u setup, l database.Loading
 
 // handOverServer stages the data directory if the instance has made that elsewhere. It returns the arrivals that have data.
 func (i *instance) handOverServer(ctx context.Context, now database.Description) (filled []arrival, err error) {
-	target := ""
-	for _, mounted := range i.container.Targets {
-		if spec.IsBelow(mounted, now.Dir) && len(mounted) > len(target) {
-			target = mounted
-		}
-	}
+	target := innermost(i.container.Targets, now.Dir)
 	if !slices.ContainsFunc(i.arrivals, func(a arrival) bool { return a.Target == target }) {
 		return nil, fmt.Errorf("%s now keeps its data in %s, which is in none of the volumes that are restored", now.Engine, now.Dir)
 	}
@@ -175,4 +170,14 @@ func (i *instance) handOverServer(ctx context.Context, now database.Description)
 		}
 	}
 	return filled, err
+}
+
+// innermost returns the target of the mount that has a directory, or "".
+func innermost(targets []string, dir string) (found string) {
+	for _, target := range targets {
+		if spec.IsBelow(target, dir) && len(target) > len(found) {
+			found = target
+		}
+	}
+	return found
 }

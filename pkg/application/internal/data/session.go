@@ -88,6 +88,10 @@ func (s *session) handle(ctx context.Context, r transfer.Request, stream *transf
 		reply.Snapshots, err = s.list(ctx)
 	case transfer.Fetch:
 		err = s.fetch(ctx, r)
+	case transfer.Rehearse:
+		err = s.rehearse(ctx)
+	case transfer.Convert:
+		err = s.convert(ctx)
 	case transfer.Offer:
 		reply.Mounts, err = s.offer(ctx)
 	case transfer.Send:

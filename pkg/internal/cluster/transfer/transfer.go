@@ -50,6 +50,10 @@ const (
 	// Release 0.6.0 does not know the rest.
 
 	Open Verb = "open" // creates the repository of a service unless that exists, and writes to it
+	// Convert stages the data of a stopped service for the next major version of its database, which its one of Services has.
+	Convert Verb = "convert"
+	// Rehearse fails if it can tell, while that service still runs, that Convert would.
+	Rehearse Verb = "rehearse"
 )
 
 // A Request is from the client.

@@ -40,6 +40,9 @@ func (r *Reader) Want(ctx context.Context, i plan.Intent) (*Change, error) {
 		return nil, err
 	}
 	d.TakeOptions(i.Rollout)
+	if i.Database != "" {
+		return c, r.wantConversion(ctx, c, d)
+	}
 	return c, r.WantDraft(ctx, c, d)
 }
 

@@ -71,6 +71,9 @@ func risksOfData(f Facts, wanted Service, override project.Consent) (all []Risk)
 	// After a removal, only the nodes know whether the data is still there.
 	staysElsewhere := existed && len(without(last.Nodes, slices.Concat(wanted.Nodes, f.Lost))) > 0
 	mayHaveData := len(f.Now.Services) > 0 || len(written) > 0 || staysElsewhere || existed && !f.isPlanned(wanted)
+	if arrival.IsConverted {
+		add(DataConverted, "", "")
+	}
 	if arrives && arrival.Origin != "" && mayHaveData {
 		add(DataReplaced, strings.Join(replacedPlaces(f, wanted), ", "), arrival.Origin)
 	}
@@ -136,6 +139,9 @@ func (f Facts) realName(place string) string {
 // nothing shows that from outside. Data that a restore brings is that of the image that starts.
 func risksOfClient(f Facts, wanted Service) []Risk {
 	now, exists := f.last().Find(wanted.Name)
+	if arrival, _ := f.arrival(wanted.Name); arrival.IsConverted {
+		return nil
+	}
 	if !exists || !wanted.KeepsRunning() || now.ImageDigest() == wanted.ImageDigest() || isCutOff(f, wanted) {
 		return nil
 	}

@@ -72,6 +72,8 @@ type Arrival struct {
 	Node string
 	// Origin names data of an earlier time for people: a snapshot, or the copy that a restore has displaced.
 	Origin string
+	// IsConverted says that it is the service's own, dumped and loaded into another major version while the application is stopped.
+	IsConverted bool
 }
 
 // A LastBackup says what to expect of a service's next one.
@@ -160,6 +162,10 @@ func (f Facts) arrival(service string) (Arrival, bool) {
 		return Arrival{}, false
 	}
 	return f.Arrivals[at], true
+}
+
+func (f Facts) converts() bool {
+	return slices.ContainsFunc(f.Arrivals, func(a Arrival) bool { return a.IsConverted })
 }
 
 // stepsOf returns what the nodes would do to a service.

@@ -57,6 +57,7 @@ const (
 	RollOut                    // stores the revision, and follows its rollout
 	CopyData                   // copies the services' data from their node, and then rolls out
 	StageData                  // has the nodes fetch data of an earlier time, and then rolls out
+	ConvertData                // stops the application, has a node convert a database, and then rolls out
 	StopProxy                  // stops the proxy, if no domain needs it then
 	RestartOn                  // restarts one service on its nodes, one after the other
 	RunOnce                    // runs a job
@@ -108,9 +109,13 @@ func stepsOfRevision(f Facts) (all []Step) {
 		s, _ := f.Wanted.Find(a.Service)
 		rollOut.Services = append(rollOut.Services, a.Service)
 		rollOut.Nodes = append(rollOut.Nodes, without(s.Nodes, rollOut.Nodes)...)
-		rollOut.Action = CopyData
-		if a.Node == "" {
+		switch {
+		case a.IsConverted:
+			rollOut.Action = ConvertData
+		case a.Node == "":
 			rollOut.Action = StageData
+		default:
+			rollOut.Action = CopyData
 		}
 	}
 	if f.Now.Name != f.Wanted.Name {

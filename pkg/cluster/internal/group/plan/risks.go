@@ -34,6 +34,7 @@ type Kind int
 const (
 	ApplicationRemoved Kind = iota
 	DataReplaced            // by that of an earlier time; Detail is its origin
+	DataConverted           // for another major version of its database
 	ServiceRemoved
 	DomainGoes
 	SiteInterrupted // because the proxy restarts or moves
@@ -294,5 +295,5 @@ func goesDown(f Facts, wanted Service, saves []string) bool {
 	restsForBackup := slices.ContainsFunc(f.Now.Services, func(saved Service) bool {
 		return slices.Contains(saves, saved.Name) && slices.Contains(f.stoppedByBackup(saved), now.Name)
 	})
-	return arrives || changesPlace || isReplaced || restsForBackup || slices.Contains(f.Restarts, wanted.Name)
+	return arrives || f.converts() || changesPlace || isReplaced || restsForBackup || slices.Contains(f.Restarts, wanted.Name)
 }

@@ -22,6 +22,9 @@ func (r Risk) Text(words advice.Words, application string) string {
 		return r.Object + " is removed; its data stays on its nodes"
 	case DataReplaced:
 		return fmt.Sprintf("%s loses what it has written to %s since %s; its node keeps the replaced data", service, r.Object, r.Detail)
+	case DataConverted:
+		const format = "%s is down until the database of %s has been loaded; %s goes back to the old version, without what is written after the upgrade"
+		return fmt.Sprintf(format, application, service, words.Quote("restore", application, "--undo"))
 	case ServiceRemoved:
 		return service + " is removed"
 	case DomainGoes:
@@ -132,6 +135,8 @@ func Summarize(risks []Risk, application string) string {
 		return "removes the application " + list
 	case DataReplaced:
 		return "replaces the data that " + application + " has now"
+	case DataConverted:
+		return "stops " + application + " to upgrade the database of " + list
 	case ServiceRemoved:
 		return "removes " + list + " from " + application
 	case DomainGoes:
@@ -165,6 +170,8 @@ func (s Step) Text() string {
 		return "copies the data of " + services + " to " + nodes + ", and keeps the old copy"
 	case StageData:
 		return "puts the data of " + services + " in place on " + nodes
+	case ConvertData:
+		return "stops all services, dumps the database of " + services + " on " + nodes + ", loads that into the new version, and keeps the old data"
 	case StopProxy:
 		return "stops the proxy for HTTPS, which no other application needs"
 	case RestartOn:

@@ -170,7 +170,7 @@ func wayBack(c *facts.Change, p plan.Plan, v verdict) string {
 	if v.failsOnlyBy(finding.Records) { // no change of the cluster alters a DNS record
 		return ""
 	}
-	if c.Intent.Verb == plan.Restore && len(c.Now.Services) > 0 {
+	if c.Project.Draft.Cause.Displaced != 0 && c.Intent.Verb != plan.Undo && len(c.Now.Services) > 0 {
 		return fmt.Sprintf("; %s brings the earlier data and definitions back", c.Intent.Words.Quote("restore", c.Wanted.Name, "--undo"))
 	}
 	if c.Intent.Secret != "" {

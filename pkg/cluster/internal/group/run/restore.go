@@ -88,7 +88,11 @@ func (r *restore) stage(ctx context.Context, client *transfer.Client, sessions m
 				return err
 			}
 		}
-		if _, err := sessions[node].Call(request); err != nil {
+		_, err = sessions[node].Call(request)
+		if err != nil && a.IsConverted {
+			return fmt.Errorf("cannot upgrade the database of service %s: %w", a.Service, err)
+		}
+		if err != nil {
 			return fmt.Errorf("cannot restore service %s, so nothing has changed: %w%s", a.Service, err, r.adviseOnImages())
 		}
 	}
@@ -115,7 +119,7 @@ func (r *restore) adviseOnImages() string {
 		now, exists := r.Now.Find(s.Name)
 		return !exists || now.ImageDigest() != s.ImageDigest()
 	})
-	if !bringsImageBack || r.Intent.Verb == plan.Undo || r.Intent.Restore.DataOnly {
+	if !bringsImageBack || r.Intent.Verb != plan.Restore || r.Intent.Restore.DataOnly {
 		return ""
 	}
 	return "; if the registry no longer has the image of then, --data-only keeps the present one"

@@ -81,6 +81,8 @@ func (j job) take(ctx context.Context, step plan.Step) error {
 		return j.move(ctx)
 	case plan.StageData:
 		return j.Restore(ctx, j.Change, j.plan, func(stored rollout.Revision) error { return j.conclude(ctx, stored, true) })
+	case plan.ConvertData:
+		return j.convert(ctx, step.Services[0])
 	case plan.RestartOn:
 		return j.restart(ctx, step.Services[0], step.Nodes)
 	case plan.RunOnce:
