@@ -3,6 +3,7 @@
 package application_test
 
 import (
+	"regexp"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -78,4 +79,34 @@ func TestTheProxyFollowsItsTagByDefault(t *testing.T) {
 	n := newLab(t, "role=any").first
 	require.NotContains(t, n.says("appctl https --image 127.0.0.1:5000/app:1 2>&1"), "only reports")
 	n.says("nodectl group show corebox-https", "auto-update", "17 3 * * *")
+}
+
+func TestAnUpdateAndAFailedDeployHaveAWayBackToTheData(t *testing.T) {
+	t.Parallel()
+	v := newVault(t)
+	n := v.newLab().first
+	n.push("db:1", "one")
+	n.WriteFile("/shop/compose.yaml", `
+x-corebox: {settle: 2s}
+services:
+  web:
+    image: 127.0.0.1:5000/app:1
+    command: sh -c 'test $$(cat /version) != bad && exec sleep 9999'
+    stop_grace_period: 1s
+    x-corebox: {auto-update: "* * * * *"}
+  db: {image: 127.0.0.1:5000/db:1, `+politely+`, volumes: [/rows], x-corebox: {backup: {`+v.settings("db")+`, live: true, trial: "off"}}}`)
+	n.says("cd shop; appctl deploy")
+	n.inside("db", "echo paid >/rows/order")
+	n.push("app:1", "two")
+	n.await("revision 2 is on 1 of 1 nodes (done)", "nodectl group status shop")
+	n.says("appctl rollback -p shop --dry-run", "brings back the data from before revision 2, which lacks what was written since")
+
+	n.inside("db", "echo shipped >/rows/order")
+	n.push("app:1", "bad")
+	failure := n.says("cd shop; ! appctl deploy --pull 2>&1", "backs up db first, which took")
+	t.Log(failure)
+	command := regexp.MustCompile(`'(appctl restore .*--snapshot \w+)' brings back`).FindStringSubmatch(failure)
+	require.NotNil(t, command, failure)
+	n.inside("db", "echo migrated >/rows/order")
+	n.says("cd shop; "+command[1]+" --yes; appctl exec db cat /rows/order", "shipped")
 }

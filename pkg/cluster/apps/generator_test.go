@@ -147,6 +147,8 @@ func (o *operator) command(verb Verb) command {
 		cmd.file = new(o.edit(o.edit(o.file)))
 		if cmd.file.Volume != o.file.Volume && o.chance(2) {
 			cmd.Overrides.EmptyVolumes = []string{"db"}
+		} else if cmd.file.DB != o.file.DB && !cmd.isNodectl && o.chance(3) {
+			cmd.Database = "db"
 		}
 	case Rollback:
 		if o.chance(2) {
@@ -349,7 +351,7 @@ func (cmd command) String() string {
 		fmt.Sprint("nodectl=", cmd.isNodectl), "answer=" + cmd.answer, fmt.Sprint("yes=", cmd.Yes), fmt.Sprint("dry-run=", cmd.DryRun),
 		fmt.Sprint("no-backup=", cmd.NoBackup), fmt.Sprint("services=", cmd.Services), fmt.Sprint("revision=", cmd.Revision), "node=" + cmd.Node,
 		fmt.Sprint("replicas=", cmd.Replicas), "snapshot=" + cmd.Restore.Snapshot, fmt.Sprint("data-only=", cmd.Restore.DataOnly),
-		fmt.Sprint("empty-volumes=", cmd.Overrides.EmptyVolumes), fmt.Sprint("file=", cmd.file),
+		fmt.Sprint("empty-volumes=", cmd.Overrides.EmptyVolumes), "upgrade-database=" + cmd.Database, fmt.Sprint("file=", cmd.file),
 	}
 	options = slices.DeleteFunc(options, func(option string) bool {
 		_, value, _ := strings.Cut(option, "=")
