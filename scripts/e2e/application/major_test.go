@@ -3,6 +3,7 @@
 package application
 
 import (
+	"bufio"
 	"fmt"
 	"os"
 	"strings"
@@ -79,6 +80,24 @@ volumes: {data: {}, other: {}}`
 		require.Contains(o.T, w.failingAppctl("deploy", "--upgrade-database", "db", "--yes"), "the old version runs again on its data")
 		requireVersion("17.")
 		d.query(n, "drop view buffers")
+	})
+	o.Step("an interrupt names the way on", func() {
+		deploy := o.commandIn(w.dir, "appctl", "deploy", "--upgrade-database", "db", "--yes")
+		pipe, err := deploy.StdoutPipe()
+		o.Check(err)
+		deploy.Stderr = deploy.Stdout
+		o.Check(deploy.Start())
+		output := ""
+		for lines := bufio.NewScanner(pipe); lines.Scan(); output += lines.Text() + "\n" {
+			if strings.Contains(lines.Text(), "dumping db") {
+				n.Await("same_old-db", "docker ps")
+				o.Check(deploy.Process.Signal(os.Interrupt))
+			}
+		}
+		require.Error(o.T, deploy.Wait(), output)
+		require.Contains(o.T, output, "if it is still stopped, 'appctl start -p same'")
+		o.appctl(w.dir, "start")
+		requireVersion("17.")
 	})
 	o.Step("the same volume", func() { upgradeAndUndo("data:" + since) })
 	o.Step("another volume", func() {
