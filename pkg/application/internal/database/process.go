@@ -108,8 +108,9 @@ type listeners struct {
 
 func (l listeners) isEmpty() bool { return len(l.sockets)+len(l.ports) == 0 }
 
+// arePublic looks only at the lowest port, because that of MySQL's X protocol ignores the option bind-address.
 func (l listeners) arePublic() bool {
-	return slices.ContainsFunc(l.ports, func(a netip.AddrPort) bool { return !a.Addr().IsLoopback() })
+	return slices.ContainsFunc(l.ports, func(a netip.AddrPort) bool { return a.Port() == l.ports[0].Port() && !a.Addr().IsLoopback() })
 }
 
 // dialable replaces the address that stands for all addresses.
