@@ -6,10 +6,101 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
+	"testing"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"github.com/stretchr/testify/require"
 )
+
+// TestDatabasesComeBack backs up and restores each database under a stream of writes. No Compose file mentions backups.
+func TestDatabasesComeBack(t *testing.T) {
+	o := newPlainOperator(t, 1)
+	o.pushRestic()
+	o.startS3()
+	o.Write(o.Dir+"/password", "at-least-12-chars\n")
+	o.appctl(o.Dir, "backups", s3Bucket, "--yes", "--password-file", "password", "--env", "AWS_ACCESS_KEY_ID="+s3User, "--env", "AWS_SECRET_ACCESS_KEY="+s3Secret)
+	for _, c := range []struct {
+		name   string
+		push   func()
+		method string // in the output of the backup
+	}{
+		{"redis", o.pushRedis, "after Redis has written them"},
+		{"sqlite", o.pushSQLite, "in a pause"},
+		{"mysql", o.pushMySQL, "dump of MySQL"},
+		{"mongo", o.pushMongo, "dump of MongoDB"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			parent := o.T
+			o.T = t
+			defer func() { o.T = parent }()
+			c.push()
+			o.restoreUnderWrites(c.name, c.method)
+		})
+	}
+}
+
+func (o *operator) restoreUnderWrites(name, method string) {
+	dir := o.Dir + "/" + name
+	o.Write(dir+"/compose.yaml", o.Read("testdata/databases/"+name+".yaml"))
+	o.Write(dir+"/writer.sh", o.Read("testdata/databases/writer.sh"))
+	o.appctl(dir, "deploy")
+	defer o.appctl(dir, "rm", "--yes")
+	keys := func(pattern string, args ...string) (found []string, err error) {
+		output, err := o.commandIn(dir, append([]string{"appctl"}, args...)...).CombinedOutput()
+		for _, match := range regexp.MustCompile(pattern).FindAllSubmatch(output, -1) {
+			found = append(found, string(match[1]))
+		}
+		if err != nil || len(found) < 20 {
+			return nil, fmt.Errorf("%d keys (%v): %.500s", len(found), err, output)
+		}
+		return found, nil
+	}
+	var acknowledged, stored []string
+	o.Await("the database acknowledges writes", func() (err error) {
+		acknowledged, err = keys(`acknowledged (key-\S+)`, "logs", "client")
+		return err
+	})
+	require.Contains(o.T, o.appctl(dir, "backup"), method)
+	o.appctl(dir, "exec", "client", "sh", "-c", `sh -c "$STORE" key-regretted`)
+	o.appctl(dir, "restore", "--yes")
+	o.Await("the database lists its keys", func() (err error) {
+		stored, err = keys(`(key-\S+)`, "exec", "client", "sh", "-c", `sh -c "$LIST"`)
+		return err
+	})
+	require.Subset(o.T, stored, acknowledged)
+	require.NotContains(o.T, stored, "key-regretted")
+}
+
+func (s *site) pushRedis() {
+	prefix := s.conda("redis-server=8.8.0")
+	s.push("redis:8", s.layer(nil, prefix+"/bin/redis-server", prefix+"/bin/redis-cli"), v1.Config{WorkingDir: "/data", Env: pathWith(prefix)})
+}
+
+func (s *site) pushSQLite() { s.pushFromConda("sqlite:3", "sqlite=3.53.4", "bin/sqlite3") }
+
+func (s *site) pushMySQL() {
+	server, client := s.conda("mysql-server=9.6.0"), s.conda("mysql-client=9.6.0")
+	layer := s.databaseLayer("testdata/mysql.sh", `bin/mysqld bin/mysql bin/mysqladmin bin/mysqldump
+		lib/plugin/component_reference_cache.so share/mysql/english share/mysql/charsets`, server, client)
+	s.push("mysql:9", layer, v1.Config{Entrypoint: []string{"docker-entrypoint.sh"}, Cmd: []string{"mysqld"}, Env: pathWith(server, client)})
+}
+
+// pushMongo has no entrypoint, because conda-forge has no shell with which one could create an account.
+func (s *site) pushMongo() {
+	server, tools := s.conda("mongodb=8.0.23"), s.conda("mongo-tools=100.13.0")
+	programs := []string{server + "/bin/mongod"}
+	for _, name := range []string{"dump", "restore", "import", "export"} {
+		programs = append(programs, tools+"/bin/mongo"+name)
+	}
+	s.push("mongo:8", s.layer(nil, programs...), v1.Config{Cmd: []string{"mongod", "--bind_ip_all"}, Env: pathWith(server, tools)})
+}
+
+// pathWith returns the variables of an image that has programs of conda-forge.
+func pathWith(prefixes ...string) []string {
+	return []string{"PATH=/usr/local/bin:/usr/bin:/bin:" + strings.Join(prefixes, "/bin:") + "/bin"}
+}
 
 // databaseLayer has an entrypoint, the directory for init scripts, and the files that match some patterns below each prefix.
 func (s *site) databaseLayer(entrypoint, patterns string, prefixes ...string) v1.Layer {
@@ -39,6 +130,6 @@ func (s *site) pushPostgresVersion(major int) {
 		lib/dict_snowball.so share/*.* share/extension/plpgsql* share/timezonesets share/tsearch_data share/zoneinfo/UTC`, prefix)
 	s.push(fmt.Sprintf("postgres:%d", major), layer, v1.Config{
 		Entrypoint: []string{"docker-entrypoint.sh"}, Cmd: []string{"postgres"}, Volumes: map[string]struct{}{volume: {}}, StopSignal: "SIGINT",
-		Env: []string{"PATH=/usr/local/bin:/usr/bin:/bin:" + prefix + "/bin", fmt.Sprint("PG_MAJOR=", major), "PGDATA=" + data},
+		Env: append(pathWith(prefix), fmt.Sprint("PG_MAJOR=", major), "PGDATA="+data),
 	})
 }
