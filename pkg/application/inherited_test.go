@@ -46,7 +46,7 @@ services:
   other: {<<: *app, volumes: ['both:/both']}
   index: {<<: *app, depends_on: {report: {condition: service_completed_successfully}}, volumes: ['index:/index'], x-corebox: {backup: false}}
   own: {<<: *app, volumes: [/data], x-corebox: {backup: {`+v.settings("own")+`, live: true}}}
-  report: {<<: *app, command: 'true', volumes: ['reports:/reports']}
+  report: {<<: *app, command: cat /version, volumes: ['reports:/reports']}
 volumes: {uploads: , cache: , both: , index: , reports: }`))
 	n.inside("web", "echo photo >/uploads/file; echo early >/cache/file")
 	n.inside("twin", "echo shared >/both/file")
@@ -60,7 +60,7 @@ volumes: {uploads: , cache: , both: , index: , reports: }`))
 	n.refuses(strings.Replace(v.setting(), v.dir, v.dir+"/absent", 1), "nothing was changed", "does not exist on the node")
 	n.refuses(v.setting()+"--keep fortnightly=2", "keep takes numbers")
 	n.says(v.setting()+"--dry-run", "shop the volume shop_uploads n1 8.0K daily", "shop_cache n1 8.0K none; the project leaves it out",
-		"shop_index n1 4.0K none; the project leaves it out", "/var/log n1 none; it belongs to the system", "to the service's own repository")
+		"shop_index n1 4.0K none; the project leaves it out", "/var/log n1 - none; it belongs to the system", "to the service's own repository")
 	n.says("appctl backups", "the cluster has no destination")
 
 	t.Log("the first backups stop nothing")
@@ -82,7 +82,7 @@ volumes: {uploads: , cache: , both: , index: , reports: }`))
 	t.Log("a restore brings all of it back, and leaves what is excluded")
 	n.inside("web", "rm /uploads/file; echo late >/cache/file")
 	n.inside("twin", "rm /both/file")
-	n.says("appctl run -p shop report rm /reports/file; appctl backup -p shop own; appctl restore -p shop --yes")
+	n.says("appctl run -p shop report sh -c 'rm /reports/file'; appctl backup -p shop own; appctl restore -p shop --yes")
 	require.Equal(t, "photo\nlate", n.inside("web", "cat /uploads/file /cache/file"))
 	require.Equal(t, "shared", n.inside("other", "cat /both/file"))
 	n.says("appctl run -p shop report cat /reports/file", "january")

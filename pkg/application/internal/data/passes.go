@@ -125,8 +125,11 @@ func catchUp(ctx context.Context, copies []*stagedCopy) {
 // pause is too short for costs no other.
 func (o *operation) finishUnderPause(ctx context.Context, all []*backup) {
 	var copies []*stagedCopy
+	point := newID()
 	for _, b := range all {
-		b.point = all[0].point
+		if b.dumped == nil && len(b.savers) == 0 { // whose data is of an earlier moment
+			b.point = point
+		}
 		for _, c := range b.copies {
 			if c.err == nil && !slices.Contains(copies, c) {
 				copies = append(copies, c)
@@ -179,7 +182,7 @@ func (o *operation) pauseFor(ctx context.Context, all []*backup, copies []*stage
 		return nil
 	})
 	if len(ids) > 0 && hasBegun {
-		o.notef("paused %s for %v", strings.Join(slices.Compact(slices.Sorted(slices.Values(names))), " and "), took.Round(10*time.Millisecond))
+		o.notef("paused %s for %v", strings.Join(slices.Compact(slices.Sorted(slices.Values(names))), " and "), max(took.Round(time.Millisecond), time.Millisecond))
 	}
 	if hasBegun && errors.Is(err, pause.ErrTooLong) { // each copy knows whether it was in time
 		return nil
