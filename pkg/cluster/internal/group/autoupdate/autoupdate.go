@@ -40,9 +40,6 @@ const (
 	backupPatience = time.Hour
 )
 
-// A Saver takes the backups before a draft is stored, and returns the draft's cause with their snapshot.
-type Saver func(context.Context, *catalog.Catalog, catalog.Draft) (project.Cause, error)
-
 // errUnsaved is a report that everybody can read.
 var errUnsaved = errors.New("its tag has moved, and it is not updated, because the backup before that has failed or taken over an hour; 'appctl backup' shows why")
 

@@ -26,6 +26,9 @@ const tagChecks = layout.Rollouts + "tags/"
 // lookupFailed begins a report, and is followed by the cause.
 const lookupFailed = "the cluster cannot tell whether its tag has moved"
 
+// A Saver takes the backups before a draft is stored, and returns the draft's cause with their snapshot.
+type Saver func(context.Context, *catalog.Catalog, catalog.Draft) (project.Cause, error)
+
 // tags adds the methods of this package to a catalog.
 type tags struct {
 	*catalog.Catalog
