@@ -65,8 +65,6 @@ volumes: {data: {}, other: {}}`
 	o.Step("it is noticed before anything stops", func() {
 		install("same", "data:"+before)
 		instance := n.Run("docker ps -q")
-		define(17, "data:"+since)
-		require.Contains(o.T, w.failingAppctl("deploy", "--yes"), "only with the upgrade to version 18")
 		define(18, "data:"+before)
 		for _, options := range [][]string{{"--dry-run"}, {"--yes"}, {"--yes", "--upgrade-database", "db"}} {
 			refusal := w.failingAppctl(append([]string{"deploy"}, options...)...)
@@ -103,6 +101,13 @@ volumes: {data: {}, other: {}}`
 	o.Step("another volume", func() {
 		install("another", "data:"+before)
 		upgradeAndUndo("other:" + since)
+	})
+	o.Step("a mount that has moved early", func() {
+		install("early", "data:"+before)
+		define(17, "data:"+since)
+		require.Contains(o.T, o.appctl(w.dir, "deploy", "--yes"), "only with the upgrade to version 18")
+		requireVersion("17.")
+		upgradeAndUndo("data:" + since)
 	})
 	o.Step("anonymous volumes", func() {
 		install("anonymous", "")

@@ -38,11 +38,12 @@ func (p *planner) checkPostgres(s spec.Service) {
 	runsAlready := slices.ContainsFunc(p.active(s.Name), func(c *state.Container) bool { return c.Image.Is(s.Image) })
 	isPrepared := has < wants && slices.Contains(next, s.Postgres) // its owner has filled another volume
 	movesMount := place.Target == mountBefore18 && nextPlace.Target == mountSince18 && !slices.Contains(p.Record.Data[s.Name].Targets, mountSince18)
+	if wants < 18 && movesMount && mountsAt(s, mountSince18) { // the volume is handed on at its old target, so nothing is lost
+		p.warnf(s.Name, "has Postgres %s, which looks for its data in %s; move the mount to %s only with the upgrade to version 18", s.Postgres, mountBefore18, mountSince18)
+	}
 	const mismatch = "would start Postgres %s on %s, which has the data of version %s; "
 	switch {
 	case s.Consent.Arriving && advice == "":
-	case wants < 18 && movesMount && mountsAt(s, mountSince18):
-		p.refusef(s.Name, "has Postgres %s, which looks for its data in %s; move the mount to %s only with the upgrade to version 18", s.Postgres, mountBefore18, mountSince18)
 	case slices.Contains(present, s.Postgres), runsAlready, isPrepared:
 	case has < wants:
 		p.refusef(s.Name, mismatch+"%srun 'appctl deploy --upgrade-database %s', which keeps the old data; if the image converts that by itself, add --downgrade %[5]s instead",

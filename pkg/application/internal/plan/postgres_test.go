@@ -32,7 +32,7 @@ func TestPostgresStartsOnlyOnTheDataOfItsMajorVersion(t *testing.T) {
 		"18 at the old mount":       {old, postgres("18", before), "change its mount from /var/lib/postgresql/data to /var/lib/postgresql,"},
 		"18 with PGDATA":            {old, with(postgres("18", before), func(s *spec.Service) { s.NamedTargets = []string{mountBefore18} }), "16; " + command},
 		"18 at the new mount":       {old, postgres("18", since), "16; " + command},
-		"only the mount moves":      {old, postgres("16", since, mountBefore18+"="), "only with the upgrade to version 18"},
+		"only the mount moves":      {old, postgres("16", since, mountBefore18+"="), ""},
 		"a way back":                {postgres("17", before), old, "'appctl restore -p shop --undo'"},
 		"the upgrade":               {old, with(postgres("18", since), consent(project.Consent{Arriving: true})), ""},
 		"the upgrade, at old mount": {old, with(postgres("18", before), consent(project.Consent{Arriving: true})), "change its mount"},
