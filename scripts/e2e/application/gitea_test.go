@@ -27,7 +27,17 @@ func (g gitea) pushImages() (old, upgraded string) {
 			Cmd: []string{"entrypoint", "web"}, Volumes: map[string]struct{}{"/data": {}}, Env: []string{"PATH=/usr/local/bin:/usr/bin:/bin:" + bin},
 		})
 	}
+	psql := g.conda("postgresql=17.10") + "/bin/psql"
+	g.push("gitea/gitea:bad", g.layer(map[string]string{"migrate": "testdata/gitea/migrate.sh"}, psql), v1.Config{
+		Cmd: []string{"migrate", psql}, Volumes: map[string]struct{}{"/data": {}},
+	})
 	return "1.25.4", "1.25.5"
+}
+
+// requireDamage finds that the container exits after its migration.
+func (g gitea) requireDamage(failure string) {
+	require.Contains(g.T, failure, "service server keeps restarting")
+	require.Contains(g.T, g.Nodes[0].Run("docker logs gitea-server-1"), "the repositories are gone")
 }
 
 func (g gitea) setUp() {
@@ -35,19 +45,24 @@ func (g gitea) setUp() {
 		"--username", "author", "--password", giteaPassword, "--email", "author@second.test")
 }
 
-func (g gitea) publish(title string) {
+func (g gitea) publish(title string) error {
 	repository := fmt.Sprintf(`{"name": %q, "auto_init": true, "readme": "Default"}`, title)
-	g.post("https://author:"+giteaPassword+"@second.test/api/v1/user/repos", "application/json", repository)
+	_, err := g.post("https://author:"+giteaPassword+"@second.test/api/v1/user/repos", "application/json", repository)
+	return err
 }
 
-func (g gitea) published() (titles []string) {
-	var found struct{ Data []struct{ Name string } }
-	g.Check(json.Unmarshal([]byte(g.visit(giteaURL+"api/v1/repos/search")), &found))
-	for _, repository := range found.Data {
-		require.Contains(g.T, g.visit(giteaURL+"author/"+repository.Name+"/raw/branch/main/README.md"), "# "+repository.Name)
-		titles = append(titles, repository.Name)
+func (g gitea) published() map[string]string {
+	files := map[string]string{}
+	for page := 1; ; page++ {
+		var found struct{ Data []struct{ Name string } }
+		g.Check(json.Unmarshal([]byte(g.visit(fmt.Sprint(giteaURL, "api/v1/repos/search?page=", page))), &found))
+		if len(found.Data) == 0 {
+			return files
+		}
+		for _, repository := range found.Data {
+			files[repository.Name] = giteaURL + "author/" + repository.Name + "/raw/branch/main/README.md"
+		}
 	}
-	return titles
 }
 
 func (g gitea) versions() []string { return []string{g.visit(giteaURL + "api/v1/version")} }

@@ -39,8 +39,13 @@ func (o *operator) startHTTPS() *http.Client {
 	transport.DisableKeepAlives = true
 	caddy := o.layer(map[string]string{"caddy": o.conda("caddy=2.11.2") + "/bin/caddy"}, "/usr/bin/env") // which brings the dynamic loader
 	o.push("caddy:2.11", caddy, v1.Config{Env: []string{"XDG_CONFIG_HOME=/config", "XDG_DATA_HOME=/data"}})
+	o.setUpProxy()
+	return &http.Client{Transport: transport, Timeout: time.Minute}
+}
+
+// setUpProxy is the part of startHTTPS that each new cluster needs.
+func (o *operator) setUpProxy() {
 	const directory = "https://acme.test:14000/dir"
 	settings := o.appctl(o.Dir, "https", "--node", o.Nodes[0].Name, "--acme-server", directory, "--acme-ca", o.cert)
 	require.Contains(o.T, settings, "ACME server: "+directory)
-	return &http.Client{Transport: transport, Timeout: time.Minute}
 }

@@ -16,10 +16,6 @@ services:
       - ./gitea:/data
     x-corebox:
       https: second.test:3000
-      backup:
-        repository: ${BACKUPS}/gitea
-        password: ${BACKUP_PASSWORD}
-        environment: {AWS_ACCESS_KEY_ID: "${S3_KEY}", AWS_SECRET_ACCESS_KEY: "${S3_SECRET}"}
   db:
     image: postgres:17
     restart: always
@@ -29,12 +25,3 @@ services:
       - POSTGRES_DB=gitea
     volumes:
       - ./postgres:/var/lib/postgresql/data
-    healthcheck: {test: [CMD, pg_isready, -h, 127.0.0.1], interval: 2s, start_period: 5m}
-    x-corebox:
-      backup:
-        repository: ${BACKUPS}/postgres
-        password: ${BACKUP_PASSWORD}
-        environment: {AWS_ACCESS_KEY_ID: "${S3_KEY}", AWS_SECRET_ACCESS_KEY: "${S3_SECRET}"}
-        dump: pg_dumpall -U gitea --clean --if-exists
-        restore: |
-          sed -E '1,/^.connect/{/^(CREATE ROLE|DROP ROLE IF EXISTS) "?gitea"?;/d;}' | psql -U gitea -d postgres -v ON_ERROR_STOP=1
