@@ -138,6 +138,7 @@ func join(client io.ReadWriteCloser, process *engine.Streams, v view) (left bool
 		}
 	}()
 	buffer := make([]byte, 64<<10)
+	var frame []byte
 	for {
 		kind, content, err := process.Next(buffer)
 		if err != nil {
@@ -147,9 +148,8 @@ func join(client io.ReadWriteCloser, process *engine.Streams, v view) (left bool
 			continue
 		}
 		if !v.tty {
-			if _, err := client.Write(shim.AppendFrame(nil, kind, len(content))); err != nil {
-				return false
-			}
+			frame = append(shim.AppendFrame(frame[:0], kind, len(content)), content...) // so that the client wakes once
+			content = frame
 		}
 		if _, err := client.Write(content); err != nil {
 			return false

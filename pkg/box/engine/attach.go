@@ -49,7 +49,8 @@ func (s *Streams) Write(b []byte) (int, error) {
 	const most = 32 << 10
 	for at := 0; at < len(b); at += most {
 		part := b[at:min(at+most, len(b))]
-		if _, err := s.conn.Write(append(shim.AppendFrame(make([]byte, 0, len(part)+8), shim.Stdin, len(part)), part...)); err != nil {
+		frame := net.Buffers{shim.AppendFrame(nil, shim.Stdin, len(part)), part} // one system call, and no copy
+		if _, err := frame.WriteTo(s.conn); err != nil {
 			return at, err
 		}
 	}

@@ -68,6 +68,7 @@ func (s *shim) serve(client *os.File) {
 		if err != nil {
 			break
 		}
+		buffer = content[:cap(content)] // it grows to the client's frames, so that a long input makes no garbage
 		switch kind {
 		case Stdin:
 			if s.stdin != nil {
