@@ -1,6 +1,7 @@
 package data
 
 import (
+	"bufio"
 	"cmp"
 	"context"
 	"errors"
@@ -168,7 +169,11 @@ func (b *backup) streamDump(ctx context.Context) error {
 	one := run{args: []string{"backup", "--stdin", "--stdin-filename", path.Base(transfer.DumpPath), "--host", b.local.Group, "--tag", strings.Join(tags, ",")}}
 	one.stdin = func(ctx context.Context, to io.Writer) error {
 		out := &countingWriter{Writer: to}
-		err := b.dumped.Dump(ctx, out, b.notef)
+		buffered := bufio.NewWriterSize(out, 256<<10) // each small write would wake boxd, a shim and restic
+		err := b.dumped.Dump(ctx, buffered, b.notef)
+		if err == nil {
+			err = buffered.Flush()
+		}
 		b.bytes, isComplete = out.bytes, err == nil
 		if err != nil {
 			return fmt.Errorf("%w; \"stop: true\" in its x-corebox.backup saves the files instead", err)
