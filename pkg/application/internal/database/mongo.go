@@ -54,8 +54,19 @@ func logInToMongo(ctx context.Context, s *Server) error {
 	})
 }
 
-// surveyMongo counts no collections, because an image need not have a shell for that.
-func surveyMongo(context.Context, *Server) error { return nil }
+// surveyMongo counts no collections, because an image need not have a shell for that. It looks for a user's in the
+// database "local", which a whole dump leaves out.
+func surveyMongo(ctx context.Context, s *Server) error {
+	args := []string{"--db=local"}
+	for _, own := range []string{"startup_log", "system.", "replset.", "oplog."} {
+		args = append(args, "--excludeCollectionsWithPrefix="+own)
+	}
+	archive, err := s.output(ctx, mongoCommand(s, s.dumper, nil, args...))
+	if strings.Contains(archive, "\x02collection\x00") { // a field of BSON in the description of each
+		return obstacle{Stop, "a dump would lack the collections in its database local"}
+	}
+	return err
+}
 
 func dumpMongo(ctx context.Context, s *Server, w io.Writer) error {
 	c := mongoCommand(s, s.dumper, nil)

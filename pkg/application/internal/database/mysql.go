@@ -29,6 +29,7 @@ var (
 	grantOfSuper = regexp.MustCompile(`(?m)^GRANT (ALL PRIVILEGES|SELECT, .*\bSUPER\b.*) ON \*\.\* TO `)
 )
 
+// systemSchemas must be compared with a BINARY name. MariaDB would otherwise take a user's database "Sys" for one.
 const systemSchemas = "('mysql', 'sys', 'performance_schema', 'information_schema')"
 
 func mysqlOwns(d Description, name string, isDir bool) bool {
@@ -91,7 +92,7 @@ func logInToMySQL(ctx context.Context, s *Server) error {
 
 // listDatabases returns those of the users. MariaDB also lists directories whose names no database can have.
 func listDatabases(ctx context.Context, s *Server) ([]string, error) {
-	text, err := queryMySQL(ctx, s, "SELECT schema_name FROM information_schema.schemata WHERE schema_name NOT LIKE '#mysql50#%' AND schema_name NOT IN "+systemSchemas)
+	text, err := queryMySQL(ctx, s, "SELECT schema_name FROM information_schema.schemata WHERE schema_name NOT LIKE '#mysql50#%' AND BINARY schema_name NOT IN "+systemSchemas)
 	return strings.FieldsFunc(text, func(r rune) bool { return r == '\n' }), err
 }
 
@@ -105,18 +106,22 @@ func surveyMySQL(ctx context.Context, s *Server) (err error) {
 		return err
 	}
 	text, err := queryMySQL(ctx, s, `SELECT COUNT(*), COALESCE(SUM(engine <> 'InnoDB'), 0),
-		COALESCE(SUM(table_type = 'SYSTEM VERSIONED' OR create_options LIKE '%ENCRYPTION=_Y%'), 0)
-		FROM information_schema.tables WHERE table_type <> 'VIEW' AND table_schema NOT IN `+systemSchemas)
+		COALESCE(SUM(table_type = 'SYSTEM VERSIONED' OR create_options LIKE '%ENCRYPTION=_Y%'), 0), @@sql_select_limit < 18446744073709551615
+		FROM information_schema.tables WHERE table_type <> 'VIEW' AND BINARY table_schema NOT IN `+systemSchemas)
 	if err != nil {
 		return err
 	}
 	var withoutTransactions, intricate int
-	if _, err := fmt.Sscan(text, &s.Tables, &withoutTransactions, &intricate); err != nil {
+	var limitsRows bool
+	if _, err := fmt.Sscan(text, &s.Tables, &withoutTransactions, &intricate, &limitsRows); err != nil {
 		return errors.New("cannot count the tables")
 	}
 	s.needsLocks = withoutTransactions > 0
 	if intricate > 0 {
 		return obstacle{Stop, "a dump would not restore its encrypted or system-versioned tables"}
+	}
+	if limitsRows {
+		return obstacle{Stop, "its sql_select_limit would cut a dump short"}
 	}
 	if s.NeedsInitScripts {
 		return checkUser(ctx, s, databaseDirs)
@@ -164,7 +169,7 @@ func checkUser(ctx context.Context, s *Server, databaseDirs int) error {
 	definers, err := queryMySQL(ctx, s, `SELECT COUNT(*) FROM (
 		SELECT definer, table_schema AS db FROM information_schema.views UNION ALL SELECT definer, trigger_schema FROM information_schema.triggers UNION ALL
 		SELECT definer, routine_schema FROM information_schema.routines UNION ALL SELECT definer, event_schema FROM information_schema.events
-		) AS objects WHERE BINARY definer <> BINARY CURRENT_USER() AND db NOT IN `+systemSchemas)
+		) AS objects WHERE BINARY definer <> BINARY CURRENT_USER() AND BINARY db NOT IN `+systemSchemas)
 	if err != nil {
 		return err
 	}

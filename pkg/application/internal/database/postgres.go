@@ -54,7 +54,8 @@ func postgresCommand(s *Server, database string, words ...string) command.Comman
 	return command.Command{Words: append(words, "--no-password"), Env: []string{
 		"PGHOST=" + host, "PGHOSTADDR=", "PGPORT=" + port, "PGSSLMODE=prefer", "PGDATABASE=" + database,
 		"PGUSER=" + s.login.user, "PGPASSWORD=" + s.login.password,
-		"PGOPTIONS=-c synchronous_commit=off -c statement_timeout=0", // a load has no standby to wait for, and ends with a clean stop
+		// A load has no standby to wait for, and ends with a clean stop. It gets the settings of a database BEFORE its tables.
+		"PGOPTIONS=-c synchronous_commit=off -c statement_timeout=0 -c default_transaction_read_only=off",
 	}}
 }
 
@@ -95,6 +96,13 @@ func surveyPostgres(ctx context.Context, s *Server) error {
 	}
 	if name := intricateExtensions.FindString(values[0]); name != "" {
 		return obstacle{Pause, "a plain dump may not load with its extension " + name}
+	}
+	closed, err := queryPostgres(ctx, s, "postgres", "SELECT count(*) FROM pg_database WHERE NOT datallowconn AND datconnlimit <> -2 AND datname <> 'template0'")
+	if err != nil {
+		return err
+	}
+	if closed[0] != "0" {
+		return obstacle{Pause, "a dump would lack a database that allows no connections"}
 	}
 	databases, err := queryPostgres(ctx, s, "postgres", "SELECT datname FROM pg_database WHERE datallowconn AND datconnlimit <> -2 AND NOT datistemplate")
 	if err != nil {

@@ -88,11 +88,24 @@ func logInToRedis(ctx context.Context, s *Server) error {
 	if err != nil {
 		return err
 	}
-	help, err := askRedis(ctx, s, "COMMAND", "INFO", "bgsave")
-	if err == nil && strings.TrimSpace(help) == "" {
+	if isNeeded, err := needsSave(ctx, s); !isNeeded {
+		return err
+	}
+	response, err := askRedis(ctx, s, "BGSAVE", "no-such-option") // which starts no save
+	if strings.HasPrefix(response, "NOPERM") || strings.HasPrefix(response, "ERR unknown command") {
 		return obstacle{Stop, "its command BGSAVE is disabled"}
 	}
 	return err
+}
+
+// needsSave is false if the server appends each write to a file, or is a cache that saves nothing.
+func needsSave(ctx context.Context, s *Server) (bool, error) {
+	info, err := persistence(ctx, s)
+	if err != nil || slices.Contains(info, "aof_enabled:1") {
+		return false, err
+	}
+	schedule, err := askRedis(ctx, s, "CONFIG", "GET", "save")
+	return err == nil && strings.TrimSpace(schedule) != "save", err
 }
 
 // isReadingSnapshot tells without a login that Redis, which listens from its start, is still loading.
@@ -101,7 +114,6 @@ func (s *Server) isReadingSnapshot() bool {
 }
 
 // Save returns when the server's files have every write from before the call. It is for the method SaveFirst.
-// It does nothing if the server appends each write to a file, or is a cache that saves nothing.
 func (s *Server) Save(ctx context.Context) error {
 	if s.Method != SaveFirst {
 		return nil
@@ -113,12 +125,8 @@ func (s *Server) Save(ctx context.Context) error {
 }
 
 func saveRedis(ctx context.Context, s *Server) error {
-	info, err := persistence(ctx, s)
-	if err != nil || slices.Contains(info, "aof_enabled:1") {
-		return err
-	}
-	schedule, err := askRedis(ctx, s, "CONFIG", "GET", "save")
-	if err != nil || strings.TrimSpace(schedule) == "save" {
+	isNeeded, err := needsSave(ctx, s)
+	if !isNeeded {
 		return err
 	}
 	err = engine.Await(ctx, func() (bool, error) { // a save that is under way may have begun before the call
@@ -133,6 +141,7 @@ func saveRedis(ctx context.Context, s *Server) error {
 	if err != nil {
 		return err
 	}
+	var info []string
 	err = engine.Await(ctx, func() (bool, error) {
 		info, err = persistence(ctx, s)
 		return slices.Contains(info, "rdb_bgsave_in_progress:0"), err
