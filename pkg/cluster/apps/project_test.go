@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"strings"
 	"testing"
 	"time"
 
@@ -106,8 +107,7 @@ func load() error {
 	add(job)
 	for at, s := range loaded.Services {
 		if f.HasUploads && (s.Name == "web" || s.Name == "cron") {
-			loaded.Services[at] = withVolume(s, request.Group, "uploads")
-			loaded.Services[at].Data = append(loaded.Services[at].Data, volumeName(request.Group, s.Name))
+			loaded.Services[at] = withVolume(s, request.Group, "uploads", s.Name)
 		}
 	}
 	return json.NewEncoder(os.Stdout).Encode(loaded)
@@ -124,10 +124,16 @@ func service(name, digest string) project.Service {
 
 func volumeName(group, volume string) string { return "the volume " + group + "_" + volume }
 
-func withVolume(s project.Service, group, volume string) project.Service {
-	s.Data = []string{volumeName(group, volume)}
-	s.Definition["volumes"] = fmt.Appendf(nil, `[{"type": "volume", "source": %q, "target": "/data"}]`, volume)
-	s.Resources = map[string]map[string]json.RawMessage{"volumes": {volume: fmt.Appendf(nil, `{"name": "%s_%s"}`, group, volume)}}
+// withVolume mounts the first at /data, and any other below that.
+func withVolume(s project.Service, group string, volumes ...string) project.Service {
+	var mounts []map[string]string
+	s.Data, s.Resources = nil, map[string]map[string]json.RawMessage{"volumes": {}}
+	for i, volume := range volumes {
+		s.Data = append(s.Data, volumeName(group, volume))
+		mounts = append(mounts, map[string]string{"type": "volume", "source": volume, "target": strings.Repeat("/data", i+1)})
+		s.Resources["volumes"][volume] = fmt.Appendf(nil, `{"name": "%s_%s"}`, group, volume)
+	}
+	s.Definition["volumes"] = encode(mounts)
 	return s
 }
 
