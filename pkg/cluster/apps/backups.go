@@ -13,6 +13,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/catalog"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/runs"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
 	"github.com/corebox-os/corebox/pkg/size"
 )
@@ -91,11 +92,15 @@ func (c *Client) describeBackups(ctx context.Context, setting *project.ClusterBa
 			c.Warn(fmt.Sprintf("cannot tell which data %s has: %v", app.Name, err))
 			continue
 		}
-		for _, covered := range p.With(setting).Coverage() {
+		p = p.With(setting)
+		for _, covered := range p.Coverage() {
 			d := SavedData{Application: app.Name, Service: covered.Service, Name: covered.Data, Backup: covered.Backup, IsInherited: covered.IsInherited}
 			d.Node = p.Entry(d.Service).Home.Node
 			if d.IsInherited && c.reader.TakesNoBackups(d.Node) {
 				d.Backup, d.IsInherited = "none until "+d.Node+" is updated", false
+			}
+			if d.IsInherited && c.wasLeftOut(ctx, p, covered) {
+				d.Backup = "none; the last backup has left it out"
 			}
 			for _, stored := range app.Data {
 				if !stored.Leftover && (stored.Name == d.Name || slices.Contains(stored.DataNames, d.Name)) {
@@ -106,6 +111,12 @@ func (c *Client) describeBackups(ctx context.Context, setting *project.ClusterBa
 		}
 	}
 	return b, nil
+}
+
+// wasLeftOut reports what only a node can tell: that some data is on a network file system, or is too large.
+func (c *Client) wasLeftOut(ctx context.Context, p catalog.Project, covered catalog.Coverage) bool {
+	last, _ := runs.BackupOf(p.Draft.Group, p.Services[p.Index(covered.Service)]).Read(ctx, c.reader.Status.Store) // the status reports that
+	return slices.Contains(last.LeftOut, covered.Data)
 }
 
 // A BackupsIntent asks for another setting.
@@ -127,7 +138,7 @@ func (c *Client) SetBackups(ctx context.Context, i BackupsIntent) (services map[
 	var setting *project.ClusterBackup
 	if i.To != nil {
 		read, err := i.To.Read(ctx, i.Log)
-		if err := cmp.Or(err, c.checkReplicas()); err != nil {
+		if err := cmp.Or(err, c.checkReplicas(), c.checkPassword(ctx, i.To.Password)); err != nil {
 			return nil, err
 		}
 		setting = &read
@@ -175,6 +186,20 @@ func (c *Client) checkReplicas() error {
 		}
 	}
 	return nil
+}
+
+// checkPassword refuses that of an application. The owner would keep the cluster's, which would then open nothing.
+func (c *Client) checkPassword(ctx context.Context, password string) error {
+	if c.reader.Backups == nil {
+		return nil
+	}
+	now, err := c.reader.BackupAccess(ctx)
+	for name := range c.reader.Groups {
+		if err == nil && now.For(name).Environment[project.PasswordVariable] == password {
+			return fmt.Errorf("that is the password of the application %s, which --show-password has printed; unset RESTIC_PASSWORD, and give the cluster's", name)
+		}
+	}
+	return err
 }
 
 // consentToBackups refuses a script only what ends backups, or lets snapshots expire.

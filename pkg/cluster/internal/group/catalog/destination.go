@@ -38,6 +38,9 @@ func (d Destination) Read(ctx context.Context, log io.Writer) (setting project.C
 	if len(d.Password) < minPassword {
 		return setting, fmt.Errorf("the password must have at least %d characters; 'openssl rand -hex 16' prints a good one", minPassword)
 	}
+	if strings.HasPrefix(d.Repository, "rclone:") && strings.Contains(d.Repository, "=") {
+		return setting, errors.New("every node and deployer can read the destination; give rclone's options with --env or --add-file")
+	}
 	setting.Password, d.Password = d.Password, "stays in memory"
 	if strings.HasPrefix(d.Repository, "/") {
 		d.Repository = strings.TrimSuffix(d.Repository, "/")
