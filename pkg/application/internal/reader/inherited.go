@@ -84,6 +84,12 @@ func checkOptions(b backupSettings, s project.Service) error {
 		if !slices.Contains(targets, target) {
 			return fmt.Errorf("%s.backup.exclude has %q, and takes only whole mounts that the service writes to: %s", extension, target, strings.Join(targets, ", "))
 		}
+		for _, outer := range targets {
+			isInside := strings.HasPrefix(s.PlaceAt(target), s.PlaceAt(outer)+"/") && !project.IsAnonymousVolume(s.DataAt(target))
+			if isInside && !slices.Contains(s.BackupOptions().Exclude, outer) && slices.Contains(s.Data, s.DataAt(outer)) {
+				return fmt.Errorf("%s.backup.exclude has %q, whose files are saved with those of %s; give it a volume of its own", extension, target, outer)
+			}
+		}
 	}
 	return nil
 }

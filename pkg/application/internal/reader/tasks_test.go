@@ -82,6 +82,7 @@ services:
   plain: {image: a, x-corebox: {backup: true}}
   cache: {image: a, x-corebox: {backup: $NO}}
   job: {image: a, x-corebox: {schedule: daily, backup: {schedule: weekly}}}
+  nested: {image: a, volumes: [./data:/data, ./data/cache:/cache], x-corebox: {backup: {exclude: [/cache]}}}
   web: {image: a, volumes: [./media:/media], x-corebox: {backup: {exclude: [/media/], stop: true, keep: {last: 2}}}}`})
 	require.NoError(t, err)
 	require.Equal(t, project.Tasks{NoBackupFirst: true}, services["plain"].Tasks())
@@ -95,6 +96,10 @@ services:
 	web.Images = []project.Image{{}}
 	require.NoError(t, checkOptions(backupSettings{}, web))
 	require.ErrorContains(t, checkOptions(backupSettings{}, web.WithBackupOptions(project.BackupOptions{Exclude: []string{"/media/films"}})), "only whole mounts")
+
+	nested := services["nested"]
+	nested.Images = []project.Image{{}}
+	require.ErrorContains(t, checkOptions(backupSettings{}, nested), "saved with those of /data")
 }
 
 func TestAPasswordStaysAsItWasTyped(t *testing.T) {
