@@ -98,6 +98,47 @@ volumes: {uploads: , cache: , both: , index: , reports: }`))
 	n.says("appctl backups --off --yes; appctl status -p shop", "some data has no backup")
 }
 
+func TestEachKindOfMountComesBack(t *testing.T) {
+	t.Parallel()
+	v := newVault(t)
+	inbox := v.disk("inbox", "200m") + "/files"
+	n := v.newLab().first
+	n.says(v.setting())
+	n.WriteFile("/shop/app.db", "seed")
+	n.sh("box volume create parts; box run --rm -v parts:/parts 127.0.0.1:5000/app:1 busybox mkdir /parts/a /parts/b /parts/c; mkdir " + inbox)
+	n.says(n.deploy("shop", `
+x-part: &part {type: volume, source: parts}
+services:
+  web:
+    <<: *app
+    volumes: [{<<: *part, target: /a, volume: {subpath: a}}, {<<: *part, target: /c, volume: {subpath: c}}, ./app.db:/app.db, /anonymous]
+    x-corebox: {backup: {exclude: [/c]}}
+  worker: {<<: *app, volumes: [{<<: *part, target: /b, volume: {subpath: b}}]}
+  borrower: {<<: *app, volumes_from: [web], volumes: ['own:/own']}
+  import: {<<: *app, volumes: ['`+inbox+`:/inbox', '`+inbox+`-done:/done'], x-corebox: {schedule: '0 0 29 2 *'}}
+volumes: {parts: {external: true}, own: }`))
+	write := func(text string) {
+		n.inside("borrower", "for file in /a/f /app.db /anonymous/f /own/f /c/f; do echo "+text+" >$file; done")
+		n.inside("worker", "echo "+text+" >/b/f")
+		n.sh("echo " + text + " >" + inbox + "/f")
+	}
+	write("early")
+	n.says("appctl backup -p shop")
+	write("late")
+	n.says("appctl restore -p shop --yes")
+	require.Equal(t, "early early early early late", strings.Join(strings.Fields(n.inside("borrower", "cat /a/f /app.db /anonymous/f /own/f /c/f")), " "))
+	require.Equal(t, "early", n.inside("worker", "cat /b/f"), "web has only another subpath")
+	require.Equal(t, "early", n.sh("cat "+inbox+"/f"), "the job has not run, so its other directory is missing")
+
+	t.Log("a restore would replace the destination with an earlier copy of itself")
+	n.says(n.deploy("nas", "services: {files: {<<: *app, volumes: ['"+v.dir+"/nas:/nas']}}"))
+	n.refuses("appctl backup -p nas", "has the destination of the backups in it")
+
+	t.Log("a setting that would give a password away, or lose it")
+	n.refuses(strings.Replace(v.setting(), v.dir, "rclone::s3,secret_access_key=canary:bucket", 1), "give rclone's options with --env")
+	n.refuses(`eval "$(appctl backups -p shop --show-password)"; appctl backups `+inbox+" --yes --image "+resticImage, "the password of the application shop")
+}
+
 func TestWhatDoesNotFitIsLeftOutAndNamed(t *testing.T) {
 	t.Parallel()
 	v := newVault(t)

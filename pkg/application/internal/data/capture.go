@@ -90,17 +90,18 @@ func (b *backup) gather(ctx context.Context, spares []string) error {
 		return err
 	}
 	all, err := savedData(facts, *b.Backup)
-	hasNeverRun := b.IsInherited && len(facts.Record.Data[b.service.Name].Places) == 0 && errors.Is(err, os.ErrNotExist)
-	if err != nil && len(b.Dump) == 0 && !hasNeverRun {
+	if err != nil && len(b.Dump) == 0 {
 		return err
 	}
 	for _, l := range all {
 		switch {
+		case b.hasRepositoryIn(l):
+			return fmt.Errorf("%s has the destination of the backups in it, which a restore would replace; choose another, or give the service \"backup: {exclude: [%s]}\"", l.Name, l.Target)
 		case !l.IsRemote:
 			b.data = append(b.data, l)
 		case len(b.Dump) == 0:
 			b.notef("%s is on a network file system, and is left out", l.Name)
-			b.saved.LeftOut = append(b.saved.LeftOut, l.Name)
+			b.leaveOut(l)
 		default:
 			b.remote = append(b.remote, l)
 		}
@@ -113,6 +114,11 @@ func (b *backup) gather(ctx context.Context, spares []string) error {
 		}
 	}
 	return b.recordDefinition(ctx, facts)
+}
+
+// hasRepositoryIn is for the cluster's destination. A deploy has checked a repository of the service's own.
+func (b *backup) hasRepositoryIn(l location) bool {
+	return b.IsInherited && b.IsInDirectory() && !l.IsRemote && spec.IsBelow(l.place.Path, observe.RealPath(b.Repository))
 }
 
 // gatherFiles makes a first copy of the files while the service runs.
@@ -160,14 +166,18 @@ func (b *backup) takeCopies(context.Context) error {
 			return b.explain(c)
 		}
 		lacking = append(lacking, b.explain(c).Error())
-		b.saved.LeftOut = append(b.saved.LeftOut, l.Name, b.service.DataAt(l.Target))
+		b.leaveOut(l)
 	}
-	b.saved.LeftOut = slices.Compact(b.saved.LeftOut)
 	b.data = state.Without(b.data, func(l location) bool { return slices.Contains(b.saved.LeftOut, l.Name) })
 	if len(lacking) > 0 {
 		b.lack = errors.New(observe.Redact(b.local, "only the rest is saved, because "+strings.Join(lacking, "; ")))
 	}
 	return nil
+}
+
+// leaveOut also notes the name that the service's definition has for the data, by which the status looks it up.
+func (b *backup) leaveOut(l location) {
+	b.saved.LeftOut = slices.Compact(append(b.saved.LeftOut, l.Name, b.service.DataAt(l.Target)))
 }
 
 // locationOf returns the service's own for a copy that it may share with others.

@@ -84,7 +84,10 @@ func isBesideDump(s spec.Service, p spec.Place) bool {
 // savedData is dataOf for what the service's backup has.
 func savedData(f *state.Facts, b project.Backup) ([]location, error) {
 	return dataWhere(f, func(s spec.Service, p spec.Place) bool {
-		isLeft := b.IsInherited && (p.ReadOnly || slices.Contains(b.Leaves, s.DataAt(p.Target)))
+		isExcluded := slices.Contains(b.Leaves, s.DataAt(p.Target)) || slices.Contains(b.Leaves, s.PlaceAt(p.Target))
+		wasMounted := slices.ContainsFunc(f.Record.Data[s.Name].Places, func(had spec.Place) bool { return had.Location == p.Location })
+		isToCome := !wasMounted && !observe.Exists(p.Path) // with the service's next container
+		isLeft := b.IsInherited && (p.ReadOnly || isExcluded || isToCome)
 		return isSaved(s, p) && !isLeft && (len(b.Dump) == 0 || !isBesideDump(s, p))
 	})
 }

@@ -77,6 +77,7 @@ func (b *backup) findServers(ctx context.Context, facts *state.Facts) (why strin
 		isOwn := slices.ContainsFunc(b.data, func(l location) bool { return l.Target == m.Target })
 		isInside := slices.ContainsFunc(b.data, func(l location) bool { return spec.IsBelow(l.place.Path, m.Path) })
 		if !isOwn && !isInside {
+			why = cmp.Or(why, fmt.Sprintf("it lacks the data of %s, which is in %s", server.Engine, server.Dir))
 			continue
 		}
 		why = cmp.Or(why, server.Why)

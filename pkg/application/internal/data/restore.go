@@ -312,6 +312,7 @@ func (i *instance) handOver(ctx context.Context, data []location, written []stri
 		if err := relocate(ctx, source, a.staged); err != nil {
 			return nil, err
 		}
+		a.isLoaded = slices.Contains(written, a.Target)
 		filled = append(filled, a)
 	}
 	return filled, nil

@@ -225,7 +225,7 @@ func (t *task) runBackups(ctx context.Context) error {
 		other := t.of(assigned.Name)
 		s, _ := other.savedService(ctx) // its own timer tries again
 		tasks := project.Tasks{Backup: s.Tasks().Backup}
-		if tasks.Backup != nil && !s.IsStopped() && other.claim(ctx, tasks) {
+		if tasks.When() != "" && other.claim(ctx, tasks) {
 			due = append(due, &backup{task: other, limit: limitOf(tasks, time.Now()), grace: s.StopGrace()})
 			isInherited = isInherited || tasks.Backup.IsInherited
 		}

@@ -125,11 +125,21 @@ func Inherit(group string, services []Service, setting *ClusterBackup) []Service
 		b, written := s.BackupOptions().adjust(setting.For(group)), s.WrittenData()
 		b.Leaves = slices.DeleteFunc(slices.Clone(written), func(data string) bool { return s.inherits(data, services) })
 		b.Leaves = append(b.Leaves, Excluded(services)...)
-		if slices.ContainsFunc(written, func(data string) bool { return !slices.Contains(b.Leaves, data) }) {
+		saved := slices.DeleteFunc(written, func(data string) bool { return slices.Contains(b.Leaves, data) })
+		b.OutlastsStop = s.IsStopped() && len(b.Dump) == 0 && isInUse(saved, services)
+		if len(saved) > 0 {
 			all[i].Inherited = &b
 		}
 	}
 	return all
+}
+
+// isInUse reports whether a service or a job that is not stopped writes to some of the data.
+func isInUse(data []string, services []Service) bool {
+	return slices.ContainsFunc(services, func(s Service) bool {
+		writes := slices.ContainsFunc(s.WrittenData(), func(name string) bool { return slices.Contains(data, name) })
+		return writes && !s.IsStopped() && !s.Once
+	})
 }
 
 func (s Service) mayInherit() bool {
@@ -143,11 +153,27 @@ func (s Service) inherits(data string, all []Service) bool {
 		return false
 	}
 	return !slices.ContainsFunc(all, func(other Service) bool {
+		if !other.savesAllOf(data) {
+			return false
+		}
 		if other.DeclaredTasks().Backup != nil {
 			return slices.Contains(other.SavedData(), data)
 		}
 		return other.mayInherit() && other.canSave(data) && other.claimOnData() > s.claimOnData()
 	})
+}
+
+// savesAllOf is false if the service mounts only subpaths of a volume, or has a dump command that may be for its other data.
+func (s Service) savesAllOf(data string) bool {
+	dump := s.BackupOptions().Dump
+	if own := s.DeclaredTasks().Backup; own != nil {
+		dump = own.Dump
+	}
+	if len(dump) > 0 && len(s.WrittenData()) > 1 {
+		return false
+	}
+	targets := slices.DeleteFunc(s.WritableTargets(), func(target string) bool { return s.DataAt(target) != data })
+	return len(targets) == 0 || slices.ContainsFunc(targets, func(target string) bool { return s.PlaceAt(target) == data })
 }
 
 // canSave is false for what a service only borrows by volumes_from, and for a volume that each of its containers has anew.
@@ -156,7 +182,9 @@ func (s Service) canSave(data string) bool {
 		isOwn := strings.HasSuffix(data, " of "+s.Name) && slices.Contains(s.Data, data)
 		return isOwn && s.claimOnData() > 0 && s.Start().Scale() <= 1
 	}
-	return slices.ContainsFunc(s.WritableTargets(), func(target string) bool { return s.DataAt(target) == data })
+	return slices.ContainsFunc(s.WritableTargets(), func(target string) bool {
+		return s.DataAt(target) == data && !slices.Contains(s.BackupOptions().Exclude, target)
+	})
 }
 
 // WritableTargets returns those of the service's volumes and bind mounts.
@@ -184,14 +212,29 @@ func (s Service) claimOnData() int {
 	return 2
 }
 
-// Excluded names the data that some service has asked to leave out of the cluster's backups.
+// Excluded names the places that some service has asked to leave out of the cluster's backups. See PlaceAt.
 func Excluded(services []Service) (names []string) {
 	for _, s := range services {
 		for _, target := range s.BackupOptions().Exclude {
-			names = append(names, s.DataAt(target))
+			names = append(names, s.PlaceAt(target))
 		}
 	}
 	return names
+}
+
+// PlaceAt is DataAt with the subpath, if the service mounts only that of a volume.
+func (s Service) PlaceAt(target string) string {
+	var mounts []struct {
+		Target string
+		Volume struct{ Subpath string }
+	}
+	_ = json.Unmarshal(s.Definition["volumes"], &mounts) // it may have none
+	for _, m := range mounts {
+		if path.Clean(m.Target) == target && m.Volume.Subpath != "" {
+			return path.Join(s.DataAt(target), m.Volume.Subpath)
+		}
+	}
+	return s.DataAt(target)
 }
 
 // DataAt returns the name that Data has for the mount at a target, or would have.

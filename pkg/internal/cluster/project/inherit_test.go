@@ -13,12 +13,13 @@ import (
 	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
-// writerOf returns a service that mounts some volumes at /NAME.
+// writerOf returns a service that mounts some volumes at /NAME, or their subpaths at /NAME/SUBPATH.
 func writerOf(name string, tasks Tasks, volumes ...string) Service {
 	s := Service{Name: name, Definition: map[string]json.RawMessage{}, Resources: map[string]map[string]json.RawMessage{"volumes": {}}}
 	var mounts []string
-	for _, volume := range volumes {
-		mounts = append(mounts, fmt.Sprintf(`{"type": "volume", "source": %q, "target": "/%[1]s"}`, volume))
+	for _, place := range volumes {
+		volume, subpath, _ := strings.Cut(place, "/")
+		mounts = append(mounts, fmt.Sprintf(`{"type": "volume", "source": %q, "target": "/%s", "volume": {"subpath": %q}}`, volume, place, subpath))
 		s.Resources["volumes"][volume] = fmt.Appendf(nil, `{"name": %q}`, volume)
 		s.Data = append(s.Data, volumePrefix+volume)
 	}
@@ -77,6 +78,39 @@ func TestABorrowerLeavesAVolumeToItsLender(t *testing.T) {
 	lender, borrower := writerOf("seed", Tasks{}, "a"), writerOf("web", Tasks{})
 	lender.Once, borrower.Data = true, lender.Data
 	require.Equal(t, []string{"seed"}, saversOf(Inherit("shop", []Service{lender, borrower}, &ClusterBackup{}), lender.Data[0]))
+}
+
+func TestAServiceThatMaySaveOnlyAPartOfAVolumeTakesItFromNoOther(t *testing.T) {
+	const shared = volumePrefix + "a"
+	withDump := Tasks{BackupOptions: &BackupOptions{Dump: []string{"dump"}}}
+	for _, first := range []Service{
+		writerOf("first", Tasks{BackupOptions: &BackupOptions{Live: true}}, "a/one"),
+		writerOf("first", Tasks{Backup: &Backup{Repository: "/own"}}, "a/one"),
+		writerOf("first", withDump, "a", "b"),
+		writerOf("first", Tasks{Backup: &Backup{Dump: []string{"dump"}}}, "a", "b"),
+	} {
+		require.Equal(t, []string{"first", "web"}, saversOf(Inherit("shop", []Service{first, writerOf("web", Tasks{}, "a/two")}, &ClusterBackup{}), shared))
+	}
+	all := Inherit("shop", []Service{writerOf("db", withDump, "a"), writerOf("sidecar", Tasks{}, "a")}, &ClusterBackup{})
+	require.Equal(t, []string{"db"}, saversOf(all, shared))
+}
+
+func TestAnExcludedSubpathLeavesTheRestOfItsVolume(t *testing.T) {
+	web := writerOf("web", Tasks{BackupOptions: &BackupOptions{Exclude: []string{"/a/cache"}}}, "a/cache", "a/uploads")
+	web = Inherit("shop", []Service{web}, &ClusterBackup{})[0]
+	require.NotNil(t, web.Inherited)
+	require.Equal(t, []string{web.PlaceAt("/a/cache")}, web.Inherited.Leaves)
+}
+
+func TestBackupsGoOnWhileAnyWriterRuns(t *testing.T) {
+	worker := writerOf("worker", Tasks{BackupOptions: &BackupOptions{Stops: true}}, "a").Stop()
+	scheduleBeside := func(other Service) string {
+		return Inherit("shop", []Service{worker, other}, &ClusterBackup{Backup: Backup{Schedule: "daily"}})[0].Tasks().When()
+	}
+	require.Equal(t, "daily", scheduleBeside(writerOf("web", Tasks{}, "a")))
+	require.Equal(t, "daily", scheduleBeside(writerOf("report", Tasks{Job: &Job{Schedule: "hourly"}}, "a")))
+	require.Empty(t, scheduleBeside(writerOf("web", Tasks{}, "a").Stop()))
+	require.Empty(t, scheduleBeside(writerOf("web", Tasks{}, "b")))
 }
 
 func TestEachApplicationHasItsRepositoryAndPassword(t *testing.T) {

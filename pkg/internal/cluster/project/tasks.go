@@ -70,7 +70,9 @@ type Backup struct {
 	IsInherited bool     `json:"inherited,omitempty"` // from the cluster's setting. Without Dump and Stops, the node chooses the method
 	Image       *Image   `json:"image,omitempty"`
 	Stops       bool     `json:"stops,omitempty"`
-	Leaves      []string `json:"leaves,omitempty"` // the Data that is excluded, or is another service's to save
+	Leaves      []string `json:"leaves,omitempty"` // the Data that is excluded, or is another service's to save, and excluded subpaths
+	// OutlastsStop keeps the schedule of a stopped service, because another still writes to its data.
+	OutlastsStop bool `json:"outlastsStop,omitempty"`
 }
 
 // Values in a Backup.
@@ -156,7 +158,7 @@ func (s Service) Tasks() Tasks {
 		return t
 	}
 	t.Backup = new(*s.Inherited)
-	if s.IsStopped() {
+	if s.IsStopped() && !t.Backup.OutlastsStop {
 		t.Backup.Schedule, t.Backup.Zone = "", ""
 	}
 	return t

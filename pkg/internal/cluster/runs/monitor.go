@@ -150,7 +150,7 @@ func schedulesOf(group, key string, services []project.Service) assigned {
 		if tasks.Job != nil {
 			a.tasks[Task{Group: group, Service: s.Name}] = project.Tasks{Job: tasks.Job}
 		}
-		if tasks.Backup != nil && !s.IsStopped() { // which keeps only its repository
+		if tasks.Backup != nil && tasks.Backup.Schedule != "" { // a stopped service may keep only its repository
 			a.tasks[BackupOf(group, s)] = project.Tasks{Backup: tasks.Backup}
 		}
 	}

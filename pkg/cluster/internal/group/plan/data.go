@@ -180,7 +180,7 @@ func risksOfBackups(f Facts, now Service) (all []Risk) {
 	successor := f.Wanted.Services[at]
 	next := successor.Tasks().Backup
 	staysThere := next.Repository == backup.Repository
-	add(BackupsSuspended, successor.IsStopped() && !now.IsStopped())
+	add(BackupsSuspended, successor.IsStopped() && !now.IsStopped() && !next.OutlastsStop)
 	add(BackupsElsewhere, !staysThere)
 	add(BackupsRekeyed, staysThere && next.Environment[project.PasswordVariable] != backup.Environment[project.PasswordVariable])
 	add(BackupsExpire, staysThere && keepsFewer(backup.Keep, next.Keep))
