@@ -137,6 +137,7 @@ services:
     post_start: [{command: sh -c 'echo ran >>/tmp/hook'}]
     x-corebox: {backup: {`+v.settings("web")+`}}
 volumes: {uploads: , data: }`))
+	n.inside("web", "echo photo >/uploads/first")
 	n.says(backUp+"; box exec shop-web-1 cat /tmp/hook", "stopped db and web", "are of one point in time", "because the service has no healthcheck", "ran ran")
 	n.runs("shop-client-1 shop-db-1 shop-web-1")
 
@@ -305,6 +306,7 @@ services:
     healthcheck: {test: cat /version, interval: 1s}
     volumes: [/data, '/etc/passwd:/docker-entrypoint-initdb.d/roles:ro']
     x-corebox: {backup: {`+v.settings("scripts")+`, dump: echo rows, restore: cat /docker-entrypoint-initdb.d/roles - >/data/rows}}`))
+	n.inside("files", "echo rows >/data/rows")
 	n.says(backUp, "because the service cannot start alone", "does not start without /etc/passwd", "does not load without the init scripts")
 }
 

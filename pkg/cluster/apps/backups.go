@@ -60,10 +60,11 @@ func (b Backups) Summary() []string {
 			periods = append(periods, fmt.Sprint(b.Keep[period], " ", period))
 		}
 	}
-	return []string{
-		fmt.Sprintf("destination: %s, for %s of data before compression", b.Destination, size.Human(bytes)),
-		fmt.Sprintf("schedule: %s; keeps %s", b.Schedule, strings.Join(periods, ", ")),
+	destination := "destination: " + b.Destination
+	if bytes > 0 {
+		destination += fmt.Sprintf(", for %s of data before compression", size.Human(bytes))
 	}
+	return []string{destination, fmt.Sprintf("schedule: %s; keeps %s", b.Schedule, strings.Join(periods, ", "))}
 }
 
 // Backups returns the setting in effect.

@@ -150,6 +150,12 @@ func TestARepositoryThatFailsDuringARunIsAProblem(t *testing.T) {
 	require.Empty(t, r.Problem(r.Schedule, now, now))
 }
 
+func TestMissingCredentialsNameTheirVariables(t *testing.T) {
+	var said complaints
+	said.add("Fatal: unable to open repository at s3:host/bucket: s3.getCredentials: no credentials found. Use `-o s3.unsafe-anonymous-auth=true` for anonymous authentication")
+	require.ErrorContains(t, said.explain("snapshots", 1), "AWS_ACCESS_KEY_ID")
+}
+
 func TestAnUnknownAccessKeyIsNoMissingRepository(t *testing.T) {
 	for cause, isMissing := range map[string]bool{
 		"Stat: The specified bucket does not exist":                               true,

@@ -156,7 +156,8 @@ func (s *session) openRepository(ctx context.Context) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, startPatience, fmt.Errorf("the repository has not responded within %v", startPatience))
 	defer cancel()
 	_, err := r.snapshots(ctx)
-	if errors.Is(err, errNoRepository) {
+	if errors.Is(err, errNoRepository) { // restic creates a bucket too, so a misspelled one would go unnoticed
+		r.notef("the destination has no backups yet; if you expected some, check its spelling")
 		return r.create(ctx)
 	}
 	if errors.Is(err, errPassword) {

@@ -102,6 +102,13 @@ func (r *Reader) Call(ctx context.Context, group, node string, request transfer.
 	return session.Call(request)
 }
 
+// onlyDumpsDiffer reports whether snapshots are of one backup, and all but its dumps are of one point in time.
+func onlyDumpsDiffer(all []transfer.Snapshot) bool {
+	isDump := func(s transfer.Snapshot) bool { return s.Tag(transfer.DumpTag) != "" }
+	isOfAnotherRun := func(s transfer.Snapshot) bool { return s.Tag(transfer.RunTag) != all[0].Tag(transfer.RunTag) }
+	return !slices.ContainsFunc(all, isOfAnotherRun) && transfer.AtOnePoint(slices.DeleteFunc(slices.Clone(all), isDump))
+}
+
 // DescribePoint says whether several snapshots fit together. It returns "" for one.
 func DescribePoint(all []transfer.Snapshot) string {
 	switch {
@@ -109,6 +116,8 @@ func DescribePoint(all []transfer.Snapshot) string {
 		return ""
 	case transfer.AtOnePoint(all):
 		return "these snapshots are of one point in time"
+	case onlyDumpsDiffer(all):
+		return "these snapshots are of one backup, in which each dump has its own point in time"
 	}
 	return "these snapshots are not of one point in time, so one may have changes that another lacks"
 }
