@@ -9,6 +9,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/keys"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/placement"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/plan"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/records"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/secret"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
@@ -35,6 +36,7 @@ func (c *Catalog) Place(ctx context.Context, d Draft) (Draft, error) {
 		return d, err
 	}
 	pl := placement.Request{Group: d.Group, Selector: d.Selector, Entries: m.Services, Hash: p.hash, MayMove: slices.Concat(d.Consents.EmptyVolumes, d.Consents.Arriving), Words: c.Words, MaySplit: d.Consents.SplitData, Online: slices.Collect(maps.Keys(c.Live))}
+	pl.GoesBack = d.Cause.Verb == string(plan.Rollback) || d.Cause.Verb == string(plan.Restore)
 	for name, can := range c.Live {
 		if can.Compose >= project.Judging {
 			pl.Renaming = append(pl.Renaming, name)

@@ -109,16 +109,20 @@ func TestAMovedTagOnDataIsSaid(t *testing.T) {
 	redis := func(digest string, data ...string) project.Service {
 		return project.Service{Name: "redis", Data: data, Images: []project.Image{{Name: "redis:alpine", Pinned: "redis:alpine@sha256:" + digest}}}
 	}
+	goesBack := false
 	warnings := func(before, after project.Service) string {
 		first := Request{}.next("n1", before)
 		first.placed(t)
 		second := first.next("n1", after)
+		second.GoesBack = goesBack
 		second.placed(t)
 		return strings.Join(second.Warnings(), "")
 	}
 	require.Contains(t, warnings(redis("7", "./data"), redis("8", "./data")), "the tag redis:alpine has moved from 7 to 8")
 	require.Empty(t, warnings(redis("7", "./data"), redis("7", "./data")))
 	require.Empty(t, warnings(redis("7"), redis("8")))
+	goesBack = true
+	require.Empty(t, warnings(redis("8", "./data"), redis("7", "./data")))
 }
 
 func TestAPrivatePortThatIsTakenGetsADetourAndKeepsIt(t *testing.T) {

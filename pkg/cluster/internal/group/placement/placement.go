@@ -33,6 +33,7 @@ type Request struct {
 
 	Ran       map[string][]string // the nodes of each service in the revision in effect
 	Unchanged bool                // that revision has the same services
+	GoesBack  bool                // the images are those of an earlier revision, whatever their tags name now
 
 	Nodes  []registry.Node // sorted, with their facts
 	Online []string

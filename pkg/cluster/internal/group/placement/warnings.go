@@ -25,7 +25,7 @@ func (p Request) Warnings() (all []string) {
 // warnOfImage is for a change that the file does not show.
 func (p Request) warnOfImage(s project.Service) []string {
 	old := p.earlier(s.Name)
-	if s.Once || s.SharedWith(old.Service) == "" || s.ImageDigest() == old.ImageDigest() {
+	if s.Once || p.GoesBack || s.SharedWith(old.Service) == "" || s.ImageDigest() == old.ImageDigest() {
 		return nil
 	}
 	image := s.Images[0]
