@@ -47,11 +47,20 @@ func TestAfterAFailedUpgradeTheOldDatabaseRuns(t *testing.T) {
 	c := newShop(t)
 	want := c.view()
 	c.locked(func() { c.cannotLogIn = true })
-	c.changesNothing(func() { c.fail(conversion(), "nothing has changed") })
+	c.fail(conversion(), "nothing has changed")
+	require.Equal(t, want, c.view())
 	require.False(t, c.interrupted["web"])
 	for _, fault := range []faults{{backupsFail: true}, {broken: "db"}, {broken: "web"}} {
 		c.locked(func() { c.faults = fault })
 		c.fail(conversion(), "the old version runs again on its data")
 		require.Equal(t, want, c.view(), fault)
 	}
+}
+
+func TestTheUpgradeOfADatabaseGetsABackupFirst(t *testing.T) {
+	c := newUndeclaredShop(t)
+	cmd := deploy(func(f *file) { f.Repository, f.DB = "", "2" })
+	cmd.Database = "db"
+	c.says(cmd, "backs up db first")
+	require.Equal(t, []int{1}, c.snapshots[0].data.Rows)
 }

@@ -95,6 +95,27 @@ func TestAFailedUpgradeAndARollbackNameTheSnapshot(t *testing.T) {
 	require.Equal(t, []int{1}, c.view().Rows)
 }
 
+func TestTheLatestSnapshotIsInDoubtAfterAnotherWasRestored(t *testing.T) {
+	c := newUndeclaredShop(t)
+	c.succeed(yes(Intent{Verb: BackUp}))
+	c.locked(c.write)
+	c.succeed(yes(Intent{Verb: BackUp}))
+	c.succeed(yes(Intent{Verb: Restore, Restore: plan.RestoreOptions{Snapshot: c.snapshots[0].ID[:8]}}))
+	c.changesNothing(func() { c.fail(yes(Intent{Verb: Restore}), "a restore has since replaced its data") })
+
+	c.succeed(yes(Intent{Verb: Undo}))
+	c.succeed(yes(Intent{Verb: Restore}))
+	c.succeed(yes(Intent{Verb: Restore}))
+	require.Equal(t, []int{1, 2}, c.view().Rows)
+}
+
+func TestARestoreOfOneServiceNamesTheDataThatStays(t *testing.T) {
+	c := newUndeclaredShop(t)
+	c.succeed(deploy(func(f *file) { f.Repository, f.HasUploads = "", true }))
+	c.succeed(yes(Intent{Verb: BackUp}))
+	c.says(yes(Intent{Verb: Restore, Services: []string{"db"}, DryRun: true}), "stays as it is now, and may not fit the restored data; 'appctl restore -p shop --snapshot")
+}
+
 // followTags starts auto-update, which looks at one tag in 20 seconds.
 func (c *cluster) followTags() (warnings func() string) {
 	if testing.Short() {

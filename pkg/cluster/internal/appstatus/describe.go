@@ -11,6 +11,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/advice"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
 // facts are what is known of one application.
@@ -25,7 +26,8 @@ type facts struct {
 	isUnread bool              // the store has not given its reports
 	warnings []finding.Finding // about moved tags, and what could not be read
 
-	lacksDestination bool // the cluster's backups would save some of its data
+	lacksDestination bool          // the cluster's backups would save some of its data
+	failedCause      project.Cause // of the revision that has failed
 }
 
 // cannotLook returns a warning about something that could not be read.
@@ -60,6 +62,9 @@ func describe(f facts, words advice.Words) Application {
 	}
 	if f.Failure == nil {
 		return a
+	}
+	if way := plan.WayBackToData(words, f.Name, f.Target.Number, f.failedCause); way != "" && len(a.Problems) > 0 {
+		a.Notes = append(a.Notes, way)
 	}
 	if f.Nodes[f.Failure.Node] != nil {
 		a.failedOn = f.Failure.Node

@@ -2,6 +2,7 @@ package appstatus
 
 import (
 	"encoding/json"
+	"strings"
 	"testing"
 	"time"
 
@@ -22,7 +23,7 @@ func TestABackupIsNotOverstated(t *testing.T) {
 	backsUpTo := func(repository string) {
 		db := project.Service{Name: "db", Data: []string{"uploads", "cache", "the volume at /data of db"}, Definition: map[string]json.RawMessage{}}
 		db = db.WithBackup(project.Backup{Repository: repository, Schedule: "daily", Dump: []string{"dump"}})
-		a = Application{Services: []Service{{Name: "db", State: judge.Stopped, Schedule: catalog.ReportOf(db, record)}}}
+		a = Application{Services: []Service{{Name: "db", State: judge.Stopped, saved: catalog.ReportOf(db, record)}}}
 	}
 	of := func(name string, dataNames ...string) string {
 		return a.backupOf(Data{Stored: project.Stored{Name: name, DataNames: dataNames, Services: []string{"db"}}})
@@ -34,7 +35,7 @@ func TestABackupIsNotOverstated(t *testing.T) {
 		require.Equal(t, want, of("/etc/keys", "/etc/keys"))
 		require.Equal(t, want, of("the anonymous volume 0123", "the volume at /data of db"))
 		require.Equal(t, want, of("the anonymous volume 0123"), "on a node of release 0.6.0")
-		require.Equal(t, want == saved, a.Services[0].Schedule.Proof != "")
+		require.Equal(t, want == saved, a.Services[0].saved.Proof != "")
 		require.Equal(t, "none", of("cache"))
 		require.Equal(t, "none", of("/etc/other", "/etc/other"))
 	}
@@ -43,6 +44,14 @@ func TestABackupIsNotOverstated(t *testing.T) {
 	new(Reader).readCatalog(t.Context(), &withoutQuorum)
 	a = describe(withoutQuorum, advice.Words{})
 	require.Equal(t, judge.Unknown, of("uploads"))
+}
+
+func TestAFailedUpgradeThatIsDownNamesItsSnapshot(t *testing.T) {
+	f := facts{failedCause: project.Cause{Snapshot: "3c4b775b00"}}
+	const status = `{"name": "shop", "phase": "paused", "failure": {"node": "n1"}, "target": {"number": 5, "services": [{"name": "db"}]}}`
+	require.NoError(t, json.Unmarshal([]byte(status), &f.Status))
+	notes := strings.Join(describe(f, advice.Words{}).Notes, "\n")
+	require.Contains(t, notes, "'appctl restore -p shop --snapshot 3c4b775b' brings back the data from before revision 5")
 }
 
 func TestWhichDataIsLeftBehind(t *testing.T) {

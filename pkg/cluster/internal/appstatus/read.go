@@ -164,6 +164,9 @@ func (r *Reader) readCatalog(ctx context.Context, f *facts) {
 	if err == nil {
 		f.plans, err = c.Services(ctx, f.Name)
 	}
+	if err == nil && f.Failure != nil {
+		f.failedCause = c.CauseOf(ctx, f.Name, f.Target)
+	}
 	if err == nil && r.Depth == Full {
 		f.reports, err = c.Reports(ctx, f.Name)
 		p, _ := c.Current(ctx, f.Name) // as for the reports

@@ -2,6 +2,7 @@ package appstatus
 
 import (
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/internal/cluster/advice"
@@ -37,6 +38,9 @@ func (w waits) isDue(subject string, v project.Vitals, now time.Time) bool {
 // describeWait says how to give up if a site may be down meanwhile. A rollback brings no replaced data back.
 func (f facts) describeWait(v project.Vitals, words advice.Words, replacesData bool) string {
 	text := "still " + v.Problem
+	if state, isState := strings.CutPrefix(v.Problem, "is "); isState {
+		text = "is still " + state
+	}
 	canGoBack := !replacesData && f.Goal().Number != f.Stable.Number && len(f.Stable.Services) > 0
 	for _, route := range f.Goal().Routes {
 		if route.Service == v.Service && canGoBack {

@@ -27,6 +27,8 @@ type Cause struct {
 	Services []string `json:"services,omitempty"` // that it has restored, or given new images
 	// Displaced is the revision that was in effect before a restore, or 0.
 	Displaced int `json:"displaced,omitempty"`
+	// Sources has the ID of the snapshot that each restored service got.
+	Sources map[string]string `json:"sources,omitempty"`
 	// Snapshot is the ID of one that was taken just before the revision, at the time SavedAt.
 	Snapshot string    `json:"snapshot,omitempty"`
 	SavedAt  time.Time `json:"savedAt,omitzero"`

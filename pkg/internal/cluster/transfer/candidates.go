@@ -19,6 +19,8 @@ type Past struct {
 	// Harmed is the time of a revision that may have damaged it. Harm completes the sentence "the snapshot ...".
 	Harmed time.Time
 	Harm   string
+	// Restored is the ID of the snapshot whose data a restore has since put in its place.
+	Restored string
 }
 
 // A Candidate is a snapshot that the operator may mean.
@@ -68,6 +70,9 @@ func (o Owner) Candidates(all []Snapshot, past Past) []Candidate {
 		offer(s, "", "the latest of another cluster")
 	}
 	offer(o.last(all, func(s Snapshot) bool { return s.Time.Before(past.Harmed) }), "it "+past.Harm, "the last before that revision")
+	if past.Restored != "" {
+		offer(o.last(all, func(s Snapshot) bool { return s.HasID(past.Restored) }), "a restore has since replaced its data", "the one that was restored then")
+	}
 	if past.FromNothing && latest.Time.Sub(past.Began) < recently {
 		isEarlierData := func(s Snapshot) bool { return s.Time.Before(past.Began) && !s.isEmpty() }
 		offer(o.last(all, isEarlierData), "it is of an installation that has started without data", "the last before that installation")

@@ -119,7 +119,12 @@ func DescribePoint(all []transfer.Snapshot) string {
 	case onlyDumpsDiffer(all):
 		return "these snapshots are of one backup, in which each dump has its own point in time"
 	}
-	return "these snapshots are not of one point in time, so one may have changes that another lacks"
+	text := "these snapshots are not of one point in time, so one may have changes that another lacks"
+	byTime := func(a, b transfer.Snapshot) int { return a.Time.Compare(b.Time) }
+	if gap := slices.MaxFunc(all, byTime).Time.Sub(slices.MinFunc(all, byTime).Time); gap >= time.Minute {
+		text += fmt.Sprintf("; they are %v apart", gap.Round(time.Second))
+	}
+	return text
 }
 
 // onlyRepository returns a service with only what restic needs, as a request has it.

@@ -22,7 +22,13 @@ import (
 
 // checkLatest fails with a list of candidates unless the operator can only mean a service's latest snapshot.
 func (r *restoration) checkLatest(ctx context.Context, owner transfer.Owner, all []transfer.Snapshot) error {
-	candidates := owner.Candidates(all, r.pastOf(ctx, owner.Service, owner.Latest(all)))
+	latest := owner.Latest(all)
+	past := r.pastOf(ctx, owner.Service, latest)
+	if past.Restored != "" && !latest.HasID(past.Restored) && !r.inherits(owner.Service) { // a script may rely on getting the latest
+		r.Warnf("%s: a restore has replaced the data in the latest snapshot of %s with that of %.8s", r.group, owner.Service, past.Restored)
+		past.Restored = ""
+	}
+	candidates := owner.Candidates(all, past)
 	if len(candidates) == 0 {
 		return nil
 	}
@@ -55,7 +61,20 @@ func (r *restoration) pastOf(ctx context.Context, service string, latest transfe
 		bad, harm = r.revokedUpgrade(ctx, latest), "was taken under code that was rolled back, and that may have changed the data since revision %d"
 	}
 	past.Harmed, past.Harm = bad.Time, fmt.Sprintf(harm, bad.Number)
+	past.Restored = r.restoredSince(ctx, service, latest.Time)
 	return past
+}
+
+// restoredSince returns the snapshot that a service has got in its last restore, if that came after some time and was no undoing.
+func (r *restoration) restoredSince(ctx context.Context, service string, at time.Time) string {
+	for _, later := range slices.Backward(r.Groups[r.group].Revisions) {
+		cause := r.CauseOf(ctx, r.group, later)
+		isRestore := cause.Verb == string(plan.Restore) && slices.Contains(cause.Services, service)
+		if isRestore && later.Time.After(at) && r.WasDone(r.group, later) {
+			return cause.Sources[service]
+		}
+	}
+	return ""
 }
 
 // beginningOf says when a service has last got the data that it had at some time, or has started without any.

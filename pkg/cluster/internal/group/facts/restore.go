@@ -1,6 +1,7 @@
 package facts
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -98,11 +99,23 @@ func (r *restoration) want(ctx context.Context) (err error) {
 	for _, from := range r.inOrderOfFetching(sources) {
 		r.change.Arrivals = append(r.change.Arrivals, plan.Arrival{Service: from.service, Origin: "the " + DescribeSnapshot(from.Snapshot)})
 	}
-	if err := r.complete(ctx, fmt.Sprintf("snapshot %.8s", sources[0].ID)); err != nil {
+	if err := r.complete(ctx, fmt.Sprintf("snapshot %.8s", sources[0].ID), sources...); err != nil {
 		return err
 	}
 	r.noteVariables(sources)
+	r.warnOfNewerData(sources[0])
 	return r.requestFetches(ctx, sources)
+}
+
+// warnOfNewerData is for a restore of only some services. Rows may then name files that are gone, or the reverse.
+func (r *restoration) warnOfNewerData(from source) {
+	isArriving := func(name string) bool { return slices.Contains(r.arriving(), name) }
+	others := slices.DeleteFunc(r.project.WithBackups(), isArriving)
+	if r.isWhole || len(others) == 0 || r.InEffect(r.group).Digest == "" {
+		return
+	}
+	whole := r.Words.Quote("restore", r.group, "--snapshot", fmt.Sprintf("%.8s", from.ID))
+	r.Warnf("%s: the data of %s stays as it is now, and may not fit the restored data; %s restores all services", r.group, strings.Join(others, ", "), whole)
 }
 
 // inOrderOfFetching puts the named snapshot first, and then the newest. Data that several have is taken from the first.
@@ -159,10 +172,13 @@ func (r *restoration) arriving() (names []string) {
 }
 
 // complete makes the project the wanted state. origin names the restored data in the history.
-func (r *restoration) complete(ctx context.Context, origin string) error {
+func (r *restoration) complete(ctx context.Context, origin string, sources ...source) error {
 	d, displaced := &r.project.Draft, r.InEffect(r.group).Number
 	d.Skips = r.skips
-	d.Cause = project.Cause{Verb: string(plan.Restore), Services: r.restored, Displaced: displaced}
+	d.Cause = project.Cause{Verb: string(plan.Restore), Services: r.restored, Displaced: displaced, Sources: map[string]string{}}
+	for _, from := range sources {
+		d.Cause.Sources[from.service] = cmp.Or(from.Original, from.ID) // a trial gives it another ID
+	}
 	// Release 0.6.0 reads this note when it undoes a restore.
 	d.Note = "restore " + strings.Join(r.restored, ", ") + " from " + origin
 	if displaced != 0 {

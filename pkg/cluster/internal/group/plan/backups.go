@@ -101,7 +101,7 @@ func whyUnsaved(f Facts, now Service) string {
 // Giving up one volume says nothing about the others.
 func keepsDataInUse(f Facts, now Service, override project.Consent) bool {
 	if arrival, arrives := f.arrival(now.Name); arrives {
-		return arrival.Node != ""
+		return arrival.Node != "" || arrival.IsConverted
 	}
 	if !override.EmptyVolumes {
 		return true
