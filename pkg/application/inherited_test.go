@@ -212,3 +212,18 @@ func TestANodeOfRelease060RunsAnApplicationThatInheritsBackups(t *testing.T) {
 	n.says("appctl restore -p shop --yes")
 	require.Equal(t, "saved", n.inside("db", "cat /data/rows"))
 }
+
+func TestTheClustersBackupsOfAStoppedApplicationAndOfAMountThatWasExcluded(t *testing.T) {
+	t.Parallel()
+	v := newVault(t)
+	n := v.newLab().first
+	n.push("app:2", "two")
+	deploy := func(keys string) string {
+		return n.deploy("shop", "services: {web: {<<: *app, volumes: [/data, /uploads], "+keys+"}}")
+	}
+	n.says(deploy("x-corebox: {backup: {exclude: [/uploads]}}"))
+	n.inside("web", "echo order >/data/rows; echo photo >/uploads/file")
+	n.says(v.setting())
+	n.says("appctl stop -p shop --yes; appctl backup -p shop; appctl start -p shop", "backed up web")
+	n.says(deploy("image: '127.0.0.1:5000/app:2'"), "the volume at /uploads of web", "its backups begin only with this revision")
+}

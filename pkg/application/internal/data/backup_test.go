@@ -229,3 +229,7 @@ func TestAForgedDefinitionCannotFillTheMemory(t *testing.T) {
 	_, err := decode[*transfer.Definition](t.Context(), r, run{args: []string{"dump"}})
 	require.ErrorContains(t, err, "restic dump prints more than 64 MiB")
 }
+
+func TestABackupWithoutAScheduleHasTime(t *testing.T) {
+	require.Greater(t, limitOf(project.Tasks{Backup: &project.Backup{}}, time.Now()).left, 30*time.Minute)
+}

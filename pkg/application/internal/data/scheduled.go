@@ -252,7 +252,7 @@ func limitOf(tasks project.Tasks, now time.Time) limit {
 	if timeout := tasks.Backup.Timeout; timeout > 0 {
 		return limit{timeout, timedOut(timeout)}
 	}
-	deadline := runs.BackupDeadline(tasks.Backup.When(), now)
+	deadline := runs.BackupDeadline(cmp.Or(tasks.Backup.When(), "@daily"), now) // a stopped service has no schedule
 	return limit{deadline.Sub(now), fmt.Errorf("%w, because it had not ended when the backup of %s was due; the key timeout gives it longer", errStopped, runs.Format(deadline))}
 }
 

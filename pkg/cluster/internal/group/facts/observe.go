@@ -93,7 +93,11 @@ func (r *Reader) readBackups(ctx context.Context, c *Change) error {
 	}
 	c.Unsaved, c.LastBackups = map[string][]string{}, map[string]plan.LastBackup{}
 	for _, report := range reports { // that of a job's data comes after that of its runs
-		c.Unsaved[report.Service] = slices.DeleteFunc(report.Unsaved, func(place string) bool { return slices.Contains(report.Excluded, place) })
+		staysExcluded := func(place string) bool {
+			willBeSaved := func(s project.Service) bool { return s.Tasks().Backup != nil && slices.Contains(s.SavedData(), place) }
+			return slices.Contains(report.Excluded, place) && !slices.ContainsFunc(c.Project.Services, willBeSaved)
+		}
+		c.Unsaved[report.Service] = slices.DeleteFunc(report.Unsaved, staysExcluded)
 		c.LastBackups[report.Service] = plan.LastBackup{Took: report.Took, HasStopped: report.Stops}
 	}
 	c.Outdated = slices.DeleteFunc(slices.Sorted(maps.Keys(r.Live)), func(node string) bool { return !r.TakesNoBackups(node) })

@@ -57,11 +57,7 @@ func (r *Reader) WantRestore(ctx context.Context, c *Change, file catalog.Draft)
 	}
 	err := restore.want(ctx)
 	if errors.Is(err, errUnlisted) && file.Text == nil {
-		option := "--deploy"
-		if r.Words.OfNodectl {
-			option = "--file"
-		}
-		return fmt.Errorf("%w; that was with the deployed backup settings, and %s takes those of your Compose file", err, option)
+		return fmt.Errorf("%w; that was with the deployed backup settings, and %s takes those of your Compose file", err, r.optionForFile())
 	}
 	return err
 }

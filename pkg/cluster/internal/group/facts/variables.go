@@ -21,10 +21,26 @@ func (r *restoration) noteVariables(sources []source) {
 			return !exists || present == value
 		})
 		if len(then) > 0 {
-			const format = "service %s had other values of %s when the snapshot was taken; if one is a password or a key, the data may need the earlier one"
-			r.notef(format, s.Name, strings.Join(slices.Sorted(maps.Keys(then)), ", "))
+			const format = "service %s had other values of %s when the snapshot was taken; if one is a password or a key, the data may need the earlier one%s"
+			r.notef(format, s.Name, strings.Join(slices.Sorted(maps.Keys(then)), ", "), r.wayToVariables())
 		}
 	}
+}
+
+// wayToVariables continues the note about variables that differ.
+func (r *restoration) wayToVariables() string {
+	if r.file.Text != nil {
+		return "; put that into your files"
+	}
+	return "; put that into your files, and add " + r.optionForFile()
+}
+
+// optionForFile is the one with which a restore takes the operator's files, and not the revision in effect.
+func (r *Reader) optionForFile() string {
+	if r.Words.OfNodectl {
+		return "--file"
+	}
+	return "--deploy"
 }
 
 // valuesOf returns a service's variables, and its secrets from files.

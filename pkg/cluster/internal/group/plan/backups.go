@@ -82,16 +82,17 @@ func risksOfUnsaved(f Facts, saved []string) (all []Risk) {
 	for _, s := range f.Now.Services {
 		for _, place := range f.Unsaved[s.Name] {
 			if !slices.Contains(saved, s.Name) || !slices.Contains(s.SavedData(), place) {
-				all = append(all, Risk{Kind: DataUnsaved, Service: s.Name, Object: place, Detail: whyUnsaved(f, s)})
+				all = append(all, Risk{Kind: DataUnsaved, Service: s.Name, Object: place, Detail: whyUnsaved(f, s, place)})
 			}
 		}
 	}
 	return all
 }
 
-func whyUnsaved(f Facts, now Service) string {
+func whyUnsaved(f Facts, now Service, place string) string {
 	wanted, _ := f.Wanted.Find(now.Name)
-	if now.Tasks().Backup == nil && wanted.Tasks().Backup != nil {
+	saves := func(s Service) bool { return s.Tasks().Backup != nil && slices.Contains(s.SavedData(), place) }
+	if !saves(now) && saves(wanted) {
 		return "its backups begin only with this revision"
 	}
 	return ""
