@@ -359,3 +359,15 @@ func (cmd command) String() string {
 	})
 	return strings.Join(slices.Insert(options, 0, string(cmd.Verb)), " ")
 }
+
+func TestAStartOnANodeThatIsDownNamesAnImageThatHasNotRunYet(t *testing.T) {
+	o := &operator{cluster: newCluster(t), counts: &tally{counts: map[string]int{}}, name: "shop", file: firstFile(), displaced: map[string][]int{}}
+	upgraded := firstFile()
+	upgraded.DB = "2"
+	for _, cmd := range []command{deploy(func(*file) {}), yes(Intent{Verb: Stop}), deploy(func(f *file) { *f = upgraded }), yes(Intent{Verb: Rollback, Revision: 2})} {
+		o.take(step{commands: []command{cmd}})
+	}
+	start := yes(Intent{Verb: Start, NoBackup: true})
+	o.take(step{commands: []command{start}, fault: "node is down", node: o.history("shop").Latest().Services[0].Home.Node})
+	require.Equal(t, []string{"db"}, o.irreversible)
+}

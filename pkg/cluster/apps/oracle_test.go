@@ -157,13 +157,13 @@ func (o *operator) checkData(r result) {
 	// Of two commands at once, one may end the backups before the other needs them.
 	mayHaveNone := r.before.SavedTo == "" || len(r.commands) > 1 && r.foresaw("db", plan.BackupsEnd)
 	isExempt := slices.ContainsFunc(r.ran(), func(cmd command) bool {
-		return cmd.NoBackup || len(cmd.Overrides.EmptyVolumes) > 0 || cmd.Verb == Restore || cmd.Verb == Undo || cmd.Database != ""
+		return cmd.NoBackup || len(cmd.Overrides.EmptyVolumes) > 0 || cmd.Verb == Restore || cmd.Verb == Undo
 	})
 	unsaved := missing(r.unsaved, r.written)
 	o.require(r, len(unsaved) == 0 || isExempt || mayHaveNone, "no snapshot had the rows %v before a step that cannot be undone", unsaved)
 
 	exposed := missing(r.exposed, r.written)
-	isReplaced := r.hasRun(Restore, Undo) || r.foresaw("db", plan.DataGivenUp, plan.DataConverted)
+	isReplaced := r.hasRun(Restore, Undo) || r.foresaw("db", plan.DataGivenUp)
 	o.require(r, len(exposed) == 0 || r.said("without a backup") || isReplaced || mayHaveNone, "a new image has started on the rows %v without a backup or a word", exposed)
 	needsNoStop := r.before.Repository == "" && len(r.commands) == 1 && r.hasRun(Deploy)
 	o.require(r, len(exposed) == 0 || !needsNoStop || isExempt, "the cluster's backups did not have the rows %v when a new image started", exposed)

@@ -73,8 +73,33 @@ func (r *Reader) ReadStates(ctx context.Context, c *Change) (err error) {
 	}
 	if c.IsRevision && c.Wanted.Revision.Digest != c.Now.Revision.Digest {
 		c.Earlier = append(c.Earlier, r.PastServices(ctx, name)...)
+		r.readLastImages(ctx, c)
 	}
 	return r.readBackups(ctx, c)
+}
+
+func (r *Reader) readLastImages(ctx context.Context, c *Change) {
+	c.RanLast = map[string]string{}
+	for _, now := range c.Now.Services {
+		if wanted, stays := c.Wanted.Find(now.Name); stays && now.IsStopped() && !wanted.IsStopped() {
+			c.RanLast[now.Name] = r.lastImageOf(ctx, c.Now.Name, now.Name)
+		}
+	}
+}
+
+// lastImageOf returns "" if the history has no revision in which the service has run.
+func (r *Reader) lastImageOf(ctx context.Context, group, service string) string {
+	for _, old := range slices.Backward(r.Groups[group].Revisions) {
+		if !r.WasDone(group, old) {
+			continue
+		}
+		for _, s := range r.ServicesAt(ctx, group, old) {
+			if s.Name == service && !s.IsStopped() {
+				return s.ImageDigest()
+			}
+		}
+	}
+	return ""
 }
 
 // isRolling reports whether the latest revision of a group has neither failed nor reached its nodes.

@@ -21,6 +21,8 @@ type Facts struct {
 	IsRevision bool
 	// Earlier are definitions that the services had before Now, in its history or in a snapshot.
 	Earlier []project.Service
+	// RanLast has the last image of each stopped service that starts. It may have got another while it was stopped.
+	RanLast map[string]string
 
 	// Arrivals name the services that get their data from another node or from a backup.
 	Arrivals []Arrival

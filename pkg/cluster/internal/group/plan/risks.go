@@ -255,7 +255,7 @@ func whyIrreversible(f Facts, wanted Service) string {
 		return "it is a migration"
 	}
 	last, exists := f.last().Find(wanted.Name)
-	if !exists || last.ImageDigest() == wanted.ImageDigest() {
+	if !exists || cmp.Or(f.RanLast[wanted.Name], last.ImageDigest()) == wanted.ImageDigest() {
 		return ""
 	}
 	return wanted.WhyNewImageIsIrreversible(f.Wanted.Name, f.Wanted.definitions())
