@@ -130,6 +130,15 @@ volumes: {parts: {external: true}, own: }`))
 	require.Equal(t, "early", n.inside("worker", "cat /b/f"), "web has only another subpath")
 	require.Equal(t, "early", n.sh("cat "+inbox+"/f"), "the job has not run, so its other directory is missing")
 
+	t.Log("a service that asks for a stop gets its own copy, and not that of the directory above")
+	n.says(n.deploy("nested", `
+services:
+  db: {<<: *app, volumes: [./db:/db], x-corebox: {backup: {stop: true}}}
+  web: {<<: *app, volumes: ['.:/app']}`))
+	const inDB = "box exec nested-db-1 sh -c "
+	n.says(inDB + "'echo whole >/db/f'; appctl backup -p nested db; " + inDB + "'echo torn >/db/f'; appctl backup -p nested web; appctl restore -p nested --yes")
+	require.Equal(t, "whole", n.sh(inDB+"'cat /db/f'"))
+
 	t.Log("a restore would replace the destination with an earlier copy of itself")
 	n.says(n.deploy("nas", "services: {files: {<<: *app, volumes: ['"+v.dir+"/nas:/nas']}}"))
 	n.refuses("appctl backup -p nas", "has the destination of the backups in it")

@@ -241,6 +241,9 @@ func (b *backup) upload(ctx context.Context, request transfer.Backup) error {
 	if b.dumpID != "" {
 		tags = append(tags, transfer.DumpTag+b.dumpID)
 	}
+	if b.IsInherited && b.stops {
+		tags = append(tags, transfer.CopyTag+transfer.Stopped)
+	}
 	if b.tables() >= 0 {
 		tags = append(tags, fmt.Sprint(transfer.TablesTag, b.tables()))
 	}

@@ -189,7 +189,7 @@ func TestALoadIntoAVolumeOnTheNetworkIsNoRestore(t *testing.T) {
 	require.NoError(t, i.judge(t.Context(), []location{remote}, plenty, dir))
 	filled, err := i.handOver(t.Context(), []location{remote, logs}, []string{"/logs"})
 	require.NoError(t, err)
-	require.Equal(t, []arrival{{location: logs, staged: dir + "/staged", isLoaded: true}}, filled)
+	require.Equal(t, []arrival{{location: logs, staged: dir + "/staged", prevails: true}}, filled)
 }
 
 // A flooder is an engine whose one container writes twice maxOutput, and exits with 0.

@@ -71,7 +71,7 @@ func TestALoadedDatabaseWinsOverAnotherServicesCopyOfItsFiles(t *testing.T) {
 		dir := t.TempDir()
 		fsynctest.Write(t, dir, "all/db/table=torn all/upload=photo loaded/table=whole")
 		outer := arrival{location: location{place: spec.Place{Path: "/srv"}}, staged: dir + "/all"}
-		inner := arrival{location: location{place: spec.Place{Path: "/srv/db"}}, staged: dir + "/loaded", isLoaded: true}
+		inner := arrival{location: location{place: spec.Place{Path: "/srv/db"}}, staged: dir + "/loaded", prevails: true}
 		have, next := outer, inner
 		if isFirst {
 			have, next = inner, outer

@@ -110,7 +110,7 @@ func (r *repository) checkWhole(ctx context.Context, s transfer.Snapshot, isName
 	return nil
 }
 
-// withArrival keeps one copy of data that the snapshots of several services have. That of a loaded dump counts most.
+// withArrival keeps one copy of data that the snapshots of several services have.
 func withArrival(ctx context.Context, all []arrival, a arrival) (kept []arrival, err error) {
 	for _, other := range all {
 		switch {
@@ -125,10 +125,10 @@ func withArrival(ctx context.Context, all []arrival, a arrival) (kept []arrival,
 	return append(kept, a), err
 }
 
-// graft puts a loaded database in the place of its files in another service's copy.
+// graft puts an arrival that prevails in the place of its files in another service's copy.
 func graft(ctx context.Context, outer, inner arrival) error {
 	rest, _ := spec.Below(outer.place.Path, inner.place.Path)
-	if !inner.isLoaded || outer.isLoaded && rest == "" {
+	if !inner.prevails || outer.prevails && rest == "" {
 		return nil
 	}
 	to := filepath.Join(observe.RealPath(filepath.Dir(outer.staged)), filepath.Base(outer.staged), rest)
@@ -180,15 +180,19 @@ func (r *repository) fetchFiles(ctx context.Context, facts *state.Facts, s trans
 	if err != nil {
 		return nil, err
 	}
+	prevails := s.Tag(transfer.CopyTag) == transfer.Stopped
 	mounts = slices.DeleteFunc(mounts, func(wanted transfer.Mount) bool {
 		m, _ := facts.Services[0].MountAt(wanted.Target)
-		return slices.ContainsFunc(r.staged, func(a arrival) bool {
+		return !prevails && slices.ContainsFunc(r.staged, func(a arrival) bool {
 			return spec.IsBelow(a.place.Path, m.Path) || m.Location != "" && m.Location == a.place.Location
 		})
 	})
 	arrivals, err := r.expect(ctx, facts, mounts)
 	if err != nil {
 		return nil, err
+	}
+	for i := range arrivals {
+		arrivals[i].prevails = prevails
 	}
 	return arrivals, whileSpaceLasts(ctx, roomsFor(arrivals), func(ctx context.Context) error { return r.downloadAll(ctx, s, arrivals) })
 }
@@ -312,7 +316,7 @@ func (i *instance) handOver(ctx context.Context, data []location, written []stri
 		if err := relocate(ctx, source, a.staged); err != nil {
 			return nil, err
 		}
-		a.isLoaded = slices.Contains(written, a.Target)
+		a.prevails = slices.Contains(written, a.Target)
 		filled = append(filled, a)
 	}
 	return filled, nil

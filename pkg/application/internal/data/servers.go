@@ -161,11 +161,11 @@ func (i *instance) handOverServer(ctx context.Context, now database.Description)
 		return nil, fmt.Errorf("%s now keeps its data in %s, which is in none of the volumes that are restored", now.Engine, now.Dir)
 	}
 	for _, a := range i.arrivals {
-		a.isLoaded = a.Target == target
-		if a.isEmpty && a.isLoaded {
+		a.prevails = a.Target == target
+		if a.isEmpty && a.prevails {
 			err = relocate(ctx, i.sourceOf(target), a.staged)
 		}
-		if !a.isEmpty || a.isLoaded {
+		if !a.isEmpty || a.prevails {
 			filled = append(filled, a)
 		}
 	}

@@ -31,8 +31,10 @@ import (
 type arrival struct {
 	location
 	staged string // no service that runs can write to its directory, until operation.reopen
-	// isEmpty says that no files come for it, although a server may get its data directory there. isLoaded says that one has.
-	isEmpty, isLoaded bool
+	// isEmpty says that no files come for it, although a server may get its data directory there.
+	isEmpty bool
+	// prevails says that it has a loaded dump, or was copied in a stop. Another service's copy of these files may be of no use.
+	prevails bool
 }
 
 // stagedName is a file name for a mount's target. restic takes it literally as a pattern.

@@ -40,6 +40,7 @@ const (
 	TrialTag    = "trial="
 	TreeTag     = "tree="   // the beginning of the Tree that has passed
 	TablesTag   = "tables=" // of a database, if they were counted
+	CopyTag     = "copy="   // only the cluster's backups have it
 
 	// restic takes a stream only as a snapshot of its own. That has DumpOfTag in the place of its service's name, and counts
 	// only once the service has a snapshot with the same DumpTag.
@@ -47,11 +48,13 @@ const (
 	DumpOfTag = "dump-of="
 )
 
-// The values of ByTag, StateTag and TrialTag.
+// The values of ByTag, CopyTag, StateTag and TrialTag.
 const (
 	BySchedule = "schedule"
 	ByOperator = "operator"
 	ByDeploy   = "deploy"
+
+	Stopped = "stopped" // the writers of its files were
 
 	Incomplete = "incomplete" // restic could not read all files
 	Shrunk     = "shrunk"
