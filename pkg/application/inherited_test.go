@@ -115,7 +115,7 @@ services:
     x-corebox: {backup: {exclude: [/c]}}
   worker: {<<: *app, volumes: [{<<: *part, target: /b, volume: {subpath: b}}]}
   borrower: {<<: *app, volumes_from: [web], volumes: ['own:/own']}
-  import: {<<: *app, volumes: ['`+inbox+`:/inbox', '`+inbox+`-done:/done'], x-corebox: {schedule: '0 0 29 2 *'}}
+  import: {<<: *app, volumes: ['`+inbox+`:/inbox', '`+inbox+`-done:/done'], scale: 0}
 volumes: {parts: {external: true}, own: }`))
 	write := func(text string) {
 		n.inside("borrower", "for file in /a/f /app.db /anonymous/f /own/f /c/f; do echo "+text+" >$file; done")
@@ -128,7 +128,7 @@ volumes: {parts: {external: true}, own: }`))
 	n.says("appctl restore -p shop --yes")
 	require.Equal(t, "early early early early late", strings.Join(strings.Fields(n.inside("borrower", "cat /a/f /app.db /anonymous/f /own/f /c/f")), " "))
 	require.Equal(t, "early", n.inside("worker", "cat /b/f"), "web has only another subpath")
-	require.Equal(t, "early", n.sh("cat "+inbox+"/f"), "the job has not run, so its other directory is missing")
+	require.Equal(t, "early", n.sh("cat "+inbox+"/f"), "it has never run, so its other directory is missing")
 
 	t.Log("a service that asks for a stop gets its own copy, and not that of the directory above")
 	n.says(n.deploy("nested", `

@@ -172,7 +172,7 @@ func (b *backup) prepare(ctx context.Context, o *operation, run *backupRun) (err
 		}
 	}
 	if request.By == transfer.BySchedule {
-		b.onStall = func(cause string) { b.task.recordStall(ctx, cause) }
+		b.onStall = func(cause string) { b.task.recordStall(ctx, redactOf(b.local, []project.Service{b.service}, cause)) }
 	}
 	b.task.hasBegun = true
 	if b.limit.cause == nil {
@@ -186,7 +186,7 @@ func (b *backup) prepare(ctx context.Context, o *operation, run *backupRun) (err
 	_, isNew := request.Settings[b.service.Name]
 	earlier, isOpen := run.opened[b.Repository]
 	if !isOpen {
-		earlier, err = b.open(ctx, isNew || request.By == transfer.ByOperator || !b.wasUsed(last))
+		earlier, err = b.open(ctx, isNew || request.By == transfer.ByOperator || !b.wasUsed(last) && !b.wasUsedByOthers(ctx))
 	}
 	if err == nil {
 		run.opened[b.Repository] = earlier
@@ -196,6 +196,14 @@ func (b *backup) prepare(ctx context.Context, o *operation, run *backupRun) (err
 		b.saved.Warning = fmt.Sprintf("its repository is a directory, and the snapshots up to %s have stayed on %s", runs.Format(last.Snapshot), last.Node)
 	}
 	return err
+}
+
+// wasUsedByOthers keeps a new service from creating anew the repository that it shares, which would hide its loss. In doubt it was.
+func (b *backup) wasUsedByOthers(ctx context.Context) bool {
+	return b.IsInherited && slices.ContainsFunc(b.assignment.Services, func(other project.Assigned) bool {
+		last, err := b.task.of(other.Name).Read(ctx, b.task.store)
+		return err != nil || last.Repository == runs.DataID("", b.Repository)
+	})
 }
 
 // saveTogether takes the dumps BEFORE the files, so that each file which a row of a database names is there.

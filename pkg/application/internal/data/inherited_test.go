@@ -1,16 +1,22 @@
 package data
 
 import (
+	"context"
 	"strings"
 	"testing"
 
 	"github.com/moby/moby/api/types/mount"
 	"github.com/stretchr/testify/require"
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/application/internal/database"
 	"github.com/corebox-os/corebox/pkg/application/internal/pause"
 	"github.com/corebox-os/corebox/pkg/application/internal/spec"
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/runs"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
 	"github.com/corebox-os/corebox/pkg/internal/testing/fsynctest"
 )
@@ -29,6 +35,32 @@ func TestADumpGoesWithItsSnapshot(t *testing.T) {
 	owner := transfer.Owner{Cluster: "c", Group: "shop", Service: "db"}
 	require.Equal(t, []string{"of-expired", "interrupted"}, unusedDumps(owner, all, []string{"expired"}))
 	require.Len(t, owner.Complete(all), 2, "no dump counts by itself")
+}
+
+// lastRuns is a store that has one record under one prefix.
+type lastRuns struct {
+	clientv3.KV
+	prefix string
+	record runs.Record
+}
+
+func (s lastRuns) Get(_ context.Context, prefix string, _ ...clientv3.OpOption) (*clientv3.GetResponse, error) {
+	reply := &clientv3.GetResponse{Header: &etcdserverpb.ResponseHeader{}}
+	if prefix == s.prefix {
+		reply.Kvs = []*mvccpb.KeyValue{{Key: []byte(prefix + "n1/last"), Value: spec.Encode(s.record)}}
+	}
+	return reply, nil
+}
+
+func TestANewServiceDoesNotHideTheLossOfASharedRepository(t *testing.T) {
+	store := lastRuns{prefix: layout.Runs + "shop.db/"}
+	store.record.SetData("/nas/shop", nil)
+	b := &backup{repository: &repository{Backup: &project.Backup{IsInherited: true, Repository: "/nas/shop"}}}
+	b.task = &task{Task: runs.Task{Group: "shop", Service: "new"}, store: &clientv3.Client{KV: store}}
+	b.assignment.Services = []project.Assigned{{Name: "db"}, {Name: "new"}}
+	require.True(t, b.wasUsedByOthers(t.Context()))
+	b.Repository = "/other/shop"
+	require.False(t, b.wasUsedByOthers(t.Context()))
 }
 
 func TestTablesShowALossThatSizesDoNot(t *testing.T) {
