@@ -239,7 +239,9 @@ func (b *backup) upload(ctx context.Context, request transfer.Backup) error {
 		series, b.saved.Warning = transfer.StateTag+transfer.Partial, b.lack.Error()
 	} else if before := b.shrinkageFrom(baseline); before != "" && !request.AcceptsSize {
 		series = transfer.StateTag + transfer.Shrunk
-		const format = runs.Shrinkage + " to less than half of %s, so the earlier snapshots all stay; bring it back with 'appctl restore -p %s %s --snapshot %.8s' (leave out the service's name if other data belongs with it), or agree with 'appctl backup -p %[2]s %[3]s --accept-size'"
+		const format = runs.Shrinkage + " to less than half of %s, so the earlier snapshots all stay; " +
+			"bring back only this service's data with 'appctl restore -p %s %s --snapshot %.8s', or the whole application of then with " +
+			"'appctl restore -p %[2]s --snapshot %.8[4]s', or agree with 'appctl backup -p %[2]s %[3]s --accept-size'"
 		b.saved.Warning = fmt.Sprintf(format, before, b.local.Group, b.service.Name, baseline.ID)
 	}
 	tags := []string{
