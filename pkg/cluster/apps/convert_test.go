@@ -64,3 +64,13 @@ func TestTheUpgradeOfADatabaseGetsABackupFirst(t *testing.T) {
 	c.says(cmd, "backs up db first")
 	require.Equal(t, []int{1}, c.snapshots[0].data.Rows)
 }
+
+func TestAFailedImageIsNotStartedOnTheOldDatabase(t *testing.T) {
+	c := newShop(t)
+	c.succeed(deploy(func(f *file) { f.HasUploads = true }))
+	cmd := deploy(func(f *file) { f.HasUploads, f.DB, f.Web = true, "2", "2" })
+	cmd.Database = "db"
+	c.locked(func() { c.broken = "web" })
+	c.fail(cmd, "shop stays stopped, because web may keep the new image")
+	require.Zero(t, c.view().Running["db"])
+}

@@ -116,6 +116,16 @@ func TestARestoreOfOneServiceNamesTheDataThatStays(t *testing.T) {
 	c.says(yes(Intent{Verb: Restore, Services: []string{"db"}, DryRun: true}), "stays as it is now, and may not fit the restored data; 'appctl restore -p shop --snapshot")
 }
 
+func TestASecondTryOfAnUpgradePutsNoSnapshotInDoubt(t *testing.T) {
+	c := newUndeclaredShop(t)
+	c.succeed(upgrade("2"))
+	c.succeed(yes(Intent{Verb: Rollback}))
+	c.locked(c.write)
+	c.succeed(upgrade("2"))
+	c.succeed(yes(Intent{Verb: Restore}))
+	require.Equal(t, []int{1, 2}, c.view().Rows)
+}
+
 // followTags starts auto-update, which looks at one tag in 20 seconds.
 func (c *cluster) followTags() (warnings func() string) {
 	if testing.Short() {

@@ -67,6 +67,8 @@ func (r *Reader) NewClient(ctx context.Context) *transfer.Client {
 	return transfer.NewClient(ctx, func(node, text string) { r.Say(node + ": " + text) })
 }
 
+var errNoConnection = errors.New("cannot connect")
+
 // Connect opens a session with a node.
 func (r *Reader) Connect(ctx context.Context, client *transfer.Client, group, node string) (*transfer.Session, error) {
 	route := project.TransferVerb
@@ -75,7 +77,7 @@ func (r *Reader) Connect(ctx context.Context, client *transfer.Client, group, no
 	}
 	conn, err := r.Status.Nodes.Upgrade(ctx, r.Nodes[node], "/v1/groups/"+group+"/"+route, transfer.Protocol)
 	if err != nil {
-		return nil, fmt.Errorf("cannot connect to %s: %w", node, err)
+		return nil, fmt.Errorf("%w to %s: %w", errNoConnection, node, err)
 	}
 	return client.Open(node, conn), nil
 }

@@ -120,6 +120,7 @@ func (r *restoration) revokedUpgrade(ctx context.Context, latest transfer.Snapsh
 	}
 	then, now := r.codeAt(ctx, written), r.codeAt(ctx, r.InEffect(r.group))
 	maps.DeleteFunc(then, func(name, code string) bool { return now[name] == "" || now[name] == code })
+	maps.DeleteFunc(then, func(name, code string) bool { return r.cameFirst(ctx, name, code, now[name]) })
 	isRollback := func(later rollout.Revision) bool {
 		return later.Number > number && r.CauseOf(ctx, r.group, later).Verb == string(plan.Rollback)
 	}
@@ -139,6 +140,17 @@ func (r *restoration) revokedUpgrade(ctx context.Context, latest transfer.Snapsh
 		upgrade = old
 	}
 	return rollout.Revision{}
+}
+
+// cameFirst reports whether a service has had some code before it first had another. The change to that is then an upgrade,
+// also if it is tried for the second time.
+func (r *restoration) cameFirst(ctx context.Context, name, code, other string) bool {
+	for _, old := range r.Groups[r.group].Revisions {
+		if had := r.codeAt(ctx, old)[name]; had == code || had == other {
+			return had == code
+		}
+	}
+	return false
 }
 
 // allMigrations is no service's name.

@@ -56,6 +56,9 @@ func (r *Reader) WantRestore(ctx context.Context, c *Change, file catalog.Draft)
 		return restore.wantUndo(ctx)
 	}
 	err := restore.want(ctx)
+	if errors.Is(err, errNoConnection) {
+		return fmt.Errorf("%w; if that node is lost, choose another with --to NODE", err)
+	}
 	if errors.Is(err, errUnlisted) && file.Text == nil {
 		return fmt.Errorf("%w; that was with the deployed backup settings, and %s takes those of your Compose file", err, r.optionForFile())
 	}

@@ -3,6 +3,7 @@ package run
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/catalog"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/plan"
@@ -34,6 +35,10 @@ func (j job) convert(ctx context.Context, service string) error {
 	if unstarted == nil && j.InEffect(j.name).Digest != stop.Digest {
 		return fmt.Errorf("%w%s", err, j.wayBackFromConversion())
 	}
+	if others := j.upgradedBeside(service); unstarted == nil && len(others) > 0 && j.Groups[j.name].Latest().Number > stop.Number {
+		const format = "%w; %s stays stopped, because %s may keep the new image, which could change the old database too; %s starts it all the same"
+		return fmt.Errorf(format, err, j.name, strings.Join(others, " and "), restart)
+	}
 	if unstarted == nil {
 		unstarted = j.startAgain(ctx)
 	}
@@ -41,6 +46,17 @@ func (j job) convert(ctx context.Context, service string) error {
 		return fmt.Errorf("%w; the old version has its data, but %s has to start it: %w", err, restart, unstarted)
 	}
 	return fmt.Errorf("%w; the old version runs again on its data", err)
+}
+
+// upgradedBeside names the other services that get a new image on their data. A revert does not take that back once it has written.
+func (j job) upgradedBeside(database string) (names []string) {
+	for _, s := range j.Wanted.Services {
+		now, exists := j.Now.Find(s.Name)
+		if exists && s.Name != database && !s.Once && len(s.WrittenData()) > 0 && now.ImageDigest() != s.ImageDigest() {
+			names = append(names, s.Name)
+		}
+	}
+	return names
 }
 
 // rehearse needs a claim, with which the node can get an image that was built.

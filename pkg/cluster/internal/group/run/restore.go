@@ -166,7 +166,11 @@ func (r *restore) afterFailure(ctx context.Context, failure error) error {
 			return fmt.Errorf("%w; cannot undo the restore: %w", failure, err)
 		}
 	}
-	return fmt.Errorf("%w; the services have their earlier data again, and the node keeps the other copy beside it%s", failure, r.adviseOnImages())
+	subject := "the services have their"
+	if r.Intent.Database != "" { // the other services keep what they have written
+		subject = "service " + r.Intent.Database + " has its"
+	}
+	return fmt.Errorf("%w; %s earlier data again, and the node keeps the other copy beside it%s", failure, subject, r.adviseOnImages())
 }
 
 func (r *restore) undo(ctx context.Context) error {
