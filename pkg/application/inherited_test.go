@@ -236,3 +236,16 @@ func TestTheClustersBackupsOfAStoppedApplicationAndOfAMountThatWasExcluded(t *te
 	n.says("appctl stop -p shop --yes; appctl backup -p shop; appctl start -p shop", "backed up web")
 	n.says(deploy("image: '127.0.0.1:5000/app:2'"), "the volume at /uploads of web", "its backups begin only with this revision")
 }
+
+func TestADumpIsRestoredToAStoppedService(t *testing.T) {
+	t.Parallel()
+	v := newVault(t)
+	n := v.newLab().first
+	n.says(n.deploy("shop", "services: {db: {<<: *app, volumes: [/data], healthcheck: {test: cat /version, interval: 1s}, "+
+		"x-corebox: {backup: {dump: cat /data/rows, restore: tee /data/rows, trial: off}}}}"))
+	n.inside("db", "echo order >/data/rows")
+	n.says(v.setting())
+	n.inside("db", "echo regretted >/data/rows")
+	n.says("appctl stop -p shop --yes; appctl restore -p shop --yes; appctl start -p shop")
+	require.Equal(t, "order", n.inside("db", "cat /data/rows"))
+}

@@ -50,6 +50,7 @@ func (u setup) fills(a arrival) bool { return u.hasData && !a.isEmpty }
 
 // isolate also returns the first thing that only a trial withholds from the service, or "".
 func (u setup) isolate(s project.Service, group string) (_ project.Service, withheld string) {
+	s = s.Start() // the instance of a stopped service has to run too
 	s.Definition, s.Resources, s.Lock, s.Completes = maps.Clone(s.Definition), maps.Clone(s.Resources), nil, false
 	for _, key := range slices.Sorted(maps.Keys(s.Definition)) {
 		if u.isTrial && (key == "cap_add" || key == "security_opt") {

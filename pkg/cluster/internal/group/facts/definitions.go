@@ -55,6 +55,9 @@ func (r *restoration) chooseDefinitions(ctx context.Context, sources []source) e
 	r.notef("revision %d has written that data", first.written.Revision)
 	then := r.servicesThen(ctx, sources)
 	if first.isForeign || isNew {
+		if err := r.checkTargets(then); err != nil {
+			return err
+		}
 		return r.rewind(ctx, r.onlyCode(then), r.overrides().Downgrade, r.project.Manifest.Source)
 	}
 	return r.rewind(ctx, then, r.overrides().Downgrade, r.sourceOr(ctx, first.written.Manifest.Source))
@@ -77,6 +80,27 @@ func (r *restoration) checkImages(ctx context.Context, sources []source) error {
 		if earlier.Name != "" && earlier.ImageDigest() != own.ImageDigest() {
 			const format = "service %s got another image between the snapshot of %s and its own; restore both from before that with --snapshot %.8s, or keep the present definitions with --data-only"
 			return fmt.Errorf(format, from.service, oldest.service, oldest.ID)
+		}
+	}
+	return nil
+}
+
+// checkTargets refuses an earlier image whose data the present definition mounts elsewhere. The restored data would land
+// outside that volume, where no backup has it.
+func (r *restoration) checkTargets(then rewind.Services) error {
+	for _, now := range r.project.Only(r.restored) {
+		old, existed := then.Find(now.Name)
+		if !existed || old.ImageDigest() == now.ImageDigest() {
+			continue
+		}
+		targets := now.WritableTargets()
+		for _, target := range old.WritableTargets() {
+			data := old.DataAt(target)
+			hasIt := func(present string) bool { return now.DataAt(present) == data }
+			if slices.Contains(now.Data, data) && slices.ContainsFunc(targets, hasIt) && !slices.Contains(targets, target) {
+				const format = "service %s goes back to the image of the snapshot, which had %s at %s; mount it there in your file until the restore is done, or keep the present image with --data-only"
+				return fmt.Errorf(format, now.Name, data, target)
+			}
 		}
 	}
 	return nil

@@ -39,7 +39,7 @@ func (r *restore) salvage(ctx context.Context, failure error) error {
 	if len(stopped) == 0 {
 		return failure
 	}
-	const format = "%w; the data is restored, and the application runs without %s; correct your files and run %s, or repair the data with %s and run %s"
+	const format = "%w; the data is restored, and the application runs without %s, which may need a password of then; correct your files and run %s, or repair the data with %s and run %s"
 	exec := r.Words.Quote("exec", r.name, "SERVICE")
 	return fmt.Errorf(format, failure, strings.Join(stopped, ", "), r.Words.Quote("deploy", r.name), exec, r.Words.Quote("start", r.name))
 }

@@ -1,0 +1,30 @@
+package facts
+
+import (
+	"encoding/json"
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/catalog"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/rewind"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+)
+
+func TestAnEarlierImageNeedsItsVolumeWhereItWas(t *testing.T) {
+	db := func(image, target string) project.Service {
+		return project.Service{
+			Name: "db", Data: []string{"the volume shop_data"}, Images: []project.Image{{Pinned: "postgres@sha256:" + image}},
+			Definition: map[string]json.RawMessage{"volumes": fmt.Appendf(nil, `[{"type": "volume", "source": "data", "target": %q}]`, target)},
+			Resources:  map[string]map[string]json.RawMessage{"volumes": {"data": []byte(`{"name": "shop_data"}`)}},
+		}
+	}
+	check := func(now project.Service) error {
+		r := restoration{project: catalog.Project{Services: []project.Service{now}}, restored: []string{"db"}}
+		return r.checkTargets(rewind.Services{{Service: db("17", "/pg/data")}})
+	}
+	require.ErrorContains(t, check(db("18", "/pg")), "had the volume shop_data at /pg/data")
+	require.NoError(t, check(db("18", "/pg/data")))
+	require.NoError(t, check(db("17", "/pg")), "its owner has moved the data")
+}
