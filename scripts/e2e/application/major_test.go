@@ -107,6 +107,10 @@ volumes: {data: {}, other: {}}`
 		define(17, "data:"+since)
 		require.Contains(o.T, o.appctl(w.dir, "deploy", "--yes"), "only with the upgrade to version 18")
 		requireVersion("17.")
+		define(18, "data:"+since)
+		require.Contains(o.T, w.failingAppctl("deploy", "--upgrade-database", "db", "--yes"), "first deploy version 17 with its mount there again")
+		define(17, "data:"+before)
+		o.appctl(w.dir, "deploy", "--yes")
 		upgradeAndUndo("data:" + since)
 	})
 	o.Step("anonymous volumes", func() {

@@ -43,6 +43,9 @@ func (p *planner) checkPostgres(s spec.Service) {
 	}
 	const mismatch = "would start Postgres %s on %s, which has the data of version %s; "
 	switch {
+	case s.Consent.Arriving && has < wants && p.hasMovedMount(s.Name):
+		p.refusef(s.Name, "has its volume at %s only from an earlier revision, so the upgrade could not be undone; first deploy version %s with its mount there again",
+			mountBefore18, present[0])
 	case s.Consent.Arriving && advice == "":
 	case slices.Contains(present, s.Postgres), runsAlready, isPrepared:
 	case has < wants:
@@ -52,6 +55,15 @@ func (p *planner) checkPostgres(s spec.Service) {
 		p.refusef(s.Name, mismatch+"after --upgrade-database, 'appctl restore -p %s --undo' goes back to the old version, with the data as it was then",
 			s.Postgres, place, present[0], p.facts.Local.Group)
 	}
+}
+
+// hasMovedMount reports whether a service has one volume at both targets, because Compose has handed it on at the earlier one.
+func (p *planner) hasMovedMount(service string) bool {
+	locations := map[string]string{}
+	for _, place := range p.Record.Data[service].Places {
+		locations[place.Target] = place.Location
+	}
+	return locations[mountBefore18] != "" && locations[mountBefore18] == locations[mountSince18]
 }
 
 // postgresIn returns the versions of the data in some places that can be written to, and the first place that has any.
