@@ -86,8 +86,9 @@ func savedData(f *state.Facts, b project.Backup) ([]location, error) {
 	return dataWhere(f, func(s spec.Service, p spec.Place) bool {
 		isExcluded := slices.Contains(b.Leaves, s.DataAt(p.Target)) || slices.Contains(b.Leaves, s.PlaceAt(p.Target))
 		wasMounted := slices.ContainsFunc(f.Record.Data[s.Name].Places, func(had spec.Place) bool { return had.Location == p.Location })
-		isToCome := !wasMounted && !observe.Exists(p.Path) // with the service's next container
-		isLeft := b.IsInherited && (p.ReadOnly || isExcluded || isToCome)
+		isToCome := !wasMounted && !observe.Exists(p.Path)                                                // with the service's next container
+		isBorrowed := s.Definition["volumes_from"] != nil && !slices.Contains(s.Data, s.DataAt(p.Target)) // its lender saves it
+		isLeft := b.IsInherited && (p.ReadOnly || isExcluded || isToCome || isBorrowed)
 		return isSaved(s, p) && !isLeft && (len(b.Dump) == 0 || !isBesideDump(s, p))
 	})
 }
