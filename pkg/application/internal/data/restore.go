@@ -234,8 +234,9 @@ func (r *repository) mountsIn(service spec.Service, s transfer.Snapshot) (mounts
 	if len(paths) == 1 && len(mounts) == 1 { // several may be on different disks
 		mounts[0].Bytes = s.Bytes()
 	}
+	hasDump := s.Tag(transfer.DumpTag) != "" // which goes wherever the present image keeps its data
 	for _, target := range writableDirs(service, false) {
-		if !slices.ContainsFunc(mounts, func(m transfer.Mount) bool { return m.Target == target }) {
+		if !hasDump && !slices.ContainsFunc(mounts, func(m transfer.Mount) bool { return m.Target == target }) {
 			r.notef("the snapshot has nothing of its own for %s, which stays as it is on this node", target)
 		}
 	}
