@@ -88,6 +88,10 @@ func (r *restoration) checkImages(ctx context.Context, sources []source) error {
 // checkTargets refuses an earlier image whose data the present definition mounts elsewhere. The restored data would land
 // outside that volume, where no backup has it.
 func (r *restoration) checkTargets(then rewind.Services) error {
+	way := "put that image and that mount into your file"
+	if r.file.Text == nil {
+		way += ", and add " + r.optionForFile()
+	}
 	for _, now := range r.project.Only(r.restored) {
 		old, existed := then.Find(now.Name)
 		if !existed || old.ImageDigest() == now.ImageDigest() {
@@ -98,8 +102,8 @@ func (r *restoration) checkTargets(then rewind.Services) error {
 			data := old.DataAt(target)
 			hasIt := func(present string) bool { return now.DataAt(present) == data }
 			if slices.Contains(now.Data, data) && slices.ContainsFunc(targets, hasIt) && !slices.Contains(targets, target) {
-				const format = "service %s goes back to the image of the snapshot, which had %s at %s; mount it there in your file until the restore is done, or keep the present image with --data-only"
-				return fmt.Errorf(format, now.Name, data, target)
+				const format = "service %s goes back to the image %s, which had %s at %s; keep the present image with --data-only, or %s"
+				return fmt.Errorf(format, now.Name, old.Images[0].Name, data, target, way)
 			}
 		}
 	}

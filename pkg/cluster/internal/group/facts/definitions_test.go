@@ -21,10 +21,10 @@ func TestAnEarlierImageNeedsItsVolumeWhereItWas(t *testing.T) {
 		}
 	}
 	check := func(now project.Service) error {
-		r := restoration{project: catalog.Project{Services: []project.Service{now}}, restored: []string{"db"}}
+		r := restoration{Reader: &Reader{Catalog: &catalog.Catalog{}}, project: catalog.Project{Services: []project.Service{now}}, restored: []string{"db"}}
 		return r.checkTargets(rewind.Services{{Service: db("17", "/pg/data")}})
 	}
-	require.ErrorContains(t, check(db("18", "/pg")), "had the volume shop_data at /pg/data")
+	require.ErrorContains(t, check(db("18", "/pg")), "had the volume shop_data at /pg/data; keep the present image with --data-only, or put that image and that mount into your file, and add --deploy")
 	require.NoError(t, check(db("18", "/pg/data")))
 	require.NoError(t, check(db("17", "/pg")), "its owner has moved the data")
 }
