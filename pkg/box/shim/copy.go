@@ -5,10 +5,29 @@ import (
 	"errors"
 	"io"
 	"os"
+	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
 )
+
+// A program such as pg_dump writes much, in small parts. Each part would wake the shim, boxd and the client, which costs
+// more than the dump. So after such a part, the shim lets the next ones gather in the pipe.
+const (
+	bulkWrite = 4 << 10 // the buffer of C's stdio
+	batchTime = time.Millisecond
+	batchPipe = 1 << 20 // so that the program does not block meanwhile
+)
+
+// enlarge reports whether a file is a pipe that now holds batchPipe bytes.
+func enlarge(file *os.File) bool {
+	conn, err := file.SyscallConn()
+	if err != nil {
+		return false
+	}
+	failed := conn.Control(func(fd uintptr) { _, err = unix.FcntlInt(fd, unix.F_SETPIPE_SZ, batchPipe) })
+	return failed == nil && err == nil
+}
 
 // copy takes what the process prints to its log and its clients.
 func (s *shim) copy(out output) {
@@ -16,6 +35,7 @@ func (s *shim) copy(out output) {
 	frame := make([]byte, headerSize+size)
 	logged := &stream{name: out.name}
 	read := out.file.Read
+	canBatch := sync.OnceValue(func() bool { return s.log == nil && enlarge(out.file) })
 	for {
 		n, err := read(frame[headerSize:])
 		if errors.Is(err, os.ErrDeadlineExceeded) { // the process has ended, and others may hold the pipe
@@ -28,6 +48,9 @@ func (s *shim) copy(out output) {
 				s.log.write(logged, frame[headerSize:headerSize+n], time.Now()) // a full disk must not stop the process
 			}
 			s.clients.send(frame[:headerSize+n])
+		}
+		if n >= bulkWrite && n < size && canBatch() {
+			time.Sleep(batchTime)
 		}
 		if errors.Is(err, unix.EIO) && s.hold() {
 			continue

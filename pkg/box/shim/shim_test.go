@@ -39,11 +39,19 @@ func script(c *Config, l runtime.Launch) (runtime.Process, error) {
 	return runtime.Process{PID: p.Pid}, nil
 }
 
+// noLog asks launch for a shim without a log, like that of an exec.
+const noLog = "none"
+
 // launch has a shim make a script's process.
 func launch(t *testing.T, c Config, script string) (s *Starting, shim int) {
 	t.Helper()
 	dir := t.TempDir()
-	c.ID, c.Log = script, filepath.Join(dir, "log")
+	c.ID = script
+	if c.Log == noLog {
+		c.Log = ""
+	} else {
+		c.Log = filepath.Join(dir, "log")
+	}
 	cmd := exec.Command("/proc/self/exe")
 	cmd.Env = append(os.Environ(), "TEST_SHIM="+dir)
 	s, err := Start(cmd, dir)
@@ -297,6 +305,29 @@ func TestSlowClient(t *testing.T) {
 	}
 	if seen != logged || seen == 0 {
 		t.Errorf("the client saw %d of %d bytes", seen, logged)
+	}
+}
+
+// TestBatchesAreWhole reads only after the end, when the output has gathered in the enlarged pipe.
+func TestBatchesAreWhole(t *testing.T) {
+	const script = `read -r go; head -c 5000 /dev/zero; read -r go; head -c 900000 /dev/zero`
+	dir, ended := start(t, Config{Stdin: true, Log: noLog}, script)
+	client, err := net.Dial("unix", filepath.Join(dir, AttachSocket))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	goOn := append(AppendFrame(nil, Stdin, 1), '\n')
+	client.Write(goOn)
+	_, content, err := ReadFrame(client, nil)
+	client.Write(goOn)
+	exit(t, dir, ended)
+	seen := 0
+	for ; err == nil; _, content, err = ReadFrame(client, nil) {
+		seen += len(content)
+	}
+	if seen != 905000 {
+		t.Errorf("the client saw %d bytes", seen)
 	}
 }
 
