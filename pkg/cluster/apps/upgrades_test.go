@@ -129,7 +129,7 @@ func TestASecondTryOfAnUpgradePutsNoSnapshotInDoubt(t *testing.T) {
 // followTags starts auto-update, which looks at one tag in 20 seconds.
 func (c *cluster) followTags() (warnings func() string) {
 	if testing.Short() {
-		c.t.Skip("it takes minutes")
+		c.t.Skip("it waits minutes for auto-update; run it without -short")
 	}
 	c.running.Go(func() { run.AutoUpdate(c.t.Context(), c.store, c, "n1", storetest.Quiet()) })
 	return func() string {

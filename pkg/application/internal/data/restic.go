@@ -264,7 +264,7 @@ func (c *complaints) explain(verb string, code int) error {
 		return fmt.Errorf("%w: %s", errIncomplete, text)
 	case strings.Contains(text, "wrong password"):
 		return errPassword
-	case strings.Contains(text, "no credentials found"): // restic's advice is about an option of its own
+	case strings.Contains(text, "s3.getCredentials: no credentials found"): // restic has no exit code for that, and advises an option of its own
 		return errors.New("S3 needs the variables AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY; give them with --env, or in a service's backup.environment")
 	case strings.Contains(text, "already locked"):
 		return fmt.Errorf("%w: %s", errLocked, text)

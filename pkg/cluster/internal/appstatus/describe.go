@@ -63,7 +63,7 @@ func describe(f facts, words advice.Words) Application {
 	if f.Failure == nil {
 		return a
 	}
-	if way := plan.WayBackToData(words, f.Name, f.Target.Number, f.failedCause); way != "" && (len(a.Problems) > 0 || a.State != judge.Running) {
+	if way := plan.WayBackToData(words, f.Name, f.Target.Number, f.failedCause); way != "" && a.State != judge.Running {
 		a.Notes = slices.Insert(a.Notes, 0, way) // before a rollback, which takes no data back
 	}
 	if f.Nodes[f.Failure.Node] != nil {

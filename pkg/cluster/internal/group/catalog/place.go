@@ -36,7 +36,7 @@ func (c *Catalog) Place(ctx context.Context, d Draft) (Draft, error) {
 		return d, err
 	}
 	pl := placement.Request{Group: d.Group, Selector: d.Selector, Entries: m.Services, Hash: p.hash, MayMove: slices.Concat(d.Consents.EmptyVolumes, d.Consents.Arriving), Words: c.Words, MaySplit: d.Consents.SplitData, Online: slices.Collect(maps.Keys(c.Live))}
-	pl.GoesBack = d.Cause.Verb == string(plan.Rollback) || d.Cause.Verb == string(plan.Restore)
+	pl.GoesBack = d.Cause.Verb == string(plan.Rollback) // not a restore, which may take the files, as the upgrade of a database does
 	for name, can := range c.Live {
 		if can.Compose >= project.Judging {
 			pl.Renaming = append(pl.Renaming, name)
