@@ -13,7 +13,6 @@ import (
 	"strings"
 	"sync"
 	"syscall"
-	"time"
 
 	ucli "github.com/urfave/cli/v2"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -21,10 +20,10 @@ import (
 
 	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/applets/internal/fanout"
+	"github.com/corebox-os/corebox/applets/internal/progress"
 	"github.com/corebox-os/corebox/applets/internal/repeated"
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/cluster/apps"
-	"github.com/corebox-os/corebox/pkg/size"
 )
 
 // A Command is one call of appctl or nodectl.
@@ -36,12 +35,12 @@ type Command struct {
 	Source func(*ucli.Context) apps.Source
 
 	printing sync.Mutex
-	reported time.Time // the last progress
+	progress *progress.Line
 }
 
 // New returns a Command that finds configs by the options of nodectl.
 func New(call *cli.Call, applets cli.Table, words apps.Words) *Command {
-	c := &Command{Call: call, Words: words}
+	c := &Command{Call: call, Words: words, progress: progress.New(call.Err)}
 	c.Source = c.NamedFiles
 	for _, applet := range applets {
 		c.Applets = append(c.Applets, applet.Name)
@@ -60,6 +59,7 @@ func (c *Command) NamedFiles(ctx *ucli.Context) apps.Source {
 func (c *Command) Sayf(format string, args ...any) {
 	c.printing.Lock()
 	defer c.printing.Unlock()
+	c.progress.Clear()
 	_, _ = fmt.Fprintln(c.Out, ctl.OneLine(fmt.Sprintf(format, args...)))
 	_ = c.Out.Flush()
 }
@@ -68,6 +68,7 @@ func (c *Command) Sayf(format string, args ...any) {
 func (c *Command) Warnf(format string, args ...any) {
 	c.printing.Lock()
 	defer c.printing.Unlock()
+	c.progress.Clear()
 	_ = c.Out.Flush() // for the order of the lines
 	_, _ = fmt.Fprintln(c.Err, ctl.OneLine("warning: "+fmt.Sprintf(format, args...)))
 }
@@ -86,19 +87,6 @@ func (c *Command) Ask() bool {
 	return slices.Contains([]string{"y", "yes"}, strings.ToLower(strings.TrimSpace(answer)))
 }
 
-func (c *Command) showProgress(bytes, total int64) {
-	const interval = 2 * time.Second
-	if time.Since(c.reported) < interval {
-		return
-	}
-	c.reported = time.Now()
-	line := size.Human(uint64(bytes))
-	if bytes < total {
-		line += fmt.Sprintf(" of %s (%d%%)", size.Human(uint64(total)), 100*bytes/total)
-	}
-	c.Sayf("  %s", line)
-}
-
 // WithClient connects to the command's cluster for the duration of use.
 func (c *Command) WithClient(ctx *ucli.Context, use func(*apps.Client) error) error {
 	access, err := ctl.FindAccess(ctx)
@@ -109,10 +97,12 @@ func (c *Command) WithClient(ctx *ucli.Context, use func(*apps.Client) error) er
 		client := &apps.Client{
 			Store: store, Access: access, Nodes: fanout.Nodes{Access: access},
 			Context: ctl.SelectedCluster(ctx).Name, Applets: c.Applets, Author: ctl.Author(ctx), Words: c.Words,
-			Say:   func(line string) { c.Sayf("%s", line) },
-			Warn:  func(line string) { c.Warnf("%s", line) },
-			Table: func(change *apps.Change) error { return c.printPlan(ctx, change) }, Progress: c.showProgress,
+			Say:      func(line string) { c.Sayf("%s", line) },
+			Warn:     func(line string) { c.Warnf("%s", line) },
+			Table:    func(change *apps.Change) error { return c.printPlan(ctx, change) },
+			Progress: func(bytes, total int64) { c.progress.Show("copying", bytes, total) },
 		}
+		defer c.progress.Clear()
 		if c.IsInteractive() {
 			client.Ask = c.Ask
 		}
@@ -149,7 +139,6 @@ func (c *Command) DoWith(ctx context.Context, client *apps.Client, i apps.Intent
 	interruptible, release := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer release()
 	context.AfterFunc(interruptible, release) // so that a second interrupt ends the command at once
-	c.reported = time.Now()
 	err = client.Run(interruptible, change)
 	if err != nil && interruptible.Err() != nil && i.Verb == apps.BackUp {
 		return fmt.Errorf("%w; %s shows which snapshots were completed", ErrInterrupted, c.Words.Quote("snapshots", change.Application))
