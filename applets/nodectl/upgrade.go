@@ -10,6 +10,7 @@ import (
 	ucli "github.com/urfave/cli/v2"
 
 	"github.com/corebox-os/corebox/applets/internal/ctl"
+	"github.com/corebox-os/corebox/applets/internal/progress"
 	"github.com/corebox-os/corebox/applets/nodectl/internal/slotdir"
 	"github.com/corebox-os/corebox/applets/nodectl/internal/upgrade"
 	"github.com/corebox-os/corebox/pkg/cli"
@@ -21,6 +22,7 @@ func upgradeCommand(c *cli.Call) *ucli.Command {
 		Description: "nodectl upgrade\nnodectl upgrade --now --node web1\nnodectl upgrade --image corebox-1.2.0.iso --image corebox-1.2.0-arm64.iso",
 		Flags: []ucli.Flag{
 			imageFlag(), repositoryFlag(), rootFlag(), releaseFlag(),
+			&ucli.StringSliceFlag{Name: "from", Usage: "send a delta to nodes that run the release in `PATH`, an ISO or a slot directory; installed releases are found without it"},
 			&ucli.StringSliceFlag{Name: "node", Usage: "upgrade only the node `NAME`"},
 			&ucli.StringFlag{Name: "selector", Usage: "upgrade only the nodes with these `LABELS`"},
 			&ucli.BoolFlag{Name: "now", Usage: "reboot outside the nodes' reboot windows too; the lock and the drain still apply"},
@@ -56,6 +58,10 @@ func (c inspectVerbs) upgrade(ctx *ucli.Context) error {
 	if err != nil {
 		return err
 	}
+	if err := o.Source.AddEarlier(ctx.StringSlice("from")); err != nil {
+		return err
+	}
+	o.Progress = progress.New(c.Err)
 	o.Problems, _ = readProblems(ctx, 5*time.Second) // they only add a warning, and an upgrade may be what repairs the store
 	var nodes []upgrade.Node
 	for _, member := range members {

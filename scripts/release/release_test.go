@@ -190,7 +190,7 @@ func TestInstall(t *testing.T) {
 // TestInstallHasBothArchitectures imitates the other architecture's slot, of which the script reads only a header.
 func TestInstallHasBothArchitectures(t *testing.T) {
 	h := newHost(t)
-	const slots = `slot() { mkdir -p "$1"; echo "$3" >"$1/version"; { head -c 60 /dev/zero; printf '\100\0\0\0PE\0\0'"$2"; } >"$1/corebox.efi"; }
+	const slots = `slot() { mkdir -p "$1"; echo "$3" | tee "$1/roothash" >"$1/version"; { head -c 60 /dev/zero; printf '\100\0\0\0PE\0\0'"$2"; } >"$1/corebox.efi"; }
 		own='\144\206' other='\144\252'
 		[ "$(uname -m)" = x86_64 ] || own='\144\252' other='\144\206'
 		`
@@ -199,6 +199,8 @@ func TestInstallHasBothArchitectures(t *testing.T) {
 	h.build(`scripts/release/install "$1/prefix" '' "$1/own"; scripts/release/install "$1/prefix" '' "$1/other"
 		cmp build/corebox "$1/prefix/bin/corebox"; cd "$1/prefix/share/corebox"; grep -r . --include version | sort -t : -k 2`,
 		"(?m)^slot/version:1\n(arm64|x86-64)/slot/version:2$")
+	h.build(slots+`for version in 4 5 5; do slot "$1/own" $own $version; scripts/release/install "$1/prefix" '' "$1/own"; done
+		cd "$1/prefix/share/corebox"; cat slot.previous/version slot/version`, "(?m)^4\n5$")
 	h.build(`scripts/release/install --remove "$1/prefix"; find "$1/prefix" ! -type d -o -name corebox`, "^$")
 	h.build(`other=arm64; [ "$(uname -m)" = x86_64 ] || other=x86-64; make -n install ARCH=$other PREFIX=/p`,
 		`(?s)-out build/(arm64|x86-64)/install -formats ''.*scripts/release/install "/p" '' build/(arm64|x86-64)/install/slot`)

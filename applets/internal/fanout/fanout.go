@@ -55,6 +55,8 @@ type Request struct {
 	Method string            // GET if empty
 	Path   string            // with its query
 	Bodies map[string][]byte // by node
+	// Meter, if it is set, gets the bytes of a body as they are sent.
+	Meter io.Writer
 	// Timeout is for each node's whole response or, with Follow, for its start.
 	Timeout time.Duration
 	Follow  bool
@@ -114,6 +116,9 @@ func open(ctx context.Context, r Request, n registry.Node) (io.ReadCloser, error
 	request, err := http.NewRequestWithContext(ctx, r.Method, local.URL(n.Address, layout.InspectPort)+r.Path, bytes.NewReader(r.Bodies[n.Name]))
 	if err != nil {
 		return nil, err
+	}
+	if r.Meter != nil {
+		request.Body = io.NopCloser(io.TeeReader(request.Body, r.Meter))
 	}
 	if r.Protocol != "" {
 		request.Header = http.Header{"Connection": {"Upgrade"}, "Upgrade": {r.Protocol}}

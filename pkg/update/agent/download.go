@@ -13,6 +13,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/size"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk"
+	"github.com/corebox-os/corebox/pkg/update/control"
 	"github.com/corebox-os/corebox/pkg/update/internal/fetch"
 	"github.com/corebox-os/corebox/pkg/update/internal/omaha"
 	"github.com/corebox-os/corebox/pkg/update/internal/plan"
@@ -113,7 +114,7 @@ func (a *agent) installBundle(ctx context.Context) (err error) {
 		return err
 	}
 	release, _ := a.ownView(m).Find(u.Image.Version)
-	p, ok := release.Payload("")
+	p, ok := plan.Cheapest(release, a.slots.Running.RootHash, nil)
 	if !ok || release.Image != u.Image {
 		return fmt.Errorf("cannot install %s: the file has changed", u.Bundle)
 	}
@@ -127,7 +128,11 @@ func (a *agent) installBundle(ctx context.Context) (err error) {
 	if err != nil {
 		return fmt.Errorf("cannot install %s: %w", u.Bundle, err)
 	}
-	return a.install(ctx, bundle, p)
+	err = a.install(ctx, bundle, p)
+	if err != nil && p.From != "" {
+		return fmt.Errorf("%w: %w", control.ErrDelta, err)
+	}
+	return err
 }
 
 func verify(r io.Reader, want string) error {

@@ -12,8 +12,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/pkg/update/bootdisk/disktest"
 	"github.com/corebox-os/corebox/pkg/update/control"
 	"github.com/corebox-os/corebox/pkg/update/internal/omaha"
+	"github.com/corebox-os/corebox/pkg/update/manifest"
+	"github.com/corebox-os/corebox/pkg/update/payload"
 	"github.com/corebox-os/corebox/pkg/update/release"
 )
 
@@ -132,6 +135,58 @@ func TestBundle(t *testing.T) {
 	flipAndApply()
 	n.await("error: cannot install.*other  empty.*2 cancelled")
 	flipAndApply()
+	n.updatesTo("2")
+}
+
+func TestBundleWithADelta(t *testing.T) {
+	w := newWorld(t)
+	w.publish("2")
+	w.publish("3")
+	n := w.node("a", "REPOSITORY=")
+	apply := control.Command{Verb: "apply", Bundle: n.dir + "/bundle"}
+	bundle := func(from, version string) error {
+		source, err := payload.Describe(filepath.Join(w.slots, from))
+		require.NoError(t, err)
+		_, err = w.repo.BundleFrom(source.RootHash, version, apply.Bundle)
+		return err
+	}
+	require.ErrorContains(t, bundle("1", "3"), "it has no delta from")
+	require.NoError(t, bundle("2", "3"))
+	n.do(apply, "holds 0 signed payloads")
+
+	require.NoError(t, bundle("1", "2"))
+	n.do(apply, "")
+	n.updatesTo("2")
+	n.await("from a delta")
+}
+
+// TestBundleWithADeltaFromOtherBits has a source with the node's root hash, but another kernel image.
+func TestBundleWithADeltaFromOtherBits(t *testing.T) {
+	w := newWorld(t)
+	n := w.node("a", "REPOSITORY=")
+	source, target := t.TempDir(), filepath.Join(w.slots, "2")
+	require.NoError(t, disktest.MakeSlot(target, "2"))
+	require.NoError(t, os.CopyFS(source, os.DirFS(filepath.Join(w.slots, "1"))))
+	for _, dir := range []string{source, target} {
+		kernel, err := os.ReadFile(dir + "/corebox.efi")
+		require.NoError(t, err)
+		kernel[len(kernel)/2] ^= 1
+		require.NoError(t, os.WriteFile(dir+"/corebox.efi", kernel, 0o644))
+	}
+	var added manifest.Release
+	w.sign(func() (err error) {
+		added, err = w.repo.Add(t.Context(), target, release.AddOptions{From: []string{source}})
+		return err
+	})
+	apply := control.Command{Verb: "apply", Bundle: n.dir + "/bundle"}
+	_, err := w.repo.BundleFrom(added.Payloads[1].From, "2", apply.Bundle)
+	require.NoError(t, err)
+	n.do(apply, "")
+	n.await("error: " + control.ErrDelta.Error() + ".*running 1 good.*2 cancelled")
+
+	_, err = w.repo.Bundle("2", apply.Bundle)
+	require.NoError(t, err)
+	n.do(apply, "")
 	n.updatesTo("2")
 }
 

@@ -88,7 +88,7 @@ func (a *agent) openBundle(u *update) (*fetch.Client, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the trusted root: %w", err)
 	}
-	return fetch.OpenBundle(u.Bundle, fetch.Config{Root: root, Dir: a.path(metadataDir)})
+	return fetch.OpenBundle(u.Bundle, fetch.Config{Root: root, Dir: a.path(metadataDir), DeltaFrom: a.slots.Running.RootHash})
 }
 
 func (a *agent) policy() plan.Policy {

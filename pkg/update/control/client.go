@@ -17,6 +17,9 @@ import (
 // ErrNotRunning means that nothing listens on the socket.
 var ErrNotRunning = errors.New("updated is not running; see 'systemctl status updated'")
 
+// ErrDelta is part of Status.Error after the delta of a bundle has failed. The full payload may still work.
+var ErrDelta = errors.New("cannot apply the delta")
+
 // A Client talks to the daemon.
 type Client struct{ Socket string }
 

@@ -22,6 +22,12 @@ import (
 // Bundle writes one release to a file for `updatectl apply FILE`, and returns when nodes
 // will stop accepting it. It needs no keys, and writes no bundle that nodes would refuse.
 func (r *Repository) Bundle(version, file string) (expires time.Time, err error) {
+	return r.BundleFrom("", version, file)
+}
+
+// BundleFrom is Bundle with the delta from a root hash in place of the full payload. Only a node that runs
+// that root accepts it, and none of release 0.6.0 or earlier.
+func (r *Repository) BundleFrom(rootHash, version, file string) (expires time.Time, err error) {
 	s, err := r.loadUnlessStale()
 	if err != nil {
 		return expires, err
@@ -41,14 +47,17 @@ func (r *Repository) Bundle(version, file string) (expires time.Time, err error)
 	for v := range s.root.Signed.Version {
 		members = append(members, member{file: fetch.MetadataFile(metadata.ROOT, v+1)})
 	}
-	full, _ := release.Payload("")
-	if _, err := r.localFile(fetch.TargetFile(full.Path, full.Info.SHA256)); err != nil {
+	p, found := release.Payload(rootHash)
+	if !found {
+		return expires, fmt.Errorf("cannot bundle %s: it has no delta from the root hash %s", release.name(), rootHash)
+	}
+	if _, err := r.localFile(fetch.TargetFile(p.Path, p.Info.SHA256)); err != nil {
 		return expires, err
 	}
 	members = append(members,
 		member{file: fetch.MetadataFile(metadata.TARGETS, s.targets.Version), name: fetch.BundleTargets},
 		member{file: s.manifestFile()},
-		member{file: fetch.TargetFile(full.Path, full.Info.SHA256), sha256: full.Info.SHA256})
+		member{file: fetch.TargetFile(p.Path, p.Info.SHA256), sha256: p.Info.SHA256})
 	for _, f := range release.Files {
 		if !f.IsExtension() {
 			continue
@@ -68,7 +77,7 @@ func (r *Repository) Bundle(version, file string) (expires time.Time, err error)
 	}
 	err = r.archive(f, members)
 	if err == nil {
-		err = r.checkBundle(f.Name(), s.roots[0].data)
+		err = r.checkBundle(f.Name(), s.roots[0].data, rootHash)
 	}
 	return expires, commitFile(f, file, err)
 }
@@ -100,8 +109,8 @@ func (r *Repository) findBundled(s *state, version string) (listing, error) {
 }
 
 // checkBundle reads a bundle as the oldest node does.
-func (r *Repository) checkBundle(file string, firstRoot []byte) error {
-	client, err := fetch.OpenBundle(file, fetch.Config{Root: firstRoot, Now: r.Now})
+func (r *Repository) checkBundle(file string, firstRoot []byte, deltaFrom string) error {
+	client, err := fetch.OpenBundle(file, fetch.Config{Root: firstRoot, Now: r.Now, DeltaFrom: deltaFrom})
 	if err != nil {
 		return err
 	}

@@ -5,11 +5,14 @@ package application
 import (
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"os"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/creack/pty"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/stretchr/testify/require"
 
@@ -96,7 +99,12 @@ func (o *operator) upgradeAndFallBack() {
 	})
 	o.Step("it waits for the window", func() {
 		n.Run("echo 'REBOOT_WINDOW=" + time.Now().UTC().Add(12*time.Hour).Format("15:04") + " 1h' >>/etc/corebox/update.conf")
-		o.upgradeTo("2", "sending.*reboots into 2 in its window.*<nil>")
+		command := o.command("upgrade", "--image", o.Dir+"/slots/2", "--from", o.Slot)
+		screen, err := pty.Start(command)
+		o.Check(err)
+		shown, _ := io.ReadAll(screen) // it ends with EIO
+		require.NoError(o.T, errors.Join(command.Wait(), screen.Close()), "%s", shown)
+		require.Regexp(o.T, `(?s)sending.*\x1b\[Knode1 \[.* of [0-9.]+K\r\x1b\[K.*reboots into 2 in its window`, string(shown))
 		o.upgradeTo("2", "its update to 2 is under way\n.*node1: reboots into 2 in its window.*<nil>")
 	})
 	o.Step("it upgrades at once", func() {
@@ -140,14 +148,19 @@ func TestUpgradeOfTwoNodes(t *testing.T) {
 	o := newSmallSite(t, 2, "", "allow tcp 22\nallow deployed\n")
 	o.Nodes[0].AwaitLines(2, " healthy ", "nodectl nodes")
 	o.Step("one after the other", func() {
-		o.upgradeTo("2", "node1: runs 2\nnode2: sending.*node2: runs 2\n<nil>")
+		o.upgradeTo("2", "node1: sending the delta.*node1: runs 2\nnode2: sending the delta.*node2: runs 2\n<nil>", "--from", o.Slot)
+		require.Contains(t, o.Nodes[1].Run("updatectl history"), "from a delta")
 	})
 	o.Step("it stops at the first failure", func() {
 		o.upgradeTo(badVersion, "node1: 3 has failed.*no further node was upgraded.*exit status 1")
 		o.upgradeTo("2", "node2: runs 2, and is up to date\n<nil>")
 	})
-	o.Step("the next version goes through", func() {
-		o.upgradeTo("4", "node1: runs 4\n.*node2: runs 4\n<nil>")
+	o.Step("the next version goes through, although its delta does not apply", func() {
+		other := o.Dir + "/slots/2"
+		kernel, err := os.ReadFile(other + "/corebox.efi")
+		o.Check(err)
+		o.Write(other+"/corebox.efi", string(kernel)+strings.Repeat("x", 512))
+		o.upgradeTo("4", "node1: warning: it needs the whole release: cannot apply the delta.*node1: runs 4\n.*node2: runs 4\n<nil>", "--from", other)
 	})
 }
 

@@ -91,6 +91,37 @@ func TestInstalledImages(t *testing.T) {
 	}
 }
 
+func TestEarlierReleases(t *testing.T) {
+	share, warnings := t.TempDir(), ""
+	images := map[string]image{
+		"slot": newImage(t, "2", "x86-64/default"), "slot.previous": newImage(t, "1", "x86-64/default"),
+		"arm64/slot": newImage(t, "4", "arm64/default"), "arm64/slot.previous": newImage(t, "3", "arm64/default"),
+	}
+	for dir, m := range images {
+		require.NoError(t, os.CopyFS(filepath.Join(share, dir), os.DirFS(m.dir)))
+	}
+	s := Source{scratch: t.TempDir(), say: func(line string) { warnings += line }}
+	require.NoError(t, s.open(Choice{}, share))
+	named := newImage(t, "5", "x86-64/default")
+	require.NoError(t, s.AddEarlier([]string{named.writeISO(t.TempDir() + "/old.iso")}))
+	require.ErrorContains(t, s.AddEarlier([]string{share + "/absent"}), "no such file")
+	images["named"] = named
+	for name, m := range images {
+		found := s.Earlier(m.version)
+		require.Len(t, found, 1, name)
+		m.requireIn(found[0])
+	}
+	target, err := s.For(t.Context(), "x86-64", "")
+	require.NoError(t, err)
+	require.Equal(t, "2", target.Version)
+
+	require.NoError(t, os.Truncate(share+"/slot.previous/root.erofs", 1))
+	require.Empty(t, s.Earlier("6"))
+	require.Empty(t, warnings)
+	require.Empty(t, s.Earlier("1"))
+	require.Contains(t, warnings, "slot.previous")
+}
+
 func TestWhereTheDataOfAProgramIs(t *testing.T) {
 	require.Equal(t, "/tools/share/corebox", shareDir("darwin", "/tools/bin/corebox"))
 	require.Equal(t, "/tools", shareDir("windows", "/tools/nodectl.exe"))

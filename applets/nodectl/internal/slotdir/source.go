@@ -38,6 +38,8 @@ func (c Choice) namesRepository() bool { return cmp.Or(c.Repository, c.Root, c.V
 type Source struct {
 	slots      []Slot
 	repository repository
+	earlier    []Slot // see AddEarlier
+	share      string
 	scratch    string
 	say        func(string)
 }
@@ -65,6 +67,7 @@ func shareDir(system, program string) string {
 
 // open never adds the publisher to installed images: a node from the publisher's image would follow its channel.
 func (s *Source) open(c Choice, share string) (err error) {
+	s.share = share
 	images := c.Images
 	if len(images) == 0 && !c.namesRepository() {
 		images = slices.Concat(below(share, "slot"), below(share, "*/slot"))

@@ -14,40 +14,47 @@ import (
 // A bundle is what `updatectl apply --root` takes.
 type bundle struct{ root, data []byte }
 
-// A signer makes one bundle of each slot, when the first node needs it.
+// A change is what a bundle does. With a zero from, the bundle has the whole release.
+type change struct{ from, to slotdir.Slot }
+
+// A signer makes the bundle of each change once, when the first node needs it.
 type signer struct {
-	scratch string
-	say     func(string)
-	made    map[string]bundle // by root hash
+	scratch      string
+	say          func(string)
+	repositories map[string]*release.Repository // by the root hash of their only release
+	made         map[[2]string]bundle           // by the root hashes of their change
 }
 
-func (s signer) bundleOf(ctx context.Context, slot slotdir.Slot) (bundle, error) {
-	if b, found := s.made[slot.RootHash]; found {
+func newSigner(scratch string, say func(string)) signer {
+	return signer{scratch: scratch, say: say, repositories: map[string]*release.Repository{}, made: map[[2]string]bundle{}}
+}
+
+func (s signer) bundleOf(ctx context.Context, c change) (bundle, error) {
+	hashes := [2]string{c.from.RootHash, c.to.RootHash}
+	if b, found := s.made[hashes]; found {
 		return b, nil
 	}
-	s.say("compressing and signing " + release.Name(slot.Platform, slot.Version))
-	b, err := sign(ctx, slot, filepath.Join(s.scratch, slot.RootHash))
+	b, err := s.sign(ctx, c)
 	if err != nil {
-		return b, fmt.Errorf("cannot make a bundle of %s: %w", slot.Dir, err)
+		return b, fmt.Errorf("cannot make a bundle of %s: %w", c.to.Dir, err)
 	}
-	s.made[slot.RootHash] = b
+	s.made[hashes] = b
 	return b, nil
 }
 
-// sign uses new keys. Their passphrase exists only in this call, so they can never sign anything else.
-func sign(ctx context.Context, slot slotdir.Slot, dir string) (b bundle, err error) {
-	r := release.Repository{Dir: filepath.Join(dir, "repository"), Keys: release.NewKeys(filepath.Join(dir, "keys"), rand.Text())}
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+func (s signer) sign(ctx context.Context, c change) (b bundle, err error) {
+	r, err := s.repositoryOf(ctx, c.to)
+	if err != nil {
 		return b, err
 	}
-	if err := r.Init(release.InitOptions{Root: release.Quorum{Keys: 1}}); err != nil {
-		return b, err
+	if c.from.Dir != "" {
+		s.say("creating the delta from " + release.Name(c.from.Platform, c.from.Version))
+		if _, err := r.Add(ctx, c.to.Dir, release.AddOptions{From: []string{c.from.Dir}}); err != nil {
+			return b, err
+		}
 	}
-	if _, err := r.Add(ctx, slot.Dir, release.AddOptions{}); err != nil {
-		return b, err
-	}
-	file := filepath.Join(dir, "bundle")
-	if _, err := r.Bundle(slot.Version, file); err != nil {
+	file := filepath.Join(s.scratch, "bundle")
+	if _, err := r.BundleFrom(c.from.RootHash, c.to.Version, file); err != nil {
 		return b, err
 	}
 	b.root, err = os.ReadFile(filepath.Join(r.Dir, release.RootFile))
@@ -56,4 +63,25 @@ func sign(ctx context.Context, slot slotdir.Slot, dir string) (b bundle, err err
 	}
 	b.data, err = os.ReadFile(file)
 	return b, err
+}
+
+// repositoryOf uses new keys. Their passphrase exists only in this process, so they can never sign another release.
+func (s signer) repositoryOf(ctx context.Context, slot slotdir.Slot) (*release.Repository, error) {
+	if r, found := s.repositories[slot.RootHash]; found {
+		return r, nil
+	}
+	s.say("compressing and signing " + release.Name(slot.Platform, slot.Version))
+	dir, err := os.MkdirTemp(s.scratch, "release")
+	if err != nil {
+		return nil, err
+	}
+	r := &release.Repository{Dir: filepath.Join(dir, "repository"), Keys: release.NewKeys(filepath.Join(dir, "keys"), rand.Text())}
+	if err := r.Init(release.InitOptions{Root: release.Quorum{Keys: 1}}); err != nil {
+		return nil, err
+	}
+	if _, err := r.Add(ctx, slot.Dir, release.AddOptions{}); err != nil {
+		return nil, err
+	}
+	s.repositories[slot.RootHash] = r
+	return r, nil
 }

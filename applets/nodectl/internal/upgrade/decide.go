@@ -18,6 +18,12 @@ type facts struct {
 	CommandLine string         `json:"commandLine"` // the kernel's
 	Publisher   bool           `json:"publisher"`   // it has a trusted root
 	SecureBoot  bool           `json:"secureBoot"`
+	TakesDeltas bool           `json:"takesDeltas"`
+}
+
+// hasOtherRoot reports whether the node is known to run another build than that of a slot.
+func (f facts) hasOtherRoot(slot slotdir.Slot) bool {
+	return strings.Contains(f.CommandLine, "roothash=") && !slices.Contains(strings.Fields(f.CommandLine), "roothash="+slot.RootHash)
 }
 
 // exemption says why a node takes no release from a workstation, or is "".
@@ -44,12 +50,11 @@ const (
 func decide(f facts, target slotdir.Slot, o Options) (action, error) {
 	s, parameters := f.Status, strings.Fields(f.CommandLine)
 	order := esp.CompareVersions(s.Running.Version, target.Version)
-	hasOtherRoot := strings.Contains(f.CommandLine, "roothash=") && !slices.Contains(parameters, "roothash="+target.RootHash)
 	isUnderWay := s.Update != nil && s.Update.Version == target.Version
 	takesCommands := s.State != control.Trial && s.State != control.Rebooting
 	reason, isRejected := s.Rejected[target.Version]
 	switch {
-	case order == 0 && hasOtherRoot:
+	case order == 0 && f.hasOtherRoot(target):
 		return leave, fmt.Errorf("it runs another build with the same version, %s; 'make upgrade' builds one with a new version", target.Version)
 	case isUnderWay && (order == 0 || !takesCommands):
 		return await, nil
@@ -106,6 +111,8 @@ func judge(s control.Status, version string) (outcome, string) {
 		return working, "checking the health of " + s.Running.Version
 	case !isUnderWay && s.Running.Version == version:
 		return upgraded, "runs " + version
+	case !isUnderWay && strings.Contains(s.Error, control.ErrDelta.Error()): // a rejection is from an earlier try
+		return failed, s.Error
 	case !isUnderWay && isRejected:
 		return failed, fmt.Sprintf("%s has failed, and the node is back on %s: %s", version, s.Running.Version, reason)
 	case !isUnderWay:

@@ -56,26 +56,26 @@ esac
 printf %s "$response"`
 
 func (m *member) observeLegacy(ctx context.Context) (f facts, err error) {
-	output, err := m.runScript(ctx, nil, observeScript)
+	output, err := m.runScript(ctx, http.NoBody, observeScript)
 	if err == nil {
 		err = json.Unmarshal(output, &f)
 	}
 	return f, err
 }
 
-func (m *member) applyLegacy(ctx context.Context, o order, bundle []byte) error {
+func (m *member) applyLegacy(ctx context.Context, o order, bundle []byte, sent io.Writer) error {
 	dir := "/var/lib/corebox/update/uploads/" + rand.Text()
 	command := control.Command{Verb: "apply", Bundle: dir + "/bundle", Root: dir + "/root.json"}
 	if o.Now {
 		command.Reboot = "now"
 	}
 	text, _ := json.Marshal(command) // no field can fail
-	_, err := m.runScript(ctx, bundle, applyScript, dir, strconv.Itoa(len(bundle)), string(o.Root), strconv.FormatBool(o.Retry), string(text))
+	_, err := m.runScript(ctx, io.TeeReader(bytes.NewReader(bundle), sent), applyScript, dir, strconv.Itoa(len(bundle)), string(o.Root), strconv.FormatBool(o.Retry), string(text))
 	return err
 }
 
 // runScript fails unless the script prints JSON.
-func (m *member) runScript(ctx context.Context, input []byte, script string, args ...string) ([]byte, error) {
+func (m *member) runScript(ctx context.Context, input io.Reader, script string, args ...string) ([]byte, error) {
 	container, err := m.createHelper(ctx, append([]string{"/usr/bin/sh", "-ec", trustScript + script, "sh"}, args...))
 	if err != nil {
 		return nil, err
@@ -92,7 +92,7 @@ func (m *member) runScript(ctx context.Context, input []byte, script string, arg
 		return nil, err
 	}
 	if stdin, isAttached := stream.(io.Writer); isAttached {
-		go func() { _, _ = stdin.Write(input) }() // it ends with the stream, and the script's output says more
+		go func() { _, _ = io.Copy(stdin, input) }() // it ends with the stream, and the script's output says more
 	}
 	var output, messages bytes.Buffer
 	_, err = stdcopy.StdCopy(&output, &messages, io.LimitReader(stream, 1<<20))

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"io"
 	"net/http"
 	"slices"
 	"time"
@@ -31,19 +32,19 @@ func (m *member) name() string { return m.node.Name }
 func (m *member) observe(ctx context.Context) (facts, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	f, err := m.request(ctx, http.MethodGet, nil)
+	f, err := m.request(ctx, http.MethodGet, nil, nil)
 	if errors.Is(err, fanout.ErrNotFound) {
 		return m.observeLegacy(ctx)
 	}
 	return f, err
 }
 
-func (m *member) apply(ctx context.Context, o order, bundle []byte) error {
-	if _, err := m.request(ctx, http.MethodGet, nil); errors.Is(err, fanout.ErrNotFound) {
-		return m.applyLegacy(ctx, o, bundle)
+func (m *member) apply(ctx context.Context, o order, bundle []byte, sent io.Writer) error {
+	if _, err := m.request(ctx, http.MethodGet, nil, nil); errors.Is(err, fanout.ErrNotFound) {
+		return m.applyLegacy(ctx, o, bundle, sent)
 	}
 	line, _ := json.Marshal(o) // no field can fail
-	_, err := m.request(ctx, http.MethodPost, slices.Concat(line, []byte("\n"), bundle))
+	_, err := m.request(ctx, http.MethodPost, slices.Concat(line, []byte("\n"), bundle), sent)
 	return err
 }
 
@@ -60,9 +61,10 @@ func (m *member) confirm(ctx context.Context) (err error) {
 }
 
 // request needs a context with a deadline.
-func (m *member) request(ctx context.Context, method string, body []byte) (f facts, err error) {
+func (m *member) request(ctx context.Context, method string, body []byte, sent io.Writer) (f facts, err error) {
 	deadline, _ := ctx.Deadline()
 	r := fanout.Request{Access: m.access, Method: method, Path: "/v1/upgrade", Bodies: map[string][]byte{m.name(): body}, Timeout: time.Until(deadline)}
+	r.Meter = sent
 	fanout.Run(ctx, r, []registry.Node{m.node}, fanout.Handler[facts]{
 		Object: func(_ string, got facts) { f = got },
 		End:    func(_ string, failure error) { err = failure },

@@ -7,11 +7,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/corebox-os/corebox/applets/internal/fanout"
+	"github.com/corebox-os/corebox/applets/internal/progress"
 	"github.com/corebox-os/corebox/applets/nodectl/internal/slotdir"
 	"github.com/corebox-os/corebox/pkg/cluster/overview"
 	"github.com/corebox-os/corebox/pkg/update/control"
@@ -36,13 +38,14 @@ type Options struct {
 	Scratch            string             // a private directory, which the caller removes
 	Problems           []overview.Problem // of the cluster, before the upgrade
 	Say                func(line string)
+	Progress           *progress.Line
 }
 
 // A Node is the updater of a member of the cluster.
 type Node interface {
 	name() string
 	observe(context.Context) (facts, error)
-	apply(ctx context.Context, o order, bundle []byte) error
+	apply(ctx context.Context, o order, bundle []byte, sent io.Writer) error
 	confirm(context.Context) error // tells the node that it is up to date, or it warns after two weeks
 	cleanUp(context.Context)
 }
@@ -57,6 +60,7 @@ type order struct {
 // A turn is one node's part of the upgrade.
 type turn struct {
 	node   Node
+	facts  facts // at the time of the plan
 	action action
 	target slotdir.Slot
 }
@@ -86,7 +90,7 @@ func Run(ctx context.Context, nodes []Node, o Options) error {
 	if err != nil || o.DryRun {
 		return err
 	}
-	bundles := signer{scratch: o.Scratch, say: o.Say, made: map[string]bundle{}}
+	bundles := newSigner(o.Scratch, o.Say)
 	waiting := 0
 	for _, t := range turns {
 		result, err := o.take(ctx, t, bundles)
@@ -123,7 +127,7 @@ func (o Options) plan(ctx context.Context, nodes []Node) ([]turn, error) {
 			exempt++
 			continue
 		}
-		t, platform := turn{node: n}, manifest.Platform(f.Status.Platform)
+		t, platform := turn{node: n, facts: f}, manifest.Platform(f.Status.Platform)
 		t.target, err = o.Source.For(ctx, platform.Architecture(), platform.Flavor())
 		if err == nil {
 			t.action, err = decide(f, t.target, o)
@@ -175,22 +179,6 @@ func (o Options) warnOfFailedChecks(node string) {
 			o.Say(node + ": warning: these health checks fail already: " + p.Text + "; the health gate ignores a check that failed before the update; see 'sudo nodectl health' on the node")
 		}
 	}
-}
-
-func (o Options) take(ctx context.Context, t turn, bundles signer) (outcome, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, o.Timeout, fmt.Errorf("no result within %v", o.Timeout))
-	defer cancel()
-	if t.action == send {
-		b, err := bundles.bundleOf(ctx, t.target)
-		if err != nil {
-			return failed, err
-		}
-		o.Say(fmt.Sprintf("%s: sending %d MiB", t.node.name(), len(b.data)>>20))
-		if err := t.node.apply(ctx, order{Root: b.root, Now: o.Now, Retry: o.Retry}, b.data); err != nil {
-			return failed, err
-		}
-	}
-	return o.watch(ctx, t)
 }
 
 func (o Options) watch(ctx context.Context, t turn) (outcome, error) {

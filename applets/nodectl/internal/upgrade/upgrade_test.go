@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -91,6 +92,8 @@ type scripted struct {
 	orders []order
 	err    error // instead of no response
 
+	sizes         []int // of the bundles
+	refusal       error // of the first bundle
 	confirmations int
 }
 
@@ -99,9 +102,13 @@ func reports(states ...facts) *scripted { return &scripted{states: states} }
 func (*scripted) name() string            { return "node" }
 func (*scripted) cleanUp(context.Context) {}
 
-func (s *scripted) apply(_ context.Context, o order, _ []byte) error {
+func (s *scripted) apply(_ context.Context, o order, bundle []byte, _ io.Writer) error {
 	s.orders = append(s.orders, o)
-	return nil
+	s.sizes = append(s.sizes, len(bundle))
+	if len(s.orders) > 1 {
+		return nil
+	}
+	return s.refusal
 }
 
 func (s *scripted) confirm(context.Context) error {
@@ -132,9 +139,13 @@ func sourceOf2(t *testing.T) *slotdir.Source {
 }
 
 func interruptAfter(t *testing.T, delay time.Duration, nodes ...Node) string {
+	return runWith(t, sourceOf2(t), delay, nodes...)
+}
+
+func runWith(t *testing.T, source *slotdir.Source, delay time.Duration, nodes ...Node) string {
 	var err error
 	var lines []string
-	o := Options{Source: sourceOf2(t), Scratch: t.TempDir(), Timeout: time.Hour, Say: func(line string) { lines = append(lines, line) }}
+	o := Options{Source: source, Scratch: t.TempDir(), Timeout: time.Hour, Say: func(line string) { lines = append(lines, line) }}
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), delay)
 		defer cancel()

@@ -39,6 +39,7 @@ type upgradeFacts struct {
 	CommandLine string         `json:"commandLine"`
 	Publisher   bool           `json:"publisher"`
 	SecureBoot  bool           `json:"secureBoot"`
+	TakesDeltas bool           `json:"takesDeltas"` // in a bundle; releases up to 0.6.0 do not
 }
 
 // An upgradeOrder is the first line of a request. The bundle follows it.
@@ -106,6 +107,7 @@ func (s Server) upgradeFacts(ctx context.Context) (f upgradeFacts, err error) {
 		return f, err
 	}
 	f.CommandLine = string(line)
+	f.TakesDeltas = true
 	f.Publisher = settings.TrustedRoot != ""
 	f.SecureBoot = enforcing || slices.Contains(strings.Fields(f.CommandLine), kargs.Signed)
 	f.Status, err = s.updater().Status(ctx)

@@ -77,7 +77,7 @@ func TestWhoMayUpgrade(t *testing.T) {
 
 	caller = f.operator()
 	require.Contains(t, post("{}\ngood"), "200 ")
-	require.Contains(t, post("{}\ngood"), "200 ")
+	require.Regexp(t, `^200 .*"takesDeltas":true`, post("{}\ngood"))
 	require.Contains(t, post("{}\nforged"), "bad signature")
 	require.Contains(t, post(strings.Repeat("x", 2*maxOrder)), "cannot read the request")
 	require.EqualValues(t, 2, applied.Load())

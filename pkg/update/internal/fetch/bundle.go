@@ -23,16 +23,17 @@ import (
 const BundleTargets = "metadata/targets.json"
 
 // A bundle is a tar archive of the root chain, the targets metadata, the manifest and one
-// full payload. It has no timestamp, which would expire on the way to an offline site: the
+// payload. It has no timestamp, which would expire on the way to an offline site: the
 // operator who applies it vouches that it is the one wanted.
 type bundle struct {
-	file    *os.File
-	members map[string]*io.SectionReader
+	file      *os.File
+	members   map[string]*io.SectionReader
+	deltaFrom string
 }
 
 // OpenBundle returns a client whose Manifest lists every signed release, so that required
 // versions hold offline too, but only the payload that is in the bundle. It uses
-// Root, Dir and Now of cfg.
+// Root, Dir, Now and DeltaFrom of cfg.
 func OpenBundle(file string, cfg Config) (*Client, error) {
 	c, err := newClient(cfg)
 	if err != nil {
@@ -41,7 +42,7 @@ func OpenBundle(file string, cfg Config) (*Client, error) {
 	if info, err := os.Stat(file); err == nil && !info.Mode().IsRegular() {
 		return nil, fmt.Errorf("cannot read the bundle %s: it is not a regular file", file)
 	}
-	b := &bundle{members: map[string]*io.SectionReader{}}
+	b := &bundle{members: map[string]*io.SectionReader{}, deltaFrom: cfg.DeltaFrom}
 	b.file, err = os.Open(file)
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the bundle: %w", err)
@@ -126,7 +127,8 @@ func (c *Client) verifyBundle(ctx context.Context, t *trustedmetadata.TrustedMet
 			r.Withdrawn = cmp.Or(r.Withdrawn, same.Withdrawn)
 		}
 		r.Payloads = slices.DeleteFunc(r.Payloads, func(p manifest.Payload) bool {
-			return p.From != "" || c.bundle.members[TargetFile(p.Path, p.Info.SHA256)] == nil
+			forAnotherRoot := p.From != "" && p.From != c.bundle.deltaFrom
+			return forAnotherRoot || c.bundle.members[TargetFile(p.Path, p.Info.SHA256)] == nil
 		})
 		bundled += len(r.Payloads)
 	}

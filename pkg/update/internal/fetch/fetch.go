@@ -33,6 +33,7 @@ type Config struct {
 	RateLimit int64            // for payloads over HTTP, in bytes a second; 0 for none
 	Stall     time.Duration    // the longest wait for a response or its next 16 KiB; 0 for a minute
 	Now       func() time.Time // nil for time.Now
+	DeltaFrom string           // the root hash from which a bundle may hold a delta; "" for none
 }
 
 // A Client reads one repository or bundle. It is safe for concurrent use.
