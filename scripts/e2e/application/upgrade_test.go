@@ -170,3 +170,9 @@ func TestUpgradeOfARelease(t *testing.T) {
 	require.Contains(t, o.setWeb("httpd -f", 8080), "<nil>")
 	o.upgradeAndFallBack()
 }
+
+func TestAReleaseThatTakesNoDelta(t *testing.T) {
+	t.Setenv("COREBOX_TEST_RELEASE", "0.6.0")
+	o := newSmallSite(t, 1, sequence.Build(t), "allow tcp 22\n")
+	o.upgradeTo("2", "signing 2\nnode1: sending the whole release.*node1: runs 2\n<nil>", "--from", o.Slot)
+}

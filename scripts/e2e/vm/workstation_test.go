@@ -112,7 +112,8 @@ func TestUpgradeFromAWorkstation(t *testing.T) {
 		nodectl upgrade`, "is up to date\n<nil>")
 	w.deploy("web")
 
-	w.expect("rm -r share/corebox/slot; mv 100/slot share/corebox; nodectl upgrade", "web: runs 100\n<nil>")
+	w.expect("mv share/corebox/slot share/corebox/slot.previous; mv 100/slot share/corebox; nodectl upgrade", "sending the delta.*web: runs 100\n<nil>")
+	w.expect("ssh core@server updatectl history", "from a delta.*<nil>")
 	w.expect(fetchPage+" | cmp - page", "<nil>")
 
 	w.expect("nodectl upgrade --image 101/slot", "the node is back on 100: .*boxd.*exit status 1")

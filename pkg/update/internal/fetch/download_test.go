@@ -17,6 +17,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/update/internal/fetch"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
+	"github.com/corebox-os/corebox/pkg/update/payload/payloadtest"
 	"github.com/corebox-os/corebox/pkg/update/release"
 )
 
@@ -130,6 +131,29 @@ func TestRepositoryInADirectory(t *testing.T) {
 	for offset, want := range map[int64]string{0: "truncated or corrupt", -1: "from byte -1", p.Info.Size + 1: "from byte"} {
 		_, err := c.Open(t.Context(), p, offset)
 		fails(t, err, want)
+	}
+}
+
+func TestBundleWithADelta(t *testing.T) {
+	r, node, file := clone(t, template), newNode(t), t.TempDir()+"/bundle"
+	add(t, r, "1")
+	added, err := r.Add(t.Context(), payloadtest.Slot(t, "2", nil), release.AddOptions{Deltas: 1})
+	require.NoError(t, err)
+	delta := added.Payloads[1]
+	_, err = r.BundleFrom(delta.From, "2", file)
+	require.NoError(t, err)
+	for _, running := range []string{"", added.Image.RootHash, delta.From} {
+		node.DeltaFrom = running
+		c, err := fetch.OpenBundle(file, node)
+		require.NoError(t, err)
+		m, err := c.Manifest(t.Context())
+		require.NoError(t, c.Close())
+		if running != delta.From {
+			fails(t, err, "holds 0 signed payloads")
+			continue
+		}
+		require.NoError(t, err)
+		require.Equal(t, []manifest.Payload{delta}, m.Releases[1].Payloads)
 	}
 }
 
