@@ -485,6 +485,9 @@ func (s *session) backUp(ctx context.Context, db container, b transfer.Backup) (
 	}
 	d := decode(db.Service)
 	isInherited := d.Repository == ""
+	if err := b.CheckSettings("db", project.Backup{IsInherited: isInherited}); err != nil {
+		return transfer.Reply{Failures: map[string]string{"db": err.Error()}}, nil
+	}
 	if isInherited && s.cannotLogIn && slices.Contains(b.Spares, "db") {
 		return transfer.Reply{Skipped: map[string]string{"db": "the node cannot log in"}}, nil
 	}

@@ -158,3 +158,12 @@ func TestAnAutomaticUpdateWaitsForABackupThatWorks(t *testing.T) {
 		require.Eventually(t, func() bool { return strings.Contains(warnings(), "the backup before that has failed") }, 5*time.Minute, 100*time.Millisecond)
 	})
 }
+
+func TestABackupStopsNothingForARevisionThatItsPlanHasNotSeen(t *testing.T) {
+	c := newUndeclaredShop(t)
+	backUp := yes(Intent{Verb: BackUp})
+	backUp.meanwhile = func() { c.succeed(deploy(func(*file) {})) }
+	c.reset()
+	c.fail(backUp, "another revision than the plan")
+	require.False(t, c.interrupted["db"])
+}

@@ -165,6 +165,9 @@ func (b *backup) prepare(ctx context.Context, o *operation, run *backupRun) (err
 	if err != nil {
 		return err
 	}
+	if err := request.CheckSettings(b.service.Name, *b.Backup); err != nil {
+		return err
+	}
 	if b.IsInherited && run.leave == nil {
 		run.leave, err = b.task.awaitOtherNodes(ctx, o.notef)
 		if err != nil {

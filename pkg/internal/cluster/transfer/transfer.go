@@ -9,8 +9,10 @@ import (
 	"bufio"
 	"encoding/binary"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"sync"
 	"time"
 
@@ -85,6 +87,16 @@ type Backup struct {
 	Hidden   []string                  `json:",omitempty"`
 	// Spares names the services that no inherited backup may stop. One that would have to is Skipped.
 	Spares []string `json:",omitempty"`
+	// KeepsUp names the services whose settings asked for no stop when the backup was planned.
+	KeepsUp []string `json:",omitempty"`
+}
+
+// CheckSettings fails if those that a node has for a service would stop it, unlike those of the plan.
+func (b Backup) CheckSettings(service string, settings project.Backup) error {
+	if settings.IsAtRest() && slices.Contains(b.KeepsUp, service) {
+		return errors.New("the node has another revision than the plan, whose backup would stop the service; run the command again after the rollout")
+	}
+	return nil
 }
 
 // A Reply ends a request that has succeeded.

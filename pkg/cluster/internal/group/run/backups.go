@@ -26,6 +26,16 @@ func (r Runner) Save(ctx context.Context, group string, names []string, b transf
 	return result.failureOf(names)
 }
 
+// savedWithoutStop names the services for whose backup the plan has found no stop in the settings.
+func (j job) savedWithoutStop() (names []string) {
+	for _, s := range j.Project.Only(j.Saves) {
+		if !s.Tasks().Backup.IsAtRest() {
+			names = append(names, s.Name)
+		}
+	}
+	return names
+}
+
 // A backup is the result of one run. Its maps are by service.
 type backup struct {
 	saved             []string
