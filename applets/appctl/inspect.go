@@ -122,7 +122,7 @@ func (a *verbs) logs(ctx *ucli.Context) error {
 			a.Warnf("service %s runs on a schedule; 'nodectl logs --unit job-%s.%[1]s.service' has the output of its runs", s.Name, app.Name)
 		}
 	}
-	return ctl.PrintLogs(a.Call, ctl.OnNodes(ctx, nodes), query)
+	return ctl.PrintLogsOf(a.Call, ctx, nodes, query)
 }
 
 func (a *verbs) inService(ctx *ucli.Context) error {

@@ -108,6 +108,14 @@ func (c *Connection) Close() {
 }
 
 func (c *Connection) dialRelayed(ctx context.Context, _, address string) (net.Conn, error) {
+	t, err := c.openTunnel(ctx, address)
+	if err != nil {
+		return nil, err
+	}
+	return t, nil
+}
+
+func (c *Connection) openTunnel(ctx context.Context, address string) (*tunnel, error) {
 	select {
 	case <-ctx.Done():
 		return nil, fmt.Errorf("cannot reach the cluster %s: %w", c.context, ctx.Err())
@@ -115,7 +123,7 @@ func (c *Connection) dialRelayed(ctx context.Context, _, address string) (net.Co
 		if result.Err != nil {
 			return nil, result.Err
 		}
-		return result.Val.(*relay).dial(ctx, address)
+		return result.Val.(*relay).dial(ctx, address), nil
 	}
 }
 

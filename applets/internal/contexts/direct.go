@@ -39,7 +39,13 @@ func (c *Connection) dialEither(ctx context.Context, network, address string) (n
 	if slices.Contains(c.Access.Endpoints, "https://"+address) {
 		return direct(ctx)
 	}
-	relayed := func(ctx context.Context) (net.Conn, error) { return c.dialRelayed(ctx, network, address) }
+	relayed := func(ctx context.Context) (net.Conn, error) {
+		t, err := c.openTunnel(ctx, address)
+		if err != nil {
+			return nil, err
+		}
+		return t, t.await(ctx)
+	}
 	conn, failures := race(ctx, headStart, func(conn net.Conn) { _ = conn.Close() }, direct, relayed)
 	if failures == nil {
 		return conn, nil

@@ -23,10 +23,13 @@ func ForwardEngine(ctx context.Context, access local.Access, node registry.Node)
 		return access.Transport(nil, 10*time.Second).DialContext(ctx, "tcp", netip.AddrPortFrom(node.Address, layout.EnginePort).String())
 	}
 	probe, err := dial(ctx)
+	if err == nil {
+		err = tls.Client(probe, nodeTLS(access, node.ID)).HandshakeContext(ctx)
+		_ = probe.Close() // no request was written
+	}
 	if err != nil {
 		return "", nil, fmt.Errorf("cannot reach the engine of %s: %w", node.Name, err)
 	}
-	_ = probe.Close() // nothing was written
 	dir, err := os.MkdirTemp("", "nodectl")
 	if err != nil {
 		return "", nil, err

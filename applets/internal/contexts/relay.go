@@ -13,11 +13,9 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"net/url"
 	"os"
 	"os/exec"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
@@ -31,6 +29,7 @@ const Greeting = "corebox relay"
 const (
 	openTimeout = 15 * time.Second
 	keepalive   = 10 * time.Second
+	maxStatus   = 16 << 10
 )
 
 var errNoRelay = errors.New("the node has no relay: it needs a later corebox than 0.5.0; until then, use credentials without an address")
@@ -44,11 +43,6 @@ func IsRevoked(err error) bool {
 	return rejected && strings.Contains(err.Error(), " was revoked")
 }
 
-// unreachable says that the relay works, but could not connect to a node.
-type unreachable struct{ error }
-
-func (u unreachable) Unwrap() error { return u.error }
-
 // A relay is the client of pkg/cluster/internal/relay, which describes the protocol.
 type relay struct {
 	Endpoints []string `json:"endpoints"`
@@ -59,20 +53,16 @@ type relay struct {
 	streams *http.ClientConn
 }
 
-func openRelay(ctx context.Context, a address, access local.Access, terminal *os.File) (_ *relay, err error) {
-	r := &relay{address: a.String()}
-	if a.isSSH {
-		r.carrier, err = a.Stream(ctx, terminal, Greeting, "nodectl", "context", "dial-stdio")
-	} else {
-		r.carrier, err = (&net.Dialer{Timeout: 5 * time.Second}).DialContext(ctx, "tcp", a.String())
-	}
+func openRelay(ctx context.Context, a address, access local.Access, terminal *os.File) (*relay, error) {
+	carrier, secured, err := a.connect(ctx, nodeTLS(access, ""), terminal)
 	if err != nil {
 		return nil, a.explainLogin(err)
 	}
+	r := &relay{address: a.String(), carrier: carrier}
 	ctx, cancel := context.WithTimeout(ctx, openTimeout)
 	defer cancel()
 	keep := context.AfterFunc(ctx, r.close)
-	err = r.handshake(ctx, tls.Client(r.carrier, nodeTLS(access, "")))
+	err = r.handshake(ctx, secured)
 	if !keep() {
 		err = fmt.Errorf("noded does not respond: %w", ctx.Err())
 	}
@@ -81,6 +71,22 @@ func openRelay(ctx context.Context, a address, access local.Access, terminal *os
 		return nil, err
 	}
 	return r, nil
+}
+
+// connect returns a connection to noded, and the TLS on top of it.
+func (a address) connect(ctx context.Context, config *tls.Config, terminal *os.File) (net.Conn, *tls.Conn, error) {
+	if !a.isSSH {
+		carrier, err := (&net.Dialer{Timeout: 5 * time.Second}).DialContext(ctx, "tcp", a.String())
+		return carrier, tls.Client(carrier, config), err
+	}
+	carrier, err := a.Stream(terminal, Greeting, "nodectl", "context", "dial-stdio")
+	if err != nil {
+		return nil, nil, err
+	}
+	secured := tls.Client(carrier, config)
+	// Its first message travels with the login. It ends with the carrier, and the first use of secured has its error.
+	go func() { _ = secured.HandshakeContext(context.WithoutCancel(ctx)) }()
+	return carrier, secured, carrier.Await(ctx)
 }
 
 // explainLogin knows the exit codes for an unknown verb, a refused login and a missing program.
@@ -120,7 +126,7 @@ func nodeTLS(access local.Access, id string) *tls.Config {
 }
 
 func (r *relay) handshake(ctx context.Context, conn net.Conn) error {
-	upgraded, err := upgrade(conn)
+	upgraded, status, err := upgrade(conn)
 	if err != nil {
 		return err
 	}
@@ -134,16 +140,13 @@ func (r *relay) handshake(ctx context.Context, conn net.Conn) error {
 	if err != nil {
 		return err
 	}
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://relay/", nil)
+	if status == nil {
+		status, err = r.askStatus(ctx)
+	}
 	if err != nil {
 		return err
 	}
-	response, err := r.streams.RoundTrip(request)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = response.Body.Close() }() // it was only read
-	if err := json.NewDecoder(io.LimitReader(response.Body, 16<<10)).Decode(r); err != nil {
+	if err := json.Unmarshal(status, r); err != nil {
 		return fmt.Errorf("cannot read the relay's response: %w", err)
 	}
 	for _, endpoint := range r.Endpoints {
@@ -154,24 +157,42 @@ func (r *relay) handshake(ctx context.Context, conn net.Conn) error {
 	return nil
 }
 
-func upgrade(conn net.Conn) (net.Conn, error) {
-	if _, err := io.WriteString(conn, "GET /v1/relay HTTP/1.1\r\nHost: relay\r\nConnection: Upgrade\r\nUpgrade: corebox-relay\r\n\r\n"); err != nil {
-		return nil, err
-	}
-	// The buffer can be dropped afterwards, since the server waits for HTTP/2's preface.
-	response, err := http.ReadResponse(bufio.NewReader(io.LimitReader(conn, 16<<10)), nil)
+// askStatus is for a node of release 0.6.0.
+func (r *relay) askStatus(ctx context.Context) ([]byte, error) {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://relay/", nil)
 	if err != nil {
 		return nil, err
 	}
+	response, err := r.streams.RoundTrip(request)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = response.Body.Close() }() // it was only read
+	return io.ReadAll(io.LimitReader(response.Body, maxStatus))
+}
+
+// upgrade also returns the relay's status, if the node has sent it along.
+func upgrade(conn net.Conn) (upgraded net.Conn, status []byte, err error) {
+	if _, err := io.WriteString(conn, "GET /v1/relay HTTP/1.1\r\nHost: relay\r\nConnection: Upgrade\r\nUpgrade: corebox-relay\r\n\r\n"); err != nil {
+		return nil, nil, err
+	}
+	// The buffer can be dropped afterwards, since the server waits for HTTP/2's preface.
+	response, err := http.ReadResponse(bufio.NewReader(io.LimitReader(conn, maxStatus)), nil)
+	if err != nil {
+		return nil, nil, err
+	}
 	switch response.StatusCode {
 	case http.StatusSwitchingProtocols:
-		return struct{ net.Conn }{conn}, nil // net/http must not see the TLS
+		if header := response.Header.Get("Corebox-Relay-Status"); header != "" {
+			status = []byte(header)
+		}
+		return struct{ net.Conn }{conn}, status, nil // net/http must not see the TLS
 	case http.StatusNotFound:
-		return nil, errNoRelay
+		return nil, nil, errNoRelay
 	case http.StatusForbidden:
-		return nil, rejection{reasonOf(response)}
+		return nil, nil, rejection{reasonOf(response)}
 	}
-	return nil, reasonOf(response)
+	return nil, nil, reasonOf(response)
 }
 
 func reasonOf(response *http.Response) error {
@@ -185,39 +206,4 @@ func (r *relay) close() {
 	if r != nil {
 		_ = r.carrier.Close() // its users have had their responses
 	}
-}
-
-// dial returns a connection to a port of a node. ctx limits only this call.
-func (r *relay) dial(ctx context.Context, address string) (net.Conn, error) {
-	open, cancel := context.WithCancel(context.Background())
-	defer context.AfterFunc(ctx, cancel)()
-	near, far := net.Pipe() // which gives the stream deadlines
-	context.AfterFunc(open, func() { _ = far.Close() })
-	// net/http closes the request's body when the node is done, perhaps before its last bytes were read.
-	body, sent := io.Pipe()
-	go func() {
-		_, _ = io.Copy(sent, far)       // either way, the request ends
-		_, _ = io.Copy(io.Discard, far) // so that a write does not block
-		_ = sent.Close()
-	}()
-	request := &http.Request{Method: http.MethodConnect, URL: &url.URL{Scheme: "http", Host: address}, Header: http.Header{}, Body: body}
-	response, err := r.streams.RoundTrip(request.WithContext(open))
-	if err != nil {
-		cancel()
-		return nil, fmt.Errorf("cannot reach %s through %s: %w", address, r.address, cmp.Or(ctx.Err(), err))
-	}
-	context.AfterFunc(open, func() { _ = response.Body.Close() })
-	if response.StatusCode != http.StatusOK {
-		defer cancel()
-		reason := reasonOf(response)
-		if response.StatusCode == http.StatusServiceUnavailable {
-			reason = syscall.ECONNREFUSED
-		}
-		return nil, unreachable{fmt.Errorf("cannot reach %s through %s: %w", address, r.address, reason)}
-	}
-	go func() {
-		defer cancel()
-		_, _ = io.Copy(far, response.Body) // TLS tells a broken stream from a complete one
-	}()
-	return near, nil
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/corebox-os/corebox/applets/internal/fanout"
 	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/service"
 	"github.com/corebox-os/corebox/pkg/date"
 	"github.com/corebox-os/corebox/pkg/span"
@@ -98,11 +99,20 @@ func LogsQuery(ctx *ucli.Context, now time.Time) (url.Values, error) {
 
 // PrintLogs asks the nodes that the options choose for the logs of a query, and prints them merged by time.
 func PrintLogs(c *cli.Call, ctx *ucli.Context, query url.Values) error {
-	request, nodes, err := Targets(ctx, "/v1/logs?"+query.Encode())
+	_, nodes, err := Targets(ctx, "")
 	if err != nil {
 		return err
 	}
-	request.Follow = ctx.Bool("follow")
+	return PrintLogsOf(c, ctx, nodes, query)
+}
+
+// PrintLogsOf is PrintLogs for some nodes.
+func PrintLogsOf(c *cli.Call, ctx *ucli.Context, nodes []registry.Node, query url.Values) error {
+	access, err := OperatorAccess(ctx)
+	if err != nil {
+		return err
+	}
+	request := fanout.Request{Access: access, Path: "/v1/logs?" + query.Encode(), Timeout: ctx.Duration("timeout"), Follow: ctx.Bool("follow")}
 	if request.Follow && len(nodes) > fanout.MaxFollowed {
 		return fmt.Errorf("cannot follow %d nodes: choose up to %d with --selector or --node", len(nodes), fanout.MaxFollowed)
 	}

@@ -57,13 +57,6 @@ func WithOperands(ctx *ucli.Context, operands ...string) *ucli.Context {
 	return innerContext(ctx, set)
 }
 
-// OnNodes returns a context that has --node for each of some nodes, so that no other has to be up.
-func OnNodes(ctx *ucli.Context, nodes []string) *ucli.Context {
-	set := flag.NewFlagSet(ctx.Command.Name, flag.ContinueOnError)
-	set.Var(ucli.NewStringSlice(nodes...), "node", "")
-	return WithOperands(innerContext(ctx, set), ctx.Args().Slice()...)
-}
-
 func innerContext(ctx *ucli.Context, set *flag.FlagSet) *ucli.Context {
 	inner := ucli.NewContext(ctx.App, set, ctx)
 	inner.Command = ctx.Command

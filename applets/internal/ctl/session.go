@@ -129,7 +129,7 @@ func connectSession(ctx *ucli.Context, words apps.Words, name, service string) (
 	if err != nil {
 		return "", nil, err
 	}
-	nodes, err := sessionNodes(ctx)
+	nodes, err := sessionNodes(ctx, name, service)
 	if err != nil {
 		return "", nil, err
 	}
@@ -181,12 +181,12 @@ func sessionAccess(ctx *ucli.Context, name string) (local.Access, error) {
 }
 
 // sessionNodes needs no quorum. A node that is down may still run a database that has moved, so it must be named.
-func sessionNodes(ctx *ucli.Context) ([]registry.Node, error) {
+func sessionNodes(ctx *ucli.Context, name, service string) ([]registry.Node, error) {
 	var entries []registry.Entry
 	err := WithStore(ctx, func(store *clientv3.Client) (err error) {
 		call, cancel := context.WithTimeout(ctx.Context, ctx.Duration("timeout"))
 		defer cancel()
-		entries, _, err = registry.List(call, store, clientv3.WithSerializable())
+		entries, err = apps.NodesByService(call, store, name, service)
 		return ExplainStore(ctx, err)
 	})
 	if err != nil {

@@ -63,16 +63,20 @@ func TestOutputIsBounded(t *testing.T) {
 
 func TestStream(t *testing.T) {
 	useLocalShell(t)
-	conn, err := Target{Host: "a"}.Stream(t.Context(), nil, "ready", "printf", `welcome\nready\ndata`)
+	conn, err := Target{Host: "a"}.Stream(nil, "ready", "sh", "-c", `read early; printf "welcome\nready\n$early"`)
 	require.NoError(t, err)
+	_, err = io.WriteString(conn, "data\n") // before the greeting
+	require.NoError(t, err)
+	require.NoError(t, conn.Await(t.Context()))
 	data, err := io.ReadAll(conn)
 	require.NoError(t, err)
 	require.Equal(t, "data", string(data))
 	require.NoError(t, conn.Close())
 
-	_, err = Target{Host: "a"}.Stream(t.Context(), nil, "ready", "sh", "-c", "echo no way >&2; exit 255")
-	require.EqualError(t, err, "no way (exit status 255)")
+	conn, err = Target{Host: "a"}.Stream(nil, "ready", "sh", "-c", "echo no way >&2; exit 255")
+	require.NoError(t, err)
+	require.EqualError(t, conn.Await(t.Context()), "no way (exit status 255)")
 	t.Setenv("PATH", t.TempDir())
-	_, err = Target{Host: "a"}.Stream(t.Context(), nil, "ready", "true")
+	_, err = Target{Host: "a"}.Stream(nil, "ready", "true")
 	require.ErrorContains(t, err, "install OpenSSH")
 }

@@ -13,12 +13,21 @@ import (
 	"strings"
 )
 
-// Stream starts a remote command, and returns its standard input and output once it has printed
-// the line greeting. ctx limits only that wait. Ctrl-C does not end the stream, so that the caller
-// can still use it to clean up. If terminal is not nil, ssh's messages go there and not into the error.
-func (t Target) Stream(ctx context.Context, terminal *os.File, greeting string, words ...string) (net.Conn, error) {
-	running, stop := context.WithCancel(context.WithoutCancel(ctx))
-	defer context.AfterFunc(ctx, stop)()
+// A Stream is the standard input and output of a remote command. What is written travels with the login. Reads begin after
+// the command's greeting. Ctrl-C does not end a Stream, so that the caller can still use it to clean up.
+type Stream struct {
+	net.Conn
+	in      *bufio.Reader
+	stop    context.CancelFunc
+	greeted chan struct{} // is also closed if the command has exited without a greeting
+	exited  chan struct{}
+	failure error // why there was no greeting
+}
+
+// Stream starts a remote command that prints the line greeting first. If terminal is not nil, ssh's messages go there and
+// not into the error of Await.
+func (t Target) Stream(terminal *os.File, greeting string, words ...string) (*Stream, error) {
+	running, stop := context.WithCancel(context.Background())
 	near, far := net.Pipe()
 	var stderr tail
 	// If this process is killed while the server is gone, nothing else would ever end ssh.
@@ -37,40 +46,51 @@ func (t Target) Stream(ctx context.Context, terminal *os.File, greeting string, 
 		stop()
 		return nil, explain(err, "")
 	}
-	s := &stream{Conn: near, in: bufio.NewReader(near), stop: stop, exited: make(chan struct{})}
+	s := &Stream{Conn: near, in: bufio.NewReader(near), stop: stop, greeted: make(chan struct{}), exited: make(chan struct{})}
 	go func() {
 		_, _ = io.Copy(stdin, far) // Wait has the cause
 		_ = stdin.Close()
 	}()
-	var failure error
+	var exit error
 	go func() {
 		defer close(s.exited)
-		failure = cmd.Wait()
+		exit = cmd.Wait()
 		_ = far.Close() // a pipe always closes
 	}()
-	for { // a shell's start-up files may print something first
-		line, err := s.in.ReadSlice('\n')
-		if err != nil {
+	go func() {
+		defer close(s.greeted)
+		if s.skipThrough(greeting) != nil {
 			_ = s.Close()
-			return nil, explain(cmp.Or(failure, errors.New("the login did not run "+strings.Join(words, " "))), string(stderr.data))
+			s.failure = explain(cmp.Or(exit, errors.New("the login did not run "+strings.Join(words, " "))), string(stderr.data))
 		}
-		if bytes.HasSuffix(line, []byte(greeting+"\n")) {
-			return s, nil
+	}()
+	return s, nil
+}
+
+// skipThrough also drops what a shell's start-up files print first.
+func (s *Stream) skipThrough(greeting string) error {
+	for {
+		line, err := s.in.ReadSlice('\n')
+		if err != nil || bytes.HasSuffix(line, []byte(greeting+"\n")) {
+			return err
 		}
 	}
 }
 
-type stream struct {
-	net.Conn
-	in     *bufio.Reader
-	stop   context.CancelFunc
-	exited chan struct{}
+// Await returns when the command has printed its greeting. If it fails, the Stream is closed.
+func (s *Stream) Await(ctx context.Context) error {
+	defer context.AfterFunc(ctx, s.stop)()
+	<-s.greeted
+	return s.failure
 }
 
-func (s *stream) Read(p []byte) (int, error) { return s.in.Read(p) }
+func (s *Stream) Read(p []byte) (int, error) {
+	<-s.greeted
+	return s.in.Read(p)
+}
 
 // Close returns when ssh has exited.
-func (s *stream) Close() error {
+func (s *Stream) Close() error {
 	s.stop()
 	err := s.Conn.Close()
 	<-s.exited

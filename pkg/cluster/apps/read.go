@@ -3,11 +3,15 @@ package apps
 import (
 	"context"
 	"io"
+	"slices"
 	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/catalog"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/facts"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/plan"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/records"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/judge"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/nodeapi"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
@@ -89,4 +93,30 @@ func (c *Client) History(ctx context.Context, name string) (rollout.Group, rollo
 // FindingsOf returns what a node of any release reports.
 func FindingsOf(node registry.Entry) []finding.Finding {
 	return judge.Node(node.Name, node.Status, nil)
+}
+
+// NodesByService returns all nodes of a cluster, beginning with those that should have a service. It needs no quorum.
+func NodesByService(ctx context.Context, store clientv3.KV, group, service string) ([]registry.Entry, error) {
+	snapshot, err := records.Snapshot(ctx, store, false, clientv3.WithSerializable())
+	if err != nil {
+		return nil, err
+	}
+	entries, _, err := registry.List(ctx, snapshot)
+	if err != nil {
+		return nil, err
+	}
+	m, err := records.Load(ctx, snapshot, false)
+	if err != nil {
+		return nil, err
+	}
+	placed := records.NodesOfServices(m.State().Status(group).Goal(), entries)[service]
+	var likely, others []registry.Entry
+	for _, e := range entries {
+		if slices.Contains(placed, e.Name) {
+			likely = append(likely, e)
+		} else {
+			others = append(others, e)
+		}
+	}
+	return append(likely, others...), nil
 }

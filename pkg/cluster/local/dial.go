@@ -160,6 +160,7 @@ func (a Access) Use(ctx context.Context, use func(*clientv3.Client) error) error
 		return err
 	}
 	defer func() { _ = client.Close() }() // every write was acknowledged before
+	client.ActiveConnection().Connect()   // while the endpoints are probed
 	stop := quorum.Follow(ctx, client, layout.FormatKey)
 	defer stop()
 	return use(client)

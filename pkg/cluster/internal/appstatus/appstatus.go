@@ -4,12 +4,14 @@ package appstatus
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/catalog"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/judge"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
@@ -32,8 +34,9 @@ type Application struct {
 	Findings []finding.Finding `json:"findings"`
 
 	judged     judge.Application
-	failedOn   string   // the node of a failed revision
-	failedWith []string // the services of that revision
+	cluster    map[string]registry.Node // all its nodes, by name
+	failedOn   string                   // the node of a failed revision
+	failedWith []string                 // the services of that revision
 
 	lacksReports bool // so its backups are unknown
 }
@@ -106,13 +109,18 @@ func (a Application) Select(names []string) ([]Service, error) {
 }
 
 // NodesWithLogs returns those to ask for some services, or for all. A failed revision may have had other nodes and services.
-func (a Application) NodesWithLogs(names []string) ([]string, error) {
+func (a Application) NodesWithLogs(names []string) (nodes []registry.Node, err error) {
 	others := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return slices.Contains(a.failedWith, name) })
-	_, err := a.Select(others)
-	if a.failedOn == "" || slices.Contains(a.Nodes, a.failedOn) {
-		return a.Nodes, err
+	if _, err := a.Select(others); err != nil {
+		return nil, err
 	}
-	return append(slices.Clone(a.Nodes), a.failedOn), err
+	hasNoNode := len(a.Nodes) == 0 && a.failedOn == "" // so any may have its last containers
+	for _, name := range slices.Sorted(maps.Keys(a.cluster)) {
+		if hasNoNode || name == a.failedOn || slices.Contains(a.Nodes, name) {
+			nodes = append(nodes, a.cluster[name])
+		}
+	}
+	return nodes, nil
 }
 
 // Tables returns that of the services, and that of the data if there is some. The first row of each has its headings.

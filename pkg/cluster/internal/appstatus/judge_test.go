@@ -41,7 +41,7 @@ func TestABackupIsNotOverstated(t *testing.T) {
 	}
 
 	var withoutQuorum facts
-	new(Reader).readCatalog(t.Context(), &withoutQuorum)
+	survey{}.readCatalog(t.Context(), &withoutQuorum)
 	a = describe(withoutQuorum, advice.Words{})
 	require.Equal(t, judge.Unknown, of("uploads"))
 }

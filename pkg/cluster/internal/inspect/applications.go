@@ -1,6 +1,7 @@
 package inspect
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"net/http"
@@ -18,6 +19,7 @@ func (s Server) handleApplications(mux *http.ServeMux, stall time.Duration) {
 	mux.Handle("GET "+groupsPath+"{name}/data", ofGroup(stall, s.data))
 	mux.Handle("GET "+groupsPath+"{name}/visits", ofGroup(stall, s.visits))
 	mux.Handle("POST "+groupsPath+"{name}/delete-leftovers", ofGroup(stall, s.deleteLeftovers))
+	mux.Handle("GET /v1/vitals", stream(stall, s.allVitals))
 	mux.Handle("GET /v1/data", stream(stall, func(ctx context.Context, _ url.Values, out *response[project.Stored]) error {
 		return s.inventory(ctx, project.InventoryRequest{}, out)
 	}))
@@ -32,6 +34,34 @@ func (s Server) vitals(ctx context.Context, r *http.Request, out *response[proje
 		s.Meter.AddUsage(ctx, r.PathValue("name"), all)
 	}
 	return out.sendAll(all)
+}
+
+// allVitals looks at several groups at once, so that one whose services hang keeps no other from the response.
+func (s Server) allVitals(ctx context.Context, values url.Values, out *response[project.GroupVitals]) error {
+	const parallel = 16
+	ctx, cancel, err := withTimeout(ctx, values)
+	if err != nil {
+		return err
+	}
+	defer cancel()
+	groups := project.Locals(string(s.Root))
+	results, slots := make(chan project.GroupVitals, len(groups)), make(chan struct{}, parallel)
+	for _, l := range groups {
+		go func() {
+			slots <- struct{}{}
+			defer func() { <-slots }()
+			services, err := workload.Node{Root: s.Root}.Vitals(ctx, l.Group)
+			result := project.GroupVitals{Group: l.Group, Services: services}
+			if err != nil {
+				result.Failure = err.Error()
+			}
+			results <- result
+		}()
+	}
+	for range groups {
+		err = cmp.Or(err, out.send(<-results)) // it also waits for the others after a failure
+	}
+	return err
 }
 
 // visits has the node's proxy request the group's sites. It waits for them until the request's timeout.

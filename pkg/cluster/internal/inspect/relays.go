@@ -1,6 +1,7 @@
 package inspect
 
 import (
+	"encoding/json"
 	"net/http"
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/relay"
@@ -26,6 +27,8 @@ func (s Server) relay(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "this needs the protocol "+relay.Protocol, http.StatusUpgradeRequired)
 		return
 	}
+	status, _ := json.Marshal(s.Relay.Status()) // no field can fail
+	w.Header().Set(relay.StatusHeader, string(status))
 	conn, err := upgrade(w, relay.Protocol)
 	if err != nil {
 		return // the client has left

@@ -124,11 +124,15 @@ func (s Server) serveSession(w http.ResponseWriter, r *http.Request, verb sessio
 
 // upgrade drops the server's buffer, which is empty: a client sends nothing until it has the response.
 func upgrade(w http.ResponseWriter, protocol string) (net.Conn, error) {
+	var header strings.Builder
+	w.Header().Set("Connection", "Upgrade")
+	w.Header().Set("Upgrade", protocol)
+	_ = w.Header().Write(&header) // a Builder cannot fail
 	conn, _, err := http.NewResponseController(w).Hijack()
 	if err != nil {
 		return nil, err
 	}
-	_, err = io.WriteString(conn, "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: "+protocol+"\r\n\r\n")
+	_, err = io.WriteString(conn, "HTTP/1.1 101 Switching Protocols\r\n"+header.String()+"\r\n")
 	if err != nil {
 		_ = conn.Close() // it is broken
 	}

@@ -2,9 +2,9 @@
 // applets/internal/contexts is the client.
 //
 // The client upgrades a request for Path on layout.InspectPort, with its certificate, and then
-// speaks HTTP/2. A GET returns a Status. A CONNECT (RFC 9113, section 8.5) opens a TCP connection
-// to a node, or fails with 403 if that is not allowed, with 503 if the node refuses it, and
-// otherwise with 502.
+// speaks HTTP/2. The response to the upgrade has a Status in StatusHeader, and a GET returns one too.
+// A CONNECT (RFC 9113, section 8.5) opens a TCP connection to a node, or fails with 403 if that is
+// not allowed, with 503 if the node refuses it, and otherwise with 502. Its body may begin before the response.
 //
 // The relay lends no identity. Inside each connection the client does its own TLS handshake with
 // the node, which decides by the client's certificate.
@@ -31,6 +31,9 @@ const (
 	Path     = "/v1/relay"
 	Protocol = "corebox-relay"
 )
+
+// StatusHeader has JSON. A node of release 0.6.0 does not send it.
+const StatusHeader = "Corebox-Relay-Status"
 
 const (
 	maxStreams  = 300 // nodectl logs follows up to 256 nodes

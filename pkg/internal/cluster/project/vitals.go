@@ -63,3 +63,10 @@ type Usage struct {
 	CPU    float64   `json:"cpu"`    // in percent of one core
 	Memory uint64    `json:"memory"` // in bytes, without the page cache that is not in use
 }
+
+// GroupVitals is a line of a node's response about all its groups.
+type GroupVitals struct {
+	Group    string   `json:"group"`
+	Services []Vitals `json:"services"`
+	Failure  string   `json:"failure,omitempty"` // why they are not known
+}

@@ -45,7 +45,7 @@ type tagCheck struct {
 }
 
 func (c tags) readTagChecks(ctx context.Context, group string) (map[string]tagCheck, error) {
-	value, err := keys.Get(ctx, c.Store(), tagChecks+group)
+	value, err := keys.Get(ctx, c.Snapshot(), tagChecks+group)
 	checks := map[string]tagCheck{}
 	_ = json.Unmarshal(value, &checks) // there are none at first
 	return checks, err

@@ -38,26 +38,39 @@ type Catalog struct {
 	*records.Cache
 	allowed  []string // the groups of a deployer; nil for an operator
 	store    *memo
+	snapshot clientv3.KV // of which Cache was made, or the store itself
 	applets  []string
 	projects map[string]*parts // by group
 }
 
 // Open reads the groups. Configs are checked against an image with these applets.
 func Open(ctx context.Context, store clientv3.KV, applets []string) (*Catalog, error) {
-	// Other roles would see no groups rather than an error, so this asks for a write that never runs.
-	never := clientv3.Compare(clientv3.Version(keys.Specs), "<", 0)
-	if _, err := keys.Commit(ctx, store, []clientv3.Cmp{never}, clientv3.OpPut(keys.Specs, "")); err != nil {
+	permission := make(chan error, 1)
+	go func() {
+		// Other roles would see no groups rather than an error, so this asks for a write that never runs.
+		never := clientv3.Compare(clientv3.Version(keys.Specs), "<", 0)
+		_, err := keys.Commit(ctx, store, []clientv3.Cmp{never}, clientv3.OpPut(keys.Specs, ""))
+		permission <- err
+	}()
+	c := New(records.New(), store)
+	c.applets = applets
+	unread := c.Refresh(ctx)
+	if err := <-permission; err != nil {
 		return nil, fmt.Errorf("cannot open the groups: %w", err)
 	}
-	m, err := records.Load(ctx, store, true)
-	c := New(m, store)
-	c.applets = applets
-	return c, err
+	return c, unread
 }
 
 // New returns the Catalog for groups that the caller has read. It cannot check a config for nodes.
 func New(m *records.Cache, store clientv3.KV) *Catalog {
-	return &Catalog{Cache: m, store: newMemo(store), projects: map[string]*parts{}}
+	return &Catalog{Cache: m, store: newMemo(store), snapshot: store, projects: map[string]*parts{}}
+}
+
+// Fork returns a Catalog of the same moment that has read no definition yet, for another goroutine.
+func (c *Catalog) Fork() *Catalog {
+	fork := *c
+	fork.store, fork.projects = newMemo(c.store.KV), map[string]*parts{}
+	return &fork
 }
 
 // A Draft is a revision that is not stored yet.
@@ -157,6 +170,9 @@ func (c *Catalog) Document(ctx context.Context, name string, r rollout.Revision)
 
 // Store returns the caller's way to the store, which for a deployer leads through a replica's gateway.
 func (c *Catalog) Store() clientv3.KV { return c.store }
+
+// Snapshot returns the records.Snapshot of the Catalog's moment.
+func (c *Catalog) Snapshot() clientv3.KV { return c.snapshot }
 
 // Err returns the first failure of the store in reading a document or a part. Many callers go on without one that they
 // cannot read, so that a new revision can repair a damaged project. What they have returned since is then incomplete.

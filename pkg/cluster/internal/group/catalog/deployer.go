@@ -7,22 +7,32 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/gateway"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/records"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 )
 
 // OpenAs is Open for a client with these credentials, which may be a deployer's.
 func OpenAs(ctx context.Context, store *clientv3.Client, access local.Access, applets []string) (*Catalog, error) {
-	var kv clientv3.KV = store
-	groups := deployerGroups(access)
-	if groups != nil {
-		kv = clientv3.NewKVFromKVClient(gateway.Relay{KVClient: clientv3.RetryKVClient(store), Store: store, Access: access}, store)
-	}
-	c, err := Open(ctx, kv, applets)
+	c, err := Open(ctx, storeFor(store, access), applets)
 	if err != nil {
 		return nil, err
 	}
-	c.Access, c.allowed = access, groups
+	c.Access, c.allowed = access, deployerGroups(access)
 	return c, nil
+}
+
+// OpenAt is OpenAs without a request, for an operator or a deployer that has a records.Snapshot with specs.
+func OpenAt(ctx context.Context, snapshot clientv3.KV, store *clientv3.Client, access local.Access) (*Catalog, error) {
+	c := New(records.New(), storeFor(store, access))
+	c.Access, c.allowed = access, deployerGroups(access)
+	return c, c.useSnapshot(ctx, snapshot)
+}
+
+func storeFor(store *clientv3.Client, access local.Access) clientv3.KV {
+	if deployerGroups(access) == nil {
+		return store
+	}
+	return clientv3.NewKVFromKVClient(gateway.Relay{KVClient: clientv3.RetryKVClient(store), Store: store, Access: access}, store)
 }
 
 // deployerGroups returns nil for any other role. It is the replicas that decide.

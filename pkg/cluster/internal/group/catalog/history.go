@@ -104,8 +104,14 @@ func (c *Catalog) CauseOf(ctx context.Context, group string, r rollout.Revision)
 // causes returns those that are recorded, by revision.
 func (c *Catalog) causes(ctx context.Context, group string) map[int]project.Cause {
 	var terms project.Terms
-	value, _ := c.store.get(ctx, keys.Terms(group)) // Err has a failure
-	_ = json.Unmarshal(value, &terms)               // a new group has none
+	if _, exists := c.Groups[group]; !exists {
+		return nil
+	}
+	value, err := c.store.get(ctx, keys.Terms(group)) // Err has a failure
+	if err == nil && value == nil {
+		c.store.values[keys.Terms(group)] = []byte{} // an earlier release has stored none
+	}
+	_ = json.Unmarshal(value, &terms) // likewise
 	return terms.Causes
 }
 
@@ -127,17 +133,21 @@ func causeOfNote(note string) (cause project.Cause) {
 
 // PastServices returns the definitions of all revisions in a group's history, each once.
 func (c *Catalog) PastServices(ctx context.Context, group string) (all []project.Service) {
-	seen := map[string]bool{}
+	var ids []string
 	for _, r := range c.Groups[group].Revisions {
 		m, _ := c.Manifest(ctx, group, r) // a new revision may repair that
 		for _, e := range m.Services {
-			if seen[e.Part] {
-				continue
+			if !slices.Contains(ids, e.Part) {
+				ids = append(ids, e.Part)
 			}
-			seen[e.Part] = true
-			if s, err := c.Service(ctx, group, e.Part); err == nil { // likewise
-				all = append(all, s)
-			}
+		}
+	}
+	if c.parts(group).fetch(ctx, ids) != nil { // Err has the failure
+		return nil
+	}
+	for _, id := range ids {
+		if s, err := c.Service(ctx, group, id); err == nil { // a new revision may repair that too
+			all = append(all, s)
 		}
 	}
 	return all

@@ -23,11 +23,9 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/gateway"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/group/keys"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/plan"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/records"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/secret"
-	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
@@ -135,7 +133,7 @@ func (c *Catalog) checkCertificate(ctx context.Context, route project.Route, pro
 	if route.Certificate == "" {
 		return nil
 	}
-	value, err := keys.Get(ctx, c.store, layout.SecretIndex+route.Certificate)
+	value, err := c.secretIndex(ctx, route.Certificate)
 	if err != nil {
 		return err
 	}

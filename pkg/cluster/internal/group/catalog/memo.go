@@ -20,35 +20,56 @@ type memo struct {
 
 func newMemo(store clientv3.KV) *memo { return &memo{KV: store, values: map[string][]byte{}} }
 
+// maxOps is below the store's limit for a transaction.
+const maxOps = 100
+
 // get returns nil for a key that does not exist.
 func (m *memo) get(ctx context.Context, key string) ([]byte, error) {
-	if value := m.values[key]; value != nil {
-		return value, nil
-	}
-	err := m.read(ctx, clientv3.OpGet(key))
+	err := m.getEach(ctx, key)
 	return m.values[key], err
 }
 
-// getAll reads the keys below a prefix in one request.
-func (m *memo) getAll(ctx context.Context, prefix string) error {
-	if slices.Contains(m.prefixes, prefix) {
-		return nil
+// getEach reads those of some keys that it lacks, many in one request.
+func (m *memo) getEach(ctx context.Context, wanted ...string) error {
+	for some := range slices.Chunk(m.readsOf(wanted), maxOps) {
+		if err := m.read(ctx, some); err != nil {
+			return err
+		}
 	}
-	if err := m.read(ctx, clientv3.OpGet(prefix, clientv3.WithPrefix())); err != nil {
+	return nil
+}
+
+// getAll reads the keys below a prefix, and a few others, in one request.
+func (m *memo) getAll(ctx context.Context, prefix string, others ...string) error {
+	if slices.Contains(m.prefixes, prefix) {
+		return m.getEach(ctx, others...)
+	}
+	if err := m.read(ctx, append(m.readsOf(others), clientv3.OpGet(prefix, clientv3.WithPrefix()))); err != nil {
 		return err
 	}
 	m.prefixes = append(m.prefixes, prefix)
 	return nil
 }
 
-func (m *memo) read(ctx context.Context, op clientv3.Op) error {
-	reply, err := keys.Commit(ctx, m.KV, nil, op)
+func (m *memo) readsOf(wanted []string) (ops []clientv3.Op) {
+	for _, key := range slices.Compact(slices.Sorted(slices.Values(wanted))) {
+		if m.values[key] == nil {
+			ops = append(ops, clientv3.OpGet(key))
+		}
+	}
+	return ops
+}
+
+func (m *memo) read(ctx context.Context, ops []clientv3.Op) error {
+	reply, err := keys.Commit(ctx, m.KV, nil, ops...)
 	if err != nil {
 		m.failure = cmp.Or(m.failure, err)
 		return err
 	}
-	for _, kv := range reply.Responses[0].GetResponseRange().Kvs {
-		m.values[string(kv.Key)] = kv.Value
+	for _, response := range reply.Responses {
+		for _, kv := range response.GetResponseRange().Kvs {
+			m.values[string(kv.Key)] = kv.Value
+		}
 	}
 	return nil
 }

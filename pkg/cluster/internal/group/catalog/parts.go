@@ -15,8 +15,6 @@ import (
 	"slices"
 	"strings"
 
-	clientv3 "go.etcd.io/etcd/client/v3"
-
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/blobstore"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/keys"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
@@ -53,14 +51,14 @@ func (p *parts) loadSalt(ctx context.Context) error {
 	if p.salt != nil {
 		return nil
 	}
-	salt, err := keys.Get(ctx, p.store, keys.Part(p.group, saltID))
-	if err != nil {
+	key := keys.Part(p.group, saltID)
+	if err := p.store.getAll(ctx, keys.Document(p.group, ""), key); err != nil { // a plan needs the documents next
 		return fmt.Errorf("cannot read group %s: %w", p.group, err)
 	}
-	if salt == nil {
-		salt = []byte(rand.Text())
+	p.salt = p.store.values[key]
+	if p.salt == nil {
+		p.salt = []byte(rand.Text())
 	}
-	p.salt = salt
 	return nil
 }
 
@@ -170,6 +168,17 @@ func (p *parts) read(ctx context.Context, id string) ([]byte, error) {
 	return packed, err
 }
 
+// fetch reads some parts together, so that read needs no request.
+func (p *parts) fetch(ctx context.Context, ids []string) error {
+	var wanted []string
+	for _, id := range ids {
+		if p.fresh[id] == nil {
+			wanted = append(wanted, keys.Part(p.group, id))
+		}
+	}
+	return p.store.getEach(ctx, wanted...)
+}
+
 func (p *parts) service(ctx context.Context, id string) (project.Service, error) {
 	packed, err := p.read(ctx, id)
 	if err != nil {
@@ -180,9 +189,16 @@ func (p *parts) service(ctx context.Context, id string) (project.Service, error)
 
 // services returns those of a manifest, in its order, with the backups that they inherit.
 func (p *parts) services(ctx context.Context, m project.Manifest) ([]project.Service, error) {
-	var all []project.Service
+	var ids []string
 	for _, e := range m.Services {
-		s, err := p.service(ctx, e.Part)
+		ids = append(ids, e.Part)
+	}
+	if err := p.fetch(ctx, ids); err != nil {
+		return nil, err
+	}
+	var all []project.Service
+	for _, id := range ids {
+		s, err := p.service(ctx, id)
 		if err != nil {
 			return nil, err
 		}
@@ -198,66 +214,6 @@ func (c *Catalog) Manifest(ctx context.Context, name string, r rollout.Revision)
 		return project.Manifest{}, err
 	}
 	return project.ParseManifest(text)
-}
-
-// storeParts writes what Read has made, BEFORE the revision that refers to it. One transaction
-// could not hold it all.
-func (c *Catalog) storeParts(ctx context.Context, d Draft) error {
-	p := c.parts(d.Group)
-	if !project.IsManifest(d.Text) || len(p.fresh) == 0 {
-		return nil
-	}
-	if err := c.UploadImages(ctx, d.Group); err != nil {
-		return err
-	}
-	saltKey := keys.Part(d.Group, saltID)
-	reply, err := c.store.Txn(ctx).If(keys.Unchanged(saltKey, 0)).Then(clientv3.OpPut(saltKey, string(p.salt))).Else(clientv3.OpGet(saltKey)).Commit()
-	if err != nil {
-		return fmt.Errorf("cannot store group %s: %w", d.Group, err)
-	}
-	if !reply.Succeeded && !hmac.Equal(reply.Responses[0].GetResponseRange().Kvs[0].Value, p.salt) {
-		return ErrStale
-	}
-	for id, packed := range p.fresh {
-		if _, err := keys.Commit(ctx, c.store, nil, clientv3.OpPut(keys.Part(d.Group, id), string(packed))); err != nil {
-			return fmt.Errorf("cannot store group %s: %w", d.Group, err)
-		}
-	}
-	return nil
-}
-
-// sweepParts deletes the parts that no revision uses. One that was written after the store's
-// revision `at` may belong to another operator's Set.
-func (c *Catalog) sweepParts(ctx context.Context, name string, kept []rollout.Revision, at int64) error {
-	reply, err := keys.Commit(ctx, c.store, nil, clientv3.OpGet(keys.Part(name, ""), clientv3.WithPrefix(), clientv3.WithKeysOnly()))
-	if err != nil {
-		return err
-	}
-	stored := reply.Responses[0].GetResponseRange().Kvs
-	if len(stored) == 0 {
-		return nil
-	}
-	used := []string{keys.Part(name, saltID)}
-	for _, r := range kept {
-		m, err := c.Manifest(ctx, name, r)
-		if err != nil {
-			return err
-		}
-		used = append(used, keys.Part(name, m.Source))
-		for _, e := range m.Services {
-			used = append(used, keys.Part(name, e.Part))
-		}
-	}
-	for _, kv := range stored {
-		key := string(kv.Key)
-		if kv.ModRevision > at || slices.Contains(used, key) {
-			continue
-		}
-		if _, err := keys.Commit(ctx, c.store, []clientv3.Cmp{keys.Unchanged(key, kv.ModRevision)}, clientv3.OpDelete(key)); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // UploadImages gives the built images to the replicas. A majority must have them, as of a key;

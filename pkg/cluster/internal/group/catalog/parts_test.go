@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/keys"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
@@ -75,8 +76,15 @@ func TestOnlyUnusedPartsAreDeleted(t *testing.T) {
 	}
 	f.put(keys.Part("shop", "the last write"), "x")
 	c := f.open()
-	f.put(keys.Part("shop", "of another operator"), "x")
-	f.must(c.sweepParts(t.Context(), "shop", c.Groups["shop"].Revisions, c.Loaded))
+	sweep := func(meanwhile func()) {
+		listed, err := f.store.Get(t.Context(), keys.Part("shop", ""), clientv3.WithPrefix())
+		f.must(err)
+		meanwhile()
+		f.must(c.sweepParts(t.Context(), "shop", c.Groups["shop"].Revisions, listed.Kvs))
+	}
+	anotherOperatorWrites := func() { f.put(keys.Part("shop", "of another operator"), "x") }
+	sweep(anotherOperatorWrites)
+	sweep(anotherOperatorWrites) // now it has been listed, and is written again
 	want := map[string]bool{keys.Part("shop2", "unused"): true, keys.Part("shop", "of another operator"): true, keys.Part("shop", saltID): true}
 	want[keys.Part("shop", "the last write")] = false
 	for _, r := range c.Groups["shop"].Revisions {

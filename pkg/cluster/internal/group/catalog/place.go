@@ -152,6 +152,15 @@ func (c *Catalog) pastHomes(ctx context.Context, name string) (homes map[string]
 	return homes, c.asTheyRun(ctx, name, last), nil
 }
 
+// secretIndex returns a secret.Index as JSON, or nil. The secret may have been created since the snapshot.
+func (c *Catalog) secretIndex(ctx context.Context, name string) ([]byte, error) {
+	value, err := keys.Get(ctx, c.snapshot, layout.SecretIndex+name)
+	if err != nil || value != nil {
+		return value, err
+	}
+	return keys.Get(ctx, c.store, layout.SecretIndex+name)
+}
+
 // checkSecrets refuses a service whose secrets would never reach one of its nodes.
 func (c *Catalog) checkSecrets(ctx context.Context, pl placement.Request) error {
 	for i, s := range pl.Services {
@@ -160,7 +169,7 @@ func (c *Catalog) checkSecrets(ctx context.Context, pl placement.Request) error 
 			names = append(names, s.RegistryAuth)
 		}
 		for _, name := range names {
-			value, err := keys.Get(ctx, c.store, layout.SecretIndex+name)
+			value, err := c.secretIndex(ctx, name)
 			if err != nil {
 				return err
 			}

@@ -97,7 +97,7 @@ func (c *Catalog) Reports(ctx context.Context, group string) (all []ServiceRepor
 			return nil, err
 		}
 		if tasks := s.Start().Tasks(); tasks.Job != nil {
-			record, err := runs.Task{Group: group, Service: s.Name}.Read(ctx, c.store)
+			record, err := runs.Task{Group: group, Service: s.Name}.Read(ctx, c.snapshot)
 			if err != nil {
 				return nil, err
 			}
@@ -117,7 +117,7 @@ func (c *Catalog) Reports(ctx context.Context, group string) (all []ServiceRepor
 func (c *Catalog) reportOnData(ctx context.Context, p Project, s project.Service) (r ServiceReport, err error) {
 	var record runs.Record
 	if s.Tasks().Backup != nil {
-		record, err = runs.BackupOf(p.Draft.Group, s).Read(ctx, c.store)
+		record, err = runs.BackupOf(p.Draft.Group, s).Read(ctx, c.snapshot)
 	}
 	r = ReportOf(s, record)
 	r.Unsaved = append(p.Uncovered(s.Name, p.WithBackups()), r.Unsaved...)

@@ -51,6 +51,7 @@ func (c *Catalog) Set(ctx context.Context, d Draft, author string, conditions ..
 			ops = append(ops, clientv3.OpDelete(keys.Document(d.Group, old.Digest)))
 		}
 	}
+	ops = append(ops, clientv3.OpGet(keys.Part(d.Group, ""), clientv3.WithPrefix(), clientv3.WithKeysOnly()))
 	// The check for conflicts holds only if no group has changed since.
 	noneChanged := clientv3.Compare(clientv3.ModRevision(keys.Specs), "<", c.Loaded+1).WithPrefix()
 	reply, err := keys.Commit(ctx, c.store, append(slices.Clone(conditions), noneChanged), ops...)
@@ -59,7 +60,11 @@ func (c *Catalog) Set(ctx context.Context, d Draft, author string, conditions ..
 	} else if !reply.Succeeded {
 		return d.Revision, false, ErrStale
 	}
-	_ = c.sweepParts(ctx, d.Group, kept, reply.Header.Revision) // the next revision tries again
+	if d.Text != nil {
+		c.store.values[keys.Document(d.Group, d.Digest)] = d.Text
+	}
+	allParts := reply.Responses[len(ops)-1].GetResponseRange().Kvs
+	_ = c.sweepParts(ctx, d.Group, kept, allParts) // the next revision tries again
 	return d.Revision, true, nil
 }
 
@@ -108,14 +113,25 @@ func (c *Catalog) returning(ctx context.Context, d Draft) (names []string) {
 
 // Refresh reads the groups again.
 func (c *Catalog) Refresh(ctx context.Context) error {
-	m, err := records.Load(ctx, c.store, true)
+	snapshot, err := records.Snapshot(ctx, c.store, true)
 	if err != nil {
 		return err
 	}
-	c.Cache = m
-	for name := range m.Groups {
-		delete(c.store.values, keys.Terms(name)) // these keys of the memo are written again
+	return c.useSnapshot(ctx, snapshot)
+}
+
+// useSnapshot makes a snapshot the Catalog's moment, and has the memo forget the keys that may have been written again.
+func (c *Catalog) useSnapshot(ctx context.Context, snapshot clientv3.KV) error {
+	m, err := records.Load(ctx, snapshot, true)
+	if err != nil {
+		return err
 	}
+	for name := range m.Groups {
+		if m.Versions[keys.Specs+name].Revision != c.Versions[keys.Specs+name].Revision { // they are written together
+			delete(c.store.values, keys.Terms(name))
+		}
+	}
+	c.Cache, c.snapshot = m, snapshot
 	delete(c.store.values, layout.BackupsAccess)
 	return nil
 }

@@ -1,6 +1,7 @@
 package facts
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -19,20 +20,20 @@ import (
 )
 
 // Observe adds to a Change what the store, the judge and the nodes know. It fails if the store has not given all of that.
-func (r *Reader) Observe(ctx context.Context, c *Change) error {
+func (r *Reader) Observe(ctx context.Context, c *Change) (err error) {
 	if err := r.ReadStates(ctx, c); err != nil {
 		return err
 	}
 	if len(c.Now.Services)+len(c.Wanted.Services) == 0 { // a config for nodes
 		return r.Err()
 	}
-	if err := r.readHealth(ctx, c); err != nil {
-		return err
-	}
+	health := make(chan error, 1)
+	go func() { health <- r.readHealth(ctx, c) }() // which sets other facts than askNodes
 	if c.IsRevision {
-		if err := r.askNodes(ctx, c); err != nil {
-			return err
-		}
+		err = r.askNodes(ctx, c)
+	}
+	if err := cmp.Or(<-health, err); err != nil {
+		return err
 	}
 	r.noteDomains(ctx, c)
 	r.findUnrestored(ctx, c)

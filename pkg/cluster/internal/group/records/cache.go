@@ -95,13 +95,9 @@ func New() *Cache {
 func LoadWith(ctx context.Context, store clientv3.KV, more []string, options ...clientv3.OpOption) (*Cache, error) {
 	m := New()
 	m.prefixes = append([]string{layout.Rollouts, layout.Nodes, layout.Live}, more...)
-	var ops []clientv3.Op
-	for _, prefix := range m.prefixes {
-		ops = append(ops, clientv3.OpGet(prefix, append([]clientv3.OpOption{clientv3.WithPrefix()}, options...)...))
-	}
-	reply, err := keys.Commit(ctx, store, nil, ops...)
+	reply, err := readPrefixes(ctx, store, m.prefixes, options)
 	if err != nil {
-		return nil, fmt.Errorf("cannot read the groups: %w", err)
+		return nil, err
 	}
 	for _, response := range reply.Responses {
 		for _, kv := range response.GetResponseRange().Kvs {

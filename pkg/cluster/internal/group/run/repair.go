@@ -10,6 +10,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/plan"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/records"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/nodeapi"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
@@ -49,11 +50,15 @@ func (r Runner) Repair(ctx context.Context, name string) error {
 
 // repairOnce also returns the locks whose services run nowhere.
 func (r Runner) repairOnce(ctx context.Context, name string) (failures, idle []string, err error) {
-	status, err := r.statusOf(ctx, name)
+	snapshot, err := records.Snapshot(ctx, r.Status.Store, false)
+	if err != nil {
+		return nil, nil, err
+	}
+	status, err := statusOf(ctx, snapshot, name)
 	if err != nil || len(status.Target.Services) == 0 {
 		return nil, nil, err
 	}
-	entries, _, err := registry.List(ctx, r.Status.Store)
+	entries, _, err := registry.List(ctx, snapshot)
 	if err != nil {
 		return nil, nil, err
 	}

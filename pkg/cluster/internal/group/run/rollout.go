@@ -12,6 +12,8 @@ import (
 	"sync"
 	"time"
 
+	clientv3 "go.etcd.io/etcd/client/v3"
+
 	"github.com/corebox-os/corebox/pkg/cluster/internal/appstatus"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/plan"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/records"
@@ -65,7 +67,7 @@ func (j job) conclude(ctx context.Context, r rollout.Revision, isNew bool) error
 	if failure == nil {
 		return j.Repair(ctx, j.name)
 	}
-	status, _ := j.statusOf(ctx, j.name) // the failure is what counts
+	status, _ := statusOf(ctx, j.Status.Store, j.name) // the failure is what counts
 	if !status.Target.Is(r) || status.Failure == nil || len(r.Services) == 0 {
 		return failure
 	}
@@ -104,8 +106,8 @@ func (j job) showProgress(ctx context.Context) (stop func()) {
 }
 
 // statusOf asks a quorum. A group that does not exist has the zero value.
-func (r Runner) statusOf(ctx context.Context, name string) (rollout.Status, error) {
-	all, err := records.ListCurrent(ctx, r.Status.Store)
+func statusOf(ctx context.Context, store clientv3.KV, name string) (rollout.Status, error) {
+	all, err := records.ListCurrent(ctx, store)
 	for _, s := range all {
 		if s.Name == name {
 			return s, err
@@ -227,7 +229,7 @@ func (r Runner) Resume(ctx context.Context, name string) error {
 	if err := r.NeedCatalog(ctx); err != nil {
 		return err
 	}
-	s, err := r.statusOf(ctx, name)
+	s, err := statusOf(ctx, r.Status.Store, name)
 	latest := r.Groups[name].Latest().Number
 	isDone := s.Target.Number == latest && s.Settled() && s.Problem == "" && !records.HasFailed(s)
 	if err == nil && !isDone {
