@@ -2,20 +2,30 @@ package apps
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/plan"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
-// Show prints a plan, and returns its refusal. Outside a dry run, nodectl prints only the risks and what leads to them.
+// Show prints a plan, and returns its refusal. Outside a dry run, nodectl prints only the risks and what leads to them, and
+// a deploy leaves out the services that stay as they are.
 func (c *Client) Show(change *Change) error {
-	found := change.facts
+	found, note := change.facts, change.Revision.Note
 	isFull := !c.Words.OfNodectl || found.Intent.DryRun
-	if !c.Words.OfNodectl {
-		c.Say("application: " + strings.TrimSuffix(change.Application+"; "+change.Revision.Note, "; "))
+	isBrief := found.Intent.Verb == Deploy && !found.Intent.DryRun && !c.Words.OfNodectl
+	if isBrief {
+		change = change.withoutKept()
 	}
-	if isFull && found.IsRevision {
+	changesNothing := isBrief && len(change.Services) == 0
+	if changesNothing {
+		note = "no service changes"
+	}
+	if !c.Words.OfNodectl {
+		c.Say("application: " + strings.TrimSuffix(change.Application+"; "+note, "; "))
+	}
+	if isFull && found.IsRevision && !changesNothing {
 		if err := c.Table(change); err != nil {
 			return err
 		}
@@ -46,6 +56,18 @@ func (c *Client) Show(change *Change) error {
 		c.showSteps(change)
 	}
 	return change.Refusal
+}
+
+// withoutKept returns a copy that lacks the services which neither the revision nor a node would change.
+func (change *Change) withoutKept() *Change {
+	brief := *change
+	brief.Services = slices.DeleteFunc(slices.Clone(change.Services), func(s plan.ServicePlan) bool {
+		isTouched := slices.ContainsFunc(change.Lines, func(line plan.Line) bool {
+			return line.Service == s.Name && (line.Fatal || line.Step != nil && line.Step.Action != project.Keep)
+		})
+		return len(s.Changes) == 0 && !isTouched
+	})
+	return &brief
 }
 
 // showUnsaved names the data of a deploy that no backup will have, unless the project has chosen that.

@@ -48,9 +48,9 @@ func TestALinkToRelease060(t *testing.T) {
 // Compose, which reach the same node with SSH.
 func TestDeployTimesOverALink(t *testing.T) {
 	o := newDistantOperator(t, "", 1)
-	programs := o.Dir + "/bin:" + o.conda("docker-cli=DOCKERV") + "/bin:/usr/bin"
+	programs := o.Dir + "/bin:" + o.conda("docker-cli=29.5.2") + "/bin:/usr/bin"
 	o.Check(os.MkdirAll(o.Dir+"/.docker/cli-plugins", 0o755))
-	o.Check(os.Symlink(o.conda("docker-compose=COMPOSEV")+"/bin/docker-compose", o.Dir+"/.docker/cli-plugins/docker-compose"))
+	o.Check(os.Symlink(o.conda("docker-compose=5.5.1")+"/bin/docker-compose", o.Dir+"/.docker/cli-plugins/docker-compose"))
 	compose := func() {
 		o.version++
 		o.Write(o.Dir+"/twin/compose.yaml", fmt.Sprintf(distantProject, fmt.Sprint(o.version)))

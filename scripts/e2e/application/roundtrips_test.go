@@ -43,7 +43,8 @@ func newDistantOperator(t *testing.T, build string, nodes int) *distantOperator 
 	o.FormCluster(nodes)
 	first.Await("", "nodectl settings --heartbeat 10s") // a busy host must not make a node count as down
 	o.link = o.newLink(first.Address + ":22")
-	o.succeed("context", "add", "far", "ssh://core@"+o.link.address)
+	output, err := o.nodectl("context", "add", "far", "ssh://core@"+o.link.address)
+	require.NoError(t, err, output)
 	return o
 }
 
@@ -85,7 +86,18 @@ func (o *distantOperator) checkRoundTrips(applications int) {
 	}
 }
 
-// TestRoundTrips has more applications than a command asks a node about at once.
-func TestRoundTrips(t *testing.T) {
-	newDistantOperator(t, "", 1).checkRoundTrips(6)
+func TestFromADistance(t *testing.T) {
+	o := newDistantOperator(t, "", 1)
+	o.Step("commands take few round trips", func() {
+		o.checkRoundTrips(6) // more applications than a command asks a node about at once
+	})
+	o.Step("a deploy prints only what changes", func() {
+		const heading = `^cluster: far .*\napplication: shop`
+		const unsaved = `no backup has the volume shop_data.*\n`
+		const change = `\nSERVICE .*\nweb .* command\n` + unsaved + `node1: service web .*\nrisk: .*\n`
+		const progress = `shop: stored revision \d+\n(  node1/web: .*\n)+`
+		require.Regexp(o.T, heading+change+progress+`shop: revision \d+ is on 1 of 1 nodes\n$`, o.deployNext())
+		require.Regexp(o.T, heading+`; no service changes\n`+unsaved+`shop: unchanged at revision \d+\n$`, o.inShop("deploy"))
+		require.Regexp(o.T, `\ndb .* none\n`, o.inShop("deploy", "--dry-run"))
+	})
 }

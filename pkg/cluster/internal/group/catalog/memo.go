@@ -61,7 +61,7 @@ func (m *memo) readsOf(wanted []string) (ops []clientv3.Op) {
 }
 
 func (m *memo) read(ctx context.Context, ops []clientv3.Op) error {
-	reply, err := keys.Commit(ctx, m.KV, nil, ops...)
+	reply, err := keys.ReadLarge(ctx, m.KV, ops...)
 	if err != nil {
 		m.failure = cmp.Or(m.failure, err)
 		return err

@@ -46,11 +46,21 @@ func Unchanged(key string, revision int64) clientv3.Cmp {
 
 // Commit runs a transaction.
 func Commit(ctx context.Context, store clientv3.KV, conditions []clientv3.Cmp, ops ...clientv3.Op) (*clientv3.TxnResponse, error) {
-	ctx, cancel := context.WithTimeout(ctx, Timeout)
+	return commitWithin(ctx, Timeout, store, conditions, ops)
+}
+
+// ReadLarge is Commit for reads whose values may each have a megabyte. It allows for a slow link.
+func ReadLarge(ctx context.Context, store clientv3.KV, ops ...clientv3.Op) (*clientv3.TxnResponse, error) {
+	const perValue = 2 * time.Second
+	return commitWithin(ctx, Timeout+time.Duration(len(ops)-1)*perValue, store, nil, ops)
+}
+
+func commitWithin(ctx context.Context, limit time.Duration, store clientv3.KV, conditions []clientv3.Cmp, ops []clientv3.Op) (*clientv3.TxnResponse, error) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	reply, err := store.Txn(ctx).If(conditions...).Then(ops...).Commit()
 	if errors.Is(err, context.DeadlineExceeded) {
-		err = fmt.Errorf("cannot reach a quorum of the store within %v: %w", Timeout, err)
+		err = fmt.Errorf("cannot reach a quorum of the store within %v: %w", limit, err)
 	}
 	return reply, err
 }

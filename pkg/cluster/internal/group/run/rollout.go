@@ -60,12 +60,20 @@ func (j job) conclude(ctx context.Context, r rollout.Revision, isNew bool) error
 	}
 	stopProgress := j.showProgress(ctx)
 	defer stopProgress()
-	failure := j.Follow(ctx, j.name, r.Number)
+	result, failure := j.follow(ctx, j.name, r.Number, !isNew)
 	if failure == nil && r.Digest == "" {
 		j.removeImages(ctx, j.name)
 	}
 	if failure == nil {
-		return j.Repair(ctx, j.name)
+		if isNew { // the nodes have just started it, so the last look need not wait for a repair
+			go stopProgress()
+		}
+		err := j.Repair(ctx, j.name)
+		stopProgress() // whose last lines come before the result
+		if result != "" {
+			j.Say(result)
+		}
+		return err
 	}
 	status, _ := statusOf(ctx, j.Status.Store, j.name) // the failure is what counts
 	if !status.Target.Is(r) || status.Failure == nil || len(r.Services) == 0 {
@@ -89,7 +97,7 @@ func (r Runner) awaitBeginning(ctx context.Context, name string, revision rollou
 	_, _ = records.Wait(brief, r.Status.Store, name, revision.Number, func(rollout.Status) { begun() }, func(error) {}) // the caller goes on in any case
 }
 
-// showProgress lets appctl say what the services do, until stop is called.
+// showProgress lets appctl say what the services do, until stop is called. Each call of stop waits for the last line.
 func (j job) showProgress(ctx context.Context) (stop func()) {
 	if j.Intent.Words.OfNodectl || j.name == project.ProxyGroup && j.Intent.Verb == plan.Deploy {
 		return func() {}
@@ -142,7 +150,18 @@ func (r Runner) AwaitRollout(ctx context.Context, name string, revision int, cha
 
 // Follow prints what each node does, and fails unless the revision reaches all that are online, and at least one.
 func (r Runner) Follow(ctx context.Context, name string, revision int) error {
+	result, err := r.follow(ctx, name, revision, false)
+	if err == nil {
+		r.Say(result)
+	}
+	return err
+}
+
+// follow returns the line with the result. appctl says nothing of an unchanged revision that all its nodes have, nor of the usual steps of an only node.
+func (r Runner) follow(ctx context.Context, name string, revision int, isUnchanged bool) (result string, err error) {
 	printed, halted := map[string]string{}, false
+	isBrief := !r.Status.Words.OfNodectl
+	isSilent := isBrief && isUnchanged
 	wasLive := false // a config that restarts noded may end its turn before the node is up again
 	status, err := r.AwaitRollout(ctx, name, revision, func(s rollout.Status) {
 		wasLive = wasLive || s.Live() > 0
@@ -153,7 +172,10 @@ func (r Runner) Follow(ctx context.Context, name string, revision int) error {
 		for _, m := range s.Members {
 			line := describeMember(m)
 			mayBeRetried := m.Standing == rollout.Failed && s.Phase == rollout.Rolling
-			if m.Standing != rollout.Waiting && printed[m.Node] != line && !mayBeRetried {
+			isDone, isBusy := m.Standing == rollout.Current && !m.Down, m.Standing == rollout.Applying && m.Selected && !m.Down
+			isSilent = isSilent && isDone
+			isPlain := isSilent || isBrief && len(s.Members) == 1 && (isDone || isBusy)
+			if m.Standing != rollout.Waiting && printed[m.Node] != line && !mayBeRetried && !isPlain {
 				printed[m.Node] = line
 				r.Sayf("  %s: %s", m.Node, line)
 			}
@@ -161,20 +183,22 @@ func (r Runner) Follow(ctx context.Context, name string, revision int) error {
 	}, func(err error) { r.Warnf("%v; still waiting", err) })
 	switch {
 	case err != nil:
-		return err
+		return "", err
 	case status.Target.Number != revision:
-		return fmt.Errorf("%s: revision %d was superseded by revision %d", name, revision, status.Target.Number)
+		return "", fmt.Errorf("%s: revision %d was superseded by revision %d", name, revision, status.Target.Number)
 	case records.HasFailed(status):
-		return errors.New(name + ": " + status.Summary())
+		return "", errors.New(name + ": " + status.Summary())
 	}
 	isCompose := len(status.Target.Services) > 0 // each of whose services needs a node
 	if current, _ := status.Count(); current == 0 || !wasLive || isCompose {
 		if err := reachedNoNode(status); err != nil {
-			return err
+			return "", err
 		}
 	}
-	r.Sayf("%s: %s", name, status.Summary())
-	return nil
+	if isSilent {
+		return "", nil
+	}
+	return name + ": " + status.Summary(), nil
 }
 
 // printLastOutput asks the node that has failed. The reason in the store is too public for what a container has printed.
