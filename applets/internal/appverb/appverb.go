@@ -51,7 +51,8 @@ func New(call *cli.Call, applets cli.Table, words apps.Words) *Command {
 // NamedFiles returns the files that the options name.
 func (c *Command) NamedFiles(ctx *ucli.Context) apps.Source {
 	return apps.Source{
-		Files: repeated.Of(ctx, "file"), Dir: ctx.String("files-dir"), EnvFiles: repeated.Of(ctx, "env-file"), Profiles: repeated.Of(ctx, "profile"), Log: c.Err,
+		Files: repeated.Of(ctx, "file"), Dir: ctx.String("files-dir"), EnvFiles: repeated.Of(ctx, "env-file"), Profiles: repeated.Of(ctx, "profile"),
+		Log: c.progress.BuildLog(c.Err), Builder: ctx.String("build-on"),
 	}
 }
 

@@ -116,6 +116,7 @@ func (a *API) routes() map[string]handler {
 		"POST /networks/prune":             a.pruneNetworks,
 		"DELETE /networks/{name}":          a.removeNetwork,
 
+		"GET /blobs/{digest}": a.getBlob,
 		"GET /images/json":    a.listImages,
 		"POST /images/create": a.createImage,
 		"POST /images/load":   a.loadImages,

@@ -107,12 +107,19 @@ func (a *API) inspectImage(w http.ResponseWriter, r *http.Request, what string) 
 	if older(r, 50) {
 		settings = full
 	}
+	var manifest json.RawMessage // dockerd has no such field; it names what getBlob sends
+	if r.URL.Query().Get("manifests") == "1" {
+		if manifest, err = a.Engine.Images.Blobs.Read(i.Manifest); err != nil {
+			return err
+		}
+	}
 	return reply(w, http.StatusOK, struct { // the types have these no more
 		apiimage.InspectResponse
 		Parent, Author string
 		VirtualSize    int64
 		Config         any
-	}{d, i.Parent, d.Author, d.Size, settings})
+		OCIManifest    json.RawMessage `json:",omitempty"`
+	}{d, i.Parent, d.Author, d.Size, settings, manifest})
 }
 
 func imageConfig(c v1.Config) *dockerspec.DockerOCIImageConfig {

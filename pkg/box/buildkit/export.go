@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -140,6 +142,7 @@ func (e *storeExport) store(ctx context.Context, d ocispec.Descriptor, src *expo
 		if err := copyBlob(ctx, engine.Images, blobs, part); err != nil {
 			return nil, done(fmt.Errorf("cannot store %s: %w", part.Digest, err))
 		}
+		_ = shareBlob(engine.Images, e.worker.Root, part) // otherwise both keep their copy
 	}
 	hash, err := engine.Images.Blobs.Put(raw)
 	if err != nil {
@@ -192,6 +195,27 @@ func copyBlob(ctx context.Context, to *image.Store, from content.Provider, d oci
 		err = fmt.Errorf("the build cache has %s in its place; run builder prune", got)
 	}
 	return errors.Join(err, blob.Close())
+}
+
+// shareBlob replaces the copy of a blob in the build cache at root with a hard link to the store's, which is verified and
+// on disk. Neither ever writes into a blob, and each deletes only its own name.
+func shareBlob(store *image.Store, root string, d ocispec.Descriptor) error {
+	digest := v1.Hash{Algorithm: d.Digest.Algorithm().String(), Hex: d.Digest.Encoded()}
+	cached := filepath.Join(root, "content", "blobs", digest.Algorithm, digest.Hex)
+	if _, err := os.Stat(cached); err != nil {
+		return err
+	}
+	stored, err := store.Blobs.Open(digest)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = stored.Close() }() // only its name is used
+	link := filepath.Join(root, "link-"+digest.Hex)
+	defer func() { _ = os.Remove(link) }() // rename leaves it if the two are one file already
+	if err := os.Link(stored.Name(), link); err != nil {
+		return err
+	}
+	return os.Rename(link, cached)
 }
 
 // pushAll pushes an image under each tag, and returns the digest of its manifest.

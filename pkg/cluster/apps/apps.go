@@ -41,7 +41,7 @@ type Client struct {
 	Table func(*Change) error
 	// Ask asks a person whether to go on. It is nil for a script.
 	Ask func() bool
-	// Progress is told how much of a move has been copied. total is an estimate, or 0.
+	// Progress is told how much of a move or an upload has been copied. total is an estimate, or 0.
 	Progress func(bytes, total int64)
 
 	reader   *facts.Reader
@@ -74,6 +74,7 @@ func (c *Client) open(ctx context.Context) (*catalog.Catalog, error) {
 		return nil, err
 	}
 	groups.Context, groups.Words, groups.Warn = c.Context, c.Words, c.Warn
+	groups.Uploaded = c.Progress
 	return groups, nil
 }
 

@@ -126,6 +126,20 @@ func (l *loader) find(file string) (v1.Descriptor, error) {
 	return found, nil
 }
 
+// findLayer lets an archive leave out a layer that the store has, as dockerd does.
+func (l *loader) findLayer(file string) (v1.Descriptor, error) {
+	found, absent := l.find(file)
+	digest, err := v1.NewHash("sha256:" + strings.TrimPrefix(file, "blobs/sha256/"))
+	if absent == nil || err != nil {
+		return found, absent
+	}
+	size, err := l.store.Blobs.Size(digest)
+	if err != nil {
+		return found, absent
+	}
+	return v1.Descriptor{Digest: digest, Size: size}, nil
+}
+
 func (l *loader) json(file string, into any) error {
 	found, err := l.find(file)
 	if err != nil {
@@ -181,7 +195,7 @@ func (l *loader) docker(ctx context.Context) (images []*image.Image, err error) 
 		}
 		var layers []v1.Descriptor
 		for _, file := range entry.Layers {
-			found, err := l.find(file)
+			found, err := l.findLayer(file)
 			if err != nil {
 				return images, err
 			}

@@ -2,6 +2,7 @@ package reader
 
 import (
 	"archive/tar"
+	"bytes"
 	"cmp"
 	"context"
 	"crypto/sha256"
@@ -12,21 +13,52 @@ import (
 	"path"
 	"slices"
 
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"github.com/moby/moby/client"
+
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
-// export copies an image of this host's engine to the spool.
+// export describes an image of the engine. It copies the image to the spool, unless the replicas can get it from there.
 func (p *pinner) export(ctx context.Context, name string) (project.Image, error) {
-	blobs, err := p.save(ctx, name)
-	if err != nil {
-		return project.Image{}, fmt.Errorf("cannot export the image %s: %w", name, err)
+	config, blobs, err := p.inspect(ctx, name)
+	if err == nil && blobs == nil {
+		blobs, err = p.save(ctx, name)
 	}
-	config, err := p.configInEngine(ctx, name)
 	if err != nil {
 		return project.Image{}, fmt.Errorf("cannot export the image %s: %w", name, err)
 	}
 	// No registry has this name, and its tag is the image's ID.
 	return withConfig(project.Image{Name: name, Pinned: "corebox.localhost/" + p.request.Group + ":" + blobs[0].Digest[:32], Blobs: blobs}, config), nil
+}
+
+// inspect returns the config of an image. It also returns the blobs that save would, if the engine is a node's that serves
+// them one by one. That of release 0.6.0 does not.
+func (p *pinner) inspect(ctx context.Context, name string) (*v1.Config, []project.Blob, error) {
+	if p.request.Builder == "" {
+		config, err := p.configInEngine(ctx, name)
+		return config, nil, err
+	}
+	var response bytes.Buffer
+	_, err := p.docker.Client().ImageInspect(ctx, name, client.ImageInspectWithManifests(true), client.ImageInspectWithRawResponse(&response))
+	if err != nil {
+		return nil, nil, err
+	}
+	var found struct {
+		Config      *v1.Config
+		OCIManifest *v1.Manifest
+	}
+	if err := json.Unmarshal(response.Bytes(), &found); err != nil || found.OCIManifest == nil {
+		return found.Config, nil, err
+	}
+	var blobs []project.Blob
+	for _, d := range slices.Concat([]v1.Descriptor{found.OCIManifest.Config}, found.OCIManifest.Layers) {
+		if d.Digest.Algorithm != "sha256" {
+			return nil, nil, errors.New("its manifest lacks a SHA-256 digest")
+		}
+		blobs = append(blobs, project.Blob{Digest: d.Digest.Hex, Size: d.Size})
+	}
+	return found.Config, blobs, nil
 }
 
 func (p *pinner) save(ctx context.Context, name string) ([]project.Blob, error) {

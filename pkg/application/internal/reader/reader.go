@@ -96,6 +96,7 @@ func (r *reader) load(ctx context.Context, spool io.Writer) (project.Loaded, err
 	if err != nil {
 		return loaded, err
 	}
+	loaded.Builder = r.request.Builder
 	loaded.Postgres = versionsOfPostgres(loaded.Services)
 	if err := r.takeAutoUpdates(loaded.Services); err != nil {
 		return loaded, err

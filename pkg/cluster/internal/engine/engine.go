@@ -17,9 +17,13 @@ const Marker = "/run/corebox/boxd.running"
 
 const (
 	database   = "/var/lib/boxd/box.db"
+	blobs      = "/var/lib/boxd/images/blobs/sha256/"
 	config     = "/etc/docker/daemon.json"
 	apiVersion = "1.44"
 )
+
+// BlobFile returns where boxd has the config or a layer of an image, unless its data-root was changed. The digest is SHA-256, in hex.
+func BlobFile(root local.Root, digest string) string { return root.Path(blobs + digest) }
 
 // InUse reports whether boxd runs or may have containers. Connecting at any other time would start it
 // for nothing, through its socket unit.

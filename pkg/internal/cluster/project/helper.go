@@ -34,6 +34,7 @@ type LoadRequest struct {
 
 	Kept     map[string]Image // by name, the images that stay although their tags may have moved
 	Context  string           // the name of the cluster's, if it has one
+	Builder  string           // the node that the engine is on, if images may stay there
 	Identify bool             // only the Identity is wanted
 	// LookUpWithin asks only for Lookups of the tags of Pinned.
 	LookUpWithin time.Duration
@@ -67,11 +68,12 @@ type Loaded struct {
 	Placements []Placement // in the order of their dependencies
 	Services   []Service   // in the same order
 	Offsets    map[string]int64
+	Builder    string            // that of the request; its engine has the blobs without an offset
 	Postgres   map[string]string // see Outline
 }
 
 // Load reads a project, pins its images, and builds those that are built. It writes their
-// blobs to spool, at the Offsets of their digests.
+// blobs to spool, at the Offsets of their digests, unless they stay on the Builder.
 func Load(ctx context.Context, request LoadRequest, spool *os.File, log io.Writer) (Loaded, error) {
 	loaded, err := runLoader(ctx, request, spool, log)
 	if err == nil && loaded.Failure != "" {

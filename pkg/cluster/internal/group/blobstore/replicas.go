@@ -36,7 +36,15 @@ const Dir = "/var/lib/corebox/images"
 // ErrAbsent says that a replica does not have a file, or does not know a path.
 var ErrAbsent = errors.New("it does not have it")
 
-var errBusy = errors.New("it is busy, or has no quorum")
+var (
+	errBusy       = errors.New("it is busy, or has no quorum")
+	errBadRequest = errors.New("400 Bad Request")
+)
+
+// MaxWanted is the most bytes that a Wanted or a Gathered may have.
+const MaxWanted = 4 << 20
+
+func blobPath(group, digest string) string { return group + "/" + Blobs + "/" + digest }
 
 // A Refusal is why a replica has denied a request.
 type Refusal string
@@ -57,11 +65,23 @@ func ReplicasOf(root local.Root, file string) (Replicas, error) {
 
 // Request returns the body of a successful response. path is GROUP/KIND/ID.
 func (r Replicas) Request(ctx context.Context, replica, method, path string, body io.Reader) (io.ReadCloser, error) {
-	request, err := http.NewRequestWithContext(ctx, method, local.URL(r.Addresses[replica], layout.JoinPort)+Path+path, body)
+	request, err := r.newRequest(ctx, replica, method, path, body)
 	if err != nil {
 		return nil, err
 	}
-	transport := r.Access.Transport(r.Access.TLS(), 4*time.Second)
+	return r.send(request)
+}
+
+func (r Replicas) newRequest(ctx context.Context, replica, method, path string, body io.Reader) (*http.Request, error) {
+	return http.NewRequestWithContext(ctx, method, local.URL(r.Addresses[replica], layout.JoinPort)+Path+path, body)
+}
+
+func (r Replicas) send(request *http.Request) (io.ReadCloser, error) {
+	return roundTrip(r.Access.Transport(r.Access.TLS(), 4*time.Second), request)
+}
+
+// roundTrip returns the body of a successful response.
+func roundTrip(transport *http.Transport, request *http.Request) (io.ReadCloser, error) {
 	transport.TLSHandshakeTimeout = 20 * time.Second
 	transport.ResponseHeaderTimeout = time.Minute
 	response, err := transport.RoundTrip(request)
@@ -81,6 +101,9 @@ func (r Replicas) Request(ctx context.Context, replica, method, path string, bod
 	reason, _ := io.ReadAll(io.LimitReader(response.Body, 500)) // the status says enough
 	if response.StatusCode == http.StatusForbidden {
 		return nil, Refusal(bytes.TrimSpace(reason))
+	}
+	if response.StatusCode == http.StatusBadRequest {
+		return nil, fmt.Errorf("%w: %s", errBadRequest, bytes.TrimSpace(reason))
 	}
 	return nil, fmt.Errorf("%s: %s", response.Status, bytes.TrimSpace(reason))
 }
@@ -103,22 +126,6 @@ func (r Replicas) Open(ctx context.Context, path string) (io.ReadCloser, error) 
 		if !busy || !clock.Sleep(ctx, time.Second) {
 			slices.Sort(failures)
 			return nil, fmt.Errorf("no replica gives it: %s", strings.Join(failures, "; "))
-		}
-	}
-}
-
-// Upload sends a blob to a replica that lacks it.
-func (r Replicas) Upload(ctx context.Context, replica, path string, blob *io.SectionReader) error {
-	for {
-		body, err := r.Request(ctx, replica, http.MethodHead, path, nil)
-		if errors.Is(err, ErrAbsent) {
-			body, err = r.Request(ctx, replica, http.MethodPut, path, io.NewSectionReader(blob, 0, blob.Size()))
-		}
-		if err == nil {
-			return body.Close()
-		}
-		if !errors.Is(err, errBusy) || !clock.Sleep(ctx, time.Second) {
-			return err
 		}
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/klauspost/compress/zstd"
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/atomicfile"
@@ -35,7 +36,7 @@ const (
 // A Store is that of one replica.
 type Store struct {
 	Root      local.Root
-	Transfers *atomic.Int32 // that Serve has going on
+	Transfers *atomic.Int32 // that Admit has going on
 }
 
 // File returns where a blob is.
@@ -46,8 +47,8 @@ func (s Store) File(group, digest string) string {
 // keepAwhile protects a blob that an operator is about to use again.
 func keepAwhile(file string) { _ = os.Chtimes(file, time.Time{}, time.Now()) } // it may not exist
 
-// Serve handles GET, HEAD and PUT.
-func (s Store) Serve(w http.ResponseWriter, r *http.Request, group, digest string) {
+// Admit calls serve as one of the transfers, with the time that those have, unless there are too many.
+func (s Store) Admit(w http.ResponseWriter, r *http.Request, serve func(context.Context)) {
 	defer s.Transfers.Add(-1)
 	if s.Transfers.Add(1) > maxTransfers {
 		http.Error(w, "the replica is busy with other images", http.StatusServiceUnavailable)
@@ -55,17 +56,39 @@ func (s Store) Serve(w http.ResponseWriter, r *http.Request, group, digest strin
 	}
 	control, deadline := http.NewResponseController(w), time.Now().Add(transferTime)
 	_, _ = control.SetReadDeadline(deadline), control.SetWriteDeadline(deadline) // otherwise the port's shorter ones hold
-	file := s.File(group, digest)
-	if r.Method != http.MethodPut {
-		if r.Method == http.MethodHead {
-			keepAwhile(file)
+	ctx, cancel := context.WithDeadline(r.Context(), deadline)
+	defer cancel()
+	serve(ctx)
+}
+
+// Serve handles GET, HEAD and PUT.
+func (s Store) Serve(w http.ResponseWriter, r *http.Request, group, digest string) {
+	s.Admit(w, r, func(context.Context) {
+		file := s.File(group, digest)
+		if r.Method != http.MethodPut {
+			if r.Method == http.MethodHead {
+				keepAwhile(file)
+			}
+			http.ServeFile(w, r, file)
+			return
 		}
-		http.ServeFile(w, r, file)
-		return
+		if err := receive(file, digest, r); err != nil {
+			http.Error(w, err.Error(), http.StatusInternalServerError)
+		}
+	})
+}
+
+// receive writes the body of a PUT, which may be compressed.
+func receive(file, digest string, r *http.Request) error {
+	if r.Header.Get("Content-Encoding") != encoding {
+		return Write(file, digest, r.Body)
 	}
-	if err := Write(file, digest, r.Body); err != nil {
-		http.Error(w, err.Error(), http.StatusInternalServerError)
+	content, err := zstd.NewReader(r.Body, zstd.WithDecoderMaxWindow(window), zstd.WithDecoderConcurrency(1))
+	if err != nil {
+		return err
 	}
+	defer content.Close()
+	return Write(file, digest, content)
 }
 
 // Write writes a file that has the digest, or none.
@@ -137,7 +160,7 @@ func (s Store) copyBlob(ctx context.Context, file string) error {
 		return err
 	}
 	group, digest := filepath.Base(filepath.Dir(file)), filepath.Base(file)
-	body, err := others.Open(ctx, group+"/"+Blobs+"/"+digest)
+	body, err := others.Open(ctx, blobPath(group, digest))
 	if err != nil {
 		return err
 	}

@@ -34,6 +34,8 @@ type Catalog struct {
 	Words advice.Words
 	// Warn, if set, is told what an operator may not expect of a Compose project.
 	Warn func(text string)
+	// Uploaded, if set, is told the progress of a long upload of images and files.
+	Uploaded func(bytes, total int64)
 
 	*records.Cache
 	allowed  []string // the groups of a deployer; nil for an operator

@@ -44,8 +44,9 @@ func (c *Catalog) asTheyRun(ctx context.Context, group string, last []placement.
 	return last
 }
 
-// addImages tells a request what its tags have stood for so far.
+// addImages tells a request where it builds, and what its tags have stood for so far.
 func (c *Catalog) addImages(ctx context.Context, request *project.LoadRequest, s source) (err error) {
+	request.Builder = s.Builder
 	if s.imagesOf != "" {
 		request.Pinned, request.KeepsImages = c.pinnedImages(ctx, s.imagesOf), true
 		return nil

@@ -9,15 +9,10 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"maps"
-	"net/netip"
 	"os"
-	"slices"
-	"strings"
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/blobstore"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/keys"
-	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 	"github.com/corebox-os/corebox/pkg/internal/hostfile"
@@ -31,9 +26,11 @@ type parts struct {
 	store *memo
 	group string
 	salt  []byte
-	fresh map[string][]byte            // packed, by ID
-	spool *os.File                     // has no name, and so ends with the process
-	blobs map[string]*io.SectionReader // in spool, by digest
+	fresh map[string][]byte         // packed, by ID
+	spool *os.File                  // has no name, and so ends with the process
+	blobs map[string]blobstore.Blob // by digest
+	// builder is the node whose engine has the blobs that are not in spool.
+	builder string
 
 	warned  []string
 	inherit func([]project.Service) []project.Service
@@ -41,7 +38,7 @@ type parts struct {
 
 func (c *Catalog) parts(group string) *parts {
 	if c.projects[group] == nil {
-		c.projects[group] = &parts{store: c.store, group: group, fresh: map[string][]byte{}, blobs: map[string]*io.SectionReader{}}
+		c.projects[group] = &parts{store: c.store, group: group, fresh: map[string][]byte{}, blobs: map[string]blobstore.Blob{}}
 		c.projects[group].inherit = func(all []project.Service) []project.Service { return project.Inherit(group, all, c.Backups) }
 	}
 	return c.projects[group]
@@ -112,7 +109,8 @@ func fitsInStore(s project.Service) bool {
 
 // seal takes the values out of a project.
 func (p *parts) seal(loaded project.Loaded) (m project.Manifest, err error) {
-	m.Compose, p.blobs = project.Format, map[string]*io.SectionReader{}
+	m.Compose, p.blobs = project.Format, map[string]blobstore.Blob{}
+	p.builder = loaded.Builder
 	m.Source, err = p.add("the Compose file", loaded.Source)
 	if err != nil {
 		return m, err
@@ -124,7 +122,11 @@ func (p *parts) seal(loaded project.Loaded) (m project.Manifest, err error) {
 		}
 		for _, image := range s.Images {
 			for _, blob := range image.Blobs {
-				p.blobs[blob.Digest] = io.NewSectionReader(p.spool, loaded.Offsets[blob.Digest], blob.Size)
+				found := blobstore.Blob{Size: blob.Size}
+				if offset, isSpooled := loaded.Offsets[blob.Digest]; isSpooled {
+					found.Content = io.NewSectionReader(p.spool, offset, blob.Size)
+				}
+				p.blobs[blob.Digest] = found
 			}
 		}
 		m.Services = append(m.Services, e)
@@ -137,7 +139,7 @@ func (p *parts) entryFor(s project.Service, placement project.Placement) (e proj
 	if s.Archive == nil && !fitsInStore(s) {
 		var blob []byte
 		s, blob = s.Archived(p.hash([]byte("archive")))
-		p.blobs[s.Archive.Digest] = io.NewSectionReader(bytes.NewReader(blob), 0, s.Archive.Size)
+		p.blobs[s.Archive.Digest] = blobstore.Blob{Size: s.Archive.Size, Content: bytes.NewReader(blob)}
 	}
 	e = project.Entry{Placement: placement, Private: len(s.Hidden) > 0, Blobs: BlobsOf(s)}
 	e.Part, err = p.addService(s)
@@ -214,34 +216,6 @@ func (c *Catalog) Manifest(ctx context.Context, name string, r rollout.Revision)
 		return project.Manifest{}, err
 	}
 	return project.ParseManifest(text)
-}
-
-// UploadImages gives the built images to the replicas. A majority must have them, as of a key;
-// the others copy them later.
-func (c *Catalog) UploadImages(ctx context.Context, group string) error {
-	p := c.parts(group)
-	if len(p.blobs) == 0 {
-		return nil
-	}
-	all := blobstore.Replicas{Access: c.Access, Addresses: map[string]netip.Addr{}}
-	for name, n := range c.Nodes {
-		if n.Replica {
-			all.Addresses[name] = n.Address
-		}
-	}
-	var failures []string
-	for _, name := range slices.Sorted(maps.Keys(all.Addresses)) {
-		for digest, blob := range p.blobs {
-			if err := all.Upload(ctx, name, p.group+"/"+blobstore.Blobs+"/"+digest, blob); err != nil {
-				failures = append(failures, fmt.Sprintf("%s: %v", name, err))
-				break
-			}
-		}
-	}
-	if 2*len(failures) >= len(all.Addresses) {
-		return fmt.Errorf("cannot send the built images and large files to a majority of the replicas, on port %d: %s", layout.JoinPort, strings.Join(failures, "; "))
-	}
-	return nil
 }
 
 func (c *Catalog) servicesOf(ctx context.Context, group string, text []byte) ([]project.Service, error) {

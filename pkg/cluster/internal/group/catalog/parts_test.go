@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"bytes"
+	"io"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -36,7 +37,8 @@ func TestLargeFilesTravelBesideTheirPart(t *testing.T) {
 	stored, err := p.service(t.Context(), m.Services[0].Part)
 	require.NoError(t, err)
 	require.Equal(t, whole.Outlined(), stored.Outlined())
-	contents, err := project.Extract(p.blobs[m.Services[0].Blobs[0]])
+	archive := p.blobs[m.Services[0].Blobs[0]]
+	contents, err := project.Extract(io.NewSectionReader(archive.Content, 0, archive.Size))
 	require.NoError(t, err)
 	arrived, err := stored.WithContents(contents)
 	require.NoError(t, err)

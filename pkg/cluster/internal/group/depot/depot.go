@@ -55,11 +55,13 @@ func (d *Depot) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	isPart, isBlob := kind == blobstore.Parts && records.IsHex(id, 32), kind == blobstore.Blobs && records.IsHex(id, 64)
 	reads := r.Method == http.MethodGet || r.Method == http.MethodHead
 	uploads := isBlob && r.Method == http.MethodPut
+	gathers := rest == blobstore.Blobs && r.Method == http.MethodPost
+	isKnown := (isPart || isBlob) && reads || uploads || gathers
 	switch {
 	case registry.CheckName(group) == nil && rest == blobstore.Backups && reads:
 		d.serveBackups(w, r, group)
 		return
-	case registry.CheckName(group) != nil, !isPart && !isBlob, !reads && !uploads:
+	case registry.CheckName(group) != nil, !isKnown:
 		http.Error(w, "no such request", http.StatusBadRequest)
 		return
 	}
@@ -75,11 +77,14 @@ func (d *Depot) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, err.Error(), http.StatusForbidden)
 		return
 	}
-	if isPart {
+	switch {
+	case isPart:
 		d.servePart(w, r, group, id)
-		return
+	case gathers:
+		d.serveGather(w, r, group)
+	default:
+		d.blobs().Serve(w, r, group, id)
 	}
-	d.blobs().Serve(w, r, group, id)
 }
 
 // mayRun returns nil if the client is a node that runs a service with this part or blob, in the

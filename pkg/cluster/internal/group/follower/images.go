@@ -173,11 +173,15 @@ func (p *preparation) loadImage(ctx context.Context, boxd *client.Client, image 
 	return nil
 }
 
-// writeArchive writes the format of `docker save`.
+// writeArchive writes the format of `docker save`, without the layers that the engine has.
 func (p *preparation) writeArchive(ctx context.Context, to io.Writer, image project.Image) error {
 	archive := tar.NewWriter(to)
 	var names []string
-	for _, blob := range image.Blobs {
+	for i, blob := range image.Blobs {
+		if _, err := os.Stat(engine.BlobFile(local.Root(p.Root), blob.Digest)); err == nil && i > 0 {
+			names = append(names, "blobs/sha256/"+blob.Digest)
+			continue
+		}
 		if !slices.Contains(names, blob.Digest) {
 			if err := p.writeBlob(ctx, archive, blob); err != nil {
 				return err

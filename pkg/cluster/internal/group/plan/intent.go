@@ -80,6 +80,7 @@ type Source struct {
 
 	EnvFiles, Profiles []string  // for Compose
 	Log                io.Writer // for warnings, and the output of builds
+	Builder            string    // the node whose engine DOCKER_HOST leads to, if that is known
 
 	// Pull resolves every tag anew. SparesData resolves none that a service with data has.
 	Pull, SparesData bool
