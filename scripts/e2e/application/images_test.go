@@ -4,7 +4,9 @@ package application
 
 import (
 	"crypto/rand"
+	"errors"
 	"fmt"
+	"os/exec"
 	"strconv"
 	"strings"
 	"testing"
@@ -14,6 +16,7 @@ import (
 	"github.com/vishvananda/netlink"
 
 	"github.com/corebox-os/corebox/pkg/testbed/need"
+	"github.com/corebox-os/corebox/pkg/tty"
 	"github.com/corebox-os/corebox/scripts/internal/lab"
 )
 
@@ -90,6 +93,18 @@ func TestBuiltImagesCrossTheLinkOnce(t *testing.T) {
 		b.atMost("bytes of a changed line", slack, b.change(nil))
 		b.atMost("disk", 3*baseSize+slack, b.diskOf(runner)-before)
 	})
+	b.Step("a terminal shows the progress", func() {
+		b.Write(b.Dir+"/shop/base", strings.Repeat("y", 2*slack))
+		screen, line, err := tty.Pair()
+		b.Check(err)
+		var shown strings.Builder
+		cmd, showing := b.deployCommand(nil), make(chan error)
+		cmd.Stderr = line
+		go func() { showing <- tty.Show(&shown, screen, nil) }()
+		b.Check(errors.Join(cmd.Run(), line.Close()))
+		b.Check(errors.Join(<-showing, screen.Close()))
+		require.Regexp(b.T, `copying \[[ =]+\] \S+ of 2\.0M\r\x1b\[K`, shown.String())
+	})
 	b.Step("the node falls back to release 0.6.0", func() {
 		b.Host("cp", released, runner.Dir+"/var/corebox")
 		runner.Run(`mount --bind /var/corebox "$(realpath /usr/bin/noded)"; systemctl restart boxd kvd noded`)
@@ -124,16 +139,21 @@ func (b *builder) awaitVersion() {
 	b.Nodes[0].Await(fmt.Sprintf("version %d.", b.version), "docker exec shop-web-1 cat /version")
 }
 
-// deployFrom builds on a node or, for nil, on the workstation. It returns the bytes that have crossed the link.
-func (b *builder) deployFrom(on *lab.Node, options ...string) int {
+// deployCommand builds on a node or, for nil, on the workstation.
+func (b *builder) deployCommand(on *lab.Node, options ...string) *exec.Cmd {
 	cmd := b.commandIn(b.Dir+"/shop", append([]string{"appctl", "deploy", "--yes"}, options...)...)
 	if on == nil {
 		cmd.Env = append(cmd.Env, fmt.Sprintf("DOCKER_HOST=unix:///proc/%d/root/run/docker.sock", b.Nodes[3].Pid()))
 	} else {
 		cmd.Args = append(cmd.Args, "--build-on", on.Name)
 	}
+	return cmd
+}
+
+// deployFrom returns the bytes that have crossed the link.
+func (b *builder) deployFrom(on *lab.Node, options ...string) int {
 	before := b.linkBytes()
-	output, err := cmd.CombinedOutput()
+	output, err := b.deployCommand(on, options...).CombinedOutput()
 	require.NoError(b.T, err, "%s", output)
 	require.NotContains(b.T, string(output), "\r", "progress is only for a terminal")
 	require.NotContains(b.T, string(output), "through this host")
