@@ -3,6 +3,7 @@ package catalog
 import (
 	"context"
 	"errors"
+	"strings"
 	"testing"
 	"time"
 
@@ -183,4 +184,40 @@ func TestADeployerOfRelease050LosesNoFields(t *testing.T) {
 	require.Equal(t, served.Routes, f.open().Groups["web"].Latest().Routes)
 	f.put(keys.Specs+"other", records.Encode(rollout.Group{Revisions: []rollout.Revision{served}}))
 	require.ErrorContains(t, deploy(stopped, "served"), "belongs to other")
+}
+
+// A gatewayKV has a replica carry out each transaction. Only the text of an error reaches a deployer.
+type gatewayKV struct {
+	pb.KVClient
+	who      gateway.Deployer
+	requests int
+}
+
+func (kv *gatewayKV) Txn(ctx context.Context, request *pb.TxnRequest, _ ...grpc.CallOption) (*pb.TxnResponse, error) {
+	kv.requests++
+	reply, err := kv.who.CarryOut(ctx, request)
+	if err != nil {
+		return nil, errors.New(err.Error())
+	}
+	return reply, nil
+}
+
+func TestADeployerReadsMorePartsThanOneResponseHolds(t *testing.T) {
+	f := newFleet(t, 0)
+	replica := &gatewayKV{who: gateway.Deployer{Name: "ci", Groups: []string{"shop"}, Store: f.store}}
+	var wanted []string
+	for _, id := range []string{"a", "b", "c", "d", "e"} {
+		wanted = append(wanted, keys.Part("shop", id))
+		f.put(keys.Part("shop", id), strings.Repeat(id, project.MaxPart))
+	}
+	m := newMemo(clientv3.NewKVFromKVClient(replica, nil))
+	require.NoError(t, m.getEach(t.Context(), wanted...))
+	require.NoError(t, m.failure)
+	for _, key := range wanted {
+		require.Len(t, m.values[key], project.MaxPart, key)
+	}
+
+	replica.requests = 0
+	require.ErrorContains(t, m.getEach(t.Context(), keys.Part("other", "a"), keys.Part("other", "b")), "permission denied")
+	require.Equal(t, 1, replica.requests, "a request that has failed for another reason is not repeated")
 }

@@ -7,6 +7,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/gateway"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/keys"
 )
 
@@ -62,6 +63,12 @@ func (m *memo) readsOf(wanted []string) (ops []clientv3.Op) {
 
 func (m *memo) read(ctx context.Context, ops []clientv3.Op) error {
 	reply, err := keys.ReadLarge(ctx, m.KV, ops...)
+	if half := len(ops) / 2; half > 0 && gateway.IsTooLarge(err) {
+		if err := m.read(ctx, ops[:half]); err != nil {
+			return err
+		}
+		return m.read(ctx, ops[half:])
+	}
 	if err != nil {
 		m.failure = cmp.Or(m.failure, err)
 		return err

@@ -51,6 +51,11 @@ func (r Relay) Txn(ctx context.Context, request *pb.TxnRequest, options ...grpc.
 	return reply, proto.Unmarshal(text, reply)
 }
 
+// IsTooLarge reports whether a transaction has failed because its response exceeds the 4 MiB that a replica passes on.
+func IsTooLarge(err error) bool {
+	return err != nil && strings.Contains(err.Error(), "received message larger than max")
+}
+
 // post tries the replicas that are up. Sending a transaction twice is safe: each either has a
 // condition, or writes a value that its key names.
 func (r Relay) post(ctx context.Context, body []byte) ([]byte, error) {
