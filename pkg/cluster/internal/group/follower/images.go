@@ -140,12 +140,35 @@ func (p *preparation) getImage(ctx context.Context, boxd *client.Client, image p
 	return err
 }
 
-// loadImage streams a built image from the replicas into the engine.
+// loadImage gives the engine a built image. It leaves out the layers that the engine seems to have, and sends them after all
+// if that fails: the files may be those of an earlier data root, or have been pruned meanwhile.
 func (p *preparation) loadImage(ctx context.Context, boxd *client.Client, image project.Image) error {
+	var omitted []string
+	for _, layer := range image.Blobs[1:] {
+		if _, err := os.Stat(engine.BlobFile(local.Root(p.Root), layer.Digest)); err == nil {
+			omitted = append(omitted, layer.Digest)
+		}
+	}
+	architecture, err := p.loadArchive(ctx, boxd, image, omitted)
+	if err != nil && len(omitted) > 0 {
+		architecture, err = p.loadArchive(ctx, boxd, image, nil)
+	}
+	if err != nil {
+		return err
+	}
+	if image.Platform == "" && architecture != runtime.GOARCH {
+		_, _ = boxd.ImageRemove(ctx, image.Pinned, client.ImageRemoveOptions{}) // so that the next attempt fails here too
+		return fmt.Errorf("it was built for %s; set 'platform: linux/%s' on the service", architecture, runtime.GOARCH)
+	}
+	return nil
+}
+
+// loadArchive streams an image from the replicas into the engine.
+func (p *preparation) loadArchive(ctx context.Context, boxd *client.Client, image project.Image, omitted []string) (architecture string, _ error) {
 	archive, writer := io.Pipe()
 	written := make(chan error, 1)
 	go func() {
-		err := p.writeArchive(ctx, writer, image)
+		err := p.writeArchive(ctx, writer, image, omitted)
 		writer.CloseWithError(err)
 		written <- err
 	}()
@@ -157,28 +180,24 @@ func (p *preparation) loadImage(ctx context.Context, boxd *client.Client, image 
 	}
 	_ = archive.Close() // it never fails
 	if cause := <-written; cause != nil && !errors.Is(cause, io.ErrClosedPipe) {
-		return cause
+		return "", cause
 	}
 	if err != nil {
-		return err
+		return "", err
 	}
 	loaded, err := boxd.ImageInspect(ctx, image.Pinned)
 	if err != nil {
-		return fmt.Errorf("boxd did not load it: %.300s", output)
+		return "", fmt.Errorf("boxd did not load it: %.300s", output)
 	}
-	if image.Platform == "" && loaded.Architecture != runtime.GOARCH {
-		_, _ = boxd.ImageRemove(ctx, image.Pinned, client.ImageRemoveOptions{}) // so that the next attempt fails here too
-		return fmt.Errorf("it was built for %s; set 'platform: linux/%s' on the service", loaded.Architecture, runtime.GOARCH)
-	}
-	return nil
+	return loaded.Architecture, nil
 }
 
-// writeArchive writes the format of `docker save`, without the layers that the engine has.
-func (p *preparation) writeArchive(ctx context.Context, to io.Writer, image project.Image) error {
+// writeArchive writes the format of `docker save`, without the layers that have the omitted digests.
+func (p *preparation) writeArchive(ctx context.Context, to io.Writer, image project.Image, omitted []string) error {
 	archive := tar.NewWriter(to)
 	var names []string
-	for i, blob := range image.Blobs {
-		if _, err := os.Stat(engine.BlobFile(local.Root(p.Root), blob.Digest)); err == nil && i > 0 {
+	for _, blob := range image.Blobs {
+		if slices.Contains(omitted, blob.Digest) {
 			names = append(names, "blobs/sha256/"+blob.Digest)
 			continue
 		}
