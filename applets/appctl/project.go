@@ -93,6 +93,8 @@ func (a *verbs) applicationName(ctx *ucli.Context) (string, error) {
 		return "", nil
 	case name == "" && len(a.project.Files) > 0:
 		return "", cli.Usagef("the project's name has no letter from a to z, and no digit; choose another with -p, or with 'name:' in the Compose file")
+	case name == "" && ctx.IsSet("adopt"):
+		return "", cli.Usagef("there is no compose.yaml here or above; copy the project's Compose file and its .env here, without its data")
 	case name == "":
 		return "", cli.Usagef("there is no compose.yaml here or above; go to the project's directory, or give -f FILE or -p NAME")
 	}

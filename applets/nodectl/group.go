@@ -30,7 +30,7 @@ func RunApp(c *cli.Call, applets cli.Table) error { return appctl.Run(c, applets
 func groupCommands(call *cli.Call, applets cli.Table) []*ucli.Command {
 	g := newGroupVerbs(call, applets)
 	files, overrides, pace := []string{"file", "files-dir", "env-file", "profile"}, appverb.OverrideOptions(), []string{"parallel", "timeout", "settle", "no-wait"}
-	config := slices.Concat(files, overrides, []string{"adopt", "selector"})
+	config := slices.Concat(files, overrides, []string{"adopt", "rehearse", "selector"})
 	verb := func(name, operands, usage, example string, action ucli.ActionFunc, flags []ucli.Flag, more ...ucli.Flag) *ucli.Command {
 		checked := func(ctx *ucli.Context) error {
 			least, most := strings.Count(operands, " ")+1-strings.Count(operands, "["), strings.Count(operands, " ")+1

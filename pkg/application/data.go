@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/corebox-os/corebox/pkg/application/internal/data"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/oldsite"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
@@ -26,6 +27,10 @@ func addDataVerbs(add func(string, cobra.PositionalArgs, func(context.Context, [
 		ctx, stop := signal.NotifyContext(ctx, syscall.SIGTERM)
 		defer stop()
 		return node.RunBackups(ctx, args[0])
+	})
+	add(oldsite.SourceVerb, cobra.MinimumNArgs(1), func(ctx context.Context, paths []string) error {
+		data.ServeSource(ctx, paths, os.Stdin, os.Stdout)
+		return nil
 	})
 	for _, verb := range []string{project.TransferVerb, project.BackUpVerb} {
 		add(verb, cobra.ExactArgs(1), func(ctx context.Context, args []string) error {

@@ -104,6 +104,7 @@ func (c *Command) WithClient(ctx *ucli.Context, use func(*apps.Client) error) er
 			Progress: func(bytes, total int64) { c.progress.Show("copying", bytes, total) },
 		}
 		defer c.progress.Clear()
+		defer client.Close()
 		if c.IsInteractive() {
 			client.Ask = c.Ask
 		}
@@ -143,6 +144,9 @@ func (c *Command) DoWith(ctx context.Context, client *apps.Client, i apps.Intent
 	err = client.Run(interruptible, change)
 	if err != nil && interruptible.Err() != nil && i.Verb == apps.BackUp {
 		return fmt.Errorf("%w; %s shows which snapshots were completed", ErrInterrupted, c.Words.Quote("snapshots", change.Application))
+	}
+	if err != nil && interruptible.Err() != nil && i.MoveIn.Host != "" { // the error says where the site runs
+		return fmt.Errorf("%w: %w", ErrInterrupted, err)
 	}
 	if err != nil && interruptible.Err() != nil {
 		return fmt.Errorf("%w; if a revision was stored, it is still rolled out, and %s shows how it ends", ErrInterrupted, c.Words.Quote("status", change.Application))

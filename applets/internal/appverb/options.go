@@ -68,7 +68,9 @@ func flagNamed(name string) ucli.Flag {
 	case "downgrade":
 		return list("start a Compose `SERVICE`'s earlier image on data that a later one has written; may be repeated")
 	case "adopt":
-		return &ucli.StringFlag{Name: name, Usage: "take over the data of a `PROJECT` that 'docker compose up' runs, or of a deleted group"}
+		return &ucli.StringFlag{Name: name, Usage: "take over the data of a `PROJECT` that 'docker compose up' runs, or of a deleted group; ssh://HOST[/PROJECT] moves it in from another host"}
+	case "rehearse":
+		return toggle("with --adopt ssh://HOST, start the project there again after its data is copied")
 	case "selector":
 		return &ucli.GenericFlag{Name: name, Aliases: []string{"l"}, Value: new(ctl.AllTerms), Usage: "the nodes, by `LABELS` such as role=web,zone!=a; may be repeated; '' is all (default: as before, or all)"}
 	case "parallel":
@@ -136,6 +138,9 @@ func (c *Command) intent(ctx *ucli.Context, verb apps.Verb) (apps.Intent, error)
 		ChangesEnvFile: ctx.Bool("change-env-file"), AcceptsSize: ctx.Bool("accept-size"),
 	}
 	i.Overrides.Adopt, i.Database = ctx.String("adopt"), ctx.String("upgrade-database")
+	if err := takeOldHost(ctx, &i); err != nil {
+		return i, err
+	}
 	if err := ctl.WantOperands(ctx, 1, max(1, ctx.NArg())); err != nil {
 		return i, err
 	}

@@ -78,6 +78,9 @@ func (c *Client) open(ctx context.Context) (*catalog.Catalog, error) {
 	return groups, nil
 }
 
+// Close ends what plans have opened. Their changes cannot run afterwards.
+func (c *Client) Close() { c.runner().Close() }
+
 // Plan reads the facts for an intent, and makes its plan. It changes nothing, and prints only warnings.
 func (c *Client) Plan(ctx context.Context, i Intent) (*Change, error) {
 	i.Words = c.Words

@@ -52,10 +52,8 @@ func (o *operator) command(args ...string) *exec.Cmd {
 func (o *operator) commandIn(dir string, words ...string) *exec.Cmd {
 	cmd := exec.CommandContext(o.T.Context(), o.binary, words...)
 	cmd.Dir = dir
-	cmd.Env = []string{"HOME=" + o.Dir, "SSL_CERT_FILE=" + o.cert}
-	if o.hasContext {
-		cmd.Env = append(cmd.Env, "PATH="+o.Dir+"/bin")
-	} else {
+	cmd.Env = []string{"HOME=" + o.Dir, "SSL_CERT_FILE=" + o.cert, "PATH=" + o.Dir + "/bin"}
+	if !o.hasContext {
 		cmd.Env = append(cmd.Env, "NODECTL_CREDENTIALS="+o.Nodes[0].Dir+"/var/credentials")
 	}
 	return cmd

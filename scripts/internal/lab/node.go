@@ -178,3 +178,13 @@ func (n *Node) AwaitLines(want int, pattern, script string) {
 		return err
 	})
 }
+
+// AddHost returns one that is no node, with the address Subnet + number. It lasts until the test ends.
+func (l *Lab) AddHost(number int) *testbed.Host {
+	host, err := testbed.NewHost()
+	l.Check(err)
+	l.test.Cleanup(host.Close)
+	_, err = l.fabric.Plug(host, "eth0", number, fmt.Sprint(Subnet, number))
+	l.Check(err)
+	return host
+}

@@ -360,6 +360,9 @@ func (s *session) recall(ctx context.Context, r transfer.Request) error {
 // stageForTrial leaves the data of the services that the node runs to the trial. The others get theirs at once: no
 // other revision starts them here, and after a trial that never came the next would start them empty.
 func (s *session) stageForTrial(ctx context.Context, request transfer.Request) error {
+	if err := s.op.reopen(ctx); err != nil { // after Prepare, for data from another host
+		return err
+	}
 	a, err := s.local.Assignment()
 	if err != nil {
 		return err

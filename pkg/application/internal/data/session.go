@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"runtime"
 	"slices"
 
 	"github.com/corebox-os/corebox/pkg/application/internal/observe"
@@ -59,7 +60,7 @@ func (s *session) handle(ctx context.Context, r transfer.Request, stream *transf
 	if r.Services != nil {
 		s.services = r.Services
 	}
-	if s.op == nil && !slices.Contains([]transfer.Verb{transfer.List, transfer.Describe, transfer.Probe, transfer.Examine, transfer.RunJob, transfer.Open}, r.Verb) {
+	if s.op == nil && !slices.Contains([]transfer.Verb{transfer.List, transfer.Describe, transfer.Probe, transfer.Examine, transfer.RunJob, transfer.Open, transfer.Program}, r.Verb) {
 		s.op, err = s.beginFor(ctx, r.Verb)
 		if err != nil {
 			return reply, err
@@ -92,6 +93,8 @@ func (s *session) handle(ctx context.Context, r transfer.Request, stream *transf
 		err = s.rehearse(ctx)
 	case transfer.Convert:
 		err = s.convert(ctx)
+	case transfer.Program:
+		reply.Architecture, err = runtime.GOARCH, sendProgram(stream)
 	case transfer.Offer:
 		reply.Mounts, err = s.offer(ctx)
 	case transfer.Send:

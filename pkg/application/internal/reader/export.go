@@ -28,8 +28,12 @@ func (p *pinner) export(ctx context.Context, name string) (project.Image, error)
 	if err != nil {
 		return project.Image{}, fmt.Errorf("cannot export the image %s: %w", name, err)
 	}
-	// No registry has this name, and its tag is the image's ID.
-	return withConfig(project.Image{Name: name, Pinned: "corebox.localhost/" + p.request.Group + ":" + blobs[0].Digest[:32], Blobs: blobs}, config), nil
+	return p.exported(name, blobs, config), nil
+}
+
+// exported gives an image a name that no registry has, with its ID as the tag.
+func (p *pinner) exported(name string, blobs []project.Blob, config *v1.Config) project.Image {
+	return withConfig(project.Image{Name: name, Pinned: "corebox.localhost/" + p.request.Group + ":" + blobs[0].Digest[:32], Blobs: blobs}, config)
 }
 
 // inspect returns the config of an image. It also returns the blobs that save would, if the engine is a node's that serves
@@ -67,6 +71,11 @@ func (p *pinner) save(ctx context.Context, name string) ([]project.Blob, error) 
 		return nil, err
 	}
 	defer func() { _ = stream.Close() }() // it was only read
+	return p.spoolImage(stream)
+}
+
+// spoolImage takes the output of `docker save`, and returns the config and the layers.
+func (p *pinner) spoolImage(stream io.Reader) ([]project.Blob, error) {
 	var index []struct {
 		Config string
 		Layers []string

@@ -63,7 +63,7 @@ func (p *pinner) build(ctx context.Context) error {
 	var built []string
 	for _, name := range p.project.ServiceNames() {
 		switch config := p.project.Services[name]; {
-		case config.Build == nil:
+		case config.Build == nil, p.isOld(name):
 		case isPublished(config):
 			p.warnf("service %s is not built, because its Dockerfile does not exist; it gets the image %s", name, config.Image)
 		default:
@@ -111,7 +111,7 @@ func isPublished(c types.ServiceConfig) bool {
 func (p *pinner) pinService(ctx context.Context, s *project.Service) error {
 	config := p.project.Services[s.Name]
 	pin := func(name string) (json.RawMessage, error) {
-		pinned, err := p.pin(ctx, name, config.PullPolicy)
+		pinned, err := p.pinFor(ctx, config, name)
 		pinned.Platform = config.Platform
 		s.Images = append(s.Images, pinned)
 		text, _ := json.Marshal(pinned.Pinned) // a string always encodes

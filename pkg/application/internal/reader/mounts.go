@@ -169,7 +169,13 @@ func (d *draft) takeRelative(m *types.ServiceVolumeConfig, written string) error
 	source := m.Source
 	m.Source = onNode(name)
 	info, err := os.Stat(source)
+	oldPath := d.oldPathAt(m.Target)
 	switch {
+	case errors.Is(err, fs.ErrNotExist) && oldPath != "" && m.ReadOnly:
+		return fmt.Errorf("%s does not exist here, and only what a service writes to is moved; copy %s from %s into the project", written, oldPath, d.request.Old[d.Name].Host)
+	case errors.Is(err, fs.ErrNotExist) && oldPath != "":
+		d.keepsData(cmp.Or(relativeName(name), written))
+		return nil
 	case errors.Is(err, fs.ErrNotExist) && m.Bind != nil && !bool(m.Bind.CreateHostPath):
 		return fmt.Errorf("cannot mount %s: it does not exist", written)
 	case errors.Is(err, fs.ErrNotExist): // the node makes an empty directory, as one host would
@@ -187,7 +193,10 @@ func (d *draft) takeRelative(m *types.ServiceVolumeConfig, written string) error
 	}
 	isEmptyFile := info.Mode().IsRegular() && info.Size() == 0 // such as Traefik's acme.json
 	isData := !m.ReadOnly && (info.IsDir() || isEmptyFile || isDatabase(name))
-	if err := d.pack(source, name, info, isData); err != nil {
+	if err := d.pack(source, name, info, isData); err != nil && isData {
+		const format = "cannot send %s to the nodes: %w; if it is a copy of data that another host has, take it out of the project, and move that data in with --adopt ssh://HOST"
+		return fmt.Errorf(format, written, err)
+	} else if err != nil {
 		return fmt.Errorf("cannot send %s to the nodes: %w", written, err)
 	}
 	if isData {

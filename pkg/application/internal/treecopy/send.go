@@ -76,6 +76,9 @@ var errChanged = errors.New("it has changed while it was read")
 func (s *Source) Send(ctx context.Context, out io.Writer, isLast bool) error {
 	how := unix.OpenHow{Flags: unix.O_RDONLY | unix.O_DIRECTORY | unix.O_CLOEXEC, Resolve: unix.RESOLVE_NO_SYMLINKS}
 	parent, err := unix.Openat2(unix.AT_FDCWD, filepath.Dir(s.path), &how)
+	if errors.Is(err, unix.ENOSYS) { // a project may move in from a host before Linux 5.6, whose paths package oldsite has chosen
+		parent, err = unix.Open(filepath.Dir(s.path), int(how.Flags)|unix.O_NOFOLLOW, 0)
+	}
 	if err != nil {
 		return fmt.Errorf("cannot read %s: %w", s.path, err)
 	}

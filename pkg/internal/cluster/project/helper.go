@@ -36,10 +36,24 @@ type LoadRequest struct {
 	Context  string           // the name of the cluster's, if it has one
 	Builder  string           // the node that the engine is on, if images may stay there
 	Identify bool             // only the Identity is wanted
+	// Old has the services that move in from another host. They keep their images.
+	Old map[string]OldService
 	// LookUpWithin asks only for Lookups of the tags of Pinned.
 	LookUpWithin time.Duration
 	// OnlyDigests says that those need not have the volumes of their images, which cost a pull to read.
 	OnlyDigests bool
+}
+
+// An OldService is one that Docker runs on another host.
+type OldService struct {
+	Host           string
+	Image, ImageID string   // as its container has them
+	Digests        []string // REPOSITORY@DIGEST of that image
+	Env, Volumes   []string // of that image
+	// Save is a command for oldsite.Start that prints the image, as `docker save` does.
+	Save []string
+	// Paths has what its container mounts, by target.
+	Paths map[string]string
 }
 
 // An Identity is what appctl needs of a project before it connects to a cluster.

@@ -108,8 +108,15 @@ func (s *Session) Call(r Request) (Reply, error) {
 	return s.await(nil)
 }
 
+// Download makes a request, and passes on its stream.
+func (s *Session) Download(r Request, each func([]byte)) (Reply, error) {
+	s.send(request, encode(r))
+	return s.await(each)
+}
+
 // CopyTo relays one pass, and returns when the other node has it on its disk. progress gets the bytes so far.
 func (s *Session) CopyTo(to *Session, progress func(bytes int64)) (bytes int64, err error) {
+	defer context.AfterFunc(to.client.ctx, func() { s.client.fail(context.Cause(to.client.ctx)) })() // it may have another client
 	to.send(request, encode(Request{Verb: Receive}))
 	s.send(request, encode(Request{Verb: Send}))
 	_, err = s.await(func(payload []byte) {

@@ -56,6 +56,8 @@ const (
 	Convert Verb = "convert"
 	// Rehearse fails if it can tell, while that service still runs, that Convert would.
 	Rehearse Verb = "rehearse"
+	// Program streams the node's program for a host that a project moves in from, and replies with its Architecture.
+	Program Verb = "program"
 )
 
 // A Request is from the client.
@@ -109,6 +111,8 @@ type Reply struct {
 	Skipped    map[string]string `json:",omitempty"` // by service, why it would have to be stopped
 	Warnings   []string          `json:",omitempty"`
 	IsStandby  bool              `json:",omitempty"`
+
+	Architecture string `json:",omitempty"` // as Go calls it
 }
 
 // A Mount has data. Each node finds its own path for it.

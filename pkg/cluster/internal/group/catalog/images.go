@@ -46,7 +46,7 @@ func (c *Catalog) asTheyRun(ctx context.Context, group string, last []placement.
 
 // addImages tells a request where it builds, and what its tags have stood for so far.
 func (c *Catalog) addImages(ctx context.Context, request *project.LoadRequest, s source) (err error) {
-	request.Builder = s.Builder
+	request.Builder, request.Old = s.Builder, s.Old
 	if s.imagesOf != "" {
 		request.Pinned, request.KeepsImages = c.pinnedImages(ctx, s.imagesOf), true
 		return nil

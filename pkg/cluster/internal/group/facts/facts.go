@@ -26,6 +26,7 @@ type Reader struct {
 	Say, Warn func(line string)
 
 	declared map[string]catalog.Draft       // what ReadDirectory has drafted, by group
+	clients  []*transfer.Client             // of the OldSources
 	listed   map[string][]transfer.Snapshot // the shared repositories, by group and node
 }
 
@@ -44,6 +45,8 @@ type Change struct {
 	Moving []string
 	// Requests make the nodes stage the data of a restore, by service.
 	Requests map[string]transfer.Request
+	// Source is where the data comes from if the application moves in.
+	Source *OldSource
 }
 
 // Gather returns the facts for an intent about one application.

@@ -36,6 +36,7 @@ func (r *Reader) Observe(ctx context.Context, c *Change) (err error) {
 		return err
 	}
 	r.noteDomains(ctx, c)
+	r.findDomainsElsewhere(ctx, c)
 	r.findUnrestored(ctx, c)
 	return r.Err()
 }

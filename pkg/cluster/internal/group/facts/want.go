@@ -35,6 +35,9 @@ func (r *Reader) Want(ctx context.Context, i plan.Intent) (*Change, error) {
 	case plan.Move:
 		return c, r.wantMove(ctx, c)
 	}
+	if i.MoveIn.Host != "" {
+		return c, r.wantMoveIn(ctx, c)
+	}
 	d, err := r.draft(ctx, c)
 	if err != nil {
 		return nil, err

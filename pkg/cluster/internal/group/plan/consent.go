@@ -23,7 +23,7 @@ func habitOf(i Intent) habit {
 	}
 	switch i.Verb {
 	case Deploy, Rollback:
-		return habit{needs: []Kind{ApplicationRemoved, DataConverted, ServiceRemoved, DomainGoes, ServiceStopped, VariableEmptied, Irreversible}, asksAlways: true, isThorough: true}
+		return habit{needs: []Kind{ApplicationRemoved, DataReplaced, DataConverted, OldStops, OldPauses, ServiceRemoved, DomainGoes, ServiceStopped, VariableEmptied, Irreversible}, asksAlways: true, isThorough: true}
 	case Restore, Undo:
 		return habit{needs: []Kind{DataReplaced}, asksAlways: true}
 	case Remove:

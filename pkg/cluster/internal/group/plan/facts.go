@@ -26,6 +26,8 @@ type Facts struct {
 
 	// Arrivals name the services that get their data from another node or from a backup.
 	Arrivals []Arrival
+	// Old is the project that the Arrivals come from, if the application moves in.
+	Old *OldProject
 	// Restarts, Saves and Jobs name the services that are to be restarted, backed up, or run as a job.
 	Restarts, Saves, Jobs []string
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/advice"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/oldsite"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
@@ -35,6 +36,7 @@ const (
 	RunJob     Verb = "run-job"
 	SetProxy   Verb = "https"
 	AutoUpdate Verb = "auto-update"
+	MovedIn    Verb = "adopt" // only a cause: a deploy that has moved the application in, and was no rehearsal
 	// Rotate and RemoveNode concern the whole cluster, and have a plan for each application that they touch.
 	Rotate     Verb = "rotate"
 	RemoveNode Verb = "remove-node"
@@ -58,6 +60,7 @@ type Intent struct {
 	Database string // the service whose data a deploy converts for its next major version
 	Restore  RestoreOptions
 	Proxy    ProxyOptions
+	MoveIn   MoveInOptions
 	// Timeout limits the restart of a service on one node.
 	Timeout time.Duration
 
@@ -84,6 +87,8 @@ type Source struct {
 
 	// Pull resolves every tag anew. SparesData resolves none that a service with data has.
 	Pull, SparesData bool
+
+	Old map[string]project.OldService // see project.LoadRequest
 }
 
 // RestoreOptions choose the snapshots of a restore, and the definitions that run on their data.
@@ -95,6 +100,15 @@ type RestoreOptions struct {
 	TrustsSnapshot bool          // its definitions run even if the cluster does not know them
 	AcceptsGaps    bool          // a dump is restored even if it is empty or incomplete
 	LoadTimeout    time.Duration // for each dump; 0 goes by its size
+}
+
+// MoveInOptions name a Compose project on a host that is no node, whose data and images a deploy takes.
+type MoveInOptions struct {
+	Host    string // for people; empty for any other deploy
+	Project string // empty for the usual one
+	Login   oldsite.Login
+	// Rehearses says that the project starts again there.
+	Rehearses bool
 }
 
 // ProxyOptions are the settings of the proxy for HTTPS. An empty one stays as it is.

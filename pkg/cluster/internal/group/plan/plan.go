@@ -58,6 +58,7 @@ const (
 	CopyData                   // copies the services' data from their node, and then rolls out
 	StageData                  // has the nodes fetch data of an earlier time, and then rolls out
 	ConvertData                // stops the application, has a node convert a database, and then rolls out
+	MoveIn                     // copies the data from a host that is no node, stops the project there, and then rolls out
 	StopProxy                  // stops the proxy, if no domain needs it then
 	RestartOn                  // restarts one service on its nodes, one after the other
 	RunOnce                    // runs a job
@@ -110,6 +111,8 @@ func stepsOfRevision(f Facts) (all []Step) {
 		rollOut.Services = append(rollOut.Services, a.Service)
 		rollOut.Nodes = append(rollOut.Nodes, without(s.Nodes, rollOut.Nodes)...)
 		switch {
+		case f.Old != nil:
+			rollOut.Action = MoveIn
 		case a.IsConverted:
 			rollOut.Action = ConvertData
 		case a.Node == "":
@@ -185,8 +188,8 @@ func agreed(f Facts) map[string][]string {
 // A thorough command also vouches for all else that it names. One that is meant to stop a service cannot know who needs that one.
 func health(f Facts, i Intent, p Plan) (h judge.Health) {
 	isThorough := habitOf(i).isThorough
-	// DNS may not lead to this cluster yet, which is no failure of a restore or a start.
-	h.OnEveryProxy = isThorough && i.Verb != Start
+	// DNS may not lead to this cluster yet, which is no failure of a restore, a start or a move from another host.
+	h.OnEveryProxy = isThorough && i.Verb != Start && f.Old == nil
 	mayStopOne := slices.Contains([]Verb{Stop, Scale, RemoveNode}, i.Verb)
 	stopsOne := mayStopOne && p.StopsAService()
 	for at, s := range f.Wanted.Services {

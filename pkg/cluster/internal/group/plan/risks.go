@@ -35,6 +35,11 @@ const (
 	ApplicationRemoved Kind = iota
 	DataReplaced            // by that of an earlier time; Detail is its origin
 	DataConverted           // for another major version of its database
+	OldStops                // the project on the host in Detail, which the application moves in from
+	OldPauses               // the same for a rehearsal
+	RunsTwice               // on that host, and here
+	DomainElsewhere         // it still leads to that host
+	VariablesDiffer         // from those on that host
 	ServiceRemoved
 	DomainGoes
 	SiteInterrupted // because the proxy restarts or moves
@@ -72,7 +77,7 @@ func has(risks []Risk, kinds ...Kind) bool {
 
 // risks compares the two states. It knows the operator's overrides, and not the verb.
 func risks(f Facts, i Intent) []Risk {
-	all := slices.Concat(risksOfApplication(f), risksOfDomains(f))
+	all := slices.Concat(risksOfApplication(f), risksOfMovingIn(f), risksOfDomains(f))
 	for _, now := range f.Now.Services {
 		all = append(all, risksOfLeaving(f, now)...)
 		all = append(all, risksOfBackups(f, now)...)

@@ -25,6 +25,8 @@ func (r Risk) Text(words advice.Words, application string) string {
 	case DataConverted:
 		const format = "%s is down until the database of %s has been loaded; %s goes back to the old version, without what is written after the upgrade"
 		return fmt.Sprintf(format, application, service, words.Quote("restore", application, "--undo"))
+	case OldStops, OldPauses, RunsTwice, DomainElsewhere, VariablesDiffer:
+		return r.textOfMovingIn(words, application)
 	case ServiceRemoved:
 		return service + " is removed"
 	case DomainGoes:
@@ -137,6 +139,8 @@ func Summarize(risks []Risk, application string) string {
 		return "replaces the data that " + application + " has now"
 	case DataConverted:
 		return "stops " + application + " to upgrade the database of " + list
+	case OldStops, OldPauses:
+		return "stops the site on " + risks[0].Detail
 	case ServiceRemoved:
 		return "removes " + list + " from " + application
 	case DomainGoes:
@@ -166,7 +170,7 @@ func (s Step) Text() string {
 		return "starts the proxy for HTTPS on " + nodes
 	case RemoveFormer:
 		return "takes over the data, after the services have stopped under their former name"
-	case CopyData:
+	case CopyData, MoveIn:
 		return "copies the data of " + services + " to " + nodes + ", and keeps the old copy"
 	case StageData:
 		return "puts the data of " + services + " in place on " + nodes

@@ -135,21 +135,30 @@ func (m *move) open(ctx context.Context, client *transfer.Client, from, to strin
 
 // copy returns when the services are held, and the other node has all their data in its place.
 func (m *move) copy() error {
+	if err := m.copyWhileRunning(); err != nil {
+		return err
+	}
+	m.Say("stopping " + m.names)
+	if err := m.copyRest(); err != nil {
+		return err
+	}
+	_, err := m.target.Call(transfer.Request{Verb: transfer.Install, Revision: m.revision})
+	return err
+}
+
+func (m *move) copyWhileRunning() error {
 	last, err := m.pass("copied while it runs", m.total)
 	for passes := 1; err == nil && last > shortPass && passes < maxPasses; passes++ {
 		last, err = m.pass("copied what had changed", 0)
 	}
-	if err != nil {
-		return err
-	}
-	m.Say("stopping " + m.names)
+	return err
+}
+
+func (m *move) copyRest() error {
 	if _, err := m.source.Call(transfer.Request{Verb: transfer.Hold, Move: m.id}); err != nil {
 		return err
 	}
-	if _, err := m.pass("copied the rest", 0); err != nil {
-		return err
-	}
-	_, err = m.target.Call(transfer.Request{Verb: transfer.Install, Revision: m.revision})
+	_, err := m.pass("copied the rest", 0)
 	return err
 }
 

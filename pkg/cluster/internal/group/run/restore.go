@@ -23,7 +23,9 @@ import (
 type restore struct {
 	job
 	// follow returns at the end of a revision's rollout, and fails unless the application works.
-	follow   func(rollout.Revision) error
+	follow func(rollout.Revision) error
+	// fetch has the nodes get the data, in sessions that it adds by node.
+	fetch    func(context.Context, *transfer.Client, map[string]*transfer.Session) error
 	services []string
 	stored   rollout.Revision
 	staged   []string // the nodes that have left the swap to their trial
@@ -32,6 +34,7 @@ type restore struct {
 // Restore gives services the data of an earlier time. If they then do not work, it puts the displaced data back.
 func (r Runner) Restore(ctx context.Context, c *facts.Change, p plan.Plan, follow func(rollout.Revision) error) error {
 	under := &restore{job: r.job(c, p), follow: follow, services: c.Project.Draft.Cause.Services}
+	under.fetch = under.request
 	err := under.carryOut(ctx)
 	if err != nil && under.stored.Number != 0 {
 		return under.afterFailure(ctx, err)
@@ -48,7 +51,10 @@ func (r *restore) carryOut(ctx context.Context) error {
 	claim := transfer.Claim{Verb: string(plan.Restore), Author: r.Author}
 	err := r.WithClaim(ctx, r.Status.Store, r.Project, r.services, claim, func(claimed context.Context, claim *catalog.Claim) error {
 		keepSessions := context.AfterFunc(claimed, client.Close)
-		if err := r.stage(claimed, client, sessions); err != nil {
+		if err := r.fetch(claimed, client, sessions); err != nil {
+			return err
+		}
+		if err := r.stage(claimed, sessions); err != nil {
 			return err
 		}
 		stored, _, err := r.store(claimed, claim.Condition())
@@ -74,8 +80,7 @@ func (r *restore) carryOut(ctx context.Context) error {
 	return nil
 }
 
-func (r *restore) stage(ctx context.Context, client *transfer.Client, sessions map[string]*transfer.Session) (err error) {
-	d := r.Project.Draft
+func (r *restore) request(ctx context.Context, client *transfer.Client, sessions map[string]*transfer.Session) (err error) {
 	for _, a := range r.Arrivals { // in their order, because data that several snapshots have is taken from the first
 		request, exists := r.Requests[a.Service]
 		if !exists {
@@ -96,6 +101,11 @@ func (r *restore) stage(ctx context.Context, client *transfer.Client, sessions m
 			return fmt.Errorf("cannot restore service %s, so nothing has changed: %w%s", a.Service, err, r.adviseOnImages())
 		}
 	}
+	return nil
+}
+
+func (r *restore) stage(ctx context.Context, sessions map[string]*transfer.Session) error {
+	d := r.Project.Draft
 	if err := r.Reload(ctx, d); err != nil {
 		return err
 	}

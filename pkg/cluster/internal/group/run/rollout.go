@@ -105,7 +105,7 @@ func (j job) showProgress(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var watcher sync.WaitGroup
 	watcher.Go(func() {
-		j.Status.At(appstatus.Public).Follow(ctx, j.name, len(j.Requests) > 0, func(line string) { j.Say("  " + line) })
+		j.Status.At(appstatus.Public).Follow(ctx, j.name, j.isStaged(), func(line string) { j.Say("  " + line) })
 	})
 	return func() {
 		cancel()

@@ -35,13 +35,26 @@ type job struct {
 	*facts.Change
 	plan plan.Plan
 	name string
+	// arrival is set if the application moves in.
+	arrival *arrival
 }
 
-func (r Runner) job(c *facts.Change, p plan.Plan) job { return job{r, c, p, p.Application} }
+func (r Runner) job(c *facts.Change, p plan.Plan) job {
+	return job{Runner: r, Change: c, plan: p, name: p.Application}
+}
 
 // Run takes the steps of a plan, and fails unless the application then has the health that the plan expects.
 func (r Runner) Run(ctx context.Context, c *facts.Change, p plan.Plan) error {
-	j, began := r.job(c, p), time.Now()
+	j := r.job(c, p)
+	if c.Source == nil {
+		return j.run(ctx)
+	}
+	j.arrival = &arrival{OldSource: c.Source}
+	return j.endMoveIn(ctx, j.run(ctx))
+}
+
+func (j job) run(ctx context.Context) error {
+	r, c, p, began := j.Runner, j.Change, j.plan, time.Now()
 	if c.IsRevision && p.Steps[0].Action != plan.RollOut { // nothing is stopped or copied for a plan that a later revision has outdated
 		if err := r.Reload(ctx, c.Project.Draft); err != nil {
 			return err
@@ -81,6 +94,8 @@ func (j job) take(ctx context.Context, step plan.Step) error {
 		return j.move(ctx)
 	case plan.StageData:
 		return j.Restore(ctx, j.Change, j.plan, func(stored rollout.Revision) error { return j.conclude(ctx, stored, true) })
+	case plan.MoveIn:
+		return j.moveIn(ctx)
 	case plan.ConvertData:
 		return j.convert(ctx, step.Services[0])
 	case plan.RestartOn:
@@ -115,6 +130,9 @@ func (j job) store(ctx context.Context, conditions ...clientv3.Cmp) (r rollout.R
 	return r, isNew, err
 }
 
+// isStaged reports whether the nodes swap other data in during the trial of the revision.
+func (j job) isStaged() bool { return len(j.Requests) > 0 || j.Source != nil }
+
 // errChanged says that a plan no longer fits the cluster.
 var errChanged = errors.New("the cluster has changed since the plan was shown, and nothing was stored; run the command again for the present plan")
 
@@ -130,7 +148,7 @@ func (j job) checkFacts(ctx context.Context) error {
 			return errChanged
 		}
 	}
-	if len(j.Requests) > 0 && again.Digest != shown.Digest { // the nodes wait for that digest
+	if j.isStaged() && again.Digest != shown.Digest { // the nodes wait for that digest
 		return errChanged
 	}
 	if j.Former.Group != "" || j.InEffect(j.name).Is(j.Now.Revision) {

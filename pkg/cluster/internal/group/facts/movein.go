@@ -1,0 +1,241 @@
+package facts
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/catalog"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/plan"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/oldsite"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
+	"github.com/corebox-os/corebox/pkg/size"
+)
+
+// An OldSource is the project that an application moves in from.
+type OldSource struct {
+	*oldsite.Site
+	oldsite.Match
+	// Node gets the data, and Session sends it. That stays open from the plan to Reader.Close.
+	Node    string
+	Session *transfer.Session
+}
+
+// wantMoveIn wants the operator's project with the images and the data that it has on a host which is no node.
+func (r *Reader) wantMoveIn(ctx context.Context, c *Change) error {
+	i := c.Intent
+	if err := r.checkMoveIn(i); err != nil {
+		return err
+	}
+	site, err := oldsite.Find(ctx, i.MoveIn.Login, i.MoveIn.Host, i.MoveIn.Project, i.Application)
+	if err != nil {
+		return err
+	}
+	if err := r.checkNotMovedIn(ctx, i.Application, site); err != nil {
+		return err
+	}
+	i.Source.Old = site.Services(ctx)
+	d, err := r.readSource(ctx, i)
+	if err != nil {
+		return err
+	}
+	d.TakeOptions(i.Rollout)
+	p, err := r.ProjectOf(ctx, d)
+	if err != nil {
+		return err
+	}
+	source := &OldSource{Site: site}
+	source.Match, err = site.Match(p.Services, i.Overrides.EmptyVolumes)
+	if err != nil {
+		return err
+	}
+	if len(source.Copies) == 0 {
+		return fmt.Errorf("the project %s on %s has no data for these services, so deploy without --adopt", site.Project, site.Host)
+	}
+	if err := r.WantDraft(ctx, c, source.draftOf(c, p)); err != nil {
+		return err
+	}
+	source.Node, err = nodeOfArrivals(c.Project)
+	if err != nil {
+		return err
+	}
+	if err := r.openSource(ctx, c.Intent.Application, source); err != nil {
+		return err
+	}
+	source.describeIn(c)
+	return nil
+}
+
+func (r *Reader) checkMoveIn(i plan.Intent) error {
+	switch {
+	case r.IsDeployer():
+		return errors.New("--adopt from another host needs the role operator")
+	case len(i.Source.Files) == 0:
+		return errors.New("--adopt needs the project's Compose file; give -f FILE")
+	case i.NoWait, i.Database != "":
+		return errors.New("--adopt from another host cannot be combined with --no-wait or --upgrade-database")
+	}
+	return nil
+}
+
+// checkNotMovedIn keeps a repeated command from replacing an application's data with that from before its move.
+func (r *Reader) checkNotMovedIn(ctx context.Context, name string, site *oldsite.Site) error {
+	if r.InEffect(name).Digest == "" {
+		return nil
+	}
+	hasMovedIn := !site.IsActive() // the history may be too short to tell
+	for _, revision := range r.Groups[name].Revisions {
+		isMove := r.CauseOf(ctx, name, revision).Verb == string(plan.MovedIn)
+		hasMovedIn = (hasMovedIn || isMove) && revision.Digest != ""
+	}
+	if !hasMovedIn {
+		return nil
+	}
+	const format = "%s runs here already, and the data on %s may be older; deploy without --adopt or, to move in again, first run %s"
+	return fmt.Errorf(format, r.Words.Subject(name), site.Host, r.Words.Quote("rm", name))
+}
+
+// draftOf adds the arrivals to a Change, and returns the project's draft with their consents.
+func (s *OldSource) draftOf(c *Change, p catalog.Project) catalog.Draft {
+	d, origin := p.Draft, s.Host+"/"+s.Project
+	for _, service := range p.Services {
+		if slices.ContainsFunc(service.Data, s.Brings) {
+			c.Arrivals = append(c.Arrivals, plan.Arrival{Service: service.Name, Origin: "its first start here"})
+			d.Consents.Arriving = append(d.Consents.Arriving, service.Name)
+		}
+	}
+	// A service that only the old host has is no concern of the nodes.
+	d.Consents.EmptyVolumes = slices.DeleteFunc(slices.Clone(d.Consents.EmptyVolumes), func(name string) bool {
+		return p.Index(name) < 0 && slices.ContainsFunc(s.Containers, func(old oldsite.Container) bool { return old.Service == name })
+	})
+	d.Note, d.Cause = "adopt "+origin, project.Cause{Verb: string(plan.MovedIn)}
+	if c.Intent.MoveIn.Rehearses {
+		d.Note, d.Cause = "rehearsal of "+origin, project.Cause{}
+	}
+	return d
+}
+
+func nodeOfArrivals(p catalog.Project) (node string, err error) {
+	for _, e := range p.Entries(p.Draft.Consents.Arriving) {
+		if e.Home.Node == "" || node != "" && e.Home.Node != node {
+			return "", fmt.Errorf("service %s would not have its data on one node with the others; move in to one node, and place the services afterwards", e.Name)
+		}
+		node = e.Home.Node
+	}
+	return node, nil
+}
+
+// openSource has the old host run the program of the node, and measure the data.
+func (r *Reader) openSource(ctx context.Context, name string, s *OldSource) error {
+	if err := r.RequireUpdated(s.Node); err != nil {
+		return err
+	}
+	if r.TakesNoBackups(s.Node) {
+		return fmt.Errorf("the release of %s cannot take a project from another host; update that node first", s.Node)
+	}
+	program, architecture, err := r.programOf(ctx, name, s.Node)
+	if err != nil {
+		return err
+	}
+	if architecture != s.Architecture {
+		return fmt.Errorf("%s has the architecture %s and %s has %s, so the images and the files of databases do not fit; deploy anew, and load dumps", s.Host, s.Architecture, s.Node, architecture)
+	}
+	conn, err := s.OpenSource(ctx, program, s.Copies)
+	if err != nil {
+		return err
+	}
+	client := r.NewClient(ctx)
+	r.clients = append(r.clients, client)
+	s.Session = client.Open(s.Host, conn)
+	offer, err := s.Session.Call(transfer.Request{Verb: transfer.Offer})
+	if err != nil {
+		return err
+	}
+	for at := range min(len(s.Copies), len(offer.Mounts)) {
+		s.Copies[at].Bytes = offer.Mounts[at].Bytes
+	}
+	return nil
+}
+
+func (r *Reader) programOf(ctx context.Context, name, node string) (archive []byte, architecture string, err error) {
+	client := r.NewClient(ctx)
+	defer client.Close()
+	session, err := r.Connect(ctx, client, name, node)
+	if err != nil {
+		return nil, "", err
+	}
+	reply, err := session.Download(transfer.Request{Verb: transfer.Program}, func(data []byte) { archive = append(archive, data...) })
+	return archive, reply.Architecture, err
+}
+
+// Close ends the sessions that plans have opened.
+func (r *Reader) Close() {
+	for _, client := range r.clients {
+		client.Close()
+	}
+}
+
+// describeIn sets the facts and the notes of a Change.
+func (s *OldSource) describeIn(c *Change) {
+	const noticeable = 1 << 20 // bytes; most containers write some sockets and caches
+	c.Source = s
+	c.Old = &plan.OldProject{Host: s.Host, IsActive: s.IsActive(), Rehearses: c.Intent.MoveIn.Rehearses, Left: map[string][]string{}, Variables: map[string][]string{}}
+	c.notef("from the project %s on %s:", s.Project, s.Host)
+	for _, arriving := range s.Copies {
+		c.notef("  %s of %s: %s", arriving.Mount, arriving.Service, size.Human(uint64(max(arriving.Bytes, 1<<10))))
+	}
+	for _, use := range s.Shipped {
+		c.notef("  %s of %s: not copied; the project's own files take its place", use.Mount, use.Service)
+	}
+	for _, use := range s.Left {
+		c.Old.Left[use.Service] = append(c.Old.Left[use.Service], use.String())
+	}
+	for _, old := range s.Containers {
+		if c.Project.Index(old.Service) < 0 {
+			c.notef("  service %s: not moved, because the Compose file lacks it", old.Service)
+		} else if old.Written > noticeable {
+			c.notef("  the files of %s that are in no volume: %s, not copied", old.Name, size.Human(uint64(old.Written)))
+		}
+	}
+	for _, service := range c.Project.Services {
+		for _, place := range service.WrittenData() {
+			if !s.Brings(place) {
+				c.notef("  nothing for %s of %s", place, service.Name)
+			}
+		}
+		variables := map[string]string{}
+		_ = json.Unmarshal(service.Definition["environment"], &variables) // many have none
+		maps.Copy(variables, service.Variables)
+		if names := s.Differences(service.Name, variables); len(names) > 0 {
+			c.Old.Variables[service.Name] = names
+		}
+	}
+}
+
+// findDomainsElsewhere counts a domain that this host cannot resolve too.
+func (r *Reader) findDomainsElsewhere(ctx context.Context, c *Change) {
+	if c.Old == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
+	defer cancel()
+	isElsewhere := func(address netip.Addr) bool {
+		isAt := func(node string) bool {
+			return r.Nodes[node].Address == address.Unmap() || r.Nodes[node].SecondAddress == address.Unmap()
+		}
+		return !slices.ContainsFunc(c.Proxy.Nodes, isAt)
+	}
+	for _, route := range c.Wanted.Revision.Routes {
+		found, err := net.DefaultResolver.LookupNetIP(ctx, "ip", route.Host+".")
+		if err != nil || slices.ContainsFunc(found, isElsewhere) {
+			c.Old.Elsewhere = append(c.Old.Elsewhere, route.Host)
+		}
+	}
+}

@@ -1,0 +1,155 @@
+package run
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/facts"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/oldsite"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
+)
+
+// This file moves an application in from a host that is no node. The node takes the data as that of a restore. Outside a
+// rehearsal, the two copies never run at once: the old one is kept stopped BEFORE the revision is stored, and starts
+// again only AFTER the node has removed the new one. See docs/adr/0172-moving-in.md.
+
+// wayBackPatience limits the way back, which an interrupt does not end.
+const wayBackPatience = 10 * time.Minute
+
+// An arrival is a move that is under way.
+type arrival struct {
+	*facts.OldSource
+	hold *oldsite.Hold // from the stop of the old project on
+}
+
+func (j job) moveIn(ctx context.Context) error {
+	under := &restore{job: j, services: j.Project.Draft.Consents.Arriving, fetch: j.copyFromOld}
+	under.follow = func(stored rollout.Revision) error { return j.conclude(ctx, stored, true) }
+	return under.carryOut(ctx)
+}
+
+func (j job) copyFromOld(ctx context.Context, client *transfer.Client, sessions map[string]*transfer.Session) (err error) {
+	old := j.arrival
+	m := move{Runner: j.Runner, source: old.Session, mounts: old.Mounts()}
+	for _, mount := range m.mounts {
+		m.total += mount.Bytes
+	}
+	m.target, err = j.Connect(ctx, client, j.name, old.Node)
+	if err != nil {
+		return err
+	}
+	sessions[old.Node] = m.target
+	var arriving []string // also those without data, whose images are then there before the site stops
+	for _, s := range j.Wanted.Services {
+		if len(s.Nodes) == 1 && s.Nodes[0] == old.Node {
+			arriving = append(arriving, s.Name)
+		}
+	}
+	if _, err := m.target.Call(transfer.Request{Verb: transfer.Prepare, Services: j.Project.Only(arriving), Mounts: m.mounts}); err != nil {
+		return err
+	}
+	if err := m.copyWhileRunning(); err != nil {
+		return err
+	}
+	hold, err := old.NewHold(ctx, j.Project.Services, old.Copies)
+	if err != nil {
+		return err
+	}
+	j.Sayf("stopping the project on %s", old.Host)
+	old.hold = hold
+	if err := hold.Stop(ctx); err != nil {
+		return err
+	}
+	if err := m.copyRest(); err != nil {
+		return err
+	}
+	if !j.Old.Rehearses {
+		return hold.Keep()
+	}
+	if err := hold.Check(); err != nil {
+		return err
+	}
+	if err := j.startOld(ctx, hold); err != nil {
+		return err
+	}
+	old.hold = nil
+	return nil
+}
+
+func (j job) startOld(ctx context.Context, hold *oldsite.Hold) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), wayBackPatience)
+	defer cancel()
+	if err := hold.Release(ctx); err != nil {
+		return err
+	}
+	if hold.HasStopped() {
+		j.Sayf("the project runs on %s again", j.arrival.Host)
+	}
+	return nil
+}
+
+// endMoveIn takes the result of all steps and of the judge.
+func (j job) endMoveIn(ctx context.Context, failure error) error {
+	old := j.arrival
+	switch {
+	case failure == nil && j.Old.Rehearses:
+		j.Sayf("%s: this is a rehearsal; the same command without --rehearse moves in, and sets this copy's data aside", j.name)
+		return nil
+	case failure == nil:
+		j.reportMove()
+		return nil
+	case old.hold == nil:
+		return fmt.Errorf("%w; the project on %s is as it was", failure, old.Host)
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), wayBackPatience)
+	defer cancel()
+	if err := j.removeNewCopy(ctx); err != nil {
+		const format = "%w; the project on %s stays stopped, because the new copy may still run: %w; once %s has succeeded, or %s is off, run '%s' there"
+		return fmt.Errorf(format, failure, old.Host, err, j.Words.Quote("rm", j.name), old.Node, old.hold.StartCommand())
+	}
+	if err := j.startOld(ctx, old.hold); err != nil {
+		return fmt.Errorf("%w; %w", failure, err)
+	}
+	return fmt.Errorf("%w; the move has failed, and the project on %s is as it was", failure, old.Host)
+}
+
+func (j job) reportMove() {
+	old := j.arrival
+	j.Sayf("%s has moved in; the project on %s is stopped, and nothing was deleted there", j.name, old.Host)
+	if names := old.RestartingAlways(); len(names) > 0 {
+		const format = "%s would start the old copy at its next boot, because of 'restart: always'; run 'docker update --restart=no %s' there"
+		j.Warnf(format, old.Host, strings.Join(names, " "))
+	}
+}
+
+// removeNewCopy fails unless it is certain that the new copy does not run. The claim has ended, so the revision of the
+// move is stored by now or never. A removal, unlike a stop, also ends a rollout. It keeps the data.
+func (j job) removeNewCopy(ctx context.Context) error {
+	if err := j.Refresh(ctx); err != nil {
+		return err
+	}
+	if j.Groups[j.name].Latest().Number < j.Project.Draft.Number {
+		return nil
+	}
+	j.Sayf("%s: removing the new copy; %s keeps its data", j.name, j.arrival.Node)
+	d, err := j.Deletion(j.name)
+	if err != nil {
+		return err
+	}
+	d.Settle, d.Note = 0, "the move from "+j.arrival.Host+" has failed"
+	if err := j.runQuietly(ctx, d); err != nil {
+		return err
+	}
+	if err := j.Refresh(ctx); err != nil {
+		return err
+	}
+	if _, isUp := j.Live[j.arrival.Node]; !isUp || len(j.State().Status(j.name).Members) > 0 {
+		return errors.New("its node has not confirmed the removal")
+	}
+	j.stopUnneededProxy(ctx)
+	return nil
+}
