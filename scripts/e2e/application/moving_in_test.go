@@ -39,6 +39,7 @@ func newNewcomer(t *testing.T) newcomer {
 	n.PointDNS("first.test", oldAddress)
 	n.Write(n.dir+"/compose.yaml", n.Read("testdata/moving.yaml"))
 	n.Write(n.dir+"/tool.conf", "a setting")
+	n.Write(n.dir+"/state.json", "{}")
 	n.Host("sh", "-c", `tar -c -C "$0" blog | "$0/bin/ssh" -q "$1" tar -x`, n.Dir, oldLogin)
 	n.old.run(`cd blog; mkdir tool; printf 'FROM registry.test/busybox:1\nRUN echo there >/built\n' >tool/Dockerfile`)
 	n.old.run("cd blog; DOCKER_BUILDKIT=0 docker compose up -d --quiet-pull")
@@ -127,6 +128,7 @@ func TestMovingIn(t *testing.T) {
 			{"mariadb:old", "mariadb:new"}:      "it runs the image mariadb:old",
 			{"- ./reports:/reports", "- /work"}: "the project keeps no data there",
 			{"./tool.conf", "./absent.conf"}:    "copy /home/owner/blog/tool.conf",
+			{"./state.json", "./tool.conf"}:     "copy it into the project",
 		} {
 			n.Write(n.dir+"/compose.yaml", strings.Replace(file, edit[0], edit[1], 1))
 			require.Contains(n.T, n.failingAppctl(with("--yes")...), want)
@@ -134,12 +136,14 @@ func TestMovingIn(t *testing.T) {
 		require.Contains(n.T, n.failingAppctl("deploy", "--adopt", oldLogin+"/shop"), "name one of blog")
 		requireOnlyOld()
 	})
-	n.Step("a new copy that fails", func() {
-		n.Write(n.dir+"/.env", "TOOL=false")
-		require.Contains(n.T, n.failingAppctl(with("--yes")...), "the move has failed")
+	n.Step("a new copy that crashes, and one that does not answer", func() {
+		for variable, want := range map[string]string{"TOOL=false": "has exited", "PASSWORD=wrong": "other values.*WORDPRESS_DB_PASSWORD.*responds with 500"} {
+			n.Write(n.dir+"/.env", variable)
+			require.Regexp(n.T, "(?s)"+want+".*the move has failed", n.failingAppctl(with("--yes", "--timeout", "30s")...))
+			require.Equal(n.T, allRunning, n.old.run(oldRunning))
+			requireOnlyOld()
+		}
 		n.Check(os.Remove(n.dir + "/.env"))
-		require.Equal(n.T, allRunning, n.old.run(oldRunning))
-		requireOnlyOld()
 	})
 	n.Step("an interrupt during the rollout", func() {
 		require.Contains(n.T, n.signalAt("stored revision", syscall.SIGINT, func() { node.Await("", "docker exec blog-db-1 true") }), "the move has failed")
@@ -174,12 +178,15 @@ func TestMovingIn(t *testing.T) {
 			return err
 		})
 		n.requireNotes()
+		n.Write(n.dir+"/tool/Dockerfile", "FROM registry.test/busybox:1\n")
+		n.appctl(n.dir, "deploy", "--build-on", node.Name, "--yes")
+		n.requireNotes()
 	})
 	n.Step("the old host can still start it, and it does not move in twice", func() {
 		n.old.run("cd blog; docker compose start")
 		require.Contains(n.T, n.failingAppctl(with("--yes")...), "runs here already")
 		n.requireNotes()
-		n.titles, n.lost = n.titles[:len(n.titles)-2], n.titles[len(n.titles)-2:]
+		n.titles, n.lost = n.titles[:len(n.titles)-3], slices.Clone(n.titles[len(n.titles)-3:])
 		n.awaitOld()
 		n.requireNotes()
 	})

@@ -164,7 +164,7 @@ func locate(f *state.Facts, s spec.Service, p spec.Place) (location, error) {
 	case p.Volume == "":
 	case !exists:
 		return l, fmt.Errorf("cannot find %s of service %s: %w", l.Name, s.Name, os.ErrNotExist)
-	case slices.Contains([]string{"nfs", "nfs4", "cifs", "smb3", "ceph"}, found.Options["type"]):
+	case project.IsNetworkType(found.Options["type"]):
 		l.IsRemote = true
 		return l, nil
 	case found.Options["device"] != "" && found.BoundPath() == "":

@@ -14,7 +14,6 @@ import (
 
 	"github.com/moby/moby/api/types/mount"
 
-	"github.com/corebox-os/corebox/pkg/application/internal/judge"
 	"github.com/corebox-os/corebox/pkg/application/internal/observe"
 	"github.com/corebox-os/corebox/pkg/application/internal/plan"
 	"github.com/corebox-os/corebox/pkg/application/internal/spec"
@@ -413,27 +412,4 @@ func pathsInUse(f *state.Facts, a project.Assignment) map[string][]string {
 		}
 	}
 	return paths
-}
-
-// examine returns the problems of some services, by name.
-func (o *operation) examine(ctx context.Context, names []string) (map[string]string, error) {
-	_, services, err := o.assigned()
-	if err != nil {
-		return nil, err
-	}
-	request := spec.Request{Purpose: spec.Repair}
-	for _, s := range services {
-		request.Services = append(request.Services, spec.Decode(s))
-	}
-	status, err := o.host(o.local).Status(ctx, request)
-	if err != nil {
-		return nil, err
-	}
-	problems := map[string]string{}
-	for _, name := range names {
-		if f := judge.Healthy(status, state.Trial{}, name); f.Problem != "" {
-			problems[name] = observe.Redact(o.local, f.Problem)
-		}
-	}
-	return problems, nil
 }

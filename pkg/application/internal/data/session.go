@@ -74,7 +74,7 @@ func (s *session) handle(ctx context.Context, r transfer.Request, stream *transf
 	case transfer.Open:
 		err = s.openRepository(ctx)
 	case transfer.Examine:
-		reply.Failures, err = s.reading().examine(ctx, r.Names)
+		reply.Failures, err = s.reading().examine(ctx, r.Names, r.MustAnswer)
 	case transfer.RunJob:
 		reply.IsStandby, err = s.runNow(ctx, s.local.Group, r.Service, stream.Notef)
 	case transfer.Describe:

@@ -3,11 +3,14 @@ package data
 import (
 	"bufio"
 	"context"
+	"encoding/hex"
 	"fmt"
 	"io"
+	"os"
 
 	"github.com/corebox-os/corebox/pkg/application/internal/treecopy"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/oldsite"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
 )
 
@@ -21,17 +24,20 @@ func sendProgram(stream io.Writer) error {
 	return out.Flush()
 }
 
-// ServeSource offers and sends some paths to one client. That client stops their writers BEFORE it sends transfer.Hold.
+// ServeSource offers some paths to one client. It sends as many of them as the Offer has Mounts, and gives only the sums of the rest.
+// The client stops their writers BEFORE it sends transfer.Hold.
 func ServeSource(ctx context.Context, paths []string, in io.Reader, out io.Writer) {
 	s := &session{}
-	for _, name := range paths {
-		s.sources = append(s.sources, treecopy.NewSource(name))
-	}
 	handle := func(ctx context.Context, r transfer.Request, stream *transfer.Stream) (reply transfer.Reply, err error) {
 		switch r.Verb {
 		case transfer.Offer:
-			for _, name := range paths {
-				reply.Mounts = append(reply.Mounts, transfer.Mount{Bytes: treecopy.Usage(name)})
+			for n, name := range paths {
+				if n < len(r.Mounts) {
+					s.sources = append(s.sources, treecopy.NewSource(name))
+					reply.Mounts = append(reply.Mounts, transfer.Mount{Bytes: treecopy.Usage(name)})
+				} else {
+					reply.Mounts = append(reply.Mounts, transfer.Mount{Sum: hex.EncodeToString(sumOf(name))})
+				}
 			}
 		case transfer.Send:
 			err = s.send(ctx, stream)
@@ -43,4 +49,16 @@ func ServeSource(ctx context.Context, paths []string, in io.Reader, out io.Write
 		return reply, err
 	}
 	transfer.Serve(ctx, in, out, handle, func() {})
+}
+
+// sumOf returns nil for anything but a file that can be read.
+func sumOf(name string) []byte {
+	if info, err := os.Lstat(name); err != nil || !info.Mode().IsRegular() || info.Size() > project.MaxFileBytes {
+		return nil
+	}
+	content, err := os.ReadFile(name)
+	if err != nil {
+		return nil
+	}
+	return project.File{Data: content}.Sum()
 }

@@ -2,6 +2,8 @@ package oldsite
 
 import (
 	"cmp"
+	"encoding/hex"
+	"errors"
 	"fmt"
 	"path"
 	"slices"
@@ -24,7 +26,7 @@ type Copy struct {
 	Use
 	// Place is what the wanted project calls it.
 	Place string
-	Bytes int64 // set by Measure
+	Bytes int64 // the caller measures it
 }
 
 // A Match accounts for each mount of the old containers that may have data.
@@ -32,6 +34,8 @@ type Match struct {
 	Copies []Copy // none is inside another
 	// Left stay behind, and Shipped come from the project's files on the workstation.
 	Left, Shipped []Use
+	// Remote are on a network file system, which the nodes mount too.
+	Remote []Use
 }
 
 // Match refuses to leave data behind that a service has written, unless givenUp names that service.
@@ -41,9 +45,12 @@ func (s *Site) Match(services []project.Service, givenUp []string) (m Match, err
 	for _, use := range s.uses() {
 		wanted, _ := find(services, use.Service)
 		isKept := slices.Contains(wanted.Data, wanted.DataAt(use.Target)) && !slices.Contains(givenUp, use.Service)
-		if isKept {
+		switch {
+		case wanted.HasOnNetwork(wanted.DataAt(use.Target)):
+			m.Remote = appendOnce(m.Remote, use)
+		case isKept:
 			candidates = append(candidates, Copy{Use: use, Place: path.Clean(wanted.PlaceAt(use.Target))})
-		} else {
+		default:
 			rest = append(rest, use)
 		}
 	}
@@ -174,6 +181,27 @@ func (m Match) Mounts() (all []transfer.Mount) {
 		all = append(all, transfer.Mount{Service: c.Service, Target: c.Target, Name: c.Mount.String(), Bytes: c.Bytes})
 	}
 	return all
+}
+
+// Take reads the reply to the offer of a source. It refuses a file that a service can write to and that differs from the
+// project's, unless replacing names that service.
+func (m Match) Take(offered []transfer.Mount, services []project.Service, replacing []string) error {
+	if len(offered) != len(m.Copies)+len(m.Shipped) {
+		return errors.New("the old host has not offered all data")
+	}
+	for at := range m.Copies {
+		m.Copies[at].Bytes = offered[at].Bytes
+	}
+	for at, use := range m.Shipped {
+		wanted, _ := find(services, use.Service)
+		name := wanted.DataAt(use.Target)
+		isSame := offered[len(m.Copies)+at].Sum == hex.EncodeToString(wanted.SumOf(name))
+		if use.IsWritable && !isSame && !slices.Contains(replacing, use.Service) {
+			const format = "service %s can write to %s, and the project's %s differs from it; copy it into the project, or keep yours with --replace-files %[1]s"
+			return fmt.Errorf(format, use.Service, use.Mount, name)
+		}
+	}
+	return nil
 }
 
 // Differences names the variables that a service would have with other values than its old container, or would lack.

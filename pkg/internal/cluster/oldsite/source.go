@@ -63,10 +63,10 @@ func WriteProgram(w io.Writer) error {
 	return compressed.Close()
 }
 
-// OpenSource returns a connection of package transfer, which offers and sends the copies in their order. Its container is
-// gone when it has been closed.
-func (s *Site) OpenSource(ctx context.Context, program []byte, copies []Copy) (io.ReadWriteCloser, error) {
-	script, err := Start(s.Login.script(ctx, sourceScript, append([]string{strconv.Itoa(len(program))}, s.sourceArgs(copies)...)...))
+// OpenSource returns a connection of package transfer, which offers the Copies and then the Shipped mounts of a Match.
+// Its container ends when it is closed.
+func (s *Site) OpenSource(ctx context.Context, program []byte, m Match) (io.ReadWriteCloser, error) {
+	script, err := Start(s.Login.script(ctx, sourceScript, append([]string{strconv.Itoa(len(program))}, s.sourceArgs(m)...)...))
 	if err == nil {
 		_, _ = io.Copy(script, bytes.NewReader(program)) // the script says why it has ended
 		err = script.expect("copied")
@@ -77,13 +77,17 @@ func (s *Site) OpenSource(ctx context.Context, program []byte, copies []Copy) (i
 	return source{script}, nil
 }
 
-func (s *Site) sourceArgs(copies []Copy) []string {
+func (s *Site) sourceArgs(m Match) []string {
 	options := []string{
 		"--interactive", "--user=0:0", "--network=none", "--no-healthcheck", "--log-driver=none", "--security-opt=label=disable",
 		"--label=" + projectLabel + "=" + programDir, "--entrypoint=/" + programDir + "/box",
 	}
+	var uses []Use
+	for _, c := range m.Copies {
+		uses = append(uses, c.Use)
+	}
 	var paths []string
-	for n, c := range copies {
+	for n, c := range append(uses, m.Shipped...) {
 		target := fmt.Sprintf("/%s/data/%d", programDir, n)
 		fields := []string{"type=bind", "source=" + c.Path}
 		if c.Volume != "" {

@@ -103,3 +103,33 @@ func (s Service) ShipsInto(data string) bool {
 	isInside := func(f File) bool { return strings.HasPrefix(f.Path, path.Join("project", data)+"/") }
 	return !isInProject || s.Archive != nil || slices.ContainsFunc(s.Files, isInside) // in doubt it does
 }
+
+// SumOf returns that of the project's file with a name as DataAt has it, or nil.
+func (s Service) SumOf(name string) []byte {
+	for _, f := range s.Sums() {
+		if f.Mode.IsRegular() && asWritten("./"+FilesDir+"/"+f.Path) == name {
+			return f.Data
+		}
+	}
+	return nil
+}
+
+// IsNetworkType reports whether a volume of a type is on another host.
+func IsNetworkType(name string) bool {
+	return slices.Contains([]string{"nfs", "nfs4", "cifs", "smb3", "ceph"}, name)
+}
+
+// HasOnNetwork reports whether a name in Data is that of a volume on another host.
+func (s Service) HasOnNetwork(data string) bool {
+	for _, text := range s.Resources["volumes"] {
+		var volume struct {
+			Name    string
+			Options struct{ Type string } `json:"driver_opts"`
+		}
+		_ = json.Unmarshal(text, &volume) // the reader has written it
+		if volumePrefix+volume.Name == data {
+			return IsNetworkType(volume.Options.Type)
+		}
+	}
+	return false
+}

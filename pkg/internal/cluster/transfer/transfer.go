@@ -76,6 +76,7 @@ type Request struct {
 	Backup      Backup        `json:",omitzero"`
 	IsNamed     bool          `json:",omitempty"` // the operator has chosen the Snapshot
 	AcceptsGaps bool          `json:",omitempty"` // a dump is restored even if it is empty or incomplete
+	MustAnswer  bool          `json:",omitempty"` // Examine also requests the page of each site from its containers
 	Document    string        `json:",omitempty"`
 	Stable      string        `json:",omitempty"` // the document that a failure of Document is reverted to
 }
@@ -121,6 +122,8 @@ type Mount struct {
 	Name            string // for people
 	Bytes           int64
 	IsRemote        bool // it is on a network file system, and is not copied
+	// Sum is the SHA-256 of a single file in hex, from a host that is no node.
+	Sum string `json:",omitempty"`
 }
 
 // A frame is its kind, the length of its payload in four bytes, and the payload.

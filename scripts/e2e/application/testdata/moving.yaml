@@ -8,7 +8,7 @@ services:
     environment:
       WORDPRESS_DB_HOST: db
       WORDPRESS_DB_USER: exampleuser
-      WORDPRESS_DB_PASSWORD: examplepass
+      WORDPRESS_DB_PASSWORD: ${PASSWORD:-examplepass}
       WORDPRESS_DB_NAME: exampledb
     volumes:
       - wordpress:/var/www/html
@@ -28,6 +28,7 @@ services:
     stop_grace_period: 3s
     volumes:
       - ./reports:/reports
+      - ./state.json:/state.json
       - ./tool.conf:/etc/tool.conf:ro
 volumes:
   wordpress:

@@ -56,6 +56,9 @@ func (r *Reader) wantMoveIn(ctx context.Context, c *Change) error {
 	if err != nil {
 		return err
 	}
+	if len(source.Remote) > 0 && i.MoveIn.Rehearses {
+		return fmt.Errorf("a rehearsal would use %s together with the site on %s, because it is on a network file system; rehearse with another volume", source.Remote[0].Mount, site.Host)
+	}
 	if len(source.Copies) == 0 {
 		return fmt.Errorf("the project %s on %s has no data for these services, so deploy without --adopt", site.Project, site.Host)
 	}
@@ -66,7 +69,7 @@ func (r *Reader) wantMoveIn(ctx context.Context, c *Change) error {
 	if err != nil {
 		return err
 	}
-	if err := r.openSource(ctx, c.Intent.Application, source); err != nil {
+	if err := r.openSource(ctx, c, source); err != nil {
 		return err
 	}
 	source.describeIn(c)
@@ -133,35 +136,32 @@ func nodeOfArrivals(p catalog.Project) (node string, err error) {
 }
 
 // openSource has the old host run the program of the node, and measure the data.
-func (r *Reader) openSource(ctx context.Context, name string, s *OldSource) error {
+func (r *Reader) openSource(ctx context.Context, c *Change, s *OldSource) error {
 	if err := r.RequireUpdated(s.Node); err != nil {
 		return err
 	}
 	if r.TakesNoBackups(s.Node) {
 		return fmt.Errorf("the release of %s cannot take a project from another host; update that node first", s.Node)
 	}
-	program, architecture, err := r.programOf(ctx, name, s.Node)
+	program, architecture, err := r.programOf(ctx, c.Intent.Application, s.Node)
 	if err != nil {
 		return err
 	}
 	if architecture != s.Architecture {
 		return fmt.Errorf("%s has the architecture %s and %s has %s, so the images and the files of databases do not fit; deploy anew, and load dumps", s.Host, s.Architecture, s.Node, architecture)
 	}
-	conn, err := s.OpenSource(ctx, program, s.Copies)
+	conn, err := s.OpenSource(ctx, program, s.Match)
 	if err != nil {
 		return err
 	}
 	client := r.NewClient(ctx)
 	r.clients = append(r.clients, client)
 	s.Session = client.Open(s.Host, conn)
-	offer, err := s.Session.Call(transfer.Request{Verb: transfer.Offer})
+	offer, err := s.Session.Call(transfer.Request{Verb: transfer.Offer, Mounts: s.Mounts()})
 	if err != nil {
 		return err
 	}
-	for at := range min(len(s.Copies), len(offer.Mounts)) {
-		s.Copies[at].Bytes = offer.Mounts[at].Bytes
-	}
-	return nil
+	return s.Take(offer.Mounts, c.Project.Services, c.Intent.Overrides.ReplaceFiles)
 }
 
 func (r *Reader) programOf(ctx context.Context, name, node string) (archive []byte, architecture string, err error) {
@@ -194,6 +194,9 @@ func (s *OldSource) describeIn(c *Change) {
 	for _, use := range s.Shipped {
 		c.notef("  %s of %s: not copied; the project's own files take its place", use.Mount, use.Service)
 	}
+	for _, use := range s.Remote {
+		c.notef("  %s of %s: on a network file system, and not copied", use.Mount, use.Service)
+	}
 	for _, use := range s.Left {
 		c.Old.Left[use.Service] = append(c.Old.Left[use.Service], use.String())
 	}
@@ -206,7 +209,7 @@ func (s *OldSource) describeIn(c *Change) {
 	}
 	for _, service := range c.Project.Services {
 		for _, place := range service.WrittenData() {
-			if !s.Brings(place) {
+			if !s.Brings(place) && !service.HasOnNetwork(place) {
 				c.notef("  nothing for %s of %s", place, service.Name)
 			}
 		}

@@ -170,7 +170,9 @@ func (s Step) Text() string {
 		return "starts the proxy for HTTPS on " + nodes
 	case RemoveFormer:
 		return "takes over the data, after the services have stopped under their former name"
-	case CopyData, MoveIn:
+	case MoveIn:
+		return "copies that data to " + nodes + " while the site runs, stops the site for the last pass, and starts it there"
+	case CopyData:
 		return "copies the data of " + services + " to " + nodes + ", and keeps the old copy"
 	case StageData:
 		return "puts the data of " + services + " in place on " + nodes

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/facts"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/oldsite"
@@ -29,7 +30,46 @@ type arrival struct {
 func (j job) moveIn(ctx context.Context) error {
 	under := &restore{job: j, services: j.Project.Draft.Consents.Arriving, fetch: j.copyFromOld}
 	under.follow = func(stored rollout.Revision) error { return j.conclude(ctx, stored, true) }
-	return under.carryOut(ctx)
+	if err := under.carryOut(ctx); err != nil {
+		return err
+	}
+	return j.awaitSites(ctx)
+}
+
+// awaitSites asks the containers themselves. The judge goes through the proxy, which has no certificate while a domain leads to the old host.
+func (j job) awaitSites(ctx context.Context) error {
+	announced := ""
+	for began := time.Now(); ; {
+		silent, err := j.findSilentSite(ctx)
+		switch {
+		case err != nil, silent == "":
+			return err
+		case time.Since(began) > j.Wanted.Revision.Timeout:
+			return fmt.Errorf("%s; if that page is not meant to work, choose another with x-corebox.https-check", silent)
+		case silent != announced:
+			j.Sayf("%s: waiting, because %s", j.name, silent)
+			announced = silent
+		}
+		if !clock.Sleep(ctx, time.Second) {
+			return ctx.Err()
+		}
+	}
+}
+
+func (j job) findSilentSite(ctx context.Context) (string, error) {
+	for _, s := range j.Wanted.Services {
+		if len(s.Routes()) == 0 || !s.KeepsRunning() || s.Lock != nil { // the judge knows which standby is active
+			continue
+		}
+		reply, err := j.Call(ctx, j.name, s.Nodes[0], transfer.Request{Verb: transfer.Examine, Names: []string{s.Name}, MustAnswer: true})
+		if err != nil {
+			return "", err
+		}
+		if problem := reply.Failures[s.Name]; problem != "" {
+			return "service " + s.Name + " " + problem, nil
+		}
+	}
+	return "", nil
 }
 
 func (j job) copyFromOld(ctx context.Context, client *transfer.Client, sessions map[string]*transfer.Session) (err error) {
