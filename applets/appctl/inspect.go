@@ -113,7 +113,7 @@ func (a *verbs) logs(ctx *ucli.Context) error {
 	if err != nil {
 		return err
 	}
-	nodes, err := app.NodesWithLogs(ctx.Args().Tail())
+	nodes, err := nodesWithLogs(ctx, app, ctx.Args().Tail())
 	if err != nil {
 		return err
 	}

@@ -29,7 +29,7 @@ volumes: {rows: {}}`)
 	n.refuses("cd shop; CODE=2 KEY=first-canary appctl deploy -y", "has started")
 	n.says(in+"logs migrate", "migrate-1 (reverted): code 2 [redacted]")
 	require.NotContains(t, n.says(in+"deploy -y 2>&1"), "no data from before")
-	require.NotContains(t, n.says(in+"status; appctl logs", "migrate n1 completed"), "reverted")
+	n.says(in+"status; appctl logs", "migrate n1 completed", "migrate-1 (reverted): code 2 [redacted]", "migrate-1: code 0")
 
 	n.refuses("cd shop; CODE=3 KEY=second-canary appctl deploy -y", "exit code 3")
 	n.says(in+"status; appctl logs", "migrate n1 failed", "code 3 [redacted]")

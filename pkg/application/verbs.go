@@ -159,7 +159,13 @@ func carryOut(ctx context.Context, e *engine.Engine, a project.Assignment, purpo
 		return e.Executor(ctx).Revert(ctx, request)
 	}
 	p, err := e.Executor(ctx).Converge(ctx, request)
-	return p.Notes, err
+	if err != nil || purpose != spec.Trial && purpose != spec.Repair {
+		return p.Notes, err
+	}
+	if err := e.SweepLogs(a); err != nil { // the next deploy tries again
+		e.Warnf("%v", err)
+	}
+	return p.Notes, nil
 }
 
 func check(ctx context.Context, e *engine.Engine) (v project.Verdict, err error) {

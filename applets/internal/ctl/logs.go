@@ -127,7 +127,9 @@ func PrintLogsOf(c *cli.Call, ctx *ucli.Context, nodes []registry.Node, query ur
 			e.Node = node
 			if !request.Follow {
 				entries = append(entries, e)
-				counts[node]++
+				if !strings.HasSuffix(e.Source, ")") { // the limit is not for a container that is "(removed)" or "(reverted)"
+					counts[node]++
+				}
 			} else if err := printEntries(c, ctx, e); err != nil {
 				cancel(err)
 			}

@@ -190,15 +190,24 @@ func (r *run) stop(ctx context.Context, containers ...*state.Container) error {
 
 func (r *run) remove(ctx context.Context, containers ...*state.Container) error {
 	for _, c := range containers {
-		if err := r.stop(ctx, c); err != nil {
+		isReverted := r.plan.Purpose == spec.Revert || r.record.Runs[c.Service].HasFailed
+		if err := r.removeOne(ctx, c, isReverted); err != nil {
 			return err
 		}
-		if r.plan.Purpose == spec.Revert || r.record.Runs[c.Service].HasFailed {
-			r.keepLog(ctx, c)
-		}
-		if err := r.Host.Remove(ctx, c); err != nil {
-			return fmt.Errorf("cannot remove service %s: %w", c.Service, err)
-		}
+	}
+	return nil
+}
+
+// removeOne is the ONE way in which a service's container is removed.
+func (r *run) removeOne(ctx context.Context, c *state.Container, isReverted bool) error {
+	if err := r.stop(ctx, c); err != nil {
+		return err
+	}
+	if err := r.Host.KeepLog(ctx, c, isReverted); err != nil { // a full disk is no reason to fail
+		r.Host.Warnf("cannot keep the log of service %s: %v", c.Service, err)
+	}
+	if err := r.Host.Remove(ctx, c); err != nil {
+		return fmt.Errorf("cannot remove service %s: %w", c.Service, err)
 	}
 	return nil
 }

@@ -40,8 +40,7 @@ func (u update) roll(waits context.Context, handovers []state.Handover) ([]state
 	for _, h := range rest {
 		isMigrating := judge.IsMigrating(h.New, u.record.Runs[u.Service.Name], status.Now) // the revert waits for it
 		if h.Old != nil && h.Old.IsActive && !isMigrating {
-			u.keepLog(ctx, h.New)
-			failure = errors.Join(failure, u.remove(ctx, h.New))
+			failure = errors.Join(failure, u.removeOne(ctx, h.New, true))
 		}
 	}
 	return nil, failure

@@ -52,6 +52,8 @@ type Runtime interface {
 	Stop(ctx context.Context, c *state.Container) error
 	// Restart stops a container as Stop does, and starts it again even if the caller crashes.
 	Restart(ctx context.Context, c *state.Container) error
+	// KeepLog stores the beginning and the end of a stopped container's log for `appctl logs`.
+	KeepLog(ctx context.Context, c *state.Container, isReverted bool) error
 	Remove(ctx context.Context, c *state.Container) error
 	Rename(ctx context.Context, c *state.Container, name string) error
 	// Reinstate creates a donor's container unless it exists, and starts it if it ran.

@@ -38,6 +38,7 @@ type box struct {
 	workEnds  time.Time // of a migration or a conversion
 	deadline  time.Time // of the command that has started it
 	start     int       // the value of node.starts at its last one
+	logKeptAt int       // one more than start was when its log was last kept
 	refused   directory // the data that it could not read
 	unsaved   int       // acknowledged records that it saves when it exits
 }
@@ -296,8 +297,17 @@ func (*node) LastExit(context.Context, *state.Container) state.Crash {
 func (n *node) Remove(_ context.Context, c *state.Container) error {
 	return n.onBox("remove", c, func(b *box) {
 		n.check(!b.runs(), "%s is removed without a stop", b.Name)
+		n.check(b.logKeptAt == b.start+1, "%s is removed without its log", b.Name)
 		n.delete(b)
 	})
+}
+
+// KeepLog always finds the disk full, which must fail nothing.
+func (n *node) KeepLog(_ context.Context, c *state.Container, _ bool) error {
+	if b := n.find(c.ID); b != nil && !b.runs() {
+		b.logKeptAt = b.start + 1
+	}
+	return errors.New("no space left on device")
 }
 
 func (n *node) delete(b *box) { n.boxes = n.where(func(other *box) bool { return other != b }) }

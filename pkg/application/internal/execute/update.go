@@ -12,7 +12,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/application/internal/spec"
 	"github.com/corebox-os/corebox/pkg/application/internal/state"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/condition"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
 // How long a service waits for another outside a trial. Then it starts anyway.
@@ -231,10 +230,7 @@ func (u update) noteStart(ctx context.Context, containers state.Containers) erro
 		u.record.Trial.Traces = append(slices.Clip(traces), u.Trace)
 	}
 	last := u.record.Runs[s.Name]
-	if last.HasFailed {
-		last.HasFailed = false
-		u.record.Outputs = state.Without(u.record.Outputs, func(o project.Output) bool { return o.Service == s.Name })
-	}
+	last.HasFailed = false
 	last.Part, last.Fingerprint, last.ConfigHash = s.Part, u.Fingerprint, containers[0].ConfigHash
 	last.IsMigration, last.MigratesUntil, last.DependsOn = s.Once, time.Time{}, nil
 	keepsData := slices.ContainsFunc(u.record.Data[s.Name].Places, func(place spec.Place) bool { return before.Has(place.Location) })

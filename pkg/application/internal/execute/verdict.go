@@ -147,18 +147,3 @@ func (r *run) keepOutput(ctx context.Context, service string) {
 		r.Host.Warnf("%v", err)
 	}
 }
-
-// keepLog records the last lines of a failed revision's container for `appctl logs`, BEFORE it is removed.
-func (r *run) keepLog(ctx context.Context, c *state.Container) {
-	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
-	defer cancel()
-	kept := project.Output{Service: c.Service, Number: c.Number, Removed: r.Host.Now(), Text: r.Host.Output(ctx, c)}
-	if kept.Text == "" || r.facts.Unreadable != nil {
-		return
-	}
-	others := state.Without(r.record.Outputs, func(o project.Output) bool { return o.Service == c.Service && o.Number == c.Number })
-	r.record.Outputs = slices.Concat(others, []project.Output{kept})
-	if err := r.save(); err != nil {
-		r.Host.Warnf("%v", err)
-	}
-}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"slices"
 
 	"github.com/containerd/errdefs"
 	"github.com/moby/moby/api/types/mount"
@@ -16,6 +17,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/application/internal/state"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/noded"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/servicelog"
 )
 
 // Delete removes some leftovers of a project, or none if one of the paths is no leftover. The caller has both locks of the project.
@@ -45,7 +47,27 @@ func Delete(ctx context.Context, boxd client.APIClient, l project.Local, paths [
 			return err
 		}
 	}
-	return nil
+	return s.deleteLogs(l, doomed)
+}
+
+// deleteLogs deletes the stored logs of the services that have left the node, together with the last of their data.
+func (s *survey) deleteLogs(l project.Local, deleted []item) error {
+	assignment, err := l.Assignment()
+	if err != nil {
+		return err
+	}
+	for _, gone := range deleted {
+		for _, service := range gone.Services {
+			isAssigned := slices.ContainsFunc(assignment.Services, func(a project.Assigned) bool { return a.Name == service })
+			hasData := slices.ContainsFunc(s.items, func(one item) bool {
+				return one.Group == l.Group && slices.Contains(one.Services, service) && !one.External && observe.Exists(one.Path)
+			})
+			if !isAssigned && !hasData {
+				err = errors.Join(err, servicelog.Delete(l, service))
+			}
+		}
+	}
+	return err
 }
 
 // removeVolume also removes a per-node volume of a service that has left the node, which boxd guards for as long as it is

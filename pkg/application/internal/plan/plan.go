@@ -293,8 +293,4 @@ func (p *planner) noteTrial() {
 		}
 	}
 	p.Record.Trial = next
-	p.Record.Outputs = state.Without(p.Record.Outputs, func(o project.Output) bool {
-		stays := p.Partial || p.Includes(o.Service)
-		return !stays || !p.Record.Runs[o.Service].HasFailed
-	})
 }

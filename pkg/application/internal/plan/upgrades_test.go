@@ -47,11 +47,10 @@ func TestAnUpgradeMayComeFromAnotherRepository(t *testing.T) {
 func TestARestoreEndsTheFailureOfAMigration(t *testing.T) {
 	for phase, staysFailed := range map[state.Phase]bool{state.Installed: false, state.Cancelled: true} {
 		f := trialOf()
-		f.Record.Runs["migrate"], f.Record.Outputs = state.Run{HasFailed: true}, []project.Output{{Service: "migrate"}}
+		f.Record.Runs["migrate"] = state.Run{HasFailed: true}
 		f.Record.Restores["db"] = state.Restore{Phase: phase}
 		p, err := Keep(f)
 		require.NoError(t, err)
 		require.Equal(t, staysFailed, p.Record.Runs["migrate"].HasFailed)
-		require.Equal(t, staysFailed, len(p.Record.Outputs) > 0)
 	}
 }

@@ -14,7 +14,6 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/application/internal/spec"
 	"github.com/corebox-os/corebox/pkg/internal/box/hostpath"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
 // A Record is what the engine cannot tell, or would forget with a container. Its slices and inner maps are
@@ -46,8 +45,6 @@ type Record struct {
 	Arrived Arrived               `json:"arrived,omitzero"`
 	// Restores has the last one of each service.
 	Restores map[string]Restore `json:"restores,omitempty"`
-	// Outputs stay until the next trial. Those of a failed migration stay until it runs again.
-	Outputs []project.Output `json:"outputs,omitempty"`
 
 	stored map[string]string // the files as this process has last read or written them; clones share it
 }

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/application/internal/spec"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
 // A Restore replaces the data of a service that the node runs, as a part of one revision's trial.
@@ -134,7 +133,6 @@ func (r *Record) KeepRestore(service string) {
 	restore := r.Restores[service]
 	restore.Phase = Kept
 	r.Restores[service] = restore
-	r.Outputs = Without(r.Outputs, func(o project.Output) bool { return r.Runs[o.Service].HasFailed })
 	for name, run := range r.Runs {
 		run.HasFailed = false
 		r.Runs[name] = run

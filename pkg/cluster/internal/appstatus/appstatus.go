@@ -34,9 +34,10 @@ type Application struct {
 	Findings []finding.Finding `json:"findings"`
 
 	judged     judge.Application
-	cluster    map[string]registry.Node // all its nodes, by name
-	failedOn   string                   // the node of a failed revision
-	failedWith []string                 // the services of that revision
+	cluster    map[string]registry.Node    // all its nodes, by name
+	statuses   map[string]*registry.Status // likewise; nil for one that is down
+	failedOn   string                      // the node of a failed revision
+	failedWith []string                    // the services of that revision
 
 	lacksReports bool // so its backups are unknown
 }
@@ -121,6 +122,16 @@ func (a Application) NodesWithLogs(names []string) (nodes []registry.Node, err e
 		}
 	}
 	return nodes, nil
+}
+
+// LiveNodes returns all nodes of the cluster that are up.
+func (a Application) LiveNodes() (nodes []registry.Node) {
+	for name, n := range a.cluster {
+		if a.statuses[name] != nil {
+			nodes = append(nodes, n)
+		}
+	}
+	return nodes
 }
 
 // Tables returns that of the services, and that of the data if there is some. The first row of each has its headings.

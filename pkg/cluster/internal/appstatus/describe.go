@@ -42,7 +42,7 @@ func describe(f facts, words advice.Words) Application {
 	a := Application{
 		Name: f.Name, State: judged.State, Revision: f.Goal().Number, Rollout: f.Summary(), Nodes: []string{}, Services: []Service{},
 		Data: append([]Data{}, f.data...), Certificates: judged.Certificates, Problems: []string{}, Notes: []string{},
-		Findings: append([]finding.Finding{}, judged.Findings...), judged: judged, cluster: f.nodes, lacksReports: f.isUnread,
+		Findings: append([]finding.Finding{}, judged.Findings...), judged: judged, cluster: f.nodes, statuses: f.Nodes, lacksReports: f.isUnread,
 	}
 	for _, found := range a.Findings {
 		if found.Severity == finding.Problem {

@@ -3,7 +3,6 @@ package inspect
 import (
 	"context"
 	"fmt"
-	"io"
 	"net/http"
 	"net/netip"
 	"net/url"
@@ -13,12 +12,12 @@ import (
 	"time"
 
 	"github.com/containerd/errdefs"
-	"github.com/moby/moby/api/pkg/stdcopy"
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/client"
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/engine"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/workload"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/servicelog"
 	"github.com/corebox-os/corebox/pkg/internal/privateport"
 )
 
@@ -97,35 +96,18 @@ func openLogOf(ctx context.Context, boxd *client.Client, id string, q query) (lo
 	if err != nil {
 		return logSource{}, fmt.Errorf("cannot find the container: %w", err)
 	}
-	c := found.Container
-	raw, err := boxd.ContainerLogs(ctx, c.ID, client.ContainerLogsOptions{
-		ShowStdout: true, ShowStderr: true, Timestamps: true, Tail: strconv.Itoa(q.lines), Follow: q.follow,
-	})
+	lines, err := servicelog.Open(ctx, boxd, found.Container, strconv.Itoa(q.lines), q.follow)
 	if err != nil {
 		return logSource{}, fmt.Errorf("cannot read the container's log: %w", err)
 	}
-	parse := func(line []byte) entry {
-		stamp, message, _ := strings.Cut(string(line), " ")
-		at, err := time.Parse(time.RFC3339Nano, stamp)
-		if err != nil {
-			at, message = time.Now(), string(line)
-		}
-		return entry{Time: at.UTC(), Source: q.container, Message: message}
-	}
-	if c.Config != nil && c.Config.Tty {
-		return logSource{raw, parse}, nil
-	}
-	return logSource{demultiplex(raw), parse}, nil
+	return logSource{lines, func(line []byte) entry { return parseContainerLine(q.container, string(line)) }}, nil
 }
 
-// demultiplex joins standard output and standard error. It closes raw when that ends, which it
-// does with the request, or when the result is closed.
-func demultiplex(raw io.ReadCloser) io.ReadCloser {
-	reader, writer := io.Pipe()
-	go func() {
-		_, err := stdcopy.StdCopy(writer, writer, raw)
-		_ = raw.Close() // it was only read
-		writer.CloseWithError(err)
-	}()
-	return reader
+func parseContainerLine(source, line string) entry {
+	stamp, message, _ := strings.Cut(line, " ")
+	at, err := time.Parse(time.RFC3339Nano, stamp)
+	if err != nil {
+		at, message = time.Now(), line
+	}
+	return entry{Time: at.UTC(), Source: source, Message: message}
 }

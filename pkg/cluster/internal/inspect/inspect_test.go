@@ -23,6 +23,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/servicelog"
 	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
@@ -121,7 +122,7 @@ func TestARevocationEndsAFollower(t *testing.T) {
 
 func TestAClientThatStopsReadingLosesItsSlot(t *testing.T) {
 	need.Long(t)
-	f := newFixture(t, message(1, strings.Repeat("x", maxMessage)), func(s *Server) { s.stall = 3 * time.Second })
+	f := newFixture(t, message(1, strings.Repeat("x", servicelog.MaxMessage)), func(s *Server) { s.stall = 3 * time.Second })
 	endless := "#!/bin/sh\nexec yes \"$(cat \"${0%/*}/journal\")\"\n"
 	require.NoError(t, os.WriteFile(f.root.Path("journalctl"), []byte(endless), 0o755))
 	operator := f.operator()
@@ -143,8 +144,8 @@ func TestAClientThatStopsReadingLosesItsSlot(t *testing.T) {
 }
 
 func TestLogs(t *testing.T) {
-	f := newFixture(t, message(1, "too old")+message(3, "password hunter2, yes")+message(4, strings.Repeat("x", maxMessage+1))+
-		message(5, strings.Repeat("x", maxLine))+message(6, "last"))
+	f := newFixture(t, message(1, "too old")+message(3, "password hunter2, yes")+message(4, strings.Repeat("x", servicelog.MaxMessage+1))+
+		message(5, strings.Repeat("x", servicelog.MaxLine))+message(6, "last"))
 	require.NoError(t, os.MkdirAll(f.root.Path(local.SecretsDir), 0o755))
 	require.NoError(t, os.WriteFile(f.root.Path(local.SecretsDir+"/db"), []byte("yes\nhunter2\n"), 0o400))
 	got := strings.Split(f.get(f.operator(), "/v1/logs?since=1970-01-01T00:00:02Z"), "\n")

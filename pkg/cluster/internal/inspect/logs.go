@@ -2,7 +2,6 @@ package inspect
 
 import (
 	"bufio"
-	"bytes"
 	"context"
 	"errors"
 	"io"
@@ -15,14 +14,13 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/internal/workload"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/service"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/servicelog"
 )
 
 const (
 	defaultLines = 100
 	maxLines     = 10_000
 	maxUnits     = 16
-	maxMessage   = 16 << 10 // bytes that are sent of a message
-	maxLine      = 1 << 20  // bytes that are read of an entry
 )
 
 // An entry is one message of a log.
@@ -131,7 +129,7 @@ func (s Server) readEntries(source logSource, since time.Time, send func(entry) 
 	var redactor *strings.Replacer
 	var secretsRead time.Time
 	for lines := bufio.NewReader(source); ; {
-		line, err := readLine(lines)
+		line, err := servicelog.ReadLine(lines)
 		if errors.Is(err, io.EOF) {
 			return nil
 		}
@@ -145,10 +143,7 @@ func (s Server) readEntries(source logSource, since time.Time, send func(entry) 
 		if changed := s.secretsChanged(); redactor == nil || !changed.Equal(secretsRead) {
 			redactor, secretsRead = s.Root.SecretRedactor(), changed
 		}
-		e.Message = redactor.Replace(e.Message)
-		if len(e.Message) > maxMessage {
-			e.Message = e.Message[:maxMessage] + " [truncated]"
-		}
+		e.Message = servicelog.Truncate(redactor.Replace(e.Message))
 		if err := send(e); err != nil {
 			return err
 		}
@@ -162,20 +157,4 @@ func (s Server) secretsChanged() time.Time {
 		return time.Time{}
 	}
 	return info.ModTime()
-}
-
-// readLine returns the first maxLine bytes of the next line, and io.EOF after the last.
-func readLine(r *bufio.Reader) ([]byte, error) {
-	var line []byte
-	for {
-		part, err := r.ReadSlice('\n')
-		line = append(line, part[:min(len(part), maxLine-len(line))]...)
-		if errors.Is(err, bufio.ErrBufferFull) {
-			continue
-		}
-		if errors.Is(err, io.EOF) && len(line) > 0 {
-			return line, nil
-		}
-		return bytes.TrimRight(line, "\r\n"), err
-	}
 }

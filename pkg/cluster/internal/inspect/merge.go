@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -17,7 +16,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/internal/engine"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/condition"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/httpprobe"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
 // rescan is how soon a request that follows finds a new or restarted container.
@@ -66,45 +64,30 @@ func (m *merger) isNamed(service string) bool {
 	return len(m.query.services) == 0 || slices.Contains(m.query.services, service)
 }
 
-// sendReverted sends what the node has kept of the containers of a failed deploy.
-func (m *merger) sendReverted() error {
-	l := project.Local{Root: string(m.Root), Group: m.query.project}
-	if !slices.Contains(project.Locals(l.Root), l) {
-		return nil
-	}
-	remains, _ := l.Remains() // a damaged record must not withhold the other logs
-	var entries []entry
-	for _, o := range remains.Outputs {
-		if !m.isNamed(o.Service) || o.Removed.Before(m.query.since) {
-			continue
-		}
-		lines := slices.Collect(strings.Lines(o.Text))
-		for _, line := range lines[max(0, len(lines)-m.query.lines):] {
-			entries = append(entries, entry{Time: o.Removed.UTC(), Source: o.Service + "-" + o.Number + " (reverted)", Message: strings.TrimRight(line, "\r\n")})
-		}
-	}
-	return m.out.sendAll(entries)
-}
-
-// sendPast sends the newest entries of each container. The client sorts them.
+// sendPast sends the newest entries of each container, and of those that were removed.
 func (m *merger) sendPast(ctx context.Context) error {
 	began := time.Now()
 	all, err := m.list(ctx)
 	if err != nil {
 		return err
 	}
-	if err := m.sendReverted(); err != nil {
-		return err
-	}
+	var past []entry
+	present := shown{ids: map[string]bool{}, lines: map[string]int{}}
 	for _, c := range all {
 		entries, err := m.excerpt(ctx, c, min(m.query.lines, maxLines/len(all)))
 		if err != nil {
 			return err
 		}
-		if err := m.out.sendAll(entries); err != nil {
-			return err
-		}
+		past = append(past, entries...)
+		service := c.Labels[condition.ServiceLabel]
+		present.ids[c.ID] = len(entries) > 0
+		present.lines[service] = max(present.lines[service], len(entries))
 		m.last[c.ID] = cmp.Or(m.last[c.ID], began)
+	}
+	past = append(m.removedEntries(present), past...) // AFTER the others were read, so that none is missed during a deploy
+	sortByTime(past)
+	if err := m.out.sendAll(past); err != nil {
+		return err
 	}
 	return m.out.start()
 }

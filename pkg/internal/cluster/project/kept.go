@@ -6,25 +6,15 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"time"
 )
 
 // StateFile, in a group's directory, has the record of package application/internal/state.
 const StateFile = "state.json"
 
-// An Output is the end of the log of a container that a failed deploy has removed.
-type Output struct {
-	Service string    `json:"service"`
-	Number  string    `json:"number"`
-	Removed time.Time `json:"removed"`
-	Text    string    `json:"text"` // redacted
-}
-
 // Remains are what StateFile says of failed revisions.
 type Remains struct {
 	KeptParts map[string]string
 	Runs      map[string]struct{ HasFailed bool } // by service
-	Outputs   []Output
 }
 
 // Remains returns the zero value for a group that the node has never had.

@@ -1,0 +1,60 @@
+package appctl
+
+import (
+	"net/url"
+	"slices"
+	"time"
+
+	ucli "github.com/urfave/cli/v2"
+
+	"github.com/corebox-os/corebox/applets/internal/ctl"
+	"github.com/corebox-os/corebox/applets/internal/fanout"
+	"github.com/corebox-os/corebox/pkg/cluster/apps"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+)
+
+// searchTimeout is short, because the nodes that are searched mostly have nothing to do with the application.
+const searchTimeout = 3 * time.Second
+
+// nodesWithLogs returns those to ask for some services, or for all. A service that is named may have been
+// removed, or may have moved, so the node that has its logs is searched among all.
+func nodesWithLogs(ctx *ucli.Context, app apps.Application, services []string) ([]registry.Node, error) {
+	nodes, err := app.NodesWithLogs(nil)
+	if err != nil {
+		return nil, err
+	}
+	isAsked := func(n registry.Node) bool {
+		return slices.ContainsFunc(nodes, func(asked registry.Node) bool { return asked.Name == n.Name })
+	}
+	for _, service := range services {
+		candidates := app.LiveNodes()
+		_, unknown := app.NodesWithLogs([]string{service})
+		if unknown == nil {
+			candidates = slices.DeleteFunc(candidates, isAsked)
+		}
+		found, err := searchLogs(ctx, app.Name, service, candidates)
+		if err != nil {
+			return nil, err
+		}
+		if unknown != nil && len(found) == 0 {
+			return nil, unknown
+		}
+		nodes = append(nodes, slices.DeleteFunc(found, isAsked)...)
+	}
+	return nodes, nil
+}
+
+// searchLogs returns the nodes that respond with a line of a service.
+func searchLogs(ctx *ucli.Context, app, service string, nodes []registry.Node) ([]registry.Node, error) {
+	access, err := ctl.OperatorAccess(ctx)
+	if err != nil {
+		return nil, err
+	}
+	query := url.Values{"project": {app}, "service": {service}, "lines": {"1"}}
+	hasLine := map[string]bool{}
+	fanout.Run(ctx.Context, fanout.Request{Access: access, Path: "/v1/logs?" + query.Encode(), Timeout: searchTimeout}, nodes, fanout.Handler[ctl.LogEntry]{
+		Object: func(node string, _ ctl.LogEntry) { hasLine[node] = true },
+		End:    func(string, error) {}, // an unrelated node must not fail the command
+	})
+	return slices.DeleteFunc(nodes, func(n registry.Node) bool { return !hasLine[n.Name] }), nil
+}
