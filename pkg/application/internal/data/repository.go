@@ -112,11 +112,15 @@ func (r *repository) open(ctx context.Context, mayCreate bool) ([]transfer.Snaps
 	all, err := r.snapshots(ctx)
 	switch {
 	case err == nil:
+		r.noteDestination()
 		return all, r.do(ctx, "unlock", "--cleanup-cache")
 	case !errors.Is(err, errNoRepository):
 		return nil, err
 	case !mayCreate:
 		return nil, r.vanished(err)
+	}
+	if err := r.checkDestination(); err != nil {
+		return nil, err
 	}
 	return nil, r.create(ctx)
 }
@@ -138,13 +142,14 @@ func (r *repository) create(ctx context.Context) error {
 	if err := r.restic(ctx, run{args: []string{"init"}, stdout: io.Discard, isBrief: true}); err != nil {
 		return fmt.Errorf("cannot create the repository: %w", err)
 	}
+	r.noteDestination()
 	if !r.IsInherited {
 		r.notef("created the repository of %s", r.service.Name)
 	}
 	return nil
 }
 
-// openRepository proves the destination of the cluster's backups and their password. It leaves nothing on the node.
+// openRepository proves the destination of the cluster's backups and their password. It leaves no project on the node.
 func (s *session) openRepository(ctx context.Context) error {
 	if len(s.services) != 1 || s.services[0].Tasks().Backup == nil {
 		return errors.New("the request needs one service with backups")
@@ -166,6 +171,7 @@ func (s *session) openRepository(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	r.noteDestination()
 	return r.runOnce(ctx, run{args: []string{"cat", "config"}, stdout: io.Discard, isBrief: true}) // which writes a lock
 }
 

@@ -3,6 +3,7 @@ package data
 import (
 	"archive/tar"
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -120,7 +121,7 @@ func (r *repository) do(ctx context.Context, args ...string) error {
 }
 
 func (r *repository) restic(ctx context.Context, one run) error {
-	if err := r.checkDirectory(); err != nil {
+	if err := cmp.Or(checkRESTURL(r.Repository), r.checkDirectory()); err != nil {
 		return err
 	}
 	for began := time.Now(); ; {
@@ -173,7 +174,7 @@ func (r *repository) runOnce(ctx context.Context, one run) error {
 	said := complaints{onStall: r.onStall}
 	defer said.endStall()
 	code, err := r.attend(ctx, created.ID, one.stdin, one.stdout, &lines{each: func(line string) {
-		switch isRetry := said.add(line); {
+		switch isRetry := said.add(withoutLogins(line)); {
 		case isRetry && one.isBrief && said.retries >= briefRetries:
 			giveUp(said.unreachable())
 		case isRetry && !one.isBrief && said.retries == 1:

@@ -30,6 +30,8 @@ func (c ClusterBackup) Public() ClusterBackup {
 	c.Password, c.Environment, c.Files = "", nil, nil
 	if scheme, rest, isURL := strings.Cut(c.Repository, "://"); isURL && strings.Contains(rest, "@") && !strings.HasPrefix(scheme, "sftp") {
 		c.Repository = scheme + "://***" + rest[strings.LastIndex(rest, "@"):]
+	} else if strings.HasPrefix(scheme, "rest:") && strings.Contains(scheme, "@") { // which lacks http://
+		c.Repository = "rest:***" + scheme[strings.LastIndex(scheme, "@"):]
 	}
 	return c
 }
