@@ -121,7 +121,7 @@ func (a *verbs) dataCommands() []*ucli.Command {
 		Name: "snapshots", ArgsUsage: "[SERVICE...]", Usage: "List the backups", Description: "appctl snapshots db",
 		Flags: append(appverb.Flags("profile"), ctl.BuildOnFlag(), ctl.FormatFlag()), Action: a.withProjectIfGone(a.Snapshots),
 	}, {
-		Name: "restore", ArgsUsage: "[SERVICE...]", Usage: "Bring the application back from a backup", Description: "appctl restore\nappctl restore db --snapshot 4f1c9a2e",
+		Name: "restore", ArgsUsage: "[SERVICE...]", Usage: "Bring the application back from a backup", Description: "appctl restore\nappctl restore db --snapshot 4f1c9a2e\nappctl restore -p shop-staging --from shop",
 		Flags:  append(appverb.ChangeFlags(append(appverb.RestoreOptions(), "change-env-file", "profile")...), deploy, ctl.BuildOnFlag()),
 		Action: a.withProjectIfGone(a.Do),
 	}, a.backupsCommand(), a.leftoversCommand()}

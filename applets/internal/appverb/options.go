@@ -81,6 +81,8 @@ func flagNamed(name string) ucli.Flag {
 		return &ucli.DurationFlag{Name: name, Usage: "and must stay healthy for `DURATION`", DefaultText: "as before, or 5s"}
 	case "to":
 		return &ucli.StringFlag{Name: name, Usage: "the `NODE` that gets the data"}
+	case "from":
+		return &ucli.StringFlag{Name: name, Usage: "take a copy of the data in the backups of another `APPLICATION`, and keep all definitions"}
 	case "snapshot":
 		return &ucli.StringFlag{Name: name, Usage: "the `ID` of one service's backup; the others get those that go with it (default: the latest)"}
 	case "accept-size":
@@ -105,7 +107,7 @@ func flagNamed(name string) ucli.Flag {
 
 // RestoreOptions name those of a restore, apart from the ones that find its files.
 func RestoreOptions() []string {
-	return []string{"to", "snapshot", "data-only", "trust-snapshot", "accept-incomplete", "load-timeout", "undo", "revision", "empty-volumes", "share-data", "split-data", "downgrade", "no-backup"}
+	return []string{"to", "from", "snapshot", "data-only", "trust-snapshot", "accept-incomplete", "load-timeout", "undo", "revision", "empty-volumes", "share-data", "split-data", "downgrade", "no-backup"}
 }
 
 // Overrides takes the services that each option names.
@@ -185,8 +187,8 @@ func (c *Command) dataIntent(ctx *ucli.Context, i apps.Intent) (apps.Intent, err
 	i.Node = ctx.String("to")
 	o := &i.Restore
 	o.Snapshot, o.DataOnly, o.LoadTimeout = ctx.String("snapshot"), ctx.Bool("data-only"), ctx.Duration("load-timeout")
-	o.TrustsSnapshot, o.AcceptsGaps = ctx.Bool("trust-snapshot"), ctx.Bool("accept-incomplete")
-	isAboutSnapshot := slices.ContainsFunc([]string{"snapshot", "to", "data-only", "trust-snapshot", "accept-incomplete", "load-timeout"}, ctx.IsSet)
+	o.From, o.TrustsSnapshot, o.AcceptsGaps = ctx.String("from"), ctx.Bool("trust-snapshot"), ctx.Bool("accept-incomplete")
+	isAboutSnapshot := slices.ContainsFunc([]string{"snapshot", "from", "to", "data-only", "trust-snapshot", "accept-incomplete", "load-timeout"}, ctx.IsSet)
 	namesFile := c.Words.OfNodectl && ctx.IsSet("file") // for appctl, a file only says which application is meant
 	switch {
 	case i.Verb == apps.Move && i.Node == "":
@@ -197,6 +199,8 @@ func (c *Command) dataIntent(ctx *ucli.Context, i apps.Intent) (apps.Intent, err
 		return i, cli.Usagef("--load-timeout takes a positive duration, such as 12h")
 	case ctx.IsSet("snapshot") && o.Snapshot == "":
 		return i, cli.Usagef("--snapshot takes the ID of a backup; %s lists them", c.Words.Quote("snapshots", i.Application))
+	case ctx.IsSet("from") && o.From == "":
+		return i, cli.Usagef("--from takes the name of another application")
 	case ctx.Bool("undo") && (len(i.Services) > 0 || isAboutSnapshot || namesFile):
 		return i, cli.Usagef("--undo takes back the whole of a restore, so it takes no service, node or file, and no option about a snapshot")
 	case ctx.IsSet("revision") && (!ctx.Bool("undo") || ctx.Int("revision") < 1):

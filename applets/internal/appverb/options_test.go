@@ -49,6 +49,7 @@ func TestEachOptionSetsOnlyItsOwnField(t *testing.T) {
 		"--adopt old":         func(i *apps.Intent) { i.Overrides.Adopt = "old" },
 		"--to n2":             func(i *apps.Intent) { i.Node = "n2" },
 		"--snapshot 4f1c":     func(i *apps.Intent) { i.Restore.Snapshot = "4f1c" },
+		"--from blog":         func(i *apps.Intent) { i.Restore.From = "blog" },
 		"--data-only":         func(i *apps.Intent) { i.Restore.DataOnly = true },
 		"--trust-snapshot":    func(i *apps.Intent) { i.Restore.TrustsSnapshot = true },
 		"--accept-incomplete": func(i *apps.Intent) { i.Restore.AcceptsGaps = true },

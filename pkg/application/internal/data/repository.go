@@ -37,6 +37,7 @@ type repository struct {
 	onStall     func(cause string) // if set, it hears why restic keeps trying, and "" when that is over
 	staged      []arrival          // by the restore of other services
 	hasNoCache  bool
+	isForeign   bool // it is that of another group, of whose data a restore takes a copy
 }
 
 func (o *operation) repositoryOf(s project.Service) (*repository, error) {

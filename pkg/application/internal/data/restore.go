@@ -36,9 +36,9 @@ func (s *session) fetch(ctx context.Context, request transfer.Request) error {
 	if err := s.withTask(s.local.Group, r.service.Name, func(t *task) error { return r.identify(ctx, t) }); err != nil {
 		return err
 	}
-	r.staged = s.arrivals
+	r.staged, r.isForeign = s.arrivals, request.From != ""
 	arrivals, err := r.fetchRequested(ctx, request)
-	if errors.Is(err, errDamaged) { // later snapshots may share the damage
+	if errors.Is(err, errDamaged) && !r.isForeign { // later snapshots may share the damage
 		unrecorded := s.withTask(s.local.Group, r.service.Name, func(t *task) error {
 			t.Task = runs.BackupOf(t.Group, r.service)
 			return t.record(ctx, errDamaged, func(*runs.Record) {})
@@ -65,6 +65,15 @@ func (s *session) fetch(ctx context.Context, request transfer.Request) error {
 }
 
 func (r *repository) fetchRequested(ctx context.Context, request transfer.Request) ([]arrival, error) {
+	if r.isForeign {
+		facts, err := r.look(ctx, r.service)
+		if err != nil {
+			return nil, err
+		}
+		if err := plan.CheckApart(facts, request.From); err != nil {
+			return nil, err
+		}
+	}
 	all, err := r.snapshots(ctx)
 	if err != nil {
 		return nil, err

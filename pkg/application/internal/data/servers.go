@@ -74,7 +74,7 @@ func (r *repository) restoreServer(ctx context.Context, s transfer.Snapshot, ser
 		return nil, err
 	}
 	r.notef("loading the dump into a new instance of %s, which has no network", r.service.Name)
-	loaded, now, err := r.loadServer(ctx, u, database.Loading{Description: server.Description, Extras: extras, Dump: func(ctx context.Context, to io.Writer) error {
+	loaded, now, err := r.loadServer(ctx, u, database.Loading{Description: server.Description, Extras: extras, IsCopy: r.isForeign, Dump: func(ctx context.Context, to io.Writer) error {
 		return r.restic(ctx, run{args: []string{"dump", "--no-lock", dump.ID, transfer.DumpPath}, stdout: to})
 	}})
 	defer loaded.remove(ctx)

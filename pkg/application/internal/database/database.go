@@ -48,7 +48,7 @@ type kind struct {
 	survey     func(context.Context, *Server) error
 	owns       func(d Description, name string, isDir bool) bool
 	dump       func(context.Context, *Server, io.Writer) error
-	load       func(context.Context, *Server, Description, io.Reader) error
+	load       func(context.Context, *Server, Loading, io.Reader) error
 	trailer    string                 // is near the end of every whole dump. If empty, the client notices a truncated one
 	configures func(name string) bool // if set, it picks the extras that must be in effect BEFORE the load
 	shutdown   unix.Signal
@@ -90,6 +90,7 @@ type Description struct {
 	NeedsInitScripts bool `json:"needsInitScripts,omitempty"`
 	// OtherDirs are the directories in Dir that are no databases, for a server that has a directory for each database.
 	OtherDirs []string `json:"otherDirs,omitempty"`
+	Account   Account  `json:"account,omitzero"`
 }
 
 func (d Description) kind() *kind {

@@ -73,13 +73,13 @@ func TestOnlyTheHeaderSparesTheRole(t *testing.T) {
 		password = "ALTER ROLE app WITH SUPERUSER PASSWORD 'old';\n"
 	)
 	rows := "\\connect shop\nCOPY t FROM stdin;\n" + strings.Repeat("CREATE ROLE app;\n", 1000) + "\\.\n"
-	edited, err := sparingRole(strings.NewReader("DROP ROLE IF EXISTS app;\nCREATE ROLE app;\n"+password+others+rows), "app")
+	edited, err := sparingRole(strings.NewReader("DROP ROLE IF EXISTS app;\nCREATE ROLE app;\n"+password+others+rows), "app", false)
 	require.NoError(t, err)
 	text, err := io.ReadAll(edited)
 	require.NoError(t, err)
 	require.Equal(t, others+rows+password, string(text))
 
-	_, err = sparingRole(strings.NewReader(others), "app")
+	_, err = sparingRole(strings.NewReader(others), "app", false)
 	require.Error(t, err)
 }
 

@@ -26,6 +26,8 @@ type Loading struct {
 	Dump   func(context.Context, io.Writer) error
 	Extras string // a directory on the node with the entries that Owns has rejected. It need not exist
 	Notef  func(string, ...any)
+	// IsCopy says that the dump is of another application. The server then gets the Account and the passwords of its own variables.
+	IsCopy bool
 }
 
 // Load takes a container that was just started with an empty data directory in a mount. It loads the dump, moves the
@@ -118,7 +120,7 @@ func (s *Server) feed(ctx context.Context, l Loading) error {
 		}
 		writer.CloseWithError(err)
 	}()
-	err := s.kind.load(ctx, s, l.Description, reader)
+	err := s.kind.load(ctx, s, l, reader)
 	if err == nil {
 		_, err = io.Copy(io.Discard, reader) // for the verdict of l.Dump
 	}

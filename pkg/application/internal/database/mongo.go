@@ -76,6 +76,6 @@ func dumpMongo(ctx context.Context, s *Server, w io.Writer) error {
 
 // loadMongo keeps the accounts that the entrypoint has created: with --drop, the tool would replace its own before it
 // builds the indexes, and be logged out. It skips a second document with the same _id, which a dump under writes may have.
-func loadMongo(ctx context.Context, s *Server, _ Description, dump io.Reader) error {
+func loadMongo(ctx context.Context, s *Server, _ Loading, dump io.Reader) error {
 	return s.run(ctx, mongoCommand(s, s.client, dump, "--bypassDocumentValidation"))
 }

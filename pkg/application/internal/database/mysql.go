@@ -49,8 +49,8 @@ func mysqlLogins(c *container) (logins []login) {
 	if password := c.variable("MYSQL_PWD"); password != "" {
 		logins = append(logins, login{user: "root", password: password})
 	}
-	if user := c.variable("MARIADB_USER", "MYSQL_USER"); user != "" {
-		logins = append(logins, login{user: user, password: c.variable("MARIADB_PASSWORD", "MYSQL_PASSWORD")})
+	if account, password := mysqlAccount(c); account.User != "" {
+		logins = append(logins, login{user: account.User, password: password})
 	}
 	return logins
 }
@@ -97,6 +97,7 @@ func listDatabases(ctx context.Context, s *Server) ([]string, error) {
 }
 
 func surveyMySQL(ctx context.Context, s *Server) (err error) {
+	s.Account, _ = mysqlAccount(s.container)
 	s.databases, err = listDatabases(ctx, s)
 	if err != nil {
 		return err
@@ -215,9 +216,9 @@ func dumpMySQL(ctx context.Context, s *Server, w io.Writer) error {
 	return s.run(ctx, c)
 }
 
-func loadMySQL(ctx context.Context, s *Server, d Description, dump io.Reader) error {
+func loadMySQL(ctx context.Context, s *Server, l Loading, dump io.Reader) error {
 	isRoot := !s.NeedsInitScripts
-	if !isRoot && !d.NeedsInitScripts {
+	if !isRoot && !l.NeedsInitScripts {
 		return errors.New("it has the accounts, so root's password must be in the container's variables")
 	}
 	created, err := listDatabases(ctx, s)
@@ -231,7 +232,10 @@ func loadMySQL(ctx context.Context, s *Server, d Description, dump io.Reader) er
 		_, _ = queryMySQL(ctx, s, "SET GLOBAL max_allowed_packet = 1073741824, GLOBAL log_bin_trust_function_creators = 1; SET GLOBAL event_scheduler = OFF")
 	}
 	for _, name := range created {
-		fmt.Fprintf(&first, "DROP DATABASE `%s`;\n", strings.ReplaceAll(name, "`", "``"))
+		fmt.Fprintf(&first, "DROP DATABASE %s;\n", quote("`", name))
+	}
+	if l.IsCopy {
+		dump = adaptMySQL(s, l.Description, dump)
 	}
 	c := mysqlCommand(s, s.client, "--binary-mode", "--comments")
 	c.Stdin = io.MultiReader(strings.NewReader(first.String()), dump)

@@ -19,6 +19,7 @@ import (
 var (
 	postgresEntries = regexp.MustCompile(`^(PG_VERSION|base|global|postmaster\.(pid|opts)|current_logfiles|backup_(label|manifest).*|tablespace_map.*|` +
 		`pg_(clog|commit_ts|dynshmem|logical|multixact|notify|replslot|serial|snapshots|stat|stat_tmp|subtrans|tblspc|twophase|wal|xact|xlog))$`)
+	grantor = regexp.MustCompile(`(?m) GRANTED BY .+;$`)
 	// intricateExtensions need steps of their own around a load, or stay connected to a database that the load drops.
 	intricateExtensions = regexp.MustCompile(`timescaledb|citus|pg_cron|pg_net`)
 )
@@ -33,8 +34,8 @@ func postgresLogins(c *container) (logins []login) {
 	if password := c.variable("POSTGRESQL_POSTGRES_PASSWORD", "POSTGRES_POSTGRES_PASSWORD", "POSTGRESQL_ADMIN_PASSWORD"); password != "" {
 		logins = append(logins, login{user: "postgres", password: password})
 	}
-	user := cmp.Or(c.variable("POSTGRES_USER", "POSTGRES_USERNAME", "POSTGRESQL_USERNAME", "POSTGRESQL_USER"), "postgres")
-	password := c.variable("POSTGRES_PASSWORD", "POSTGRESQL_PASSWORD", "PGPASSWORD")
+	account, password := postgresAccount(c)
+	user := account.User
 	return append(logins,
 		login{user: user, password: password},
 		login{user: "postgres", password: password},
@@ -86,6 +87,8 @@ func logInToPostgres(ctx context.Context, s *Server) error {
 	})
 }
 
+const countOfTables = "SELECT count(*) FROM pg_tables WHERE schemaname !~ '^(pg_|information_schema$)'"
+
 func surveyPostgres(ctx context.Context, s *Server) error {
 	if tablespaces, _ := s.container.list(path.Join(s.Dir, "pg_tblspc")); len(tablespaces) > 0 {
 		return errElsewhere
@@ -110,7 +113,7 @@ func surveyPostgres(ctx context.Context, s *Server) error {
 	}
 	tables := 0
 	for _, database := range databases {
-		values, err := queryPostgres(ctx, s, database, "SELECT count(*) FROM pg_tables WHERE schemaname !~ '^(pg_|information_schema$)'")
+		values, err := queryPostgres(ctx, s, database, countOfTables)
 		if err != nil {
 			return err
 		}
@@ -118,6 +121,7 @@ func surveyPostgres(ctx context.Context, s *Server) error {
 		tables += count
 	}
 	s.Tables = tables
+	s.Account, _ = postgresAccount(s.container)
 	return nil
 }
 
@@ -127,23 +131,31 @@ func dumpPostgres(ctx context.Context, s *Server, w io.Writer) error {
 	return s.run(ctx, c)
 }
 
-func loadPostgres(ctx context.Context, s *Server, _ Description, dump io.Reader) error {
+func loadPostgres(ctx context.Context, s *Server, l Loading, dump io.Reader) error {
 	role, err := queryPostgres(ctx, s, "postgres", "SELECT quote_ident(current_user)")
 	if err != nil {
 		return err
 	}
-	c := postgresCommand(s, "postgres", s.client, "-Xq", "-v", "ON_ERROR_STOP=1", "-v", "VERBOSITY=terse")
-	c.Env[len(c.Env)-1] += " -c client_min_messages=warning"
-	c.Stdin, err = sparingRole(dump, role[0])
+	dump, err = sparingRole(dump, role[0], l.IsCopy)
 	if err != nil {
 		return err
 	}
+	if err := runInPostgres(ctx, s, "postgres", dump); err != nil || !l.IsCopy {
+		return err
+	}
+	return adaptPostgres(ctx, s, l.Account)
+}
+
+func runInPostgres(ctx context.Context, s *Server, database string, script io.Reader) error {
+	c := postgresCommand(s, database, s.client, "-Xq", "-v", "ON_ERROR_STOP=1", "-v", "VERBOSITY=terse")
+	c.Env[len(c.Env)-1] += " -c client_min_messages=warning"
+	c.Stdin = script
 	return s.run(ctx, c)
 }
 
 // sparingRole edits the header of a dump for the role that loads it. That role can be neither dropped nor created,
-// and gets its password at the very end, because psql logs in again for each database.
-func sparingRole(dump io.Reader, role string) (io.Reader, error) {
+// and gets its password at the very end, because psql logs in again for each database. In a copy it keeps its own.
+func sparingRole(dump io.Reader, role string, isCopy bool) (io.Reader, error) {
 	const mostBytes = 64 << 20
 	var header, last bytes.Buffer
 	limited := &io.LimitedReader{R: dump, N: mostBytes}
@@ -156,7 +168,11 @@ func sparingRole(dump io.Reader, role string) (io.Reader, error) {
 		switch {
 		case line == "DROP ROLE IF EXISTS "+role+";\n", line == "CREATE ROLE "+role+";\n":
 		case strings.HasPrefix(line, "ALTER ROLE "+role+" WITH "):
-			last.WriteString(line)
+			if !isCopy {
+				last.WriteString(line)
+			}
+		case isCopy && strings.HasPrefix(line, "GRANT "): // since version 16, only the server's first superuser can grant any role
+			header.WriteString(grantor.ReplaceAllString(line, ";"))
 		default:
 			header.WriteString(line)
 		}

@@ -32,6 +32,8 @@ type host struct {
 	dir, path string
 	pid       int
 	last      *exec.Cmd
+	env       []string // of the container
+	isCopy    bool     // it loads dumps as those of another application
 }
 
 // serve runs a script that ends with the exec of a server. It has the programs of some packages of conda-forge.
@@ -89,11 +91,11 @@ func (h *host) copyTo(other *host) {
 	from, to := h.find(), other.find()
 	require.NoError(h.t, from.Dump(h.t.Context(), &dump, h.t.Logf))
 	to.notef = h.t.Logf
-	require.NoError(h.t, to.kind.load(h.t.Context(), to, from.Description, &dump))
+	require.NoError(h.t, to.kind.load(h.t.Context(), to, Loading{Description: from.Description, IsCopy: other.isCopy}, &dump))
 }
 
 func (h *host) ContainerInspect(context.Context, string, client.ContainerInspectOptions) (found client.ContainerInspectResult, _ error) {
-	found.Container = api.InspectResponse{State: &api.State{Running: true, Pid: h.pid}, Config: &api.Config{Env: []string{h.path}}, HostConfig: &api.HostConfig{}}
+	found.Container = api.InspectResponse{State: &api.State{Running: true, Pid: h.pid}, Config: &api.Config{Env: append(h.env, h.path)}, HostConfig: &api.HostConfig{}}
 	return found, nil
 }
 

@@ -77,6 +77,7 @@ type Request struct {
 	IsNamed     bool          `json:",omitempty"` // the operator has chosen the Snapshot
 	AcceptsGaps bool          `json:",omitempty"` // a dump is restored even if it is empty or incomplete
 	MustAnswer  bool          `json:",omitempty"` // Examine also requests the page of each site from its containers
+	From        string        `json:",omitempty"` // the other group whose repository a Fetch reads. Release 0.6.0 ignores it
 	Document    string        `json:",omitempty"`
 	Stable      string        `json:",omitempty"` // the document that a failure of Document is reverted to
 }

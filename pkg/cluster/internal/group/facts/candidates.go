@@ -23,9 +23,10 @@ import (
 // checkLatest fails with a list of candidates unless the operator can only mean a service's latest snapshot.
 func (r *restoration) checkLatest(ctx context.Context, owner transfer.Owner, all []transfer.Snapshot) error {
 	latest := owner.Latest(all)
-	past := r.pastOf(ctx, owner.Service, latest)
+	history := &restoration{Reader: r.Reader, group: owner.Group}
+	past := history.pastOf(ctx, owner.Service, latest)
 	if past.Restored != "" && !latest.HasID(past.Restored) && !r.inherits(owner.Service) { // a script may rely on getting the latest
-		r.Warnf("%s: a restore has replaced the data in the latest snapshot of %s with that of %.8s", r.group, owner.Service, past.Restored)
+		r.Warnf("%s: a restore has replaced the data in the latest snapshot of %s with that of %.8s", owner.Group, owner.Service, past.Restored)
 		past.Restored = ""
 	}
 	candidates := owner.Candidates(all, past)
@@ -44,7 +45,7 @@ func (r *restoration) checkLatest(ctx context.Context, owner transfer.Owner, all
 		}
 		tables, why := cmp.Or(c.Tag(transfer.TablesTag), "-"), strings.Join(c.Reasons, "; ")
 		rows += fmt.Sprintf("  %s\t%s\t%s\t%s\t%s\t%s\n", id, c.Time.UTC().Format(time.RFC3339), bytes, tables, cluster, why)
-		command := r.Words.Quote("restore", r.group, slices.Concat(r.change.Intent.Services, []string{"--snapshot", id})...)
+		command := r.quoteRestore(slices.Concat(r.change.Intent.Services, []string{"--snapshot", id})...)
 		commands += "\n  " + strings.Trim(command, "'")
 	}
 	var text strings.Builder

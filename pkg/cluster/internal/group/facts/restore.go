@@ -32,6 +32,8 @@ type restoration struct {
 	isWhole  bool
 	known    rewind.Known
 	skips    []string // the migrations that do not run
+	// origin is the application of the option From. Its homes are the nodes that read its repositories. See origin.go.
+	origin catalog.Project
 }
 
 // SourceOfRestore drafts the revision that a restore or a list of snapshots begins with. It has no text if that is the one in effect.
@@ -54,6 +56,9 @@ func (r *Reader) WantRestore(ctx context.Context, c *Change, file catalog.Draft)
 	restore := &restoration{Reader: r, RestoreOptions: i.Restore, change: c, group: file.Group, file: file, to: i.Node, restored: i.Services}
 	if i.Verb == plan.Undo {
 		return restore.wantUndo(ctx)
+	}
+	if restore.From != "" {
+		return restore.wantCopy(ctx)
 	}
 	err := restore.want(ctx)
 	if errors.Is(err, errNoConnection) {
@@ -95,15 +100,20 @@ func (r *restoration) want(ctx context.Context) (err error) {
 	if err := r.chooseDefinitions(ctx, sources); err != nil {
 		return err
 	}
-	for _, from := range r.inOrderOfFetching(sources) {
-		r.change.Arrivals = append(r.change.Arrivals, plan.Arrival{Service: from.service, Origin: "the " + DescribeSnapshot(from.Snapshot)})
-	}
-	if err := r.complete(ctx, fmt.Sprintf("snapshot %.8s", sources[0].ID), sources...); err != nil {
+	if err := r.completeWith(ctx, sources); err != nil {
 		return err
 	}
 	r.noteVariables(sources)
 	r.warnOfNewerData(sources[0])
 	return r.requestFetches(ctx, sources)
+}
+
+// completeWith is complete for data that comes from snapshots.
+func (r *restoration) completeWith(ctx context.Context, sources []source) error {
+	for _, from := range r.inOrderOfFetching(sources) {
+		r.change.Arrivals = append(r.change.Arrivals, plan.Arrival{Service: from.service, Origin: "the " + DescribeSnapshot(from.Snapshot) + r.ofOrigin(), CopyOf: r.From})
+	}
+	return r.complete(ctx, fmt.Sprintf("snapshot %.8s%s", sources[0].ID, r.ofOrigin()), sources...)
 }
 
 // warnOfNewerData is for a restore of only some services. Rows may then name files that are gone, or the reverse.
@@ -131,19 +141,23 @@ func (r *restoration) inOrderOfFetching(sources []source) []source {
 func (r *restoration) requestFetches(ctx context.Context, sources []source) error {
 	for _, from := range sources {
 		s := r.project.Services[r.project.Index(from.service)]
-		if s.Tasks().Backup == nil {
+		switch {
+		case r.From != "":
+			s = r.withRepositoryOfOrigin(s, from)
+		case s.Tasks().Backup == nil:
 			return fmt.Errorf("with its definition of then, the cluster's backups have no data of service %s; keep the present definitions with --data-only", s.Name)
+		default:
+			s = from.withCommands(s)
 		}
-		s = from.withCommands(s)
 		if !r.TrustsSnapshot && !r.known.HasCommandsOf(s) {
 			return fmt.Errorf("the snapshot has a restore command for service %s that the cluster does not know; %s", s.Name, trustAdvice)
 		}
-		services, err := r.WithAccess(ctx, r.group, []project.Service{s})
+		services, err := r.WithAccess(ctx, r.owner(), []project.Service{s})
 		if err != nil {
 			return err
 		}
 		r.change.Requests[s.Name] = transfer.Request{
-			Verb: transfer.Fetch, Services: services, Snapshot: from.ID,
+			Verb: transfer.Fetch, Services: services, Snapshot: from.ID, From: r.From,
 			LoadTimeout: r.LoadTimeout, AcceptsGaps: r.AcceptsGaps, IsNamed: r.Snapshot != "" && from.HasID(r.Snapshot),
 		}
 	}
@@ -235,7 +249,7 @@ func (r *restoration) moveTo(node string) (err error) {
 			}
 		}
 	}
-	for _, name := range p.WithBackups() {
+	for _, name := range r.restorable() {
 		if slices.Contains(names, name) && r.IsLost(p.Entry(name).Home) && !slices.Contains(slices.Concat(r.restored, r.overrides().EmptyVolumes), name) {
 			r.restored = append(r.restored, name)
 		}

@@ -41,7 +41,7 @@ func (r *restoration) chooseSnapshots(ctx context.Context) (sources []source, er
 	}
 	var chosen []transfer.Snapshot
 	for _, name := range slices.Concat(r.restored[first:], r.restored[:first]) {
-		from, owner := source{service: name}, transfer.Owner{Cluster: cluster, Group: r.group, Service: name}
+		from, owner := source{service: name}, transfer.Owner{Cluster: cluster, Group: r.owner(), Service: name}
 		switch {
 		case r.Snapshot == "":
 			from.Snapshot, err = owner.Latest(lists[name]), r.checkLatest(ctx, owner, lists[name])
@@ -72,9 +72,9 @@ func (r *restoration) chooseSnapshots(ctx context.Context) (sources []source, er
 
 // noteSource takes the complete snapshots of the same service.
 func (r *restoration) noteSource(from source, all []transfer.Snapshot) {
-	r.notef("service %s gets the data of %s", from.service, DescribeSnapshot(from.Snapshot))
-	if from.Group != r.group || !slices.Contains(from.Tags, from.service) {
-		r.Warnf("%s: that snapshot is not of %[1]s/%s, but of another service or application (%q); %s shows whose", r.group, from.service, from.Group, r.Words.Quote("snapshots", r.group))
+	r.notef("service %s gets the data of %s%s", from.service, DescribeSnapshot(from.Snapshot), r.ofOrigin())
+	if from.Group != r.owner() || !slices.Contains(from.Tags, from.service) {
+		r.Warnf("%s: that snapshot is not of %s/%s, but of another service or application (%q); %s shows whose", r.group, r.owner(), from.service, from.Group, r.Words.Quote("snapshots", r.owner()))
 	}
 	passed := slices.DeleteFunc(all, func(s transfer.Snapshot) bool { return !s.HasPassed() })
 	if from.Trial() != "" && !from.HasPassed() && len(passed) > 0 { // a corrected command may load it all the same
@@ -99,14 +99,14 @@ func (r *restoration) indexOfNamed(lists map[string][]transfer.Snapshot) (int, e
 		}
 	}
 	if index < 0 && other != "" {
-		command := r.Words.Quote("restore", r.group, "SERVICE", "--snapshot", r.Snapshot)
+		command := r.quoteRestore("SERVICE", "--snapshot", r.Snapshot)
 		return 0, fmt.Errorf("the snapshot %s is of service %s, which is not among those to restore; name the one service that gets its data, with %s", r.Snapshot, other, command)
 	}
 	return max(0, index), nil
 }
 
 func (r *restoration) inherits(name string) bool {
-	return r.project.Services[r.project.Index(name)].Tasks().Backup.IsInherited
+	return r.saved().Services[r.saved().Index(name)].Tasks().Backup.IsInherited
 }
 
 // mayLeaveOut reports whether the others are restored if a service has no snapshot. Nobody has asked for the backups of such a one.
@@ -130,10 +130,10 @@ func (r *restoration) listSnapshots(ctx context.Context) (map[string][]transfer.
 	lists := map[string][]transfer.Snapshot{}
 	var failure, lack error
 	var others []string
-	for _, e := range r.project.Entries(r.restored) {
-		found, err := r.list(ctx, r.project, e.Name, e.Home.Node)
+	for _, e := range r.saved().Entries(r.restored) {
+		found, err := r.list(ctx, r.saved(), e.Name, e.Home.Node)
 		err = cmp.Or(r.checkDirectory(ctx, e, found, err), err)
-		owner := transfer.Owner{Group: r.group, Service: e.Name}
+		owner := transfer.Owner{Group: r.owner(), Service: e.Name}
 		hasNone := len(found) == 0 || r.Snapshot == "" && len(owner.Complete(found)) == 0
 		switch {
 		case err != nil:
@@ -159,16 +159,16 @@ func (r *restoration) listSnapshots(ctx context.Context) (map[string][]transfer.
 		return nil, fmt.Errorf("%w; nothing has changed", failure)
 	}
 	const format = "%w; nothing has changed; to restore the others, run %s with the same options"
-	return nil, fmt.Errorf(format, failure, r.Words.Quote("restore", r.group, others...))
+	return nil, fmt.Errorf(format, failure, r.quoteRestore(others...))
 }
 
 // checkDirectory refuses to take a stale copy of a repository for the one that has the latest snapshot.
 func (r *restoration) checkDirectory(ctx context.Context, e project.Entry, found []transfer.Snapshot, failure error) error {
-	s := r.project.Services[r.project.Index(e.Name)]
+	s := r.saved().Services[r.saved().Index(e.Name)]
 	if !s.Tasks().Backup.IsInDirectory() || r.Snapshot != "" {
 		return nil
 	}
-	last, err := runs.BackupOf(r.group, s).Read(ctx, r.Status.Store)
+	last, err := runs.BackupOf(r.owner(), s).Read(ctx, r.Status.Store)
 	if err != nil || last.Node == e.Home.Node || !transfer.Lacks(found, last.Snapshot) {
 		return err
 	}
@@ -179,11 +179,11 @@ func (r *restoration) checkDirectory(ctx context.Context, e project.Entry, found
 // describe goes by the group's history for a snapshot of release 0.5.0, which has no definition.
 func (r *restoration) describe(ctx context.Context, from source) (*transfer.Definition, error) {
 	if slices.Contains(from.Paths, transfer.DefinitionPath) {
-		node := r.project.Entry(from.service).Home.Node
+		node := r.saved().Entry(from.service).Home.Node
 		if r.IsOf050(node) {
 			return nil, fmt.Errorf("a later release has made the snapshot %.8s; update %s first", from.ID, node)
 		}
-		reply, err := r.Call(ctx, r.group, node, transfer.Request{Verb: transfer.Describe, Services: onlyRepository(r.project, from.service), Snapshot: from.ID})
+		reply, err := r.Call(ctx, r.owner(), node, transfer.Request{Verb: transfer.Describe, Services: onlyRepository(r.saved(), from.service), Snapshot: from.ID})
 		if err != nil && !r.DataOnly {
 			return nil, fmt.Errorf("cannot read the definitions in the snapshot %.8s, which --data-only does without: %w", from.ID, err)
 		}

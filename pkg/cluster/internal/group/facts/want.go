@@ -234,13 +234,13 @@ func (r *Reader) wantJob(ctx context.Context, c *Change) (err error) {
 }
 
 // wantArrivals is WantDraft for a project in which some services get their data from elsewhere. The stable revision's
-// migrations have run on that data, so they do not run again.
+// migrations have run on that data, so they do not run again, unless it is another application's.
 func (r *Reader) wantArrivals(ctx context.Context, c *Change, p catalog.Project, arriving []string) error {
 	stable, err := r.Manifest(ctx, p.Draft.Group, r.Rollouts[p.Draft.Group].Stable)
 	if err != nil {
 		return err
 	}
-	if catalog.HaveSameParts(stable, p.Manifest) {
+	if catalog.HaveSameParts(stable, p.Manifest) && c.Intent.Restore.From == "" {
 		for _, e := range stable.Services {
 			p.Draft.Skips = append(p.Draft.Skips, e.Name)
 		}

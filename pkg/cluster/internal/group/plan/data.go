@@ -75,7 +75,11 @@ func risksOfData(f Facts, wanted Service, override project.Consent) (all []Risk)
 		add(DataConverted, "", "")
 	}
 	if arrives && arrival.Origin != "" && mayHaveData {
-		add(DataReplaced, strings.Join(replacedPlaces(f, wanted), ", "), arrival.Origin)
+		places := strings.Join(replacedPlaces(f, wanted), ", ")
+		all = append(all, Risk{Kind: DataReplaced, Service: wanted.Name, Object: places, Detail: arrival.Origin, IsCopy: arrival.CopyOf != ""})
+	}
+	if arrival.CopyOf != "" {
+		all = append(all, Risk{Kind: DataCopied, Object: arrival.CopyOf})
 	}
 	unreachable := without(last.Nodes, without(last.Nodes, f.Lost))
 	if arrives && arrival.Origin != "" && !mayHaveData && len(unreachable) > 0 { // it may be newer than the snapshot

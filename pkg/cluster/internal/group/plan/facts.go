@@ -76,6 +76,8 @@ type Arrival struct {
 	Node string
 	// Origin names data of an earlier time for people: a snapshot, or the copy that a restore has displaced.
 	Origin string
+	// CopyOf is the other application that has written that data, if any.
+	CopyOf string
 	// IsConverted says that it is the service's own, dumped and loaded into another major version while the application is stopped.
 	IsConverted bool
 }

@@ -95,6 +95,7 @@ type Source struct {
 type RestoreOptions struct {
 	Snapshot string // of one of the services; empty for the latest
 	DataOnly bool   // no definition goes back
+	From     string // another application, whose snapshots are taken without their definitions
 	// OnlyIfGone takes the Source only if the cluster does not have the application, as after its loss.
 	OnlyIfGone     bool
 	TrustsSnapshot bool          // its definitions run even if the cluster does not know them

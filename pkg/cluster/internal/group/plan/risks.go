@@ -25,6 +25,8 @@ type Risk struct {
 	HasBackup bool
 	// IsOfAll says that the whole application lacks its data, as in a new cluster.
 	IsOfAll bool
+	// IsCopy says that DataReplaced brings the data of another application.
+	IsCopy bool
 }
 
 // A Kind is that of a Risk. A question names the first that it is about, in this order.
@@ -59,6 +61,7 @@ const (
 	FilesReplaced // what the service has written is overwritten with the project's files
 	DataUnsaved   // no backup has it, although a step may change it, or a backup or a restore was asked for
 	BackupSkipped // none is taken first of the Service, or of any, although the data has backups; Detail says why
+	DataCopied    // the application works with the data of the other one in Object
 	BackupsEnd
 	BackupsSuspended
 	BackupsElsewhere // they go to another repository

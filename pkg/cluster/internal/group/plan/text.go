@@ -20,7 +20,13 @@ func (r Risk) Text(words advice.Words, application string) string {
 	switch r.Kind {
 	case ApplicationRemoved:
 		return r.Object + " is removed; its data stays on its nodes"
+	case DataCopied:
+		const format = "%s runs its jobs and sends mail with the data of %s, so it can reach the real users, and use the keys and addresses in that data"
+		return fmt.Sprintf(format, application, r.Object)
 	case DataReplaced:
+		if r.IsCopy {
+			return fmt.Sprintf("%s loses all that it has in %s, and gets %s; its node keeps the replaced data", service, r.Object, r.Detail)
+		}
 		return fmt.Sprintf("%s loses what it has written to %s since %s; its node keeps the replaced data", service, r.Object, r.Detail)
 	case DataConverted:
 		const format = "%s is down until the database of %s has been loaded; %s goes back to the old version, without what is written after the upgrade"

@@ -129,7 +129,7 @@ func (r *restore) adviseOnImages() string {
 		now, exists := r.Now.Find(s.Name)
 		return !exists || now.ImageDigest() != s.ImageDigest()
 	})
-	if !bringsImageBack || r.Intent.Verb != plan.Restore || r.Intent.Restore.DataOnly {
+	if !bringsImageBack || r.Intent.Verb != plan.Restore || r.Intent.Restore.DataOnly || r.Intent.Restore.From != "" {
 		return ""
 	}
 	return "; if the registry no longer has the image of then, --data-only keeps the present one"

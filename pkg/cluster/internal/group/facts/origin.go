@@ -1,0 +1,215 @@
+package facts
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/catalog"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/plan"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/rewind"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+)
+
+// A copy is a restore from the snapshots of another application, its origin. Only the data comes from there: no definition
+// goes back, and the migrations run on that data as in a deploy. The origin's repositories and records are only read.
+
+// owner names the application whose snapshots are restored.
+func (r *restoration) owner() string { return cmp.Or(r.From, r.group) }
+
+// saved returns that application, with the nodes that read its repositories as its homes.
+func (r *restoration) saved() catalog.Project {
+	if r.From != "" {
+		return r.origin
+	}
+	return r.project
+}
+
+// ofOrigin continues the name of a snapshot.
+func (r *restoration) ofOrigin() string {
+	if r.From == "" {
+		return ""
+	}
+	return " of " + r.From
+}
+
+// quoteRestore advises another restore from the same application.
+func (r *restoration) quoteRestore(args ...string) string {
+	if r.From != "" {
+		args = append(slices.Clip(args), "--from", r.From)
+	}
+	return r.Words.Quote("restore", r.group, args...)
+}
+
+// restorable names the services that can get data from the owner's backups. The application itself need have none.
+func (r *restoration) restorable() (names []string) {
+	for _, s := range r.project.Services {
+		if len(s.Data) > 0 && !s.PerNode && slices.Contains(r.saved().WithBackups(), s.Name) {
+			names = append(names, s.Name)
+		}
+	}
+	return names
+}
+
+func (r *restoration) wantCopy(ctx context.Context) error {
+	if err := r.readBoth(ctx); err != nil {
+		return err
+	}
+	if err := r.chooseServices(); err != nil {
+		return err
+	}
+	if err := r.chooseNodes(ctx); err != nil {
+		return err
+	}
+	if err := r.checkApart(ctx); err != nil {
+		return err
+	}
+	if err := r.chooseReaders(); err != nil {
+		return err
+	}
+	sources, err := r.chooseSnapshots(ctx)
+	if err != nil {
+		return err
+	}
+	r.known = slices.Concat(r.project.Services, r.PastServices(ctx, r.From))
+	if err := r.completeWith(ctx, sources); err != nil {
+		return err
+	}
+	r.noteDifferences(sources)
+	return r.requestFetches(ctx, sources)
+}
+
+func (r *restoration) readBoth(ctx context.Context) (err error) {
+	if err := registry.CheckName(r.From); err != nil {
+		return fmt.Errorf("--from takes the name of an application: %w", err)
+	}
+	if r.From == r.group {
+		return fmt.Errorf("--from takes another application than %s, which would get the data; name the one that is to get the copy", r.group)
+	}
+	if r.file.Text == nil {
+		r.project, err = r.Current(ctx, r.group)
+	} else {
+		r.project, err = r.ProjectOf(ctx, r.file)
+	}
+	if err != nil {
+		return err
+	}
+	if r.InEffect(r.From).Digest != "" || r.Backups == nil {
+		r.origin, err = r.Current(ctx, r.From)
+		return err
+	}
+	// The cluster's destination may have the backups of one that was removed or renamed, or that runs in another cluster.
+	r.origin = catalog.Project{Draft: catalog.Draft{Group: r.From}}
+	for _, s := range r.project.Services {
+		r.origin.Manifest.Services = append(r.origin.Manifest.Services, project.Entry{Placement: project.Placement{Name: s.Name}})
+		r.origin.Services = append(r.origin.Services, s.WithBackupOf(project.Service{Inherited: new(r.Backups.For(r.From))}))
+	}
+	return nil
+}
+
+// chooseServices pairs those of the two applications by their names.
+func (r *restoration) chooseServices() error {
+	all := r.restorable()
+	for _, name := range r.restored {
+		if !slices.Contains(all, name) {
+			return fmt.Errorf("cannot copy service %q: it needs data of its own in %s, and backups in %s", name, r.group, r.From)
+		}
+	}
+	if len(all) == 0 {
+		return fmt.Errorf("%s has backups of no service that has data in %s; the services need the same names in both", r.From, r.group)
+	}
+	if len(r.restored) > 0 {
+		all = slices.DeleteFunc(all, func(name string) bool { return !slices.Contains(r.restored, name) })
+	}
+	r.restored = all
+	return nil
+}
+
+// checkApart has no override. A copy into a common place would replace the origin's live data with its own snapshot.
+// A common domain is refused as in any revision.
+func (r *restoration) checkApart(ctx context.Context) error {
+	revision := r.InEffect(r.From)
+	if revision.Digest == "" { // its data has stayed
+		revision = r.BeforeRemoval(r.From)
+	}
+	origin, err := r.StateAt(ctx, r.From, revision)
+	if err != nil {
+		return err
+	}
+	wanted, err := r.StateOf(ctx, r.project.Draft)
+	if err != nil {
+		return err
+	}
+	var causes []string
+	for _, ours := range wanted.Services {
+		for _, theirs := range origin.Services {
+			if shared := sharedBy(ours, theirs); shared != "" {
+				causes = append(causes, fmt.Sprintf("service %s uses %s, as service %s of %s does", ours.Name, shared, theirs.Name, r.From))
+			}
+		}
+	}
+	if len(causes) == 0 {
+		return nil
+	}
+	heading := fmt.Sprintf("nothing was changed, because %s must share nothing with %s; change these in its files", r.group, r.From)
+	if r.file.Text == nil {
+		heading += ", and add " + r.optionForFile()
+	}
+	return plan.Listing(heading, causes)
+}
+
+// sharedBy names a place of data or a repository that the services of two applications have in common, or returns "".
+func sharedBy(ours, theirs plan.Service) string {
+	isOnSameNode := slices.ContainsFunc(ours.Nodes, func(node string) bool { return slices.Contains(theirs.Nodes, node) })
+	if data := cmp.Or(theirs.SharedAcrossGroups(ours.Service, isOnSameNode), ours.SharedAcrossGroups(theirs.Service, isOnSameNode)); data != "" {
+		return data
+	}
+	if backup := theirs.Tasks().Backup; backup != nil {
+		own, repository := ours.Tasks().Backup, path.Clean(backup.Repository)
+		mountsIt := backup.IsInDirectory() && ours.SharedWith(project.Service{Data: []string{repository}}) != ""
+		if mountsIt || own != nil && path.Clean(own.Repository) == repository {
+			return "a repository of backups" // whose address may have a password
+		}
+	}
+	return ""
+}
+
+// chooseReaders prefers a node that may know the origin's passwords anyway. A directory has to be on the node that gets the data.
+func (r *restoration) chooseReaders() error {
+	var strangers []string
+	for _, e := range r.project.Entries(r.restored) {
+		node, at := e.Home.Node, r.origin.Index(e.Name)
+		if r.TakesNoBackups(node) {
+			return fmt.Errorf("the release of %s cannot restore the data of another application; update that node first", node)
+		}
+		theirs := &r.origin.Manifest.Services[at]
+		if theirs.Home.Node != node && !r.Nodes[node].Replica && !slices.Contains(strangers, node) {
+			strangers = append(strangers, node)
+		}
+		if !r.origin.Services[at].Tasks().Backup.IsInDirectory() {
+			node = r.readerOf(*theirs)
+		}
+		theirs.Home.Node = node
+	}
+	if len(strangers) > 0 {
+		r.Warnf("%s: the password of the backups of %s goes to %s for the download, so whoever controls that node can read them all", r.group, r.From, strings.Join(strangers, ", "))
+	}
+	return nil
+}
+
+// withRepositoryOfOrigin returns a service for the request of its data. Its own restore command has precedence, because
+// that names its own user and database.
+func (r *restoration) withRepositoryOfOrigin(s project.Service, from source) project.Service {
+	theirs := from.withCommands(r.origin.Services[r.origin.Index(s.Name)])
+	backup := *theirs.Tasks().Backup
+	backup.Image = new(theirs.Restic())
+	if dump, restore := rewind.CommandsOf(s); len(restore) > 0 {
+		backup.Dump, backup.Restore = dump, restore
+	}
+	s.Hidden = slices.Concat(s.Hidden, theirs.Hidden)
+	return s.WithBackup(backup)
+}
