@@ -9,15 +9,18 @@ import (
 	"github.com/corebox-os/corebox/pkg/application/internal/state"
 )
 
-// CheckApart fails if a requested service could write to data of another group, whether that runs or not. The command has
+// CheckApart fails if a requested service shares a place of data with another group, whether that runs or not. The command has
 // compared their definitions, but only the node knows of symbolic links and of adopted volumes.
 func CheckApart(f *state.Facts, group string) error {
 	theirs := f.Neighbours[group].Record.Data
 	for _, s := range f.Services {
 		for _, place := range newPlanner(f).placesOf(s) {
-			isShared := func(other spec.Place) bool { return !other.IsSystem && spec.Overlap(other.Path, place.Path) }
+			isShared := func(other spec.Place) bool {
+				isWritten := !place.ReadOnly || !other.ReadOnly
+				return isWritten && !other.IsSystem && spec.Overlap(other.Path, place.Path)
+			}
 			for _, name := range slices.Sorted(maps.Keys(theirs)) {
-				if !place.ReadOnly && slices.ContainsFunc(theirs[name].Places, isShared) {
+				if slices.ContainsFunc(theirs[name].Places, isShared) {
 					return fmt.Errorf("%s is also used by service %s of %s; give the copy a place of its own", place, name, group)
 				}
 			}
