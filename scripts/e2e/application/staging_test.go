@@ -41,7 +41,6 @@ volumes: {data: {}}`
 	o.appctl(shop, "backup")
 
 	output := o.appctl(staging, "restore", "--from", "shop", "--to", o.Nodes[1].Name)
-	t.Log(output)
 	require.Contains(t, output, "service db keeps its image postgres:18, and shop had another (postgres:17)")
 	require.Contains(t, query(staging, "insert into orders values ('tried'); select string_agg(item, ',') from orders"), "first,tried")
 	require.NotContains(t, query(shop, "table orders"), "tried")
@@ -50,7 +49,6 @@ volumes: {data: {}}`
 		query(staging, "create view modern as select uuidv7()")
 		o.appctl(staging, "backup")
 		refusal := (&owner{operator: o, dir: shop}).failingAppctl("restore", "--from", "shop-staging", "--yes")
-		t.Log(refusal)
 		require.Contains(o.T, refusal, "nothing has changed")
 		require.NotContains(o.T, query(shop, "table orders"), "tried")
 	})
