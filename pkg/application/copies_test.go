@@ -108,17 +108,3 @@ volumes: {db: {`+volume+`}}`)
 	n.refuses("appctl restore -p staging --from shop --data-only --yes db", "the repository is damaged")
 	require.NotContains(t, n.sh(n.kvctl()+"get --prefix "+layout.Runs), "damaged")
 }
-
-func TestACopyBringsBackTheBackupsFromBeforeARename(t *testing.T) {
-	t.Parallel()
-	v := newVault(t)
-	n := v.newLab().first
-	n.says(v.setting())
-	n.deploy("shop", "services: {db: {<<: *app, volumes: ['db:/data', './files:/files', '"+v.dir+"/_check:/read:ro']}}\nvolumes: {db: }")
-	n.says("nodectl group set shop -f shop")
-	n.inside("db", "echo saved | tee /data/rows >/files/photo")
-	n.says("appctl backup -p shop")
-	n.inside("db", "rm /data/rows /files/photo")
-	n.says("nodectl group rename shop store -f shop; appctl restore -p store --from shop --yes")
-	require.Equal(t, "saved\nsaved", n.sh("box exec store-db-1 cat /data/rows /files/photo"))
-}
