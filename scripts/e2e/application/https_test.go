@@ -37,10 +37,14 @@ func (s *site) startPebble() (root string) {
 func (o *operator) startHTTPS() *http.Client {
 	transport := trusting(o.startPebble())
 	transport.DisableKeepAlives = true
-	caddy := o.layer(map[string]string{"caddy": o.conda("caddy=2.11.2") + "/bin/caddy"}, "/usr/bin/env") // which brings the dynamic loader
-	o.push("caddy:2.11", caddy, v1.Config{Env: []string{"XDG_CONFIG_HOME=/config", "XDG_DATA_HOME=/data"}})
+	o.pushCaddy()
 	o.setUpProxy()
 	return &http.Client{Transport: transport, Timeout: time.Minute}
+}
+
+func (s *site) pushCaddy() {
+	caddy := s.layer(map[string]string{"caddy": s.conda("caddy=2.11.2") + "/bin/caddy"}, "/usr/bin/env") // which brings the dynamic loader
+	s.push("caddy:2.11", caddy, v1.Config{Env: []string{"XDG_CONFIG_HOME=/config", "XDG_DATA_HOME=/data"}})
 }
 
 // setUpProxy is the part of startHTTPS that each new cluster needs.

@@ -9,7 +9,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -22,7 +21,7 @@ import (
 	"github.com/corebox-os/corebox/scripts/internal/lab"
 )
 
-// A tutorial is the host on which a reader types docs/tutorial.md.
+// A tutorial is the host on which a reader types the pages of the manual.
 type tutorial struct {
 	*site
 	home string // also the clone
@@ -39,17 +38,22 @@ func TestTutorial(t *testing.T) {
 	s.pushRestic()
 	s.installTools()
 	s.Step("type the page", func() {
-		script, shown := s.readPage()
-		output := withoutFigures(s.typeIn(script))
-		for line := range strings.Lines(shown) {
-			_, rest, found := strings.Cut(output, withoutFigures(strings.TrimPrefix(line, "...")))
-			if !found {
-				s.T.Errorf("the page shows %q, which is not at that point of the output", line)
-				continue
-			}
-			output = rest
-		}
+		script, shown := scriptOf(s.T, readManual(s.T, "docs/tutorial.md"), "")
+		s.findIn(s.typeIn(s.Read("testdata/tutorial.sh")+script, s.serve), shown)
 	})
+}
+
+// findIn looks for the lines that a page shows, in their order.
+func (s *tutorial) findIn(output, shown string) {
+	output = withoutFigures(output)
+	for line := range strings.Lines(shown) {
+		_, rest, found := strings.Cut(output, withoutFigures(strings.TrimPrefix(line, "...")))
+		if !found {
+			s.T.Errorf("the page shows %q, which is not at that point of the output", line)
+			continue
+		}
+		output = rest
+	}
 }
 
 // withoutFigures leaves out what differs between runs: the widths of columns, and words with digits but for a visitor's number.
@@ -59,24 +63,6 @@ func withoutFigures(text string) string {
 		return word == "-" || strings.ContainsAny(word, "0123456789") && !strings.HasPrefix(word, "visitor-")
 	})
 	return strings.Join(words, " ")
-}
-
-// readPage returns the page's commands, with those that save its files in their places, and the output that it shows.
-func (s *tutorial) readPage() (script, shown string) {
-	script = s.Read("testdata/tutorial.sh")
-	blocks := regexp.MustCompile("(?ms)(?:as `([\\w./-]+)`:\n\n)?^```(\\w*)\n(.*?)^```")
-	failing := regexp.MustCompile(`(?m)^.*# this fails$`)
-	for _, block := range blocks.FindAllStringSubmatch(s.Read(s.Source+"/docs/tutorial.md"), -1) {
-		switch file, language, text := block[1], block[2], block[3]; {
-		case file != "":
-			script += fmt.Sprintf("cat >%s <<'END OF FILE'\n%sEND OF FILE\n", file, text)
-		case language == "text":
-			shown += text
-		default:
-			script += failing.ReplaceAllString(text, "fails $0")
-		}
-	}
-	return script, shown
 }
 
 // installTools includes an ssh that reads the reader's config. OpenSSH would look for it in the home of /etc/passwd.
@@ -92,7 +78,7 @@ func (s *tutorial) installTools() {
 }
 
 // typeIn runs a script and returns its output. Meanwhile it serves the script's requests.
-func (s *tutorial) typeIn(script string) string {
+func (s *tutorial) typeIn(script string, serve func(request []string)) string {
 	requests, requester, err := os.Pipe()
 	s.Check(err)
 	waiter, replies, err := os.Pipe()
@@ -130,7 +116,7 @@ func (s *tutorial) typeIn(script string) string {
 		if len(asked) == 0 {
 			continue
 		}
-		s.serve(strings.Fields(<-asked))
+		serve(strings.Fields(<-asked))
 		_, err := replies.WriteString("done\n")
 		s.Check(err)
 	}
