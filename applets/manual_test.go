@@ -19,6 +19,11 @@ func TestDocumentedCommandsExist(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	guide, err := filepath.Glob("../docs/guide/*.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	pages = append(pages, guide...)
 	code := regexp.MustCompile("(?s)```\\w*\n(.*?)```|`([^`]+)`")
 	comment := regexp.MustCompile(` # .*`)
 	others := strings.Fields("docker etcdctl etcdutl runc boxgenerator toolbox sshd curl dig")

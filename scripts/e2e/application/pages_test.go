@@ -21,7 +21,7 @@ type codeBlock struct {
 	text     string
 }
 
-func blocksOf(page string) (all []codeBlock) {
+func codeBlocksOf(page string) (all []codeBlock) {
 	for _, found := range regexp.MustCompile("(?ms)(?:as `([\\w./-]+)`:\n\n)?^```(\\w*)\n(.*?)^```").FindAllStringSubmatch(page, -1) {
 		all = append(all, codeBlock{found[1], found[2], found[3]})
 	}
@@ -48,7 +48,7 @@ func patched(t *testing.T, file, diff string) string {
 func scriptOf(t *testing.T, page, composeFile string) (script, shown string) {
 	save := func(name, text string) { script += fmt.Sprintf("cat >%s <<'END OF FILE'\n%sEND OF FILE\n", name, text) }
 	failing := regexp.MustCompile(`(?m)^.*# this fails$`)
-	for _, b := range blocksOf(page) {
+	for _, b := range codeBlocksOf(page) {
 		switch {
 		case b.file != "":
 			save(b.file, b.text)
@@ -76,7 +76,7 @@ func readExample(t *testing.T) (section, composeFile string) {
 	_, section, found := strings.Cut(readManual(t, "README.md"), "\n## From a server to its first backup\n")
 	require.True(t, found)
 	section, _, _ = strings.Cut(section, "\n## ")
-	blocks := blocksOf(section)
+	blocks := codeBlocksOf(section)
 	at := slices.IndexFunc(blocks, func(b codeBlock) bool { return b.file == "compose.yaml" })
 	require.NotEqual(t, -1, at)
 	return section, blocks[at].text
@@ -98,7 +98,7 @@ func TestEachEditOfTheGuideFitsTheExample(t *testing.T) {
 	for _, name := range known {
 		page := readManual(t, "docs/guide/"+name+".md")
 		scriptOf(t, page, example)
-		for _, b := range blocksOf(page) {
+		for _, b := range codeBlocksOf(page) {
 			if takesBack := strings.HasPrefix(b.text, "-"); b.language == "diff" && !takesBack {
 				patched(t, example, b.text)
 			}

@@ -282,7 +282,7 @@ func (d *draft) takeMethod(b backupSettings) (err error) {
 		d.warnf("service %s: its dump or restore has a no-break space, which a shell does not read as a space; retype it if it was pasted", d.Name)
 	}
 	if dump := strings.Join(b.Dump, " "); strings.Contains(dump, "pg_dump") && !strings.Contains(dump, "pg_dumpall") {
-		d.warnf("service %s: pg_dump saves one database, and a restore replaces the whole server, so its roles and other databases can be lost; use the recipe in docs/app-backups.md", d.Name)
+		d.warnf("service %s: pg_dump saves one database, and a restore replaces the whole server, so its roles and other databases can be lost; leave dump and restore out, and set the cluster's destination with 'appctl backups', which dumps the whole server", d.Name)
 	}
 	if restore := strings.Join(b.Restore, " "); strings.Contains(restore, "psql") && !strings.Contains(restore, "ON_ERROR_STOP") {
 		d.warnf("service %s: psql ignores errors, so a restore that loses data would count as a success; add -v ON_ERROR_STOP=1", d.Name)
