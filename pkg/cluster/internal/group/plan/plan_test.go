@@ -316,8 +316,8 @@ func TestNewCodeDoesNotStartWithoutABackupOnWhatARemovalHasLeft(t *testing.T) {
 
 func TestEachCommandKeepsItsHabitOfAsking(t *testing.T) {
 	needs := map[Verb][]Kind{
-		Deploy:     {ApplicationRemoved, DataConverted, ServiceRemoved, DomainGoes, ServiceStopped, VariableEmptied, Irreversible},
-		Rollback:   {ApplicationRemoved, DataConverted, ServiceRemoved, DomainGoes, ServiceStopped, VariableEmptied, Irreversible},
+		Deploy:     {ApplicationRemoved, DataReplaced, DataConverted, OldStops, OldPauses, ServiceRemoved, DomainGoes, ServiceStopped, VariableEmptied, Irreversible},
+		Rollback:   {ApplicationRemoved, DataReplaced, DataConverted, OldStops, OldPauses, ServiceRemoved, DomainGoes, ServiceStopped, VariableEmptied, Irreversible},
 		Restore:    {DataReplaced},
 		Undo:       {DataReplaced},
 		Remove:     {ApplicationRemoved},
