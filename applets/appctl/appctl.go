@@ -47,7 +47,7 @@ func newApp(c *cli.Call, applets cli.Table) *ucli.App {
 		Description: "appctl deploy\nappctl logs -f web\nappctl -p shop status",
 		Commands: slices.Concat(
 			ctl.Section("Change", a.changeCommands()),
-			ctl.Section("Inspect", a.inspectCommands()),
+			ctl.Section("Inspect", append(a.inspectCommands(), a.copyCommand(), a.forwardCommand())),
 			ctl.Section("Data", a.dataCommands()),
 		),
 	}

@@ -18,7 +18,7 @@ import (
 )
 
 func TestEveryVerbThatChangesSomethingHasDryRunAndYes(t *testing.T) {
-	others := []string{"ls", "status", "logs", "history", "snapshots", "exec", "run"}
+	others := []string{"ls", "status", "logs", "history", "snapshots", "exec", "run", "cp", "forward"}
 	for _, command := range newApp(&cli.Call{}, nil).Commands {
 		var names []string
 		for _, flag := range command.Flags {

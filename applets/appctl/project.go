@@ -59,7 +59,7 @@ func (a *verbs) inProject(action ucli.ActionFunc) ucli.ActionFunc {
 		}
 		a.Words.Context, a.Words.Project = cluster, projectOptions(ctx)
 		return ctl.OnCluster(a.Call, ctx, cluster, false, func(ctx *ucli.Context) error {
-			if !isReadOnly && ctx.Command.Name != "exec" && ctx.Command.Name != "run" {
+			if !isReadOnly && !slices.Contains([]string{"exec", "run", "cp", "forward"}, ctx.Command.Name) {
 				a.announce(ctx)
 			}
 			return action(ctl.WithOperands(ctx, append([]string{name}, ctx.Args().Slice()...)...))

@@ -32,6 +32,9 @@ func addDataVerbs(add func(string, cobra.PositionalArgs, func(context.Context, [
 		data.ServeSource(ctx, paths, os.Stdin, os.Stdout)
 		return nil
 	})
+	add(project.CopyVerb, cobra.ExactArgs(1), func(ctx context.Context, args []string) error {
+		return project.ServeCopy(ctx, args[0], node.Copy)
+	})
 	for _, verb := range []string{project.TransferVerb, project.BackUpVerb} {
 		add(verb, cobra.ExactArgs(1), func(ctx context.Context, args []string) error {
 			signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // it has to clean up when the client has gone

@@ -69,7 +69,11 @@ func RunSession(ctx *ucli.Context, words apps.Words) error {
 	if err != nil {
 		return err
 	}
-	node, conn, err := connectSession(ctx, words, name, service)
+	route, release := ctx.Command.Name, "0.5.0"
+	if ctx.IsSet("env") || ctx.IsSet("workdir") {
+		route, release = route+"/v2", "0.6.0"
+	}
+	node, conn, err := ConnectSession(ctx, words, name, service, release, route)
 	if err != nil {
 		return cli.ExitWith(exitNoStatus, err)
 	}
@@ -117,14 +121,10 @@ func sessionRequest(ctx *ucli.Context) (group.Session, error) {
 	return r, nil
 }
 
-// connectSession asks one node after the other. Nothing has started when it returns.
-func connectSession(ctx *ucli.Context, words apps.Words, name, service string) (node string, conn io.ReadWriteCloser, err error) {
-	path := "/v1/sessions/" + name + "/" + url.PathEscape(service) + "/" + ctx.Command.Name
-	release := "0.5.0"
-	if ctx.IsSet("env") || ctx.IsSet("workdir") {
-		path, release = path+"/v2", "0.6.0"
-	}
-	request := fanout.Request{Method: http.MethodPost, Path: path, Protocol: group.SessionProtocol, Timeout: ctx.Duration("timeout")}
+// ConnectSession asks one node after the other, and tries the next route only if all say that they lack the service.
+// Nothing has started when it returns. release is the first that has the routes.
+func ConnectSession(ctx *ucli.Context, words apps.Words, name, service, release string, routes ...string) (node string, conn io.ReadWriteCloser, err error) {
+	request := fanout.Request{Method: http.MethodPost, Protocol: group.SessionProtocol, Timeout: ctx.Duration("timeout")}
 	request.Access, err = sessionAccess(ctx, name)
 	if err != nil {
 		return "", nil, err
@@ -133,21 +133,24 @@ func connectSession(ctx *ucli.Context, words apps.Words, name, service string) (
 	if err != nil {
 		return "", nil, err
 	}
-	var failures []string
-	for _, n := range nodes {
-		conn, err := fanout.Upgrade(ctx.Context, request, n)
-		switch {
-		case err == nil:
-			return n.Name, conn, nil
-		case errors.Is(err, fanout.ErrElsewhere):
-		case errors.Is(err, fanout.ErrNotFound):
-			failures = append(failures, n.Name+": its release is older than "+release+", and cannot do this; update it")
-		default:
-			failures = append(failures, OneLine(n.Name+": "+err.Error()))
+	for _, route := range routes {
+		request.Path = "/v1/sessions/" + name + "/" + url.PathEscape(service) + "/" + route
+		var failures []string
+		for _, n := range nodes {
+			conn, err := fanout.Upgrade(ctx.Context, request, n)
+			switch {
+			case err == nil:
+				return n.Name, conn, nil
+			case errors.Is(err, fanout.ErrElsewhere):
+			case errors.Is(err, fanout.ErrNotFound):
+				failures = append(failures, n.Name+": its release is older than "+release+", and cannot do this; update it")
+			default:
+				failures = append(failures, OneLine(n.Name+": "+err.Error()))
+			}
 		}
-	}
-	if len(failures) > 0 {
-		return "", nil, fmt.Errorf("cannot reach %s/%s:\n  %s", name, service, strings.Join(failures, "\n  "))
+		if len(failures) > 0 {
+			return "", nil, fmt.Errorf("cannot reach %s/%s:\n  %s", name, service, strings.Join(failures, "\n  "))
+		}
 	}
 	if ctx.IsSet("node") {
 		return "", nil, fmt.Errorf("%s does not run %s/%s; see %s", ctx.String("node"), name, service, words.Quote("status", name))

@@ -24,7 +24,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
-// sessionsPath + GROUP/SERVICE/exec and GROUP/SERVICE/run upgrade the connection to package console's
+// sessionsPath + GROUP/SERVICE/VERB upgrades the connection to package console's
 // protocol. The status 421 says that the service is not on this node.
 const sessionsPath = "/v1/sessions/"
 
@@ -42,7 +42,7 @@ func roleForSession(r *http.Request, chain []*x509.Certificate) layout.Role {
 	return layout.Operator
 }
 
-// A session is one use of nodectl exec or nodectl run.
+// A session is one use of exec, run, cp or forward.
 type session struct {
 	root           string
 	boxd           *client.Client
@@ -58,7 +58,14 @@ type sessionVerb struct {
 }
 
 func (s Server) handleSessions(mux *http.ServeMux) {
-	for _, verb := range []sessionVerb{{"exec", session.running, session.exec}, {"run", session.newName, session.run}} {
+	verbs := []sessionVerb{
+		{"exec", session.running, session.exec},
+		{"run", session.newName, session.run},
+		{"cp", session.running, session.copy},
+		{"cp-stopped", session.noContainer, session.copy},
+		{"forward", session.running, session.forward},
+	}
+	for _, verb := range verbs {
 		serve := func(w http.ResponseWriter, r *http.Request) {
 			if status, err := s.serveSession(w, r, verb); err != nil {
 				http.Error(w, err.Error(), status)
@@ -148,7 +155,7 @@ func (s Server) describe(l project.Local, r console.Request) logrus.Fields {
 		name, _, _ := strings.Cut(variable, "=")
 		words = append(words, name+"=...")
 	}
-	for _, word := range slices.Concat(r.Entrypoint, r.Command) {
+	for _, word := range slices.Concat(describeAccess(r), r.Entrypoint, r.Command) {
 		words = append(words, project.Redact(secrets.Replace(word), hidden))
 	}
 	return logrus.Fields{"command": fmt.Sprintf("%.*s", longest, fmt.Sprintf("%q", words)), "as": fmt.Sprintf("%.64s", r.User), "terminal": r.Terminal}

@@ -14,7 +14,7 @@ type client struct{ wire wire }
 
 // start has the node run a command. The caller closes conn.
 func start(conn io.ReadWriter, r Request) (*client, error) {
-	for _, word := range slices.Concat(r.Entrypoint, r.Command, r.Env, []string{r.User, r.Dir}) {
+	for _, word := range slices.Concat(r.Entrypoint, r.Command, r.Env, []string{r.User, r.Dir, r.Copy.Path, r.Copy.Name}) {
 		if !utf8.ValidString(word) { // JSON would replace those bytes, and another command would run
 			return nil, errors.New("cannot pass an argument or a variable that is not valid UTF-8; send such data through the standard input")
 		}
@@ -36,7 +36,7 @@ func (c *client) send(input io.Reader) error {
 			return nil
 		}
 		if err != nil {
-			return fmt.Errorf("cannot read the standard input: %w", err)
+			return fmt.Errorf("cannot read the input: %w", err)
 		}
 	}
 }

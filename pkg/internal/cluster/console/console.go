@@ -1,4 +1,4 @@
-// Package console is the protocol of `nodectl exec` and `nodectl run`, on a connection that noded has
+// Package console is the protocol of exec, run, cp and forward, on a connection that noded has
 // upgraded from HTTP. It neither authenticates nor starts anything.
 //
 // The client sends a Request, and then its input and the sizes of its terminal. The node sends the
@@ -30,6 +30,21 @@ type Request struct {
 	Dir        string   `json:"dir,omitempty"`
 	Terminal   bool     `json:"terminal,omitempty"`
 	Size       Size     `json:"size"`
+	Copy       Copy     `json:"copy,omitzero"`
+	Ports      []uint16 `json:"ports,omitempty"` // to forward
+}
+
+// A Copy is a request of `appctl cp`. Its input or its output is a tar archive, as package tarcopy names the members.
+type Copy struct {
+	Path string `json:"path"` // in the container
+	// Name is set for an upload. It is that of the archive's root, or "." for the content of a directory.
+	Name     string `json:"name,omitempty"`
+	IsStream bool   `json:"isStream,omitempty"` // the user has made the archive, so Path must be a directory
+	Chown    bool   `json:"chown,omitempty"`    // the files go to the container's user
+
+	FollowLink bool   `json:"followLink,omitempty"`
+	Snapshot   string `json:"snapshot,omitempty"` // the beginning of an ID, or "latest"
+	Dump       bool   `json:"dump,omitempty"`     // the snapshot's dump is wanted, under the name Path
 }
 
 // A Size is that of a terminal.

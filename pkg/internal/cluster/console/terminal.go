@@ -13,21 +13,26 @@ import (
 // Run connects a command to the standard streams of this process, and returns its exit status. It
 // closes conn, which hangs up if ctx ends first. Its read of the standard input outlives it.
 func Run(ctx context.Context, conn io.ReadWriteCloser, r Request) (status int, err error) {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	context.AfterFunc(ctx, func() { _ = conn.Close() }) // wait then fails
-
 	var input io.Reader = os.Stdin
 	var output io.Writer = os.Stdout
 	if r.Terminal {
 		input, output, _ = term.StdStreams() // on Windows, it turns escape sequences on
 		before, err := term.SetRawTerminal(os.Stdin.Fd())
 		if err != nil {
+			_ = conn.Close() // nothing was sent
 			return 0, fmt.Errorf("cannot set up the terminal: %w", err)
 		}
 		defer func() { _ = term.RestoreTerminal(os.Stdin.Fd(), before) }() // it may be gone
 		r.Size = terminalSize()
 	}
+	return RunOn(ctx, conn, r, input, output, os.Stderr)
+}
+
+// RunOn is Run with other streams.
+func RunOn(ctx context.Context, conn io.ReadWriteCloser, r Request, input io.Reader, output, errorOutput io.Writer) (status int, err error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	context.AfterFunc(ctx, func() { _ = conn.Close() }) // wait then fails
 	c, err := start(conn, r)
 	if err != nil {
 		return 0, err
@@ -40,7 +45,7 @@ func Run(ctx context.Context, conn io.ReadWriteCloser, r Request) (status int, e
 	if r.Terminal {
 		go followSize(ctx, c, r.Size)
 	}
-	status, err = c.wait(output, os.Stderr)
+	status, err = c.wait(output, errorOutput)
 	if err != nil && ctx.Err() != nil {
 		err = context.Cause(ctx)
 	}

@@ -171,9 +171,13 @@ func TestRisksComeFromTheStatesWhateverTheVerb(t *testing.T) {
 		"the old node's data is no older copy": {
 			facts: change(list(db.on("n2")), list(db)).planning("n1", "db", found(rows, false)).planning("n2", "db", found(rows, true)), want: []Kind{DataGivenUp, Downtime},
 		},
-		"a domain goes":                          {facts: change(list(site("a.test", "b.test")), list(site("a.test"))), want: []Kind{DomainGoes}, names: "b.test"},
-		"a domain comes":                         {facts: change(list(site("a.test")), list(site("a.test", "b.test")))},
-		"a port opens":                           {facts: change(list(web), list(port(""))), want: []Kind{PortOpens}, names: "8080/tcp"},
+		"a domain goes":  {facts: change(list(site("a.test", "b.test")), list(site("a.test"))), want: []Kind{DomainGoes}, names: "b.test"},
+		"a domain comes": {facts: change(list(site("a.test")), list(site("a.test", "b.test")))},
+		"a port opens":   {facts: change(list(web), list(port(""))), want: []Kind{PortOpens}, names: "8080/tcp"},
+		"a database's port opens": {
+			facts: change(list(web), list(service("web", "1", "ports", `[{"target": 5432, "published": "15432", "protocol": "tcp"}]`))),
+			want:  []Kind{PortOpens}, names: "15432/tcp to other hosts; 'appctl forward -p shop web 5432'",
+		},
 		"a local port becomes public":            {facts: change(list(port("127.0.0.1")), list(port("0.0.0.0"))), want: []Kind{PortOpens}},
 		"a local port":                           {facts: change(list(web), list(port("127.0.0.1")))},
 		"a stopped service has no port":          {facts: change(nil, list(port("").stopped()))},

@@ -19,7 +19,7 @@ type Risk struct {
 	Service string
 	// Object is the place of data, the domain, the port or the variable that the risk is about.
 	Object string
-	// Detail is a node, an origin of data or a cause, as the Kind says.
+	// Detail is a node, an origin of data, a cause or a database's port, as the Kind says.
 	Detail string
 	// HasBackup says that a backup has the data of DataStranded.
 	HasBackup bool
@@ -150,7 +150,7 @@ func risksOfDomains(f Facts) (all []Risk) {
 func risksOfDefinition(f Facts, wanted Service) (all []Risk) {
 	now, exists := f.Now.Find(wanted.Name)
 	for _, port := range without(publicPorts(wanted), publicPorts(now)) {
-		all = append(all, Risk{Kind: PortOpens, Service: wanted.Name, Object: port})
+		all = append(all, Risk{Kind: PortOpens, Service: wanted.Name, Object: port, Detail: databasePort(wanted, port)})
 	}
 	for _, port := range without(publicPorts(now), publicPorts(wanted)) {
 		if !wanted.isIdle() {
@@ -219,6 +219,17 @@ func settings(s project.Service) (all []setting) {
 	return all
 }
 
+// databasePort returns the container's port behind one of publicPorts if databases listen on it by default, or else "".
+func databasePort(s Service, public string) string {
+	const mySQL, postgres, redis, mongoDB = 3306, 5432, 6379, 27017
+	for _, p := range s.Ports() {
+		if publicPort(p) == public && slices.Contains([]uint16{mySQL, postgres, redis, mongoDB}, p.Target) {
+			return fmt.Sprint(p.Target)
+		}
+	}
+	return ""
+}
+
 // publicPorts returns those that other hosts than the cluster's nodes can connect to, each as [ADDRESS:]NUMBER/PROTOCOL.
 func publicPorts(s Service) (ports []string) {
 	if s.isIdle() {
@@ -228,17 +239,24 @@ func publicPorts(s Service) (ports []string) {
 		ports = append(ports, "range of the host's network")
 	}
 	for _, p := range s.Ports() {
-		address, _ := netip.ParseAddr(p.HostIP) // without one it is on all addresses
-		if p.IsPrivate() || address.IsLoopback() {
-			continue
+		if port := publicPort(p); port != "" {
+			ports = append(ports, port)
 		}
-		number := cmp.Or(p.Published, fmt.Sprint("chosen by the node for ", p.Target))
-		if address.IsValid() && !address.IsUnspecified() {
-			number = net.JoinHostPort(p.HostIP, number)
-		}
-		ports = append(ports, number+"/"+p.Protocol)
 	}
 	return ports
+}
+
+// publicPort returns "" for one that is not public.
+func publicPort(p project.Port) string {
+	address, _ := netip.ParseAddr(p.HostIP) // without one it is on all addresses
+	if p.IsPrivate() || address.IsLoopback() {
+		return ""
+	}
+	number := cmp.Or(p.Published, fmt.Sprint("chosen by the node for ", p.Target))
+	if address.IsValid() && !address.IsUnspecified() {
+		number = net.JoinHostPort(p.HostIP, number)
+	}
+	return number + "/" + p.Protocol
 }
 
 // whyIrreversible is the one place that decides whether a change cannot be undone. It returns "" for one that can.

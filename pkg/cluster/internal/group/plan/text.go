@@ -91,7 +91,11 @@ func (r Risk) Text(words advice.Words, application string) string {
 	case BackupsExpire:
 		return service + " keeps fewer snapshots, so its next backup can delete some"
 	case PortOpens:
-		return fmt.Sprintf("%s opens the port %s to other hosts", service, r.Object)
+		text := fmt.Sprintf("%s opens the port %s to other hosts", service, r.Object)
+		if r.Detail != "" {
+			text += "; " + words.Quote("forward", application, r.Service, r.Detail) + " reaches a database without that"
+		}
+		return text
 	case PortCloses:
 		return fmt.Sprintf("%s closes the port %s to other hosts", service, r.Object)
 	case VariableGoesBack:
