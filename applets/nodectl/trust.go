@@ -30,7 +30,7 @@ func (c clusterVerbs) trustCommands() []*ucli.Command {
 			Flags: []ucli.Flag{
 				&ucli.StringFlag{Name: "role", Value: string(layout.Operator), Usage: "`ROLE`: operator, reader or application"},
 				&ucli.StringSliceFlag{Name: "group", Usage: "instead of a role: the holder can deploy to the group `NAME`, and only read otherwise; may be repeated"},
-				&ucli.BoolFlag{Name: "exec", Usage: "with --group: the holder can also use 'nodectl exec' and 'nodectl run' in those groups"},
+				&ucli.BoolFlag{Name: "exec", Usage: "with --group: the holder can also use exec, run, cp and forward in those groups"},
 				&ucli.DurationFlag{Name: "ttl", Value: 30 * 24 * time.Hour, Usage: "the certificate expires after `DURATION`, such as 90d"},
 				&ucli.StringFlag{Name: "dir", DefaultText: "NAME", Usage: "write the files to `DIR`; - writes a tar archive of NAME/ to standard output"},
 				&ucli.BoolFlag{Name: "revoke", Usage: "revoke the credentials with this name or ID instead"},

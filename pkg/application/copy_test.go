@@ -131,7 +131,7 @@ services:
   db: {image: '127.0.0.1:5000/db:1', environment: [POSTGRES_PASSWORD=of-root, POSTGRES_DB=shop], volumes: [/var/lib/postgresql/data]}
   own: {<<: *app, volumes: [/data], x-corebox: {backup: {`+v.settings("own")+`, dump: echo rows, restore: 'cat >/data/rows'}}}
 volumes: {site: , uploads: }`))
-	n.await("CREATE TABLE", "box exec shop-db-1 psql -h 127.0.0.1 -U postgres shop -c 'create table canary ()'")
+	n.await("CREATE TABLE", "box exec -e PGPASSWORD=of-root shop-db-1 psql -h 127.0.0.1 -U postgres shop -c 'create table canary ()'")
 	n.inside("web", `cd /var/my-site; echo early >'a "b" [c]'; echo photo >sub/uploads/p; busybox ln -s p sub/uploads/link; busybox mkdir empty; busybox chown 12 sub/uploads/p`)
 	n.refuses(cp+"--snapshot latest web:/var/my-site .", "has no backup")
 	n.says(v.setting())

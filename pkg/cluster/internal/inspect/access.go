@@ -33,10 +33,8 @@ func describeAccess(r console.Request) (words []string) {
 	switch c := r.Copy; {
 	case c.Name != "":
 		words = []string{"upload", c.Name, c.Path}
-	case c.Dump:
-		words = []string{"download the dump", c.Snapshot}
 	case c.Snapshot != "":
-		words = []string{"download", c.Path, c.Snapshot}
+		words = []string{"download", c.Path, "from the snapshot", c.Snapshot}
 	case c.Path != "":
 		words = []string{"download", c.Path}
 	}
