@@ -158,7 +158,7 @@ volumes: {site: , uploads: }`))
 	require.Equal(t, "rows", n.sh(cp+"--snapshot latest --dump own - 2>/dev/null"))
 
 	t.Log("a repository that has lost data gives no file")
-	n.sh("find " + v.dir + "/shop/data -type f -size +0 | xargs truncate -s 100")
+	n.sh("find " + v.dir + "/shop/data -type f -size +0 | xargs truncate -s 10")
 	n.refuses(cp + "--snapshot latest web:/var/my-site damaged")
 	require.NotRegexp(t, "damaged|appctl-cp|restic:1", n.sh("ls -A; box ps -a"))
 }
