@@ -70,8 +70,9 @@ func (d *draft) takeRoutes() error {
 			return fmt.Errorf("%s.%s needs %s, and must be the name of a secret of the cluster", extension, certificateKey, httpsKey)
 		}
 	}
-	if !isGiven {
-		return nil
+	options, err := readSiteOptions(settings)
+	if err != nil || !isGiven {
+		return err
 	}
 	sites, err := readSites(value)
 	if err == nil {
@@ -80,6 +81,7 @@ func (d *draft) takeRoutes() error {
 	if err != nil {
 		return fmt.Errorf("%s.%s: %w", extension, httpsKey, err)
 	}
+	d.routes, d.password = options.apply(d.routes), options.password
 	return nil
 }
 

@@ -19,14 +19,15 @@ import (
 type draft struct {
 	*reader
 	project.Service
-	config  types.ServiceConfig
-	alone   *types.Project // has only the service, and what it uses
-	size    int            // of Files
-	tasks   project.Tasks
-	routes  []project.Route
-	shipped map[string]bool
-	owners  map[string]project.Owner
-	warned  map[string]bool // the formats that warnOnce has used
+	config   types.ServiceConfig
+	alone    *types.Project // has only the service, and what it uses
+	size     int            // of Files
+	tasks    project.Tasks
+	routes   []project.Route
+	password string // of the routes
+	shipped  map[string]bool
+	owners   map[string]project.Owner
+	warned   map[string]bool // the formats that warnOnce has used
 }
 
 func (r *reader) service(name string) (project.Service, project.Placement, error) {
@@ -177,7 +178,7 @@ func (d *draft) encode() error {
 	d.encodeTasks()
 	d.findHidden()
 	if len(d.routes) > 0 { // AFTER that, because a name with a certificate is public
-		d.Definition[project.RoutesKey], _ = json.Marshal(d.routes) // strings always encode
+		d.Definition[project.RoutesKey] = project.EncodeRoutes(d.routes, d.password)
 	}
 	if len(d.owners) > 0 { // AFTER that, because an ID may be equal to a variable
 		d.Definition[project.OwnersKey], err = json.Marshal(d.owners)
@@ -199,7 +200,7 @@ func encodeEach(values map[string]any) (map[string]json.RawMessage, error) {
 
 // findHidden lists the values in the service that its Compose files do not spell out.
 func (d *draft) findHidden() {
-	all, _ := json.Marshal([]any{d.Definition, d.Resources}) // it is JSON already
+	all, _ := json.Marshal([]any{d.Definition, d.Resources, d.password}) // it is JSON already
 	for value := range d.values {
 		quoted, _ := json.Marshal(value) // a string always encodes
 		if strings.Contains(string(all), string(quoted[1:len(quoted)-1])) {

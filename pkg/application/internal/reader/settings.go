@@ -24,7 +24,7 @@ func projectKeys() []string {
 }
 
 func serviceKeys() []string {
-	return []string{"volumes", "standby", "lock", "address", "ttl", scheduleKey, timezoneKey, timeoutKey, backupKey, privatePorts, httpsKey, certificateKey, checkKey, autoUpdateKey}
+	return []string{"volumes", "standby", "lock", "address", "ttl", scheduleKey, timezoneKey, timeoutKey, backupKey, privatePorts, httpsKey, certificateKey, checkKey, redirectKey, authKey, trustedKey, autoUpdateKey}
 }
 
 // checkKeys refuses a mapping that has other keys than the valid ones.
@@ -62,7 +62,7 @@ func readExtension(extensions types.Extensions, keys []string) (map[string]strin
 	}
 	settings := map[string]string{}
 	for _, key := range slices.Sorted(maps.Keys(given)) {
-		if key == backupKey || key == privatePorts || key == httpsKey { // see readBackup, publishPrivatePorts and takeRoutes
+		if key == backupKey || key == privatePorts || key == httpsKey || slices.Contains(siteKeys(), key) { // see readBackup, publishPrivatePorts and takeRoutes
 			continue
 		}
 		switch given[key].(type) {

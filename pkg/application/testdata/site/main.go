@@ -1,4 +1,5 @@
-// Command site responds with its VERSION and the client's address, drops requests for /die, and echoes a WebSocket at /echo. The version "bad" never listens.
+// Command site responds with its VERSION and the client's address, lists the headers at /headers, drops requests for /die,
+// and echoes a WebSocket at /echo. The version "bad" never listens.
 package main
 
 import (
@@ -24,6 +25,9 @@ func main() {
 			conn := websocket.NetConn(r.Context(), socket, websocket.MessageText)
 			_, _ = io.Copy(conn, conn) // until the client has gone
 		}
+	})
+	http.HandleFunc("/headers", func(w http.ResponseWriter, r *http.Request) {
+		_ = r.Header.Write(w) // the client has gone
 	})
 	http.HandleFunc("/die", func(_ http.ResponseWriter, r *http.Request) {
 		log.Print("dropped ", r.Method)

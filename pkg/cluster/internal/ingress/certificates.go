@@ -46,6 +46,8 @@ func (p *proxy) check(ctx context.Context, sites []site, members []member, failu
 			findings = append(findings, finding.Finding{Kind: "new certificates", Severity: finding.Pending, Hides: []finding.Scope{{Kind: finding.Domain}}})
 		case cause != nil:
 			f = finding.FromError("", cause)
+		case s.closed != nil && !s.isStopped:
+			f, c.IsCutOff = finding.FromError("", s.closed), true
 		case symptom != "":
 			f = p.diagnose(lookups, s, members)
 			p.retry(ctx, s, f.Error())

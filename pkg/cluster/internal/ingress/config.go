@@ -3,6 +3,7 @@ package ingress
 import (
 	"encoding/json"
 	"net/http"
+	"net/netip"
 
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/internal/box/hostport"
@@ -17,14 +18,8 @@ func render(sites []site, account account, handler func(site) object) []byte {
 	secure, plain, own, automated := []object{}, []object{challenges(account)}, []object{}, []string{}
 	for _, s := range sites {
 		match := []object{{"host": []string{s.Host}}}
-		redirect := respond(http.StatusPermanentRedirect)
-		redirect["headers"] = http.Header{"Location": {"https://" + s.Host + "{http.request.uri}"}}
-		plain = append(plain, object{"match": match, "handle": []object{redirect}})
-		handle := repeatOnce(handler(s))
-		if s.isStopped {
-			handle = respond(http.StatusServiceUnavailable)
-		}
-		secure = append(secure, object{"match": match, "handle": []object{handle}})
+		plain = append(plain, object{"match": match, "handle": []object{redirectTo(s.Host)}})
+		secure = append(secure, object{"match": match, "handle": handlersOf(s, handler(s))})
 		switch {
 		case s.pem != "":
 			own = append(own, object{"certificate": s.pem, "key": s.pem})
@@ -48,6 +43,40 @@ func render(sites []site, account account, handler func(site) object) []byte {
 	return text
 }
 
+// handlersOf returns those for the requests that arrive with TLS.
+func handlersOf(s site, proxy object) (all []object) {
+	switch {
+	case s.isStopped, s.closed != nil:
+		return []object{respond(http.StatusServiceUnavailable)}
+	case s.settings.Redirect != "":
+		return []object{redirectTo(s.settings.Redirect)}
+	case s.isLocked:
+		all = append(all, authenticate(s))
+	}
+	if len(s.settings.Trusted) > 0 {
+		all = append(all, findClient(s.settings.Trusted))
+		proxy["headers"] = object{"request": object{"set": http.Header{"X-Forwarded-For": {"{http.vars.client}"}}}}
+	}
+	return append(all, repeatOnce(proxy))
+}
+
+// findClient sets the variable "client" to the peer's address or, if that is a trusted proxy, to the one that it has
+// appended to X-Forwarded-For. The client has written those before it. Caddy's own trusted_proxies would hold for all sites.
+func findClient(trusted []netip.Prefix) object {
+	lastAddress := object{"name": "client", "pattern": `(?:^|,)\s*([0-9A-Fa-f:.]+)\s*$`}
+	isForwarded := object{"remote_ip": object{"ranges": trusted}, "vars_regexp": object{"{http.request.header.X-Forwarded-For}": lastAddress}}
+	return object{"handler": "subroute", "routes": []object{
+		{"handle": []object{{"handler": "vars", "client": "{http.request.remote.host}"}}},
+		{"match": []object{isForwarded}, "handle": []object{{"handler": "vars", "client": "{http.regexp.client.1}"}}},
+	}}
+}
+
+func redirectTo(host string) object {
+	redirect := respond(http.StatusPermanentRedirect)
+	redirect["headers"] = http.Header{"Location": {"https://" + host + "{http.request.uri}"}}
+	return redirect
+}
+
 func respond(status int) object { return object{"handler": "static_response", "status_code": status} }
 
 func server(address string, routes []object, protocols ...string) object {
@@ -60,7 +89,7 @@ func server(address string, routes []object, protocols ...string) object {
 func forward(s site) object {
 	return object{
 		"handler":           "reverse_proxy",
-		"dynamic_upstreams": lookup(s.Host+upstreamZone, resolverAddress),
+		"dynamic_upstreams": lookupSite(s),
 		// A request waits while the only container is replaced. retry_match is for those that were already sent, and matches none.
 		"load_balancing": object{"try_duration": "20s", "try_interval": "200ms", "retry_match": []object{{"method": []string{}}}},
 		// Many servers close an idle connection after two to five seconds, and a request that crosses that is lost.
@@ -87,15 +116,22 @@ func repeatOnce(proxy object) object {
 // forwardWithoutNoded turns to the cluster's DNS while this package has no upstream to offer, as under release 0.5.0.
 func forwardWithoutNoded(s site) object {
 	clusterDNS := hostport.Resolver().String()
-	sources := []object{lookup(s.Host+upstreamZone, resolverAddress)}
-	if registry.CheckName(s.Upstream) == nil { // a deployer has chosen it
-		sources = append(sources, lookup("_"+s.Upstream+"._tcp.service.corebox.", clusterDNS))
+	sources := []object{lookupSite(s)}
+	if upstream := s.Plain().Upstream; registry.CheckName(upstream) == nil { // a deployer has chosen it
+		sources = append(sources, lookup("_"+upstream+"._tcp.service.corebox.", clusterDNS))
 	}
 	o := forward(s)
 	o["dynamic_upstreams"] = object{"source": "multi", "sources": sources}
 	o["load_balancing"].(object)["selection_policy"] = object{"policy": "first"}
 	o["transport"].(object)["resolver"] = object{"addresses": []string{clusterDNS}}
 	return o
+}
+
+func lookupSite(s site) object {
+	if s.isLocked {
+		return lookup(lockedLabel+s.Host+upstreamZone, resolverAddress)
+	}
+	return lookup(s.Host+upstreamZone, resolverAddress)
 }
 
 func lookup(name, resolver string) object {

@@ -6,6 +6,7 @@
 package ingress
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"net"
@@ -19,7 +20,6 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/secret"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
@@ -60,8 +60,13 @@ func Run(ctx context.Context, c Config) error {
 		if err != nil {
 			return err
 		}
-		if err := (&proxy{Config: c, account: account, diagnoses: map[string]string{}, probed: map[string]netip.AddrPort{}}).run(ctx, part); err != nil {
+		p := &proxy{Config: c, account: account, diagnoses: map[string]string{}, probed: map[string]netip.AddrPort{}}
+		if err := p.run(ctx, part); err != nil {
 			return err
+		}
+		if next, err := c.project().Part(c.assignedPart()); err != nil || next.IsStopped() { // then nothing follows the routes
+			p.forgetRoutes()
+			_ = os.Remove(c.project().Path(copyFile)) // it may be gone
 		}
 	}
 	return nil
@@ -94,6 +99,7 @@ type proxy struct {
 	diagnoses    map[string]string         // by name, as of its last order
 	missingSince map[string]time.Time      // by name
 	probed       map[string]netip.AddrPort // by name, an upstream that has passed checkProtocol
+	secretHashes map[string]string         // by password
 	warned       map[string]project.Certificate
 	stored       []byte
 	storeAt      time.Time                // of the next attempt, at the earliest
@@ -147,7 +153,11 @@ func (p *proxy) round(ctx context.Context) time.Duration {
 	if !isKnown { // Caddy keeps what it has
 		return tick
 	}
+	p.findHashes(ctx, sites)
 	for i, s := range sites {
+		if s.asksForPassword() {
+			sites[i].pass = p.account.pass(s.Host)
+		}
 		if s.Certificate != "" {
 			sites[i].pem, sites[i].refusal = p.ownCertificate(s.Route)
 		}
@@ -161,8 +171,12 @@ func (p *proxy) round(ctx context.Context) time.Duration {
 	p.holdBack(sites, nodes, time.Now())
 	p.sites = sites
 	failure := p.caddy.configure(ctx, p.Root, render(sites, p.account, forward), nodes)
+	toSave := render(p.forDisk(sites, nodes), p.account, forwardWithoutNoded)
 	if failure == nil {
-		failure = p.caddy.save(p.account.ConfigHome(), render(p.forDisk(sites, nodes), p.account, forwardWithoutNoded))
+		failure = p.caddy.save(p.account.ConfigHome(), toSave)
+	}
+	if failure != nil && slices.ContainsFunc(sites, site.asksForPassword) && !bytes.Equal(toSave, p.caddy.saved) {
+		p.forgetRoutes()
 	}
 	p.followSites(ctx, sites)
 	certificates, findings, pause := p.check(ctx, sites, nodes, failure)
@@ -175,12 +189,9 @@ func (p *proxy) round(ctx context.Context) time.Duration {
 }
 
 func (p *proxy) ownCertificate(r project.Route) (string, error) {
-	if err := secret.CheckName(r.Certificate); err != nil {
-		return "", err
-	}
-	text, err := os.ReadFile(p.Root.Path(local.SecretsDir + "/" + r.Certificate))
+	text, err := p.readSecret(r.Certificate)
 	if err != nil {
-		return "", finding.Finding{Cause: "the node does not have the secret " + r.Certificate, Remedy: finding.See(finding.Nodectl("secret", "list"))}
+		return "", err
 	}
 	if err := r.CheckCertificate(text); err != nil {
 		return "", finding.Finding{Cause: "cannot use its secret: " + err.Error(), Remedy: replaceSecret(r.Certificate)}

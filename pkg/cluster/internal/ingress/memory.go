@@ -28,12 +28,13 @@ import (
 // copyFile is in the directory of the proxy's group, so it goes with the proxy.
 const copyFile = "routes.json"
 
-// A savedView is the content of copyFile. It has no secret.
+// A savedView is the content of copyFile. Its only secrets are the hashes, which every node can read.
 type savedView struct {
 	Groups    map[string]rollout.Group      `json:"groups"`
 	Rollouts  map[string]rollout.Rollout    `json:"rollouts"`
 	Nodes     map[string]registry.Node      `json:"nodes"`
 	LastKnown map[string][]service.Instance `json:"lastKnown"`
+	Hashes    map[string]string             `json:"hashes,omitempty"`
 }
 
 // readCopy comes BEFORE follow. Without a usable file, the view waits for the store.
@@ -44,7 +45,7 @@ func (v *view) readCopy(file string) {
 		return
 	}
 	v.keys = keys{saved.Groups, saved.Rollouts, saved.Nodes, map[string]service.Instance{}}
-	v.lastKnown = saved.LastKnown
+	v.lastKnown, v.hashes = saved.LastKnown, saved.Hashes
 }
 
 // keepCopy writes the file whenever its content changes, until ctx ends.
@@ -71,7 +72,7 @@ func (v *view) encodeCopy() []byte {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.remember()
-	saved := savedView{map[string]rollout.Group{}, map[string]rollout.Rollout{}, v.nodes, v.lastKnown}
+	saved := savedView{map[string]rollout.Group{}, map[string]rollout.Rollout{}, v.nodes, v.lastKnown, v.hashes}
 	for _, r := range v.revisions() {
 		if len(r.Routes) == 0 && r.group != project.ProxyGroup {
 			continue

@@ -15,12 +15,12 @@ import (
 
 const savedConfig = "/caddy/autosave.json"
 
-// forDisk leaves the owners' keys out on a watcher, which never writes a secret to disk. A replica has them in its store.
+// forDisk leaves the owners' keys and passwords out on a watcher, which never writes a secret to disk. A replica has them in its store.
 func (p *proxy) forDisk(sites []site, members []member) []site {
 	if slices.ContainsFunc(members, func(m member) bool { return m.Name == p.Node && m.Replica }) {
 		return sites
 	}
-	return slices.DeleteFunc(slices.Clone(sites), func(s site) bool { return s.Certificate != "" })
+	return slices.DeleteFunc(slices.Clone(sites), func(s site) bool { return s.Certificate != "" || s.settings.Login.Secret != "" })
 }
 
 // save writes the config with which Caddy starts, so that it serves before noded has reached the store, and

@@ -39,7 +39,12 @@ func (v *view) ServeDNS(w dns.ResponseWriter, request *dns.Msg) {
 	}
 	response, name := new(dns.Msg).SetReply(request), request.Question[0].Name
 	response.Authoritative, response.Compress = true, true
-	for _, upstream := range v.targets(strings.TrimSuffix(name, upstreamZone)) {
+	host, asksForPassword := strings.CutPrefix(strings.TrimSuffix(name, upstreamZone), lockedLabel)
+	targets := v.targets(host)
+	if !asksForPassword && v.isLocked(host) { // AFTER the targets, which may be those of a new revision
+		targets = []netip.AddrPort{nowhere()}
+	}
+	for _, upstream := range targets {
 		response.Answer = append(response.Answer, &dns.SRV{
 			Hdr: dns.RR_Header{Name: name, Rrtype: dns.TypeSRV, Class: dns.ClassINET}, Port: upstream.Port(), Target: nameOf(upstream.Addr()),
 		})
@@ -159,6 +164,7 @@ func (v *view) addressFor(node string) netip.Addr {
 
 // isBehind prefers the port to the registered name, which the next revision may give to another port.
 func isBehind(route project.Route, i service.Instance) bool {
+	route = route.Plain()
 	name, _, _ := strings.Cut(i.ID, ":")
 	if id, rest, _ := strings.Cut(name, "_"); len(id) == shortID && strings.Trim(id, "0123456789abcdef") == "" {
 		name = rest // Compose has named it after the container that it replaces

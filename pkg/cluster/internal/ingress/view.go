@@ -14,6 +14,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/records"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/mirror"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
@@ -46,24 +47,30 @@ type view struct {
 	keys      // from the copy on disk, until all of mirrored have been read
 	mirrored  keys
 	lastKnown map[string][]service.Instance // by name; see memory.go
+	hashes    map[string]string             // of passwords, by their keys in the store; see passwords.go
 	silent    map[string]bool               // the nodes for which the store cannot speak
 }
 
 func (v *view) follow(ctx context.Context, store *clientv3.Client, tasks *sync.WaitGroup) {
-	tasks.Go(func() { copyKeys(ctx, store, layout.Groups+"specs/", v, &v.mirrored.groups) })
-	tasks.Go(func() { copyKeys(ctx, store, layout.Rollouts+"groups/", v, &v.mirrored.rollouts) })
-	tasks.Go(func() { copyKeys(ctx, store, layout.Nodes, v, &v.mirrored.nodes) })
-	tasks.Go(func() { copyKeys(ctx, store, layout.Services, v, &v.mirrored.instances) })
+	tasks.Go(func() { copyKeys(ctx, store, layout.Groups+"specs/", v, &v.mirrored.groups, records.KeepLocks) })
+	tasks.Go(func() { copyKeys(ctx, store, layout.Rollouts+"groups/", v, &v.mirrored.rollouts, nil) })
+	tasks.Go(func() { copyKeys(ctx, store, layout.Nodes, v, &v.mirrored.nodes, nil) })
+	tasks.Go(func() { copyKeys(ctx, store, layout.Services, v, &v.mirrored.instances, nil) })
 }
 
-func copyKeys[T any](ctx context.Context, store *clientv3.Client, prefix string, v *view, into *map[string]T) {
+// copyKeys passes each value through adjust, unless that is nil.
+func copyKeys[T any](ctx context.Context, store *clientv3.Client, prefix string, v *view, into *map[string]T, adjust func(T) T) {
 	put := func(all map[string]T, kv *mvccpb.KeyValue) {
 		var value T
 		name := strings.TrimPrefix(string(kv.Key), prefix)
 		delete(all, name)
-		if json.Unmarshal(kv.Value, &value) == nil { // a deletion has no value
-			all[name] = value
+		if json.Unmarshal(kv.Value, &value) != nil { // a deletion has no value
+			return
 		}
+		if adjust != nil {
+			value = adjust(value)
+		}
+		all[name] = value
 	}
 	update := func(change func()) {
 		v.mu.Lock()
@@ -150,7 +157,15 @@ type site struct {
 	waits     bool   // Caddy is not to order its certificate yet
 	pem       string // the owner's certificate with its key
 	refusal   error  // why it gets no certificate here
+
+	settings project.SiteSettings
+	isLocked bool   // then settings has the login, which may be that of another revision
+	hash     string // of its password
+	pass     string // see account.pass
+	closed   error  // why it responds only with 503
 }
+
+func (s site) asksForPassword() bool { return s.isLocked && s.settings.Redirect == "" }
 
 func (s site) usesACME() bool { return s.Certificate == "" && s.refusal == nil }
 
@@ -181,11 +196,17 @@ func (v *view) sites(node string) (sites []site, members []member, isKnown bool)
 			}
 		}
 	}
-	for _, r := range v.revisions() {
+	revisions := v.revisions()
+	for _, r := range revisions {
 		for _, route := range r.Routes {
-			if project.CheckHost(route.Host) == nil {
-				sites = append(sites, site{Route: route, group: r.group, isStopped: slices.Contains(r.Stopped, route.Service), refusal: refusal})
+			if project.CheckHost(route.Host) != nil {
+				continue
 			}
+			s := site{Route: route, group: r.group, isStopped: slices.Contains(r.Stopped, route.Service), refusal: refusal}
+			s.settings, s.closed = route.Settings(), route.CheckSettings()
+			lock, isLocked := lockOf(revisions, r.group, route)
+			s.isLocked, s.settings.Login = isLocked, lock.Settings().Login
+			sites = append(sites, s)
 		}
 	}
 	slices.SortStableFunc(sites, func(a, b site) int { return strings.Compare(a.Host, b.Host) })

@@ -54,7 +54,7 @@ func (v *Visitor) follow(sites []site, earlier map[string]project.Visit) {
 			known = &visited{Visit: earlier[s.Host]}
 		case known.group != s.group:
 			known = &visited{}
-		case known.Route != s.Route || known.isStopped != s.isStopped: // a request that is under way then goes nowhere
+		case known.Route != s.Route || known.isStopped != s.isStopped || known.hash != s.hash: // a request that is under way then goes nowhere
 			known = &visited{Visit: known.Visit, failingSince: known.failingSince}
 		}
 		known.site = s
@@ -113,10 +113,10 @@ func (v *Visitor) begin(s *visited, now time.Time) {
 	if s.pending != nil {
 		return
 	}
-	request, route := v.request, s.Route
+	request, route, pass := v.request, s.Route, s.pass
 	if request == nil {
 		request = func(ctx context.Context, r project.Route) (project.Status, error) {
-			return httpprobe.Visit(ctx, caddyAddress, r)
+			return httpprobe.Visit(ctx, caddyAddress, r, pass)
 		}
 	}
 	s.pending = make(chan struct{})

@@ -64,11 +64,24 @@ func (p *proxy) followName(ctx context.Context, s site, members []member, last p
 	}
 	slices.SortFunc(found, netip.Addr.Compare)
 	return judgeWay(found[:min(len(found), project.MaxAddresses)], members, last, func(address netip.Addr) echo {
-		if !address.IsGlobalUnicast() { // a deployer chooses the name, and must not have the node call its own or its hoster's services
-			return unclear
-		}
-		return challenge(ctx, netip.AddrPortFrom(address, 80), s, p.account.thumbprint)
+		return s.echoOf(ctx, address, members, p.account.thumbprint)
 	})
+}
+
+func (s site) echoOf(ctx context.Context, address netip.Addr, members []member, thumbprint string) echo {
+	switch {
+	case s.isBehindProxyAt(address, members):
+		return ofProxy
+	case !address.IsGlobalUnicast(): // a deployer chooses the name, and must not have the node call its own or its hoster's services
+		return unclear
+	}
+	return challenge(ctx, netip.AddrPortFrom(address, 80), s, thumbprint)
+}
+
+// isBehindProxyAt reports whether an address is that of a trusted proxy, which need not pass a challenge on. A range may include nodes.
+func (s site) isBehindProxyAt(address netip.Addr, members []member) bool {
+	isTrusted := slices.ContainsFunc(s.settings.Trusted, func(p netip.Prefix) bool { return p.Contains(address) })
+	return isTrusted && !slices.ContainsFunc(members, func(m member) bool { return address == m.Address || address == m.SecondAddress })
 }
 
 // judgeWay calls a name lost only if that is certain, or if it has led to a proxy and its records have changed since. A node

@@ -4,6 +4,7 @@ package httpprobe
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -52,7 +53,8 @@ type Response struct {
 // Check requests the page of a route, as the proxy would. It waits for the status until its patience or ctx ends.
 func Check(ctx context.Context, address netip.AddrPort, route project.Route, patience time.Duration) Response {
 	request := "GET " + Target(route) + " HTTP/1.1\r\n"
-	headers := "Host: " + route.Host + "\r\nUser-Agent: " + Mark + "\r\nX-Forwarded-Proto: https\r\nConnection: close\r\n"
+	host := cmp.Or(route.Settings().Redirect, route.Host) // the service never gets a name that is redirected
+	headers := "Host: " + host + "\r\nUser-Agent: " + Mark + "\r\nX-Forwarded-Proto: https\r\nConnection: close\r\n"
 	response := get(ctx, address, request+headers, patience)
 	mayBeTLS := response.Result.IsWrong() || response.Status == http.StatusBadRequest // many servers for TLS send 400 in plain text
 	if mayBeTLS && shakesHands(ctx, address, route.Host) {
@@ -105,7 +107,8 @@ func readResponse(conn net.Conn, reader *bufio.Reader) project.Status {
 }
 
 // Visit requests the page of a route through the proxy at an address. It fails only if it cannot talk to the proxy.
-func Visit(ctx context.Context, proxy string, route project.Route) (project.Status, error) {
+// authorization is the value of that header, or "".
+func Visit(ctx context.Context, proxy string, route project.Route, authorization string) (project.Status, error) {
 	ctx, cancel := context.WithTimeout(ctx, Patient)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+route.Host+Target(route), nil)
@@ -113,7 +116,10 @@ func Visit(ctx context.Context, proxy string, route project.Route) (project.Stat
 		return project.NoResponse, err
 	}
 	request.Header.Set("User-Agent", Mark)
-	config := &tls.Config{ServerName: route.Host, InsecureSkipVerify: true} // it sends no secret, and the CA may be a private one
+	if authorization != "" {
+		request.Header.Set("Authorization", authorization)
+	}
+	config := &tls.Config{ServerName: route.Host, InsecureSkipVerify: true} // the proxy is on this node, and the CA may be a private one
 	conn, err := (&tls.Dialer{Config: config}).DialContext(ctx, "tcp", proxy)
 	if err != nil {
 		return project.NoResponse, err

@@ -76,7 +76,7 @@ func TestTheStatusIsThatOfTheFinalResponseForTheRoutesPath(t *testing.T) {
 		require.Equal(t, want, status)
 	}
 	proxy.Close()
-	_, err := Visit(t.Context(), proxy.Listener.Addr().String(), project.Route{Host: "shop.test"})
+	_, err := Visit(t.Context(), proxy.Listener.Addr().String(), project.Route{Host: "shop.test"}, "")
 	require.Error(t, err)
 }
 
@@ -88,7 +88,7 @@ func TestASiteThatHangsGivesNoResponse(t *testing.T) {
 	}))
 	defer proxy.Close()
 	began := time.Now()
-	status, err := Visit(ctx, proxy.Listener.Addr().String(), project.Route{Host: "shop.test"})
+	status, err := Visit(ctx, proxy.Listener.Addr().String(), project.Route{Host: "shop.test"}, "")
 	require.NoError(t, err)
 	require.Equal(t, project.NoResponse, status)
 	require.Less(t, time.Since(began), Brief, "a command waits hardly longer than the request's deadline")

@@ -41,6 +41,7 @@ type Route struct {
 	Service string `json:"service"`
 	Port    uint16 `json:"port"` // in the container
 	// Upstream is the name under which that port is registered. Container is the name of the service's containers, without their numbers.
+	// Both also carry the SiteSettings; see Plain.
 	Upstream    string `json:"upstream"`
 	Container   string `json:"container"`
 	Certificate string `json:"certificate,omitempty"` // the name of a secret that takes the place of ACME
@@ -98,7 +99,8 @@ const ProxyReports = ProxyGroup + "." + ProxyService + "/"
 type Certificate struct {
 	Expires time.Time `json:"expires,omitzero"` // zero while it has none
 	Problem string    `json:"problem,omitempty"`
-	// IsCutOff says that the proxy cannot connect to the node of a container, or that the service does not speak HTTP.
+	// IsCutOff says that the proxy cannot connect to the node of a container, that the service does not speak HTTP,
+	// or that the proxy lacks its password.
 	IsCutOff bool `json:"cutOff,omitempty"`
 	Revision int  `json:"revision"` // the proxy's stable one, when it was checked
 	// Visit has the responses of the site.

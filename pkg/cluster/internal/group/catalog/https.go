@@ -78,6 +78,9 @@ func (c *Catalog) checkRoutes(ctx context.Context, d Draft) error {
 			return fmt.Errorf("service %s needs the secret %s with its certificate: %w", route.Service, route.Certificate, err)
 		}
 	}
+	if err := c.checkSettings(ctx, d); err != nil {
+		return err
+	}
 	if err := c.checkProxyPorts(ctx, d); err != nil {
 		return err
 	}
@@ -118,10 +121,14 @@ func CheckCertificateSecret(ctx context.Context, store clientv3.KV, name string,
 	}
 	for _, g := range groups {
 		for _, route := range g.Goal().Routes {
-			if route.Certificate != name {
-				continue
+			var err error
+			switch name {
+			case route.Certificate:
+				err = route.CheckCertificate(value)
+			case route.Settings().Login.Secret:
+				_, err = project.PasswordInSecret(value)
 			}
-			if err := route.CheckCertificate(value); err != nil {
+			if err != nil {
 				return fmt.Errorf("%s was left as it is, because https://%s cannot use the new value: %w; correct it, or use another secret", name, route.Host, err)
 			}
 		}
@@ -133,23 +140,29 @@ func (c *Catalog) checkCertificate(ctx context.Context, route project.Route, pro
 	if route.Certificate == "" {
 		return nil
 	}
-	value, err := c.secretIndex(ctx, route.Certificate)
-	if err != nil {
+	text, err := c.secretOfProxies(ctx, route.Certificate, proxies)
+	if err != nil || text == nil {
 		return err
+	}
+	return route.CheckCertificate(text)
+}
+
+// secretOfProxies fails unless the proxies get a secret. It returns no value to a deployer, for whom only the proxy can check it.
+func (c *Catalog) secretOfProxies(ctx context.Context, name string, proxies []string) ([]byte, error) {
+	value, err := c.secretIndex(ctx, name)
+	if err != nil {
+		return nil, err
 	}
 	var index secret.Index
 	if json.Unmarshal(value, &index) != nil {
-		return errors.New("the cluster does not have it; create it with 'nodectl secret set'")
+		return nil, errors.New("the cluster does not have it; create it with 'nodectl secret set'")
 	}
 	for _, node := range proxies {
 		if !secret.Earns(c.Nodes[node], index.Selector) {
-			return fmt.Errorf("the proxy on %s does not get it; change its selector with 'nodectl secret set --keep-value'", node)
+			return nil, fmt.Errorf("the proxy on %s does not get it; change its selector with 'nodectl secret set --keep-value'", node)
 		}
 	}
-	if text := c.SecretValue(ctx, route.Certificate); text != nil { // for a deployer, only the proxy can check it
-		return route.CheckCertificate(text)
-	}
-	return nil
+	return c.SecretValue(ctx, name), nil
 }
 
 // ProxyNodes takes a placed draft that has routes. The first such draft gets the proxy beside its service.

@@ -136,6 +136,7 @@ func (p *parts) seal(loaded project.Loaded) (m project.Manifest, err error) {
 
 // entryFor adds the part of a service.
 func (p *parts) entryFor(s project.Service, placement project.Placement) (e project.Entry, err error) {
+	s = s.WithPasswordID(p.hash)
 	if s.Archive == nil && !fitsInStore(s) {
 		var blob []byte
 		s, blob = s.Archived(p.hash([]byte("archive")))

@@ -38,6 +38,7 @@ func (c *Catalog) Set(ctx context.Context, d Draft, author string, conditions ..
 		return rollout.Revision{}, false, err
 	}
 	d.Time, d.Author = time.Now().UTC().Truncate(time.Millisecond), author
+	d.Routes = records.MarkOpened(group, c.InEffect(d.Group).Number, d.Routes)
 	all := append(slices.Clone(group.Revisions), d.Revision)
 	kept := slices.DeleteFunc(slices.Clone(all), func(old rollout.Revision) bool {
 		return old.Number <= d.Number-records.MaxHistory && !old.Is(r.Stable) && !old.Is(r.Target)
@@ -51,6 +52,11 @@ func (c *Catalog) Set(ctx context.Context, d Draft, author string, conditions ..
 			ops = append(ops, clientv3.OpDelete(keys.Document(d.Group, old.Digest)))
 		}
 	}
+	hashes, err := c.passwordWrites(ctx, d, all, kept)
+	if err != nil {
+		return rollout.Revision{}, false, err
+	}
+	ops = append(ops, hashes...)
 	ops = append(ops, clientv3.OpGet(keys.Part(d.Group, ""), clientv3.WithPrefix(), clientv3.WithKeysOnly()))
 	// The check for conflicts holds only if no group has changed since.
 	noneChanged := clientv3.Compare(clientv3.ModRevision(keys.Specs), "<", c.Loaded+1).WithPrefix()
@@ -73,7 +79,7 @@ func (c *Catalog) repeats(d Draft, last rollout.Revision) bool {
 	failed := status.Halted() || slices.ContainsFunc(status.Members, func(m rollout.Member) bool { return m.Standing == rollout.Failed })
 	retries := failed && status.Target.Is(last)
 	return last.Number != 0 && !retries && slices.Equal(d.Selector, last.Selector) && d.Digest == last.Digest &&
-		slices.Equal(d.Routes, last.Routes) && // an earlier nodectl drops them
+		slices.EqualFunc(d.Routes, last.Routes, records.IsSameRoute) && // an earlier nodectl drops them
 		len(d.Services) == len(last.Services) && d.Parallel == last.Parallel && d.Timeout == last.Timeout && d.Settle == last.Settle
 }
 

@@ -29,6 +29,9 @@ func CheckRoutes(name string, routes []project.Route, groups map[string]rollout.
 		if err := project.CheckHost(route.Host); err != nil {
 			return err
 		}
+		if err := route.CheckSettings(); err != nil {
+			return err
+		}
 		if slices.ContainsFunc(routes[:i], isSame) {
 			return fmt.Errorf("the project has the name %s twice; give it to one service and one port", route.Host)
 		}

@@ -35,6 +35,9 @@ func Document(group, digest string) string {
 // Terms has the project.Terms of a group's latest revision. It lies among the documents, which a deployer may write.
 func Terms(group string) string { return Document(group, "terms") }
 
+// Password has the bcrypt hash for a project.SiteLogin. It lies among the documents, which only nodes, deployers and operators read.
+func Password(group, id string) string { return Document(group, "password-"+id) }
+
 // Part has a part of a Compose project. It lies below layout.Secrets, so that no node can read it,
 // also from a replica of release 0.3.0.
 func Part(group, id string) string { return layout.Secrets + "groups/" + group + "/" + id }

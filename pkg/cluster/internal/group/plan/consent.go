@@ -23,9 +23,9 @@ func habitOf(i Intent) habit {
 	}
 	switch i.Verb {
 	case Deploy, Rollback:
-		return habit{needs: []Kind{ApplicationRemoved, DataReplaced, DataConverted, OldStops, OldPauses, ServiceRemoved, DomainGoes, ServiceStopped, VariableEmptied, Irreversible}, asksAlways: true, isThorough: true}
+		return habit{needs: []Kind{ApplicationRemoved, DataReplaced, DataConverted, OldStops, OldPauses, ServiceRemoved, DomainGoes, PasswordGoes, ServiceStopped, VariableEmptied, Irreversible}, asksAlways: true, isThorough: true}
 	case Restore, Undo:
-		return habit{needs: []Kind{DataReplaced}, asksAlways: true}
+		return habit{needs: []Kind{DataReplaced, PasswordGoes}, asksAlways: true}
 	case Remove:
 		return habit{needs: []Kind{ApplicationRemoved}, asksAlways: true}
 	case Move:

@@ -316,10 +316,10 @@ func TestNewCodeDoesNotStartWithoutABackupOnWhatARemovalHasLeft(t *testing.T) {
 
 func TestEachCommandKeepsItsHabitOfAsking(t *testing.T) {
 	needs := map[Verb][]Kind{
-		Deploy:     {ApplicationRemoved, DataConverted, ServiceRemoved, DomainGoes, ServiceStopped, VariableEmptied, Irreversible},
-		Rollback:   {ApplicationRemoved, DataConverted, ServiceRemoved, DomainGoes, ServiceStopped, VariableEmptied, Irreversible},
-		Restore:    {DataReplaced},
-		Undo:       {DataReplaced},
+		Deploy:     {ApplicationRemoved, DataConverted, ServiceRemoved, DomainGoes, PasswordGoes, ServiceStopped, VariableEmptied, Irreversible},
+		Rollback:   {ApplicationRemoved, DataConverted, ServiceRemoved, DomainGoes, PasswordGoes, ServiceStopped, VariableEmptied, Irreversible},
+		Restore:    {DataReplaced, PasswordGoes},
+		Undo:       {DataReplaced, PasswordGoes},
 		Remove:     {ApplicationRemoved},
 		Stop:       {DomainGoes},
 		Scale:      {DomainGoes},

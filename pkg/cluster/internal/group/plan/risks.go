@@ -42,6 +42,7 @@ const (
 	VariablesDiffer         // from those on that host
 	ServiceRemoved
 	DomainGoes
+	PasswordGoes    // of the domain in Object
 	SiteInterrupted // because the proxy restarts or moves
 	SiteStopped     // with the service behind its domain
 	ServiceStopped
@@ -138,12 +139,26 @@ func risksOfDomains(f Facts) (all []Risk) {
 	for _, wanted := range f.Wanted.Services {
 		now, _ := f.Now.Find(wanted.Name)
 		for _, route := range wanted.Routes() {
+			if losesPassword(f.last(), route) {
+				all = append(all, Risk{Kind: PasswordGoes, Service: wanted.Name, Object: route.Host})
+			}
 			if now.KeepsRunning() && len(wanted.Nodes) > 0 && !wanted.KeepsRunning() {
 				all = append(all, Risk{Kind: SiteStopped, Service: wanted.Name, Object: route.Host})
 			}
 		}
 	}
 	return all
+}
+
+// losesPassword reports whether a route serves everybody, although its domain or its service has had a password.
+func losesPassword(before State, route project.Route) bool {
+	if route.IsLocked() || route.Settings().Redirect != "" {
+		return false
+	}
+	covers := func(old project.Route) bool {
+		return old.IsLocked() && (old.Host == route.Host || old.Service == route.Service)
+	}
+	return slices.ContainsFunc(before.Services, func(s Service) bool { return slices.ContainsFunc(s.Routes(), covers) })
 }
 
 // risksOfDefinition finds the ports that open or close, and the variables that lose their values or get earlier ones back.
@@ -210,6 +225,9 @@ func settings(s project.Service) (all []setting) {
 	add("variable", variables)
 	if backup := s.Tasks().Backup; backup != nil {
 		add("backup variable", backup.Environment)
+	}
+	if password := s.Password(); password != "" {
+		all = append(all, setting{"password", "for HTTPS", password})
 	}
 	for _, file := range s.Sums() {
 		if name, isSecret := strings.CutPrefix(file.Path, "secrets/"); isSecret {

@@ -31,6 +31,8 @@ func (r Risk) Text(words advice.Words, application string) string {
 		return service + " is removed"
 	case DomainGoes:
 		return r.Object + " will no longer be served"
+	case PasswordGoes:
+		return r.Object + " will be served to everybody, without a password"
 	case SiteInterrupted:
 		return r.Object + " can be down for a while, because the proxy for HTTPS restarts or leaves a node"
 	case SiteStopped:
@@ -145,6 +147,8 @@ func Summarize(risks []Risk, application string) string {
 		return "removes " + list + " from " + application
 	case DomainGoes:
 		return "stops serving " + list
+	case PasswordGoes:
+		return "removes the password of " + list
 	case SiteInterrupted:
 		return "can interrupt " + list
 	case ServiceStopped:

@@ -1,0 +1,175 @@
+package project
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+	"unicode"
+)
+
+// This file has the settings of a site that release 0.6.0 does not know. Its clients and coordinators drop unknown fields
+// of a Route, so the settings are inside of two strings that they copy:
+//
+//   - Upstream is followed by a space and the SiteSettings in JSON. A proxy of 0.6.0 finds containers without that name.
+//   - Container begins with lockPrefix if the site has a password. No container has such a name, so a proxy of 0.6.0
+//     keeps the site's name and certificate, and forwards nothing.
+
+const (
+	lockPrefix = "locked:"
+	// MaxTrusted is how many ranges of trusted proxies a service may have.
+	MaxTrusted = 32
+	// maxPassword is the limit of bcrypt, in bytes.
+	maxPassword = 72
+)
+
+// SiteSettings say what the proxy does with the requests for a name. Everybody can read them.
+type SiteSettings struct {
+	// Redirect is the name to which visitors are sent.
+	Redirect string    `json:"redirect,omitempty"`
+	Login    SiteLogin `json:"login,omitzero"`
+	// Trusted has the addresses of other proxies in front of the name, whose X-Forwarded-For counts.
+	Trusted []netip.Prefix `json:"trusted,omitempty"`
+	// IsOpened says that the name has lost its password by a client that shows that risk.
+	IsOpened bool `json:"opened,omitempty"`
+}
+
+// A SiteLogin is for HTTP basic authentication (RFC 7617). It has either Secret or ID.
+type SiteLogin struct {
+	User string `json:"user"`
+	// Secret is the name of the cluster's secret that has the password.
+	Secret string `json:"secret,omitempty"`
+	// ID is a keyed hash of Service.Password. It names the key of the store that has the hash for Caddy.
+	ID string `json:"id,omitempty"`
+}
+
+// IsLocked reports whether the route's service has a password.
+func (r Route) IsLocked() bool { return strings.HasPrefix(r.Container, lockPrefix) }
+
+// Locked returns the route as one that is never served without a password, even if it has no Login.
+func (r Route) Locked() Route {
+	r.Container = lockPrefix + strings.TrimPrefix(r.Container, lockPrefix)
+	return r
+}
+
+// Plain returns the route without settings. Only then are Upstream and Container names.
+func (r Route) Plain() Route {
+	r.Upstream, _, _ = strings.Cut(r.Upstream, " ")
+	r.Container = strings.TrimPrefix(r.Container, lockPrefix)
+	return r
+}
+
+// With returns the route with other settings.
+func (r Route) With(s SiteSettings) Route {
+	r = r.Plain()
+	if text, _ := json.Marshal(s); string(text) != "{}" { // no field can fail
+		r.Upstream += " " + string(text)
+	}
+	if s.Login != (SiteLogin{}) {
+		r = r.Locked()
+	}
+	return r
+}
+
+// Settings returns none if CheckSettings fails.
+func (r Route) Settings() SiteSettings {
+	s, _ := r.parseSettings()
+	return s
+}
+
+// CheckSettings refuses those that the reader would not have written. A deployer can store any.
+func (r Route) CheckSettings() error {
+	_, err := r.parseSettings()
+	return err
+}
+
+func (r Route) parseSettings() (s SiteSettings, err error) {
+	_, text, hasSettings := strings.Cut(r.Upstream, " ")
+	if !hasSettings {
+		return s, nil
+	}
+	decoder := json.NewDecoder(strings.NewReader(text))
+	decoder.DisallowUnknownFields()
+	if decoder.Decode(&s) != nil || !s.isValid() || s.Login != (SiteLogin{}) && !r.IsLocked() {
+		return SiteSettings{}, fmt.Errorf("the settings of %s are invalid, or from a later release", r.Host)
+	}
+	return s, nil
+}
+
+func (s SiteSettings) isValid() bool {
+	hasBadRedirect := s.Redirect != "" && CheckHost(s.Redirect) != nil
+	hasBadUser := s.Login != SiteLogin{} && CheckUser(s.Login.User) != nil
+	hasBadRange := slices.ContainsFunc(s.Trusted, func(p netip.Prefix) bool { return !p.IsValid() })
+	return !hasBadRedirect && !hasBadUser && !hasBadRange && len(s.Trusted) <= MaxTrusted
+}
+
+// CheckUser keeps Caddy's placeholders out of its config.
+func CheckUser(name string) error {
+	const longest, allowed = 64, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.@"
+	if name == "" || len(name) > longest || strings.Trim(name, allowed) != "" {
+		return fmt.Errorf("the user must have 1 to %d letters, digits and characters of -_.@", longest)
+	}
+	return nil
+}
+
+// CheckPassword does not quote the password.
+func CheckPassword(password string) error {
+	switch {
+	case password == "":
+		return errors.New("the password is empty")
+	case len(password) > maxPassword || strings.ContainsFunc(password, unicode.IsControl):
+		return fmt.Errorf("the password must be one line of up to %d bytes", maxPassword)
+	}
+	return nil
+}
+
+// PasswordInSecret returns the value of a SiteLogin's secret without its line break.
+func PasswordInSecret(value []byte) (string, error) {
+	password := strings.TrimRight(string(value), "\r\n")
+	return password, CheckPassword(password)
+}
+
+// A privateRoute is a Route in a Definition. The password is below RoutesKey, because every release knows that this key
+// changes no container. As bytes it is in base64, which Compose does not interpolate.
+type privateRoute struct {
+	Route
+	Password []byte `json:"password,omitempty"`
+}
+
+// EncodeRoutes returns the value of RoutesKey. password is "" unless the project itself has one.
+func EncodeRoutes(routes []Route, password string) json.RawMessage {
+	var all []privateRoute
+	for _, r := range routes {
+		all = append(all, privateRoute{r, []byte(password)})
+	}
+	text, _ := json.Marshal(all) // no field can fail
+	return text
+}
+
+// Password returns that of the service's sites, or "" if they have none or a secret has it.
+func (s Service) Password() string {
+	var all []privateRoute
+	if json.Unmarshal(s.Definition[RoutesKey], &all) != nil || len(all) == 0 {
+		return ""
+	}
+	return string(all[0].Password)
+}
+
+// WithPasswordID gives the logins their ID. hash must have a secret key, or everybody could test guesses.
+func (s Service) WithPasswordID(hash func([]byte) string) Service {
+	routes, password := s.Routes(), s.Password()
+	if password == "" {
+		return s
+	}
+	for i, r := range routes {
+		settings := r.Settings()
+		settings.Login.ID = hash([]byte("password " + password))
+		routes[i] = r.With(settings)
+	}
+	s.Definition = maps.Clone(s.Definition)
+	s.Definition[RoutesKey] = EncodeRoutes(routes, password)
+	return s
+}
