@@ -28,7 +28,7 @@ func TestTheSettingsOfASite(t *testing.T) {
 	require.Equal(t, want, routes[1].Settings())
 	want.Redirect = "a.example"
 	require.Equal(t, want, routes[2].Settings())
-	require.Equal(t, project.Route{Host: "www.a.example", Service: "web", Port: 80, Upstream: "shop-web-80", Container: "shop-web-"}, routes[2].Plain())
+	require.Equal(t, project.Route{Host: "www.a.example", Service: "web", Port: 80, Upstream: "shop-web", Container: "shop-web-"}, routes[2].Plain())
 	require.Equal(t, "hunter$2 {x}", s.Password())
 	require.Contains(t, s.Hidden, s.Password())
 

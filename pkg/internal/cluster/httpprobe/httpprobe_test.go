@@ -71,10 +71,12 @@ func TestTheStatusIsThatOfTheFinalResponseForTheRoutesPath(t *testing.T) {
 	for path, want := range map[string]project.Status{"": 404, "/a?status=302": 302, "/a?status=503": 503} {
 		route := project.Route{Host: "shop.test", Path: path}
 		require.Equal(t, Response{Plausible, want}, Check(t.Context(), netip.MustParseAddrPort(container.Listener.Addr().String()), route, Patient))
-		status, err := Visit(t.Context(), proxy.Listener.Addr().String(), route)
+		status, err := Visit(t.Context(), proxy.Listener.Addr().String(), route, "")
 		require.NoError(t, err)
 		require.Equal(t, want, status)
 	}
+	www := project.Route{Host: "www.shop.test"}.With(project.SiteSettings{Redirect: "shop.test"})
+	require.Equal(t, Response{Plausible, 404}, Check(t.Context(), netip.MustParseAddrPort(container.Listener.Addr().String()), www, Patient))
 	proxy.Close()
 	_, err := Visit(t.Context(), proxy.Listener.Addr().String(), project.Route{Host: "shop.test"}, "")
 	require.Error(t, err)

@@ -22,8 +22,10 @@ func (c *Catalog) checkSettings(ctx context.Context, d Draft) error {
 		return c.checkNewProxies(ctx, d)
 	}
 	for _, route := range d.Routes {
-		isInEffect := slices.ContainsFunc(c.InEffect(d.Group).Routes, func(old project.Route) bool { return records.IsSameRoute(old, route) })
-		if isInEffect {
+		hasItsSettings := func(old project.Route) bool {
+			return old.Host == route.Host && records.IsSameRoute(old, old.With(route.Settings()))
+		}
+		if slices.ContainsFunc(c.InEffect(d.Group).Routes, hasItsSettings) {
 			continue
 		}
 		if err := c.checkProxiesFor(ctx, route, c.ProxyNodes(d)); err != nil {
