@@ -80,6 +80,13 @@ func TestHTTPSWithARedirectAndTrustedProxies(t *testing.T) {
 		w.says(w.curl("blog.test", "/", headers)+"; echo ';'", "b1 for "+client+";")
 		w.says(w.curl("shop.test", "/", headers)+"; echo ';'", "s1 for "+self+";")
 	}
+
+	t.Log("a pipeline sets a password, and changes it")
+	for _, password := range []string{"one", "two"} {
+		w.says(w.write("blog", "b1", `https: "blog.test:8080", https-auth: {user: team, password: `+password+`}`)+" --credentials "+w.proxies[0].Root.Path("/ci"), "x-corebox.https")
+		w.await("b1 for", w.curl("blog.test", "/", "-u team:"+password))
+	}
+	w.says(w.curl("blog.test", "/", "-u team:one"), "HTTP/2 401")
 }
 
 func TestHTTPSWithAPassword(t *testing.T) {
@@ -107,7 +114,7 @@ func TestHTTPSWithAPassword(t *testing.T) {
 		w.says(w.write("shop", "s2", lockedShop))
 		w.says(w.curl("shop.test", "/", login), "s2 for")
 
-		printed += w.sh("appctl -p shop history; appctl -p shop status --json; appctl logs -p corebox-https; appctl logs -p shop")
+		printed += w.sh("appctl -p shop history; appctl -p shop status --format json; appctl -p shop history --format json; appctl logs -p corebox-https; appctl logs -p shop")
 		printed += n.sh("kvctl get --prefix /corebox/") // with the role of an application
 		require.Contains(t, printed, "locked:shop-web-")
 		require.NotRegexp(t, `env\.HOME|e2Vudi5IT01F|\$2a\$|Bearer`, printed)
@@ -129,6 +136,19 @@ func TestHTTPSWithAPassword(t *testing.T) {
 		w.says("nodectl secret delete door")
 		w.await("does not have the secret door", "appctl -p shop status")
 		w.says(w.curl("shop.test", "/", "-u team:other"), "HTTP/2 503")
+	})
+}
+
+func TestARestoreBringsThePasswordBack(t *testing.T) {
+	t.Parallel()
+	v := newVault(t)
+	w := newInternet(t, 1)
+	w.pushPrograms("restic:1", "cp "+v.restic+" bin", "", "/usr/bin/env")
+	w.WriteFile("/shop/.env", "PASSWORD=sesame-1\n")
+	w.WriteFile("/shop/compose.override.yaml", `services: {db: {image: 127.0.0.1:5000/app:1, `+politely+`, volumes: [/rows], x-corebox: {backup: {`+v.settings("db")+`}}}}`)
+	w.withoutLeaks("", func() {
+		w.says(w.write("shop", "s1", lockedShop) + "; appctl exec db sh -c 'echo paid >/rows/order'; appctl backup; appctl rm -y; appctl restore --yes")
+		w.await("s1 for", w.curl("shop.test", "/", "-u team:sesame-1"))
 	})
 }
 

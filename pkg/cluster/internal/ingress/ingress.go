@@ -6,7 +6,6 @@
 package ingress
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"net"
@@ -171,13 +170,7 @@ func (p *proxy) round(ctx context.Context) time.Duration {
 	p.holdBack(sites, nodes, time.Now())
 	p.sites = sites
 	failure := p.caddy.configure(ctx, p.Root, render(sites, p.account, forward), nodes)
-	toSave := render(p.forDisk(sites, nodes), p.account, forwardWithoutNoded)
-	if failure == nil {
-		failure = p.caddy.save(p.account.ConfigHome(), toSave)
-	}
-	if failure != nil && slices.ContainsFunc(sites, site.asksForPassword) && !bytes.Equal(toSave, p.caddy.saved) {
-		p.forgetRoutes()
-	}
+	failure = p.saveRoutes(sites, nodes, failure)
 	p.followSites(ctx, sites)
 	certificates, findings, pause := p.check(ctx, sites, nodes, failure)
 	p.warned = certificates

@@ -158,15 +158,3 @@ func authenticate(s site) object {
 		{"handle": []object{{"handler": "headers", "request": object{"delete": []string{"Authorization"}}}}},
 	}}
 }
-
-// forgetRoutes is for a Caddy that cannot be given the present routes. It would otherwise start with its last ones, and
-// serve a site that has got a password since.
-func (p *proxy) forgetRoutes() {
-	root, err := os.OpenRoot(p.caddy.runDir)
-	if err != nil { // Caddy has not been found
-		return
-	}
-	defer func() { _ = root.Close() }()                   // it is only a directory
-	_ = root.Remove(p.account.ConfigHome() + savedConfig) // it may be missing
-	p.caddy.saved = nil
-}

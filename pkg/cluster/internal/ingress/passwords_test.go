@@ -98,6 +98,21 @@ func TestAHashOutlivesTheStoreAndStaysTheSame(t *testing.T) {
 	require.ErrorContains(t, round(p).closed, "the password is empty")
 }
 
+func TestACaddyThatMissesAPasswordDoesNotResume(t *testing.T) {
+	p := proxy{caddy: caddy{runDir: t.TempDir()}}
+	saved := filepath.Join(p.caddy.runDir, p.account.ConfigHome(), savedConfig)
+	open, other := []site{{Route: project.Route{Host: "shop.test"}}}, []site{{Route: project.Route{Host: "blog.test"}}}
+	locked := []site{{Route: open[0].Route, isLocked: true}}
+	for _, round := range [][2][]site{{open, other}, {locked, locked}} {
+		require.NoError(t, p.saveRoutes(round[0], nil, nil))
+		require.Error(t, p.saveRoutes(round[1], nil, notRunning()))
+		require.FileExists(t, saved)
+	}
+	require.NoError(t, p.saveRoutes(open, nil, nil))
+	require.Error(t, p.saveRoutes(locked, nil, notRunning()))
+	require.NoFileExists(t, saved)
+}
+
 func TestADeployersSettingsCloseOnlyItsOwnSite(t *testing.T) {
 	for _, settings := range []string{`{"redirect":"{env.HOME}.test"}`, `{"login":{"user":"{env.HOME}"}}`, `{"trusted":[""]}`, `{"trusted":["{env.HOME}"]}`, `{"later":1}`} {
 		route := project.Route{Host: "shop.test", Upstream: "web " + settings}.Locked()

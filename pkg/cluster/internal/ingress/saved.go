@@ -23,6 +23,31 @@ func (p *proxy) forDisk(sites []site, members []member) []site {
 	return slices.DeleteFunc(slices.Clone(sites), func(s site) bool { return s.Certificate != "" || s.settings.Login.Secret != "" })
 }
 
+// saveRoutes takes the result of loading them into Caddy, and returns that or its own error.
+func (p *proxy) saveRoutes(sites []site, members []member, failure error) error {
+	config := render(p.forDisk(sites, members), p.account, forwardWithoutNoded)
+	if failure == nil {
+		failure = p.caddy.save(p.account.ConfigHome(), config)
+	}
+	isOutdated := !bytes.Equal(config, p.caddy.saved)
+	if isOutdated && slices.ContainsFunc(sites, site.asksForPassword) {
+		p.forgetRoutes()
+	}
+	return failure
+}
+
+// forgetRoutes is for a Caddy that cannot be given the present routes. It would otherwise start with its last ones, and
+// serve a site that has got a password since.
+func (p *proxy) forgetRoutes() {
+	root, err := os.OpenRoot(p.caddy.runDir)
+	if err != nil { // Caddy has not been found
+		return
+	}
+	defer func() { _ = root.Close() }()                   // it is only a directory
+	_ = root.Remove(p.account.ConfigHome() + savedConfig) // it may be missing
+	p.caddy.saved = nil
+}
+
 // save writes the config with which Caddy starts, so that it serves before noded has reached the store, and
 // under a release that lacks this package. configHome is below runDir, where the container can make links.
 func (c *caddy) save(configHome string, config []byte) error {

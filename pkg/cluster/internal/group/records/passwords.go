@@ -45,7 +45,9 @@ func MarkOpened(g rollout.Group, inEffect int, routes []project.Route) []project
 	return marked
 }
 
-func lacksLogin(r project.Route) bool { return r.IsLocked() && r.Settings().Login == project.SiteLogin{} }
+func lacksLogin(r project.Route) bool {
+	return r.IsLocked() && r.Settings().Login == project.SiteLogin{}
+}
 
 // IsSameRoute reports whether two routes differ at most in the mark.
 func IsSameRoute(a, b project.Route) bool {
