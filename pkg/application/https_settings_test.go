@@ -114,7 +114,7 @@ func TestHTTPSWithAPassword(t *testing.T) {
 		w.says(w.write("shop", "s2", lockedShop))
 		w.says(w.curl("shop.test", "/", login), "s2 for")
 
-		printed += w.sh("appctl -p shop history; appctl -p shop status --format json; appctl -p shop history --format json; appctl logs -p corebox-https; appctl logs -p shop")
+		printed += w.sh("appctl -p shop history; appctl -p shop status -o json; appctl -p shop history -o json; appctl logs -p corebox-https; appctl logs -p shop")
 		printed += n.sh("kvctl get --prefix /corebox/") // with the role of an application
 		require.Contains(t, printed, "locked:shop-web-")
 		require.NotRegexp(t, `env\.HOME|e2Vudi5IT01F|\$2a\$|Bearer`, printed)
