@@ -115,7 +115,7 @@ func TestHTTPSWithAPassword(t *testing.T) {
 		w.says(w.curl("shop.test", "/", login), "s2 for")
 
 		printed += w.sh("appctl -p shop history; appctl -p shop status -o json; appctl -p shop history -o json; appctl logs -p corebox-https; appctl logs -p shop")
-		printed += n.sh("kvctl get --prefix /corebox/") // with the role of an application
+		printed += n.sh("kvctl --endpoints 127.0.0.1:2379 get --prefix /corebox/") // with the role application
 		require.Contains(t, printed, "locked:shop-web-")
 		require.NotRegexp(t, `env\.HOME|e2Vudi5IT01F|\$2a\$|Bearer`, printed)
 	})
