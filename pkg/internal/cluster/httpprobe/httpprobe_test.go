@@ -71,12 +71,14 @@ func TestTheStatusIsThatOfTheFinalResponseForTheRoutesPath(t *testing.T) {
 	for path, want := range map[string]project.Status{"": 404, "/a?status=302": 302, "/a?status=503": 503} {
 		route := project.Route{Host: "shop.test", Path: path}
 		require.Equal(t, Response{Plausible, want}, Check(t.Context(), netip.MustParseAddrPort(container.Listener.Addr().String()), route, Patient))
-		status, err := Visit(t.Context(), proxy.Listener.Addr().String(), route)
+		status, err := Visit(t.Context(), proxy.Listener.Addr().String(), route, "")
 		require.NoError(t, err)
 		require.Equal(t, want, status)
 	}
+	www := project.Route{Host: "www.shop.test"}.With(project.SiteSettings{Redirect: "shop.test"})
+	require.Equal(t, Response{Plausible, 404}, Check(t.Context(), netip.MustParseAddrPort(container.Listener.Addr().String()), www, Patient))
 	proxy.Close()
-	_, err := Visit(t.Context(), proxy.Listener.Addr().String(), project.Route{Host: "shop.test"})
+	_, err := Visit(t.Context(), proxy.Listener.Addr().String(), project.Route{Host: "shop.test"}, "")
 	require.Error(t, err)
 }
 
@@ -88,7 +90,7 @@ func TestASiteThatHangsGivesNoResponse(t *testing.T) {
 	}))
 	defer proxy.Close()
 	began := time.Now()
-	status, err := Visit(ctx, proxy.Listener.Addr().String(), project.Route{Host: "shop.test"})
+	status, err := Visit(ctx, proxy.Listener.Addr().String(), project.Route{Host: "shop.test"}, "")
 	require.NoError(t, err)
 	require.Equal(t, project.NoResponse, status)
 	require.Less(t, time.Since(began), Brief, "a command waits hardly longer than the request's deadline")

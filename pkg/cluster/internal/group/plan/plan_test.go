@@ -320,10 +320,10 @@ func TestNewCodeDoesNotStartWithoutABackupOnWhatARemovalHasLeft(t *testing.T) {
 
 func TestEachCommandKeepsItsHabitOfAsking(t *testing.T) {
 	needs := map[Verb][]Kind{
-		Deploy:     {ApplicationRemoved, DataReplaced, DataConverted, OldStops, OldPauses, ServiceRemoved, DomainGoes, ServiceStopped, VariableEmptied, Irreversible},
-		Rollback:   {ApplicationRemoved, DataReplaced, DataConverted, OldStops, OldPauses, ServiceRemoved, DomainGoes, ServiceStopped, VariableEmptied, Irreversible},
-		Restore:    {DataReplaced},
-		Undo:       {DataReplaced},
+		Deploy:     {ApplicationRemoved, DataReplaced, DataConverted, OldStops, OldPauses, ServiceRemoved, DomainGoes, PasswordGoes, ServiceStopped, VariableEmptied, Irreversible},
+		Rollback:   {ApplicationRemoved, DataReplaced, DataConverted, OldStops, OldPauses, ServiceRemoved, DomainGoes, PasswordGoes, ServiceStopped, VariableEmptied, Irreversible},
+		Restore:    {DataReplaced, PasswordGoes},
+		Undo:       {DataReplaced, PasswordGoes},
 		Remove:     {ApplicationRemoved},
 		Stop:       {DomainGoes},
 		Scale:      {DomainGoes},
