@@ -7,7 +7,10 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
+	"slices"
 
+	"github.com/corebox-os/corebox/pkg/application/internal/spec"
 	"github.com/corebox-os/corebox/pkg/application/internal/treecopy"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/oldsite"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
@@ -24,7 +27,7 @@ func sendProgram(stream io.Writer) error {
 	return out.Flush()
 }
 
-// ServeSource offers some paths to one client. It sends as many of them as the Offer has Mounts, and gives only the sums of the rest.
+// ServeSource offers some paths to one client. It sends as many of them as the Offer has Mounts, and only describes the rest.
 // The client stops their writers BEFORE it sends transfer.Hold.
 func ServeSource(ctx context.Context, paths []string, in io.Reader, out io.Writer) {
 	s := &session{}
@@ -32,11 +35,14 @@ func ServeSource(ctx context.Context, paths []string, in io.Reader, out io.Write
 		switch r.Verb {
 		case transfer.Offer:
 			for n, name := range paths {
-				if n < len(r.Mounts) {
+				switch {
+				case n < len(s.sources): // the site is down during a later Offer
+					reply.Mounts = append(reply.Mounts, r.Mounts[n])
+				case n < len(r.Mounts):
 					s.sources = append(s.sources, treecopy.NewSource(name))
 					reply.Mounts = append(reply.Mounts, transfer.Mount{Bytes: treecopy.Usage(name)})
-				} else {
-					reply.Mounts = append(reply.Mounts, transfer.Mount{Sum: hex.EncodeToString(sumOf(name))})
+				default:
+					reply.Mounts = append(reply.Mounts, transfer.Mount{Sum: hex.EncodeToString(sumOf(name)), IsCopied: leadsInto(paths[:len(r.Mounts)], name)})
 				}
 			}
 		case transfer.Send:
@@ -49,6 +55,12 @@ func ServeSource(ctx context.Context, paths []string, in io.Reader, out io.Write
 		return reply, err
 	}
 	transfer.Serve(ctx, in, out, handle, func() {})
+}
+
+// leadsInto reports whether a path is in one of some directories, also if its symbolic links are followed.
+func leadsInto(dirs []string, name string) bool {
+	resolved, err := filepath.EvalSymlinks(name)
+	return err == nil && slices.ContainsFunc(dirs, func(dir string) bool { return spec.IsBelow(dir, resolved) })
 }
 
 // sumOf returns nil for anything but a file that can be read.

@@ -171,6 +171,8 @@ func (d *draft) takeRelative(m *types.ServiceVolumeConfig, written string) error
 	info, err := os.Stat(source)
 	oldPath := d.oldPathAt(m.Target)
 	switch {
+	case errors.Is(err, fs.ErrNotExist) && m.ReadOnly && slices.Contains(d.request.Old[d.Name].Written, path.Clean(m.Target)):
+		return nil // it comes with the data of its writer
 	case errors.Is(err, fs.ErrNotExist) && oldPath != "" && m.ReadOnly:
 		return fmt.Errorf("%s does not exist here, and only what a service writes to is moved; copy %s from %s into the project", written, oldPath, d.request.Old[d.Name].Host)
 	case errors.Is(err, fs.ErrNotExist) && oldPath != "":

@@ -167,10 +167,10 @@ func (h *Hold) StartCommand() string {
 	return strings.Join(words, " ")
 }
 
-// RestartingAlways names the containers that Docker starts when it starts, although they were stopped.
-func (s *Site) RestartingAlways() (names []string) {
+// StartingAtBoot names the containers that Docker may start when it starts, although they were stopped.
+func (s *Site) StartingAtBoot() (names []string) {
 	for _, c := range s.Containers {
-		if c.RestartsAlways {
+		if c.StartsAtBoot {
 			names = append(names, c.Name)
 		}
 	}

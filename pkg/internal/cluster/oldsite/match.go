@@ -36,6 +36,8 @@ type Match struct {
 	Left, Shipped []Use
 	// Remote are on a network file system, which the nodes mount too.
 	Remote []Use
+	// Nested are below one of the Copies, which has their data unless a symbolic link leads out of it.
+	Nested []Use
 }
 
 // Match refuses to leave data behind that a service has written, unless givenUp names that service.
@@ -45,9 +47,13 @@ func (s *Site) Match(services []project.Service, givenUp []string) (m Match, err
 	for _, use := range s.uses() {
 		wanted, _ := find(services, use.Service)
 		isKept := slices.Contains(wanted.Data, wanted.DataAt(use.Target)) && !slices.Contains(givenUp, use.Service)
+		isRemote := wanted.HasOnNetwork(wanted.DataAt(use.Target))
 		switch {
-		case wanted.HasOnNetwork(wanted.DataAt(use.Target)):
+		case isRemote && !use.IsOnDisk:
 			m.Remote = appendOnce(m.Remote, use)
+		case isRemote && isKept:
+			const format = "service %s has %s on the disk of %s, and the project has it on a network file system, which gets no copy; move in with a plain volume, or copy it yourself and give --empty-volumes %[1]s"
+			return m, fmt.Errorf(format, use.Service, use.Mount, s.Host)
 		case isKept:
 			candidates = append(candidates, Copy{Use: use, Place: path.Clean(wanted.PlaceAt(use.Target))})
 		default:
@@ -63,7 +69,18 @@ func (s *Site) Match(services []project.Service, givenUp []string) (m Match, err
 			return m, err
 		}
 	}
+	for _, use := range s.uses() {
+		isCopy := slices.ContainsFunc(m.Copies, func(c Copy) bool { return c.location() == use.location() })
+		if !isCopy && m.indexOfCopyWith(use.Mount) >= 0 && !slices.Contains(givenUp, use.Service) {
+			m.Nested = appendOnce(m.Nested, use)
+		}
+	}
 	return m, s.checkWriters(m.Copies)
+}
+
+// indexOfCopyWith returns -1 if no copy contains the mount.
+func (m Match) indexOfCopyWith(mount Mount) int {
+	return slices.IndexFunc(m.Copies, func(c Copy) bool { return c.contains(mount) })
 }
 
 func find(services []project.Service, name string) (project.Service, bool) {
@@ -125,12 +142,13 @@ func (m *Match) account(use Use, services []project.Service, isGivenUp bool) err
 	name := wanted.DataAt(use.Target)
 	isMounted := !project.IsAnonymousVolume(name)
 	// A service with volumes_from has no mount of its own for what it borrows.
-	comesAlong := slices.ContainsFunc(m.Copies, func(c Copy) bool { return c.contains(use.Mount) })
+	comesAlong := m.indexOfCopyWith(use.Mount) >= 0
 	isScratch := use.isAnonymous() && (project.IsScratchPath(use.Target) || wanted.Once || wanted.Tasks().Job != nil)
 	isOfSystem := use.Volume == "" && project.IsSystemPath(use.Path)
+	isInMemory := isMounted && isVolume(name) && !slices.Contains(wanted.Data, name) // a volume of the type tmpfs
 	switch {
 	case comesAlong && !isGivenUp, isScratch, use.Volume == "" && isOfAnyHost(use.Path), !use.IsWritable && !isMounted:
-	case isGivenUp, isOfSystem, !use.IsWritable && path.IsAbs(name):
+	case isGivenUp, isOfSystem, isInMemory, !use.IsWritable && path.IsAbs(name):
 		m.Left = appendOnce(m.Left, use)
 	case use.Volume == "" && isMounted && !path.IsAbs(name) && !isVolume(name):
 		m.Shipped = appendOnce(m.Shipped, use)
@@ -178,15 +196,15 @@ func (m Match) Brings(place string) bool {
 // Mounts returns the copies as a node takes them.
 func (m Match) Mounts() (all []transfer.Mount) {
 	for _, c := range m.Copies {
-		all = append(all, transfer.Mount{Service: c.Service, Target: c.Target, Name: c.Mount.String(), Bytes: c.Bytes})
+		all = append(all, transfer.Mount{Service: c.Service, Target: c.Target, Name: c.String(), Bytes: c.Bytes})
 	}
 	return all
 }
 
 // Take reads the reply to the offer of a source. It refuses a file that a service can write to and that differs from the
-// project's, unless replacing names that service.
+// project's, unless replacing names that service. It also refuses a Nested mount whose data the copies lack.
 func (m Match) Take(offered []transfer.Mount, services []project.Service, replacing []string) error {
-	if len(offered) != len(m.Copies)+len(m.Shipped) {
+	if len(offered) != len(m.Copies)+len(m.Shipped)+len(m.Nested) {
 		return errors.New("the old host has not offered all data")
 	}
 	for at := range m.Copies {
@@ -195,10 +213,17 @@ func (m Match) Take(offered []transfer.Mount, services []project.Service, replac
 	for at, use := range m.Shipped {
 		wanted, _ := find(services, use.Service)
 		name := wanted.DataAt(use.Target)
-		isSame := offered[len(m.Copies)+at].Sum == hex.EncodeToString(wanted.SumOf(name))
+		sum := offered[len(m.Copies)+at].Sum // a directory has none
+		isSame := sum != "" && sum == hex.EncodeToString(wanted.SumOf(name))
 		if use.IsWritable && !isSame && !slices.Contains(replacing, use.Service) {
 			const format = "service %s can write to %s, and the project's %s differs from it; copy it into the project, or keep yours with --replace-files %[1]s"
 			return fmt.Errorf(format, use.Service, use.Mount, name)
+		}
+	}
+	for at, use := range m.Nested {
+		if !offered[len(m.Copies)+len(m.Shipped)+at].IsCopied {
+			const format = "%s of service %s is missing, or a symbolic link leads from there out of %s; in the project, give that mount a volume or a directory of its own"
+			return fmt.Errorf(format, use.Mount, use.Service, m.Copies[m.indexOfCopyWith(use.Mount)].Mount)
 		}
 	}
 	return nil

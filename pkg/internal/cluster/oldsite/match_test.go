@@ -23,7 +23,7 @@ func old(service string, mounts ...string) Container {
 		case fields[0] == "":
 			m.Volume = fmt.Sprintf("%064x", len(service+text))
 		case !strings.Contains(fields[0], "/"):
-			m.Volume = fields[0]
+			m.Volume, m.IsOnDisk = fields[0], fields[0] != "nfs"
 		}
 		c.Mounts = append(c.Mounts, m)
 	}
@@ -51,7 +51,7 @@ func wanted(name string, mounts ...string) project.Service {
 		if isFile {
 			s.Files = append(s.Files, project.File{Path: "project" + data[1:], Data: []byte("local")})
 		}
-		if kind == "volume" || len(fields) == 2 && !isFile && !project.IsSystemPath(source) {
+		if kind == "volume" && source != "tmpfs" || kind == "bind" && len(fields) == 2 && !isFile && !project.IsSystemPath(source) {
 			s.Data = append(s.Data, data)
 		}
 		volumes = append(volumes, map[string]string{"type": kind, "source": source, "target": fields[1]})
@@ -68,7 +68,7 @@ func describe(m Match) string {
 	for _, list := range []struct {
 		name string
 		uses []Use
-	}{{"left", m.Left}, {"shipped", m.Shipped}, {"remote", m.Remote}} {
+	}{{"left", m.Left}, {"shipped", m.Shipped}, {"remote", m.Remote}, {"nested", m.Nested}} {
 		for _, use := range list.uses {
 			words = append(words, list.name+":"+use.Service+use.Target)
 		}
@@ -96,7 +96,7 @@ func TestEachMountIsAccountedFor(t *testing.T) {
 			old: containers{old("a", "data:/in:ro"), old("b", "data:/out")}, wanted: services{wanted("a", "data:/in:ro"), wanted("b", "data:/out")}, want: "b/out",
 		},
 		"a directory inside another": {
-			old: containers{old("a", "/site/data/db:/db"), old("b", "/site/data:/all")}, wanted: services{wanted("a", "./data/db:/db"), wanted("b", "./data:/all")}, want: "b/all",
+			old: containers{old("a", "/site/data/db:/db"), old("b", "/site/data:/all")}, wanted: services{wanted("a", "./data/db:/db"), wanted("b", "./data:/all")}, want: "b/all nested:a/db",
 		},
 		"two become one": {
 			old: containers{old("a", "one:/a"), old("b", "two:/b")}, wanted: services{wanted("a", "data:/a"), wanted("b", "data:/b")}, want: "would be one place",
@@ -111,6 +111,8 @@ func TestEachMountIsAccountedFor(t *testing.T) {
 		"a path that's read": {old: containers{old("a", "/mnt/media:/a:ro")}, wanted: services{wanted("a", "/mnt/media:/a:ro")}, want: "left:a/a"},
 		"a config":           {old: containers{old("a", "/site/a.conf:/a")}, wanted: services{wanted("a", "./a.conf:/a")}, want: "shipped:a/a"},
 		"a network share":    {old: containers{old("a", "nfs:/a")}, wanted: services{wanted("a", "nfs:/a")}, want: "remote:a/a"},
+		"onto such a share":  {old: containers{old("a", "data:/a")}, wanted: services{wanted("a", "nfs:/a")}, want: "which gets no copy"},
+		"a volume in memory": {old: containers{old("a", "tmpfs:/a", "data:/b")}, wanted: services{wanted("a", "tmpfs:/a", "data:/b")}, want: "a/b left:a/a"},
 		"another reader":     {old: containers{old("a", "data:/a")}, others: containers{old("b", "data:/b:ro")}, wanted: services{wanted("a", "data:/a")}, want: "a/a"},
 		"another writer": {
 			old: containers{old("a", "/site/data:/a")}, others: containers{old("b", "/site:/b")}, wanted: services{wanted("a", "./data:/a")}, want: "the container b-1 on old can write",
@@ -136,6 +138,24 @@ func TestAFileThatAServiceMayHaveWrittenIsNotReplacedUnasked(t *testing.T) {
 	require.NoError(t, m.Take([]transfer.Mount{same, other}, services, nil))
 	require.ErrorContains(t, m.Take([]transfer.Mount{other, same}, services, nil), "--replace-files a")
 	require.NoError(t, m.Take([]transfer.Mount{other, same}, services, []string{"a"}))
+}
+
+func TestADirectoryThatAServiceHasWrittenIsNotReplacedUnasked(t *testing.T) {
+	services := []project.Service{wanted("a", "./uploads:/a:ro")}
+	m, err := (&Site{Containers: []Container{old("a", "/site/uploads:/a")}}).Match(services, nil)
+	require.NoError(t, err)
+	require.ErrorContains(t, m.Take([]transfer.Mount{{}}, services, nil), "--replace-files a")
+}
+
+func TestAMountInsideACopyHasToBeCopiedWithIt(t *testing.T) {
+	site := &Site{Containers: []Container{old("a", "/site/data/db:/db"), old("b", "/site/data:/all")}}
+	services := []project.Service{wanted("a", "./data/db:/db"), wanted("b", "./data:/all")}
+	m, err := site.Match(services, nil)
+	require.NoError(t, err)
+	args := site.sourceArgs(m)
+	require.Equal(t, []string{"/corebox-move/data/0", "/corebox-move/data/0/db"}, args[len(args)-2:])
+	require.NoError(t, m.Take([]transfer.Mount{{}, {IsCopied: true}}, services, nil))
+	require.ErrorContains(t, m.Take([]transfer.Mount{{}, {}}, services, nil), "/site/data/db of service a is missing, or a symbolic link")
 }
 
 func TestDifferencesOfVariables(t *testing.T) {

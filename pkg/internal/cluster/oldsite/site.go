@@ -38,7 +38,7 @@ type Site struct {
 type Container struct {
 	ID, Name, Service string
 	IsActive          bool // it runs, restarts or is paused
-	RestartsAlways    bool
+	StartsAtBoot      bool // even if it was stopped
 	Env               []string
 	Mounts            []Mount
 	Image             Image
@@ -60,6 +60,8 @@ type Mount struct {
 	Path            string // on the host
 	Target          string
 	IsWritable      bool
+	// IsOnDisk says that it is a volume without a driver's options, so it is not on a network file system.
+	IsOnDisk bool
 }
 
 // String names it for people.
@@ -89,20 +91,23 @@ func (m Mount) contains(other Mount) bool { return isBelow(m.location(), other.l
 
 func isBelow(dir, name string) bool { return name == dir || strings.HasPrefix(name, dir+"/") }
 
-// inspectScript prints JSON: the architecture, lists of containers, and a list of images.
+// inspectScript prints JSON: the architecture, and the lists of containers, images and volumes.
 const inspectScript = `set -e
 $docker version --format '{{json .Server.Arch}}'
 ids=$($docker ps -aq --no-trunc)
 [ -n "$ids" ] || exit 0
 $docker container inspect --size $ids
 $docker image inspect $($docker container inspect --format '{{.Image}}' $ids | sort -u) || true
+$docker volume inspect $($docker volume ls -q) 2>/dev/null || true
 `
 
-// An inspection is what Docker says of a container, or of an image.
+// An inspection is what Docker says of a container, an image or a volume.
 type inspection struct {
 	ID, Name, Image string
 	RepoDigests     []string
 	SizeRw          int64
+	Driver          string
+	Options         map[string]string
 	State           struct{ Running, Restarting bool }
 	Config          struct {
 		Image   string
@@ -130,9 +135,9 @@ func Find(ctx context.Context, login Login, host, name, application string) (*Si
 		return nil, fmt.Errorf("cannot list the containers of %s, whose user needs the command docker, directly or by sudo without a password: %w", host, err)
 	}
 	s := &Site{Login: login, Host: host}
-	var containers, images []inspection
+	var containers, images, volumes []inspection
 	values := json.NewDecoder(bytes.NewReader(output))
-	err = cmp.Or(values.Decode(&s.Architecture), values.Decode(&containers), values.Decode(&images))
+	err = cmp.Or(values.Decode(&s.Architecture), values.Decode(&containers), values.Decode(&images), values.Decode(&volumes))
 	if err != nil && !errors.Is(err, io.EOF) { // a host without containers has no lists
 		return nil, fmt.Errorf("cannot read the containers of %s: %w", host, err)
 	}
@@ -141,7 +146,7 @@ func Find(ctx context.Context, login Login, host, name, application string) (*Si
 		return nil, err
 	}
 	for _, found := range containers {
-		c, labels := containerOf(found, images), found.Config.Labels
+		c, labels := containerOf(found, images, volumes), found.Config.Labels
 		switch {
 		case labels[projectLabel] == s.Project && isService(labels):
 			s.Containers = append(s.Containers, c)
@@ -178,12 +183,14 @@ func chooseProject(containers []inspection, host, name, application string) (str
 	return "", fmt.Errorf("%s has no project %q; name one of %s, as in --adopt %[1]s/%[4]s", host, cmp.Or(name, application), strings.Join(all, ", "), all[0])
 }
 
-func containerOf(found inspection, images []inspection) Container {
+func containerOf(found inspection, images, volumes []inspection) Container {
 	c := Container{
 		ID: found.ID, Name: strings.TrimPrefix(found.Name, "/"), Service: found.Config.Labels[serviceLabel], Env: found.Config.Env, Written: found.SizeRw,
-		IsActive: found.State.Running || found.State.Restarting, RestartsAlways: found.HostConfig.RestartPolicy.Name == "always",
-		Image: Image{Name: found.Config.Image, ID: found.Image},
+		IsActive: found.State.Running || found.State.Restarting, Image: Image{Name: found.Config.Image, ID: found.Image},
 	}
+	// Contrary to its manual, Docker applies on-failure at boot too, and a stop often leaves an exit code that is not 0.
+	policy := found.HostConfig.RestartPolicy.Name
+	c.StartsAtBoot = policy == "always" || policy == "on-failure" && c.IsActive
 	for _, image := range images {
 		if image.ID == found.Image {
 			c.Image.Digests, c.Image.Env, c.Image.Volumes = image.RepoDigests, image.Config.Env, slices.Sorted(maps.Keys(image.Config.Volumes))
@@ -196,6 +203,7 @@ func containerOf(found inspection, images []inspection) Container {
 				m.Subpath = requested.VolumeOptions.Subpath
 			}
 		}
+		m.IsOnDisk = slices.ContainsFunc(volumes, func(v inspection) bool { return v.Name == m.Volume && v.Driver == "local" && len(v.Options) == 0 })
 		if mounted.Type == "volume" || mounted.Type == "bind" {
 			c.Mounts = append(c.Mounts, m)
 		}
@@ -222,6 +230,9 @@ func (s *Site) Services(ctx context.Context) map[string]project.OldService {
 		}
 		for _, m := range c.Mounts {
 			old.Paths[m.Target] = m.Path
+			if slices.ContainsFunc(s.uses(), func(other Use) bool { return other.IsWritable && other.contains(m) }) {
+				old.Written = append(old.Written, m.Target)
+			}
 		}
 		all[c.Service] = old
 	}

@@ -63,7 +63,7 @@ func WriteProgram(w io.Writer) error {
 	return compressed.Close()
 }
 
-// OpenSource returns a connection of package transfer, which offers the Copies and then the Shipped mounts of a Match.
+// OpenSource returns a connection of package transfer, which offers the Copies, the Shipped and then the Nested mounts of a Match.
 // Its container ends when it is closed.
 func (s *Site) OpenSource(ctx context.Context, program []byte, m Match) (io.ReadWriteCloser, error) {
 	script, err := Start(s.Login.script(ctx, sourceScript, append([]string{strconv.Itoa(len(program))}, s.sourceArgs(m)...)...))
@@ -97,6 +97,10 @@ func (s *Site) sourceArgs(m Match) []string {
 		_ = csv.NewWriter(&mount).WriteAll([][]string{append(fields, "target="+target, "readonly")}) // a Builder cannot fail
 		options = append(options, "--mount="+strings.TrimSpace(mount.String()))
 		paths = append(paths, path.Join(target, c.Subpath))
+	}
+	for _, use := range m.Nested {
+		at := m.indexOfCopyWith(use.Mount)
+		paths = append(paths, paths[at]+strings.TrimPrefix(use.location(), m.Copies[at].location()))
 	}
 	return slices.Concat(options, []string{s.Containers[0].Image.ID}, project.HelperArgs(), []string{SourceVerb}, paths)
 }

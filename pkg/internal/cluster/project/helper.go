@@ -54,6 +54,8 @@ type OldService struct {
 	Save []string
 	// Paths has what its container mounts, by target.
 	Paths map[string]string
+	// Written has those targets whose files some service of the project can write to.
+	Written []string
 }
 
 // An Identity is what appctl needs of a project before it connects to a cluster.

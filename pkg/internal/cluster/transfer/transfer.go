@@ -125,6 +125,8 @@ type Mount struct {
 	IsRemote        bool // it is on a network file system, and is not copied
 	// Sum is the SHA-256 of a single file in hex, from a host that is no node.
 	Sum string `json:",omitempty"`
+	// IsCopied says that a path of such a host leads to something inside another Mount.
+	IsCopied bool `json:",omitempty"`
 }
 
 // A frame is its kind, the length of its payload in four bytes, and the payload.

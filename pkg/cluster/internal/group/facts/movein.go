@@ -157,6 +157,11 @@ func (r *Reader) openSource(ctx context.Context, c *Change, s *OldSource) error 
 	client := r.NewClient(ctx)
 	r.clients = append(r.clients, client)
 	s.Session = client.Open(s.Host, conn)
+	return s.CheckOffer(c)
+}
+
+// CheckOffer fails if the old host has data that the Change would lose. Only its first call measures the data.
+func (s *OldSource) CheckOffer(c *Change) error {
 	offer, err := s.Session.Call(transfer.Request{Verb: transfer.Offer, Mounts: s.Mounts()})
 	if err != nil {
 		return err

@@ -104,6 +104,9 @@ func (j job) copyFromOld(ctx context.Context, client *transfer.Client, sessions 
 	if err := hold.Stop(ctx); err != nil {
 		return err
 	}
+	if err := old.CheckOffer(j.Change); err != nil { // the site has run since the plan
+		return err
+	}
 	if err := m.copyRest(); err != nil {
 		return err
 	}
@@ -160,8 +163,8 @@ func (j job) endMoveIn(ctx context.Context, failure error) error {
 func (j job) reportMove() {
 	old := j.arrival
 	j.Sayf("%s has moved in; the project on %s is stopped, and nothing was deleted there", j.name, old.Host)
-	if names := old.RestartingAlways(); len(names) > 0 {
-		const format = "%s would start the old copy at its next boot, because of 'restart: always'; run 'docker update --restart=no %s' there"
+	if names := old.StartingAtBoot(); len(names) > 0 {
+		const format = "%s would start the old copy at its next boot, because of 'restart: always' or 'on-failure'; run 'docker update --restart=no %s' there"
 		j.Warnf(format, old.Host, strings.Join(names, " "))
 	}
 }
