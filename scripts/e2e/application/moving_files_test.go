@@ -39,6 +39,9 @@ func TestTheFilesOfAProjectThatMovesIn(t *testing.T) {
 	require.Regexp(t, "(?s)stopping the project.*runs on .* again.*state.json differs", string(output))
 
 	o.Write(dir+"/state.json", "saved\n")
+	o.Write(dir+"/compose.yaml", sharingProject+"  cache: {image: registry.test/busybox:1, command: [sleep, '9999'], init: true, volumes: [./cache:/cache]}")
+	require.Contains(t, o.appctl(dir, append(moveIn, "--rehearse")...), "nothing for ./cache of cache, which keeps")
+	old.run("docker exec shop-app-1 sh -c 'echo later >/uploads/2'")
 	o.appctl(dir, moveIn...)
-	require.Equal(t, "photo\n", o.appctl(dir, "exec", "web", "cat", "/uploads/1"))
+	require.Equal(t, "later\n", o.appctl(dir, "exec", "web", "cat", "/uploads/2"))
 }

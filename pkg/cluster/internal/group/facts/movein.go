@@ -215,7 +215,7 @@ func (s *OldSource) describeIn(c *Change) {
 	for _, service := range c.Project.Services {
 		for _, place := range service.WrittenData() {
 			if !s.Brings(place) && !service.HasOnNetwork(place) {
-				c.notef("  nothing for %s of %s", place, service.Name)
+				c.notef("  nothing for %s of %s, which keeps what it has here, also from a rehearsal", place, service.Name)
 			}
 		}
 		variables := map[string]string{}
