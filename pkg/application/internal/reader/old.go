@@ -54,7 +54,8 @@ func (p *pinner) pinOld(ctx context.Context, config types.ServiceConfig, written
 		return p.known[key], nil
 	}
 	if config.Build == nil {
-		p.warnf("no registry gives the image %s as %s has it, so the nodes get that host's copy", written, old.Host)
+		const format = "no registry gives the image %s as %s has it, so the nodes get that host's copy; your next deploy needs that name in a registry, or a 'build'"
+		p.warnf(format, written, old.Host)
 	}
 	_, _ = fmt.Fprintf(p.docker.Err(), "getting the image of %s from %s\n", config.Name, old.Host) // it is only progress
 	blobs, err := p.saveOld(ctx, old)

@@ -1,10 +1,12 @@
 package reader
 
 import (
+	"io"
 	"os"
 	"path/filepath"
 	"testing"
 
+	"github.com/compose-spec/compose-go/v2/types"
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
@@ -20,4 +22,13 @@ func TestWhatAServiceOnlyReadsMayMoveInWithItsWriter(t *testing.T) {
 	}
 	require.ErrorContains(t, readWith(), "copy /site/uploads from old")
 	require.NoError(t, readWith("/uploads"))
+}
+
+func TestAnImageThatOnlyTheOldHostHasIsAWarning(t *testing.T) {
+	old := project.OldService{Host: "old", Image: "local:1", Save: []string{"false"}}
+	r := testReader(t, project.LoadRequest{Old: map[string]project.OldService{"web": old}})
+	_, err := newPinner(r, io.Discard).pinOld(t.Context(), types.ServiceConfig{Name: "web"}, "local:1")
+	require.ErrorContains(t, err, "cannot get its image from old")
+	require.Len(t, r.warnings, 1)
+	require.Contains(t, r.warnings[0], "your next deploy needs that name in a registry")
 }
