@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"slices"
 	"time"
 
 	"golang.org/x/crypto/acme"
@@ -69,27 +68,4 @@ func (a account) create(ctx context.Context) error {
 		return nil
 	}
 	return err
-}
-
-// delay lets the proxies order a new name one after the other. A CA may give equal orders of one
-// account the same ID, and then only one of them succeeds.
-func (p *proxy) delay(members []member) time.Duration {
-	const turn = 8 * time.Second
-	proxies := slices.DeleteFunc(slices.Clone(members), func(m member) bool { return !m.isProxy })
-	rank := slices.IndexFunc(proxies, func(m member) bool { return m.Name == p.Node })
-	return turn * time.Duration(max(rank, 0))
-}
-
-// holdBack marks the sites whose order would fail now, because Caddy would then wait for minutes.
-func (p *proxy) holdBack(sites []site, members []member, now time.Time) {
-	orderAt := map[string]time.Time{}
-	for i, s := range sites {
-		at, isKnown := p.orderAt[s.Host]
-		if !isKnown && p.orderAt != nil { // the names of the first round may have their certificates
-			at = now.Add(p.delay(members))
-		}
-		orderAt[s.Host] = at
-		sites[i].waits = p.registration != nil || now.Before(at)
-	}
-	p.orderAt = orderAt
 }

@@ -50,7 +50,11 @@ func (p *proxy) check(ctx context.Context, sites []site, members []member, failu
 			f, c.IsCutOff = finding.FromError("", s.closed), true
 		case symptom != "":
 			f = p.diagnose(lookups, s, members)
-			p.retry(ctx, s, f.Error())
+			p.retry(ctx, s, f.Error(), now)
+			if leaf == nil && s.usesACME() && p.registration == nil {
+				leadsHere := func() bool { return len(p.followName(lookups, s, members, project.Way{}).Proven) > 0 }
+				p.restUnless(leadsHere, s.Host, members, now)
+			}
 			f.Cause = symptom + ": " + f.Cause
 		default:
 			delete(p.diagnoses, s.Host)
@@ -89,21 +93,6 @@ func (p *proxy) check(ctx context.Context, sites []site, members []member, failu
 func aboutName(host string, f finding.Finding) finding.Finding {
 	f.Kind, f.Severity, f.Subject = finding.Domain, finding.Warning, finding.Subject{Domain: host, Name: host}
 	return f
-}
-
-// retry makes Caddy order at once when a name's records have changed. By itself, it waits longer after each failure.
-func (p *proxy) retry(ctx context.Context, s site, diagnosis string) {
-	const interval = 12 * time.Minute // Let's Encrypt allows five failures an hour
-	switch last, isKnown := p.diagnoses[s.Host]; {
-	case !s.usesACME(), p.registration != nil, last == diagnosis:
-	case !isKnown:
-		p.diagnoses[s.Host] = diagnosis
-		_ = p.account.create(ctx) // in case the server has lost it; the name has a problem already
-	case time.Now().After(p.retryAt):
-		clear(p.diagnoses)
-		p.diagnoses[s.Host] = diagnosis
-		p.caddy.mustReload, p.retryAt = true, time.Now().Add(interval)
-	}
 }
 
 // checkWay is for a name that has its certificate. It looks at the way from the proxy to the service.

@@ -59,7 +59,7 @@ func Run(ctx context.Context, c Config) error {
 		if err != nil {
 			return err
 		}
-		p := &proxy{Config: c, account: account, diagnoses: map[string]string{}, probed: map[string]netip.AddrPort{}}
+		p := &proxy{Config: c, account: account, diagnoses: map[string]string{}, rests: map[string]rest{}, probed: map[string]netip.AddrPort{}}
 		if err := p.run(ctx, part); err != nil {
 			return err
 		}
@@ -96,6 +96,7 @@ type proxy struct {
 	orderAt      map[string]time.Time      // by name
 	retryAt      time.Time                 // of the next forced order, at the earliest
 	diagnoses    map[string]string         // by name, as of its last order
+	rests        map[string]rest           // by name
 	missingSince map[string]time.Time      // by name
 	probed       map[string]netip.AddrPort // by name, an upstream that has passed checkProtocol
 	secretHashes map[string]string         // by password

@@ -114,11 +114,39 @@ func TestAWatcherSavesNoSecret(t *testing.T) {
 }
 
 func TestChangedRecordsCauseOneNewOrder(t *testing.T) {
-	p := proxy{diagnoses: map[string]string{"shop.test": "no record"}}
+	p := proxy{diagnoses: map[string]string{"shop.test": "no record"}, rests: map[string]rest{}}
 	for i, diagnosis := range []string{"no record", "leads here", "leads here", "no record"} {
 		p.caddy.mustReload = false
-		p.retry(t.Context(), site{Route: project.Route{Host: "shop.test"}}, diagnosis)
+		p.retry(t.Context(), site{Route: project.Route{Host: "shop.test"}}, diagnosis, time.Now())
 		require.Equal(t, i == 1, p.caddy.mustReload, i)
+	}
+}
+
+func TestANameOfAnotherServerLeavesTheCAsLimitForItsArrival(t *testing.T) {
+	members := []member{{registry.Node{Name: "a"}, true}}
+	shop := site{Route: project.Route{Host: "shop.test"}}
+	for _, isBehindNAT := range []bool{false, true} {
+		p := proxy{Config: Config{Node: "a"}, diagnoses: map[string]string{shop.Host: "elsewhere"}, rests: map[string]rest{}}
+		start := time.Unix(1e9, 0)
+		arrival := start.Add(time.Hour)
+		var orders []time.Time
+		waited := true
+		for now := start; now.Before(arrival.Add(patience + 2*retryInterval)); now = now.Add(retryInterval) {
+			sites := []site{shop}
+			p.holdBack(nil, members, now) // the application is deleted, and deployed again
+			p.holdBack(sites, members, now)
+			if waited && !sites[0].waits {
+				orders = append(orders, now)
+			}
+			waited = sites[0].waits
+			hasArrived := !now.Before(arrival)
+			if hasArrived && isBehindNAT {
+				p.retry(t.Context(), shop, "at the NAT", now)
+			}
+			p.restUnless(func() bool { return hasArrived && !isBehindNAT }, shop.Host, members, now)
+		}
+		require.Len(t, orders, 6, "five in the first hour")
+		require.WithinRange(t, orders[5], arrival, arrival.Add(patience+retryInterval))
 	}
 }
 
