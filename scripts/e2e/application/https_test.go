@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
-	"syscall"
 	"time"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
@@ -22,8 +21,7 @@ func (s *site) startPebble() (root string) {
 		"certificate": %q, "privateKey": %q, "httpPort": 80, "tlsPort": 443}}`, lab.Gateway, s.cert, s.key))
 	pebble := exec.CommandContext(s.T.Context(), "pebble", "-config", s.Dir+"/pebble.json", "-dnsserver", lab.Gateway+":53")
 	pebble.Env = append(os.Environ(), "PEBBLE_VA_NOSLEEP=1", "PEBBLE_WFE_NONCEREJECT=0")
-	pebble.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	s.Check(pebble.Start())
+	s.StartServer(pebble)
 	s.T.Cleanup(func() { _ = pebble.Wait() }) // the end of the test kills it
 	s.Await("Pebble runs", func() (err error) {
 		root, err = get(s.client, "https://acme.test:15000/roots/0")

@@ -165,6 +165,7 @@ func TestMovingIn(t *testing.T) {
 		n.Write(n.dir+"/reports/stale", "a copy from the old host")
 		require.NotEmpty(n.T, n.underAllWrites(func() { output = n.appctl(n.dir, with("--yes")...) }))
 		require.Contains(n.T, output, "docker update --restart=no blog-wordpress-1")
+		require.Contains(n.T, output, "is down until you point first.test at the proxy ("+node.Address+")")
 		require.Empty(n.T, n.old.run(oldRunning))
 		require.Equal(n.T, inventory, n.old.run(oldInventory))
 		const images = "docker inspect -f '{{.Image}}' blog-db-1 blog-tool-1 blog-wordpress-1"

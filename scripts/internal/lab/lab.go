@@ -51,11 +51,15 @@ type Lab struct {
 	Routed bool
 
 	test       *testing.T
+	gateway    *testbed.Host
 	fabric     *testbed.Switch
 	root       string // the image's, mounted
 	repository *release.Repository
 	records    sync.Map // of the DNS server: a net.IP for each name
 }
+
+// StartServer starts a program on the gateway. It ends with the lab, or with the test's process.
+func (l *Lab) StartServer(cmd *exec.Cmd) { l.Check(l.gateway.Start(cmd)) }
 
 // New returns a switch without nodes, and an update repository with the release 1.
 func New(t *testing.T) *Lab { return NewOf(t, "") }
@@ -70,10 +74,10 @@ func NewOf(t *testing.T, build string) *Lab {
 	l.Check(os.Mkdir(l.root, 0o755))
 	l.Host("sh", "-ec", mountRoot, cmp.Or(build, l.Source+"/build")+"/slot/root.erofs", l.root)
 	t.Cleanup(func() { l.Host("umount", "--lazy", l.root) })
-	gateway, err := testbed.Self()
+	l.gateway, err = testbed.Self()
 	l.Check(err)
-	t.Cleanup(gateway.Close)
-	l.fabric, err = gateway.AddSwitch("switch", Gateway)
+	t.Cleanup(l.gateway.Close)
+	l.fabric, err = l.gateway.AddSwitch("switch", Gateway)
 	l.Check(err)
 	t.Cleanup(func() { l.Check(l.fabric.Remove()) })
 	l.serveFiles()

@@ -1,6 +1,7 @@
 package appstatus
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -37,6 +38,9 @@ func (w waits) isDue(subject string, v project.Vitals, now time.Time) bool {
 
 // describeWait says how to give up if a site may be down meanwhile. A rollback brings no replaced data back.
 func (f facts) describeWait(v project.Vitals, words advice.Words, replacesData bool) string {
+	if slices.Contains(f.Goal().Stopped, v.Service) {
+		return "is still stopping"
+	}
 	text := "still " + v.Problem
 	if state, isState := strings.CutPrefix(v.Problem, "is "); isState {
 		text = "is still " + state

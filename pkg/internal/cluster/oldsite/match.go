@@ -153,7 +153,7 @@ func (m *Match) account(use Use, services []project.Service, isGivenUp bool) err
 	case use.Volume == "" && isMounted && !path.IsAbs(name) && !isVolume(name):
 		m.Shipped = appendOnce(m.Shipped, use)
 	case !stays:
-		return fmt.Errorf("service %s has %s, and the project has no service of that name; add it, or leave that data behind with --empty-volumes %[1]s", use.Service, use.Mount)
+		return fmt.Errorf("service %s of the old host has %s, and the project has no service of that name; keep that name until after the move, or leave that data behind with --empty-volumes %[1]s", use.Service, use.Mount)
 	default:
 		const format = "service %s has %s at %s, and the project keeps no data there; mount a volume at that path, or leave the service's data behind with --empty-volumes %[1]s"
 		return fmt.Errorf(format, use.Service, use.Mount, use.Target)

@@ -110,7 +110,7 @@ func (s *OldSource) draftOf(c *Change, p catalog.Project) catalog.Draft {
 	d, origin := p.Draft, s.Host+"/"+s.Project
 	for _, service := range p.Services {
 		if slices.ContainsFunc(service.Data, s.Brings) {
-			c.Arrivals = append(c.Arrivals, plan.Arrival{Service: service.Name, Origin: "its first start here"})
+			c.Arrivals = append(c.Arrivals, plan.Arrival{Service: service.Name, Origin: "its first start here, as in a rehearsal"})
 			d.Consents.Arriving = append(d.Consents.Arriving, service.Name)
 		}
 	}
@@ -209,7 +209,7 @@ func (s *OldSource) describeIn(c *Change) {
 		if c.Project.Index(old.Service) < 0 {
 			c.notef("  service %s: not moved, because the Compose file lacks it", old.Service)
 		} else if old.Written > noticeable {
-			c.notef("  the files of %s that are in no volume: %s, not copied", old.Name, size.Human(uint64(old.Written)))
+			c.notef("  the files of %s that are in no volume: %s, not copied; 'docker diff %[1]s' there lists those that have changed", old.Name, size.Human(uint64(old.Written)))
 		}
 	}
 	for _, service := range c.Project.Services {

@@ -106,7 +106,7 @@ func describeRecords(found []netip.Addr, proxies []string, nodes map[string]regi
 		}
 		switch {
 		case owner == "":
-			return fmt.Sprintf("; it resolves to %s, which has to forward them", address.Unmap())
+			return fmt.Sprintf("; it resolves to %s, so change its DNS record, unless that address forwards them", address.Unmap())
 		case !slices.Contains(proxies, owner):
 			return fmt.Sprintf("; it leads to %s (%s) now, so change its DNS record", owner, address.Unmap())
 		}

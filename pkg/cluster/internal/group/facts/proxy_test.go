@@ -17,5 +17,5 @@ func TestAPlanSaysWhereADomainLeads(t *testing.T) {
 	require.Empty(t, describe())
 	require.Equal(t, ", and does", describe(netip.AddrFrom16(proxy.As16())))
 	require.Equal(t, "; it leads to n2 (2001:db8::2) now, so change its DNS record", describe(proxy, other))
-	require.Equal(t, "; it resolves to 198.51.100.1, which has to forward them", describe(foreign))
+	require.Equal(t, "; it resolves to 198.51.100.1, so change its DNS record, unless that address forwards them", describe(foreign))
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/appstatus"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/plan"
@@ -61,7 +62,8 @@ func (r *Reader) Application(ctx context.Context, name string, depth appstatus.D
 	if r.NeedCatalog(ctx) != nil || len(r.BeforeRemoval(name).Services) == 0 { // not every role can read the history
 		return appstatus.Application{}, records.UnknownError(name)
 	}
-	return appstatus.Application{}, fmt.Errorf("%s was removed; %s brings it back, and %s lists its data", name, r.Words.Quote("rollback", name), r.Words.Quote("leftovers", name))
+	removal := strings.TrimSuffix(fmt.Sprintf("%s was removed (%s)", name, r.Groups[name].Latest().Note), " ()")
+	return appstatus.Application{}, fmt.Errorf("%s; %s brings it back, and %s lists its data", removal, r.Words.Quote("rollback", name), r.Words.Quote("leftovers", name))
 }
 
 // GatherAll returns the facts of each application that the rotation of a secret, or the removal of a node, would touch.

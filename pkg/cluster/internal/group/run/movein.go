@@ -141,6 +141,9 @@ func (j job) endMoveIn(ctx context.Context, failure error) error {
 	switch {
 	case failure == nil && j.Old.Rehearses:
 		j.Sayf("%s: this is a rehearsal; the same command without --rehearse moves in, and sets this copy's data aside", j.name)
+		if len(j.Old.Elsewhere) > 0 {
+			j.Sayf("%s: its status is 'failing' while %s has no certificate, which it gets after the move", j.name, j.Old.Elsewhere[0])
+		}
 		return nil
 	case failure == nil:
 		j.reportMove()
@@ -166,6 +169,13 @@ func (j job) reportMove() {
 	if names := old.StartingAtBoot(); len(names) > 0 {
 		const format = "%s would start the old copy at its next boot, because of 'restart: always' or 'on-failure'; run 'docker update --restart=no %s' there"
 		j.Warnf(format, old.Host, strings.Join(names, " "))
+	}
+	if len(j.Old.Elsewhere) > 0 {
+		var addresses []string
+		for _, node := range j.Change.Proxy.Nodes {
+			addresses = append(addresses, j.Nodes[node].Address.String())
+		}
+		j.Sayf("%s is down until you point %s at the proxy (%s)", j.name, strings.Join(j.Old.Elsewhere, ", "), strings.Join(addresses, ", "))
 	}
 }
 
