@@ -172,7 +172,7 @@ func (j job) reportMove() {
 	}
 	if len(j.Old.Elsewhere) > 0 {
 		var addresses []string
-		for _, node := range j.Change.Proxy.Nodes {
+		for _, node := range j.Proxy.Nodes {
 			addresses = append(addresses, j.Nodes[node].Address.String())
 		}
 		j.Sayf("%s is down until you point %s at the proxy (%s)", j.name, strings.Join(j.Old.Elsewhere, ", "), strings.Join(addresses, ", "))
