@@ -82,7 +82,7 @@ func checkCall(help map[string]checks.Command, program string, words []string) e
 				return fmt.Errorf("`%s` has no command %s", command, word)
 			}
 			return nil // a hidden one
-		case slices.Contains([]string{"box", "docker", "toolbox", "corebox"}, program):
+		case slices.Contains([]string{"box", "docker", "toolbox", "corebox"}, program), program == "appctl" && slices.Contains([]string{"exec", "run"}, words[0]):
 			return nil // the rest may be a command for the container or the VM
 		}
 		afterFlag = strings.HasPrefix(word, "-") && flag == word
