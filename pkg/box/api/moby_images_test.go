@@ -139,6 +139,9 @@ func (m *moby) images(t *testing.T) {
 	if h := need(m.ImageHistory(ctx, "first:1"))(t).Items; len(h) != 1 || h[0].ID != first.ID || h[0].Comment != "by hand" || h[0].Size == 0 {
 		t.Errorf("history: %+v", h)
 	}
+	if code, config := m.ask(t, "GET", "/blobs/"+first.ID); code != 200 || !strings.Contains(config, first.RootFS.Layers[0]) {
+		t.Errorf("the blob of its config: %d, %s", code, config)
+	}
 	need(m.ImageTag(ctx, client.ImageTagOptions{Source: "first:1", Target: "second"}))(t)
 	m.importImage(t, "third", map[string]string{"file": "three"}, "LABEL kind=imported")
 
