@@ -124,7 +124,7 @@ func (c *copying) visitMounts(ctx context.Context, r *repository, s transfer.Sna
 		c.notef("the snapshot has the database as a dump, and not as files; --dump copies that")
 	}
 	if over == "" && len(inner) == 0 {
-		const format = "%s is in none of the snapshot's volumes, %q; one that services share is in the snapshots of only one of them"
+		const format = "%s is in none of the snapshot's volumes, %q; give the whole path or, for a shared volume, try the other service"
 		return fmt.Errorf(format, wanted, targets)
 	}
 	if over != "" {

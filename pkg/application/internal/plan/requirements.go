@@ -27,7 +27,7 @@ func (p *planner) checkRequirements(s spec.Service) {
 	p.checkSubnets(s)
 	for _, c := range p.facts.Others {
 		if c.Name == s.ContainerName && !p.isOfProject(c, s.Consent.Adopt) {
-			p.refusef(s.Name, "needs the container name %s, which another container has; change container_name, or remove that container", c.Name)
+			p.refusef(s.Name, "needs the container name %s, which another container has; change or drop container_name", c.Name)
 		}
 	}
 	p.checkPorts(s)

@@ -33,7 +33,7 @@ func (d Denial) Error() string { return "permission denied: " + string(d) }
 
 // NotAllowed returns the Denial for a deployer of some groups.
 func NotAllowed(groups []string) error {
-	return Denial("these credentials can set only the group(s) " + strings.Join(groups, ", "))
+	return Denial("these credentials can set only the group(s) " + strings.Join(groups, ", ") + "; a project is named after its directory, unless -p or its file names it")
 }
 
 // GroupsOf returns nil for any other role than a deployer.

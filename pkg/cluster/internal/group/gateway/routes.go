@@ -37,7 +37,7 @@ func CheckRoutes(name string, routes []project.Route, groups map[string]rollout.
 		}
 		for other, g := range groups {
 			if other != name && slices.ContainsFunc(Routes(g, states[other]), isSame) {
-				return fmt.Errorf("the name %s belongs to %s; choose another, or first deploy %[2]s without it", route.Host, other)
+				return fmt.Errorf("the name %s belongs to %s; change it in x-corebox.https or https-redirect or, to take it away from %[2]s, first deploy that without it", route.Host, other)
 			}
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
-func TestAPlanSaysThatAPasswordGoes(t *testing.T) {
+func TestAPlanSaysThatAPasswordComesOrGoes(t *testing.T) {
 	web := func(host, password string) []Service {
 		route := project.Route{Host: host, Service: "web"}
 		if password != "" {
@@ -27,8 +27,10 @@ func TestAPlanSaysThatAPasswordGoes(t *testing.T) {
 	require.Equal(t, []Risk{goes}, risks(restored, Intent{}))
 	require.Contains(t, risks(change(web("b.test", "one"), open), Intent{}), goes)
 	require.Equal(t, []Risk{{Kind: VariableGoesBack, Service: "web", Object: "for HTTPS", Detail: "password"}}, risks(rolledBack, Intent{}))
+	require.Equal(t, []Risk{{Kind: PasswordComes, Service: "web", Object: "a.test"}}, risks(change(open, locked), Intent{}))
+	require.Empty(t, risks(change(locked, rekeyed), Intent{}))
+	require.Empty(t, risks(change(nil, locked), Intent{}))
 	for _, f := range []Facts{change(open, locked), change(locked, rekeyed)} {
-		require.Empty(t, risks(f, Intent{}))
 		require.Equal(t, []string{"x-corebox.https"}, Compare(f.Now, f.Wanted)[0].Changes)
 	}
 }

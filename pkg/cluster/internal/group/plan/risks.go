@@ -45,6 +45,7 @@ const (
 	ServiceRemoved
 	DomainGoes
 	PasswordGoes    // of the domain in Object
+	PasswordComes   // before a domain that has been served to everybody
 	SiteInterrupted // because the proxy restarts or moves
 	SiteStopped     // with the service behind its domain
 	ServiceStopped
@@ -145,6 +146,9 @@ func risksOfDomains(f Facts) (all []Risk) {
 			if losesPassword(f.last(), route) {
 				all = append(all, Risk{Kind: PasswordGoes, Service: wanted.Name, Object: route.Host})
 			}
+			if gainsPassword(f.Now, route) {
+				all = append(all, Risk{Kind: PasswordComes, Service: wanted.Name, Object: route.Host})
+			}
 			if now.KeepsRunning() && len(wanted.Nodes) > 0 && !wanted.KeepsRunning() {
 				all = append(all, Risk{Kind: SiteStopped, Service: wanted.Name, Object: route.Host})
 			}
@@ -162,6 +166,11 @@ func losesPassword(before State, route project.Route) bool {
 		return old.IsLocked() && (old.Host == route.Host || old.Service == route.Service)
 	}
 	return slices.ContainsFunc(before.Services, func(s Service) bool { return slices.ContainsFunc(s.Routes(), covers) })
+}
+
+func gainsPassword(before State, route project.Route) bool {
+	wasOpen := func(old project.Route) bool { return old.Host == route.Host && !old.IsLocked() }
+	return route.IsLocked() && slices.ContainsFunc(before.Services, func(s Service) bool { return slices.ContainsFunc(s.Routes(), wasOpen) })
 }
 
 // risksOfDefinition finds the ports that open or close, and the variables that lose their values or get earlier ones back.

@@ -39,6 +39,8 @@ func (r Risk) Text(words advice.Words, application string) string {
 		return r.Object + " will no longer be served"
 	case PasswordGoes:
 		return r.Object + " will be served to everybody, without a password"
+	case PasswordComes:
+		return r.Object + " will ask every visitor for a password"
 	case SiteInterrupted:
 		return r.Object + " can be down for a while, because the proxy for HTTPS restarts or leaves a node"
 	case SiteStopped:
