@@ -82,3 +82,25 @@ func TestBadSettingsOfASite(t *testing.T) {
 		require.ErrorContains(t, err, key+" needs https")
 	}
 }
+
+func TestAnOverrideDropsWhatOnlyOneApplicationCanHave(t *testing.T) {
+	inProject(t, map[string]string{
+		"compose.yaml": `services: {web: {image: web, container_name: web, ports: ["5432:5432"], x-corebox: {https: "a.example:80", https-redirect: www.a.example}}}`,
+		"staging.yaml": `services:
+  web:
+    container_name: !reset null
+    ports: !reset []
+    x-corebox:
+      https: b.example:80
+      https-redirect: !reset null
+`,
+	})
+	loaded, err := testReader(t, project.LoadRequest{Files: []string{"compose.yaml", "staging.yaml"}}).read(t.Context())
+	require.NoError(t, err)
+	web := loaded.Services[0]
+	routes := web.Routes()
+	require.Len(t, routes, 1)
+	require.Equal(t, "b.example", routes[0].Host)
+	require.NotContains(t, web.Definition, "container_name")
+	require.NotContains(t, string(web.Definition["ports"]), "5432")
+}
