@@ -16,6 +16,8 @@ import (
 const (
 	openShop   = `https: "shop.test:8080", https-redirect: www.shop.test`
 	lockedShop = openShop + `, https-auth: {user: team, password: "${PASSWORD}"}`
+	// oddPassword has the syntax of Caddy, of Compose and of HTTP.
+	oddPassword = `{env.HOME}:"$x ü`
 )
 
 // curl returns the command that prints the response of the first proxy, with its head.
@@ -85,6 +87,59 @@ func TestHTTPSWithARedirectAndTrustedProxies(t *testing.T) {
 		w.await("b1 for", w.curl("blog.test", "/", "-u team:"+password))
 	}
 	w.says(w.curl("blog.test", "/", "-u team:one"), "HTTP/2 401")
+}
+
+func TestHTTPSWithAPassword(t *testing.T) {
+	t.Parallel()
+	const login = "-u 'team:" + oddPassword + "'"
+	w := newInternet(t, 1)
+	n := w.proxies[0]
+	w.WriteFile("/shop/.env", "PASSWORD='"+oddPassword+"'\n")
+	w.says(w.write("shop", "s1", openShop))
+	w.withoutLeaks("s1", func() {
+		printed := w.sh(w.write("shop", "s2", lockedShop))
+		t.Log(printed)
+		t.Log(w.sh(w.curl("shop.test", "/", "")))
+		w.says(w.curl("shop.test", "/", "-u team:wrong"), "HTTP/2 401")
+		w.says(w.curl("shop.test", "/", login), "s2 for")
+		require.NotContains(t, w.says(w.curl("shop.test", "/headers", login), "User-Agent"), "Authorization")
+		w.says(w.curl("www.shop.test", "/a", ""), "location: https://shop.test/a")
+		w.says("cd shop; appctl deploy; appctl status", "unchanged")
+
+		t.Log("the check gets behind the password, and a revert keeps it")
+		w.refuses(w.write("shop", "s2", lockedShop+", https-check: /die")+" --timeout 15s", "502")
+		w.refuses(w.write("shop", "s3", openShop), "shop.test will be served to everybody", "add --yes")
+		w.refuses("appctl -p shop rollback 1", "this removes the password of shop.test")
+		w.refuses(w.write("shop", "bad", openShop)+" --yes", "this version is broken")
+		w.says(w.write("shop", "s2", lockedShop))
+		w.says(w.curl("shop.test", "/", login), "s2 for")
+
+		printed += w.sh("appctl -p shop history; appctl -p shop status -o json; appctl -p shop history -o json; appctl logs -p corebox-https; appctl logs -p shop")
+		printed += n.sh("kvctl --endpoints 127.0.0.1:2379 get --prefix /corebox/") // with the role application
+		require.Contains(t, printed, "locked:shop-web-")
+		require.NotRegexp(t, `env\.HOME|e2Vudi5IT01F|\$2a\$|Bearer`, printed)
+	})
+
+	t.Log("a proxy that was stopped does not start with its last routes")
+	w.says(w.write("shop", "s3", openShop) + " --yes")
+	w.await("s3 for", w.curl("shop.test", "/", ""))
+	const saved = `echo "saved=$(find . -name autosave.json -o -name routes.json | wc -l)"`
+	n.await("saved=2", saved)
+	w.says("appctl -p corebox-https stop --yes")
+	n.await("saved=0", saved)
+	w.withoutLeaks("s3", func() { // the deploy starts the proxy before it stores its revision
+		const fromSecret = openShop + ", https-auth: {user: team, secret: door}"
+		w.refuses(w.write("shop", "s4", fromSecret), "needs the secret door with its password")
+		w.says("echo sesame | nodectl secret set door --all; cd shop; appctl deploy")
+		w.says(w.curl("shop.test", "/", "-u team:sesame"), "s4 for")
+		w.refuses(`printf 'a\nb' | nodectl secret set door`, "https://shop.test cannot use the new value")
+		w.says("echo other | nodectl secret set door")
+		w.await("s4 for", w.curl("shop.test", "/", "-u team:other"))
+		w.says(w.curl("shop.test", "/", "-u team:sesame"), "HTTP/2 401")
+		w.says("nodectl secret delete door")
+		w.await("does not have the secret door", "appctl -p shop status")
+		w.says(w.curl("shop.test", "/", "-u team:other"), "HTTP/2 503")
+	})
 }
 
 func TestARestoreBringsThePasswordBack(t *testing.T) {
