@@ -13,6 +13,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/run"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/storetest"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 // newUndeclaredShop has the application shop on n1, with the cluster's backups. Its volume has the row 1, and no snapshot.
@@ -128,9 +129,7 @@ func TestASecondTryOfAnUpgradePutsNoSnapshotInDoubt(t *testing.T) {
 
 // followTags starts auto-update, which looks at one tag in 20 seconds.
 func (c *cluster) followTags() (warnings func() string) {
-	if testing.Short() {
-		c.t.Skip("it waits minutes for auto-update; run it without -short")
-	}
+	need.Long(c.t)
 	c.running.Go(func() { run.AutoUpdate(c.t.Context(), c.store, c, "n1", storetest.Quiet()) })
 	return func() string {
 		text, _ := keys.Get(c.t.Context(), c.store, layout.ImageWarnings+"shop") // it is asked again
