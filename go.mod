@@ -1,6 +1,6 @@
 module github.com/corebox-os/corebox
 
-go 1.27.3
+go 1.27.5
 
 require (
 	filippo.io/age v1.3.2
