@@ -22,7 +22,7 @@ import (
 
 // eachRelease runs a test against the releases that have clusters.
 func eachRelease(t *testing.T, test func(t *testing.T, version, programs string)) {
-	for _, version := range []string{"0.2.0", "0.3.0", "0.5.0", "0.6.0"} {
+	for _, version := range []string{"0.2.0", "0.3.0", "0.5.0", "0.6.0", "0.7.0"} {
 		t.Run(version, func(t *testing.T) { test(t, version, earlierPrograms(t, version)) })
 	}
 }
