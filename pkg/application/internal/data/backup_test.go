@@ -226,7 +226,9 @@ func TestAForgedDefinitionCannotFillTheMemory(t *testing.T) {
 	o := boxd.operation(state.Journal{})
 	o.Docker = silentCli{boxd: boxd}
 	r := &repository{operation: o, Backup: &project.Backup{Repository: "rest:"}, service: project.Service{Images: []project.Image{{}}}}
-	_, err := decode[*transfer.Definition](t.Context(), r, run{args: []string{"dump"}})
+	_, err := r.readDefinition(t.Context(), "forged")
+	require.ErrorContains(t, err, "/definition.json is invalid")
+	_, err = decode[savedServer](t.Context(), r, run{args: []string{"dump"}})
 	require.ErrorContains(t, err, "restic dump prints more than 64 MiB")
 }
 

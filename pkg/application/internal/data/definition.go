@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"maps"
 	"os"
 	"path/filepath"
@@ -23,6 +24,7 @@ func (b *backup) recordDefinition(ctx context.Context, facts *state.Facts) error
 	if err != nil {
 		return fmt.Errorf("cannot read the revision from the store: %w", err)
 	}
+	recorder := transfer.Recorder{Owner: b.service.Name}
 	for _, assigned := range b.assignment.Services {
 		s, err := b.local.Service(cmp.Or(facts.Record.KeptParts[assigned.Name], assigned.Part))
 		if err != nil {
@@ -41,8 +43,9 @@ func (b *backup) recordDefinition(ctx context.Context, facts *state.Facts) error
 				s = s.WithBackupOptions(project.BackupOptions{Dump: b.Dump, Restore: b.Restore})
 			}
 		}
-		d.Services = append(d.Services, withoutRepository(s))
+		recorder.Add(withoutRepository(s))
 	}
+	d.Services = recorder.Services()
 	dir, err := b.stage(b.local.Path()) // the service may be able to read b.dir
 	if err != nil {
 		return err
@@ -50,6 +53,29 @@ func (b *backup) recordDefinition(ctx context.Context, facts *state.Facts) error
 	name := filepath.Join(dir, transfer.DefinitionPath)
 	b.revision, b.mounts = d.Revision, append(b.mounts, bind(name, transfer.DefinitionPath, true))
 	return os.WriteFile(name, spec.Encode(d), 0o600)
+}
+
+// readDefinition returns what a snapshot records of its project. A restore and a trial both read it this way,
+// so it fails for whatever a restore could not take.
+func (r *repository) readDefinition(ctx context.Context, id string) (*transfer.Definition, error) {
+	ctx, giveUp := context.WithCancelCause(ctx)
+	defer giveUp(nil)
+	output, stdout := io.Pipe()
+	result := make(chan error, 1)
+	go func() {
+		// It takes no lock, so that one of a dead node is not in the way.
+		result <- r.restic(ctx, run{args: []string{"dump", id, transfer.DefinitionPath, "--json", "--quiet", "--no-lock"}, stdout: stdout})
+		_ = stdout.Close() // it never fails
+	}()
+	d, invalid := transfer.ReadDefinition(output, r.service.Name)
+	if invalid != nil {
+		giveUp(invalid) // if the output has ended early, restic has already returned the reason
+	}
+	_, _ = io.Copy(io.Discard, output) // restic would block on its output
+	if err := <-result; err != nil {
+		return nil, err
+	}
+	return d, invalid
 }
 
 func withImage(s project.Service, name string) project.Service {

@@ -44,7 +44,7 @@ const (
 	briefRetries = 2
 	// stallRetries is how many retries in a row are more than a passing fault.
 	stallRetries = 4
-	// maxOutput is as much as a reply of package transfer can have.
+	// maxOutput bounds the output that is decoded in one piece.
 	maxOutput = 64 << 20
 )
 
@@ -293,7 +293,7 @@ func (b *boundedBuffer) Write(p []byte) (int, error) {
 }
 
 // decode runs a command that only reads. It takes no lock, so that one of a dead node is not in the way.
-func decode[T []transfer.Snapshot | *transfer.Definition | []expiry | savedServer | savedDirectory](ctx context.Context, r *repository, one run) (value T, err error) {
+func decode[T []transfer.Snapshot | []expiry | savedServer | savedDirectory](ctx context.Context, r *repository, one run) (value T, err error) {
 	ctx, giveUp := context.WithCancelCause(ctx)
 	defer giveUp(nil)
 	output := boundedBuffer{onOverflow: func() { giveUp(fmt.Errorf("restic %s prints more than %d MiB", one.args[0], maxOutput>>20)) }}

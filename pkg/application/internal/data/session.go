@@ -248,5 +248,5 @@ func (s *session) describe(ctx context.Context, id string) (*transfer.Definition
 	if err != nil {
 		return nil, err
 	}
-	return decode[*transfer.Definition](ctx, r, run{args: []string{"dump", id, transfer.DefinitionPath}})
+	return r.readDefinition(ctx, id)
 }

@@ -77,3 +77,40 @@ func (s Service) WithContents(contents []byte) (Service, error) {
 
 // contentsSuffix ends the name of the file that has the extracted Archive of a part.
 const contentsSuffix = ".files"
+
+// filesDigest tells sets of files apart, whether a service has their contents or an Archive.
+func (s Service) filesDigest() string {
+	sum := sha256.New()
+	for _, f := range s.Sums() {
+		_, _ = fmt.Fprintf(sum, "%q %o %x\n", f.Path, uint32(f.Mode), f.Data) // a hash does not fail
+	}
+	return fmt.Sprintf("%x", sum.Sum(nil))
+}
+
+// WithoutFiles returns the service with only a digest of its files, for a snapshot that has no space for them.
+// The digest takes the form of an Archive that no replica has, so release 0.7.0 never runs the service without its files.
+func (s Service) WithoutFiles() Service {
+	if len(s.Files) == 0 {
+		return s
+	}
+	s.Archive = &Archive{Blob: Blob{Digest: s.filesDigest()}}
+	s.Files = nil
+	return s
+}
+
+// LacksFiles reports whether the service is a result of WithoutFiles.
+func (s Service) LacksFiles() bool { return s.Archive != nil && len(s.Files) == 0 }
+
+// WithFilesFrom undoes WithoutFiles if one of the other services has the same files.
+func (s Service) WithFilesFrom(others []Service) Service {
+	if !s.LacksFiles() {
+		return s
+	}
+	for _, other := range others {
+		if len(other.Files) > 0 && other.filesDigest() == s.Archive.Digest {
+			s.Files, s.Archive = other.Files, other.Archive
+			break
+		}
+	}
+	return s
+}
