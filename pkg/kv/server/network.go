@@ -65,7 +65,11 @@ func (s *Server) admit(c peer.Caller) error {
 	if slices.Contains(known.Removed, c.ID) {
 		return errRemoved
 	}
-	if known.Member(c.ID) == nil && s.Alone() { // the only voter has missed no change
+	// The only voter has missed no change. A lone founder knows that BEFORE its election. If it admitted
+	// a member of its earlier cluster, that member would take it for its leader, and would not claim it.
+	isLoneFounder := len(known.Members) == 1 && known.Unused()
+	knowsAllMembers := s.Alone() || isLoneFounder
+	if known.Member(c.ID) == nil && knowsAllMembers {
 		return status.Errorf(codes.FailedPrecondition, "member %x is not in the cluster of member %x, which may have been bootstrapped again", c.ID, s.ID())
 	}
 	if m := known.Member(c.ID); c.New && m != nil && len(m.ClientURLs) > 0 {

@@ -422,13 +422,7 @@ func TestFounderThatHasRejoinedIsFencedOnANewDisk(t *testing.T) {
 	g.kill("a")
 	require.NoError(t, os.RemoveAll(founder.config.Dir))
 	a := g.start(founder.config)
-	g.wait("it refuses writes", func() bool {
-		if closed(a.Done()) { // the others have reached it before it had a founding
-			require.ErrorIs(t, a.halt(), errRemoved)
-			a = g.start(founder.config)
-		}
-		return errors.Is(a.try(t, "new", 1), rpctypes.ErrGRPCCorrupt)
-	})
+	g.wait("it refuses writes", func() bool { return errors.Is(a.try(t, "new", 1), rpctypes.ErrGRPCCorrupt) })
 }
 
 func TestLearnerFencesItsVoterBeforeThatServesFromANewDisk(t *testing.T) {
