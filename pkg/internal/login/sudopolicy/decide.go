@@ -168,7 +168,8 @@ func (p *Policy) allowsTarget(spec *runas, r Request, defaultTarget string) bool
 	staysSelf := r.Target.UID == r.UID
 	user := p.judge(runasAlias, spec.users, r.Target.is)
 	changesOnlyGroup := r.Group != nil && staysSelf && spec.groups != nil
-	if user == unlisted && (changesOnlyGroup || spec.isEmpty() && staysSelf) {
+	isForSelf := staysSelf && spec.users == nil // () and (:GROUP) both name the caller
+	if user == unlisted && (changesOnlyGroup || isForSelf) {
 		user = allowed
 	}
 	if r.Group == nil {

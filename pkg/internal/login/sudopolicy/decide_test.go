@@ -159,7 +159,7 @@ func TestWhomACallerMayBecome(t *testing.T) {
 		{as(""), "ops /a; ops -u root /a; ops -u root -g root /a", "ops -u www /a; ops -u ops /a; ops -g logs /a; ops -u root -g logs /a"},
 		{as("(www)"), "ops -u www /a; ops -u www -g logs /a; ops -u www -g www /a", "ops /a; ops -u www -g staff /a; ops -g staff /a"},
 		{as("(WEB:WEB)"), "ops -u www /a; ops -g logs /a", "ops /a; ops -u ops /a; ops -g root /a; ops -u core -g logs /a"},
-		{as("( :logs)"), "ops -g logs /a; ops -g staff /a", "ops /a; ops -g www /a; ops -u root -g logs /a; ops -u ops /a"},
+		{as("( :logs)"), "ops -g logs /a; ops -g staff /a; ops -u ops /a", "ops /a; ops -g www /a; ops -u root -g logs /a; ops -u www /a"},
 		{as("(ALL:ALL)"), "ops /a; ops -u www -g staff /a", ""},
 		{as("(ALL,!root:ALL,!logs)"), "ops -u www -g staff /a", "ops /a; ops -u www -g logs /a; ops -u root -g staff /a"},
 		{as("(ALL,!ops:ALL)"), "ops -u www /a", "ops -g logs /a"},
