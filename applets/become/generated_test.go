@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"os"
 	"os/exec"
+	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -56,6 +58,34 @@ func derive(random *rand.Rand, grammar map[string]string, symbol string) string 
 	return text
 }
 
+var (
+	runasWithUsersAndGroups = regexp.MustCompile(`([= ])\(([^:)]+:[^)]+)\) `)
+	nonEmptyRunas           = regexp.MustCompile(`([= ])\([^)]+\) `)
+)
+
+// withOldGroupMatching rewrites rules so that the other sudo matches -g without -u as 1.9.13 did, and
+// as ours does: (USERS:GROUPS) lets the caller change only the group, unless USERS excludes the caller.
+func withOldGroupMatching(rules string) string {
+	return runasWithUsersAndGroups.ReplaceAllString(rules, "$1(ops, $2) ")
+}
+
+// emptyRunasAgrees reports whether a rule with () matches a call that has neither -u nor -g, and gives
+// a result that agrees. That rule runs the command as the caller in 1.9.13 and in ours. Later versions
+// skip the rule, so the other sudo is called with -u, and with all other rules given to another target.
+func (p *pair) emptyRunasAgrees(rules string, args []string, agrees func(theirs string) bool) bool {
+	rules = nonEmptyRunas.ReplaceAllString(rules, "$1(closed) ")
+	args = slices.Concat([]string{"-u", "ops"}, args)
+	// If no rule matches, the two fallbacks give different results.
+	for _, fallback := range []string{"ops ALL=(ops) NOPASSWD: ALL\n", "ops ALL=(ops) !ALL\n"} {
+		p.write("etc/sudoers", pairSudoers+fallback+rules)
+		theirs, _ := p.run(false, 64124, 0o022, args...)
+		if !agrees(theirs) {
+			return false
+		}
+	}
+	return true
+}
+
 // TestGeneratedPolicies holds that our sudo does what the distribution's does, or else refuses and
 // visudo says why.
 func TestGeneratedPolicies(t *testing.T) {
@@ -74,8 +104,13 @@ func TestGeneratedPolicies(t *testing.T) {
 		rules := derive(random, sudoersGrammar(), "file")
 		for _, i := range random.Perm(len(calls))[:3] {
 			args := strings.Fields(calls[i])
-			p.write("etc/sudoers", pairSudoers+impliedRules+rules)
+			theirRules := rules
+			if args[0] == "-g" {
+				theirRules = withOldGroupMatching(rules)
+			}
+			p.write("etc/sudoers", pairSudoers+impliedRules+theirRules)
 			theirs, theirMessages := p.run(false, 64124, 0o022, args...)
+			p.write("etc/sudoers", pairSudoers+impliedRules+rules)
 			ours, ourMessages := p.run(true, 64124, 0o022, args...)
 			if theirs == "(1)" {
 				refused++
@@ -84,15 +119,23 @@ func TestGeneratedPolicies(t *testing.T) {
 			}
 			// The other sudo lets members of exempt_group keep their PATH. Ours always sets a safe one.
 			keepsPath := strings.Contains(rules, "exempt_group") && strings.Contains(calls[i], "PATH")
-			if ours == theirs || keepsPath && theirs != "(1)" {
+			agrees := func(theirs string) bool { return ours == theirs || keepsPath && theirs != "(1)" }
+			if agrees(theirs) {
 				continue
 			}
 			report, _ := (&exec.Cmd{Path: "/proc/self/exe", Args: []string{"visudo", "-c"}}).CombinedOutput() // the text tells
-			namesCause := strings.Contains(ourMessages, "cannot enforce") || strings.Contains(string(report), "runas_default")
+			// These Defaults change which rule matches, so our sudo may refuse before it gets to name them.
+			changesMatching := strings.Contains(string(report), "runas_default") || strings.Contains(string(report), "case_insensitive")
+			namesCause := strings.Contains(ourMessages, "cannot enforce") || changesMatching
 			isExplained := namesCause && strings.Contains(string(report), "not supported")
-			if ours != "(1)" || !isExplained {
-				t.Errorf("seed %d\n%ssudo %s\ncorebox: %s %s\nsudo:    %s %s", seed, rules, args, ours, ourMessages, theirs, theirMessages)
+			if ours == "(1)" && isExplained {
+				continue
 			}
+			namesTarget := strings.HasPrefix(args[0], "-")
+			if !namesTarget && strings.Contains(rules, "() ") && p.emptyRunasAgrees(rules, args, agrees) {
+				continue
+			}
+			t.Errorf("seed %d\n%ssudo %s\ncorebox: %s %s\nsudo:    %s %s", seed, rules, args, ours, ourMessages, theirs, theirMessages)
 		}
 	}
 	if min(granted, refused) < *policies/2 {
