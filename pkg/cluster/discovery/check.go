@@ -63,21 +63,33 @@ func (d *daemon) checkServices(ctx context.Context) (results []noded.Result) {
 		results = append(results, noded.Result{
 			Kind: noded.Service, ID: v.ID, Version: fingerprint(fmt.Sprintf("%+v", v.Definition)), Problem: v.Problem,
 			Name: v.Name, Unit: v.Unit, Container: v.Container.ID != "", Process: v.Process.PID != 0, Lock: d.lockOfService(v.Definition),
-			Group: group, Presumed: isPresumed(v.Definition, labels),
+			Group: group, Presumed: isPresumed(v, labels), Port: portOf(v.Instance, labels),
 		})
 	}
 	return results
 }
 
-func isPresumed(s service.Definition, labels map[string]string) bool {
-	return labels[project.GroupLabel] != "" && s.Check.Kind == service.CheckTCP && !hasSetting(labels, "check")
+// isPresumed reports whether a Compose service's port has the default check. A label for the whole container
+// asks only for a check of its main port, whose name does not end with its number.
+func isPresumed(v registrar.Verdict, labels map[string]string) bool {
+	port := fmt.Sprint(v.Instance.Target)
+	isMain := !strings.HasSuffix(v.Name, "-"+port)
+	isAskedFor := labels[service.LabelPrefix+port+".check"] != "" || isMain && labels[service.LabelPrefix+"check"] == string(service.CheckTCP)
+	return labels[project.GroupLabel] != "" && v.Check.Kind == service.CheckTCP && !isAskedFor
+}
+
+func portOf(i service.Instance, labels map[string]string) noded.Port {
+	if labels[project.GroupLabel] == "" || i.Protocol != service.TCP || len(i.Addresses) == 0 {
+		return noded.Port{}
+	}
+	return noded.Port{Service: labels["com.docker.compose.service"], Target: i.Target, Endpoint: i.Endpoint()}
 }
 
 // isUnusedPort reports whether a Compose service publishes a port on which it is not known to listen. During a trial,
 // that is for the trial to judge.
 func (d *daemon) isUnusedPort(v registrar.Verdict) bool {
 	labels := d.labelsOf(v.Container.ID)
-	if v.HasPassed || !isPresumed(v.Definition, labels) {
+	if v.HasPassed || !isPresumed(v, labels) {
 		return false
 	}
 	l := project.Local{Root: string(d.Root), Group: labels[project.GroupLabel]}

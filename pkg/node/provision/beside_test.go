@@ -61,7 +61,7 @@ func TestAPublishedPortNeedsAListenerOnlyIfItHadOne(t *testing.T) {
 	now := []noded.Result{closed}
 	now[0].Version = "2"
 	require.Error(t, serviceGate{awaitsListeners: true}.judge(now))
-	other := noded.Result{Kind: noded.Service, ID: "shop-web-1:81", Presumed: true}
+	other := noded.Result{Kind: noded.Service, ID: "shop-web-1:81", Presumed: true, Port: noded.Port{Service: "web", Target: 81}}
 	require.NoError(t, serviceGate{awaitsListeners: true}.judge(append(now, other)), "its program has started")
 	require.NoError(t, serviceGate{}.judge(now))
 	require.NoError(t, serviceGate{Before: []noded.Result{closed}, awaitsListeners: true}.judge(now))

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -106,17 +105,7 @@ func (n *Node) withLeft(failure error, id string) error {
 func (n *Node) noteUnusedPorts(state trialState, now []noded.Result) error {
 	for _, group := range state.Projects {
 		l := project.Local{Root: n.Root, Group: group}
-		unused := l.UnusedPorts()
-		for _, r := range now {
-			isNew := !slices.ContainsFunc(state.Services.Before, func(old noded.Result) bool { return old.Name == r.Name })
-			switch {
-			case r.Group != group || !r.Presumed:
-			case r.Problem == "":
-				unused = slices.DeleteFunc(unused, func(name string) bool { return name == r.Name })
-			case isNew && !slices.Contains(unused, r.Name):
-				unused = append(unused, r.Name)
-			}
-		}
+		unused := state.Services.unusedPorts(group, l.UnusedPorts(), now)
 		if err := l.SetUnusedPorts(unused); err != nil {
 			return err
 		}

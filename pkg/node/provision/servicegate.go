@@ -18,6 +18,8 @@ import (
 // It does no I/O.
 type serviceGate struct {
 	Before []noded.Result `json:"before,omitempty"`
+	// Closed are the IDs of those in Before that accepted no connection, whatever their checks said.
+	Closed []string `json:"closed,omitempty"`
 	// Units are started, restarted or stopped by the trial, by name or by a pattern.
 	Units []string `json:"units,omitempty"`
 	// Interrupts says that one of Units may have been running.
@@ -100,29 +102,6 @@ func (g serviceGate) judge(now []noded.Result) error {
 		}
 	}
 	return nil
-}
-
-// isUnused reports whether a Compose service's port has never been seen to accept a connection. Many files publish
-// ports for features that are off.
-func (g serviceGate) isUnused(r noded.Result, now []noded.Result) bool {
-	if !r.Presumed {
-		return false
-	}
-	isNew := true
-	for _, old := range g.Before {
-		if old.ID != r.ID && old.Name != r.Name {
-			continue
-		}
-		if old.Problem == "" {
-			return false
-		}
-		isNew = false
-	}
-	container, _, _ := strings.Cut(r.ID, ":")
-	hasStarted := slices.ContainsFunc(now, func(other noded.Result) bool {
-		return other.Presumed && other.Problem == "" && strings.HasPrefix(other.ID, container+":")
-	})
-	return !isNew || hasStarted || !g.awaitsListeners
 }
 
 // mayRemove reports whether the trial can have taken a service away on purpose. If a unit has

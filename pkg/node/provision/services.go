@@ -78,6 +78,7 @@ func (n *Node) prepareServices(ctx context.Context, changes []change.Change, con
 	if err != nil {
 		return g, err
 	}
+	g.Closed = closedPorts(ctx, changedProjects(changes), g.Before)
 	return g, persist(ctx, func() error { return n.drainServices(ctx, g, g.Before) })
 }
 

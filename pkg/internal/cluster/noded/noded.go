@@ -14,6 +14,7 @@ import (
 	"io/fs"
 	"net"
 	"net/http"
+	"net/netip"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -87,9 +88,18 @@ type Result struct {
 	Lock      string `json:"lock,omitempty"`    // it moves with the lock of this name
 	// Presumed says that a Compose service only publishes the port, and has not asked for a check of it.
 	Presumed bool `json:"presumed,omitempty"`
+	// Port is zero unless the service is a TCP port of a Compose service.
+	Port Port `json:"port,omitzero"`
 
 	// Standby says of a lock that its units do not run on this node.
 	Standby bool `json:"standby,omitempty"`
+}
+
+// A Port is a TCP port that a Compose service publishes.
+type Port struct {
+	Service  string         `json:"service"`  // in the Compose file
+	Target   uint16         `json:"target"`   // in the container
+	Endpoint netip.AddrPort `json:"endpoint"` // on the node
 }
 
 // Check makes noded read its files and containers again, and run every service's check.

@@ -72,6 +72,7 @@ func withoutOutput(d service.Definition, err error) error {
 // A Verdict is a service with the reason why it is unhealthy, or "".
 type Verdict struct {
 	service.Definition
+	Instance  service.Instance // what is registered while it is healthy
 	Problem   string
 	HasPassed bool // ever; only Failing sets it
 }
@@ -83,7 +84,7 @@ func (r *Registrar) Failing() []Verdict {
 	var failing []Verdict
 	for _, m := range r.monitors {
 		if m.failure != "" {
-			failing = append(failing, Verdict{m.definition, m.failure, m.hasPassed})
+			failing = append(failing, Verdict{m.definition, m.instance, m.failure, m.hasPassed})
 		}
 	}
 	return failing
@@ -113,16 +114,18 @@ func (r *Registrar) checkOnce(ctx context.Context, m *monitor) Verdict {
 	err := r.check(ctx, m)
 	r.mu.Lock()
 	passing, held := m.health.Passing, r.held(m)
+	v := Verdict{Definition: m.definition, Instance: m.instance}
 	r.mu.Unlock()
 	unknown := errors.Is(err, probe.ErrUnknown)
 	switch {
 	case err == nil:
 		r.record(ctx, m, nil)
-		return Verdict{Definition: m.definition}
+		return v
 	case unknown && passing:
-		return Verdict{Definition: m.definition}
+		return v
 	case held && !unknown: // or the end of the hold would publish it
 		r.record(ctx, m, probe.Down(withoutOutput(m.definition, err).Error()))
 	}
-	return Verdict{Definition: m.definition, Problem: withoutOutput(m.definition, err).Error()}
+	v.Problem = withoutOutput(m.definition, err).Error()
+	return v
 }
