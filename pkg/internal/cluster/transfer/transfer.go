@@ -146,8 +146,9 @@ const (
 	alive
 )
 
-// maxFrame has room for the services of a request, with their files.
-const maxFrame = 64 << 20
+// maxFrame has room for all services of a project, each with the 4 MiB of files that travel in its definition, or with the
+// hashes of more. Release 0.7.0 takes 64 MiB.
+const maxFrame = project.MaxServices * (8 << 20)
 
 // A wire may be written to by several goroutines.
 type wire struct {
@@ -177,9 +178,16 @@ func (w *wire) receive() (frame, error) {
 	if size > maxFrame {
 		return frame{}, fmt.Errorf("a message has more than %d MiB", maxFrame>>20)
 	}
-	f := frame{kind(header[0]), make([]byte, size)}
-	_, err := io.ReadFull(w.in, f.payload)
-	return f, err
+	f := frame{kind: kind(header[0])}
+	for len(f.payload) < int(size) { // a header alone takes little memory
+		have := len(f.payload)
+		more := min(int(size)-have, max(have, 1<<20))
+		f.payload = slices.Grow(f.payload, more)[:have+more]
+		if _, err := io.ReadFull(w.in, f.payload[have:]); err != nil {
+			return frame{}, err
+		}
+	}
+	return f, nil
 }
 
 func encode[T Request | Reply](value T) []byte {
