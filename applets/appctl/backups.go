@@ -36,7 +36,7 @@ func settingFlags() []ucli.Flag {
 		list("add-file", "give restic's container a file, as `PATH=FILE`; may be repeated"),
 		&ucli.StringFlag{Name: "schedule", Usage: "the `TIMES`, as for cron", DefaultText: "daily"},
 		&ucli.StringFlag{Name: "timezone", Usage: "the `ZONE` of that schedule", DefaultText: "UTC"},
-		&ucli.StringFlag{Name: "keep", Usage: "how many snapshots stay, as `PERIOD=NUMBER,...`", DefaultText: "daily=7,weekly=4,monthly=6"},
+		&ucli.StringFlag{Name: "keep", Usage: "how many snapshots stay, as `PERIOD=NUMBER,...`", DefaultText: "daily=7,weekly=4,monthly=6, and all of the last 48 hours"},
 		&ucli.StringFlag{Name: "image", Usage: "an `IMAGE` that has restic"},
 		&ucli.BoolFlag{Name: "no-backup", Usage: "leave the first backups to the schedule"},
 	}

@@ -41,6 +41,8 @@ type Backups struct {
 	Schedule    string         `json:"schedule,omitempty"`
 	Keep        map[string]int `json:"keep,omitempty"`
 	Data        []SavedData    `json:"data"`
+	// KeepHours is the age up to which all snapshots stay, besides those of Keep.
+	KeepHours int `json:"keepHours,omitempty"`
 }
 
 // Summary returns the lines that follow the table of the data.
@@ -55,6 +57,9 @@ func (b Backups) Summary() []string {
 		}
 	}
 	var periods []string
+	if b.KeepHours > 0 {
+		periods = append(periods, fmt.Sprintf("all of the last %d hours", b.KeepHours))
+	}
 	for _, period := range []string{"last", "hourly", "daily", "weekly", "monthly", "yearly"} {
 		if b.Keep[period] > 0 {
 			periods = append(periods, fmt.Sprint(b.Keep[period], " ", period))
@@ -79,6 +84,7 @@ func (c *Client) describeBackups(ctx context.Context, setting *project.ClusterBa
 	b.Data = []SavedData{}
 	if setting != nil {
 		b.Destination, b.Schedule, b.Keep = setting.Public().Repository, setting.When(), setting.Keep
+		b.KeepHours = int(setting.Window().Hours())
 	}
 	all, err := c.List(ctx, "", Sized)
 	if err != nil {
@@ -214,6 +220,8 @@ func (c *Client) consentToBackups(i BackupsIntent, wanted *project.ClusterBackup
 		risk = "leaves the earlier snapshots behind in " + now.Repository
 	case slices.ContainsFunc(slices.Collect(maps.Keys(now.Keep)), func(period string) bool { return wanted.Keep[period] < now.Keep[period] }):
 		risk = "keeps fewer snapshots, so the next backups can delete some"
+	case wanted.Window() < now.Window(): // release 0.7.0 has deleted those, so its scripts need no consent
+		c.Say(fmt.Sprintf("risk: only the default keeps all snapshots of the last %.0f hours; last=NUMBER in --keep keeps the latest ones", now.Window().Hours()))
 	}
 	if risk != "" {
 		c.Say("risk: this " + risk)

@@ -34,7 +34,7 @@ func (b *backup) shrinkageFrom(s transfer.Snapshot) string {
 
 // retention returns the options of `restic forget` for the series of a snapshot. Each series counts by itself, so that
 // neither a backup after an accident, nor one in another cluster, displaces a good one.
-func retention(o transfer.Owner, s transfer.Snapshot, keep map[string]int) []string {
+func retention(o transfer.Owner, s transfer.Snapshot, keep map[string]int, within time.Duration) []string {
 	series := transfer.ByTag + s.Tag(transfer.ByTag)
 	if state := s.Tag(transfer.StateTag); state != "" {
 		series = transfer.StateTag + state
@@ -44,7 +44,10 @@ func retention(o transfer.Owner, s transfer.Snapshot, keep map[string]int) []str
 		options = append(options, fmt.Sprintf("--keep-%s=%d", period, keep[period]))
 	}
 	if s.Tag(transfer.ByTag) != transfer.BySchedule {
-		options = append(options, "--keep-within=7d")
+		return append(options, "--keep-within=7d")
+	}
+	if within > 0 {
+		options = append(options, fmt.Sprintf("--keep-within=%.0fh", within.Hours()))
 	}
 	return options
 }
@@ -102,7 +105,7 @@ func (b *backup) forget(ctx context.Context) error {
 	if len(b.Keep) == 0 || len(b.earlier) == 0 {
 		return nil
 	}
-	expired, err := decode[[]expiry](ctx, b.repository, run{args: append([]string{"forget", "--dry-run"}, retention(b.owner, b.snapshot, b.Keep)...)})
+	expired, err := decode[[]expiry](ctx, b.repository, run{args: append([]string{"forget", "--dry-run"}, retention(b.owner, b.snapshot, b.Keep, b.KeepWithin)...)})
 	ids := expendable(expired, append(b.owner.Made(b.earlier), b.snapshot))
 	ids = append(ids, unusedDumps(b.owner, b.earlier, ids)...)
 	if err == nil && len(ids) > 0 {

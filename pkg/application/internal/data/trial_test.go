@@ -33,7 +33,7 @@ func TestWhenATrialIsDue(t *testing.T) {
 
 func TestWhichSnapshotsExpire(t *testing.T) {
 	for series, more := range map[string]string{"by=schedule": "", "by=deploy": " --keep-within=7d", "state=shrunk": " --keep-within=7d"} {
-		options := retention(transfer.Owner{Cluster: "a", Group: "shop", Service: "db"}, snapshotOn(0, series), map[string]int{"daily": 7})
+		options := retention(transfer.Owner{Cluster: "a", Group: "shop", Service: "db"}, snapshotOn(0, series), map[string]int{"daily": 7}, 0)
 		require.Equal(t, "--group-by=host --host=shop --tag=db,cluster=a,"+series+" --keep-daily=7"+more, strings.Join(options, " "))
 	}
 	all := []transfer.Snapshot{snapshotOn(1, "trial=restored"), snapshotOn(2, "trial=verified"), snapshotOn(3, "trial=restored", "state=shrunk"), snapshotOn(4, "trial=failed"), snapshotOn(5)}

@@ -36,10 +36,23 @@ func (c ClusterBackup) Public() ClusterBackup {
 	return c
 }
 
+// DefaultKeep returns the Keep of a setting for which the operator has given none.
+func DefaultKeep() map[string]int { return map[string]int{"daily": 7, "weekly": 4, "monthly": 6} }
+
+// Window returns the age up to which all snapshots stay: 48 hours with the default Keep, and none with any other. It is not
+// stored, so that it holds for a setting of release 0.7.0 too. A node of that release would pass any new key of Keep to restic.
+func (c ClusterBackup) Window() time.Duration {
+	if maps.Equal(c.Keep, DefaultKeep()) {
+		return 48 * time.Hour
+	}
+	return 0
+}
+
 // For returns the backups of one application.
 func (c ClusterBackup) For(group string) Backup {
 	b := c.Backup
 	b.IsInherited, b.Repository = true, repositoryIn(c.Repository, group)
+	b.KeepWithin = c.Window()
 	if c.Password == "" {
 		return b
 	}
@@ -96,7 +109,7 @@ func (o BackupOptions) adjust(b Backup) Backup {
 	b.Schedule, b.Zone, b.Timeout = cmp.Or(o.Schedule, b.Schedule), cmp.Or(o.Zone, b.Zone), cmp.Or(o.Timeout, b.Timeout)
 	b.TrialInterval = cmp.Or(o.TrialInterval, b.TrialInterval)
 	if len(o.Keep) > 0 {
-		b.Keep = o.Keep
+		b.Keep, b.KeepWithin = o.Keep, 0
 	}
 	return b
 }

@@ -73,6 +73,8 @@ type Backup struct {
 	Leaves      []string `json:"leaves,omitempty"` // the Data that is excluded, or is another service's to save, and excluded subpaths
 	// OutlastsStop keeps the schedule of a stopped service, because another still writes to its data.
 	OutlastsStop bool `json:"outlastsStop,omitempty"`
+	// KeepWithin is the age up to which all snapshots stay, whatever Keep says. See ClusterBackup.Window.
+	KeepWithin time.Duration `json:"keepWithin,omitempty"`
 }
 
 // Values in a Backup.

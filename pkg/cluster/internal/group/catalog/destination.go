@@ -45,9 +45,6 @@ func (d Destination) Read(ctx context.Context, log io.Writer) (setting project.C
 	if strings.HasPrefix(d.Repository, "/") {
 		d.Repository = strings.TrimSuffix(d.Repository, "/")
 	}
-	if len(d.Keep) == 0 {
-		d.Keep = map[string]string{"daily": "7", "weekly": "4", "monthly": "6"}
-	}
 	if d.Image == "" {
 		d.Image = project.DefaultRestic
 	}
@@ -57,6 +54,9 @@ func (d Destination) Read(ctx context.Context, log io.Writer) (setting project.C
 		return setting, errors.New(strings.NewReplacer("repository must", "the destination must", "x-corebox.backup.", "--").Replace(text))
 	}
 	setting.Backup = *s.Tasks().Backup
+	if len(setting.Keep) == 0 {
+		setting.Keep = project.DefaultKeep()
+	}
 	setting.Image = new(s.Restic())
 	delete(setting.Environment, project.PasswordVariable)
 	if len(setting.Image.Blobs) > 0 {
