@@ -68,6 +68,7 @@ type faults struct {
 	// broken is a service that fails to start, in the first document that starts it.
 	broken, brokenDocument string
 	backupsFail            bool
+	loadsFail              bool
 	cannotLogIn            bool          // so that an inherited backup has to stop db
 	visit                  project.Visit // of every domain
 	crashed                string        // a service that has passed its trial, and does not run

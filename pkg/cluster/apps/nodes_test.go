@@ -436,6 +436,9 @@ func (s *session) serve(ctx context.Context, r transfer.Request) (reply transfer
 		reply.Definition = &s.snapshots[at].definition
 	case transfer.Fetch:
 		s.fetches = append(s.fetches, r)
+		if s.loadsFail {
+			return reply, errors.New("the dump does not load")
+		}
 		if r.Services[0].Name != "db" {
 			break
 		}

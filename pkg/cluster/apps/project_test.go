@@ -39,6 +39,7 @@ type file struct {
 	DB, Web, Migration     string // the digests of their images
 	Volume, Repository     string // of db
 	Domain, Port, Password string // of web
+	Script                 string // the content of a file that db mounts
 	HasUploads             bool   // web and cron each write to a volume of their own, and to a common one
 }
 
@@ -139,6 +140,9 @@ func withVolume(s project.Service, group string, volumes ...string) project.Serv
 
 func (f file) db(group string) project.Service {
 	s := withVolume(service("db", f.DB), group, f.Volume)
+	if f.Script != "" {
+		s.Files = []project.File{{Path: "project/init.sql", Data: []byte(f.Script)}}
+	}
 	if f.Repository == "" {
 		return s
 	}

@@ -26,8 +26,10 @@ type facts struct {
 	isUnread bool              // the store has not given its reports
 	warnings []finding.Finding // about moved tags, and what could not be read
 
-	lacksDestination bool          // the cluster's backups would save some of its data
-	failedCause      project.Cause // of the revision that has failed
+	lacksDestination bool // the cluster's backups would save some of its data
+	// saved has the snapshot that is the way back from a failed revision. It was taken before the revision savedBefore.
+	saved       project.Cause
+	savedBefore int
 }
 
 // cannotLook returns a warning about something that could not be read.
@@ -63,7 +65,7 @@ func describe(f facts, words advice.Words) Application {
 	if f.Failure == nil {
 		return a
 	}
-	if way := plan.WayBackToData(words, f.Name, f.Target.Number, f.failedCause); way != "" && a.State != judge.Running {
+	if way := plan.WayBackToData(words, f.Name, f.savedBefore, f.saved); way != "" && a.State != judge.Running {
 		a.Notes = slices.Insert(a.Notes, 0, way) // before a rollback, which takes no data back
 	}
 	if f.Nodes[f.Failure.Node] != nil {

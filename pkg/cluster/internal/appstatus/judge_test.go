@@ -47,7 +47,7 @@ func TestABackupIsNotOverstated(t *testing.T) {
 }
 
 func TestAFailedUpgradeThatIsDownNamesItsSnapshot(t *testing.T) {
-	f := facts{failedCause: project.Cause{Snapshot: "3c4b775b00"}}
+	f := facts{saved: project.Cause{Snapshot: "3c4b775b00"}, savedBefore: 5}
 	const status = `{"name": "shop", "phase": "paused", "failure": {"node": "n1"}, "target": {"number": 5, "services": [{"name": "db"}]}}`
 	require.NoError(t, json.Unmarshal([]byte(status), &f.Status))
 	notes := strings.Join(describe(f, advice.Words{}).Notes, "\n")

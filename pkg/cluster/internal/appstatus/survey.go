@@ -77,7 +77,7 @@ func (s survey) readCatalog(ctx context.Context, f *facts) {
 		f.plans, err = c.Services(ctx, f.Name)
 	}
 	if err == nil && f.Failure != nil {
-		f.failedCause = c.CauseOf(ctx, f.Name, f.Target)
+		f.savedBefore, f.saved = c.FirstSaved(ctx, f.Name, f.Target, c.CauseOf(ctx, f.Name, f.Target))
 	}
 	if err == nil && s.Depth == Full {
 		f.reports, err = c.Reports(ctx, f.Name)

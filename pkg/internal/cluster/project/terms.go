@@ -27,6 +27,8 @@ type Cause struct {
 	Services []string `json:"services,omitempty"` // that it has restored, or given new images
 	// Displaced is the revision that was in effect before a restore, or 0.
 	Displaced int `json:"displaced,omitempty"`
+	// Target is the revision that a rollback goes back to. Release 0.7.0 records none.
+	Target int `json:"target,omitempty"`
 	// Sources has the ID of the snapshot that each restored service got.
 	Sources map[string]string `json:"sources,omitempty"`
 	// Snapshot is the ID of one that was taken just before the revision, at the time SavedAt.

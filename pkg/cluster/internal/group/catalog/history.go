@@ -56,7 +56,7 @@ func (c *Catalog) Rollback(ctx context.Context, name string, number int) (Draft,
 	}
 	text, err := c.Document(ctx, name, old)
 	old.Number, old.Note = group.Latest().Number+1, fmt.Sprint("rollback to ", number)
-	return Draft{Group: name, Revision: old, Text: text, Cause: project.Cause{Verb: string(plan.Rollback)}}, err
+	return Draft{Group: name, Revision: old, Text: text, Cause: project.Cause{Verb: string(plan.Rollback), Target: number}}, err
 }
 
 // Undeploy is Rollback to the last completed revision before the last deploy. It passes over stops, starts, moves and changes of scale.
@@ -78,6 +78,29 @@ func (c *Catalog) Undeploy(ctx context.Context, group string) (Draft, error) {
 		isBefore = isBefore || !isAdjustment
 	}
 	return Draft{}, fmt.Errorf("%s has no earlier deploy; name a revision of %s", group, c.Words.Quote("history", group))
+}
+
+// FirstSaved returns the number and the cause of the revision whose snapshot is the way back if a revision fails. That is the
+// revision itself, except for a rollback: its own snapshot has the data that the upgrade has migrated. So a rollback gets the
+// first of the revisions that it takes back which has a snapshot, if there is one.
+func (c *Catalog) FirstSaved(ctx context.Context, group string, r rollout.Revision, cause project.Cause) (int, project.Cause) {
+	number, found := r.Number, cause
+	if cause.Verb != string(plan.Rollback) {
+		return number, found
+	}
+	for _, earlier := range slices.Backward(c.Groups[group].Revisions) {
+		if earlier.Number >= r.Number {
+			continue
+		}
+		hasRunTheSame := earlier.Digest == r.Digest && c.WasDone(group, earlier)
+		if earlier.Number <= cause.Target || hasRunTheSame {
+			break
+		}
+		if saved := c.CauseOf(ctx, group, earlier); saved.Snapshot != "" {
+			number, found = earlier.Number, saved
+		}
+	}
+	return number, found
 }
 
 // BeforeRemoval returns the last revision that a deleted group has run. For any other group it returns the zero value.

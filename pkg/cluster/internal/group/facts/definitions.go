@@ -53,8 +53,9 @@ func (r *restoration) chooseDefinitions(ctx context.Context, sources []source) e
 		return err
 	}
 	r.notef("revision %d has written that data", first.written.Revision)
-	then := r.servicesThen(ctx, sources)
-	if first.isForeign || isNew {
+	takesOnlyCode := first.isForeign || isNew
+	then := r.servicesThen(ctx, sources, takesOnlyCode)
+	if takesOnlyCode {
 		if err := r.checkTargets(then); err != nil {
 			return err
 		}
@@ -120,7 +121,7 @@ func (r *restoration) sourceOr(ctx context.Context, id string) string {
 
 // servicesThen returns those of the first snapshot's revision. A snapshot has the definitions of its own node, and the
 // store may have the others. One that cannot be had stays as it is now.
-func (r *restoration) servicesThen(ctx context.Context, sources []source) (then rewind.Services) {
+func (r *restoration) servicesThen(ctx context.Context, sources []source, takesOnlyCode bool) (then rewind.Services) {
 	for _, e := range sources[0].written.Manifest.Services {
 		s, _ := r.Service(ctx, r.group, e.Part) // it may have left the history
 		for _, from := range sources {
@@ -130,9 +131,16 @@ func (r *restoration) servicesThen(ctx context.Context, sources []source) (then 
 				s = recorded
 			}
 		}
-		if s.Name != "" && r.hasImages(ctx, s.WithBackupOf(project.Service{})) {
-			then = append(then, rewind.Service{Entry: e, Service: s})
-		} else if now, exists := rewindable(r.project).Find(e.Name); exists {
+		old := rewind.Service{Entry: e, Service: s}
+		now, exists := rewindable(r.project).Find(e.Name)
+		hasImages := s.Name != "" && r.hasImages(ctx, s)
+		switch {
+		case hasImages && (takesOnlyCode || !s.LacksFiles()):
+			then = append(then, old)
+		case hasImages && exists:
+			r.notef("service %s keeps its present files and settings: neither the snapshot nor the history has its files of then", e.Name)
+			then = append(then, now.WithImageOf(old))
+		case exists:
 			r.notef("service %s cannot go back: the cluster does not have its definition or its built image of then", e.Name)
 			then = append(then, now)
 			if now.Once && len(r.project.Uncovered(e.Name, r.restored)) == 0 { // otherwise it sets up volumes of its own
@@ -145,7 +153,7 @@ func (r *restoration) servicesThen(ctx context.Context, sources []source) (then 
 
 // hasImages reports whether the replicas have those of a service that no registry has.
 func (r *restoration) hasImages(ctx context.Context, s project.Service) bool {
-	missing := catalog.BlobsOf(s)
+	missing := catalog.BlobsOf(project.Service{Images: s.WithBackupOf(project.Service{}).Images})
 	drop := func(m project.Manifest) {
 		for _, e := range m.Services {
 			missing = slices.DeleteFunc(missing, func(digest string) bool { return slices.Contains(e.Blobs, digest) })
@@ -166,7 +174,7 @@ func (r *restoration) hasImages(ctx context.Context, s project.Service) bool {
 func (r *restoration) onlyCode(then rewind.Services) (all rewind.Services) {
 	for _, s := range rewindable(r.project) {
 		old, existed := then.Find(s.Name)
-		if s.Once && (!existed || !reflect.DeepEqual(s.Sums(), old.Sums())) {
+		if s.Once && (!existed || old.LacksFiles() || !reflect.DeepEqual(s.Sums(), old.Sums())) {
 			r.skip(s.Name)
 		}
 		if !existed {
@@ -220,7 +228,11 @@ func (r *restoration) rewind(ctx context.Context, then rewind.Services, downgrad
 				return err
 			}
 		}
-		if _, exists := request.Now.Find(s.Name); !exists && r.to != "" {
+		now, exists := request.Now.Find(s.Name)
+		if !exists || !now.RunsLike(s) {
+			r.change.Rewound = append(r.change.Rewound, s.Name)
+		}
+		if !exists && r.to != "" {
 			first, _ := merged.Find(r.restored[0])
 			s.Entry.Constraints = first.Entry.Constraints
 		}

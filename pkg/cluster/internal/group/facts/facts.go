@@ -45,6 +45,12 @@ type Change struct {
 	Moving []string
 	// Requests make the nodes stage the data of a restore, by service.
 	Requests map[string]transfer.Request
+	// Rewound names the services to which a restore gives an image or a definition of an earlier time.
+	Rewound []string
+	// Proved has, for each restored service that has one, the last snapshot that has passed a trial, other than the one that it gets.
+	Proved map[string]transfer.Snapshot
+	// WayBack names the snapshot from before the upgrade that a rollback takes back, and is empty if there is none.
+	WayBack string
 	// Source is where the data comes from if the application moves in.
 	Source *OldSource
 }

@@ -53,6 +53,7 @@ func (r *Reader) SourceOfRestore(ctx context.Context, i plan.Intent) (catalog.Dr
 func (r *Reader) WantRestore(ctx context.Context, c *Change, file catalog.Draft) error {
 	i := c.Intent
 	c.Requests = map[string]transfer.Request{}
+	c.Proved = map[string]transfer.Snapshot{}
 	restore := &restoration{Reader: r, RestoreOptions: i.Restore, change: c, group: file.Group, file: file, to: i.Node, restored: i.Services}
 	if i.Verb == plan.Undo {
 		return restore.wantUndo(ctx)
@@ -97,6 +98,9 @@ func (r *restoration) want(ctx context.Context) (err error) {
 		return err
 	}
 	r.known = slices.Concat(r.project.Services, r.PastServices(ctx, r.group))
+	for _, from := range sources {
+		from.findFiles(r.known)
+	}
 	if err := r.chooseDefinitions(ctx, sources); err != nil {
 		return err
 	}

@@ -76,9 +76,14 @@ func (r *restoration) noteSource(from source, all []transfer.Snapshot) {
 	if from.Group != r.owner() || !slices.Contains(from.Tags, from.service) {
 		r.Warnf("%s: that snapshot is not of %s/%s, but of another service or application (%q); %s shows whose", r.group, r.owner(), from.service, from.Group, r.Words.Quote("snapshots", r.owner()))
 	}
-	passed := slices.DeleteFunc(all, func(s transfer.Snapshot) bool { return !s.HasPassed() })
-	if from.Trial() != "" && !from.HasPassed() && len(passed) > 0 { // a corrected command may load it all the same
-		r.notef("if that fails, --snapshot takes the last one that has passed: %s", DescribeSnapshot(passed[len(passed)-1]))
+	passed := slices.DeleteFunc(all, func(s transfer.Snapshot) bool { return !s.HasPassed() || s.ID == from.ID })
+	if len(passed) == 0 {
+		return
+	}
+	last := passed[len(passed)-1]
+	r.change.Proved[from.service] = last
+	if from.Trial() != "" && !from.HasPassed() { // a corrected command may load it all the same
+		r.notef("if that fails, --snapshot takes the last one that has passed: %s", DescribeSnapshot(last))
 	}
 }
 
@@ -196,6 +201,18 @@ func (r *restoration) describe(ctx context.Context, from source) (*transfer.Defi
 		}
 	}
 	return nil, nil
+}
+
+// findFiles gives the recorded services the files that the snapshot had no space for, if a known service or another
+// recorded one has the same.
+func (from source) findFiles(known rewind.Known) {
+	if from.written == nil {
+		return
+	}
+	others := slices.Concat([]project.Service(known), from.written.Services)
+	for i, s := range from.written.Services {
+		from.written.Services[i] = s.WithFilesFrom(others)
+	}
 }
 
 // recorded returns a service as it was when the snapshot was made.

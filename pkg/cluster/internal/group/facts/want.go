@@ -1,7 +1,6 @@
 package facts
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -162,15 +161,10 @@ func (r *Reader) earlier(ctx context.Context, c *Change) (d catalog.Draft, err e
 
 // noteSnapshot names the one that was taken before the first upgrade that a rollback takes back.
 func (r *Reader) noteSnapshot(ctx context.Context, c *Change, target catalog.Draft) {
-	advice := ""
-	for _, later := range slices.Backward(r.Groups[target.Group].Revisions) {
-		if later.Digest == target.Digest {
-			break
-		}
-		advice = cmp.Or(plan.WayBackToData(c.Intent.Words, target.Group, later.Number, r.CauseOf(ctx, target.Group, later)), advice)
-	}
-	if advice != "" {
-		c.notef("%s: a rollback leaves the data as it is; %s", target.Group, advice)
+	number, cause := r.FirstSaved(ctx, target.Group, target.Revision, target.Cause)
+	c.WayBack = plan.WayBackToData(c.Intent.Words, target.Group, number, cause)
+	if c.WayBack != "" {
+		c.notef("%s: a rollback leaves the data as it is; %s", target.Group, c.WayBack)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/catalog"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/facts"
@@ -98,7 +99,7 @@ func (r *restore) request(ctx context.Context, client *transfer.Client, sessions
 			return fmt.Errorf("cannot upgrade the database of service %s: %w", a.Service, err)
 		}
 		if err != nil {
-			return fmt.Errorf("cannot restore service %s, so nothing has changed: %w%s", a.Service, err, r.adviseOnImages())
+			return fmt.Errorf("cannot restore service %s, so nothing has changed: %w%s", a.Service, err, r.otherWays(a.Service))
 		}
 	}
 	return nil
@@ -123,16 +124,20 @@ func (r *restore) stage(ctx context.Context, sessions map[string]*transfer.Sessi
 	return nil
 }
 
-// adviseOnImages continues the error of a restore that would bring an earlier image back, which may be gone.
-func (r *restore) adviseOnImages() string {
-	bringsImageBack := slices.ContainsFunc(r.Wanted.Services, func(s plan.Service) bool {
-		now, exists := r.Now.Find(s.Name)
-		return !exists || now.ImageDigest() != s.ImageDigest()
-	})
-	if !bringsImageBack || r.Intent.Verb != plan.Restore || r.Intent.Restore.DataOnly || r.Intent.Restore.From != "" {
-		return ""
+// otherWays continues the error of a restore that has failed for one of some services.
+func (r *restore) otherWays(services ...string) string {
+	advice := ""
+	if len(r.Rewound) > 0 && r.Intent.Verb == plan.Restore {
+		const format = "; the restore brings back the earlier image or definition of %s, and --data-only keeps the present ones"
+		advice = fmt.Sprintf(format, strings.Join(r.Rewound, " and "))
 	}
-	return "; if the registry no longer has the image of then, --data-only keeps the present one"
+	for _, service := range services {
+		if proved, exists := r.Proved[service]; exists {
+			const format = "%s; --snapshot %.8s takes the last other snapshot of %s that has passed a trial, of %s"
+			return fmt.Sprintf(format, advice, proved.ID, service, proved.Time.UTC().Format(time.RFC3339))
+		}
+	}
+	return advice
 }
 
 // endShrinkage ends the problem that has asked for a restore. The next backup compares the sizes again.
@@ -180,7 +185,7 @@ func (r *restore) afterFailure(ctx context.Context, failure error) error {
 	if r.Intent.Database != "" { // the other services keep what they have written
 		subject = "service " + r.Intent.Database + " has its"
 	}
-	return fmt.Errorf("%w; %s earlier data again, and the node keeps the other copy beside it%s", failure, subject, r.adviseOnImages())
+	return fmt.Errorf("%w; %s earlier data again, and the node keeps the other copy beside it%s", failure, subject, r.otherWays(r.services...))
 }
 
 func (r *restore) undo(ctx context.Context) error {

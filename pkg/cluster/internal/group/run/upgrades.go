@@ -95,8 +95,11 @@ func (b backup) noteIn(cause *project.Cause, now plan.State) {
 	}
 }
 
-// wayBackToData continues the text of a failure, if a backup was taken first.
+// wayBackToData continues the text of a failure, if a backup was taken first, or before the upgrade that a rollback takes back.
 func wayBackToData(c *facts.Change) string {
+	if c.WayBack != "" {
+		return "; " + c.WayBack
+	}
 	d := c.Project.Draft
 	if d.Cause.Snapshot == "" || c.Now.Name != d.Group {
 		return ""
