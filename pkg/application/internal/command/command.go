@@ -30,6 +30,8 @@ type Command struct {
 	Env            []string  // in addition to the container's variables
 	Stdin          io.Reader // may be nil
 	Stdout, Stderr io.Writer
+	// EndInput, if set, is called when the output has ended. It makes a Read of Stdin return that could otherwise block for ever.
+	EndInput func()
 }
 
 // Run leaves no process behind. It keeps the command's messages out of its error, which everybody may read.
@@ -50,6 +52,9 @@ func Run(ctx context.Context, boxd client.APIClient, containerID string, c Comma
 	go func() { fed <- feed(attached.HijackedResponse, c.Stdin) }()
 	_, err = stdcopy.StdCopy(c.Stdout, c.Stderr, attached.Reader)
 	attached.Close()
+	if c.EndInput != nil {
+		c.EndInput()
+	}
 	unread := <-fed
 	if err != nil {
 		return fmt.Errorf("cannot copy the output of the %s command: %w", c.Name, err)

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"path"
+	"reflect"
 	"slices"
 	"strings"
 	"sync"
@@ -32,10 +33,15 @@ type backup struct {
 	isAlone   bool // no other service shares its disk and its pause, so what does not fit them is left out
 	capture
 
-	snapshot transfer.Snapshot
-	saved    runs.Saved
-	proof    string
-	failure  error
+	// The next two outlast an attempt.
+	uncopied error // see uncopiedServer
+	taken    takenDump
+
+	snapshot  transfer.Snapshot
+	saved     runs.Saved
+	proof     string
+	needsDump bool // its trial has passed only with its dump
+	failure   error
 }
 
 func newID() string { return strings.ToLower(rand.Text()[:8]) }
@@ -83,11 +89,18 @@ func (o *operation) backUp(ctx context.Context, all []*backup, request transfer.
 		b.step(ctx, func(ctx context.Context) error { return b.prepare(ctx, o, run) })
 	}
 	o.saveTogether(ctx, all, request)
+	again := func(b *backup) {
+		b.failure = nil
+		b.step(ctx, func(ctx context.Context) error { return b.prepare(ctx, o, run) })
+		o.saveTogether(ctx, []*backup{b}, request)
+	}
 	for _, b := range all {
 		if errors.Is(b.failure, errRedeployed) || isTooLarge(b.failure) && len(all) > 1 {
-			b.failure = nil
-			b.step(ctx, func(ctx context.Context) error { return b.prepare(ctx, o, run) })
-			o.saveTogether(ctx, []*backup{b}, request)
+			again(b)
+		}
+		if uncopied, isOfServer := errors.AsType[uncopiedServer](b.failure); isOfServer {
+			b.uncopied = uncopied.error
+			again(b)
 		}
 	}
 	for _, b := range all {
@@ -156,10 +169,14 @@ func (o *operation) untilRestore(ctx context.Context) (_ context.Context, stop f
 
 func (b *backup) prepare(ctx context.Context, o *operation, run *backupRun) (err error) {
 	request := run.request
+	before := b.assignment
 	b.capture, b.saved = capture{}, runs.Saved{}
 	b.assignment, err = o.awaitCalm(ctx)
 	if err != nil {
 		return err
+	}
+	if !reflect.DeepEqual(b.assignment, before) { // the dump of an earlier attempt is of another revision
+		b.taken = takenDump{}
 	}
 	b.repository, err = o.ownRepository(ctx, b.task, request)
 	if err != nil {
@@ -215,7 +232,7 @@ func (o *operation) saveTogether(ctx context.Context, all []*backup, request tra
 	defer copies.remove()
 	for _, b := range all {
 		b.isAlone = len(all) == 1
-		b.step(ctx, func(ctx context.Context) error { return b.gather(ctx, request.Spares) })
+		b.step(ctx, func(ctx context.Context) error { return b.gather(ctx, request) })
 	}
 	for _, b := range all {
 		b.step(ctx, b.dump)
@@ -227,6 +244,7 @@ func (o *operation) saveTogether(ctx context.Context, all []*backup, request tra
 	o.finishUnderPause(ctx, state.Without(all, func(b *backup) bool { return b.failure != nil || b.stops || len(b.copies) == 0 }))
 	for _, b := range all {
 		b.step(ctx, b.takeCopies)
+		b.step(ctx, b.describeServer)
 	}
 	for i, b := range all {
 		copies.removeUnused(all[i:])
@@ -235,24 +253,40 @@ func (o *operation) saveTogether(ctx context.Context, all []*backup, request tra
 	}
 }
 
-func (b *backup) upload(ctx context.Context, request transfer.Backup) error {
-	series := transfer.ByTag + request.By
-	baseline := b.owner.Baseline(b.earlier)
+// chooseSeries returns the tag of the snapshot's series, and sets the warning that goes with it.
+func (b *backup) chooseSeries(request transfer.Backup) string {
 	if b.lack != nil {
-		series, b.saved.Warning = transfer.StateTag+transfer.Partial, b.lack.Error()
-	} else if before := b.shrinkageFrom(baseline); before != "" && !request.AcceptsSize {
-		series = transfer.StateTag + transfer.Shrunk
-		const format = runs.Shrinkage + " to less than half of %s, so the earlier snapshots all stay; " +
-			"bring back only this service's data with 'appctl restore -p %s %s --snapshot %.8s', or the whole application of then with " +
-			"'appctl restore -p %[2]s --snapshot %.8[4]s', or agree with 'appctl backup -p %[2]s %[3]s --accept-size'"
-		b.saved.Warning = fmt.Sprintf(format, before, b.local.Group, b.service.Name, baseline.ID)
+		b.saved.Warning = b.lack.Error()
+		return transfer.StateTag + transfer.Partial
+	}
+	if warning := b.checkShrinkage(); warning != "" && !request.AcceptsSize {
+		b.saved.Warning = warning
+		return transfer.StateTag + transfer.Shrunk
+	}
+	if b.taken.failure != nil {
+		const format = "its files are saved, but its dump has failed, so they may have damaged pages, and the snapshots with dumps all stay: %v; the client's messages are in the output of 'appctl backup -p %s %s'"
+		b.saved.Warning = redactOf(b.local, []project.Service{b.service}, fmt.Sprintf(format, b.taken.failure, b.local.Group, b.service.Name))
+		b.saved.Method = "as the files of " + b.description.Engine
+		return transfer.StateTag + transfer.Undumped
+	}
+	return transfer.ByTag + request.By
+}
+
+// tags returns those of the new snapshot.
+func (b *backup) tags(series, run string) []string {
+	bytes := b.bytes
+	if b.isOnlyDump {
+		bytes += b.taken.bytes
 	}
 	tags := []string{
-		b.service.Name, transfer.ClusterTag + b.owner.Cluster, series, fmt.Sprint(transfer.RevisionTag, b.revision), fmt.Sprint(transfer.BytesTag, b.bytes),
-		transfer.RunTag + request.Run, transfer.PointTag + b.point, transfer.RecipeTag + b.recipe(),
+		b.service.Name, transfer.ClusterTag + b.owner.Cluster, series, fmt.Sprint(transfer.RevisionTag, b.revision), fmt.Sprint(transfer.BytesTag, bytes),
+		fmt.Sprint(transfer.ContentTag, b.content), transfer.RunTag + run, transfer.PointTag + b.point, transfer.RecipeTag + b.recipe(),
 	}
-	if b.dumpID != "" {
-		tags = append(tags, transfer.DumpTag+b.dumpID)
+	if b.taken.id != "" {
+		tags = append(tags, transfer.DumpTag+b.taken.id, fmt.Sprint(transfer.DumpedTag, b.taken.bytes))
+	}
+	if b.hasServerFiles() {
+		tags = append(tags, transfer.ServerTag+b.description.Engine)
 	}
 	if b.IsInherited && b.stops {
 		tags = append(tags, transfer.CopyTag+transfer.Stopped)
@@ -263,7 +297,12 @@ func (b *backup) upload(ctx context.Context, request transfer.Backup) error {
 	if b.isEmpty() {
 		tags = append(tags, transfer.TrialTag+transfer.Empty)
 	}
-	args := []string{"backup", "--host", b.local.Group, "--tag", strings.Join(tags, ",")}
+	return tags
+}
+
+func (b *backup) upload(ctx context.Context, request transfer.Backup) error {
+	series := b.chooseSeries(request)
+	args := []string{"backup", "--host", b.local.Group, "--tag", strings.Join(b.tags(series, request.Run), ",")}
 	for _, m := range b.mounts {
 		args = append(args, m.Target)
 		if treecopy.IsMountPoint(m.Source) {

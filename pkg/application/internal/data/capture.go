@@ -48,12 +48,14 @@ type capture struct {
 	copies     []*stagedCopy
 	stops      bool // the service is stopped for the last pass over them. Otherwise it is paused
 	databases
-	hasFiles bool
-	lack     error // why the snapshot is without some data
-	mounts   []mount.Mount
-	inodes   map[string]uint64 // of the exposed data that restic reads in place, by its path in the snapshot
-	bytes    int64
-	harm     error // what no longer works since the pause
+	takesDump bool // of the described server
+	hasFiles  bool
+	lack      error // why the snapshot is without some data
+	mounts    []mount.Mount
+	inodes    map[string]uint64 // of the exposed data that restic reads in place, by its path in the snapshot
+	bytes     int64
+	content   int64 // see transfer.ContentTag
+	harm      error // what no longer works since the pause
 }
 
 // awaitCalm returns the assignment at a time when neither a trial nor a migration changes the data.
@@ -84,7 +86,7 @@ func (b *backup) checkAssignment() error {
 }
 
 // gather finds the data, chooses the method, and records the definition.
-func (b *backup) gather(ctx context.Context, spares []string) error {
+func (b *backup) gather(ctx context.Context, request transfer.Backup) error {
 	facts, err := b.look(ctx, b.service)
 	if err != nil {
 		return err
@@ -109,7 +111,7 @@ func (b *backup) gather(ctx context.Context, spares []string) error {
 	b.names = slices.Concat(b.service.SavedData(), savedNames(facts, b.data))
 	b.point, b.stops = newID(), b.IsAtRest()
 	if b.IsInherited {
-		if err := b.chooseMethod(ctx, facts, spares); err != nil {
+		if err := b.chooseMethod(ctx, facts, request); err != nil {
 			return err
 		}
 	}
@@ -150,7 +152,8 @@ func (b *backup) gatherFiles(ctx context.Context, copies *copySet) error {
 func (b *backup) add(l location, source string) {
 	b.mounts = append(b.mounts, bind(source, transfer.FilesPath+stagedName(l.Target), true))
 	b.bytes += treecopy.Usage(source)
-	b.hasFiles = b.hasFiles || b.skipsIn(l) == nil && observe.HasContent(source, nil)
+	b.content += b.contentOf(l, source)
+	b.hasFiles = b.hasFiles || !b.hasServerIn(l) && observe.HasContent(source, nil)
 }
 
 // takeCopies adds those that are finished.
@@ -185,9 +188,18 @@ func (b *backup) locationOf(c *stagedCopy) location {
 	return b.data[slices.IndexFunc(b.data, func(l location) bool { return l.place.Path == c.place.Path })]
 }
 
+func (b *backup) copyOf(l location) *stagedCopy {
+	return b.copies[slices.IndexFunc(b.copies, func(c *stagedCopy) bool { return c.place.Path == l.place.Path })]
+}
+
 // mayLack reports whether the snapshot is saved without a copy that has failed.
 func (b *backup) mayLack(c *stagedCopy) bool {
-	return b.IsInherited && b.isAlone && isTooLarge(c.err) && c.skips == nil
+	return b.IsInherited && b.isAlone && isTooLarge(c.err) && c.skips == nil && !b.hasOtherWay(c)
+}
+
+// hasOtherWay reports whether a copy that has failed is of a server which a dump or a stop could save.
+func (b *backup) hasOtherWay(c *stagedCopy) bool {
+	return b.hasServerFiles() && b.hasServerIn(b.locationOf(c)) && (b.canDump() || !errors.Is(c.err, errNoSpace))
 }
 
 // explain adds the choices to the failure of a copy.
@@ -195,6 +207,8 @@ func (b *backup) explain(c *stagedCopy) error {
 	const choices = "in its x-corebox.backup, %s\"live: true\" reads the files while they change, and \"exclude: [%s]\" leaves them out"
 	l := b.locationOf(c)
 	switch {
+	case b.hasOtherWay(c):
+		return uncopiedServer{fmt.Errorf("%s cannot be copied: %w", l.Name, c.err)}
 	case errors.Is(c.err, pause.ErrTooLong):
 		return fmt.Errorf("%s cannot be copied: %w; "+choices, l.Name, c.err, `"stop: true" stops the service for as long as that takes, `, l.Target)
 	case errors.Is(c.err, errNoSpace) && b.IsInherited:
@@ -211,7 +225,7 @@ func isTooLarge(err error) bool {
 
 // isEmpty reports whether the snapshot has no file and no table, so that no trial could prove anything.
 func (b *backup) isEmpty() bool {
-	return len(b.Dump) == 0 && !b.hasFiles && (b.dumpID == "" || b.tables() == 0)
+	return len(b.Dump) == 0 && !b.hasFiles && (!b.description.HasDumps() || b.tables() == 0)
 }
 
 func (b *backup) dump(ctx context.Context) (err error) {
@@ -242,7 +256,7 @@ func (b *backup) dump(ctx context.Context) (err error) {
 	if b.bytes == 0 {
 		return errors.New("the dump command has written nothing to its standard output")
 	}
-	b.mounts = append(b.mounts, bind(file.Name(), transfer.DumpPath, true))
+	b.mounts, b.content = append(b.mounts, bind(file.Name(), transfer.DumpPath, true)), b.bytes
 	return nil
 }
 

@@ -193,7 +193,7 @@ func (c *conversion) dumpInto(ctx context.Context, arrivals []arrival) ([]arriva
 	if err != nil {
 		return nil, source.explain(ctx, err)
 	}
-	extras, err := c.copyExtras(ctx, savedServer{server.Description, from.Target}, from, arrivals)
+	extras, err := c.copyExtras(ctx, savedServer{Description: server.Description, Target: from.Target}, from, arrivals)
 	if err != nil {
 		return nil, fmt.Errorf("cannot copy its configuration: %w", err)
 	}

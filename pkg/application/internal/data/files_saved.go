@@ -92,6 +92,9 @@ func (c *copying) chooseSnapshot(ctx context.Context, r *repository) (transfer.S
 		return transfer.Snapshot{}, err
 	}
 	own := r.owner.Complete(all)
+	if c.Snapshot == latest && c.Dump && slices.ContainsFunc(own, transfer.Snapshot.HasDump) { // not each backup takes one
+		own = state.Without(own, func(s transfer.Snapshot) bool { return !s.HasDump() })
+	}
 	if c.Snapshot == latest && len(own) > 0 {
 		return r.owner.Latest(own), nil
 	}
@@ -120,7 +123,7 @@ func (c *copying) visitMounts(ctx context.Context, r *repository, s transfer.Sna
 	wanted, targets := path.Clean(c.Path), targetsIn(s)
 	over := innermost(targets, wanted)
 	inner := state.Without(targets, func(target string) bool { return target == over || !spec.IsBelow(wanted, target) })
-	if s.HasDump() {
+	if s.HasDump() && s.Tag(transfer.ServerTag) == "" {
 		c.notef("the snapshot has the database as a dump, and not as files; --dump copies that")
 	}
 	if over == "" && len(inner) == 0 {

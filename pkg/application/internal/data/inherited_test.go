@@ -5,13 +5,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/moby/moby/api/types/mount"
 	"github.com/stretchr/testify/require"
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/corebox-os/corebox/pkg/application/internal/database"
 	"github.com/corebox-os/corebox/pkg/application/internal/pause"
 	"github.com/corebox-os/corebox/pkg/application/internal/spec"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
@@ -61,21 +59,6 @@ func TestANewServiceDoesNotHideTheLossOfASharedRepository(t *testing.T) {
 	require.True(t, b.wasUsedByOthers(t.Context()))
 	b.Repository = "/other/shop"
 	require.False(t, b.wasUsedByOthers(t.Context()))
-}
-
-func TestTablesShowALossThatSizesDoNot(t *testing.T) {
-	b := &backup{repository: &repository{Backup: &project.Backup{IsInherited: true}}}
-	b.bytes, b.dumpID, b.dumped = 2_500_000, "1", &database.Server{}
-	before := tagged("", "db dump=0 bytes=2550000 tables=12")
-	require.Equal(t, "12 tables", b.shrinkageFrom(before))
-	require.True(t, b.isEmpty())
-	b.dumped.Tables = 11
-	require.Empty(t, b.shrinkageFrom(before))
-
-	b.databases, b.bytes, b.mounts = databases{savers: []*database.Server{{}}}, 100, []mount.Mount{{}}
-	require.Empty(t, b.shrinkageFrom(tagged("", "redis bytes=2550000")), "Redis has compacted its log")
-	b.savers = nil
-	require.NotEmpty(t, b.shrinkageFrom(tagged("", "web bytes=2550000")))
 }
 
 func TestACopyThatThePauseIsTooShortForIsLeftOut(t *testing.T) {

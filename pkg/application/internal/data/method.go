@@ -1,15 +1,15 @@
 package data
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io"
+	"io/fs"
 	"os"
 	"path"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 
@@ -21,21 +21,30 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
 )
 
-// This file chooses how a service that inherits its backups is saved, by the servers that run in it, and takes their dumps.
+// This file chooses how a service that inherits its backups is saved, by the servers that run in it.
+// See docs/adr/0173-files-beside-dumps.md.
 
 // databases are those that a capture has found.
 type databases struct {
-	dumped *database.Server
-	savers []*database.Server // that write their memory to a file first
-	// described is the one that a trial or a restore starts. It is the zero value if there is none.
-	described savedServer
-	dumpID    string // see transfer.DumpTag
+	servers []*database.Server // whose files are among the service's data
+	// described is the server that a trial or a restore starts, or nil. description is what the snapshot says of it.
+	described   *database.Server
+	description savedServer
+	isOnlyDump  bool   // the snapshot has a dump in the place of that server's files
+	doubt       string // why the files may be of no use, whatever a trial shows
 }
 
 // A savedServer is the content of transfer.DatabasePath.
 type savedServer struct {
 	database.Description
 	Target string `json:"target"` // of the mount that has its Dir
+
+	// Release 0.7.0 has recorded none of the rest.
+
+	Image        string `json:"image,omitempty"` // the digest of the image that has written the files
+	Architecture string `json:"architecture,omitempty"`
+	// Entries are the names in Dir that its dump stands for. A restore of the dump does not download them.
+	Entries []string `json:"entries,omitempty"`
 }
 
 // spared is why a backup was left out that would have stopped a service.
@@ -43,7 +52,13 @@ type spared string
 
 func (s spared) Error() string { return string(s) }
 
-func (b *backup) chooseMethod(ctx context.Context, facts *state.Facts, spares []string) error {
+// An uncopiedServer is the failure to copy the files of a described server. The next attempt takes its dump alone or,
+// if it has none, stops it.
+type uncopiedServer struct{ error }
+
+func (u uncopiedServer) Unwrap() error { return u.error }
+
+func (b *backup) chooseMethod(ctx context.Context, facts *state.Facts, request transfer.Backup) error {
 	why := "it has \"stop: true\""
 	if len(b.Dump) == 0 && !b.stops {
 		unserved, err := b.findServers(ctx, facts)
@@ -52,9 +67,10 @@ func (b *backup) chooseMethod(ctx context.Context, facts *state.Facts, spares []
 		}
 		why = unserved
 	}
+	b.takesDump = b.canDump() && (b.isOnlyDump || b.isDumpDue(request))
 	b.saved.Method, b.saved.HasStopped = observe.Redact(b.local, b.describeMethod(why)), b.stops
 	for _, c := range plan.Writers(facts.Containers.Active(), localPlaces(b.data)) {
-		if b.stops && slices.Contains(spares, c.Service) {
+		if b.stops && slices.Contains(request.Spares, c.Service) {
 			return spared(observe.Redact(b.local, fmt.Sprintf("its backup stops %s, because %s", c.Service, why)))
 		}
 	}
@@ -62,7 +78,7 @@ func (b *backup) chooseMethod(ctx context.Context, facts *state.Facts, spares []
 	return nil
 }
 
-// findServers leaves out one whose files are not among the service's data. It returns what stands in the way of a whole dump.
+// findServers leaves out one whose files are not among the service's data. It returns why the method is not the usual one.
 func (b *backup) findServers(ctx context.Context, facts *state.Facts) (why string, err error) {
 	running := facts.Containers.Of(b.service.Name).Where(func(c *state.Container) bool { return c.Condition.Runs() })
 	if len(running) == 0 {
@@ -73,30 +89,63 @@ func (b *backup) findServers(ctx context.Context, facts *state.Facts) (why strin
 		return "", cmp.Or(b.checkAssignment(), fmt.Errorf("cannot look for a database in the service: %w", err))
 	}
 	for _, server := range servers {
+		if server.Method == database.Unsupported {
+			b.doubt = server.Why
+			continue
+		}
 		m := facts.Services[0].MountOver(server.Dir)
 		isOwn := slices.ContainsFunc(b.data, func(l location) bool { return l.Target == m.Target })
 		isInside := slices.ContainsFunc(b.data, func(l location) bool { return spec.IsBelow(l.place.Path, m.Path) })
-		if !isOwn && !isInside {
+		switch {
+		case !isOwn && !isInside:
 			why = cmp.Or(why, fmt.Sprintf("it lacks the data of %s, which is in %s", server.Engine, server.Dir))
 			continue
-		}
-		why = cmp.Or(why, server.Why)
-		switch {
-		case server.Method == database.Dump && isOwn:
-			b.dumped, b.described = server, savedServer{server.Description, m.Target}
-		case server.Method == database.SaveFirst:
-			b.savers = append(b.savers, server)
 		case server.Method == database.Stop && !b.Live:
-			b.stops, why = true, server.Why
+			b.stops, b.databases = true, databases{}
+			return server.Why, nil
+		case server.Method == database.Pause:
+			why = cmp.Or(why, fmt.Sprintf("%s gets no dump, because %s", server.Engine, server.Why))
+		default:
+			why = cmp.Or(why, server.Why)
 		}
-		if server.Method == database.SaveFirst && len(servers) == 1 {
-			b.described = savedServer{server.Description, m.Target}
+		b.servers = append(b.servers, server)
+		if server.IsAlone && isOwn {
+			b.described = server
+			b.description = savedServer{Description: server.Description, Target: m.Target, Image: b.service.ImageDigest(), Architecture: runtime.GOARCH}
 		}
 	}
-	if b.stops { // then the files are whole
-		b.databases = databases{}
+	return cmp.Or(b.doWithoutPause(), why), nil
+}
+
+// doWithoutPause chooses another way for a server whose files cannot be copied in a pause. It returns why, or "".
+func (b *backup) doWithoutPause() string {
+	switch {
+	case b.uncopied != nil && b.canDump():
+		b.isOnlyDump = true
+		return "its files are left out, because " + b.uncopied.Error()
+	case b.uncopied != nil:
+		b.stops, b.databases = true, databases{}
+		return b.uncopied.Error()
+	case b.Live && b.canDump():
+		b.isOnlyDump = true
+		return "its files are left out, because it has \"live: true\""
+	case b.Live:
+		if at := slices.IndexFunc(b.servers, func(s *database.Server) bool { return s.HasDumps() }); at >= 0 {
+			b.doubt = "\"live: true\" reads the files of " + b.servers[at].Engine + " while they change"
+			b.described, b.description = nil, savedServer{}
+		}
 	}
-	return why, nil
+	return ""
+}
+
+func (d databases) canDump() bool { return d.described != nil && d.described.Method == database.Dump }
+
+// hasServerFiles reports whether the snapshot has the files of a described server that a restore starts.
+func (d databases) hasServerFiles() bool { return d.description.HasDumps() && !d.isOnlyDump }
+
+// savers returns the servers that write their memory to a file first.
+func (d databases) savers() []*database.Server {
+	return state.Without(d.servers, func(s *database.Server) bool { return s.Method != database.SaveFirst })
 }
 
 // describeMethod completes the sentence "it was saved ...".
@@ -107,23 +156,44 @@ func (b *backup) describeMethod(why string) string {
 		return "with its dump command"
 	case b.stops:
 		return "as files, with a stop, because " + why
-	case b.dumped != nil:
-		text = "as a dump of " + b.dumped.Engine
+	case b.isOnlyDump:
+		text = "as a dump of " + b.description.Engine
+	case b.takesDump:
+		text = "as files, and as a dump of " + b.description.Engine
+	case b.hasServerFiles():
+		text = "as the files of " + b.description.Engine
 	case b.Live:
 		text = "as files, while they change"
 	}
-	if len(b.savers) > 0 {
-		text += ", after " + b.savers[0].Engine + " has written them"
+	if savers := b.savers(); len(savers) > 0 {
+		text += ", after " + savers[0].Engine + " has written them"
 	}
 	return strings.TrimSuffix(text+"; "+why, "; ")
 }
 
-// skipsIn returns what selects the files of some data that a dump stands for, or nil if there are none.
+// hasServerIn reports whether some data has the files of a described server that can have dumps.
+func (d databases) hasServerIn(l location) bool {
+	return d.description.HasDumps() && l.Target == d.description.Target
+}
+
+// skipsIn returns what selects the files of some data that the snapshot has only as a dump, or nil if there are none.
 func (b *backup) skipsIn(l location) func(name string, isDir bool) bool {
-	if b.dumped == nil || l.Target != b.described.Target {
+	if !b.isOnlyDump || !b.hasServerIn(l) {
 		return nil
 	}
-	return b.described.owns
+	return b.description.owns
+}
+
+// serversIn returns those whose data directory is in some data.
+func (b *backup) serversIn(l location) []*database.Server {
+	if b.isOnlyDump {
+		return nil
+	}
+	targets := []string{}
+	for _, other := range b.data {
+		targets = append(targets, other.Target)
+	}
+	return state.Without(b.servers, func(s *database.Server) bool { return !s.HasDumps() || innermost(targets, s.Dir) != l.Target })
 }
 
 // owns takes a name below the mount.
@@ -132,27 +202,50 @@ func (s savedServer) owns(name string, isDir bool) bool {
 }
 
 // tables returns -1 if they were not counted.
-func (b *backup) tables() int {
-	if b.dumped == nil {
+func (d databases) tables() int {
+	if d.described == nil {
 		return -1
 	}
-	return b.dumped.Tables
+	return d.described.Tables
 }
 
 // askServers has the servers give what their files lack.
 func (b *backup) askServers(ctx context.Context) error {
-	for _, server := range b.savers {
+	for _, server := range b.savers() {
 		if err := server.Save(ctx); err != nil {
 			return cmp.Or(b.checkAssignment(), err)
 		}
 	}
-	if b.dumped != nil {
-		if err := b.streamDump(ctx); err != nil {
-			return err
-		}
-	}
-	if b.described.Engine == "" {
+	if !b.takesDump {
+		b.taken = takenDump{}
 		return nil
+	}
+	if b.taken.id != "" { // by the attempt before
+		return nil
+	}
+	b.taken = b.saveDump(ctx)
+	if err := cmp.Or(context.Cause(ctx), b.checkAssignment()); err != nil {
+		return err
+	}
+	if b.isOnlyDump {
+		return errors.Join(b.taken.failure, b.uncopied)
+	}
+	return nil
+}
+
+// describeServer adds transfer.DatabasePath to the snapshot. It comes after the copies.
+func (b *backup) describeServer(ctx context.Context) (err error) {
+	at := slices.IndexFunc(b.data, func(l location) bool { return l.Target == b.description.Target })
+	if at < 0 { // there is no such server, or its mount is left out
+		b.described, b.description = nil, savedServer{}
+		return nil
+	}
+	b.description.Tables = b.described.Recount(ctx)
+	if b.hasServerFiles() && b.taken.id != "" {
+		b.description.Entries, err = b.copyOf(b.data[at]).entriesOf(b.description)
+	}
+	if err != nil {
+		return err
 	}
 	dir, err := b.stage(b.local.Path())
 	if err != nil {
@@ -160,34 +253,21 @@ func (b *backup) askServers(ctx context.Context) error {
 	}
 	name := filepath.Join(dir, transfer.DatabasePath)
 	b.mounts = append(b.mounts, bind(name, transfer.DatabasePath, true))
-	return os.WriteFile(name, spec.Encode(b.described), 0o600)
+	return os.WriteFile(name, spec.Encode(b.description), 0o600)
 }
 
-// streamDump needs no space on the node.
-func (b *backup) streamDump(ctx context.Context) error {
-	id, isComplete := newID(), false
-	tags := []string{transfer.DumpOfTag + b.service.Name, transfer.ClusterTag + b.owner.Cluster, transfer.DumpTag + id}
-	one := run{args: []string{"backup", "--stdin", "--stdin-filename", path.Base(transfer.DumpPath), "--host", b.local.Group, "--tag", strings.Join(tags, ",")}}
-	one.stdin = func(ctx context.Context, to io.Writer) error {
-		out := &countingWriter{Writer: to}
-		buffered := bufio.NewWriterSize(out, 256<<10) // each small write would wake boxd, a shim and restic
-		err := b.dumped.Dump(ctx, buffered, b.notef)
-		if err == nil {
-			err = buffered.Flush()
+// entriesOf lists those in the copy of a server's data directory that its dump stands for.
+func (c *stagedCopy) entriesOf(server savedServer) (names []string, err error) {
+	dir, err := c.open(server.Dir)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = dir.Close() }() // it was only read
+	entries, err := fs.ReadDir(dir.FS(), ".")
+	for _, entry := range entries {
+		if server.Owns(entry.Name(), entry.IsDir()) {
+			names = append(names, entry.Name())
 		}
-		b.bytes, isComplete = out.bytes, err == nil
-		if err != nil {
-			return fmt.Errorf("%w; \"stop: true\" in its x-corebox.backup saves the files instead", err)
-		}
-		return nil
 	}
-	err := whileSpaceLasts(ctx, b.disks(), func(ctx context.Context) error { return b.restic(ctx, one) })
-	if err == nil && !isComplete {
-		err = errors.New("restic has ended before the dump did")
-	}
-	if errors.Is(err, errNoSpace) && b.IsInDirectory() {
-		err = errors.Join(err, b.do(ctx, "prune", "--max-repack-size", "0")) // what it has written so far
-	}
-	b.dumpID = id
-	return cmp.Or(b.checkAssignment(), err)
+	return names, err
 }

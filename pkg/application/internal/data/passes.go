@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/application/internal/database"
 	"github.com/corebox-os/corebox/pkg/application/internal/pause"
 	"github.com/corebox-os/corebox/pkg/application/internal/plan"
 	"github.com/corebox-os/corebox/pkg/application/internal/spec"
@@ -31,6 +32,8 @@ type stagedCopy struct {
 	localCopy
 	skips      func(name string, isDir bool) bool // what a dump stands for
 	stops      bool                               // see capture
+	servers    []*database.Server                 // that take part in it
+	base       *baseBackup                        // while one of them has such a backup under way
 	lastPass   time.Duration
 	isFinished bool
 	err        error // after which it is of no use
@@ -41,10 +44,9 @@ type copySet struct{ all []*stagedCopy }
 
 // of returns a copy that has had its first pass, or has failed.
 func (s *copySet) of(ctx context.Context, b *backup, l location) *stagedCopy {
-	c := &stagedCopy{location: l, skips: b.skipsIn(l), stops: b.stops}
+	c := &stagedCopy{location: l, skips: b.skipsIn(l), stops: b.stops, servers: b.serversIn(l)}
 	for _, other := range s.all {
-		isWhole := c.skips == nil && other.skips == nil
-		if isWhole && other.place.Path == l.place.Path && other.stops == c.stops {
+		if c.isPlain() && other.isPlain() && other.place.Path == l.place.Path && other.stops == c.stops {
 			return other
 		}
 	}
@@ -57,12 +59,15 @@ func (s *copySet) of(ctx context.Context, b *backup, l location) *stagedCopy {
 		err = requireSpace(map[string]int64{dir: bytes})
 	}
 	c.err = err
-	c.advance(ctx, false)
+	c.firstPass(ctx)
 	if c.err != nil {
 		c.remove()
 	}
 	return c
 }
+
+// isPlain reports whether the copy has all the files, and no server takes part in it.
+func (c *stagedCopy) isPlain() bool { return c.skips == nil && len(c.servers) == 0 }
 
 func (c *stagedCopy) advance(ctx context.Context, isLast bool) {
 	if c.err != nil || c.isFinished {
@@ -83,6 +88,7 @@ func finishAll(ctx context.Context, copies []*stagedCopy) {
 }
 
 func (c *stagedCopy) remove() {
+	c.closeBase()
 	if c.to != "" {
 		_ = os.RemoveAll(filepath.Dir(c.to)) // for the space; the end of the operation reports it
 	}
@@ -127,7 +133,7 @@ func (o *operation) finishUnderPause(ctx context.Context, all []*backup) {
 	var copies []*stagedCopy
 	point := newID()
 	for _, b := range all {
-		if b.dumped == nil && len(b.savers) == 0 { // whose data is of an earlier moment
+		if !b.isOnlyDump && len(b.savers()) == 0 { // whose data is of an earlier moment
 			b.point = point
 		}
 		for _, c := range b.copies {
@@ -146,6 +152,9 @@ func (o *operation) finishUnderPause(ctx context.Context, all []*backup) {
 	slices.SortFunc(copies, func(a, b *stagedCopy) int { return cmp.Compare(a.lastPass, b.lastPass) })
 	if len(copies) > 0 {
 		failAll(all, o.inTurn(ctx, func() error { return o.pauseFor(ctx, all, copies) }))
+	}
+	for _, c := range copies {
+		c.completeBase()
 	}
 }
 
@@ -176,10 +185,14 @@ func (o *operation) pauseFor(ctx context.Context, all []*backup, copies []*stage
 		ids, names = append(ids, c.ID), append(names, name)
 	}
 	hasBegun := false
-	took, err := pause.During(ctx, o.Docker.Client(), ids, func(ctx context.Context) error {
-		hasBegun = true
-		finishAll(ctx, copies)
-		return nil
+	var took time.Duration
+	err = underLocks(ctx, copies, func(ctx context.Context) (err error) {
+		took, err = pause.During(ctx, o.Docker.Client(), ids, func(ctx context.Context) error {
+			hasBegun = true
+			finishAll(ctx, copies)
+			return nil
+		})
+		return err
 	})
 	if len(ids) > 0 && hasBegun {
 		o.notef("paused %s for %v", strings.Join(slices.Compact(slices.Sorted(slices.Values(names))), " and "), max(took.Round(time.Millisecond), time.Millisecond))

@@ -30,12 +30,13 @@ type repository struct {
 	*project.Backup
 	service     project.Service
 	owner       transfer.Owner
-	hostname    string             // in restic's locks
-	isMisread   bool               // MisreadPassword is in use
-	acceptsGaps bool               // the operator wants a dump restored even if it is incomplete
-	loadTimeout time.Duration      // of a restore, if the operator has given one
-	onStall     func(cause string) // if set, it hears why restic keeps trying, and "" when that is over
-	staged      []arrival          // by the restore of other services
+	hostname    string              // in restic's locks
+	isMisread   bool                // MisreadPassword is in use
+	acceptsGaps bool                // the operator wants a dump restored even if it is incomplete
+	loadTimeout time.Duration       // of a restore, if the operator has given one
+	onStall     func(cause string)  // if set, it hears why restic keeps trying, and "" when that is over
+	staged      []arrival           // by the restore of other services
+	listed      []transfer.Snapshot // all that it had when a restore began
 	hasNoCache  bool
 	isForeign   bool // it is that of another group, of whose data a restore takes a copy
 }

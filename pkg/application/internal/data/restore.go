@@ -86,7 +86,7 @@ func (r *repository) fetchRequested(ctx context.Context, request transfer.Reques
 	if err := r.checkWhole(ctx, snapshot, request.IsNamed); err != nil {
 		return nil, err
 	}
-	r.loadTimeout, r.acceptsGaps = request.LoadTimeout, request.AcceptsGaps
+	r.loadTimeout, r.acceptsGaps, r.listed = request.LoadTimeout, request.AcceptsGaps, all
 	arrivals, err := r.fetch(ctx, snapshot)
 	if errors.As(err, new(gap)) {
 		err = fmt.Errorf("%w; choose another snapshot with --snapshot, or take this one as it is with --accept-incomplete", err)
@@ -154,7 +154,7 @@ func (r *repository) fetch(ctx context.Context, s transfer.Snapshot) ([]arrival,
 	if err != nil {
 		return nil, err
 	}
-	if s.Tag(transfer.DumpTag) != "" {
+	if isOfServer(s) {
 		return r.fetchServer(ctx, facts, s)
 	}
 	if slices.Contains(s.Paths, transfer.DumpPath) {
@@ -163,14 +163,21 @@ func (r *repository) fetch(ctx context.Context, s transfer.Snapshot) ([]arrival,
 	return r.fetchFiles(ctx, facts, s)
 }
 
-// download writes one path of a snapshot to a name that does not exist.
-func (r *repository) download(ctx context.Context, s transfer.Snapshot, name, to string) error {
+// download writes one path of a snapshot to a name that does not exist. It leaves out some paths below that one.
+func (r *repository) download(ctx context.Context, s transfer.Snapshot, name, to string, without ...string) error {
 	const target = "/restore"
 	dir, err := os.MkdirTemp(filepath.Dir(to), "restic") // restic gives it the mode that /backup had
 	if err != nil {
 		return err
 	}
-	one := run{args: []string{"restore", s.ID, "--no-lock", "--target", target, "--include", name, "--sparse"}}
+	selection := []string{"--include", name}
+	if len(without) > 0 { // restic takes only one of the two options
+		selection = nil
+		for _, other := range slices.Concat(state.Without(s.Paths, func(top string) bool { return top == name }), without) {
+			selection = append(selection, "--exclude", literalPattern.Replace(other))
+		}
+	}
+	one := run{args: slices.Concat([]string{"restore", s.ID, "--no-lock", "--target", target}, selection, []string{"--sparse"})}
 	one.mounts = []mount.Mount{bind(dir, path.Join(target, path.Dir(name)), false)}
 	err = r.restic(ctx, one)
 	if err != nil && strings.Contains(err.Error(), "unknown flag: --sparse") { // before version 0.15
@@ -182,6 +189,9 @@ func (r *repository) download(ctx context.Context, s transfer.Snapshot, name, to
 	}
 	return os.Rename(filepath.Join(dir, path.Base(name)), to)
 }
+
+// literalPattern makes restic take a path for itself.
+var literalPattern = strings.NewReplacer(`\`, `\\`, "*", `\*`, "?", `\?`, "[", `\[`)
 
 func (r *repository) fetchFiles(ctx context.Context, facts *state.Facts, s transfer.Snapshot) ([]arrival, error) {
 	mounts, err := r.mountsIn(facts.Services[0], s)

@@ -5,32 +5,12 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
-	"github.com/corebox-os/corebox/pkg/size"
 )
 
 // This file decides which snapshots stay. See docs/adr/0154-trials.md.
-
-// minShrinkage keeps a few small files from counting as a loss.
-const minShrinkage = 16 << 10
-
-// shrinkageFrom returns what an earlier snapshot had if less than half of that is left, or else "". It compares a dump
-// only with a dump. The files of Redis say nothing, because it compacts them.
-func (b *backup) shrinkageFrom(s transfer.Snapshot) string {
-	tables, _ := strconv.Atoi(s.Tag(transfer.TablesTag)) // they may not have been counted
-	if b.tables() >= 0 && 2*b.tables() < tables {
-		return fmt.Sprint(tables, " tables")
-	}
-	hasFewerMounts := b.IsInherited && len(b.mounts) < len(s.Paths) // the plan of a deploy has shown that
-	isComparable := s.HasDump() == (len(b.Dump) > 0 || b.dumped != nil) && len(b.savers) == 0 && !hasFewerMounts
-	if isComparable && b.bytes < s.Bytes()/2 && s.Bytes()-b.bytes >= minShrinkage {
-		return size.Human(uint64(s.Bytes()))
-	}
-	return ""
-}
 
 // retention returns the options of `restic forget` for the series of a snapshot. Each series counts by itself, so that
 // neither a backup after an accident, nor one in another cluster, displaces a good one.

@@ -13,7 +13,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/application/internal/database"
 	"github.com/corebox-os/corebox/pkg/application/internal/observe"
 	"github.com/corebox-os/corebox/pkg/application/internal/spec"
 	"github.com/corebox-os/corebox/pkg/application/internal/treecopy"
@@ -33,7 +32,7 @@ func (h hindrance) Error() string { return string(h) }
 // recipe changes with what decides whether a snapshot can be restored.
 func (b *backup) recipe() string {
 	image := ""
-	if len(b.Dump) > 0 || b.described.Engine != "" {
+	if len(b.Dump) > 0 || b.described != nil {
 		image = b.service.ImageDigest()
 	}
 	return fmt.Sprintf("%.4x", sha256.Sum256(fmt.Appendf(nil, "%q %q %q %v %q", image, b.Dump, b.Restore, b.OnlyVerifies, b.service.SavedData())))
@@ -49,7 +48,8 @@ func isTrialDue(earlier []transfer.Snapshot, latest transfer.Snapshot, interval 
 	for _, s := range slices.Backward(earlier) {
 		if s.Tag(transfer.TrialTag) != "" {
 			isOld := latest.Time.Sub(s.Time).Abs() >= interval
-			return isOld || !s.HasPassed() || s.Tag(transfer.RecipeTag) != latest.Tag(transfer.RecipeTag)
+			hasWorked := s.HasPassed() && !slices.Contains(s.Tags, transfer.UsedDump)
+			return isOld || !hasWorked || s.Tag(transfer.RecipeTag) != latest.Tag(transfer.RecipeTag)
 		}
 	}
 	return true
@@ -60,18 +60,27 @@ func (b *backup) prove(ctx context.Context, acceptsSize bool) error {
 		b.notef("the snapshot of %s has no data yet, so no trial could prove it", b.service.Name)
 		return nil
 	}
-	if !b.isSuspect && !isTrialDue(b.owner.Own(b.earlier), b.snapshot, b.TrialInterval) {
+	if b.doubt != "" {
+		const format = "%s; in its x-corebox.backup, \"stop: true\" stops it for the copy, and \"dump\" saves it with a command of yours"
+		return b.leaveUnproved(ctx, fmt.Sprintf(format, b.doubt))
+	}
+	isDue := b.isSuspect || b.isOnlyDump || isTrialDue(b.owner.Own(b.earlier), b.snapshot, b.TrialInterval)
+	if !isDue {
 		return nil
 	}
 	result, proof := transfer.Restored, "restored on trial"
-	if len(b.Dump) == 0 && b.described.Engine == "" { // many a damaged database passes its health check
+	if len(b.Dump) == 0 && b.described == nil { // many a damaged database passes its health check
 		result, proof = transfer.Verified, "verified, and an instance has started on its files"
 	}
 	err := b.restoreOnTrial(ctx)
 	if errors.Is(err, errNoSpace) && !b.failedBefore() {
 		err = hindrance("the node has no free space for a trial")
 	}
-	if reason, isHindered := errors.AsType[hindrance](err); isHindered {
+	reason, isHindered := errors.AsType[hindrance](err)
+	if isHindered && b.isOnlyDump {
+		return b.leaveUnproved(ctx, "it has only a dump, and that was not loaded, because "+string(reason))
+	}
+	if isHindered {
 		result, proof = transfer.Verified, observe.Redact(b.local, strings.TrimSuffix("verified by reading its files, because "+string(reason), ", because "))
 		err = b.readBack(ctx)
 	}
@@ -85,20 +94,31 @@ func (b *backup) prove(ctx context.Context, acceptsSize bool) error {
 		return b.retag(ctx, "--add", transfer.TrialTag+transfer.Empty)
 	case isEmpty:
 		return b.reject(ctx, fmt.Errorf("the snapshot is saved, but %w or, %s", err, advice))
-	case err != nil && b.dumped != nil:
-		return b.reject(ctx, fmt.Errorf("the snapshot is saved, but its trial restore has failed: %w; \"stop: true\" in its x-corebox.backup saves the files instead", err))
+	case err != nil && b.description.HasDumps():
+		return b.reject(ctx, fmt.Errorf("the snapshot is saved, but its trial restore has failed: %w; \"stop: true\" in its x-corebox.backup saves the files at rest", err))
 	case err != nil:
 		return b.reject(ctx, fmt.Errorf("the snapshot is saved, but its trial restore has failed: %w", err))
 	}
 	b.notef("the snapshot of %s was %s", b.service.Name, proof)
 	b.proof = proof
-	return b.retag(ctx, "--add", transfer.TrialTag+result, "--add", fmt.Sprintf("%s%.16s", transfer.TreeTag, b.snapshot.Tree))
+	tags := []string{transfer.TrialTag + result, fmt.Sprintf("%s%.16s", transfer.TreeTag, b.snapshot.Tree)}
+	if b.needsDump {
+		tags = append(tags, transfer.UsedDump)
+		b.saved.Warning = cmp.Or(b.saved.Warning, "its files have failed their trial and its dump has passed, so each backup takes a dump and loads it")
+	}
+	return b.retag(ctx, "--add", strings.Join(tags, ","))
+}
+
+// leaveUnproved is for a snapshot that may not be restorable, although no trial has failed.
+func (b *backup) leaveUnproved(ctx context.Context, why string) error {
+	b.saved.Warning = cmp.Or(b.saved.Warning, observe.Redact(b.local, "the snapshot is unproved, because "+why))
+	return b.retag(ctx, "--add", transfer.TrialTag+transfer.Unproved)
 }
 
 // readBack has restic check each block against its hash.
 func (b *backup) readBack(ctx context.Context) error {
 	err := b.do(ctx, "dump", "--no-lock", "--no-cache", b.snapshot.ID, "/")
-	if err != nil || b.dumpID == "" {
+	if err != nil || b.taken.id == "" {
 		return err
 	}
 	dump, err := b.dumpOf(ctx, b.snapshot)
@@ -131,14 +151,14 @@ func (b *backup) reject(ctx context.Context, failure error) error {
 }
 
 func (b *backup) restoreOnTrial(ctx context.Context) error {
+	if err := b.readAsRestore(ctx); err != nil {
+		return err
+	}
 	if err := b.findHindrance(ctx); err != nil {
 		return err
 	}
 	needed := b.bytes
-	if b.dumped != nil { // its dump is streamed
-		needed = 0
-	}
-	if len(b.Dump) > 0 || b.dumped != nil {
+	if len(b.Dump) > 0 || b.isOnlyDump {
 		for _, l := range b.data {
 			needed += treecopy.Usage(l.place.Path)
 		}
@@ -154,10 +174,18 @@ func (b *backup) restoreOnTrial(ctx context.Context) error {
 	try := b.tryFiles
 	if len(b.Dump) > 0 {
 		try = b.tryDump
-	} else if b.described.Engine != "" {
+	} else if b.described != nil {
 		try = b.tryServer
 	}
 	return b.withInstanceSpace(ctx, []string{dir}, func(ctx context.Context) error { return try(ctx, dir) })
+}
+
+// readAsRestore fails for what a restore would refuse before it downloads any data.
+func (b *backup) readAsRestore(ctx context.Context) error {
+	if _, err := b.readDefinition(ctx, b.snapshot.ID); err != nil {
+		return fmt.Errorf("cannot read its definitions: %w", err)
+	}
+	return nil
 }
 
 // findHindrance leaves a dump to be tried in any case, because its restore needs an instance too.
@@ -168,7 +196,7 @@ func (b *backup) findHindrance(ctx context.Context) error {
 		return hindrance("trials are off")
 	case b.OnlyVerifies:
 		return hindrance("trial-start is off")
-	case len(b.Dump) > 0, b.described.Engine != "":
+	case len(b.Dump) > 0, b.described != nil:
 		return nil
 	case b.IsInherited: // nobody has asked for a second instance, and its start would prove little
 		return hindrance("")
@@ -236,24 +264,23 @@ func (b *backup) arrivalsIn(dir string) (arrivals []arrival) {
 	return arrivals
 }
 
-// tryServer loads the dump, or has a server that reads all its files at its start do so.
+// tryServer restores a server as a restore would. One without dumps reads all its files at its start.
 func (b *backup) tryServer(ctx context.Context, dir string) error {
-	u := setup{arrivals: b.arrivalsIn(dir), hasData: true, isServer: true, isTrial: true}
-	if b.dumped != nil {
-		_, err := b.restoreServer(ctx, b.snapshot, b.described, u)
+	server, err := b.readServer(ctx, b.snapshot)
+	if err != nil {
+		return err
+	}
+	u := setup{arrivals: b.arrivalsIn(dir), isTrial: true}
+	if isOfServer(b.snapshot) {
+		restore := &serverRestore{repository: b.repository, snapshot: b.snapshot, server: server, setup: u, hasMount: true}
+		_, err := restore.run(ctx)
+		b.needsDump = err == nil && restore.filesHaveFailed()
 		return err
 	}
 	if err := b.downloadAll(ctx, b.snapshot, u.arrivals); err != nil {
 		return err
 	}
-	restored, err := b.startInstance(ctx, u)
-	defer restored.remove(ctx)
-	if err == nil {
-		err = restored.explain(ctx, database.Verify(ctx, b.Docker.Client(), restored.container.ID, b.described.Description))
-	}
-	if err != nil && restored.withheld != "" && ctx.Err() == nil {
-		return hindrance("the service does not start without " + restored.withheld)
-	}
+	_, err = b.startOnFiles(ctx, server, u)
 	return err
 }
 

@@ -93,7 +93,9 @@ func (c *container) resolve(name string) (resolved string) {
 func (c *container) has(name string) bool { return c.resolve(name) != "" }
 
 // read returns the beginning of a regular file, or "".
-func (c *container) read(name string) (text string) {
+func (c *container) read(name string) string { return c.readStart(name, 1<<20) }
+
+func (c *container) readStart(name string, most int64) (text string) {
 	c.at(name, func(pinned string) {
 		if info, err := os.Stat(pinned); err != nil || !info.Mode().IsRegular() {
 			return
@@ -102,8 +104,8 @@ func (c *container) read(name string) (text string) {
 		if err != nil {
 			return
 		}
-		content, _ := io.ReadAll(io.LimitReader(file, 1<<20)) // a part of a password is refused
-		_ = file.Close()                                      // it was only read
+		content, _ := io.ReadAll(io.LimitReader(file, most)) // a part of a password is refused
+		_ = file.Close()                                     // it was only read
 		text = string(content)
 	})
 	return text

@@ -32,6 +32,21 @@ func mysqlAccount(c *container) (a Account, password string) {
 	return a, c.variable("MARIADB_PASSWORD", "MYSQL_PASSWORD")
 }
 
+func postgresAccounts(c *container) []string {
+	a, password := postgresAccount(c)
+	return []string{a.User, a.Database, password}
+}
+
+func mysqlAccounts(c *container) []string {
+	a, password := mysqlAccount(c)
+	return []string{a.User, a.Database, password, c.variable("MARIADB_ROOT_PASSWORD", "MYSQL_ROOT_PASSWORD")}
+}
+
+func mongoAccounts(c *container) []string {
+	root := mongoRoot(c)
+	return []string{root.user, root.password}
+}
+
 // quote returns a name, or a string in which a backslash has no meaning, between two marks of SQL.
 func quote(mark, text string) string { return mark + strings.ReplaceAll(text, mark, mark+mark) + mark }
 
@@ -77,7 +92,7 @@ func adaptMySQL(s *Server, d Description, dump io.Reader) io.Reader {
 	ours, password := mysqlAccount(s.container)
 	isRenamed := theirs.Database != "" && ours.Database != "" && theirs.Database != ours.Database
 	if isRenamed {
-		dump = &renamer{dump: bufio.NewReader(dump), from: quote("`", theirs.Database), to: quote("`", ours.Database)}
+		dump = renamed(dump, quote("`", theirs.Database), quote("`", ours.Database))
 	}
 	if d.NeedsInitScripts { // the dump has no accounts
 		return dump
@@ -98,36 +113,57 @@ func adaptMySQL(s *Server, d Description, dump io.Reader) io.Reader {
 	return io.MultiReader(dump, strings.NewReader("\n"+strings.Join(script, ";\n")+";\n"))
 }
 
-// A renamer gives a database another name in a dump of MySQL. No line of that begins inside a row.
-type renamer struct {
+var errBothNames = errors.New("it has a database with the name of the variables already, beside the application's; choose another name")
+
+// renamed gives a database another name in a dump of MySQL, in which no line begins inside a row. The names are in quotes.
+func renamed(dump io.Reader, from, to string) io.Reader {
+	return editLines(dump, func(line []byte) ([]byte, error) {
+		switch {
+		case !namesDatabase(line):
+			return line, nil
+		case bytes.Contains(line, []byte(to)):
+			return nil, errBothNames
+		}
+		return bytes.Replace(line, []byte(from), []byte(to), 1), nil
+	})
+}
+
+// editLines passes a dump on. Of a long line, edit gets only the beginning.
+func editLines(dump io.Reader, edit func(line []byte) ([]byte, error)) io.Reader {
+	return &lineEditor{dump: bufio.NewReader(dump), edit: edit}
+}
+
+type lineEditor struct {
 	dump     *bufio.Reader
-	from, to string // in quotes
+	edit     func(line []byte) ([]byte, error)
 	pending  []byte
 	isInLine bool // the last piece has not ended its line
 }
 
-var errBothNames = errors.New("it has a database with the name of the variables already, beside the application's; choose another name")
-
-func (r *renamer) Read(p []byte) (int, error) {
+func (r *lineEditor) Read(p []byte) (int, error) {
 	if len(r.pending) == 0 {
-		piece, err := r.dump.ReadSlice('\n')
-		if len(piece) == 0 {
+		if err := r.readPiece(); err != nil {
 			return 0, err
 		}
-		if err != nil && !errors.Is(err, bufio.ErrBufferFull) && !errors.Is(err, io.EOF) {
-			return 0, err
-		}
-		if !r.isInLine && namesDatabase(piece) {
-			if bytes.Contains(piece, []byte(r.to)) {
-				return 0, errBothNames
-			}
-			piece = bytes.Replace(piece, []byte(r.from), []byte(r.to), 1)
-		}
-		r.pending, r.isInLine = piece, err != nil
 	}
 	count := copy(p, r.pending)
 	r.pending = r.pending[count:]
 	return count, nil
+}
+
+func (r *lineEditor) readPiece() error {
+	piece, err := r.dump.ReadSlice('\n')
+	hasFailed := err != nil && !errors.Is(err, bufio.ErrBufferFull) && !errors.Is(err, io.EOF)
+	if len(piece) == 0 || hasFailed {
+		return err
+	}
+	beginsLine := !r.isInLine
+	r.pending, r.isInLine = piece, err != nil
+	if !beginsLine {
+		return nil
+	}
+	r.pending, err = r.edit(piece)
+	return err
 }
 
 func namesDatabase(line []byte) bool {

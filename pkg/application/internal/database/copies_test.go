@@ -1,7 +1,6 @@
 package database
 
 import (
-	"bufio"
 	"io"
 	"strings"
 	"testing"
@@ -19,10 +18,19 @@ func TestACopyKeepsItsRoleAndNamesNoGrantor(t *testing.T) {
 	require.Equal(t, "GRANT a TO b WITH INHERIT TRUE;\n"+rows, string(text))
 }
 
+func TestADumpFromBeforeVersion16NamesNoGrantor(t *testing.T) {
+	const later, rows = "GRANT a TO c WITH INHERIT TRUE GRANTED BY shop;\n", "\\connect shop\n"
+	edited, err := sparingRole(strings.NewReader("GRANT a TO b GRANTED BY shop;\n"+later+rows), "app", false)
+	require.NoError(t, err)
+	text, err := io.ReadAll(edited)
+	require.NoError(t, err)
+	require.Equal(t, "GRANT a TO b;\n"+later+rows, string(text))
+}
+
 func TestOnlyStatementsGetTheNewNameOfADatabase(t *testing.T) {
-	const size = 64
+	const size = 4096 // of the buffer
 	rename := func(dump io.Reader) (string, error) {
-		text, err := io.ReadAll(iotest.OneByteReader(&renamer{dump: bufio.NewReaderSize(dump, size), from: "`shop`", to: "`copy`"}))
+		text, err := io.ReadAll(iotest.OneByteReader(renamed(dump, "`shop`", "`copy`")))
 		return string(text), err
 	}
 	const statements = "CREATE DATABASE IF NOT EXISTS `shop`;\nUSE `shop`;\nALTER DATABASE `shop` CHARACTER SET latin1 ;\n"

@@ -1,5 +1,6 @@
-// Package database has all that we know of database servers: how to recognise one in a container, log in, dump it,
-// and load the dump into a new one. Package data calls it, as root on the container's node, and does the rest of a backup.
+// Package database has all that we know of database servers: how to recognise one in a container, log in, make its
+// files fit for a copy, dump it, and start a new one on either. Package data calls it, as root on the container's node,
+// and does the rest of a backup.
 //
 // Errors and Server.Why may be read by everybody. They hold no passwords, and no messages of the clients.
 package database
@@ -19,14 +20,16 @@ import (
 type Method int
 
 const (
-	// Pause copies the files as a power cut would leave them.
+	// Pause copies the files under a pause, with Server.BeginBaseBackup and Server.Lock around it.
 	Pause Method = iota
-	// Dump calls Server.Dump.
+	// Dump is Pause for a server that Server.Dump works for too.
 	Dump
 	// SaveFirst calls Server.Save, and then copies the files under the pause.
 	SaveFirst
 	// Stop copies the files while the service is stopped.
 	Stop
+	// Unsupported is for a program that may not get its data back from a paused copy. Server.Why says why.
+	Unsupported
 )
 
 // A kind is a row of the table of servers.
@@ -44,8 +47,13 @@ type kind struct {
 
 	// The other fields are for the method Dump.
 
-	// survey completes the description after the login. It may return an obstacle.
-	survey     func(context.Context, *Server) error
+	// tables, if set, returns an ID for each of the users' tables. A table that is dropped and created again gets another.
+	tables func(context.Context, *Server) ([]string, error)
+	// survey completes the description after the login. It returns an obstacle if a dump would lack something.
+	survey func(context.Context, *Server) error
+	// needsStop, if set, returns why a paused copy of the files may be of no use, or "".
+	needsStop  func(*Server) string
+	accounts   func(*container) []string // returns what the container's variables say of the accounts
 	owns       func(d Description, name string, isDir bool) bool
 	dump       func(context.Context, *Server, io.Writer) error
 	load       func(context.Context, *Server, Loading, io.Reader) error
@@ -57,24 +65,26 @@ type kind struct {
 var kinds = []*kind{
 	{
 		name: "Postgres", programs: []string{"postgres"}, client: []string{"psql"}, dumper: []string{"pg_dumpall"}, method: Dump,
-		logIn: logInToPostgres, survey: surveyPostgres, owns: postgresOwns, dump: dumpPostgres, load: loadPostgres,
+		logIn: logInToPostgres, tables: tablesOfPostgres, survey: surveyPostgres, accounts: postgresAccounts,
+		owns: postgresOwns, dump: dumpPostgres, load: loadPostgres,
 		trailer: "\n-- PostgreSQL database cluster dump complete\n", configures: configuresPostgres, shutdown: unix.SIGINT,
 	},
 	{
 		name: "MariaDB", programs: []string{"mariadbd", "mysqld"}, marker: "aria_log_control",
 		client: []string{"mariadb", "mysql"}, dumper: []string{"mariadb-dump", "mysqldump"}, method: Dump,
-		logIn: logInToMySQL, survey: surveyMySQL, owns: mysqlOwns, dump: dumpMySQL, load: loadMySQL,
-		trailer: "\n-- Dump completed", shutdown: unix.SIGTERM,
+		logIn: logInToMySQL, tables: tablesOfMySQL, survey: surveyMySQL, needsStop: mysqlNeedsStop, accounts: mysqlAccounts,
+		owns: mysqlOwns, dump: dumpMySQL, load: loadMySQL, trailer: "\n-- Dump completed", shutdown: unix.SIGTERM,
 	},
 	{
 		name: "MySQL", programs: []string{"mysqld", "mariadbd"}, client: []string{"mysql"}, dumper: []string{"mysqldump"}, method: Dump,
-		logIn: logInToMySQL, survey: surveyMySQL, owns: mysqlOwns, dump: dumpMySQL, load: loadMySQL,
-		trailer: "\n-- Dump completed", shutdown: unix.SIGTERM,
+		logIn: logInToMySQL, tables: tablesOfMySQL, survey: surveyMySQL, needsStop: mysqlNeedsStop, accounts: mysqlAccounts,
+		owns: mysqlOwns, dump: dumpMySQL, load: loadMySQL, trailer: "\n-- Dump completed", shutdown: unix.SIGTERM,
 	},
 	{
 		name: "MongoDB", programs: []string{"mongod"}, lockFile: "mongod.lock",
 		client: []string{"mongorestore"}, dumper: []string{"mongodump"}, method: Dump,
-		logIn: logInToMongo, survey: surveyMongo, owns: mongoOwns, dump: dumpMongo, load: loadMongo, shutdown: unix.SIGTERM,
+		logIn: logInToMongo, survey: surveyMongo, needsStop: mongoNeedsStop, accounts: mongoAccounts,
+		owns: mongoOwns, dump: dumpMongo, load: loadMongo, shutdown: unix.SIGTERM,
 	},
 	// In Debian's packages, the server is a symlink to the checker.
 	{name: "Redis", programs: []string{"redis-server", "redis-check-rdb"}, client: []string{"redis-cli"}, method: SaveFirst, logIn: logInToRedis},
@@ -91,6 +101,21 @@ type Description struct {
 	// OtherDirs are the directories in Dir that are no databases, for a server that has a directory for each database.
 	OtherDirs []string `json:"otherDirs,omitempty"`
 	Account   Account  `json:"account,omitzero"`
+
+	// Release 0.7.0 has recorded none of the rest.
+
+	// Variables is a hash of the users, passwords and database that the container's variables name.
+	Variables string `json:"variables,omitempty"`
+	// Unlogged names the tables whose rows only a dump has.
+	Unlogged []string `json:"unlogged,omitempty"`
+}
+
+// HasDumps reports whether servers of its engine can be dumped.
+func (d Description) HasDumps() bool { return d.kind() != nil && d.kind().method == Dump }
+
+// HasOtherAccounts reports whether the variables of a server's container differ from those of an earlier description.
+func (d Description) HasOtherAccounts(earlier Description) bool {
+	return earlier.Variables != "" && d.Variables != earlier.Variables
 }
 
 func (d Description) kind() *kind {
@@ -112,7 +137,7 @@ func (d Description) Check() error {
 	return nil
 }
 
-// Owns reports whether a dump stands for an entry at the top of Dir. All other entries must be saved as files.
+// Owns reports whether a dump stands for an entry at the top of Dir. All other entries are restored as files in any case.
 func (d Description) Owns(name string, isDir bool) bool {
 	k := d.kind()
 	return k != nil && k.owns != nil && k.owns(d, name, isDir)

@@ -144,6 +144,46 @@ func TestAnApplicationBesideTheServerIsAnObstacle(t *testing.T) {
 	}
 }
 
+func TestAProgramInAMulticallBinaryHasItsOwnName(t *testing.T) {
+	for command, want := range map[string]string{
+		"/bin/busybox busybox crond -f":                                           "crond",
+		"/bin/busybox /bin/sleep 9":                                               "sleep",
+		"/bin/coreutils sleep infinity":                                           "sleep",
+		"/bin/coreutils /bin/coreutils --coreutils-prog-shebang=sleep /bin/sleep": "sleep",
+		"/bin/busybox busybox":                                                    "busybox",
+		"/usr/bin/node sleep":                                                     "node",
+	} {
+		words := strings.Fields(command)
+		require.Equal(t, want, process{exe: words[0], args: words[1:]}.program(), command)
+	}
+}
+
+func TestProgramsThatSupportNoCopyAreNamed(t *testing.T) {
+	for command, want := range map[string]string{
+		"/jdk/bin/java -m org.elasticsearch.server/org.elasticsearch.bootstrap.Elasticsearch": "Elasticsearch",
+		"/jdk/bin/java org.opensearch.bootstrap.OpenSearch":                                   "OpenSearch",
+		"/usr/local/bin/dragonfly --logtostderr":                                              "Dragonfly",
+		"/jdk/bin/java -jar shop.jar":                                                         "",
+		"/bin/grep org.elasticsearch.":                                                        "",
+	} {
+		c, words, got := ownContainer(nil), strings.Fields(command), ""
+		c.others = []process{{exe: words[0], args: words}}
+		for _, s := range c.unsupported() {
+			got += s.Engine
+		}
+		require.Equal(t, want, got, command)
+	}
+}
+
+func TestMongoDBWithoutAJournalIsStopped(t *testing.T) {
+	config := writeFile(t, t.TempDir()+"/mongod.conf", "storage:\n  journal:\n    enabled: false\n")
+	for command, want := range map[string]Method{"mongod": Dump, "mongod --nojournal": Stop, "mongod --config " + config: Stop} {
+		s := &Server{Method: Dump, kind: Description{Engine: "MongoDB"}.kind(), container: ownContainer(nil), process: process{args: strings.Fields(command)}}
+		s.checkPause()
+		require.Equal(t, want, s.Method, command)
+	}
+}
+
 func TestExtrasFollowNoLinks(t *testing.T) {
 	volume, extras, outside := t.TempDir(), t.TempDir(), t.TempDir()
 	require.NoError(t, os.Mkdir(volume+"/data", 0o700))

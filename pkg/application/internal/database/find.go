@@ -1,7 +1,9 @@
 package database
 
 import (
+	"cmp"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -41,15 +43,16 @@ func Find(ctx context.Context, boxd client.APIClient, containerID string) (serve
 		if time.Since(started) < startPatience && c.isSettingUp() {
 			return false, nil
 		}
-		servers = c.servers
-		for _, s := range servers {
+		servers = slices.Concat(c.servers, c.unsupported())
+		for _, s := range c.servers {
 			err := s.choose(ctx)
 			isStarting := errors.Is(err, errStarting)
 			if isStarting && time.Since(began) < startPatience {
 				return false, nil
 			}
 			if isStarting {
-				s.Method, s.Why = Stop, "it does not respond"
+				s.fallBack("it does not respond")
+				s.checkPause()
 			} else if err != nil {
 				return false, err
 			}
@@ -89,6 +92,9 @@ func (c *container) recognise(p process) *Server {
 		if at := slices.IndexFunc(files, func(file string) bool { return path.Base(file) == k.lockFile }); at >= 0 {
 			s.Dir = path.Dir(files[at])
 		}
+		if k.accounts != nil {
+			s.Variables = fmt.Sprintf("%.8x", sha256.Sum256(fmt.Appendf(nil, "%q", k.accounts(c))))
+		}
 		if k.marker == "" || c.has(path.Join(s.Dir, k.marker)) {
 			return s
 		}
@@ -127,60 +133,115 @@ func (s *Server) isTemporary() bool {
 func (s *Server) choose(ctx context.Context) error {
 	limited, cancel := context.WithTimeout(ctx, startPatience)
 	defer cancel()
-	s.Method = s.kind.method
+	s.Method, s.IsAlone = s.kind.method, s.checkAlone() == nil
 	err := s.examine(limited)
 	var found obstacle
 	switch {
 	case err == nil || ctx.Err() != nil:
-		return err
 	case limited.Err() != nil:
 		return errStarting
 	case errors.Is(err, command.ErrExited):
-		found = obstacle{Stop, "it has failed to list its tables"}
-	case !errors.As(err, &found):
-		return err
+		found, err = "it has failed to list its tables", nil
+	case errors.As(err, &found):
+		err = nil
 	}
-	s.Method, s.Why = found.method, found.why
-	return nil
+	if found != "" {
+		s.fallBack(found)
+	}
+	if err == nil {
+		s.checkPause()
+	}
+	return err
+}
+
+// fallBack does without the dump. A server that has its data only in memory saves that when it stops.
+func (s *Server) fallBack(why obstacle) {
+	s.Method, s.Why = Pause, string(why)
+	if s.kind.method == SaveFirst {
+		s.Method = Stop
+	}
+}
+
+// checkPause chooses a stop for files that a pause could catch half written.
+func (s *Server) checkPause() {
+	if s.kind.needsStop == nil {
+		return
+	}
+	if why := s.kind.needsStop(s); why != "" {
+		s.Method, s.Why = Stop, why
+	}
 }
 
 func (s *Server) examine(ctx context.Context) error {
-	if s.kind.method != Dump {
-		return s.connect(ctx)
+	if s.isTemporary() {
+		return errTemporary
 	}
-	if err := s.checkAlone(); err != nil {
+	if err := s.connect(ctx); err != nil || s.kind.method != Dump {
 		return err
 	}
-	if err := s.connect(ctx); err != nil {
+	if err := s.countTables(ctx); err != nil {
 		return err
 	}
-	if err := s.kind.survey(ctx, s); err != nil {
-		return err
+	surveyed := s.kind.survey(ctx, s)
+	scattered := s.checkOneDirectory()
+	s.isInOneDir = scattered == nil
+	return cmp.Or(surveyed, scattered, s.checkAlone(), s.checkDumper())
+}
+
+func (s *Server) countTables(ctx context.Context) (err error) {
+	if s.kind.tables == nil {
+		return nil
 	}
-	return s.checkOneDirectory()
+	s.tableIDs, err = s.kind.tables(ctx, s)
+	if err == nil {
+		s.Tables = len(s.tableIDs)
+	}
+	return err
+}
+
+// Recount comes after the copies. It returns how many tables have existed ever since Find, which each copy must therefore
+// have, or -1 if that is unknown.
+func (s *Server) Recount(ctx context.Context) int {
+	ctx, cancel := context.WithTimeout(ctx, startPatience)
+	defer cancel()
+	now := *s
+	if s.Tables < 0 || now.countTables(ctx) != nil {
+		return -1
+	}
+	slices.Sort(now.tableIDs)
+	lasting := 0
+	for _, id := range s.tableIDs {
+		if _, exists := slices.BinarySearch(now.tableIDs, id); exists {
+			lasting++
+		}
+	}
+	return lasting
 }
 
 // checkAlone returns an obstacle if something else in the container could write to the server during a load.
 func (s *Server) checkAlone() error {
 	c := s.container
 	if len(c.servers) > 1 {
-		return obstacle{Pause, "its container runs another server too"}
+		return obstacle("its container runs another server too")
 	}
 	for _, p := range c.others {
 		script := strings.TrimSpace(p.read("comm")) // supervisord's program is Python
 		isHelper := p.isShell() || helpers.MatchString(p.program()) || script == "supervisord"
 		if !c.isInit(p) && !isHelper {
-			return obstacle{Pause, fmt.Sprintf("its container runs %.40q too", p.program())}
+			return obstacle(fmt.Sprintf("its container runs %.40q too", p.program()))
 		}
 	}
 	if s.isTemporary() {
-		return obstacle{Pause, "it may be the temporary server of its entrypoint"}
+		return errTemporary
 	}
 	return nil
 }
 
 // checkOneDirectory returns an obstacle if a link or a mount puts a part of the data elsewhere, where a load would not put it.
 func (s *Server) checkOneDirectory() error {
+	if tablespaces, _ := s.container.list(path.Join(s.Dir, "pg_tblspc")); len(tablespaces) > 0 {
+		return errElsewhere
+	}
 	entries, err := s.container.list(s.Dir)
 	if err != nil {
 		return err
@@ -203,4 +264,7 @@ func (s *Server) checkOneDirectory() error {
 	return nil
 }
 
-var errElsewhere = obstacle{Stop, "a part of its data is outside its data directory"}
+const (
+	errElsewhere obstacle = "a part of its data is outside its data directory"
+	errTemporary obstacle = "it may be the temporary server of its entrypoint"
+)

@@ -27,7 +27,10 @@ type Loading struct {
 	Extras string // a directory on the node with the entries that Owns has rejected. It need not exist
 	Notef  func(string, ...any)
 	// IsCopy says that the dump is of another application. The server then gets the Account and the passwords of its own variables.
+	// Load sets it too if those variables have changed since the dump.
 	IsCopy bool
+	// OnGap, if set, makes the load go on after errors. It gets the client's message about each.
+	OnGap func(message string)
 }
 
 // Load takes a container that was just started with an empty data directory in a mount. It loads the dump, moves the
@@ -44,15 +47,17 @@ func Load(ctx context.Context, boxd client.APIClient, containerID string, l Load
 	return d, nil
 }
 
-// Verify waits until a server that was started on restored files has loaded them, and responds.
-func Verify(ctx context.Context, boxd client.APIClient, containerID string, d Description) error {
+// Verify waits until a server that was started on restored files has recovered them, and responds. It leaves the
+// container stopped, and describes the NEW server.
+func Verify(ctx context.Context, boxd client.APIClient, containerID string, d Description) (Description, error) {
 	if err := d.Check(); err != nil {
-		return err
+		return Description{}, err
 	}
-	if _, err := (instance{boxd, containerID, d.kind()}).awaitResponse(ctx); err != nil {
-		return fmt.Errorf("cannot start %s on the restored files: %w", d.Engine, err)
+	now, err := instance{boxd, containerID, d.kind()}.conclude(ctx)
+	if err != nil {
+		return Description{}, fmt.Errorf("cannot start %s on the restored files: %w", d.Engine, cmp.Or(context.Cause(ctx), err))
 	}
-	return nil
+	return now, nil
 }
 
 // An instance is a container in which we expect a kind of server.
@@ -87,22 +92,31 @@ func (i instance) load(ctx context.Context, l Loading) (d Description, err error
 			return d, err
 		}
 	}
+	l.IsCopy = l.IsCopy || s.HasOtherAccounts(l.Description)
 	if err := s.feed(ctx, l); err != nil {
 		return d, err
 	}
 	if err := i.restart(ctx, s, func() error { return dir.receive(l.Extras, late) }); err != nil {
 		return d, err
 	}
-	s, err = i.awaitResponse(ctx)
+	return i.conclude(ctx)
+}
+
+// conclude waits for the server, counts its tables if it can log in, and stops it.
+func (i instance) conclude(ctx context.Context) (Description, error) {
+	s, err := i.awaitResponse(ctx)
 	if err != nil {
-		return d, err
+		return Description{}, err
 	}
-	d = l.Description
-	d.Dir, d.Tables = s.Dir, -1
-	if s.Method == Dump && i.kind.survey(ctx, s) == nil {
-		d.Tables = s.Tables
+	if s.isLoggedIn {
+		if err := s.countTables(ctx); err != nil {
+			return Description{}, fmt.Errorf("cannot list its tables: %w", err)
+		}
 	}
-	return d, i.stop(ctx, s)
+	if i.kind.method != Dump { // only a trial starts such a one, and discards its files
+		return s.Description, nil
+	}
+	return s.Description, i.stop(ctx, s)
 }
 
 // feed streams the dump into the client.

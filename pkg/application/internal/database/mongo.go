@@ -15,6 +15,7 @@ var (
 	// The next two match an option, or a line of the configuration that is no comment.
 	mongoReplication = regexp.MustCompile(`(?m)^[^#\n]*\b(replSet|replSetName|shardsvr|configsvr|clusterRole)\b`)
 	mongoDirectories = regexp.MustCompile(`(?mi)^--\w*directory(PerDB|ForIndexes)|^[^#\n]*directory(PerDB|ForIndexes)\W+true`)
+	mongoNoJournal   = regexp.MustCompile(`(?m)^--nojournal$|^\s*journal:\s*\{?\s*enabled:\s*false`)
 	mongoConfig      = regexp.MustCompile(`(?m)^(?:--config|-f)[=\n](.+)`)
 )
 
@@ -31,25 +32,47 @@ func mongoCommand(s *Server, program string, input io.Reader, args ...string) co
 	return c
 }
 
-func logInToMongo(ctx context.Context, s *Server) error {
+// mongoSettings returns the server's options, each on a line, and its configuration file.
+func mongoSettings(s *Server) string {
 	settings := strings.Join(s.process.args, "\n")
 	if file := mongoConfig.FindStringSubmatch(settings); file != nil {
 		settings += "\n" + s.container.read(file[1])
 	}
+	return settings
+}
+
+// mongoNeedsStop is for the versions before 6.1, in which the journal can be turned off.
+func mongoNeedsStop(s *Server) string {
+	if mongoNoJournal.MatchString(mongoSettings(s)) {
+		return "its journal is off"
+	}
+	return ""
+}
+
+// mongoRoot returns the zero value if the variables have no password.
+func mongoRoot(c *container) login {
+	password := c.variable("MONGO_INITDB_ROOT_PASSWORD", "MONGODB_INITDB_ROOT_PASSWORD", "MONGODB_ROOT_PASSWORD")
+	if password == "" {
+		return login{}
+	}
+	user := c.variable("MONGO_INITDB_ROOT_USERNAME", "MONGODB_INITDB_ROOT_USERNAME", "MONGODB_ROOT_USER")
+	return login{user: cmp.Or(user, "root"), password: password}
+}
+
+func logInToMongo(ctx context.Context, s *Server) error {
+	if err := s.checkDumper(); err != nil {
+		return err
+	}
+	settings := mongoSettings(s)
 	switch {
 	case mongoReplication.MatchString(settings):
-		return obstacle{Stop, "it is a member of a replica set"}
+		return obstacle("it is a member of a replica set")
 	case mongoDirectories.MatchString(settings):
-		return obstacle{Stop, "it keeps its data in subdirectories"}
+		return obstacle("it keeps its data in subdirectories")
 	case len(s.listeners.ports) == 0:
 		return errStarting
 	}
-	var logins []login
-	if password := s.container.variable("MONGO_INITDB_ROOT_PASSWORD", "MONGODB_INITDB_ROOT_PASSWORD", "MONGODB_ROOT_PASSWORD"); password != "" {
-		user := s.container.variable("MONGO_INITDB_ROOT_USERNAME", "MONGODB_INITDB_ROOT_USERNAME", "MONGODB_ROOT_USER")
-		logins = append(logins, login{user: cmp.Or(user, "root"), password: password})
-	}
-	return s.tryLogins(append(logins, login{}), func() error {
+	return s.tryLogins([]login{mongoRoot(s.container), {}}, func() error {
 		return s.run(ctx, mongoCommand(s, s.dumper, nil, "--db=admin", "--collection=system.version"))
 	})
 }
@@ -63,7 +86,7 @@ func surveyMongo(ctx context.Context, s *Server) error {
 	}
 	archive, err := s.output(ctx, mongoCommand(s, s.dumper, nil, args...))
 	if strings.Contains(archive, "\x02collection\x00") { // a field of BSON in the description of each
-		return obstacle{Stop, "a dump would lack the collections in its database local"}
+		return obstacle("a dump would lack the collections in its database local")
 	}
 	return err
 }
@@ -76,6 +99,10 @@ func dumpMongo(ctx context.Context, s *Server, w io.Writer) error {
 
 // loadMongo keeps the accounts that the entrypoint has created: with --drop, the tool would replace its own before it
 // builds the indexes, and be logged out. It skips a second document with the same _id, which a dump under writes may have.
-func loadMongo(ctx context.Context, s *Server, _ Loading, dump io.Reader) error {
-	return s.run(ctx, mongoCommand(s, s.client, dump, "--bypassDocumentValidation"))
+func loadMongo(ctx context.Context, s *Server, l Loading, dump io.Reader) error {
+	c := mongoCommand(s, s.client, dump, "--bypassDocumentValidation")
+	if l.OnGap != nil {
+		return salvageInMongo(ctx, s, c, l.OnGap)
+	}
+	return s.run(ctx, c)
 }

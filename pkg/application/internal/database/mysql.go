@@ -92,8 +92,19 @@ func logInToMySQL(ctx context.Context, s *Server) error {
 
 // listDatabases returns those of the users. MariaDB also lists directories whose names no database can have.
 func listDatabases(ctx context.Context, s *Server) ([]string, error) {
-	text, err := queryMySQL(ctx, s, "SELECT schema_name FROM information_schema.schemata WHERE schema_name NOT LIKE '#mysql50#%' AND BINARY schema_name NOT IN "+systemSchemas)
+	text, err := queryMySQL(ctx, s, "SELECT schema_name FROM information_schema.schemata WHERE schema_name NOT LIKE '#mysql50#%' AND BINARY schema_name NOT IN "+systemSchemas+allRows)
 	return strings.FieldsFunc(text, func(r rune) bool { return r == '\n' }), err
+}
+
+// usersTables selects the tables that are neither views nor the server's own.
+const usersTables = "FROM information_schema.tables WHERE table_type <> 'VIEW' AND BINARY table_schema NOT IN " + systemSchemas
+
+// allRows ends a query that the server's sql_select_limit must not cut short.
+const allRows = " LIMIT 18446744073709551615"
+
+func tablesOfMySQL(ctx context.Context, s *Server) ([]string, error) {
+	text, err := queryMySQL(ctx, s, "SELECT HEX(CONCAT_WS(' ', table_schema, table_name, create_time)) "+usersTables+allRows)
+	return strings.Fields(text), err
 }
 
 func surveyMySQL(ctx context.Context, s *Server) (err error) {
@@ -102,32 +113,44 @@ func surveyMySQL(ctx context.Context, s *Server) (err error) {
 	if err != nil {
 		return err
 	}
-	databaseDirs, err := sortDirs(s)
-	if err != nil {
+	if err := checkOwnership(ctx, s); err != nil {
 		return err
 	}
-	text, err := queryMySQL(ctx, s, `SELECT COUNT(*), COALESCE(SUM(engine <> 'InnoDB'), 0),
-		COALESCE(SUM(table_type = 'SYSTEM VERSIONED' OR create_options LIKE '%ENCRYPTION=_Y%'), 0), @@sql_select_limit < 18446744073709551615
-		FROM information_schema.tables WHERE table_type <> 'VIEW' AND BINARY table_schema NOT IN `+systemSchemas)
+	text, err := queryMySQL(ctx, s, `SELECT COALESCE(SUM(engine <> 'InnoDB'), 0),
+		COALESCE(SUM(table_type = 'SYSTEM VERSIONED' OR create_options LIKE '%ENCRYPTION=_Y%'), 0), @@sql_select_limit < 18446744073709551615 `+usersTables)
 	if err != nil {
 		return err
 	}
 	var withoutTransactions, intricate int
 	var limitsRows bool
-	if _, err := fmt.Sscan(text, &s.Tables, &withoutTransactions, &intricate, &limitsRows); err != nil {
+	if _, err := fmt.Sscan(text, &withoutTransactions, &intricate, &limitsRows); err != nil {
 		return errors.New("cannot count the tables")
 	}
-	s.needsLocks = withoutTransactions > 0
+	s.hasTableLocks = withoutTransactions > 0
 	if intricate > 0 {
-		return obstacle{Stop, "a dump would not restore its encrypted or system-versioned tables"}
+		return obstacle("a dump would not restore its encrypted or system-versioned tables")
 	}
 	if limitsRows {
-		return obstacle{Stop, "its sql_select_limit would cut a dump short"}
+		return obstacle("its sql_select_limit would cut a dump short")
 	}
 	if s.NeedsInitScripts {
-		return checkUser(ctx, s, databaseDirs)
+		s.dumpOptions = []string{"--routines", "--events"}
+		return checkDefiners(ctx, s)
 	}
+	findDumpOptions(ctx, s)
 	return nil
+}
+
+// findDumpOptions leaves out what the server cannot list, as with the system tables of an earlier version.
+// The dump has those tables themselves, in the database "mysql".
+func findDumpOptions(ctx context.Context, s *Server) {
+	s.dumpOptions = nil
+	for _, o := range []struct{ option, probe string }{{"--routines", "SHOW FUNCTION STATUS WHERE Db = 'mysql'"}, {"--events", "SHOW EVENTS FROM mysql"}} {
+		_, err := queryMySQL(ctx, s, o.probe)
+		if s.Engine == "MySQL" || !errors.Is(err, command.ErrExited) { // MySQL has them in its data dictionary
+			s.dumpOptions = append(s.dumpOptions, o.option)
+		}
+	}
 }
 
 // sortDirs sets OtherDirs, and counts the directories of the users' databases. That of an empty one may be empty.
@@ -156,17 +179,29 @@ func sortDirs(s *Server) (databaseDirs int, err error) {
 	return databaseDirs, nil
 }
 
-// checkUser returns an obstacle unless the application's account can dump all databases, and load them again.
-func checkUser(ctx context.Context, s *Server, databaseDirs int) error {
-	const noRoot = "root's password is not in the container's variables"
+const noRoot = "root's password is not in the container's variables"
+
+// checkOwnership sets ownsAll. It returns an obstacle unless the login can dump all databases.
+func checkOwnership(ctx context.Context, s *Server) error {
+	databaseDirs, err := sortDirs(s)
+	if err != nil {
+		return err
+	}
 	grants, err := queryMySQL(ctx, s, "SHOW GRANTS")
 	if err != nil {
 		return err
 	}
 	lacksOne := slices.ContainsFunc(s.databases, func(name string) bool { return !grantsAll(grants, name) })
-	if lacksOne || len(s.databases) < max(1, databaseDirs) {
-		return obstacle{Stop, noRoot + ", and the application's account does not own all databases"}
+	seesAll := len(s.databases) >= max(1, databaseDirs)
+	s.ownsAll = !s.NeedsInitScripts || seesAll && !lacksOne
+	if !s.ownsAll {
+		return obstacle(noRoot + ", and the application's account does not own all databases")
 	}
+	return nil
+}
+
+// checkDefiners returns an obstacle unless the application's account can load its dump again.
+func checkDefiners(ctx context.Context, s *Server) error {
 	definers, err := queryMySQL(ctx, s, `SELECT COUNT(*) FROM (
 		SELECT definer, table_schema AS db FROM information_schema.views UNION ALL SELECT definer, trigger_schema FROM information_schema.triggers UNION ALL
 		SELECT definer, routine_schema FROM information_schema.routines UNION ALL SELECT definer, event_schema FROM information_schema.events
@@ -175,9 +210,9 @@ func checkUser(ctx context.Context, s *Server, databaseDirs int) error {
 		return err
 	}
 	if definers != "0" {
-		return obstacle{Stop, noRoot + ", and another account has defined views, triggers, routines or events"}
+		return obstacle(noRoot + ", and another account has defined views, triggers, routines or events")
 	}
-	s.Why = noRoot + ", so the dump lacks the accounts; a restore creates only those of the variables and init scripts"
+	s.Why = noRoot + ", so the dump lacks the accounts"
 	return nil
 }
 
@@ -191,20 +226,9 @@ func grantsAll(grants, database string) bool {
 }
 
 func dumpMySQL(ctx context.Context, s *Server, w io.Writer) error {
-	args := []string{"--routines", "--events", "--triggers", "--hex-blob", "--no-tablespaces"}
+	args := append([]string{"--single-transaction", "--triggers", "--hex-blob", "--no-tablespaces"}, s.dumpOptions...)
 	if s.Engine == "MySQL" {
 		args = append(args, "--set-gtid-purged=OFF")
-	}
-	switch {
-	case !s.needsLocks:
-		args = append(args, "--single-transaction")
-	case s.NeedsInitScripts:
-		args = append(args, "--lock-tables")
-	default:
-		args = append(args, "--lock-all-tables")
-	}
-	if s.needsLocks && s.notef != nil {
-		s.notef("writes to %s wait until its dump has ended, because some of its tables are not InnoDB's", s.Engine)
 	}
 	databases := s.databases
 	if !s.NeedsInitScripts { // the accounts come first, because views need their definers
@@ -239,5 +263,9 @@ func loadMySQL(ctx context.Context, s *Server, l Loading, dump io.Reader) error 
 	}
 	c := mysqlCommand(s, s.client, "--binary-mode", "--comments")
 	c.Stdin = io.MultiReader(strings.NewReader(first.String()), dump)
+	if l.OnGap != nil {
+		c.Words = append(c.Words, "--force")
+		return s.salvage(ctx, c, "ERROR ", l.OnGap)
+	}
 	return s.run(ctx, c)
 }

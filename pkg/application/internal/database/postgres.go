@@ -69,7 +69,7 @@ func queryPostgres(ctx context.Context, s *Server, database, query string) ([]st
 func logInToPostgres(ctx context.Context, s *Server) error {
 	for _, name := range []string{"standby.signal", "recovery.signal", "recovery.conf"} {
 		if s.container.has(path.Join(s.Dir, name)) {
-			return obstacle{Pause, "it is a standby, or in recovery"}
+			return obstacle("it is a standby, or in recovery")
 		}
 	}
 	// The last line of this file has the state, since version 10. A connection before "ready" would be logged as FATAL.
@@ -87,41 +87,52 @@ func logInToPostgres(ctx context.Context, s *Server) error {
 	})
 }
 
-const countOfTables = "SELECT count(*) FROM pg_tables WHERE schemaname !~ '^(pg_|information_schema$)'"
+const (
+	ofUsers       = "!~ '^(pg_|information_schema$)'" // follows the name of a schema
+	countOfTables = "SELECT count(*) FROM pg_tables WHERE schemaname " + ofUsers
+)
+
+// tablesOfPostgres also sets Unlogged.
+func tablesOfPostgres(ctx context.Context, s *Server) (ids []string, err error) {
+	const query = "SELECT c.oid, CASE relpersistence WHEN 'u' THEN c.oid::regclass::text END FROM pg_class c " +
+		"JOIN pg_namespace n ON n.oid = relnamespace WHERE relkind IN ('r', 'p') AND nspname " + ofUsers
+	databases, err := queryPostgres(ctx, s, "postgres", "SELECT datname FROM pg_database WHERE datallowconn AND datconnlimit <> -2 AND NOT datistemplate")
+	if err != nil {
+		return nil, err
+	}
+	s.Unlogged = nil
+	for _, database := range databases {
+		values, err := queryPostgres(ctx, s, database, query)
+		if err != nil {
+			return nil, err
+		}
+		for ; len(values) >= 2; values = values[2:] {
+			oid, unlogged := values[0], values[1]
+			ids = append(ids, oid+" "+database)
+			if unlogged != "" {
+				s.Unlogged = append(s.Unlogged, database+"."+unlogged)
+			}
+		}
+	}
+	return ids, nil
+}
 
 func surveyPostgres(ctx context.Context, s *Server) error {
-	if tablespaces, _ := s.container.list(path.Join(s.Dir, "pg_tblspc")); len(tablespaces) > 0 {
-		return errElsewhere
-	}
+	s.Account, _ = postgresAccount(s.container)
 	values, err := queryPostgres(ctx, s, "postgres", "SHOW shared_preload_libraries")
 	if err != nil {
 		return err
 	}
 	if name := intricateExtensions.FindString(values[0]); name != "" {
-		return obstacle{Pause, "a plain dump may not load with its extension " + name}
+		return obstacle("a plain dump may not load with its extension " + name)
 	}
 	closed, err := queryPostgres(ctx, s, "postgres", "SELECT count(*) FROM pg_database WHERE NOT datallowconn AND datconnlimit <> -2 AND datname <> 'template0'")
 	if err != nil {
 		return err
 	}
 	if closed[0] != "0" {
-		return obstacle{Pause, "a dump would lack a database that allows no connections"}
+		return obstacle("a dump would lack a database that allows no connections")
 	}
-	databases, err := queryPostgres(ctx, s, "postgres", "SELECT datname FROM pg_database WHERE datallowconn AND datconnlimit <> -2 AND NOT datistemplate")
-	if err != nil {
-		return err
-	}
-	tables := 0
-	for _, database := range databases {
-		values, err := queryPostgres(ctx, s, database, countOfTables)
-		if err != nil {
-			return err
-		}
-		count, _ := strconv.Atoi(values[0]) // it is only shown
-		tables += count
-	}
-	s.Tables = tables
-	s.Account, _ = postgresAccount(s.container)
 	return nil
 }
 
@@ -140,17 +151,26 @@ func loadPostgres(ctx context.Context, s *Server, l Loading, dump io.Reader) err
 	if err != nil {
 		return err
 	}
-	if err := runInPostgres(ctx, s, "postgres", dump); err != nil || !l.IsCopy {
+	if l.OnGap != nil {
+		err = salvageInPostgres(ctx, s, dump, l.OnGap)
+	} else {
+		err = runInPostgres(ctx, s, "postgres", dump)
+	}
+	if err != nil || !l.IsCopy {
 		return err
 	}
 	return adaptPostgres(ctx, s, l.Account)
 }
 
-func runInPostgres(ctx context.Context, s *Server, database string, script io.Reader) error {
-	c := postgresCommand(s, database, s.client, "-Xq", "-v", "ON_ERROR_STOP=1", "-v", "VERBOSITY=terse")
+func scriptInPostgres(s *Server, database string, script io.Reader, options ...string) command.Command {
+	c := postgresCommand(s, database, append([]string{s.client, "-Xq", "-v", "VERBOSITY=terse"}, options...)...)
 	c.Env[len(c.Env)-1] += " -c client_min_messages=warning"
 	c.Stdin = script
-	return s.run(ctx, c)
+	return c
+}
+
+func runInPostgres(ctx context.Context, s *Server, database string, script io.Reader) error {
+	return s.run(ctx, scriptInPostgres(s, database, script, "-v", "ON_ERROR_STOP=1"))
 }
 
 // sparingRole edits the header of a dump for the role that loads it. That role can be neither dropped nor created,
@@ -171,7 +191,9 @@ func sparingRole(dump io.Reader, role string, isCopy bool) (io.Reader, error) {
 			if !isCopy {
 				last.WriteString(line)
 			}
-		case isCopy && strings.HasPrefix(line, "GRANT "): // since version 16, only the server's first superuser can grant any role
+		case strings.HasPrefix(line, "GRANT ") && (isCopy || !strings.Contains(line, " INHERIT ")):
+			// Since version 16, a grantor needs the admin option, unless it is the server's first superuser. A dump of
+			// such a version, which has INHERIT in each of these lines, grants that option first.
 			header.WriteString(grantor.ReplaceAllString(line, ";"))
 		default:
 			header.WriteString(line)

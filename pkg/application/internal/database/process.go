@@ -43,12 +43,16 @@ func readProcess(pid int) process {
 
 func (p process) isAlive() bool { return p.exe != "" && p.link("exe") == p.exe }
 
-// program returns the name of the executable, or that of BusyBox's applet.
+// program returns the name of the executable or, if that has several programs in it, of the one that runs.
 func (p process) program() string {
-	if name := path.Base(p.exe); name != "busybox" {
+	name := path.Base(p.exe)
+	if !slices.Contains([]string{"busybox", "coreutils", "toybox"}, name) {
 		return name
 	}
-	return path.Base(p.args[0])
+	if path.Base(p.args[0]) != name || len(p.args) < 2 {
+		return path.Base(p.args[0])
+	}
+	return strings.TrimPrefix(p.args[1], "--coreutils-prog-shebang=")
 }
 
 func (p process) children() (found []process) {

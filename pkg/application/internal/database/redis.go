@@ -93,7 +93,7 @@ func logInToRedis(ctx context.Context, s *Server) error {
 	}
 	response, err := askRedis(ctx, s, "BGSAVE", "no-such-option") // which starts no save
 	if strings.HasPrefix(response, "NOPERM") || strings.HasPrefix(response, "ERR unknown command") {
-		return obstacle{Stop, "its command BGSAVE is disabled"}
+		return obstacle("its command BGSAVE is disabled")
 	}
 	return err
 }

@@ -21,6 +21,8 @@ type Server struct {
 	Method Method
 	// Why is a clause for people. It says why the server is not dumped, or what its dump lacks.
 	Why string
+	// IsAlone says that nothing else in the container uses the server, so a second instance shows whether a copy works.
+	IsAlone bool
 
 	kind           *kind
 	container      *container
@@ -30,9 +32,18 @@ type Server struct {
 	login          login
 	notef          func(string, ...any) // if set, it gets the last messages of a client that fails
 
-	databases  []string // those that a dump of MySQL names
-	needsLocks bool     // some of their tables have no transactions
+	isLoggedIn bool
+	isInOneDir bool     // no link, mount or tablespace puts a part of its data elsewhere
+	tableIDs   []string // see kind.tables
+
+	databases     []string // those that a dump of MySQL names
+	dumpOptions   []string
+	ownsAll       bool // the login can read and lock all of those databases
+	hasTableLocks bool // some of their tables have no transactions
 }
+
+// DumpBlocksWrites reports whether a write to some table waits while the dump reads that table.
+func (s *Server) DumpBlocksWrites() bool { return s.hasTableLocks }
 
 // A login is a way to log in that may work.
 type login struct {
@@ -43,15 +54,12 @@ type login struct {
 // errStarting says that a server does not respond yet.
 var errStarting = errors.New("it is still starting")
 
-// An obstacle is a reason for another method than that of the server's kind.
-type obstacle struct {
-	method Method
-	why    string
-}
+// An obstacle is a reason for another method than the one of the server's kind.
+type obstacle string
 
-func (o obstacle) Error() string { return o.why }
+func (o obstacle) Error() string { return string(o) }
 
-var errRefused = obstacle{Stop, "no login with the container's variables works"}
+const errRefused obstacle = "no login with the container's variables works"
 
 // connect finds the clients, and logs in. It may return errStarting or an obstacle.
 func (s *Server) connect(ctx context.Context) (err error) {
@@ -59,15 +67,19 @@ func (s *Server) connect(ctx context.Context) (err error) {
 		return errStarting
 	}
 	s.client, err = s.findProgram(s.kind.client)
-	if err == nil {
-		s.dumper, err = s.findProgram(s.kind.dumper)
-	}
+	s.dumper, _ = s.findProgram(s.kind.dumper) // checkDumper reports that
 	if err == nil {
 		err = s.kind.logIn(ctx, s)
 	}
+	s.isLoggedIn = err == nil
 	if err != nil && (s.isReadingSnapshot() || !s.process.isAlive()) { // the failure says nothing of the next try
 		return errStarting
 	}
+	return err
+}
+
+func (s *Server) checkDumper() error {
+	_, err := s.findProgram(s.kind.dumper)
 	return err
 }
 
@@ -84,7 +96,7 @@ func (s *Server) findProgram(names []string) (string, error) {
 			}
 		}
 	}
-	return "", obstacle{Stop, "the image has no " + names[0]}
+	return "", obstacle("the image has no " + names[0])
 }
 
 // tryLogins keeps the first login that works. The test returns errRefused or the client's exit for one that does not.
@@ -117,7 +129,9 @@ func (s *Server) run(ctx context.Context, c command.Command) (err error) {
 		c.Stdout = io.Discard
 	}
 	messages := &tail{size: 2 << 10}
-	c.Stderr = messages
+	if c.Stderr == nil {
+		c.Stderr = messages
+	}
 	err = command.Run(ctx, s.container.boxd, s.container.ID, c)
 	if err == nil || s.notef == nil {
 		return err
@@ -130,12 +144,12 @@ func (s *Server) run(ctx context.Context, c command.Command) (err error) {
 
 // output returns what a client prints, without the last newline.
 func (s *Server) output(ctx context.Context, c command.Command) (string, error) {
-	const most = 1 << 20
+	const most = 16 << 20
 	out := &tail{size: most}
 	c.Stdout = out
 	err := s.run(ctx, c)
 	if len(out.text) == most {
-		return "", obstacle{Stop, "its response to a query is too long"}
+		return "", obstacle("its response to a query is too long")
 	}
 	return strings.TrimSuffix(string(out.text), "\n"), err
 }

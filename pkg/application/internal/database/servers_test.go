@@ -5,6 +5,7 @@ package database
 import (
 	"bytes"
 	"context"
+	"crypto/rand"
 	"encoding/binary"
 	"io"
 	"net"
@@ -12,6 +13,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -25,13 +27,13 @@ import (
 	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
-// A host stands in for boxd. Its one container is a real server, and it runs one client at a time beside that.
+// A host stands in for boxd. Its one container is a real server, and it runs clients beside that.
 type host struct {
 	client.APIClient
 	t         *testing.T
 	dir, path string
 	pid       int
-	last      *exec.Cmd
+	clients   sync.Map // an *exec.Cmd for each ID
 	env       []string // of the container
 	isCopy    bool     // it loads dumps as those of another application
 }
@@ -100,29 +102,45 @@ func (h *host) ContainerInspect(context.Context, string, client.ContainerInspect
 }
 
 func (h *host) ExecCreate(_ context.Context, _ string, o client.ExecCreateOptions) (created client.ExecCreateResult, _ error) {
-	h.last = h.command(o.Cmd...)
-	h.last.Env = append(h.last.Env, o.Env...)
+	cmd := h.command(o.Cmd...)
+	cmd.Env = append(cmd.Env, o.Env...)
+	created.ID = rand.Text()
+	h.clients.Store(created.ID, &hostedClient{Cmd: cmd, hasExited: make(chan struct{})})
 	return created, nil
 }
 
-func (h *host) ExecAttach(context.Context, string, client.ExecAttachOptions) (attached client.ExecAttachResult, _ error) {
+type hostedClient struct {
+	*exec.Cmd
+	hasExited chan struct{}
+}
+
+func (h *host) client(id string) *hostedClient {
+	found, _ := h.clients.Load(id) // ExecCreate has stored it
+	return found.(*hostedClient)
+}
+
+func (h *host) ExecAttach(_ context.Context, id string, _ client.ExecAttachOptions) (attached client.ExecAttachResult, _ error) {
 	pair, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
 	require.NoError(h.t, err)
 	ours, theirs := os.NewFile(uintptr(pair[0]), ""), os.NewFile(uintptr(pair[1]), "")
 	conn, err := net.FileConn(ours)
 	require.NoError(h.t, err)
 	require.NoError(h.t, ours.Close())
-	h.last.Stdin, h.last.Stdout, h.last.Stderr = theirs, frames{theirs, stdcopy.Stdout}, frames{theirs, stdcopy.Stderr}
+	c := h.client(id)
+	c.Stdin, c.Stdout, c.Stderr = theirs, frames{theirs, stdcopy.Stdout}, frames{theirs, stdcopy.Stderr}
 	go func() {
-		_ = h.last.Run()   // ExecInspect has its exit code
+		_ = c.Run() // ExecInspect has its exit code
+		close(c.hasExited)
 		_ = theirs.Close() // the caller notices a failure
 	}()
 	attached.HijackedResponse = client.NewHijackedResponse(conn, "")
 	return attached, nil
 }
 
-func (h *host) ExecInspect(context.Context, string, client.ExecInspectOptions) (client.ExecInspectResult, error) {
-	return client.ExecInspectResult{ExitCode: h.last.ProcessState.ExitCode()}, nil
+func (h *host) ExecInspect(_ context.Context, id string, _ client.ExecInspectOptions) (client.ExecInspectResult, error) {
+	c := h.client(id)
+	<-c.hasExited
+	return client.ExecInspectResult{ExitCode: c.ProcessState.ExitCode()}, nil
 }
 
 type frames struct {
@@ -136,13 +154,15 @@ func (f frames) Write(p []byte) (int, error) {
 	return len(p), err
 }
 
+const (
+	asPostgres  = "setpriv --reuid postgres --regid postgres --clear-groups "
+	runPostgres = "exec " + asPostgres + `postgres -D data -k "$PWD" -c listen_addresses= -c fsync=off`
+	newPostgres = asPostgres + "initdb --no-sync --wal-segsize 1 data; " + runPostgres
+	psql        = `psql -XAtq -v ON_ERROR_STOP=1 -h "$PWD" -U postgres `
+)
+
 func TestADumpOfPostgresHasAllDatabases(t *testing.T) {
-	const (
-		script = `as='setpriv --reuid postgres --regid postgres --clear-groups'; $as initdb --no-sync data
-			exec $as postgres -D data -k "$PWD" -c listen_addresses= -c fsync=off`
-		psql = `psql -XAtq -v ON_ERROR_STOP=1 -h "$PWD" -U postgres `
-	)
-	h, other := serve(t, script), serve(t, script)
+	h, other := serve(t, newPostgres), serve(t, newPostgres)
 	h.sh(psql + "-c 'create database archive'")
 	h.sh(psql + "archive -c 'create table t as select 7' -c 'alter database archive set default_transaction_read_only = on'")
 	h.copyTo(other)
@@ -152,7 +172,8 @@ func TestADumpOfPostgresHasAllDatabases(t *testing.T) {
 	require.Equal(t, Pause, h.find().Method)
 }
 
-func TestADumpOfMySQLHasAllRows(t *testing.T) {
+// eachMySQL runs a test with MariaDB and with MySQL. That gets a function that starts a server, and a client's command.
+func eachMySQL(t *testing.T, test func(t *testing.T, start func() *host, query string)) {
 	const options = ` --no-defaults --user=root --datadir="$PWD/data"`
 	for _, c := range []struct {
 		server, setUp, client string
@@ -163,16 +184,22 @@ func TestADumpOfMySQLHasAllRows(t *testing.T) {
 	} {
 		t.Run(c.server, func(t *testing.T) {
 			script := c.setUp + "; exec " + c.server + options + ` --socket="$PWD/socket" --skip-networking --loose-mysqlx=OFF`
-			h, other, query := serve(t, script, c.packages...), serve(t, script, c.packages...), c.client+" --no-defaults -N -S socket -e "
-			h.sh(query + "'create database Sys; create table Sys.t select 7'")
-			require.Equal(t, 1, h.find().Tables)
-			h.copyTo(other)
-			require.Equal(t, "7", other.sh(query+"'select * from Sys.t'"))
-
-			h.sh(query + "'set global sql_select_limit = 1000'")
-			require.Equal(t, Stop, h.find().Method)
+			test(t, func() *host { return serve(t, script, c.packages...) }, c.client+" --no-defaults -N -S socket -e ")
 		})
 	}
+}
+
+func TestADumpOfMySQLHasAllRows(t *testing.T) {
+	eachMySQL(t, func(t *testing.T, start func() *host, query string) {
+		h, other := start(), start()
+		h.sh(query + "'create database Sys; create table Sys.t select 7'")
+		require.Equal(t, 1, h.find().Tables)
+		h.copyTo(other)
+		require.Equal(t, "7", other.sh(query+"'select * from Sys.t'"))
+
+		h.sh(query + "'set global sql_select_limit = 1000'")
+		require.Equal(t, Pause, h.find().Method)
+	})
 }
 
 func TestADumpOfMongoDBHasAllCollections(t *testing.T) {
@@ -181,7 +208,7 @@ func TestADumpOfMongoDBHasAllCollections(t *testing.T) {
 	h.sh(insert + "shop")
 	require.Equal(t, Dump, h.find().Method)
 	h.sh(insert + "local")
-	require.Equal(t, Stop, h.find().Method)
+	require.Equal(t, Pause, h.find().Method)
 }
 
 func TestRedisIsStoppedOnlyIfItNeedsASaveThatItRefuses(t *testing.T) {

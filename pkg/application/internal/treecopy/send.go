@@ -30,6 +30,7 @@ type Source struct {
 	seed        maphash.Seed
 	top         *entry
 	skips       func(name string, isDir bool) bool // may be nil
+	keeps       func(name string, isDir bool) bool // likewise
 }
 
 // NewSource takes an absolute path without symbolic links.
@@ -40,6 +41,14 @@ func NewSource(path string) *Source {
 // LeaveOut makes the following passes neither visit nor copy the entries for which skips is true.
 // Their names are relative to the top and have slashes. The top itself is never left out.
 func (s *Source) LeaveOut(skips func(name string, isDir bool) bool) { s.skips = skips }
+
+// Keep makes the following passes leave the entries for which keeps is true as the receiver has them, whatever happens
+// to them here. Their names are as for LeaveOut.
+func (s *Source) Keep(keeps func(name string, isDir bool) bool) { s.keeps = keeps }
+
+func (s *Source) isKept(name string, e *entry) bool {
+	return s.keeps != nil && s.keeps(name, e != nil && e.kind == unix.S_IFDIR)
+}
 
 // An entry is a file as the receiver has it.
 type entry struct {
@@ -224,7 +233,12 @@ func (p *pass) sendChildren(ctx context.Context, parent int, base, name string, 
 		return err
 	}
 	slices.Sort(bases) // the same hard link comes first in each pass
-	for gone := range e.children {
+	children := make(map[string]*entry, len(bases))
+	for gone, had := range e.children {
+		if p.isKept(path.Join(name, gone), had) {
+			children[gone] = had
+			continue
+		}
 		if _, exists := slices.BinarySearch(bases, gone); exists {
 			continue
 		}
@@ -232,8 +246,10 @@ func (p *pass) sendChildren(ctx context.Context, parent int, base, name string, 
 			return err
 		}
 	}
-	children := make(map[string]*entry, len(bases))
 	for _, child := range bases {
+		if p.isKept(path.Join(name, child), e.children[child]) {
+			continue
+		}
 		children[child], err = p.visit(ctx, int(dir.Fd()), child, path.Join(name, child), e.children[child])
 		if err != nil {
 			return err

@@ -42,6 +42,13 @@ const (
 	TablesTag   = "tables=" // of a database, if they were counted
 	CopyTag     = "copy="   // only the cluster's backups have it
 
+	// Release 0.7.0 has written none of the next four.
+
+	ServerTag  = "server="   // the engine of a database whose own files it has
+	ContentTag = "content="  // the size of its files, without journals and the files of a database that can have dumps
+	DumpedTag  = "dumped="   // the size of its dump
+	UsedDump   = "used=dump" // is a whole tag: the trial has passed with the dump, after the files had failed
+
 	// restic takes a stream only as a snapshot of its own. That has DumpOfTag in the place of its service's name, and counts
 	// only once the service has a snapshot with the same DumpTag.
 	DumpTag   = "dump="
@@ -58,13 +65,15 @@ const (
 
 	Incomplete = "incomplete" // restic could not read all files
 	Shrunk     = "shrunk"
-	Partial    = "partial" // it lacks a volume or a directory that could not be copied
+	Partial    = "partial"  // it lacks a volume or a directory that could not be copied
+	Undumped   = "undumped" // it has the files of a database whose dump has failed
 
 	Restored = "restored"
 	Verified = "verified"
 	Failed   = "failed"
-	Empty    = "empty"   // it has no files, or its dump is like that of a new instance
-	Altered  = "altered" // since its trial, as by `restic repair`. No tag has this value
+	Empty    = "empty"    // it has no files, or its dump is like that of a new instance
+	Unproved = "unproved" // it may not be restorable, and no trial has shown that it is
+	Altered  = "altered"  // since its trial, as by `restic repair`. No tag has this value
 )
 
 // Tag returns the rest of the tag that has a beginning, or "".
@@ -94,7 +103,7 @@ func (s Snapshot) Trial() string {
 // HasPassed reports whether it had a trial that succeeded.
 func (s Snapshot) HasPassed() bool { return s.Trial() == Restored || s.Trial() == Verified }
 
-// HasDump reports whether a dump stands for some of its data.
+// HasDump reports whether it has a dump, beside the files of the database or in their place.
 func (s Snapshot) HasDump() bool { return slices.Contains(s.Paths, DumpPath) || s.Tag(DumpTag) != "" }
 
 // HasID takes the beginning of one.

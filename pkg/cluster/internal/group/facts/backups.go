@@ -176,7 +176,7 @@ type Snapshot struct {
 
 	Bytes    int64  `json:"bytes,omitempty"`    // of its data
 	Revision int    `json:"revision,omitempty"` // that has written it
-	Trial    string `json:"trial,omitempty"`    // restored, verified, empty, failed or altered, if it had one
+	Trial    string `json:"trial,omitempty"`    // restored, verified, empty, unproved, failed or altered, if it had one
 }
 
 // DescribeSnapshot names one for people, with its time, its size and a bad result of its trial.
@@ -187,6 +187,9 @@ func DescribeSnapshot(s transfer.Snapshot) string {
 	}
 	if s.Trial() == transfer.Failed {
 		details = append(details, "it has failed its trial")
+	}
+	if s.Trial() == transfer.Unproved {
+		details = append(details, "it is unproved")
 	}
 	if s.Trial() == transfer.Empty {
 		details = append(details, "it looks empty")

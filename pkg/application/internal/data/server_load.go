@@ -6,82 +6,90 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path"
 	"path/filepath"
 	"slices"
+	"strings"
+
+	"github.com/moby/moby/api/pkg/stdcopy"
+	"github.com/moby/moby/client"
 
 	"github.com/corebox-os/corebox/pkg/application/internal/database"
 	"github.com/corebox-os/corebox/pkg/application/internal/observe"
 	"github.com/corebox-os/corebox/pkg/application/internal/spec"
-	"github.com/corebox-os/corebox/pkg/application/internal/state"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
 )
 
-// This file restores a snapshot whose dump the node has chosen. Its files come first. The server then starts on them in a
-// second instance, with an empty data directory, and loads the dump as that is downloaded.
+// This file loads the dump of a server that the node has recognised. The snapshot's other files come first. The server
+// then starts on them in a second instance, with an empty data directory, and loads the dump as that is downloaded.
 
-// fetchServer stages all that the snapshot has.
-func (r *repository) fetchServer(ctx context.Context, facts *state.Facts, s transfer.Snapshot) (filled []arrival, err error) {
-	server, err := decode[savedServer](ctx, r, run{args: []string{"dump", s.ID, transfer.DatabasePath}})
+const (
+	// extrasSuffix makes the name of the directory that takeExtras returns.
+	extrasSuffix = ".extras"
+	// maxGaps is how many of the errors in a salvaged dump are listed.
+	maxGaps = 100
+)
+
+// loadSaved returns those of the setup's arrivals that have got data.
+func (r *serverRestore) loadSaved(ctx context.Context, w way) ([]arrival, error) {
+	dump, err := r.dumpOf(ctx, r.snapshot)
 	if err != nil {
 		return nil, err
 	}
-	if err := server.Check(); err != nil || !spec.IsBelow(server.Target, server.Dir) {
-		return nil, errors.Join(errors.New("the snapshot has a database that this release does not know"), err)
-	}
-	service, files := facts.Services[0], s
-	m, isMounted := service.MountAt(server.Target)
-	isMounted = isMounted && service.KeepsDataIn(m)
-	if !isMounted { // as for the next major version
-		files.Paths = state.Without(s.Paths, func(name string) bool { return name == transfer.FilesPath+stagedName(server.Target) })
-	}
-	mounts, err := r.mountsIn(service, files)
+	extras, err := r.downloadBesideDump(ctx)
 	if err != nil {
 		return nil, err
 	}
-	withFiles := len(mounts)
-	for _, target := range writableDirs(service, true) {
-		if !isMounted && !slices.ContainsFunc(mounts, func(m transfer.Mount) bool { return m.Target == target }) {
-			mounts = append(mounts, transfer.Mount{Service: service.Name, Target: target})
+	l := database.Loading{Description: r.server.Description, Extras: extras, IsCopy: r.isForeign}
+	l.Dump = func(ctx context.Context, to io.Writer) error {
+		return r.restic(ctx, run{args: []string{"dump", "--no-lock", dump.ID, transfer.DumpPath}, stdout: to})
+	}
+	gaps := 0
+	if w == bySalvage {
+		l.OnGap = func(message string) {
+			gaps++
+			if gaps <= maxGaps {
+				r.notef("warning: service %s: not loaded: %.300s", r.service.Name, message)
+			}
 		}
 	}
-	arrivals, err := r.expect(ctx, facts, mounts)
-	if err != nil {
-		return nil, err
-	}
-	for i := range arrivals {
-		arrivals[i].isEmpty = i >= withFiles
-	}
-	err = r.withInstanceSpace(ctx, roomsFor(arrivals), func(ctx context.Context) (err error) {
-		filled, err = r.restoreServer(ctx, s, server, setup{arrivals: arrivals})
-		return err
-	})
-	return filled, err
-}
-
-// restoreServer returns those of the setup's arrivals that have got data.
-func (r *repository) restoreServer(ctx context.Context, s transfer.Snapshot, server savedServer, u setup) ([]arrival, error) {
-	dump, err := r.dumpOf(ctx, s)
-	if err != nil {
-		return nil, err
-	}
-	if err := r.downloadAll(ctx, s, u.arrivals); err != nil {
-		return nil, err
-	}
-	extras, err := r.takeExtras(server, u.arrivals, func(to string) error {
-		return r.download(ctx, s, transfer.FilesPath+stagedName(server.Target), to)
-	})
-	if err != nil {
-		return nil, err
-	}
 	r.notef("loading the dump into a new instance of %s, which has no network", r.service.Name)
-	loaded, now, err := r.loadServer(ctx, u, database.Loading{Description: server.Description, Extras: extras, IsCopy: r.isForeign, Dump: func(ctx context.Context, to io.Writer) error {
-		return r.restic(ctx, run{args: []string{"dump", "--no-lock", dump.ID, transfer.DumpPath}, stdout: to})
-	}})
+	loaded, now, err := r.loadServer(ctx, r.setup, l)
 	defer loaded.remove(ctx)
+	if gaps > maxGaps {
+		r.notef("warning: service %s: the load has printed %d further lines of errors", r.service.Name, gaps-maxGaps)
+	}
+	if err == nil {
+		err = r.compare(now)
+	}
 	if err != nil {
 		return nil, err
 	}
 	return loaded.handOverServer(ctx, now)
+}
+
+// downloadBesideDump stages the files that the dump does not stand for, and returns the result of takeExtras.
+// It leaves the server's own files in the repository, where they may be what is damaged.
+func (r *serverRestore) downloadBesideDump(ctx context.Context) (extras string, err error) {
+	const mostEntries = 5000 // as arguments of restic. The load ignores the others
+	name := transfer.FilesPath + stagedName(r.server.Target)
+	dir, _ := spec.Below(r.server.Target, r.server.Dir)
+	var without []string
+	for _, entry := range r.server.Entries[:min(len(r.server.Entries), mostEntries)] {
+		without = append(without, path.Join(name, dir, entry))
+	}
+	fetch := func(to string) error { return r.download(ctx, r.snapshot, name, to, without...) }
+	for _, a := range r.setup.arrivals {
+		if a.Target == r.server.Target && !a.isEmpty {
+			err = fetch(a.staged)
+		} else {
+			err = r.downloadAll(ctx, r.snapshot, []arrival{a})
+		}
+		if err != nil {
+			return "", err
+		}
+	}
+	return r.takeExtras(r.server, r.setup.arrivals, fetch)
 }
 
 // dumpOf returns the snapshot that has the dump of another.
@@ -120,7 +128,7 @@ func (r *repository) takeExtras(server savedServer, arrivals []arrival, fetch fu
 	if observe.RealPath(dir) != dir {
 		return "", fmt.Errorf("the data directory %s leads through a symbolic link", server.Dir)
 	}
-	extras = top + ".extras"
+	extras = top + extrasSuffix
 	if err := os.Rename(dir, extras); err != nil {
 		return "", err
 	}
@@ -151,7 +159,26 @@ func (r *repository) loadServer(ctx context.Context, u setup, l database.Loading
 	if err != nil && i.withheld != "" && !errors.Is(err, errDamaged) && ctx.Err() == nil {
 		err = hindrance("its dump does not load without " + i.withheld)
 	}
+	if err == nil && !u.isTrial {
+		i.showNewPassword(ctx)
+	}
 	return i, now, err
+}
+
+// showNewPassword passes on the password that an image's entrypoint has invented for root. The instance's log is about to go.
+func (i *instance) showNewPassword(ctx context.Context) {
+	log, err := i.Docker.Client().ContainerLogs(ctx, i.container.ID, client.ContainerLogsOptions{ShowStdout: true, ShowStderr: true})
+	if err != nil {
+		i.notef("warning: cannot look for a new password in the log of %s: %v", i.service.Name, err)
+		return
+	}
+	defer func() { _ = log.Close() }() // it was only read
+	shown := &lines{each: func(line string) {
+		if strings.Contains(line, "GENERATED ROOT PASSWORD") {
+			i.notef("%s | %s", i.service.Name, line)
+		}
+	}}
+	_, _ = stdcopy.StdCopy(shown, shown, log) // the data is restored in any case
 }
 
 // handOverServer stages the data directory if the instance has made that elsewhere. It returns the arrivals that have data.

@@ -1,0 +1,123 @@
+//go:build full
+
+package database
+
+import (
+	"bufio"
+	"bytes"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/application/internal/treecopy"
+)
+
+func copyOnce(t *testing.T, source *treecopy.Source, to string) {
+	var stream bytes.Buffer
+	require.NoError(t, source.Send(t.Context(), &stream, false))
+	require.NoError(t, treecopy.Apply(bufio.NewReader(&stream), to))
+}
+
+func TestABaseBackupHasTheWritesUpToItsLastPass(t *testing.T) {
+	h := serve(t, newPostgres)
+	sql := func(statements ...string) string {
+		return h.sh(psql + "-c '" + strings.Join(statements, "' -c '") + "'")
+	}
+	churn := []string{"insert into t select generate_series(1, 30000)", "select pg_switch_wal()", "checkpoint"}
+	sql("create table t (n int)", "create table dropped as select 1", "create unlogged table cache (n int)")
+	sql(churn...) // which leaves recycled segments
+	sql(churn...)
+	s := h.find()
+	require.Equal(t, []string{"postgres.cache"}, s.Unlogged)
+
+	b := s.BeginBaseBackup(t.Context())
+	require.NotNil(t, b)
+	defer b.Close()
+	source, copied := treecopy.NewSource(s.Dir), filepath.Join(h.dir, "copy")
+	source.LeaveOut(func(name string, _ bool) bool { return b.Skips(name) })
+	copyOnce(t, source, copied)
+	sql(churn...)
+	require.NoError(t, b.End(t.Context()))
+	source.Keep(func(name string, _ bool) bool { return b.Keeps(name) })
+	sql("drop table dropped", "create table dropped (n int)", "vacuum full t", "vacuum full pg_authid")
+	sql(churn...)
+	sql(churn...)
+	copyOnce(t, source, copied)
+	dir, err := os.OpenRoot(copied)
+	require.NoError(t, err)
+	require.NoError(t, b.Complete(dir))
+	require.Equal(t, 2, s.Recount(t.Context()), "one of the three tables is another now")
+
+	current := sql("select pg_walfile_name(pg_current_wal_insert_lsn() + 1)")
+	segments, err := filepath.Glob(copied + "/pg_wal/0*")
+	require.NoError(t, err)
+	require.LessOrEqual(t, filepath.Base(segments[len(segments)-1]), current, "recycled segments are left out")
+	restored := serve(t, "cp -a "+copied+" data; "+runPostgres)
+	require.Equal(t, "150000\n0", restored.sh(psql+"-c 'select count(*) from t' -c 'select count(*) from pg_replication_slots'"))
+
+	require.NoError(t, dir.Remove(b.first))
+	require.ErrorContains(t, b.Complete(dir), "has removed WAL")
+	require.NoError(t, dir.Close())
+	b.Close()
+	require.Eventually(t, func() bool { return sql("select count(*) from pg_replication_slots") == "0" }, startPatience, lockTime/100)
+}
+
+func TestPostgresWithoutSlotsTakesNoBaseBackup(t *testing.T) {
+	h := serve(t, newPostgres+" -c max_replication_slots=0")
+	require.Nil(t, h.find().BeginBaseBackup(t.Context()))
+}
+
+func TestALockHoldsOnlyTheTablesWithoutAJournal(t *testing.T) {
+	eachMySQL(t, func(t *testing.T, start func() *host, query string) {
+		h := start()
+		h.sh(query + "'create database wiki; create table wiki.pages (n int)'")
+		lock, err := h.find().Lock(t.Context())
+		require.NoError(t, err)
+		require.Nil(t, lock)
+
+		h.sh(query + "'create table wiki.`an ``index` (n int) engine MyISAM'")
+		write := func(table string) error {
+			return h.command("sh", "-c", query+"'set lock_wait_timeout = 1; insert into wiki."+table+" values (1)'").Run()
+		}
+		s := h.find()
+		lock, err = s.Lock(t.Context())
+		require.NoError(t, err)
+		require.NoError(t, write("pages"))
+		require.Error(t, write("`an ``index`"))
+		require.NoError(t, lock.Release(t.Context()))
+		require.NoError(t, write("`an ``index`"))
+
+		lock, err = s.Lock(t.Context())
+		require.NoError(t, err)
+		h.sh(query + "'insert into wiki.`an ``index` values (2)'") // it waits until the server has ended the lock
+		require.ErrorContains(t, lock.Release(t.Context()), "has ended before")
+
+		s.ownsAll = false
+		s.checkPause()
+		require.Equal(t, Stop, s.Method, "a login that cannot lock them")
+	})
+}
+
+func TestASalvageLoadsTheRestAndListsTheErrors(t *testing.T) {
+	h, other := serve(t, newPostgres), serve(t, newPostgres)
+	h.sh(psql + `-c "create function is_short(t text) returns bool immutable language sql as 'select length(t) < 99'" \
+		-c "create function is_valid(t text) returns bool immutable language plpgsql as 'begin return is_short(t); end'" \
+		-c "create function is_new(n int) returns bool immutable language sql as 'select true'" \
+		-c "create table a_lost (n int check (is_new(n)))" -c "insert into a_lost values (1)" \
+		-c "create or replace function is_new(n int) returns bool immutable language sql as 'select false'" \
+		-c "create table orders (name text check (is_valid(name)))" -c "insert into orders values ('monday')"`)
+	var dump bytes.Buffer
+	from, to := h.find(), other.find()
+	require.NoError(t, from.Dump(t.Context(), &dump, t.Logf))
+	l := Loading{Description: from.Description}
+	require.Error(t, to.kind.load(t.Context(), to, l, bytes.NewReader(dump.Bytes())))
+
+	var gaps []string
+	l.OnGap = func(message string) { gaps = append(gaps, message) }
+	require.NoError(t, to.kind.load(t.Context(), to, l, &dump))
+	require.Equal(t, "monday", other.sh(psql+"-c 'table orders'"))
+	require.Contains(t, strings.Join(gaps, "\n"), "COPY public.a_lost")
+}

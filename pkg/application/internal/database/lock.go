@@ -1,0 +1,122 @@
+package database
+
+import (
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+)
+
+// This file makes the files of MariaDB and MySQL fit for a paused copy. InnoDB recovers from any instant by itself.
+// The tables of other engines are flushed and locked. Only those are, because a global lock waits for the longest
+// query, and in MySQL keeps the writes waiting even after it has given up.
+
+const (
+	// lockTime is how long an attempt to get the lock may keep writes waiting.
+	lockTime     = 2 * time.Second
+	lockAttempts = 6
+)
+
+// unsafeTableFiles are those of MyISAM, CSV, ARCHIVE and Aria, which may have no journal.
+var unsafeTableFiles = regexp.MustCompile(`\.(MYD|CSV|ARZ|MAD)$`)
+
+// A Lock keeps a server from writing to some tables. The server ends it by itself after 10 seconds.
+type Lock struct {
+	Began   time.Time // when writes began to wait
+	session *session
+}
+
+// Lock comes right before the pause. It returns nil if the server needs no lock.
+func (s *Server) Lock(ctx context.Context) (lock *Lock, err error) {
+	if !s.ownsAll {
+		return nil, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, startPatience)
+	defer cancel()
+	_, _ = queryMySQL(ctx, s, "FLUSH NO_WRITE_TO_BINLOG ENGINE LOGS") // without the privilege, the server does so within a second
+	for attempt := range lockAttempts {
+		mayFlush := !s.NeedsInitScripts && attempt == 0 // a flush also waits for the readers
+		lock, err = s.lockTables(ctx, mayFlush)
+		if err == nil {
+			return lock, nil
+		}
+		select {
+		case <-ctx.Done():
+		case <-time.After(time.Second): // for the writes that have waited
+		}
+	}
+	return nil, fmt.Errorf("cannot lock the tables of %s that are not InnoDB's: %w", s.Engine, err)
+}
+
+func (s *Server) lockTables(ctx context.Context, mayFlush bool) (*Lock, error) {
+	tables, err := s.tablesToLock(ctx)
+	if err != nil || len(tables) == 0 {
+		return nil, err
+	}
+	statement := "LOCK TABLES " + strings.Join(tables, " READ, ") + " READ"
+	if mayFlush {
+		statement = "FLUSH NO_WRITE_TO_BINLOG TABLES " + strings.Join(tables, ", ") + " WITH READ LOCK"
+	}
+	client := mysqlCommand(s, s.client, "--batch", "--skip-column-names", "--unbuffered", "--skip-reconnect", "--binary-mode")
+	lock := &Lock{session: s.open(ctx, client)}
+	_, err = lock.session.ask(ctx, "SET SESSION lock_wait_timeout = 1, wait_timeout = 10")
+	if err == nil {
+		brief, cancel := context.WithTimeout(ctx, lockTime)
+		defer cancel()
+		lock.Began = time.Now()
+		_, err = lock.session.ask(brief, statement)
+	}
+	if err != nil {
+		lock.session.close()
+		return nil, err
+	}
+	return lock, nil
+}
+
+// tablesToLock returns their names in quotes. It leaves out the engines that have a journal, or no files here.
+func (s *Server) tablesToLock(ctx context.Context) (tables []string, err error) {
+	const query = "SELECT HEX(table_schema), HEX(table_name) " + usersTables + " AND engine IN ('MyISAM', 'Aria', 'CSV', 'ARCHIVE')"
+	text, err := queryMySQL(ctx, s, query+allRows)
+	for line := range strings.Lines(text) {
+		var names []string
+		for _, field := range strings.Fields(line) {
+			name, _ := hex.DecodeString(field) // the server refuses a wrong name
+			names = append(names, quote("`", string(name)))
+		}
+		tables = append(tables, strings.Join(names, "."))
+	}
+	return tables, err
+}
+
+// Release comes right after the pause. It fails if the lock has not lasted.
+func (l *Lock) Release(ctx context.Context) error {
+	defer l.session.close()
+	brief, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	if _, err := l.session.ask(brief, "UNLOCK TABLES"); err != nil {
+		return errors.New("the lock on the tables has ended before the pause did")
+	}
+	return nil
+}
+
+// mysqlNeedsStop goes by the files, because the login may not see all tables.
+func mysqlNeedsStop(s *Server) string {
+	if s.ownsAll {
+		return ""
+	}
+	dirs, _ := s.container.list(s.Dir) // the copy reports that
+	for _, dir := range dirs {
+		files, _ := s.container.list(path.Join(s.Dir, dir.Name())) // it may be no directory
+		hasUnsafe := slices.ContainsFunc(files, func(f fs.DirEntry) bool { return unsafeTableFiles.MatchString(f.Name()) })
+		if hasUnsafe && !internalDirs.MatchString(dir.Name()) {
+			return "some of its tables are not InnoDB's, and no login with the container's variables can lock them"
+		}
+	}
+	return ""
+}

@@ -1,0 +1,86 @@
+package database
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"strings"
+
+	"github.com/corebox-os/corebox/pkg/application/internal/command"
+)
+
+// This file loads all that it can of a dump whose plain load fails. See Loading.OnGap.
+
+// salvage runs a client that goes on after errors, and passes on those of its messages that have a mark.
+// It fails only if the client has not got to the end of the dump.
+func (s *Server) salvage(ctx context.Context, c command.Command, mark string, onGap func(string)) error {
+	input := &watchedInput{Reader: c.Stdin}
+	messages, stderr := io.Pipe()
+	c.Stdin, c.Stderr = input, stderr
+	gaps := make(chan int)
+	go func() { gaps <- passGaps(messages, mark, onGap) }()
+	err := s.run(ctx, c)
+	_ = stderr.Close() // it does not fail
+	hasGaps := <-gaps > 0
+	if errors.Is(err, command.ErrExited) && hasGaps && input.hasEnded {
+		return nil
+	}
+	return err
+}
+
+func passGaps(messages io.Reader, mark string, onGap func(string)) (count int) {
+	lines := bufio.NewReader(messages)
+	for {
+		line, _, err := lines.ReadLine() // the rest of a long line counts as another
+		if err != nil {
+			return count
+		}
+		if _, message, isGap := strings.Cut(string(line), mark); isGap {
+			onGap(strings.TrimSpace(message))
+			count++
+		}
+	}
+}
+
+type watchedInput struct {
+	io.Reader
+	hasEnded bool
+}
+
+func (w *watchedInput) Read(p []byte) (int, error) {
+	count, err := w.Reader.Read(p)
+	w.hasEnded = errors.Is(err, io.EOF)
+	return count, err
+}
+
+// salvageInPostgres also gives the load the usual search path. A dump empties that, and so breaks each function in a
+// constraint, an index or a generated column that calls another without its schema.
+func salvageInPostgres(ctx context.Context, s *Server, dump io.Reader, onGap func(string)) error {
+	const setting = "SELECT pg_catalog.set_config('search_path', "
+	isInRows := false
+	dump = editLines(dump, func(line []byte) ([]byte, error) {
+		switch {
+		case isInRows:
+			isInRows = string(line) != "\\.\n"
+		case bytes.HasPrefix(line, []byte("COPY ")):
+			isInRows = true
+		case string(line) == setting+"'', false);\n":
+			return []byte(setting + "'pg_catalog, public', false);\n"), nil
+		}
+		return line, nil
+	})
+	// psql then follows each "ERROR:  " with the "STATEMENT:  " that has failed.
+	c := scriptInPostgres(s, "postgres", dump, "--echo-errors")
+	return s.salvage(ctx, c, ":  ", onGap)
+}
+
+// salvageInMongo relies on the tool's order: it builds the indexes after it has loaded all documents, and stops at the
+// first index that fails.
+func salvageInMongo(ctx context.Context, s *Server, c command.Command, onGap func(string)) error {
+	return s.salvage(ctx, c, "Failed: ", func(message string) {
+		onGap(message)
+		onGap("further indexes may be missing too")
+	})
+}
