@@ -61,7 +61,7 @@ func TestBackupCosts(t *testing.T) {
 	o.setBackups()
 
 	// plain runs a script beside the node, with the same builds of Postgres and restic.
-	path := o.conda("postgresql=17.10") + "/bin:" + o.conda("restic=0.18.1") + "/bin:" + os.Getenv("PATH")
+	path := o.conda("postgresql=17.10+pgvector") + "/bin:" + o.conda("restic=0.18.1") + "/bin:" + os.Getenv("PATH")
 	plain := func(script string) {
 		cmd := exec.Command("bash", "-ec", "set -o pipefail; "+script)
 		cmd.Env = []string{

@@ -14,63 +14,93 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
+// A savedDatabase has a Compose file in testdata/databases, whose client has its commands in variables.
+type savedDatabase struct {
+	name   string
+	push   func()
+	method string // in the output of the backup
+	source string // in the output of the restore
+}
+
 // TestDatabasesComeBack backs up and restores each database under a stream of writes. No Compose file mentions backups.
+// After its last trial, each gets content that is valid, and that a dump or a plain copy does not bring back.
 func TestDatabasesComeBack(t *testing.T) {
-	o := newPlainOperator(t, 1)
-	o.pushRestic()
-	o.startS3()
-	o.Write(o.Dir+"/password", "at-least-12-chars\n")
-	o.appctl(o.Dir, "backups", s3Bucket, "--yes", "--password-file", "password", "--env", "AWS_ACCESS_KEY_ID="+s3User, "--env", "AWS_SECRET_ACCESS_KEY="+s3Secret)
-	for _, c := range []struct {
-		name   string
-		push   func()
-		method string // in the output of the backup
-	}{
-		{"redis", o.pushRedis, "after Redis has written them"},
-		{"sqlite", o.pushSQLite, "in a pause"},
-		{"mysql", o.pushMySQL, "dump of MySQL"},
-		{"mongo", o.pushMongo, "dump of MongoDB"},
+	o := newOperatorWithS3(t)
+	for _, c := range []savedDatabase{
+		{"redis", o.pushRedis, "after Redis has written them", ""},
+		{"sqlite", o.pushSQLite, "in a pause", ""},
+		{"postgres", func() { o.pushPostgresVersion(17) }, "dump of Postgres", "from its files"},
+		{"mariadb", o.pushMariaDB, "dump of MariaDB", "from its files"},
+		{"mysql", o.pushMySQL, "dump of MySQL", "from its files"},
+		{"mongo", o.pushMongo, "dump of MongoDB", "from its files"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			parent := o.T
 			o.T = t
 			defer func() { o.T = parent }()
 			c.push()
-			o.restoreUnderWrites(c.name, c.method)
+			o.restoreUnderWrites(c)
 		})
 	}
 }
 
-func (o *operator) restoreUnderWrites(name, method string) {
-	dir := o.Dir + "/" + name
-	o.Write(dir+"/compose.yaml", o.Read("testdata/databases/"+name+".yaml"))
-	o.Write(dir+"/writer.sh", o.Read("testdata/databases/writer.sh"))
-	o.appctl(dir, "deploy")
-	defer o.appctl(dir, "rm", "--yes")
-	keys := func(pattern string, args ...string) (found []string, err error) {
+func newOperatorWithS3(t *testing.T) *operator {
+	o := newPlainOperator(t, 1)
+	o.pushRestic()
+	o.startS3()
+	o.Write(o.Dir+"/password", "at-least-12-chars\n")
+	o.appctl(o.Dir, "backups", s3Bucket, "--yes", "--password-file", "password", "--env", "AWS_ACCESS_KEY_ID="+s3User, "--env", "AWS_SECRET_ACCESS_KEY="+s3Secret)
+	return o
+}
+
+// keys waits until the output of appctl has at least 20 matches of a pattern, and returns their first groups.
+func (o *operator) keys(dir, pattern string, args ...string) (found []string) {
+	o.Await("the database has keys", func() error {
 		output, err := o.commandIn(dir, append([]string{"appctl"}, args...)...).CombinedOutput()
+		found = nil
 		for _, match := range regexp.MustCompile(pattern).FindAllSubmatch(output, -1) {
 			found = append(found, string(match[1]))
 		}
 		if err != nil || len(found) < 20 {
-			return nil, fmt.Errorf("%d keys (%v): %.500s", len(found), err, output)
+			return fmt.Errorf("%d keys (%v): %.500s", len(found), err, output)
 		}
-		return found, nil
-	}
-	var acknowledged, stored []string
-	o.Await("the database acknowledges writes", func() (err error) {
-		acknowledged, err = keys(`acknowledged (key-\S+)`, "logs", "client")
-		return err
+		return nil
 	})
-	require.Contains(o.T, o.appctl(dir, "backup"), method)
-	o.appctl(dir, "exec", "client", "sh", "-c", `sh -c "$STORE" key-regretted`)
-	o.appctl(dir, "restore", "--yes")
-	o.Await("the database lists its keys", func() (err error) {
-		stored, err = keys(`(key-\S+)`, "exec", "client", "sh", "-c", `sh -c "$LIST"`)
-		return err
-	})
-	require.Subset(o.T, stored, acknowledged)
+	return found
+}
+
+func (o *operator) restoreUnderWrites(c savedDatabase) {
+	dir := o.Dir + "/" + c.name
+	o.Write(dir+"/compose.yaml", o.Read("testdata/databases/"+c.name+".yaml"))
+	o.Write(dir+"/writer.sh", o.Read("testdata/databases/writer.sh"))
+	o.appctl(dir, "deploy")
+	defer o.appctl(dir, "rm", "--yes")
+	client := func(script string) string { return o.appctl(dir, "exec", "client", "sh", "-c", script) }
+	acknowledged := func() []string { return o.keys(dir, `acknowledged (key-\S+)`, "logs", "--tail", "all", "client") }
+	acknowledged()
+	require.Regexp(o.T, "was (restored on trial|verified)", o.appctl(dir, "backup"))
+
+	client(`sh -ec "$AWKWARD"`)
+	content := client(`sh -ec "$SHOW"`)
+	require.NotEmpty(o.T, content)
+	client("touch /tmp/churn")
+	before := acknowledged()
+	backup := o.appctl(dir, "backup")
+	require.Contains(o.T, backup, c.method)
+	require.NotRegexp(o.T, "on trial|with a stop|warning", backup)
+
+	client(`rm /tmp/churn; sh -c "$STORE" key-regretted`)
+	require.Contains(o.T, o.appctl(dir, "restore", "--yes"), c.source)
+	stored := o.keys(dir, `(key-\S+)`, "exec", "client", "sh", "-c", `sh -c "$LIST"`)
+	require.Subset(o.T, stored, before)
 	require.NotContains(o.T, stored, "key-regretted")
+	require.Equal(o.T, content, client(`sh -ec "$SHOW"`))
+}
+
+func (s *site) pushMariaDB() {
+	layer := s.layer(map[string]string{"entrypoint": "testdata/wordpress/mariadb.sh"})
+	config := v1.Config{Cmd: []string{"entrypoint"}, Env: []string{"PATH=/usr/local/bin:/usr/sbin:/usr/bin:/bin"}}
+	s.pushLayers("mariadb:10", config, layer, s.debian("new", mariadbPackages))
 }
 
 func (s *site) pushRedis() {
@@ -119,15 +149,15 @@ func (s *site) databaseLayer(entrypoint, patterns string, prefixes ...string) v1
 	return s.layerOf(archive)
 }
 
-// pushPostgresVersion pushes postgres:17 or postgres:18, with the variables and the volume of the official image.
+// pushPostgresVersion pushes postgres:17 or postgres:18, with pgvector, and the variables and the volume of the official image.
 func (s *site) pushPostgresVersion(major int) {
-	prefix := s.conda("postgresql=" + map[int]string{17: "17.10", 18: "18.6"}[major])
+	prefix := s.conda("postgresql=" + map[int]string{17: "17.10", 18: "18.6"}[major] + "+pgvector")
 	volume, data := "/var/lib/postgresql/data", "/var/lib/postgresql/data"
 	if major >= 18 {
 		volume, data = "/var/lib/postgresql", fmt.Sprintf("/var/lib/postgresql/%d/docker", major)
 	}
 	layer := s.databaseLayer("testdata/postgres.sh", `bin/postgres bin/initdb bin/pg_ctl bin/pg_isready bin/pg_dump* bin/psql lib/plpgsql.so
-		lib/dict_snowball.so share/*.* share/extension/plpgsql* share/timezonesets share/tsearch_data share/zoneinfo/UTC`, prefix)
+		lib/dict_snowball.so share/*.* lib/vector.so share/extension/plpgsql* share/extension/vector* share/timezonesets share/tsearch_data share/zoneinfo/UTC`, prefix)
 	s.push(fmt.Sprintf("postgres:%d", major), layer, v1.Config{
 		Entrypoint: []string{"docker-entrypoint.sh"}, Cmd: []string{"postgres"}, Volumes: map[string]struct{}{volume: {}}, StopSignal: "SIGINT",
 		Env: append(pathWith(prefix), fmt.Sprint("PG_MAJOR=", major), "PGDATA="+data),

@@ -27,7 +27,7 @@ func (g gitea) pushImages() (old, upgraded string) {
 			Cmd: []string{"entrypoint", "web"}, Volumes: map[string]struct{}{"/data": {}}, Env: []string{"PATH=/usr/local/bin:/usr/bin:/bin:" + bin},
 		})
 	}
-	psql := g.conda("postgresql=17.10") + "/bin/psql"
+	psql := g.conda("postgresql=17.10+pgvector") + "/bin/psql"
 	g.push("gitea/gitea:bad", g.layer(map[string]string{"migrate": "testdata/gitea/migrate.sh"}, psql), v1.Config{
 		Cmd: []string{"migrate", psql}, Volumes: map[string]struct{}{"/data": {}},
 	})

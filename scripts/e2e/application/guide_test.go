@@ -62,7 +62,7 @@ func (r guideReader) typePage(name, page, example, reset string) {
 	parent.Run(name, func(t *testing.T) {
 		r.T = t
 		variables := fmt.Sprintf("export AWS_ACCESS_KEY_ID=%s AWS_SECRET_ACCESS_KEY=%s RESTIC_PASSWORD=of-the-whole-cluster CURL_CA_BUNDLE=%s/pebble.pem PATH=~/.local/bin:$PATH:%s/bin\n",
-			s3User, s3Secret, r.home, r.conda("postgresql=17.10"))
+			s3User, s3Secret, r.home, r.conda("postgresql=17.10+pgvector"))
 		script, shown := scriptOf(t, inLab(page), example)
 		r.findIn(r.typeIn(variables+r.Read("testdata/guide/shell.sh")+reset+script, r.imitate), shown)
 		if name == "domains" { // whose site has a password now

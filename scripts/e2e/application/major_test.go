@@ -17,7 +17,7 @@ func TestAMajorVersionOfPostgres(t *testing.T) {
 	o := newPlainOperator(t, 1)
 	o.pushPostgresVersion(17)
 	o.pushPostgresVersion(18)
-	d, w, n := &database{operator: o, psql: o.conda("postgresql=18.6") + "/bin/psql"}, &owner{operator: o}, o.Nodes[0]
+	d, w, n := &database{operator: o, psql: o.conda("postgresql=18.6+pgvector") + "/bin/psql"}, &owner{operator: o}, o.Nodes[0]
 	const before, since = "/var/lib/postgresql/data", "/var/lib/postgresql"
 	define := func(major int, mounts string) {
 		const format = `
