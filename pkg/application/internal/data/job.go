@@ -15,9 +15,11 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 	"github.com/docker/compose/v5/pkg/api"
+	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/client"
 
 	"github.com/corebox-os/corebox/pkg/application/internal/spec"
+	"github.com/corebox-os/corebox/pkg/application/internal/state"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/runs"
 )
@@ -98,9 +100,23 @@ func (t *task) runJob(ctx context.Context, output io.Writer, notef func(string, 
 
 func (t *task) discardJob(ctx context.Context, name string) {
 	found, err := t.Docker.Client().ContainerInspect(context.WithoutCancel(ctx), name, client.ContainerInspectOptions{})
-	if err == nil && found.Container.Config.Labels[project.GroupLabel] == t.Group {
-		t.discard(ctx, found.Container.ID)
+	if err != nil || found.Container.Config.Labels[project.GroupLabel] != t.Group {
+		return
 	}
+	if err := t.stopJob(context.WithoutCancel(ctx), name, found.Container); err != nil {
+		t.host(t.local).Warnf("cannot stop the job %s: %v", t.Service, err)
+	}
+	t.discard(ctx, found.Container.ID)
+}
+
+// stopJob goes through the host, so that a mounted database gets the journal that the run has left.
+func (t *task) stopJob(ctx context.Context, name string, c container.InspectResponse) error {
+	host := t.host(t.local)
+	mounts, err := host.MountsOf(ctx, c)
+	if err != nil {
+		return err
+	}
+	return host.Stop(ctx, &state.Container{ID: c.ID, Name: name, Service: t.Service, Mounts: mounts})
 }
 
 // createJob waits until neither a turn nor a move is in the way.

@@ -122,7 +122,7 @@ func dataWhere(f *state.Facts, counts func(spec.Service, spec.Place) bool) ([]lo
 			if err != nil {
 				return nil, err
 			}
-			isData, err := hasData(f, found)
+			isData, err := hasData(f, s, found)
 			if err != nil {
 				return nil, fmt.Errorf("cannot find %s of service %s: %w", found.Name, s.Name, err)
 			}
@@ -142,7 +142,7 @@ func dataWhere(f *state.Facts, counts func(spec.Service, spec.Place) bool) ([]lo
 }
 
 // hasData leaves out sockets and devices, and a file of the project that is only not marked read-only.
-func hasData(f *state.Facts, l location) (bool, error) {
+func hasData(f *state.Facts, s spec.Service, l location) (bool, error) {
 	if l.IsRemote {
 		return true, nil
 	}
@@ -150,7 +150,8 @@ func hasData(f *state.Facts, l location) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	isProjects := l.place.Shipped != "" && !f.Written[l.place.Location]
+	isDeclared := slices.Contains(s.Data, s.DataName(l.place)) // as a database is, whose first state a restore must bring back too
+	isProjects := l.place.Shipped != "" && !f.Written[l.place.Location] && !isDeclared
 	return info.IsDir() || info.Mode().IsRegular() && !isProjects, nil
 }
 

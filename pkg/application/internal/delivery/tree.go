@@ -178,6 +178,9 @@ func (s *Tree) IsWritten(source string) bool {
 	return written
 }
 
+// NoteWritten is for a mount whose changes are not in its files yet. It must come BEFORE Mounts.
+func (s *Tree) NoteWritten(source string) { s.written[source] = true }
+
 func (s *Tree) inspect(source string) error {
 	root, err := s.openRoots()
 	if errors.Is(err, fs.ErrNotExist) {

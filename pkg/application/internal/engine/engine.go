@@ -65,7 +65,13 @@ func unlessGone(err error) error {
 
 func (e *Engine) Stop(ctx context.Context, c *state.Container) error {
 	_, err := e.Engine.ContainerStop(ctx, c.ID, client.ContainerStopOptions{})
-	return unlessGone(err)
+	if err != nil {
+		return unlessGone(err)
+	}
+	if err := e.SettleJournals(ctx, c); err != nil { // the container keeps them, and Remove tries again
+		e.Warnf("%v", err)
+	}
+	return nil
 }
 
 func (e *Engine) Restart(ctx context.Context, c *state.Container) error {
@@ -74,6 +80,9 @@ func (e *Engine) Restart(ctx context.Context, c *state.Container) error {
 }
 
 func (e *Engine) Remove(ctx context.Context, c *state.Container) error {
+	if err := e.SettleJournals(ctx, c); err != nil {
+		return err
+	}
 	_, err := e.Engine.ContainerRemove(ctx, c.ID, client.ContainerRemoveOptions{Force: true})
 	return unlessGone(err)
 }

@@ -48,7 +48,8 @@ type Runtime interface {
 	Create(ctx context.Context, u plan.Update) (ids []string, err error)
 	// Start is the ONE way in which a service's container starts, with its hooks.
 	Start(ctx context.Context, c *state.Container) error
-	// Stop is the ONE way in which it stops: drained, and with its signal and its grace period.
+	// Stop is the ONE way in which it stops: drained, and with its signal and its grace period. It then folds the
+	// journals beside the container's mounted files into those files, and Remove fails while that is not possible.
 	Stop(ctx context.Context, c *state.Container) error
 	// Restart stops a container as Stop does, and starts it again even if the caller crashes.
 	Restart(ctx context.Context, c *state.Container) error

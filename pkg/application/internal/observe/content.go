@@ -32,6 +32,7 @@ func (v observation) inspectData() {
 		v.Unreadable = cmp.Or(v.Unreadable, err)
 		return
 	}
+	v.noteJournals(tree)
 	v.HasFiles, v.Files = tree.HasFiles(), tree.Mounts()
 	for _, s := range v.Services {
 		if v.Preview {

@@ -98,14 +98,18 @@ type observation struct {
 	filesDir string // without symbolic links
 }
 
-func (o Observer) look(ctx context.Context, r spec.Request) (observation, error) {
+func (o Observer) begin(r spec.Request) observation {
 	r.Services = slices.Clone(r.Services)
 	facts := &state.Facts{Request: r, Local: o.Local, Volumes: map[string]state.Volume{}}
 	facts.Now, facts.Wants = time.Now(), map[string]condition.Want{}
 	for _, s := range r.Services {
 		facts.Wants[s.Name] = census.WantOf(o.Local, *s.Service)
 	}
-	v := observation{facts, o.Engine, RealPath(o.Local.Path(project.FilesDir))}
+	return observation{facts, o.Engine, RealPath(o.Local.Path(project.FilesDir))}
+}
+
+func (o Observer) look(ctx context.Context, r spec.Request) (observation, error) {
+	v := o.begin(r)
 	if v.boxd == nil {
 		return v, nil
 	}
