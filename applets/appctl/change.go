@@ -102,7 +102,9 @@ func (a *verbs) remove(ctx *ucli.Context) error {
 			return err
 		}
 		for _, data := range before.Data {
-			a.Sayf("%s keeps %s (%s)", data.Node, data.Name, data.Size())
+			if data.IsKept() {
+				a.Sayf("%s keeps %s (%s)", data.Node, data.Name, data.Size())
+			}
 		}
 		a.Sayf("no data was deleted; %s brings the application back, and %s deletes its data", a.Words.Quote("rollback", i.Application), a.Words.Quote("leftovers", i.Application, "--delete"))
 		return nil

@@ -184,8 +184,10 @@ func (g groupVerbs) sayReports(all []group.ServiceReport) {
 		case r.Kind != "backup" || r.Succeeded.IsZero():
 		case r.Proved.IsZero():
 			line += "; no snapshot has passed a trial"
-		default:
+		case r.IsLatestProved:
 			line += "; at " + r.Proved.UTC().Format(time.RFC3339) + " a snapshot was " + r.Proof
+		default:
+			line += "; that snapshot is not proved, and an earlier one passed the last trial at " + r.Proved.UTC().Format(time.RFC3339)
 		}
 		if r.Warning != "" {
 			line += "; " + r.Warning

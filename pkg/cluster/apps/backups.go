@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/cluster/internal/appstatus"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/catalog"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/runs"
@@ -94,7 +95,7 @@ func (c *Client) describeBackups(ctx context.Context, setting *project.ClusterBa
 		if app.Name == ProxyApplication || c.reader.InEffect(app.Name).Digest == "" {
 			continue
 		}
-		p, err := c.reader.Current(ctx, app.Name)
+		p, err := appstatus.WithData(ctx, c.reader.Catalog, app.Name, app.Data)
 		if err != nil {
 			c.Warn(fmt.Sprintf("cannot tell which data %s has: %v", app.Name, err))
 			continue
@@ -110,7 +111,8 @@ func (c *Client) describeBackups(ctx context.Context, setting *project.ClusterBa
 				d.Backup = "none; the last backup has left it out"
 			}
 			for _, stored := range app.Data {
-				if !stored.Leftover && (stored.Name == d.Name || slices.Contains(stored.DataNames, d.Name)) {
+				if !stored.Leftover && stored.IsNamed(d.Name) {
+					d.Node = cmp.Or(d.Node, stored.Node)
 					d.Size, d.Bytes = stored.Size(), d.Bytes+stored.Bytes
 				}
 			}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/depot"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/follower"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/records"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/run"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/nodeapi"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
@@ -85,6 +86,12 @@ func Belongs(ctx context.Context, store clientv3.KV, group, service, node string
 // HasData asks a quorum whether a node has the data of a deployed service, even if it does not run that now.
 func HasData(ctx context.Context, store clientv3.KV, group, service, node string) (bool, error) {
 	return follower.HasData(ctx, store, group, service, node)
+}
+
+// TakesBackups asks a quorum whether a node is the one to back up a deployed service: it has the service's data, or
+// runs the whole group.
+func TakesBackups(ctx context.Context, store clientv3.KV, group, service, node string) (bool, error) {
+	return records.IsHomeOrSole(ctx, store, group, service, node)
 }
 
 // DefinitionOf returns what a snapshot records of the document that a node runs, without its services.

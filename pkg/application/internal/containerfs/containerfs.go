@@ -215,7 +215,9 @@ func (f FS) Remove(name string) error {
 }
 
 // OpenOnNode opens a regular file of the node, which a container may have replaced. Its path has no links.
-func OpenOnNode(name string, flag int) (*os.File, error) { return subtree{base: "/", name: name}.open(flag) }
+func OpenOnNode(name string, flag int) (*os.File, error) {
+	return subtree{base: "/", name: name}.open(flag)
+}
 
 // CreateOnNode creates a private file that does not exist yet, in a directory that a container may have replaced.
 func CreateOnNode(name string) (*os.File, error) {

@@ -16,7 +16,6 @@ import (
 	"github.com/docker/compose/v5/pkg/api"
 	"github.com/docker/compose/v5/pkg/compose"
 	"github.com/moby/moby/client"
-	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/application/internal/observe"
 	"github.com/corebox-os/corebox/pkg/application/internal/plan"
@@ -177,15 +176,9 @@ func locate(f *state.Facts, s spec.Service, p spec.Place) (location, error) {
 	if !spec.IsBelow(observe.RealPath(base), l.place.Path) { // a container can make such a link
 		return l, fmt.Errorf("%s of service %s is a symbolic link to %s", l.Name, s.Name, l.place.Path)
 	}
-	l.IsRemote = isOnNetwork(l.place.Path)
+	l.IsRemote = observe.IsOnNetwork(l.place.Path)
 	l.isExposed = isWritable(f, path.Dir(l.place.Path))
 	return l, nil
-}
-
-func isOnNetwork(name string) bool {
-	var info unix.Statfs_t
-	err := unix.Statfs(name, &info)
-	return err == nil && slices.Contains([]int64{unix.NFS_SUPER_MAGIC, unix.CIFS_SUPER_MAGIC, unix.SMB2_SUPER_MAGIC, unix.CEPH_SUPER_MAGIC}, info.Type)
 }
 
 // destination returns where a service's next container will have a target. It creates a volume that is missing, and adds it to the facts.

@@ -79,7 +79,7 @@ func (t *task) service(ctx context.Context) (project.Service, error) {
 // savedService is service with the backups that it inherits. Those lack their credentials.
 func (t *task) savedService(ctx context.Context) (project.Service, error) {
 	s, err := t.service(ctx)
-	if err != nil || len(s.Data) == 0 || s.Tasks().Backup != nil {
+	if err != nil || !s.MayHaveData() || s.Tasks().Backup != nil {
 		return s, err
 	}
 	setting, _, err := runs.ReadSetting(ctx, t.store)
@@ -87,7 +87,7 @@ func (t *task) savedService(ctx context.Context) (project.Service, error) {
 		return s, err
 	}
 	a, err := t.local.Assignment()
-	for _, other := range project.Inherit(t.Group, t.local.Definitions(a), setting) {
+	for _, other := range project.Inherit(t.Group, t.local.Definitions(a), setting, s.Name) {
 		if other.Name == s.Name {
 			s.Inherited = other.Inherited
 		}
@@ -225,7 +225,7 @@ func (t *task) runBackups(ctx context.Context) error {
 		other := t.of(assigned.Name)
 		s, _ := other.savedService(ctx) // its own timer tries again
 		tasks := project.Tasks{Backup: s.Tasks().Backup}
-		if tasks.When() != "" && other.claim(ctx, tasks) {
+		if tasks.When() != "" && other.claim(ctx, tasks) && !other.endsIfUnneeded(ctx, s) {
 			due = append(due, &backup{task: other, limit: limitOf(tasks, time.Now()), grace: s.StopGrace()})
 			isInherited = isInherited || tasks.Backup.IsInherited
 		}

@@ -105,7 +105,9 @@ func folded(t testing.TB, f File) string {
 	return name
 }
 
-func pick[T string | int](random *rand.Rand, choices ...T) T { return choices[random.IntN(len(choices))] }
+func pick[T string | int](random *rand.Rand, choices ...T) T {
+	return choices[random.IntN(len(choices))]
+}
 
 // tear cuts a journal short or changes a byte, as a power cut may. It spares the headers, which are written at once.
 func tear(t *testing.T, random *rand.Rand, name string) {

@@ -43,12 +43,13 @@ type survey struct {
 	volumes    map[string]state.Volume
 	containers []container.Summary
 	records    map[string]state.Record // by group
+	projects   []*state.Facts          // as observe.Places returns them
 	items      []item
 	used       []string // the real paths that a container or an assigned service mounts
 	forUndo    []string // those that were in use before the last restore of such a service
 }
 
-// List returns the data of one group, or of all for "".
+// List returns the data of one group, or of all for "". Only for one group does it tell the kinds, and look outside the places.
 func List(ctx context.Context, boxd client.APIClient, root, group string) (all []project.Stored, err error) {
 	s, err := take(ctx, boxd, root)
 	if err != nil {
@@ -57,13 +58,27 @@ func List(ctx context.Context, boxd client.APIClient, root, group string) (all [
 	if err := s.findStrays(ctx, boxd, group); err != nil {
 		return nil, err
 	}
+	var outside []project.Stored
+	for _, f := range s.projects {
+		if f.Local.Group != group {
+			continue
+		}
+		if err := s.markKinds(ctx, boxd, f); err != nil {
+			return nil, err
+		}
+		inContainers, err := s.containerData(ctx, boxd, f.Local)
+		if err != nil {
+			return nil, err
+		}
+		outside = append(systemPlaces(f), inContainers...)
+	}
 	for _, one := range s.items {
 		if group == "" || one.Group == group {
 			one.Bytes, one.AtLeast = measure(one.Path)
 			all = append(all, one.Stored)
 		}
 	}
-	return all, nil
+	return append(all, outside...), nil
 }
 
 // findStrays marks the empty places of one group, or of all for "", whose containers have data of their own.
@@ -142,7 +157,7 @@ func (s *survey) readProject(ctx context.Context, l project.Local) error {
 	if err != nil {
 		return err
 	}
-	s.records[l.Group] = f.Record
+	s.records[l.Group], s.projects = f.Record, append(s.projects, f)
 	for _, assigned := range f.Services {
 		s.useMounts(f, assigned)
 		for _, done := range f.Record.Restores[assigned.Name].Done() {

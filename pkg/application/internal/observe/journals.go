@@ -15,6 +15,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/application/internal/dbfile"
 	"github.com/corebox-os/corebox/pkg/application/internal/delivery"
 	"github.com/corebox-os/corebox/pkg/application/internal/spec"
+	"github.com/corebox-os/corebox/pkg/application/internal/state"
 )
 
 // This file finds the containers that may have a database's journal beside a mounted file.
@@ -102,4 +103,17 @@ func (v observation) noteJournals(tree *delivery.Tree) {
 			}
 		}
 	}
+}
+
+// IsWritten tells that of a file of the project, for the facts of Places.
+func (o Observer) IsWritten(ctx context.Context, f *state.Facts, p spec.Place) (bool, error) {
+	tree, err := delivery.Open(f)
+	if err != nil {
+		return false, err
+	}
+	if tree.IsWritten(p.Shipped) {
+		return true, nil
+	}
+	file, err := o.MountedFile(ctx, p.Path)
+	return file.HasJournal(), err
 }

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/compose-spec/compose-go/v2/types"
+	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/application/internal/spec"
 	"github.com/corebox-os/corebox/pkg/internal/box/hostpath"
@@ -77,6 +78,13 @@ func isDir(p spec.Place) bool {
 func isSpecial(name string) bool {
 	info, err := os.Stat(name)
 	return err == nil && !info.IsDir() && !info.Mode().IsRegular()
+}
+
+// IsOnNetwork reports whether a path is on a network file system.
+func IsOnNetwork(name string) bool {
+	var info unix.Statfs_t
+	err := unix.Statfs(name, &info)
+	return err == nil && slices.Contains([]int64{unix.NFS_SUPER_MAGIC, unix.CIFS_SUPER_MAGIC, unix.SMB2_SUPER_MAGIC, unix.CEPH_SUPER_MAGIC}, info.Type)
 }
 
 // resolveServices completes the requested services, and reads the definitions that they may keep instead.

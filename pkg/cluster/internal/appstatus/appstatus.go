@@ -40,6 +40,7 @@ type Application struct {
 	failedWith []string                    // the services of that revision
 
 	lacksReports bool // so its backups are unknown
+	coverage     []catalog.Coverage
 }
 
 // A Service is one of an application, on all its nodes.
@@ -67,10 +68,15 @@ type (
 type Data struct {
 	Node string `json:"node"`
 	project.Stored
+	// Backup is for people, and begins with "none" if no backup has the data. Only a status at the depth Full sets it.
+	Backup string `json:"backup,omitempty"`
 }
 
 // Size is for people.
 func (d Data) Size() string {
+	if d.Kind == project.OfSystem { // most of which is not the service's
+		return ""
+	}
 	if d.Stray > 0 {
 		return "empty, but " + size.Human(d.Stray) + " is in the container; check the mount's path"
 	}
@@ -173,17 +179,29 @@ func (a Application) backupOf(d Data) string {
 	if a.lacksReports {
 		return judge.Unknown
 	}
+	isOutOfReach := slices.ContainsFunc(a.coverage, func(c catalog.Coverage) bool { return d.IsNamed(c.Data) && !c.IsSaved() })
 	for _, s := range a.Services {
-		if catalog.Covers(s.saved, d.Stored) && slices.Contains(d.Services, s.Name) {
+		if !isOutOfReach && catalog.Covers(s.saved, d.Stored) && slices.Contains(d.Services, s.Name) {
 			return s.describeBackup()
 		}
 	}
-	for _, s := range a.Services {
-		if slices.ContainsFunc(d.DataNames, func(name string) bool { return slices.Contains(s.saved.Excluded, name) }) {
-			return "none; the project leaves it out"
-		}
+	return a.whyUnsaved(d)
+}
+
+// whyUnsaved is for data that the last backups lack.
+func (a Application) whyUnsaved(d Data) string {
+	at := slices.IndexFunc(a.coverage, func(c catalog.Coverage) bool { return d.IsNamed(c.Data) })
+	switch {
+	case d.Kind == project.Unchanged:
+		return "none needed; it is as the project has it"
+	case at < 0:
+		return "none"
+	case !a.coverage[at].IsSaved():
+		return a.coverage[at].Backup
+	case slices.ContainsFunc(a.Services, func(s Service) bool { return catalog.HasLeftOut(s.saved, d.Stored) }):
+		return "none; the last backup has left it out"
 	}
-	return "none"
+	return "none yet; the next backup saves it"
 }
 
 func (s Service) describeBackup() string {
@@ -195,10 +213,10 @@ func (s Service) describeBackup() string {
 		text = "none on record; see 'appctl snapshots'" // a removal deletes the record, and no snapshot
 	case r.Proved.IsZero():
 		text += ", not proved"
-	case proved == text:
+	case r.IsLatestProved:
 		text += ", " + r.Proof
 	default:
-		text += "; on " + proved + " one was " + r.Proof
+		text += ", not proved; the last trial was of an earlier snapshot, on " + proved
 	}
 	if r.Method != "" {
 		text += "; saved " + r.Method

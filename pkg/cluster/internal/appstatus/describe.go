@@ -22,6 +22,7 @@ type facts struct {
 	// The rest needs an operator, or a deployer of the application.
 	plans    []plan.ServicePlan
 	reports  []catalog.ServiceReport
+	coverage []catalog.Coverage
 	data     []Data
 	isUnread bool              // the store has not given its reports
 	warnings []finding.Finding // about moved tags, and what could not be read
@@ -45,6 +46,7 @@ func describe(f facts, words advice.Words) Application {
 		Name: f.Name, State: judged.State, Revision: f.Goal().Number, Rollout: f.Summary(), Nodes: []string{}, Services: []Service{},
 		Data: append([]Data{}, f.data...), Certificates: judged.Certificates, Problems: []string{}, Notes: []string{},
 		Findings: append([]finding.Finding{}, judged.Findings...), judged: judged, cluster: f.nodes, statuses: f.Nodes, lacksReports: f.isUnread,
+		coverage: f.coverage,
 	}
 	for _, found := range a.Findings {
 		if found.Severity == finding.Problem {
@@ -61,6 +63,11 @@ func describe(f facts, words advice.Words) Application {
 	}
 	for _, s := range judged.Services {
 		a.Services = append(a.Services, f.describeService(s))
+	}
+	for i, d := range a.Data {
+		if f.coverage != nil {
+			a.Data[i].Backup = a.backupOf(d)
+		}
 	}
 	if f.Failure == nil {
 		return a

@@ -46,6 +46,20 @@ func TestABackupIsNotOverstated(t *testing.T) {
 	require.Equal(t, judge.Unknown, of("uploads"))
 }
 
+func TestATrialVouchesOnlyForItsOwnSnapshot(t *testing.T) {
+	at := time.Unix(1e9, 0)
+	db := project.Service{Name: "db", Data: []string{"rows"}, Definition: map[string]json.RawMessage{}}.WithBackup(project.Backup{Repository: "/srv"})
+	const earlier = ", not proved; the last trial was of an earlier snapshot, on 2001-09-09 01:46 UTC"
+	for sinceTrial, want := range map[time.Duration]string{
+		-time.Hour:  "2001-09-09 01:46 UTC, restored on trial",
+		time.Second: "2001-09-09 01:46 UTC" + earlier,
+		time.Hour:   "2001-09-09 02:46 UTC" + earlier,
+	} {
+		record := runs.Record{Succeeded: at.Add(max(0, sinceTrial)), Proved: at, Proof: "restored on trial", Saved: runs.Saved{Snapshot: at.Add(sinceTrial)}}
+		require.Equal(t, want, Service{saved: catalog.ReportOf(db, record)}.describeBackup())
+	}
+}
+
 func TestAFailedUpgradeThatIsDownNamesItsSnapshot(t *testing.T) {
 	f := facts{saved: project.Cause{Snapshot: "3c4b775b00"}, savedBefore: 5}
 	const status = `{"name": "shop", "phase": "paused", "failure": {"node": "n1"}, "target": {"number": 5, "services": [{"name": "db"}]}}`
@@ -58,7 +72,7 @@ func TestWhichDataIsLeftBehind(t *testing.T) {
 	var f facts
 	require.NoError(t, json.Unmarshal([]byte(`{"name": "shop", "target": {"services": [{"name": "db", "home": {"node": "n2"}}]}}`), &f.Status))
 	isLeftBehind := func(node, application, service string) bool {
-		return Data{node, project.Stored{Group: application, Services: []string{service}}}.IsLeftBehind(f.Status)
+		return Data{Node: node, Stored: project.Stored{Group: application, Services: []string{service}}}.IsLeftBehind(f.Status)
 	}
 	require.True(t, isLeftBehind("n1", "shop", "db"))
 	require.False(t, isLeftBehind("n2", "shop", "db"))

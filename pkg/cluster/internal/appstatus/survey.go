@@ -50,8 +50,9 @@ func (s survey) complete(ctx context.Context, f *facts) {
 	withVitals, withData, withVisits := *f, *f, *f
 	hasServices := len(f.Goal().Services) > 0
 	var requests sync.WaitGroup
+	var own *catalog.Catalog
 	if s.Depth >= Brief && hasServices {
-		requests.Go(func() { s.readCatalog(ctx, f) })
+		requests.Go(func() { own = s.readCatalog(ctx, f) })
 		requests.Go(func() { s.askVitals(ctx, &withVitals) })
 	}
 	if s.Depth >= Sized && hasServices {
@@ -64,12 +65,44 @@ func (s survey) complete(ctx context.Context, f *facts) {
 	f.Vitals, f.data, f.Visits = withVitals.Vitals, withData.data, withVisits.Visits
 	f.Silent = slices.Concat(withVitals.Silent, withData.Silent)
 	f.warnings = slices.Concat(f.warnings, withVitals.warnings, withData.warnings, withVisits.warnings)
+	if own != nil && s.Depth == Full {
+		f.readBackups(ctx, own)
+	}
 }
 
-func (s survey) readCatalog(ctx context.Context, f *facts) {
+// readBackups comes AFTER the nodes have said which data they have.
+func (f *facts) readBackups(ctx context.Context, c *catalog.Catalog) {
+	p, err := WithData(ctx, c, f.Name, f.data)
+	if err == nil {
+		f.reports, err = c.Reports(ctx, f.Name)
+	}
+	if err != nil {
+		f.isUnread = true
+		f.warnings = append(f.warnings, f.cannotLook("cannot read its images and backups: %v", err))
+		return
+	}
+	f.coverage, f.lacksDestination = p.Coverage(), len(c.AwaitingDestination(p)) > 0
+}
+
+// WithData returns the project that is in effect, after it has told a catalog what the nodes have found of it.
+func WithData(ctx context.Context, c *catalog.Catalog, name string, data []Data) (catalog.Project, error) {
+	p, err := c.Current(ctx, name)
+	if err != nil {
+		return p, err
+	}
+	var found []project.Stored
+	for _, d := range data {
+		found = append(found, d.Stored)
+	}
+	c.NoteStored(p, found)
+	return c.Current(ctx, name)
+}
+
+// readCatalog returns the application's own fork of the catalog, or nil if that cannot be read.
+func (s survey) readCatalog(ctx context.Context, f *facts) *catalog.Catalog {
 	if !f.HasQuorum {
 		f.isUnread = true
-		return
+		return nil
 	}
 	c, err := s.catalog()
 	if err == nil {
@@ -80,15 +113,14 @@ func (s survey) readCatalog(ctx context.Context, f *facts) {
 		f.savedBefore, f.saved = c.FirstSaved(ctx, f.Name, f.Target, c.CauseOf(ctx, f.Name, f.Target))
 	}
 	if err == nil && s.Depth == Full {
-		f.reports, err = c.Reports(ctx, f.Name)
-		p, _ := c.Current(ctx, f.Name) // as for the reports
-		f.lacksDestination = len(c.AwaitingDestination(p)) > 0
 		f.warnings = append(f.warnings, s.tags.get(ctx, f, time.Hour, func() []finding.Finding { return s.movedTags(ctx, f, c) })...)
 	}
 	if err != nil {
 		f.isUnread = true
 		f.warnings = append(f.warnings, f.cannotLook("cannot read its images and backups: %v", err))
+		return nil
 	}
+	return c
 }
 
 func (s survey) movedTags(ctx context.Context, f *facts, c *catalog.Catalog) []finding.Finding {
@@ -162,9 +194,18 @@ func (s survey) askData(ctx context.Context, f *facts) {
 	})
 	for _, node := range slices.Sorted(maps.Keys(stored)) {
 		for _, place := range stored[node] {
-			f.data = append(f.data, Data{node, place})
+			f.data = append(f.data, Data{Node: node, Stored: place})
 		}
 	}
+}
+
+// StoredOn returns the data that an application has on one node.
+func (r *Reader) StoredOn(ctx context.Context, name string, node registry.Node) ([]project.Stored, error) {
+	response := ask[project.Stored](ctx, r.Nodes, name, []registry.Node{node}, "data", "")[0]
+	if errors.Is(response.Err, errors.ErrUnsupported) { // such a release knows no undeclared data either
+		return nil, nil
+	}
+	return response.Values, response.Err
 }
 
 // liveNodes returns those of the application's nodes that are up.

@@ -127,20 +127,24 @@ func (s Service) WithBackupOptions(o BackupOptions) Service {
 }
 
 // Inherit returns the services of a group with the cluster's backups, which may be nil. Services that share data are on
-// one node, so a node comes to the same result with only its own.
-func Inherit(group string, services []Service, setting *ClusterBackup) []Service {
+// one node, so a node comes to the same result with only its own. The writers count as having data in their undeclared mounts.
+func Inherit(group string, services []Service, setting *ClusterBackup, writers ...string) []Service {
 	if setting == nil || group == ProxyGroup { // the proxy gets its certificates anew
 		return services
 	}
 	all := slices.Clone(services)
 	for i, s := range services {
-		if len(s.Data) == 0 || !s.mayInherit() {
+		var undeclared []string
+		if slices.Contains(writers, s.Name) {
+			undeclared = s.UndeclaredMounts()
+		}
+		if len(s.Data)+len(undeclared) == 0 || !s.mayInherit() {
 			continue
 		}
 		b, written := s.BackupOptions().adjust(setting.For(group)), s.WrittenData()
 		b.Leaves = slices.DeleteFunc(slices.Clone(written), func(data string) bool { return s.inherits(data, services) })
 		b.Leaves = append(b.Leaves, Excluded(services)...)
-		saved := slices.DeleteFunc(written, func(data string) bool { return slices.Contains(b.Leaves, data) })
+		saved := slices.DeleteFunc(slices.Concat(written, undeclared), func(data string) bool { return slices.Contains(b.Leaves, data) })
 		b.OutlastsStop = s.IsStopped() && len(b.Dump) == 0 && isInUse(saved, services)
 		if len(saved) > 0 {
 			all[i].Inherited = &b

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+	"slices"
 )
 
 // InventoryVerb is the helper's verb for Inventory.
@@ -28,7 +29,29 @@ type Stored struct {
 	Displaced bool `json:"displaced,omitempty"`
 	// External says that the project has not created it, so that it is never deleted.
 	External bool `json:"external,omitempty"`
+	// Kind is empty for a volume or a directory that its service declares. Release 0.7.0 sends none.
+	Kind StoredKind `json:"kind,omitempty"`
 }
+
+// A StoredKind is what only a node can tell about some data, and what decides whether a backup has it.
+type StoredKind string
+
+// The kinds.
+const (
+	OnNetwork   StoredKind = "network"    // on NFS, SMB or Ceph
+	InContainer StoredKind = "container"  // in no mount. It has no Path
+	OfSystem    StoredKind = "system"     // a path such as /var/log. It is not measured
+	Undeclared  StoredKind = "undeclared" // data in one of Service.UndeclaredMounts
+	Unchanged   StoredKind = "unchanged"  // one of those mounts that is still the project's file
+)
+
+// IsNamed reports whether a name for people, or one in Service.Data, stands for the data.
+func (s Stored) IsNamed(name string) bool {
+	return s.Name == name || slices.Contains(s.DataNames, name)
+}
+
+// IsKept reports whether the node keeps the data for the project when its containers are removed.
+func (s Stored) IsKept() bool { return s.Kind != InContainer && s.Kind != OfSystem }
 
 // An InventoryRequest asks for the data of one group, or of all.
 type InventoryRequest struct {

@@ -137,7 +137,7 @@ func (m *Monitor) readGroups() {
 		if len(services) < len(a.Services) { // the next look tries again
 			key = ""
 		}
-		groups[l.Group] = schedulesOf(l.Group, key, project.Inherit(l.Group, services, m.setting))
+		groups[l.Group] = schedulesOf(l.Group, key, project.Inherit(l.Group, services, m.setting, project.NamesOf(services)...))
 	}
 	m.groups = groups
 }
@@ -145,7 +145,7 @@ func (m *Monitor) readGroups() {
 func schedulesOf(group, key string, services []project.Service) assigned {
 	a := assigned{key: key, tasks: map[Task]project.Tasks{}}
 	for _, s := range services {
-		a.hasData = a.hasData || len(s.Data) > 0 && group != project.ProxyGroup
+		a.hasData = a.hasData || s.MayHaveData() && group != project.ProxyGroup
 		tasks := s.Tasks()
 		if tasks.Job != nil {
 			a.tasks[Task{Group: group, Service: s.Name}] = project.Tasks{Job: tasks.Job}

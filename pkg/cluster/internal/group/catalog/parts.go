@@ -34,12 +34,17 @@ type parts struct {
 
 	warned  []string
 	inherit func([]project.Service) []project.Service
+	writers []string         // see AddWriters
+	found   []project.Stored // see NoteStored
 }
 
 func (c *Catalog) parts(group string) *parts {
 	if c.projects[group] == nil {
-		c.projects[group] = &parts{store: c.store, group: group, fresh: map[string][]byte{}, blobs: map[string]blobstore.Blob{}}
-		c.projects[group].inherit = func(all []project.Service) []project.Service { return project.Inherit(group, all, c.Backups) }
+		p := &parts{store: c.store, group: group, fresh: map[string][]byte{}, blobs: map[string]blobstore.Blob{}}
+		p.inherit = func(all []project.Service) []project.Service {
+			return project.Inherit(group, all, c.Backups, p.writers...)
+		}
+		c.projects[group] = p
 	}
 	return c.projects[group]
 }

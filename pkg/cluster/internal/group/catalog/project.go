@@ -14,6 +14,9 @@ type Project struct {
 	Draft    Draft
 	Manifest project.Manifest
 	Services []project.Service // in the order of the manifest
+
+	writers []string         // see AddWriters
+	found   []project.Stored // see NoteStored
 }
 
 // ProjectOf reads the services of a draft.
@@ -27,6 +30,8 @@ func (c *Catalog) ProjectOf(ctx context.Context, d Draft) (p Project, err error)
 		return p, err
 	}
 	p.Services, err = c.parts(d.Group).services(ctx, p.Manifest)
+	p.writers, p.found = c.parts(d.Group).writers, c.parts(d.Group).found
+	c.lendHomes(p)
 	return p, err
 }
 
@@ -48,6 +53,7 @@ func (c *Catalog) Current(ctx context.Context, group string) (Project, error) {
 			p.Manifest.Services[at].Home = placed.Home
 		}
 	}
+	c.lendHomes(p)
 	return p, err
 }
 

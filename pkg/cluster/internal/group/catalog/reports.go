@@ -24,6 +24,8 @@ type ServiceReport struct {
 	Proved  time.Time `json:"proved,omitzero"` // when a backup last passed its trial
 	Proof   string    `json:"proof,omitempty"` // completes the sentence "it was ..."
 	Warning string    `json:"warning,omitempty"`
+	// IsLatestProved says that this trial was of the latest snapshot. A trial vouches for no other.
+	IsLatestProved bool `json:"latestProved,omitempty"`
 	// Point is the same for the services whose last backups are of one point in time.
 	Point string `json:"point,omitempty"`
 
@@ -55,6 +57,7 @@ func ReportOf(s project.Service, record runs.Record) ServiceReport {
 	r.last = &lastBackup{record.Saved, repository, declared}
 	if record.IsIn(repository, declared) {
 		r.Succeeded, r.Proved, r.Proof, r.Point = record.Succeeded, record.Proved, record.Proof, record.Point
+		r.IsLatestProved = !record.Proved.IsZero() && !record.Proved.Before(record.Snapshot)
 		r.Method, r.Stops, r.Took = record.Method, record.HasStopped, record.Took
 	}
 	if len(tasks.Backup.Dump) > 0 && len(s.Data) > 1 {
@@ -82,6 +85,11 @@ func Covers(r ServiceReport, d project.Stored) bool {
 		}
 	}
 	return slices.ContainsFunc(names, func(name string) bool { return r.last.Has(r.last.repository, name, r.last.declared) })
+}
+
+// HasLeftOut reports whether the last backup of a service was meant to have some data, and lacks it.
+func HasLeftOut(r ServiceReport, d project.Stored) bool {
+	return r.last != nil && slices.ContainsFunc(r.last.LeftOut, d.IsNamed)
 }
 
 // Reports returns one for each job of a Compose project, and one for each service that has backups, or data without any.

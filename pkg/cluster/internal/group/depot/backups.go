@@ -11,6 +11,7 @@ import (
 	"github.com/sirupsen/logrus"
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/keys"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/records"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
@@ -34,14 +35,23 @@ func (d *Depot) serveBackups(w http.ResponseWriter, r *http.Request, group strin
 	}
 }
 
-// keepsData returns nil if the client is a node to which one of the group's services is tied, by labels that an operator has granted.
+// keepsData returns nil if the client is a node to which one of the group's services is tied, or the only node that runs
+// any. It must match by labels that an operator has granted.
 func (d *Depot) keepsData(ctx context.Context, chain []*x509.Certificate, group string) error {
 	n, err := d.member(ctx, chain)
 	if err != nil {
 		return err
 	}
+	goal, _, err := records.ReadGoal(ctx, d.Store, group)
+	if err != nil {
+		return err
+	}
+	isSole, err := records.IsSoleNode(ctx, d.Store, goal, n.Name)
+	if err != nil {
+		return err
+	}
 	return d.runs(ctx, n, group, func(e *project.Entry) bool {
 		e.Private = true
-		return e.Home.Node == n.Name
+		return e.Home.Node == n.Name || isSole
 	})
 }

@@ -21,11 +21,7 @@ import (
 
 // withBackups returns a project with some of its services, or with all that have backups. A draft without a text stands for the revision in effect.
 func (r *Reader) withBackups(ctx context.Context, d catalog.Draft, names []string) (p catalog.Project, _ []string, err error) {
-	if d.Text == nil {
-		p, err = r.Current(ctx, d.Group)
-	} else {
-		p, err = r.ProjectOf(ctx, d)
-	}
+	p, err = r.projectOrCurrent(ctx, d)
 	if err != nil {
 		return p, nil, err
 	}
@@ -202,12 +198,15 @@ func DescribeSnapshot(s transfer.Snapshot) string {
 
 // Snapshots lists those of some services, or of all. A draft without a text stands for the revision in effect.
 func (r *Reader) Snapshots(ctx context.Context, d catalog.Draft, names []string) ([]Snapshot, error) {
+	clear(r.listed)
+	if err := r.findPastWriters(ctx, d, ""); err != nil {
+		return nil, err
+	}
 	p, names, err := r.withBackups(ctx, d, names)
 	if err != nil {
 		return nil, err
 	}
 	all := []Snapshot{}
-	clear(r.listed)
 	for _, name := range names {
 		found, err := r.list(ctx, p, name, r.readerOf(p.Entry(name)))
 		if err != nil {

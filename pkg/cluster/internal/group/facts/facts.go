@@ -67,6 +67,7 @@ func (r *Reader) Gather(ctx context.Context, i plan.Intent) (*Change, error) {
 	if err := r.awaitTransfer(ctx, i); err != nil {
 		return nil, err
 	}
+	r.findWriters(ctx, i)
 	c, err := r.Want(ctx, i)
 	if err != nil {
 		return nil, cmp.Or(r.Err(), err)

@@ -131,11 +131,11 @@ func (r *restoration) wantUndo(ctx context.Context) (err error) {
 
 // recall stages nothing for a service that was restored on another node: its earlier node still has the data in place.
 func (r *restoration) recall(ctx context.Context, name string, restore, displaced rollout.Revision) error {
-	before, after := records.HomeIn(displaced, name), records.HomeIn(restore, name)
+	before, after := r.HomeOrSole(displaced, name), r.HomeOrSole(restore, name)
 	isRestoredAgain := slices.ContainsFunc(r.restoresAfter(ctx, restore.Number), func(later rollout.Revision) bool {
 		return slices.Contains(r.CauseOf(ctx, r.group, later).Services, name)
 	})
-	wasBack := slices.ContainsFunc(r.after(restore.Number), func(later rollout.Revision) bool { return records.HomeIn(later, name) == before })
+	wasBack := slices.ContainsFunc(r.after(restore.Number), func(later rollout.Revision) bool { return r.HomeOrSole(later, name) == before })
 	switch {
 	case r.project.Index(name) < 0:
 		return fmt.Errorf("service %s has been removed since the restore; deploy it again first", name)
@@ -143,7 +143,7 @@ func (r *restoration) recall(ctx context.Context, name string, restore, displace
 		return fmt.Errorf("service %s had no data before the restore", name)
 	case r.IsLost(before):
 		return fmt.Errorf("the earlier data of service %s is on %s, which is down or gone", name, before.Node)
-	case records.HomeIn(r.InEffect(r.group), name) != after:
+	case r.HomeOrSole(r.InEffect(r.group), name) != after:
 		return fmt.Errorf("service %s has left %s since the restore; move it back first", name, after.Node)
 	case before != after && wasBack:
 		return fmt.Errorf("service %s has been on %s again since the restore, which has set its earlier data aside there; %s lists that copy", name, before.Node, r.Words.Quote("leftovers", r.group))

@@ -165,7 +165,7 @@ func risksOfClient(f Facts, wanted Service) []Risk {
 // risksOfBackups compares the backups of a service with those that its data would have.
 func risksOfBackups(f Facts, now Service) (all []Risk) {
 	backup := now.Tasks().Backup
-	if backup == nil {
+	if backup == nil || now.InheritsOnlyUndeclared() { // the node guards a written file against its loss
 		return nil
 	}
 	savesIt := func(s Service) bool {

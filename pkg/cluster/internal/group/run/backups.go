@@ -11,7 +11,6 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/facts"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/group/records"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
@@ -66,7 +65,7 @@ func (r Runner) save(ctx context.Context, group string, names []string, b transf
 		return result, err
 	}
 	b.Run = strings.ToLower(rand.Text()[:8])
-	for node, own := range byHome(r.InEffect(group), names) {
+	for node, own := range r.byHome(r.InEffect(group), names) {
 		reply := r.saveOn(ctx, group, node, own, b)
 		maps.Copy(result.failures, reply.Failures)
 		maps.Copy(result.skipped, reply.Skipped)
@@ -91,11 +90,11 @@ func (r Runner) save(ctx context.Context, group string, names []string, b transf
 }
 
 // byHome returns some services of a revision by their nodes, in the order of the dependencies.
-func byHome(r rollout.Revision, names []string) iter.Seq2[string, []string] {
+func (r Runner) byHome(revision rollout.Revision, names []string) iter.Seq2[string, []string] {
 	return func(yield func(string, []string) bool) {
 		for rest := names; len(rest) > 0; {
-			home := records.HomeIn(r, rest[0])
-			own := slices.DeleteFunc(slices.Clone(rest), func(name string) bool { return records.HomeIn(r, name) != home })
+			home := r.HomeOrSole(revision, rest[0])
+			own := slices.DeleteFunc(slices.Clone(rest), func(name string) bool { return r.HomeOrSole(revision, name) != home })
 			rest = slices.DeleteFunc(slices.Clone(rest), func(name string) bool { return slices.Contains(own, name) })
 			if !yield(home.Node, own) {
 				return
@@ -152,7 +151,7 @@ func (r Runner) probe(ctx context.Context, group string, revision rollout.Revisi
 			declared = append(declared, s.Name)
 		}
 	}
-	for node, own := range byHome(revision, declared) {
+	for node, own := range r.byHome(revision, declared) {
 		if r.Live[node].Compose < project.Guarding {
 			continue
 		}

@@ -208,7 +208,7 @@ func (r *restore) restoredServicesWork(ctx context.Context) bool {
 		s, _ := r.Wanted.Find(name)
 		return s.Once || s.Tasks().Job != nil
 	})
-	for node, names := range byHome(r.stored, running) {
+	for node, names := range r.byHome(r.stored, running) {
 		reply, err := r.Call(ctx, r.name, node, transfer.Request{Verb: transfer.Examine, Names: names})
 		if err != nil || len(reply.Failures) > 0 {
 			return false

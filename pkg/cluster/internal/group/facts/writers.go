@@ -1,0 +1,74 @@
+package facts
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/catalog"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/plan"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
+)
+
+// This file finds the services that have backups although they declare no data. See catalog.Catalog.PossibleWriters.
+
+// findWriters asks the nodes which services have written to an undeclared mount, if the intent may take a backup.
+func (r *Reader) findWriters(ctx context.Context, i plan.Intent) {
+	mayBackUp := slices.Contains([]plan.Verb{plan.BackUp, plan.Deploy, plan.Apply, plan.Rollback}, i.Verb)
+	if !mayBackUp || r.Backups == nil || len(r.InEffect(i.Application).Services) == 0 {
+		return
+	}
+	p, err := r.Current(ctx, i.Application)
+	if err != nil { // ReadStates reports that
+		return
+	}
+	var nodes []string
+	for _, name := range r.PossibleWriters(p) {
+		nodes = append(nodes, r.HomeOrSole(r.InEffect(i.Application), name).Node)
+	}
+	var found []project.Stored
+	for _, node := range slices.Compact(slices.Sorted(slices.Values(nodes))) {
+		if r.RequireUpdated(node) != nil { // it takes no backup now, and the plan says that it is down
+			continue
+		}
+		stored, err := r.Status.StoredOn(ctx, i.Application, r.Nodes[node])
+		if err != nil {
+			r.WarnOnce(i.Application, "cannot tell which mounted files have changed on "+node+", so a backup may lack them: "+err.Error())
+		}
+		found = append(found, stored...)
+	}
+	r.NoteStored(p, found)
+}
+
+// findPastWriters goes by the snapshots, because the data may be gone. A draft without a text stands for the revision in
+// effect. to is the node that a restore is for, or "".
+func (r *Reader) findPastWriters(ctx context.Context, d catalog.Draft, to string) error {
+	p, err := r.projectOrCurrent(ctx, d)
+	if err != nil || r.Backups == nil {
+		return err
+	}
+	for _, name := range r.PossibleWriters(p) {
+		entry := p.Entry(name)
+		entry.Home.Node = cmp.Or(to, entry.Home.Node, r.SoleNodeOf(p))
+		node := r.readerOf(entry)
+		if r.TakesNoBackups(node) {
+			continue
+		}
+		all, err := r.list(ctx, p.WithWriter(name, r.Backups), name, node)
+		if err != nil {
+			return err
+		}
+		if slices.ContainsFunc(all, func(s transfer.Snapshot) bool { return cmp.Or(s.Tags...) == name }) {
+			r.AddWriters(d.Group, name)
+		}
+	}
+	return nil
+}
+
+func (r *Reader) projectOrCurrent(ctx context.Context, d catalog.Draft) (catalog.Project, error) {
+	if d.Text == nil {
+		return r.Current(ctx, d.Group)
+	}
+	return r.ProjectOf(ctx, d)
+}

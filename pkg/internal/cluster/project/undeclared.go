@@ -1,0 +1,40 @@
+package project
+
+import (
+	"path"
+	"slices"
+	"strings"
+)
+
+// A Compose file does not say whether a service writes to a file of the project that is only not marked read-only, or
+// whether a directory below /etc or /usr/local is its own. Such a mount is not in Data, so it ties the service to no
+// node. The node that finds data in it says so in its Inventory, and the cluster's backups then save it.
+
+// UndeclaredMounts returns the writable mounts that are not in Data, and in which a node may find data. DataAt names them.
+func (s Service) UndeclaredMounts() (names []string) {
+	for _, target := range s.WritableTargets() {
+		name := s.DataAt(target)
+		isOfProject := !path.IsAbs(name) && !strings.HasPrefix(name, volumePrefix)
+		isTime := name == "/etc/localtime" || name == "/etc/timezone"
+		mayBeOwn := strings.HasPrefix(name, "/etc/") && !isTime || strings.HasPrefix(name, "/usr/local/")
+		isOfGroup := path.IsAbs(name) && strings.Contains(name, DataDir+"/")
+		if (isOfProject || mayBeOwn || isOfGroup) && !slices.Contains(s.Data, name) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// MayHaveData reports whether the service has Data, or undeclared mounts.
+func (s Service) MayHaveData() bool { return len(s.Data)+len(s.UndeclaredMounts()) > 0 }
+
+// InheritsOnlyUndeclared reports whether the service gets the cluster's backups only for its undeclared mounts.
+func (s Service) InheritsOnlyUndeclared() bool { return s.Inherited != nil && len(s.SavedData()) == 0 }
+
+// NamesOf returns those of some services.
+func NamesOf(services []Service) (names []string) {
+	for _, s := range services {
+		names = append(names, s.Name)
+	}
+	return names
+}
