@@ -132,13 +132,13 @@ func (b *backup) gatherFiles(ctx context.Context, copies *copySet) error {
 		return errors.New("the service has no data on this node")
 	}
 	for _, l := range b.data {
-		if b.Live && b.skipsIn(l) == nil {
+		if b.Live && b.skipsIn(l) == nil && !b.needsJournal(ctx, l) {
 			b.add(l, l.place.Path)
 			continue
 		}
 		c := copies.of(ctx, b, l)
 		b.copies = append(b.copies, c)
-		if c.err != nil && !b.mayLack(c) {
+		if c.err != nil && !b.mayLack(c) && !b.fallsBackToLive(c) {
 			return b.explain(c)
 		}
 	}
@@ -163,6 +163,10 @@ func (b *backup) takeCopies(context.Context) error {
 		l := b.locationOf(c)
 		if c.err == nil {
 			b.add(l, c.to)
+			continue
+		}
+		if b.fallsBackToLive(c) {
+			b.addWithoutJournal(l, c.err)
 			continue
 		}
 		if !b.mayLack(c) || len(lacking) == len(b.data)-1 {

@@ -37,7 +37,7 @@ func isWritable(f *state.Facts, dir string) bool {
 func (b *backup) noteInodes() error {
 	b.inodes = map[string]uint64{}
 	for _, l := range b.data {
-		if !l.isExposed || b.skipsIn(l) != nil {
+		if !l.isExposed || b.isCopied(l) {
 			continue
 		}
 		inode, err := inodeOf(l.place.Path)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/application/internal/database"
+	"github.com/corebox-os/corebox/pkg/application/internal/observe"
 	"github.com/corebox-os/corebox/pkg/application/internal/pause"
 	"github.com/corebox-os/corebox/pkg/application/internal/plan"
 	"github.com/corebox-os/corebox/pkg/application/internal/spec"
@@ -34,6 +35,7 @@ type stagedCopy struct {
 	stops      bool                               // see capture
 	servers    []*database.Server                 // that take part in it
 	base       *baseBackup                        // while one of them has such a backup under way
+	observer   observe.Observer
 	lastPass   time.Duration
 	isFinished bool
 	err        error // after which it is of no use
@@ -44,7 +46,7 @@ type copySet struct{ all []*stagedCopy }
 
 // of returns a copy that has had its first pass, or has failed.
 func (s *copySet) of(ctx context.Context, b *backup, l location) *stagedCopy {
-	c := &stagedCopy{location: l, skips: b.skipsIn(l), stops: b.stops, servers: b.serversIn(l)}
+	c := &stagedCopy{location: l, skips: b.skipsIn(l), stops: b.stops, servers: b.serversIn(l), observer: b.host(b.local).Observer}
 	for _, other := range s.all {
 		if c.isPlain() && other.isPlain() && other.place.Path == l.place.Path && other.stops == c.stops {
 			return other
@@ -75,6 +77,9 @@ func (c *stagedCopy) advance(ctx context.Context, isLast bool) {
 	}
 	began := time.Now()
 	c.err = whileSpaceLasts(ctx, []string{filepath.Dir(c.to)}, func(ctx context.Context) error { return c.pass(ctx, isLast, treecopy.Apply) })
+	if c.err == nil && isLast {
+		c.err = c.foldJournals(ctx)
+	}
 	if ctx.Err() != nil { // a pause may have ended before it did
 		c.err = context.Cause(ctx)
 	}
