@@ -49,52 +49,77 @@ var needsHardware = regexp.MustCompile(`(?m)^\s*(devices|gpus):|runtime: nvidia|
 // TestCollectionsStart measures the figure in docs/compatibility.md. COMPOSE_COLLECTIONS lists
 // directories. They must be outside those that likeANode hides.
 func TestCollectionsStart(t *testing.T) {
-	dirs := filepath.SplitList(os.Getenv("COMPOSE_COLLECTIONS"))
-	if len(dirs) == 0 {
-		t.Skip("set COMPOSE_COLLECTIONS to checkouts of public Compose files")
-	}
-	if !hostpath.IsReadOnly("/") {
-		self, err := os.Executable()
-		require.NoError(t, err)
-		again := exec.Command("unshare", append([]string{"-m", "sh", "-ec", likeANode, self}, os.Args[1:]...)...)
-		again.Stdout, again.Stderr, again.Env = os.Stdout, os.Stderr, append(os.Environ(), "TMPDIR=/tmp", "PATH=/usr/sbin:/usr/bin")
-		require.NoError(t, again.Run())
+	dirs := collections(t)
+	if !isLikeANode() {
+		rerunLikeANode(t)
 		return
 	}
 	n := newLab(t, "role=shop").first
-	n.sh("mkdir -p s/standin; cp /bin/busybox s/standin; tar -C s -c . | box import - standin")
+	n.importStandIn()
 	require.NoError(t, n.registry.Close()) // projects need its port
-	isCompose := regexp.MustCompile(`compose[^/]*\.ya?ml$`)
 	groups := 0
 	for _, dir := range dirs {
 		counts := map[string]int{}
-		require.NoError(t, filepath.WalkDir(dir, func(file string, _ fs.DirEntry, err error) error {
-			if err == nil && isCompose.MatchString(file) {
-				groups++
-				outcome, reason := n.tryProject(fmt.Sprint("p", groups), file)
-				counts[outcome]++
-				t.Logf("%s: %s %s", outcome, file, reason)
-			}
-			return err
-		}))
+		for _, file := range composeFiles(t, dir) {
+			groups++
+			outcome, reason := n.tryProject(fmt.Sprint("p", groups), file)
+			counts[outcome]++
+			t.Logf("%s: %s %s", outcome, file, reason)
+		}
 		t.Logf("%s: %v", dir, counts)
 		assert.GreaterOrEqual(t, counts["starts"], 9*counts["fails"], "less than 90%% of %s start", dir)
 	}
 }
 
-func (n *node) tryProject(group, file string) (outcome, reason string) {
+func collections(t *testing.T) []string {
+	dirs := filepath.SplitList(os.Getenv("COMPOSE_COLLECTIONS"))
+	if len(dirs) == 0 {
+		t.Skip("set COMPOSE_COLLECTIONS to checkouts of public Compose files")
+	}
+	return dirs
+}
+
+func composeFiles(t *testing.T, dir string) (files []string) {
+	isCompose := regexp.MustCompile(`compose[^/]*\.ya?ml$`)
+	require.NoError(t, filepath.WalkDir(dir, func(file string, _ fs.DirEntry, err error) error {
+		if err == nil && isCompose.MatchString(file) {
+			files = append(files, file)
+		}
+		return err
+	}))
+	return files
+}
+
+func isLikeANode() bool { return hostpath.IsReadOnly("/") }
+
+// rerunLikeANode runs the tests again, with some files open from descriptor 3 on.
+func rerunLikeANode(t *testing.T, files ...*os.File) {
+	self, err := os.Executable()
+	require.NoError(t, err)
+	again := exec.Command("unshare", append([]string{"-m", "sh", "-ec", likeANode, self}, os.Args[1:]...)...)
+	again.Stdout, again.Stderr, again.Env = os.Stdout, os.Stderr, append(os.Environ(), "TMPDIR=/tmp", "PATH=/usr/sbin:/usr/bin")
+	again.ExtraFiles = files
+	require.NoError(t, again.Run())
+}
+
+func (n *node) importStandIn() {
+	n.sh("mkdir -p s/standin; cp /bin/busybox s/standin; tar -C s -c . | box import - standin")
+}
+
+// standInsFor returns a Compose file that overrides another, or else why that cannot be tried.
+func standInsFor(t *testing.T, file string) (override, obstacle string) {
 	text, err := os.ReadFile(file)
-	require.NoError(n.t, err)
+	require.NoError(t, err)
 	var model struct {
 		Services map[string]struct {
 			DependsOn yaml.Node `yaml:"depends_on"`
 		}
 	}
 	if needsHardware.Match(text) {
-		return "needs hardware", ""
+		return "", "needs hardware"
 	}
 	if yaml.Unmarshal(text, &model) != nil {
-		return "invalid", ""
+		return "", "invalid"
 	}
 	completes := map[string]bool{}
 	for _, s := range model.Services {
@@ -104,9 +129,17 @@ func (n *node) tryProject(group, file string) (outcome, reason string) {
 			completes[name] = completes[name] || c.Condition == "service_completed_successfully"
 		}
 	}
-	override := "services:"
+	override = "services:"
 	for name := range model.Services {
 		override += fmt.Sprintf(standIn, name, map[bool]int{false: 9999}[completes[name]])
+	}
+	return override, ""
+}
+
+func (n *node) tryProject(group, file string) (outcome, reason string) {
+	override, obstacle := standInsFor(n.t, file)
+	if obstacle != "" {
+		return obstacle, ""
 	}
 	n.WriteFile("/standin.yaml", override)
 	output, err := n.Run("nodectl", "group", "set", group, "-f", file, "-f", "standin.yaml", "--settle", "0s", "--timeout", "40s")
