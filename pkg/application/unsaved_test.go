@@ -25,7 +25,7 @@ services:
 	require.NotContains(t, n.says(v.setting(), "backed up db"), "backed up web")
 	for _, verb := range []string{"appctl backups", "appctl status -p shop"} {
 		output := n.says(verb, "none; it belongs to the system", "none; the project leaves it out")
-		require.Regexp(t, `/app/uploads in the container of web n1 (web )?6B none; it is in no mount`, output)
+		require.Regexp(t, `/app/uploads in the container of web n1 (web )?6 none; it is in no mount`, output)
 		require.NotContains(t, output, "cache")
 		require.NotContains(t, output, "app.log")
 	}

@@ -5,7 +5,7 @@
 // Package data folds the journals into the copy of a backup. Package engine folds them into the file itself whenever it
 // has stopped a container. So a snapshot, a move and displaced data each have one complete file, and no journal is left
 // to meet other data. The package reads no table, and so also serves an encrypted database.
-// See docs/adr/0180-journals-of-mounted-files.md.
+// See docs/adr/0176-journals-of-mounted-files.md.
 package dbfile
 
 import (

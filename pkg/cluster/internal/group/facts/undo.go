@@ -88,6 +88,7 @@ func (r *restoration) wantUndo(ctx context.Context) (err error) {
 		return err
 	}
 	r.restored = r.CauseOf(ctx, r.group, restore).Services
+	r.AddWriters(r.group, r.restored...)
 	r.isWhole = len(r.restored) >= len(r.project.WithBackups())
 	for _, name := range r.restored {
 		if err := r.recall(ctx, name, restore, displaced); err != nil {
