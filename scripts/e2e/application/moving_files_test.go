@@ -45,3 +45,17 @@ func TestTheFilesOfAProjectThatMovesIn(t *testing.T) {
 	o.appctl(dir, moveIn...)
 	require.Equal(t, "later\n", o.appctl(dir, "exec", "web", "cat", "/uploads/2"))
 }
+
+func TestTheLogOfADatabaseMovesIn(t *testing.T) {
+	o := newPlainOperator(t, 1)
+	old, dir := o.startOldHost(), o.Dir+"/shop"
+	o.push("registry.test/busybox:1", o.layer(nil), v1.Config{})
+	o.Write(dir+"/compose.yaml", `services: {app: {image: "registry.test/busybox:1", command: [sleep, "9999"], init: true, volumes: [./shop.db:/shop.db]}}`)
+	o.Host("sh", "-ec", `cd "$0"; sqlite3 live.db 'pragma journal_mode = wal; create table orders (id); pragma wal_checkpoint; insert into orders values (1), (2)' \
+		'.shell cp live.db shop/shop.db; cp live.db-wal log'
+		tar -c shop log | bin/ssh -q "$1" tar -x`, o.Dir, oldLogin)
+	old.run("cd shop; docker compose up -d --quiet-pull; docker cp ../log shop-app-1:/shop.db-wal")
+	o.appctl(dir, "deploy", "--adopt", oldLogin, "--yes")
+	o.appctl(dir, "cp", "app:/shop.db", o.Dir+"/moved.db")
+	require.Contains(t, o.Host("sqlite3", o.Dir+"/moved.db", "select count(*) from orders"), "2")
+}

@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/corebox-os/corebox/pkg/application/internal/dbfile"
 	"github.com/corebox-os/corebox/pkg/application/internal/observe"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
 )
 
 // This file gives the copy of a mounted database the journals that its containers have. See package dbfile.
@@ -49,4 +51,21 @@ func (b *backup) addWithoutJournal(l location, cause error) {
 	b.add(l, l.place.Path)
 	text := fmt.Sprintf("%s is saved without the latest commits, which are in a journal in its container, because %v; mount its directory instead", l.Name, cause)
 	b.saved.Warning = cmp.Or(b.saved.Warning, observe.Redact(b.local, text))
+}
+
+// fold completes the files that have arrived from a host that is no node.
+func (s *session) fold(ctx context.Context, journals []transfer.Journal) error {
+	for _, j := range journals {
+		at := slices.IndexFunc(s.arrivals, func(a arrival) bool { return a.Service == j.Service && a.Target == j.Target })
+		if at < 0 {
+			return fmt.Errorf("nothing has arrived for %s of service %s", j.Target, j.Service)
+		}
+		if !observe.IsFile(s.arrivals[at].staged) { // a directory has no journal beside it
+			continue
+		}
+		if err := dbfile.FoldReceived(ctx, s.arrivals[at].staged, j); err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -105,6 +105,8 @@ func (s *session) handle(ctx context.Context, r transfer.Request, stream *transf
 		err = s.prepare(ctx, r.Mounts)
 	case transfer.Receive:
 		err = s.receive(stream)
+	case transfer.Fold:
+		err = s.fold(ctx, r.Journals)
 	case transfer.Install:
 		err = s.op.install(ctx, s.arrivals, r.Revision)
 	default:

@@ -1,6 +1,7 @@
 package dbfile
 
 import (
+	"context"
 	"errors"
 	"io"
 	"os"
@@ -13,6 +14,21 @@ var errForeign = errors.New("it does not fit the database")
 
 // A database is a file that a journal is applied to.
 type database struct{ *os.File }
+
+// apply folds one journal. For exists, see rollBack.
+func (db database) apply(ctx context.Context, suffix string, journal *io.SectionReader, exists func(name string) bool) error {
+	info, err := db.Stat()
+	if err != nil || info.Size() == 0 { // SQLite discards the journals of an empty database
+		return err
+	}
+	switch suffix {
+	case walSuffix:
+		return checkpoint(ctx, db, journal)
+	case rollbackSuffix:
+		return rollBack(ctx, db, journal, exists)
+	}
+	return errForeign
+}
 
 // admit refuses a size that the database cannot reach with the bytes that a journal brings.
 func (db database) admit(size, brought int64) error {

@@ -9,6 +9,7 @@
 package dbfile
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -21,17 +22,15 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/application/internal/containerfs"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
 )
 
 // The suffixes of SQLite's files.
 const (
-	rollbackSuffix = "-journal"
-	walSuffix      = "-wal"
+	rollbackSuffix = transfer.RollbackSuffix
+	walSuffix      = transfer.WALSuffix
 	indexSuffix    = "-shm" // SQLite rebuilds it from the log
 )
-
-// journalSuffixes are in the order in which SQLite recovers.
-func journalSuffixes() []string { return []string{rollbackSuffix, walSuffix} }
 
 // Companions returns the paths of the files that SQLite keeps beside a database.
 func Companions(name string) []string {
@@ -83,7 +82,7 @@ func (v View) each(use func(suffix string, journal *os.File, info fs.FileInfo) e
 		}
 		return use(suffix, file, info)
 	}
-	for _, suffix := range journalSuffixes() {
+	for _, suffix := range transfer.JournalSuffixes() {
 		if err := visit(suffix); err != nil {
 			return fmt.Errorf("cannot use the journal %s: %w", v.Target+suffix, err)
 		}
@@ -184,16 +183,22 @@ func (f File) FoldCopy(ctx context.Context, copyPath string) error {
 
 func (v View) fold(ctx context.Context, db database) error {
 	return v.each(func(suffix string, journal *os.File, info fs.FileInfo) error {
-		now, err := db.Stat()
-		if err != nil || now.Size() == 0 { // SQLite discards the journals of an empty database
-			return err
-		}
-		content := io.NewSectionReader(journal, 0, info.Size())
-		if suffix == walSuffix {
-			return checkpoint(ctx, db, content)
-		}
-		return rollBack(ctx, db, content, v.has)
+		return db.apply(ctx, suffix, io.NewSectionReader(journal, 0, info.Size()), v.has)
 	})
+}
+
+// FoldReceived completes and syncs a copy from another host. A transaction over several databases counts as unfinished.
+func FoldReceived(ctx context.Context, copyPath string, j transfer.Journal) error {
+	db, err := containerfs.OpenOnNode(copyPath, os.O_RDWR)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = db.Close() }() // it was synced
+	content := io.NewSectionReader(bytes.NewReader(j.Content), 0, int64(len(j.Content)))
+	if err := (database{db}).apply(ctx, j.Suffix, content, func(string) bool { return true }); err != nil {
+		return err
+	}
+	return db.Sync()
 }
 
 // has is true in doubt.

@@ -21,6 +21,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/application/internal/containerfs"
 	"github.com/corebox-os/corebox/pkg/application/internal/spec"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
 	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
@@ -89,7 +90,7 @@ func read(t testing.TB, name string) []byte {
 // clone copies a database with those of its journals that exist.
 func clone(t testing.TB, from string) File {
 	to := mounted(t)
-	for _, suffix := range append(journalSuffixes(), "") {
+	for _, suffix := range []string{"", rollbackSuffix, walSuffix} {
 		if content, err := os.ReadFile(from + suffix); err == nil {
 			require.NoError(t, os.WriteFile(to.Path+suffix, content, 0o600))
 		}
@@ -214,6 +215,15 @@ func TestSettleLeavesOneCompleteFile(t *testing.T) {
 		require.Empty(t, kept)
 		require.False(t, f.HasJournal())
 		require.Equal(t, "3\nok", query(t, f.Path, count+"; pragma integrity_check"))
+	}
+}
+
+func TestAJournalFromAnotherHostCompletesItsCopy(t *testing.T) {
+	for statements, suffix := range map[string]string{inLog: walSuffix, unfinished: rollbackSuffix} {
+		f, received := killed(t, statements), mounted(t).Path
+		require.NoError(t, os.WriteFile(received, read(t, f.Path), 0o600))
+		require.NoError(t, FoldReceived(t.Context(), received, transfer.Journal{Suffix: suffix, Content: read(t, f.Path+suffix)}))
+		require.Equal(t, "3", query(t, received, count))
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
@@ -44,6 +45,7 @@ type Container struct {
 	Image             Image
 	// Written is the size of the files that it has changed outside its mounts.
 	Written int64
+	Exited  time.Time // last
 }
 
 // An Image is the one that a container was created from.
@@ -108,8 +110,11 @@ type inspection struct {
 	SizeRw          int64
 	Driver          string
 	Options         map[string]string
-	State           struct{ Running, Restarting bool }
-	Config          struct {
+	State           struct {
+		Running, Restarting bool
+		FinishedAt          time.Time
+	}
+	Config struct {
 		Image   string
 		Env     []string
 		Labels  map[string]string
@@ -186,7 +191,7 @@ func chooseProject(containers []inspection, host, name, application string) (str
 func containerOf(found inspection, images, volumes []inspection) Container {
 	c := Container{
 		ID: found.ID, Name: strings.TrimPrefix(found.Name, "/"), Service: found.Config.Labels[serviceLabel], Env: found.Config.Env, Written: found.SizeRw,
-		IsActive: found.State.Running || found.State.Restarting, Image: Image{Name: found.Config.Image, ID: found.Image},
+		IsActive: found.State.Running || found.State.Restarting, Image: Image{Name: found.Config.Image, ID: found.Image}, Exited: found.State.FinishedAt,
 	}
 	// Contrary to its manual, Docker applies on-failure at boot too, and a stop often leaves an exit code that is not 0.
 	policy := found.HostConfig.RestartPolicy.Name

@@ -58,6 +58,10 @@ const (
 	Rehearse Verb = "rehearse"
 	// Program streams the node's program for a host that a project moves in from, and replies with its Architecture.
 	Program Verb = "program"
+
+	// Release 0.7.0 does not know the rest.
+
+	Fold Verb = "fold" // applies some Journals to the files that the last pass of Receive has completed
 )
 
 // A Request is from the client.
@@ -80,6 +84,7 @@ type Request struct {
 	From        string        `json:",omitempty"` // the other group whose repository a Fetch reads. Release 0.6.0 ignores it
 	Document    string        `json:",omitempty"`
 	Stable      string        `json:",omitempty"` // the document that a failure of Document is reverted to
+	Journals    []Journal     `json:",omitempty"`
 }
 
 // A Backup is one run for some services, on any number of nodes.

@@ -110,6 +110,9 @@ func (j job) copyFromOld(ctx context.Context, client *transfer.Client, sessions 
 	if err := m.copyRest(); err != nil {
 		return err
 	}
+	if err := old.sendJournals(ctx, m.target); err != nil {
+		return err
+	}
 	if !j.Old.Rehearses {
 		return hold.Keep()
 	}
@@ -120,6 +123,18 @@ func (j job) copyFromOld(ctx context.Context, client *transfer.Client, sessions 
 		return err
 	}
 	old.hold = nil
+	return nil
+}
+
+// sendJournals completes the copies of the databases that the old containers have not closed.
+func (a *arrival) sendJournals(ctx context.Context, target *transfer.Session) error {
+	journals, err := a.hold.Journals(ctx, a.Match)
+	if err != nil || len(journals) == 0 {
+		return err
+	}
+	if _, err := target.Call(transfer.Request{Verb: transfer.Fold, Journals: journals}); err != nil {
+		return fmt.Errorf("cannot complete the database %s of service %s with its journal: %w", journals[0].Target, journals[0].Service, err)
+	}
 	return nil
 }
 
