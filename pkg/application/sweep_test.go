@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/application/internal/spec"
+	"github.com/corebox-os/corebox/pkg/cluster/apps"
 	"github.com/corebox-os/corebox/pkg/internal/box/hostpath"
 	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
@@ -237,7 +238,7 @@ func (s *sweep) backUpAndRestore(t *testing.T, group string) {
 	before := len(s.markersOf(t, group))
 	mark("saved " + group)
 	appctl("backup")
-	var status struct{ Data []struct{ Path, Backup string } }
+	var status apps.Application
 	require.NoError(t, json.Unmarshal([]byte(appctl("status", "-o", "json")), &status))
 	mark("changed")
 	appctl("restore", "--yes")
@@ -245,7 +246,7 @@ func (s *sweep) backUpAndRestore(t *testing.T, group string) {
 	require.Len(t, markers, before)
 	for _, m := range markers {
 		text, _ := os.ReadFile(m.file) // a missing one is a miss
-		at := slices.IndexFunc(status.Data, func(d struct{ Path, Backup string }) bool { return d.Path == m.source })
+		at := slices.IndexFunc(status.Data, func(d apps.Data) bool { return d.Path == m.source })
 		switch {
 		case string(text) == "saved "+group:
 			s.count("mounts that come back", 1)

@@ -68,7 +68,7 @@ func (e *Engine) Stop(ctx context.Context, c *state.Container) error {
 	if err != nil {
 		return unlessGone(err)
 	}
-	if err := e.SettleJournals(ctx, c); err != nil { // the container keeps them, and Remove tries again
+	if err := e.settleJournals(ctx, c); err != nil { // the container keeps them, and Remove tries again
 		e.Warnf("%v", err)
 	}
 	return nil
@@ -80,7 +80,7 @@ func (e *Engine) Restart(ctx context.Context, c *state.Container) error {
 }
 
 func (e *Engine) Remove(ctx context.Context, c *state.Container) error {
-	if err := e.SettleJournals(ctx, c); err != nil {
+	if err := e.settleJournals(ctx, c); err != nil {
 		return err
 	}
 	_, err := e.Engine.ContainerRemove(ctx, c.ID, client.ContainerRemoveOptions{Force: true})

@@ -4,17 +4,17 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/corebox-os/corebox/pkg/application/internal/observe"
 	"github.com/corebox-os/corebox/pkg/application/internal/spec"
 	"github.com/corebox-os/corebox/pkg/application/internal/state"
 )
 
-// SettleJournals folds the journals that a stopped container has beside its mounted files into those files.
-func (e *Engine) SettleJournals(ctx context.Context, c *state.Container) error {
-	for _, m := range c.Mounts {
-		if !observe.IsWritableFile(m) {
-			continue
-		}
+// settleJournals folds the journals that a stopped container has beside its mounted files into those files.
+func (e *Engine) settleJournals(ctx context.Context, c *state.Container) error {
+	mounts, err := e.JournaledMounts(ctx, c)
+	if err != nil {
+		return err
+	}
+	for _, m := range mounts {
 		if err := e.settle(ctx, c, m); err != nil {
 			return fmt.Errorf("cannot complete %s with the journal in the container %s, which has its latest changes: %w", m, c.Name, err)
 		}

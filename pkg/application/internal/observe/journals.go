@@ -26,8 +26,32 @@ func IsFile(name string) bool {
 	return err == nil && info.Mode().IsRegular()
 }
 
-// IsWritableFile reports whether a mount is a single file that may be a database.
-func IsWritableFile(p spec.Place) bool { return !p.ReadOnly && IsFile(p.Path) }
+// isWritableFile reports whether a mount is a single file that may be a database.
+func isWritableFile(p spec.Place) bool { return !p.ReadOnly && IsFile(p.Path) }
+
+// JournaledMounts returns those of a container beside which it has a journal with content.
+func (o Observer) JournaledMounts(ctx context.Context, c *state.Container) ([]spec.Place, error) {
+	if !slices.ContainsFunc(c.Mounts, isWritableFile) {
+		return nil, nil
+	}
+	found, err := o.Engine.ContainerInspect(ctx, c.ID, client.ContainerInspectOptions{})
+	if errdefs.IsNotFound(err) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, fmt.Errorf("cannot inspect the container %s: %w", c.Name, err)
+	}
+	return journaled(found.Container, c.Mounts), nil
+}
+
+func journaled(c container.InspectResponse, mounts []spec.Place) []spec.Place {
+	files := state.Without(mounts, func(m spec.Place) bool { return !isWritableFile(m) })
+	if len(files) == 0 {
+		return nil
+	}
+	tree := containerfs.Of(c, mounts)
+	return state.Without(files, func(m spec.Place) bool { return !dbfile.View{FS: tree, Target: m.Target}.HasJournal() })
+}
 
 // MountedFile returns a file of the node with all containers that can write to it, whatever their projects.
 func (o Observer) MountedFile(ctx context.Context, name string) (dbfile.File, error) {
@@ -94,11 +118,8 @@ func viewsOf(c container.InspectResponse, mounts []spec.Place, name string) (vie
 // noteJournals counts a file of the project as written if all its changes are still in a journal.
 func (v observation) noteJournals(tree *delivery.Tree) {
 	for i, c := range v.Containers {
-		for _, m := range c.Mounts {
-			if m.Shipped == "" || !IsWritableFile(m) {
-				continue
-			}
-			if slices.ContainsFunc(viewsOf(v.Engine.Containers[i], c.Mounts, m.Path), dbfile.View.HasJournal) {
+		for _, m := range journaled(v.Engine.Containers[i], c.Mounts) {
+			if m.Shipped != "" {
 				tree.NoteWritten(m.Shipped)
 			}
 		}

@@ -179,7 +179,7 @@ func (a Application) backupOf(d Data) string {
 	if a.lacksReports {
 		return judge.Unknown
 	}
-	isOutOfReach := slices.ContainsFunc(a.coverage, func(c catalog.Coverage) bool { return d.IsNamed(c.Data) && !c.IsSaved() })
+	isOutOfReach := d.Kind != "" && slices.ContainsFunc(a.coverage, func(c catalog.Coverage) bool { return d.IsNamed(c.Data) && !c.IsSaved() })
 	for _, s := range a.Services {
 		if !isOutOfReach && catalog.Covers(s.saved, d.Stored) && slices.Contains(d.Services, s.Name) {
 			return s.describeBackup()

@@ -199,7 +199,7 @@ func DescribeSnapshot(s transfer.Snapshot) string {
 // Snapshots lists those of some services, or of all. A draft without a text stands for the revision in effect.
 func (r *Reader) Snapshots(ctx context.Context, d catalog.Draft, names []string) ([]Snapshot, error) {
 	clear(r.listed)
-	if err := r.findPastWriters(ctx, d, ""); err != nil {
+	if err := r.findPastWriters(ctx, d, names, ""); err != nil {
 		return nil, err
 	}
 	p, names, err := r.withBackups(ctx, d, names)

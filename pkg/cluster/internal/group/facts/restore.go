@@ -81,7 +81,7 @@ func (r *restoration) want(ctx context.Context) (err error) {
 	if r.DataOnly && r.file.Text != nil && r.InEffect(r.group).Digest != "" {
 		return errors.New("--data-only keeps the present definitions, and a file would replace them; give only one of the two")
 	}
-	if err := r.findPastWriters(ctx, r.file, r.to); err != nil {
+	if err := r.findPastWriters(ctx, r.file, r.restored, r.to); err != nil {
 		return err
 	}
 	r.project, r.restored, err = r.withBackups(ctx, r.file, r.restored)

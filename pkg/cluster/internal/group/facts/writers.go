@@ -42,8 +42,8 @@ func (r *Reader) findWriters(ctx context.Context, i plan.Intent) {
 }
 
 // findPastWriters goes by the snapshots, because the data may be gone. A draft without a text stands for the revision in
-// effect. to is the node that a restore is for, or "".
-func (r *Reader) findPastWriters(ctx context.Context, d catalog.Draft, to string) error {
+// effect. names are the services that the operator has named, and to is the node that a restore is for, or "".
+func (r *Reader) findPastWriters(ctx context.Context, d catalog.Draft, names []string, to string) error {
 	p, err := r.projectOrCurrent(ctx, d)
 	if err != nil || r.Backups == nil {
 		return err
@@ -56,7 +56,8 @@ func (r *Reader) findPastWriters(ctx context.Context, d catalog.Draft, to string
 			continue
 		}
 		all, err := r.list(ctx, p.WithWriter(name, r.Backups), name, node)
-		if err != nil {
+		isWanted := len(names) == 0 || slices.Contains(names, name) // the others may have repositories of their own
+		if err != nil && isWanted {
 			return err
 		}
 		if slices.ContainsFunc(all, func(s transfer.Snapshot) bool { return cmp.Or(s.Tags...) == name }) {
