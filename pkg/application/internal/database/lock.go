@@ -41,8 +41,8 @@ func (s *Server) Lock(ctx context.Context) (lock *Lock, err error) {
 	defer cancel()
 	_, _ = queryMySQL(ctx, s, "FLUSH NO_WRITE_TO_BINLOG ENGINE LOGS") // without the privilege, the server does so within a second
 	for attempt := range lockAttempts {
-		mayFlush := !s.NeedsInitScripts && attempt == 0 // a flush also waits for the readers
-		lock, err = s.lockTables(ctx, mayFlush)
+		prefersFlush := !s.NeedsInitScripts && attempt == 0 // a flush also waits for the readers
+		lock, err = s.lockTables(ctx, prefersFlush)
 		if err == nil {
 			return lock, nil
 		}
@@ -54,13 +54,17 @@ func (s *Server) Lock(ctx context.Context) (lock *Lock, err error) {
 	return nil, fmt.Errorf("cannot lock the tables of %s that are not InnoDB's: %w", s.Engine, err)
 }
 
-func (s *Server) lockTables(ctx context.Context, mayFlush bool) (*Lock, error) {
-	tables, err := s.tablesToLock(ctx)
+func (s *Server) lockTables(ctx context.Context, prefersFlush bool) (*Lock, error) {
+	tables, err := s.listTables(ctx, withoutJournal)
 	if err != nil || len(tables) == 0 {
 		return nil, err
 	}
+	buffered, err := s.listTables(ctx, withBuffer)
+	if err != nil {
+		return nil, err
+	}
 	statement := "LOCK TABLES " + strings.Join(tables, " READ, ") + " READ"
-	if mayFlush {
+	if prefersFlush || len(buffered) > 0 {
 		statement = "FLUSH NO_WRITE_TO_BINLOG TABLES " + strings.Join(tables, ", ") + " WITH READ LOCK"
 	}
 	client := mysqlCommand(s, s.client, "--batch", "--skip-column-names", "--unbuffered", "--skip-reconnect", "--binary-mode")
@@ -79,9 +83,17 @@ func (s *Server) lockTables(ctx context.Context, mayFlush bool) (*Lock, error) {
 	return lock, nil
 }
 
-// tablesToLock returns their names in quotes. It leaves out the engines that have a journal, or no files here.
-func (s *Server) tablesToLock(ctx context.Context) (tables []string, err error) {
-	const query = "SELECT HEX(table_schema), HEX(table_name) " + usersTables + " AND engine IN ('MyISAM', 'Aria', 'CSV', 'ARCHIVE')"
+// The conditions for listTables.
+const (
+	// withoutJournal leaves out the engines that have a journal, or no files here.
+	withoutJournal = "engine IN ('MyISAM', 'Aria', 'CSV', 'ARCHIVE')"
+	// withBuffer selects the tables that keep rows or keys in memory after a statement, until they are flushed.
+	withBuffer = "(engine = 'ARCHIVE' OR engine IN ('MyISAM', 'Aria') AND (create_options LIKE '%delay_key_write=1%' OR @@delay_key_write = 'ALL'))"
+)
+
+// listTables returns the names, in quotes, of the users' tables that meet a condition.
+func (s *Server) listTables(ctx context.Context, condition string) (tables []string, err error) {
+	query := "SELECT HEX(table_schema), HEX(table_name) " + usersTables + " AND " + condition
 	text, err := queryMySQL(ctx, s, query+allRows)
 	for line := range strings.Lines(text) {
 		var names []string
