@@ -130,7 +130,8 @@ func renamed(dump io.Reader, from, to string) io.Reader {
 
 // editLines passes a dump on. Of a long line, edit gets only the beginning.
 func editLines(dump io.Reader, edit func(line []byte) ([]byte, error)) io.Reader {
-	return &lineEditor{dump: bufio.NewReader(dump), edit: edit}
+	const longLine = 256 << 10 // more than the names of the 1,600 columns that a table of Postgres may have
+	return &lineEditor{dump: bufio.NewReaderSize(dump, longLine), edit: edit}
 }
 
 type lineEditor struct {

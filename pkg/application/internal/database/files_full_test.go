@@ -121,3 +121,43 @@ func TestASalvageLoadsTheRestAndListsTheErrors(t *testing.T) {
 	require.Equal(t, "monday", other.sh(psql+"-c 'table orders'"))
 	require.Contains(t, strings.Join(gaps, "\n"), "COPY public.a_lost")
 }
+
+func TestASalvageRunsNoRowsOfAMissingTable(t *testing.T) {
+	h, other := serve(t, newPostgres), serve(t, newPostgres)
+	h.sh(psql + `-c "create extension citext" -c "create table a_lost (name citext)" \
+		-c "insert into a_lost values ('; create table injected ();'), ('O''Brien')" \
+		-c "do 'begin execute (select format(''create table b_wide (%s)'', string_agg(repeat(''c'', 50) || n || '' citext'', '','')) from generate_series(1, 200) n); end'" \
+		-c "insert into b_wide values ('\"')" -c "create table orders as select 'monday' as name"`)
+	var dump bytes.Buffer
+	from, to := h.find(), other.find()
+	require.NoError(t, from.Dump(t.Context(), &dump, t.Logf))
+	withoutExtension := strings.ReplaceAll(dump.String(), "EXISTS citext", "EXISTS missing")
+
+	var gaps []string
+	l := Loading{Description: from.Description, OnGap: func(message string) { gaps = append(gaps, message) }}
+	require.NoError(t, to.kind.load(t.Context(), to, l, strings.NewReader(withoutExtension)))
+	require.Equal(t, "monday", other.sh(psql+"-c 'table orders'"))
+	require.Equal(t, 1, other.find().Tables)
+	require.Contains(t, strings.Join(gaps, "\n"), "COPY public.a_lost")
+}
+
+func TestALockLeavesNoWriteInABuffer(t *testing.T) {
+	eachMySQL(t, func(t *testing.T, start func() *host, query string) {
+		h := start()
+		h.sh(query + "'create database wiki'")
+		kinds := []string{"(n int, key (n)) engine MyISAM delay_key_write 1"}
+		if h.find().Engine == "MySQL" { // MariaDB has that engine only as a plugin
+			kinds = append(kinds, "(n int) engine ARCHIVE")
+		}
+		for _, kind := range kinds {
+			h.sh(query + "'create table wiki.t " + kind + "; insert into wiki.t values (1), (2), (3)'")
+			lock, err := h.find().lockTables(t.Context(), false) // as after a first attempt that a reader has held up
+			require.NoError(t, err)
+			locked := h.sh("cksum data/wiki/t.*")
+			require.NoError(t, lock.Release(t.Context()))
+			h.sh(query + "'flush tables'")
+			require.Equal(t, h.sh("cksum data/wiki/t.*"), locked, kind)
+			h.sh(query + "'drop table wiki.t'")
+		}
+	})
+}

@@ -66,6 +66,10 @@ func queryPostgres(ctx context.Context, s *Server, database, query string) ([]st
 	return strings.Split(strings.TrimSuffix(text, "\x00"), "\x00"), err
 }
 
+func isPostgres9(s *Server) bool {
+	return strings.HasPrefix(s.container.read(path.Join(s.Dir, "PG_VERSION")), "9.")
+}
+
 func logInToPostgres(ctx context.Context, s *Server) error {
 	for _, name := range []string{"standby.signal", "recovery.signal", "recovery.conf"} {
 		if s.container.has(path.Join(s.Dir, name)) {
@@ -74,8 +78,7 @@ func logInToPostgres(ctx context.Context, s *Server) error {
 	}
 	// The last line of this file has the state, since version 10. A connection before "ready" would be logged as FATAL.
 	state := strings.Fields(s.container.read(path.Join(s.Dir, "postmaster.pid")))
-	isOld := strings.HasPrefix(s.container.read(path.Join(s.Dir, "PG_VERSION")), "9.")
-	if !isOld && !slices.Contains(state, "ready") {
+	if !isPostgres9(s) && !slices.Contains(state, "ready") {
 		return errStarting
 	}
 	return s.tryLogins(postgresLogins(s.container), func() error {

@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"strings"
 
@@ -60,12 +61,19 @@ func (w *watchedInput) Read(p []byte) (int, error) {
 func salvageInPostgres(ctx context.Context, s *Server, dump io.Reader, onGap func(string)) error {
 	const setting = "SELECT pg_catalog.set_config('search_path', "
 	isInRows := false
+	key := "" // with which the dump has turned off psql's own commands
+	hasConditionals := !isPostgres9(s)
 	dump = editLines(dump, func(line []byte) ([]byte, error) {
 		switch {
 		case isInRows:
 			isInRows = string(line) != "\\.\n"
-		case bytes.HasPrefix(line, []byte("COPY ")):
+		case bytes.HasPrefix(line, []byte("COPY ")) && bytes.HasSuffix(line, []byte(" FROM stdin;\n")):
 			isInRows = true
+			if hasConditionals {
+				return guardedCopy(strings.TrimSuffix(string(line), ";\n"), key), nil
+			}
+		case bytes.HasPrefix(line, []byte(`\restrict `)):
+			key = strings.TrimSpace(strings.TrimPrefix(string(line), `\restrict `))
 		case string(line) == setting+"'', false);\n":
 			return []byte(setting + "'pg_catalog, public', false);\n"), nil
 		}
@@ -74,6 +82,26 @@ func salvageInPostgres(ctx context.Context, s *Server, dump io.Reader, onGap fun
 	// psql then follows each "ERROR:  " with the "STATEMENT:  " that has failed.
 	c := scriptInPostgres(s, "postgres", dump, "--echo-errors")
 	return s.salvage(ctx, c, ":  ", onGap)
+}
+
+// guardedCopy returns the lines that precede the rows of a table. If a COPY does not begin, psql runs its rows as SQL, and
+// one quote in them swallows the rest of the dump. So the statement is first tried without rows. If it fails, a table
+// without columns refuses the rows, and psql skips them.
+func guardedCopy(statement, key string) []byte {
+	const format = `%s;
+\.
+%s\if :ERROR
+CREATE TEMPORARY TABLE IF NOT EXISTS skipped_rows ();
+COPY skipped_rows FROM stdin
+\else
+%[1]s
+\endif
+%[3]s;
+`
+	if key == "" {
+		return fmt.Appendf(nil, format, statement, "", "")
+	}
+	return fmt.Appendf(nil, format, statement, `\unrestrict `+key+"\n", `\restrict `+key+"\n")
 }
 
 // salvageInMongo relies on the tool's order: it builds the indexes after it has loaded all documents, and stops at the
