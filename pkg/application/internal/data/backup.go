@@ -286,7 +286,7 @@ func (b *backup) tags(series, run string) []string {
 		tags = append(tags, transfer.DumpTag+b.taken.id, fmt.Sprint(transfer.DumpedTag, b.taken.bytes))
 	}
 	if b.hasServerFiles() {
-		tags = append(tags, transfer.ServerTag+b.description.Engine)
+		tags = append(tags, transfer.ServerTag+b.description.Engine, fmt.Sprint(transfer.StoredTag, b.stored))
 	}
 	if b.IsInherited && b.stops {
 		tags = append(tags, transfer.CopyTag+transfer.Stopped)

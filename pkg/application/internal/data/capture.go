@@ -55,6 +55,7 @@ type capture struct {
 	inodes    map[string]uint64 // of the exposed data that restic reads in place, by its path in the snapshot
 	bytes     int64
 	content   int64 // see transfer.ContentTag
+	stored    int64 // see transfer.StoredTag
 	harm      error // what no longer works since the pause
 }
 
@@ -153,6 +154,7 @@ func (b *backup) add(l location, source string) {
 	b.mounts = append(b.mounts, bind(source, transfer.FilesPath+stagedName(l.Target), true))
 	b.bytes += treecopy.Usage(source)
 	b.content += b.contentOf(l, source)
+	b.stored += b.storedIn(l, source)
 	b.hasFiles = b.hasFiles || !b.hasServerIn(l) && observe.HasContent(source, nil)
 }
 
@@ -229,6 +231,9 @@ func isTooLarge(err error) bool {
 
 // isEmpty reports whether the snapshot has no file and no table, so that no trial could prove anything.
 func (b *backup) isEmpty() bool {
+	if b.doubt != "" { // the program may have all its data in memory
+		return false
+	}
 	return len(b.Dump) == 0 && !b.hasFiles && (!b.description.HasDumps() || b.tables() == 0)
 }
 

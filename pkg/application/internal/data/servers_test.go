@@ -214,3 +214,36 @@ func TestABacklogOnAFullDiskWaitsOnlyIfItMay(t *testing.T) {
 	})
 	require.ErrorIs(t, err, errNoSpace)
 }
+
+func TestAServerWithoutDumpsIsMeasuredByItsFiles(t *testing.T) {
+	backUp := func(method database.Method, files string) *backup {
+		b, dir := backupOfPostgres(t, 1), t.TempDir()
+		b.described.Method = method
+		fsynctest.Write(t, dir, files)
+		b.add(b.data[0], dir)
+		return b
+	}
+	rows := strings.Repeat("x", 1<<20)
+	full := transfer.Snapshot{Tags: backUp(database.Pause, "base/1/2="+rows+" pg_wal/1="+rows+rows).tags("", "")}
+	require.Empty(t, backUp(database.Pause, "base/1/2="+rows).shrinkageFrom(full), "a checkpoint")
+	require.NotEmpty(t, backUp(database.Pause, "base/1/2=x").shrinkageFrom(full))
+	require.Empty(t, backUp(database.Dump, "base/1/2=x").shrinkageFrom(full), "its next dump tells a loss from a vacuum")
+}
+
+func TestAnAcceptedSizeEndsTheAlarmOfAServerThatHasLostItsDumps(t *testing.T) {
+	b := backupOfPostgres(t, 3)
+	b.described.Method = database.Pause
+	b.earlier = []transfer.Snapshot{tagged("dumped", "db server=Postgres content=0 tables=20 dump=1 dumped=2000000")}
+	require.Contains(t, b.checkShrinkage(), "20 tables")
+	b.earlier = append(b.earlier, tagged("accepted", "db server=Postgres content=0 tables=3"))
+	require.Empty(t, b.checkShrinkage())
+}
+
+func TestAProgramThatSavesOnlyAtItsExitIsNotTakenForEmpty(t *testing.T) {
+	b := backupOfPostgres(t, 0)
+	b.databases = databases{}
+	require.Contains(t, b.tags("", ""), "trial=empty")
+	b.doubt = "Dragonfly writes its data only when it exits"
+	require.False(t, b.isEmpty(), "which would leave it without its warning")
+	require.NotContains(t, b.tags("", ""), "trial=empty")
+}

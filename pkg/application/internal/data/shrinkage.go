@@ -29,6 +29,15 @@ func (b *backup) contentOf(l location, source string) int64 {
 	})
 }
 
+// storedIn measures the files of a server that contentOf leaves out, also without journals.
+func (b *backup) storedIn(l location, source string) int64 {
+	if !b.hasServerIn(l) {
+		return 0
+	}
+	all := treecopy.UsageWithout(source, func(name string, _ bool) bool { return journals.MatchString(path.Base(name)) })
+	return all - b.contentOf(l, source)
+}
+
 // checkShrinkage returns the warning about data that has shrunk, or "".
 func (b *backup) checkShrinkage() string {
 	const format = runs.Shrinkage + " to less than half of %s, so the earlier snapshots all stay; " +
@@ -36,8 +45,12 @@ func (b *backup) checkShrinkage() string {
 		"if nothing is missing, agree with 'appctl backup -p %s %s --accept-size'; " +
 		"if data is lost, bring back only this service's with 'appctl restore -p %[2]s %[3]s --snapshot %.8[4]s', " +
 		"or the whole application of then with 'appctl restore -p %[2]s --snapshot %.8[4]s'; the sizes are in 'appctl snapshots -p %[2]s'"
-	withDumps := slices.DeleteFunc(slices.Clone(b.earlier), func(s transfer.Snapshot) bool { return !s.HasDump() })
-	for _, baseline := range []transfer.Snapshot{b.owner.Baseline(b.earlier), b.owner.Baseline(withDumps)} {
+	baselines := []transfer.Snapshot{b.owner.Baseline(b.earlier)}
+	if b.taken.id != "" { // a snapshot without a dump would never take that baseline's place, even if its size is accepted
+		withDumps := slices.DeleteFunc(slices.Clone(b.earlier), func(s transfer.Snapshot) bool { return !s.HasDump() })
+		baselines = append(baselines, b.owner.Baseline(withDumps))
+	}
+	for _, baseline := range baselines {
 		if before := b.shrinkageFrom(baseline); before != "" {
 			return fmt.Sprintf(format, before, b.local.Group, b.service.Name, baseline.ID)
 		}
@@ -74,6 +87,7 @@ func (b *backup) measuresFor(s transfer.Snapshot) (now, before int64) {
 	bothHaveDumps := s.Tag(transfer.DumpTag) != "" && b.taken.id != ""
 	content, err := strconv.ParseInt(s.Tag(transfer.ContentTag), 10, 64)
 	dumped, _ := strconv.ParseInt(s.Tag(transfer.DumpedTag), 10, 64) // it may have no dump
+	stored, _ := strconv.ParseInt(s.Tag(transfer.StoredTag), 10, 64) // it may have no files of a server
 	switch isOf070 := err != nil; {
 	case isOf070 && bothHaveDumps: // whose size is that of the dump and the other files
 		return b.content + b.taken.bytes, s.Bytes()
@@ -83,6 +97,8 @@ func (b *backup) measuresFor(s transfer.Snapshot) (now, before int64) {
 		return b.bytes, s.Bytes()
 	case bothHaveDumps:
 		return b.content + b.taken.bytes, content + dumped
+	case b.hasServerFiles() && !b.canDump(): // no dump will ever show a loss
+		return b.content + b.stored, content + stored
 	}
 	return b.content, content
 }

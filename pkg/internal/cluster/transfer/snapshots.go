@@ -42,10 +42,11 @@ const (
 	TablesTag   = "tables=" // of a database, if they were counted
 	CopyTag     = "copy="   // only the cluster's backups have it
 
-	// Release 0.7.0 has written none of the next four.
+	// Release 0.7.0 has written none of the next five.
 
 	ServerTag  = "server="   // the engine of a database whose own files it has
 	ContentTag = "content="  // the size of its files, without journals and the files of a database that can have dumps
+	StoredTag  = "stored="   // the size of the files of that database, without journals
 	DumpedTag  = "dumped="   // the size of its dump
 	UsedDump   = "used=dump" // is a whole tag: the trial has passed with the dump, after the files had failed
 
