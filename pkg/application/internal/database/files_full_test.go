@@ -161,3 +161,23 @@ func TestALockLeavesNoWriteInABuffer(t *testing.T) {
 		}
 	})
 }
+
+func TestASalvageGoesOnAfterADatabaseThatCannotBeCreated(t *testing.T) {
+	h, other := serve(t, newPostgres), serve(t, newPostgres)
+	h.sh(psql + `-c "create database archive template template0 locale 'C.UTF-8'" -c "create database shop"`)
+	for _, database := range []string{"archive", "shop"} {
+		h.sh(psql + database + " -c 'create table t as select 7'")
+	}
+	var dump bytes.Buffer
+	from, to := h.find(), other.find()
+	require.NoError(t, from.Dump(t.Context(), &dump, t.Logf))
+	withoutLocale := strings.ReplaceAll(dump.String(), "C.UTF-8", "missing")
+
+	var gaps []string
+	l := Loading{Description: from.Description, OnGap: func(message string) { gaps = append(gaps, message) }}
+	require.NoError(t, to.kind.load(t.Context(), to, l, strings.NewReader(withoutLocale)))
+	require.Equal(t, "7", other.sh(psql+"archive -c 'table t'"))
+	require.Equal(t, "7", other.sh(psql+"shop -c 'table t'"))
+	require.Len(t, gaps, 2, "one error, and its statement")
+	require.Contains(t, gaps[1], "CREATE DATABASE archive")
+}

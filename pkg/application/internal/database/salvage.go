@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/application/internal/command"
@@ -56,6 +57,11 @@ func (w *watchedInput) Read(p []byte) (int, error) {
 	return count, err
 }
 
+// databaseSettings follows the name of a database that a dump creates.
+const databaseSettings = " WITH TEMPLATE = template0 "
+
+var createsDatabase = regexp.MustCompile(`^CREATE DATABASE .+` + databaseSettings + `.*;\n$`)
+
 // salvageInPostgres also gives the load the usual search path. A dump empties that, and so breaks each function in a
 // constraint, an index or a generated column that calls another without its schema.
 func salvageInPostgres(ctx context.Context, s *Server, dump io.Reader, onGap func(string)) error {
@@ -72,6 +78,8 @@ func salvageInPostgres(ctx context.Context, s *Server, dump io.Reader, onGap fun
 			if hasConditionals {
 				return guardedCopy(strings.TrimSuffix(string(line), ";\n"), key), nil
 			}
+		case hasConditionals && createsDatabase.Match(line):
+			return guardedDatabase(string(line), key), nil
 		case bytes.HasPrefix(line, []byte(`\restrict `)):
 			key = strings.TrimSpace(strings.TrimPrefix(string(line), `\restrict `))
 		case string(line) == setting+"'', false);\n":
@@ -88,20 +96,24 @@ func salvageInPostgres(ctx context.Context, s *Server, dump io.Reader, onGap fun
 // one quote in them swallows the rest of the dump. So the statement is first tried without rows. If it fails, a table
 // without columns refuses the rows, and psql skips them.
 func guardedCopy(statement, key string) []byte {
-	const format = `%s;
-\.
-%s\if :ERROR
-CREATE TEMPORARY TABLE IF NOT EXISTS skipped_rows ();
-COPY skipped_rows FROM stdin
-\else
-%[1]s
-\endif
-%[3]s;
-`
-	if key == "" {
-		return fmt.Appendf(nil, format, statement, "", "")
+	const refuseRows = "CREATE TEMPORARY TABLE IF NOT EXISTS skipped_rows ();\nCOPY skipped_rows FROM stdin"
+	return []byte(statement + ";\n\\.\n" + ifFailed(refuseRows, statement, key))
+}
+
+// guardedDatabase creates a database with the server's defaults if its own settings fail, as with a locale that the image
+// lacks. psql would exit at a database that is missing, and load none of the later ones.
+func guardedDatabase(line, key string) []byte {
+	plain, _, _ := strings.Cut(line, databaseSettings)
+	return []byte(line + ifFailed(plain+" TEMPLATE template0", "", key))
+}
+
+// ifFailed returns the lines that run one of two statements, depending on whether the last has failed.
+func ifFailed(then, otherwise, key string) string {
+	choice := fmt.Sprintf("\\if :ERROR\n%s\n\\else\n%s\n\\endif\n", then, otherwise)
+	if key != "" {
+		choice = fmt.Sprintf("\\unrestrict %s\n%s\\restrict %[1]s\n", key, choice)
 	}
-	return fmt.Appendf(nil, format, statement, `\unrestrict `+key+"\n", `\restrict `+key+"\n")
+	return choice + ";\n"
 }
 
 // salvageInMongo relies on the tool's order: it builds the indexes after it has loaded all documents, and stops at the
