@@ -21,8 +21,9 @@ import (
 // on the copy replays the WAL up to that pause, which makes the copy of the same instant as the application's other files.
 
 var (
-	// tableFilesOfPostgres must be copied between the start and the end of the backup.
-	tableFilesOfPostgres = regexp.MustCompile(`^(base|global/\d.*)$`)
+	// tableFilesOfPostgres must be copied between the start and the end of the backup. They include the state of prepared
+	// transactions: after the backup's end, recovery fails if the WAL prepares a transaction that already has a file.
+	tableFilesOfPostgres = regexp.MustCompile(`^(base|global/\d.*|pg_twophase)$`)
 	// uselessFiles are those that a server makes anew, or that belong to the running server alone.
 	uselessFiles = regexp.MustCompile(`^(postmaster\.(pid|opts)|pg_(replslot|dynshmem|stat_tmp)/.*|pg_wal/.*\.backup|base/pgsql_tmp|.*/pg_internal\.init.*)$`)
 	walSegment   = regexp.MustCompile(`^pg_wal/[0-9A-F]{24}$`)

@@ -5,6 +5,7 @@ package database
 import (
 	"bufio"
 	"bytes"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -180,4 +181,37 @@ func TestASalvageGoesOnAfterADatabaseThatCannotBeCreated(t *testing.T) {
 	require.Equal(t, "7", other.sh(psql+"shop -c 'table t'"))
 	require.Len(t, gaps, 2, "one error, and its statement")
 	require.Contains(t, gaps[1], "CREATE DATABASE archive")
+}
+
+func TestABaseBackupHasEachPreparedTransactionOnce(t *testing.T) {
+	const option = " -c max_prepared_transactions=3"
+	h := serve(t, newPostgres+option)
+	prepare := func(name string) {
+		h.sh(psql + fmt.Sprintf(`-c "begin; insert into t values ('%s'); prepare transaction '%[1]s'" -c checkpoint`, name))
+	}
+	h.sh(psql + "-c 'create table t (name text)'")
+	prepare("early")
+	prepare("finished")
+	s := h.find()
+	b := s.BeginBaseBackup(t.Context())
+	require.NotNil(t, b)
+	defer b.Close()
+	source, copied := treecopy.NewSource(s.Dir), filepath.Join(h.dir, "copy")
+	source.LeaveOut(func(name string, _ bool) bool { return b.Skips(name) })
+	copyOnce(t, source, copied)
+	require.NoError(t, b.End(t.Context()))
+	source.Keep(func(name string, _ bool) bool { return b.Keeps(name) })
+	atEnd := h.sh("ls copy/pg_twophase")
+	prepare("late")
+	h.sh(psql + `-c "commit prepared 'finished'"`)
+	copyOnce(t, source, copied)
+	dir, err := os.OpenRoot(copied)
+	require.NoError(t, err)
+	require.NoError(t, b.Complete(dir))
+	require.NoError(t, dir.Close())
+	require.Equal(t, atEnd, h.sh("ls copy/pg_twophase"), "Postgres 18 does not start with a later file")
+
+	restored := serve(t, "cp -a "+copied+" data; "+runPostgres+option)
+	rows := restored.sh(psql + `-c "commit prepared 'early'" -c "commit prepared 'late'" -c 'table t order by name'`)
+	require.Equal(t, "early\nfinished\nlate", rows)
 }
