@@ -111,3 +111,22 @@ func TestEachCopyOfADatabaseStandsInForTheOther(t *testing.T) {
 		require.Contains(o.T, o.Read(w.dir+"/dump.sql"), "COPY public.orders")
 	})
 }
+
+// TestADumpTakesOverFromFilesThatCannotBeCopied has a table that needs a flush, for which the login lacks the privilege.
+func TestADumpTakesOverFromFilesThatCannotBeCopied(t *testing.T) {
+	o := newOperatorWithS3(t)
+	o.pushMariaDB()
+	dir := o.Dir + "/shop"
+	o.Write(dir+"/compose.yaml", o.Read("testdata/databases/mariadb.yaml"))
+	o.Write(dir+"/writer.sh", o.Read("testdata/databases/writer.sh"))
+	o.appctl(dir, "deploy")
+	o.keys(dir, `acknowledged (key-\S+)`, "logs", "client")
+	sql := func(statement string) string {
+		return o.appctl(dir, "exec", "client", "mariadb", "-h", "db", "-u", "clerk", "shop", "-Ne", statement)
+	}
+	sql("CREATE TABLE delayed_keys (n int PRIMARY KEY) ENGINE MyISAM DELAY_KEY_WRITE 1; INSERT INTO delayed_keys VALUES (4711)")
+	require.Regexp(t, `(?s)as a dump of MariaDB; its files are left out.*restored on trial`, o.appctl(dir, "backup"))
+	sql("DELETE FROM delayed_keys")
+	require.Contains(t, o.appctl(dir, "restore", "--yes"), "from its dump")
+	require.Contains(t, sql("SELECT n FROM delayed_keys"), "4711")
+}

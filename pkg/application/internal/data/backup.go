@@ -266,7 +266,6 @@ func (b *backup) chooseSeries(request transfer.Backup) string {
 	if b.taken.failure != nil {
 		const format = "its files are saved, but its dump has failed, so they may have damaged pages, and the snapshots with dumps all stay: %v; the client's messages are in the output of 'appctl backup -p %s %s'"
 		b.saved.Warning = redactOf(b.local, []project.Service{b.service}, fmt.Sprintf(format, b.taken.failure, b.local.Group, b.service.Name))
-		b.saved.Method = "as the files of " + b.description.Engine
 		return transfer.StateTag + transfer.Undumped
 	}
 	return transfer.ByTag + request.By

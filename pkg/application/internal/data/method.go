@@ -3,7 +3,6 @@ package data
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -228,9 +227,21 @@ func (b *backup) askServers(ctx context.Context) error {
 		return err
 	}
 	if b.isOnlyDump {
-		return errors.Join(b.taken.failure, b.uncopied)
+		return b.withUncopied(b.taken.failure)
+	}
+	if b.taken.failure != nil {
+		b.takesDump = false
+		b.saved.Method = b.describeMethod("")
 	}
 	return nil
+}
+
+// withUncopied adds to the failure of a dump why the files are not saved either.
+func (b *backup) withUncopied(failure error) error {
+	if failure == nil || b.uncopied == nil {
+		return failure
+	}
+	return fmt.Errorf("%w; %v", failure, b.uncopied)
 }
 
 // describeServer adds transfer.DatabasePath to the snapshot. It comes after the copies.
@@ -240,7 +251,7 @@ func (b *backup) describeServer(ctx context.Context) (err error) {
 		b.described, b.description = nil, savedServer{}
 		return nil
 	}
-	b.description.Tables = b.described.Recount(ctx)
+	b.description.Tables = b.taken.limit(b.described.Recount(ctx))
 	if b.hasServerFiles() && b.taken.id != "" {
 		b.description.Entries, err = b.copyOf(b.data[at]).entriesOf(b.description)
 	}

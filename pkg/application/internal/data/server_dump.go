@@ -20,7 +20,16 @@ import (
 type takenDump struct {
 	id      string // see transfer.DumpTag
 	bytes   int64
+	tables  int // how many it must have, or -1
 	failure error
+}
+
+// limit lowers the count of the tables that both copies must have. The dump may be from an attempt before that count began.
+func (d takenDump) limit(tables int) int {
+	if d.id == "" {
+		return tables
+	}
+	return min(tables, d.tables)
 }
 
 // maxDumpAge lets the last backup of a day be an hour late.
@@ -71,6 +80,7 @@ func (b *backup) saveDump(ctx context.Context) takenDump {
 	if err != nil {
 		return takenDump{failure: err}
 	}
+	dump.tables = b.described.Recount(ctx)
 	return dump
 }
 

@@ -122,6 +122,16 @@ func TestACopyThatFailsDoesNotCostTheOther(t *testing.T) {
 	require.True(t, b.stops, "it has no dump")
 }
 
+func TestADumpThatWorksMakesUpForTheFiles(t *testing.T) {
+	b := backupOfPostgres(t, 5)
+	b.uncopied = errNoSpace
+	require.NoError(t, b.withUncopied(nil))
+	require.ErrorContains(t, b.withUncopied(errors.New("it is truncated")), "it is truncated; "+errNoSpace.Error())
+
+	require.Equal(t, 5, takenDump{}.limit(5))
+	require.Equal(t, 4, takenDump{id: "1", tables: 4}.limit(5), "a table was created after the dump of the first attempt")
+}
+
 func TestLiveFilesOfADatabaseAreInDoubt(t *testing.T) {
 	b := backupOfPostgres(t, 1)
 	b.Live = true
