@@ -34,7 +34,7 @@ services:
 	t.Log("the trial of the first snapshot says nothing about the second")
 	require.NotContains(t, n.says("appctl backup -p shop >/dev/null 2>&1; appctl status -p shop", "not proved; the last trial was of an earlier snapshot"), "verified")
 	require.NotContains(t, n.says("appctl restore -p shop --yes"), "service web")
-	require.NotContains(t, n.says("appctl remove -p shop --yes", "n1 keeps"), "/var/log")
+	require.NotContains(t, n.says("appctl rm -p shop --yes", "n1 keeps"), "/var/log")
 }
 
 func TestAWrittenFileThatIsTheOnlyMountIsSaved(t *testing.T) {
@@ -73,6 +73,6 @@ func TestAWrittenFileThatIsTheOnlyMountIsSaved(t *testing.T) {
 	t.Log("an upgrade saves it first, and it comes back after the application's data was deleted")
 	n.push("app:2", "two")
 	n.says(n.deploy("shop", "services: {web: {<<: *app, image: '127.0.0.1:5000/app:2', volumes: [./config.json:/config.json]}}"), "backed up web")
-	n.says("appctl remove -p shop --yes; appctl leftovers -p shop --delete --copies --yes; cd shop; appctl restore --yes")
+	n.says("appctl rm -p shop --yes; appctl leftovers -p shop --delete --copies; cd shop; appctl restore --yes")
 	require.Equal(t, "late", n.inside("web", "cat /config.json"))
 }
