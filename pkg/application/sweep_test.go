@@ -149,7 +149,7 @@ func (s *sweep) claim(names []string) (release func()) {
 
 // isOfKernel reports whether a path of the node has devices, sockets or settings, to which no marker is written.
 func isOfKernel(source string) bool {
-	dirs := []string{"/dev", "/proc", "/sys", "/run", "/var/run", "/lib", "/etc/localtime", "/etc/timezone"}
+	dirs := []string{"/dev", "/proc", "/sys", "/run", "/var/run", "/lib", "/etc/localtime", "/etc/timezone", hostpath.Timezone}
 	return source == "/" || slices.ContainsFunc(dirs, func(dir string) bool { return spec.IsBelow(dir, source) })
 }
 
@@ -190,7 +190,8 @@ func (s *sweep) try(t *testing.T, group string, files []string, isRequired bool)
 	if obstacle != "" {
 		return obstacle
 	}
-	s.n.WriteFile("/"+group+".yaml", override)
+	// A stand-in opens no port. If it exposed one, a backup would wait for it as for a database that is still importing.
+	s.n.WriteFile("/"+group+".yaml", strings.ReplaceAll(override, "    image: standin\n", "    image: standin\n    expose: !reset null\n"))
 	var options []string
 	for _, file := range append(files, group+".yaml") {
 		options = append(options, "-f", file)
@@ -214,7 +215,7 @@ func (s *sweep) try(t *testing.T, group string, files []string, isRequired bool)
 	}
 	if err != nil {
 		require.False(t, isRequired, "%s %v", output, err)
-		t.Log(err)
+		t.Log(output, err)
 		return "does not start"
 	}
 	s.backUpAndRestore(t, group)

@@ -60,7 +60,7 @@ func kindOf(ctx context.Context, boxd client.APIClient, f *state.Facts, s spec.S
 func systemPlaces(f *state.Facts) (all []project.Stored) {
 	for _, s := range f.Services {
 		for _, m := range s.Mounts {
-			if m.Kind != spec.Named || !m.IsSystem || m.ReadOnly || m.Volume != "" || isOfKernelOrEngine(m.Source) {
+			if m.Kind != spec.Named || !m.IsSystem || m.ReadOnly || m.Volume != "" || isOfKernel(m.Source) {
 				continue
 			}
 			if info, err := os.Stat(m.Path); err != nil || !info.IsDir() && !info.Mode().IsRegular() {
@@ -78,9 +78,9 @@ func systemPlaces(f *state.Facts) (all []project.Stored) {
 	return all
 }
 
-// isOfKernelOrEngine reports whether a service mounts a path of the node to look at the node, or to control it.
-func isOfKernelOrEngine(source string) bool {
-	dirs := []string{"/dev", "/proc", "/sys", "/run", "/var/run", "/lib", "/usr/lib", "/var/lib/docker", "/etc/localtime", "/etc/timezone"}
+// isOfKernel reports whether a service mounts a path of the node to look at the node, or to use a device.
+func isOfKernel(source string) bool {
+	dirs := []string{"/dev", "/proc", "/sys", "/etc/localtime", "/etc/timezone"}
 	return source == "/" || slices.ContainsFunc(dirs, func(dir string) bool { return spec.IsBelow(dir, source) })
 }
 
