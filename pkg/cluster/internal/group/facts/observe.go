@@ -70,6 +70,7 @@ func (r *Reader) ReadStates(ctx context.Context, c *Change) (err error) {
 		}
 	}
 	r.readProxy(c)
+	r.readNetwork(c)
 	if len(c.Wanted.Services) == 0 || !c.IsRevision && len(c.Saves) == 0 {
 		return nil
 	}

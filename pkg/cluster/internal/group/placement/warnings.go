@@ -11,7 +11,7 @@ import (
 // Warnings comes after Place. It says what an operator may not expect of the revision.
 func (p Request) Warnings() (all []string) {
 	for i, s := range p.Services {
-		texts := slices.Concat(p.warnOfImage(s), p.warnOfTie(i), p.warnOfDetours(s), p.warnOfPlaintext(i))
+		texts := slices.Concat(p.warnOfImage(s), p.warnOfTie(i), p.warnOfDetours(s))
 		if splits := p.splits(i); len(splits) > 0 {
 			texts = append(texts, splits[0].String())
 		}

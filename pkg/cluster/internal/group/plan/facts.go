@@ -36,6 +36,8 @@ type Facts struct {
 	Planned []string
 	// Lost names the nodes that are down or gone.
 	Lost []string
+	// Hosts has all nodes of the cluster, by name.
+	Hosts map[string]Host
 
 	// Unsaved has, by service, the places of data that no backup has.
 	Unsaved map[string][]string
@@ -67,6 +69,9 @@ type Service struct {
 	URLs  []string // of its public ports
 	// IsSkipped says that it is a migration which does not run for this revision.
 	IsSkipped bool
+	// After names the services that it depends on. IsBalanced says that its name resolves to all its nodes, also where it runs.
+	After      []string
+	IsBalanced bool
 }
 
 // An Arrival is data that a service gets before it starts.
@@ -103,6 +108,8 @@ type Proxy struct {
 	IsManaged bool
 	// Others are the domains of all other applications.
 	Others []string
+	// Upstreams says where the Others are served.
+	Upstreams []Upstream
 	// Served are those that it serves now, of any application. Answering are those of them whose sites answer.
 	Served, Answering []string
 }

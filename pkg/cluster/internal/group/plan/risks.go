@@ -69,6 +69,8 @@ const (
 	BackupsElsewhere // they go to another repository
 	BackupsRekeyed   // they get another password, and the same repository
 	BackupsExpire    // fewer snapshots are kept
+	VisitsInClear    // between the proxy and the service behind the domain in Object; Detail names the two nodes
+	TrafficInClear   // between a Service and its clients; Detail as before
 	PortOpens
 	PortCloses
 	VariableGoesBack // or a secret; Detail says which
@@ -82,7 +84,7 @@ func has(risks []Risk, kinds ...Kind) bool {
 
 // risks compares the two states. It knows the operator's overrides, and not the verb.
 func risks(f Facts, i Intent) []Risk {
-	all := slices.Concat(risksOfApplication(f), risksOfMovingIn(f), risksOfDomains(f))
+	all := slices.Concat(risksOfApplication(f), risksOfMovingIn(f), risksOfDomains(f), risksOfClearTraffic(f))
 	for _, now := range f.Now.Services {
 		all = append(all, risksOfLeaving(f, now)...)
 		all = append(all, risksOfBackups(f, now)...)

@@ -100,6 +100,10 @@ func (r Risk) Text(words advice.Words, application string) string {
 		return "the backups of " + service + " get another password, and fail unless their repository has that key"
 	case BackupsExpire:
 		return service + " keeps fewer snapshots, so its next backup can delete some"
+	case VisitsInClear:
+		return fmt.Sprintf("what visitors send to %s, passwords and cookies too, crosses unencrypted %s", r.Object, r.Detail)
+	case TrafficInClear:
+		return fmt.Sprintf("unless %s uses TLS, its traffic crosses unencrypted %s", service, r.Detail)
 	case PortOpens:
 		text := fmt.Sprintf("%s opens the port %s to other hosts", service, r.Object)
 		if r.Detail != "" {

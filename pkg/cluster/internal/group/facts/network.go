@@ -1,0 +1,34 @@
+package facts
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/plan"
+)
+
+// readNetwork sets the facts about the ways between the nodes. It comes AFTER readProxy.
+func (r *Reader) readNetwork(c *Change) {
+	c.Hosts = map[string]plan.Host{}
+	for name, n := range r.Nodes {
+		c.Hosts[name] = plan.Host{Address: n.Address, SecondAddress: n.SecondAddress}
+	}
+	for _, name := range slices.Sorted(maps.Keys(r.Groups)) {
+		if name != c.Now.Name {
+			c.Proxy.Upstreams = append(c.Proxy.Upstreams, r.upstreamsOf(name)...)
+		}
+	}
+}
+
+func (r *Reader) upstreamsOf(group string) (all []plan.Upstream) {
+	revision := r.InEffect(group)
+	for _, route := range revision.Routes {
+		isForwarded := route.Settings().Redirect == "" && !slices.Contains(revision.Stopped, route.Service)
+		for _, service := range revision.Services {
+			if service.Name == route.Service && isForwarded {
+				all = append(all, plan.Upstream{Host: route.Host, Nodes: r.NodesFor(revision.Selector, service)})
+			}
+		}
+	}
+	return all
+}
