@@ -121,7 +121,7 @@ func showFirewall(c *cli.Call, ctx *ucli.Context, host provision.Firewall) error
 		if origin == "" {
 			origin = "built in"
 		}
-		rows = append(rows, []string{strconv.FormatUint(r.Packets, 10), strconv.FormatUint(r.Bytes, 10), origin, r.Rule + ruleNote(r, s.ClusterPorts)})
+		rows = append(rows, []string{strconv.FormatUint(r.Packets, 10), strconv.FormatUint(r.Bytes, 10), origin, r.Rule + ruleNote(r, s.ClusterPorts, s.TunnelPort)})
 	}
 	if !s.On {
 		rows = [][]string{{"the firewall is off: all ports are open"}}
@@ -136,7 +136,7 @@ func showFirewall(c *cli.Call, ctx *ucli.Context, host provision.Firewall) error
 }
 
 // ruleNote says what the parts of a rule that depend on the cluster stand for now.
-func ruleNote(r provision.FirewallRule, clusterPorts []uint16) string {
+func ruleNote(r provision.FirewallRule, clusterPorts []uint16, tunnelPort uint16) string {
 	var notes []string
 	if strings.HasPrefix(r.Rule, "allow cluster") {
 		var ports []string
@@ -144,6 +144,9 @@ func ruleNote(r provision.FirewallRule, clusterPorts []uint16) string {
 			ports = append(ports, strconv.Itoa(int(port)))
 		}
 		notes = append(notes, "ports: "+shortList(ports))
+		if r.Origin == "" && tunnelPort != 0 {
+			notes = append(notes, fmt.Sprintf("for the nodes' tunnel: udp %d", tunnelPort))
+		}
 	}
 	if r.Nodes != nil {
 		notes = append(notes, "nodes: "+shortList(r.Nodes))

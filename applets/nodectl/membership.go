@@ -29,6 +29,7 @@ func (c clusterVerbs) membershipCommands() []*ucli.Command {
 				&ucli.IntFlag{Name: "replicas", DefaultText: "unchanged", Usage: "`NUMBER` of nodes that hold a replica of the store, and so the CA's key"},
 				&ucli.DurationFlag{Name: "reap-after", DefaultText: "unchanged", Usage: "remove watchers that have been down for `DURATION`; 0 never does"},
 				&ucli.DurationFlag{Name: "heartbeat", DefaultText: "unchanged", Usage: "nodes renew their lease every `DURATION`, and count as down after three"},
+				&ucli.StringFlag{Name: "tunnel", DefaultText: "unchanged", Usage: "whether nodes encrypt their traffic to each other with WireGuard: `on` or off"},
 				ctl.FormatFlag(), ctl.CredentialsFlag(), ctl.TimeoutFlag(20 * time.Second),
 			},
 			Action: c.settings,
@@ -88,7 +89,13 @@ func (c clusterVerbs) settings(ctx *ucli.Context) error {
 			return cli.Usagef("%w", err)
 		}
 	}
+	if value := ctx.String("tunnel"); ctx.IsSet("tunnel") && value != "on" && value != "off" {
+		return cli.Usagef("--tunnel is on or off, not %q", value)
+	}
 	edit := func(s *registry.Settings) {
+		if ctx.IsSet("tunnel") {
+			s.TunnelOff = ctx.String("tunnel") == "off"
+		}
 		if ctx.IsSet("heartbeat") {
 			s.Heartbeat = ctx.Duration("heartbeat")
 		}
@@ -99,7 +106,7 @@ func (c clusterVerbs) settings(ctx *ucli.Context) error {
 			s.ReapAfter = ctx.Duration("reap-after")
 		}
 	}
-	changes := ctx.IsSet("replicas") || ctx.IsSet("reap-after") || ctx.IsSet("heartbeat")
+	changes := ctx.IsSet("replicas") || ctx.IsSet("reap-after") || ctx.IsSet("heartbeat") || ctx.IsSet("tunnel")
 	return asOperator(ctx, func(call context.Context, a authority.Authority) error {
 		before, err := registry.ReadKeys(call, a.Store)
 		if err != nil {
@@ -115,6 +122,9 @@ func (c clusterVerbs) settings(ctx *ucli.Context) error {
 		if s.MaxReplicas > before.Settings.MaxReplicas {
 			c.note("up to %d watcher(s) will get a replica, and so the CA's key; those that were demoted or joined with a --watcher token will not", s.MaxReplicas-s.Seats())
 		}
+		if s.TunnelOff && !before.Settings.TunnelOff {
+			c.note("what containers send between nodes is no longer encrypted")
+		}
 		return c.printSettings(ctx, s)
 	})
 }
@@ -125,10 +135,15 @@ func (c clusterVerbs) printSettings(ctx *ucli.Context, s registry.Settings) erro
 	if s.ReapAfter > 0 {
 		reapAfter = span.Format(s.ReapAfter)
 	}
+	tunnel := "on"
+	if s.TunnelOff {
+		tunnel = "off"
+	}
 	return ctl.PrintRows(c.Out, ctx, s, [][]string{
 		{"replicas", strconv.Itoa(s.MaxReplicas)},
 		{"cert-lifetime", span.Format(s.CertLifetime)},
 		{"reap-after", reapAfter},
 		{"heartbeat", span.Format(s.Heartbeat)},
+		{"tunnel", tunnel},
 	})
 }

@@ -135,6 +135,12 @@ func renderNodes(ctx *ucli.Context, nodes []overview.Node, problems []overview.P
 			notes.WriteString(ctl.OneLine(n.Name+": "+note) + "\n")
 		}
 	}
+	if slices.ContainsFunc(nodes, func(n overview.Node) bool { return n.Tunnel != "" }) { // last, because scripts count the columns
+		rows[0] = append(rows[0], "TUNNEL")
+		for i, n := range nodes {
+			rows[i+1] = append(rows[i+1], string(n.Tunnel))
+		}
+	}
 	var text bytes.Buffer
 	err := ctl.PrintRows(&text, ctx, nodes, rows)
 	if notes.Len() > 0 && ctx.String("output") != "json" {

@@ -22,10 +22,11 @@ const exitAlone = 3
 
 // Main runs the daemon until it is signalled.
 func Main(c *cli.Call) error {
-	var check, verbose bool
+	var check, closeTunnel, verbose bool
 	o := c.Options("[FILE]", "noded\nnoded --check-config cluster.conf")
 	o.ShortHelp()
 	o.Flag(&check, 0, "check-config", "validate FILE, a cluster.conf or noded.conf, and exit; default: this node's cluster.conf")
+	o.Flag(&closeTunnel, 0, "close-tunnel", "drop the traffic that belongs in the tunnel between the nodes, and exit; each boot does this")
 	o.Flag(&verbose, 0, "debug", "log debug messages")
 	operands, err := o.Parse()
 	root := local.FindRoot()
@@ -36,6 +37,8 @@ func Main(c *cli.Call) error {
 		return agent.CheckConfig(append(operands, root.Path(local.ConfigFile))[0])
 	case len(operands) > 0:
 		return cli.Usagef("unexpected operand %q; see '%s --help'", operands[len(operands)-1], c.Name)
+	case closeTunnel:
+		return agent.CloseTunnel(root)
 	}
 	log := logrus.New()
 	log.Out, log.Formatter = c.Err, &logrus.TextFormatter{DisableTimestamp: os.Getenv("JOURNAL_STREAM") != ""}

@@ -17,6 +17,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/atomicfile"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/ingress"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/wireguard"
 	"github.com/corebox-os/corebox/pkg/cluster/join"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
@@ -50,6 +51,9 @@ func Run(ctx context.Context, root local.Root, log *logrus.Entry) error {
 		if s.Expelled != "" {
 			if err := a.Root.RemoveSecrets(); err != nil {
 				a.Log.WithError(err).Warn("cannot remove the secrets")
+			}
+			if err := wireguard.NewHost(a.Root).Disconnect(); err != nil {
+				a.Log.WithError(err).Warn("cannot stop the tunnel")
 			}
 			a.report(local.Expelled, s.Expelled)
 			if _, err := a.Update(ctx, nil); err != nil {
@@ -148,7 +152,7 @@ func (a *agent) serve(ctx context.Context, s local.State) error {
 		Root: a.Root, Name: s.Node.Name, Address: s.Node.Address, Access: a.Root.Access(local.NodeFile), Log: a.Log,
 		node: newCell(s.Node), session: newCell[*Session](nil), findings: newCell(map[string]finding.Finding{}),
 		state: newCell(s), update: newCell(""), absent: newCell(absence{}),
-		observations: newCell(registry.Observations{Notifies: true}),
+		observations: newCell(registry.Observations{Notifies: true, Tunnel: firstTunnelReport(a.Root)}),
 		secrets:      newCell(map[string]bool{}),
 	}
 	env.callers = newCell[[]netip.Addr](nil)

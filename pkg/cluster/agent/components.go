@@ -41,6 +41,7 @@ func components() []component {
 		{"secrets", runSecrets},
 		{"space", runSpace},
 		{"store status", onReplica(runStoreStatus)},
+		{"tunnel", runTunnel},
 		{"updates", runUpdates},
 		{"upkeep", onReplica(runUpkeep)},
 		{"workloads", runWorkloads},

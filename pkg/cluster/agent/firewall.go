@@ -2,16 +2,12 @@ package agent
 
 import (
 	"context"
-	"encoding/json"
 	"maps"
 	"slices"
 	"sync"
 	"time"
 
-	"go.etcd.io/etcd/api/v3/mvccpb"
-
 	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/mirror"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/internal/cadence"
 	"github.com/corebox-os/corebox/pkg/internal/firewall"
@@ -79,42 +75,14 @@ func serveLoadedRules(ctx context.Context, env *Env, host firewall.Host) error {
 
 // followMembers leaves the last list in place while the store is unreachable.
 func followMembers(ctx context.Context, env *Env, members *cell[[]firewall.Member]) {
-	var byKey map[string]firewall.Member
-	publish := func() {
-		if _, hasSelf := byKey[layout.Nodes+env.Name]; !hasSelf {
+	followRecords(ctx, env, layout.Nodes, func(byName map[string]firewall.Member) {
+		if _, hasSelf := byName[env.Name]; !hasSelf {
 			return // a new replica is empty at first
 		}
 		var list []firewall.Member
-		for _, key := range slices.Sorted(maps.Keys(byKey)) {
-			list = append(list, byKey[key])
+		for _, name := range slices.Sorted(maps.Keys(byName)) {
+			list = append(list, byName[name])
 		}
 		members.set(list)
-	}
-	mirror.Follow(ctx, env.Store, mirror.Prefix(layout.Nodes), mirror.Follower{
-		Load: func() (func(*mvccpb.KeyValue), func()) {
-			fresh := map[string]firewall.Member{}
-			commit := func() {
-				byKey = fresh
-				publish()
-			}
-			return func(kv *mvccpb.KeyValue) { putMember(fresh, kv) }, commit
-		},
-		Change: func(events []*mvccpb.Event) {
-			for _, event := range events {
-				putMember(byKey, event.Kv)
-			}
-			publish()
-		},
-		Failed: func(err error) { env.Log.WithError(err).Debug("cannot follow the nodes") }, // the session reports it
 	})
-}
-
-// putMember removes the node if its record is deleted or cannot be decoded.
-func putMember(byKey map[string]firewall.Member, kv *mvccpb.KeyValue) {
-	var member firewall.Member
-	if json.Unmarshal(kv.Value, &member) != nil {
-		delete(byKey, string(kv.Key))
-		return
-	}
-	byKey[string(kv.Key)] = member
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/trust"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/wireguard"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
@@ -168,6 +169,9 @@ func (h Host) Leave(ctx context.Context, force bool) error {
 			return err
 		}
 		if err := h.Root.RemoveSecrets(); err != nil {
+			return err
+		}
+		if err := wireguard.NewHost(h.Root).Remove(); err != nil {
 			return err
 		}
 		if err := (firewall.Host{Root: h.Root}).Forget(); err != nil {

@@ -18,6 +18,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/tunnel"
 )
 
 // Health is a node's state in a word.
@@ -58,6 +59,8 @@ type Node struct {
 	Drain     string    `json:"drain,omitempty"`
 	DrainedBy []string  `json:"drainedBy,omitempty"`
 	LastSeen  time.Time `json:"lastSeen,omitzero"` // of a node that is down, if a replica saw it go
+	// Tunnel is the worst state of its traffic with the other nodes that are up. It is empty if there is none, or no quorum.
+	Tunnel tunnel.State `json:"tunnel,omitempty"`
 }
 
 // Store is the state of the store as a whole.
@@ -101,8 +104,15 @@ func (f facts) cluster() Cluster {
 			c.Store.Voters++
 		}
 	}
+	tunnels := map[string]tunnel.Report{}
+	for _, e := range f.entries {
+		if e.Status != nil && f.quorum {
+			tunnels[e.Name] = e.Status.Tunnel
+		}
+	}
 	for _, e := range f.entries {
 		n := f.node(e, c.Store.Alarms, unreachable)
+		n.Tunnel = tunnel.Summary(tunnels, e.Name)
 		if n.Leader {
 			c.Store.Leader = n.Name
 		}

@@ -21,6 +21,8 @@ type Settings struct {
 	Reserved map[string]Reservation `json:"reserved,omitempty"`
 	// ReapAfter is how long a watcher may be down before it is removed; zero is for ever.
 	ReapAfter time.Duration `json:"reapAfter,omitempty"`
+	// TunnelOff says that the nodes do not encrypt their traffic to each other. Release 0.7.0 drops it when it writes the settings.
+	TunnelOff bool `json:"tunnelOff,omitempty"`
 	// TakenOver is when the store was last restored or recovered. Time before that does not count as down.
 	TakenOver time.Time `json:"takenOver,omitzero"`
 }

@@ -3,6 +3,8 @@ package registry
 import (
 	"net/netip"
 	"time"
+
+	"github.com/corebox-os/corebox/pkg/internal/cluster/tunnel"
 )
 
 // Observations are the parts of a Status that a node of 0.2.0 does not report.
@@ -16,6 +18,8 @@ type Observations struct {
 	// Notifies says that the node can send notifications if it is a replica, as 0.5.0 cannot.
 	Notifies bool  `json:"notifies,omitempty"`
 	Usage    Usage `json:"usage,omitzero"`
+	// Tunnel has the node's public key for WireGuard. It is the zero value on release 0.7.0.
+	Tunnel tunnel.Report `json:"tunnel,omitzero"`
 }
 
 // Usage is how full a node's STATE and memory are, to within a few percentage points. A size is 0 if it is not known.

@@ -13,6 +13,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/labels"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/tunnel"
 	"github.com/corebox-os/corebox/pkg/internal/firewall/rules"
 )
 
@@ -39,6 +40,7 @@ type membership struct {
 	ports    []uint16
 	members  []Member
 	replicas []netip.Addr // known before noded has read the members
+	tunnel   tunnel.Config
 }
 
 func (h Host) membership(members []Member) membership {
@@ -47,6 +49,7 @@ func (h Host) membership(members []Member) membership {
 		return membership{}
 	}
 	m := membership{members: members, ports: []uint16{layout.EnginePort, layout.JoinPort, layout.InspectPort}}
+	m.tunnel, _ = tunnel.Load(string(h.Root)) // noded reports a file that cannot be read
 	if state.Node.Replica {
 		m.ports = append(m.ports, layout.ClientPort, layout.PeerPort)
 	}

@@ -61,13 +61,13 @@ func updateSets(list []rules.Rule, m membership) error {
 
 const clusterPortsSet = "cluster_ports"
 
-// clusterSets returns the sets that change with the cluster: its ports, and two for each selector.
+// clusterSets returns the sets that change with the cluster: its ports, those of its tunnel, and two for each selector.
 func clusterSets(list []rules.Rule, m membership) []set {
 	ports := set{name: clusterPortsSet, key: nftables.TypeInetService}
 	for _, port := range m.ports {
 		ports.elements = append(ports.elements, nftables.SetElement{Key: binaryutil.BigEndian.PutUint16(port)})
 	}
-	sets := []set{ports}
+	sets := append(tunnelSets(list, m.tunnel), ports)
 	seen := map[string]bool{}
 	for _, r := range list {
 		if r.Nodes == nil || seen[r.Nodes.String()] {
@@ -87,7 +87,12 @@ func nodeSetName(f family, selector labels.Selector) string {
 }
 
 func nodeSet(f family, selector labels.Selector, addresses []netip.Addr) set {
-	s := set{name: nodeSetName(f, selector), key: f.header().address}
+	return addressSet(nodeSetName(f, selector), f, addresses)
+}
+
+// addressSet returns a set of those addresses that are of a family.
+func addressSet(name string, f family, addresses []netip.Addr) set {
+	s := set{name: name, key: f.header().address}
 	for _, address := range addresses {
 		if f.has(address) {
 			s.elements = append(s.elements, nftables.SetElement{Key: address.AsSlice()})

@@ -19,6 +19,7 @@ type Status struct {
 	On           bool         `json:"on"`
 	Rules        []RuleStatus `json:"rules"`
 	ClusterPorts []uint16     `json:"clusterPorts,omitempty"` // what "allow cluster" stands for
+	TunnelPort   uint16       `json:"tunnelPort,omitempty"`   // of UDP; the built-in rule opens it to the other nodes
 	// Problem says why the kernel does not have what the files say, or what boxd wrote.
 	Problem string `json:"problem,omitempty"`
 }
@@ -55,6 +56,7 @@ func (h Host) Status() (Status, error) {
 		if s.On {
 			m := h.membership(h.storedMembers())
 			s.ClusterPorts = slices.Sorted(slices.Values(m.ports))
+			s.TunnelPort = m.tunnel.Port
 			s.Rules = describeRules(counted, list, m)
 		}
 		return nil

@@ -106,6 +106,9 @@ func writeTable(list []rules.Rule, m membership) error {
 	b.allowEssentials(chain)
 	for i, rule := range list {
 		b.allow(chain, i, rule)
+		if rule.Cluster && rule.Origin.String() == "" {
+			b.allowTunnel(chain, ruleComment(i))
+		}
 	}
 	b.rule(chain, droppedComment, expr.VerdictDrop)
 
@@ -171,19 +174,18 @@ func (b *batch) allow(chain *nftables.Chain, index int, r rules.Rule) {
 		return
 	}
 	name := ruleComment(index)
-	var arrival match
-	if r.Interface != "" {
-		arrival = onInterface(r.Interface)
-	}
+	var destination match
 	for _, f := range []family{ipv4, ipv6} {
 		if r.To.IsValid() && f.has(r.To) {
-			arrival = slices.Concat(arrival, f.is(), f.to(netip.PrefixFrom(r.To, r.To.BitLen())))
+			destination = slices.Concat(f.is(), f.to(netip.PrefixFrom(r.To, r.To.BitLen())))
 		}
 	}
 	services := b.services(name, r)
 	for _, source := range b.sources(name, r) {
 		for _, service := range services {
-			b.rule(chain, name, expr.VerdictAccept, arrival, source, service)
+			for _, arrival := range arrivals(name, r) {
+				b.rule(chain, name, expr.VerdictAccept, arrival, destination, source, service)
+			}
 		}
 	}
 }

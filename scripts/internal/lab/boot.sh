@@ -13,6 +13,8 @@ shift
 mount -t tmpfs -o mode=755 tmpfs root/dev
 for device in null zero full random urandom tty; do cp -a /dev/$device root/dev; done
 cp -a /dev/null root/dev/kmsg
+mkdir root/dev/net
+mknod root/dev/net/tun c 10 200 # for wireguard-go
 mkdir root/dev/pts
 mount -t devpts -o newinstance,ptmxmode=666 devpts root/dev/pts
 ln -s pts/ptmx root/dev/ptmx

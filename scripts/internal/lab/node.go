@@ -20,7 +20,7 @@ import (
 // startedUnits are the image's enabled units that a node keeps. The others are masked, because
 // many would act on the host's hardware or file system.
 const startedUnits = `become.socket boxd.path boxd.socket corebox-bless.service corebox-compose.service corebox-dns.service corebox-firewall.service
-	corebox-resolv.path corebox-shutdown.service corebox-slot.service dbus.socket kvd.service noded.path noded.service systemd-journal-flush.service
+	corebox-resolv.path corebox-shutdown.service corebox-slot.service corebox-tunnel.service dbus.socket kvd.service noded.path noded.service systemd-journal-flush.service
 	systemd-journald.service systemd-journald.socket systemd-journald-dev-log.socket systemd-modules-load.service systemd-networkd.service
 	systemd-networkd-wait-online.service systemd-sysctl.service systemd-tmpfiles-setup.service tmp.mount updated.service`
 
@@ -75,6 +75,7 @@ func (n *Node) Install() {
 	}
 	n.maskUnits()
 	n.imitateBootDisk()
+	n.imitateWireGuard()
 }
 
 func (n *Node) maskUnits() {

@@ -84,13 +84,14 @@ const usage = ({ diskPercent, diskBytes, memoryPercent, memoryBytes } = {}) => [
 const needsAttention = (node) => node.health === "unhealthy" || node.health === "down";
 
 export function nodes({ nodes }, filter) {
-  const text = (node) => [node.name, node.address, node.health, node.drain, node.store, node.status?.version, ...labels(node)].join(" ").toLowerCase();
+  const text = (node) => [node.name, node.address, node.health, node.drain, node.tunnel, node.store, node.status?.version, ...labels(node)].join(" ").toLowerCase();
   const found = nodes.filter((node) => text(node).includes(filter.trim().toLowerCase()));
   if (found.length === 0) return [empty("No node matches.")];
   if (found.length > maxRows) found.sort((a, b) => needsAttention(b) - needsAttention(a));
   const rows = found.slice(0, maxRows).map((node) => [
     [html("strong", {}, node.name), html("div", {}, code(node.address))],
-    [badge(node.health, healthTones[node.health]), node.drain && " ", node.drain && badge(node.drain, "busy")],
+    [badge(node.health, healthTones[node.health]), node.drain && " ", node.drain && badge(node.drain, "busy"),
+      node.tunnel && html("div", { class: ["clear", "broken"].includes(node.tunnel) ? "warn" : "muted" }, `tunnel: ${node.tunnel}`)],
     ...usage(node.status?.usage), lastSeen(node), node.leader ? html("strong", {}, "leader") : node.store,
     [node.status?.version, html("div", { class: "muted" }, node.status?.update)], labels(node).map((label) => html("span", { class: "chip" }, label)),
     (node.status?.problems ?? []).map((problem) => html("p", { class: "warn" }, words(problem))),

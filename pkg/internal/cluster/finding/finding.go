@@ -40,6 +40,7 @@ const (
 	HealthCheck Kind = "health check" // one of those, as notifications report it
 	Down        Kind = "down"
 	Unreachable Kind = "unreachable"
+	Tunnel      Kind = "tunnel"  // traffic between two nodes is in clear, or does not arrive
 	Further     Kind = "further" // it stands for the findings that a node has cut from a long list
 	Unknown     Kind = "unknown" // nobody could look
 )
@@ -109,7 +110,7 @@ func (f Finding) Conceals(s Scope) bool {
 
 // New returns a problem without a remedy of its own.
 func New(topic, cause string) Finding {
-	for _, kind := range []Kind{Workload, Check, Lock, Template, Backup, Job, Data, Domain, Site, Records, Image, Disk, Store, Further} {
+	for _, kind := range []Kind{Workload, Check, Lock, Template, Backup, Job, Data, Domain, Site, Records, Image, Disk, Store, Tunnel, Further} {
 		if name, isOfKind := strings.CutPrefix(topic, string(kind)+" "); isOfKind {
 			return Finding{Kind: kind, Subject: Subject{Name: name}, Cause: cause}
 		}

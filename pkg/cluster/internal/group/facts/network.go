@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/plan"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/tunnel"
 )
 
 // readNetwork sets the facts about the ways between the nodes. It comes AFTER readProxy.
@@ -12,6 +13,10 @@ func (r *Reader) readNetwork(c *Change) {
 	c.Hosts = map[string]plan.Host{}
 	for name, n := range r.Nodes {
 		c.Hosts[name] = plan.Host{Address: n.Address, SecondAddress: n.SecondAddress}
+	}
+	c.Tunnels = map[string]tunnel.Report{}
+	for name, status := range r.Live {
+		c.Tunnels[name] = status.Tunnel
 	}
 	for _, name := range slices.Sorted(maps.Keys(r.Groups)) {
 		if name != c.Now.Name {

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/tunnel"
 )
 
 // This file finds the traffic that would cross between two nodes without encryption.
@@ -58,10 +59,23 @@ func (f Facts) clearHop(clients, servers []string, isPrivatePort bool) string {
 	for _, server := range servers {
 		for _, client := range without(clients, []string{server}) {
 			from, to := f.Hosts[client].addressFor(isPrivatePort), f.Hosts[server].addressFor(isPrivatePort)
-			if isPublic(from) || isPublic(to) {
-				return fmt.Sprintf("from %s (%s) to %s (%s)", client, from, server, to)
+			if why := whyClear(tunnel.Between(f.Tunnels, client, server), isPublic(from) || isPublic(to)); why != "" {
+				return fmt.Sprintf("from %s (%s) to %s (%s), because %s", client, from, server, to, why)
 			}
 		}
+	}
+	return ""
+}
+
+// whyClear returns "" for traffic that is encrypted, or that stays on a private network where no tunnel is expected.
+func whyClear(state tunnel.State, isPublic bool) string {
+	switch {
+	case state == tunnel.Clear, state == tunnel.Connecting:
+		return "those nodes have no tunnel yet; 'nodectl problems' says why"
+	case state == tunnel.Off && isPublic:
+		return "the tunnel is off; 'nodectl settings --tunnel on' turns it on"
+	case state == tunnel.Unknown && isPublic:
+		return "neither node reports a tunnel, which needs release 0.8.0"
 	}
 	return ""
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/tunnel"
 )
 
 // Facts are what is known of an application, and of the state that an intent wants it in.
@@ -38,6 +39,8 @@ type Facts struct {
 	Lost []string
 	// Hosts has all nodes of the cluster, by name.
 	Hosts map[string]Host
+	// Tunnels has the reports of the nodes that are up.
+	Tunnels map[string]tunnel.Report
 
 	// Unsaved has, by service, the places of data that no backup has.
 	Unsaved map[string][]string

@@ -25,6 +25,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/runs"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/tunnel"
 )
 
 // Encode returns the value of a key.
@@ -58,6 +59,7 @@ type Abilities struct {
 	Compose  int               `json:"compose"`
 	Problems []string          `json:"problems"`
 	Findings []finding.Finding `json:"findings"`
+	Tunnel   tunnel.Report     `json:"tunnel"`
 }
 
 // WithFacts adds the labels that services are placed by.

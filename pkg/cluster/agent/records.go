@@ -1,0 +1,44 @@
+package agent
+
+import (
+	"context"
+	"encoding/json"
+	"maps"
+	"strings"
+
+	"go.etcd.io/etcd/api/v3/mvccpb"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/mirror"
+)
+
+// followRecords passes on the values below a prefix after each change, by the rest of their keys. It leaves out those that
+// cannot be decoded, and passes on nothing while the store is unreachable.
+func followRecords[T any](ctx context.Context, env *Env, prefix string, changed func(map[string]T)) {
+	var byName map[string]T
+	put := func(into map[string]T, kv *mvccpb.KeyValue) {
+		name := strings.TrimPrefix(string(kv.Key), prefix)
+		var value T
+		if json.Unmarshal(kv.Value, &value) != nil { // also if it was deleted
+			delete(into, name)
+			return
+		}
+		into[name] = value
+	}
+	mirror.Follow(ctx, env.Store, mirror.Prefix(prefix), mirror.Follower{
+		Load: func() (func(*mvccpb.KeyValue), func()) {
+			fresh := map[string]T{}
+			commit := func() {
+				byName = fresh
+				changed(maps.Clone(byName))
+			}
+			return func(kv *mvccpb.KeyValue) { put(fresh, kv) }, commit
+		},
+		Change: func(events []*mvccpb.Event) {
+			for _, event := range events {
+				put(byName, event.Kv)
+			}
+			changed(maps.Clone(byName))
+		},
+		Failed: func(err error) { env.Log.WithError(err).WithField("prefix", prefix).Debug("cannot follow the store") }, // the session reports it
+	})
+}

@@ -1,0 +1,83 @@
+package agent
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/tunnel"
+)
+
+// followTunnels keeps the members and their reports up to date. It reads no status while the node is alone.
+func followTunnels(ctx context.Context, env *Env, members *cell[[]tunnel.Member]) {
+	var mu sync.Mutex
+	var nodes map[string]tunnel.Member
+	var statuses map[string]tunnelStatus
+	publish := func() {
+		var list []tunnel.Member
+		for _, name := range slices.Sorted(maps.Keys(nodes)) {
+			m := nodes[name]
+			m.Report = statuses[name].report()
+			list = append(list, m)
+		}
+		members.set(list)
+	}
+	var following sync.WaitGroup
+	defer following.Wait()
+	followStatuses := sync.OnceFunc(func() {
+		following.Go(func() {
+			followRecords(ctx, env, layout.Live, func(now map[string]tunnelStatus) {
+				mu.Lock()
+				defer mu.Unlock()
+				statuses = now
+				publish()
+			})
+		})
+	})
+	followRecords(ctx, env, layout.Nodes, func(now map[string]tunnel.Member) {
+		mu.Lock()
+		defer mu.Unlock()
+		nodes = now
+		publish()
+		if len(nodes) > 1 {
+			followStatuses()
+		}
+	})
+}
+
+// A tunnelStatus is the part of a registry.Status that the tunnel depends on.
+type tunnelStatus struct {
+	BootID string        `json:"bootID"`
+	Tunnel tunnel.Report `json:"tunnel"`
+}
+
+// report returns nil for what no release has written, which must not pass for the status of an earlier one.
+func (s tunnelStatus) report() *tunnel.Report {
+	if s.BootID == "" {
+		return nil
+	}
+	return &s.Tunnel
+}
+
+// readTunnels returns the view that a quorum has now.
+func readTunnels(ctx context.Context, env *Env) (tunnel.View, error) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	keys, err := registry.ReadKeys(ctx, env.Store)
+	if err != nil {
+		return tunnel.View{}, err
+	}
+	entries, _, err := registry.List(ctx, env.Store)
+	view := tunnel.View{Self: env.Name, IsOff: keys.Settings.TunnelOff}
+	for _, e := range entries {
+		m := tunnel.Member{Name: e.Name, MachineID: e.MachineID, Address: e.Address, SecondAddress: e.SecondAddress}
+		if e.Status != nil {
+			m.Report = tunnelStatus{e.Status.BootID, e.Status.Tunnel}.report()
+		}
+		view.Members = append(view.Members, m)
+	}
+	return view, err
+}

@@ -1,0 +1,197 @@
+package wireguard
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"os/exec"
+	"slices"
+	"time"
+
+	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
+	"golang.zx2c4.com/wireguard/wgctrl"
+	"golang.zx2c4.com/wireguard/wgctrl/wgtypes"
+
+	"github.com/corebox-os/corebox/pkg/internal/cluster/tunnel"
+)
+
+const (
+	// keepalive makes WireGuard shake hands with a peer that gets no traffic through it yet.
+	keepalive = 25 * time.Second
+	// userspace is the program that stands in on a kernel without WireGuard, as it does for wg-quick.
+	userspace = "wireguard-go"
+)
+
+// A device is the WireGuard interface, of the kernel or of userspace.
+type device struct {
+	name   string
+	link   netlink.Link
+	client *wgctrl.Client
+	state  *wgtypes.Device // when it was opened
+}
+
+// openDevice creates the interface if it is missing.
+func openDevice(name string) (*device, error) {
+	if !hasDevice(name) {
+		if err := createDevice(name); err != nil {
+			return nil, fmt.Errorf("cannot create the WireGuard interface %s: %w", name, err)
+		}
+	}
+	link, err := netlink.LinkByName(name)
+	if err != nil {
+		return nil, fmt.Errorf("cannot find the interface %s: %w", name, err)
+	}
+	client, err := wgctrl.New() // AFTER the kernel has loaded its module
+	if err != nil {
+		return nil, fmt.Errorf("cannot connect to WireGuard: %w", err)
+	}
+	d := &device{name: name, link: link, client: client}
+	d.state, err = client.Device(name)
+	if err != nil {
+		d.close()
+		return nil, fmt.Errorf("cannot read the WireGuard interface %s: %w", name, err)
+	}
+	return d, nil
+}
+
+func (d *device) close() { _ = d.client.Close() } // every request has had its response
+
+func hasDevice(name string) bool {
+	_, err := netlink.LinkByName(name)
+	return err == nil
+}
+
+func createDevice(name string) error {
+	err := netlink.LinkAdd(&netlink.Wireguard{LinkAttrs: netlink.LinkAttrs{Name: name, TxQLen: -1}})
+	if !errors.Is(err, unix.EOPNOTSUPP) {
+		return err
+	}
+	if err := exec.Command(userspace, name).Run(); err != nil {
+		return fmt.Errorf("the kernel has no WireGuard, and %s does not start: %w", userspace, err)
+	}
+	return nil
+}
+
+func deleteDevice(name string) error {
+	link, err := netlink.LinkByName(name)
+	if errors.As(err, new(netlink.LinkNotFoundError)) {
+		return nil
+	}
+	if err == nil {
+		err = netlink.LinkDel(link) // which also ends userspace
+	}
+	if err != nil {
+		return fmt.Errorf("cannot delete the interface %s: %w", name, err)
+	}
+	return nil
+}
+
+// listen brings the interface up with a key, and returns its port.
+func (d *device) listen(key wgtypes.Key, lastPort uint16) (uint16, error) {
+	port, mark := d.state.ListenPort, outsideMark
+	isUp := d.link.Attrs().Flags&net.FlagUp != 0
+	hasPort := isUp && port >= tunnel.FirstPort && port <= tunnel.LastPort
+	if hasPort && d.state.PrivateKey == key && d.state.FirewallMark == mark {
+		return uint16(port), nil
+	}
+	config := wgtypes.Config{PrivateKey: &key, FirewallMark: &mark}
+	if !hasPort {
+		var err error
+		port, err = freePort(int(lastPort))
+		if err != nil {
+			return 0, err
+		}
+		config.ListenPort = &port
+	}
+	// The reverse path filter is strict for an interface without an IPv4 address. No packet has this one.
+	placeholder := &netlink.Addr{IPNet: hostNetwork(netip.AddrFrom4([4]byte{127, 198, 19, 2})), Scope: unix.RT_SCOPE_HOST}
+	err := netlink.AddrReplace(d.link, placeholder)
+	if err == nil {
+		err = d.client.ConfigureDevice(d.name, config)
+	}
+	if err == nil {
+		err = netlink.LinkSetUp(d.link)
+	}
+	if err != nil {
+		return 0, fmt.Errorf("cannot start WireGuard on UDP port %d: %w", port, err)
+	}
+	return uint16(port), nil
+}
+
+// freePort prefers the last one, which the peers know. boxd holds a socket for each published port, so those count as in use.
+func freePort(last int) (int, error) {
+	var candidates []int
+	if last != 0 {
+		candidates = append(candidates, last)
+	}
+	for port := tunnel.FirstPort; port <= tunnel.LastPort; port++ {
+		candidates = append(candidates, port)
+	}
+	for _, port := range candidates {
+		if conn, err := net.ListenUDP("udp", &net.UDPAddr{Port: port}); err == nil {
+			return port, conn.Close()
+		}
+	}
+	return 0, fmt.Errorf("cannot start WireGuard: the UDP ports %d to %d are all in use", tunnel.FirstPort, tunnel.LastPort)
+}
+
+// setPeers leaves the sessions of unchanged peers alone. It returns their counters, by key.
+func (d *device) setPeers(peers []tunnel.Peer) (map[string]tunnel.Counter, error) {
+	present := map[wgtypes.Key]wgtypes.Peer{}
+	for _, p := range d.state.Peers {
+		present[p.PublicKey] = p
+	}
+	counters := map[string]tunnel.Counter{}
+	var changes []wgtypes.PeerConfig
+	for _, p := range peers {
+		key, err := wgtypes.ParseKey(p.Key)
+		if err != nil || !p.IsConnectable() {
+			continue
+		}
+		now, wanted := present[key], peerConfig(key, p)
+		delete(present, key)
+		counters[p.Key] = tunnel.Counter{HasShakenHands: now.LastHandshakeTime.Unix() > 0, Received: now.ReceiveBytes}
+		if !matches(now, wanted) {
+			changes = append(changes, wanted)
+		}
+	}
+	for key := range present {
+		changes = append(changes, wgtypes.PeerConfig{PublicKey: key, Remove: true})
+	}
+	if len(changes) == 0 {
+		return counters, nil
+	}
+	if err := d.client.ConfigureDevice(d.name, wgtypes.Config{Peers: changes}); err != nil {
+		return counters, fmt.Errorf("cannot set the peers of WireGuard: %w", err)
+	}
+	return counters, nil
+}
+
+func peerConfig(key wgtypes.Key, p tunnel.Peer) wgtypes.PeerConfig {
+	config := wgtypes.PeerConfig{
+		PublicKey:                   key,
+		Endpoint:                    net.UDPAddrFromAddrPort(netip.AddrPortFrom(p.Addresses[0], p.Port)),
+		PersistentKeepaliveInterval: new(keepalive),
+		ReplaceAllowedIPs:           true,
+	}
+	for _, address := range p.Addresses {
+		config.AllowedIPs = append(config.AllowedIPs, *hostNetwork(address))
+	}
+	return config
+}
+
+func matches(now wgtypes.Peer, wanted wgtypes.PeerConfig) bool {
+	texts := func(networks []net.IPNet) (all []string) {
+		for _, network := range networks {
+			all = append(all, network.String())
+		}
+		return slices.Sorted(slices.Values(all))
+	}
+	return now.Endpoint.String() == wanted.Endpoint.String() && slices.Equal(texts(now.AllowedIPs), texts(wanted.AllowedIPs))
+}
+
+func hostNetwork(address netip.Addr) *net.IPNet {
+	return &net.IPNet{IP: address.AsSlice(), Mask: net.CIDRMask(address.BitLen(), address.BitLen())}
+}

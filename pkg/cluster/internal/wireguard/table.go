@@ -1,0 +1,171 @@
+package wireguard
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"github.com/google/nftables"
+	"github.com/google/nftables/binaryutil"
+	"github.com/google/nftables/expr"
+	"golang.org/x/sys/unix"
+
+	"github.com/corebox-os/corebox/pkg/internal/cluster/tunnel"
+	"github.com/corebox-os/corebox/pkg/internal/ruleset"
+)
+
+// tableName is that of one nftables table for each family.
+const tableName = "corebox-tunnel"
+
+// A table remembers what it has written last.
+type table struct {
+	content string
+	seal    ruleset.Seal
+}
+
+// write replaces the tables in one transaction, unless the kernel has them. A family without sealed peers has none.
+func (t *table) write(device string, c tunnel.Config, outside []uint16) error {
+	content := fmt.Sprint(c.Addresses, c.Closed(), outside)
+	if content == t.content && t.seal.Check() == nil {
+		return nil
+	}
+	parts := []ruleset.Part{{Family: nftables.TableFamilyIPv4, Table: tableName}, {Family: nftables.TableFamilyIPv6, Table: tableName}}
+	seal, err := ruleset.Commit(parts, func() error {
+		conn, err := nftables.New()
+		if err != nil {
+			return err
+		}
+		for _, part := range parts {
+			w := writer{conn: conn, table: &nftables.Table{Name: tableName, Family: part.Family}, device: device}
+			if err := w.replace(c, outside); err != nil {
+				return err
+			}
+		}
+		return conn.Flush()
+	})
+	if err != nil {
+		return fmt.Errorf("cannot write the tunnel's nftables rules: %w", err)
+	}
+	t.content, t.seal = content, seal
+	return nil
+}
+
+// A writer makes the table of one family.
+type writer struct {
+	conn   *nftables.Conn
+	table  *nftables.Table
+	device string
+}
+
+func (w writer) isIPv6() bool { return w.table.Family == nftables.TableFamilyIPv6 }
+
+func (w writer) replace(c tunnel.Config, outside []uint16) error {
+	w.conn.AddTable(w.table) // or there might be none to delete
+	w.conn.DelTable(w.table)
+	closed := slices.DeleteFunc(c.Closed(), func(a netip.Addr) bool { return a.Is6() != w.isIPv6() })
+	if len(closed) == 0 {
+		return nil
+	}
+	w.conn.AddTable(w.table)
+	if err := w.addSets(closed, outside); err != nil {
+		return err
+	}
+	own := c.Source(closed[0])
+	w.guard()
+	w.translateSource(own)
+	w.keepRepliesOutside(own)
+	return nil
+}
+
+// The sets.
+const (
+	sealedSet  = "sealed"
+	outsideSet = "outside"
+)
+
+func (w writer) addSets(closed []netip.Addr, outside []uint16) error {
+	const elementsPerMessage = 1000 // a list's length has 16 bits
+	addressType := nftables.TypeIPAddr
+	if w.isIPv6() {
+		addressType = nftables.TypeIP6Addr
+	}
+	var addresses, ports []nftables.SetElement
+	for _, address := range closed {
+		addresses = append(addresses, nftables.SetElement{Key: address.AsSlice()})
+	}
+	for _, port := range outside {
+		ports = append(ports, nftables.SetElement{Key: binaryutil.BigEndian.PutUint16(port)})
+	}
+	// The library's own counter for IDs is not safe for concurrent use.
+	id := 2 * uint32(w.table.Family)
+	sealed := &nftables.Set{Table: w.table, ID: id, Name: sealedSet, KeyType: addressType}
+	if err := w.conn.AddSet(sealed, nil); err != nil {
+		return err
+	}
+	for part := range slices.Chunk(addresses, elementsPerMessage) {
+		if err := w.conn.SetAddElements(sealed, part); err != nil {
+			return err
+		}
+	}
+	return w.conn.AddSet(&nftables.Set{Table: w.table, ID: id + 1, Name: outsideSet, KeyType: nftables.TypeInetService}, ports)
+}
+
+// guard is what fails closed. It needs neither the interface nor a route.
+func (w writer) guard() {
+	const vrrp, neighborSolicitation, neighborAdvertisement = 112, 135, 136
+	c := w.chain("guard", nftables.ChainTypeFilter, nftables.ChainHookPostrouting, *nftables.ChainPriorityFilter)
+	accept := verdict(expr.VerdictAccept)
+	w.rule(c, w.destination(), notIn(sealedSet), accept)
+	w.rule(c, leavesThrough(w.device), accept)
+	w.rule(c, hasOutsideMark(), accept)
+	w.rule(c, fromOwnAddress(expr.CmpOpEq), protocol(unix.IPPROTO_TCP), transport(0, 2), in(outsideSet), accept)
+	w.rule(c, fromOwnAddress(expr.CmpOpEq), protocol(unix.IPPROTO_TCP), transport(2, 2), in(outsideSet), accept)
+	// With br_netfilter, the frames of other hosts on a bridge come by here too. They alone have no input interface and a foreign source.
+	w.rule(c, meta(expr.MetaKeyIIF), equals(0, 0, 0, 0), fromOwnAddress(expr.CmpOpNeq), accept)
+	// These are tied to a link, and carry no data of an application.
+	w.rule(c, protocol(vrrp), accept)
+	if w.isIPv6() {
+		w.rule(c, protocol(unix.IPPROTO_ICMPV6), transport(0, 1), equals(neighborSolicitation), accept)
+		w.rule(c, protocol(unix.IPPROTO_ICMPV6), transport(0, 1), equals(neighborAdvertisement), accept)
+	}
+	w.rule(c, match{&expr.Counter{}}, verdict(expr.VerdictDrop))
+}
+
+// translateSource gives each connection the node's address, the only one that a peer accepts from it. It comes BEFORE the
+// masquerading of boxd and kube-proxy, which would take the address of any interface.
+func (w writer) translateSource(own netip.Addr) {
+	c := w.chain("source", nftables.ChainTypeNAT, nftables.ChainHookPostrouting, *nftables.ChainPriorityNATSource-1)
+	w.rule(c, leavesThrough(w.device), match{
+		&expr.Immediate{Register: register, Data: own.AsSlice()},
+		&expr.NAT{Type: expr.NATTypeSourceNAT, Family: uint32(w.table.Family), RegAddrMin: register},
+	})
+}
+
+// keepRepliesOutside is for a peer's connection to another address than the node's own, such as a floating one. That has come
+// outside the tunnel, and the peer would drop a reply from that address in it.
+func (w writer) keepRepliesOutside(own netip.Addr) {
+	const reply = 1 // IP_CT_DIR_REPLY; the other keys are those of the original direction
+	isSuchAReply := slices.Concat(
+		connection(expr.CtKeyDIRECTION), equals(reply),
+		connection(expr.CtKeySRC), in(sealedSet),
+		connection(expr.CtKeyDST), match{&expr.Cmp{Op: expr.CmpOpNeq, Register: register, Data: own.AsSlice()}},
+	)
+	w.rule(w.chain("own-replies", nftables.ChainTypeRoute, nftables.ChainHookOutput, *nftables.ChainPriorityMangle), isSuchAReply, setOutsideMark())
+	w.rule(w.chain("routed-replies", nftables.ChainTypeFilter, nftables.ChainHookPrerouting, *nftables.ChainPriorityMangle), isSuchAReply, setOutsideMark())
+}
+
+func (w writer) chain(name string, kind nftables.ChainType, hook *nftables.ChainHook, priority nftables.ChainPriority) *nftables.Chain {
+	return w.conn.AddChain(&nftables.Chain{Table: w.table, Name: name, Type: kind, Hooknum: hook, Priority: &priority})
+}
+
+func (w writer) rule(c *nftables.Chain, parts ...match) {
+	w.conn.AddRule(&nftables.Rule{Table: w.table, Chain: c, Exprs: slices.Concat(parts...)})
+}
+
+// destination loads a packet's address (RFC 791, RFC 8200).
+func (w writer) destination() match {
+	if w.isIPv6() {
+		return match{&expr.Payload{DestRegister: register, Base: expr.PayloadBaseNetworkHeader, Offset: 24, Len: 16}}
+	}
+	return match{&expr.Payload{DestRegister: register, Base: expr.PayloadBaseNetworkHeader, Offset: 16, Len: 4}}
+}

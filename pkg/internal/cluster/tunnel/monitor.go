@@ -1,0 +1,117 @@
+package tunnel
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
+)
+
+// Patience is how long a peer that is up may be silent. Each side sends something every few seconds, and WireGuard repeats a
+// handshake after five.
+const Patience = 20 * time.Second
+
+// A Monitor tells a broken tunnel from a node that is down. It only describes: no time that passes opens a pair.
+type Monitor struct {
+	last map[string]sign // by the peer's name
+}
+
+// A sign is the last change that gave a peer new time.
+type sign struct {
+	key      string
+	received int64
+	isUp     bool
+	at       time.Time
+}
+
+// A Verdict is how a node's tunnel is doing.
+type Verdict struct {
+	Peers    map[string]State // for the Report
+	Findings []finding.Finding
+}
+
+// Judge takes the counters by key. The view has no reports while the node itself is cut off from the store.
+func (m *Monitor) Judge(c Config, v View, counters map[string]Counter, now time.Time) Verdict {
+	verdict, signs := Verdict{}, map[string]sign{}
+	var broken, blocked, keyless, earlier []Peer
+	for _, p := range c.Peers {
+		member, _ := v.find(p.Name)
+		isUp := member.Report != nil
+		s := sign{key: p.Key, isUp: isUp, at: m.last[p.Name].at}
+		if p.IsSealed { // before that, the peer's attempts at a handshake would count
+			s.received = counters[p.Key].Received
+		}
+		if last, isKnown := m.last[p.Name]; !isKnown || s != last {
+			s.at = now
+		}
+		signs[p.Name] = s
+		isOverdue := isUp && now.Sub(s.at) > Patience
+
+		state := Clear
+		switch {
+		case p.IsSealed && isOverdue:
+			state, broken = Broken, append(broken, p)
+		case p.IsLeftAlone() && p.IsViaVPN:
+			state = VPN
+		case p.IsSealed, p.IsLeftAlone():
+			continue
+		case !isUp:
+		case member.Report.Phase == Unsupported:
+			earlier = append(earlier, p)
+		case !isOverdue:
+			state = Connecting
+		case p.IsConnectable():
+			blocked = append(blocked, p)
+		default:
+			keyless = append(keyless, p)
+		}
+		if verdict.Peers == nil {
+			verdict.Peers = map[string]State{}
+		}
+		verdict.Peers[p.Name] = state
+	}
+	m.last = signs
+	verdict.Findings = c.findings(broken, blocked, keyless, earlier)
+	return verdict
+}
+
+// findings has only warnings for traffic in clear. That works as it always has, so it must hold up no rollout and no upgrade.
+func (c Config) findings(broken, blocked, keyless, earlier []Peer) (all []finding.Finding) {
+	add := func(name string, severity finding.Severity, peers []Peer, cause string, remedy finding.Remedy) {
+		if len(peers) > 0 {
+			f := finding.Finding{Kind: finding.Tunnel, Severity: severity, Cause: fmt.Sprintf(cause, namesOf(peers)), Remedy: remedy}
+			f.Name = name
+			all = append(all, f)
+		}
+	}
+	add("broken", finding.Problem, broken, "nothing arrives through the tunnel from %s, although the store does hear from there", c.adviseOnPorts(broken))
+	add("blocked", finding.Warning, blocked, "traffic to %s is not encrypted, because no handshake has succeeded", c.adviseOnPorts(blocked))
+	add("missing", finding.Warning, keyless, "traffic to %s is not encrypted, because there is no tunnel on that side", finding.See(finding.Nodectl("problems")))
+	add("unsupported", finding.Warning, earlier, "traffic to %s is not encrypted, because an earlier release runs there", finding.Advise("run %s", finding.Nodectl("upgrade")))
+	return all
+}
+
+func (c Config) adviseOnPorts(peers []Peer) finding.Remedy {
+	ports := fmt.Sprint("port ", c.Port)
+	for _, p := range peers {
+		if p.Port != c.Port && p.Port != 0 {
+			ports = fmt.Sprintf("ports %d to %d", FirstPort, LastPort)
+		}
+	}
+	remedy := finding.Suggest("allow UDP "+ports+" between the nodes, or on a private network run %s", finding.Nodectl("settings", "--tunnel", "off"))
+	remedy.Next = finding.Nodectl("nodes")
+	return remedy
+}
+
+func namesOf(peers []Peer) string {
+	const most = 3
+	var names []string
+	for _, p := range peers[:min(len(peers), most)] {
+		names = append(names, p.Name)
+	}
+	if len(peers) > most {
+		return fmt.Sprintf("%s and %d more", strings.Join(names, ", "), len(peers)-most)
+	}
+	return strings.Join(names, ", ")
+}

@@ -1,0 +1,71 @@
+package firewall
+
+import (
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/google/nftables"
+	"github.com/google/nftables/binaryutil"
+	"github.com/google/nftables/expr"
+	"golang.org/x/sys/unix"
+
+	"github.com/corebox-os/corebox/pkg/internal/cluster/tunnel"
+	"github.com/corebox-os/corebox/pkg/internal/firewall/rules"
+)
+
+// This file has what the tunnel between the nodes adds to the table.
+
+const (
+	tunnelPortSet  = "tunnel_port"
+	tunnelPeersSet = "tunnel_peers"
+)
+
+// allowTunnel opens the tunnel's port to the other nodes. Its counter adds to that of the built-in rule for the cluster.
+func (b *batch) allowTunnel(chain *nftables.Chain, name string) {
+	for _, f := range []family{ipv4, ipv6} {
+		b.rule(chain, name, expr.VerdictAccept, f.is(), f.fromSet(f.setName(tunnelPeersSet)), protocol(unix.IPPROTO_UDP), toPortIn(tunnelPortSet))
+	}
+}
+
+// arrivals returns the alternatives by which a rule's interface matches. What comes through the tunnel counts as coming
+// through the interface on which its sender is reached.
+func arrivals(name string, r rules.Rule) []match {
+	if r.Interface == "" {
+		return []match{{}}
+	}
+	all := []match{onInterface(r.Interface)}
+	for _, f := range []family{ipv4, ipv6} {
+		all = append(all, slices.Concat(onInterface(tunnel.Interface), f.is(), f.fromSet(f.setName(name+"_tunnel"))))
+	}
+	return all
+}
+
+// tunnelSets returns the port, the peers, and for each rule with an interface the peers that are reached on that.
+func tunnelSets(list []rules.Rule, c tunnel.Config) []set {
+	port := set{name: tunnelPortSet, key: nftables.TypeInetService}
+	if c.Port != 0 {
+		port.elements = []nftables.SetElement{{Key: binaryutil.BigEndian.PutUint16(c.Port)}}
+	}
+	sets := append(peerSets(tunnelPeersSet, c.Peers, "*"), port)
+	for i, r := range list {
+		if r.Interface != "" {
+			sets = append(sets, peerSets(ruleComment(i)+"_tunnel", c.Peers, r.Interface)...)
+		}
+	}
+	return sets
+}
+
+// peerSets returns one set for each family, with the peers whose interface matches a pattern.
+func peerSets(name string, peers []tunnel.Peer, pattern string) []set {
+	prefix, isPattern := strings.CutSuffix(pattern, "*")
+	var addresses []netip.Addr
+	for _, p := range peers {
+		if p.Interface == pattern || isPattern && strings.HasPrefix(p.Interface, prefix) {
+			addresses = append(addresses, p.Addresses...)
+		}
+	}
+	return []set{addressSet(ipv4.setName(name), ipv4, addresses), addressSet(ipv6.setName(name), ipv6, addresses)}
+}
+
+func (f family) setName(base string) string { return base + "_" + f.header().name }
