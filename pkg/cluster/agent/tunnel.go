@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 	"os"
-	"reflect"
+	"slices"
 	"sync"
 	"time"
 
@@ -157,7 +157,7 @@ func (k *tunnelKeeper) decide(ctx context.Context, view tunnel.View) tunnel.Conf
 }
 
 func (k *tunnelKeeper) logChanges(next tunnel.Config) {
-	if closed := next.Closed(); !reflect.DeepEqual(k.config.Closed(), closed) {
+	if closed := next.Closed(); !slices.Equal(k.config.Closed(), closed) {
 		k.env.Log.WithField("addresses", closed).Info("the peers that are reached only through the tunnel have changed")
 	}
 }

@@ -11,8 +11,29 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/cluster/tunnel"
 )
 
-// followTunnels keeps the members and their reports up to date. It reads no status while the node is alone.
+// followTunnels keeps the members and their reports up to date. While the tunnel is off it has none, and costs the store nothing.
 func followTunnels(ctx context.Context, env *Env, members *cell[[]tunnel.Member]) {
+	awaitSetting := func(isOff bool) {
+		for state, changed := env.state.get(); state.TunnelOff != isOff && ctx.Err() == nil; state, changed = env.state.get() {
+			select {
+			case <-ctx.Done():
+			case <-changed:
+			}
+		}
+	}
+	for awaitSetting(false); ctx.Err() == nil; awaitSetting(false) {
+		whileOn, cancel := context.WithCancel(ctx)
+		var following sync.WaitGroup
+		following.Go(func() { followReports(whileOn, env, members) })
+		awaitSetting(true)
+		cancel()
+		following.Wait()
+		members.set(nil)
+	}
+}
+
+// followReports reads no status while the node is alone.
+func followReports(ctx context.Context, env *Env, members *cell[[]tunnel.Member]) {
 	var mu sync.Mutex
 	var nodes map[string]tunnel.Member
 	var statuses map[string]tunnelStatus

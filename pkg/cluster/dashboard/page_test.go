@@ -16,6 +16,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 	"github.com/corebox-os/corebox/pkg/cluster/service"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/tunnel"
 	"github.com/corebox-os/corebox/pkg/internal/testing/webdriver"
 )
 
@@ -53,6 +54,9 @@ func (f *fixture) populate() {
 		status.Usage = registry.Usage{DiskPercent: 42, DiskBytes: 80 << 30, MemoryPercent: 61, MemoryBytes: 4 << 30}
 		if name == "db-2" {
 			status = registry.Status{Version: "0.2.0", Update: "downloading:0.3.0"}
+		}
+		if name == "db-1" {
+			status.Tunnel = tunnel.Report{Phase: tunnel.Running, Peers: map[string]tunnel.State{"db-2": tunnel.Clear}}
 		}
 		putJSON(f, layout.Live+name, status)
 		for _, s := range []service.Instance{{Service: map[string]string{"db": "postgres", "web": "web"}[role], Port: map[string]uint16{"db": 5432, "web": 80}[role]}, {Service: "cache", Port: 6379}} {
@@ -95,6 +99,7 @@ func TestPage(t *testing.T) {
 	b.Sees("#group-db", "postgres.service failed")
 	b.Sees("#nodes tbody tr", "42% of 80 GiB")
 	b.Sees("#nodes tbody tr", "61% of 4 GiB")
+	b.Sees("#nodes tbody tr .warn", "tunnel: clear")
 	b.Sees("#services", "db-2:5432")
 	b.Sees("#keys", "Hello from corebox")
 	b.Sees("#group-db:not(:has(.good)) .chip.bad", "db-1 failed")

@@ -110,9 +110,10 @@ func (f facts) cluster() Cluster {
 			tunnels[e.Name] = e.Status.Tunnel
 		}
 	}
+	summaries := tunnel.Summaries(tunnels)
 	for _, e := range f.entries {
 		n := f.node(e, c.Store.Alarms, unreachable)
-		n.Tunnel = tunnel.Summary(tunnels, e.Name)
+		n.Tunnel = summaries[e.Name]
 		if n.Leader {
 			c.Store.Leader = n.Name
 		}

@@ -27,6 +27,7 @@ func TestAFallbackInTheMiddleOfAMove(t *testing.T) {
 
 	fallBack := func(n *lab.Node) {
 		o.Host("cp", released, n.Dir+"/var/corebox")
+		n.DropTunnel()
 		n.Run(`mount --bind /var/corebox "$(realpath /usr/bin/noded)"; systemctl restart boxd kvd noded; box group compose boot`)
 	}
 	// moveUntil freezes the command at a line of its output. It is killed after the fallback.

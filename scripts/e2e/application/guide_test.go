@@ -116,7 +116,7 @@ func (r guideReader) imitate(request []string) {
 		const directory = "https://acme.test:14000/dir"
 		r.operator.appctl(r.home, "https", "--acme-server", directory, "--acme-ca", r.cert)
 	case "replicas":
-		r.Nodes[0].AwaitLines(2, "healthy +(voter|learner)", "nodectl nodes") // a reader takes some seconds to type
+		r.Nodes[0].AwaitLines(2, "healthy +(voter|learner) .* encrypted", "nodectl nodes") // a reader takes some seconds to type
 	case "dns":
 		r.pointDomainsAt(r.Nodes[1])
 	case "lose":

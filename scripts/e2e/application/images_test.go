@@ -107,6 +107,7 @@ func TestBuiltImagesCrossTheLinkOnce(t *testing.T) {
 	})
 	b.Step("the node falls back to release 0.6.0", func() {
 		b.Host("cp", released, runner.Dir+"/var/corebox")
+		runner.DropTunnel()
 		runner.Run(`mount --bind /var/corebox "$(realpath /usr/bin/noded)"; systemctl restart boxd kvd noded`)
 		runner.Await("", "docker rm -f shop-web-1; docker system prune -af")
 		b.deployFrom(nil) // it changes nothing, and the node loads the stored image

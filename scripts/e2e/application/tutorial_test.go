@@ -166,5 +166,9 @@ func (s *tutorial) up(count int) {
 		}
 	}
 	s.Write(s.home+"/.local/state/corebox/vm/ssh-config", config)
-	s.Nodes[0].AwaitLines(count, " healthy .*voter", "nodectl nodes") // a reader takes some seconds to type
+	ready := " healthy .*voter"
+	if count > 1 {
+		ready += ".* encrypted"
+	}
+	s.Nodes[0].AwaitLines(count, ready, "nodectl nodes") // a reader takes some seconds to type
 }

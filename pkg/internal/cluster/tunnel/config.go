@@ -4,6 +4,7 @@ import (
 	"encoding/base64"
 	"net/netip"
 	"slices"
+	"strings"
 )
 
 // A Config is all that a node needs to run its tunnel without the store. It holds no secret.
@@ -55,8 +56,11 @@ func (c Config) Closed() (all []netip.Addr) {
 
 // Opens reports whether next would let traffic out in clear that c keeps in the tunnel.
 func (c Config) Opens(next Config) bool {
-	stillClosed := next.Closed()
-	return slices.ContainsFunc(c.Closed(), func(a netip.Addr) bool { return !slices.Contains(stillClosed, a) })
+	stillClosed := map[netip.Addr]bool{}
+	for _, address := range next.Closed() {
+		stillClosed[address] = true
+	}
+	return slices.ContainsFunc(c.Closed(), func(a netip.Addr) bool { return !stillClosed[a] })
 }
 
 // A Member is what the store says of a node. The fields have the JSON names of registry.Node.
@@ -77,46 +81,57 @@ type View struct {
 }
 
 func (v View) find(name string) (Member, bool) {
-	at := slices.IndexFunc(v.Members, func(m Member) bool { return m.Name == name })
-	if at < 0 {
+	at, found := slices.BinarySearchFunc(v.Members, name, func(m Member, name string) int { return strings.Compare(m.Name, name) })
+	if !found {
 		return Member{}, false
 	}
 	return v.Members[at], true
 }
 
-// addressesOf leaves out a second address that another node has too, so that no node can take another's traffic.
-func (v View) addressesOf(m Member) []netip.Addr {
-	isContested := slices.ContainsFunc(v.Members, func(other Member) bool {
-		return other.Name != m.Name && (other.Address == m.SecondAddress || other.SecondAddress == m.SecondAddress)
-	})
-	if !m.SecondAddress.IsValid() || isContested {
-		return []netip.Addr{m.Address}
+// addresses returns those of each member. It leaves out a second address that another node has too, so that no node can
+// take another's traffic.
+func (v View) addresses() map[string][]netip.Addr {
+	claims := map[netip.Addr]int{}
+	for _, m := range v.Members {
+		claims[m.Address]++
+		claims[m.SecondAddress]++
 	}
-	return []netip.Addr{m.Address, m.SecondAddress}
+	byName := map[string][]netip.Addr{}
+	for _, m := range v.Members {
+		byName[m.Name] = []netip.Addr{m.Address}
+		if m.SecondAddress.IsValid() && claims[m.SecondAddress] == 1 {
+			byName[m.Name] = append(byName[m.Name], m.SecondAddress)
+		}
+	}
+	return byName
 }
 
 // Following returns the config for a view. A view without the node itself changes nothing: a new replica is empty at first.
 func (c Config) Following(v View) Config {
-	self, isKnown := v.find(v.Self)
-	if !isKnown {
-		return c
-	}
 	if v.IsOff {
 		return Config{}
 	}
-	next := Config{Addresses: v.addressesOf(self), Port: c.Port}
+	if _, isKnown := v.find(v.Self); !isKnown {
+		return c
+	}
+	addresses := v.addresses()
+	next := Config{Addresses: addresses[v.Self], Port: c.Port}
+	holders := map[string]string{} // by key
+	for _, m := range v.Members {
+		holders[c.peerFor(m).Key] = m.Name
+	}
 	for _, m := range v.Members {
 		if m.Name == v.Self {
 			continue
 		}
 		p := c.peerFor(m)
-		p.Addresses = slices.DeleteFunc(v.addressesOf(m), func(a netip.Addr) bool { return !next.Source(a).IsValid() })
-		next.Peers = append(next.Peers, p)
-	}
-	for i, p := range next.Peers {
-		if m, _ := v.find(p.Name); m.Report != nil {
-			next.Peers[i] = next.told(p, *m.Report, v.Self)
+		p.Addresses = slices.DeleteFunc(addresses[m.Name], func(a netip.Addr) bool { return !next.Source(a).IsValid() })
+		if m.Report != nil {
+			holder, isTaken := holders[m.Report.Key]
+			p = p.told(*m.Report, v.Self, !isTaken || holder == m.Name)
+			holders[p.Key] = m.Name
 		}
+		next.Peers = append(next.Peers, p)
 	}
 	return next
 }
@@ -133,24 +148,22 @@ func (c Config) Source(to netip.Addr) netip.Addr {
 
 // peerFor returns what is known of a member, which is nothing if it is new.
 func (c Config) peerFor(m Member) Peer {
-	for _, p := range c.Peers {
-		if p.Name == m.Name && p.MachineID == m.MachineID {
-			return p
-		}
+	at, found := slices.BinarySearchFunc(c.Peers, m.Name, func(p Peer, name string) int { return strings.Compare(p.Name, name) })
+	if found && c.Peers[at].MachineID == m.MachineID {
+		return c.Peers[at]
 	}
 	return Peer{Name: m.Name, MachineID: m.MachineID}
 }
 
-// told returns a peer with what it has reported. Only an earlier release unseals it.
-func (c Config) told(p Peer, r Report, self string) Peer {
+// told returns a peer with what it has reported. Only an earlier release unseals it. It does not get the key of another
+// peer, because WireGuard would merge the two.
+func (p Peer) told(r Report, self string, mayHaveKey bool) Peer {
 	switch r.Phase {
 	case Unsupported:
 		p.Key, p.Port, p.IsSealed, p.ReportsVPN = "", 0, false, false
 	case Running:
 		p.ReportsVPN = r.Peers[self] == VPN
-		// WireGuard would merge two peers with one key.
-		isTaken := slices.ContainsFunc(c.Peers, func(other Peer) bool { return other.Name != p.Name && other.Key == r.Key })
-		if isKey(r.Key) && r.Port != 0 && !isTaken {
+		if isKey(r.Key) && r.Port != 0 && mayHaveKey {
 			p.Key, p.Port = r.Key, r.Port
 		}
 	}

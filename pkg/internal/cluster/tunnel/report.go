@@ -8,7 +8,10 @@
 // Only file.go does I/O, and nothing here has a clock.
 package tunnel
 
-import "slices"
+import (
+	"maps"
+	"slices"
+)
 
 // Interface is the name of the WireGuard interface.
 const Interface = "corebox-wg"
@@ -44,8 +47,8 @@ const (
 	Off        State = "off"
 )
 
-// Worse returns the state that an operator should see first.
-func Worse(a, b State) State {
+// worse returns the state that an operator should see first.
+func worse(a, b State) State {
 	order := []State{Unknown, VPN, Encrypted, Off, Broken, Connecting, Clear}
 	if slices.Index(order, b) > slices.Index(order, a) {
 		return b
@@ -62,20 +65,25 @@ type Report struct {
 	Peers map[string]State `json:"peers,omitempty"`
 }
 
-// about returns what a node says of its traffic to a peer.
-func (r Report) about(peer string) State {
-	switch r.Phase {
+// ofUnlisted returns what a node in this phase says of the peers that it does not list.
+func (p Phase) ofUnlisted() State {
+	switch p {
 	case Starting:
 		return Connecting
+	case Running:
+		return Encrypted
 	case Disabled:
 		return Off
-	case Running:
-		if state, isListed := r.Peers[peer]; isListed {
-			return state
-		}
-		return Encrypted
 	}
 	return Unknown
+}
+
+// about returns what a node says of its traffic to a peer.
+func (r Report) about(peer string) State {
+	if state, isListed := r.Peers[peer]; isListed {
+		return state
+	}
+	return r.Phase.ofUnlisted()
 }
 
 // Between returns the state of the nodes a and b, given the reports of all by their names.
@@ -84,16 +92,38 @@ func Between(reports map[string]Report, a, b string) State {
 	if forth == VPN || back == VPN { // the other side does not list such a peer
 		return VPN
 	}
-	return Worse(forth, back)
+	return worse(forth, back)
 }
 
-// Summary returns the worst state between a node and the others, given the reports of the nodes that are up.
-func Summary(reports map[string]Report, node string) State {
-	worst := Unknown
-	for other := range reports {
-		if _, isUp := reports[node]; isUp && other != node {
-			worst = Worse(worst, Between(reports, node, other))
+// Summaries returns the worst state between each node and the others, given the reports of the nodes that are up.
+// It looks only at the pairs that a report lists. For the rest, the phases say all.
+func Summaries(reports map[string]Report) map[string]State {
+	listed, inPhase := map[string]map[string]bool{}, map[Phase]int{}
+	for name, r := range reports {
+		listed[name] = map[string]bool{}
+		inPhase[r.Phase]++
+	}
+	for name, r := range reports {
+		for peer := range r.Peers {
+			if _, isUp := reports[peer]; isUp && peer != name {
+				listed[name][peer], listed[peer][name] = true, true
+			}
 		}
 	}
-	return worst
+	summaries := map[string]State{}
+	for name, r := range reports {
+		worst, unlisted := Unknown, maps.Clone(inPhase)
+		unlisted[r.Phase]--
+		for peer := range listed[name] {
+			worst = worse(worst, Between(reports, name, peer))
+			unlisted[reports[peer].Phase]--
+		}
+		for phase, count := range unlisted {
+			if count > 0 {
+				worst = worse(worst, worse(r.Phase.ofUnlisted(), phase.ofUnlisted()))
+			}
+		}
+		summaries[name] = worst
+	}
+	return summaries
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/internal/cluster/advice"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/tunnel"
 )
 
 const publicAddress, otherPublicAddress = "203.0.113.1", "198.51.100.2"
@@ -78,4 +79,35 @@ func TestVisitsInClear(t *testing.T) {
 	texts = textsOf(moveOfProxy, VisitsInClear)
 	require.Len(t, texts, 1)
 	require.Contains(t, texts[0], "left.test")
+}
+
+func TestTheTunnelDecidesTheRisk(t *testing.T) {
+	running := func(state tunnel.State) tunnel.Report {
+		return tunnel.Report{Phase: tunnel.Running, Peers: map[string]tunnel.State{"n2": state}}
+	}
+	for name, c := range map[string]struct {
+		first           tunnel.Report
+		public, private string // what the risk says, if there is one
+	}{
+		"encrypted":          {first: tunnel.Report{Phase: tunnel.Running}},
+		"the owner's tunnel": {first: running(tunnel.VPN)},
+		"broken":             {first: running(tunnel.Broken)},
+		"no handshake":       {first: running(tunnel.Clear), public: "no tunnel yet", private: "no tunnel yet"},
+		"just joined":        {first: running(tunnel.Connecting), public: "no tunnel yet", private: "no tunnel yet"},
+		"off":                {first: tunnel.Report{Phase: tunnel.Disabled}, public: "the tunnel is off"},
+		"earlier releases":   {public: "needs release 0.8.0"},
+	} {
+		deploy := change(nil, list(site("a.test").on("n2"))).with(func(f *Facts) {
+			f.Proxy.Nodes, f.Tunnels = []string{"n1"}, map[string]tunnel.Report{"n1": c.first}
+		})
+		for address, want := range map[string]string{publicAddress: c.public, "10.0.0.1": c.private} {
+			texts := textsOf(deploy.with(between(address, "10.0.0.2")), VisitsInClear)
+			if want == "" {
+				require.Empty(t, texts, "%s at %s", name, address)
+				continue
+			}
+			require.Len(t, texts, 1, "%s at %s", name, address)
+			require.Contains(t, texts[0], want, name)
+		}
+	}
 }

@@ -1,0 +1,31 @@
+package apps
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/plan"
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/tunnel"
+)
+
+func TestAPlanNamesTheProxysHopBetweenNodesWithoutATunnel(t *testing.T) {
+	c := newSite(t)
+	status := registry.Status{Compose: project.Saving}
+	status.Tunnel = tunnel.Report{Phase: tunnel.Running, Peers: map[string]tunnel.State{"n2": tunnel.Clear}}
+	c.put(layout.Live+"n1", encode(status))
+	planOf := func(i Intent) string {
+		i.DryRun = true
+		o := c.do(yes(i))
+		require.NoError(t, o.err)
+		return strings.Join(o.output, "\n")
+	}
+	const risk = "what visitors send to a.test, passwords and cookies too, crosses unencrypted from "
+	require.Contains(t, planOf(Intent{Verb: Move, Node: "n2"}), risk+"n1")
+	require.Contains(t, planOf(Intent{Verb: SetProxy, Application: ProxyApplication, Proxy: plan.ProxyOptions{Node: "n2"}}), risk+"n2")
+	require.NotContains(t, planOf(Intent{Verb: Move, Node: "n3"}), "unencrypted")
+}

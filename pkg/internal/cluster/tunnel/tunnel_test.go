@@ -1,0 +1,221 @@
+package tunnel
+
+import (
+	"bytes"
+	"encoding/base64"
+	"fmt"
+	"math/rand/v2"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
+)
+
+func key(n int) string { return base64.StdEncoding.EncodeToString(bytes.Repeat([]byte{byte(n)}, 32)) }
+
+func address(n int) netip.Addr { return netip.AddrFrom4([4]byte{10, 0, 0, byte(n)}) }
+
+func member(n int) Member {
+	return Member{Name: fmt.Sprint("n", n), MachineID: fmt.Sprint(n), Address: address(n), Report: &Report{Phase: Running, Key: key(n), Port: FirstPort}}
+}
+
+// three is the view of n1, after an edit of n2.
+func three(edit func(*Member)) View {
+	v := View{Self: "n1", Members: []Member{member(1), member(2), member(3)}}
+	edit(&v.Members[1])
+	return v
+}
+
+func unchanged(*Member) {}
+
+func handshakes(keys ...string) map[string]Counter {
+	counters := map[string]Counter{}
+	for _, key := range keys {
+		counters[key] = Counter{HasShakenHands: true}
+	}
+	return counters
+}
+
+func sealed() Config {
+	return Config{Port: FirstPort}.Following(three(unchanged)).Sealing(handshakes(key(2), key(3)))
+}
+
+func TestOnlyAHandshakeSeals(t *testing.T) {
+	open := Config{}.Following(three(unchanged))
+	require.Empty(t, open.Sealing(map[string]Counter{key(2): {Received: 148}}).Closed())
+	require.Equal(t, []netip.Addr{address(3)}, open.Sealing(handshakes(key(3), key(9))).Closed())
+	require.Empty(t, open.Closed(), "the earlier config")
+	require.False(t, open.Opens(sealed()))
+
+	open.Peers[0].IsViaVPN, open.Peers[1].ReportsVPN = true, true
+	require.Empty(t, open.Sealing(handshakes(key(2), key(3))).Closed())
+	require.False(t, open.NeedsInterface())
+}
+
+func TestWhatOpensAPair(t *testing.T) {
+	for name, c := range map[string]struct {
+		view    View
+		opens   bool
+		wantKey string
+	}{
+		"nothing":                 {view: three(unchanged), wantKey: key(2)},
+		"the peer is down":        {view: three(func(m *Member) { m.Report = nil }), wantKey: key(2)},
+		"its noded starts":        {view: three(func(m *Member) { m.Report = &Report{Phase: Starting} }), wantKey: key(2)},
+		"it has lost its tunnel":  {view: three(func(m *Member) { m.Report = &Report{Phase: Running} }), wantKey: key(2)},
+		"it says that it is off":  {view: three(func(m *Member) { m.Report = &Report{Phase: Disabled} }), wantKey: key(2)},
+		"it claims a VPN":         {view: three(func(m *Member) { m.Report.Peers = map[string]State{"n1": VPN} }), wantKey: key(2)},
+		"it has a new key":        {view: three(func(m *Member) { m.Report.Key = key(9) }), wantKey: key(9)},
+		"it has no port":          {view: three(func(m *Member) { m.Report.Key, m.Report.Port = key(9), 0 }), wantKey: key(2)},
+		"its key is short":        {view: three(func(m *Member) { m.Report.Key = "a2V5" }), wantKey: key(2)},
+		"it has another's key":    {view: three(func(m *Member) { m.Report.Key = key(3) }), wantKey: key(2)},
+		"it respells that key":    {view: three(func(m *Member) { m.Report.Key = key(3) + "\n" }), wantKey: key(2)},
+		"the replica is empty":    {view: View{Self: "n1", Members: []Member{member(3)}}, wantKey: key(2)},
+		"an earlier release":      {view: three(func(m *Member) { m.Report = &Report{} }), opens: true},
+		"another node, same name": {view: three(func(m *Member) { m.MachineID, m.Report = "new", nil }), opens: true},
+		"it is removed":           {view: View{Self: "n1", Members: []Member{member(1), member(3)}}, opens: true},
+		"the setting":             {view: View{Self: "n1", IsOff: true}, opens: true},
+	} {
+		next := sealed().Following(c.view)
+		require.Equal(t, c.opens, sealed().Opens(next), name)
+		p := next.peerFor(c.view.memberOrSecond())
+		require.Equal(t, c.wantKey, p.Key, name)
+		require.Equal(t, !c.opens, p.IsSealed && p.IsConnectable(), name)
+		if !c.view.IsOff {
+			require.Contains(t, next.Closed(), address(3), name)
+			require.EqualValues(t, FirstPort, next.Port, name)
+		}
+	}
+}
+
+func (v View) memberOrSecond() Member {
+	if m, found := v.find("n2"); found {
+		return m
+	}
+	return member(2)
+}
+
+func TestTwoNewPeersWithOneKey(t *testing.T) {
+	c := Config{}.Following(three(func(m *Member) { m.Report.Key = key(3) }))
+	require.Equal(t, []string{key(3), ""}, []string{c.Peers[0].Key, c.Peers[1].Key})
+}
+
+func TestAPeerReportsAVPNUntilItFallsBack(t *testing.T) {
+	c := Config{}.Following(three(func(m *Member) { m.Report.Peers = map[string]State{"n1": VPN} }))
+	require.True(t, c.Peers[0].IsLeftAlone())
+	require.False(t, c.Peers[1].IsLeftAlone())
+	require.False(t, c.Following(three(func(m *Member) { m.Report = &Report{} })).Peers[0].IsLeftAlone())
+}
+
+func TestAddresses(t *testing.T) {
+	own, second := netip.MustParseAddr("fd00::1"), netip.MustParseAddr("fd00::2")
+	v := three(func(m *Member) { m.SecondAddress = second })
+	require.Equal(t, []netip.Addr{address(2), address(3)}, sealed().Following(v).Closed(), "this node has no IPv6")
+	v.Members[0].SecondAddress = own
+	require.Equal(t, []netip.Addr{address(2), second, address(3)}, sealed().Following(v).Closed())
+	v.Members[2].Address, v.Members[2].SecondAddress = second, address(3)
+	moved := sealed().Following(v)
+	require.Equal(t, []netip.Addr{address(2)}, moved.Peers[0].Addresses, "another node advertises its second address")
+	require.Equal(t, []netip.Addr{second, address(3)}, moved.Peers[1].Addresses)
+}
+
+func TestANodeThatHasLostItsFileSealsWhatItsPeersHave(t *testing.T) {
+	for state, isSealed := range map[State]bool{Encrypted: true, Broken: true, Clear: false, Connecting: false, VPN: false} {
+		c := Recovering(three(func(m *Member) { m.Report.Peers = map[string]State{"n1": state} }))
+		require.Equal(t, isSealed, c.Peers[0].IsSealed, state)
+	}
+	require.True(t, Recovering(three(func(m *Member) { m.Report = nil })).Peers[0].IsSealed, "one that is down")
+	require.False(t, Recovering(three(func(m *Member) { m.Report = &Report{} })).Peers[0].IsSealed, "an earlier release")
+}
+
+func TestFile(t *testing.T) {
+	root := t.TempDir()
+	require.NoError(t, os.MkdirAll(filepath.Dir(root+File), 0o755))
+	c, err := Load(root)
+	require.NoError(t, err)
+	require.Zero(t, c)
+	require.NoError(t, sealed().Save(root))
+	c, err = Load(root)
+	require.NoError(t, err)
+	require.Equal(t, sealed(), c)
+	require.NoError(t, os.WriteFile(root+File, []byte("{"), 0o644))
+	_, err = Load(root)
+	require.ErrorContains(t, err, File)
+}
+
+func TestMonitor(t *testing.T) {
+	open := Config{Port: FirstPort}.Following(three(unchanged)).Sealing(handshakes(key(3)))
+	down, earlier := three(func(m *Member) { m.Report = nil }), three(func(m *Member) { m.Report = &Report{} })
+	keyless, otherPort := three(func(m *Member) { m.Report.Key = "" }), three(func(m *Member) { m.Report.Port = LastPort })
+	for name, c := range map[string]struct {
+		config        Config
+		before, after View
+		received      int64
+		early, late   State
+		want          string
+	}{
+		"it responds":        {config: sealed(), received: 32},
+		"it is silent":       {config: sealed(), late: Broken, want: "n1: tunnel broken: nothing arrives through the tunnel from n2, although the store does hear from there; allow UDP port 2384 between"},
+		"it is down":         {config: sealed(), before: down, after: down},
+		"it has just booted": {config: sealed(), before: down},
+		"UDP is dropped":     {config: open, early: Connecting, late: Clear, want: "n1: warning: tunnel blocked: traffic to n2 is not encrypted, because no handshake has succeeded; allow UDP port 2384 "},
+		"in one direction":   {config: open, received: 148, early: Connecting, late: Clear, want: "tunnel blocked"},
+		"on another port":    {config: open.Following(otherPort), early: Connecting, late: Clear, want: "allow UDP ports 2384 to 2393"},
+		"down, never sealed": {config: open, before: down, after: down, early: Clear, late: Clear},
+		"an earlier release": {config: open.Following(earlier), before: earlier, after: earlier, early: Clear, late: Clear, want: "warning: tunnel unsupported"},
+		"it has no key":      {config: Config{}.Following(keyless).Sealing(handshakes(key(3))), early: Connecting, late: Clear, want: "warning: tunnel missing"},
+	} {
+		for _, v := range []*View{&c.before, &c.after} {
+			if v.Self == "" {
+				*v = three(unchanged)
+			}
+		}
+		var m Monitor
+		start := time.Unix(1000, 0)
+		m.Judge(c.config, c.before, nil, start)
+		require.Equal(t, c.early, m.Judge(c.config, c.before, nil, start.Add(Patience)).Peers["n2"], name)
+		late := m.Judge(c.config, c.after, map[string]Counter{key(2): {Received: c.received}, key(3): {Received: 32}}, start.Add(Patience+time.Second))
+		require.Equal(t, c.late, late.Peers["n2"], name)
+		require.NotContains(t, late.Peers, "n3", name)
+		if c.want == "" {
+			require.Empty(t, late.Findings, name)
+			continue
+		}
+		require.Len(t, late.Findings, 1, name)
+		f := late.Findings[0]
+		f.Node = "n1"
+		require.Contains(t, f.Line(), c.want, name)
+		require.Equal(t, f.Name, finding.New(f.Topic(), "").Name, name)
+	}
+}
+
+// Summaries takes a short cut, which has to agree with a look at every pair.
+func TestSummariesAreTheWorstPairs(t *testing.T) {
+	random := rand.New(rand.NewPCG(need.Seed(t), 0))
+	phases, states := []Phase{Unsupported, Starting, Running, Running, Running, Disabled}, []State{VPN, Connecting, Clear, Broken}
+	for range 2000 {
+		reports := map[string]Report{}
+		for n := range random.IntN(5) {
+			r := Report{Phase: phases[random.IntN(len(phases))], Peers: map[string]State{}}
+			for range random.IntN(3) {
+				r.Peers[fmt.Sprint(random.IntN(5))] = states[random.IntN(len(states))]
+			}
+			reports[fmt.Sprint(n)] = r
+		}
+		want := map[string]State{}
+		for a := range reports {
+			want[a] = Unknown
+			for b := range reports {
+				if a != b {
+					want[a] = worse(want[a], Between(reports, a, b))
+				}
+			}
+		}
+		require.Equal(t, want, Summaries(reports), "%+v", reports)
+	}
+}
