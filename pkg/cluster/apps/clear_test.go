@@ -20,12 +20,12 @@ func TestAPlanNamesTheProxysHopBetweenNodesWithoutATunnel(t *testing.T) {
 	c.put(layout.Live+"n1", encode(status))
 	planOf := func(i Intent) string {
 		i.DryRun = true
-		o := c.do(yes(i))
+		o := c.do(command{Intent: i})
 		require.NoError(t, o.err)
 		return strings.Join(o.output, "\n")
 	}
 	const risk = "what visitors send to a.test, passwords and cookies too, crosses unencrypted from "
-	require.Contains(t, planOf(Intent{Verb: Move, Node: "n2"}), risk+"n1")
+	require.Contains(t, planOf(Intent{Verb: Move, Application: "shop", Node: "n2"}), risk+"n1")
 	require.Contains(t, planOf(Intent{Verb: SetProxy, Application: ProxyApplication, Proxy: plan.ProxyOptions{Node: "n2"}}), risk+"n2")
-	require.NotContains(t, planOf(Intent{Verb: Move, Node: "n3"}), "unencrypted")
+	require.NotContains(t, planOf(Intent{Verb: Move, Application: "shop", Node: "n3"}), "unencrypted")
 }
