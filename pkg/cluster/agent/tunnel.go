@@ -65,7 +65,7 @@ func runTunnel(ctx context.Context, env *Env) error {
 		current, membersChanged := members.get()
 		state, stateChanged := env.state.get()
 		_, sessionChanged := env.session.get()
-		isAwaiting, err := k.round(ctx, tunnel.View{Self: env.Name, IsOff: state.TunnelOff, Members: current})
+		isAwaiting, err := k.round(ctx, tunnel.View{Self: env.Name, IsOff: state.TunnelOff, Members: current, LeaseTTL: state.LeaseTTL()})
 		env.Report(string(finding.Tunnel), err)
 		if !clock.Sleep(ctx, tunnelPause) {
 			return nil

@@ -43,6 +43,7 @@ func threeAndAWatcher(t *testing.T) (*clustertest.Cluster, *node) {
 	c.AwaitVoters(c.Nodes[0], 3)
 	store := c.Nodes[0].Store()
 	refused(t, c.Nodes[0], "a whole number of seconds from 1s to 1m", "nodectl", "settings", "--heartbeat", "1500ms")
+	refused(t, c.Nodes[0], "--tunnel is on or off", "nodectl", "settings", "--tunnel", "no")
 	await(t, c.Nodes[0], "heartbeat 5s", "nodectl", "settings", "--heartbeat", "5s")
 	for _, n := range c.Nodes {
 		n.WriteFile("/etc/corebox/services.d/web.conf", "PORT=80\nCHECK=none\n")

@@ -35,6 +35,7 @@ func TestEveryKindOfStep(t *testing.T) {
 		reboot-without-quorum node2
 		partition node3
 		stop-noded node2
+		damage-file node3
 		flush node1
 		block node2
 		reboot node2
@@ -58,6 +59,8 @@ type world struct {
 	closed map[pair]int
 	keys   map[string]bool // of removed nodes
 }
+
+const configFile = "/var/lib/corebox/cluster/tunnel.json"
 
 // The container serves a large page, and sends datagrams all the time. Those cross without any response.
 const startContainer = `tar -C /var/app -c . | box import - app
@@ -87,7 +90,7 @@ func newWorld(t *testing.T) sequence.World {
 }
 
 func (w *world) Kinds() []string {
-	return []string{"join", "remove", "reboot", "reboot-without-noded", "reboot-without-quorum", "partition", "stop-noded", "flush", "block", "unblock", "off", "on"}
+	return []string{"join", "remove", "reboot", "reboot-without-noded", "reboot-without-quorum", "partition", "stop-noded", "damage-file", "flush", "block", "unblock", "off", "on"}
 }
 
 func (w *world) Next(random *rand.Rand) string {
@@ -154,6 +157,9 @@ func (w *world) take(kind string, n *lab.Node) error {
 		n.Run("systemctl stop noded")
 		defer n.Run("systemctl start noded")
 		return w.checkFlow(n)
+	case "damage-file":
+		n.Run("test ! -e " + configFile + " || { systemctl stop noded; echo { >" + configFile + "; systemctl start noded; }")
+		w.sendFrom(n)
 	case "flush":
 		w.Host("nsenter", "--net", "--target", strconv.Itoa(n.Pid()), "nft", "flush ruleset")
 		w.sendFrom(n)

@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"time"
 )
 
 // A Config is all that a node needs to run its tunnel without the store. It holds no secret.
@@ -78,6 +79,8 @@ type View struct {
 	Self    string
 	IsOff   bool
 	Members []Member // sorted by name
+	// LeaseTTL is how long a node that has died keeps its Report.
+	LeaseTTL time.Duration
 }
 
 func (v View) find(name string) (Member, bool) {

@@ -24,6 +24,9 @@ func Load(root string) (Config, error) {
 	if err == nil {
 		err = json.Unmarshal(text, &c)
 	}
+	if err == nil && len(c.Peers) > 0 && len(c.Addresses) == 0 {
+		err = errors.New("it lacks the node's address")
+	}
 	if err != nil {
 		return Config{}, fmt.Errorf("cannot read %s: %w", File, err)
 	}

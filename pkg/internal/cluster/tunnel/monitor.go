@@ -8,9 +8,9 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
 )
 
-// Patience is how long a peer that is up may be silent. Each side sends something every few seconds, and WireGuard repeats a
-// handshake after five.
-const Patience = 20 * time.Second
+// Patience is how long a peer may be silent, besides the time in which its lease would end. Each side sends something every
+// few seconds, and WireGuard repeats a handshake after five.
+const Patience = 15 * time.Second
 
 // A Monitor tells a broken tunnel from a node that is down. It only describes: no time that passes opens a pair.
 type Monitor struct {
@@ -46,7 +46,7 @@ func (m *Monitor) Judge(c Config, v View, counters map[string]Counter, now time.
 			s.at = now
 		}
 		signs[p.Name] = s
-		isOverdue := isUp && now.Sub(s.at) > Patience
+		isOverdue := isUp && now.Sub(s.at) > Patience+v.LeaseTTL
 
 		state := Clear
 		switch {

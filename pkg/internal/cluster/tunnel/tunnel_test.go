@@ -143,9 +143,11 @@ func TestFile(t *testing.T) {
 	c, err = Load(root)
 	require.NoError(t, err)
 	require.Equal(t, sealed(), c)
-	require.NoError(t, os.WriteFile(root+File, []byte("{"), 0o644))
-	_, err = Load(root)
-	require.ErrorContains(t, err, File)
+	for _, damaged := range []string{`{`, `{"peers": [{}]}`} {
+		require.NoError(t, os.WriteFile(root+File, []byte(damaged), 0o644))
+		_, err = Load(root)
+		require.ErrorContains(t, err, File)
+	}
 }
 
 func TestMonitor(t *testing.T) {
@@ -162,6 +164,7 @@ func TestMonitor(t *testing.T) {
 		"it responds":        {config: sealed(), received: 32},
 		"it is silent":       {config: sealed(), late: Broken, want: "n1: tunnel broken: nothing arrives through the tunnel from n2, although the store does hear from there; allow UDP port 2384 between"},
 		"it is down":         {config: sealed(), before: down, after: down},
+		"it may have died":   {config: sealed(), after: View{Self: "n1", Members: three(unchanged).Members, LeaseTTL: time.Minute}},
 		"it has just booted": {config: sealed(), before: down},
 		"UDP is dropped":     {config: open, early: Connecting, late: Clear, want: "n1: warning: tunnel blocked: traffic to n2 is not encrypted, because no handshake has succeeded; allow UDP port 2384 "},
 		"in one direction":   {config: open, received: 148, early: Connecting, late: Clear, want: "tunnel blocked"},
