@@ -24,7 +24,7 @@ func TestTheTunnelsPeers(t *testing.T) {
 	peer.isDroppedBy(server, "udp 10.77.0.1:2384", "tcp 10.77.0.1:80")
 
 	store := func(peers ...tunnel.Peer) {
-		require.NoError(t, tunnel.Config{Port: tunnel.FirstPort, Peers: peers}.Save(string(server.Root)))
+		require.NoError(t, tunnel.Config{Addresses: []netip.Addr{server.Address}, Port: tunnel.FirstPort, Peers: peers}.Save(string(server.Root)))
 		require.NoError(t, server.Do(func() error { return firewall.Host{Root: server.Root}.Update(nil) }))
 	}
 	store(tunnel.Peer{Addresses: []netip.Addr{peer.Address, netip.MustParseAddr("fd77::2")}, Interface: "eth1"})
