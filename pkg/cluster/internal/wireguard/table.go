@@ -117,6 +117,7 @@ func (w writer) guard() {
 	accept := verdict(expr.VerdictAccept)
 	w.rule(c, w.destination(), notIn(sealedSet), accept)
 	w.rule(c, leavesThrough(w.device), accept)
+	w.rule(c, leavesThrough("lo"), accept) // after a renumbering, the node may have a peer's former address
 	w.rule(c, hasOutsideMark(), accept)
 	w.rule(c, fromOwnAddress(expr.CmpOpEq), protocol(unix.IPPROTO_TCP), transport(0, 2), in(outsideSet), accept)
 	w.rule(c, fromOwnAddress(expr.CmpOpEq), protocol(unix.IPPROTO_TCP), transport(2, 2), in(outsideSet), accept)

@@ -275,6 +275,13 @@ func TestARemovedNodeLosesItsKeyAndStaysClosed(t *testing.T) {
 	l.requireClosed()
 }
 
+func TestANodeReachesItselfAtAPeersFormerAddress(t *testing.T) {
+	l := newLab(t)
+	l.seal()
+	l.sh(l.a.Host, "ip address add $1 dev eth0", l.b.v4.String())
+	require.False(t, l.crossesInClear(l.a.Host, l.b.v4, 5432))
+}
+
 func TestACopyOfTheDiskNeverUsesTheKey(t *testing.T) {
 	l := newLab(t)
 	l.seal()
