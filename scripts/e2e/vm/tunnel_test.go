@@ -169,6 +169,7 @@ func TestClusterUpgradesIntoTheTunnel(t *testing.T) {
 }
 
 // BenchmarkTunnel compares the download of a file through the nodes' tunnel with one through a tunnel of networkd's, by turns.
+// It takes minutes, so it runs once whatever b.N is.
 func BenchmarkTunnel(b *testing.B) {
 	const rounds, megabytes = 7, 32
 	p := newCabledPair(b, lab.New(b, "../../.."), "../../../build/corebox.raw")
@@ -184,25 +185,30 @@ func BenchmarkTunnel(b *testing.B) {
 			printf '[Match]\nName=wg0\n[Network]\nAddress=10.98.0.%d/24\n' >wg0.network
 			systemctl restart systemd-networkd`, keys[i], keys[1-i].PublicKey(), cableAddress(1-i), i+1))
 	}
-	p.nodes[0].Run(fmt.Sprintf(`mkdir /run/www; head -c %d /dev/zero >/run/www/file
-		printf '[Service]\nExecStart=/var/busybox httpd -f -p 8080 -h /run/www\n' >/run/systemd/system/www.service; systemctl daemon-reload; systemctl start www`, megabytes<<20))
-	download := func(setting, state, address string) float64 {
+	p.nodes[0].Run(fmt.Sprintf("mkdir /run/www; head -c %d /dev/zero >/run/www/file", megabytes<<20))
+	download := func(setting, state, client, address string) float64 {
 		p.nodes[0].Run("nodectl settings --tunnel " + setting)
 		p.awaitTunnel(state)
-		text := p.nodes[1].Await("curl -fs -o /dev/null -w '%{time_total}' http://"+address+":8080/file", "")
+		text := p.nodes[1].Await(client+" -fs -o /dev/null -w '%{time_total}' http://"+address+"/file", "")
 		seconds, err := strconv.ParseFloat(regexp.MustCompile(`[0-9.]+$`).FindString(text), 64)
 		require.NoError(b, err)
 		return megabytes / seconds
 	}
-	var ours, byHand []float64
-	for b.Loop() {
+	compare := func(name, client, port string) {
+		var ours, byHand []float64
 		for range rounds {
-			ours = append(ours, download("on", "encrypted", cableAddress(0)))
-			byHand = append(byHand, download("off", "off", "10.98.0.1"))
+			ours = append(ours, download("on", "encrypted", client, cableAddress(0)+port))
+			byHand = append(byHand, download("off", "off", client, "10.98.0.1"+port))
 		}
+		b.Logf("between %s, MiB/s: %.2f, and by hand %.2f", name, ours, byHand)
+		median := func(all []float64) float64 { return slices.Sorted(slices.Values(all))[len(all)/2] }
+		b.ReportMetric(median(ours)/median(byHand), name+"/by-hand")
 	}
-	b.Logf("MiB/s: %.2f, and by hand %.2f", ours, byHand)
-	median := func(all []float64) float64 { return slices.Sorted(slices.Values(all))[len(all)/2] }
-	b.ReportMetric(median(ours), "MiB/s")
-	b.ReportMetric(median(ours)/median(byHand), "of-by-hand")
+	// Hosts come first, because only without containers does the other tunnel work without connection tracking.
+	p.nodes[0].Run(`printf '[Service]\nExecStart=/var/busybox httpd -f -p 8080 -h /run/www\n' >/run/systemd/system/www.service; systemctl daemon-reload; systemctl start www`)
+	compare("hosts", "curl", ":8080")
+	for _, n := range p.nodes {
+		n.Run("tar -C /var -c busybox | box import - app; box run -d --name app -v /usr/bin:/bin:ro -v /run/www:/www -p 8081:80 app /busybox httpd -f -h /www")
+	}
+	compare("containers", "box exec app /bin/curl", ":8081")
 }
