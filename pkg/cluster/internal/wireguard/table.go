@@ -112,17 +112,28 @@ func (w writer) addSets(closed []netip.Addr, outside []uint16) error {
 
 // guard is what fails closed. It needs neither the interface nor a route.
 func (w writer) guard() {
+	w.dropExcept("guard", nftables.ChainHookPostrouting,
+		hasOutsideMark(),
+		slices.Concat(fromOwnAddress(expr.CmpOpEq), protocol(unix.IPPROTO_TCP), transport(0, 2), in(outsideSet)),
+		slices.Concat(fromOwnAddress(expr.CmpOpEq), protocol(unix.IPPROTO_TCP), transport(2, 2), in(outsideSet)),
+		// With br_netfilter, the frames of other hosts on a bridge come by here too. They have no input interface and a foreign source.
+		slices.Concat(meta(expr.MetaKeyIIF), equals(0, 0, 0, 0), fromOwnAddress(expr.CmpOpNeq)),
+	)
+	// The node's own packets from an address that it has lost look like those frames, but only they pass the output hook.
+	w.dropExcept("own-guard", nftables.ChainHookOutput, fromOwnAddress(expr.CmpOpEq))
+}
+
+// dropExcept adds a chain that drops what would reach a sealed peer outside the tunnel.
+func (w writer) dropExcept(name string, hook *nftables.ChainHook, exceptions ...match) {
 	const vrrp, neighborSolicitation, neighborAdvertisement = 112, 135, 136
-	c := w.chain("guard", nftables.ChainTypeFilter, nftables.ChainHookPostrouting, *nftables.ChainPriorityFilter)
+	c := w.chain(name, nftables.ChainTypeFilter, hook, *nftables.ChainPriorityFilter)
 	accept := verdict(expr.VerdictAccept)
 	w.rule(c, w.destination(), notIn(sealedSet), accept)
 	w.rule(c, leavesThrough(w.device), accept)
 	w.rule(c, leavesThrough("lo"), accept) // after a renumbering, the node may have a peer's former address
-	w.rule(c, hasOutsideMark(), accept)
-	w.rule(c, fromOwnAddress(expr.CmpOpEq), protocol(unix.IPPROTO_TCP), transport(0, 2), in(outsideSet), accept)
-	w.rule(c, fromOwnAddress(expr.CmpOpEq), protocol(unix.IPPROTO_TCP), transport(2, 2), in(outsideSet), accept)
-	// With br_netfilter, the frames of other hosts on a bridge come by here too. They alone have no input interface and a foreign source.
-	w.rule(c, meta(expr.MetaKeyIIF), equals(0, 0, 0, 0), fromOwnAddress(expr.CmpOpNeq), accept)
+	for _, exception := range exceptions {
+		w.rule(c, exception, accept)
+	}
 	// These are tied to a link, and carry no data of an application.
 	w.rule(c, protocol(vrrp), accept)
 	if w.isIPv6() {

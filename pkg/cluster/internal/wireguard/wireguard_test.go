@@ -208,6 +208,20 @@ func TestAStrictPathFilter(t *testing.T) {
 	l.connect(l.a.container, l.b.v4, 2379) // which goes in the tunnel, and comes back outside
 }
 
+// IPv6 goes on sending from an address that the node has lost.
+func TestAConnectionFromALostAddressStaysClosed(t *testing.T) {
+	l := newLab(t)
+	l.seal()
+	conn, _ := l.connect(l.a.Host, l.b.v6, 5432)
+	require.False(t, l.isInClear(conn), "the premise")
+	l.sh(l.a.Host, "ip address add fd77:1::3/64 dev eth0; ip address delete fd77:1::2/64 dev eth0")
+	require.NoError(t, l.round(l.a))
+	_, err := conn.Write([]byte(marker))
+	require.NoError(t, err)
+	l.connect(l.a.Host, l.b.v6, 22) // so the segment has had its time
+	require.False(t, l.sawMarker())
+}
+
 func TestAPortInUseIsLeftAlone(t *testing.T) {
 	l := newLab(t)
 	require.NoError(t, l.a.Do(func() error {
