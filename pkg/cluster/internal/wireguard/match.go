@@ -55,10 +55,10 @@ func bitwise(mask, xor uint32) match {
 }
 
 func hasOutsideMark() match {
-	return slices.Concat(meta(expr.MetaKeyMARK), bitwise(outsideMark, 0), equals(binaryutil.NativeEndian.PutUint32(outsideMark)...))
+	return slices.Concat(meta(expr.MetaKeyMARK), bitwise(markMask, 0), equals(binaryutil.NativeEndian.PutUint32(outsideMark)...))
 }
 
 func setOutsideMark() match {
 	store := match{&expr.Meta{Key: expr.MetaKeyMARK, Register: register, SourceRegister: true}}
-	return slices.Concat(meta(expr.MetaKeyMARK), bitwise(^uint32(outsideMark), outsideMark), store)
+	return slices.Concat(meta(expr.MetaKeyMARK), bitwise(^uint32(markMask), outsideMark), store)
 }

@@ -165,7 +165,7 @@ func wantedRules(family int, outside []uint16) []netlink.Rule {
 	end := newRule(family, endOfRules)
 	end.Type = nl.FR_ACT_NOP
 	marked := newRule(family, skipOutside)
-	marked.Mark, marked.Mask, marked.Goto = outsideMark, new(uint32(outsideMark)), endOfRules
+	marked.Mark, marked.Mask, marked.Goto = outsideMark, new(uint32(markMask)), endOfRules
 	all := []netlink.Rule{end, marked}
 	for _, port := range outside {
 		for _, r := range ownTCP(family, skipOutside, port, port) {

@@ -26,8 +26,9 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/firewall/rules"
 )
 
-// outsideMark is the bit of a packet's mark that keeps it out of the tunnel. Kubernetes and its add-ons use higher ones.
-const outsideMark = 0x20
+// outsideMark in the lowest byte of a packet's mark keeps the packet out of the tunnel. Kubernetes and its add-ons use higher bits.
+// A single bit would also be set in half of the numbers that an owner may choose as a mark.
+const outsideMark, markMask = 0x95, 0xff
 
 // A Host is the tunnel of one node. Only one goroutine may use it.
 type Host struct {

@@ -222,6 +222,16 @@ func TestAConnectionFromALostAddressStaysClosed(t *testing.T) {
 	require.False(t, l.sawMarker())
 }
 
+func TestTheOwnersMarksOpenNothing(t *testing.T) {
+	l := newLab(t)
+	l.seal()
+	for _, mark := range []string{"1", "32", "100", "200", "255", "51820"} {
+		l.sh(l.a.Host, `nft "table inet owner { chain in { type filter hook prerouting priority mangle; iifname docker0 meta mark set $1; }; }"`, mark)
+		require.False(t, l.crossesInClear(l.a.container, l.b.v4, 8080), "mark %s", mark)
+		require.False(t, l.crossesInClear(l.a.container, l.b.v6, 8080), "mark %s", mark)
+	}
+}
+
 func TestAPortInUseIsLeftAlone(t *testing.T) {
 	l := newLab(t)
 	require.NoError(t, l.a.Do(func() error {
