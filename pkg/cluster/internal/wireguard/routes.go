@@ -40,6 +40,11 @@ func (h *Host) route(c tunnel.Config, outside []uint16) error {
 			return err
 		}
 	}
+	if slices.ContainsFunc(routes, func(r netlink.Route) bool { return r.Family == netlink.FAMILY_V6 }) {
+		if err := enableIPv6(h.Interface); err != nil {
+			return err
+		}
+	}
 	for _, family := range []int{netlink.FAMILY_V4, netlink.FAMILY_V6} {
 		ofFamily := slices.DeleteFunc(slices.Clone(routes), func(r netlink.Route) bool { return r.Family != family })
 		if err := routeFamily(family, ofFamily, outside); err != nil {
@@ -197,6 +202,19 @@ func ownTCP(family, priority int, first, last uint16) []netlink.Rule {
 	to := from
 	from.Sport, to.Dport = netlink.NewRulePortRange(first, last), netlink.NewRulePortRange(first, last)
 	return []netlink.Rule{from, to}
+}
+
+// enableIPv6 is for a host that has IPv6 only on chosen interfaces. The kernel would refuse the routes, and the pair would be cut.
+func enableIPv6(device string) error {
+	file := "/proc/sys/net/ipv6/conf/" + device + "/disable_ipv6"
+	value, err := os.ReadFile(file)
+	if err == nil && strings.TrimSpace(string(value)) != "0" {
+		err = os.WriteFile(file, []byte("0"), 0o644)
+	}
+	if err != nil {
+		return fmt.Errorf("cannot enable IPv6 on %s: %w", device, err)
+	}
+	return nil
 }
 
 // loosenPathFilter turns a strict reverse path filter into a loose one, which is the image's default. A peer's packets arrive on

@@ -232,6 +232,13 @@ func TestTheOwnersMarksOpenNothing(t *testing.T) {
 	}
 }
 
+func TestNewInterfacesWithoutIPv6(t *testing.T) {
+	l := newLab(t)
+	l.sh(l.a.Host, "echo 1 >/proc/sys/net/ipv6/conf/default/disable_ipv6")
+	l.seal()
+	require.False(t, l.crossesInClear(l.a.container, l.b.v6, 8080))
+}
+
 func TestAPortInUseIsLeftAlone(t *testing.T) {
 	l := newLab(t)
 	require.NoError(t, l.a.Do(func() error {
