@@ -175,7 +175,9 @@ func wantedRules(family int, outside []uint16) []netlink.Rule {
 	for _, port := range outside {
 		for _, r := range ownTCP(family, skipOutside, port, port) {
 			r.Goto = endOfRules
-			all = append(all, r)
+			if r.Sport != nil || slices.Contains(fixedPorts, port) {
+				all = append(all, r)
+			}
 		}
 	}
 	// IPv4 looks a connection's route up without its ports when it learns of a smaller MTU. For a connection outside

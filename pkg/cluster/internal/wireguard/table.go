@@ -73,7 +73,7 @@ func (w writer) replace(c tunnel.Config, outside []uint16) error {
 	own := c.Source(closed[0])
 	w.guard()
 	w.translateSource(own)
-	w.keepRepliesOutside(own)
+	w.keepOutside(own)
 	return nil
 }
 
@@ -81,6 +81,7 @@ func (w writer) replace(c tunnel.Config, outside []uint16) error {
 const (
 	sealedSet  = "sealed"
 	outsideSet = "outside"
+	fixedSet   = "fixed"
 )
 
 func (w writer) addSets(closed []netip.Addr, outside []uint16) error {
@@ -89,15 +90,12 @@ func (w writer) addSets(closed []netip.Addr, outside []uint16) error {
 	if w.isIPv6() {
 		addressType = nftables.TypeIP6Addr
 	}
-	var addresses, ports []nftables.SetElement
+	var addresses []nftables.SetElement
 	for _, address := range closed {
 		addresses = append(addresses, nftables.SetElement{Key: address.AsSlice()})
 	}
-	for _, port := range outside {
-		ports = append(ports, nftables.SetElement{Key: binaryutil.BigEndian.PutUint16(port)})
-	}
 	// The library's own counter for IDs is not safe for concurrent use.
-	id := 2 * uint32(w.table.Family)
+	id := 3 * uint32(w.table.Family)
 	sealed := &nftables.Set{Table: w.table, ID: id, Name: sealedSet, KeyType: addressType}
 	if err := w.conn.AddSet(sealed, nil); err != nil {
 		return err
@@ -107,7 +105,18 @@ func (w writer) addSets(closed []netip.Addr, outside []uint16) error {
 			return err
 		}
 	}
-	return w.conn.AddSet(&nftables.Set{Table: w.table, ID: id + 1, Name: outsideSet, KeyType: nftables.TypeInetService}, ports)
+	if err := w.addPorts(id+1, outsideSet, outside); err != nil {
+		return err
+	}
+	return w.addPorts(id+2, fixedSet, fixedPorts)
+}
+
+func (w writer) addPorts(id uint32, name string, ports []uint16) error {
+	var elements []nftables.SetElement
+	for _, port := range ports {
+		elements = append(elements, nftables.SetElement{Key: binaryutil.BigEndian.PutUint16(port)})
+	}
+	return w.conn.AddSet(&nftables.Set{Table: w.table, ID: id, Name: name, KeyType: nftables.TypeInetService}, elements)
 }
 
 // guard is what fails closed. It needs neither the interface nor a route.
@@ -115,7 +124,7 @@ func (w writer) guard() {
 	w.dropExcept("guard", nftables.ChainHookPostrouting,
 		hasOutsideMark(),
 		slices.Concat(fromOwnAddress(expr.CmpOpEq), protocol(unix.IPPROTO_TCP), transport(0, 2), in(outsideSet)),
-		slices.Concat(fromOwnAddress(expr.CmpOpEq), protocol(unix.IPPROTO_TCP), transport(2, 2), in(outsideSet)),
+		slices.Concat(fromOwnAddress(expr.CmpOpEq), protocol(unix.IPPROTO_TCP), transport(2, 2), in(fixedSet)),
 		// With br_netfilter, the frames of other hosts on a bridge come by here too. They have no input interface and a foreign source.
 		slices.Concat(meta(expr.MetaKeyIIF), equals(0, 0, 0, 0), fromOwnAddress(expr.CmpOpNeq)),
 	)
@@ -153,16 +162,24 @@ func (w writer) translateSource(own netip.Addr) {
 	})
 }
 
-// keepRepliesOutside is for a peer's connection to another address than the node's own, such as a floating one. That has come
-// outside the tunnel, and the peer would drop a reply from that address in it.
-func (w writer) keepRepliesOutside(own netip.Addr) {
-	const reply = 1 // IP_CT_DIR_REPLY; the other keys are those of the original direction
+// keepOutside marks the packets that a routing rule cannot tell from those for the tunnel.
+func (w writer) keepOutside(own netip.Addr) {
+	const original, reply = 0, 1 // IP_CT_DIR_*; the other keys are those of the original direction
+	// A peer's connection to another address than the node's own, such as a floating one, has come outside the tunnel.
+	// The peer would drop a reply from that address in the tunnel.
 	isSuchAReply := slices.Concat(
 		connection(expr.CtKeyDIRECTION), equals(reply),
 		connection(expr.CtKeySRC), in(sealedSet),
 		connection(expr.CtKeyDST), match{&expr.Cmp{Op: expr.CmpOpNeq, Register: register, Data: own.AsSlice()}},
 	)
-	w.rule(w.chain("own-replies", nftables.ChainTypeRoute, nftables.ChainHookOutput, *nftables.ChainPriorityMangle), isSuchAReply, setOutsideMark())
+	isRequestToOutsidePort := slices.Concat(
+		w.destination(), in(sealedSet),
+		protocol(unix.IPPROTO_TCP), transport(2, 2), in(outsideSet), notIn(fixedSet),
+		connection(expr.CtKeyDIRECTION), equals(original),
+	)
+	output := w.chain("own-marks", nftables.ChainTypeRoute, nftables.ChainHookOutput, *nftables.ChainPriorityMangle)
+	w.rule(output, isRequestToOutsidePort, setOutsideMark())
+	w.rule(output, isSuchAReply, setOutsideMark())
 	w.rule(w.chain("routed-replies", nftables.ChainTypeFilter, nftables.ChainHookPrerouting, *nftables.ChainPriorityMangle), isSuchAReply, setOutsideMark())
 }
 

@@ -117,11 +117,13 @@ func (h *Host) store(c tunnel.Config) error {
 	return nil
 }
 
+// fixedPorts are the outside ports that all nodes have, among them the default of SSH. The kernel gives none of them to a client.
+// Another port of SSH may be a client's too, so a segment to it stays outside only if the node has opened the connection.
+var fixedPorts = []uint16{22, layout.EnginePort, layout.ClientPort, layout.PeerPort, layout.JoinPort, layout.InspectPort}
+
 // outsidePorts returns the node's own TCP ports that encrypt by themselves, and that a repair of the tunnel needs.
 func (h *Host) outsidePorts() []uint16 {
-	const defaultSSH = 22
-	ports := []uint16{defaultSSH, layout.EnginePort, layout.ClientPort, layout.PeerPort, layout.JoinPort, layout.InspectPort}
-	ports = append(ports, rules.SSHPorts(os.DirFS(string(h.Root)))...)
+	ports := slices.Concat(fixedPorts, rules.SSHPorts(os.DirFS(string(h.Root))))
 	slices.Sort(ports)
 	return slices.Compact(ports)
 }

@@ -239,6 +239,27 @@ func TestNewInterfacesWithoutIPv6(t *testing.T) {
 	require.False(t, l.crossesInClear(l.a.container, l.b.v6, 8080))
 }
 
+// The port of SSH is among those that the kernel gives to clients.
+func TestAClientWithThePortOfSSH(t *testing.T) {
+	const port = 50022
+	l := newLab(t)
+	for _, n := range []*node{l.a, l.b} {
+		require.NoError(t, os.MkdirAll(n.tunnel.Root.Path("/etc/ssh"), 0o755))
+		require.NoError(t, os.WriteFile(n.tunnel.Root.Path("/etc/ssh/sshd_config"), []byte("Port 50022\n"), 0o644))
+		l.serve(n.Host, port)
+	}
+	l.sh(l.a.container, "echo 50022 50022 >/proc/sys/net/ipv4/ip_local_port_range")
+	l.seal()
+	for _, to := range []netip.Addr{l.b.v4, l.b.v6} {
+		conn, _ := l.connect(l.a.container, to, 5432)
+		require.Equal(t, port, conn.LocalAddr().(*net.TCPAddr).Port, "the premise")
+		require.False(t, l.isInClear(conn), "the responses from %v", to)
+	}
+	l.sh(l.router, `nft 'table inet hoster { chain out { type filter hook forward priority 0; udp dport 2384 drop; }; }'`)
+	require.True(t, l.crossesInClear(l.a.Host, l.b.v4, port), "SSH needs no tunnel")
+	require.True(t, l.crossesInClear(l.a.Host, l.b.v6, port), "SSH needs no tunnel")
+}
+
 func TestAPortInUseIsLeftAlone(t *testing.T) {
 	l := newLab(t)
 	require.NoError(t, l.a.Do(func() error {
