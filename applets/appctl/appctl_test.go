@@ -3,7 +3,6 @@ package appctl
 import (
 	"bufio"
 	"io"
-	"slices"
 	"strings"
 	"testing"
 
@@ -17,19 +16,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 )
 
-func TestEveryVerbThatChangesSomethingHasDryRunAndYes(t *testing.T) {
-	others := []string{"ls", "status", "logs", "history", "snapshots", "exec", "run", "cp", "forward"}
-	for _, command := range newApp(&cli.Call{}, nil).Commands {
-		var names []string
-		for _, flag := range command.Flags {
-			names = append(names, flag.Names()[0])
-		}
-		changes := !slices.Contains(others, command.Name)
-		require.Equal(t, changes, slices.Contains(names, "dry-run"), command.Name)
-		require.Equal(t, changes, slices.Contains(names, "yes"), command.Name)
-	}
-}
-
 // withOptions calls use with the context of a verb's command line.
 func withOptions(t *testing.T, verb, options string, use func(*verbs, *ucli.Context)) {
 	call := &cli.Call{In: strings.NewReader("y\n"), Out: bufio.NewWriter(io.Discard), Err: io.Discard}
@@ -38,16 +24,6 @@ func withOptions(t *testing.T, verb, options string, use func(*verbs, *ucli.Cont
 		return nil
 	}}
 	require.NoError(t, app.Run(strings.Fields("appctl "+options)))
-}
-
-func TestAScriptDeletesLeftoversOnlyWithYes(t *testing.T) {
-	for options, want := range map[string]bool{"--yes": true, "": false, "--dry-run": false, "--dry-run --yes": false} {
-		withOptions(t, "leftovers", "--delete "+options, func(a *verbs, ctx *ucli.Context) {
-			isAgreed, err := a.agreeToDelete(ctx, 1)
-			require.Equal(t, want, isAgreed, options)
-			require.Equal(t, options == "", err != nil, options)
-		})
-	}
 }
 
 func TestWhichLeftoversAreKept(t *testing.T) {

@@ -62,8 +62,7 @@ func (a *verbs) backups(ctx *ucli.Context) error {
 	if _, err := ctl.OperatorAccess(ctx); err != nil {
 		return err
 	}
-	i := apps.BackupsIntent{Log: a.Err, DryRun: ctx.Bool("dry-run"), Yes: ctx.Bool("yes")}
-	i.Show = func(b apps.Backups) error { return a.showBackups(ctx, b) }
+	i := a.backupsIntent(ctx)
 	if ctx.NArg() == 2 {
 		to, err := a.destination(ctx)
 		if err != nil {
@@ -84,6 +83,11 @@ func (a *verbs) backups(ctx *ucli.Context) error {
 		}
 		return i.Show(b)
 	})
+}
+
+func (a *verbs) backupsIntent(ctx *ucli.Context) apps.BackupsIntent {
+	show := func(b apps.Backups) error { return a.showBackups(ctx, b) }
+	return apps.BackupsIntent{Log: a.Err, Show: show, DryRun: ctx.Bool("dry-run"), Yes: ctx.Bool("yes")}
 }
 
 func checkBackupsOptions(ctx *ucli.Context) error {

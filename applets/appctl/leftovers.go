@@ -67,16 +67,11 @@ func (a *verbs) leftovers(ctx *ucli.Context) error {
 	if err := ctl.PrintRows(a.Out, ctx, found, rows); err != nil {
 		return err
 	}
-	found = slices.DeleteFunc(found, func(d apps.Data) bool { return whyKept(d, ctx.Bool("copies")) != "" })
-	if ends.Err() != nil || !ctx.Bool("delete") {
+	if ends.Err() != nil {
 		return ends.Err()
 	}
+	found, err = a.chooseDoomed(ctx, found)
 	if len(found) == 0 {
-		a.Sayf("nothing to delete")
-		return nil
-	}
-	isAgreed, err := a.agreeToDelete(ctx, len(found))
-	if !isAgreed {
 		return err
 	}
 	err = ctl.WithStore(ctx, func(store *clientv3.Client) error {
@@ -87,6 +82,23 @@ func (a *verbs) leftovers(ctx *ucli.Context) error {
 		return err
 	}
 	return a.deleteLeftovers(ctx.Context, request, nodes, found)
+}
+
+// chooseDoomed returns the leftovers that the operator has asked to delete, and has consented to lose.
+func (a *verbs) chooseDoomed(ctx *ucli.Context, found []apps.Data) ([]apps.Data, error) {
+	if !ctx.Bool("delete") {
+		return nil, nil
+	}
+	found = slices.DeleteFunc(found, func(d apps.Data) bool { return whyKept(d, ctx.Bool("copies")) != "" })
+	if len(found) == 0 {
+		a.Sayf("nothing to delete")
+		return nil, nil
+	}
+	isAgreed, err := a.agreeToDelete(ctx, len(found))
+	if !isAgreed {
+		return nil, err
+	}
+	return found, nil
 }
 
 // markLeftBehind adds what no node knows of its own leftovers.

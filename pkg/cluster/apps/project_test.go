@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -80,6 +81,9 @@ func load() error {
 	if err != nil {
 		return err
 	}
+	if request.Group == "cluster" {
+		return loadDestination(text)
+	}
 	var written source
 	if err := json.Unmarshal(text, &written); err != nil {
 		return err
@@ -112,6 +116,29 @@ func load() error {
 		}
 	}
 	return json.NewEncoder(os.Stdout).Encode(loaded)
+}
+
+// loadDestination reads the project that Destination.Read writes.
+func loadDestination(text []byte) (err error) {
+	var written struct {
+		Services map[string]struct {
+			Tasks struct{ Backup Destination } `json:"x-corebox"`
+		}
+	}
+	if err := json.Unmarshal(text, &written); err != nil {
+		return err
+	}
+	d := written.Services["backups"].Tasks.Backup
+	backup := project.Backup{Schedule: "@daily", Repository: d.Repository, Keep: map[string]int{}}
+	for period, count := range d.Keep {
+		backup.Keep[period], err = strconv.Atoi(count)
+		if err != nil {
+			return err
+		}
+	}
+	s := service("backups", "1")
+	s.Images = append(s.Images, image("restic", "1"))
+	return json.NewEncoder(os.Stdout).Encode(project.Loaded{Services: []project.Service{s.WithBackup(backup)}})
 }
 
 func image(name, digest string) project.Image {
