@@ -17,26 +17,32 @@ import (
 // copied. The donor's places enter the record as if the group's services had written them, and from then on stand for
 // the volumes and relative directories that the services have at the same targets.
 
-// isOfProject reports whether a container has the group's name as its project's, or the one that is adopted.
-func (p *planner) isOfProject(c *state.Container, adopted string) bool {
-	return c.Project == p.facts.Local.Group || adopted != "" && c.Project == adopted
+// An adoptionPlanner gives the services their donor's places.
+type adoptionPlanner struct {
+	facts      *state.Facts
+	record     *state.Record
+	request    *request
+	report     *report
+	containers *containerView
+	renames    *renameFinder
+	files      *fileGuard
 }
 
 // byHand returns the containers that `docker compose up` has made for the group's name, or the one that is adopted.
-func (p *planner) byHand(adopted string) state.Containers {
+func (p *adoptionPlanner) byHand(adopted string) state.Containers {
 	return p.facts.Others.Where(func(c *state.Container) bool {
-		return c.IsByHand() && p.isOfProject(c, adopted)
+		return c.IsByHand() && p.containers.isOfProject(c, adopted)
 	})
 }
 
 // donors returns the containers whose place a service takes.
-func (p *planner) donors(s spec.Service) state.Containers {
+func (p *adoptionPlanner) donors(s spec.Service) state.Containers {
 	return p.byHand(s.Consent.Adopt).Of(s.Name)
 }
 
 // nameConflict completes the sentence "service NAME ...", or returns "". A container that somebody has put in the
 // place of a deployed one is no conflict, and is replaced again.
-func (p *planner) nameConflict(s spec.Service) string {
+func (p *adoptionPlanner) nameConflict(s spec.Service) string {
 	name, strangers := p.facts.Local.Group, p.byHand("")
 	_, hasRun := p.facts.Record.Data[s.Name]
 	isDeployed := p.facts.IsDefined && (hasRun || len(strangers.Of(s.Name)) == 0)
@@ -46,27 +52,27 @@ func (p *planner) nameConflict(s spec.Service) string {
 	return fmt.Sprintf("finds a Compose project named %s that is not the group's; take it over with all its data by --adopt %[1]s, or give the group another name", name)
 }
 
-func (p *planner) adopt() {
-	for _, s := range p.Services {
-		if text := p.nameConflict(s); text != "" && p.checks(s) {
-			p.refusef(s.Name, "%s", text)
+func (p *adoptionPlanner) adopt() {
+	for _, s := range p.request.Services {
+		if text := p.nameConflict(s); text != "" && p.request.checks(s) {
+			p.report.refusef(s.Name, "%s", text)
 			return
 		}
 		if s.Consent.Adopt != "" {
 			p.adoptService(s, s.Consent.Adopt)
 		}
 	}
-	for _, s := range p.Services {
+	for _, s := range p.request.Services {
 		p.checkProjectMounts(s)
 		p.checkFormerProject(s)
 		for _, m := range s.Mounts {
-			place, isAdopted := p.Record.Adopted[m.Location]
+			place, isAdopted := p.record.Adopted[m.Location]
 			_, exists := p.facts.Volumes[place.Volume]
 			switch {
 			case !isAdopted:
 			case place.Volume != "" && !exists && s.Consent.EmptyVolumes:
-				delete(p.Record.Adopted, m.Location)
-			case !p.checks(s), m.ReadOnly, !slices.ContainsFunc(s.Files, func(f project.File) bool { return f.Path == m.Shipped && !f.Mode.IsDir() }):
+				delete(p.record.Adopted, m.Location)
+			case !p.request.checks(s), m.ReadOnly, !slices.ContainsFunc(s.Files, func(f project.File) bool { return f.Path == m.Shipped && !f.Mode.IsDir() }):
 			default:
 				p.checkAdoptedFile(s, m, place)
 			}
@@ -74,13 +80,13 @@ func (p *planner) adopt() {
 	}
 }
 
-func (p *planner) adoptService(s spec.Service, from string) {
+func (p *adoptionPlanner) adoptService(s spec.Service, from string) {
 	theirs, found := p.facts.Donor.Data[s.Name]
-	own, run := p.Record.Data[s.Name], p.Record.Runs[s.Name]
+	own, run := p.record.Data[s.Name], p.record.Runs[s.Name]
 	abandoned := slices.IndexFunc(own.Places, func(place spec.Place) bool { return p.facts.Written[place.Location] && !theirs.Has(place.Location) })
 	switch {
-	case len(p.facts.Neighbours[from].Services) > 0 && !p.Preview: // a rename asks BEFORE it stops that group
-		p.refusef(s.Name, "cannot be taken from group %s, which the node still runs; 'appctl rm -p %[1]s' stops it, and keeps its data", from)
+	case len(p.facts.Neighbours[from].Services) > 0 && !p.request.Preview: // a rename asks BEFORE it stops that group
+		p.report.refusef(s.Name, "cannot be taken from group %s, which the node still runs; 'appctl rm -p %[1]s' stops it, and keeps its data", from)
 		return
 	case run.AdoptedFrom == from && len(p.donors(s)) == 0: // in an earlier trial
 		return
@@ -89,7 +95,7 @@ func (p *planner) adoptService(s spec.Service, from string) {
 		p.checkNothingToAdopt(s, from)
 		return
 	case abandoned >= 0 && !s.Consent.EmptyVolumes:
-		p.refusef(s.Name, "would get the data of %s instead of what it wrote to %s; leave out --adopt, or give that up with --empty-volumes %s", from, own.Places[abandoned], s.Name)
+		p.report.refusef(s.Name, "would get the data of %s instead of what it wrote to %s; leave out --adopt, or give that up with --empty-volumes %s", from, own.Places[abandoned], s.Name)
 		return
 	}
 	for _, place := range theirs.Places {
@@ -98,41 +104,41 @@ func (p *planner) adoptService(s spec.Service, from string) {
 		mayHaveData := p.facts.Written[place.Location] || place.Volume != "" || len(p.donors(s).Active()) > 0 && !shipsFiles(s, m) // which Confirm looks at again
 		switch {
 		case place.IsAnonymous():
-			p.handOverVolumes(p.facts.Donor.Volumes[s.Name], s.Name, place.Target)
+			p.renames.handOverVolumes(p.facts.Donor.Volumes[s.Name], s.Name, place.Target)
 		case isNamedByProject && mayHaveData && m.Location != place.Location:
-			p.Record.Adopted[m.Location] = place
+			p.record.Adopted[m.Location] = place
 			p.checkAdoptedDirectory(s, m, place)
-			p.warnf(s.Name, "uses %s for %s from now on, with the files that it has; do not delete that", place, m.Place)
+			p.report.warnf(s.Name, "uses %s for %s from now on, with the files that it has; do not delete that", place, m.Place)
 		}
-		p.Record.Writers[place.Location] = p.facts.Donor.Writers[place.Location]
+		p.record.Writers[place.Location] = p.facts.Donor.Writers[place.Location]
 	}
-	p.Record.Data[s.Name] = state.Data{Repository: theirs.Repository, Places: theirs.Places, Targets: theirs.Targets, Deleted: theirs.Deleted, Writable: own.Writable}
+	p.record.Data[s.Name] = state.Data{Repository: theirs.Repository, Places: theirs.Places, Targets: theirs.Targets, Deleted: theirs.Deleted, Writable: own.Writable}
 	theirRun := p.facts.Donor.Runs[s.Name]
 	run.AdoptedFrom, run.Images, run.KeepsImage = from, theirRun.Images, theirRun.KeepsImage
-	p.Record.Runs[s.Name] = run
+	p.record.Runs[s.Name] = run
 	p.adoptUnrecorded(s, from)
 	for _, c := range p.byHand(from) {
-		if !p.Includes(c.Service) && !p.Partial {
-			p.warnf(c.Service, "of the project %s is not adopted, and its container %s stays", from, c.Name)
+		if !p.request.Includes(c.Service) && !p.request.Partial {
+			p.report.warnf(c.Service, "of the project %s is not adopted, and its container %s stays", from, c.Name)
 		}
 	}
 }
 
 // adoptUnrecorded is for the places that no container of the donor shows as its data: those of a job, and those that
 // are only read.
-func (p *planner) adoptUnrecorded(s spec.Service, from string) {
+func (p *adoptionPlanner) adoptUnrecorded(s spec.Service, from string) {
 	for _, m := range s.Mounts {
-		_, isAdopted := p.Record.Adopted[m.Location]
+		_, isAdopted := p.record.Adopted[m.Location]
 		place, found := p.counterpart(s, m, from)
 		if found && !isAdopted && place.Location != m.Location && !p.facts.Written[m.Location] {
-			p.Record.Adopted[m.Location] = place
-			p.warnf(s.Name, "uses %s for %s from now on; do not delete that", place, m.Place)
+			p.record.Adopted[m.Location] = place
+			p.report.warnf(s.Name, "uses %s for %s from now on; do not delete that", place, m.Place)
 		}
 	}
 }
 
 // counterpart returns what the donor has for a mount.
-func (p *planner) counterpart(s spec.Service, m spec.Mount, from string) (spec.Place, bool) {
+func (p *adoptionPlanner) counterpart(s spec.Service, m spec.Mount, from string) (spec.Place, bool) {
 	for _, place := range p.facts.Donor.Claims[s.Name].Places {
 		if m.Shipped != "" && s.Replicas == 0 && place.Target == m.Target {
 			return place, true
@@ -157,7 +163,7 @@ func (p *planner) counterpart(s spec.Service, m spec.Mount, from string) (spec.P
 }
 
 // readDirectory is counterpart for a relative mount that only the node has files for, such as a library of music.
-func (p *planner) readDirectory(s spec.Service, m spec.Mount, from string) (spec.Place, bool) {
+func (p *adoptionPlanner) readDirectory(s spec.Service, m spec.Mount, from string) (spec.Place, bool) {
 	for location, place := range p.facts.Donor.Adopted {
 		if strings.HasSuffix(location, "/"+path.Join(from, project.FilesDir, m.Shipped)) {
 			return place, true
@@ -167,7 +173,7 @@ func (p *planner) readDirectory(s spec.Service, m spec.Mount, from string) (spec
 }
 
 // planTakeover removes the donor's containers. Their places are in the record by then.
-func (p *planner) planTakeover(u *Update) {
+func (p *adoptionPlanner) planTakeover(u *Update) {
 	s := u.Service
 	donors := p.donors(s)
 	if len(donors) == 0 {
@@ -182,14 +188,14 @@ func (p *planner) planTakeover(u *Update) {
 }
 
 // forgetAdoptions is for a failed trial whose donor still has its container, or has it again. The data stays that container's.
-func (p *planner) forgetAdoptions() {
-	for name, run := range p.Record.Runs {
-		if run.AdoptedFrom == "" || p.Includes(name) || len(p.byHand(run.AdoptedFrom).Of(name)) == 0 {
+func (p *adoptionPlanner) forgetAdoptions() {
+	for name, run := range p.record.Runs {
+		if run.AdoptedFrom == "" || p.request.Includes(name) || len(p.byHand(run.AdoptedFrom).Of(name)) == 0 {
 			continue
 		}
-		p.Record.Runs[name], p.Record.Data[name], p.Record.Volumes[name] = state.Run{}, state.Data{}, state.Volumes{}
-		remaining := slices.Collect(maps.Values(p.Record.Data))
-		maps.DeleteFunc(p.Record.Adopted, func(_ string, place spec.Place) bool {
+		p.record.Runs[name], p.record.Data[name], p.record.Volumes[name] = state.Run{}, state.Data{}, state.Volumes{}
+		remaining := slices.Collect(maps.Values(p.record.Data))
+		maps.DeleteFunc(p.record.Adopted, func(_ string, place spec.Place) bool {
 			return !slices.ContainsFunc(remaining, func(d state.Data) bool { return d.Has(place.Location) })
 		})
 	}

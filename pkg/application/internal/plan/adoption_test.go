@@ -40,12 +40,12 @@ func TestADonorThatWritesAsItStopsIsAdoptedByTheNextTry(t *testing.T) {
 		f.Record.Note(state.Containers{containerOf(f, "old", service("web", "/uploads=/srv/old/uploads"))})
 		change(f, s)
 		p := newPlanner(f)
-		p.refuseLosses(*s)
-		require.Len(t, p.Problems, 1, name)
+		p.losses.refuseLosses(*s)
+		require.Len(t, p.report.problems, 1, name)
 		if name == "" {
-			require.ErrorContains(t, p.Refusal(), repeat)
+			require.ErrorContains(t, p.plan().Refusal(), repeat)
 		} else {
-			require.ErrorContains(t, p.Refusal(), lost, name)
+			require.ErrorContains(t, p.plan().Refusal(), lost, name)
 		}
 	}
 }

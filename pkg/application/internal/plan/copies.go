@@ -14,7 +14,7 @@ import (
 func CheckApart(f *state.Facts, group string) error {
 	theirs := f.Neighbours[group].Record.Data
 	for _, s := range f.Services {
-		for _, place := range newPlanner(f).placesOf(s) {
+		for _, place := range newPlanner(f).places.of(s) {
 			isShared := func(other spec.Place) bool {
 				isWritten := !place.ReadOnly || !other.ReadOnly
 				return isWritten && !other.IsSystem && spec.Overlap(other.Path, place.Path)

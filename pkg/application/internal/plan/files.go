@@ -19,20 +19,29 @@ import (
 func Treatments(f *state.Facts) map[string]state.Treatment {
 	p, all := newPlanner(f), map[string]state.Treatment{}
 	for _, m := range f.Files {
-		all[m.Source] = p.treat(m)
+		all[m.Source] = p.files.treat(m)
 	}
 	return all
 }
 
-func (p *planner) treat(m state.FileMount) state.Treatment {
+// A fileGuard keeps the project's files from overwriting what a service has written.
+type fileGuard struct {
+	facts    *state.Facts
+	record   *state.Record
+	request  *request
+	report   *report
+	arrivals *arrivalFinder
+}
+
+func (g *fileGuard) treat(m state.FileMount) state.Treatment {
 	if !m.IsWritten {
 		return state.Update
 	}
 	for _, name := range m.Services { // one's consent counts for all that share the mount
-		switch s, _ := p.Find(name); {
+		switch s, _ := g.request.Find(name); {
 		case s.Consent.ReplaceFiles:
 			return state.Update
-		case p.receives(s, m):
+		case g.receives(s, m):
 			return state.Receive
 		case s.Consent.KeepFiles:
 			return state.Withhold
@@ -41,7 +50,7 @@ func (p *planner) treat(m state.FileMount) state.Treatment {
 	if m.CanMerge {
 		return state.Merge
 	}
-	if p.Purpose != spec.Trial && m.CanTakeBack {
+	if g.request.Purpose != spec.Trial && m.CanTakeBack {
 		return state.Update
 	}
 	if !m.IsKnown { // an operator has copied it from another node
@@ -51,46 +60,46 @@ func (p *planner) treat(m state.FileMount) state.Treatment {
 }
 
 // receives reports whether a relative mount of a service gets its content from a move or a restore.
-func (p *planner) receives(s spec.Service, m state.FileMount) bool {
+func (g *fileGuard) receives(s spec.Service, m state.FileMount) bool {
 	return slices.ContainsFunc(s.VolumeEntries(), func(entry spec.VolumeEntry) bool {
 		mount, _ := s.MountAt(path.Clean(entry.Target)) // which may be an adopted directory
-		return entry.Source == spec.FilesPrefix+m.Source && p.arrives(s, mount.Place)
+		return entry.Source == spec.FilesPrefix+m.Source && g.arrivals.arrives(s, mount.Place)
 	})
 }
 
 // outdatedFiles returns the writable mounts of a service that differ from the project.
-func (p *planner) outdatedFiles(s spec.Service) []state.FileMount {
-	return state.Without(p.facts.Files, func(m state.FileMount) bool {
+func (g *fileGuard) outdatedFiles(s spec.Service) []state.FileMount {
+	return state.Without(g.facts.Files, func(m state.FileMount) bool {
 		return !slices.Contains(m.Services, s.Name) || len(m.Changed)+len(m.Dropped) == 0
 	})
 }
 
 // changesWritableFiles reports whether a delivery writes to a mount that the service may be writing to.
-func (p *planner) changesWritableFiles(s spec.Service) bool {
-	if s.Part != "" && p.Record.KeptParts[s.Name] == s.Part && !s.Changed { // it has its files, and the facts are about the requested ones
+func (g *fileGuard) changesWritableFiles(s spec.Service) bool {
+	if s.Part != "" && g.record.KeptParts[s.Name] == s.Part && !s.Changed { // it has its files, and the facts are about the requested ones
 		return false
 	}
-	return slices.ContainsFunc(p.outdatedFiles(s), func(m state.FileMount) bool { return p.treat(m) == state.Update || p.treat(m) == state.Merge })
+	return slices.ContainsFunc(g.outdatedFiles(s), func(m state.FileMount) bool { return g.treat(m) == state.Update || g.treat(m) == state.Merge })
 }
 
-func (p *planner) checkFiles(s spec.Service) {
-	for _, m := range p.outdatedFiles(s) {
+func (g *fileGuard) check(s spec.Service) {
+	for _, m := range g.outdatedFiles(s) {
 		source := spec.DescribeShipped(m.Source)
-		switch treatment := p.treat(m); {
+		switch treatment := g.treat(m); {
 		case treatment == state.Update, treatment == state.Merge && len(m.Dropped) == 0:
 		case len(m.Changed) == 0, treatment == state.Merge:
-			p.warnf(s.Name, "has written to %s, so nothing there is deleted, although the project no longer has %s", source, describeFiles(m.Dropped))
+			g.report.warnf(s.Name, "has written to %s, so nothing there is deleted, although the project no longer has %s", source, describeFiles(m.Dropped))
 		case treatment != state.Leave:
-			p.warnf(s.Name, "keeps %s as it is on the node, and does not get the project's %s", source, describeFiles(m.Changed))
+			g.report.warnf(s.Name, "keeps %s as it is on the node, and does not get the project's %s", source, describeFiles(m.Changed))
 		default:
 			overwritten := slices.Compact(slices.Sorted(slices.Values(slices.Concat(m.Changed, m.Withheld))))
-			p.refusef(s.Name, "has written to %s, and the project now differs in %s; keep what the node has with --keep-files %s, or overwrite it with --replace-files %[3]s",
+			g.report.refusef(s.Name, "has written to %s, and the project now differs in %s; keep what the node has with --keep-files %s, or overwrite it with --replace-files %[3]s",
 				source, describeFiles(overwritten), s.Name)
 		}
 	}
-	if edited := p.facts.Edited[s.Name]; len(edited) > 0 {
-		p.warnf(s.Name, "mounts %s, which somebody has changed or deleted below %s; to get the project's again, delete the node's and then the container",
-			describeFiles(edited), p.facts.Local.Path(project.FilesDir))
+	if edited := g.facts.Edited[s.Name]; len(edited) > 0 {
+		g.report.warnf(s.Name, "mounts %s, which somebody has changed or deleted below %s; to get the project's again, delete the node's and then the container",
+			describeFiles(edited), g.facts.Local.Path(project.FilesDir))
 	}
 }
 

@@ -168,7 +168,7 @@ func TestOnlyAnotherImageThanTheOneInEffectIsAskedFor(t *testing.T) {
 	}{{"db", "app:1", true}, {"db", "app:2", false}, {"gone", "app:1", true}, {"gone", "app:2", false}, {"web", "app:1", false}} {
 		f := trialOf(service("db"), service("web"))
 		f.Record.Settled[c.name] = state.Definition{Image: spec.Image{Name: c.image}}
-		require.Equal(t, c.isSettled, newPlanner(f).isSettled(f.Services[0]), c)
+		require.Equal(t, c.isSettled, newPlanner(f).upgrades.isSettled(f.Services[0]), c)
 	}
 }
 

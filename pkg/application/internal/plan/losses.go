@@ -12,7 +12,17 @@ import (
 	"github.com/corebox-os/corebox/pkg/application/internal/state"
 )
 
-// This file finds the data that a service would no longer see with its next definition.
+// A lossGuard finds the data that a service would no longer see with its next definition.
+type lossGuard struct {
+	facts    *state.Facts
+	record   *state.Record
+	request  *request
+	report   *report
+	places   *placeFinder
+	arrivals *arrivalFinder
+	renames  *renameFinder
+	disks    *diskGuard
+}
 
 // A loss is a place that a service would not find where it was.
 type loss struct {
@@ -20,85 +30,65 @@ type loss struct {
 	owner string // the service that wrote it, which has another name after a rename
 }
 
-// placesOf returns the places that a service's next containers will have, as far as they exist or have names.
-func (p *planner) placesOf(s spec.Service) (places []spec.Place) {
-	for _, m := range s.Mounts {
-		if m.Kind == spec.Named && !m.IsSystem {
-			places = append(places, m.Place)
-		}
-		if m.Kind != spec.Inherited {
-			continue
-		}
-		if named, found := p.inheritedByName(s, m.Target); found {
-			places = append(places, named)
-		} else {
-			places = append(places, p.facts.Anonymous(p.Record.Volumes[s.Name], m.Target)...)
-		}
-	}
-	return places
-}
-
-func (p *planner) isWritten(place spec.Place) bool { return p.facts.Written[place.Location] }
-
 // guardData returns a service with the mounts that it may start with.
-func (p *planner) guardData(s spec.Service) spec.Service {
-	p.yieldVolumes(s)
-	if p.checks(s) {
-		p.refuseLostVolume(s)
+func (g *lossGuard) guardData(s spec.Service) spec.Service {
+	g.renames.yieldVolumes(s)
+	if g.request.checks(s) {
+		g.refuseLostVolume(s)
 	}
-	if p.rescales(s) {
-		return p.keepData(s)
+	if g.request.rescales(s) {
+		return g.keepData(s)
 	}
-	if p.changes(s) && !s.Consent.EmptyVolumes {
-		p.inheritVolumes(s)
+	if g.request.changes(s) && !s.Consent.EmptyVolumes {
+		g.renames.inheritVolumes(s)
 	}
-	if p.checks(s) {
-		p.refuseLosses(s)
+	if g.request.checks(s) {
+		g.refuseLosses(s)
 	}
-	if !p.changes(s) {
-		return p.keepData(s)
+	if !g.request.changes(s) {
+		return g.keepData(s)
 	}
-	renames := p.lossesOfRename(s)
-	p.giveUp(s)
+	renames := g.renames.lossesOfRename(s)
+	g.giveUp(s)
 	for _, l := range renames { // so that a revert can hand back what it writes
-		own, theirs := p.Record.Data[s.Name], p.Record.Data[l.owner]
+		own, theirs := g.record.Data[s.Name], g.record.Data[l.owner]
 		own.Succeeds, theirs.Succeeds = l.owner, ""
-		p.Record.Data[s.Name], p.Record.Data[l.owner] = own, theirs
+		g.record.Data[s.Name], g.record.Data[l.owner] = own, theirs
 	}
 	return s
 }
 
 // refuseLostVolume lets a service be stopped without its data.
-func (p *planner) refuseLostVolume(s spec.Service) {
-	if text := p.lostVolume(s); text != "" && !s.IsStopped() {
-		p.refusef(s.Name, "%s", text)
+func (g *lossGuard) refuseLostVolume(s spec.Service) {
+	if text := g.lostVolume(s); text != "" && !s.IsStopped() {
+		g.report.refusef(s.Name, "%s", text)
 	}
 }
 
-func (p *planner) refuseLosses(s spec.Service) {
-	for _, l := range p.leftBehind(s) {
-		if s.Consent.EmptyVolumes || !p.facts.Written[l.Location] {
+func (g *lossGuard) refuseLosses(s spec.Service) {
+	for _, l := range g.leftBehind(s) {
+		if s.Consent.EmptyVolumes || !g.facts.Written[l.Location] {
 			continue
 		}
-		if m, _ := s.MountAt(l.Target); s.Consent.Adopt != "" && m.Shipped != "" && !m.ReadOnly && p.Record.Data[s.Name].Has(l.Location) && !p.Preview {
-			p.refusef(s.Name, "has just written to %s, which had only the project's files; repeat the command, which then adopts that", l.Place)
+		if m, _ := s.MountAt(l.Target); s.Consent.Adopt != "" && m.Shipped != "" && !m.ReadOnly && g.record.Data[s.Name].Has(l.Location) && !g.request.Preview {
+			g.report.refusef(s.Name, "has just written to %s, which had only the project's files; repeat the command, which then adopts that", l.Place)
 			continue
 		}
 		writer := "it"
 		if l.owner != s.Name {
 			writer = "service " + l.owner
 		}
-		p.refusef(s.Name, "would start without what %s wrote to %s, at %s; mount that there again, or give it up with --empty-volumes %s%s", writer, l.Place, l.Target, s.Name, p.wayToCopy(s, l))
+		g.report.refusef(s.Name, "would start without what %s wrote to %s, at %s; mount that there again, or give it up with --empty-volumes %s%s", writer, l.Place, l.Target, s.Name, g.wayToCopy(s, l))
 	}
 }
 
 // wayToCopy continues the refusal of a loss whose target gets another volume or directory, and is otherwise empty.
-func (p *planner) wayToCopy(s spec.Service, l loss) string {
+func (g *lossGuard) wayToCopy(s spec.Service, l loss) string {
 	next, isMounted := s.MountAt(l.Target)
 	if !isMounted || next.Kind != spec.Named || next.ReadOnly || l.ReadOnly {
 		return ""
 	}
-	group, containers := p.facts.Local.Group, p.facts.Containers.Of(l.owner)
+	group, containers := g.facts.Local.Group, g.facts.Containers.Of(l.owner)
 	copying := fmt.Sprintf("'appctl run -p %s -u 0 --entrypoint cp %s -- -a %s/. /new'", group, l.owner, l.Target)
 	if l.IsAnonymous() { // of which a one-off container gets a new one
 		if len(containers) != 1 {
@@ -113,42 +103,42 @@ func (p *planner) wayToCopy(s spec.Service, l loss) string {
 
 // checkTargets is about data that a service still mounts, but at another path. If nothing tells its program of that, it
 // would start empty.
-func (p *planner) checkTargets(s spec.Service) {
-	run := p.Record.Runs[s.Name]
-	old, isKnown := p.facts.Parts[run.Part]
+func (g *lossGuard) checkTargets(s spec.Service) {
+	run := g.record.Runs[s.Name]
+	old, isKnown := g.facts.Parts[run.Part]
 	keepsImage := len(run.Images) > 0 && run.Images[len(run.Images)-1].Is(s.Image)
 	isSameProgram := keepsImage && (isKnown && old.Settings == s.Settings || s.Consent.Adopt != "")
-	for _, place := range p.Record.Data[s.Name].Places {
+	for _, place := range g.record.Data[s.Name].Places {
 		at := slices.IndexFunc(s.Mounts, func(m spec.Mount) bool { return m.Location == place.Location })
 		_, keepsTarget := s.MountAt(place.Target)
 		switch {
-		case at < 0, keepsTarget, s.Once, s.Consent.EmptyVolumes, !p.isWritten(place), p.isSuperseded(s, place):
-		case slices.ContainsFunc(p.Record.Data[s.Name].Places, func(old spec.Place) bool {
+		case at < 0, keepsTarget, s.Once, s.Consent.EmptyVolumes, !g.places.isWritten(place), g.arrivals.isSuperseded(s, place):
+		case slices.ContainsFunc(g.record.Data[s.Name].Places, func(old spec.Place) bool {
 			return old.Location == place.Location && old.Target == s.Mounts[at].Target
 		}): // it had the data at both paths
 		case isSameProgram && !slices.Contains(s.NamedTargets, s.Mounts[at].Target):
-			p.refusef(s.Name, "would start without what it wrote at %s, because %s is now at %s, which neither its command nor its variables name; correct the path or, if it finds its data there, add --empty-volumes %s, which deletes nothing",
+			g.report.refusef(s.Name, "would start without what it wrote at %s, because %s is now at %s, which neither its command nor its variables name; correct the path or, if it finds its data there, add --empty-volumes %s, which deletes nothing",
 				place.Target, place, s.Mounts[at].Target, s.Name)
 		default:
-			p.warnf(s.Name, "gets %s at %s instead of %s, and starts empty if it looks at the old path", place, s.Mounts[at].Target, place.Target)
+			g.report.warnf(s.Name, "gets %s at %s instead of %s, and starts empty if it looks at the old path", place, s.Mounts[at].Target, place.Target)
 		}
 	}
 }
 
 // keepData gives a service the mounts that it would lose.
-func (p *planner) keepData(s spec.Service) spec.Service {
+func (g *lossGuard) keepData(s spec.Service) spec.Service {
 	var kept []string // targets
-	for _, l := range p.leftBehind(s) {
-		theirs := p.Record.Data[l.owner]
+	for _, l := range g.leftBehind(s) {
+		theirs := g.record.Data[l.owner]
 		wasRenamed := theirs.Succeeds == s.Name && theirs.Repository == s.Image.Repository()
 		isOwn := l.owner == s.Name || wasRenamed
-		if !isOwn || slices.Contains(kept, l.Target) || p.staysEmpty(l) {
+		if !isOwn || slices.Contains(kept, l.Target) || g.places.staysEmpty(l) {
 			continue
 		}
 		if l.owner != s.Name {
-			p.takeBack(s, l)
+			g.renames.takeBack(s, l)
 		}
-		p.notef(s.Name, "keeps %s at %s, because it has data that a later revision wrote", l.Place, l.Target)
+		g.report.notef(s.Name, "keeps %s at %s, because it has data that a later revision wrote", l.Place, l.Target)
 		kept = append(kept, l.Target)
 		m, _ := s.MountAt(l.Target)
 		if m.Kind != spec.Inherited || l.Subpath != "" { // otherwise it inherits the place, as it will in every later plan
@@ -158,28 +148,16 @@ func (p *planner) keepData(s spec.Service) spec.Service {
 	return s
 }
 
-// staysEmpty reports whether a place has no data, and can get none before the next plan.
-func (p *planner) staysEmpty(l loss) bool {
-	if p.facts.Written[l.Location] {
-		return false
-	}
-	writers := p.active(l.owner)
-	if len(writers) == 0 { // it may run under another name
-		writers = p.containers.Active().Where(func(c *state.Container) bool { return writes(c.Mounts, l.Place) })
-	}
-	return len(writers) == 0 || p.awaitsStop(writers)
-}
-
 // giveUp forgets the places that a service may leave. A standby's container may not start for long, and would be taken back to them.
-func (p *planner) giveUp(s spec.Service) {
-	own := p.Record.Data[s.Name]
+func (g *lossGuard) giveUp(s spec.Service) {
+	own := g.record.Data[s.Name]
 	givenUp := map[string]bool{} // by location
-	for _, l := range p.unmounted(s) {
-		if !s.Consent.EmptyVolumes && !p.isSuperseded(s, l.Place) {
+	for _, l := range g.unmounted(s) {
+		if !s.Consent.EmptyVolumes && !g.arrivals.isSuperseded(s, l.Place) {
 			continue
 		}
-		if s.Consent.Arriving && p.isNewcomer(s) && p.isWritten(l.Place) && !p.isReplaced(s, l.Place) {
-			p.warnf(s.Name, "does not use %s, which it wrote when it last ran on this node; that stays as a leftover", l.Place)
+		if s.Consent.Arriving && g.arrivals.isNewcomer(s) && g.places.isWritten(l.Place) && !g.arrivals.isReplaced(s, l.Place) {
+			g.report.warnf(s.Name, "does not use %s, which it wrote when it last ran on this node; that stays as a leftover", l.Place)
 		}
 		givenUp[l.Location] = true
 		own.Targets = append(slices.Clone(own.Targets), l.Target)
@@ -187,32 +165,32 @@ func (p *planner) giveUp(s spec.Service) {
 	if !s.Consent.EmptyVolumes && len(givenUp) == 0 {
 		return
 	}
-	p.Record.Data[s.Name] = own
-	for owner, d := range p.Record.Data {
-		mayBeIts := owner == s.Name || p.wentEarlier(d) // it may have had another name
+	g.record.Data[s.Name] = own
+	for owner, d := range g.record.Data {
+		mayBeIts := owner == s.Name || g.renames.wentEarlier(d) // it may have had another name
 		d.Places = state.Without(d.Places, func(place spec.Place) bool {
-			isLost := s.Consent.EmptyVolumes && slices.Contains(d.Deleted, place.Volume) && p.dependsOn(s, owner, place)
-			wasHandedOver := !p.Includes(owner) // a reverted rename leaves it under both names
+			isLost := s.Consent.EmptyVolumes && slices.Contains(d.Deleted, place.Volume) && g.dependsOn(s, owner, place)
+			wasHandedOver := !g.request.Includes(owner) // a reverted rename leaves it under both names
 			return isLost || (mayBeIts || wasHandedOver) && givenUp[place.Location]
 		})
-		p.Record.Data[owner] = d
+		g.record.Data[owner] = d
 	}
 }
 
 // leftBehind returns the places that are losses if they have data.
-func (p *planner) leftBehind(s spec.Service) []loss {
-	return slices.DeleteFunc(p.unmounted(s), func(l loss) bool { return p.isSuperseded(s, l.Place) })
+func (g *lossGuard) leftBehind(s spec.Service) []loss {
+	return slices.DeleteFunc(g.unmounted(s), func(l loss) bool { return g.arrivals.isSuperseded(s, l.Place) })
 }
 
 // unmounted returns the places that a service had, and that its next containers would not see.
-func (p *planner) unmounted(s spec.Service) []loss {
+func (g *lossGuard) unmounted(s spec.Service) []loss {
 	if s.Once { // the data that it changes is that of another service
 		return nil
 	}
-	losses := slices.DeleteFunc(p.lossesOfRename(s), func(l loss) bool { return p.inherits(s, l.Place) })
-	own := p.Record.Data[s.Name]
+	losses := slices.DeleteFunc(g.renames.lossesOfRename(s), func(l loss) bool { return g.renames.inherits(s, l.Place) })
+	own := g.record.Data[s.Name]
 	for _, place := range own.Places {
-		if p.comesBack(s) && p.continuesAnother(s, place.Target) {
+		if g.renames.comesBack(s) && g.continuesAnother(s, place.Target) {
 			continue
 		}
 		for _, lost := range unreachable(place, own.Targets, s.Mounts) {
@@ -224,10 +202,10 @@ func (p *planner) unmounted(s spec.Service) []loss {
 
 // continuesAnother reports whether a service mounts at a target what one that goes has had there. What it had
 // itself, when it last had this name, was left behind long ago.
-func (p *planner) continuesAnother(s spec.Service, target string) bool {
+func (g *lossGuard) continuesAnother(s spec.Service, target string) bool {
 	m, _ := s.MountAt(target)
-	for name, d := range p.Record.Data {
-		if !p.Includes(name) && !p.wentEarlier(d) && slices.Contains(d.Targets, target) && d.Has(m.Location) {
+	for name, d := range g.record.Data {
+		if !g.request.Includes(name) && !g.renames.wentEarlier(d) && slices.Contains(d.Targets, target) && d.Has(m.Location) {
 			return true
 		}
 	}
@@ -260,28 +238,18 @@ func isMounted(services []spec.Service, matches func(spec.Mount) bool) bool {
 	return slices.ContainsFunc(services, func(s spec.Service) bool { return slices.ContainsFunc(s.Mounts, matches) })
 }
 
-// comesBack reports whether a service gets a name that one has had before, if only in a trial that was reverted.
-func (p *planner) comesBack(s spec.Service) bool {
-	return p.wentEarlier(p.Record.Data[s.Name]) || p.changes(s) && p.Record.Runs[s.Name].HasLeft
-}
-
-// wentEarlier reports whether a service had left the node before this document.
-func (p *planner) wentEarlier(d state.Data) bool {
-	return d.SettledIn != "" && d.SettledIn != p.Document
-}
-
 // lostVolume completes the sentence "service NAME ...", or returns "" if the service may start. With an empty volume in
 // the place of a deleted one it would look like a working database to its clients, and they would write to it.
-func (p *planner) lostVolume(s spec.Service) string {
-	if text := p.lostDisk(s); text != "" || s.PerNode {
+func (g *lossGuard) lostVolume(s spec.Service) string {
+	if text := g.disks.lostDisk(s); text != "" || s.PerNode {
 		return text
 	}
 	var texts []string
-	for owner, d := range p.Record.Data {
+	for owner, d := range g.record.Data {
 		for _, place := range d.Places {
-			if slices.Contains(d.Deleted, place.Volume) && p.dependsOn(s, owner, place) && !p.isWritten(place) && !p.mayLack(s, place) {
+			if slices.Contains(d.Deleted, place.Volume) && g.dependsOn(s, owner, place) && !g.places.isWritten(place) && !g.mayLack(s, place) {
 				const format = "has lost the volume %s, at %s; restore it from a backup with 'appctl restore -p %s %s', or start without it with 'appctl deploy --empty-volumes %[4]s'"
-				texts = append(texts, fmt.Sprintf(format, place.Volume, place.Target, p.facts.Local.Group, s.Name))
+				texts = append(texts, fmt.Sprintf(format, place.Volume, place.Target, g.facts.Local.Group, s.Name))
 			}
 		}
 	}
@@ -290,17 +258,17 @@ func (p *planner) lostVolume(s spec.Service) string {
 }
 
 // mayLack reports whether a service may start although a place has lost its data.
-func (p *planner) mayLack(s spec.Service, place spec.Place) bool {
-	if p.Preview {
-		return s.Consent.EmptyVolumes || p.isReplaced(s, place)
+func (g *lossGuard) mayLack(s spec.Service, place spec.Place) bool {
+	if g.request.Preview {
+		return s.Consent.EmptyVolumes || g.arrivals.isReplaced(s, place)
 	}
 	// A client of release 0.6.0 adds --empty-volumes to each move and restore, and means only what the data replaces.
-	isAdded := !s.Consent.Arriving && p.Record.Data[s.Name].ArrivedFor == s.Consent.Revision
-	return s.Consent.EmptyVolumes && !isAdded && !p.arrives(s, place)
+	isAdded := !s.Consent.Arriving && g.record.Data[s.Name].ArrivedFor == s.Consent.Revision
+	return s.Consent.EmptyVolumes && !isAdded && !g.arrivals.arrives(s, place)
 }
 
 // dependsOn reports whether a service would mount a volume, and its data was in there. With a device it is elsewhere, or in memory.
-func (p *planner) dependsOn(s spec.Service, owner string, place spec.Place) bool {
+func (g *lossGuard) dependsOn(s spec.Service, owner string, place spec.Place) bool {
 	if slices.ContainsFunc(s.Volumes, func(v spec.Resource) bool { return v.Name == place.Volume && v.Options["device"] != "" }) {
 		return false
 	}
@@ -317,14 +285,14 @@ func (p *planner) dependsOn(s spec.Service, owner string, place spec.Place) bool
 func Confirm(f *state.Facts, s spec.Service, claims ...spec.Place) error {
 	p := newPlanner(f)
 	for _, place := range claims {
-		p.checkForeignWriters(s, place)
+		p.sharing.checkForeignWriters(s, place)
 	}
-	if p.changes(s) {
-		p.refuseLostVolume(s)
-		p.refuseLosses(s)
-		p.checkFiles(s)
+	if p.request.changes(s) {
+		p.losses.refuseLostVolume(s)
+		p.losses.refuseLosses(s)
+		p.files.check(s)
 	}
-	for _, problem := range p.Problems {
+	for _, problem := range p.report.problems {
 		if problem.Fatal {
 			return errors.New(problem.Text)
 		}

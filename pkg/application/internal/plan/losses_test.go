@@ -73,7 +73,7 @@ func TestWhichServiceSucceedsOneThatGoes(t *testing.T) {
 		c.old.Places = places
 		f.Record.Data["db"], f.Record.Data["old"] = c.own, c.old
 		f.Containers = state.Containers{{Service: "db", HasStarted: c.runs}}
-		require.Equal(t, c.want, len(newPlanner(f).lossesOfRename(s)) > 0, name)
+		require.Equal(t, c.want, len(newPlanner(f).losses.renames.lossesOfRename(s)) > 0, name)
 	}
 }
 
@@ -176,7 +176,7 @@ func TestWhoLeavesNothingBehind(t *testing.T) {
 		f := trialOf(s)
 		runs(f, service("store", "/data=current"))
 		f.Record.Data["db"], f.Record.Runs["db"] = state.Data{Places: []spec.Place{first}, Targets: []string{"/data"}}, state.Run{HasLeft: c.hasLeft}
-		require.Equal(t, c.leaves, slices.Contains(newPlanner(f).leftBehind(s), loss{first, "db"}), name)
+		require.Equal(t, c.leaves, slices.Contains(newPlanner(f).losses.leftBehind(s), loss{first, "db"}), name)
 	}
 }
 

@@ -18,7 +18,20 @@ func isOn(s spec.Service, name string) bool {
 
 func isBuiltIn(name string) bool { return name == "bridge" || name == "host" || name == "none" }
 
-func (p *planner) network(name string) (state.Network, bool) {
+// A networkPlanner creates and replaces the project's networks, and follows the DNS names on them.
+type networkPlanner struct {
+	facts      *state.Facts
+	request    *request
+	report     *report
+	containers *containerView
+	ops        *operationList
+	comparison *comparer
+	migrations *migrationGuard
+
+	kept []state.Network // outdated, but still in use
+}
+
+func (p *networkPlanner) network(name string) (state.Network, bool) {
 	at := slices.IndexFunc(p.facts.Networks, func(n state.Network) bool { return n.Name == name })
 	if at < 0 {
 		return state.Network{}, false
@@ -28,9 +41,9 @@ func (p *planner) network(name string) (state.Network, bool) {
 
 // guestsOn returns the names of the containers on a network that are not the group's services. One
 // that does not run counts too: it could not start on a network that was replaced.
-func (p *planner) guestsOn(n state.Network) (names []string) {
+func (p *networkPlanner) guestsOn(n state.Network) (names []string) {
 	for _, c := range attached(p.facts.Others, n) {
-		if !p.isOwn(c) || c.IsActive {
+		if !p.containers.isOwn(c) || c.IsActive {
 			names = append(names, c.Name)
 		}
 	}
@@ -39,18 +52,20 @@ func (p *planner) guestsOn(n state.Network) (names []string) {
 }
 
 // isRemoved reports whether a network gives up its subnets before the plan creates any.
-func (p *planner) isRemoved(n state.Network) bool { return n.IsOutdated && len(p.guestsOn(n)) == 0 }
+func (p *networkPlanner) isRemoved(n state.Network) bool {
+	return n.IsOutdated && len(p.guestsOn(n)) == 0
+}
 
 // isCreated reports whether the plan has to create a network.
-func (p *planner) isCreated(wanted spec.Network) bool {
+func (p *networkPlanner) isCreated(wanted spec.Network) bool {
 	found, exists := p.network(wanted.Name)
 	return !isBuiltIn(wanted.Name) && (!exists || p.isRemoved(found))
 }
 
 // subnetsNeeded returns how many more subnets of the engine's pools the project has after the plan.
-func (p *planner) subnetsNeeded() int {
+func (p *networkPlanner) subnetsNeeded() int {
 	created := map[string]bool{}
-	for _, s := range p.Services {
+	for _, s := range p.request.Services {
 		for _, n := range s.Networks {
 			if n.NeedsSubnet && p.isCreated(n) {
 				created[n.Name] = true
@@ -62,7 +77,7 @@ func (p *planner) subnetsNeeded() int {
 }
 
 // checkSubnets refuses a service with a new network for which the engine would find no addresses.
-func (p *planner) checkSubnets(s spec.Service) {
+func (p *networkPlanner) checkSubnets(s spec.Service) {
 	for _, wanted := range s.Networks {
 		if !p.isCreated(wanted) {
 			continue
@@ -70,12 +85,12 @@ func (p *planner) checkSubnets(s spec.Service) {
 		for _, other := range p.facts.Networks {
 			for _, subnet := range wanted.Subnets {
 				if slices.ContainsFunc(other.Subnets, subnet.Overlaps) && !p.isRemoved(other) {
-					p.refusef(s.Name, "needs the subnet %s for the network %s, which overlaps that of the network %s; choose another subnet, or leave ipam out", subnet, wanted.Name, other.Name)
+					p.report.refusef(s.Name, "needs the subnet %s for the network %s, which overlaps that of the network %s; choose another subnet, or leave ipam out", subnet, wanted.Name, other.Name)
 				}
 			}
 		}
 		if free := p.facts.FreeSubnets; wanted.NeedsSubnet && free != nil && p.subnetsNeeded() > *free {
-			p.refusef(s.Name, "needs a subnet for the network %s, but the node has %d left, and the project needs %d; "+
+			p.report.refusef(s.Name, "needs a subnet for the network %s, but the node has %d left, and the project needs %d; "+
 				"remove unused networks with 'docker network prune', or add default-address-pools to the node's /etc/docker/daemon.json", wanted.Name, *free, p.subnetsNeeded())
 			return
 		}
@@ -83,12 +98,12 @@ func (p *planner) checkSubnets(s spec.Service) {
 }
 
 // planNetworks creates the external networks that nobody has, and removes the outdated ones, which Compose then creates anew.
-func (p *planner) planNetworks() {
-	for _, s := range p.Services {
+func (p *networkPlanner) planNetworks() {
+	for _, s := range p.request.Services {
 		for _, n := range s.Networks {
 			_, exists := p.network(n.Name)
 			if n.External && !n.HasAddress && !exists && !isBuiltIn(n.Name) {
-				p.Prepare = append(p.Prepare, CreateNetwork{n.Name})
+				p.ops.prepare = append(p.ops.prepare, CreateNetwork{n.Name})
 			}
 		}
 	}
@@ -99,25 +114,25 @@ func (p *planner) planNetworks() {
 	}
 }
 
-func (p *planner) replaceNetwork(n state.Network) {
+func (p *networkPlanner) replaceNetwork(n state.Network) {
 	guests := strings.Join(p.guestsOn(n), ", ")
-	users := state.Without(p.Services, func(s spec.Service) bool { return !isOn(s, n.Name) }) // none after a rename
+	users := state.Without(p.request.Services, func(s spec.Service) bool { return !isOn(s, n.Name) }) // none after a rename
 	switch {
-	case len(p.migrating) > 0:
-		p.postpone()
-		p.keptNetworks = append(p.keptNetworks, n)
+	case len(p.migrations.running) > 0:
+		p.migrations.postpone()
+		p.kept = append(p.kept, n)
 	case guests == "":
-		p.remove(attached(p.containers, n))
-		p.Prepare = append(p.Prepare, RemoveNetwork{Network: n})
+		p.ops.remove(attached(p.containers.remaining, n))
+		p.ops.prepare = append(p.ops.prepare, RemoveNetwork{Network: n})
 	case len(users) == 0: // the old one stays for its guests
-		p.remove(attached(p.containers, n))
+		p.ops.remove(attached(p.containers.remaining, n))
 	default:
-		p.keptNetworks = append(p.keptNetworks, n)
+		p.kept = append(p.kept, n)
 		for _, s := range users {
-			if p.checks(s) {
-				p.refusef(s.Name, "needs the network %s with other options, but it is in use by %s; give the network a new name, or remove those containers first", n.Name, guests)
+			if p.request.checks(s) {
+				p.report.refusef(s.Name, "needs the network %s with other options, but it is in use by %s; give the network a new name, or remove those containers first", n.Name, guests)
 			} else {
-				p.notef(s.Name, "keeps the options of the network %s, because it is in use by %s", n.Name, guests)
+				p.report.notef(s.Name, "keeps the options of the network %s, because it is in use by %s", n.Name, guests)
 			}
 		}
 	}
@@ -128,9 +143,9 @@ func hasName(s spec.Service, name string) bool {
 }
 
 // inheritedName returns a DNS name that a service takes over from another, or "". Addresses stay with their service.
-func (p *planner) inheritedName(s spec.Service) string {
+func (p *networkPlanner) inheritedName(s spec.Service) string {
 	for _, c := range p.facts.Containers {
-		owner, stays := p.Find(c.Service)
+		owner, stays := p.request.Find(c.Service)
 		for _, name := range c.Aliases {
 			if hasName(s, name) && (!stays || !hasName(owner, name)) {
 				return name
@@ -141,9 +156,9 @@ func (p *planner) inheritedName(s spec.Service) string {
 }
 
 // knowsOldAddress reports whether a service's containers stay, although they may have resolved such a name once.
-func (p *planner) knowsOldAddress(s spec.Service) bool {
+func (p *networkPlanner) knowsOldAddress(s spec.Service) bool {
 	return s.Lock == nil && slices.ContainsFunc(s.Dependencies, func(d spec.Dependency) bool {
-		other, isHere := p.Find(d.Name)
-		return isHere && p.inheritedName(other) != "" && p.isCurrent(s)
+		other, isHere := p.request.Find(d.Name)
+		return isHere && p.inheritedName(other) != "" && p.comparison.isCurrent(s)
 	})
 }

@@ -32,23 +32,23 @@ func overrides() []override {
 // checkOverrides makes the checks again without each override. One has no effect if they find the same problems.
 func (p *planner) checkOverrides() {
 	// Only the trial of a move or a restore knows what arrives. A client of release 0.6.0 marks those with two overrides.
-	isTransfer := slices.ContainsFunc(p.Services, func(s spec.Service) bool {
+	isTransfer := slices.ContainsFunc(p.request.Services, func(s spec.Service) bool {
 		return s.Consent.Arriving || s.Consent.EmptyVolumes && s.Consent.KeepFiles
 	})
-	if !p.Preview || isTransfer {
+	if !p.request.Preview || isTransfer {
 		return
 	}
-	found := p.Problems
+	found := p.report.problems
 	for _, o := range overrides() {
-		given := state.Without(p.Services, func(s spec.Service) bool { return !*o.of(&s.Consent) })
+		given := state.Without(p.request.Services, func(s spec.Service) bool { return !*o.of(&s.Consent) })
 		if len(given) == 0 {
 			continue
 		}
 		without := p.problemsWithout(o)
 		for _, s := range given {
-			mayActElsewhere := p.isNewcomer(s) && !slices.ContainsFunc(p.placesOf(s), p.isWritten)
+			mayActElsewhere := p.arrivals.isNewcomer(s) && !slices.ContainsFunc(p.places.of(s), p.places.isWritten)
 			if !mayActElsewhere && slices.Equal(problemsOf(s.Name, found), problemsOf(s.Name, without)) {
-				p.warnf(s.Name, "has %s, which has no effect on this node: %s", o.option, o.reason)
+				p.report.warnf(s.Name, "has %s, which has no effect on this node: %s", o.option, o.reason)
 			}
 		}
 	}
@@ -61,10 +61,10 @@ func (p *planner) problemsWithout(o override) []project.Problem {
 		*o.of(&facts.Services[i].Consent) = false
 	}
 	other := newPlanner(&facts)
-	other.findMigrations()
+	other.migrations.find()
 	other.resolve()
 	other.check()
-	return other.Problems
+	return other.report.problems
 }
 
 func problemsOf(service string, all []project.Problem) []project.Problem {

@@ -17,7 +17,6 @@
 package plan
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 
@@ -25,28 +24,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/application/internal/spec"
 	"github.com/corebox-os/corebox/pkg/application/internal/state"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/condition"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
-
-type planner struct {
-	Plan
-	facts *state.Facts
-	// containers are the group's, without those that Prepare removes.
-	containers state.Containers
-	migrating  state.Containers
-	// unsettled are the containers that must stop before it is known what they have written.
-	unsettled            state.Containers
-	mayStop, undoesTrial bool
-	onlyRescales         bool // all the services that the request changes
-	keptNetworks         []state.Network
-	returning            []state.Donor
-}
-
-func newPlanner(f *state.Facts) *planner {
-	p := &planner{Plan: Plan{Request: f.Request, Record: f.Record.Clone()}, facts: f, containers: f.Containers}
-	p.Services = slices.Clone(f.Services)
-	return p
-}
 
 // Make returns the plan for the request of some facts. isLast says that provisional plans have failed to bring the node
 // to rest, as when a unit starts its container again. Whatever still runs is then taken to have written.
@@ -58,155 +36,120 @@ func Make(f *state.Facts, isLast bool) (Plan, error) {
 	if f.Unreadable != nil {
 		return p.resumeOnly()
 	}
-	if p.Purpose != spec.Trial {
-		p.Record.NoteSettled(f.Request)
+	if p.request.Purpose != spec.Trial {
+		p.record.NoteSettled(f.Request)
 	}
-	p.notePreparations()
-	p.findMigrations()
-	p.overruleMigrations()
-	if p.exchangesData() {
-		p.IsProvisional = true
-		return p.Plan, nil
+	p.preparations.notePreparations()
+	p.migrations.find()
+	p.migrations.overrule()
+	if p.restores.exchangesData() {
+		p.ops.isProvisional = true
+		return p.plan(), nil
 	}
-	p.mayStop = p.goesBack() && !isLast
-	p.doubtFailedImages()
+	p.stops.mayStop = p.request.goesBack() && !isLast
+	p.upgrades.doubtFailedImages()
 	p.resolve()
-	p.findReturning()
-	p.mayStop = false
+	p.donors.findReturning()
+	p.stops.mayStop = false
 	p.check()
 	p.checkOverrides()
-	if !p.Preview && p.settle() {
-		p.IsProvisional = true
-		return p.Plan, nil
+	if !p.request.Preview && p.settle() {
+		p.ops.isProvisional = true
+		return p.plan(), nil
 	}
 	p.noteTrial()
-	p.noteClaims()
-	p.noteDisks()
-	p.noteDonors()
-	p.removeUnwanted()
-	if len(p.Services) == 0 {
-		p.takeDown()
+	p.sharing.noteClaims()
+	p.disks.noteDisks()
+	p.donors.noteDonors()
+	p.removal.removeUnwanted()
+	if len(p.request.Services) == 0 {
+		p.removal.takeDown()
 	} else {
-		p.bringUp()
+		p.updates.bringUp()
 	}
-	if p.undoesTrial && !p.IsProvisional {
-		p.Record.Trial.Reverted = true
+	if p.undoesTrial && !p.ops.isProvisional {
+		p.record.Trial.Reverted = true
 	}
-	p.Problems = slices.Compact(p.Problems)
-	return p.Plan, nil
-}
-
-func (p *planner) goesBack() bool { return p.Purpose == spec.Revert || p.Purpose == spec.Boot }
-
-// changes reports whether an operator has asked for this definition of a service, and waits for the result.
-func (p *planner) changes(s spec.Service) bool { return p.Purpose == spec.Trial && s.Changed }
-
-// rescales reports whether a trial only stops or starts a service, or changes the number of its containers. That does
-// not ask for the image and the mounts of its definition, so it keeps those of a failed revision.
-func (p *planner) rescales(s spec.Service) bool {
-	settled, isKnown := p.Record.Settled[s.Name]
-	isAsSettled := isKnown && settled.Digest != "" && settled.Digest == s.Digest && settled.Is(s.Image)
-	return p.changes(s) && isAsSettled && settled.Replicas != s.Replicas && s.Consent == project.Consent{}
-}
-
-// checks reports whether a service's problems are reported. A preview also has those that it has already, unless
-// they would only stand in the way of another service's stop or start.
-func (p *planner) checks(s spec.Service) bool {
-	return p.changes(s) || p.Preview && !p.onlyRescales
-}
-
-func (p *planner) refusef(service, format string, args ...any) {
-	p.Problems = append(p.Problems, project.Problem{Service: service, Text: fmt.Sprintf(format, args...), Fatal: true})
-}
-
-func (p *planner) warnf(service, format string, args ...any) {
-	p.Problems = append(p.Problems, project.Problem{Service: service, Text: fmt.Sprintf(format, args...)})
-}
-
-func (p *planner) notef(service, format string, args ...any) {
-	text := fmt.Sprintf(format, args...)
-	if note := "service " + service + " " + text; !slices.Contains(p.Notes, note) {
-		p.Notes = append(p.Notes, note)
-		p.warnf(service, "%s", text)
-	}
+	p.report.problems = slices.Compact(p.report.problems)
+	return p.plan(), nil
 }
 
 // resumeOnly is the plan for state that cannot be read. That stops every change, but a boot starts the containers
 // that have run before.
 func (p *planner) resumeOnly() (Plan, error) {
-	if p.Purpose != spec.Boot {
+	if p.request.Purpose != spec.Boot {
 		return Plan{}, p.facts.Unreadable
 	}
-	for _, s := range p.inOrder() {
+	for _, s := range p.request.inOrder() {
 		if s.Lock == nil && !s.Completes && !p.facts.Hold.Has(s.Name) {
-			p.Prepare = append(p.Prepare, Resume{p.containers.Of(s.Name).Where(hasStarted)})
+			p.ops.prepare = append(p.ops.prepare, Resume{p.containers.remaining.Of(s.Name).Where(hasStarted)})
 		}
 	}
-	p.Postponed = p.facts.Unreadable
-	return p.Plan, nil
+	p.ops.postponed = p.facts.Unreadable
+	return p.plan(), nil
 }
 
 func hasStarted(c *state.Container) bool { return c.HasStarted }
 
 // resolve decides which mounts and which image each service gets.
 func (p *planner) resolve() {
-	p.spendConsents()
-	changed := state.Without(p.Services, func(s spec.Service) bool { return !p.changes(s) })
-	p.onlyRescales = len(changed) > 0 && len(state.Without(changed, p.rescales)) == 0
-	p.adopt()
-	for i, s := range p.Services {
-		p.Services[i] = WithAdopted(p.facts.Request, p.Record, s)
+	p.request.spendConsents()
+	changed := state.Without(p.request.Services, func(s spec.Service) bool { return !p.request.changes(s) })
+	p.request.onlyRescales = len(changed) > 0 && len(state.Without(changed, p.request.rescales)) == 0
+	p.adoption.adopt()
+	for i, s := range p.request.Services {
+		p.request.Services[i] = WithAdopted(p.facts.Request, *p.record, s)
 	}
-	requested := slices.Clone(p.Services)
-	for i, s := range p.Services {
-		s = p.guardData(s)
-		s = p.guardImage(s)
-		p.Services[i] = p.keepImageName(s)
+	requested := slices.Clone(p.request.Services)
+	for i, s := range p.request.Services {
+		s = p.losses.guardData(s)
+		s = p.upgrades.guardImage(s)
+		p.request.Services[i] = p.upgrades.keepImageName(s)
 	}
-	p.followWriters(requested)
+	p.sharing.followWriters(requested)
 }
 
 // check finds what would fail, BEFORE anything is stopped.
 func (p *planner) check() {
-	for _, s := range p.Services {
-		if !p.checks(s) {
+	for _, s := range p.request.Services {
+		if !p.request.checks(s) {
 			continue
 		}
-		p.checkFiles(s)
-		p.checkTargets(s)
-		p.checkOutdatedVolumes(s)
-		p.checkPostgres(s)
-		p.checkWriters(s)
-		p.checkReplicas(s)
-		p.checkRequirements(s)
+		p.files.check(s)
+		p.losses.checkTargets(s)
+		p.upgrades.checkOutdatedVolumes(s)
+		p.postgres.check(s)
+		p.sharing.checkWriters(s)
+		p.sharing.checkReplicas(s)
+		p.requirements.check(s)
 	}
-	if p.Purpose == spec.Trial {
-		p.checkReaders()
+	if p.request.Purpose == spec.Trial {
+		p.sharing.checkReaders()
 	}
-	for _, name := range slices.Sorted(maps.Keys(p.Leaving)) {
-		p.checkLeaving(name, p.Leaving[name])
+	for _, name := range slices.Sorted(maps.Keys(p.request.Leaving)) {
+		p.sharing.checkLeaving(name, p.request.Leaving[name])
 	}
 }
 
 // settle plans what has to end before the rest can be decided, and reports whether there is any such thing.
 func (p *planner) settle() bool {
-	if p.Purpose == spec.Trial && len(p.migrating) > 0 {
-		p.Record = p.facts.Record.Clone() // the consents have no effect yet
-		p.Prepare = []Operation{AwaitMigration{Container: p.migrating[0]}}
+	if p.request.Purpose == spec.Trial && len(p.migrations.running) > 0 {
+		*p.record = p.facts.Record.Clone() // the consents have no effect yet
+		p.ops.prepare = []Operation{AwaitMigration{Container: p.migrations.running[0]}}
 		return true
 	}
-	for _, s := range p.Services {
-		for _, h := range p.containers.Handovers(s) {
-			if !slices.Contains(p.migrating, h.New) {
-				p.Prepare = append(p.Prepare, endOf(h))
+	for _, s := range p.request.Services {
+		for _, h := range p.containers.remaining.Handovers(s) {
+			if !slices.Contains(p.migrations.running, h.New) {
+				p.ops.prepare = append(p.ops.prepare, endOf(h))
 			}
 		}
 	}
-	if len(p.unsettled) > 0 {
-		p.Prepare = append(p.Prepare, Stop{p.unsettled})
+	if len(p.stops.unsettled) > 0 {
+		p.ops.prepare = append(p.ops.prepare, Stop{p.stops.unsettled})
 	}
-	p.reinstate()
-	return len(p.Prepare) > 0
+	p.donors.reinstate()
+	return len(p.ops.prepare) > 0
 }
 
 // endOf finishes or undoes a handover that a crash has interrupted.
@@ -218,71 +161,28 @@ func endOf(h state.Handover) Operation {
 	return Remove{state.Containers{h.New}}
 }
 
-// awaitsStop has some containers stopped, and reports whether it could. Many programs save their data when they exit.
-func (p *planner) awaitsStop(writers state.Containers) bool {
-	if !p.mayStop || slices.ContainsFunc(writers, func(c *state.Container) bool { return p.isProtected(c.Service) }) {
-		return false
-	}
-	p.unsettled = append(p.unsettled, writers.Where(func(c *state.Container) bool { return !slices.Contains(p.unsettled, c) })...)
-	return true
-}
-
-// active returns the containers of a service that can write, with its one-off containers first.
-func (p *planner) active(service string) state.Containers {
-	return append(p.oneOffs(service), p.containers.Of(service).Active()...)
-}
-
-func (p *planner) oneOffs(service string) state.Containers {
-	return p.facts.Others.Of(service).Active().Where(p.isOwn)
-}
-
-func (p *planner) isOwn(c *state.Container) bool { return c.Group == p.facts.Local.Group }
-
-// spendConsents ends a consent when the node goes on to another document. It comes again with a
-// revert, with new labels, and from a nodectl of release 0.4.0, which copies it into later revisions.
-func (p *planner) spendConsents() {
-	if p.Preview {
-		return
-	}
-	seen := p.Record.Consents
-	if seen.Document != p.Document {
-		seen = state.Consents{Document: p.Document, Spent: slices.Concat(seen.Spent, seen.Open)}
-	}
-	for i, s := range p.Services {
-		switch revision := s.Consent.Revision; {
-		case p.Purpose != spec.Trial, revision == 0, slices.Contains(seen.Spent, revision):
-			p.Services[i].Consent = project.Consent{}
-		case !slices.Contains(seen.Open, revision):
-			seen.Open = append(slices.Clone(seen.Open), revision)
-		}
-	}
-	if len(seen.Open)+len(seen.Spent) > 0 && len(p.Services) > 0 {
-		p.Record.Consents = seen
-	}
-}
-
 // noteTrial records what worked before a trial. That outlasts a crash, and the turns that lead to one document.
 func (p *planner) noteTrial() {
-	last := p.Record.Trial
-	next := state.Trial{Document: p.Document, Partial: p.Partial, Began: p.facts.Now, Healthy: judge.Working(p.facts.Status)}
+	last := p.record.Trial
+	next := state.Trial{Document: p.request.Document, Partial: p.request.Partial, Began: p.facts.Now, Healthy: judge.Working(p.facts.Status)}
 	for _, s := range p.facts.Services {
 		next.Assignment += s.Part + " "
 		next.MayChangeData = next.MayChangeData || s.Limits.MayChangeData // on another node
 	}
 	isAnother := last.Document != next.Document || last.Assignment != next.Assignment
-	p.undoesTrial = p.Purpose == spec.Revert && isAnother && !last.Reverted
+	p.undoesTrial = p.request.Purpose == spec.Revert && isAnother && !last.Reverted
 	if p.undoesTrial {
-		p.Notes, p.Worked = append(p.Notes, last.Traces...), last.Healthy
-		p.noteUnfinished()
+		p.report.notes, p.worked = append(p.report.notes, last.Traces...), last.Healthy
+		p.preparations.noteUnfinished()
 	}
-	if p.goesBack() {
-		p.forgetAdoptions()
+	if p.request.goesBack() {
+		p.adoption.forgetAdoptions()
 	}
-	if p.Purpose != spec.Trial {
+	if p.request.Purpose != spec.Trial {
 		return
 	}
 	isNextTurn := last.Partial || last.Assignment == next.Assignment
-	if last.Document == p.Document && !last.Reverted && isNextTurn {
+	if last.Document == p.request.Document && !last.Reverted && isNextTurn {
 		next.Healthy, next.MayMigrate, next.Traces = last.Healthy, slices.Clip(last.MayMigrate), last.Traces
 		next.Donors, next.NewWriters = last.Donors, slices.Clip(last.NewWriters)
 		next.Crashes = last.Crashes
@@ -292,5 +192,5 @@ func (p *planner) noteTrial() {
 			next.Began = last.Began
 		}
 	}
-	p.Record.Trial = next
+	p.record.Trial = next
 }

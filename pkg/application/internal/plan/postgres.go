@@ -8,7 +8,15 @@ import (
 	"github.com/corebox-os/corebox/pkg/application/internal/state"
 )
 
-// This file keeps Postgres off the data of another major version, on which it would exit, or start an empty database.
+// A postgresGuard keeps Postgres off the data of another major version, on which it would exit, or start an empty database.
+type postgresGuard struct {
+	facts      *state.Facts
+	record     *state.Record
+	request    *request
+	report     *report
+	containers *containerView
+	places     *placeFinder
+}
 
 // The official image has its volume at the first path up to version 17, and at the second since 18.
 const (
@@ -16,14 +24,14 @@ const (
 	mountSince18  = "/var/lib/postgresql"
 )
 
-func (p *planner) checkPostgres(s spec.Service) {
+func (g *postgresGuard) check(s spec.Service) {
 	mayBeClient := s.Once || s.HasSchedule
 	isOverridden := s.Consent.EmptyVolumes || s.Consent.Downgrade
-	if s.Postgres == "" || mayBeClient || isOverridden || !p.changes(s) || p.rescales(s) {
+	if s.Postgres == "" || mayBeClient || isOverridden || !g.request.changes(s) || g.request.rescales(s) {
 		return
 	}
-	nextPlace, next := p.postgresIn(p.placesOf(s))
-	place, present := p.postgresIn(p.Record.Data[s.Name].Places)
+	nextPlace, next := g.postgresIn(g.places.of(s))
+	place, present := g.postgresIn(g.record.Data[s.Name].Places)
 	if len(present) == 0 {
 		place, present = nextPlace, next
 	}
@@ -35,45 +43,45 @@ func (p *planner) checkPostgres(s spec.Service) {
 	if mountsAt(s, mountBefore18) && has < 18 && wants >= 18 {
 		advice = "change its mount from " + mountBefore18 + " to " + mountSince18 + ", where the image has its data since version 18, and "
 	}
-	runsAlready := slices.ContainsFunc(p.active(s.Name), func(c *state.Container) bool { return c.Image.Is(s.Image) })
+	runsAlready := slices.ContainsFunc(g.containers.activeOf(s.Name), func(c *state.Container) bool { return c.Image.Is(s.Image) })
 	isPrepared := has < wants && slices.Contains(next, s.Postgres) // its owner has filled another volume
-	movesMount := place.Target == mountBefore18 && nextPlace.Target == mountSince18 && !slices.Contains(p.Record.Data[s.Name].Targets, mountSince18)
+	movesMount := place.Target == mountBefore18 && nextPlace.Target == mountSince18 && !slices.Contains(g.record.Data[s.Name].Targets, mountSince18)
 	if wants < 18 && movesMount && mountsAt(s, mountSince18) { // the volume is handed on at its old target, so nothing is lost
-		p.warnf(s.Name, "has Postgres %s, which looks for its data in %s; move the mount to %s only with the upgrade to version 18", s.Postgres, mountBefore18, mountSince18)
+		g.report.warnf(s.Name, "has Postgres %s, which looks for its data in %s; move the mount to %s only with the upgrade to version 18", s.Postgres, mountBefore18, mountSince18)
 	}
 	const mismatch = "would start Postgres %s on %s, which has the data of version %s; "
 	switch {
-	case s.Consent.Arriving && has < wants && p.hasMovedMount(s.Name):
-		p.refusef(s.Name, "has its volume at %s only from an earlier revision, so the upgrade could not be undone; first deploy version %s with its mount there again",
+	case s.Consent.Arriving && has < wants && g.hasMovedMount(s.Name):
+		g.report.refusef(s.Name, "has its volume at %s only from an earlier revision, so the upgrade could not be undone; first deploy version %s with its mount there again",
 			mountBefore18, present[0])
 	case s.Consent.Arriving && advice == "":
 	case slices.Contains(present, s.Postgres), runsAlready, isPrepared:
 	case has < wants:
-		p.refusef(s.Name, mismatch+"%srun 'appctl deploy --upgrade-database %s', which keeps the old data; if the image converts that by itself, add --downgrade %[5]s instead",
+		g.report.refusef(s.Name, mismatch+"%srun 'appctl deploy --upgrade-database %s', which keeps the old data; if the image converts that by itself, add --downgrade %[5]s instead",
 			s.Postgres, place, present[0], advice, s.Name)
 	default:
-		p.refusef(s.Name, mismatch+"after --upgrade-database, 'appctl restore -p %s --undo' goes back to the old version, with the data as it was then",
-			s.Postgres, place, present[0], p.facts.Local.Group)
+		g.report.refusef(s.Name, mismatch+"after --upgrade-database, 'appctl restore -p %s --undo' goes back to the old version, with the data as it was then",
+			s.Postgres, place, present[0], g.facts.Local.Group)
 	}
 }
 
 // hasMovedMount reports whether a service has one volume at both targets, because Compose has handed it on at the earlier one.
-func (p *planner) hasMovedMount(service string) bool {
+func (g *postgresGuard) hasMovedMount(service string) bool {
 	locations := map[string]string{}
-	for _, place := range p.Record.Data[service].Places {
+	for _, place := range g.record.Data[service].Places {
 		locations[place.Target] = place.Location
 	}
 	return locations[mountBefore18] != "" && locations[mountBefore18] == locations[mountSince18]
 }
 
 // postgresIn returns the versions of the data in some places that can be written to, and the first place that has any.
-func (p *planner) postgresIn(places []spec.Place) (first spec.Place, versions []string) {
+func (g *postgresGuard) postgresIn(places []spec.Place) (first spec.Place, versions []string) {
 	for _, place := range places {
 		if len(versions) == 0 {
 			first = place
 		}
 		if !place.ReadOnly {
-			versions = append(versions, p.facts.Postgres[place.Location]...)
+			versions = append(versions, g.facts.Postgres[place.Location]...)
 		}
 	}
 	return first, versions

@@ -10,8 +10,19 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
-// This file ties restored data to its revision: the trial swaps it in, and the revert swaps it out again. So neither
+// A restorePlanner ties restored data to its revision: the trial swaps it in, and the revert swaps it out again. So neither
 // revision ever starts on the other's data, whatever happens to the command. See docs/adr/0153-restores.md.
+type restorePlanner struct {
+	facts      *state.Facts
+	record     *state.Record
+	request    *request
+	report     *report
+	containers *containerView
+	ops        *operationList
+	holds      *holdPlanner
+	comparison *comparer
+	migrations *migrationGuard
+}
 
 // Stage records restores, by service, whose data lies beside its places. It stops nothing.
 func Stage(f *state.Facts, restores map[string]state.Restore) (Plan, error) {
@@ -21,10 +32,10 @@ func Stage(f *state.Facts, restores map[string]state.Restore) (Plan, error) {
 	}
 	for name, r := range restores {
 		r.Phase = state.Staged
-		p.Record.Restores[name] = r.After(p.Record.Restores[name])
+		p.record.Restores[name] = r.After(p.record.Restores[name])
 	}
-	p.Purpose = spec.Trial // so that it fails if the record cannot be stored
-	return p.Plan, nil
+	p.request.Purpose = spec.Trial // so that it fails if the record cannot be stored
+	return p.plan(), nil
 }
 
 // Unstage is Release for the end of an operation, whose staged data is then deleted.
@@ -43,12 +54,12 @@ func Unstage(f *state.Facts) (Plan, error) {
 // Keep makes the installed restores final. Otherwise only the node's next trial does.
 func Keep(f *state.Facts) (Plan, error) {
 	p := newPlanner(f)
-	for name, r := range p.Record.Restores {
+	for name, r := range p.record.Restores {
 		if r.Phase == state.Installed {
-			p.Record.KeepRestore(name)
+			p.record.KeepRestore(name)
 		}
 	}
-	return p.Plan, nil
+	return p.plan(), nil
 }
 
 // Undo returns the restore that brings back what that of a revision has displaced. If that is in use, it has no exchanges.
@@ -83,58 +94,58 @@ func exchanged(restores map[string]state.Restore) (places []spec.Place) {
 }
 
 // exchangesData plans the swaps that must come before all else, and reports whether there are any.
-func (p *planner) exchangesData() bool {
-	if p.Preview || len(p.Record.Restores) == 0 {
+func (p *restorePlanner) exchangesData() bool {
+	if p.request.Preview || len(p.record.Restores) == 0 {
 		return false
 	}
 	if p.facts.Journal.IsOfTurn { // a crash has interrupted them
-		p.evict(p.facts.Hold)
-		p.release(p.facts.Journal, p.facts.Hold)
+		p.holds.evict(p.facts.Hold)
+		p.holds.release(p.facts.Journal, p.facts.Hold)
 		return true
 	}
 	journal := p.facts.Journal
 	journal.IsOfTurn = true
 	opening := journal
 	journal.Restores = map[string]state.Restore{}
-	for _, name := range slices.Sorted(maps.Keys(p.Record.Restores)) {
+	for _, name := range slices.Sorted(maps.Keys(p.record.Restores)) {
 		p.advanceRestore(name, &journal)
 	}
 	if len(journal.Restores) == 0 {
 		return false
 	}
 	hold := project.Hold{Services: slices.Sorted(maps.Keys(journal.Restores))}
-	for _, u := range usersOf(p.containers, exchanged(journal.Restores)) {
+	for _, u := range usersOf(p.containers.remaining, exchanged(journal.Restores)) {
 		hold.Services = append(hold.Services, u.Service)
 	}
-	for _, s := range p.Services { // the other revision's clients must not reach the data either
-		if !s.Once && !p.isCurrent(s) {
+	for _, s := range p.request.Services { // the other revision's clients must not reach the data either
+		if !s.Once && !p.comparison.isCurrent(s) {
 			hold.Services = append(hold.Services, s.Name)
 		}
 	}
-	p.Prepare = []Operation{SetJournal{opening}} // without one, nobody would end the hold after a crash
-	p.evict(hold)
+	p.ops.prepare = []Operation{SetJournal{opening}} // without one, nobody would end the hold after a crash
+	p.holds.evict(hold)
 	for _, u := range usersOf(p.facts.Others.Active(), exchanged(journal.Restores)) {
 		switch {
-		case p.Purpose == spec.Trial:
-			p.refusef(hold.Services[0], "cannot be restored: %v", u.inTheWay())
-		case p.isOwn(u.Container):
-			p.Prepare = append(p.Prepare, Stop{state.Containers{u.Container}})
+		case p.request.Purpose == spec.Trial:
+			p.report.refusef(hold.Services[0], "cannot be restored: %v", u.inTheWay())
+		case p.containers.isOwn(u.Container):
+			p.ops.prepare = append(p.ops.prepare, Stop{state.Containers{u.Container}})
 		}
 	}
-	p.Prepare = append(p.Prepare, SetJournal{journal})
-	p.release(journal, hold)
+	p.ops.prepare = append(p.ops.prepare, SetJournal{journal})
+	p.holds.release(journal, hold)
 	return true
 }
 
 // advanceRestore adds to a journal what the request means for the last restore of a service.
-func (p *planner) advanceRestore(name string, journal *state.Journal) {
-	r := p.Record.Restores[name]
-	s, isWanted := p.Find(name)
-	isItsTurn := isWanted && p.Document == r.Document && s.Consent.Revision == r.Revision
-	isReverted := p.goesBack() && slices.Contains(r.Reverts, p.Document)
+func (p *restorePlanner) advanceRestore(name string, journal *state.Journal) {
+	r := p.record.Restores[name]
+	s, isWanted := p.request.Find(name)
+	isItsTurn := isWanted && p.request.Document == r.Document && s.Consent.Revision == r.Revision
+	isReverted := p.request.goesBack() && slices.Contains(r.Reverts, p.request.Document)
 	switch {
-	case r.Phase == state.Staged && isItsTurn && len(p.migrating) == 0:
-		r.Phase, r.Displaced = state.Installed, p.Record.ProvenanceOf(name, r)
+	case r.Phase == state.Staged && isItsTurn && len(p.migrations.running) == 0:
+		r.Phase, r.Displaced = state.Installed, p.record.ProvenanceOf(name, r)
 		for _, e := range r.Exchanges {
 			e.Arrival.Revision = r.Revision
 			journal.Swaps, journal.Arrivals = append(journal.Swaps, e.Swap), append(journal.Arrivals, e.Arrival)
@@ -142,29 +153,29 @@ func (p *planner) advanceRestore(name string, journal *state.Journal) {
 		journal.Restores[name] = r
 	case r.Phase == state.Installed && isReverted && len(r.Exchanges) == 0:
 		r.Phase = state.Cancelled
-		p.Record.Restores[name] = r
+		p.record.Restores[name] = r
 	case r.Phase == state.Installed && isReverted:
 		r.Phase = state.Cancelled
 		for _, e := range r.Exchanges {
 			journal.Swaps = append(journal.Swaps, state.Swap{Staged: e.Aside, Path: e.Path, Aside: e.Rejected})
 		}
 		journal.Restores[name] = r
-	case r.Phase == state.Installed && p.Purpose == spec.Trial && p.Document != r.Document:
-		p.Record.KeepRestore(name)
-	case r.Phase == state.Cancelled && isItsTurn && p.Purpose == spec.Trial && len(r.Exchanges) > 0:
-		p.refusef(name, "was not restored, because the restore was interrupted; repeat it")
+	case r.Phase == state.Installed && p.request.Purpose == spec.Trial && p.request.Document != r.Document:
+		p.record.KeepRestore(name)
+	case r.Phase == state.Cancelled && isItsTurn && p.request.Purpose == spec.Trial && len(r.Exchanges) > 0:
+		p.report.refusef(name, "was not restored, because the restore was interrupted; repeat it")
 	}
 }
 
 // Revive starts those of some containers that have exited, as a client may when its database pauses.
 func Revive(f *state.Facts, before state.Containers) (Plan, error) {
 	p := newPlanner(f)
-	for _, c := range slices.Backward(p.containers) {
+	for _, c := range slices.Backward(p.containers.remaining) {
 		if before.Find(c.ID) != nil && !c.IsActive {
-			p.Prepare = append(p.Prepare, Resume{state.Containers{c}})
+			p.ops.prepare = append(p.ops.prepare, Resume{state.Containers{c}})
 		}
 	}
-	return p.Plan, nil
+	return p.plan(), nil
 }
 
 // Vacate is Pause for work INSIDE some data. It also holds the services that could write there but do not run now.

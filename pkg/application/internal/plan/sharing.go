@@ -9,7 +9,15 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
-// This file is about the data that several services use. It goes by real paths, across all projects of the node.
+// A sharingGuard checks the data that several services use. It goes by real paths, across all projects of the node.
+type sharingGuard struct {
+	facts      *state.Facts
+	record     *state.Record
+	request    *request
+	report     *report
+	containers *containerView
+	places     *placeFinder
+}
 
 // A use is a mount of another project.
 type use struct {
@@ -18,12 +26,12 @@ type use struct {
 }
 
 // foreignUses returns those of the other groups' services, whether they run or not, and of the other containers that run.
-func (p *planner) foreignUses(adopted string) (uses []use) {
-	for _, name := range slices.Sorted(maps.Keys(p.facts.Neighbours)) {
+func (g *sharingGuard) foreignUses(adopted string) (uses []use) {
+	for _, name := range slices.Sorted(maps.Keys(g.facts.Neighbours)) {
 		if name == adopted {
 			continue
 		}
-		n := p.facts.Neighbours[name]
+		n := g.facts.Neighbours[name]
 		for _, service := range n.Services {
 			claim := n.Record.Claims[service]
 			if claim.HasEnded {
@@ -34,8 +42,8 @@ func (p *planner) foreignUses(adopted string) (uses []use) {
 			}
 		}
 	}
-	for _, c := range p.facts.Others.Active() {
-		if p.isOfProject(c, adopted) {
+	for _, c := range g.facts.Others.Active() {
+		if g.containers.isOfProject(c, adopted) {
 			continue
 		}
 		for _, place := range c.Mounts {
@@ -46,75 +54,75 @@ func (p *planner) foreignUses(adopted string) (uses []use) {
 }
 
 // newlyWritten returns the places that a service begins to write to without a consent.
-func (p *planner) newlyWritten(s spec.Service) []spec.Place {
-	hasArrived := p.Record.Data[s.Name].ArrivedFor != 0 && !p.Preview // the preview of the move has asked
-	if !p.changes(s) || s.Consent.ShareData || hasArrived {
+func (g *sharingGuard) newlyWritten(s spec.Service) []spec.Place {
+	hasArrived := g.record.Data[s.Name].ArrivedFor != 0 && !g.request.Preview // the preview of the move has asked
+	if !g.request.changes(s) || s.Consent.ShareData || hasArrived {
 		return nil
 	}
-	return slices.DeleteFunc(p.placesOf(s), func(place spec.Place) bool { return place.ReadOnly || p.facts.Record.Claims[s.Name].Covers(place) })
+	return slices.DeleteFunc(g.places.of(s), func(place spec.Place) bool { return place.ReadOnly || g.facts.Record.Claims[s.Name].Covers(place) })
 }
 
-func (p *planner) writersOf(place spec.Place) state.Containers {
-	return p.facts.Containers.Where(func(c *state.Container) bool { return writes(c.Mounts, place) })
+func (g *sharingGuard) writersOf(place spec.Place) state.Containers {
+	return g.facts.Containers.Where(func(c *state.Container) bool { return writes(c.Mounts, place) })
 }
 
 // newToGroup returns those of newlyWritten that no other service of the group writes to either.
-func (p *planner) newToGroup(s spec.Service) []spec.Place {
-	return slices.DeleteFunc(p.newlyWritten(s), func(place spec.Place) bool { return len(p.writersOf(place)) > 0 })
+func (g *sharingGuard) newToGroup(s spec.Service) []spec.Place {
+	return slices.DeleteFunc(g.newlyWritten(s), func(place spec.Place) bool { return len(g.writersOf(place)) > 0 })
 }
 
-func (p *planner) checkWriters(s spec.Service) {
-	for _, place := range p.newToGroup(s) {
-		p.checkForeignWriters(s, place)
+func (g *sharingGuard) checkWriters(s spec.Service) {
+	for _, place := range g.newToGroup(s) {
+		g.checkForeignWriters(s, place)
 	}
-	for _, place := range p.newlyWritten(s) {
-		writers := p.writersOf(place)
+	for _, place := range g.newlyWritten(s) {
+		writers := g.writersOf(place)
 		if len(writers) == 0 || len(writers.Of(s.Name)) > 0 || s.Replicas == 0 || s.Once {
 			continue
 		}
-		other, stays := p.Find(writers[0].Service)
+		other, stays := g.request.Find(writers[0].Service)
 		switch {
-		case !stays, other.Once, !p.facts.Written[place.Location]:
-		case other.Image.Repository() == s.Image.Repository() && other.Command == s.Command && other.Replicas > 0 && writes(p.placesOf(other), place):
-			p.refusef(s.Name, "would run the program of service %s a second time on %s; give it data of its own or, if the program allows that, add --share-data %s", other.Name, place, s.Name)
+		case !stays, other.Once, !g.facts.Written[place.Location]:
+		case other.Image.Repository() == s.Image.Repository() && other.Command == s.Command && other.Replicas > 0 && writes(g.places.of(other), place):
+			g.report.refusef(s.Name, "would run the program of service %s a second time on %s; give it data of its own or, if the program allows that, add --share-data %s", other.Name, place, s.Name)
 		default:
-			p.warnf(s.Name, "becomes a second writer of %s, beside service %s; if it only reads, mount that with :ro", place, other.Name)
+			g.report.warnf(s.Name, "becomes a second writer of %s, beside service %s; if it only reads, mount that with :ro", place, other.Name)
 		}
 	}
 }
 
 // checkReplicas is about the places that all containers of a service have in common. Two databases on one of them lose writes.
-func (p *planner) checkReplicas(s spec.Service) {
-	before := len(p.facts.Containers.Of(s.Name))
-	if old, isKnown := p.facts.Parts[p.Record.Runs[s.Name].Part]; isKnown {
+func (g *sharingGuard) checkReplicas(s spec.Service) {
+	before := len(g.facts.Containers.Of(s.Name))
+	if old, isKnown := g.facts.Parts[g.record.Runs[s.Name].Part]; isKnown {
 		before = old.Replicas
 	}
-	if !p.changes(s) || s.Replicas < 2 || before > 1 || s.Consent.ShareData || len(s.Data) == 0 {
+	if !g.request.changes(s) || s.Replicas < 2 || before > 1 || s.Consent.ShareData || len(s.Data) == 0 {
 		return
 	}
-	for _, place := range p.placesOf(s) {
+	for _, place := range g.places.of(s) {
 		switch {
 		case place.ReadOnly, place.IsAnonymous():
-		case before == 1 && p.facts.Written[place.Location]:
-			p.refusef(s.Name, "would have %d containers that write to %s, which ruins a database; keep one or, if the program allows that, add --share-data %s", s.Replicas, place, s.Name)
+		case before == 1 && g.facts.Written[place.Location]:
+			g.report.refusef(s.Name, "would have %d containers that write to %s, which ruins a database; keep one or, if the program allows that, add --share-data %s", s.Replicas, place, s.Name)
 		default:
-			p.warnf(s.Name, "has %d containers that write to %s, which ruins a database", s.Replicas, place)
+			g.report.warnf(s.Name, "has %d containers that write to %s, which ruins a database", s.Replicas, place)
 		}
 	}
 }
 
 // noteClaims is stored BEFORE any update, and Confirm reads the other groups' claims AFTER that. So of two groups that
 // plan at the same moment, at least one sees the other.
-func (p *planner) noteClaims() {
-	for name, claim := range p.Record.Claims {
+func (g *sharingGuard) noteClaims() {
+	for name, claim := range g.record.Claims {
 		claim.HasEnded = true
-		p.Record.Claims[name] = claim
+		g.record.Claims[name] = claim
 	}
-	for _, s := range p.Services {
-		places := slices.DeleteFunc(p.placesOf(s), func(place spec.Place) bool { return place.ReadOnly || place.IsAnonymous() })
-		delete(p.Record.Claims, s.Name)
+	for _, s := range g.request.Services {
+		places := slices.DeleteFunc(g.places.of(s), func(place spec.Place) bool { return place.ReadOnly || place.IsAnonymous() })
+		delete(g.record.Claims, s.Name)
 		if len(places) > 0 {
-			p.Record.Claims[s.Name] = state.Claim{Places: places}
+			g.record.Claims[s.Name] = state.Claim{Places: places}
 		}
 	}
 }
@@ -125,42 +133,42 @@ func writes(mounts []spec.Place, place spec.Place) bool {
 }
 
 // checkForeignWriters only warns of a directory inside or around another's, as a file manager has it.
-func (p *planner) checkForeignWriters(s spec.Service, place spec.Place) {
+func (g *sharingGuard) checkForeignWriters(s spec.Service, place spec.Place) {
 	isSame := func(u use) bool { return u.Path == place.Path || u.Location == place.Location } // a volume gets its path when it is created
-	others := slices.DeleteFunc(p.foreignUses(s.Consent.Adopt), func(u use) bool { return u.ReadOnly || !isSame(u) && !spec.Overlap(u.Path, place.Path) })
+	others := slices.DeleteFunc(g.foreignUses(s.Consent.Adopt), func(u use) bool { return u.ReadOnly || !isSame(u) && !spec.Overlap(u.Path, place.Path) })
 	same := slices.IndexFunc(others, isSame)
 	switch {
 	case same >= 0:
-		p.refusef(s.Name, "would write to %s, as %s does; use another name or path, mount it with :ro, or allow both with --share-data %s", place, others[same].user, s.Name)
+		g.report.refusef(s.Name, "would write to %s, as %s does; use another name or path, mount it with :ro, or allow both with --share-data %s", place, others[same].user, s.Name)
 	case len(others) > 0:
-		p.warnf(s.Name, "can write to %s, and %s to %s, which overlap", place, others[0].user, others[0].Place)
+		g.report.warnf(s.Name, "can write to %s, and %s to %s, which overlap", place, others[0].user, others[0].Place)
 	}
 }
 
 // checkReaders refuses a trial after which a reader would no longer see what its writer writes.
-func (p *planner) checkReaders() {
-	for _, writer := range p.Services {
+func (g *sharingGuard) checkReaders() {
+	for _, writer := range g.request.Services {
 		if writer.Once || writer.Consent.SplitData {
 			continue
 		}
-		for _, old := range p.facts.Record.Data[writer.Name].Places {
+		for _, old := range g.facts.Record.Data[writer.Name].Places {
 			next, goesOn := writer.MountAt(old.Target)
 			if old.ReadOnly || !goesOn || next.ReadOnly || next.Kind != spec.Named {
 				continue
 			}
-			if writer.Changed && !writes(p.placesOf(writer), old) {
-				p.refuseForeignReaders(writer.Name, old)
+			if writer.Changed && !writes(g.places.of(writer), old) {
+				g.refuseForeignReaders(writer.Name, old)
 			}
-			if !p.Partial { // in which the other of the two may change later
-				p.refuseSplit(writer, old)
+			if !g.request.Partial { // in which the other of the two may change later
+				g.refuseSplit(writer, old)
 			}
 		}
 	}
 }
 
-func (p *planner) refuseSplit(writer spec.Service, old spec.Place) {
-	for _, c := range p.containers {
-		reader, stays := p.Find(c.Service)
+func (g *sharingGuard) refuseSplit(writer spec.Service, old spec.Place) {
+	for _, c := range g.containers.remaining {
+		reader, stays := g.request.Find(c.Service)
 		if !stays || reader.Name == writer.Name || reader.Consent.SplitData || !reader.Changed && !writer.Changed {
 			continue
 		}
@@ -170,50 +178,50 @@ func (p *planner) refuseSplit(writer spec.Service, old spec.Place) {
 			if !didRead || !goesOn || next.Kind != spec.Named {
 				continue
 			}
-			if !slices.ContainsFunc(p.placesOf(writer), func(place spec.Place) bool { return spec.Overlap(place.Path, next.Path) }) {
-				p.refusef(reader.Name, "would no longer see at %s what service %s writes; give both the same mount, or separate them with --split-data %s", had.Target, writer.Name, reader.Name)
+			if !slices.ContainsFunc(g.places.of(writer), func(place spec.Place) bool { return spec.Overlap(place.Path, next.Path) }) {
+				g.report.refusef(reader.Name, "would no longer see at %s what service %s writes; give both the same mount, or separate them with --split-data %s", had.Target, writer.Name, reader.Name)
 			}
 		}
 	}
 }
 
-func (p *planner) refuseForeignReaders(writer string, place spec.Place) {
-	for _, u := range p.foreignUses("") {
+func (g *sharingGuard) refuseForeignReaders(writer string, place spec.Place) {
+	for _, u := range g.foreignUses("") {
 		if u.ReadOnly && spec.IsBelow(place.Path, u.Path) {
-			p.refusef(writer, "would leave %s, which %s reads; change or stop that first, or separate them with --split-data %s", place, u.user, writer)
+			g.report.refusef(writer, "would leave %s, which %s reads; change or stop that first, or separate them with --split-data %s", place, u.user, writer)
 			return
 		}
 	}
 }
 
 // checkLeaving also finds the data that no Compose file shows, such as a config file that its service saves to.
-func (p *planner) checkLeaving(name string, consent project.Consent) {
-	for _, place := range p.Record.Data[name].Places {
+func (g *sharingGuard) checkLeaving(name string, consent project.Consent) {
+	for _, place := range g.record.Data[name].Places {
 		if place.ReadOnly {
 			continue
 		}
-		if !consent.EmptyVolumes && !consent.Arriving && p.isWritten(place) {
-			p.refusef(name, "would move to another node without what it wrote to %s; keep it here, or give that up with --empty-volumes %s", place, name)
+		if !consent.EmptyVolumes && !consent.Arriving && g.places.isWritten(place) {
+			g.report.refusef(name, "would move to another node without what it wrote to %s; keep it here, or give that up with --empty-volumes %s", place, name)
 		}
 		if !consent.SplitData {
-			p.refuseForeignReaders(name, place)
+			g.refuseForeignReaders(name, place)
 		}
 	}
 }
 
 // followWriters gives a reader the place that its writer keeps instead of the requested one.
-func (p *planner) followWriters(requested []spec.Service) {
+func (g *sharingGuard) followWriters(requested []spec.Service) {
 	for i, writer := range requested {
 		for _, asked := range writer.Mounts {
-			got, _ := p.Services[i].MountAt(asked.Target)
+			got, _ := g.request.Services[i].MountAt(asked.Target)
 			if asked.ReadOnly || asked.Location == "" || got.Location == "" || got.Location == asked.Location {
 				continue
 			}
-			for j, reader := range p.Services {
+			for j, reader := range g.request.Services {
 				for _, m := range reader.Mounts {
 					if m.ReadOnly && m.Location == asked.Location {
 						got.Target, got.ReadOnly = m.Target, true
-						p.Services[j] = p.Services[j].Redirect(got.Place)
+						g.request.Services[j] = g.request.Services[j].Redirect(got.Place)
 					}
 				}
 			}

@@ -21,52 +21,61 @@ var ErrNotAssigned = errors.New("the service no longer belongs to this node")
 // Restart plans the restart of all of some containers, or of none. It also does so if the record cannot be read.
 func Restart(f *state.Facts, r project.Restart) (Plan, error) {
 	p := newPlanner(f)
-	p.findMigrations()
-	p.migrating = append(p.migrating, p.containers.Where(func(c *state.Container) bool { return p.isPreparing(c, state.Converting) })...)
+	p.migrations.find()
+	p.migrations.running = append(p.migrations.running, p.containers.remaining.Where(func(c *state.Container) bool { return p.migrations.isPreparing(c, state.Converting) })...)
 	if r.Standby != "" {
-		return p.Plan, p.checkRestart(r.Standby)
+		return p.plan(), p.restarts.check(r.Standby)
 	}
 	for _, name := range r.Containers {
-		at := slices.IndexFunc(p.containers, func(c *state.Container) bool { return c.Name == name })
+		at := slices.IndexFunc(p.containers.remaining, func(c *state.Container) bool { return c.Name == name })
 		if at < 0 && r.SkipsIdle {
 			continue
 		}
 		if at < 0 {
 			return Plan{}, fmt.Errorf("the container %s has just been replaced or removed; run the command again", name)
 		}
-		c := p.containers[at]
-		s, isWanted := p.Find(c.Service)
-		if isWanted && s.IsStopped() || p.isWaitingSuccessor(c) || r.SkipsIdle && p.isIdle(c) {
+		c := p.containers.remaining[at]
+		s, isWanted := p.request.Find(c.Service)
+		if isWanted && s.IsStopped() || p.restarts.isWaitingSuccessor(c) || r.SkipsIdle && p.restarts.isIdle(c) {
 			continue
 		}
-		if err := p.checkRestart(c.Service); err != nil {
+		if err := p.restarts.check(c.Service); err != nil {
 			return Plan{}, err
 		}
 		if c.Condition == condition.Created { // whoever has created it records the start first
 			return Plan{}, BusyError{fmt.Errorf("service %s has not been started yet; 'appctl start -p %s' starts it", c.Service, f.Local.Group)}
 		}
-		p.Prepare = append(p.Prepare, Cycle{c})
+		p.ops.prepare = append(p.ops.prepare, Cycle{c})
 	}
-	return p.Plan, nil
+	return p.plan(), nil
 }
 
-// checkRestart returns what is in the way of a service's restart.
-func (p *planner) checkRestart(service string) error {
-	if p.facts.Hold.Has(service) {
-		return BusyError{p.facts.Hold.Explain(p.facts.Local.Group, service)}
+// A restartGuard says which containers may be restarted now.
+type restartGuard struct {
+	facts      *state.Facts
+	record     *state.Record
+	request    *request
+	containers *containerView
+	migrations *migrationGuard
+}
+
+// check returns what is in the way of a service's restart.
+func (g *restartGuard) check(service string) error {
+	if g.facts.Hold.Has(service) {
+		return BusyError{g.facts.Hold.Explain(g.facts.Local.Group, service)}
 	}
-	if c := p.protector(service); c != nil {
+	if c := g.migrations.protector(service); c != nil {
 		return StillMigrating(c)
 	}
-	if !p.Record.Runs[service].IsMigration {
+	if !g.record.Runs[service].IsMigration {
 		return nil
 	}
-	if len(p.migrating) > 0 { // two must not run at once
-		return StillMigrating(p.migrating[0])
+	if len(g.migrations.running) > 0 { // two must not run at once
+		return StillMigrating(g.migrations.running[0])
 	}
-	trial := p.Record.Trial
+	trial := g.record.Trial
 	isOnTrial := !trial.Began.IsZero() && trial.ReadySince.IsZero() && !trial.Reverted
-	for _, r := range p.Record.Restores {
+	for _, r := range g.record.Restores {
 		isOnTrial = isOnTrial || r.Phase == state.Staged || r.Phase == state.Installed
 	}
 	if isOnTrial { // which would replace the migration, or swap the data under it
@@ -76,20 +85,20 @@ func (p *planner) checkRestart(service string) error {
 }
 
 // isWaitingSuccessor reports whether a container must not start before its predecessor has stopped.
-func (p *planner) isWaitingSuccessor(c *state.Container) bool {
-	s, isWanted := p.Find(c.Service)
+func (g *restartGuard) isWaitingSuccessor(c *state.Container) bool {
+	s, isWanted := g.request.Find(c.Service)
 	if !isWanted {
 		s = spec.Service{Service: &project.Service{Name: c.Service}}
 	}
-	return !c.IsActive && slices.ContainsFunc(p.containers.Handovers(s), func(h state.Handover) bool { return h.New == c })
+	return !c.IsActive && slices.ContainsFunc(g.containers.remaining.Handovers(s), func(h state.Handover) bool { return h.New == c })
 }
 
 // isIdle reports whether a container has no use for a new secret. The old value may be why one has crashed or could not start.
-func (p *planner) isIdle(c *state.Container) bool {
-	if p.Record.Runs[c.Service].IsMigration { // it runs once for a revision
+func (g *restartGuard) isIdle(c *state.Container) bool {
+	if g.record.Runs[c.Service].IsMigration { // it runs once for a revision
 		return true
 	}
-	hasCrashed := slices.ContainsFunc(p.facts.Engine.Containers, func(found container.InspectResponse) bool {
+	hasCrashed := slices.ContainsFunc(g.facts.Engine.Containers, func(found container.InspectResponse) bool {
 		return found.ID == c.ID && condition.Crashed(found)
 	})
 	return !c.IsActive && c.Condition != condition.CannotStart && !hasCrashed

@@ -11,25 +11,37 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
-// This file says what people are shown of a plan.
+// A stepWriter says what people are shown of a plan.
+type stepWriter struct {
+	facts      *state.Facts
+	request    *request
+	report     *report
+	containers *containerView
+	comparison *comparer
+	places     *placeFinder
+	disks      *diskGuard
+	networks   *networkPlanner
+
+	shown []project.Problem
+}
 
 // classify sets the action of an update, and whether it has downtime.
-func (p *planner) classify(u *Update, actions map[string]project.Action) {
+func (w *stepWriter) classify(u *Update, actions map[string]project.Action) {
 	s := u.Service
-	own := p.containers.Of(s.Name)
+	own := w.containers.remaining.Of(s.Name)
 	losesHost := slices.ContainsFunc(s.Hosts, func(host string) bool { return actions[host] == project.Replace || actions[host] == project.Create })
 	lacksVolumes := len(u.Remove) > max(0, len(own)-s.Replicas)
 	isStopped := s.Lock == nil && len(own.Active()) < len(own) // a standby's unit starts it
 	switch {
 	case s.Once:
 		u.Step.Action = project.Migrate
-	case p.losesContainers(s.Name):
+	case w.containers.losesContainers(s.Name):
 		u.Step.Action = project.Replace
-	case len(own) == 0 && s.Replicas == 0 && !p.changes(s):
+	case len(own) == 0 && s.Replicas == 0 && !w.request.changes(s):
 		u.Step.Action = project.Keep
 	case len(own) == 0:
 		u.Step.Action = project.Create
-	case !p.isCurrent(s), u.Force, losesHost, lacksVolumes:
+	case !w.comparison.isCurrent(s), u.Force, losesHost, lacksVolumes:
 		u.Step.Action = project.Replace
 	case len(own) != s.Replicas:
 		u.Step.Action = project.Scale
@@ -40,29 +52,29 @@ func (p *planner) classify(u *Update, actions map[string]project.Action) {
 	}
 	anotherServes := u.Order == spec.StartFirst || u.Order == spec.OneByOne && min(len(own.Active()), s.Replicas) > 1
 	stops := u.Step.Action == project.Replace && !anotherServes || len(u.Stop) > 0 || s.Replicas == 0
-	u.Step.Downtime = stops && len(p.facts.Containers.Of(s.Name).Active()) > 0
+	u.Step.Downtime = stops && len(w.facts.Containers.Of(s.Name).Active()) > 0
 }
 
-func (p *planner) describeData(s spec.Service) (all []project.Data) {
-	if !p.Preview {
+func (w *stepWriter) describeData(s spec.Service) (all []project.Data) {
+	if !w.request.Preview {
 		return nil
 	}
-	requested, _ := p.facts.Find(s.Name) // whose names count, also for a place that is adopted or inherited
-	for _, place := range p.placesOf(s) {
-		if p.isWritten(place) || !place.ReadOnly {
-			all = append(all, p.describe(requested, place))
+	requested, _ := w.facts.Find(s.Name) // whose names count, also for a place that is adopted or inherited
+	for _, place := range w.places.of(s) {
+		if w.places.isWritten(place) || !place.ReadOnly {
+			all = append(all, w.describe(requested, place))
 		}
 	}
 	return all
 }
 
 // describe names a place as a definition of its service names the mount at that target.
-func (p *planner) describe(s spec.Service, place spec.Place) project.Data {
+func (w *stepWriter) describe(s spec.Service, place spec.Place) project.Data {
 	named := place
 	if m, isMounted := s.MountAt(place.Target); isMounted && (m.Kind == spec.Named || m.Kind == spec.Inherited) {
 		named = m.Place
 	}
-	d := project.Data{Name: s.DataName(named), Target: place.Target, ReadOnly: place.ReadOnly, Written: p.isWritten(place)}
+	d := project.Data{Name: s.DataName(named), Target: place.Target, ReadOnly: place.ReadOnly, Written: w.places.isWritten(place)}
 	if name := s.DataName(place); name != d.Name {
 		d.RealName = name
 	}
@@ -70,34 +82,34 @@ func (p *planner) describe(s spec.Service, place spec.Place) project.Data {
 }
 
 // describeLeft returns project.Step.Leaves. It goes by the record as it was BEFORE the plan gave anything up.
-func (p *planner) describeLeft(service string) (all []project.Data) {
-	if !p.Preview || p.Leaving[service].Arriving {
+func (w *stepWriter) describeLeft(service string) (all []project.Data) {
+	if !w.request.Preview || w.request.Leaving[service].Arriving {
 		return nil
 	}
-	left := state.Without(p.facts.Record.Data[service].Places, func(place spec.Place) bool {
-		return slices.ContainsFunc(p.Services, func(s spec.Service) bool { return writes(p.placesOf(s), place) })
+	left := state.Without(w.facts.Record.Data[service].Places, func(place spec.Place) bool {
+		return slices.ContainsFunc(w.request.Services, func(s spec.Service) bool { return writes(w.places.of(s), place) })
 	})
-	if s, stays := p.Find(service); stays {
+	if s, stays := w.request.Find(service); stays {
 		left = nil
-		for _, l := range newPlanner(p.facts).leftBehind(s) {
+		for _, l := range newPlanner(w.facts).losses.leftBehind(s) {
 			if l.owner == service {
 				left = append(left, l.Place)
 			}
 		}
 	}
 	for _, place := range left {
-		if p.isWritten(place) {
-			all = append(all, p.describe(p.facts.Definition(service), place))
+		if w.places.isWritten(place) {
+			all = append(all, w.describe(w.facts.Definition(service), place))
 		}
 	}
 	return all
 }
 
-func (p *planner) show(service string, step project.Step, order spec.Order) {
-	step.Leaves = p.describeLeft(service)
-	p.checkStray(service)
+func (w *stepWriter) show(service string, step project.Step, order spec.Order) {
+	step.Leaves = w.describeLeft(service)
+	w.disks.checkStray(service)
 	text := describeAction(step.Action, order)
-	s, _ := p.facts.Find(service)
+	s, _ := w.facts.Find(service)
 	switch {
 	case step.Action == project.Scale && s.IsStopped():
 		text = "is stopped"
@@ -108,7 +120,7 @@ func (p *planner) show(service string, step project.Step, order spec.Order) {
 	if step.Irreversible != "" && !isOnACopy {
 		text += "; that cannot be undone, because " + step.Irreversible
 	}
-	p.Steps = append(p.Steps, project.Problem{Service: service, Text: text, Step: &step})
+	w.shown = append(w.shown, project.Problem{Service: service, Text: text, Step: &step})
 }
 
 func describeAction(action project.Action, order spec.Order) string {
@@ -132,39 +144,39 @@ func describeAction(action project.Action, order spec.Order) string {
 }
 
 // checkEdits warns of what was changed by hand in a container that stays. Compose does not notice that.
-func (p *planner) checkEdits(u Update) {
-	if !p.Preview || u.Step.Action == project.Replace || u.Step.Action == project.Migrate {
+func (w *stepWriter) checkEdits(u Update) {
+	if !w.request.Preview || u.Step.Action == project.Replace || u.Step.Action == project.Migrate {
 		return
 	}
 	const text = "keeps what 'docker %s' did to the container %s; if you remove that container, the node creates it from the file again"
 	s := u.Service
-	for _, c := range p.containers.Of(s.Name) {
-		name := cmp.Or(s.ContainerName, p.facts.Local.Group+"-"+s.Name+"-"+c.Number)
+	for _, c := range w.containers.remaining.Of(s.Name) {
+		name := cmp.Or(s.ContainerName, w.facts.Local.Group+"-"+s.Name+"-"+c.Number)
 		isSuccessor := strings.HasSuffix(c.Name, "_"+name)
 		if c.Name != name && !isSuccessor {
-			p.warnf(s.Name, text, "rename", c.Name)
+			w.report.warnf(s.Name, text, "rename", c.Name)
 		}
 		if c.WasUpdated {
-			p.warnf(s.Name, text, "update", c.Name)
+			w.report.warnf(s.Name, text, "update", c.Name)
 		}
 	}
 }
 
 // checkTraffic warns where requests may be lost although the file asks for no downtime.
-func (p *planner) checkTraffic(u Update, actions map[string]project.Action) {
-	s, own := u.Service, p.facts.Containers.Of(u.Service.Name).Active()
-	for _, other := range p.Services {
+func (w *stepWriter) checkTraffic(u Update, actions map[string]project.Action) {
+	s, own := u.Service, w.facts.Containers.Of(u.Service.Name).Active()
+	for _, other := range w.request.Services {
 		dependsOnIt := slices.ContainsFunc(other.Dependencies, func(d spec.Dependency) bool { return d.Name == s.Name })
-		stays := cmp.Or(actions[other.Name], project.Keep) == project.Keep && len(p.active(other.Name)) > 0
+		stays := cmp.Or(actions[other.Name], project.Keep) == project.Keep && len(w.containers.activeOf(other.Name)) > 0
 		if dependsOnIt && stays && len(own) > s.Replicas {
-			p.warnf(s.Name, "loses containers whose addresses service %s may have resolved once; if so, give its depends_on 'restart: true'", other.Name)
+			w.report.warnf(s.Name, "loses containers whose addresses service %s may have resolved once; if so, give its depends_on 'restart: true'", other.Name)
 		}
 	}
-	if name := p.inheritedName(s); name != "" {
-		p.warnf(s.Name, "takes the name %s to another address; what depends on it is restarted, and any other proxy that resolves names once needs a restart", name)
+	if name := w.networks.inheritedName(s); name != "" {
+		w.report.warnf(s.Name, "takes the name %s to another address; what depends on it is restarted, and any other proxy that resolves names once needs a restart", name)
 	}
-	if files := p.facts.Rewritten[s.Name]; len(files) > 0 && len(own) > 0 && !u.Step.Downtime {
-		p.warnf(s.Name, "sees the change of %s at once, also in its old container, and until the revert if the deploy fails; to avoid that, put the files into the image", describeFiles(files))
+	if files := w.facts.Rewritten[s.Name]; len(files) > 0 && len(own) > 0 && !u.Step.Downtime {
+		w.report.warnf(s.Name, "sees the change of %s at once, also in its old container, and until the revert if the deploy fails; to avoid that, put the files into the image", describeFiles(files))
 	}
 	if s.Order != spec.StartFirst || u.Step.Action != project.Replace || len(own) == 0 {
 		return
@@ -175,12 +187,12 @@ func (p *planner) checkTraffic(u Update, actions map[string]project.Action) {
 	leavesNetwork := s.NetworkMode == "" && slices.ContainsFunc(own[0].Networks, func(name string) bool { return !isOn(s, name) })
 	switch {
 	case u.Step.Downtime:
-		p.warnf(s.Name, risk+"it has to stop first this time: its network is replaced, or it had data or standbys")
+		w.report.warnf(s.Name, risk+"it has to stop first this time: its network is replaced, or it had data or standbys")
 	case leavesNetwork:
-		p.warnf(s.Name, risk+"it leaves a network")
+		w.report.warnf(s.Name, risk+"it leaves a network")
 	case !hasCheck && !hasPort:
-		p.warnf(s.Name, risk+"nothing says when it is ready; give it a healthcheck")
+		w.report.warnf(s.Name, risk+"nothing says when it is ready; give it a healthcheck")
 	case s.StopGrace() < time.Second:
-		p.warnf(s.Name, risk+"its stop_grace_period leaves open connections no time")
+		w.report.warnf(s.Name, risk+"its stop_grace_period leaves open connections no time")
 	}
 }

@@ -65,15 +65,15 @@ func forTransfer(f *state.Facts, places []spec.Place, withReaders bool) (*planne
 	for _, u := range usersOf(f.Others.Active(), places) {
 		switch {
 		case !u.writes && withReaders, u.place.Path == "":
-		case p.isOwn(u.Container):
+		case p.containers.isOwn(u.Container):
 			busy = BusyError{u.inTheWay()}
 		default:
 			return nil, u.inTheWay()
 		}
 	}
-	p.findMigrations()
-	if len(p.migrating) > 0 {
-		busy = BusyError{StillMigrating(p.migrating[0])}
+	p.migrations.find()
+	if len(p.migrations.running) > 0 {
+		busy = BusyError{StillMigrating(p.migrations.running[0])}
 	}
 	return p, busy
 }
@@ -102,8 +102,8 @@ func pause(f *state.Facts, places []spec.Place, hold project.Hold) (Plan, error)
 			writers = slices.Insert(writers, 0, u.Container)
 		}
 	}
-	p.Prepare = []Operation{SetJournal{journal}, SetHold{hold}, Stop{writers}}
-	return p.Plan, nil
+	p.ops.prepare = []Operation{SetJournal{journal}, SetHold{hold}, Stop{writers}}
+	return p.plan(), nil
 }
 
 // Evict holds the requested services for a move of their data. Only noded ends that hold.
@@ -115,7 +115,7 @@ func Evict(f *state.Facts, places []spec.Place, move string) (Plan, error) {
 	}
 	hold := project.Hold{Move: move}
 	for _, s := range f.Services {
-		if writer, place, found := newPlanner(f).laterWriter(s); found { // the other node would not know
+		if writer, place, found := newPlanner(f).upgrades.laterWriter(s); found { // the other node would not know
 			return Plan{}, fmt.Errorf("service %s keeps the image %s, which has written to %s; first set a revision with that image", s.Name, writer.Name, place)
 		}
 		hold.Services = append(hold.Services, s.Name)
@@ -124,15 +124,21 @@ func Evict(f *state.Facts, places []spec.Place, move string) (Plan, error) {
 	if err != nil {
 		return Plan{}, err
 	}
-	p.Prepare = []Operation{SetJournal{f.Journal}} // so that Release follows a crash
-	p.evict(hold)
-	return p.Plan, nil
+	p.ops.prepare = []Operation{SetJournal{f.Journal}} // so that Release follows a crash
+	p.holds.evict(hold)
+	return p.plan(), nil
+}
+
+// A holdPlanner keeps services stopped while their data is copied or replaced.
+type holdPlanner struct {
+	containers *containerView
+	ops        *operationList
 }
 
 // evict removes the containers, because a restart policy or an operator could start one that is only stopped.
-func (p *planner) evict(hold project.Hold) {
-	p.Prepare = append(p.Prepare, SetHold{hold})
-	p.remove(p.containers.Where(func(c *state.Container) bool { return hold.Has(c.Service) }))
+func (p *holdPlanner) evict(hold project.Hold) {
+	p.ops.prepare = append(p.ops.prepare, SetHold{hold})
+	p.ops.remove(p.containers.remaining.Where(func(c *state.Container) bool { return hold.Has(c.Service) }))
 }
 
 // Install replaces all of some data or, after a power cut too, none. The next turn or repair starts the services that use it.
@@ -149,13 +155,13 @@ func Install(f *state.Facts, arrivals []state.Arrival, swaps []state.Swap) (Plan
 	for _, u := range usersOf(f.Containers, places) {
 		hold.Services = append(hold.Services, u.Service)
 	}
-	p.Prepare = []Operation{SetJournal{f.Journal}} // without one, nobody would end the hold after a crash
-	p.evict(hold)
+	p.ops.prepare = []Operation{SetJournal{f.Journal}} // without one, nobody would end the hold after a crash
+	p.holds.evict(hold)
 	journal := f.Journal
 	journal.Swaps, journal.Arrivals = swaps, arrivals
-	p.Prepare = append(p.Prepare, SetJournal{journal})
-	p.release(journal, hold)
-	return p.Plan, nil
+	p.ops.prepare = append(p.ops.prepare, SetJournal{journal})
+	p.holds.release(journal, hold)
+	return p.plan(), nil
 }
 
 // Release does what the journal has: it makes the data whole, and THEN lets the services start.
@@ -165,28 +171,28 @@ func Release(f *state.Facts) (Plan, error) {
 	}
 	p := newPlanner(f)
 	if slices.ContainsFunc(f.Journal.Swaps, func(s state.Swap) bool { return f.Paths[s.Staged].Exists }) {
-		p.evict(f.Hold) // release 0.4.0 may have started them in spite of the hold
+		p.holds.evict(f.Hold) // release 0.4.0 may have started them in spite of the hold
 	}
 	if len(f.Journal.Stopped) == 0 { // an eviction may have ended after a stop, which noded would take for an operator's
-		p.remove(p.containers.Where(func(c *state.Container) bool { return f.Hold.Has(c.Service) && !c.IsActive }))
+		p.ops.remove(p.containers.remaining.Where(func(c *state.Container) bool { return f.Hold.Has(c.Service) && !c.IsActive }))
 	}
-	p.release(f.Journal, f.Hold)
-	return p.Plan, nil
+	p.holds.release(f.Journal, f.Hold)
+	return p.plan(), nil
 }
 
-func (p *planner) release(journal state.Journal, hold project.Hold) {
+func (p *holdPlanner) release(journal state.Journal, hold project.Hold) {
 	var stopped state.Containers
 	for _, id := range journal.Stopped {
-		if c := p.containers.Find(id); c != nil {
+		if c := p.containers.remaining.Find(id); c != nil {
 			stopped = append(stopped, c)
 		}
 	}
-	p.Prepare = append(p.Prepare, Swap{journal}, Resume{stopped}, SetJournal{state.Journal{Staging: journal.Staging, IsOfTurn: journal.IsOfTurn}})
+	p.ops.prepare = append(p.ops.prepare, Swap{journal}, Resume{stopped}, SetJournal{state.Journal{Staging: journal.Staging, IsOfTurn: journal.IsOfTurn}})
 	if hold.Move == "" {
-		p.Prepare = append(p.Prepare, SetHold{})
+		p.ops.prepare = append(p.ops.prepare, SetHold{})
 	}
 	if journal.IsOfTurn {
-		p.Prepare = append(p.Prepare, SetJournal{state.Journal{Staging: journal.Staging}})
+		p.ops.prepare = append(p.ops.prepare, SetJournal{state.Journal{Staging: journal.Staging}})
 	}
 }
 
@@ -196,7 +202,7 @@ func CheckData(f *state.Facts, s spec.Service) error {
 		return f.Unreadable
 	}
 	s.Consent = project.Consent{}
-	if text := newPlanner(f).lostVolume(s); text != "" {
+	if text := newPlanner(f).losses.lostVolume(s); text != "" {
 		return fmt.Errorf("service %s %s", s.Name, text)
 	}
 	return nil
@@ -206,16 +212,16 @@ func CheckData(f *state.Facts, s spec.Service) error {
 func CheckArrival(f *state.Facts) error {
 	p := newPlanner(f)
 	for _, s := range f.Services {
-		if text := p.nameConflict(s); text != "" {
-			p.refusef(s.Name, "%s", text)
+		if text := p.adoption.nameConflict(s); text != "" {
+			p.report.refusef(s.Name, "%s", text)
 		}
 		for _, m := range s.Mounts {
-			if p.readsNothing(m) {
-				p.refusef(s.Name, "reads %s, which this node lacks, and a move does not copy; copy or create it first", m.Source)
+			if p.requirements.readsNothing(m) {
+				p.report.refusef(s.Name, "reads %s, which this node lacks, and a move does not copy; copy or create it first", m.Source)
 			}
 		}
 	}
-	return p.Refusal()
+	return p.plan().Refusal()
 }
 
 // Writers returns those of some containers that can write to some data.

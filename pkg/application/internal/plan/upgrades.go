@@ -10,22 +10,34 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
-// This file keeps an image off the data that a later one has written.
+// An upgradeGuard keeps an image off the data that a later image has written.
+type upgradeGuard struct {
+	facts      *state.Facts
+	record     *state.Record
+	request    *request
+	report     *report
+	containers *containerView
+	comparison *comparer
+	stops      *stopQueue
+	places     *placeFinder
+	arrivals   *arrivalFinder
+	losses     *lossGuard
+}
 
 // isProxy reports whether the group is the proxy for HTTPS. Its data are certificates, which it can get again, so any
 // image may start on them, and one that fails is always reverted.
-func (p *planner) isProxy() bool { return p.facts.Local.Group == project.ProxyGroup }
+func (g *upgradeGuard) isProxy() bool { return g.facts.Local.Group == project.ProxyGroup }
 
 // historyOf finds none for a place that the service only reads.
-func (p *planner) historyOf(s spec.Service, place spec.Place) (state.History, bool) {
-	if place.ReadOnly || s.Once || p.isProxy() || p.Preview && p.arrives(s, place) { // an arrival ends the history
+func (g *upgradeGuard) historyOf(s spec.Service, place spec.Place) (state.History, bool) {
+	if place.ReadOnly || s.Once || g.isProxy() || g.request.Preview && g.arrivals.arrives(s, place) { // an arrival ends the history
 		return state.History{}, false
 	}
-	return p.Record.HistoryOf(place.Location, s.Name, state.Owns(p.Request, s))
+	return g.record.HistoryOf(place.Location, s.Name, state.Owns(g.request.Request, s))
 }
 
-func (p *planner) hasRun(image spec.Image) bool {
-	for _, run := range p.Record.Runs {
+func (g *upgradeGuard) hasRun(image spec.Image) bool {
+	for _, run := range g.record.Runs {
 		if slices.ContainsFunc(run.Images, image.Is) {
 			return true
 		}
@@ -34,22 +46,22 @@ func (p *planner) hasRun(image spec.Image) bool {
 }
 
 // doubtFailedImages is for an image that its trial saw running for a moment, before it refused the data.
-func (p *planner) doubtFailedImages() {
-	for _, name := range p.Record.Trial.NewWriters {
-		if p.facts.UndoesImageOf(name) && !slices.Contains(judge.Working(p.facts.Status), name) {
-			p.Record.SetUnproven(name, true)
+func (g *upgradeGuard) doubtFailedImages() {
+	for _, name := range g.record.Trial.NewWriters {
+		if g.facts.UndoesImageOf(name) && !slices.Contains(judge.Working(g.facts.Status), name) {
+			g.record.SetUnproven(name, true)
 		}
 	}
 }
 
 // laterWriter returns the image that has written some of a service's data since the service's own image ran.
-func (p *planner) laterWriter(s spec.Service) (writer spec.Image, written spec.Place, found bool) {
-	if !p.hasRun(s.Image) { // it is the later one itself
+func (g *upgradeGuard) laterWriter(s spec.Service) (writer spec.Image, written spec.Place, found bool) {
+	if !g.hasRun(s.Image) { // it is the later one itself
 		return writer, written, false
 	}
-	for _, place := range p.placesOf(s) {
-		h, hasHistory := p.historyOf(s, place)
-		isEmpty, isUntouched := !p.facts.Written[place.Location], h.IsUntouched(p.facts.Stamps[place.Location])
+	for _, place := range g.places.of(s) {
+		h, hasHistory := g.historyOf(s, place)
+		isEmpty, isUntouched := !g.facts.Written[place.Location], h.IsUntouched(g.facts.Stamps[place.Location])
 		mayHaveRefusedIt := isUntouched && h.IsUnproven && !h.Fits(s.Image)
 		if !hasHistory || h.Image.Is(s.Image) && !mayHaveRefusedIt {
 			continue
@@ -57,14 +69,14 @@ func (p *planner) laterWriter(s spec.Service) (writer spec.Image, written spec.P
 		if !isEmpty && !isUntouched {
 			return h.Image, place, true
 		}
-		running := p.active(h.Service).Where(func(c *state.Container) bool { return c.Image.Is(h.Image) })
+		running := g.containers.activeOf(h.Service).Where(func(c *state.Container) bool { return c.Image.Is(h.Image) })
 		fits := isEmpty || h.Fits(s.Image)
 		staysAnyway := !fits && h.Before[0].Is(h.Image)
 		if staysAnyway {
 			return h.Image, place, true
 		}
 		if len(running) > 0 {
-			p.awaitsStop(running) // and until it has stopped, it may write
+			g.stops.awaitsStop(running) // and until it has stopped, it may write
 			return h.Image, place, true
 		}
 		if !fits {
@@ -75,12 +87,12 @@ func (p *planner) laterWriter(s spec.Service) (writer spec.Image, written spec.P
 }
 
 // isSettled reports whether the revision in effect has a service's image, under this name or under one that now goes.
-func (p *planner) isSettled(s spec.Service) bool {
-	if image, hasName := p.Record.Settled[s.Name]; hasName {
+func (g *upgradeGuard) isSettled(s spec.Service) bool {
+	if image, hasName := g.record.Settled[s.Name]; hasName {
 		return image.Is(s.Image)
 	}
-	for name, image := range p.Record.Settled {
-		if !p.Includes(name) && image.Is(s.Image) {
+	for name, image := range g.record.Settled {
+		if !g.request.Includes(name) && image.Is(s.Image) {
 			return true
 		}
 	}
@@ -88,68 +100,68 @@ func (p *planner) isSettled(s spec.Service) bool {
 }
 
 // guardImage returns a service with the image that may start on its data.
-func (p *planner) guardImage(s spec.Service) spec.Service {
-	run := p.Record.Runs[s.Name]
-	writer, place, found := p.laterWriter(s)
-	h, _ := p.historyOf(s, place)
+func (g *upgradeGuard) guardImage(s spec.Service) spec.Service {
+	run := g.record.Runs[s.Name]
+	writer, place, found := g.laterWriter(s)
+	h, _ := g.historyOf(s, place)
 	// After a failed revision, a file that still names the old image does not ask for a change of the image.
-	namesOldImage := p.Record.Runs[h.Service].KeepsImage || s.Limits.IsReturning || p.isSettled(s)
-	isRedefined := p.changes(s) && !p.rescales(s)
+	namesOldImage := g.record.Runs[h.Service].KeepsImage || s.Limits.IsReturning || g.isSettled(s)
+	isRedefined := g.request.changes(s) && !g.request.rescales(s)
 	isAskedFor := isRedefined && (!namesOldImage || s.Consent.Downgrade)
 	if keeps := found && !isAskedFor; keeps != run.KeepsImage {
 		run.KeepsImage = keeps
-		p.Record.Runs[s.Name] = run
+		g.record.Runs[s.Name] = run
 	}
 	const waysOn = "deploy a revision with that image, restore a backup, or start the earlier image on that data with --downgrade"
 	switch {
 	case isAskedFor:
 	case !found:
-		delete(p.Record.KeptParts, s.Name)
+		delete(g.record.KeptParts, s.Name)
 	case isRedefined:
-		p.refusef(s.Name, "would go back to an earlier image, although %s has written to %s; %s %s", writer.Name, place, waysOn, s.Name)
+		g.report.refusef(s.Name, "would go back to an earlier image, although %s has written to %s; %s %s", writer.Name, place, waysOn, s.Name)
 	default:
-		p.notef(s.Name, "keeps the image %s, which has written to %s; %s %s", writer.Name, place, waysOn, s.Name)
-		return p.withImage(s, writer)
+		g.report.notef(s.Name, "keeps the image %s, which has written to %s; %s %s", writer.Name, place, waysOn, s.Name)
+		return g.withImage(s, writer)
 	}
 	return s
 }
 
 // checkOutdatedVolumes is about an anonymous volume that an earlier image has declared, and that a later revision has
 // left. The node hands it back to that image, which would then serve the data of that time.
-func (p *planner) checkOutdatedVolumes(s spec.Service) {
-	current := p.facts.Record.Data[s.Name]
-	for _, old := range p.placesOf(s) {
-		if !old.IsAnonymous() || !p.facts.Written[old.Location] || current.Has(old.Location) || s.Once {
+func (g *upgradeGuard) checkOutdatedVolumes(s spec.Service) {
+	current := g.facts.Record.Data[s.Name]
+	for _, old := range g.places.of(s) {
+		if !old.IsAnonymous() || !g.facts.Written[old.Location] || current.Has(old.Location) || s.Once {
 			continue
 		}
 		at := slices.IndexFunc(current.Places, func(since spec.Place) bool {
-			return since.Target != old.Target && spec.Overlap(since.Target, old.Target) && !since.ReadOnly && p.facts.Written[since.Location]
+			return since.Target != old.Target && spec.Overlap(since.Target, old.Target) && !since.ReadOnly && g.facts.Written[since.Location]
 		})
 		const outdated = "%s back at %s, which lacks what it has written to %s since"
 		switch isAgreed := s.Consent.Downgrade || s.Consent.EmptyVolumes || s.Limits.IsReturning; {
-		case at < 0, p.isReplaced(s, current.Places[at]):
+		case at < 0, g.arrivals.isReplaced(s, current.Places[at]):
 		case isAgreed:
-			p.warnf(s.Name, "gets "+outdated, old, old.Target, current.Places[at])
+			g.report.warnf(s.Name, "gets "+outdated, old, old.Target, current.Places[at])
 		default:
-			p.refusef(s.Name, "would get "+outdated+"; keep the present image, or go back to that older data with --downgrade %s", old, old.Target, current.Places[at], s.Name)
+			g.report.refusef(s.Name, "would get "+outdated+"; keep the present image, or go back to that older data with --downgrade %s", old, old.Target, current.Places[at], s.Name)
 		}
 	}
 }
 
 // withImage keeps the whole definition that has worked with an image, which may need other settings than the
 // earlier one. If there is none, all but the image is reverted.
-func (p *planner) withImage(s spec.Service, image spec.Image) spec.Service {
+func (g *upgradeGuard) withImage(s spec.Service, image spec.Image) spec.Service {
 	s.InPlaceOf = s.Part
-	candidates := []string{p.Record.KeptParts[s.Name]}
-	if p.isRecorded(s) && slices.Contains(judge.Working(p.facts.Status), s.Name) {
-		candidates = append(candidates, p.Record.Runs[s.Name].Part)
+	candidates := []string{g.record.KeptParts[s.Name]}
+	if g.comparison.isRecorded(s) && slices.Contains(judge.Working(g.facts.Status), s.Name) {
+		candidates = append(candidates, g.record.Runs[s.Name].Part)
 	}
 	for _, id := range candidates {
-		kept, exists := p.facts.Parts[id]
+		kept, exists := g.facts.Parts[id]
 		if exists && kept.Image.Is(image) && fitsInPlaceOf(kept, s) {
-			p.Record.KeptParts[s.Name] = id
+			g.record.KeptParts[s.Name] = id
 			kept.Balanced, kept.InPlaceOf = s.Balanced, s.Part
-			return p.keepData(WithAdopted(p.facts.Request, p.Record, kept))
+			return g.losses.keepData(WithAdopted(g.facts.Request, *g.record, kept))
 		}
 	}
 	s.Image = image
@@ -164,9 +176,9 @@ func fitsInPlaceOf(a, b spec.Service) bool {
 }
 
 // keepImageName leaves a service the name that it has for its image, because another would replace its containers.
-func (p *planner) keepImageName(s spec.Service) spec.Service {
-	for _, c := range p.containers.Of(s.Name) {
-		if c.Image.Is(s.Image) && p.facts.ImageIDs[c.Image.Name] == c.Image.ID {
+func (g *upgradeGuard) keepImageName(s spec.Service) spec.Service {
+	for _, c := range g.containers.remaining.Of(s.Name) {
+		if c.Image.Is(s.Image) && g.facts.ImageIDs[c.Image.Name] == c.Image.ID {
 			s.Image = c.Image
 		}
 	}
