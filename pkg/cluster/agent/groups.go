@@ -8,9 +8,9 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/corebox-os/corebox/pkg/cluster/group"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/autoupdate"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/coordinator"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/follower"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/group/run"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/nodeapi"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 )
@@ -34,7 +34,7 @@ func runRollouts(ctx context.Context, env *Env) error {
 	var images sync.WaitGroup
 	defer images.Wait()
 	images.Go(func() { depot(env, store).KeepImages(ctx) })
-	images.Go(func() { run.AutoUpdate(ctx, store, nodeapi.DialerOf(access), env.Name, env.Log) })
+	images.Go(func() { autoupdate.Run(ctx, store, nodeapi.DialerOf(access), env.Name, env.Log) })
 	coordinator.Run(ctx, store, env.Name, leaseTTL, env.Log)
 	return nil
 }

@@ -8,9 +8,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/autoupdate"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/keys"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/plan"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/group/run"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/storetest"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/testbed/need"
@@ -130,7 +130,7 @@ func TestASecondTryOfAnUpgradePutsNoSnapshotInDoubt(t *testing.T) {
 // followTags starts auto-update, which looks at one tag in 20 seconds.
 func (c *cluster) followTags() (warnings func() string) {
 	need.Long(c.t)
-	c.running.Go(func() { run.AutoUpdate(c.t.Context(), c.store, c, "n1", storetest.Quiet()) })
+	c.running.Go(func() { autoupdate.Run(c.t.Context(), c.store, c, "n1", storetest.Quiet()) })
 	return func() string {
 		text, _ := keys.Get(c.t.Context(), c.store, layout.ImageWarnings+"shop") // it is asked again
 		return string(text)

@@ -7,7 +7,6 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/group/autoupdate"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/catalog"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/plan"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
@@ -168,7 +167,7 @@ func (c *Catalog) Reports(ctx context.Context, group string) ([]ServiceReport, e
 
 // MovedTags returns a sentence for each service whose tag has moved, or cannot be checked.
 func (c *Catalog) MovedTags(ctx context.Context, name string) (notes []string, err error) {
-	found, err := autoupdate.MovedTags(ctx, c.get(), name)
+	found, err := c.get().MovedTags(ctx, name)
 	for _, f := range found {
 		notes = append(notes, f.Error())
 	}

@@ -6,7 +6,6 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/group/autoupdate"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/catalog"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/gateway"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/plan"
@@ -43,7 +42,7 @@ func (c *Catalog) Read(ctx context.Context, name string, s Source) (Draft, error
 func (c *Catalog) ReadApplication(ctx context.Context, name string, s Source, node string) (Draft, error) {
 	d, err := c.get().ReadApplication(ctx, name, plan.Source(s), node, c.consents())
 	if err == nil {
-		autoupdate.WarnOfTried(ctx, c.get(), d)
+		c.get().WarnOfTried(ctx, d)
 	}
 	return c.out(d, err)
 }

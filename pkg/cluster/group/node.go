@@ -9,10 +9,10 @@ import (
 	"github.com/sirupsen/logrus"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/autoupdate"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/depot"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/follower"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/records"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/group/run"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/nodeapi"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
@@ -102,5 +102,5 @@ func DefinitionOf(ctx context.Context, store clientv3.KV, group, document string
 // AutoUpdate follows the tags of the services that ask for it, until ctx ends. It runs on every replica, with the operator role.
 func AutoUpdate(ctx context.Context, store clientv3.KV, node string) {
 	nodes := nodeapi.DialerOf(local.FindRoot().Access(local.OperatorFile))
-	run.AutoUpdate(ctx, store, nodes, node, logrus.NewEntry(logrus.StandardLogger()))
+	autoupdate.Run(ctx, store, nodes, node, logrus.NewEntry(logrus.StandardLogger()))
 }

@@ -11,7 +11,6 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/group/autoupdate"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/catalog"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/nodeapi"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
@@ -125,7 +124,7 @@ func (s survey) readCatalog(ctx context.Context, f *facts) *catalog.Catalog {
 
 func (s survey) movedTags(ctx context.Context, f *facts, c *catalog.Catalog) []finding.Finding {
 	defer s.takeSlot()()
-	warnings, err := autoupdate.MovedTags(ctx, c, f.Name)
+	warnings, err := c.MovedTags(ctx, f.Name)
 	if err != nil {
 		return []finding.Finding{f.cannotLook("cannot tell whether its tags have moved: %v", err)}
 	}

@@ -1,5 +1,7 @@
 //go:build !client
 
+// Package autoupdate gives new images to the services that follow their tags. It runs in noded on each replica, where
+// package agent starts it, and acts only on the coordinator. It plans and backs up with the workstation's packages.
 package autoupdate
 
 import (
@@ -12,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/sirupsen/logrus"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
@@ -19,6 +22,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/keys"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/plan"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/records"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/nodeapi"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/cron"
@@ -30,7 +34,7 @@ import (
 
 const (
 	autoUpdateInterval = 20 * time.Second
-	// lookupRetry replaces a longer schedule after lookupFailed.
+	// lookupRetry replaces a longer schedule after catalog.LookupFailed.
 	lookupRetry   = time.Hour
 	notTriedAgain = "its tag has moved to an image that has failed or was rolled back, and is not tried again; this warning ends when the tag moves on, or with a deploy without auto-update"
 	// autoUpdateNote is followed by the names of the services.
@@ -46,13 +50,23 @@ var errUnsaved = errors.New("its tag has moved, and it is not updated, because t
 type autoUpdater struct {
 	store    clientv3.KV
 	node     string
-	save     Saver
+	save     saver
 	projects map[string][]project.Service // by the digests of their documents; nil if no service has opted in
 }
 
+// A saver takes the backups before a draft is stored, and returns the draft's cause with their snapshot.
+type saver func(context.Context, *catalog.Catalog, catalog.Draft) (project.Cause, error)
+
+// tags is one round's look at the tags of a group.
+type tags struct {
+	*catalog.Catalog
+	store clientv3.KV
+	save  saver
+}
+
 // Run runs on each replica until ctx ends, and acts on the one that coordinates.
-func Run(ctx context.Context, store clientv3.KV, node string, save Saver) {
-	u := autoUpdater{store: store, node: node, save: save}
+func Run(ctx context.Context, store clientv3.KV, nodes nodeapi.Transport, node string, log *logrus.Entry) {
+	u := autoUpdater{store: store, node: node, save: saverOn(nodes, log)}
 	for clock.Sleep(ctx, autoUpdateInterval) {
 		_ = u.round(ctx, time.Now()) // the node reports a store that is away
 	}
@@ -70,7 +84,7 @@ func (u *autoUpdater) round(ctx context.Context, now time.Time) error {
 	}
 	projects := map[string][]project.Service{}
 	for name, state := range m.Rollouts {
-		c := tags{Catalog: catalog.New(m, u.store), save: u.save}
+		c := tags{Catalog: catalog.New(m, u.store), store: u.store, save: u.save}
 		services, err := u.servicesOf(ctx, c, name, state.Stable)
 		if err != nil { // its nodes report a damaged project
 			continue
@@ -81,7 +95,7 @@ func (u *autoUpdater) round(ctx context.Context, now time.Time) error {
 		}
 	}
 	u.projects = projects
-	if err := u.sweep(ctx, m, tagChecks); err != nil {
+	if err := u.sweep(ctx, m, catalog.TagChecks); err != nil {
 		return err
 	}
 	return u.sweep(ctx, m, layout.ImageWarnings)
@@ -125,7 +139,7 @@ func (c tags) storeWarnings(ctx context.Context, name string, warnings map[strin
 		return nil
 	}
 	value, _ := json.Marshal(warnings) // strings always encode
-	_, err := keys.Commit(ctx, c.Store(), nil, clientv3.OpPut(layout.ImageWarnings+name, string(value)))
+	_, err := keys.Commit(ctx, c.store, nil, clientv3.OpPut(layout.ImageWarnings+name, string(value)))
 	return err
 }
 
@@ -168,28 +182,28 @@ func (u *autoUpdater) servicesOf(ctx context.Context, c tags, name string, r rol
 }
 
 // checkTags takes the stable revision's services. It takes one tag at a time, so that a bad image does not condemn a good one.
-func (c tags) checkTags(ctx context.Context, name string, services []project.Service, now time.Time) (map[string]tagCheck, error) {
-	checks, err := c.readTagChecks(ctx, name)
+func (c tags) checkTags(ctx context.Context, name string, services []project.Service, now time.Time) (map[string]catalog.TagCheck, error) {
+	checks, err := c.ReadTagChecks(ctx, name)
 	if err != nil {
 		return nil, err
 	}
 	for _, s := range services {
 		if _, isKnown := checks[s.Name]; !isKnown && followsTag(s) {
-			checks[s.Name] = tagCheck{At: c.Rollouts[name].Stable.Time}
+			checks[s.Name] = catalog.TagCheck{At: c.Rollouts[name].Stable.Time}
 		}
 	}
 	due := dueServices(services, checks, now)
 	if len(due) == 0 || !c.mayUpdateUnattended(name) {
 		return checks, nil
 	}
-	lookups, err := c.lookUp(ctx, due, project.LoadRequest{LookUpWithin: time.Minute})
+	lookups, err := c.LookUp(ctx, due, project.LoadRequest{LookUpWithin: time.Minute})
 	if err != nil {
 		return checks, err
 	}
 	found := lookups[due[0].Tag()]
 	var takers []string
 	for _, s := range due {
-		check, takes := checks[s.Name].next(s, found, c.obstacle(ctx, name, s.Name, found), c.pastDigests(ctx, name, s.Name))
+		check, takes := nextCheck(checks[s.Name], s, found, c.obstacle(ctx, name, s.Name, found), c.pastDigests(ctx, name, s.Name))
 		check.At = now
 		checks[s.Name] = check
 		if takes {
@@ -201,22 +215,22 @@ func (c tags) checkTags(ctx context.Context, name string, services []project.Ser
 		return nil, failure
 	}
 	for _, taker := range takers {
-		checks[taker] = checks[taker].after(due[0].WithImage(found.Image).ImageDigest(), failure)
+		checks[taker] = afterAttempt(checks[taker], due[0].WithImage(found.Image).ImageDigest(), failure)
 	}
 	value, _ := json.Marshal(checks) // no field can fail
-	_, err = keys.Commit(ctx, c.Store(), nil, clientv3.OpPut(tagChecks+name, string(value)))
+	_, err = keys.Commit(ctx, c.store, nil, clientv3.OpPut(catalog.TagChecks+name, string(value)))
 	return checks, err
 }
 
 // dueServices returns some that have one tag.
-func dueServices(services []project.Service, checks map[string]tagCheck, now time.Time) (due []project.Service) {
+func dueServices(services []project.Service, checks map[string]catalog.TagCheck, now time.Time) (due []project.Service) {
 	for _, s := range services {
 		schedule, err := cron.Parse(s.AutoUpdate())
 		if err != nil || !followsTag(s) || len(due) > 0 && s.Tag() != due[0].Tag() {
 			continue
 		}
 		last := checks[s.Name]
-		isRetry := strings.HasPrefix(last.Report, lookupFailed) && now.Sub(last.At) >= lookupRetry
+		isRetry := strings.HasPrefix(last.Report, catalog.LookupFailed) && now.Sub(last.At) >= lookupRetry
 		if isRetry || !schedule.Next(last.At).After(now) {
 			due = append(due, s)
 		}
@@ -236,7 +250,7 @@ func (c tags) mayUpdateUnattended(name string) bool {
 // pastDigests returns those that a service has had in the history, also from an operator.
 func (c tags) pastDigests(ctx context.Context, group, name string) (digests []string) {
 	for _, r := range c.Groups[group].Revisions {
-		m, _ := c.Manifest(ctx, group, r) // tagCheck.Tried has the automatic ones too
+		m, _ := c.Manifest(ctx, group, r) // catalog.TagCheck.Tried has the automatic ones too
 		for _, e := range m.Services {
 			if e.Name == name {
 				s, _ := c.Service(ctx, group, e.Part) // likewise
@@ -247,8 +261,8 @@ func (c tags) pastDigests(ctx context.Context, group, name string) (digests []st
 	return digests
 }
 
-// next decides whether a service takes what its tag stands for now.
-func (t tagCheck) next(s project.Service, found project.Lookup, obstacle string, past []string) (_ tagCheck, takes bool) {
+// nextCheck decides whether a service takes what its tag stands for now.
+func nextCheck(t catalog.TagCheck, s project.Service, found project.Lookup, obstacle string, past []string) (_ catalog.TagCheck, takes bool) {
 	t.Digest, t.Report = s.ImageDigest(), ""
 	switch digest := s.WithImage(found.Image).ImageDigest(); {
 	case found.Failure != "":
@@ -269,11 +283,11 @@ func (t tagCheck) next(s project.Service, found project.Lookup, obstacle string,
 // describeLookupFailure is for a text that everybody can read.
 func describeLookupFailure(s project.Service, failure string) string {
 	cause := project.Redact(redact.URLs(failure), project.HiddenOf("", s))
-	return fmt.Sprintf("%s: %s: %.300s", lookupFailed, s.Tag(), cause)
+	return fmt.Sprintf("%s: %s: %.300s", catalog.LookupFailed, s.Tag(), cause)
 }
 
-// after notes the attempt to store a revision. Its error could quote the project, which not everybody may read.
-func (t tagCheck) after(digest string, failure error) tagCheck {
+// afterAttempt notes the attempt to store a revision. Its error could quote the project, which not everybody may read.
+func afterAttempt(t catalog.TagCheck, digest string, failure error) catalog.TagCheck {
 	switch {
 	case errors.Is(failure, errUnsaved):
 		t.Report = errUnsaved.Error()

@@ -3,7 +3,6 @@ package autoupdate
 import (
 	"encoding/json"
 	"errors"
-	"fmt"
 	"testing"
 	"time"
 
@@ -14,7 +13,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/records"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/storetest"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
@@ -23,9 +21,9 @@ func TestWhichImagesAreTakenUnattended(t *testing.T) {
 		return project.Image{Name: "app:1", Pinned: "app:1@sha256:" + digest, Volumes: volumes}
 	}
 	web := project.Service{Name: "web", Images: []project.Image{image("old")}, Definition: map[string]json.RawMessage{"depends_on": []byte(`{"migrate": {}, "db": {}}`)}}
-	last := tagCheck{}.after("failed", nil).after("new", errors.New("not stored"))
+	last := afterAttempt(afterAttempt(catalog.TagCheck{}, "failed", nil), "new", errors.New("not stored"))
 	takes := func(found project.Lookup, beside project.Service) bool {
-		check, takes := last.next(web, found, web.WhyNewImageIsIrreversible("shop", []project.Service{web, beside}), []string{"earlier"})
+		check, takes := nextCheck(last, web, found, web.WhyNewImageIsIrreversible("shop", []project.Service{web, beside}), []string{"earlier"})
 		require.Equal(t, takes || found.Image.Pinned == web.Images[0].Pinned, check.Report == "")
 		return takes
 	}
@@ -53,9 +51,9 @@ func TestAFailedUpdateHasOneWarningThatOutlastsTheCoordinator(t *testing.T) {
 		Name: "web", Images: []project.Image{{Name: "app:1", Pinned: "app:1@sha256:old"}},
 		Definition: map[string]json.RawMessage{project.AutoUpdateKey: []byte(`"0 0 * * *"`)},
 	}
-	checks, err := json.Marshal(map[string]tagCheck{"web": {At: now, Digest: "old", Report: notTriedAgain}})
+	checks, err := json.Marshal(map[string]catalog.TagCheck{"web": {At: now, Digest: "old", Report: notTriedAgain}})
 	require.NoError(t, err)
-	put(tagChecks+"shop", string(checks))
+	put(catalog.TagChecks+"shop", string(checks))
 	warnings := func(coordinator string, state rollout.Rollout) map[string]string {
 		put(keys.Coordinator, coordinator)
 		put(keys.Rollouts+"shop", records.Encode(state))
@@ -74,17 +72,8 @@ func TestAFailedUpdateHasOneWarningThatOutlastsTheCoordinator(t *testing.T) {
 	require.Empty(t, warnings("a", done))
 }
 
-func TestAdviceOnATagHoldsForEachPullPolicy(t *testing.T) {
-	web := project.Service{Images: []project.Image{{Name: "app:1"}}}
-	db := project.Service{Images: []project.Image{{Name: "db:1"}}, Data: []string{"rows"}}
-	require.Equal(t, "'appctl deploy --pull' takes that", finding.Finding{Remedy: adviseOnTag(catalog.Project{Services: []project.Service{web}}, web, tagCheck{}, 0)}.Error())
-	require.Contains(t, finding.Finding{Remedy: adviseOnTag(catalog.Project{Services: []project.Service{web, db}}, web, tagCheck{}, 0)}.Error(), "--pull, which also updates the services with data")
-}
-
 func TestAFailedLookupHasItsCause(t *testing.T) {
 	web := project.Service{Name: "web", Images: []project.Image{{Name: "registry.test/app:1"}}, Hidden: []string{"hidden-canary"}, Definition: map[string]json.RawMessage{}}
-	check, _ := tagCheck{}.next(web, project.Lookup{Failure: "hidden-canary: connection refused"}, "", nil)
-	c := tags{Catalog: catalog.New(records.New(), nil)}
-	c.Warnings = map[string]map[string]string{"shop": {"image web": check.Report, "image db": notTriedAgain}}
-	require.Equal(t, "["+"image web: "+lookupFailed+": registry.test/app:1: [redacted]: connection refused"+"]", fmt.Sprint(c.failedLookups("shop")))
+	check, _ := nextCheck(catalog.TagCheck{}, web, project.Lookup{Failure: "hidden-canary: connection refused"}, "", nil)
+	require.Equal(t, catalog.LookupFailed+": registry.test/app:1: [redacted]: connection refused", check.Report)
 }

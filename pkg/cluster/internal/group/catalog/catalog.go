@@ -170,12 +170,6 @@ func (c *Catalog) Document(ctx context.Context, name string, r rollout.Revision)
 	return text, nil
 }
 
-// Store returns the caller's way to the store, which for a deployer leads through a replica's gateway.
-func (c *Catalog) Store() clientv3.KV { return c.store }
-
-// Snapshot returns the records.Snapshot of the Catalog's moment.
-func (c *Catalog) Snapshot() clientv3.KV { return c.snapshot }
-
 // Err returns the first failure of the store in reading a document or a part. Many callers go on without one that they
 // cannot read, so that a new revision can repair a damaged project. What they have returned since is then incomplete.
 func (c *Catalog) Err() error { return c.store.failure }

@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/corebox-os/corebox/pkg/cli"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/group/autoupdate"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/catalog"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/plan"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/records"
@@ -133,7 +132,7 @@ func (r *Reader) readSource(ctx context.Context, i plan.Intent) (d catalog.Draft
 			err = r.CheckEnvFile(ctx, d)
 		}
 		if err == nil {
-			autoupdate.WarnOfTried(ctx, r.Catalog, d)
+			r.WarnOfTried(ctx, d)
 		}
 	}
 	d.Consents = i.Overrides

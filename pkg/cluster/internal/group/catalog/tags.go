@@ -1,6 +1,4 @@
-// Package autoupdate compares the images of services with what their tags stand for now. On the replica that coordinates,
-// it also gives new images to the services that have asked for that.
-package autoupdate
+package catalog
 
 import (
 	"context"
@@ -11,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/group/catalog"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/keys"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/plan"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
@@ -20,23 +17,16 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
-// tagChecks + GROUP has a tagCheck by service. Everybody can read it.
-const tagChecks = layout.Rollouts + "tags/"
+// This file compares the images of services with what their tags stand for now.
 
-// lookupFailed begins a report, and is followed by the cause.
-const lookupFailed = "the cluster cannot tell whether its tag has moved"
+// TagChecks + GROUP has a TagCheck by service. Everybody can read it.
+const TagChecks = layout.Rollouts + "tags/"
 
-// A Saver takes the backups before a draft is stored, and returns the draft's cause with their snapshot.
-type Saver func(context.Context, *catalog.Catalog, catalog.Draft) (project.Cause, error)
+// LookupFailed begins a report, and is followed by the cause.
+const LookupFailed = "the cluster cannot tell whether its tag has moved"
 
-// tags adds the methods of this package to a catalog.
-type tags struct {
-	*catalog.Catalog
-	save Saver // only for updates
-}
-
-// A tagCheck is the last look at a service's tag.
-type tagCheck struct {
+// A TagCheck is the last look at a service's tag.
+type TagCheck struct {
 	At     time.Time `json:"at"`
 	Digest string    `json:"digest"`           // that the service had then
 	Report string    `json:"report,omitempty"` // why it has kept that
@@ -44,15 +34,16 @@ type tagCheck struct {
 	Tried []string `json:"tried,omitempty"`
 }
 
-func (c tags) readTagChecks(ctx context.Context, group string) (map[string]tagCheck, error) {
-	value, err := keys.Get(ctx, c.Snapshot(), tagChecks+group)
-	checks := map[string]tagCheck{}
+// ReadTagChecks returns what auto-update has last found, by service.
+func (c *Catalog) ReadTagChecks(ctx context.Context, group string) (map[string]TagCheck, error) {
+	value, err := keys.Get(ctx, c.snapshot, TagChecks+group)
+	checks := map[string]TagCheck{}
 	_ = json.Unmarshal(value, &checks) // there are none at first
 	return checks, err
 }
 
-// lookUp asks the registries what the tags of some services stand for now. It adds their images to the request.
-func (c tags) lookUp(ctx context.Context, services []project.Service, request project.LoadRequest) (map[string]project.Lookup, error) {
+// LookUp asks the registries what the tags of some services stand for now. It adds their images to the request.
+func (c *Catalog) LookUp(ctx context.Context, services []project.Service, request project.LoadRequest) (map[string]project.Lookup, error) {
 	request.Pinned = map[string]project.Image{}
 	for _, s := range services {
 		if s.Tag() != "" {
@@ -65,22 +56,21 @@ func (c tags) lookUp(ctx context.Context, services []project.Service, request pr
 	if name := services[0].RegistryAuth; name != "" {
 		request.Auth = c.SecretValue(ctx, name)
 	}
-	loaded, err := catalog.AskLoader(ctx, request, io.Discard)
+	loaded, err := AskLoader(ctx, request, io.Discard)
 	return loaded.Lookups, err
 }
 
 // MovedTags returns a warning for each service whose tag has moved, or cannot be checked.
-func MovedTags(ctx context.Context, groups *catalog.Catalog, name string) (all []finding.Finding, err error) {
-	c := tags{Catalog: groups}
+func (c *Catalog) MovedTags(ctx context.Context, name string) (all []finding.Finding, err error) {
 	p, err := c.Current(ctx, name)
 	if err != nil {
 		return nil, err
 	}
-	checks, err := c.readTagChecks(ctx, name)
+	checks, err := c.ReadTagChecks(ctx, name)
 	if err != nil {
 		return nil, err
 	}
-	lookups, err := c.lookUp(ctx, p.Services, project.LoadRequest{LookUpWithin: 10 * time.Second, OnlyDigests: true})
+	lookups, err := c.LookUp(ctx, p.Services, project.LoadRequest{LookUpWithin: 10 * time.Second, OnlyDigests: true})
 	all = c.failedLookups(name)
 	for _, s := range p.Services {
 		f := finding.Finding{Kind: finding.Image, Severity: finding.Warning, Who: "service " + s.Name + ":"}
@@ -101,9 +91,9 @@ func MovedTags(ctx context.Context, groups *catalog.Catalog, name string) (all [
 }
 
 // failedLookups returns those of auto-update. A node may not reach a registry that the workstation does.
-func (c tags) failedLookups(group string) (all []finding.Finding) {
+func (c *Catalog) failedLookups(group string) (all []finding.Finding) {
 	for _, f := range finding.FromWarnings(c.Warnings[group], group) {
-		if f.Topic() == "images" || strings.HasPrefix(f.Cause, lookupFailed) {
+		if f.Topic() == "images" || strings.HasPrefix(f.Cause, LookupFailed) {
 			f.Who = f.Topic() + ":"
 			all = append(all, f)
 		}
@@ -112,7 +102,7 @@ func (c tags) failedLookups(group string) (all []finding.Finding) {
 }
 
 // failedWith returns the last revision that failed with a service's image, or 0 if none has or another has succeeded with it.
-func (c tags) failedWith(ctx context.Context, group string, s project.Service) (number int) {
+func (c *Catalog) failedWith(ctx context.Context, group string, s project.Service) (number int) {
 	state := c.Rollouts[group]
 	if state.Stable.Digest == "" || s.Tag() == "" { // no tag has moved
 		return 0
@@ -136,7 +126,7 @@ func (c tags) failedWith(ctx context.Context, group string, s project.Service) (
 }
 
 // adviseOnTag takes a service with its new image. Only the Compose file has its pull_policy, so the advice must hold for each.
-func adviseOnTag(p catalog.Project, s project.Service, check tagCheck, failedRevision int) finding.Remedy {
+func adviseOnTag(p Project, s project.Service, check TagCheck, failedRevision int) finding.Remedy {
 	deploy, pull := finding.Appctl("deploy", ""), finding.Appctl("deploy", "", "--pull")
 	hasTagOnData := func(other project.Service) bool { return len(other.Data) > 0 && !other.Once && other.Tag() != "" }
 	isOnData := slices.ContainsFunc(p.Services, func(other project.Service) bool { return hasTagOnData(other) && other.Tag() == s.Tag() })
@@ -156,10 +146,10 @@ func adviseOnTag(p catalog.Project, s project.Service, check tagCheck, failedRev
 }
 
 // WarnOfTried is for an operator's deploy, which takes what a tag stands for in any case.
-func WarnOfTried(ctx context.Context, groups *catalog.Catalog, d catalog.Draft) {
-	c, name := tags{Catalog: groups}, d.Group
+func (c *Catalog) WarnOfTried(ctx context.Context, d Draft) {
+	name := d.Group
 	p, _ := c.ProjectOf(ctx, d)             // the deploy reads it too
-	checks, _ := c.readTagChecks(ctx, name) // the deploy needs the store too
+	checks, _ := c.ReadTagChecks(ctx, name) // the deploy needs the store too
 	for _, s := range p.Services {
 		if !slices.Contains(checks[s.Name].Tried, s.ImageDigest()) {
 			if number := c.failedWith(ctx, name, s); number > 0 {

@@ -1,38 +1,37 @@
 //go:build !client
 
-package run
+package autoupdate
 
 import (
 	"context"
 
 	"github.com/sirupsen/logrus"
-	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/appstatus"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/group/autoupdate"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/catalog"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/facts"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/plan"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/run"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/nodeapi"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
-// AutoUpdate is autoupdate.Run with the backups that a deploy takes.
-func AutoUpdate(ctx context.Context, store clientv3.KV, nodes nodeapi.Transport, node string, log *logrus.Entry) {
-	autoupdate.Run(ctx, store, node, func(ctx context.Context, groups *catalog.Catalog, d catalog.Draft) (project.Cause, error) {
+// saverOn returns a saver that logs its progress.
+func saverOn(nodes nodeapi.Transport, log *logrus.Entry) saver {
+	return func(ctx context.Context, groups *catalog.Catalog, d catalog.Draft) (project.Cause, error) {
 		log := log.WithField("group", d.Group)
 		say, warn := func(line string) { log.Info(line) }, func(line string) { log.Warn(line) }
-		r := Runner{Reader: &facts.Reader{Catalog: groups, Status: &appstatus.Reader{Nodes: nodes}, Say: say, Warn: warn}}
-		cause, err := r.saveBeforeUpdate(ctx, d)
+		r := run.Runner{Reader: &facts.Reader{Catalog: groups, Status: &appstatus.Reader{Nodes: nodes}, Say: say, Warn: warn}}
+		cause, err := saveBeforeUpdate(ctx, r, d)
 		if err != nil { // its public report cannot have the cause, which may quote the project
 			log.WithError(err).Warn("cannot back up before an automatic update")
 		}
 		return cause, err
-	})
+	}
 }
 
 // saveBeforeUpdate takes the backups that a deploy of an automatic update's draft would, and returns its cause.
-func (r Runner) saveBeforeUpdate(ctx context.Context, d catalog.Draft) (project.Cause, error) {
+func saveBeforeUpdate(ctx context.Context, r run.Runner, d catalog.Draft) (project.Cause, error) {
 	c := &facts.Change{Intent: plan.Intent{Verb: plan.AutoUpdate, Application: d.Group}}
 	if err := r.WantDraft(ctx, c, d); err != nil {
 		return d.Cause, err
