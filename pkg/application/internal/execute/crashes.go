@@ -10,7 +10,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/application/internal/state"
 )
 
-// afterTrial is how long a crash still counts as one of the deploy, whose other nodes may take their turns meanwhile.
+// afterTrial is how long a crash still counts as a crash of the deploy, whose other nodes may take their turns meanwhile.
 const afterTrial = 15 * time.Minute
 
 // noteCrashes records the first crash of each service in a trial. The engine soon forgets the exit code.
@@ -29,7 +29,7 @@ func (r *run) noteCrashes(ctx context.Context, status state.Status) {
 	}
 }
 
-// ReportCrashes describes those of the trial that has brought the node to a request. It does so once.
+// ReportCrashes describes the crashes of the trial that has brought the node to a request. It reports them only once.
 func (e Executor) ReportCrashes(ctx context.Context, request spec.Request) (notes []string, err error) {
 	facts, err := e.Host.Observe(ctx, request)
 	if err != nil {

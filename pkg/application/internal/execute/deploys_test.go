@@ -14,7 +14,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
-// edit returns the next revision, and whether it must succeed on a node that runs the assigned one.
+// edit returns the next revision, and whether it must succeed on a node that runs the assigned revision.
 func (o *operator) edit() (next revision, isHarmless bool) {
 	o.revisions++
 	next, isHarmless = revision{file: o.last, number: o.revisions}, true

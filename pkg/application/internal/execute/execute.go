@@ -1,8 +1,9 @@
 // Package execute carries out the plans of package plan on a Host, and has package judge look at the result. It
-// decides nothing. The caller holds project.TurnLock, except for a restart.
+// decides nothing. It runs on a node, in the helper process. The verbs of package application and package data call it,
+// through package engine. The caller holds project.TurnLock, except for a restart.
 //
 // It may crash between any two calls of its host. So it stores the record BEFORE it removes a container, which knows
-// where its data is, and BEFORE it starts one, which may then write. Only waits end with the context: a change to a
+// where its data is, and BEFORE it starts a container, which may then write. Only waits end with the context: a change to a
 // container is never given up halfway.
 package execute
 
@@ -19,7 +20,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/cluster/condition"
 )
 
-// maxPlans is how many provisional plans may come before the last one.
+// maxPlans is how many provisional plans may come before the last plan.
 const maxPlans = 5
 
 // An Executor acts on one project.
@@ -58,12 +59,12 @@ func (e Executor) Converge(ctx context.Context, r spec.Request) (p plan.Plan, er
 type run struct {
 	Executor
 	plan     plan.Plan
-	facts    *state.Facts // that the plan was made from
+	facts    *state.Facts // the facts that the plan was made from
 	record   state.Record
 	status   *state.Status // until a container changes, or time passes
 	interval time.Duration // of the last sleep
 
-	probes       map[containerRoute]probe // the last of each
+	probes       map[containerRoute]probe // the last probe of each route
 	deadlockedAt map[string]time.Time     // by domain, since when neither its new nor its old containers answer
 }
 
@@ -82,7 +83,7 @@ func (e Executor) Run(ctx context.Context, facts *state.Facts, p plan.Plan) erro
 	if err := r.doAll(ctx, p.Prepare); err != nil {
 		return err
 	}
-	// After a provisional plan, the next one tries again.
+	// After a provisional plan, the next plan tries again.
 	if err := r.updateAll(ctx); err != nil && !p.IsProvisional {
 		return err
 	}
@@ -239,7 +240,7 @@ func (r *run) reinstate(ctx context.Context, d state.Donor) error {
 	return r.save()
 }
 
-// promote removes the old container, and gives the new one its name.
+// promote removes the old container, and gives the new container its name.
 func (r *run) promote(ctx context.Context, h state.Handover) error {
 	if h.Old != nil {
 		if err := r.remove(ctx, h.Old); err != nil {

@@ -72,13 +72,13 @@ type operator struct {
 	snapshots   [roles][]snapshot
 	displaced   [roles][]snapshot // by restores
 	revisions   int
-	habits      []int // the kinds of edits that it makes most, so that rare ones meet
+	habits      []int // the kinds of edits that it makes most, so that rare edits meet
 	isDisturbed bool  // the last command was
 	isOnTrial   bool  // a trial has been requested, and has not been seen to succeed
 	wasDeleted  bool  // the group, at some time
 }
 
-// newOperator deploys the application, with one of some sources for its database.
+// newOperator deploys the application, with one of the given sources for its database.
 func newOperator(random *rand.Rand, counts map[string]int, sources ...string) *operator {
 	n := &node{now: time.Unix(1e9, 0), disk: map[string]*directory{}, programs: map[string]program{}}
 	o := &operator{node: n, random: random, counts: counts, habits: random.Perm(16)[:3]}
@@ -247,7 +247,7 @@ func (o *operator) checkRuns(what string, err error) {
 
 func (o *operator) repair() {
 	o.note("repair")
-	o.disturbed(20, func(ctx context.Context) { _ = o.converge(ctx, spec.Recreate) }) // the next one has to succeed
+	o.disturbed(20, func(ctx context.Context) { _ = o.converge(ctx, spec.Recreate) }) // the next Recreate has to succeed
 	o.checkRuns("a repair", o.converge(context.Background(), pick(o, spec.Repair, spec.Repair, spec.Boot)))
 }
 

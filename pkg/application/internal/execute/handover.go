@@ -12,7 +12,7 @@ import (
 )
 
 // This file replaces the containers of a service one at a time. boxd keeps the traffic with the old
-// container until that is stopped. See docs/adr/0120-start-first.md.
+// container until that container is stopped. See docs/adr/0120-start-first.md.
 
 // roll returns the handovers that have to be made at once, because nothing may prevent a revert.
 func (u update) roll(waits context.Context, handovers []state.Handover) ([]state.Handover, error) {
@@ -46,7 +46,7 @@ func (u update) roll(waits context.Context, handovers []state.Handover) ([]state
 	return nil, failure
 }
 
-// handOver replaces one container, and returns when the new one serves.
+// handOver replaces one container, and returns when the new container serves.
 func (u update) handOver(waits context.Context, h state.Handover) (err error) {
 	ctx := context.WithoutCancel(waits)
 	oldRuns := h.Old != nil && h.Old.Condition.Runs()

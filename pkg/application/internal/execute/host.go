@@ -11,7 +11,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
-// A Host is one project on one node. Package engine has the real one, and the tests have a model. None of its
+// A Host is one project on one node. Package engine has the real host, and the tests have a model. None of a host's
 // methods decides anything.
 type Host interface {
 	Observer
@@ -44,11 +44,11 @@ type Runtime interface {
 	Define(ctx context.Context, r spec.Request, keptNetworks []state.Network) error
 	Undefine() error
 	Rehearse(ctx context.Context, s spec.Service) error
-	// Create makes the containers that a service lacks, and a successor for each that is outdated. It stops and starts none.
+	// Create makes the containers that a service lacks, and a successor for each outdated container. It stops and starts no container.
 	Create(ctx context.Context, u plan.Update) (ids []string, err error)
 	// Start is the ONE way in which a service's container starts, with its hooks.
 	Start(ctx context.Context, c *state.Container) error
-	// Stop is the ONE way in which it stops: drained, and with its signal and its grace period. It then folds the
+	// Stop is the ONE way in which a service's container stops: drained, and with its signal and its grace period. It then folds the
 	// journals beside the container's mounted files into those files, and Remove fails while that is not possible.
 	Stop(ctx context.Context, c *state.Container) error
 	// Restart stops a container as Stop does, and starts it again even if the caller crashes.
@@ -75,7 +75,7 @@ type Disk interface {
 	SetHold(project.Hold) error
 	SetJournal(state.Journal) error
 	Swap(state.Swap) error
-	// Deliver writes the files of one service, and Sweep deletes those of none.
+	// Deliver writes the files of one service, and Sweep deletes the files that no service has.
 	Deliver(f *state.Facts, s spec.Service, treatments map[string]state.Treatment) error
 	Sweep(f *state.Facts, treatments map[string]state.Treatment) error
 	// MarkBooted lasts until the next boot.

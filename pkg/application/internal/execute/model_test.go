@@ -37,7 +37,7 @@ type box struct {
 	hasPassed bool      // its health check
 	workEnds  time.Time // of a migration or a conversion
 	deadline  time.Time // of the command that has started it
-	start     int       // the value of node.starts at its last one
+	start     int       // the value of node.starts at the container's last start
 	logKeptAt int       // one more than start was when its log was last kept
 	refused   directory // the data that it could not read
 	unsaved   int       // acknowledged records that it saves when it exits
@@ -209,7 +209,7 @@ func placeAt(target, source string) spec.Place {
 func (n *node) Create(_ context.Context, u plan.Update) (ids []string, err error) {
 	s := u.Service
 	var inherited []spec.Place
-	for _, m := range u.Inherit["1"] { // only services with one replica have any
+	for _, m := range u.Inherit["1"] { // only services with one replica have anonymous volumes
 		inherited = append(inherited, placeAt(m.Target, m.Source))
 	}
 	for _, number := range u.Revive {

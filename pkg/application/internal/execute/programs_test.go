@@ -15,7 +15,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
-// The application of the model. The versions of db and app convert their data to a format that earlier ones cannot read.
+// The application of the model. The versions of db and app convert their data to a format that earlier versions cannot read.
 const (
 	db      = iota // it saves its records only when it exits
 	migrate        // it needs db

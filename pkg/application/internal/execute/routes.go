@@ -24,7 +24,7 @@ const (
 	oldPatience = 10 * time.Second
 )
 
-// noteAnswers comes BEFORE a trial changes anything. After the first site that is down, it waits only briefly for the others.
+// noteAnswers comes BEFORE a trial changes anything. After the first site that is down, it waits only briefly for the other sites.
 func (r *run) noteAnswers(ctx context.Context) {
 	trial := &r.record.Trial
 	if !r.isTrial() || trial.HasVisited {
@@ -68,7 +68,7 @@ func (r *run) anyAnswers(ctx context.Context, containers state.Containers, route
 	})
 }
 
-// awaitRoutes comes AFTER all updates, because a service may need the others, and may suffer from their changes.
+// awaitRoutes comes AFTER all updates, because a service may need the other services, and may suffer from their changes.
 func (r *run) awaitRoutes(ctx context.Context) error {
 	clear(r.probes) // an earlier answer says nothing any more
 	judgesBystanders := !r.plan.Partial && !r.plan.StopsAService() && !r.record.Trial.MayChangeData

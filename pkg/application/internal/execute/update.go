@@ -14,7 +14,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/cluster/condition"
 )
 
-// How long a service waits for another outside a trial. Then it starts anyway.
+// How long a service waits for another service outside a trial. Then it starts anyway.
 const (
 	patience     = 20 * time.Second
 	bootPatience = 5 * time.Minute
@@ -172,7 +172,8 @@ func (u update) create(ctx context.Context) (ids []string, err error) {
 
 var errRemoved = errors.New("its new container was removed, as by a prune")
 
-// containers returns the service's. It fails if one that was just created is gone, because the old one would pass for it.
+// containers returns the service's containers. It fails if a container that was just created is gone, because its
+// predecessor would pass for it.
 func (u update) containers(ctx context.Context, created []string) (state.Containers, error) {
 	status, err := u.look(ctx)
 	if err != nil {
@@ -184,7 +185,7 @@ func (u update) containers(ctx context.Context, created []string) (state.Contain
 	return status.Containers.Of(u.Service.Name), nil
 }
 
-// start records some containers of the service, and THEN starts those that do not run.
+// start records some containers of the service, and THEN starts each of them that does not run.
 func (u update) start(ctx context.Context, containers state.Containers) error {
 	if len(containers) == 0 {
 		return nil

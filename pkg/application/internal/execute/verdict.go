@@ -127,11 +127,11 @@ func (r *run) failure(ctx context.Context, service string, last condition.Findin
 }
 
 // keepOutput records the last lines of a failed service for whoever has deployed it. The revert removes the container, and
-// the reason of a failure is too public for them.
+// the reason of a failure is too public for these lines.
 func (r *run) keepOutput(ctx context.Context, service string) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 	defer cancel()
-	status, _ := r.look(ctx) // the failure is reported without them
+	status, _ := r.look(ctx) // after an error, the failure is reported without the lines
 	started := status.Containers.Of(service).Where(func(c *state.Container) bool { return c.HasStarted })
 	if len(started) == 0 {
 		return

@@ -28,7 +28,7 @@ func unchecked(cause error) condition.Finding {
 	return f
 }
 
-// A waiter lets time pass. It returns false when there is none left, or the plan has ended.
+// A waiter lets time pass. It returns false when there is no time left, or the plan has ended.
 type waiter func() bool
 
 func (r *run) changed() { r.status, r.interval = nil, 0 }
@@ -67,7 +67,7 @@ func (r *run) until(end time.Time, wait waiter) waiter {
 }
 
 // await returns the zero value once a goal is reached, and otherwise the last finding. A check that has itself
-// failed, as one does that the deadline cuts, does not replace what an earlier one has found.
+// failed, as when the deadline cuts it short, does not replace what an earlier check has found.
 func (r *run) await(ctx context.Context, wait waiter, goal func(state.Status) condition.Finding) condition.Finding {
 	last := unchecked(nil)
 	for {
@@ -104,7 +104,7 @@ func (r *run) awaitMigration(ctx context.Context, op plan.AwaitMigration) error 
 	return nil
 }
 
-// updateAll runs the updates as coroutines: one changes containers at a time, and the others go on while it waits.
+// updateAll runs the updates as coroutines: one update changes containers at a time, and the other updates go on while it waits.
 // So the order of all changes follows from the plan and from what the containers do.
 func (r *run) updateAll(ctx context.Context) (failure error) {
 	ctx, cancel := context.WithCancel(ctx)

@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// recovery is how long an unchanged service may fail after the changed ones work, as while it reconnects.
+	// recovery is how long an unchanged service may fail after the changed services work, as while it reconnects.
 	recovery = time.Minute
 	// steadyAfterCrash is Steady for a container that its restart policy has had to start.
 	steadyAfterCrash = 10 * time.Second
@@ -48,7 +48,7 @@ func Changed(status state.Status, r spec.Request, trial state.Trial) condition.F
 	return worst(all)
 }
 
-// Bystanders returns the other services that must work after a trial, or all that must after its revert: those
+// Bystanders returns the other services that must work after a trial, or all services that must work after its revert: the services
 // that worked before. An operator's stop, a hold and the loss of a lock are not the change's doing.
 func Bystanders(status state.Status, r spec.Request, trial state.Trial) (names []string) {
 	for _, s := range r.Services {

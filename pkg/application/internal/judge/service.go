@@ -1,5 +1,6 @@
 // Package judge says whether a service, and a whole application, works on a node. It builds on package condition,
-// from which the node's health comes too. It does no I/O and has no clock.
+// from which the node's health comes too. It does no I/O and has no clock. It runs on a node, in the helper process.
+// Packages plan, execute and data call it, and so do the verbs of package application.
 //
 // The zero Finding means that all is well.
 package judge
@@ -24,7 +25,7 @@ func Healthy(status state.Status, trial state.Trial, service string) condition.F
 }
 
 func findings(status state.Status, trial state.Trial, w condition.Want) []condition.Finding {
-	if w.MayBeSetUp && slices.Contains(trial.Healthy, w.Service) { // it has kept running until now, so it is none
+	if w.MayBeSetUp && slices.Contains(trial.Healthy, w.Service) { // it has kept running until now, so it is no one-time setup
 		w.MayEnd, w.HasCompleted = false, false
 	}
 	all := w.Compare(status.Engine)

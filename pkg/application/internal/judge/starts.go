@@ -69,7 +69,7 @@ func Damage(kind state.PreparationKind, group, service string) string {
 	return fmt.Sprintf("its data may be half initialised; to start afresh, give its volume another name or path, and run 'appctl deploy -p %s --empty-volumes %s'", group, service)
 }
 
-// DescribeCrash returns a sentence, and then the container's last lines. Only who may deploy the group may see those.
+// DescribeCrash returns a sentence, and then the container's last lines. Only who may deploy the group may see these lines.
 func DescribeCrash(f *state.Facts, c state.Crash) []string {
 	exit := "has exited"
 	if c.ExitCode != "" {

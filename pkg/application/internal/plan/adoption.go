@@ -28,7 +28,7 @@ type adoptionPlanner struct {
 	files      *fileGuard
 }
 
-// byHand returns the containers that `docker compose up` has made for the group's name, or the one that is adopted.
+// byHand returns the containers that `docker compose up` has made for the group's name, or for the adopted project.
 func (p *adoptionPlanner) byHand(adopted string) state.Containers {
 	return p.facts.Others.Where(func(c *state.Container) bool {
 		return c.IsByHand() && p.containers.isOfProject(c, adopted)
@@ -41,7 +41,7 @@ func (p *adoptionPlanner) donors(s spec.Service) state.Containers {
 }
 
 // nameConflict completes the sentence "service NAME ...", or returns "". A container that somebody has put in the
-// place of a deployed one is no conflict, and is replaced again.
+// place of a deployed container is no conflict, and is replaced again.
 func (p *adoptionPlanner) nameConflict(s spec.Service) string {
 	name, strangers := p.facts.Local.Group, p.byHand("")
 	_, hasRun := p.facts.Record.Data[s.Name]
@@ -124,7 +124,7 @@ func (p *adoptionPlanner) adoptService(s spec.Service, from string) {
 	}
 }
 
-// adoptUnrecorded is for the places that no container of the donor shows as its data: those of a job, and those that
+// adoptUnrecorded is for the places that no container of the donor shows as its data: a job's places, and the places that
 // are only read.
 func (p *adoptionPlanner) adoptUnrecorded(s spec.Service, from string) {
 	for _, m := range s.Mounts {

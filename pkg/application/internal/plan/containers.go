@@ -26,12 +26,12 @@ func (v *containerView) oneOffs(service string) state.Containers {
 
 func (v *containerView) isOwn(c *state.Container) bool { return c.Group == v.facts.Local.Group }
 
-// isOfProject reports whether a container has the group's name as its project's, or the one that is adopted.
+// isOfProject reports whether a container has the group's name or the adopted project's name as its project.
 func (v *containerView) isOfProject(c *state.Container, adopted string) bool {
 	return c.Project == v.facts.Local.Group || adopted != "" && c.Project == adopted
 }
 
-// losesContainers reports whether Prepare removes some of a service.
+// losesContainers reports whether Prepare removes some of a service's containers.
 func (v *containerView) losesContainers(service string) bool {
 	return len(v.remaining.Of(service)) < len(v.facts.Containers.Of(service))
 }

@@ -42,7 +42,7 @@ func (g *diskGuard) lostDisk(s spec.Service) string {
 	return ""
 }
 
-// noteDisks records the disks that the services will write to. One that is missing stays until it is given up.
+// noteDisks records the disks that the services will write to. A disk that is missing stays in the record until it is given up.
 func (g *diskGuard) noteDisks() {
 	for _, s := range g.request.Services {
 		disks := map[string]string{}

@@ -42,7 +42,7 @@ func (p *donorPlanner) noteDonors() {
 	p.record.Trial.Donors = donors
 }
 
-// findReturning decides which donors come back. It has their successors stopped first, to see what those have written.
+// findReturning decides which donors come back. It has their successors stopped first, to see what the successors have written.
 func (p *donorPlanner) findReturning() {
 	for _, d := range p.record.Trial.Donors {
 		if !p.request.goesBack() || p.request.Includes(d.Service) || p.facts.Now.Sub(d.Taken) > donorPatience {
@@ -73,7 +73,7 @@ func (p *donorPlanner) reinstate() {
 	if len(p.stops.unsettled) > 0 || len(p.migrations.running) > 0 || len(p.returning) == 0 {
 		return
 	}
-	p.ops.remove(p.containers.remaining.Where(func(c *state.Container) bool { return !p.request.Includes(c.Service) })) // any may have a donor's port
+	p.ops.remove(p.containers.remaining.Where(func(c *state.Container) bool { return !p.request.Includes(c.Service) })) // any of these containers may have a donor's port
 	for _, d := range p.returning {
 		p.ops.prepare = append(p.ops.prepare, Reinstate{d})
 	}

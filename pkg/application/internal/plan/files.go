@@ -12,8 +12,8 @@ import (
 )
 
 // A mount that a service can write to follows the project only until the service has written to it. From then on the
-// project can edit only those of its files that the service has left alone. Any other change needs a decision for the
-// mount as a whole, because a file that is added beside a database can ruin it as well as one that replaces it.
+// project can edit only the mount's files that the service has left alone. Any other change needs a decision for the
+// mount as a whole, because a file that is added beside a database can ruin it as well as a file that replaces it.
 
 // Treatments returns what a delivery does to each writable mount, by its source.
 func Treatments(f *state.Facts) map[string]state.Treatment {
@@ -37,7 +37,7 @@ func (g *fileGuard) treat(m state.FileMount) state.Treatment {
 	if !m.IsWritten {
 		return state.Update
 	}
-	for _, name := range m.Services { // one's consent counts for all that share the mount
+	for _, name := range m.Services { // one service's consent counts for all services that share the mount
 		switch s, _ := g.request.Find(name); {
 		case s.Consent.ReplaceFiles:
 			return state.Update
@@ -76,7 +76,7 @@ func (g *fileGuard) outdatedFiles(s spec.Service) []state.FileMount {
 
 // changesWritableFiles reports whether a delivery writes to a mount that the service may be writing to.
 func (g *fileGuard) changesWritableFiles(s spec.Service) bool {
-	if s.Part != "" && g.record.KeptParts[s.Name] == s.Part && !s.Changed { // it has its files, and the facts are about the requested ones
+	if s.Part != "" && g.record.KeptParts[s.Name] == s.Part && !s.Changed { // the kept definition has its files, and the facts are about the requested files
 		return false
 	}
 	return slices.ContainsFunc(g.outdatedFiles(s), func(m state.FileMount) bool { return g.treat(m) == state.Update || g.treat(m) == state.Merge })

@@ -62,7 +62,7 @@ func (g *irreversibleGuard) mark(u *Update) {
 		u.Step.Irreversible = "another image starts on " + converted + ", and may convert it"
 		u.Prepares = state.Converting
 	}
-	// A service without data of its own may migrate that of a database.
+	// A service without data of its own may migrate a database's data.
 	hasNewImage := !slices.ContainsFunc(g.containers.remaining.Of(s.Name), func(c *state.Container) bool { return c.Image.Is(s.Image) })
 	mayUseData := len(s.Dependencies) > 0 || slices.ContainsFunc(g.request.Services, func(other spec.Service) bool { return len(other.Data) > 0 })
 	isUpgraded := len(ran) > 0 && !ran[len(ran)-1].Is(s.Image)
@@ -101,8 +101,8 @@ func (g *irreversibleGuard) checkAgreement(u Update) {
 	}
 }
 
-// putLast makes the irreversible updates wait for those that can fail harmlessly, and returns rehearsals for the rest.
-// An update that waits for health does not go first: without saying so, it may need what an irreversible one brings.
+// putLast makes the irreversible updates wait for the updates that can fail harmlessly, and returns rehearsals for the rest.
+// An update that waits for health does not go first: without saying so, it may need what an irreversible update brings.
 func (g *irreversibleGuard) putLast() (rehearsals []Operation) {
 	if !slices.ContainsFunc(g.ops.updates, func(u Update) bool { return u.Step.Irreversible != "" }) {
 		return nil

@@ -90,7 +90,7 @@ func (g *lossGuard) wayToCopy(s spec.Service, l loss) string {
 	}
 	group, containers := g.facts.Local.Group, g.facts.Containers.Of(l.owner)
 	copying := fmt.Sprintf("'appctl run -p %s -u 0 --entrypoint cp %s -- -a %s/. /new'", group, l.owner, l.Target)
-	if l.IsAnonymous() { // of which a one-off container gets a new one
+	if l.IsAnonymous() { // a one-off container would get a new anonymous volume
 		if len(containers) != 1 {
 			return ""
 		}
@@ -184,7 +184,7 @@ func (g *lossGuard) leftBehind(s spec.Service) []loss {
 
 // unmounted returns the places that a service had, and that its next containers would not see.
 func (g *lossGuard) unmounted(s spec.Service) []loss {
-	if s.Once { // the data that it changes is that of another service
+	if s.Once { // the data that a migration changes belongs to another service
 		return nil
 	}
 	losses := slices.DeleteFunc(g.renames.lossesOfRename(s), func(l loss) bool { return g.renames.inherits(s, l.Place) })
@@ -200,7 +200,7 @@ func (g *lossGuard) unmounted(s spec.Service) []loss {
 	return losses
 }
 
-// continuesAnother reports whether a service mounts at a target what one that goes has had there. What it had
+// continuesAnother reports whether a service mounts at a target what a departing service has had there. What the service had
 // itself, when it last had this name, was left behind long ago.
 func (g *lossGuard) continuesAnother(s spec.Service, target string) bool {
 	m, _ := s.MountAt(target)
@@ -239,7 +239,7 @@ func isMounted(services []spec.Service, matches func(spec.Mount) bool) bool {
 }
 
 // lostVolume completes the sentence "service NAME ...", or returns "" if the service may start. With an empty volume in
-// the place of a deleted one it would look like a working database to its clients, and they would write to it.
+// the place of a deleted volume it would look like a working database to its clients, and they would write to it.
 func (g *lossGuard) lostVolume(s spec.Service) string {
 	if text := g.disks.lostDisk(s); text != "" || s.PerNode {
 		return text

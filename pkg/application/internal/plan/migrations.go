@@ -21,14 +21,14 @@ type migrationGuard struct {
 	running state.Containers // which must not be stopped
 }
 
-// noteFailure comes BEFORE a migration's containers are removed. Without any, it would pass for completed.
+// noteFailure comes BEFORE a migration's containers are removed. Without containers, the migration would pass for completed.
 func (g *migrationGuard) noteFailure(migration string) {
 	run := g.record.Runs[migration]
 	run.HasFailed = run.HasFailed || judge.Completed(g.facts.Status, migration).Final
 	g.record.Runs[migration] = run
 }
 
-// find finds the containers that must not be stopped, which includes those in a first import.
+// find finds the containers that must not be stopped, which includes the containers in a first import.
 func (g *migrationGuard) find() {
 	g.running = g.containers.remaining.Where(func(c *state.Container) bool { return g.isMigrating(c) || g.isInitialising(c) })
 }
@@ -80,8 +80,8 @@ func StillMigrating(c *state.Container) error {
 
 func (g *migrationGuard) postpone() { g.ops.postponed = StillMigrating(g.running[0]) }
 
-// outlastsMigrations reports whether one runs, so that nothing may be tidied up. A revert then waits for as long as
-// the migration's own trial would have, so that the next revision starts it on no other node. It never ends one.
+// outlastsMigrations reports whether a migration runs, so that nothing may be tidied up. A revert then waits for as long as
+// the migration's own trial would have, so that the next revision starts it on no other node. A revert never ends a migration.
 func (g *migrationGuard) outlastsMigrations() bool {
 	if len(g.running) == 0 || g.request.Purpose != spec.Revert {
 		return len(g.running) > 0

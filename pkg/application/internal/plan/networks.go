@@ -39,7 +39,7 @@ func (p *networkPlanner) network(name string) (state.Network, bool) {
 	return p.facts.Networks[at], true
 }
 
-// guestsOn returns the names of the containers on a network that are not the group's services. One
+// guestsOn returns the names of the containers on a network that are not the group's services. A container
 // that does not run counts too: it could not start on a network that was replaced.
 func (p *networkPlanner) guestsOn(n state.Network) (names []string) {
 	for _, c := range attached(p.facts.Others, n) {
@@ -97,7 +97,7 @@ func (p *networkPlanner) checkSubnets(s spec.Service) {
 	}
 }
 
-// planNetworks creates the external networks that nobody has, and removes the outdated ones, which Compose then creates anew.
+// planNetworks creates the external networks that nobody has, and removes the outdated networks, which Compose then creates anew.
 func (p *networkPlanner) planNetworks() {
 	for _, s := range p.request.Services {
 		for _, n := range s.Networks {
@@ -116,7 +116,7 @@ func (p *networkPlanner) planNetworks() {
 
 func (p *networkPlanner) replaceNetwork(n state.Network) {
 	guests := strings.Join(p.guestsOn(n), ", ")
-	users := state.Without(p.request.Services, func(s spec.Service) bool { return !isOn(s, n.Name) }) // none after a rename
+	users := state.Without(p.request.Services, func(s spec.Service) bool { return !isOn(s, n.Name) }) // the network has no users after a rename
 	switch {
 	case len(p.migrations.running) > 0:
 		p.migrations.postpone()
@@ -124,7 +124,7 @@ func (p *networkPlanner) replaceNetwork(n state.Network) {
 	case guests == "":
 		p.ops.remove(attached(p.containers.remaining, n))
 		p.ops.prepare = append(p.ops.prepare, RemoveNetwork{Network: n})
-	case len(users) == 0: // the old one stays for its guests
+	case len(users) == 0: // the old network stays for its guests
 		p.ops.remove(attached(p.containers.remaining, n))
 	default:
 		p.kept = append(p.kept, n)
@@ -142,7 +142,7 @@ func hasName(s spec.Service, name string) bool {
 	return name == s.Name || name == s.ContainerName || slices.ContainsFunc(s.Networks, func(n spec.Network) bool { return slices.Contains(n.Aliases, name) })
 }
 
-// inheritedName returns a DNS name that a service takes over from another, or "". Addresses stay with their service.
+// inheritedName returns a DNS name that a service takes over from another service, or "". Addresses stay with their service.
 func (p *networkPlanner) inheritedName(s spec.Service) string {
 	for _, c := range p.facts.Containers {
 		owner, stays := p.request.Find(c.Service)

@@ -13,16 +13,16 @@ import (
 // A Plan takes a node from some facts to what was requested. Record is stored first, and the three lists follow in turn.
 //
 // No operation has an inverse of its own. A change is undone, or finished after a crash, by the plan for the facts that
-// it has left. So whatever those would not show is recorded BEFORE it happens.
+// it has left. So whatever those facts would not show is recorded BEFORE it happens.
 type Plan struct {
 	// Request has the services as they will run, with the mounts and images that they keep.
 	spec.Request
 	Record state.Record
 
 	Prepare []Operation // in order; a failure ends the plan
-	Updates []Update    // side by side, each after those that it names
+	Updates []Update    // side by side, each after the updates that it names
 	Finish  []Operation // in order, if all else has succeeded
-	// IsProvisional says that the plan only brings the node to rest, and that another has to follow it.
+	// IsProvisional says that the plan only brings the node to rest, and that another plan has to follow it.
 	IsProvisional bool
 	// Postponed says why the plan leaves a part of the request for later.
 	Postponed error
@@ -63,9 +63,9 @@ type Update struct {
 	Confirms bool
 	Claims   []spec.Place     // that no other project may have begun to write to
 	Trace    string           // for state.Trial
-	Remove   state.Containers // that get no successors
+	Remove   state.Containers // the containers that get no successors
 	Inherit  state.Volumes    // what each replica gets at its anonymous targets
-	Revive   []string         // the numbers of those that have such mounts, and no container
+	Revive   []string         // the numbers of the replicas that have such mounts, and no container
 	Force    bool             // replaces also the containers that Compose finds up to date
 	Order    spec.Order
 	// ChangesWriter says that another image starts on the service's data, which is stamped first.
@@ -112,7 +112,7 @@ type (
 		state.Network
 		IsOptional bool
 	}
-	// RemoveImages removes images and forgets them. One that cannot go yet stays in the record.
+	// RemoveImages removes images and forgets them. An image that cannot go yet stays in the record.
 	RemoveImages struct{ Names []string }
 	// Sweep deletes the delivered files that no service has any more.
 	Sweep struct{}
@@ -142,7 +142,7 @@ func (SetHold) isOperation()        {}
 func (SetJournal) isOperation()     {}
 func (Swap) isOperation()           {}
 
-// StopsAService reports whether the plan leaves a service without containers on purpose. The others may need it.
+// StopsAService reports whether the plan leaves a service without containers on purpose. The other services may need that service.
 func (p Plan) StopsAService() bool {
 	return slices.ContainsFunc(p.Services, func(s spec.Service) bool { return s.Changed && s.Replicas == 0 && !s.HasSchedule })
 }

@@ -29,9 +29,9 @@ func overrides() []override {
 	}
 }
 
-// checkOverrides makes the checks again without each override. One has no effect if they find the same problems.
+// checkOverrides makes the checks again without each override. An override has no effect if the checks find the same problems.
 func (p *planner) checkOverrides() {
-	// Only the trial of a move or a restore knows what arrives. A client of release 0.6.0 marks those with two overrides.
+	// Only the trial of a move or a restore knows what arrives. A client of release 0.6.0 marks such a trial with two overrides.
 	isTransfer := slices.ContainsFunc(p.request.Services, func(s spec.Service) bool {
 		return s.Consent.Arriving || s.Consent.EmptyVolumes && s.Consent.KeepFiles
 	})

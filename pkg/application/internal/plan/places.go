@@ -104,7 +104,7 @@ func (f *placeFinder) staysEmpty(l loss) bool {
 		return false
 	}
 	writers := f.containers.activeOf(l.owner)
-	if len(writers) == 0 { // it may run under another name
+	if len(writers) == 0 { // the owner may run under another name
 		writers = f.containers.remaining.Active().Where(func(c *state.Container) bool { return writes(c.Mounts, l.Place) })
 	}
 	return len(writers) == 0 || f.stops.awaitsStop(writers)

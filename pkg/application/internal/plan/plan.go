@@ -1,11 +1,12 @@
 // Package plan decides what a node does to a project. It is a pure function of the facts that package observe has
-// collected: it does no I/O, has no clock, and leaves its arguments as they are.
+// collected: it does no I/O, has no clock, and leaves its arguments as they are. It runs on a node, in the helper
+// process. Packages execute, data and engine call it, and so do the verbs of package application.
 //
-// Every plan keeps these invariants. A trial that would break one is refused, unless it has a consent. Any other
+// Every plan keeps these invariants. A trial that would break an invariant is refused, unless it has a consent. Any other
 // plan has nobody to ask, so it departs from the request, and says so in its notes.
 //
 //   - A service starts with all that it has written (losses.go, files.go).
-//   - No image starts unasked on data that a later one has written (upgrades.go).
+//   - No image starts unasked on data that a later image has written (upgrades.go).
 //   - No Postgres starts on the data of another major version (postgres.go).
 //   - Data gets no writer from another project, and a reader stays with its writer (sharing.go).
 //   - A migration is not cut short, and neither is what it works on (migrations.go).
@@ -13,7 +14,7 @@
 //   - A held service does not start, and data is copied or replaced only at rest (transfers.go).
 //   - Restored data comes and goes with its revision (restores.go).
 //
-// See "A change on one node" in docs/architecture.md.
+// Each subject is a type that holds only what it needs, and planner.go connects them. See "A change on one node" in docs/architecture.md.
 package plan
 
 import (
@@ -154,7 +155,7 @@ func (p *planner) settle() bool {
 
 // endOf finishes or undoes a handover that a crash has interrupted.
 func endOf(h state.Handover) Operation {
-	mayHaveTraffic := h.New.Condition == condition.Healthy && h.New.IsListening // the old one may be in the middle of its stop
+	mayHaveTraffic := h.New.Condition == condition.Healthy && h.New.IsListening // the old container may be in the middle of its stop
 	if h.Old == nil || mayHaveTraffic {
 		return Promote{h}
 	}

@@ -48,7 +48,7 @@ func trialOf(services ...spec.Service) *state.Facts {
 	}
 }
 
-// containerOf returns one that runs, and has written to its mounts.
+// containerOf returns a container that runs, and has written to its mounts.
 func containerOf(f *state.Facts, name string, s spec.Service) *state.Container {
 	id := name + "-" + s.Name + "-1"
 	c := &state.Container{ID: id, Name: id, Project: name, Service: s.Name, Number: "1", ConfigHash: "old", Image: s.Image, HasStarted: true, IsActive: true, Condition: condition.Healthy}

@@ -65,7 +65,7 @@ func (g *postgresGuard) check(s spec.Service) {
 	}
 }
 
-// hasMovedMount reports whether a service has one volume at both targets, because Compose has handed it on at the earlier one.
+// hasMovedMount reports whether a service has one volume at both targets, because Compose has handed it on at the earlier target.
 func (g *postgresGuard) hasMovedMount(service string) bool {
 	locations := map[string]string{}
 	for _, place := range g.record.Data[service].Places {
@@ -94,6 +94,6 @@ func mountsAt(s spec.Service, target string) bool {
 }
 
 func majorOf(version string) float64 {
-	major, _ := strconv.ParseFloat(version, 64) // any other text is older than all
+	major, _ := strconv.ParseFloat(version, 64) // any other text is older than all versions
 	return major
 }

@@ -25,7 +25,7 @@ type preparationGuard struct {
 	renames    *renameFinder
 }
 
-// notePreparations forgets those that have ended well.
+// notePreparations forgets the preparations that have ended well.
 func (g *preparationGuard) notePreparations() {
 	for name, run := range g.record.Runs {
 		own := g.containers.remaining.Of(name)
@@ -44,7 +44,7 @@ func (g *preparationGuard) planFirstStart(u *Update) {
 	s := u.Service
 	isWritten := slices.ContainsFunc(g.places.of(s), func(place spec.Place) bool { return !place.ReadOnly && g.facts.Written[place.Location] })
 	running := g.renames.predecessors(s).Active()
-	isNew := slices.ContainsFunc(g.places.of(s), func(place spec.Place) bool { // a predecessor may fill its own as it stops
+	isNew := slices.ContainsFunc(g.places.of(s), func(place spec.Place) bool { // a predecessor may fill its own places as it stops
 		return !place.ReadOnly && !slices.ContainsFunc(running, func(c *state.Container) bool { return writes(c.Mounts, place) })
 	})
 	goesOn := slices.ContainsFunc(running, g.migrations.isInitialising)

@@ -45,7 +45,7 @@ func (p *removalPlanner) removeUnwanted() {
 			p.checkClients(c.Service)
 		}
 	}
-	for name := range p.record.Data { // which also has those that had a consent, and never started
+	for name := range p.record.Data { // which also has the services that had a consent, and never started
 		run := p.record.Runs[name]
 		run.HasLeft = run.HasLeft || !p.request.Includes(name)
 		p.record.Runs[name] = run
@@ -122,7 +122,7 @@ func (p *removalPlanner) takeDown() {
 			p.ops.finish = append(p.ops.finish, RemoveNetwork{n, true})
 		}
 	}
-	// After a failed first deploy, or a turn that only stops services, the next one needs the images.
+	// After a failed first deploy, or a turn that only stops services, the next turn needs the images.
 	isDeleted := p.request.Document == "" && (p.request.Purpose == spec.Trial || p.request.Purpose == spec.Repair)
 	if isDeleted {
 		p.ops.finish = append(p.ops.finish, p.images.forgetImages(0))

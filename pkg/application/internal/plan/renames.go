@@ -20,7 +20,7 @@ type renameFinder struct {
 	places  *placeFinder
 }
 
-// isOtherName reports whether a container is that of a service under a name that now goes.
+// isOtherName reports whether a container belongs to a service under a former name, which now goes.
 func (f *renameFinder) isOtherName(s spec.Service, c *state.Container) bool {
 	if f.request.Includes(c.Service) || f.record.Runs[c.Service].IsMigration {
 		return false
@@ -29,13 +29,13 @@ func (f *renameFinder) isOtherName(s spec.Service, c *state.Container) bool {
 	return wasRenamed || slices.ContainsFunc(f.places.of(s), func(place spec.Place) bool { return !place.ReadOnly && writes(c.Mounts, place) })
 }
 
-// predecessors returns the containers whose place a service's next ones take, under either name of a rename.
+// predecessors returns the containers whose place a service's next containers take, under either name of a rename.
 func (f *renameFinder) predecessors(s spec.Service) state.Containers {
 	return f.facts.Containers.Where(func(c *state.Container) bool { return c.Service == s.Name || f.isOtherName(s, c) })
 }
 
-// lossesOfRename takes a new service for the successor of one that goes and had data at the same
-// target. So is a service that comes back for its own successor.
+// lossesOfRename takes a new service for the successor of a departing service that had data at the same
+// target. It also takes a service that comes back for the successor of the service that had replaced it.
 func (f *renameFinder) lossesOfRename(s spec.Service) (losses []loss) {
 	if slices.ContainsFunc(f.facts.Containers.Of(s.Name), hasStarted) {
 		return nil
@@ -50,7 +50,7 @@ func (f *renameFinder) lossesOfRename(s spec.Service) (losses []loss) {
 		}
 		for _, place := range old.Places {
 			m, hasTarget := s.MountAt(place.Target)
-			keepsVolume := m.Kind == spec.Inherited && s.Replicas > 0 // a job's goes with each run
+			keepsVolume := m.Kind == spec.Inherited && s.Replicas > 0 // a job's anonymous volume goes with each run
 			writesThere := hasTarget && !m.ReadOnly && (m.Kind == spec.Named || keepsVolume)
 			if writesThere && !isMounted(f.request.Services, func(m spec.Mount) bool { return m.Location == place.Location }) {
 				losses = append(losses, loss{place, name})
@@ -66,7 +66,7 @@ func (f *renameFinder) inherits(s spec.Service, place spec.Place) bool {
 	return place.IsAnonymous() && m.Kind == spec.Inherited && state.Data{Places: f.places.of(s)}.Has(place.Location)
 }
 
-// inheritVolumes gives a service the anonymous volumes of the only one that goes, and had the same program and target.
+// inheritVolumes gives a service the anonymous volumes of the only departing service that had the same program and target.
 func (f *renameFinder) inheritVolumes(s spec.Service) {
 	renames := f.lossesOfRename(s)
 	for _, l := range renames {
@@ -101,8 +101,8 @@ func (f *renameFinder) takeBack(s spec.Service, l loss) {
 	f.record.Data[s.Name] = own
 }
 
-// yieldVolumes keeps a service that comes back off the anonymous volumes that it has handed over. The record has those
-// under both names, because a revert needs them under the earlier one.
+// yieldVolumes keeps a service that comes back off the anonymous volumes that it has handed over. The record has the volumes
+// under both names, because a revert needs them under the earlier name.
 func (f *renameFinder) yieldVolumes(s spec.Service) {
 	if !f.facts.Record.Runs[s.Name].HasLeft {
 		return
@@ -124,7 +124,7 @@ func (f *renameFinder) yieldVolumes(s spec.Service) {
 	}
 }
 
-// comesBack reports whether a service gets a name that one has had before, if only in a trial that was reverted.
+// comesBack reports whether a service gets a name that a service has had before, if only in a trial that was reverted.
 func (f *renameFinder) comesBack(s spec.Service) bool {
 	return f.wentEarlier(f.record.Data[s.Name]) || f.request.changes(s) && f.record.Runs[s.Name].HasLeft
 }

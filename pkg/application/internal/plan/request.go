@@ -23,14 +23,14 @@ func (r *request) goesBack() bool { return r.Purpose == spec.Revert || r.Purpose
 func (r *request) changes(s spec.Service) bool { return r.Purpose == spec.Trial && s.Changed }
 
 // rescales reports whether a trial only stops or starts a service, or changes the number of its containers. That does
-// not ask for the image and the mounts of its definition, so it keeps those of a failed revision.
+// not ask for the image and the mounts of its definition, so the service keeps the image and the mounts of a failed revision.
 func (r *request) rescales(s spec.Service) bool {
 	settled, isKnown := r.record.Settled[s.Name]
 	isAsSettled := isKnown && settled.Digest != "" && settled.Digest == s.Digest && settled.Is(s.Image)
 	return r.changes(s) && isAsSettled && settled.Replicas != s.Replicas && s.Consent == project.Consent{}
 }
 
-// checks reports whether a service's problems are reported. A preview also has those that it has already, unless
+// checks reports whether a service's problems are reported. A preview also reports the problems that a service has already, unless
 // they would only stand in the way of another service's stop or start.
 func (r *request) checks(s spec.Service) bool {
 	return r.changes(s) || r.Preview && !r.onlyRescales
@@ -59,7 +59,7 @@ func (r *request) spendConsents() {
 	}
 }
 
-// inOrder returns each service after those that it depends on.
+// inOrder returns each service after the services that it depends on.
 func (r *request) inOrder() []spec.Service {
 	ordered := make([]spec.Service, 0, len(r.Services))
 	seen := map[string]bool{}

@@ -62,7 +62,8 @@ func Keep(f *state.Facts) (Plan, error) {
 	return p.plan(), nil
 }
 
-// Undo returns the restore that brings back what that of a revision has displaced. If that is in use, it has no exchanges.
+// Undo returns the restore that brings back the data that a revision's restore has displaced. If that data is in use, the
+// result has no exchanges.
 // asideOf names a place for the data that it displaces in turn.
 func Undo(f *state.Facts, service string, revision int, asideOf func(path string) string) (undo state.Restore, err error) {
 	last := f.Record.Restores[service]
@@ -122,7 +123,7 @@ func (p *restorePlanner) exchangesData() bool {
 			hold.Services = append(hold.Services, s.Name)
 		}
 	}
-	p.ops.prepare = []Operation{SetJournal{opening}} // without one, nobody would end the hold after a crash
+	p.ops.prepare = []Operation{SetJournal{opening}} // without a journal, nobody would end the hold after a crash
 	p.holds.evict(hold)
 	for _, u := range usersOf(p.facts.Others.Active(), exchanged(journal.Restores)) {
 		switch {
@@ -167,7 +168,7 @@ func (p *restorePlanner) advanceRestore(name string, journal *state.Journal) {
 	}
 }
 
-// Revive starts those of some containers that have exited, as a client may when its database pauses.
+// Revive starts each of the given containers that has exited, as a client may when its database pauses.
 func Revive(f *state.Facts, before state.Containers) (Plan, error) {
 	p := newPlanner(f)
 	for _, c := range slices.Backward(p.containers.remaining) {

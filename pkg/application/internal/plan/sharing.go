@@ -25,7 +25,7 @@ type use struct {
 	user string // for people
 }
 
-// foreignUses returns those of the other groups' services, whether they run or not, and of the other containers that run.
+// foreignUses returns the mounts of the other groups' services, whether they run or not, and the mounts of the other containers that run.
 func (g *sharingGuard) foreignUses(adopted string) (uses []use) {
 	for _, name := range slices.Sorted(maps.Keys(g.facts.Neighbours)) {
 		if name == adopted {
@@ -66,7 +66,7 @@ func (g *sharingGuard) writersOf(place spec.Place) state.Containers {
 	return g.facts.Containers.Where(func(c *state.Container) bool { return writes(c.Mounts, place) })
 }
 
-// newToGroup returns those of newlyWritten that no other service of the group writes to either.
+// newToGroup returns the places of newlyWritten that no other service of the group writes to either.
 func (g *sharingGuard) newToGroup(s spec.Service) []spec.Place {
 	return slices.DeleteFunc(g.newlyWritten(s), func(place spec.Place) bool { return len(g.writersOf(place)) > 0 })
 }
@@ -91,7 +91,7 @@ func (g *sharingGuard) checkWriters(s spec.Service) {
 	}
 }
 
-// checkReplicas is about the places that all containers of a service have in common. Two databases on one of them lose writes.
+// checkReplicas is about the places that all containers of a service have in common. Two databases on one place lose writes.
 func (g *sharingGuard) checkReplicas(s spec.Service) {
 	before := len(g.facts.Containers.Of(s.Name))
 	if old, isKnown := g.facts.Parts[g.record.Runs[s.Name].Part]; isKnown {
@@ -112,7 +112,7 @@ func (g *sharingGuard) checkReplicas(s spec.Service) {
 }
 
 // noteClaims is stored BEFORE any update, and Confirm reads the other groups' claims AFTER that. So of two groups that
-// plan at the same moment, at least one sees the other.
+// plan at the same moment, at least one group sees the other's claim.
 func (g *sharingGuard) noteClaims() {
 	for name, claim := range g.record.Claims {
 		claim.HasEnded = true
@@ -127,12 +127,12 @@ func (g *sharingGuard) noteClaims() {
 	}
 }
 
-// writes reports whether one of some mounts can write to all of a place.
+// writes reports whether any of the given mounts can write to all of a place.
 func writes(mounts []spec.Place, place spec.Place) bool {
 	return slices.ContainsFunc(mounts, func(m spec.Place) bool { return !m.ReadOnly && !m.IsSystem && spec.IsBelow(m.Path, place.Path) })
 }
 
-// checkForeignWriters only warns of a directory inside or around another's, as a file manager has it.
+// checkForeignWriters only warns of a directory inside or around another project's directory, as a file manager has it.
 func (g *sharingGuard) checkForeignWriters(s spec.Service, place spec.Place) {
 	isSame := func(u use) bool { return u.Path == place.Path || u.Location == place.Location } // a volume gets its path when it is created
 	others := slices.DeleteFunc(g.foreignUses(s.Consent.Adopt), func(u use) bool { return u.ReadOnly || !isSame(u) && !spec.Overlap(u.Path, place.Path) })
@@ -159,7 +159,7 @@ func (g *sharingGuard) checkReaders() {
 			if writer.Changed && !writes(g.places.of(writer), old) {
 				g.refuseForeignReaders(writer.Name, old)
 			}
-			if !g.request.Partial { // in which the other of the two may change later
+			if !g.request.Partial { // in a partial turn, the writer or the reader may change later
 				g.refuseSplit(writer, old)
 			}
 		}
@@ -209,7 +209,7 @@ func (g *sharingGuard) checkLeaving(name string, consent project.Consent) {
 	}
 }
 
-// followWriters gives a reader the place that its writer keeps instead of the requested one.
+// followWriters gives a reader the place that its writer keeps instead of the requested place.
 func (g *sharingGuard) followWriters(requested []spec.Service) {
 	for i, writer := range requested {
 		for _, asked := range writer.Mounts {

@@ -17,7 +17,7 @@ type imagePlanner struct {
 	migrations *migrationGuard
 }
 
-// noteFailedImages marks the document that the node leaves for an earlier one. It comes BEFORE noteImages.
+// noteFailedImages marks the document that the node leaves for an earlier document. It comes BEFORE noteImages.
 func (p *imagePlanner) noteFailedImages() {
 	isReturning := slices.ContainsFunc(p.request.Services, func(s spec.Service) bool { return s.Limits.IsReturning })
 	last := len(p.record.Images) - 1
@@ -27,8 +27,8 @@ func (p *imagePlanner) noteFailedImages() {
 	}
 }
 
-// makeRoom keeps the images of the present document, and those of the last good one that had others. If its site was down at
-// the end, the cause may have been elsewhere, so the last one whose site answered stays too.
+// makeRoom keeps the images of the present document, and the images of the last good document that had other images. If that
+// document's site was down at the end, the cause may have been elsewhere, so the last document whose site answered stays too.
 func (p *imagePlanner) makeRoom() {
 	if !p.facts.IsShortOfSpace || p.request.Purpose != spec.Recreate || p.request.Partial || len(p.migrations.running) > 0 {
 		return
@@ -51,7 +51,7 @@ func (p *imagePlanner) makeRoom() {
 	p.ops.finish = append(p.ops.finish, p.forgetImages(len(kept)))
 }
 
-// noteImages moves the document to the end of the record's, and adds the services' images to it.
+// noteImages moves the document to the end of the record's list of images, and adds the services' images to it.
 func (p *imagePlanner) noteImages() {
 	var names []string
 	for _, s := range p.request.Services {
@@ -71,7 +71,7 @@ func (p *imagePlanner) noteImages() {
 	p.record.Images = append(history, state.DocumentImages{Document: p.request.Document, Images: slices.Compact(names)})
 }
 
-// forgetImages removes those that neither the last documents nor other groups use.
+// forgetImages removes the images that neither the last documents nor other groups use.
 func (p *imagePlanner) forgetImages(documents int) (op RemoveImages) {
 	split := max(0, len(p.record.Images)-documents)
 	old, kept := p.record.Images[:split], p.record.Images[split:]

@@ -18,7 +18,7 @@ import (
 // ErrNotAssigned is about a service that the node no longer has.
 var ErrNotAssigned = errors.New("the service no longer belongs to this node")
 
-// Restart plans the restart of all of some containers, or of none. It also does so if the record cannot be read.
+// Restart plans the restart of all the named containers, or refuses. It also makes a plan if the record cannot be read.
 func Restart(f *state.Facts, r project.Restart) (Plan, error) {
 	p := newPlanner(f)
 	p.migrations.find()
@@ -70,7 +70,7 @@ func (g *restartGuard) check(service string) error {
 	if !g.record.Runs[service].IsMigration {
 		return nil
 	}
-	if len(g.migrations.running) > 0 { // two must not run at once
+	if len(g.migrations.running) > 0 { // two migrations must not run at once
 		return StillMigrating(g.migrations.running[0])
 	}
 	trial := g.record.Trial
@@ -93,7 +93,7 @@ func (g *restartGuard) isWaitingSuccessor(c *state.Container) bool {
 	return !c.IsActive && slices.ContainsFunc(g.containers.remaining.Handovers(s), func(h state.Handover) bool { return h.New == c })
 }
 
-// isIdle reports whether a container has no use for a new secret. The old value may be why one has crashed or could not start.
+// isIdle reports whether a container has no use for a new secret. The old value may be why a container has crashed or could not start.
 func (g *restartGuard) isIdle(c *state.Container) bool {
 	if g.record.Runs[c.Service].IsMigration { // it runs once for a revision
 		return true

@@ -20,14 +20,14 @@ var ErrHeld = errors.New("is stopped while its data is copied")
 // A BusyError is about a job or a migration that uses the data. It ends by itself, so the plan can be tried again.
 type BusyError struct{ error }
 
-// A user is a container that has some data mounted, or is in the network namespace of one that writes to it.
+// A user is a container that has some data mounted, or is in the network namespace of a container that writes to the data.
 type user struct {
 	*state.Container
 	place           spec.Place
 	writes, isGuest bool
 }
 
-// usersOf returns the oldest first.
+// usersOf returns the oldest user first.
 func usersOf(containers state.Containers, places []spec.Place) (users []user) {
 	for _, c := range slices.Backward(containers) { // a guest is younger than its host
 		u := user{Container: c}
@@ -135,13 +135,13 @@ type holdPlanner struct {
 	ops        *operationList
 }
 
-// evict removes the containers, because a restart policy or an operator could start one that is only stopped.
+// evict removes the containers, because a restart policy or an operator could start a container that is only stopped.
 func (p *holdPlanner) evict(hold project.Hold) {
 	p.ops.prepare = append(p.ops.prepare, SetHold{hold})
 	p.ops.remove(p.containers.remaining.Where(func(c *state.Container) bool { return hold.Has(c.Service) }))
 }
 
-// Install replaces all of some data or, after a power cut too, none. The next turn or repair starts the services that use it.
+// Install replaces all of some data or none of it, even after a power cut. The next turn or repair starts the services that use it.
 func Install(f *state.Facts, arrivals []state.Arrival, swaps []state.Swap) (Plan, error) {
 	var hold project.Hold
 	var places []spec.Place
@@ -155,7 +155,7 @@ func Install(f *state.Facts, arrivals []state.Arrival, swaps []state.Swap) (Plan
 	for _, u := range usersOf(f.Containers, places) {
 		hold.Services = append(hold.Services, u.Service)
 	}
-	p.ops.prepare = []Operation{SetJournal{f.Journal}} // without one, nobody would end the hold after a crash
+	p.ops.prepare = []Operation{SetJournal{f.Journal}} // without a journal, nobody would end the hold after a crash
 	p.holds.evict(hold)
 	journal := f.Journal
 	journal.Swaps, journal.Arrivals = swaps, arrivals
@@ -171,7 +171,7 @@ func Release(f *state.Facts) (Plan, error) {
 	}
 	p := newPlanner(f)
 	if slices.ContainsFunc(f.Journal.Swaps, func(s state.Swap) bool { return f.Paths[s.Staged].Exists }) {
-		p.holds.evict(f.Hold) // release 0.4.0 may have started them in spite of the hold
+		p.holds.evict(f.Hold) // release 0.4.0 may have started the containers in spite of the hold
 	}
 	if len(f.Journal.Stopped) == 0 { // an eviction may have ended after a stop, which noded would take for an operator's
 		p.ops.remove(p.containers.remaining.Where(func(c *state.Container) bool { return f.Hold.Has(c.Service) && !c.IsActive }))
@@ -224,7 +224,7 @@ func CheckArrival(f *state.Facts) error {
 	return p.plan().Refusal()
 }
 
-// Writers returns those of some containers that can write to some data.
+// Writers returns each of the given containers that can write to some data.
 func Writers(containers state.Containers, places []spec.Place) (writers state.Containers) {
 	for _, u := range usersOf(containers, places) {
 		if u.writes {

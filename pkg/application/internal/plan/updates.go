@@ -83,7 +83,7 @@ func (p *updatePlanner) bringUp() {
 	}
 }
 
-// update takes the actions of the services that come before this one, and have updates.
+// update takes the actions of the services that come before this service, and have updates.
 func (p *updatePlanner) update(s spec.Service, actions map[string]project.Action) (u Update, isNeeded bool) {
 	u = Update{Service: s, Fingerprint: p.comparison.fingerprint(s), Order: p.orderOf(s)}
 	if !s.IsStopped() {
@@ -107,7 +107,7 @@ func (p *updatePlanner) update(s spec.Service, actions map[string]project.Action
 	if u.Step.Action == project.Keep && !p.comparison.needsComparison(s) {
 		return u, false
 	}
-	succeedsProtected := slices.ContainsFunc(p.containers.remaining, func(c *state.Container) bool { return p.renames.isOtherName(s, c) }) // the others are removed by now
+	succeedsProtected := slices.ContainsFunc(p.containers.remaining, func(c *state.Container) bool { return p.renames.isOtherName(s, c) }) // unprotected predecessors are removed by now
 	if p.migrations.isProtected(s.Name) || succeedsProtected {
 		if u.Step.Action != project.Keep {
 			p.migrations.postpone()
@@ -197,8 +197,8 @@ func (p *updatePlanner) planStops(u *Update, actions map[string]project.Action) 
 	}
 }
 
-// planReplicas removes those that are too many, and gives each of the others its anonymous volumes. Compose hands
-// those from a container to its successor, but a failed revision or a prune may have removed that container.
+// planReplicas removes the surplus replicas, and gives each remaining replica its anonymous volumes. Compose hands
+// the volumes from a container to its successor, but a failed revision or a prune may have removed that container.
 func (p *updatePlanner) planReplicas(u *Update) {
 	s := u.Service
 	own := p.containers.remaining.Of(s.Name)
@@ -226,7 +226,7 @@ func (p *updatePlanner) planReplicas(u *Update) {
 		u.Revive = append(u.Revive, number)
 	}
 	w := p.facts.Wants[s.Name]
-	u.Force = slices.ContainsFunc(p.facts.Engine.Containers, func(c container.InspectResponse) bool { // Compose looks only at those that run
+	u.Force = slices.ContainsFunc(p.facts.Engine.Containers, func(c container.InspectResponse) bool { // Compose looks only at the containers that run
 		return own.Find(c.ID) != nil && w.Detached(c, p.facts.Engine.Networks) != ""
 	})
 }

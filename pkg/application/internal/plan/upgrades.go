@@ -25,10 +25,10 @@ type upgradeGuard struct {
 }
 
 // isProxy reports whether the group is the proxy for HTTPS. Its data are certificates, which it can get again, so any
-// image may start on them, and one that fails is always reverted.
+// image may start on them, and an image that fails is always reverted.
 func (g *upgradeGuard) isProxy() bool { return g.facts.Local.Group == project.ProxyGroup }
 
-// historyOf finds none for a place that the service only reads.
+// historyOf finds no history for a place that the service only reads.
 func (g *upgradeGuard) historyOf(s spec.Service, place spec.Place) (state.History, bool) {
 	if place.ReadOnly || s.Once || g.isProxy() || g.request.Preview && g.arrivals.arrives(s, place) { // an arrival ends the history
 		return state.History{}, false
@@ -56,7 +56,7 @@ func (g *upgradeGuard) doubtFailedImages() {
 
 // laterWriter returns the image that has written some of a service's data since the service's own image ran.
 func (g *upgradeGuard) laterWriter(s spec.Service) (writer spec.Image, written spec.Place, found bool) {
-	if !g.hasRun(s.Image) { // it is the later one itself
+	if !g.hasRun(s.Image) { // it is the later image itself
 		return writer, written, false
 	}
 	for _, place := range g.places.of(s) {
@@ -86,7 +86,7 @@ func (g *upgradeGuard) laterWriter(s spec.Service) (writer spec.Image, written s
 	return writer, written, found
 }
 
-// isSettled reports whether the revision in effect has a service's image, under this name or under one that now goes.
+// isSettled reports whether the revision in effect has a service's image, under this name or under a name that now goes.
 func (g *upgradeGuard) isSettled(s spec.Service) bool {
 	if image, hasName := g.record.Settled[s.Name]; hasName {
 		return image.Is(s.Image)
@@ -149,7 +149,7 @@ func (g *upgradeGuard) checkOutdatedVolumes(s spec.Service) {
 }
 
 // withImage keeps the whole definition that has worked with an image, which may need other settings than the
-// earlier one. If there is none, all but the image is reverted.
+// earlier image. If there is no such definition, all but the image is reverted.
 func (g *upgradeGuard) withImage(s spec.Service, image spec.Image) spec.Service {
 	s.InPlaceOf = s.Part
 	candidates := []string{g.record.KeptParts[s.Name]}
@@ -175,7 +175,7 @@ func fitsInPlaceOf(a, b spec.Service) bool {
 	return sameNetworks && sameTies && a.Replicas == b.Replicas && a.Once == b.Once && reflect.DeepEqual(a.Lock, b.Lock)
 }
 
-// keepImageName leaves a service the name that it has for its image, because another would replace its containers.
+// keepImageName leaves a service the name that it has for its image, because another name would replace its containers.
 func (g *upgradeGuard) keepImageName(s spec.Service) spec.Service {
 	for _, c := range g.containers.remaining.Of(s.Name) {
 		if c.Image.Is(s.Image) && g.facts.ImageIDs[c.Image.Name] == c.Image.ID {

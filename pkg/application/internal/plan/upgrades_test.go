@@ -12,7 +12,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
-// Postgres 17 declares /db/data as a volume, and 18 declares /db, where the file has always mounted one.
+// Postgres 17 declares /db/data as a volume, and 18 declares /db, where the file has always mounted a volume.
 func TestARollbackGetsNoOutdatedAnonymousVolumeUnasked(t *testing.T) {
 	f := trialOf(service("db", "/db=named", "/db/data="))
 	runs(f, service("db", "/db=named", "/db/data="+strings.Repeat("a", 64)))
