@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/group/follower"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/records"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/noded"
 )
 
@@ -58,13 +58,13 @@ func (d *daemon) serveRequests(ctx context.Context, listener net.Listener) {
 	routes.HandleFunc("POST "+noded.DataPath, func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithTimeout(r.Context(), noded.SettleTimeout)
 		defer cancel()
-		has, err := follower.HasData(ctx, d.Store, r.FormValue("group"), r.FormValue("service"), d.Node)
+		has, err := records.HasData(ctx, d.Store, r.FormValue("group"), r.FormValue("service"), d.Node)
 		respond(w, has, err)
 	})
 	routes.HandleFunc("POST "+noded.BelongsPath, func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithTimeout(r.Context(), noded.SettleTimeout)
 		defer cancel()
-		belongs, err := follower.Belongs(ctx, d.Store, r.FormValue("group"), r.FormValue("service"), d.Node)
+		belongs, err := records.Belongs(ctx, d.Store, r.FormValue("group"), r.FormValue("service"), d.Node)
 		respond(w, belongs, err)
 	})
 	routes.HandleFunc("POST "+noded.RedundantPath, func(w http.ResponseWriter, r *http.Request) {

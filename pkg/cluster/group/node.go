@@ -80,12 +80,12 @@ func GetBackupAccess(ctx context.Context, root local.Root, group string) (projec
 
 // Belongs asks a quorum whether a service that a node has is still that node's.
 func Belongs(ctx context.Context, store clientv3.KV, group, service, node string) (bool, error) {
-	return follower.Belongs(ctx, store, group, service, node)
+	return records.Belongs(ctx, store, group, service, node)
 }
 
 // HasData asks a quorum whether a node has the data of a deployed service, even if it does not run that now.
 func HasData(ctx context.Context, store clientv3.KV, group, service, node string) (bool, error) {
-	return follower.HasData(ctx, store, group, service, node)
+	return records.HasData(ctx, store, group, service, node)
 }
 
 // TakesBackups asks a quorum whether a node is the one to back up a deployed service: it has the service's data, or

@@ -140,27 +140,13 @@ func settleMove(ctx context.Context, l project.Local, h project.Hold, store clie
 		isGone := !isAssigned && !isOnTrial
 		// A later revision may bring it back while it runs on the other node. The turns put those in order.
 		hasCaughtUp := goal.Digest == a.Document || isOnTrial
-		stays := hasCaughtUp && places(goal, name, node)
+		stays := hasCaughtUp && records.Places(goal, name, node)
 		return stays || isGone
 	})
 	if len(rest) == len(h.Services) {
 		return false, errors.New("the group has changed, and the node waits for its turn")
 	}
 	return ifUnlocked(l.Path(project.TurnLock), func() error { return l.SetHold(project.Hold{Services: rest, Move: h.Move}) })
-}
-
-// places reports whether a revision has a service, and ties it to no other node.
-func places(r rollout.Revision, service, node string) bool {
-	return slices.ContainsFunc(r.Services, func(p project.Placement) bool {
-		isElsewhere := p.Home != project.Home{} && p.Home.Node != node
-		return p.Name == service && !isElsewhere
-	})
-}
-
-// Belongs asks a quorum whether a service that a node has is still that node's.
-func Belongs(ctx context.Context, store clientv3.KV, group, service, node string) (bool, error) {
-	goal, _, err := records.ReadGoal(ctx, store, group)
-	return places(goal, service, node), err
 }
 
 // ifUnlocked calls use with a file locked, unless another process has the lock.
@@ -174,12 +160,6 @@ func ifUnlocked(name string, use func() error) (called bool, err error) {
 		return false, nil
 	}
 	return true, use()
-}
-
-// HasData asks a quorum whether a node has the data of a deployed service, even if it does not run that now.
-func HasData(ctx context.Context, store clientv3.KV, group, service, node string) (bool, error) {
-	goal, _, err := records.ReadGoal(ctx, store, group)
-	return slices.ContainsFunc(goal.Services, func(p project.Placement) bool { return p.Name == service && p.Home.Node == node }), err
 }
 
 // DefinitionOf returns what a snapshot records of the document that a node runs, without its services.

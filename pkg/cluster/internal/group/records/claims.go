@@ -2,11 +2,13 @@ package records
 
 import (
 	"context"
+	"slices"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/keys"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
 )
 
@@ -23,4 +25,24 @@ func ReadGoal(ctx context.Context, store clientv3.KV, group string) (goal rollou
 		}
 	}
 	return c.InEffect(group), c.Claims[group], nil
+}
+
+// Places reports whether a revision has a service, and ties it to no other node.
+func Places(r rollout.Revision, service, node string) bool {
+	return slices.ContainsFunc(r.Services, func(p project.Placement) bool {
+		isElsewhere := p.Home != project.Home{} && p.Home.Node != node
+		return p.Name == service && !isElsewhere
+	})
+}
+
+// Belongs asks a quorum whether a service that a node has is still that node's.
+func Belongs(ctx context.Context, store clientv3.KV, group, service, node string) (bool, error) {
+	goal, _, err := ReadGoal(ctx, store, group)
+	return Places(goal, service, node), err
+}
+
+// HasData asks a quorum whether a node has the data of a deployed service, even if it does not run that now.
+func HasData(ctx context.Context, store clientv3.KV, group, service, node string) (bool, error) {
+	goal, _, err := ReadGoal(ctx, store, group)
+	return slices.ContainsFunc(goal.Services, func(p project.Placement) bool { return p.Name == service && p.Home.Node == node }), err
 }
