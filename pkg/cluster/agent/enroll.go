@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"net"
 
+	clientv3 "go.etcd.io/etcd/client/v3"
+
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/cluster/enroll"
 	"github.com/corebox-os/corebox/pkg/cluster/escrow"
@@ -30,6 +32,11 @@ func runEnroll(ctx context.Context, env *Env) error {
 	if err != nil {
 		return err
 	}
+	return joinServer(env, store).Serve(ctx, listener)
+}
+
+// joinServer has all routes of the join port. The store has the role operator.
+func joinServer(env *Env, store *clientv3.Client) enroll.Server {
 	decider := authority.New(store)
 	decider.Own = join.Host{Root: env.Root, Log: env.Log}.Testimony
 	keys := escrow.Server{Store: store, Log: env.Log, Trust: env.trust}
@@ -43,5 +50,5 @@ func runEnroll(ctx context.Context, env *Env) error {
 			pair.Certificate = append(pair.Certificate, ca.Raw)
 		}
 		return pair, nil
-	}}.Serve(ctx, listener)
+	}}
 }

@@ -26,18 +26,21 @@ func runInspect(ctx context.Context, env *Env) error {
 	if err != nil {
 		return err
 	}
-	repair := func(ctx context.Context, name string) (project.Verdict, error) {
-		return follower.Repair(ctx, env.Root, project.Repair, name, os.Stderr)
-	}
-	meter := &workload.Meter{Node: workload.Node{Root: env.Root}}
+	server := inspectServer(env)
 	var sampler sync.WaitGroup
 	defer sampler.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	sampler.Go(func() { meter.Run(ctx) })
-	server := inspect.Server{
-		Root: env.Root, Certificate: env.Access.Certificate, Trust: env.trust, Log: env.Log,
-		Repair: repair, Visit: env.visitor.Visit, Relay: relayServer(env), Meter: meter,
-	}
+	sampler.Go(func() { server.Meter.Run(ctx) })
 	return server.Serve(ctx, listener)
+}
+
+func inspectServer(env *Env) inspect.Server {
+	repair := func(ctx context.Context, name string) (project.Verdict, error) {
+		return follower.Repair(ctx, env.Root, project.Repair, name, os.Stderr)
+	}
+	return inspect.Server{
+		Root: env.Root, Certificate: env.Access.Certificate, Trust: env.trust, Log: env.Log,
+		Repair: repair, Visit: env.visitor.Visit, Relay: relayServer(env), Meter: &workload.Meter{Node: workload.Node{Root: env.Root}},
+	}
 }

@@ -1,0 +1,137 @@
+package agent
+
+import (
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"go/types"
+	"io/fs"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// This file finds noded's routes in the source, so that TestEveryRouteIsListed sees a route that nobody has told it of.
+
+// unknown stands for a part of a pattern that is no constant.
+const unknown = "*"
+
+// A source has files by the name of their package.
+type source map[string][]*ast.File
+
+// readSource leaves out tests, and the packages that serve HTTP outside noded.
+func readSource(t *testing.T, dir string) source {
+	s := source{}
+	require.NoError(t, filepath.WalkDir(dir, func(name string, entry fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case slices.Contains([]string{"dashboard", "clustertest", "testdata"}, entry.Name()):
+			return fs.SkipDir
+		case !strings.HasSuffix(name, ".go"), strings.HasSuffix(name, "_test.go"):
+			return nil
+		}
+		file, err := parser.ParseFile(token.NewFileSet(), name, nil, parser.SkipObjectResolution)
+		if err == nil {
+			s[file.Name.Name] = append(s[file.Name.Name], file)
+		}
+		return err
+	}))
+	return s
+}
+
+func (s source) nodes(pkg string) (all []ast.Node) {
+	for _, file := range s[pkg] {
+		all = slices.AppendSeq(all, ast.Preorder(file))
+	}
+	return all
+}
+
+// routes returns "PACKAGE PATTERN" for each pattern of a ServeMux, and for each path that a handler compares itself.
+// constants has the packages that a pattern may name.
+func (s source) routes(constants source) (routes []string) {
+	isPath := func(e ast.Expr) bool { return e != nil && strings.HasSuffix(types.ExprString(e), ".URL.Path") }
+	for pkg := range s {
+		var patterns []ast.Expr
+		for _, node := range s.nodes(pkg) {
+			switch n := node.(type) {
+			case *ast.CallExpr:
+				if f, isMethod := n.Fun.(*ast.SelectorExpr); isMethod && (f.Sel.Name == "Handle" || f.Sel.Name == "HandleFunc") && len(n.Args) == 2 {
+					patterns = append(patterns, n.Args[0])
+				}
+			case *ast.BinaryExpr:
+				if isPath(n.X) {
+					patterns = append(patterns, n.Y)
+				}
+			case *ast.SwitchStmt:
+				for _, clause := range n.Body.List {
+					if isPath(n.Tag) {
+						patterns = append(patterns, clause.(*ast.CaseClause).List...)
+					}
+				}
+			}
+		}
+		for _, pattern := range patterns {
+			routes = append(routes, pkg+" "+constants.evaluate(pkg, pattern))
+		}
+	}
+	return routes
+}
+
+func (s source) evaluate(pkg string, expression ast.Expr) string {
+	switch e := expression.(type) {
+	case *ast.BasicLit:
+		text, _ := strconv.Unquote(e.Value) // a number is no part of a pattern
+		return text
+	case *ast.BinaryExpr:
+		return s.evaluate(pkg, e.X) + s.evaluate(pkg, e.Y)
+	case *ast.SelectorExpr:
+		return s.evaluate(types.ExprString(e.X), e.Sel)
+	case *ast.Ident:
+		for _, node := range s.nodes(pkg) {
+			if n, isSpec := node.(*ast.ValueSpec); isSpec && n.Names[0].Name == e.Name && len(n.Values) > 0 {
+				return s.evaluate(pkg, n.Values[0])
+			}
+		}
+		for _, node := range s.nodes(pkg) {
+			if n, isAssignment := node.(*ast.AssignStmt); isAssignment && n.Tok == token.DEFINE && types.ExprString(n.Lhs[0]) == e.Name {
+				return s.evaluate(pkg, n.Rhs[0])
+			}
+		}
+	}
+	return unknown
+}
+
+// words returns the strings of some packages that could be an element of a path.
+func (s source) words(packages ...string) (words []string) {
+	element := regexp.MustCompile(`^"/?([a-z][a-z0-9-]*)/?"$`)
+	for _, pkg := range packages {
+		for _, node := range s.nodes(pkg) {
+			if n, isLiteral := node.(*ast.BasicLit); isLiteral && element.MatchString(n.Value) {
+				words = append(words, strings.Trim(n.Value, `"/`))
+			}
+		}
+	}
+	return slices.Compact(slices.Sorted(slices.Values(words)))
+}
+
+// listeners returns the functions of a package that call net.Listen.
+func (s source) listeners(pkg string) (names []string) {
+	function := ""
+	for _, node := range s.nodes(pkg) {
+		switch n := node.(type) {
+		case *ast.FuncDecl:
+			function = n.Name.Name
+		case *ast.CallExpr:
+			if strings.HasPrefix(types.ExprString(n.Fun), "net.Listen") {
+				names = append(names, function)
+			}
+		}
+	}
+	return names
+}
