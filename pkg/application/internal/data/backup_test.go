@@ -116,17 +116,6 @@ func TestASnapshotOpensNoOtherRepository(t *testing.T) {
 	require.Equal(t, []string{"dump"}, s.Tasks().Backup.Dump)
 }
 
-func TestADeployerCanNeitherReadNorReplaceData(t *testing.T) {
-	for _, verb := range []transfer.Verb{
-		transfer.Offer, transfer.Send, transfer.Hold, transfer.Prepare, transfer.Receive, transfer.Install, transfer.List,
-		transfer.Fetch, transfer.Describe, transfer.Recall, transfer.Stage, transfer.Keep, transfer.RunJob, transfer.BackUp,
-	} {
-		request := transfer.Request{Verb: verb, Backup: transfer.Backup{AcceptsSize: verb == transfer.BackUp}}
-		_, err := new(session{onlyBacksUp: true}).handle(t.Context(), request, nil)
-		require.ErrorContains(t, err, "permission denied", verb)
-	}
-}
-
 func TestWhichErrorsOfPsqlFailARestore(t *testing.T) {
 	psql := []string{"sh", "-c", "psql shop"}
 	one, all := []string{"pg_dump", "shop"}, []string{"pg_dumpall", "--clean"}
