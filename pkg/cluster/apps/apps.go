@@ -44,7 +44,7 @@ type Client struct {
 	// Progress is told how much of a move or an upload has been copied. total is an estimate, or 0.
 	Progress func(bytes, total int64)
 
-	reader   *facts.Reader
+	steps    run.Runner
 	patience time.Duration // tests shorten run.Runner.Patience
 }
 
@@ -61,12 +61,20 @@ type Change struct {
 }
 
 func (c *Client) runner() run.Runner {
-	if c.reader == nil {
+	if c.steps.Reader == nil {
 		status := &appstatus.Reader{Store: c.Store, Access: c.Access, Nodes: c.Nodes, Words: c.Words}
-		c.reader = &facts.Reader{Status: status, Open: c.open, Say: c.Say, Warn: c.Warn}
+		c.steps = run.New(status, catalog.NewWriter(c.Store, c.Access), c.Say, c.Warn)
+		c.steps.Reader.Open = c.open
 	}
-	return run.Runner{Reader: c.reader, Author: c.Author, Progress: c.Progress, Patience: c.patience}
+	r := c.steps
+	r.Author, r.Progress, r.Patience = c.Author, c.Progress, c.patience
+	return r
 }
+
+func (c *Client) reader() *facts.Reader { return c.runner().Reader }
+
+// groups is nil until the reader has needed its catalog.
+func (c *Client) groups() *catalog.Catalog { return c.reader().Catalog }
 
 func (c *Client) open(ctx context.Context) (*catalog.Catalog, error) {
 	groups, err := catalog.OpenAs(ctx, c.Store, c.Access, c.Applets)
@@ -79,13 +87,13 @@ func (c *Client) open(ctx context.Context) (*catalog.Catalog, error) {
 }
 
 // Close ends what plans have opened. Their changes cannot run afterwards.
-func (c *Client) Close() { c.runner().Close() }
+func (c *Client) Close() { c.reader().Close() }
 
 // Plan reads the facts for an intent, and makes its plan. It changes nothing, and prints only warnings.
 func (c *Client) Plan(ctx context.Context, i Intent) (*Change, error) {
 	i.Words = c.Words
 	r := c.runner()
-	found, err := r.Gather(ctx, i)
+	found, err := r.Reader.Gather(ctx, i)
 	if err != nil {
 		return nil, err
 	}
@@ -93,7 +101,7 @@ func (c *Client) Plan(ctx context.Context, i Intent) (*Change, error) {
 	if !i.DryRun || !found.IsRevision {
 		return change, nil
 	}
-	change.Config, err = r.Plan(ctx, found.Project.Draft)
+	change.Config, err = c.groups().Plan(ctx, found.Project.Draft)
 	if err == nil && change.Refusal == nil {
 		change.Refusal = r.ForeseeProxy(ctx, change.Plan)
 	}
@@ -149,7 +157,7 @@ func (c *Client) Around(ctx context.Context, i Intent, act func() error) error {
 	i.Words = c.Words
 	reading, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	all, err := c.runner().GatherAll(reading, i)
+	all, err := c.reader().GatherAll(reading, i)
 	var changes []*Change
 	for _, found := range all {
 		change := &Change{Plan: plan.Make(found.Facts, found.Intent), facts: found}

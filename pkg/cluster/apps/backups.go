@@ -13,6 +13,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/appstatus"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/catalog"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/nodeapi"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/runs"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
@@ -75,10 +76,10 @@ func (b Backups) Summary() []string {
 
 // Backups returns the setting in effect.
 func (c *Client) Backups(ctx context.Context) (Backups, error) {
-	if err := c.runner().NeedCatalog(ctx); err != nil {
+	if err := c.reader().NeedCatalog(ctx); err != nil {
 		return Backups{}, err
 	}
-	return c.describeBackups(ctx, c.reader.Backups)
+	return c.describeBackups(ctx, c.groups().Backups)
 }
 
 func (c *Client) describeBackups(ctx context.Context, setting *project.ClusterBackup) (b Backups, err error) {
@@ -92,10 +93,10 @@ func (c *Client) describeBackups(ctx context.Context, setting *project.ClusterBa
 		return b, err
 	}
 	for _, app := range all {
-		if app.Name == ProxyApplication || c.reader.InEffect(app.Name).Digest == "" {
+		if app.Name == ProxyApplication || c.groups().InEffect(app.Name).Digest == "" {
 			continue
 		}
-		p, err := appstatus.WithData(ctx, c.reader.Catalog, app.Name, app.Data)
+		p, err := appstatus.WithData(ctx, c.groups(), app.Name, app.Data)
 		if err != nil {
 			c.Warn(fmt.Sprintf("cannot tell which data %s has: %v", app.Name, err))
 			continue
@@ -104,7 +105,7 @@ func (c *Client) describeBackups(ctx context.Context, setting *project.ClusterBa
 		for _, covered := range p.Coverage() {
 			d := SavedData{Application: app.Name, Service: covered.Service, Name: covered.Data, Backup: covered.Backup, IsInherited: covered.IsInherited}
 			d.Node = p.Entry(d.Service).Home.Node
-			if d.IsInherited && c.reader.TakesNoBackups(d.Node) {
+			if d.IsInherited && c.groups().TakesNoBackups(d.Node) {
 				d.Backup, d.IsInherited = "none until "+d.Node+" is updated", false
 			}
 			if d.IsInherited && c.wasLeftOut(ctx, p, covered) {
@@ -124,7 +125,7 @@ func (c *Client) describeBackups(ctx context.Context, setting *project.ClusterBa
 
 // wasLeftOut reports what only a node can tell: that some data is on a network file system, or is too large.
 func (c *Client) wasLeftOut(ctx context.Context, p catalog.Project, covered catalog.Coverage) bool {
-	last, _ := runs.BackupOf(p.Draft.Group, p.Services[p.Index(covered.Service)]).Read(ctx, c.reader.Status.Store) // the status reports that
+	last, _ := runs.BackupOf(p.Draft.Group, p.Services[p.Index(covered.Service)]).Read(ctx, c.Store) // the status reports that
 	return slices.Contains(last.LeftOut, covered.Data)
 }
 
@@ -141,7 +142,7 @@ type BackupsIntent struct {
 // that inherit it, by application.
 func (c *Client) SetBackups(ctx context.Context, i BackupsIntent) (services map[string][]string, err error) {
 	r := c.runner()
-	if err := r.NeedCatalog(ctx); err != nil {
+	if err := r.Reader.NeedCatalog(ctx); err != nil {
 		return nil, err
 	}
 	var setting *project.ClusterBackup
@@ -173,14 +174,14 @@ func (c *Client) SetBackups(ctx context.Context, i BackupsIntent) (services map[
 			return nil, fmt.Errorf("nothing was changed: %w", err)
 		}
 	}
-	if err := r.SetBackups(ctx, setting); err != nil {
+	if err := r.Writer.SetBackups(ctx, c.groups(), setting); err != nil {
 		return nil, err
 	}
 	services = map[string][]string{}
-	for name := range r.Groups {
-		p, _ := r.Current(ctx, name) // one that is no application has no services
+	for name := range c.groups().Groups {
+		p, _ := c.groups().Current(ctx, name) // one that is no application has no services
 		for _, s := range p.Services {
-			if s.Inherited != nil && !r.TakesNoBackups(p.Entry(s.Name).Home.Node) {
+			if s.Inherited != nil && !c.groups().TakesNoBackups(p.Entry(s.Name).Home.Node) {
 				services[name] = append(services[name], s.Name)
 			}
 		}
@@ -189,8 +190,8 @@ func (c *Client) SetBackups(ctx context.Context, i BackupsIntent) (services map[
 }
 
 func (c *Client) checkReplicas() error {
-	for _, name := range slices.Sorted(maps.Keys(c.reader.Live)) {
-		if c.reader.Nodes[name].Replica && c.reader.TakesNoBackups(name) {
+	for _, name := range slices.Sorted(maps.Keys(c.groups().Live)) {
+		if c.groups().Nodes[name].Replica && c.groups().TakesNoBackups(name) {
 			return fmt.Errorf("backups for the whole cluster need release 0.7.0 on all replicas; update %s first", name)
 		}
 	}
@@ -199,11 +200,11 @@ func (c *Client) checkReplicas() error {
 
 // checkPassword refuses that of an application. The owner would keep the cluster's, which would then open nothing.
 func (c *Client) checkPassword(ctx context.Context, password string) error {
-	if c.reader.Backups == nil {
+	if c.groups().Backups == nil {
 		return nil
 	}
-	now, err := c.reader.BackupAccess(ctx)
-	for name := range c.reader.Groups {
+	now, err := c.groups().BackupAccess(ctx)
+	for name := range c.groups().Groups {
 		if err == nil && now.For(name).Environment[project.PasswordVariable] == password {
 			return fmt.Errorf("that is the password of the application %s, which --show-password has printed; unset RESTIC_PASSWORD, and give the cluster's", name)
 		}
@@ -214,7 +215,7 @@ func (c *Client) checkPassword(ctx context.Context, password string) error {
 // consentToBackups refuses a script only what ends backups, or lets snapshots expire.
 func (c *Client) consentToBackups(i BackupsIntent, wanted *project.ClusterBackup) error {
 	risk := ""
-	switch now := c.reader.Backups; {
+	switch now := c.groups().Backups; {
 	case now == nil:
 	case wanted == nil:
 		risk = "ends the cluster's backups; their snapshots stay"
@@ -243,11 +244,11 @@ func (c *Client) consentToBackups(i BackupsIntent, wanted *project.ClusterBackup
 
 // tryDestination asks the nodes that will use it, or else a replica. No other node gets its credentials.
 func (c *Client) tryDestination(ctx context.Context, setting project.ClusterBackup, nodes []string) error {
-	r := c.reader
-	isDown := func(name string) bool { return r.RequireUpdated(name) != nil }
+	sessions := nodeapi.Sessions{Transport: c.Nodes, Catalog: c.groups(), Say: c.Say}
+	isDown := func(name string) bool { return c.groups().RequireUpdated(name) != nil }
 	nodes = slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(nodes))), isDown)
-	for _, name := range slices.Sorted(maps.Keys(r.Live)) {
-		if len(nodes) == 0 && r.Nodes[name].Replica {
+	for _, name := range slices.Sorted(maps.Keys(c.groups().Live)) {
+		if len(nodes) == 0 && c.groups().Nodes[name].Replica {
 			nodes = append(nodes, name)
 		}
 	}
@@ -257,7 +258,7 @@ func (c *Client) tryDestination(ctx context.Context, setting project.ClusterBack
 	b := setting.For(project.CheckName)
 	check := project.Service{Name: "backups", Definition: map[string]json.RawMessage{}, Hidden: b.Secrets()}.WithBackup(b)
 	for _, node := range nodes {
-		_, err := r.Call(ctx, ProxyApplication, node, transfer.Request{Verb: transfer.Open, Services: []project.Service{check}})
+		_, err := sessions.Call(ctx, ProxyApplication, node, transfer.Request{Verb: transfer.Open, Services: []project.Service{check}})
 		if err != nil {
 			return fmt.Errorf("cannot use the destination from %w", err)
 		}
@@ -268,10 +269,10 @@ func (c *Client) tryDestination(ctx context.Context, setting project.ClusterBack
 
 // BackupAccess returns what plain restic needs for an application's repository, as the variables of its environment.
 func (c *Client) BackupAccess(ctx context.Context, application string) (repository, password string, err error) {
-	if err := c.runner().NeedCatalog(ctx); err != nil {
+	if err := c.reader().NeedCatalog(ctx); err != nil {
 		return "", "", err
 	}
-	setting, err := c.reader.BackupAccess(ctx)
+	setting, err := c.groups().BackupAccess(ctx)
 	b := setting.For(application)
 	return b.Repository, b.Environment[project.PasswordVariable], err
 }

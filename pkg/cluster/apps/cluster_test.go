@@ -403,7 +403,7 @@ func (c *cluster) do(cmd command) (o outcome) {
 }
 
 func (c *cluster) around(ctx context.Context, client *Client, cmd command, o *outcome) {
-	all, err := client.runner().GatherAll(ctx, cmd.Intent) // Around only prints the plans
+	all, err := client.reader().GatherAll(ctx, cmd.Intent) // Around only prints the plans
 	require.NoError(c.t, err)
 	for _, found := range all {
 		o.risks = append(o.risks, plan.Make(found.Facts, found.Intent).Risks...)

@@ -29,13 +29,13 @@ func (c *Client) List(ctx context.Context, name string, depth Depth) ([]Applicat
 
 // Status returns one application. For one that was removed, the error names the way back.
 func (c *Client) Status(ctx context.Context, name string, depth Depth) (Application, error) {
-	return c.runner().Application(ctx, name, depth)
+	return c.reader().Application(ctx, name, depth)
 }
 
 // Snapshots lists those of the intent's services, or of all. It finds their repositories as a restore with that intent would.
 func (c *Client) Snapshots(ctx context.Context, i Intent) ([]facts.Snapshot, error) {
 	i.Words, i.ChangesEnvFile = c.Words, true // nothing changes
-	r := c.runner()
+	r := c.reader()
 	if err := r.NeedCatalog(ctx); err != nil {
 		return nil, err
 	}
@@ -58,7 +58,7 @@ func (c *Client) ProxySettings(ctx context.Context) (plan.ProxyOptions, error) {
 // ReadDirectory drafts a group from each config in a directory, and checks them all. An intent with the verb Apply then
 // deploys or deletes one of them. overridesOf also gets the names of all the directory's groups.
 func (c *Client) ReadDirectory(ctx context.Context, dir string, log io.Writer, overridesOf func(name string, all []string) (Overrides, error)) (catalog.Directory, error) {
-	return c.runner().ReadDirectory(ctx, dir, log, overridesOf)
+	return c.reader().ReadDirectory(ctx, dir, log, overridesOf)
 }
 
 // Rollouts has what `nodectl group status` and `nodectl apply` share with Run.
@@ -84,10 +84,10 @@ func (c *Client) RestartOn(ctx context.Context, name string, nodes []registry.No
 
 // History returns a group's revisions and its rollout.
 func (c *Client) History(ctx context.Context, name string) (rollout.Group, rollout.Rollout, error) {
-	if err := c.runner().NeedCatalog(ctx); err != nil {
+	if err := c.reader().NeedCatalog(ctx); err != nil {
 		return rollout.Group{}, rollout.Rollout{}, err
 	}
-	return c.runner().History(name)
+	return c.groups().History(name)
 }
 
 // FindingsOf returns what a node of any release reports.

@@ -76,7 +76,7 @@ func (c *Client) showUnsaved(change *Change) {
 	if found.Intent.Verb != Deploy {
 		return
 	}
-	if names := c.reader.AwaitingDestination(found.Project); len(names) > 0 {
+	if names := c.groups().AwaitingDestination(found.Project); len(names) > 0 {
 		c.Say(fmt.Sprintf("no backup has %s; %s saves the data of all applications", strings.Join(names, ", "), c.Words.Quote("backups", "", "DESTINATION")))
 	}
 }

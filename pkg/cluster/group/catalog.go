@@ -60,6 +60,7 @@ type Catalog struct {
 	Warn func(text string)
 
 	inner   *catalog.Catalog
+	store   clientv3.KV              // for writes
 	drafted map[string]catalog.Draft // the last that was handed out, by group
 	agreed  map[string]map[string][]string
 }
@@ -76,27 +77,34 @@ func (d Draft) OnlyNode() string { return catalog.Draft{Revision: d.Revision}.On
 
 // Open reads the groups. Configs are checked against an image with these applets.
 func Open(ctx context.Context, store clientv3.KV, applets []string) (*Catalog, error) {
-	return wrap(catalog.Open(ctx, store, applets))
+	inner, err := catalog.Open(ctx, store, applets)
+	if err != nil {
+		return nil, err
+	}
+	return wrap(inner, catalog.Writer{Store: store}), nil
 }
 
 // OpenAs is Open for a client with these credentials, which may be a deployer's.
 func OpenAs(ctx context.Context, store *clientv3.Client, access local.Access, applets []string) (*Catalog, error) {
-	return wrap(catalog.OpenAs(ctx, store, access, applets))
-}
-
-func wrap(inner *catalog.Catalog, err error) (*Catalog, error) {
+	inner, err := catalog.OpenAs(ctx, store, access, applets)
 	if err != nil {
 		return nil, err
 	}
+	return wrap(inner, catalog.NewWriter(store, access)), nil
+}
+
+func wrap(inner *catalog.Catalog, w catalog.Writer) *Catalog {
 	inner.Words = advice.Words{OfNodectl: true}
-	return &Catalog{Access: inner.Access, inner: inner, drafted: map[string]catalog.Draft{}, agreed: map[string]map[string][]string{}}, nil
+	return &Catalog{Access: w.Access, store: w.Store, inner: inner, drafted: map[string]catalog.Draft{}, agreed: map[string]map[string][]string{}}
 }
 
 // get returns the wrapped catalog, with the settings that the caller has made since.
 func (c *Catalog) get() *catalog.Catalog {
-	c.inner.Access, c.inner.Context, c.inner.Warn = c.Access, c.Context, c.Warn
+	c.inner.Context, c.inner.Warn = c.Context, c.Warn
 	return c.inner
 }
+
+func (c *Catalog) writer() catalog.Writer { return catalog.Writer{Store: c.store, Access: c.Access} }
 
 func (c *Catalog) consents() project.Consents {
 	return project.Consents{
@@ -218,5 +226,5 @@ func (c *Catalog) Reload(ctx context.Context, next Draft) error {
 
 // Set checks a draft and stores it, which starts its rollout. If the draft changes nothing, it returns the latest revision and false.
 func (c *Catalog) Set(ctx context.Context, d Draft, author string) (_ rollout.Revision, stored bool, err error) {
-	return c.get().Set(ctx, c.in(d), author)
+	return c.writer().Set(ctx, c.get(), c.in(d), author)
 }

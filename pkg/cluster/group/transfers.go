@@ -59,11 +59,13 @@ type Recovery struct {
 
 func (t Transfers) runner() run.Runner {
 	status := &appstatus.Reader{Store: t.Store, Access: t.Access, Nodes: nodeapi.Dialer(t.Dial)}
-	reader := &facts.Reader{Catalog: t.get(), Status: status, Say: t.Say, Warn: t.Warn}
-	if t.Warn == nil {
-		reader.Warn = func(string) {}
+	warn := t.Warn
+	if warn == nil {
+		warn = func(string) {}
 	}
-	return run.Runner{Reader: reader, Author: t.Author, Progress: t.Progress}
+	r := run.New(status, t.writer(), t.Say, warn)
+	r.Reader.Catalog, r.Author, r.Progress = t.get(), t.Author, t.Progress
+	return r
 }
 
 func (t Transfers) intent(verb plan.Verb, group string, names []string) plan.Intent {
@@ -73,7 +75,7 @@ func (t Transfers) intent(verb plan.Verb, group string, names []string) plan.Int
 // compare returns the plan for a draft, by the steps that were given to Agree.
 func (t Transfers) compare(ctx context.Context, d Draft) (*facts.Change, plan.Plan, error) {
 	c, r := &facts.Change{Intent: t.intent(plan.Deploy, d.Group, nil)}, t.runner()
-	if err := r.WantDraft(ctx, c, t.in(d)); err != nil {
+	if err := r.Reader.WantDraft(ctx, c, t.in(d)); err != nil {
 		return c, plan.Plan{}, err
 	}
 	for node, services := range t.agreed[d.Group] {
@@ -82,7 +84,7 @@ func (t Transfers) compare(ctx context.Context, d Draft) (*facts.Change, plan.Pl
 			c.Lines = append(c.Lines, plan.Line{Node: node, Problem: project.Problem{Service: name, Step: &project.Step{Irreversible: "it was agreed to"}}})
 		}
 	}
-	err := r.ReadStates(ctx, c)
+	err := r.Reader.ReadStates(ctx, c)
 	return c, plan.Make(c.Facts, c.Intent), err
 }
 
@@ -91,7 +93,7 @@ func (t Transfers) foresee(ctx context.Context, c *facts.Change) (plan.Plan, err
 	for _, note := range c.Notes {
 		t.Say(note)
 	}
-	if err := t.runner().ReadStates(ctx, c); err != nil {
+	if err := t.runner().Reader.ReadStates(ctx, c); err != nil {
 		return plan.Plan{}, err
 	}
 	d, _ := t.out(c.Project.Draft, nil)
@@ -102,7 +104,7 @@ func (t Transfers) foresee(ctx context.Context, c *facts.Change) (plan.Plan, err
 func (t Transfers) Move(ctx context.Context, group string, names []string, to string) (rollout.Revision, error) {
 	i := t.intent(plan.Move, group, names)
 	i.Node = to
-	c, err := t.runner().Want(ctx, i)
+	c, err := t.runner().Reader.Want(ctx, i)
 	if err != nil {
 		return rollout.Revision{}, err
 	}
@@ -124,7 +126,7 @@ func (t Transfers) Recover(ctx context.Context, r Recovery) error {
 	if r.Undo {
 		c.Intent.Verb = plan.Undo
 	}
-	if err := t.runner().WantRestore(ctx, c, t.in(r.Draft)); err != nil {
+	if err := t.runner().Reader.WantRestore(ctx, c, t.in(r.Draft)); err != nil {
 		return err
 	}
 	p, err := t.foresee(ctx, c)
@@ -158,7 +160,7 @@ func (t Transfers) AcceptSize(ctx context.Context, group string, names []string)
 }
 
 func (t Transfers) save(ctx context.Context, group string, names []string, acceptsSize bool) error {
-	c, err := t.runner().Want(ctx, t.intent(plan.BackUp, group, names))
+	c, err := t.runner().Reader.Want(ctx, t.intent(plan.BackUp, group, names))
 	if err != nil {
 		return err
 	}
@@ -177,7 +179,7 @@ func (t Transfers) BackUpBefore(ctx context.Context, d Draft) error {
 
 // Snapshots lists those of some services, or of all. A draft without a text stands for the revision in effect.
 func (t Transfers) Snapshots(ctx context.Context, d Draft, names []string) ([]Snapshot, error) {
-	return t.runner().Snapshots(ctx, t.in(d), names)
+	return t.runner().Reader.Snapshots(ctx, t.in(d), names)
 }
 
 // OfferRestore tells Warn if a service that has no data on its node has some in a backup.
@@ -186,7 +188,7 @@ func (t Transfers) OfferRestore(ctx context.Context, d Draft, service, node stri
 	if err != nil || slices.Contains(t.EmptyVolumes, service) {
 		return
 	}
-	if snapshot := t.runner().LatestWithData(ctx, p, service, node); snapshot != "" {
+	if snapshot := t.runner().Reader.LatestWithData(ctx, p, service, node); snapshot != "" {
 		t.inner.WarnOnce(d.Group, plan.Risk{Kind: plan.DataMissing, Service: service, Detail: snapshot}.Text(t.inner.Words, d.Group))
 	}
 }
@@ -203,7 +205,7 @@ func (t Transfers) CheckBackups(ctx context.Context, group string, r rollout.Rev
 
 // RunJob runs a service that has a schedule now, on the node that has its lock, and passes its output to Say.
 func (t Transfers) RunJob(ctx context.Context, group, name string) error {
-	c, err := t.runner().Want(ctx, t.intent(plan.RunJob, group, []string{name}))
+	c, err := t.runner().Reader.Want(ctx, t.intent(plan.RunJob, group, []string{name}))
 	if err != nil {
 		return err
 	}

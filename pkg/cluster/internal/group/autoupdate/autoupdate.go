@@ -344,6 +344,6 @@ func (c tags) takeImage(ctx context.Context, group string, names []string, image
 	if !c.mayUpdateUnattended(group) { // an operator has begun something during the backup
 		return catalog.ErrStale
 	}
-	_, _, err = c.Set(ctx, d, project.AutoUpdateAuthor)
+	_, _, err = catalog.Writer{Store: c.store}.Set(ctx, c.Catalog, d, project.AutoUpdateAuthor)
 	return err
 }

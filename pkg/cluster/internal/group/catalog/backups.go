@@ -51,14 +51,14 @@ func (c *Catalog) WithAccess(ctx context.Context, group string, services []proje
 }
 
 // SetBackups stores the setting, or deletes it for nil. It fails with ErrStale if that has changed since it was read.
-func (c *Catalog) SetBackups(ctx context.Context, setting *project.ClusterBackup) error {
+func (w Writer) SetBackups(ctx context.Context, c *Catalog, setting *project.ClusterBackup) error {
 	ops := []clientv3.Op{clientv3.OpDelete(layout.Backups), clientv3.OpDelete(layout.BackupsAccess)}
 	if setting != nil {
 		public, _ := json.Marshal(setting.Public()) // no field can fail
 		whole, _ := json.Marshal(setting)           // likewise
 		ops = []clientv3.Op{clientv3.OpPut(layout.Backups, string(public)), clientv3.OpPut(layout.BackupsAccess, string(whole))}
 	}
-	reply, err := keys.Commit(ctx, c.store, []clientv3.Cmp{c.Unchanged(layout.Backups)}, ops...)
+	reply, err := keys.Commit(ctx, w.Store, []clientv3.Cmp{c.Unchanged(layout.Backups)}, ops...)
 	if err != nil {
 		return fmt.Errorf("cannot store the setting for backups: %w", err)
 	}

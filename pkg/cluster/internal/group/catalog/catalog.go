@@ -12,7 +12,6 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/keys"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/records"
-	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/advice"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
@@ -24,11 +23,9 @@ const (
 	defaultSettle   = 5 * time.Second
 )
 
-// A Catalog is an operator's view of all groups at one moment.
+// A Catalog is an operator's view of all groups at one moment. It reads and drafts, and only a Writer stores.
 type Catalog struct {
-	// Access is how Set reaches the replicas with the images that Read has built.
-	Access local.Access
-	// Context is the name of the context that Access comes from. A project may insist on one.
+	// Context is the name of the context that the credentials come from. A project may insist on one.
 	Context string
 	// Words are those that errors advise commands in.
 	Words advice.Words

@@ -37,16 +37,16 @@ type Claim struct {
 
 // WithClaim holds a claim for some services of a project while use runs, and lets their nodes get their built images.
 // The context of use ends with the claim.
-func (c *Catalog) WithClaim(ctx context.Context, store *clientv3.Client, p Project, services []string, value transfer.Claim, use func(context.Context, *Claim) error) error {
+func (w Writer) WithClaim(ctx context.Context, c *Catalog, store *clientv3.Client, p Project, services []string, value transfer.Claim, use func(context.Context, *Claim) error) error {
 	group := p.Draft.Group
-	if err := c.UploadImages(ctx, group); err != nil {
+	if err := w.uploadImages(ctx, c, group); err != nil {
 		return err
 	}
 	value.ID, value.Blobs = rand.Text(), map[string][]string{}
 	for _, e := range p.Entries(services) {
 		value.Blobs[e.Home.Node] = append(value.Blobs[e.Home.Node], e.Blobs...)
 	}
-	claim := &Claim{Claim: value, store: c.store, key: transfer.ClaimKey(group)}
+	claim := &Claim{Claim: value, store: w.Store, key: transfer.ClaimKey(group)}
 	return records.WithLease(ctx, store, claimTTL, func(lease clientv3.LeaseID) error {
 		if err := c.take(ctx, group, claim, lease); err != nil {
 			return err
@@ -95,8 +95,8 @@ func (c *Catalog) DescribeClaim(group string) string {
 
 // EndClaim gives up another command's move or restore. That command notices within seconds, and the old node starts
 // the services again. A deployer cannot end a claim, but its revision makes that of the other command stale.
-func (c *Catalog) EndClaim(ctx context.Context, store clientv3.Lease, group string) error {
-	reply, err := keys.Commit(ctx, c.store, nil, clientv3.OpGet(transfer.ClaimKey(group)))
+func (w Writer) EndClaim(ctx context.Context, c *Catalog, store clientv3.Lease, group string) error {
+	reply, err := keys.Commit(ctx, w.Store, nil, clientv3.OpGet(transfer.ClaimKey(group)))
 	if err != nil || c.IsDeployer() {
 		return err
 	}

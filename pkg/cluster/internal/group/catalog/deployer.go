@@ -17,14 +17,14 @@ func OpenAs(ctx context.Context, store *clientv3.Client, access local.Access, ap
 	if err != nil {
 		return nil, err
 	}
-	c.Access, c.allowed = access, deployerGroups(access)
+	c.allowed = deployerGroups(access)
 	return c, nil
 }
 
 // OpenAt is OpenAs without a request, for an operator or a deployer that has a records.Snapshot with specs.
 func OpenAt(ctx context.Context, snapshot clientv3.KV, store *clientv3.Client, access local.Access) (*Catalog, error) {
 	c := New(records.New(), storeFor(store, access))
-	c.Access, c.allowed = access, deployerGroups(access)
+	c.allowed = deployerGroups(access)
 	return c, c.useSnapshot(ctx, snapshot)
 }
 

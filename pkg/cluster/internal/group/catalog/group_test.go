@@ -113,7 +113,7 @@ func file(path, text string) []byte {
 }
 
 func (f *fleet) roll(c *Catalog, d Draft) (rollout.Status, error) {
-	r, _, err := c.Set(f.Context(), d, "test")
+	r, _, err := Writer{Store: f.store}.Set(f.Context(), c, d, "test")
 	if err != nil {
 		return rollout.Status{}, err
 	}
@@ -189,7 +189,7 @@ func TestLimits(t *testing.T) {
 		c := f.open()
 		d := c.Draft("web", file("/etc/a", ""))
 		edit(&d)
-		_, _, err := c.Set(t.Context(), d, "test")
+		_, _, err := Writer{Store: f.store}.Set(t.Context(), c, d, "test")
 		f.refused(err, want)
 	}
 }

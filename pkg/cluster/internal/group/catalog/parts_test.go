@@ -82,7 +82,7 @@ func TestOnlyUnusedPartsAreDeleted(t *testing.T) {
 		listed, err := f.store.Get(t.Context(), keys.Part("shop", ""), clientv3.WithPrefix())
 		f.must(err)
 		meanwhile()
-		f.must(c.sweepParts(t.Context(), "shop", c.Groups["shop"].Revisions, listed.Kvs))
+		f.must(Writer{Store: f.store}.sweepParts(t.Context(), c, "shop", c.Groups["shop"].Revisions, listed.Kvs))
 	}
 	anotherOperatorWrites := func() { f.put(keys.Part("shop", "of another operator"), "x") }
 	sweep(anotherOperatorWrites)

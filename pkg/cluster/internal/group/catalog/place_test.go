@@ -20,7 +20,7 @@ func (f *fleet) setProject(s project.Service) error {
 	f.must(p.loadSalt(f.Context()))
 	m, err := p.seal(project.Loaded{Services: []project.Service{s}, Placements: []project.Placement{{Name: s.Name}}})
 	f.must(err)
-	_, _, err = c.Set(f.Context(), c.Draft("shop", m.Encode()), "alice")
+	_, _, err = Writer{Store: f.store}.Set(f.Context(), c, c.Draft("shop", m.Encode()), "alice")
 	return err
 }
 

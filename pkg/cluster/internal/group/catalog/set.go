@@ -22,7 +22,7 @@ var ErrStale = gateway.ErrStale
 
 // Set checks a draft and stores it, which starts its rollout. If the draft changes nothing
 // and no failure awaits a retry, it returns the latest revision and false. It fails with ErrStale unless all conditions hold.
-func (c *Catalog) Set(ctx context.Context, d Draft, author string, conditions ...clientv3.Cmp) (_ rollout.Revision, stored bool, err error) {
+func (w Writer) Set(ctx context.Context, c *Catalog, d Draft, author string, conditions ...clientv3.Cmp) (_ rollout.Revision, stored bool, err error) {
 	d, err = c.Place(ctx, d)
 	if err != nil {
 		return rollout.Revision{}, false, err
@@ -34,7 +34,7 @@ func (c *Catalog) Set(ctx context.Context, d Draft, author string, conditions ..
 	if last := group.Latest(); c.repeats(d, last) {
 		return last, false, nil
 	}
-	if err := c.storeParts(ctx, d); err != nil {
+	if err := w.storeParts(ctx, c, d); err != nil {
 		return rollout.Revision{}, false, err
 	}
 	d.Time, d.Author = time.Now().UTC().Truncate(time.Millisecond), author
@@ -60,7 +60,7 @@ func (c *Catalog) Set(ctx context.Context, d Draft, author string, conditions ..
 	ops = append(ops, clientv3.OpGet(keys.Part(d.Group, ""), clientv3.WithPrefix(), clientv3.WithKeysOnly()))
 	// The check for conflicts holds only if no group has changed since.
 	noneChanged := clientv3.Compare(clientv3.ModRevision(keys.Specs), "<", c.Loaded+1).WithPrefix()
-	reply, err := keys.Commit(ctx, c.store, append(slices.Clone(conditions), noneChanged), ops...)
+	reply, err := keys.Commit(ctx, w.Store, append(slices.Clone(conditions), noneChanged), ops...)
 	if err != nil {
 		return d.Revision, false, fmt.Errorf("cannot store group %s: %w", d.Group, err)
 	} else if !reply.Succeeded {
@@ -70,7 +70,7 @@ func (c *Catalog) Set(ctx context.Context, d Draft, author string, conditions ..
 		c.store.values[keys.Document(d.Group, d.Digest)] = d.Text
 	}
 	allParts := reply.Responses[len(ops)-1].GetResponseRange().Kvs
-	_ = c.sweepParts(ctx, d.Group, kept, allParts) // the next revision tries again
+	_ = w.sweepParts(ctx, c, d.Group, kept, allParts) // the next revision tries again
 	return d.Revision, true, nil
 }
 

@@ -17,24 +17,24 @@ import (
 
 // storeParts writes what Read has made, BEFORE the revision that refers to it. One transaction may not hold it all.
 // It fails with ErrStale if the group has got another salt than that of the parts' IDs.
-func (c *Catalog) storeParts(ctx context.Context, d Draft) error {
+func (w Writer) storeParts(ctx context.Context, c *Catalog, d Draft) error {
 	p := c.parts(d.Group)
 	if !project.IsManifest(d.Text) || len(p.fresh) == 0 {
 		return nil
 	}
-	if err := c.UploadImages(ctx, d.Group); err != nil {
+	if err := w.uploadImages(ctx, c, d.Group); err != nil {
 		return err
 	}
 	saltKey := keys.Part(d.Group, saltID)
 	if c.store.values[saltKey] == nil {
-		_, err := keys.Commit(ctx, c.store, []clientv3.Cmp{keys.Unchanged(saltKey, 0)}, clientv3.OpPut(saltKey, string(p.salt)))
+		_, err := keys.Commit(ctx, w.Store, []clientv3.Cmp{keys.Unchanged(saltKey, 0)}, clientv3.OpPut(saltKey, string(p.salt)))
 		if err != nil {
 			return fmt.Errorf("cannot store group %s: %w", d.Group, err)
 		}
 	}
 	hasSalt := clientv3.Compare(clientv3.Value(saltKey), "=", string(p.salt))
 	for _, writes := range p.transactions() {
-		reply, err := keys.Commit(ctx, c.store, []clientv3.Cmp{hasSalt}, writes...)
+		reply, err := keys.Commit(ctx, w.Store, []clientv3.Cmp{hasSalt}, writes...)
 		if err != nil {
 			return fmt.Errorf("cannot store group %s: %w", d.Group, err)
 		}
@@ -62,7 +62,7 @@ func (p *parts) transactions() (all [][]clientv3.Op) {
 
 // sweepParts deletes those of the stored parts that no revision uses. One that has been written again since they were
 // listed may belong to another operator's Set.
-func (c *Catalog) sweepParts(ctx context.Context, name string, kept []rollout.Revision, stored []*mvccpb.KeyValue) error {
+func (w Writer) sweepParts(ctx context.Context, c *Catalog, name string, kept []rollout.Revision, stored []*mvccpb.KeyValue) error {
 	if len(stored) == 0 {
 		return nil
 	}
@@ -85,7 +85,7 @@ func (c *Catalog) sweepParts(ctx context.Context, name string, kept []rollout.Re
 			conditions = append(conditions, keys.Unchanged(string(kv.Key), kv.ModRevision))
 			deletions = append(deletions, clientv3.OpDelete(string(kv.Key)))
 		}
-		if _, err := keys.Commit(ctx, c.store, conditions, deletions...); err != nil {
+		if _, err := keys.Commit(ctx, w.Store, conditions, deletions...); err != nil {
 			return err
 		}
 	}

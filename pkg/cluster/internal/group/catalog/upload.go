@@ -8,14 +8,14 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/blobstore"
 )
 
-// UploadImages gives the built images and the large files that Read has found to the replicas.
-func (c *Catalog) UploadImages(ctx context.Context, group string) error {
+// uploadImages gives the built images and the large files that Read has found to the replicas.
+func (w Writer) uploadImages(ctx context.Context, c *Catalog, group string) error {
 	p := c.parts(group)
 	if len(p.blobs) == 0 {
 		return nil
 	}
 	upload := &blobstore.Upload{
-		Replicas: blobstore.Replicas{Access: c.Access, Addresses: map[string]netip.Addr{}},
+		Replicas: blobstore.Replicas{Access: w.Access, Addresses: map[string]netip.Addr{}},
 		Group:    group, Blobs: p.blobs, Warn: c.Warn, Progress: c.Uploaded,
 	}
 	for name, n := range c.Nodes {
@@ -28,7 +28,7 @@ func (c *Catalog) UploadImages(ctx context.Context, group string) error {
 		if !isMember {
 			return fmt.Errorf("cannot get the built images: %s is no node of the cluster", p.builder)
 		}
-		upload.Builder = &blobstore.Engine{Access: c.Access, Node: builder}
+		upload.Builder = &blobstore.Engine{Access: w.Access, Node: builder}
 	}
 	return upload.Run(ctx)
 }

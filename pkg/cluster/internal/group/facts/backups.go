@@ -25,9 +25,9 @@ func (r *Reader) withBackups(ctx context.Context, d catalog.Draft, names []strin
 	if err != nil {
 		return p, nil, err
 	}
-	all, subject := p.WithBackups(), r.Words.Subject(d.Group)
+	all, subject := p.WithBackups(), r.Catalog.Words.Subject(d.Group)
 	why := "; it has no data to save, or has opted out"
-	if r.Backups == nil {
+	if r.Catalog.Backups == nil {
 		why = "; 'appctl backups DESTINATION' gives the cluster a destination, which a new cluster also needs before a restore"
 	}
 	for _, name := range names {
@@ -35,7 +35,7 @@ func (r *Reader) withBackups(ctx context.Context, d catalog.Draft, names []strin
 			return p, nil, fmt.Errorf("%s has no service %q with backups%s", subject, name, why)
 		}
 	}
-	if len(all) == 0 && slices.ContainsFunc(p.Manifest.Services, func(e project.Entry) bool { return r.IsLost(e.Home) }) {
+	if len(all) == 0 && slices.ContainsFunc(p.Manifest.Services, func(e project.Entry) bool { return r.Catalog.IsLost(e.Home) }) {
 		return p, nil, fmt.Errorf("no service of %s has backups, and a node with its data is down or gone; %s", subject, r.adviseOnLoss(p, "NODE"))
 	}
 	if len(all) == 0 {
@@ -48,56 +48,14 @@ func (r *Reader) withBackups(ctx context.Context, d catalog.Draft, names []strin
 func (r *Reader) adviseOnLoss(p catalog.Project, to string) string {
 	var options []string
 	for _, e := range p.Manifest.Services {
-		if p.HasData(e.Name) && r.IsLost(e.Home) {
+		if p.HasData(e.Name) && r.Catalog.IsLost(e.Home) {
 			options = append(options, "--empty-volumes", e.Name)
 		}
 	}
 	if p.Draft.OnlyNode() == "" {
 		return "wait for that node or, to start without the data, change the constraints and deploy with " + strings.Join(options, " ")
 	}
-	return "wait for that node or, to start without the data, run " + r.Words.OfAppctl().Quote("deploy", p.Draft.Group, append([]string{"--node", to}, options...)...)
-}
-
-// NewClient returns one for the sessions of an operation on data. It prints what the nodes say.
-func (r *Reader) NewClient(ctx context.Context) *transfer.Client {
-	return transfer.NewClient(ctx, func(node, text string) { r.Say(node + ": " + text) })
-}
-
-var errNoConnection = errors.New("cannot connect")
-
-// Connect opens a session with a node.
-func (r *Reader) Connect(ctx context.Context, client *transfer.Client, group, node string) (*transfer.Session, error) {
-	route := project.TransferVerb
-	if r.IsDeployer() {
-		route = project.BackUpVerb
-	}
-	conn, err := r.Status.Nodes.Upgrade(ctx, r.Nodes[node], "/v1/groups/"+group+"/"+route, transfer.Protocol)
-	if err != nil {
-		return nil, fmt.Errorf("%w to %s: %w", errNoConnection, node, err)
-	}
-	return client.Open(node, conn), nil
-}
-
-// Call makes a request in a session of its own.
-func (r *Reader) Call(ctx context.Context, group, node string, request transfer.Request) (transfer.Reply, error) {
-	if err := r.RequireUpdated(node); err != nil {
-		return transfer.Reply{}, err
-	}
-	services, err := r.WithAccess(ctx, group, request.Services)
-	if err != nil {
-		return transfer.Reply{}, err
-	}
-	request.Services = services
-	if request.Verb == transfer.BackUp {
-		clear(r.listed)
-	}
-	client := r.NewClient(ctx)
-	defer client.Close()
-	session, err := r.Connect(ctx, client, group, node)
-	if err != nil {
-		return transfer.Reply{}, err
-	}
-	return session.Call(request)
+	return "wait for that node or, to start without the data, run " + r.Catalog.Words.OfAppctl().Quote("deploy", p.Draft.Group, append([]string{"--node", to}, options...)...)
 }
 
 // onlyDumpsDiffer reports whether snapshots are of one backup, and all but its dumps are of one point in time.
@@ -125,10 +83,8 @@ func DescribePoint(all []transfer.Snapshot) string {
 	return text
 }
 
-// onlyRepository returns a service with only what restic needs, as a request has it.
-func onlyRepository(p catalog.Project, name string) []project.Service {
-	return []project.Service{p.Services[p.Index(name)].OnlyRepository()}
-}
+// ForgetSnapshots has the repositories listed again, as after a backup.
+func (r *Reader) ForgetSnapshots() { clear(r.listed) }
 
 // errUnlisted marks the failure to read a repository.
 var errUnlisted = errors.New("cannot list the backups")
@@ -138,15 +94,15 @@ var errUnlisted = errors.New("cannot list the backups")
 func (r *Reader) list(ctx context.Context, p catalog.Project, name, node string) ([]transfer.Snapshot, error) {
 	isShared, key := p.Services[p.Index(name)].Tasks().Backup.IsInherited, p.Draft.Group+" "+node
 	all, isListed := r.listed[key]
-	if isShared && r.TakesNoBackups(node) {
+	if isShared && r.Catalog.TakesNoBackups(node) {
 		return nil, fmt.Errorf("the release of %s does not know the cluster's backups; update that node first", node)
 	}
 	if !isShared || !isListed {
-		reply, err := r.Call(ctx, p.Draft.Group, node, transfer.Request{Verb: transfer.List, Services: onlyRepository(p, name)})
+		found, err := r.node(p.Draft.Group, node).Snapshots(ctx, p.Services[p.Index(name)])
 		if err != nil {
 			return nil, fmt.Errorf("%w of service %s: %w", errUnlisted, name, err)
 		}
-		all = reply.Snapshots
+		all = found
 	}
 	if !isShared {
 		return all, nil
@@ -229,9 +185,9 @@ func (r *Reader) Snapshots(ctx context.Context, d catalog.Draft, names []string)
 
 // readerOf returns a node that may know the password of a service's backups: its own, or else a replica.
 func (r *Reader) readerOf(e project.Entry) string {
-	replicas := slices.DeleteFunc(slices.Sorted(maps.Keys(r.Nodes)), func(name string) bool { return !r.Nodes[name].Replica })
+	replicas := slices.DeleteFunc(slices.Sorted(maps.Keys(r.Catalog.Nodes)), func(name string) bool { return !r.Catalog.Nodes[name].Replica })
 	for _, name := range append([]string{e.Home.Node}, replicas...) {
-		if r.RequireUpdated(name) == nil {
+		if r.Catalog.RequireUpdated(name) == nil {
 			return name
 		}
 	}

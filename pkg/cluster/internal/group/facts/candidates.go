@@ -26,7 +26,7 @@ func (r *restoration) checkLatest(ctx context.Context, owner transfer.Owner, all
 	history := &restoration{Reader: r.Reader, group: owner.Group}
 	past := history.pastOf(ctx, owner.Service, latest)
 	if past.Restored != "" && !latest.HasID(past.Restored) && !r.inherits(owner.Service) { // a script may rely on getting the latest
-		r.Warnf("%s: a restore has replaced the data in the latest snapshot of %s with that of %.8s", owner.Group, owner.Service, past.Restored)
+		r.warnf("%s: a restore has replaced the data in the latest snapshot of %s with that of %.8s", owner.Group, owner.Service, past.Restored)
 		past.Restored = ""
 	}
 	candidates := owner.Candidates(all, past)
@@ -68,10 +68,10 @@ func (r *restoration) pastOf(ctx context.Context, service string, latest transfe
 
 // restoredSince returns the snapshot that a service has got in its last restore, if that came after some time and was no undoing.
 func (r *restoration) restoredSince(ctx context.Context, service string, at time.Time) string {
-	for _, later := range slices.Backward(r.Groups[r.group].Revisions) {
-		cause := r.CauseOf(ctx, r.group, later)
+	for _, later := range slices.Backward(r.Catalog.Groups[r.group].Revisions) {
+		cause := r.Catalog.CauseOf(ctx, r.group, later)
 		isRestore := cause.Verb == string(plan.Restore) && slices.Contains(cause.Services, service)
-		if isRestore && later.Time.After(at) && r.WasDone(r.group, later) {
+		if isRestore && later.Time.After(at) && r.Catalog.WasDone(r.group, later) {
 			return cause.Sources[service]
 		}
 	}
@@ -81,11 +81,11 @@ func (r *restoration) restoredSince(ctx context.Context, service string, at time
 // beginningOf says when a service has last got the data that it had at some time, or has started without any.
 // It returns zero values if the history no longer goes back that far.
 func (r *restoration) beginningOf(ctx context.Context, service string, at time.Time) (_ time.Time, fromNothing bool) {
-	for _, old := range slices.Backward(r.Groups[r.group].Revisions) {
+	for _, old := range slices.Backward(r.Catalog.Groups[r.group].Revisions) {
 		if old.Time.After(at) {
 			continue
 		}
-		cause, wasDone := r.CauseOf(ctx, r.group, old), r.WasDone(r.group, old)
+		cause, wasDone := r.Catalog.CauseOf(ctx, r.group, old), r.Catalog.WasDone(r.group, old)
 		isRestore := cause.Verb == string(plan.Restore) && slices.Contains(cause.Services, service)
 		if isRestore && (wasDone || cause.Displaced == 0) { // a revert leaves the data if there is no other
 			return old.Time, false
@@ -101,7 +101,7 @@ func (r *restoration) beginningOf(ctx context.Context, service string, at time.T
 
 // consentOf returns what the operator has permitted a service in one revision.
 func (r *restoration) consentOf(ctx context.Context, revision rollout.Revision, service string) project.Consent {
-	m, _ := r.Manifest(ctx, r.group, revision) // a deletion has none
+	m, _ := r.Catalog.Manifest(ctx, r.group, revision) // a deletion has none
 	for _, e := range m.Services {
 		if consent := m.ConsentOf(e); e.Name == service && consent.Revision == revision.Number {
 			return consent
@@ -113,17 +113,17 @@ func (r *restoration) consentOf(ctx context.Context, revision rollout.Revision, 
 // revokedUpgrade returns the revision that has brought some code of a snapshot's time, if the application has since
 // gone back to the code that it had before. A rollback takes such a snapshot itself.
 func (r *restoration) revokedUpgrade(ctx context.Context, latest transfer.Snapshot) (upgrade rollout.Revision) {
-	history := r.Groups[r.group]
+	history := r.Catalog.Groups[r.group]
 	number, _ := strconv.Atoi(latest.Tag(transfer.RevisionTag)) // release 0.5.0 has recorded none
 	written, exists := history.Find(number)
 	if !exists || written.Time.After(latest.Time) { // the group has been erased since
 		return upgrade
 	}
-	then, now := r.codeAt(ctx, written), r.codeAt(ctx, r.InEffect(r.group))
+	then, now := r.codeAt(ctx, written), r.codeAt(ctx, r.Catalog.InEffect(r.group))
 	maps.DeleteFunc(then, func(name, code string) bool { return now[name] == "" || now[name] == code })
 	maps.DeleteFunc(then, func(name, code string) bool { return r.cameFirst(ctx, name, code, now[name]) })
 	isRollback := func(later rollout.Revision) bool {
-		return later.Number > number && r.CauseOf(ctx, r.group, later).Verb == string(plan.Rollback)
+		return later.Number > number && r.Catalog.CauseOf(ctx, r.group, later).Verb == string(plan.Rollback)
 	}
 	if !slices.ContainsFunc(history.Revisions, isRollback) { // a deploy may drop a migration that has done its work
 		delete(then, allMigrations)
@@ -146,7 +146,7 @@ func (r *restoration) revokedUpgrade(ctx context.Context, latest transfer.Snapsh
 // cameFirst reports whether a service has had some code before it first had another. The change to that is then an upgrade,
 // also if it is tried for the second time.
 func (r *restoration) cameFirst(ctx context.Context, name, code, other string) bool {
-	for _, old := range r.Groups[r.group].Revisions {
+	for _, old := range r.Catalog.Groups[r.group].Revisions {
 		if had := r.codeAt(ctx, old)[name]; had == code || had == other {
 			return had == code
 		}
@@ -160,7 +160,7 @@ const allMigrations = "+migrations"
 // codeAt identifies the image of each service, and under allMigrations the definitions of those.
 func (r *restoration) codeAt(ctx context.Context, revision rollout.Revision) map[string]string {
 	code := map[string]string{}
-	for _, s := range r.ServicesAt(ctx, r.group, revision) {
+	for _, s := range r.Catalog.ServicesAt(ctx, r.group, revision) {
 		if len(s.Images) > 0 {
 			code[s.Name] = s.Images[0].Pinned
 		}
@@ -175,14 +175,14 @@ func (r *restoration) codeAt(ctx context.Context, revision rollout.Revision) map
 // failedMigration returns the first revision with a migration that has failed before a snapshot, since one that was done.
 // After a day, a backup that is not that of a repeated deploy counts as one of data that was accepted.
 func (r *restoration) failedMigration(ctx context.Context, latest transfer.Snapshot) (failed rollout.Revision) {
-	for _, old := range slices.Backward(r.Groups[r.group].Revisions) {
+	for _, old := range slices.Backward(r.Catalog.Groups[r.group].Revisions) {
 		if old.Time.After(latest.Time) {
 			continue
 		}
-		if r.WasDone(r.group, old) {
+		if r.Catalog.WasDone(r.group, old) {
 			break
 		}
-		m, _ := r.Manifest(ctx, r.group, old) // a deletion has none
+		m, _ := r.Catalog.Manifest(ctx, r.group, old) // a deletion has none
 		migrates := slices.ContainsFunc(m.Services, func(e project.Entry) bool { return e.Once && !m.Skips(e) })
 		isRecent := latest.Tag(transfer.ByTag) == transfer.ByDeploy || latest.Time.Sub(old.Time) < 24*time.Hour
 		if migrates && isRecent {

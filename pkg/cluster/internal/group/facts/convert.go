@@ -16,11 +16,11 @@ import (
 // counts as a restore, whose undoing brings back the present revision with the present data.
 func (r *Reader) wantConversion(ctx context.Context, c *Change, d catalog.Draft) error {
 	name := c.Intent.Database
-	now, err := r.Current(ctx, d.Group)
+	now, err := r.Catalog.Current(ctx, d.Group)
 	if err != nil {
 		return err
 	}
-	next, err := r.ProjectOf(ctx, d)
+	next, err := r.Catalog.ProjectOf(ctx, d)
 	if err != nil {
 		return err
 	}
@@ -29,7 +29,7 @@ func (r *Reader) wantConversion(ctx context.Context, c *Change, d catalog.Draft)
 	}
 	wanted := next.Services[next.Index(name)]
 	if now.Services[now.Index(name)].ImageDigest() == wanted.ImageDigest() {
-		r.Warnf("%s: --upgrade-database has no effect, because service %s keeps its image", d.Group, name)
+		r.warnf("%s: --upgrade-database has no effect, because service %s keeps its image", d.Group, name)
 		return r.WantDraft(ctx, c, d)
 	}
 	home := now.Entry(name).Home
@@ -37,7 +37,7 @@ func (r *Reader) wantConversion(ctx context.Context, c *Change, d catalog.Draft)
 		return err
 	}
 	d.Note = "upgrade the database of " + name
-	d.Cause = project.Cause{Verb: string(plan.Restore), Services: []string{name}, Displaced: r.InEffect(d.Group).Number}
+	d.Cause = project.Cause{Verb: string(plan.Restore), Services: []string{name}, Displaced: r.Catalog.InEffect(d.Group).Number}
 	d.Consents.Arriving = []string{name}
 	c.Arrivals = []plan.Arrival{{Service: name, IsConverted: true}}
 	c.Requests = map[string]transfer.Request{name: {Verb: transfer.Convert, Services: []project.Service{wanted}}}
@@ -52,17 +52,17 @@ func (r *Reader) wantConversion(ctx context.Context, c *Change, d catalog.Draft)
 
 func (r *Reader) checkConvertible(ctx context.Context, i plan.Intent, node string) error {
 	switch {
-	case r.IsDeployer():
+	case r.Catalog.IsDeployer():
 		return errors.New("--upgrade-database needs the role operator")
 	case i.NoWait:
 		return errors.New("--upgrade-database has to wait for the rollout; leave --no-wait out")
 	case node == "":
 		return fmt.Errorf("--upgrade-database: service %s has data of its own on each node", i.Database)
-	case r.TakesNoBackups(node):
+	case r.Catalog.TakesNoBackups(node):
 		return fmt.Errorf("the release of %s cannot upgrade a database; update that node first", node)
 	}
-	if _, err := r.Stopping(ctx, i.Application, nil); err != nil {
+	if _, err := r.Catalog.Stopping(ctx, i.Application, nil); err != nil {
 		return err
 	}
-	return r.RequireUpdated(node)
+	return r.Catalog.RequireUpdated(node)
 }

@@ -24,13 +24,13 @@ func rewindable(p catalog.Project) (all rewind.Services) {
 }
 
 func (r *restoration) chooseDefinitions(ctx context.Context, sources []source) error {
-	first, isNew := sources[0], r.InEffect(r.group).Digest == ""
+	first, isNew := sources[0], r.Catalog.InEffect(r.group).Digest == ""
 	if !isNew {
 		defer r.skipKnownMigrations(ctx)
 	}
 	for _, name := range r.project.WithBackups() {
 		if isNew && len(r.change.Intent.Services) > 0 && !slices.Contains(r.restored, name) {
-			r.notef("service %s is not restored; %s brings its data back", name, r.Words.Quote("restore", r.group, name))
+			r.notef("service %s is not restored; %s brings its data back", name, r.Catalog.Words.Quote("restore", r.group, name))
 		}
 	}
 	_, isRecorded := first.recorded(first.service)
@@ -75,7 +75,7 @@ func (r *restoration) checkImages(ctx context.Context, sources []source) error {
 		earlier, isKnown := oldest.recorded(from.service)
 		for _, e := range oldest.written.Manifest.Services {
 			if e.Name == from.service && !isKnown {
-				earlier, _ = r.Service(ctx, r.group, e.Part) // it may have left the history
+				earlier, _ = r.Catalog.Service(ctx, r.group, e.Part) // it may have left the history
 			}
 		}
 		if earlier.Name != "" && earlier.ImageDigest() != own.ImageDigest() {
@@ -113,7 +113,7 @@ func (r *restoration) checkTargets(then rewind.Services) error {
 
 // sourceOr returns the part with some Compose files if the store still has it, and else that of the plan.
 func (r *restoration) sourceOr(ctx context.Context, id string) string {
-	if !r.HasPart(ctx, r.group, id) {
+	if !r.Catalog.HasPart(ctx, r.group, id) {
 		return r.project.Manifest.Source
 	}
 	return id
@@ -123,7 +123,7 @@ func (r *restoration) sourceOr(ctx context.Context, id string) string {
 // store may have the others. One that cannot be had stays as it is now.
 func (r *restoration) servicesThen(ctx context.Context, sources []source, takesOnlyCode bool) (then rewind.Services) {
 	for _, e := range sources[0].written.Manifest.Services {
-		s, _ := r.Service(ctx, r.group, e.Part) // it may have left the history
+		s, _ := r.Catalog.Service(ctx, r.group, e.Part) // it may have left the history
 		for _, from := range sources {
 			recorded, exists := from.recorded(e.Name)
 			isOwn := from.service == e.Name
@@ -160,9 +160,9 @@ func (r *restoration) hasImages(ctx context.Context, s project.Service) bool {
 		}
 	}
 	drop(r.project.Manifest)
-	for _, old := range r.Groups[r.group].Revisions {
+	for _, old := range r.Catalog.Groups[r.group].Revisions {
 		if len(missing) > 0 {
-			m, _ := r.Manifest(ctx, r.group, old) // then they count as missing
+			m, _ := r.Catalog.Manifest(ctx, r.group, old) // then they count as missing
 			drop(m)
 		}
 	}
@@ -223,7 +223,7 @@ func (r *restoration) rewind(ctx context.Context, then rewind.Services, downgrad
 	p.Manifest.Services, p.Services = nil, nil
 	for _, s := range merged {
 		if s.Entry.Part == "" {
-			s.Entry, err = r.AddService(ctx, r.group, s.Service, s.Entry.Placement)
+			s.Entry, err = r.Catalog.AddService(ctx, r.group, s.Service, s.Entry.Placement)
 			if err != nil {
 				return err
 			}
@@ -263,7 +263,7 @@ func (r *restoration) skipMigrationsOfNewGroup(from source) {
 
 // skipKnownMigrations leaves one to run only if the operator's file is the first to have it, or if it has to fill empty volumes.
 func (r *restoration) skipKnownMigrations(ctx context.Context) {
-	known := slices.Concat(r.ServicesAt(ctx, r.group, r.InEffect(r.group)), r.ServicesAt(ctx, r.group, r.Groups[r.group].Latest()))
+	known := slices.Concat(r.Catalog.ServicesAt(ctx, r.group, r.Catalog.InEffect(r.group)), r.Catalog.ServicesAt(ctx, r.group, r.Catalog.Groups[r.group].Latest()))
 	for _, s := range r.project.Services {
 		isKnown := r.file.Text == nil || slices.ContainsFunc(known, func(old project.Service) bool {
 			return old.Summary() == s.Summary() && old.ImageDigest() == s.ImageDigest()

@@ -13,7 +13,7 @@ import (
 
 func (r *restoration) noteDifferences(sources []source) {
 	for _, name := range r.origin.WithBackups() {
-		if r.InEffect(r.From).Digest != "" && !slices.Contains(r.restorable(), name) {
+		if r.Catalog.InEffect(r.From).Digest != "" && !slices.Contains(r.restorable(), name) {
 			r.notef("service %s has data only in %s, which is not copied", name, r.From)
 		}
 	}
@@ -40,7 +40,7 @@ func (r *restoration) noteDifferences(sources []source) {
 		default:
 			const format = "%s: service %s has other values of %s than %s, and they do not change the accounts in its copy, which is no dump that a node has taken; " +
 				"a client that uses them may not log in until you set them in the database, or take the values of %[4]s"
-			r.Warnf(format, r.group, s.Name, strings.Join(accounts, ", "), r.From)
+			r.warnf(format, r.group, s.Name, strings.Join(accounts, ", "), r.From)
 		}
 		if len(others) > 0 {
 			const format = "service %s has other values of %s than %s; if one is a key that encrypts data, or a password that this service has stored, the copy needs the value of %[3]s"

@@ -8,18 +8,18 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/appstatus"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/catalog"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/plan"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/view"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
 )
 
-// A Reader has one command's way to a cluster.
+// A Reader has one command's way to read a cluster.
 type Reader struct {
 	// Catalog is opened at the first need, because a restart works without a quorum and without it.
-	*catalog.Catalog
-	Status *appstatus.Reader
+	Catalog *catalog.Catalog
+	Cluster view.Cluster
 	// Open returns the catalog, with the Words of the command.
 	Open func(context.Context) (*catalog.Catalog, error)
 	// Say prints progress, and Warn what a plan may lack.
@@ -70,10 +70,10 @@ func (r *Reader) Gather(ctx context.Context, i plan.Intent) (*Change, error) {
 	r.findWriters(ctx, i)
 	c, err := r.Want(ctx, i)
 	if err != nil {
-		return nil, cmp.Or(r.Err(), err)
+		return nil, cmp.Or(r.Catalog.Err(), err)
 	}
 	if givesUpTransfers(i) {
-		c.Transfer = r.Claims[i.Application]
+		c.Transfer = r.Catalog.Claims[i.Application]
 	}
 	return c, r.Observe(ctx, c)
 }
@@ -84,19 +84,19 @@ func givesUpTransfers(i plan.Intent) bool { return i.Verb == plan.Rollback || i.
 // awaitTransfer returns when no other command is moving or restoring the application's data, which changes all facts.
 func (r *Reader) awaitTransfer(ctx context.Context, i plan.Intent) error {
 	name := i.Application
-	if r.Claims[name].ID == "" || givesUpTransfers(i) {
+	if r.Catalog.Claims[name].ID == "" || givesUpTransfers(i) {
 		return nil
 	}
 	if i.DryRun {
-		r.Warnf("%s: the command would wait, and its plan may differ then, because %s", name, r.DescribeClaim(name))
+		r.warnf("%s: the command would wait, and its plan may differ then, because %s", name, r.Catalog.DescribeClaim(name))
 		return nil
 	}
-	r.Say(name + ": waiting, because " + r.DescribeClaim(name))
-	for r.Claims[name].ID != "" {
+	r.Say(name + ": waiting, because " + r.Catalog.DescribeClaim(name))
+	for r.Catalog.Claims[name].ID != "" {
 		if !clock.Sleep(ctx, time.Second) {
 			return ctx.Err()
 		}
-		if err := r.Refresh(ctx); err != nil {
+		if err := r.Catalog.Refresh(ctx); err != nil {
 			return err
 		}
 	}
@@ -115,5 +115,6 @@ func (c *Change) notef(format string, args ...any) {
 	c.Notes = append(c.Notes, fmt.Sprintf(format, args...))
 }
 
-// Warnf is Warn with a format.
-func (r *Reader) Warnf(format string, args ...any) { r.Warn(fmt.Sprintf(format, args...)) }
+func (r *Reader) node(group, name string) view.Node { return r.Cluster.Node(r.Catalog, group, name) }
+
+func (r *Reader) warnf(format string, args ...any) { r.Warn(fmt.Sprintf(format, args...)) }

@@ -47,7 +47,7 @@ func (r *Reader) wantMoveIn(ctx context.Context, c *Change) error {
 		return err
 	}
 	d.TakeOptions(i.Rollout)
-	p, err := r.ProjectOf(ctx, d)
+	p, err := r.Catalog.ProjectOf(ctx, d)
 	if err != nil {
 		return err
 	}
@@ -78,7 +78,7 @@ func (r *Reader) wantMoveIn(ctx context.Context, c *Change) error {
 
 func (r *Reader) checkMoveIn(i plan.Intent) error {
 	switch {
-	case r.IsDeployer():
+	case r.Catalog.IsDeployer():
 		return errors.New("--adopt from another host needs the role operator")
 	case len(i.Source.Files) == 0:
 		return errors.New("--adopt needs the project's Compose file; give -f FILE")
@@ -90,19 +90,19 @@ func (r *Reader) checkMoveIn(i plan.Intent) error {
 
 // checkNotMovedIn keeps a repeated command from replacing an application's data with that from before its move.
 func (r *Reader) checkNotMovedIn(ctx context.Context, name string, site *oldsite.Site) error {
-	if r.InEffect(name).Digest == "" {
+	if r.Catalog.InEffect(name).Digest == "" {
 		return nil
 	}
 	hasMovedIn := !site.IsActive() // the history may be too short to tell
-	for _, revision := range r.Groups[name].Revisions {
-		isMove := r.CauseOf(ctx, name, revision).Verb == string(plan.MovedIn)
+	for _, revision := range r.Catalog.Groups[name].Revisions {
+		isMove := r.Catalog.CauseOf(ctx, name, revision).Verb == string(plan.MovedIn)
 		hasMovedIn = (hasMovedIn || isMove) && revision.Digest != ""
 	}
 	if !hasMovedIn {
 		return nil
 	}
 	const format = "%s runs here already, and the data on %s may be older; deploy without --adopt or, to move in again, first run %s"
-	return fmt.Errorf(format, r.Words.Subject(name), site.Host, r.Words.Quote("rm", name))
+	return fmt.Errorf(format, r.Catalog.Words.Subject(name), site.Host, r.Catalog.Words.Quote("rm", name))
 }
 
 // draftOf adds the arrivals to a Change, and returns the project's draft with their consents.
@@ -137,13 +137,13 @@ func nodeOfArrivals(p catalog.Project) (node string, err error) {
 
 // openSource has the old host run the program of the node, and measure the data.
 func (r *Reader) openSource(ctx context.Context, c *Change, s *OldSource) error {
-	if err := r.RequireUpdated(s.Node); err != nil {
+	if err := r.Catalog.RequireUpdated(s.Node); err != nil {
 		return err
 	}
-	if r.TakesNoBackups(s.Node) {
+	if r.Catalog.TakesNoBackups(s.Node) {
 		return fmt.Errorf("the release of %s cannot take a project from another host; update that node first", s.Node)
 	}
-	program, architecture, err := r.programOf(ctx, c.Intent.Application, s.Node)
+	program, architecture, err := r.node(c.Intent.Application, s.Node).Program(ctx)
 	if err != nil {
 		return err
 	}
@@ -154,7 +154,7 @@ func (r *Reader) openSource(ctx context.Context, c *Change, s *OldSource) error 
 	if err != nil {
 		return err
 	}
-	client := r.NewClient(ctx)
+	client := transfer.NewClient(ctx, func(host, text string) { r.Say(host + ": " + text) })
 	r.clients = append(r.clients, client)
 	s.Session = client.Open(s.Host, conn)
 	return s.CheckOffer(c)
@@ -167,17 +167,6 @@ func (s *OldSource) CheckOffer(c *Change) error {
 		return err
 	}
 	return s.Take(offer.Mounts, c.Project.Services, c.Intent.Overrides.ReplaceFiles)
-}
-
-func (r *Reader) programOf(ctx context.Context, name, node string) (archive []byte, architecture string, err error) {
-	client := r.NewClient(ctx)
-	defer client.Close()
-	session, err := r.Connect(ctx, client, name, node)
-	if err != nil {
-		return nil, "", err
-	}
-	reply, err := session.Download(transfer.Request{Verb: transfer.Program}, func(data []byte) { archive = append(archive, data...) })
-	return archive, reply.Architecture, err
 }
 
 // Close ends the sessions that plans have opened.
@@ -236,7 +225,7 @@ func (r *Reader) findDomainsElsewhere(ctx context.Context, c *Change) {
 	defer cancel()
 	isElsewhere := func(address netip.Addr) bool {
 		isAt := func(node string) bool {
-			return r.Nodes[node].Address == address.Unmap() || r.Nodes[node].SecondAddress == address.Unmap()
+			return r.Catalog.Nodes[node].Address == address.Unmap() || r.Catalog.Nodes[node].SecondAddress == address.Unmap()
 		}
 		return !slices.ContainsFunc(c.Proxy.Nodes, isAt)
 	}

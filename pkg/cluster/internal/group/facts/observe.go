@@ -12,7 +12,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/internal/appstatus"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/catalog"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/plan"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/nodeapi"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
@@ -25,7 +24,7 @@ func (r *Reader) Observe(ctx context.Context, c *Change) (err error) {
 		return err
 	}
 	if len(c.Now.Services)+len(c.Wanted.Services) == 0 { // a config for nodes
-		return r.Err()
+		return r.Catalog.Err()
 	}
 	health := make(chan error, 1)
 	go func() { health <- r.readHealth(ctx, c) }() // which sets other facts than askNodes
@@ -38,34 +37,34 @@ func (r *Reader) Observe(ctx context.Context, c *Change) (err error) {
 	r.noteDomains(ctx, c)
 	r.findDomainsElsewhere(ctx, c)
 	r.findUnrestored(ctx, c)
-	return r.Err()
+	return r.Catalog.Err()
 }
 
 // ReadStates sets the facts that come from the Catalog. Package run calls it again before it stores a revision.
 func (r *Reader) ReadStates(ctx context.Context, c *Change) (err error) {
 	name := c.Intent.Application
-	c.Now, err = r.StateAt(ctx, name, r.InEffect(name))
-	if err != nil && (r.Err() != nil || !c.IsRevision) {
+	c.Now, err = r.Catalog.StateAt(ctx, name, r.Catalog.InEffect(name))
+	if err != nil && (r.Catalog.Err() != nil || !c.IsRevision) {
 		return err
 	}
 	if err != nil { // a new revision may repair it
-		r.WarnOnce(name, fmt.Sprintf("the plan cannot say what changes: %v", err))
+		r.Catalog.WarnOnce(name, fmt.Sprintf("the plan cannot say what changes: %v", err))
 	}
-	c.Removed, _ = r.StateAt(ctx, name, r.BeforeRemoval(name)) // likewise
+	c.Removed, _ = r.Catalog.StateAt(ctx, name, r.Catalog.BeforeRemoval(name)) // likewise
 	c.Wanted = c.Now
 	if c.IsRevision {
-		c.Wanted, err = r.StateOf(ctx, c.Project.Draft)
+		c.Wanted, err = r.Catalog.StateOf(ctx, c.Project.Draft)
 		if err != nil {
 			return err
 		}
 	}
 	c.Rolling = rollout.Revision{}
-	if latest := r.Groups[name].Latest(); r.isRolling(name) {
+	if latest := r.Catalog.Groups[name].Latest(); r.isRolling(name) {
 		c.Rolling = latest
 	}
 	c.Lost = nil
 	for _, s := range slices.Concat(c.Now.Revision.Services, c.Removed.Revision.Services) {
-		if r.IsLost(s.Home) {
+		if r.Catalog.IsLost(s.Home) {
 			c.Lost = append(c.Lost, s.Home.Node)
 		}
 	}
@@ -75,7 +74,7 @@ func (r *Reader) ReadStates(ctx context.Context, c *Change) (err error) {
 		return nil
 	}
 	if c.IsRevision && c.Wanted.Revision.Digest != c.Now.Revision.Digest {
-		c.Earlier = append(c.Earlier, r.PastServices(ctx, name)...)
+		c.Earlier = append(c.Earlier, r.Catalog.PastServices(ctx, name)...)
 		r.readLastImages(ctx, c)
 	}
 	return r.readBackups(ctx, c)
@@ -92,11 +91,11 @@ func (r *Reader) readLastImages(ctx context.Context, c *Change) {
 
 // lastImageOf returns "" if the history has no revision in which the service has run.
 func (r *Reader) lastImageOf(ctx context.Context, group, service string) string {
-	for _, old := range slices.Backward(r.Groups[group].Revisions) {
-		if !r.WasDone(group, old) {
+	for _, old := range slices.Backward(r.Catalog.Groups[group].Revisions) {
+		if !r.Catalog.WasDone(group, old) {
 			continue
 		}
-		for _, s := range r.ServicesAt(ctx, group, old) {
+		for _, s := range r.Catalog.ServicesAt(ctx, group, old) {
 			if s.Name == service && !s.IsStopped() {
 				return s.ImageDigest()
 			}
@@ -107,15 +106,15 @@ func (r *Reader) lastImageOf(ctx context.Context, group, service string) string 
 
 // isRolling reports whether the latest revision of a group has neither failed nor reached its nodes.
 func (r *Reader) isRolling(name string) bool {
-	state := r.Rollouts[name]
-	return !r.Groups[name].Latest().Is(state.Target) || state.Phase == rollout.Rolling
+	state := r.Catalog.Rollouts[name]
+	return !r.Catalog.Groups[name].Latest().Is(state.Target) || state.Phase == rollout.Rolling
 }
 
 func (r *Reader) readBackups(ctx context.Context, c *Change) error {
 	if len(c.Now.Services) == 0 {
 		return nil
 	}
-	reports, err := r.Reports(ctx, c.Now.Name)
+	reports, err := r.Catalog.Reports(ctx, c.Now.Name)
 	if err != nil {
 		return fmt.Errorf("cannot tell which data has backups: %w", err)
 	}
@@ -128,7 +127,7 @@ func (r *Reader) readBackups(ctx context.Context, c *Change) error {
 		c.Unsaved[report.Service] = slices.DeleteFunc(report.Unsaved, staysExcluded)
 		c.LastBackups[report.Service] = plan.LastBackup{Took: report.Took, HasStopped: report.Stops}
 	}
-	c.Outdated = slices.DeleteFunc(slices.Sorted(maps.Keys(r.Live)), func(node string) bool { return !r.TakesNoBackups(node) })
+	c.Outdated = slices.DeleteFunc(slices.Sorted(maps.Keys(r.Catalog.Live)), func(node string) bool { return !r.Catalog.TakesNoBackups(node) })
 	return nil
 }
 
@@ -138,7 +137,7 @@ func (r *Reader) readHealth(ctx context.Context, c *Change) error {
 	if only == project.ProxyGroup { // which serves the domains of all
 		only = ""
 	}
-	all, err := r.Status.At(appstatus.Public).Visiting(appstatus.Glance).Read(ctx, only)
+	all, err := r.Cluster.Applications(ctx, only, appstatus.Public, appstatus.Glance)
 	if err != nil {
 		return err
 	}
@@ -167,7 +166,7 @@ func (c *Change) takeHealth(all []appstatus.Application) {
 // askNodes has each node plan its turn. A node that cannot be asked still guards its data when that turn comes.
 func (r *Reader) askNodes(ctx context.Context, c *Change) error {
 	d := c.Project.Draft
-	outlines, err := r.Outlines(ctx, d)
+	outlines, err := r.Catalog.Outlines(ctx, d)
 	if err != nil {
 		return err
 	}
@@ -183,12 +182,12 @@ func (r *Reader) askNodes(ctx context.Context, c *Change) error {
 		bodies[o.Node.Name] = o.Request
 	}
 	if len(unasked) > 0 {
-		r.Warnf("%s: down, so it is not known what would fail there, or which written files a service would leave behind", strings.Join(unasked, ", "))
+		r.warnf("%s: down, so it is not known what would fail there, or which written files a service would leave behind", strings.Join(unasked, ", "))
 	}
-	for _, response := range nodeapi.Foresee(ctx, r.Status.Nodes, d.Group, nodes, bodies) {
+	for _, response := range r.Cluster.Foresee(ctx, d.Group, nodes, bodies) {
 		if response.Err != nil {
 			unasked = append(unasked, response.Node)
-			r.Warnf("%s: cannot ask what would fail there: %v", response.Node, response.Err)
+			r.warnf("%s: cannot ask what would fail there: %v", response.Node, response.Err)
 			continue
 		}
 		c.Planned = append(c.Planned, response.Node)
@@ -196,7 +195,7 @@ func (r *Reader) askNodes(ctx context.Context, c *Change) error {
 			c.Lines = append(c.Lines, plan.Line{Node: response.Node, Problem: problem})
 		}
 	}
-	return r.CheckUnasked(ctx, d, unasked)
+	return r.Catalog.CheckUnasked(ctx, d, unasked)
 }
 
 // findUnrestored looks for backups of the services that would start with no data, as in a new cluster after the loss of the old.
@@ -213,7 +212,7 @@ func (r *Reader) findUnrestored(ctx context.Context, c *Change) {
 // that it cannot read: a new application has none yet, and the rollout tries each repository and reports the rest.
 func (r *Reader) LatestWithData(ctx context.Context, p catalog.Project, service, node string) string {
 	const emptyDirectory = 4096 // bytes
-	if r.IsDeployer() || !slices.Contains(p.WithBackups(), service) {
+	if r.Catalog.IsDeployer() || !slices.Contains(p.WithBackups(), service) {
 		return ""
 	}
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)

@@ -42,7 +42,7 @@ func (r *restoration) quoteRestore(args ...string) string {
 	if r.From != "" {
 		args = append(slices.Clip(args), "--from", r.From)
 	}
-	return r.Words.Quote("restore", r.group, args...)
+	return r.Catalog.Words.Quote("restore", r.group, args...)
 }
 
 // restorable names the services that can get data from the owner's backups. The application itself need have none.
@@ -75,7 +75,7 @@ func (r *restoration) wantCopy(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	r.known = slices.Concat(r.project.Services, r.PastServices(ctx, r.From))
+	r.known = slices.Concat(r.project.Services, r.Catalog.PastServices(ctx, r.From))
 	if err := r.completeWith(ctx, sources); err != nil {
 		return err
 	}
@@ -91,22 +91,22 @@ func (r *restoration) readBoth(ctx context.Context) (err error) {
 		return fmt.Errorf("--from takes another application than %s, which would get the data; name the one that is to get the copy", r.group)
 	}
 	if r.file.Text == nil {
-		r.project, err = r.Current(ctx, r.group)
+		r.project, err = r.Catalog.Current(ctx, r.group)
 	} else {
-		r.project, err = r.ProjectOf(ctx, r.file)
+		r.project, err = r.Catalog.ProjectOf(ctx, r.file)
 	}
 	if err != nil {
 		return err
 	}
-	if r.InEffect(r.From).Digest != "" || r.Backups == nil {
-		r.origin, err = r.Current(ctx, r.From)
+	if r.Catalog.InEffect(r.From).Digest != "" || r.Catalog.Backups == nil {
+		r.origin, err = r.Catalog.Current(ctx, r.From)
 		return err
 	}
 	// The cluster's destination may have the backups of one that was removed, or that runs in another cluster.
 	r.origin = catalog.Project{Draft: catalog.Draft{Group: r.From}}
 	for _, s := range r.project.Services {
 		r.origin.Manifest.Services = append(r.origin.Manifest.Services, project.Entry{Placement: project.Placement{Name: s.Name}})
-		r.origin.Services = append(r.origin.Services, s.WithBackupOf(project.Service{Inherited: new(r.Backups.For(r.From))}))
+		r.origin.Services = append(r.origin.Services, s.WithBackupOf(project.Service{Inherited: new(r.Catalog.Backups.For(r.From))}))
 	}
 	return nil
 }
@@ -132,15 +132,15 @@ func (r *restoration) chooseServices() error {
 // checkApart has no override. A copy into a common place would replace the origin's live data with its own snapshot.
 // A common domain is refused as in any revision.
 func (r *restoration) checkApart(ctx context.Context) error {
-	revision := r.InEffect(r.From)
+	revision := r.Catalog.InEffect(r.From)
 	if revision.Digest == "" { // its data has stayed
-		revision = r.BeforeRemoval(r.From)
+		revision = r.Catalog.BeforeRemoval(r.From)
 	}
-	origin, err := r.StateAt(ctx, r.From, revision)
+	origin, err := r.Catalog.StateAt(ctx, r.From, revision)
 	if err != nil {
 		return err
 	}
-	wanted, err := r.StateOf(ctx, r.project.Draft)
+	wanted, err := r.Catalog.StateOf(ctx, r.project.Draft)
 	if err != nil {
 		return err
 	}
@@ -183,11 +183,11 @@ func (r *restoration) chooseReaders() error {
 	var strangers []string
 	for _, e := range r.project.Entries(r.restored) {
 		node, at := e.Home.Node, r.origin.Index(e.Name)
-		if r.TakesNoBackups(node) {
+		if r.Catalog.TakesNoBackups(node) {
 			return fmt.Errorf("the release of %s cannot restore the data of another application; update that node first", node)
 		}
 		theirs := &r.origin.Manifest.Services[at]
-		if theirs.Home.Node != node && !r.Nodes[node].Replica && !slices.Contains(strangers, node) {
+		if theirs.Home.Node != node && !r.Catalog.Nodes[node].Replica && !slices.Contains(strangers, node) {
 			strangers = append(strangers, node)
 		}
 		if !r.origin.Services[at].Tasks().Backup.IsInDirectory() {
@@ -196,7 +196,7 @@ func (r *restoration) chooseReaders() error {
 		theirs.Home.Node = node
 	}
 	if len(strangers) > 0 {
-		r.Warnf("%s: the password of the backups of %s goes to %s for the download, so whoever controls that node can read them all", r.group, r.From, strings.Join(strangers, ", "))
+		r.warnf("%s: the password of the backups of %s goes to %s for the download, so whoever controls that node can read them all", r.group, r.From, strings.Join(strangers, ", "))
 	}
 	return nil
 }

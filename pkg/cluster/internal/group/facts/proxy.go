@@ -20,12 +20,12 @@ import (
 
 // readProxy sets the facts about the proxy for HTTPS, except for what it serves now, which the judge knows.
 func (r *Reader) readProxy(c *Change) {
-	c.Proxy = plan.Proxy{IsServing: records.IsServing(r.InEffect(project.ProxyGroup)), IsManaged: !r.IsDeployer(), Served: c.Proxy.Served, Answering: c.Proxy.Answering}
+	c.Proxy = plan.Proxy{IsServing: records.IsServing(r.Catalog.InEffect(project.ProxyGroup)), IsManaged: !r.Catalog.IsDeployer(), Served: c.Proxy.Served, Answering: c.Proxy.Answering}
 	if d := c.Project.Draft; len(d.Routes) > 0 {
-		c.Proxy.Nodes = r.ProxyNodes(d)
+		c.Proxy.Nodes = r.Catalog.ProxyNodes(d)
 	}
-	for _, name := range slices.Sorted(maps.Keys(r.Groups)) {
-		for _, route := range r.InEffect(name).Routes {
+	for _, name := range slices.Sorted(maps.Keys(r.Catalog.Groups)) {
+		for _, route := range r.Catalog.InEffect(name).Routes {
 			if name != c.Now.Name {
 				c.Proxy.Others = append(c.Proxy.Others, route.Host)
 			}
@@ -63,10 +63,10 @@ func (r *Reader) noteDomains(ctx context.Context, c *Change) {
 	if c.IsRevision && isLeftBehind && c.Proxy.IsServing {
 		c.notef("https: the proxy stays on %s; %s moves it", strings.Join(proxies, ", "), c.Intent.Words.OfAppctl().Quote("https", "", "--node", "NODE"))
 	}
-	if !hasNewDomain || r.IsDeployer() {
+	if !hasNewDomain || r.Catalog.IsDeployer() {
 		return
 	}
-	if settings, err := r.ProxySettings(context.WithoutCancel(ctx)); err == nil { // the start of the proxy reports an error
+	if settings, err := r.Catalog.ProxySettings(context.WithoutCancel(ctx)); err == nil { // the start of the proxy reports an error
 		c.notef("https: a name without its own certificate gets one from %s, under that CA's terms", settings.Directory)
 	}
 }
@@ -82,7 +82,7 @@ func (c *Change) changesNodesOf(service string) bool {
 func (r *Reader) describeWay(ctx context.Context, host string, proxies []string, words advice.Words) string {
 	var places []string
 	for _, name := range proxies {
-		places = append(places, fmt.Sprintf("%s (%s)", name, r.Nodes[name].Address))
+		places = append(places, fmt.Sprintf("%s (%s)", name, r.Catalog.Nodes[name].Address))
 	}
 	text := "has to lead to the ports 80 and 443 of " + strings.Join(places, ", ")
 	if len(proxies) == 0 {
@@ -92,7 +92,7 @@ func (r *Reader) describeWay(ctx context.Context, host string, proxies []string,
 	if failure, is := errors.AsType[*net.DNSError](err); is && failure.IsNotFound {
 		return text + "; it has no DNS record yet"
 	}
-	return text + describeRecords(found, proxies, r.Nodes)
+	return text + describeRecords(found, proxies, r.Catalog.Nodes)
 }
 
 // describeRecords names the first address of a domain that is no proxy's. It returns "" if the resolver has given none.

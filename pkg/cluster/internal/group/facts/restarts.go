@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/appstatus"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/plan"
@@ -48,22 +49,22 @@ func (r *Reader) gatherRestart(ctx context.Context, i plan.Intent) (*Change, err
 
 // Application returns the status of one. For one that was removed, the error names the way back.
 func (r *Reader) Application(ctx context.Context, name string, depth appstatus.Depth) (appstatus.Application, error) {
-	reader := r.Status.At(depth)
+	var visits time.Duration
 	if depth == appstatus.Full {
-		reader.Visits = appstatus.Glance
+		visits = appstatus.Glance
 	}
-	all, err := reader.Read(ctx, name)
+	all, err := r.Cluster.Applications(ctx, name, depth, visits)
 	if err != nil {
 		return appstatus.Application{}, err
 	}
 	if len(all) > 0 {
 		return all[0], nil
 	}
-	if r.NeedCatalog(ctx) != nil || len(r.BeforeRemoval(name).Services) == 0 { // not every role can read the history
+	if r.NeedCatalog(ctx) != nil || len(r.Catalog.BeforeRemoval(name).Services) == 0 { // not every role can read the history
 		return appstatus.Application{}, records.UnknownError(name)
 	}
-	removal := strings.TrimSuffix(fmt.Sprintf("%s was removed (%s)", name, r.Groups[name].Latest().Note), " ()")
-	return appstatus.Application{}, fmt.Errorf("%s; %s brings it back, and %s lists its data", removal, r.Words.Quote("rollback", name), r.Words.Quote("leftovers", name))
+	removal := strings.TrimSuffix(fmt.Sprintf("%s was removed (%s)", name, r.Catalog.Groups[name].Latest().Note), " ()")
+	return appstatus.Application{}, fmt.Errorf("%s; %s brings it back, and %s lists its data", removal, r.Catalog.Words.Quote("rollback", name), r.Catalog.Words.Quote("leftovers", name))
 }
 
 // GatherAll returns the facts of each application that the rotation of a secret, or the removal of a node, would touch.
@@ -72,11 +73,11 @@ func (r *Reader) GatherAll(ctx context.Context, i plan.Intent) (all []*Change, e
 	if err := r.NeedCatalog(ctx); err != nil {
 		return nil, err
 	}
-	if _, isMember := r.Nodes[i.Node]; i.Node != "" && !isMember {
+	if _, isMember := r.Catalog.Nodes[i.Node]; i.Node != "" && !isMember {
 		return nil, registry.UnknownError(i.Node)
 	}
-	for _, name := range slices.Sorted(maps.Keys(r.Groups)) {
-		if len(r.InEffect(name).Services) == 0 {
+	for _, name := range slices.Sorted(maps.Keys(r.Catalog.Groups)) {
+		if len(r.Catalog.InEffect(name).Services) == 0 {
 			continue
 		}
 		c := &Change{Intent: i}

@@ -11,6 +11,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/catalog"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/plan"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/rewind"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/view"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
 )
@@ -38,7 +39,7 @@ type restoration struct {
 
 // SourceOfRestore drafts the revision that a restore or a list of snapshots begins with. It has no text if that is the one in effect.
 func (r *Reader) SourceOfRestore(ctx context.Context, i plan.Intent) (catalog.Draft, error) {
-	hasIt := r.InEffect(i.Application).Digest != ""
+	hasIt := r.Catalog.InEffect(i.Application).Digest != ""
 	if len(i.Source.Files) == 0 || hasIt && i.Restore.OnlyIfGone {
 		if len(i.Source.EnvFiles)+len(i.Source.Profiles) > 0 {
 			r.Warn("the variables and profiles of the revision in effect apply; to change them, deploy first")
@@ -62,7 +63,7 @@ func (r *Reader) WantRestore(ctx context.Context, c *Change, file catalog.Draft)
 		return restore.wantCopy(ctx)
 	}
 	err := restore.want(ctx)
-	if errors.Is(err, errNoConnection) {
+	if errors.Is(err, view.ErrNoConnection) {
 		return fmt.Errorf("%w; if that node is lost, choose another with --to NODE", err)
 	}
 	if errors.Is(err, errUnlisted) && file.Text == nil {
@@ -78,7 +79,7 @@ func (r *restoration) notef(format string, args ...any) {
 func (r *restoration) overrides() project.Consents { return r.change.Intent.Overrides }
 
 func (r *restoration) want(ctx context.Context) (err error) {
-	if r.DataOnly && r.file.Text != nil && r.InEffect(r.group).Digest != "" {
+	if r.DataOnly && r.file.Text != nil && r.Catalog.InEffect(r.group).Digest != "" {
 		return errors.New("--data-only keeps the present definitions, and a file would replace them; give only one of the two")
 	}
 	if err := r.findPastWriters(ctx, r.file, r.restored, r.to); err != nil {
@@ -100,7 +101,7 @@ func (r *restoration) want(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	r.known = slices.Concat(r.project.Services, r.PastServices(ctx, r.group))
+	r.known = slices.Concat(r.project.Services, r.Catalog.PastServices(ctx, r.group))
 	for _, from := range sources {
 		from.findFiles(r.known)
 	}
@@ -127,11 +128,11 @@ func (r *restoration) completeWith(ctx context.Context, sources []source) error 
 func (r *restoration) warnOfNewerData(from source) {
 	isArriving := func(name string) bool { return slices.Contains(r.arriving(), name) }
 	others := slices.DeleteFunc(r.project.WithBackups(), isArriving)
-	if r.isWhole || len(others) == 0 || r.InEffect(r.group).Digest == "" {
+	if r.isWhole || len(others) == 0 || r.Catalog.InEffect(r.group).Digest == "" {
 		return
 	}
-	whole := r.Words.Quote("restore", r.group, "--snapshot", fmt.Sprintf("%.8s", from.ID))
-	r.Warnf("%s: the data of %s stays as it is now, and may not fit the restored data; %s restores all services", r.group, strings.Join(others, ", "), whole)
+	whole := r.Catalog.Words.Quote("restore", r.group, "--snapshot", fmt.Sprintf("%.8s", from.ID))
+	r.warnf("%s: the data of %s stays as it is now, and may not fit the restored data; %s restores all services", r.group, strings.Join(others, ", "), whole)
 }
 
 // inOrderOfFetching puts the named snapshot first, and then the newest. Data that several have is taken from the first.
@@ -159,7 +160,7 @@ func (r *restoration) requestFetches(ctx context.Context, sources []source) erro
 		if !r.TrustsSnapshot && !r.known.HasCommandsOf(s) {
 			return fmt.Errorf("the snapshot has a restore command for service %s that the cluster does not know; %s", s.Name, trustAdvice)
 		}
-		services, err := r.WithAccess(ctx, r.owner(), []project.Service{s})
+		services, err := r.Catalog.WithAccess(ctx, r.owner(), []project.Service{s})
 		if err != nil {
 			return err
 		}
@@ -177,8 +178,7 @@ func (r *restoration) withImageOfRestic(ctx context.Context, use func(context.Co
 	if !slices.ContainsFunc(r.project.Only(r.restored), isBuilt) {
 		return use(ctx)
 	}
-	claim := transfer.Claim{Verb: string(plan.Restore)}
-	return r.WithClaim(ctx, r.Status.Store, r.project, r.restored, claim, func(ctx context.Context, _ *catalog.Claim) error { return use(ctx) })
+	return r.Cluster.WithImages(ctx, r.Catalog, r.project, r.restored, use)
 }
 
 // arriving returns the services that get all their data from the restore: the restored ones, and those that share their data.
@@ -193,7 +193,7 @@ func (r *restoration) arriving() (names []string) {
 
 // complete makes the project the wanted state. origin names the restored data in the history.
 func (r *restoration) complete(ctx context.Context, origin string, sources ...source) error {
-	d, displaced := &r.project.Draft, r.InEffect(r.group).Number
+	d, displaced := &r.project.Draft, r.Catalog.InEffect(r.group).Number
 	d.Skips = r.skips
 	d.Cause = project.Cause{Verb: string(plan.Restore), Services: r.restored, Displaced: displaced, Sources: map[string]string{}}
 	for _, from := range sources {
@@ -217,28 +217,28 @@ func (r *restoration) chooseNodes(ctx context.Context) error {
 		}
 	}
 	for _, e := range r.project.Entries(r.restored) {
-		if r.to == "" && r.IsLost(e.Home) {
+		if r.to == "" && r.Catalog.IsLost(e.Home) {
 			return fmt.Errorf("the node of service %s, %s, is down or gone; choose another with --to NODE", e.Name, e.Home.Node)
 		}
 	}
 	d := r.project.Draft
 	d.Consents = r.overrides()
 	d.Consents.Arriving = r.arriving()
-	placed, err := r.Place(ctx, d)
-	if err != nil && r.to == "" && len(r.Nodes) > 1 && r.InEffect(r.group).Digest == "" {
+	placed, err := r.Catalog.Place(ctx, d)
+	if err != nil && r.to == "" && len(r.Catalog.Nodes) > 1 && r.Catalog.InEffect(r.group).Digest == "" {
 		return fmt.Errorf("cannot place the services; --to NODE chooses the node for their data: %w", err)
 	}
 	if err != nil {
 		return err
 	}
-	r.project, err = r.ProjectOf(ctx, placed)
+	r.project, err = r.Catalog.ProjectOf(ctx, placed)
 	return err
 }
 
 // moveTo takes along the services that must be beside the restored ones, and those without data that have no node left.
 func (r *restoration) moveTo(node string) (err error) {
 	p, names := &r.project, r.restored
-	isOnOneNode := !p.Draft.Selector.Matches(r.Nodes[node].Labels) // Pin takes such a project along as a whole, or refuses
+	isOnOneNode := !p.Draft.Selector.Matches(r.Catalog.Nodes[node].Labels) // Pin takes such a project along as a whole, or refuses
 	for count := 0; count < len(names); {
 		count = len(names)
 		names, err = p.WithSharers(names, r.overrides().SplitData...)
@@ -246,8 +246,8 @@ func (r *restoration) moveTo(node string) (err error) {
 			return err
 		}
 		for _, s := range p.Services {
-			nodes := r.NodesFor(p.Draft.Selector, p.Entry(s.Name).Placement)
-			isStranded := len(s.Data) == 0 && !slices.ContainsFunc(nodes, func(name string) bool { return !r.IsLost(r.HomeAt(name)) })
+			nodes := r.Catalog.NodesFor(p.Draft.Selector, p.Entry(s.Name).Placement)
+			isStranded := len(s.Data) == 0 && !slices.ContainsFunc(nodes, func(name string) bool { return !r.Catalog.IsLost(r.Catalog.HomeAt(name)) })
 			isTied := slices.ContainsFunc(p.Only(names), func(moved project.Service) bool {
 				return s.Beside[moved.Name] != "" || moved.Beside[s.Name] != "" && !slices.Contains(nodes, node)
 			})
@@ -257,11 +257,11 @@ func (r *restoration) moveTo(node string) (err error) {
 		}
 	}
 	for _, name := range r.restorable() {
-		if slices.Contains(names, name) && r.IsLost(p.Entry(name).Home) && !slices.Contains(slices.Concat(r.restored, r.overrides().EmptyVolumes), name) {
+		if slices.Contains(names, name) && r.Catalog.IsLost(p.Entry(name).Home) && !slices.Contains(slices.Concat(r.restored, r.overrides().EmptyVolumes), name) {
 			r.restored = append(r.restored, name)
 		}
 	}
-	if err := r.Pin(p, names, node); err != nil {
+	if err := r.Catalog.Pin(p, names, node); err != nil {
 		return err
 	}
 	r.notef("on %s: %s", node, strings.Join(names, ", "))

@@ -27,7 +27,7 @@ type source struct {
 
 // chooseSnapshots returns the named one first. It takes the services that it leaves out from r.restored.
 func (r *restoration) chooseSnapshots(ctx context.Context) (sources []source, err error) {
-	cluster, err := transfer.ClusterID(ctx, r.Status.Store)
+	cluster, err := r.Cluster.ID(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -74,7 +74,7 @@ func (r *restoration) chooseSnapshots(ctx context.Context) (sources []source, er
 func (r *restoration) noteSource(from source, all []transfer.Snapshot) {
 	r.notef("service %s gets the data of %s%s", from.service, DescribeSnapshot(from.Snapshot), r.ofOrigin())
 	if from.Group != r.owner() || !slices.Contains(from.Tags, from.service) {
-		r.Warnf("%s: that snapshot is not of %s/%s, but of another service or application (%q); %s shows whose", r.group, r.owner(), from.service, from.Group, r.Words.Quote("snapshots", r.owner()))
+		r.warnf("%s: that snapshot is not of %s/%s, but of another service or application (%q); %s shows whose", r.group, r.owner(), from.service, from.Group, r.Catalog.Words.Quote("snapshots", r.owner()))
 	}
 	passed := slices.DeleteFunc(all, func(s transfer.Snapshot) bool { return !s.HasPassed() || s.ID == from.ID })
 	if len(passed) == 0 {
@@ -173,7 +173,7 @@ func (r *restoration) checkDirectory(ctx context.Context, e project.Entry, found
 	if !s.Tasks().Backup.IsInDirectory() || r.Snapshot != "" {
 		return nil
 	}
-	last, err := runs.BackupOf(r.owner(), s).Read(ctx, r.Status.Store)
+	last, err := r.Cluster.LastRun(ctx, runs.BackupOf(r.owner(), s))
 	if err != nil || last.Node == e.Home.Node || !transfer.Lacks(found, last.Snapshot) {
 		return err
 	}
@@ -185,19 +185,19 @@ func (r *restoration) checkDirectory(ctx context.Context, e project.Entry, found
 func (r *restoration) describe(ctx context.Context, from source) (*transfer.Definition, error) {
 	if slices.Contains(from.Paths, transfer.DefinitionPath) {
 		node := r.saved().Entry(from.service).Home.Node
-		if r.IsOf050(node) {
+		if r.Catalog.IsOf050(node) {
 			return nil, fmt.Errorf("a later release has made the snapshot %.8s; update %s first", from.ID, node)
 		}
-		reply, err := r.Call(ctx, r.owner(), node, transfer.Request{Verb: transfer.Describe, Services: onlyRepository(r.saved(), from.service), Snapshot: from.ID})
+		definition, err := r.node(r.owner(), node).Definition(ctx, r.saved().Services[r.saved().Index(from.service)], from.ID)
 		if err != nil && !r.DataOnly {
 			return nil, fmt.Errorf("cannot read the definitions in the snapshot %.8s, which --data-only does without: %w", from.ID, err)
 		}
-		return reply.Definition, nil
+		return definition, nil
 	}
-	for _, old := range slices.Backward(r.Groups[r.group].Revisions) {
-		if r.WasDone(r.group, old) && old.Time.Before(from.Time) && !from.isForeign && from.Group == r.group {
-			m, err := r.Manifest(ctx, r.group, old)
-			return &transfer.Definition{Revision: old.Number, Manifest: m, Services: r.ServicesAt(ctx, r.group, old)}, err
+	for _, old := range slices.Backward(r.Catalog.Groups[r.group].Revisions) {
+		if r.Catalog.WasDone(r.group, old) && old.Time.Before(from.Time) && !from.isForeign && from.Group == r.group {
+			m, err := r.Catalog.Manifest(ctx, r.group, old)
+			return &transfer.Definition{Revision: old.Number, Manifest: m, Services: r.Catalog.ServicesAt(ctx, r.group, old)}, err
 		}
 	}
 	return nil, nil

@@ -24,8 +24,8 @@ func originOfUndo(restore rollout.Revision) string {
 
 // after returns the group's revisions after a number that were not reverted, oldest first.
 func (r *restoration) after(number int) []rollout.Revision {
-	state := r.Rollouts[r.group]
-	return slices.DeleteFunc(slices.Clone(r.Groups[r.group].Revisions), func(old rollout.Revision) bool {
+	state := r.Catalog.Rollouts[r.group]
+	return slices.DeleteFunc(slices.Clone(r.Catalog.Groups[r.group].Revisions), func(old rollout.Revision) bool {
 		wasReverted := state.Earlier[old.Number] == rollout.Reverted || old.Is(state.Target) && !old.Is(state.Goal())
 		return old.Number <= number || wasReverted
 	})
@@ -33,7 +33,9 @@ func (r *restoration) after(number int) []rollout.Revision {
 
 // restoresAfter is after with only the restores.
 func (r *restoration) restoresAfter(ctx context.Context, number int) []rollout.Revision {
-	return slices.DeleteFunc(r.after(number), func(old rollout.Revision) bool { return r.CauseOf(ctx, r.group, old).Verb != string(plan.Restore) })
+	return slices.DeleteFunc(r.after(number), func(old rollout.Revision) bool {
+		return r.Catalog.CauseOf(ctx, r.group, old).Verb != string(plan.Restore)
+	})
 }
 
 // restoreToUndo returns the one that the operator has named, or the last.
@@ -43,17 +45,17 @@ func (r *restoration) restoreToUndo(ctx context.Context) (restore rollout.Revisi
 		named, exists := rollout.Group{Revisions: all}.Find(number)
 		if !exists {
 			const format = "revision %d of %s is no restore, was reverted, or has left the history; see %s"
-			return restore, fmt.Errorf(format, number, r.Words.Subject(r.group), r.Words.Quote("history", r.group))
+			return restore, fmt.Errorf(format, number, r.Catalog.Words.Subject(r.group), r.Catalog.Words.Quote("history", r.group))
 		}
 		return named, nil
 	}
 	if len(all) == 0 {
-		return restore, fmt.Errorf("the history of %s has no restore to undo", r.Words.Subject(r.group))
+		return restore, fmt.Errorf("the history of %s has no restore to undo", r.Catalog.Words.Subject(r.group))
 	}
 	for _, other := range slices.Backward(all[:len(all)-1]) {
 		if _, err := r.displacedBy(ctx, other); err == nil {
-			command := r.Words.Quote("restore", r.group, "--undo", "--revision", strconv.Itoa(other.Number))
-			names := strings.Join(r.CauseOf(ctx, r.group, other).Services, " and ")
+			command := r.Catalog.Words.Quote("restore", r.group, "--undo", "--revision", strconv.Itoa(other.Number))
+			names := strings.Join(r.Catalog.CauseOf(ctx, r.group, other).Services, " and ")
 			r.notef("%s would bring back the data of %s from before %s, unless that copy was deleted", command, names, runs.Format(other.Time))
 		}
 	}
@@ -62,7 +64,7 @@ func (r *restoration) restoreToUndo(ctx context.Context) (restore rollout.Revisi
 
 // displacedBy returns the revision that was in effect before a restore, unless an undo has taken the data of that back into use.
 func (r *restoration) displacedBy(ctx context.Context, restore rollout.Revision) (rollout.Revision, error) {
-	displaced, exists := r.Groups[r.group].Find(r.CauseOf(ctx, r.group, restore).Displaced)
+	displaced, exists := r.Catalog.Groups[r.group].Find(r.Catalog.CauseOf(ctx, r.group, restore).Displaced)
 	if !exists || displaced.Digest == "" {
 		return displaced, fmt.Errorf("the history has nothing that the restore of revision %d has displaced", restore.Number)
 	}
@@ -75,7 +77,7 @@ func (r *restoration) displacedBy(ctx context.Context, restore rollout.Revision)
 }
 
 func (r *restoration) wantUndo(ctx context.Context) (err error) {
-	r.project, err = r.Current(ctx, r.group)
+	r.project, err = r.Catalog.Current(ctx, r.group)
 	if err != nil {
 		return err
 	}
@@ -87,24 +89,24 @@ func (r *restoration) wantUndo(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	r.restored = r.CauseOf(ctx, r.group, restore).Services
-	r.AddWriters(r.group, r.restored...)
+	r.restored = r.Catalog.CauseOf(ctx, r.group, restore).Services
+	r.Catalog.AddWriters(r.group, r.restored...)
 	r.isWhole = len(r.restored) >= len(r.project.WithBackups())
 	for _, name := range r.restored {
 		if err := r.recall(ctx, name, restore, displaced); err != nil {
 			return err
 		}
 	}
-	text, err := r.Document(ctx, r.group, displaced)
+	text, err := r.Catalog.Document(ctx, r.group, displaced)
 	if err != nil {
 		return err
 	}
-	then, err := r.ProjectOf(ctx, r.Draft(r.group, text))
+	then, err := r.Catalog.ProjectOf(ctx, r.Catalog.Draft(r.group, text))
 	if err != nil {
 		return err
 	}
 	r.notef("the data of %s and revision %d come back, as they were before the restore of %s", strings.Join(r.restored, " and "), displaced.Number, runs.Format(restore.Time))
-	if restore.Is(r.InEffect(r.group)) {
+	if restore.Is(r.Catalog.InEffect(r.group)) {
 		r.project = then
 	} else if err := r.rewind(ctx, rewindable(then), r.overrides().Downgrade, then.Manifest.Source); err != nil {
 		return err
@@ -132,29 +134,28 @@ func (r *restoration) wantUndo(ctx context.Context) (err error) {
 
 // recall stages nothing for a service that was restored on another node: its earlier node still has the data in place.
 func (r *restoration) recall(ctx context.Context, name string, restore, displaced rollout.Revision) error {
-	before, after := r.HomeOrSole(displaced, name), r.HomeOrSole(restore, name)
+	before, after := r.Catalog.HomeOrSole(displaced, name), r.Catalog.HomeOrSole(restore, name)
 	isRestoredAgain := slices.ContainsFunc(r.restoresAfter(ctx, restore.Number), func(later rollout.Revision) bool {
-		return slices.Contains(r.CauseOf(ctx, r.group, later).Services, name)
+		return slices.Contains(r.Catalog.CauseOf(ctx, r.group, later).Services, name)
 	})
-	wasBack := slices.ContainsFunc(r.after(restore.Number), func(later rollout.Revision) bool { return r.HomeOrSole(later, name) == before })
+	wasBack := slices.ContainsFunc(r.after(restore.Number), func(later rollout.Revision) bool { return r.Catalog.HomeOrSole(later, name) == before })
 	switch {
 	case r.project.Index(name) < 0:
 		return fmt.Errorf("service %s has been removed since the restore; deploy it again first", name)
 	case before == project.Home{}:
 		return fmt.Errorf("service %s had no data before the restore", name)
-	case r.IsLost(before):
+	case r.Catalog.IsLost(before):
 		return fmt.Errorf("the earlier data of service %s is on %s, which is down or gone", name, before.Node)
-	case r.HomeOrSole(r.InEffect(r.group), name) != after:
+	case r.Catalog.HomeOrSole(r.Catalog.InEffect(r.group), name) != after:
 		return fmt.Errorf("service %s has left %s since the restore; move it back first", name, after.Node)
 	case before != after && wasBack:
-		return fmt.Errorf("service %s has been on %s again since the restore, which has set its earlier data aside there; %s lists that copy", name, before.Node, r.Words.Quote("leftovers", r.group))
-	case before == after && isRestoredAgain && r.TakesNoBackups(before.Node):
+		return fmt.Errorf("service %s has been on %s again since the restore, which has set its earlier data aside there; %s lists that copy", name, before.Node, r.Catalog.Words.Quote("leftovers", r.group))
+	case before == after && isRestoredAgain && r.Catalog.TakesNoBackups(before.Node):
 		return fmt.Errorf("the release of %s keeps a record only of the last restore of service %s, so it cannot undo that of revision %d", before.Node, name, restore.Number)
 	case before == after:
 		r.change.Requests[name] = transfer.Request{Verb: transfer.Recall, Service: name, Revision: restore.Number}
-	case !r.IsOf050(before.Node):
-		_, err := r.Call(ctx, r.group, before.Node, transfer.Request{Verb: transfer.Recall, Service: name})
-		return err
+	case !r.Catalog.IsOf050(before.Node):
+		return r.node(r.group, before.Node).CheckData(ctx, name)
 	}
 	return nil
 }
@@ -162,7 +163,7 @@ func (r *restoration) recall(ctx context.Context, name string, restore, displace
 // needingData lists the services that need their data where it was before the restore.
 func (r *restoration) needingData(displaced rollout.Revision) (names []string) {
 	for _, s := range r.project.Services {
-		home := records.HomeIn(r.InEffect(r.group), s.Name)
+		home := records.HomeIn(r.Catalog.InEffect(r.group), s.Name)
 		hasMoved := home != project.Home{} && home != records.HomeIn(displaced, s.Name)
 		if len(s.Data) > 0 && !hasMoved && !slices.Contains(r.overrides().EmptyVolumes, s.Name) {
 			names = append(names, s.Name)
@@ -180,9 +181,9 @@ func (r *restoration) moveBack(displaced rollout.Revision) error {
 			continue
 		}
 		r.project.Manifest.Services[at].Constraints = old.Constraints
-		hasChoice := len(r.NodesFor(displaced.Selector, project.Placement{Constraints: old.Constraints})) > 1
-		if hasChoice && r.project.HasData(old.Name) && old.Home != records.HomeIn(r.InEffect(r.group), old.Name) {
-			if err := r.Pin(&r.project, []string{old.Name}, old.Home.Node); err != nil {
+		hasChoice := len(r.Catalog.NodesFor(displaced.Selector, project.Placement{Constraints: old.Constraints})) > 1
+		if hasChoice && r.project.HasData(old.Name) && old.Home != records.HomeIn(r.Catalog.InEffect(r.group), old.Name) {
+			if err := r.Catalog.Pin(&r.project, []string{old.Name}, old.Home.Node); err != nil {
 				return err
 			}
 		}

@@ -37,7 +37,7 @@ func (r *restoration) wayToVariables() string {
 
 // optionForFile is the one with which a restore takes the operator's files, and not the revision in effect.
 func (r *Reader) optionForFile() string {
-	if r.Words.OfNodectl {
+	if r.Catalog.Words.OfNodectl {
 		return "--file"
 	}
 	return "--deploy"

@@ -49,16 +49,16 @@ func (r *Reader) Want(ctx context.Context, i plan.Intent) (*Change, error) {
 
 // WantDraft makes a draft the wanted state. It refuses one that cannot work on the cluster's nodes.
 func (r *Reader) WantDraft(ctx context.Context, c *Change, d catalog.Draft) error {
-	d, err := r.Place(ctx, d)
+	d, err := r.Catalog.Place(ctx, d)
 	if err != nil {
 		return err
 	}
-	if err := r.Check(ctx, d); err != nil {
+	if err := r.Catalog.Check(ctx, d); err != nil {
 		return err
 	}
 	c.IsRevision, c.Project = true, catalog.Project{Draft: d}
 	if project.IsManifest(d.Text) {
-		c.Project, err = r.ProjectOf(ctx, d)
+		c.Project, err = r.Catalog.ProjectOf(ctx, d)
 	}
 	return err
 }
@@ -70,21 +70,21 @@ func (r *Reader) draft(ctx context.Context, c *Change) (d catalog.Draft, err err
 	case plan.Deploy:
 		return r.readSource(ctx, i)
 	case plan.Apply:
-		return r.declared[i.Application], r.Reload(ctx, r.declared[i.Application])
+		return r.declared[i.Application], r.Catalog.Reload(ctx, r.declared[i.Application])
 	case plan.Rollback:
 		return r.earlier(ctx, c)
 	case plan.Stop:
-		return r.Stopping(ctx, i.Application, i.Services)
+		return r.Catalog.Stopping(ctx, i.Application, i.Services)
 	case plan.Start:
-		return r.Starting(ctx, i.Application, i.Services)
+		return r.Catalog.Starting(ctx, i.Application, i.Services)
 	case plan.Scale:
-		return r.Scaling(ctx, i.Application, i.Replicas)
+		return r.Catalog.Scaling(ctx, i.Application, i.Replicas)
 	case plan.Remove:
-		return r.Deletion(i.Application)
+		return r.Catalog.Deletion(i.Application)
 	case plan.SetProxy:
-		return r.DraftProxy(ctx, i.Proxy, nil, io.Discard)
+		return r.Catalog.DraftProxy(ctx, i.Proxy, nil, io.Discard)
 	case plan.Rename:
-		c.Former, d, err = r.Renaming(ctx, i.Application, i.NewName, i.Source)
+		c.Former, d, err = r.Catalog.Renaming(ctx, i.Application, i.NewName, i.Source)
 		return d, err
 	}
 	return d, fmt.Errorf("cannot plan the unknown verb %q", i.Verb)
@@ -96,11 +96,11 @@ func (r *Reader) requireApplication(i plan.Intent) error {
 	if i.Words.OfNodectl || !needsIt {
 		return nil
 	}
-	history, _, err := r.History(i.Application)
+	history, _, err := r.Catalog.History(i.Application)
 	if err != nil {
 		return err
 	}
-	for _, revision := range slices.Backward(append(slices.Clone(history.Revisions), r.InEffect(i.Application))) {
+	for _, revision := range slices.Backward(append(slices.Clone(history.Revisions), r.Catalog.InEffect(i.Application))) {
 		if len(revision.Services) > 0 {
 			return nil
 		}
@@ -113,7 +113,7 @@ func (r *Reader) requireApplication(i plan.Intent) error {
 
 // readSource drafts a revision from the operator's files. Without any, the config in effect stays.
 func (r *Reader) readSource(ctx context.Context, i plan.Intent) (d catalog.Draft, err error) {
-	name, now := i.Application, r.InEffect(i.Application)
+	name, now := i.Application, r.Catalog.InEffect(i.Application)
 	switch {
 	case len(i.Source.Files) == 0 && now.Digest == "":
 		return d, cli.Usagef("missing config: give -f FILE, or -f - for standard input")
@@ -121,18 +121,18 @@ func (r *Reader) readSource(ctx context.Context, i plan.Intent) (d catalog.Draft
 		if !i.DryRun {
 			r.Say(fmt.Sprintf("%s: keeping the config of revision %d", name, now.Number))
 		}
-		d = r.Draft(name, nil)
-		d.Text, err = r.Document(ctx, name, now)
+		d = r.Catalog.Draft(name, nil)
+		d.Text, err = r.Catalog.Document(ctx, name, now)
 		d.Digest = now.Digest
 	case i.Words.OfNodectl:
-		d, err = r.Read(ctx, name, i.Source)
+		d, err = r.Catalog.Read(ctx, name, i.Source)
 	default:
-		d, err = r.ReadApplication(ctx, name, i.Source, i.Node, i.Overrides)
+		d, err = r.Catalog.ReadApplication(ctx, name, i.Source, i.Node, i.Overrides)
 		if err == nil && !i.ChangesEnvFile {
-			err = r.CheckEnvFile(ctx, d)
+			err = r.Catalog.CheckEnvFile(ctx, d)
 		}
 		if err == nil {
-			r.WarnOfTried(ctx, d)
+			r.Catalog.WarnOfTried(ctx, d)
 		}
 	}
 	d.Consents = i.Overrides
@@ -143,9 +143,9 @@ func (r *Reader) readSource(ctx context.Context, i plan.Intent) (d catalog.Draft
 func (r *Reader) earlier(ctx context.Context, c *Change) (d catalog.Draft, err error) {
 	i := c.Intent
 	if i.Revision == 0 && !i.Words.OfNodectl {
-		d, err = r.Undeploy(ctx, i.Application)
+		d, err = r.Catalog.Undeploy(ctx, i.Application)
 	} else {
-		d, err = r.Rollback(ctx, i.Application, i.Revision)
+		d, err = r.Catalog.Rollback(ctx, i.Application, i.Revision)
 	}
 	if err != nil {
 		return d, err
@@ -155,12 +155,12 @@ func (r *Reader) earlier(ctx context.Context, c *Change) (d catalog.Draft, err e
 	if i.Words.OfNodectl {
 		return d, nil
 	}
-	return r.KeepNode(ctx, d)
+	return r.Catalog.KeepNode(ctx, d)
 }
 
 // noteSnapshot names the one that was taken before the first upgrade that a rollback takes back.
 func (r *Reader) noteSnapshot(ctx context.Context, c *Change, target catalog.Draft) {
-	number, cause := r.FirstSaved(ctx, target.Group, target.Revision, target.Cause)
+	number, cause := r.Catalog.FirstSaved(ctx, target.Group, target.Revision, target.Cause)
 	c.WayBack = plan.WayBackToData(c.Intent.Words, target.Group, number, cause)
 	if c.WayBack != "" {
 		c.notef("%s: a rollback leaves the data as it is; %s", target.Group, c.WayBack)
@@ -192,11 +192,11 @@ func (r *Reader) wantBackup(ctx context.Context, c *Change) (err error) {
 
 // warnOfUnsaved is for a backup that is refused, and so has no plan to name the data without one.
 func (r *Reader) warnOfUnsaved(ctx context.Context, name string) {
-	reports, _ := r.Reports(ctx, name) // the refusal is what counts
+	reports, _ := r.Catalog.Reports(ctx, name) // the refusal is what counts
 	for _, report := range reports {
 		for _, place := range report.Unsaved {
 			if !slices.Contains(report.Excluded, place) {
-				r.Warn(plan.Risk{Kind: plan.DataUnsaved, Service: report.Service, Object: place}.Text(r.Words, name))
+				r.Warn(plan.Risk{Kind: plan.DataUnsaved, Service: report.Service, Object: place}.Text(r.Catalog.Words, name))
 			}
 		}
 	}
@@ -206,20 +206,20 @@ func (r *Reader) warnOfUnsaved(ctx context.Context, name string) {
 func (r *Reader) CheckSavable(p catalog.Project, names []string) error {
 	for _, s := range p.Only(names) {
 		if s.IsStopped() && len(s.Tasks().Backup.Dump) > 0 {
-			return fmt.Errorf("service %s is stopped, and has to run for its dump; first run %s", s.Name, r.Words.Quote("start", p.Draft.Group, s.Name))
+			return fmt.Errorf("service %s is stopped, and has to run for its dump; first run %s", s.Name, r.Catalog.Words.Quote("start", p.Draft.Group, s.Name))
 		}
 	}
 	return nil
 }
 
 func (r *Reader) wantJob(ctx context.Context, c *Change) (err error) {
-	c.Project, err = r.Current(ctx, c.Intent.Application)
+	c.Project, err = r.Catalog.Current(ctx, c.Intent.Application)
 	if err != nil {
 		return err
 	}
 	for _, name := range c.Intent.Services {
 		if at := c.Project.Index(name); at < 0 || c.Project.Services[at].Tasks().Job == nil {
-			return fmt.Errorf("%s has no service %q with x-corebox.schedule", r.Words.Subject(c.Intent.Application), name)
+			return fmt.Errorf("%s has no service %q with x-corebox.schedule", r.Catalog.Words.Subject(c.Intent.Application), name)
 		}
 	}
 	c.Jobs = c.Intent.Services
@@ -229,7 +229,7 @@ func (r *Reader) wantJob(ctx context.Context, c *Change) (err error) {
 // wantArrivals is WantDraft for a project in which some services get their data from elsewhere. The stable revision's
 // migrations have run on that data, so they do not run again, unless it is another application's.
 func (r *Reader) wantArrivals(ctx context.Context, c *Change, p catalog.Project, arriving []string) error {
-	stable, err := r.Manifest(ctx, p.Draft.Group, r.Rollouts[p.Draft.Group].Stable)
+	stable, err := r.Catalog.Manifest(ctx, p.Draft.Group, r.Catalog.Rollouts[p.Draft.Group].Stable)
 	if err != nil {
 		return err
 	}

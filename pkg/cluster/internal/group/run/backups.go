@@ -57,15 +57,15 @@ func (b backup) failureOf(names []string) error {
 
 func (r Runner) save(ctx context.Context, group string, names []string, b transfer.Backup) (backup, error) {
 	result := backup{failures: map[string]string{}, skipped: map[string]string{}}
-	p, err := r.Current(ctx, group)
+	p, err := r.groups().Current(ctx, group)
 	if err != nil {
 		return result, err
 	}
-	if err := r.CheckSavable(p, names); err != nil {
+	if err := r.Reader.CheckSavable(p, names); err != nil {
 		return result, err
 	}
 	b.Run = strings.ToLower(rand.Text()[:8])
-	for node, own := range r.byHome(r.InEffect(group), names) {
+	for node, own := range r.byHome(r.groups().InEffect(group), names) {
 		reply := r.saveOn(ctx, group, node, own, b)
 		maps.Copy(result.failures, reply.Failures)
 		maps.Copy(result.skipped, reply.Skipped)
@@ -81,7 +81,7 @@ func (r Runner) save(ctx context.Context, group string, names []string, b transf
 			r.Say(line)
 			result.saved, result.snapshots = append(result.saved, name), append(result.snapshots, made)
 		}
-		r.WarnOnce(group, reply.Warnings...)
+		r.groups().WarnOnce(group, reply.Warnings...)
 	}
 	if point := facts.DescribePoint(result.snapshots); point != "" {
 		r.Say(group + ": " + point)
@@ -93,8 +93,8 @@ func (r Runner) save(ctx context.Context, group string, names []string, b transf
 func (r Runner) byHome(revision rollout.Revision, names []string) iter.Seq2[string, []string] {
 	return func(yield func(string, []string) bool) {
 		for rest := names; len(rest) > 0; {
-			home := r.HomeOrSole(revision, rest[0])
-			own := slices.DeleteFunc(slices.Clone(rest), func(name string) bool { return r.HomeOrSole(revision, name) != home })
+			home := r.groups().HomeOrSole(revision, rest[0])
+			own := slices.DeleteFunc(slices.Clone(rest), func(name string) bool { return r.groups().HomeOrSole(revision, name) != home })
 			rest = slices.DeleteFunc(slices.Clone(rest), func(name string) bool { return slices.Contains(own, name) })
 			if !yield(home.Node, own) {
 				return
@@ -106,16 +106,16 @@ func (r Runner) byHome(revision rollout.Revision, names []string) iter.Seq2[stri
 // saveOn has all errors in the reply's Failures.
 func (r Runner) saveOn(ctx context.Context, group, node string, names []string, b transfer.Backup) (reply transfer.Reply) {
 	var err error
-	if !r.IsOf050(node) {
-		reply, err = r.Call(ctx, group, node, transfer.Request{Verb: transfer.BackUp, Names: names, Backup: b})
+	if !r.groups().IsOf050(node) {
+		reply, err = r.call(ctx, group, node, transfer.Request{Verb: transfer.BackUp, Names: names, Backup: b})
 		if err == nil {
 			return reply
 		}
 	}
 	reply.Failures = map[string]string{}
 	for _, name := range names {
-		if r.IsOf050(node) {
-			_, err = r.Call(ctx, group, node, transfer.Request{Verb: transfer.BackUp, Service: name})
+		if r.groups().IsOf050(node) {
+			_, err = r.call(ctx, group, node, transfer.Request{Verb: transfer.BackUp, Service: name})
 		}
 		if err != nil {
 			reply.Failures[name] = err.Error()
@@ -129,7 +129,7 @@ func (r Runner) TryRepositories(ctx context.Context, group string, revision roll
 	r.probe(ctx, group, revision, func(names []string) transfer.Request {
 		r.awaitBeginning(ctx, group, revision) // until then no node may read it
 		request := transfer.Request{Verb: transfer.Probe}
-		m, _ := r.Manifest(ctx, group, revision) // the names have come from it
+		m, _ := r.groups().Manifest(ctx, group, revision) // the names have come from it
 		for _, e := range m.Services {
 			if slices.Contains(names, e.Name) {
 				request.Parts = append(request.Parts, e.Part)
@@ -146,19 +146,19 @@ func (r Runner) CheckBackups(ctx context.Context, group string, revision rollout
 
 func (r Runner) probe(ctx context.Context, group string, revision rollout.Revision, requestFor func(names []string) transfer.Request) {
 	var declared []string // the cluster's destination was tried when it was set
-	for _, s := range r.ServicesAt(ctx, group, revision) {
+	for _, s := range r.groups().ServicesAt(ctx, group, revision) {
 		if s.DeclaredTasks().Backup != nil {
 			declared = append(declared, s.Name)
 		}
 	}
 	for node, own := range r.byHome(revision, declared) {
-		if r.Live[node].Compose < project.Guarding {
+		if r.groups().Live[node].Compose < project.Guarding {
 			continue
 		}
-		reply, err := r.Call(ctx, group, node, requestFor(own))
+		reply, err := r.call(ctx, group, node, requestFor(own))
 		if err != nil {
 			reply.Warnings = []string{fmt.Sprintf("cannot check the backups of %s: %v", strings.Join(own, " and "), err)}
 		}
-		r.WarnOnce(group, reply.Warnings...)
+		r.groups().WarnOnce(group, reply.Warnings...)
 	}
 }

@@ -18,8 +18,8 @@ func (j job) convert(ctx context.Context, service string) error {
 	if err := j.rehearse(ctx, service); err != nil {
 		return fmt.Errorf("cannot upgrade the database of service %s, so nothing has changed: %w", service, err)
 	}
-	restart := j.Words.Quote("start", j.name)
-	j.Sayf("%s: stopping; if this command is interrupted, %s starts the old version again", j.name, restart)
+	restart := j.groups().Words.Quote("start", j.name)
+	j.sayf("%s: stopping; if this command is interrupted, %s starts the old version again", j.name, restart)
 	stop, err := j.stopAll(ctx)
 	if err == nil {
 		err = j.Restore(ctx, j.Change, j.plan, func(stored rollout.Revision) error { return j.conclude(ctx, stored, true) })
@@ -28,14 +28,14 @@ func (j job) convert(ctx context.Context, service string) error {
 		return nil
 	}
 	if ctx.Err() != nil {
-		j.Warnf("%s: if it is still stopped, %s starts the old version on its data", j.name, restart)
+		j.warnf("%s: if it is still stopped, %s starts the old version on its data", j.name, restart)
 		return err
 	}
-	unstarted := j.Refresh(ctx)
-	if unstarted == nil && j.InEffect(j.name).Digest != stop.Digest {
+	unstarted := j.groups().Refresh(ctx)
+	if unstarted == nil && j.groups().InEffect(j.name).Digest != stop.Digest {
 		return fmt.Errorf("%w%s", err, j.wayBackFromConversion())
 	}
-	if others := j.upgradedBeside(service); unstarted == nil && len(others) > 0 && j.Groups[j.name].Latest().Number > stop.Number {
+	if others := j.upgradedBeside(service); unstarted == nil && len(others) > 0 && j.groups().Groups[j.name].Latest().Number > stop.Number {
 		const format = "%w; %s stays stopped, because %s may keep the new image, which could change the old database too; %s starts it all the same"
 		return fmt.Errorf(format, err, j.name, strings.Join(others, " and "), restart)
 	}
@@ -63,8 +63,8 @@ func (j job) upgradedBeside(database string) (names []string) {
 func (j job) rehearse(ctx context.Context, service string) error {
 	request, claim := j.Requests[service], transfer.Claim{Verb: string(plan.Restore), Author: j.Author}
 	request.Verb = transfer.Rehearse
-	return j.WithClaim(ctx, j.Status.Store, j.Project, []string{service}, claim, func(ctx context.Context, _ *catalog.Claim) error {
-		_, err := j.Call(ctx, j.name, j.Project.Entry(service).Home.Node, request)
+	return j.Writer.WithClaim(ctx, j.groups(), j.Status.Store, j.Project, []string{service}, claim, func(ctx context.Context, _ *catalog.Claim) error {
+		_, err := j.call(ctx, j.name, j.Project.Entry(service).Home.Node, request)
 		return err
 	})
 }
@@ -72,10 +72,10 @@ func (j job) rehearse(ctx context.Context, service string) error {
 // stopAll rolls out a revision without containers, and makes the wanted one follow that.
 func (j job) stopAll(ctx context.Context) (stop catalog.Draft, err error) {
 	wanted := j.Project.Draft
-	if err := j.Reload(ctx, wanted); err != nil {
+	if err := j.groups().Reload(ctx, wanted); err != nil {
 		return stop, err
 	}
-	stop, err = j.Stopping(ctx, j.name, nil)
+	stop, err = j.groups().Stopping(ctx, j.name, nil)
 	if err != nil {
 		return stop, err
 	}
@@ -92,10 +92,10 @@ func (j job) stopAll(ctx context.Context) (stop catalog.Draft, err error) {
 		return stop, err
 	}
 	wanted.Number, j.Now.Revision = stored.Number+1, stored // the plan has shown that one
-	if err := j.Reload(ctx, wanted); err != nil {
+	if err := j.groups().Reload(ctx, wanted); err != nil {
 		return stop, err
 	}
-	return stop, j.WantDraft(ctx, j.Change, wanted)
+	return stop, j.Reader.WantDraft(ctx, j.Change, wanted)
 }
 
 // startAgain leaves the services stopped that were so before.
@@ -109,7 +109,7 @@ func (j job) startAgain(ctx context.Context) error {
 	if len(names) == 0 {
 		return nil
 	}
-	d, err := j.Starting(ctx, j.name, names)
+	d, err := j.groups().Starting(ctx, j.name, names)
 	if err != nil {
 		return err
 	}
@@ -118,8 +118,8 @@ func (j job) startAgain(ctx context.Context) error {
 
 // wayBackFromConversion continues the text of a failure, if the new version is in effect.
 func (j job) wayBackFromConversion() string {
-	if j.InEffect(j.name).Digest != j.Project.Draft.Digest {
+	if j.groups().InEffect(j.name).Digest != j.Project.Draft.Digest {
 		return ""
 	}
-	return fmt.Sprintf("; %s goes back to the old version and its data", j.Words.Quote("restore", j.name, "--undo"))
+	return fmt.Sprintf("; %s goes back to the old version and its data", j.groups().Words.Quote("restore", j.name, "--undo"))
 }

@@ -49,7 +49,7 @@ func (r Runner) Judge(ctx context.Context, c *facts.Change, p plan.Plan, began t
 			return r.report(c, p, v)
 		}
 		if waitsFor := v.describeWait(); waitsFor != announced {
-			r.Sayf("%s: waiting until %s", p.Application, waitsFor)
+			r.sayf("%s: waiting until %s", p.Application, waitsFor)
 			announced = waitsFor
 		}
 		if !clock.Sleep(ctx, time.Second) {
@@ -143,7 +143,7 @@ func (r Runner) report(c *facts.Change, p plan.Plan, v verdict) error {
 	for _, s := range v.application.Services {
 		for _, address := range s.URLs {
 			if s.State != judge.Stopped {
-				r.Sayf("%s: %s", s.Name, address)
+				r.sayf("%s: %s", s.Name, address)
 			}
 		}
 	}
@@ -203,7 +203,7 @@ func (r Runner) WarnOfNodes(ctx context.Context, name string) {
 			continue
 		}
 		for _, f := range judge.GroupOnNode(name, n, groups) {
-			r.Warnf("%s: %s: %s", n.Name, f.Topic(), f.Text(r.Status.Words))
+			r.warnf("%s: %s: %s", n.Name, f.Topic(), f.Text(r.Status.Words))
 		}
 	}
 }

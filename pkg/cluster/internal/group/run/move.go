@@ -32,7 +32,7 @@ const (
 func (j job) move(ctx context.Context) error {
 	stored, err := j.Move(ctx, j.Change, j.plan)
 	if local.NoQuorum(err) {
-		j.Warnf("the move may or may not have been stored; if it was not, the services start again where they were; see %s", j.Words.Quote("status", j.name))
+		j.warnf("the move may or may not have been stored; if it was not, the services start again where they were; see %s", j.groups().Words.Quote("status", j.name))
 	}
 	if err != nil {
 		return err
@@ -46,8 +46,8 @@ func (r Runner) Move(ctx context.Context, c *facts.Change, p plan.Plan) (stored 
 	j, d := r.job(c, p), c.Project.Draft
 	from, to, withData := c.Arrivals[0].Node, c.Intent.Node, d.Consents.Arriving
 	claim := transfer.Claim{Verb: string(plan.Move), Author: r.Author}
-	err = r.WithClaim(ctx, r.Status.Store, c.Project, c.Moving, claim, func(ctx context.Context, claim *catalog.Claim) error {
-		client := r.NewClient(ctx)
+	err = r.Writer.WithClaim(ctx, r.groups(), r.Status.Store, c.Project, c.Moving, claim, func(ctx context.Context, claim *catalog.Claim) error {
+		client := r.sessions().NewClient(ctx)
 		defer client.Close()
 		m := move{Runner: r, id: claim.ID, revision: d.Number, group: d.Group, names: strings.Join(withData, ", ")}
 		if err := m.open(ctx, client, from, to, c.Project.Only(withData), c.Project.Only(c.Moving)); err != nil {
@@ -66,7 +66,7 @@ func (r Runner) Move(ctx context.Context, c *facts.Change, p plan.Plan) (stored 
 		r.awaitTurn(ctx, d.Group, to, stored)
 		for _, mount := range m.mounts {
 			if !mount.IsRemote {
-				r.Sayf("%s: the old copy of %s stays there until you delete it", from, mount.Name)
+				r.sayf("%s: the old copy of %s stays there until you delete it", from, mount.Name)
 			}
 		}
 		return nil
@@ -79,7 +79,7 @@ func (j job) doubt(err error) error {
 	if !local.NoQuorum(err) {
 		return err
 	}
-	return fmt.Errorf("%w; %s shows whether revision %d was stored", err, j.Words.Quote("history", j.name), j.Project.Draft.Number)
+	return fmt.Errorf("%w; %s shows whether revision %d was stored", err, j.groups().Words.Quote("history", j.name), j.Project.Draft.Number)
 }
 
 // awaitTurn gives the coordinator a moment to use the claim's handoff. Without that the rollout only takes longer.
@@ -108,11 +108,11 @@ type move struct {
 
 // open takes the services that have the data, and all that arrive.
 func (m *move) open(ctx context.Context, client *transfer.Client, from, to string, leaving, arriving []project.Service) (err error) {
-	m.source, err = m.Connect(ctx, client, m.group, from)
+	m.source, err = m.sessions().Connect(ctx, client, m.group, from)
 	if err != nil {
 		return err
 	}
-	m.target, err = m.Connect(ctx, client, m.group, to)
+	m.target, err = m.sessions().Connect(ctx, client, m.group, to)
 	if err != nil {
 		return err
 	}

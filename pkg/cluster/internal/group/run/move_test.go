@@ -10,7 +10,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/group/facts"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
 )
 
@@ -38,7 +37,7 @@ func TestAMoveWhoseLastCopyFailsInstallsNothing(t *testing.T) {
 		nodes.Go(func() { transfer.Serve(t.Context(), far, far, handle, func() {}) })
 		return client.Open("node", near)
 	}
-	m := move{Runner: Runner{Reader: &facts.Reader{Say: func(string) {}}}, source: open(from), target: open(to)}
+	m := move{Runner: Runner{Say: func(string) {}}, source: open(from), target: open(to)}
 	require.ErrorContains(t, m.copy(), "input/output error")
 	require.False(t, isInstalled.Load())
 }

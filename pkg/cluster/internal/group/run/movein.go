@@ -47,7 +47,7 @@ func (j job) awaitSites(ctx context.Context) error {
 		case time.Since(began) > j.Wanted.Revision.Timeout:
 			return fmt.Errorf("%s; if that page is not meant to work, choose another with x-corebox.https-check", silent)
 		case silent != announced:
-			j.Sayf("%s: waiting, because %s", j.name, silent)
+			j.sayf("%s: waiting, because %s", j.name, silent)
 			announced = silent
 		}
 		if !clock.Sleep(ctx, time.Second) {
@@ -61,7 +61,7 @@ func (j job) findSilentSite(ctx context.Context) (string, error) {
 		if len(s.Routes()) == 0 || !s.KeepsRunning() || s.Lock != nil { // the judge knows which standby is active
 			continue
 		}
-		reply, err := j.Call(ctx, j.name, s.Nodes[0], transfer.Request{Verb: transfer.Examine, Names: []string{s.Name}, MustAnswer: true})
+		reply, err := j.call(ctx, j.name, s.Nodes[0], transfer.Request{Verb: transfer.Examine, Names: []string{s.Name}, MustAnswer: true})
 		if err != nil {
 			return "", err
 		}
@@ -78,7 +78,7 @@ func (j job) copyFromOld(ctx context.Context, client *transfer.Client, sessions 
 	for _, mount := range m.mounts {
 		m.total += mount.Bytes
 	}
-	m.target, err = j.Connect(ctx, client, j.name, old.Node)
+	m.target, err = j.sessions().Connect(ctx, client, j.name, old.Node)
 	if err != nil {
 		return err
 	}
@@ -99,7 +99,7 @@ func (j job) copyFromOld(ctx context.Context, client *transfer.Client, sessions 
 	if err != nil {
 		return err
 	}
-	j.Sayf("stopping the project on %s", old.Host)
+	j.sayf("stopping the project on %s", old.Host)
 	old.hold = hold
 	if err := hold.Stop(ctx); err != nil {
 		return err
@@ -145,7 +145,7 @@ func (j job) startOld(ctx context.Context, hold *oldsite.Hold) error {
 		return err
 	}
 	if hold.HasStopped() {
-		j.Sayf("the project runs on %s again", j.arrival.Host)
+		j.sayf("the project runs on %s again", j.arrival.Host)
 	}
 	return nil
 }
@@ -155,9 +155,9 @@ func (j job) endMoveIn(ctx context.Context, failure error) error {
 	old := j.arrival
 	switch {
 	case failure == nil && j.Old.Rehearses:
-		j.Sayf("%s: this is a rehearsal; the same command without --rehearse moves in, and sets this copy's data aside", j.name)
+		j.sayf("%s: this is a rehearsal; the same command without --rehearse moves in, and sets this copy's data aside", j.name)
 		if len(j.Old.Elsewhere) > 0 {
-			j.Sayf("%s: its status is 'failing' while %s has no certificate, which it gets after the move", j.name, j.Old.Elsewhere[0])
+			j.sayf("%s: its status is 'failing' while %s has no certificate, which it gets after the move", j.name, j.Old.Elsewhere[0])
 		}
 		return nil
 	case failure == nil:
@@ -170,7 +170,7 @@ func (j job) endMoveIn(ctx context.Context, failure error) error {
 	defer cancel()
 	if err := j.removeNewCopy(ctx); err != nil {
 		const format = "%w; the project on %s stays stopped, because the new copy may still run: %w; once %s has succeeded, or %s is off, run '%s' there"
-		return fmt.Errorf(format, failure, old.Host, err, j.Words.Quote("rm", j.name), old.Node, old.hold.StartCommand())
+		return fmt.Errorf(format, failure, old.Host, err, j.groups().Words.Quote("rm", j.name), old.Node, old.hold.StartCommand())
 	}
 	if err := j.startOld(ctx, old.hold); err != nil {
 		return fmt.Errorf("%w; %w", failure, err)
@@ -180,31 +180,31 @@ func (j job) endMoveIn(ctx context.Context, failure error) error {
 
 func (j job) reportMove() {
 	old := j.arrival
-	j.Sayf("%s has moved in; the project on %s is stopped, and nothing was deleted there", j.name, old.Host)
+	j.sayf("%s has moved in; the project on %s is stopped, and nothing was deleted there", j.name, old.Host)
 	if names := old.StartingAtBoot(); len(names) > 0 {
 		const format = "%s would start the old copy at its next boot, because of 'restart: always' or 'on-failure'; run 'docker update --restart=no %s' there"
-		j.Warnf(format, old.Host, strings.Join(names, " "))
+		j.warnf(format, old.Host, strings.Join(names, " "))
 	}
 	if len(j.Old.Elsewhere) > 0 {
 		var addresses []string
 		for _, node := range j.Proxy.Nodes {
-			addresses = append(addresses, j.Nodes[node].Address.String())
+			addresses = append(addresses, j.groups().Nodes[node].Address.String())
 		}
-		j.Sayf("%s is down until you point %s at the proxy (%s)", j.name, strings.Join(j.Old.Elsewhere, ", "), strings.Join(addresses, ", "))
+		j.sayf("%s is down until you point %s at the proxy (%s)", j.name, strings.Join(j.Old.Elsewhere, ", "), strings.Join(addresses, ", "))
 	}
 }
 
 // removeNewCopy fails unless it is certain that the new copy does not run. The claim has ended, so the revision of the
 // move is stored by now or never. A removal, unlike a stop, also ends a rollout. It keeps the data.
 func (j job) removeNewCopy(ctx context.Context) error {
-	if err := j.Refresh(ctx); err != nil {
+	if err := j.groups().Refresh(ctx); err != nil {
 		return err
 	}
-	if j.Groups[j.name].Latest().Number < j.Project.Draft.Number {
+	if j.groups().Groups[j.name].Latest().Number < j.Project.Draft.Number {
 		return nil
 	}
-	j.Sayf("%s: removing the new copy; %s keeps its data", j.name, j.arrival.Node)
-	d, err := j.Deletion(j.name)
+	j.sayf("%s: removing the new copy; %s keeps its data", j.name, j.arrival.Node)
+	d, err := j.groups().Deletion(j.name)
 	if err != nil {
 		return err
 	}
@@ -212,10 +212,10 @@ func (j job) removeNewCopy(ctx context.Context) error {
 	if err := j.runQuietly(ctx, d); err != nil {
 		return err
 	}
-	if err := j.Refresh(ctx); err != nil {
+	if err := j.groups().Refresh(ctx); err != nil {
 		return err
 	}
-	if _, isUp := j.Live[j.arrival.Node]; !isUp || len(j.State().Status(j.name).Members) > 0 {
+	if _, isUp := j.groups().Live[j.arrival.Node]; !isUp || len(j.groups().State().Status(j.name).Members) > 0 {
 		return errors.New("its node has not confirmed the removal")
 	}
 	j.stopUnneededProxy(ctx)

@@ -23,7 +23,7 @@ func (j job) startProxy(ctx context.Context, nodes []string) error {
 	case len(j.Requests) > 0:
 		return fmt.Errorf("%s is restored, but the proxy for HTTPS cannot start: %w", j.name, err)
 	case j.plan.StartsProxyLast():
-		return fmt.Errorf("%s has given up its ports, but the proxy for HTTPS cannot start; %s goes back: %w", j.name, j.Words.Quote("rollback", j.name), err)
+		return fmt.Errorf("%s has given up its ports, but the proxy for HTTPS cannot start; %s goes back: %w", j.name, j.groups().Words.Quote("rollback", j.name), err)
 	}
 	return fmt.Errorf("%s was left as it is, because the proxy for HTTPS cannot start: %w", j.name, err)
 }
@@ -31,7 +31,7 @@ func (j job) startProxy(ctx context.Context, nodes []string) error {
 // stopProxy leaves it running if a domain still needs it.
 func (j job) stopProxy(ctx context.Context) {
 	if err := j.adjustProxy(ctx, nil); err != nil && ctx.Err() == nil { // after an interrupt the rollout goes on
-		j.Warnf("cannot stop the proxy for HTTPS, if no name needs it: %v", err)
+		j.warnf("cannot stop the proxy for HTTPS, if no name needs it: %v", err)
 	}
 }
 
@@ -44,10 +44,10 @@ func (j job) stopUnneededProxy(ctx context.Context) {
 
 // adjustProxy takes the nodes of a proxy that is about to be needed.
 func (r Runner) adjustProxy(ctx context.Context, expected []string) error {
-	if err := r.Refresh(ctx); err != nil {
+	if err := r.groups().Refresh(ctx); err != nil {
 		return err
 	}
-	d, err := r.DraftProxy(ctx, plan.ProxyOptions{}, expected, io.Discard)
+	d, err := r.groups().DraftProxy(ctx, plan.ProxyOptions{}, expected, io.Discard)
 	if err != nil || d.Text == nil {
 		return err
 	}
@@ -64,7 +64,7 @@ func (j job) takeProxyBack(ctx context.Context, failure error) error {
 		j.Say(line)
 	}
 	if err := j.rollBack(ctx, j.name, earlier); err != nil {
-		return fmt.Errorf("cannot take the change back; run %s: %w", j.Words.Quote("rollback", j.name, strconv.Itoa(earlier)), err)
+		return fmt.Errorf("cannot take the change back; run %s: %w", j.groups().Words.Quote("rollback", j.name, strconv.Itoa(earlier)), err)
 	}
 	afterwards := j.Judge(ctx, j.Change, j.plan, began)
 	return errors.Join(errors.New("the proxy has its earlier settings again, because a site did not work with the new ones"), afterwards)
@@ -76,7 +76,7 @@ func (r Runner) ForeseeProxy(ctx context.Context, p plan.Plan) error {
 	if at < 0 || p.StartsProxyLast() {
 		return nil
 	}
-	d, err := r.DraftProxy(ctx, plan.ProxyOptions{}, p.Steps[at].Nodes, io.Discard)
+	d, err := r.groups().DraftProxy(ctx, plan.ProxyOptions{}, p.Steps[at].Nodes, io.Discard)
 	if err != nil || d.Text == nil {
 		return err
 	}

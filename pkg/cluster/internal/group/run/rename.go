@@ -11,7 +11,7 @@ import (
 
 // removeFormer stops the services under the name that they have had, so that their successors can take the data over.
 func (j job) removeFormer(ctx context.Context) error {
-	if err := j.Reload(ctx, j.Former); err != nil {
+	if err := j.groups().Reload(ctx, j.Former); err != nil {
 		return err
 	}
 	return j.runQuietly(ctx, j.Former)
@@ -29,8 +29,8 @@ func (j job) undoRename(ctx context.Context, failure error) error {
 		return r.Kind == plan.Irreversible && !s.Once
 	})
 	if !mayHaveConverted {
-		err := j.Refresh(ctx)
-		if err == nil && j.InEffect(j.name).Digest != "" {
+		err := j.groups().Refresh(ctx)
+		if err == nil && j.groups().InEffect(j.name).Digest != "" {
 			err = fmt.Errorf("group %s was not reverted", j.name)
 		}
 		if err == nil {
@@ -42,15 +42,15 @@ func (j job) undoRename(ctx context.Context, failure error) error {
 		failure = errors.Join(failure, err)
 	}
 	const format = "%w\nthe data is unmoved, but no group protects it from a prune; go on with %s, or go back with %s"
-	return fmt.Errorf(format, failure, j.Words.Quote("deploy", j.name, "-f", "FILE", "--adopt", from), j.Words.Quote("rollback", from))
+	return fmt.Errorf(format, failure, j.groups().Words.Quote("deploy", j.name, "-f", "FILE", "--adopt", from), j.groups().Words.Quote("rollback", from))
 }
 
 // rollBack brings back a revision that was in effect a moment ago, without its migrations.
 func (r Runner) rollBack(ctx context.Context, name string, revision int) error {
-	if err := r.Refresh(ctx); err != nil {
+	if err := r.groups().Refresh(ctx); err != nil {
 		return err
 	}
-	d, err := r.Rollback(ctx, name, revision)
+	d, err := r.groups().Rollback(ctx, name, revision)
 	if err != nil {
 		return err
 	}

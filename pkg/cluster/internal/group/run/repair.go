@@ -44,7 +44,7 @@ func (r Runner) Repair(ctx context.Context, name string) error {
 		if len(failures) == 0 {
 			return nil
 		}
-		return plan.Listing("not all of "+r.Words.Subject(name)+" runs", slices.Sorted(slices.Values(failures)))
+		return plan.Listing("not all of "+r.groups().Words.Subject(name)+" runs", slices.Sorted(slices.Values(failures)))
 	}
 }
 
@@ -77,14 +77,14 @@ func (r Runner) repairOnce(ctx context.Context, name string) (failures, idle []s
 	for _, response := range nodeapi.Repair(ctx, r.Status.Nodes, name, nodes, timeout) {
 		if response.Err != nil { // the judge goes by what that node has told the store
 			allAsked = false
-			r.Warnf("%s: cannot ask whether its services run: %v", response.Node, response.Err)
+			r.warnf("%s: cannot ask whether its services run: %v", response.Node, response.Err)
 		}
 		for _, v := range response.Values {
 			if v.Problem != "" {
 				failures = append(failures, response.Node+": "+v.Problem)
 			}
 			for _, note := range v.Notes {
-				r.Warnf("%s: %s", response.Node, note)
+				r.warnf("%s: %s", response.Node, note)
 			}
 			for lock, here := range v.Locks {
 				runs[lock] = runs[lock] || here
@@ -102,9 +102,9 @@ func (r Runner) repairOnce(ctx context.Context, name string) (failures, idle []s
 // removeImages follows a deletion. A node on which no revision has succeeded gets no turn for that, and has kept its
 // images for the next attempt.
 func (r Runner) removeImages(ctx context.Context, name string) {
-	for _, response := range nodeapi.Repair(ctx, r.Status.Nodes, name, r.FormerNodes(name), revertPatience) {
+	for _, response := range nodeapi.Repair(ctx, r.Status.Nodes, name, r.groups().FormerNodes(name), revertPatience) {
 		if response.Err != nil {
-			r.Warnf("%s: cannot remove the group's images: %v", response.Node, response.Err)
+			r.warnf("%s: cannot remove the group's images: %v", response.Node, response.Err)
 		}
 	}
 }
@@ -130,15 +130,15 @@ func (r Runner) RunJob(ctx context.Context, group, name string, nodes []string) 
 	const attempts = 15 // while the lock is on its way to a node
 	for range attempts {
 		for _, node := range nodes {
-			if r.Live[node].Compose < project.Guarding {
+			if r.groups().Live[node].Compose < project.Guarding {
 				continue
 			}
-			reply, err := r.Call(ctx, group, node, transfer.Request{Verb: transfer.RunJob, Service: name})
+			reply, err := r.call(ctx, group, node, transfer.Request{Verb: transfer.RunJob, Service: name})
 			if err != nil {
 				return fmt.Errorf("the job %s has failed: %w", name, err)
 			}
 			if !reply.IsStandby {
-				r.Sayf("%s: the job %s has succeeded", group, name)
+				r.sayf("%s: the job %s has succeeded", group, name)
 				return nil
 			}
 		}

@@ -46,11 +46,11 @@ func (r Runner) Restore(ctx context.Context, c *facts.Change, p plan.Plan, follo
 // carryOut keeps its sessions until the rollout has ended, because a node deletes what was staged when they end.
 // It keeps its claim as long, so that other commands wait.
 func (r *restore) carryOut(ctx context.Context) error {
-	client := r.NewClient(ctx)
+	client := r.sessions().NewClient(ctx)
 	defer client.Close()
 	sessions := map[string]*transfer.Session{}
 	claim := transfer.Claim{Verb: string(plan.Restore), Author: r.Author}
-	err := r.WithClaim(ctx, r.Status.Store, r.Project, r.services, claim, func(claimed context.Context, claim *catalog.Claim) error {
+	err := r.Writer.WithClaim(ctx, r.groups(), r.Status.Store, r.Project, r.services, claim, func(claimed context.Context, claim *catalog.Claim) error {
 		keepSessions := context.AfterFunc(claimed, client.Close)
 		if err := r.fetch(claimed, client, sessions); err != nil {
 			return err
@@ -69,12 +69,12 @@ func (r *restore) carryOut(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if r.reload(ctx) == nil && r.Rollouts[r.name].Stable.Is(r.stored) {
+	if r.reload(ctx) == nil && r.groups().Rollouts[r.name].Stable.Is(r.stored) {
 		for _, session := range sessions {
 			_, _ = session.Call(transfer.Request{Verb: transfer.Keep}) // the node's next trial does that too
 		}
 	}
-	if slices.ContainsFunc(r.staged, r.IsOf050) { // which completes the revision, with or without its data
+	if slices.ContainsFunc(r.staged, r.groups().IsOf050) { // which completes the revision, with or without its data
 		return errors.New("the restore was interrupted")
 	}
 	r.endShrinkage(ctx)
@@ -89,7 +89,7 @@ func (r *restore) request(ctx context.Context, client *transfer.Client, sessions
 		}
 		node := r.Project.Entry(a.Service).Home.Node
 		if sessions[node] == nil {
-			sessions[node], err = r.Connect(ctx, client, r.name, node)
+			sessions[node], err = r.sessions().Connect(ctx, client, r.name, node)
 			if err != nil {
 				return err
 			}
@@ -107,12 +107,12 @@ func (r *restore) request(ctx context.Context, client *transfer.Client, sessions
 
 func (r *restore) stage(ctx context.Context, sessions map[string]*transfer.Session) error {
 	d := r.Project.Draft
-	if err := r.Reload(ctx, d); err != nil {
+	if err := r.groups().Reload(ctx, d); err != nil {
 		return err
 	}
 	for node, session := range sessions {
-		request := transfer.Request{Verb: transfer.Stage, Revision: d.Number, Document: d.Digest, Stable: r.Rollouts[r.name].Stable.Digest}
-		if r.IsOf050(node) {
+		request := transfer.Request{Verb: transfer.Stage, Revision: d.Number, Document: d.Digest, Stable: r.groups().Rollouts[r.name].Stable.Digest}
+		if r.groups().IsOf050(node) {
 			request.Verb = transfer.Install
 		} else {
 			r.staged = append(r.staged, node)
@@ -149,26 +149,26 @@ func (r *restore) endShrinkage(ctx context.Context) {
 			err = task.Update(ctx, r.Status.Store, e.Home.Node, runs.Record.AfterRestore)
 		}
 		if err != nil {
-			r.Warnf("%s: service %s is restored, but a problem about its backups may stay until the next one: %v", r.name, e.Name, err)
+			r.warnf("%s: service %s is restored, but a problem about its backups may stay until the next one: %v", r.name, e.Name, err)
 		}
 	}
 }
 
 // reload fails if the group has got a revision after the restore's.
 func (r *restore) reload(ctx context.Context) error {
-	return r.Reload(ctx, catalog.Draft{Group: r.name, Revision: rollout.Revision{Number: r.stored.Number + 1}})
+	return r.groups().Reload(ctx, catalog.Draft{Group: r.name, Revision: rollout.Revision{Number: r.stored.Number + 1}})
 }
 
 // afterFailure undoes a restore that no revert has, and says which data the services have then.
 func (r *restore) afterFailure(ctx context.Context, failure error) error {
-	if r.reload(ctx) != nil || !r.State().Status(r.name).Settled() {
-		return fmt.Errorf("%w; %s shows how the restore has ended, and %s takes it back", failure, r.Words.Quote("history", r.name), r.Words.Quote("restore", r.name, "--undo"))
+	if r.reload(ctx) != nil || !r.groups().State().Status(r.name).Settled() {
+		return fmt.Errorf("%w; %s shows how the restore has ended, and %s takes it back", failure, r.groups().Words.Quote("history", r.name), r.groups().Words.Quote("restore", r.name, "--undo"))
 	}
-	phase := r.Rollouts[r.name].Phase
+	phase := r.groups().Rollouts[r.name].Phase
 	switch {
-	case slices.ContainsFunc(r.staged, r.IsOf050):
+	case slices.ContainsFunc(r.staged, r.groups().IsOf050):
 		return fmt.Errorf("%w; a node has fallen back to release 0.5.0, so its services may have either data; update it, and repeat the restore", failure)
-	case slices.ContainsFunc(r.Project.Entries(r.services), func(e project.Entry) bool { return r.IsOf050(e.Home.Node) }):
+	case slices.ContainsFunc(r.Project.Entries(r.services), func(e project.Entry) bool { return r.groups().IsOf050(e.Home.Node) }):
 		return fmt.Errorf("%w; release 0.5.0 does not put the earlier data back, which is beside the restored data as NAME.TIME.replaced", failure)
 	case phase == rollout.Done && r.restoredServicesWork(ctx): // or one broken service would prevent every restore
 		return fmt.Errorf("the data of %s is restored and in use, but %w", strings.Join(r.services, " and "), failure)
@@ -191,7 +191,7 @@ func (r *restore) afterFailure(ctx context.Context, failure error) error {
 func (r *restore) undo(ctx context.Context) error {
 	given := r.Intent.Overrides
 	overrides := project.Consents{ShareData: given.ShareData, SplitData: given.SplitData} // the others were for the restored data
-	c, err := r.Gather(ctx, plan.Intent{Verb: plan.Undo, Application: r.name, Words: r.Words, Overrides: overrides, NoBackup: true})
+	c, err := r.Reader.Gather(ctx, plan.Intent{Verb: plan.Undo, Application: r.name, Words: r.groups().Words, Overrides: overrides, NoBackup: true})
 	if err != nil {
 		return err
 	}
@@ -209,7 +209,7 @@ func (r *restore) restoredServicesWork(ctx context.Context) bool {
 		return s.Once || s.Tasks().Job != nil
 	})
 	for node, names := range r.byHome(r.stored, running) {
-		reply, err := r.Call(ctx, r.name, node, transfer.Request{Verb: transfer.Examine, Names: names})
+		reply, err := r.call(ctx, r.name, node, transfer.Request{Verb: transfer.Examine, Names: names})
 		if err != nil || len(reply.Failures) > 0 {
 			return false
 		}

@@ -47,9 +47,9 @@ func (j job) rollOut(ctx context.Context) error {
 // conclude follows a revision that has been stored, and has the nodes repair what it leaves: also after a revert.
 func (j job) conclude(ctx context.Context, r rollout.Revision, isNew bool) error {
 	if isNew {
-		j.Sayf("%s: stored revision %d", j.name, r.Number)
+		j.sayf("%s: stored revision %d", j.name, r.Number)
 	} else {
-		j.Sayf("%s: unchanged at revision %d", j.name, r.Number)
+		j.sayf("%s: unchanged at revision %d", j.name, r.Number)
 	}
 	if !isNew && len(r.Services) == 0 { // the judge reports on an application
 		j.WarnOfNodes(ctx, j.name)
@@ -167,7 +167,7 @@ func (r Runner) follow(ctx context.Context, name string, revision int, isUnchang
 		wasLive = wasLive || s.Live() > 0
 		if s.Failure != nil && !halted {
 			halted = true
-			r.Sayf("%s: halted, because %s failed: %s", name, s.Failure.Node, s.Failure.Reason)
+			r.sayf("%s: halted, because %s failed: %s", name, s.Failure.Node, s.Failure.Reason)
 		}
 		for _, m := range s.Members {
 			line := describeMember(m)
@@ -177,10 +177,10 @@ func (r Runner) follow(ctx context.Context, name string, revision int, isUnchang
 			isPlain := isSilent || isBrief && len(s.Members) == 1 && (isDone || isBusy)
 			if m.Standing != rollout.Waiting && printed[m.Node] != line && !mayBeRetried && !isPlain {
 				printed[m.Node] = line
-				r.Sayf("  %s: %s", m.Node, line)
+				r.sayf("  %s: %s", m.Node, line)
 			}
 		}
-	}, func(err error) { r.Warnf("%v; still waiting", err) })
+	}, func(err error) { r.warnf("%v; still waiting", err) })
 	switch {
 	case err != nil:
 		return "", err
@@ -205,10 +205,10 @@ func (r Runner) follow(ctx context.Context, name string, revision int, isUnchang
 func (r Runner) printLastOutput(ctx context.Context, s rollout.Status) {
 	node := s.Failure.Node
 	body, _ := json.Marshal(project.Outline{Output: true, Document: s.Target.Digest}) // no field can fail
-	for _, response := range nodeapi.Foresee(ctx, r.Status.Nodes, s.Name, []registry.Node{r.Nodes[node]}, map[string][]byte{node: body}) {
+	for _, response := range nodeapi.Foresee(ctx, r.Status.Nodes, s.Name, []registry.Node{r.groups().Nodes[node]}, map[string][]byte{node: body}) {
 		for _, p := range response.Values { // the failure is reported without them too
 			for line := range strings.Lines(p.Output) {
-				r.Sayf("  %s/%s | %s", node, p.Service, strings.TrimRight(line, "\r\n"))
+				r.sayf("  %s/%s | %s", node, p.Service, strings.TrimRight(line, "\r\n"))
 			}
 		}
 	}
@@ -250,11 +250,11 @@ func reachedNoNode(s rollout.Status) error {
 
 // Resume follows the latest revision of a group unless that has settled, and then has the nodes start what does not run.
 func (r Runner) Resume(ctx context.Context, name string) error {
-	if err := r.NeedCatalog(ctx); err != nil {
+	if err := r.Reader.NeedCatalog(ctx); err != nil {
 		return err
 	}
 	s, err := statusOf(ctx, r.Status.Store, name)
-	latest := r.Groups[name].Latest().Number
+	latest := r.groups().Groups[name].Latest().Number
 	isDone := s.Target.Number == latest && s.Settled() && s.Problem == "" && !records.HasFailed(s)
 	if err == nil && !isDone {
 		err = r.Follow(ctx, name, latest)

@@ -13,7 +13,6 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/appstatus"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/group/facts"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 )
 
@@ -28,7 +27,7 @@ func TestFollowingARolloutEndsWithoutTheStore(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 		defer cancel()
 		store := &clientv3.Client{KV: clientv3.NewKVFromKVClient(absentStore{}, nil)}
-		r := Runner{Reader: &facts.Reader{Status: &appstatus.Reader{Store: store}}}
+		r := Runner{Status: &appstatus.Reader{Store: store}}
 		_, err := r.AwaitRollout(ctx, "shop", 2, func(rollout.Status) {}, func(error) {})
 		require.ErrorContains(t, err, "nodectl group status shop --wait")
 	})

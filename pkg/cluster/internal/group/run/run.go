@@ -12,21 +12,51 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/cluster/internal/appstatus"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/catalog"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/facts"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/plan"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/view"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/nodeapi"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
 )
 
 // A Runner runs plans for one operator.
 type Runner struct {
-	*facts.Reader
+	// Reader plans the changes that belong to a step, such as the start of the proxy.
+	Reader *facts.Reader
+	Writer catalog.Writer
+	// Status follows rollouts, asks the judge, and has the way to the nodes.
+	Status *appstatus.Reader
+	// Say prints progress, and Warn what does not fail a plan.
+	Say, Warn func(line string)
+
 	Author string
 	// Progress is told how much of a move has been copied. total is an estimate, or 0.
 	Progress func(bytes, total int64)
 	// Patience is how long the judge waits for a service to work again, or 0 for the default.
 	Patience time.Duration
+}
+
+// New returns a Runner with a Reader that can only read. The caller gives that Reader its Catalog, or its Open.
+func New(status *appstatus.Reader, writer catalog.Writer, say, warn func(line string)) Runner {
+	reader := &facts.Reader{Cluster: view.New(status, writer, say), Say: say, Warn: warn}
+	return Runner{Reader: reader, Writer: writer, Status: status, Say: say, Warn: warn}
+}
+
+func (r Runner) groups() *catalog.Catalog { return r.Reader.Catalog }
+
+func (r Runner) sessions() nodeapi.Sessions {
+	return nodeapi.Sessions{Transport: r.Status.Nodes, Catalog: r.groups(), Say: r.Say}
+}
+
+// call makes a request of a node, in a session of its own.
+func (r Runner) call(ctx context.Context, group, node string, request transfer.Request) (transfer.Reply, error) {
+	if request.Verb == transfer.BackUp {
+		r.Reader.ForgetSnapshots()
+	}
+	return r.sessions().Call(ctx, group, node, request)
 }
 
 // A job is one plan under way.
@@ -56,7 +86,7 @@ func (r Runner) Run(ctx context.Context, c *facts.Change, p plan.Plan) error {
 func (j job) run(ctx context.Context) error {
 	r, c, p, began := j.Runner, j.Change, j.plan, time.Now()
 	if c.IsRevision && p.Steps[0].Action != plan.RollOut { // nothing is stopped or copied for a plan that a later revision has outdated
-		if err := r.Reload(ctx, c.Project.Draft); err != nil {
+		if err := r.groups().Reload(ctx, c.Project.Draft); err != nil {
 			return err
 		}
 	}
@@ -76,7 +106,7 @@ func (j job) run(ctx context.Context) error {
 func (j job) take(ctx context.Context, step plan.Step) error {
 	switch step.Action {
 	case plan.EndTransfer:
-		return j.EndClaim(ctx, j.Status.Store, j.Now.Name)
+		return j.Writer.EndClaim(ctx, j.groups(), j.Status.Store, j.Now.Name)
 	case plan.SaveFirst:
 		return j.SaveFirst(ctx, j.Change, step)
 	case plan.Save:
@@ -106,8 +136,9 @@ func (j job) take(ctx context.Context, step plan.Step) error {
 	return fmt.Errorf("cannot take a step of the unknown kind %d", step.Action)
 }
 
-// Sayf prints a line of progress.
-func (r Runner) Sayf(format string, args ...any) { r.Say(fmt.Sprintf(format, args...)) }
+func (r Runner) warnf(format string, args ...any) { r.Warn(fmt.Sprintf(format, args...)) }
+
+func (r Runner) sayf(format string, args ...any) { r.Say(fmt.Sprintf(format, args...)) }
 
 // store stores the wanted revision, unless the facts that its plan was made from have changed. It repeats that with all
 // checks while only other groups change, because a build or a copy may have taken minutes.
@@ -116,13 +147,13 @@ func (j job) store(ctx context.Context, conditions ...clientv3.Cmp) (r rollout.R
 	d := j.Project.Draft
 	d.Agreed, d.MayChangeData = j.plan.Agreed, j.plan.MayChangeData
 	for range attempts {
-		if err := j.Reload(ctx, d); err != nil {
+		if err := j.groups().Reload(ctx, d); err != nil {
 			return r, false, err
 		}
 		if err := j.checkFacts(ctx); err != nil {
 			return r, false, err
 		}
-		r, isNew, err = j.Set(ctx, d, j.Author, conditions...)
+		r, isNew, err = j.Writer.Set(ctx, j.groups(), d, j.Author, conditions...)
 		if !errors.Is(err, catalog.ErrStale) {
 			break
 		}
@@ -139,7 +170,7 @@ var errChanged = errors.New("the cluster has changed since the plan was shown, a
 // checkFacts fails if data would get another node by now, or if another revision is in effect and that brings new risks.
 func (j job) checkFacts(ctx context.Context) error {
 	shown := j.Project.Draft
-	again, err := j.Place(ctx, shown)
+	again, err := j.groups().Place(ctx, shown)
 	if err != nil {
 		return err
 	}
@@ -151,11 +182,11 @@ func (j job) checkFacts(ctx context.Context) error {
 	if j.isStaged() && again.Digest != shown.Digest { // the nodes wait for that digest
 		return errChanged
 	}
-	if j.Former.Group != "" || j.InEffect(j.name).Is(j.Now.Revision) {
+	if j.Former.Group != "" || j.groups().InEffect(j.name).Is(j.Now.Revision) {
 		return nil
 	}
 	later := *j.Change
-	if err := j.ReadStates(ctx, &later); err != nil {
+	if err := j.Reader.ReadStates(ctx, &later); err != nil {
 		return err
 	}
 	if !j.plan.Covers(plan.Make(later.Facts, later.Intent)) {
@@ -166,11 +197,11 @@ func (j job) checkFacts(ctx context.Context) error {
 
 // planQuietly plans a change that belongs to another one, such as the start of the proxy. Its own plan is not shown.
 func (r Runner) planQuietly(ctx context.Context, d catalog.Draft) (job, error) {
-	c := &facts.Change{Intent: plan.Intent{Verb: plan.Deploy, Application: d.Group, Words: r.Words, NoBackup: true}}
-	if err := r.WantDraft(ctx, c, d); err != nil {
+	c := &facts.Change{Intent: plan.Intent{Verb: plan.Deploy, Application: d.Group, Words: r.groups().Words, NoBackup: true}}
+	if err := r.Reader.WantDraft(ctx, c, d); err != nil {
 		return job{}, err
 	}
-	if err := r.Observe(ctx, c); err != nil {
+	if err := r.Reader.Observe(ctx, c); err != nil {
 		return job{}, err
 	}
 	p := plan.Make(c.Facts, c.Intent)

@@ -22,7 +22,7 @@ var failedService = regexp.MustCompile(`service ([\w.-]+)`)
 // salvage continues the error of a restore into a cluster that did not have the application.
 func (r *restore) salvage(ctx context.Context, failure error) error {
 	var stopped []string
-	for r.Rollouts[r.name].Phase == rollout.Reverted {
+	for r.groups().Rollouts[r.name].Phase == rollout.Reverted {
 		more := r.withFailed(stopped)
 		leavesNone := !slices.ContainsFunc(r.Wanted.Services, func(s plan.Service) bool {
 			return s.KeepsRunning() && slices.Contains(r.services, s.Name) && !slices.Contains(more, s.Name)
@@ -31,7 +31,7 @@ func (r *restore) salvage(ctx context.Context, failure error) error {
 			return failure
 		}
 		stopped = more
-		r.Sayf("%s: starting the restored services again, without %s", r.name, strings.Join(stopped, ", "))
+		r.sayf("%s: starting the restored services again, without %s", r.name, strings.Join(stopped, ", "))
 		if err := r.rollOutWithout(ctx, stopped); err != nil {
 			return fmt.Errorf("%w; cannot start the other services: %w", failure, err)
 		}
@@ -40,14 +40,14 @@ func (r *restore) salvage(ctx context.Context, failure error) error {
 		return failure
 	}
 	const format = "%w; the data is restored, and the application runs without %s, which may need a password of then; correct your files and run %s, or repair the data with %s and run %s"
-	exec := r.Words.Quote("exec", r.name, "SERVICE")
-	return fmt.Errorf(format, failure, strings.Join(stopped, ", "), r.Words.Quote("deploy", r.name), exec, r.Words.Quote("start", r.name))
+	exec := r.groups().Words.Quote("exec", r.name, "SERVICE")
+	return fmt.Errorf(format, failure, strings.Join(stopped, ", "), r.groups().Words.Quote("deploy", r.name), exec, r.groups().Words.Quote("start", r.name))
 }
 
 // withFailed adds the service that has halted the last rollout, and those that depend on it.
 func (r *restore) withFailed(stopped []string) []string {
 	var failed string
-	if f := r.Rollouts[r.name].Failure; f != nil {
+	if f := r.groups().Rollouts[r.name].Failure; f != nil {
 		failed = strings.TrimPrefix(failedService.FindString(f.Reason), "service ")
 	}
 	var names []string
@@ -78,7 +78,7 @@ func (r *restore) rollOutWithout(ctx context.Context, stopped []string) error {
 	if err := r.reload(ctx); err != nil {
 		return err
 	}
-	if r.Rollouts[r.name].Phase == rollout.Reverted {
+	if r.groups().Rollouts[r.name].Phase == rollout.Reverted {
 		return nil
 	}
 	return failure
@@ -96,7 +96,7 @@ func (r *restore) draftWithout(ctx context.Context, stopped []string) (d catalog
 		if !slices.Contains(stopped, s.Name) {
 			continue
 		}
-		m.Services[i], err = r.AddService(ctx, r.name, s.Stop(), m.Services[i].Placement)
+		m.Services[i], err = r.groups().AddService(ctx, r.name, s.Stop(), m.Services[i].Placement)
 		if err != nil {
 			return d, err
 		}

@@ -19,11 +19,11 @@ import (
 // SaveFirst takes the step of that name, and notes its snapshot in the cause of the wanted revision.
 func (r Runner) SaveFirst(ctx context.Context, c *facts.Change, step plan.Step) error {
 	name := c.Now.Name
-	r.Sayf("%s: backing up %s first", name, strings.Join(step.Services, " and "))
+	r.sayf("%s: backing up %s first", name, strings.Join(step.Services, " and "))
 	result, err := r.saveWithEitherSettings(ctx, c, step)
 	if err != nil {
 		const format = "%s was left as it is, because the change cannot be undone and its backup has failed; fix that, or go on without one with --no-backup: %w"
-		return fmt.Errorf(format, r.Words.Subject(name), err)
+		return fmt.Errorf(format, r.groups().Words.Subject(name), err)
 	}
 	for _, service := range step.Services {
 		risk := plan.Risk{Kind: plan.BackupSkipped, Service: service}
@@ -31,11 +31,11 @@ func (r Runner) SaveFirst(ctx context.Context, c *facts.Change, step plan.Step) 
 		case result.failures[service] != "":
 			risk.Detail = "that has failed: " + result.failures[service]
 		case result.skipped[service] != "":
-			risk.Detail = fmt.Sprintf("%s; %s takes one", result.skipped[service], r.Words.Quote("backup", name, service))
+			risk.Detail = fmt.Sprintf("%s; %s takes one", result.skipped[service], r.groups().Words.Quote("backup", name, service))
 		default:
 			continue
 		}
-		r.Warn(risk.Text(r.Words, name))
+		r.Warn(risk.Text(r.groups().Words, name))
 	}
 	result.noteIn(&c.Project.Draft.Cause, c.Now)
 	return ctx.Err()
@@ -49,12 +49,12 @@ func (r Runner) saveWithEitherSettings(ctx context.Context, c *facts.Change, ste
 	failure := cmp.Or(err, result.failureOf(step.Services))
 	b.Settings, b.Hidden = newSettings(c, step)
 	mayHelp := failure != nil && len(b.Settings) > 0
-	if mayHelp && !r.IsDeployer() {
-		r.Sayf("%s: %v; trying again with the new settings", name, failure)
+	if mayHelp && !r.groups().IsDeployer() {
+		r.sayf("%s: %v; trying again with the new settings", name, failure)
 		result, err = r.save(ctx, name, step.Services, b)
 	}
 	err = cmp.Or(err, result.failureOf(needed))
-	if err != nil && mayHelp && r.IsDeployer() {
+	if err != nil && mayHelp && r.groups().IsDeployer() {
 		err = fmt.Errorf("%w; that was with the settings in effect, and only an operator's deploy tries the new ones", err)
 	}
 	return result, err

@@ -1,0 +1,19 @@
+package catalog
+
+import (
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/pkg/cluster/local"
+)
+
+// A Writer has all of this package's ways to change the cluster: Set, SetBackups, WithClaim and EndClaim. A Catalog has none.
+type Writer struct {
+	Store clientv3.KV
+	// Access is how built images reach the replicas.
+	Access local.Access
+}
+
+// NewWriter returns the Writer for a client with these credentials. A deployer writes through a replica's gateway.
+func NewWriter(store *clientv3.Client, access local.Access) Writer {
+	return Writer{Store: storeFor(store, access), Access: access}
+}
