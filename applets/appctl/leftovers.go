@@ -94,8 +94,12 @@ func (a *verbs) chooseDoomed(ctx *ucli.Context, found []apps.Data) ([]apps.Data,
 		a.Sayf("nothing to delete")
 		return nil, nil
 	}
-	isAgreed, err := a.agreeToDelete(ctx, len(found))
-	if !isAgreed {
+	deletion := apps.LeftoverDeletion{Count: len(found), Yes: ctx.Bool("yes")}
+	if ctx.Bool("dry-run") {
+		a.Sayf("risk: %s", deletion.Risk())
+		return nil, nil
+	}
+	if err := deletion.Consent().Obtain(a.Asker()); err != nil {
 		return nil, err
 	}
 	return found, nil
@@ -162,19 +166,4 @@ func (a *verbs) deleteLeftovers(ctx context.Context, request fanout.Request, nod
 		})
 	}
 	return failure
-}
-
-// agreeToDelete asks on a terminal, and refuses a script without --yes. A dry run agrees to nothing, and is no error.
-func (a *verbs) agreeToDelete(ctx *ucli.Context, count int) (bool, error) {
-	switch {
-	case ctx.Bool("dry-run"):
-		a.Sayf("risk: %d of these leftovers are deleted for good", count)
-		return false, nil
-	case ctx.Bool("yes"):
-	case !a.IsInteractive():
-		return false, errors.New("nothing was changed, because this deletes that data for good; if that is what you want, add --yes")
-	case !a.Ask():
-		return false, errors.New("nothing was changed")
-	}
-	return true, nil
 }

@@ -88,6 +88,14 @@ func (c *Command) Ask() bool {
 	return slices.Contains([]string{"y", "yes"}, strings.ToLower(strings.TrimSpace(answer)))
 }
 
+// Asker returns Ask, or nil for a script.
+func (c *Command) Asker() func() bool {
+	if !c.IsInteractive() {
+		return nil
+	}
+	return c.Ask
+}
+
 // WithClient connects to the command's cluster for the duration of use.
 func (c *Command) WithClient(ctx *ucli.Context, use func(*apps.Client) error) error {
 	access, err := ctl.FindAccess(ctx)
@@ -101,13 +109,11 @@ func (c *Command) WithClient(ctx *ucli.Context, use func(*apps.Client) error) er
 			Say:      func(line string) { c.Sayf("%s", line) },
 			Warn:     func(line string) { c.Warnf("%s", line) },
 			Table:    func(change *apps.Change) error { return c.printPlan(ctx, change) },
+			Ask:      c.Asker(),
 			Progress: func(bytes, total int64) { c.progress.Show("copying", bytes, total) },
 		}
 		defer c.progress.Clear()
 		defer client.Close()
-		if c.IsInteractive() {
-			client.Ask = c.Ask
-		}
 		return ctl.ExplainStore(ctx, printable(use(client)))
 	})
 }

@@ -117,27 +117,12 @@ func (c *Client) Propose(ctx context.Context, i Intent) (*Change, error) {
 	if err := c.Show(change); err != nil {
 		return nil, err
 	}
-	return change, c.consent(change)
-}
-
-var errDeclined = errors.New("nothing was changed")
-
-// consent asks a person, or refuses a script the risks that its command needs --yes for.
-func (c *Client) consent(change *Change) error {
-	i := change.facts.Intent
-	unconsented := change.Unconsented(i)
-	switch {
-	case i.DryRun:
-		return nil
-	case c.Ask != nil && change.Asks(i):
-		if !c.Ask() {
-			return errDeclined
-		}
-	case len(unconsented) > 0:
-		return fmt.Errorf("nothing was changed, because this %s; if that is what you want, add --yes", plan.Summarize(unconsented, change.Application))
+	if i.DryRun {
+		return change, nil
 	}
-	change.isConsented = true
-	return nil
+	err = change.Consent(change.facts.Intent).Obtain(c.Ask)
+	change.isConsented = err == nil
+	return change, err
 }
 
 // Run takes the steps of a change from Propose, and fails unless the application then works as its plan expects.
@@ -172,7 +157,7 @@ func (c *Client) Around(ctx context.Context, i Intent, act func() error) error {
 		return err
 	}
 	if c.Ask != nil && slices.ContainsFunc(changes, func(change *Change) bool { return change.Asks(i) }) && !c.Ask() {
-		return errDeclined
+		return plan.ErrDeclined
 	}
 	began := time.Now()
 	if failure := act(); failure != nil {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/appstatus"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/catalog"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/plan"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/nodeapi"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/runs"
@@ -160,7 +161,14 @@ func (c *Client) SetBackups(ctx context.Context, i BackupsIntent) (services map[
 	if err := i.Show(wanted); err != nil {
 		return nil, err
 	}
-	if err := c.consentToBackups(i, setting); err != nil || i.DryRun {
+	change := plan.BackupsChange{Now: c.groups().Backups, Wanted: setting, Yes: i.Yes}
+	for _, risk := range change.Risks() {
+		c.Say("risk: " + risk)
+	}
+	if i.DryRun {
+		return nil, nil
+	}
+	if err := change.Consent().Obtain(c.Ask); err != nil {
 		return nil, err
 	}
 	var nodes []string
@@ -210,36 +218,6 @@ func (c *Client) checkPassword(ctx context.Context, password string) error {
 		}
 	}
 	return err
-}
-
-// consentToBackups refuses a script only what ends backups, or lets snapshots expire.
-func (c *Client) consentToBackups(i BackupsIntent, wanted *project.ClusterBackup) error {
-	risk := ""
-	switch now := c.groups().Backups; {
-	case now == nil:
-	case wanted == nil:
-		risk = "ends the cluster's backups; their snapshots stay"
-	case now.For("").Repository != wanted.Public().For("").Repository:
-		risk = "leaves the earlier snapshots behind in " + now.Repository
-	case slices.ContainsFunc(slices.Collect(maps.Keys(now.Keep)), func(period string) bool { return wanted.Keep[period] < now.Keep[period] }):
-		risk = "keeps fewer snapshots, so the next backups can delete some"
-	case wanted.Window() < now.Window(): // release 0.7.0 has deleted those, so its scripts need no consent
-		c.Say(fmt.Sprintf("risk: only the default keeps all snapshots of the last %.0f hours; last=NUMBER in --keep keeps the latest ones", now.Window().Hours()))
-	}
-	if risk != "" {
-		c.Say("risk: this " + risk)
-	}
-	if wanted != nil && wanted.IsInDirectory() {
-		c.Say("risk: a directory is lost with its node, unless it is mounted from another machine")
-	}
-	switch {
-	case i.DryRun, i.Yes:
-	case c.Ask != nil && !c.Ask():
-		return errDeclined
-	case c.Ask == nil && risk != "":
-		return fmt.Errorf("nothing was changed, because this %s; if that is what you want, add --yes", risk)
-	}
-	return nil
 }
 
 // tryDestination asks the nodes that will use it, or else a replica. No other node gets its credentials.

@@ -57,6 +57,8 @@ type (
 	Line = plan.Line
 	// A ConfigPlan has the nodes that a revision would change, and their files.
 	ConfigPlan = catalog.Plan
+	// A LeftoverDeletion says which consent `appctl leftovers --delete` needs.
+	LeftoverDeletion = plan.LeftoverDeletion
 )
 
 // What applications do.

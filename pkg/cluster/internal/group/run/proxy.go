@@ -57,9 +57,6 @@ func (r Runner) adjustProxy(ctx context.Context, expected []string) error {
 // takeProxyBack undoes a change of the proxy's settings after which a domain is no longer served.
 func (j job) takeProxyBack(ctx context.Context, failure error) error {
 	earlier, began := j.Now.Revision.Number, time.Now()
-	if len(j.plan.Health.Domains) == 0 {
-		return failure
-	}
 	for line := range strings.SplitSeq(failure.Error(), "\n") {
 		j.Say(line)
 	}

@@ -4,9 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
-
-	"github.com/corebox-os/corebox/pkg/cluster/internal/group/plan"
 )
 
 // removeFormer stops the services under the name that they have had, so that their successors can take the data over.
@@ -24,11 +21,7 @@ func (j job) undoRename(ctx context.Context, failure error) error {
 	if from == "" {
 		return failure
 	}
-	mayHaveConverted := slices.ContainsFunc(j.plan.Risks, func(r plan.Risk) bool {
-		s, _ := j.Wanted.Find(r.Service)
-		return r.Kind == plan.Irreversible && !s.Once
-	})
-	if !mayHaveConverted {
+	if !j.plan.MayHaveConverted(j.Wanted) {
 		err := j.groups().Refresh(ctx)
 		if err == nil && j.groups().InEffect(j.name).Digest != "" {
 			err = fmt.Errorf("group %s was not reverted", j.name)

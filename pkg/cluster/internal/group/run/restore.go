@@ -159,24 +159,34 @@ func (r *restore) reload(ctx context.Context) error {
 	return r.groups().Reload(ctx, catalog.Draft{Group: r.name, Revision: rollout.Revision{Number: r.stored.Number + 1}})
 }
 
-// afterFailure undoes a restore that no revert has, and says which data the services have then.
+func (r *restore) readFailure(ctx context.Context) plan.FailedRestore {
+	f := plan.FailedRestore{Verb: r.Intent.Verb, Displaced: r.Project.Draft.Cause.Displaced}
+	groups := r.groups()
+	f.IsSettled = r.reload(ctx) == nil && groups.State().Status(r.name).Settled()
+	f.Phase = groups.Rollouts[r.name].Phase
+	f.HasFallenBack = slices.ContainsFunc(r.staged, groups.IsOf050)
+	f.IsOn050 = slices.ContainsFunc(r.Project.Entries(r.services), func(e project.Entry) bool { return groups.IsOf050(e.Home.Node) })
+	canAsk := f.IsSettled && !f.HasFallenBack && !f.IsOn050 // release 0.5.0 examines no service
+	f.Works = canAsk && f.Phase == rollout.Done && r.restoredServicesWork(ctx)
+	return f
+}
+
+// afterFailure carries out the recovery that package plan chooses, and says which data the services have then.
 func (r *restore) afterFailure(ctx context.Context, failure error) error {
-	if r.reload(ctx) != nil || !r.groups().State().Status(r.name).Settled() {
+	switch r.readFailure(ctx).Recovery() {
+	case plan.ReportUnsettled:
 		return fmt.Errorf("%w; %s shows how the restore has ended, and %s takes it back", failure, r.groups().Words.Quote("history", r.name), r.groups().Words.Quote("restore", r.name, "--undo"))
-	}
-	phase := r.groups().Rollouts[r.name].Phase
-	switch {
-	case slices.ContainsFunc(r.staged, r.groups().IsOf050):
+	case plan.ReportEitherData:
 		return fmt.Errorf("%w; a node has fallen back to release 0.5.0, so its services may have either data; update it, and repeat the restore", failure)
-	case slices.ContainsFunc(r.Project.Entries(r.services), func(e project.Entry) bool { return r.groups().IsOf050(e.Home.Node) }):
+	case plan.ReportNoWayBack:
 		return fmt.Errorf("%w; release 0.5.0 does not put the earlier data back, which is beside the restored data as NAME.TIME.replaced", failure)
-	case phase == rollout.Done && r.restoredServicesWork(ctx): // or one broken service would prevent every restore
+	case plan.ReportRestored:
 		return fmt.Errorf("the data of %s is restored and in use, but %w", strings.Join(r.services, " and "), failure)
-	case r.Project.Draft.Cause.Displaced == 0:
+	case plan.SalvageRestore:
 		return r.salvage(ctx, failure)
-	case phase != rollout.Reverted && r.Intent.Verb == plan.Undo:
+	case plan.ReportFailure:
 		return failure
-	case phase != rollout.Reverted:
+	case plan.UndoRestore:
 		if err := r.undo(ctx); err != nil {
 			return fmt.Errorf("%w; cannot undo the restore: %w", failure, err)
 		}

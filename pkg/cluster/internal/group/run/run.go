@@ -97,7 +97,7 @@ func (j job) run(ctx context.Context) error {
 		}
 	}
 	err := r.Judge(ctx, c, p, began)
-	if err != nil && c.Intent.Verb == plan.SetProxy && ctx.Err() == nil {
+	if err != nil && p.AfterFailedVerdict(c.Intent) == plan.RevertProxy && ctx.Err() == nil {
 		return j.takeProxyBack(ctx, err)
 	}
 	return err

@@ -3,7 +3,6 @@ package run
 import (
 	"context"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -13,21 +12,15 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
-// The revert of an application's first revision leaves the restored data on the nodes, and no container. The owner needs
-// a running database to repair what its client fails on, so this file rolls out again without the services that fail.
-
-// failedService finds the name in the reason of a node, which every release writes as "service NAME ...".
-var failedService = regexp.MustCompile(`service ([\w.-]+)`)
+// This file carries out a plan.Salvage.
 
 // salvage continues the error of a restore into a cluster that did not have the application.
 func (r *restore) salvage(ctx context.Context, failure error) error {
+	salvage := plan.Salvage{Wanted: r.Wanted, Entries: r.Project.Manifest.Services, Restored: r.services}
 	var stopped []string
 	for r.groups().Rollouts[r.name].Phase == rollout.Reverted {
-		more := r.withFailed(stopped)
-		leavesNone := !slices.ContainsFunc(r.Wanted.Services, func(s plan.Service) bool {
-			return s.KeepsRunning() && slices.Contains(r.services, s.Name) && !slices.Contains(more, s.Name)
-		})
-		if len(more) == len(stopped) || leavesNone {
+		more := salvage.Next(stopped, r.groups().Rollouts[r.name].Failure)
+		if more == nil {
 			return failure
 		}
 		stopped = more
@@ -42,22 +35,6 @@ func (r *restore) salvage(ctx context.Context, failure error) error {
 	const format = "%w; the data is restored, and the application runs without %s, which may need a password of then; correct your files and run %s, or repair the data with %s and run %s"
 	exec := r.groups().Words.Quote("exec", r.name, "SERVICE")
 	return fmt.Errorf(format, failure, strings.Join(stopped, ", "), r.groups().Words.Quote("deploy", r.name), exec, r.groups().Words.Quote("start", r.name))
-}
-
-// withFailed adds the service that has halted the last rollout, and those that depend on it.
-func (r *restore) withFailed(stopped []string) []string {
-	var failed string
-	if f := r.groups().Rollouts[r.name].Failure; f != nil {
-		failed = strings.TrimPrefix(failedService.FindString(f.Reason), "service ")
-	}
-	var names []string
-	for _, e := range r.Project.Manifest.Services { // each comes after those that it depends on
-		needsOne := slices.ContainsFunc(e.After, func(other string) bool { return slices.Contains(names, other) })
-		if e.Name == failed || needsOne || slices.Contains(stopped, e.Name) {
-			names = append(names, e.Name)
-		}
-	}
-	return names
 }
 
 // rollOutWithout does not fail if that rollout is reverted too. The catalog has its end.
