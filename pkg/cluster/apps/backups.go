@@ -3,7 +3,6 @@ package apps
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -234,7 +233,7 @@ func (c *Client) tryDestination(ctx context.Context, setting project.ClusterBack
 		return errors.New("no replica is up to try the destination; see 'nodectl nodes'")
 	}
 	b := setting.For(project.CheckName)
-	check := project.Service{Name: "backups", Definition: map[string]json.RawMessage{}, Hidden: b.Secrets()}.WithBackup(b)
+	check := project.Service{Name: "backups", Hidden: b.Secrets()}.WithBackup(b)
 	for _, node := range nodes {
 		_, err := sessions.Call(ctx, ProxyApplication, node, transfer.Request{Verb: transfer.Open, Services: []project.Service{check}})
 		if err != nil {

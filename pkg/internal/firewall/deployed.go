@@ -120,7 +120,7 @@ func hostAddress(port project.Port) netip.Addr {
 // A private port then gets all that the engine could choose.
 func portRule(s project.Service, port project.Port) (r rules.Rule, isFixed bool) {
 	number := port.Published
-	if string(s.Definition["network_mode"]) == `"host"` { // nothing is translated
+	if s.NetworkMode() == "host" { // nothing is translated
 		number = fmt.Sprint(port.Target)
 	}
 	if port.IsPrivate() && cmp.Or(number, "0") == "0" {

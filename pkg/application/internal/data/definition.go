@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -82,8 +81,8 @@ func withImage(s project.Service, name string) project.Service {
 	if s.Images[0].Pinned == name {
 		return s
 	}
-	s.Definition, s.Images = maps.Clone(s.Definition), slices.Clone(s.Images)
-	s.Definition["image"] = spec.Encode(name)
+	s = s.WithImageReference(name)
+	s.Images = slices.Clone(s.Images)
 	s.Images[0].Name, s.Images[0].Pinned, s.Images[0].Blobs = name, name, nil
 	return s
 }

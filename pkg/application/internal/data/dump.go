@@ -74,7 +74,7 @@ func (r *repository) loadDump(ctx context.Context, s transfer.Snapshot, dir stri
 }
 
 func hasInitScriptsOfNode(s project.Service) bool {
-	return slices.ContainsFunc(spec.Decode(s).VolumeEntries(), func(e spec.VolumeEntry) bool {
+	return slices.ContainsFunc(s.VolumeEntries(), func(e spec.VolumeEntry) bool {
 		return e.ReadOnly && path.IsAbs(e.Source) && spec.IsBelow(initScripts, path.Clean(e.Target))
 	})
 }

@@ -2,38 +2,20 @@ package data
 
 import (
 	"cmp"
-	"maps"
 	"path"
 	"slices"
-	"strings"
 
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"github.com/corebox-os/corebox/pkg/application/internal/spec"
-	"github.com/corebox-os/corebox/pkg/application/internal/state"
 	discovery "github.com/corebox-os/corebox/pkg/cluster/service"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
 // This file defines a second instance of a service, which can reach neither its data nor its clients.
 
-const (
-	// initScripts is where the images of databases look for what to run on an empty volume.
-	initScripts = "/docker-entrypoint-initdb.d"
-
-	// ties are the keys that no second instance has.
-	ties = "container_name depends_on deploy dns dns_opt dns_search external_links links logging mac_address networks ports restart scale volumes_from"
-	// trialKeys are ALL that one on trial keeps, so that a key which Compose adds later grants nothing.
-	trialKeys = "cap_drop command configs domainname entrypoint environment extra_hosts group_add healthcheck hostname image init platform " +
-		"read_only secrets shm_size stdin_open stop_grace_period stop_signal tmpfs tty ulimits user volumes working_dir " + project.OwnersKey
-	// privileges are the other keys that a service may not start without.
-	privileges = "device_cgroup_rules devices gpus ipc pid post_start pre_start privileged sysctls use_api_socket userns_mode"
-	// harmless are the items of cap_add and security_opt that give a container no more than it has by default.
-	harmless = "CHOWN DAC_OVERRIDE FOWNER FSETID KILL NET_BIND_SERVICE SETGID SETPCAP SETUID no-new-privileges no-new-privileges:true no-new-privileges=true"
-
-	trialCPUs      = 1
-	trialProcesses = 4096
-)
+// initScripts is where the images of databases look for what to run on an empty volume.
+const initScripts = "/docker-entrypoint-initdb.d"
 
 // A setup says what a second instance gets.
 type setup struct {
@@ -50,58 +32,23 @@ func (u setup) fills(a arrival) bool { return u.hasData && !a.isEmpty }
 
 // isolate also returns the first thing that only a trial withholds from the service, or "".
 func (u setup) isolate(s project.Service, group string) (_ project.Service, withheld string) {
-	s = s.Start() // the instance of a stopped service has to run too
-	s.Definition, s.Resources, s.Lock, s.Completes = maps.Clone(s.Definition), maps.Clone(s.Resources), nil, false
-	for _, key := range slices.Sorted(maps.Keys(s.Definition)) {
-		if u.isTrial && (key == "cap_add" || key == "security_opt") {
-			all := spec.Field[[]string](s.Definition, key)
-			kept := state.Without(all, func(item string) bool { return !hasWord(harmless, strings.TrimPrefix(item, "CAP_")) })
-			s.Definition[key] = spec.Encode(kept)
-			if len(kept) < len(all) {
-				withheld = cmp.Or(withheld, key)
-			}
-			continue
-		}
-		if u.skipsInit && (key == "configs" || key == "secrets") {
-			isScript := func(item spec.Object) bool { return spec.IsBelow(initScripts, spec.Field[string](item, "target")) }
-			s.Definition[key] = spec.Encode(slices.DeleteFunc(spec.Field[[]spec.Object](s.Definition, key), isScript))
-		}
-		joinsAnother := (key == "ipc" || key == "pid") && strings.HasPrefix(spec.Field[string](s.Definition, key), types.ServicePrefix)
-		if hasWord(ties, key) || joinsAnother || u.isTrial && !hasWord(trialKeys, key) {
-			delete(s.Definition, key)
-		}
-		if u.isTrial && hasWord(privileges, key) {
-			withheld = cmp.Or(withheld, key)
-		}
-	}
-	delete(s.Resources, "networks")
-	mounts, lacking := u.mounts(spec.Decode(s))
-	delete(s.Resources, "volumes")
-	s.Definition["volumes"] = spec.Encode(mounts)
-	s.Definition["network_mode"] = spec.Encode("none")
-	s.Definition["labels"] = spec.Encode(map[string]string{operationLabel: group, discovery.LabelPrefix + "ignore": "true", "traefik.enable": "false"})
-	if u.isServer {
-		s.Definition["healthcheck"] = spec.Encode(map[string]bool{"disable": true})
-		delete(s.Definition, "post_start")
-	}
 	if u.isTrial {
-		for key, value := range map[string]int64{"cpus": trialCPUs, "pids_limit": trialProcesses, "mem_limit": u.memory, "oom_score_adj": 1000} {
-			s.Definition[key] = spec.Encode(value)
-		}
+		s, withheld = s.Confined(u.memory)
 	}
-	return s, cmp.Or(withheld, lacking)
+	if u.skipsInit {
+		s = s.WithoutConfigsAt(func(target string) bool { return spec.IsBelow(initScripts, target) })
+	}
+	if u.isServer {
+		s = s.WithoutChecks()
+	}
+	mounts, lacking := u.mounts(s)
+	labels := map[string]string{operationLabel: group, discovery.LabelPrefix + "ignore": "true", "traefik.enable": "false"}
+	return s.Isolated(mounts, labels), cmp.Or(withheld, lacking)
 }
 
-func hasWord(words, word string) bool { return slices.Contains(strings.Fields(words), word) }
-
-func (u setup) mounts(s spec.Service) (entries []spec.Object, withheld string) {
-	entries = []spec.Object{}
+func (u setup) mounts(s project.Service) (entries []project.VolumeEntry, withheld string) {
 	add := func(kind, source, target string) {
-		entry := spec.Object{"type": spec.Encode(kind), "target": spec.Encode(target)}
-		if source != "" {
-			entry["source"] = spec.Encode(source)
-		}
-		entries = append(entries, entry)
+		entries = append(entries, project.VolumeEntry{Type: kind, Source: source, Target: target})
 	}
 	if u.skipsInit {
 		add(types.VolumeTypeTmpfs, "", initScripts)
@@ -112,8 +59,8 @@ func (u setup) mounts(s spec.Service) (entries []spec.Object, withheld string) {
 			add(types.VolumeTypeBind, a.staged, a.Target)
 		}
 	}
-	for _, entry := range spec.Field[[]spec.Object](s.Definition, "volumes") {
-		kind, source, target := spec.Field[string](entry, "type"), spec.Field[string](entry, "source"), path.Clean(spec.Field[string](entry, "target"))
+	for _, entry := range s.VolumeEntries() {
+		kind, source, target := entry.Type, entry.Source, path.Clean(entry.Target)
 		at := slices.IndexFunc(u.arrivals, func(a arrival) bool { return a.Target == target })
 		isVolume := kind == types.VolumeTypeVolume
 		isDirOfNode := path.IsAbs(source) || isVolume && s.Volume(source).BoundPath() != ""
@@ -125,10 +72,10 @@ func (u setup) mounts(s spec.Service) (entries []spec.Object, withheld string) {
 			add(kind, "", target)
 		case !isDirOfNode: // it gets its own copy of the project's files
 			entries = append(entries, entry)
-		case u.isServer && !spec.Field[bool](entry, "read_only") && !isOtherThanDir(source): // for its logs or its socket
+		case u.isServer && !entry.ReadOnly && !isOtherThanDir(source): // for its logs or its socket
 			add(types.VolumeTypeTmpfs, "", target)
 		case !u.isTrial:
-			entry["read_only"] = spec.Encode(true)
+			entry.ReadOnly = true
 			entries = append(entries, entry)
 		case source != "/etc/localtime" && source != "/etc/timezone":
 			withheld = cmp.Or(withheld, source)

@@ -85,8 +85,8 @@ func savedData(f *state.Facts, b project.Backup) ([]location, error) {
 	return dataWhere(f, func(s spec.Service, p spec.Place) bool {
 		isExcluded := slices.Contains(b.Leaves, s.DataAt(p.Target)) || slices.Contains(b.Leaves, s.PlaceAt(p.Target))
 		wasMounted := slices.ContainsFunc(f.Record.Data[s.Name].Places, func(had spec.Place) bool { return had.Location == p.Location })
-		isToCome := !wasMounted && !observe.Exists(p.Path)                                                // with the service's next container
-		isBorrowed := s.Definition["volumes_from"] != nil && !slices.Contains(s.Data, s.DataAt(p.Target)) // its lender saves it
+		isToCome := !wasMounted && !observe.Exists(p.Path)                               // with the service's next container
+		isBorrowed := s.BorrowsVolumes() && !slices.Contains(s.Data, s.DataAt(p.Target)) // its lender saves it
 		isLeft := b.IsInherited && (p.ReadOnly || isExcluded || isToCome || isBorrowed)
 		return isSaved(s, p) && !isLeft && (len(b.Dump) == 0 || !isBesideDump(s, p))
 	})
@@ -229,9 +229,9 @@ func (o *operation) anonymousVolume(ctx context.Context, f *state.Facts, s spec.
 // namedVolume does as Compose would, which then takes the volume for its own.
 func (o *operation) namedVolume(ctx context.Context, f *state.Facts, s spec.Service, name string) error {
 	options := client.VolumeCreateOptions{Name: name} // for an adopted one
-	for key := range s.Resources["volumes"] {
+	for key, mapping := range s.VolumeMappings() {
 		var config types.VolumeConfig
-		if err := loader.Transform(spec.Field[map[string]any](s.Resources["volumes"], key), &config); err != nil {
+		if err := loader.Transform(mapping, &config); err != nil {
 			return err
 		}
 		if config.Name != name {

@@ -207,10 +207,7 @@ func (b *backup) findHindrance(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	check := spec.Field[struct {
-		Test    []string
-		Disable bool
-	}](s.Definition, "healthcheck")
+	check := s.Healthcheck()
 	if len(check.Test) == 0 && image.Config != nil && image.Config.Healthcheck != nil {
 		check.Test = image.Config.Healthcheck.Test
 	}

@@ -2,7 +2,6 @@ package engine
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"io"
 	"slices"
@@ -67,9 +66,7 @@ func (e *Engine) SweepLogs(a project.Assignment) error {
 		doomed = former[min(formerServices, len(former)):]
 	}
 	for _, s := range e.Local.Definitions(a) {
-		var logging struct{ Driver string }
-		_ = json.Unmarshal(s.Definition["logging"], &logging) // most have none
-		if logging.Driver == "none" {
+		if s.LogDriver() == "none" {
 			doomed = append(doomed, s.Name)
 		}
 	}

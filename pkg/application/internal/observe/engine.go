@@ -199,14 +199,14 @@ func (v observation) findNetworks(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("cannot list the networks: %w", err)
 	}
-	wanted := spec.Object{}
+	wanted := map[string]project.Mapping{}
 	for _, s := range slices.Backward(v.Services) { // as spec.Render does
-		maps.Copy(wanted, s.Resources["networks"])
+		maps.Copy(wanted, s.NetworkMappings())
 	}
 	for _, found := range all.Items {
 		n := state.Network{ID: found.ID, Name: found.Name, Project: found.Labels[api.ProjectLabel], Key: found.Labels[api.NetworkLabel]}
-		if n.Project == v.Local.Group && wanted[n.Key] != nil {
-			n.IsOutdated, err = isOutdated(found, all.Items, spec.Field[map[string]any](wanted, n.Key))
+		if mapping, isWanted := wanted[n.Key]; isWanted && n.Project == v.Local.Group {
+			n.IsOutdated, err = isOutdated(found, all.Items, mapping)
 			if err != nil {
 				return fmt.Errorf("cannot read the network %s: %w", n.Key, err)
 			}
@@ -231,7 +231,7 @@ func (v observation) findNetworks(ctx context.Context) error {
 	return nil
 }
 
-func isOutdated(old network.Summary, all []network.Summary, definition map[string]any) (bool, error) {
+func isOutdated(old network.Summary, all []network.Summary, definition project.Mapping) (bool, error) {
 	var config types.NetworkConfig
 	if err := loader.Transform(definition, &config); err != nil {
 		return false, err

@@ -135,11 +135,11 @@ func (v observation) resolve(ctx context.Context, s spec.Service) (spec.Service,
 			}
 		}
 	}
-	for _, tmpfs := range spec.Field[[]string](s.Definition, "tmpfs") {
+	for _, tmpfs := range s.Tmpfs() {
 		target, _, _ := strings.Cut(tmpfs, ":")
 		add(spec.Transient, target)
 	}
-	for _, from := range spec.Field[[]string](s.Definition, "volumes_from") {
+	for _, from := range s.VolumesFrom() {
 		targets, err := v.lentBy(ctx, from, s)
 		if err != nil {
 			return s, err

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"crypto/x509"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -325,7 +324,7 @@ func (d *draft) takeTrials(b backupSettings) error {
 }
 
 // pinRestic comes after the service's other images, which may give it its data.
-func pinRestic(config types.ServiceConfig, s *project.Service, pin func(name string) (json.RawMessage, error)) error {
+func pinRestic(config types.ServiceConfig, s *project.Service, pin func(name string) (string, error)) error {
 	b, err := readBackup(config)
 	if err != nil || b == nil {
 		return err

@@ -2,7 +2,6 @@ package reader
 
 import (
 	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -153,14 +152,4 @@ func (d *draft) registrations() ([]service.Definition, error) {
 		}
 	}
 	return c.Definitions()
-}
-
-// startFirstByDefault is for a service behind the proxy: one that fails then never takes the place of one that works.
-func startFirstByDefault(s project.Service) {
-	deploy := map[string]json.RawMessage{}
-	_ = json.Unmarshal(s.Definition["deploy"], &deploy) // most have none
-	if deploy["update_config"] == nil {
-		deploy["update_config"] = json.RawMessage(`{"order":"` + project.StartFirst + `"}`)
-		s.Definition["deploy"], _ = json.Marshal(deploy) // it was JSON before
-	}
 }

@@ -2,7 +2,6 @@ package reader
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -110,43 +109,29 @@ func isPublished(c types.ServiceConfig) bool {
 // pinService replaces the image of a service, and those of its hooks and mounts.
 func (p *pinner) pinService(ctx context.Context, s *project.Service) error {
 	config := p.project.Services[s.Name]
-	pin := func(name string) (json.RawMessage, error) {
+	pin := func(name string) (string, error) {
 		pinned, err := p.pinFor(ctx, config, name)
 		pinned.Platform = config.Platform
 		s.Images = append(s.Images, pinned)
-		text, _ := json.Marshal(pinned.Pinned) // a string always encodes
-		return text, err
+		return pinned.Pinned, err
 	}
-	var err error
-	s.Definition["image"], err = pin(api.GetImageNameOrDefault(config, p.project.Name))
+	image, err := pin(api.GetImageNameOrDefault(config, p.project.Name))
 	if err != nil {
 		return err
 	}
 	if !s.Once && s.Tasks().Job == nil { // a migration often has the database's image only for its client
 		s.Data = append(s.Data, dataOfImage(config, s.Images[0].Volumes)...)
 	}
-	for _, list := range [][2]string{{"pre_start", "image"}, {"volumes", "source"}} {
-		key, field := list[0], list[1]
-		var items []map[string]json.RawMessage
-		if json.Unmarshal(s.Definition[key], &items) != nil { // it is absent
-			continue
+	pinned, err := s.WithOtherImages(func(name string) (string, error) {
+		if other, isService := p.project.Services[name]; isService {
+			name = api.GetImageNameOrDefault(other, p.project.Name)
 		}
-		for _, item := range items {
-			var name string
-			isImage := key == "pre_start" || string(item["type"]) == `"image"`
-			if !isImage || json.Unmarshal(item[field], &name) != nil {
-				continue
-			}
-			if other, isService := p.project.Services[name]; isService {
-				name = api.GetImageNameOrDefault(other, p.project.Name)
-			}
-			item[field], err = pin(name)
-			if err != nil {
-				return err
-			}
-		}
-		s.Definition[key], _ = json.Marshal(items) // it is JSON already
+		return pin(name)
+	})
+	if err != nil {
+		return err
 	}
+	s.Definition = pinned.WithImageReference(image).Definition // pin has added to the Images of s, not of the copy
 	return pinRestic(config, s, pin)
 }
 

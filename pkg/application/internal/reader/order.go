@@ -33,7 +33,7 @@ func (d *draft) warnOfUpdateConfig() error {
 
 // checkOrders comes AFTER the images are pinned, because they may give a service data.
 func (r *reader) checkOrders(services []project.Service) error {
-	for _, s := range services {
+	for i, s := range services {
 		reason := s.WhyOnlyOnce()
 		for _, other := range services {
 			c := r.project.Services[other.Name]
@@ -41,8 +41,8 @@ func (r *reader) checkOrders(services []project.Service) error {
 				reason = other.Name + " runs in its namespaces"
 			}
 		}
-		if reason == "" && len(s.Routes()) > 0 {
-			startFirstByDefault(s)
+		if reason == "" && len(s.Routes()) > 0 { // a container that fails then never takes the place of one that works
+			services[i] = s.WithDefaultOrder(project.StartFirst)
 		}
 		if reason != "" && s.UpdateConfig().Order == project.StartFirst {
 			return fmt.Errorf("service %s cannot have 'order: start-first', which runs two containers at once: %s", s.Name, reason)

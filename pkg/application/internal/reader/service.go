@@ -175,15 +175,13 @@ func (d *draft) encode() error {
 			return err
 		}
 	}
-	d.encodeTasks()
+	d.Service = d.WithTasks(d.tasks) // BEFORE findHidden
 	d.findHidden()
-	if len(d.routes) > 0 { // AFTER that, because a name with a certificate is public
-		d.Definition[project.RoutesKey] = project.EncodeRoutes(d.routes, d.password)
+	if len(d.routes) > 0 { // AFTER findHidden, because a name with a certificate is public
+		d.Service = d.WithRoutes(d.routes, d.password)
 	}
-	if len(d.owners) > 0 { // AFTER that, because an ID may be equal to a variable
-		d.Definition[project.OwnersKey], err = json.Marshal(d.owners)
-	}
-	return err
+	d.Service = d.WithOwners(d.owners) // AFTER findHidden, because an ID may be equal to a variable
+	return nil
 }
 
 func encodeEach(values map[string]any) (map[string]json.RawMessage, error) {

@@ -2,7 +2,6 @@ package reader
 
 import (
 	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"strconv"
@@ -119,13 +118,6 @@ func (d *draft) takeJob(schedule string) error {
 	c.SetScale(0)
 	d.tasks.Job = &project.Job{Schedule: schedule, Lock: lock, Timing: timing}
 	return nil
-}
-
-// encodeTasks comes BEFORE findHidden.
-func (d *draft) encodeTasks() {
-	if d.tasks != (project.Tasks{}) {
-		d.Definition[project.TasksKey], _ = json.Marshal(d.tasks) // no field can fail
-	}
 }
 
 // checkTasks refuses two services with one repository, whose locks would make backups fail, and two with one lock.

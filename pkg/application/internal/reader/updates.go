@@ -2,7 +2,6 @@ package reader
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
@@ -20,7 +19,7 @@ const autoUpdateKey = "auto-update"
 
 // takeAutoUpdates comes AFTER the images are pinned, because they may give a service data.
 func (r *reader) takeAutoUpdates(services []project.Service) error {
-	for _, s := range services {
+	for i, s := range services {
 		settings, _ := r.project.Services[s.Name].Extensions[extension].(map[string]any) // takeSettings refuses another type
 		value, isGiven := settings[autoUpdateKey]
 		if !isGiven {
@@ -36,7 +35,7 @@ func (r *reader) takeAutoUpdates(services []project.Service) error {
 		if reason := s.WhyNewImageIsIrreversible(r.request.Group, services); reason != "" {
 			r.warnf("service %s: %s only reports a new image, because %s", s.Name, autoUpdateKey, reason)
 		}
-		s.Definition[project.AutoUpdateKey], _ = json.Marshal(schedule) // a string always encodes
+		services[i] = s.WithAutoUpdate(schedule)
 	}
 	return nil
 }

@@ -2,23 +2,19 @@ package spec
 
 import (
 	"encoding/json"
-	"maps"
-	"net/netip"
-	"path"
-	"slices"
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
-// An Object is a mapping of a Compose file.
-type Object = map[string]json.RawMessage
-
-// Field returns the zero value for a key that is absent.
-func Field[T any](o Object, key string) (value T) {
-	_ = json.Unmarshal(o[key], &value) // the reader has written it
-	return value
-}
+// These types are parts of the model.
+type (
+	Dependency  = project.Dependency
+	Network     = project.Network
+	Port        = project.Binding
+	Resource    = project.Resource
+	VolumeEntry = project.VolumeEntry
+)
 
 // Encode takes a value that has only maps, lists, numbers and strings.
 func Encode[T any](value T) json.RawMessage {
@@ -28,32 +24,18 @@ func Encode[T any](value T) json.RawMessage {
 
 // Decode takes a part or its outline.
 func Decode(part project.Service) Service {
-	summary, d := part.Summary(), maps.Clone(part.Definition)
+	summary := part.Summary()
 	s := Service{
-		Service: &part, Digest: summary.Digest, Settings: summary.Settings, Image: Image{Name: Field[string](d, "image")}, Replicas: part.Scale(), Order: orderOf(part),
-		NetworkMode: Field[string](d, "network_mode"), ContainerName: Field[string](d, "container_name"), Ports: Field[[]Port](d, "ports"),
-		Hosts: hostsOf(d), Networks: networksOf(part), FileOwners: part.Owners(), NamedTargets: strings.Split(summary.NamedTargets, "\n"),
-		HasHealthcheck: summary.Healthcheck, HasLinks: d["links"] != nil, HasSchedule: part.Tasks().Job != nil,
-		Command: summary.Command, Exposed: Field[[]string](d, "expose"),
+		Digest: summary.Digest, Settings: summary.Settings, Command: summary.Command, NamedTargets: strings.Split(summary.NamedTargets, "\n"),
+		Image: Image{Name: part.ImageReference()}, Replicas: part.Scale(), Order: orderOf(part), ContainerName: part.ContainerName(),
+		Dependencies: part.Dependencies(), Hosts: part.Hosts(),
+		NetworkMode: part.NetworkMode(), Networks: part.Networks(), Ports: part.Bindings(), Exposed: part.Exposed(),
+		Volumes: part.Volumes(), Devices: part.Devices(), FileOwners: part.Owners(),
+		HasHealthcheck: summary.Healthcheck, HasLinks: part.HasLinks(), HasSchedule: part.Tasks().Job != nil,
 	}
-	delete(d, project.TasksKey)  // which has the password of its backups
-	delete(d, project.OwnersKey) // other owners are no reason to restart it
-	part.Definition = d
-
-	dependencies := Field[map[string]Dependency](d, "depends_on")
-	for _, name := range slices.Sorted(maps.Keys(dependencies)) {
-		dependency := dependencies[name]
-		dependency.Name = name
-		s.Dependencies = append(s.Dependencies, dependency)
-	}
-	for _, key := range slices.Sorted(maps.Keys(part.Resources["volumes"])) {
-		s.Volumes = append(s.Volumes, s.Volume(key))
-	}
-	for _, device := range Field[[]struct{ Source string }](d, "devices") {
-		if path.IsAbs(device.Source) { // the other kind is a CDI name
-			s.Devices = append(s.Devices, device.Source)
-		}
-	}
+	part = part.WithTasks(project.Tasks{}) // they have the password of its backups
+	part = part.WithOwners(nil)            // other owners are no reason to restart it
+	s.Service = &part
 	return s
 }
 
@@ -68,67 +50,5 @@ func orderOf(part project.Service) Order {
 	return OneByOne
 }
 
-func hostsOf(d Object) (hosts []string) {
-	for _, key := range []string{"network_mode", "ipc", "pid"} {
-		if host, isService := strings.CutPrefix(Field[string](d, key), "service:"); isService {
-			hosts = append(hosts, host)
-		}
-	}
-	for _, from := range Field[[]string](d, "volumes_from") {
-		if host, _, _ := strings.Cut(from, ":"); host != "container" {
-			hosts = append(hosts, host)
-		}
-	}
-	return hosts
-}
-
-func networksOf(part project.Service) (networks []Network) {
-	all, settings := part.Resources["networks"], Field[map[string]Object](part.Definition, "networks")
-	for _, key := range slices.Sorted(maps.Keys(all)) {
-		definition := Field[Object](all, key)
-		var subnets []netip.Prefix
-		for _, config := range Field[[]Object](Field[Object](definition, "ipam"), "config") {
-			if subnet, err := netip.ParsePrefix(Field[string](config, "subnet")); err == nil {
-				subnets = append(subnets, subnet)
-			}
-		}
-		hasIPv4 := slices.ContainsFunc(subnets, func(p netip.Prefix) bool { return p.Addr().Is4() })
-		networks = append(networks, Network{
-			Subnets: subnets, NeedsSubnet: !hasIPv4 && string(definition["enable_ipv4"]) != "false",
-			Resource: Field[Resource](all, key), Key: key, Aliases: Field[[]string](settings[key], "aliases"),
-			HasOptions: len(definition) > 2, // beyond its name and an empty ipam
-			HasAddress: settings[key]["ipv4_address"] != nil || settings[key]["ipv6_address"] != nil,
-		})
-	}
-	return networks
-}
-
-// Volume returns one by its key in the Compose file.
-func (s Service) Volume(key string) Resource { return Field[Resource](s.Resources["volumes"], key) }
-
 // FilesPrefix begins the source of a relative bind mount in a definition.
 const FilesPrefix = "./" + project.FilesDir + "/"
-
-// A VolumeEntry is an item of a definition's volumes.
-type VolumeEntry struct {
-	Type     string `json:"type"`
-	Source   string `json:"source,omitempty"`
-	Target   string `json:"target"`
-	ReadOnly bool   `json:"read_only,omitempty"`
-	Volume   struct {
-		Subpath string `json:"subpath,omitempty"`
-	} `json:"volume,omitzero"`
-	Bind struct {
-		CreateHostPath         *bool `json:"create_host_path"`
-		Propagation, Recursive string
-	} `json:"bind,omitzero"`
-}
-
-// VolumeEntries returns them as the Compose file has them.
-func (s Service) VolumeEntries() []VolumeEntry { return Field[[]VolumeEntry](s.Definition, "volumes") }
-
-// CreatesSource reports whether Compose lets the engine make a missing source.
-func (e VolumeEntry) CreatesSource() bool {
-	mayCreate := e.Bind.CreateHostPath == nil || *e.Bind.CreateHostPath
-	return mayCreate && e.Bind.Propagation == "" && e.Bind.Recursive == ""
-}

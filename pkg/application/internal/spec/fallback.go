@@ -1,7 +1,6 @@
 package spec
 
 import (
-	"maps"
 	"slices"
 
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
@@ -17,9 +16,7 @@ func (r Request) NeedsStandIn(s Service) bool {
 
 // StandIn returns what release 0.5.0 runs for a planned service. It takes that service's Part as it is stored.
 func (r Request) StandIn(s Service, part project.Service) *project.Service {
-	planned := s.asDefined()
-	part.Definition, part.Resources = maps.Clone(part.Definition), planned.Resources
-	maps.Copy(part.Definition, planned.Definition)
+	part = part.WithDefinitionOf(s.asDefined())
 	if len(part.Images) > 0 && !s.Image.Is(Image{Name: part.Images[0].Pinned}) {
 		kept := project.Image{Name: s.Image.Name, Pinned: s.Image.Name, Platform: part.Images[0].Platform}
 		part.Images = append([]project.Image{kept}, part.Images[1:]...)
@@ -28,7 +25,7 @@ func (r Request) StandIn(s Service, part project.Service) *project.Service {
 		part.Archive, part.Files = nil, nil
 	}
 	for _, name := range r.misleadingNames(s) {
-		part.Definition["extra_hosts"] = Encode(append(Field[[]string](part.Definition, "extra_hosts"), name+"="+unreachable))
+		part = part.WithExtraHost(name, unreachable)
 	}
 	return &part
 }

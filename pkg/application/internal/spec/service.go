@@ -3,9 +3,7 @@
 package spec
 
 import (
-	"net/netip"
 	"path"
-	"strconv"
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
@@ -98,72 +96,6 @@ const (
 	StartFirst // one by one, and each new container before the old one stops
 )
 
-// A Dependency is an item of depends_on.
-type Dependency struct {
-	Name, Condition   string
-	Required, Restart bool
-}
-
-// NeedsHealth reports whether the dependency must pass its health check first.
-func (d Dependency) NeedsHealth() bool { return d.Condition == "service_healthy" }
-
-// A Resource is a network or a volume of a project.
-type Resource struct {
-	Name     string            `json:"name"`
-	External bool              `json:"external,omitempty"`
-	Options  map[string]string `json:"driver_opts,omitempty"`
-	Labels   map[string]string `json:"labels,omitempty"`
-}
-
-// BoundPath returns the directory of a volume that is a bind mount, or "".
-func (r Resource) BoundPath() string {
-	if !strings.Contains(r.Options["o"], "bind") {
-		return ""
-	}
-	return path.Clean(r.Options["device"])
-}
-
-// IsInMemory reports whether a volume is a tmpfs.
-func (r Resource) IsInMemory() bool { return r.Options["type"] == "tmpfs" }
-
-// A Network is one that a service is on.
-type Network struct {
-	Resource
-	Key         string
-	Aliases     []string       // of the service
-	Subnets     []netip.Prefix // those that the project chooses
-	NeedsSubnet bool           // the engine has to choose its IPv4 subnet
-	HasOptions  bool
-	HasAddress  bool // the service needs a certain subnet, which only an operator knows
-}
-
-// Parent returns the node's interface that the network needs, or "". The engine adds a VLAN to it.
-func (n Network) Parent() string {
-	parent, _, _ := strings.Cut(n.Options["parent"], ".")
-	return parent
-}
-
-// A Port is an item of ports.
-type Port struct {
-	HostIP              netip.Addr `json:"host_ip"`
-	Published, Protocol string
-}
-
-// Number is 0 if the engine chooses it.
-func (p Port) Number() uint16 {
-	number, err := strconv.ParseUint(p.Published, 10, 16)
-	if err != nil {
-		return 0
-	}
-	return uint16(number)
-}
-
-// Overlaps reports whether a listener on an address would be in the port's way.
-func (p Port) Overlaps(address netip.Addr) bool {
-	isAny := func(a netip.Addr) bool { return !a.IsValid() || a.IsUnspecified() }
-	return isAny(p.HostIP) || isAny(address) || p.HostIP == address.Unmap()
-}
-
 // An Image has no ID while the node lacks it.
 type Image struct {
 	Name string `json:"name"`
@@ -187,6 +119,3 @@ func (i Image) Repository() string {
 	name, _, _ := strings.Cut(path.Base(image), ":")
 	return path.Join(path.Dir(image), name)
 }
-
-// HasPreStart reports whether a start runs hooks first, so that one which fails may have changed data.
-func (s Service) HasPreStart() bool { return s.Definition["pre_start"] != nil }

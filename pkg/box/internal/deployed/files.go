@@ -75,12 +75,5 @@ func declaredVolumes(l project.Local, part string) (names []string, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the service's definition: %w", err)
 	}
-	for key, text := range s.Resources["volumes"] {
-		var v struct{ Name string }
-		if err := json.Unmarshal(text, &v); err != nil {
-			return nil, fmt.Errorf("cannot read the definition of volume %s: %w", key, err)
-		}
-		names = append(names, v.Name)
-	}
-	return names, nil
+	return s.VolumeNames()
 }

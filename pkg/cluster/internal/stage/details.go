@@ -1,7 +1,6 @@
 package stage
 
 import (
-	"encoding/json"
 	"slices"
 
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
@@ -9,8 +8,7 @@ import (
 
 // DetailsOf returns what the order of a change depends on, from a service's definition and the ID of that.
 func DetailsOf(part string, s project.Service) Details {
-	d := Details{Part: part, Data: s.Data, Image: s.Repository(), Content: s.ImageDigest(), HasCheck: s.Definition["healthcheck"] != nil}
-	_ = json.Unmarshal(s.Definition["container_name"], &d.Container) // most have none
+	d := Details{Part: part, Data: s.Data, Image: s.Repository(), Content: s.ImageDigest(), HasCheck: s.HasHealthcheck(), Container: s.ContainerName()}
 	for _, detour := range s.Detours() {
 		d.Detours = append(d.Detours, detour.String())
 		if slices.Contains(s.Claims, project.PrivateClaim(detour.To, detour.Protocol)) {

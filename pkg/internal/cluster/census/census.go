@@ -4,7 +4,6 @@ package census
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -59,7 +58,7 @@ func (c *Census) Wants() (wants []condition.Want, failures map[string]error) {
 
 // WantOf returns what a node should do about a service now.
 func WantOf(l project.Local, s project.Service) condition.Want {
-	w := condition.Want{Group: l.Group, Service: s.Name, Scale: s.Scale(), Networks: networksOf(s), Once: s.Once, MayEnd: s.Completes}
+	w := condition.Want{Group: l.Group, Service: s.Name, Scale: s.Scale(), Networks: s.JoinedNetworks(), Once: s.Once, MayEnd: s.Completes}
 	if s.Lock != nil {
 		w.Lock = s.Lock.Name
 		w.LockedSince = s.Lock.HeldSince(l.Root)
@@ -87,21 +86,8 @@ func WantOf(l project.Local, s project.Service) condition.Want {
 
 // mayBeSetUp reports whether a service has no restart policy, no port, no health check and no standbys.
 func mayBeSetUp(s project.Service) bool {
-	var deploy map[string]json.RawMessage
-	_ = json.Unmarshal(s.Definition["deploy"], &deploy) // most have none
-	serves := slices.ContainsFunc([]string{"restart", "ports", "expose", "healthcheck"}, func(key string) bool { return s.Definition[key] != nil })
-	return !serves && !s.Completes && s.Lock == nil && deploy["restart_policy"] == nil
-}
-
-func networksOf(s project.Service) (names []string) {
-	var keys map[string]json.RawMessage
-	_ = json.Unmarshal(s.Definition["networks"], &keys) // with network_mode it has none
-	for _, key := range slices.Sorted(maps.Keys(keys)) {
-		var network struct{ Name string }
-		_ = json.Unmarshal(s.Resources["networks"][key], &network) // the reader has written it
-		names = append(names, network.Name)
-	}
-	return names
+	serves := s.HasRestartPolicy() || s.DeclaresPorts() || s.HasHealthcheck()
+	return !serves && !s.Completes && s.Lock == nil
 }
 
 // Facts inspects the containers that the filters select, except those of pods, which Kubernetes looks after.

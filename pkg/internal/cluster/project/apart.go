@@ -2,7 +2,6 @@ package project
 
 import (
 	"cmp"
-	"encoding/json"
 	"path"
 	"strings"
 )
@@ -29,18 +28,13 @@ func (s Service) SharedAcrossGroups(writer Service, isOnSameNode bool) string {
 // exports returns the HOST/PATH of each volume on a network file system, by the volumes' names in Data.
 func (s Service) exports() map[string]string {
 	found := map[string]string{}
-	for _, text := range s.Resources["volumes"] {
-		var volume struct {
-			Name    string
-			Options struct{ O, Device string } `json:"driver_opts"`
-		}
-		_ = json.Unmarshal(text, &volume) // the reader has written it
-		_, address, _ := strings.Cut(","+volume.Options.O, ",addr=")
+	for _, volume := range s.Volumes() {
+		_, address, _ := strings.Cut(","+volume.Options["o"], ",addr=")
 		address, _, _ = strings.Cut(address, ",")
-		if host, dir, isNFS := strings.Cut(volume.Options.Device, ":/"); isNFS {
+		if host, dir, isNFS := strings.Cut(volume.Options["device"], ":/"); isNFS {
 			found[volumePrefix+volume.Name] = path.Join(cmp.Or(address, host), dir)
 		}
-		if share, isCIFS := strings.CutPrefix(volume.Options.Device, "//"); isCIFS {
+		if share, isCIFS := strings.CutPrefix(volume.Options["device"], "//"); isCIFS {
 			found[volumePrefix+volume.Name] = path.Clean(share)
 		}
 	}

@@ -1,7 +1,6 @@
 package project
 
 import (
-	"encoding/json"
 	"fmt"
 	"path"
 	"slices"
@@ -30,9 +29,7 @@ func (s Service) names() []string {
 	for _, port := range s.Ports() {
 		names = append(names, fmt.Sprint(port.Target))
 	}
-	var mounts []struct{ Source string }
-	_ = json.Unmarshal(s.Definition["volumes"], &mounts) // many have none
-	for _, m := range mounts {
+	for _, m := range s.VolumeEntries() {
 		if path.IsAbs(m.Source) {
 			names = append(names, m.Source)
 		}

@@ -51,10 +51,7 @@ type Route struct {
 }
 
 // Routes returns nil for most services.
-func (s Service) Routes() (routes []Route) {
-	_ = json.Unmarshal(s.Definition[RoutesKey], &routes) // the reader has written it, if it is there
-	return routes
-}
+func (s Service) Routes() []Route { return get[[]Route](s, RoutesKey) }
 
 // CheckHost accepts a DNS name in lower case. That keeps wildcards and Caddy's placeholders out of its config.
 func CheckHost(host string) error {

@@ -5,7 +5,6 @@ import (
 	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/hex"
-	"encoding/json"
 	"maps"
 	"path"
 	"slices"
@@ -123,7 +122,7 @@ func (s Service) BackupOptions() BackupOptions {
 func (s Service) WithBackupOptions(o BackupOptions) Service {
 	tasks := s.DeclaredTasks()
 	tasks.BackupOptions = &o
-	return s.withTasks(tasks)
+	return s.WithTasks(tasks)
 }
 
 // Inherit returns the services of a group with the cluster's backups, which may be nil. Services that share data are on
@@ -208,12 +207,7 @@ func (s Service) canSave(data string) bool {
 
 // WritableTargets returns those of the service's volumes and bind mounts.
 func (s Service) WritableTargets() (targets []string) {
-	var mounts []struct {
-		Type, Target string
-		ReadOnly     bool `json:"read_only"`
-	}
-	_ = json.Unmarshal(s.Definition["volumes"], &mounts) // it may have none
-	for _, m := range mounts {
+	for _, m := range s.VolumeEntries() {
 		if !m.ReadOnly && (m.Type == "volume" || m.Type == "bind") {
 			targets = append(targets, path.Clean(m.Target))
 		}
@@ -243,12 +237,7 @@ func Excluded(services []Service) (names []string) {
 
 // PlaceAt is DataAt with the subpath, if the service mounts only that of a volume.
 func (s Service) PlaceAt(target string) string {
-	var mounts []struct {
-		Target string
-		Volume struct{ Subpath string }
-	}
-	_ = json.Unmarshal(s.Definition["volumes"], &mounts) // it may have none
-	for _, m := range mounts {
+	for _, m := range s.VolumeEntries() {
 		if path.Clean(m.Target) == target && m.Volume.Subpath != "" {
 			return path.Join(s.DataAt(target), m.Volume.Subpath)
 		}
@@ -258,15 +247,11 @@ func (s Service) PlaceAt(target string) string {
 
 // DataAt returns the name that Data has for the mount at a target, or would have.
 func (s Service) DataAt(target string) string {
-	var mounts []struct{ Type, Source, Target string }
-	_ = json.Unmarshal(s.Definition["volumes"], &mounts) // it may have none
-	for _, m := range mounts {
+	for _, m := range s.VolumeEntries() {
 		switch {
 		case path.Clean(m.Target) != target, m.Source == "":
 		case m.Type == "volume":
-			var volume struct{ Name string }
-			_ = json.Unmarshal(s.Resources["volumes"][m.Source], &volume) // the reader has written it
-			return volumePrefix + volume.Name
+			return volumePrefix + s.Volume(m.Source).Name
 		default:
 			source := asWritten(m.Source)
 			if at := slices.IndexFunc(s.Data, func(data string) bool { return path.Clean(data) == source }); at >= 0 {

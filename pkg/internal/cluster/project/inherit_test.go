@@ -24,7 +24,7 @@ func writerOf(name string, tasks Tasks, volumes ...string) Service {
 		s.Data = append(s.Data, volumePrefix+volume)
 	}
 	s.Definition["volumes"] = json.RawMessage("[" + strings.Join(mounts, ",") + "]")
-	return s.withTasks(tasks)
+	return s.WithTasks(tasks)
 }
 
 func saversOf(services []Service, data string) (names []string) {

@@ -2,7 +2,6 @@ package project
 
 import (
 	"crypto/sha256"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -45,7 +44,5 @@ func (a Assignment) Owes(s Service, document string, isSkipped bool, beside []Se
 }
 
 func (s Service) lendsVolumesTo(other Service) bool {
-	var lenders []string
-	_ = json.Unmarshal(other.Definition["volumes_from"], &lenders) // most have none
-	return slices.ContainsFunc(lenders, func(lender string) bool { return strings.HasPrefix(lender+":", s.Name+":") })
+	return slices.ContainsFunc(other.VolumesFrom(), func(lender string) bool { return strings.HasPrefix(lender+":", s.Name+":") })
 }

@@ -2,6 +2,7 @@ package project
 
 import (
 	"encoding/json"
+	"maps"
 	"path"
 	"strings"
 )
@@ -24,6 +25,17 @@ func (s Service) UpdateConfig() UpdateConfig {
 // StartFirst is the order in which a new container starts before the old one stops.
 const StartFirst = "start-first"
 
+// WithDefaultOrder gives an order to a service that has no deploy.update_config.
+func (s Service) WithDefaultOrder(order string) Service {
+	deploy := object{}
+	maps.Copy(deploy, get[object](s, "deploy"))
+	if deploy["update_config"] != nil {
+		return s
+	}
+	deploy["update_config"] = encode(map[string]string{"order": order})
+	return s.with("deploy", encode(deploy))
+}
+
 // StartsFirst is false if something forbids that order, which release 0.4.0 has stored without a check.
 func (s Service) StartsFirst() bool {
 	return s.UpdateConfig().Order == StartFirst && s.WhyOnlyOnce() == ""
@@ -31,21 +43,12 @@ func (s Service) StartsFirst() bool {
 
 // WhyOnlyOnce returns why two containers of a service cannot run beside each other, or "".
 func (s Service) WhyOnlyOnce() string {
-	var (
-		mode     string
-		networks map[string]struct {
-			IPv4 string `json:"ipv4_address"`
-			IPv6 string `json:"ipv6_address"`
-			MAC  string `json:"mac_address"`
-		}
-		mounts []struct {
-			Type, Source, Target string
-			ReadOnly             bool `json:"read_only"`
-		}
-	)
-	_ = json.Unmarshal(s.Definition["network_mode"], &mode) // each may be absent
-	_ = json.Unmarshal(s.Definition["networks"], &networks)
-	_ = json.Unmarshal(s.Definition["volumes"], &mounts)
+	mode := s.NetworkMode()
+	networks := get[map[string]struct {
+		IPv4 string `json:"ipv4_address"`
+		IPv6 string `json:"ipv6_address"`
+		MAC  string `json:"mac_address"`
+	}](s, "networks")
 	switch {
 	case len(s.Data) > 0:
 		return "it has data, in " + strings.Join(s.Data, " and ")
@@ -55,7 +58,7 @@ func (s Service) WhyOnlyOnce() string {
 		return "others wait for it to complete"
 	case mode != "" && mode != "none" && mode != "bridge":
 		return "it has no network namespace of its own"
-	case s.Definition["mac_address"] != nil:
+	case s.has("mac_address"):
 		return "it has a fixed address"
 	}
 	for _, network := range networks {
@@ -63,7 +66,7 @@ func (s Service) WhyOnlyOnce() string {
 			return "it has a fixed address"
 		}
 	}
-	for _, m := range mounts {
+	for _, m := range s.VolumeEntries() {
 		isShipped := m.Type == "bind" && !path.IsAbs(m.Source)
 		mayHoldData := isShipped || m.Type == "volume"
 		if mayHoldData && !m.ReadOnly {

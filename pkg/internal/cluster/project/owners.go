@@ -1,7 +1,6 @@
 package project
 
 import (
-	"encoding/json"
 	"io/fs"
 )
 
@@ -19,7 +18,12 @@ type Owner struct {
 }
 
 // Owners returns those of a service's files that have one, by path.
-func (s Service) Owners() (owners map[string]Owner) {
-	_ = json.Unmarshal(s.Definition[OwnersKey], &owners) // most have none
-	return owners
+func (s Service) Owners() map[string]Owner { return get[map[string]Owner](s, OwnersKey) }
+
+// WithOwners returns a service whose files have other Owners.
+func (s Service) WithOwners(owners map[string]Owner) Service {
+	if len(owners) == 0 {
+		return s.without(OwnersKey)
+	}
+	return s.with(OwnersKey, encode(owners))
 }

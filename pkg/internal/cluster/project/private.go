@@ -3,7 +3,6 @@ package project
 import (
 	"encoding/json"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -31,10 +30,7 @@ type Port struct {
 func (p Port) IsPrivate() bool { return p.HostIP == privateport.Address().String() }
 
 // Ports returns those that the service publishes.
-func (s Service) Ports() (ports []Port) {
-	_ = json.Unmarshal(s.Definition["ports"], &ports) // it may have none
-	return ports
-}
+func (s Service) Ports() []Port { return get[[]Port](s, "ports") }
 
 func (s Service) labels() map[string]string {
 	labels := map[string]string{}
@@ -55,26 +51,24 @@ func (s Service) DetouredServices() []string { return strings.Fields(s.labels()[
 
 // WithDetour returns a service that takes a detour and, if the private port is its own, has it at the detour's end.
 func (s Service) WithDetour(d privateport.Detour, owners ...string) Service {
-	s.Definition, s.Claims = maps.Clone(s.Definition), slices.Clone(s.Claims)
+	s.Claims = slices.Clone(s.Claims)
 	labels := s.labels()
 	detours := append(strings.Fields(labels[privateport.DetoursLabel]), d.String())
 	slices.Sort(detours)
 	labels[privateport.DetoursLabel] = strings.Join(detours, " ")
 	labels[detouredLabel] = strings.Join(slices.Concat(s.DetouredServices(), owners), " ")
-	s.Definition["labels"], _ = json.Marshal(labels) // strings always encode
+	s = s.with("labels", encode(labels))
 
 	at := slices.Index(s.Claims, PrivateClaim(d.From, d.Protocol))
 	if at < 0 {
 		return s
 	}
 	s.Claims[at], s.Published = PrivateClaim(d.To, d.Protocol), false
-	var entries []map[string]json.RawMessage
-	_ = json.Unmarshal(s.Definition["ports"], &entries) // the claim comes from there
+	entries := get[[]object](s, "ports") // the claim comes from there
 	for i, p := range s.Ports() {
 		if p.IsPrivate() && p.Target == d.From && p.Protocol == d.Protocol {
 			entries[i]["published"] = fmt.Appendf(nil, `"%d"`, d.To)
 		}
 	}
-	s.Definition["ports"], _ = json.Marshal(entries) // it was JSON before
-	return s
+	return s.with("ports", encode(entries))
 }

@@ -2,7 +2,6 @@ package project
 
 import (
 	"cmp"
-	"encoding/json"
 	"maps"
 	"path"
 	"slices"
@@ -38,10 +37,8 @@ func contains(dir, name string) bool {
 
 // mountedPaths returns the sources of the service's bind mounts, as a Compose file would have them.
 func (s Service) mountedPaths() []string {
-	var mounts []struct{ Type, Source string }
-	_ = json.Unmarshal(s.Definition["volumes"], &mounts) // it may have none
 	paths := slices.Collect(maps.Values(s.boundVolumes()))
-	for _, m := range mounts {
+	for _, m := range s.VolumeEntries() {
 		if m.Type == "bind" && !IsSystemPath(path.Clean(m.Source)) {
 			paths = append(paths, asWritten(m.Source))
 		}
@@ -66,14 +63,9 @@ func asWritten(source string) string {
 // boundVolumes returns the directories of the node that volumes stand for, by the volumes' names in Data.
 func (s Service) boundVolumes() map[string]string {
 	dirs := map[string]string{}
-	for _, text := range s.Resources["volumes"] {
-		var volume struct {
-			Name    string
-			Options struct{ O, Device string } `json:"driver_opts"`
-		}
-		_ = json.Unmarshal(text, &volume) // the reader has written it
-		if strings.Contains(volume.Options.O, "bind") {
-			dirs[volumePrefix+volume.Name] = path.Clean(volume.Options.Device)
+	for _, volume := range s.Volumes() {
+		if dir := volume.BoundPath(); dir != "" {
+			dirs[volumePrefix+volume.Name] = dir
 		}
 	}
 	return dirs
@@ -81,12 +73,7 @@ func (s Service) boundVolumes() map[string]string {
 
 // WritableFiles returns the relative bind mounts without :ro. Only the service's node knows whether it has written to them.
 func (s Service) WritableFiles() (names []string) {
-	var mounts []struct {
-		Type, Source string
-		ReadOnly     bool `json:"read_only"`
-	}
-	_ = json.Unmarshal(s.Definition["volumes"], &mounts) // it may have none
-	for _, m := range mounts {
+	for _, m := range s.VolumeEntries() {
 		if m.Type == "bind" && !path.IsAbs(m.Source) && !m.ReadOnly {
 			names = append(names, asWritten(m.Source))
 		}
@@ -121,14 +108,9 @@ func IsNetworkType(name string) bool {
 
 // HasOnNetwork reports whether a name in Data is that of a volume on another host.
 func (s Service) HasOnNetwork(data string) bool {
-	for _, text := range s.Resources["volumes"] {
-		var volume struct {
-			Name    string
-			Options struct{ Type string } `json:"driver_opts"`
-		}
-		_ = json.Unmarshal(text, &volume) // the reader has written it
+	for _, volume := range s.Volumes() {
 		if volumePrefix+volume.Name == data {
-			return IsNetworkType(volume.Options.Type)
+			return IsNetworkType(volume.Options["type"])
 		}
 	}
 	return false

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -169,7 +168,10 @@ func (s Service) WithPasswordID(hash func([]byte) string) Service {
 		settings.Login.ID = hash([]byte("password " + password))
 		routes[i] = r.With(settings)
 	}
-	s.Definition = maps.Clone(s.Definition)
-	s.Definition[RoutesKey] = EncodeRoutes(routes, password)
-	return s
+	return s.WithRoutes(routes, password)
+}
+
+// WithRoutes returns a service that has other Routes and another Password.
+func (s Service) WithRoutes(routes []Route, password string) Service {
+	return s.with(RoutesKey, EncodeRoutes(routes, password))
 }

@@ -98,11 +98,9 @@ func (s Service) Summary() (summary Summary) {
 }
 
 func (s Service) namedTargets() string {
-	var mounts []struct{ Target string }
-	_ = json.Unmarshal(s.Definition["volumes"], &mounts) // many have none
 	text := slices.Concat(s.Definition["command"], s.Definition["entrypoint"], s.Definition["environment"])
 	var named []string
-	for _, m := range mounts {
+	for _, m := range s.VolumeEntries() {
 		target := path.Clean(m.Target)
 		if isNamed, _ := regexp.Match(`[^\w.]`+regexp.QuoteMeta(target)+`[^\w.-]`, text); isNamed { // the pattern is quoted
 			named = append(named, target)

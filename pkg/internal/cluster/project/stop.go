@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"maps"
 	"slices"
-	"strconv"
 )
 
 // A stopped service is one with no replicas, no lock and no schedule, which every release can run. It keeps
@@ -20,7 +19,7 @@ type beforeStop struct {
 func keysOfStop() []string { return []string{"scale", "deploy", TasksKey} }
 
 // IsStopped reports whether the service is a result of Stop.
-func (s Service) IsStopped() bool { return s.Definition[stoppedKey] != nil }
+func (s Service) IsStopped() bool { return s.has(stoppedKey) }
 
 // Stop returns a service that runs nothing. A migration has nothing to stop.
 func (s Service) Stop() Service {
@@ -32,13 +31,11 @@ func (s Service) Stop() Service {
 	s = s.WithScale(0)
 	s.Lock = nil
 	backup := s.DeclaredTasks().Backup
-	delete(s.Definition, TasksKey)
 	if backup != nil { // a restore needs its repository
 		backup.Schedule, backup.Zone = "", ""
-		s.Definition[TasksKey], _ = json.Marshal(Tasks{Backup: backup}) // it was JSON before
 	}
-	s.Definition[stoppedKey], _ = json.Marshal(before) // it was JSON before
-	return s
+	s = s.WithTasks(Tasks{Backup: backup})
+	return s.with(stoppedKey, encode(before))
 }
 
 // Start undoes Stop exactly.
@@ -47,24 +44,18 @@ func (s Service) Start() Service {
 	if json.Unmarshal(s.Definition[stoppedKey], &before) != nil { // it is not stopped
 		return s
 	}
-	s.Definition, s.Lock = maps.Clone(s.Definition), before.Lock
-	for _, key := range append(keysOfStop(), stoppedKey) {
-		delete(s.Definition, key)
-	}
+	s = s.without(append(keysOfStop(), stoppedKey)...)
+	s.Lock = before.Lock
 	maps.Copy(s.Definition, before.Keys)
 	return s
 }
 
 // WithScale returns a service with another number of containers on each of its nodes.
 func (s Service) WithScale(replicas int) Service {
-	number := json.RawMessage(strconv.Itoa(replicas))
-	s.Definition = maps.Clone(s.Definition)
-	s.Definition["scale"] = number
-	var deploy map[string]json.RawMessage
-	_ = json.Unmarshal(s.Definition["deploy"], &deploy) // most have none
-	if deploy["replicas"] != nil {                      // Compose refuses two numbers that differ
+	number := encode(replicas)
+	if deploy := get[object](s, "deploy"); deploy["replicas"] != nil { // Compose refuses two numbers that differ
 		deploy["replicas"] = number
-		s.Definition["deploy"], _ = json.Marshal(deploy) // it was JSON before
+		s = s.with("deploy", encode(deploy))
 	}
-	return s
+	return s.with("scale", number)
 }

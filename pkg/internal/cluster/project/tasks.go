@@ -1,8 +1,6 @@
 package project
 
 import (
-	"encoding/json"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -98,16 +96,15 @@ func (b Backup) When() string { return cron.In(b.Schedule, b.Zone) }
 func (s Service) WithBackup(b Backup) Service {
 	tasks := s.DeclaredTasks()
 	tasks.Backup = &b
-	return s.withTasks(tasks)
+	return s.WithTasks(tasks)
 }
 
-func (s Service) withTasks(t Tasks) Service {
-	s.Definition = maps.Clone(s.Definition)
-	delete(s.Definition, TasksKey)
-	if t != (Tasks{}) {
-		s.Definition[TasksKey], _ = json.Marshal(t) // no field can fail
+// WithTasks returns a copy of the service that has other DeclaredTasks.
+func (s Service) WithTasks(t Tasks) Service {
+	if t == (Tasks{}) {
+		return s.without(TasksKey)
 	}
-	return s
+	return s.with(TasksKey, encode(t))
 }
 
 // Restic returns the image for the backups of a service that has some.
@@ -120,16 +117,9 @@ func (s Service) Restic() Image {
 
 // WrittenData returns the service's Data without the volumes that it only reads.
 func (s Service) WrittenData() []string {
-	var mounts []struct {
-		Source   string
-		ReadOnly bool `json:"read_only"`
-	}
-	_ = json.Unmarshal(s.Definition["volumes"], &mounts) // it may have none
 	reads, writes := map[string]bool{}, map[string]bool{}
-	for _, m := range mounts {
-		var volume struct{ Name string }
-		_ = json.Unmarshal(s.Resources["volumes"][m.Source], &volume) // a bind mount has none
-		data := volumePrefix + volume.Name
+	for _, m := range s.VolumeEntries() {
+		data := volumePrefix + s.Volume(m.Source).Name // a bind mount has no volume
 		reads[data], writes[data] = true, writes[data] || !m.ReadOnly
 	}
 	return slices.DeleteFunc(slices.Clone(s.Data), func(data string) bool { return reads[data] && !writes[data] })
@@ -148,10 +138,7 @@ func (s Service) SavedData() []string {
 }
 
 // DeclaredTasks returns the zero value for most services.
-func (s Service) DeclaredTasks() (t Tasks) {
-	_ = json.Unmarshal(s.Definition[TasksKey], &t) // the reader has written it, if it is there
-	return t
-}
+func (s Service) DeclaredTasks() Tasks { return get[Tasks](s, TasksKey) }
 
 // Tasks is DeclaredTasks with the backups that the service inherits.
 func (s Service) Tasks() Tasks {
@@ -198,7 +185,7 @@ func (s Service) WithBackupOf(other Service) Service {
 		s.Images = s.Images[:len(s.Images)-1]
 	}
 	tasks.Backup, tasks.BackupOptions, tasks.NoBackupFirst = theirs.Backup, theirs.BackupOptions, theirs.NoBackupFirst
-	s = s.withTasks(tasks)
+	s = s.WithTasks(tasks)
 	s.Inherited = other.Inherited
 	if theirs.Backup == nil {
 		return s

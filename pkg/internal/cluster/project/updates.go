@@ -2,7 +2,6 @@ package project
 
 import (
 	"encoding/json"
-	"maps"
 	"slices"
 	"strings"
 )
@@ -14,9 +13,11 @@ const AutoUpdateKey = "x-corebox-auto-update"
 const AutoUpdateAuthor = "auto-update"
 
 // AutoUpdate returns "" for most services.
-func (s Service) AutoUpdate() (schedule string) {
-	_ = json.Unmarshal(s.Definition[AutoUpdateKey], &schedule) // the reader has written it, if it is there
-	return schedule
+func (s Service) AutoUpdate() string { return get[string](s, AutoUpdateKey) }
+
+// WithAutoUpdate returns a service that follows its image's tag on a schedule.
+func (s Service) WithAutoUpdate(schedule string) Service {
+	return s.with(AutoUpdateKey, encode(schedule))
 }
 
 // Tag returns the name of the service's image, or "" unless a registry can give that name another content.
@@ -59,10 +60,9 @@ func (s Service) WhyNewImageIsIrreversible(group string, all []Service) string {
 // WithImage returns a service whose tag stands for another content.
 func (s Service) WithImage(image Image) Service {
 	image.Platform = s.Images[0].Platform
-	s.Definition, s.Images = maps.Clone(s.Definition), slices.Clone(s.Images)
-	s.Definition["image"], _ = json.Marshal(image.Pinned) // a string always encodes
+	s.Images = slices.Clone(s.Images)
 	s.Images[0] = image
-	return s
+	return s.WithImageReference(image.Pinned)
 }
 
 // A Lookup is what a registry says of a tag now.

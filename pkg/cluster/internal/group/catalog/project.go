@@ -2,7 +2,6 @@ package catalog
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
 
@@ -135,8 +134,6 @@ func (p Project) Uncovered(name string, by []string) []string {
 // hasPlacement reports whether the project's files say where its services run.
 func (p Project) hasPlacement() bool {
 	return slices.ContainsFunc(p.Services, func(s project.Service) bool {
-		var deploy struct{ Mode string }
-		_ = json.Unmarshal(s.Definition["deploy"], &deploy) // most have none
-		return len(p.Entry(s.Name).Constraints) > 0 || s.Lock != nil || s.PerNode || deploy.Mode == "global"
+		return len(p.Entry(s.Name).Constraints) > 0 || s.Lock != nil || s.PerNode || s.IsGlobal()
 	})
 }

@@ -2,7 +2,6 @@ package facts
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -207,8 +206,7 @@ func (s *OldSource) describeIn(c *Change) {
 				c.notef("  nothing for %s of %s, which keeps what it has here, also from a rehearsal", place, service.Name)
 			}
 		}
-		variables := map[string]string{}
-		_ = json.Unmarshal(service.Definition["environment"], &variables) // many have none
+		variables := service.Environment()
 		maps.Copy(variables, service.Variables)
 		if names := s.Differences(service.Name, variables); len(names) > 0 {
 			c.Old.Variables[service.Name] = names

@@ -1,7 +1,6 @@
 package facts
 
 import (
-	"encoding/json"
 	"maps"
 	"slices"
 	"strings"
@@ -45,8 +44,7 @@ func (r *Reader) optionForFile() string {
 
 // valuesOf returns a service's variables, and its secrets from files.
 func valuesOf(s project.Service) map[string]string {
-	values := map[string]string{}
-	_ = json.Unmarshal(s.Definition["environment"], &values) // many have none
+	values := s.Environment()
 	maps.Copy(values, s.Variables)
 	for _, file := range s.Sums() {
 		if name, isSecret := strings.CutPrefix(file.Path, "secrets/"); isSecret {

@@ -4,10 +4,8 @@ package follower
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/moby/moby/client"
 
@@ -18,32 +16,13 @@ import (
 
 // This file is a node's side of a turn that stops services.
 
-// hostsOf returns the services whose namespaces or volumes a service uses.
-func hostsOf(s project.Service) (names []string) {
-	for _, key := range []string{"network_mode", "pid", "ipc"} {
-		var mode string
-		_ = json.Unmarshal(s.Definition[key], &mode) // most have none
-		if name, isService := strings.CutPrefix(mode, "service:"); isService {
-			names = append(names, name)
-		}
-	}
-	var sources []string
-	_ = json.Unmarshal(s.Definition["volumes_from"], &sources) // likewise
-	for _, source := range sources {
-		if name, _, _ := strings.Cut(source, ":"); name != "container" {
-			names = append(names, name)
-		}
-	}
-	return names
-}
-
 // withoutSidecars leaves out the services that cannot run because their hosts have gone.
 func (p *preparation) withoutSidecars(services []project.Assigned) []project.Assigned {
 	isGone := func(name string) bool {
 		return !slices.ContainsFunc(services, func(s project.Assigned) bool { return s.Name == name })
 	}
 	for {
-		at := slices.IndexFunc(services, func(s project.Assigned) bool { return slices.ContainsFunc(hostsOf(p.services[s.Part]), isGone) })
+		at := slices.IndexFunc(services, func(s project.Assigned) bool { return slices.ContainsFunc(p.services[s.Part].Hosts(), isGone) })
 		if at < 0 {
 			return services
 		}

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"maps"
 	"net/netip"
-	"regexp"
 	"slices"
 
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
@@ -89,7 +88,7 @@ func (f Facts) clientsOf(s Service) (nodes []string) {
 		return slices.Sorted(maps.Keys(f.Hosts))
 	}
 	for _, other := range f.Wanted.Services {
-		uses := s.HasPrivatePorts() || slices.Contains(other.After, s.Name) || namesHost(other.Service, s.Name)
+		uses := s.HasPrivatePorts() || slices.Contains(other.After, s.Name) || other.NamesHost(s.Name)
 		if other.Name != s.Name && uses {
 			nodes = append(nodes, other.Nodes...)
 		}
@@ -98,13 +97,6 @@ func (f Facts) clientsOf(s Service) (nodes []string) {
 		return without(nodes, s.Nodes)
 	}
 	return nodes
-}
-
-// namesHost reports whether a service's variables, command or files have a name where a host could stand.
-func namesHost(s project.Service, name string) bool {
-	host := regexp.MustCompile(`(?:[\s"=@]|//)` + regexp.QuoteMeta(name) + `(?::\d|[/";])`)
-	inFile := slices.ContainsFunc(s.Files, func(f project.File) bool { return len(f.Data) <= 64<<10 && host.Match(f.Data) })
-	return inFile || host.Match(s.Definition["environment"]) || host.Match(s.Definition["command"])
 }
 
 // addressFor returns the address that the traffic uses. Private ports have only IPv4.

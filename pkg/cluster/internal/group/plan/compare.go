@@ -1,8 +1,6 @@
 package plan
 
 import (
-	"bytes"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"reflect"
@@ -108,7 +106,7 @@ func differences(old, now project.Service) []string {
 		changes = append(changes, "started")
 	}
 	old, now = old.Start(), now.Start()
-	for _, key := range changedKeys(old.Definition, now.Definition) {
+	for _, key := range project.ChangedKeys(old, now) {
 		if key == project.RoutesKey && slices.EqualFunc(old.Routes(), now.Routes(), isWrittenAlike) {
 			continue
 		}
@@ -119,18 +117,12 @@ func differences(old, now project.Service) []string {
 			changes = append(changes, key)
 			continue
 		}
-		var before, after map[string]json.RawMessage
-		_, _ = json.Unmarshal(old.Definition[key], &before), json.Unmarshal(now.Definition[key], &after) // either may be absent
-		for _, variable := range changedKeys(before, after) {
+		for _, variable := range project.ChangedVariables(old, now) {
 			changes = append(changes, "environment."+variable)
 		}
 	}
-	for _, kind := range []string{"networks", "volumes", "configs", "secrets"} {
-		for _, name := range changedKeys(old.Resources[kind], now.Resources[kind]) {
-			changes = append(changes, kind+"."+name)
-		}
-	}
-	for _, file := range changedKeys(contents(old.Sums()), contents(now.Sums())) {
+	changes = append(changes, project.ChangedResources(old, now)...)
+	for _, file := range project.ChangedFiles(old.Sums(), now.Sums()) {
 		changes = append(changes, "file "+strings.TrimPrefix(file, "project/"))
 	}
 	hasOtherSecrets := !maps.Equal(old.Variables, now.Variables) || !maps.Equal(old.Secrets, now.Secrets)
@@ -154,8 +146,7 @@ func isWrittenAlike(a, b project.Route) bool {
 
 // emptied finds what a missing line of .env does.
 func emptied(old, now project.Service) (names []string) {
-	var before, after map[string]string
-	_, _ = json.Unmarshal(old.Definition["environment"], &before), json.Unmarshal(now.Definition["environment"], &after) // either may be absent
+	before, after := old.Environment(), now.Environment()
 	for _, name := range slices.Sorted(maps.Keys(after)) {
 		if _, isSecret := now.Variables[name]; after[name] == "" && before[name] != "" && !isSecret {
 			names = append(names, name)
@@ -164,19 +155,5 @@ func emptied(old, now project.Service) (names []string) {
 	return names
 }
 
-func contents(files []project.File) map[string]json.RawMessage {
-	byPath := map[string]json.RawMessage{}
-	for _, f := range files {
-		byPath[f.Path] = fmt.Appendf(nil, "%v %s", f.Mode, f.Data)
-	}
-	return byPath
-}
-
-func changedKeys(old, now map[string]json.RawMessage) []string {
-	keys := slices.Concat(slices.Collect(maps.Keys(old)), slices.Collect(maps.Keys(now)))
-	slices.Sort(keys)
-	return slices.DeleteFunc(slices.Compact(keys), func(key string) bool { return bytes.Equal(old[key], now[key]) })
-}
-
 // HaveSameFiles reports whether two lists have the same paths, modes and contents.
-func HaveSameFiles(a, b []project.File) bool { return len(changedKeys(contents(a), contents(b))) == 0 }
+func HaveSameFiles(a, b []project.File) bool { return len(project.ChangedFiles(a, b)) == 0 }

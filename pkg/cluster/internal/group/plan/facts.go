@@ -1,7 +1,6 @@
 package plan
 
 import (
-	"encoding/json"
 	"slices"
 	"time"
 
@@ -166,11 +165,6 @@ func (s Service) KeepsRunning() bool {
 
 // isIdle reports whether the service is stopped, or scaled to zero.
 func (s Service) isIdle() bool { return s.IsStopped() || s.Scale() == 0 }
-
-func (s Service) networkMode() (mode string) {
-	_ = json.Unmarshal(s.Definition["network_mode"], &mode) // most have none
-	return mode
-}
 
 func (f Facts) arrival(service string) (Arrival, bool) {
 	at := slices.IndexFunc(f.Arrivals, func(a Arrival) bool { return a.Service == service })

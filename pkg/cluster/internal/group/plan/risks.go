@@ -2,7 +2,6 @@ package plan
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"net"
@@ -233,8 +232,7 @@ func settings(s project.Service) (all []setting) {
 			all = append(all, setting{noun, name, values[name]})
 		}
 	}
-	variables := map[string]string{}
-	_ = json.Unmarshal(s.Definition["environment"], &variables) // many have none
+	variables := s.Environment()
 	maps.Copy(variables, s.Variables)
 	add("variable", variables)
 	if backup := s.Tasks().Backup; backup != nil {
@@ -267,7 +265,7 @@ func publicPorts(s Service) (ports []string) {
 	if s.isIdle() {
 		return nil
 	}
-	if s.networkMode() == "host" {
+	if s.NetworkMode() == "host" {
 		ports = append(ports, "range of the host's network")
 	}
 	for _, p := range s.Ports() {

@@ -24,7 +24,7 @@ func upgrades(f Facts, i Intent, wanted Service) bool {
 // isCutOff reports whether a service has no network, and mounts no data.
 func isCutOff(f Facts, wanted Service) bool {
 	sharesData := slices.ContainsFunc(f.Wanted.Services, func(other Service) bool { return wanted.SharedWith(other.Service) != "" })
-	return wanted.networkMode() == "none" && !sharesData && wanted.Definition["volumes_from"] == nil
+	return wanted.NetworkMode() == "none" && !sharesData && !wanted.BorrowsVolumes()
 }
 
 // goesBack reports whether a way back gives a service an earlier image. A rollback can also lead to a later one.

@@ -3,7 +3,6 @@ package rewind
 import (
 	"bytes"
 	"encoding/json"
-	"maps"
 	"slices"
 
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
@@ -26,10 +25,8 @@ func (k Known) Unknown(s project.Service) []string {
 		return []string{"the whole service"}
 	}
 	keys := slices.MinFunc(candidates, func(a, b []string) int { return len(a) - len(b) })
-	var written string
-	_ = json.Unmarshal(s.Definition["image"], &written) // anything else is not known
 	isForeign := func(image project.Image) bool { return !k.hasRepository(s.Name, image.Pinned) }
-	if !k.hasRepository(s.Name, written) || slices.ContainsFunc(s.Images, isForeign) {
+	if !k.hasRepository(s.Name, s.ImageReference()) || slices.ContainsFunc(s.Images, isForeign) {
 		keys = append(keys, "image")
 	}
 	return keys
@@ -46,11 +43,9 @@ func repositoryOf(reference string) string {
 
 // differences does not go by Summary, which a definition can state for itself.
 func differences(a, b project.Service) (keys []string) {
-	both := slices.AppendSeq(slices.Collect(maps.Keys(a.Definition)), maps.Keys(b.Definition))
-	slices.Sort(both)
-	for _, key := range slices.Compact(both) {
+	for _, key := range project.ChangedKeys(a, b) {
 		isBackup := key == project.TasksKey && a.DeclaredTasks().Backup != nil
-		if key != "image" && !isBackup && !bytes.Equal(a.Definition[key], b.Definition[key]) {
+		if key != "image" && !isBackup {
 			keys = append(keys, key)
 		}
 	}

@@ -35,20 +35,13 @@ func (s Service) RunsLike(other Service) bool {
 
 // WithCodeOf returns the service with the image and the command of another.
 func (s Service) WithCodeOf(other Service) Service {
-	return s.with(other, "image", "entrypoint", "command")
+	s.Service = s.Service.WithImageOf(other.Service).WithCommandOf(other.Service)
+	return s
 }
 
 // WithImageOf returns the service with the image of another.
-func (s Service) WithImageOf(other Service) Service { return s.with(other, "image") }
-
-func (s Service) with(other Service, keys ...string) Service {
-	s.Definition, s.Images = maps.Clone(s.Definition), slices.Concat(other.Images[:1], s.Images[1:])
-	for _, key := range keys {
-		delete(s.Definition, key)
-		if value, isGiven := other.Definition[key]; isGiven {
-			s.Definition[key] = value
-		}
-	}
+func (s Service) WithImageOf(other Service) Service {
+	s.Service = s.Service.WithImageOf(other.Service)
 	return s
 }
 

@@ -1,0 +1,97 @@
+package project
+
+import (
+	"maps"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// A Network is one that a service is on.
+type Network struct {
+	Resource
+	Key         string
+	Aliases     []string       // of the service
+	Subnets     []netip.Prefix // the subnets that the project chooses
+	NeedsSubnet bool           // the engine has to choose its IPv4 subnet
+	HasOptions  bool
+	HasAddress  bool // the service needs a certain subnet, which only an operator knows
+}
+
+// Parent returns the node's interface that the network needs, or "". The engine adds a VLAN to it.
+func (n Network) Parent() string {
+	parent, _, _ := strings.Cut(n.Options["parent"], ".")
+	return parent
+}
+
+// Networks returns the networks in the service's Resources, sorted by key.
+func (s Service) Networks() (networks []Network) {
+	all, settings := s.Resources["networks"], get[map[string]object](s, "networks")
+	for _, key := range slices.Sorted(maps.Keys(all)) {
+		definition := field[object](all, key)
+		var subnets []netip.Prefix
+		for _, config := range field[[]object](field[object](definition, "ipam"), "config") {
+			if subnet, err := netip.ParsePrefix(field[string](config, "subnet")); err == nil {
+				subnets = append(subnets, subnet)
+			}
+		}
+		hasIPv4 := slices.ContainsFunc(subnets, func(p netip.Prefix) bool { return p.Addr().Is4() })
+		networks = append(networks, Network{
+			Subnets: subnets, NeedsSubnet: !hasIPv4 && string(definition["enable_ipv4"]) != "false",
+			Resource: field[Resource](all, key), Key: key, Aliases: field[[]string](settings[key], "aliases"),
+			HasOptions: len(definition) > 2, // beyond its name and an empty ipam
+			HasAddress: settings[key]["ipv4_address"] != nil || settings[key]["ipv6_address"] != nil,
+		})
+	}
+	return networks
+}
+
+// JoinedNetworks returns the engine's names for the networks that the Definition lists. With a NetworkMode it lists none.
+func (s Service) JoinedNetworks() (names []string) {
+	for _, key := range slices.Sorted(maps.Keys(get[object](s, "networks"))) {
+		names = append(names, field[Resource](s.Resources["networks"], key).Name)
+	}
+	return names
+}
+
+// NetworkMode returns network_mode, which most services lack.
+func (s Service) NetworkMode() string { return get[string](s, "network_mode") }
+
+// HasLinks reports whether the service has links.
+func (s Service) HasLinks() bool { return s.has("links") }
+
+// Exposed returns the ports of expose.
+func (s Service) Exposed() []string { return get[[]string](s, "expose") }
+
+// DeclaresPorts reports whether the service has ports or expose.
+func (s Service) DeclaresPorts() bool { return s.has("ports") || s.has("expose") }
+
+// WithExtraHost returns a service in whose containers a name resolves to an address.
+func (s Service) WithExtraHost(name, address string) Service {
+	return s.with("extra_hosts", encode(append(get[[]string](s, "extra_hosts"), name+"="+address)))
+}
+
+// A Binding is the node's side of a Port.
+type Binding struct {
+	HostIP              netip.Addr `json:"host_ip"`
+	Published, Protocol string
+}
+
+// Bindings returns a Binding for each of the service's Ports.
+func (s Service) Bindings() []Binding { return get[[]Binding](s, "ports") }
+
+// Number is 0 if the engine chooses it.
+func (b Binding) Number() uint16 {
+	number, err := strconv.ParseUint(b.Published, 10, 16)
+	if err != nil {
+		return 0
+	}
+	return uint16(number)
+}
+
+// Overlaps reports whether a listener on an address would be in the port's way.
+func (b Binding) Overlaps(address netip.Addr) bool {
+	isAny := func(a netip.Addr) bool { return !a.IsValid() || a.IsUnspecified() }
+	return isAny(b.HostIP) || isAny(address) || b.HostIP == address.Unmap()
+}
