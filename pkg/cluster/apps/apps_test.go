@@ -2,7 +2,6 @@ package apps
 
 import (
 	"context"
-	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -18,6 +17,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
+	"github.com/corebox-os/corebox/pkg/internal/testing/projecttest"
 )
 
 // This file has an example for each decision that deletes, restores or authorizes.
@@ -142,8 +142,7 @@ func TestARestoreBringsTheImageOfThenAndRunsNoMigration(t *testing.T) {
 func TestASnapshotsOwnCodeRunsOnlyIfItIsTrusted(t *testing.T) {
 	for name, forge := range map[string]func(project.Service) project.Service{
 		"entrypoint": func(s project.Service) project.Service {
-			s.Definition = maps.Clone(s.Definition)
-			s.Definition["entrypoint"] = encode([]string{"forged"})
+			projecttest.Set(&s, "entrypoint", encode([]string{"forged"}))
 			return s
 		},
 		"restore command": func(s project.Service) project.Service {

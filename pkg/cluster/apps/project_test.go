@@ -14,6 +14,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/internal/testing/projecttest"
 )
 
 // This file stands in for Compose and for the registries.
@@ -104,11 +105,11 @@ func load() error {
 		add(migration, "db")
 		add(f.web(request.Group), "db", "migrate")
 	}
-	for _, s := range loaded.Services {
-		s.Definition[project.AutoUpdateKey] = encode("* * * * *")
+	for i, s := range loaded.Services {
+		loaded.Services[i] = s.WithAutoUpdate("* * * * *")
 	}
 	job := service("cron", "1")
-	job.Definition[project.TasksKey] = encode(project.Tasks{Job: &project.Job{Schedule: "@daily", Lock: request.Group + "-cron"}})
+	projecttest.Set(&job, project.TasksKey, encode(project.Tasks{Job: &project.Job{Schedule: "@daily", Lock: request.Group + "-cron"}}))
 	add(job)
 	for at, s := range loaded.Services {
 		if f.HasUploads && (s.Name == "web" || s.Name == "cron") {
@@ -147,7 +148,7 @@ func image(name, digest string) project.Image {
 
 func service(name, digest string) project.Service {
 	pinned := image(name, digest)
-	return project.Service{Name: name, Images: []project.Image{pinned}, Definition: map[string]json.RawMessage{"image": encode(pinned.Pinned)}}
+	return project.Service{Name: name, Images: []project.Image{pinned}, Definition: project.NewDefinition(map[string]json.RawMessage{"image": encode(pinned.Pinned)})}
 }
 
 func volumeName(group, volume string) string { return "the volume " + group + "_" + volume }
@@ -155,13 +156,13 @@ func volumeName(group, volume string) string { return "the volume " + group + "_
 // withVolume mounts the first at /data, and any other below that.
 func withVolume(s project.Service, group string, volumes ...string) project.Service {
 	var mounts []map[string]string
-	s.Data, s.Resources = nil, map[string]map[string]json.RawMessage{"volumes": {}}
+	s.Data, s.Resources = nil, project.NewResources(map[string]map[string]json.RawMessage{"volumes": {}})
 	for i, volume := range volumes {
 		s.Data = append(s.Data, volumeName(group, volume))
 		mounts = append(mounts, map[string]string{"type": "volume", "source": volume, "target": strings.Repeat("/data", i+1)})
-		s.Resources["volumes"][volume] = fmt.Appendf(nil, `{"name": "%s_%s"}`, group, volume)
+		projecttest.SetVolume(&s, volume, fmt.Appendf(nil, `{"name": "%s_%s"}`, group, volume))
 	}
-	s.Definition["volumes"] = encode(mounts)
+	projecttest.Set(&s, "volumes", encode(mounts))
 	return s
 }
 
@@ -180,12 +181,12 @@ func (f file) db(group string) project.Service {
 func (f file) web(group string) project.Service {
 	s := service("web", f.Web)
 	s.Secrets = map[string]string{"token": "token"}
-	s.Definition["environment"] = encode(map[string]string{"PASSWORD": f.Password})
+	projecttest.Set(&s, "environment", encode(map[string]string{"PASSWORD": f.Password}))
 	if f.Port != "" {
-		s.Definition["ports"] = encode([]project.Port{{Target: 80, Published: f.Port, Protocol: "tcp"}})
+		projecttest.Set(&s, "ports", encode([]project.Port{{Target: 80, Published: f.Port, Protocol: "tcp"}}))
 	}
 	if f.Domain != "" {
-		s.Definition[project.RoutesKey] = encode([]project.Route{{Host: f.Domain, Service: "web", Port: 80, Upstream: group + "-web", Container: group + "-web"}})
+		projecttest.Set(&s, project.RoutesKey, encode([]project.Route{{Host: f.Domain, Service: "web", Port: 80, Upstream: group + "-web", Container: group + "-web"}}))
 	}
 	return s
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
+	"github.com/corebox-os/corebox/pkg/internal/testing/projecttest"
 )
 
 // This file has examples of a restore that has several snapshots, copies or services to choose from.
@@ -227,7 +228,7 @@ func TestADumpIsLoadedWithTheCommandThatItsFileGaveForTheClustersBackups(t *test
 	db := &c.snapshots[0].definition.Services[1]
 	*db = firstFile().db("shop")
 	db.Images = db.Images[:1]
-	db.Definition[project.TasksKey] = encode(project.Tasks{BackupOptions: &project.BackupOptions{Dump: []string{"dump"}, Restore: []string{"load"}}})
+	projecttest.Set(db, project.TasksKey, encode(project.Tasks{BackupOptions: &project.BackupOptions{Dump: []string{"dump"}, Restore: []string{"load"}}}))
 	restore := restoreOf("")
 	c.fail(restore, "a restore command for service db that the cluster does not know")
 	restore.Restore.TrustsSnapshot = true

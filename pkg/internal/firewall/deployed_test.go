@@ -10,10 +10,11 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 	"github.com/corebox-os/corebox/pkg/internal/firewall"
 	"github.com/corebox-os/corebox/pkg/internal/firewall/rules"
+	"github.com/corebox-os/corebox/pkg/internal/testing/projecttest"
 )
 
 func publishing(ports string) project.Service {
-	return project.Service{Name: "web", Definition: map[string]json.RawMessage{"ports": []byte("[" + ports + "]")}}
+	return project.Service{Name: "web", Definition: project.NewDefinition(map[string]json.RawMessage{"ports": []byte("[" + ports + "]")})}
 }
 
 // assign does to the firewall what a group's trial does.
@@ -67,7 +68,7 @@ func TestDeployedPorts(t *testing.T) {
 	added, _ = foresee(publishing(`{"target": 90, "host_ip": "127.198.19.1"}`))
 	require.Empty(t, added)
 	onHost := publishing(`{"target": 90}, {"target": 91, "published": "1"}, {"target": 443}`)
-	onHost.Definition["network_mode"] = []byte(`"host"`)
+	projecttest.Set(&onHost, "network_mode", []byte(`"host"`))
 	added, warning = foresee(onHost)
 	require.Equal(t, []string{"allow tcp 90-91,443 from fd77::/64"}, added)
 	require.Empty(t, warning)

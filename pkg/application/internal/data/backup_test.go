@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"net"
 	"os"
@@ -109,7 +110,7 @@ func TestOnlyFilesThatAreGoneMayBeMissing(t *testing.T) {
 }
 
 func TestASnapshotOpensNoOtherRepository(t *testing.T) {
-	s := project.Service{Definition: spec.Object{"command": spec.Encode("of-the-service")}, Hidden: []string{"canary", "of-the-service"}}
+	s := project.Service{Definition: project.NewDefinition(map[string]json.RawMessage{"command": spec.Encode("of-the-service")}), Hidden: []string{"canary", "of-the-service"}}
 	s = withoutRepository(s.WithBackup(project.Backup{Repository: "rest:canary", Environment: map[string]string{"KEY": "canary"}, Dump: []string{"dump"}}))
 	require.NotContains(t, string(spec.Encode(s)), "canary")
 	require.Equal(t, []string{"of-the-service"}, s.Hidden)

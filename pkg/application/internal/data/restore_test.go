@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/binary"
+	"encoding/json"
 	"net"
 	"os"
 	"path"
@@ -25,6 +26,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/cluster/runs"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
 	"github.com/corebox-os/corebox/pkg/internal/testing/fsynctest"
+	"github.com/corebox-os/corebox/pkg/internal/testing/projecttest"
 )
 
 // A resticEngine runs an imitation of restic in each container. A restored directory has one file, with the snapshot's ID.
@@ -93,7 +95,7 @@ func newRepository(t *testing.T) (r *repository, e *resticEngine, dir string) {
 	o := e.operation(state.Journal{})
 	o.Docker = silentCli{boxd: e}
 	s := project.Service{Name: "db", Images: []project.Image{{}}, Data: []string{dir}}
-	s.Definition = spec.Object{"volumes": spec.Encode([]spec.VolumeEntry{{Type: "bind", Source: dir, Target: "/data"}})}
+	s.Definition = project.NewDefinition(map[string]json.RawMessage{"volumes": spec.Encode([]spec.VolumeEntry{{Type: "bind", Source: dir, Target: "/data"}})})
 	owner := transfer.Owner{Cluster: "ours", Group: "shop", Service: "db"}
 	return &repository{operation: o, Backup: &project.Backup{Repository: "rest:first"}, service: s, owner: owner}, e, dir
 }
@@ -133,7 +135,7 @@ func TestARestoreLeavesWhatItsServiceOnlyReads(t *testing.T) {
 	r, e, dir := newRepository(t)
 	fsynctest.Write(t, e.l.Path(), "disk/theirs/rows=theirs")
 	entries := []spec.VolumeEntry{{Type: "bind", Source: dir, Target: "/data"}, {Type: "bind", Source: e.l.Path("disk", "theirs"), Target: "/theirs", ReadOnly: true}}
-	r.service.Definition["volumes"] = spec.Encode(entries)
+	projecttest.Set(&r.service, "volumes", spec.Encode(entries))
 	e.snapshots[1].Paths = append(e.snapshots[1].Paths, transfer.FilesPath+"theirs")
 	arrivals, err := r.fetchRequested(t.Context(), transfer.Request{})
 	require.NoError(t, err)

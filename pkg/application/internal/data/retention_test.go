@@ -14,9 +14,9 @@ func TestOnlyTheDefaultKeepsTheLast48Hours(t *testing.T) {
 	forget := func(stored string, own map[string]int) string {
 		var setting project.ClusterBackup
 		require.NoError(t, json.Unmarshal([]byte(`{"keep": `+stored+`}`), &setting))
-		db := project.Service{Name: "db", Data: []string{"/srv/db"}, Definition: map[string]json.RawMessage{
+		db := project.Service{Name: "db", Data: []string{"/srv/db"}, Definition: project.NewDefinition(map[string]json.RawMessage{
 			"volumes": json.RawMessage(`[{"type": "bind", "source": "/srv/db", "target": "/data"}]`),
-		}}
+		})}
 		inherited := project.Inherit("shop", []project.Service{db.WithBackupOptions(project.BackupOptions{Keep: own})}, &setting)[0].Inherited
 
 		r, e, _ := newRepository(t)

@@ -12,6 +12,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/application/internal/spec"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
+	"github.com/corebox-os/corebox/pkg/internal/testing/projecttest"
 )
 
 func snapshotOn(day int, tags ...string) transfer.Snapshot {
@@ -60,13 +61,14 @@ func TestATrialGetsNothingOfTheNode(t *testing.T) {
 	u := setup{arrivals: []arrival{{location: location{Mount: transfer.Mount{Target: "/data"}}, staged: "/scratch"}}, isTrial: true, skipsInit: true, memory: 1000}
 	for _, u.hasData = range []bool{false, true} {
 		isolated, withheld := u.isolate(s, "shop")
-		delete(isolated.Definition, "labels")
+		keys := projecttest.Keys(isolated)
+		delete(keys, "labels")
 		require.Equal(t, "cap_add", withheld)
 		require.JSONEq(t, `{"image": "db", "network_mode": "none", "cpus": 1, "mem_limit": 1000, "pids_limit": 4096, "oom_score_adj": 1000,
 			"cap_add": ["CHOWN"], "security_opt": ["no-new-privileges:true"], "configs": [], "volumes": [
 			{"type": "tmpfs", "target": "/docker-entrypoint-initdb.d"},
 			{"type": "bind", "source": "/scratch", "target": "/data"},
 			{"type": "bind", "source": "./files/project/conf", "target": "/conf"},
-			{"type": "volume", "target": "/www"}]}`, string(spec.Encode(isolated.Definition)))
+			{"type": "volume", "target": "/www"}]}`, string(spec.Encode(keys)))
 	}
 }

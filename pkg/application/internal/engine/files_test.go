@@ -13,6 +13,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/application/internal/plan"
 	"github.com/corebox-os/corebox/pkg/application/internal/spec"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/internal/testing/projecttest"
 	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
@@ -181,7 +182,7 @@ func TestOwnersFollowTheProjectInPlace(t *testing.T) {
 	s := newSite(t)
 	ownedBy := func(uid int) spec.Service {
 		one := db("conf:/conf:ro", "conf/a=1", "data:/data")
-		one.Definition[project.OwnersKey] = spec.Encode(map[string]project.Owner{"project/conf/a": {UID: uid, GID: 7, Perm: 0o640}, "project/data": {UID: uid, GID: 7, Perm: 0o700}})
+		projecttest.Set(one.Service, project.OwnersKey, spec.Encode(map[string]project.Owner{"project/conf/a": {UID: uid, GID: 7, Perm: 0o640}, "project/data": {UID: uid, GID: 7, Perm: 0o700}}))
 		return spec.Decode(*one.Service)
 	}
 	stat := func(name string) *syscall.Stat_t {

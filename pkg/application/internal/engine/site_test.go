@@ -16,6 +16,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/application/internal/spec"
 	"github.com/corebox-os/corebox/pkg/application/internal/state"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/internal/testing/projecttest"
 )
 
 // A site is a node with a real disk and no engine. Its tests take files and mounts through observe, plan and delivery.
@@ -33,7 +34,7 @@ func newSite(t *testing.T) site {
 
 // db takes mounts as NAME:TARGET[:ro], and files as NAME=CONTENT, below the project directory.
 func db(words ...string) spec.Service {
-	s := spec.Service{Changed: true, Replicas: 1, Service: &project.Service{Name: "db", Definition: spec.Object{}, Resources: map[string]spec.Object{}}}
+	s := spec.Service{Changed: true, Replicas: 1, Service: &project.Service{Name: "db"}}
 	var entries []spec.VolumeEntry
 	for _, word := range words {
 		if name, content, isFile := strings.Cut(word, "="); isFile {
@@ -46,7 +47,7 @@ func db(words ...string) spec.Service {
 			s.Files = append(s.Files, project.File{Path: "project/" + parts[0], Mode: fs.ModeDir | 0o755})
 		}
 	}
-	s.Definition["volumes"] = spec.Encode(entries)
+	projecttest.Set(s.Service, "volumes", spec.Encode(entries))
 	return s
 }
 

@@ -55,7 +55,7 @@ func (o *operator) stopAndStartService(d definition) {
 		started.Services[i] = s
 		if s.Changed {
 			part := *s.Service
-			part.Definition = spec.Object{}
+			part.Definition = project.Definition{}
 			s.Service, s.Replicas = new(part.Stop()), 0
 		}
 		stopped.Services[i] = s

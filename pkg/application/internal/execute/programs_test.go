@@ -75,7 +75,7 @@ func (n *node) serviceOf(d definition) spec.Service {
 		Part:    id, Digest: fmt.Sprint(d.setting, d.source, d.order, d.duration, d.flaw), Image: spec.Image{Name: image, ID: image}, Replicas: d.replicas, Order: d.order,
 	}
 	if d.domain != "" {
-		s.Definition = map[string]json.RawMessage{project.RoutesKey: json.RawMessage(`[{"host": "` + d.domain + `"}]`)}
+		s.Definition = project.NewDefinition(map[string]json.RawMessage{project.RoutesKey: json.RawMessage(`[{"host": "` + d.domain + `"}]`)})
 	}
 	switch d.role {
 	case db, app:

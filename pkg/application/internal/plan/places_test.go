@@ -90,7 +90,6 @@ func TestWhoGetsNoAnonymousVolumeOfAnother(t *testing.T) {
 
 func TestAStoppedServiceKeepsItsContainers(t *testing.T) {
 	db := service("db", "/data=v")
-	db.Definition = spec.Object{}
 	stopped := db
 	stopped.Service, stopped.Replicas = new(db.Stop()), 0
 	f := trialOf(stopped)
@@ -116,7 +115,7 @@ func TestThePlanWarnsOfDataInAContainer(t *testing.T) {
 
 func TestAServiceThatHasLostItsDiskCanBeStoppedAndNotStarted(t *testing.T) {
 	db, web := service("db", "/data=/srv/disk/db"), service("web")
-	db.Definition, db.Digest, web.Definition, web.Digest = spec.Object{}, "db", spec.Object{}, "web"
+	db.Digest, web.Digest = "db", "web"
 	f := trialOf(db, web)
 	f.Record.NoteSettled(f.Request)
 	f.Record.Data["db"] = state.Data{Disks: map[string]string{"/srv/disk/db": "/srv/disk"}}

@@ -13,6 +13,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/application/internal/observe"
 	"github.com/corebox-os/corebox/pkg/application/internal/spec"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/internal/testing/projecttest"
 )
 
 // accept does what `group set` and one node do with a project, but for its images and containers.
@@ -25,7 +26,7 @@ func accept(t *testing.T, r *reader) error {
 	require.NoError(t, os.MkdirAll(l.PartPath(""), 0o700))
 	var a project.Assignment
 	for i, s := range loaded.Services {
-		s.Definition["image"] = json.RawMessage(`"pinned"`)
+		projecttest.Set(&s, "image", json.RawMessage(`"pinned"`))
 		plain, err := json.Marshal(s)
 		require.NoError(t, err)
 		packed := project.Pack(plain)

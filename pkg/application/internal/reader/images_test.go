@@ -21,6 +21,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/internal/testing/projecttest"
 )
 
 func TestThisHostsCopyDoesNotReplaceAnImageOfARegistry(t *testing.T) {
@@ -117,5 +118,5 @@ func TestAStorageLimitGetsNoWarning(t *testing.T) {
 	loaded, err := r.read(t.Context())
 	require.NoError(t, err)
 	require.Empty(t, r.warnings)
-	require.Contains(t, loaded.Services[0].Definition, "storage_opt")
+	require.Contains(t, projecttest.Keys(loaded.Services[0]), "storage_opt")
 }

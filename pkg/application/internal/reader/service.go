@@ -164,17 +164,18 @@ func (d *draft) encode() error {
 	if err := yaml.Unmarshal(text, &model); err != nil {
 		return err
 	}
-	d.Definition, err = encodeEach(model.Services[d.Name])
+	keys, err := encodeEach(model.Services[d.Name])
 	if err != nil {
 		return err
 	}
-	d.Resources = map[string]map[string]json.RawMessage{}
+	kinds := map[string]map[string]json.RawMessage{}
 	for kind, all := range map[string]map[string]any{"networks": model.Networks, "volumes": model.Volumes, "configs": model.Configs, "secrets": model.Secrets} {
-		d.Resources[kind], err = encodeEach(all)
+		kinds[kind], err = encodeEach(all)
 		if err != nil {
 			return err
 		}
 	}
+	d.Definition, d.Resources = project.NewDefinition(keys), project.NewResources(kinds)
 	d.Service = d.WithTasks(d.tasks) // BEFORE findHidden
 	d.findHidden()
 	if len(d.routes) > 0 { // AFTER findHidden, because a name with a certificate is public

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/internal/testing/projecttest"
 )
 
 func readSite(t *testing.T, keys string) (project.Service, error) {
@@ -101,6 +102,6 @@ func TestAnOverrideDropsWhatOnlyOneApplicationCanHave(t *testing.T) {
 	routes := web.Routes()
 	require.Len(t, routes, 1)
 	require.Equal(t, "b.example", routes[0].Host)
-	require.NotContains(t, web.Definition, "container_name")
-	require.NotContains(t, string(web.Definition["ports"]), "5432")
+	require.NotContains(t, projecttest.Keys(web), "container_name")
+	require.NotContains(t, string(projecttest.Keys(web)["ports"]), "5432")
 }

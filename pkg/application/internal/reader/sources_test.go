@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/internal/testing/projecttest"
 )
 
 // inProject makes a directory with some files the working directory.
@@ -72,7 +73,7 @@ func TestAPipeIsReadOnce(t *testing.T) {
 		require.NoError(t, <-written)
 		require.Contains(t, fmt.Sprint(err), want)
 		for _, s := range loaded.Services {
-			require.JSONEq(t, `{"TAG": "piped"}`, string(s.Definition["environment"]))
+			require.JSONEq(t, `{"TAG": "piped"}`, string(projecttest.Keys(s)["environment"]))
 		}
 	}
 }
@@ -120,8 +121,8 @@ services:
 		"web.labels":  "own=file\nother=file",
 	})
 	require.NoError(t, err)
-	require.JSONEq(t, `{"OWN": "written", "PASSED": "project", "BOTH": "shell", "A": "2", "B": "1-written-project", "RAW": "\"a$b\""}`, string(services["web"].Definition["environment"]))
-	require.JSONEq(t, `{"own": "written", "other": "file"}`, string(services["web"].Definition["labels"]))
+	require.JSONEq(t, `{"OWN": "written", "PASSED": "project", "BOTH": "shell", "A": "2", "B": "1-written-project", "RAW": "\"a$b\""}`, string(projecttest.Keys(services["web"])["environment"]))
+	require.JSONEq(t, `{"own": "written", "other": "file"}`, string(projecttest.Keys(services["web"])["labels"]))
 	for want, files := range map[string]map[string]string{
 		"web.env: no such file":                {},
 		"web.env: the value of A is not UTF-8": {"web.env": "A=caf\xe9"},

@@ -21,7 +21,7 @@ func TestABackupIsNotOverstated(t *testing.T) {
 	record.SetData("/srv/first", []string{"uploads", "the volume at /data of db", "/etc/keys"})
 	var a Application
 	backsUpTo := func(repository string) {
-		db := project.Service{Name: "db", Data: []string{"uploads", "cache", "the volume at /data of db"}, Definition: map[string]json.RawMessage{}}
+		db := project.Service{Name: "db", Data: []string{"uploads", "cache", "the volume at /data of db"}}
 		db = db.WithBackup(project.Backup{Repository: repository, Schedule: "daily", Dump: []string{"dump"}})
 		a = Application{Services: []Service{{Name: "db", State: judge.Stopped, saved: catalog.ReportOf(db, record)}}}
 	}
@@ -48,7 +48,7 @@ func TestABackupIsNotOverstated(t *testing.T) {
 
 func TestATrialVouchesOnlyForItsOwnSnapshot(t *testing.T) {
 	at := time.Unix(1e9, 0)
-	db := project.Service{Name: "db", Data: []string{"rows"}, Definition: map[string]json.RawMessage{}}.WithBackup(project.Backup{Repository: "/srv"})
+	db := project.Service{Name: "db", Data: []string{"rows"}}.WithBackup(project.Backup{Repository: "/srv"})
 	const earlier = ", not proved; the last trial was of an earlier snapshot, on 2001-09-09 01:46 UTC"
 	for sinceTrial, want := range map[time.Duration]string{
 		-time.Hour:  "2001-09-09 01:46 UTC, restored on trial",

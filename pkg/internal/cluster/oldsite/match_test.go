@@ -11,6 +11,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
+	"github.com/corebox-os/corebox/pkg/internal/testing/projecttest"
 )
 
 // old takes mounts as SOURCE:TARGET[:ro]. A source without a slash is a volume, and an empty one is anonymous.
@@ -32,7 +33,7 @@ func old(service string, mounts ...string) Container {
 
 // wanted takes mounts as old does. A relative source with an extension is a file of the project.
 func wanted(name string, mounts ...string) project.Service {
-	s := project.Service{Name: name, Definition: map[string]json.RawMessage{}, Resources: map[string]map[string]json.RawMessage{"volumes": {}}}
+	s := project.Service{Name: name}
 	var volumes []map[string]string
 	for _, text := range mounts {
 		fields := strings.Split(text, ":")
@@ -43,7 +44,7 @@ func wanted(name string, mounts ...string) project.Service {
 			kind, data = "volume", project.AnonymousVolume(name, fields[1])
 		case !strings.Contains(source, "/"):
 			kind, data = "volume", "the volume "+source
-			s.Resources["volumes"][source] = fmt.Appendf(nil, `{"name": %q, "driver_opts": {"type": %[1]q}}`, source)
+			projecttest.SetVolume(&s, source, fmt.Appendf(nil, `{"name": %q, "driver_opts": {"type": %[1]q}}`, source))
 		case strings.HasPrefix(source, "./"):
 			source = "./" + project.FilesDir + "/project" + source[1:]
 		}
@@ -56,7 +57,8 @@ func wanted(name string, mounts ...string) project.Service {
 		}
 		volumes = append(volumes, map[string]string{"type": kind, "source": source, "target": fields[1]})
 	}
-	s.Definition["volumes"], _ = json.Marshal(volumes) // strings always encode
+	text, _ := json.Marshal(volumes) // strings always encode
+	projecttest.Set(&s, "volumes", text)
 	return s
 }
 

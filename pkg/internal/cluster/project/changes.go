@@ -3,7 +3,9 @@ package project
 import "fmt"
 
 // ChangedKeys returns the sorted keys in which the Definitions of two services differ.
-func ChangedKeys(old, now Service) []string { return changedKeys(old.Definition, now.Definition) }
+func ChangedKeys(old, now Service) []string {
+	return changedKeys(old.Definition.keys, now.Definition.keys)
+}
 
 // ChangedVariables returns the sorted names in which the environments of two services differ.
 func ChangedVariables(old, now Service) []string {
@@ -13,7 +15,7 @@ func ChangedVariables(old, now Service) []string {
 // ChangedResources returns KIND.KEY for each network, volume, config and secret in which two services differ.
 func ChangedResources(old, now Service) (names []string) {
 	for _, kind := range []string{"networks", "volumes", "configs", "secrets"} {
-		for _, key := range changedKeys(old.Resources[kind], now.Resources[kind]) {
+		for _, key := range changedKeys(old.Resources.kinds[kind], now.Resources.kinds[kind]) {
 			names = append(names, kind+"."+key)
 		}
 	}

@@ -34,9 +34,9 @@ func (s Service) Isolated(mounts []VolumeEntry, labels map[string]string) Servic
 		}
 	}
 	s.Lock, s.Completes = nil, false
-	s.Resources = maps.Clone(s.Resources)
-	delete(s.Resources, "networks")
-	delete(s.Resources, "volumes")
+	s.Resources.kinds = maps.Clone(s.Resources.kinds)
+	delete(s.Resources.kinds, "networks")
+	delete(s.Resources.kinds, "volumes")
 	s = s.WithVolumeEntries(mounts)
 	s = s.with("network_mode", encode("none"))
 	return s.with("labels", encode(labels))
@@ -46,7 +46,7 @@ func (s Service) Isolated(mounts []VolumeEntry, labels map[string]string) Servic
 // the first key that the service has lost and may need, or "". It comes BEFORE Isolated, whose keys it would remove.
 func (s Service) Confined(memory int64) (_ Service, withheld string) {
 	s = s.Start()
-	for _, key := range slices.Sorted(maps.Keys(s.Definition)) {
+	for _, key := range slices.Sorted(maps.Keys(s.Definition.keys)) {
 		isWithheld := hasWord(privileges, key)
 		switch {
 		case key == "cap_add", key == "security_opt":

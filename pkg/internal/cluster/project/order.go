@@ -1,7 +1,6 @@
 package project
 
 import (
-	"encoding/json"
 	"maps"
 	"path"
 	"strings"
@@ -15,11 +14,7 @@ type UpdateConfig struct {
 
 // UpdateConfig returns the zero value for a service without one.
 func (s Service) UpdateConfig() UpdateConfig {
-	var deploy struct {
-		Update UpdateConfig `json:"update_config"`
-	}
-	_ = json.Unmarshal(s.Definition["deploy"], &deploy) // most have none
-	return deploy.Update
+	return field[UpdateConfig](get[object](s, "deploy"), "update_config")
 }
 
 // StartFirst is the order in which a new container starts before the old one stops.

@@ -35,21 +35,17 @@ type Outline struct {
 
 // Outlined returns a service without its variables, and with the SHA-256 of each file in the place of its content.
 func (s Service) Outlined() Service {
-	outline := Service{Name: s.Name, Images: s.Images, Once: s.Once, Completes: s.Completes, PerNode: s.PerNode, Lock: s.Lock, Definition: map[string]json.RawMessage{}}
-	outline.Resources = map[string]map[string]json.RawMessage{"networks": s.Resources["networks"], "volumes": s.Resources["volumes"]}
-	for _, key := range []string{
+	outline := Service{Name: s.Name, Images: s.Images, Once: s.Once, Completes: s.Completes, PerNode: s.PerNode, Lock: s.Lock}
+	outline.Resources.kinds = map[string]object{"networks": s.Resources.kinds["networks"], "volumes": s.Resources.kinds["volumes"]}
+	outline = outline.keysFrom(s,
 		"container_name", "depends_on", "deploy", "devices", "image", "ipc", "mac_address", "network_mode", "networks", "pid", "ports", "scale",
 		"stop_grace_period", "tmpfs", "volumes", "volumes_from",
-	} {
-		if value, given := s.Definition[key]; given {
-			outline.Definition[key] = value
-		}
-	}
+	)
 	if s.IsStopped() {
-		outline.Definition[stoppedKey] = json.RawMessage("{}") // the real one has the password of the backups
+		outline = outline.with(stoppedKey, json.RawMessage("{}")) // the real value has the password of the backups
 	}
+	outline = outline.with(summaryKey, encode(s.Summary()))
 	outline.Data = s.Data
-	outline.Definition[summaryKey], _ = json.Marshal(s.Summary()) // no field can fail
 	outline.Files = s.Sums()
 	return outline
 }
@@ -107,9 +103,7 @@ func IsScratchPath(name string) bool {
 
 // StopGrace returns how long the containers of a service may take to stop.
 func (s Service) StopGrace() time.Duration {
-	var text string
-	_ = json.Unmarshal(s.Definition["stop_grace_period"], &text) // most have none
-	grace, err := time.ParseDuration(text)
+	grace, err := time.ParseDuration(get[string](s, "stop_grace_period"))
 	if err != nil {
 		return 10 * time.Second // Docker's default
 	}
@@ -119,11 +113,11 @@ func (s Service) StopGrace() time.Duration {
 // Scale returns the number of a service's containers on each of its nodes.
 func (s Service) Scale() int {
 	var deploy struct{ Replicas *int }
-	_ = json.Unmarshal(s.Definition["deploy"], &deploy) // most have none
+	_ = json.Unmarshal(s.Definition.keys["deploy"], &deploy) // most have none
 	scale := 1
 	if deploy.Replicas != nil {
 		scale = *deploy.Replicas
 	}
-	_ = json.Unmarshal(s.Definition["scale"], &scale) // likewise
+	_ = json.Unmarshal(s.Definition.keys["scale"], &scale) // likewise
 	return scale
 }

@@ -90,16 +90,14 @@ func decodeStrictly[T Manifest | Service](r io.Reader, into *T) error {
 
 // A Service is the part that a node needs to run one service.
 type Service struct {
-	Name string `json:"name"`
-	// Definition is the service as `docker compose config` prints it, by key. Resources has the
-	// networks, volumes, configs and secrets that it uses, by kind and name.
-	Definition  map[string]json.RawMessage            `json:"definition"`
-	Resources   map[string]map[string]json.RawMessage `json:"resources,omitempty"`
-	Variables   map[string]string                     `json:"variables,omitempty"` // that its secrets are read from
-	Files       []File                                `json:"files,omitempty"`
-	Archive     *Archive                              `json:"archive,omitempty"`
-	WasArchived bool                                  `json:"-"` // a node has taken its Files from one
-	Images      []Image                               `json:"images,omitempty"`
+	Name        string            `json:"name"`
+	Definition  Definition        `json:"definition"`
+	Resources   Resources         `json:"resources,omitzero"`
+	Variables   map[string]string `json:"variables,omitempty"` // that its secrets are read from
+	Files       []File            `json:"files,omitempty"`
+	Archive     *Archive          `json:"archive,omitempty"`
+	WasArchived bool              `json:"-"` // a node has taken its Files from one
+	Images      []Image           `json:"images,omitempty"`
 	// Hidden are the values that came from the environment, .env and env_file.
 	Hidden []string `json:"hidden,omitempty"`
 	// Secrets are the names of the cluster's secrets, by their keys in the Compose file.

@@ -22,7 +22,7 @@ func Render(group, secretsDir, document string, services []Service, balanced []s
 	model := map[string]object{"services": {}, "networks": {}, "volumes": {}, "configs": {}, "secrets": {}}
 	// The first services belong to the newer revision, whose resources win.
 	for _, s := range slices.Backward(services) {
-		for kind, resources := range s.Resources {
+		for kind, resources := range s.Resources.kinds {
 			maps.Copy(model[kind], resources)
 		}
 		for key, name := range s.Secrets {
@@ -56,11 +56,11 @@ func asYAML(text []byte) []byte {
 
 // contents returns the contents of a service's files, secrets and configs.
 func (s Service) contents() []byte {
-	return slices.Concat(encode(s.Files), encode(s.Variables), encode(s.Secrets), encode(s.Resources["configs"]))
+	return slices.Concat(encode(s.Files), encode(s.Variables), encode(s.Secrets), encode(s.Resources.kinds["configs"]))
 }
 
 func (s Service) rendered(group, document string, all []Service, isBalanced bool) object {
-	d := maps.Clone(s.Definition)
+	d := maps.Clone(s.Definition.keys)
 	find := func(name string) int { return slices.IndexFunc(all, func(o Service) bool { return o.Name == name }) }
 	inputs := sha256.New()
 	inputs.Write(s.contents())
@@ -115,7 +115,7 @@ func (s Service) rendered(group, document string, all []Service, isBalanced bool
 
 // aliasedNetworks adds the aliases by which boxd's DNS finds the group's services on other nodes.
 func (s Service) aliasedNetworks(group string, isBalanced bool) map[string]object {
-	networks := field[map[string]object](s.Definition, "networks")
+	networks := get[map[string]object](s, "networks")
 	for name, settings := range networks {
 		if settings == nil {
 			settings = object{}
@@ -136,10 +136,10 @@ func (s Service) aliasedNetworks(group string, isBalanced bool) map[string]objec
 type Mapping = map[string]any
 
 // NetworkMappings returns the service's networks by their keys in the Compose file.
-func (s Service) NetworkMappings() map[string]Mapping { return mappings(s.Resources["networks"]) }
+func (s Service) NetworkMappings() map[string]Mapping { return mappings(s.Resources.kinds["networks"]) }
 
 // VolumeMappings returns the service's volumes by their keys in the Compose file.
-func (s Service) VolumeMappings() map[string]Mapping { return mappings(s.Resources["volumes"]) }
+func (s Service) VolumeMappings() map[string]Mapping { return mappings(s.Resources.kinds["volumes"]) }
 
 func mappings(resources object) map[string]Mapping {
 	all := map[string]Mapping{}

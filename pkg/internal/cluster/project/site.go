@@ -151,7 +151,7 @@ func EncodeRoutes(routes []Route, password string) json.RawMessage {
 // Password returns that of the service's sites, or "" if they have none or a secret has it.
 func (s Service) Password() string {
 	var all []privateRoute
-	if json.Unmarshal(s.Definition[RoutesKey], &all) != nil || len(all) == 0 {
+	if json.Unmarshal(s.Definition.keys[RoutesKey], &all) != nil || len(all) == 0 {
 		return ""
 	}
 	return string(all[0].Password)

@@ -66,15 +66,14 @@ type Summary struct {
 
 // Summary is the same for a service and for its outline.
 func (s Service) Summary() (summary Summary) {
-	if json.Unmarshal(s.Definition[summaryKey], &summary) == nil {
+	if json.Unmarshal(s.Definition.keys[summaryKey], &summary) == nil {
 		return summary
 	}
-	definition := maps.Clone(s.Definition)
+	definition := maps.Clone(s.Definition.keys)
 	for _, key := range []string{"depends_on", "deploy", "image", "scale", TasksKey, OwnersKey, stoppedKey, RoutesKey, AutoUpdateKey} {
 		delete(definition, key)
 	}
-	var deploy map[string]json.RawMessage
-	_ = json.Unmarshal(s.Definition["deploy"], &deploy) // most have none
+	deploy := get[object](s, "deploy")
 	delete(deploy, "placement")
 	delete(deploy, "replicas")
 	lock := ""
@@ -82,23 +81,23 @@ func (s Service) Summary() (summary Summary) {
 		lock = started.Lock.Name
 	}
 	sum := sha256.New()
-	inputs := Service{Definition: definition, Resources: s.Resources, Variables: s.Variables, Files: s.Sums(), Secrets: s.Secrets, Completes: s.Completes}
+	inputs := Service{Definition: Definition{definition}, Resources: s.Resources, Variables: s.Variables, Files: s.Sums(), Secrets: s.Secrets, Completes: s.Completes}
 	_ = json.NewEncoder(sum).Encode([]any{inputs, deploy, lock}) // it was JSON before
 	settings := sha256.New()
 	for _, key := range []string{"working_dir", "user", "configs"} {
-		settings.Write(s.Definition[key])
+		settings.Write(s.Definition.keys[key])
 	}
-	_ = json.NewEncoder(settings).Encode([]any{inputs.Files, s.Resources["configs"]}) // likewise
-	command := sha256.Sum256(slices.Concat(s.Definition["entrypoint"], s.Definition["command"]))
+	_ = json.NewEncoder(settings).Encode([]any{inputs.Files, s.Resources.kinds["configs"]}) // likewise
+	command := sha256.Sum256(slices.Concat(s.Definition.keys["entrypoint"], s.Definition.keys["command"]))
 	return Summary{
 		Digest: fmt.Sprintf("%.16x", sum.Sum(nil)), Settings: fmt.Sprintf("%.16x", settings.Sum(nil)),
 		Command:      fmt.Sprintf("%.2x", command), // so short that it gives no password away
-		NamedTargets: s.namedTargets(), Healthcheck: s.Definition["healthcheck"] != nil,
+		NamedTargets: s.namedTargets(), Healthcheck: s.HasHealthcheck(),
 	}
 }
 
 func (s Service) namedTargets() string {
-	text := slices.Concat(s.Definition["command"], s.Definition["entrypoint"], s.Definition["environment"])
+	text := slices.Concat(s.Definition.keys["command"], s.Definition.keys["entrypoint"], s.Definition.keys["environment"])
 	var named []string
 	for _, m := range s.VolumeEntries() {
 		target := path.Clean(m.Target)

@@ -26,7 +26,7 @@ func (s Service) Stop() Service {
 	if s.IsStopped() || s.Once {
 		return s
 	}
-	before := beforeStop{Keys: maps.Clone(s.Definition), Lock: s.Lock}
+	before := beforeStop{Keys: maps.Clone(s.Definition.keys), Lock: s.Lock}
 	maps.DeleteFunc(before.Keys, func(key string, _ json.RawMessage) bool { return !slices.Contains(keysOfStop(), key) })
 	s = s.WithScale(0)
 	s.Lock = nil
@@ -41,12 +41,12 @@ func (s Service) Stop() Service {
 // Start undoes Stop exactly.
 func (s Service) Start() Service {
 	var before beforeStop
-	if json.Unmarshal(s.Definition[stoppedKey], &before) != nil { // it is not stopped
+	if json.Unmarshal(s.Definition.keys[stoppedKey], &before) != nil { // it is not stopped
 		return s
 	}
 	s = s.without(append(keysOfStop(), stoppedKey)...)
 	s.Lock = before.Lock
-	maps.Copy(s.Definition, before.Keys)
+	maps.Copy(s.Definition.keys, before.Keys)
 	return s
 }
 

@@ -42,7 +42,7 @@ func (s Service) WhyNewImageIsIrreversible(group string, all []Service) string {
 	for range all { // no chain is longer
 		for _, other := range all {
 			if _, isNeeded := dependencies[other.Name]; isNeeded {
-				_ = json.Unmarshal(other.Definition["depends_on"], &dependencies) // which adds to them, if it has some
+				_ = json.Unmarshal(other.Definition.keys["depends_on"], &dependencies) // which adds to them, if it has some
 			}
 		}
 	}

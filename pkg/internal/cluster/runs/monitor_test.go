@@ -33,7 +33,7 @@ func TestAStoppedServiceHasNoTimerToMiss(t *testing.T) {
 		write(l.PartPath(part), project.Pack(text))
 		write(filepath.Join(l.Root, project.AssignmentPath(l.Group)), []byte(`{"services": [{"name": "db", "part": "`+part+`"}]}`))
 	}
-	db := project.Service{Name: "db", Definition: map[string]json.RawMessage{project.TasksKey: json.RawMessage(`{"backup": {"schedule": "daily"}}`)}}
+	db := project.Service{Name: "db", Definition: project.NewDefinition(map[string]json.RawMessage{project.TasksKey: json.RawMessage(`{"backup": {"schedule": "daily"}}`)})}
 	m := Monitor{Root: l.Root, Store: emptyStore{}}
 
 	assign("running", db)

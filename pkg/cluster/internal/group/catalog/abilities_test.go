@@ -12,7 +12,7 @@ import (
 
 func TestANodeGetsNoSettingThatItWouldIgnore(t *testing.T) {
 	private := project.Service{Name: "db", Claims: []string{"port 5432/tcp on 127.198.19.1"}}
-	startsFirst := project.Service{Name: "web", Definition: map[string]json.RawMessage{"deploy": []byte(`{"update_config": {"order": "start-first"}}`)}}
+	startsFirst := project.Service{Name: "web", Definition: project.NewDefinition(map[string]json.RawMessage{"deploy": []byte(`{"update_config": {"order": "start-first"}}`)})}
 	f := newFleet(t, 0)
 	f.put(layout.Nodes+"n1", `{"name":"n1","address":"fd00::1"}`)
 	f.put(layout.Live+"n1", `{"compose":1}`)

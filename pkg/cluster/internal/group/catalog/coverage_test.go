@@ -12,7 +12,7 @@ import (
 func TestCoverageSaysWhyDataIsNotSaved(t *testing.T) {
 	const mounts = `[{"type": "bind", "source": "./` + project.FilesDir + `/project/config.json", "target": "/config.json"},
 		{"type": "bind", "source": "/usr/local/shop", "target": "/shop"}, {"type": "bind", "source": "/var/log", "target": "/log"}]`
-	web := project.Service{Name: "web", Definition: map[string]json.RawMessage{"volumes": json.RawMessage(mounts)}}
+	web := project.Service{Name: "web", Definition: project.NewDefinition(map[string]json.RawMessage{"volumes": json.RawMessage(mounts)})}
 	withData := web
 	withData.Data = []string{"/mnt/nas"}
 	var found []project.Stored

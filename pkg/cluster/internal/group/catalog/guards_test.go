@@ -26,7 +26,7 @@ func TestPlaceRefusesWhatANodeCouldNotRun(t *testing.T) {
 	f.put(layout.Live+"n1", `{"compose":1}`)
 	require.ErrorContains(t, f.setProject(project.Service{Name: "web", RegistryAuth: "login"}), "needs the secret login")
 	job := map[string]json.RawMessage{project.TasksKey: []byte(`{"job": {"schedule": "daily", "lock": "shop-report"}}`)}
-	require.ErrorContains(t, f.setProject(project.Service{Name: "report", Definition: job}), "needs release 0.5.0")
+	require.ErrorContains(t, f.setProject(project.Service{Name: "report", Definition: project.NewDefinition(job)}), "needs release 0.5.0")
 	require.NoError(t, f.setProject(project.Service{Name: "old", Lock: &project.Lock{Name: "shop-old"}}))
 	require.ErrorContains(t, f.setProject(project.Service{Name: "new", Lock: &project.Lock{Name: "shop-new"}}), "could run twice")
 }
@@ -121,7 +121,7 @@ func TestAServiceLeavesNoFileOnANodeThatCannotBeAsked(t *testing.T) {
 		f.put(layout.Nodes+"n1", `{"name":"n1","labels":{"site":"a"}}`)
 		f.put(layout.Nodes+"n2", `{"name":"n2","labels":{"site":"b"}}`)
 		mounts := fmt.Appendf(nil, `[{"type":"bind","source":"./files/project/app.ini","read_only":%t}]`, readOnly)
-		require.NoError(t, f.setProject(project.Service{Name: "web", Definition: map[string]json.RawMessage{"volumes": mounts}}))
+		require.NoError(t, f.setProject(project.Service{Name: "web", Definition: project.NewDefinition(map[string]json.RawMessage{"volumes": mounts})}))
 		c := f.open()
 		before := c.InEffect("shop")
 		text, err := c.Document(t.Context(), "shop", before)

@@ -19,7 +19,7 @@ import (
 
 func siteWith(settings project.SiteSettings, password string) project.Service {
 	routes := []project.Route{project.Route{Host: "shop.test", Service: "web"}.With(settings)}
-	return project.Service{Name: "web", Definition: map[string]json.RawMessage{project.RoutesKey: project.EncodeRoutes(routes, password)}}
+	return project.Service{Name: "web", Definition: project.NewDefinition(map[string]json.RawMessage{project.RoutesKey: project.EncodeRoutes(routes, password)})}
 }
 
 func (f *fleet) addProxyNode(name string, ability int) {

@@ -19,7 +19,7 @@ func TestLabelsThatTakeAServiceFromItsFilesWarn(t *testing.T) {
 		f.put(layout.Nodes+"n1", `{"name":"n1","labels":{"site":"a"}}`)
 		f.put(layout.Nodes+"n2", `{"name":"n2","labels":{"site":"b"}}`)
 		mounts := fmt.Appendf(nil, `[{"type":"bind","source":"./files/project/app.ini","read_only":%t}]`, readOnly)
-		require.NoError(t, f.setProject(project.Service{Name: "web", Definition: map[string]json.RawMessage{"volumes": mounts}}))
+		require.NoError(t, f.setProject(project.Service{Name: "web", Definition: project.NewDefinition(map[string]json.RawMessage{"volumes": mounts})}))
 		c := f.open()
 		selector, err := rollout.ParseSelector("site=a")
 		require.NoError(t, err)

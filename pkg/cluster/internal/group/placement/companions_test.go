@@ -17,7 +17,7 @@ import (
 
 func mounting(name, source string, data ...string) project.Service {
 	mounts := fmt.Appendf(nil, `[{"type": "bind", "source": %q}]`, source)
-	return project.Service{Name: name, Data: data, Definition: map[string]json.RawMessage{"volumes": mounts}}
+	return project.Service{Name: name, Data: data, Definition: project.NewDefinition(map[string]json.RawMessage{"volumes": mounts})}
 }
 
 // next returns the request that follows a placed one, on some nodes.
@@ -127,7 +127,7 @@ func TestAMovedTagOnDataIsSaid(t *testing.T) {
 
 func TestAPrivatePortThatIsTakenGetsADetourAndKeepsIt(t *testing.T) {
 	ports := `[{"host_ip": "127.198.19.1", "target": 5432, "published": "5432", "protocol": "tcp"}]`
-	db := project.Service{Name: "db", Claims: []string{project.PrivateClaim(5432, "tcp")}, Definition: map[string]json.RawMessage{"ports": []byte(ports)}}
+	db := project.Service{Name: "db", Claims: []string{project.PrivateClaim(5432, "tcp")}, Definition: project.NewDefinition(map[string]json.RawMessage{"ports": []byte(ports)})}
 	p := Request{}.next("n1", db)
 	require.Empty(t, p.Detours(map[string][]string{"n2": db.Claims}))
 	taken := map[string][]string{"n1": db.Claims, "n2": {"port 28000/tcp"}}

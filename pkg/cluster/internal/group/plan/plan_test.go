@@ -13,6 +13,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/cluster/advice"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
+	"github.com/corebox-os/corebox/pkg/internal/testing/projecttest"
 )
 
 const (
@@ -23,10 +24,10 @@ const (
 // service returns one on the node n1. Each pair is a key of its definition, and that key's value as JSON.
 func service(name, image string, pairs ...string) Service {
 	s := Service{Nodes: []string{"n1"}}
-	s.Name, s.Definition = name, map[string]json.RawMessage{"image": json.RawMessage(strconv.Quote(image))}
+	s.Name, s.Definition = name, project.NewDefinition(map[string]json.RawMessage{"image": json.RawMessage(strconv.Quote(image))})
 	s.Images = []project.Image{{Name: name + ":" + image, Pinned: name + "@sha256:" + image}}
 	for pair := range slices.Chunk(pairs, 2) {
-		s.Definition[pair[0]] = json.RawMessage(pair[1])
+		projecttest.Set(&s.Service, pair[0], json.RawMessage(pair[1]))
 	}
 	return s
 }

@@ -58,7 +58,7 @@ func differences(a, b project.Service) (keys []string) {
 // belongings encodes what a service has beside its keys and its images.
 func belongings(s project.Service) []byte {
 	s.Files = s.Sums()
-	s.Definition, s.Images, s.Hidden, s.Archive = nil, nil, nil, nil
+	s.Definition, s.Images, s.Hidden, s.Archive = project.Definition{}, nil, nil, nil
 	text, _ := json.Marshal(s) // it was JSON before
 	return text
 }
