@@ -1,8 +1,9 @@
 //go:build !client
 
-// Package application is the side of Compose groups that links Compose: it reads a project where
-// `nodectl group set` runs, and runs it on the nodes. It is a process of its own, so that nodectl and
-// noded do not initialise Compose. Package cluster/group stores and rolls out what it reads.
+// Package application is the helper process, the only code that links Compose. On the workstation it reads a project for
+// appctl and `nodectl group set`. On a node it runs projects and their backups, for noded and for timers. Its callers start
+// it through package project, so that they need not initialise Compose. The client for macOS and Windows reads projects
+// in its own process; see Link. Package cluster/group stores and rolls out what was read.
 package application
 
 import (

@@ -37,7 +37,7 @@ type archivist struct {
 	*node
 	dir       string // of the repository
 	restic    string // begins a command of plain restic
-	settings  string // begin those of the backups
+	settings  string // begin the settings of the backups
 	random    *rand.Rand
 	want      sight
 	displaced *sight
@@ -94,7 +94,7 @@ func (a *archivist) listed() []string {
 	return regexp.MustCompile(`(?m)^[0-9a-f]{8}\b`).FindAllString(a.sh(a.restic+"snapshots --no-lock --compact"), -1)
 }
 
-// save runs a command that takes a backup. One that fails may leave a snapshot too.
+// save runs a command that takes a backup. A command that fails may leave a snapshot too.
 func (a *archivist) save(script string) bool {
 	hasSucceeded := a.attempt(script, a.isDamaged)
 	ids := a.listed()

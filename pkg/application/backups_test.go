@@ -40,13 +40,13 @@ func newVault(t *testing.T) *vault {
 	need.Root(t)
 	prefix, err := installRestic()
 	require.NoError(t, err)
-	dir, err := os.MkdirTemp("/srv", "repositories") // one below /tmp is refused
+	dir, err := os.MkdirTemp("/srv", "repositories") // a repository below /tmp is refused
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, os.RemoveAll(dir)) })
 	return &vault{t, dir, strings.TrimSpace(string(prefix)) + "/bin/restic"}
 }
 
-// newLab returns one whose registry has restic, with some further programs of the host.
+// newLab returns a lab whose registry has restic, with some further programs of the host.
 func (v *vault) newLab(programs ...string) *lab {
 	l := newLab(v.t, "role=shop")
 	l.first.pushPrograms("restic:1", "cp "+v.restic+" bin", "", append(programs, "/usr/bin/env")...) // which brings the dynamic loader

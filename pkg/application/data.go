@@ -15,7 +15,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
-// addDataVerbs adds those that move, back up and restore data, and that of the timers.
+// addDataVerbs adds the verbs that move, back up and restore data, and the verb that the timers run.
 func addDataVerbs(add func(string, cobra.PositionalArgs, func(context.Context, []string) error), node data.Node) {
 	add(project.CleanUpVerb, cobra.ExactArgs(1), func(ctx context.Context, args []string) error { return node.CleanUp(ctx, args[0]) })
 	add(project.ScheduledVerb, cobra.ExactArgs(2), func(ctx context.Context, args []string) error {

@@ -15,7 +15,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
-// A dbms is Debian's build of one, in an image that sets it up as the official one does.
+// A dbms is Debian's build of a database server, in an image that sets it up as the official image does.
 type dbms struct {
 	heading, volume, environment, options string
 	paths                                 []string
@@ -70,7 +70,7 @@ func fromManual(t *testing.T, pattern string) string {
 	return string(match[1])
 }
 
-// recipeOf060 returns one from the manual of release 0.6.0, which its users still have in their files.
+// recipeOf060 returns a recipe from the manual of release 0.6.0, which its users still have in their files.
 func recipeOf060(t *testing.T, heading string) string {
 	text, err := os.ReadFile("testdata/backups/" + strings.ToLower(heading) + ".yaml")
 	require.NoError(t, err)

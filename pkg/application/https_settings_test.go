@@ -25,7 +25,7 @@ func (w *internet) curl(host, path, options string) string {
 	return "curl -sik --max-time 3 --resolve " + host + ":443:" + w.proxies[0].Address.String() + " " + options + " 'https://" + host + path + "'"
 }
 
-// withoutLeaks fails if a visitor without a password gets a page of shop.test from any version but the public one.
+// withoutLeaks fails if a visitor without a password gets a page of shop.test from any version but the public version.
 func (w *internet) withoutLeaks(public string, work func()) {
 	ctx, stop := context.WithCancel(w.t.Context())
 	var visitors sync.WaitGroup

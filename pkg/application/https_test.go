@@ -33,7 +33,7 @@ type internet struct {
 	proxies []*node
 	roots   *x509.CertPool
 	pebble  *exec.Cmd
-	clock   func() time.Time // of the clients, if it is not the real one
+	clock   func() time.Time // of the clients, if it is not the real clock
 }
 
 func newInternet(t *testing.T, proxies int) *internet {

@@ -73,7 +73,7 @@ func TestNoServiceStartsWithoutItsData(t *testing.T) {
 	n.refuses(set+"--empty-volumes db", "cannot start")
 	n.await("A B C", "box exec shop-db-1 cat /moved/sub/rows /b/rows /own/rows")
 
-	// What one has written stays live.
+	// What a revision has written stays live.
 	set = n.deploy("shop", "services: {db: {<<: *app, command: [sh, -c, 'echo D >/b/rows; exit 1'], volumes: [va:/moved, vd:/b, /own]}}\nvolumes: {va: , vd: }")
 	n.refuses(set+"--empty-volumes db --settle 5s", "has exited with code 1")
 	n.await("A D C", "box exec shop-db-1 cat /moved/sub/rows /b/rows /own/rows")

@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// The database appends to a named volume, an anonymous one and a directory of the project, and has a built image.
+// The database appends to a named volume, an anonymous volume and a directory of the project, and has a built image.
 const movable = `
 services:
   db:

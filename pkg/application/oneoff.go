@@ -51,7 +51,7 @@ func (n node) createOneOff(ctx context.Context, o project.OneOff) error {
 	})
 }
 
-// detachFromService leaves out what makes a container an instance of its spec.Service, or only one container can have.
+// detachFromService leaves out what makes a container an instance of its service, and what only one container can have.
 func detachFromService(s *types.ServiceConfig) {
 	s.Ports, s.MacAddress = nil, ""
 	s.HealthCheck = &types.HealthCheckConfig{Disable: true}

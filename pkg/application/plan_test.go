@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// database converts its data to the version of its image, and cannot read a later one. Version 3 refuses all others.
+// database converts its data to the version of its image, and cannot read the data of a later version. Version 3 refuses all others.
 func database(version, web string) string {
 	return `
 services:

@@ -19,7 +19,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/clustertest"
 )
 
-// proxiesProject takes the directory of the programs, and that of the engine's socket. Without systemd, a restart replaces the socket.
+// proxiesProject takes the directory of the programs, and the directory of the engine's socket. Without systemd, a restart replaces the socket.
 const proxiesProject = `
 services:
   nginx:

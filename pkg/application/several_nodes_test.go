@@ -69,19 +69,19 @@ func TestAProjectOnSeveralNodes(t *testing.T) {
 	}
 
 	// A node that joins later gets the built image, although its builder has lost it. It matches the
-	// database's constraint too, and does not start a second one.
+	// database's constraint too, and does not start a second database.
 	n1.sh("box rmi shop-web")
 	n3 := l.join("--watcher", "--label", "web=yes", "--label", "db=yes")
 	n1.await("revision 2 is on 3 of 3 nodes", "nodectl group status shop")
 	n3.runs("shop-web-1")
 	n3.says("box exec shop-web-1 cat /www/index.html", "second")
 
-	// Of the four services, a replica gives that node only the one that it runs.
+	// Of the four services, a replica gives that node only the service that it runs.
 	n3.says(`for id in $(find ../n[12]/var/lib/corebox/compose/shop/parts -type f -printf '%f '); do
 		curl -sko /dev/null -w "%{http_code} $id\n" --cert var/lib/corebox/cluster/node.pem https://10.77.0.1:2381/v1/groups/shop/parts/$id
 	done | sort -u | cut -c1-3`, "200 403 403 403")
 
-	// A relabelling stops the database, and starts no empty one until the operator says so.
+	// A relabelling stops the database, and starts no empty database until the operator says so.
 	n1.says("nodectl label n2 db=no")
 	n1.await("service db runs nowhere: its data is on n2", "nodectl group status shop")
 	n1.await("'appctl restore -p shop db --to NODE'", "nodectl group status shop")

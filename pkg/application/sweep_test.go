@@ -128,7 +128,7 @@ func (s *sweep) count(what string, more int) {
 	s.counts[what] += more
 }
 
-// claim waits until no other project has any of some names, or a path above or below one.
+// claim waits until no other project has any of some names, or a path above or below such a name.
 func (s *sweep) claim(names []string) (release func()) {
 	s.mutex.Lock()
 	defer s.mutex.Unlock()
@@ -184,13 +184,13 @@ func readModel(t *testing.T, text string) (claims []string, canWrite bool) {
 	return claims, canWrite
 }
 
-// try deploys a project, and takes it through a backup and a restore. One that is required has to start.
+// try deploys a project, and takes it through a backup and a restore. A project that is required has to start.
 func (s *sweep) try(t *testing.T, group string, files []string, isRequired bool) (outcome string) {
 	override, obstacle := standInsFor(t, files[0])
 	if obstacle != "" {
 		return obstacle
 	}
-	// A stand-in opens no port. If it exposed one, a backup would wait for it as for a database that is still importing.
+	// A stand-in opens no port. If it exposed a port, a backup would wait for it as for a database that is still importing.
 	s.n.WriteFile("/"+group+".yaml", strings.ReplaceAll(override, "    image: standin\n", "    image: standin\n    expose: !reset null\n"))
 	var options []string
 	for _, file := range append(files, group+".yaml") {
@@ -246,7 +246,7 @@ func (s *sweep) backUpAndRestore(t *testing.T, group string) {
 	markers := s.markersOf(t, group)
 	require.Len(t, markers, before)
 	for _, m := range markers {
-		text, _ := os.ReadFile(m.file) // a missing one is a miss
+		text, _ := os.ReadFile(m.file) // a missing file is a miss
 		at := slices.IndexFunc(status.Data, func(d apps.Data) bool { return d.Path == m.source })
 		switch {
 		case string(text) == "saved "+group:

@@ -69,7 +69,7 @@ func (n node) run(ctx context.Context, verb project.Verb, groups []string) (all 
 	return all
 }
 
-// boot starts all projects. One that waits or fails does not hold up the others.
+// boot starts all projects. A project that waits or fails does not hold up the others.
 func (n node) boot(ctx context.Context) error {
 	locals := project.Locals(n.root)
 	failures := make([]error, len(locals))

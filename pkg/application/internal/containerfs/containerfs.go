@@ -1,6 +1,8 @@
 // Package containerfs reaches the files that a container has written outside its data, from the node. It needs no
 // request to the engine, so it works while the container is frozen or stopped. The container controls those files,
-// so no symbolic link leads out of them, and only regular files are opened. Packages dbfile and inventory call it.
+// so no symbolic link leads out of them, and only regular files are opened.
+//
+// It runs on a node, in the helper process. Packages dbfile, inventory and observe call it.
 package containerfs
 
 import (

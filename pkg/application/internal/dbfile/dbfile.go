@@ -1,4 +1,4 @@
-// Package dbfile joins a SQLite database that is mounted as a single file with its journals. SQLite writes those beside
+// Package dbfile joins a SQLite database that is mounted as a single file with its journals. SQLite writes journals beside
 // the file's path in the container, so they are not in the mount: NAME-wal has the latest commits, and NAME-journal
 // has what takes an unfinished transaction back. To fold a journal is to apply it as SQLite would after a crash.
 //
@@ -6,6 +6,8 @@
 // has stopped a container. So a snapshot, a move and displaced data each have one complete file, and no journal is left
 // to meet other data. The package reads no table, and so also serves an encrypted database.
 // See docs/adr/0176-journals-of-mounted-files.md.
+//
+// It runs on a node, in the helper process. Packages data, inventory and observe call it.
 package dbfile
 
 import (
@@ -52,10 +54,10 @@ type View struct {
 	Exited  time.Time // zero while the container runs
 }
 
-// journal returns the path of one in the container.
+// journal returns the path of a journal in the container.
 func (v View) journal(suffix string) string { return v.FS.Resolve(v.Target) + suffix }
 
-// open returns nil if there is no such journal. One that is a mount of its own is data like any other.
+// open returns nil if there is no such journal. A journal that is a mount of its own is data like any other.
 func (v View) open(suffix string) (*os.File, error) {
 	name := v.journal(suffix)
 	if v.FS.IsMountPoint(name) {
@@ -90,10 +92,10 @@ func (v View) each(use func(suffix string, journal *os.File, info fs.FileInfo) e
 	return nil
 }
 
-// journals describes those of one container.
+// journals describes the journals of one container.
 type journals struct {
 	exist   bool
-	written time.Time // zero unless one has content
+	written time.Time // zero unless a journal has content
 }
 
 func (v View) journals() (found journals, err error) {
@@ -150,7 +152,7 @@ func (f File) isStale(v View, written time.Time) (bool, error) {
 }
 
 // FoldCopy completes a copy of the file. The containers must have been frozen or stopped since the copy was made.
-// Of several containers that each have journals of their own, the one that has written last counts.
+// Of several containers that each have journals of their own, the container that has written last counts.
 func (f File) FoldCopy(ctx context.Context, copyPath string) error {
 	var latest View
 	var latestWrite time.Time

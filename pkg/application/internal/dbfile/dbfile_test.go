@@ -87,7 +87,7 @@ func read(t testing.TB, name string) []byte {
 	return content
 }
 
-// clone copies a database with those of its journals that exist.
+// clone copies a database with whichever journals it has.
 func clone(t testing.TB, from string) File {
 	to := mounted(t)
 	for _, suffix := range []string{"", rollbackSuffix, walSuffix} {
@@ -167,7 +167,7 @@ func TestAFoldEqualsTheRecoveryOfSQLite(t *testing.T) {
 					require.Equal(t, "ok", query(t, ours, "pragma integrity_check"), steps)
 					require.Equal(t, committed, query(t, ours, ".sha3sum"), steps)
 				}
-				_ = exec.Command("sqlite3", crashed.Path, "pragma schema_version; pragma wal_checkpoint").Run() // a torn one may stay damaged
+				_ = exec.Command("sqlite3", crashed.Path, "pragma schema_version; pragma wal_checkpoint").Run() // a torn database may stay damaged
 				if _, err := os.Stat(crashed.Path + walSuffix); !isTorn || err != nil {
 					require.True(t, bytes.Equal(read(t, crashed.Path), result), "torn: %v, after %s", isTorn, steps)
 				}

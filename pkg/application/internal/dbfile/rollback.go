@@ -17,7 +17,7 @@ const (
 	maxSuperName = 512
 )
 
-// A segment is the header of some records. The sizes count only in the journal's first one.
+// A segment is the header of some records. The sizes count only in the journal's first segment.
 type segment struct {
 	records, nonce       uint32
 	pages                uint32 // of the database before the transaction

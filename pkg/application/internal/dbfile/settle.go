@@ -73,7 +73,7 @@ func (db database) tryLock(excludesReaders bool) (isFree bool, err error) {
 	if errors.Is(err, unix.EAGAIN) || errors.Is(err, unix.EACCES) {
 		return false, nil
 	}
-	if errors.Is(err, unix.ENOLCK) { // the file system has no locks, so no other program holds one
+	if errors.Is(err, unix.ENOLCK) { // the file system has no locks, so no other program holds a lock
 		return true, nil
 	}
 	return err == nil, err

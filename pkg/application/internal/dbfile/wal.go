@@ -87,7 +87,7 @@ func (w *wal) read(ctx context.Context, index int64) (frame, error) {
 	return f, nil
 }
 
-// lastCommit returns how many frames belong to complete transactions, and the pages of the database after those.
+// lastCommit returns how many frames belong to complete transactions, and the pages of the database after those transactions.
 func (w wal) lastCommit(ctx context.Context) (frames int64, pages uint32, err error) {
 	for index := int64(0); ; index++ {
 		f, err := w.read(ctx, index)

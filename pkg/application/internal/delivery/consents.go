@@ -28,7 +28,7 @@ func (s delivery) noteOverwrites(one spec.Service) error {
 		case treatment == state.Update && s.IsWritten(source):
 			names = slices.Concat(changed, dropped)
 		}
-		// Once a trial has dropped a file and left it on the node, no revert may take it for the addition of a failed one.
+		// Once a trial has dropped a file and left it on the node, no revert may take it for the addition of a failed revision.
 		isOutdated := slices.ContainsFunc(dropped, func(name string) bool { return s.overwrites[source][name] != "" })
 		if len(names) == 0 && !isOutdated {
 			continue

@@ -1,6 +1,8 @@
 // Package delivery writes the files that travel with a project's services. They share directories with what the
 // services write, so a file is written only when a revision changes it, and deleted only if nobody else has changed it.
 // A Tree tells package observe how the files are, and package plan decides which mounts Deliver may change.
+//
+// It runs on a node, in the helper process. Packages observe and engine call it.
 package delivery
 
 import (
@@ -24,7 +26,7 @@ type delivery struct {
 	*Tree
 	files      map[string]project.File
 	owners     map[string]project.Owner
-	mounted    map[string]bool            // the sources of bind mounts, also those without files
+	mounted    map[string]bool            // the sources of bind mounts, also the sources without files
 	treatments map[string]state.Treatment // by source
 }
 
@@ -175,7 +177,7 @@ func removeUnchanged(root roots, name, receipt string) (stays bool) {
 	return err == nil
 }
 
-// setAside renames a file that a service has changed, and never over an earlier one.
+// setAside renames a file that a service has changed, and never over a file that was set aside earlier.
 func (s delivery) setAside(root roots, name, receipt string, modified int64) error {
 	for ; ; modified++ {
 		aside := fmt.Sprintf("%s.%d.replaced", name, modified)
@@ -202,7 +204,7 @@ func (s delivery) writeFile(root roots, f project.File, receipt string) error {
 		return nil // its service may have given it an owner and a mode
 	}
 	if exists && old.IsDir() {
-		exists = root.Remove(f.Path) != nil // the engine makes an empty one for a missing source
+		exists = root.Remove(f.Path) != nil // the engine makes an empty directory for a missing source
 	}
 	isOurs := isAsWritten(root, f.Path, receipt) || isAsWritten(root, f.Path, fingerprint(f))
 	earlier := s.replaced[f.Path]

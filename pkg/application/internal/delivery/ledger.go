@@ -27,7 +27,7 @@ const (
 )
 
 // archivedSuffix ends the stored receipt of a file from an archive. Release 0.5.0 does not know that a service has that
-// file. It takes it for one that the service has written, and so does not delete it.
+// file. That release takes it for a file that the service has written, and so does not delete it.
 const archivedSuffix = " archived"
 
 // A ledger tells what deliveries have written from what services have. Its maps go by the names of the files.
@@ -85,7 +85,7 @@ func contentOf(receipt string) string { return receipt[strings.Index(receipt, " 
 
 func isDirReceipt(receipt string) bool {
 	var mode uint32
-	_, _ = fmt.Sscanf(receipt, "%o", &mode) // a damaged one is no directory's
+	_, _ = fmt.Sscanf(receipt, "%o", &mode) // a damaged receipt is no directory's
 	return fs.FileMode(mode).IsDir()
 }
 

@@ -60,7 +60,7 @@ func (s *Tree) isFree(root roots, name string) bool {
 	return !wasDir && !isWithheld && s.isDelivered(root, name) && !s.hasJournal(root, name)
 }
 
-// mayAdd refuses a new file in a directory that has only the service's files, and a journal for one of those. A file
+// mayAdd refuses a new file in a directory that has only the service's files, and a journal for such a file. A file
 // such as .gitkeep does not make a directory the project's.
 func (s *Tree) mayAdd(root roots, name string) bool {
 	dir := path.Dir(name)

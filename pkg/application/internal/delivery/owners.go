@@ -34,8 +34,8 @@ func stillHas(root roots, name string, owner project.Owner) bool {
 	return int(stat.Uid) == owner.UID && int(stat.Gid) == owner.GID
 }
 
-// updateOwners changes those that a revision has changed, in place, so that no service restarts for it. It
-// leaves the others, which a service may have chosen.
+// updateOwners changes the owners that a revision has changed, in place, so that no service restarts for it. It
+// leaves the other owners, which a service may have chosen.
 func (s delivery) updateOwners(root roots, concerns func(name string) bool) error {
 	given := s.given
 	before := maps.Clone(given)

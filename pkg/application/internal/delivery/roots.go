@@ -16,7 +16,7 @@ import (
 // This file is about the directories of another project that a group has adopted for its relative mounts. Such a directory
 // always counts as written, so only --replace-files and its revert change it.
 
-// findAdopted returns those directories by the sources of the mounts.
+// findAdopted returns the adopted directories by the sources of the mounts.
 func (s *Tree) findAdopted(r state.Record) map[string]string {
 	base, _ := filepath.EvalSymlinks(s.local.Path()) // without it there is no record
 	dirs := map[string]string{}
@@ -87,7 +87,7 @@ func (s *Tree) FirstDiffering(source, top string) string {
 	return ""
 }
 
-// roots is an os.Root for the names below project.FilesDir, also of those that are in an adopted directory.
+// roots is an os.Root for the names below project.FilesDir, also for the names that are in an adopted directory.
 type roots struct {
 	own      *os.Root
 	adopted  map[string]*os.Root // by source
@@ -114,7 +114,7 @@ func (s *Tree) openRoots() (r roots, err error) {
 func (r roots) close() {
 	_ = r.own.Close() // it is only a directory
 	for _, root := range r.adopted {
-		_ = root.Close() // likewise
+		_ = root.Close() // it is only a directory
 	}
 }
 

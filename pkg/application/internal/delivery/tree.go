@@ -13,18 +13,18 @@ import (
 	"github.com/corebox-os/corebox/pkg/application/internal/state"
 )
 
-// A Tree is the files of a project on a node, beside those that its services should have. All names are below project.FilesDir.
+// A Tree is the files of a project on a node, beside the files that its services should have. All names are below project.FilesDir.
 type Tree struct {
 	*ledger
 	spec.Request
-	receipts map[string]string // those of the ledger that count
+	receipts map[string]string // the ledger's receipts that count
 	wanted   map[string]string // the fingerprints, by name
 	// reopened are the withheld files that a consent now releases, or that a revert takes back.
 	reopened []string
 
 	sources     []string // of all relative bind mounts
-	writable    []string // those that a service can write to, or once could
-	used        []string // those of writable that a container has had
+	writable    []string // the mounts' sources that a service can write to, or once could
+	used        []string // the writable sources that a container has had
 	mountPoints map[string]bool
 	written     map[string]bool   // what IsWritten has found
 	innermost   map[string]string // what sourceOf has found
@@ -41,7 +41,7 @@ func Open(f *state.Facts) (*Tree, error) {
 		s.used = append(s.used, d.Writable...)
 	}
 	s.sources, s.writable = slices.Clone(s.used), slices.Clone(s.used)
-	for _, one := range slices.Backward(s.Services) { // the first are those of the newer revision
+	for _, one := range slices.Backward(s.Services) { // the first services belong to the newer revision
 		s.add(one)
 	}
 	s.sources = slices.Compact(slices.Sorted(slices.Values(s.sources)))
@@ -80,7 +80,7 @@ func (s *Tree) isTrial() bool { return s.Purpose == spec.Trial }
 // HasFiles reports whether a delivery has left any.
 func (s *Tree) HasFiles() bool { return len(s.delivered)+len(s.intents) > 0 }
 
-// Mounts returns those that a service can write to, or once could.
+// Mounts returns the mounts of the project's files that a service can write to, or once could.
 func (s *Tree) Mounts() (mounts []state.FileMount) {
 	users := map[string][]string{}
 	for _, one := range s.Services {
@@ -199,7 +199,7 @@ func (s *Tree) inspect(source string) error {
 	}
 	isOwn := func(name string) bool { return spec.IsBelow(source, name) && len(s.sourceOf(name)) <= len(source) }
 	for name, receipt := range s.receipts {
-		isMountPoint := name == source && info.IsDir() // the engine makes one for a file that is missing
+		isMountPoint := name == source && info.IsDir() // the engine makes a directory for a file that is missing
 		if isOwn(name) && !isDirReceipt(receipt) && !isMountPoint && !s.isDelivered(root, name) {
 			return errWritten
 		}
@@ -227,7 +227,7 @@ func (s *Tree) isDelivered(root roots, name string) bool {
 	return slices.ContainsFunc([]string{s.receipts[name], s.wanted[name]}, func(receipt string) bool { return receipt != "" && isAsWritten(root, name, receipt) })
 }
 
-// differences returns the files of a mount that the project has changed or added since the last delivery, and those that it has dropped.
+// differences returns the files of a mount that the project has changed or added since the last delivery, and the files that it has dropped.
 func (s *Tree) differences(source string) (changed, dropped []string) {
 	isIn := func(name string) bool { return spec.IsBelow(source, name) && s.sourceOf(name) == source } // the first is cheap
 	for name, wanted := range s.wanted {

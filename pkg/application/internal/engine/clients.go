@@ -35,13 +35,13 @@ type withClient struct {
 
 func (c withClient) Client() client.APIClient { return c.engine }
 
-// A creator creates containers. It starts, stops and renames none, and removes only those of hooks.
+// A creator creates containers. It starts, stops and renames none, and removes only the containers of hooks.
 type creator struct {
 	client.APIClient
 	inherit state.Volumes
 	service types.ServiceConfig // zero for a one-off container
 	mu      sync.Mutex
-	created []string // the IDs of those that are no hooks
+	created []string // the IDs of the containers that are no hooks
 }
 
 func (c *creator) ContainerCreate(ctx context.Context, options client.ContainerCreateOptions) (client.ContainerCreateResult, error) {
@@ -100,7 +100,7 @@ func (c *creator) ContainerRemove(ctx context.Context, id string, options client
 }
 
 // A starter makes Compose start one container of a service, with its hooks and secrets. Compose sees
-// only that one, and those of the same config that run, after which it does not repeat pre_start.
+// only that container, and the running containers with the same config, after which it does not repeat pre_start.
 type starter struct {
 	client.APIClient
 	next *state.Container

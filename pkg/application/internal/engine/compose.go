@@ -97,7 +97,7 @@ func (e *Engine) only(ctx context.Context, service string) (*types.Project, erro
 
 func (e *Engine) Create(ctx context.Context, u plan.Update) (ids []string, err error) {
 	s := u.Service
-	for _, number := range u.Revive { // Compose gives a container a certain number only if it replaces one that has it
+	for _, number := range u.Revive { // Compose gives a container a certain number only if it replaces a container with that number
 		labels := map[string]string{
 			project.GroupLabel: e.Local.Group, api.ProjectLabel: e.Local.Group, api.ServiceLabel: s.Name,
 			api.ContainerNumberLabel: number, api.OneoffLabel: "False", api.ConfigHashLabel: state.PlaceholderHash,
@@ -184,7 +184,7 @@ func (e *Engine) CreateOneOff(ctx context.Context, options api.RunOptions, adapt
 		return err
 	}
 	one.Services[s.Name] = config
-	for key, n := range one.Networks { // or Compose might replace one
+	for key, n := range one.Networks { // or Compose might replace a network
 		one.Networks[key] = types.NetworkConfig{Name: n.Name, External: true}
 	}
 	library, err := e.composeOn(&creator{APIClient: e.Engine})

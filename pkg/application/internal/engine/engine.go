@@ -1,5 +1,7 @@
 // Package engine is the execute.Host of a real node: boxd, Compose's library and the disk. It also has the locks that
 // keep a project's commands apart. It decides nothing.
+//
+// It runs on a node, in the helper process. Packages application, command, data and database call it.
 package engine
 
 import (
@@ -39,7 +41,7 @@ func New(docker command.Cli, l project.Local) *Engine {
 // longestWait bounds the waits of a context without a deadline.
 const longestWait = time.Hour
 
-// Executor returns one whose waits end with a context.
+// Executor returns an executor whose waits end with a context.
 func (e *Engine) Executor(ctx context.Context) execute.Executor {
 	deadline, isLimited := ctx.Deadline()
 	if !isLimited {

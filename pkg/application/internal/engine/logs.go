@@ -46,7 +46,7 @@ func (e *Engine) KeepLog(ctx context.Context, c *state.Container, isReverted boo
 	return errors.Join(unread, unstored)
 }
 
-// SweepLogs deletes the stored logs that the node no longer needs, now that it runs an assignment. Those of a
+// SweepLogs deletes the stored logs that the node no longer needs, now that it runs an assignment. The logs of a
 // service that has left stay as long as its data, whose password they may have.
 func (e *Engine) SweepLogs(a project.Assignment) error {
 	stored := servicelog.Services(e.Local)

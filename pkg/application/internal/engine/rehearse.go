@@ -103,7 +103,7 @@ func (e *Engine) leadsToMount(ctx context.Context, id string, s spec.Service, se
 	return false
 }
 
-// removeRehearsals also removes those that a crash has left, so a failure needs no report.
+// removeRehearsals also removes the rehearsals that a crash has left, so a failure needs no report.
 func (e *Engine) removeRehearsals(ctx context.Context) {
 	left, _ := e.Engine.ContainerList(ctx, client.ContainerListOptions{All: true, Filters: client.Filters{}.Add("label", rehearsalLabel+"="+e.Local.Group)})
 	for _, c := range left.Items {

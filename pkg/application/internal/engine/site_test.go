@@ -59,7 +59,7 @@ func (s site) write(name, content string) {
 }
 
 func (s site) read(name string) string {
-	text, _ := os.ReadFile(s.path(name)) // a missing one reads as empty
+	text, _ := os.ReadFile(s.path(name)) // a missing file reads as empty
 	return string(text)
 }
 

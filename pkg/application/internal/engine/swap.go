@@ -46,7 +46,7 @@ func rename(from, to string) error {
 	return unix.Renameat2(unix.AT_FDCWD, from, unix.AT_FDCWD, to, unix.RENAME_NOREPLACE)
 }
 
-// asRenames replaces the swap of a mount point, which cannot be renamed, by swaps of its entries. With those
+// asRenames replaces the swap of a mount point, which cannot be renamed, by swaps of its entries. With those swaps,
 // release 0.5.0 can finish it too, wherever swapEntries was interrupted. The services must have stopped.
 func asRenames(swaps []state.Swap) (all []state.Swap, err error) {
 	for _, s := range swaps {

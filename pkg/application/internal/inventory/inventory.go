@@ -1,5 +1,7 @@
 // Package inventory lists the data that projects have on a node, and deletes what nothing uses when an operator
 // names it. No plan deletes data.
+//
+// It runs on a node, in the helper process. Package application calls it for the verb project.InventoryVerb.
 package inventory
 
 import (
@@ -34,7 +36,7 @@ const projectLabel = "com.docker.compose.project"
 // An item is a volume, a directory or a file.
 type item struct {
 	project.Stored
-	volume string // if it is a whole one
+	volume string // if the item is a whole volume
 	copyOf string // the path of the data that has displaced it
 }
 
@@ -46,7 +48,7 @@ type survey struct {
 	projects   []*state.Facts          // as observe.Places returns them
 	items      []item
 	used       []string // the real paths that a container or an assigned service mounts
-	forUndo    []string // those that were in use before the last restore of such a service
+	forUndo    []string // the real paths that were in use before the last restore of an assigned service
 }
 
 // List returns the data of one group, or of all for "". Only for one group does it tell the kinds, and look outside the places.
@@ -185,14 +187,14 @@ func (s *survey) readProject(ctx context.Context, l project.Local) error {
 	return nil
 }
 
-// useMounts is for a service that has no container now, as one that runs on a schedule.
+// useMounts is for a service that has no container now, such as a service that runs on a schedule.
 func (s *survey) useMounts(f *state.Facts, assigned spec.Service) {
 	own := f.Record.Data[assigned.Name].Places
 	places := slices.AppendSeq(slices.Clone(own), maps.Values(f.Record.Adopted))
 	for _, m := range assigned.Mounts {
 		places = append(places, m.Place)
 	}
-	for _, v := range assigned.Volumes { // also those of its hooks
+	for _, v := range assigned.Volumes { // also the volumes of its hooks
 		places = append(places, spec.Place{Volume: v.Name})
 	}
 	for _, v := range anonymousVolumes(f.Record.Volumes[assigned.Name]) { // a replica that comes back gets its own again
@@ -205,7 +207,7 @@ func (s *survey) useMounts(f *state.Facts, assigned spec.Service) {
 	}
 }
 
-// anonymousVolumes includes those that the service no longer mounts.
+// anonymousVolumes includes the volumes that the service no longer mounts.
 func anonymousVolumes(volumes state.Volumes) (places []spec.Place) {
 	for _, number := range slices.Sorted(maps.Keys(volumes)) {
 		for _, m := range volumes[number] {
@@ -224,7 +226,7 @@ func (s *survey) pathOf(volume string) string {
 	return observe.RealPath(cmp.Or(v.BoundPath(), v.Mountpoint))
 }
 
-// itemAt returns the whole volume for a place that is a part of one.
+// itemAt returns the whole volume for a place that is a part of a volume.
 func (s *survey) itemAt(group string, p spec.Place) item {
 	if p.Volume == "" {
 		return item{Stored: project.Stored{Group: group, Name: p.String(), Path: p.Path, External: p.Shipped == ""}}

@@ -17,7 +17,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
-// This file guesses which of the files that a container has written outside its mounts are data. Those are databases,
+// This file guesses which of the files that a container has written outside its mounts are data. As data count databases,
 // the files in a directory whose name says so, and any other directory that has become large.
 
 const (
@@ -33,7 +33,7 @@ const (
 // The words by which paths are judged, separated by spaces.
 const (
 	dataDirs = "attachments backup backups data database databases db documents files media storage upload uploads userdata"
-	// scratchDirs count at any depth, also with a dot before them. So does any name that begins or ends with "cache".
+	// scratchDirs count at any depth, also with a dot before them. Any name that begins or ends with "cache" counts too.
 	scratchDirs = "__pycache__ build cargo compiled dist framework gradle log logs m2 next node_modules npm nuxt run sessions site-packages " +
 		"temp tmp vendor venv yarn"
 	softwareDirs = "/bin /etc /lib /lib64 /sbin /usr/bin /usr/include /usr/lib /usr/libexec /usr/local/bin /usr/local/etc /usr/local/lib /usr/sbin " +
@@ -53,7 +53,7 @@ type unmounted struct {
 	isCertain bool // it counts whatever its size
 }
 
-// findUnmounted returns the largest first. mounts are those of the container.
+// findUnmounted returns the largest data first. It takes the container's mounts.
 func findUnmounted(ctx context.Context, files containerfs.FS, mounts []spec.Place) (found []unmounted, isPartial bool) {
 	ctx, cancel := context.WithTimeout(ctx, walkTime)
 	defer cancel()
@@ -81,7 +81,7 @@ func findUnmounted(ctx context.Context, files containerfs.FS, mounts []spec.Plac
 	return summarize(found), ctx.Err() != nil
 }
 
-// summarize joins the smallest into one for the root directory.
+// summarize joins the smallest items into one item for the root directory.
 func summarize(all []unmounted) []unmounted {
 	if len(all) <= maxUnmounted {
 		return all

@@ -16,7 +16,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/application/internal/spec"
 )
 
-// layers are those of a container that has two files and a volume mounted.
+// layers are the layers of a container that has two files and a volume mounted.
 type layers struct {
 	t          *testing.T
 	own, image string

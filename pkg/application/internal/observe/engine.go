@@ -28,7 +28,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
-// findContainers inspects those of the group's services.
+// findContainers inspects the containers of the group's services.
 func (v observation) findContainers(ctx context.Context) (err error) {
 	filters := client.Filters{}.Add("label", api.ProjectLabel+"="+v.Local.Group, project.GroupLabel+"="+v.Local.Group, api.OneoffLabel+"=False", api.ConfigHashLabel)
 	v.Engine, err = (&census.Census{Root: v.Local.Root}).Facts(ctx, v.boxd, filters)
@@ -45,7 +45,7 @@ func (v observation) findContainers(ctx context.Context) (err error) {
 	return nil
 }
 
-// Volumes returns those of the engine by name.
+// Volumes returns the engine's volumes by name.
 func Volumes(ctx context.Context, boxd client.APIClient) (map[string]state.Volume, error) {
 	volumes, err := boxd.VolumeList(ctx, client.VolumeListOptions{})
 	if err != nil {
@@ -62,7 +62,7 @@ func Volumes(ctx context.Context, boxd client.APIClient) (map[string]state.Volum
 	return all, nil
 }
 
-// findDeleted asks for each volume that the list lacks, because that leaves out one that the engine cannot read.
+// findDeleted asks for each volume that the list lacks, because the list leaves out a volume that the engine cannot read.
 func (v observation) findDeleted(ctx context.Context) error {
 	for _, p := range v.Places() {
 		if _, isListed := v.Volumes[p.Volume]; isListed || p.Volume == "" {

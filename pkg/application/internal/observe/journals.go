@@ -29,7 +29,7 @@ func IsFile(name string) bool {
 // isWritableFile reports whether a mount is a single file that may be a database.
 func isWritableFile(p spec.Place) bool { return !p.ReadOnly && IsFile(p.Path) }
 
-// JournaledMounts returns those of a container beside which it has a journal with content.
+// JournaledMounts returns the mounts of a container beside which it has a journal with content.
 func (o Observer) JournaledMounts(ctx context.Context, c *state.Container) ([]spec.Place, error) {
 	if !slices.ContainsFunc(c.Mounts, isWritableFile) {
 		return nil, nil
@@ -99,7 +99,7 @@ func (o Observer) withVolumes(ctx context.Context) (v observation, err error) {
 	return v, err
 }
 
-// viewsOf returns one for each target at which a container can write to a file.
+// viewsOf returns a view for each target at which a container can write to a file.
 func viewsOf(c container.InspectResponse, mounts []spec.Place, name string) (views []dbfile.View) {
 	for _, m := range mounts {
 		if m.Path != name || m.ReadOnly {
@@ -108,7 +108,7 @@ func viewsOf(c container.InspectResponse, mounts []spec.Place, name string) (vie
 		view := dbfile.View{ID: c.ID, FS: containerfs.Of(c, mounts), Target: m.Target}
 		view.Started, _ = time.Parse(time.RFC3339Nano, c.State.StartedAt) // zero if it never ran
 		if !c.State.Running && !c.State.Restarting {
-			view.Exited, _ = time.Parse(time.RFC3339Nano, c.State.FinishedAt) // likewise
+			view.Exited, _ = time.Parse(time.RFC3339Nano, c.State.FinishedAt) // zero if it never ran
 		}
 		views = append(views, view)
 	}
@@ -126,7 +126,7 @@ func (v observation) noteJournals(tree *delivery.Tree) {
 	}
 }
 
-// IsWritten tells that of a file of the project, for the facts of Places.
+// IsWritten reports whether a service has written to a file of the project, for the facts of Places.
 func (o Observer) IsWritten(ctx context.Context, f *state.Facts, p spec.Place) (bool, error) {
 	tree, err := delivery.Open(f)
 	if err != nil {

@@ -1,5 +1,7 @@
 // Package observe collects the facts about a project from the engine, the disk and the project's record. It changes
 // nothing and decides nothing, and it never takes an error for "nothing there".
+//
+// It runs on a node, in the helper process. Packages application, data, engine and inventory call it.
 package observe
 
 import (
@@ -75,7 +77,7 @@ func Preview(l project.Local, o project.Outline) (spec.Request, error) {
 			if old.Name != s.Name {
 				return false
 			}
-			before, err := l.Service(old.Part) // a turn downloads a damaged one again
+			before, err := l.Service(old.Part) // a turn downloads a damaged part again
 			return err == nil && old.Balanced == s.Balanced && bytes.Equal(spec.Encode(before.Outlined()), spec.Encode(part))
 		})
 		s.Changed = !isAssigned || s.Consent != project.Consent{}

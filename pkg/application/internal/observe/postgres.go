@@ -28,7 +28,7 @@ func (v observation) findPostgres() {
 	}
 }
 
-// VersionsOfPostgres returns those of the data directories in a tree, down to two levels below its top. It follows no link.
+// VersionsOfPostgres returns the major versions of the data directories in a tree, down to two levels below its top. It follows no link.
 func VersionsOfPostgres(top string) (versions []string) {
 	_ = filepath.WalkDir(top, func(name string, entry fs.DirEntry, err error) error { // it returns no error
 		if err != nil || !entry.IsDir() {

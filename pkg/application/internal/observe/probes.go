@@ -35,7 +35,7 @@ func (o Observer) Ports(ctx context.Context, c *state.Container) ([]state.Listen
 	return listeners(found.Container), nil
 }
 
-// Request sends one for a route to the container's own address.
+// Request sends an HTTP request for a route to the container's own address.
 func (o Observer) Request(ctx context.Context, c *state.Container, r project.Route, patience time.Duration) (httpprobe.Response, error) {
 	found, err := o.Engine.ContainerInspect(ctx, c.ID, client.ContainerInspectOptions{})
 	if err != nil {
@@ -144,7 +144,7 @@ func (o Observer) LastExit(ctx context.Context, c *state.Container) (crash state
 
 // output returns some last lines up to a time, or up to now for "".
 func (o Observer) output(ctx context.Context, c *state.Container, lines int, until string) string {
-	const probes = 1000 // those of a trial
+	const probes = 1000 // the lines that a trial's probes may have caused
 	options := client.ContainerLogsOptions{ShowStdout: true, ShowStderr: true, Tail: strconv.Itoa(lines + probes), Until: until}
 	found, err := o.Engine.ContainerInspect(ctx, c.ID, client.ContainerInspectOptions{})
 	if err != nil {
@@ -159,7 +159,7 @@ func (o Observer) output(ctx context.Context, c *state.Container, lines int, unt
 	if limited := io.LimitReader(stream, 16<<20); found.Container.Config.Tty {
 		_, _ = io.Copy(&output, limited) // a part is better than nothing
 	} else {
-		_, _ = stdcopy.StdCopy(&output, &output, limited) // likewise
+		_, _ = stdcopy.StdCopy(&output, &output, limited) // a part is better than nothing
 	}
 	excerpt := httpprobe.Excerpt[string]{Limit: lines, Text: func(line string) string { return line }}
 	for line := range strings.Lines(output.String()) {

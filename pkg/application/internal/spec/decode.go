@@ -7,7 +7,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
-// These types are parts of the model.
+// Package project decodes these types from a service.
 type (
 	Dependency  = project.Dependency
 	Network     = project.Network
@@ -18,7 +18,7 @@ type (
 
 // Encode takes a value that has only maps, lists, numbers and strings.
 func Encode[T any](value T) json.RawMessage {
-	text, _ := json.Marshal(value) // those always encode
+	text, _ := json.Marshal(value) // such values always encode
 	return text
 }
 

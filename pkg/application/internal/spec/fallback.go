@@ -31,7 +31,7 @@ func (r Request) StandIn(s Service, part project.Service) *project.Service {
 }
 
 // misleadingNames returns the services on other nodes whose private ports have other numbers there. Release 0.5.0
-// cannot translate those, so a connection would reach another group.
+// cannot translate those numbers, so a connection would reach another group.
 func (r Request) misleadingNames(client Service) []string {
 	if client.NetworkMode != "" { // it has the names of its host, or none of the group's
 		return nil

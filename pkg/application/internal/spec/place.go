@@ -36,7 +36,7 @@ func (p Place) HasGeneratedName() bool {
 // IsAnonymous reports whether it is a whole anonymous volume.
 func (p Place) IsAnonymous() bool { return p.HasGeneratedName() && p.Subpath == "" }
 
-// Inside returns the place that is at a relative path in this one.
+// Inside returns the place that is at a relative path in this place.
 func (p Place) Inside(rest string) Place {
 	p.Target, p.Subpath = path.Join(p.Target, rest), path.Join(p.Subpath, rest)
 	p.Location, p.Path = path.Join(p.Location, rest), path.Join(p.Path, rest)
@@ -59,7 +59,7 @@ func (p Place) String() string {
 	return path.Join(p.Source, p.Subpath)
 }
 
-// A Mount is one that the next container of a service will have. Only a Named one has a Location.
+// A Mount is a mount that the next container of a service will have. Only a Named mount has a Location.
 type Mount struct {
 	Place
 	Kind          MountKind
@@ -87,7 +87,7 @@ func (s Service) MountAt(target string) (Mount, bool) {
 	return Mount{}, false
 }
 
-// KeepsDataIn reports whether a mount of the service is a place for data, or gets one with its container.
+// KeepsDataIn reports whether a mount of the service is a place for data, or gets such a place with its container.
 func (s Service) KeepsDataIn(m Mount) bool {
 	if m.Kind == Inherited {
 		return !s.Once && !project.IsScratchPath(m.Target)

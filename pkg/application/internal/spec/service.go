@@ -1,5 +1,7 @@
 // Package spec describes what a node is asked to run: services in typed form, the places that they mount,
 // and the compose.yaml that they make. It does no I/O. Package project defines the term part.
+//
+// It runs on a node, in the helper process. Package application and most of its internal packages use these types.
 package spec
 
 import (
@@ -18,7 +20,7 @@ const (
 	Revert                  // goes on after failures
 	Boot                    // is a Revert that is repeated until it succeeds, and so runs no completed service twice
 	Recreate                // brings back what is missing, and leaves what has ended or was stopped
-	Repair                  // also starts those
+	Repair                  // also starts what has ended or was stopped
 )
 
 // A Request is what a node is asked to run of one group.
@@ -58,7 +60,7 @@ type Service struct {
 	Limits            project.Limits
 
 	Digest, Settings, Command             string   // see project.Summary
-	NamedTargets                          []string // likewise
+	NamedTargets                          []string // see project.Summary
 	Image                                 Image
 	Replicas                              int
 	Order                                 Order
@@ -77,7 +79,7 @@ type Service struct {
 	// Postgres is the major version in its image, or "". Package observe sets it. See project.PostgresOf.
 	Postgres string
 
-	// InPlaceOf is the assigned part, if a plan has given the service a later image, or the whole definition of one.
+	// InPlaceOf is the assigned part, if a plan has given the service a later image, or the whole definition that has that image.
 	InPlaceOf string
 
 	// Mounts depend on the node and on the image, so package observe sets them. Each target is there once.
@@ -93,7 +95,7 @@ type Order int
 const (
 	AtOnce Order = iota
 	OneByOne
-	StartFirst // one by one, and each new container before the old one stops
+	StartFirst // one by one, and each new container before the old container stops
 )
 
 // An Image has no ID while the node lacks it.

@@ -38,12 +38,12 @@ type Facts struct {
 	Journal Journal
 	// Unreadable says why Record, Journal or Files may be incomplete.
 	Unreadable error
-	// Parts has the definitions that services have last run with or keep, where those are not the requested ones.
+	// Parts has the definitions that services have last run with or keep, where they differ from the requested definitions.
 	Parts  map[string]spec.Service
 	Booted map[string]bool // the services that a Boot has started
 
-	Others      Containers           // of the whole node: one-off containers, and those of other projects
-	Neighbours  map[string]Neighbour // the node's other groups, also the deleted ones
+	Others      Containers           // of the whole node: one-off containers, and the containers of other projects
+	Neighbours  map[string]Neighbour // the node's other groups, also deleted groups
 	Donor       Record               // of the project that a consent adopts
 	Networks    []Network
 	FreeSubnets *int // how many more networks can get an IPv4 subnet; nil if that is not known
@@ -55,12 +55,12 @@ type Facts struct {
 
 	// Written says of each location of Places whether it has anything but directories and the project's files. In doubt it has.
 	Written map[string]bool
-	// Stamps change with the content of the locations that NeedsStamp selects. One is missing if the data is too large.
+	// Stamps change with the content of the locations that NeedsStamp selects. A stamp is missing if the data is too large.
 	Stamps    map[string]string
 	HasFiles  bool // some were delivered
 	Files     []FileMount
 	Unsent    map[string]string   // by the location of a donor's directory, a file that its successor would not get from the project
-	Differing map[string]string   // likewise, a file of the project that the directory lacks, or has in another version
+	Differing map[string]string   // by the same location, a file of the project that the directory lacks, or has in another version
 	Edited    map[string][]string // by service, its read-only files that somebody has changed on the node
 	Rewritten map[string][]string // by service, the files in its read-only directories that the request changes or drops
 
@@ -72,12 +72,12 @@ type Facts struct {
 	OwnDisk string
 	Strays  map[string]Stray // by service; known only to a preview
 
-	Paths      map[string]Path    // those of the node that the services or the journal name
-	Interfaces map[string]bool    // those that networks need
+	Paths      map[string]Path    // the node's paths that the services or the journal name
+	Interfaces map[string]bool    // the node's interfaces that networks need
 	BusyPorts  map[spec.Port]bool // on which a program listens
 }
 
-// Places returns those that a plan may ask about, some of them twice.
+// Places returns the places that a plan may ask about, some of them twice.
 func (f *Facts) Places() (places []spec.Place) {
 	for _, r := range []Record{f.Record, f.Donor} {
 		for name, d := range r.Data {
@@ -106,7 +106,7 @@ func (f *Facts) Places() (places []spec.Place) {
 	return slices.AppendSeq(places, maps.Values(f.Record.Adopted))
 }
 
-// Definition returns the one that a service has last run with, or one with only its name if that is not known.
+// Definition returns the definition that a service has last run with. If that is not known, the result has only a name.
 func (f *Facts) Definition(service string) spec.Service {
 	part := f.Record.Runs[service].Part
 	if s, isKnown := f.Parts[part]; isKnown {
@@ -180,9 +180,9 @@ type Container struct {
 	Ports                                       []container.PortSummary
 
 	HasStarted bool // ever
-	IsActive   bool // it has a process, or is about to get one
+	IsActive   bool // it has a process, or is about to get a process
 
-	Inspected json.RawMessage // see Donor; known only of one
+	Inspected json.RawMessage // see Donor; known only of a donor
 
 	// The rest is known only of the group's own.
 
@@ -213,10 +213,10 @@ func (c *Container) HasMounts(mounts []mount.Mount) bool {
 	return true
 }
 
-// Containers come newest first, and so before those that they depend on.
+// Containers come newest first, and so before the containers that they depend on.
 type Containers []*Container
 
-// Where returns those that match.
+// Where returns the containers that match.
 func (all Containers) Where(matches func(*Container) bool) (some Containers) {
 	for _, c := range all {
 		if matches(c) {
@@ -226,12 +226,12 @@ func (all Containers) Where(matches func(*Container) bool) (some Containers) {
 	return some
 }
 
-// Of returns those of a service.
+// Of returns the containers of a service.
 func (all Containers) Of(service string) Containers {
 	return all.Where(func(c *Container) bool { return c.Service == service })
 }
 
-// Active returns those that can write.
+// Active returns the containers that can write.
 func (all Containers) Active() Containers {
 	return all.Where(func(c *Container) bool { return c.IsActive })
 }
@@ -253,7 +253,7 @@ type Handover struct {
 	Name string // that New gets
 }
 
-// Handovers finds those of a service by the names that Compose gives to successors: the old container's short ID,
+// Handovers finds the handovers of a service by the names that Compose gives to successors: the old container's short ID,
 // and the final name. So the engine itself is the journal of replacements.
 func (all Containers) Handovers(s spec.Service) (handovers []Handover) {
 	for _, c := range all.Of(s.Name) {
@@ -274,7 +274,7 @@ type Neighbour struct {
 	IsUnreadable bool // only its containers tell what it uses
 }
 
-// A Network is one of the engine.
+// A Network is a network that the engine has.
 type Network struct {
 	ID, Name     string
 	Project, Key string // its labels
@@ -282,7 +282,7 @@ type Network struct {
 	IsOutdated   bool // it is the group's, and the request has other options or another name for its key
 }
 
-// A Volume is one of the engine.
+// A Volume is a volume that the engine has.
 type Volume struct {
 	spec.Resource
 	Mountpoint string
@@ -295,7 +295,7 @@ type Stray struct {
 	Bytes uint64
 }
 
-// A Path is one of the node.
+// A Path describes a path of the node.
 type Path struct {
 	Resolved          string // where the engine looks for it
 	Exists, CanCreate bool
@@ -326,7 +326,7 @@ const (
 	Accept   // leave it, and count the project's files as delivered
 	Withhold // accept it until a consent replaces those files
 	Receive  // withhold whatever differs, because a move or a restore has replaced what was delivered
-	Merge    // write only the files that the project has changed, and delete only those of a failed revision
+	Merge    // write only the files that the project has changed, and delete only the files of a failed revision
 )
 
 // A Listener is a published or exposed TCP port of a container.

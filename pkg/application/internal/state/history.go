@@ -21,7 +21,7 @@ type History struct {
 	// IsUnproven says that a trial has started Image, and has not seen it work.
 	IsUnproven bool         `json:"isUnproven,omitempty"`
 	Stamp      string       `json:"stamp,omitempty"`  // empty if it is not known
-	Before     []spec.Image `json:"before,omitempty"` // the image that left the data with Stamp, or the zero value, and those that have worked on it since
+	Before     []spec.Image `json:"before,omitempty"` // the image that left the data with Stamp, or the zero value, and the images that have worked on it since
 }
 
 // IsUntouched reports whether data that has a stamp now is as Image has found it.
@@ -34,7 +34,7 @@ func (h History) Fits(image spec.Image) bool {
 	return slices.ContainsFunc(h.Before, image.Is) || slices.Contains(h.Before, spec.Image{})
 }
 
-// Owns returns what selects a service's history: its own, or one that it had under another name.
+// Owns returns what selects a service's history: its own, or a history that it had under another name.
 func Owns(r spec.Request, s spec.Service) func(History) bool {
 	return func(h History) bool {
 		wasRenamed := !r.Includes(h.Service) && h.Image.Repository() == s.Image.Repository()

@@ -11,7 +11,7 @@ type Journal struct {
 	Stopped  []string           `json:"stopped,omitempty"`  // containers to start, in this order
 	Swaps    []Swap             `json:"swaps,omitempty"`    // once they are stored, ALL of them are made
 	Arrivals []Arrival          `json:"arrivals,omitempty"` // to record with the swaps
-	Restores map[string]Restore `json:"restores,omitempty"` // likewise, by service
+	Restores map[string]Restore `json:"restores,omitempty"` // to record with the swaps, by service
 	// IsOfTurn says that a trial or a revert has set the hold, so that the next plan may end it.
 	IsOfTurn bool `json:"isOfTurn,omitempty"`
 }
@@ -21,7 +21,7 @@ type Swap struct {
 	Staged, Path, Aside string
 	KeepsEmpty          bool `json:",omitempty"` // an empty directory too, so that it can come back
 
-	// A stored journal has the swap of a mount point as one for each entry, and a last one without Staged.
+	// A stored journal has the swap of a mount point as a swap for each entry, and a last swap without Staged.
 	Entry   []byte `json:",omitempty"` // the end of the three paths, if it is not UTF-8
 	Emptied string `json:",omitempty"` // for the last: the directory that the entries have come from
 }

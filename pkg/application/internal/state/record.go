@@ -1,5 +1,7 @@
 // Package state has what a node knows of a project: the Record that it stores, and the Facts that package
 // observe collects. Only store.go does I/O.
+//
+// It runs on a node, in the helper process. Package application and most of its internal packages use these types.
 package state
 
 import (
@@ -39,17 +41,17 @@ type Record struct {
 	// Claims has, by service, the named places that its last plan lets it write to. Other groups see them BEFORE it
 	// starts, and between the runs of a job.
 	Claims map[string]Claim `json:"claims,omitempty"`
-	// Adopted has the places of another project that stand for locations of this one.
+	// Adopted has the places of another project that stand for locations of this project.
 	Adopted map[string]spec.Place `json:"adopted,omitempty"`
 	Trial   Trial                 `json:"trial,omitzero"`
 	Arrived Arrived               `json:"arrived,omitzero"`
-	// Restores has the last one of each service.
+	// Restores has the last restore of each service.
 	Restores map[string]Restore `json:"restores,omitempty"`
 
 	stored map[string]string // the files as this process has last read or written them; clones share it
 }
 
-// A Definition identifies that of a service. Release 0.6.0 records only the image.
+// A Definition identifies a service's definition. Release 0.6.0 records only the image.
 type Definition struct {
 	spec.Image
 	Digest   string `json:"digest,omitempty"`
@@ -87,15 +89,15 @@ type Data struct {
 	Writable []string `json:"writable"`
 	// ArrivedFor is the revision for which a move or a restore has brought its data, until it has started.
 	ArrivedFor int `json:"arrivedFor,omitempty"`
-	// Succeeds is the service whose place this one has taken without its data.
+	// Succeeds is the service whose place this service has taken without its data.
 	Succeeds string `json:"succeeds,omitempty"`
-	// SettledIn is the first document that has started other services since this one left. A successor
+	// SettledIn is the first document that has started other services since this service left. A successor
 	// comes no later: a turn that only stops services may be followed by another revision.
 	SettledIn string `json:"settledIn,omitempty"`
 	// Deleted are the volumes of Places that were once missing. Compose may have created them again, empty.
 	Deleted []string `json:"deleted,omitempty"`
 	// Disks has the mount point of each of its directories that is on a disk of its own, by the directory's path.
-	// boxd starts no container of the service while one is missing.
+	// boxd starts no container of the service while such a disk is missing.
 	Disks map[string]string `json:"disks,omitempty"`
 }
 
@@ -117,7 +119,7 @@ func (d Data) Has(location string) bool {
 // Volumes are the last anonymous volume that a service had at each target, by the number of its container.
 type Volumes map[string][]mount.Mount
 
-// At returns "" if that container never had one there.
+// At returns "" if that container never had a volume at the target.
 func (v Volumes) At(number, target string) string {
 	for _, m := range v[number] {
 		if path.Clean(m.Target) == target {
@@ -141,7 +143,7 @@ func (v Volumes) With(number string, p spec.Place) Volumes {
 // Consents has the revisions whose consents the node has seen.
 type Consents struct {
 	Document string `json:"document"` // the last that the node has run
-	Open     []int  `json:"open"`     // those that came with it
+	Open     []int  `json:"open"`     // the revisions whose consents came with Document
 	Spent    []int  `json:"spent"`
 }
 
@@ -149,7 +151,7 @@ type Consents struct {
 type DocumentImages struct {
 	Document string   `json:"document"`
 	Images   []string `json:"images"`
-	// HasFailed says that the node has gone back from this revision to an earlier one.
+	// HasFailed says that the node has gone back from this revision to an earlier revision.
 	HasFailed bool `json:"hasFailed,omitempty"`
 	// WasDown says that one of its sites gave no answer when the next trial began.
 	WasDown bool `json:"wasDown,omitempty"`
@@ -158,7 +160,7 @@ type DocumentImages struct {
 // A Run is how a service was last started.
 type Run struct {
 	Part string `json:"part,omitempty"`
-	// Fingerprint is that of the definition from which Compose has made the containers with ConfigHash.
+	// Fingerprint identifies the definition from which Compose has made the containers with ConfigHash.
 	Fingerprint string       `json:"fingerprint,omitempty"`
 	ConfigHash  string       `json:"configHash,omitempty"`
 	Images      []spec.Image `json:"images,omitempty"` // the last that it has run, oldest first
@@ -245,9 +247,9 @@ func (r Record) Note(containers Containers) {
 	}
 }
 
-// A Start is what a History needs to know of one.
+// A Start is what a History needs to know of a service's start.
 type Start struct {
-	Stamps    map[string]string  // those of Facts from just before, if they are known
+	Stamps    map[string]string  // Facts.Stamps from just before, if they are known
 	IsOwn     func(History) bool // see Owns
 	IsOnTrial bool
 }

@@ -20,9 +20,9 @@ type Restore struct {
 	// Brings is known for the undoing of a restore, and Displaced once the data is replaced.
 	Brings    *Provenance `json:"brings,omitempty"`
 	Displaced *Provenance `json:"displaced,omitempty"`
-	// Previous is the one that can be undone if this one fails. It has none of its own.
+	// Previous is the restore that can be undone if this restore fails. It has no Previous of its own.
 	Previous *Restore `json:"previous,omitempty"`
-	// Earlier are those before Previous, newest first. They have neither of these two fields. Release 0.6.0 drops them.
+	// Earlier are the restores before Previous, newest first. They have neither of these two fields. Release 0.6.0 drops them.
 	Earlier []Restore `json:"earlier,omitempty"`
 }
 
@@ -72,7 +72,7 @@ func (r Restore) Done() (all []Restore) {
 	return append(all, r.Earlier...)
 }
 
-// Of returns the one of Done that a revision has made, or nil.
+// Of returns the restore in Done that a revision has made, or nil.
 func (r Restore) Of(revision int) *Restore {
 	for _, done := range r.Done() {
 		if done.Revision == revision {
@@ -100,7 +100,7 @@ func (r Restore) Covers(location string) bool {
 	return false
 }
 
-// ProvenanceOf returns that of the data which a restore is about to displace.
+// ProvenanceOf returns the provenance of the data which a restore is about to displace.
 func (r Record) ProvenanceOf(service string, restore Restore) *Provenance {
 	writers := maps.Clone(r.Writers)
 	maps.DeleteFunc(writers, func(location string, _ []History) bool { return !restore.Covers(location) })

@@ -17,7 +17,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
-// version is that of a Record. A new field needs no new version unless an earlier release must not ignore it.
+// version is the format of a Record. A new field needs no new version unless an earlier release must not ignore it.
 const version = 1
 
 // The files of a Record that release 0.5.0 knows.
@@ -38,7 +38,7 @@ func (e UnreadableError) Error() string {
 	return fmt.Sprintf("cannot read %s: %v; restore that file, or delete it, after which the node knows only what the group's containers show", e.File, e.Cause)
 }
 
-// Read decodes a file of a project's directory. A missing one leaves the value as it is.
+// Read decodes a file of a project's directory. A missing file leaves the value as it is.
 func Read[T any](l project.Local, name string, into *T) error {
 	text, err := os.ReadFile(l.Path(name))
 	if errors.Is(err, fs.ErrNotExist) {

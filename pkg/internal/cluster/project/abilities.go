@@ -1,11 +1,11 @@
 package project
 
-// The abilities in a node's status that follow Stopping. Each includes those before it.
+// The abilities in a node's status that follow Stopping. Each includes the abilities before it.
 const (
 	// Concurrent nodes take turns of several projects at once. They also know an Archive, and private ports
 	// that have another number on the node.
 	Concurrent = 3
-	// Guarding nodes never put an older image on data in a revert, and let a migration end before one.
+	// Guarding nodes never put an older image on data in a revert, and let a migration end before they revert.
 	Guarding = 4
 	// Judging nodes report typed findings, restart services through their planner, and know that a move or a restore brings data.
 	Judging = 5

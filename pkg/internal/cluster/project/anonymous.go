@@ -12,7 +12,7 @@ func AnonymousVolume(service, target string) string {
 	return anonymousPrefix + path.Clean(target) + " of " + service
 }
 
-// IsAnonymousVolume reports whether a name in Service.Data is that of an anonymous volume.
+// IsAnonymousVolume reports whether a name in Service.Data stands for an anonymous volume.
 func IsAnonymousVolume(name string) bool { return strings.HasPrefix(name, anonymousPrefix) }
 
 // RenameData returns what Service.Data calls a place after its service has got another name.

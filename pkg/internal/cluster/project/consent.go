@@ -87,7 +87,7 @@ func (c Consents) IsZero() bool {
 }
 
 // Releases 0.5.0 and 0.6.0 do not know Arriving, and would refuse a move or a restore without three overrides. So
-// wherever consents are stored or sent, those releases find the three added. Later ones find the exact consents beside
+// wherever consents are stored or sent, those releases find the three added. Later releases find the exact consents beside
 // them, and ignore the rest.
 
 // forEarlierReleases returns the consent with the overrides that stand for Arriving.
@@ -108,7 +108,7 @@ func (c Consents) forEarlierReleases() Consents {
 	return c
 }
 
-// These types are the two as JSON. The plain ones have no methods of their own for that.
+// These types are a Consent and Consents as JSON. The plain types lack the methods that encode and decode.
 type (
 	plainConsent  Consent
 	plainConsents Consents
@@ -172,7 +172,7 @@ const (
 	exact        = "exact=" // + an option that an arriving service really has
 )
 
-// SetConsents replaces those that a manifest has from earlier revisions.
+// SetConsents replaces the consents that a manifest has from earlier revisions.
 func (m *Manifest) SetConsents(c Consents, revision int) error {
 	m.Homes = m.WithoutConsents().Homes
 	for _, name := range c.ReplaceFiles {

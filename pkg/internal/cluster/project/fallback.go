@@ -12,7 +12,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/atomicfile"
 )
 
-// Release 0.5.0 runs the parts of an assignment as they are in PartPath. Where it could not read one, or would do harm
+// Release 0.5.0 runs the parts of an assignment as they are in PartPath. Where it could not read a part, or would do harm
 // with it, that file has a stand-in, and the part itself is in originalsDir, which that release leaves alone.
 // See docs/adr/0151-stand-ins-for-a-fallback.md.
 const originalsDir = "originals"
@@ -61,7 +61,7 @@ func (l Local) StorePart(id string, packed, contents []byte) error {
 	if err := atomicfile.Write(l.PartPath(id), packed, 0o600); err != nil {
 		return err
 	}
-	if err := os.RemoveAll(l.Path(originalsDir, id)); err != nil { // it may be the damaged one
+	if err := os.RemoveAll(l.Path(originalsDir, id)); err != nil { // the original may be what is damaged
 		return err
 	}
 	for _, dir := range []string{".", "..", "../.."} { // each may have got a new directory

@@ -24,7 +24,7 @@ func HelperArgs() []string { return []string{"group", "compose"} }
 type LoadRequest struct {
 	Group       string
 	Files       []string // empty for the default names in Dir
-	Dir         string   // the project directory; empty for that of the first file
+	Dir         string   // the project directory; empty for the directory of the first file
 	EnvFiles    []string
 	Profiles    []string
 	Pinned      map[string]Image // by name, the images of the revision in effect
@@ -40,11 +40,11 @@ type LoadRequest struct {
 	Old map[string]OldService
 	// LookUpWithin asks only for Lookups of the tags of Pinned.
 	LookUpWithin time.Duration
-	// OnlyDigests says that those need not have the volumes of their images, which cost a pull to read.
+	// OnlyDigests says that the Lookups need not have the volumes of their images, which cost a pull to read.
 	OnlyDigests bool
 }
 
-// An OldService is one that Docker runs on another host.
+// An OldService is a service that Docker runs on another host.
 type OldService struct {
 	Host           string
 	Image, ImageID string   // as its container has them
@@ -64,7 +64,7 @@ type Identity struct {
 	Files         []string
 }
 
-// Options are those of `nodectl group set`, as a Compose file may have them.
+// Options are the options of `nodectl group set`, as a Compose file may have them.
 type Options struct {
 	Selector *labels.Selector
 	Parallel *int
@@ -84,11 +84,11 @@ type Loaded struct {
 	Placements []Placement // in the order of their dependencies
 	Services   []Service   // in the same order
 	Offsets    map[string]int64
-	Builder    string            // that of the request; its engine has the blobs without an offset
+	Builder    string            // as in the request; its engine has the blobs without an offset
 	Postgres   map[string]string // see Outline
 }
 
-// Load reads a project, pins its images, and builds those that are built. It writes their
+// Load reads a project, pins its images, and builds the images of services that have build. It writes their
 // blobs to spool, at the Offsets of their digests, unless they stay on the Builder.
 func Load(ctx context.Context, request LoadRequest, spool *os.File, log io.Writer) (Loaded, error) {
 	loaded, err := runLoader(ctx, request, spool, log)
@@ -103,11 +103,11 @@ type Verb string
 
 // The verbs. Each makes the containers equal to the assignments, except Check.
 const (
-	Try      Verb = "try"      // also runs the services that complete, and fails if a changed one does
+	Try      Verb = "try"      // also runs the services that complete, and fails if a changed service does
 	Restore  Verb = "restore"  // goes on after failures
 	Check    Verb = "check"    // judges the changed services
 	Recreate Verb = "recreate" // brings back what is missing, and leaves what has ended or was stopped
-	Repair   Verb = "repair"   // also starts those, and waits until all services run
+	Repair   Verb = "repair"   // also starts what has ended or was stopped, and waits until all services run
 )
 
 // A Verdict is the outcome of a Verb. It has no hidden value.
@@ -115,10 +115,10 @@ type Verdict struct {
 	Problem string
 	Final   bool   // waiting is of no use
 	Starts  string // changes whenever a container has started anew
-	// Notes say what a revert has not undone, and the ways on. Those of a Repair also tell of the crashes during the last
+	// Notes say what a revert has not undone, and the ways on. The notes of a Repair also tell of the crashes during the last
 	// trial, with the containers' output, so only who may deploy the group may see them.
 	Notes []string `json:",omitempty"`
-	// Locks says after a Repair, for each lock of the node's services, whether those work here.
+	// Locks says after a Repair, for each lock of the node's services, whether the lock's services work here.
 	Locks map[string]bool `json:",omitempty"`
 }
 

@@ -85,7 +85,7 @@ func (h Hold) Explain(group, service string) error {
 // The helper's verbs for data. Each takes a group.
 const (
 	TransferVerb = "transfer" // serves package transfer's requests on its standard streams
-	BackUpVerb   = "back-up"  // serves only those that a deployer may make
+	BackUpVerb   = "back-up"  // serves only the requests for data that a deployer may make
 	CleanUpVerb  = "clean-up" // ends an operation whose process has died
 )
 

@@ -99,7 +99,7 @@ type Certificate struct {
 	// IsCutOff says that the proxy cannot connect to the node of a container, that the service does not speak HTTP,
 	// or that the proxy lacks its password.
 	IsCutOff bool `json:"cutOff,omitempty"`
-	Revision int  `json:"revision"` // the proxy's stable one, when it was checked
+	Revision int  `json:"revision"` // the proxy's stable revision, when the certificate was checked
 	// Visit has the responses of the site.
 	Visit Visit `json:"visit,omitzero"`
 	Way   Way   `json:"way,omitzero"`
@@ -116,7 +116,7 @@ type Way struct {
 	IsUnclear bool   `json:"unclear,omitempty"`
 	// Proven has the addresses through which the name has last led to a proxy.
 	Proven []netip.Addr `json:"proven,omitempty"`
-	// OfNodes has those of the name's addresses that are a node's own, or were until that was removed.
+	// OfNodes has the name's addresses that belong to a node, or did until that node was removed.
 	OfNodes []netip.Addr `json:"ofNodes,omitempty"`
 }
 

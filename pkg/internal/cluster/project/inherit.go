@@ -164,8 +164,8 @@ func (s Service) mayInherit() bool {
 	return s.DeclaredTasks().Backup == nil && !s.PerNode && !s.BackupOptions().IsOff
 }
 
-// inherits reports whether some data is for this service to save. Of several that write to it, the one with settings does.
-// If none has any, all do that keep running, so that a restore finds it whichever of them the project has by then.
+// inherits reports whether some data is for this service to save. Of several writers, the writer with BackupOptions saves it.
+// If no writer has options, each that keeps running saves it, so that a restore finds the data whichever writer the project has by then.
 func (s Service) inherits(data string, all []Service) bool {
 	if !s.canSave(data) {
 		return false
@@ -205,7 +205,7 @@ func (s Service) canSave(data string) bool {
 	})
 }
 
-// WritableTargets returns those of the service's volumes and bind mounts.
+// WritableTargets returns the targets of the service's writable volumes and bind mounts.
 func (s Service) WritableTargets() (targets []string) {
 	for _, m := range s.VolumeEntries() {
 		if !m.ReadOnly && (m.Type == "volume" || m.Type == "bind") {
@@ -235,7 +235,7 @@ func Excluded(services []Service) (names []string) {
 	return names
 }
 
-// PlaceAt is DataAt with the subpath, if the service mounts only that of a volume.
+// PlaceAt is DataAt with the subpath, if the service mounts only a subpath of a volume.
 func (s Service) PlaceAt(target string) string {
 	for _, m := range s.VolumeEntries() {
 		if path.Clean(m.Target) == target && m.Volume.Subpath != "" {

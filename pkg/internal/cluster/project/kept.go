@@ -35,7 +35,7 @@ func (l Local) KeptParts() (map[string]string, error) {
 	return remains.KeptParts, err
 }
 
-// KeptImages returns, by service, the digests of the images that run in the place of the assigned ones.
+// KeptImages returns, by service, the digests of the images that run in the place of the assigned images.
 func (l Local) KeptImages() map[string]string {
 	kept := map[string]string{}
 	a, _ := l.Assignment() // the node's health has what cannot be read

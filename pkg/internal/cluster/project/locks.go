@@ -48,7 +48,7 @@ func (l Lock) HeldSince(root string) time.Time {
 	return info.ModTime()
 }
 
-// GroupsOnTrial returns those whose assignments may still be reverted. Package provision writes the file.
+// GroupsOnTrial returns the groups whose assignments may still be reverted. Package provision writes the file.
 func GroupsOnTrial(root string) (groups []string) {
 	var changes []struct{ Path string }
 	text, _ := os.ReadFile(filepath.Join(root, "/var/lib/corebox/config/undo.json")) // it exists only during a trial

@@ -33,8 +33,8 @@ func (m Manifest) skipKey(e Entry) string {
 	return fmt.Sprintf("%sskip=%s/%.8x", consentPrefix, e.Name, sum.Sum(nil))
 }
 
-// Owes reports whether a node with this assignment has yet to run a migration for a document. It runs a skipped one only if
-// it has never had it, and needs what that leaves on the node for the services beside it.
+// Owes reports whether a node with this assignment has yet to run a migration for a document. The node runs a skipped migration
+// only if it has never had that migration, and needs what the migration leaves for the services beside it.
 func (a Assignment) Owes(s Service, document string, isSkipped bool, beside []Service) bool {
 	at := slices.IndexFunc(a.Services, func(old Assigned) bool { return old.Name == s.Name })
 	if at >= 0 {

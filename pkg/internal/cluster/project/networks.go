@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// A Network is one that a service is on.
+// A Network is a network that a service is on.
 type Network struct {
 	Resource
 	Key         string

@@ -111,7 +111,7 @@ func (l Local) Service(id string) (Service, error) {
 	return s.WithContents(contents)
 }
 
-// Definitions returns the assigned services without the contents of their files. It leaves out one that cannot be read.
+// Definitions returns the assigned services without the contents of their files. It leaves out a service that cannot be read.
 func (l Local) Definitions(a Assignment) (services []Service) {
 	for _, assigned := range a.Services {
 		if s, err := l.Part(assigned.Part); err == nil { // package census reports what is damaged

@@ -12,12 +12,12 @@ type UpdateConfig struct {
 	Parallelism *uint64
 }
 
-// UpdateConfig returns the zero value for a service without one.
+// UpdateConfig returns the zero value for a service without update_config.
 func (s Service) UpdateConfig() UpdateConfig {
 	return field[UpdateConfig](get[object](s, "deploy"), "update_config")
 }
 
-// StartFirst is the order in which a new container starts before the old one stops.
+// StartFirst is the order in which a new container starts before the old container stops.
 const StartFirst = "start-first"
 
 // WithDefaultOrder gives an order to a service that has no deploy.update_config.

@@ -51,7 +51,7 @@ func (s Service) Outlined() Service {
 }
 
 // PostgresOf takes the variables of an image, and returns the only major version of Postgres whose data it can start on, or "".
-// Derived images inherit PG_MAJOR. One with PGTARGET upgrades its data by itself.
+// Derived images inherit PG_MAJOR. An image with PGTARGET upgrades its data by itself.
 func PostgresOf(environment []string) (major string) {
 	for _, variable := range environment {
 		switch name, value, _ := strings.Cut(variable, "="); name {
@@ -118,6 +118,6 @@ func (s Service) Scale() int {
 	if deploy.Replicas != nil {
 		scale = *deploy.Replicas
 	}
-	_ = json.Unmarshal(s.Definition.keys["scale"], &scale) // likewise
+	_ = json.Unmarshal(s.Definition.keys["scale"], &scale) // most have no scale
 	return scale
 }

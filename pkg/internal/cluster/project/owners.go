@@ -5,10 +5,10 @@ import (
 )
 
 // OwnersKey is the key of a Definition that has the Owners of its files. Release 0.4.0 refuses a field of
-// File that it does not know, and Compose ignores a key like this one.
+// File that it does not know, and Compose ignores a key that begins with x-.
 const OwnersKey = "x-corebox-owners"
 
-// An Owner is who has a File, and its exact permissions. A File without one is root's, and has its Mode.
+// An Owner is who has a File, and its exact permissions. A File without an Owner is root's, and has its Mode.
 type Owner struct {
 	UID  int         `json:"uid"`
 	GID  int         `json:"gid"`
@@ -17,7 +17,7 @@ type Owner struct {
 	Initial bool `json:"initial,omitempty"`
 }
 
-// Owners returns those of a service's files that have one, by path.
+// Owners returns the owners of a service's files, by path. A file need not have an Owner.
 func (s Service) Owners() map[string]Owner { return get[map[string]Owner](s, OwnersKey) }
 
 // WithOwners returns a service whose files have other Owners.

@@ -10,14 +10,14 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/cluster/labels"
 )
 
-// The labels that placement adds to those of a node.
+// The labels that placement adds to a node's own labels.
 const (
 	NameLabel    = "corebox.io/name"
 	MachineLabel = "corebox.io/machine"
 	RoleLabel    = "corebox.io/role" // Swarm's manager for a node with a replica, and worker
 )
 
-// Facts returns a node's labels with those that placement adds.
+// Facts returns a node's labels with the labels that placement adds.
 func Facts(own labels.Labels, name, machine string, replica bool) labels.Labels {
 	all := labels.Labels{}
 	maps.Copy(all, own)
@@ -85,7 +85,7 @@ func StopAllBut(document string, parts []string) Share {
 	return Share{Document: document, Partial: true, keeps: strings.Join(slices.Compact(short), ",")}
 }
 
-// OnlyStops reports whether the share is one of StopAllBut.
+// OnlyStops reports whether the share is a result of StopAllBut.
 func (s Share) OnlyStops() bool { return s.Partial && s.Services == 0 }
 
 // Keeps reports whether a service that the share does not have may stay on the node.

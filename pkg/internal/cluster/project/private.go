@@ -29,7 +29,7 @@ type Port struct {
 // IsPrivate reports whether only the cluster's nodes can connect to it.
 func (p Port) IsPrivate() bool { return p.HostIP == privateport.Address().String() }
 
-// Ports returns those that the service publishes.
+// Ports returns the ports that the service publishes.
 func (s Service) Ports() []Port { return get[[]Port](s, "ports") }
 
 func (s Service) labels() map[string]string {

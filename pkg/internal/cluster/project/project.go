@@ -1,11 +1,14 @@
-// Package project has the records of a Compose project that runs as a group: in the store, on a
-// node, and between nodectl and the process that links Compose. It does not read Compose files, so
-// noded and nodectl can import it. See docs/adr/0063-compose-groups.md.
+// Package project is the model of a Compose project that runs as a group: its records in the store and on a node, and
+// the requests to the helper process, which links Compose. It is the only package that looks into the JSON of a Service.
+// Other packages use the accessors and edits, so a new setting gets its accessor here.
+//
+// It runs everywhere: on the workstation, in noded, in the helper process, and in boxd, the firewall and the updater, which
+// read what is deployed. So it does not link Compose, and reads no Compose file. See docs/adr/0063-compose-groups.md.
 //
 // The packages that handle projects use these terms:
 //
 //   - A part is a service's definition with its values and files, or the project's Compose files. Each has a
-//     key of its own in the store, so that a node gets only those of its services.
+//     key of its own in the store, so that a node gets only the parts of its services.
 //   - A node earns a part if its labels entitle it to read that part.
 //   - A share is the set of a revision's services that one node is to run.
 //   - A home is the node that has a service's data.
@@ -38,17 +41,17 @@ const (
 const Format = 1
 
 // A Manifest is the document of a revision. Every node can read it, so it has no value from the
-// project's files. Those are in parts, which have keyed hashes as their IDs.
+// project's files. Such values are in parts, which have keyed hashes as their IDs.
 type Manifest struct {
 	Compose  int     `json:"compose"` // Format; it is the first key, which IsManifest relies on
 	Source   string  `json:"source"`  // the part that has the Compose files as they were written
 	Services []Entry `json:"services"`
 	// Homes says which node has a volume or a directory, by the keyed hash of its name. It keeps
-	// those that earlier revisions used.
+	// the homes that earlier revisions used.
 	Homes map[string]Home `json:"homes,omitempty"`
 }
 
-// An Entry is a service in a Manifest. It comes AFTER those that it depends on.
+// An Entry is a service in a Manifest. It comes AFTER the services that it depends on.
 type Entry struct {
 	Placement
 	Part     string   `json:"part"`
@@ -96,7 +99,7 @@ type Service struct {
 	Variables   map[string]string `json:"variables,omitempty"` // that its secrets are read from
 	Files       []File            `json:"files,omitempty"`
 	Archive     *Archive          `json:"archive,omitempty"`
-	WasArchived bool              `json:"-"` // a node has taken its Files from one
+	WasArchived bool              `json:"-"` // a node has taken its Files from an Archive
 	Images      []Image           `json:"images,omitempty"`
 	// Hidden are the values that came from the environment, .env and env_file.
 	Hidden []string `json:"hidden,omitempty"`
@@ -172,7 +175,7 @@ func (f File) Sum() []byte {
 	return sum[:]
 }
 
-// An Image is one that a service needs.
+// An Image is an image that a service needs.
 type Image struct {
 	Name     string   `json:"name"`   // as it was written
 	Pinned   string   `json:"pinned"` // with a digest, or the tag that a built image gets on the nodes
@@ -236,7 +239,7 @@ func Redact(text string, hidden []string) string {
 	for _, value := range hidden {
 		lines = append(lines, strings.Split(value, "\n")...)
 	}
-	slices.SortFunc(lines, func(a, b string) int { return len(b) - len(a) }) // one may begin with another
+	slices.SortFunc(lines, func(a, b string) int { return len(b) - len(a) }) // one value may begin with another
 	var pairs []string
 	for _, line := range lines {
 		if len(line) >= minHidden {

@@ -38,7 +38,7 @@ func Render(group, secretsDir, document string, services []Service, balanced []s
 	return append(asYAML(text), '\n')
 }
 
-// asYAML escapes the characters that JSON allows and YAML does not, and those that Compose would expand again.
+// asYAML escapes the characters that JSON allows and YAML does not, and the dollar signs that Compose would expand again.
 func asYAML(text []byte) []byte {
 	var escaped bytes.Buffer
 	for _, r := range string(text) {

@@ -36,10 +36,10 @@ func (r Restart) Run(ctx context.Context, root string, log io.Writer) error {
 	return ask(ctx, root, RestartVerb, r, log)
 }
 
-// AwaitRestartable must come before a restart of units. It is Restart.Run for those that run a service with standbys.
+// AwaitRestartable must come before a restart of units. It is Restart.Run for the units that run a service with standbys.
 func AwaitRestartable(ctx context.Context, root string, log io.Writer, units ...string) error {
 	for _, l := range Locals(root) {
-		a, _ := l.Assignment() // a damaged one must not prevent a restart
+		a, _ := l.Assignment() // a damaged assignment must not prevent a restart
 		for _, s := range a.Services {
 			unit := StandbyUnit(l.Group, s.Name)
 			if !slices.Contains(units, unit) && !slices.Contains(units, strings.TrimSuffix(unit, ".service")) {

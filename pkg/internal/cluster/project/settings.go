@@ -28,7 +28,7 @@ func (s Service) NamesHost(name string) bool {
 	return inFile || host.Match(s.Definition.keys["environment"]) || host.Match(s.Definition.keys["command"])
 }
 
-// A Healthcheck is what a Compose file says of one. Without a Test, the image's check applies.
+// A Healthcheck is what a Compose file says of a service's health check. Without a Test, the image's check applies.
 type Healthcheck struct {
 	Test    []string
 	Disable bool

@@ -23,7 +23,7 @@ func (s Service) SharedWith(writer Service) string {
 	return ""
 }
 
-// volumePrefix begins those of a service's Data that are no paths.
+// volumePrefix begins the names in a service's Data that are no paths.
 const volumePrefix = "the volume "
 
 // contains takes two clean paths, each absolute, relative to the project, or below ~.
@@ -91,7 +91,7 @@ func (s Service) ShipsInto(data string) bool {
 	return !isInProject || s.Archive != nil || slices.ContainsFunc(s.Files, isInside) // in doubt it does
 }
 
-// SumOf returns that of the project's file with a name as DataAt has it, or nil.
+// SumOf returns the SHA-256 of the project's file with a name as DataAt has it, or nil.
 func (s Service) SumOf(name string) []byte {
 	for _, f := range s.Sums() {
 		if f.Mode.IsRegular() && asWritten("./"+FilesDir+"/"+f.Path) == name {
@@ -106,7 +106,7 @@ func IsNetworkType(name string) bool {
 	return slices.Contains([]string{"nfs", "nfs4", "cifs", "smb3", "ceph"}, name)
 }
 
-// HasOnNetwork reports whether a name in Data is that of a volume on another host.
+// HasOnNetwork reports whether a name in Data stands for a volume on another host.
 func (s Service) HasOnNetwork(data string) bool {
 	for _, volume := range s.Volumes() {
 		if volumePrefix+volume.Name == data {

@@ -48,7 +48,7 @@ type SiteLogin struct {
 // IsLocked reports whether the route's service has a password.
 func (r Route) IsLocked() bool { return strings.HasPrefix(r.Container, lockPrefix) }
 
-// Locked returns the route as one that is never served without a password, even if it has no Login.
+// Locked returns a copy of the route that is never served without a password, even if it has no Login.
 func (r Route) Locked() Route {
 	r.Container = lockPrefix + strings.TrimPrefix(r.Container, lockPrefix)
 	return r
@@ -79,7 +79,7 @@ func (r Route) Settings() SiteSettings {
 	return s
 }
 
-// CheckSettings refuses those that the reader would not have written. A deployer can store any.
+// CheckSettings refuses the settings that the reader would not have written. A deployer can store any settings.
 func (r Route) CheckSettings() error {
 	_, err := r.parseSettings()
 	return err
@@ -148,7 +148,7 @@ func EncodeRoutes(routes []Route, password string) json.RawMessage {
 	return text
 }
 
-// Password returns that of the service's sites, or "" if they have none or a secret has it.
+// Password returns the password of the service's sites, or "" if they have none or a secret has it.
 func (s Service) Password() string {
 	var all []privateRoute
 	if json.Unmarshal(s.Definition.keys[RoutesKey], &all) != nil || len(all) == 0 {

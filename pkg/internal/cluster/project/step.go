@@ -18,8 +18,8 @@ type Step struct {
 	// Irreversible says why a revert cannot undo the step, or is empty.
 	Irreversible string `json:"irreversible,omitempty"`
 	Data         []Data `json:"data,omitempty"`
-	// Leaves has the written places that the service has now, and would no longer have. It lacks those that a move or
-	// a restore replaces, and those of a removed service that another service goes on writing to.
+	// Leaves has the written places that the service has now, and would no longer have. It lacks the places that a move or
+	// a restore replaces, and the places of a removed service that another service goes on writing to.
 	Leaves []Data `json:"leaves,omitempty"`
 }
 
@@ -41,7 +41,7 @@ const (
 // Data is a volume or a directory of a service, as its node has found it.
 type Data struct {
 	Name string `json:"name"` // as in Service.Data, if it is there
-	// RealName is what the node calls it, if the service has another place than the one that it names, as after an adoption.
+	// RealName is what the node calls it, if the service has another place than its definition names, as after an adoption.
 	RealName string `json:"realName,omitempty"`
 	Target   string `json:"target"` // in the container
 	ReadOnly bool   `json:"readOnly,omitempty"`
@@ -87,7 +87,7 @@ func (s Service) Summary() (summary Summary) {
 	for _, key := range []string{"working_dir", "user", "configs"} {
 		settings.Write(s.Definition.keys[key])
 	}
-	_ = json.NewEncoder(settings).Encode([]any{inputs.Files, s.Resources.kinds["configs"]}) // likewise
+	_ = json.NewEncoder(settings).Encode([]any{inputs.Files, s.Resources.kinds["configs"]}) // it was JSON before
 	command := sha256.Sum256(slices.Concat(s.Definition.keys["entrypoint"], s.Definition.keys["command"]))
 	return Summary{
 		Digest: fmt.Sprintf("%.16x", sum.Sum(nil)), Settings: fmt.Sprintf("%.16x", settings.Sum(nil)),

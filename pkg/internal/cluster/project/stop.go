@@ -6,13 +6,13 @@ import (
 	"slices"
 )
 
-// A stopped service is one with no replicas, no lock and no schedule, which every release can run. It keeps
+// A stopped service has no replicas, no lock and no schedule, which every release can run. It keeps
 // its node, its images and its volumes and, after release 0.6.0, its containers. stoppedKey is the key of its
 // Definition that has what it was before.
 const stoppedKey = "x-corebox-stopped"
 
 type beforeStop struct {
-	Keys map[string]json.RawMessage `json:"keys"` // those of keysOfStop that it had
+	Keys map[string]json.RawMessage `json:"keys"` // the service's values for keysOfStop
 	Lock *Lock                      `json:"lock,omitempty"`
 }
 

@@ -42,10 +42,10 @@ const (
 	InContainer StoredKind = "container"  // in no mount. It has no Path
 	OfSystem    StoredKind = "system"     // a path such as /var/log. It is not measured
 	Undeclared  StoredKind = "undeclared" // data in one of Service.UndeclaredMounts
-	Unchanged   StoredKind = "unchanged"  // one of those mounts that is still the project's file
+	Unchanged   StoredKind = "unchanged"  // an undeclared mount that is still the project's file
 )
 
-// IsNamed reports whether a name for people, or one in Service.Data, stands for the data.
+// IsNamed reports whether a name for people, or a name in Service.Data, stands for the data.
 func (s Stored) IsNamed(name string) bool {
 	return s.Name == name || slices.Contains(s.DataNames, name)
 }

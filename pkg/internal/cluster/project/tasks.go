@@ -9,7 +9,7 @@ import (
 )
 
 // TasksKey is the key of a Definition that has the service's Tasks. Release 0.4.0 refuses a field of
-// Service that it does not know, and Compose ignores a key like this one.
+// Service that it does not know, and Compose ignores a key that begins with x-.
 const TasksKey = "x-corebox"
 
 // ScheduledVerb is the helper's verb that a timer runs. It takes a group and a service.
@@ -30,7 +30,7 @@ type Tasks struct {
 	NoBackupFirst bool `json:"noBackupFirst,omitempty"`
 }
 
-// A Job is a service that has no containers, except for one at each time of its schedule.
+// A Job is a service that has no containers, except for a container at each time of its schedule.
 type Job struct {
 	Schedule string `json:"schedule"`
 	Lock     string `json:"lock"` // whose holder has the timer

@@ -14,10 +14,10 @@ type Terms struct {
 	Agreed map[string][]string `json:"agreed,omitempty"`
 	// MayChangeData says that the rollout runs a migration or another image on some node, or brings other data.
 	MayChangeData bool `json:"mayChangeData,omitempty"`
-	// Returning are the services that go back to the stable revision's image from that of a revision which was never
+	// Returning are the services that go back to the stable revision's image from the image of a revision which was never
 	// done. Like a revert, that is no request to downgrade their data.
 	Returning []string `json:"returning,omitempty"`
-	// Causes has those of the revisions in the history, by number. A client of release 0.6.0 or earlier drops them.
+	// Causes has the causes of the revisions in the history, by number. A client of release 0.6.0 or earlier drops them.
 	Causes map[int]Cause `json:"causes,omitempty"`
 }
 
@@ -31,10 +31,10 @@ type Cause struct {
 	Target int `json:"target,omitempty"`
 	// Sources has the ID of the snapshot that each restored service got.
 	Sources map[string]string `json:"sources,omitempty"`
-	// Snapshot is the ID of one that was taken just before the revision, at the time SavedAt.
+	// Snapshot is the ID of a snapshot that was taken just before the revision, at the time SavedAt.
 	Snapshot string    `json:"snapshot,omitempty"`
 	SavedAt  time.Time `json:"savedAt,omitzero"`
-	// Saved names the services that were backed up then, unless those were all that have backups.
+	// Saved names the services that were backed up then, unless all services that have backups were.
 	Saved []string `json:"saved,omitempty"`
 }
 

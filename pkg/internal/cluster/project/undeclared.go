@@ -31,7 +31,7 @@ func (s Service) MayHaveData() bool { return len(s.Data)+len(s.UndeclaredMounts(
 // InheritsOnlyUndeclared reports whether the service gets the cluster's backups only for its undeclared mounts.
 func (s Service) InheritsOnlyUndeclared() bool { return s.Inherited != nil && len(s.SavedData()) == 0 }
 
-// NamesOf returns those of some services.
+// NamesOf returns the names of some services.
 func NamesOf(services []Service) (names []string) {
 	for _, s := range services {
 		names = append(names, s.Name)

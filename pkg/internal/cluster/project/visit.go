@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// A Status is that of an HTTP response.
+// A Status is the status code of an HTTP response.
 type Status int
 
 // NoResponse is the Status of a request that got none.
@@ -26,23 +26,23 @@ func (s Status) String() string {
 
 // A Visit is what one proxy knows of the responses of a site.
 type Visit struct {
-	// IsChecked says that Status is that of the last request. It is false for a site that is stopped, unchecked or new.
+	// IsChecked says that Status comes from the last request. It is false for a site that is stopped, unchecked or new.
 	IsChecked bool   `json:"checked,omitempty"`
 	Status    Status `json:"status,omitempty"`
 	// IsLasting says that the site has given no answer for some time.
 	IsLasting bool `json:"lasting,omitempty"`
-	// HasAnswered says that it has ever given one, on any proxy.
+	// HasAnswered says that the site has ever given an answer, on any proxy.
 	HasAnswered bool `json:"hasAnswered,omitempty"`
 }
 
 // Fails reports whether the last request got no answer.
 func (v Visit) Fails() bool { return v.IsChecked && !v.Status.IsAnswer() }
 
-// A FreshVisit is one that a command has asked a proxy for.
+// A FreshVisit is a Visit that a command has asked a proxy for.
 type FreshVisit struct {
 	Host string `json:"host"`
 	Visit
-	// IsOverdue says that the response did not come while the command waited. The Visit is then an earlier one.
+	// IsOverdue says that the response did not come while the command waited. The Visit then tells of an earlier request.
 	IsOverdue bool `json:"overdue,omitempty"`
 }
 

@@ -46,7 +46,7 @@ type Vitals struct {
 	Remedy finding.Remedy `json:"remedy,omitzero"`
 	// Uptime is the time since Started by the node's clock, from which the caller's may differ.
 	Uptime time.Duration `json:"uptime,omitempty"`
-	// IsCovered says that Problem is that of a handover, during which enough other containers serve.
+	// IsCovered says that Problem concerns a handover, during which enough other containers serve.
 	IsCovered bool `json:"covered,omitempty"`
 
 	// OOMKilled says that the kernel has killed some process of the containers for memory, also if they ran on.
@@ -57,7 +57,7 @@ type Vitals struct {
 // IsWaiting reports whether the next step is up to a deploy.
 func (v Vitals) IsWaiting() bool { return v.Problem == WaitsForDeploy }
 
-// Usage is that of all containers of a service on a node.
+// Usage is what all containers of a service on a node use together.
 type Usage struct {
 	Time   time.Time `json:"time"`
 	CPU    float64   `json:"cpu"`    // in percent of one core
