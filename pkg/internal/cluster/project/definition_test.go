@@ -166,4 +166,7 @@ func TestOnlyImagesAreReplaced(t *testing.T) {
 	require.JSONEq(t, `{"pre_start":[{},{"image":"hook@digest"}],"volumes":[{"type":"bind","source":"/srv"},{"type":"image","source":"tools@digest"}]}`, string(encode(pinned.Definition)))
 	_, err = s.WithOtherImages(func(string) (string, error) { return "", errors.ErrUnsupported })
 	require.ErrorIs(t, err, errors.ErrUnsupported)
+	bare, err := Service{}.WithOtherImages(nil)
+	require.NoError(t, err)
+	require.Zero(t, bare)
 }
