@@ -187,7 +187,7 @@ func (a *agent) serve(ctx context.Context, s local.State) error {
 	}
 }
 
-// servePart runs the components as those of a replica or of a watcher, until that changes. The
+// servePart runs the components for a replica or for a watcher, until that changes. The
 // lease and service discovery go on meanwhile, so the node stays up and its DNS keeps responding.
 func (a *agent) servePart(ctx context.Context, lasting *Env) {
 	env := *lasting

@@ -14,7 +14,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 )
 
-// A watcher knows the replicas by their addresses. When all of those have changed, as after a
+// A watcher knows the replicas by their addresses. When all addresses have changed, as after a
 // restore on new nodes, the replicas call it: they connect to its join port, and say nothing.
 // The watcher then asks the caller for a grant, and verifies it like any replica.
 
@@ -69,7 +69,7 @@ func withCaller(known []netip.Addr, caller netip.Addr) []netip.Addr {
 	return append([]netip.Addr{caller}, known[:min(len(known), maxCallers-1)]...)
 }
 
-// callWatchers calls those that are down.
+// callWatchers calls the watchers that are down.
 func callWatchers(ctx context.Context, from netip.Addr, entries []registry.Entry) {
 	var calls errgroup.Group
 	calls.SetLimit(callsAtOnce)

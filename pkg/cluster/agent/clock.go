@@ -26,7 +26,7 @@ const (
 	maxOffset = time.Minute
 )
 
-// runClock compares the node's clock with those of the replicas. It needs no quorum, because a
+// runClock compares the node's clock with the replicas' clocks. It needs no quorum, because a
 // wrong clock may be why the node has none.
 func runClock(ctx context.Context, env *Env) error {
 	path := env.Root.Path(local.ClockFile)
@@ -88,7 +88,7 @@ func noteClock(path string, problem error) error {
 	return nil
 }
 
-// clockProblem takes how far this clock is ahead of each other one, and blames it if most disagree.
+// clockProblem takes how far this clock is ahead of each other clock, and blames it if most disagree.
 func clockProblem(offsets []time.Duration) error {
 	wrong := slices.DeleteFunc(slices.Clone(offsets), func(offset time.Duration) bool { return offset.Abs() <= maxOffset })
 	if 2*len(wrong) <= len(offsets) {

@@ -44,7 +44,7 @@ type Env struct {
 	rereads  chan chan<- error   // see applySettings
 	visitor  *ingress.Visitor
 	serving  *ingress.OwnServices
-	topics   *sync.Map // if not nil, it collects those of the findings
+	topics   *sync.Map // if not nil, it collects the topics of the findings
 
 	observations *cell[registry.Observations]
 	secrets      *cell[map[string]bool] // see registry.Status
@@ -115,7 +115,7 @@ func (e *Env) reporter() func(...finding.Finding) {
 	}
 }
 
-// replace changes the node's findings in one step, so that no status lacks both the old and the new ones.
+// replace changes the node's findings in one step, so that no status lacks both the old and the new findings.
 func (e *Env) replace(old, now []finding.Finding) {
 	e.findings.update(func(before map[string]finding.Finding) map[string]finding.Finding {
 		all := maps.Clone(before)

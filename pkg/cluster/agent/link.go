@@ -53,7 +53,7 @@ func (e *Env) linkChanged(s uplink.State) {
 	e.linked.set(s)
 }
 
-// detour returns the problem of a node that has a replica, and has to use another one.
+// detour returns the problem of a node that has a replica, and has to use another replica.
 func (e *Env) detour(s uplink.State) error {
 	node, _ := e.Node()
 	if !node.Replica || s.Replica.Addr().IsLoopback() {

@@ -26,7 +26,7 @@ const (
 	clusterTimeout = 4 * time.Second
 )
 
-// An exporter writes the metrics of a node and, on a replica, those of the cluster.
+// An exporter writes the metrics of a node and, on a replica, the metrics of the cluster.
 type exporter struct {
 	ctx context.Context // a read outlasts the scrape that began it
 	env *Env

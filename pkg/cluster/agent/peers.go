@@ -143,7 +143,7 @@ func probeAddress(ctx context.Context, env *Env, n registry.Node) (failure strin
 		return "no response" // a missing neighbour is a timeout or EHOSTUNREACH, by turns
 	}
 	defer func() { _ = conn.Close() }() // connecting was the probe
-	// The address may be that of another node, such as the first address of Docker's bridge.
+	// The address may belong to another node, such as the first address of Docker's bridge.
 	// Any other program may have the port, so only a node's certificate counts against it.
 	config := &tls.Config{InsecureSkipVerify: true, VerifyConnection: func(state tls.ConnectionState) error {
 		leaf := state.PeerCertificates[0]

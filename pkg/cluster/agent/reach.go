@@ -29,7 +29,7 @@ type baseline struct {
 }
 
 // sparingNewConnections fails a config after which a kind of connection between the node and the
-// other replicas can no longer be opened. One that was blocked before does not count.
+// other replicas can no longer be opened. A connection that was blocked before does not count.
 func sparingNewConnections(env *Env, machine follower.Machine) follower.Machine {
 	return func(ctx context.Context, request follower.Request) (follower.Reply, error) {
 		if request.Verb != follower.Try {

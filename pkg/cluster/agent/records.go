@@ -11,7 +11,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/internal/mirror"
 )
 
-// followRecords passes on the values below a prefix after each change, by the rest of their keys. It leaves out those that
+// followRecords passes on the values below a prefix after each change, by the rest of their keys. It leaves out the values that
 // cannot be decoded, and passes on nothing while the store is unreachable.
 func followRecords[T any](ctx context.Context, env *Env, prefix string, changed func(map[string]T)) {
 	var byName map[string]T

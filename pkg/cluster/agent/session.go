@@ -22,7 +22,7 @@ import (
 )
 
 const (
-	// leaseTTL is that of the rollouts' coordinator. A node's follows from registry.Settings.
+	// leaseTTL is for the lease of the rollouts' coordinator. The TTL of a node's lease follows from registry.Settings.
 	leaseTTL    = 7 * time.Second
 	callTimeout = 5 * time.Second
 	maxProblem  = 300 // bytes

@@ -58,7 +58,7 @@ func (m roomMaker) makeRoom(ctx context.Context) error {
 	defer cancel()
 	failures := m.pruneCache(ctx)
 	for _, l := range project.Locals(string(m.Root)) {
-		a, _ := l.Assignment() // runWorkloads reports a damaged one
+		a, _ := l.Assignment() // runWorkloads reports a damaged assignment
 		if len(a.Services) == 0 || !m.isShort() || ctx.Err() != nil {
 			continue
 		}

@@ -53,7 +53,7 @@ type standing struct {
 	state     local.State
 	seen      *stored    // nil until the store has responded
 	connected bool       // it has a session
-	detoured  bool       // it is a replica, and uses another one because its own is not ready
+	detoured  bool       // it is a replica, and uses another replica because its own is not ready
 	expiring  bool       // its certificates are due
 	address   netip.Addr // that it should have
 	second    netip.Addr // and of the other family

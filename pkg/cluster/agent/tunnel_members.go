@@ -75,7 +75,7 @@ type tunnelStatus struct {
 	Tunnel tunnel.Report `json:"tunnel"`
 }
 
-// report returns nil for what no release has written, which must not pass for the status of an earlier one.
+// report returns nil for what no release has written, which must not pass for the status of an earlier release.
 func (s tunnelStatus) report() *tunnel.Report {
 	if s.BootID == "" {
 		return nil

@@ -56,7 +56,7 @@ func (e *Env) unitsShow(ctx context.Context, q systemd.Query, pattern string) bo
 }
 
 // absentUpdater returns the warnings while updated does not respond. The operator may have turned it off,
-// but that resolves none of its last ones.
+// but that resolves none of its last findings.
 func (e *Env) absentUpdater(ctx context.Context, last []finding.Finding) []finding.Finding {
 	if !e.unitsShow(ctx, systemd.Query{Properties: "SubState", Units: []string{"updated.service"}}, "=(failed|auto-restart)") {
 		return last

@@ -61,13 +61,13 @@ type workloads struct {
 	watch    *workload.Watch
 	repairer *workload.Repairer
 
-	units        []finding.Finding // the dead ones
+	units        []finding.Finding // about the dead units
 	unitsErr     error
 	unitsAt      time.Time
 	failingSince time.Time
 }
 
-// round returns the longest time until the next one.
+// round returns the longest time until the next round.
 func (w *workloads) round(ctx context.Context) time.Duration {
 	call, cancel := context.WithTimeout(ctx, 3*workloadInterval)
 	defer cancel()

@@ -17,7 +17,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
-// An account is the one that all proxies have with the ACME server.
+// An account is the ACME account that all proxies share.
 type account struct {
 	project.ACME
 	key        *ecdsa.PrivateKey

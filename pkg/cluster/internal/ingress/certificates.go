@@ -114,7 +114,7 @@ func (p *proxy) checkWay(ctx context.Context, s site, members []member) (problem
 	return "", false
 }
 
-// checkProtocol returns a problem if no upstream speaks HTTP. One that does gets a single request, so that an idle
+// checkProtocol returns a problem if no upstream speaks HTTP. An upstream that does gets a single request, so that an idle
 // application stays idle. A rollout has its own check, and may be the repair.
 func (p *proxy) checkProtocol(ctx context.Context, s site, upstreams []netip.AddrPort) (problem string) {
 	if !p.cluster.isSettled(s.Route) || slices.Contains(upstreams, p.probed[s.Host]) || slices.Contains(upstreams, nowhere()) {
@@ -151,7 +151,7 @@ func served(ctx context.Context, host string) (*x509.Certificate, error) {
 	if err != nil {
 		return nil, notRunning()
 	}
-	conn := tls.Client(plain, &tls.Config{ServerName: host, InsecureSkipVerify: true}) // it sends nothing, and the CA may be a private one
+	conn := tls.Client(plain, &tls.Config{ServerName: host, InsecureSkipVerify: true}) // it sends nothing, and the CA may be private
 	defer func() { _ = conn.Close() }()
 	if conn.HandshakeContext(ctx) != nil || conn.ConnectionState().PeerCertificates[0].VerifyHostname(host) != nil {
 		return nil, nil

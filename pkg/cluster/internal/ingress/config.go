@@ -43,7 +43,7 @@ func render(sites []site, account account, handler func(site) object) []byte {
 	return text
 }
 
-// handlersOf returns those for the requests that arrive with TLS.
+// handlersOf returns Caddy's handlers for the requests that arrive with TLS.
 func handlersOf(s site, proxy object) (all []object) {
 	switch {
 	case s.isStopped, s.closed != nil:
@@ -60,8 +60,8 @@ func handlersOf(s site, proxy object) (all []object) {
 	return append(all, repeatOnce(proxy))
 }
 
-// findClient sets the variable "client" to the peer's address or, if that is a trusted proxy, to the one that it has
-// appended to X-Forwarded-For. The client has written those before it. Caddy's own trusted_proxies would hold for all sites.
+// findClient sets the variable "client" to the peer's address or, if that is a trusted proxy, to the address that it has
+// appended to X-Forwarded-For. The client has written the earlier addresses. Caddy's own trusted_proxies would hold for all sites.
 func findClient(trusted []netip.Prefix) object {
 	lastAddress := object{"name": "client", "pattern": `(?:^|,)\s*([0-9A-Fa-f:.]+)\s*$`}
 	isForwarded := object{"remote_ip": object{"ranges": trusted}, "vars_regexp": object{"{http.request.header.X-Forwarded-For}": lastAddress}}
@@ -90,7 +90,7 @@ func forward(s site) object {
 	return object{
 		"handler":           "reverse_proxy",
 		"dynamic_upstreams": lookupSite(s),
-		// A request waits while the only container is replaced. retry_match is for those that were already sent, and matches none.
+		// A request waits while the only container is replaced. retry_match is for the requests that were already sent, and matches none.
 		"load_balancing": object{"try_duration": "20s", "try_interval": "200ms", "retry_match": []object{{"method": []string{}}}},
 		// Many servers close an idle connection after two to five seconds, and a request that crosses that is lost.
 		"transport":          object{"protocol": "http", "dial_timeout": "2s", "keep_alive": object{"idle_timeout": "1500ms", "max_idle_conns_per_host": 64}},
@@ -138,7 +138,7 @@ func lookup(name, resolver string) object {
 	return object{"source": "srv", "name": name, "refresh": "500ms", "grace_period": "1s", "resolver": object{"addresses": []string{resolver}}}
 }
 
-// challenges responds to those of the other proxies (RFC 8555, section 8.3). Caddy does that by itself only
+// challenges responds to the ACME challenges of the other proxies (RFC 8555, section 8.3). Caddy does that by itself only
 // while it has no challenge of its own for the same name.
 func challenges(account account) object {
 	response := respond(http.StatusOK)

@@ -1,5 +1,6 @@
 // Package ingress is the part of noded that configures Caddy, on the nodes that run the proxy for HTTPS. No request
 // passes through it, and Caddy keeps serving without it.
+// Package agent starts it on each node.
 //
 // Caddy's config has only the names, so a deploy causes no reload. For the containers behind a name, Caddy asks the
 // resolver in upstreams.go. See docs/adr/0166-https.md.
@@ -76,7 +77,7 @@ func (c Config) project() project.Local {
 }
 
 func (c Config) assignedPart() string {
-	a, _ := c.project().Assignment() // the node's health reports a damaged one
+	a, _ := c.project().Assignment() // the node's health reports a damaged assignment
 	if len(a.Services) == 0 {
 		return ""
 	}
@@ -103,7 +104,7 @@ type proxy struct {
 	warned       map[string]project.Certificate
 	stored       []byte
 	storeAt      time.Time                // of the next attempt, at the earliest
-	earlier      map[string]project.Visit // by name, from the proxies' reports when this one began; nil until those are read
+	earlier      map[string]project.Visit // by name, from the proxies' reports when this proxy began; nil until the reports are read
 }
 
 // run returns when the node has another definition.

@@ -85,7 +85,7 @@ func (v *view) encodeCopy() []byte {
 	return text
 }
 
-// remember notes the containers that other nodes have behind each name. A name that has none now keeps its last ones,
+// remember notes the containers that other nodes have behind each name. A name that has none now keeps its last containers,
 // because a node withdraws its containers before it reboots. The caller has the mutex.
 func (v *view) remember() {
 	known, registered := map[string][]service.Instance{}, v.registered()
@@ -135,7 +135,7 @@ func (v *view) followSilence(ctx context.Context, store *clientv3.Client) {
 	}
 }
 
-// nodesInDoubt returns those with a last known container of a name that has no upstream.
+// nodesInDoubt returns the nodes with a last known container of a name that has no upstream.
 func (v *view) nodesInDoubt() map[string]bool {
 	v.mu.Lock()
 	lastKnown := v.lastKnown // it is replaced, and never changed
@@ -152,7 +152,7 @@ func (v *view) nodesInDoubt() map[string]bool {
 	return nodes
 }
 
-// heardNodes returns those that could register a container now. There are none while the store takes no writes.
+// heardNodes returns the nodes that could register a container now. There are none while the store takes no writes.
 func heardNodes(ctx context.Context, store *clientv3.Client) map[string]bool {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()

@@ -44,7 +44,7 @@ func lockOf(revisions []revision, group string, route project.Route) (lock proje
 	return lock, false
 }
 
-// isLocked reports whether a name is that of a locked site.
+// isLocked reports whether a name belongs to a locked site.
 func (v *view) isLocked(host string) bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()

@@ -34,7 +34,7 @@ func (p *proxy) followSites(ctx context.Context, sites []site) {
 	})
 }
 
-// visitsIn returns those of one node, with what the others know of earlier answers.
+// visitsIn returns the visits of one node, with what the others know of earlier answers.
 func visitsIn(reports map[string]map[string]project.Certificate, node string) map[string]project.Visit {
 	visits := map[string]project.Visit{}
 	for _, report := range reports {

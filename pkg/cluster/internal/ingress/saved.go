@@ -36,7 +36,7 @@ func (p *proxy) saveRoutes(sites []site, members []member, failure error) error 
 	return failure
 }
 
-// forgetRoutes is for a Caddy that cannot be given the present routes. It would otherwise start with its last ones, and
+// forgetRoutes is for a Caddy that cannot be given the present routes. It would otherwise start with its last routes, and
 // serve a site that has got a password since.
 func (p *proxy) forgetRoutes() {
 	root, err := os.OpenRoot(p.caddy.runDir)
@@ -60,7 +60,7 @@ func (c *caddy) save(configHome string, config []byte) error {
 	}
 	defer func() { _ = root.Close() }() // it is only a directory
 	if _, err := root.Lstat(configHome); err != nil {
-		if err := root.RemoveAll(path.Dir(configHome)); err != nil { // those of other accounts
+		if err := root.RemoveAll(path.Dir(configHome)); err != nil { // the files of other accounts
 			return err
 		}
 	}
@@ -71,7 +71,7 @@ func (c *caddy) save(configHome string, config []byte) error {
 	return nil
 }
 
-// replaceFile may leave the earlier content after a power cut, but never a part of one.
+// replaceFile may leave the earlier content after a power cut, but never a part of a file.
 func replaceFile(root *os.Root, name string, content []byte) error {
 	if err := root.MkdirAll(path.Dir(name), 0o700); err != nil {
 		return err

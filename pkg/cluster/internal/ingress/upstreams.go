@@ -32,7 +32,7 @@ const (
 	shortID      = 12 // the digits of a container's ID
 )
 
-// ServeDNS responds with the healthy containers behind a name. After an error, Caddy keeps the last ones.
+// ServeDNS responds with the healthy containers behind a name. After an error, Caddy keeps the last upstreams.
 func (v *view) ServeDNS(w dns.ResponseWriter, request *dns.Msg) {
 	if len(request.Question) != 1 { // the server checks only the count in the header
 		return
@@ -41,7 +41,7 @@ func (v *view) ServeDNS(w dns.ResponseWriter, request *dns.Msg) {
 	response.Authoritative, response.Compress = true, true
 	host, asksForPassword := strings.CutPrefix(strings.TrimSuffix(name, upstreamZone), lockedLabel)
 	targets := v.targets(host)
-	if !asksForPassword && v.isLocked(host) { // AFTER the targets, which may be those of a new revision
+	if !asksForPassword && v.isLocked(host) { // AFTER the targets, which may belong to a new revision
 		targets = []netip.AddrPort{nowhere()}
 	}
 	for _, upstream := range targets {
@@ -77,7 +77,7 @@ func (o *OwnServices) get() (all []service.Instance, isKnown bool) {
 	return (*list)(), true
 }
 
-// targets returns the upstreams. If there are none, it returns the last known ones for which the store cannot speak.
+// targets returns the upstreams. If there are none, it returns the last known upstreams for which the store cannot speak.
 func (v *view) targets(host string) []netip.AddrPort {
 	upstreams := v.upstreams(host)
 	if !slices.Contains(upstreams, nowhere()) {
@@ -115,7 +115,7 @@ func (v *view) registered() (all []service.Instance) {
 	return all
 }
 
-// behind returns those of some instances that are to get the requests for a name.
+// behind returns the instances that are to get the requests for a name.
 func (v *view) behind(host string, instances []service.Instance) (found []service.Instance) {
 	revisions := v.revisions()
 	slices.SortFunc(revisions, func(a, b revision) int { return a.Number - b.Number })
@@ -139,7 +139,7 @@ func (v *view) behind(host string, instances []service.Instance) (found []servic
 	return found
 }
 
-// addresses returns those of some instances, or nowhere.
+// addresses returns the addresses of some instances, or nowhere.
 func (v *view) addresses(instances []service.Instance) []netip.AddrPort {
 	found := map[netip.AddrPort]bool{}
 	for _, i := range instances {
@@ -179,7 +179,7 @@ func isBehind(route project.Route, i service.Instance) bool {
 	return name == route.Container && hasPort && i.Protocol == service.TCP
 }
 
-// addressOf returns the one that has a node's private ports.
+// addressOf returns the address that has a node's private ports.
 func addressOf(n registry.Node) netip.Addr {
 	if n.Address.Is4() {
 		return n.Address

@@ -24,7 +24,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
-// keys are those of the store that the routes depend on. Each map is nil until it has been read.
+// keys are the keys of the store that the routes depend on. Each map is nil until it has been read.
 type keys struct {
 	groups    map[string]rollout.Group
 	rollouts  map[string]rollout.Rollout
@@ -102,13 +102,13 @@ func copyKeys[T any](ctx context.Context, store *clientv3.Client, prefix string,
 	})
 }
 
-// A revision is one of some group.
+// A revision is one version of a group.
 type revision struct {
 	rollout.Revision
 	group string
 }
 
-// revisions returns those whose containers may run now, a group's goal first.
+// revisions returns the revisions whose containers may run now, a group's goal first.
 func (v *view) revisions() (all []revision) {
 	for _, name := range slices.Sorted(maps.Keys(v.rollouts)) {
 		state := v.rollouts[name]
@@ -159,7 +159,7 @@ type site struct {
 	refusal   error  // why it gets no certificate here
 
 	settings project.SiteSettings
-	isLocked bool   // then settings has the login, which may be that of another revision
+	isLocked bool   // then settings has the login, which may come from another revision
 	hash     string // of its password
 	pass     string // see account.pass
 	closed   error  // why it responds only with 503

@@ -42,7 +42,7 @@ func (s site) isWanted() bool {
 	return !s.isStopped && !s.IsUnchecked && (s.Path == "" || project.CheckPath(s.Path) == nil)
 }
 
-// follow takes the sites of the proxy, or none when it has stopped. earlier has what is known of those that are new to it.
+// follow takes the sites of the proxy, or none when it has stopped. earlier has what is known of the sites that are new to it.
 func (v *Visitor) follow(sites []site, earlier map[string]project.Visit) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -107,7 +107,7 @@ func (v *Visitor) Visit(ctx context.Context, group string) (all []project.FreshV
 	return all
 }
 
-// begin sends a request, unless one is under way. The request outlives whoever has asked for it, by httpprobe.Patient
+// begin sends a request, unless a request is under way. The request outlives whoever has asked for it, by httpprobe.Patient
 // at most, because a site that hangs has to be seen to fail. The caller has the mutex.
 func (v *Visitor) begin(s *visited, now time.Time) {
 	if s.pending != nil {

@@ -18,15 +18,15 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
-// This file finds out whether a name still leads to a proxy. An address that is no proxy's own may be that of a CDN, a load
-// balancer or a NAT. All proxies respond to any ACME challenge alike, so a made-up one shows whether it forwards to them.
+// This file finds out whether a name still leads to a proxy. An address that is no proxy's own may belong to a CDN, a load
+// balancer or a NAT. All proxies respond to any ACME challenge alike, so a made-up challenge shows whether it forwards to them.
 
 // An echo is the response of an address to a made-up challenge.
 type echo int
 
 const (
 	unclear    echo = iota // such as the redirect or the refusal of a CDN
-	ofProxy                // it is that of the cluster's proxies
+	ofProxy                // it belongs to the cluster's proxies
 	ofStranger             // another web server has responded, or none
 )
 
@@ -78,14 +78,14 @@ func (s site) echoOf(ctx context.Context, address netip.Addr, members []member, 
 	return challenge(ctx, netip.AddrPortFrom(address, 80), s, thumbprint)
 }
 
-// isBehindProxyAt reports whether an address is that of a trusted proxy, which need not pass a challenge on. A range may include nodes.
+// isBehindProxyAt reports whether an address belongs to a trusted proxy, which need not pass a challenge on. A range may include nodes.
 func (s site) isBehindProxyAt(address netip.Addr, members []member) bool {
 	isTrusted := slices.ContainsFunc(s.settings.Trusted, func(p netip.Prefix) bool { return p.Contains(address) })
 	return isTrusted && !slices.ContainsFunc(members, func(m member) bool { return address == m.Address || address == m.SecondAddress })
 }
 
 // judgeWay calls a name lost only if that is certain, or if it has led to a proxy and its records have changed since. A node
-// behind NAT may never reach its own public address, and one without IPv6 reaches no such address.
+// behind NAT may never reach its own public address, and a node without IPv6 reaches no such address.
 func judgeWay(found []netip.Addr, members []member, last project.Way, ask func(netip.Addr) echo) project.Way {
 	way := project.Way{Proven: last.Proven}
 	if len(found) == 0 {

@@ -88,7 +88,7 @@ func (f *forwarder) Wait(ctx context.Context, stdout, _ io.Writer) (status int, 
 
 // dial connects from inside the container's network namespace: to its localhost, or else to one of its addresses.
 func (f *forwarder) dial(ctx context.Context, port uint16) (conn *net.TCPConn, err error) {
-	if !slices.Contains(f.ports, port) { // the log has only those
+	if !slices.Contains(f.ports, port) { // the log has only the session's ports
 		return nil, fmt.Errorf("the session is not for the port %d", port)
 	}
 	namespace, addresses, err := f.network(ctx)

@@ -36,7 +36,7 @@ func (s Server) vitals(ctx context.Context, r *http.Request, out *response[proje
 	return out.sendAll(all)
 }
 
-// allVitals looks at several groups at once, so that one whose services hang keeps no other from the response.
+// allVitals looks at several groups at once, so that a group whose services hang keeps no other from the response.
 func (s Server) allVitals(ctx context.Context, values url.Values, out *response[project.GroupVitals]) error {
 	const parallel = 16
 	ctx, cancel, err := withTimeout(ctx, values)

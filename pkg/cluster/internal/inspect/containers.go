@@ -29,7 +29,7 @@ type summary struct {
 	State   string    `json:"state"`
 	Status  string    `json:"status"`
 	Created time.Time `json:"created"`
-	Ports   []string  `json:"ports"` // those that are published, as docker ps shows them
+	Ports   []string  `json:"ports"` // the published ports, as docker ps shows them
 }
 
 func (s Server) containers(ctx context.Context, values url.Values, out *response[summary]) error {

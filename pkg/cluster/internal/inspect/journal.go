@@ -56,7 +56,7 @@ func (j *journal) Close() error {
 }
 
 // A field is text in the Journal JSON Format: a string, a list of bytes if it is not printable, or
-// a list of those if the entry has the field several times.
+// a list of such values if the entry has the field several times.
 type field string
 
 func (f *field) UnmarshalJSON(data []byte) error {

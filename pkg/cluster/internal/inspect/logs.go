@@ -30,7 +30,7 @@ type entry struct {
 	Message string    `json:"message"`
 }
 
-// A query selects entries of the journal or, if it names one, of a container.
+// A query selects entries of the journal or, if it names a container, of that container.
 type query struct {
 	units     []string
 	container string

@@ -64,7 +64,7 @@ func (m *merger) isNamed(service string) bool {
 	return len(m.query.services) == 0 || slices.Contains(m.query.services, service)
 }
 
-// sendPast sends the newest entries of each container, and of those that were removed.
+// sendPast sends the newest entries of each container, and of the containers that were removed.
 func (m *merger) sendPast(ctx context.Context) error {
 	began := time.Now()
 	all, err := m.list(ctx)

@@ -43,7 +43,7 @@ func (p *process) Resize(size console.Size) {
 	p.resize(client.ContainerResizeOptions{Height: uint(size.Rows), Width: uint(size.Columns)})
 }
 
-// Wait ends an abandoned process BEFORE it closes the input, whose end the process would take for a real one.
+// Wait ends an abandoned process BEFORE it closes the input, whose end the process would take for the real end of its input.
 func (p *process) Wait(ctx context.Context, stdout, stderr io.Writer) (status int, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	closed, exited := make(chan struct{}), make(chan struct{})

@@ -11,11 +11,11 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/cluster/servicelog"
 )
 
-// This file adds the logs of the containers that deploys have removed to those of a project.
+// This file adds the logs of the containers that deploys have removed to the logs of a project.
 
 // shown says what a response has of the containers that exist.
 type shown struct {
-	ids   map[string]bool // of those with an entry; a log is stored BEFORE its container is removed
+	ids   map[string]bool // of the containers with an entry; a log is stored BEFORE its container is removed
 	lines map[string]int  // by service, the most entries that one of its containers has
 }
 
@@ -79,7 +79,7 @@ func splitFailure(all []servicelog.Removed, lastChange time.Time) (earlier, fail
 	return earlier, failed
 }
 
-// newestOf has no limit if the query asks for as many lines as it can. Otherwise a long log would hide the first one for good.
+// newestOf has no limit if the query asks for as many lines as it can. Otherwise a long log would hide the first container for good.
 func (m *merger) newestOf(service string, containers []servicelog.Removed, limit int) []entry {
 	var entries []entry
 	for _, c := range containers {

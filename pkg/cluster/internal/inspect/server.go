@@ -1,6 +1,7 @@
 // Package inspect is the part of noded that shows a node's logs and containers to operators, for
 // nodectl logs and nodectl ps, that carries out nodectl restart, reboot, exec and run, and that
 // tells nodectl group what a Compose project would run into, and whether it runs.
+// It runs on each node, where package agent serves it on layout.InspectPort.
 //
 // Every route but those of sessions and transfers responds with one JSON object a line. An object with the field
 // "error" is the last, and says why the response ended early.

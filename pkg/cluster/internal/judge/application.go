@@ -11,7 +11,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
-// The states of applications and services. They include those of project.State, which the nodes report.
+// The states of applications and services. They include the values of project.State, which the nodes report.
 const (
 	Running       = "running"
 	Starting      = "starting"
@@ -34,14 +34,14 @@ type Facts struct {
 	HasQuorum bool
 	Now       time.Time
 	Proxy     Proxy
-	Nodes     map[string]*registry.Status // of those that are up
+	Nodes     map[string]*registry.Status // of the nodes that are up
 	Placed    map[string][]string         // the nodes of each service
 	Holders   map[string]string           // the node that has each lock
 
 	// Only an operator, or a deployer of the application, may ask the nodes.
-	Vitals map[string][]project.Vitals // by node, for those that have responded
+	Vitals map[string][]project.Vitals // by node, for the nodes that have responded
 	Silent []string                    // the nodes that should have responded
-	// Visits are those that the proxies have just made, by node.
+	// Visits are the requests that the proxies have just made, by node.
 	Visits map[string][]project.FreshVisit
 }
 
@@ -55,7 +55,7 @@ type Application struct {
 	Findings []finding.Finding
 }
 
-// A Service is one of an application, on all its nodes.
+// A Service is a service of an application, on all its nodes.
 type Service struct {
 	Name        string
 	State       string // the worst of its instances

@@ -1,6 +1,7 @@
 // Package judge is the one place that says what works. It turns the facts of a cluster into findings about nodes,
 // containers, domains, backups and rollouts. The list of problems, notifications, the status of an application, the end
 // of every verb and the coordinator of rollouts all take their verdict from it. It does no I/O, and has no clock.
+// It runs on the workstation, for the packages plan, run, appstatus and overview, and in noded, for the coordinator and the agent.
 package judge
 
 import (
@@ -24,7 +25,7 @@ func ServicesOf(groups ...rollout.Status) (all []finding.Subject) {
 	return all
 }
 
-// Node returns what a node reports, whatever its release, and nothing for one that is down. services is the result of
+// Node returns what a node reports, whatever its release, and nothing for a node that is down. services is the result of
 // ServicesOf.
 func Node(name string, status *registry.Status, services []finding.Subject) []finding.Finding {
 	if status == nil {

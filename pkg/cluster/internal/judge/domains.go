@@ -12,9 +12,9 @@ import (
 
 // Proxy is what the store says about the proxy for HTTPS.
 type Proxy struct {
-	Revision int      // the stable one
+	Revision int      // the stable revision
 	Nodes    []string // none unless it is to run
-	// Certificates has those of the nodes that are up, by node and name.
+	// Certificates has the certificates of the nodes that are up, by node and name.
 	Certificates map[string]map[string]project.Certificate
 }
 
@@ -40,10 +40,10 @@ func (c Certificate) place() string {
 	return strings.TrimSuffix("https://"+c.Host+" on "+c.Node, " on ") + ":"
 }
 
-// String is for one that is not valid, or has a problem.
+// String is for a certificate that is not valid, or has a problem.
 func (c Certificate) String() string { return c.place() + " " + cmp.Or(c.Problem, noCertificate) }
 
-// judgeDomains comes AFTER the services, because a stopped one needs no certificate.
+// judgeDomains comes AFTER the services, because a stopped service needs no certificate.
 func (a *Application) judgeDomains(f Facts) {
 	proxies := f.Proxy.Nodes
 	if len(proxies) == 0 {
@@ -101,7 +101,7 @@ func (a *Application) judgeCertificate(f Facts, host, node string) Certificate {
 	return c
 }
 
-// judgeWay goes by the first proxy that has a doubt. One that cannot tell raises no alarm.
+// judgeWay goes by the first proxy that has a doubt. A proxy that cannot tell raises no alarm.
 func (a *Application) judgeWay(f Facts, host string) {
 	for _, node := range f.Proxy.Nodes {
 		switch way := f.Proxy.Certificates[node][host].Way; {

@@ -10,7 +10,7 @@ import (
 
 // This file judges what a visitor gets from a site whose domain a proxy serves.
 
-// aboutSite returns the finding for a site that gives no answer. That is only a warning if it has never given one, because
+// aboutSite returns the finding for a site that gives no answer. That is only a warning if it has never given an answer, because
 // a new application may need to be set up first.
 func aboutSite(application string, route project.Route, v project.Visit) finding.Finding {
 	f := finding.Finding{
@@ -46,7 +46,7 @@ func (a *Application) judgeSite(f Facts, route project.Route, node string) proje
 }
 
 // Sites returns a finding for each site that has given no answer for some time, and for each domain that leads to no proxy.
-// It returns a pending one for each that no proxy has seen to work. reports are by node and name.
+// It returns a pending finding for each site that no proxy has seen to work. reports are by node and name.
 func Sites(groups []rollout.Status, reports map[string]map[string]project.Certificate) (all []finding.Finding) {
 	proxies := witnesses(groups)
 	for _, g := range groups {
@@ -64,7 +64,8 @@ func Sites(groups []rollout.Status, reports map[string]map[string]project.Certif
 	return all
 }
 
-// witnesses returns the proxies whose reports count. One that is down does unless another is up: nobody has seen its sites work again.
+// witnesses returns the proxies whose reports count. A proxy that is down counts unless another is up:
+// nobody has seen its sites work again.
 func witnesses(groups []rollout.Status) []rollout.Member {
 	at := slices.IndexFunc(groups, isProxy)
 	if at < 0 {

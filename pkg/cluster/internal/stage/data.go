@@ -35,8 +35,8 @@ func (r Revision) heirs(from Revision, old Service) project.Set {
 	})
 }
 
-// movedFrom reports whether an earlier version of the service may run on another node than the one with its data.
-// One that had no data may run on any.
+// movedFrom reports whether an earlier version of the service may run on another node than the node with its data.
+// A version that had no data may run on any node.
 func (s Service) movedFrom(old Service) bool { return s.pinned() && s.Home != old.Home }
 
 // outgrowing returns the heirs of a service that write to a place which it does not see.
@@ -46,7 +46,7 @@ func (r Revision) outgrowing(from Revision, old Service) project.Set {
 	})
 }
 
-// movedServices returns those that get a turn of their own.
+// movedServices returns the services that get a turn of their own.
 func (c Change) movedServices() (moved project.Set) {
 	for _, old := range c.Stable.Services {
 		hasNoOtherNode := !old.pinned() && len(c.Nodes) == 1

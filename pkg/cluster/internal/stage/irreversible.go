@@ -74,7 +74,7 @@ func (p Plan) deferred(n Node) project.Set {
 	return 0
 }
 
-// TakesIrreversibleStep reports whether a node's turn has one, for whichever revision.
+// TakesIrreversibleStep reports whether a node's turn has an irreversible step, for whichever revision.
 func (c Change) TakesIrreversibleStep(n Node) bool {
 	return slices.ContainsFunc(c.History, func(r Revision) bool {
 		starting := r.in(n.Trying) &^ r.in(n.Held)

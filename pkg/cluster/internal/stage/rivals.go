@@ -105,7 +105,7 @@ func (c Change) contested(n Node) (rivals project.Set) {
 
 // Prepare returns the turn that comes before all others of a node, if it needs one. That stops its
 // displaced instances. In a rollout it first gets the images of their successors, and the nodes that
-// have only those to get go first: a pull takes time, and may fail.
+// have only images to get go first: a pull takes time, and may fail.
 func (p Plan) Prepare(n Node) (share project.Share, needed, due bool) {
 	share, needed = p.Stop(n)
 	if !p.Rolling || n.Bar != (Bar{}) {

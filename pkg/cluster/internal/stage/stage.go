@@ -1,6 +1,8 @@
 // Package stage orders a change of a Compose project across nodes, and its revert. It says what a
 // node's next turn brings it to, and whether a revert would abandon data. It has no I/O and no clock.
 // Package rollout hands out the turns. Package project defines the terms part, share and home.
+// It runs mainly on the replica that coordinates, for the packages rollout and coordinator. The workstation's catalog
+// and each node's discovery call it too.
 //
 // A service with data or standbys must not run twice. So a node first gets a turn that only stops
 // the instances which the goal displaces, and their successors start AFTER every node has had it. A
@@ -28,11 +30,11 @@ type Details struct {
 	// IsSkipped says that it is a migration which does not run for this revision.
 	IsSkipped bool
 	HasCheck  bool // its definition has a healthcheck
-	// Detours are the renumbered private ports that it knows of, and OwnDetours those that it has itself.
+	// Detours are the renumbered private ports that it knows of, and OwnDetours the ports that it has itself.
 	Detours, OwnDetours []string
 }
 
-// A Service is one of a Revision.
+// A Service is a Compose service in a Revision.
 type Service struct {
 	project.Placement
 	Details
@@ -79,7 +81,7 @@ func (r Revision) in(share project.Share) project.Set {
 	return share.Services
 }
 
-// A Node is a member of the cluster. Its shares are those of one group, and zero for none.
+// A Node is a member of the cluster. Its shares are for one group, and zero for none.
 type Node struct {
 	Facts  labels.Labels
 	Online bool
@@ -115,11 +117,11 @@ type Change struct {
 type Plan struct {
 	Change
 	lagging project.Set // the services of the goal that an online node still lacks
-	waiting project.Set // those that have a rival on some node
-	moved   project.Set // those that the stable revision may run on another node than the one with their data
+	waiting project.Set // the services that have a rival on some node
+	moved   project.Set // the services that the stable revision may run on another node than the node with their data
 
-	upgraded     project.Set // those that give existing data another image
-	irreversible project.Set // those, and the migrations
+	upgraded     project.Set // the services that give existing data another image
+	irreversible project.Set // the upgraded services, and the migrations
 }
 
 // New returns the plan of a change.
@@ -132,7 +134,7 @@ func New(c Change) Plan {
 		}
 		p.waiting |= c.contested(n)
 	}
-	if c.Rolling { // a witness has its services early, but those that depend on them must still wait for the changes
+	if c.Rolling { // a witness has its services early, but the services that depend on them must still wait for the changes
 		p.lagging |= c.Goal.withDependents(p.lagging&c.changed()) &^ c.changed() & c.witnessed()
 	}
 	return p
@@ -187,7 +189,7 @@ func (c Change) whole(n Node) project.Share {
 	return project.Share{Document: c.Goal.Document, Services: own}
 }
 
-// ready adds to what a node has those of its own services whose dependencies run, except some.
+// ready adds to what a node has each of its own services whose dependencies run, except some.
 func (p Plan) ready(own, had, except project.Set) project.Set {
 	ready := had
 	for i, s := range p.Goal.Services {

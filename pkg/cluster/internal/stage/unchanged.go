@@ -65,7 +65,7 @@ type Harm struct {
 // An Ailment is a problem that a node reports of a service.
 type Ailment struct{ Node, Service, Problem string }
 
-// Suffers reports whether a problem of a node's service counts against the goal. That of an old version may pass with its turn.
+// Suffers reports whether a problem of a node's service counts against the goal. A problem of an old version may pass with its turn.
 func (c Change) Suffers(n Node, service string) bool {
 	at := c.Goal.index(service)
 	isFinal := c.Goal.in(n.Held) | c.Goal.share(n)&^c.changed()

@@ -193,7 +193,7 @@ func (c Comparison) Incomplete() (groups []string) {
 	return groups
 }
 
-// units returns those of the node's groups, and those that own a container.
+// units returns the units of the node's groups, and the units that own a container.
 func (w *Watch) units() []string {
 	info, err := os.Stat(w.Root.Path(groupsFile))
 	if err == nil && !info.ModTime().Equal(w.groupsRead) {

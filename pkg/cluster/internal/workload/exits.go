@@ -71,7 +71,7 @@ func (n Node) noteExit(ctx context.Context, boxd *client.Client, event events.Me
 func causeOfExit(code string, sinceKill time.Duration) string {
 	aftermath := 10 * time.Second // for a program that shuts down because it has lost a child
 	if code == "137" {
-		aftermath = 250 * time.Millisecond // SIGKILL acts at once, so a later one is somebody else's
+		aftermath = 250 * time.Millisecond // SIGKILL acts at once, so a later SIGKILL is somebody else's
 	}
 	if sinceKill <= aftermath {
 		return outOfMemory

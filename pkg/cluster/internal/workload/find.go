@@ -13,8 +13,8 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
-// Containers returns those that a name means: the one of that name, or else that of a Quadlet
-// file, or else those of a Compose service, which may be written PROJECT/SERVICE or PROJECT-SERVICE.
+// Containers returns the containers that a name means: the container of that name, or else the container of a Quadlet
+// file, or else the containers of a Compose service, which may be written PROJECT/SERVICE or PROJECT-SERVICE.
 func (n Node) Containers(ctx context.Context, name string) ([]string, error) {
 	all, err := n.containers(ctx)
 	if err != nil {
@@ -127,7 +127,7 @@ func (n Node) isOfStoppedService(labels map[string]string) bool {
 	})
 }
 
-// owners puts a unit in the place of a container that it owns: it would remove one that stops.
+// owners puts a unit in the place of a container that it owns: it would remove a container that stops.
 func (n Node) owners(containers []container.Summary) (s Set, standby bool) {
 	units := n.containerUnits()
 	for _, c := range containers {

@@ -28,7 +28,7 @@ type attempt struct {
 	due     time.Time
 	pause   time.Duration
 	busy    bool
-	failure error // of the last one
+	failure error // of the last repair
 }
 
 // Update takes the groups that are incomplete now, and starts the repairs that are due. It returns

@@ -27,7 +27,7 @@ const settle = 3 * time.Second
 // blameless is how soon after a restart a lock moves only for other reasons. A broken workload keeps it for 15 seconds.
 const blameless = 10 * time.Second
 
-// restarts is held during one, because all of them share the drain's holder.
+// restarts is held during a restart, because all restarts share the drain's holder.
 var restarts sync.Mutex
 
 func (n Node) noded() noded.Client { return noded.Client{Root: string(n.Root)} }
@@ -43,10 +43,10 @@ func (n Node) check(ctx context.Context) ([]noded.Result, error) {
 // A Proof is what must be healthy after a restart.
 type Proof struct {
 	Set
-	Services []string `json:"services,omitempty"` // the lastingID of those that passed their checks before; the ID under release 0.5.0
+	Services []string `json:"services,omitempty"` // the lastingID of the services that passed their checks before; the ID under release 0.5.0
 }
 
-// lastingID leaves the node's port out for a group's container, because a random one changes with each start.
+// lastingID leaves the node's port out for a group's container, because a random port changes with each start.
 func lastingID(r noded.Result) string {
 	if r.Group == "" || !r.Container {
 		return r.ID
@@ -62,7 +62,7 @@ func isService(r noded.Result, ids ...string) bool {
 	return r.Kind == noded.Service && (slices.Contains(ids, lastingID(r)) || slices.Contains(ids, r.ID))
 }
 
-// Prove returns the proof for a restart. It also has those of the earlier services that are still
+// Prove returns the proof for a restart. It also has the earlier services that are still
 // declared, whether they pass or not.
 func (n Node) Prove(ctx context.Context, s Set, earlier ...string) (Proof, error) {
 	results, err := n.check(ctx)
@@ -85,7 +85,7 @@ func (s Set) hasUnit(name string) bool {
 	})
 }
 
-// mayOwn reports whether a unit of the set may run a service. One without UNIT may be any unit's.
+// mayOwn reports whether a unit of the set may run a service. A service without UNIT may be any unit's.
 func (s Set) mayOwn(r noded.Result) bool {
 	ownerUnknown := r.Unit == "" && len(s.Units) > 0
 	owned := ownerUnknown || s.hasUnit(r.Unit)
@@ -93,7 +93,7 @@ func (s Set) mayOwn(r noded.Result) bool {
 }
 
 // Drained calls restart while the services of a set's units are out of DNS, if other nodes have
-// them too. boxd drains those of a container by itself.
+// them too. boxd drains the services of a container by itself.
 func (n Node) Drained(ctx context.Context, s Set, restart func() error) error {
 	restarts.Lock()
 	defer restarts.Unlock()
@@ -164,8 +164,8 @@ func (n Node) restart(ctx context.Context, s Set) error {
 	return n.RestartContainers(ctx, s.Containers, false)
 }
 
-// RestartContainers hands those of deployed services to the node's planner, which knows what must not be cut short, and
-// restarts the others itself. With skipsIdle it leaves out those that are gone or were stopped, but not those that have
+// RestartContainers hands the containers of deployed services to the node's planner, which knows what must not be cut short, and
+// restarts the others itself. With skipsIdle it leaves out the containers that are gone or were stopped, but not the containers that have
 // crashed or could not start.
 func (n Node) RestartContainers(ctx context.Context, names []string, skipsIdle bool) error {
 	if len(names) == 0 {
@@ -199,7 +199,7 @@ func (n Node) RestartContainers(ctx context.Context, names []string, skipsIdle b
 	return nil
 }
 
-// isDeployed reports whether a container's labels are those of a group's service. An image may bring some of them.
+// isDeployed reports whether a container's labels mark a group's service. An image may bring some of them.
 func isDeployed(labels map[string]string) bool {
 	group := labels[project.GroupLabel]
 	return project.IsName(group) && labels[projectLabel] == group && labels[oneOffLabel] == "False" && labels["com.docker.compose.config-hash"] != ""
@@ -229,8 +229,8 @@ func (n Node) standsBy(ctx context.Context, s Set) bool {
 	return err == nil && len(units) > 0 && !hasOthers
 }
 
-// guestsOf returns what runs in the network namespaces of some containers. A restart of those
-// would leave it behind in the old ones.
+// guestsOf returns what runs in the network namespaces of some containers. A restart of the hosts
+// would leave the guests behind in the old namespaces.
 func (n Node) guestsOf(ctx context.Context, hosts []string) (Set, error) {
 	if len(hosts) == 0 {
 		return Set{}, nil

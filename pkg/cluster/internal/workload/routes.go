@@ -27,7 +27,7 @@ func (t trial) judgeRoutes(ctx context.Context, w condition.Want, facts conditio
 	isOnTrial := t.changesService && !t.began.IsZero()
 	for _, c := range facts.Containers {
 		started := parseTime(c.State.StartedAt)
-		isReplaced := isOnTrial && started.Before(t.began) // its port may be another one
+		isReplaced := isOnTrial && started.Before(t.began) // its port may have changed
 		if !w.Owns(c) || !c.State.Running || isReplaced {
 			continue
 		}

@@ -1,5 +1,6 @@
 // Package workload is the part of noded that deals with the node's units and containers: it finds
 // them by name, restarts them through a drain, and compares them with what should run.
+// It runs on each node. The packages agent and inspect call it, and so does the delivery of secrets.
 package workload
 
 import (
@@ -32,7 +33,7 @@ const (
 	oneOffLabel  = condition.OneOffLabel
 )
 
-// A Node is the one that noded runs on.
+// A Node is the node that noded runs on.
 type Node struct{ Root local.Root }
 
 // A Set is units and containers, by name.
@@ -50,11 +51,11 @@ func (s Set) With(other Set) Set {
 	return Set{union(s.Units, other.Units), union(s.Containers, other.Containers)}
 }
 
-// A unit is what systemd says about one.
+// A unit is what systemd says about a unit.
 type unit struct {
 	name, load, state, sub, result string
 	invocation                     string // changes at each start
-	restarts                       int    // automatic ones
+	restarts                       int    // automatic restarts
 	barred                         bool   // by the condition of its lock, on a standby
 	standsBy                       bool   // it has a lock that the node does not hold
 }
@@ -113,7 +114,7 @@ func (n Node) withEngine(use func(*client.Client) error) error {
 	return use(boxd)
 }
 
-// containers returns all but those of pods, which Kubernetes looks after.
+// containers returns all but the containers of pods, which Kubernetes looks after.
 func (n Node) containers(ctx context.Context) (all []container.Summary, err error) {
 	err = n.withEngine(func(boxd *client.Client) error {
 		list, err := boxd.ContainerList(ctx, client.ContainerListOptions{All: true})
@@ -130,8 +131,8 @@ func nameOf(c container.Summary) string { return strings.TrimPrefix(c.Names[0], 
 
 func mayStandBy(labels map[string]string) bool { return labels[project.LockLabel] != "" }
 
-// containerUnits returns the text of the services that own a container, by name. Those are
-// Quadlet's, and those of `box unit`.
+// containerUnits returns the text of the services that own a container, by name. Such units come from
+// Quadlet, and from `box unit`.
 func (n Node) containerUnits() map[string]string {
 	units := map[string]string{}
 	for _, dir := range []string{"/run/systemd/generator", "/etc/systemd/system"} {

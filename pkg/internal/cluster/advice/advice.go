@@ -1,4 +1,5 @@
 // Package advice has the commands that messages recommend, and writes them in the words of the program that was typed.
+// It runs wherever a message is made: on the workstation for refusals and the status, and in noded for notifications.
 package advice
 
 import (
@@ -6,7 +7,7 @@ import (
 	"strings"
 )
 
-// A Command is one of appctl's, for an application.
+// A Command is a command line of appctl, for an application.
 type Command struct {
 	Verb        string   `json:"verb"`
 	Application string   `json:"application,omitempty"` // empty for a verb that is about the whole cluster
@@ -15,15 +16,15 @@ type Command struct {
 
 // Words say how commands are written. The zero value writes appctl's.
 type Words struct {
-	// OfNodectl prefers the verbs of `nodectl group`, where it has one that does the same.
+	// OfNodectl prefers the verbs of `nodectl group`, where it has a verb that does the same.
 	OfNodectl bool
-	// Context is the name of a context that the command or its project has chosen. Without it, advice would act on the current one.
+	// Context is the name of a context that the command or its project has chosen. Without it, advice would act on the current context.
 	Context string
 	// Project has the options that choose the project's files, such as -f, ready for a shell. A deploy needs them instead of the name.
 	Project []string
 }
 
-// groupVerb returns the verb of `nodectl group` that does what one of appctl does, or "".
+// groupVerb returns the verb of `nodectl group` that does what a verb of appctl does, or "".
 func groupVerb(verb string) string {
 	switch verb {
 	case "deploy":

@@ -1,5 +1,6 @@
 // Package census reads what a node's Compose groups should run, and what its engine has, for package condition to compare.
 // Package project defines the term part.
+// It runs on each node: package observe calls it in the helper process, and package workload in noded.
 package census
 
 import (
@@ -27,7 +28,7 @@ const secretsDir = "/run/corebox/secrets"
 // A Census is of the node that has this root directory.
 type Census struct {
 	Root  string
-	parts map[string]project.Service // those of the last call of Wants, by ID, without their files
+	parts map[string]project.Service // the parts of the last call of Wants, by ID, without their files
 }
 
 // Wants returns the services of all groups, and why some groups are left out, by name.
@@ -90,7 +91,7 @@ func mayBeSetUp(s project.Service) bool {
 	return !serves && !s.Completes && s.Lock == nil
 }
 
-// Facts inspects the containers that the filters select, except those of pods, which Kubernetes looks after.
+// Facts inspects the containers that the filters select, except the containers of pods, which Kubernetes looks after.
 func (c *Census) Facts(ctx context.Context, boxd client.APIClient, filters client.Filters) (condition.Facts, error) {
 	facts := condition.Facts{Networks: map[string]string{}}
 	list, err := boxd.ContainerList(ctx, client.ContainerListOptions{All: true, Filters: filters})

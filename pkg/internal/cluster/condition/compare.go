@@ -74,7 +74,7 @@ type Finding struct {
 	IsUnknown bool
 }
 
-// Owns reports whether a container is one of the service. Those of `docker compose run` are not.
+// Owns reports whether a container belongs to the service. The containers of `docker compose run` are not.
 func (w Want) Owns(c container.InspectResponse) bool {
 	labels := c.Config.Labels
 	return labels[project.GroupLabel] == w.Group && labels[ServiceLabel] == w.Service && labels[OneOffLabel] != "True"
@@ -98,7 +98,7 @@ func (w Want) HasDoneItsWork(c container.InspectResponse) bool {
 	return !w.MayBeSetUp || finished.Sub(started) < longestSetUp
 }
 
-// Compare returns the findings about the wanted services, and then those about other containers.
+// Compare returns the findings about the wanted services, and then the findings about other containers.
 func Compare(wants []Want, facts Facts) (findings []Finding) {
 	for _, w := range wants {
 		findings = append(findings, w.Compare(facts)...)
@@ -117,7 +117,7 @@ func (w Want) Compare(facts Facts) (findings []Finding) {
 	if w.IsHeld {
 		return []Finding{{Want: w, Kind: Pending, Problem: "is stopped while its data is copied"}}
 	}
-	count, stillThere := 0, 0 // the second of the stopped ones
+	count, stillThere := 0, 0 // stillThere counts stopped containers
 	awaitsStart := false      // as after a boot
 	for _, c := range facts.Containers {
 		if !w.Owns(c) {

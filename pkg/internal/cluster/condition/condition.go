@@ -1,6 +1,7 @@
 // Package condition is the one place that says whether a container works, and whether a node runs
 // what it should. It does no I/O and has no clock. Trials, repairs, the node's health, locks,
 // service discovery and the gate of an update all act on its results.
+// It runs on each node: the helper process, noded and the updater call it.
 package condition
 
 import (

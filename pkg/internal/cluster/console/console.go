@@ -1,5 +1,6 @@
 // Package console is the protocol of exec, run, cp and forward, on a connection that noded has
 // upgraded from HTTP. It neither authenticates nor starts anything.
+// The client runs on the workstation, for package apps. The server runs on the node, for package inspect.
 //
 // The client sends a Request, and then its input and the sizes of its terminal. The node sends the
 // output, and then a Result. It starts nothing before it has the Request, so until then a client may
@@ -37,7 +38,7 @@ type Request struct {
 // A Copy is a request of `appctl cp`. Its input or its output is a tar archive, as package tarcopy names the members.
 type Copy struct {
 	Path string `json:"path"` // in the container
-	// Name is set for an upload. It is that of the archive's root, or "." for the content of a directory.
+	// Name is set for an upload. It is the name of the archive's root, or "." for the content of a directory.
 	Name     string `json:"name,omitempty"`
 	IsStream bool   `json:"isStream,omitempty"` // the user has made the archive, so Path must be a directory
 	Chown    bool   `json:"chown,omitempty"`    // the files go to the container's user
@@ -47,7 +48,7 @@ type Copy struct {
 	Dump       bool   `json:"dump,omitempty"`     // the snapshot's dump is wanted, under the name Path
 }
 
-// A Size is that of a terminal.
+// A Size is the size of a terminal.
 type Size struct {
 	Rows    uint16 `json:"rows"`
 	Columns uint16 `json:"columns"`

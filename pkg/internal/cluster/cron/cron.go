@@ -1,5 +1,6 @@
 // Package cron reads the schedules of backups and jobs, in the five fields of crontab(5) and by default in UTC. It
 // turns one into a timer of systemd, and says when that is due, so that a missed run is noticed. It has no clock.
+// The reader of Compose files checks schedules with it. On the nodes, noded and the helper process follow them with it.
 package cron
 
 import (

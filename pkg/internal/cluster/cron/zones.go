@@ -56,8 +56,8 @@ func (s Schedule) Next(after time.Time) (first time.Time) {
 	return first
 }
 
-// momentsOf returns when a reading of the zone's clocks is due. One that they skip is made up for after the shift,
-// and one that they repeat counts twice only in a schedule for every hour.
+// momentsOf returns when a reading of the zone's clocks is due. A reading that they skip is made up for after the shift,
+// and a reading that they repeat counts twice only in a schedule for every hour.
 func (s Schedule) momentsOf(reading time.Time) []time.Time {
 	before, after := s.offsetAt(reading.AddDate(0, 0, -1)), s.offsetAt(reading.AddDate(0, 0, 1))
 	early, late := reading.Add(-before), reading.Add(-after)

@@ -14,7 +14,7 @@ import (
 // This file is the only one that parses messages. Releases up to 0.6.0 have only text, in the words of nodectl. Their
 // nodes still publish it, and the records in the store keep that format so that those nodes can read them.
 
-// FromEarlierNode reads the problems and warnings of a node that publishes no findings. services has all those of the
+// FromEarlierNode reads the problems and warnings of a node that publishes no findings. services has all services of the
 // cluster, each with its Container if that has a name of its own and the caller knows it.
 func FromEarlierNode(problems []string, warnings map[string]string, services []Subject) (all []Finding) {
 	for _, line := range problems {
@@ -149,12 +149,12 @@ func parseCommand(line string) Command {
 	return c
 }
 
-// incompleteCommand matches one that has a placeholder, or lacks its operand.
+// incompleteCommand matches a command that has a placeholder, or lacks its operand.
 var incompleteCommand = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`\b(URL|NODE|NAME|FILE|LABELS|TOKEN|TIME|ADDRESS|VALUE|SERVICE)\b|^appctl status$| (set|remove|label|--keep-value)$`)
 })
 
-// clusterCommand matches those that take an operator's credentials, which root on most nodes lacks.
+// clusterCommand matches the commands that take an operator's credentials, which root on most nodes lacks.
 var clusterCommand = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`^appctl |^nodectl (credentials|demote|group|label|locks|logs|nodes|notify|ps|remove|restart|secret|ticket|upgrade)\b`)
 })

@@ -1,6 +1,7 @@
 // Package finding has the type of everything that is wrong in a cluster. A node makes a finding where it detects
 // something, and publishes it in its status. Package judge adds what only the whole cluster shows. Text is made last,
 // so no reader has to parse a message. The package does no I/O.
+// It runs in noded, which makes findings, and on the workstation, where the status and the list of problems show them.
 package finding
 
 import (
@@ -37,7 +38,7 @@ const (
 	Store       Kind = "store"
 	Replica     Kind = "replica" // the node's own kvd is not ready
 	Health      Kind = "failed health checks"
-	HealthCheck Kind = "health check" // one of those, as notifications report it
+	HealthCheck Kind = "health check" // a single health check, as notifications report it
 	Down        Kind = "down"
 	Unreachable Kind = "unreachable"
 	Tunnel      Kind = "tunnel"  // traffic between two nodes is in clear, or does not arrive
@@ -97,10 +98,10 @@ type Scope struct {
 	Application string `json:"application,omitempty"`
 }
 
-// Scope returns the narrowest one that has the finding.
+// Scope returns the narrowest scope that has the finding.
 func (f Finding) Scope() Scope { return Scope{f.Kind, f.Application} }
 
-// Conceals reports whether a finding in a scope may exist unseen, because of this one.
+// Conceals reports whether a finding in a scope may exist unseen, because of this finding.
 func (f Finding) Conceals(s Scope) bool {
 	overlap := func(a, b string) bool { return a == "" || b == "" || a == b }
 	return slices.ContainsFunc(f.Hides, func(hidden Scope) bool {

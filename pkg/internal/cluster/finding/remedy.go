@@ -8,7 +8,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/cluster/advice"
 )
 
-// A Command is one that a person can type. Its words are quoted for a shell already.
+// A Command is a command line that a person can type. Its words are quoted for a shell already.
 type Command struct {
 	// Program is appctl or nodectl for the workstation, and sudo for the finding's node.
 	Program string `json:"program"`
@@ -30,7 +30,7 @@ func Nodectl(verb string, args ...string) Command { return command("nodectl", ve
 // OnNode returns a command that the user core can type on the finding's node.
 func OnNode(program string, args ...string) Command { return command("sudo", program, "", args) }
 
-// Line returns the command as it is typed, with the options of the one that a person has just typed.
+// Line returns the command as it is typed, with the options of the command that a person has just typed.
 func (c Command) Line(w advice.Words) string {
 	if c.Program == "appctl" {
 		return w.Line(c.Command)
@@ -44,7 +44,7 @@ func (c Command) Line(w advice.Words) string {
 
 // A Remedy says what to do about a finding.
 type Remedy struct {
-	// Next is the command to type now. If it is missing, Finding.Next takes the usual one for the kind.
+	// Next is the command to type now. If it is missing, Finding.Next takes the default command for the kind.
 	Next Command `json:"next,omitzero"`
 	// Advice continues the sentence of the cause.
 	Advice []Phrase `json:"advice,omitempty"`
@@ -56,7 +56,7 @@ type Phrase struct {
 	Command Command `json:"command,omitzero"`
 }
 
-// Advise returns a remedy whose advice has a command at each %s. The last command is the next one to type.
+// Advise returns a remedy whose advice has a command at each %s. The last command is the command to type next.
 func Advise(format string, commands ...Command) Remedy {
 	r := Suggest(format, commands...)
 	r.Next = commands[len(commands)-1]

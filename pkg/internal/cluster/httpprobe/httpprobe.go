@@ -1,5 +1,6 @@
 // Package httpprobe has the requests that corebox itself sends to a site. It finds out whether a container's port speaks plain
 // HTTP and with which status, and recognises the lines that those requests leave in a log.
+// On the nodes, noded, the helper process and the updater call it. On the workstation, package run does.
 package httpprobe
 
 import (
@@ -88,7 +89,7 @@ func get(ctx context.Context, address netip.AddrPort, head string, patience time
 	return Response{Result: Closes}
 }
 
-// maxResponse is how many bytes are read of one.
+// maxResponse is how many bytes are read of a response.
 const maxResponse = 1 << 20
 
 // readResponse passes over interim responses, such as 103 Early Hints. Without a status, it ends at the connection's deadline.
@@ -119,7 +120,7 @@ func Visit(ctx context.Context, proxy string, route project.Route, authorization
 	if authorization != "" {
 		request.Header.Set("Authorization", authorization)
 	}
-	config := &tls.Config{ServerName: route.Host, InsecureSkipVerify: true} // the proxy is on this node, and the CA may be a private one
+	config := &tls.Config{ServerName: route.Host, InsecureSkipVerify: true} // the proxy is on this node, and the CA may be private
 	conn, err := (&tls.Dialer{Config: config}).DialContext(ctx, "tcp", proxy)
 	if err != nil {
 		return project.NoResponse, err

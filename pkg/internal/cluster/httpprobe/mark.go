@@ -27,7 +27,7 @@ func Target(route project.Route) string {
 	return path + "?" + Mark
 }
 
-// An Excerpt collects the newest lines of a log, without all but a few of those that have the Mark.
+// An Excerpt collects the newest lines of a log, without all but a few of the lines that have the Mark.
 type Excerpt[T any] struct {
 	Limit int
 	Text  func(T) string
@@ -63,5 +63,5 @@ func (e *Excerpt[T]) Lines() []T {
 	return kept[max(0, len(kept)-e.Limit):]
 }
 
-// IsShort reports whether it has fewer lines than its limit because of those that it has left out.
+// IsShort reports whether it has fewer lines than its limit because of the lines that it has left out.
 func (e *Excerpt[T]) IsShort() bool { return len(e.Lines()) < e.Limit && e.dropped > 0 }

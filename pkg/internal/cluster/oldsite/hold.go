@@ -131,7 +131,7 @@ func (h *Hold) end() {
 	h.failure = io.ErrClosedPipe
 }
 
-// releaseScript starts the containers unless they all run, and prints those that then do not.
+// releaseScript starts the containers unless they all run, and prints the containers that still do not run.
 const releaseScript = startFunction + `down() { $docker container inspect --format '{{if not .State.Running}}{{.Name}}{{end}}' "$@"; }
 names=$(down "$@") || exit
 [ -n "$names" ] || exit 0

@@ -16,7 +16,7 @@ import (
 // A SQLite database that is mounted as a single file has its journals in the container, also after a stop that did not
 // close it. The node applies them to its copy. The old host keeps its own as they are.
 
-// Journals returns those of the copies of a Match. It must come AFTER Stop.
+// Journals returns the journals of the copies of a Match. It must come AFTER Stop.
 func (h *Hold) Journals(ctx context.Context, m Match) (all []transfer.Journal, err error) {
 	changes := map[string][]string{} // by container
 	for _, c := range m.Copies {
@@ -39,7 +39,7 @@ func (h *Hold) Journals(ctx context.Context, m Match) (all []transfer.Journal, e
 	return all, nil
 }
 
-// lastWriters returns the containers whose journals can continue a mounted file: those that were running, or else the last to exit.
+// lastWriters returns the containers whose journals can continue a mounted file: the containers that were running, or else the last to exit.
 func (s *Site) lastWriters(file Mount) []Container {
 	writers := slices.DeleteFunc(slices.Clone(s.Containers), func(c Container) bool { return c.targetOf(file) == "" })
 	if len(writers) == 0 || slices.ContainsFunc(writers, func(c Container) bool { return c.IsActive }) {
@@ -111,7 +111,7 @@ func (s *Site) readJournal(ctx context.Context, c Container, name string, change
 	if err != nil || header.Typeflag != tar.TypeReg {
 		return nil, err
 	}
-	if header.Size > maxOutput { // a sparse one
+	if header.Size > maxOutput { // a sparse file
 		return nil, fmt.Errorf("it has more than %d MiB", maxOutput>>20)
 	}
 	return io.ReadAll(archive)

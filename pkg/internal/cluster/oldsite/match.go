@@ -106,7 +106,7 @@ func (s *Site) uses() []Use {
 	return append(written, read...)
 }
 
-// outermost drops the copies that come with another one. It refuses two that would end up in one place.
+// outermost drops the copies that come with another copy. It refuses two copies that would end up in one place.
 func (s *Site) outermost(candidates []Copy) (copies []Copy, err error) {
 	slices.SortStableFunc(candidates, func(a, b Copy) int { return cmp.Compare(len(a.Place), len(b.Place)) })
 	for _, c := range candidates {
@@ -128,7 +128,7 @@ func (s *Site) outermost(candidates []Copy) (copies []Copy, err error) {
 	return copies, nil
 }
 
-// isInPlace compares two names of project.Service.Data. That of the project's directory is ".".
+// isInPlace compares two names of project.Service.Data. The name of the project's directory is ".".
 func isInPlace(outer, name string) bool {
 	isInProject := !path.IsAbs(name) && !strings.HasPrefix(name, "..") && !strings.HasPrefix(name, "~") && !isVolume(name)
 	return isBelow(outer, name) || outer == "." && isInProject

@@ -1,6 +1,7 @@
 // Package oldsite reaches a Compose project that Docker runs on another host, for `appctl deploy --adopt ssh://HOST`. It needs
 // only SSH, a POSIX shell and the host's own docker command. It stops and starts the project's containers, and deletes none of
 // them and none of their data. See docs/adr/0172-moving-in.md.
+// It runs on the workstation: the reader of Compose files and the packages facts and run call it.
 package oldsite
 
 import (
@@ -33,7 +34,7 @@ func (login Login) script(ctx context.Context, text string, args ...string) *exe
 	return login(ctx, slices.Concat([]string{"sh", "-c", prelude + text, "sh"}, args)...)
 }
 
-// A Script is one that runs on the old host. Reads and writes are its standard output and input.
+// A Script is a shell script that runs on the old host. Reads and writes are its standard output and input.
 type Script struct {
 	*bufio.Reader
 	io.WriteCloser

@@ -48,7 +48,7 @@ type Container struct {
 	Exited  time.Time // last
 }
 
-// An Image is the one that a container was created from.
+// An Image is the image that a container was created from.
 type Image struct {
 	Name, ID string
 	Digests  []string // REPOSITORY@DIGEST
@@ -81,7 +81,7 @@ func (m Mount) isAnonymous() bool {
 	return len(m.Volume) == 64 && strings.Trim(m.Volume, "0123456789abcdef") == ""
 }
 
-// location is a path that is below that of each mount which contains this one.
+// location is a path that is below the location of each mount which contains this mount.
 func (m Mount) location() string {
 	if m.Volume != "" {
 		return path.Join("volume:"+m.Volume, m.Subpath)
@@ -133,7 +133,7 @@ type inspection struct {
 	}
 }
 
-// Find returns the project with a name. Without one, it takes the application's, or else the only project of the host.
+// Find returns the project with a name. Without a name, it takes the application's, or else the only project of the host.
 func Find(ctx context.Context, login Login, host, name, application string) (*Site, error) {
 	output, err := login.output(ctx, inspectScript)
 	if err != nil {
@@ -163,7 +163,7 @@ func Find(ctx context.Context, login Login, host, name, application string) (*Si
 	return s, nil
 }
 
-// isService leaves out the containers of `docker compose run`, and those that only have the labels of their image.
+// isService leaves out the containers of `docker compose run`, and the containers that only have the labels of their image.
 func isService(labels map[string]string) bool { return labels[oneOffLabel] == "False" }
 
 func chooseProject(containers []inspection, host, name, application string) (string, error) {
@@ -222,7 +222,7 @@ func (s *Site) IsActive() bool {
 	return slices.ContainsFunc(s.Containers, func(c Container) bool { return c.IsActive })
 }
 
-// Services returns what the reader of the project needs to know. Of several containers of a service, a running one counts.
+// Services returns what the reader of the project needs to know. Of several containers of a service, a running container counts.
 func (s *Site) Services(ctx context.Context) map[string]project.OldService {
 	all := map[string]project.OldService{}
 	for _, c := range s.Containers {

@@ -18,16 +18,16 @@ import (
 )
 
 // The old host reads its data with a node's program, in a temporary container that has the data mounted read-only and
-// has no network. So it needs no root of its own, and the owners are those that the project's containers see.
+// has no network. So it needs no root of its own, and the owners are the owners that the project's containers see.
 
 const (
-	// SourceVerb is that of the program. Its operands are the paths to copy.
+	// SourceVerb is the verb of the program. Its operands are the paths to copy.
 	SourceVerb = "source"
 	programDir = "corebox-move"
 )
 
 // sourceScript takes the size of an archive with the program, and the arguments of docker create. The volumes that it
-// removes with its container are those that the image has made for it: Docker keeps the ones that were mounted by name.
+// removes with its container are the volumes that the image has made for it: Docker keeps the volumes that were mounted by name.
 const sourceScript = `size=$1
 shift
 id=$($docker create "$@") || exit

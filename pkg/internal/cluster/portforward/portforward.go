@@ -1,8 +1,9 @@
 // Package portforward carries the TCP connections of `appctl forward` over the input and the output of one session, so that
 // a new connection takes neither a round trip nor one of the node's sessions. It neither authenticates nor listens.
+// Package apps runs one side on the workstation, and package inspect runs the other in noded.
 //
 // A frame is a kind, a connection's number in four bytes, a length in two, and that many bytes. Each direction of a
-// connection has its own window, so one that nobody reads holds up no other.
+// connection has its own window, so a connection that nobody reads holds up no other.
 package portforward
 
 import (
@@ -27,7 +28,7 @@ type kind byte
 
 const (
 	open  kind = 'o' // has the port; only the client sends it
-	data  kind = 'd' // an empty one ends its direction
+	data  kind = 'd' // an empty frame ends its direction
 	more  kind = 'm'
 	reset kind = 'r' // has the reason if the connection was never made
 )

@@ -15,7 +15,7 @@ const patience = 2 * time.Second
 type stream struct {
 	id     uint32
 	inbox  chan []byte   // is closed by abort
-	credit chan struct{} // has one for each frame that may be sent
+	credit chan struct{} // has a value for each frame that may be sent
 	ctx    context.Context
 	cancel func()
 }

@@ -17,7 +17,7 @@ import (
 const restartDelay = 30 * time.Second
 
 // A Monitor finds the failed, missed and overdue runs that a node is responsible for. It is also the timer of the
-// backups that services inherit, because no revision has those.
+// backups that services inherit, because no revision has such backups.
 type Monitor struct {
 	Root  string
 	Store clientv3.KV
@@ -45,7 +45,7 @@ type watched struct {
 	wasRead  bool
 }
 
-// Findings returns those about the node's schedules. On a node without any, and without data, it does not use the store.
+// Findings returns the findings about the node's schedules. On a node without schedules, and without data, it does not use the store.
 func (m *Monitor) Findings(ctx context.Context, now time.Time) (findings []finding.Finding) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -106,7 +106,7 @@ func (m *Monitor) assigned(ctx context.Context) map[Task]project.Tasks {
 	m.readGroups()
 	if slices.ContainsFunc(slices.Collect(maps.Values(m.groups)), func(a assigned) bool { return a.hasData }) {
 		setting, revision, err := ReadSetting(ctx, m.Store, clientv3.WithSerializable())
-		if err == nil && revision != m.revision { // otherwise the last one holds
+		if err == nil && revision != m.revision { // otherwise the last setting holds
 			m.setting, m.revision = setting, revision
 			m.readGroups()
 		}

@@ -1,7 +1,8 @@
-// Package runs has the record of a service's scheduled runs: those of a job, or its backups. A timer of
+// Package runs has the record of a service's scheduled runs: the runs of a job, or its backups. A timer of
 // systemd only wakes a node. The record in the store says whether a run is due, so each happens once in the
-// cluster, and one that a node was down for happens late. See docs/adr/0118-schedules.md.
+// cluster, and a run that a node was down for happens late. See docs/adr/0118-schedules.md.
 // Package project defines the term part.
+// A node's helper process writes the records, and noded monitors them. The workstation and the coordinator read them.
 package runs
 
 import (
@@ -23,7 +24,7 @@ const (
 	// RetryDelay is how often a timer fires between its times. Two of them outlast a stale lock of restic.
 	RetryDelay = 20 * time.Minute
 	maxRetries = 2
-	// minBackupTime lets a backup finish that is slower than its schedule, as the first one may be.
+	// minBackupTime lets a backup finish that is slower than its schedule, as the first backup may be.
 	minBackupTime = 6 * time.Hour
 )
 
@@ -135,7 +136,7 @@ func (r Record) Begin(schedule string, now time.Time) (_ Record, isDue bool) {
 	return r, true
 }
 
-// BeginBackup is Begin for a run that may be repeated if it has failed, and that makes up for those before it.
+// BeginBackup is Begin for a run that may be repeated if it has failed, and that makes up for the runs before it.
 func (r Record) BeginBackup(schedule string, now time.Time) (_ Record, isDue bool) {
 	r, isDue = r.Begin(schedule, now)
 	r.Missed = time.Time{}

@@ -61,7 +61,7 @@ func (t Task) read(ctx context.Context, store clientv3.KV) (r Record, revision i
 		return r, 0, fmt.Errorf("cannot read the last run from the store: %w", err)
 	}
 	for _, kv := range reply.Kvs {
-		_ = json.Unmarshal(kv.Value, &r) // a damaged one begins anew
+		_ = json.Unmarshal(kv.Value, &r) // a damaged record begins anew
 	}
 	return r, reply.Header.Revision, nil
 }

@@ -23,7 +23,7 @@ const (
 // An Opener calls Open for the log of one container that has stopped.
 type Opener func(tail string) (io.ReadCloser, error)
 
-// Excerpt returns the redacted lines of a short log, and the beginning and the end of a long one. It does not read
+// Excerpt returns the redacted lines of a short log, and the beginning and the end of a long log. It does not read
 // what lies between, because the service may be down meanwhile. With an error it returns the lines that it has.
 func Excerpt(open Opener, redactor *strings.Replacer) (lines []string, err error) {
 	size := 0

@@ -17,10 +17,10 @@ import (
 )
 
 // A service's directory has a file for each container. Its name sorts by the container's creation. Its first line
-// is a Removed in JSON, and the others are those of Excerpt. Whoever changes the files has project.TurnLock.
+// is a Removed in JSON, and the other lines come from Excerpt. Whoever changes the files has project.TurnLock.
 
 const (
-	dirPrefix = "logs." // of a service's directory, in that of its project
+	dirPrefix = "logs." // of a service's directory, in the directory of its project
 
 	// serviceBytes is what a service's files take on the disk. Half of it is reserved for its first containers.
 	serviceBytes = 1 << 20
@@ -60,7 +60,7 @@ func Store(l project.Local, service string, c Removed) error {
 	return prune(dir)
 }
 
-// prune keeps the files of the containers that were created first, and those that were stored last.
+// prune keeps the files of the containers that were created first, and the files that were stored last.
 func prune(dir string) error {
 	files, err := list(dir)
 	if err != nil {
@@ -128,7 +128,7 @@ func Load(l project.Local, service string) (all []Removed) {
 	return all
 }
 
-// Services returns those that have stored logs, the one with the newest first.
+// Services returns the services that have stored logs, the service with the newest log first.
 func Services(l project.Local) (names []string) {
 	files, _ := list(l.Path()) // as in Load
 	slices.SortFunc(files, newestFirst)

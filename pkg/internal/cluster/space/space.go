@@ -1,5 +1,6 @@
 // Package space says when a node's old images and build cache have to make room for data. noded and the planner of
 // applications both go by it.
+// It runs on each node: package agent calls it in noded, and package observe in the helper process.
 package space
 
 import (
@@ -10,7 +11,7 @@ import (
 
 const (
 	engineDir = "/var/lib/boxd"
-	// fullPercent is below that of the warning about a disk, so that nobody hears of what the node can solve.
+	// fullPercent is below the threshold of the warning about a disk, so that nobody hears of what the node can solve.
 	fullPercent = 80
 	// ample is enough free space, however large the disk.
 	ample = 100 << 30

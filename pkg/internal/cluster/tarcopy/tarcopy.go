@@ -1,5 +1,6 @@
 // Package tarcopy has the archives of `appctl cp`, and Docker's rules for where a copy goes. The client packs and extracts
 // with it, also on macOS and Windows, and the node checks and renames with it. It opens no connection.
+// Package apps calls it on the workstation, and package data in the node's helper process.
 //
 // An archive has one root: a file or a directory with the source's name, or "." for the content of a directory.
 package tarcopy
@@ -97,7 +98,7 @@ func below(root, name string) (string, error) {
 	return rest, nil
 }
 
-// endless keeps package tar from taking the end of its input for that of the archive.
+// endless keeps package tar from taking the end of its input for the end of the archive.
 type endless struct{ io.Reader }
 
 func (e endless) Read(p []byte) (int, error) {
@@ -139,7 +140,7 @@ func Below(dir string, visit Visitor) Visitor {
 	}
 }
 
-// Pipe passes what write writes to read, and returns when both have ended. An error of write is one of reading.
+// Pipe passes what write writes to read, and returns when both have ended. An error of write reaches read as an error of its reader.
 func Pipe(write func(io.Writer) error, read func(io.Reader) error) error {
 	r, w := io.Pipe()
 	written := make(chan struct{})

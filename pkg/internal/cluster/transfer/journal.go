@@ -1,13 +1,13 @@
 package transfer
 
-// A Journal is one that SQLite has left beside a mounted file, in a container of a host that is no node.
+// A Journal is a file that SQLite has left beside a mounted file, in a container of a host that is no node.
 type Journal struct {
 	Service, Target string // of the Mount
 	Suffix          string
 	Content         []byte
 }
 
-// The suffixes that the names of SQLite's journals add to that of their database.
+// The suffixes that the names of SQLite's journals add to the name of their database.
 const (
 	RollbackSuffix = "-journal"
 	WALSuffix      = "-wal"

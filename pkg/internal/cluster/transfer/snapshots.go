@@ -11,7 +11,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
-// This file says what a snapshot records, and which one a restore takes. See docs/adr/0117-backups-of-data.md.
+// This file says what a snapshot records, and which snapshot a restore takes. See docs/adr/0117-backups-of-data.md.
 
 // A Snapshot is as restic lists it. Its first tag is its service's name.
 type Snapshot struct {
@@ -35,7 +35,7 @@ const (
 	RevisionTag = "revision="
 	BytesTag    = "bytes="
 	RunTag      = "run="    // is the same for the services of one backup
-	PointTag    = "point="  // is the same for those that were at rest together
+	PointTag    = "point="  // is the same for the services that were at rest together
 	RecipeTag   = "recipe=" // changes with the commands for a dump, and with their image
 	TrialTag    = "trial="
 	TreeTag     = "tree="   // the beginning of the Tree that has passed
@@ -72,7 +72,7 @@ const (
 	Restored = "restored"
 	Verified = "verified"
 	Failed   = "failed"
-	Empty    = "empty"    // it has no files, or its dump is like that of a new instance
+	Empty    = "empty"    // it has no files, or its dump is like the dump of a new instance
 	Unproved = "unproved" // it may not be restorable, and no trial has shown that it is
 	Altered  = "altered"  // since its trial, as by `restic repair`. No tag has this value
 )
@@ -107,7 +107,7 @@ func (s Snapshot) HasPassed() bool { return s.Trial() == Restored || s.Trial() =
 // HasDump reports whether it has a dump, beside the files of the database or in their place.
 func (s Snapshot) HasDump() bool { return slices.Contains(s.Paths, DumpPath) || s.Tag(DumpTag) != "" }
 
-// HasID takes the beginning of one.
+// HasID takes the beginning of an ID.
 func (s Snapshot) HasID(id string) bool {
 	return strings.HasPrefix(s.ID, id) || strings.HasPrefix(s.Original, id)
 }
@@ -124,7 +124,7 @@ const (
 type Definition struct {
 	Revision int              `json:"revision"`
 	Manifest project.Manifest `json:"manifest"`
-	// Services are those that its node ran, without the settings of their repositories.
+	// Services are the services that its node ran, without the settings of their repositories.
 	Services []project.Service `json:"services"`
 }
 
@@ -138,14 +138,14 @@ func (o Owner) Complete(all []Snapshot) []Snapshot {
 	})
 }
 
-// Made returns those that its cluster has made of it, also the incomplete ones.
+// Made returns the snapshots that the owner's cluster has made of its service, even if they are incomplete.
 func (o Owner) Made(all []Snapshot) []Snapshot {
 	return slices.DeleteFunc(slices.Clone(all), func(s Snapshot) bool {
 		return s.Group != o.Group || !slices.Contains(s.Tags, o.Service) || s.Tag(ClusterTag) != o.Cluster
 	})
 }
 
-// Own returns those of Complete that its cluster has made.
+// Own returns the complete snapshots that the owner's cluster has made.
 func (o Owner) Own(all []Snapshot) []Snapshot { return o.Complete(o.Made(all)) }
 
 // Baseline returns the last snapshot that had not shrunk and lacks nothing, or the zero value. Another cluster's counts if its own has none.
@@ -153,7 +153,7 @@ func (o Owner) Baseline(all []Snapshot) Snapshot {
 	return o.last(all, func(s Snapshot) bool { return s.Tag(StateTag) == "" })
 }
 
-// Choose returns the snapshot with an ID or, without one, its Latest unless there are Candidates.
+// Choose returns the snapshot with an ID or, without an ID, its Latest unless there are Candidates.
 func (o Owner) Choose(all []Snapshot, id string) (Snapshot, error) {
 	found := slices.DeleteFunc(slices.Clone(all), func(s Snapshot) bool { return !s.HasID(id) })
 	const advice = "'appctl snapshots' lists those that --snapshot takes"

@@ -1,6 +1,7 @@
 // Package transfer is the protocol with which nodectl has a node move, back up or restore the data of
 // a group's services. As in `box migrate`, the command connects to both nodes and relays between them,
 // so no node needs access to another. Package application/internal/data serves it. See docs/adr/0116-moving-data.md.
+// The client runs on the workstation, for the packages facts and run. The server runs in a node's helper process.
 //
 // A connection carries one request at a time. An error ends it, and the node undoes what is unfinished.
 package transfer
@@ -52,7 +53,7 @@ const (
 	// Release 0.6.0 does not know the rest.
 
 	Open Verb = "open" // creates the repository of a service unless that exists, and writes to it
-	// Convert stages the data of a stopped service for the next major version of its database, which its one of Services has.
+	// Convert stages the data of a stopped service for the next major version of its database, which the request's only service has.
 	Convert Verb = "convert"
 	// Rehearse fails if it can tell, while that service still runs, that Convert would.
 	Rehearse Verb = "rehearse"
@@ -91,16 +92,16 @@ type Request struct {
 type Backup struct {
 	Run, By     string // see RunTag and ByTag
 	AcceptsSize bool   // data that has shrunk is as it should be
-	// Settings take the place of those that services have. Hidden has their values.
+	// Settings take the place of the settings that services have. Hidden has their values.
 	Settings map[string]project.Backup `json:",omitempty"`
 	Hidden   []string                  `json:",omitempty"`
-	// Spares names the services that no inherited backup may stop. One that would have to is Skipped.
+	// Spares names the services that no inherited backup may stop. A service that needs a stop is Skipped.
 	Spares []string `json:",omitempty"`
 	// KeepsUp names the services whose settings asked for no stop when the backup was planned.
 	KeepsUp []string `json:",omitempty"`
 }
 
-// CheckSettings fails if those that a node has for a service would stop it, unlike those of the plan.
+// CheckSettings fails if the settings that a node has for a service would stop it, unlike the settings of the plan.
 func (b Backup) CheckSettings(service string, settings project.Backup) error {
 	if settings.IsAtRest() && slices.Contains(b.KeepsUp, service) {
 		return errors.New("the node has another revision than the plan, whose backup would stop the service; run the command again after the rollout")

@@ -11,7 +11,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 )
 
-// An Engine is that of the node which has built an image. Access needs the role operator.
+// An Engine is the container engine of the node which has built an image. Access needs the role operator.
 type Engine struct {
 	Access local.Access
 	Node   registry.Node

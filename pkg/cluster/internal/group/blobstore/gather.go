@@ -18,15 +18,15 @@ import (
 
 // Sources are the places in the cluster where a replica may look for a group's blobs.
 type Sources struct {
-	// Local allows the blobs of other groups and of this node's engine. Only an operator may read those.
+	// Local allows the blobs of other groups and of this node's engine. Only an operator may read such blobs.
 	Local bool
-	// Replica names the one of Replicas that has the blobs, or is empty.
+	// Replica names the replica that has the blobs, or is empty.
 	Replica  string
 	Replicas Replicas
 	Builder  *Engine // or nil
 }
 
-// Gather stores those of a group's blobs that the sources have, and reports the others.
+// Gather stores the blobs of a group that the sources have, and reports the others.
 func (s Store) Gather(ctx context.Context, group string, digests []string, from Sources) (g Gathered) {
 	for _, digest := range digests {
 		file := s.File(group, digest)
@@ -42,7 +42,7 @@ func (s Store) Gather(ctx context.Context, group string, digests []string, from 
 			if g.store(file, digest, body, err) {
 				continue
 			}
-			from.Replica = "" // so that one that is down costs one timeout
+			from.Replica = "" // so that a replica that is down costs one timeout
 		}
 		if from.Builder != nil {
 			body, err := from.Builder.Open(ctx, digest)

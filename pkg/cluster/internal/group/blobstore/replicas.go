@@ -1,5 +1,6 @@
 // Package blobstore keeps the built images of Compose groups on the replicas, as files that are named by
-// their digests. It is also the client of all that a replica serves for groups. Package group decides who may ask.
+// their digests. It is also the client of all that a replica serves for groups. Package depot decides who may ask.
+// The Store runs in a replica's noded, for the depot. The catalog on the workstation and the follower on each node are the clients.
 package blobstore
 
 import (
@@ -108,7 +109,7 @@ func roundTrip(transport *http.Transport, request *http.Request) (io.ReadCloser,
 	return nil, fmt.Errorf("%s: %s", response.Status, bytes.TrimSpace(reason))
 }
 
-// Open downloads from any replica that has the file. It waits for one that is busy.
+// Open downloads from any replica that has the file. It waits for a replica that is busy.
 func (r Replicas) Open(ctx context.Context, path string) (io.ReadCloser, error) {
 	names := slices.Collect(maps.Keys(r.Addresses))
 	rand.Shuffle(len(names), func(i, j int) { names[i], names[j] = names[j], names[i] })

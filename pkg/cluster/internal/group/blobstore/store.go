@@ -33,7 +33,7 @@ const (
 	reserve = 512 << 20
 )
 
-// A Store is that of one replica.
+// A Store has the blobs of one replica.
 type Store struct {
 	Root      local.Root
 	Transfers *atomic.Int32 // that Admit has going on
@@ -47,7 +47,7 @@ func (s Store) File(group, digest string) string {
 // keepAwhile protects a blob that an operator is about to use again.
 func keepAwhile(file string) { _ = os.Chtimes(file, time.Time{}, time.Now()) } // it may not exist
 
-// Admit calls serve as one of the transfers, with the time that those have, unless there are too many.
+// Admit calls serve as one of the transfers, with the time that a transfer has, unless there are too many.
 func (s Store) Admit(w http.ResponseWriter, r *http.Request, serve func(context.Context)) {
 	defer s.Transfers.Add(-1)
 	if s.Transfers.Add(1) > maxTransfers {
@@ -55,7 +55,7 @@ func (s Store) Admit(w http.ResponseWriter, r *http.Request, serve func(context.
 		return
 	}
 	control, deadline := http.NewResponseController(w), time.Now().Add(transferTime)
-	_, _ = control.SetReadDeadline(deadline), control.SetWriteDeadline(deadline) // otherwise the port's shorter ones hold
+	_, _ = control.SetReadDeadline(deadline), control.SetWriteDeadline(deadline) // otherwise the port's shorter deadlines hold
 	ctx, cancel := context.WithDeadline(r.Context(), deadline)
 	defer cancel()
 	serve(ctx)

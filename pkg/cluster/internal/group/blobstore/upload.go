@@ -23,11 +23,11 @@ import (
 )
 
 // The link between a workstation and its cluster is slow, so a blob crosses it at most once. The client asks a replica to
-// gather the blobs from inside the cluster, with a POST of a Wanted to GROUP/blobs. It then PUTs those that are still missing,
+// gather the blobs from inside the cluster, with a POST of a Wanted to GROUP/blobs. It then PUTs the blobs that are still missing,
 // compressed. The other replicas gather theirs from the first. A blob is stored as it was BEFORE that compression, so
 // every release can load it.
 //
-// A replica of release 0.6.0 refuses the POST. It is asked for each blob with HEAD, and gets the missing ones uncompressed.
+// A replica of release 0.6.0 refuses the POST. It is asked for each blob with HEAD, and gets the missing blobs uncompressed.
 
 const (
 	// encoding is the Content-Encoding of a compressed PUT, and window the most memory that it takes to decompress.
@@ -42,8 +42,8 @@ const (
 // Wanted asks a replica to gather blobs.
 type Wanted struct {
 	Digests []string `json:"digests"`
-	Replica string   `json:"replica,omitempty"` // the name of one that has them all
-	Builder string   `json:"builder,omitempty"` // the name of a node whose engine has those of images
+	Replica string   `json:"replica,omitempty"` // the name of a replica that has all these blobs
+	Builder string   `json:"builder,omitempty"` // the name of a node whose engine has the blobs of images
 }
 
 // Gathered is the response to a Wanted.

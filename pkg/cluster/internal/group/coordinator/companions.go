@@ -14,7 +14,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
-// tieCompanions amends the stable revisions that a release up to 0.5.0 has stored. In those, a service that reads
+// tieCompanions amends the stable revisions that a release up to 0.5.0 has stored. In such a revision, a service that reads
 // another's data has no home, and would start without that data on a node that joins. Their documents stay, and so does
 // what each node runs. It reports whether all are amended.
 func (c *coordinator) tieCompanions(ctx context.Context) (isDone bool, err error) {

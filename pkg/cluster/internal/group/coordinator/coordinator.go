@@ -1,5 +1,6 @@
 // Package coordinator carries out the rollouts of groups, on one replica at a time. Package rollout makes the decisions.
 // See docs/adr/0026-group-rollouts.md.
+// It runs in noded, where package agent starts it.
 package coordinator
 
 import (
@@ -168,7 +169,7 @@ func (c *coordinator) write(ctx context.Context, op clientv3.Op, conditions ...c
 	return reply.Succeeded, nil
 }
 
-// staleRuns returns the keys of the runs of services that are gone or stopped. One that comes back begins anew, so it has
+// staleRuns returns the keys of the runs of services that are gone or stopped. A service that comes back begins anew, so it has
 // missed no run. A stopped service keeps a record that describes a backup.
 func (c *coordinator) staleRuns() (stale []string) {
 	for key, v := range c.Versions {

@@ -24,7 +24,7 @@ func needsBaseline(r rollout.Rollout) bool {
 	return r.Phase == rollout.Rolling && len(r.Stable.Services) > 0
 }
 
-// updateBaselines comes BEFORE any turn. It reports whether the store has those that it should have.
+// updateBaselines comes BEFORE any turn. It reports whether the store has the baselines that it should have.
 func (c *coordinator) updateBaselines(ctx context.Context) (areStored bool, err error) {
 	var ops []clientv3.Op
 	for name := range c.Baselines {

@@ -24,7 +24,7 @@ func (d *Depot) blobs() blobstore.Store {
 }
 
 // KeepImages runs until ctx ends. It copies the images that this replica lacks from the others, and
-// deletes those that have left the groups' histories.
+// deletes the images that have left the groups' histories.
 func (d *Depot) KeepImages(ctx context.Context) {
 	reported := ""
 	records.Retry(ctx, func() error {

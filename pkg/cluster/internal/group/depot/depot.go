@@ -2,6 +2,7 @@
 
 // Package depot is the blob store of a replica. It serves the definitions and built images of services to the nodes that run
 // them, and writes groups for deployers. Package project defines the terms part and earn.
+// It runs in a replica's noded, where package agent mounts it on the join port.
 package depot
 
 import (
@@ -88,7 +89,7 @@ func (d *Depot) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 // mayRun returns nil if the client is a node that runs a service with this part or blob, in the
-// revision that is rolled out or in the last good one.
+// revision that is rolled out or in the last good revision.
 func (d *Depot) mayRun(ctx context.Context, chain []*x509.Certificate, group, id string) error {
 	n, err := d.member(ctx, chain)
 	if err != nil {
@@ -115,7 +116,7 @@ func (d *Depot) member(ctx context.Context, chain []*x509.Certificate) (n regist
 	return n, nil
 }
 
-// runs returns nil if a node is entitled to one of the services that selects chooses. That may also mark one as private.
+// runs returns nil if a node is entitled to one of the services that selects chooses. selects may also mark a service as private.
 func (d *Depot) runs(ctx context.Context, n registry.Node, group string, selects func(*project.Entry) bool) error {
 	var state rollout.Rollout
 	if err := keys.GetJSON(ctx, d.Store, keys.Rollouts+group, &state); err != nil {

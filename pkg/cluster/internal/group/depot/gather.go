@@ -43,7 +43,7 @@ func (d *Depot) serveGather(w http.ResponseWriter, r *http.Request, group string
 	})
 }
 
-// sources finds the nodes that a request names, and leaves out one that it cannot find.
+// sources finds the nodes that a request names, and leaves out a node that it cannot find.
 // The addresses come from the cluster's records, and never from the client.
 func (d *Depot) sources(ctx context.Context, wanted blobstore.Wanted) (s blobstore.Sources, problem error) {
 	if wanted.Replica != "" {

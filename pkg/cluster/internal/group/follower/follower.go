@@ -2,6 +2,7 @@
 
 // Package follower is a node's side of groups. It takes the turns that the coordinator hands out, gets the services and
 // images for them, and ends the holds that moves and backups leave. Package project defines the terms part, share and home.
+// It runs in noded, where package agent starts it. The helper process calls it through package group.
 package follower
 
 import (
@@ -52,7 +53,7 @@ type follower struct {
 	projects projectTurns
 }
 
-// A reading is the node's key. Getting one takes a quorum.
+// A reading is the node's key. Getting a reading takes a quorum.
 type reading struct {
 	rollout.Progress
 	modified, at int64

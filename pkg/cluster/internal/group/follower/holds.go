@@ -138,7 +138,7 @@ func settleMove(ctx context.Context, l project.Local, h project.Hold, store clie
 	rest := slices.DeleteFunc(slices.Clone(h.Services), func(name string) bool {
 		isAssigned := slices.ContainsFunc(a.Services, func(s project.Assigned) bool { return s.Name == name })
 		isGone := !isAssigned && !isOnTrial
-		// A later revision may bring it back while it runs on the other node. The turns put those in order.
+		// A later revision may bring it back while it runs on the other node. The turns put the two instances in order.
 		hasCaughtUp := goal.Digest == a.Document || isOnTrial
 		stays := hasCaughtUp && records.Places(goal, name, node)
 		return stays || isGone

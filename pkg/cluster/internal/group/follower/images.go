@@ -49,7 +49,7 @@ func (p *preparation) prepareEngine(ctx context.Context, services []project.Serv
 	return nil
 }
 
-// restoreImages gets those of the assigned services. One that fails does not hold up the others.
+// restoreImages gets the images of the assigned services. An image that fails does not hold up the others.
 func (p *preparation) restoreImages(ctx context.Context) error {
 	a, err := p.Assignment()
 	if err != nil || len(a.Services) == 0 {
@@ -141,7 +141,7 @@ func (p *preparation) getImage(ctx context.Context, boxd *client.Client, image p
 }
 
 // loadImage gives the engine a built image. It leaves out the layers that the engine seems to have, and sends them after all
-// if that fails: the files may be those of an earlier data root, or have been pruned meanwhile.
+// if that fails: the files may be from an earlier data root, or have been pruned meanwhile.
 func (p *preparation) loadImage(ctx context.Context, boxd *client.Client, image project.Image) error {
 	var omitted []string
 	for _, layer := range image.Blobs[1:] {

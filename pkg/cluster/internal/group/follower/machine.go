@@ -37,7 +37,7 @@ type Request struct {
 	Resume bool `json:"resume,omitempty"`
 	// Project limits the request to the trial of one Compose project.
 	Project string `json:"project,omitempty"`
-	// Limits has, for Try, those of the Compose services by GROUP/SERVICE.
+	// Limits has, for Try, the limits of the Compose services by GROUP/SERVICE.
 	Limits map[string]project.Limits `json:"limits,omitempty"`
 }
 

@@ -43,7 +43,7 @@ func prepareAndTry(ctx context.Context, node *provision.Node, t provision.Trial,
 	var running []project.Local // the projects that have services now
 	for i, d := range t.Documents {
 		l := project.Local{Root: node.Root, Group: d.Group}
-		if a, _ := l.Assignment(); len(a.Services) > 0 { // the trial reports a damaged one
+		if a, _ := l.Assignment(); len(a.Services) > 0 { // the trial reports a damaged assignment
 			running = append(running, l)
 		}
 		if !project.IsManifest(d.Text) {

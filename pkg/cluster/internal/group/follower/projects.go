@@ -16,7 +16,7 @@ import (
 
 // This file takes the turns of Compose projects, which run beside each other.
 
-// projectTurns are those that have not ended on the node.
+// projectTurns are the turns of Compose projects that have not ended on the node.
 type projectTurns struct {
 	running sync.WaitGroup
 	active  map[string]context.Context // by group; each ends with its turn

@@ -17,7 +17,7 @@ import (
 )
 
 // standbyUnit runs a service while the node holds its lock. Its text does not depend on the
-// revision: when a trial replaces the container, the unit's restart starts the new one.
+// revision: when a trial replaces the container, the unit's restart starts the new container.
 const standbyUnit = `[Unit]
 Description=Service %[2]s of group %[1]s
 Wants=boxd.socket

@@ -13,7 +13,8 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/cluster/runs"
 )
 
-// timerUnit also fires when it starts, for a run that no node was there for, and now and then for one that has failed. The store says whether one is due.
+// timerUnit also fires when it starts, for a run that no node was there for, and now and then for a run that has failed.
+// The store says whether a run is due.
 const timerUnit = `[Unit]
 Description=Schedule of the %s of %s/%s
 

@@ -1,6 +1,7 @@
 // Package gateway writes groups for deployers, on a replica. The store's policy knows only keys, and
 // whoever may write a group's key could choose its selector, and so become root on any node.
 // See docs/adr/0068-deployers.md.
+// The depot calls its server in noded. On the workstation, the catalog uses its client and its checks.
 package gateway
 
 import (
@@ -63,7 +64,7 @@ func within(key, end []byte, prefix string) bool {
 	return ends && strings.HasPrefix(string(key), prefix)
 }
 
-// CheckRevisions lets a deployer add one revision, and forget only those that are too old.
+// CheckRevisions lets a deployer add one revision, and forget only the revisions that are too old.
 func (who Deployer) CheckRevisions(name string, old, next rollout.Group, state rollout.Rollout) error {
 	added := next.Latest()
 	if err := CheckSelector(name, added, old, state); err != nil {
@@ -90,7 +91,7 @@ func (who Deployer) CheckRevisions(name string, old, next rollout.Group, state r
 }
 
 // CheckSelector accepts the selector that an operator has last given the group or, if that
-// revision has failed, the one in effect.
+// revision has failed, the selector in effect.
 func CheckSelector(name string, r rollout.Revision, g rollout.Group, state rollout.Rollout) error {
 	current := g.Latest()
 	if current.Is(state.Target) {

@@ -8,7 +8,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
-// Routes returns those that a group has, or may still get or return to.
+// Routes returns the routes that a group has, or may still get or return to.
 func Routes(g rollout.Group, state rollout.Rollout) (all []project.Route) {
 	for _, r := range g.Revisions {
 		isBeingReverted := state.Phase == rollout.Reverting && r.Is(state.Target)

@@ -80,7 +80,7 @@ func (who Deployer) CarryOut(ctx context.Context, request *pb.TxnRequest) (*pb.T
 	return pb.NewKVClient(who.Store.ActiveConnection()).Txn(ctx, request)
 }
 
-// checkSpec accepts and completes a group's next value, and returns the condition that the present one is still there.
+// checkSpec accepts and completes a group's next value, and returns the condition that the present value is still there.
 func (who Deployer) checkSpec(ctx context.Context, name string, put *pb.PutRequest) (*pb.Compare, error) {
 	var old, next rollout.Group
 	var state rollout.Rollout

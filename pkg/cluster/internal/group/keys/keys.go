@@ -1,4 +1,5 @@
 // Package keys names what the store has of groups, and reads it through a quorum.
+// It runs on the workstation, on the replicas and on each node: every package that uses the keys of groups calls it.
 package keys
 
 import (

@@ -35,7 +35,7 @@ func (p Request) mayTie(i int) bool {
 	return !keepsRevision
 }
 
-// accompanies reports whether the ith service belongs on the home of the jth. One whose file asks for other
+// accompanies reports whether the ith service belongs on the home of the jth. A service whose file asks for other
 // nodes does not, and is refused with the ways to get what it asks for.
 func (p Request) accompanies(i, j int) bool {
 	s, other, nodes := p.Services[i], p.Services[j], p.NodesOf(i)
@@ -62,7 +62,7 @@ func (p Request) earlier(name string) Earlier {
 	return Earlier{}
 }
 
-// besideEarlierData narrows the nodes for new data to the one that has all the project's other data, if there is such a
+// besideEarlierData narrows the nodes for new data to the node that has all the project's other data, if there is such a
 // node. So a file without constraints can still grow when the cluster has.
 func (p Request) besideEarlierData(i int, nodes []registry.Node) []registry.Node {
 	old := p.earlier(p.Entries[i].Name)
@@ -111,7 +111,7 @@ func (p Request) splits(i int) (all []split) {
 // checkSplits refuses a new split, unless the operator lets the service start without the data.
 func (p Request) checkSplits(i int) error {
 	for _, s := range p.splits(i) {
-		// Of two writers, the one that leaves needs the consent, and placeData has asked for that.
+		// Of two writers, the writer that leaves needs the consent, and placeData has asked for that.
 		isMutual := p.Services[p.index(s.writer)].SharedWith(p.Services[i]) != ""
 		isAgreed := slices.Contains(p.MayMove, p.Entries[i].Name) || isMutual && slices.Contains(p.MayMove, s.writer)
 		maySplit := slices.Contains(p.MaySplit, p.Entries[i].Name) || slices.Contains(p.MaySplit, s.writer)

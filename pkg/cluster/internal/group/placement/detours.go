@@ -13,7 +13,7 @@ import (
 // The numbers for private ports whose own is taken lie below Kubernetes' node ports and Linux's ephemeral ports.
 const firstDetour, detours = 28000, 2000
 
-// Detours returns those that the project lacks. It comes after Place, and takes the claims of other groups by node.
+// Detours returns the renumbered private ports that the project lacks. It comes after Place, and takes the claims of other groups by node.
 // A port keeps a detour that it has had, so that the end of another group restarts nothing.
 func (p Request) Detours(taken map[string][]string) (needed []privateport.Detour) {
 	var had []privateport.Detour

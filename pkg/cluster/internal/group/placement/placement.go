@@ -1,6 +1,7 @@
 // Package placement decides on which nodes the services of a Compose project run, and refuses a project
 // that cannot work there. It has no I/O. Package catalog calls it before it stores a revision.
 // Package project defines the terms part, home and earn.
+// It runs on the workstation, and on the replicas, where the coordinator and the depot call it.
 package placement
 
 import (
@@ -29,11 +30,11 @@ type Request struct {
 	Hash     func([]byte) string // for the keys of Homes
 	Renaming []string            // the nodes that hand the anonymous volumes of a renamed service over
 	MayMove  []string            // the services that may start without their data, or whose data is brought
-	MaySplit []string            // those that may be separated from data that they share
+	MaySplit []string            // the services that may be separated from data that they share
 
 	Ran       map[string][]string // the nodes of each service in the revision in effect
 	Unchanged bool                // that revision has the same services
-	GoesBack  bool                // the images are those of an earlier revision, whatever their tags name now
+	GoesBack  bool                // the images are from an earlier revision, whatever their tags name now
 
 	Nodes  []registry.Node // sorted, with their facts
 	Online []string
@@ -43,7 +44,7 @@ type Request struct {
 type Earlier struct {
 	project.Service
 	Home project.Home
-	// IsTied says that it has a home, if only one that the coordinator has given it afterwards.
+	// IsTied says that it has a home, even if the coordinator has only given it that home afterwards.
 	IsTied bool
 	// Unguarded says that its node cannot be relied on to refuse a loss: it is down, or may not know the service by this name.
 	Unguarded bool
@@ -124,7 +125,7 @@ func (p Request) checkMatch(i int) error {
 }
 
 // checkLock refuses to give a service or an address another lock. The first node of the rollout
-// would get that one while the holder of the old one is still active.
+// would get the new lock while the holder of the old lock is still active.
 func (p Request) checkLock(i int) error {
 	s := p.Services[i]
 	for _, old := range p.Running {
@@ -151,7 +152,7 @@ func (p Request) placeData(i int) error {
 		return fmt.Errorf("keeps data in %s, which ties it to one node, so it would have no standbys; add 'volumes: per-node' to its x-corebox if a standby may start with data of its own, or else remove 'standby'",
 			s.Data[0])
 	}
-	// Of the nodes that match, one that has the data wins, so that a new node changes nothing.
+	// Of the nodes that match, a node that has the data wins, so that a new node changes nothing.
 	for _, data := range s.Data {
 		home, known := p.Homes[p.Hash([]byte(data))]
 		at := slices.IndexFunc(nodes, func(n registry.Node) bool { return homeOf(n) == home })
@@ -190,7 +191,7 @@ func (p Request) checkLeftBehind(i int) error {
 	return nil
 }
 
-// leavesUnnoticed takes a service and its earlier version. To a node, one that leaves it, or that has both
+// leavesUnnoticed takes a service and its earlier version. To a node, a service that leaves it, or that has both
 // a new name and other mounts, looks like a removal. The node judges the rest, and knows whether anything was written.
 func (p Request) leavesUnnoticed(i int, old Earlier) bool {
 	s := p.Services[i]
@@ -217,7 +218,7 @@ func keepAll(places []string, services ...project.Service) bool {
 	})
 }
 
-// succeeds reports whether a service is an earlier one. Under a new name, its image tells.
+// succeeds reports whether a service continues an earlier service. Under a new name, its image tells.
 func (p Request) succeeds(s project.Service, old Earlier) bool {
 	if s.Name == old.Name {
 		return true

@@ -14,7 +14,7 @@ import (
 const (
 	MaxDocument = 1 << 20 // bytes, with local files embedded
 	MaxGroups   = 64
-	MaxHistory  = 20 // revisions of a group, besides the stable one
+	MaxHistory  = 20 // revisions of a group, besides the stable revision
 	MaxParallel = 1000
 	MaxTimeout  = time.Hour
 )

@@ -10,7 +10,7 @@ import (
 // A client of release 0.6.0 can roll back to a revision from before a site had its password, and cannot warn of that.
 // So a later client marks the route with which a name loses its password, and a name that loses it otherwise stays locked.
 
-// KeepLocks returns a group in which those routes are locked that have lost their password without that mark. They have no login.
+// KeepLocks returns a group in which each route is locked that has lost its password without that mark. Such a route has no login.
 func KeepLocks(g rollout.Group) rollout.Group {
 	g.Revisions = slices.Clone(g.Revisions)
 	isLocked := map[string]bool{}
@@ -27,7 +27,7 @@ func KeepLocks(g rollout.Group) rollout.Group {
 	return g
 }
 
-// MarkOpened returns the routes of a group's next revision, with the mark on those that lose their password. A name that
+// MarkOpened returns the routes of a group's next revision, with the mark on each route that loses its password. A name that
 // KeepLocks has locked in the revision in effect gets none, because no plan shows that it has had a password.
 func MarkOpened(g rollout.Group, inEffect int, routes []project.Route) []project.Route {
 	const next = -1

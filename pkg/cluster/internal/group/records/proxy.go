@@ -16,9 +16,9 @@ import (
 
 // A Proxy is the state of HTTPS, as every role can read it.
 type Proxy struct {
-	Revision int      // the stable one
+	Revision int      // the stable revision
 	Nodes    []string // none unless it is to run
-	// Certificates has those of the nodes that are up, by node and name.
+	// Certificates has the certificates of the nodes that are up, by node and name.
 	Certificates map[string]map[string]project.Certificate
 }
 
@@ -46,7 +46,7 @@ func ReadProxy(ctx context.Context, store clientv3.KV, groups []rollout.Status) 
 	return p, nil
 }
 
-// ReadProxyReports returns the last one of each node that has run the proxy, by node and name. It needs no quorum.
+// ReadProxyReports returns the last report of each node that has run the proxy, by node and name. It needs no quorum.
 func ReadProxyReports(ctx context.Context, store clientv3.KV) (map[string]map[string]project.Certificate, error) {
 	const prefix = layout.Runs + project.ProxyReports
 	reply, err := store.Get(ctx, prefix, clientv3.WithPrefix(), clientv3.WithSerializable())

@@ -27,7 +27,7 @@ func Retry(ctx context.Context, attempt func() error, failed func(error)) {
 }
 
 // WithLease keeps a new lease alive while use runs. The node's own lease would not do: the node
-// role may not renew one that holds an operator's key.
+// role may not renew a lease that holds an operator's key.
 func WithLease(ctx context.Context, store clientv3.Lease, ttl time.Duration, use func(clientv3.LeaseID) error) error {
 	limited, cancel := context.WithTimeout(ctx, keys.Timeout)
 	defer cancel()

@@ -10,7 +10,7 @@ import (
 )
 
 // InEffect returns the revision that a group's nodes are brought to: the latest or, if that has
-// failed, the last that was done. Without one it returns the zero value.
+// failed, the last that was done. Without such a revision it returns the zero value.
 func (m *Cache) InEffect(name string) rollout.Revision {
 	latest := m.Groups[name].Latest()
 	if r := m.Rollouts[name]; latest.Is(r.Target) {
@@ -32,7 +32,7 @@ func (m *Cache) NodesFor(selector rollout.Selector, p project.Placement) []strin
 	})
 }
 
-// HomeAt identifies a node as the one that has some data.
+// HomeAt identifies a node as the home of some data.
 func (m *Cache) HomeAt(node string) project.Home {
 	return project.Home{Node: node, Machine: m.Nodes[node].MachineID}
 }

@@ -19,7 +19,7 @@ func (e UnknownError) Error() string {
 	return fmt.Sprintf("no group is named %q; 'nodectl group list' lists them", string(e))
 }
 
-// List returns all groups, deleted and orphaned ones too, sorted by name. It needs neither a quorum nor
+// List returns all groups, deleted and orphaned groups too, sorted by name. It needs neither a quorum nor
 // more than the reader role.
 func List(ctx context.Context, store clientv3.KV) ([]rollout.Status, error) {
 	return list(ctx, store, clientv3.WithSerializable())
@@ -42,7 +42,7 @@ func list(ctx context.Context, store clientv3.KV, options ...clientv3.OpOption) 
 	return all, nil
 }
 
-// Wait follows a group from a revision on, until its rollout has settled or a later one has
+// Wait follows a group from a revision on, until its rollout has settled or a later rollout has
 // begun. It calls changed with each state, and lost whenever it has to reconnect.
 func Wait(ctx context.Context, store *clientv3.Client, name string, revision int, changed func(rollout.Status), lost func(error)) (rollout.Status, error) {
 	ctx, settled := context.WithCancelCause(ctx)
