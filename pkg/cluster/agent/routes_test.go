@@ -217,7 +217,9 @@ func TestWhoMayUseEachRoute(t *testing.T) {
 			want := slices.Contains(strings.Fields(allowed), caller) || allowed == anyCertificate && caller != "no certificate"
 			status, body := p.send(caller, p.request(route))
 			isMalformed := strings.HasPrefix(body, "expected ") // escrow says so with 403 too
-			isDenied := status == 0 || status == http.StatusForbidden && !isMalformed
+			failsHandshake := status == 0 && caller == "no certificate" && !strings.HasPrefix(route, "inspect ")
+			require.True(t, status != 0 || failsHandshake, "%s, as %s: %s", route, caller, body)
+			isDenied := failsHandshake || status == http.StatusForbidden && !isMalformed
 			assert.Equal(t, want, !isDenied, "%s, as %s: %d %s", route, caller, status, body)
 		}
 	}

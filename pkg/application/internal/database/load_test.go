@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/iotest"
 
 	"github.com/moby/moby/api/pkg/stdcopy"
 	"github.com/moby/moby/client"
@@ -19,11 +20,13 @@ import (
 	"github.com/corebox-os/corebox/pkg/application/internal/command"
 )
 
-// A sqlClient stands in for boxd and for psql or mysql. The statement "BROKEN" fails. The tests with the tag full have the real clients.
+// A sqlClient stands in for boxd and for psql or mysql. The statement "BROKEN" fails, and at "CRASH" the client dies.
+// The tests with the tag full have the real clients.
 type sqlClient struct {
 	client.APIClient
-	words []string
-	code  int
+	words       []string
+	code        int
+	unreachable error // of boxd, after the client has run
 }
 
 func (c *sqlClient) ExecCreate(_ context.Context, _ string, o client.ExecCreateOptions) (client.ExecCreateResult, error) {
@@ -32,7 +35,7 @@ func (c *sqlClient) ExecCreate(_ context.Context, _ string, o client.ExecCreateO
 }
 
 func (c *sqlClient) ExecInspect(context.Context, string, client.ExecInspectOptions) (client.ExecInspectResult, error) {
-	return client.ExecInspectResult{ExitCode: c.code}, nil
+	return client.ExecInspectResult{ExitCode: c.code}, c.unreachable
 }
 
 func (c *sqlClient) ExecAttach(context.Context, string, client.ExecAttachOptions) (client.ExecAttachResult, error) {
@@ -51,6 +54,9 @@ func (c *sqlClient) ExecAttach(context.Context, string, client.ExecAttachOptions
 
 // run follows the manuals: psql exits with 0 after an error unless ON_ERROR_STOP is set, and mysql does so with --force.
 func (c *sqlClient) run(script []byte, messages io.Writer) {
+	if bytes.Contains(script, []byte("CRASH")) {
+		c.code = 2
+	}
 	if !bytes.Contains(script, []byte("BROKEN")) {
 		return
 	}
@@ -69,13 +75,18 @@ type halfClosing struct{ net.Conn }
 
 func (c halfClosing) CloseWrite() error { return c.Close() }
 
+func serverOf(engine, program string) *Server {
+	d := Description{Engine: engine}
+	s := &Server{Description: d, kind: d.kind(), container: ownContainer(nil), process: readProcess(os.Getpid()), client: program}
+	s.container.boxd, s.listeners.sockets = &sqlClient{}, []string{"/run/.s.PGSQL.5432"}
+	return s
+}
+
 func TestALoadFailsWithAnyStatementUnlessItMayLeaveGaps(t *testing.T) {
 	for engine, program := range map[string]string{"Postgres": "psql", "MySQL": "mysql", "MariaDB": "mariadb"} {
 		d := Description{Engine: engine}
 		load := func(statement, trailer string, onGap func(string)) error {
-			s := &Server{Description: d, kind: d.kind(), container: ownContainer(nil), process: readProcess(os.Getpid()), client: program}
-			s.container.boxd, s.listeners.sockets = &sqlClient{}, []string{"/run/.s.PGSQL.5432"}
-			return s.feed(t.Context(), Loading{Description: d, OnGap: onGap, Dump: func(_ context.Context, w io.Writer) error {
+			return serverOf(engine, program).feed(t.Context(), Loading{Description: d, OnGap: onGap, Dump: func(_ context.Context, w io.Writer) error {
 				_, err := io.WriteString(w, "\\connect shop\n"+statement+";\n"+trailer+"\n")
 				return err
 			}})
@@ -89,5 +100,26 @@ func TestALoadFailsWithAnyStatementUnlessItMayLeaveGaps(t *testing.T) {
 		require.NoError(t, load("BROKEN", trailer, func(message string) { gaps = append(gaps, message) }), engine)
 		require.Len(t, gaps, 1, engine)
 		require.Contains(t, gaps[0], "syntax error", engine)
+		require.ErrorIs(t, load("CRASH", trailer, func(string) {}), command.ErrExited, engine)
 	}
+}
+
+func TestASalvageExcusesOnlyAClientThatHasReadAllAndNamedItsErrors(t *testing.T) {
+	salvage := func(script io.Reader) error {
+		return serverOf("MySQL", "mysql").salvage(t.Context(), command.Command{Words: []string{"mysql"}, Stdin: script}, "ERROR ", func(string) {})
+	}
+	require.NoError(t, salvage(strings.NewReader("BROKEN")))
+	require.ErrorIs(t, salvage(strings.NewReader("CRASH")), command.ErrExited)
+	require.ErrorIs(t, salvage(io.MultiReader(strings.NewReader("BROKEN"), iotest.ErrReader(io.ErrClosedPipe))), command.ErrExited)
+
+	s := serverOf("MySQL", "mysql")
+	s.container.boxd = &sqlClient{unreachable: io.ErrUnexpectedEOF}
+	require.ErrorIs(t, s.salvage(t.Context(), command.Command{Words: []string{"mysql"}, Stdin: strings.NewReader("BROKEN")}, "ERROR ", func(string) {}), io.ErrUnexpectedEOF)
+}
+
+func TestOnlyACopyOfPostgresGetsAnotherPassword(t *testing.T) {
+	s := serverOf("Postgres", "psql")
+	s.container.env = map[string]string{"POSTGRES_PASSWORD": "BROKEN"} // so the statement that sets it fails
+	require.NoError(t, loadPostgres(t.Context(), s, Loading{}, strings.NewReader("\\connect shop\n")))
+	require.ErrorIs(t, loadPostgres(t.Context(), s, Loading{IsCopy: true}, strings.NewReader("\\connect shop\n")), command.ErrExited)
 }

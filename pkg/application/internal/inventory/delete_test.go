@@ -1,10 +1,21 @@
 package inventory
 
 import (
+	"context"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"slices"
 	"testing"
 
+	"github.com/containerd/errdefs"
+	"github.com/moby/moby/client"
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/pkg/application/internal/observe"
+	"github.com/corebox-os/corebox/pkg/application/internal/spec"
+	"github.com/corebox-os/corebox/pkg/internal/cluster/noded"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/servicelog"
 	"github.com/corebox-os/corebox/pkg/internal/testing/fsynctest"
@@ -42,4 +53,52 @@ func TestADeletionTakesTheLogsOfAServiceThatHasLeft(t *testing.T) {
 	before := n.list()
 	require.NoError(t, Delete(t.Context(), n, n.l, []string{before["left"].Path, before["left.1.replaced"].Path, before["dropped"].Path}))
 	require.Equal(t, []string{"db"}, servicelog.Services(n.l))
+}
+
+func TestNothingIsDeletedDuringTheTrialOfAnyProject(t *testing.T) {
+	n := newNode(t)
+	fsynctest.Write(t, n.l.Root, `var/lib/corebox/config/undo.json=[{"Path":"`+project.AssignmentPath("blog")+`"}]`)
+	require.ErrorContains(t, Delete(t.Context(), n, n.l, []string{n.path("left")}), "under way")
+}
+
+// A guardingNode refuses to remove a volume while the record has it, as boxd does.
+type guardingNode struct {
+	*node
+	refusal error
+}
+
+func (g guardingNode) VolumeRemove(ctx context.Context, name string, o client.VolumeRemoveOptions) (client.VolumeRemoveResult, error) {
+	if slices.ContainsFunc(g.record().Data["old"].Places, func(p spec.Place) bool { return p.Volume == name }) {
+		return client.VolumeRemoveResult{}, g.refusal
+	}
+	return g.node.VolumeRemove(ctx, name, o)
+}
+
+func TestWhenAGuardedVolumeGoes(t *testing.T) {
+	for name, c := range map[string]struct {
+		refusal   error
+		hasData   string // noded's response
+		isDeleted bool
+	}{
+		"a per-node volume":      {errdefs.ErrPermissionDenied, "false", true},
+		"the only data":          {errdefs.ErrPermissionDenied, "true", false},
+		"noded cannot tell":      {errdefs.ErrPermissionDenied, "no quorum", false},
+		"boxd has another error": {errdefs.ErrConflict, "false", false},
+	} {
+		n := newNode(t)
+		serveAsNoded(t, n.l.Root, c.hasData)
+		err := Delete(t.Context(), guardingNode{n, c.refusal}, n.l, []string{n.path("left")})
+		require.Equal(t, c.isDeleted, err == nil, "%s: %v", name, err)
+		require.Equal(t, c.isDeleted, !observe.Exists(n.path("left")), name)
+	}
+}
+
+func serveAsNoded(t *testing.T, root, response string) {
+	fsynctest.Write(t, root, "var/lib/corebox/cluster/state.json run/corebox/other")
+	listener, err := net.Listen("unix", root+noded.Socket)
+	require.NoError(t, err)
+	respond := func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, response) } // the client reports a failure
+	server := &httptest.Server{Listener: listener, Config: &http.Server{Handler: http.HandlerFunc(respond)}}
+	server.Start()
+	t.Cleanup(server.Close)
 }

@@ -27,11 +27,12 @@ func TestADeployerAsksOnlyAboutItsGroupsWhereTheyRun(t *testing.T) {
 		leaf := &x509.Certificate{Subject: pkix.Name{Organization: []string{string(role)}, OrganizationalUnit: []string{"shop", "elsewhere"}}}
 		return s.roleFor(httptest.NewRequest(http.MethodPost, path, nil), []*x509.Certificate{leaf})
 	}
-	for _, path := range []string{"/v1/groups/shop/foresee", "/v1/groups/shop/repair"} {
+	for _, path := range []string{"/v1/groups/shop/foresee", "/v1/groups/shop/repair", "/v1/groups/elsewhere/visits"} {
 		require.Equal(t, layout.Deployer, needs(layout.Deployer, path), path)
 		require.Equal(t, layout.Operator, needs(layout.Node, path), path)
 	}
-	for _, path := range []string{"/v1/groups/other/repair", "/v1/groups/elsewhere/foresee", "/v1/groups/shop/../../reboot", "/v1/groups/shop/", "/v1/restart", "/v1/logs"} {
+	for _, path := range []string{"/v1/groups/other/repair", "/v1/groups/elsewhere/foresee", "/v1/groups/shop/../../reboot", "/v1/groups/shop/", "/v1/restart", "/v1/logs", "/v1/groups/blog/visits"} {
 		require.Equal(t, layout.Operator, needs(layout.Deployer, path), path)
 	}
+	require.Equal(t, layout.Operator, s.roleFor(httptest.NewRequest(http.MethodPost, "/v1/groups/shop/repair", nil), nil), "no certificate")
 }

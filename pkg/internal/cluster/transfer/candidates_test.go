@@ -55,3 +55,61 @@ func TestWhenTheOperatorHasToChoose(t *testing.T) {
 		require.Equal(t, c.want, strings.Join(got, " "), name)
 	}
 }
+
+func TestWhyASnapshotIsACandidate(t *testing.T) {
+	const latest = "the latest of this cluster"
+	for name, c := range map[string]struct {
+		earlier, last string // their tags
+		past          Past
+		want          [][]string
+	}{
+		"a restore has gone back":       {"", "", Past{Restored: "ear"}, [][]string{{latest, "a restore has since replaced its data"}, {"the one that was restored then"}}},
+		"a restore has taken the last":  {"", "", Past{Restored: "last"}, nil},
+		"its dump has failed":           {"", "state=undumped", Past{}, nil},
+		"both are like a new instance":  {"trial=empty bytes=9", "trial=empty", Past{}, nil},
+		"the earlier is merely smaller": {"tables=3", "tables=4", Past{}, nil},
+		"two reasons": {"tables=3", "tables=0 state=shrunk", Past{}, [][]string{
+			{latest, "its data is no more than that of a new instance", "the data had suddenly shrunk"}, {"the last with data", "the last of the full size"},
+		}},
+	} {
+		all := []Snapshot{at("earlier", 1, "ours "+c.earlier), at("last", 2, "ours "+c.last)}
+		require.Equal(t, c.want, reasonsOf(all, c.past), name)
+	}
+	require.Equal(t, [][]string{{"the latest of another cluster"}, {latest}}, reasonsOf([]Snapshot{at("a", 1, "ours"), at("b", 2, "old")}, Past{}))
+	require.Empty(t, reasonsOf([]Snapshot{at("a", 1, "old"), at("b", 2, "ours")}, Past{}), "nothing is known of a restore")
+	require.Empty(t, reasonsOf([]Snapshot{at("a", 1, "ours tables=3"), at("b", 2, "ours bytes=0")}, Past{}), "the latest is not empty")
+	require.Empty(t, reasonsOf([]Snapshot{at("a", 1, "ours"), at("b", 2, "ours")}, Past{Began: time.Unix(0, 0)}), "a cluster is not its own rival")
+	restoredFirst := []Snapshot{at("a", 1, "ours"), at("b", 2, "ours"), at("c", 3, "ours")}
+	require.Equal(t, "a", Owner{"ours", "shop", "db"}.Candidates(restoredFirst, Past{Restored: "a"})[1].ID)
+}
+
+// at returns a snapshot of shop/db. The first of the tags is its cluster.
+func at(id string, second int64, tags string) Snapshot {
+	return Snapshot{ID: id, Time: time.Unix(second, 0), Group: "shop", Tags: strings.Fields("db " + ClusterTag + tags)}
+}
+
+func reasonsOf(all []Snapshot, past Past) (reasons [][]string) {
+	for _, c := range (Owner{"ours", "shop", "db"}).Candidates(all, past) {
+		reasons = append(reasons, c.Reasons)
+	}
+	return reasons
+}
+
+func TestASnapshotBelongsToOneServiceOfOneApplication(t *testing.T) {
+	all := []Snapshot{at("a", 1, "ours")}
+	for _, other := range []Owner{{"ours", "blog", "db"}, {"ours", "shop", "web"}} {
+		require.Empty(t, other.Complete(all), other)
+		require.Empty(t, other.Made(all), other)
+	}
+}
+
+func TestACompanionIsOfTheSameRevisionIfThereIsOne(t *testing.T) {
+	all := []Snapshot{at("far", 1, "ours "+RevisionTag+"1"), at("near", 9, "ours "+RevisionTag+"2")}
+	for revision, want := range map[string]string{"1": "far", "2": "near", "3": "near"} {
+		got, err := Owner{Service: "db"}.Companion(all, at("other", 10, "ours "+RevisionTag+revision))
+		require.NoError(t, err)
+		require.Equal(t, want, got.ID, revision)
+	}
+	_, err := Owner{Service: "web"}.Companion(all, all[0])
+	require.ErrorContains(t, err, "no snapshot that goes with")
+}

@@ -73,3 +73,20 @@ func TestWhichNodesGetThePasswordOfAnApplication(t *testing.T) {
 		}
 	}
 }
+
+func TestTheHomeInARevisionGetsThePassword(t *testing.T) {
+	f := newDepotFleet(t)
+	f.put(layout.Nodes+"n1", `{"name":"n1","machineID":"n1","id":"`+callertest.ID+`"}`)
+	f.put(layout.Nodes+"n2", `{"name":"n2","machineID":"n2","id":"2"}`)
+	f.deploy("", project.Placement{Name: "db"})
+	revision := f.revision(1, "", project.Entry{Placement: project.Placement{Name: "db"}}, project.Entry{Placement: project.Placement{Name: "web"}})
+	ask := func() int {
+		f.put(keys.Specs+"shop", records.Encode(rollout.Group{Revisions: []rollout.Revision{revision}}))
+		f.put(keys.Rollouts+"shop", records.Encode(rollout.Rollout{Target: revision}))
+		return f.ask(f.as(layout.Node), http.MethodGet, backupsOfShop, "").Code
+	}
+	revision.Services[0].Home = project.Home{Node: "n1", Machine: "n1"} // which the document lacks
+	require.Equal(t, http.StatusOK, ask())
+	revision.Services = nil // as the nodectl of release 0.3.0 leaves it
+	require.Equal(t, http.StatusForbidden, ask())
+}

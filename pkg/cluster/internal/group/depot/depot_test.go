@@ -167,9 +167,10 @@ func TestADepotRefusesMalformedRequests(t *testing.T) {
 		{http.MethodPut, ".." + blobs + records.Digest(nil)}, {http.MethodGet, "shop" + blobs + "../" + records.Digest(nil)[3:]}, {http.MethodGet, "shop" + parts + "salt"},
 		{http.MethodGet, "shop" + blobs + partID(1)}, {http.MethodGet, "shop" + parts + records.Digest(nil)},
 		{http.MethodGet, "shop" + blobs + strings.Repeat("z", 64)},
+		{http.MethodPost, "shop/other"}, {http.MethodGet, "shop/" + blobstore.Blobs}, {http.MethodPut, backupsOfShop}, {http.MethodGet, "../" + blobstore.Backups},
 		{http.MethodPut, "shop" + parts + partID(1)}, {http.MethodDelete, "shop" + blobs + records.Digest(nil)},
 	} {
-		if response := f.ask(operator, call[0], call[1], ""); response.Code != http.StatusBadRequest {
+		if response := f.ask(operator, call[0], call[1], "{}"); response.Code != http.StatusBadRequest {
 			t.Errorf("%s: got %d", call, response.Code)
 		}
 	}

@@ -23,6 +23,7 @@ func TestWhoMayHaveAReplicaGatherBlobs(t *testing.T) {
 		response := f.ask(chain, http.MethodPost, group+"/"+blobstore.Blobs, body)
 		require.Equal(t, status, response.Code, response.Body)
 		require.Contains(t, response.Body.String(), want)
+		require.Equal(t, status == http.StatusOK, response.Flushed, "the header comes before the work")
 	}
 	for _, c := range f.callers.Callers(layout.Operator) {
 		if chain := f.callers.Chain(c.Certificate); chain != nil && !c.Allowed {
