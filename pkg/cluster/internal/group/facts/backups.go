@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/catalog"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/plan"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
 	"github.com/corebox-os/corebox/pkg/size"
@@ -25,37 +26,20 @@ func (r *Reader) withBackups(ctx context.Context, d catalog.Draft, names []strin
 	if err != nil {
 		return p, nil, err
 	}
-	all, subject := p.WithBackups(), r.Catalog.Words.Subject(d.Group)
-	why := "; it has no data to save, or has opted out"
-	if r.Catalog.Backups == nil {
-		why = "; 'appctl backups DESTINATION' gives the cluster a destination, which a new cluster also needs before a restore"
-	}
-	for _, name := range names {
-		if !slices.Contains(all, name) {
-			return p, nil, fmt.Errorf("%s has no service %q with backups%s", subject, name, why)
-		}
-	}
-	if len(all) == 0 && slices.ContainsFunc(p.Manifest.Services, func(e project.Entry) bool { return r.Catalog.IsLost(e.Home) }) {
-		return p, nil, fmt.Errorf("no service of %s has backups, and a node with its data is down or gone; %s", subject, r.adviseOnLoss(p, "NODE"))
-	}
-	if len(all) == 0 {
-		return p, nil, fmt.Errorf("no service of %s has backups%s", subject, why)
-	}
-	return p, slices.DeleteFunc(all, func(name string) bool { return len(names) > 0 && !slices.Contains(names, name) }), nil
+	selection := plan.BackupSelection{Named: names, WithBackups: p.WithBackups(), HasDestination: r.Catalog.Backups != nil, Loss: r.lossOf(p)}
+	selection.HasLostNode = slices.ContainsFunc(p.Manifest.Services, func(e project.Entry) bool { return r.Catalog.IsLost(e.Home) })
+	names, err = selection.Services(r.Catalog.Words)
+	return p, names, err
 }
 
-// adviseOnLoss says how a project goes on when data without a backup is on a node that is down or gone.
-func (r *Reader) adviseOnLoss(p catalog.Project, to string) string {
-	var options []string
+func (r *Reader) lossOf(p catalog.Project) plan.Loss {
+	loss := plan.Loss{Application: p.Draft.Group, IsOnOneNode: p.Draft.OnlyNode() != ""}
 	for _, e := range p.Manifest.Services {
 		if p.HasData(e.Name) && r.Catalog.IsLost(e.Home) {
-			options = append(options, "--empty-volumes", e.Name)
+			loss.Services = append(loss.Services, e.Name)
 		}
 	}
-	if p.Draft.OnlyNode() == "" {
-		return "wait for that node or, to start without the data, change the constraints and deploy with " + strings.Join(options, " ")
-	}
-	return "wait for that node or, to start without the data, run " + r.Catalog.Words.OfAppctl().Quote("deploy", p.Draft.Group, append([]string{"--node", to}, options...)...)
+	return loss
 }
 
 // onlyDumpsDiffer reports whether snapshots are of one backup, and all but its dumps are of one point in time.
@@ -94,8 +78,8 @@ var errUnlisted = errors.New("cannot list the backups")
 func (r *Reader) list(ctx context.Context, p catalog.Project, name, node string) ([]transfer.Snapshot, error) {
 	isShared, key := p.Services[p.Index(name)].Tasks().Backup.IsInherited, p.Draft.Group+" "+node
 	all, isListed := r.listed[key]
-	if isShared && r.Catalog.TakesNoBackups(node) {
-		return nil, fmt.Errorf("the release of %s does not know the cluster's backups; update that node first", node)
+	if err := r.releaseOf(node).Require(plan.ClusterBackups); isShared && err != nil {
+		return nil, err
 	}
 	if !isShared || !isListed {
 		found, err := r.node(p.Draft.Group, node).Snapshots(ctx, p.Services[p.Index(name)])

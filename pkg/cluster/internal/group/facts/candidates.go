@@ -7,15 +7,12 @@ import (
 	"maps"
 	"slices"
 	"strconv"
-	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/plan"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
-	"github.com/corebox-os/corebox/pkg/size"
 )
 
 // This file reads in a group's history where the data of a snapshot comes from, and has the operator choose if it is in doubt.
@@ -29,30 +26,7 @@ func (r *restoration) checkLatest(ctx context.Context, owner transfer.Owner, all
 		r.warnf("%s: a restore has replaced the data in the latest snapshot of %s with that of %.8s", owner.Group, owner.Service, past.Restored)
 		past.Restored = ""
 	}
-	candidates := owner.Candidates(all, past)
-	if len(candidates) == 0 {
-		return nil
-	}
-	rows := "  ID\tTIME\tSIZE\tTABLES\tCLUSTER\tWHY\n"
-	commands := "to choose one, run one of these with your other options:"
-	for _, c := range candidates {
-		id, bytes, cluster := fmt.Sprintf("%.8s", c.ID), "-", cmp.Or(c.Tag(transfer.ClusterTag), "-")
-		if c.Bytes() > 0 {
-			bytes = size.Human(uint64(c.Bytes()))
-		}
-		if cluster == owner.Cluster {
-			cluster = "this"
-		}
-		tables, why := cmp.Or(c.Tag(transfer.TablesTag), "-"), strings.Join(c.Reasons, "; ")
-		rows += fmt.Sprintf("  %s\t%s\t%s\t%s\t%s\t%s\n", id, c.Time.UTC().Format(time.RFC3339), bytes, tables, cluster, why)
-		command := r.quoteRestore(slices.Concat(r.change.Intent.Services, []string{"--snapshot", id})...)
-		commands += "\n  " + strings.Trim(command, "'")
-	}
-	var text strings.Builder
-	table := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
-	_, _ = table.Write([]byte(rows)) // a Builder does not fail
-	_ = table.Flush()                // likewise
-	return fmt.Errorf("you may mean any of these snapshots:\n%s%s", text.String(), commands)
+	return r.choice().CheckCandidates(owner.Cluster, owner.Candidates(all, past))
 }
 
 func (r *restoration) pastOf(ctx context.Context, service string, latest transfer.Snapshot) (past transfer.Past) {

@@ -2,8 +2,6 @@ package facts
 
 import (
 	"context"
-	"errors"
-	"fmt"
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/catalog"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/plan"
@@ -24,16 +22,25 @@ func (r *Reader) wantConversion(ctx context.Context, c *Change, d catalog.Draft)
 	if err != nil {
 		return err
 	}
-	if now.Index(name) < 0 || next.Index(name) < 0 || !now.HasData(name) {
-		return fmt.Errorf("--upgrade-database: %s has no service %q that has data now, and stays", d.Group, name)
+	conversion := plan.Conversion{HasData: now.Index(name) >= 0 && next.Index(name) >= 0 && now.HasData(name), IsDeployer: r.Catalog.IsDeployer()}
+	var wanted project.Service
+	var home project.Home
+	if conversion.HasData {
+		wanted, home = next.Services[next.Index(name)], now.Entry(name).Home
+		conversion.KeepsImage = now.Services[now.Index(name)].ImageDigest() == wanted.ImageDigest()
+		conversion.Release = r.releaseOf(home.Node)
 	}
-	wanted := next.Services[next.Index(name)]
-	if now.Services[now.Index(name)].ImageDigest() == wanted.ImageDigest() {
+	if err := conversion.Check(c.Intent); err != nil {
+		return err
+	}
+	if conversion.KeepsImage {
 		r.warnf("%s: --upgrade-database has no effect, because service %s keeps its image", d.Group, name)
 		return r.WantDraft(ctx, c, d)
 	}
-	home := now.Entry(name).Home
-	if err := r.checkConvertible(ctx, c.Intent, home.Node); err != nil {
+	if _, err := r.Catalog.Stopping(ctx, c.Intent.Application, nil); err != nil {
+		return err
+	}
+	if err := r.Catalog.RequireUpdated(home.Node); err != nil {
 		return err
 	}
 	d.Note = "upgrade the database of " + name
@@ -44,25 +51,5 @@ func (r *Reader) wantConversion(ctx context.Context, c *Change, d catalog.Draft)
 	if err := r.WantDraft(ctx, c, d); err != nil {
 		return err
 	}
-	if records.HomeIn(c.Project.Draft.Revision, name) != home {
-		return fmt.Errorf("--upgrade-database: service %s would leave %s; move it before or after the upgrade", name, home.Node)
-	}
-	return nil
-}
-
-func (r *Reader) checkConvertible(ctx context.Context, i plan.Intent, node string) error {
-	switch {
-	case r.Catalog.IsDeployer():
-		return errors.New("--upgrade-database needs the role operator")
-	case i.NoWait:
-		return errors.New("--upgrade-database has to wait for the rollout; leave --no-wait out")
-	case node == "":
-		return fmt.Errorf("--upgrade-database: service %s has data of its own on each node", i.Database)
-	case r.Catalog.TakesNoBackups(node):
-		return fmt.Errorf("the release of %s cannot upgrade a database; update that node first", node)
-	}
-	if _, err := r.Catalog.Stopping(ctx, i.Application, nil); err != nil {
-		return err
-	}
-	return r.Catalog.RequireUpdated(node)
+	return conversion.CheckStays(c.Intent, home, records.HomeIn(c.Project.Draft.Revision, name))
 }

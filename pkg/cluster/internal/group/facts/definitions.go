@@ -2,7 +2,6 @@ package facts
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"reflect"
 	"slices"
@@ -64,7 +63,6 @@ func (r *restoration) chooseDefinitions(ctx context.Context, sources []source) e
 	return r.rewind(ctx, then, r.overrides().Downgrade, r.sourceOr(ctx, first.written.Manifest.Source))
 }
 
-// checkImages refuses snapshots from both sides of an upgrade. The later image could migrate the earlier data again.
 func (r *restoration) checkImages(ctx context.Context, sources []source) error {
 	oldest := slices.MinFunc(sources, func(a, b source) int { return a.Time.Compare(b.Time) })
 	for _, from := range sources {
@@ -78,34 +76,21 @@ func (r *restoration) checkImages(ctx context.Context, sources []source) error {
 				earlier, _ = r.Catalog.Service(ctx, r.group, e.Part) // it may have left the history
 			}
 		}
-		if earlier.Name != "" && earlier.ImageDigest() != own.ImageDigest() {
-			const format = "service %s got another image between the snapshot of %s and its own; restore both from before that with --snapshot %.8s, or keep the present definitions with --data-only"
-			return fmt.Errorf(format, from.service, oldest.service, oldest.ID)
+		if err := (plan.OldestSnapshot{ID: oldest.ID, Service: oldest.service}).CheckImage(earlier, own); err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
-// checkTargets refuses an earlier image whose data the present definition mounts elsewhere. The restored data would land
-// outside that volume, where no backup has it.
 func (r *restoration) checkTargets(then rewind.Services) error {
-	way := "put that image and that mount into your file"
-	if r.file.Text == nil {
-		way += ", and add " + r.optionForFile()
-	}
 	for _, now := range r.project.Only(r.restored) {
 		old, existed := then.Find(now.Name)
-		if !existed || old.ImageDigest() == now.ImageDigest() {
+		if !existed {
 			continue
 		}
-		targets := now.WritableTargets()
-		for _, target := range old.WritableTargets() {
-			data := old.DataAt(target)
-			hasIt := func(present string) bool { return now.DataAt(present) == data }
-			if slices.Contains(now.Data, data) && slices.ContainsFunc(targets, hasIt) && !slices.Contains(targets, target) {
-				const format = "service %s goes back to the image %s, which had %s at %s; keep the present image with --data-only, or %s"
-				return fmt.Errorf(format, now.Name, old.Images[0].Name, data, target, way)
-			}
+		if err := r.choice().CheckTargets(now, old.Service); err != nil {
+			return err
 		}
 	}
 	return nil
@@ -204,9 +189,9 @@ func (r *restoration) rewind(ctx context.Context, then rewind.Services, downgrad
 		return err
 	}
 	for _, s := range merged {
-		if keys := r.known.Unknown(s.Service); len(keys) > 0 && !r.TrustsSnapshot && r.change.Intent.Verb == plan.Restore {
-			const format = "the snapshot defines service %s in a way that the cluster does not know (%s); keep the present definitions with --data-only or, %s"
-			return fmt.Errorf(format, s.Name, strings.Join(keys, ", "), trustAdvice)
+		err := r.choice().CheckKnown(s.Name, r.known.Unknown(s.Service))
+		if err != nil && r.change.Intent.Verb == plan.Restore { // an undo takes its definitions from the history
+			return err
 		}
 	}
 	for _, s := range then {

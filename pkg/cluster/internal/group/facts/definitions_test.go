@@ -21,7 +21,7 @@ func TestAnEarlierImageNeedsItsVolumeWhereItWas(t *testing.T) {
 		}
 	}
 	check := func(now project.Service) error {
-		r := restoration{Reader: &Reader{Catalog: &catalog.Catalog{}}, project: catalog.Project{Services: []project.Service{now}}, restored: []string{"db"}}
+		r := restoration{Reader: &Reader{Catalog: &catalog.Catalog{}}, change: &Change{}, project: catalog.Project{Services: []project.Service{now}}, restored: []string{"db"}}
 		return r.checkTargets(rewind.Services{{Service: db("17", "/pg/data")}})
 	}
 	require.ErrorContains(t, check(db("18", "/pg")), "had the volume shop_data at /pg/data; keep the present image with --data-only, or put that image and that mount into your file, and add --deploy")

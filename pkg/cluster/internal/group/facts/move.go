@@ -31,8 +31,8 @@ func (r *Reader) wantMove(ctx context.Context, c *Change) error {
 		}
 		return r.WantDraft(ctx, c, d)
 	}
-	if status := r.Catalog.State().Status(name); !status.Settled() || !status.Target.Is(r.Catalog.Groups[name].Latest()) {
-		return fmt.Errorf("%s is in a rollout; wait for its end, which %s shows", r.Catalog.Words.Subject(name), r.Catalog.Words.Quote("status", name))
+	if err := plan.CheckAtRest(r.Catalog.Words, name, r.Catalog.State().Status(name), r.Catalog.Groups[name].Latest()); err != nil {
+		return err
 	}
 	names, err = p.WithSharers(names, c.Intent.Overrides.SplitData...)
 	if err != nil {
@@ -61,27 +61,17 @@ func (r *Reader) wantMove(ctx context.Context, c *Change) error {
 
 // ownerOf returns the node that has the data of some services.
 func (r *Reader) ownerOf(p catalog.Project, names []string, to string) (from project.Home, err error) {
+	departure := plan.Departure{To: to, HasBackups: len(p.WithBackups()) > 0, Loss: r.lossOf(p)}
 	for _, name := range names {
-		home := p.Entry(name).Home
-		switch nodes := r.Catalog.NodesFor(p.Draft.Selector, p.Entry(name).Placement); {
-		case !p.HasData(name) && len(nodes) > 1:
-			return from, fmt.Errorf("service %s runs on several nodes, and cannot be moved; give it the constraints of the service whose data it mounts, or 'x-corebox: {volumes: per-node}' to leave it behind", name)
-		case !p.HasData(name), home == r.Catalog.HomeAt(to):
-		case from != project.Home{} && from != home:
-			return from, fmt.Errorf("the services have data on %s and on %s; move them one after the other", from.Node, home.Node)
-		default:
-			from = home
-		}
+		e := p.Entry(name)
+		departure.Services = append(departure.Services, plan.Departing{
+			Name: name, Home: e.Home, HasData: p.HasData(name), IsOnSeveralNodes: len(r.Catalog.NodesFor(p.Draft.Selector, e.Placement)) > 1,
+			IsThere: e.Home == r.Catalog.HomeAt(to), IsLost: r.Catalog.IsLost(e.Home),
+		})
 	}
-	switch {
-	case !slices.ContainsFunc(names, p.HasData):
-		return from, fmt.Errorf("service %s has no data; change its constraints to move it", names[0])
-	case from == project.Home{}:
-		return from, fmt.Errorf("service %s is on %s already", names[0], to)
-	case r.Catalog.IsLost(from) && len(p.WithBackups()) == 0:
-		return from, fmt.Errorf("the data is on %s, which is down or gone, and has no backup; %s", from.Node, r.adviseOnLoss(p, to))
-	case r.Catalog.IsLost(from):
-		return from, fmt.Errorf("the data is on %s, which is down or gone; restore a backup with %s, or wait for that node", from.Node, r.Catalog.Words.Quote("restore", p.Draft.Group, names[0], "--to", to))
+	from, err = departure.Source(r.Catalog.Words)
+	if err != nil {
+		return from, err
 	}
 	return from, r.Catalog.RequireUpdated(from.Node)
 }

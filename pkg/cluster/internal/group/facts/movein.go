@@ -2,8 +2,6 @@ package facts
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"maps"
 	"net"
 	"net/netip"
@@ -30,7 +28,7 @@ type OldSource struct {
 // wantMoveIn wants the operator's project with the images and the data that it has on a host which is no node.
 func (r *Reader) wantMoveIn(ctx context.Context, c *Change) error {
 	i := c.Intent
-	if err := r.checkMoveIn(i); err != nil {
+	if err := i.CheckMoveIn(r.Catalog.IsDeployer()); err != nil {
 		return err
 	}
 	site, err := oldsite.Find(ctx, i.MoveIn.Login, i.MoveIn.Host, i.MoveIn.Project, i.Application)
@@ -55,16 +53,13 @@ func (r *Reader) wantMoveIn(ctx context.Context, c *Change) error {
 	if err != nil {
 		return err
 	}
-	if len(source.Remote) > 0 && i.MoveIn.Rehearses {
-		return fmt.Errorf("a rehearsal would use %s together with the site on %s, because it is on a network file system; rehearse with another volume", source.Remote[0].Mount, site.Host)
-	}
-	if len(source.Copies) == 0 {
-		return fmt.Errorf("the project %s on %s has no data for these services, so deploy without --adopt", site.Project, site.Host)
+	if err := hostOf(site).CheckData(i, source.Match); err != nil {
+		return err
 	}
 	if err := r.WantDraft(ctx, c, source.draftOf(c, p)); err != nil {
 		return err
 	}
-	source.Node, err = nodeOfArrivals(c.Project)
+	source.Node, err = plan.NodeOfArrivals(c.Project.Entries(c.Project.Draft.Consents.Arriving))
 	if err != nil {
 		return err
 	}
@@ -75,33 +70,21 @@ func (r *Reader) wantMoveIn(ctx context.Context, c *Change) error {
 	return nil
 }
 
-func (r *Reader) checkMoveIn(i plan.Intent) error {
-	switch {
-	case r.Catalog.IsDeployer():
-		return errors.New("--adopt from another host needs the role operator")
-	case len(i.Source.Files) == 0:
-		return errors.New("--adopt needs the project's Compose file; give -f FILE")
-	case i.NoWait, i.Database != "":
-		return errors.New("--adopt from another host cannot be combined with --no-wait or --upgrade-database")
-	}
-	return nil
-}
-
-// checkNotMovedIn keeps a repeated command from replacing an application's data with that from before its move.
 func (r *Reader) checkNotMovedIn(ctx context.Context, name string, site *oldsite.Site) error {
 	if r.Catalog.InEffect(name).Digest == "" {
 		return nil
 	}
-	hasMovedIn := !site.IsActive() // the history may be too short to tell
+	hasMovedIn, wasRemoved := false, false
 	for _, revision := range r.Catalog.Groups[name].Revisions {
 		isMove := r.Catalog.CauseOf(ctx, name, revision).Verb == string(plan.MovedIn)
 		hasMovedIn = (hasMovedIn || isMove) && revision.Digest != ""
+		wasRemoved = wasRemoved || revision.Digest == ""
 	}
-	if !hasMovedIn {
-		return nil
-	}
-	const format = "%s runs here already, and the data on %s may be older; deploy without --adopt or, to move in again, first run %s"
-	return fmt.Errorf(format, r.Catalog.Words.Subject(name), site.Host, r.Catalog.Words.Quote("rm", name))
+	return hostOf(site).CheckFirstMove(r.Catalog.Words, name, hasMovedIn, wasRemoved)
+}
+
+func hostOf(site *oldsite.Site) plan.OldHost {
+	return plan.OldHost{Name: site.Host, Project: site.Project, Architecture: site.Architecture, IsActive: site.IsActive()}
 }
 
 // draftOf adds the arrivals to a Change, and returns the project's draft with their consents.
@@ -124,30 +107,20 @@ func (s *OldSource) draftOf(c *Change, p catalog.Project) catalog.Draft {
 	return d
 }
 
-func nodeOfArrivals(p catalog.Project) (node string, err error) {
-	for _, e := range p.Entries(p.Draft.Consents.Arriving) {
-		if e.Home.Node == "" || node != "" && e.Home.Node != node {
-			return "", fmt.Errorf("service %s would not have its data on one node with the others; move in to one node, and place the services afterwards", e.Name)
-		}
-		node = e.Home.Node
-	}
-	return node, nil
-}
-
 // openSource has the old host run the program of the node, and measure the data.
 func (r *Reader) openSource(ctx context.Context, c *Change, s *OldSource) error {
 	if err := r.Catalog.RequireUpdated(s.Node); err != nil {
 		return err
 	}
-	if r.Catalog.TakesNoBackups(s.Node) {
-		return fmt.Errorf("the release of %s cannot take a project from another host; update that node first", s.Node)
+	if err := r.releaseOf(s.Node).Require(plan.MovingIn); err != nil {
+		return err
 	}
 	program, architecture, err := r.node(c.Intent.Application, s.Node).Program(ctx)
 	if err != nil {
 		return err
 	}
-	if architecture != s.Architecture {
-		return fmt.Errorf("%s has the architecture %s and %s has %s, so the images and the files of databases do not fit; deploy anew, and load dumps", s.Host, s.Architecture, s.Node, architecture)
+	if err := hostOf(s.Site).CheckArchitecture(s.Node, architecture); err != nil {
+		return err
 	}
 	conn, err := s.OpenSource(ctx, program, s.Match)
 	if err != nil {

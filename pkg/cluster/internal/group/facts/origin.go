@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"path"
 	"slices"
 	"strings"
 
@@ -37,14 +36,6 @@ func (r *restoration) ofOrigin() string {
 	return " of " + r.From
 }
 
-// quoteRestore advises another restore from the same application.
-func (r *restoration) quoteRestore(args ...string) string {
-	if r.From != "" {
-		args = append(slices.Clip(args), "--from", r.From)
-	}
-	return r.Catalog.Words.Quote("restore", r.group, args...)
-}
-
 // restorable names the services that can get data from the owner's backups. The application itself need have none.
 func (r *restoration) restorable() (names []string) {
 	for _, s := range r.project.Services {
@@ -55,11 +46,12 @@ func (r *restoration) restorable() (names []string) {
 	return names
 }
 
-func (r *restoration) wantCopy(ctx context.Context) error {
+func (r *restoration) wantCopy(ctx context.Context) (err error) {
 	if err := r.readBoth(ctx); err != nil {
 		return err
 	}
-	if err := r.chooseServices(); err != nil {
+	r.restored, err = r.choice().Copied(r.restorable())
+	if err != nil {
 		return err
 	}
 	if err := r.chooseNodes(ctx); err != nil {
@@ -87,8 +79,8 @@ func (r *restoration) readBoth(ctx context.Context) (err error) {
 	if err := registry.CheckName(r.From); err != nil {
 		return fmt.Errorf("--from takes the name of an application: %w", err)
 	}
-	if r.From == r.group {
-		return fmt.Errorf("--from takes another application than %s, which would get the data; name the one that is to get the copy", r.group)
+	if err := r.choice().CheckOrigin(); err != nil {
+		return err
 	}
 	if r.file.Text == nil {
 		r.project, err = r.Catalog.Current(ctx, r.group)
@@ -111,26 +103,6 @@ func (r *restoration) readBoth(ctx context.Context) (err error) {
 	return nil
 }
 
-// chooseServices pairs those of the two applications by their names.
-func (r *restoration) chooseServices() error {
-	all := r.restorable()
-	for _, name := range r.restored {
-		if !slices.Contains(all, name) {
-			return fmt.Errorf("cannot copy service %q: it needs data of its own in %s, and backups in %s", name, r.group, r.From)
-		}
-	}
-	if len(all) == 0 {
-		return fmt.Errorf("%s has backups of no service that has data in %s; the services need the same names in both", r.From, r.group)
-	}
-	if len(r.restored) > 0 {
-		all = slices.DeleteFunc(all, func(name string) bool { return !slices.Contains(r.restored, name) })
-	}
-	r.restored = all
-	return nil
-}
-
-// checkApart has no override. A copy into a common place would replace the origin's live data with its own snapshot.
-// A common domain is refused as in any revision.
 func (r *restoration) checkApart(ctx context.Context) error {
 	revision := r.Catalog.InEffect(r.From)
 	if revision.Digest == "" { // its data has stayed
@@ -144,38 +116,7 @@ func (r *restoration) checkApart(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	var causes []string
-	for _, ours := range wanted.Services {
-		for _, theirs := range origin.Services {
-			if shared := sharedBy(ours, theirs); shared != "" {
-				causes = append(causes, fmt.Sprintf("service %s uses %s, as service %s of %s does", ours.Name, shared, theirs.Name, r.From))
-			}
-		}
-	}
-	if len(causes) == 0 {
-		return nil
-	}
-	heading := fmt.Sprintf("nothing was changed, because %s must share nothing with %s; change these in its files", r.group, r.From)
-	if r.file.Text == nil {
-		heading += ", and add " + r.optionForFile()
-	}
-	return plan.Listing(heading, causes)
-}
-
-// sharedBy names a place of data or a repository that the services of two applications have in common, or returns "".
-func sharedBy(ours, theirs plan.Service) string {
-	isOnSameNode := slices.ContainsFunc(ours.Nodes, func(node string) bool { return slices.Contains(theirs.Nodes, node) })
-	if data := cmp.Or(theirs.SharedAcrossGroups(ours.Service, isOnSameNode), ours.SharedAcrossGroups(theirs.Service, isOnSameNode)); data != "" {
-		return data
-	}
-	if backup := theirs.Tasks().Backup; backup != nil {
-		own, repository := ours.Tasks().Backup, path.Clean(backup.Repository)
-		mountsIt := backup.IsInDirectory() && ours.SharedWith(project.Service{Data: []string{repository}}) != ""
-		if mountsIt || own != nil && path.Clean(own.Repository) == repository {
-			return "a repository of backups" // whose address may have a password
-		}
-	}
-	return ""
+	return r.choice().CheckApart(wanted, origin)
 }
 
 // chooseReaders prefers a node that may know the origin's passwords anyway. A directory has to be on the node that gets the data.
@@ -183,8 +124,8 @@ func (r *restoration) chooseReaders() error {
 	var strangers []string
 	for _, e := range r.project.Entries(r.restored) {
 		node, at := e.Home.Node, r.origin.Index(e.Name)
-		if r.Catalog.TakesNoBackups(node) {
-			return fmt.Errorf("the release of %s cannot restore the data of another application; update that node first", node)
+		if err := r.releaseOf(node).Require(plan.Copies); err != nil {
+			return err
 		}
 		theirs := &r.origin.Manifest.Services[at]
 		if theirs.Home.Node != node && !r.Catalog.Nodes[node].Replica && !slices.Contains(strangers, node) {

@@ -39,9 +39,8 @@ func (r *Reader) gatherRestart(ctx context.Context, i plan.Intent) (*Change, err
 			c.Restarts = append(c.Restarts, s.Name)
 		}
 	}
-	if len(c.Restarts) == 0 || len(i.Services) > 0 && len(c.Restarts) < len(chosen) {
-		const format = "only a service that keeps running can be restarted; %s starts a stopped one, and %s runs one once"
-		return nil, fmt.Errorf(format, i.Words.Quote("start", app.Name), i.Words.Quote("run", app.Name))
+	if err := c.CheckRestarts(i, len(chosen)); err != nil {
+		return nil, err
 	}
 	c.Wanted = c.Now
 	return c, r.readHealth(ctx, c)

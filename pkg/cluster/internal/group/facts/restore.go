@@ -67,7 +67,7 @@ func (r *Reader) WantRestore(ctx context.Context, c *Change, file catalog.Draft)
 		return fmt.Errorf("%w; if that node is lost, choose another with --to NODE", err)
 	}
 	if errors.Is(err, errUnlisted) && file.Text == nil {
-		return fmt.Errorf("%w; that was with the deployed backup settings, and %s takes those of your Compose file", err, r.optionForFile())
+		return fmt.Errorf("%w; that was with the deployed backup settings, and %s takes those of your Compose file", err, restore.choice().OptionForFile())
 	}
 	return err
 }
@@ -76,11 +76,19 @@ func (r *restoration) notef(format string, args ...any) {
 	r.change.notef("%s: %s", r.group, fmt.Sprintf(format, args...))
 }
 
+// choice decides on the refusals.
+func (r *restoration) choice() plan.RestoreChoice {
+	return plan.RestoreChoice{
+		RestoreOptions: r.RestoreOptions, Words: r.Catalog.Words, Application: r.group,
+		Services: r.change.Intent.Services, To: r.to, HasFile: r.file.Text != nil,
+	}
+}
+
 func (r *restoration) overrides() project.Consents { return r.change.Intent.Overrides }
 
 func (r *restoration) want(ctx context.Context) (err error) {
-	if r.DataOnly && r.file.Text != nil && r.Catalog.InEffect(r.group).Digest != "" {
-		return errors.New("--data-only keeps the present definitions, and a file would replace them; give only one of the two")
+	if err := r.choice().CheckOptions(r.Catalog.InEffect(r.group).Digest != ""); err != nil {
+		return err
 	}
 	if err := r.findPastWriters(ctx, r.file, r.restored, r.to); err != nil {
 		return err
@@ -149,16 +157,16 @@ func (r *restoration) inOrderOfFetching(sources []source) []source {
 func (r *restoration) requestFetches(ctx context.Context, sources []source) error {
 	for _, from := range sources {
 		s := r.project.Services[r.project.Index(from.service)]
-		switch {
-		case r.From != "":
+		if err := r.choice().CheckHasBackups(s); err != nil {
+			return err
+		}
+		if r.From != "" {
 			s = r.withRepositoryOfOrigin(s, from)
-		case s.Tasks().Backup == nil:
-			return fmt.Errorf("with its definition of then, the cluster's backups have no data of service %s; keep the present definitions with --data-only", s.Name)
-		default:
+		} else {
 			s = from.withCommands(s)
 		}
-		if !r.TrustsSnapshot && !r.known.HasCommandsOf(s) {
-			return fmt.Errorf("the snapshot has a restore command for service %s that the cluster does not know; %s", s.Name, trustAdvice)
+		if err := r.choice().CheckCommands(s.Name, r.known.HasCommandsOf(s)); err != nil {
+			return err
 		}
 		services, err := r.Catalog.WithAccess(ctx, r.owner(), []project.Service{s})
 		if err != nil {
@@ -217,8 +225,8 @@ func (r *restoration) chooseNodes(ctx context.Context) error {
 		}
 	}
 	for _, e := range r.project.Entries(r.restored) {
-		if r.to == "" && r.Catalog.IsLost(e.Home) {
-			return fmt.Errorf("the node of service %s, %s, is down or gone; choose another with --to NODE", e.Name, e.Home.Node)
+		if err := r.choice().CheckHome(e, r.Catalog.IsLost(e.Home)); err != nil {
+			return err
 		}
 	}
 	d := r.project.Draft

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/plan"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/rewind"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/runs"
@@ -14,8 +15,6 @@ import (
 )
 
 // This file chooses the snapshots of a restore.
-
-const trustAdvice = "if nobody else can have written to the repository, add --trust-snapshot"
 
 // A source is the snapshot that a service gets.
 type source struct {
@@ -35,7 +34,11 @@ func (r *restoration) chooseSnapshots(ctx context.Context) (sources []source, er
 	if err != nil {
 		return nil, err
 	}
-	first, err := r.indexOfNamed(lists)
+	var repositories []plan.Repository
+	for _, name := range r.restored {
+		repositories = append(repositories, plan.Repository{Service: name, Snapshots: lists[name], IsShared: r.inherits(name)})
+	}
+	first, err := r.choice().IndexOfNamed(repositories)
 	if err != nil {
 		return nil, err
 	}
@@ -85,29 +88,6 @@ func (r *restoration) noteSource(from source, all []transfer.Snapshot) {
 	if from.Trial() != "" && !from.HasPassed() { // a corrected command may load it all the same
 		r.notef("if that fails, --snapshot takes the last one that has passed: %s", DescribeSnapshot(last))
 	}
-}
-
-// indexOfNamed returns which of the restored services gets the snapshot that the operator has named, or 0.
-// That is the service whose name it has. A snapshot with another name goes by its repository, unless services share that.
-func (r *restoration) indexOfNamed(lists map[string][]transfer.Snapshot) (int, error) {
-	index, other := -1, ""
-	for i, name := range r.restored {
-		at := slices.IndexFunc(lists[name], func(s transfer.Snapshot) bool { return s.HasID(r.Snapshot) })
-		switch {
-		case r.Snapshot == "", at < 0:
-		case slices.Contains(lists[name][at].Tags, name):
-			return i, nil
-		case r.inherits(name) && len(r.restored) > 1:
-			other = cmp.Or(lists[name][at].Tags...)
-		case index < 0:
-			index = i
-		}
-	}
-	if index < 0 && other != "" {
-		command := r.quoteRestore("SERVICE", "--snapshot", r.Snapshot)
-		return 0, fmt.Errorf("the snapshot %s is of service %s, which is not among those to restore; name the one service that gets its data, with %s", r.Snapshot, other, command)
-	}
-	return max(0, index), nil
 }
 
 func (r *restoration) inherits(name string) bool {
@@ -164,29 +144,31 @@ func (r *restoration) listSnapshots(ctx context.Context) (map[string][]transfer.
 		return nil, fmt.Errorf("%w; nothing has changed", failure)
 	}
 	const format = "%w; nothing has changed; to restore the others, run %s with the same options"
-	return nil, fmt.Errorf(format, failure, r.quoteRestore(others...))
+	return nil, fmt.Errorf(format, failure, r.choice().Quote(others...))
 }
 
-// checkDirectory refuses to take a stale copy of a repository for the one that has the latest snapshot.
 func (r *restoration) checkDirectory(ctx context.Context, e project.Entry, found []transfer.Snapshot, failure error) error {
 	s := r.saved().Services[r.saved().Index(e.Name)]
 	if !s.Tasks().Backup.IsInDirectory() || r.Snapshot != "" {
 		return nil
 	}
 	last, err := r.Cluster.LastRun(ctx, runs.BackupOf(r.owner(), s))
-	if err != nil || last.Node == e.Home.Node || !transfer.Lacks(found, last.Snapshot) {
+	if err != nil {
 		return err
 	}
-	const format = "the latest snapshot of service %s, of %s, is in a directory of %s; copy that repository to %s, or name an older snapshot with --snapshot"
-	return errors.Join(failure, fmt.Errorf(format, e.Name, runs.Format(last.Snapshot), last.Node, e.Home.Node))
+	repository, made := plan.Repository{Service: e.Name, Snapshots: found}, plan.LastSnapshot{Node: last.Node, Time: last.Snapshot, When: runs.Format(last.Snapshot)}
+	if refusal := repository.CheckCurrent(e.Home.Node, made); refusal != nil {
+		return errors.Join(failure, refusal)
+	}
+	return nil
 }
 
 // describe goes by the group's history for a snapshot of release 0.5.0, which has no definition.
 func (r *restoration) describe(ctx context.Context, from source) (*transfer.Definition, error) {
 	if slices.Contains(from.Paths, transfer.DefinitionPath) {
 		node := r.saved().Entry(from.service).Home.Node
-		if r.Catalog.IsOf050(node) {
-			return nil, fmt.Errorf("a later release has made the snapshot %.8s; update %s first", from.ID, node)
+		if err := r.releaseOf(node).CheckReads(from.ID); err != nil {
+			return nil, err
 		}
 		definition, err := r.node(r.owner(), node).Definition(ctx, r.saved().Services[r.saved().Index(from.service)], from.ID)
 		if err != nil && !r.DataOnly {

@@ -2,7 +2,6 @@ package facts
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -17,11 +16,6 @@ import (
 
 // The undoing of a restore is a restore too, from the data that the first has displaced. So it can be undone in turn.
 
-// originOfUndo is in the note of a revision that undoes the restore of another.
-func originOfUndo(restore rollout.Revision) string {
-	return fmt.Sprint("before revision ", restore.Number)
-}
-
 // after returns the group's revisions after a number that were not reverted, oldest first.
 func (r *restoration) after(number int) []rollout.Revision {
 	state := r.Catalog.Rollouts[r.group]
@@ -32,7 +26,7 @@ func (r *restoration) after(number int) []rollout.Revision {
 }
 
 // restoresAfter is after with only the restores.
-func (r *restoration) restoresAfter(ctx context.Context, number int) []rollout.Revision {
+func (r *restoration) restoresAfter(ctx context.Context, number int) plan.Restores {
 	return slices.DeleteFunc(r.after(number), func(old rollout.Revision) bool {
 		return r.Catalog.CauseOf(ctx, r.group, old).Verb != string(plan.Restore)
 	})
@@ -41,16 +35,9 @@ func (r *restoration) restoresAfter(ctx context.Context, number int) []rollout.R
 // restoreToUndo returns the one that the operator has named, or the last.
 func (r *restoration) restoreToUndo(ctx context.Context) (restore rollout.Revision, err error) {
 	all, number := r.restoresAfter(ctx, 0), r.change.Intent.Revision
-	if number != 0 {
-		named, exists := rollout.Group{Revisions: all}.Find(number)
-		if !exists {
-			const format = "revision %d of %s is no restore, was reverted, or has left the history; see %s"
-			return restore, fmt.Errorf(format, number, r.Catalog.Words.Subject(r.group), r.Catalog.Words.Quote("history", r.group))
-		}
-		return named, nil
-	}
-	if len(all) == 0 {
-		return restore, fmt.Errorf("the history of %s has no restore to undo", r.Catalog.Words.Subject(r.group))
+	restore, err = all.ToUndo(r.Catalog.Words, r.group, number)
+	if err != nil || number != 0 {
+		return restore, err
 	}
 	for _, other := range slices.Backward(all[:len(all)-1]) {
 		if _, err := r.displacedBy(ctx, other); err == nil {
@@ -59,21 +46,13 @@ func (r *restoration) restoreToUndo(ctx context.Context) (restore rollout.Revisi
 			r.notef("%s would bring back the data of %s from before %s, unless that copy was deleted", command, names, runs.Format(other.Time))
 		}
 	}
-	return all[len(all)-1], nil
+	return restore, nil
 }
 
 // displacedBy returns the revision that was in effect before a restore, unless an undo has taken the data of that back into use.
 func (r *restoration) displacedBy(ctx context.Context, restore rollout.Revision) (rollout.Revision, error) {
-	displaced, exists := r.Catalog.Groups[r.group].Find(r.Catalog.CauseOf(ctx, r.group, restore).Displaced)
-	if !exists || displaced.Digest == "" {
-		return displaced, fmt.Errorf("the history has nothing that the restore of revision %d has displaced", restore.Number)
-	}
-	for _, later := range r.restoresAfter(ctx, restore.Number) {
-		if strings.Contains(later.Note, originOfUndo(restore)+",") {
-			return displaced, fmt.Errorf("revision %d has already brought back what revision %d had displaced; if a later restore has displaced that data again, undo that one", later.Number, restore.Number)
-		}
-	}
-	return displaced, nil
+	displaced, _ := r.Catalog.Groups[r.group].Find(r.Catalog.CauseOf(ctx, r.group, restore).Displaced)
+	return displaced, r.restoresAfter(ctx, restore.Number).CheckDisplaced(restore, displaced)
 }
 
 func (r *restoration) wantUndo(ctx context.Context) (err error) {
@@ -129,7 +108,7 @@ func (r *restoration) wantUndo(ctx context.Context) (err error) {
 	for _, name := range r.restored {
 		r.change.Arrivals = append(r.change.Arrivals, plan.Arrival{Service: name, Origin: "the restore of " + runs.Format(restore.Time)})
 	}
-	return r.complete(ctx, originOfUndo(restore))
+	return r.complete(ctx, plan.OriginOfUndo(restore))
 }
 
 // recall stages nothing for a service that was restored on another node: its earlier node still has the data in place.
@@ -139,19 +118,16 @@ func (r *restoration) recall(ctx context.Context, name string, restore, displace
 		return slices.Contains(r.Catalog.CauseOf(ctx, r.group, later).Services, name)
 	})
 	wasBack := slices.ContainsFunc(r.after(restore.Number), func(later rollout.Revision) bool { return r.Catalog.HomeOrSole(later, name) == before })
+	recall := plan.Recall{
+		Application: r.group, Service: name, Restore: restore.Number,
+		Before: before, After: after, Now: r.Catalog.HomeOrSole(r.Catalog.InEffect(r.group), name),
+		IsLost: r.Catalog.IsLost(before), WasBack: wasBack, Release: r.releaseOf(before.Node),
+		IsRemoved: r.project.Index(name) < 0, IsRestoredAgain: isRestoredAgain,
+	}
+	if err := recall.Check(r.Catalog.Words); err != nil {
+		return err
+	}
 	switch {
-	case r.project.Index(name) < 0:
-		return fmt.Errorf("service %s has been removed since the restore; deploy it again first", name)
-	case before == project.Home{}:
-		return fmt.Errorf("service %s had no data before the restore", name)
-	case r.Catalog.IsLost(before):
-		return fmt.Errorf("the earlier data of service %s is on %s, which is down or gone", name, before.Node)
-	case r.Catalog.HomeOrSole(r.Catalog.InEffect(r.group), name) != after:
-		return fmt.Errorf("service %s has left %s since the restore; move it back first", name, after.Node)
-	case before != after && wasBack:
-		return fmt.Errorf("service %s has been on %s again since the restore, which has set its earlier data aside there; %s lists that copy", name, before.Node, r.Catalog.Words.Quote("leftovers", r.group))
-	case before == after && isRestoredAgain && r.Catalog.TakesNoBackups(before.Node):
-		return fmt.Errorf("the release of %s keeps a record only of the last restore of service %s, so it cannot undo that of revision %d", before.Node, name, restore.Number)
 	case before == after:
 		r.change.Requests[name] = transfer.Request{Verb: transfer.Recall, Service: name, Revision: restore.Number}
 	case !r.Catalog.IsOf050(before.Node):

@@ -31,15 +31,7 @@ func (r *restoration) wayToVariables() string {
 	if r.file.Text != nil {
 		return "; put that into your files"
 	}
-	return "; put that into your files, and add " + r.optionForFile()
-}
-
-// optionForFile is the one with which a restore takes the operator's files, and not the revision in effect.
-func (r *Reader) optionForFile() string {
-	if r.Catalog.Words.OfNodectl {
-		return "--file"
-	}
-	return "--deploy"
+	return "; put that into your files, and add " + r.choice().OptionForFile()
 }
 
 // valuesOf returns a service's variables, and its secrets from files.

@@ -187,7 +187,7 @@ func (r *Reader) wantBackup(ctx context.Context, c *Change) (err error) {
 		r.warnOfUnsaved(ctx, name)
 		return err
 	}
-	return r.CheckSavable(c.Project, c.Saves)
+	return plan.Definitions{Application: name, Services: c.Project.Only(c.Saves)}.CheckSavable(r.Catalog.Words)
 }
 
 // warnOfUnsaved is for a backup that is refused, and so has no plan to name the data without one.
@@ -202,28 +202,13 @@ func (r *Reader) warnOfUnsaved(ctx context.Context, name string) {
 	}
 }
 
-// CheckSavable refuses the backup of a service that cannot give its dump.
-func (r *Reader) CheckSavable(p catalog.Project, names []string) error {
-	for _, s := range p.Only(names) {
-		if s.IsStopped() && len(s.Tasks().Backup.Dump) > 0 {
-			return fmt.Errorf("service %s is stopped, and has to run for its dump; first run %s", s.Name, r.Catalog.Words.Quote("start", p.Draft.Group, s.Name))
-		}
-	}
-	return nil
-}
-
 func (r *Reader) wantJob(ctx context.Context, c *Change) (err error) {
 	c.Project, err = r.Catalog.Current(ctx, c.Intent.Application)
 	if err != nil {
 		return err
 	}
-	for _, name := range c.Intent.Services {
-		if at := c.Project.Index(name); at < 0 || c.Project.Services[at].Tasks().Job == nil {
-			return fmt.Errorf("%s has no service %q with x-corebox.schedule", r.Catalog.Words.Subject(c.Intent.Application), name)
-		}
-	}
 	c.Jobs = c.Intent.Services
-	return nil
+	return plan.Definitions{Application: c.Intent.Application, Services: c.Project.Services}.CheckJobs(r.Catalog.Words, c.Jobs)
 }
 
 // wantArrivals is WantDraft for a project in which some services get their data from elsewhere. The stable revision's

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/group/facts"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/group/plan"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
@@ -61,7 +62,8 @@ func (r Runner) save(ctx context.Context, group string, names []string, b transf
 	if err != nil {
 		return result, err
 	}
-	if err := r.Reader.CheckSavable(p, names); err != nil {
+	saved := plan.Definitions{Application: group, Services: p.Only(names)}
+	if err := saved.CheckSavable(r.groups().Words); err != nil {
 		return result, err
 	}
 	b.Run = strings.ToLower(rand.Text()[:8])
