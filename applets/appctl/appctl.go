@@ -1,4 +1,4 @@
-// Package appctl deploys and operates Compose applications. Its verbs find a project, and then pass an intent to
+// Package appctl deploys and operates Compose applications, on the workstation or in a shell on a node. Its verbs find a project, and then pass an intent to
 // package apps. They take the application's name as their first operand, which inProject supplies.
 package appctl
 
@@ -19,13 +19,13 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/group"
 )
 
-// verbs are those of one call.
+// verbs has the state that the verbs share during one call.
 type verbs struct {
 	*appverb.Command
 	project apps.Identity // known once a verb has begun
 }
 
-// Run is the applet. applets are those of a node's image.
+// Run is the applet. applets lists the applets of a node's image.
 func Run(c *cli.Call, applets cli.Table) error {
 	app := newApp(c, applets)
 	c.Args = verb.OptionsAnywhere(app, respell(verbFirst(c.Args)), "exec", "run")
@@ -62,7 +62,7 @@ func newApp(c *cli.Call, applets cli.Table) *ucli.App {
 	return app
 }
 
-// without returns some options, less those with some names and less --credentials, which all verbs get.
+// without returns some options, less the options with some names and less --credentials, which all verbs get.
 func without(flags []ucli.Flag, names ...string) []ucli.Flag {
 	return slices.DeleteFunc(flags, func(f ucli.Flag) bool { return f.Names()[0] == "credentials" || slices.Contains(names, f.Names()[0]) })
 }

@@ -22,7 +22,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/quote"
 )
 
-// settingFlags are those that go with a destination.
+// settingFlags are the options that go with a destination.
 func settingFlags() []ucli.Flag {
 	list := func(name, usage string) ucli.Flag {
 		return &ucli.GenericFlag{Name: name, Value: new(repeated.Values), Usage: usage}

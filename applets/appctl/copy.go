@@ -22,7 +22,7 @@ import (
 // accessRelease is the first that has cp and forward.
 const accessRelease = "0.7.0"
 
-// accessFlags are those that cp and forward have in common with exec.
+// accessFlags are the options that cp and forward have in common with exec.
 func accessFlags() []ucli.Flag {
 	return []ucli.Flag{
 		&ucli.StringFlag{Name: "node", Usage: "use the node `NAME` (default: the first that has the service)"},
@@ -44,7 +44,7 @@ func (a *verbs) copyCommand() *ucli.Command {
 	}
 }
 
-// splitOperand returns no service for a local path. One that has a colon begins with / or a dot, as for Docker.
+// splitOperand returns no service for a local path. A local path that has a colon begins with / or a dot, as for Docker.
 func splitOperand(operand string) (service, path string) {
 	service, path, hasColon := strings.Cut(operand, ":")
 	if !hasColon || filepath.IsAbs(operand) || strings.HasPrefix(operand, ".") || strings.ContainsAny(service, `/\`) {

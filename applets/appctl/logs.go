@@ -16,7 +16,7 @@ import (
 // searchTimeout is short, because the nodes that are searched mostly have nothing to do with the application.
 const searchTimeout = 3 * time.Second
 
-// nodesWithLogs returns those to ask for some services, or for all. A service that is named may have been
+// nodesWithLogs returns the nodes to ask for some services, or for all. A service that is named may have been
 // removed, or may have moved, so the node that has its logs is searched among all.
 func nodesWithLogs(ctx *ucli.Context, app apps.Application, services []string) ([]registry.Node, error) {
 	nodes, err := app.NodesWithLogs(nil)

@@ -17,7 +17,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/quote"
 )
 
-// projectFlags are those that `docker compose` takes before its verb.
+// projectFlags are the options that `docker compose` takes before its verb.
 func projectFlags(verbName string) []ucli.Flag {
 	file := &ucli.GenericFlag{Name: "file", Value: new(repeated.Values), Usage: "the Compose `FILE`; repeat it for override files (default: compose.yaml, here or above)"}
 	if verbName != "logs" { // where -f follows
@@ -119,7 +119,7 @@ func (a *verbs) projectFiles(ctx *ucli.Context) apps.Source {
 	return s
 }
 
-// projectOptions returns those that were typed, so that the advice to deploy means the same project.
+// projectOptions returns the options that were typed, so that the advice to deploy means the same project.
 func projectOptions(ctx *ucli.Context) (words []string) {
 	add := func(option string, values ...string) {
 		for _, value := range values {

@@ -2,8 +2,8 @@
 //
 //	Intent + facts of the cluster --> plan --> show, ask --> run --> judge
 //
-// Propose takes the steps up to the question, and Run the rest. They are the packages facts, plan and run below
-// pkg/cluster/internal/group, and pkg/cluster/internal/judge. This package has the names that callers need of those.
+// It runs on the workstation. Propose takes the steps up to the question, and Run the rest. They are the packages facts, plan and run below
+// pkg/cluster/internal/group, and pkg/cluster/internal/judge. This package has the names that callers need of them.
 package apps
 
 import (
@@ -31,7 +31,7 @@ type Client struct {
 	Nodes  Transport
 	// Context is the name of the context that Access comes from, if any. A project may insist on one.
 	Context string
-	Applets []string // those of a node's image, against which configs are checked
+	Applets []string // the applets of a node's image, against which configs are checked
 	Author  string
 	Words   Words
 
@@ -53,7 +53,7 @@ type Change struct {
 	Plan
 	// Config has the nodes and files that a revision would change. It is set only for a dry run.
 	Config ConfigPlan
-	// Revision is the one that would be stored, if any.
+	// Revision would be stored. It is zero if the plan stores no revision.
 	Revision rollout.Revision
 
 	facts       *facts.Change

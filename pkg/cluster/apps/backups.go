@@ -43,7 +43,7 @@ type Backups struct {
 	Schedule    string         `json:"schedule,omitempty"`
 	Keep        map[string]int `json:"keep,omitempty"`
 	Data        []SavedData    `json:"data"`
-	// KeepHours is the age up to which all snapshots stay, besides those of Keep.
+	// KeepHours is the age up to which all snapshots stay, besides the snapshots of Keep.
 	KeepHours int `json:"keepHours,omitempty"`
 }
 
@@ -205,7 +205,7 @@ func (c *Client) checkReplicas() error {
 	return nil
 }
 
-// checkPassword refuses that of an application. The owner would keep the cluster's, which would then open nothing.
+// checkPassword refuses the password of an application. The owner would keep the cluster's, which would then open nothing.
 func (c *Client) checkPassword(ctx context.Context, password string) error {
 	if c.groups().Backups == nil {
 		return nil

@@ -46,7 +46,7 @@ const (
 	RemoveNode = plan.RemoveNode // for Around
 )
 
-// ProxyApplication is the name of the one that runs the proxy for HTTPS.
+// ProxyApplication is the name of the application that runs the proxy for HTTPS.
 const ProxyApplication = project.ProxyGroup
 
 // What a command would do.
@@ -67,13 +67,13 @@ type (
 	Reader = appstatus.Reader
 	// A Depth says how much is found out.
 	Depth = appstatus.Depth
-	// An Application is the status of one, with the judge's findings.
+	// An Application is an application's status, with the judge's findings.
 	Application = appstatus.Application
 	// Data is a volume or a directory on a node.
 	Data = appstatus.Data
 )
 
-// The depths. Each includes those before it.
+// The depths. Each depth includes the depths before it.
 const (
 	Public = appstatus.Public // what every role can read in the store
 	Brief  = appstatus.Brief  // what the containers do now
@@ -85,6 +85,6 @@ const (
 type (
 	// A Transport reaches the noded of a node.
 	Transport = nodeapi.Transport
-	// A Request is one that a Transport sends.
+	// A Request is what a Transport sends.
 	Request = nodeapi.Request
 )

@@ -32,7 +32,7 @@ func (c *Client) Status(ctx context.Context, name string, depth Depth) (Applicat
 	return c.reader().Application(ctx, name, depth)
 }
 
-// Snapshots lists those of the intent's services, or of all. It finds their repositories as a restore with that intent would.
+// Snapshots lists the snapshots of the intent's services, or of all. It finds their repositories as a restore with that intent would.
 func (c *Client) Snapshots(ctx context.Context, i Intent) ([]facts.Snapshot, error) {
 	i.Words, i.ChangesEnvFile = c.Words, true // nothing changes
 	r := c.reader()
@@ -46,7 +46,7 @@ func (c *Client) Snapshots(ctx context.Context, i Intent) ([]facts.Snapshot, err
 	return r.Snapshots(ctx, d, i.Services)
 }
 
-// ProxySettings returns the last ones of the proxy for HTTPS, also if it has failed or was removed.
+// ProxySettings returns the last settings of the proxy for HTTPS, also if it has failed or was removed.
 func (c *Client) ProxySettings(ctx context.Context) (plan.ProxyOptions, error) {
 	groups, err := c.open(ctx) // the catalog of an earlier plan lacks what that plan has stored
 	if err != nil {
@@ -73,7 +73,7 @@ type Rollouts interface {
 	WarnOfNodes(ctx context.Context, name string)
 }
 
-// Rollouts returns the way to those that another command has begun.
+// Rollouts returns the way to the rollouts that another command has begun.
 func (c *Client) Rollouts() Rollouts { return c.runner() }
 
 // RestartOn restarts a unit, a container or GROUP/SERVICE on one node after the other. The nodes guard deployed services.
@@ -95,7 +95,7 @@ func FindingsOf(node registry.Entry) []finding.Finding {
 	return judge.Node(node.Name, node.Status, nil)
 }
 
-// NodesByService returns all nodes of a cluster, beginning with those that should have a service. It needs no quorum.
+// NodesByService returns all nodes of a cluster, beginning with the nodes that should have a service. It needs no quorum.
 func NodesByService(ctx context.Context, store clientv3.KV, group, service string) ([]registry.Entry, error) {
 	snapshot, err := records.Snapshot(ctx, store, false, clientv3.WithSerializable())
 	if err != nil {

@@ -81,7 +81,7 @@ func (c *Client) showUnsaved(change *Change) {
 	}
 }
 
-// ShowWarnings prints only those of the nodes, for a caller that prints the plan as JSON.
+// ShowWarnings prints only the warnings of the nodes, for a caller that prints the plan as JSON.
 func (c *Client) ShowWarnings(change *Change) {
 	for _, sentence := range plan.Sentences(change.Lines, func(line plan.Line) bool { return line.Step == nil && !line.Fatal }) {
 		c.Warn(sentence)

@@ -38,14 +38,14 @@ type (
 // ErrStale says that a group was changed after Open. Nothing was stored.
 var ErrStale = catalog.ErrStale
 
-// A Catalog is an operator's view of all groups at one moment. Each method is that of the same name in package catalog,
+// A Catalog is an operator's view of all groups at one moment. Each method calls its namesake in package catalog,
 // where a draft carries the consents that are fields here.
 type Catalog struct {
 	// Access is how Set reaches the replicas with the images that Read has built.
 	Access local.Access
 	// Context is the name of the context that Access comes from. A project may insist on one.
 	Context string
-	// EmptyVolumes are the Compose services that may start on another node than the one with their data.
+	// EmptyVolumes are the Compose services that may start on another node than the node with their data.
 	EmptyVolumes []string
 	// ReplaceFiles and KeepFiles decide for the services that have written to a mount whose files differ in the project.
 	ReplaceFiles, KeepFiles []string
@@ -168,7 +168,7 @@ func (c *Catalog) Services(ctx context.Context, name string) ([]ServicePlan, err
 	return c.get().Services(ctx, name)
 }
 
-// Reports returns one for each service of a Compose project that has a schedule, or data without backups.
+// Reports returns a report for each service of a Compose project that has a schedule, or data without backups.
 func (c *Catalog) Reports(ctx context.Context, group string) ([]ServiceReport, error) {
 	return c.get().Reports(ctx, group)
 }
@@ -198,7 +198,7 @@ func (c *Catalog) Place(ctx context.Context, d Draft) (Draft, error) {
 // Check refuses a draft that exceeds a limit, that would leave its group without nodes, or that conflicts with another group.
 func (c *Catalog) Check(ctx context.Context, d Draft) error { return c.get().Check(ctx, c.in(d)) }
 
-// CheckEnvFile refuses a draft whose x-corebox.env-file is not that of its application.
+// CheckEnvFile refuses a draft whose x-corebox.env-file is not the file that its application was deployed with.
 func (c *Catalog) CheckEnvFile(ctx context.Context, d Draft) error {
 	return c.get().CheckEnvFile(ctx, c.in(d))
 }
@@ -206,7 +206,7 @@ func (c *Catalog) CheckEnvFile(ctx context.Context, d Draft) error {
 // Plan compares a draft with the revision in effect.
 func (c *Catalog) Plan(ctx context.Context, d Draft) (Plan, error) { return c.get().Plan(ctx, c.in(d)) }
 
-// Outlines returns one for each node that would run or lose services of a Compose project.
+// Outlines returns an outline for each node that would run or lose services of a Compose project.
 func (c *Catalog) Outlines(ctx context.Context, d Draft) ([]Outline, error) {
 	return c.get().Outlines(ctx, c.in(d))
 }

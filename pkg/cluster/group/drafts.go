@@ -38,7 +38,7 @@ func (c *Catalog) Read(ctx context.Context, name string, s Source) (Draft, error
 	return c.out(c.get().Read(ctx, name, plan.Source(s)))
 }
 
-// ReadApplication is Read for a Compose project. A new one whose files do not say where it runs gets one node: the given one, if any.
+// ReadApplication is Read for a Compose project. A new project whose files do not say where it runs gets one node: the given node, if any.
 func (c *Catalog) ReadApplication(ctx context.Context, name string, s Source, node string) (Draft, error) {
 	d, err := c.get().ReadApplication(ctx, name, plan.Source(s), node, c.consents())
 	if err == nil {
@@ -50,7 +50,7 @@ func (c *Catalog) ReadApplication(ctx context.Context, name string, s Source, no
 // Deletion drafts the end of a group. That may be one that only nodes remember.
 func (c *Catalog) Deletion(name string) (Draft, error) { return c.out(c.get().Deletion(name)) }
 
-// Rollback drafts a copy of an earlier revision: with number 0, of the last one that was done before the latest.
+// Rollback drafts a copy of an earlier revision: with number 0, of the last revision that was done before the latest.
 func (c *Catalog) Rollback(ctx context.Context, name string, number int) (Draft, error) {
 	return c.out(c.get().Rollback(ctx, name, number))
 }
@@ -139,7 +139,7 @@ func (c *Catalog) DraftProxy(ctx context.Context, o ProxyOptions, expected []reg
 	return c.out(c.get().DraftProxy(ctx, o, names, log))
 }
 
-// ProxySettings returns the last ones, also if the proxy has failed or was removed.
+// ProxySettings returns the last settings, also if the proxy has failed or was removed.
 func (c *Catalog) ProxySettings(ctx context.Context) (ProxyOptions, error) {
 	return c.get().ProxySettings(ctx)
 }

@@ -38,7 +38,7 @@ type (
 // Digest names a document.
 func Digest(text []byte) string { return records.Digest(text) }
 
-// List returns all groups, deleted and orphaned ones too, sorted by name. It needs neither a quorum nor more than the reader role.
+// List returns all groups, deleted and orphaned groups too, sorted by name. It needs neither a quorum nor more than the reader role.
 func List(ctx context.Context, store clientv3.KV) ([]rollout.Status, error) {
 	return records.List(ctx, store)
 }
@@ -48,7 +48,7 @@ func ListCurrent(ctx context.Context, store clientv3.KV) ([]rollout.Status, erro
 	return records.ListCurrent(ctx, store)
 }
 
-// Wait follows a group from a revision on, until its rollout has settled or a later one has
+// Wait follows a group from a revision on, until its rollout has settled or a later revision has
 // begun. It calls changed with each state, and lost whenever it has to reconnect.
 func Wait(ctx context.Context, store *clientv3.Client, name string, revision int, changed func(rollout.Status), lost func(error)) (rollout.Status, error) {
 	return records.Wait(ctx, store, name, revision, changed, lost)
@@ -65,7 +65,7 @@ func NodesOfServices(r rollout.Revision, nodes []registry.Entry) map[string][]st
 }
 
 // Coordinate runs on every replica until ctx ends, with the operator role. One at a time hands out the
-// turns of rollouts, and another takes over ttl after that one has died.
+// turns of rollouts, and another takes over ttl after the coordinator has died.
 func Coordinate(ctx context.Context, store *clientv3.Client, node string, ttl time.Duration, log *logrus.Entry) {
 	coordinator.Run(ctx, store, node, ttl, log)
 }

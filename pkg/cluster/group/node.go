@@ -88,7 +88,7 @@ func HasData(ctx context.Context, store clientv3.KV, group, service, node string
 	return records.HasData(ctx, store, group, service, node)
 }
 
-// TakesBackups asks a quorum whether a node is the one to back up a deployed service: it has the service's data, or
+// TakesBackups asks a quorum whether it falls to a node to back up a deployed service: it has the service's data, or
 // runs the whole group.
 func TakesBackups(ctx context.Context, store clientv3.KV, group, service, node string) (bool, error) {
 	return records.IsHomeOrSole(ctx, store, group, service, node)

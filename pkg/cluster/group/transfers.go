@@ -149,7 +149,7 @@ func (t Transfers) Restore(ctx context.Context, d Draft, names []string, snapsho
 	return stored, err
 }
 
-// BackUp saves some services now, or all that have backups. One that fails does not keep the others from it.
+// BackUp saves some services now, or all that have backups. A failure does not keep the other services from their backups.
 func (t Transfers) BackUp(ctx context.Context, group string, names []string) error {
 	return t.save(ctx, group, names, false)
 }
@@ -177,7 +177,7 @@ func (t Transfers) BackUpBefore(ctx context.Context, d Draft) error {
 	return t.runner().SaveFirst(ctx, c, p.Steps[at])
 }
 
-// Snapshots lists those of some services, or of all. A draft without a text stands for the revision in effect.
+// Snapshots lists the snapshots of some services, or of all. A draft without a text stands for the revision in effect.
 func (t Transfers) Snapshots(ctx context.Context, d Draft, names []string) ([]Snapshot, error) {
 	return t.runner().Reader.Snapshots(ctx, t.in(d), names)
 }
@@ -193,7 +193,7 @@ func (t Transfers) OfferRestore(ctx context.Context, d Draft, service, node stri
 	}
 }
 
-// TryRepositories tells Warn what is wrong with those of a revision that has just been stored.
+// TryRepositories tells Warn what is wrong with the repositories of a revision that has just been stored.
 func (t Transfers) TryRepositories(ctx context.Context, group string, r rollout.Revision) {
 	t.runner().TryRepositories(ctx, group, r)
 }

@@ -1,5 +1,6 @@
 // Package appstatus says what applications do, for appctl and for the dashboard. read.go collects as many facts as
 // the caller's role may see, package judge draws the conclusions, and describe.go makes text of them.
+// It runs on the workstation, where packages apps, run and view call it.
 package appstatus
 
 import (
@@ -35,7 +36,7 @@ type Application struct {
 
 	judged     judge.Application
 	cluster    map[string]registry.Node    // all its nodes, by name
-	statuses   map[string]*registry.Status // likewise; nil for one that is down
+	statuses   map[string]*registry.Status // likewise; nil for a node that is down
 	failedOn   string                      // the node of a failed revision
 	failedWith []string                    // the services of that revision
 
@@ -43,7 +44,7 @@ type Application struct {
 	coverage     []catalog.Coverage
 }
 
-// A Service is one of an application, on all its nodes.
+// A Service is the status of an application's service, on all its nodes.
 type Service struct {
 	Name      string                `json:"name"`
 	State     string                `json:"state"` // the worst of its instances
@@ -115,7 +116,7 @@ func (a Application) Select(names []string) ([]Service, error) {
 	return slices.DeleteFunc(slices.Clone(a.Services), func(s Service) bool { return len(names) > 0 && !slices.Contains(names, s.Name) }), nil
 }
 
-// NodesWithLogs returns those to ask for some services, or for all. A failed revision may have had other nodes and services.
+// NodesWithLogs returns the nodes to ask for some services, or for all. A failed revision may have had other nodes and services.
 func (a Application) NodesWithLogs(names []string) (nodes []registry.Node, err error) {
 	others := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return slices.Contains(a.failedWith, name) })
 	if _, err := a.Select(others); err != nil {
@@ -140,7 +141,7 @@ func (a Application) LiveNodes() (nodes []registry.Node) {
 	return nodes
 }
 
-// Tables returns that of the services, and that of the data if there is some. The first row of each has its headings.
+// Tables returns the table of the services, and the table of the data if there is some. The first row of each has its headings.
 func (a Application) Tables() [][][]string {
 	services := [][]string{{"SERVICE", "NODE", "STATE", "RUNNING", "RESTARTS", "CPU", "MEMORY", "URL"}}
 	for _, s := range a.Services {

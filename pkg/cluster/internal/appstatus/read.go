@@ -27,7 +27,7 @@ const (
 	nodeTimeout  = 30 * time.Second
 )
 
-// A Depth says how much a Reader finds out. Each includes those before it.
+// A Depth says how much a Reader finds out. Each depth includes the depths before it.
 type Depth int
 
 // The depths.
@@ -73,7 +73,7 @@ func (r *Reader) Read(ctx context.Context, name string) ([]Application, error) {
 	return apps, nil
 }
 
-// NodesOf returns those that have an application, or should have it.
+// NodesOf returns the nodes that have an application, or should have it.
 func (r *Reader) NodesOf(ctx context.Context, name string) (nodes []registry.Node, err error) {
 	all, _, err := r.readStore(ctx, name)
 	for _, f := range all {

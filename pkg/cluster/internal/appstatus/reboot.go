@@ -16,7 +16,7 @@ func (r *Reader) RunningOn(ctx context.Context, node string) ([]string, error) {
 }
 
 // CheckReturned takes a node as it was before a reboot and as it is now, and an earlier result of RunningOn. It fails while
-// the node has a new problem, or one of those services should work there and does not.
+// the node has a new problem, or a service of that earlier result should work there and does not.
 func (r *Reader) CheckReturned(ctx context.Context, before, now registry.Entry, earlier []string) error {
 	if problems := judge.Return(before, now); len(problems) > 0 {
 		return errors.New(problems[0].Topic() + ": " + problems[0].Text(r.Words))

@@ -207,7 +207,7 @@ func (r *Reader) StoredOn(ctx context.Context, name string, node registry.Node) 
 	return response.Values, response.Err
 }
 
-// liveNodes returns those of the application's nodes that are up.
+// liveNodes returns the application's nodes that are up.
 func (f *facts) liveNodes() (nodes []registry.Node) {
 	for _, m := range f.Members {
 		if !m.Down {
@@ -238,7 +238,7 @@ func completeOnes[T project.Vitals | project.Stored](f *facts, what string, resp
 	return values
 }
 
-// askProxies says nothing of one whose release sends no requests.
+// askProxies says nothing of a proxy whose node's release sends no requests.
 func (s survey) askProxies(ctx context.Context, f *facts) {
 	defer s.takeSlot()()
 	var proxies []registry.Node

@@ -26,7 +26,7 @@ func (d Dialer) Upgrade(ctx context.Context, n registry.Node, path, protocol str
 	return d(ctx, n, path, protocol)
 }
 
-// DialerOf returns the one with which a node reaches the others.
+// DialerOf returns the Dialer with which a node reaches the others.
 func DialerOf(access local.Access) Dialer {
 	return func(ctx context.Context, n registry.Node, path, protocol string) (io.ReadWriteCloser, error) {
 		request, err := http.NewRequestWithContext(ctx, http.MethodPost, local.URL(n.Address, layout.InspectPort)+path, nil)

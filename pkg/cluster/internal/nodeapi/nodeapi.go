@@ -1,5 +1,6 @@
 // Package nodeapi is the client of noded's routes for applications. Package inspect is their server. The caller of
 // package apps supplies the Transport, because only it knows the way from a workstation to the nodes.
+// It runs on the workstation for packages appstatus, run and view, and on a replica for package autoupdate.
 package nodeapi
 
 import (

@@ -15,7 +15,7 @@ import (
 // MaxTimeout is the longest that a node accepts in a request.
 const MaxTimeout = time.Hour
 
-// A Restart is that of a unit, a container or GROUP/SERVICE. It needs no quorum.
+// A Restart restarts a unit, a container or GROUP/SERVICE. It needs no quorum.
 type Restart struct {
 	Name    string
 	Timeout time.Duration // on each node

@@ -64,7 +64,7 @@ type tags struct {
 	save  saver
 }
 
-// Run runs on each replica until ctx ends, and acts on the one that coordinates.
+// Run runs on each replica until ctx ends, and acts on the replica that coordinates.
 func Run(ctx context.Context, store clientv3.KV, nodes nodeapi.Transport, node string, log *logrus.Entry) {
 	u := autoUpdater{store: store, node: node, save: saverOn(nodes, log)}
 	for clock.Sleep(ctx, autoUpdateInterval) {
@@ -247,10 +247,10 @@ func (c tags) mayUpdateUnattended(name string) bool {
 	return hasEnded && !keepsImage && !isClaimed && s.Settled() && s.Problem == "" && s.Target.Is(c.Groups[name].Latest())
 }
 
-// pastDigests returns those that a service has had in the history, also from an operator.
+// pastDigests returns the image digests that a service has had in the history, also from an operator.
 func (c tags) pastDigests(ctx context.Context, group, name string) (digests []string) {
 	for _, r := range c.Groups[group].Revisions {
-		m, _ := c.Manifest(ctx, group, r) // catalog.TagCheck.Tried has the automatic ones too
+		m, _ := c.Manifest(ctx, group, r) // catalog.TagCheck.Tried has the digests of automatic updates too
 		for _, e := range m.Services {
 			if e.Name == name {
 				s, _ := c.Service(ctx, group, e.Part) // likewise

@@ -33,7 +33,7 @@ func AskLoader(ctx context.Context, request project.LoadRequest, log io.Writer) 
 	return project.Load(ctx, request, spool, log)
 }
 
-// ReadApplication is Read for a Compose project. A new one whose files do not say where it runs gets one node: the given one, if any.
+// ReadApplication is Read for a Compose project. A new project whose files do not say where it runs gets one node: the given node, if any.
 func (c *Catalog) ReadApplication(ctx context.Context, name string, s plan.Source, node string, consents project.Consents) (Draft, error) {
 	if r := c.InEffect(name); r.Digest != "" && len(r.Services) == 0 {
 		return Draft{}, fmt.Errorf("%s is a group with a config for nodes; give the application another name with -p", name)
@@ -99,7 +99,7 @@ func jobsAndLocksOf(services []project.Service) (jobs []string, locks map[string
 	return jobs, locks
 }
 
-// StateOf describes a revision, or a placed draft. That of a config for nodes, or of a deletion, has no services.
+// StateOf describes a revision, or a placed draft. The state of a config for nodes, or of a deletion, has no services.
 func (c *Catalog) StateOf(ctx context.Context, d Draft) (plan.State, error) {
 	state := plan.State{Name: d.Group, Revision: d.Revision}
 	if !project.IsManifest(d.Text) {

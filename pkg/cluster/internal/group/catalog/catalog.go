@@ -1,5 +1,6 @@
-// Package catalog is the workstation's side of groups. It reads configs, drafts revisions, checks them against the
-// cluster, and stores them. Package project defines the terms part, home and earn.
+// Package catalog reads configs, drafts revisions, and checks them against the cluster. It runs on the workstation, and on a
+// replica for package autoupdate. Packages facts and appstatus read through a Catalog, and packages run, apps and group also
+// store through a Writer. Package project defines the terms part, home and earn.
 package catalog
 
 import (
@@ -27,7 +28,7 @@ const (
 type Catalog struct {
 	// Context is the name of the context that the credentials come from. A project may insist on one.
 	Context string
-	// Words are those that errors advise commands in.
+	// Words name the program in which errors advise commands.
 	Words advice.Words
 	// Warn, if set, is told what an operator may not expect of a Compose project.
 	Warn func(text string)
@@ -82,10 +83,10 @@ type Draft struct {
 	Skips    []string         // the migrations that do not run for it
 	// Agreed limits its rollout to the irreversible steps that the operator has seen. See plan.Plan.
 	Agreed map[string][]string
-	// MayChangeData is that of its plan too.
+	// MayChangeData says that a site which fails afterwards is no reason for a revert. Package run copies it from the plan.
 	MayChangeData bool
 	Cause         project.Cause
-	// Postgres is that of project.Outline, for a draft that was read from files.
+	// Postgres is passed on as project.Outline.Postgres. Only a draft that was read from files has it.
 	Postgres map[string]string
 	// IsRename says that the group of Consents.Adopt is deleted before this draft is stored.
 	IsRename bool

@@ -27,7 +27,7 @@ const claimTTL = 15 * time.Second
 
 var errClaimLost = errors.New("another command has given this one up, or it was out of touch with the store for too long")
 
-// A Claim is one that this command holds.
+// A Claim is a transfer.Claim that this command holds.
 type Claim struct {
 	transfer.Claim
 	store    clientv3.KV
@@ -94,7 +94,7 @@ func (c *Catalog) DescribeClaim(group string) string {
 }
 
 // EndClaim gives up another command's move or restore. That command notices within seconds, and the old node starts
-// the services again. A deployer cannot end a claim, but its revision makes that of the other command stale.
+// the services again. A deployer cannot end a claim, but its revision makes the other command's revision stale.
 func (w Writer) EndClaim(ctx context.Context, c *Catalog, store clientv3.Lease, group string) error {
 	reply, err := keys.Commit(ctx, w.Store, nil, clientv3.OpGet(transfer.ClaimKey(group)))
 	if err != nil || c.IsDeployer() {
@@ -102,7 +102,7 @@ func (w Writer) EndClaim(ctx context.Context, c *Catalog, store clientv3.Lease, 
 	}
 	for _, kv := range reply.Responses[0].GetResponseRange().Kvs {
 		var present transfer.Claim
-		if json.Unmarshal(kv.Value, &present) != nil || present.ID != c.Claims[group].ID { // not the one that the plan has shown
+		if json.Unmarshal(kv.Value, &present) != nil || present.ID != c.Claims[group].ID { // not the claim that the plan has shown
 			return ErrStale
 		}
 		if _, err := store.Revoke(ctx, clientv3.LeaseID(kv.Lease)); err != nil && !errors.Is(err, rpctypes.ErrLeaseNotFound) {

@@ -29,7 +29,7 @@ func (p Project) With(setting *project.ClusterBackup) Project {
 	return p
 }
 
-// Coverage returns one for each place of data, and for each directory or socket of the system that a service writes to.
+// Coverage returns an entry for each place of data, and for each directory or socket of the system that a service writes to.
 // After NoteStored it also has what only the nodes can tell.
 func (p Project) Coverage() (all []Coverage) {
 	add := func(c Coverage) {

@@ -21,7 +21,7 @@ func (c *Catalog) Edit(ctx context.Context, group string, verb plan.Verb, note s
 	if err != nil {
 		return Draft{}, err
 	}
-	// The migrations of an unfinished revision may not have run, and this one would make it the last good one.
+	// The migrations of an unfinished revision may not have run, and this edit would make it the last good revision.
 	if !c.InEffect(group).Is(c.Rollouts[group].Stable) {
 		return Draft{}, fmt.Errorf("revision %d of %s is not rolled out; wait for that, or deploy a corrected one, or run %s", c.InEffect(group).Number, group, c.Words.Quote("rollback", group))
 	}

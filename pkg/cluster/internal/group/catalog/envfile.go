@@ -12,7 +12,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 )
 
-// CheckEnvFile refuses a draft whose x-corebox.env-file is not that of its application.
+// CheckEnvFile refuses a draft whose x-corebox.env-file is not the file that its application was deployed with.
 func (c *Catalog) CheckEnvFile(ctx context.Context, d Draft) error {
 	last := c.lastDeployed(d.Group)
 	if last.Digest == "" {
@@ -47,7 +47,7 @@ func (c *Catalog) lastDeployed(name string) rollout.Revision {
 	return inEffect
 }
 
-// describeEnvFile takes Compose files that have been loaded, and so are valid. Later ones win.
+// describeEnvFile takes Compose files that have been loaded, and so are valid. Later files win.
 func describeEnvFile(files []byte) string {
 	text := "no x-corebox.env-file"
 	documents := yaml.NewDecoder(bytes.NewReader(files))

@@ -29,7 +29,7 @@ func (c *Catalog) History(name string) (rollout.Group, rollout.Rollout, error) {
 	return group, c.Rollouts[name], nil
 }
 
-// Rollback drafts a copy of an earlier revision: with number 0, of the last one that was done
+// Rollback drafts a copy of an earlier revision: with number 0, of the last revision that was done
 // before the latest.
 func (c *Catalog) Rollback(ctx context.Context, name string, number int) (Draft, error) {
 	group, r, err := c.History(name)
@@ -124,7 +124,7 @@ func (c *Catalog) CauseOf(ctx context.Context, group string, r rollout.Revision)
 	return causeOfNote(r.Note)
 }
 
-// causes returns those that are recorded, by revision.
+// causes returns the recorded causes, by revision.
 func (c *Catalog) causes(ctx context.Context, group string) map[int]project.Cause {
 	var terms project.Terms
 	if _, exists := c.Groups[group]; !exists {
@@ -138,7 +138,7 @@ func (c *Catalog) causes(ctx context.Context, group string) map[int]project.Caus
 	return terms.Causes
 }
 
-// causeOfNote reads the note of a revision that release 0.6.0 or an earlier one has stored, or whose cause it has dropped.
+// causeOfNote reads the note of a revision that release 0.6.0 or earlier has stored, or whose cause it has dropped.
 func causeOfNote(note string) (cause project.Cause) {
 	if names, isUpdate := strings.CutPrefix(note, "new image for "); isUpdate {
 		return project.Cause{Verb: string(plan.AutoUpdate), Services: strings.Split(names, ", ")}

@@ -91,7 +91,7 @@ func (c *Catalog) checkRoutes(ctx context.Context, d Draft) error {
 	return gateway.CheckRoutes(d.Group, d.Routes, others, c.Rollouts)
 }
 
-// checkProxyPorts is for a proxy that the draft would start. A node's own plan knows of one that runs.
+// checkProxyPorts is for a proxy that the draft would start. A node's own plan knows of a proxy that runs.
 func (c *Catalog) checkProxyPorts(ctx context.Context, d Draft) error {
 	if len(d.Routes) == 0 || records.IsServing(c.InEffect(project.ProxyGroup)) {
 		return nil
@@ -175,7 +175,7 @@ func (c *Catalog) ProxyNodes(d Draft) []string {
 	return nodes[:min(len(nodes), 1)]
 }
 
-// ProxySettings returns the last ones, also if the proxy has failed or was removed.
+// ProxySettings returns the last settings, also if the proxy has failed or was removed.
 func (c *Catalog) ProxySettings(ctx context.Context) (plan.ProxyOptions, error) {
 	image, account, err := c.lastProxy(ctx)
 	return plan.ProxyOptions{Image: image, Directory: account.Directory}, err

@@ -9,7 +9,7 @@ import (
 )
 
 // keptImages returns, by service, the images of failed revisions that nodes have left on their data. A tag stands for
-// such an image from then on, and not for that of the revision in effect.
+// such an image from then on, and not for the image of the revision in effect.
 func (c *Catalog) keptImages(ctx context.Context, group string) map[string]project.Image {
 	services := map[string][]string{} // by digest
 	for _, p := range c.Progress {
@@ -32,7 +32,7 @@ func (c *Catalog) keptImages(ctx context.Context, group string) map[string]proje
 	return images
 }
 
-// asTheyRun adds to the services of the last revision what has changed without a new one.
+// asTheyRun adds to the services of the last revision what has changed without a new revision.
 func (c *Catalog) asTheyRun(ctx context.Context, group string, last []placement.Earlier) []placement.Earlier {
 	kept := c.keptImages(ctx, group)
 	for i, s := range last {

@@ -30,7 +30,7 @@ func (m *memo) get(ctx context.Context, key string) ([]byte, error) {
 	return m.values[key], err
 }
 
-// getEach reads those of some keys that it lacks, many in one request.
+// getEach reads the wanted keys that it lacks, many in one request.
 func (m *memo) getEach(ctx context.Context, wanted ...string) error {
 	for some := range slices.Chunk(m.readsOf(wanted), maxOps) {
 		if err := m.read(ctx, some); err != nil {

@@ -36,7 +36,7 @@ func (c *Catalog) onNode(d Draft, node string) (_ Draft, err error) {
 	return d, err
 }
 
-// onIdlestNode takes the node with the fewest groups, of those that are up and can have the project.
+// onIdlestNode takes the node with the fewest groups, among the nodes that are up and can have the project.
 func (c *Catalog) onIdlestNode(ctx context.Context, d Draft) (Draft, error) {
 	var refusal error
 	for _, node := range slices.SortedFunc(maps.Keys(c.Live), func(a, b string) int {

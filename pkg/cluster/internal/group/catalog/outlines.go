@@ -19,7 +19,7 @@ type Outline struct {
 	Request []byte // for noded's route /v1/groups/NAME/foresee; nil if the node is down
 }
 
-// Outlines returns one for each node that would run or lose services of a Compose project.
+// Outlines returns an outline for each node that would run or lose services of a Compose project.
 func (c *Catalog) Outlines(ctx context.Context, d Draft) (outlines []Outline, err error) {
 	d, err = c.Place(ctx, d)
 	if err != nil {

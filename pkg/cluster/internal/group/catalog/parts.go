@@ -21,7 +21,7 @@ import (
 // saltID is the part with the key of a group's hashes. Plain hashes would let every node test guesses.
 const saltID = "salt"
 
-// parts are those of one group: the stored ones, and those that Read has made.
+// parts has the parts of one group: the stored parts, and the parts that Read has made.
 type parts struct {
 	store *memo
 	group string
@@ -195,7 +195,7 @@ func (p *parts) service(ctx context.Context, id string) (project.Service, error)
 	return project.ParseService(packed)
 }
 
-// services returns those of a manifest, in its order, with the backups that they inherit.
+// services returns the services of a manifest, in its order, with the backups that they inherit.
 func (p *parts) services(ctx context.Context, m project.Manifest) ([]project.Service, error) {
 	var ids []string
 	for _, e := range m.Services {

@@ -16,7 +16,7 @@ import (
 
 // This file checks the settings of sites, and stores the hashes of their passwords for the proxy.
 
-// checkSettings refuses a setting that some proxy would ignore. Those in effect pass, so that a fallback prevents no repair.
+// checkSettings refuses a setting that some proxy would ignore. Settings in effect pass, so that a fallback prevents no repair.
 func (c *Catalog) checkSettings(ctx context.Context, d Draft) error {
 	if d.Group == project.ProxyGroup {
 		return c.checkNewProxies(ctx, d)
@@ -77,7 +77,7 @@ func (c *Catalog) checkProxiesFor(ctx context.Context, route project.Route, prox
 	return nil
 }
 
-// passwordWrites returns those that store the hashes of a draft, and delete the ones that only forgotten revisions have had.
+// passwordWrites returns the operations that store the hashes of a draft, and delete the hashes that only forgotten revisions have had.
 // A hash has a random salt, so it is no part of a revision.
 func (c *Catalog) passwordWrites(ctx context.Context, d Draft, all, kept []rollout.Revision) (ops []clientv3.Op, err error) {
 	needed := passwordIDs(kept)

@@ -114,7 +114,7 @@ func (c *Catalog) servicesInUse(ctx context.Context, name string) (all []project
 }
 
 // pastHomes returns where a group's data is, and the last services. The revision in effect counts most, then
-// later ones before earlier ones, and those that were reverted least, so the memory also outlasts a deletion.
+// later revisions before earlier revisions, and reverted revisions least, so the memory also outlasts a deletion.
 func (c *Catalog) pastHomes(ctx context.Context, name string) (homes map[string]project.Home, last []placement.Earlier, err error) {
 	r := c.Rollouts[name]
 	var failed, others, inEffect []rollout.Revision

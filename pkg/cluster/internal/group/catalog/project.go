@@ -61,13 +61,13 @@ func (p Project) Index(name string) int {
 	return slices.IndexFunc(p.Services, func(s project.Service) bool { return s.Name == name })
 }
 
-// Entry returns that of a service which the project has.
+// Entry returns the manifest's entry of a service which the project has.
 func (p Project) Entry(name string) project.Entry { return p.Manifest.Services[p.Index(name)] }
 
 // HasData reports whether a service of the project keeps data in volumes or directories.
 func (p Project) HasData(name string) bool { return len(p.Services[p.Index(name)].Data) > 0 }
 
-// Entries returns those of some services, in the order of the manifest.
+// Entries returns the entries of some services, in the order of the manifest.
 func (p Project) Entries(names []string) []project.Entry {
 	return slices.DeleteFunc(slices.Clone(p.Manifest.Services), func(e project.Entry) bool { return !slices.Contains(names, e.Name) })
 }
@@ -104,7 +104,7 @@ func (p Project) WithSharers(named []string, apart ...string) (names []string, e
 	return names, nil
 }
 
-// staysWith reports whether one of two services mounts the other's data. One with per-node volumes has agreed to
+// staysWith reports whether one of two services mounts the other's data. A service with per-node volumes has agreed to
 // see only what its node has, unless it writes to the very same place.
 func staysWith(other, s project.Service) bool {
 	if other.PerNode {

@@ -46,7 +46,7 @@ type lastBackup struct {
 	declared   []string
 }
 
-// ReportOf takes the record of a service's backups. The report has nothing about another repository than the present one.
+// ReportOf takes the record of a service's backups. The report has nothing about an earlier repository.
 func ReportOf(s project.Service, record runs.Record) ServiceReport {
 	r, tasks := ServiceReport{Service: s.Name}, s.Start().Tasks()
 	if tasks.Backup == nil {
@@ -72,7 +72,7 @@ func ReportOf(s project.Service, record runs.Record) ServiceReport {
 	return r
 }
 
-// Covers reports whether the last backup of a service has some data, or its first one will.
+// Covers reports whether the last backup of a service has some data, or its first backup will.
 func Covers(r ServiceReport, d project.Stored) bool {
 	if r.last == nil {
 		return false
@@ -92,8 +92,8 @@ func HasLeftOut(r ServiceReport, d project.Stored) bool {
 	return r.last != nil && slices.ContainsFunc(r.last.LeftOut, d.IsNamed)
 }
 
-// Reports returns one for each job of a Compose project, and one for each service that has backups, or data without any.
-// A job has two only if its data has backups, and that of its runs comes first.
+// Reports returns a report for each job of a Compose project, and for each service that has backups, or data without any.
+// A job has two reports only if its data has backups, and the report on its runs comes first.
 func (c *Catalog) Reports(ctx context.Context, group string) (all []ServiceReport, err error) {
 	p, err := c.Current(ctx, group)
 	if err != nil {

@@ -99,7 +99,7 @@ func (c *Catalog) termsOf(ctx context.Context, d Draft, history []rollout.Revisi
 	return clientv3.OpPut(keys.Terms(d.Group), records.Encode(terms))
 }
 
-// returning names the services that go back to the stable revision's image from that of a revision which was never done.
+// returning names the services that go back to the stable revision's image from the image of a revision which was never done.
 // As in a revert, that is no request to downgrade their data.
 func (c *Catalog) returning(ctx context.Context, d Draft) (names []string) {
 	stable := c.Rollouts[d.Group].Stable

@@ -105,7 +105,7 @@ func overrideFileIn(dir string) []string {
 }
 
 var (
-	// The keys are found by their spelling, so that Compose is the one to report a syntax error.
+	// The keys are found by their spelling, so that Compose reports a syntax error.
 	composeKey = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(?m)(^|[{,])\s*["']?(services|include)["']?\s*:`) })
 	otherKey   = sync.OnceValue(func() *regexp.Regexp {
 		return regexp.MustCompile(`(?m)\A(\s|---)*(#cloud-config|#!|#include|(?i:content-type|mime-version):)|^["']?(variant|ignition)["']?\s*:|"ignition"\s*:\s*\{|^\s*["']?variant["']?\s*:\s*["']?(fcos|flatcar)`)
@@ -159,7 +159,7 @@ func (c *Catalog) readCompose(ctx context.Context, request project.LoadRequest, 
 	return d, loaded.Options, nil
 }
 
-// TakeOptions replaces the settings of the rollout with those that are given.
+// TakeOptions replaces the settings of the rollout with the given options.
 func (d *Draft) TakeOptions(o project.Options) {
 	if o.Selector != nil {
 		d.Selector = *o.Selector

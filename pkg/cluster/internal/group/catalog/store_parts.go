@@ -13,10 +13,10 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
-// This file writes the parts of a new revision, and deletes those that no revision uses any more.
+// This file writes the parts of a new revision, and deletes the parts that no revision uses any more.
 
 // storeParts writes what Read has made, BEFORE the revision that refers to it. One transaction may not hold it all.
-// It fails with ErrStale if the group has got another salt than that of the parts' IDs.
+// It fails with ErrStale if the group has got another salt than the parts' IDs were made with.
 func (w Writer) storeParts(ctx context.Context, c *Catalog, d Draft) error {
 	p := c.parts(d.Group)
 	if !project.IsManifest(d.Text) || len(p.fresh) == 0 {
@@ -60,7 +60,7 @@ func (p *parts) transactions() (all [][]clientv3.Op) {
 	return append(all, writes)
 }
 
-// sweepParts deletes those of the stored parts that no revision uses. One that has been written again since they were
+// sweepParts deletes the stored parts that no revision uses. A part that has been written again since they were
 // listed may belong to another operator's Set.
 func (w Writer) sweepParts(ctx context.Context, c *Catalog, name string, kept []rollout.Revision, stored []*mvccpb.KeyValue) error {
 	if len(stored) == 0 {

@@ -30,7 +30,7 @@ type TagCheck struct {
 	At     time.Time `json:"at"`
 	Digest string    `json:"digest"`           // that the service had then
 	Report string    `json:"report,omitempty"` // why it has kept that
-	// Tried are the digests that it was given. One that has failed, or was rolled back, does not come again.
+	// Tried are the digests that it was given. An image that has failed, or was rolled back, does not come again.
 	Tried []string `json:"tried,omitempty"`
 }
 
@@ -90,7 +90,7 @@ func (c *Catalog) MovedTags(ctx context.Context, name string) (all []finding.Fin
 	return all, err
 }
 
-// failedLookups returns those of auto-update. A node may not reach a registry that the workstation does.
+// failedLookups returns the lookups that have failed for auto-update. A node may not reach a registry that the workstation does.
 func (c *Catalog) failedLookups(group string) (all []finding.Finding) {
 	for _, f := range finding.FromWarnings(c.Warnings[group], group) {
 		if f.Topic() == "images" || strings.HasPrefix(f.Cause, LookupFailed) {

@@ -7,7 +7,7 @@ import (
 )
 
 // This file gives the cluster's backups to the services that have data only in undeclared mounts. No revision says
-// which those are, so a command asks the nodes. See project.Service.UndeclaredMounts.
+// which services have such data, so a command asks the nodes. See project.Service.UndeclaredMounts.
 
 // PossibleWriters returns the services of a project that would get backups if they had written to an undeclared mount.
 func (c *Catalog) PossibleWriters(p Project) (names []string) {

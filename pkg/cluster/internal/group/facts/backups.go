@@ -49,7 +49,7 @@ func onlyDumpsDiffer(all []transfer.Snapshot) bool {
 	return !slices.ContainsFunc(all, isOfAnotherRun) && transfer.AtOnePoint(slices.DeleteFunc(slices.Clone(all), isDump))
 }
 
-// DescribePoint says whether several snapshots fit together. It returns "" for one.
+// DescribePoint says whether several snapshots fit together. It returns "" for a single snapshot.
 func DescribePoint(all []transfer.Snapshot) string {
 	switch {
 	case len(all) < 2:
@@ -73,7 +73,7 @@ func (r *Reader) ForgetSnapshots() { clear(r.listed) }
 // errUnlisted marks the failure to read a repository.
 var errUnlisted = errors.New("cannot list the backups")
 
-// list returns the snapshots in a service's repository. Of one that it shares, it leaves out the dumps and those of the
+// list returns the snapshots in a service's repository. Of a shared repository, it leaves out the dumps and the snapshots of the
 // project's other services.
 func (r *Reader) list(ctx context.Context, p catalog.Project, name, node string) ([]transfer.Snapshot, error) {
 	isShared, key := p.Services[p.Index(name)].Tasks().Backup.IsInherited, p.Draft.Group+" "+node
@@ -115,7 +115,7 @@ type Snapshot struct {
 	Trial    string `json:"trial,omitempty"`    // restored, verified, empty, unproved, failed or altered, if it had one
 }
 
-// DescribeSnapshot names one for people, with its time, its size and a bad result of its trial.
+// DescribeSnapshot names a snapshot for people, with its time, its size and a bad result of its trial.
 func DescribeSnapshot(s transfer.Snapshot) string {
 	details := []string{s.Time.UTC().Format(time.RFC3339)}
 	if s.Bytes() > 0 {
@@ -136,7 +136,7 @@ func DescribeSnapshot(s transfer.Snapshot) string {
 	return fmt.Sprintf("snapshot %.8s (%s)", s.ID, strings.Join(details, ", "))
 }
 
-// Snapshots lists those of some services, or of all. A draft without a text stands for the revision in effect.
+// Snapshots lists the snapshots of some services, or of all. A draft without a text stands for the revision in effect.
 func (r *Reader) Snapshots(ctx context.Context, d catalog.Draft, names []string) ([]Snapshot, error) {
 	clear(r.listed)
 	if err := r.findPastWriters(ctx, d, names, ""); err != nil {

@@ -131,7 +131,7 @@ func (r *restoration) cameFirst(ctx context.Context, name, code, other string) b
 // allMigrations is no service's name.
 const allMigrations = "+migrations"
 
-// codeAt identifies the image of each service, and under allMigrations the definitions of those.
+// codeAt identifies the image of each service, and under allMigrations the definitions of the migrations.
 func (r *restoration) codeAt(ctx context.Context, revision rollout.Revision) map[string]string {
 	code := map[string]string{}
 	for _, s := range r.Catalog.ServicesAt(ctx, r.group, revision) {
@@ -147,7 +147,7 @@ func (r *restoration) codeAt(ctx context.Context, revision rollout.Revision) map
 }
 
 // failedMigration returns the first revision with a migration that has failed before a snapshot, since one that was done.
-// After a day, a backup that is not that of a repeated deploy counts as one of data that was accepted.
+// After a day, the data in a backup counts as accepted, unless a repeated deploy has taken that backup.
 func (r *restoration) failedMigration(ctx context.Context, latest transfer.Snapshot) (failed rollout.Revision) {
 	for _, old := range slices.Backward(r.Catalog.Groups[r.group].Revisions) {
 		if old.Time.After(latest.Time) {

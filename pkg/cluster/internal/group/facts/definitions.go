@@ -13,7 +13,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
-// This file chooses the definitions that run on restored data. The plan then compares them with the present ones, as for any verb.
+// This file chooses the definitions that run on restored data. The plan then compares them with the present definitions, as for any verb.
 
 func rewindable(p catalog.Project) (all rewind.Services) {
 	for i, s := range p.Services {
@@ -96,7 +96,7 @@ func (r *restoration) checkTargets(then rewind.Services) error {
 	return nil
 }
 
-// sourceOr returns the part with some Compose files if the store still has it, and else that of the plan.
+// sourceOr returns the part with some Compose files if the store still has it, and else the part with the project's present files.
 func (r *restoration) sourceOr(ctx context.Context, id string) string {
 	if !r.Catalog.HasPart(ctx, r.group, id) {
 		return r.project.Manifest.Source
@@ -104,8 +104,8 @@ func (r *restoration) sourceOr(ctx context.Context, id string) string {
 	return id
 }
 
-// servicesThen returns those of the first snapshot's revision. A snapshot has the definitions of its own node, and the
-// store may have the others. One that cannot be had stays as it is now.
+// servicesThen returns the services of the first snapshot's revision. A snapshot has the definitions of its own node, and the
+// store may have the others. A definition that cannot be had stays as it is now.
 func (r *restoration) servicesThen(ctx context.Context, sources []source, takesOnlyCode bool) (then rewind.Services) {
 	for _, e := range sources[0].written.Manifest.Services {
 		s, _ := r.Catalog.Service(ctx, r.group, e.Part) // it may have left the history
@@ -136,7 +136,7 @@ func (r *restoration) servicesThen(ctx context.Context, sources []source, takesO
 	return then
 }
 
-// hasImages reports whether the replicas have those of a service that no registry has.
+// hasImages reports whether the replicas have a service's images that no registry has.
 func (r *restoration) hasImages(ctx context.Context, s project.Service) bool {
 	missing := catalog.BlobsOf(project.Service{Images: s.WithBackupOf(project.Service{}).Images})
 	drop := func(m project.Manifest) {
@@ -154,8 +154,8 @@ func (r *restoration) hasImages(ctx context.Context, s project.Service) bool {
 	return len(missing) == 0
 }
 
-// onlyCode is for another cluster, whose addresses and passwords must not replace this one's. A migration
-// whose files or command are not those of then is left for the next deploy.
+// onlyCode is for another cluster, whose addresses and passwords must not replace this cluster's. A migration
+// whose files or command have changed since then is left for the next deploy.
 func (r *restoration) onlyCode(then rewind.Services) (all rewind.Services) {
 	for _, s := range rewindable(r.project) {
 		old, existed := then.Find(s.Name)
@@ -234,7 +234,7 @@ func (r *restoration) skip(migration string) {
 	}
 }
 
-// skipMigrationsOfNewGroup leaves one to run only if it is that of another cluster's snapshot, or if it has to fill volumes of its own.
+// skipMigrationsOfNewGroup lets a migration run only if another cluster's snapshot has the same, or if it has to fill volumes of its own.
 func (r *restoration) skipMigrationsOfNewGroup(from source) {
 	for _, s := range r.project.Services {
 		old, _ := from.recorded(s.Name)
@@ -246,7 +246,7 @@ func (r *restoration) skipMigrationsOfNewGroup(from source) {
 	}
 }
 
-// skipKnownMigrations leaves one to run only if the operator's file is the first to have it, or if it has to fill empty volumes.
+// skipKnownMigrations lets a migration run only if the operator's file is the first to have it, or if it has to fill empty volumes.
 func (r *restoration) skipKnownMigrations(ctx context.Context) {
 	known := slices.Concat(r.Catalog.ServicesAt(ctx, r.group, r.Catalog.InEffect(r.group)), r.Catalog.ServicesAt(ctx, r.group, r.Catalog.Groups[r.group].Latest()))
 	for _, s := range r.project.Services {

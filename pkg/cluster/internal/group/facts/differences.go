@@ -9,7 +9,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
 )
 
-// This file says where an application differs from the one of whose data it gets a copy.
+// This file says where an application differs from the origin of whose data it gets a copy.
 
 func (r *restoration) noteDifferences(sources []source) {
 	for _, name := range r.origin.WithBackups() {
@@ -49,7 +49,7 @@ func (r *restoration) noteDifferences(sources []source) {
 	}
 }
 
-// differingVariables tells those that set up a SQL server from the others. The first have defaults, so one that is missing counts too.
+// differingVariables returns apart the variables that set up a SQL server's accounts. They have defaults, so a missing variable counts too.
 func differingVariables(ours, theirs project.Service) (accounts, others []string) {
 	now, then := valuesOf(ours), valuesOf(theirs)
 	both := maps.Clone(now)

@@ -1,5 +1,9 @@
 // Package facts reads what package plan needs. Each verb only says which state it wants (want.go, move.go, restore.go and
-// undo.go). observe.go then reads the same facts for all of them, and asks the nodes. Nothing here changes an application.
+// undo.go). observe.go then reads the same facts for all of them, and asks the nodes.
+//
+// It runs on the workstation for packages apps, group and run, and on a replica for package autoupdate. It reaches the
+// cluster only through a catalog.Catalog and a view.Cluster, so it cannot change an application. Package plan decides
+// whether a wanted state is allowed.
 package facts
 
 import (
@@ -41,13 +45,13 @@ type Change struct {
 	Project catalog.Project
 	// Former is the deletion that comes first in a rename.
 	Former catalog.Draft
-	// Moving names all services that change their node in a move, also those without data.
+	// Moving names all services that change their node in a move, with or without data.
 	Moving []string
 	// Requests make the nodes stage the data of a restore, by service.
 	Requests map[string]transfer.Request
 	// Rewound names the services to which a restore gives an image or a definition of an earlier time.
 	Rewound []string
-	// Proved has, for each restored service that has one, the last snapshot that has passed a trial, other than the one that it gets.
+	// Proved has, by restored service, the last snapshot that has passed a trial, other than the snapshot that the service gets.
 	Proved map[string]transfer.Snapshot
 	// WayBack names the snapshot from before the upgrade that a rollback takes back, and is empty if there is none.
 	WayBack string
@@ -78,7 +82,7 @@ func (r *Reader) Gather(ctx context.Context, i plan.Intent) (*Change, error) {
 	return c, r.Observe(ctx, c)
 }
 
-// givesUpTransfers reports whether an intent is a way back. Those do not wait, so there is always a way to end a move or a restore that is stuck.
+// givesUpTransfers reports whether an intent is a way back. Such an intent does not wait, so there is always a way to end a move or a restore that is stuck.
 func givesUpTransfers(i plan.Intent) bool { return i.Verb == plan.Rollback || i.Verb == plan.Undo }
 
 // awaitTransfer returns when no other command is moving or restoring the application's data, which changes all facts.

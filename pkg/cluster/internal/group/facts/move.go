@@ -11,7 +11,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
-// wantMove wants some services with their data on another node, and with them those that share the data.
+// wantMove wants some services with their data on another node, and with them the services that share the data.
 // Without names it takes all that have data.
 func (r *Reader) wantMove(ctx context.Context, c *Change) error {
 	name, names, to := c.Intent.Application, c.Intent.Services, c.Intent.Node

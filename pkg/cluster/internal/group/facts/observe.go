@@ -119,7 +119,7 @@ func (r *Reader) readBackups(ctx context.Context, c *Change) error {
 		return fmt.Errorf("cannot tell which data has backups: %w", err)
 	}
 	c.Unsaved, c.LastBackups = map[string][]string{}, map[string]plan.LastBackup{}
-	for _, report := range reports { // that of a job's data comes after that of its runs
+	for _, report := range reports { // the report on a job's data comes after the report on its runs
 		staysExcluded := func(place string) bool {
 			willBeSaved := func(s project.Service) bool { return s.Tasks().Backup != nil && slices.Contains(s.SavedData(), place) }
 			return slices.Contains(report.Excluded, place) && !slices.ContainsFunc(c.Project.Services, willBeSaved)

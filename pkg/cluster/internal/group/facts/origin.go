@@ -94,7 +94,7 @@ func (r *restoration) readBoth(ctx context.Context) (err error) {
 		r.origin, err = r.Catalog.Current(ctx, r.From)
 		return err
 	}
-	// The cluster's destination may have the backups of one that was removed, or that runs in another cluster.
+	// The cluster's destination may have the backups of an application that was removed, or that runs in another cluster.
 	r.origin = catalog.Project{Draft: catalog.Draft{Group: r.From}}
 	for _, s := range r.project.Services {
 		r.origin.Manifest.Services = append(r.origin.Manifest.Services, project.Entry{Placement: project.Placement{Name: s.Name}})

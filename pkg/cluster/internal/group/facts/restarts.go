@@ -46,7 +46,7 @@ func (r *Reader) gatherRestart(ctx context.Context, i plan.Intent) (*Change, err
 	return c, r.readHealth(ctx, c)
 }
 
-// Application returns the status of one. For one that was removed, the error names the way back.
+// Application returns the status of an application. If it was removed, the error names the way back.
 func (r *Reader) Application(ctx context.Context, name string, depth appstatus.Depth) (appstatus.Application, error) {
 	var visits time.Duration
 	if depth == appstatus.Full {

@@ -28,7 +28,7 @@ type restoration struct {
 	file    catalog.Draft // from the operator's files; without a text if the revision in effect is the basis
 	project catalog.Project
 	to      string // empty for the nodes where the services belong
-	// restored are the services that get data. isWhole says that those are all that have backups.
+	// restored are the services that get data. isWhole says that no other service has backups.
 	restored []string
 	isWhole  bool
 	known    rewind.Known
@@ -37,7 +37,7 @@ type restoration struct {
 	origin catalog.Project
 }
 
-// SourceOfRestore drafts the revision that a restore or a list of snapshots begins with. It has no text if that is the one in effect.
+// SourceOfRestore drafts the revision that a restore or a list of snapshots begins with. It has no text if that is the revision in effect.
 func (r *Reader) SourceOfRestore(ctx context.Context, i plan.Intent) (catalog.Draft, error) {
 	hasIt := r.Catalog.InEffect(i.Application).Digest != ""
 	if len(i.Source.Files) == 0 || hasIt && i.Restore.OnlyIfGone {
@@ -189,7 +189,7 @@ func (r *restoration) withImageOfRestic(ctx context.Context, use func(context.Co
 	return r.Cluster.WithImages(ctx, r.Catalog, r.project, r.restored, use)
 }
 
-// arriving returns the services that get all their data from the restore: the restored ones, and those that share their data.
+// arriving returns the services that get all their data from the restore: the restored services, and the services that share their data.
 func (r *restoration) arriving() (names []string) {
 	for _, s := range r.project.Services {
 		if slices.Contains(r.restored, s.Name) || len(s.Data) > 0 && len(r.project.Uncovered(s.Name, r.restored)) == 0 {
@@ -243,7 +243,7 @@ func (r *restoration) chooseNodes(ctx context.Context) error {
 	return err
 }
 
-// moveTo takes along the services that must be beside the restored ones, and those without data that have no node left.
+// moveTo takes along the services that must be beside the restored services, and the services without data that have no node left.
 func (r *restoration) moveTo(node string) (err error) {
 	p, names := &r.project, r.restored
 	isOnOneNode := !p.Draft.Selector.Matches(r.Catalog.Nodes[node].Labels) // Pin takes such a project along as a whole, or refuses

@@ -24,7 +24,7 @@ type source struct {
 	written   *transfer.Definition // nil if nobody knows
 }
 
-// chooseSnapshots returns the named one first. It takes the services that it leaves out from r.restored.
+// chooseSnapshots returns the named snapshot first. It takes the services that it leaves out from r.restored.
 func (r *restoration) chooseSnapshots(ctx context.Context) (sources []source, err error) {
 	cluster, err := r.Cluster.ID(ctx)
 	if err != nil {
@@ -94,7 +94,7 @@ func (r *restoration) inherits(name string) bool {
 	return r.saved().Services[r.saved().Index(name)].Tasks().Backup.IsInherited
 }
 
-// mayLeaveOut reports whether the others are restored if a service has no snapshot. Nobody has asked for the backups of such a one.
+// mayLeaveOut reports whether the others are restored if a service has no snapshot. Nobody has asked for the backups of such a service.
 func (r *restoration) mayLeaveOut(name string) bool {
 	return r.inherits(name) && !slices.Contains(r.change.Intent.Services, name)
 }
@@ -110,7 +110,7 @@ func (from source) predates(name string) bool {
 	return isKnown && !slices.ContainsFunc(from.written.Manifest.Services, func(e project.Entry) bool { return e.Name == name })
 }
 
-// listSnapshots returns those in each service's repository. If a service that it cannot leave out has none, it names the others.
+// listSnapshots returns the snapshots in each service's repository. If a service that it cannot leave out has none, it names the others.
 func (r *restoration) listSnapshots(ctx context.Context) (map[string][]transfer.Snapshot, error) {
 	lists := map[string][]transfer.Snapshot{}
 	var failure, lack error
@@ -208,7 +208,7 @@ func (from source) recorded(name string) (project.Service, bool) {
 }
 
 // withCommands returns a service with the restore command that goes with the snapshot's dump. While the
-// dump command is the same, that is the present one, which may have been corrected.
+// dump command is the same, that is the present restore command, which may have been corrected.
 func (from source) withCommands(s project.Service) project.Service {
 	old, _ := from.recorded(cmp.Or(from.Tags...))
 	now := *s.Tasks().Backup

@@ -32,7 +32,7 @@ func (r *restoration) restoresAfter(ctx context.Context, number int) plan.Restor
 	})
 }
 
-// restoreToUndo returns the one that the operator has named, or the last.
+// restoreToUndo returns the restore that the operator has named, or the last.
 func (r *restoration) restoreToUndo(ctx context.Context) (restore rollout.Revision, err error) {
 	all, number := r.restoresAfter(ctx, 0), r.change.Intent.Revision
 	restore, err = all.ToUndo(r.Catalog.Words, r.group, number)
@@ -148,7 +148,7 @@ func (r *restoration) needingData(displaced rollout.Revision) (names []string) {
 	return names
 }
 
-// moveBack gives the services their earlier nodes. One with data needs a constraint, or it would stay with the restored copy.
+// moveBack gives the services their earlier nodes. A service with data needs a constraint, or it would stay with the restored copy.
 func (r *restoration) moveBack(displaced rollout.Revision) error {
 	r.project.Draft.Selector = displaced.Selector
 	for _, old := range displaced.Services {

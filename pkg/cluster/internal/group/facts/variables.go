@@ -8,7 +8,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
-// noteVariables names those with which a service would run on restored data, and which had other values when that was
+// noteVariables names the variables with which a service would run on restored data, and which had other values when that was
 // written. A database takes its password from a variable only once, and then keeps it in its data.
 func (r *restoration) noteVariables(sources []source) {
 	for _, s := range r.project.Services {

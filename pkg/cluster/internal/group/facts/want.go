@@ -139,7 +139,7 @@ func (r *Reader) readSource(ctx context.Context, i plan.Intent) (d catalog.Draft
 	return d, err
 }
 
-// earlier drafts a rollback. That of appctl passes over stops and moves, and leaves the application on its node.
+// earlier drafts a rollback. A rollback by appctl passes over stops and moves, and leaves the application on its node.
 func (r *Reader) earlier(ctx context.Context, c *Change) (d catalog.Draft, err error) {
 	i := c.Intent
 	if i.Revision == 0 && !i.Words.OfNodectl {
@@ -158,7 +158,7 @@ func (r *Reader) earlier(ctx context.Context, c *Change) (d catalog.Draft, err e
 	return r.Catalog.KeepNode(ctx, d)
 }
 
-// noteSnapshot names the one that was taken before the first upgrade that a rollback takes back.
+// noteSnapshot names the snapshot that was taken before the first upgrade that a rollback takes back.
 func (r *Reader) noteSnapshot(ctx context.Context, c *Change, target catalog.Draft) {
 	number, cause := r.Catalog.FirstSaved(ctx, target.Group, target.Revision, target.Cause)
 	c.WayBack = plan.WayBackToData(c.Intent.Words, target.Group, number, cause)

@@ -12,8 +12,8 @@ import (
 
 // This file decides on the backups before a change. There are two kinds:
 //
-//   - Those that release 0.6.0 took: the declared ones, before a step that cannot be undone. They may stop their services.
-//   - The additional ones, before any upgrade (upgrades.go). They stop no service that the change keeps serving.
+//   - The declared backups, which release 0.6.0 took too, before a step that cannot be undone. They may stop their services.
+//   - The additional backups, before any upgrade (upgrades.go). They stop no service that the change keeps serving.
 
 // backUpFirst returns the step SaveFirst, which may have no services, and the data that no backup protects then.
 func backUpFirst(f Facts, i Intent, risks []Risk) (step Step, unprotected []Risk, refusal error) {
@@ -63,7 +63,7 @@ func backUpFirst(f Facts, i Intent, risks []Risk) (step Step, unprotected []Risk
 	return step, unprotected, nil
 }
 
-// timeOfBackups returns how long those of some services have last taken. One node follows the other.
+// timeOfBackups returns how long the backups of some services have last taken. One node follows the other.
 func (f Facts) timeOfBackups(names []string) (total time.Duration) {
 	byNode := map[string]time.Duration{}
 	for _, s := range f.Now.Services {

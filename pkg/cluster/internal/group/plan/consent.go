@@ -32,7 +32,7 @@ func (c Consent) Obtain(ask func() bool) error {
 }
 
 // A habit says how a command treats its plan. Every command prints all risks. Released commands keep their habits, so a
-// script needs --yes only for the risks that it always has, and for those that would lose data.
+// script needs --yes only for the risks that it always has, and for the risks that would lose data.
 type habit struct {
 	// needs are the risks that stop a script without --yes. On a terminal they are asked about.
 	needs []Kind
@@ -98,7 +98,7 @@ func (p Plan) Consent(i Intent) Consent {
 	return c
 }
 
-// Covers reports whether a later plan for the same intent has no risk that this one has not shown.
+// Covers reports whether a later plan for the same intent has no risk that this plan has not shown.
 func (p Plan) Covers(later Plan) bool {
 	return !slices.ContainsFunc(later.Risks, func(r Risk) bool { return !slices.Contains(p.Risks, r) })
 }
@@ -125,7 +125,7 @@ func (b BackupsChange) loss() string {
 	return ""
 }
 
-// Risks returns a sentence for each.
+// Risks returns a sentence for each risk.
 func (b BackupsChange) Risks() (all []string) {
 	switch loss := b.loss(); {
 	case loss != "":

@@ -34,7 +34,7 @@ func risksOfLeaving(f Facts, now Service) (all []Risk) {
 			left = append(left, without([]string{place.Name}, left)...)
 		}
 	}
-	if !stays && f.isPlanned(now) { // only its node knows whether a successor takes those over
+	if !stays && f.isPlanned(now) { // only its node knows whether a successor takes anonymous volumes over
 		left = slices.DeleteFunc(left, func(place string) bool { return project.IsAnonymousVolume(place) && f.hasSuccessorFor(now, place) })
 	}
 	for _, place := range left {
@@ -140,7 +140,7 @@ func (f Facts) realName(place string) string {
 }
 
 // risksOfClient is for a service that gets another image, newer or older. Many migrate their database as they start, and
-// nothing shows that from outside. Data that a restore brings is that of the image that starts.
+// nothing shows that from outside. Data that a restore brings was written by the image that starts.
 func risksOfClient(f Facts, wanted Service) []Risk {
 	now, exists := f.last().Find(wanted.Name)
 	if arrival, _ := f.arrival(wanted.Name); arrival.IsConverted {
@@ -162,7 +162,7 @@ func risksOfClient(f Facts, wanted Service) []Risk {
 	return []Risk{{Kind: MayMigrate, Service: wanted.Name, Object: strings.Join(owners, " and ")}}
 }
 
-// risksOfBackups compares the backups of a service with those that its data would have.
+// risksOfBackups compares the backups of a service with the backups that its data would have.
 func risksOfBackups(f Facts, now Service) (all []Risk) {
 	backup := now.Tasks().Backup
 	if backup == nil || now.InheritsOnlyUndeclared() { // the node guards a written file against its loss

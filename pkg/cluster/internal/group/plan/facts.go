@@ -43,7 +43,7 @@ type Facts struct {
 
 	// Unsaved has, by service, the places of data that no backup has.
 	Unsaved map[string][]string
-	// LastBackups has that of each service. Outdated names the nodes whose release takes none of the cluster's backups.
+	// LastBackups has the last backup of each service. Outdated names the nodes whose release takes none of the cluster's backups.
 	LastBackups map[string]LastBackup
 	Outdated    []string
 	// Unrestored has, by service, the latest snapshot with data of a service that would start with none.
@@ -64,7 +64,7 @@ type State struct {
 	Services []Service
 }
 
-// A Service is one of a State, with the nodes that it runs on.
+// A Service is a service's definition in a State, with the nodes that it runs on.
 type Service struct {
 	project.Service
 	Nodes []string
@@ -112,7 +112,7 @@ type Proxy struct {
 	Others []string
 	// Upstreams says where the Others are served.
 	Upstreams []Upstream
-	// Served are those that it serves now, of any application. Answering are those of them whose sites answer.
+	// Served are the domains that it serves now, of any application. Answering are the Served domains whose sites answer.
 	Served, Answering []string
 }
 
@@ -139,7 +139,7 @@ func (s State) names() (all []string) {
 	return all
 }
 
-// domains returns those of the services that have a node.
+// domains returns the domains of the services that have a node.
 func (s State) domains() (hosts []string) {
 	for _, service := range s.Services {
 		for _, route := range service.Routes() {

@@ -1,5 +1,7 @@
 // Package plan says what an intent would do to an application: its steps, its risks, and what has to work afterwards.
-// It has no I/O and no clock. Package facts reads its input, and package run carries out its steps.
+// It also decides on refusals (refusals*.go), on consent (consent.go), and on what follows a failure (recovery.go).
+// It has no I/O and no clock. Package facts reads its input, and package run carries out its steps. It runs on the
+// workstation for packages apps and group, and on a replica for package autoupdate.
 //
 // Risks come from comparing the application as it is with the state that is wanted, whichever verb has asked for that.
 // Only consent.go knows the commands, and says which of them asks before which risk. See docs/adr/0167-one-way-for-every-verb.md.
@@ -51,8 +53,8 @@ type Intent struct {
 	Words advice.Words
 
 	Source   Source          // without files, the definitions in effect stay
-	Rollout  project.Options // replace those of the project, or of the last revision
-	Revision int             // that a rollback goes to, or whose restore is undone; 0 is the usual one
+	Rollout  project.Options // replace the options of the project, or of the last revision
+	Revision int             // that a rollback goes to, or whose restore is undone; 0 for the default
 	Node     string          // that the application runs on, moves to, or loses
 	NewName  string
 	Replicas map[string]int
@@ -106,7 +108,7 @@ type RestoreOptions struct {
 // MoveInOptions name a Compose project on a host that is no node, whose data and images a deploy takes.
 type MoveInOptions struct {
 	Host    string // for people; empty for any other deploy
-	Project string // empty for the usual one
+	Project string // empty for the default
 	Login   oldsite.Login
 	// Rehearses says that the project starts again there.
 	Rehearses bool

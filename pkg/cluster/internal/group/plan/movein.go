@@ -16,7 +16,7 @@ type OldProject struct {
 	IsActive bool
 	// Rehearses says that it starts again after the last pass.
 	Rehearses bool
-	// Left has the data that stays behind, and Variables those that differ from the old container's, both by service.
+	// Left has the data that stays behind, and Variables the variables that differ from the old container's, both by service.
 	Left, Variables map[string][]string
 	// Elsewhere names the domains that do not lead to the proxy yet.
 	Elsewhere []string

@@ -31,7 +31,7 @@ type Plan struct {
 	Refusal error
 }
 
-// A Step is one that package run takes. The Steps of a plan are in the order of their effects.
+// A Step is an action that package run takes. The Steps of a plan are in the order of their effects.
 type Step struct {
 	Action   Action
 	Services []string
@@ -185,7 +185,7 @@ func agreed(f Facts) map[string][]string {
 }
 
 // health expects what works now to go on working, and what the plan starts or changes to work too.
-// A thorough command also vouches for all else that it names. One that is meant to stop a service cannot know who needs that one.
+// A thorough command also vouches for all else that it names. A command that is meant to stop a service cannot know who needs that service.
 func health(f Facts, i Intent, p Plan) (h judge.Health) {
 	isThorough := habitOf(i).isThorough
 	// DNS may not lead to this cluster yet, which is no failure of a restore, a start or a move from another host.
@@ -218,7 +218,7 @@ func health(f Facts, i Intent, p Plan) (h judge.Health) {
 	return h
 }
 
-// sites returns those that answer now. A command that may be meant as the repair of the others vouches for them too.
+// sites returns the sites that answer now. A command that may be meant as the repair of the other sites vouches for them too.
 func sites(f Facts, i Intent) []string {
 	isRestore := slices.ContainsFunc(f.Arrivals, func(a Arrival) bool { return a.Origin != "" })
 	mayRepair := habitOf(i).isThorough || isRestore || i.Verb == Restart

@@ -82,7 +82,7 @@ type Salvage struct {
 // A stored rollout.Failure has no field for it.
 var failedService = regexp.MustCompile(`service ([\w.-]+)`)
 
-// Next returns the services to stop in the next rollout, given the stopped services and the failure of the last one.
+// Next returns the services to stop in the next rollout, given the stopped services and the failure of the last rollout.
 // It returns nil if another rollout would be the same, or would start no restored service.
 func (s Salvage) Next(stopped []string, failure *rollout.Failure) (names []string) {
 	var failed string

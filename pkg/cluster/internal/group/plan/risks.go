@@ -28,19 +28,19 @@ type Risk struct {
 	IsCopy bool
 }
 
-// A Kind is that of a Risk. A question names the first that it is about, in this order.
+// A Kind classifies a Risk. A question names the first kind that it is about, in this order.
 type Kind int
 
 // The kinds.
 const (
 	ApplicationRemoved Kind = iota
-	DataReplaced            // by that of an earlier time; Detail is its origin
+	DataReplaced            // by data of an earlier time; Detail is its origin
 	DataConverted           // for another major version of its database
 	OldStops                // the project on the host in Detail, which the application moves in from
 	OldPauses               // the same for a rehearsal
 	RunsTwice               // on that host, and here
 	DomainElsewhere         // it still leads to that host
-	VariablesDiffer         // from those on that host
+	VariablesDiffer         // from the variables on that host
 	ServiceRemoved
 	DomainGoes
 	PasswordGoes    // of the domain in Object
@@ -174,7 +174,7 @@ func gainsPassword(before State, route project.Route) bool {
 	return route.IsLocked() && slices.ContainsFunc(before.Services, func(s Service) bool { return slices.ContainsFunc(s.Routes(), wasOpen) })
 }
 
-// risksOfDefinition finds the ports that open or close, and the variables that lose their values or get earlier ones back.
+// risksOfDefinition finds the ports that open or close, and the variables that lose their values or get earlier values back.
 func risksOfDefinition(f Facts, wanted Service) (all []Risk) {
 	now, exists := f.Now.Find(wanted.Name)
 	for _, port := range without(publicPorts(wanted), publicPorts(now)) {
@@ -260,7 +260,7 @@ func databasePort(s Service, public string) string {
 	return ""
 }
 
-// publicPorts returns those that other hosts than the cluster's nodes can connect to, each as [ADDRESS:]NUMBER/PROTOCOL.
+// publicPorts returns the ports that other hosts than the cluster's nodes can connect to, each as [ADDRESS:]NUMBER/PROTOCOL.
 func publicPorts(s Service) (ports []string) {
 	if s.isIdle() {
 		return nil
@@ -276,7 +276,7 @@ func publicPorts(s Service) (ports []string) {
 	return ports
 }
 
-// publicPort returns "" for one that is not public.
+// publicPort returns "" for a port that is not public.
 func publicPort(p project.Port) string {
 	address, _ := netip.ParseAddr(p.HostIP) // without one it is on all addresses
 	if p.IsPrivate() || address.IsLoopback() {
@@ -289,7 +289,7 @@ func publicPort(p project.Port) string {
 	return number + "/" + p.Protocol
 }
 
-// whyIrreversible is the one place that decides whether a change cannot be undone. It returns "" for one that can.
+// whyIrreversible is the one place that decides whether a change cannot be undone. It returns "" for a change that can.
 // A node's planner knows best, because it sees what was written. For a node that has shown no plan, the definitions decide.
 func whyIrreversible(f Facts, wanted Service) string {
 	_, arrives := f.arrival(wanted.Name)

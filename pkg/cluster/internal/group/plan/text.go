@@ -14,7 +14,7 @@ import (
 
 // This file makes the text of a plan, from its types.
 
-// Text returns a risk as a sentence. application is the one that the plan is for.
+// Text returns a risk as a sentence. application names the subject of the plan.
 func (r Risk) Text(words advice.Words, application string) string {
 	service := "service " + r.Service
 	switch r.Kind {

@@ -27,7 +27,7 @@ func isCutOff(f Facts, wanted Service) bool {
 	return wanted.NetworkMode() == "none" && !sharesData && !wanted.BorrowsVolumes()
 }
 
-// goesBack reports whether a way back gives a service an earlier image. A rollback can also lead to a later one.
+// goesBack reports whether a way back gives a service an earlier image. A rollback can also lead to a later image.
 func goesBack(f Facts, i Intent, wanted Service) bool {
 	firstUse := func(s Service) int {
 		return slices.IndexFunc(f.Earlier, func(then project.Service) bool { return then.Name == s.Name && then.ImageDigest() == s.ImageDigest() })
@@ -86,7 +86,7 @@ func keptServing(f Facts, required []string) (names []string) {
 	return names
 }
 
-// obstacleToBackup returns why a service gets no additional backup, or "". If only its last one suggests that, the node decides.
+// obstacleToBackup returns why a service gets no additional backup, or "". If only its last backup suggests that, the node decides.
 func obstacleToBackup(f Facts, i Intent, now Service, spared []string) (why string, isTried bool) {
 	backup, takeOne := now.Tasks().Backup, i.Words.Quote("backup", f.Now.Name, now.Name)+" takes one"
 	stopped := strings.Join(slices.DeleteFunc(f.stoppedByBackup(now), func(name string) bool { return !slices.Contains(spared, name) }), " and ")

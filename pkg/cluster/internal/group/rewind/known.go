@@ -72,7 +72,7 @@ func (k Known) HasCommandsOf(s project.Service) bool {
 	})
 }
 
-// CommandsOf returns those that a service's file gives for a dump, with a repository of its own or for the cluster's.
+// CommandsOf returns the commands that a service's file gives for a dump, with a repository of its own or for the cluster's.
 func CommandsOf(s project.Service) (dump, restore []string) {
 	if b := s.DeclaredTasks().Backup; b != nil {
 		return b.Dump, b.Restore

@@ -1,5 +1,5 @@
 // Package rewind decides which services go back to an earlier definition together with restored data. It has no I/O.
-// Package group calls it. See docs/adr/0153-restores.md.
+// It runs on the workstation, where package facts calls it. See docs/adr/0153-restores.md.
 package rewind
 
 import (
@@ -10,13 +10,13 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
-// A Service is one of a revision.
+// A Service is a service's entry and definition in a revision.
 type Service struct {
 	Entry project.Entry // its Part is empty if the definition is yet to be stored
 	project.Service
 }
 
-// Services come after those that they depend on.
+// Services are in order: each comes after the services that it depends on.
 type Services []Service
 
 // Find returns a service by its name.
@@ -137,7 +137,7 @@ func (r Request) keepsData(name string) bool {
 	})
 }
 
-// usedBy returns the services that one depends on, or whose data it mounts, in either revision.
+// usedBy returns the services that a service depends on, or whose data it mounts, in either revision.
 func (r Request) usedBy(name string) (names []string) {
 	for _, all := range []Services{r.Now, r.Then} {
 		s, _ := all.Find(name)

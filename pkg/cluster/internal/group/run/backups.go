@@ -17,7 +17,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
 )
 
-// Save backs some services up now. One that fails does not keep the others from it.
+// Save backs some services up now. A failure does not keep the other services from their backups.
 func (r Runner) Save(ctx context.Context, group string, names []string, b transfer.Backup) error {
 	result, err := r.save(ctx, group, names, b)
 	if err != nil {
@@ -39,7 +39,7 @@ func (j job) savedWithoutStop() (names []string) {
 // A backup is the result of one run. Its maps are by service.
 type backup struct {
 	saved             []string
-	snapshots         []transfer.Snapshot // of those; a node of release 0.5.0 leaves them empty
+	snapshots         []transfer.Snapshot // of the saved services; a node of release 0.5.0 leaves them empty
 	failures, skipped map[string]string
 }
 
@@ -126,7 +126,7 @@ func (r Runner) saveOn(ctx context.Context, group, node string, names []string, 
 	return reply
 }
 
-// TryRepositories tells Warn what is wrong with those of a revision that has just been stored. Its rollout goes on meanwhile.
+// TryRepositories tells Warn what is wrong with the repositories of a revision that has just been stored. Its rollout goes on meanwhile.
 func (r Runner) TryRepositories(ctx context.Context, group string, revision rollout.Revision) {
 	r.probe(ctx, group, revision, func(names []string) transfer.Request {
 		r.awaitBeginning(ctx, group, revision) // until then no node may read it

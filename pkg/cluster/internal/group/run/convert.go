@@ -69,7 +69,7 @@ func (j job) rehearse(ctx context.Context, service string) error {
 	})
 }
 
-// stopAll rolls out a revision without containers, and makes the wanted one follow that.
+// stopAll rolls out a revision without containers, and makes the wanted revision follow it.
 func (j job) stopAll(ctx context.Context) (stop catalog.Draft, err error) {
 	wanted := j.Project.Draft
 	if err := j.groups().Reload(ctx, wanted); err != nil {
@@ -91,7 +91,7 @@ func (j job) stopAll(ctx context.Context) (stop catalog.Draft, err error) {
 	if err := stopping.conclude(ctx, stored, isNew); err != nil {
 		return stop, err
 	}
-	wanted.Number, j.Now.Revision = stored.Number+1, stored // the plan has shown that one
+	wanted.Number, j.Now.Revision = stored.Number+1, stored // the plan has shown that revision
 	if err := j.groups().Reload(ctx, wanted); err != nil {
 		return stop, err
 	}

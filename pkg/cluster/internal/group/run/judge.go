@@ -97,7 +97,7 @@ func (v verdict) describeWait() string {
 
 func (r Runner) verdict(ctx context.Context, p plan.Plan, elapsed time.Duration) (v verdict, err error) {
 	only := p.Application
-	if only == project.ProxyGroup { // whose domains are those of the others
+	if only == project.ProxyGroup { // which serves the domains of the other applications
 		only = ""
 	}
 	all, err := r.Status.At(appstatus.Brief).Visiting(httpprobe.Patient+time.Second).Read(ctx, only)

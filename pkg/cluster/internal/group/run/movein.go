@@ -14,9 +14,9 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
 )
 
-// This file moves an application in from a host that is no node. The node takes the data as that of a restore. Outside a
+// This file moves an application in from a host that is no node. The node takes the data as in a restore. Outside a
 // rehearsal, the two copies never run at once: the old one is kept stopped BEFORE the revision is stored, and starts
-// again only AFTER the node has removed the new one. See docs/adr/0172-moving-in.md.
+// again only AFTER the node has removed the new copy. See docs/adr/0172-moving-in.md.
 
 // wayBackPatience limits the way back, which an interrupt does not end.
 const wayBackPatience = 10 * time.Minute
@@ -83,7 +83,7 @@ func (j job) copyFromOld(ctx context.Context, client *transfer.Client, sessions 
 		return err
 	}
 	sessions[old.Node] = m.target
-	var arriving []string // also those without data, whose images are then there before the site stops
+	var arriving []string // also the services without data, whose images are then there before the site stops
 	for _, s := range j.Wanted.Services {
 		if len(s.Nodes) == 1 && s.Nodes[0] == old.Node {
 			arriving = append(arriving, s.Name)

@@ -125,7 +125,7 @@ func (j job) restart(ctx context.Context, service string, names []string) error 
 	return restart.Run(ctx, j.Status.Nodes, nodes)
 }
 
-// RunJob runs a service that has a schedule now, on the one of its nodes that has its lock, and passes its output to Say.
+// RunJob runs a service that has a schedule now, on the node that has its lock, and passes its output to Say.
 func (r Runner) RunJob(ctx context.Context, group, name string, nodes []string) error {
 	const attempts = 15 // while the lock is on its way to a node
 	for range attempts {

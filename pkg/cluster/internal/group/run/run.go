@@ -1,4 +1,5 @@
 // Package run carries out the steps of a plan, and then asks the judge whether the application works. It decides nothing.
+// It runs on the workstation for packages apps and group, and on a replica for the backups of package autoupdate.
 //
 // What a step does is recorded before it starts: a rollout as a revision in the store, a move or a restore as a claim under a
 // lease and in the journals of its nodes. So the cluster finishes or undoes a step whose command has died.

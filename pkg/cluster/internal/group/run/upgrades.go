@@ -60,7 +60,7 @@ func (r Runner) saveWithEitherSettings(ctx context.Context, c *facts.Change, ste
 	return result, err
 }
 
-// newSettings returns those that the wanted revision changes, by service, and their hidden values.
+// newSettings returns the backup settings that the wanted revision changes, by service, and their hidden values.
 func newSettings(c *facts.Change, step plan.Step) (all map[string]project.Backup, hidden []string) {
 	all = map[string]project.Backup{}
 	for _, s := range c.Project.Only(step.Services) {
