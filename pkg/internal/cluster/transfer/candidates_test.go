@@ -68,7 +68,7 @@ func TestWhyASnapshotIsACandidate(t *testing.T) {
 		"its dump has failed":           {"", "state=undumped", Past{}, nil},
 		"both are like a new instance":  {"trial=empty bytes=9", "trial=empty", Past{}, nil},
 		"the earlier is merely smaller": {"tables=3", "tables=4", Past{}, nil},
-		"two reasons": {"tables=3", "tables=0 state=shrunk", Past{}, [][]string{
+		"two reasons": {"tables=3", "tables=0 state=shrunk", Past{Restored: "last"}, [][]string{
 			{latest, "its data is no more than that of a new instance", "the data had suddenly shrunk"}, {"the last with data", "the last of the full size"},
 		}},
 	} {

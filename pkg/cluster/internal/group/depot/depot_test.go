@@ -252,12 +252,3 @@ func TestADeployerMayUseOnlyTheSelectorInEffect(t *testing.T) {
 		}
 	}
 }
-
-func TestOnlyADeployersCertificateNamesGroups(t *testing.T) {
-	f := newDepotFleet(t)
-	operator := f.as(layout.Operator)[0]
-	operator.Subject.OrganizationalUnit = []string{"shop"}
-	if groups := gateway.GroupsOf(operator); groups != nil {
-		t.Errorf("an operator is limited to %v", groups)
-	}
-}

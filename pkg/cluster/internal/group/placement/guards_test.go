@@ -100,3 +100,29 @@ func TestOnlyAReplicaGetsThePrivateValuesOfManagers(t *testing.T) {
 		require.Equal(t, isReplica, Earns(registry.Node{Replica: isReplica}, selector(t, project.RoleLabel+"=manager"), project.Entry{Private: true}))
 	}
 }
+
+func TestARestoreIsAdvisedOnlyForALostHomeWithABackup(t *testing.T) {
+	saved := project.Service{Inherited: &project.Backup{}}
+	for name, c := range map[string]struct {
+		before Earlier
+		want   string
+	}{
+		"its home is gone": {Earlier{Service: saved, Home: project.Home{Node: "n2"}}, "n2 is gone"},
+		"its home is left": {Earlier{Service: saved, Home: project.Home{Node: "n1"}}, "shows the labels"},
+		"it had no home":   {Earlier{Service: saved}, "shows the labels"},
+		"it had no backup": {Earlier{Home: project.Home{Node: "n2"}}, "shows the labels"},
+	} {
+		p := onNode("n1")
+		p.Selector, p.Before = selector(t, "role=web"), []Earlier{c.before}
+		require.ErrorContains(t, p.Place(), c.want, name)
+	}
+}
+
+func TestAnAnonymousVolumeSurvivesARenameOnlyIfItsNodeHandsItOver(t *testing.T) {
+	const volume = "the volume at /data of "
+	p := onNode("n1", project.Service{Name: "new", Data: []string{volume + "new"}})
+	old := Earlier{Service: project.Service{Name: "old", Data: []string{volume + "old"}}, Home: project.Home{Node: "n1"}}
+	require.True(t, p.leavesUnnoticed(0, old))
+	p.Renaming = []string{"n1"}
+	require.False(t, p.leavesUnnoticed(0, old))
+}
