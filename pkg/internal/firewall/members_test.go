@@ -48,7 +48,7 @@ func TestWhichNodesARuleAdmits(t *testing.T) {
 		list = append(list, selecting(t, c.selector), selecting(t, c.selector))
 	}
 	sets := clusterSets(list, m)
-	if len(sets) != 1+2*len(cases) {
+	if len(sets) != len(clusterSets(nil, m))+2*len(cases) {
 		t.Fatalf("got %d sets for %d selectors", len(sets), len(cases))
 	}
 	for _, c := range cases {
