@@ -80,7 +80,8 @@ func TestTheLogBesideAMountedDatabaseBelongsToIt(t *testing.T) {
 	t.Log("a service that was killed")
 	j = deployJournaled(j.node, "backup: {stop: true}")
 	j.do(addOrder)
-	j.says("box kill shop-db-1; appctl backup -p shop; appctl restore -p shop --yes")
+	j.refuses("box kill shop-db-1; appctl backup -p shop", "backed up db", "has exited with code 137")
+	j.says("appctl restore -p shop --yes")
 	j.has("5")
 
 	t.Log("a move")

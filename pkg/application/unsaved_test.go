@@ -73,6 +73,6 @@ func TestAWrittenFileThatIsTheOnlyMountIsSaved(t *testing.T) {
 	t.Log("an upgrade saves it first, and it comes back after the application's data was deleted")
 	n.push("app:2", "two")
 	n.says(n.deploy("shop", "services: {web: {<<: *app, image: '127.0.0.1:5000/app:2', volumes: [./config.json:/config.json]}}"), "backed up web")
-	n.says("appctl rm -p shop --yes; appctl leftovers -p shop --delete --copies; cd shop; appctl restore --yes")
+	n.says("appctl rm -p shop --yes; appctl leftovers -p shop --delete --copies --yes; cd shop; appctl restore --yes")
 	require.Equal(t, "late", n.inside("web", "cat /config.json"))
 }
