@@ -94,7 +94,7 @@ func TestTheBackupsOfRelease070(t *testing.T) {
 		requireData("third")
 		o.appctl(dir, "restore", "--snapshot", second, "--yes")
 		requireData("second")
-		o.appctl(dir, "backup")
+		require.NotContains(o.T, o.appctl(dir, "backup"), "shrunk")
 		o.appctl(dir, "status")
 	})
 }

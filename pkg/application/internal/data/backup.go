@@ -274,8 +274,8 @@ func (b *backup) chooseSeries(request transfer.Backup) string {
 // tags returns those of the new snapshot.
 func (b *backup) tags(series, run string) []string {
 	bytes := b.bytes
-	if b.isOnlyDump {
-		bytes += b.taken.bytes
+	if b.taken.id != "" { // release 0.7.0 compares this with its own dump and the files beside that
+		bytes = b.content + b.taken.bytes
 	}
 	tags := []string{
 		b.service.Name, transfer.ClusterTag + b.owner.Cluster, series, fmt.Sprint(transfer.RevisionTag, b.revision), fmt.Sprint(transfer.BytesTag, bytes),

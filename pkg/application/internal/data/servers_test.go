@@ -132,6 +132,15 @@ func TestADumpThatWorksMakesUpForTheFiles(t *testing.T) {
 	require.Equal(t, 4, takenDump{id: "1", tables: 4}.limit(5), "a table was created after the dump of the first attempt")
 }
 
+func TestRelease070FindsTheSizeOfADumpInItsTag(t *testing.T) {
+	b := backupOfPostgres(t, 1)
+	b.bytes, b.content, b.taken = 23_000_000, 8000, takenDump{id: "1", bytes: 50_000}
+	s := transfer.Snapshot{Tags: b.tags("", "")}
+	s.Summary.Bytes = b.bytes
+	require.Equal(t, "58000", s.Tag(transfer.BytesTag))
+	require.Equal(t, b.bytes, s.Bytes())
+}
+
 func TestLiveFilesOfADatabaseAreInDoubt(t *testing.T) {
 	b := backupOfPostgres(t, 1)
 	b.Live = true

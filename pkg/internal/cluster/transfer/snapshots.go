@@ -90,6 +90,9 @@ func (s Snapshot) Tag(beginning string) string {
 // Bytes returns the size of the data, or 0 if it is not known.
 func (s Snapshot) Bytes() int64 {
 	bytes, _ := strconv.ParseInt(s.Tag(BytesTag), 10, 64) // it may have no such tag
+	if s.Tag(ServerTag) != "" && s.HasDump() {            // the tag then counts the dump in the place of the server's files
+		return cmp.Or(s.Summary.Bytes, bytes)
+	}
 	return cmp.Or(bytes, s.Summary.Bytes)
 }
 
