@@ -17,11 +17,11 @@ import (
 	"github.com/docker/cli/cli/command"
 	"github.com/spf13/cobra"
 
-	"github.com/corebox-os/corebox/pkg/application/internal/data"
-	"github.com/corebox-os/corebox/pkg/application/internal/observe"
+	"github.com/corebox-os/corebox/pkg/application/internal/backup/data"
 	"github.com/corebox-os/corebox/pkg/application/internal/reader"
+	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/observe"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
 )
 
 // IsCall reports whether box has the arguments that nodectl and the node's units call Command with.

@@ -16,7 +16,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/group"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
 	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 

@@ -10,9 +10,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/corebox-os/corebox/pkg/application/internal/data"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/oldsite"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/application/internal/backup/data"
+	"github.com/corebox-os/corebox/pkg/internal/app/oldsite"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
 )
 
 // addDataVerbs adds the verbs that move, back up and restore data, and the verb that the timers run.

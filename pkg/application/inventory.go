@@ -7,8 +7,8 @@ import (
 	"encoding/json"
 	"os"
 
-	"github.com/corebox-os/corebox/pkg/application/internal/inventory"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/inventory"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
 )
 
 // takeInventory is the other side of project.Inventory.

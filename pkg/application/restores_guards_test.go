@@ -7,9 +7,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/application/internal/engine"
-	"github.com/corebox-os/corebox/pkg/application/internal/state"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/engine"
+	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
 	"github.com/corebox-os/corebox/pkg/internal/testing/fsynctest"
 )
 

@@ -17,7 +17,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/application/internal/spec"
+	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/cluster/apps"
 	"github.com/corebox-os/corebox/pkg/internal/box/hostpath"
 	"github.com/corebox-os/corebox/pkg/testbed/need"

@@ -13,14 +13,14 @@ import (
 
 	"github.com/docker/cli/cli/command"
 
-	"github.com/corebox-os/corebox/pkg/application/internal/engine"
-	"github.com/corebox-os/corebox/pkg/application/internal/judge"
-	"github.com/corebox-os/corebox/pkg/application/internal/observe"
-	"github.com/corebox-os/corebox/pkg/application/internal/plan"
-	"github.com/corebox-os/corebox/pkg/application/internal/spec"
-	"github.com/corebox-os/corebox/pkg/application/internal/state"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/condition"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/decide"
+	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/engine"
+	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/health"
+	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/observe"
+	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/spec"
+	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/internal/app/condition"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
 )
 
 // This file turns each verb of a node into a request, and takes the locks for it. It needs neither noded nor the store.
@@ -198,7 +198,7 @@ func bringBack(ctx context.Context, e *engine.Engine, purpose spec.Purpose) (not
 			return false, err
 		}
 		status, err := e.Status(ctx, request)
-		isNeeded = slices.ContainsFunc(request.Services, func(s spec.Service) bool { return plan.NeedsRepair(status, purpose, s) })
+		isNeeded = slices.ContainsFunc(request.Services, func(s spec.Service) bool { return decide.NeedsRepair(status, purpose, s) })
 		return !isNeeded, err
 	})
 	if err != nil {
@@ -228,7 +228,7 @@ func repair(ctx context.Context, e *engine.Engine) (v project.Verdict, err error
 	var judged state.Status
 	err = e.Executor(ctx).Await(ctx, request, func(status state.Status) condition.Finding {
 		judged = status
-		return judge.Repaired(status, request, began)
+		return health.Repaired(status, request, began)
 	})
 	v.Notes = append(v.Notes, reportCrashes(ctx, e, request)...)
 	if err != nil {
@@ -298,7 +298,7 @@ func (n node) preview(ctx context.Context, o project.Outline) (lines []project.P
 	if err != nil {
 		return nil, err
 	}
-	p, err := plan.Make(facts, false)
+	p, err := decide.Make(facts, false)
 	if err != nil && len(o.Services) > 0 { // a client takes an error for a node that cannot be asked, and goes on
 		return []project.Problem{{Service: o.Services[0].Name, Text: "cannot be changed: " + err.Error(), Fatal: true}}, nil
 	}
@@ -352,7 +352,7 @@ func (n node) startStandby(ctx context.Context, group, name string) error {
 		if err != nil {
 			return false, err
 		}
-		c, err := plan.Standby(status, request, name)
+		c, err := decide.Standby(status, request, name)
 		if c == nil {
 			return false, err
 		}

@@ -10,7 +10,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/box/engine"
 	"github.com/corebox-os/corebox/pkg/box/engine/enginetest"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
 )
 
 func TestADeployedVolumeStaysUntilItsGroupIsDeleted(t *testing.T) {

@@ -15,13 +15,13 @@ import (
 	"github.com/sirupsen/logrus"
 
 	"github.com/corebox-os/corebox/pkg/atomicfile"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/node/ingress"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/ingress"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/wireguard"
 	"github.com/corebox-os/corebox/pkg/cluster/join"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
+	"github.com/corebox-os/corebox/pkg/internal/app/finding"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/nodedconf"
 	"github.com/corebox-os/corebox/pkg/internal/resident"
 )

@@ -6,11 +6,11 @@ import (
 	"sync"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/group/follower"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/node/follower"
+	"github.com/corebox-os/corebox/pkg/internal/app/finding"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/internal/app/runs"
 	"github.com/corebox-os/corebox/pkg/internal/cadence"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/runs"
 )
 
 const dataInterval = 2 * time.Second

@@ -13,8 +13,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/cluster/internal/boxconn"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/caller"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/engine"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
 )
@@ -52,7 +52,7 @@ func runDocker(ctx context.Context, env *Env) error {
 			refuseHTTP(client, http.StatusForbidden, err)
 			return
 		}
-		server, err := (&net.Dialer{}).DialContext(ctx, "unix", env.Root.Path(engine.Socket))
+		server, err := (&net.Dialer{}).DialContext(ctx, "unix", env.Root.Path(boxconn.Socket))
 		if err != nil {
 			refuseHTTP(client, http.StatusBadGateway, err)
 			return

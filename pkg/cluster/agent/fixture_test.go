@@ -13,7 +13,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/join"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
+	"github.com/corebox-os/corebox/pkg/internal/app/finding"
 )
 
 // get is for calls that fail only if the test itself is broken.

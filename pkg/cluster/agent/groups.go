@@ -8,10 +8,10 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/corebox-os/corebox/pkg/cluster/group"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/group/autoupdate"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/group/coordinator"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/group/follower"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/nodeapi"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/nodeapi"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/node/follower"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/replica/autoupdate"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/replica/coordinator"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 )
 

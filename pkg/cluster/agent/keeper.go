@@ -20,8 +20,8 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/internal/app/finding"
 	"github.com/corebox-os/corebox/pkg/internal/cadence"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
 )
 
 // A keeper keeps the node's state, certificates and address in line with the cluster. It does the

@@ -6,8 +6,8 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/node/follower"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/group/follower"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/uplink"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/local"

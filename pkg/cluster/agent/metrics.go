@@ -10,12 +10,12 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/cluster/discovery"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/group/records"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/judge"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/judge"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/records"
 	"github.com/corebox-os/corebox/pkg/cluster/overview"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
+	"github.com/corebox-os/corebox/pkg/internal/app/finding"
 	"github.com/corebox-os/corebox/pkg/metrics"
 )
 

@@ -20,8 +20,8 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/pkg/cluster/internal/boxconn"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/caller/callertest"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/engine"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
@@ -75,7 +75,7 @@ func ping(conn net.Conn) int {
 
 func TestDockerPortFollowsRevocations(t *testing.T) {
 	f, c, dial := serving(t, runDocker, layout.EnginePort)
-	socket := f.Root.Path(engine.Socket)
+	socket := f.Root.Path(boxconn.Socket)
 	f.must(os.MkdirAll(filepath.Dir(socket), 0o755))
 	boxd := &httptest.Server{Listener: get(net.Listen("unix", socket)), Config: &http.Server{Handler: http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})}}
 	boxd.Start()

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/atomicfile"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/node/follower"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/group/follower"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/reach"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 )

@@ -9,11 +9,11 @@ import (
 
 	"github.com/moby/moby/client"
 
+	"github.com/corebox-os/corebox/pkg/cluster/internal/boxconn"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/engine"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/internal/app/space"
 	"github.com/corebox-os/corebox/pkg/internal/cadence"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/space"
 )
 
 // roomPause follows each attempt, because a disk that is full of data stays so.
@@ -31,7 +31,7 @@ type roomMaker struct {
 func runSpace(ctx context.Context, env *Env) error {
 	root := string(env.Root)
 	m := roomMaker{Env: env, pruneCache: env.pruneBuildCache}
-	m.isShort = func() bool { return engine.Runs(env.Root) && space.IsShort(root) }
+	m.isShort = func() bool { return boxconn.Runs(env.Root) && space.IsShort(root) }
 	m.recreate = func(ctx context.Context, group string) (project.Verdict, error) {
 		return project.Run(ctx, root, project.Recreate, []string{group}, os.Stderr)
 	}
@@ -72,7 +72,7 @@ func (m roomMaker) makeRoom(ctx context.Context) error {
 }
 
 func (env *Env) pruneBuildCache(ctx context.Context) error {
-	boxd, err := engine.Client(env.Root)
+	boxd, err := boxconn.Client(env.Root)
 	if err != nil {
 		return err
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/overview"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
+	"github.com/corebox-os/corebox/pkg/internal/app/finding"
 	"github.com/corebox-os/corebox/pkg/node/health"
 	"github.com/corebox-os/corebox/pkg/update/control"
 	"github.com/corebox-os/corebox/pkg/version"

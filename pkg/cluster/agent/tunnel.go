@@ -12,8 +12,8 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/internal/wireguard"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/internal/app/finding"
 	"github.com/corebox-os/corebox/pkg/internal/cadence"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/tunnel"
 )
 

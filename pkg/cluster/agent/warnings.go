@@ -14,8 +14,8 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/internal/notify"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/internal/app/finding"
 	"github.com/corebox-os/corebox/pkg/internal/cadence"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
 	"github.com/corebox-os/corebox/pkg/internal/redact"
 	"github.com/corebox-os/corebox/pkg/internal/systemd"
 )

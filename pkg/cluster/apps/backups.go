@@ -10,13 +10,13 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/appstatus"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/group/catalog"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/group/plan"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/nodeapi"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/runs"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/appstatus"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/catalog"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/nodeapi"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/plan"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/internal/app/runs"
+	"github.com/corebox-os/corebox/pkg/internal/app/transfer"
 	"github.com/corebox-os/corebox/pkg/size"
 )
 

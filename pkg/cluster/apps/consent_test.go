@@ -12,10 +12,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/group/keys"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/group/plan"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/plan"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/keys"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
 )
 
 // A consentCase is a command, and the consent that it needs.

@@ -8,8 +8,8 @@ import (
 	"net"
 	"sync"
 
-	"github.com/corebox-os/corebox/pkg/internal/cluster/console"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/portforward"
+	"github.com/corebox-os/corebox/pkg/internal/app/console"
+	"github.com/corebox-os/corebox/pkg/internal/app/portforward"
 )
 
 // A Forward is one use of `appctl forward`.

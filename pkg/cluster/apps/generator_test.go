@@ -14,7 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/group/records"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/records"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 	"github.com/corebox-os/corebox/pkg/testbed/need"
 )

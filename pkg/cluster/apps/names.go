@@ -1,12 +1,12 @@
 package apps
 
 import (
-	"github.com/corebox-os/corebox/pkg/cluster/internal/appstatus"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/group/catalog"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/group/plan"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/nodeapi"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/advice"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/appstatus"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/catalog"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/nodeapi"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/plan"
+	"github.com/corebox-os/corebox/pkg/internal/app/advice"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
 )
 
 // What a command asks for.

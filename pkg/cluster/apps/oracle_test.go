@@ -7,10 +7,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/group/keys"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/group/plan"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/plan"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/keys"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
 )
 
 // This file has what always holds. It compares what the nodes had before a step and after it with what the operator has seen.

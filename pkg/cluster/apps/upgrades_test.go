@@ -8,9 +8,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/group/autoupdate"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/group/keys"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/group/plan"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/plan"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/replica/autoupdate"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/keys"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/storetest"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/testbed/need"

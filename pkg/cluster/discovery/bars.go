@@ -14,10 +14,10 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/registrar"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/stage"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/mirror"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/stage"
 	"github.com/corebox-os/corebox/pkg/cluster/service"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
 )
 
 // A service that has moved while this node was down starts here again at boot, and runs until the

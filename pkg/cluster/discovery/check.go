@@ -16,10 +16,10 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/dirwatch"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/registrar"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/templater"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/engine"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/boxconn"
 	"github.com/corebox-os/corebox/pkg/cluster/service"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/noded"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/settings"
 )
 
@@ -30,7 +30,7 @@ func (d *daemon) check(ctx context.Context) []noded.Result {
 	defer cancel()
 	var results []noded.Result
 	connected := d.engine.Reload(ctx)
-	if !connected && exists(d.Root.Path(engine.Marker)) {
+	if !connected && exists(d.Root.Path(boxconn.Marker)) {
 		results = append(results, noded.Result{Kind: noded.Invalid, ID: "boxd", Problem: "noded cannot list its containers"})
 	}
 	for _, c := range d.engine.List() {

@@ -22,7 +22,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/box/api"
 	"github.com/corebox-os/corebox/pkg/box/engine"
 	"github.com/corebox-os/corebox/pkg/box/engine/enginetest"
-	nodeengine "github.com/corebox-os/corebox/pkg/cluster/internal/engine"
+	nodeengine "github.com/corebox-os/corebox/pkg/cluster/internal/boxconn"
 	"github.com/corebox-os/corebox/pkg/cluster/service"
 	"github.com/corebox-os/corebox/pkg/internal/box/freezer"
 	"github.com/corebox-os/corebox/pkg/node/resolv"

@@ -9,9 +9,9 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/registrar"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/condition"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/internal/app/condition"
+	"github.com/corebox-os/corebox/pkg/internal/app/finding"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
 )
 
 // failures returns the services, templates and containers that do not work, by topic.

@@ -13,8 +13,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/records"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/group/records"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/noded"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/dirwatch"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/probe"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/engine"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/boxconn"
 	"github.com/corebox-os/corebox/pkg/cluster/service"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/lockfile"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/settings"
@@ -66,7 +66,7 @@ func exited(d service.Definition) bool { return d.Process.PID != 0 && !probe.Run
 func (d *daemon) watchContainers(ctx context.Context) {
 	var stop func()
 	dirwatch.Run(ctx, []string{d.Root.Path(runDir)}, func() {
-		switch running := exists(d.Root.Path(engine.Marker)) || !hasSystemd(d.Root); {
+		switch running := exists(d.Root.Path(boxconn.Marker)) || !hasSystemd(d.Root); {
 		case running && stop == nil:
 			stop = start(ctx, func(connection context.Context) {
 				d.engine.Run(connection, d.Log, func([]service.Container) { d.declareContainers(ctx) })

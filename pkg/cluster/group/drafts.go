@@ -6,11 +6,11 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/group/catalog"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/group/gateway"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/group/plan"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/catalog"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/plan"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/gateway"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
 	"github.com/corebox-os/corebox/pkg/node/provision"
 )
 

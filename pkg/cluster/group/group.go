@@ -10,8 +10,8 @@ import (
 	"github.com/sirupsen/logrus"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/group/coordinator"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/group/records"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/replica/coordinator"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/records"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 )

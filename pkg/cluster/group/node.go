@@ -9,14 +9,14 @@ import (
 	"github.com/sirupsen/logrus"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/group/autoupdate"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/group/depot"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/group/follower"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/group/records"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/nodeapi"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/nodeapi"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/node/follower"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/replica/autoupdate"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/replica/depot"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/records"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/internal/app/transfer"
 	"github.com/corebox-os/corebox/pkg/node/provision"
 )
 

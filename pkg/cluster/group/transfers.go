@@ -10,15 +10,15 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/appstatus"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/group/facts"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/group/plan"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/group/run"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/nodeapi"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/appstatus"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/facts"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/nodeapi"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/plan"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/run"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/internal/app/transfer"
 )
 
 // Transfers moves, backs up and restores the data of Compose services, for an operator. Set all its fields.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/aging"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
+	"github.com/corebox-os/corebox/pkg/internal/app/finding"
 	"github.com/corebox-os/corebox/pkg/update/control"
 )
 

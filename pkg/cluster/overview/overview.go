@@ -13,11 +13,11 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/judge"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/judge"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/internal/app/finding"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/tunnel"
 )
 

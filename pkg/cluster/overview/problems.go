@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/judge"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/judge"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/advice"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
+	"github.com/corebox-os/corebox/pkg/internal/app/advice"
+	"github.com/corebox-os/corebox/pkg/internal/app/finding"
 )
 
 // A Problem is something that the cluster's owner should act on. Node, Group and Topic identify it,

@@ -9,9 +9,9 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/runs"
+	"github.com/corebox-os/corebox/pkg/internal/app/finding"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/internal/app/runs"
 )
 
 func TestOneListWithNextCommands(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/group/records"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/records"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 )

@@ -7,7 +7,7 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
+	"github.com/corebox-os/corebox/pkg/internal/app/finding"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/labels"
 )
 

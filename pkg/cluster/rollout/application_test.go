@@ -6,8 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/stage"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/stage"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
 )
 
 // newSiteOf has deployed some services on nodes with an ability.

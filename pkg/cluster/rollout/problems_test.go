@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
 )
 
 func TestGroupsWithoutALiveNode(t *testing.T) {

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/labels"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 	"github.com/corebox-os/corebox/pkg/internal/firewall/rules"
 	"github.com/corebox-os/corebox/pkg/internal/privateport"
 )

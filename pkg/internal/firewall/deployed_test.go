@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/cluster/clustertest"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
 	"github.com/corebox-os/corebox/pkg/internal/firewall"
 	"github.com/corebox-os/corebox/pkg/internal/firewall/rules"
 	"github.com/corebox-os/corebox/pkg/internal/testing/projecttest"

@@ -13,8 +13,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/atomicfile"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/noded"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 	"github.com/corebox-os/corebox/pkg/node/change"
 )
 

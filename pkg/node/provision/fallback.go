@@ -13,7 +13,7 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/atomicfile"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
 	"github.com/corebox-os/corebox/pkg/node/change"
 	"github.com/corebox-os/corebox/pkg/node/etc"
 	"github.com/corebox-os/corebox/pkg/node/plan"

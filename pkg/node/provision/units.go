@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/lockfile"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 	"github.com/corebox-os/corebox/pkg/node/change"
 	"github.com/corebox-os/corebox/pkg/node/health"
 	"github.com/corebox-os/corebox/pkg/node/plan"

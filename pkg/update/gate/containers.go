@@ -11,8 +11,8 @@ import (
 
 	"github.com/moby/moby/api/types/container"
 
-	"github.com/corebox-os/corebox/pkg/internal/cluster/condition"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/internal/app/condition"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
 )
 
 // An engineState is what boxd reports.

@@ -9,10 +9,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/application/internal/engine"
-	"github.com/corebox-os/corebox/pkg/application/internal/observe"
-	"github.com/corebox-os/corebox/pkg/application/internal/spec"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/engine"
+	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/observe"
+	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/spec"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
 	"github.com/corebox-os/corebox/pkg/internal/testing/projecttest"
 )
 

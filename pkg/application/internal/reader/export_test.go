@@ -15,7 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/image/imagetest"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
 )
 
 func TestAnImageStaysOnABuilderThatServesItsBlobs(t *testing.T) {

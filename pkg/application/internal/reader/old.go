@@ -13,8 +13,8 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
 	"github.com/corebox-os/corebox/pkg/image"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/oldsite"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/internal/app/oldsite"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
 )
 
 // This file is for a project that moves in from another host. Its services keep the images that they run there.

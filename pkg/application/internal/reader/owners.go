@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
 	"github.com/corebox-os/corebox/pkg/internal/hostfile"
 )
 

@@ -25,7 +25,7 @@ import (
 	"github.com/sirupsen/logrus"
 	"go.yaml.in/yaml/v3"
 
-	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
 )
 
 const overrideHint = "an override file needs the main file before it, as in '-f compose.yaml -f production.yaml'"

@@ -20,7 +20,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/image"
 	"github.com/corebox-os/corebox/pkg/image/registry"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
 )
 
 // resolveTimeout bounds each request to a registry or to the engine.

@@ -12,7 +12,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/corebox-os/corebox/pkg/cluster/service"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
 )
 
 // A draft is one service on its way to a project.Service.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
 )
 
 // The keys of a service's x-corebox that say what the proxy does with a request.

@@ -11,8 +11,8 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/remote"
 
 	"github.com/corebox-os/corebox/pkg/image"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/cron"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/internal/app/cron"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
 )
 
 const autoUpdateKey = "auto-update"

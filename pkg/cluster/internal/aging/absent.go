@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/cluster/local"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
+	"github.com/corebox-os/corebox/pkg/internal/app/finding"
 	"github.com/corebox-os/corebox/pkg/mount"
 	"github.com/corebox-os/corebox/pkg/mountinfo"
 )

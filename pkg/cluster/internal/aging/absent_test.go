@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/cluster/local"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
+	"github.com/corebox-os/corebox/pkg/internal/app/finding"
 	"github.com/corebox-os/corebox/pkg/mountinfo"
 )
 

@@ -15,7 +15,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/disk/quota"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
+	"github.com/corebox-os/corebox/pkg/internal/app/finding"
 	"github.com/corebox-os/corebox/pkg/mountinfo"
 	"github.com/corebox-os/corebox/pkg/quote"
 )

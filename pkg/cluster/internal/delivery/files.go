@@ -13,8 +13,8 @@ import (
 	"syscall"
 
 	"github.com/corebox-os/corebox/pkg/atomicfile"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/node/workload"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/secret"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/workload"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/owner"
 )

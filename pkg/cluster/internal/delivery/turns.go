@@ -7,8 +7,8 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/node/workload"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/secret"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/workload"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 )
 

@@ -17,9 +17,9 @@ import (
 	"github.com/moby/moby/client"
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/internal/cluster/console"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/portforward"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/internal/app/console"
+	"github.com/corebox-os/corebox/pkg/internal/app/portforward"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
 	"github.com/corebox-os/corebox/pkg/thread"
 )
 

@@ -15,9 +15,9 @@ import (
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/client"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/engine"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/workload"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/servicelog"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/node/workload"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/boxconn"
+	"github.com/corebox-os/corebox/pkg/internal/app/servicelog"
 	"github.com/corebox-os/corebox/pkg/internal/privateport"
 )
 
@@ -33,10 +33,10 @@ type summary struct {
 }
 
 func (s Server) containers(ctx context.Context, values url.Values, out *response[summary]) error {
-	if !engine.InUse(s.Root) {
+	if !boxconn.InUse(s.Root) {
 		return nil
 	}
-	boxd, err := engine.Client(s.Root)
+	boxd, err := boxconn.Client(s.Root)
 	if err != nil {
 		return err
 	}
@@ -79,7 +79,7 @@ func (s Server) openContainerLog(ctx context.Context, q query) (logSource, error
 	case len(names) == 0:
 		return logSource{}, missing
 	}
-	boxd, err := engine.Client(s.Root)
+	boxd, err := boxconn.Client(s.Root)
 	if err != nil {
 		return logSource{}, err
 	}

@@ -3,7 +3,7 @@ package inspect
 import (
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
 	"github.com/corebox-os/corebox/pkg/internal/firewall"
 )
 

@@ -11,11 +11,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/engine"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/boxconn"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
 )
 
 // groupsPath + NAME/foresee takes a project.Outline, and NAME/repair brings up what does not run.
@@ -63,7 +63,7 @@ func (s Server) foresee(ctx context.Context, r *http.Request, out *response[proj
 	if err := json.NewDecoder(r.Body).Decode(&outline); err != nil {
 		return invalid("cannot read the services: %v", err)
 	}
-	outline.Group, outline.NoEngine = r.PathValue("name"), !engine.InUse(s.Root)
+	outline.Group, outline.NoEngine = r.PathValue("name"), !boxconn.InUse(s.Root)
 	problems, err := project.Foresee(ctx, string(s.Root), outline, os.Stderr)
 	if err == nil {
 		problems, err = s.withOpenedPorts(outline, problems)

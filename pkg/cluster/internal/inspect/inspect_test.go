@@ -23,7 +23,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/servicelog"
+	"github.com/corebox-os/corebox/pkg/internal/app/servicelog"
 	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 

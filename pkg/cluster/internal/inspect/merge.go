@@ -12,10 +12,10 @@ import (
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/client"
 
+	"github.com/corebox-os/corebox/pkg/cluster/internal/boxconn"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/engine"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/condition"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/httpprobe"
+	"github.com/corebox-os/corebox/pkg/internal/app/condition"
+	"github.com/corebox-os/corebox/pkg/internal/app/httpprobe"
 )
 
 // rescan is how soon a request that follows finds a new or restarted container.
@@ -34,10 +34,10 @@ type merger struct {
 }
 
 func (s Server) mergeLogs(ctx context.Context, q query, out *response[entry]) error {
-	if !engine.InUse(s.Root) {
+	if !boxconn.InUse(s.Root) {
 		return nil
 	}
-	boxd, err := engine.Client(s.Root)
+	boxd, err := boxconn.Client(s.Root)
 	if err != nil {
 		return err
 	}

@@ -6,9 +6,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/internal/cluster/httpprobe"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/servicelog"
+	"github.com/corebox-os/corebox/pkg/internal/app/httpprobe"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/internal/app/servicelog"
 )
 
 // This file adds the logs of the containers that deploys have removed to the logs of a project.

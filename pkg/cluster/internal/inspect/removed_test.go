@@ -10,8 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/cluster/local"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/servicelog"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/internal/app/servicelog"
 )
 
 func TestWhichLinesOfRemovedContainersAreShown(t *testing.T) {

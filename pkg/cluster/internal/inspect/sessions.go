@@ -15,13 +15,13 @@ import (
 	"github.com/moby/moby/client"
 	"github.com/sirupsen/logrus"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/engine"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/boxconn"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/condition"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/console"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/internal/app/condition"
+	"github.com/corebox-os/corebox/pkg/internal/app/console"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
 )
 
 // sessionsPath + GROUP/SERVICE/VERB upgrades the connection to package console's
@@ -95,7 +95,7 @@ func (s Server) serveSession(w http.ResponseWriter, r *http.Request, verb sessio
 	if !slices.ContainsFunc(a.Services, func(s project.Assigned) bool { return s.Name == one.service }) {
 		return http.StatusMisdirectedRequest, elsewhere
 	}
-	one.boxd, err = engine.Client(s.Root)
+	one.boxd, err = boxconn.Client(s.Root)
 	if err != nil {
 		return http.StatusBadGateway, err
 	}

@@ -7,8 +7,8 @@ import (
 	"path"
 
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/internal/app/transfer"
 )
 
 // transfer upgrades the connection to package transfer's protocol, and hands it to a process that links Compose.

@@ -13,8 +13,8 @@ import (
 	"time"
 	"unicode"
 
-	"github.com/corebox-os/corebox/pkg/internal/cluster/advice"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
+	"github.com/corebox-os/corebox/pkg/internal/app/advice"
+	"github.com/corebox-os/corebox/pkg/internal/app/finding"
 	"github.com/corebox-os/corebox/pkg/internal/redact"
 )
 

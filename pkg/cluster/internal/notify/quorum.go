@@ -15,8 +15,8 @@ import (
 	"github.com/corebox-os/corebox/pkg/atomicfile"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
+	"github.com/corebox-os/corebox/pkg/internal/app/finding"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
 )
 
 // A quorumAlarm reports the one problem that cannot go through the store: that its replica cannot read from a quorum.

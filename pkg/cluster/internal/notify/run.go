@@ -14,7 +14,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/mirror"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
+	"github.com/corebox-os/corebox/pkg/internal/app/finding"
 )
 
 // The topics of the sender's own warnings.

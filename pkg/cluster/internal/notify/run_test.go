@@ -19,7 +19,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/storetest"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
+	"github.com/corebox-os/corebox/pkg/internal/app/finding"
 )
 
 // A fixture is a real store with the replicas a and b, and a receiver.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/internal/cluster/finding"
+	"github.com/corebox-os/corebox/pkg/internal/app/finding"
 )
 
 // Patience is how long a peer may be silent, besides the time in which its lease would end. Each side sends something every

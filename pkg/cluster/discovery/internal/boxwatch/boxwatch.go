@@ -17,10 +17,10 @@ import (
 	"github.com/sirupsen/logrus"
 
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/probe"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/engine"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/boxconn"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/service"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/condition"
+	"github.com/corebox-os/corebox/pkg/internal/app/condition"
 	"github.com/corebox-os/corebox/pkg/internal/privateport"
 )
 
@@ -47,7 +47,7 @@ type known struct {
 
 // New returns a watcher of the node's engine. It does not connect yet.
 func New(root local.Root) (*Watcher, error) {
-	c, err := engine.Client(root)
+	c, err := boxconn.Client(root)
 	return &Watcher{client: c, reloads: make(chan chan struct{}), containers: map[string]known{}}, err
 }
 

@@ -18,8 +18,8 @@ import (
 	"github.com/corebox-os/corebox/pkg/box/runtime"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/fence"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/storetest"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/lockfile"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 	"github.com/corebox-os/corebox/pkg/internal/testing/kvtest"
 )
 

@@ -19,9 +19,9 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
 	"github.com/corebox-os/corebox/pkg/internal/cadence"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/lockfile"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
 const (

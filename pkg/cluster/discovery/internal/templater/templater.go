@@ -20,8 +20,8 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/atomicfile"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/probe"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/nodedconf"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/render"
 	"github.com/corebox-os/corebox/pkg/owner"
 )

@@ -1,0 +1,378 @@
+package data
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"os"
+	"path"
+	"reflect"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/application/internal/backup/treecopy"
+	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/observe"
+	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/internal/app/runs"
+	"github.com/corebox-os/corebox/pkg/internal/app/transfer"
+)
+
+// A backup is that of one service. Its steps end at its first failure, which does not hold up the other services.
+type backup struct {
+	*repository
+	task      *task
+	limit     limit
+	grace     time.Duration // of its service's stop
+	earlier   []transfer.Snapshot
+	isSuspect bool // the last backup or restore has found damage
+	isAlone   bool // no other service shares its disk and its pause, so what does not fit them is left out
+	capture
+
+	// The next two outlast an attempt.
+	uncopied error // see uncopiedServer
+	taken    takenDump
+
+	snapshot  transfer.Snapshot
+	saved     runs.Saved
+	proof     string
+	needsDump bool // its trial has passed only with its dump
+	failure   error
+}
+
+func newID() string { return strings.ToLower(rand.Text()[:8]) }
+
+// step does some work within the backup's limit, unless the backup has failed.
+func (b *backup) step(ctx context.Context, work func(context.Context) error) {
+	if b.failure != nil {
+		return
+	}
+	if b.limit.cause != nil {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeoutCause(ctx, b.limit.left, b.limit.cause)
+		defer cancel()
+		defer func(began time.Time) { b.limit.left -= time.Since(began) }(time.Now())
+	}
+	b.failure = orCause(ctx, work(ctx))
+}
+
+func failAll(all []*backup, err error) {
+	for _, b := range all {
+		b.failure = cmp.Or(b.failure, err)
+	}
+}
+
+// note adds the backup's results to the record of its runs.
+func (b *backup) note(r *runs.Record) {
+	if !b.saved.Snapshot.IsZero() {
+		if !r.IsIn(b.Repository, b.names) { // that trial was of a snapshot in another repository
+			r.Proved, r.Proof = time.Time{}, ""
+		}
+		r.Saved = b.saved
+	}
+	if b.proof != "" {
+		r.Proved, r.Proof = time.Now(), b.proof
+	}
+}
+
+// backUp saves some services, proves their snapshots, and forgets those that they no longer keep.
+func (o *operation) backUp(ctx context.Context, all []*backup, request transfer.Backup) {
+	ctx, stop := o.untilRestore(ctx)
+	defer stop()
+	began, run := time.Now(), &backupRun{request: request, opened: map[string][]transfer.Snapshot{}, checked: map[string]error{}}
+	defer run.leaveQueue()
+	for _, b := range all { // BEFORE a service is stopped for nothing
+		b.step(ctx, func(ctx context.Context) error { return b.prepare(ctx, o, run) })
+	}
+	o.saveTogether(ctx, all, request)
+	again := func(b *backup) {
+		b.failure = nil
+		b.step(ctx, func(ctx context.Context) error { return b.prepare(ctx, o, run) })
+		o.saveTogether(ctx, []*backup{b}, request)
+	}
+	for _, b := range all {
+		if errors.Is(b.failure, errRedeployed) || isTooLarge(b.failure) && len(all) > 1 {
+			again(b)
+		}
+		if uncopied, isOfServer := errors.AsType[uncopiedServer](b.failure); isOfServer {
+			b.uncopied = uncopied.error
+			again(b)
+		}
+	}
+	for _, b := range all {
+		b.step(ctx, b.checkInodes)
+		b.step(ctx, func(ctx context.Context) error { return b.check(ctx, run) })
+		b.step(ctx, func(ctx context.Context) error { return b.prove(ctx, request.AcceptsSize) })
+		b.step(ctx, b.forget)
+		b.failure = cmp.Or(b.failure, b.harm)
+	}
+	for _, b := range all {
+		b.saved.Took = time.Since(began)
+		if b.failure != nil && b.repository != nil {
+			b.failure = redacted{b.failure, redactOf(o.local, []project.Service{b.service}, b.failure.Error())}
+		}
+	}
+}
+
+// A redacted error has none of the credentials that only its backup knows.
+type redacted struct {
+	cause error
+	text  string
+}
+
+func (r redacted) Error() string { return r.text }
+func (r redacted) Unwrap() error { return r.cause }
+
+// A backupRun has what the backups of one request share, because some have the same repository.
+type backupRun struct {
+	request transfer.Backup
+	opened  map[string][]transfer.Snapshot // by repository
+	checked map[string]error               // likewise
+	leave   func()                         // set while the node has its turn at the group's repository
+}
+
+func (r *backupRun) leaveQueue() {
+	if r.leave != nil {
+		r.leave()
+	}
+}
+
+// restoreLock is locked while a restore waits for project.DataLock.
+const restoreLock = "restore.lock"
+
+// untilRestore returns a context that ends when a restore is waiting.
+func (o *operation) untilRestore(ctx context.Context) (_ context.Context, stop func()) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	var watcher sync.WaitGroup
+	watcher.Go(func() {
+		for host := o.host(o.local); ctx.Err() == nil; host.Sleep(ctx, time.Second) {
+			brief, end := context.WithTimeout(ctx, time.Second)
+			unlock, err := host.Lock(brief, restoreLock)
+			end()
+			if err == nil {
+				unlock()
+			}
+			if errors.Is(err, context.DeadlineExceeded) {
+				cancel(fmt.Errorf("%w for a restore", errStopped))
+			}
+		}
+	})
+	return ctx, func() {
+		cancel(nil)
+		watcher.Wait()
+	}
+}
+
+func (b *backup) prepare(ctx context.Context, o *operation, run *backupRun) (err error) {
+	request := run.request
+	before := b.assignment
+	b.capture, b.saved = capture{}, runs.Saved{}
+	b.assignment, err = o.awaitCalm(ctx)
+	if err != nil {
+		return err
+	}
+	if !reflect.DeepEqual(b.assignment, before) { // the dump of an earlier attempt is of another revision
+		b.taken = takenDump{}
+	}
+	b.repository, err = o.ownRepository(ctx, b.task, request)
+	if err != nil {
+		return err
+	}
+	if err := request.CheckSettings(b.service.Name, *b.Backup); err != nil {
+		return err
+	}
+	if b.IsInherited && run.leave == nil {
+		run.leave, err = b.task.awaitOtherNodes(ctx, o.notef)
+		if err != nil {
+			return err
+		}
+	}
+	if request.By == transfer.BySchedule {
+		b.onStall = func(cause string) { b.task.recordStall(ctx, redactOf(b.local, []project.Service{b.service}, cause)) }
+	}
+	b.task.hasBegun = true
+	if b.limit.cause == nil {
+		b.limit = limitOf(b.service.Start().Tasks(), time.Now())
+	}
+	last, err := b.task.Read(ctx, b.task.store)
+	if err != nil {
+		return err
+	}
+	b.isSuspect = strings.Contains(last.Failure, errDamaged.Error())
+	_, isNew := request.Settings[b.service.Name]
+	earlier, isOpen := run.opened[b.Repository]
+	if !isOpen {
+		earlier, err = b.open(ctx, isNew || request.By == transfer.ByOperator || !b.wasUsed(last) && !b.wasUsedByOthers(ctx))
+	}
+	if err == nil {
+		run.opened[b.Repository] = earlier
+	}
+	b.earlier = earlier
+	if b.IsInDirectory() && b.wasUsed(last) && last.Node != b.task.node && transfer.Lacks(b.earlier, last.Snapshot) {
+		b.saved.Warning = fmt.Sprintf("its repository is a directory, and the snapshots up to %s have stayed on %s", runs.Format(last.Snapshot), last.Node)
+	}
+	return err
+}
+
+// wasUsedByOthers keeps a new service from creating anew the repository that it shares, which would hide its loss. In doubt it was.
+func (b *backup) wasUsedByOthers(ctx context.Context) bool {
+	return b.IsInherited && slices.ContainsFunc(b.assignment.Services, func(other project.Assigned) bool {
+		last, err := b.task.of(other.Name).Read(ctx, b.task.store)
+		return err != nil || last.Repository == runs.DataID("", b.Repository)
+	})
+}
+
+// saveTogether takes the dumps BEFORE the files, so that each file which a row of a database names is there.
+func (o *operation) saveTogether(ctx context.Context, all []*backup, request transfer.Backup) {
+	copies := &copySet{}
+	defer copies.remove()
+	for _, b := range all {
+		b.isAlone = len(all) == 1
+		b.step(ctx, func(ctx context.Context) error { return b.gather(ctx, request) })
+	}
+	for _, b := range all {
+		b.step(ctx, b.dump)
+	}
+	for _, b := range all {
+		b.step(ctx, func(ctx context.Context) error { return b.gatherFiles(ctx, copies) })
+	}
+	o.finishCopies(ctx, state.Without(all, func(b *backup) bool { return b.failure != nil || !b.stops }))
+	o.finishUnderPause(ctx, state.Without(all, func(b *backup) bool { return b.failure != nil || b.stops || len(b.copies) == 0 }))
+	for _, b := range all {
+		b.step(ctx, b.takeCopies)
+		b.step(ctx, b.describeServer)
+	}
+	for i, b := range all {
+		copies.removeUnused(all[i:])
+		b.step(ctx, func(ctx context.Context) error { return b.upload(ctx, request) })
+		_ = os.RemoveAll(b.dir) // for the space; the end of the operation reports it
+	}
+}
+
+// chooseSeries returns the tag of the snapshot's series, and sets the warning that goes with it.
+func (b *backup) chooseSeries(request transfer.Backup) string {
+	if b.lack != nil {
+		b.saved.Warning = b.lack.Error()
+		return transfer.StateTag + transfer.Partial
+	}
+	if warning := b.checkShrinkage(); warning != "" && !request.AcceptsSize {
+		b.saved.Warning = warning
+		return transfer.StateTag + transfer.Shrunk
+	}
+	if b.taken.failure != nil {
+		const format = "its files are saved, but its dump has failed, so they may have damaged pages, and the snapshots with dumps all stay: %v; the client's messages are in the output of 'appctl backup -p %s %s'"
+		b.saved.Warning = redactOf(b.local, []project.Service{b.service}, fmt.Sprintf(format, b.taken.failure, b.local.Group, b.service.Name))
+		return transfer.StateTag + transfer.Undumped
+	}
+	return transfer.ByTag + request.By
+}
+
+// tags returns those of the new snapshot.
+func (b *backup) tags(series, run string) []string {
+	bytes := b.bytes
+	if b.taken.id != "" { // release 0.7.0 compares this with its own dump and the files beside that
+		bytes = b.content + b.taken.bytes
+	}
+	tags := []string{
+		b.service.Name, transfer.ClusterTag + b.owner.Cluster, series, fmt.Sprint(transfer.RevisionTag, b.revision), fmt.Sprint(transfer.BytesTag, bytes),
+		fmt.Sprint(transfer.ContentTag, b.content), transfer.RunTag + run, transfer.PointTag + b.point, transfer.RecipeTag + b.recipe(),
+	}
+	if b.taken.id != "" {
+		tags = append(tags, transfer.DumpTag+b.taken.id, fmt.Sprint(transfer.DumpedTag, b.taken.bytes))
+	}
+	if b.hasServerFiles() {
+		tags = append(tags, transfer.ServerTag+b.description.Engine, fmt.Sprint(transfer.StoredTag, b.stored))
+	}
+	if b.IsInherited && b.stops {
+		tags = append(tags, transfer.CopyTag+transfer.Stopped)
+	}
+	if b.tables() >= 0 {
+		tags = append(tags, fmt.Sprint(transfer.TablesTag, b.tables()))
+	}
+	if b.isEmpty() {
+		tags = append(tags, transfer.TrialTag+transfer.Empty)
+	}
+	return tags
+}
+
+func (b *backup) upload(ctx context.Context, request transfer.Backup) error {
+	series := b.chooseSeries(request)
+	args := []string{"backup", "--host", b.local.Group, "--tag", strings.Join(b.tags(series, request.Run), ",")}
+	for _, m := range b.mounts {
+		args = append(args, m.Target)
+		if treecopy.IsMountPoint(m.Source) {
+			args = append(args, "--exclude", path.Join(m.Target, treecopy.LostAndFound))
+		}
+	}
+	err := whileSpaceLasts(ctx, b.disks(), func(ctx context.Context) error { return b.restic(ctx, run{args: args, mounts: b.mounts}) })
+	switch {
+	case errors.Is(err, errIncomplete):
+		marking, cancel := context.WithTimeout(context.WithoutCancel(ctx), 30*time.Second)
+		defer cancel()
+		unmarked := b.retag(marking, "--remove", series, "--add", transfer.StateTag+transfer.Incomplete)
+		return errors.Join(err, unmarked)
+	case errors.Is(err, errNoSpace) && b.IsInDirectory():
+		unpruned := b.do(ctx, "prune", "--max-repack-size", "0") // what it has written so far
+		return errors.Join(err, unpruned)
+	case err != nil:
+		return err
+	}
+	return b.findSnapshot(ctx)
+}
+
+// disks returns the directories of the node that restic writes to.
+func (r *repository) disks() []string {
+	if r.IsInDirectory() {
+		return []string{r.local.Path(), observe.RealPath(r.Repository)}
+	}
+	return []string{r.local.Path()}
+}
+
+// retag gives the new snapshot another ID.
+func (b *backup) retag(ctx context.Context, options ...string) error {
+	if err := b.do(ctx, append([]string{"tag", "--tag", b.service.Name + "," + transfer.PointTag + b.point}, options...)...); err != nil {
+		return err
+	}
+	if err := b.findSnapshot(ctx); err != nil {
+		return err
+	}
+	if b.snapshot.Original == "" { // restic exits with 0 all the same
+		return errors.New("restic could not tag the snapshot")
+	}
+	return nil
+}
+
+func (b *backup) findSnapshot(ctx context.Context) error {
+	found, err := decode[[]transfer.Snapshot](ctx, b.repository, run{args: []string{"snapshots", "--tag", b.service.Name + "," + transfer.PointTag + b.point}})
+	found = transfer.WithoutOriginals(found)
+	if err != nil || len(found) == 0 {
+		return cmp.Or(err, errors.New("the repository does not have the new snapshot"))
+	}
+	b.snapshot = found[len(found)-1]
+	return nil
+}
+
+// check is needed because restic uploads nothing that the repository's index has, even if its file is gone.
+func (b *backup) check(ctx context.Context, run *backupRun) error {
+	err, isChecked := run.checked[b.Repository]
+	if !isChecked {
+		err = whileSpaceLasts(ctx, b.disks(), func(ctx context.Context) error { return b.do(ctx, "check", "--no-lock") })
+	}
+	if errors.Is(err, errNoSpace) { // for its cache
+		err = b.do(ctx, "check", "--no-lock", "--no-cache")
+	}
+	if ctx.Err() == nil {
+		run.checked[b.Repository] = err
+	}
+	if err != nil {
+		err = b.reject(ctx, err)
+		return fmt.Errorf("the repository fails its check; if it is damaged, run 'restic repair index' on it and back up again, and only if that fails too, 'restic repair snapshots --forget': %w", err)
+	}
+	b.saved.Node, b.saved.Snapshot, b.saved.Point = b.task.node, b.snapshot.Time, b.point
+	b.saved.SetData(b.Repository, state.Without(b.names, func(name string) bool { return slices.Contains(b.saved.LeftOut, name) }))
+	return nil
+}

@@ -1,0 +1,189 @@
+package data
+
+import (
+	"archive/tar"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net/url"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/spec"
+	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/internal/app/runs"
+	"github.com/corebox-os/corebox/pkg/internal/app/tarcopy"
+	"github.com/corebox-os/corebox/pkg/internal/app/transfer"
+)
+
+// This file streams files out of a snapshot, for `appctl cp`. It takes no lock, and writes nothing but restic's cache.
+
+// A savedDirectory is the output of `restic cat tree`.
+type savedDirectory struct{ Nodes []savedFile }
+
+type savedFile struct {
+	Name       string // with the escapes of a Go string
+	Type       string
+	Mode       fs.FileMode
+	Mtime      time.Time
+	UID, GID   int
+	Size       int64
+	LinkTarget string
+}
+
+func (c *copying) downloadSaved(ctx context.Context, t *task, out io.Writer) error {
+	asking, cancel := context.WithTimeout(ctx, startPatience)
+	defer cancel()
+	r, err := c.ownRepository(asking, t, transfer.Backup{})
+	if r == nil {
+		return err
+	}
+	if err == nil {
+		err = tarcopy.Write(out, tarcopy.RootOf(c.Path), func(visit tarcopy.Visitor) error { return c.visitSnapshot(ctx, r, visit) })
+	}
+	if err != nil {
+		return errors.New(redactOf(c.local, []project.Service{r.service}, err.Error()))
+	}
+	return nil
+}
+
+func (c *copying) visitSnapshot(ctx context.Context, r *repository, visit tarcopy.Visitor) error {
+	s, err := c.chooseSnapshot(ctx, r)
+	if err != nil {
+		return err
+	}
+	c.notef("reading the snapshot %.8s of %s", s.ID, runs.Format(s.Time))
+	if s.Tag(transfer.StateTag) == transfer.Partial {
+		c.notef("warning: that snapshot lacks a volume or a directory")
+	}
+	if err := r.checkWhole(ctx, s, c.Snapshot != latest); err != nil {
+		return err
+	}
+	if !c.Dump {
+		return c.visitMounts(ctx, r, s, visit)
+	}
+	if !s.HasDump() {
+		return fmt.Errorf("the snapshot has no dump, but the files in %s", strings.Join(targetsIn(s), ", "))
+	}
+	if s.Tag(transfer.DumpTag) != "" {
+		s, err = r.dumpOf(ctx, s)
+		if err != nil {
+			return err
+		}
+	}
+	return r.visitSaved(ctx, s, transfer.DumpPath, func(h *tar.Header, content io.Reader) error {
+		h.Mode = 0o600
+		return visit(h, content)
+	})
+}
+
+const latest = "latest"
+
+// chooseSnapshot takes only the service's own, because other groups may share its repository.
+func (c *copying) chooseSnapshot(ctx context.Context, r *repository) (transfer.Snapshot, error) {
+	all, err := r.snapshots(ctx)
+	if err != nil {
+		return transfer.Snapshot{}, err
+	}
+	own := r.owner.Complete(all)
+	if c.Snapshot == latest && c.Dump && slices.ContainsFunc(own, transfer.Snapshot.HasDump) { // not each backup takes one
+		own = state.Without(own, func(s transfer.Snapshot) bool { return !s.HasDump() })
+	}
+	if c.Snapshot == latest && len(own) > 0 {
+		return r.owner.Latest(own), nil
+	}
+	if !slices.ContainsFunc(own, func(s transfer.Snapshot) bool { return s.HasID(c.Snapshot) }) {
+		const format = "service %s has no complete snapshot %q; 'appctl snapshots -p %s %[1]s' lists them"
+		return transfer.Snapshot{}, fmt.Errorf(format, c.Service, c.Snapshot, c.Group)
+	}
+	return r.owner.Choose(own, c.Snapshot)
+}
+
+// targetsIn returns where the service had the mounts that a snapshot has, outer ones first. It is the reverse of stagedName.
+func targetsIn(s transfer.Snapshot) (targets []string) {
+	for _, name := range s.Paths {
+		name, isMount := strings.CutPrefix(name, transfer.FilesPath)
+		target, err := url.PathUnescape(strings.ReplaceAll(name, "-", "/"))
+		if isMount && err == nil {
+			targets = append(targets, "/"+target)
+		}
+	}
+	slices.Sort(targets)
+	return targets
+}
+
+// visitMounts puts the mounts together as the service saw them: the one that has the path, and those below the path.
+func (c *copying) visitMounts(ctx context.Context, r *repository, s transfer.Snapshot, visit tarcopy.Visitor) error {
+	wanted, targets := path.Clean(c.Path), targetsIn(s)
+	over := innermost(targets, wanted)
+	inner := state.Without(targets, func(target string) bool { return target == over || !spec.IsBelow(wanted, target) })
+	if s.HasDump() && s.Tag(transfer.ServerTag) == "" {
+		c.notef("the snapshot has the database as a dump, and not as files; --dump copies that")
+	}
+	if over == "" && len(inner) == 0 {
+		const format = "%s is in none of the snapshot's volumes, %q; give the whole path or, for a shared volume, try the other service"
+		return fmt.Errorf(format, wanted, targets)
+	}
+	if over != "" {
+		rest, _ := spec.Below(over, wanted)
+		err := r.visitSaved(ctx, s, path.Join(transfer.FilesPath+stagedName(over), rest), visit)
+		if errors.Is(err, errNotSaved) {
+			return fmt.Errorf("the snapshot has no %s", wanted)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	for _, target := range inner {
+		rest, _ := spec.Below(wanted, target)
+		if err := r.visitSaved(ctx, s, transfer.FilesPath+stagedName(target), tarcopy.Below(rest, visit)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+var errNotSaved = errors.New("the snapshot lacks a file")
+
+// visitSaved visits a path of a snapshot. `restic dump` gives only the content of a file or a directory, so its parent has the rest.
+func (r *repository) visitSaved(ctx context.Context, s transfer.Snapshot, name string, visit tarcopy.Visitor) error {
+	parent, err := decode[savedDirectory](ctx, r, run{args: []string{"cat", "tree", s.ID + ":" + path.Dir(name)}})
+	if err != nil && strings.HasSuffix(err.Error(), ": not found") {
+		return errNotSaved
+	}
+	if err != nil {
+		return err
+	}
+	at := slices.IndexFunc(parent.Nodes, func(f savedFile) bool { return `"`+f.Name+`"` == strconv.Quote(path.Base(name)) })
+	if at < 0 {
+		return errNotSaved
+	}
+	f := parent.Nodes[at]
+	h := &tar.Header{Name: ".", Mode: int64(f.Mode.Perm()), ModTime: f.Mtime, Uid: f.UID, Gid: f.GID}
+	dump := func(snapshot, file string) func(io.Writer) error {
+		return func(to io.Writer) error {
+			return r.restic(ctx, run{args: []string{"dump", "--quiet", "--no-lock", snapshot, file}, stdout: to})
+		}
+	}
+	switch f.Type {
+	case "file":
+		h.Typeflag, h.Size = tar.TypeReg, f.Size
+		return tarcopy.Pipe(dump(s.ID, name), func(content io.Reader) error { return visit(h, content) })
+	case "symlink":
+		h.Typeflag, h.Linkname = tar.TypeSymlink, f.LinkTarget
+		return visit(h, strings.NewReader(""))
+	case "dir":
+		h.Typeflag = tar.TypeDir
+		if err := visit(h, strings.NewReader("")); err != nil {
+			return err
+		}
+		return tarcopy.Pipe(dump(s.ID+":"+name, "/"), func(members io.Reader) error { return tarcopy.Each(members, tarcopy.Content, visit) })
+	}
+	return fmt.Errorf("%s is no regular file, directory or link", path.Base(name))
+}

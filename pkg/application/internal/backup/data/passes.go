@@ -1,0 +1,209 @@
+package data
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/application/internal/backup/database"
+	"github.com/corebox-os/corebox/pkg/application/internal/backup/pause"
+	"github.com/corebox-os/corebox/pkg/application/internal/backup/treecopy"
+	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/decide"
+	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/observe"
+	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/spec"
+)
+
+// This file copies data in passes while its services run, and ends with one for which they are paused.
+
+const (
+	// shortPass is one that a pause can well afford.
+	shortPass = 500 * time.Millisecond
+	// maxPasses is how many may come between the first and the last.
+	maxPasses = 3
+)
+
+// A stagedCopy is that of one volume or directory.
+type stagedCopy struct {
+	location
+	localCopy
+	skips      func(name string, isDir bool) bool // what a dump stands for
+	stops      bool                               // see capture
+	servers    []*database.Server                 // that take part in it
+	base       *baseBackup                        // while one of them has such a backup under way
+	observer   observe.Observer
+	lastPass   time.Duration
+	isFinished bool
+	err        error // after which it is of no use
+}
+
+// A copySet has the copies for some backups. Services that write to the same data share one.
+type copySet struct{ all []*stagedCopy }
+
+// of returns a copy that has had its first pass, or has failed.
+func (s *copySet) of(ctx context.Context, b *backup, l location) *stagedCopy {
+	c := &stagedCopy{location: l, skips: b.skipsIn(l), stops: b.stops, servers: b.serversIn(l), observer: b.host(b.local).Observer}
+	for _, other := range s.all {
+		if c.isPlain() && other.isPlain() && other.place.Path == l.place.Path && other.stops == c.stops {
+			return other
+		}
+	}
+	s.all = append(s.all, c)
+	bytes := treecopy.UsageWithout(l.place.Path, c.skips)
+	dir, err := b.scratch(bytes, []location{l})
+	if err == nil {
+		c.localCopy = localCopy{treecopy.NewSource(l.place.Path), filepath.Join(dir, "copy")}
+		c.LeaveOut(c.skips)
+		err = requireSpace(map[string]int64{dir: bytes})
+	}
+	c.err = err
+	c.firstPass(ctx)
+	if c.err != nil {
+		c.remove()
+	}
+	return c
+}
+
+// isPlain reports whether the copy has all the files, and no server takes part in it.
+func (c *stagedCopy) isPlain() bool { return c.skips == nil && len(c.servers) == 0 }
+
+func (c *stagedCopy) advance(ctx context.Context, isLast bool) {
+	if c.err != nil || c.isFinished {
+		return
+	}
+	began := time.Now()
+	c.err = whileSpaceLasts(ctx, []string{filepath.Dir(c.to)}, func(ctx context.Context) error { return c.pass(ctx, isLast, treecopy.Apply) })
+	if c.err == nil && isLast {
+		c.err = c.foldJournals(ctx)
+	}
+	if ctx.Err() != nil { // a pause may have ended before it did
+		c.err = context.Cause(ctx)
+	}
+	c.lastPass, c.isFinished = time.Since(began), isLast
+}
+
+func finishAll(ctx context.Context, copies []*stagedCopy) {
+	for _, c := range copies {
+		c.advance(ctx, true)
+	}
+}
+
+func (c *stagedCopy) remove() {
+	c.closeBase()
+	if c.to != "" {
+		_ = os.RemoveAll(filepath.Dir(c.to)) // for the space; the end of the operation reports it
+	}
+}
+
+func (s *copySet) remove() { s.removeUnused(nil) }
+
+// removeUnused takes the backups that are still to be uploaded.
+func (s *copySet) removeUnused(rest []*backup) {
+	for _, c := range s.all {
+		if c.err != nil || !slices.ContainsFunc(rest, func(b *backup) bool { return b.failure == nil && slices.Contains(b.copies, c) }) {
+			c.remove()
+		}
+	}
+}
+
+// catchUp repeats the passes for as long as they get much shorter.
+func catchUp(ctx context.Context, copies []*stagedCopy) {
+	total := func() (sum time.Duration) {
+		for _, c := range copies {
+			sum += c.lastPass
+		}
+		return sum
+	}
+	for range maxPasses {
+		before := total()
+		if before < shortPass {
+			return
+		}
+		for _, c := range copies {
+			c.advance(ctx, false)
+		}
+		if total() > before*3/4 {
+			return
+		}
+	}
+}
+
+// finishUnderPause pauses the writers of all the data at once. The quickest copies come first, so that one which the
+// pause is too short for costs no other.
+func (o *operation) finishUnderPause(ctx context.Context, all []*backup) {
+	var copies []*stagedCopy
+	point := newID()
+	for _, b := range all {
+		if !b.isOnlyDump && len(b.savers()) == 0 { // whose data is of an earlier moment
+			b.point = point
+		}
+		for _, c := range b.copies {
+			if c.err == nil && !slices.Contains(copies, c) {
+				copies = append(copies, c)
+			}
+		}
+	}
+	catchUp(ctx, copies)
+	for _, c := range copies {
+		if c.lastPass > 3*pause.Limit { // it has no chance
+			c.err = cmp.Or(c.err, pause.ErrTooLong)
+		}
+	}
+	copies = slices.DeleteFunc(copies, func(c *stagedCopy) bool { return c.err != nil })
+	slices.SortFunc(copies, func(a, b *stagedCopy) int { return cmp.Compare(a.lastPass, b.lastPass) })
+	if len(copies) > 0 {
+		failAll(all, o.inTurn(ctx, func() error { return o.pauseFor(ctx, all, copies) }))
+	}
+	for _, c := range copies {
+		c.completeBase()
+	}
+}
+
+// pauseFor has project.TurnLock. It also pauses a job, and a container of another project that writes to the data.
+func (o *operation) pauseFor(ctx context.Context, all []*backup, copies []*stagedCopy) error {
+	if o.host(o.local).IsOnTrial() { // whose images may be migrating the data
+		return errOnTrial
+	}
+	for _, b := range all {
+		if err := b.checkAssignment(); err != nil {
+			return err
+		}
+	}
+	facts, err := o.look(ctx)
+	if err != nil {
+		return err
+	}
+	var places []spec.Place
+	for _, c := range copies {
+		places = append(places, c.place)
+	}
+	var ids, names []string
+	for _, c := range decide.Writers(slices.Concat(facts.Containers, facts.Others).Active(), places) {
+		name := c.Name
+		if c.Group == o.local.Group {
+			name = c.Service
+		}
+		ids, names = append(ids, c.ID), append(names, name)
+	}
+	hasBegun := false
+	var took time.Duration
+	err = underLocks(ctx, copies, func(ctx context.Context) (err error) {
+		took, err = pause.During(ctx, o.Docker.Client(), ids, func(ctx context.Context) error {
+			hasBegun = true
+			finishAll(ctx, copies)
+			return nil
+		})
+		return err
+	})
+	if len(ids) > 0 && hasBegun {
+		o.notef("paused %s for %v", strings.Join(slices.Compact(slices.Sorted(slices.Values(names))), " and "), max(took.Round(time.Millisecond), time.Millisecond))
+	}
+	if hasBegun && errors.Is(err, pause.ErrTooLong) { // each copy knows whether it was in time
+		return nil
+	}
+	return err
+}

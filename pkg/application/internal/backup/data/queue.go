@@ -1,0 +1,75 @@
+package data
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/engine"
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+)
+
+// The cluster's backups are all due at once. This file has them take turns.
+
+const (
+	// groupPatience is how long a scheduled backup waits for those of the node's other groups, one of which may hang.
+	groupPatience = 2 * time.Hour
+	// queueTTL is how many seconds a node that has died keeps its place in the queue of a repository.
+	queueTTL = 30
+)
+
+// awaitOtherGroups spares the memory and the disk of a small node. The caller calls the result in the end.
+func (t *task) awaitOtherGroups(ctx context.Context) (done func()) {
+	ctx, cancel := context.WithTimeout(ctx, groupPatience)
+	defer cancel()
+	unlock, err := engine.LockFile(ctx, filepath.Join(t.Root, project.RunDir, "backups", "lock"))
+	if err != nil { // then it runs beside them
+		return func() {}
+	}
+	return unlock
+}
+
+// awaitOtherNodes returns when no other node backs up to the group's repository. restic's own locks do not cover the
+// creation of a repository, nor a check that another node's prune would fail. The caller calls leave in the end.
+func (t *task) awaitOtherNodes(ctx context.Context, notef func(string, ...any)) (leave func(), err error) {
+	const patience = 15 * time.Second // for each request
+	brief, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	lease, err := t.store.Grant(brief, queueTTL)
+	if err != nil {
+		return nil, fmt.Errorf("cannot queue for the repository: %w", err)
+	}
+	alive, stop := context.WithCancel(context.WithoutCancel(ctx))
+	leave = func() {
+		stop()
+		brief, cancel := context.WithTimeout(context.WithoutCancel(ctx), patience)
+		defer cancel()
+		_, _ = t.store.Revoke(brief, lease.ID) // or it expires
+	}
+	queue := layout.Locks + "backups:" + t.Group + "/"
+	key := queue + t.node + "/backup" // a later operation of this node takes the place over
+	renewals, err := t.store.KeepAlive(alive, lease.ID)
+	if err == nil {
+		go func() { // it ends with alive
+			for range renewals {
+			}
+		}()
+		_, err = t.store.Put(brief, key, "{}", clientv3.WithLease(lease.ID))
+	}
+	waiting := time.AfterFunc(3*time.Second, func() { notef("waiting for the backups of %s on another node", t.Group) })
+	defer waiting.Stop()
+	for err == nil {
+		var first *clientv3.GetResponse
+		first, err = t.store.Get(ctx, queue, clientv3.WithFirstCreate()...)
+		if err == nil && (len(first.Kvs) == 0 || string(first.Kvs[0].Key) == key) {
+			return leave, nil
+		}
+		t.host(t.local).Sleep(ctx, time.Second)
+	}
+	leave()
+	return nil, fmt.Errorf("cannot queue for the repository: %w", err)
+}

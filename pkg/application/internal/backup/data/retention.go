@@ -1,0 +1,98 @@
+package data
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/internal/app/transfer"
+)
+
+// This file decides which snapshots stay. See docs/adr/0154-trials.md.
+
+// retention returns the options of `restic forget` for the series of a snapshot. Each series counts by itself, so that
+// neither a backup after an accident, nor one in another cluster, displaces a good one.
+func retention(o transfer.Owner, s transfer.Snapshot, keep map[string]int, within time.Duration) []string {
+	series := transfer.ByTag + s.Tag(transfer.ByTag)
+	if state := s.Tag(transfer.StateTag); state != "" {
+		series = transfer.StateTag + state
+	}
+	options := []string{"--group-by=host", "--host=" + o.Group, "--tag=" + o.Service + "," + transfer.ClusterTag + o.Cluster + "," + series}
+	for _, period := range slices.Sorted(maps.Keys(keep)) {
+		options = append(options, fmt.Sprintf("--keep-%s=%d", period, keep[period]))
+	}
+	if s.Tag(transfer.ByTag) != transfer.BySchedule {
+		return append(options, "--keep-within=7d")
+	}
+	if within > 0 {
+		options = append(options, fmt.Sprintf("--keep-within=%.0fh", within.Hours()))
+	}
+	return options
+}
+
+// An expiry is what `restic forget` would do.
+type expiry struct{ Remove []transfer.Snapshot }
+
+// expendable returns the IDs of the expired snapshots, and of those that failed a week before the last of all. It spares
+// the last that has passed a trial, the last such that was whole, and the last that was really restored.
+func expendable(expired []expiry, all []transfer.Snapshot) (ids []string) {
+	var passed, whole, restored string
+	for _, s := range all {
+		if s.HasPassed() {
+			passed = s.ID
+		}
+		if s.HasPassed() && s.Tag(transfer.StateTag) == "" {
+			whole = s.ID
+		}
+		if s.Trial() == transfer.Restored {
+			restored = s.ID
+		}
+		hasFailed := s.Trial() == transfer.Failed || s.Tag(transfer.StateTag) == transfer.Incomplete
+		if hasFailed && all[len(all)-1].Time.Sub(s.Time) > 7*24*time.Hour {
+			ids = append(ids, s.ID)
+		}
+	}
+	for _, e := range expired {
+		for _, s := range e.Remove {
+			if !slices.Contains([]string{passed, whole, restored}, s.ID) {
+				ids = append(ids, s.ID)
+			}
+		}
+	}
+	return ids
+}
+
+// unusedDumps returns the IDs of a service's dumps that belong to no snapshot, or to one that is about to be forgotten.
+func unusedDumps(o transfer.Owner, all []transfer.Snapshot, forgotten []string) (ids []string) {
+	used := map[string]bool{}
+	for _, s := range all {
+		if s.Tag(transfer.DumpOfTag) == "" && !slices.Contains(forgotten, s.ID) {
+			used[s.Tag(transfer.DumpTag)] = true
+		}
+	}
+	for _, s := range all {
+		isOwn := s.Tag(transfer.DumpOfTag) == o.Service && s.Group == o.Group && s.Tag(transfer.ClusterTag) == o.Cluster
+		if isOwn && !used[s.Tag(transfer.DumpTag)] {
+			ids = append(ids, s.ID)
+		}
+	}
+	return ids
+}
+
+func (b *backup) forget(ctx context.Context) error {
+	if len(b.Keep) == 0 || len(b.earlier) == 0 {
+		return nil
+	}
+	expired, err := decode[[]expiry](ctx, b.repository, run{args: append([]string{"forget", "--dry-run"}, retention(b.owner, b.snapshot, b.Keep, b.KeepWithin)...)})
+	ids := expendable(expired, append(b.owner.Made(b.earlier), b.snapshot))
+	ids = append(ids, unusedDumps(b.owner, b.earlier, ids)...)
+	if err == nil && len(ids) > 0 {
+		err = whileSpaceLasts(ctx, b.disks(), func(ctx context.Context) error { return b.do(ctx, append([]string{"forget", "--prune"}, ids...)...) })
+	}
+	if err != nil {
+		return fmt.Errorf("the snapshot is saved, but the old ones stay: %w", err)
+	}
+	return nil
+}

@@ -1,0 +1,210 @@
+package data
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/moby/moby/api/pkg/stdcopy"
+	"github.com/moby/moby/client"
+
+	"github.com/corebox-os/corebox/pkg/application/internal/backup/database"
+	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/observe"
+	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/spec"
+	"github.com/corebox-os/corebox/pkg/internal/app/transfer"
+)
+
+// This file loads the dump of a server that the node has recognised. The snapshot's other files come first. The server
+// then starts on them in a second instance, with an empty data directory, and loads the dump as that is downloaded.
+
+const (
+	// extrasSuffix makes the name of the directory that takeExtras returns.
+	extrasSuffix = ".extras"
+	// maxGaps is how many of the errors in a salvaged dump are listed.
+	maxGaps = 100
+)
+
+// loadSaved returns those of the setup's arrivals that have got data.
+func (r *serverRestore) loadSaved(ctx context.Context, w way) ([]arrival, error) {
+	dump, err := r.dumpOf(ctx, r.snapshot)
+	if err != nil {
+		return nil, err
+	}
+	extras, err := r.downloadBesideDump(ctx)
+	if err != nil {
+		return nil, err
+	}
+	l := database.Loading{Description: r.server.Description, Extras: extras, IsCopy: r.isForeign}
+	l.Dump = func(ctx context.Context, to io.Writer) error {
+		return r.restic(ctx, run{args: []string{"dump", "--no-lock", dump.ID, transfer.DumpPath}, stdout: to})
+	}
+	gaps := 0
+	if w == bySalvage {
+		l.OnGap = func(message string) {
+			gaps++
+			if gaps <= maxGaps {
+				r.notef("warning: service %s: not loaded: %.300s", r.service.Name, message)
+			}
+		}
+	}
+	r.notef("loading the dump into a new instance of %s, which has no network", r.service.Name)
+	loaded, now, err := r.loadServer(ctx, r.setup, l)
+	defer loaded.remove(ctx)
+	if gaps > maxGaps {
+		r.notef("warning: service %s: the load has printed %d further lines of errors", r.service.Name, gaps-maxGaps)
+	}
+	if err == nil {
+		err = r.compare(now)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return loaded.handOverServer(ctx, now)
+}
+
+// downloadBesideDump stages the files that the dump does not stand for, and returns the result of takeExtras.
+// It leaves the server's own files in the repository, where they may be what is damaged.
+func (r *serverRestore) downloadBesideDump(ctx context.Context) (extras string, err error) {
+	const mostEntries = 5000 // as arguments of restic. The load ignores the others
+	name := transfer.FilesPath + stagedName(r.server.Target)
+	dir, _ := spec.Below(r.server.Target, r.server.Dir)
+	var without []string
+	for _, entry := range r.server.Entries[:min(len(r.server.Entries), mostEntries)] {
+		without = append(without, path.Join(name, dir, entry))
+	}
+	fetch := func(to string) error { return r.download(ctx, r.snapshot, name, to, without...) }
+	for _, a := range r.setup.arrivals {
+		if a.Target == r.server.Target && !a.isEmpty {
+			err = fetch(a.staged)
+		} else {
+			err = r.downloadAll(ctx, r.snapshot, []arrival{a})
+		}
+		if err != nil {
+			return "", err
+		}
+	}
+	return r.takeExtras(r.server, r.setup.arrivals, fetch)
+}
+
+// dumpOf returns the snapshot that has the dump of another.
+func (r *repository) dumpOf(ctx context.Context, s transfer.Snapshot) (transfer.Snapshot, error) {
+	all, err := decode[[]transfer.Snapshot](ctx, r, run{args: []string{"snapshots", "--tag", transfer.DumpTag + s.Tag(transfer.DumpTag)}})
+	if err != nil {
+		return s, err
+	}
+	for _, dump := range transfer.WithoutOriginals(all) {
+		if dump.Tag(transfer.DumpOfTag) != "" {
+			return dump, r.checkWhole(ctx, dump, false)
+		}
+	}
+	return s, fmt.Errorf("the repository no longer has the dump of the snapshot %.8s; choose another with --snapshot", s.ID)
+}
+
+// takeExtras empties the server's data directory in the staged files, and returns a directory with what it had. If no
+// arrival has those files, fetch writes them to a name.
+func (r *repository) takeExtras(server savedServer, arrivals []arrival, fetch func(to string) error) (extras string, err error) {
+	at := slices.IndexFunc(arrivals, func(a arrival) bool { return a.Target == server.Target && !a.isEmpty })
+	top := ""
+	if at >= 0 {
+		top = arrivals[at].staged
+	} else {
+		top, err = r.stage(r.local.Path())
+		top = filepath.Join(top, "files")
+		if err == nil {
+			err = fetch(top)
+		}
+	}
+	if err != nil {
+		return "", err
+	}
+	rest, _ := spec.Below(server.Target, server.Dir)
+	dir := filepath.Join(observe.RealPath(filepath.Dir(top)), filepath.Base(top), rest)
+	if observe.RealPath(dir) != dir {
+		return "", fmt.Errorf("the data directory %s leads through a symbolic link", server.Dir)
+	}
+	extras = top + extrasSuffix
+	if err := os.Rename(dir, extras); err != nil {
+		return "", err
+	}
+	if err := makeLike(dir, extras); err != nil {
+		return "", err
+	}
+	if at < 0 && observe.HasContent(top, nil) {
+		return "", fmt.Errorf("there are other files than the database's in %s, and the service no longer has that mount", server.Target)
+	}
+	return extras, nil
+}
+
+// loadServer returns the stopped instance, and the server that it had. The caller removes the instance, also after an error.
+func (r *repository) loadServer(ctx context.Context, u setup, l database.Loading) (*instance, database.Description, error) {
+	u.hasData, u.isServer, u.skipsInit = true, true, !l.NeedsInitScripts
+	l.Notef = r.notef
+	if !u.isTrial && r.loadTimeout > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeoutCause(ctx, r.loadTimeout, fmt.Errorf("the load has not ended, and %w; --load-timeout gives it longer", timedOut(r.loadTimeout)))
+		defer cancel()
+	}
+	var now database.Description
+	i, err := r.startInstance(ctx, u)
+	if err == nil {
+		now, err = database.Load(ctx, r.Docker.Client(), i.container.ID, l)
+		err = i.explain(ctx, orCause(ctx, err))
+	}
+	if err != nil && i.withheld != "" && !errors.Is(err, errDamaged) && ctx.Err() == nil {
+		err = hindrance("its dump does not load without " + i.withheld)
+	}
+	if err == nil && !u.isTrial {
+		i.showNewPassword(ctx)
+	}
+	return i, now, err
+}
+
+// showNewPassword passes on the password that an image's entrypoint has invented for root. The instance's log is about to go.
+func (i *instance) showNewPassword(ctx context.Context) {
+	log, err := i.Docker.Client().ContainerLogs(ctx, i.container.ID, client.ContainerLogsOptions{ShowStdout: true, ShowStderr: true})
+	if err != nil {
+		i.notef("warning: cannot look for a new password in the log of %s: %v", i.service.Name, err)
+		return
+	}
+	defer func() { _ = log.Close() }() // it was only read
+	shown := &lines{each: func(line string) {
+		if strings.Contains(line, "GENERATED ROOT PASSWORD") {
+			i.notef("%s | %s", i.service.Name, line)
+		}
+	}}
+	_, _ = stdcopy.StdCopy(shown, shown, log) // the data is restored in any case
+}
+
+// handOverServer stages the data directory if the instance has made that elsewhere. It returns the arrivals that have data.
+func (i *instance) handOverServer(ctx context.Context, now database.Description) (filled []arrival, err error) {
+	target := innermost(i.container.Targets, now.Dir)
+	if !slices.ContainsFunc(i.arrivals, func(a arrival) bool { return a.Target == target }) {
+		return nil, fmt.Errorf("%s now keeps its data in %s, which is in none of the volumes that are restored", now.Engine, now.Dir)
+	}
+	for _, a := range i.arrivals {
+		a.prevails = a.Target == target
+		if a.isEmpty && a.prevails {
+			err = relocate(ctx, i.sourceOf(target), a.staged)
+		}
+		if !a.isEmpty || a.prevails {
+			filled = append(filled, a)
+		}
+	}
+	return filled, err
+}
+
+// innermost returns the target of the mount that has a directory, or "".
+func innermost(targets []string, dir string) (found string) {
+	for _, target := range targets {
+		if spec.IsBelow(target, dir) && len(target) > len(found) {
+			found = target
+		}
+	}
+	return found
+}

@@ -1,0 +1,254 @@
+package data
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"runtime"
+	"slices"
+
+	"github.com/corebox-os/corebox/pkg/application/internal/backup/treecopy"
+	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/decide"
+	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/observe"
+	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/cluster/group"
+	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/internal/app/transfer"
+)
+
+// chunk is the most that a source sends at once.
+const chunk = 256 << 10
+
+// A session is one connection of package transfer.
+type session struct {
+	Node
+	local       project.Local
+	services    []project.Service
+	op          *operation
+	onlyBacksUp bool
+	notef       func(format string, args ...any)
+
+	offered []location
+	sources []*treecopy.Source
+	isHeld  bool
+
+	arrivals []arrival
+	recalled map[string]state.Restore
+	fetched  []string // services
+	in       *bufio.Reader
+}
+
+// ServeTransfer serves one client. With onlyBacksUp that may be a deployer, who can neither read nor replace data.
+func (n Node) ServeTransfer(ctx context.Context, group string, onlyBacksUp bool, in io.Reader, out io.Writer) {
+	s := &session{Node: n, local: project.Local{Root: n.Root, Group: group}, onlyBacksUp: onlyBacksUp, recalled: map[string]state.Restore{}}
+	transfer.Serve(ctx, in, out, s.handle, func() {
+		if s.op != nil {
+			s.op.end(ctx)
+		}
+	})
+}
+
+func (s *session) handle(ctx context.Context, r transfer.Request, stream *transfer.Stream) (reply transfer.Reply, err error) {
+	isPlainBackup := r.Verb == transfer.BackUp && !r.Backup.AcceptsSize && len(r.Backup.Settings) == 0
+	if s.onlyBacksUp && !isPlainBackup && r.Verb != transfer.Probe {
+		return reply, errors.New("permission denied: this needs the role operator")
+	}
+	s.notef = stream.Notef
+	if r.Services != nil {
+		s.services = r.Services
+	}
+	if s.op == nil && !slices.Contains([]transfer.Verb{transfer.List, transfer.Describe, transfer.Probe, transfer.Examine, transfer.RunJob, transfer.Open, transfer.Program}, r.Verb) {
+		s.op, err = s.beginFor(ctx, r.Verb)
+		if err != nil {
+			return reply, err
+		}
+	}
+	switch r.Verb {
+	case transfer.BackUp:
+		reply, err = s.op.backUpNow(ctx, r)
+	case transfer.Probe:
+		reply.Warnings, err = s.probe(ctx, r)
+	case transfer.Open:
+		err = s.openRepository(ctx)
+	case transfer.Examine:
+		reply.Failures, err = s.reading().examine(ctx, r.Names, r.MustAnswer)
+	case transfer.RunJob:
+		reply.IsStandby, err = s.runNow(ctx, s.local.Group, r.Service, stream.Notef)
+	case transfer.Describe:
+		reply.Definition, err = s.describe(ctx, r.Snapshot)
+	case transfer.Recall:
+		err = s.recall(ctx, r)
+	case transfer.Keep:
+		err = s.op.inTurn(ctx, func() error { return s.op.carryOut(ctx, nil, decide.Keep) })
+	case transfer.Stage:
+		err = s.stageForTrial(ctx, r)
+	case transfer.List:
+		reply.Snapshots, err = s.list(ctx)
+	case transfer.Fetch:
+		err = s.fetch(ctx, r)
+	case transfer.Rehearse:
+		err = s.rehearse(ctx)
+	case transfer.Convert:
+		err = s.convert(ctx)
+	case transfer.Program:
+		reply.Architecture, err = runtime.GOARCH, sendProgram(stream)
+	case transfer.Offer:
+		reply.Mounts, err = s.offer(ctx)
+	case transfer.Send:
+		err = s.send(ctx, stream)
+	case transfer.Hold:
+		err = s.holdFor(ctx, r.Move)
+	case transfer.Prepare:
+		err = s.prepare(ctx, r.Mounts)
+	case transfer.Receive:
+		err = s.receive(stream)
+	case transfer.Fold:
+		err = s.fold(ctx, r.Journals)
+	case transfer.Install:
+		err = s.op.install(ctx, s.arrivals, r.Revision)
+	default:
+		err = fmt.Errorf("this release cannot %s", r.Verb)
+	}
+	if err != nil {
+		return reply, errors.New(redactOf(s.local, s.services, err.Error()))
+	}
+	return reply, nil
+}
+
+// beginFor makes a backup give way to a restore.
+func (s *session) beginFor(ctx context.Context, verb transfer.Verb) (*operation, error) {
+	if (verb == transfer.Fetch || verb == transfer.Recall) && observe.Exists(s.local.Path()) {
+		unlock, err := s.host(s.local).Lock(ctx, restoreLock)
+		if err != nil {
+			return nil, err
+		}
+		defer unlock()
+	}
+	return s.begin(ctx, s.local, s.notef)
+}
+
+// redactOf also knows the values of services that the node does not have.
+func redactOf(l project.Local, services []project.Service, text string) string {
+	return observe.Redact(l, project.Redact(text, project.HiddenOf(l.Group, services...)))
+}
+
+func (s *session) offer(ctx context.Context) (mounts []transfer.Mount, err error) {
+	facts, err := s.op.look(ctx, s.services...)
+	if err != nil {
+		return nil, err
+	}
+	s.offered, err = dataOf(facts)
+	if err != nil {
+		return nil, err
+	}
+	for _, l := range s.offered {
+		if !l.IsRemote {
+			l.Bytes, s.sources = treecopy.Usage(l.place.Path), append(s.sources, treecopy.NewSource(l.place.Path))
+		}
+		mounts = append(mounts, l.Mount)
+	}
+	return mounts, obstacle(decide.Evict(facts, localPlaces(s.offered), ""))
+}
+
+func (s *session) send(ctx context.Context, stream io.Writer) error {
+	out := bufio.NewWriterSize(stream, chunk)
+	for _, source := range s.sources {
+		if err := source.Send(ctx, out, s.isHeld); err != nil {
+			return err
+		}
+	}
+	return out.Flush()
+}
+
+// holdFor returns when nothing can write to the data any more.
+func (s *session) holdFor(ctx context.Context, move string) error {
+	evict := func(f *state.Facts) (decide.Plan, error) { return decide.Evict(f, localPlaces(s.offered), move) }
+	if err := s.op.inTurn(ctx, func() error { return s.op.carryOut(ctx, s.services, evict) }); err != nil {
+		return err
+	}
+	s.isHeld = true
+	facts, err := s.op.look(ctx, s.services...)
+	if err != nil {
+		return err
+	}
+	now, err := dataOf(facts)
+	if err != nil {
+		return err
+	}
+	if !slices.Equal(now, s.offered) {
+		return errors.New("the services have data in other places than when the move began; repeat it")
+	}
+	_, err = evict(facts) // another writer may have started meanwhile
+	return err
+}
+
+// getImages also waits for the services' secrets.
+func (s *session) getImages(ctx context.Context) error {
+	return group.GetImages(ctx, local.Root(s.Root), s.local.Group, s.services)
+}
+
+func (s *session) prepare(ctx context.Context, mounts []transfer.Mount) error {
+	if err := s.getImages(ctx); err != nil {
+		return err
+	}
+	facts, err := s.op.look(ctx, s.services...)
+	if err != nil {
+		return err
+	}
+	if err := decide.CheckArrival(facts); err != nil {
+		return err
+	}
+	s.arrivals, err = s.op.expect(ctx, facts, mounts)
+	return err
+}
+
+func (s *session) receive(stream io.Reader) error {
+	if s.in == nil {
+		s.in = bufio.NewReaderSize(stream, treecopy.BufferSize)
+	}
+	for _, a := range s.arrivals {
+		if err := treecopy.Receive(s.in, a.staged); err != nil {
+			return fmt.Errorf("cannot receive %s: %w", a.Name, err)
+		}
+	}
+	return nil
+}
+
+// repository returns that of the session's one service.
+func (s *session) repository(ctx context.Context, o *operation) (*repository, error) {
+	if len(s.services) != 1 {
+		return nil, errors.New("the request needs one service")
+	}
+	if err := s.getImages(ctx); err != nil {
+		return nil, err
+	}
+	return o.repositoryOf(s.services[0])
+}
+
+// reading returns an operation that waits for no other.
+func (s *session) reading() *operation {
+	return &operation{Node: s.Node, local: s.local, notef: s.notef}
+}
+
+func (s *session) list(ctx context.Context) ([]transfer.Snapshot, error) {
+	r, err := s.repository(ctx, s.reading())
+	if err != nil {
+		return nil, err
+	}
+	all, err := r.snapshots(ctx)
+	if errors.Is(err, errNoRepository) && r.IsInherited { // the application may be new
+		return nil, nil
+	}
+	return all, err
+}
+
+func (s *session) describe(ctx context.Context, id string) (*transfer.Definition, error) {
+	r, err := s.repository(ctx, s.reading())
+	if err != nil {
+		return nil, err
+	}
+	return r.readDefinition(ctx, id)
+}

@@ -1,0 +1,49 @@
+package data
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/corebox-os/corebox/pkg/cluster/group"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/internal/app/runs"
+)
+
+// A service whose only candidates for data are undeclared mounts has the cluster's schedule like any other. Most of
+// those mounts are configs that never change, so a run first looks at them. See project.Service.UndeclaredMounts.
+
+// isNeeded reports whether a scheduled backup has anything to save on this node.
+func (t *task) isNeeded(ctx context.Context, s project.Service) (bool, error) {
+	if !s.InheritsOnlyUndeclared() {
+		return true, nil
+	}
+	isHere, err := group.TakesBackups(ctx, t.store, t.Group, s.Name, t.node)
+	if err != nil || !isHere {
+		return false, err
+	}
+	facts, err := (&operation{Node: t.Node, local: t.local}).observe(ctx, s)
+	if err != nil {
+		return false, err
+	}
+	data, err := savedData(facts, *s.Inherited)
+	return len(data) > 0, err
+}
+
+// endsIfUnneeded ends a run that was claimed, unless it has something to save. It records no success, because it makes no snapshot.
+func (t *task) endsIfUnneeded(ctx context.Context, s project.Service) (hasEnded bool) {
+	isNeeded, err := t.isNeeded(ctx, s)
+	if err != nil {
+		t.conclude(ctx, fmt.Errorf("cannot tell whether its mounted files have changed: %w", err), func(*runs.Record) {})
+		return true
+	}
+	if isNeeded {
+		return false
+	}
+	t.persist(ctx, func() error {
+		return t.Update(context.WithoutCancel(ctx), t.store, t.node, func(r runs.Record) runs.Record {
+			r.Running, r.Failure, r.Warning = false, "", ""
+			return r
+		})
+	})
+	return true
+}

@@ -1,0 +1,148 @@
+package decide
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/spec"
+	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+)
+
+// A Plan takes a node from some facts to what was requested. Record is stored first, and the three lists follow in turn.
+//
+// No operation has an inverse of its own. A change is undone, or finished after a crash, by the plan for the facts that
+// it has left. So whatever those facts would not show is recorded BEFORE it happens.
+type Plan struct {
+	// Request has the services as they will run, with the mounts and images that they keep.
+	spec.Request
+	Record state.Record
+
+	Prepare []Operation // in order; a failure ends the plan
+	Updates []Update    // side by side, each after the updates that it names
+	Finish  []Operation // in order, if all else has succeeded
+	// IsProvisional says that the plan only brings the node to rest, and that another plan has to follow it.
+	IsProvisional bool
+	// Postponed says why the plan leaves a part of the request for later.
+	Postponed error
+
+	Worked []string // for a revert, the services that worked before its trial
+
+	Steps    []project.Problem // what people are shown of the operations
+	Problems []project.Problem // warnings, and refusals
+	Notes    []string          // where the result differs from the request, to protect data
+}
+
+// Refusal returns why the plan must not run, or nil.
+func (p Plan) Refusal() error {
+	for _, problem := range p.Problems {
+		if problem.Fatal {
+			return errors.New(problem.String())
+		}
+	}
+	return nil
+}
+
+// An Update brings the containers of one service up to date, and starts them. Its fields are in the order of their effects.
+type Update struct {
+	Service spec.Service
+	Step    project.Step
+	// IsOptional says that the service was broken before, so that its failure is only logged.
+	IsOptional bool
+	// Obstacle completes the sentence "service NAME ...". If it is set, the update does nothing but fail.
+	Obstacle string
+
+	After  []string          // the services whose updates must have ended
+	Awaits []spec.Dependency // until they are healthy
+	// Watches are the replaced services that must not have crashed, because this update cannot be undone.
+	Watches []string
+
+	Stop state.Containers // because they could write to what the update replaces or leaves
+	// Confirms says that Confirm must then agree, which also decides about the service's files.
+	Confirms bool
+	Claims   []spec.Place     // that no other project may have begun to write to
+	Trace    string           // for state.Trial
+	Remove   state.Containers // the containers that get no successors
+	Inherit  state.Volumes    // what each replica gets at its anonymous targets
+	Revive   []string         // the numbers of the replicas that have such mounts, and no container
+	Force    bool             // replaces also the containers that Compose finds up to date
+	Order    spec.Order
+	// ChangesWriter says that another image starts on the service's data, which is stamped first.
+	ChangesWriter bool
+	// Migrates says that nothing may stop the service while it starts.
+	Migrates bool
+	// Prepares is what the service may do to its data as it starts.
+	Prepares    state.PreparationKind
+	Replaces    bool   // for state.Preparation
+	Fingerprint string // for state.Run
+}
+
+// An Operation is one of the following types. Each may be repeated.
+type Operation interface{ isOperation() }
+
+type (
+	// Define writes the node's compose.yaml, and has Compose read it. KeptNetworks are used as they are.
+	Define struct{ KeptNetworks []state.Network }
+	// Undefine deletes that file.
+	Undefine struct{}
+	// Rehearse fails if a service's image lacks its command. It runs nothing.
+	Rehearse struct{ Service spec.Service }
+	// AwaitMigration waits until a container no longer migrates. If Until is set, it ends then without an error.
+	AwaitMigration struct {
+		Container *state.Container
+		Until     time.Time
+	}
+	// Stop stops containers.
+	Stop struct{ Containers state.Containers }
+	// Remove stops and removes containers, and keeps their volumes.
+	Remove struct{ Containers state.Containers }
+	// Resume starts containers as they are.
+	Resume struct{ Containers state.Containers }
+	// Cycle stops a container and starts it again, without its hooks for a start.
+	Cycle struct{ Container *state.Container }
+	// Reinstate creates a donor's container again, and forgets it.
+	Reinstate struct{ state.Donor }
+	// Promote ends a handover in favour of the new container.
+	Promote struct{ state.Handover }
+	// CreateNetwork makes a bridge network that is no group's.
+	CreateNetwork struct{ Name string }
+	// RemoveNetwork may fail without harm if IsOptional.
+	RemoveNetwork struct {
+		state.Network
+		IsOptional bool
+	}
+	// RemoveImages removes images and forgets them. An image that cannot go yet stays in the record.
+	RemoveImages struct{ Names []string }
+	// Sweep deletes the delivered files that no service has any more.
+	Sweep struct{}
+	// SetHold stores a hold. The zero value ends it.
+	SetHold struct{ project.Hold }
+	// SetJournal stores the journal.
+	SetJournal struct{ state.Journal }
+	// Swap makes the journal's swaps, and records its arrivals. It cannot be undone, but it keeps what it replaces.
+	Swap struct{ state.Journal }
+)
+
+func (Define) isOperation()         {}
+func (Undefine) isOperation()       {}
+func (Rehearse) isOperation()       {}
+func (AwaitMigration) isOperation() {}
+func (Stop) isOperation()           {}
+func (Remove) isOperation()         {}
+func (Resume) isOperation()         {}
+func (Cycle) isOperation()          {}
+func (Reinstate) isOperation()      {}
+func (Promote) isOperation()        {}
+func (CreateNetwork) isOperation()  {}
+func (RemoveNetwork) isOperation()  {}
+func (RemoveImages) isOperation()   {}
+func (Sweep) isOperation()          {}
+func (SetHold) isOperation()        {}
+func (SetJournal) isOperation()     {}
+func (Swap) isOperation()           {}
+
+// StopsAService reports whether the plan leaves a service without containers on purpose. The other services may need that service.
+func (p Plan) StopsAService() bool {
+	return slices.ContainsFunc(p.Services, func(s spec.Service) bool { return s.Changed && s.Replicas == 0 && !s.HasSchedule })
+}

@@ -1,0 +1,83 @@
+package execute
+
+import (
+	"context"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/decide"
+	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/spec"
+	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/internal/app/httpprobe"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+)
+
+// A Host is one project on one node. Package engine has the real host, and the tests have a model. None of a host's
+// methods decides anything.
+type Host interface {
+	Observer
+	Runtime
+	Disk
+
+	Now() time.Time
+	Sleep(ctx context.Context, d time.Duration)
+	Warnf(format string, args ...any)
+}
+
+// An Observer changes nothing.
+type Observer interface {
+	Observe(ctx context.Context, r spec.Request) (*state.Facts, error)
+	Status(ctx context.Context, r spec.Request) (state.Status, error)
+	// Ports says of each TCP port that a container publishes whether it accepts connections.
+	Ports(ctx context.Context, c *state.Container) ([]state.Listener, error)
+	// Request says what a container speaks on the port of a route, and how it responds to a request for the route's page.
+	Request(ctx context.Context, c *state.Container, r project.Route, patience time.Duration) (httpprobe.Response, error)
+	// Probe runs a container's health check now.
+	Probe(ctx context.Context, c *state.Container) (passes bool, err error)
+	// Output returns a container's last lines, redacted, or "" if they cannot be had.
+	Output(ctx context.Context, c *state.Container) string
+	// LastExit returns the exit code and the output of a container's last exit, as far as they can be had.
+	LastExit(ctx context.Context, c *state.Container) state.Crash
+}
+
+// A Runtime changes containers, networks and images. To stop or remove what is gone is no error.
+type Runtime interface {
+	Define(ctx context.Context, r spec.Request, keptNetworks []state.Network) error
+	Undefine() error
+	Rehearse(ctx context.Context, s spec.Service) error
+	// Create makes the containers that a service lacks, and a successor for each outdated container. It stops and starts no container.
+	Create(ctx context.Context, u decide.Update) (ids []string, err error)
+	// Start is the ONE way in which a service's container starts, with its hooks.
+	Start(ctx context.Context, c *state.Container) error
+	// Stop is the ONE way in which a service's container stops: drained, and with its signal and its grace period. It then folds the
+	// journals beside the container's mounted files into those files, and Remove fails while that is not possible.
+	Stop(ctx context.Context, c *state.Container) error
+	// Restart stops a container as Stop does, and starts it again even if the caller crashes.
+	Restart(ctx context.Context, c *state.Container) error
+	// KeepLog stores the beginning and the end of a stopped container's log for `appctl logs`.
+	KeepLog(ctx context.Context, c *state.Container, isReverted bool) error
+	Remove(ctx context.Context, c *state.Container) error
+	Rename(ctx context.Context, c *state.Container, name string) error
+	// Reinstate creates a donor's container unless it exists, and starts it if it ran.
+	Reinstate(ctx context.Context, d state.Donor) error
+	// Fence keeps the unit of a service with standbys from starting it.
+	Fence(ctx context.Context, service string) (lift func(), err error)
+
+	CreateNetwork(ctx context.Context, name string) error
+	RemoveNetwork(ctx context.Context, n state.Network) error
+	// RemoveImage succeeds too if it leaves an image because somebody has tagged it.
+	RemoveImage(ctx context.Context, name string) error
+}
+
+// A Disk changes a project's files. What it has stored survives a power cut.
+type Disk interface {
+	Load() (state.Record, error)
+	Save(state.Record) error
+	SetHold(project.Hold) error
+	SetJournal(state.Journal) error
+	Swap(state.Swap) error
+	// Deliver writes the files of one service, and Sweep deletes the files that no service has.
+	Deliver(f *state.Facts, s spec.Service, treatments map[string]state.Treatment) error
+	Sweep(f *state.Facts, treatments map[string]state.Treatment) error
+	// MarkBooted lasts until the next boot.
+	MarkBooted(service string) error
+}

@@ -1,0 +1,37 @@
+package inventory
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/spec"
+	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+)
+
+func TestThePathsOfTheSystemThatCanHaveDataAreNamed(t *testing.T) {
+	dir, s := t.TempDir(), spec.Service{Service: &project.Service{Name: "web"}}
+	want := []string{"/var/log", "/var/lib/docker/volumes/home/_data", "/run/media/disk"}
+	for _, source := range append([]string{"/", "/proc", "/dev/dri", "/etc/timezone"}, want...) {
+		s.Mounts = append(s.Mounts, spec.Mount{Place: spec.Place{Source: source, Path: dir, IsSystem: true}})
+	}
+	s.Mounts = append(s.Mounts,
+		spec.Mount{Place: spec.Place{Source: "/etc/ssl", Path: dir, IsSystem: true, ReadOnly: true}},
+		spec.Mount{Place: spec.Place{Source: "/run/docker.sock", Path: "/dev/null", IsSystem: true}},
+		spec.Mount{Place: spec.Place{Source: "/srv/shop", Path: dir}})
+	var names []string
+	for _, d := range systemPlaces(&state.Facts{Request: spec.Request{Services: []spec.Service{s}}}) {
+		names = append(names, d.Name)
+	}
+	require.Equal(t, want, names)
+}
+
+func TestAnExportIsMarkedAsOnTheNetwork(t *testing.T) {
+	n := newNode(t)
+	require.Empty(t, n.list()["kept"].Kind)
+	for i := range n.volumes {
+		n.volumes[i].Options = map[string]string{"type": "nfs"}
+	}
+	require.Equal(t, project.OnNetwork, n.list()["kept"].Kind)
+}

@@ -1,0 +1,123 @@
+// Package spec describes what a node is asked to run: services in typed form, the places that they mount,
+// and the compose.yaml that they make. It does no I/O. Package project defines the term part.
+//
+// It runs on a node, in the helper process. Package application and most of its internal packages use these types.
+package spec
+
+import (
+	"path"
+	"strings"
+
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+)
+
+// A Purpose says why a project is brought up.
+type Purpose int
+
+// The purposes. Only a Trial has an operator who can be asked, so only a Trial is ever refused.
+const (
+	Trial    Purpose = iota // runs migrations, and ends at the first failure of a changed service
+	Revert                  // goes on after failures
+	Boot                    // is a Revert that is repeated until it succeeds, and so runs no completed service twice
+	Recreate                // brings back what is missing, and leaves what has ended or was stopped
+	Repair                  // also starts what has ended or was stopped
+)
+
+// A Request is what a node is asked to run of one group.
+type Request struct {
+	Purpose  Purpose
+	Document string
+	Services []Service
+	Partial  bool // see project.Assignment
+	// Preview says that the services are outlines, and that the plan will only be shown.
+	Preview bool
+	// Leaving has the services of a preview that would go to another node.
+	Leaving map[string]project.Consent
+}
+
+// Find returns a service by its name.
+func (r Request) Find(name string) (Service, bool) {
+	for i := range r.Services {
+		if r.Services[i].Name == name {
+			return r.Services[i], true
+		}
+	}
+	return Service{}, false
+}
+
+// Includes reports whether the request has a service.
+func (r Request) Includes(name string) bool {
+	_, found := r.Find(name)
+	return found
+}
+
+// A Service is a part, with the keys that decisions depend on decoded. Its slices and maps are shared, and never changed in place.
+type Service struct {
+	*project.Service
+	Part              string
+	Changed, Balanced bool // see project.Assigned
+	Consent           project.Consent
+	Limits            project.Limits
+
+	Digest, Settings, Command             string   // see project.Summary
+	NamedTargets                          []string // see project.Summary
+	Image                                 Image
+	Replicas                              int
+	Order                                 Order
+	Dependencies                          []Dependency // by name
+	Hosts                                 []string     // the services whose namespaces or volumes it uses
+	NetworkMode                           string
+	ContainerName                         string
+	Networks                              []Network
+	Volumes                               []Resource
+	Ports                                 []Port
+	Exposed                               []string // the ports of `expose`
+	Devices                               []string
+	FileOwners                            map[string]project.Owner
+	HasHealthcheck, HasLinks, HasSchedule bool
+
+	// Postgres is the major version in its image, or "". Package observe sets it. See project.PostgresOf.
+	Postgres string
+
+	// InPlaceOf is the assigned part, if a plan has given the service a later image, or the whole definition that has that image.
+	InPlaceOf string
+
+	// Mounts depend on the node and on the image, so package observe sets them. Each target is there once.
+	Mounts []Mount
+	// Redirected are the places that Redirect has put into Mounts.
+	Redirected []Place
+}
+
+// An Order is how the containers of a service ask to be replaced.
+type Order int
+
+// The orders.
+const (
+	AtOnce Order = iota
+	OneByOne
+	StartFirst // one by one, and each new container before the old container stops
+)
+
+// An Image has no ID while the node lacks it.
+type Image struct {
+	Name string `json:"name"`
+	ID   string `json:"id,omitempty"`
+}
+
+// Is reports whether two images are the same, whatever their tags.
+func (i Image) Is(other Image) bool {
+	if i.ID != "" && other.ID != "" {
+		return i.ID == other.ID
+	}
+	return i.digest() == other.digest()
+}
+
+// digest returns the whole name of a built image.
+func (i Image) digest() string { return i.Name[strings.LastIndex(i.Name, "@")+1:] }
+
+// Repository returns the name without its tag and digest.
+func (i Image) Repository() string {
+	image, _, _ := strings.Cut(i.Name, "@")
+	name, _, _ := strings.Cut(path.Base(image), ":")
+	return path.Join(path.Dir(image), name)
+}

@@ -1,0 +1,112 @@
+package appstatus
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/catalog"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/plan"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/judge"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/internal/app/advice"
+	"github.com/corebox-os/corebox/pkg/internal/app/finding"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+)
+
+// facts are what is known of one application.
+type facts struct {
+	judge.Facts
+	nodes map[string]registry.Node
+
+	// The rest needs an operator, or a deployer of the application.
+	plans    []plan.ServicePlan
+	reports  []catalog.ServiceReport
+	coverage []catalog.Coverage
+	data     []Data
+	isUnread bool              // the store has not given its reports
+	warnings []finding.Finding // about moved tags, and what could not be read
+
+	lacksDestination bool // the cluster's backups would save some of its data
+	// saved has the snapshot that is the way back from a failed revision. It was taken before the revision savedBefore.
+	saved       project.Cause
+	savedBefore int
+}
+
+// cannotLook returns a warning about something that could not be read.
+func (f facts) cannotLook(format string, args ...any) finding.Finding {
+	return finding.Finding{Kind: finding.Unknown, Subject: finding.Subject{Application: f.Name}, Severity: finding.Warning, Cause: fmt.Sprintf(format, args...)}
+}
+
+// describe joins the judge's result with the facts that need no judging.
+func describe(f facts, words advice.Words) Application {
+	judged := f.Judge()
+	judged.Findings = slices.Concat(f.warnings, judged.Findings)
+	a := Application{
+		Name: f.Name, State: judged.State, Revision: f.Goal().Number, Rollout: f.Summary(), Nodes: []string{}, Services: []Service{},
+		Data: append([]Data{}, f.data...), Certificates: judged.Certificates, Problems: []string{}, Notes: []string{},
+		Findings: append([]finding.Finding{}, judged.Findings...), judged: judged, cluster: f.nodes, statuses: f.Nodes, lacksReports: f.isUnread,
+		coverage: f.coverage,
+	}
+	for _, found := range a.Findings {
+		if found.Severity == finding.Problem {
+			a.Problems = append(a.Problems, found.Text(words))
+		} else {
+			a.Notes = append(a.Notes, found.Text(words))
+		}
+	}
+	if f.lacksDestination {
+		a.Notes = append(a.Notes, "some data has no backup; "+words.OfAppctl().Quote("backups", "", "DESTINATION")+" saves that of all applications")
+	}
+	for _, m := range f.Members {
+		a.Nodes = append(a.Nodes, m.Node)
+	}
+	for _, s := range judged.Services {
+		a.Services = append(a.Services, f.describeService(s))
+	}
+	for i, d := range a.Data {
+		if f.coverage != nil {
+			a.Data[i].Backup = a.backupOf(d)
+		}
+	}
+	if f.Failure == nil {
+		return a
+	}
+	if way := plan.WayBackToData(words, f.Name, f.savedBefore, f.saved); way != "" && a.State != judge.Running {
+		a.Notes = slices.Insert(a.Notes, 0, way) // before a rollback, which takes no data back
+	}
+	if f.Nodes[f.Failure.Node] != nil {
+		a.failedOn = f.Failure.Node
+	}
+	for _, p := range f.Target.Services {
+		a.failedWith = append(a.failedWith, p.Name)
+	}
+	return a
+}
+
+func (f facts) describeService(judged judge.Service) Service {
+	s := Service{Name: judged.Name, State: judged.State, Nodes: f.Placed[judged.Name], Instances: judged.Instances, isMigration: judged.IsMigration}
+	for _, route := range f.Goal().Routes {
+		if route.Service == s.Name {
+			s.URLs = append(s.URLs, "https://"+route.Host)
+		}
+	}
+	if at := slices.IndexFunc(f.plans, func(p plan.ServicePlan) bool { return p.Name == s.Name }); at >= 0 {
+		s.Image, s.URLs = f.plans[at].Image, append(s.URLs, f.plans[at].URLs...)
+	}
+	for _, r := range slices.Backward(f.reports) { // the reports on a job's runs come first
+		if r.Service != s.Name {
+			continue
+		}
+		s.Schedule = r
+		if s.saved.Service == "" {
+			s.saved = r
+		}
+	}
+	return s
+}
+
+// Verdict ends a verb that began some time ago. See judge.Application.Verdict.
+func (a Application) Verdict(expected judge.Health, elapsed time.Duration) (failures, others []finding.Finding, mayRecover bool) {
+	return a.judged.Verdict(expected, elapsed)
+}

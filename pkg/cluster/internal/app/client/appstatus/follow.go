@@ -1,0 +1,69 @@
+package appstatus
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/judge"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+)
+
+// Follow says what each service of an application does whenever that changes, until ctx ends.
+func (r *Reader) Follow(ctx context.Context, name string, replacesData bool, say func(line string)) {
+	said := map[string]string{}
+	finished := map[string]time.Time{} // the last run that is known to have completed
+	waiting := waits{}
+	look := func(ctx context.Context, isSilent bool) {
+		all, _, _ := r.readStore(ctx, name) // the caller follows the rollout, and reports its failures
+		for _, f := range all {
+			for node, services := range completeOnes(&f, "vitals", ask[project.Vitals](ctx, r.Nodes, f.Name, f.liveNodes(), "vitals", "")) {
+				for _, v := range services {
+					subject, progress := node+"/"+v.Service, describeProgress(v)
+					isNews := said[subject] != progress
+					if v.State == project.Completed { // which it also is by an earlier deploy's run
+						isNews = v.Finished.After(finished[subject])
+					}
+					if v.Running == 0 && v.Problem != "" && !v.Finished.IsZero() && v.Finished.Equal(finished[subject]) {
+						isNews = false // it was stopped earlier, and waits for its start
+					}
+					if v.State == project.Completed || isSilent {
+						finished[subject] = v.Finished
+					}
+					if isNews && !isSilent && !v.IsWaiting() {
+						say(subject + ": " + progress)
+					}
+					said[subject] = progress
+					if waiting.isDue(subject, v, f.Now) {
+						say(subject + ": " + f.describeWait(v, r.Words, replacesData))
+					}
+				}
+			}
+		}
+	}
+	for look(ctx, true); ctx.Err() == nil; look(ctx, false) {
+		select {
+		case <-ctx.Done():
+		case <-time.After(time.Second):
+		}
+	}
+	last, cancel := context.WithTimeout(context.WithoutCancel(ctx), storeTimeout)
+	defer cancel()
+	look(last, false)
+}
+
+func describeProgress(v project.Vitals) string {
+	switch {
+	case v.State == project.Starting, v.Problem != "" && len(v.Containers) < v.Wanted, v.Problem == "has not started":
+		return judge.Starting
+	case v.Wanted == 0 && v.Running > 0:
+		return "stopping"
+	case v.Problem != "":
+		return v.Problem
+	case v.Running > v.Wanted:
+		return "handing over"
+	case v.Running == 0:
+		return string(v.State)
+	}
+	return fmt.Sprintf("running %d/%d since %s", v.Running, v.Wanted, v.Started.Local().Format(time.TimeOnly))
+}

@@ -1,0 +1,256 @@
+package appstatus
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/catalog"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/nodeapi"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/internal/app/finding"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+)
+
+// parallel leaves most of a node's requests to deploys.
+const parallel = 4
+
+// A survey adds the facts that only an operator or a deployer can read, for one call of Read. Its requests do not wait
+// for each other, because the caller may be far from the cluster.
+type survey struct {
+	*Reader
+	slots   chan struct{} // for requests to nodes and registries
+	catalog func() (*catalog.Catalog, error)
+	// allVitals has each node's response about all its groups. It is empty unless there are many to ask about.
+	allVitals func() map[string]nodeapi.Response[project.GroupVitals]
+}
+
+func (r *Reader) newSurvey(ctx context.Context, snapshot clientv3.KV, all []facts) survey {
+	return survey{
+		Reader: r, slots: make(chan struct{}, parallel),
+		catalog:   sync.OnceValues(func() (*catalog.Catalog, error) { return catalog.OpenAt(ctx, snapshot, r.Store, r.Access) }),
+		allVitals: sync.OnceValue(func() map[string]nodeapi.Response[project.GroupVitals] { return r.askAboutAll(ctx, all) }),
+	}
+}
+
+func (s survey) takeSlot() (release func()) {
+	s.slots <- struct{}{}
+	return func() { <-s.slots }
+}
+
+// complete gives each request a copy of the facts, for its warnings.
+func (s survey) complete(ctx context.Context, f *facts) {
+	withVitals, withData, withVisits := *f, *f, *f
+	hasServices := len(f.Goal().Services) > 0
+	var requests sync.WaitGroup
+	var own *catalog.Catalog
+	if s.Depth >= Brief && hasServices {
+		requests.Go(func() { own = s.readCatalog(ctx, f) })
+		requests.Go(func() { s.askVitals(ctx, &withVitals) })
+	}
+	if s.Depth >= Sized && hasServices {
+		requests.Go(func() { s.askData(ctx, &withData) })
+	}
+	if s.Visits > 0 && len(withVisits.Goal().Routes) > 0 {
+		requests.Go(func() { s.askProxies(ctx, &withVisits) })
+	}
+	requests.Wait()
+	f.Vitals, f.data, f.Visits = withVitals.Vitals, withData.data, withVisits.Visits
+	f.Silent = slices.Concat(withVitals.Silent, withData.Silent)
+	f.warnings = slices.Concat(f.warnings, withVitals.warnings, withData.warnings, withVisits.warnings)
+	if own != nil && s.Depth == Full {
+		f.readBackups(ctx, own)
+	}
+}
+
+// readBackups comes AFTER the nodes have said which data they have.
+func (f *facts) readBackups(ctx context.Context, c *catalog.Catalog) {
+	p, err := WithData(ctx, c, f.Name, f.data)
+	if err == nil {
+		f.reports, err = c.Reports(ctx, f.Name)
+	}
+	if err != nil {
+		f.isUnread = true
+		f.warnings = append(f.warnings, f.cannotLook("cannot read its images and backups: %v", err))
+		return
+	}
+	f.coverage, f.lacksDestination = p.Coverage(), len(c.AwaitingDestination(p)) > 0
+}
+
+// WithData returns the project that is in effect, after it has told a catalog what the nodes have found of it.
+func WithData(ctx context.Context, c *catalog.Catalog, name string, data []Data) (catalog.Project, error) {
+	p, err := c.Current(ctx, name)
+	if err != nil {
+		return p, err
+	}
+	var found []project.Stored
+	for _, d := range data {
+		found = append(found, d.Stored)
+	}
+	c.NoteStored(p, found)
+	return c.Current(ctx, name)
+}
+
+// readCatalog returns the application's own fork of the catalog, or nil if that cannot be read.
+func (s survey) readCatalog(ctx context.Context, f *facts) *catalog.Catalog {
+	if !f.HasQuorum {
+		f.isUnread = true
+		return nil
+	}
+	c, err := s.catalog()
+	if err == nil {
+		c = c.Fork()
+		f.plans, err = c.Services(ctx, f.Name)
+	}
+	if err == nil && f.Failure != nil {
+		f.savedBefore, f.saved = c.FirstSaved(ctx, f.Name, f.Target, c.CauseOf(ctx, f.Name, f.Target))
+	}
+	if err == nil && s.Depth == Full {
+		f.warnings = append(f.warnings, s.tags.get(ctx, f, time.Hour, func() []finding.Finding { return s.movedTags(ctx, f, c) })...)
+	}
+	if err != nil {
+		f.isUnread = true
+		f.warnings = append(f.warnings, f.cannotLook("cannot read its images and backups: %v", err))
+		return nil
+	}
+	return c
+}
+
+func (s survey) movedTags(ctx context.Context, f *facts, c *catalog.Catalog) []finding.Finding {
+	defer s.takeSlot()()
+	warnings, err := c.MovedTags(ctx, f.Name)
+	if err != nil {
+		return []finding.Finding{f.cannotLook("cannot tell whether its tags have moved: %v", err)}
+	}
+	return warnings
+}
+
+// askAboutAll sends each node one request, if one for each application would have to wait for a slot.
+func (r *Reader) askAboutAll(ctx context.Context, all []facts) map[string]nodeapi.Response[project.GroupVitals] {
+	if len(all) <= parallel || r.Depth == Full || !r.isOperator() {
+		return nil
+	}
+	nodes := map[string]registry.Node{}
+	for _, f := range all {
+		for _, n := range f.liveNodes() {
+			nodes[n.Name] = n
+		}
+	}
+	request := nodeapi.Request{Path: fmt.Sprintf("/v1/vitals?timeout=%v", nodeTimeout), Timeout: nodeTimeout}
+	responses := map[string]nodeapi.Response[project.GroupVitals]{}
+	for _, response := range nodeapi.Ask[project.GroupVitals](ctx, r.Nodes, slices.Collect(maps.Values(nodes)), func(string) nodeapi.Request { return request }) {
+		if !errors.Is(response.Err, errors.ErrUnsupported) { // as by release 0.6.0
+			responses[response.Node] = response
+		}
+	}
+	return responses
+}
+
+func (s survey) askVitals(ctx context.Context, f *facts) {
+	var responses []nodeapi.Response[project.Vitals]
+	var unasked []registry.Node
+	for _, n := range f.liveNodes() {
+		if response, isAsked := s.allVitals()[n.Name]; isAsked {
+			responses = append(responses, vitalsOf(f.Name, response))
+		} else {
+			unasked = append(unasked, n)
+		}
+	}
+	query := ""
+	if s.Depth == Full {
+		query = "&usage"
+	}
+	defer s.takeSlot()()
+	responses = append(responses, ask[project.Vitals](ctx, s.Nodes, f.Name, unasked, "vitals", query)...)
+	f.Vitals = completeOnes(f, "vitals", responses)
+}
+
+// vitalsOf picks a group from a node's response about all. A complete one lacks only the groups that the node does not have.
+func vitalsOf(group string, all nodeapi.Response[project.GroupVitals]) nodeapi.Response[project.Vitals] {
+	response := nodeapi.Response[project.Vitals]{Node: all.Node}
+	at := slices.IndexFunc(all.Values, func(v project.GroupVitals) bool { return v.Group == group })
+	switch {
+	case at < 0:
+		response.Err = all.Err
+	case all.Values[at].Failure != "":
+		response.Err = errors.New(all.Values[at].Failure)
+	default:
+		response.Values = all.Values[at].Services
+	}
+	return response
+}
+
+func (s survey) askData(ctx context.Context, f *facts) {
+	defer s.takeSlot()()
+	stored := s.stored.get(ctx, f, 5*time.Minute, func() map[string][]project.Stored {
+		return completeOnes(f, "data", ask[project.Stored](ctx, s.Nodes, f.Name, f.liveNodes(), "data", ""))
+	})
+	for _, node := range slices.Sorted(maps.Keys(stored)) {
+		for _, place := range stored[node] {
+			f.data = append(f.data, Data{Node: node, Stored: place})
+		}
+	}
+}
+
+// StoredOn returns the data that an application has on one node.
+func (r *Reader) StoredOn(ctx context.Context, name string, node registry.Node) ([]project.Stored, error) {
+	response := ask[project.Stored](ctx, r.Nodes, name, []registry.Node{node}, "data", "")[0]
+	if errors.Is(response.Err, errors.ErrUnsupported) { // such a release knows no undeclared data either
+		return nil, nil
+	}
+	return response.Values, response.Err
+}
+
+// liveNodes returns the application's nodes that are up.
+func (f *facts) liveNodes() (nodes []registry.Node) {
+	for _, m := range f.Members {
+		if !m.Down {
+			nodes = append(nodes, f.nodes[m.Node])
+		}
+	}
+	return nodes
+}
+
+func ask[T project.Vitals | project.Stored](ctx context.Context, t nodeapi.Transport, group string, nodes []registry.Node, route, query string) []nodeapi.Response[T] {
+	request := nodeapi.Request{Path: fmt.Sprintf("/v1/groups/%s/%s?timeout=%v%s", group, route, nodeTimeout, query), Timeout: nodeTimeout}
+	return nodeapi.Ask[T](ctx, t, nodes, func(string) nodeapi.Request { return request })
+}
+
+// completeOnes returns the values of the complete responses by node, and adds a warning for each other one.
+func completeOnes[T project.Vitals | project.Stored](f *facts, what string, responses []nodeapi.Response[T]) map[string][]T {
+	values := map[string][]T{}
+	for _, r := range responses {
+		if r.Err == nil {
+			values[r.Node] = r.Values
+			continue
+		}
+		f.warnings = append(f.warnings, f.cannotLook("cannot get the %s of %s: %v", what, r.Node, Explain(r.Err)))
+		if !errors.Is(r.Err, errors.ErrUnsupported) {
+			f.Silent = append(f.Silent, r.Node)
+		}
+	}
+	return values
+}
+
+// askProxies says nothing of a proxy whose node's release sends no requests.
+func (s survey) askProxies(ctx context.Context, f *facts) {
+	defer s.takeSlot()()
+	var proxies []registry.Node
+	for _, name := range slices.Sorted(maps.Keys(f.Proxy.Certificates)) {
+		proxies = append(proxies, f.nodes[name])
+	}
+	request := nodeapi.Request{Path: fmt.Sprintf("/v1/groups/%s/visits?timeout=%v", f.Name, s.Visits), Timeout: s.Visits + storeTimeout}
+	f.Visits = map[string][]project.FreshVisit{}
+	for _, response := range nodeapi.Ask[project.FreshVisit](ctx, s.Nodes, proxies, func(string) nodeapi.Request { return request }) {
+		f.Visits[response.Node] = response.Values
+		if response.Err != nil && !errors.Is(response.Err, errors.ErrUnsupported) {
+			f.warnings = append(f.warnings, f.cannotLook("cannot have the proxy on %s request its sites: %v", response.Node, response.Err))
+		}
+	}
+}

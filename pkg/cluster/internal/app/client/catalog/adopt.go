@@ -1,0 +1,63 @@
+package catalog
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/plan"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/placement"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+)
+
+// inheritHomes keeps the services that adopt a deleted group's data on the nodes that have it.
+func (c *Catalog) inheritHomes(ctx context.Context, d Draft, pl placement.Request) error {
+	if d.Consents.Adopt == "" || d.Consents.Adopt == pl.Group {
+		return nil
+	}
+	if c.InEffect(d.Consents.Adopt).Digest != "" && !d.IsRename {
+		return fmt.Errorf("group %s still uses its data; 'nodectl group rename %[1]s %s -f FILE' stops it, and hands that over", d.Consents.Adopt, pl.Group)
+	}
+	_, before, err := c.pastHomes(ctx, d.Consents.Adopt)
+	if err != nil {
+		return err
+	}
+	for _, old := range before {
+		if len(old.Data) == 0 {
+			continue
+		}
+		at := slices.IndexFunc(pl.Services, func(s project.Service) bool { return s.Name == old.Name })
+		if at < 0 {
+			return fmt.Errorf("service %s of group %s has data, and the project has no service of that name; rename or remove it in a later revision", old.Name, d.Consents.Adopt)
+		}
+		for _, data := range pl.Services[at].Data {
+			if old.Home != (project.Home{}) {
+				pl.Homes[pl.Hash([]byte(data))] = old.Home
+			}
+		}
+	}
+	return nil
+}
+
+// Renaming drafts the deletion of a Compose group, and the first revision of the group that adopts its data. The file is
+// read again, because the names of volumes and networks come from the group's.
+func (c *Catalog) Renaming(ctx context.Context, from, to string, s plan.Source) (deletion, successor Draft, err error) {
+	old, err := c.Current(ctx, from)
+	if err != nil {
+		return deletion, successor, err
+	}
+	if c.InEffect(to).Digest != "" {
+		return deletion, successor, fmt.Errorf("there is a group %s already; choose another name", to)
+	}
+	successor, options, err := c.read(ctx, to, source{Source: s, imagesOf: from})
+	if err != nil {
+		return deletion, successor, err
+	}
+	successor.Consents.Adopt, successor.IsRename = from, true
+	successor.Selector, successor.Parallel = old.Draft.Selector, old.Draft.Parallel
+	successor.Timeout, successor.Settle = old.Draft.Timeout, old.Draft.Settle
+	successor.TakeOptions(options)
+	deletion = c.Draft(from, nil)
+	deletion.Settle, deletion.Note, successor.Note = 0, "renamed to "+to, "renamed from "+from
+	return deletion, successor, nil
+}

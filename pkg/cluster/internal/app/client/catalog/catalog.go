@@ -1,0 +1,176 @@
+// Package catalog reads configs, drafts revisions, and checks them against the cluster. It runs on the workstation, and on a
+// replica for package autoupdate. Packages facts and appstatus read through a Catalog, and packages run, apps and group also
+// store through a Writer. Package project defines the terms part, home and earn.
+package catalog
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/keys"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/records"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/app/advice"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+)
+
+const (
+	defaultParallel = 1
+	defaultTimeout  = 5 * time.Minute
+	defaultSettle   = 5 * time.Second
+)
+
+// A Catalog is an operator's view of all groups at one moment. It reads and drafts, and only a Writer stores.
+type Catalog struct {
+	// Context is the name of the context that the credentials come from. A project may insist on one.
+	Context string
+	// Words name the program in which errors advise commands.
+	Words advice.Words
+	// Warn, if set, is told what an operator may not expect of a Compose project.
+	Warn func(text string)
+	// Uploaded, if set, is told the progress of a long upload of images and files.
+	Uploaded func(bytes, total int64)
+
+	*records.Cache
+	allowed  []string // the groups of a deployer; nil for an operator
+	store    *memo
+	snapshot clientv3.KV // of which Cache was made, or the store itself
+	applets  []string
+	projects map[string]*parts // by group
+}
+
+// Open reads the groups. Configs are checked against an image with these applets.
+func Open(ctx context.Context, store clientv3.KV, applets []string) (*Catalog, error) {
+	permission := make(chan error, 1)
+	go func() {
+		// Other roles would see no groups rather than an error, so this asks for a write that never runs.
+		never := clientv3.Compare(clientv3.Version(keys.Specs), "<", 0)
+		_, err := keys.Commit(ctx, store, []clientv3.Cmp{never}, clientv3.OpPut(keys.Specs, ""))
+		permission <- err
+	}()
+	c := New(records.New(), store)
+	c.applets = applets
+	unread := c.Refresh(ctx)
+	if err := <-permission; err != nil {
+		return nil, fmt.Errorf("cannot open the groups: %w", err)
+	}
+	return c, unread
+}
+
+// New returns the Catalog for groups that the caller has read. It cannot check a config for nodes.
+func New(m *records.Cache, store clientv3.KV) *Catalog {
+	return &Catalog{Cache: m, store: newMemo(store), snapshot: store, projects: map[string]*parts{}}
+}
+
+// Fork returns a Catalog of the same moment that has read no definition yet, for another goroutine.
+func (c *Catalog) Fork() *Catalog {
+	fork := *c
+	fork.store, fork.projects = newMemo(c.store.KV), map[string]*parts{}
+	return &fork
+}
+
+// A Draft is a revision that is not stored yet.
+type Draft struct {
+	Group string
+	rollout.Revision
+	Text []byte // self-contained; nil deletes the group
+
+	Consents project.Consents // what the operator lets it do to data, and the data that a move or a restore brings
+	Skips    []string         // the migrations that do not run for it
+	// Agreed limits its rollout to the irreversible steps that the operator has seen. See plan.Plan.
+	Agreed map[string][]string
+	// MayChangeData says that a site which fails afterwards is no reason for a revert. Package run copies it from the plan.
+	MayChangeData bool
+	Cause         project.Cause
+	// Postgres is passed on as project.Outline.Postgres. Only a draft that was read from files has it.
+	Postgres map[string]string
+	// IsRename says that the group of Consents.Adopt is deleted before this draft is stored.
+	IsRename bool
+}
+
+// Draft begins the next revision of a group, with the selector and limits that its status shows.
+func (c *Catalog) Draft(name string, text []byte) Draft {
+	last, latest := c.InEffect(name), c.Groups[name].Latest()
+	if last.Number == 0 {
+		last = latest
+	}
+	d := Draft{Group: name, Text: text, Revision: rollout.Revision{Number: latest.Number + 1, Selector: last.Selector, Parallel: last.Parallel, Timeout: last.Timeout, Settle: last.Settle}}
+	if last.Number == 0 {
+		d.Parallel, d.Timeout, d.Settle = defaultParallel, defaultTimeout, defaultSettle
+	}
+	if text != nil {
+		d.Digest = records.Digest(text)
+	}
+	return d
+}
+
+// Deletion drafts the end of a group. That may be one that only nodes remember.
+func (c *Catalog) Deletion(name string) (Draft, error) {
+	_, exists := c.Groups[name]
+	for _, p := range c.Progress {
+		exists = exists || p.Held[name] != ""
+	}
+	if !exists {
+		return Draft{}, records.UnknownError(name)
+	}
+	return c.Draft(name, nil), nil
+}
+
+func (c *Catalog) checkLimits(d Draft) error {
+	others := 0
+	for name, group := range c.Groups {
+		if name != d.Group && group.Latest().Digest != "" {
+			others++
+		}
+	}
+	switch {
+	case len(d.Text) > records.MaxDocument:
+		return fmt.Errorf("the config has %d bytes, and a group's may have %d; serve large files over HTTP", len(d.Text), records.MaxDocument)
+	case d.Text != nil && others >= records.MaxGroups:
+		return fmt.Errorf("a cluster may have %d groups", records.MaxGroups)
+	}
+	return records.CheckLimits(d.Group, d.Revision)
+}
+
+// WarnOnce passes each text on once, although a command places its draft several times.
+// Warnings about the proxy would advise changes to a file that nobody has.
+func (c *Catalog) WarnOnce(group string, texts ...string) {
+	p := c.parts(group)
+	for _, text := range texts {
+		if c.Warn != nil && group != project.ProxyGroup && !slices.Contains(p.warned, text) {
+			p.warned = append(p.warned, text)
+			c.Warn(group + ": " + text)
+		}
+	}
+}
+
+// Document returns the config of a revision, or nil if it deleted the group.
+func (c *Catalog) Document(ctx context.Context, name string, r rollout.Revision) ([]byte, error) {
+	if r.Digest == "" {
+		return nil, nil
+	}
+	if len(r.Services) > 0 { // manifests are small, and a plan looks at the whole history
+		if err := c.store.getAll(ctx, keys.Document(name, "")); err != nil {
+			return nil, err
+		}
+	}
+	text, err := c.store.get(ctx, keys.Document(name, r.Digest))
+	if err != nil {
+		return nil, err
+	}
+	if records.Digest(text) != r.Digest {
+		return nil, fmt.Errorf("cannot find the config of revision %d of %s in the store", r.Number, c.Words.Subject(name))
+	}
+	return text, nil
+}
+
+// Err returns the first failure of the store in reading a document or a part. Many callers go on without one that they
+// cannot read, so that a new revision can repair a damaged project. What they have returned since is then incomplete.
+func (c *Catalog) Err() error { return c.store.failure }
+
+// IsDeployer reports whether the caller may set only some groups, and none of their selectors.
+func (c *Catalog) IsDeployer() bool { return c.allowed != nil }

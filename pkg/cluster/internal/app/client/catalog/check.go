@@ -1,0 +1,169 @@
+package catalog
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/plan"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/node/change"
+	"github.com/corebox-os/corebox/pkg/node/config"
+	"github.com/corebox-os/corebox/pkg/node/config/document"
+	"github.com/corebox-os/corebox/pkg/node/provision"
+)
+
+// Bundle checks a document as the config of a group, prints its problems, and returns it with
+// its local files inside.
+func Bundle(name string, d provision.Document, applets []string, problems io.Writer) ([]byte, error) {
+	var report document.Report
+	d.Text = append([]byte{}, d.Text...) // nil would stand for no config
+	provision.NewModel(applets).Put(name, d, &report)
+	if _, err := io.WriteString(problems, report.String()); err != nil {
+		return nil, err
+	}
+	if report.Failed() {
+		return nil, provision.ErrRefused
+	}
+	return config.Bundle(d.Name, d.Text, d.Files)
+}
+
+// inUse returns the revisions of a group that a node may still be brought to or left at.
+func (c *Catalog) inUse(name string) []rollout.Revision {
+	r := c.Rollouts[name]
+	return slices.DeleteFunc(slices.Clone(c.Groups[name].Revisions), func(v rollout.Revision) bool {
+		reverted := v.Is(r.Target) && !v.Is(r.Goal())
+		passed := v.Number < r.Target.Number || reverted
+		abandoned := passed && !v.Is(r.Stable)
+		return v.Digest == "" || abandoned
+	})
+}
+
+// selected returns the names of the nodes that a revision gives a config.
+func (c *Catalog) selected(r rollout.Revision) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(c.Nodes)), func(name string) bool { return r.For(c.Nodes[name].Labels) == "" })
+}
+
+// Check refuses a draft that exceeds a limit, that would leave its group without nodes, or that
+// conflicts with a group whose selector could match the same node. No later change of labels can
+// then create a conflict.
+func (c *Catalog) Check(ctx context.Context, d Draft) error {
+	if err := c.checkAllowed(d); err != nil {
+		return err
+	}
+	if err := c.checkLimits(d); err != nil || d.Text == nil {
+		return err
+	}
+	if err := c.checkRoutes(ctx, d); err != nil {
+		return err
+	}
+	if now := c.selected(c.InEffect(d.Group)); len(now) > 0 && len(c.selected(d.Revision)) == 0 {
+		return fmt.Errorf("the selector %q matches no node, so all nodes of %s would lose its config; 'nodectl nodes' shows the labels, and %s removes the config",
+			d.Selector, c.Words.Subject(d.Group), c.Words.Quote("rm", d.Group))
+	}
+	for _, name := range slices.Sorted(maps.Keys(c.Groups)) {
+		for _, other := range c.inUse(name) {
+			isCompose := len(other.Services) > 0 || project.IsManifest(d.Text) // whose files are its own
+			if name == d.Group || isCompose || !d.Selector.Overlaps(other.Selector) {
+				continue
+			}
+			text, err := c.Document(ctx, name, other)
+			if err != nil {
+				return err
+			}
+			if problems := c.conflicts(d, Draft{Group: name, Revision: other, Text: text}); len(problems) > 0 {
+				return fmt.Errorf("group %s conflicts with revision %d of group %s, and a node could be in both; change the config, or make the selectors (%q and %q) exclude each other:\n  %s",
+					d.Group, other.Number, name, d.Selector, other.Selector, strings.Join(problems, "\n  "))
+			}
+		}
+	}
+	return nil
+}
+
+// conflicts tries both orders, because a node may join the groups in either.
+func (c *Catalog) conflicts(a, b Draft) (problems []string) {
+	for _, pair := range [][2]Draft{{b, a}, {a, b}} {
+		var report document.Report
+		model := provision.NewModel(c.applets)
+		for _, d := range pair {
+			model.Put(d.Group, provision.Document{Name: d.Group, Text: d.Text}, &report)
+		}
+		for _, problem := range report.Errors() {
+			problems = append(problems, problem.String())
+		}
+		if problems != nil {
+			break
+		}
+	}
+	return problems
+}
+
+// A Plan is what a draft would do.
+type Plan struct {
+	Join, Change, Leave []string           // nodes
+	Changes             []change.Change    // on a node that has only the revision in effect
+	Gained, Lost        []change.Change    // on a node that joins, and on one that leaves
+	Services            []plan.ServicePlan // of a Compose project
+}
+
+// Plan compares a draft with the revision in effect.
+func (c *Catalog) Plan(ctx context.Context, d Draft) (p Plan, err error) {
+	d, err = c.Place(ctx, d)
+	if err != nil {
+		return p, err
+	}
+	if err := c.Check(ctx, d); err != nil {
+		return p, err
+	}
+	old, err := c.Document(ctx, d.Group, c.Rollouts[d.Group].Goal())
+	if err != nil {
+		return p, err
+	}
+	now, err := c.StateAt(ctx, d.Group, c.Rollouts[d.Group].Goal())
+	if err != nil {
+		return p, err
+	}
+	wanted, err := c.StateOf(ctx, d)
+	if err != nil {
+		return p, err
+	}
+	p.Services = plan.Compare(now, wanted)
+	p.Changes = c.changes(d.Group, old, d.Text)
+	p.Join, p.Change, p.Leave = []string{}, []string{}, []string{}
+	for _, name := range slices.Sorted(maps.Keys(c.Nodes)) {
+		switch held, want := c.Progress[name].Held[d.Group], d.For(c.Nodes[name].Labels); {
+		case held == want:
+		case held == "":
+			p.Join = append(p.Join, name)
+		case want == "":
+			p.Leave = append(p.Leave, name)
+		default:
+			p.Change = append(p.Change, name)
+		}
+	}
+	if len(p.Join) > 0 {
+		p.Gained = c.changes(d.Group, nil, d.Text)
+	}
+	if len(p.Leave) > 0 {
+		p.Lost = c.changes(d.Group, old, nil)
+	}
+	return p, nil
+}
+
+// changes returns what replacing a group's config does to a node that has no other.
+func (c *Catalog) changes(name string, from, to []byte) []change.Change {
+	var report document.Report // both were checked before
+	model := provision.NewModel(c.applets)
+	if project.IsManifest(from) {
+		from = nil
+	}
+	if project.IsManifest(to) {
+		to = nil
+	}
+	model.Put(name, provision.Document{Name: name, Text: from}, &report)
+	return model.Put(name, provision.Document{Name: name, Text: to}, &report)
+}

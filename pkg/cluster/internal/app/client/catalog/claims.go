@@ -1,0 +1,136 @@
+package catalog
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strconv"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/keys"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/records"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
+	"github.com/corebox-os/corebox/pkg/internal/app/transfer"
+)
+
+// A revision says which node owns a service's data. A command that brings the data to another node
+// first stores a claim under a lease, and stores its revision only if the claim is still there. So
+// whoever finds the claim gone knows from the revisions who the owner is, for good.
+
+// claimTTL is how long a service stays stopped after the command that moves it has died.
+const claimTTL = 15 * time.Second
+
+var errClaimLost = errors.New("another command has given this one up, or it was out of touch with the store for too long")
+
+// A Claim is a transfer.Claim that this command holds.
+type Claim struct {
+	transfer.Claim
+	store    clientv3.KV
+	key      string
+	revision int64 // of the store, when the key was last written
+}
+
+// WithClaim holds a claim for some services of a project while use runs, and lets their nodes get their built images.
+// The context of use ends with the claim.
+func (w Writer) WithClaim(ctx context.Context, c *Catalog, store *clientv3.Client, p Project, services []string, value transfer.Claim, use func(context.Context, *Claim) error) error {
+	group := p.Draft.Group
+	if err := w.uploadImages(ctx, c, group); err != nil {
+		return err
+	}
+	value.ID, value.Blobs = rand.Text(), map[string][]string{}
+	for _, e := range p.Entries(services) {
+		value.Blobs[e.Home.Node] = append(value.Blobs[e.Home.Node], e.Blobs...)
+	}
+	claim := &Claim{Claim: value, store: w.Store, key: transfer.ClaimKey(group)}
+	return records.WithLease(ctx, store, claimTTL, func(lease clientv3.LeaseID) error {
+		if err := c.take(ctx, group, claim, lease); err != nil {
+			return err
+		}
+		ctx, cancel := context.WithCancelCause(ctx)
+		defer cancel(nil)
+		renewals, err := store.KeepAlive(ctx, lease)
+		if err != nil {
+			return err
+		}
+		go func() {
+			for range renewals { // until ctx or the lease ends
+			}
+			cancel(errClaimLost)
+		}()
+		err = use(ctx, claim)
+		if err != nil && errors.Is(context.Cause(ctx), errClaimLost) {
+			return fmt.Errorf("%w: %w", errClaimLost, err)
+		}
+		return err
+	})
+}
+
+// take waits for the claim of a command that has died.
+func (c *Catalog) take(ctx context.Context, group string, claim *Claim, lease clientv3.LeaseID) error {
+	for began := time.Now(); time.Since(began) < claimTTL+5*time.Second; clock.Sleep(ctx, time.Second) {
+		isWritten, err := claim.write(ctx, clientv3.WithLease(lease))
+		if isWritten || err != nil {
+			return err
+		}
+	}
+	if err := c.Refresh(ctx); err != nil {
+		return err
+	}
+	return fmt.Errorf("another command is moving or restoring data of %s: %s", c.Words.Subject(group), c.DescribeClaim(group))
+}
+
+// DescribeClaim says which operation is in the way, and how to give it up.
+func (c *Catalog) DescribeClaim(group string) string {
+	way := "end that command"
+	if stable := c.Rollouts[group].Stable; stable.Digest != "" {
+		way = "run " + c.Words.Quote("rollback", group, "--to", strconv.Itoa(stable.Number))
+	}
+	return fmt.Sprintf("%s has not ended; to give it up, %s", c.Claims[group], way)
+}
+
+// EndClaim gives up another command's move or restore. That command notices within seconds, and the old node starts
+// the services again. A deployer cannot end a claim, but its revision makes the other command's revision stale.
+func (w Writer) EndClaim(ctx context.Context, c *Catalog, store clientv3.Lease, group string) error {
+	reply, err := keys.Commit(ctx, w.Store, nil, clientv3.OpGet(transfer.ClaimKey(group)))
+	if err != nil || c.IsDeployer() {
+		return err
+	}
+	for _, kv := range reply.Responses[0].GetResponseRange().Kvs {
+		var present transfer.Claim
+		if json.Unmarshal(kv.Value, &present) != nil || present.ID != c.Claims[group].ID { // not the claim that the plan has shown
+			return ErrStale
+		}
+		if _, err := store.Revoke(ctx, clientv3.LeaseID(kv.Lease)); err != nil && !errors.Is(err, rpctypes.ErrLeaseNotFound) {
+			return fmt.Errorf("cannot give up %s: %w", present, err)
+		}
+	}
+	return nil
+}
+
+// Condition holds while the claim is there. Give it to Set.
+func (c *Claim) Condition() clientv3.Cmp { return keys.Unchanged(c.key, c.revision) }
+
+// HandOff tells the coordinator that a move has copied everything.
+func (c *Claim) HandOff(ctx context.Context, h transfer.Handoff) error {
+	c.Handoff = h
+	isWritten, err := c.write(ctx, clientv3.WithIgnoreLease())
+	if err == nil && !isWritten {
+		return errClaimLost
+	}
+	return err
+}
+
+func (c *Claim) write(ctx context.Context, lease clientv3.OpOption) (isWritten bool, err error) {
+	value, _ := json.Marshal(c.Claim) // strings always encode
+	reply, err := keys.Commit(ctx, c.store, []clientv3.Cmp{c.Condition()}, clientv3.OpPut(c.key, string(value), lease))
+	if err != nil || !reply.Succeeded {
+		return false, err
+	}
+	c.revision = reply.Header.Revision
+	return true, nil
+}

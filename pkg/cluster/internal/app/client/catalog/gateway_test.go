@@ -1,0 +1,223 @@
+package catalog
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/gateway"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/keys"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/records"
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+)
+
+// The client checks a draft too, so these go to the replica's side directly.
+func TestWhatADeployerMayWrite(t *testing.T) {
+	f := newFleet(t, 1)
+	for _, name := range []string{"web", "web2"} {
+		f.expect(name, "!role", file("/etc/"+name, "1"), "revision 1 is on 1 of 1 nodes")
+	}
+	who := gateway.Deployer{Name: "ci", Groups: []string{"web", "new"}, Store: f.store}
+	put := func(key, value string) *pb.RequestOp {
+		return &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: []byte(key), Value: []byte(value)}}}
+	}
+	read := func(key, end string) *pb.RequestOp {
+		return &pb.RequestOp{Request: &pb.RequestOp_RequestRange{RequestRange: &pb.RangeRequest{Key: []byte(key), RangeEnd: []byte(end)}}}
+	}
+	remove := func(key string) *pb.RequestOp {
+		return &pb.RequestOp{Request: &pb.RequestOp_RequestDeleteRange{RequestDeleteRange: &pb.DeleteRangeRequest{Key: []byte(key)}}}
+	}
+	spec := func(name string, edit func(old, added *rollout.Revision)) *pb.RequestOp {
+		old := f.open().Groups["web"].Latest()
+		added := old
+		added.Number, added.Author = 2, "ci"
+		edit(&old, &added)
+		return put(keys.Specs+name, records.Encode(rollout.Group{Revisions: []rollout.Revision{old, added}}))
+	}
+	then := func(ops ...*pb.RequestOp) *pb.TxnRequest { return &pb.TxnRequest{Success: ops} }
+	valid := spec("web", func(_, _ *rollout.Revision) {})
+	history := func(all ...rollout.Revision) *pb.RequestOp {
+		return put(keys.Specs+"web", records.Encode(rollout.Group{Revisions: all}))
+	}
+	first := f.open().Groups["web"].Latest()
+	added := first
+	added.Number, added.Author = 2, "ci"
+	for name, request := range map[string]*pb.TxnRequest{
+		"another group":           then(spec("web2", func(_, _ *rollout.Revision) {})),
+		"a group's name as a key": then(put("web", string(valid.GetRequestPut().Value))),
+		"a new group":             then(spec("new", func(_, _ *rollout.Revision) {})),
+		"another selector":        then(spec("web", func(_, added *rollout.Revision) { added.Selector = nil })),
+		"an earlier selector":     then(spec("web", func(old, _ *rollout.Revision) { old.Selector = nil })),
+		"another author":          then(spec("web", func(_, added *rollout.Revision) { added.Author = "alice" })),
+		"beyond a limit":          then(spec("web", func(_, added *rollout.Revision) { added.Parallel = 0 })),
+		"a number out of turn":    then(spec("web", func(_, added *rollout.Revision) { added.Number++ })),
+		"a shorter history":       then(history(added)),
+		"a longer history":        then(history(first, first, added)),
+		"an unknown field":        then(put(keys.Specs+"web", `{"later":1,`+string(valid.GetRequestPut().Value[1:]))),
+		"a lease":                 then(&pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: []byte(keys.Part("web", "x")), Lease: 1}}}),
+		"an ignored value":        then(&pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: []byte(keys.Part("web", "x")), IgnoreValue: true}}}),
+		"no revision":             then(put(keys.Specs+"web", records.Encode(rollout.Group{}))),
+		"erasing its group":       then(remove(keys.Specs + "web")),
+		"a revision in the else":  {Failure: []*pb.RequestOp{valid}},
+		"another's document":      then(put(keys.Document("web2", "x"), "")),
+		"a label":                 then(valid, put(layout.Nodes+"n00", "{}")),
+		"the CA's key":            then(read(layout.CAKeys, "")),
+		"a range beyond its own":  then(read(keys.Part("web", ""), "\x00")),
+		"a comparison":            {Compare: []*pb.Compare{{Key: []byte(layout.CAKeys)}}},
+		"a nested transaction":    then(&pb.RequestOp{Request: &pb.RequestOp_RequestTxn{RequestTxn: then(read(layout.CAKeys, ""))}}),
+	} {
+		if _, err := who.CarryOut(t.Context(), request); !errors.As(err, new(gateway.Denial)) {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+	stranger := gateway.Deployer{Name: "ci", Groups: []string{"web2"}, Store: f.store}
+	if _, err := stranger.CarryOut(t.Context(), then(valid)); !errors.As(err, new(gateway.Denial)) {
+		t.Errorf("a valid revision from another group's deployer: %v", err)
+	}
+	parts := keys.Part("web", "")
+	reply, err := who.CarryOut(t.Context(), then(valid, put(parts+"x", "part"), read(parts, clientv3.GetPrefixRangeEnd(parts)), remove(keys.Document("web", "old"))))
+	if err != nil || !reply.Succeeded || f.open().Groups["web"].Latest().Author != "ci" {
+		t.Errorf("its own group: %v, %v", reply, err)
+	}
+}
+
+func TestWhichRevisionsADeployerMayForget(t *testing.T) {
+	who := gateway.Deployer{Name: "ci"}
+	revision := func(number int) rollout.Revision {
+		return rollout.Revision{Number: number, Author: who.Name, Parallel: 1, Timeout: time.Minute}
+	}
+	last, added := revision(records.MaxHistory+1), revision(records.MaxHistory+2)
+	for number, forgets := range map[int]bool{1: false, 2: true, 3: false} { // the first is the stable one
+		old, next := rollout.Group{Revisions: []rollout.Revision{revision(number), last}}, rollout.Group{Revisions: []rollout.Revision{last, added}}
+		if err := who.CheckRevisions("web", old, next, rollout.Rollout{Stable: revision(1)}); (err == nil) != forgets {
+			t.Errorf("revision %d: %v", number, err)
+		}
+	}
+}
+
+func TestADeployerGetsNoSelectorThatHasFailed(t *testing.T) {
+	narrow, err := rollout.ParseSelector("role=web")
+	if err != nil {
+		t.Fatal(err)
+	}
+	stable, wide := rollout.Revision{Number: 1, Selector: narrow}, rollout.Revision{Number: 2}
+	group := rollout.Group{Revisions: []rollout.Revision{stable, wide}}
+	failed, pending := rollout.Rollout{Stable: stable, Target: wide, Phase: rollout.Reverted}, rollout.Rollout{Stable: stable, Target: stable}
+	if gateway.CheckSelector("web", wide, group, failed) == nil || gateway.CheckSelector("web", stable, group, failed) != nil {
+		t.Error("after a failure, the selector in effect does not count")
+	}
+	if gateway.CheckSelector("web", stable, group, pending) == nil || gateway.CheckSelector("web", rollout.Revision{}, rollout.Group{}, rollout.Rollout{}) == nil {
+		t.Error("a deployer undoes an operator's selector, or creates a group for all nodes")
+	}
+}
+
+// A recordingKV is a store that has only transactions, and accepts each.
+type recordingKV struct {
+	pb.KVClient
+	direct bool
+}
+
+func (kv *recordingKV) Txn(context.Context, *pb.TxnRequest, ...grpc.CallOption) (*pb.TxnResponse, error) {
+	kv.direct = true
+	return new(pb.TxnResponse), nil
+}
+
+func TestADeployerMayCompareItsKeysAndProbeButNotWriteTheSpecs(t *testing.T) {
+	f := newFleet(t, 0)
+	f.put(keys.Part("web", "other"), "part") // unlike CarryOut, this waits for the store
+	who := gateway.Deployer{Name: "ci", Groups: []string{"web"}, Store: f.store}
+	reply, err := who.CarryOut(t.Context(), &pb.TxnRequest{
+		Compare: []*pb.Compare{{Key: []byte(keys.Part("web", "x"))}, {Key: []byte(keys.Specs + "other")}},
+		Success: []*pb.RequestOp{{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: []byte(keys.Specs), Value: []byte("probe")}}}},
+	})
+	require.NoError(t, err)
+	require.True(t, reply.Succeeded)
+	require.Empty(t, reply.Responses)
+}
+
+func TestWhichTransactionsADeployerRelays(t *testing.T) {
+	f := newFleet(t, 0)
+	read := func(key string) *pb.RequestOp {
+		return &pb.RequestOp{Request: &pb.RequestOp_RequestRange{RequestRange: &pb.RangeRequest{Key: []byte(key)}}}
+	}
+	for op, direct := range map[*pb.RequestOp]bool{
+		read(keys.Specs): true, read(keys.Part("web", "x")): false, {Request: &pb.RequestOp_RequestPut{}}: false,
+	} {
+		kv := new(recordingKV)
+		_, err := gateway.Relay{KVClient: kv, Store: f.store}.Txn(t.Context(), &pb.TxnRequest{Success: []*pb.RequestOp{read(keys.Specs)}, Failure: []*pb.RequestOp{op}})
+		if kv.direct != direct || (err == nil) != direct {
+			t.Errorf("%v: went to the store: %t, %v", op, kv.direct, err)
+		}
+	}
+}
+
+func TestADeployerOfRelease050LosesNoFields(t *testing.T) {
+	f := newFleet(t, 0)
+	who := gateway.Deployer{Name: "ci", Groups: []string{"web"}, Store: f.store}
+	plain := func(number int, text string) rollout.Revision {
+		return rollout.Revision{Number: number, Digest: records.Digest([]byte(text)), Author: who.Name, Parallel: 1, Timeout: time.Minute}
+	}
+	served, stopped := plain(1, "served"), plain(2, "stopped")
+	served.Routes = []project.Route{{Host: "shop.example"}}
+	stopped.Stopped, stopped.Jobs, stopped.Locks = []string{"web"}, []string{"report"}, map[string]string{"web": "front"}
+	deploy := func(stable rollout.Revision, text string) error {
+		f.put(keys.Specs+"web", records.Encode(rollout.Group{Revisions: []rollout.Revision{served, stopped}}))
+		f.put(keys.Rollouts+"web", records.Encode(rollout.Rollout{Stable: stable, Target: stopped}))
+		next := rollout.Group{Revisions: []rollout.Revision{plain(1, "served"), plain(2, "stopped"), plain(3, text)}}
+		put := &pb.PutRequest{Key: []byte(keys.Specs + "web"), Value: []byte(records.Encode(next))}
+		_, err := who.CarryOut(t.Context(), &pb.TxnRequest{Success: []*pb.RequestOp{{Request: &pb.RequestOp_RequestPut{RequestPut: put}}}})
+		return err
+	}
+	require.NoError(t, deploy(stopped, "new"))
+	require.Equal(t, []rollout.Revision{served, stopped, plain(3, "new")}, f.open().Groups["web"].Revisions)
+	require.ErrorContains(t, deploy(served, "new"), "would take offline")
+	require.NoError(t, deploy(stopped, "served"))
+	require.Equal(t, served.Routes, f.open().Groups["web"].Latest().Routes)
+	f.put(keys.Specs+"other", records.Encode(rollout.Group{Revisions: []rollout.Revision{served}}))
+	require.ErrorContains(t, deploy(stopped, "served"), "belongs to other")
+}
+
+// A gatewayKV has a replica carry out each transaction. Only the text of an error reaches a deployer.
+type gatewayKV struct {
+	pb.KVClient
+	who      gateway.Deployer
+	requests int
+}
+
+func (kv *gatewayKV) Txn(ctx context.Context, request *pb.TxnRequest, _ ...grpc.CallOption) (*pb.TxnResponse, error) {
+	kv.requests++
+	reply, err := kv.who.CarryOut(ctx, request)
+	if err != nil {
+		return nil, errors.New(err.Error())
+	}
+	return reply, nil
+}
+
+func TestADeployerReadsMorePartsThanOneResponseHolds(t *testing.T) {
+	f := newFleet(t, 0)
+	replica := &gatewayKV{who: gateway.Deployer{Name: "ci", Groups: []string{"shop"}, Store: f.store}}
+	var wanted []string
+	for _, id := range []string{"a", "b", "c", "d", "e"} {
+		wanted = append(wanted, keys.Part("shop", id))
+		f.put(keys.Part("shop", id), strings.Repeat(id, project.MaxPart))
+	}
+	m := newMemo(clientv3.NewKVFromKVClient(replica, nil))
+	require.NoError(t, m.getEach(t.Context(), wanted...))
+	require.NoError(t, m.failure)
+	for _, key := range wanted {
+		require.Len(t, m.values[key], project.MaxPart, key)
+	}
+
+	replica.requests = 0
+	require.ErrorContains(t, m.getEach(t.Context(), keys.Part("other", "a"), keys.Part("other", "b")), "permission denied")
+	require.Equal(t, 1, replica.requests, "a request that has failed for another reason is not repeated")
+}

@@ -1,0 +1,142 @@
+package catalog
+
+import (
+	"encoding/json"
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/keys"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/placement"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/records"
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+)
+
+func TestPlaceRefusesWhatANodeCouldNotRun(t *testing.T) {
+	f := newFleet(t, 0)
+	f.put(layout.Nodes+"n1", `{"name":"n1","replica":true}`)
+	f.put(layout.Nodes+"n2", `{"name":"n2"}`)
+	f.put(layout.Live+"n1", `{}`)
+	require.ErrorContains(t, f.setProject(project.Service{Name: "web"}), "needs release 0.4.0")
+
+	f.put(layout.Live+"n1", `{"compose":1}`)
+	require.ErrorContains(t, f.setProject(project.Service{Name: "web", RegistryAuth: "login"}), "needs the secret login")
+	job := map[string]json.RawMessage{project.TasksKey: []byte(`{"job": {"schedule": "daily", "lock": "shop-report"}}`)}
+	require.ErrorContains(t, f.setProject(project.Service{Name: "report", Definition: project.NewDefinition(job)}), "needs release 0.5.0")
+	require.NoError(t, f.setProject(project.Service{Name: "old", Lock: &project.Lock{Name: "shop-old"}}))
+	require.ErrorContains(t, f.setProject(project.Service{Name: "new", Lock: &project.Lock{Name: "shop-new"}}), "could run twice")
+}
+
+func TestPlacingARevisionAgainChangesOnlyItsConsents(t *testing.T) {
+	f := newFleet(t, 0)
+	f.put(layout.Nodes+"n1", `{"name":"n1"}`)
+	require.NoError(t, f.setProject(project.Service{Name: "db", Data: []string{"the volume data"}}))
+	c := f.open()
+	text, err := c.Document(t.Context(), "shop", c.InEffect("shop"))
+	require.NoError(t, err)
+	again, err := c.Place(t.Context(), c.Draft("shop", text))
+	require.NoError(t, err)
+	require.Equal(t, string(text), string(again.Text))
+	config := c.Draft("base", file("/etc/motd", "hello"))
+	_, err = c.Place(t.Context(), config)
+	require.NoError(t, err)
+
+	again.Consents.KeepFiles, config.Consents.KeepFiles = []string{"typo"}, []string{"typo"}
+	_, err = c.Place(t.Context(), again)
+	require.ErrorContains(t, err, `no service "typo"`)
+	_, err = c.Place(t.Context(), config)
+	require.ErrorContains(t, err, "are for Compose projects")
+}
+
+func TestWhichRevisionKnowsBestWhereTheDataIs(t *testing.T) {
+	f := newFleet(t, 0)
+	f.put(layout.Nodes+"n1", `{"name":"n1"}`)
+	f.put(layout.Live+"n1", `{"compose":2}`)
+	db := project.Placement{Name: "db", Home: project.Home{Node: "n1"}}
+	// Each pair of revisions disagrees about one volume.
+	var all []rollout.Revision
+	for i, volumes := range [][2]string{{"1 or 2", "1 or 3"}, {"1 or 2", "2 or 3"}, {"1 or 3", "2 or 3"}} {
+		home := project.Home{Node: fmt.Sprint(i + 1)}
+		m := project.Manifest{Compose: project.Format, Services: []project.Entry{{Placement: db}}, Homes: map[string]project.Home{volumes[0]: home, volumes[1]: home}}
+		all = append(all, rollout.Revision{Number: i + 1, Digest: records.Digest(m.Encode()), Services: []project.Placement{db}})
+		f.put(keys.Document("shop", all[i].Digest), string(m.Encode()))
+	}
+	c, deletion, other := f.open(), rollout.Revision{Number: 4}, rollout.Revision{Services: []project.Placement{{Name: "web"}}}
+	for name, test := range map[string]struct {
+		rollout   rollout.Rollout
+		later     []rollout.Revision
+		winners   string
+		unguarded bool
+	}{
+		"all were done":            {rollout: rollout.Rollout{Target: all[2]}, winners: "233"},
+		"the last has not begun":   {rollout: rollout.Rollout{Target: all[1]}, winners: "233"},
+		"the last was reverted":    {rollout: rollout.Rollout{Target: all[2], Stable: all[0], Phase: rollout.Reverted}, winners: "112"},
+		"the second was reverted":  {rollout: rollout.Rollout{Target: all[2], Earlier: map[int]rollout.Phase{2: rollout.Reverted}}, winners: "133"},
+		"the group was deleted":    {rollout: rollout.Rollout{Target: deletion}, later: []rollout.Revision{deletion}, winners: "233"},
+		"paused after db has run":  {rollout: rollout.Rollout{Target: all[2], Stable: all[1], Phase: rollout.Paused}, winners: "233"},
+		"paused before db has run": {rollout: rollout.Rollout{Target: all[2], Stable: other, Phase: rollout.Paused}, winners: "233", unguarded: true},
+	} {
+		c.Groups["shop"], c.Rollouts["shop"] = rollout.Group{Revisions: append(all[:3:3], test.later...)}, test.rollout
+		homes, last, err := c.pastHomes(t.Context(), "shop")
+		require.NoError(t, err, name)
+		require.Equal(t, test.winners, homes["1 or 2"].Node+homes["1 or 3"].Node+homes["2 or 3"].Node, name)
+		require.Len(t, last, 1, name)
+		require.Equal(t, test.unguarded, last[0].Unguarded, name)
+	}
+}
+
+func TestWhichChangesNeedNoGuardOnTheNode(t *testing.T) {
+	f := newFleet(t, 0)
+	for node, live := range map[string]string{"old": `{"compose":1}`, "new": `{"compose":2}`} {
+		f.put(layout.Live+node, live)
+	}
+	c, files := f.open(), []project.File{{Path: "project/data/app.db"}}
+	var d Draft
+	check := func(node string, before, after project.Service) error {
+		return c.checkGuards(d, placement.Request{
+			Nodes: []registry.Node{{Name: node}}, Before: []placement.Earlier{{Service: before}},
+			Services: []project.Service{after}, Entries: []project.Entry{{}},
+		})
+	}
+	db := project.Service{Name: "db", Data: []string{"./data"}}
+	abandons, overwrites := project.Service{Name: "db"}, project.Service{Name: "db", Data: db.Data, Files: files}
+	require.Error(t, check("old", db, abandons))
+	require.Error(t, check("old", db, overwrites))
+	require.NoError(t, check("new", db, abandons))
+	require.NoError(t, check("down", db, abandons))
+	require.NoError(t, check("old", db, project.Service{Name: "web"}))
+	require.NoError(t, check("old", project.Service{Name: "db"}, overwrites))
+	d.Consents.EmptyVolumes, d.Consents.ReplaceFiles = []string{"db"}, []string{"db"}
+	require.NoError(t, check("old", db, abandons))
+	require.NoError(t, check("old", db, overwrites))
+}
+
+func TestAServiceLeavesNoFileOnANodeThatCannotBeAsked(t *testing.T) {
+	for _, readOnly := range []bool{false, true} {
+		f := newFleet(t, 0)
+		f.put(layout.Nodes+"n1", `{"name":"n1","labels":{"site":"a"}}`)
+		f.put(layout.Nodes+"n2", `{"name":"n2","labels":{"site":"b"}}`)
+		mounts := fmt.Appendf(nil, `[{"type":"bind","source":"./files/project/app.ini","read_only":%t}]`, readOnly)
+		require.NoError(t, f.setProject(project.Service{Name: "web", Definition: project.NewDefinition(map[string]json.RawMessage{"volumes": mounts})}))
+		c := f.open()
+		before := c.InEffect("shop")
+		text, err := c.Document(t.Context(), "shop", before)
+		require.NoError(t, err)
+		before.Selector, err = rollout.ParseSelector("site=a")
+		require.NoError(t, err)
+		c.Rollouts["shop"] = rollout.Rollout{Target: before, Stable: before, Phase: rollout.Done}
+		d := c.Draft("shop", text)
+		d.Selector = before.Selector
+		require.NoError(t, c.CheckUnasked(t.Context(), d, []string{"n1"}), "it stays")
+		d.Selector, err = rollout.ParseSelector("site=b")
+		require.NoError(t, err)
+		require.NoError(t, c.CheckUnasked(t.Context(), d, []string{"n2"}), "its node has answered")
+		require.Equal(t, readOnly, c.CheckUnasked(t.Context(), d, []string{"n1"}) == nil)
+		d.Consents.EmptyVolumes = []string{"web"}
+		require.NoError(t, c.CheckUnasked(t.Context(), d, []string{"n1"}))
+	}
+}

@@ -1,0 +1,177 @@
+package catalog
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/plan"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/keys"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/records"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+)
+
+// This file finds earlier revisions, and drafts the way back to one.
+
+// History returns a group's revisions and its rollout.
+func (c *Catalog) History(name string) (rollout.Group, rollout.Rollout, error) {
+	group, exists := c.Groups[name]
+	if problem := c.State().Status(name).Problem; !exists && problem != "" {
+		return group, rollout.Rollout{}, fmt.Errorf("group %s has no revisions: %s", name, problem)
+	}
+	if !exists {
+		return group, rollout.Rollout{}, records.UnknownError(name)
+	}
+	return group, c.Rollouts[name], nil
+}
+
+// Rollback drafts a copy of an earlier revision: with number 0, of the last revision that was done
+// before the latest.
+func (c *Catalog) Rollback(ctx context.Context, name string, number int) (Draft, error) {
+	group, r, err := c.History(name)
+	if err != nil {
+		return Draft{}, err
+	}
+	if number == 0 {
+		if r.Halted() && r.Phase != rollout.Paused && r.Target.Is(group.Latest()) {
+			return Draft{}, fmt.Errorf("revision %d of %s is %s already; name a revision with --to", r.Target.Number, c.Words.Subject(name), r.Phase)
+		}
+		for _, earlier := range group.Revisions {
+			completed := earlier.Is(r.Stable) || r.Earlier[earlier.Number] == rollout.Done
+			if !earlier.Is(group.Latest()) && completed {
+				number = earlier.Number
+			}
+		}
+		if number == 0 {
+			return Draft{}, fmt.Errorf("%s has no earlier completed revision; %s removes its config", c.Words.Subject(name), c.Words.Quote("rm", name))
+		}
+	}
+	old, found := group.Find(number)
+	if !found {
+		return Draft{}, fmt.Errorf("%s has no revision %d; see %s", c.Words.Subject(name), number, c.Words.Quote("history", name))
+	}
+	text, err := c.Document(ctx, name, old)
+	old.Number, old.Note = group.Latest().Number+1, fmt.Sprint("rollback to ", number)
+	return Draft{Group: name, Revision: old, Text: text, Cause: project.Cause{Verb: string(plan.Rollback), Target: number}}, err
+}
+
+// Undeploy is Rollback to the last completed revision before the last deploy. It passes over stops, starts, moves and changes of scale.
+func (c *Catalog) Undeploy(ctx context.Context, group string) (Draft, error) {
+	history, state, err := c.History(group)
+	if err != nil {
+		return Draft{}, err
+	}
+	if state.Halted() {
+		return c.Rollback(ctx, group, 0)
+	}
+	isBefore := false
+	for _, r := range slices.Backward(history.Revisions) {
+		verb, isCompleted := plan.Verb(c.CauseOf(ctx, group, r).Verb), c.WasDone(group, r)
+		isAdjustment := slices.Contains([]plan.Verb{plan.Stop, plan.Start, plan.Scale}, verb) || verb == plan.Move && isCompleted
+		if isBefore && isCompleted && verb != plan.Stop && r.Digest != "" {
+			return c.Rollback(ctx, group, r.Number)
+		}
+		isBefore = isBefore || !isAdjustment
+	}
+	return Draft{}, fmt.Errorf("%s has no earlier deploy; name a revision of %s", group, c.Words.Quote("history", group))
+}
+
+// FirstSaved returns the number and the cause of the revision whose snapshot is the way back if a revision fails. That is the
+// revision itself, except for a rollback: its own snapshot has the data that the upgrade has migrated. So a rollback gets the
+// first of the revisions that it takes back which has a snapshot, if there is one.
+func (c *Catalog) FirstSaved(ctx context.Context, group string, r rollout.Revision, cause project.Cause) (int, project.Cause) {
+	number, found := r.Number, cause
+	if cause.Verb != string(plan.Rollback) {
+		return number, found
+	}
+	for _, earlier := range slices.Backward(c.Groups[group].Revisions) {
+		if earlier.Number >= r.Number {
+			continue
+		}
+		hasRunTheSame := earlier.Digest == r.Digest && c.WasDone(group, earlier)
+		if earlier.Number <= cause.Target || hasRunTheSame {
+			break
+		}
+		if saved := c.CauseOf(ctx, group, earlier); saved.Snapshot != "" {
+			number, found = earlier.Number, saved
+		}
+	}
+	return number, found
+}
+
+// BeforeRemoval returns the last revision that a deleted group has run. For any other group it returns the zero value.
+func (c *Catalog) BeforeRemoval(name string) rollout.Revision {
+	if c.InEffect(name).Digest != "" {
+		return rollout.Revision{}
+	}
+	for _, old := range slices.Backward(c.Groups[name].Revisions) {
+		if old.Digest != "" && c.Rollouts[name].Earlier[old.Number] == rollout.Done {
+			return old
+		}
+	}
+	return rollout.Revision{}
+}
+
+// CauseOf returns which command has stored a revision of a Compose project. It has no verb for a deploy.
+func (c *Catalog) CauseOf(ctx context.Context, group string, r rollout.Revision) project.Cause {
+	if cause, isRecorded := c.causes(ctx, group)[r.Number]; isRecorded {
+		return cause
+	}
+	return causeOfNote(r.Note)
+}
+
+// causes returns the recorded causes, by revision.
+func (c *Catalog) causes(ctx context.Context, group string) map[int]project.Cause {
+	var terms project.Terms
+	if _, exists := c.Groups[group]; !exists {
+		return nil
+	}
+	value, err := c.store.get(ctx, keys.Terms(group)) // Err has a failure
+	if err == nil && value == nil {
+		c.store.values[keys.Terms(group)] = []byte{} // an earlier release has stored none
+	}
+	_ = json.Unmarshal(value, &terms) // likewise
+	return terms.Causes
+}
+
+// causeOfNote reads the note of a revision that release 0.6.0 or earlier has stored, or whose cause it has dropped.
+func causeOfNote(note string) (cause project.Cause) {
+	if names, isUpdate := strings.CutPrefix(note, "new image for "); isUpdate {
+		return project.Cause{Verb: string(plan.AutoUpdate), Services: strings.Split(names, ", ")}
+	}
+	verb, rest, _ := strings.Cut(note, " ")
+	cause.Verb = verb
+	if verb == string(plan.Restore) { // restore SERVICES from ORIGIN, in place of revision N
+		names, rest, _ := strings.Cut(rest, " from ")
+		_, number, _ := strings.Cut(rest, ", in place of revision ")
+		cause.Services = strings.Split(names, ", ")
+		cause.Displaced, _ = strconv.Atoi(number) // it may have displaced none
+	}
+	return cause
+}
+
+// PastServices returns the definitions of all revisions in a group's history, each once.
+func (c *Catalog) PastServices(ctx context.Context, group string) (all []project.Service) {
+	var ids []string
+	for _, r := range c.Groups[group].Revisions {
+		m, _ := c.Manifest(ctx, group, r) // a new revision may repair that
+		for _, e := range m.Services {
+			if !slices.Contains(ids, e.Part) {
+				ids = append(ids, e.Part)
+			}
+		}
+	}
+	if c.parts(group).fetch(ctx, ids) != nil { // Err has the failure
+		return nil
+	}
+	for _, id := range ids {
+		if s, err := c.Service(ctx, group, id); err == nil { // a new revision may repair that too
+			all = append(all, s)
+		}
+	}
+	return all
+}

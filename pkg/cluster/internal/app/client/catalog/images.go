@@ -1,0 +1,102 @@
+package catalog
+
+import (
+	"context"
+	"slices"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/placement"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+)
+
+// keptImages returns, by service, the images of failed revisions that nodes have left on their data. A tag stands for
+// such an image from then on, and not for the image of the revision in effect.
+func (c *Catalog) keptImages(ctx context.Context, group string) map[string]project.Image {
+	services := map[string][]string{} // by digest
+	for _, p := range c.Progress {
+		for name, digest := range p.Kept[group] {
+			services[digest] = append(services[digest], name)
+		}
+	}
+	images := map[string]project.Image{}
+	for _, r := range slices.Backward(c.Groups[group].Revisions) {
+		if len(services) == 0 {
+			break
+		}
+		for _, s := range c.ServicesAt(ctx, group, r) {
+			for _, name := range services[s.ImageDigest()] {
+				images[name] = s.Images[0]
+			}
+			delete(services, s.ImageDigest())
+		}
+	}
+	return images
+}
+
+// asTheyRun adds to the services of the last revision what has changed without a new revision.
+func (c *Catalog) asTheyRun(ctx context.Context, group string, last []placement.Earlier) []placement.Earlier {
+	kept := c.keptImages(ctx, group)
+	for i, s := range last {
+		if image, isKept := kept[s.Name]; isKept {
+			last[i].Images = []project.Image{image}
+		}
+		last[i].IsTied = slices.ContainsFunc(c.InEffect(group).Services, func(p project.Placement) bool { return p.Name == s.Name && p.Home != project.Home{} })
+	}
+	return last
+}
+
+// addImages tells a request where it builds, and what its tags have stood for so far.
+func (c *Catalog) addImages(ctx context.Context, request *project.LoadRequest, s source) (err error) {
+	request.Builder, request.Old = s.Builder, s.Old
+	if s.imagesOf != "" {
+		request.Pinned, request.KeepsImages = c.pinnedImages(ctx, s.imagesOf), true
+		return nil
+	}
+	if !s.Pull {
+		request.Pinned = c.pinnedImages(ctx, request.Group)
+	}
+	if s.SparesData {
+		request.Kept, err = c.imagesOnData(ctx, request.Group)
+	}
+	return err
+}
+
+// imagesOnData returns, by their tags, the images of the services that have data. That outlasts a deletion, as the data does.
+func (c *Catalog) imagesOnData(ctx context.Context, name string) (map[string]project.Image, error) {
+	_, last, err := c.pastHomes(ctx, name)
+	if err != nil || c.Rollouts[name].Stable.Number == 0 { // no image has worked yet
+		return nil, err
+	}
+	images, pinned := map[string]project.Image{}, c.pinnedImages(ctx, name)
+	for _, s := range last {
+		if len(s.Data) == 0 || s.Once || len(s.Images[0].Blobs) > 0 {
+			continue
+		}
+		image := s.Images[0]
+		if running, found := pinned[image.Name]; found {
+			image = running
+		}
+		images[image.Name] = image
+	}
+	return images, nil
+}
+
+// pinnedImages returns what the tags of the revision in effect were resolved to. What cannot be
+// read is resolved anew.
+func (c *Catalog) pinnedImages(ctx context.Context, name string) map[string]project.Image {
+	pinned := map[string]project.Image{}
+	m, _ := c.Manifest(ctx, name, c.InEffect(name))
+	for _, e := range m.Services {
+		s, _ := c.parts(name).service(ctx, e.Part)
+		for _, image := range s.Images {
+			if len(image.Blobs) == 0 {
+				pinned[image.Name] = image
+			}
+		}
+	}
+	for _, image := range c.keptImages(ctx, name) {
+		if len(image.Blobs) == 0 {
+			pinned[image.Name] = image
+		}
+	}
+	return pinned
+}

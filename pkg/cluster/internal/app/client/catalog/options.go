@@ -1,0 +1,123 @@
+package catalog
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"sync"
+	"time"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/butane"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/node/config/document"
+	"github.com/corebox-os/corebox/pkg/node/provision"
+)
+
+// optionsComment is how the formats without extension keys say what a Compose file's x-corebox does.
+// It begins its line, so the text of a file within a Butane config cannot be mistaken for it.
+var optionsComment = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(?mi)^#[ \t]*x-corebox[ \t]*:(.*)$`) })
+
+const optionsHint = `write one line such as '# x-corebox: {selector: "role=web,zone=a", parallel: 2, timeout: 5m, settle: 5s}'`
+
+// commentedOptions returns the options of a config, or of the Quadlet files that it was made from.
+func commentedOptions(path string, d provision.Document) (o project.Options, err error) {
+	texts := [][]byte{d.Text}
+	if info, err := os.Stat(path); err == nil && info.IsDir() {
+		names, _ := fs.Glob(d.Files, "*") // the pattern is valid
+		for _, name := range names {
+			texts = append(texts, quadletText(filepath.Join(path, name)))
+		}
+	} else {
+		texts = append(texts, quadletText(path))
+	}
+	if err := checkPlacesOfOptions(path, d); err != nil {
+		return o, err
+	}
+	var found [][][]byte
+	for _, text := range texts {
+		found = append(found, optionsComment().FindAllSubmatch(document.Normalize(text), -1)...)
+	}
+	switch len(found) {
+	case 0:
+		return o, nil
+	case 1:
+		o, err = parseOptions(found[0][1])
+	default:
+		err = errors.New("there is more than one")
+	}
+	if err != nil {
+		return o, fmt.Errorf("%s: invalid x-corebox comment: %w; %s", d.Name, err, optionsHint)
+	}
+	return o, nil
+}
+
+// checkPlacesOfOptions looks at a config, or at the Quadlet files that it was made from.
+func checkPlacesOfOptions(path string, d provision.Document) error {
+	info, err := os.Stat(path)
+	isDir := err == nil && info.IsDir()
+	if !isDir && !isQuadlet(path) {
+		return checkNoStrayOptions(d.Name, d.Text, true)
+	}
+	var config butane.Config
+	if err := json.Unmarshal(d.Text, &config); err != nil {
+		return err
+	}
+	for _, f := range config.Storage.Files {
+		name := f.Contents["local"]
+		text, _ := fs.ReadFile(d.Files, name) // Bundle reports a file that cannot be read
+		if err := checkNoStrayOptions(name, text, isQuadlet(name)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// quadletText returns nil for any other file.
+func quadletText(path string) []byte {
+	if !isQuadlet(path) {
+		return nil
+	}
+	text, _ := os.ReadFile(path) // Bundle reports a file that cannot be read
+	return text
+}
+
+func parseOptions(text []byte) (o project.Options, err error) {
+	var values map[string]yaml.Node
+	if !bytes.HasPrefix(bytes.TrimSpace(text), []byte("{")) || yaml.Unmarshal(text, &values) != nil {
+		return o, errors.New("it is no YAML mapping in braces")
+	}
+	for key, value := range values {
+		switch {
+		case value.Kind != yaml.ScalarNode, value.Tag == "!!null":
+			err = errors.New("it needs one value")
+		case value.Style&yaml.TaggedStyle != 0: // YAML would read !canary as a tag, and the selector as empty
+			err = errors.New("a value that begins with ! needs quotes")
+		case key == "selector":
+			o.Selector = new(rollout.Selector)
+			*o.Selector, err = rollout.ParseSelector(value.Value)
+		case key == "parallel":
+			o.Parallel = new(int)
+			_, err = fmt.Sscanf(value.Value+"\n", "%d\n", o.Parallel)
+		case key == "timeout":
+			o.Timeout = new(time.Duration)
+			*o.Timeout, err = time.ParseDuration(value.Value)
+		case key == "settle":
+			o.Settle = new(time.Duration)
+			*o.Settle, err = time.ParseDuration(value.Value)
+		default:
+			err = errors.New("there is no such option")
+		}
+		if err != nil {
+			return o, fmt.Errorf("%.40s: %w", key, err)
+		}
+	}
+	return o, nil
+}

@@ -1,0 +1,121 @@
+package catalog
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+)
+
+// An Outline asks one node what a draft would run into there.
+type Outline struct {
+	Node    registry.Node
+	Request []byte // for noded's route /v1/groups/NAME/foresee; nil if the node is down
+}
+
+// Outlines returns an outline for each node that would run or lose services of a Compose project.
+func (c *Catalog) Outlines(ctx context.Context, d Draft) (outlines []Outline, err error) {
+	d, err = c.Place(ctx, d)
+	if err != nil {
+		return nil, err
+	}
+	services, err := c.servicesOf(ctx, d.Group, d.Text)
+	if err != nil {
+		return nil, err
+	}
+	byNode := map[string]project.Outline{}
+	for name, p := range c.Progress {
+		canPlan := c.Live[name].Compose >= project.Guarding
+		if canPlan && p.Held[d.Group] != "" && len(services) > 0 { // it may lose all its services
+			byNode[name] = project.Outline{}
+		}
+	}
+	m, _ := project.ParseManifest(d.Text) // without one there are no services
+	for i, s := range services {
+		outlined, nodes := s.Outlined(), c.NodesFor(d.Selector, d.Services[i])
+		for _, name := range nodes {
+			o := byNode[name]
+			o.Services = append(o.Services, outlined)
+			if m.Skips(m.Services[i]) {
+				o.Skipped = append(o.Skipped, s.Name)
+			}
+			if m.Services[i].Balanced {
+				o.Balanced = append(o.Balanced, s.Name)
+			}
+			byNode[name] = o
+		}
+		for _, name := range c.leftFor(d.Group, s, nodes) {
+			o := byNode[name]
+			o.Leaving = append(o.Leaving, s.Name)
+			byNode[name] = o
+		}
+	}
+	returning := c.returning(ctx, d)
+	for _, name := range slices.Sorted(maps.Keys(byNode)) {
+		var request []byte
+		if _, online := c.Live[name]; online {
+			o := byNode[name]
+			o.Consents, o.Steps, o.Document, o.Returning, o.Postgres = d.Consents, true, d.Digest, returning, d.Postgres
+			request, _ = json.Marshal(o) // it was JSON before
+		}
+		outlines = append(outlines, Outline{c.Nodes[name], request})
+	}
+	return outlines, nil
+}
+
+// CheckUnasked refuses a draft that takes a service away from files that it may have written, on nodes that have not
+// answered their Outline. A restore is exempt, because it is the way to go on without a node.
+func (c *Catalog) CheckUnasked(ctx context.Context, d Draft, unasked []string) error {
+	if len(unasked) == 0 || len(d.Consents.Arriving) > 0 {
+		return nil
+	}
+	d, err := c.Place(ctx, d)
+	if err != nil {
+		return err
+	}
+	for _, s := range c.ServicesAt(ctx, d.Group, c.Rollouts[d.Group].Goal()) {
+		at := slices.IndexFunc(d.Services, func(p project.Placement) bool { return p.Name == s.Name })
+		files := s.WritableFiles()
+		if at < 0 || len(files) == 0 || slices.Contains(d.Consents.EmptyVolumes, s.Name) {
+			continue
+		}
+		for _, node := range c.leftFor(d.Group, s, c.NodesFor(d.Selector, d.Services[at])) {
+			if slices.Contains(unasked, node) {
+				return fmt.Errorf("service %s would leave %s, which cannot be asked whether it wrote to %s; bring that node back, or start from the project's files with --empty-volumes %[1]s",
+					s.Name, node, strings.Join(files, ", "))
+			}
+		}
+	}
+	return nil
+}
+
+// leftFor returns the nodes that a service has now, if it would leave them all for others.
+func (c *Catalog) leftFor(group string, s project.Service, nodes []string) []string {
+	goal := c.Rollouts[group].Goal()
+	at := slices.IndexFunc(goal.Services, func(p project.Placement) bool { return p.Name == s.Name })
+	if at < 0 || s.Once || s.PerNode {
+		return nil
+	}
+	before := c.NodesFor(goal.Selector, goal.Services[at])
+	if slices.ContainsFunc(before, func(name string) bool { return slices.Contains(nodes, name) }) {
+		return nil
+	}
+	return before
+}
+
+// FormerNodes returns the live nodes that some revision of a Compose group has selected, and that do not have the group.
+func (c *Catalog) FormerNodes(group string) (nodes []registry.Node) {
+	for name, n := range c.Nodes {
+		wasSelected := slices.ContainsFunc(c.Groups[group].Revisions, func(r rollout.Revision) bool { return len(r.Services) > 0 && r.For(n.Labels) != "" })
+		if wasSelected && c.Progress[name].Held[group] == "" && c.Live[name].Compose >= project.Guarding {
+			nodes = append(nodes, n)
+		}
+	}
+	return nodes
+}

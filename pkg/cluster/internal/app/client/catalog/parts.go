@@ -1,0 +1,263 @@
+package catalog
+
+import (
+	"bytes"
+	"context"
+	"crypto/hmac"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"io"
+	"os"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/blobstore"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/keys"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/internal/hostfile"
+)
+
+// saltID is the part with the key of a group's hashes. Plain hashes would let every node test guesses.
+const saltID = "salt"
+
+// parts has the parts of one group: the stored parts, and the parts that Read has made.
+type parts struct {
+	store *memo
+	group string
+	salt  []byte
+	fresh map[string][]byte         // packed, by ID
+	spool *os.File                  // has no name, and so ends with the process
+	blobs map[string]blobstore.Blob // by digest
+	// builder is the node whose engine has the blobs that are not in spool.
+	builder string
+
+	warned  []string
+	inherit func([]project.Service) []project.Service
+	writers []string         // see AddWriters
+	found   []project.Stored // see NoteStored
+}
+
+func (c *Catalog) parts(group string) *parts {
+	if c.projects[group] == nil {
+		p := &parts{store: c.store, group: group, fresh: map[string][]byte{}, blobs: map[string]blobstore.Blob{}}
+		p.inherit = func(all []project.Service) []project.Service {
+			return project.Inherit(group, all, c.Backups, p.writers...)
+		}
+		c.projects[group] = p
+	}
+	return c.projects[group]
+}
+
+func (p *parts) loadSalt(ctx context.Context) error {
+	if p.salt != nil {
+		return nil
+	}
+	key := keys.Part(p.group, saltID)
+	if err := p.store.getAll(ctx, keys.Document(p.group, ""), key); err != nil { // a plan needs the documents next
+		return fmt.Errorf("cannot read group %s: %w", p.group, err)
+	}
+	p.salt = p.store.values[key]
+	if p.salt == nil {
+		p.salt = []byte(rand.Text())
+	}
+	return nil
+}
+
+// prepare must come before a project is loaded.
+func (p *parts) prepare(ctx context.Context) (err error) {
+	if err := p.loadSalt(ctx); err != nil {
+		return err
+	}
+	p.spool, err = hostfile.Scratch("nodectl")
+	if err != nil {
+		return fmt.Errorf("cannot create a file for images: %w", err)
+	}
+	return nil
+}
+
+func (p *parts) hash(data []byte) string {
+	h := hmac.New(sha256.New, p.salt)
+	h.Write(data)
+	return fmt.Sprintf("%x", h.Sum(nil)[:16])
+}
+
+func (p *parts) add(what string, plain []byte) (id string, err error) {
+	packed := project.Pack(plain)
+	if len(packed) > project.MaxPart {
+		return "", fmt.Errorf("%s has %d KiB after compression, and the limit is %d KiB; put large files into the image, or mount an absolute path of the node",
+			what, len(packed)>>10, project.MaxPart>>10)
+	}
+	id = p.hash(plain)
+	p.fresh[id] = packed
+	return id, nil
+}
+
+func (p *parts) addService(s project.Service) (id string, err error) {
+	plain, _ := json.Marshal(s) // it was JSON before
+	return p.add("service "+s.Name+" with the names of its files", plain)
+}
+
+// fitsInStore reports whether a service can have its files in its part, where every release finds them.
+func fitsInStore(s project.Service) bool {
+	const maxBytes = 4 << 20
+	size := 0
+	for _, f := range s.Files {
+		size += len(f.Data)
+	}
+	if size > maxBytes {
+		return false
+	}
+	plain, _ := json.Marshal(s) // it was JSON before
+	return len(project.Pack(plain)) <= project.MaxPart
+}
+
+// seal takes the values out of a project.
+func (p *parts) seal(loaded project.Loaded) (m project.Manifest, err error) {
+	m.Compose, p.blobs = project.Format, map[string]blobstore.Blob{}
+	p.builder = loaded.Builder
+	m.Source, err = p.add("the Compose file", loaded.Source)
+	if err != nil {
+		return m, err
+	}
+	for i, s := range loaded.Services {
+		e, err := p.entryFor(s, loaded.Placements[i])
+		if err != nil {
+			return m, err
+		}
+		for _, image := range s.Images {
+			for _, blob := range image.Blobs {
+				found := blobstore.Blob{Size: blob.Size}
+				if offset, isSpooled := loaded.Offsets[blob.Digest]; isSpooled {
+					found.Content = io.NewSectionReader(p.spool, offset, blob.Size)
+				}
+				p.blobs[blob.Digest] = found
+			}
+		}
+		m.Services = append(m.Services, e)
+	}
+	return m, nil
+}
+
+// entryFor adds the part of a service.
+func (p *parts) entryFor(s project.Service, placement project.Placement) (e project.Entry, err error) {
+	s = s.WithPasswordID(p.hash)
+	if s.Archive == nil && !fitsInStore(s) {
+		var blob []byte
+		s, blob = s.Archived(p.hash([]byte("archive")))
+		p.blobs[s.Archive.Digest] = blobstore.Blob{Size: s.Archive.Size, Content: bytes.NewReader(blob)}
+	}
+	e = project.Entry{Placement: placement, Private: len(s.Hidden) > 0, Blobs: BlobsOf(s)}
+	e.Part, err = p.addService(s)
+	return e, err
+}
+
+// BlobsOf returns the digests of the files of a service that only the replicas have.
+func BlobsOf(s project.Service) (digests []string) {
+	if s.Archive != nil {
+		digests = append(digests, s.Archive.Digest)
+	}
+	for _, image := range s.Images {
+		for _, blob := range image.Blobs {
+			digests = append(digests, blob.Digest)
+		}
+	}
+	return digests
+}
+
+func (p *parts) read(ctx context.Context, id string) ([]byte, error) {
+	if packed := p.fresh[id]; packed != nil {
+		return packed, nil
+	}
+	packed, err := p.store.get(ctx, keys.Part(p.group, id))
+	if err == nil && packed == nil {
+		err = fmt.Errorf("the store lacks a part of %s; deploy it from its Compose file again", p.group)
+	}
+	return packed, err
+}
+
+// fetch reads some parts together, so that read needs no request.
+func (p *parts) fetch(ctx context.Context, ids []string) error {
+	var wanted []string
+	for _, id := range ids {
+		if p.fresh[id] == nil {
+			wanted = append(wanted, keys.Part(p.group, id))
+		}
+	}
+	return p.store.getEach(ctx, wanted...)
+}
+
+func (p *parts) service(ctx context.Context, id string) (project.Service, error) {
+	packed, err := p.read(ctx, id)
+	if err != nil {
+		return project.Service{}, err
+	}
+	return project.ParseService(packed)
+}
+
+// services returns the services of a manifest, in its order, with the backups that they inherit.
+func (p *parts) services(ctx context.Context, m project.Manifest) ([]project.Service, error) {
+	var ids []string
+	for _, e := range m.Services {
+		ids = append(ids, e.Part)
+	}
+	if err := p.fetch(ctx, ids); err != nil {
+		return nil, err
+	}
+	var all []project.Service
+	for _, id := range ids {
+		s, err := p.service(ctx, id)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, s)
+	}
+	return p.inherit(all), nil
+}
+
+// Manifest returns the zero value for a revision that is no Compose project.
+func (c *Catalog) Manifest(ctx context.Context, name string, r rollout.Revision) (project.Manifest, error) {
+	text, err := c.Document(ctx, name, r)
+	if err != nil || !project.IsManifest(text) {
+		return project.Manifest{}, err
+	}
+	return project.ParseManifest(text)
+}
+
+func (c *Catalog) servicesOf(ctx context.Context, group string, text []byte) ([]project.Service, error) {
+	if !project.IsManifest(text) {
+		return nil, nil
+	}
+	m, err := project.ParseManifest(text)
+	if err != nil {
+		return nil, err
+	}
+	return c.parts(group).services(ctx, m)
+}
+
+// ServicesAt returns none if they cannot be read, so that a new revision can repair that.
+func (c *Catalog) ServicesAt(ctx context.Context, group string, r rollout.Revision) []project.Service {
+	m, _ := c.Manifest(ctx, group, r)
+	services, _ := c.parts(group).services(ctx, m)
+	return services
+}
+
+// Service returns the definition that is a part of a group.
+func (c *Catalog) Service(ctx context.Context, group, part string) (project.Service, error) {
+	return c.parts(group).service(ctx, part)
+}
+
+// HasPart reports whether the store still has a part of a group.
+func (c *Catalog) HasPart(ctx context.Context, group, part string) bool {
+	_, err := c.parts(group).read(ctx, part)
+	return err == nil
+}
+
+// AddService returns the entry for a definition that is to be stored with the group's next revision.
+func (c *Catalog) AddService(ctx context.Context, group string, s project.Service, placement project.Placement) (project.Entry, error) {
+	p := c.parts(group)
+	if err := p.loadSalt(ctx); err != nil {
+		return project.Entry{}, err
+	}
+	return p.entryFor(s, placement)
+}

@@ -1,0 +1,102 @@
+package catalog
+
+import (
+	"bytes"
+	"io"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/keys"
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+)
+
+func TestNoReaderCanTestAGuessAgainstAManifest(t *testing.T) {
+	f := newFleet(t, 0)
+	large := []project.File{{Path: "project/a", Data: make([]byte, 5<<20)}}
+	seal := func(group string) project.Manifest {
+		p := f.open().parts(group)
+		require.NoError(t, p.loadSalt(t.Context()))
+		m, err := p.seal(project.Loaded{Source: []byte("1234"), Services: []project.Service{{Hidden: []string{"1234"}}, {Files: large}}, Placements: make([]project.Placement, 2)})
+		require.NoError(t, err)
+		return m
+	}
+	actual, guess := seal("shop"), seal("other")
+	require.NotEqual(t, actual.Source, guess.Source)
+	require.NotEqual(t, actual.Services[0].Part, guess.Services[0].Part)
+	require.NotEqual(t, actual.Services[1].Blobs, guess.Services[1].Blobs)
+}
+
+func TestLargeFilesTravelBesideTheirPart(t *testing.T) {
+	whole := project.Service{Name: "web", Files: []project.File{{Path: "project/a", Data: make([]byte, 5<<20)}, {Path: "project/b", Data: []byte("b")}}}
+	p := &parts{fresh: map[string][]byte{}}
+	m, err := p.seal(project.Loaded{Services: []project.Service{whole}, Placements: make([]project.Placement, 1)})
+	require.NoError(t, err)
+	stored, err := p.service(t.Context(), m.Services[0].Part)
+	require.NoError(t, err)
+	require.Equal(t, whole.Outlined(), stored.Outlined())
+	archive := p.blobs[m.Services[0].Blobs[0]]
+	contents, err := project.Extract(io.NewSectionReader(archive.Content, 0, archive.Size))
+	require.NoError(t, err)
+	arrived, err := stored.WithContents(contents)
+	require.NoError(t, err)
+	require.Equal(t, whole.Outlined(), arrived.Outlined())
+	for i, f := range whole.Files {
+		require.True(t, bytes.Equal(f.Data, arrived.Files[i].Data))
+	}
+
+	_, err = stored.WithContents(contents[1:])
+	require.ErrorContains(t, err, "damaged")
+	_, err = stored.WithContents(contents[:len(contents)-1])
+	require.ErrorContains(t, err, "damaged")
+}
+
+// A Depot gives a private part only to nodes whose labels an operator has granted.
+func TestAServiceWithHiddenValuesIsPrivate(t *testing.T) {
+	p := &parts{salt: []byte("salt"), fresh: map[string][]byte{}}
+	m, err := p.seal(project.Loaded{
+		Services:   []project.Service{{Name: "web"}, {Name: "db", Hidden: []string{"password"}}},
+		Placements: []project.Placement{{Name: "web"}, {Name: "db"}},
+	})
+	if err != nil || m.Services[0].Private || !m.Services[1].Private {
+		t.Errorf("%+v, %v", m, err)
+	}
+}
+
+func TestOnlyUnusedPartsAreDeleted(t *testing.T) {
+	f := newFleet(t, 0)
+	f.put(layout.Nodes+"n1", `{"name":"n1"}`)
+	f.put(keys.Part("shop", "unused"), "x")
+	f.put(keys.Part("shop2", "unused"), "x")
+	for _, name := range []string{"first", "second"} {
+		f.must(f.setProject(project.Service{Name: name}))
+	}
+	if value, err := keys.Get(t.Context(), f.store, keys.Part("shop", "unused")); value != nil || err != nil {
+		t.Errorf("a new revision leaves an unused part: %v", err)
+	}
+	f.put(keys.Part("shop", "the last write"), "x")
+	c := f.open()
+	sweep := func(meanwhile func()) {
+		listed, err := f.store.Get(t.Context(), keys.Part("shop", ""), clientv3.WithPrefix())
+		f.must(err)
+		meanwhile()
+		f.must(Writer{Store: f.store}.sweepParts(t.Context(), c, "shop", c.Groups["shop"].Revisions, listed.Kvs))
+	}
+	anotherOperatorWrites := func() { f.put(keys.Part("shop", "of another operator"), "x") }
+	sweep(anotherOperatorWrites)
+	sweep(anotherOperatorWrites) // now it has been listed, and is written again
+	want := map[string]bool{keys.Part("shop2", "unused"): true, keys.Part("shop", "of another operator"): true, keys.Part("shop", saltID): true}
+	want[keys.Part("shop", "the last write")] = false
+	for _, r := range c.Groups["shop"].Revisions {
+		m, err := c.Manifest(t.Context(), "shop", r)
+		f.must(err)
+		want[keys.Part("shop", m.Source)], want[keys.Part("shop", m.Services[0].Part)] = true, true
+	}
+	for key, kept := range want {
+		if value, err := keys.Get(t.Context(), f.store, key); err != nil || (value != nil) != kept {
+			t.Errorf("%s: want kept %t, %v", key, kept, err)
+		}
+	}
+}

@@ -1,0 +1,121 @@
+package catalog
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"golang.org/x/crypto/bcrypt"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/keys"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/records"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+)
+
+// This file checks the settings of sites, and stores the hashes of their passwords for the proxy.
+
+// checkSettings refuses a setting that some proxy would ignore. Settings in effect pass, so that a fallback prevents no repair.
+func (c *Catalog) checkSettings(ctx context.Context, d Draft) error {
+	if d.Group == project.ProxyGroup {
+		return c.checkNewProxies(ctx, d)
+	}
+	for _, route := range d.Routes {
+		hasItsSettings := func(old project.Route) bool {
+			return old.Host == route.Host && records.IsSameRoute(old, old.With(route.Settings()))
+		}
+		if slices.ContainsFunc(c.InEffect(d.Group).Routes, hasItsSettings) {
+			continue
+		}
+		if err := c.checkProxiesFor(ctx, route, c.ProxyNodes(d)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkNewProxies is for the nodes that a draft of the proxy adds.
+func (c *Catalog) checkNewProxies(ctx context.Context, d Draft) error {
+	before := c.selected(c.InEffect(project.ProxyGroup))
+	added := slices.DeleteFunc(c.selected(d.Revision), func(node string) bool { return slices.Contains(before, node) })
+	for name := range c.Groups {
+		for _, route := range c.InEffect(name).Routes {
+			if err := c.checkProxiesFor(ctx, route, added); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (c *Catalog) checkProxiesFor(ctx context.Context, route project.Route, proxies []string) error {
+	settings := route.Settings()
+	isPlain := settings.Redirect == "" && len(settings.Trusted) == 0 && !route.IsLocked()
+	if isPlain || len(proxies) == 0 {
+		return nil
+	}
+	for _, node := range proxies {
+		can, isUp := c.Live[node]
+		if isUp && can.Compose <= project.Guarding {
+			return fmt.Errorf("%s has a redirect, a password or trusted proxies, which need release 0.7.0 on the proxy's nodes; update %s first", route.Host, node)
+		}
+		if !isUp && route.IsLocked() { // it would boot with its last config
+			return fmt.Errorf("the proxy on %s is down, and cannot learn the password of %s; start that node, or move the proxy with 'appctl https --node NODE'", node, route.Host)
+		}
+	}
+	if settings.Login.Secret == "" {
+		return nil
+	}
+	value, err := c.secretOfProxies(ctx, settings.Login.Secret, proxies)
+	if err == nil && value != nil {
+		_, err = project.PasswordInSecret(value)
+	}
+	if err != nil {
+		return fmt.Errorf("service %s needs the secret %s with its password: %w", route.Service, settings.Login.Secret, err)
+	}
+	return nil
+}
+
+// passwordWrites returns the operations that store the hashes of a draft, and delete the hashes that only forgotten revisions have had.
+// A hash has a random salt, so it is no part of a revision.
+func (c *Catalog) passwordWrites(ctx context.Context, d Draft, all, kept []rollout.Revision) (ops []clientv3.Op, err error) {
+	needed := passwordIDs(kept)
+	for _, id := range passwordIDs(all) {
+		if !slices.Contains(needed, id) {
+			ops = append(ops, clientv3.OpDelete(keys.Password(d.Group, id)))
+		}
+	}
+	if !slices.ContainsFunc(d.Routes, project.Route.IsLocked) {
+		return ops, nil
+	}
+	services, err := c.servicesOf(ctx, d.Group, d.Text)
+	if err != nil {
+		return nil, err
+	}
+	passwords := map[string]string{} // a transaction may write a key only once
+	for _, s := range services {
+		if password := s.Password(); password != "" {
+			passwords[s.Routes()[0].Settings().Login.ID] = password
+		}
+	}
+	for id, password := range passwords {
+		hash, err := bcrypt.GenerateFromPassword([]byte(password), bcrypt.DefaultCost)
+		if err != nil {
+			return nil, fmt.Errorf("cannot hash the password of a site: %w", err)
+		}
+		ops = append(ops, clientv3.OpPut(keys.Password(d.Group, id), string(hash)))
+	}
+	return ops, nil
+}
+
+func passwordIDs(revisions []rollout.Revision) (ids []string) {
+	for _, r := range revisions {
+		for _, route := range r.Routes {
+			if id := route.Settings().Login.ID; id != "" && !slices.Contains(ids, id) {
+				ids = append(ids, id)
+			}
+		}
+	}
+	return ids
+}

@@ -1,0 +1,213 @@
+package catalog
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/plan"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/keys"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/placement"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/records"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/secret"
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+)
+
+// Place returns the draft with its final digest. For a Compose project it ties the services that
+// have data, or run once, to one node, and refuses a project that cannot work on the nodes that it
+// selects. Set and Plan call it.
+func (c *Catalog) Place(ctx context.Context, d Draft) (Draft, error) {
+	if !project.IsManifest(d.Text) {
+		if !d.Consents.IsZero() {
+			return d, fmt.Errorf("options for the data of services, such as --empty-volumes, are for Compose projects, and group %s is none", d.Group)
+		}
+		return d, nil
+	}
+	m, err := project.ParseManifest(d.Text)
+	if err != nil {
+		return d, err
+	}
+	p := c.parts(d.Group)
+	if err := p.loadSalt(ctx); err != nil {
+		return d, err
+	}
+	pl := placement.Request{Group: d.Group, Selector: d.Selector, Entries: m.Services, Hash: p.hash, MayMove: slices.Concat(d.Consents.EmptyVolumes, d.Consents.Arriving), Words: c.Words, MaySplit: d.Consents.SplitData, Online: slices.Collect(maps.Keys(c.Live))}
+	pl.GoesBack = d.Cause.Verb == string(plan.Rollback) // not a restore, which may take the files, as the upgrade of a database does
+	for name, can := range c.Live {
+		if can.Compose >= project.Judging {
+			pl.Renaming = append(pl.Renaming, name)
+		}
+	}
+	pl.Services, err = p.services(ctx, m)
+	if err != nil {
+		return d, err
+	}
+	pl.Running = c.servicesInUse(ctx, d.Group)
+	pl.Ran, pl.Unchanged = c.compareWithEffect(ctx, d.Group, m)
+	pl.Homes, pl.Before, err = c.pastHomes(ctx, d.Group)
+	if err != nil {
+		return d, err
+	}
+	for _, name := range slices.Sorted(maps.Keys(c.Nodes)) {
+		pl.Nodes = append(pl.Nodes, c.Nodes[name])
+	}
+	if err := c.inheritHomes(ctx, d, pl); err != nil {
+		return d, err
+	}
+	if err := pl.Place(); err != nil {
+		return d, err
+	}
+	if err := c.addDetours(ctx, d, pl); err != nil {
+		return d, err
+	}
+	c.WarnOnce(d.Group, pl.Warnings()...)
+	if err := c.checkSecrets(ctx, pl); err != nil {
+		return d, err
+	}
+	if err := c.checkTimers(pl); err != nil {
+		return d, err
+	}
+	if err := c.checkAbilities(d, pl); err != nil {
+		return d, err
+	}
+	if err := c.checkGuards(d, pl); err != nil {
+		return d, err
+	}
+	m.Homes, d.Services = pl.Homes, nil
+	d.Stopped, d.Routes = stoppedOf(pl.Services), routesOf(pl.Services)
+	d.Jobs, d.Locks = jobsAndLocksOf(pl.Services)
+	for _, e := range m.Services {
+		d.Services = append(d.Services, e.Placement)
+	}
+	if err := c.addConsents(ctx, d, &m); err != nil {
+		return d, err
+	}
+	d.Text = m.Encode()
+	d.Digest = records.Digest(d.Text)
+	if err := c.checkReleases(d); err != nil {
+		return d, err
+	}
+	return d, c.checkStops(ctx, d)
+}
+
+// compareWithEffect returns the nodes of each service in the revision in effect, and whether a manifest has the same services.
+func (c *Catalog) compareWithEffect(ctx context.Context, name string, m project.Manifest) (nodes map[string][]string, same bool) {
+	r := c.InEffect(name)
+	nodes = map[string][]string{}
+	for _, s := range r.Services {
+		nodes[s.Name] = c.NodesFor(r.Selector, s)
+	}
+	last, _ := c.Manifest(ctx, name, r) // a new revision may repair that
+	return nodes, HaveSameParts(last, m)
+}
+
+// servicesInUse leaves out what cannot be read, so that a new revision can repair that.
+func (c *Catalog) servicesInUse(ctx context.Context, name string) (all []project.Service) {
+	for _, r := range c.inUse(name) {
+		all = append(all, c.ServicesAt(ctx, name, r)...)
+	}
+	return all
+}
+
+// pastHomes returns where a group's data is, and the last services. The revision in effect counts most, then
+// later revisions before earlier revisions, and reverted revisions least, so the memory also outlasts a deletion.
+func (c *Catalog) pastHomes(ctx context.Context, name string) (homes map[string]project.Home, last []placement.Earlier, err error) {
+	r := c.Rollouts[name]
+	var failed, others, inEffect []rollout.Revision
+	for _, old := range c.Groups[name].Revisions {
+		reverted := old.Is(r.Target) && !old.Is(r.Goal())
+		switch {
+		case old.Is(c.InEffect(name)):
+			inEffect = append(inEffect, old)
+		case reverted, r.Earlier[old.Number] == rollout.Reverted:
+			failed = append(failed, old)
+		default:
+			others = append(others, old)
+		}
+	}
+	homes = map[string]project.Home{}
+	var entries []project.Entry
+	for _, old := range slices.Concat(failed, others, inEffect) {
+		m, err := c.Manifest(ctx, name, old)
+		if err != nil {
+			return nil, nil, err
+		}
+		maps.Copy(homes, m.Homes)
+		if len(m.Services) > 0 {
+			entries = m.Services
+		}
+	}
+	for _, e := range entries {
+		s, _ := c.parts(name).service(ctx, e.Part) // a new revision may repair that
+		s.Name = e.Name
+		s = project.Inherit(name, []project.Service{s}, c.Backups)[0]
+		_, isUp := c.Live[e.Home.Node]
+		mayNotHaveStarted := r.Phase == rollout.Paused && !slices.ContainsFunc(r.Stable.Services, func(p project.Placement) bool { return p.Name == e.Name })
+		last = append(last, placement.Earlier{Service: s, Home: e.Home, Unguarded: !isUp || mayNotHaveStarted})
+	}
+	return homes, c.asTheyRun(ctx, name, last), nil
+}
+
+// secretIndex returns a secret.Index as JSON, or nil. The secret may have been created since the snapshot.
+func (c *Catalog) secretIndex(ctx context.Context, name string) ([]byte, error) {
+	value, err := keys.Get(ctx, c.snapshot, layout.SecretIndex+name)
+	if err != nil || value != nil {
+		return value, err
+	}
+	return keys.Get(ctx, c.store, layout.SecretIndex+name)
+}
+
+// checkSecrets refuses a service whose secrets would never reach one of its nodes.
+func (c *Catalog) checkSecrets(ctx context.Context, pl placement.Request) error {
+	for i, s := range pl.Services {
+		names := slices.Sorted(maps.Values(s.Secrets))
+		if s.RegistryAuth != "" {
+			names = append(names, s.RegistryAuth)
+		}
+		for _, name := range names {
+			value, err := c.secretIndex(ctx, name)
+			if err != nil {
+				return err
+			}
+			var index secret.Index
+			if json.Unmarshal(value, &index) != nil {
+				return fmt.Errorf("service %s needs the secret %s, which the cluster does not have; create it with 'nodectl secret set %[2]s'", s.Name, name)
+			}
+			for _, n := range pl.NodesOf(i) {
+				if !secret.Earns(n, index.Selector) {
+					return fmt.Errorf("service %s would run on %s, which does not get the secret %s; change that with 'nodectl secret set %[3]s --keep-value --selector LABELS'", s.Name, n.Name, name)
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// HaveSameParts reports whether two manifests have the same definitions of all services.
+func HaveSameParts(a, b project.Manifest) bool {
+	return slices.EqualFunc(a.Services, b.Services, func(x, y project.Entry) bool { return x.Part == y.Part })
+}
+
+// addConsents comes last in Place. Setting the latest revision again without its consents changes nothing.
+func (c *Catalog) addConsents(ctx context.Context, d Draft, m *project.Manifest) error {
+	if err := m.SetConsents(d.Consents, d.Number); err != nil {
+		return err
+	}
+	m.SkipMigrations(d.Skips)
+	if !d.Consents.IsZero() {
+		return nil
+	}
+	latest := c.Groups[d.Group].Latest()
+	if !latest.Is(c.InEffect(d.Group)) || !latest.Is(c.Rollouts[d.Group].Stable) {
+		return nil
+	}
+	last, _ := c.Manifest(ctx, d.Group, latest) // a new revision may repair that
+	if slices.Equal(last.WithoutConsents().Encode(), m.WithoutConsents().Encode()) {
+		*m = last
+	}
+	return nil
+}

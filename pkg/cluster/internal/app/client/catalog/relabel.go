@@ -1,0 +1,37 @@
+package catalog
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/records"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+)
+
+// FilesLeftOn returns a warning for each service that other labels take off a node, away from files that it may have
+// written. Open the catalog BEFORE the labels change. A service with data is left out, because it starts nowhere else.
+func (c *Catalog) FilesLeftOn(ctx context.Context, relabelled registry.Node) (warnings []string) {
+	before, after := c.Nodes[relabelled.Name].Labels, records.WithFacts(relabelled).Labels
+	for _, group := range slices.Sorted(maps.Keys(c.Rollouts)) {
+		goal := c.Rollouts[group].Goal()
+		for _, s := range c.ServicesAt(ctx, group, goal) {
+			at := slices.IndexFunc(goal.Services, func(p project.Placement) bool { return p.Name == s.Name })
+			files := s.WritableFiles()
+			if at < 0 || len(files) == 0 || len(s.Data) > 0 || s.Once {
+				continue
+			}
+			runsWith := func(labels registry.Labels) bool {
+				return goal.Selector.Matches(labels) && goal.Services[at].Matches(labels)
+			}
+			if runsWith(before) && !runsWith(after) {
+				const format = "%s/%s leaves %s, and anything that it has written to %s stays there; other nodes start it with the project's files"
+				warnings = append(warnings, fmt.Sprintf(format, group, s.Name, relabelled.Name, strings.Join(files, ", ")))
+			}
+		}
+	}
+	return warnings
+}

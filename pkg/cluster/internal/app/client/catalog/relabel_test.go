@@ -1,0 +1,43 @@
+package catalog
+
+import (
+	"encoding/json"
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+)
+
+func TestLabelsThatTakeAServiceFromItsFilesWarn(t *testing.T) {
+	for _, readOnly := range []bool{false, true} {
+		f := newFleet(t, 0)
+		f.put(layout.Nodes+"n1", `{"name":"n1","labels":{"site":"a"}}`)
+		f.put(layout.Nodes+"n2", `{"name":"n2","labels":{"site":"b"}}`)
+		mounts := fmt.Appendf(nil, `[{"type":"bind","source":"./files/project/app.ini","read_only":%t}]`, readOnly)
+		require.NoError(t, f.setProject(project.Service{Name: "web", Definition: project.NewDefinition(map[string]json.RawMessage{"volumes": mounts})}))
+		c := f.open()
+		selector, err := rollout.ParseSelector("site=a")
+		require.NoError(t, err)
+		r := c.InEffect("shop")
+		r.Selector = selector
+		c.Rollouts["shop"] = rollout.Rollout{Target: r, Stable: r, Phase: rollout.Done}
+		warningsFor := func(node, site string) []string {
+			return c.FilesLeftOn(t.Context(), registry.Node{Name: node, Labels: registry.Labels{"site": site}})
+		}
+
+		require.Empty(t, warningsFor("n1", "a"), "it stays")
+		require.Empty(t, warningsFor("n2", "c"), "it never ran there")
+		warnings := warningsFor("n1", "b")
+		if readOnly {
+			require.Empty(t, warnings)
+			continue
+		}
+		require.Len(t, warnings, 1)
+		require.Contains(t, warnings[0], "shop/web leaves n1, and anything that it has written to app.ini stays there")
+	}
+}

@@ -1,0 +1,159 @@
+package catalog
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/gateway"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/keys"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/records"
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+)
+
+// ErrStale says that a group was changed after Open. Nothing was stored.
+var ErrStale = gateway.ErrStale
+
+// Set checks a draft and stores it, which starts its rollout. If the draft changes nothing
+// and no failure awaits a retry, it returns the latest revision and false. It fails with ErrStale unless all conditions hold.
+func (w Writer) Set(ctx context.Context, c *Catalog, d Draft, author string, conditions ...clientv3.Cmp) (_ rollout.Revision, stored bool, err error) {
+	d, err = c.Place(ctx, d)
+	if err != nil {
+		return rollout.Revision{}, false, err
+	}
+	if err := c.Check(ctx, d); err != nil {
+		return rollout.Revision{}, false, err
+	}
+	group, r := c.Groups[d.Group], c.Rollouts[d.Group]
+	if last := group.Latest(); c.repeats(d, last) {
+		return last, false, nil
+	}
+	if err := w.storeParts(ctx, c, d); err != nil {
+		return rollout.Revision{}, false, err
+	}
+	d.Time, d.Author = time.Now().UTC().Truncate(time.Millisecond), author
+	d.Routes = records.MarkOpened(group, c.InEffect(d.Group).Number, d.Routes)
+	all := append(slices.Clone(group.Revisions), d.Revision)
+	kept := slices.DeleteFunc(slices.Clone(all), func(old rollout.Revision) bool {
+		return old.Number <= d.Number-records.MaxHistory && !old.Is(r.Stable) && !old.Is(r.Target)
+	})
+	ops := []clientv3.Op{clientv3.OpPut(keys.Specs+d.Group, records.Encode(rollout.Group{Revisions: kept})), c.termsOf(ctx, d, kept)}
+	if d.Text != nil {
+		ops = append(ops, clientv3.OpPut(keys.Document(d.Group, d.Digest), string(d.Text)))
+	}
+	for _, old := range all {
+		if old.Digest != "" && !slices.ContainsFunc(kept, func(k rollout.Revision) bool { return k.Digest == old.Digest }) {
+			ops = append(ops, clientv3.OpDelete(keys.Document(d.Group, old.Digest)))
+		}
+	}
+	hashes, err := c.passwordWrites(ctx, d, all, kept)
+	if err != nil {
+		return rollout.Revision{}, false, err
+	}
+	ops = append(ops, hashes...)
+	ops = append(ops, clientv3.OpGet(keys.Part(d.Group, ""), clientv3.WithPrefix(), clientv3.WithKeysOnly()))
+	// The check for conflicts holds only if no group has changed since.
+	noneChanged := clientv3.Compare(clientv3.ModRevision(keys.Specs), "<", c.Loaded+1).WithPrefix()
+	reply, err := keys.Commit(ctx, w.Store, append(slices.Clone(conditions), noneChanged), ops...)
+	if err != nil {
+		return d.Revision, false, fmt.Errorf("cannot store group %s: %w", d.Group, err)
+	} else if !reply.Succeeded {
+		return d.Revision, false, ErrStale
+	}
+	if d.Text != nil {
+		c.store.values[keys.Document(d.Group, d.Digest)] = d.Text
+	}
+	allParts := reply.Responses[len(ops)-1].GetResponseRange().Kvs
+	_ = w.sweepParts(ctx, c, d.Group, kept, allParts) // the next revision tries again
+	return d.Revision, true, nil
+}
+
+func (c *Catalog) repeats(d Draft, last rollout.Revision) bool {
+	status := c.State().Status(d.Group)
+	failed := status.Halted() || slices.ContainsFunc(status.Members, func(m rollout.Member) bool { return m.Standing == rollout.Failed })
+	retries := failed && status.Target.Is(last)
+	return last.Number != 0 && !retries && slices.Equal(d.Selector, last.Selector) && d.Digest == last.Digest &&
+		slices.EqualFunc(d.Routes, last.Routes, records.IsSameRoute) && // an earlier nodectl drops them
+		len(d.Services) == len(last.Services) && d.Parallel == last.Parallel && d.Timeout == last.Timeout && d.Settle == last.Settle
+}
+
+// termsOf returns the write that tells the nodes what the operator has agreed to, and keeps the causes of the history.
+func (c *Catalog) termsOf(ctx context.Context, d Draft, history []rollout.Revision) clientv3.Op {
+	if !slices.ContainsFunc(history, func(r rollout.Revision) bool { return len(r.Services) > 0 }) {
+		return clientv3.OpDelete(keys.Terms(d.Group))
+	}
+	recorded, causes := c.causes(ctx, d.Group), map[int]project.Cause{}
+	for _, r := range history {
+		if cause, isRecorded := recorded[r.Number]; isRecorded {
+			causes[r.Number] = cause
+		}
+	}
+	causes[d.Number] = d.Cause
+	terms := project.Terms{Revision: d.Number, Document: d.Digest, Agreed: d.Agreed, MayChangeData: d.MayChangeData, Returning: c.returning(ctx, d), Causes: causes}
+	return clientv3.OpPut(keys.Terms(d.Group), records.Encode(terms))
+}
+
+// returning names the services that go back to the stable revision's image from the image of a revision which was never done.
+// As in a revert, that is no request to downgrade their data.
+func (c *Catalog) returning(ctx context.Context, d Draft) (names []string) {
+	stable := c.Rollouts[d.Group].Stable
+	if c.Groups[d.Group].Latest().Is(stable) {
+		return nil
+	}
+	before := c.ServicesAt(ctx, d.Group, stable)
+	services, _ := c.servicesOf(ctx, d.Group, d.Text) // Place has read them
+	for _, s := range services {
+		hadImage := func(old project.Service) bool { return old.Name == s.Name && old.ImageDigest() == s.ImageDigest() }
+		if slices.ContainsFunc(before, hadImage) {
+			names = append(names, s.Name)
+		}
+	}
+	return names
+}
+
+// Refresh reads the groups again.
+func (c *Catalog) Refresh(ctx context.Context) error {
+	snapshot, err := records.Snapshot(ctx, c.store, true)
+	if err != nil {
+		return err
+	}
+	return c.useSnapshot(ctx, snapshot)
+}
+
+// useSnapshot makes a snapshot the Catalog's moment, and has the memo forget the keys that may have been written again.
+func (c *Catalog) useSnapshot(ctx context.Context, snapshot clientv3.KV) error {
+	m, err := records.Load(ctx, snapshot, true)
+	if err != nil {
+		return err
+	}
+	for name := range m.Groups {
+		if m.Versions[keys.Specs+name].Revision != c.Versions[keys.Specs+name].Revision { // they are written together
+			delete(c.store.values, keys.Terms(name))
+		}
+	}
+	c.Cache, c.snapshot = m, snapshot
+	delete(c.store.values, layout.BackupsAccess)
+	return nil
+}
+
+// Reload is Refresh before a draft is set. It fails if that draft's group has got another revision.
+func (c *Catalog) Reload(ctx context.Context, next Draft) error {
+	if err := c.Refresh(ctx); err != nil {
+		return err
+	}
+	latest := c.Groups[next.Group].Latest()
+	switch {
+	case latest.Number+1 == next.Number:
+		return nil
+	case latest.Number < next.Number: // its history was deleted
+		return ErrStale
+	}
+	revision := strings.TrimSuffix(fmt.Sprintf("revision %d by %s (%s)", latest.Number, latest.Author, latest.Note), " ()")
+	return fmt.Errorf("%s has got %s, so this plan no longer holds: %w", c.Words.Subject(next.Group), revision, ErrStale)
+}

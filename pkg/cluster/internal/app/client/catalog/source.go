@@ -1,0 +1,209 @@
+package catalog
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/plan"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/keys"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/secret"
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/node/config/document"
+	"github.com/corebox-os/corebox/pkg/node/provision"
+)
+
+// A source is a config, with what the verb knows of it.
+type source struct {
+	plan.Source
+	isCompose bool   // whatever the files look like
+	imagesOf  string // another group, whose images stay although their tags may have moved
+}
+
+// Read drafts the next revision of a group from any kind of config, with the options of its
+// x-corebox. It resolves tags and builds images, but changes nothing in the cluster.
+func (c *Catalog) Read(ctx context.Context, name string, s plan.Source) (Draft, error) {
+	d, options, err := c.read(ctx, name, source{Source: s})
+	d.TakeOptions(options)
+	return d, err
+}
+
+func (c *Catalog) read(ctx context.Context, name string, s source) (Draft, project.Options, error) {
+	if len(s.Files) == 0 {
+		return Draft{}, project.Options{}, errors.New("no config was given")
+	}
+	request := project.LoadRequest{Group: name, Files: s.Files, Dir: s.Dir, EnvFiles: s.EnvFiles, Profiles: s.Profiles, Context: c.Context}
+	if err := c.addImages(ctx, &request, s); err != nil {
+		return Draft{}, project.Options{}, err
+	}
+	first := s.Files[0]
+	if file := composeFileIn(first); file != "" {
+		request.Files = slices.Concat([]string{file}, overrideFileIn(first), s.Files[1:])
+		return c.readCompose(ctx, request, s.Log)
+	}
+	d, err := readConfig(first, s.Dir)
+	if err != nil {
+		return Draft{}, project.Options{}, cli.Cannot("read", first, err)
+	}
+	isNamedSo := strings.Contains(filepath.Base(first), "compose.y") && !otherKey().Match(document.Normalize(d.Text))
+	switch {
+	case isCompose(d.Text) && first == "-":
+		return c.readPipedCompose(ctx, request, d.Text, s.Log)
+	case isCompose(d.Text), isNamedSo, s.isCompose:
+		return c.readCompose(ctx, request, s.Log)
+	case len(s.Files) > 1:
+		return Draft{}, project.Options{}, cli.Usagef("give -f only once: %s is no Compose file, and only those have override files", d.Name)
+	case len(s.EnvFiles)+len(s.Profiles) > 0:
+		return Draft{}, project.Options{}, cli.Usagef("--env-file and --profile are for Compose files, and %s is none", d.Name)
+	}
+	options, err := commentedOptions(first, d)
+	if err != nil {
+		return Draft{}, options, err
+	}
+	text, err := Bundle(name, d, c.applets, s.Log)
+	return c.Draft(name, text), options, err
+}
+
+func readConfig(path, dir string) (provision.Document, error) {
+	info, err := os.Stat(path)
+	isDir := err == nil && info.IsDir()
+	if isDir || isQuadlet(path) {
+		return readQuadlets(path)
+	}
+	return provision.ReadDocument(path, dir)
+}
+
+// firstIn returns the first of some files that a directory has, as a list.
+func firstIn(dir string, names ...string) []string {
+	for _, name := range names {
+		if _, err := os.Stat(filepath.Join(dir, name)); err == nil {
+			return []string{filepath.Join(dir, name)}
+		}
+	}
+	return nil
+}
+
+// composeFileIn returns the file that Compose would choose in a directory, or "".
+func composeFileIn(dir string) string {
+	return cmp.Or(firstIn(dir, "compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml")...)
+}
+
+func overrideFileIn(dir string) []string {
+	return firstIn(dir, "compose.override.yml", "compose.override.yaml", "docker-compose.override.yml", "docker-compose.override.yaml")
+}
+
+var (
+	// The keys are found by their spelling, so that Compose reports a syntax error.
+	composeKey = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(?m)(^|[{,])\s*["']?(services|include)["']?\s*:`) })
+	otherKey   = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`(?m)\A(\s|---)*(#cloud-config|#!|#include|(?i:content-type|mime-version):)|^["']?(variant|ignition)["']?\s*:|"ignition"\s*:\s*\{|^\s*["']?variant["']?\s*:\s*["']?(fcos|flatcar)`)
+	})
+)
+
+func isCompose(text []byte) bool {
+	text = document.Normalize(text)
+	return composeKey().Match(text) && !otherKey().Match(text)
+}
+
+// readPipedCompose takes the working directory for the project's, as Compose does.
+func (c *Catalog) readPipedCompose(ctx context.Context, request project.LoadRequest, text []byte, log io.Writer) (Draft, project.Options, error) {
+	dir, err := os.MkdirTemp("", "nodectl")
+	if err != nil {
+		return Draft{}, project.Options{}, err
+	}
+	defer func() { _ = os.RemoveAll(dir) }() // it has only the copy
+	file := filepath.Join(dir, "compose.yaml")
+	if err := os.WriteFile(file, text, 0o600); err != nil {
+		return Draft{}, project.Options{}, err
+	}
+	request.Files = slices.Concat([]string{file}, request.Files[1:])
+	request.Dir = cmp.Or(request.Dir, ".")
+	return c.readCompose(ctx, request, log)
+}
+
+func (c *Catalog) readCompose(ctx context.Context, request project.LoadRequest, log io.Writer) (Draft, project.Options, error) {
+	name := request.Group
+	p := c.parts(name)
+	if err := p.prepare(ctx); err != nil {
+		return Draft{}, project.Options{}, err
+	}
+	loaded, err := project.Load(ctx, request, p.spool, log)
+	if err == nil && loaded.NeedsAuth != "" {
+		request.Auth, request.AuthKnown = c.SecretValue(ctx, loaded.NeedsAuth), true
+		loaded, err = project.Load(ctx, request, p.spool, log)
+	}
+	if err == nil && loaded.Options.Selector == nil {
+		err = checkNoCommentedOptions(loaded.Source)
+	}
+	if err != nil {
+		return Draft{}, project.Options{}, err
+	}
+	m, err := p.seal(loaded)
+	if err != nil {
+		return Draft{}, project.Options{}, err
+	}
+	d := c.Draft(name, m.Encode())
+	d.Postgres = loaded.Postgres
+	return d, loaded.Options, nil
+}
+
+// TakeOptions replaces the settings of the rollout with the given options.
+func (d *Draft) TakeOptions(o project.Options) {
+	if o.Selector != nil {
+		d.Selector = *o.Selector
+	}
+	if o.Parallel != nil {
+		d.Parallel = *o.Parallel
+	}
+	if o.Timeout != nil {
+		d.Timeout = *o.Timeout
+	}
+	if o.Settle != nil {
+		d.Settle = *o.Settle
+	}
+}
+
+// SecretValue returns nil if the caller may not read the secret. Then the caller's own login is used.
+func (c *Catalog) SecretValue(ctx context.Context, name string) []byte {
+	var s secret.Secret
+	value, _ := keys.Get(ctx, c.store, layout.SecretValues+name)
+	_ = json.Unmarshal(value, &s)
+	return s.Value
+}
+
+// Written returns a revision's config for people: of a Compose project, the files without their variables.
+func (c *Catalog) Written(ctx context.Context, name string, r rollout.Revision) ([]byte, error) {
+	text, err := c.Document(ctx, name, r)
+	if err != nil || !project.IsManifest(text) {
+		return text, err
+	}
+	return c.composeFiles(ctx, Draft{Group: name, Revision: r, Text: text})
+}
+
+// composeFiles returns them as one YAML stream.
+func (c *Catalog) composeFiles(ctx context.Context, d Draft) (text []byte, err error) {
+	m, err := project.ParseManifest(d.Text)
+	if err != nil {
+		return nil, err
+	}
+	packed, err := c.parts(d.Group).read(ctx, m.Source)
+	if err == nil {
+		text, err = project.Unpack(packed)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("cannot read the Compose files of revision %d: %w", d.Number, err)
+	}
+	return text, nil
+}

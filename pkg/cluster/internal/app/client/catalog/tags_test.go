@@ -1,0 +1,25 @@
+package catalog
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/records"
+	"github.com/corebox-os/corebox/pkg/internal/app/finding"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+)
+
+func TestAdviceOnATagHoldsForEachPullPolicy(t *testing.T) {
+	web := project.Service{Images: []project.Image{{Name: "app:1"}}}
+	db := project.Service{Images: []project.Image{{Name: "db:1"}}, Data: []string{"rows"}}
+	require.Equal(t, "'appctl deploy --pull' takes that", finding.Finding{Remedy: adviseOnTag(Project{Services: []project.Service{web}}, web, TagCheck{}, 0)}.Error())
+	require.Contains(t, finding.Finding{Remedy: adviseOnTag(Project{Services: []project.Service{web, db}}, web, TagCheck{}, 0)}.Error(), "--pull, which also updates the services with data")
+}
+
+func TestOnlyTheFailedLookupsOfAutoUpdateAreRepeated(t *testing.T) {
+	c := New(records.New(), nil)
+	c.Warnings = map[string]map[string]string{"shop": {"image web": LookupFailed + ": connection refused", "image db": "its tag has moved"}}
+	require.Equal(t, "[image web: "+LookupFailed+": connection refused]", fmt.Sprint(c.failedLookups("shop")))
+}

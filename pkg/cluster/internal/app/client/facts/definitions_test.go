@@ -1,0 +1,30 @@
+package facts
+
+import (
+	"encoding/json"
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/catalog"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/rewind"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+)
+
+func TestAnEarlierImageNeedsItsVolumeWhereItWas(t *testing.T) {
+	db := func(image, target string) project.Service {
+		return project.Service{
+			Name: "db", Data: []string{"the volume shop_data"}, Images: []project.Image{{Pinned: "postgres@sha256:" + image}},
+			Definition: project.NewDefinition(map[string]json.RawMessage{"volumes": fmt.Appendf(nil, `[{"type": "volume", "source": "data", "target": %q}]`, target)}),
+			Resources:  project.NewResources(map[string]map[string]json.RawMessage{"volumes": {"data": []byte(`{"name": "shop_data"}`)}}),
+		}
+	}
+	check := func(now project.Service) error {
+		r := restoration{Reader: &Reader{Catalog: &catalog.Catalog{}}, change: &Change{}, project: catalog.Project{Services: []project.Service{now}}, restored: []string{"db"}}
+		return r.checkTargets(rewind.Services{{Service: db("17", "/pg/data")}})
+	}
+	require.ErrorContains(t, check(db("18", "/pg")), "had the volume shop_data at /pg/data; keep the present image with --data-only, or put that image and that mount into your file, and add --deploy")
+	require.NoError(t, check(db("18", "/pg/data")))
+	require.NoError(t, check(db("17", "/pg")), "its owner has moved the data")
+}

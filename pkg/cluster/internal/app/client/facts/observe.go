@@ -1,0 +1,229 @@
+package facts
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/appstatus"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/catalog"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/plan"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/internal/app/transfer"
+)
+
+// Observe adds to a Change what the store, the judge and the nodes know. It fails if the store has not given all of that.
+func (r *Reader) Observe(ctx context.Context, c *Change) (err error) {
+	if err := r.ReadStates(ctx, c); err != nil {
+		return err
+	}
+	if len(c.Now.Services)+len(c.Wanted.Services) == 0 { // a config for nodes
+		return r.Catalog.Err()
+	}
+	health := make(chan error, 1)
+	go func() { health <- r.readHealth(ctx, c) }() // which sets other facts than askNodes
+	if c.IsRevision {
+		err = r.askNodes(ctx, c)
+	}
+	if err := cmp.Or(<-health, err); err != nil {
+		return err
+	}
+	r.noteDomains(ctx, c)
+	r.findDomainsElsewhere(ctx, c)
+	r.findUnrestored(ctx, c)
+	return r.Catalog.Err()
+}
+
+// ReadStates sets the facts that come from the Catalog. Package run calls it again before it stores a revision.
+func (r *Reader) ReadStates(ctx context.Context, c *Change) (err error) {
+	name := c.Intent.Application
+	c.Now, err = r.Catalog.StateAt(ctx, name, r.Catalog.InEffect(name))
+	if err != nil && (r.Catalog.Err() != nil || !c.IsRevision) {
+		return err
+	}
+	if err != nil { // a new revision may repair it
+		r.Catalog.WarnOnce(name, fmt.Sprintf("the plan cannot say what changes: %v", err))
+	}
+	c.Removed, _ = r.Catalog.StateAt(ctx, name, r.Catalog.BeforeRemoval(name)) // likewise
+	c.Wanted = c.Now
+	if c.IsRevision {
+		c.Wanted, err = r.Catalog.StateOf(ctx, c.Project.Draft)
+		if err != nil {
+			return err
+		}
+	}
+	c.Rolling = rollout.Revision{}
+	if latest := r.Catalog.Groups[name].Latest(); r.isRolling(name) {
+		c.Rolling = latest
+	}
+	c.Lost = nil
+	for _, s := range slices.Concat(c.Now.Revision.Services, c.Removed.Revision.Services) {
+		if r.Catalog.IsLost(s.Home) {
+			c.Lost = append(c.Lost, s.Home.Node)
+		}
+	}
+	r.readProxy(c)
+	r.readNetwork(c)
+	if len(c.Wanted.Services) == 0 || !c.IsRevision && len(c.Saves) == 0 {
+		return nil
+	}
+	if c.IsRevision && c.Wanted.Revision.Digest != c.Now.Revision.Digest {
+		c.Earlier = append(c.Earlier, r.Catalog.PastServices(ctx, name)...)
+		r.readLastImages(ctx, c)
+	}
+	return r.readBackups(ctx, c)
+}
+
+func (r *Reader) readLastImages(ctx context.Context, c *Change) {
+	c.RanLast = map[string]string{}
+	for _, now := range c.Now.Services {
+		if wanted, stays := c.Wanted.Find(now.Name); stays && now.IsStopped() && !wanted.IsStopped() {
+			c.RanLast[now.Name] = r.lastImageOf(ctx, c.Now.Name, now.Name)
+		}
+	}
+}
+
+// lastImageOf returns "" if the history has no revision in which the service has run.
+func (r *Reader) lastImageOf(ctx context.Context, group, service string) string {
+	for _, old := range slices.Backward(r.Catalog.Groups[group].Revisions) {
+		if !r.Catalog.WasDone(group, old) {
+			continue
+		}
+		for _, s := range r.Catalog.ServicesAt(ctx, group, old) {
+			if s.Name == service && !s.IsStopped() {
+				return s.ImageDigest()
+			}
+		}
+	}
+	return ""
+}
+
+// isRolling reports whether the latest revision of a group has neither failed nor reached its nodes.
+func (r *Reader) isRolling(name string) bool {
+	state := r.Catalog.Rollouts[name]
+	return !r.Catalog.Groups[name].Latest().Is(state.Target) || state.Phase == rollout.Rolling
+}
+
+func (r *Reader) readBackups(ctx context.Context, c *Change) error {
+	if len(c.Now.Services) == 0 {
+		return nil
+	}
+	reports, err := r.Catalog.Reports(ctx, c.Now.Name)
+	if err != nil {
+		return fmt.Errorf("cannot tell which data has backups: %w", err)
+	}
+	c.Unsaved, c.LastBackups = map[string][]string{}, map[string]plan.LastBackup{}
+	for _, report := range reports { // the report on a job's data comes after the report on its runs
+		staysExcluded := func(place string) bool {
+			willBeSaved := func(s project.Service) bool { return s.Tasks().Backup != nil && slices.Contains(s.SavedData(), place) }
+			return slices.Contains(report.Excluded, place) && !slices.ContainsFunc(c.Project.Services, willBeSaved)
+		}
+		c.Unsaved[report.Service] = slices.DeleteFunc(report.Unsaved, staysExcluded)
+		c.LastBackups[report.Service] = plan.LastBackup{Took: report.Took, HasStopped: report.Stops}
+	}
+	c.Outdated = slices.DeleteFunc(slices.Sorted(maps.Keys(r.Catalog.Live)), func(node string) bool { return !r.Catalog.TakesNoBackups(node) })
+	return nil
+}
+
+// readHealth asks the judge what works before the change. That is what has to work afterwards.
+func (r *Reader) readHealth(ctx context.Context, c *Change) error {
+	only := c.Now.Name
+	if only == project.ProxyGroup { // which serves the domains of all
+		only = ""
+	}
+	all, err := r.Cluster.Applications(ctx, only, appstatus.Public, appstatus.Glance)
+	if err != nil {
+		return err
+	}
+	c.takeHealth(all)
+	return nil
+}
+
+func (c *Change) takeHealth(all []appstatus.Application) {
+	for _, app := range all {
+		for _, s := range app.Services {
+			if app.Name == c.Now.Name && s.State == string(project.Running) {
+				c.Working = append(c.Working, s.Name)
+			}
+		}
+		for _, certificate := range app.Certificates {
+			if certificate.Valid && !slices.Contains(c.Proxy.Served, certificate.Host) {
+				c.Proxy.Served = append(c.Proxy.Served, certificate.Host)
+			}
+			if certificate.Visit.Status.IsAnswer() && !slices.Contains(c.Proxy.Answering, certificate.Host) {
+				c.Proxy.Answering = append(c.Proxy.Answering, certificate.Host)
+			}
+		}
+	}
+}
+
+// askNodes has each node plan its turn. A node that cannot be asked still guards its data when that turn comes.
+func (r *Reader) askNodes(ctx context.Context, c *Change) error {
+	d := c.Project.Draft
+	outlines, err := r.Catalog.Outlines(ctx, d)
+	if err != nil {
+		return err
+	}
+	var nodes []registry.Node
+	var unasked []string
+	bodies := map[string][]byte{}
+	for _, o := range outlines {
+		if o.Request == nil {
+			unasked = append(unasked, o.Node.Name)
+			continue
+		}
+		nodes = append(nodes, o.Node)
+		bodies[o.Node.Name] = o.Request
+	}
+	if len(unasked) > 0 {
+		r.warnf("%s: down, so it is not known what would fail there, or which written files a service would leave behind", strings.Join(unasked, ", "))
+	}
+	for _, response := range r.Cluster.Foresee(ctx, d.Group, nodes, bodies) {
+		if response.Err != nil {
+			unasked = append(unasked, response.Node)
+			r.warnf("%s: cannot ask what would fail there: %v", response.Node, response.Err)
+			continue
+		}
+		c.Planned = append(c.Planned, response.Node)
+		for _, problem := range response.Values {
+			c.Lines = append(c.Lines, plan.Line{Node: response.Node, Problem: problem})
+		}
+	}
+	return r.Catalog.CheckUnasked(ctx, d, unasked)
+}
+
+// findUnrestored looks for backups of the services that would start with no data, as in a new cluster after the loss of the old.
+func (r *Reader) findUnrestored(ctx context.Context, c *Change) {
+	c.Unrestored = map[string]string{}
+	for _, s := range c.Wanted.Services {
+		if c.StartsEmpty(s.Name) && len(s.Nodes) > 0 {
+			c.Unrestored[s.Name] = r.LatestWithData(ctx, c.Project, s.Name, s.Nodes[0])
+		}
+	}
+}
+
+// LatestWithData describes the last snapshot of a service that has any data, or returns "". It is silent about a repository
+// that it cannot read: a new application has none yet, and the rollout tries each repository and reports the rest.
+func (r *Reader) LatestWithData(ctx context.Context, p catalog.Project, service, node string) string {
+	const emptyDirectory = 4096 // bytes
+	if r.Catalog.IsDeployer() || !slices.Contains(p.WithBackups(), service) {
+		return ""
+	}
+	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
+	defer cancel()
+	all, _ := r.list(ctx, p, service, node)
+	for _, s := range slices.Backward(transfer.Owner{Group: p.Draft.Group, Service: service}.Complete(all)) {
+		mounts := slices.DeleteFunc(slices.Clone(s.Paths), func(name string) bool { return !strings.HasPrefix(name, transfer.FilesPath) })
+		isMeasured := s.Tag(transfer.BytesTag) != "" // in blocks, as by no backup of release 0.5.0
+		if !isMeasured || s.Bytes() > int64(emptyDirectory*len(mounts)) {
+			return DescribeSnapshot(s)
+		}
+	}
+	return ""
+}

@@ -1,0 +1,222 @@
+package facts
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/plan"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/rewind"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/internal/app/runs"
+	"github.com/corebox-os/corebox/pkg/internal/app/transfer"
+)
+
+// This file chooses the snapshots of a restore.
+
+// A source is the snapshot that a service gets.
+type source struct {
+	transfer.Snapshot
+	service   string
+	isForeign bool                 // another cluster has made it
+	written   *transfer.Definition // nil if nobody knows
+}
+
+// chooseSnapshots returns the named snapshot first. It takes the services that it leaves out from r.restored.
+func (r *restoration) chooseSnapshots(ctx context.Context) (sources []source, err error) {
+	cluster, err := r.Cluster.ID(ctx)
+	if err != nil {
+		return nil, err
+	}
+	lists, err := r.listSnapshots(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var repositories []plan.Repository
+	for _, name := range r.restored {
+		repositories = append(repositories, plan.Repository{Service: name, Snapshots: lists[name], IsShared: r.inherits(name)})
+	}
+	first, err := r.choice().IndexOfNamed(repositories)
+	if err != nil {
+		return nil, err
+	}
+	var chosen []transfer.Snapshot
+	for _, name := range slices.Concat(r.restored[first:], r.restored[:first]) {
+		from, owner := source{service: name}, transfer.Owner{Cluster: cluster, Group: r.owner(), Service: name}
+		switch {
+		case r.Snapshot == "":
+			from.Snapshot, err = owner.Latest(lists[name]), r.checkLatest(ctx, owner, lists[name])
+		case len(sources) == 0:
+			from.Snapshot, err = owner.Choose(lists[name], r.Snapshot)
+		default:
+			from.Snapshot, err = owner.Companion(lists[name], chosen[0])
+			if (err != nil || sources[0].predates(name)) && r.mayLeaveOut(name) {
+				r.leaveOut(name, fmt.Sprintf("has no snapshot that goes with %.8s", chosen[0].ID))
+				continue
+			}
+		}
+		if err == nil {
+			from.isForeign = from.Tag(transfer.ClusterTag) != cluster
+			from.written, err = r.describe(ctx, from)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("cannot restore service %s, so nothing has changed: %w", name, err)
+		}
+		r.noteSource(from, owner.Complete(lists[name]))
+		sources, chosen = append(sources, from), append(chosen, from.Snapshot)
+	}
+	if point := DescribePoint(chosen); point != "" {
+		r.notef("%s", point)
+	}
+	return sources, nil
+}
+
+// noteSource takes the complete snapshots of the same service.
+func (r *restoration) noteSource(from source, all []transfer.Snapshot) {
+	r.notef("service %s gets the data of %s%s", from.service, DescribeSnapshot(from.Snapshot), r.ofOrigin())
+	if from.Group != r.owner() || !slices.Contains(from.Tags, from.service) {
+		r.warnf("%s: that snapshot is not of %s/%s, but of another service or application (%q); %s shows whose", r.group, r.owner(), from.service, from.Group, r.Catalog.Words.Quote("snapshots", r.owner()))
+	}
+	passed := slices.DeleteFunc(all, func(s transfer.Snapshot) bool { return !s.HasPassed() || s.ID == from.ID })
+	if len(passed) == 0 {
+		return
+	}
+	last := passed[len(passed)-1]
+	r.change.Proved[from.service] = last
+	if from.Trial() != "" && !from.HasPassed() { // a corrected command may load it all the same
+		r.notef("if that fails, --snapshot takes the last one that has passed: %s", DescribeSnapshot(last))
+	}
+}
+
+func (r *restoration) inherits(name string) bool {
+	return r.saved().Services[r.saved().Index(name)].Tasks().Backup.IsInherited
+}
+
+// mayLeaveOut reports whether the others are restored if a service has no snapshot. Nobody has asked for the backups of such a service.
+func (r *restoration) mayLeaveOut(name string) bool {
+	return r.inherits(name) && !slices.Contains(r.change.Intent.Services, name)
+}
+
+func (r *restoration) leaveOut(name, why string) {
+	r.restored = slices.DeleteFunc(slices.Clone(r.restored), func(other string) bool { return other == name })
+	r.notef("service %s %s, so it is not restored", name, why)
+}
+
+// predates reports whether the snapshot is of a revision that did not have a service.
+func (from source) predates(name string) bool {
+	isKnown := from.written != nil && len(from.written.Manifest.Services) > 0
+	return isKnown && !slices.ContainsFunc(from.written.Manifest.Services, func(e project.Entry) bool { return e.Name == name })
+}
+
+// listSnapshots returns the snapshots in each service's repository. If a service that it cannot leave out has none, it names the others.
+func (r *restoration) listSnapshots(ctx context.Context) (map[string][]transfer.Snapshot, error) {
+	lists := map[string][]transfer.Snapshot{}
+	var failure, lack error
+	var others []string
+	for _, e := range r.saved().Entries(r.restored) {
+		found, err := r.list(ctx, r.saved(), e.Name, e.Home.Node)
+		err = cmp.Or(r.checkDirectory(ctx, e, found, err), err)
+		owner := transfer.Owner{Group: r.owner(), Service: e.Name}
+		hasNone := len(found) == 0 || r.Snapshot == "" && len(owner.Complete(found)) == 0
+		switch {
+		case err != nil:
+		case hasNone && r.mayLeaveOut(e.Name):
+			_, lack = owner.Choose(found, r.Snapshot)
+			r.leaveOut(e.Name, "has no snapshot")
+		case len(found) == 0:
+			err = fmt.Errorf("service %s has no snapshot", e.Name)
+		case hasNone:
+			_, err = owner.Choose(found, "")
+		default:
+			others = append(others, e.Name)
+		}
+		lists[e.Name], failure = found, cmp.Or(failure, err)
+	}
+	if len(r.restored) == 0 {
+		failure = lack
+	}
+	switch {
+	case failure == nil:
+		return lists, nil
+	case len(others) == 0:
+		return nil, fmt.Errorf("%w; nothing has changed", failure)
+	}
+	const format = "%w; nothing has changed; to restore the others, run %s with the same options"
+	return nil, fmt.Errorf(format, failure, r.choice().Quote(others...))
+}
+
+func (r *restoration) checkDirectory(ctx context.Context, e project.Entry, found []transfer.Snapshot, failure error) error {
+	s := r.saved().Services[r.saved().Index(e.Name)]
+	if !s.Tasks().Backup.IsInDirectory() || r.Snapshot != "" {
+		return nil
+	}
+	last, err := r.Cluster.LastRun(ctx, runs.BackupOf(r.owner(), s))
+	if err != nil {
+		return err
+	}
+	repository, made := plan.Repository{Service: e.Name, Snapshots: found}, plan.LastSnapshot{Node: last.Node, Time: last.Snapshot, When: runs.Format(last.Snapshot)}
+	if refusal := repository.CheckCurrent(e.Home.Node, made); refusal != nil {
+		return errors.Join(failure, refusal)
+	}
+	return nil
+}
+
+// describe goes by the group's history for a snapshot of release 0.5.0, which has no definition.
+func (r *restoration) describe(ctx context.Context, from source) (*transfer.Definition, error) {
+	if slices.Contains(from.Paths, transfer.DefinitionPath) {
+		node := r.saved().Entry(from.service).Home.Node
+		if err := r.releaseOf(node).CheckReads(from.ID); err != nil {
+			return nil, err
+		}
+		definition, err := r.node(r.owner(), node).Definition(ctx, r.saved().Services[r.saved().Index(from.service)], from.ID)
+		if err != nil && !r.DataOnly {
+			return nil, fmt.Errorf("cannot read the definitions in the snapshot %.8s, which --data-only does without: %w", from.ID, err)
+		}
+		return definition, nil
+	}
+	for _, old := range slices.Backward(r.Catalog.Groups[r.group].Revisions) {
+		if r.Catalog.WasDone(r.group, old) && old.Time.Before(from.Time) && !from.isForeign && from.Group == r.group {
+			m, err := r.Catalog.Manifest(ctx, r.group, old)
+			return &transfer.Definition{Revision: old.Number, Manifest: m, Services: r.Catalog.ServicesAt(ctx, r.group, old)}, err
+		}
+	}
+	return nil, nil
+}
+
+// findFiles gives the recorded services the files that the snapshot had no space for, if a known service or another
+// recorded one has the same.
+func (from source) findFiles(known rewind.Known) {
+	if from.written == nil {
+		return
+	}
+	others := slices.Concat([]project.Service(known), from.written.Services)
+	for i, s := range from.written.Services {
+		from.written.Services[i] = s.WithFilesFrom(others)
+	}
+}
+
+// recorded returns a service as it was when the snapshot was made.
+func (from source) recorded(name string) (project.Service, bool) {
+	if from.written != nil {
+		if at := slices.IndexFunc(from.written.Services, func(s project.Service) bool { return s.Name == name && len(s.Images) > 0 }); at >= 0 {
+			return from.written.Services[at], true
+		}
+	}
+	return project.Service{}, false
+}
+
+// withCommands returns a service with the restore command that goes with the snapshot's dump. While the
+// dump command is the same, that is the present restore command, which may have been corrected.
+func (from source) withCommands(s project.Service) project.Service {
+	old, _ := from.recorded(cmp.Or(from.Tags...))
+	now := *s.Tasks().Backup
+	dump, restore := rewind.CommandsOf(old)
+	if len(dump) == 0 || slices.Equal(now.Dump, dump) {
+		return s
+	}
+	now.Dump, now.Restore = dump, restore
+	s.Hidden = slices.Concat(s.Hidden, old.Hidden)
+	return s.WithBackup(now)
+}

@@ -1,0 +1,169 @@
+package facts
+
+import (
+	"context"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/plan"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/records"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/internal/app/runs"
+	"github.com/corebox-os/corebox/pkg/internal/app/transfer"
+)
+
+// The undoing of a restore is a restore too, from the data that the first has displaced. So it can be undone in turn.
+
+// after returns the group's revisions after a number that were not reverted, oldest first.
+func (r *restoration) after(number int) []rollout.Revision {
+	state := r.Catalog.Rollouts[r.group]
+	return slices.DeleteFunc(slices.Clone(r.Catalog.Groups[r.group].Revisions), func(old rollout.Revision) bool {
+		wasReverted := state.Earlier[old.Number] == rollout.Reverted || old.Is(state.Target) && !old.Is(state.Goal())
+		return old.Number <= number || wasReverted
+	})
+}
+
+// restoresAfter is after with only the restores.
+func (r *restoration) restoresAfter(ctx context.Context, number int) plan.Restores {
+	return slices.DeleteFunc(r.after(number), func(old rollout.Revision) bool {
+		return r.Catalog.CauseOf(ctx, r.group, old).Verb != string(plan.Restore)
+	})
+}
+
+// restoreToUndo returns the restore that the operator has named, or the last.
+func (r *restoration) restoreToUndo(ctx context.Context) (restore rollout.Revision, err error) {
+	all, number := r.restoresAfter(ctx, 0), r.change.Intent.Revision
+	restore, err = all.ToUndo(r.Catalog.Words, r.group, number)
+	if err != nil || number != 0 {
+		return restore, err
+	}
+	for _, other := range slices.Backward(all[:len(all)-1]) {
+		if _, err := r.displacedBy(ctx, other); err == nil {
+			command := r.Catalog.Words.Quote("restore", r.group, "--undo", "--revision", strconv.Itoa(other.Number))
+			names := strings.Join(r.Catalog.CauseOf(ctx, r.group, other).Services, " and ")
+			r.notef("%s would bring back the data of %s from before %s, unless that copy was deleted", command, names, runs.Format(other.Time))
+		}
+	}
+	return restore, nil
+}
+
+// displacedBy returns the revision that was in effect before a restore, unless an undo has taken the data of that back into use.
+func (r *restoration) displacedBy(ctx context.Context, restore rollout.Revision) (rollout.Revision, error) {
+	displaced, _ := r.Catalog.Groups[r.group].Find(r.Catalog.CauseOf(ctx, r.group, restore).Displaced)
+	return displaced, r.restoresAfter(ctx, restore.Number).CheckDisplaced(restore, displaced)
+}
+
+func (r *restoration) wantUndo(ctx context.Context) (err error) {
+	r.project, err = r.Catalog.Current(ctx, r.group)
+	if err != nil {
+		return err
+	}
+	restore, err := r.restoreToUndo(ctx)
+	if err != nil {
+		return err
+	}
+	displaced, err := r.displacedBy(ctx, restore)
+	if err != nil {
+		return err
+	}
+	r.restored = r.Catalog.CauseOf(ctx, r.group, restore).Services
+	r.Catalog.AddWriters(r.group, r.restored...)
+	r.isWhole = len(r.restored) >= len(r.project.WithBackups())
+	for _, name := range r.restored {
+		if err := r.recall(ctx, name, restore, displaced); err != nil {
+			return err
+		}
+	}
+	text, err := r.Catalog.Document(ctx, r.group, displaced)
+	if err != nil {
+		return err
+	}
+	then, err := r.Catalog.ProjectOf(ctx, r.Catalog.Draft(r.group, text))
+	if err != nil {
+		return err
+	}
+	r.notef("the data of %s and revision %d come back, as they were before the restore of %s", strings.Join(r.restored, " and "), displaced.Number, runs.Format(restore.Time))
+	if restore.Is(r.Catalog.InEffect(r.group)) {
+		r.project = then
+	} else if err := r.rewind(ctx, rewindable(then), r.overrides().Downgrade, then.Manifest.Source); err != nil {
+		return err
+	}
+	for _, name := range r.restored {
+		if before, now := records.HomeIn(displaced, name), records.HomeIn(restore, name); before != now {
+			r.notef("service %s returns to %s; what it has written since the restore stays on %s", name, before.Node, now.Node)
+		}
+	}
+	if len(r.change.Requests) < len(r.restored) {
+		if err := r.moveBack(displaced); err != nil {
+			return err
+		}
+	}
+	for name, request := range r.change.Requests {
+		request.Names = r.needingData(displaced)
+		r.change.Requests[name] = request
+	}
+	r.skipKnownMigrations(ctx)
+	for _, name := range r.restored {
+		r.change.Arrivals = append(r.change.Arrivals, plan.Arrival{Service: name, Origin: "the restore of " + runs.Format(restore.Time)})
+	}
+	return r.complete(ctx, plan.OriginOfUndo(restore))
+}
+
+// recall stages nothing for a service that was restored on another node: its earlier node still has the data in place.
+func (r *restoration) recall(ctx context.Context, name string, restore, displaced rollout.Revision) error {
+	before, after := r.Catalog.HomeOrSole(displaced, name), r.Catalog.HomeOrSole(restore, name)
+	isRestoredAgain := slices.ContainsFunc(r.restoresAfter(ctx, restore.Number), func(later rollout.Revision) bool {
+		return slices.Contains(r.Catalog.CauseOf(ctx, r.group, later).Services, name)
+	})
+	wasBack := slices.ContainsFunc(r.after(restore.Number), func(later rollout.Revision) bool { return r.Catalog.HomeOrSole(later, name) == before })
+	recall := plan.Recall{
+		Application: r.group, Service: name, Restore: restore.Number,
+		Before: before, After: after, Now: r.Catalog.HomeOrSole(r.Catalog.InEffect(r.group), name),
+		IsLost: r.Catalog.IsLost(before), WasBack: wasBack, Release: r.releaseOf(before.Node),
+		IsRemoved: r.project.Index(name) < 0, IsRestoredAgain: isRestoredAgain,
+	}
+	if err := recall.Check(r.Catalog.Words); err != nil {
+		return err
+	}
+	switch {
+	case before == after:
+		r.change.Requests[name] = transfer.Request{Verb: transfer.Recall, Service: name, Revision: restore.Number}
+	case !r.Catalog.IsOf050(before.Node):
+		return r.node(r.group, before.Node).CheckData(ctx, name)
+	}
+	return nil
+}
+
+// needingData lists the services that need their data where it was before the restore.
+func (r *restoration) needingData(displaced rollout.Revision) (names []string) {
+	for _, s := range r.project.Services {
+		home := records.HomeIn(r.Catalog.InEffect(r.group), s.Name)
+		hasMoved := home != project.Home{} && home != records.HomeIn(displaced, s.Name)
+		if len(s.Data) > 0 && !hasMoved && !slices.Contains(r.overrides().EmptyVolumes, s.Name) {
+			names = append(names, s.Name)
+		}
+	}
+	return names
+}
+
+// moveBack gives the services their earlier nodes. A service with data needs a constraint, or it would stay with the restored copy.
+func (r *restoration) moveBack(displaced rollout.Revision) error {
+	r.project.Draft.Selector = displaced.Selector
+	for _, old := range displaced.Services {
+		at := r.project.Index(old.Name)
+		if at < 0 {
+			continue
+		}
+		r.project.Manifest.Services[at].Constraints = old.Constraints
+		hasChoice := len(r.Catalog.NodesFor(displaced.Selector, project.Placement{Constraints: old.Constraints})) > 1
+		if hasChoice && r.project.HasData(old.Name) && old.Home != records.HomeIn(r.Catalog.InEffect(r.group), old.Name) {
+			if err := r.Catalog.Pin(&r.project, []string{old.Name}, old.Home.Node); err != nil {
+				return err
+			}
+		}
+	}
+	r.project.Draft.Text = r.project.Manifest.Encode()
+	return nil
+}

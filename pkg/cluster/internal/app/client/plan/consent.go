@@ -1,0 +1,167 @@
+package plan
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+)
+
+// A Consent is what a command needs from its operator before it changes anything. The zero value needs nothing.
+type Consent struct {
+	Asks bool   // a person at a terminal is asked
+	Risk string // for which a script is refused; it continues "this"
+}
+
+// ErrDeclined says that a person has answered no.
+var ErrDeclined = errors.New("nothing was changed")
+
+// Obtain fails unless the command may go on. ask asks a person, and is nil for a script.
+func (c Consent) Obtain(ask func() bool) error {
+	switch {
+	case ask != nil && c.Asks:
+		if !ask() {
+			return ErrDeclined
+		}
+	case c.Risk != "":
+		return fmt.Errorf("nothing was changed, because this %s; if that is what you want, add --yes", c.Risk)
+	}
+	return nil
+}
+
+// A habit says how a command treats its plan. Every command prints all risks. Released commands keep their habits, so a
+// script needs --yes only for the risks that it always has, and for the risks that would lose data.
+type habit struct {
+	// needs are the risks that stop a script without --yes. On a terminal they are asked about.
+	needs []Kind
+	// asks says that a terminal is asked about any other risk too, and asksAlways even without one.
+	asks, asksAlways bool
+	// isThorough says that the command fails if a service that it names, or one of their domains, does not work afterwards.
+	isThorough bool
+}
+
+// habitOf is the table of commands. nodectl refuses no script.
+func habitOf(i Intent) habit {
+	if i.Verb == RemoveNode {
+		return habit{asks: true}
+	}
+	if i.Words.OfNodectl {
+		return habit{}
+	}
+	switch i.Verb {
+	case Deploy, Rollback:
+		return habit{needs: []Kind{ApplicationRemoved, DataReplaced, DataConverted, OldStops, OldPauses, ServiceRemoved, DomainGoes, PasswordGoes, ServiceStopped, VariableEmptied, Irreversible}, asksAlways: true, isThorough: true}
+	case Restore, Undo:
+		return habit{needs: []Kind{DataReplaced, PasswordGoes}, asksAlways: true}
+	case Remove:
+		return habit{needs: []Kind{ApplicationRemoved}, asksAlways: true}
+	case Move:
+		return habit{asks: true}
+	case Stop, Scale:
+		return habit{needs: []Kind{DomainGoes}}
+	case Start:
+		return habit{isThorough: true}
+	case SetProxy:
+		return habit{needs: []Kind{DomainGoes, SiteInterrupted}}
+	case AutoUpdate: // nobody is there to ask
+		return habit{needs: []Kind{Irreversible}}
+	}
+	return habit{}
+}
+
+// Unconsented returns the risks of the first kind for which an intent lacks consent. A script is refused if there are any.
+func (p Plan) Unconsented(i Intent) (risks []Risk) {
+	for _, r := range p.Risks {
+		isFirstKind := len(risks) == 0 || risks[0].Kind == r.Kind
+		if !i.Yes && isFirstKind && slices.Contains(habitOf(i).needs, r.Kind) {
+			risks = append(risks, r)
+		}
+	}
+	return risks
+}
+
+// Asks reports whether a person at a terminal is asked before the plan runs.
+func (p Plan) Asks(i Intent) bool {
+	h := habitOf(i)
+	hasQuestion := h.asksAlways || h.asks && len(p.Risks) > 0 || len(p.Unconsented(i)) > 0
+	return hasQuestion && !i.Yes
+}
+
+// Consent returns what the plan needs before it runs.
+func (p Plan) Consent(i Intent) Consent {
+	c := Consent{Asks: p.Asks(i)}
+	if risks := p.Unconsented(i); len(risks) > 0 {
+		c.Risk = Summarize(risks, p.Application)
+	}
+	return c
+}
+
+// Covers reports whether a later plan for the same intent has no risk that this plan has not shown.
+func (p Plan) Covers(later Plan) bool {
+	return !slices.ContainsFunc(later.Risks, func(r Risk) bool { return !slices.Contains(p.Risks, r) })
+}
+
+// A BackupsChange replaces the cluster's setting for backups. A setting is nil if there is none.
+type BackupsChange struct {
+	Now, Wanted *project.ClusterBackup
+	Yes         bool
+}
+
+// loss says how the change ends backups or lets snapshots expire, or returns "".
+func (b BackupsChange) loss() string {
+	keepsFewer := func(period string) bool { return b.Wanted.Keep[period] < b.Now.Keep[period] }
+	switch {
+	case b.Now == nil:
+		return ""
+	case b.Wanted == nil:
+		return "ends the cluster's backups; their snapshots stay"
+	case b.Now.For("").Repository != b.Wanted.Public().For("").Repository:
+		return "leaves the earlier snapshots behind in " + b.Now.Repository
+	case slices.ContainsFunc(slices.Collect(maps.Keys(b.Now.Keep)), keepsFewer):
+		return "keeps fewer snapshots, so the next backups can delete some"
+	}
+	return ""
+}
+
+// Risks returns a sentence for each risk.
+func (b BackupsChange) Risks() (all []string) {
+	switch loss := b.loss(); {
+	case loss != "":
+		all = append(all, "this "+loss)
+	case b.Now != nil && b.Wanted.Window() < b.Now.Window(): // release 0.7.0 has deleted those snapshots, so its scripts need no consent
+		all = append(all, fmt.Sprintf("only the default keeps all snapshots of the last %.0f hours; last=NUMBER in --keep keeps the latest ones", b.Now.Window().Hours()))
+	}
+	if b.Wanted != nil && b.Wanted.IsInDirectory() {
+		all = append(all, "a directory is lost with its node, unless it is mounted from another machine")
+	}
+	return all
+}
+
+// Consent refuses a script only a loss.
+func (b BackupsChange) Consent() Consent {
+	if b.Yes {
+		return Consent{}
+	}
+	return Consent{Asks: true, Risk: b.loss()}
+}
+
+// A LeftoverDeletion deletes data that no service uses any more.
+type LeftoverDeletion struct {
+	Count int
+	Yes   bool
+}
+
+// Risk returns the sentence for a dry run.
+func (d LeftoverDeletion) Risk() string {
+	return fmt.Sprintf("%d of these leftovers are deleted for good", d.Count)
+}
+
+// Consent refuses every script without --yes.
+func (d LeftoverDeletion) Consent() Consent {
+	if d.Yes {
+		return Consent{}
+	}
+	return Consent{Asks: true, Risk: "deletes that data for good"}
+}

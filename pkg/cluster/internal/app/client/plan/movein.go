@@ -1,0 +1,66 @@
+package plan
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/corebox-os/corebox/pkg/internal/app/advice"
+)
+
+// This file has the risks of moving in from a host that is no node.
+
+// An OldProject is a Compose project that Docker runs there.
+type OldProject struct {
+	Host     string
+	IsActive bool
+	// Rehearses says that it starts again after the last pass.
+	Rehearses bool
+	// Left has the data that stays behind, and Variables the variables that differ from the old container's, both by service.
+	Left, Variables map[string][]string
+	// Elsewhere names the domains that do not lead to the proxy yet.
+	Elsewhere []string
+}
+
+func risksOfMovingIn(f Facts) (all []Risk) {
+	old := f.Old
+	if old == nil {
+		return nil
+	}
+	switch {
+	case old.IsActive && old.Rehearses:
+		all = append(all, Risk{Kind: OldPauses, Detail: old.Host}, Risk{Kind: RunsTwice, Detail: old.Host})
+	case old.IsActive:
+		all = append(all, Risk{Kind: OldStops, Detail: old.Host})
+	}
+	for _, domain := range old.Elsewhere {
+		if !old.Rehearses {
+			all = append(all, Risk{Kind: DomainElsewhere, Object: domain})
+		}
+	}
+	for service, places := range old.Left {
+		for _, place := range places {
+			all = append(all, Risk{Kind: DataGivenUp, Service: service, Object: place, Detail: old.Host})
+		}
+	}
+	for service, names := range old.Variables {
+		all = append(all, Risk{Kind: VariablesDiffer, Service: service, Object: strings.Join(names, ", "), Detail: old.Host})
+	}
+	slices.SortStableFunc(all, func(a, b Risk) int { return strings.Compare(a.Service, b.Service) })
+	return all
+}
+
+// textOfMovingIn is Text for the kinds that only a move from another host has.
+func (r Risk) textOfMovingIn(words advice.Words, application string) string {
+	switch r.Kind {
+	case OldStops:
+		return fmt.Sprintf("the site on %s stops for the last pass, and stays stopped unless the move fails", r.Detail)
+	case OldPauses:
+		return fmt.Sprintf("the site on %s is down during the last pass", r.Detail)
+	case RunsTwice:
+		return fmt.Sprintf("the site runs both here and on %s until %s, so its jobs run twice, and may send the same mail twice", r.Detail, words.Quote("stop", application))
+	case DomainElsewhere:
+		return r.Object + " is down until you have changed its DNS record"
+	}
+	return fmt.Sprintf("service %s has other values than on %s for %s; its data may need those of then", r.Service, r.Detail, r.Object)
+}

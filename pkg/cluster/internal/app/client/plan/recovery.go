@@ -1,0 +1,112 @@
+package plan
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+)
+
+// This file decides what package run does after a step has failed.
+
+// A Recovery is such a decision.
+type Recovery int
+
+// The recoveries. Only the last three change anything.
+const (
+	ReportFailure    Recovery = iota // there is nothing to add to the failure
+	ReportUnsettled                  // nobody knows yet how the restore ends
+	ReportEitherData                 // a node has fallen back to release 0.5.0 during the restore
+	ReportNoWayBack                  // release 0.5.0 cannot put the earlier data back
+	ReportRestored                   // the restored services work, and another service fails
+	ReportReverted                   // the nodes have put the earlier data back
+	UndoRestore                      // the earlier data has to be put back
+	SalvageRestore                   // there is no earlier data; see Salvage
+	RevertProxy                      // the proxy gets its earlier settings again
+)
+
+// AfterFailedVerdict is for a plan whose steps are all done, and whose application does not work.
+func (p Plan) AfterFailedVerdict(i Intent) Recovery {
+	if i.Verb == SetProxy && len(p.Health.Domains) > 0 {
+		return RevertProxy
+	}
+	return ReportFailure
+}
+
+// A FailedRestore has the facts about a restore that has failed after its revision was stored.
+type FailedRestore struct {
+	Verb Verb
+	// IsSettled says that its revision is still the latest, and that its rollout has ended in Phase.
+	IsSettled bool
+	Phase     rollout.Phase
+	// IsOn050 says that a restored service is on a node of release 0.5.0. HasFallenBack says that a node has
+	// staged its data with a later release, and has 0.5.0 now.
+	IsOn050, HasFallenBack bool
+	// Works says that the rollout is done, and that all restored services work.
+	Works     bool
+	Displaced int // see project.Cause
+}
+
+// Recovery chooses between undo, salvage and leaving the data as it is.
+func (f FailedRestore) Recovery() Recovery {
+	switch {
+	case !f.IsSettled:
+		return ReportUnsettled
+	case f.HasFallenBack:
+		return ReportEitherData
+	case f.IsOn050:
+		return ReportNoWayBack
+	case f.Works: // or one broken service would prevent every restore
+		return ReportRestored
+	case f.Displaced == 0:
+		return SalvageRestore
+	case f.Phase == rollout.Reverted:
+		return ReportReverted
+	case f.Verb == Undo:
+		return ReportFailure
+	}
+	return UndoRestore
+}
+
+// A Salvage starts restored services again without the services that fail. The revert of an application's first revision
+// leaves the restored data on the nodes, and no container. The owner needs a running database to repair what its client fails on.
+type Salvage struct {
+	Wanted   State
+	Entries  []project.Entry // of Wanted, each after the services that it depends on
+	Restored []string
+}
+
+// failedService finds the name in the reason of a node, which every release writes as "service NAME ...".
+// A stored rollout.Failure has no field for it.
+var failedService = regexp.MustCompile(`service ([\w.-]+)`)
+
+// Next returns the services to stop in the next rollout, given the stopped services and the failure of the last rollout.
+// It returns nil if another rollout would be the same, or would start no restored service.
+func (s Salvage) Next(stopped []string, failure *rollout.Failure) (names []string) {
+	var failed string
+	if failure != nil {
+		failed = strings.TrimPrefix(failedService.FindString(failure.Reason), "service ")
+	}
+	for _, e := range s.Entries {
+		if e.Name == failed || overlaps(e.After, names) || slices.Contains(stopped, e.Name) {
+			names = append(names, e.Name)
+		}
+	}
+	leavesOne := slices.ContainsFunc(s.Wanted.Services, func(service Service) bool {
+		return service.KeepsRunning() && slices.Contains(s.Restored, service.Name) && !slices.Contains(names, service.Name)
+	})
+	if len(names) == len(stopped) || !leavesOne {
+		return nil
+	}
+	return names
+}
+
+// MayHaveConverted reports whether a new image may have converted data. A failed rename then does not go back.
+func (p Plan) MayHaveConverted(wanted State) bool {
+	return slices.ContainsFunc(p.Risks, func(r Risk) bool {
+		s, _ := wanted.Find(r.Service)
+		return r.Kind == Irreversible && !s.Once
+	})
+}

@@ -1,0 +1,70 @@
+package plan
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/internal/app/advice"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+)
+
+// checkRefusals takes facts that are allowed, and for each refusal the edit that brings it about.
+func checkRefusals[Facts Recall | Conversion | Departure](t *testing.T, allowed func() Facts, check func(Facts) error, edits map[string]func(*Facts)) {
+	require.NoError(t, check(allowed()))
+	for want, edit := range edits {
+		f := allowed()
+		edit(&f)
+		require.ErrorContains(t, check(f), want)
+	}
+}
+
+func TestAnUndoNeedsTheDisplacedDataWhereItWas(t *testing.T) {
+	n1, n2 := project.Home{Node: "n1"}, project.Home{Node: "n2"}
+	allowed := func() Recall { return Recall{Before: n1, After: n1, Now: n1, WasBack: true, IsRestoredAgain: true} }
+	checkRefusals(t, allowed, func(r Recall) error { return r.Check(advice.Words{}) }, map[string]func(*Recall){
+		"has been removed":         func(r *Recall) { r.IsRemoved = true },
+		"had no data":              func(r *Recall) { r.Before = project.Home{} },
+		"down or gone":             func(r *Recall) { r.IsLost = true },
+		"has left n1":              func(r *Recall) { r.Now = n2 },
+		"has been on n1 again":     func(r *Recall) { r.After, r.Now = n2, n2 },
+		"only of the last restore": func(r *Recall) { r.Release.IsBefore070 = true },
+	})
+}
+
+func TestWhoMayConvertWhichDatabase(t *testing.T) {
+	allowed := func() Conversion { return Conversion{HasData: true, Release: Release{Node: "n1"}} }
+	checkRefusals(t, allowed, func(c Conversion) error { return c.Check(Intent{}) }, map[string]func(*Conversion){
+		"that has data now":      func(c *Conversion) { c.HasData = false },
+		"the role operator":      func(c *Conversion) { c.IsDeployer = true },
+		"on each node":           func(c *Conversion) { c.Release.Node = "" },
+		"update that node first": func(c *Conversion) { c.Release.IsBefore070 = true },
+	})
+	require.ErrorContains(t, allowed().Check(Intent{NoWait: true}), "--no-wait")
+}
+
+func TestAMoveTakesItsDataFromOneNodeThatIsUp(t *testing.T) {
+	allowed := func() Departure {
+		return Departure{To: "n2", Services: []Departing{{Name: "db", HasData: true, Home: project.Home{Node: "n1"}}, {Name: "web"}}}
+	}
+	check := func(d Departure) error {
+		_, err := d.Source(advice.Words{})
+		return err
+	}
+	checkRefusals(t, allowed, check, map[string]func(*Departure){
+		"web runs on several nodes": func(d *Departure) { d.Services[1].IsOnSeveralNodes = true },
+		"on n1 and on n3":           func(d *Departure) { d.Services[1] = Departing{HasData: true, Home: project.Home{Node: "n3"}} },
+		"db has no data":            func(d *Departure) { d.Services[0].HasData = false },
+		"db is on n2 already":       func(d *Departure) { d.Services[0].IsThere = true },
+		"has no backup":             func(d *Departure) { d.Services[0].IsLost = true },
+		"restore a backup":          func(d *Departure) { d.Services[0].IsLost, d.HasBackups = true, true },
+	})
+}
+
+func TestARunningApplicationMovesInOnlyOnce(t *testing.T) {
+	active, stopped := OldHost{IsActive: true}, OldHost{}
+	require.NoError(t, active.CheckFirstMove(advice.Words{}, "shop", false, false), "it was a rehearsal")
+	require.NoError(t, stopped.CheckFirstMove(advice.Words{}, "shop", false, true))
+	require.Error(t, active.CheckFirstMove(advice.Words{}, "shop", true, true))
+	require.Error(t, stopped.CheckFirstMove(advice.Words{}, "shop", false, false))
+}

@@ -1,0 +1,352 @@
+package plan
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"net"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+)
+
+// A Risk is something that a plan takes away, exposes or cannot take back.
+type Risk struct {
+	Kind    Kind
+	Service string
+	// Object is the place of data, the domain, the port or the variable that the risk is about.
+	Object string
+	// Detail is a node, an origin of data, a cause or a database's port, as the Kind says.
+	Detail string
+	// HasBackup says that a backup has the data of DataStranded.
+	HasBackup bool
+	// IsOfAll says that the whole application lacks its data, as in a new cluster.
+	IsOfAll bool
+	// IsCopy says that DataReplaced brings the data of another application.
+	IsCopy bool
+}
+
+// A Kind classifies a Risk. A question names the first kind that it is about, in this order.
+type Kind int
+
+// The kinds.
+const (
+	ApplicationRemoved Kind = iota
+	DataReplaced            // by data of an earlier time; Detail is its origin
+	DataConverted           // for another major version of its database
+	OldStops                // the project on the host in Detail, which the application moves in from
+	OldPauses               // the same for a rehearsal
+	RunsTwice               // on that host, and here
+	DomainElsewhere         // it still leads to that host
+	VariablesDiffer         // from the variables on that host
+	ServiceRemoved
+	DomainGoes
+	PasswordGoes    // of the domain in Object
+	PasswordComes   // before a domain that has been served to everybody
+	SiteInterrupted // because the proxy restarts or moves
+	SiteStopped     // with the service behind its domain
+	ServiceStopped
+	ScaledToZero
+	VariableEmptied
+	Irreversible  // a step that no revert undoes; Detail says why
+	MayMigrate    // another image starts that can reach the data of the services in Object
+	DataGivenUp   // Detail is the node on which it stays
+	DataOlder     // a copy from before comes into use; Detail is its node
+	DataStranded  // its node, in Detail, leaves the cluster
+	DataMissing   // the service has had data, and starts with none; Detail is a snapshot that has some
+	DataSplit     // from the services that share it
+	DataShared    // with another writer
+	DataDowngrade // an earlier image starts on it
+	FilesReplaced // what the service has written is overwritten with the project's files
+	DataUnsaved   // no backup has it, although a step may change it, or a backup or a restore was asked for
+	BackupSkipped // none is taken first of the Service, or of any, although the data has backups; Detail says why
+	DataCopied    // the application works with the data of the other one in Object
+	BackupsEnd
+	BackupsSuspended
+	BackupsElsewhere // they go to another repository
+	BackupsRekeyed   // they get another password, and the same repository
+	BackupsExpire    // fewer snapshots are kept
+	VisitsInClear    // between the proxy and the service behind the domain in Object; Detail names the two nodes
+	TrafficInClear   // between a Service and its clients; Detail as before
+	PortOpens
+	PortCloses
+	VariableGoesBack // or a secret; Detail says which
+	Superseded       // another command's change is given up; Object names that
+	Downtime
+)
+
+func has(risks []Risk, kinds ...Kind) bool {
+	return slices.ContainsFunc(risks, func(r Risk) bool { return slices.Contains(kinds, r.Kind) })
+}
+
+// risks compares the two states. It knows the operator's overrides, and not the verb.
+func risks(f Facts, i Intent) []Risk {
+	all := slices.Concat(risksOfApplication(f), risksOfMovingIn(f), risksOfDomains(f), risksOfClearTraffic(f))
+	for _, now := range f.Now.Services {
+		all = append(all, risksOfLeaving(f, now)...)
+		all = append(all, risksOfBackups(f, now)...)
+	}
+	for _, wanted := range f.Wanted.Services {
+		all = append(all, risksOfData(f, wanted, i.Overrides.Of(wanted.Name))...)
+		all = append(all, risksOfDefinition(f, wanted)...)
+		if why := whyIrreversible(f, wanted); why != "" {
+			all = append(all, Risk{Kind: Irreversible, Service: wanted.Name, Detail: why})
+		} else {
+			all = append(all, risksOfClient(f, wanted)...)
+		}
+	}
+	slices.SortStableFunc(all, func(a, b Risk) int { return cmp.Compare(a.Kind, b.Kind) })
+	return slices.Compact(all) // several nodes report the same
+}
+
+func risksOfApplication(f Facts) (all []Risk) {
+	if f.Transfer.ID != "" {
+		all = append(all, Risk{Kind: Superseded, Object: f.Transfer.String()})
+	}
+	if f.IsRevision && f.Rolling.Number != 0 && f.Rolling.Digest != f.Wanted.Revision.Digest {
+		all = append(all, Risk{Kind: Superseded, Object: fmt.Sprintf("the rollout of revision %d by %s", f.Rolling.Number, f.Rolling.Author)})
+	}
+	if len(f.Wanted.Services) == 0 && len(f.Now.Services)+len(f.Now.Revision.Services) > 0 { // also if its definitions cannot be read
+		return append(all, Risk{Kind: ApplicationRemoved, Object: f.Now.Name})
+	}
+	for _, now := range f.Now.Services {
+		wanted, stays := f.Wanted.Find(now.Name)
+		switch {
+		case !stays:
+			all = append(all, Risk{Kind: ServiceRemoved, Service: now.Name})
+		case wanted.IsStopped() && !now.IsStopped(), now.KeepsRunning() && len(wanted.Nodes) == 0:
+			all = append(all, Risk{Kind: ServiceStopped, Service: now.Name})
+		case now.KeepsRunning() && wanted.Scale() == 0:
+			all = append(all, Risk{Kind: ScaledToZero, Service: now.Name})
+		}
+	}
+	return all
+}
+
+func risksOfDomains(f Facts) (all []Risk) {
+	kind, domains := DomainGoes, without(f.Now.domains(), f.Wanted.domains())
+	if now, isProxy := f.Now.Find(project.ProxyService); isProxy && f.Now.Name == project.ProxyGroup && now.KeepsRunning() {
+		wanted, _ := f.Wanted.Find(now.Name)
+		restarts := f.Wanted.Revision.Digest != f.Now.Revision.Digest || len(f.Restarts) > 0
+		leavesANode := len(without(now.Nodes, wanted.Nodes)) > 0 // a further node disturbs none of the others
+		switch {
+		case !wanted.KeepsRunning():
+			domains = f.Proxy.Others
+		case restarts, leavesANode:
+			kind, domains = SiteInterrupted, f.Proxy.Served
+		}
+	}
+	for _, host := range slices.Sorted(slices.Values(domains)) {
+		all = append(all, Risk{Kind: kind, Object: host})
+	}
+	for _, wanted := range f.Wanted.Services {
+		now, _ := f.Now.Find(wanted.Name)
+		for _, route := range wanted.Routes() {
+			if losesPassword(f.last(), route) {
+				all = append(all, Risk{Kind: PasswordGoes, Service: wanted.Name, Object: route.Host})
+			}
+			if gainsPassword(f.Now, route) {
+				all = append(all, Risk{Kind: PasswordComes, Service: wanted.Name, Object: route.Host})
+			}
+			if now.KeepsRunning() && len(wanted.Nodes) > 0 && !wanted.KeepsRunning() {
+				all = append(all, Risk{Kind: SiteStopped, Service: wanted.Name, Object: route.Host})
+			}
+		}
+	}
+	return all
+}
+
+// losesPassword reports whether a route serves everybody, although its domain or its service has had a password.
+func losesPassword(before State, route project.Route) bool {
+	if route.IsLocked() || route.Settings().Redirect != "" {
+		return false
+	}
+	covers := func(old project.Route) bool {
+		return old.IsLocked() && (old.Host == route.Host || old.Service == route.Service)
+	}
+	return slices.ContainsFunc(before.Services, func(s Service) bool { return slices.ContainsFunc(s.Routes(), covers) })
+}
+
+func gainsPassword(before State, route project.Route) bool {
+	wasOpen := func(old project.Route) bool { return old.Host == route.Host && !old.IsLocked() }
+	return route.IsLocked() && slices.ContainsFunc(before.Services, func(s Service) bool { return slices.ContainsFunc(s.Routes(), wasOpen) })
+}
+
+// risksOfDefinition finds the ports that open or close, and the variables that lose their values or get earlier values back.
+func risksOfDefinition(f Facts, wanted Service) (all []Risk) {
+	now, exists := f.Now.Find(wanted.Name)
+	for _, port := range without(publicPorts(wanted), publicPorts(now)) {
+		all = append(all, Risk{Kind: PortOpens, Service: wanted.Name, Object: port, Detail: databasePort(wanted, port)})
+	}
+	for _, port := range without(publicPorts(now), publicPorts(wanted)) {
+		if !wanted.isIdle() {
+			all = append(all, Risk{Kind: PortCloses, Service: wanted.Name, Object: port})
+		}
+	}
+	var empty []string
+	if exists {
+		empty = emptied(now.Service, wanted.Service)
+	}
+	for _, name := range empty {
+		all = append(all, Risk{Kind: VariableEmptied, Service: wanted.Name, Object: name})
+	}
+	for _, s := range returning(f, wanted) {
+		if !slices.Contains(empty, s.name) {
+			all = append(all, Risk{Kind: VariableGoesBack, Service: wanted.Name, Object: s.name, Detail: s.noun})
+		}
+	}
+	return all
+}
+
+// returning finds the settings that get an earlier value back, also after a removal: a password that has leaked stays leaked.
+// For a service that left in some earlier revision it finds each that has ever had another value.
+func returning(f Facts, wanted Service) (all []setting) {
+	var past []setting
+	for _, earlier := range f.Earlier {
+		if earlier.Name == wanted.Name {
+			past = append(past, settings(earlier)...)
+		}
+	}
+	last, existed := f.last().Find(wanted.Name)
+	for _, s := range settings(wanted.Service) {
+		changes := !slices.Contains(settings(last.Service), s)
+		if !existed {
+			changes = slices.ContainsFunc(past, func(other setting) bool { return other.noun == s.noun && other.name == s.name && other != s })
+		}
+		if changes && slices.Contains(past, s) {
+			all = append(all, s)
+		}
+	}
+	return all
+}
+
+// A setting is a value of a service that may be a password.
+type setting struct{ noun, name, value string }
+
+// settings returns the environment of a service and of its backups, and what its secrets are read from.
+func settings(s project.Service) (all []setting) {
+	add := func(noun string, values map[string]string) {
+		for _, name := range slices.Sorted(maps.Keys(values)) {
+			all = append(all, setting{noun, name, values[name]})
+		}
+	}
+	variables := s.Environment()
+	maps.Copy(variables, s.Variables)
+	add("variable", variables)
+	if backup := s.Tasks().Backup; backup != nil {
+		add("backup variable", backup.Environment)
+	}
+	if password := s.Password(); password != "" {
+		all = append(all, setting{"password", "for HTTPS", password})
+	}
+	for _, file := range s.Sums() {
+		if name, isSecret := strings.CutPrefix(file.Path, "secrets/"); isSecret {
+			all = append(all, setting{"secret", name, string(file.Data)})
+		}
+	}
+	return all
+}
+
+// databasePort returns the container's port behind one of publicPorts if databases listen on it by default, or else "".
+func databasePort(s Service, public string) string {
+	const mySQL, postgres, redis, mongoDB = 3306, 5432, 6379, 27017
+	for _, p := range s.Ports() {
+		if publicPort(p) == public && slices.Contains([]uint16{mySQL, postgres, redis, mongoDB}, p.Target) {
+			return fmt.Sprint(p.Target)
+		}
+	}
+	return ""
+}
+
+// publicPorts returns the ports that other hosts than the cluster's nodes can connect to, each as [ADDRESS:]NUMBER/PROTOCOL.
+func publicPorts(s Service) (ports []string) {
+	if s.isIdle() {
+		return nil
+	}
+	if s.NetworkMode() == "host" {
+		ports = append(ports, "range of the host's network")
+	}
+	for _, p := range s.Ports() {
+		if port := publicPort(p); port != "" {
+			ports = append(ports, port)
+		}
+	}
+	return ports
+}
+
+// publicPort returns "" for a port that is not public.
+func publicPort(p project.Port) string {
+	address, _ := netip.ParseAddr(p.HostIP) // without one it is on all addresses
+	if p.IsPrivate() || address.IsLoopback() {
+		return ""
+	}
+	number := cmp.Or(p.Published, fmt.Sprint("chosen by the node for ", p.Target))
+	if address.IsValid() && !address.IsUnspecified() {
+		number = net.JoinHostPort(p.HostIP, number)
+	}
+	return number + "/" + p.Protocol
+}
+
+// whyIrreversible is the one place that decides whether a change cannot be undone. It returns "" for a change that can.
+// A node's planner knows best, because it sees what was written. For a node that has shown no plan, the definitions decide.
+func whyIrreversible(f Facts, wanted Service) string {
+	_, arrives := f.arrival(wanted.Name)
+	if !f.IsRevision || arrives && !wanted.Once { // the data that arrives is a copy, and what it replaces is kept
+		return ""
+	}
+	for _, step := range f.stepsOf(wanted.Name) {
+		if step.Irreversible != "" {
+			return step.Irreversible
+		}
+	}
+	if f.isPlanned(wanted) {
+		return ""
+	}
+	if runs(f.Now, f.Wanted, wanted) {
+		return "it is a migration"
+	}
+	last, exists := f.last().Find(wanted.Name)
+	if !exists || cmp.Or(f.RanLast[wanted.Name], last.ImageDigest()) == wanted.ImageDigest() {
+		return ""
+	}
+	return wanted.WhyNewImageIsIrreversible(f.Wanted.Name, f.Wanted.definitions())
+}
+
+// last returns the state that has last written the application's data.
+func (f Facts) last() State {
+	if len(f.Now.Services) == 0 {
+		return f.Removed
+	}
+	return f.Now
+}
+
+// risksOfDowntime also counts the backups, whether they were asked for or come first.
+func risksOfDowntime(f Facts, first Step) (all []Risk) {
+	for _, wanted := range f.Wanted.Services {
+		if goesDown(f, wanted, slices.Concat(first.Services, f.Saves)) && !slices.Contains(first.Spares, wanted.Name) {
+			all = append(all, Risk{Kind: Downtime, Service: wanted.Name})
+		}
+	}
+	return all
+}
+
+// goesDown reports whether a service that runs before and after has no container on some node in between.
+func goesDown(f Facts, wanted Service, saves []string) bool {
+	now, _ := f.Now.Find(wanted.Name)
+	if !now.KeepsRunning() || !wanted.KeepsRunning() {
+		return false
+	}
+	_, arrives := f.arrival(wanted.Name)
+	changesPlace := !overlaps(now.Nodes, wanted.Nodes) || f.Now.Name != f.Wanted.Name
+	isReplaced := slices.ContainsFunc(f.Lines, func(line Line) bool {
+		// Where a service only leaves one of its nodes, the others go on serving. A standby has yet to start.
+		counts := slices.Contains(wanted.Nodes, line.Node) || now.Lock != nil
+		return counts && line.Service == wanted.Name && line.Step != nil && line.Step.Downtime
+	})
+	restsForBackup := slices.ContainsFunc(f.Now.Services, func(saved Service) bool {
+		return slices.Contains(saves, saved.Name) && slices.Contains(f.stoppedByBackup(saved), now.Name)
+	})
+	return arrives || f.converts() || changesPlace || isReplaced || restsForBackup || slices.Contains(f.Restarts, wanted.Name)
+}

@@ -1,0 +1,237 @@
+package plan
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/internal/app/advice"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+)
+
+// This file makes the text of a plan, from its types.
+
+// Text returns a risk as a sentence. application names the subject of the plan.
+func (r Risk) Text(words advice.Words, application string) string {
+	service := "service " + r.Service
+	switch r.Kind {
+	case ApplicationRemoved:
+		return r.Object + " is removed; its data stays on its nodes"
+	case DataCopied:
+		const format = "%s runs its jobs and sends mail with the data of %s, so it can reach the real users, and use the keys and addresses in that data"
+		return fmt.Sprintf(format, application, r.Object)
+	case DataReplaced:
+		if r.IsCopy {
+			return fmt.Sprintf("%s loses all that it has in %s, and gets %s; its node keeps the replaced data", service, r.Object, r.Detail)
+		}
+		return fmt.Sprintf("%s loses what it has written to %s since %s; its node keeps the replaced data", service, r.Object, r.Detail)
+	case DataConverted:
+		const format = "%s is down until the database of %s has been loaded; %s goes back to the old version, without what is written after the upgrade"
+		return fmt.Sprintf(format, application, service, words.Quote("restore", application, "--undo"))
+	case OldStops, OldPauses, RunsTwice, DomainElsewhere, VariablesDiffer:
+		return r.textOfMovingIn(words, application)
+	case ServiceRemoved:
+		return service + " is removed"
+	case DomainGoes:
+		return r.Object + " will no longer be served"
+	case PasswordGoes:
+		return r.Object + " will be served to everybody, without a password"
+	case PasswordComes:
+		return r.Object + " will ask every visitor for a password"
+	case SiteInterrupted:
+		return r.Object + " can be down for a while, because the proxy for HTTPS restarts or leaves a node"
+	case SiteStopped:
+		return r.Object + " is down until " + service + " runs again"
+	case ServiceStopped:
+		if application == project.ProxyGroup {
+			return "the proxy for HTTPS stops; " + words.OfAppctl().Quote("https", "", "--node", "NODE") + " starts it on a node"
+		}
+		return service + " stops, and stays down"
+	case ScaledToZero:
+		return service + " has no replica left"
+	case VariableEmptied:
+		return fmt.Sprintf("the variable %s of %s becomes empty; check the env file", r.Object, service)
+	case Irreversible:
+		return fmt.Sprintf("the change of %s cannot be undone: %s", service, r.Detail)
+	case MayMigrate:
+		return fmt.Sprintf("%s gets another image, which may migrate the data of %s, or not understand it; a rollback takes no data back", service, r.Object)
+	case DataGivenUp:
+		return fmt.Sprintf("%s no longer uses %s, which stays on %s", service, r.Object, r.Detail)
+	case DataOlder:
+		return fmt.Sprintf("%s starts on an older copy of %s, which %s has kept from before", service, r.Object, r.Detail)
+	case DataStranded:
+		const format = "%s has the data of %s, %s of %s; %s takes it elsewhere first; " +
+			"after the removal, run 'sudo nodectl leave' there and add it again under the same name; if the node is lost, "
+		return fmt.Sprintf(format, r.Detail, application, r.Object, service, words.OfAppctl().Quote("move", application, "--to", "NODE")) + r.wayWithoutNode(words, application)
+	case DataMissing:
+		if r.Object != "" {
+			return fmt.Sprintf("%s has no data from before, so %s starts without it", r.Object, service)
+		}
+		restore := words.Quote("restore", application, r.Service)
+		if r.IsOfAll {
+			restore = words.Quote("restore", application)
+		}
+		return fmt.Sprintf("%s has written no data on its node, but has the %s; if its data is gone, run %s instead", service, r.Detail, restore)
+	case DataSplit:
+		return service + " may be separated from the services that share its data, by --split-data"
+	case DataShared:
+		return service + " may write to data that another container writes, by --share-data"
+	case DataDowngrade:
+		return service + " may start an earlier image on data that a later one has written, by --downgrade"
+	case FilesReplaced:
+		return "the project's files overwrite what " + service + " has written to them, by --replace-files"
+	case DataUnsaved:
+		return strings.TrimSuffix(fmt.Sprintf("%s: no backup has %s, because %s", service, r.Object, r.Detail), ", because ")
+	case BackupSkipped:
+		if r.Service != "" {
+			return fmt.Sprintf("%s starts without a backup of %s first, because %s", application, r.Service, r.Detail)
+		}
+		return application + " starts without a backup first, because " + r.Detail
+	case BackupsEnd:
+		return "the backups of " + service + " end"
+	case BackupsSuspended:
+		return "the backups of " + service + " are suspended until it starts again"
+	case BackupsElsewhere:
+		return "the backups of " + service + " go to another repository, and the earlier snapshots stay behind"
+	case BackupsRekeyed:
+		return "the backups of " + service + " get another password, and fail unless their repository has that key"
+	case BackupsExpire:
+		return service + " keeps fewer snapshots, so its next backup can delete some"
+	case VisitsInClear:
+		return fmt.Sprintf("what visitors send to %s, passwords and cookies too, crosses unencrypted %s", r.Object, r.Detail)
+	case TrafficInClear:
+		return fmt.Sprintf("unless %s uses TLS, its traffic crosses unencrypted %s", service, r.Detail)
+	case PortOpens:
+		text := fmt.Sprintf("%s opens the port %s to other hosts", service, r.Object)
+		if r.Detail != "" {
+			text += "; " + words.Quote("forward", application, r.Service, r.Detail) + " reaches a database without that"
+		}
+		return text
+	case PortCloses:
+		return fmt.Sprintf("%s closes the port %s to other hosts", service, r.Object)
+	case VariableGoesBack:
+		return fmt.Sprintf("the %s %s of %s goes back to an earlier value", r.Detail, r.Object, service)
+	case Superseded:
+		return r.Object + " has not ended, and is given up"
+	}
+	return service + " is down for a while"
+}
+
+// wayWithoutNode continues the text of DataStranded.
+func (r Risk) wayWithoutNode(words advice.Words, application string) string {
+	words = words.OfAppctl() // only appctl can choose the node of a whole application
+	if r.HasBackup {
+		return "run " + words.Quote("restore", application, r.Service, "--to", "NODE")
+	}
+	return "no backup has that data, and " + words.Quote("deploy", application, "--node", "NODE", "--empty-volumes", r.Service) + " starts without it"
+}
+
+// WayBackToData names the snapshot that was taken before a revision, and what it lacks. It returns "" if there is none.
+func WayBackToData(words advice.Words, application string, revision int, cause project.Cause) string {
+	if cause.Snapshot == "" {
+		return ""
+	}
+	restore := words.Quote("restore", application, append(slices.Clone(cause.Saved), "--snapshot", fmt.Sprintf("%.8s", cause.Snapshot))...)
+	const format = "%s brings back the data from before revision %d, which lacks what was written since %s"
+	return fmt.Sprintf(format, restore, revision, cause.SavedAt.UTC().Format(time.RFC3339))
+}
+
+// Summarize completes the sentence "this ..." for the result of Unconsented.
+func Summarize(risks []Risk, application string) string {
+	const shown = 10
+	var names []string
+	for _, r := range risks[:min(len(risks), shown)] {
+		names = append(names, cmp.Or(r.Object, r.Service))
+	}
+	list := strings.Join(names, ", ")
+	if len(risks) > shown {
+		list += fmt.Sprintf(" and %d more", len(risks)-shown)
+	}
+	switch risks[0].Kind {
+	case ApplicationRemoved:
+		return "removes the application " + list
+	case DataReplaced:
+		return "replaces the data that " + application + " has now"
+	case DataConverted:
+		return "stops " + application + " to upgrade the database of " + list
+	case OldStops, OldPauses:
+		return "stops the site on " + risks[0].Detail
+	case ServiceRemoved:
+		return "removes " + list + " from " + application
+	case DomainGoes:
+		return "stops serving " + list
+	case PasswordGoes:
+		return "removes the password of " + list
+	case SiteInterrupted:
+		return "can interrupt " + list
+	case ServiceStopped:
+		return "stops " + list
+	case VariableEmptied:
+		return "empties the variable " + list
+	}
+	return "cannot be undone"
+}
+
+// Text completes the sentence "APPLICATION: ...". It is empty for a plain rollout, which the nodes' own steps describe.
+func (s Step) Text() string {
+	services, nodes := strings.Join(s.Services, " and "), strings.Join(s.Nodes, ", ")
+	switch s.Action {
+	case SaveFirst:
+		if s.Took > 0 {
+			return fmt.Sprintf("backs up %s first, which took %v last time", services, max(time.Second, s.Took.Round(time.Second)))
+		}
+		return "backs up " + services + " first"
+	case Save:
+		return "backs up " + services
+	case StartProxy:
+		return "starts the proxy for HTTPS on " + nodes
+	case RemoveFormer:
+		return "takes over the data, after the services have stopped under their former name"
+	case MoveIn:
+		return "copies that data to " + nodes + " while the site runs, stops the site for the last pass, and starts it there"
+	case CopyData:
+		return "copies the data of " + services + " to " + nodes + ", and keeps the old copy"
+	case StageData:
+		return "puts the data of " + services + " in place on " + nodes
+	case ConvertData:
+		return "stops all services, dumps the database of " + services + " on " + nodes + ", loads that into the new version, and keeps the old data"
+	case StopProxy:
+		return "stops the proxy for HTTPS, which no other application needs"
+	case RestartOn:
+		return "restarts " + services + " on " + nodes
+	case RunOnce:
+		return "runs the job " + services
+	}
+	return ""
+}
+
+// Sentences returns some of the nodes' lines. What several nodes have said comes once, after all their names.
+func Sentences(lines []Line, selects func(Line) bool) (sentences []string) {
+	nodes := map[string][]string{} // by sentence
+	var distinct []string
+	for _, line := range lines {
+		if !selects(line) {
+			continue
+		}
+		if nodes[line.String()] == nil {
+			distinct = append(distinct, line.String())
+		}
+		nodes[line.String()] = append(nodes[line.String()], line.Node)
+	}
+	for _, sentence := range distinct {
+		names := slices.Compact(slices.Sorted(slices.Values(nodes[sentence])))
+		sentences = append(sentences, strings.Join(names, ", ")+": "+sentence)
+	}
+	return sentences
+}
+
+// Listing returns an error with a line for each of several causes, which may have text from nodes and containers.
+func Listing(heading string, causes []string) error {
+	for _, cause := range causes {
+		heading += "\n  " + strings.ReplaceAll(cause, "\n", " ")
+	}
+	return errors.New(strings.Replace(heading, "\n", ":\n", 1))
+}

@@ -1,0 +1,115 @@
+package plan
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/internal/app/advice"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+)
+
+func (s Service) inheriting(b project.Backup) Service {
+	b.IsInherited = true
+	s.Inherited = &b
+	return s
+}
+
+func (s Service) dumped() Service {
+	s.Service = s.WithBackup(project.Backup{Repository: "/backups", Dump: []string{"dump"}})
+	return s
+}
+
+func textOf(p Plan) string {
+	var lines []string
+	for _, s := range p.Steps {
+		lines = append(lines, s.Text())
+	}
+	for _, r := range p.Risks {
+		lines = append(lines, r.Text(advice.Words{}, "shop"))
+	}
+	return strings.Join(lines, "\n")
+}
+
+func TestWhichChangesAreUpgrades(t *testing.T) {
+	db, web, next := service("db", "1").keeping(rows).inheriting(project.Backup{}), service("web", "1"), service("web", "2")
+	job := func(image string) Service {
+		return service("job", image, project.TasksKey, `{"job": {"schedule": "daily"}}`)
+	}
+	offline := func(image string) Service { return service("web", image, "network_mode", `"none"`) }
+	history := func(f *Facts) { f.Earlier = state("", db, web, next).definitions() }
+	for name, test := range map[string]struct {
+		facts     Facts
+		verb      Verb
+		isUpgrade bool
+	}{
+		"a client without depends_on":      {change(list(db, web), list(db, next)), Deploy, true},
+		"an automatic update":              {change(list(db, web), list(db, next)), AutoUpdate, true},
+		"a job":                            {change(list(db, job("1")), list(db, job("2"))), Deploy, true},
+		"an added service":                 {change(list(db, web), list(db, web, service("worker", "1"))), Deploy, true},
+		"a renamed service with an image":  {change(list(db, web), list(db, service("site", "2"))), Deploy, true},
+		"only a new name":                  {change(list(db, web), list(db, service("site", "1"))), Deploy, false},
+		"only another command":             {change(list(db, web), list(db, service("web", "1", "command", `["new"]`))), Deploy, false},
+		"no network":                       {change(list(db, offline("1")), list(db, offline("2"))), Deploy, false},
+		"no network, and shared data":      {change(list(db, offline("1").keeping(rows)), list(db, offline("2").keeping(rows))), Deploy, true},
+		"a rollback to an earlier image":   {change(list(db, next), list(db, web)).with(history), Rollback, false},
+		"a rollback to a later image":      {change(list(db, web), list(db, next)).with(history), Rollback, true},
+		"a second attempt":                 {change(list(db, web), list(db, next)).with(history), Deploy, true},
+		"a rollback that runs a migration": {change(list(db, next), list(db, web)).with(history).planning("n1", "web", project.Step{Irreversible: "it migrates"}), Rollback, true},
+		"the data leaves with its service": {change(list(db, web), list(next)), Deploy, false},
+		"nothing was ever written":         {change(list(db, web), list(db, next)).planning("n1", "db", found(rows, false)), Deploy, false},
+	} {
+		require.Equal(t, test.isUpgrade, len(savedFirst(Make(test.facts, Intent{Verb: test.verb}))) > 0, name)
+	}
+}
+
+func TestAnAdditionalBackupStopsNothingAndNamesWhatItLeavesOut(t *testing.T) {
+	plain := service("db", "1").keeping(rows)
+	db := plain.inheriting(project.Backup{})
+	upgrade := func(db Service) Facts { return change(list(db, service("web", "1")), list(db, service("web", "2"))) }
+	last := func(b LastBackup) func(*Facts) {
+		return func(f *Facts) { f.LastBackups = map[string]LastBackup{"db": b} }
+	}
+	const off = `{"noBackupFirst": true}`
+	declining := func(f *Facts) { f.Wanted.Services[1] = service("web", "2", project.TasksKey, off) }
+	outdated := func(f *Facts) { f.Outdated = []string{"n1"} }
+	for name, test := range map[string]struct {
+		facts               Facts
+		isSaved, isOptional bool
+		says                string
+	}{
+		"the cluster's":           {upgrade(db).with(last(LastBackup{Took: 83400 * time.Millisecond})), true, false, "backs up db first, which took 1m23s last time"},
+		"a declared dump":         {upgrade(plain.dumped()), true, true, "backs up db first\n"},
+		"a declared stop":         {upgrade(database("1")), false, false, "without a backup of db first, because that would stop db; 'appctl backup -p shop db' takes one"},
+		"an inherited stop":       {upgrade(plain.inheriting(project.Backup{Stops: true})), false, false, "that would stop db;"},
+		"the last one stopped it": {upgrade(db).with(last(LastBackup{HasStopped: true})), true, false, "that would stop db, unless"},
+		"a stopped dump":          {upgrade(plain.dumped().stopped()), false, false, "has to run for its dump"},
+		"turned off":              {upgrade(db).with(declining), false, false, "because of x-corebox.backup-before-deploy"},
+		"a node of 0.6.0":         {upgrade(db).with(outdated), false, false, "n1 takes none of the cluster's backups"},
+		"a dump on such a node":   {upgrade(plain.dumped()).with(outdated), true, true, "backs up db first"},
+	} {
+		i := Intent{Verb: Deploy}
+		p := Make(test.facts, i)
+		require.Equal(t, test.isSaved, len(savedFirst(p)) > 0, name)
+		require.Equal(t, test.isOptional, len(p.Steps[0].Optional) > 0, name)
+		require.Contains(t, textOf(p), test.says, name)
+		require.NotContains(t, kindsOf(p), Downtime, name)
+		require.Empty(t, p.Unconsented(i), name)
+		if test.isSaved {
+			require.Contains(t, p.Steps[0].Spares, "db", name)
+		}
+	}
+
+	replaced := Make(upgrade(database("1")).planning("n1", "db", project.Step{Downtime: true}), Intent{})
+	require.Equal(t, []string{"db"}, savedFirst(replaced), "the deploy stops it anyway")
+	require.Equal(t, []string{"web"}, replaced.Steps[0].Spares)
+
+	migrates := Make(upgrade(database("1")).with(declining).with(func(f *Facts) { f.Wanted.Services[1].Once = true }).planning("n1", "web", project.Step{Irreversible: "it migrates"}), Intent{})
+	require.Equal(t, Step{Action: SaveFirst, Services: []string{"db"}}, migrates.Steps[0], "as in release 0.6.0")
+	require.Contains(t, kindsOf(migrates), Downtime)
+
+	asked := change(list(db), list(db)).with(last(LastBackup{HasStopped: true})).with(func(f *Facts) { f.IsRevision, f.Saves = false, []string{"db"} })
+	require.Equal(t, []Kind{Downtime}, kindsOf(Make(asked, Intent{})))
+}

@@ -1,0 +1,166 @@
+package run
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"iter"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/facts"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/plan"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/internal/app/transfer"
+)
+
+// Save backs some services up now. A failure does not keep the other services from their backups.
+func (r Runner) Save(ctx context.Context, group string, names []string, b transfer.Backup) error {
+	result, err := r.save(ctx, group, names, b)
+	if err != nil {
+		return err
+	}
+	return result.failureOf(names)
+}
+
+// savedWithoutStop names the services for whose backup the plan has found no stop in the settings.
+func (j job) savedWithoutStop() (names []string) {
+	for _, s := range j.Project.Only(j.Saves) {
+		if !s.Tasks().Backup.IsAtRest() {
+			names = append(names, s.Name)
+		}
+	}
+	return names
+}
+
+// A backup is the result of one run. Its maps are by service.
+type backup struct {
+	saved             []string
+	snapshots         []transfer.Snapshot // of the saved services; a node of release 0.5.0 leaves them empty
+	failures, skipped map[string]string
+}
+
+func (b backup) failureOf(names []string) error {
+	var failures []string
+	for _, name := range names {
+		if b.failures[name] != "" {
+			failures = append(failures, fmt.Sprintf("cannot back up service %s: %s", name, b.failures[name]))
+		}
+	}
+	if len(failures) == 0 {
+		return nil
+	}
+	return errors.New(strings.Join(failures, "; "))
+}
+
+func (r Runner) save(ctx context.Context, group string, names []string, b transfer.Backup) (backup, error) {
+	result := backup{failures: map[string]string{}, skipped: map[string]string{}}
+	p, err := r.groups().Current(ctx, group)
+	if err != nil {
+		return result, err
+	}
+	saved := plan.Definitions{Application: group, Services: p.Only(names)}
+	if err := saved.CheckSavable(r.groups().Words); err != nil {
+		return result, err
+	}
+	b.Run = strings.ToLower(rand.Text()[:8])
+	for node, own := range r.byHome(r.groups().InEffect(group), names) {
+		reply := r.saveOn(ctx, group, node, own, b)
+		maps.Copy(result.failures, reply.Failures)
+		maps.Copy(result.skipped, reply.Skipped)
+		for _, name := range own {
+			if reply.Failures[name] != "" || reply.Skipped[name] != "" {
+				continue
+			}
+			made, line := transfer.Snapshot{}, group+": backed up "+name
+			if at := slices.IndexFunc(reply.Snapshots, func(s transfer.Snapshot) bool { return slices.Contains(s.Tags, name) }); at >= 0 {
+				made = reply.Snapshots[at]
+				line += " as " + facts.DescribeSnapshot(made)
+			}
+			r.Say(line)
+			result.saved, result.snapshots = append(result.saved, name), append(result.snapshots, made)
+		}
+		r.groups().WarnOnce(group, reply.Warnings...)
+	}
+	if point := facts.DescribePoint(result.snapshots); point != "" {
+		r.Say(group + ": " + point)
+	}
+	return result, nil
+}
+
+// byHome returns some services of a revision by their nodes, in the order of the dependencies.
+func (r Runner) byHome(revision rollout.Revision, names []string) iter.Seq2[string, []string] {
+	return func(yield func(string, []string) bool) {
+		for rest := names; len(rest) > 0; {
+			home := r.groups().HomeOrSole(revision, rest[0])
+			own := slices.DeleteFunc(slices.Clone(rest), func(name string) bool { return r.groups().HomeOrSole(revision, name) != home })
+			rest = slices.DeleteFunc(slices.Clone(rest), func(name string) bool { return slices.Contains(own, name) })
+			if !yield(home.Node, own) {
+				return
+			}
+		}
+	}
+}
+
+// saveOn has all errors in the reply's Failures.
+func (r Runner) saveOn(ctx context.Context, group, node string, names []string, b transfer.Backup) (reply transfer.Reply) {
+	var err error
+	if !r.groups().IsOf050(node) {
+		reply, err = r.call(ctx, group, node, transfer.Request{Verb: transfer.BackUp, Names: names, Backup: b})
+		if err == nil {
+			return reply
+		}
+	}
+	reply.Failures = map[string]string{}
+	for _, name := range names {
+		if r.groups().IsOf050(node) {
+			_, err = r.call(ctx, group, node, transfer.Request{Verb: transfer.BackUp, Service: name})
+		}
+		if err != nil {
+			reply.Failures[name] = err.Error()
+		}
+	}
+	return reply
+}
+
+// TryRepositories tells Warn what is wrong with the repositories of a revision that has just been stored. Its rollout goes on meanwhile.
+func (r Runner) TryRepositories(ctx context.Context, group string, revision rollout.Revision) {
+	r.probe(ctx, group, revision, func(names []string) transfer.Request {
+		r.awaitBeginning(ctx, group, revision) // until then no node may read it
+		request := transfer.Request{Verb: transfer.Probe}
+		m, _ := r.groups().Manifest(ctx, group, revision) // the names have come from it
+		for _, e := range m.Services {
+			if slices.Contains(names, e.Name) {
+				request.Parts = append(request.Parts, e.Part)
+			}
+		}
+		return request
+	})
+}
+
+// CheckBackups tells Warn what a restore of the data would run into, as far as the nodes have it by now.
+func (r Runner) CheckBackups(ctx context.Context, group string, revision rollout.Revision) {
+	r.probe(ctx, group, revision, func(names []string) transfer.Request { return transfer.Request{Verb: transfer.Probe, Names: names} })
+}
+
+func (r Runner) probe(ctx context.Context, group string, revision rollout.Revision, requestFor func(names []string) transfer.Request) {
+	var declared []string // the cluster's destination was tried when it was set
+	for _, s := range r.groups().ServicesAt(ctx, group, revision) {
+		if s.DeclaredTasks().Backup != nil {
+			declared = append(declared, s.Name)
+		}
+	}
+	for node, own := range r.byHome(revision, declared) {
+		if r.groups().Live[node].Compose < project.Guarding {
+			continue
+		}
+		reply, err := r.call(ctx, group, node, requestFor(own))
+		if err != nil {
+			reply.Warnings = []string{fmt.Sprintf("cannot check the backups of %s: %v", strings.Join(own, " and "), err)}
+		}
+		r.groups().WarnOnce(group, reply.Warnings...)
+	}
+}

@@ -1,0 +1,148 @@
+package run
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/nodeapi"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/plan"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/records"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/internal/app/transfer"
+)
+
+const (
+	// lockPatience is how long a lock may be on its way between nodes.
+	lockPatience = 30 * time.Second
+	// revertPatience is how long a command waits to see the services work again after a revert.
+	revertPatience = 30 * time.Second
+)
+
+// Repair has the nodes that are online start what does not run, and fails unless all of it then does.
+func (r Runner) Repair(ctx context.Context, name string) error {
+	for began := time.Now(); ; {
+		failures, idle, err := r.repairOnce(ctx, name)
+		if err != nil {
+			return err
+		}
+		if len(failures) == 0 && len(idle) > 0 && time.Since(began) < lockPatience {
+			if !clock.Sleep(ctx, time.Second) {
+				return ctx.Err()
+			}
+			continue
+		}
+		for _, lock := range idle {
+			failures = append(failures, "no node runs the services of the lock "+lock+"; see 'nodectl locks'")
+		}
+		if len(failures) == 0 {
+			return nil
+		}
+		return plan.Listing("not all of "+r.groups().Words.Subject(name)+" runs", slices.Sorted(slices.Values(failures)))
+	}
+}
+
+// repairOnce also returns the locks whose services run nowhere.
+func (r Runner) repairOnce(ctx context.Context, name string) (failures, idle []string, err error) {
+	snapshot, err := records.Snapshot(ctx, r.Status.Store, false)
+	if err != nil {
+		return nil, nil, err
+	}
+	status, err := statusOf(ctx, snapshot, name)
+	if err != nil || len(status.Target.Services) == 0 {
+		return nil, nil, err
+	}
+	entries, _, err := registry.List(ctx, snapshot)
+	if err != nil {
+		return nil, nil, err
+	}
+	var nodes []registry.Node
+	for _, e := range entries {
+		isCurrent := slices.ContainsFunc(status.Members, func(m rollout.Member) bool { return m.Node == e.Name && m.Standing == rollout.Current })
+		if e.Status != nil && isCurrent {
+			nodes = append(nodes, e.Node)
+		}
+	}
+	timeout := status.Target.Timeout
+	if status.Halted() { // the command fails in any case
+		timeout = min(timeout, revertPatience)
+	}
+	runs, allAsked := map[string]bool{}, true
+	for _, response := range nodeapi.Repair(ctx, r.Status.Nodes, name, nodes, timeout) {
+		if response.Err != nil { // the judge goes by what that node has told the store
+			allAsked = false
+			r.warnf("%s: cannot ask whether its services run: %v", response.Node, response.Err)
+		}
+		for _, v := range response.Values {
+			if v.Problem != "" {
+				failures = append(failures, response.Node+": "+v.Problem)
+			}
+			for _, note := range v.Notes {
+				r.warnf("%s: %s", response.Node, note)
+			}
+			for lock, here := range v.Locks {
+				runs[lock] = runs[lock] || here
+			}
+		}
+	}
+	for lock, somewhere := range runs {
+		if !somewhere && allAsked {
+			idle = append(idle, lock)
+		}
+	}
+	return failures, idle, nil
+}
+
+// removeImages follows a deletion. A node on which no revision has succeeded gets no turn for that, and has kept its
+// images for the next attempt.
+func (r Runner) removeImages(ctx context.Context, name string) {
+	for _, response := range nodeapi.Repair(ctx, r.Status.Nodes, name, r.groups().FormerNodes(name), revertPatience) {
+		if response.Err != nil {
+			r.warnf("%s: cannot remove the group's images: %v", response.Node, response.Err)
+		}
+	}
+}
+
+// restart restarts a service on one node after the other. Each node's executor refuses while a migration or a copy is in the way.
+func (j job) restart(ctx context.Context, service string, names []string) error {
+	entries, _, err := registry.List(ctx, j.Status.Store, clientv3.WithSerializable())
+	if err != nil {
+		return err
+	}
+	var nodes []registry.Node
+	for _, e := range entries {
+		if slices.Contains(names, e.Name) {
+			nodes = append(nodes, e.Node)
+		}
+	}
+	restart := nodeapi.Restart{Name: j.name + "/" + service, Timeout: j.Intent.Timeout, Say: j.Say, Warn: j.Warn}
+	return restart.Run(ctx, j.Status.Nodes, nodes)
+}
+
+// RunJob runs a service that has a schedule now, on the node that has its lock, and passes its output to Say.
+func (r Runner) RunJob(ctx context.Context, group, name string, nodes []string) error {
+	const attempts = 15 // while the lock is on its way to a node
+	for range attempts {
+		for _, node := range nodes {
+			if r.groups().Live[node].Compose < project.Guarding {
+				continue
+			}
+			reply, err := r.call(ctx, group, node, transfer.Request{Verb: transfer.RunJob, Service: name})
+			if err != nil {
+				return fmt.Errorf("the job %s has failed: %w", name, err)
+			}
+			if !reply.IsStandby {
+				r.sayf("%s: the job %s has succeeded", group, name)
+				return nil
+			}
+		}
+		clock.Sleep(ctx, time.Second)
+	}
+	return fmt.Errorf("no node of release 0.6.0 or later has the lock of the job %s; see 'nodectl locks'", name)
+}

@@ -1,0 +1,228 @@
+package run
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/catalog"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/facts"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/plan"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/internal/app/runs"
+	"github.com/corebox-os/corebox/pkg/internal/app/transfer"
+)
+
+// The nodes stage the data of a restore beside what is in use. They swap it in during the trial of the restore's revision,
+// and out again if that fails. See docs/adr/0153-restores.md.
+
+// A restore is one under way.
+type restore struct {
+	job
+	// follow returns at the end of a revision's rollout, and fails unless the application works.
+	follow func(rollout.Revision) error
+	// fetch has the nodes get the data, in sessions that it adds by node.
+	fetch    func(context.Context, *transfer.Client, map[string]*transfer.Session) error
+	services []string
+	stored   rollout.Revision
+	staged   []string // the nodes that have left the swap to their trial
+}
+
+// Restore gives services the data of an earlier time. If they then do not work, it puts the displaced data back.
+func (r Runner) Restore(ctx context.Context, c *facts.Change, p plan.Plan, follow func(rollout.Revision) error) error {
+	under := &restore{job: r.job(c, p), follow: follow, services: c.Project.Draft.Cause.Services}
+	under.fetch = under.request
+	err := under.carryOut(ctx)
+	if err != nil && under.stored.Number != 0 {
+		return under.afterFailure(ctx, err)
+	}
+	return err
+}
+
+// carryOut keeps its sessions until the rollout has ended, because a node deletes what was staged when they end.
+// It keeps its claim as long, so that other commands wait.
+func (r *restore) carryOut(ctx context.Context) error {
+	client := r.sessions().NewClient(ctx)
+	defer client.Close()
+	sessions := map[string]*transfer.Session{}
+	claim := transfer.Claim{Verb: string(plan.Restore), Author: r.Author}
+	err := r.Writer.WithClaim(ctx, r.groups(), r.Status.Store, r.Project, r.services, claim, func(claimed context.Context, claim *catalog.Claim) error {
+		keepSessions := context.AfterFunc(claimed, client.Close)
+		if err := r.fetch(claimed, client, sessions); err != nil {
+			return err
+		}
+		if err := r.stage(claimed, sessions); err != nil {
+			return err
+		}
+		stored, _, err := r.store(claimed, claim.Condition())
+		if err != nil {
+			return r.doubt(err)
+		}
+		r.stored = stored
+		keepSessions() // from here on the revision decides, and no longer the claim
+		return r.follow(stored)
+	})
+	if err != nil {
+		return err
+	}
+	if r.reload(ctx) == nil && r.groups().Rollouts[r.name].Stable.Is(r.stored) {
+		for _, session := range sessions {
+			_, _ = session.Call(transfer.Request{Verb: transfer.Keep}) // the node's next trial does that too
+		}
+	}
+	if slices.ContainsFunc(r.staged, r.groups().IsOf050) { // which completes the revision, with or without its data
+		return errors.New("the restore was interrupted")
+	}
+	r.endShrinkage(ctx)
+	return nil
+}
+
+func (r *restore) request(ctx context.Context, client *transfer.Client, sessions map[string]*transfer.Session) (err error) {
+	for _, a := range r.Arrivals { // in their order, because data that several snapshots have is taken from the first
+		request, exists := r.Requests[a.Service]
+		if !exists {
+			continue
+		}
+		node := r.Project.Entry(a.Service).Home.Node
+		if sessions[node] == nil {
+			sessions[node], err = r.sessions().Connect(ctx, client, r.name, node)
+			if err != nil {
+				return err
+			}
+		}
+		_, err = sessions[node].Call(request)
+		if err != nil && a.IsConverted {
+			return fmt.Errorf("cannot upgrade the database of service %s: %w", a.Service, err)
+		}
+		if err != nil {
+			return fmt.Errorf("cannot restore service %s, so nothing has changed: %w%s", a.Service, err, r.otherWays(a.Service))
+		}
+	}
+	return nil
+}
+
+func (r *restore) stage(ctx context.Context, sessions map[string]*transfer.Session) error {
+	d := r.Project.Draft
+	if err := r.groups().Reload(ctx, d); err != nil {
+		return err
+	}
+	for node, session := range sessions {
+		request := transfer.Request{Verb: transfer.Stage, Revision: d.Number, Document: d.Digest, Stable: r.groups().Rollouts[r.name].Stable.Digest}
+		if r.groups().IsOf050(node) {
+			request.Verb = transfer.Install
+		} else {
+			r.staged = append(r.staged, node)
+		}
+		if _, err := session.Call(request); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// otherWays continues the error of a restore that has failed for one of some services.
+func (r *restore) otherWays(services ...string) string {
+	advice := ""
+	if len(r.Rewound) > 0 && r.Intent.Verb == plan.Restore {
+		const format = "; the restore brings back the earlier image or definition of %s, and --data-only keeps the present ones"
+		advice = fmt.Sprintf(format, strings.Join(r.Rewound, " and "))
+	}
+	for _, service := range services {
+		if proved, exists := r.Proved[service]; exists {
+			const format = "%s; --snapshot %.8s takes the last other snapshot of %s that has passed a trial, of %s"
+			return fmt.Sprintf(format, advice, proved.ID, service, proved.Time.UTC().Format(time.RFC3339))
+		}
+	}
+	return advice
+}
+
+// endShrinkage ends the problem that has asked for a restore. The next backup compares the sizes again.
+func (r *restore) endShrinkage(ctx context.Context) {
+	for _, e := range r.Project.Entries(r.services) {
+		task := runs.BackupOf(r.name, r.Project.Services[r.Project.Index(e.Name)])
+		last, err := task.Read(ctx, r.Status.Store)
+		if err == nil && last.AfterRestore().Warning != last.Warning {
+			err = task.Update(ctx, r.Status.Store, e.Home.Node, runs.Record.AfterRestore)
+		}
+		if err != nil {
+			r.warnf("%s: service %s is restored, but a problem about its backups may stay until the next one: %v", r.name, e.Name, err)
+		}
+	}
+}
+
+// reload fails if the group has got a revision after the restore's.
+func (r *restore) reload(ctx context.Context) error {
+	return r.groups().Reload(ctx, catalog.Draft{Group: r.name, Revision: rollout.Revision{Number: r.stored.Number + 1}})
+}
+
+func (r *restore) readFailure(ctx context.Context) plan.FailedRestore {
+	f := plan.FailedRestore{Verb: r.Intent.Verb, Displaced: r.Project.Draft.Cause.Displaced}
+	groups := r.groups()
+	f.IsSettled = r.reload(ctx) == nil && groups.State().Status(r.name).Settled()
+	f.Phase = groups.Rollouts[r.name].Phase
+	f.HasFallenBack = slices.ContainsFunc(r.staged, groups.IsOf050)
+	f.IsOn050 = slices.ContainsFunc(r.Project.Entries(r.services), func(e project.Entry) bool { return groups.IsOf050(e.Home.Node) })
+	canAsk := f.IsSettled && !f.HasFallenBack && !f.IsOn050 // release 0.5.0 examines no service
+	f.Works = canAsk && f.Phase == rollout.Done && r.restoredServicesWork(ctx)
+	return f
+}
+
+// afterFailure carries out the recovery that package plan chooses, and says which data the services have then.
+func (r *restore) afterFailure(ctx context.Context, failure error) error {
+	switch r.readFailure(ctx).Recovery() {
+	case plan.ReportUnsettled:
+		return fmt.Errorf("%w; %s shows how the restore has ended, and %s takes it back", failure, r.groups().Words.Quote("history", r.name), r.groups().Words.Quote("restore", r.name, "--undo"))
+	case plan.ReportEitherData:
+		return fmt.Errorf("%w; a node has fallen back to release 0.5.0, so its services may have either data; update it, and repeat the restore", failure)
+	case plan.ReportNoWayBack:
+		return fmt.Errorf("%w; release 0.5.0 does not put the earlier data back, which is beside the restored data as NAME.TIME.replaced", failure)
+	case plan.ReportRestored:
+		return fmt.Errorf("the data of %s is restored and in use, but %w", strings.Join(r.services, " and "), failure)
+	case plan.SalvageRestore:
+		return r.salvage(ctx, failure)
+	case plan.ReportFailure:
+		return failure
+	case plan.UndoRestore:
+		if err := r.undo(ctx); err != nil {
+			return fmt.Errorf("%w; cannot undo the restore: %w", failure, err)
+		}
+	}
+	subject := "the services have their"
+	if r.Intent.Database != "" { // the other services keep what they have written
+		subject = "service " + r.Intent.Database + " has its"
+	}
+	return fmt.Errorf("%w; %s earlier data again, and the node keeps the other copy beside it%s", failure, subject, r.otherWays(r.services...))
+}
+
+func (r *restore) undo(ctx context.Context) error {
+	given := r.Intent.Overrides
+	overrides := project.Consents{ShareData: given.ShareData, SplitData: given.SplitData} // the others were for the restored data
+	c, err := r.Reader.Gather(ctx, plan.Intent{Verb: plan.Undo, Application: r.name, Words: r.groups().Words, Overrides: overrides, NoBackup: true})
+	if err != nil {
+		return err
+	}
+	p := plan.Make(c.Facts, c.Intent)
+	if p.Refusal != nil {
+		return p.Refusal
+	}
+	return r.Restore(ctx, c, p, r.follow)
+}
+
+// restoredServicesWork asks their nodes. A job or a migration has no container to ask about.
+func (r *restore) restoredServicesWork(ctx context.Context) bool {
+	running := slices.DeleteFunc(slices.Clone(r.services), func(name string) bool {
+		s, _ := r.Wanted.Find(name)
+		return s.Once || s.Tasks().Job != nil
+	})
+	for node, names := range r.byHome(r.stored, running) {
+		reply, err := r.call(ctx, r.name, node, transfer.Request{Verb: transfer.Examine, Names: names})
+		if err != nil || len(reply.Failures) > 0 {
+			return false
+		}
+	}
+	return true
+}

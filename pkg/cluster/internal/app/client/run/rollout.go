@@ -1,0 +1,266 @@
+package run
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/appstatus"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/nodeapi"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/plan"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/records"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+)
+
+const (
+	// storePatience is how long a command follows a rollout of which it sees nothing: the store is away, or nobody coordinates.
+	storePatience = 10 * time.Minute
+	// stallPatience is longer than any turn of another group that a rollout may wait for.
+	stallPatience = records.MaxTimeout + 5*time.Minute
+)
+
+// rollOut stores the wanted revision, and follows it to its end. It tries the repositories of the backups meanwhile.
+func (j job) rollOut(ctx context.Context) error {
+	r, isNew, err := j.store(ctx)
+	if err != nil {
+		return j.undoRename(ctx, err)
+	}
+	j.TryRepositories(ctx, j.name, r)
+	if err := j.conclude(ctx, r, isNew); err != nil {
+		return j.undoRename(ctx, err)
+	}
+	j.CheckBackups(ctx, j.name, r)
+	return nil
+}
+
+// conclude follows a revision that has been stored, and has the nodes repair what it leaves: also after a revert.
+func (j job) conclude(ctx context.Context, r rollout.Revision, isNew bool) error {
+	if isNew {
+		j.sayf("%s: stored revision %d", j.name, r.Number)
+	} else {
+		j.sayf("%s: unchanged at revision %d", j.name, r.Number)
+	}
+	if !isNew && len(r.Services) == 0 { // the judge reports on an application
+		j.WarnOfNodes(ctx, j.name)
+	}
+	if j.Intent.NoWait {
+		j.awaitBeginning(ctx, j.name, r)
+		return nil
+	}
+	stopProgress := j.showProgress(ctx)
+	defer stopProgress()
+	result, failure := j.follow(ctx, j.name, r.Number, !isNew)
+	if failure == nil && r.Digest == "" {
+		j.removeImages(ctx, j.name)
+	}
+	if failure == nil {
+		if isNew { // the nodes have just started it, so the last look need not wait for a repair
+			go stopProgress()
+		}
+		err := j.Repair(ctx, j.name)
+		stopProgress() // whose last lines come before the result
+		if result != "" {
+			j.Say(result)
+		}
+		return err
+	}
+	status, _ := statusOf(ctx, j.Status.Store, j.name) // the failure is what counts
+	if !status.Target.Is(r) || status.Failure == nil || len(r.Services) == 0 {
+		return failure
+	}
+	j.printLastOutput(ctx, status)
+	failure = fmt.Errorf("%w%s", failure, wayBackToData(j.Change))
+	if status.Phase != rollout.Reverted {
+		return failure
+	}
+	if err := j.Repair(ctx, j.name); err != nil {
+		return fmt.Errorf("%w; after the revert, %w", failure, err)
+	}
+	return failure
+}
+
+// awaitBeginning returns when the coordinator has taken a revision up. Until then, a status would show the previous one.
+func (r Runner) awaitBeginning(ctx context.Context, name string, revision rollout.Revision) {
+	brief, begun := context.WithTimeout(ctx, 15*time.Second)
+	defer begun()
+	_, _ = records.Wait(brief, r.Status.Store, name, revision.Number, func(rollout.Status) { begun() }, func(error) {}) // the caller goes on in any case
+}
+
+// showProgress lets appctl say what the services do, until stop is called. Each call of stop waits for the last line.
+func (j job) showProgress(ctx context.Context) (stop func()) {
+	if j.Intent.Words.OfNodectl || j.name == project.ProxyGroup && j.Intent.Verb == plan.Deploy {
+		return func() {}
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	var watcher sync.WaitGroup
+	watcher.Go(func() {
+		j.Status.At(appstatus.Public).Follow(ctx, j.name, j.isStaged(), func(line string) { j.Say("  " + line) })
+	})
+	return func() {
+		cancel()
+		watcher.Wait()
+	}
+}
+
+// statusOf asks a quorum. A group that does not exist has the zero value.
+func statusOf(ctx context.Context, store clientv3.KV, name string) (rollout.Status, error) {
+	all, err := records.ListCurrent(ctx, store)
+	for _, s := range all {
+		if s.Name == name {
+			return s, err
+		}
+	}
+	return rollout.Status{}, err
+}
+
+// AwaitRollout is records.Wait with bounds.
+func (r Runner) AwaitRollout(ctx context.Context, name string, revision int, changed func(rollout.Status), lost func(error)) (rollout.Status, error) {
+	ctx, giveUp := context.WithCancelCause(ctx)
+	defer giveUp(nil)
+	limit := time.AfterFunc(storePatience, func() {
+		giveUp(fmt.Errorf("%s: revision %d is stored, but its rollout makes no visible progress; check 'nodectl nodes', and follow it again with 'nodectl group status %[1]s --wait'", name, revision))
+	})
+	defer limit.Stop()
+	var last *rollout.Status // nil while the store is away
+	return records.Wait(ctx, r.Status.Store, name, revision, func(s rollout.Status) {
+		if last == nil || !slices.Equal(last.Members, s.Members) {
+			limit.Reset(stallPatience)
+		}
+		last = &s
+		changed(s)
+	}, func(err error) {
+		if last != nil {
+			limit.Reset(storePatience)
+		}
+		last = nil
+		lost(err)
+	})
+}
+
+// Follow prints what each node does, and fails unless the revision reaches all that are online, and at least one.
+func (r Runner) Follow(ctx context.Context, name string, revision int) error {
+	result, err := r.follow(ctx, name, revision, false)
+	if err == nil {
+		r.Say(result)
+	}
+	return err
+}
+
+// follow returns the line with the result. appctl says nothing of an unchanged revision that all its nodes have, nor of the usual steps of an only node.
+func (r Runner) follow(ctx context.Context, name string, revision int, isUnchanged bool) (result string, err error) {
+	printed, halted := map[string]string{}, false
+	isBrief := !r.Status.Words.OfNodectl
+	isSilent := isBrief && isUnchanged
+	wasLive := false // a config that restarts noded may end its turn before the node is up again
+	status, err := r.AwaitRollout(ctx, name, revision, func(s rollout.Status) {
+		wasLive = wasLive || s.Live() > 0
+		if s.Failure != nil && !halted {
+			halted = true
+			r.sayf("%s: halted, because %s failed: %s", name, s.Failure.Node, s.Failure.Reason)
+		}
+		for _, m := range s.Members {
+			line := describeMember(m)
+			mayBeRetried := m.Standing == rollout.Failed && s.Phase == rollout.Rolling
+			isDone, isBusy := m.Standing == rollout.Current && !m.Down, m.Standing == rollout.Applying && m.Selected && !m.Down
+			isSilent = isSilent && isDone
+			isPlain := isSilent || isBrief && len(s.Members) == 1 && (isDone || isBusy)
+			if m.Standing != rollout.Waiting && printed[m.Node] != line && !mayBeRetried && !isPlain {
+				printed[m.Node] = line
+				r.sayf("  %s: %s", m.Node, line)
+			}
+		}
+	}, func(err error) { r.warnf("%v; still waiting", err) })
+	switch {
+	case err != nil:
+		return "", err
+	case status.Target.Number != revision:
+		return "", fmt.Errorf("%s: revision %d was superseded by revision %d", name, revision, status.Target.Number)
+	case records.HasFailed(status):
+		return "", errors.New(name + ": " + status.Summary())
+	}
+	isCompose := len(status.Target.Services) > 0 // each of whose services needs a node
+	if current, _ := status.Count(); current == 0 || !wasLive || isCompose {
+		if err := reachedNoNode(status); err != nil {
+			return "", err
+		}
+	}
+	if isSilent {
+		return "", nil
+	}
+	return name + ": " + status.Summary(), nil
+}
+
+// printLastOutput asks the node that has failed. The reason in the store is too public for what a container has printed.
+func (r Runner) printLastOutput(ctx context.Context, s rollout.Status) {
+	node := s.Failure.Node
+	body, _ := json.Marshal(project.Outline{Output: true, Document: s.Target.Digest}) // no field can fail
+	for _, response := range nodeapi.Foresee(ctx, r.Status.Nodes, s.Name, []registry.Node{r.groups().Nodes[node]}, map[string][]byte{node: body}) {
+		for _, p := range response.Values { // the failure is reported without them too
+			for line := range strings.Lines(p.Output) {
+				r.sayf("  %s/%s | %s", node, p.Service, strings.TrimRight(line, "\r\n"))
+			}
+		}
+	}
+}
+
+func describeMember(m rollout.Member) string {
+	held := cmp.Or(map[int]string{0: "none", -1: "outdated"}[m.Revision], strconv.Itoa(m.Revision))
+	switch m.Standing {
+	case rollout.Current:
+		if m.Down {
+			return "has revision " + held + ", and is down"
+		}
+		return "has revision " + held
+	case rollout.Applying:
+		if !m.Selected {
+			return "removing"
+		}
+	case rollout.Failed:
+		return "failed: " + m.Reason
+	case rollout.Offline:
+		return "offline; it catches up when it returns"
+	}
+	if m.Down {
+		return string(m.Standing) + ",down"
+	}
+	return string(m.Standing)
+}
+
+// reachedNoNode returns the error of a revision that runs nowhere.
+func reachedNoNode(s rollout.Status) error {
+	switch {
+	case s.Problem == "":
+		return nil
+	case s.Phase == rollout.Orphaned:
+		return fmt.Errorf("%s: %s", s.Name, s.Problem)
+	}
+	return fmt.Errorf("%s: %s; revision %d stays stored, and a node gets it when it returns or matches", s.Name, s.Problem, s.Target.Number)
+}
+
+// Resume follows the latest revision of a group unless that has settled, and then has the nodes start what does not run.
+func (r Runner) Resume(ctx context.Context, name string) error {
+	if err := r.Reader.NeedCatalog(ctx); err != nil {
+		return err
+	}
+	s, err := statusOf(ctx, r.Status.Store, name)
+	latest := r.groups().Groups[name].Latest().Number
+	isDone := s.Target.Number == latest && s.Settled() && s.Problem == "" && !records.HasFailed(s)
+	if err == nil && !isDone {
+		err = r.Follow(ctx, name, latest)
+	}
+	if err != nil {
+		return err
+	}
+	return r.Repair(ctx, name)
+}

@@ -1,0 +1,83 @@
+package run
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/catalog"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/plan"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+)
+
+// This file carries out a plan.Salvage.
+
+// salvage continues the error of a restore into a cluster that did not have the application.
+func (r *restore) salvage(ctx context.Context, failure error) error {
+	salvage := plan.Salvage{Wanted: r.Wanted, Entries: r.Project.Manifest.Services, Restored: r.services}
+	var stopped []string
+	for r.groups().Rollouts[r.name].Phase == rollout.Reverted {
+		more := salvage.Next(stopped, r.groups().Rollouts[r.name].Failure)
+		if more == nil {
+			return failure
+		}
+		stopped = more
+		r.sayf("%s: starting the restored services again, without %s", r.name, strings.Join(stopped, ", "))
+		if err := r.rollOutWithout(ctx, stopped); err != nil {
+			return fmt.Errorf("%w; cannot start the other services: %w", failure, err)
+		}
+	}
+	if len(stopped) == 0 {
+		return failure
+	}
+	const format = "%w; the data is restored, and the application runs without %s, which may need a password of then; correct your files and run %s, or repair the data with %s and run %s"
+	exec := r.groups().Words.Quote("exec", r.name, "SERVICE")
+	return fmt.Errorf(format, failure, strings.Join(stopped, ", "), r.groups().Words.Quote("deploy", r.name), exec, r.groups().Words.Quote("start", r.name))
+}
+
+// rollOutWithout does not fail if that rollout is reverted too. The catalog has its end.
+func (r *restore) rollOutWithout(ctx context.Context, stopped []string) error {
+	d, err := r.draftWithout(ctx, stopped)
+	if err != nil {
+		return err
+	}
+	j, err := r.planQuietly(ctx, d)
+	if err != nil {
+		return err
+	}
+	r.stored, _, err = j.store(ctx)
+	if err != nil {
+		return err
+	}
+	failure := r.follow(r.stored)
+	if err := r.reload(ctx); err != nil {
+		return err
+	}
+	if r.groups().Rollouts[r.name].Phase == rollout.Reverted {
+		return nil
+	}
+	return failure
+}
+
+// draftWithout returns the restore's revision with some services stopped, as by `appctl stop`. A migration among them is skipped.
+func (r *restore) draftWithout(ctx context.Context, stopped []string) (d catalog.Draft, err error) {
+	d = r.Project.Draft
+	d.Number, d.Note = r.stored.Number+1, "stop "+strings.Join(stopped, " ")
+	d.Cause = project.Cause{Verb: string(plan.Stop), Services: stopped}
+	d.Skips, d.Consents.Arriving = slices.Concat(d.Skips, stopped), nil
+	m := r.Project.Manifest
+	m.Services = slices.Clone(m.Services)
+	for i, s := range r.Project.Services {
+		if !slices.Contains(stopped, s.Name) {
+			continue
+		}
+		m.Services[i], err = r.groups().AddService(ctx, r.name, s.Stop(), m.Services[i].Placement)
+		if err != nil {
+			return d, err
+		}
+	}
+	d.Text = m.Encode()
+	return d, nil
+}

@@ -1,0 +1,289 @@
+//go:build !client
+
+// Package follower is a node's side of groups. It takes the turns that the coordinator hands out, gets the services and
+// images for them, and ends the holds that moves and backups leave. Package project defines the terms part, share and home.
+// It runs in noded, where package agent starts it. The helper process calls it through package group.
+package follower
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/sirupsen/logrus"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/keys"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/records"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/mirror"
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/node/provision"
+)
+
+// Follow takes the node's turns until ctx ends. It watches one key, and leaves the node as
+// it is while the store is unreachable.
+func Follow(ctx context.Context, store *clientv3.Client, node string, machine Machine, log *logrus.Entry) {
+	f := &follower{store: store, node: node, machine: machine, log: log}
+	defer f.projects.running.Wait()
+	last := ""
+	records.Retry(ctx, func() error { return f.step(ctx) }, func(err error) {
+		if err.Error() != last {
+			log.WithError(err).Warn("cannot follow the groups; retrying")
+		}
+		last = err.Error()
+	})
+}
+
+type follower struct {
+	store   *clientv3.Client
+	node    string
+	machine Machine
+	log     *logrus.Entry
+	held    map[string]string // nil if the machine has to be asked
+
+	projects projectTurns
+}
+
+// A reading is the node's key. Getting a reading takes a quorum.
+type reading struct {
+	rollout.Progress
+	modified, at int64
+	valid        bool
+}
+
+func (f *follower) key() string { return layout.Progress + f.node }
+
+func (f *follower) read(ctx context.Context) (r reading, err error) {
+	reply, err := keys.Commit(ctx, f.store, nil, clientv3.OpGet(f.key()))
+	if err != nil {
+		return r, err
+	}
+	r.at = reply.Header.Revision
+	for _, kv := range reply.Responses[0].GetResponseRange().Kvs {
+		err := json.Unmarshal(kv.Value, &r.Progress)
+		r.modified, r.valid = kv.ModRevision, err == nil
+		if !r.valid {
+			r.Progress = rollout.Progress{}
+		}
+	}
+	return r, nil
+}
+
+// about returns the progress with a turn as its Turn, if it has that.
+func (r reading) about(turn rollout.Turn) (_ rollout.Progress, has bool) {
+	for _, p := range r.ByTurn() {
+		if p.Turn.ID == turn.ID {
+			return p, true
+		}
+	}
+	return rollout.Progress{}, false
+}
+
+func (r reading) has(turn rollout.Turn) bool {
+	_, has := r.about(turn)
+	return has
+}
+
+func (r reading) permits(turn rollout.Turn) bool {
+	p, has := r.about(turn)
+	return has && !p.Turn.Cancelled
+}
+
+var errRecordChanged = errors.New("the node's record has changed, or the node was removed")
+
+func (f *follower) write(ctx context.Context, r reading, next rollout.Progress) error {
+	member := clientv3.Compare(clientv3.ModRevision(layout.Nodes+f.node), ">", 0)
+	reply, err := keys.Commit(ctx, f.store, []clientv3.Cmp{member, keys.Unchanged(f.key(), r.modified)}, clientv3.OpPut(f.key(), records.Encode(next)))
+	if err == nil && !reply.Succeeded {
+		err = errRecordChanged
+	}
+	return err
+}
+
+// step is safe to interrupt anywhere: the store remembers the turn, and the machine the trial.
+func (f *follower) step(ctx context.Context) error {
+	r, err := f.read(ctx)
+	if err != nil {
+		return err
+	}
+	if f.startProjects(ctx, r) {
+		f.held = nil
+		return f.awaitProjects(ctx, r)
+	}
+	turn, failure := r.Turn, ""
+	if turn != nil && !turn.Cancelled {
+		f.held = nil
+		failure, err = f.take(ctx, *turn)
+		if err != nil {
+			return err
+		}
+	}
+	if f.held == nil {
+		last := Request{Verb: Revert, Reason: failure, Resume: true}
+		if turn != nil {
+			last.Trial = provision.Trial{ID: turn.ID, Timeout: turn.Reach()}
+		}
+		reply, err := f.machine(ctx, last)
+		if err != nil {
+			return err
+		} else if reply.Failure != "" {
+			return errors.New(reply.Failure)
+		}
+		f.held = map[string]string{}
+		maps.Copy(f.held, reply.Held)
+	}
+	if turn != nil {
+		f.logEnd(*turn, failure)
+		r, err = f.read(ctx)
+		if err != nil || !r.has(*turn) {
+			return err
+		}
+	} else if r.valid && maps.Equal(r.Held, f.held) {
+		return mirror.Await(ctx, f.store, r.at, f.key())
+	}
+	return f.write(ctx, r, r.End(f.node, f.held, failure))
+}
+
+func (f *follower) logEnd(turn rollout.Turn, failure string) {
+	for group, move := range turn.Moves {
+		if log := f.log.WithFields(logrus.Fields{"group": group, "revision": move.Revision}); failure != "" {
+			log.WithField("reason", failure).Warn("config not applied")
+		} else if !turn.Cancelled {
+			log.WithField("digest", move.Digest).Info("config applied")
+		}
+	}
+}
+
+const withdrawn = "the rollout was halted or superseded"
+
+// take tries the turn's documents and confirms them. If it returns a failure, the caller reverts.
+func (f *follower) take(ctx context.Context, turn rollout.Turn) (failure string, err error) {
+	trial := provision.Trial{ID: turn.ID, Timeout: turn.Timeout, Settle: turn.Settle, Restore: turn.Restore, Expiry: turn.Deadline() - 5*time.Second}
+	for _, group := range slices.Sorted(maps.Keys(turn.Moves)) {
+		d := provision.GroupDocument{Group: group, Digest: turn.Moves[group].Digest}
+		if d.Digest != "" {
+			d.Text, err = f.fetch(ctx, group, d.Digest)
+			if err != nil {
+				return "", err
+			} else if d.Text == nil {
+				return "the store has no such config of group " + group, nil
+			}
+		}
+		trial.Documents = append(trial.Documents, d)
+	}
+	limits, err := f.limitsOf(ctx, turn)
+	if err != nil {
+		return "", err
+	}
+	var watcher sync.WaitGroup
+	trying, tried := context.WithCancel(ctx)
+	watcher.Go(func() { f.interruptIfWithdrawn(trying, turn) })
+	reply, err := f.machine(ctx, Request{Verb: Try, Trial: trial, Limits: limits})
+	tried()
+	watcher.Wait()
+	if err != nil || reply.Failure != "" {
+		return reply.Failure, err
+	}
+	failure = f.reach(ctx, turn)
+	if failure != "" || ctx.Err() != nil {
+		return failure, ctx.Err()
+	}
+	reply, err = f.machine(ctx, Request{Verb: Confirm, Trial: provision.Trial{ID: turn.ID}})
+	return reply.Failure, err
+}
+
+// limitsOf returns the value of Request.Limits. A node that catches up after a rollout has no operator who could agree.
+func (f *follower) limitsOf(ctx context.Context, turn rollout.Turn) (map[string]project.Limits, error) {
+	limits := map[string]project.Limits{}
+	for group, move := range turn.Moves {
+		var terms project.Terms
+		if err := keys.GetJSON(ctx, f.store, keys.Terms(group), &terms); err != nil {
+			return nil, err
+		}
+		if terms.Revision != move.Revision || terms.Document != project.ParseShare(move.Digest).Document {
+			continue
+		}
+		var r rollout.Rollout
+		if err := keys.GetJSON(ctx, f.store, keys.Rollouts+group, &r); err != nil {
+			return nil, err
+		}
+		if r.Phase == rollout.Done {
+			terms.Agreed = nil
+		}
+		for _, s := range r.Target.Services {
+			limits[group+"/"+s.Name] = terms.For(f.node, s.Name)
+		}
+	}
+	return limits, nil
+}
+
+// fetch returns a document, or nil. It checks that an operator meant the document for
+// the labels that the node has now.
+func (f *follower) fetch(ctx context.Context, name, digest string) ([]byte, error) {
+	share := project.ParseShare(digest)
+	reply, err := keys.Commit(ctx, f.store, nil, clientv3.OpGet(keys.Specs+name), clientv3.OpGet(layout.Nodes+f.node), clientv3.OpGet(keys.Document(name, share.Document)))
+	if err != nil {
+		return nil, err
+	}
+	var values [3][]byte
+	for i, response := range reply.Responses {
+		for _, kv := range response.GetResponseRange().Kvs {
+			values[i] = kv.Value
+		}
+	}
+	var group rollout.Group
+	var node registry.Node
+	if json.Unmarshal(values[0], &group) != nil || records.Digest(values[2]) != share.Document {
+		return nil, nil
+	}
+	selects := func(r rollout.Revision) bool {
+		goal := project.ParseShare(r.For(records.WithFacts(node).Labels))
+		return share.LeadsTo(goal) || digest == goal.Document // the second is from release 0.3.0, and the trial refuses it
+	}
+	if json.Unmarshal(values[1], &node) != nil || !slices.ContainsFunc(group.Revisions, selects) {
+		// After a change of labels the coordinator cancels the turn.
+		return nil, fmt.Errorf("no revision of group %s selects this node", name)
+	}
+	return values[2], nil
+}
+
+// interruptIfWithdrawn ends a trial that is still waiting for health when its turn is taken away.
+func (f *follower) interruptIfWithdrawn(ctx context.Context, turn rollout.Turn) {
+	records.Retry(ctx, func() error {
+		r, err := f.read(ctx)
+		if err != nil {
+			return err
+		} else if r.permits(turn) {
+			return mirror.Await(ctx, f.store, r.at, f.key())
+		}
+		_, err = f.machine(context.WithoutCancel(ctx), Request{Verb: Revert, Reason: withdrawn})
+		clock.Sleep(ctx, 2*time.Second) // the trial may not have begun yet
+		return err
+	}, func(error) {}) // reach reports a store that stays unreachable
+}
+
+// reach proves that the changed node can still reach a quorum, and that it still has the turn.
+func (f *follower) reach(ctx context.Context, turn rollout.Turn) (failure string) {
+	ctx, cancel := context.WithTimeout(ctx, turn.Reach())
+	defer cancel()
+	for ; ctx.Err() == nil; clock.Sleep(ctx, 200*time.Millisecond) {
+		attempt, cancel := context.WithTimeout(ctx, max(turn.Reach()/4, time.Second)) // a request to a lost leader is never answered
+		r, err := f.read(attempt)
+		cancel()
+		if err == nil && r.permits(turn) {
+			return ""
+		} else if err == nil {
+			return withdrawn
+		}
+	}
+	return fmt.Sprintf("cut off: with the new config the node could not reach a quorum of the store for %v", turn.Reach())
+}

@@ -1,0 +1,38 @@
+package follower
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/keys"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/records"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/storetest"
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+)
+
+func TestNodesApplyOnlyWhatOperatorsMeantForThem(t *testing.T) {
+	node := follower{store: storetest.Start(t).Client(), node: "n1"}
+	put := func(key, value string) {
+		_, err := node.store.Put(t.Context(), key, value)
+		require.NoError(t, err)
+	}
+	selector, err := rollout.ParseSelector("role=db")
+	require.NoError(t, err)
+	digest := records.Digest([]byte("secret"))
+	put(keys.Specs+"db", records.Encode(rollout.Group{Revisions: []rollout.Revision{{Number: 1, Digest: digest, Selector: selector}}}))
+	put(keys.Document("db", digest), "secret")
+	put(layout.Nodes+"n1", `{"name":"n1"}`)
+	_, err = node.fetch(t.Context(), "db", digest)
+	require.ErrorContains(t, err, "selects this node")
+
+	put(layout.Nodes+"n1", `{"name":"n1","labels":{"role":"db"}}`)
+	text, _ := node.fetch(t.Context(), "db", digest)
+	require.Equal(t, "secret", string(text))
+	text, _ = node.fetch(t.Context(), "db", records.Digest(nil))
+	require.Nil(t, text, "an unknown document")
+	put(keys.Document("db", digest), "replaced")
+	text, _ = node.fetch(t.Context(), "db", digest)
+	require.Nil(t, text, "a document that was replaced")
+}

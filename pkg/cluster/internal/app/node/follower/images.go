@@ -1,0 +1,242 @@
+//go:build !client
+
+package follower
+
+import (
+	"archive/tar"
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/moby/moby/client"
+	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/blobstore"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/boxconn"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
+	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+)
+
+// prepareEngine gets what the services need to start: their secrets and their images.
+func (p *preparation) prepareEngine(ctx context.Context, services []project.Service) error {
+	boxd, err := boxconn.Client(local.Root(p.Root))
+	if err != nil {
+		return err
+	}
+	defer func() { _ = boxd.Close() }() // idle connections
+	for _, s := range services {
+		for _, name := range slices.Sorted(maps.Values(s.Secrets)) {
+			if _, err := p.awaitSecret(ctx, name); err != nil {
+				return fmt.Errorf("service %s: %w", s.Name, err)
+			}
+		}
+		if err := p.getImages(ctx, boxd, s); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// restoreImages gets the images of the assigned services. An image that fails does not hold up the others.
+func (p *preparation) restoreImages(ctx context.Context) error {
+	a, err := p.Assignment()
+	if err != nil || len(a.Services) == 0 {
+		return err
+	}
+	p.depots, err = blobstore.ReplicasOf(local.Root(p.Root), local.NodeFile)
+	if err != nil {
+		return err
+	}
+	boxd, err := boxconn.Client(local.Root(p.Root))
+	if err != nil {
+		return err
+	}
+	defer func() { _ = boxd.Close() }() // idle connections
+	var failure error
+	for _, assigned := range a.Services {
+		s, err := p.StandIn(assigned.Part)
+		if err != nil || s.Once { // the repair reports the first, and does not run the second
+			continue
+		}
+		failure = cmp.Or(failure, p.getImages(ctx, boxd, s))
+	}
+	return failure
+}
+
+func (p *preparation) getImages(ctx context.Context, boxd *client.Client, s project.Service) error {
+	for _, image := range s.Images {
+		if err := p.getImage(ctx, boxd, image, s.RegistryAuth); err != nil {
+			return fmt.Errorf("cannot get the image %s of service %s: %w", image.Name, s.Name, err)
+		}
+	}
+	if b := s.Tasks().Backup; b != nil && b.Image != nil {
+		if err := p.getImage(ctx, boxd, *b.Image, ""); err != nil {
+			return fmt.Errorf("cannot get the image %s for the backups: %w", b.Image.Name, err)
+		}
+	}
+	return nil
+}
+
+// awaitSecret gives a node that has just joined, or got its labels, time to receive a secret.
+func (p *preparation) awaitSecret(ctx context.Context, name string) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
+	defer cancel()
+	for {
+		value, err := os.ReadFile(filepath.Join(p.Root, local.SecretsDir, name))
+		if err == nil {
+			return value, nil
+		}
+		if !clock.Sleep(ctx, 200*time.Millisecond) {
+			return nil, fmt.Errorf("the node does not have the secret %s; see 'nodectl secret list'", name)
+		}
+	}
+}
+
+func (p *preparation) getImage(ctx context.Context, boxd *client.Client, image project.Image, authSecret string) error {
+	if _, err := boxd.ImageInspect(ctx, image.Pinned); err == nil {
+		return nil
+	}
+	if len(image.Blobs) > 0 {
+		return p.loadImage(ctx, boxd, image)
+	}
+	var options client.ImagePullOptions
+	if image.Platform != "" {
+		var platform ocispec.Platform
+		var rest string
+		platform.OS, rest, _ = strings.Cut(image.Platform, "/")
+		platform.Architecture, platform.Variant, _ = strings.Cut(rest, "/")
+		options.Platforms = []ocispec.Platform{platform}
+	}
+	if authSecret != "" {
+		config, err := p.awaitSecret(ctx, authSecret)
+		if err != nil {
+			return err
+		}
+		login, err := project.FindLogin(config, image.Pinned)
+		if err != nil {
+			return fmt.Errorf("secret %s: %w", authSecret, err)
+		}
+		options.RegistryAuth = login.Header()
+	}
+	progress, err := boxd.ImagePull(ctx, image.Pinned, options)
+	if err == nil {
+		err = progress.Wait(ctx)
+	}
+	if err != nil && authSecret == "" {
+		return fmt.Errorf("%w; if the registry needs a login, name a secret in x-corebox.registry-auth", err)
+	}
+	return err
+}
+
+// loadImage gives the engine a built image. It leaves out the layers that the engine seems to have, and sends them after all
+// if that fails: the files may be from an earlier data root, or have been pruned meanwhile.
+func (p *preparation) loadImage(ctx context.Context, boxd *client.Client, image project.Image) error {
+	var omitted []string
+	for _, layer := range image.Blobs[1:] {
+		if _, err := os.Stat(boxconn.BlobFile(local.Root(p.Root), layer.Digest)); err == nil {
+			omitted = append(omitted, layer.Digest)
+		}
+	}
+	architecture, err := p.loadArchive(ctx, boxd, image, omitted)
+	if err != nil && len(omitted) > 0 {
+		architecture, err = p.loadArchive(ctx, boxd, image, nil)
+	}
+	if err != nil {
+		return err
+	}
+	if image.Platform == "" && architecture != runtime.GOARCH {
+		_, _ = boxd.ImageRemove(ctx, image.Pinned, client.ImageRemoveOptions{}) // so that the next attempt fails here too
+		return fmt.Errorf("it was built for %s; set 'platform: linux/%s' on the service", architecture, runtime.GOARCH)
+	}
+	return nil
+}
+
+// loadArchive streams an image from the replicas into the engine.
+func (p *preparation) loadArchive(ctx context.Context, boxd *client.Client, image project.Image, omitted []string) (architecture string, _ error) {
+	archive, writer := io.Pipe()
+	written := make(chan error, 1)
+	go func() {
+		err := p.writeArchive(ctx, writer, image, omitted)
+		writer.CloseWithError(err)
+		written <- err
+	}()
+	var output []byte
+	response, err := boxd.ImageLoad(ctx, archive, client.ImageLoadWithQuiet(true))
+	if err == nil {
+		output, err = io.ReadAll(response)
+		_ = response.Close() // it was only read
+	}
+	_ = archive.Close() // it never fails
+	if cause := <-written; cause != nil && !errors.Is(cause, io.ErrClosedPipe) {
+		return "", cause
+	}
+	if err != nil {
+		return "", err
+	}
+	loaded, err := boxd.ImageInspect(ctx, image.Pinned)
+	if err != nil {
+		return "", fmt.Errorf("boxd did not load it: %.300s", output)
+	}
+	return loaded.Architecture, nil
+}
+
+// writeArchive writes the format of `docker save`, without the layers that have the omitted digests.
+func (p *preparation) writeArchive(ctx context.Context, to io.Writer, image project.Image, omitted []string) error {
+	archive := tar.NewWriter(to)
+	var names []string
+	for _, blob := range image.Blobs {
+		if slices.Contains(omitted, blob.Digest) {
+			names = append(names, "blobs/sha256/"+blob.Digest)
+			continue
+		}
+		if !slices.Contains(names, blob.Digest) {
+			if err := p.writeBlob(ctx, archive, blob); err != nil {
+				return err
+			}
+		}
+		names = append(names, blob.Digest)
+	}
+	type entry struct {
+		Config           string
+		RepoTags, Layers []string
+	}
+	index, _ := json.Marshal([]entry{{names[0], []string{image.Pinned}, names[1:]}}) // strings always encode
+	if err := archive.WriteHeader(&tar.Header{Name: "manifest.json", Mode: 0o644, Size: int64(len(index))}); err != nil {
+		return err
+	}
+	if _, err := archive.Write(index); err != nil {
+		return err
+	}
+	return archive.Close()
+}
+
+func (p *preparation) writeBlob(ctx context.Context, archive *tar.Writer, blob project.Blob) error {
+	body, err := p.depots.Open(ctx, p.Group+"/"+blobstore.Blobs+"/"+blob.Digest)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = body.Close() }() // it was only read
+	if err := archive.WriteHeader(&tar.Header{Name: blob.Digest, Mode: 0o644, Size: blob.Size}); err != nil {
+		return err
+	}
+	sum := sha256.New()
+	if _, err := io.Copy(io.MultiWriter(archive, sum), body); err != nil {
+		return err
+	}
+	if fmt.Sprintf("%x", sum.Sum(nil)) != blob.Digest {
+		return fmt.Errorf("a replica's copy of %s/%s/%s is damaged", blobstore.Dir, p.Group, blob.Digest)
+	}
+	return nil
+}

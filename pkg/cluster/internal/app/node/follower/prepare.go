@@ -1,0 +1,258 @@
+//go:build !client
+
+package follower
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/blobstore"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/butane"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/records"
+	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/node/provision"
+)
+
+// This file is a node's work on a Compose project BEFORE its trial begins: nothing is stopped
+// until the services and their images are here.
+
+// try replaces each manifest with the config that assigns the node its services, and tries the documents.
+func try(ctx context.Context, node *provision.Node, t provision.Trial, limits map[string]project.Limits) error {
+	err := prepareAndTry(ctx, node, t, limits)
+	if err == nil {
+		return nil
+	}
+	var hidden []string // everybody can read why a turn has failed
+	for _, d := range t.Documents {
+		hidden = append(hidden, project.Local{Root: node.Root, Group: d.Group}.Hidden()...)
+	}
+	return errors.New(project.Redact(err.Error(), hidden))
+}
+
+func prepareAndTry(ctx context.Context, node *provision.Node, t provision.Trial, limits map[string]project.Limits) error {
+	began := time.Now()
+	limited, cancel := context.WithTimeout(ctx, t.Timeout)
+	defer cancel()
+	var running []project.Local // the projects that have services now
+	for i, d := range t.Documents {
+		l := project.Local{Root: node.Root, Group: d.Group}
+		if a, _ := l.Assignment(); len(a.Services) > 0 { // the trial reports a damaged assignment
+			running = append(running, l)
+		}
+		if !project.IsManifest(d.Text) {
+			continue
+		}
+		p := preparation{Local: l, restore: t.Restore, limits: limits, services: map[string]project.Service{}}
+		text, err := p.prepare(limited, d)
+		if err != nil {
+			return err
+		}
+		t.Documents[i].Text = text
+		if p.changesNothing && len(t.Documents) == 1 {
+			t.Settle = 0
+		}
+	}
+	spent := time.Since(began).Truncate(time.Second)
+	t.Timeout, t.Expiry = max(t.Timeout-spent, time.Second), t.Expiry-spent
+	if err := node.TryGroups(ctx, t); err != nil || !t.Restore {
+		return err
+	}
+	for _, l := range running {
+		if err := checkStopped(ctx, l); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// pruneParts follows each turn, so that a node keeps no value that it does not use. After the turn of
+// one project it leaves the others, which may be on trial.
+func pruneParts(node *provision.Node, group string) {
+	for _, l := range project.Locals(node.Root) {
+		if group != "" && l.Group != group {
+			continue
+		}
+		if err := l.Prune(); err != nil {
+			_, _ = fmt.Fprintln(node.Log, "warning:", err) // the next turn tries again
+		}
+	}
+}
+
+type preparation struct {
+	project.Local
+	restore  bool
+	limits   map[string]project.Limits // see Request
+	depots   blobstore.Replicas
+	services map[string]project.Service // by part
+
+	changesNothing bool // no container starts or stops
+}
+
+func (p *preparation) prepare(ctx context.Context, d provision.GroupDocument) ([]byte, error) {
+	m, err := project.ParseManifest(d.Text)
+	if err != nil {
+		return nil, err
+	}
+	share := project.ParseShare(d.Digest)
+	if share.Services == 0 && !share.Partial {
+		return nil, errors.New("the coordinator does not know Compose projects; update all replicas to release 0.4.0")
+	}
+	p.depots, err = blobstore.ReplicasOf(local.Root(p.Root), local.NodeFile)
+	if err != nil {
+		return nil, err
+	}
+	var own []project.Service
+	for i, e := range m.Services {
+		if !share.Services.Has(i) && !share.Fetches.Has(i) {
+			continue
+		}
+		s, err := p.fetch(ctx, e.Part)
+		if err != nil {
+			return nil, fmt.Errorf("cannot get service %s: %w", e.Name, err)
+		}
+		own = append(own, s)
+	}
+	before, err := p.Assignment()
+	if err != nil {
+		return nil, err
+	}
+	a, err := p.assign(m, share, before)
+	if err != nil {
+		return nil, err
+	}
+	p.changesNothing = len(a.Services) == len(before.Services) && !slices.ContainsFunc(a.Services, func(s project.Assigned) bool { return s.Changed })
+	if err := p.prepareEngine(ctx, own); err != nil {
+		return nil, err
+	}
+	return p.config(a), nil
+}
+
+// fetch stores a part on the node.
+func (p *preparation) fetch(ctx context.Context, id string) (project.Service, error) {
+	if !records.IsHex(id, 32) {
+		return project.Service{}, errors.New("its ID is invalid")
+	}
+	s, err := p.Service(id)
+	if err != nil {
+		s, err = p.download(ctx, id)
+	}
+	p.services[id] = s
+	return s, err
+}
+
+func (p *preparation) readPart(ctx context.Context, id string) ([]byte, error) {
+	body, err := p.depots.Open(ctx, p.Group+"/"+blobstore.Parts+"/"+id)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = body.Close() }() // it was only read
+	return io.ReadAll(io.LimitReader(body, project.MaxPart))
+}
+
+func (p *preparation) download(ctx context.Context, id string) (project.Service, error) {
+	packed, err := p.readPart(ctx, id)
+	if err != nil {
+		return project.Service{}, err
+	}
+	s, err := project.ParseService(packed)
+	if err != nil {
+		return s, err
+	}
+	var contents []byte
+	if s.Archive != nil {
+		s, contents, err = p.getArchive(ctx, s)
+		if err != nil {
+			return s, err
+		}
+	}
+	return s, p.StorePart(id, packed, contents)
+}
+
+// getArchive returns a service with its files, and their contents in one piece.
+func (p *preparation) getArchive(ctx context.Context, s project.Service) (project.Service, []byte, error) {
+	body, err := p.depots.Open(ctx, p.Group+"/"+blobstore.Blobs+"/"+s.Archive.Digest)
+	if err != nil {
+		return s, nil, err
+	}
+	defer func() { _ = body.Close() }() // it was only read
+	contents, err := project.Extract(body)
+	if err != nil {
+		return s, nil, err
+	}
+	s, err = s.WithContents(contents)
+	return s, contents, err
+}
+
+// assign returns what the node runs after the turn.
+func (p *preparation) assign(m project.Manifest, share project.Share, before project.Assignment) (project.Assignment, error) {
+	a := project.Assignment{Document: share.Document, Partial: share.Partial}
+	var claims []string
+	for i, e := range m.Services {
+		if !share.Services.Has(i) {
+			continue
+		}
+		next := project.Assigned{Name: e.Name, Part: e.Part, Balanced: e.Balanced, Limits: p.limits[p.Group+"/"+e.Name]}
+		next.Changed = !slices.ContainsFunc(before.Services, func(old project.Assigned) bool {
+			return old.Part == next.Part && old.Balanced == next.Balanced
+		})
+		if consent := m.ConsentOf(e); consent != (project.Consent{}) && !p.restore {
+			next.Consent, next.Changed = consent, true
+		}
+		if e.Once {
+			next.Ran = share.Document
+			next.Changed = !p.restore && before.Owes(p.services[e.Part], share.Document, m.Skips(e), slices.Collect(maps.Values(p.services)))
+		}
+		a.Services = append(a.Services, next)
+		claims = append(claims, p.services[e.Part].Claims...)
+	}
+	runs := func(name string) bool {
+		return slices.ContainsFunc(a.Services, func(s project.Assigned) bool { return s.Name == name })
+	}
+	if !share.Partial {
+		for _, assigned := range a.Services {
+			beside := p.services[assigned.Part].Beside
+			for _, other := range slices.Sorted(maps.Keys(beside)) {
+				if !runs(other) {
+					return a, fmt.Errorf("service %s would run here without %s: %s", assigned.Name, other, beside[other])
+				}
+			}
+		}
+		return a, nil
+	}
+	for _, old := range before.Services {
+		s, err := p.Service(old.Part)
+		if err != nil {
+			return a, fmt.Errorf("cannot read service %s: %w", old.Name, err)
+		}
+		isInTheWay := s.ClaimOn(claims) != ""
+		if share.Keeps(old.Part) && !runs(old.Name) && !isInTheWay {
+			old.Changed, old.Consent, p.services[old.Part] = false, project.Consent{}, s
+			a.Services = append(a.Services, old)
+		}
+	}
+	if share.OnlyStops() {
+		a.Services = p.withoutSidecars(a.Services)
+	}
+	return a, nil
+}
+
+// config returns the files of an assignment, which a trial can write and revert.
+func (p *preparation) config(a project.Assignment) []byte {
+	config := butane.New()
+	text, _ := json.Marshal(a) // no field can fail
+	config.Add(project.AssignmentPath(p.Group), 0o644, "inline", string(text)+"\n")
+	var services []project.Service
+	for _, s := range a.Services {
+		services = append(services, p.services[s.Part])
+	}
+	addStandbys(config, p.Group, services)
+	addTimers(config, p.Group, services)
+	return config.Encode()
+}

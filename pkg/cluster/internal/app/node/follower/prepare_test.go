@@ -1,0 +1,54 @@
+package follower
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/catalog"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/butane"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/node/provision"
+)
+
+func TestAMigrationIsDueOnceForARevision(t *testing.T) {
+	m := project.Manifest{Services: []project.Entry{{Placement: project.Placement{Name: "migrate", Once: true}}, {Placement: project.Placement{Name: "web"}}}}
+	var held project.Assignment
+	for _, turn := range []struct {
+		why, share          string
+		restore, skips, due bool
+	}{
+		{why: "the first revision", share: "v1+1", due: true},
+		{why: "a relabelling", share: "v1+3"},
+		{why: "the next revision", share: "v2+3", due: true},
+		{why: "its revert", share: "v1+3", restore: true},
+		{why: "a relabelling after the revert", share: "v1+1"},
+		{why: "a retry", share: "v2+1", due: true},
+		{why: "a move", share: "v3+1", skips: true},
+		{why: "the deploy after it", share: "v4+1", due: true},
+	} {
+		err := m.SetConsents(project.Consents{}, 1)
+		require.NoError(t, err)
+		if turn.skips {
+			m.SkipMigrations([]string{"migrate"})
+		}
+		held, err = (&preparation{restore: turn.restore, services: map[string]project.Service{"": {Name: "migrate"}}}).assign(m, project.ParseShare(turn.share), held)
+		if err != nil || held.Services[0].Changed != turn.due {
+			t.Fatalf("%s: %+v, %v", turn.why, held, err)
+		}
+	}
+}
+
+func TestAStandbysFilesPassTheCheckOfConfigs(t *testing.T) {
+	config := butane.New()
+	addStandbys(config, "shop", []project.Service{
+		{Name: "front", Lock: &project.Lock{Name: "shop-edge", Address: "10.0.0.100", Container: "shop-front-1"}},
+		{Name: "my_worker", Lock: &project.Lock{Name: "shop-edge", TTL: "10s", Container: "shop-my_worker-1"}},
+	})
+	var problems strings.Builder
+	text, err := catalog.Bundle("shop", provision.Document{Text: config.Encode()}, []string{"box"}, &problems)
+	if want := `UNITS=compose-shop.front.service compose-shop.my_worker.service\nADDRESS=10.0.0.100\nTTL=10s\n`; err != nil || problems.Len() > 0 || !strings.Contains(string(text), want) {
+		t.Errorf("%v: %s\n%s", err, &problems, text)
+	}
+}

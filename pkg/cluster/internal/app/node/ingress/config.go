@@ -1,0 +1,160 @@
+package ingress
+
+import (
+	"encoding/json"
+	"net/http"
+	"net/netip"
+
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/internal/box/hostport"
+)
+
+// An object is a part of Caddy's JSON config: https://caddyserver.com/docs/json/.
+type object map[string]any
+
+// render returns the same text for the same sites. handler is forward or forwardWithoutNoded.
+func render(sites []site, account account, handler func(site) object) []byte {
+	secure, plain, own, automated := []object{}, []object{challenges(account)}, []object{}, []string{}
+	for _, s := range sites {
+		match := []object{{"host": []string{s.Host}}}
+		plain = append(plain, object{"match": match, "handle": []object{redirectTo(s.Host)}})
+		secure = append(secure, object{"match": match, "handle": handlersOf(s, handler(s))})
+		switch {
+		case s.pem != "":
+			own = append(own, object{"certificate": s.pem, "key": s.pem})
+		case s.usesACME() && !s.waits:
+			automated = append(automated, s.Host)
+		}
+	}
+	withTLS := server(":443", secure, "h1", "h2")
+	withTLS["tls_connection_policies"] = []object{{}}
+	text, _ := json.Marshal(object{ // no value can fail
+		"admin": json.RawMessage(project.ProxyAdmin),
+		"apps": object{
+			"http": object{"grace_period": "1h", "servers": object{"http": server(":80", plain, "h1"), "https": withTLS}},
+			"tls": object{
+				"certificates": object{"automate": automated, "load_pem": own},
+				// The interval suits a private CA whose certificates last only minutes.
+				"automation": object{"renew_interval": "10s", "policies": []object{{"issuers": []object{issuer(account)}}}},
+			},
+		},
+	})
+	return text
+}
+
+// handlersOf returns Caddy's handlers for the requests that arrive with TLS.
+func handlersOf(s site, proxy object) (all []object) {
+	switch {
+	case s.isStopped, s.closed != nil:
+		return []object{respond(http.StatusServiceUnavailable)}
+	case s.settings.Redirect != "":
+		return []object{redirectTo(s.settings.Redirect)}
+	case s.isLocked:
+		all = append(all, authenticate(s))
+	}
+	if len(s.settings.Trusted) > 0 {
+		all = append(all, findClient(s.settings.Trusted))
+		proxy["headers"] = object{"request": object{"set": http.Header{"X-Forwarded-For": {"{http.vars.client}"}}}}
+	}
+	return append(all, repeatOnce(proxy))
+}
+
+// findClient sets the variable "client" to the peer's address or, if that is a trusted proxy, to the address that it has
+// appended to X-Forwarded-For. The client has written the earlier addresses. Caddy's own trusted_proxies would hold for all sites.
+func findClient(trusted []netip.Prefix) object {
+	lastAddress := object{"name": "client", "pattern": `(?:^|,)\s*([0-9A-Fa-f:.]+)\s*$`}
+	isForwarded := object{"remote_ip": object{"ranges": trusted}, "vars_regexp": object{"{http.request.header.X-Forwarded-For}": lastAddress}}
+	return object{"handler": "subroute", "routes": []object{
+		{"handle": []object{{"handler": "vars", "client": "{http.request.remote.host}"}}},
+		{"match": []object{isForwarded}, "handle": []object{{"handler": "vars", "client": "{http.regexp.client.1}"}}},
+	}}
+}
+
+func redirectTo(host string) object {
+	redirect := respond(http.StatusPermanentRedirect)
+	redirect["headers"] = http.Header{"Location": {"https://" + host + "{http.request.uri}"}}
+	return redirect
+}
+
+func respond(status int) object { return object{"handler": "static_response", "status_code": status} }
+
+func server(address string, routes []object, protocols ...string) object {
+	return object{
+		"listen": []string{address}, "protocols": protocols, "automatic_https": object{"disable": true},
+		"routes": append(routes, object{"handle": []object{respond(http.StatusNotFound)}}),
+	}
+}
+
+func forward(s site) object {
+	return object{
+		"handler":           "reverse_proxy",
+		"dynamic_upstreams": lookupSite(s),
+		// A request waits while the only container is replaced. retry_match is for the requests that were already sent, and matches none.
+		"load_balancing": object{"try_duration": "20s", "try_interval": "200ms", "retry_match": []object{{"method": []string{}}}},
+		// Many servers close an idle connection after two to five seconds, and a request that crosses that is lost.
+		"transport":          object{"protocol": "http", "dial_timeout": "2s", "keep_alive": object{"idle_timeout": "1500ms", "max_idle_conns_per_host": 64}},
+		"stream_close_delay": "168h", // a reload would close the WebSockets of all projects
+	}
+}
+
+// repeatOnce sends a GET again that got no response, as from a container that has just stopped. Caddy's own limit on
+// retries would also count the attempts to connect, and so end the wait for a container.
+func repeatOnce(proxy object) object {
+	hasWaited := object{"vars_regexp": object{"{http.error.message}": object{"pattern": "^dial |^no upstreams"}}}
+	fail := object{"handler": "error", "status_code": "{http.error.status_code}", "error": "{http.error.message}"}
+	return object{
+		"handler": "subroute",
+		"routes":  []object{{"handle": []object{proxy}}},
+		"errors": object{"routes": []object{
+			{"match": []object{{"method": []string{http.MethodGet}, "not": []object{hasWaited}}}, "handle": []object{proxy}},
+			{"handle": []object{fail}},
+		}},
+	}
+}
+
+// forwardWithoutNoded turns to the cluster's DNS while this package has no upstream to offer, as under release 0.5.0.
+func forwardWithoutNoded(s site) object {
+	clusterDNS := hostport.Resolver().String()
+	sources := []object{lookupSite(s)}
+	if upstream := s.Plain().Upstream; registry.CheckName(upstream) == nil { // a deployer has chosen it
+		sources = append(sources, lookup("_"+upstream+"._tcp.service.corebox.", clusterDNS))
+	}
+	o := forward(s)
+	o["dynamic_upstreams"] = object{"source": "multi", "sources": sources}
+	o["load_balancing"].(object)["selection_policy"] = object{"policy": "first"}
+	o["transport"].(object)["resolver"] = object{"addresses": []string{clusterDNS}}
+	return o
+}
+
+func lookupSite(s site) object {
+	if s.isLocked {
+		return lookup(lockedLabel+s.Host+upstreamZone, resolverAddress)
+	}
+	return lookup(s.Host+upstreamZone, resolverAddress)
+}
+
+func lookup(name, resolver string) object {
+	return object{"source": "srv", "name": name, "refresh": "500ms", "grace_period": "1s", "resolver": object{"addresses": []string{resolver}}}
+}
+
+// challenges responds to the ACME challenges of the other proxies (RFC 8555, section 8.3). Caddy does that by itself only
+// while it has no challenge of its own for the same name.
+func challenges(account account) object {
+	response := respond(http.StatusOK)
+	response["body"] = "{http.request.uri.path.file}." + account.thumbprint
+	response["headers"] = http.Header{"Content-Type": {"text/plain"}}
+	return object{"match": []object{{"path_regexp": object{"pattern": `^/\.well-known/acme-challenge/[\w-]+$`}}}, "handle": []object{response}}
+}
+
+// issuer has neither TLS-ALPN nor a staging server, for whose challenges another proxy could not respond.
+func issuer(account account) object {
+	o := object{
+		"module": "acme", "ca": account.Directory, "test_ca": account.Directory, "account_key": account.AccountKey,
+		"challenges": object{"distributed": false, "tls-alpn": object{"disabled": true}},
+	}
+	if account.Roots != "" {
+		o["trusted_roots_pem_files"] = []string{project.ProxyRoots}
+	}
+	return o
+}

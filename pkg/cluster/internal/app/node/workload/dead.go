@@ -1,0 +1,283 @@
+package workload
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/moby/moby/api/types/container"
+	"github.com/moby/moby/client"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/boxconn"
+	"github.com/corebox-os/corebox/pkg/internal/app/census"
+	"github.com/corebox-os/corebox/pkg/internal/app/condition"
+	"github.com/corebox-os/corebox/pkg/internal/app/finding"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/node/change"
+	"github.com/corebox-os/corebox/pkg/node/plan"
+)
+
+// groupsFile has the records of the node's groups. Package provision writes it.
+const groupsFile = "/var/lib/corebox/config/groups.json"
+
+// A Watch compares what should run on the node with what does.
+type Watch struct {
+	Node
+	census     census.Census
+	ofUnits    map[string]history // by name
+	ofEngine   map[string]history // by a container's ID
+	groupUnits []string
+	groupsRead time.Time // the modification time of groupsFile
+}
+
+// NewWatch returns a watch that has seen nothing yet.
+func NewWatch(n Node) *Watch { return &Watch{Node: n, census: census.Census{Root: string(n.Root)}} }
+
+// A Comparison is the result of one look at the containers.
+type Comparison struct {
+	Findings []condition.Finding
+	OnTrial  []string         // groups
+	Damaged  map[string]error // why the node cannot read what a group wants, by group
+}
+
+// DeadUnits returns what is wrong with the units. It starts no process on a node without workloads.
+func (w *Watch) DeadUnits(ctx context.Context, now time.Time) (dead []finding.Finding, err error) {
+	histories := map[string]history{}
+	units, err := w.showUnits(ctx, w.units())
+	for _, u := range units {
+		histories[u.name] = w.ofUnits[u.name].observe(u.restarts, now)
+		f := finding.Finding{Kind: finding.Workload, Who: "it", Remedy: finding.See(finding.Nodectl("logs", "--unit", u.name))}
+		f.Name = u.name
+		switch {
+		case u.state == "failed":
+			f.Cause = fmt.Sprintf("has failed (%s)", u.result)
+		case u.state != "inactive" && histories[u.name].loops(u.restarting(), now):
+			f.Cause = "keeps restarting"
+		default:
+			continue
+		}
+		dead = append(dead, f)
+	}
+	w.ofUnits = histories
+	return dead, err
+}
+
+// Compare looks at the containers, and publishes the verdicts on the locks. It never starts boxd.
+func (w *Watch) Compare(ctx context.Context, now time.Time) (Comparison, error) {
+	onTrial := project.GroupsOnTrial(string(w.Root))
+	wants, failures := w.census.Wants()
+	facts, err := w.facts(ctx, len(wants) > 0)
+	if err != nil {
+		return Comparison{}, errors.Join(err, w.publishLocks(withoutEngine(wants)))
+	}
+	c := Comparison{Findings: condition.Compare(wants, facts), OnTrial: slices.Concat(onTrial, project.GroupsOnTrial(string(w.Root)))}
+	locals := project.Locals(string(w.Root))
+	c.Findings = slices.DeleteFunc(c.Findings, func(f condition.Finding) bool { // a container can have such labels from its image
+		return f.Want.Group != "" && !slices.Contains(locals, project.Local{Root: string(w.Root), Group: f.Want.Group})
+	})
+	c.Findings = append(c.Findings, w.findLoops(wants, facts, now)...)
+	c.Damaged = failures
+	if err := w.publishLocks(c.Findings); err != nil {
+		return c, err
+	}
+	return c, w.census.NoteCompletions(wants, facts)
+}
+
+func (w *Watch) facts(ctx context.Context, needsEngine bool) (facts condition.Facts, err error) {
+	if !boxconn.Runs(w.Root) && needsEngine {
+		return facts, errors.New("boxd is not running")
+	}
+	if !boxconn.Runs(w.Root) {
+		return facts, nil
+	}
+	err = w.withEngine(func(boxd *client.Client) (err error) {
+		facts, err = w.census.Facts(ctx, boxd, nil)
+		return err
+	})
+	return facts, err
+}
+
+// findLoops adds what one look cannot see.
+func (w *Watch) findLoops(wants []condition.Want, facts condition.Facts, now time.Time) (findings []condition.Finding) {
+	histories := map[string]history{}
+	for _, c := range facts.Containers {
+		histories[c.ID] = w.ofEngine[c.ID].observe(c.RestartCount, now)
+		goesOn := c.State.Running || c.State.Restarting
+		if !goesOn || !histories[c.ID].loops(c.State.Restarting, now) || histories[c.ID].hasRecovered(c.State, now) {
+			continue
+		}
+		f := condition.Finding{Container: strings.TrimPrefix(c.Name, "/"), Kind: condition.Failing, Problem: w.describeLoop(c)}
+		if at := slices.IndexFunc(wants, func(w condition.Want) bool { return w.Owns(c) }); at >= 0 {
+			f.Want = wants[at]
+		}
+		findings = append(findings, f)
+	}
+	w.ofEngine = histories
+	return findings
+}
+
+// Dead returns what makes the node unhealthy. Of several findings with one name, the last counts.
+func (c Comparison) Dead() (dead []finding.Finding) {
+	for _, f := range c.Findings {
+		isBetweenStarts := f.Kind == condition.Ended && f.Want.Lock != "" && f.Container != "" // the lock reports a unit that stays down
+		isBeingMade := f.Kind == condition.Missing && slices.Contains(c.OnTrial, f.Want.Group)
+		if f.Kind == condition.Pending || isBetweenStarts || isBeingMade {
+			continue
+		}
+		subject := finding.Subject{Application: f.Want.Group, Service: f.Want.Service, Container: f.Container}
+		subject.Name = cmp.Or(f.Container, f.Want.Group+"/"+f.Want.Service)
+		dead = append(dead, finding.Finding{Kind: finding.Workload, Subject: subject, Who: "it", Cause: f.Problem, Remedy: remedyOf(f)})
+	}
+	for group, err := range c.Damaged {
+		f := OfGroup(group, "it is damaged: "+err.Error())
+		f.Hides = []finding.Scope{f.Scope(), {Kind: finding.Backup, Application: group}, {Kind: finding.Job, Application: group}}
+		dead = append(dead, f)
+	}
+	return dead
+}
+
+// Undecided returns a pending finding for each group, and each container of none, that is neither dead nor seen to work.
+// Its earlier problems are not resolved while it starts, or is stopped for a copy of its data.
+func (c Comparison) Undecided() (all []finding.Finding) {
+	for _, f := range c.Findings {
+		if f.Kind != condition.Pending {
+			continue
+		}
+		subject := finding.Subject{Application: f.Want.Group, Name: f.Want.Group}
+		if f.Want.Group == "" {
+			subject = finding.Subject{Container: f.Container, Name: f.Container}
+		}
+		all = append(all, finding.Finding{Kind: finding.Unknown, Subject: subject, Severity: finding.Pending, Cause: "it is not known to work yet"})
+	}
+	return all
+}
+
+// OfGroup returns a finding about all containers of a group.
+func OfGroup(group, cause string) finding.Finding {
+	return finding.Finding{Kind: finding.Workload, Subject: finding.Subject{Application: group, Name: group}, Cause: cause}
+}
+
+// remedyOf names the log only for what the container's own program does.
+func remedyOf(f condition.Finding) finding.Remedy {
+	logs, restart := finding.Nodectl("logs", "--container", f.Container), finding.Nodectl("restart", f.Container)
+	if f.Want.Group != "" {
+		logs, restart = finding.Appctl("logs", f.Want.Group, f.Want.Service), finding.Appctl("restart", f.Want.Group, f.Want.Service)
+	}
+	switch {
+	case f.Problem == project.CannotStart:
+		return finding.Advise("%s tries again, and prints the cause", restart)
+	case f.Container == "" && f.Kind == condition.Ended && f.Want.LacksSecret == "":
+		return finding.Advise("%s starts it again", finding.Appctl("start", f.Want.Group))
+	case f.Container == "", f.Kind == condition.Missing:
+		return finding.Remedy{}
+	case f.Kind == condition.Ended && f.Want.Group != "":
+		return finding.Advise("see %s, and start it with %s", logs, restart)
+	}
+	return finding.See(logs)
+}
+
+// Incomplete returns the groups that miss something which the node can bring back by itself.
+func (c Comparison) Incomplete() (groups []string) {
+	for _, f := range c.Findings {
+		if f.Kind == condition.Missing && !f.Want.Once && !slices.Contains(c.OnTrial, f.Want.Group) && !slices.Contains(groups, f.Want.Group) {
+			groups = append(groups, f.Want.Group)
+		}
+	}
+	return groups
+}
+
+// units returns the units of the node's groups, and the units that own a container.
+func (w *Watch) units() []string {
+	info, err := os.Stat(w.Root.Path(groupsFile))
+	if err == nil && !info.ModTime().Equal(w.groupsRead) {
+		text, _ := os.ReadFile(w.Root.Path(groupsFile)) // a turn reports a file that is damaged
+		w.groupUnits, w.groupsRead = w.unitsOfGroups(text), info.ModTime()
+	}
+	if err != nil {
+		w.groupUnits = nil
+	}
+	return Set{Units: w.groupUnits}.With(Set{Units: slices.Collect(maps.Keys(w.containerUnits()))}).Units
+}
+
+func (w *Watch) unitsOfGroups(text []byte) []string {
+	var groups map[string]struct {
+		Record struct {
+			Written map[string]string `json:"written"`
+		} `json:"record"`
+	}
+	if json.Unmarshal(text, &groups) != nil {
+		return nil
+	}
+	var files []change.Change
+	for _, group := range groups {
+		for path := range group.Record.Written {
+			if !strings.HasPrefix(path, "/etc/systemd/system/") && !strings.HasPrefix(path, "/etc/containers/systemd/") {
+				continue
+			}
+			entry, err := change.Tree(w.Root).Lookup(path)
+			if err == nil {
+				files = append(files, change.Change{Path: path, New: entry})
+			}
+		}
+	}
+	units, _ := plan.Units(files)
+	return units
+}
+
+const (
+	// A workload loops if it has restarted loopRestarts times within loopWindow.
+	loopRestarts = 3
+	loopWindow   = 10 * time.Minute
+	// recovery is how long it must then stay up, beyond twice the time between its last restarts.
+	recovery = 15 * time.Second
+)
+
+// A history is when a workload was seen to restart.
+type history struct {
+	known    bool
+	restarts int
+	times    []time.Time // of the last few, oldest first
+}
+
+func (h history) observe(restarts int, now time.Time) history {
+	if !h.known || restarts < h.restarts { // a start by hand resets the count
+		return history{known: true, restarts: restarts}
+	}
+	for range min(restarts-h.restarts, loopRestarts) {
+		h.times = append(h.times, now)
+	}
+	h.restarts, h.times = restarts, h.times[max(0, len(h.times)-loopRestarts):]
+	return h
+}
+
+// loops takes whether the workload is waiting for its next start.
+func (h history) loops(waiting bool, now time.Time) bool {
+	if waiting && h.restarts >= loopRestarts {
+		return true
+	}
+	if len(h.times) < loopRestarts {
+		return false
+	}
+	first, previous, last := h.times[0], h.times[loopRestarts-2], h.times[loopRestarts-1]
+	return last.Sub(first) <= loopWindow && now.Sub(last) < recovery+2*last.Sub(previous)
+}
+
+// hasRecovered goes by how long a container ran before its last exit. The time between its restarts
+// also has the engine's back-off, of up to a minute, which says nothing about when it would crash again.
+func (h history) hasRecovered(state *container.State, now time.Time) bool {
+	started := parseTime(state.StartedAt)
+	exited := parseTime(state.FinishedAt)
+	if state.Restarting || exited.IsZero() || len(h.times) < loopRestarts {
+		return false
+	}
+	interval := h.times[loopRestarts-1].Sub(h.times[loopRestarts-2])
+	lastRun := max(0, interval-started.Sub(exited))
+	return now.Sub(started) >= recovery+2*lastRun
+}

@@ -1,0 +1,62 @@
+package workload
+
+import (
+	"context"
+	"time"
+
+	"github.com/moby/moby/api/types/events"
+	"github.com/moby/moby/client"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/boxconn"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+)
+
+// FollowEngine calls changed after each event that concerns a group, until ctx ends. It never starts boxd.
+func (w *Watch) FollowEngine(ctx context.Context, changed func()) {
+	for {
+		if len(project.Locals(string(w.Root))) > 0 && boxconn.Runs(w.Root) {
+			_ = w.withEngine(func(boxd *client.Client) error { return w.follow(ctx, boxd, changed) }) // Compare reports an engine that fails
+		}
+		if !clock.Sleep(ctx, 2*time.Second) {
+			return
+		}
+	}
+}
+
+func (w *Watch) follow(ctx context.Context, boxd *client.Client, changed func()) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	filters := client.Filters{}.Add("type", "container", "network")
+	filters.Add("event", "create", "start", "die", "oom", "stop", "destroy", "pause", "unpause", "health_status", "disconnect")
+	stream := boxd.Events(ctx, client.EventsListOptions{Filters: filters})
+	changed() // AFTER subscribing, so that no change falls between
+	kills := map[string]time.Time{}
+	for {
+		select {
+		case err := <-stream.Err:
+			return err
+		case event := <-stream.Messages:
+			if event.Type == events.ContainerEventType && event.Actor.Attributes[project.GroupLabel] == "" {
+				continue
+			}
+			if err := w.noteExit(ctx, boxd, event, kills); err != nil {
+				return err
+			}
+			if err := w.noteStop(event); err != nil {
+				return err
+			}
+			changed()
+		}
+	}
+}
+
+func (w *Watch) noteStop(event events.Message) error {
+	switch event.Action {
+	case events.ActionStop:
+		return w.census.NoteStop(event.Actor.Attributes, true)
+	case events.ActionStart:
+		return w.census.NoteStop(event.Actor.Attributes, false)
+	}
+	return nil
+}

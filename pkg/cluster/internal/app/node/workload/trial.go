@@ -1,0 +1,54 @@
+package workload
+
+import (
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/internal/app/condition"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+)
+
+// A trial is a deploy that is under way, as it concerns the vitals of one service.
+type trial struct {
+	began          time.Time // zero if there is none
+	changesService bool
+}
+
+// trialStart is zero unless a group is on trial.
+func (n Node) trialStart(group string) time.Time {
+	info, err := os.Stat(n.Root.Path(project.AssignmentPath(group)))
+	if err != nil || !slices.Contains(project.GroupsOnTrial(string(n.Root)), group) {
+		return time.Time{}
+	}
+	return info.ModTime()
+}
+
+// compare is Want.Compare, except that a container which the trial has stopped has not failed,
+// and a migration which it has yet to start has not completed.
+func (t trial) compare(w condition.Want, facts condition.Facts) []condition.Finding {
+	findings := w.Compare(facts)
+	if t.began.IsZero() {
+		return findings
+	}
+	waits := condition.Finding{Kind: condition.Pending, Problem: project.WaitsForDeploy}
+	owesRun := w.Once && t.changesService
+	for _, c := range facts.Containers {
+		if !w.Owns(c) {
+			continue
+		}
+		isOld := parseTime(c.State.StartedAt).Before(t.began)
+		owesRun = owesRun && isOld
+		hasJustExited := condition.Of(c.State) == condition.Exited && parseTime(c.State.FinishedAt).After(t.began)
+		isReplaced := isOld && t.changesService
+		if hasJustExited && (isReplaced || w.WasStopped(c)) {
+			findings = slices.DeleteFunc(findings, func(f condition.Finding) bool { return f.Container == strings.TrimPrefix(c.Name, "/") })
+			findings = append(findings, waits)
+		}
+	}
+	if owesRun {
+		findings = append(findings, waits)
+	}
+	return findings
+}

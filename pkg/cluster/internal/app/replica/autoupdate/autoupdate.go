@@ -1,0 +1,349 @@
+//go:build !client
+
+// Package autoupdate gives new images to the services that follow their tags. It runs in noded on each replica, where
+// package agent starts it, and acts only on the coordinator. It plans and backs up with the workstation's packages.
+package autoupdate
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/sirupsen/logrus"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/catalog"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/nodeapi"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/plan"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/keys"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/records"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/app/cron"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/internal/redact"
+)
+
+// This file lets services follow their tags. It backs their data up and stores revisions, which roll out and fail as any other.
+
+const (
+	autoUpdateInterval = 20 * time.Second
+	// lookupRetry replaces a longer schedule after catalog.LookupFailed.
+	lookupRetry   = time.Hour
+	notTriedAgain = "its tag has moved to an image that has failed or was rolled back, and is not tried again; this warning ends when the tag moves on, or with a deploy without auto-update"
+	// autoUpdateNote is followed by the names of the services.
+	autoUpdateNote = "new image for "
+	maxTried       = 32
+	// backupPatience bounds the backup before an update, for which the checks of all other groups wait.
+	backupPatience = time.Hour
+)
+
+// errUnsaved is a report that everybody can read.
+var errUnsaved = errors.New("its tag has moved, and it is not updated, because the backup before that has failed or taken over an hour; 'appctl backup' shows why")
+
+type autoUpdater struct {
+	store    clientv3.KV
+	node     string
+	save     saver
+	projects map[string][]project.Service // by the digests of their documents; nil if no service has opted in
+}
+
+// A saver takes the backups before a draft is stored, and returns the draft's cause with their snapshot.
+type saver func(context.Context, *catalog.Catalog, catalog.Draft) (project.Cause, error)
+
+// tags is one round's look at the tags of a group.
+type tags struct {
+	*catalog.Catalog
+	store clientv3.KV
+	save  saver
+}
+
+// Run runs on each replica until ctx ends, and acts on the replica that coordinates.
+func Run(ctx context.Context, store clientv3.KV, nodes nodeapi.Transport, node string, log *logrus.Entry) {
+	u := autoUpdater{store: store, node: node, save: saverOn(nodes, log)}
+	for clock.Sleep(ctx, autoUpdateInterval) {
+		_ = u.round(ctx, time.Now()) // the node reports a store that is away
+	}
+}
+
+// round writes nothing, and starts no program, unless a check is due or a warning changes.
+func (u *autoUpdater) round(ctx context.Context, now time.Time) error {
+	leader, err := keys.Get(ctx, u.store, keys.Coordinator)
+	if err != nil || string(leader) != u.node {
+		return err
+	}
+	m, err := records.Load(ctx, u.store, true)
+	if err != nil {
+		return err
+	}
+	projects := map[string][]project.Service{}
+	for name, state := range m.Rollouts {
+		c := tags{Catalog: catalog.New(m, u.store), store: u.store, save: u.save}
+		services, err := u.servicesOf(ctx, c, name, state.Stable)
+		if err != nil { // its nodes report a damaged project
+			continue
+		}
+		projects[state.Stable.Digest] = services
+		if err := c.storeWarnings(ctx, name, c.followTags(ctx, name, services, now)); err != nil {
+			return err
+		}
+	}
+	u.projects = projects
+	if err := u.sweep(ctx, m, catalog.TagChecks); err != nil {
+		return err
+	}
+	return u.sweep(ctx, m, layout.ImageWarnings)
+}
+
+// followTags returns the group's warnings by topic.
+func (c tags) followTags(ctx context.Context, name string, services []project.Service, now time.Time) map[string]string {
+	if services == nil {
+		return nil
+	}
+	checks, err := c.checkTags(ctx, name, services, now)
+	if checks == nil { // nothing new is known
+		return c.Warnings[name]
+	}
+	warnings := map[string]string{}
+	if err != nil {
+		warnings["images"] = fmt.Sprintf("cannot check its tags: %.300s", redact.URLs(err.Error()))
+	}
+	for _, s := range services {
+		check := checks[s.Name]
+		isReported := check.Report == notTriedAgain && c.hasFailedToUpdate(ctx, name, s.Name)
+		if check.Report != "" && check.Digest == s.ImageDigest() && followsTag(s) && !isReported {
+			warnings["image "+s.Name] = check.Report
+		}
+	}
+	return warnings
+}
+
+// hasFailedToUpdate reports whether the warning about a halted rollout is about a service's new image.
+func (c tags) hasFailedToUpdate(ctx context.Context, group, service string) bool {
+	r := c.Rollouts[group]
+	if !r.Halted() {
+		return false
+	}
+	cause := c.CauseOf(ctx, group, r.Target)
+	return cause.Verb == string(plan.AutoUpdate) && slices.Contains(cause.Services, service)
+}
+
+func (c tags) storeWarnings(ctx context.Context, name string, warnings map[string]string) error {
+	if maps.Equal(warnings, c.Warnings[name]) {
+		return nil
+	}
+	value, _ := json.Marshal(warnings) // strings always encode
+	_, err := keys.Commit(ctx, c.store, nil, clientv3.OpPut(layout.ImageWarnings+name, string(value)))
+	return err
+}
+
+// sweep deletes the keys of the groups that are gone.
+func (u *autoUpdater) sweep(ctx context.Context, m *records.Cache, prefix string) error {
+	reply, err := keys.Commit(ctx, u.store, nil, clientv3.OpGet(prefix, clientv3.WithPrefix(), clientv3.WithKeysOnly()))
+	if err != nil {
+		return err
+	}
+	for _, kv := range reply.Responses[0].GetResponseRange().Kvs {
+		if m.Rollouts[strings.TrimPrefix(string(kv.Key), prefix)].Stable.Digest != "" {
+			continue
+		}
+		if _, err := keys.Commit(ctx, u.store, nil, clientv3.OpDelete(string(kv.Key))); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func followsTag(s project.Service) bool {
+	return s.AutoUpdate() != "" && s.Tag() != "" && !s.IsStopped()
+}
+
+func (u *autoUpdater) servicesOf(ctx context.Context, c tags, name string, r rollout.Revision) ([]project.Service, error) {
+	if known, isKnown := u.projects[r.Digest]; isKnown || len(r.Services) == 0 {
+		return known, nil
+	}
+	services := c.ServicesAt(ctx, name, r)
+	if len(services) == 0 {
+		return nil, errors.New("cannot read the project")
+	}
+	if !slices.ContainsFunc(services, followsTag) {
+		return nil, nil
+	}
+	for i := range services {
+		services[i].Files = nil
+	}
+	return services, nil
+}
+
+// checkTags takes the stable revision's services. It takes one tag at a time, so that a bad image does not condemn a good one.
+func (c tags) checkTags(ctx context.Context, name string, services []project.Service, now time.Time) (map[string]catalog.TagCheck, error) {
+	checks, err := c.ReadTagChecks(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	for _, s := range services {
+		if _, isKnown := checks[s.Name]; !isKnown && followsTag(s) {
+			checks[s.Name] = catalog.TagCheck{At: c.Rollouts[name].Stable.Time}
+		}
+	}
+	due := dueServices(services, checks, now)
+	if len(due) == 0 || !c.mayUpdateUnattended(name) {
+		return checks, nil
+	}
+	lookups, err := c.LookUp(ctx, due, project.LoadRequest{LookUpWithin: time.Minute})
+	if err != nil {
+		return checks, err
+	}
+	found := lookups[due[0].Tag()]
+	var takers []string
+	for _, s := range due {
+		check, takes := nextCheck(checks[s.Name], s, found, c.obstacle(ctx, name, s.Name, found), c.pastDigests(ctx, name, s.Name))
+		check.At = now
+		checks[s.Name] = check
+		if takes {
+			takers = append(takers, s.Name)
+		}
+	}
+	failure := c.takeImage(ctx, name, takers, found.Image)
+	if errors.Is(failure, catalog.ErrStale) { // it stays due
+		return nil, failure
+	}
+	for _, taker := range takers {
+		checks[taker] = afterAttempt(checks[taker], due[0].WithImage(found.Image).ImageDigest(), failure)
+	}
+	value, _ := json.Marshal(checks) // no field can fail
+	_, err = keys.Commit(ctx, c.store, nil, clientv3.OpPut(catalog.TagChecks+name, string(value)))
+	return checks, err
+}
+
+// dueServices returns some that have one tag.
+func dueServices(services []project.Service, checks map[string]catalog.TagCheck, now time.Time) (due []project.Service) {
+	for _, s := range services {
+		schedule, err := cron.Parse(s.AutoUpdate())
+		if err != nil || !followsTag(s) || len(due) > 0 && s.Tag() != due[0].Tag() {
+			continue
+		}
+		last := checks[s.Name]
+		isRetry := strings.HasPrefix(last.Report, catalog.LookupFailed) && now.Sub(last.At) >= lookupRetry
+		if isRetry || !schedule.Next(last.At).After(now) {
+			due = append(due, s)
+		}
+	}
+	return due
+}
+
+// mayUpdateUnattended leaves a group alone that an operator is changing, or has yet to repair.
+func (c tags) mayUpdateUnattended(name string) bool {
+	s := c.State().Status(name)
+	_, isClaimed := c.Claims[name]
+	hasEnded := s.Phase == rollout.Done || s.Phase == rollout.Reverted
+	keepsImage := slices.ContainsFunc(s.Members, func(m rollout.Member) bool { return m.Kept != "" })
+	return hasEnded && !keepsImage && !isClaimed && s.Settled() && s.Problem == "" && s.Target.Is(c.Groups[name].Latest())
+}
+
+// pastDigests returns the image digests that a service has had in the history, also from an operator.
+func (c tags) pastDigests(ctx context.Context, group, name string) (digests []string) {
+	for _, r := range c.Groups[group].Revisions {
+		m, _ := c.Manifest(ctx, group, r) // catalog.TagCheck.Tried has the digests of automatic updates too
+		for _, e := range m.Services {
+			if e.Name == name {
+				s, _ := c.Service(ctx, group, e.Part) // likewise
+				digests = append(digests, s.ImageDigest())
+			}
+		}
+	}
+	return digests
+}
+
+// nextCheck decides whether a service takes what its tag stands for now.
+func nextCheck(t catalog.TagCheck, s project.Service, found project.Lookup, obstacle string, past []string) (_ catalog.TagCheck, takes bool) {
+	t.Digest, t.Report = s.ImageDigest(), ""
+	switch digest := s.WithImage(found.Image).ImageDigest(); {
+	case found.Failure != "":
+		t.Report = describeLookupFailure(s, found.Failure)
+	case digest == t.Digest:
+	case obstacle != "":
+		t.Report = "its tag has moved, and it is not updated, because " + obstacle
+	case !slices.Equal(found.Image.Volumes, s.Images[0].Volumes):
+		t.Report = "its tag has moved to an image with other volumes"
+	case slices.Contains(t.Tried, digest), slices.Contains(past, digest):
+		t.Report = notTriedAgain
+	default:
+		return t, true
+	}
+	return t, false
+}
+
+// describeLookupFailure is for a text that everybody can read.
+func describeLookupFailure(s project.Service, failure string) string {
+	cause := project.Redact(redact.URLs(failure), project.HiddenOf("", s))
+	return fmt.Sprintf("%s: %s: %.300s", catalog.LookupFailed, s.Tag(), cause)
+}
+
+// afterAttempt notes the attempt to store a revision. Its error could quote the project, which not everybody may read.
+func afterAttempt(t catalog.TagCheck, digest string, failure error) catalog.TagCheck {
+	switch {
+	case errors.Is(failure, errUnsaved):
+		t.Report = errUnsaved.Error()
+	case failure != nil:
+		t.Report = "its tag has moved, and the cluster has refused the update; a deploy shows why"
+	default:
+		t.Tried = append(t.Tried[max(0, len(t.Tried)+1-maxTried):], digest)
+	}
+	return t
+}
+
+// obstacle returns why the plan for a service's new image needs a person's consent, or "".
+// No node is asked for its plan, so the definitions decide.
+func (c tags) obstacle(ctx context.Context, group, service string, found project.Lookup) string {
+	if found.Failure != "" {
+		return ""
+	}
+	now, err := c.StateAt(ctx, group, c.InEffect(group))
+	if err != nil {
+		return "its plan cannot be made"
+	}
+	wanted := plan.State{Name: group, Revision: now.Revision}
+	for _, s := range now.Services {
+		if s.Name == service {
+			s.Service = s.WithImage(found.Image)
+		}
+		wanted.Services = append(wanted.Services, s)
+	}
+	i := plan.Intent{Verb: plan.AutoUpdate, Application: group}
+	for _, risk := range plan.Make(plan.Facts{Now: now, Wanted: wanted, IsRevision: true}, i).Unconsented(i) {
+		return risk.Detail
+	}
+	return ""
+}
+
+func (c tags) takeImage(ctx context.Context, group string, names []string, image project.Image) error {
+	if len(names) == 0 {
+		return nil
+	}
+	withImage := func(s project.Service) (project.Service, error) { return s.WithImage(image), nil }
+	d, err := c.Edit(ctx, group, plan.AutoUpdate, autoUpdateNote+strings.Join(names, ", "), names, withImage)
+	if err != nil {
+		return err
+	}
+	saving, cancel := context.WithTimeout(ctx, backupPatience)
+	defer cancel()
+	d.Cause, err = c.save(saving, c.Catalog, d)
+	if err != nil {
+		return errUnsaved
+	}
+	if err := c.Reload(ctx, d); err != nil {
+		return err
+	}
+	if !c.mayUpdateUnattended(group) { // an operator has begun something during the backup
+		return catalog.ErrStale
+	}
+	_, _, err = catalog.Writer{Store: c.store}.Set(ctx, c.Catalog, d, project.AutoUpdateAuthor)
+	return err
+}

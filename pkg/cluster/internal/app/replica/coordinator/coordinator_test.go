@@ -1,0 +1,106 @@
+package coordinator
+
+import (
+	"context"
+	"encoding/json"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/keys"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/records"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/stage"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/storetest"
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+)
+
+// coordinator returns one that has read the store, and follows nothing.
+func (f *fleet) coordinator(ctx context.Context) *coordinator {
+	f.put(keys.Coordinator, "test")
+	m, err := records.LoadWith(ctx, f.store, []string{keys.Specs, layout.Locks})
+	require.NoError(f, err)
+	return &coordinator{Cache: m, store: f.store, term: m.Versions[keys.Coordinator].Revision, log: storetest.Quiet()}
+}
+
+func TestANewNameWaitsForTheLockOfANodeThatIsDown(t *testing.T) {
+	f := newFleet(t)
+	for _, name := range []string{"down", "up"} {
+		f.put(layout.Nodes+name, `{"name":"`+name+`"}`)
+	}
+	f.put(layout.Live+"up", `{"compose":2}`)
+	f.put(layout.Progress+"up", "{}")
+	require.NoError(t, f.setProject(project.Service{Name: "old", Lock: &project.Lock{Name: "shop-old"}}))
+	held := project.Share{Document: f.open().Groups["shop"].Latest().Digest, Services: 1}
+	f.put(layout.Progress+"down", records.Encode(rollout.Progress{Held: map[string]string{"shop": held.String()}}))
+	require.NoError(t, f.setProject(project.Service{Name: "new", Lock: &project.Lock{Name: "shop-new"}}))
+
+	late := f.coordinator(t.Context())
+	f.put(layout.Locks+"shop-old/down/boot", "{}")
+	_, err := late.work(t.Context())
+	require.NoError(t, err)
+	require.Empty(t, late.Bars, "the coordinator has not seen that the node is in the queue")
+	require.Nil(t, late.Progress["up"].Turn)
+
+	c := f.coordinator(t.Context())
+	_, err = c.work(t.Context())
+	require.NoError(t, err)
+	require.Equal(t, stage.Bars{"shop": {Held: held.Document, Stop: project.StopAllBut(c.Groups["shop"].Latest().Digest, nil).String()}}, c.Bars["down"])
+	require.Zero(t, project.ParseShare(c.Progress["up"].Turn.Moves["shop"].Digest).Services)
+}
+
+func TestAStoppedJobBeginsAnew(t *testing.T) {
+	const job, backup, report = layout.Runs + "shop.mail/n1/last", layout.Runs + "shop.db/n1/last", layout.Runs + "shop.caddy/n1/certificates"
+	c := &coordinator{Cache: records.New()}
+	c.Put(job, []byte(`{"schedule": "daily"}`), 1, false)
+	c.Put(backup, []byte(`{"schedule": "daily", "snapshot": "2027-01-01T00:00:00Z"}`), 1, false)
+	c.Put(report, []byte(`{"shop.test": {}}`), 1, false)
+	running := rollout.Revision{Services: []project.Placement{{Name: "mail"}, {Name: "db"}, {Name: "caddy"}}}
+	stopped := running
+	stopped.Stopped = []string{"mail", "db", "caddy"}
+
+	c.Rollouts["shop"] = rollout.Rollout{Stable: running, Target: stopped}
+	require.Empty(t, c.staleRuns(), "the stop may yet fail")
+	c.Rollouts["shop"] = rollout.Rollout{Stable: stopped, Target: stopped}
+	require.Equal(t, []string{job}, c.staleRuns())
+}
+
+// A fleet is a real store with no running node.
+type fleet struct {
+	*testing.T
+	store *clientv3.Client
+}
+
+func newFleet(t *testing.T) *fleet { return &fleet{t, storetest.Start(t).Client()} }
+
+func (f *fleet) put(key, value string) {
+	_, err := f.store.Put(f.Context(), key, value)
+	require.NoError(f, err)
+}
+
+func (f *fleet) open() *records.Cache {
+	m, err := records.Load(f.Context(), f.store, true)
+	require.NoError(f, err)
+	return m
+}
+
+// setProject stores the next revision of the group shop, with one service.
+func (f *fleet) setProject(s project.Service) error {
+	plain, err := json.Marshal(s)
+	if err != nil {
+		return err
+	}
+	entry := project.Entry{Placement: project.Placement{Name: s.Name}, Part: records.Digest(plain)[:32]}
+	text := project.Manifest{Compose: project.Format, Services: []project.Entry{entry}}.Encode()
+	history := f.open().Groups["shop"]
+	history.Revisions = append(history.Revisions, rollout.Revision{
+		Number: history.Latest().Number + 1, Digest: records.Digest(text), Parallel: 1, Timeout: time.Minute, Services: []project.Placement{entry.Placement},
+	})
+	f.put(keys.Part("shop", entry.Part), string(project.Pack(plain)))
+	f.put(keys.Document("shop", records.Digest(text)), string(text))
+	f.put(keys.Specs+"shop", records.Encode(history))
+	return nil
+}

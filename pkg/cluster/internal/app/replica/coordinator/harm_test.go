@@ -1,0 +1,41 @@
+package coordinator
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/keys"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/records"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/stage"
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+)
+
+func TestTheNextCoordinatorKnowsWhatWorkedBeforeARollout(t *testing.T) {
+	f := newFleet(t)
+	const healthy, broken = `{"compose":4}`, `{"compose":4,"problems":["workload shop-web-1: is unhealthy"]}`
+	const typed = `{"compose":5,"findings":[{"kind":"workload","application":"shop","service":"web","name":"front","who":"it","cause":"has exited"}]}`
+	const cut = `{"compose":5,"findings":[{"kind":"further","hides":[{"kind":"workload","application":"shop"}]}]}`
+	for name, status := range map[string]string{"n1": healthy, "n2": broken, "n3": `{"compose":5}`, "n4": typed, "n5": cut} {
+		f.put(layout.Nodes+name, `{"name":"`+name+`"}`)
+		f.put(layout.Live+name, status)
+	}
+	require.NoError(t, f.setProject(project.Service{Name: "web"}))
+	first := f.open().Groups["shop"].Latest()
+	f.put(keys.Rollouts+"shop", records.Encode(rollout.Rollout{Target: first, Stable: first, Phase: rollout.Done}))
+	require.NoError(t, f.setProject(project.Service{Name: "web", Completes: true}))
+	ailments := func() []stage.Ailment {
+		c := f.coordinator(t.Context())
+		_, err := c.work(t.Context())
+		require.NoError(t, err)
+		return c.harm(c.State(), time.Now())["shop"].Ailments
+	}
+	require.Empty(t, ailments())
+	f.put(layout.Live+"n1", broken)
+	f.put(layout.Live+"n3", typed)
+	f.put(layout.Live+"n5", typed)
+	require.Equal(t, []stage.Ailment{{Node: "n1", Service: "web", Problem: "is unhealthy"}, {Node: "n3", Service: "web", Problem: "it has exited"}}, ailments())
+}

@@ -1,0 +1,57 @@
+//go:build !client
+
+package depot
+
+import (
+	"context"
+	"crypto/x509"
+	"encoding/json"
+	"net/http"
+
+	"github.com/sirupsen/logrus"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/keys"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/records"
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+)
+
+// serveBackups gives a node the repository and the password of one application, and never the cluster's own password.
+func (d *Depot) serveBackups(w http.ResponseWriter, r *http.Request, group string) {
+	if err := d.keepsData(r.Context(), r.TLS.PeerCertificates, group); err != nil {
+		d.Log.WithError(err).WithFields(logrus.Fields{"from": r.RemoteAddr, "group": group}).Warn("refused a request for the credentials of backups")
+		http.Error(w, err.Error(), http.StatusForbidden)
+		return
+	}
+	var setting project.ClusterBackup
+	value, err := keys.Get(r.Context(), d.Store, layout.BackupsAccess)
+	switch {
+	case err != nil:
+		http.Error(w, err.Error(), http.StatusServiceUnavailable)
+	case json.Unmarshal(value, &setting) != nil:
+		http.Error(w, "the cluster has no destination for backups", http.StatusNotFound)
+	default:
+		_ = json.NewEncoder(w).Encode(setting.For(group)) // the node asks again
+	}
+}
+
+// keepsData returns nil if the client is a node to which one of the group's services is tied, or the only node that runs
+// any. It must match by labels that an operator has granted.
+func (d *Depot) keepsData(ctx context.Context, chain []*x509.Certificate, group string) error {
+	n, err := d.member(ctx, chain)
+	if err != nil {
+		return err
+	}
+	goal, _, err := records.ReadGoal(ctx, d.Store, group)
+	if err != nil {
+		return err
+	}
+	isSole, err := records.IsSoleNode(ctx, d.Store, goal, n.Name)
+	if err != nil {
+		return err
+	}
+	return d.runs(ctx, n, group, func(e *project.Entry) bool {
+		e.Private = true
+		return e.Home.Node == n.Name || isSole
+	})
+}

@@ -1,0 +1,92 @@
+//go:build !client
+
+package depot
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/blobstore"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/keys"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/records"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/mirror"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+)
+
+func (d *Depot) blobs() blobstore.Store {
+	return blobstore.Store{Root: d.Root, Transfers: &d.transfers}
+}
+
+// KeepImages runs until ctx ends. It copies the images that this replica lacks from the others, and
+// deletes the images that have left the groups' histories.
+func (d *Depot) KeepImages(ctx context.Context) {
+	reported := ""
+	records.Retry(ctx, func() error {
+		reply, err := keys.Commit(ctx, d.Store, nil, clientv3.OpGet(keys.Specs, clientv3.WithPrefix()))
+		if err != nil {
+			return err
+		}
+		groups := map[string]rollout.Group{}
+		for _, kv := range reply.Responses[0].GetResponseRange().Kvs {
+			records.Decode(groups, keys.Specs, string(kv.Key), kv.Value)
+		}
+		used, err := d.usedBlobs(ctx, groups)
+		if err != nil {
+			return err
+		}
+		d.blobs().Sweep(used)
+		waiting := ctx
+		if err := d.blobs().Copy(ctx, used); err != nil {
+			if err.Error() != reported {
+				d.Log.WithError(err).Warn("cannot copy an image of a group; retrying")
+			}
+			reported = err.Error()
+			var cancel context.CancelFunc
+			waiting, cancel = context.WithTimeout(ctx, time.Minute)
+			defer cancel()
+		}
+		return awaitSpecs(waiting, d.Store, reply.Header.Revision)
+	}, func(error) {}) // the session reports an unreachable store
+}
+
+func awaitSpecs(ctx context.Context, store *clientv3.Client, after int64) error {
+	return mirror.Watch(ctx, store, []mirror.Range{mirror.Prefix(keys.Specs)}, after, func([]*mvccpb.Event) bool { return false })
+}
+
+// usedBlobs returns the files that the revisions need.
+func (d *Depot) usedBlobs(ctx context.Context, groups map[string]rollout.Group) (map[string]bool, error) {
+	used := map[string]bool{}
+	for name, group := range groups {
+		_, noBlobs := os.Stat(d.blobs().File(name, ""))
+		for _, r := range group.Revisions {
+			if len(r.Services) == 0 && noBlobs != nil { // the nodectl of release 0.3.0 drops the services
+				continue
+			}
+			text, err := keys.Get(ctx, d.Store, keys.Document(name, r.Digest))
+			if err != nil {
+				return nil, err
+			}
+			m, err := project.ParseManifest(text)
+			if err != nil && project.IsManifest(text) { // it may use any of them, and must not hold up other groups
+				files, _ := filepath.Glob(d.blobs().File(name, "*")) // the pattern is valid
+				for _, file := range files {
+					used[file] = true
+				}
+			}
+			for _, e := range m.Services {
+				for _, digest := range e.Blobs {
+					if records.IsHex(digest, 64) {
+						used[d.blobs().File(name, digest)] = true
+					}
+				}
+			}
+		}
+	}
+	return used, nil
+}

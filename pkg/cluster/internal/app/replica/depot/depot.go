@@ -1,0 +1,198 @@
+//go:build !client
+
+// Package depot is the blob store of a replica. It serves the definitions and built images of services to the nodes that run
+// them, and writes groups for deployers. Package project defines the terms part and earn.
+// It runs in a replica's noded, where package agent mounts it on the join port.
+package depot
+
+import (
+	"context"
+	"crypto/x509"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/sirupsen/logrus"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/blobstore"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/gateway"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/keys"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/placement"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/records"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/caller"
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/cluster/pki"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/internal/app/transfer"
+)
+
+// A Depot runs on each replica. It gives the parts of Compose projects to the nodes that run them,
+// and keeps the images that no registry has.
+type Depot struct {
+	Root  local.Root
+	Store *clientv3.Client // with the role operator
+	Trust func() registry.Trust
+	Log   *logrus.Entry
+
+	transfers atomic.Int32
+}
+
+func (d *Depot) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if r.URL.Path == blobstore.Path+gateway.Path {
+		d.serveTxn(w, r)
+		return
+	}
+	group, rest, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, blobstore.Path), "/")
+	kind, id, _ := strings.Cut(rest, "/")
+	isPart, isBlob := kind == blobstore.Parts && records.IsHex(id, 32), kind == blobstore.Blobs && records.IsHex(id, 64)
+	reads := r.Method == http.MethodGet || r.Method == http.MethodHead
+	uploads := isBlob && r.Method == http.MethodPut
+	gathers := rest == blobstore.Blobs && r.Method == http.MethodPost
+	isKnown := (isPart || isBlob) && reads || uploads || gathers
+	switch {
+	case registry.CheckName(group) == nil && rest == blobstore.Backups && reads:
+		d.serveBackups(w, r, group)
+		return
+	case registry.CheckName(group) != nil, !isKnown:
+		http.Error(w, "no such request", http.StatusBadRequest)
+		return
+	}
+	chain := r.TLS.PeerCertificates
+	var err error
+	if reads && pki.HasRole(chain[0], layout.Node) {
+		err = d.mayRun(r.Context(), chain, group, id)
+	} else {
+		err = d.mayWrite(chain, group)
+	}
+	if err != nil {
+		d.Log.WithError(err).WithFields(logrus.Fields{"from": r.RemoteAddr, "group": group}).Warn("refused a request for a Compose project")
+		http.Error(w, err.Error(), http.StatusForbidden)
+		return
+	}
+	switch {
+	case isPart:
+		d.servePart(w, r, group, id)
+	case gathers:
+		d.serveGather(w, r, group)
+	default:
+		d.blobs().Serve(w, r, group, id)
+	}
+}
+
+// mayRun returns nil if the client is a node that runs a service with this part or blob, in the
+// revision that is rolled out or in the last good revision.
+func (d *Depot) mayRun(ctx context.Context, chain []*x509.Certificate, group, id string) error {
+	n, err := d.member(ctx, chain)
+	if err != nil {
+		return err
+	}
+	if isExpected(ctx, d.Store, group, n.Name, id) {
+		return nil
+	}
+	return d.runs(ctx, n, group, func(e *project.Entry) bool { return e.Part == id || slices.Contains(e.Blobs, id) })
+}
+
+// member returns the node that has a certificate.
+func (d *Depot) member(ctx context.Context, chain []*x509.Certificate) (n registry.Node, err error) {
+	if err := caller.Verify(chain, layout.Node, d.Trust(), time.Now()); err != nil {
+		return n, err
+	}
+	subject := chain[0].Subject
+	if err := keys.GetJSON(ctx, d.Store, layout.Nodes+subject.CommonName, &n); err != nil {
+		return n, err
+	}
+	if n.ID == "" || n.ID != subject.SerialNumber || n.Leaving { // an earlier node may have had the same name
+		return n, fmt.Errorf("permission denied: %s is not a member of the cluster", subject.CommonName)
+	}
+	return n, nil
+}
+
+// runs returns nil if a node is entitled to one of the services that selects chooses. selects may also mark a service as private.
+func (d *Depot) runs(ctx context.Context, n registry.Node, group string, selects func(*project.Entry) bool) error {
+	var state rollout.Rollout
+	if err := keys.GetJSON(ctx, d.Store, keys.Rollouts+group, &state); err != nil {
+		return err
+	}
+	n = records.WithFacts(n)
+	refusal := errors.New("permission denied: the node does not run that service")
+	for _, r := range []rollout.Revision{state.Goal(), state.Stable} {
+		if r.For(n.Labels) == "" {
+			continue
+		}
+		m, err := d.manifest(ctx, group, r.Digest)
+		if err != nil {
+			return err
+		}
+		for i, e := range m.Services {
+			if i < len(r.Services) { // which has the homes that the coordinator has added
+				e.Home = r.Services[i].Home
+			}
+			if !selects(&e) || !e.Matches(n.Labels) {
+				continue
+			}
+			if placement.Earns(n, r.Selector, e) {
+				return nil
+			}
+			refusal = fmt.Errorf("permission denied: the node matches only by labels that it chose itself; grant them with 'nodectl label %s KEY=VALUE'", n.Name)
+		}
+	}
+	return refusal
+}
+
+// manifest returns the zero value for a document that is none.
+func (d *Depot) manifest(ctx context.Context, group, digest string) (project.Manifest, error) {
+	text, err := keys.Get(ctx, d.Store, keys.Document(group, digest))
+	if err != nil || !project.IsManifest(text) {
+		return project.Manifest{}, err
+	}
+	return project.ParseManifest(text)
+}
+
+func (d *Depot) servePart(w http.ResponseWriter, r *http.Request, group, id string) {
+	packed, err := keys.Get(r.Context(), d.Store, keys.Part(group, id))
+	switch {
+	case err != nil:
+		http.Error(w, err.Error(), http.StatusServiceUnavailable)
+	case packed == nil:
+		http.Error(w, "the store has no such service", http.StatusNotFound)
+	default:
+		_, _ = w.Write(packed) // the node checks it, and asks again
+	}
+}
+
+// mayWrite returns nil if the client may set the group.
+func (d *Depot) mayWrite(chain []*x509.Certificate, group string) error {
+	groups := gateway.GroupsOf(chain[0])
+	switch {
+	case groups == nil:
+		return caller.Verify(chain, layout.Operator, d.Trust(), time.Now())
+	case !slices.Contains(groups, group):
+		return gateway.NotAllowed(groups)
+	}
+	return caller.Verify(chain, layout.Deployer, d.Trust(), time.Now())
+}
+
+func (d *Depot) serveTxn(w http.ResponseWriter, r *http.Request) {
+	chain := r.TLS.PeerCertificates
+	if err := caller.Verify(chain, layout.Deployer, d.Trust(), time.Now()); err != nil {
+		http.Error(w, err.Error(), http.StatusForbidden)
+		return
+	}
+	gateway.Deployer{Name: chain[0].Subject.CommonName, Groups: gateway.GroupsOf(chain[0]), Store: d.Store}.Serve(w, r, d.Log)
+}
+
+// isExpected reports whether a claim lets a node get a file of a built image.
+func isExpected(ctx context.Context, store clientv3.KV, group, node, blob string) bool {
+	var claim transfer.Claim
+	value, _ := keys.Get(ctx, store, transfer.ClaimKey(group)) // the caller's next read reports the store
+	return json.Unmarshal(value, &claim) == nil && slices.Contains(claim.Blobs[node], blob)
+}

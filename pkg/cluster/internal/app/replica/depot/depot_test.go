@@ -1,0 +1,254 @@
+package depot
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/blobstore"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/gateway"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/keys"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/records"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/caller/callertest"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/storetest"
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/cluster/pki"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/internal/app/transfer"
+)
+
+// A depotFleet has a Depot, and no running nodes.
+type depotFleet struct {
+	*fleet
+	depot   *Depot
+	callers *callertest.Cluster
+}
+
+func newDepotFleet(t *testing.T) depotFleet {
+	f := depotFleet{fleet: newFleet(t), callers: callertest.New(t)}
+	f.depot = &Depot{Root: local.Root(t.TempDir()), Store: f.store, Log: storetest.Quiet(), Trust: func() registry.Trust { return f.callers.Trust }}
+	return f
+}
+
+func (f depotFleet) ask(chain []*x509.Certificate, method, path, body string) *httptest.ResponseRecorder {
+	request, response := httptest.NewRequest(method, blobstore.Path+path, strings.NewReader(body)), httptest.NewRecorder()
+	request.TLS = &tls.ConnectionState{PeerCertificates: chain}
+	f.depot.ServeHTTP(response, request)
+	return response
+}
+
+func (f depotFleet) as(role layout.Role) []*x509.Certificate {
+	return f.callers.Chain(f.callers.Issue(callertest.Name, callertest.ID, role))
+}
+
+// deployer returns a certificate for the group shop, whose CA the cluster may trust.
+func (f depotFleet) deployer(id string, trusted bool) []*x509.Certificate {
+	ca, err := pki.NewCA(nil)
+	require.NoError(f, err)
+	text, err := ca.IssuePair(pki.Subject{Name: "ci", Role: layout.Deployer, ID: id, Groups: "shop"}, time.Now(), time.Hour)
+	require.NoError(f, err)
+	if trusted {
+		f.callers.Trust.CAs += pki.Encode(ca.Cert)
+	}
+	return pki.Certificates(text)
+}
+
+func (f depotFleet) selector(text string) rollout.Selector {
+	s, err := rollout.ParseSelector(text)
+	require.NoError(f, err)
+	return s
+}
+
+// revision stores the document and the parts of a revision of the group shop.
+func (f depotFleet) revision(number int, selector string, entries ...project.Entry) rollout.Revision {
+	text := project.Manifest{Compose: project.Format, Services: entries}.Encode()
+	r := rollout.Revision{Number: number, Digest: records.Digest(text), Selector: f.selector(selector)}
+	f.put(keys.Document("shop", r.Digest), string(text))
+	for _, e := range entries {
+		r.Services = append(r.Services, e.Placement)
+		f.put(keys.Part("shop", e.Part), "the values")
+	}
+	return r
+}
+
+func partID(n int) string { return fmt.Sprintf("%032x", n) }
+
+func TestWhichNodesGetAPart(t *testing.T) {
+	f := newDepotFleet(t)
+	onDB := project.Placement{Constraints: f.selector("db")}
+	f.put(keys.Rollouts+"shop", records.Encode(rollout.Rollout{
+		Stable: f.revision(1, "zone=a", project.Entry{Part: partID(0)}),
+		Target: f.revision(3, "zone", project.Entry{Part: partID(1)}, project.Entry{Part: partID(2), Placement: onDB},
+			project.Entry{Part: partID(3), Placement: onDB, Private: true}),
+	}))
+	f.revision(2, "zone", project.Entry{Part: partID(4)})
+	const all, itsID = `"labels":{"zone":"a","db":""},`, `"id":"` + callertest.ID + `"`
+	for record, want := range map[string]string{
+		all + `"granted":{"zone":"a","db":""},` + itsID: "0123",
+		all + `"granted":{"zone":"a"},` + itsID:         "012",
+		all + `"granted":{"db":""},` + itsID:            "012",
+		`"labels":{"zone":"b"},` + itsID:                "1",
+		`"labels":{"db":""},` + itsID:                   "",
+		all + `"leaving":true,` + itsID:                 "",
+		all + `"id":"of a later node"`:                  "",
+	} {
+		f.put(layout.Nodes+callertest.Name, `{"name":"n1",`+record+"}")
+		got, node := "", f.as(layout.Node)
+		for n := range 5 {
+			if strings.Contains(f.ask(node, http.MethodGet, "shop/"+blobstore.Parts+"/"+partID(n), "").Body.String(), "the values") {
+				got += fmt.Sprint(n)
+			}
+		}
+		if got != want {
+			t.Errorf("%s gets the parts %q, want %q", record, got, want)
+		}
+	}
+}
+
+func TestWhoMayUseADepot(t *testing.T) {
+	f := newDepotFleet(t)
+	const image = "the image"
+	blob, part := "shop/"+blobstore.Blobs+"/"+records.Digest([]byte(image)), "shop/"+blobstore.Parts+"/"+partID(1)
+	f.put(keys.Rollouts+"shop", records.Encode(rollout.Rollout{Target: f.revision(1, "", project.Entry{Part: partID(1), Blobs: []string{records.Digest([]byte(image))}})}))
+	f.put(layout.Nodes+callertest.Name, `{"name":"n1","id":"`+callertest.ID+`"}`)
+	require.NoError(f, blobstore.Write(f.depot.blobs().File("shop", records.Digest([]byte(image))), records.Digest([]byte(image)), strings.NewReader(image)))
+	check := func(name string, chain []*x509.Certificate, reads, writes, relays bool) {
+		t.Helper()
+		for _, call := range []struct {
+			method, path, body string
+			allowed            bool
+		}{{http.MethodGet, part, "", reads}, {http.MethodGet, blob, "", reads}, {http.MethodPut, blob, image, writes}, {http.MethodPost, gateway.Path, "", relays}} {
+			response := f.ask(chain, call.method, call.path, call.body)
+			leaks := strings.Contains(response.Body.String(), "the values") || strings.Contains(response.Body.String(), image)
+			want := map[bool]int{true: http.StatusOK, false: http.StatusForbidden}[call.allowed]
+			if response.Code != want || leaks != (call.allowed && call.method == http.MethodGet) {
+				t.Errorf("%s, %s %s: got %d %s", name, call.method, call.path, response.Code, response.Body)
+			}
+		}
+	}
+	for _, role := range []layout.Role{layout.Node, layout.Operator} {
+		for name, c := range f.callers.Callers(role) {
+			if chain := f.callers.Chain(c.Certificate); chain != nil { // the join port requires one
+				reads := c.Allowed || name == "role node" || name == "role operator"
+				check(name, chain, reads, reads && pki.HasRole(chain[0], layout.Operator), false)
+			}
+		}
+	}
+	f.callers.Trust.Revoked["stolen"] = time.Time{}
+	check("a deployer", f.deployer("ci", true), true, true, true)
+	check("a revoked deployer", f.deployer("stolen", true), false, false, false)
+	check("another cluster's deployer", f.deployer("ci", false), false, false, false)
+	if response := f.ask(f.deployer("ci", true), http.MethodGet, "other/"+blobstore.Parts+"/"+partID(1), ""); response.Code != http.StatusForbidden {
+		t.Errorf("a deployer of another group: got %d", response.Code)
+	}
+	if response := f.ask(f.as(layout.Node), http.MethodGet, "shop/"+blobstore.Blobs+"/"+records.Digest(nil), ""); response.Code != http.StatusForbidden {
+		t.Errorf("an image that the node does not run: got %d", response.Code)
+	}
+}
+
+func TestADepotRefusesMalformedRequests(t *testing.T) {
+	f := newDepotFleet(t)
+	operator, blobs, parts := f.as(layout.Operator), "/"+blobstore.Blobs+"/", "/"+blobstore.Parts+"/"
+	for _, call := range [][2]string{
+		{http.MethodPut, ".." + blobs + records.Digest(nil)}, {http.MethodGet, "shop" + blobs + "../" + records.Digest(nil)[3:]}, {http.MethodGet, "shop" + parts + "salt"},
+		{http.MethodGet, "shop" + blobs + partID(1)}, {http.MethodGet, "shop" + parts + records.Digest(nil)},
+		{http.MethodGet, "shop" + blobs + strings.Repeat("z", 64)},
+		{http.MethodPost, "shop/other"}, {http.MethodGet, "shop/" + blobstore.Blobs}, {http.MethodPut, backupsOfShop}, {http.MethodGet, "../" + blobstore.Backups},
+		{http.MethodPut, "shop" + parts + partID(1)}, {http.MethodDelete, "shop" + blobs + records.Digest(nil)},
+	} {
+		if response := f.ask(operator, call[0], call[1], "{}"); response.Code != http.StatusBadRequest {
+			t.Errorf("%s: got %d", call, response.Code)
+		}
+	}
+	if response := f.ask(f.deployer("ci", true), http.MethodPost, gateway.Path, "\xff"); response.Code != http.StatusBadRequest {
+		t.Errorf("a damaged transaction: got %d", response.Code)
+	}
+	response := f.ask(operator, http.MethodPut, "shop"+blobs+records.Digest(nil), "another image")
+	if left, err := os.ReadDir(f.depot.blobs().File("shop", "")); response.Code == http.StatusOK || len(left) > 0 {
+		t.Errorf("an image with another digest: got %d, and %v, %v", response.Code, left, err)
+	}
+}
+
+func TestOnlyOldUnusedImagesAreDeleted(t *testing.T) {
+	f := newDepotFleet(t)
+	old := time.Now().Add(-blobstore.Grace - time.Minute)
+	names := []string{"in the history", "just uploaded", "about to be used", "unused"}
+	path := func(name string) string { return f.depot.blobs().File("shop", records.Digest([]byte(name))) }
+	for _, name := range names {
+		require.NoError(f, blobstore.Write(path(name), records.Digest([]byte(name)), strings.NewReader(name)))
+		if name != "just uploaded" {
+			require.NoError(f, os.Chtimes(path(name), old, old))
+		}
+	}
+	f.ask(f.as(layout.Operator), http.MethodHead, "shop/"+blobstore.Blobs+"/"+records.Digest([]byte("about to be used")), "")
+	earlier := f.revision(1, "", project.Entry{Blobs: []string{records.Digest([]byte("in the history"))}})
+	earlier.Services = nil // as the nodectl of release 0.3.0 leaves it
+	used, err := f.depot.usedBlobs(t.Context(), map[string]rollout.Group{"shop": {Revisions: []rollout.Revision{earlier, f.revision(2, "", project.Entry{})}}})
+	require.NoError(f, err)
+	f.depot.blobs().Sweep(used)
+	for _, name := range names {
+		if _, err := os.Stat(path(name)); (err != nil) != (name == "unused") {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+func TestOnlyAMemberGetsTheImagesOfAMove(t *testing.T) {
+	f := newDepotFleet(t)
+	f.put(transfer.ClaimKey("shop"), `{"blobs":{"n1":["moved"]}}`)
+	node := f.as(layout.Node)
+	f.put(layout.Nodes+"n1", `{"name":"n1","id":"`+node[0].Subject.SerialNumber+`"}`)
+	require.NoError(t, f.depot.mayRun(t.Context(), node, "shop", "moved"))
+	require.ErrorContains(t, f.depot.mayRun(t.Context(), node, "shop", "other"), "does not run that service")
+
+	withoutID := f.callers.Chain(f.callers.Issue("gone", "", layout.Node))
+	require.ErrorContains(t, f.depot.mayRun(t.Context(), withoutID, "shop", "moved"), "not a member")
+}
+
+// A fleet is a real store with no running node.
+type fleet struct {
+	*testing.T
+	store *clientv3.Client
+}
+
+func newFleet(t *testing.T) *fleet { return &fleet{t, storetest.Start(t).Client()} }
+
+func (f *fleet) put(key, value string) {
+	_, err := f.store.Put(f.Context(), key, value)
+	require.NoError(f, err)
+}
+
+func TestADeployerMayUseOnlyTheSelectorInEffect(t *testing.T) {
+	f := newDepotFleet(t)
+	stable := rollout.Revision{Number: 1, Selector: f.selector("role=web")}
+	failed := rollout.Revision{Number: 2, Parallel: 1, Timeout: time.Minute, Author: "ci"}
+	f.put(keys.Specs+"shop", records.Encode(rollout.Group{Revisions: []rollout.Revision{stable, failed}}))
+	f.put(keys.Rollouts+"shop", records.Encode(rollout.Rollout{Stable: stable, Target: failed, Phase: rollout.Reverted}))
+	for _, test := range []struct {
+		selector string
+		want     int
+	}{{"", http.StatusForbidden}, {"role=web", http.StatusOK}} {
+		added := failed
+		added.Number, added.Selector = 3, f.selector(test.selector)
+		put := &pb.PutRequest{Key: []byte(keys.Specs + "shop"), Value: []byte(records.Encode(rollout.Group{Revisions: []rollout.Revision{stable, failed, added}}))}
+		body, err := proto.Marshal(&pb.TxnRequest{Success: []*pb.RequestOp{{Request: &pb.RequestOp_RequestPut{RequestPut: put}}}})
+		require.NoError(f, err)
+		if response := f.ask(f.deployer("ci", true), http.MethodPost, gateway.Path, string(body)); response.Code != test.want {
+			t.Errorf("%q: got %d %s", test.selector, response.Code, response.Body)
+		}
+	}
+}

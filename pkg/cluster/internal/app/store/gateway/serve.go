@@ -1,0 +1,151 @@
+//go:build !client
+
+package gateway
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/sirupsen/logrus"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/keys"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/records"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+)
+
+// Serve handles a request for Path.
+func (who Deployer) Serve(w http.ResponseWriter, r *http.Request, log *logrus.Entry) {
+	request := new(pb.TxnRequest)
+	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, 2*int64(records.MaxDocument)))
+	if err != nil || proto.Unmarshal(body, request) != nil {
+		http.Error(w, "expected a transaction", http.StatusBadRequest)
+		return
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), keys.Timeout)
+	defer cancel()
+	reply, err := who.CarryOut(ctx, request)
+	if err == nil {
+		body, err = proto.Marshal(reply)
+	}
+	switch {
+	case errors.As(err, new(Denial)):
+		log.WithError(err).WithFields(logrus.Fields{"from": r.RemoteAddr, "user": who.Name}).Debug("refused a deployer")
+		http.Error(w, err.Error(), http.StatusForbidden)
+	case err != nil:
+		http.Error(w, err.Error(), http.StatusInternalServerError)
+	default:
+		_, _ = w.Write(body) // the client has gone
+	}
+}
+
+// CarryOut runs a transaction, unless it returns a Denial.
+func (who Deployer) CarryOut(ctx context.Context, request *pb.TxnRequest) (*pb.TxnResponse, error) {
+	for _, c := range request.Compare {
+		if !who.owns(c.Key, c.RangeEnd) && !within(c.Key, c.RangeEnd, keys.Specs) {
+			return nil, NotAllowed(who.Groups)
+		}
+	}
+	isProbe := func(op *pb.RequestOp) bool { return string(op.GetRequestPut().GetKey()) == keys.Specs } // see group.Open
+	request.Success = slices.DeleteFunc(request.Success, isProbe)
+	for i, op := range slices.Concat(request.Success, request.Failure) {
+		put := op.GetRequestPut()
+		group, isSpec := strings.CutPrefix(string(put.GetKey()), keys.Specs)
+		isPlain := put.GetLease() == 0 && !put.GetIgnoreValue()
+		switch {
+		case !isPlain:
+			return nil, Denial("a deployer uses no leases")
+		case isSpec && i < len(request.Success) && slices.Contains(who.Groups, group):
+			condition, err := who.checkSpec(ctx, group, put)
+			if err != nil {
+				return nil, err
+			}
+			request.Compare = append(request.Compare, condition)
+		case who.owns(put.GetKey(), nil):
+		case who.owns(op.GetRequestRange().GetKey(), op.GetRequestRange().GetRangeEnd()):
+		case who.owns(op.GetRequestDeleteRange().GetKey(), op.GetRequestDeleteRange().GetRangeEnd()):
+		default:
+			return nil, NotAllowed(who.Groups)
+		}
+	}
+	return pb.NewKVClient(who.Store.ActiveConnection()).Txn(ctx, request)
+}
+
+// checkSpec accepts and completes a group's next value, and returns the condition that the present value is still there.
+func (who Deployer) checkSpec(ctx context.Context, name string, put *pb.PutRequest) (*pb.Compare, error) {
+	var old, next rollout.Group
+	var state rollout.Rollout
+	var revision int64
+	reply, err := who.Store.Get(ctx, keys.Specs+name)
+	if err != nil {
+		return nil, err
+	}
+	for _, kv := range reply.Kvs {
+		revision = kv.ModRevision
+		if err := json.Unmarshal(kv.Value, &old); err != nil {
+			return nil, err
+		}
+	}
+	if err := keys.GetJSON(ctx, who.Store, keys.Rollouts+name, &state); err != nil {
+		return nil, err
+	}
+	err = json.Unmarshal(put.Value, &next)
+	known, _ := json.Marshal(next) // no field can fail
+	if err != nil || !bytes.Equal(known, put.Value) {
+		return nil, Denial("the revision has fields that this replica does not know")
+	}
+	if err := restoreDropped(old, next, state); err != nil {
+		return nil, err
+	}
+	put.Value, _ = json.Marshal(next) // no field can fail
+	condition := &pb.Compare{Key: []byte(keys.Specs + name), Target: pb.Compare_MOD, TargetUnion: &pb.Compare_ModRevision{ModRevision: revision}}
+	if err := who.CheckRevisions(name, old, next, state); err != nil {
+		return nil, err
+	}
+	if routes := next.Latest().Routes; len(routes) > 0 { // then no group at all may have changed
+		condition = &pb.Compare{
+			Key: []byte(keys.Specs), RangeEnd: []byte(clientv3.GetPrefixRangeEnd(keys.Specs)),
+			Target: pb.Compare_MOD, Result: pb.Compare_LESS, TargetUnion: &pb.Compare_ModRevision{ModRevision: reply.Header.Revision + 1},
+		}
+		return condition, who.checkRoutes(ctx, name, routes)
+	}
+	return condition, nil
+}
+
+func (who Deployer) checkRoutes(ctx context.Context, name string, routes []project.Route) error {
+	groups, err := readAll[rollout.Group](ctx, who.Store, keys.Specs)
+	if err != nil {
+		return err
+	}
+	states, err := readAll[rollout.Rollout](ctx, who.Store, keys.Rollouts)
+	if err != nil {
+		return err
+	}
+	if err := CheckRoutes(name, routes, groups, states); err != nil {
+		return Denial(err.Error())
+	}
+	return nil
+}
+
+func readAll[T rollout.Group | rollout.Rollout](ctx context.Context, store clientv3.KV, prefix string) (map[string]T, error) {
+	reply, err := store.Get(ctx, prefix, clientv3.WithPrefix())
+	if err != nil {
+		return nil, err
+	}
+	all := map[string]T{}
+	for _, kv := range reply.Kvs {
+		var value T
+		_ = json.Unmarshal(kv.Value, &value) // a damaged group has no names
+		all[strings.TrimPrefix(string(kv.Key), prefix)] = value
+	}
+	return all, nil
+}

@@ -1,0 +1,160 @@
+// Package judge is the one place that says what works. It turns the facts of a cluster into findings about nodes,
+// containers, domains, backups and rollouts. The list of problems, notifications, the status of an application, the end
+// of every verb and the coordinator of rollouts all take their verdict from it. It does no I/O, and has no clock.
+// It runs on the workstation, for the packages plan, run, appstatus and overview, and in noded, for the coordinator and the agent.
+package judge
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/app/finding"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+)
+
+// ServicesOf lists the services of some groups. Only a node of an earlier release needs them to be understood.
+func ServicesOf(groups ...rollout.Status) (all []finding.Subject) {
+	for _, g := range groups {
+		for _, s := range slices.Concat(g.Target.Services, g.Stable.Services) {
+			all = append(all, finding.Subject{Application: g.Name, Service: s.Name})
+		}
+	}
+	return all
+}
+
+// Node returns what a node reports, whatever its release, and nothing for a node that is down. services is the result of
+// ServicesOf.
+func Node(name string, status *registry.Status, services []finding.Subject) []finding.Finding {
+	if status == nil {
+		return nil
+	}
+	all := slices.Clone(status.Findings)
+	if status.Compose < project.Judging {
+		all = finding.FromEarlierNode(status.Problems, status.Warnings, services)
+	}
+	for i := range all {
+		all[i].Node = name
+	}
+	return all
+}
+
+// GroupOnNode returns the problems that a node reports about a group. A unit or a container of no application may
+// belong to any group that has a config, so it counts too.
+func GroupOnNode(group string, node registry.Entry, groups []rollout.Status) []finding.Finding {
+	return slices.DeleteFunc(Node(node.Name, node.Status, ServicesOf(groups...)), func(f finding.Finding) bool {
+		mayBelong := f.Application == "" && (f.Kind == finding.Workload || f.Kind == finding.Check)
+		mayHide := f.Conceals(finding.Scope{Application: group})
+		return f.Severity != finding.Problem || f.Application != group && !mayBelong && !mayHide
+	})
+}
+
+// Return judges a node that is back from a reboot. It returns the problems that are new, and what says that the node has
+// yet to look at its containers.
+func Return(before, now registry.Entry) []finding.Finding {
+	old := Node(before.Name, before.Status, nil)
+	return slices.DeleteFunc(Node(now.Name, now.Status, nil), func(f finding.Finding) bool {
+		if f.Severity == finding.Pending {
+			return !f.Conceals(finding.Scope{Kind: finding.Workload})
+		}
+		isOld := slices.ContainsFunc(old, func(o finding.Finding) bool { return o.Severity == finding.Problem && o.ID() == f.ID() })
+		return isOld || f.Severity == finding.Warning
+	})
+}
+
+// Groups returns the findings about placement, rollouts and images. imageWarnings has auto-update's, by group and topic.
+func Groups(groups []rollout.Status, imageWarnings map[string]map[string]string) (all []finding.Finding) {
+	hasProxy := slices.ContainsFunc(groups, isProxy)
+	for _, g := range groups {
+		var own []finding.Finding
+		if g.Problem != "" && !isStopped(g.Goal()) {
+			own = append(own, placement(g))
+		}
+		needsProxy := slices.ContainsFunc(g.Goal().Routes, func(r project.Route) bool { return !slices.Contains(g.Goal().Stopped, r.Service) })
+		if needsProxy && !hasProxy {
+			own = append(own, finding.Finding{Kind: finding.Domain, Cause: "the proxy is stopped or removed, so nobody serves its names"})
+		}
+		if g.Halted() {
+			own = append(own, halt(g))
+		}
+		for _, f := range append(own, finding.FromWarnings(imageWarnings[g.Name], applicationOf(g))...) {
+			f.Application = g.Name
+			f.Remedy.Next = command(g, "status", "status")
+			all = append(all, f)
+		}
+	}
+	return all
+}
+
+// isStopped reports whether an operator has stopped all services. A migration has nothing to stop.
+func isStopped(r rollout.Revision) bool {
+	runs := func(s project.Placement) bool { return !s.Once && !slices.Contains(r.Stopped, s.Name) }
+	return len(r.Stopped) > 0 && !slices.ContainsFunc(r.Services, runs)
+}
+
+// WithoutStoppedDomains removes what the proxies report about the domains of stopped services, which need no certificate.
+func WithoutStoppedDomains(all []finding.Finding, groups []rollout.Status) []finding.Finding {
+	stopped := map[string]bool{}
+	for _, g := range groups {
+		for _, route := range g.Goal().Routes {
+			stopped[route.Host] = slices.Contains(g.Goal().Stopped, route.Service)
+		}
+	}
+	return slices.DeleteFunc(all, func(f finding.Finding) bool { return f.Kind == finding.Domain && stopped[f.Domain] })
+}
+
+func isProxy(g rollout.Status) bool {
+	return g.Name == project.ProxyGroup && g.Goal().Digest != "" && len(g.Goal().Stopped) == 0
+}
+
+// applicationOf returns the group's name if it has a Compose project, and "" if it has a config.
+func applicationOf(g rollout.Status) string {
+	if len(g.Target.Services)+len(g.Stable.Services) == 0 {
+		return ""
+	}
+	return g.Name
+}
+
+// command returns appctl's for an application, and nodectl's for another group.
+func command(g rollout.Status, verb, groupVerb string, args ...string) finding.Command {
+	if applicationOf(g) == "" {
+		return finding.Nodectl("group", append([]string{groupVerb, g.Name}, args...)...)
+	}
+	return finding.Appctl(verb, g.Name, args...)
+}
+
+func placement(g rollout.Status) finding.Finding {
+	return finding.Finding{Kind: finding.Placement}.WithStoredText(g.Problem, applicationOf(g))
+}
+
+// halt says what an auto-update has tried, because nobody has watched it.
+func halt(g rollout.Status) finding.Finding {
+	f := finding.Finding{Kind: finding.Rollout, Severity: finding.Warning, Cause: g.Summary()}
+	if g.Failure != nil { // a pause by an operator has none
+		f.Stage = g.Target.Number
+	}
+	if g.Target.Author == project.AutoUpdateAuthor {
+		f.Cause += fmt.Sprintf("; that was an auto-update (%s), which is not tried again", g.Target.Note)
+	}
+	if g.Phase == rollout.Reverted {
+		f.Remedy = AfterRevert(g)
+	}
+	return f
+}
+
+// AfterRevert says how to end the warning about a reverted rollout.
+func AfterRevert(g rollout.Status) finding.Remedy {
+	format := "to end the warning, deploy a corrected revision, or "
+	if applicationOf(g) == "" {
+		format = "to end the warning, set a corrected revision, or "
+	}
+	switch {
+	case g.Target.Author == project.AutoUpdateAuthor: // after a rollback, the moved tag would be the warning
+		return finding.Suggest("the warning ends when the tag moves to an image that works, or with a deploy without auto-update")
+	case g.Stable.Digest == "":
+		return finding.Suggest(format+"run %s", command(g, "rm", "delete"))
+	}
+	return finding.Suggest(format+"keep the earlier one with %s", command(g, "rollback", "rollback", "--to", strconv.Itoa(g.Stable.Number)))
+}

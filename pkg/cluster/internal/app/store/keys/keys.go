@@ -1,0 +1,91 @@
+// Package keys names what the store has of groups, and reads it through a quorum.
+// It runs on the workstation, on the replicas and on each node: every package that uses the keys of groups calls it.
+package keys
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+)
+
+// The keys and prefixes.
+const (
+	Specs       = layout.Groups + "specs/"       // + NAME: rollout.Group
+	Rollouts    = layout.Rollouts + "groups/"    // + NAME: rollout.Rollout
+	Baselines   = layout.Rollouts + "baselines/" // + NAME: the problems that the nodes had before its rollout
+	Coordinator = layout.Rollouts + "coordinator"
+)
+
+// Timeout limits each request.
+const Timeout = 15 * time.Second
+
+// Document has the text of a config.
+func Document(group, digest string) string {
+	return layout.Groups + "documents/" + group + "/" + digest
+}
+
+// Terms has the project.Terms of a group's latest revision. It lies among the documents, which a deployer may write.
+func Terms(group string) string { return Document(group, "terms") }
+
+// Password has the bcrypt hash for a project.SiteLogin. It lies among the documents, which only nodes, deployers and operators read.
+func Password(group, id string) string { return Document(group, "password-"+id) }
+
+// Part has a part of a Compose project. It lies below layout.Secrets, so that no node can read it,
+// also from a replica of release 0.3.0.
+func Part(group, id string) string { return layout.Secrets + "groups/" + group + "/" + id }
+
+// Unchanged is the condition that a key was last written at a revision, or is absent with 0.
+func Unchanged(key string, revision int64) clientv3.Cmp {
+	return clientv3.Compare(clientv3.ModRevision(key), "=", revision)
+}
+
+// Commit runs a transaction.
+func Commit(ctx context.Context, store clientv3.KV, conditions []clientv3.Cmp, ops ...clientv3.Op) (*clientv3.TxnResponse, error) {
+	return commitWithin(ctx, Timeout, store, conditions, ops)
+}
+
+// ReadLarge is Commit for reads whose values may each have a megabyte. It allows for a slow link.
+func ReadLarge(ctx context.Context, store clientv3.KV, ops ...clientv3.Op) (*clientv3.TxnResponse, error) {
+	const perValue = 2 * time.Second
+	return commitWithin(ctx, Timeout+time.Duration(len(ops)-1)*perValue, store, nil, ops)
+}
+
+func commitWithin(ctx context.Context, limit time.Duration, store clientv3.KV, conditions []clientv3.Cmp, ops []clientv3.Op) (*clientv3.TxnResponse, error) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	reply, err := store.Txn(ctx).If(conditions...).Then(ops...).Commit()
+	if errors.Is(err, context.DeadlineExceeded) {
+		err = fmt.Errorf("cannot reach a quorum of the store within %v: %w", limit, err)
+	}
+	return reply, err
+}
+
+// Get returns nil for a key that does not exist.
+func Get(ctx context.Context, store clientv3.KV, key string, options ...clientv3.OpOption) ([]byte, error) {
+	reply, err := Commit(ctx, store, nil, clientv3.OpGet(key, options...))
+	if err != nil {
+		return nil, err
+	}
+	for _, kv := range reply.Responses[0].GetResponseRange().Kvs {
+		return kv.Value, nil
+	}
+	return nil, nil
+}
+
+// GetJSON leaves its result alone if the key does not exist.
+func GetJSON[T registry.Node | rollout.Group | rollout.Rollout | rollout.Progress | project.Terms](ctx context.Context, store clientv3.KV, key string, into *T) error {
+	value, err := Get(ctx, store, key)
+	if err != nil || value == nil {
+		return err
+	}
+	return json.Unmarshal(value, into)
+}

@@ -1,0 +1,66 @@
+package placement
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/internal/privateport"
+)
+
+// The numbers for private ports whose own is taken lie below Kubernetes' node ports and Linux's ephemeral ports.
+const firstDetour, detours = 28000, 2000
+
+// Detours returns the renumbered private ports that the project lacks. It comes after Place, and takes the claims of other groups by node.
+// A port keeps a detour that it has had, so that the end of another group restarts nothing.
+func (p Request) Detours(taken map[string][]string) (needed []privateport.Detour) {
+	var had []privateport.Detour
+	for _, s := range p.Running {
+		had = append(had, s.Detours()...)
+	}
+	used := slices.Concat(slices.Collect(maps.Values(taken))...)
+	for _, s := range slices.Concat(p.Services, p.Running) {
+		used = append(used, s.Claims...)
+	}
+	for i, s := range p.Services {
+		for _, port := range s.Ports() {
+			isFor := func(d privateport.Detour) bool { return d.From == port.Target && d.Protocol == port.Protocol }
+			isDone := slices.ContainsFunc(slices.Concat(needed, s.Detours()), isFor)
+			if !port.IsPrivate() || port.Published == "" || isDone || p.publishes(port.Target, port.Protocol) {
+				continue
+			}
+			if at := slices.IndexFunc(had, isFor); at >= 0 {
+				needed = append(needed, had[at])
+				continue
+			}
+			collides := slices.ContainsFunc(p.NodesOf(i), func(n registry.Node) bool { return isClaimed(port.Target, port.Protocol, taken[n.Name]) })
+			if number, found := freeNumber(port.Protocol, used); collides && found {
+				needed = append(needed, privateport.Detour{From: port.Target, To: number, Protocol: port.Protocol})
+				used = append(used, project.PrivateClaim(number, port.Protocol))
+			}
+		}
+	}
+	return needed
+}
+
+// publishes reports whether the project also has a public port with a number. A detour would hide that from its services.
+func (p Request) publishes(number uint16, protocol string) bool {
+	return slices.ContainsFunc(p.Services, func(s project.Service) bool {
+		return slices.Contains(s.Claims, fmt.Sprintf("port %d/%s", number, protocol))
+	})
+}
+
+func isClaimed(number uint16, protocol string, claims []string) bool {
+	return project.Service{Claims: []string{project.PrivateClaim(number, protocol)}}.ClaimOn(claims) != ""
+}
+
+func freeNumber(protocol string, claims []string) (uint16, bool) {
+	for number := uint16(firstDetour); number < firstDetour+detours; number++ {
+		if !isClaimed(number, protocol, claims) {
+			return number, true
+		}
+	}
+	return 0, false
+}

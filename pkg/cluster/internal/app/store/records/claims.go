@@ -1,0 +1,48 @@
+package records
+
+import (
+	"context"
+	"slices"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/keys"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/internal/app/transfer"
+)
+
+// ReadGoal returns the revision in effect, and the group's claim at the same moment.
+func ReadGoal(ctx context.Context, store clientv3.KV, group string) (goal rollout.Revision, claim transfer.Claim, err error) {
+	reply, err := keys.Commit(ctx, store, nil, clientv3.OpGet(transfer.ClaimKey(group)), clientv3.OpGet(keys.Specs+group), clientv3.OpGet(keys.Rollouts+group))
+	if err != nil {
+		return goal, claim, err
+	}
+	c := New()
+	for _, response := range reply.Responses {
+		for _, kv := range response.GetResponseRange().Kvs {
+			c.Put(string(kv.Key), kv.Value, kv.ModRevision, false)
+		}
+	}
+	return c.InEffect(group), c.Claims[group], nil
+}
+
+// Places reports whether a revision has a service, and ties it to no other node.
+func Places(r rollout.Revision, service, node string) bool {
+	return slices.ContainsFunc(r.Services, func(p project.Placement) bool {
+		isElsewhere := p.Home != project.Home{} && p.Home.Node != node
+		return p.Name == service && !isElsewhere
+	})
+}
+
+// Belongs asks a quorum whether a service that a node has is still that node's.
+func Belongs(ctx context.Context, store clientv3.KV, group, service, node string) (bool, error) {
+	goal, _, err := ReadGoal(ctx, store, group)
+	return Places(goal, service, node), err
+}
+
+// HasData asks a quorum whether a node has the data of a deployed service, even if it does not run that now.
+func HasData(ctx context.Context, store clientv3.KV, group, service, node string) (bool, error) {
+	goal, _, err := ReadGoal(ctx, store, group)
+	return slices.ContainsFunc(goal.Services, func(p project.Placement) bool { return p.Name == service && p.Home.Node == node }), err
+}

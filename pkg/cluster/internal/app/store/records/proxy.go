@@ -1,0 +1,68 @@
+package records
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+)
+
+// A Proxy is the state of HTTPS, as every role can read it.
+type Proxy struct {
+	Revision int      // the stable revision
+	Nodes    []string // none unless it is to run
+	// Certificates has the certificates of the nodes that are up, by node and name.
+	Certificates map[string]map[string]project.Certificate
+}
+
+// ReadProxy takes the result of List. It needs no quorum.
+func ReadProxy(ctx context.Context, store clientv3.KV, groups []rollout.Status) (Proxy, error) {
+	p := Proxy{Certificates: map[string]map[string]project.Certificate{}}
+	at := slices.IndexFunc(groups, func(s rollout.Status) bool { return s.Name == project.ProxyGroup && IsServing(s.Goal()) })
+	if at < 0 {
+		return p, nil
+	}
+	reports, err := ReadProxyReports(ctx, store)
+	if err != nil {
+		return p, err
+	}
+	p.Revision = groups[at].Stable.Number
+	for _, m := range groups[at].Members {
+		if !m.Selected {
+			continue
+		}
+		p.Nodes = append(p.Nodes, m.Node)
+		if !m.Down {
+			p.Certificates[m.Node] = reports[m.Node] // nil until it has reported
+		}
+	}
+	return p, nil
+}
+
+// ReadProxyReports returns the last report of each node that has run the proxy, by node and name. It needs no quorum.
+func ReadProxyReports(ctx context.Context, store clientv3.KV) (map[string]map[string]project.Certificate, error) {
+	const prefix = layout.Runs + project.ProxyReports
+	reply, err := store.Get(ctx, prefix, clientv3.WithPrefix(), clientv3.WithSerializable())
+	if err != nil {
+		return nil, fmt.Errorf("cannot read the state of the proxy: %w", err)
+	}
+	reports := map[string]map[string]project.Certificate{}
+	for _, kv := range reply.Kvs {
+		var report map[string]project.Certificate
+		node, isReport := strings.CutSuffix(strings.TrimPrefix(string(kv.Key), prefix), "/certificates")
+		if isReport && json.Unmarshal(kv.Value, &report) == nil {
+			reports[node] = report
+		}
+	}
+	return reports, nil
+}
+
+// IsServing reports whether a revision of the proxy's group runs the proxy.
+func IsServing(proxy rollout.Revision) bool { return proxy.Digest != "" && len(proxy.Stopped) == 0 }

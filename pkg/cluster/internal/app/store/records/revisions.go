@@ -1,0 +1,68 @@
+package records
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+)
+
+// InEffect returns the revision that a group's nodes are brought to: the latest or, if that has
+// failed, the last that was done. Without such a revision it returns the zero value.
+func (m *Cache) InEffect(name string) rollout.Revision {
+	latest := m.Groups[name].Latest()
+	if r := m.Rollouts[name]; latest.Is(r.Target) {
+		return r.Goal()
+	}
+	return latest
+}
+
+// WasDone reports whether the rollout of a revision has succeeded.
+func (m *Cache) WasDone(group string, r rollout.Revision) bool {
+	state := m.Rollouts[group]
+	return r.Is(state.Stable) || state.Earlier[r.Number] == rollout.Done
+}
+
+// NodesFor returns the sorted names of the nodes that a service belongs on, in a revision with this selector.
+func (m *Cache) NodesFor(selector rollout.Selector, p project.Placement) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(m.Nodes)), func(name string) bool {
+		return !selector.Matches(m.Nodes[name].Labels) || !p.Matches(m.Nodes[name].Labels)
+	})
+}
+
+// HomeAt identifies a node as the home of some data.
+func (m *Cache) HomeAt(node string) project.Home {
+	return project.Home{Node: node, Machine: m.Nodes[node].MachineID}
+}
+
+// IsLost reports whether the node that has some data is down, removed, or replaced by another of the same name.
+func (m *Cache) IsLost(home project.Home) bool {
+	_, isUp := m.Live[home.Node]
+	return home != project.Home{} && (!isUp || m.HomeAt(home.Node) != home)
+}
+
+// NodesOfServices returns where each service of a revision belongs.
+func NodesOfServices(r rollout.Revision, nodes []registry.Entry) map[string][]string {
+	placed := map[string][]string{}
+	for _, n := range nodes {
+		facts := WithFacts(n.Node).Labels
+		for _, s := range r.Services {
+			if r.Selector.Matches(facts) && s.Matches(facts) {
+				placed[s.Name] = append(placed[s.Name], n.Name)
+			}
+		}
+	}
+	return placed
+}
+
+// HomeIn returns the node that has a service's data in a revision, or the zero value.
+func HomeIn(r rollout.Revision, service string) project.Home {
+	for _, p := range r.Services {
+		if p.Name == service {
+			return p.Home
+		}
+	}
+	return project.Home{}
+}

@@ -1,0 +1,206 @@
+package project
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/internal/app/cron"
+)
+
+// TasksKey is the key of a Definition that has the service's Tasks. Release 0.4.0 refuses a field of
+// Service that it does not know, and Compose ignores a key that begins with x-.
+const TasksKey = "x-corebox"
+
+// ScheduledVerb is the helper's verb that a timer runs. It takes a group and a service.
+const ScheduledVerb = "scheduled"
+
+// InheritedVerb is the helper's verb that noded runs when the cluster's backups of a group are due. It takes the group.
+const InheritedVerb = "scheduled-backups"
+
+// Tasks is what happens to a service on a schedule. A job can have only the cluster's backups.
+type Tasks struct {
+	Job    *Job    `json:"job,omitempty"`
+	Backup *Backup `json:"backup,omitempty"`
+
+	// Release 0.6.0 ignores the rest.
+
+	BackupOptions *BackupOptions `json:"backupOptions,omitempty"`
+	// NoBackupFirst says that the project has turned off the backups before a deploy that release 0.6.0 did not take.
+	NoBackupFirst bool `json:"noBackupFirst,omitempty"`
+}
+
+// A Job is a service that has no containers, except for a container at each time of its schedule.
+type Job struct {
+	Schedule string `json:"schedule"`
+	Lock     string `json:"lock"` // whose holder has the timer
+	Timing
+}
+
+// A Timing has the settings of a schedule that release 0.5.0 ignores.
+type Timing struct {
+	Zone    string        `json:"zone,omitempty"`
+	Timeout time.Duration `json:"timeout,omitempty"` // of a run
+}
+
+// A Backup says how restic saves a service's data. See Service.Restic for its image.
+type Backup struct {
+	Schedule    string            `json:"schedule"`
+	Repository  string            `json:"repository"`
+	Environment map[string]string `json:"environment"`    // restic's, with the password
+	Keep        map[string]int    `json:"keep,omitempty"` // by the X of restic's --keep-X
+	// Dump writes the data to its standard output, and Restore reads that. Without them, the files are saved.
+	Dump    []string `json:"dump,omitempty"`
+	Restore []string `json:"restore,omitempty"`
+	Live    bool     `json:"live,omitempty"` // the files are read while the service runs
+
+	// Release 0.5.0 ignores the rest.
+
+	Timing
+	Files map[string][]byte `json:"files,omitempty"` // by their paths in restic's container
+	// MisreadPassword is what release 0.5.0 made of a password without quotes, and created the repository with.
+	MisreadPassword string        `json:"misreadPassword,omitempty"`
+	TrialInterval   time.Duration `json:"trialInterval,omitempty"` // 0 for the default, or NoTrials
+	OnlyVerifies    bool          `json:"onlyVerifies,omitempty"`  // a trial does not start the service
+
+	// No stored service has the rest.
+
+	IsInherited bool     `json:"inherited,omitempty"` // from the cluster's setting. Without Dump and Stops, the node chooses the method
+	Image       *Image   `json:"image,omitempty"`
+	Stops       bool     `json:"stops,omitempty"`
+	Leaves      []string `json:"leaves,omitempty"` // the Data that is excluded, or is another service's to save, and excluded subpaths
+	// OutlastsStop keeps the schedule of a stopped service, because another still writes to its data.
+	OutlastsStop bool `json:"outlastsStop,omitempty"`
+	// KeepWithin is the age up to which all snapshots stay, whatever Keep says. See ClusterBackup.Window.
+	KeepWithin time.Duration `json:"keepWithin,omitempty"`
+}
+
+// Values in a Backup.
+const (
+	NoTrials         time.Duration = -1
+	DefaultRestic                  = "docker.io/restic/restic:0.18.1"
+	PasswordVariable               = "RESTIC_PASSWORD"
+	CredentialsDir                 = "/corebox/" // + the key of a file in the Compose file
+)
+
+// IsInDirectory reports whether the repository is a path of the service's node.
+func (b Backup) IsInDirectory() bool { return strings.HasPrefix(b.Repository, "/") }
+
+// IsAtRest reports whether the service has asked to be stopped for its backup.
+func (b Backup) IsAtRest() bool { return len(b.Dump) == 0 && !b.Live && (b.Stops || !b.IsInherited) }
+
+// When returns the schedule with its time zone, or "".
+func (b Backup) When() string { return cron.In(b.Schedule, b.Zone) }
+
+// WithBackup returns a copy of the service that has other settings.
+func (s Service) WithBackup(b Backup) Service {
+	tasks := s.DeclaredTasks()
+	tasks.Backup = &b
+	return s.WithTasks(tasks)
+}
+
+// WithTasks returns a copy of the service that has other DeclaredTasks.
+func (s Service) WithTasks(t Tasks) Service {
+	if t == (Tasks{}) {
+		return s.without(TasksKey)
+	}
+	return s.with(TasksKey, encode(t))
+}
+
+// Restic returns the image for the backups of a service that has some.
+func (s Service) Restic() Image {
+	if b := s.Tasks().Backup; b != nil && b.Image != nil {
+		return *b.Image
+	}
+	return s.Images[len(s.Images)-1]
+}
+
+// WrittenData returns the service's Data without the volumes that it only reads.
+func (s Service) WrittenData() []string {
+	reads, writes := map[string]bool{}, map[string]bool{}
+	for _, m := range s.VolumeEntries() {
+		data := volumePrefix + s.Volume(m.Source).Name // a bind mount has no volume
+		reads[data], writes[data] = true, writes[data] || !m.ReadOnly
+	}
+	return slices.DeleteFunc(slices.Clone(s.Data), func(data string) bool { return reads[data] && !writes[data] })
+}
+
+// SavedData returns the Data that the service's backup has. What it only reads is another's, unless it has nothing else.
+func (s Service) SavedData() []string {
+	written := s.WrittenData()
+	if b := s.Tasks().Backup; b != nil && b.IsInherited {
+		return slices.DeleteFunc(written, func(data string) bool { return slices.Contains(b.Leaves, data) })
+	}
+	if len(written) > 0 {
+		return written
+	}
+	return s.Data
+}
+
+// DeclaredTasks returns the zero value for most services.
+func (s Service) DeclaredTasks() Tasks { return get[Tasks](s, TasksKey) }
+
+// Tasks is DeclaredTasks with the backups that the service inherits.
+func (s Service) Tasks() Tasks {
+	t := s.DeclaredTasks()
+	if t.Backup != nil || s.Inherited == nil {
+		return t
+	}
+	t.Backup = new(*s.Inherited)
+	if s.IsStopped() && !t.Backup.OutlastsStop {
+		t.Backup.Schedule, t.Backup.Zone = "", ""
+	}
+	return t
+}
+
+// When returns the schedule with its time zone, or "".
+func (t Tasks) When() string {
+	switch {
+	case t.Job != nil:
+		return cron.In(t.Job.Schedule, t.Job.Zone)
+	case t.Backup != nil:
+		return t.Backup.When()
+	}
+	return ""
+}
+
+// Kind begins the names of the units, and of the node's problem.
+func (t Tasks) Kind() string {
+	if t.Job != nil {
+		return "job"
+	}
+	return "backup"
+}
+
+// Unit returns the name of a service's timer, and of the unit that this starts, without the extension.
+func (t Tasks) Unit(group, service string) string { return t.Kind() + "-" + group + "." + service }
+
+// WithBackupOf returns a copy of the service that has the backups of another, which may have none.
+func (s Service) WithBackupOf(other Service) Service {
+	if !s.IsStopped() {
+		other = other.Start()
+	}
+	tasks, theirs := s.DeclaredTasks(), other.DeclaredTasks()
+	if tasks.Backup != nil {
+		s.Images = s.Images[:len(s.Images)-1]
+	}
+	tasks.Backup, tasks.BackupOptions, tasks.NoBackupFirst = theirs.Backup, theirs.BackupOptions, theirs.NoBackupFirst
+	s = s.WithTasks(tasks)
+	s.Inherited = other.Inherited
+	if theirs.Backup == nil {
+		return s
+	}
+	s.Images = append(slices.Clip(s.Images), other.Images[len(other.Images)-1])
+	s.Hidden = slices.Compact(slices.Sorted(slices.Values(slices.Concat(s.Hidden, other.Hidden))))
+	return s
+}
+
+// OnlyRepository returns a copy of a service that has backups, with only what restic needs to reach its repository.
+func (s Service) OnlyRepository() Service {
+	s = s.WithBackup(*s.Tasks().Backup)
+	s.Files, s.Archive, s.Secrets, s.Images = nil, nil, nil, []Image{s.Restic()}
+	if s.Tasks().Backup.IsInherited {
+		s.Images, s.RegistryAuth = nil, ""
+	}
+	return s
+}

@@ -1,0 +1,158 @@
+package runs
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/pkg/internal/app/finding"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+)
+
+// restartDelay keeps a run that cannot begin from being started at every look.
+const restartDelay = 30 * time.Second
+
+// A Monitor finds the failed, missed and overdue runs that a node is responsible for. It is also the timer of the
+// backups that services inherit, because no revision has such backups.
+type Monitor struct {
+	Root  string
+	Store clientv3.KV
+	// Start runs the backups of a group that are due.
+	Start func(group string)
+
+	setting  *project.ClusterBackup
+	revision int64               // of the setting
+	groups   map[string]assigned // by name
+	watched  map[Task]watched
+	started  map[string]time.Time // by group
+}
+
+// assigned has the schedules of a group's services, which change only with its key.
+type assigned struct {
+	key     string
+	hasData bool
+	tasks   map[Task]project.Tasks // each has either a job or backups
+}
+
+type watched struct {
+	schedule string
+	since    time.Time
+	record   Record // as it was last read, so that a run gets overdue without a quorum too
+	wasRead  bool
+}
+
+// Findings returns the findings about the node's schedules. On a node without schedules, and without data, it does not use the store.
+func (m *Monitor) Findings(ctx context.Context, now time.Time) (findings []finding.Finding) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	all := map[Task]watched{}
+	for task, tasks := range m.assigned(ctx) {
+		w := m.watched[task]
+		if w.schedule != tasks.When() {
+			w.schedule, w.since = tasks.When(), now
+		}
+		record, err := task.Read(ctx, m.Store)
+		if err == nil {
+			w.record, w.wasRead = record, true
+		}
+		all[task] = w
+		if err == nil && tasks.Backup != nil && tasks.Backup.IsInherited {
+			m.startIfDue(task.Group, w, now)
+		}
+		f := finding.Finding{Kind: finding.Kind(tasks.Kind())}
+		f.Subject = finding.Subject{Application: task.Group, Service: task.Service, Name: task.Group + "/" + task.Service}
+		f = w.judge(f, now)
+		if f.Cause != "" {
+			findings = append(findings, f)
+		}
+	}
+	m.watched = all
+	return findings
+}
+
+// judge gives a finding its cause, if there is something wrong with the schedule.
+func (w watched) judge(f finding.Finding, now time.Time) finding.Finding {
+	if w.wasRead {
+		f = f.WithStoredText(w.record.Problem(w.schedule, w.since, now), f.Application)
+		return f.OfRun(w.record.Failure != "", !w.record.Missed.IsZero())
+	}
+	f.Cause, f.Hides = "cannot read its last run from the store", []finding.Scope{f.Scope()}
+	if now.Sub(w.since) <= grace {
+		f.Severity = finding.Pending
+	}
+	return f
+}
+
+// startIfDue also starts a run that only records a new schedule, or finds that the last run was interrupted.
+func (m *Monitor) startIfDue(group string, w watched, now time.Time) {
+	_, isDue := w.record.BeginBackup(w.schedule, now)
+	since, isNew := now.Sub(m.started[group]).Abs(), !w.record.follows(w.schedule, now)
+	if since < restartDelay || !isDue && !isNew && (!w.record.Running || since < RetryDelay) {
+		return
+	}
+	if m.started == nil {
+		m.started = map[string]time.Time{}
+	}
+	m.started[group] = now
+	m.Start(group)
+}
+
+// assigned leaves out the jobs whose locks other nodes have.
+func (m *Monitor) assigned(ctx context.Context) map[Task]project.Tasks {
+	m.readGroups()
+	if slices.ContainsFunc(slices.Collect(maps.Values(m.groups)), func(a assigned) bool { return a.hasData }) {
+		setting, revision, err := ReadSetting(ctx, m.Store, clientv3.WithSerializable())
+		if err == nil && revision != m.revision { // otherwise the last setting holds
+			m.setting, m.revision = setting, revision
+			m.readGroups()
+		}
+	}
+	all := map[Task]project.Tasks{}
+	for _, a := range m.groups {
+		maps.Copy(all, a.tasks)
+	}
+	maps.DeleteFunc(all, func(_ Task, t project.Tasks) bool {
+		return t.Job != nil && !project.Lock{Name: t.Job.Lock}.Holds(m.Root)
+	})
+	return all
+}
+
+func (m *Monitor) readGroups() {
+	groups := map[string]assigned{}
+	for _, l := range project.Locals(m.Root) {
+		a, _ := l.Assignment() // package census reports what is damaged
+		key := fmt.Sprint(m.revision)
+		for _, s := range a.Services {
+			key += " " + s.Part
+		}
+		groups[l.Group] = m.groups[l.Group]
+		if groups[l.Group].key == key {
+			continue
+		}
+		services := l.Definitions(a)
+		if len(services) < len(a.Services) { // the next look tries again
+			key = ""
+		}
+		groups[l.Group] = schedulesOf(l.Group, key, project.Inherit(l.Group, services, m.setting, project.NamesOf(services)...))
+	}
+	m.groups = groups
+}
+
+func schedulesOf(group, key string, services []project.Service) assigned {
+	a := assigned{key: key, tasks: map[Task]project.Tasks{}}
+	for _, s := range services {
+		a.hasData = a.hasData || s.MayHaveData() && group != project.ProxyGroup
+		tasks := s.Tasks()
+		if tasks.Job != nil {
+			a.tasks[Task{Group: group, Service: s.Name}] = project.Tasks{Job: tasks.Job}
+		}
+		if tasks.Backup != nil && tasks.Backup.Schedule != "" { // a stopped service may keep only its repository
+			a.tasks[BackupOf(group, s)] = project.Tasks{Backup: tasks.Backup}
+		}
+	}
+	return a
+}

@@ -1,0 +1,216 @@
+package transfer
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+)
+
+// This file says what a snapshot records, and which snapshot a restore takes. See docs/adr/0117-backups-of-data.md.
+
+// A Snapshot is as restic lists it. Its first tag is its service's name.
+type Snapshot struct {
+	ID       string    `json:"id"`
+	Original string    `json:"original,omitempty"` // its ID before it got another tag
+	Tree     string    `json:"tree,omitempty"`     // the ID of its content
+	Time     time.Time `json:"time"`
+	Group    string    `json:"hostname"`
+	Paths    []string  `json:"paths"`
+	Tags     []string  `json:"tags"`
+	Summary  struct {
+		Bytes int64 `json:"total_bytes_processed"`
+	} `json:"summary,omitzero"`
+}
+
+// The beginnings of the other tags. Release 0.5.0 wrote only the first three.
+const (
+	ClusterTag  = "cluster="
+	ByTag       = "by="
+	StateTag    = "state="
+	RevisionTag = "revision="
+	BytesTag    = "bytes="
+	RunTag      = "run="    // is the same for the services of one backup
+	PointTag    = "point="  // is the same for the services that were at rest together
+	RecipeTag   = "recipe=" // changes with the commands for a dump, and with their image
+	TrialTag    = "trial="
+	TreeTag     = "tree="   // the beginning of the Tree that has passed
+	TablesTag   = "tables=" // of a database, if they were counted
+	CopyTag     = "copy="   // only the cluster's backups have it
+
+	// Release 0.7.0 has written none of the next five.
+
+	ServerTag  = "server="   // the engine of a database whose own files it has
+	ContentTag = "content="  // the size of its files, without journals and the files of a database that can have dumps
+	StoredTag  = "stored="   // the size of the files of that database, without journals
+	DumpedTag  = "dumped="   // the size of its dump
+	UsedDump   = "used=dump" // is a whole tag: the trial has passed with the dump, after the files had failed
+
+	// restic takes a stream only as a snapshot of its own. That has DumpOfTag in the place of its service's name, and counts
+	// only once the service has a snapshot with the same DumpTag.
+	DumpTag   = "dump="
+	DumpOfTag = "dump-of="
+)
+
+// The values of ByTag, CopyTag, StateTag and TrialTag.
+const (
+	BySchedule = "schedule"
+	ByOperator = "operator"
+	ByDeploy   = "deploy"
+
+	Stopped = "stopped" // the writers of its files were
+
+	Incomplete = "incomplete" // restic could not read all files
+	Shrunk     = "shrunk"
+	Partial    = "partial"  // it lacks a volume or a directory that could not be copied
+	Undumped   = "undumped" // it has the files of a database whose dump has failed
+
+	Restored = "restored"
+	Verified = "verified"
+	Failed   = "failed"
+	Empty    = "empty"    // it has no files, or its dump is like the dump of a new instance
+	Unproved = "unproved" // it may not be restorable, and no trial has shown that it is
+	Altered  = "altered"  // since its trial, as by `restic repair`. No tag has this value
+)
+
+// Tag returns the rest of the tag that has a beginning, or "".
+func (s Snapshot) Tag(beginning string) string {
+	for _, tag := range s.Tags {
+		if value, found := strings.CutPrefix(tag, beginning); found {
+			return value
+		}
+	}
+	return ""
+}
+
+// Bytes returns the size of the data, or 0 if it is not known.
+func (s Snapshot) Bytes() int64 {
+	bytes, _ := strconv.ParseInt(s.Tag(BytesTag), 10, 64) // it may have no such tag
+	if s.Tag(ServerTag) != "" && s.HasDump() {            // the tag then counts the dump in the place of the server's files
+		return cmp.Or(s.Summary.Bytes, bytes)
+	}
+	return cmp.Or(bytes, s.Summary.Bytes)
+}
+
+// Trial returns the result of its trial, or "".
+func (s Snapshot) Trial() string {
+	if s.Tree != "" && !strings.HasPrefix(s.Tree, s.Tag(TreeTag)) { // release 0.5.0 lists no Tree
+		return Altered
+	}
+	return s.Tag(TrialTag)
+}
+
+// HasPassed reports whether it had a trial that succeeded.
+func (s Snapshot) HasPassed() bool { return s.Trial() == Restored || s.Trial() == Verified }
+
+// HasDump reports whether it has a dump, beside the files of the database or in their place.
+func (s Snapshot) HasDump() bool { return slices.Contains(s.Paths, DumpPath) || s.Tag(DumpTag) != "" }
+
+// HasID takes the beginning of an ID.
+func (s Snapshot) HasID(id string) bool {
+	return strings.HasPrefix(s.ID, id) || strings.HasPrefix(s.Original, id)
+}
+
+// The paths in a snapshot.
+const (
+	FilesPath      = "/backup/" // + a name for the target of each mount
+	DumpPath       = "/dump"
+	DefinitionPath = "/definition.json"
+	DatabasePath   = "/database.json" // describes the server that the node has recognised
+)
+
+// A Definition is the file in a snapshot that says what has written its data.
+type Definition struct {
+	Revision int              `json:"revision"`
+	Manifest project.Manifest `json:"manifest"`
+	// Services are the services that its node ran, without the settings of their repositories.
+	Services []project.Service `json:"services"`
+}
+
+// An Owner is a service that has snapshots. Its methods take them with the oldest first.
+type Owner struct{ Cluster, Group, Service string }
+
+// Complete returns its snapshots that have all their files, from any cluster.
+func (o Owner) Complete(all []Snapshot) []Snapshot {
+	return slices.DeleteFunc(slices.Clone(all), func(s Snapshot) bool {
+		return s.Group != o.Group || !slices.Contains(s.Tags, o.Service) || s.Tag(StateTag) == Incomplete
+	})
+}
+
+// Made returns the snapshots that the owner's cluster has made of its service, even if they are incomplete.
+func (o Owner) Made(all []Snapshot) []Snapshot {
+	return slices.DeleteFunc(slices.Clone(all), func(s Snapshot) bool {
+		return s.Group != o.Group || !slices.Contains(s.Tags, o.Service) || s.Tag(ClusterTag) != o.Cluster
+	})
+}
+
+// Own returns the complete snapshots that the owner's cluster has made.
+func (o Owner) Own(all []Snapshot) []Snapshot { return o.Complete(o.Made(all)) }
+
+// Baseline returns the last snapshot that had not shrunk and lacks nothing, or the zero value. Another cluster's counts if its own has none.
+func (o Owner) Baseline(all []Snapshot) Snapshot {
+	return o.last(all, func(s Snapshot) bool { return s.Tag(StateTag) == "" })
+}
+
+// Choose returns the snapshot with an ID or, without an ID, its Latest unless there are Candidates.
+func (o Owner) Choose(all []Snapshot, id string) (Snapshot, error) {
+	found := slices.DeleteFunc(slices.Clone(all), func(s Snapshot) bool { return !s.HasID(id) })
+	const advice = "'appctl snapshots' lists those that --snapshot takes"
+	switch {
+	case id == "" && len(o.Complete(all)) == 0:
+		return Snapshot{}, fmt.Errorf("the repository has no snapshot that is complete and has the names %s/%s; %s", o.Group, o.Service, advice)
+	case id == "" && len(o.Candidates(all, Past{})) > 0:
+		return Snapshot{}, fmt.Errorf("the latest snapshot may not be the one that you mean; %s", advice)
+	case id == "":
+		return o.Latest(all), nil
+	case len(found) == 0:
+		return Snapshot{}, fmt.Errorf("the repository has no snapshot %s; %s", id, advice)
+	case len(found) > 1:
+		return Snapshot{}, fmt.Errorf("several snapshots begin with %s", id)
+	}
+	return found[0], nil
+}
+
+// Companion returns its snapshot from the same backup as another service's, or else the nearest in time from the same cluster,
+// and if possible from the same revision.
+func (o Owner) Companion(all []Snapshot, other Snapshot) (Snapshot, error) {
+	found := Owner{other.Tag(ClusterTag), other.Group, o.Service}.Own(all)
+	if len(found) == 0 {
+		return Snapshot{}, fmt.Errorf("it has no snapshot that goes with %.8s; name the services to restore", other.ID)
+	}
+	ofRevision := slices.DeleteFunc(slices.Clone(found), func(s Snapshot) bool { return s.Tag(RevisionTag) != other.Tag(RevisionTag) })
+	if len(ofRevision) > 0 {
+		found = ofRevision
+	}
+	distance := func(s Snapshot) time.Duration {
+		if s.Tag(RunTag) != "" && s.Tag(RunTag) == other.Tag(RunTag) {
+			return -1
+		}
+		return s.Time.Sub(other.Time).Abs()
+	}
+	return slices.MinFunc(found, func(a, b Snapshot) int { return cmp.Compare(distance(a), distance(b)) }), nil
+}
+
+// AtOnePoint reports whether some snapshots show their services at the same moment.
+func AtOnePoint(all []Snapshot) bool {
+	isApart := func(s Snapshot) bool { return s.Tag(PointTag) == "" || s.Tag(PointTag) != all[0].Tag(PointTag) }
+	return len(all) < 2 || !slices.ContainsFunc(all, isApart)
+}
+
+// Lacks reports whether a snapshot was made at a time, and some have none that is as recent.
+func Lacks(all []Snapshot, made time.Time) bool {
+	return !made.IsZero() && !slices.ContainsFunc(all, func(s Snapshot) bool { return !s.Time.Before(made) })
+}
+
+// WithoutOriginals drops the snapshots that have a copy with other tags. A repository that is append-only keeps both.
+func WithoutOriginals(all []Snapshot) []Snapshot {
+	copied := map[string]bool{}
+	for _, s := range all {
+		copied[s.Original] = true
+	}
+	return slices.DeleteFunc(all, func(s Snapshot) bool { return copied[s.ID] })
+}
