@@ -14,6 +14,14 @@ func inPkg(names string) (dirs []string) {
 	return dirs
 }
 
+// inApp takes directories of the cluster's side of applications.
+func inApp(names string) (dirs []string) {
+	for name := range strings.FieldsSeq(names) {
+		dirs = append(dirs, "pkg/cluster/internal/app/"+name)
+	}
+	return dirs
+}
+
 // A layer may import only the layers after it. Its subsystems do not import each other.
 type layer map[string][]string
 
@@ -33,7 +41,7 @@ func layers() []layer {
 			"login": inPkg("sshd scp become session issue internal/login"),
 			"tools": inPkg("shell editor pager lineedit sed grep find jq diff dig ping tail order dump printf batch filecopy"),
 		},
-		{"leaves": inPkg(`cluster/layout cluster/service cluster/token internal/cluster internal/firewall/rules internal/kv
+		{"leaves": inPkg(`cluster/layout cluster/service cluster/token internal/app internal/cluster internal/firewall/rules internal/kv
 			internal/login/sshconfig sshd/authorized internal/update/config update/manifest update/payload
 			node/etc node/firstboot node/health node/scrub node/slots`)},
 		{"disk": inPkg("disk blkid block mount uki secureboot internal/boot internal/disk")},
@@ -125,23 +133,31 @@ func rules() []rule {
 			reason: "these reach a node only through execute.Host, so that a model can stand for it"},
 		{from: inPkg("application/internal/reconcile/observe application/internal/reconcile/shipping"), to: inPkg("application/internal/reconcile/decide application/internal/reconcile/health"),
 			reason: "what collects facts or writes files decides nothing"},
-		{from: inPkg("cluster/internal/app/client/plan cluster/internal/app/store/judge"),
-			to:     append(inPkg("cluster/internal/app/client/catalog cluster/internal/app/store/records cluster/internal/app/client/nodeapi"), "os", "net/http", "go.etcd.io/etcd"),
+		{from: inPkg("application/internal/reconcile application/internal/reader"), to: inPkg("application/internal/backup"),
+			except: inPkg("application/internal/backup/treecopy application/internal/backup/dbfile application/internal/backup/containerfs"),
+			reason: "a backup is built on the node's planner, which shares only the helpers for files with it"},
+		{from: inPkg("application/internal/reader"), to: inPkg("application/internal/reconcile application/internal/backup"),
+			reason: "the reader also runs on a workstation, which has no containers and no data"},
+		{from: inApp("client/plan store/judge"),
+			to:     append(inApp("client/catalog client/facts client/run client/nodeapi store/records"), "os", "net/http", "go.etcd.io/etcd"),
 			reason: "a plan and a verdict are pure functions of facts (docs/adr/0167-one-way-for-every-verb.md)"},
-		{from: inPkg("cluster/internal/app/node/follower cluster/internal/app/replica/coordinator cluster/internal/app/replica/depot"),
-			to:     inPkg("cluster/internal/app/client/catalog cluster/internal/app/client/facts cluster/internal/app/client/run"),
-			reason: "a node and the coordinator share only package records with the workstation"},
-		{from: inPkg("cluster/internal/app/client/catalog cluster/internal/app/client/facts cluster/internal/app/client/run"),
-			to:     inPkg("cluster/internal/app/node/follower cluster/internal/app/replica/coordinator cluster/internal/app/replica/depot"),
-			reason: "the workstation reaches nodes and the coordinator only through the store and package nodeapi"},
-		{from: inPkg("cluster/internal/app/client/facts"), to: append(inPkg("cluster/internal/app/client/nodeapi cluster/local"), "net/http", "go.etcd.io/etcd"),
+		{from: inApp("client/facts"), to: slices.Concat(inApp("client/nodeapi"), inPkg("cluster/local"), []string{"net/http", "go.etcd.io/etcd"}),
 			reason: "facts reach the store and the nodes only through a catalog and package view, which cannot change an application"},
-		{from: inPkg("cluster/apps cluster/internal/app/client/appstatus cluster/internal/app/client/catalog cluster/internal/app/client/facts cluster/internal/app/client/run"),
-			to:     inPkg("cluster/internal/app/replica/autoupdate"),
-			reason: "autoupdate runs on a replica, and uses the workstation's packages"},
+		{from: inApp("store"), to: inApp("client replica node"),
+			reason: "all sides import the packages in store, so those import no side"},
+		{from: append(inApp("client"), "pkg/cluster/apps"), to: inApp("replica node"),
+			reason: "the workstation reaches nodes and the coordinator only through the store and package nodeapi"},
+		{from: inApp("node"), to: inApp("client replica"),
+			reason: "a node shares only the packages in store with the other sides"},
+		{from: inApp("replica"), to: inApp("node"),
+			reason: "a replica reaches the nodes only through the store"},
+		{from: inApp("replica/coordinator replica/depot"), to: inApp("client"),
+			reason: "on a replica, only automatic updates act as a client"},
+		{from: inPkg("cluster/discovery"), to: inApp("client replica node"),
+			reason: "discovery learns of applications only through the packages in store"},
 		{from: inPkg("cluster/internal cluster/apps"), to: inPkg("cluster/group"),
 			reason: "package group only wraps the internal packages under their released names"},
-		{from: inPkg("boot"), to: inPkg("cluster update internal/cluster"),
+		{from: inPkg("boot"), to: inPkg("cluster update internal/app internal/cluster"),
 			reason: "init is in the initramfs, which stays small (docs/adr/0006-small-init.md)"},
 	}
 }
@@ -195,10 +211,30 @@ func TestRulesCanFail(t *testing.T) {
 		"pkg/size": "pkg/kv/mvcc", "pkg/box/engine": "pkg/kv/ctl/remote", "pkg/update/gate": "pkg/node/provision", "pkg/sed": "applets/sed",
 		"pkg/node/plan": "pkg/cluster/join", "pkg/internal/firewall": "pkg/cluster/rollout", "pkg/boot": "pkg/node/provision",
 		"pkg/node/health": "pkg/update/agent", "pkg/internal/cluster/nodedconf": "pkg/cluster/registry", "pkg/sshd": "pkg/boot",
+		"pkg/cluster/internal/app/store/records":    "pkg/cluster/internal/app/client/catalog",
+		"pkg/cluster/internal/app/client/facts":     "pkg/cluster/internal/app/replica/autoupdate",
+		"pkg/cluster/internal/app/node/follower":    "pkg/cluster/internal/app/replica/depot",
+		"pkg/application/internal/reconcile/decide": "pkg/application/internal/backup/data",
 	} {
 		if len(broken(rules(), dir, module+"/"+imported)) == 0 {
 			t.Errorf("no rule keeps %s from importing %s", dir, imported)
 		}
+	}
+}
+
+// TestNoPackageOfApplicationsSharesItsName also compares them with the cluster's other packages, beside which they are imported.
+func TestNoPackageOfApplicationsSharesItsName(t *testing.T) {
+	named := map[string]string{}
+	for _, dir := range packages(t) {
+		if !within(dir, "application", "internal/app", "cluster", "internal/cluster") {
+			continue
+		}
+		other, isTaken := named[path.Base(dir)]
+		isOfLayer := func(dir string) bool { return within(dir, "application", "internal/app", "cluster/internal/app") }
+		if isTaken && other != dir && (isOfLayer(dir) || isOfLayer(other)) {
+			t.Errorf("pkg/%s and pkg/%s have the same name", dir, other)
+		}
+		named[path.Base(dir)] = dir
 	}
 }
 

@@ -125,7 +125,7 @@ func parseSetting[T any](values map[string]string, key string, parse func(string
 	return &value, nil
 }
 
-// takeSettings reads a service's x-corebox.
+// takeSettings checks all keys of a service's x-corebox, and takes some. Later steps take those for tasks, HTTPS and updates.
 func (r *reader) takeSettings(config types.ServiceConfig, s *project.Service) error {
 	values, err := readExtension(config.Extensions, serviceKeys())
 	if err != nil {

@@ -64,13 +64,19 @@ type Summary struct {
 	Healthcheck  bool   `json:"healthcheck,omitempty"`
 }
 
+// settingKeys are our own keys of a Definition whose change replaces no container of the service. Such a change
+// still restarts the services that depend on it with "restart: true", unless the node's spec.Decode leaves the key out.
+func settingKeys() []string {
+	return []string{TasksKey, OwnersKey, stoppedKey, RoutesKey, AutoUpdateKey}
+}
+
 // Summary is the same for a service and for its outline.
 func (s Service) Summary() (summary Summary) {
 	if json.Unmarshal(s.Definition.keys[summaryKey], &summary) == nil {
 		return summary
 	}
 	definition := maps.Clone(s.Definition.keys)
-	for _, key := range []string{"depends_on", "deploy", "image", "scale", TasksKey, OwnersKey, stoppedKey, RoutesKey, AutoUpdateKey} {
+	for _, key := range append(settingKeys(), "depends_on", "deploy", "image", "scale") {
 		delete(definition, key)
 	}
 	deploy := get[object](s, "deploy")

@@ -31,7 +31,7 @@ type Risk struct {
 // A Kind classifies a Risk. A question names the first kind that it is about, in this order.
 type Kind int
 
-// The kinds.
+// The kinds. Each needs a case in Risk.Text, and one in Summarize if a habit needs it. Downtime stays the last.
 const (
 	ApplicationRemoved Kind = iota
 	DataReplaced            // by data of an earlier time; Detail is its origin
