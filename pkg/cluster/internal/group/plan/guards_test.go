@@ -103,3 +103,30 @@ func TestWhichStepsCannotBeUndone(t *testing.T) {
 	require.Empty(t, whyIrreversible(upgrade, database("1")))
 	require.Empty(t, whyIrreversible(upgrade, service("new", "1").keeping(cache)))
 }
+
+func TestWhatEachKindOfCommandNeedsToGoOn(t *testing.T) {
+	setting := func(repository string, daily int) *project.ClusterBackup {
+		return &project.ClusterBackup{Backup: project.Backup{Repository: repository, Keep: map[string]int{"daily": daily}}}
+	}
+	now, removal := setting("/a", 7), Plan{Risks: []Risk{{Kind: ServiceRemoved, Service: "db"}}}
+	for name, c := range map[string]struct {
+		Consent
+		asks, refusesScripts bool
+	}{
+		"a deploy":                  {Plan{}.Consent(Intent{Verb: Deploy}), true, false},
+		"a deploy that removes":     {removal.Consent(Intent{Verb: Deploy}), true, true},
+		"the same with --yes":       {removal.Consent(Intent{Verb: Deploy, Yes: true}), false, false},
+		"the first backups":         {BackupsChange{Wanted: now}.Consent(), true, false},
+		"the same backups":          {BackupsChange{Now: now, Wanted: now}.Consent(), true, false},
+		"fewer snapshots":           {BackupsChange{Now: now, Wanted: setting("/a", 6)}.Consent(), true, true},
+		"another destination":       {BackupsChange{Now: now, Wanted: setting("/b", 7)}.Consent(), true, true},
+		"no backups":                {BackupsChange{Now: now}.Consent(), true, true},
+		"no backups, with --yes":    {BackupsChange{Now: now, Yes: true}.Consent(), false, false},
+		"the deletion of leftovers": {LeftoverDeletion{}.Consent(), true, true},
+		"that deletion with --yes":  {LeftoverDeletion{Yes: true}.Consent(), false, false},
+	} {
+		require.NoError(t, c.Obtain(func() bool { return true }), name)
+		require.Equal(t, c.asks, c.Obtain(func() bool { return false }) != nil, name)
+		require.Equal(t, c.refusesScripts, c.Obtain(nil) != nil, name)
+	}
+}
