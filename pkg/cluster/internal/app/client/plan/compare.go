@@ -10,8 +10,8 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/app/project"
 )
 
-// A ServicePlan is what a change does to a service of a Compose project. It names keys, and has none
-// of their values.
+// A ServicePlan is what a change does to a service of a Compose project. It names keys, and has no value that
+// may be hidden. The status describes a service by comparing it with itself.
 type ServicePlan struct {
 	Name    string   `json:"name"`
 	Nodes   []string `json:"nodes"`
