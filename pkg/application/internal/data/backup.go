@@ -22,7 +22,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
 )
 
-// A backup is that of one service. Its steps end at its first failure, which does not hold up the other services.
+// A backup saves one service. Its steps end at its first failure, which does not hold up the other services.
 type backup struct {
 	*repository
 	task      *task
@@ -79,7 +79,7 @@ func (b *backup) note(r *runs.Record) {
 	}
 }
 
-// backUp saves some services, proves their snapshots, and forgets those that they no longer keep.
+// backUp saves some services, proves their snapshots, and forgets the snapshots that they no longer keep.
 func (o *operation) backUp(ctx context.Context, all []*backup, request transfer.Backup) {
 	ctx, stop := o.untilRestore(ctx)
 	defer stop()
@@ -127,7 +127,7 @@ type redacted struct {
 func (r redacted) Error() string { return r.text }
 func (r redacted) Unwrap() error { return r.cause }
 
-// A backupRun has what the backups of one request share, because some have the same repository.
+// A backupRun has what the backups of one request share, because some backups have the same repository.
 type backupRun struct {
 	request transfer.Backup
 	opened  map[string][]transfer.Snapshot // by repository
@@ -271,7 +271,7 @@ func (b *backup) chooseSeries(request transfer.Backup) string {
 	return transfer.ByTag + request.By
 }
 
-// tags returns those of the new snapshot.
+// tags returns the tags of the new snapshot.
 func (b *backup) tags(series, run string) []string {
 	bytes := b.bytes
 	if b.isOnlyDump {

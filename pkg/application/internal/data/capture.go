@@ -158,7 +158,7 @@ func (b *backup) add(l location, source string) {
 	b.hasFiles = b.hasFiles || !b.hasServerIn(l) && observe.HasContent(source, nil)
 }
 
-// takeCopies adds those that are finished.
+// takeCopies adds the finished copies to the backup.
 func (b *backup) takeCopies(context.Context) error {
 	var lacking []string
 	for _, c := range b.copies {
@@ -189,7 +189,7 @@ func (b *backup) leaveOut(l location) {
 	b.saved.LeftOut = slices.Compact(append(b.saved.LeftOut, l.Name, b.service.DataAt(l.Target)))
 }
 
-// locationOf returns the service's own for a copy that it may share with others.
+// locationOf returns the service's own location for a copy that it may share with other services.
 func (b *backup) locationOf(c *stagedCopy) location {
 	return b.data[slices.IndexFunc(b.data, func(l location) bool { return l.place.Path == c.place.Path })]
 }
@@ -330,7 +330,7 @@ func (o *operation) lastPass(ctx context.Context, all []*backup) (healthy state.
 	return active.Where(func(c *state.Container) bool { return c.Condition == condition.Healthy }), nil
 }
 
-// checkStops fails if one of some containers was killed, unless that is its stop signal.
+// checkStops fails if any of the given containers was killed, unless SIGKILL is its stop signal.
 func (o *operation) checkStops(ctx context.Context, stopped state.Containers) error {
 	for _, c := range stopped {
 		found, err := o.Docker.Client().ContainerInspect(ctx, c.ID, client.ContainerInspectOptions{})

@@ -65,7 +65,7 @@ func inBashForPipefail(script string) string {
 		"exec bash --posix -O xpg_echo -o pipefail -ec " + quoted + ` "$0" "$@"; fi; `
 }
 
-// exitAfterLists is for a line such as `a && b`, whose failure `set -e` ignores unless it is that of b.
+// exitAfterLists is for a line such as `a && b`, whose failure `set -e` ignores unless b is the command that fails.
 func exitAfterLists(script string) string {
 	file, err := syntax.NewParser().Parse(strings.NewReader(script), "")
 	if err != nil || len(file.Stmts) < 2 || !strings.Contains(script, "&&") { // the shell reports a mistake

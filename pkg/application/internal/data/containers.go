@@ -13,7 +13,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/cluster/project"
 )
 
-// This file runs the containers that are no service's.
+// This file runs the containers that belong to no service.
 
 // operationLabel has the group on the containers that end with an operation.
 const operationLabel = project.GroupLabel + ".operation"
@@ -22,7 +22,7 @@ func bind(source, target string, readOnly bool) mount.Mount {
 	return mount.Mount{Type: mount.TypeBind, Source: source, Target: target, ReadOnly: readOnly}
 }
 
-// An inputError is that of the function which writes a container's standard input.
+// An inputError comes from the function that writes a container's standard input.
 type inputError struct{ error }
 
 // attend starts a container, and copies its output until it exits or ctx ends. If stdin is not nil and fails, the

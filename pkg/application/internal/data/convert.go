@@ -25,15 +25,15 @@ import (
 )
 
 // This file converts the data of Postgres for another major version. Two instances run without a network: the old
-// definition on the real data, and the new one on staged places. The dump of the first is piped into the second.
+// definition on the real data, and the new definition on staged places. The old instance's dump is piped into the new instance.
 
-// A conversion is that of one service.
+// A conversion converts the data of one service.
 type conversion struct {
 	*repository // of the new definition, and without any backup
 	old         project.Service
 	facts       *state.Facts // about old
 	places      []arrival    // all that old has, each staged at its real path
-	clusters    []location   // those of them with a data directory of Postgres
+	clusters    []location   // the places with a data directory of Postgres
 }
 
 func (s *session) beginConversion(ctx context.Context) (*conversion, error) {
@@ -60,7 +60,7 @@ func (s *session) beginConversion(ctx context.Context) (*conversion, error) {
 	return c, c.findPlaces()
 }
 
-// findPlaces keeps those that are inside another. Without one of its mounts, the old server could start an empty database.
+// findPlaces also keeps the places that are inside another place. Without one of its mounts, the old server could start an empty database.
 func (c *conversion) findPlaces() error {
 	old := c.facts.Services[0]
 	if err := plan.CheckData(c.facts, old); err != nil {
@@ -107,7 +107,7 @@ func (s *session) rehearse(ctx context.Context) error {
 
 var errNoServer = errors.New("it runs no Postgres")
 
-// findServer returns one that can be dumped, and the place that has its data.
+// findServer returns a server that can be dumped, and the place that has its data.
 func (c *conversion) findServer(ctx context.Context, in *state.Container) (*database.Server, location, error) {
 	servers, err := database.Find(ctx, c.Docker.Client(), in.ID)
 	if err != nil {
@@ -219,7 +219,7 @@ func (c *conversion) awaitServer(ctx context.Context, i *instance) (server *data
 	}
 }
 
-// copyExtras copies the files that the dump does not stand for. It returns a directory with those of the data directory.
+// copyExtras copies the files that the dump does not stand for. It returns a directory with the data directory's share of these files.
 func (c *conversion) copyExtras(ctx context.Context, server savedServer, from location, arrivals []arrival) (string, error) {
 	copyTo := func(to string) error {
 		files := localCopy{treecopy.NewSource(from.place.Path), to}

@@ -62,7 +62,7 @@ func (r *repository) readDefinition(ctx context.Context, id string) (*transfer.D
 	output, stdout := io.Pipe()
 	result := make(chan error, 1)
 	go func() {
-		// It takes no lock, so that one of a dead node is not in the way.
+		// It takes no lock, so that a dead node's lock is not in the way.
 		result <- r.restic(ctx, run{args: []string{"dump", id, transfer.DefinitionPath, "--json", "--quiet", "--no-lock"}, stdout: stdout})
 		_ = stdout.Close() // it never fails
 	}()
@@ -87,7 +87,7 @@ func withImage(s project.Service, name string) project.Service {
 	return s
 }
 
-// withoutRepository keeps whoever can read one repository from getting into the others.
+// withoutRepository keeps whoever can read one repository from getting into the other repositories.
 func withoutRepository(s project.Service) project.Service {
 	b := s.Tasks().Backup
 	if b == nil {

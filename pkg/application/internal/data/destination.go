@@ -29,7 +29,7 @@ func (r *repository) destinationMark() string {
 	return filepath.Join(r.local.Root, usedDestinationsDir, fmt.Sprintf("%x", sha256.Sum256([]byte(path.Dir(r.Repository)))))
 }
 
-// noteDestination cannot fail a backup, and the next one tries again.
+// noteDestination cannot fail a backup, and the next backup tries again.
 func (r *repository) noteDestination() {
 	if mark := r.destinationMark(); mark != "" && os.MkdirAll(filepath.Dir(mark), 0o700) == nil {
 		_ = os.WriteFile(mark, nil, 0o600)

@@ -29,7 +29,7 @@ import (
 // loadDump returns the stopped instance, which the caller removes, and the targets that the load has written to.
 //
 // A dump of one database may need the roles that init scripts create, or may collide with their tables. So if one way
-// fails, it tries the other. A dump of a whole server has everything, and goes without them first.
+// fails, it tries the other. A dump of a whole server has everything, and first goes without the init scripts.
 func (r *repository) loadDump(ctx context.Context, s transfer.Snapshot, dir string, u setup) (*instance, []string, error) {
 	dump := filepath.Join(dir, transfer.DumpPath)
 	if err := r.download(ctx, s, transfer.DumpPath, dump); err != nil {
@@ -87,7 +87,7 @@ func (i *instance) takesInitScripts(ctx context.Context) bool {
 }
 
 // awaitEntrypoint is for the images of databases. Their entrypoint sets up an empty volume with a temporary server,
-// which passes many a health check, and only then replaces itself with the real one.
+// which passes many a health check, and only then replaces itself with the real server.
 func (i *instance) awaitEntrypoint(ctx context.Context) error {
 	if !i.takesInitScripts(ctx) {
 		return nil

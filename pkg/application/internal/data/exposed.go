@@ -18,7 +18,7 @@ import (
 // The engine mounts the data of a live backup by its path, which a container that writes to a directory above it can
 // redirect. A copy might not fit, so the snapshot is checked afterwards. See docs/adr/0155-distrust.md.
 
-// isWritable reports whether a container can write to a directory. One that has a directory of the system is trusted.
+// isWritable reports whether a container can write to a directory. A container that has a directory of the system is trusted.
 func isWritable(f *state.Facts, dir string) bool {
 	var mounts []spec.Place
 	for _, c := range slices.Concat(f.Containers, f.Others) {
@@ -71,7 +71,7 @@ func (b *backup) checkInodes(ctx context.Context) error {
 	err := b.restic(ctx, run{args: args, stdout: &lines{each: func(line string) {
 		var saved struct {
 			Path  string
-			Inode uint64 // an old restic lists none
+			Inode uint64 // an old restic lists no inodes
 		}
 		_ = json.Unmarshal([]byte(line), &saved) // any other line counts for nothing
 		want, isNoted := b.inodes[saved.Path]

@@ -73,7 +73,7 @@ type holder struct {
 	isTemporary bool
 }
 
-// holders returns the service's containers. The first is the one that exec would use.
+// holders returns the service's containers. The first is the container that exec would use.
 func (c *copying) holders(ctx context.Context) (all []holder, err error) {
 	filters := client.Filters{}.Add("label", project.GroupLabel+"="+c.Group, api.ServiceLabel+"="+c.Service, api.OneoffLabel+"=False")
 	found, err := c.Docker.Client().ContainerList(ctx, client.ContainerListOptions{All: true, Filters: filters})
@@ -108,7 +108,7 @@ func (c *copying) temporaryHolder(ctx context.Context) (holder, error) {
 	name := c.Group + "-" + c.Service + "-cp-" + newID()
 	err = c.host(c.local).CreateOneOff(ctx, api.RunOptions{Service: c.Service, Name: name}, func(_ spec.Service, config *types.ServiceConfig) error {
 		config.Labels = config.Labels.Add(operationLabel, c.Group)
-		for _, m := range record.Volumes[c.Service]["1"] { // its anonymous ones
+		for _, m := range record.Volumes[c.Service]["1"] { // the service's anonymous volumes
 			config.Volumes = slices.DeleteFunc(config.Volumes, func(v types.ServiceVolumeConfig) bool { return path.Clean(v.Target) == path.Clean(m.Target) })
 			config.Volumes = append(config.Volumes, types.ServiceVolumeConfig{Type: types.VolumeTypeVolume, Source: m.Source, Target: m.Target, ReadOnly: m.ReadOnly})
 		}
@@ -122,7 +122,7 @@ func (c *copying) temporaryHolder(ctx context.Context) (holder, error) {
 	return holder{InspectResponse: found.Container, isTemporary: true}, err
 }
 
-// mountOver returns the innermost mount that has a path, or the zero value. It fails for those that boxd does not reach.
+// mountOver returns the innermost mount that has a path, or the zero value. It fails for the mounts that boxd does not reach.
 func (h holder) mountOver(name string) (over container.MountPoint, err error) {
 	mounts := slices.Clone(h.Mounts)
 	for _, target := range []string{"/dev", "/proc", "/sys"} {

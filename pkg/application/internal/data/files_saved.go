@@ -92,7 +92,7 @@ func (c *copying) chooseSnapshot(ctx context.Context, r *repository) (transfer.S
 		return transfer.Snapshot{}, err
 	}
 	own := r.owner.Complete(all)
-	if c.Snapshot == latest && c.Dump && slices.ContainsFunc(own, transfer.Snapshot.HasDump) { // not each backup takes one
+	if c.Snapshot == latest && c.Dump && slices.ContainsFunc(own, transfer.Snapshot.HasDump) { // not each backup takes a dump
 		own = state.Without(own, func(s transfer.Snapshot) bool { return !s.HasDump() })
 	}
 	if c.Snapshot == latest && len(own) > 0 {
@@ -105,7 +105,7 @@ func (c *copying) chooseSnapshot(ctx context.Context, r *repository) (transfer.S
 	return r.owner.Choose(own, c.Snapshot)
 }
 
-// targetsIn returns where the service had the mounts that a snapshot has, outer ones first. It is the reverse of stagedName.
+// targetsIn returns where the service had the mounts that a snapshot has, outer mounts first. It is the reverse of stagedName.
 func targetsIn(s transfer.Snapshot) (targets []string) {
 	for _, name := range s.Paths {
 		name, isMount := strings.CutPrefix(name, transfer.FilesPath)
@@ -118,7 +118,7 @@ func targetsIn(s transfer.Snapshot) (targets []string) {
 	return targets
 }
 
-// visitMounts puts the mounts together as the service saw them: the one that has the path, and those below the path.
+// visitMounts puts the mounts together as the service saw them: the mount that has the path, and the mounts below the path.
 func (c *copying) visitMounts(ctx context.Context, r *repository, s transfer.Snapshot, visit tarcopy.Visitor) error {
 	wanted, targets := path.Clean(c.Path), targetsIn(s)
 	over := innermost(targets, wanted)

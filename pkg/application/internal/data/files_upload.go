@@ -24,7 +24,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/cluster/tarcopy"
 )
 
-// An upload of `appctl cp` is FIRST received as a whole, so an interrupted one changes nothing, and a slow one holds no lock.
+// An upload of `appctl cp` is FIRST received as a whole, so an interrupted upload changes nothing, and a slow upload holds no lock.
 // It is then written while no move, backup, restore or deploy is under way, and only if the service is still this node's.
 
 // quorumPatience is how long an upload waits for the store.
@@ -139,7 +139,7 @@ func (c *copying) storeIn(ctx context.Context, h holder, s *spool) error {
 	if err := requireSpace(map[string]int64{disk: s.bytes}); err != nil {
 		return err
 	}
-	if over.Destination == final && s.isDir { // boxd asks whether the directory is writable, and the one above may not be
+	if over.Destination == final && s.isDir { // boxd asks whether the directory is writable, and the directory above may not be
 		dir, name = final, tarcopy.Content
 	}
 	options := client.CopyToContainerOptions{DestinationPath: dir, CopyUIDGID: c.Chown && h.Config.User != ""}

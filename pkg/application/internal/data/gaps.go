@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// This file notices what a dump lacks although its restore command has succeeded. redump.go does so by its size.
+// This file notices what a dump lacks although its restore command has succeeded. redump.go notices such a gap by the dump's size.
 
 // A gap fails a trial, and a restore unless the operator accepts it. Everybody may read it.
 type gap string

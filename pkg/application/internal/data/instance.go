@@ -22,7 +22,7 @@ import (
 // This file runs a second instance of a service, as a project of its own.
 
 const (
-	// instancePatience is how long one may take to become healthy, and to stop.
+	// instancePatience is how long an instance may take to become healthy, and to stop.
 	instancePatience = 10 * time.Minute
 	// slowStart is how long a service that is starting may fail its health check.
 	slowStart = time.Minute

@@ -20,7 +20,7 @@ const initScripts = "/docker-entrypoint-initdb.d"
 // A setup says what a second instance gets.
 type setup struct {
 	arrivals  []arrival
-	hasData   bool // in their staged paths, except for those that are empty. Otherwise it starts empty
+	hasData   bool // the arrivals have data in their staged paths, unless they are empty. Otherwise the instance starts empty
 	isServer  bool // package database tells when it is ready, so it gets no health check
 	skipsInit bool
 	isTrial   bool

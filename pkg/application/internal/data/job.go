@@ -27,7 +27,7 @@ import (
 // jobLock + the service is locked while a job runs.
 const jobLock = "job."
 
-// runNow is for an operator. Its result counts as that of the last run, and the schedule stays as it is.
+// runNow is for an operator. Its result counts as the last run's result, and the schedule stays as it is.
 func (n Node) runNow(ctx context.Context, group, name string, notef func(string, ...any)) (isStandby bool, err error) {
 	err = n.withTask(group, name, func(t *task) error {
 		s, err := t.service(ctx)

@@ -36,7 +36,7 @@ type location struct {
 	isExposed bool
 }
 
-// localPlaces leaves out those that are not copied.
+// localPlaces leaves out the places that are not copied.
 func localPlaces(all []location) (places []spec.Place) {
 	for _, l := range all {
 		if !l.IsRemote {
@@ -46,7 +46,7 @@ func localPlaces(all []location) (places []spec.Place) {
 	return places
 }
 
-// placesOf returns those of a service by target. What its containers had wins over its definition.
+// placesOf returns the places of a service by target. What its containers had wins over its definition.
 func placesOf(f *state.Facts, s spec.Service, counts func(spec.Service, spec.Place) bool) (map[string]spec.Place, error) {
 	places, hadContainer := map[string]spec.Place{}, map[string]bool{}
 	for _, m := range s.Mounts {
@@ -66,12 +66,12 @@ func placesOf(f *state.Facts, s spec.Service, counts func(spec.Service, spec.Pla
 	return places, nil
 }
 
-// dataOf returns the locations of the services of some facts. None is inside another.
+// dataOf returns the locations of the services of some facts. No location is inside another location.
 func dataOf(f *state.Facts) ([]location, error) {
 	return dataWhere(f, func(spec.Service, spec.Place) bool { return true })
 }
 
-// isSaved leaves out of a backup what is another service's. See project.Service.SavedData.
+// isSaved leaves out of a backup the data that belongs to another service. See project.Service.SavedData.
 func isSaved(s spec.Service, p spec.Place) bool { return !p.ReadOnly || len(s.WrittenData()) == 0 }
 
 // isBesideDump reports whether a place is a directory such as /etc/mysql. A dump does not stand for that, and is loaded with it as it is.
@@ -212,7 +212,7 @@ func (o *operation) createVolume(ctx context.Context, f *state.Facts, options cl
 	return v.Name, nil
 }
 
-// anonymousVolume returns the one that the service's container inherits.
+// anonymousVolume returns the volume that the service's container inherits.
 func (o *operation) anonymousVolume(ctx context.Context, f *state.Facts, s spec.Service, target string) (p spec.Place, err error) {
 	if s.Replicas > 1 {
 		return p, errors.New("each replica would need its own")
@@ -228,7 +228,7 @@ func (o *operation) anonymousVolume(ctx context.Context, f *state.Facts, s spec.
 
 // namedVolume does as Compose would, which then takes the volume for its own.
 func (o *operation) namedVolume(ctx context.Context, f *state.Facts, s spec.Service, name string) error {
-	options := client.VolumeCreateOptions{Name: name} // for an adopted one
+	options := client.VolumeCreateOptions{Name: name} // for an adopted volume
 	for key, mapping := range s.VolumeMappings() {
 		var config types.VolumeConfig
 		if err := loader.Transform(mapping, &config); err != nil {

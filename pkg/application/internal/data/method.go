@@ -23,7 +23,7 @@ import (
 // This file chooses how a service that inherits its backups is saved, by the servers that run in it.
 // See docs/adr/0173-files-beside-dumps.md.
 
-// databases are those that a capture has found.
+// databases are the servers that a capture has found.
 type databases struct {
 	servers []*database.Server // whose files are among the service's data
 	// described is the server that a trial or a restore starts, or nil. description is what the snapshot says of it.
@@ -38,7 +38,7 @@ type savedServer struct {
 	database.Description
 	Target string `json:"target"` // of the mount that has its Dir
 
-	// Release 0.7.0 has recorded none of the rest.
+	// Release 0.7.0 has not recorded the fields below.
 
 	Image        string `json:"image,omitempty"` // the digest of the image that has written the files
 	Architecture string `json:"architecture,omitempty"`
@@ -52,7 +52,7 @@ type spared string
 func (s spared) Error() string { return string(s) }
 
 // An uncopiedServer is the failure to copy the files of a described server. The next attempt takes its dump alone or,
-// if it has none, stops it.
+// if the server has no dump, stops the server.
 type uncopiedServer struct{ error }
 
 func (u uncopiedServer) Unwrap() error { return u.error }
@@ -77,7 +77,7 @@ func (b *backup) chooseMethod(ctx context.Context, facts *state.Facts, request t
 	return nil
 }
 
-// findServers leaves out one whose files are not among the service's data. It returns why the method is not the usual one.
+// findServers leaves out a server whose files are not among the service's data. It returns why the method is not the default.
 func (b *backup) findServers(ctx context.Context, facts *state.Facts) (why string, err error) {
 	running := facts.Containers.Of(b.service.Name).Where(func(c *state.Container) bool { return c.Condition.Runs() })
 	if len(running) == 0 {
@@ -175,7 +175,7 @@ func (d databases) hasServerIn(l location) bool {
 	return d.description.HasDumps() && l.Target == d.description.Target
 }
 
-// skipsIn returns what selects the files of some data that the snapshot has only as a dump, or nil if there are none.
+// skipsIn returns what selects the files of some data that the snapshot has only as a dump, or nil if there are no such files.
 func (b *backup) skipsIn(l location) func(name string, isDir bool) bool {
 	if !b.isOnlyDump || !b.hasServerIn(l) {
 		return nil
@@ -183,7 +183,7 @@ func (b *backup) skipsIn(l location) func(name string, isDir bool) bool {
 	return b.description.owns
 }
 
-// serversIn returns those whose data directory is in some data.
+// serversIn returns the servers whose data directory is in some data.
 func (b *backup) serversIn(l location) []*database.Server {
 	if b.isOnlyDump {
 		return nil
@@ -267,7 +267,7 @@ func (b *backup) describeServer(ctx context.Context) (err error) {
 	return os.WriteFile(name, spec.Encode(b.description), 0o600)
 }
 
-// entriesOf lists those in the copy of a server's data directory that its dump stands for.
+// entriesOf lists the entries in the copy of a server's data directory that its dump stands for.
 func (c *stagedCopy) entriesOf(server savedServer) (names []string, err error) {
 	dir, err := c.open(server.Dir)
 	if err != nil {

@@ -1,5 +1,6 @@
 // Package data is a node's side of moves, backups and restores, and runs what timers start. It copies bytes and runs
-// restic. Whatever stops or starts a service, or replaces its data, is a plan of package plan.
+// restic. Whatever stops or starts a service, or replaces its data, is a plan of package plan. It runs in the helper
+// process, and the verbs of package application call it. Only ServeSource may run on a host that is no node.
 package data
 
 import (
@@ -38,7 +39,7 @@ type Node struct {
 	Docker command.Cli
 }
 
-// An operation moves, backs up or restores data of a group. A node has one at a time for each group.
+// An operation moves, backs up or restores data of a group. A node runs one operation at a time for each group.
 type operation struct {
 	Node
 	local   project.Local
@@ -47,7 +48,7 @@ type operation struct {
 	vacancy *vacancy
 }
 
-// host returns a new one each time, because a turn may have changed the project.
+// host returns a new engine each time, because a turn may have changed the project.
 func (n Node) host(l project.Local) *engine.Engine { return engine.New(n.Docker, l) }
 
 // begin waits for other operations. The caller calls end.
@@ -107,7 +108,7 @@ func (n Node) CleanUp(ctx context.Context, name string) error {
 	return o.cleanUp(ctx)
 }
 
-// isExclusive is false for one that only lists snapshots, and was not begun.
+// isExclusive is false for an operation that only lists snapshots, and was not begun.
 func (o *operation) isExclusive() bool { return o.unlock != nil }
 
 // openJournal must come BEFORE anything that cleanUp has to remove. It adds some directories to that.

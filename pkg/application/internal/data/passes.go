@@ -18,30 +18,30 @@ import (
 	"github.com/corebox-os/corebox/pkg/application/internal/treecopy"
 )
 
-// This file copies data in passes while its services run, and ends with one for which they are paused.
+// This file copies data in passes while its services run, and ends with a pass for which they are paused.
 
 const (
-	// shortPass is one that a pause can well afford.
+	// shortPass is the duration of a pass that a pause can well afford.
 	shortPass = 500 * time.Millisecond
 	// maxPasses is how many may come between the first and the last.
 	maxPasses = 3
 )
 
-// A stagedCopy is that of one volume or directory.
+// A stagedCopy is the copy of one volume or directory.
 type stagedCopy struct {
 	location
 	localCopy
 	skips      func(name string, isDir bool) bool // what a dump stands for
 	stops      bool                               // see capture
 	servers    []*database.Server                 // that take part in it
-	base       *baseBackup                        // while one of them has such a backup under way
+	base       *baseBackup                        // while one of the servers has a base backup under way
 	observer   observe.Observer
 	lastPass   time.Duration
 	isFinished bool
 	err        error // after which it is of no use
 }
 
-// A copySet has the copies for some backups. Services that write to the same data share one.
+// A copySet has the copies for some backups. Services that write to the same data share one copy.
 type copySet struct{ all []*stagedCopy }
 
 // of returns a copy that has had its first pass, or has failed.
@@ -132,8 +132,8 @@ func catchUp(ctx context.Context, copies []*stagedCopy) {
 	}
 }
 
-// finishUnderPause pauses the writers of all the data at once. The quickest copies come first, so that one which the
-// pause is too short for costs no other.
+// finishUnderPause pauses the writers of all the data at once. The quickest copies come first, so that a copy which the
+// pause is too short for costs no other copy.
 func (o *operation) finishUnderPause(ctx context.Context, all []*backup) {
 	var copies []*stagedCopy
 	point := newID()

@@ -16,7 +16,7 @@ import (
 // The cluster's backups are all due at once. This file has them take turns.
 
 const (
-	// groupPatience is how long a scheduled backup waits for those of the node's other groups, one of which may hang.
+	// groupPatience is how long a scheduled backup waits for the backups of the node's other groups, any of which may hang.
 	groupPatience = 2 * time.Hour
 	// queueTTL is how many seconds a node that has died keeps its place in the queue of a repository.
 	queueTTL = 30

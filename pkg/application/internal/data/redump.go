@@ -28,7 +28,7 @@ const (
 	jitter = 8
 )
 
-// A dumpCounter leaves out zeros, with which tar and SQLite pad a little data to the size of none.
+// A dumpCounter leaves out zeros, with which tar and SQLite pad a little data to the size of an empty dump.
 type dumpCounter struct{ bytes int64 }
 
 func (c *dumpCounter) Write(p []byte) (int, error) {
@@ -79,8 +79,8 @@ func savedSize(dir string) (int64, error) {
 	return counter.bytes, err
 }
 
-// checkLoaded takes the size of the instance's own dump. It compares that with the snapshot's, and with
-// that of an empty instance, which it starts below dir in the place of this one.
+// checkLoaded takes the size of the instance's own dump. It compares that size with the snapshot's dump, and with
+// the dump of an empty instance, which it starts below dir in the place of this instance.
 func (i *instance) checkLoaded(ctx context.Context, loaded int64, dir string) error {
 	saved, err := savedSize(dir)
 	if err != nil {
@@ -131,7 +131,7 @@ func (i *instance) checkLoaded(ctx context.Context, loaded int64, dir string) er
 	return fmt.Errorf(format, size.Human(uint64(loaded)), size.Human(uint64(saved)))
 }
 
-// explainEmptiness compares the files of an empty instance with those of the service, which may be new itself.
+// explainEmptiness compares the files of an empty instance with the files of the service, which may be new itself.
 func (i *instance) explainEmptiness() gap {
 	var live, empty int64
 	for _, a := range i.arrivals {

@@ -24,7 +24,8 @@ import (
 // probeTimeout is how long a deploy waits for a repository that does not respond.
 const probeTimeout = 25 * time.Second
 
-// A repository is that of one service, or of all that inherit their backups. Its snapshots have the group as their host, and the service as their tag.
+// A repository belongs to one service, or to all services that inherit their backups.
+// Its snapshots have the group as their host, and the service as their tag.
 type repository struct {
 	*operation
 	*project.Backup
@@ -33,12 +34,12 @@ type repository struct {
 	hostname    string              // in restic's locks
 	isMisread   bool                // MisreadPassword is in use
 	acceptsGaps bool                // the operator wants a dump restored even if it is incomplete
-	loadTimeout time.Duration       // of a restore, if the operator has given one
+	loadTimeout time.Duration       // of a restore, if the operator has given a timeout
 	onStall     func(cause string)  // if set, it hears why restic keeps trying, and "" when that is over
 	staged      []arrival           // by the restore of other services
-	listed      []transfer.Snapshot // all that it had when a restore began
+	listed      []transfer.Snapshot // all the snapshots that it had when a restore began
 	hasNoCache  bool
-	isForeign   bool // it is that of another group, of whose data a restore takes a copy
+	isForeign   bool // it belongs to another group, of whose data a restore takes a copy
 }
 
 func (o *operation) repositoryOf(s project.Service) (*repository, error) {
@@ -98,7 +99,7 @@ func (o *operation) ownRepository(ctx context.Context, t *task, request transfer
 	return r, r.identify(ctx, t)
 }
 
-// snapshots returns the oldest first, also those from when the group or the service had another name.
+// snapshots returns the oldest snapshot first, also the snapshots from when the group or the service had another name.
 func (r *repository) snapshots(ctx context.Context) ([]transfer.Snapshot, error) {
 	all, err := decode[[]transfer.Snapshot](ctx, r, run{args: []string{"snapshots"}, isBrief: true})
 	slices.SortFunc(all, func(a, b transfer.Snapshot) int { return a.Time.Compare(b.Time) })
@@ -163,7 +164,7 @@ func (s *session) openRepository(ctx context.Context) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, startPatience, fmt.Errorf("the repository has not responded within %v", startPatience))
 	defer cancel()
 	_, err := r.snapshots(ctx)
-	if errors.Is(err, errNoRepository) { // restic creates a bucket too, so a misspelled one would go unnoticed
+	if errors.Is(err, errNoRepository) { // restic creates a bucket too, so a misspelled bucket would go unnoticed
 		r.notef("the destination has no backups yet; if you expected some, check its spelling")
 		return r.create(ctx)
 	}
@@ -252,7 +253,7 @@ func (r *repository) probe(ctx context.Context, t *task) error {
 	switch isMissing := errors.Is(err, errNoRepository); {
 	case isMissing && r.wasUsed(last):
 		return r.vanished(err)
-	case isMissing && r.IsInDirectory(): // the owner may be about to copy one there
+	case isMissing && r.IsInDirectory(): // the owner may be about to copy a repository there
 		return nil
 	case isMissing:
 		return r.create(ctx)

@@ -48,15 +48,15 @@ const (
 	maxOutput = 64 << 20
 )
 
-// noProbes is a seccomp profile under which no process seems to exist: restic probes one with SIGHUP.
+// noProbes is a seccomp profile under which no process seems to exist: restic probes a process with SIGHUP.
 const noProbes = `seccomp={"defaultAction": "SCMP_ACT_ALLOW", "syscalls": [
 	{"names": ["kill", "pidfd_send_signal"], "action": "SCMP_ACT_ERRNO", "args": [{"index": 1, "value": 1, "op": "SCMP_CMP_EQ"}]}]}`
 
-// A run is one of restic.
+// A run is one invocation of restic.
 type run struct {
 	args    []string
 	mounts  []mount.Mount
-	stdout  io.Writer // without one, the operator sees its progress
+	stdout  io.Writer // if nil, the operator sees restic's progress
 	isBrief bool      // it is the first contact with the repository
 	stdin   func(context.Context, io.Writer) error
 }
@@ -292,7 +292,7 @@ func (b *boundedBuffer) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// decode runs a command that only reads. It takes no lock, so that one of a dead node is not in the way.
+// decode runs a command that only reads. It takes no lock, so that a dead node's lock is not in the way.
 func decode[T []transfer.Snapshot | []expiry | savedServer | savedDirectory](ctx context.Context, r *repository, one run) (value T, err error) {
 	ctx, giveUp := context.WithCancelCause(ctx)
 	defer giveUp(nil)

@@ -163,7 +163,7 @@ func (r *repository) fetch(ctx context.Context, s transfer.Snapshot) ([]arrival,
 	return r.fetchFiles(ctx, facts, s)
 }
 
-// download writes one path of a snapshot to a name that does not exist. It leaves out some paths below that one.
+// download writes one path of a snapshot to a name that does not exist. It leaves out some paths below that path.
 func (r *repository) download(ctx context.Context, s transfer.Snapshot, name, to string, without ...string) error {
 	const target = "/restore"
 	dir, err := os.MkdirTemp(filepath.Dir(to), "restic") // restic gives it the mode that /backup had
@@ -234,7 +234,7 @@ func roomsFor(arrivals []arrival) (dirs []string) {
 	return dirs
 }
 
-// mountsIn returns those that a service gets from a snapshot of files.
+// mountsIn returns the mounts that a service gets from a snapshot of files.
 func (r *repository) mountsIn(service spec.Service, s transfer.Snapshot) (mounts []transfer.Mount, err error) {
 	paths := state.Without(s.Paths, func(name string) bool { return name == transfer.DefinitionPath || name == transfer.DatabasePath })
 	for _, name := range paths {
@@ -243,7 +243,7 @@ func (r *repository) mountsIn(service spec.Service, s transfer.Snapshot) (mounts
 			return nil, fmt.Errorf("the snapshot has %s, and the service no longer has that mount; restore with a Compose file that does", name)
 		}
 		m := service.Mounts[at]
-		if !isSaved(service, m.Place) && observe.HasContent(m.Path, nil) { // release 0.5.0 has saved those too
+		if !isSaved(service, m.Place) && observe.HasContent(m.Path, nil) { // release 0.5.0 has saved read-only mounts too
 			r.notef("%s only reads %s, which stays as it is", service.Name, m.Target)
 			continue
 		}
@@ -375,8 +375,8 @@ func (s *session) recall(ctx context.Context, r transfer.Request) error {
 	return nil
 }
 
-// stageForTrial leaves the data of the services that the node runs to the trial. The others get theirs at once: no
-// other revision starts them here, and after a trial that never came the next would start them empty.
+// stageForTrial leaves the data of the services that the node runs to the trial. The other services get their data at once: no
+// other revision starts them here, and after a trial that never came the next revision would start them empty.
 func (s *session) stageForTrial(ctx context.Context, request transfer.Request) error {
 	if err := s.op.reopen(ctx); err != nil { // after Prepare, for data from another host
 		return err

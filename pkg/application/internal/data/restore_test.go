@@ -84,7 +84,7 @@ func snapshotOf(id string, day int, tags ...string) transfer.Snapshot {
 	}
 }
 
-// newRepository is that of a service which runs, and has written "live" to the directory that it mounts at /data.
+// newRepository returns the repository of a service which runs, and has written "live" to the directory that it mounts at /data.
 // The snapshots are listed in no order, as a repository with several hosts may have them.
 func newRepository(t *testing.T) (r *repository, e *resticEngine, dir string) {
 	e = &resticEngine{recorder: newRecorder(t), snapshots: []transfer.Snapshot{snapshotOf("tuesday", 6), snapshotOf("friday", 9), snapshotOf("monday", 5)}}

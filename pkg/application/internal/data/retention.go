@@ -13,7 +13,7 @@ import (
 // This file decides which snapshots stay. See docs/adr/0154-trials.md.
 
 // retention returns the options of `restic forget` for the series of a snapshot. Each series counts by itself, so that
-// neither a backup after an accident, nor one in another cluster, displaces a good one.
+// neither a backup after an accident, nor a backup in another cluster, displaces a good snapshot.
 func retention(o transfer.Owner, s transfer.Snapshot, keep map[string]int, within time.Duration) []string {
 	series := transfer.ByTag + s.Tag(transfer.ByTag)
 	if state := s.Tag(transfer.StateTag); state != "" {
@@ -35,8 +35,8 @@ func retention(o transfer.Owner, s transfer.Snapshot, keep map[string]int, withi
 // An expiry is what `restic forget` would do.
 type expiry struct{ Remove []transfer.Snapshot }
 
-// expendable returns the IDs of the expired snapshots, and of those that failed a week before the last of all. It spares
-// the last that has passed a trial, the last such that was whole, and the last that was really restored.
+// expendable returns the IDs of the expired snapshots, and of the snapshots that failed a week before the newest. It spares
+// the last snapshot that has passed a trial, the last such snapshot that was whole, and the last that was really restored.
 func expendable(expired []expiry, all []transfer.Snapshot) (ids []string) {
 	var passed, whole, restored string
 	for _, s := range all {
@@ -64,7 +64,7 @@ func expendable(expired []expiry, all []transfer.Snapshot) (ids []string) {
 	return ids
 }
 
-// unusedDumps returns the IDs of a service's dumps that belong to no snapshot, or to one that is about to be forgotten.
+// unusedDumps returns the IDs of a service's dumps that belong to no snapshot, or to a snapshot that is about to be forgotten.
 func unusedDumps(o transfer.Owner, all []transfer.Snapshot, forgotten []string) (ids []string) {
 	used := map[string]bool{}
 	for _, s := range all {

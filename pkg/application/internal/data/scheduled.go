@@ -76,7 +76,7 @@ func (t *task) service(ctx context.Context) (project.Service, error) {
 	return t.local.Service(a.Services[at].Part)
 }
 
-// savedService is service with the backups that it inherits. Those lack their credentials.
+// savedService is service with the backups that it inherits. Inherited backups lack their credentials.
 func (t *task) savedService(ctx context.Context) (project.Service, error) {
 	s, err := t.service(ctx)
 	if err != nil || !s.MayHaveData() || s.Tasks().Backup != nil {
@@ -195,7 +195,7 @@ func (t *task) record(ctx context.Context, failure error, also func(*runs.Record
 	})
 }
 
-// recordStall is for a run that nobody watches. It outlasts ctx, which is that of one step.
+// recordStall is for a run that nobody watches. It outlasts ctx, which covers only one step.
 func (t *task) recordStall(ctx context.Context, cause string) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Second)
 	defer cancel()
@@ -294,12 +294,12 @@ func (t *task) backUpInTime(ctx context.Context, due []*backup) []*backup {
 	}
 }
 
-// getImages brings back those that a prune has removed, because no container had them.
+// getImages brings back the images that a prune has removed, because no container had them.
 func (t *task) getImages(ctx context.Context, s project.Service) error {
 	return group.GetImages(ctx, local.Root(t.Root), t.Group, []project.Service{s})
 }
 
-// backUpNow is for an operator. Its result counts as that of the last run, unless the operator has left.
+// backUpNow is for an operator. Its result counts as the last run's result, unless the operator has left.
 func (o *operation) backUpNow(ctx context.Context, r transfer.Request) (reply transfer.Reply, err error) {
 	if r.Service != "" { // from release 0.5.0
 		r.Names, r.Backup = []string{r.Service}, transfer.Backup{Run: newID(), By: transfer.ByOperator}

@@ -15,7 +15,7 @@ import (
 
 // This file has a database server take part in the copy of its files: with a base backup, or with a lock around the pause.
 
-// A baseBackup is one of a server whose data directory is in a stagedCopy.
+// A baseBackup is the base backup of a server whose data directory is in a stagedCopy.
 type baseBackup struct {
 	*database.BaseBackup
 	dir string // in the container
@@ -45,7 +45,7 @@ func (c *stagedCopy) firstPass(ctx context.Context) {
 	c.advance(ctx, false) // for the WAL, which would otherwise all be left to the pause
 }
 
-// inBase turns a test for the names in the data directory into one for the names in the copy.
+// inBase turns a test for the names in the data directory into a test for the names in the copy.
 func (c *stagedCopy) inBase(test func(name string) bool) func(name string, isDir bool) bool {
 	dir := c.base.dir
 	return func(name string, _ bool) bool {

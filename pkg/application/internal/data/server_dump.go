@@ -14,7 +14,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/cluster/transfer"
 )
 
-// This file takes the dump of a server that the node has recognised, and decides when one is due.
+// This file takes the dump of a server that the node has recognised, and decides when a dump is due.
 
 // A takenDump is the result of an attempt. It has either an ID or a failure.
 type takenDump struct {

@@ -30,7 +30,7 @@ const (
 	maxGaps = 100
 )
 
-// loadSaved returns those of the setup's arrivals that have got data.
+// loadSaved returns the setup's arrivals that have got data.
 func (r *serverRestore) loadSaved(ctx context.Context, w way) ([]arrival, error) {
 	dump, err := r.dumpOf(ctx, r.snapshot)
 	if err != nil {
@@ -71,7 +71,7 @@ func (r *serverRestore) loadSaved(ctx context.Context, w way) ([]arrival, error)
 // downloadBesideDump stages the files that the dump does not stand for, and returns the result of takeExtras.
 // It leaves the server's own files in the repository, where they may be what is damaged.
 func (r *serverRestore) downloadBesideDump(ctx context.Context) (extras string, err error) {
-	const mostEntries = 5000 // as arguments of restic. The load ignores the others
+	const mostEntries = 5000 // as arguments of restic. The load ignores further entries
 	name := transfer.FilesPath + stagedName(r.server.Target)
 	dir, _ := spec.Below(r.server.Target, r.server.Dir)
 	var without []string

@@ -22,12 +22,12 @@ import (
 // This file restores a snapshot of a server that the node has recognised, from its files or from its dump. A second
 // instance shows whether a copy works, and the other copy is tried if it does not. A trial takes the same way.
 
-// A way is one to get a server's data from a snapshot.
+// A way is a method to get a server's data from a snapshot.
 type way int
 
 const (
 	byFiles way = iota
-	// byFilesIfAccountsFit is byFiles, unless the service's variables name other accounts than those in the files.
+	// byFilesIfAccountsFit is byFiles, unless the service's variables name other accounts than the files have.
 	byFilesIfAccountsFit
 	byDump
 	bySalvage // loads all that it can of the dump
@@ -44,7 +44,7 @@ func (w way) String() string {
 
 var errOtherAccounts = errors.New("the service's variables name other accounts or passwords than the files have")
 
-// A serverRestore is that of one snapshot.
+// A serverRestore restores a server from one snapshot.
 type serverRestore struct {
 	*repository
 	snapshot transfer.Snapshot
@@ -109,7 +109,7 @@ func (r *repository) fetchServer(ctx context.Context, facts *state.Facts, s tran
 	return filled, err
 }
 
-// ways returns those to try, in their order, and why the dump comes first if it does.
+// ways returns the ways to try, in their order, and why the dump comes first if it does.
 func (r *serverRestore) ways() (ways []way, why string) {
 	load := byDump
 	if r.acceptsGaps {
@@ -134,7 +134,7 @@ func (r *serverRestore) ways() (ways []way, why string) {
 	return []way{byDump, byFiles, load}, why
 }
 
-// run returns those of the setup's arrivals that have got data.
+// run returns the setup's arrivals that have got data.
 func (r *serverRestore) run(ctx context.Context) ([]arrival, error) {
 	ways, why := r.ways()
 	var failures []error

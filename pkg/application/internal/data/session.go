@@ -217,7 +217,7 @@ func (s *session) receive(stream io.Reader) error {
 	return nil
 }
 
-// repository returns that of the session's one service.
+// repository returns the repository of the session's one service.
 func (s *session) repository(ctx context.Context, o *operation) (*repository, error) {
 	if len(s.services) != 1 {
 		return nil, errors.New("the request needs one service")

@@ -76,8 +76,8 @@ func (b *backup) shrinkageFrom(s transfer.Snapshot) string {
 	return ""
 }
 
-// measuresFor returns the sizes of the present data and of an earlier snapshot's, measured in the same way.
-// It returns zeros if they cannot be.
+// measuresFor returns the sizes of the present data and of an earlier snapshot's data, measured in the same way.
+// It returns zeros if no such measure exists.
 func (b *backup) measuresFor(s transfer.Snapshot) (now, before int64) {
 	hadServer := s.Tag(transfer.ServerTag) != "" || s.Tag(transfer.DumpTag) != ""
 	hadOwnDump := slices.Contains(s.Paths, transfer.DumpPath)
@@ -89,7 +89,7 @@ func (b *backup) measuresFor(s transfer.Snapshot) (now, before int64) {
 	dumped, _ := strconv.ParseInt(s.Tag(transfer.DumpedTag), 10, 64) // it may have no dump
 	stored, _ := strconv.ParseInt(s.Tag(transfer.StoredTag), 10, 64) // it may have no files of a server
 	switch isOf070 := err != nil; {
-	case isOf070 && bothHaveDumps: // whose size is that of the dump and the other files
+	case isOf070 && bothHaveDumps: // the snapshot's size covers the dump and the other files
 		return b.content + b.taken.bytes, s.Bytes()
 	case isOf070 && hadServer:
 		return 0, 0

@@ -57,7 +57,7 @@ func ServeSource(ctx context.Context, paths []string, in io.Reader, out io.Write
 	transfer.Serve(ctx, in, out, handle, func() {})
 }
 
-// leadsInto reports whether a path is in one of some directories, also if its symbolic links are followed.
+// leadsInto reports whether a path is in any of the given directories, also if its symbolic links are followed.
 func leadsInto(dirs []string, name string) bool {
 	resolved, err := filepath.EvalSymlinks(name)
 	return err == nil && slices.ContainsFunc(dirs, func(dir string) bool { return spec.IsBelow(dir, resolved) })

@@ -71,7 +71,7 @@ func checkSpace(dir string, least int64) error {
 	return nil
 }
 
-// whileSpaceLasts is for work whose size nobody knows. It stops the work when one of some directories has no space to spare.
+// whileSpaceLasts is for work whose size nobody knows. It stops the work when any of the given directories has no space to spare.
 func whileSpaceLasts(ctx context.Context, dirs []string, work func(context.Context) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)

@@ -138,7 +138,7 @@ func (b *backup) failedBefore() bool {
 	return false
 }
 
-// reject marks the snapshot, and takes it out of its series, in which it would displace a good one. It returns the failure.
+// reject marks the snapshot, and takes it out of its series, in which it would displace a good snapshot. It returns the failure.
 func (b *backup) reject(ctx context.Context, failure error) error {
 	if ctx.Err() != nil { // it was only stopped
 		return failure
@@ -241,7 +241,7 @@ func (b *backup) tryDump(ctx context.Context, dir string) error {
 	return loaded.judge(ctx, b.remote, loaded.dumpSize(ctx), dir)
 }
 
-// judge counts a load as a restore only if a real one could put its result in place.
+// judge counts a load as a restore only if a real restore could put its result in place.
 func (i *instance) judge(ctx context.Context, remote []location, bytes int64, dir string) error {
 	stranded := i.unrestorable(remote)
 	if err := i.checkLoaded(ctx, bytes, dir); err != nil {
@@ -253,7 +253,7 @@ func (i *instance) judge(ctx context.Context, remote []location, bytes int64, di
 	return nil
 }
 
-// arrivalsIn returns one for all the snapshot's data.
+// arrivalsIn returns an arrival for each location of the snapshot's data.
 func (b *backup) arrivalsIn(dir string) (arrivals []arrival) {
 	for i, l := range b.data {
 		arrivals = append(arrivals, arrival{location: l, staged: filepath.Join(dir, strconv.Itoa(i))})
@@ -261,7 +261,7 @@ func (b *backup) arrivalsIn(dir string) (arrivals []arrival) {
 	return arrivals
 }
 
-// tryServer restores a server as a restore would. One without dumps reads all its files at its start.
+// tryServer restores a server as a restore would. A server without dumps reads all its files at its start.
 func (b *backup) tryServer(ctx context.Context, dir string) error {
 	server, err := b.readServer(ctx, b.snapshot)
 	if err != nil {
