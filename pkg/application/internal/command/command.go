@@ -1,4 +1,5 @@
-// Package command runs a program in a running container, for the packages data and database.
+// Package command runs a program in a running container, for the packages data and database. It runs on a
+// node, in the helper process.
 package command
 
 import (
@@ -26,7 +27,7 @@ var ErrExited = errors.New("exited")
 type Command struct {
 	Name           string // what errors call it
 	Words          []string
-	User           string    // if empty, that of the container
+	User           string    // if empty, the container's user
 	Env            []string  // in addition to the container's variables
 	Stdin          io.Reader // may be nil
 	Stdout, Stderr io.Writer
