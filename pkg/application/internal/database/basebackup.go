@@ -24,13 +24,13 @@ var (
 	// tableFilesOfPostgres must be copied between the start and the end of the backup. They include the state of prepared
 	// transactions: after the backup's end, recovery fails if the WAL prepares a transaction that already has a file.
 	tableFilesOfPostgres = regexp.MustCompile(`^(base|global/\d.*|pg_twophase)$`)
-	// uselessFiles are those that a server makes anew, or that belong to the running server alone.
+	// uselessFiles are the files that a server makes anew, or that belong to the running server alone.
 	uselessFiles = regexp.MustCompile(`^(postmaster\.(pid|opts)|pg_(replslot|dynshmem|stat_tmp)/.*|pg_wal/.*\.backup|base/pgsql_tmp|.*/pg_internal\.init.*)$`)
 	walSegment   = regexp.MustCompile(`^pg_wal/[0-9A-F]{24}$`)
 	firstSegment = regexp.MustCompile(`(?m)^START WAL LOCATION: .*\(file ([0-9A-F]{24})\)$`)
 )
 
-// A BaseBackup is one that has begun. The names that its methods take are relative to the data directory.
+// A BaseBackup is a base backup that has begun. The names that its methods take are relative to the data directory.
 type BaseBackup struct {
 	server  *Server
 	session *session
@@ -39,7 +39,7 @@ type BaseBackup struct {
 	first   string // the name of the first segment of the WAL that it needs, likewise
 }
 
-// BeginBaseBackup returns nil for a server that cannot take one. All its files are then copied in the pause.
+// BeginBaseBackup returns nil for a server that cannot take a base backup. All its files are then copied in the pause.
 // The caller copies the files once, calls End, finishes the copy under a pause, and calls Complete and Close.
 func (s *Server) BeginBaseBackup(ctx context.Context) *BaseBackup {
 	if s.Engine != "Postgres" || !s.isInOneDir {

@@ -16,14 +16,14 @@ import (
 
 // This file reads a container's variables and files.
 
-// A container is what was seen of one at some instant.
+// A container is what was seen of a container at some instant.
 type container struct {
 	api.InspectResponse
 	boxd    client.APIClient
 	env     map[string]string
 	init    process
 	servers []*Server
-	others  []process // those that descend from init, and not from a server
+	others  []process // the processes that descend from init, and not from a server
 }
 
 func inspect(ctx context.Context, boxd client.APIClient, id string) (*container, error) {
@@ -43,7 +43,7 @@ func inspect(ctx context.Context, boxd client.APIClient, id string) (*container,
 	return c, nil
 }
 
-// variable returns the first value that one of some variables has, itself or in the file that its _FILE form names.
+// variable returns the first value that any of the given variables has, itself or in the file that its _FILE form names.
 // linuxserver's images spell that form FILE__NAME.
 func (c *container) variable(names ...string) string {
 	for _, name := range names {

@@ -12,8 +12,8 @@ import (
 	"strings"
 )
 
-// This file fits the dump of another application to a container's variables. An image reads those only when it sets up
-// an empty directory, so a plain load would leave the other's user, passwords and name of the database.
+// This file fits the dump of another application to a container's variables. An image reads the variables only when it sets up
+// an empty directory, so a plain load would leave the other application's user, passwords and name of the database.
 
 // An Account has the names that a container's variables give to the application's user and database. Either may be empty.
 type Account struct {
@@ -63,7 +63,7 @@ func adaptPostgres(ctx context.Context, s *Server, theirs Account) error {
 	return runInPostgres(ctx, s, "template1", strings.NewReader(script))
 }
 
-// renamingInPostgres returns the statements that put a database in the place of an empty one.
+// renamingInPostgres returns the statements that put a database in the place of an empty database.
 func renamingInPostgres(ctx context.Context, s *Server, from, to string) (string, error) {
 	all, err := queryPostgres(ctx, s, "postgres", "SELECT datname FROM pg_database")
 	if err != nil || from == to || !slices.Contains(all, from) {
@@ -86,7 +86,7 @@ func renamingInPostgres(ctx context.Context, s *Server, from, to string) (string
 	return script, nil
 }
 
-// adaptMySQL edits a dump. The accounts are changed in the session of the load, because the dump replaces that of its login.
+// adaptMySQL edits a dump. The accounts are changed in the session of the load, because the dump replaces the account that the load logs in with.
 func adaptMySQL(s *Server, d Description, dump io.Reader) io.Reader {
 	theirs := d.Account
 	ours, password := mysqlAccount(s.container)

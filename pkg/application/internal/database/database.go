@@ -1,6 +1,6 @@
-// Package database has all that we know of database servers: how to recognise one in a container, log in, make its
-// files fit for a copy, dump it, and start a new one on either. Package data calls it, as root on the container's node,
-// and does the rest of a backup.
+// Package database has all that we know of database servers: how to recognise a server in a container, log in, make its
+// files fit for a copy, dump it, and start a new server on the copy or the dump. Package data calls it in the helper
+// process, as root on the container's node, and does the rest of a backup.
 //
 // Errors and Server.Why may be read by everybody. They hold no passwords, and no messages of the clients.
 package database
@@ -57,7 +57,7 @@ type kind struct {
 	owns       func(d Description, name string, isDir bool) bool
 	dump       func(context.Context, *Server, io.Writer) error
 	load       func(context.Context, *Server, Loading, io.Reader) error
-	trailer    string                 // is near the end of every whole dump. If empty, the client notices a truncated one
+	trailer    string                 // is near the end of every whole dump. If empty, the client notices a truncated dump
 	configures func(name string) bool // if set, it picks the extras that must be in effect BEFORE the load
 	shutdown   unix.Signal
 }
@@ -91,7 +91,7 @@ var kinds = []*kind{
 	{name: "Valkey", programs: []string{"valkey-server", "valkey-check-rdb"}, client: []string{"valkey-cli", "redis-cli"}, method: SaveFirst, logIn: logInToRedis},
 }
 
-// A Description is stored in a snapshot. One that was read from a repository must pass Check.
+// A Description is stored in a snapshot. A description that was read from a repository must pass Check.
 type Description struct {
 	Engine string `json:"engine"` // "Postgres", "MariaDB", "MySQL", "MongoDB", "Redis" or "Valkey"
 	Dir    string `json:"dir"`    // the data directory in the container, without symlinks
@@ -102,7 +102,7 @@ type Description struct {
 	OtherDirs []string `json:"otherDirs,omitempty"`
 	Account   Account  `json:"account,omitzero"`
 
-	// Release 0.7.0 has recorded none of the rest.
+	// Release 0.7.0 has not recorded the fields below.
 
 	// Variables is a hash of the users, passwords and database that the container's variables name.
 	Variables string `json:"variables,omitempty"`
@@ -113,7 +113,7 @@ type Description struct {
 // HasDumps reports whether servers of its engine can be dumped.
 func (d Description) HasDumps() bool { return d.kind() != nil && d.kind().method == Dump }
 
-// HasOtherAccounts reports whether the variables of a server's container differ from those of an earlier description.
+// HasOtherAccounts reports whether the variables of a server's container differ from the variables in an earlier description.
 func (d Description) HasOtherAccounts(earlier Description) bool {
 	return earlier.Variables != "" && d.Variables != earlier.Variables
 }

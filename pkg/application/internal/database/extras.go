@@ -14,7 +14,7 @@ import (
 
 // This file moves the extras, which are the files of a data directory that its dump does not stand for.
 
-// extras returns the names of those that are needed before the load, and of the others.
+// extras returns the names of the extra files that are needed before the load, and the names of the remaining files.
 func (l Loading) extras() (early, late []string, err error) {
 	entries, err := os.ReadDir(l.Extras)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -31,7 +31,7 @@ var (
 	helpers = regexp.MustCompile(`^(s6-.*|runit|runsv.*|svlogd|gosu|su|su-exec|sudo|runuser|sleep|tail|cat|tee|logger|r?syslog.*|crond?)$`)
 )
 
-// Find returns the servers that run in a container. At most one has the method Dump.
+// Find returns the servers that run in a container. At most one server has the method Dump.
 func Find(ctx context.Context, boxd client.APIClient, containerID string) (servers []*Server, err error) {
 	began := time.Now()
 	err = engine.Await(ctx, func() (bool, error) {
@@ -65,13 +65,13 @@ func Find(ctx context.Context, boxd client.APIClient, containerID string) (serve
 	return servers, nil
 }
 
-// classify adds a process and its descendants to the servers or to the others.
+// classify adds a process and its descendants to the servers or to the other processes.
 func (c *container) classify(p process) {
 	if s := c.recognise(p); s != nil {
 		c.servers = append(c.servers, s)
 		return
 	}
-	if p.exe != "" { // a zombie has none
+	if p.exe != "" { // a zombie has no executable
 		c.others = append(c.others, p)
 	}
 	for _, child := range p.children() {

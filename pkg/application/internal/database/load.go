@@ -113,7 +113,7 @@ func (i instance) conclude(ctx context.Context) (Description, error) {
 			return Description{}, fmt.Errorf("cannot list its tables: %w", err)
 		}
 	}
-	if i.kind.method != Dump { // only a trial starts such a one, and discards its files
+	if i.kind.method != Dump { // only a trial starts a server without dumps, and discards its files
 		return s.Description, nil
 	}
 	return s.Description, i.stop(ctx, s)

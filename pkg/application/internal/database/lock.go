@@ -14,7 +14,7 @@ import (
 )
 
 // This file makes the files of MariaDB and MySQL fit for a paused copy. InnoDB recovers from any instant by itself.
-// The tables of other engines are flushed and locked. Only those are, because a global lock waits for the longest
+// The tables of other engines are flushed and locked. Only these tables are locked, because a global lock waits for the longest
 // query, and in MySQL keeps the writes waiting even after it has given up.
 
 const (
@@ -23,7 +23,7 @@ const (
 	lockAttempts = 6
 )
 
-// unsafeTableFiles are those of MyISAM, CSV, ARCHIVE and Aria, which may have no journal.
+// unsafeTableFiles are the files of MyISAM, CSV, ARCHIVE and Aria, which may have no journal.
 var unsafeTableFiles = regexp.MustCompile(`\.(MYD|CSV|ARZ|MAD)$`)
 
 // A Lock keeps a server from writing to some tables. The server ends it by itself after 10 seconds.

@@ -22,14 +22,14 @@ var (
 		`ddl_recovery.*\.log|tc\.log|multi-master\.info|auto\.cnf|mysql_upgrade_history|.*(bin|bin-?log)\.(\d{6,}(\.idx)?|index|state))$`)
 	// accountFiles go with the database "mysql": they have the password of one of its accounts, and the version of its tables.
 	accountFiles = []string{".my-healthcheck.cnf", "mysql_upgrade_info", "mariadb_upgrade_info"}
-	// internalDirs are those of the server and its storage engines.
+	// internalDirs are the directories of the server and its storage engines.
 	internalDirs = regexp.MustCompile(`^(mysql|sys|performance_schema|#innodb_.*|[#.]rocksdb)$`)
 	tableFiles   = regexp.MustCompile(`^db\.opt$|\.(frm|ibd|sdi)$`)
 	grantOfAll   = regexp.MustCompile("(?m)^GRANT ALL PRIVILEGES ON [`\"](.+)[`\"]\\.\\* TO ")
 	grantOfSuper = regexp.MustCompile(`(?m)^GRANT (ALL PRIVILEGES|SELECT, .*\bSUPER\b.*) ON \*\.\* TO `)
 )
 
-// systemSchemas must be compared with a BINARY name. MariaDB would otherwise take a user's database "Sys" for one.
+// systemSchemas must be compared with a BINARY name. MariaDB would otherwise take a user's database "Sys" for a system schema.
 const systemSchemas = "('mysql', 'sys', 'performance_schema', 'information_schema')"
 
 func mysqlOwns(d Description, name string, isDir bool) bool {
@@ -55,7 +55,7 @@ func mysqlLogins(c *container) (logins []login) {
 	return logins
 }
 
-// mysqlSocket leaves out that of the X protocol. It returns "" if there is no other.
+// mysqlSocket leaves out the socket of the X protocol. It returns "" if there is no other socket.
 func mysqlSocket(s *Server) string {
 	for _, socket := range s.listeners.sockets {
 		if !strings.Contains(path.Base(socket), "mysqlx") {
@@ -90,7 +90,7 @@ func logInToMySQL(ctx context.Context, s *Server) error {
 	})
 }
 
-// listDatabases returns those of the users. MariaDB also lists directories whose names no database can have.
+// listDatabases returns the users' databases. MariaDB also lists directories whose names no database can have.
 func listDatabases(ctx context.Context, s *Server) ([]string, error) {
 	text, err := queryMySQL(ctx, s, "SELECT schema_name FROM information_schema.schemata WHERE schema_name NOT LIKE '#mysql50#%' AND BINARY schema_name NOT IN "+systemSchemas+allRows)
 	return strings.FieldsFunc(text, func(r rune) bool { return r == '\n' }), err
@@ -153,7 +153,7 @@ func findDumpOptions(ctx context.Context, s *Server) {
 	}
 }
 
-// sortDirs sets OtherDirs, and counts the directories of the users' databases. That of an empty one may be empty.
+// sortDirs sets OtherDirs, and counts the directories of the users' databases. An empty database may have an empty directory.
 func sortDirs(s *Server) (databaseDirs int, err error) {
 	entries, err := s.container.list(s.Dir)
 	if err != nil {
@@ -169,7 +169,7 @@ func sortDirs(s *Server) (databaseDirs int, err error) {
 			return 0, err
 		}
 		hasTables := slices.ContainsFunc(files, func(f fs.DirEntry) bool { return tableFiles.MatchString(f.Name()) })
-		hasValidName := !strings.ContainsAny(name, ".+- ") // the server encodes those
+		hasValidName := !strings.ContainsAny(name, ".+- ") // the server encodes these characters
 		if hasValidName && (hasTables || len(files) == 0) {
 			databaseDirs++
 		} else {

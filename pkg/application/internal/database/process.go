@@ -43,7 +43,7 @@ func readProcess(pid int) process {
 
 func (p process) isAlive() bool { return p.exe != "" && p.link("exe") == p.exe }
 
-// program returns the name of the executable or, if that has several programs in it, of the one that runs.
+// program returns the name of the executable or, if that has several programs in it, of the program that runs.
 func (p process) program() string {
 	name := path.Base(p.exe)
 	if !slices.Contains([]string{"busybox", "coreutils", "toybox"}, name) {
@@ -112,7 +112,7 @@ type listeners struct {
 
 func (l listeners) isEmpty() bool { return len(l.sockets)+len(l.ports) == 0 }
 
-// arePublic looks only at the lowest port, because that of MySQL's X protocol ignores the option bind-address.
+// arePublic looks only at the lowest port, because the port of MySQL's X protocol ignores the option bind-address.
 func (l listeners) arePublic() bool {
 	return slices.ContainsFunc(l.ports, func(a netip.AddrPort) bool { return a.Port() == l.ports[0].Port() && !a.Addr().IsLoopback() })
 }

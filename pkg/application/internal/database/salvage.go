@@ -15,7 +15,7 @@ import (
 
 // This file loads all that it can of a dump whose plain load fails. See Loading.OnGap.
 
-// salvage runs a client that goes on after errors, and passes on those of its messages that have a mark.
+// salvage runs a client that goes on after errors, and passes on the client's messages that have a mark.
 // It fails only if the client has not got to the end of the dump.
 func (s *Server) salvage(ctx context.Context, c command.Command, mark string, onGap func(string)) error {
 	input := &watchedInput{Reader: c.Stdin}
@@ -101,7 +101,7 @@ func guardedCopy(statement, key string) []byte {
 }
 
 // guardedDatabase creates a database with the server's defaults if its own settings fail, as with a locale that the image
-// lacks. psql would exit at a database that is missing, and load none of the later ones.
+// lacks. psql would exit at a database that is missing, and load none of the later databases.
 func guardedDatabase(line, key string) []byte {
 	plain, _, _ := strings.Cut(line, databaseSettings)
 	return []byte(line + ifFailed(plain+" TEMPLATE template0", "", key))

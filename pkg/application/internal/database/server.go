@@ -36,7 +36,7 @@ type Server struct {
 	isInOneDir bool     // no link, mount or tablespace puts a part of its data elsewhere
 	tableIDs   []string // see kind.tables
 
-	databases     []string // those that a dump of MySQL names
+	databases     []string // the databases that a dump of MySQL names
 	dumpOptions   []string
 	ownsAll       bool // the login can read and lock all of those databases
 	hasTableLocks bool // some of their tables have no transactions
@@ -54,7 +54,7 @@ type login struct {
 // errStarting says that a server does not respond yet.
 var errStarting = errors.New("it is still starting")
 
-// An obstacle is a reason for another method than the one of the server's kind.
+// An obstacle is a reason for another method than the default for the server's kind.
 type obstacle string
 
 func (o obstacle) Error() string { return string(o) }
@@ -99,7 +99,7 @@ func (s *Server) findProgram(names []string) (string, error) {
 	return "", obstacle("the image has no " + names[0])
 }
 
-// tryLogins keeps the first login that works. The test returns errRefused or the client's exit for one that does not.
+// tryLogins keeps the first login that works. The test returns errRefused or the client's exit for a login that does not.
 func (s *Server) tryLogins(logins []login, test func() error) error {
 	for i, l := range logins {
 		if slices.Contains(logins[:i], l) {

@@ -35,7 +35,7 @@ type host struct {
 	pid       int
 	clients   sync.Map // an *exec.Cmd for each ID
 	env       []string // of the container
-	isCopy    bool     // it loads dumps as those of another application
+	isCopy    bool     // it loads dumps as if they came from another application
 }
 
 // serve runs a script that ends with the exec of a server. It has the programs of some packages of conda-forge.
@@ -47,7 +47,7 @@ func serve(t *testing.T, script string, packages ...string) *host {
 		require.NoError(t, err)
 		dirs = append(dirs, strings.TrimSpace(string(prefix))+"/bin")
 	}
-	dir, err := os.MkdirTemp("", "server") // the server's user cannot enter that of the test
+	dir, err := os.MkdirTemp("", "server") // the server's user cannot enter the test's directory
 	require.NoError(t, err)
 	require.NoError(t, os.Chmod(dir, 0o777))
 	h := &host{t: t, dir: dir, path: "PATH=" + strings.Join(append(dirs, "/usr/sbin:/usr/bin"), ":")}

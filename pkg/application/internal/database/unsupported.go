@@ -8,7 +8,7 @@ import (
 // unsupportedPrograms may not get their data back from a paused copy of their files.
 var unsupportedPrograms = []struct {
 	name, program string
-	class         string // if set, the beginning of an argument: that of the main class of a program in Java
+	class         string // if set, the beginning of the argument that names the main class of a program in Java
 	why           string
 }{
 	{"Elasticsearch", "java", "org.elasticsearch.", "supports no copy of its files while it runs"},
