@@ -1,5 +1,6 @@
 // Package pause freezes containers for a few seconds, so that package data can copy their files as
-// of one instant. The containers keep their status, their health and their connections.
+// of one instant. The containers keep their status, their health and their connections. It runs on a node, in the
+// helper process.
 //
 // boxd and the caller each end the pause if the other crashes or hangs. If both are killed, the next
 // boxd ends it as it starts. Package freezer describes what they say to each other.
@@ -31,7 +32,7 @@ var ErrTooLong = fmt.Errorf("the pause has reached its limit of %v", Limit)
 
 // During freezes containers together, runs work, and thaws them. It returns how long they were frozen.
 // A container that is gone, does not run or is paused stays as it is until the pause ends. Without
-// ids, work runs without a limit. boxd must be that of this host.
+// ids, work runs without a limit. boxd must run on this host.
 //
 // If the Err of work's context is nil, the containers have been frozen without a break until that
 // call. A context that is derived from it learns of the end a moment later. The cause is ErrTooLong
