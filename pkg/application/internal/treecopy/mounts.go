@@ -17,7 +17,7 @@ func IsMountPoint(name string) bool {
 	return err == nil && info.Attributes&unix.STATX_ATTR_MOUNT_ROOT != 0
 }
 
-// Attributes reads those of a directory, and returns a function that gives them to another.
+// Attributes reads the attributes of a directory, and returns a function that gives them to another directory.
 func Attributes(dir string) (set func(dir string) error, err error) {
 	var info unix.Stat_t
 	if err := unix.Lstat(dir, &info); err != nil {

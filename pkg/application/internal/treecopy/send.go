@@ -81,7 +81,7 @@ type pass struct {
 
 var errChanged = errors.New("it has changed while it was read")
 
-// Send writes one pass. Only the last fails if a file changes meanwhile.
+// Send writes one pass. Only the last pass fails if a file changes meanwhile.
 func (s *Source) Send(ctx context.Context, out io.Writer, isLast bool) error {
 	how := unix.OpenHow{Flags: unix.O_RDONLY | unix.O_DIRECTORY | unix.O_CLOEXEC, Resolve: unix.RESOLVE_NO_SYMLINKS}
 	parent, err := unix.Openat2(unix.AT_FDCWD, filepath.Dir(s.path), &how)

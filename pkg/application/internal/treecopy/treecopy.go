@@ -1,10 +1,11 @@
 // Package treecopy copies a file or a directory that is in use, in several passes over one stream.
-// Each pass sends only the blocks that have changed since the one before. The last pass must come
+// Each pass sends only the blocks that have changed since the pass before. The last pass must come
 // AFTER all writers have stopped, and only then is the copy exact: content, holes, hard links,
 // owners, modes, extended attributes and modification times. Sockets are left out.
 //
 // The source remembers what it has sent, so the receiver says nothing, and a copy cannot be resumed.
-// Neither side follows a symbolic link. Package data calls it for moves and backups.
+// Neither side follows a symbolic link. It runs in the helper process. Package data calls it for moves and backups,
+// and packages engine and inventory use it too.
 package treecopy
 
 import (

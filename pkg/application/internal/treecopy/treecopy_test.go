@@ -56,7 +56,7 @@ func list(t *testing.T, top string) (lines []string) {
 		}
 		target, _ := os.Readlink(name) // most are no links
 		note := make([]byte, 8)
-		_, _ = unix.Lgetxattr(name, "user.note", note) // most have none
+		_, _ = unix.Lgetxattr(name, "user.note", note) // most files have no note
 		lines = append(lines, fmt.Sprintf("%q %o %d:%d %v %q %q %q %x", name[len(top):], info.Mode, info.Uid, info.Gid, info.Mtim, first[info.Ino], target, note, sha256.Sum256(content)))
 		return err
 	}))
