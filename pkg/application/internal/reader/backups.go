@@ -34,7 +34,7 @@ const (
 	maxCredential = 256 << 10
 )
 
-// sshConfig takes the place of the image's.
+// sshConfig takes the place of the image's SSH configuration.
 const sshConfig = `IdentityFile /corebox/ssh-key
 UserKnownHostsFile /corebox/known-hosts
 StrictHostKeyChecking yes
@@ -80,7 +80,7 @@ func (c *commandLine) UnmarshalYAML(node *yaml.Node) error {
 	return node.Decode((*[]string)(c))
 }
 
-// readBackup returns nil for a service that has none.
+// readBackup returns nil for a service that has no backup settings.
 func readBackup(config types.ServiceConfig) (*backupSettings, error) {
 	settings, _ := config.Extensions[extension].(map[string]any) // takeSettings refuses another type
 	value, isGiven := settings[backupKey]
@@ -165,7 +165,7 @@ func (d *draft) takeEnvironment(b backupSettings) error {
 		d.tasks.Backup.MisreadPassword = b.Password
 	}
 	environment := map[string]string{project.PasswordVariable: password}
-	given, _ := b.given["environment"].(map[string]any) // there may be none
+	given, _ := b.given["environment"].(map[string]any) // there may be no environment
 	for name, value := range b.Environment {
 		if strings.HasPrefix(name, project.PasswordVariable) || strings.HasPrefix(name, "RESTIC_REPOSITORY") {
 			return fmt.Errorf("use the keys repository and password instead of the variable %s", name)
@@ -341,6 +341,6 @@ func pinRestic(config types.ServiceConfig, s *project.Service, pin func(name str
 	if _, err := pin(b.Image); err != nil {
 		return fmt.Errorf("%w; %s.backup.image names another image that has restic", err, extension)
 	}
-	s.Images[len(s.Images)-1].Platform = "" // that of the node
+	s.Images[len(s.Images)-1].Platform = "" // the node's platform
 	return nil
 }

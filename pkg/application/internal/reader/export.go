@@ -36,8 +36,8 @@ func (p *pinner) exported(name string, blobs []project.Blob, config *v1.Config) 
 	return withConfig(project.Image{Name: name, Pinned: "corebox.localhost/" + p.request.Group + ":" + blobs[0].Digest[:32], Blobs: blobs}, config)
 }
 
-// inspect returns the config of an image. It also returns the blobs that save would, if the engine is a node's that serves
-// them one by one. That of release 0.6.0 does not.
+// inspect returns the config of an image. It also returns the blobs that save would, if the engine runs on a node and serves
+// them one by one. The engine of release 0.6.0 does not.
 func (p *pinner) inspect(ctx context.Context, name string) (*v1.Config, []project.Blob, error) {
 	if p.request.Builder == "" {
 		config, err := p.configInEngine(ctx, name)

@@ -60,7 +60,7 @@ func readHeader(files []*source) (h header, err error) {
 	return h, nil
 }
 
-// envFiles returns those of the request, or the one that the project names.
+// envFiles returns the env files of the request, or the file that the project names.
 func (h header) envFiles(request project.LoadRequest) ([]string, error) {
 	named := h.Settings.EnvFile
 	if strings.Contains(named+h.Settings.Context, "$") {
@@ -85,7 +85,7 @@ func (h header) envFiles(request project.LoadRequest) ([]string, error) {
 }
 
 // obeyHeader returns options with the project's variables. It keeps a project that names its cluster and its variables
-// from getting others, whatever the command.
+// from getting another cluster or other variables, whatever the command.
 func (r *reader) obeyHeader(ctx context.Context, files []*source) (options *cli.ProjectOptions, err error) {
 	h, _ := readHeader(files) // Compose has the better message
 	r.request.EnvFiles, err = h.envFiles(r.request)
@@ -107,7 +107,7 @@ func (r *reader) obeyHeader(ctx context.Context, files []*source) (options *cli.
 	return options, nil
 }
 
-// identify finds a project as `docker compose` does. Its Files are empty if there is none.
+// identify finds a project as `docker compose` does. Its Files are empty if there is no project.
 func (r *reader) identify(ctx context.Context) (id project.Identity, err error) {
 	found, _, err := r.findVariables(ctx)
 	if err != nil {

@@ -106,7 +106,7 @@ func isPublished(c types.ServiceConfig) bool {
 	return errors.Is(err, fs.ErrNotExist) && lowerErr != nil
 }
 
-// pinService replaces the image of a service, and those of its hooks and mounts.
+// pinService replaces the image of a service, and the images of its hooks and mounts.
 func (p *pinner) pinService(ctx context.Context, s *project.Service) error {
 	config := p.project.Services[s.Name]
 	pin := func(name string) (string, error) {

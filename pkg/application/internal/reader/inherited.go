@@ -12,7 +12,7 @@ import (
 
 // This file reads an x-corebox.backup that names no repository, and so adjusts the cluster's backups.
 
-// backupFirstKey is a project's, and can turn off the backups before a deploy.
+// backupFirstKey is a key of the project, and can turn off the backups before a deploy.
 const backupFirstKey = "backup-before-deploy"
 
 func (b backupSettings) has(keys ...string) bool {
@@ -22,7 +22,7 @@ func (b backupSettings) has(keys ...string) bool {
 	})
 }
 
-// hasRepository also counts an empty one, which a missing variable makes, and any key that only goes with one.
+// hasRepository also counts an empty repository, which a missing variable makes, and any key that only goes with a repository.
 func (b backupSettings) hasRepository() bool {
 	return b.has("repository", "password", "environment", "ssh-key", "known-hosts", "ca-cert", "files", "image")
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cli"
 )
 
-// Compose accepts an x- key almost anywhere, and drops those at the top of an included file. An
+// Compose accepts an x- key almost anywhere, and drops such keys at the top of an included file. An
 // x-corebox that is lost in this way would send a group to every node, or leave it without backups.
 
 func isExtension(key string) bool {
@@ -69,7 +69,7 @@ func (all *sources) checkExtension(e entry) error {
 	return nil
 }
 
-// warnOfMergedLists finds the lists of a service's x-corebox to which Compose has added those of an earlier file.
+// warnOfMergedLists finds the lists of a service's x-corebox to which Compose has added the entries of an earlier file.
 // An override file for staging would otherwise take the names of production without a word.
 func (r *reader) warnOfMergedLists() {
 	seen := map[string]bool{}

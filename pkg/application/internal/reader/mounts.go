@@ -39,7 +39,7 @@ func (r *reader) placeOf(source, written string) (string, error) {
 	return path.Join("project", relative), nil
 }
 
-// checkPaths refuses those in the container that the engine would refuse in a node's turn.
+// checkPaths refuses the paths in the container that the engine would refuse in a node's turn.
 func (d *draft) checkPaths() error {
 	if dir := d.config.WorkingDir; dir != "" && !path.IsAbs(dir) {
 		return fmt.Errorf("its working_dir %s has to be an absolute path", dir)
@@ -230,7 +230,7 @@ func (r *reader) shareData(services []project.Service) {
 	}
 }
 
-// relativeName returns one spelling for a path in the project directory, and "" for another.
+// relativeName returns one spelling for a path in the project directory, and "" for any other path.
 func relativeName(name string) string {
 	if rest, inProject := strings.CutPrefix(name, "project"); inProject {
 		return "." + rest

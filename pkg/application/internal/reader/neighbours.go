@@ -41,7 +41,7 @@ func keepsNumber(p types.ServicePortConfig) bool {
 }
 
 func isLocalOnly(p types.ServicePortConfig) bool {
-	address, _ := netip.ParseAddr(p.HostIP) // without one it is on all addresses
+	address, _ := netip.ParseAddr(p.HostIP) // without an address, the port is on all addresses
 	return address.IsLoopback() && address != privateport.Address()
 }
 
@@ -132,7 +132,7 @@ func aliasesOf(client, server types.ServiceConfig) []string {
 	return slices.DeleteFunc(aliases, func(alias string) bool { return alias == "" })
 }
 
-// textOf returns the places in which a service may be told the names of others.
+// textOf returns the places in which a service may be told the names of other services.
 func (r *reader) textOf(c types.ServiceConfig, files []project.File) string {
 	const maxConfig = 64 << 10
 	lines := slices.Concat(c.Command, c.Entrypoint)
@@ -153,7 +153,7 @@ func (r *reader) textOf(c types.ServiceConfig, files []project.File) string {
 	return strings.Join(lines, "\n")
 }
 
-// mentions looks for a name as a host: with a port, in a URL, or as the value of a variable for one.
+// mentions looks for a name as a host: with a port, in a URL, or as the value of a variable for a host.
 func mentions(text, name string) (ports []uint32, found bool) {
 	text = linesWith(text, name) // the expressions would take seconds for a large project
 	if text == "" {

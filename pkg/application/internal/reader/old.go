@@ -24,7 +24,8 @@ func (r *reader) isOld(service string) bool {
 	return exists
 }
 
-// pinFor is pin for an image that a service uses. One without an old container shares the image of another that has one.
+// pinFor is pin for an image that a service uses. A service without an old container shares the image of a service
+// that has an old container.
 func (p *pinner) pinFor(ctx context.Context, user types.ServiceConfig, written string) (project.Image, error) {
 	for _, name := range append([]string{user.Name}, p.project.ServiceNames()...) {
 		config := p.project.Services[name]
@@ -72,7 +73,7 @@ func isSameName(a, b string) bool {
 	return unreadable == nil && err == nil && first.Name() == second.Name()
 }
 
-// inRegistry returns the pinned name of an image with one of some digests, or "" if the registry of its name has none.
+// inRegistry returns the pinned name of an image with any of the given digests, or "" if the registry of its name has no such image.
 func (p *pinner) inRegistry(ctx context.Context, written string, digests []string) string {
 	ref, err := image.Parse(written)
 	if err != nil {

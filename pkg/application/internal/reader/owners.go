@@ -12,7 +12,7 @@ import (
 
 // Most files of a project belong to whoever has checked it out. That ID means nothing on a node, differs
 // between operators, and would lock out a container's root that has dropped its capabilities. So such a
-// file becomes root's, with its plainMode. The others keep their owner and mode, as with `docker compose up`.
+// file becomes root's, with its plainMode. Other files keep their owner and mode, as with `docker compose up`.
 
 // ownerOf returns root on Windows.
 func ownerOf(info fs.FileInfo) (uid, gid int) {
@@ -53,7 +53,7 @@ func (d *draft) warnOfReaders(name string, mode fs.FileMode, info fs.FileInfo) {
 	case mode.Type() == fs.ModeSymlink:
 	case isPublic && !wasPublic:
 		d.warnOnce("service %s: %s has mode %04o, and on the nodes %04o, so every user of the container can read it", d.Name, name, mode.Perm(), plain.Perm())
-	case !isPublic && uid != 0 && !isRoot(d.config.User): // without a user, its image may have one
+	case !isPublic && uid != 0 && !isRoot(d.config.User): // without a user, its image may name a user
 		d.warnOnce("service %s: on the nodes %s belongs to root and has mode %04o, so no other user can read it; if the service needs that, give it 'user: \"%d\"', or make the file a secret", d.Name, name, plain.Perm(), uid)
 	}
 }

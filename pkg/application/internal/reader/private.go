@@ -16,7 +16,7 @@ import (
 // privatePorts is the key of a service's x-corebox that lists them.
 const privatePorts = "private-ports"
 
-// publishPrivatePorts moves them to ports. It comes BEFORE any service is read, because others depend on them.
+// publishPrivatePorts moves the private ports to ports. It comes BEFORE any service is read, because other services depend on them.
 func (r *reader) publishPrivatePorts() error {
 	for _, name := range r.project.ServiceNames() {
 		config := r.project.Services[name]

@@ -1,6 +1,6 @@
 // Package reader turns Compose files into the services of a group, where `nodectl group set` runs.
 // A service then needs nothing from that host: its variables are resolved, its files are inside it,
-// and its images are pinned.
+// and its images are pinned. The package runs in the helper process, and package application calls it.
 package reader
 
 import (
@@ -50,7 +50,7 @@ type reader struct {
 	passed map[string]bool // NAME=VALUE for each variable whose bare name is in a file
 }
 
-// Load reads a project, pins its images, and writes those that no registry has to spool.
+// Load reads a project, pins its images, and writes the images that no registry has to spool.
 func Load(ctx context.Context, docker command.Cli, request project.LoadRequest, spool io.Writer) project.Loaded {
 	r, err := newReader(docker, request)
 	if err != nil {
@@ -243,7 +243,7 @@ func isPublic(variable string) bool {
 
 // substitute notes the values that it inserts.
 func (r *reader) substitute(text string, lookup template.Mapping) (string, error) {
-	// Only here can one see the variables of an included file, which `environment: [NAME]` passes on.
+	// The variables of an included file, which `environment: [NAME]` passes on, are visible only here.
 	if value, found := lookup(text); found {
 		r.mu.Lock()
 		r.passed[text+"="+value] = true
@@ -261,7 +261,7 @@ func (r *reader) substitute(text string, lookup template.Mapping) (string, error
 	return text, r.checkInserted(err)
 }
 
-// substituteRelatively keeps a path that begins with $PWD or $HOME from looking like one of the node.
+// substituteRelatively keeps a path that begins with $PWD or $HOME from looking like a path of the node.
 func substituteRelatively(text string, lookup template.Mapping) (string, error) {
 	return template.Substitute(text, func(variable string) (string, bool) {
 		switch variable {
@@ -309,7 +309,7 @@ func (r *reader) checkProject() error {
 	return r.project.CheckContainerNameUnicity()
 }
 
-// inOrder returns each service after those that it depends on. The loader has refused cycles.
+// inOrder returns each service after the services that it depends on. The loader has refused cycles.
 func (r *reader) inOrder() (names []string) {
 	seen := map[string]bool{}
 	var visit func(string)

@@ -31,7 +31,7 @@ func (r *reader) redact(message string) string {
 	return project.Redact(message, project.WithoutNames(hidden, names))
 }
 
-// namesIn returns the names and paths of a service, also the mistyped ones.
+// namesIn returns the names and paths of a service, also if they are mistyped.
 func namesIn(s types.ServiceConfig) []string {
 	names := []string{s.ContainerName, s.WorkingDir}
 	if _, err := image.Parse(s.Image); err == nil { // otherwise it may have a login

@@ -142,7 +142,7 @@ func (p *pinner) describe(ctx context.Context, written, pinned string) (project.
 	return withConfig(project.Image{Name: written, Pinned: pinned}, config), nil
 }
 
-// withConfig takes nil for one that is not known.
+// withConfig takes nil for a config that is not known.
 func withConfig(i project.Image, config *v1.Config) project.Image {
 	if config != nil {
 		i.Volumes, i.Postgres = slices.Sorted(maps.Keys(config.Volumes)), project.PostgresOf(config.Env)
@@ -178,7 +178,7 @@ func authenticator(login project.Login) authn.Authenticator {
 	return authn.FromConfig(authn.AuthConfig{Username: login.Username, Password: login.Password, IdentityToken: login.IdentityToken})
 }
 
-// login prefers the credentials that the nodes will use to those of `docker login`.
+// login prefers the credentials that the nodes will use to the credentials of `docker login`.
 func (p *pinner) login(ref name.Reference) (project.Login, error) {
 	if p.request.Auth != nil {
 		login, err := project.FindLogin(p.request.Auth, image.Full(ref.Context()))
@@ -193,6 +193,6 @@ func (p *pinner) login(ref name.Reference) (project.Login, error) {
 	if host == name.DefaultRegistry {
 		host = authn.DefaultAuthKey
 	}
-	own, _ := p.docker.ConfigFile().GetAuthConfig(host) // a public image needs none
+	own, _ := p.docker.ConfigFile().GetAuthConfig(host) // a public image needs no credentials
 	return project.Login{Username: own.Username, Password: own.Password, IdentityToken: own.IdentityToken}, nil
 }

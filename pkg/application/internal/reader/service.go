@@ -55,7 +55,7 @@ func (r *reader) service(name string) (project.Service, project.Placement, error
 	return d.Service, placement, nil
 }
 
-// isAwaited reports whether another service waits for this one to complete.
+// isAwaited reports whether another service waits for this service to complete.
 func (r *reader) isAwaited(name string) bool {
 	for _, other := range r.project.Services {
 		if other.DependsOn[name].Condition == types.ServiceConditionCompletedSuccessfully {

@@ -27,7 +27,7 @@ func serviceKeys() []string {
 	return []string{"volumes", "standby", "lock", "address", "ttl", scheduleKey, timezoneKey, timeoutKey, backupKey, privatePorts, httpsKey, certificateKey, checkKey, redirectKey, authKey, trustedKey, autoUpdateKey}
 }
 
-// checkKeys refuses a mapping that has other keys than the valid ones.
+// checkKeys refuses a mapping that has other keys than the valid keys.
 func checkKeys(name string, value any, valid []string) (map[string]any, error) {
 	given, isMap := value.(map[string]any)
 	if !isMap {
@@ -168,7 +168,7 @@ func (r *reader) takeSettings(config types.ServiceConfig, s *project.Service) er
 	return err
 }
 
-// floatingAddresses drops prefix lengths: the node takes that of its own address.
+// floatingAddresses drops prefix lengths: the node takes the prefix length of its own address.
 func floatingAddresses(text string) (string, error) {
 	var all []string
 	for word := range strings.FieldsSeq(text) {

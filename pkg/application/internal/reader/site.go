@@ -19,7 +19,7 @@ const (
 
 func siteKeys() []string { return []string{redirectKey, authKey, trustedKey} }
 
-// siteOptions are the values of those keys.
+// siteOptions are the values of the keys that configure a site.
 type siteOptions struct {
 	project.SiteSettings // for all names of the service
 	redirected           []string
@@ -48,7 +48,7 @@ func readSiteOptions(settings map[string]any) (o siteOptions, err error) {
 	return o, nil
 }
 
-// apply returns the routes of a service with the settings, and then one for each name that is redirected to the first.
+// apply returns the routes of a service with the settings, and then a route for each name that is redirected to the first name.
 func (o siteOptions) apply(routes []project.Route) (all []project.Route) {
 	for _, route := range routes {
 		all = append(all, route.With(o.SiteSettings))

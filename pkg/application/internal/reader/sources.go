@@ -61,7 +61,7 @@ func (e entry) errorf(format string, args ...any) error {
 	return fmt.Errorf("%s:%d: %s", e.file.name, e.line, fmt.Sprintf(format, args...))
 }
 
-// sources are the Compose files of a project. Each comes after those that it includes or extends, as Compose merges them.
+// sources are the Compose files of a project. Each file comes after the files that it includes or extends, as Compose merges them.
 type sources struct {
 	files        []*source
 	seen         map[reference]bool
@@ -123,7 +123,7 @@ func pastingHint(text string) string {
 	return ""
 }
 
-// walk adds the entries below one. taken has the keys that its mapping has already, which a merge with << does not replace.
+// walk adds the entries below an entry. taken has the keys that its mapping has already, which a merge with << does not replace.
 func (all *sources) walk(at entry, level int, taken map[string]bool) error {
 	all.values++
 	all.size += len(at.key) + len(at.value.Value)
@@ -183,7 +183,7 @@ func (all *sources) childrenOf(at entry) (children []entry, err error) {
 	return append(children, merges...), nil
 }
 
-// readMainFiles reads those of the request.
+// readMainFiles reads the Compose files of the request.
 func (r *reader) readMainFiles() (files []*source, err error) {
 	for _, name := range r.request.Files {
 		s, err := r.sources.parse(name, mainFile)
@@ -206,7 +206,7 @@ func joined(files []*source) (all []byte) {
 	return all
 }
 
-// addSource adds a file after those that it includes or extends. Its relative paths begin in dir.
+// addSource adds a file after the files that it includes or extends. Its relative paths begin in dir.
 func (r *reader) addSource(ctx context.Context, s *source, dir string, variables types.Mapping) error {
 	for _, e := range s.entries {
 		var err error
@@ -239,7 +239,7 @@ func (r *reader) locate(written, dir string, variables types.Mapping) string {
 
 func (r *reader) follow(ctx context.Context, to reference, variables types.Mapping) error {
 	info, err := os.Stat(to.name)
-	if err != nil || info.IsDir() || r.sources.seen[to] { // Compose fetches a remote file, and reports a missing one or a cycle
+	if err != nil || info.IsDir() || r.sources.seen[to] { // Compose fetches a remote file, and reports a missing file or a cycle
 		return nil
 	}
 	r.sources.seen[to] = true

@@ -8,7 +8,7 @@ import (
 	"slices"
 )
 
-// checkUlimits refuses those with which no kernel would start a container.
+// checkUlimits refuses the limits with which no kernel would start a container.
 func (d *draft) checkUlimits() error {
 	for _, name := range slices.Sorted(maps.Keys(d.config.Ulimits)) {
 		limit := d.config.Ulimits[name]

@@ -98,7 +98,7 @@ func (r *reader) checkInserted(otherwise error) error {
 	return otherwise
 }
 
-// readVariables returns the variables of some files. Where a value refers to a variable, those of outer come first.
+// readVariables returns the variables of some files. Where a value refers to a variable, the variables of outer come first.
 func (r *reader) readVariables(ctx context.Context, outer types.Mapping, files []types.EnvFile) (types.Mapping, error) {
 	own := types.Mapping{}
 	lookup := func(variable string) (string, bool) {
@@ -168,8 +168,8 @@ func (r *reader) checkLines(name, text string) error {
 	return nil
 }
 
-// findVariables returns options with the shell's variables and those of the request's env files, by default .env.
-// It also returns the second kind alone, before the shell's have replaced any.
+// findVariables returns options with the shell's variables and the variables of the request's env files, by default .env.
+// It also returns the files' variables alone, before the shell's variables have replaced any of them.
 func (r *reader) findVariables(ctx context.Context) (*composecli.ProjectOptions, types.Mapping, error) {
 	options, err := composecli.NewProjectOptions(r.request.Files,
 		composecli.WithWorkingDirectory(r.request.Dir), composecli.WithOsEnv, composecli.WithEnvFiles(r.request.EnvFiles...))
