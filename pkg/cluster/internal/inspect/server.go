@@ -3,7 +3,7 @@
 // tells nodectl group what a Compose project would run into, and whether it runs.
 // It runs on each node, where package agent serves it on layout.InspectPort.
 //
-// Every route but those of sessions and transfers responds with one JSON object a line. An object with the field
+// Except for sessions and transfers, every route responds with one JSON object a line. An object with the field
 // "error" is the last, and says why the response ended early.
 package inspect
 
