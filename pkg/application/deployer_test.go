@@ -26,7 +26,9 @@ func (p pipeEnd) Close() error { return p.to.Close() }
 
 func TestOnlyTheVerbOfADeployerRefusesToListSnapshots(t *testing.T) {
 	verbs := map[string]func(context.Context, []string) error{}
-	addDataVerbs(func(name string, _ cobra.PositionalArgs, run func(context.Context, []string) error) { verbs[name] = run }, data.Node{Root: t.TempDir()})
+	addDataVerbs(func(name string, _ cobra.PositionalArgs, run func(context.Context, []string) error) {
+		verbs[name] = run
+	}, data.Node{Root: t.TempDir()})
 	stdin, stdout := os.Stdin, os.Stdout
 	defer func() { os.Stdin, os.Stdout = stdin, stdout }()
 	for verb, failure := range map[string]string{project.BackUpVerb: "permission denied", project.TransferVerb: "the request needs one service"} {
