@@ -113,7 +113,8 @@ func (w *world) isPossible(kind string, n *lab.Node) bool {
 	case "block", "unblock":
 		return !isFirst && w.blocked[n] == (kind == "unblock")
 	case "on", "off":
-		return isFirst && w.isOff == (kind == "on")
+		hasSetting := sequence.Release() != "0.7.0"
+		return isFirst && hasSetting && w.isOff == (kind == "on")
 	}
 	return isMember && len(w.members) > 1
 }
