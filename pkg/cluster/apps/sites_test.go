@@ -3,6 +3,7 @@ package apps
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -95,4 +96,22 @@ func TestARestoreThatBreaksASiteNamesItsUndo(t *testing.T) {
 	c.succeed(yes(Intent{Verb: BackUp}))
 	restore.meanwhile = func() { c.respond(500) }
 	c.fail(restore, "'appctl restore -p shop --undo' brings the earlier data")
+}
+
+func TestARestoreThatIsUndoneWhileItWaitsForItsSiteFails(t *testing.T) {
+	c := newSite(t)
+	client := c.client()
+	client.patience, client.Table = time.Minute, func(*Change) error { return nil }
+	client.Say = func(line string) {
+		if strings.Contains(line, "waiting until https://a.test answers") {
+			undo := yes(Intent{Verb: Undo})
+			undo.meanwhile = func() { c.respond(200) }
+			c.succeed(undo)
+		}
+	}
+	defer client.Close()
+	change, err := client.Propose(t.Context(), Intent{Verb: Restore, Application: "shop", Yes: true})
+	require.NoError(t, err)
+	c.respond(500)
+	require.ErrorContains(t, client.Run(t.Context(), change), "revision 3 was superseded by revision 4 before it worked")
 }

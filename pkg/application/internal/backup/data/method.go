@@ -67,6 +67,9 @@ func (b *backup) chooseMethod(ctx context.Context, facts *state.Facts, request t
 		why = unserved
 	}
 	b.takesDump = b.canDump() && (b.isOnlyDump || b.isDumpDue(request))
+	if b.takesDump {
+		why = cmp.Or(why, b.described.Why)
+	}
 	b.saved.Method, b.saved.HasStopped = observe.Redact(b.local, b.describeMethod(why)), b.stops
 	for _, c := range decide.Writers(facts.Containers.Active(), localPlaces(b.data)) {
 		if b.stops && slices.Contains(request.Spares, c.Service) {
@@ -104,7 +107,7 @@ func (b *backup) findServers(ctx context.Context, facts *state.Facts) (why strin
 			return server.Why, nil
 		case server.Method == database.Pause:
 			why = cmp.Or(why, fmt.Sprintf("%s gets no dump, because %s", server.Engine, server.Why))
-		default:
+		case server.Method != database.Dump: // chooseMethod says what a dump lacks
 			why = cmp.Or(why, server.Why)
 		}
 		b.servers = append(b.servers, server)

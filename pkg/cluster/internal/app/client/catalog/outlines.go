@@ -11,6 +11,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/internal/app/runs"
 )
 
 // An Outline asks one node what a draft would run into there.
@@ -70,29 +71,74 @@ func (c *Catalog) Outlines(ctx context.Context, d Draft) (outlines []Outline, er
 }
 
 // CheckUnasked refuses a draft that takes a service away from files that it may have written, on nodes that have not
-// answered their Outline. A restore is exempt, because it is the way to go on without a node.
+// answered their Outline or have left the cluster. A restore is exempt, because it is the way to go on without a node.
 func (c *Catalog) CheckUnasked(ctx context.Context, d Draft, unasked []string) error {
-	if len(unasked) == 0 || len(d.Consents.Arriving) > 0 {
+	before := slices.DeleteFunc(slices.Clone(c.ServicesAt(ctx, d.Group, c.Rollouts[d.Group].Goal())), func(s project.Service) bool {
+		mayBeLeft := len(unasked) > 0 || c.runsNowhere(d.Group, s)
+		return !mayBeLeft || len(s.WritableFiles()) == 0 || slices.Contains(d.Consents.EmptyVolumes, s.Name)
+	})
+	if len(before) == 0 || len(d.Consents.Arriving) > 0 {
 		return nil
 	}
 	d, err := c.Place(ctx, d)
 	if err != nil {
 		return err
 	}
-	for _, s := range c.ServicesAt(ctx, d.Group, c.Rollouts[d.Group].Goal()) {
+	for _, s := range before {
 		at := slices.IndexFunc(d.Services, func(p project.Placement) bool { return p.Name == s.Name })
-		files := s.WritableFiles()
-		if at < 0 || len(files) == 0 || slices.Contains(d.Consents.EmptyVolumes, s.Name) {
+		if at < 0 {
 			continue
 		}
-		for _, node := range c.leftFor(d.Group, s, c.NodesFor(d.Selector, d.Services[at])) {
-			if slices.Contains(unasked, node) {
-				return fmt.Errorf("service %s would leave %s, which cannot be asked whether it wrote to %s; bring that node back, or start from the project's files with --empty-volumes %[1]s",
-					s.Name, node, strings.Join(files, ", "))
-			}
+		if err := c.checkLeaving(ctx, d.Group, s, c.NodesFor(d.Selector, d.Services[at]), unasked); err != nil {
+			return err
 		}
 	}
 	return nil
+}
+
+// checkLeaving takes the nodes that a service with writable files would have. If its earlier node is gone, only a
+// backup can tell that it has written to them.
+func (c *Catalog) checkLeaving(ctx context.Context, group string, s project.Service, nodes, unasked []string) error {
+	files := strings.Join(s.WritableFiles(), ", ")
+	saved, err := c.BackupOfFiles(ctx, group, s)
+	if err != nil {
+		return err
+	}
+	ways := "start from the project's files with --empty-volumes " + s.Name
+	if !saved.Snapshot.IsZero() {
+		restore := c.Words.OfAppctl().Quote("restore", group, s.Name, "--to", "NODE")
+		ways = fmt.Sprintf("get its backup of %s with %s, or %s", runs.Format(saved.Snapshot), restore, ways)
+	}
+	for _, node := range c.leftFor(group, s, nodes) {
+		if slices.Contains(unasked, node) {
+			return fmt.Errorf("service %s would leave %s, which cannot be asked whether it wrote to %s; bring that node back, or %s", s.Name, node, files, ways)
+		}
+	}
+	startsElsewhere := len(nodes) > 0 && !slices.Contains(nodes, saved.Node)
+	if !saved.Snapshot.IsZero() && startsElsewhere && c.runsNowhere(group, s) {
+		return fmt.Errorf("service %s has written to %s on %s, and would start on %s without that; %s", s.Name, files, saved.Node, strings.Join(nodes, ", "), ways)
+	}
+	return nil
+}
+
+// BackupOfFiles returns the last backup of a service whose only data is in the project's files that it has written to.
+// It returns the zero value for any other service.
+func (c *Catalog) BackupOfFiles(ctx context.Context, group string, s project.Service) (runs.Saved, error) {
+	if len(s.Data) > 0 || len(s.WritableFiles()) == 0 {
+		return runs.Saved{}, nil
+	}
+	last, err := runs.Task{Group: group, Service: s.Name}.Read(ctx, c.snapshot)
+	if err != nil || len(last.Data) == 0 {
+		return runs.Saved{}, err
+	}
+	return last.Saved, nil
+}
+
+// runsNowhere reports whether no node matches a service any more, as after the removal of its node.
+func (c *Catalog) runsNowhere(group string, s project.Service) bool {
+	goal := c.Rollouts[group].Goal()
+	at := slices.IndexFunc(goal.Services, func(p project.Placement) bool { return p.Name == s.Name })
+	return at >= 0 && len(c.NodesFor(goal.Selector, goal.Services[at])) == 0
 }
 
 // leftFor returns the nodes that a service has now, if it would leave them all for others.

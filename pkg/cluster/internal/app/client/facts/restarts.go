@@ -89,10 +89,26 @@ func (r *Reader) GatherAll(ctx context.Context, i plan.Intent) (all []*Change, e
 			continue
 		}
 		err = errors.Join(err, r.readHealth(ctx, c))
+		if i.Node != "" {
+			err = errors.Join(err, r.readSavedFiles(ctx, c))
+		}
 		r.noteDomains(ctx, c)
 		all = append(all, c)
 	}
 	return all, err
+}
+
+func (r *Reader) readSavedFiles(ctx context.Context, c *Change) error {
+	for _, s := range c.Now.Services {
+		saved, err := r.Catalog.BackupOfFiles(ctx, c.Now.Name, s.Service)
+		if err != nil {
+			return fmt.Errorf("cannot tell whether service %s has data: %w", s.Name, err)
+		}
+		if !saved.Snapshot.IsZero() {
+			c.SavedFiles = append(c.SavedFiles, s.Name)
+		}
+	}
+	return nil
 }
 
 // loseNode wants the services without a node, and reports whether any has it.

@@ -23,6 +23,9 @@ func risksOfLeaving(f Facts, now Service) (all []Risk) {
 			hasBackup := slices.ContainsFunc(f.Now.Services, savesIt)
 			all = append(all, Risk{Kind: DataStranded, Service: now.Name, Object: place, Detail: node, HasBackup: hasBackup})
 		}
+		if slices.Contains(f.SavedFiles, now.Name) {
+			all = append(all, Risk{Kind: DataStranded, Service: now.Name, Object: strings.Join(now.WritableFiles(), ", "), Detail: node, HasBackup: true})
+		}
 		return all
 	}
 	if len(f.Wanted.Services) == 0 || f.Now.Name != f.Wanted.Name { // a rename takes the data over, under other names

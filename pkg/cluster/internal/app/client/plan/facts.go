@@ -41,6 +41,9 @@ type Facts struct {
 	// Tunnels has the reports of the nodes that are up.
 	Tunnels map[string]tunnel.Report
 
+	// SavedFiles names the services whose only data is in files of the project, and that have a backup of those.
+	// It is only set for the removal of a node.
+	SavedFiles []string
 	// Unsaved has, by service, the places of data that no backup has.
 	Unsaved map[string][]string
 	// LastBackups has the last backup of each service. Outdated names the nodes whose release takes none of the cluster's backups.

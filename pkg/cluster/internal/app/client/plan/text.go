@@ -24,6 +24,7 @@ func (r Risk) Text(words advice.Words, application string) string {
 		const format = "%s runs its jobs and sends mail with the data of %s, so it can reach the real users, and use the keys and addresses in that data"
 		return fmt.Sprintf(format, application, r.Object)
 	case DataReplaced:
+		r.Object = cmp.Or(r.Object, "its files") // a node that is gone cannot name them
 		if r.IsCopy {
 			return fmt.Sprintf("%s loses all that it has in %s, and gets %s; its node keeps the replaced data", service, r.Object, r.Detail)
 		}

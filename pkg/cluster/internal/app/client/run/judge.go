@@ -34,7 +34,7 @@ func (r Runner) Judge(ctx context.Context, c *facts.Change, p plan.Plan, began t
 	if len(c.Wanted.Services) == 0 || c.Intent.NoWait { // a config for nodes and a removal leave nothing to judge
 		return nil
 	}
-	announced := ""
+	announced, failing := "", 0 // failing is the revision that was last seen not to work
 	for since := time.Now(); ; {
 		v, err := r.verdict(ctx, p, time.Since(began))
 		patience := cmp.Or(r.Patience, recoveryPatience) // also for the store, which may be electing a leader
@@ -42,11 +42,17 @@ func (r Runner) Judge(ctx context.Context, c *facts.Change, p plan.Plan, began t
 			patience = cmp.Or(c.Intent.Timeout, v.limit(c.Wanted.Revision.Timeout))
 		}
 		isOverdue := time.Since(since) > patience
+		isSuperseded := c.IsRevision && err == nil && failing != 0 && v.application.Revision > failing
 		switch {
+		case isSuperseded: // the verdict on its successor says nothing of it
+			return fmt.Errorf("%s: revision %d was superseded by revision %d before it worked", p.Application, failing, v.application.Revision)
 		case err != nil && isOverdue:
 			return fmt.Errorf("cannot tell whether %s works: %w", p.Application, err)
 		case isOverdue, err == nil && len(v.failures) == 0 && !v.isPending && !v.awaitsFirstAnswer(p):
 			return r.report(c, p, v)
+		}
+		if err == nil && len(v.failures) > 0 {
+			failing = v.application.Revision
 		}
 		if waitsFor := v.describeWait(); waitsFor != announced {
 			r.sayf("%s: waiting until %s", p.Application, waitsFor)

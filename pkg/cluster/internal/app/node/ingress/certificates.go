@@ -105,7 +105,7 @@ func (p *proxy) checkWay(ctx context.Context, s site, members []member) (problem
 	for _, m := range members {
 		at := slices.IndexFunc(upstreams, func(u netip.AddrPort) bool { return u.Addr() == addressOf(m.Node) })
 		if at >= 0 && m.Name != p.Node && isFiltered(ctx, upstreams[at]) {
-			return "the proxy cannot connect to the service on " + m.Name + "; its firewall needs 'allow deployed', and the hoster's must let the nodes reach each other on all TCP ports", true
+			return "the proxy cannot connect to the service on " + m.Name + "; its firewall needs 'allow deployed', and the hoster's must let the nodes reach each other on all TCP ports, and on the UDP port of their tunnel", true
 		}
 	}
 	if wrong := p.checkProtocol(ctx, s, upstreams); wrong != "" {
