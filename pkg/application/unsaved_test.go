@@ -83,21 +83,26 @@ func TestAWrittenFileIsNotLeftOnANodeThatIsRemoved(t *testing.T) {
 	l := v.newLab()
 	n, lost := l.first, l.join()
 	n.WriteFile("/shop/repo", "of the project")
-	n.WriteFile("/shop/compose.yaml", "x-corebox: {settle: 0s}\nservices: {web: {image: '127.0.0.1:5000/app:1', command: sleep 9999, volumes: [./repo:/repo]}}")
+	n.WriteFile("/shop/notes", "of the project")
+	n.deploy("shop", "services: {web: {<<: *app, volumes: [./repo:/repo]}, pad: {<<: *app, volumes: [./notes:/notes]}}")
 	n.says("cd shop; appctl deploy --yes --node " + lost.Name)
 	n.says(v.setting())
 	lost.inside("web", "echo pages >/repo")
-	n.says("appctl backup -p shop", "backed up web")
+	lost.inside("pad", "echo lines >/notes")
+	n.says("appctl backup -p shop", "backed up web", "backed up pad")
+	requireRefusals := func() {
+		const restore = "'appctl restore -p shop --to NODE'"
+		n.refuses("appctl move -p shop --to n1", "has written to", restore)
+		n.refuses("cd shop; appctl deploy --yes --node n1", "has written to", restore)
+		n.refuses("appctl restore -p shop pad --to n1 --yes", "service web has written to repo on "+lost.Name, restore)
+	}
 
 	lost.PowerOff()
 	n.await(lost.Name+": down", "nodectl nodes")
-	const move, restore = "appctl move -p shop --to n1", "'appctl restore -p shop web --to NODE'"
-	n.refuses(move, "cannot be asked whether it wrote to repo", restore)
-	n.says("nodectl remove "+lost.Name+" 2>&1", "has the data of shop, repo of service web", restore)
-	n.refuses(move, "has written to repo on "+lost.Name, restore)
-	n.refuses("cd shop; appctl deploy --yes --node n1", "has written to repo", "--empty-volumes web")
-	n.says("appctl restore -p shop web --to n1 --yes")
+	requireRefusals()
+	n.says("nodectl remove "+lost.Name+" 2>&1", "has the data of shop, repo of service web")
+	requireRefusals()
+	n.says("appctl restore -p shop --to n1 --yes; cd shop; appctl deploy --yes")
 	require.Equal(t, "pages", n.inside("web", "cat /repo"))
-	n.says("cd shop; appctl deploy --yes")
-	require.Equal(t, "pages", n.inside("web", "cat /repo"))
+	require.Equal(t, "lines", n.inside("pad", "cat /notes"))
 }

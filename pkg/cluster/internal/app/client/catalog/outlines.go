@@ -71,52 +71,50 @@ func (c *Catalog) Outlines(ctx context.Context, d Draft) (outlines []Outline, er
 }
 
 // CheckUnasked refuses a draft that takes a service away from files that it may have written, on nodes that have not
-// answered their Outline or have left the cluster. A restore is exempt, because it is the way to go on without a node.
+// answered their Outline or have left the cluster. A service whose data arrives is exempt.
 func (c *Catalog) CheckUnasked(ctx context.Context, d Draft, unasked []string) error {
 	before := slices.DeleteFunc(slices.Clone(c.ServicesAt(ctx, d.Group, c.Rollouts[d.Group].Goal())), func(s project.Service) bool {
 		mayBeLeft := len(unasked) > 0 || c.runsNowhere(d.Group, s)
-		return !mayBeLeft || len(s.WritableFiles()) == 0 || slices.Contains(d.Consents.EmptyVolumes, s.Name)
+		isExempt := slices.Contains(d.Consents.EmptyVolumes, s.Name) || slices.Contains(d.Consents.Arriving, s.Name)
+		return !mayBeLeft || isExempt || len(s.WritableFiles()) == 0
 	})
-	if len(before) == 0 || len(d.Consents.Arriving) > 0 {
+	if len(before) == 0 {
 		return nil
 	}
-	d, err := c.Place(ctx, d)
+	placed, err := c.Place(ctx, d)
 	if err != nil {
 		return err
 	}
 	for _, s := range before {
-		at := slices.IndexFunc(d.Services, func(p project.Placement) bool { return p.Name == s.Name })
+		at := slices.IndexFunc(placed.Services, func(p project.Placement) bool { return p.Name == s.Name })
 		if at < 0 {
 			continue
 		}
-		if err := c.checkLeaving(ctx, d.Group, s, c.NodesFor(d.Selector, d.Services[at]), unasked); err != nil {
+		if err := c.checkLeaving(ctx, d, s, c.NodesFor(placed.Selector, placed.Services[at]), unasked); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// checkLeaving takes the nodes that a service with writable files would have. If its earlier node is gone, only a
-// backup can tell that it has written to them.
-func (c *Catalog) checkLeaving(ctx context.Context, group string, s project.Service, nodes, unasked []string) error {
-	files := strings.Join(s.WritableFiles(), ", ")
-	saved, err := c.BackupOfFiles(ctx, group, s)
+// checkLeaving takes the nodes that a service with writable files would have. A backup shows that it has written to them.
+// Without one, a restore of other services goes on, because that is the way to do without a node.
+func (c *Catalog) checkLeaving(ctx context.Context, d Draft, s project.Service, nodes, unasked []string) error {
+	left := slices.DeleteFunc(c.leftFor(d.Group, s, nodes), func(node string) bool { return !slices.Contains(unasked, node) })
+	saved, err := c.BackupOfFiles(ctx, d.Group, s)
 	if err != nil {
 		return err
 	}
-	ways := "start from the project's files with --empty-volumes " + s.Name
-	if !saved.Snapshot.IsZero() {
-		restore := c.Words.OfAppctl().Quote("restore", group, s.Name, "--to", "NODE")
-		ways = fmt.Sprintf("get its backup of %s with %s, or %s", runs.Format(saved.Snapshot), restore, ways)
-	}
-	for _, node := range c.leftFor(group, s, nodes) {
-		if slices.Contains(unasked, node) {
-			return fmt.Errorf("service %s would leave %s, which cannot be asked whether it wrote to %s; bring that node back, or %s", s.Name, node, files, ways)
-		}
-	}
+	files, withoutThem := strings.Join(s.WritableFiles(), ", "), "start from the project's files with --empty-volumes "+s.Name
+	isNodeLost := len(left) > 0 || c.runsNowhere(d.Group, s)
 	startsElsewhere := len(nodes) > 0 && !slices.Contains(nodes, saved.Node)
-	if !saved.Snapshot.IsZero() && startsElsewhere && c.runsNowhere(group, s) {
-		return fmt.Errorf("service %s has written to %s on %s, and would start on %s without that; %s", s.Name, files, saved.Node, strings.Join(nodes, ", "), ways)
+	switch {
+	case !saved.Snapshot.IsZero() && isNodeLost && startsElsewhere:
+		const format = "service %s has written to %s on %s, and would start on %s without that; restore the whole application with %s, which gets its backup of %s, or %s"
+		restore := c.Words.OfAppctl().Quote("restore", d.Group, "--to", "NODE")
+		return fmt.Errorf(format, s.Name, files, saved.Node, strings.Join(nodes, ", "), restore, runs.Format(saved.Snapshot), withoutThem)
+	case len(left) > 0 && len(d.Consents.Arriving) == 0:
+		return fmt.Errorf("service %s would leave %s, which cannot be asked whether it wrote to %s; bring that node back, or %s", s.Name, left[0], files, withoutThem)
 	}
 	return nil
 }
