@@ -110,7 +110,7 @@ func (c *Catalog) checkLeaving(ctx context.Context, d Draft, s project.Service, 
 	startsElsewhere := len(nodes) > 0 && !slices.Contains(nodes, saved.Node)
 	switch {
 	case !saved.Snapshot.IsZero() && isNodeLost && startsElsewhere:
-		const format = "service %s has written to %s on %s, and would start on %s without that; restore the whole application with %s, which gets its backup of %s, or %s"
+		const format = "service %s has written to %s on %s, and would start on %s without that; restore the whole application with %s, which gets its backup of %s unless you add --snapshot, or %s"
 		restore := c.Words.OfAppctl().Quote("restore", d.Group, "--to", "NODE")
 		return fmt.Errorf(format, s.Name, files, saved.Node, strings.Join(nodes, ", "), restore, runs.Format(saved.Snapshot), withoutThem)
 	case len(left) > 0 && len(d.Consents.Arriving) == 0:

@@ -24,7 +24,7 @@ func risksOfLeaving(f Facts, now Service) (all []Risk) {
 			all = append(all, Risk{Kind: DataStranded, Service: now.Name, Object: place, Detail: node, HasBackup: hasBackup})
 		}
 		if slices.Contains(f.SavedFiles, now.Name) {
-			all = append(all, Risk{Kind: DataStranded, Service: now.Name, Object: strings.Join(now.WritableFiles(), ", "), Detail: node, HasBackup: true})
+			all = append(all, Risk{Kind: DataStranded, Service: now.Name, Object: strings.Join(now.WritableFiles(), ", "), Detail: node, HasBackup: true, IsOfAll: true})
 		}
 		return all
 	}

@@ -22,7 +22,7 @@ type Risk struct {
 	Detail string
 	// HasBackup says that a backup has the data of DataStranded.
 	HasBackup bool
-	// IsOfAll says that the whole application lacks its data, as in a new cluster.
+	// IsOfAll says that the whole application lacks its data, as in a new cluster, or has to be restored together.
 	IsOfAll bool
 	// IsCopy says that DataReplaced brings the data of another application.
 	IsCopy bool

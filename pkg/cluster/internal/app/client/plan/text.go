@@ -124,6 +124,9 @@ func (r Risk) Text(words advice.Words, application string) string {
 // wayWithoutNode continues the text of DataStranded.
 func (r Risk) wayWithoutNode(words advice.Words, application string) string {
 	words = words.OfAppctl() // only appctl can choose the node of a whole application
+	if r.IsOfAll {
+		return "run " + words.Quote("restore", application, "--to", "NODE")
+	}
 	if r.HasBackup {
 		return "run " + words.Quote("restore", application, r.Service, "--to", "NODE")
 	}

@@ -21,3 +21,16 @@ func TestEveryKindOfRiskHasItsOwnSentences(t *testing.T) {
 		}
 	}
 }
+
+func TestWrittenFilesOfARemovedNodeComeBackWithTheWholeApplication(t *testing.T) {
+	var f Facts
+	now := Service{Nodes: []string{"n2"}}
+	now.Name = "web"
+	f.Now.Services, f.Wanted.Services = []Service{now}, []Service{{Service: now.Service}}
+	require.Empty(t, risksOfLeaving(f, now))
+
+	f.SavedFiles = []string{"web"}
+	risks := risksOfLeaving(f, now)
+	require.Len(t, risks, 1)
+	require.Contains(t, risks[0].Text(advice.Words{}, "shop"), "run 'appctl restore -p shop --to NODE'")
+}
