@@ -32,6 +32,14 @@ func (p *proxy) check(ctx context.Context, sites []site, members []member, failu
 	for _, s := range sites {
 		c := project.Certificate{Revision: p.cluster.proxyRevision(), Way: p.warned[s.Host].Way}
 		leaf, err := served(ctx, s.Host)
+		if s.isStopped && s.waits && err == nil && failure == nil { // it needs no certificate
+			all[s.Host] = c
+			continue
+		}
+		leadsHere := func() bool { return len(p.followName(lookups, s, members, project.Way{}).Proven) > 0 }
+		if now.Before(p.rests[s.Host].until) { // the records may have been corrected while the site was stopped
+			p.restUnless(leadsHere, s.Host, members, now)
+		}
 		symptom := "it has no certificate"
 		if leaf == nil {
 			missing[s.Host] = cmp.Or(p.missingSince[s.Host], now)
@@ -51,13 +59,13 @@ func (p *proxy) check(ctx context.Context, sites []site, members []member, failu
 		case symptom != "":
 			f = p.diagnose(lookups, s, members)
 			p.retry(ctx, s, f.Error(), now)
-			if leaf == nil && s.usesACME() && p.registration == nil {
-				leadsHere := func() bool { return len(p.followName(lookups, s, members, project.Way{}).Proven) > 0 }
+			if now.After(c.Expires) && s.usesACME() && p.registration == nil {
 				p.restUnless(leadsHere, s.Host, members, now)
 			}
 			f.Cause = symptom + ": " + f.Cause
 		default:
 			delete(p.diagnoses, s.Host)
+			delete(p.rests, s.Host)
 			f.Cause, c.IsCutOff = p.checkWay(lookups, s, members)
 			certified = append(certified, s)
 		}

@@ -8,6 +8,7 @@ package ingress
 
 import (
 	"context"
+	"crypto/x509"
 	"fmt"
 	"net"
 	"net/netip"
@@ -129,7 +130,11 @@ func (p *proxy) run(ctx context.Context, part string) error {
 	var due, secretsSeen time.Time
 	for clock.Sleep(ctx, tick/2) && p.assignedPart() == part {
 		secrets := modified(p.Root.Path(local.SecretsDir))
-		if p.cluster.changed.Swap(false) || p.caddy.hasRestarted() || !secrets.Equal(secretsSeen) || time.Now().After(due) {
+		hasRestarted := p.caddy.hasRestarted()
+		if hasRestarted { // that is how the owner asks for new orders
+			clear(p.rests)
+		}
+		if p.cluster.changed.Swap(false) || hasRestarted || !secrets.Equal(secretsSeen) || time.Now().After(due) {
 			secretsSeen = secrets
 			pause := p.round(ctx)
 			due = time.Now().Add(pause)
@@ -170,6 +175,7 @@ func (p *proxy) round(ctx context.Context) time.Duration {
 		p.register(ctx)
 	}
 	p.holdBack(sites, nodes, time.Now())
+	holdBackStopped(sites, func(host string) (*x509.Certificate, error) { return served(ctx, host) }, time.Now())
 	p.sites = sites
 	failure := p.caddy.configure(ctx, p.Root, render(sites, p.account, forward), nodes)
 	failure = p.saveRoutes(sites, nodes, failure)

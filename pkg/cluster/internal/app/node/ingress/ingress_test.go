@@ -145,8 +145,8 @@ func TestANameOfAnotherServerLeavesTheCAsLimitForItsArrival(t *testing.T) {
 			}
 			p.restUnless(func() bool { return hasArrived && !isBehindNAT }, shop.Host, members, now)
 		}
-		require.Len(t, orders, 6, "five in the first hour")
-		require.WithinRange(t, orders[5], arrival, arrival.Add(patience+retryInterval))
+		require.Len(t, orders, 4, "three in the first hour")
+		require.WithinRange(t, orders[3], arrival, arrival.Add(patience+retryInterval))
 	}
 }
 
