@@ -161,7 +161,13 @@ func unpack(x *archive.Extractor, folder string, keepKinds bool, edit func(*tar.
 			return wrong("cannot overwrite directory %q with non-directory, or vice versa", h.Name)
 		}
 		edit(h)
-		if err := x.Add(h, members); err != nil {
+		err = x.Add(h, members)
+		if errors.Is(err, unix.EBUSY) && h.Typeflag == tar.TypeReg { // a mounted file cannot be unlinked
+			x.Overwrite = true
+			err = x.Add(h, members)
+			x.Overwrite = false
+		}
+		if err != nil {
 			return fmt.Errorf("cannot create %s: %w", h.Name, err)
 		}
 	}

@@ -194,7 +194,7 @@ func (d *draft) takeRelative(m *types.ServiceVolumeConfig, written string) error
 		return fmt.Errorf("%s is in your home directory, which does not travel to the nodes; move it into the project, or use an absolute path of the node", written)
 	}
 	isEmptyFile := info.Mode().IsRegular() && info.Size() == 0 // such as Traefik's acme.json
-	isData := !m.ReadOnly && (info.IsDir() || isEmptyFile || isDatabase(name))
+	isData := !m.ReadOnly && (info.IsDir() || isEmptyFile || project.IsDatabaseFile(name))
 	if err := d.pack(source, name, info, isData); err != nil && isData {
 		const format = "cannot send %s to the nodes: %w; if it is a copy of data that another host has, take it out of the project, and move that data in with --adopt ssh://HOST"
 		return fmt.Errorf(format, written, err)
@@ -205,11 +205,6 @@ func (d *draft) takeRelative(m *types.ServiceVolumeConfig, written string) error
 		d.keepsData(cmp.Or(relativeName(name), written))
 	}
 	return nil
-}
-
-// isDatabase tells a file that its service writes to from a config that is just not marked read-only.
-func isDatabase(name string) bool {
-	return slices.Contains([]string{".db", ".db3", ".sqlite", ".sqlite3"}, path.Ext(name))
 }
 
 // shareData gives a service the data that it can write to through volumes_from. services are in the order of their dependencies.

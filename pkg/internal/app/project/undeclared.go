@@ -8,7 +8,7 @@ import (
 
 // A Compose file does not say whether a service writes to a file of the project that is only not marked read-only, or
 // whether a directory below /etc or /usr/local is its own. Such a mount is not in Data, so it ties the service to no
-// node. The node that finds data in it says so in its Inventory, and the cluster's backups then save it.
+// node. The node that finds data in it says so in its Inventory, and backups and moves then take it.
 
 // UndeclaredMounts returns the writable mounts that are not in Data, and in which a node may find data. DataAt names them.
 func (s Service) UndeclaredMounts() (names []string) {
@@ -23,6 +23,11 @@ func (s Service) UndeclaredMounts() (names []string) {
 		}
 	}
 	return names
+}
+
+// IsDatabaseFile tells a file that its service writes to from a config that is just not marked read-only.
+func IsDatabaseFile(name string) bool {
+	return slices.Contains([]string{".db", ".db3", ".sqlite", ".sqlite3"}, path.Ext(name))
 }
 
 // MayHaveData reports whether the service has Data, or undeclared mounts.

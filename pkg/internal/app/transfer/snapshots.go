@@ -50,6 +50,9 @@ const (
 	DumpedTag  = "dumped="   // the size of its dump
 	UsedDump   = "used=dump" // is a whole tag: the trial has passed with the dump, after the files had failed
 
+	// Static is a whole tag, which release 0.7.0 has not written either: the service had only the project's files.
+	Static = "files=project"
+
 	// restic takes a stream only as a snapshot of its own. That has DumpOfTag in the place of its service's name, and counts
 	// only once the service has a snapshot with the same DumpTag.
 	DumpTag   = "dump="

@@ -133,6 +133,8 @@ type Mount struct {
 	Sum string `json:",omitempty"`
 	// IsCopied says that a path of such a host leads to something inside another Mount.
 	IsCopied bool `json:",omitempty"`
+	// IsOfProject says that a node has only the project's files there, so that a move does not make them the service's.
+	IsOfProject bool `json:",omitempty"`
 }
 
 // A frame is its kind, the length of its payload in four bytes, and the payload.

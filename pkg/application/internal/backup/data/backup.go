@@ -290,6 +290,9 @@ func (b *backup) tags(series, run string) []string {
 	if b.IsInherited && b.stops {
 		tags = append(tags, transfer.CopyTag+transfer.Stopped)
 	}
+	if b.isStatic {
+		tags = append(tags, transfer.Static)
+	}
 	if b.tables() >= 0 {
 		tags = append(tags, fmt.Sprint(transfer.TablesTag, b.tables()))
 	}

@@ -50,6 +50,7 @@ type capture struct {
 	databases
 	takesDump bool // of the described server
 	hasFiles  bool
+	isStatic  bool  // see transfer.Static
 	lack      error // why the snapshot is without some data
 	mounts    []mount.Mount
 	inodes    map[string]uint64 // of the exposed data that restic reads in place, by its path in the snapshot
@@ -110,6 +111,7 @@ func (b *backup) gather(ctx context.Context, request transfer.Backup) error {
 		}
 	}
 	b.names = slices.Concat(b.service.SavedData(), savedNames(facts, b.data))
+	b.isStatic = len(b.Dump) == 0 && len(all) > 0 && !slices.ContainsFunc(all, func(l location) bool { return !isOfProject(facts, l) })
 	b.point, b.stops = newID(), b.IsAtRest()
 	if b.IsInherited {
 		if err := b.chooseMethod(ctx, facts, request); err != nil {

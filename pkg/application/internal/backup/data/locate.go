@@ -154,6 +154,14 @@ func hasData(f *state.Facts, s spec.Service, l location) (bool, error) {
 	return info.IsDir() || info.Mode().IsRegular() && !isProjects, nil
 }
 
+// isOfProject reports whether a location has only the project's files, also in the mounts below it.
+func isOfProject(f *state.Facts, l location) bool {
+	isWrittenInside := slices.ContainsFunc(f.Places(), func(p spec.Place) bool {
+		return spec.IsBelow(l.place.Path, p.Path) && f.Written[p.Location]
+	})
+	return l.place.Shipped != "" && !isWrittenInside
+}
+
 func locate(f *state.Facts, s spec.Service, p spec.Place) (location, error) {
 	l := location{Mount: transfer.Mount{Service: s.Name, Target: p.Target, Name: observe.Redact(f.Local, p.String())}, place: p}
 	base := p.Source

@@ -148,6 +148,7 @@ func (s *session) offer(ctx context.Context) (mounts []transfer.Mount, err error
 		if !l.IsRemote {
 			l.Bytes, s.sources = treecopy.Usage(l.place.Path), append(s.sources, treecopy.NewSource(l.place.Path))
 		}
+		l.IsOfProject = isOfProject(facts, l)
 		mounts = append(mounts, l.Mount)
 	}
 	return mounts, obstacle(decide.Evict(facts, localPlaces(s.offered), ""))

@@ -78,7 +78,7 @@ func (o *operation) expect(ctx context.Context, facts *state.Facts, mounts []tra
 		} else if l.isExposed {
 			inReach = append(inReach, l.place)
 		}
-		l.Bytes = m.Bytes
+		l.Bytes, l.IsOfProject = m.Bytes, m.IsOfProject
 		arrivals = append(arrivals, arrival{location: l})
 	}
 	if err := obstacle(decide.Install(facts, recordsOf(arrivals, 0), nil)); err != nil {
@@ -109,7 +109,7 @@ func (o *operation) makeSpace(facts *state.Facts, arrivals []arrival) error {
 
 func recordsOf(arrivals []arrival, revision int) (all []state.Arrival) {
 	for _, a := range arrivals {
-		all = append(all, state.Arrival{Service: a.Service, Place: a.place, Location: a.place.Location, Revision: revision})
+		all = append(all, state.Arrival{Service: a.Service, Place: a.place, Location: a.place.Location, Revision: revision, IsOfProject: a.IsOfProject})
 	}
 	return all
 }

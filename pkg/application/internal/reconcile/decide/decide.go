@@ -61,6 +61,7 @@ func Make(f *state.Facts, isLast bool) (Plan, error) {
 	p.noteTrial()
 	p.sharing.noteClaims()
 	p.disks.noteDisks()
+	p.files.noteCeded()
 	p.donors.noteDonors()
 	p.removal.removeUnwanted()
 	if len(p.request.Services) == 0 {

@@ -82,6 +82,6 @@ func (g *diskGuard) checkStray(service string) {
 	if !found {
 		return
 	}
-	g.report.warnf(service, "has written %s to its container, and nothing to %s at %s; the container's files are lost whenever it is replaced or removed, so if that path is mistyped, first copy them to %[3]s with 'appctl exec -p %[4]s %[5]s cp -a DIRECTORY/. %[3]s'",
+	g.report.warnf(service, "has written %s to its container, and nothing to %s at %s; when the container is replaced or removed, those of its files that look like data become leftovers, and the service starts without them; if that path is mistyped, first copy them to %[3]s with 'appctl exec -p %[4]s %[5]s cp -a DIRECTORY/. %[3]s'",
 		size.Human(stray.Bytes), stray.Place, stray.Place.Target, g.facts.Local.Group, service)
 }

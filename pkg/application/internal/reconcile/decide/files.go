@@ -88,18 +88,51 @@ func (g *fileGuard) check(s spec.Service) {
 		switch treatment := g.treat(m); {
 		case treatment == state.Update, treatment == state.Merge && len(m.Dropped) == 0:
 		case len(m.Changed) == 0, treatment == state.Merge:
-			g.report.warnf(s.Name, "has written to %s, so nothing there is deleted, although the project no longer has %s", source, describeFiles(m.Dropped))
+			g.report.warnf(s.Name, "has data in %s, so nothing there is deleted, although the project no longer has %s; to follow the project, deploy with --replace-files %s",
+				source, describeFiles(m.Dropped), s.Name)
 		case treatment != state.Leave:
-			g.report.warnf(s.Name, "keeps %s as it is on the node, and does not get the project's %s", source, describeFiles(m.Changed))
+			g.warnOfWithheld(s, m, m.Changed)
 		default:
 			overwritten := slices.Compact(slices.Sorted(slices.Values(slices.Concat(m.Changed, m.Withheld))))
 			g.report.refusef(s.Name, "has written to %s, and the project now differs in %s; keep what the node has with --keep-files %s, or overwrite it with --replace-files %[3]s",
 				source, describeFiles(overwritten), s.Name)
 		}
 	}
+	for _, m := range g.facts.Files {
+		g.checkUndelivered(s, m)
+	}
 	if edited := g.facts.Edited[s.Name]; len(edited) > 0 {
 		g.report.warnf(s.Name, "mounts %s, which somebody has changed or deleted below %s; to get the project's again, delete the node's and then the container",
 			describeFiles(edited), g.facts.Local.Path(project.FilesDir))
+	}
+}
+
+func (g *fileGuard) warnOfWithheld(s spec.Service, m state.FileMount, names []string) {
+	g.report.warnf(s.Name, "keeps %s as it is on the node, and does not get the project's %s; to overwrite what the node has, deploy with --replace-files %s",
+		spec.DescribeShipped(m.Source), describeFiles(names), s.Name)
+}
+
+// checkUndelivered names what does not reach a service although the files that it gets have not changed.
+func (g *fileGuard) checkUndelivered(s spec.Service, m state.FileMount) {
+	hasFiles := slices.Contains(m.Services, s.Name)
+	hadFiles := slices.ContainsFunc(g.facts.Definition(s.Name).Files, func(f project.File) bool { return f.Path == m.Source })
+	if hadFiles && !hasFiles && m.CededAs != "" && len(m.Dropped) > 0 {
+		g.report.warnf(s.Name, "keeps %s on the node as its data, although the project no longer has that; delete files there with 'appctl exec -p %s %s rm FILE'",
+			spec.DescribeShipped(m.Source), g.facts.Local.Group, s.Name)
+	}
+	edits := state.Without(m.Withheld, project.IsDatabaseFile) // the project's database is only a seed
+	isNamed := len(m.Changed) > 0 && g.treat(m) != state.Merge
+	if hasFiles && len(edits) > 0 && !isNamed && g.treat(m) != state.Update {
+		g.warnOfWithheld(s, m, edits)
+	}
+}
+
+// noteCeded makes a mount stay its service's, also if the project gets files for it again.
+func (g *fileGuard) noteCeded() {
+	for _, m := range g.facts.Files {
+		if m.CededAs != "" {
+			g.record.Cede(m.CededAs)
+		}
 	}
 }
 

@@ -85,6 +85,9 @@ func (e *Engine) Remove(ctx context.Context, c *state.Container) error {
 	if err := e.settleJournals(ctx, c); err != nil {
 		return err
 	}
+	if err := e.keepStrays(ctx, c); err != nil {
+		return err
+	}
 	_, err := e.Engine.ContainerRemove(ctx, c.ID, client.ContainerRemoveOptions{Force: true})
 	return unlessGone(err)
 }

@@ -116,5 +116,7 @@ func (s *survey) forget(l project.Local, gone item) error {
 	maps.DeleteFunc(record.Writers, func(location string, _ []state.History) bool {
 		return spec.IsBelow(gone.Path, location) || spec.IsBelow(spec.VolumeLocation(gone.volume, ""), location)
 	})
+	record.Reclaim(gone.Path)
+	s.records[l.Group] = record
 	return record.Save(l)
 }

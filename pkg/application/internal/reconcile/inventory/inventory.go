@@ -1,7 +1,8 @@
 // Package inventory lists the data that projects have on a node, and deletes what nothing uses when an operator
 // names it. No plan deletes data.
 //
-// It runs on a node, in the helper process. Package application calls it for the verb project.InventoryVerb.
+// It runs on a node, in the helper process. Package application calls it for the verb project.InventoryVerb, and package engine
+// before it removes a container.
 package inventory
 
 import (
@@ -120,7 +121,7 @@ func take(ctx context.Context, boxd client.APIClient, root string) (*survey, err
 		s.items[i].Leftover = isInsideOriginal || !s.isUsed(one.Path)
 		isCopyOfUsed := one.copyOf != "" && s.isUsed(one.copyOf)
 		wasUsed := slices.ContainsFunc(s.forUndo, func(name string) bool { return spec.IsBelow(one.Path, name) })
-		s.items[i].Displaced = isCopyOfUsed || wasUsed && s.items[i].Leftover
+		s.items[i].Displaced = one.Displaced || isCopyOfUsed || wasUsed && s.items[i].Leftover
 	}
 	return s, nil
 }
@@ -184,6 +185,7 @@ func (s *survey) readProject(ctx context.Context, l project.Local) error {
 			s.add(s.itemAt(l.Group, spec.Place{Volume: name}))
 		}
 	}
+	s.addStrays(f)
 	return nil
 }
 

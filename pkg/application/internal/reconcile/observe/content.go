@@ -173,10 +173,18 @@ const (
 	minStrayBesideOther = 32 << 20
 )
 
+func writablePlaces(places []spec.Place) []spec.Place {
+	return state.Without(places, func(p spec.Place) bool { return p.ReadOnly || p.IsSystem })
+}
+
+// EmptyPlaces returns the places for data that a container could write to, and that have no file.
+func EmptyPlaces(places []spec.Place) []spec.Place {
+	return state.Without(writablePlaces(places), func(p spec.Place) bool { return HasContent(p.Path, nil) })
+}
+
 // FindStray returns the zero value unless a container has written much to its own layer, and nothing to one of its places.
 func FindStray(ctx context.Context, boxd client.APIClient, id string, places []spec.Place) (state.Stray, error) {
-	writable := state.Without(places, func(p spec.Place) bool { return p.ReadOnly || p.IsSystem })
-	empty := state.Without(writable, func(p spec.Place) bool { return HasContent(p.Path, nil) })
+	writable, empty := writablePlaces(places), EmptyPlaces(places)
 	if len(empty) == 0 {
 		return state.Stray{}, nil
 	}

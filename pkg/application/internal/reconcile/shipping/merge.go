@@ -57,7 +57,8 @@ func (s *Tree) isFree(root roots, name string) bool {
 	}
 	wasDir := s.receipts[name] != "" && isDirReceipt(s.receipts[name])
 	isWithheld := slices.Contains(s.reopened, name)
-	return !wasDir && !isWithheld && s.isDelivered(root, name) && !s.hasJournal(root, name)
+	isData := s.isCededDatabase(name) && !isAsWritten(root, name, s.wanted[name])
+	return !wasDir && !isWithheld && !isData && s.isDelivered(root, name) && !s.hasJournal(root, name)
 }
 
 // mayAdd refuses a new file in a directory that has only the service's files, and a journal for such a file. A file

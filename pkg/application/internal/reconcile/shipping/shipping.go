@@ -119,7 +119,10 @@ func (s delivery) update(selects func(name string) bool, write bool) error {
 			continue
 		}
 		// A file that stays keeps its receipt, so that a service that comes back finds it as it left it.
-		stays := removeUnchanged(root, name, receipts[name])
+		stays, err := s.remove(root, name, receipts[name])
+		if err != nil {
+			return fmt.Errorf("cannot set %s aside: %w", s.local.Path(project.FilesDir, name), err)
+		}
 		if !stays || changesType {
 			delete(receipts, name)
 		}
@@ -206,7 +209,7 @@ func (s delivery) writeFile(root roots, f project.File, receipt string) error {
 	if exists && old.IsDir() {
 		exists = root.Remove(f.Path) != nil // the engine makes an empty directory for a missing source
 	}
-	isOurs := isAsWritten(root, f.Path, receipt) || isAsWritten(root, f.Path, fingerprint(f))
+	isOurs := isAsWritten(root, f.Path, receipt) && !s.isCededDatabase(f.Path) || isAsWritten(root, f.Path, fingerprint(f))
 	earlier := s.replaced[f.Path]
 	if exists && !isOurs {
 		if err := s.setAside(root, f.Path, receipt, old.ModTime().Unix()); err != nil {

@@ -26,6 +26,7 @@ type Tree struct {
 	writable    []string // the mounts' sources that a service can write to, or once could
 	used        []string // the writable sources that a container has had
 	mountPoints map[string]bool
+	ceded       map[string]string // see findCeded
 	written     map[string]bool   // what IsWritten has found
 	innermost   map[string]string // what sourceOf has found
 }
@@ -46,7 +47,7 @@ func Open(f *state.Facts) (*Tree, error) {
 	}
 	s.sources = slices.Compact(slices.Sorted(slices.Values(s.sources)))
 	s.writable = slices.Compact(slices.Sorted(slices.Values(s.writable)))
-	s.adopted = s.findAdopted(f.Record)
+	s.adopted, s.ceded = s.findAdopted(f.Record), s.findCeded(f.Record)
 	return s, nil
 }
 
@@ -93,6 +94,7 @@ func (s *Tree) Mounts() (mounts []state.FileMount) {
 			continue
 		}
 		m := state.FileMount{Source: source, Services: users[source], IsWritten: s.IsWritten(source), Withheld: s.withheldIn(source), CanTakeBack: s.canTakeBack(source)}
+		m.CededAs = s.ceded[source]
 		m.Changed, m.Dropped = s.differences(source)
 		m.CanMerge = m.IsWritten && len(s.mergeable(source)) > 0
 		hasReceipts := slices.ContainsFunc(slices.Collect(maps.Keys(s.receipts)), func(name string) bool { return spec.IsBelow(source, name) })
@@ -168,7 +170,8 @@ func (s *Tree) Rewritten(one spec.Service) (names []string) {
 	return names
 }
 
-// IsWritten reports whether a mount has a file more, less or other than was delivered. In doubt it has.
+// IsWritten reports whether a mount is the service's, and not the project's. It is if it has a file more, less or other
+// than was delivered, or if it was ceded and has any file. In doubt it is. Plans, deliveries and backups all go by this.
 func (s *Tree) IsWritten(source string) bool {
 	written, known := s.written[source]
 	if !known {
@@ -214,6 +217,8 @@ func (s *Tree) inspect(source string) error {
 			return err
 		case !isOwn(name) && entry.IsDir():
 			return fs.SkipDir
+		case isOwn(name) && IsContent(entry) && !s.mountPoints[path.Join(base, name)] && s.isCeded(name):
+			return errWritten
 		case name != source && s.receipts[name] != "" && !isDirReceipt(s.receipts[name]): // it was compared above
 		case isOwn(name) && IsContent(entry) && !s.mountPoints[path.Join(base, name)] && !s.isDelivered(root, name):
 			return errWritten

@@ -307,6 +307,8 @@ type FileMount struct {
 	Services  []string // that have files in it
 	IsWritten bool
 	IsKnown   bool // it has had a delivery or a container
+	// CededAs is its location if it belongs to its services, whatever the project has for it.
+	CededAs string
 	// Changed and Dropped are the differences of the project from the last delivery.
 	Changed, Dropped []string
 	Withheld         []string // by an earlier --keep-files

@@ -32,4 +32,6 @@ type Arrival struct {
 	Place    spec.Place
 	Location string // of Place
 	Revision int
+	// IsOfProject says that the node which it comes from had only the project's files there.
+	IsOfProject bool `json:",omitempty"`
 }

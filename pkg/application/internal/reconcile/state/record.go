@@ -45,6 +45,8 @@ type Record struct {
 	Adopted map[string]spec.Place `json:"adopted,omitempty"`
 	Trial   Trial                 `json:"trial,omitzero"`
 	Arrived Arrived               `json:"arrived,omitzero"`
+	// Ceded has the locations that belong to their services, whatever the project has for them. See package shipping.
+	Ceded []string `json:"ceded,omitempty"`
 	// Restores has the last restore of each service.
 	Restores map[string]Restore `json:"restores,omitempty"`
 
@@ -322,6 +324,10 @@ func (r *Record) NoteArrival(a Arrival) {
 		r.Arrived = Arrived{Revision: a.Revision}
 	}
 	r.Arrived.Locations = append(Without(r.Arrived.Locations, func(location string) bool { return location == a.Location }), a.Location)
+	r.Reclaim(a.Location)
+	if !a.IsOfProject && a.Place.Volume == "" {
+		r.Cede(a.Location)
+	}
 	for name, d := range r.Data { // several services may share the volume
 		d.Deleted = Without(d.Deleted, func(volume string) bool { return volume == a.Place.Volume })
 		r.Data[name] = d
@@ -338,6 +344,23 @@ func (r *Record) NoteArrival(a Arrival) {
 		r.Volumes[a.Service] = r.Volumes[a.Service].With("1", a.Place)
 	}
 	maps.DeleteFunc(r.Writers, func(location string, _ []History) bool { return spec.IsBelow(a.Location, location) })
+}
+
+// IsCeded reports whether a location is in Ceded, or below one of its directories.
+func (r Record) IsCeded(location string) bool {
+	return slices.ContainsFunc(r.Ceded, func(dir string) bool { return spec.IsBelow(dir, location) })
+}
+
+// Cede adds a location to Ceded.
+func (r *Record) Cede(location string) {
+	if !r.IsCeded(location) {
+		r.Ceded = append(slices.Clip(r.Ceded), location)
+	}
+}
+
+// Reclaim takes a location out of Ceded, when its content has been replaced or deleted.
+func (r *Record) Reclaim(location string) {
+	r.Ceded = Without(r.Ceded, func(ceded string) bool { return spec.IsBelow(location, ceded) })
 }
 
 // MountPoints returns the paths that the engine makes in a place for the mounts below it.

@@ -44,7 +44,13 @@ func (w Writer) WithClaim(ctx context.Context, c *Catalog, store *clientv3.Clien
 	}
 	value.ID, value.Blobs = rand.Text(), map[string][]string{}
 	for _, e := range p.Entries(services) {
-		value.Blobs[e.Home.Node] = append(value.Blobs[e.Home.Node], e.Blobs...)
+		nodes := []string{e.Home.Node}
+		if e.Home.Node == "" { // its data is in undeclared mounts
+			nodes = c.NodesFor(p.Draft.Selector, e.Placement)
+		}
+		for _, node := range nodes {
+			value.Blobs[node] = append(value.Blobs[node], e.Blobs...)
+		}
 	}
 	claim := &Claim{Claim: value, store: w.Store, key: transfer.ClaimKey(group)}
 	return records.WithLease(ctx, store, claimTTL, func(lease clientv3.LeaseID) error {

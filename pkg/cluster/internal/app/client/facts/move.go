@@ -14,13 +14,19 @@ import (
 // wantMove wants some services with their data on another node, and with them the services that share the data.
 // Without names it takes all that have data.
 func (r *Reader) wantMove(ctx context.Context, c *Change) error {
-	name, names, to := c.Intent.Application, c.Intent.Services, c.Intent.Node
+	name, names, to := c.Intent.Application, slices.Clone(c.Intent.Services), c.Intent.Node
 	p, err := r.Catalog.Current(ctx, name)
 	if err != nil {
 		return err
 	}
+	homes, err := r.homesOfData(ctx, p)
+	if err != nil {
+		return err
+	}
 	for _, s := range p.Services {
-		if len(c.Intent.Services) == 0 && len(s.Data) > 0 && len(r.Catalog.NodesFor(p.Draft.Selector, p.Entry(s.Name).Placement)) < 2 {
+		isOnOneNode := len(r.Catalog.NodesFor(p.Draft.Selector, p.Entry(s.Name).Placement)) < 2
+		goesAlong := len(s.Data) == 0 && p.Draft.OnlyNode() != "" // such a project moves as a whole
+		if homes.has(s.Name) && isOnOneNode && (len(c.Intent.Services) == 0 || goesAlong) {
 			names = append(names, s.Name)
 		}
 	}
@@ -38,12 +44,12 @@ func (r *Reader) wantMove(ctx context.Context, c *Change) error {
 	if err != nil {
 		return err
 	}
-	from, err := r.ownerOf(p, names, to)
+	from, err := r.ownerOf(p, homes, names, to)
 	if err != nil {
 		return err
 	}
-	c.Moving = slices.DeleteFunc(names, func(name string) bool { return p.HasData(name) && p.Entry(name).Home != from })
-	withData := slices.DeleteFunc(slices.Clone(c.Moving), func(name string) bool { return !p.HasData(name) })
+	c.Moving = slices.DeleteFunc(names, func(name string) bool { return homes.has(name) && homes[name] != from })
+	withData := slices.DeleteFunc(slices.Clone(c.Moving), func(name string) bool { return !homes.has(name) })
 	for _, s := range p.Only(withData) {
 		c.Arrivals = append(c.Arrivals, plan.Arrival{Service: s.Name, Node: from.Node})
 		if b := s.Tasks().Backup; b != nil && b.IsInDirectory() {
@@ -59,14 +65,52 @@ func (r *Reader) wantMove(ctx context.Context, c *Change) error {
 	return r.wantArrivals(ctx, c, p, withData)
 }
 
+// dataHomes has a key for each service with data. Its value is zero if the service has no single home.
+type dataHomes map[string]project.Home
+
+func (h dataHomes) has(service string) bool {
+	_, has := h[service]
+	return has
+}
+
+// homesOfData also asks the nodes which services have written to an undeclared mount. See project.Service.UndeclaredMounts.
+func (r *Reader) homesOfData(ctx context.Context, p catalog.Project) (dataHomes, error) {
+	homes, stored := dataHomes{}, map[string][]project.Stored{}
+	for _, s := range p.Services {
+		if len(s.Data) > 0 {
+			homes[s.Name] = p.Entry(s.Name).Home
+			continue
+		}
+		nodes := r.Catalog.NodesFor(p.Draft.Selector, p.Entry(s.Name).Placement)
+		if !s.MayHaveData() || s.PerNode || len(nodes) != 1 || r.Catalog.RequireUpdated(nodes[0]) != nil { // the plan refuses to leave written files behind
+			continue
+		}
+		node := nodes[0]
+		if _, isAsked := stored[node]; !isAsked {
+			found, err := r.Cluster.StoredOn(ctx, p.Draft.Group, r.Catalog.Nodes[node])
+			if err != nil {
+				return nil, fmt.Errorf("cannot tell which mounted files have changed on %s: %w", node, err)
+			}
+			stored[node] = found
+		}
+		isItsData := func(d project.Stored) bool {
+			return d.Kind == project.Undeclared && !d.Leftover && slices.Contains(d.Services, s.Name)
+		}
+		if slices.ContainsFunc(stored[node], isItsData) {
+			homes[s.Name] = r.Catalog.HomeAt(node)
+		}
+	}
+	return homes, nil
+}
+
 // ownerOf returns the node that has the data of some services.
-func (r *Reader) ownerOf(p catalog.Project, names []string, to string) (from project.Home, err error) {
+func (r *Reader) ownerOf(p catalog.Project, homes dataHomes, names []string, to string) (from project.Home, err error) {
 	departure := plan.Departure{To: to, HasBackups: len(p.WithBackups()) > 0, Loss: r.lossOf(p)}
 	for _, name := range names {
 		e := p.Entry(name)
 		departure.Services = append(departure.Services, plan.Departing{
-			Name: name, Home: e.Home, HasData: p.HasData(name), IsOnSeveralNodes: len(r.Catalog.NodesFor(p.Draft.Selector, e.Placement)) > 1,
-			IsThere: e.Home == r.Catalog.HomeAt(to), IsLost: r.Catalog.IsLost(e.Home),
+			Name: name, Home: homes[name], HasData: homes.has(name), IsOnSeveralNodes: len(r.Catalog.NodesFor(p.Draft.Selector, e.Placement)) > 1,
+			IsThere: homes[name] == r.Catalog.HomeAt(to), IsLost: r.Catalog.IsLost(homes[name]),
 		})
 	}
 	from, err = departure.Source(r.Catalog.Words)

@@ -219,6 +219,9 @@ func (r *Reader) LatestWithData(ctx context.Context, p catalog.Project, service,
 	defer cancel()
 	all, _ := r.list(ctx, p, service, node)
 	for _, s := range slices.Backward(transfer.Owner{Group: p.Draft.Group, Service: service}.Complete(all)) {
+		if slices.Contains(s.Tags, transfer.Static) {
+			continue
+		}
 		mounts := slices.DeleteFunc(slices.Clone(s.Paths), func(name string) bool { return !strings.HasPrefix(name, transfer.FilesPath) })
 		isMeasured := s.Tag(transfer.BytesTag) != "" // in blocks, as by no backup of release 0.5.0
 		if !isMeasured || s.Bytes() > int64(emptyDirectory*len(mounts)) {

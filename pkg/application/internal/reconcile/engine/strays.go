@@ -1,0 +1,45 @@
+package engine
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/compose-spec/compose-go/v2/types"
+	"github.com/moby/moby/client"
+
+	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/inventory"
+	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/state"
+)
+
+// keepStrays makes a leftover of the files that a stopped container has, and that were meant for a volume.
+func (e *Engine) keepStrays(ctx context.Context, c *state.Container) error {
+	strays := inventory.StraysOf(c, e.nextTargets(c.Service))
+	if !strays.MayExist() {
+		return nil
+	}
+	found, err := e.Engine.ContainerInspect(ctx, c.ID, client.ContainerInspectOptions{})
+	if err != nil {
+		return unlessGone(err)
+	}
+	dir, err := strays.Keep(ctx, e.Local, found.Container)
+	if err != nil {
+		return fmt.Errorf("cannot keep the files that the container %s has outside its volumes: %w", c.Name, err)
+	}
+	if dir != "" {
+		e.Warnf("service %s had files outside its volumes; they are kept in %s", c.Service, dir)
+	}
+	return nil
+}
+
+// nextTargets returns where a service's next container has writable volumes and directories, if Define has said that.
+func (e *Engine) nextTargets(service string) (targets []string) {
+	if e.project == nil {
+		return nil
+	}
+	for _, m := range e.project.Services[service].Volumes {
+		if !m.ReadOnly && (m.Type == types.VolumeTypeVolume || m.Type == types.VolumeTypeBind) {
+			targets = append(targets, m.Target)
+		}
+	}
+	return targets
+}

@@ -1,0 +1,94 @@
+package inventory
+
+import (
+	"context"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/moby/moby/api/types/container"
+
+	"github.com/corebox-os/corebox/pkg/application/internal/backup/containerfs"
+	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/observe"
+	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/spec"
+	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/atomicfile"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/internal/app/runs"
+)
+
+// straysDir, in a group's directory, has a directory SERVICE.ID for each removed container whose files were kept.
+const straysDir = "strays"
+
+// Strays are the files in a container's own layer that were meant for a volume. They are those that look like data while
+// one of its places is empty, and those at a path where its successor gets a mount.
+type Strays struct {
+	container     *state.Container
+	hasEmptyPlace bool
+	newTargets    []string
+}
+
+// StraysOf takes a container, and the targets of its successor's writable mounts.
+func StraysOf(c *state.Container, nextTargets []string) Strays {
+	isOfNoConcern := func(target string) bool {
+		return slices.Contains(c.Targets, path.Clean(target)) || project.IsScratchPath(path.Clean(target))
+	}
+	return Strays{c, len(observe.EmptyPlaces(c.Mounts)) > 0, state.Without(nextTargets, isOfNoConcern)}
+}
+
+// MayExist is false for most containers, which then need no further look.
+func (s Strays) MayExist() bool { return s.hasEmptyPlace || len(s.newTargets) > 0 }
+
+// Keep returns the directory that has the strays of a stopped container from now on, or "" if there are none. It may be repeated.
+func (s Strays) Keep(ctx context.Context, l project.Local, inspected container.InspectResponse) (string, error) {
+	files := containerfs.Of(inspected, s.container.Mounts)
+	var targets []string
+	for _, target := range s.newTargets {
+		targets = append(targets, files.Resolve(target))
+	}
+	isAtTarget := func(name string) bool {
+		return slices.ContainsFunc(targets, func(target string) bool { return spec.Overlap(target, name) })
+	}
+	hasFiles := false
+	files.Walk(ctx, isAtTarget, func(name string, _ fs.FileInfo) { hasFiles = hasFiles || isAtTarget(name) })
+	hasData := false
+	if s.hasEmptyPlace {
+		found, isPartial := findUnmounted(ctx, files, s.container.Mounts)
+		hasData = len(found) > 0 || isPartial
+	}
+	if !hasFiles && !hasData {
+		return "", nil
+	}
+	if err := os.MkdirAll(l.Path(straysDir), 0o700); err != nil {
+		return "", err
+	}
+	dir := l.Path(straysDir, fmt.Sprintf("%s.%.12s", s.container.Service, s.container.ID))
+	err := files.Export(ctx, dir, func(name string, isDir bool) bool {
+		isInData := dataDirOf(name) != "" // where a database has its log, for example
+		return isAtTarget(name) || hasData && (!isDir || isInData || mayHaveData(name))
+	})
+	if err != nil {
+		return "", err
+	}
+	return dir, atomicfile.SyncAll(dir)
+}
+
+// addStrays lists what Keep has kept of a project. While its service is assigned, that may have what the data in use lacks.
+func (s *survey) addStrays(f *state.Facts) {
+	dir := observe.RealPath(f.Local.Path(straysDir))
+	entries, _ := os.ReadDir(dir) // what cannot be listed cannot be deleted
+	for _, entry := range entries {
+		info, err := entry.Info()
+		if err != nil { // it has just been deleted
+			continue
+		}
+		service, name := strings.TrimSuffix(entry.Name(), path.Ext(entry.Name())), path.Join(dir, entry.Name())
+		s.items = append(s.items, item{Stored: project.Stored{
+			Group: f.Local.Group, Services: []string{service}, Path: name, Displaced: f.Includes(service),
+			Name: fmt.Sprintf("the files of a container of %s (%s), in %s", service, runs.Format(info.ModTime()), name),
+		}})
+	}
+}
