@@ -157,6 +157,13 @@ func (s *OldSource) describeIn(c *Change) {
 	for _, arriving := range s.Copies {
 		c.notef("  %s of %s: %s", arriving.Mount, arriving.Service, size.Human(uint64(max(arriving.Bytes, 1<<10))))
 	}
+	for _, service := range c.Project.Services {
+		for _, place := range service.Data {
+			if s.Brings(place) && service.ShipsInto(place) && !slices.Contains(c.Intent.Overrides.ReplaceFiles, service.Name) {
+				c.notef("  %s of %s: the copy takes the place of the project's files; to write those over it, add --replace-files %[2]s", place, service.Name)
+			}
+		}
+	}
 	for _, use := range s.Shipped {
 		c.notef("  %s of %s: not copied; the project's own files take its place", use.Mount, use.Service)
 	}
