@@ -82,7 +82,7 @@ func (w *workloads) round(ctx context.Context) time.Duration {
 	for group, failure := range w.repairer.Failures() {
 		dead = append(dead, workload.OfGroup(group, failure))
 	}
-	w.report(dead, comparison.Undecided(), errors.Join(w.unitsErr, err), now)
+	w.report(dead, comparison.Undecided(), comparison.Names, errors.Join(w.unitsErr, err), now)
 	awaitsTrial := len(comparison.OnTrial) > 0 && len(comparison.Findings) > 0 // no event says when it ends
 	if waiting || awaitsTrial {
 		return time.Second
@@ -90,7 +90,7 @@ func (w *workloads) round(ctx context.Context) time.Duration {
 	return workloadInterval
 }
 
-func (w *workloads) report(dead, undecided []finding.Finding, err error, now time.Time) {
+func (w *workloads) report(dead, undecided, names []finding.Finding, err error, now time.Time) {
 	if err == nil || w.failingSince.IsZero() {
 		w.failingSince = now
 	}
@@ -99,8 +99,9 @@ func (w *workloads) report(dead, undecided []finding.Finding, err error, now tim
 	}
 	dead = finding.Limit(dead, "workloads", "%d more are dead")
 	if err != nil {
-		dead = append(dead, finding.Finding{Kind: "workloads", Cause: err.Error(), Hides: []finding.Scope{{Kind: finding.Workload}, {Kind: finding.Check}}})
+		dead = append(dead, finding.Finding{Kind: "workloads", Cause: err.Error(), Hides: []finding.Scope{{Kind: finding.Workload}, {Kind: finding.Check}, {Kind: finding.Name}}})
 	}
+	dead = append(dead, names...)
 	w.publish(append(dead, finding.Limit(undecided, "starts", "%d more are not known to work yet")...)...)
 }
 

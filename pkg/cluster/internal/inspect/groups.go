@@ -63,6 +63,9 @@ func (s Server) foresee(ctx context.Context, r *http.Request, out *response[proj
 	if err := json.NewDecoder(r.Body).Decode(&outline); err != nil {
 		return invalid("cannot read the services: %v", err)
 	}
+	if outline.Members != nil {
+		return s.sendMembers(ctx, *outline.Members, out)
+	}
 	outline.Group, outline.NoEngine = r.PathValue("name"), !boxconn.InUse(s.Root)
 	problems, err := project.Foresee(ctx, string(s.Root), outline, os.Stderr)
 	if err == nil {

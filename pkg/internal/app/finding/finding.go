@@ -30,6 +30,7 @@ const (
 	Domain      Kind = "https"
 	Site        Kind = "site"  // a visitor gets no page, although the proxy serves the domain
 	Records     Kind = "dns"   // a domain does not lead to a proxy
+	Name        Kind = "name"  // a name on a network leads a client to the wrong server
 	Image       Kind = "image" // auto-update cannot follow a tag
 	Rollout     Kind = "rollout"
 	Placement   Kind = "placement"
@@ -111,7 +112,7 @@ func (f Finding) Conceals(s Scope) bool {
 
 // New returns a problem without a remedy of its own.
 func New(topic, cause string) Finding {
-	for _, kind := range []Kind{Workload, Check, Lock, Template, Backup, Job, Data, Domain, Site, Records, Image, Disk, Store, Tunnel, Further} {
+	for _, kind := range []Kind{Workload, Check, Lock, Template, Backup, Job, Data, Domain, Site, Records, Name, Image, Disk, Store, Tunnel, Further} {
 		if name, isOfKind := strings.CutPrefix(topic, string(kind)+" "); isOfKind {
 			return Finding{Kind: kind, Subject: Subject{Name: name}, Cause: cause}
 		}

@@ -29,6 +29,8 @@ type Outline struct {
 	Postgres map[string]string `json:",omitempty"`
 	// Output asks ONLY for the last output of the containers that failed the trial of Document.
 	Output bool `json:",omitempty"`
+	// Members asks ONLY for the members of some networks.
+	Members *MemberQuery `json:",omitempty"`
 	// NoEngine says that the node has never had a container, so that nobody starts boxd to ask.
 	NoEngine bool
 }
@@ -73,6 +75,8 @@ type Problem struct {
 	Step *Step `json:"step,omitempty"`
 	// Output is the response to Outline.Output. Only who may deploy the group may see it.
 	Output string `json:"output,omitempty"`
+	// Member is a response to Outline.Members.
+	Member *Member `json:"member,omitempty"`
 }
 
 func (p Problem) String() string { return "service " + p.Service + " " + p.Text }

@@ -29,6 +29,8 @@ type Cause struct {
 	Displaced int `json:"displaced,omitempty"`
 	// Target is the revision that a rollback goes back to. Release 0.7.0 records none.
 	Target int `json:"target,omitempty"`
+	// CopyOf is the application whose data a restore has copied. Later revisions inherit it, until a removal.
+	CopyOf string `json:"copyOf,omitempty"`
 	// Sources has the ID of the snapshot that each restored service got.
 	Sources map[string]string `json:"sources,omitempty"`
 	// Snapshot is the ID of a snapshot that was taken just before the revision, at the time SavedAt.

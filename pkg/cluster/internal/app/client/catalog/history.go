@@ -124,6 +124,11 @@ func (c *Catalog) CauseOf(ctx context.Context, group string, r rollout.Revision)
 	return causeOfNote(r.Note)
 }
 
+// OriginOf returns the application that a group is a copy of, or "".
+func (c *Catalog) OriginOf(ctx context.Context, group string) string {
+	return c.causes(ctx, group)[c.Groups[group].Latest().Number].CopyOf
+}
+
 // causes returns the recorded causes, by revision.
 func (c *Catalog) causes(ctx context.Context, group string) map[int]project.Cause {
 	var terms project.Terms

@@ -94,6 +94,9 @@ func (c *Catalog) termsOf(ctx context.Context, d Draft, history []rollout.Revisi
 			causes[r.Number] = cause
 		}
 	}
+	if d.Text != nil && d.Cause.CopyOf == "" {
+		d.Cause.CopyOf = c.OriginOf(ctx, d.Group)
+	}
 	causes[d.Number] = d.Cause
 	terms := project.Terms{Revision: d.Number, Document: d.Digest, Agreed: d.Agreed, MayChangeData: d.MayChangeData, Returning: c.returning(ctx, d), Causes: causes}
 	return clientv3.OpPut(keys.Terms(d.Group), records.Encode(terms))

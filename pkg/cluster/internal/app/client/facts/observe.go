@@ -29,7 +29,9 @@ func (r *Reader) Observe(ctx context.Context, c *Change) (err error) {
 	health := make(chan error, 1)
 	go func() { health <- r.readHealth(ctx, c) }() // which sets other facts than askNodes
 	if c.IsRevision {
+		awaitNeighbours := r.askForNeighbours(ctx, c)
 		err = r.askNodes(ctx, c)
+		awaitNeighbours()
 	}
 	if err := cmp.Or(<-health, err); err != nil {
 		return err
@@ -70,6 +72,9 @@ func (r *Reader) ReadStates(ctx context.Context, c *Change) (err error) {
 	}
 	r.readProxy(c)
 	r.readNetwork(c)
+	if c.IsRevision && len(c.Wanted.Services) > 0 {
+		c.CopyOf = cmp.Or(c.Project.Draft.Cause.CopyOf, r.Catalog.OriginOf(ctx, name))
+	}
 	if len(c.Wanted.Services) == 0 || !c.IsRevision && len(c.Saves) == 0 {
 		return nil
 	}

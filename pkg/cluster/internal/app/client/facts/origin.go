@@ -105,7 +105,8 @@ func (r *restoration) readBoth(ctx context.Context) (err error) {
 
 func (r *restoration) checkApart(ctx context.Context) error {
 	revision := r.Catalog.InEffect(r.From)
-	if revision.Digest == "" { // its data has stayed
+	isRemoved := revision.Digest == ""
+	if isRemoved { // its data has stayed
 		revision = r.Catalog.BeforeRemoval(r.From)
 	}
 	origin, err := r.Catalog.StateAt(ctx, r.From, revision)
@@ -116,7 +117,7 @@ func (r *restoration) checkApart(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return r.choice().CheckApart(wanted, origin)
+	return r.choice().CheckApart(wanted, origin, isRemoved)
 }
 
 // chooseReaders prefers a node that may know the origin's passwords anyway. A directory has to be on the node that gets the data.

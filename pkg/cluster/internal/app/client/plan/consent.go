@@ -52,17 +52,17 @@ func habitOf(i Intent) habit {
 	}
 	switch i.Verb {
 	case Deploy, Rollback:
-		return habit{needs: []Kind{ApplicationRemoved, DataReplaced, DataConverted, OldStops, OldPauses, ServiceRemoved, DomainGoes, PasswordGoes, ServiceStopped, VariableEmptied, Irreversible}, asksAlways: true, isThorough: true}
+		return habit{needs: []Kind{ApplicationRemoved, DataReplaced, DataConverted, OldStops, OldPauses, WritesMisled, ServiceRemoved, DomainGoes, PasswordGoes, ServiceStopped, VariableEmptied, Irreversible}, asksAlways: true, isThorough: true}
 	case Restore, Undo:
-		return habit{needs: []Kind{DataReplaced, PasswordGoes}, asksAlways: true}
+		return habit{needs: []Kind{DataReplaced, WritesMisled, PasswordGoes}, asksAlways: true}
 	case Remove:
 		return habit{needs: []Kind{ApplicationRemoved}, asksAlways: true}
 	case Move:
-		return habit{asks: true}
+		return habit{needs: []Kind{WritesMisled}, asks: true}
 	case Stop, Scale:
-		return habit{needs: []Kind{DomainGoes}}
+		return habit{needs: []Kind{WritesMisled, DomainGoes}}
 	case Start:
-		return habit{isThorough: true}
+		return habit{needs: []Kind{WritesMisled}, isThorough: true}
 	case SetProxy:
 		return habit{needs: []Kind{DomainGoes, SiteInterrupted}}
 	case AutoUpdate: // nobody is there to ask

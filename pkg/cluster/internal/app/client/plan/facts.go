@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/app/neighbours"
 	"github.com/corebox-os/corebox/pkg/internal/app/project"
 	"github.com/corebox-os/corebox/pkg/internal/app/transfer"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/tunnel"
@@ -38,6 +39,10 @@ type Facts struct {
 	Lost []string
 	// Hosts has all nodes of the cluster, by name.
 	Hosts map[string]Host
+	// Neighbours has, by node, the others on the networks of Now and Wanted, and all that those can reach.
+	Neighbours map[string]neighbours.Node
+	// CopyOf is the application whose data this one has got as a copy, now or earlier.
+	CopyOf string
 	// Tunnels has the reports of the nodes that are up.
 	Tunnels map[string]tunnel.Report
 

@@ -76,7 +76,7 @@ func Make(f Facts, i Intent) Plan {
 	p.Steps = steps(f, first)
 	p.MayChangeData = mayChangeData(f)
 	p.Health = health(f, i, p)
-	p.Refusal = cmp.Or(refusalOfNodes(f, i.Words), refusal)
+	p.Refusal = cmp.Or(refusalOfCopy(f), refusalOfNodes(f, i.Words), refusal)
 	return p
 }
 

@@ -218,14 +218,20 @@ func (r RestoreChoice) Copied(restorable []string) ([]string, error) {
 
 // CheckApart has no override. A copy into a common place would replace the origin's live data with its own snapshot.
 // A common domain is refused as in any revision.
-func (r RestoreChoice) CheckApart(wanted, origin State) error {
-	var causes []string
+func (r RestoreChoice) CheckApart(wanted, origin State, isRemoved bool) error {
+	var causes, networks []string
 	for _, ours := range wanted.Services {
 		for _, theirs := range origin.Services {
 			if shared := sharedBy(ours, theirs); shared != "" {
 				causes = append(causes, fmt.Sprintf("service %s uses %s, as service %s of %s does", ours.Name, shared, theirs.Name, r.From))
 			}
+			if network := sharedNetwork(ours, theirs); network != "" && !isRemoved {
+				networks = append(networks, without([]string{network}, networks)...)
+			}
 		}
+	}
+	for _, network := range networks {
+		causes = append(causes, fmt.Sprintf("both are on the network %s, where each would reach the other's servers; %s", network, adviseOnNetworks))
 	}
 	if len(causes) == 0 {
 		return nil

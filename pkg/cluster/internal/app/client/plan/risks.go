@@ -41,6 +41,10 @@ const (
 	RunsTwice               // on that host, and here
 	DomainElsewhere         // it still leads to that host
 	VariablesDiffer         // from the variables on that host
+	WritesMisled            // the name in Object leads a client to the wrong store; Detail is the sentence
+	NameAmbiguous           // the same, where no write is known to go astray
+	ServiceTaken            // from the other applications in Detail
+	OthersDataReplaced      // the Service has the data of those applications too
 	ServiceRemoved
 	DomainGoes
 	PasswordGoes    // of the domain in Object
@@ -83,7 +87,7 @@ func has(risks []Risk, kinds ...Kind) bool {
 
 // risks compares the two states. It knows the operator's overrides, and not the verb.
 func risks(f Facts, i Intent) []Risk {
-	all := slices.Concat(risksOfApplication(f), risksOfMovingIn(f), risksOfDomains(f), risksOfClearTraffic(f))
+	all := slices.Concat(risksOfApplication(f), risksOfMovingIn(f), risksOfDomains(f), risksOfClearTraffic(f), risksOfNetworks(f))
 	for _, now := range f.Now.Services {
 		all = append(all, risksOfLeaving(f, now)...)
 		all = append(all, risksOfBackups(f, now)...)

@@ -34,6 +34,12 @@ func (r Risk) Text(words advice.Words, application string) string {
 		return fmt.Sprintf(format, application, service, words.Quote("restore", application, "--undo"))
 	case OldStops, OldPauses, RunsTwice, DomainElsewhere, VariablesDiffer:
 		return r.textOfMovingIn(words, application)
+	case WritesMisled, NameAmbiguous:
+		return r.Detail
+	case ServiceTaken:
+		return service + " is taken away from " + r.Detail
+	case OthersDataReplaced:
+		return "the data of " + service + " is also replaced for " + r.Detail
 	case ServiceRemoved:
 		return service + " is removed"
 	case DomainGoes:
@@ -163,6 +169,8 @@ func Summarize(risks []Risk, application string) string {
 		return "stops " + application + " to upgrade the database of " + list
 	case OldStops, OldPauses:
 		return "stops the site on " + risks[0].Detail
+	case WritesMisled:
+		return "lets the name " + list + " lead to the wrong server"
 	case ServiceRemoved:
 		return "removes " + list + " from " + application
 	case DomainGoes:

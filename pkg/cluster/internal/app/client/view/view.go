@@ -51,8 +51,11 @@ func (c Cluster) StoredOn(ctx context.Context, name string, node registry.Node) 
 	return c.status.StoredOn(ctx, name, node)
 }
 
+// A Foresight is one node's response to Foresee.
+type Foresight = nodeapi.Response[project.Problem]
+
 // Foresee returns each node's plan for its project.Outline in bodies.
-func (c Cluster) Foresee(ctx context.Context, group string, nodes []registry.Node, bodies map[string][]byte) []nodeapi.Response[project.Problem] {
+func (c Cluster) Foresee(ctx context.Context, group string, nodes []registry.Node, bodies map[string][]byte) []Foresight {
 	return nodeapi.Foresee(ctx, c.status.Nodes, group, nodes, bodies)
 }
 

@@ -31,8 +31,9 @@ const groupsFile = "/var/lib/corebox/config/groups.json"
 type Watch struct {
 	Node
 	census     census.Census
-	ofUnits    map[string]history // by name
-	ofEngine   map[string]history // by a container's ID
+	ofUnits    map[string]history        // by name
+	ofEngine   map[string]history        // by a container's ID
+	described  map[string]project.Member // by part or container
 	groupUnits []string
 	groupsRead time.Time // the modification time of groupsFile
 }
@@ -43,8 +44,9 @@ func NewWatch(n Node) *Watch { return &Watch{Node: n, census: census.Census{Root
 // A Comparison is the result of one look at the containers.
 type Comparison struct {
 	Findings []condition.Finding
-	OnTrial  []string         // groups
-	Damaged  map[string]error // why the node cannot read what a group wants, by group
+	Names    []finding.Finding // the names that mislead their clients
+	OnTrial  []string          // groups
+	Damaged  map[string]error  // why the node cannot read what a group wants, by group
 }
 
 // DeadUnits returns what is wrong with the units. It starts no process on a node without workloads.
@@ -84,6 +86,7 @@ func (w *Watch) Compare(ctx context.Context, now time.Time) (Comparison, error) 
 	})
 	c.Findings = append(c.Findings, w.findLoops(wants, facts, now)...)
 	c.Damaged = failures
+	c.Names = misleadingNames(w.members(facts.Containers))
 	if err := w.publishLocks(c.Findings); err != nil {
 		return c, err
 	}

@@ -121,6 +121,10 @@ func (a *Application) judgeMember(f Facts, m rollout.Member) {
 	for _, reported := range f.reportedBy(m.Node) { // backups, jobs, repairs and moves
 		isOurs := reported.Application == a.Name && !isAboutInstance(reported)
 		hidesOurs := reported.Kind == finding.Further && reported.Conceals(finding.Scope{Kind: finding.Backup, Application: a.Name})
+		if isOurs && reported.Kind == finding.Name {
+			a.add(reported.Severity, reported)
+			continue
+		}
 		if reported.Severity != finding.Pending && (isOurs || hidesOurs) {
 			reported.Who = reported.Topic() + ":"
 			a.add(finding.Warning, reported)

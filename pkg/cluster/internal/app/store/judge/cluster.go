@@ -47,6 +47,9 @@ func GroupOnNode(group string, node registry.Entry, groups []rollout.Status) []f
 	return slices.DeleteFunc(Node(node.Name, node.Status, ServicesOf(groups...)), func(f finding.Finding) bool {
 		mayBelong := f.Application == "" && (f.Kind == finding.Workload || f.Kind == finding.Check)
 		mayHide := f.Conceals(finding.Scope{Application: group})
+		if f.Kind == finding.Name { // the plan has named it, and another application may be its cause
+			return true
+		}
 		return f.Severity != finding.Problem || f.Application != group && !mayBelong && !mayHide
 	})
 }

@@ -1,0 +1,46 @@
+package facts
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/view"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/internal/app/neighbours"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+)
+
+// askForNeighbours asks the application's present and wanted nodes who else is on its networks. They respond while the caller
+// asks for their plans. The result sets the facts, and must be called AFTER that.
+func (r *Reader) askForNeighbours(ctx context.Context, c *Change) (wait func()) {
+	query, names := c.MemberQuery()
+	body, _ := json.Marshal(project.Outline{Members: &query}) // it has only strings
+	var nodes []registry.Node
+	bodies := map[string][]byte{}
+	for _, name := range names {
+		if r.Catalog.Live[name].Compose >= project.Guarding && len(query.Networks) > 0 {
+			nodes, bodies[name] = append(nodes, r.Catalog.Nodes[name]), body
+		}
+	}
+	responses := make(chan []view.Foresight, 1)
+	go func() { responses <- r.Cluster.Foresee(ctx, c.Wanted.Name, nodes, bodies) }()
+	return func() { r.takeNeighbours(c, <-responses) }
+}
+
+// takeNeighbours leaves out the application itself, and the projects that it takes over. A node of release 0.7.0 names nobody.
+func (r *Reader) takeNeighbours(c *Change, responses []view.Foresight) {
+	own := []string{c.Now.Name, c.Wanted.Name, c.Project.Draft.Consents.Adopt}
+	c.Neighbours = map[string]neighbours.Node{}
+	for _, response := range responses {
+		isWarnedOf := len(c.Wanted.Services) > 0 && !slices.Contains(c.Planned, response.Node) // by askNodes
+		if response.Err != nil && !isWarnedOf {
+			r.warnf("%s: cannot ask which other applications are on the networks of %s: %v", response.Node, c.Wanted.Name, response.Err)
+		}
+		for _, line := range response.Values {
+			if m := line.Member; m != nil && (m.Application == "" || !slices.Contains(own, m.Application)) {
+				c.Neighbours[response.Node] = append(c.Neighbours[response.Node], *m)
+			}
+		}
+	}
+}
