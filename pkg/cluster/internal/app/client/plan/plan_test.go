@@ -321,13 +321,15 @@ func TestNewCodeDoesNotStartWithoutABackupOnWhatARemovalHasLeft(t *testing.T) {
 
 func TestEachCommandKeepsItsHabitOfAsking(t *testing.T) {
 	needs := map[Verb][]Kind{
-		Deploy:     {ApplicationRemoved, DataReplaced, DataConverted, OldStops, OldPauses, ServiceRemoved, DomainGoes, PasswordGoes, ServiceStopped, VariableEmptied, Irreversible},
-		Rollback:   {ApplicationRemoved, DataReplaced, DataConverted, OldStops, OldPauses, ServiceRemoved, DomainGoes, PasswordGoes, ServiceStopped, VariableEmptied, Irreversible},
-		Restore:    {DataReplaced, PasswordGoes},
-		Undo:       {DataReplaced, PasswordGoes},
+		Deploy:     {ApplicationRemoved, DataReplaced, DataConverted, OldStops, OldPauses, WritesMisled, ServiceRemoved, DomainGoes, PasswordGoes, ServiceStopped, VariableEmptied, Irreversible},
+		Rollback:   {ApplicationRemoved, DataReplaced, DataConverted, OldStops, OldPauses, WritesMisled, ServiceRemoved, DomainGoes, PasswordGoes, ServiceStopped, VariableEmptied, Irreversible},
+		Restore:    {DataReplaced, WritesMisled, PasswordGoes},
+		Undo:       {DataReplaced, WritesMisled, PasswordGoes},
 		Remove:     {ApplicationRemoved},
-		Stop:       {DomainGoes},
-		Scale:      {DomainGoes},
+		Move:       {WritesMisled},
+		Start:      {WritesMisled},
+		Stop:       {WritesMisled, DomainGoes},
+		Scale:      {WritesMisled, DomainGoes},
 		SetProxy:   {DomainGoes, SiteInterrupted},
 		AutoUpdate: {Irreversible},
 	}

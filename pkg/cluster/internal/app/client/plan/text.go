@@ -34,8 +34,10 @@ func (r Risk) Text(words advice.Words, application string) string {
 		return fmt.Sprintf(format, application, service, words.Quote("restore", application, "--undo"))
 	case OldStops, OldPauses, RunsTwice, DomainElsewhere, VariablesDiffer:
 		return r.textOfMovingIn(words, application)
-	case WritesMisled, NameAmbiguous:
+	case WritesMisled:
 		return r.Detail
+	case NameAmbiguous:
+		return "a name becomes ambiguous: " + r.Detail
 	case ServiceTaken:
 		return service + " is taken away from " + r.Detail
 	case OthersDataReplaced:
