@@ -46,6 +46,10 @@ type Container struct {
 	// Written is the size of the files that it has changed outside its mounts.
 	Written int64
 	Exited  time.Time // last
+
+	Labels map[string]string
+	// Args are the arguments of its program, and Exposed its ports, as in 80/tcp.
+	Args, Exposed []string
 }
 
 // An Image is the image that a container was created from.
@@ -107,6 +111,7 @@ $docker volume inspect $($docker volume ls -q) 2>/dev/null || true
 type inspection struct {
 	ID, Name, Image string
 	RepoDigests     []string
+	Args            []string
 	SizeRw          int64
 	Driver          string
 	Options         map[string]string
@@ -119,6 +124,8 @@ type inspection struct {
 		Env     []string
 		Labels  map[string]string
 		Volumes map[string]struct{}
+
+		ExposedPorts map[string]struct{}
 	}
 	HostConfig struct {
 		RestartPolicy struct{ Name string }
@@ -193,6 +200,7 @@ func containerOf(found inspection, images, volumes []inspection) Container {
 		ID: found.ID, Name: strings.TrimPrefix(found.Name, "/"), Service: found.Config.Labels[serviceLabel], Env: found.Config.Env, Written: found.SizeRw,
 		IsActive: found.State.Running || found.State.Restarting, Image: Image{Name: found.Config.Image, ID: found.Image}, Exited: found.State.FinishedAt,
 	}
+	c.Labels, c.Args, c.Exposed = found.Config.Labels, found.Args, slices.Sorted(maps.Keys(found.Config.ExposedPorts))
 	// Contrary to its manual, Docker applies on-failure at boot too, and a stop often leaves an exit code that is not 0.
 	policy := found.HostConfig.RestartPolicy.Name
 	c.StartsAtBoot = policy == "always" || policy == "on-failure" && c.IsActive

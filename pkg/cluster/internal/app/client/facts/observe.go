@@ -37,6 +37,7 @@ func (r *Reader) Observe(ctx context.Context, c *Change) (err error) {
 		return err
 	}
 	r.noteDomains(ctx, c)
+	r.noteOldProxies(ctx, c)
 	r.findDomainsElsewhere(ctx, c)
 	r.findUnrestored(ctx, c)
 	return r.Catalog.Err()

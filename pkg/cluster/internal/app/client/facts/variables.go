@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/internal/app/project"
 )
 
@@ -22,6 +23,13 @@ func (r *restoration) noteVariables(sources []source) {
 		if len(then) > 0 {
 			const format = "service %s had other values of %s when the snapshot was taken; if one is a password or a key, the data may need the earlier one%s"
 			r.notef(format, s.Name, strings.Join(slices.Sorted(maps.Keys(then)), ", "), r.wayToVariables())
+		}
+		if at < 0 || old.Name == "" {
+			continue
+		}
+		for _, risk := range plan.IgnoredPasswords(old, s, project.NamesOf(r.project.Services)) {
+			const format = "service %s gets its present %s only if the restore can load a dump; if the restore warns of that, %s"
+			r.notef(format, s.Name, risk.Object, risk.WayToPassword(r.Catalog.Words, r.group))
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/oldproxy"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 	"github.com/corebox-os/corebox/pkg/internal/app/neighbours"
 	"github.com/corebox-os/corebox/pkg/internal/app/project"
@@ -122,6 +123,8 @@ type Proxy struct {
 	Upstreams []Upstream
 	// Served are the domains that it serves now, of any application. Answering are the Served domains whose sites answer.
 	Served, Answering []string
+	// Rivals are the other proxies that other applications run. They are read only for Translations.
+	Rivals []oldproxy.Proxy
 }
 
 // Find returns a service by its name.

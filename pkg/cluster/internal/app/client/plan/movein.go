@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/oldproxy"
 	"github.com/corebox-os/corebox/pkg/internal/app/advice"
 )
 
@@ -20,6 +21,8 @@ type OldProject struct {
 	Left, Variables map[string][]string
 	// Elsewhere names the domains that do not lead to the proxy yet.
 	Elsewhere []string
+	// Containers are all that the host has, also in other projects.
+	Containers []oldproxy.Container
 }
 
 func risksOfMovingIn(f Facts) (all []Risk) {

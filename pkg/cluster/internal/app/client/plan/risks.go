@@ -47,10 +47,14 @@ const (
 	OthersDataReplaced      // the Service has the data of those applications too
 	ServiceRemoved
 	DomainGoes
-	PasswordGoes    // of the domain in Object
-	PasswordComes   // before a domain that has been served to everybody
-	SiteInterrupted // because the proxy restarts or moves
-	SiteStopped     // with the service behind its domain
+	PasswordGoes      // of the domain in Object
+	OldPasswordLapses // that another proxy has asked for at the domain in Object; Detail names the setting
+	OldFilterLapses   // the same for a filter of addresses
+	OldGuardMayLapse  // the same for a setting whose effect is not known
+	PasswordIgnored   // by a database that has data; Object is the variable, and Detail the statement that sets it
+	PasswordComes     // before a domain that has been served to everybody
+	SiteInterrupted   // because the proxy restarts or moves
+	SiteStopped       // with the service behind its domain
 	ServiceStopped
 	ScaledToZero
 	VariableEmptied
@@ -88,6 +92,7 @@ func has(risks []Risk, kinds ...Kind) bool {
 // risks compares the two states. It knows the operator's overrides, and not the verb.
 func risks(f Facts, i Intent) []Risk {
 	all := slices.Concat(risksOfApplication(f), risksOfMovingIn(f), risksOfDomains(f), risksOfClearTraffic(f), risksOfNetworks(f))
+	all = append(all, risksOfOldProxies(f)...)
 	for _, now := range f.Now.Services {
 		all = append(all, risksOfLeaving(f, now)...)
 		all = append(all, risksOfBackups(f, now)...)
@@ -95,6 +100,7 @@ func risks(f Facts, i Intent) []Risk {
 	for _, wanted := range f.Wanted.Services {
 		all = append(all, risksOfData(f, wanted, i.Overrides.Of(wanted.Name))...)
 		all = append(all, risksOfDefinition(f, wanted)...)
+		all = append(all, risksOfLogins(f, i, wanted)...)
 		if why := whyIrreversible(f, wanted); why != "" {
 			all = append(all, Risk{Kind: Irreversible, Service: wanted.Name, Detail: why})
 		} else {

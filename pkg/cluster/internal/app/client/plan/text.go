@@ -48,6 +48,11 @@ func (r Risk) Text(words advice.Words, application string) string {
 		return r.Object + " will no longer be served"
 	case PasswordGoes:
 		return r.Object + " will be served to everybody, without a password"
+	case OldPasswordLapses, OldFilterLapses, OldGuardMayLapse:
+		return r.textOfOldProxy()
+	case PasswordIgnored:
+		const format = "%s ignores the change of %s, because its data has a password already; unless you have changed it there too, %s"
+		return fmt.Sprintf(format, service, r.Object, r.WayToPassword(words, application))
 	case PasswordComes:
 		return r.Object + " will ask every visitor for a password"
 	case SiteInterrupted:
