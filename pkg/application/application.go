@@ -9,6 +9,7 @@ package application
 import (
 	"context"
 	"encoding/json"
+	"io"
 	"os"
 	"slices"
 	"syscall"
@@ -67,11 +68,24 @@ func load(ctx context.Context, docker command.Cli) error {
 	if err := json.NewDecoder(os.Stdin).Decode(&request); err != nil {
 		return err
 	}
-	const spoolFD = 3
+	const spoolFD, lifelineFD = 3, 4
 	syscall.CloseOnExec(spoolFD)
+	syscall.CloseOnExec(lifelineFD)
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	go exitWithCaller(os.NewFile(lifelineFD, "lifeline"), cancel)
 	response := json.NewEncoder(os.Stdout)
 	os.Stdout = os.Stderr // where a build prints its progress
 	return response.Encode(reader.Load(ctx, docker, request, os.NewFile(spoolFD, "spool")))
+}
+
+// exitWithCaller ends the process when a pipe ends that only its caller holds open. Compose's parser heeds no context, so
+// cancel gets only a moment to stop a build or a child process.
+func exitWithCaller(lifeline io.Reader, cancel func()) {
+	_, _ = io.Copy(io.Discard, lifeline) // nothing is written to it
+	cancel()
+	time.Sleep(500 * time.Millisecond)
+	os.Exit(1)
 }
 
 // createOneOff is the other side of project.CreateOneOff.

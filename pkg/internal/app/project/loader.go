@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"fmt"
 	"io"
 	"os"
 )
@@ -13,8 +14,14 @@ import (
 func runLoader(ctx context.Context, request LoadRequest, spool *os.File, log io.Writer) (Loaded, error) {
 	input, _ := json.Marshal(request) // no field can fail
 	cmd := helper(ctx, log, "load")
-	cmd.Stdin, cmd.ExtraFiles = bytes.NewReader(input), []*os.File{spool}
+	// The helper exits when this pipe ends, which the kernel sees to however this process dies.
+	lifeline, held, err := os.Pipe()
+	if err != nil {
+		return Loaded{}, fmt.Errorf("cannot run Compose: %w", err)
+	}
+	defer func() { _, _ = lifeline.Close(), held.Close() }()
+	cmd.Stdin, cmd.ExtraFiles = bytes.NewReader(input), []*os.File{spool, lifeline}
 	var loaded Loaded
-	err := call(cmd, &loaded)
+	err = call(cmd, &loaded)
 	return loaded, err
 }
