@@ -72,6 +72,7 @@ type faults struct {
 	cannotLogIn            bool          // so that an inherited backup has to stop db
 	visit                  project.Visit // of every domain
 	crashed                string        // a service that has passed its trial, and does not run
+	exited                 string        // a service that does not run, of which its node has not told the store yet
 	gate                   chan struct{} // no turn begins until it is closed
 }
 

@@ -304,6 +304,8 @@ func (n *node) vitals(c container) project.Vitals {
 		v.State = project.Scheduled
 	case c.Name == "db" && !n.runs(c):
 		v.State, v.Problem = project.Failing, "is held"
+	case c.Name == n.exited:
+		v.State, v.Problem = project.Failing, "has exited"
 	default:
 		v.Running = v.Wanted
 	}
@@ -335,8 +337,8 @@ func (c *cluster) Call(ctx context.Context, target registry.Node, r Request, eac
 		}
 	case "repair":
 		var v project.Verdict
-		if c.crashed != "" {
-			v.Problem = "service " + c.crashed + " has exited"
+		if c.crashed+c.exited != "" {
+			v.Problem = "service " + c.crashed + c.exited + " has exited"
 		}
 		each(encode(v))
 	case "vitals":

@@ -242,7 +242,8 @@ func (w *verbWorld) missesGoal(o *order, before, now view) string {
 			return hasNoUse || runs(was, is) && w.node(is.nodes[0]).Run("docker exec "+is.instances[0][:12]+" cat /run/secrets/token") == "token-"+o.operand
 		})
 	}
-	return each(slices.Collect(maps.Keys(now)), "crashes", runs)
+	// The other verbs are not asked to repair anything.
+	return each(slices.Collect(maps.Keys(now)), "crashes", func(was, is observed) bool { return was.isCrashing || runs(was, is) })
 }
 
 // missesFile compares the application with the file that was deployed.

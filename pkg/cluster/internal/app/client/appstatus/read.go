@@ -33,7 +33,8 @@ type Depth int
 // The depths.
 const (
 	Public Depth = iota // what every role can read in the store
-	Brief               // what the containers do now
+	Live                // what the containers do now
+	Brief               // the definitions
 	Sized               // the data
 	Full                // CPU, memory, backups and tags
 )
@@ -90,7 +91,7 @@ func (r *Reader) takeSnapshot(ctx context.Context) (snapshot clientv3.KV, hasQuo
 	defer cancel()
 	brief, cancelBrief := context.WithTimeout(ctx, storeTimeout)
 	defer cancelBrief()
-	snapshot, err = records.Snapshot(brief, r.Store, r.Depth > Public)
+	snapshot, err = records.Snapshot(brief, r.Store, r.Depth >= Brief)
 	if !local.NoQuorum(err) {
 		return snapshot, true, err
 	}

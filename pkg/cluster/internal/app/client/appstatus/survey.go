@@ -52,6 +52,8 @@ func (s survey) complete(ctx context.Context, f *facts) {
 	var own *catalog.Catalog
 	if s.Depth >= Brief && hasServices {
 		requests.Go(func() { own = s.readCatalog(ctx, f) })
+	}
+	if s.Depth >= Live && hasServices {
 		requests.Go(func() { s.askVitals(ctx, &withVitals) })
 	}
 	if s.Depth >= Sized && hasServices {

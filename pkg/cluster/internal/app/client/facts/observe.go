@@ -143,7 +143,11 @@ func (r *Reader) readHealth(ctx context.Context, c *Change) error {
 	if only == project.ProxyGroup { // which serves the domains of all
 		only = ""
 	}
-	all, err := r.Cluster.Applications(ctx, only, appstatus.Public, appstatus.Glance)
+	depth := appstatus.Live               // as for the verdict: the store learns only seconds later that a container has stopped
+	if c.Intent.Verb == plan.RemoveNode { // its verdict only warns, and the node may never respond
+		depth = appstatus.Public
+	}
+	all, err := r.Cluster.Applications(ctx, only, depth, appstatus.Glance)
 	if err != nil {
 		return err
 	}
@@ -154,15 +158,18 @@ func (r *Reader) readHealth(ctx context.Context, c *Change) error {
 func (c *Change) takeHealth(all []appstatus.Application) {
 	for _, app := range all {
 		for _, s := range app.Services {
-			if app.Name == c.Now.Name && s.State == string(project.Running) {
+			if app.Name == c.Now.Name && s.Works() {
 				c.Working = append(c.Working, s.Name)
+			}
+			if app.Name == c.Now.Name && s.State == string(project.Completed) {
+				c.Completed = append(c.Completed, s.Name)
 			}
 		}
 		for _, certificate := range app.Certificates {
 			if certificate.Valid && !slices.Contains(c.Proxy.Served, certificate.Host) {
 				c.Proxy.Served = append(c.Proxy.Served, certificate.Host)
 			}
-			if certificate.Visit.Status.IsAnswer() && !slices.Contains(c.Proxy.Answering, certificate.Host) {
+			if certificate.Visit.Status.IsAnswer() && !app.MayHaveLost(certificate.Host) && !slices.Contains(c.Proxy.Answering, certificate.Host) {
 				c.Proxy.Answering = append(c.Proxy.Answering, certificate.Host)
 			}
 		}

@@ -59,8 +59,8 @@ type Facts struct {
 	Unrestored map[string]string
 	Proxy      Proxy
 
-	// Working names the services that work now.
-	Working []string
+	// Working names the services that work now, and Completed the services that have ended as they may.
+	Working, Completed []string
 	// Rolling is a revision whose rollout has not ended, and Transfer a move or a restore of another command that the intent gives up.
 	Rolling  rollout.Revision
 	Transfer transfer.Claim

@@ -21,6 +21,9 @@ type Plan struct {
 	Risks []Risk
 	// Health is what has to work afterwards for the command to succeed.
 	Health judge.Health
+	// Excused are the services that are meant to run, and whose failure is only a warning, because the command is not
+	// asked to repair them.
+	Excused []string
 	// Agreed has, for each node that has shown its plan, the services that may take a step that cannot be undone.
 	// A node refuses any other such step. It is nil if the nodes cannot know yet, because data is still to arrive.
 	Agreed map[string][]string
@@ -76,6 +79,7 @@ func Make(f Facts, i Intent) Plan {
 	p.Steps = steps(f, first)
 	p.MayChangeData = mayChangeData(f)
 	p.Health = health(f, i, p)
+	p.Excused = excused(f, i, p.Health)
 	p.Refusal = cmp.Or(refusalOfCopy(f), refusalOfNodes(f, i.Words), refusal)
 	return p
 }
@@ -213,15 +217,29 @@ func health(f Facts, i Intent, p Plan) (h judge.Health) {
 		h.Domains = f.Proxy.Served
 	}
 	if !stopsOne {
-		h.Sites = sites(f, i)
+		h.Sites = sites(f, i, excused(f, i, h))
 	}
 	return h
 }
 
+// excused returns the services that are meant to run, and that a command is neither asked to repair nor expected to keep working.
+func excused(f Facts, i Intent, h judge.Health) (names []string) {
+	repairs := slices.Contains([]Verb{Deploy, Apply, Rollback, Restore, Undo, Start, Restart}, i.Verb)
+	for _, s := range f.Wanted.Services {
+		isAsked := repairs && (len(i.Services) == 0 || slices.Contains(i.Services, s.Name))
+		isMeantToRun := s.KeepsRunning() && !slices.Contains(f.Completed, s.Name)
+		if isMeantToRun && !isAsked && !slices.Contains(h.Services, s.Name) {
+			names = append(names, s.Name)
+		}
+	}
+	return names
+}
+
 // sites returns the sites that answer now. A command that may be meant as the repair of the other sites vouches for them too.
-func sites(f Facts, i Intent) []string {
+// The start or restart of a service is no such repair while an excused service is broken, which the sites may need.
+func sites(f Facts, i Intent, excused []string) []string {
 	isRestore := slices.ContainsFunc(f.Arrivals, func(a Arrival) bool { return a.Origin != "" })
-	mayRepair := habitOf(i).isThorough || isRestore || i.Verb == Restart
+	mayRepair := isRestore || (habitOf(i).isThorough || i.Verb == Restart) && len(excused) == 0
 	if !mayRepair || f.Wanted.Name == project.ProxyGroup {
 		return f.Proxy.Answering
 	}

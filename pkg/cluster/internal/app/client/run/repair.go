@@ -27,8 +27,23 @@ const (
 
 // Repair has the nodes that are online start what does not run, and fails unless all of it then does.
 func (r Runner) Repair(ctx context.Context, name string) error {
+	return r.repair(ctx, name, records.MaxTimeout)
+}
+
+// repairAfterRollout leaves the verdict to the judge if the plan excuses a service, because a node only says whether ALL of
+// its services work. The judge then warns of the excused services, and waits for the others.
+func (j job) repairAfterRollout(ctx context.Context) error {
+	if len(j.plan.Excused) == 0 {
+		return j.Repair(ctx, j.name)
+	}
+	_ = j.repair(ctx, j.name, recoveryPatience) // the judge names what does not work
+	return ctx.Err()
+}
+
+// repair waits for the services no longer than limit, or the rollout's timeout.
+func (r Runner) repair(ctx context.Context, name string, limit time.Duration) error {
 	for began := time.Now(); ; {
-		failures, idle, err := r.repairOnce(ctx, name)
+		failures, idle, err := r.repairOnce(ctx, name, limit)
 		if err != nil {
 			return err
 		}
@@ -49,7 +64,7 @@ func (r Runner) Repair(ctx context.Context, name string) error {
 }
 
 // repairOnce also returns the locks whose services run nowhere.
-func (r Runner) repairOnce(ctx context.Context, name string) (failures, idle []string, err error) {
+func (r Runner) repairOnce(ctx context.Context, name string, limit time.Duration) (failures, idle []string, err error) {
 	snapshot, err := records.Snapshot(ctx, r.Status.Store, false)
 	if err != nil {
 		return nil, nil, err
@@ -69,7 +84,7 @@ func (r Runner) repairOnce(ctx context.Context, name string) (failures, idle []s
 			nodes = append(nodes, e.Node)
 		}
 	}
-	timeout := status.Target.Timeout
+	timeout := min(status.Target.Timeout, limit)
 	if status.Halted() { // the command fails in any case
 		timeout = min(timeout, revertPatience)
 	}

@@ -68,7 +68,7 @@ func (j job) conclude(ctx context.Context, r rollout.Revision, isNew bool) error
 		if isNew { // the nodes have just started it, so the last look need not wait for a repair
 			go stopProgress()
 		}
-		err := j.Repair(ctx, j.name)
+		err := j.repairAfterRollout(ctx)
 		stopProgress() // whose last lines come before the result
 		if result != "" {
 			j.Say(result)

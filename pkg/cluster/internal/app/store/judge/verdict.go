@@ -83,6 +83,9 @@ func (a Application) unconfirmed(expected Health) (all []finding.Finding) {
 	return all
 }
 
+// IsVouchedFor reports whether the instance's node does not respond, and has told the store of no problem with it.
+func (i Instance) IsVouchedFor() bool { return i.isVouchedFor }
+
 func (i Instance) runs() bool { return i.Vitals != nil && i.Running > 0 }
 
 func (i Instance) hasStartedWithin(d time.Duration) bool { return i.runs() && i.Uptime < d }
