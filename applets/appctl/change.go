@@ -73,7 +73,6 @@ func (a *verbs) rollBack(ctx *ucli.Context) error {
 }
 
 func (a *verbs) scale(ctx *ucli.Context) error {
-	const maxReplicas = 100
 	i, err := a.Intent(ctx, apps.Scale)
 	if err := cmp.Or(err, ctl.WantOperands(ctx, 2, max(2, ctx.NArg()))); err != nil {
 		return err
@@ -82,8 +81,8 @@ func (a *verbs) scale(ctx *ucli.Context) error {
 	for _, operand := range ctx.Args().Tail() {
 		name, digits, _ := strings.Cut(operand, "=")
 		number, err := strconv.Atoi(digits)
-		if _, isRepeated := i.Replicas[name]; err != nil || isRepeated || number < 0 || number > maxReplicas {
-			return cli.Usagef("cannot use %q: give each service once, as SERVICE=NUMBER with 0 to %d", operand, maxReplicas)
+		if _, isRepeated := i.Replicas[name]; err != nil || isRepeated || number < 0 || number > apps.MaxReplicas {
+			return cli.Usagef("cannot use %q: give each service once, as SERVICE=NUMBER with 0 to %d", operand, apps.MaxReplicas)
 		}
 		i.Replicas[name] = number
 	}

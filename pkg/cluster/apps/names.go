@@ -88,3 +88,6 @@ type (
 	// A Request is what a Transport sends.
 	Request = nodeapi.Request
 )
+
+// MaxReplicas is the most containers that a service may have on one node.
+const MaxReplicas = project.MaxReplicas

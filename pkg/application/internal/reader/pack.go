@@ -1,6 +1,7 @@
 package reader
 
 import (
+	"bytes"
 	"fmt"
 	"io/fs"
 	"os"
@@ -135,7 +136,15 @@ func (r *reader) isSecretFile(file string) bool {
 
 // hideValuesOf takes an environment file that is mounted.
 func (d *draft) hideValuesOf(text []byte) {
-	values, _ := dotenv.UnmarshalBytesWithLookup(text, nil) // it need not be valid
+	if _, err := substitutionCost(string(text)); err != nil { // its values then count as they are written
+		text = bytes.ReplaceAll(text, []byte("$"), []byte("$$"))
+	}
+	values := map[string]string{}
+	lookup := func(variable string) (string, bool) {
+		value, found := values[variable]
+		return d.insert(value), found
+	}
+	_ = dotenv.ParseWithFormat(bytes.NewReader(text), "", values, lookup, "") // it need not be valid
 	for _, value := range values {
 		if value != "" {
 			d.Hidden = append(d.Hidden, value)

@@ -72,7 +72,7 @@ func newReader(docker command.Cli, request project.LoadRequest) (*reader, error)
 	service, err := compose.NewComposeService(docker, compose.WithOutputStream(docker.Err()))
 	return &reader{
 		request: request, docker: docker, compose: service, values: map[string]bool{}, passed: map[string]bool{},
-		sources: sources{seen: map[reference]bool{}, aliased: map[*yaml.Node]bool{}}, streams: map[string][]byte{},
+		sources: sources{seen: map[reference]tally{}, weights: map[string]weight{}, aliased: map[*yaml.Node]bool{}}, streams: map[string][]byte{},
 	}, err
 }
 
@@ -187,8 +187,14 @@ func (r *reader) parse(ctx context.Context) ([]byte, error) {
 			return nil, err
 		}
 	}
+	if err := r.sources.checkExtends(); err != nil {
+		return nil, err
+	}
 	r.project, err = r.loadProject(ctx, found.Environment, r.substitute, true)
 	if err != nil {
+		return nil, err
+	}
+	if err := r.checkSize(); err != nil {
 		return nil, err
 	}
 	r.project = r.project.WithoutUnresolvedOptionalDependencies()
@@ -297,8 +303,6 @@ func (r *reader) checkProject() error {
 		return errors.New("all services of the project have profiles; choose one with --profile")
 	case len(r.project.Services) == 0:
 		return errors.New("the project has no services; " + overrideHint)
-	case len(r.project.Services) > project.MaxServices:
-		return fmt.Errorf("the project has %d services, and a group may have %d", len(r.project.Services), project.MaxServices)
 	}
 	for _, profile := range r.request.Profiles {
 		has := func(s types.ServiceConfig) bool { return slices.Contains(s.Profiles, profile) }

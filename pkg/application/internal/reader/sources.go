@@ -63,10 +63,12 @@ func (e entry) errorf(format string, args ...any) error {
 
 // sources are the Compose files of a project. Each file comes after the files that it includes or extends, as Compose merges them.
 type sources struct {
-	files        []*source
-	seen         map[reference]bool
-	aliased      map[*yaml.Node]bool
-	values, size int
+	files   []*source
+	seen    map[reference]tally // with the files that it leads to
+	aliased map[*yaml.Node]bool
+	weights map[string]weight
+	defined int // services
+	tally
 }
 
 // A reference leads to a Compose file.
@@ -125,8 +127,12 @@ func pastingHint(text string) string {
 
 // walk adds the entries below an entry. taken has the keys that its mapping has already, which a merge with << does not replace.
 func (all *sources) walk(at entry, level int, taken map[string]bool) error {
+	cost, err := substitutionCost(at.value.Value)
+	if err != nil {
+		return at.errorf("%v", err)
+	}
 	all.values++
-	all.size += len(at.key) + len(at.value.Value)
+	all.size += len(at.key) + len(at.value.Value) + cost
 	if level > maxLevels || all.values > maxValues || all.size > maxExpansion {
 		return at.errorf("the project is too large; with its aliases expanded, it may have %d values, %d MiB and %d levels", maxValues, maxExpansion>>20, maxLevels)
 	}
@@ -208,6 +214,9 @@ func joined(files []*source) (all []byte) {
 
 // addSource adds a file after the files that it includes or extends. Its relative paths begin in dir.
 func (r *reader) addSource(ctx context.Context, s *source, dir string, variables types.Mapping) error {
+	if err := r.weigh(s, variables); err != nil {
+		return err
+	}
 	for _, e := range s.entries {
 		var err error
 		switch {
@@ -225,12 +234,18 @@ func (r *reader) addSource(ctx context.Context, s *source, dir string, variables
 	return nil
 }
 
-// locate returns the file that a path with variables names.
-func (r *reader) locate(written, dir string, variables types.Mapping) string {
-	name, _ := template.Substitute(written, func(variable string) (string, bool) { // Compose reports the error
+// expand substitutes the variables of a value.
+func (r *reader) expand(written string, variables types.Mapping) string {
+	text, _ := template.Substitute(written, func(variable string) (string, bool) { // Compose reports the error
 		value, found := variables.Resolve(variable)
 		return r.insert(value), found
 	})
+	return text
+}
+
+// locate returns the file that a path with variables names.
+func (r *reader) locate(written, dir string, variables types.Mapping) string {
+	name := r.expand(written, variables)
 	if filepath.IsAbs(name) {
 		return name
 	}
@@ -239,10 +254,21 @@ func (r *reader) locate(written, dir string, variables types.Mapping) string {
 
 func (r *reader) follow(ctx context.Context, to reference, variables types.Mapping) error {
 	info, err := os.Stat(to.name)
-	if err != nil || info.IsDir() || r.sources.seen[to] { // Compose fetches a remote file, and reports a missing file or a cycle
+	if err != nil || info.IsDir() { // Compose fetches a remote file, and reports a missing file or a cycle
 		return nil
 	}
-	r.sources.seen[to] = true
+	all := &r.sources
+	known, isSeen := all.seen[to]
+	if to.role == includedFile { // Compose loads it anew each time
+		all.tally = all.plus(known)
+		all.includes++
+	}
+	if err := all.check(); err != nil || isSeen {
+		return err
+	}
+	before := all.tally
+	all.seen[to] = tally{}
+	defer func() { all.seen[to] = all.minus(before) }()
 	s, err := r.sources.parse(to.name, to.role)
 	if err != nil {
 		return err

@@ -138,6 +138,9 @@ func (r *reader) readVariables(ctx context.Context, outer types.Mapping, files [
 
 func parseVariables(text []byte, file types.EnvFile, into types.Mapping, lookup dotenv.LookupFn) error {
 	if file.Format != "raw" { // only the command `docker compose` registers that format, and a workstation does not link it
+		if _, err := substitutionCost(string(text)); err != nil {
+			return fmt.Errorf("%s: %w", file.Path, err)
+		}
 		return dotenv.ParseWithFormat(bytes.NewReader(text), file.Path, into, lookup, file.Format)
 	}
 	lines, err := kvfile.ParseFromReader(bytes.NewReader(text), lookup)

@@ -3,8 +3,8 @@ package inspect
 import (
 	"context"
 	"fmt"
+	"net"
 	"net/http"
-	"net/netip"
 	"net/url"
 	"slices"
 	"strconv"
@@ -17,6 +17,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/app/node/workload"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/boxconn"
+	"github.com/corebox-os/corebox/pkg/internal/app/portrange"
 	"github.com/corebox-os/corebox/pkg/internal/app/servicelog"
 	"github.com/corebox-os/corebox/pkg/internal/privateport"
 )
@@ -58,11 +59,19 @@ func summarize(c container.Summary) summary {
 	if len(c.Names) > 0 {
 		s.Name = strings.TrimPrefix(c.Names[0], "/")
 	}
-	for _, p := range c.Ports {
+	split := func(p container.PortSummary) (container.PortSummary, uint16) { // the ports of a range have the same offset
+		return container.PortSummary{IP: p.IP, Type: p.Type, PrivatePort: p.PrivatePort - p.PublicPort}, p.PublicPort
+	}
+	for _, r := range portrange.Join(c.Ports, split) {
+		p, last := c.Ports[r.First], c.Ports[r.Last]
+		public, private := fmt.Sprint(p.PublicPort), fmt.Sprint(p.PrivatePort)
+		if r.First != r.Last {
+			public, private = fmt.Sprint(public, "-", last.PublicPort), fmt.Sprint(private, "-", last.PrivatePort)
+		}
 		if p.IP == privateport.Address() {
-			s.Ports = append(s.Ports, fmt.Sprintf("private:%d->%d/%s", p.PublicPort, p.PrivatePort, p.Type))
+			s.Ports = append(s.Ports, fmt.Sprintf("private:%s->%s/%s", public, private, p.Type))
 		} else if p.PublicPort != 0 {
-			s.Ports = append(s.Ports, fmt.Sprintf("%s->%d/%s", netip.AddrPortFrom(p.IP, p.PublicPort), p.PrivatePort, p.Type))
+			s.Ports = append(s.Ports, fmt.Sprintf("%s->%s/%s", net.JoinHostPort(p.IP.String(), public), private, p.Type))
 		}
 	}
 	slices.Sort(s.Ports)

@@ -30,7 +30,8 @@ import (
 
 // The limits of a project.
 const (
-	MaxServices  = 64 // a Share has a bit for each
+	MaxServices  = 64   // a Share has a bit for each
+	MaxReplicas  = 1000 // of a service on one node; a bridge has 1,023 ports
 	MaxFiles     = 10000
 	MaxFileBytes = 64 << 20 // of the files of one service
 	MaxPart      = 1 << 20  // compressed, which is what the store takes in one request
@@ -143,15 +144,16 @@ func (s Service) ImageDigest() string {
 	return pinned[strings.LastIndex(pinned, ":")+1:]
 }
 
-// collide reports whether two Claims are for the same thing. A port without an address is on all.
-func collide(a, b string) bool {
-	return a == b || strings.HasPrefix(a, b+" on ") || strings.HasPrefix(b, a+" on ")
-}
-
-// ClaimOn returns the first of a service's Claims that collides with one of some others, or "".
+// ClaimOn returns the first of a service's Claims that collides with one of some others, or "". A port without an address is on all.
 func (s Service) ClaimOn(others []string) string {
+	isTaken, isTakenSomewhere := map[string]bool{}, map[string]bool{}
+	for _, other := range others {
+		everywhere, _, _ := strings.Cut(other, " on ")
+		isTaken[other], isTakenSomewhere[everywhere] = true, true
+	}
 	for _, claim := range s.Claims {
-		if slices.ContainsFunc(others, func(other string) bool { return collide(claim, other) }) {
+		everywhere, _, _ := strings.Cut(claim, " on ")
+		if isTaken[claim] || isTaken[everywhere] || isTakenSomewhere[claim] {
 			return claim
 		}
 	}

@@ -17,7 +17,11 @@ const DNS = 53
 func Resolver() netip.Addr { return netip.AddrFrom4([4]byte{198, 19, 53, 53}) }
 
 // Listeners returns the addresses on which a port is taken, except Resolver. If the kernel does not say, there are none.
-func Listeners(udp bool, port uint16) (addresses []netip.Addr) {
+func Listeners(udp bool, port uint16) []netip.Addr { return AllListeners(udp)[port] }
+
+// AllListeners returns the Listeners of each port. It costs as much as asking for one.
+func AllListeners(udp bool) map[uint16][]netip.Addr {
+	addresses := map[uint16][]netip.Addr{}
 	list := netlink.SocketDiagTCP
 	if udp {
 		list = netlink.SocketDiagUDP
@@ -26,8 +30,8 @@ func Listeners(udp bool, port uint16) (addresses []netip.Addr) {
 	v6, _ := list(unix.AF_INET6)
 	for _, socket := range slices.Concat(v4, v6) {
 		address, _ := netip.AddrFromSlice(socket.ID.Source) // the kernel's is valid
-		if socket.ID.SourcePort == port && socket.ID.DestinationPort == 0 && address.Unmap() != Resolver() {
-			addresses = append(addresses, address.Unmap())
+		if socket.ID.DestinationPort == 0 && address.Unmap() != Resolver() {
+			addresses[socket.ID.SourcePort] = append(addresses[socket.ID.SourcePort], address.Unmap())
 		}
 	}
 	return addresses

@@ -36,16 +36,24 @@ func (v *containerView) losesContainers(service string) bool {
 	return len(v.remaining.Of(service)) < len(v.facts.Containers.Of(service))
 }
 
-// holderOf returns the container that has published a port, or nil.
-func (v *containerView) holderOf(port spec.Port) *state.Container {
+// holdersOf returns the container that has published each of some ports, if any has.
+func (v *containerView) holdersOf(ports []spec.Port) map[spec.Port]*state.Container {
+	byNumber := map[uint16][]spec.Port{}
+	for _, port := range ports {
+		byNumber[port.Number()] = append(byNumber[port.Number()], port)
+	}
+	delete(byNumber, 0) // the engine chooses those
+	holders := map[spec.Port]*state.Container{}
 	for _, c := range slices.Concat(v.facts.Containers, v.facts.Others) {
 		for _, has := range c.Ports {
-			if has.PublicPort != 0 && has.PublicPort == port.Number() && has.Type == port.Protocol && port.Overlaps(has.IP) {
-				return c
+			for _, port := range byNumber[has.PublicPort] {
+				if holders[port] == nil && has.Type == port.Protocol && port.Overlaps(has.IP) {
+					holders[port] = c
+				}
 			}
 		}
 	}
-	return nil
+	return holders
 }
 
 // An operationList collects the operations of a plan. Plan describes its fields.

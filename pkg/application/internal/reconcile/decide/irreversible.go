@@ -134,8 +134,9 @@ func (g *irreversibleGuard) putLast() (rehearsals []Operation) {
 }
 
 func (g *irreversibleGuard) takesPortOfAnother(s spec.Service) bool {
+	holders := g.containers.holdersOf(s.Ports)
 	return slices.ContainsFunc(s.Ports, func(port spec.Port) bool {
-		holder := g.containers.holderOf(port)
+		holder := holders[port]
 		return holder != nil && holder.Service != s.Name
 	})
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/state"
 	"github.com/corebox-os/corebox/pkg/internal/app/condition"
+	"github.com/corebox-os/corebox/pkg/internal/app/portrange"
 	"github.com/corebox-os/corebox/pkg/internal/app/project"
 	"github.com/corebox-os/corebox/pkg/internal/box/hostpath"
 )
@@ -131,15 +132,28 @@ func (g *requirementGuard) checkPorts(s spec.Service) {
 	}
 	// The listener may be the group's own: in the host's network, or for a container that is between two runs.
 	mayBeOwn := slices.ContainsFunc(g.containers.remaining, func(c *state.Container) bool { return c.NetworkMode == "host" || c.Condition == condition.Restarting })
-	for _, port := range s.Ports {
-		switch holder := g.containers.holderOf(port); {
+	holders := g.containers.holdersOf(s.Ports)
+	type fate struct {
+		holder            *state.Container
+		protocol          string
+		isBusy, isOfProxy bool
+	}
+	split := func(port spec.Port) (fate, uint16) {
+		return fate{holders[port], port.Protocol, g.facts.BusyPorts[port], g.isOfProxy(port)}, port.Number()
+	}
+	for _, r := range portrange.Join(s.Ports, split) {
+		port, numbers := s.Ports[r.First], s.Ports[r.First].Published
+		if r.Last != r.First {
+			numbers += "-" + s.Ports[r.Last].Published
+		}
+		switch holder := holders[port]; {
 		case holder != nil && g.containers.isOfProject(holder, s.Consent.Adopt):
 		case holder != nil:
-			g.report.refusef(s.Name, "publishes the port %s/%s, which the container %s has; %s", port.Published, port.Protocol, holder.Name, fix)
+			g.report.refusef(s.Name, "publishes the port %s/%s, which the container %s has; %s", numbers, port.Protocol, holder.Name, fix)
 		case g.facts.BusyPorts[port] && g.isOfProxy(port):
 			g.report.refusef(s.Name, "publishes the port %s/tcp, which the proxy for HTTPS has; remove it from ports, and reach the service through x-corebox.https", port.Published)
 		case g.facts.BusyPorts[port] && !mayBeOwn:
-			g.report.refusef(s.Name, "publishes the port %s/%s, on which a program of the node listens; %s", port.Published, port.Protocol, fix)
+			g.report.refusef(s.Name, "publishes the port %s/%s, on which a program of the node listens; %s", numbers, port.Protocol, fix)
 		}
 	}
 }

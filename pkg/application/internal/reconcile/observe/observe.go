@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"io/fs"
 	"net"
+	"net/netip"
 	"os"
 	"path"
 	"path/filepath"
@@ -237,6 +238,7 @@ func (v observation) inspectNode() {
 	for _, s := range v.Journal.Swaps {
 		paths = append(paths, s.Staged)
 	}
+	listeners := map[string]map[uint16][]netip.Addr{} // by protocol
 	for _, s := range v.Services {
 		paths = append(paths, s.Devices...)
 		for _, entry := range s.VolumeEntries() {
@@ -251,7 +253,10 @@ func (v observation) inspectNode() {
 		}
 		for _, port := range s.Ports {
 			isChecked := v.Purpose == spec.Trial && (s.Changed || v.Preview) && port.Number() != 0
-			v.BusyPorts[port] = isChecked && slices.ContainsFunc(hostport.Listeners(port.Protocol == "udp", port.Number()), port.Overlaps)
+			if isChecked && listeners[port.Protocol] == nil {
+				listeners[port.Protocol] = hostport.AllListeners(port.Protocol == "udp")
+			}
+			v.BusyPorts[port] = isChecked && slices.ContainsFunc(listeners[port.Protocol][port.Number()], port.Overlaps)
 		}
 	}
 	for _, name := range slices.DeleteFunc(paths, func(name string) bool { return !path.IsAbs(name) }) {

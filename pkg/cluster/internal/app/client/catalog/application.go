@@ -12,6 +12,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/app/portrange"
 	"github.com/corebox-os/corebox/pkg/internal/app/project"
 )
 
@@ -72,6 +73,8 @@ func (c *Catalog) ReadApplication(ctx context.Context, name string, s plan.Sourc
 // urlsOf returns the public ports of a service on the first of its nodes. Only a port's number hints at its protocol.
 func (c *Catalog) urlsOf(s project.Service, nodes []string) (urls []string) {
 	schemes := map[uint16]string{80: "http", 3000: "http", 5000: "http", 8000: "http", 8080: "http", 443: "https", 8443: "https"}
+	var ports []netip.AddrPort
+	var targets []uint16
 	for _, p := range s.Ports() {
 		number, err := strconv.ParseUint(p.Published, 10, 16)
 		address, _ := netip.ParseAddr(p.HostIP) // without one it is on all addresses
@@ -81,7 +84,14 @@ func (c *Catalog) urlsOf(s project.Service, nodes []string) (urls []string) {
 		if !address.IsValid() || address.IsUnspecified() {
 			address = c.Nodes[nodes[0]].Address
 		}
-		urls = append(urls, cmp.Or(schemes[p.Target], "tcp")+"://"+netip.AddrPortFrom(address, uint16(number)).String())
+		ports, targets = append(ports, netip.AddrPortFrom(address, uint16(number))), append(targets, p.Target)
+	}
+	for _, r := range portrange.Join(ports, func(p netip.AddrPort) (netip.Addr, uint16) { return p.Addr(), p.Port() }) {
+		if r.First == r.Last {
+			urls = append(urls, cmp.Or(schemes[targets[r.First]], "tcp")+"://"+ports[r.First].String())
+		} else {
+			urls = append(urls, fmt.Sprintf("tcp://%s-%d", ports[r.First], ports[r.Last].Port()))
+		}
 	}
 	return urls
 }

@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
-	"net"
-	"net/netip"
 	"slices"
 	"strings"
 
@@ -187,14 +185,7 @@ func gainsPassword(before State, route project.Route) bool {
 // risksOfDefinition finds the ports that open or close, and the variables that lose their values or get earlier values back.
 func risksOfDefinition(f Facts, wanted Service) (all []Risk) {
 	now, exists := f.Now.Find(wanted.Name)
-	for _, port := range without(publicPorts(wanted), publicPorts(now)) {
-		all = append(all, Risk{Kind: PortOpens, Service: wanted.Name, Object: port, Detail: databasePort(wanted, port)})
-	}
-	for _, port := range without(publicPorts(now), publicPorts(wanted)) {
-		if !wanted.isIdle() {
-			all = append(all, Risk{Kind: PortCloses, Service: wanted.Name, Object: port})
-		}
-	}
+	all = risksOfPorts(now, wanted)
 	var empty []string
 	if exists {
 		empty = emptied(now.Service, wanted.Service)
@@ -257,46 +248,6 @@ func settings(s project.Service) (all []setting) {
 		}
 	}
 	return all
-}
-
-// databasePort returns the container's port behind one of publicPorts if databases listen on it by default, or else "".
-func databasePort(s Service, public string) string {
-	const mySQL, postgres, redis, mongoDB = 3306, 5432, 6379, 27017
-	for _, p := range s.Ports() {
-		if publicPort(p) == public && slices.Contains([]uint16{mySQL, postgres, redis, mongoDB}, p.Target) {
-			return fmt.Sprint(p.Target)
-		}
-	}
-	return ""
-}
-
-// publicPorts returns the ports that other hosts than the cluster's nodes can connect to, each as [ADDRESS:]NUMBER/PROTOCOL.
-func publicPorts(s Service) (ports []string) {
-	if s.isIdle() {
-		return nil
-	}
-	if s.NetworkMode() == "host" {
-		ports = append(ports, "range of the host's network")
-	}
-	for _, p := range s.Ports() {
-		if port := publicPort(p); port != "" {
-			ports = append(ports, port)
-		}
-	}
-	return ports
-}
-
-// publicPort returns "" for a port that is not public.
-func publicPort(p project.Port) string {
-	address, _ := netip.ParseAddr(p.HostIP) // without one it is on all addresses
-	if p.IsPrivate() || address.IsLoopback() {
-		return ""
-	}
-	number := cmp.Or(p.Published, fmt.Sprint("chosen by the node for ", p.Target))
-	if address.IsValid() && !address.IsUnspecified() {
-		number = net.JoinHostPort(p.HostIP, number)
-	}
-	return number + "/" + p.Protocol
 }
 
 // whyIrreversible is the one place that decides whether a change cannot be undone. It returns "" for a change that can.

@@ -26,9 +26,12 @@ func (p Request) Detours(taken map[string][]string) (needed []privateport.Detour
 	}
 	for i, s := range p.Services {
 		for _, port := range s.Ports() {
+			if !port.IsPrivate() || port.Published == "" {
+				continue
+			}
 			isFor := func(d privateport.Detour) bool { return d.From == port.Target && d.Protocol == port.Protocol }
 			isDone := slices.ContainsFunc(slices.Concat(needed, s.Detours()), isFor)
-			if !port.IsPrivate() || port.Published == "" || isDone || p.publishes(port.Target, port.Protocol) {
+			if isDone || p.publishes(port.Target, port.Protocol) {
 				continue
 			}
 			if at := slices.IndexFunc(had, isFor); at >= 0 {
