@@ -26,7 +26,7 @@ const (
 // repairs what is missing, and reports the rest.
 func runWorkloads(ctx context.Context, env *Env) error {
 	publish := env.reporter()
-	publish(notYetSeen("workloads", finding.Workload, finding.Check))
+	publish(notYetSeen("workloads", finding.Workload, finding.Check, finding.Name))
 	watch := workload.NewWatch(workload.Node{Root: env.Root})
 	if err := watch.EndStaleDrain(ctx); err != nil {
 		return err

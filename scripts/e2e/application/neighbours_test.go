@@ -100,10 +100,10 @@ func (w *neighbourhood) Do(step string) error {
 	w.T.Logf("%s\n%sthe clients reach %v", step, output, w.reached)
 	for client, layout := range w.layouts {
 		isAnnounced := hasRisk(output, "for service web of "+client, "wrong server")
-		isMisled := slices.Contains(w.misled(), client)
+		isMisled, hasConsent := slices.Contains(w.misled(), client), isAnnounced && neededYes
 		hasLost := client != name && !layout.hasOwnServer() && len(before[client]) > 0 && len(w.reached[client]) == 0
 		switch {
-		case isMisled && !slices.Contains(wereMisled, client) && !(isAnnounced && neededYes):
+		case isMisled && !slices.Contains(wereMisled, client) && !hasConsent:
 			return sequence.Violated("misled without consent", fmt.Sprintf("%s reaches %v after:\n%s", client, w.reached[client], output))
 		case isAnnounced && !isMisled:
 			return sequence.Violated("false alarm", output)

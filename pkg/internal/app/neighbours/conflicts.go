@@ -17,11 +17,13 @@ type Conflict struct {
 	IsLatent bool
 	// IsPresumed says that nothing suggests that the client uses the name.
 	IsPresumed bool
+
+	takesWrites bool // some server does
 }
 
 // LosesData reports whether writes go to the wrong server.
 func (c Conflict) LosesData() bool {
-	return !c.IsLatent && !c.IsPresumed && slices.ContainsFunc(c.Servers, isStore)
+	return !c.IsLatent && !c.IsPresumed && c.takesWrites
 }
 
 // Text returns the conflict as a sentence.
@@ -81,7 +83,8 @@ func (n Node) namesUsedBy(client project.Member) []string {
 	}
 	names := slices.Clone(client.Uses)
 	for _, m := range n.peersOf(client) {
-		if isSibling(m, client) && isStore(m) && !isStore(client) {
+		isLikelyServer := isStore(m) && !isStore(client) || isDatabase(m) && !isDatabase(client)
+		if isSibling(m, client) && isLikelyServer {
 			names = append(names, strings.ToLower(m.Service))
 		}
 	}
@@ -99,6 +102,7 @@ func (n Node) conflict(client project.Member, name string) (Conflict, bool) {
 	expectsOwn := n.expectsOwn(client, name)
 	for i, a := range answers {
 		c := Conflict{Client: client, Name: name, Network: a.network, Servers: a.servers, IsLatent: i > 0}
+		c.takesWrites = slices.ContainsFunc(c.Servers, n.takesWrites)
 		hasStranger := slices.ContainsFunc(a.servers, func(m project.Member) bool { return !isSibling(m, client) })
 		isMixed := slices.ContainsFunc(a.servers, func(m project.Member) bool { return m.Application != a.servers[0].Application })
 		switch {
@@ -135,6 +139,7 @@ func NewConflicts(before, after Node, changed string) (all []Conflict) {
 		isRenamed := !slices.ContainsFunc(after, func(m project.Member) bool { return m.Application == need.Server.Application }) &&
 			now[0].servers[0].Application == changed
 		c := Conflict{Client: need.Client, Name: need.Name, Network: now[0].network, Servers: now[0].servers, IsPresumed: need.IsPresumed}
+		c.takesWrites = slices.ContainsFunc(c.Servers, after.takesWrites)
 		isSaid := c.IsPresumed && slices.ContainsFunc(all, func(other Conflict) bool { return other.Name == c.Name })
 		if !isRenamed && !isSaid {
 			all = add(all, c)

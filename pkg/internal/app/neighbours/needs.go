@@ -41,7 +41,7 @@ func (n Node) Needs() (all []Need) {
 // namesOffered returns the further names for which a client may have joined its networks. A site on another's network
 // is there for the proxy.
 func (n Node) namesOffered(client project.Member, used []string) (names []string) {
-	if isStore(client) {
+	if isDatabase(client) {
 		return nil
 	}
 	for _, m := range n.peersOf(client) {

@@ -45,7 +45,7 @@ func (n Node) answers(client project.Member, name string) (all []answer) {
 
 func (n Node) endpointsOf(client project.Member) []project.Endpoint {
 	for _, m := range n {
-		if m.Application == client.Application && m.Service == client.Via {
+		if client.Via != "" && isSibling(m, client) && m.Service == client.Via {
 			return m.Endpoints
 		}
 	}
@@ -134,7 +134,15 @@ func isSibling(a, b project.Member) bool {
 	return a.Application != "" && a.Application == b.Application
 }
 
-func isStore(m project.Member) bool { return m.Role == project.StoreRole }
+func isDatabase(m project.Member) bool { return m.Role == project.DatabaseRole }
+
+func isStore(m project.Member) bool { return m.Role == project.StoreRole || isDatabase(m) }
+
+// takesWrites reports whether a server has data, or can pass a request on to a store of its application.
+func (n Node) takesWrites(server project.Member) bool {
+	isItsStore := func(m project.Member) bool { return isSibling(m, server) && isStore(m) }
+	return server.HasData || isStore(server) || slices.ContainsFunc(n.peersOf(server), isItsStore)
+}
 
 // Answer returns the members on the networks of a query, and the members that those can reach. It leaves out each used
 // name that nobody answers to, because that may be part of a password.

@@ -28,6 +28,7 @@ type Member struct {
 	// IsAbsent says that it is stopped, or on another node. IsBrief says that it is a job or a migration, and so only a client.
 	IsAbsent bool `json:"isAbsent,omitempty"`
 	IsBrief  bool `json:"isBrief,omitempty"`
+	HasData  bool `json:"hasData,omitempty"`
 	// IsByHand says that no group has deployed it.
 	IsByHand bool `json:"isByHand,omitempty"`
 }
@@ -37,8 +38,9 @@ type Role string
 
 // The roles.
 const (
-	SiteRole  Role = "site"  // visitors reach it through a proxy
-	StoreRole Role = "store" // it keeps what its clients write
+	SiteRole     Role = "site"     // visitors reach it through a proxy
+	DatabaseRole Role = "database" // it is a known server for data, and no client
+	StoreRole    Role = "store"    // it has data, and depends on no other service
 )
 
 // An Endpoint is a Member on one network.
@@ -73,6 +75,7 @@ func (m Member) String() string {
 func (s Service) Member(application string) Member {
 	m := Member{Application: application, Service: s.Name, Links: map[string]string{}, Endpoints: s.Endpoints(application)}
 	m.IsAbsent, m.IsBrief = s.IsStopped() || s.Scale() == 0, s.Once || s.Tasks().Job != nil
+	m.HasData = len(s.Data) > 0
 	if host, isService := strings.CutPrefix(s.NetworkMode(), servicePrefix); isService {
 		m.Via = host
 	}
@@ -95,7 +98,7 @@ func (s Service) Member(application string) Member {
 	case m.Role != "":
 	case len(s.Routes()) > 0:
 		m.Role = SiteRole
-	case len(s.Data) > 0 && len(s.Dependencies()) == 0:
+	case m.HasData && len(s.Dependencies()) == 0:
 		m.Role = StoreRole
 	}
 	return m
@@ -178,14 +181,14 @@ func HostsIn(text string) (hosts []string) {
 
 // RoleOf guesses a role from a name, an image without its tag, and the keys of labels and variables.
 func RoleOf(name, image string, keys []string) Role {
-	stores := strings.Fields("db database postgres postgresql postgis pgvector timescaledb mysql mariadb mongo mongodb redis valkey " +
+	databases := strings.Fields("db database postgres postgresql postgis pgvector timescaledb mysql mariadb mongo mongodb redis valkey " +
 		"memcached rabbitmq elasticsearch opensearch clickhouse-server influxdb minio")
 	isForProxy := func(key string) bool {
 		return strings.HasPrefix(key, "traefik.http.") || strings.HasPrefix(key, "caddy") || key == "VIRTUAL_HOST"
 	}
 	switch {
-	case slices.Contains(stores, name), slices.Contains(stores, path.Base(image)):
-		return StoreRole
+	case slices.Contains(databases, name), slices.Contains(databases, path.Base(image)):
+		return DatabaseRole
 	case slices.Contains([]string{"web", "www", "app", "frontend", "nginx"}, name), slices.ContainsFunc(keys, isForProxy):
 		return SiteRole
 	}

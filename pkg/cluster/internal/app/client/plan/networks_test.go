@@ -58,6 +58,8 @@ func TestNamesThatMislead(t *testing.T) {
 		"a link has one target":      {shop: list(linked.joining(early), db.joining(early)), blog: list(db.joining(early))},
 		"a name with its network":    {shop: list(qualified.joining(early, own), web.joining(own)), blog: list(web.joining(early))},
 		"a server without data":      {shop: list(caller.joining(early), api.joining(early)), blog: list(api.joining(early)), ambiguous: 1},
+		"a server before a database": {shop: list(caller.joining(early), api.joining(early)), blog: list(api.joining(early, theirs), db.joining(theirs)), misled: 1},
+		"a client with data":         {shop: list(api.keeping(cache).joining(early), db.joining(early)), blog: list(db.joining(early)), misled: 1},
 		"a database that is shared":  {shop: list(web.joining(early)), blog: list(web.joining(early), db.joining(early))},
 		"their proxy names web":      {shop: list(web.joining(early)), blog: list(proxy.joining(early), web.joining(early)), ambiguous: 1},
 		"an alias":                   {shop: list(aliased(api.joining(early), early, "DB")), blog: list(web.joining(early), db.joining(early)), misled: 1},
