@@ -163,7 +163,7 @@ func Summarize(risks []Risk, application string) string {
 	for _, r := range risks[:min(len(risks), shown)] {
 		names = append(names, cmp.Or(r.Object, r.Service))
 	}
-	list := strings.Join(names, ", ")
+	list := strings.Join(slices.Compact(names), ", ")
 	if len(risks) > shown {
 		list += fmt.Sprintf(" and %d more", len(risks)-shown)
 	}
