@@ -145,7 +145,7 @@ func (w *neighbourhood) misled() (names []string) {
 }
 
 func (w *neighbourhood) checkStatus() error {
-	problems, _ := w.nodectl("problems") // it fails if there are any
+	problems, _ := w.nodectl("problems") // an error lists none
 	for name := range w.layouts {
 		isMisled := slices.Contains(w.misled(), name)
 		status, err := w.try(name, "status")
