@@ -1,0 +1,30 @@
+package apps
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/catalog"
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+)
+
+func TestACopyKnowsItsOriginUntilItIsRemoved(t *testing.T) {
+	c := newShop(t)
+	c.put(layout.Nodes+"n2", encode(registry.Node{Name: "n2", MachineID: "n2"}))
+	originOf := func(name string) string {
+		groups, err := catalog.Open(t.Context(), c.store, nil)
+		require.NoError(t, err)
+		return groups.OriginOf(t.Context(), name)
+	}
+	c.succeed(firstCopy(func(*file) {}))
+	require.Equal(t, "shop", originOf("staging"))
+	require.Empty(t, originOf("shop"))
+
+	c.succeed(ofStaging(yes(Intent{Verb: Stop})))
+	require.Equal(t, "shop", originOf("staging"))
+
+	c.succeed(ofStaging(yes(Intent{Verb: Remove})))
+	require.Empty(t, originOf("staging"))
+}
