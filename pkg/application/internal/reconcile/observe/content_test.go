@@ -62,3 +62,18 @@ func TestAStampChangesOnlyWithTheContent(t *testing.T) {
 	require.True(t, changes(func() error { return os.Remove(rows + ".old") }))
 	require.Empty(t, Stamp(dir+"/missing"))
 }
+
+func TestARenameTakesACededDirectoryThatEqualsTheProjects(t *testing.T) {
+	dir := RealPath(t.TempDir())
+	fsynctest.Write(t, dir, "photo=cat")
+	s := spec.Service{Service: &project.Service{Name: "web", Files: []project.File{{Path: "project/uploads/photo", Data: []byte("cat")}}}}
+	s.Consent.Adopt, s.Mounts = "old", []spec.Mount{{Place: spec.Place{Target: "/uploads", Shipped: "project/uploads"}}}
+	v, err := Observer{Local: project.Local{Root: t.TempDir(), Group: "shop"}}.look(t.Context(), spec.Request{Services: []spec.Service{s}})
+	require.NoError(t, err)
+	v.Donor.Data = map[string]state.Data{"web": {Places: []spec.Place{v.locate(spec.Place{Target: "/uploads", Source: dir})}}}
+	v.inspectData()
+	require.False(t, v.Written[dir])
+	v.Donor.Cede(dir)
+	v.inspectData()
+	require.True(t, v.Written[dir])
+}
