@@ -120,7 +120,8 @@ func (g *fileGuard) checkUndelivered(s spec.Service, m state.FileMount) {
 		g.report.warnf(s.Name, "keeps %s on the node as its data, although the project no longer has that; delete files there with 'appctl exec -p %s %s rm FILE'",
 			spec.DescribeShipped(m.Source), g.facts.Local.Group, s.Name)
 	}
-	edits := state.Without(m.Withheld, project.IsDatabaseFile) // the project's database is only a seed
+	isSeed := func(name string) bool { return name == m.Source || project.IsDatabaseFile(name) } // of a file that the service writes
+	edits := state.Without(m.Withheld, isSeed)
 	isNamed := len(m.Changed) > 0 && g.treat(m) != state.Merge
 	if hasFiles && len(edits) > 0 && !isNamed && g.treat(m) != state.Update {
 		g.warnOfWithheld(s, m, edits)
