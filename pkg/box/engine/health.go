@@ -131,6 +131,7 @@ func (e *Engine) probe(ctx context.Context, c *Container, command []string, time
 	defer streams.Close()
 	kill := func() {
 		if pid, _ := x.State(); pid != 0 {
+			unix.Kill(-pid, unix.SIGKILL) // the runtime has made it a group leader; dockerd leaves its children running
 			unix.Kill(pid, unix.SIGKILL)
 		}
 	}
