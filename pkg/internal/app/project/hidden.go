@@ -7,14 +7,14 @@ import (
 	"strings"
 )
 
-// HiddenOf returns the hidden values of some services, without the names of the group and of what the services have.
+// HiddenOf returns the hidden values of some services, without ordinary settings, and without the names of the group and of what the services have.
 func HiddenOf(group string, services ...Service) (hidden []string) {
 	names := []string{group}
 	for _, s := range services {
 		hidden = append(hidden, s.Hidden...)
 		names = append(names, s.names()...)
 	}
-	return WithoutNames(hidden, names)
+	return WithoutNames(withoutOrdinary(hidden, services), names)
 }
 
 // names returns what messages call a service, its container, data, images, sites and ports, and the node's paths that it mounts.
