@@ -58,7 +58,10 @@ func (c clusterVerbs) joinCommands() []*ucli.Command {
 			Action: c.join,
 		}, {
 			Name: "leave", Usage: "Make a removed node standalone again, with an empty store", Description: "sudo nodectl leave",
-			Flags:  []ucli.Flag{&ucli.BoolFlag{Name: "force", Usage: "leave although the cluster has not removed this node"}},
+			Flags: []ucli.Flag{
+				&ucli.BoolFlag{Name: "force", Usage: "leave although the cluster has not removed this node"},
+				&ucli.BoolFlag{Name: "yes", Usage: "accepted as by 'remove'; this command never prompts"},
+			},
 			Action: c.leave,
 		},
 	}

@@ -20,6 +20,8 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/facts"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/run"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/keys"
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 )
@@ -138,11 +140,8 @@ func (c *Client) Run(ctx context.Context, change *Change) error {
 // application that the intent touches, and afterwards judges them. A plan that cannot be made holds nothing up, because
 // the rotation of a secret and the removal of a node may be what repairs the cluster.
 func (c *Client) Around(ctx context.Context, i Intent, act func() error) error {
-	const patience = 10 * time.Second
 	i.Words = c.Words
-	reading, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
-	all, err := c.reader().GatherAll(reading, i)
+	all, err := c.reader().GatherAll(ctx, i)
 	var changes []*Change
 	for _, found := range all {
 		change := &Change{Plan: plan.Make(found.Facts, found.Intent), facts: found}
@@ -179,12 +178,20 @@ func (c *Client) Around(ctx context.Context, i Intent, act func() error) error {
 
 // reportRemoval only warns, and waits for nothing: the node is gone in any case, and it may have been the way to the store.
 func (c *Client) reportRemoval(ctx context.Context, changes []*Change, began time.Time) {
-	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	if len(changes) == 0 {
+		return
+	}
+	brief, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
+	if _, err := keys.Get(brief, c.Store, layout.Nodes+changes[0].facts.Intent.Node); err != nil {
+		c.Warn("cannot tell what this has done to the applications, because the store no longer responds to this host; run 'appctl status' through another node")
+		return
+	}
 	r := c.runner()
-	r.Patience = time.Nanosecond
+	r.Patience, r.SitePatience = time.Nanosecond, appstatus.Glance
 	for _, change := range changes {
 		change.facts.Intent.Timeout = r.Patience
+		change.facts.Intent.Words = c.Words.OfAppctl() // as in the plan: only appctl can choose the node of a whole application
 		if err := r.Judge(ctx, change.facts, change.Plan, began); err != nil {
 			c.Warn(err.Error())
 		}

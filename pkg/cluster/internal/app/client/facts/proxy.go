@@ -60,7 +60,7 @@ func (r *Reader) noteDomains(ctx context.Context, c *Change) {
 		wanted, _ := c.Wanted.Find(route.Service)
 		return c.changesNodesOf(route.Service) && len(wanted.Nodes) > 0 && !slices.ContainsFunc(wanted.Nodes, func(node string) bool { return slices.Contains(proxies, node) })
 	})
-	if c.IsRevision && isLeftBehind && c.Proxy.IsServing {
+	if c.IsRevision && isLeftBehind && c.Proxy.IsServing && len(proxies) > 0 { // its node may have been removed
 		c.notef("https: the proxy stays on %s; %s moves it", strings.Join(proxies, ", "), c.Intent.Words.OfAppctl().Quote("https", "", "--node", "NODE"))
 	}
 	if !hasNewDomain || r.Catalog.IsDeployer() {

@@ -69,7 +69,13 @@ func (r *Reader) Application(ctx context.Context, name string, depth appstatus.D
 // GatherAll returns the facts of each application that the rotation of a secret, or the removal of a node, would touch.
 // One that cannot be read gives an error, and does not keep the others from their plans.
 func (r *Reader) GatherAll(ctx context.Context, i plan.Intent) (all []*Change, err error) {
-	if err := r.NeedCatalog(ctx); err != nil {
+	// Each read has its own deadline, so that a wait for a node which is down takes no time from the store.
+	briefly := func(read func(context.Context, *Change) error, c *Change) error {
+		ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+		defer cancel()
+		return read(ctx, c)
+	}
+	if err := briefly(func(ctx context.Context, _ *Change) error { return r.NeedCatalog(ctx) }, nil); err != nil {
 		return nil, err
 	}
 	if _, isMember := r.Catalog.Nodes[i.Node]; i.Node != "" && !isMember {
@@ -81,16 +87,16 @@ func (r *Reader) GatherAll(ctx context.Context, i plan.Intent) (all []*Change, e
 		}
 		c := &Change{Intent: i}
 		c.Intent.Application = name
-		if unread := r.ReadStates(ctx, c); unread != nil {
+		if unread := briefly(r.ReadStates, c); unread != nil {
 			err = errors.Join(err, fmt.Errorf("%s: %w", name, unread))
 			continue
 		}
 		if !c.loseNode(i.Node) && !c.restartUsersOf(i.Secret) {
 			continue
 		}
-		err = errors.Join(err, r.readHealth(ctx, c))
+		err = errors.Join(err, briefly(r.readHealth, c))
 		if i.Node != "" {
-			err = errors.Join(err, r.readSavedFiles(ctx, c))
+			err = errors.Join(err, briefly(r.readSavedFiles, c))
 		}
 		r.noteDomains(ctx, c)
 		all = append(all, c)

@@ -38,6 +38,8 @@ type Runner struct {
 	Progress func(bytes, total int64)
 	// Patience is how long the judge waits for a service to work again, or 0 for the default.
 	Patience time.Duration
+	// SitePatience replaces the time that the judge gives a site to respond, unless it is zero.
+	SitePatience time.Duration
 }
 
 // New returns a Runner with a Reader that can only read. The caller gives that Reader its Catalog, or its Open.

@@ -60,10 +60,11 @@ func ReadLarge(ctx context.Context, store clientv3.KV, ops ...clientv3.Op) (*cli
 }
 
 func commitWithin(ctx context.Context, limit time.Duration, store clientv3.KV, conditions []clientv3.Cmp, ops []clientv3.Op) (*clientv3.TxnResponse, error) {
+	hasTime := ctx.Err() == nil // otherwise the store is not even asked
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	reply, err := store.Txn(ctx).If(conditions...).Then(ops...).Commit()
-	if errors.Is(err, context.DeadlineExceeded) {
+	if hasTime && errors.Is(err, context.DeadlineExceeded) {
 		err = fmt.Errorf("cannot reach a quorum of the store within %v: %w", limit, err)
 	}
 	return reply, err
