@@ -20,7 +20,7 @@ func (a *verbs) changeCommands() []*ucli.Command {
 	return []*ucli.Command{{
 		Name: "deploy", Usage: "Print the plan for the project, and roll it out", Description: "appctl deploy\nappctl deploy -f compose.yaml -f production.yaml --yes",
 		Flags: append(appverb.ChangeFlags(slices.Concat([]string{"change-env-file", "profile", "adopt", "rehearse", "upgrade-database"}, overrides, pace)...),
-			&ucli.BoolFlag{Name: "pull", Usage: "resolve all tags again, also those of services with data"},
+			&ucli.BoolFlag{Name: "pull", Usage: "resolve all tags again, also for services that have data or have moved in"},
 			&ucli.StringFlag{Name: "node", Usage: "run a project without placement on the node `NAME` (default: as before, or one with few groups)"},
 			ctl.BuildOnFlag()),
 		Action: a.deploy,

@@ -2,17 +2,10 @@ package reader
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
-	"io/fs"
-	"os"
-	"path/filepath"
-	"strings"
 
-	"github.com/compose-spec/compose-go/v2/types"
 	"github.com/docker/compose/v5/pkg/api"
-	"github.com/moby/moby/client"
 
 	"github.com/corebox-os/corebox/pkg/internal/app/project"
 )
@@ -21,6 +14,7 @@ import (
 type pinner struct {
 	*reader
 	known   map[string]project.Image // by name, so that a tag is resolved once
+	built   []string                 // the names of the images that this deploy has built
 	spool   io.Writer
 	written int64
 	offsets map[string]int64
@@ -55,55 +49,6 @@ func versionsOfPostgres(services []project.Service) map[string]string {
 		}
 	}
 	return versions
-}
-
-// build is `docker compose build`. It is done each time, so that a revision has the present source.
-func (p *pinner) build(ctx context.Context) error {
-	var built []string
-	for _, name := range p.project.ServiceNames() {
-		switch config := p.project.Services[name]; {
-		case config.Build == nil, p.isOld(name):
-		case isPublished(config):
-			p.warnf("service %s is not built, because its Dockerfile does not exist; it gets the image %s", name, config.Image)
-		default:
-			built = append(built, name)
-		}
-	}
-	if len(built) == 0 {
-		return nil
-	}
-	if _, err := p.docker.Client().Ping(ctx, client.PingOptions{}); err != nil {
-		return fmt.Errorf("cannot build %s without an engine; start one, or give --build-on NODE: %w", strings.Join(built, ", "), err)
-	}
-	if err := p.compose.Build(ctx, p.project, api.BuildOptions{Services: built, Progress: "plain", Out: p.docker.Err()}); err != nil {
-		return fmt.Errorf("cannot build the images: %w", err)
-	}
-	for _, service := range built {
-		name := api.GetImageNameOrDefault(p.project.Services[service], p.project.Name)
-		exported, err := p.export(ctx, name)
-		if err != nil {
-			return err
-		}
-		p.known[name] = exported
-	}
-	return nil
-}
-
-// isPublished reports whether a service with `build` names an image that may be pulled, and came
-// without its source. Many projects publish the file that they develop with.
-func isPublished(c types.ServiceConfig) bool {
-	mayPull := c.Image != "" && c.PullPolicy != types.PullPolicyBuild && c.PullPolicy != types.PullPolicyNever
-	isLocal := filepath.IsAbs(c.Build.Context) && c.Build.DockerfileInline == ""
-	if !mayPull || !isLocal {
-		return false
-	}
-	file := c.Build.Dockerfile
-	if !filepath.IsAbs(file) {
-		file = filepath.Join(c.Build.Context, file)
-	}
-	_, err := os.Stat(file)
-	_, lowerErr := os.Stat(filepath.Join(filepath.Dir(file), "dockerfile")) // which the builder also takes
-	return errors.Is(err, fs.ErrNotExist) && lowerErr != nil
 }
 
 // pinService replaces the image of a service, and the images of its hooks and mounts.

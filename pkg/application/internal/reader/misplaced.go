@@ -108,7 +108,8 @@ func (d *draft) warnIgnored() error {
 	}
 	policy := d.project.Services[d.Name].PullPolicy
 	refreshes := slices.Contains([]string{"daily", "weekly", types.PullPolicyRefresh}, policy) || strings.HasPrefix(policy, "every_")
-	ignored(refreshes, "pull_policy", "each deploy resolves the tag, and x-corebox.auto-update does so on a schedule")
+	ignored(refreshes && d.project.Services[d.Name].Build == nil, "pull_policy", "each deploy resolves the tag, and x-corebox.auto-update does so on a schedule")
+	ignored(refreshes && d.project.Services[d.Name].Build != nil, "the interval of pull_policy", "each deploy resolves the tag")
 	if deploy := d.project.Services[d.Name].Deploy; deploy != nil {
 		ignored(deploy.Mode != "" && deploy.Mode != "global", "deploy.mode", "only global has one")
 	}

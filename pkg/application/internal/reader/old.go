@@ -33,7 +33,7 @@ func (p *pinner) pinFor(ctx context.Context, user types.ServiceConfig, written s
 			return p.pinOld(ctx, config, written)
 		}
 	}
-	return p.pin(ctx, written, user.PullPolicy)
+	return p.pinAgain(ctx, user, written)
 }
 
 // pinOld prefers the registry's copy, which the nodes get without the workstation.
@@ -46,6 +46,10 @@ func (p *pinner) pinOld(ctx context.Context, config types.ServiceConfig, written
 	if config.Build == nil && !isSameName(written, old.Image) {
 		return project.Image{}, fmt.Errorf("it runs the image %s on %s, and the file has %s; move in with the former, and change it afterwards", old.Image, old.Host, written)
 	}
+	if old.LacksImage {
+		const format = "%s no longer has the image that its container was created from; recreate the container there with 'docker compose up -d --force-recreate %s'"
+		return project.Image{}, fmt.Errorf(format, old.Host, config.Name)
+	}
 	imageConfig := &v1.Config{Env: old.Env, Volumes: map[string]struct{}{}}
 	for _, volume := range old.Volumes {
 		imageConfig.Volumes[volume] = struct{}{}
@@ -55,15 +59,14 @@ func (p *pinner) pinOld(ctx context.Context, config types.ServiceConfig, written
 		return p.known[key], nil
 	}
 	if config.Build == nil {
-		const format = "no registry gives the image %s as %s has it, so the nodes get that host's copy; your next deploy needs that name in a registry, or a 'build'"
-		p.warnf(format, written, old.Host)
+		p.warnf("no registry gives the image %s as %s has it, so the nodes get that host's copy, which no backup has", written, old.Host)
 	}
 	_, _ = fmt.Fprintf(p.docker.Err(), "getting the image of %s from %s\n", config.Name, old.Host) // it is only progress
 	blobs, err := p.saveOld(ctx, old)
 	if err != nil {
 		return project.Image{}, fmt.Errorf("cannot get its image from %s: %w", old.Host, err)
 	}
-	p.known[key] = p.exported(written, blobs, imageConfig)
+	p.known[key] = p.exported(written, blobs, imageConfig).MovedIn()
 	return p.known[key], nil
 }
 
@@ -88,10 +91,7 @@ func (p *pinner) inRegistry(ctx context.Context, written string, digests []strin
 		if _, err := p.digestOf(ctx, exact, resolveTimeout); err != nil {
 			continue
 		}
-		if ref.Identifier() == exact.Identifier() {
-			return repository + "@" + exact.Identifier()
-		}
-		return repository + ":" + ref.Identifier() + "@" + exact.Identifier()
+		return repository + "@" + exact.Identifier() // without the tag, which marks it as moved in
 	}
 	return ""
 }

@@ -30,5 +30,5 @@ func TestAnImageThatOnlyTheOldHostHasIsAWarning(t *testing.T) {
 	_, err := newPinner(r, io.Discard).pinOld(t.Context(), types.ServiceConfig{Name: "web"}, "local:1")
 	require.ErrorContains(t, err, "cannot get its image from old")
 	require.Len(t, r.warnings, 1)
-	require.Contains(t, r.warnings[0], "your next deploy needs that name in a registry")
+	require.Contains(t, r.warnings[0], "the nodes get that host's copy")
 }

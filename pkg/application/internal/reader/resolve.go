@@ -40,17 +40,16 @@ func (p *pinner) resolve(ctx context.Context, written, policy string) (project.I
 		return project.Image{}, fmt.Errorf("image %q: %w", written, err)
 	}
 	before, wasPinned := p.request.Pinned[written]
-	keeps := p.request.KeepsImages || policy == types.PullPolicyMissing || policy == types.PullPolicyIfNotPresent
 	kept, isKept := p.request.Kept[written]
 	repository := image.Full(ref.Context())
 	switch _, hasDigest := ref.(name.Digest); {
 	case policy == types.PullPolicyNever:
 		return p.export(ctx, written)
 	case hasDigest:
-		return p.describe(ctx, written, repository+"@"+ref.Identifier())
-	case isKept && policy != types.PullPolicyAlways:
+		return p.resolveDigest(ctx, ref, written)
+	case isKept && len(kept.Blobs) == 0 && policy != types.PullPolicyAlways:
 		return kept, nil
-	case keeps && wasPinned:
+	case p.keepsTags(policy) && wasPinned:
 		return before, nil
 	}
 	if wasPinned && policy != types.PullPolicyAlways {
@@ -60,8 +59,36 @@ func (p *pinner) resolve(ctx context.Context, written, policy string) (project.I
 	if err == nil {
 		return p.describe(ctx, written, repository+":"+ref.Identifier()+"@"+digest)
 	}
+	return p.withoutRegistry(ctx, written, policy, err)
+}
+
+// keepsTags reports whether a tag goes on standing for the image that it has.
+func (p *pinner) keepsTags(policy string) bool {
+	return p.request.KeepsImages || policy == types.PullPolicyMissing || policy == types.PullPolicyIfNotPresent
+}
+
+// resolveDigest takes a name with a digest. It leaves a registry that this host cannot ask to the nodes, which may reach it.
+func (p *pinner) resolveDigest(ctx context.Context, ref name.Reference, written string) (project.Image, error) {
+	pinned := image.Full(ref.Context()) + "@" + ref.Identifier()
+	for _, earlier := range append(slices.Collect(maps.Values(p.request.Earlier)), p.request.Pinned[written]) {
+		if earlier.Name == written && earlier.Pinned == pinned { // the nodes have it
+			return earlier, nil
+		}
+	}
+	_, err := p.digestOf(ctx, ref, refreshTimeout)
+	if response, responded := errors.AsType[*transport.Error](err); responded && response.StatusCode == http.StatusNotFound {
+		return p.withoutRegistry(ctx, written, "", err)
+	}
+	if isRefusal(err) {
+		p.warnf("the registry refuses this host the image %s, and the deploy fails if it refuses the nodes too: %v", written, err)
+	}
+	return p.describe(ctx, written, pinned)
+}
+
+// withoutRegistry takes the reason why no registry gives an image.
+func (p *pinner) withoutRegistry(ctx context.Context, written, policy string, err error) (project.Image, error) {
 	needsRegistry := policy == types.PullPolicyAlways
-	if _, absent := p.docker.Client().ImageInspect(ctx, written); absent != nil || needsRegistry {
+	if needsRegistry || !p.isInEngine(ctx, written) {
 		return project.Image{}, fmt.Errorf("cannot resolve the image %s: %w", written, err)
 	}
 	p.warnf("no registry gives the image %s, so the nodes get this host's copy", written)

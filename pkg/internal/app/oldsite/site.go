@@ -10,6 +10,7 @@ import (
 	"io"
 	"maps"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -22,6 +23,7 @@ const (
 	projectLabel = "com.docker.compose.project"
 	serviceLabel = "com.docker.compose.service"
 	oneOffLabel  = "com.docker.compose.oneoff"
+	podmanLabel  = "io.podman.compose.project"
 )
 
 // A Site is a Compose project on the old host, at one moment.
@@ -58,6 +60,8 @@ type Image struct {
 	Digests  []string // REPOSITORY@DIGEST
 	Env      []string
 	Volumes  []string
+	// IsGone says that the host no longer has it. containerd's image store drops an image whose tag is built again, also while it runs.
+	IsGone bool
 }
 
 // A Mount is a volume, or a file or a directory of the old host.
@@ -160,7 +164,7 @@ func Find(ctx context.Context, login Login, host, name, application string) (*Si
 	for _, found := range containers {
 		c, labels := containerOf(found, images, volumes), found.Config.Labels
 		switch {
-		case labels[projectLabel] == s.Project && isService(labels):
+		case labels[projectLabel] == s.Project && isService(found):
 			s.Containers = append(s.Containers, c)
 		case c.IsActive:
 			s.Others = append(s.Others, c)
@@ -171,12 +175,20 @@ func Find(ctx context.Context, login Login, host, name, application string) (*Si
 }
 
 // isService leaves out the containers of `docker compose run`, and the containers that only have the labels of their image.
-func isService(labels map[string]string) bool { return labels[oneOffLabel] == "False" }
+// podman-compose sets no oneOffLabel, and only the name tells the containers of its `run`.
+func isService(c inspection) bool {
+	labels := c.Config.Labels
+	if oneOff, isSet := labels[oneOffLabel]; isSet || labels[podmanLabel] == "" {
+		return oneOff == "False"
+	}
+	isOneOff, _ := regexp.MatchString(regexp.QuoteMeta(labels[serviceLabel])+`[_-]tmp\d+$`, c.Name) // the pattern is quoted
+	return !isOneOff
+}
 
 func chooseProject(containers []inspection, host, name, application string) (string, error) {
 	found := map[string]bool{}
 	for _, c := range containers {
-		if isService(c.Config.Labels) {
+		if isService(c) {
 			found[c.Config.Labels[projectLabel]] = true
 		}
 	}
@@ -204,6 +216,7 @@ func containerOf(found inspection, images, volumes []inspection) Container {
 	// Contrary to its manual, Docker applies on-failure at boot too, and a stop often leaves an exit code that is not 0.
 	policy := found.HostConfig.RestartPolicy.Name
 	c.StartsAtBoot = policy == "always" || policy == "on-failure" && c.IsActive
+	c.Image.IsGone = !slices.ContainsFunc(images, func(image inspection) bool { return image.ID == found.Image })
 	for _, image := range images {
 		if image.ID == found.Image {
 			c.Image.Digests, c.Image.Env, c.Image.Volumes = image.RepoDigests, image.Config.Env, slices.Sorted(maps.Keys(image.Config.Volumes))
@@ -239,7 +252,7 @@ func (s *Site) Services(ctx context.Context) map[string]project.OldService {
 		}
 		old := project.OldService{
 			Host: s.Host, Image: c.Image.Name, ImageID: c.Image.ID, Digests: c.Image.Digests, Env: c.Image.Env, Volumes: c.Image.Volumes,
-			Save: s.Login.script(ctx, `exec $docker save "$1"`, c.Image.ID).Args, Paths: map[string]string{},
+			Save: s.Login.script(ctx, `exec $docker save "$1"`, c.Image.ID).Args, Paths: map[string]string{}, LacksImage: c.Image.IsGone,
 		}
 		for _, m := range c.Mounts {
 			old.Paths[m.Target] = m.Path

@@ -102,7 +102,8 @@ func (s *Site) sourceArgs(m Match) []string {
 		at := m.indexOfCopyWith(use.Mount)
 		paths = append(paths, paths[at]+strings.TrimPrefix(use.location(), m.Copies[at].location()))
 	}
-	return slices.Concat(options, []string{s.Containers[0].Image.ID}, project.HelperArgs(), []string{SourceVerb}, paths)
+	at := slices.IndexFunc(s.Containers, func(c Container) bool { return !c.Image.IsGone }) // any image will do
+	return slices.Concat(options, []string{s.Containers[max(at, 0)].Image.ID}, project.HelperArgs(), []string{SourceVerb}, paths)
 }
 
 type source struct{ *Script }

@@ -36,6 +36,10 @@ type LoadRequest struct {
 	Context  string           // the name of the cluster's, if it has one
 	Builder  string           // the node that the engine is on, if images may stay there
 	Identify bool             // only the Identity is wanted
+	// Earlier has the image that each service has had so far, by service.
+	Earlier map[string]Image
+	// Pull says that the owner asks for the registries' images, also in place of images that have moved in or were built.
+	Pull bool
 	// Old has the services that move in from another host. They keep their images.
 	Old map[string]OldService
 	// LookUpWithin asks only for Lookups of the tags of Pinned.
@@ -50,6 +54,7 @@ type OldService struct {
 	Image, ImageID string   // as its container has them
 	Digests        []string // REPOSITORY@DIGEST of that image
 	Env, Volumes   []string // of that image
+	LacksImage     bool     // the host no longer has that image
 	// Save is a command for oldsite.Start that prints the image, as `docker save` does.
 	Save []string
 	// Paths has what its container mounts, by target.

@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -46,7 +47,8 @@ func (c *Catalog) asTheyRun(ctx context.Context, group string, last []placement.
 
 // addImages tells a request where it builds, and what its tags have stood for so far.
 func (c *Catalog) addImages(ctx context.Context, request *project.LoadRequest, s source) (err error) {
-	request.Builder, request.Old = s.Builder, s.Old
+	request.Builder, request.Old, request.Pull = s.Builder, s.Old, s.Pull
+	request.Earlier = c.earlierImages(ctx, cmp.Or(s.imagesOf, request.Group))
 	if s.imagesOf != "" {
 		request.Pinned, request.KeepsImages = c.pinnedImages(ctx, s.imagesOf), true
 		return nil
@@ -60,6 +62,21 @@ func (c *Catalog) addImages(ctx context.Context, request *project.LoadRequest, s
 	return err
 }
 
+// earlierImages returns the images of a group by service, also after its deletion.
+func (c *Catalog) earlierImages(ctx context.Context, name string) map[string]project.Image {
+	if c.Rollouts[name].Stable.Number == 0 { // no image has worked yet
+		return nil
+	}
+	_, last, _ := c.pastHomes(ctx, name) // the placement of a Compose project fails with the same error
+	images := map[string]project.Image{}
+	for _, s := range last {
+		if len(s.Images) > 0 {
+			images[s.Name] = s.Images[0]
+		}
+	}
+	return images
+}
+
 // imagesOnData returns, by their tags, the images of the services that have data. That outlasts a deletion, as the data does.
 func (c *Catalog) imagesOnData(ctx context.Context, name string) (map[string]project.Image, error) {
 	_, last, err := c.pastHomes(ctx, name)
@@ -68,7 +85,7 @@ func (c *Catalog) imagesOnData(ctx context.Context, name string) (map[string]pro
 	}
 	images, pinned := map[string]project.Image{}, c.pinnedImages(ctx, name)
 	for _, s := range last {
-		if len(s.Data) == 0 || s.Once || len(s.Images[0].Blobs) > 0 {
+		if len(s.Data) == 0 || s.Once {
 			continue
 		}
 		image := s.Images[0]

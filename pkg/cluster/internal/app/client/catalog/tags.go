@@ -130,6 +130,7 @@ func adviseOnTag(p Project, s project.Service, check TagCheck, failedRevision in
 	deploy, pull := finding.Appctl("deploy", ""), finding.Appctl("deploy", "", "--pull")
 	hasTagOnData := func(other project.Service) bool { return len(other.Data) > 0 && !other.Once && other.Tag() != "" }
 	isOnData := slices.ContainsFunc(p.Services, func(other project.Service) bool { return hasTagOnData(other) && other.Tag() == s.Tag() })
+	hasMovedIn := slices.ContainsFunc(p.Services, func(now project.Service) bool { return now.Tag() == s.Tag() && now.Images[0].HasMovedIn() })
 	switch {
 	case slices.Contains(check.Tried, s.ImageDigest()):
 		return finding.Suggest("that image has failed or was rolled back, and auto-update does not try it again")
@@ -139,6 +140,8 @@ func adviseOnTag(p Project, s project.Service, check TagCheck, failedRevision in
 		return finding.Suggest("%s takes that", finding.Appctl("https", "", "--image", s.Tag()))
 	case isOnData:
 		return finding.Suggest("%s starts that on the data, which cannot be undone", pull)
+	case hasMovedIn && slices.ContainsFunc(p.Services, hasTagOnData):
+		return finding.Suggest("%s takes that, and also updates the services with data", pull)
 	case slices.ContainsFunc(p.Services, hasTagOnData):
 		return finding.Suggest("%s takes that; with 'pull_policy: missing' add --pull, which also updates the services with data", deploy)
 	}
