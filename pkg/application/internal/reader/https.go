@@ -25,8 +25,9 @@ const (
 
 // A site is an entry of x-corebox.https.
 type site struct {
-	host string
-	port uint16
+	host   string
+	prefix string // "" for the whole domain
+	port   uint16
 }
 
 func readSites(value any) (sites []site, err error) {
@@ -36,16 +37,21 @@ func readSites(value any) (sites []site, err error) {
 	}
 	for _, entry := range list {
 		text, _ := entry.(string)
-		host, digits, _ := strings.Cut(strings.ToLower(text), ":")
+		name, digits, _ := strings.Cut(text, ":")
 		port, err := strconv.ParseUint(digits, 10, 16)
 		if err != nil || port == 0 {
-			return nil, errors.New(`write a name and the port on which the container speaks HTTP, such as "shop.example.com:8080", or a list of those`)
+			return nil, errors.New(`write a name and the port on which the container speaks HTTP, such as "shop.example.com:8080" or "shop.example.com/api:3000", or a list of those`)
 		}
-		host = strings.TrimSuffix(host, ".")
+		host, _, _ := strings.Cut(name, "/")
+		prefix := strings.TrimSuffix(name[len(host):], "/")
+		host = strings.TrimSuffix(strings.ToLower(host), ".")
 		if err := project.CheckHost(host); err != nil {
 			return nil, err
 		}
-		sites = append(sites, site{host, uint16(port)})
+		if err := project.CheckPrefix(prefix); err != nil && prefix != "" {
+			return nil, err
+		}
+		sites = append(sites, site{host, prefix, uint16(port)})
 	}
 	return sites, nil
 }
@@ -79,6 +85,9 @@ func (d *draft) takeRoutes() error {
 	}
 	if err != nil {
 		return fmt.Errorf("%s.%s: %w", extension, httpsKey, err)
+	}
+	if err := options.checkPrefixes(sites, common.Path); err != nil {
+		return err
 	}
 	d.routes, d.password = options.apply(d.routes), options.password
 	return nil
@@ -120,7 +129,7 @@ func (d *draft) addRoutes(sites []site, common project.Route) error {
 		route := common
 		route.Host, route.Service, route.Port, route.Upstream = s.host, d.Name, s.port, registered[at].Name
 		route.Container = cmp.Or(d.config.ContainerName, d.request.Group+"-"+d.Name+"-")
-		d.routes = append(d.routes, route)
+		d.routes = append(d.routes, route.With(project.SiteSettings{Prefix: s.prefix}))
 	}
 	return nil
 }

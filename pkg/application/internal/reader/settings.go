@@ -24,7 +24,7 @@ func projectKeys() []string {
 }
 
 func serviceKeys() []string {
-	return []string{"volumes", "standby", "lock", "address", "ttl", scheduleKey, timezoneKey, timeoutKey, backupKey, privatePorts, httpsKey, certificateKey, checkKey, redirectKey, authKey, trustedKey, autoUpdateKey}
+	return []string{"volumes", "standby", "lock", "address", "ttl", scheduleKey, timezoneKey, timeoutKey, backupKey, privatePorts, httpsKey, certificateKey, checkKey, redirectKey, authKey, trustedKey, stripKey, autoUpdateKey}
 }
 
 // checkKeys refuses a mapping that has other keys than the valid keys.

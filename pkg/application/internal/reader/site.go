@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/internal/app/project"
@@ -15,15 +16,17 @@ const (
 	redirectKey = "https-redirect"
 	authKey     = "https-auth"
 	trustedKey  = "https-trusted-proxies"
+	stripKey    = "https-strip-prefix"
 )
 
-func siteKeys() []string { return []string{redirectKey, authKey, trustedKey} }
+func siteKeys() []string { return []string{redirectKey, authKey, trustedKey, stripKey} }
 
 // siteOptions are the values of the keys that configure a site.
 type siteOptions struct {
 	project.SiteSettings // for all names of the service
 	redirected           []string
 	password             string
+	strips               bool
 }
 
 func readSiteOptions(settings map[string]any) (o siteOptions, err error) {
@@ -40,6 +43,8 @@ func readSiteOptions(settings map[string]any) (o siteOptions, err error) {
 			o.Login, o.password, err = readLogin(value)
 		case key == trustedKey:
 			o.Trusted, err = readTrusted(value)
+		case key == stripKey:
+			o.strips, err = readSwitch(value)
 		}
 		if err != nil {
 			return o, fmt.Errorf("%s.%s: %w", extension, key, err)
@@ -51,7 +56,13 @@ func readSiteOptions(settings map[string]any) (o siteOptions, err error) {
 // apply returns the routes of a service with the settings, and then a route for each name that is redirected to the first name.
 func (o siteOptions) apply(routes []project.Route) (all []project.Route) {
 	for _, route := range routes {
-		all = append(all, route.With(o.SiteSettings))
+		settings := o.SiteSettings
+		settings.Prefix = route.Prefix()
+		settings.StripsPrefix = o.strips && settings.Prefix != ""
+		if !o.strips && !project.HasPrefix(route.Path, settings.Prefix) {
+			route.Path = settings.Prefix
+		}
+		all = append(all, route.With(settings))
 	}
 	o.Redirect = routes[0].Host
 	for _, host := range o.redirected {
@@ -60,6 +71,28 @@ func (o siteOptions) apply(routes []project.Route) (all []project.Route) {
 		all = append(all, route)
 	}
 	return all
+}
+
+// checkPrefixes refuses the settings that would have no effect on a service's sites. check is its https-check, or "".
+func (o siteOptions) checkPrefixes(sites []site, check string) error {
+	hasPrefix := slices.ContainsFunc(sites, func(s site) bool { return s.prefix != "" })
+	if o.strips && !hasPrefix {
+		return fmt.Errorf(`%s.%s needs a path in %s, as in "shop.example.com/api:3000"`, extension, stripKey, httpsKey)
+	}
+	isReached := slices.ContainsFunc(sites, func(s site) bool { return project.HasPrefix(check, s.prefix) })
+	if check != "" && !o.strips && !isReached {
+		return fmt.Errorf("%s.%s: the service gets no request for %s; choose a path below %s", extension, checkKey, check, sites[0].prefix)
+	}
+	return nil
+}
+
+// readSwitch also takes text, because a variable can give only that.
+func readSwitch(value any) (bool, error) {
+	isOn, err := strconv.ParseBool(fmt.Sprint(value))
+	if err != nil {
+		return false, errors.New("write true or false")
+	}
+	return isOn, nil
 }
 
 // readWords takes a list, or text with spaces or commas, because a variable can give only that.

@@ -112,7 +112,7 @@ func readResponse(conn net.Conn, reader *bufio.Reader) project.Status {
 func Visit(ctx context.Context, proxy string, route project.Route, authorization string) (project.Status, error) {
 	ctx, cancel := context.WithTimeout(ctx, Patient)
 	defer cancel()
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+route.Host+Target(route), nil)
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+route.Host+marked(route.Page()), nil)
 	if err != nil {
 		return project.NoResponse, err
 	}

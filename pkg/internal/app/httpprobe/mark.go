@@ -18,9 +18,11 @@ const (
 	SearchedLines = 100_000
 )
 
-// Target returns the path and the query that are requested for a route.
-func Target(route project.Route) string {
-	path := cmp.Or(route.Path, "/")
+// Target returns the path and the query that are requested of a route's container.
+func Target(route project.Route) string { return marked(route.Path) }
+
+func marked(path string) string {
+	path = cmp.Or(path, "/")
 	if strings.Contains(path, "?") {
 		return path + "&" + Mark
 	}

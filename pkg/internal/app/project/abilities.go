@@ -11,4 +11,6 @@ const (
 	Judging = 5
 	// Saving nodes take the cluster's backups, and as replicas give out its setting.
 	Saving = 6
+	// Routing nodes know the routes by path.
+	Routing = 7
 )

@@ -24,7 +24,7 @@ func (s Service) names() []string {
 		names = append(names, image.Name)
 	}
 	for _, route := range s.Routes() {
-		names = append(names, fmt.Sprintf("https://%s:%d", route.Host, route.Port))
+		names = append(names, fmt.Sprintf("https://%s:%d", route.Name(), route.Port))
 	}
 	for _, port := range s.Ports() {
 		names = append(names, fmt.Sprint(port.Target))

@@ -19,7 +19,7 @@ import (
 const (
 	// RoutesKey is the key of a Definition that has the service's Routes.
 	RoutesKey = "x-corebox-https"
-	// MaxRoutes is how many names a project may have.
+	// MaxRoutes is how many names a project may have. Each path counts.
 	MaxRoutes = 32
 
 	// ProxyGroup runs Caddy for all projects, as the service ProxyService. See docs/adr/0166-https.md.
@@ -45,7 +45,7 @@ type Route struct {
 	Upstream    string `json:"upstream"`
 	Container   string `json:"container"`
 	Certificate string `json:"certificate,omitempty"` // the name of a secret that takes the place of ACME
-	// Path is the page that shows whether the site works, or "" for /. IsUnchecked says that none does.
+	// Path is the page that shows whether the site works, as the service sees it, or "" for /. IsUnchecked says that none does.
 	Path        string `json:"path,omitempty"`
 	IsUnchecked bool   `json:"unchecked,omitempty"`
 }

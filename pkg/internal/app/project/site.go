@@ -34,6 +34,9 @@ type SiteSettings struct {
 	Trusted []netip.Prefix `json:"trusted,omitempty"`
 	// IsOpened says that the name has lost its password by a client that shows that risk.
 	IsOpened bool `json:"opened,omitempty"`
+	// Prefix is the route's path on its domain; see prefix.go. StripsPrefix says that the service does not get it.
+	Prefix       string `json:"prefix,omitempty"`
+	StripsPrefix bool   `json:"strip,omitempty"`
 }
 
 // A SiteLogin is for HTTP basic authentication (RFC 7617). It has either Secret or ID.
@@ -57,7 +60,7 @@ func (r Route) Locked() Route {
 // Plain returns the route without settings. Only then are Upstream and Container names.
 func (r Route) Plain() Route {
 	r.Upstream, _, _ = strings.Cut(r.Upstream, " ")
-	r.Container = strings.TrimPrefix(r.Container, lockPrefix)
+	r.Container = strings.TrimPrefix(strings.TrimPrefix(r.Container, lockPrefix), sharedPrefix)
 	return r
 }
 
@@ -66,6 +69,9 @@ func (r Route) With(s SiteSettings) Route {
 	r = r.Plain()
 	if text, _ := json.Marshal(s); string(text) != "{}" { // no field can fail
 		r.Upstream += " " + string(text)
+	}
+	if s.Prefix != "" {
+		r.Container = sharedPrefix + r.Container
 	}
 	if s.Login != (SiteLogin{}) {
 		r = r.Locked()
@@ -87,12 +93,13 @@ func (r Route) CheckSettings() error {
 
 func (r Route) parseSettings() (s SiteSettings, err error) {
 	_, text, hasSettings := strings.Cut(r.Upstream, " ")
-	if !hasSettings {
+	isShared := strings.HasPrefix(strings.TrimPrefix(r.Container, lockPrefix), sharedPrefix)
+	if !hasSettings && !isShared {
 		return s, nil
 	}
 	decoder := json.NewDecoder(strings.NewReader(text))
 	decoder.DisallowUnknownFields()
-	if decoder.Decode(&s) != nil || !s.isValid() || s.Login != (SiteLogin{}) && !r.IsLocked() {
+	if decoder.Decode(&s) != nil || !s.isValid() || s.Login != (SiteLogin{}) && !r.IsLocked() || isShared != (s.Prefix != "") {
 		return SiteSettings{}, fmt.Errorf("the settings of %s are invalid, or from a later release", r.Host)
 	}
 	return s, nil
@@ -102,7 +109,9 @@ func (s SiteSettings) isValid() bool {
 	hasBadRedirect := s.Redirect != "" && CheckHost(s.Redirect) != nil
 	hasBadUser := s.Login != SiteLogin{} && CheckUser(s.Login.User) != nil
 	hasBadRange := slices.ContainsFunc(s.Trusted, func(p netip.Prefix) bool { return !p.IsValid() })
-	return !hasBadRedirect && !hasBadUser && !hasBadRange && len(s.Trusted) <= MaxTrusted
+	needsPath := s.StripsPrefix || s.Prefix != "" && s.Prefix != RootPrefix
+	hasBadPrefix := needsPath && CheckPrefix(s.Prefix) != nil
+	return !hasBadPrefix && !hasBadRedirect && !hasBadUser && !hasBadRange && len(s.Trusted) <= MaxTrusted
 }
 
 // CheckUser keeps Caddy's placeholders out of its config.

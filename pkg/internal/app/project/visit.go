@@ -40,7 +40,7 @@ func (v Visit) Fails() bool { return v.IsChecked && !v.Status.IsAnswer() }
 
 // A FreshVisit is a Visit that a command has asked a proxy for.
 type FreshVisit struct {
-	Host string `json:"host"`
+	Host string `json:"host"` // see Route.Name
 	Visit
 	// IsOverdue says that the response did not come while the command waited. The Visit then tells of an earlier request.
 	IsOverdue bool `json:"overdue,omitempty"`

@@ -55,7 +55,7 @@ func (o *operation) findSilentSite(ctx context.Context, s project.Service, conta
 				return "cannot be asked for its page: " + err.Error()
 			}
 			if !response.Status.IsAnswer() {
-				return fmt.Sprintf("%s for https://%s%s", response.Status, route.Host, route.Path)
+				return fmt.Sprintf("%s for %s", response.Status, route.URL())
 			}
 		}
 	}

@@ -38,7 +38,7 @@ func (r *run) noteAnswers(ctx context.Context) {
 			switch {
 			case route.IsUnchecked, len(containers) == 0:
 			case r.anyAnswers(ctx, containers, route, patience):
-				trial.Answered = append(trial.Answered, route.Host)
+				trial.Answered = append(trial.Answered, route.Name())
 			default:
 				patience = httpprobe.Brief
 				r.noteOutage()
@@ -88,7 +88,7 @@ func (r *run) awaitRoutes(ctx context.Context) error {
 }
 
 func (r *run) hasAnswered(route project.Route) bool {
-	return slices.Contains(r.record.Trial.Answered, route.Host)
+	return slices.Contains(r.record.Trial.Answered, route.Name())
 }
 
 // servesRoutes leaves a container that has failed to the trial's verdict, which names the better cause.
@@ -149,16 +149,16 @@ func (u update) canGoBack(ctx context.Context, c *state.Container, route project
 		return false
 	}
 	if u.anyAnswers(ctx, old, route, oldPatience) {
-		delete(u.deadlockedAt, route.Host)
+		delete(u.deadlockedAt, route.Name())
 		return true
 	}
-	if u.deadlockedAt[route.Host].IsZero() {
-		u.deadlockedAt[route.Host] = status.Now
+	if u.deadlockedAt[route.Name()].IsZero() {
+		u.deadlockedAt[route.Name()] = status.Now
 	}
-	return status.Now.Sub(u.deadlockedAt[route.Host]) < patience
+	return status.Now.Sub(u.deadlockedAt[route.Name()]) < patience
 }
 
-type containerRoute struct{ id, host string }
+type containerRoute struct{ id, name string }
 
 type probe struct {
 	httpprobe.Response
@@ -167,7 +167,7 @@ type probe struct {
 
 // probe returns the last response if that is recent.
 func (r *run) probe(ctx context.Context, c *state.Container, route project.Route, patience time.Duration) (httpprobe.Response, error) {
-	key := containerRoute{c.ID, route.Host}
+	key := containerRoute{c.ID, route.Name()}
 	if last, exists := r.probes[key]; exists && r.Host.Now().Sub(last.at) < probeInterval {
 		return last.Response, nil
 	}

@@ -36,7 +36,7 @@ func WrongProtocol(result httpprobe.Result, r project.Route) condition.Finding {
 // NoAnswer is for a site that answered before the change. It gets the whole timeout, because it may only be slow to start.
 func NoAnswer(status project.Status, r project.Route) condition.Finding {
 	return condition.Finding{
-		Problem: fmt.Sprintf("%s for https://%s%s, which answered before the change", status, r.Host, r.Path),
+		Problem: fmt.Sprintf("%s for %s, which answered before the change", status, r.URL()),
 		Detail:  "; if that is meant, as for a maintenance page, set x-corebox.https-check to off",
 	}
 }

@@ -88,7 +88,7 @@ func (f facts) describeService(judged judge.Service) Service {
 	s := Service{Name: judged.Name, State: judged.State, Nodes: f.Placed[judged.Name], Instances: judged.Instances, isMigration: judged.IsMigration}
 	for _, route := range f.Goal().Routes {
 		if route.Service == s.Name {
-			s.URLs = append(s.URLs, "https://"+route.Host)
+			s.URLs = append(s.URLs, "https://"+route.Name())
 		}
 	}
 	if at := slices.IndexFunc(f.plans, func(p plan.ServicePlan) bool { return p.Name == s.Name }); at >= 0 {

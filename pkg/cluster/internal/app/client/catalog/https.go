@@ -46,7 +46,7 @@ func routesOf(services []project.Service) (routes []project.Route) {
 			routes = append(routes, route)
 		}
 	}
-	return routes
+	return project.JoinRoutes(routes)
 }
 
 // checkRoutes takes a placed draft.

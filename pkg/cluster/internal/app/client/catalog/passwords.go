@@ -3,6 +3,7 @@ package catalog
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -31,6 +32,10 @@ func (c *Catalog) checkSettings(ctx context.Context, d Draft) error {
 		if err := c.checkProxiesFor(ctx, route, c.ProxyNodes(d)); err != nil {
 			return err
 		}
+		replicas := slices.DeleteFunc(slices.Sorted(maps.Keys(c.Live)), func(node string) bool { return !c.Nodes[node].Replica })
+		if err := c.checkRouting(route, replicas); err != nil {
+			return err
+		}
 	}
 	return nil
 }
@@ -49,7 +54,20 @@ func (c *Catalog) checkNewProxies(ctx context.Context, d Draft) error {
 	return nil
 }
 
+// checkRouting refuses a route by path that one of some nodes would not serve or, as a replica, would not accept from a deployer.
+func (c *Catalog) checkRouting(route project.Route, nodes []string) error {
+	for _, node := range nodes {
+		if can, isUp := c.Live[node]; isUp && can.Compose < project.Routing && route.Settings().Prefix != "" {
+			return fmt.Errorf("%s has routes by path, which need release 0.8.0 on the proxy's nodes and on all replicas; update %s first", route.Host, node)
+		}
+	}
+	return nil
+}
+
 func (c *Catalog) checkProxiesFor(ctx context.Context, route project.Route, proxies []string) error {
+	if err := c.checkRouting(route, proxies); err != nil {
+		return err
+	}
 	settings := route.Settings()
 	isPlain := settings.Redirect == "" && len(settings.Trusted) == 0 && !route.IsLocked()
 	if isPlain || len(proxies) == 0 {

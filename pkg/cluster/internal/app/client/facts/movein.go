@@ -210,7 +210,7 @@ func (r *Reader) findDomainsElsewhere(ctx context.Context, c *Change) {
 	}
 	for _, route := range c.Wanted.Revision.Routes {
 		found, err := net.DefaultResolver.LookupNetIP(ctx, "ip", route.Host+".")
-		if err != nil || slices.ContainsFunc(found, isElsewhere) {
+		if (err != nil || slices.ContainsFunc(found, isElsewhere)) && !slices.Contains(c.Old.Elsewhere, route.Host) {
 			c.Old.Elsewhere = append(c.Old.Elsewhere, route.Host)
 		}
 	}

@@ -31,7 +31,7 @@ func (r *Reader) upstreamsOf(group string) (all []plan.Upstream) {
 		isForwarded := route.Settings().Redirect == "" && !slices.Contains(revision.Stopped, route.Service)
 		for _, service := range revision.Services {
 			if service.Name == route.Service && isForwarded {
-				all = append(all, plan.Upstream{Host: route.Host, Nodes: r.Catalog.NodesFor(revision.Selector, service)})
+				all = append(all, plan.Upstream{Host: route.Name(), Nodes: r.Catalog.NodesFor(revision.Selector, service)})
 			}
 		}
 	}

@@ -26,7 +26,7 @@ func (r *Reader) readProxy(c *Change) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(r.Catalog.Groups)) {
 		for _, route := range r.Catalog.InEffect(name).Routes {
-			if name != c.Now.Name {
+			if name != c.Now.Name && !slices.Contains(c.Proxy.Others, route.Host) {
 				c.Proxy.Others = append(c.Proxy.Others, route.Host)
 			}
 		}
@@ -48,7 +48,7 @@ func (r *Reader) noteDomains(ctx context.Context, c *Change) {
 	hasNewDomain := false
 	for _, route := range c.Wanted.Revision.Routes {
 		isNew := !slices.ContainsFunc(c.Now.Revision.Routes, func(old project.Route) bool { return old.Host == route.Host })
-		if c.IsRevision && (isNew || c.changesNodesOf(route.Service)) {
+		if c.IsRevision && (isNew || c.changesNodesOf(route.Service)) && !slices.Contains(hosts, route.Host) {
 			hosts = append(hosts, route.Host)
 		}
 		hasNewDomain = hasNewDomain || isNew

@@ -38,7 +38,7 @@ func risksOfClearTraffic(f Facts) (all []Risk) {
 		}
 		for _, route := range s.Routes() {
 			if route.Settings().Redirect == "" {
-				upstreams = append(upstreams, Upstream{route.Host, s.Nodes})
+				upstreams = append(upstreams, Upstream{route.Name(), s.Nodes})
 			}
 		}
 		if f.Wanted.Name == project.ProxyGroup {

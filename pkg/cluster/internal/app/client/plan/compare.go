@@ -29,7 +29,7 @@ func Compare(now, wanted State) (plans []ServicePlan) {
 	for _, s := range wanted.Services {
 		p := ServicePlan{Name: s.Name, Nodes: s.Nodes, Mode: modeOf(s.Service), Image: DescribeImage(s.Service), Changes: []string{"added"}, Data: s.Data, URLs: s.URLs}
 		for _, route := range s.Routes() {
-			p.Hosts = append(p.Hosts, route.Host)
+			p.Hosts = append(p.Hosts, route.Name())
 		}
 		if old, exists := now.Find(s.Name); exists {
 			p.Changes = append(differences(old.Service, s.Service), moves(old.Nodes, s.Nodes)...)

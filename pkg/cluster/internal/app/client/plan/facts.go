@@ -150,12 +150,26 @@ func (s State) names() (all []string) {
 	return all
 }
 
-// domains returns the domains of the services that have a node.
+// routes returns the routes of all services. Each route that the password of its domain covers is locked.
+func (s State) routes() (all []project.Route) {
+	for _, service := range s.Services {
+		all = append(all, service.Routes()...)
+	}
+	isLocked := project.LockedDomains(all)
+	for i, route := range all {
+		if isLocked[route.Host] {
+			all[i] = route.Locked()
+		}
+	}
+	return all
+}
+
+// domains returns the names of the routes of the services that have a node.
 func (s State) domains() (hosts []string) {
 	for _, service := range s.Services {
 		for _, route := range service.Routes() {
 			if len(service.Nodes) > 0 {
-				hosts = append(hosts, route.Host)
+				hosts = append(hosts, route.Name())
 			}
 		}
 	}

@@ -208,8 +208,8 @@ func health(f Facts, i Intent, p Plan) (h judge.Health) {
 			h.Services = append(h.Services, s.Name)
 		}
 		for _, route := range s.Routes() {
-			if slices.Contains(f.Proxy.Served, route.Host) || h.OnEveryProxy {
-				h.Domains = append(h.Domains, route.Host)
+			if slices.Contains(f.Proxy.Served, route.Name()) || h.OnEveryProxy {
+				h.Domains = append(h.Domains, route.Name())
 			}
 		}
 	}

@@ -149,17 +149,21 @@ func risksOfDomains(f Facts) (all []Risk) {
 	for _, host := range slices.Sorted(slices.Values(domains)) {
 		all = append(all, Risk{Kind: kind, Object: host})
 	}
+	isLocked := project.LockedDomains(f.Wanted.routes())
 	for _, wanted := range f.Wanted.Services {
 		now, _ := f.Now.Find(wanted.Name)
 		for _, route := range wanted.Routes() {
+			if isLocked[route.Host] {
+				route = route.Locked()
+			}
 			if losesPassword(f.last(), route) {
-				all = append(all, Risk{Kind: PasswordGoes, Service: wanted.Name, Object: route.Host})
+				all = append(all, Risk{Kind: PasswordGoes, Service: wanted.Name, Object: route.Name()})
 			}
 			if gainsPassword(f.Now, route) {
-				all = append(all, Risk{Kind: PasswordComes, Service: wanted.Name, Object: route.Host})
+				all = append(all, Risk{Kind: PasswordComes, Service: wanted.Name, Object: route.Name()})
 			}
 			if now.KeepsRunning() && len(wanted.Nodes) > 0 && !wanted.KeepsRunning() {
-				all = append(all, Risk{Kind: SiteStopped, Service: wanted.Name, Object: route.Host})
+				all = append(all, Risk{Kind: SiteStopped, Service: wanted.Name, Object: route.Name()})
 			}
 		}
 	}
@@ -174,12 +178,12 @@ func losesPassword(before State, route project.Route) bool {
 	covers := func(old project.Route) bool {
 		return old.IsLocked() && (old.Host == route.Host || old.Service == route.Service)
 	}
-	return slices.ContainsFunc(before.Services, func(s Service) bool { return slices.ContainsFunc(s.Routes(), covers) })
+	return slices.ContainsFunc(before.routes(), covers)
 }
 
 func gainsPassword(before State, route project.Route) bool {
 	wasOpen := func(old project.Route) bool { return old.Host == route.Host && !old.IsLocked() }
-	return route.IsLocked() && slices.ContainsFunc(before.Services, func(s Service) bool { return slices.ContainsFunc(s.Routes(), wasOpen) })
+	return route.IsLocked() && slices.ContainsFunc(before.routes(), wasOpen)
 }
 
 // risksOfDefinition finds the ports that open or close, and the variables that lose their values or get earlier values back.

@@ -169,8 +169,8 @@ func mayBeOutdated(f finding.Finding, p plan.Plan) bool {
 // wayBack continues the heading of a failure, if a deploy, a restore or a secret may have caused it, or the change has dropped a domain.
 func wayBack(c *facts.Change, p plan.Plan, v verdict) string {
 	for _, route := range c.Now.Revision.Routes {
-		if !slices.ContainsFunc(c.Wanted.Revision.Routes, func(kept project.Route) bool { return kept.Host == route.Host }) {
-			return fmt.Sprintf("; %s brings %s back", c.Intent.Words.Quote("rollback", c.Wanted.Name), route.Host)
+		if !slices.ContainsFunc(c.Wanted.Revision.Routes, func(kept project.Route) bool { return kept.Name() == route.Name() }) {
+			return fmt.Sprintf("; %s brings %s back", c.Intent.Words.Quote("rollback", c.Wanted.Name), route.Name())
 		}
 	}
 	if v.failsOnlyBy(finding.Records) { // no change of the cluster alters a DNS record

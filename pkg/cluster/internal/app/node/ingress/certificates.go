@@ -66,7 +66,9 @@ func (p *proxy) check(ctx context.Context, sites []site, members []member, failu
 		default:
 			delete(p.diagnoses, s.Host)
 			delete(p.rests, s.Host)
-			f.Cause, c.IsCutOff = p.checkWay(lookups, s, members)
+			if len(s.paths) == 0 {
+				f.Cause, c.IsCutOff = p.checkWay(lookups, s, members)
+			}
 			certified = append(certified, s)
 		}
 		c.Problem = f.Error()
@@ -95,6 +97,12 @@ func (p *proxy) check(ctx context.Context, sites []site, members []member, failu
 		}
 		all[host] = c
 	}
+	for _, s := range sites {
+		isCertified := slices.ContainsFunc(certified, func(other site) bool { return other.Host == s.Host })
+		if found := p.checkPaths(ctx, s, isCertified, members, all); len(found) > 0 {
+			findings, pause = append(findings, found...), min(pause, retryInterval)
+		}
+	}
 	return all, findings, pause
 }
 
@@ -105,9 +113,9 @@ func aboutName(host string, f finding.Finding) finding.Finding {
 
 // checkWay is for a name that has its certificate. It looks at the way from the proxy to the service.
 func (p *proxy) checkWay(ctx context.Context, s site, members []member) (problem string, isCutOff bool) {
-	upstreams := p.cluster.upstreams(s.Host)
+	upstreams := p.cluster.upstreams(s.Name())
 	isBetweenContainers := slices.Contains(upstreams, nowhere()) && !s.isStopped && p.cluster.isSettled(s.Route)
-	if last := p.warned[s.Host]; last.IsCutOff && isBetweenContainers { // as during a restart, which is no repair
+	if last := p.warned[s.Name()]; last.IsCutOff && isBetweenContainers { // as during a restart, which is no repair
 		return last.Problem, true
 	}
 	for _, m := range members {
@@ -125,13 +133,13 @@ func (p *proxy) checkWay(ctx context.Context, s site, members []member) (problem
 // checkProtocol returns a problem if no upstream speaks HTTP. An upstream that does gets a single request, so that an idle
 // application stays idle. A rollout has its own check, and may be the repair.
 func (p *proxy) checkProtocol(ctx context.Context, s site, upstreams []netip.AddrPort) (problem string) {
-	if !p.cluster.isSettled(s.Route) || slices.Contains(upstreams, p.probed[s.Host]) || slices.Contains(upstreams, nowhere()) {
+	if !p.cluster.isSettled(s.Route) || slices.Contains(upstreams, p.probed[s.Name()]) || slices.Contains(upstreams, nowhere()) {
 		return ""
 	}
 	for _, upstream := range upstreams {
 		result := httpprobe.Check(ctx, upstream, s.Route, httpprobe.Brief).Result
 		if result == httpprobe.Plausible {
-			p.probed[s.Host] = upstream
+			p.probed[s.Name()] = upstream
 			return ""
 		}
 		if result.IsWrong() {

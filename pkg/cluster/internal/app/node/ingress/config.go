@@ -19,7 +19,7 @@ func render(sites []site, account account, handler func(site) object) []byte {
 	for _, s := range sites {
 		match := []object{{"host": []string{s.Host}}}
 		plain = append(plain, object{"match": match, "handle": []object{redirectTo(s.Host)}})
-		secure = append(secure, object{"match": match, "handle": handlersOf(s, handler(s))})
+		secure = append(secure, caddyRoutes(s, handler)...)
 		switch {
 		case s.pem != "":
 			own = append(own, object{"certificate": s.pem, "key": s.pem})
@@ -53,9 +53,9 @@ func handlersOf(s site, proxy object) (all []object) {
 	case s.isLocked:
 		all = append(all, authenticate(s))
 	}
-	if len(s.settings.Trusted) > 0 {
-		all = append(all, findClient(s.settings.Trusted))
-		proxy["headers"] = object{"request": object{"set": http.Header{"X-Forwarded-For": {"{http.vars.client}"}}}}
+	all = append(all, describeVisitor(s, proxy)...)
+	if s.settings.StripsPrefix {
+		all = append(all, stripPrefix(s.Prefix()))
 	}
 	return append(all, repeatOnce(proxy))
 }
@@ -129,9 +129,9 @@ func forwardWithoutNoded(s site) object {
 
 func lookupSite(s site) object {
 	if s.isLocked {
-		return lookup(lockedLabel+s.Host+upstreamZone, resolverAddress)
+		return lookup(lockedLabel+labelOf(s.Route)+upstreamZone, resolverAddress)
 	}
-	return lookup(s.Host+upstreamZone, resolverAddress)
+	return lookup(labelOf(s.Route)+upstreamZone, resolverAddress)
 }
 
 func lookup(name, resolver string) object {

@@ -112,7 +112,7 @@ func (v *view) hosts() (all []string) {
 	for _, r := range v.revisions() {
 		for _, route := range r.Routes {
 			if !slices.Contains(r.Stopped, route.Service) {
-				all = append(all, route.Host)
+				all = append(all, route.Name())
 			}
 		}
 	}

@@ -28,9 +28,13 @@ func (p *proxy) followSites(ctx context.Context, sites []site) {
 		p.earlier = visitsIn(reports, p.Node)
 		p.warned = reports[p.Node]
 	}
-	p.Visitor.follow(sites, p.earlier)
+	var routes []site
+	for _, s := range sites {
+		routes = append(routes, s.routes()...)
+	}
+	p.Visitor.follow(routes, p.earlier)
 	maps.DeleteFunc(p.earlier, func(host string, _ project.Visit) bool {
-		return !slices.ContainsFunc(sites, func(s site) bool { return s.Host == host })
+		return !slices.ContainsFunc(routes, func(s site) bool { return s.Name() == host })
 	})
 }
 

@@ -39,9 +39,10 @@ func (v *view) ServeDNS(w dns.ResponseWriter, request *dns.Msg) {
 	}
 	response, name := new(dns.Msg).SetReply(request), request.Question[0].Name
 	response.Authoritative, response.Compress = true, true
-	host, asksForPassword := strings.CutPrefix(strings.TrimSuffix(name, upstreamZone), lockedLabel)
-	targets := v.targets(host)
-	if !asksForPassword && v.isLocked(host) { // AFTER the targets, which may belong to a new revision
+	label, asksForPassword := strings.CutPrefix(strings.TrimSuffix(name, upstreamZone), lockedLabel)
+	route := v.routeOf(label)
+	targets := v.targets(route.Name())
+	if !asksForPassword && v.isLocked(route.Host) { // AFTER the targets, which may belong to a new revision
 		targets = []netip.AddrPort{nowhere()}
 	}
 	for _, upstream := range targets {
@@ -121,7 +122,7 @@ func (v *view) behind(host string, instances []service.Instance) (found []servic
 	slices.SortFunc(revisions, func(a, b revision) int { return a.Number - b.Number })
 	var earlier project.Route
 	for _, r := range revisions {
-		at := slices.IndexFunc(r.Routes, func(route project.Route) bool { return route.Host == host })
+		at := slices.IndexFunc(r.Routes, func(route project.Route) bool { return route.Name() == host })
 		if at < 0 {
 			continue
 		}

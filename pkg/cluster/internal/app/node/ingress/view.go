@@ -163,6 +163,8 @@ type site struct {
 	hash     string // of its password
 	pass     string // see account.pass
 	closed   error  // why it responds only with 503
+
+	paths []site // of a domain that has routes by path; see routes
 }
 
 func (s site) asksForPassword() bool { return s.isLocked && s.settings.Redirect == "" }
@@ -209,6 +211,5 @@ func (v *view) sites(node string) (sites []site, members []member, isKnown bool)
 			sites = append(sites, s)
 		}
 	}
-	slices.SortStableFunc(sites, func(a, b site) int { return strings.Compare(a.Host, b.Host) })
-	return slices.CompactFunc(sites, func(a, b site) bool { return a.Host == b.Host }), members, v.isKnown()
+	return joinPaths(sites), members, v.isKnown()
 }

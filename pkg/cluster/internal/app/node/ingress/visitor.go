@@ -48,10 +48,10 @@ func (v *Visitor) follow(sites []site, earlier map[string]project.Visit) {
 	defer v.mu.Unlock()
 	all := map[string]*visited{}
 	for _, s := range sites {
-		known := v.sites[s.Host]
+		known := v.sites[s.Name()]
 		switch {
 		case known == nil:
-			known = &visited{Visit: earlier[s.Host]}
+			known = &visited{Visit: earlier[s.Name()]}
 		case known.group != s.group:
 			known = &visited{}
 		case known.Route != s.Route || known.isStopped != s.isStopped || known.hash != s.hash: // a request that is under way then goes nowhere
@@ -61,7 +61,7 @@ func (v *Visitor) follow(sites []site, earlier map[string]project.Visit) {
 		if !s.isWanted() {
 			known.Visit, known.failingSince = project.Visit{HasAnswered: known.HasAnswered}, time.Time{}
 		}
-		all[s.Host] = known
+		all[s.Name()] = known
 	}
 	v.sites = all
 }
@@ -97,7 +97,7 @@ func (v *Visitor) Visit(ctx context.Context, group string) (all []project.FreshV
 		case <-ctx.Done():
 		}
 		v.mu.Lock()
-		fresh := project.FreshVisit{Host: s.Host, Visit: s.Visit, IsOverdue: s.pending == ended}
+		fresh := project.FreshVisit{Host: s.Name(), Visit: s.Visit, IsOverdue: s.pending == ended}
 		if s.isUnserved && !fresh.IsOverdue { // the proxy's report may take a minute to say so
 			fresh.IsChecked, fresh.Status = true, project.NoResponse
 		}

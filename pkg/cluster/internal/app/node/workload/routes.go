@@ -84,7 +84,7 @@ func checkRoute(ctx context.Context, c container.InspectResponse, route project.
 		}
 		conn, err := (&net.Dialer{Timeout: time.Second}).DialContext(ctx, "tcp", address.String())
 		if err != nil {
-			problem = fmt.Sprintf("does not accept connections on its port %d for https://%s", route.Port, route.Host)
+			problem = fmt.Sprintf("does not accept connections on its port %d for https://%s", route.Port, route.Name())
 			continue
 		}
 		_ = conn.Close() // nothing was sent
@@ -93,9 +93,9 @@ func checkRoute(ctx context.Context, c container.InspectResponse, route project.
 		}
 		switch response := httpprobe.Check(ctx, address, route, httpprobe.Brief); {
 		case response.Result.IsWrong():
-			return fmt.Sprintf("%s on its port %d for https://%s", response.Result, route.Port, route.Host)
+			return fmt.Sprintf("%s on its port %d for https://%s", response.Result, route.Port, route.Name())
 		case response.Status >= http.StatusInternalServerError && !route.IsUnchecked:
-			return fmt.Sprintf("%s for https://%s%s", response.Status, route.Host, route.Path)
+			return fmt.Sprintf("%s for %s", response.Status, route.URL())
 		}
 		return ""
 	}

@@ -22,7 +22,7 @@ func Routes(g rollout.Group, state rollout.Rollout) (all []project.Route) {
 // CheckRoutes refuses a name for HTTPS that is invalid, or that another group has. That holds only while no group changes.
 func CheckRoutes(name string, routes []project.Route, groups map[string]rollout.Group, states map[string]rollout.Rollout) error {
 	if len(routes) > project.MaxRoutes {
-		return fmt.Errorf("a project may have %d names for HTTPS", project.MaxRoutes)
+		return fmt.Errorf("a project may have %d names for HTTPS, and each path counts as one", project.MaxRoutes)
 	}
 	for i, route := range routes {
 		isSame := func(other project.Route) bool { return other.Host == route.Host }
@@ -32,12 +32,14 @@ func CheckRoutes(name string, routes []project.Route, groups map[string]rollout.
 		if err := route.CheckSettings(); err != nil {
 			return err
 		}
-		if slices.ContainsFunc(routes[:i], isSame) {
-			return fmt.Errorf("the project has the name %s twice; give it to one service and one port", route.Host)
+		for _, earlier := range routes[:i] {
+			if err := route.CheckBeside(earlier); err != nil {
+				return err
+			}
 		}
 		for other, g := range groups {
 			if other != name && slices.ContainsFunc(Routes(g, states[other]), isSame) {
-				return fmt.Errorf("the name %s belongs to %s; change it in x-corebox.https or https-redirect or, to take it away from %[2]s, first deploy that without it", route.Host, other)
+				return fmt.Errorf("the name %s belongs to %s, with all its paths; change it in x-corebox.https or https-redirect or, to take it away from %[2]s, first deploy that without it", route.Host, other)
 			}
 		}
 	}

@@ -102,7 +102,8 @@ func WithoutStoppedDomains(all []finding.Finding, groups []rollout.Status) []fin
 	stopped := map[string]bool{}
 	for _, g := range groups {
 		for _, route := range g.Goal().Routes {
-			stopped[route.Host] = slices.Contains(g.Goal().Stopped, route.Service)
+			othersAreStopped, isShared := stopped[route.Host]
+			stopped[route.Host] = slices.Contains(g.Goal().Stopped, route.Service) && (othersAreStopped || !isShared)
 		}
 	}
 	return slices.DeleteFunc(all, func(f finding.Finding) bool { return f.Kind == finding.Domain && stopped[f.Domain] })

@@ -20,7 +20,7 @@ type Proxy struct {
 
 // A Certificate is what one proxy has for a name.
 type Certificate struct {
-	Host    string    `json:"host"`
+	Host    string    `json:"host"` // with the path, if the route has one
 	Node    string    `json:"node,omitempty"`
 	Valid   bool      `json:"valid"` // the proxy serves the name
 	Expires time.Time `json:"expires,omitzero"`
@@ -49,36 +49,44 @@ func (a *Application) judgeDomains(f Facts) {
 	if len(proxies) == 0 {
 		proxies = []string{""}
 	}
+	isFollowed := map[string]bool{} // by domain
 	for _, s := range a.Services {
 		for _, route := range f.Goal().Routes {
 			if route.Service != s.Name || s.State == Stopped {
 				continue
 			}
 			for _, node := range proxies {
-				c := a.judgeCertificate(f, route.Host, node)
+				c := a.judgeCertificate(f, route, node)
 				if c.Valid && !route.IsUnchecked {
 					c.Visit = a.judgeSite(f, route, node)
 				}
 				a.Certificates = append(a.Certificates, c)
 			}
-			if !route.IsUnchecked {
-				a.judgeWay(f, route.Host)
+			if !route.IsUnchecked && !isFollowed[route.Host] {
+				isFollowed[route.Host] = true
+				a.judgeWay(f, route.Name())
 			}
 		}
 	}
 }
 
 // judgeCertificate takes "" for the node if none runs the proxy.
-func (a *Application) judgeCertificate(f Facts, host, node string) Certificate {
+func (a *Application) judgeCertificate(f Facts, route project.Route, node string) Certificate {
+	host := route.Name()
 	all, isUp := f.Proxy.Certificates[node]
-	stored := all[host]
+	stored, isReported := all[host]
+	if !isReported && all[route.Host].IsCutOff { // release 0.7.0 reports only the domain, which it does not serve
+		stored = all[route.Host]
+	}
 	c := Certificate{Host: host, Node: node, Expires: stored.Expires, isStale: isUp && stored.Revision < f.Proxy.Revision}
 	c.Valid = c.Expires.After(f.Now) && !stored.IsCutOff
 
 	var problem finding.Finding
 	place := finding.Appctl("https", "", "--node", "NODE")
 	reported := f.reportedBy(node)
-	at := slices.IndexFunc(reported, func(r finding.Finding) bool { return r.Domain == host && r.Error() == stored.Problem })
+	at := slices.IndexFunc(reported, func(r finding.Finding) bool {
+		return (r.Domain == host || r.Domain == route.Host) && r.Error() == stored.Problem
+	})
 	switch {
 	case node == "":
 		problem.Cause, problem.Remedy = "no node runs the proxy", finding.Suggest("start it with %s", place)

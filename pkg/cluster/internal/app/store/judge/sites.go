@@ -14,8 +14,8 @@ import (
 // a new application may need to be set up first.
 func aboutSite(application string, route project.Route, v project.Visit) finding.Finding {
 	f := finding.Finding{
-		Kind: finding.Site, Subject: finding.Subject{Application: application, Service: route.Service, Domain: route.Host, Name: route.Host},
-		Who: "https://" + route.Host + route.Path, Cause: v.Status.String(), Remedy: finding.See(finding.Appctl("logs", application, route.Service)),
+		Kind: finding.Site, Subject: finding.Subject{Application: application, Service: route.Service, Domain: route.Name(), Name: route.Name()},
+		Who: route.URL(), Cause: v.Status.String(), Remedy: finding.See(finding.Appctl("logs", application, route.Service)),
 	}
 	if !v.HasAnswered {
 		f.Severity, f.Cause = finding.Warning, f.Cause+", and has never answered"
@@ -26,8 +26,8 @@ func aboutSite(application string, route project.Route, v project.Visit) finding
 
 // judgeSite returns the visit that it has gone by. One failure counts only if a command has just asked for the request.
 func (a *Application) judgeSite(f Facts, route project.Route, node string) project.Visit {
-	v := project.FreshVisit{Visit: f.Proxy.Certificates[node][route.Host].Visit}
-	at := slices.IndexFunc(f.Visits[node], func(fresh project.FreshVisit) bool { return fresh.Host == route.Host })
+	v := project.FreshVisit{Visit: f.Proxy.Certificates[node][route.Name()].Visit}
+	at := slices.IndexFunc(f.Visits[node], func(fresh project.FreshVisit) bool { return fresh.Host == route.Name() })
 	if at >= 0 {
 		v = f.Visits[node][at]
 	}
@@ -50,15 +50,20 @@ func (a *Application) judgeSite(f Facts, route project.Route, node string) proje
 func Sites(groups []rollout.Status, reports map[string]map[string]project.Certificate) (all []finding.Finding) {
 	proxies := witnesses(groups)
 	for _, g := range groups {
+		isFollowed := map[string]bool{} // by domain
 		for _, route := range g.Goal().Routes {
 			if route.IsUnchecked || slices.Contains(g.Goal().Stopped, route.Service) {
 				continue
 			}
 			var seen []project.Certificate
 			for _, m := range proxies {
-				seen = append(seen, reports[m.Node][route.Host])
+				seen = append(seen, reports[m.Node][route.Name()])
 			}
-			all = slices.Concat(all, reportedWay(g, route, seen), reportedSite(g, route, seen))
+			if !isFollowed[route.Host] {
+				all = append(all, reportedWay(g, route, seen)...)
+			}
+			isFollowed[route.Host] = true
+			all = append(all, reportedSite(g, route, seen)...)
 		}
 	}
 	return all
@@ -80,10 +85,10 @@ func witnesses(groups []rollout.Status) []rollout.Member {
 
 func reportedWay(g rollout.Status, route project.Route, seen []project.Certificate) []finding.Finding {
 	if lost := slices.IndexFunc(seen, func(c project.Certificate) bool { return c.Way.IsLost }); lost >= 0 {
-		return []finding.Finding{aboutWay(g.Name, route.Host, seen[lost].Way)}
+		return []finding.Finding{aboutWay(g.Name, route.Name(), seen[lost].Way)}
 	}
 	mayArrive := func(c project.Certificate) bool { return c.Way.IsUnclear || c.Way.Doubt == "" && len(c.Way.Proven) > 0 }
-	return pendingUnless(mayArrive, seen, aboutWay(g.Name, route.Host, project.Way{}))
+	return pendingUnless(mayArrive, seen, aboutWay(g.Name, route.Name(), project.Way{}))
 }
 
 func reportedSite(g rollout.Status, route project.Route, seen []project.Certificate) []finding.Finding {

@@ -15,12 +15,15 @@ func KeepLocks(g rollout.Group) rollout.Group {
 	g.Revisions = slices.Clone(g.Revisions)
 	isLocked := map[string]bool{}
 	for i, r := range g.Revisions {
-		routes := slices.Clone(r.Routes)
+		routes, hasPassword := slices.Clone(r.Routes), project.LockedDomains(r.Routes)
 		for j, route := range routes {
-			if isLocked[route.Host] && !route.Settings().IsOpened {
+			if isLocked[route.Host] && !hasPassword[route.Host] && !route.Settings().IsOpened {
 				routes[j] = route.Locked()
 			}
-			isLocked[route.Host] = routes[j].IsLocked()
+		}
+		locked := project.LockedDomains(routes)
+		for _, route := range routes {
+			isLocked[route.Host] = locked[route.Host]
 		}
 		g.Revisions[i].Routes = routes
 	}
