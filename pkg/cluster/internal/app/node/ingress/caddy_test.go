@@ -1,0 +1,159 @@
+//go:build full
+
+package ingress
+
+import (
+	"bufio"
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"net/netip"
+	"os/exec"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"golang.org/x/crypto/bcrypt"
+
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+)
+
+// startCaddy serves the sites of a view without TLS, and returns its address. Each service responds with its name and the
+// request's target, and returns the request's headers with the prefix "Got-".
+func startCaddy(t *testing.T, v *view) string {
+	hash, err := bcrypt.GenerateFromPassword([]byte("secret"), bcrypt.MinCost)
+	require.NoError(t, err)
+	toService := func(s site) object {
+		backend := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			for name, values := range r.Header {
+				w.Header()["Got-"+name] = values
+			}
+			_, _ = io.WriteString(w, s.Service+" "+r.RequestURI) // the test misses it
+		}))
+		t.Cleanup(backend.Close)
+		return object{"handler": "reverse_proxy", "upstreams": []object{{"dial": backend.Listener.Addr().String()}}}
+	}
+	var routes []object
+	sites, _, _ := v.sites("n1")
+	for _, s := range sites {
+		s.hash, s.pass = string(hash), "Bearer pass"
+		routes = append(routes, caddyRoutes(s, toService)...)
+	}
+	free, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	address := free.Addr().String()
+	require.NoError(t, free.Close())
+	config, err := json.Marshal(object{"admin": object{"disabled": true}, "apps": object{"http": object{"servers": object{"test": server(address, routes, "h1")}}}})
+	require.NoError(t, err)
+
+	prefix, err := exec.Command("sh", "../../../../../../scripts/e2e/application/testdata/conda.sh", "caddy=2.11.2").Output()
+	require.NoError(t, err)
+	caddy := exec.CommandContext(t.Context(), strings.TrimSpace(string(prefix))+"/bin/caddy", "run", "--config", "-")
+	caddy.Env, caddy.Stdin, caddy.Stderr = []string{"HOME=" + t.TempDir()}, bytes.NewReader(config), t.Output()
+	require.NoError(t, caddy.Start())
+	t.Cleanup(func() { _ = caddy.Wait() }) // it has been killed
+	require.Eventually(t, func() bool {
+		conn, err := net.Dial("tcp", address)
+		return err == nil && conn.Close() == nil
+	}, time.Minute, 20*time.Millisecond)
+	return address
+}
+
+// send returns the body of a response with status 200, and the status of any other. It leaves the target as it is.
+func send(t *testing.T, address, url string, headers ...string) (string, http.Header) {
+	conn, err := net.Dial("tcp", address)
+	require.NoError(t, err)
+	defer func() { require.NoError(t, conn.Close()) }()
+	host, target, _ := strings.Cut(url, "/")
+	_, err = fmt.Fprintf(conn, "GET /%s HTTP/1.1\r\n%s\r\n\r\n", target, strings.Join(append(headers, "Host: "+host), "\r\n"))
+	require.NoError(t, err)
+	response, err := http.ReadResponse(bufio.NewReader(conn), nil)
+	require.NoError(t, err)
+	body, err := io.ReadAll(response.Body)
+	require.NoError(t, err)
+	require.NoError(t, response.Body.Close())
+	if response.StatusCode != http.StatusOK {
+		return fmt.Sprint(response.StatusCode), response.Header
+	}
+	return string(body), response.Header
+}
+
+func TestCaddyRoutesByPath(t *testing.T) {
+	address := startCaddy(t, viewOf([]string{"old"},
+		routeTo("web", "shop.test", project.SiteSettings{}),
+		routeTo("api", "shop.test", project.SiteSettings{Prefix: "/api"}),
+		routeTo("next", "shop.test", project.SiteSettings{Prefix: "/api/v2.0", StripsPrefix: true}),
+		routeTo("old", "shop.test", project.SiteSettings{Prefix: "/old"}),
+		routeTo("api", "bare.test", project.SiteSettings{Prefix: "/Api"}),
+		routeTo("api", "locked.test", project.SiteSettings{Prefix: "/api"}),
+		routeTo("admin", "locked.test", project.SiteSettings{Prefix: "/admin", Login: project.SiteLogin{User: "team", ID: "a"}}),
+	))
+	for url, want := range map[string]string{
+		"shop.test/":                       "web /",
+		"shop.test/apiary":                 "web /apiary",
+		"shop.test/API":                    "web /API",
+		"shop.test/?/api":                  "web /?/api",
+		"shop.test/a/../b":                 "web /a/../b",
+		"SHOP.test/api":                    "api /api",
+		"shop.test/api?a=b":                "api /api?a=b",
+		"shop.test/api/a%2Fb//c":           "api /api/a%2Fb//c",
+		"shop.test//api/x":                 "api //api/x",
+		"shop.test/%61pi/x":                "api /%61pi/x",
+		"shop.test/api/v2x0":               "api /api/v2x0",
+		"shop.test/api/v2.0":               "next /",
+		"shop.test/api/v2.0?a={env.HOME}":  "next /?a={env.HOME}",
+		"shop.test/api/v2.0/api/v2.0/":     "next /api/v2.0/",
+		"shop.test/api//v2%2e0//a%2Fb//c/": "next /a%2Fb//c/",
+		"shop.test/api/../admin":           "400",
+		"shop.test/api/%2e%2e/admin":       "400",
+		"shop.test/api/..%2Fadmin":         "400",
+		"shop.test/admin/../api":           "400",
+		"shop.test/api%2Fx":                "400",
+		"shop.test/old/x":                  "503",
+		"bare.test/Api/":                   "api /Api/",
+		"bare.test/":                       "404",
+		"locked.test/":                     "401",
+		"locked.test/api":                  "401",
+		"locked.test/admin":                "401",
+	} {
+		got, _ := send(t, address, url)
+		require.Equal(t, want, got, url)
+	}
+	for url, want := range map[string]string{"locked.test/api": "api /api", "locked.test/": "404"} {
+		got, _ := send(t, address, url, "Authorization: Basic dGVhbTpzZWNyZXQ=")
+		require.Equal(t, want, got, url)
+	}
+	_, headers := send(t, address, "shop.test/api/v2.0/x", "X-Forwarded-Prefix: /other")
+	require.Equal(t, []string{"/api/v2.0"}, headers.Values("Got-X-Forwarded-Prefix"))
+}
+
+func TestCaddyReplacesWhatAVisitorClaims(t *testing.T) {
+	trusting := func(prefix string) project.SiteSettings {
+		return project.SiteSettings{Trusted: []netip.Prefix{netip.MustParsePrefix(prefix)}}
+	}
+	address := startCaddy(t, viewOf(nil,
+		routeTo("web", "plain.test", project.SiteSettings{}),
+		routeTo("web", "bypassed.test", trusting("192.0.2.0/24")),
+		routeTo("web", "cdn.test", trusting("127.0.0.0/8")),
+		routeTo("api", "cdn.test", project.SiteSettings{Prefix: "/api"}),
+	))
+	claims := []string{"Connection: X-Real-IP", "X-Forwarded-For: 10.6.6.6, 192.0.2.7", "CF-Connecting-IP: 192.0.2.7", "X-Forwarded-User: 192.0.2.7"}
+	for _, name := range strings.Fields("x-real-ip X_Real_IP X_Forwarded_For Forwarded True-Client-IP X-Client-IP X-Forwarded-Host X-Forwarded-Proto X-Forwarded-Prefix") {
+		claims = append(claims, name+": 10.6.6.6")
+	}
+	for url, client := range map[string]string{"plain.test/": "127.0.0.1", "bypassed.test/": "127.0.0.1", "cdn.test/": "192.0.2.7", "cdn.test/api": "192.0.2.7"} {
+		_, got := send(t, address, url, claims...)
+		require.NotContains(t, fmt.Sprint(got), "10.6.6.6", url)
+		require.Equal(t, []string{client}, got.Values("Got-X-Real-IP"), url)
+		require.Equal(t, []string{client}, got.Values("Got-X-Forwarded-For"), url)
+		require.Equal(t, "http", got.Get("Got-X-Forwarded-Proto"), url)
+		for _, name := range []string{"Got-CF-Connecting-IP", "Got-X-Forwarded-User"} {
+			require.Equal(t, client == "192.0.2.7", got.Get(name) != "", "%s at %s", name, url)
+		}
+	}
+}
