@@ -16,12 +16,13 @@ services:
 		return "cd shop; appctl deploy"
 	}
 	const root, api = `https: "shop.test:8080"`, `https: "shop.test/api:8080", https-strip-prefix: true`
-	t.Log(w.says(deploy(root, api), "api: https://shop.test/api"))
+	first, second := deploy(root, api), w.write("blog", "b1", `https: "blog.test:8080"`) // both have to start the proxy
+	t.Log(w.says("("+first+") & first=$!; ("+second+") && wait $first", "api: https://shop.test/api", "web: https://blog.test"))
 	w.says(w.curl("shop.test", "/apiary", ""), "web for")
 	w.says(w.curl("shop.test", "/api/x", ""), "api for")
 	w.says(w.curl("shop.test", "/api/headers", ""), "X-Forwarded-Prefix")
 	t.Log(w.says("appctl https", "shop.test shop n1", "shop.test/api shop n1"))
-	w.refuses(w.write("blog", "b1", `https: "shop.test/blog:8080"`), "the name shop.test belongs to shop")
+	w.refuses(w.write("blog", "b1", `https: ["blog.test:8080", "shop.test/blog:8080"]`), "the name shop.test belongs to shop")
 	w.refuses(deploy(root, ""), "shop.test/api will no longer be served", "add --yes")
 	w.refuses(deploy(root, api+", https-check: /die")+" --timeout 8s", "https://shop.test/api/die")
 

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/catalog"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/plan"
 )
 
@@ -17,6 +18,9 @@ import (
 
 func (j job) startProxy(ctx context.Context, nodes []string) error {
 	err := j.adjustProxy(ctx, nodes)
+	if errors.Is(err, catalog.ErrStale) { // another deploy has started it first
+		err = j.adjustProxy(ctx, nodes)
+	}
 	switch {
 	case err == nil:
 		return nil
