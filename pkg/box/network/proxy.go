@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -113,8 +114,19 @@ func (p *proxy) listenUDP(at netip.AddrPort) error {
 		return errors.Join(err, conn.Close())
 	}
 	p.socket = conn
-	go (&udpRelay{proxy: p, front: conn, flows: map[udpFlow]*net.UDPConn{}}).run()
+	go func() {
+		awaitDatagram(raw) // run has a buffer of 64 KiB, and most ports of a wide range are never used
+		(&udpRelay{proxy: p, front: conn, flows: map[udpFlow]*net.UDPConn{}}).run()
+	}()
 	return nil
+}
+
+// awaitDatagram returns when a socket has something to read, or is closed.
+func awaitDatagram(socket syscall.RawConn) {
+	_ = socket.Read(func(fd uintptr) bool { // the next read has the same error
+		_, _, err := unix.Recvfrom(int(fd), nil, unix.MSG_PEEK)
+		return !errors.Is(err, unix.EAGAIN)
+	})
 }
 
 // A udpRelay gives each client its own socket towards the container.
