@@ -5,10 +5,13 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
 
+	"github.com/compose-spec/compose-go/v2/cli"
+	"github.com/compose-spec/compose-go/v2/loader"
 	"github.com/compose-spec/compose-go/v2/types"
 	"github.com/docker/compose/v5/pkg/api"
 	"github.com/moby/moby/api/types/container"
@@ -63,7 +66,12 @@ func (e *Engine) load(ctx context.Context, r spec.Request) error {
 	if err != nil {
 		return err
 	}
-	e.project, err = library.LoadProject(ctx, api.ProjectLoadOptions{ProjectName: e.Local.Group, ConfigPaths: []string{e.Local.Path(spec.ComposeFile)}, Offline: true})
+	// The limit is against aliases that multiply. This file has none, but has each port of a range.
+	unlimited := cli.WithLoadOptions(func(o *loader.Options) { o.MaxNodeVisits = math.MaxInt })
+	e.project, err = library.LoadProject(ctx, api.ProjectLoadOptions{
+		ProjectName: e.Local.Group, ConfigPaths: []string{e.Local.Path(spec.ComposeFile)}, Offline: true,
+		ProjectOptionsFns: []cli.ProjectOptionsFn{unlimited},
+	})
 	if err != nil {
 		return err
 	}
