@@ -1,6 +1,7 @@
 package neighbours
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -75,23 +76,41 @@ func (c Conflict) isWorseThan(other Conflict) bool {
 	return other.IsLatent && !c.IsLatent || c.LosesData() && !other.LosesData()
 }
 
-// namesUsedBy adds the stores of the client's own application to the names in its settings, because images have
-// defaults such as "db", and many keep their settings in a volume.
+// namesUsedBy adds the client's dependencies and the stores of its application to the names in its settings, because images
+// have defaults such as "db", and many keep their settings in a volume. It adds no server that the settings call otherwise.
 func (n Node) namesUsedBy(client project.Member) []string {
 	if client.IsAbsent {
 		return nil
 	}
-	names := slices.Clone(client.Uses)
+	names := slices.Concat(client.Uses, client.Awaits)
 	for _, m := range n.peersOf(client) {
+		name := strings.ToLower(m.Service)
 		isLikelyServer := isStore(m) && !isStore(client) || isDatabase(m) && !isDatabase(client)
-		if isSibling(m, client) && isLikelyServer {
-			names = append(names, strings.ToLower(m.Service))
+		switch {
+		case !isSibling(m, client), slices.Contains(client.Uses, name):
+		case namesServer(client, m):
+			names = slices.DeleteFunc(names, func(other string) bool { return other == name })
+		case isLikelyServer:
+			names = append(names, name)
 		}
 	}
 	slices.Sort(names)
 	return slices.DeleteFunc(slices.Compact(names), func(name string) bool { // such as the address that it listens on
 		return slices.ContainsFunc(client.Endpoints, func(e project.Endpoint) bool { return slices.Contains(e.Names, name) })
 	})
+}
+
+// namesServer reports whether a client's settings have any name of a server, such as its container's.
+func namesServer(client, server project.Member) bool {
+	for _, used := range client.Uses {
+		for _, e := range server.Endpoints {
+			name := strings.TrimSuffix(cmp.Or(client.Links[used], used), "."+strings.ToLower(e.Network))
+			if slices.Contains(e.Names, name) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 func (n Node) conflict(client project.Member, name string) (Conflict, bool) {

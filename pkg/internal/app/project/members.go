@@ -20,7 +20,7 @@ type Member struct {
 	Endpoints   []Endpoint `json:"endpoints,omitempty"`
 	// Via is the service of the same application whose network namespace it uses.
 	Via string `json:"via,omitempty"`
-	// Uses has the names that its settings give as hosts. Awaits has those of them that depends_on names.
+	// Uses has the names that its settings give as hosts. Awaits has the services that depends_on names.
 	Uses   []string `json:"uses,omitempty"`
 	Awaits []string `json:"awaits,omitempty"`
 	// Links has the name that each alias of a link stands for.
@@ -91,7 +91,7 @@ func (s Service) Member(application string) Member {
 			}
 		}
 	}
-	m.Uses = slices.Concat(HostsIn(s.settingsText()), m.Awaits, slices.Sorted(maps.Keys(m.Links)))
+	m.Uses = slices.Concat(HostsIn(s.settingsText()), slices.Sorted(maps.Keys(m.Links)))
 
 	m.Role = RoleOf(s.Name, s.Repository(), slices.Concat(slices.Collect(maps.Keys(s.labels())), slices.Collect(maps.Keys(s.Environment()))))
 	switch {
@@ -110,6 +110,12 @@ func (s Service) Endpoints(application string) (all []Endpoint) {
 	names := []string{s.Name, application + "/" + s.Name, cmp.Or(s.ContainerName(), application+"-"+s.Name+"-1")}
 	if hostname := get[string](s, "hostname"); hostname != "" {
 		names = append(names, hostname)
+	}
+	switch mode := s.NetworkMode(); {
+	case mode == "host", strings.HasPrefix(mode, "container:"): // its members reach each other without names
+		return []Endpoint{{Network: mode, IsGuest: true}}
+	case mode != "" && mode != "default" && HasDNS(mode) && !strings.HasPrefix(mode, servicePrefix): // Compose gives it no alias there
+		return []Endpoint{{Network: mode, IsGuest: true, Names: strings.Fields(strings.ToLower(strings.Join(names[1:], " ")))}}
 	}
 	settings := get[map[string]object](s, "networks")
 	for _, n := range s.Networks() {
@@ -159,7 +165,7 @@ func (s Service) settingsText() string {
 func HostsIn(text string) (hosts []string) {
 	const (
 		name       = `([a-z0-9][\w.-]*)`
-		end        = `(?:$|[\s/?,;)"'])`
+		end        = `(?:$|[\s/?,;)"'\]}<$])`
 		lowestPort = 53 // "postgres:17" is an image
 	)
 	text = strings.ToLower(text)
@@ -184,7 +190,7 @@ func RoleOf(name, image string, keys []string) Role {
 	databases := strings.Fields("db database postgres postgresql postgis pgvector timescaledb mysql mariadb mongo mongodb redis valkey " +
 		"memcached rabbitmq elasticsearch opensearch clickhouse-server influxdb minio")
 	isForProxy := func(key string) bool {
-		return strings.HasPrefix(key, "traefik.http.") || strings.HasPrefix(key, "caddy") || key == "VIRTUAL_HOST"
+		return strings.HasPrefix(key, "traefik.http.") || strings.HasPrefix(key, "traefik.frontend.") || strings.HasPrefix(key, "caddy") || key == "VIRTUAL_HOST"
 	}
 	switch {
 	case slices.Contains(databases, name), slices.Contains(databases, path.Base(image)):

@@ -12,6 +12,8 @@ func TestHostsIn(t *testing.T) {
 		"URL=postgres://postgres:12345@db/shop":    "db",
 		"DB_HOST=DB\nCACHE=redis:6379":             "db redis",
 		"fastcgi_pass app:9000;":                   "app",
+		"proxy_pass http://api:8080$request_uri;":  "api",
+		"targets: [app:9090]\n<a>http://b</a>":     "app b",
 		"psql -h db -U postgres":                   "db",
 		`{"host": "search"}`:                       "search",
 		"IMAGE=postgres:17\nKIND=mysql\nROLE=web":  "",

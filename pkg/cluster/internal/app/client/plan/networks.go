@@ -104,7 +104,7 @@ func sharedNetwork(ours, theirs Service) string {
 }
 
 // adviseOnNetworks is the way on for a copy that would meet its origin.
-const adviseOnNetworks = "give that network another name, as in 'networks: {KEY: {name: NAME-staging}}'; a missing network is created"
+const adviseOnNetworks = "give that network another name, as in 'networks: {KEY: {name: NAME-staging}}'; a missing network is created, and takes the place of a network_mode"
 
 // refusalOfCopy keeps a copy from joining a network of its origin later, on which it would answer to the origin's names,
 // and reach its servers. It has no override, like CheckApart.

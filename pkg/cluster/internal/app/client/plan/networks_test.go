@@ -42,6 +42,10 @@ func TestNamesThatMislead(t *testing.T) {
 	linked := service("web", "1", "links", `["db"]`)
 	qualified := service("api", "1", "environment", `{"URL":"http://web.shop_default:8080"}`)
 	proxy := service("proxy", "1", "command", `["--to", "web:8080"]`)
+	told := func(host string) Service {
+		return service("web", "1", "environment", `{"DB_HOST":"`+host+`"}`, "depends_on", `{"db":{"condition":"service_started"}}`)
+	}
+	named := service("db", "1", "container_name", `"shop-db"`).keeping(rows)
 	const own, early, late, theirs = "shop_default", "proxy", "web-net", "blog_default"
 	for name, c := range map[string]struct {
 		shop, blog        []Service
@@ -62,6 +66,10 @@ func TestNamesThatMislead(t *testing.T) {
 		"a client with data":         {shop: list(api.keeping(cache).joining(early), db.joining(early)), blog: list(db.joining(early)), misled: 1},
 		"a database that is shared":  {shop: list(web.joining(early)), blog: list(web.joining(early), db.joining(early))},
 		"their proxy names web":      {shop: list(web.joining(early)), blog: list(proxy.joining(early), web.joining(early)), ambiguous: 1},
+		"a container's name":         {shop: list(told("shop-db").joining(early), named.joining(early)), blog: list(db.joining(early))},
+		"a db with its network":      {shop: list(told("db.shop_default").joining(early, own), db.joining(own)), blog: list(db.joining(early))},
+		"an unused container name":   {shop: list(told("db").joining(early), named.joining(early)), blog: list(db.joining(early)), misled: 1},
+		"a network as the mode":      {shop: list(service("cron", "1", "network_mode", `"proxy"`, "command", `["db:5432"]`), db.joining(early)), blog: list(db.joining(early)), misled: 1},
 		"an alias":                   {shop: list(aliased(api.joining(early), early, "DB")), blog: list(web.joining(early), db.joining(early)), misled: 1},
 	} {
 		f := change(nil, c.shop).with(beside("blog", c.blog...))
@@ -120,6 +128,13 @@ func TestACopySharesNoNetworkWithItsOrigin(t *testing.T) {
 	require.NoError(t, choice.CheckApart(state("b", apart...), origin, false))
 	require.NoError(t, choice.CheckApart(state("b", together[0].on("n2")), origin, false))
 	require.NoError(t, choice.CheckApart(state("b", together...), origin, true), "an origin that was removed is on no network")
+
+	inMode := func(mode string) Service { return service("web", "1", "network_mode", `"`+mode+`"`) }
+	require.ErrorContains(t, choice.CheckApart(state("b", inMode("front")), origin, false), "both are on the network front")
+	for mode, meets := range map[string]bool{"host": true, "container:vpn": true, "none": false, "bridge": false, "service:db": false} {
+		err := choice.CheckApart(state("b", inMode(mode)), state("a", inMode(mode)), false)
+		require.Equal(t, meets, err != nil, mode)
+	}
 
 	later := change(apart, together).with(beside("live", together[0].stopped()))
 	require.NoError(t, Make(later, Intent{Verb: Deploy}).Refusal)
