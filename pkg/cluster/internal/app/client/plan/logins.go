@@ -63,14 +63,16 @@ func loginsOf(s project.Service, services []string) (all []databaseLogin) {
 	if s.Once || s.Tasks().Job != nil {
 		return nil
 	}
-	targets, variables := s.WritableTargets(), s.Environment()
+	mounted, variables := s.WritableTargets(), s.Environment()
+	targets := slices.Clone(mounted)
 	for _, i := range s.Images {
 		targets = append(targets, i.Volumes...)
 	}
 	namesAnother := func(host string) bool { return variables[host] != s.Name && slices.Contains(services, variables[host]) }
 	for _, kind := range databaseKinds() {
 		isOfKind := kind.image.MatchString(s.ImageName()) || slices.ContainsFunc(targets, kind.data.MatchString)
-		if isOfKind && !slices.ContainsFunc(kind.hosts, namesAnother) {
+		isSurelyServer := kind.image.MatchString(s.ImageName()) && slices.ContainsFunc(mounted, kind.data.MatchString) // it may share its clients' env_file
+		if isSurelyServer || isOfKind && !slices.ContainsFunc(kind.hosts, namesAnother) {
 			all = append(all, kind.logins...)
 		}
 	}

@@ -53,6 +53,9 @@ func TestOnlyADatabaseWithDataIgnoresAPassword(t *testing.T) {
 		s.Files = []project.File{{Path: "project/keys/db", Data: []byte(content)}}
 		return s
 	}
+	behindPool := func(variables string) []Service {
+		return list(server("postgres", variables+`, "POSTGRES_HOST": "pool"`, "volumes", mount), service("pool", "1"))
+	}
 	inCluster, renamed := inSecret(""), next
 	inCluster.Files, inCluster.Secrets = nil, map[string]string{"db": "shop-db"}
 	renamed.Name = "postgres"
@@ -62,6 +65,7 @@ func TestOnlyADatabaseWithDataIgnoresAPassword(t *testing.T) {
 	for name, f := range map[string]Facts{
 		"written":       change(list(old), list(next)).planning("n1", "db", found(rows, true)),
 		"another image": change(list(server("postgis", one, "volumes", mount)), list(server("postgis", two, "volumes", mount))),
+		"behind a pool": change(behindPool(one), behindPool(two)),
 		"secret":        change(list(inSecret("first")), list(inSecret("second"))),
 		"mounted file":  change(list(inMount("first")), list(inMount("second"))),
 		"renamed":       change(list(old), list(renamed)),
