@@ -54,7 +54,7 @@ func caddyRoutes(c Container, host []Container) (all []Route) {
 		base.inspect(address, merged, map[string]bool{})
 		count := len(all)
 		for _, block := range own[address] {
-			all = append(all, base.handlers(block)...)
+			all = append(all, base.handlers(block, block)...)
 		}
 		if len(all) == count { // a snippet may have the handler
 			all = append(all, base)
@@ -63,20 +63,20 @@ func caddyRoutes(c Container, host []Container) (all []Route) {
 	return all
 }
 
-// handlers returns a route for each reverse_proxy, and for each redir of a whole name.
-func (r Route) handlers(block tree) (all []Route) {
+// handlers returns a route for each reverse_proxy, and for each redir of a whole name. site has the named matchers.
+func (r Route) handlers(block, site tree) (all []Route) {
 	for _, key := range block.children() {
 		inner, args := r, strings.Fields(block[key])
 		if len(args) > 0 && strings.HasPrefix(args[0], "/") {
 			inner.Path = prefixOf(args[0])
 		}
 		if len(args) > 0 && strings.HasPrefix(args[0], "@") {
-			inner.Guards = append(slices.Clone(r.Guards), Guard{Kind: Condition, Name: "matcher " + args[0]})
+			inner = r.matching(args[0], site)
 		}
 		switch directive := caddyNumbers.ReplaceAllString(key, ""); directive {
 		case "handle", "handle_path", "route":
 			inner.Strips = inner.Strips || directive == "handle_path"
-			all = append(all, inner.handlers(block.below(key))...)
+			all = append(all, inner.handlers(block.below(key), site)...)
 		case "uri":
 			r.Strips = r.Strips || len(args) == 2 && args[0] == "strip_prefix" && prefixOf(args[1]) == r.Path
 		case "reverse_proxy":
@@ -97,6 +97,24 @@ func (r Route) handlers(block tree) (all []Route) {
 		all[i].Strips = all[i].Strips || r.Strips
 	}
 	return all
+}
+
+// matching returns a route for the requests that meet a named matcher. It understands one name, as a wildcard site has, or one prefix.
+func (r Route) matching(name string, site tree) Route {
+	words := strings.Fields(site[name])
+	options := site.below(name)
+	for _, key := range slices.Sorted(maps.Keys(options)) {
+		words = slices.Concat(words, []string{key}, strings.Fields(options[key]))
+	}
+	switch {
+	case len(words) == 2 && words[0] == "host":
+		return r.at(words[1])
+	case len(words) == 2 && words[0] == "path" && strings.HasSuffix(words[1], "*"):
+		r.Path = prefixOf(words[1])
+	default:
+		r.Guards = append(slices.Clone(r.Guards), Guard{Kind: Condition, Name: "matcher " + name})
+	}
+	return r
 }
 
 // inspect adds the guards and the omitted directives of a site or a snippet. seen ends a snippet that imports itself.

@@ -52,6 +52,7 @@ type Route struct {
 	Omitted []string
 
 	redirectedBy string // the setting that has the Redirect
+	isPlain      bool   // it only sends the visitors of plain HTTP to HTTPS
 }
 
 // A Guard keeps some visitors out.
@@ -87,6 +88,9 @@ func OfImage(name string) Proxy {
 func (r *Route) guard(kind GuardKind, name string) {
 	r.Guards = append(r.Guards, Guard{Kind: kind, Name: name})
 }
+
+// Serves reports whether the container gets the requests, and no redirect ends them.
+func (r Route) Serves() bool { return r.Redirect == "" && !r.isPlain }
 
 // at returns a copy of a route for a name, which may be a pattern.
 func (r Route) at(host string) Route {

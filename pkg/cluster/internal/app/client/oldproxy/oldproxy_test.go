@@ -21,6 +21,11 @@ func container(text string) Container {
 	return Container{Labels: values, Environment: values}
 }
 
+func (c Container) of(service string) Container {
+	c.Service = service
+	return c
+}
+
 func guardsIn(routes []Route) (all []string) {
 	for _, r := range routes {
 		for _, g := range GuardsOf(r, routes) {
@@ -81,6 +86,51 @@ func TestTheSettingsAndGuardsOfEachProxy(t *testing.T) {
 			text:   "\tR.a.rule=Host('a.test') && !PathPrefix('/admin') && ClientIP('10.0.0.0/8')",
 			want:   Settings{Sites: []string{"a.test:PORT"}, Omitted: []string{"rule of the router a", "ClientIP in rule of the router a"}},
 			guards: []string{"condition rule of the router a", "filter ClientIP in rule of the router a"},
+		},
+		"a redirect to HTTPS takes no excluded path": {
+			text: "\tR.a.rule=Host('a.test') && !PathPrefix('/admin')\n\tR.http.rule=Host('a.test')\n\tR.http.middlewares=up\n\tM.up.redirectscheme.scheme=https",
+			want: Settings{Sites: []string{"a.test:PORT"}, Omitted: []string{"rule of the router a"}}, guards: []string{"condition rule of the router a"},
+		},
+		"the default router": {
+			text: "traefik.enable=true", host: []Container{{Args: []string{"--entrypoints.a.http.middlewares=x@file, y@file"}}},
+			want: Settings{Omitted: []string{"route without a public name"}}, guards: []string{"unseen middleware x@file", "unseen middleware y@file"},
+		},
+		"a router of another container": {
+			text: "traefik.http.services.web.loadbalancer.server.port=80",
+			host: []Container{container("\tR.a.rule=Host('a.test')\n\tR.a.service=web@docker\n\tR.a.middlewares=m\n\tM.m.basicauth.users=ann:hash").of("traefik")},
+			want: Settings{Sites: []string{"a.test:80"}, User: "ann"}, guards: []string{"password middleware m"},
+		},
+		"a private entry point with client certificates": {
+			text:   "\tR.a.rule=Host('a.test')\n\tR.a.entrypoints=vpn\n\tR.b.rule=Host('b.test')\n\tR.b.entrypoints=web",
+			host:   []Container{{Args: []string{"--entrypoints.vpn.address=100.64.0.1:443", "--entrypoints.web.address=:443"}, Environment: map[string]string{"TRAEFIK_ENTRYPOINTS_VPN_HTTP_TLS_OPTIONS": "mtls@file"}}},
+			want:   Settings{Sites: []string{"a.test:PORT", "b.test:PORT"}, Omitted: []string{"tls.options mtls@file", "entry point vpn"}},
+			guards: []string{"unseen tls.options mtls@file", "filter entry point vpn"},
+		},
+		"TCP routers": {
+			text: "traefik.tcp.routers.a.rule=HostSNI('a.test')\ntraefik.tcp.routers.a.middlewares=lan\ntraefik.tcp.routers.ssh.rule=HostSNI('*')\ntraefik.tcp.routers.ssh.middlewares=vpn",
+			want: Settings{Sites: []string{"a.test:PORT"}, Omitted: []string{"TCP middleware lan"}}, guards: []string{"unseen TCP middleware lan"},
+		},
+		"a password for one path, and a redirect without a service": {
+			text: `
+				R.a.rule=Host('a.test')
+				R.admin.rule=Host('a.test') && PathPrefix('/admin')
+				R.admin.middlewares=staff
+				R.www.rule=Host('www.a.test')
+				R.www.service=noop@internal
+				R.www.middlewares=www
+				M.staff.basicauth.users=ann:hash
+				M.www.redirectregex.regex=^https://www\.(.+)
+				M.www.redirectregex.replacement=https://${1}
+				traefik.http.services.a.loadbalancer.server.scheme=https`,
+			want: Settings{
+				Sites: []string{"a.test:PORT", "a.test/admin:PORT"}, Redirected: []string{"www.a.test"}, User: "ann",
+				Omitted: []string{"scheme https", "access to a.test without the password"},
+			},
+			guards: []string{"password middleware staff"},
+		},
+		"a wildcard site of Caddy": {
+			text: "caddy=*.a.test\ncaddy.@shop.host=shop.a.test\ncaddy.handle=@shop\ncaddy.handle.reverse_proxy={{upstreams 81}}",
+			want: Settings{Sites: []string{"shop.a.test:81"}},
 		},
 		"a rule that is cut off": {
 			text: "\tR.a.rule=Host('a.test') &&", want: Settings{Omitted: []string{"route without a public name"}}, guards: []string{"unseen rule of the router a"},

@@ -101,6 +101,12 @@ func (s *Settings) tidy(served, redirects []Route) {
 		if s.Strips && r.Path != "" && !isStripped {
 			s.omit("unstripped prefix of " + r.Host + r.Path)
 		}
+		isLocked := slices.ContainsFunc(served, func(other Route) bool {
+			return other.Host == r.Host && other.Path == r.Path && slices.ContainsFunc(other.Guards, func(g Guard) bool { return g.Kind == Password })
+		})
+		if s.User != "" && r.Serves() && !isLocked && !slices.Contains(s.Redirected, r.Host) {
+			s.omit("access to " + r.Host + r.Path + " without the password")
+		}
 	}
 }
 
@@ -128,7 +134,7 @@ func (s Settings) Lines() []string {
 func GuardsOf(r Route, all []Route) []Guard {
 	isCondition := func(g Guard) bool { return g.Kind == Condition }
 	takesRest := func(other Route) bool {
-		return other.Host == r.Host && strings.HasPrefix(r.Path+"/", other.Path+"/") && !slices.ContainsFunc(other.Guards, isCondition)
+		return other.Serves() && other.Host == r.Host && strings.HasPrefix(r.Path+"/", other.Path+"/") && !slices.ContainsFunc(other.Guards, isCondition)
 	}
 	if !slices.ContainsFunc(all, takesRest) {
 		return r.Guards

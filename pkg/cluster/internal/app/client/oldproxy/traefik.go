@@ -3,6 +3,7 @@ package oldproxy
 import (
 	"cmp"
 	"maps"
+	"net/netip"
 	"regexp"
 	"slices"
 	"strconv"
@@ -24,40 +25,101 @@ func traefikLabels(c Container) tree {
 }
 
 func traefikRoutes(c Container, host []Container) (all []Route) {
-	labels := traefikLabels(c).below("http")
-	routers := labels.below("routers")
-	if len(routers) == 0 {
+	labels := traefikLabels(c)
+	if len(labels) == 0 {
 		return nil
 	}
-	middlewares := tree{} // all containers share their names
+	services, middlewares := labels.below("http.services"), tree{} // all containers share their names
+	routers := labels.below("http.routers")
 	for _, other := range append(slices.Clone(host), c) {
-		maps.Copy(middlewares, traefikLabels(other).below("http.middlewares"))
+		theirs := traefikLabels(other).below("http")
+		maps.Copy(middlewares, theirs.below("middlewares"))
+		if other.Service != c.Service {
+			addRouters(routers, theirs, services)
+		}
 	}
 	for _, name := range routers.children() {
-		router := routers.below(name)
-		if strings.HasSuffix(router["service"], "@internal") { // such as Traefik's dashboard
+		all = append(all, routesOfRouter(name, routers.below(name), c, host, middlewares)...)
+	}
+	hasDefaultRouter := len(routers) == 0 && len(labels.below("tcp")) == 0 && len(labels.below("udp")) == 0 && OfImage(c.Image) != Traefik
+	if hasDefaultRouter { // its rule is a setting of Traefik, so only its guards are known
+		return filter(routesOfRouter("", nil, c, host, middlewares), func(r Route) bool { return len(r.Guards) > 0 })
+	}
+	return append(all, tcpRoutes(labels.below("tcp.routers"))...)
+}
+
+// addRouters adds the routers of another container that lead to one of some services.
+func addRouters(routers, theirs, services tree) {
+	for _, name := range theirs.below("routers").children() {
+		router := theirs.below("routers." + name)
+		service := localName(router["service"])
+		if len(services.below(service)) == 0 || len(theirs.below("services."+service)) > 0 || len(routers.below(name)) > 0 {
 			continue
 		}
-		base := Route{Proxy: Traefik, Port: cmp.Or(traefikPort(labels.below("services"), router["service"]), c.Port)}
-		if options := router["tls.options"]; options != "" && options != "default" { // which can require a client certificate
+		for key, value := range router {
+			routers[name+"."+key] = value
+		}
+	}
+}
+
+func routesOfRouter(name string, router tree, c Container, host []Container, middlewares tree) (all []Route) {
+	service := traefikService(traefikLabels(c).below("http.services"), router["service"])
+	base := Route{Proxy: Traefik, Port: cmp.Or(PortOf(service["server.port"]), c.Port)}
+	if scheme := service["server.scheme"]; scheme != "" && scheme != "http" {
+		base.Omitted = append(base.Omitted, "scheme "+scheme)
+	}
+	if slices.Contains(service.children(), "sticky") {
+		base.Omitted = append(base.Omitted, "sticky sessions")
+	}
+	entryPoints := router["entrypoints"]
+	for _, options := range append(optionsOfEntryPoints(host, entryPoints, "http.tls.options"), router["tls.options"]) {
+		if options != "" && options != "default" { // which can require a client certificate
 			base.guard(Unseen, "tls.options "+options)
 		}
-		rule := parseRule(cmp.Or(router["rule"], "HostRegexp(`.*`)")) // the default rule is a setting of Traefik
-		used := append(middlewaresOfEntryPoints(host, router["entrypoints"]), listOf(router["middlewares"])...)
-		for _, r := range routesOf(rule, base, "rule of the router "+name) {
-			r.use(used, middlewares, map[string]bool{})
+	}
+	addresses := optionsOfEntryPoints(host, entryPoints, "address")
+	if entryPoints != "" && len(addresses) == len(listOf(entryPoints)) && !slices.ContainsFunc(addresses, isPublic) {
+		base.guard(Filter, "entry point "+entryPoints)
+	}
+	rule := parseRule(cmp.Or(router["rule"], "HostRegexp(`.*`)")) // the default rule is a setting of Traefik
+	used := append(optionsOfEntryPoints(host, entryPoints, "http.middlewares"), listOf(router["middlewares"])...)
+	for _, r := range routesOf(rule, base, "rule of the router "+name) {
+		r.use(used, middlewares, map[string]bool{})
+		r.isPlain = r.isPlain && !slices.Contains(router.children(), "tls")
+		if r.Redirect != "" || !strings.HasSuffix(router["service"], "@internal") { // such as Traefik's dashboard
 			all = append(all, r)
 		}
 	}
 	return all
 }
 
-// traefikPort takes a container's only service for a router that names none.
-func traefikPort(services tree, name string) uint16 {
+// isPublic reports whether the internet may reach the address of an entry point.
+func isPublic(address string) bool {
+	parsed, err := netip.ParseAddrPort(strings.TrimSuffix(address, "/tcp"))
+	isOfVPN := netip.MustParsePrefix("100.64.0.0/10").Contains(parsed.Addr()) // RFC 6598
+	return err != nil || !parsed.Addr().IsLoopback() && !parsed.Addr().IsPrivate() && !isOfVPN
+}
+
+// tcpRoutes returns the routers for a name that have middlewares, all of which limit connections.
+func tcpRoutes(routers tree) (all []Route) {
+	for _, name := range routers.children() {
+		router, base := routers.below(name), Route{Proxy: Traefik}
+		for _, middleware := range listOf(router["middlewares"]) {
+			base.guard(Unseen, "TCP middleware "+middleware)
+		}
+		rule := parseRule(strings.ReplaceAll(router["rule"], "HostSNI(", "Host("))
+		isGuarded := func(r Route) bool { return r.Host != "" && len(r.Guards) > 0 }
+		all = append(all, filter(routesOf(rule, base, "rule of the router "+name), isGuarded)...)
+	}
+	return all
+}
+
+// traefikService returns the options of a load balancer. It takes a container's only service for a router that names none.
+func traefikService(services tree, name string) tree {
 	if names := services.children(); name == "" && len(names) == 1 {
 		name = names[0]
 	}
-	return PortOf(services[localName(name)+".loadbalancer.server.port"])
+	return services.below(localName(name) + ".loadbalancer")
 }
 
 // localName returns the key of a service or a middleware among the labels.
@@ -65,22 +127,25 @@ func localName(name string) string {
 	return strings.TrimSuffix(strings.TrimSuffix(strings.ToLower(name), "@docker"), "@swarm")
 }
 
-var entryPointOption = regexp.MustCompile(`(?i)(?:--|TRAEFIK_)entrypoints[._]([^._\s]+)[._]http[._]middlewares[= ](\S+)`)
-
-// middlewaresOfEntryPoints returns the middlewares that Traefik's own options put before a router. A router without entry points has all.
-func middlewaresOfEntryPoints(host []Container, entryPoints string) (names []string) {
+// optionsOfEntryPoints returns the values that Traefik's flags and variables give an option of a router's entry points.
+// A router without entry points has all.
+func optionsOfEntryPoints(host []Container, entryPoints, option string) (values []string) {
+	setting := regexp.MustCompile(`(?i)(?:--|TRAEFIK_)entrypoints[._]([^._\s]+)[._]` + option + `(?:\[\d+\])?[= ]((?:, *|[^\s,])+)`)
+	found := map[string]bool{} // the host has a container before and after a change
 	for _, c := range host {
 		options := slices.Clone(c.Args)
 		for _, name := range slices.Sorted(maps.Keys(c.Environment)) {
 			options = append(options, name+"="+c.Environment[name])
 		}
-		for _, option := range entryPointOption.FindAllStringSubmatch(strings.Join(options, " "), -1) {
-			if entryPoints == "" || slices.Contains(listOf(strings.ToLower(entryPoints)), strings.ToLower(option[1])) {
-				names = append(names, listOf(option[2])...)
+		for _, match := range setting.FindAllStringSubmatch(strings.Join(options, " "), -1) {
+			isOfRouter := entryPoints == "" || slices.Contains(listOf(strings.ToLower(entryPoints)), strings.ToLower(match[1]))
+			if isOfRouter && !found[match[0]] {
+				values = append(values, listOf(match[2])...)
 			}
+			found[match[0]] = true
 		}
 	}
-	return names
+	return values
 }
 
 // use applies some middlewares. seen ends a chain that contains itself.
@@ -104,7 +169,9 @@ func (r *Route) use(names []string, middlewares tree, seen map[string]bool) {
 
 func (r *Route) useKind(kind, title string, options tree) {
 	switch kind {
-	case "chain", "redirectscheme": // our proxy always redirects to HTTPS
+	case "chain":
+	case "redirectscheme": // our proxy always redirects to HTTPS
+		r.isPlain = true
 	case "basicauth", "digestauth", "forwardauth":
 		r.Guards = append(r.Guards, Guard{Kind: Password, Name: title, User: userOf(options["users"])})
 	case "ipwhitelist", "ipallowlist":

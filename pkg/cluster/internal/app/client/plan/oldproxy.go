@@ -45,7 +45,7 @@ func onlyPort(s Service) uint16 {
 	return ports[0]
 }
 
-// oldRoutes has, by service, the routes that other proxies have for it.
+// oldRoutes has, by service, the routes that other proxies have for it. The containers of other projects count as the service "".
 type oldRoutes map[string][]oldproxy.Route
 
 // oldRoutesOf reads the services of a state, and the containers that they have had before, whose labels the owner may have deleted since.
@@ -53,9 +53,7 @@ func oldRoutesOf(s State, before []oldproxy.Container) oldRoutes {
 	all, wanted := oldRoutes{}, s.containers()
 	host := slices.Concat(before, wanted)
 	for _, c := range slices.Concat(wanted, before) {
-		if c.Service != "" {
-			all[c.Service] = append(all[c.Service], oldproxy.Routes(c, host)...)
-		}
+		all[c.Service] = append(all[c.Service], oldproxy.Routes(c, host)...)
 	}
 	return all
 }
@@ -72,19 +70,33 @@ func (f Facts) oldRoutes() (wanted, told oldRoutes) {
 func (all oldRoutes) guardsOf(ours project.Route, s State, service string) (guards []proxyGuard) {
 	routes := all[service]
 	isSameHost := func(old oldproxy.Route) bool { return old.Host == ours.Host }
+	isSamePlace := func(old oldproxy.Route) bool { return isSameHost(old) && old.Path == ours.Prefix() }
 	for name, others := range all {
-		if _, stays := s.Find(name); !stays && slices.ContainsFunc(others, isSameHost) { // the service has had another name
+		_, stays := s.Find(name)
+		switch {
+		case name == service:
+		case !stays && name != "" && slices.ContainsFunc(others, isSameHost): // the service has had another name
 			routes = slices.Concat(routes, others)
+		case slices.ContainsFunc(others, isSamePlace): // such as a web server in front of the service
+			routes = slices.Concat(routes, slices.DeleteFunc(slices.Clone(others), func(old oldproxy.Route) bool { return !isSameHost(old) }))
 		}
 	}
 	isNewName := !slices.ContainsFunc(routes, isSameHost)
+	var served []oldproxy.Route
 	for _, old := range routes {
 		maybeSamePort := old.Port == 0 || old.Port == ours.Port
 		if isSameHost(old) || old.Host == "" || isNewName && maybeSamePort {
 			for _, g := range oldproxy.GuardsOf(old, routes) {
 				guards = append(guards, proxyGuard{old.Proxy, g})
 			}
+			if old.Serves() {
+				served = append(served, old)
+			}
 		}
+	}
+	covers := func(old oldproxy.Route) bool { return old.Strips || project.HasPrefix(ours.Prefix(), old.Path) }
+	if len(served) > 0 && !slices.ContainsFunc(served, covers) { // visitors have reached only a part of the service
+		guards = append(guards, proxyGuard{served[0].Proxy, oldproxy.Guard{Kind: oldproxy.Condition, Name: "limit to the path " + served[0].Path}})
 	}
 	return guards
 }
@@ -194,15 +206,16 @@ func (f Facts) replaces(proxy oldproxy.Proxy, state State, s Service) bool {
 	return f.Old != nil || len(state.domains()) > 0 || f.Proxy.IsServing && f.Proxy.IsManaged // a deployer cannot see the Rivals
 }
 
-// hasSettings reports whether a service has all names, ports and passwords of some settings already.
+// hasSettings reports whether a service has all names, paths, ports and passwords of some settings already.
 func hasSettings(state State, s Service, settings oldproxy.Settings) bool {
 	var sites, redirected []string
 	for _, r := range s.Routes() {
 		switch {
 		case r.Settings().Redirect != "":
 			redirected = append(redirected, r.Host)
+		case r.Prefix() != "" && r.Settings().StripsPrefix != settings.Strips:
 		case settings.User == "" || state.locks(r.Host):
-			sites = append(sites, fmt.Sprintf("%s:%d", r.Host, r.Port), r.Host+":PORT")
+			sites = append(sites, fmt.Sprintf("%s:%d", r.Name(), r.Port), r.Name()+":PORT")
 		}
 	}
 	return len(without(settings.Sites, sites))+len(without(settings.Redirected, redirected)) == 0

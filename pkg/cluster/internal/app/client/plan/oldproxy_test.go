@@ -19,6 +19,16 @@ func (s Service) serving(host, user string) Service {
 	return s
 }
 
+func (s Service) below(prefix string, strips bool) Service {
+	s.Service = s.WithRoutes([]project.Route{s.Routes()[0].With(project.SiteSettings{Prefix: prefix, StripsPrefix: strips})}, "")
+	return s
+}
+
+// hook is a service of which Traefik serves one path.
+func hook() Service {
+	return service("web", "1", "labels", `{"traefik.http.routers.a.rule": "Host(\"a.test\") && PathPrefix(\"/hook\")"}`)
+}
+
 func (s Service) from(image string) Service {
 	s.Images = []project.Image{{Name: image, Pinned: "it@sha256:1"}}
 	return s
@@ -30,6 +40,11 @@ func TestAnotherProxysPasswordLapsesOnce(t *testing.T) {
 	filtered := service("web", "1", "labels", strings.Replace(staffLabels, "basicauth.users", "ipallowlist.sourcerange", 1))
 	unseen := service("web", "1", "labels", strings.Replace(staffLabels, `"staff"`, `"staff@file\u001b"`, 1))
 	movesIn := func(f *Facts) { f.Old = &OldProject{Containers: state("old", behind).containers()} }
+	front := service("front", "1", "labels", staffLabels)
+	admin := service("admin", "1", "labels", strings.Replace(staffLabels, `)"`, `) && PathPrefix(\"/admin\")"`, 1))
+	gate := func(f *Facts) {
+		f.Old = &OldProject{Containers: []oldproxy.Container{{Labels: front.DeclaredLabels()}}}
+	}
 	lapses := []Risk{{Kind: OldPasswordLapses, Object: "a.test", Detail: "Traefik's middleware staff"}}
 	for name, test := range map[string]struct {
 		facts Facts
@@ -41,6 +56,12 @@ func TestAnotherProxysPasswordLapsesOnce(t *testing.T) {
 		"service renamed":         {change(list(behind), list(service("site", "1").serving("a.test", ""))), lapses},
 		"labels on the old host":  {change(nil, list(bare.serving("a.test", ""))).with(movesIn), lapses},
 		"move after a rehearsal":  {change(list(open), list(open)).with(movesIn), lapses},
+		"a service in front":      {change(nil, list(front, bare.serving("a.test", ""))), lapses},
+		"a project in front":      {change(nil, list(bare.serving("a.test", ""))).with(gate), lapses},
+		"another's name":          {change(nil, list(bare.serving("b.test", ""))).with(gate), nil},
+		"another's path":          {change(nil, list(admin, bare.serving("a.test", ""))), nil},
+		"the same path":           {change(nil, list(hook().serving("a.test", "").below("/hook", false))), nil},
+		"more than its path":      {change(nil, list(hook().serving("a.test", ""))), []Risk{{Kind: OldGuardMayLapse, Object: "a.test", Detail: "Traefik's limit to the path /hook"}}},
 		"later deploy":            {change(list(open), list(open)), nil},
 		"our password":            {change(nil, list(behind.serving("a.test", "ann"))), nil},
 		"still behind that proxy": {change(nil, list(behind)), nil},
@@ -73,6 +94,7 @@ func TestLinesArePrintedWhenOurProxyTakesOver(t *testing.T) {
 		}, f.Translations(), name)
 	}
 	for name, f := range map[string]Facts{
+		"has the path":          change(nil, list(hook().serving("a.test", "").below("/hook", false))),
 		"has the lines":         change(nil, list(behind.serving("a.test", "ann"))),
 		"later deploy":          change(list(open), list(open)),
 		"no proxy of ours":      change(nil, list(behind)),
@@ -81,4 +103,5 @@ func TestLinesArePrintedWhenOurProxyTakesOver(t *testing.T) {
 	} {
 		require.Empty(t, f.Translations(), name)
 	}
+	require.NotEmpty(t, change(nil, list(hook().serving("a.test", "").below("/hook", true))).Translations(), "Traefik has not stripped it")
 }
