@@ -1,20 +1,39 @@
 package ingress
 
-import "net/http"
+import (
+	"net/http"
+	"strings"
+)
 
 // This file decides what a service is told about its visitor. Applications believe these headers when they come from their
 // proxy, so a visitor must not be able to write them.
 
 // claimedHeaders are dropped from every request, because a trusted proxy passes on the headers that it does not know.
-// CGI and its heirs read an underscore as a hyphen.
 func claimedHeaders() []string {
-	return []string{
+	all := []string{
+		"X-Forwarded-Port", "X-Forwarded-Prefix", "X-Forwarded-Protocol", "X-Forwarded-Scheme", "X-Forwarded-Server", "X-Forwarded-Ssl", "X-Forwarded-Uri",
+		"X_Forwarded*", "X-Forwarded_*",
+	}
+	for _, name := range []string{
 		"Forwarded", "Forwarded-For", "X-Forwarded", "X-Original-Forwarded-For", "X-Real-IP", "Client-IP", "X-Client-IP", "True-Client-IP",
 		"X-Cluster-Client-IP", "X-Originating-IP", "X-Remote-IP", "X-Remote-Addr", "X-ProxyUser-IP", "Proxy-Client-IP", "WL-Proxy-Client-IP",
 		"Fastly-Client-IP", "Fly-Client-IP", "X-Envoy-External-Address", "X-Azure-ClientIP", "X-Appengine-User-IP",
-		"X-Forwarded-Port", "X-Forwarded-Prefix", "X-Forwarded-Protocol", "X-Forwarded-Scheme", "X-Forwarded-Server", "X-Forwarded-Ssl", "X-Forwarded-Uri",
-		"X_Forwarded*", "X-Forwarded_*", "X_Real*", "X-Real_IP", "Client_IP", "X_Client_IP", "True_Client_IP", "CF_Connecting_IP",
+	} {
+		all = append(all, aliasesOf(name)...)
 	}
+	return append(all, aliasesOf("CF-Connecting-IP")[1:]...) // a trusted proxy may send the name itself
+}
+
+// aliasesOf returns a header's name, and then each spelling with underscores, which CGI and its heirs read as hyphens.
+func aliasesOf(name string) (all []string) {
+	first, rest, hasHyphen := strings.Cut(name, "-")
+	if !hasHyphen {
+		return []string{name}
+	}
+	for _, end := range aliasesOf(rest) {
+		all = append(all, first+"-"+end, first+"_"+end)
+	}
+	return all
 }
 
 // vouchedHeaders are kept if a trusted proxy has sent them. X-Forwarded-User is an example.
