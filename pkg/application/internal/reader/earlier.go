@@ -21,6 +21,9 @@ func (p *pinner) pinAgain(ctx context.Context, user types.ServiceConfig, written
 		return p.pin(ctx, written, user.PullPolicy)
 	}
 	if earlier.HasMovedIn() && p.keepsMovedIn(user) {
+		if len(earlier.Blobs) > 0 && p.isInEngine(ctx, written) { // the owner may just have built it
+			p.warnf("the image %s stays as it has moved in, although this host has an image of that name; %s replaces it", written, pullCommand)
+		}
 		return earlier, nil
 	}
 	if len(earlier.Blobs) == 0 || user.PullPolicy == types.PullPolicyAlways && !lacksSource(user) {

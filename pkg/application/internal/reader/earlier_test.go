@@ -3,10 +3,13 @@ package reader
 import (
 	"io"
 	"log"
+	"net/http"
 	"net/http/httptest"
 	"strings"
 	"testing"
 
+	"github.com/docker/cli/cli/command"
+	"github.com/docker/cli/cli/flags"
 	"github.com/google/go-containerregistry/pkg/name"
 	"github.com/google/go-containerregistry/pkg/registry"
 	"github.com/google/go-containerregistry/pkg/v1/empty"
@@ -100,6 +103,23 @@ func TestWhichImageAServiceGets(t *testing.T) {
 			require.Contains(t, strings.Join(r.warnings, "\n"), c.warning)
 		})
 	}
+}
+
+func TestAnImageOnThisHostIsNotIgnoredSilently(t *testing.T) {
+	engine := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = io.WriteString(w, "{}") // the test misses it
+	}))
+	t.Cleanup(engine.Close)
+	docker, err := command.NewDockerCli(command.WithCombinedStreams(io.Discard))
+	require.NoError(t, err)
+	require.NoError(t, docker.Initialize(&flags.ClientOptions{Hosts: []string{"tcp://" + engine.Listener.Addr().String()}, ConfigDir: t.TempDir()}))
+	r := readerOf(t, map[string]string{"compose.yaml": "services: {web: {image: own}}"})
+	copied := project.Image{Name: "own", Blobs: []project.Blob{{Digest: strings.Repeat("0", 64)}}}.MovedIn()
+	r.docker, r.request.Earlier = docker, map[string]project.Image{"web": copied}
+	loaded, err := r.load(t.Context(), io.Discard)
+	require.NoError(t, err)
+	require.True(t, loaded.Services[0].Images[0].HasMovedIn())
+	require.Contains(t, strings.Join(r.warnings, "\n"), "this host has an image of that name")
 }
 
 func TestAnImageOfARegistryIsMarkedWhenItMovesIn(t *testing.T) {
