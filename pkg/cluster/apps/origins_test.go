@@ -27,4 +27,9 @@ func TestACopyKnowsItsOriginUntilItIsRemoved(t *testing.T) {
 
 	c.succeed(ofStaging(yes(Intent{Verb: Remove})))
 	require.Empty(t, originOf("staging"))
+
+	again := firstCopy(func(*file) {})
+	c.succeed(again)
+	c.succeed(command{Intent: Intent{Verb: Rename, Application: "staging", NewName: "trial", Yes: true}, file: again.file, isNodectl: true})
+	require.Equal(t, "shop", originOf("trial"))
 }

@@ -54,6 +54,7 @@ func (c *Catalog) Renaming(ctx context.Context, from, to string, s plan.Source) 
 		return deletion, successor, err
 	}
 	successor.Consents.Adopt, successor.IsRename = from, true
+	successor.Cause.CopyOf = c.OriginOf(ctx, from)
 	successor.Selector, successor.Parallel = old.Draft.Selector, old.Draft.Parallel
 	successor.Timeout, successor.Settle = old.Draft.Timeout, old.Draft.Settle
 	successor.TakeOptions(options)

@@ -25,7 +25,26 @@ func (r *Reader) askForNeighbours(ctx context.Context, c *Change) (wait func()) 
 	}
 	responses := make(chan []view.Foresight, 1)
 	go func() { responses <- r.Cluster.Foresee(ctx, c.Wanted.Name, nodes, bodies) }()
-	return func() { r.takeNeighbours(c, <-responses) }
+	return func() {
+		r.takeNeighbours(c, <-responses)
+		c.Copies = r.copiesAmong(ctx, c)
+	}
+}
+
+// copiesAmong returns the neighbours that are copies of the application. A deployer cannot read the origins of others.
+func (r *Reader) copiesAmong(ctx context.Context, c *Change) (copies []string) {
+	if r.Catalog.IsDeployer() {
+		return nil
+	}
+	for _, members := range c.Neighbours {
+		for _, m := range members {
+			if r.Catalog.OriginOf(ctx, m.Application) == c.Wanted.Name {
+				copies = append(copies, m.Application)
+			}
+		}
+	}
+	slices.Sort(copies)
+	return slices.Compact(copies)
 }
 
 // takeNeighbours leaves out the application itself, and the projects that it takes over. A node of release 0.7.0 names nobody.

@@ -44,6 +44,8 @@ type Facts struct {
 	Neighbours map[string]neighbours.Node
 	// CopyOf is the application whose data this one has got as a copy, now or earlier.
 	CopyOf string
+	// Copies are the applications among the Neighbours that are copies of this one.
+	Copies []string
 	// Tunnels has the reports of the nodes that are up.
 	Tunnels map[string]tunnel.Report
 

@@ -50,6 +50,11 @@ func risksOfNetworks(f Facts) (all []Risk) {
 		}
 		all = append(all, risksOfOthers(f, before.Needs(), after)...)
 	}
+	for _, name := range f.Copies {
+		for _, meeting := range f.newMeetings(name) {
+			all = append(all, Risk{Kind: CopyMet, Object: name, Detail: meeting})
+		}
+	}
 	return all
 }
 
@@ -112,7 +117,7 @@ func refusalOfCopy(f Facts) error {
 	if f.CopyOf == "" {
 		return nil
 	}
-	causes := without(f.meetingsWithOrigin(f.Wanted), f.meetingsWithOrigin(f.Now))
+	causes := f.newMeetings(f.CopyOf)
 	if len(causes) == 0 {
 		return nil
 	}
@@ -120,12 +125,17 @@ func refusalOfCopy(f Facts) error {
 	return Listing(fmt.Sprintf(format, f.Wanted.Name, f.CopyOf, adviseOnNetworks), causes)
 }
 
-func (f Facts) meetingsWithOrigin(state State) (all []string) {
+// newMeetings describes where the change puts a service on a network of another application.
+func (f Facts) newMeetings(other string) []string {
+	return without(f.meetings(f.Wanted, other), f.meetings(f.Now, other))
+}
+
+func (f Facts) meetings(state State, other string) (all []string) {
 	for _, s := range state.Services {
 		ours := project.Member{Endpoints: s.Endpoints(state.Name)}
 		for _, node := range s.Nodes {
 			for _, theirs := range f.Neighbours[node] {
-				if network := neighbours.SharedNetwork(ours, theirs); network != "" && theirs.Application == f.CopyOf {
+				if network := neighbours.SharedNetwork(ours, theirs); network != "" && theirs.Application == other {
 					all = append(all, fmt.Sprintf("service %s is on the network %s of %s", s.Name, network, node))
 				}
 			}

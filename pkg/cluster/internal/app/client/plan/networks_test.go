@@ -138,6 +138,10 @@ func TestACopySharesNoNetworkWithItsOrigin(t *testing.T) {
 
 	later := change(apart, together).with(beside("live", together[0].stopped()))
 	require.NoError(t, Make(later, Intent{Verb: Deploy}).Refusal)
+	require.Empty(t, textsOf(later, CopyMet))
+	ofOrigin := later.with(func(f *Facts) { f.Copies = []string{"live"} })
+	require.Len(t, textsOf(ofOrigin, CopyMet), 1, "an origin that joins its copy is warned")
+	require.NoError(t, Make(ofOrigin, Intent{Verb: Deploy}).Refusal)
 	later.CopyOf = "live"
 	require.ErrorContains(t, Make(later, Intent{Verb: Deploy, Yes: true}).Refusal, "service web is on the network front of n1")
 }

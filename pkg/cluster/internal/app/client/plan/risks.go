@@ -41,6 +41,7 @@ const (
 	VariablesDiffer         // from the variables on that host
 	WritesMisled            // the name in Object leads a client to the wrong store; Detail is the sentence
 	NameAmbiguous           // the same, where no write is known to go astray
+	CopyMet                 // the application joins a network of its copy in Object, as Detail says
 	ServiceTaken            // from the other applications in Detail
 	OthersDataReplaced      // the Service has the data of those applications too
 	ServiceRemoved

@@ -38,6 +38,8 @@ func (r Risk) Text(words advice.Words, application string) string {
 		return r.Detail
 	case NameAmbiguous:
 		return "a name becomes ambiguous: " + r.Detail
+	case CopyMet:
+		return fmt.Sprintf("%s, as is the copy %s, which can then reach its servers; give the copy a network of its own", r.Detail, r.Object)
 	case ServiceTaken:
 		return service + " is taken away from " + r.Detail
 	case OthersDataReplaced:
