@@ -143,7 +143,7 @@ func TestCaddyReplacesWhatAVisitorClaims(t *testing.T) {
 		routeTo("api", "cdn.test", project.SiteSettings{Prefix: "/api"}),
 	))
 	claims := []string{"Connection: X-Real-IP", "X-Forwarded-For: 10.6.6.6, 192.0.2.7", "CF-Connecting-IP: 192.0.2.7", "X-Forwarded-User: 192.0.2.7"}
-	for _, name := range strings.Fields("x-real-ip X_Real_IP X_Client-IP CF-Connecting_IP X_Cluster_Client_IP X_Forwarded_For Forwarded True-Client-IP X-Client-IP X-Forwarded-Host X-Forwarded-Proto X-Forwarded-Prefix") {
+	for _, name := range strings.Fields("x-real-ip X-Original-URL X_Rewrite_URL X-Scheme Proxy X_Real_IP X_Client-IP CF-Connecting_IP X_Cluster_Client_IP X_Forwarded_For Forwarded True-Client-IP X-Client-IP X-Forwarded-Host X-Forwarded-Proto X-Forwarded-Prefix") {
 		claims = append(claims, name+": 10.6.6.6")
 	}
 	for url, client := range map[string]string{"plain.test/": "127.0.0.1", "bypassed.test/": "127.0.0.1", "cdn.test/": "192.0.2.7", "cdn.test/api": "192.0.2.7"} {

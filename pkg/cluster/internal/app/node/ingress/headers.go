@@ -18,6 +18,8 @@ func claimedHeaders() []string {
 		"Forwarded", "Forwarded-For", "X-Forwarded", "X-Original-Forwarded-For", "X-Real-IP", "Client-IP", "X-Client-IP", "True-Client-IP",
 		"X-Cluster-Client-IP", "X-Originating-IP", "X-Remote-IP", "X-Remote-Addr", "X-ProxyUser-IP", "Proxy-Client-IP", "WL-Proxy-Client-IP",
 		"Fastly-Client-IP", "Fly-Client-IP", "X-Envoy-External-Address", "X-Azure-ClientIP", "X-Appengine-User-IP",
+		"X-Scheme", "X-Original-URL", "X-Rewrite-URL", // by which some frameworks serve another path than the proxy has routed
+		"Proxy", // CGI turns it into HTTP_PROXY
 	} {
 		all = append(all, aliasesOf(name)...)
 	}
