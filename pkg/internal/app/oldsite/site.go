@@ -52,6 +52,8 @@ type Container struct {
 	Labels map[string]string
 	// Args are the arguments of its program, and Exposed its ports, as in 80/tcp.
 	Args, Exposed []string
+	// Aliases has its further names on each of its networks.
+	Aliases map[string][]string
 }
 
 // An Image is the image that a container was created from.
@@ -130,6 +132,9 @@ type inspection struct {
 		Volumes map[string]struct{}
 
 		ExposedPorts map[string]struct{}
+	}
+	NetworkSettings struct {
+		Networks map[string]struct{ Aliases []string }
 	}
 	HostConfig struct {
 		RestartPolicy struct{ Name string }
@@ -213,6 +218,10 @@ func containerOf(found inspection, images, volumes []inspection) Container {
 		IsActive: found.State.Running || found.State.Restarting, Image: Image{Name: found.Config.Image, ID: found.Image}, Exited: found.State.FinishedAt,
 	}
 	c.Labels, c.Args, c.Exposed = found.Config.Labels, found.Args, slices.Sorted(maps.Keys(found.Config.ExposedPorts))
+	c.Aliases = map[string][]string{}
+	for network, settings := range found.NetworkSettings.Networks {
+		c.Aliases[network] = settings.Aliases
+	}
 	// Contrary to its manual, Docker applies on-failure at boot too, and a stop often leaves an exit code that is not 0.
 	policy := found.HostConfig.RestartPolicy.Name
 	c.StartsAtBoot = policy == "always" || policy == "on-failure" && c.IsActive

@@ -154,6 +154,7 @@ func (s *OldSource) describeIn(c *Change) {
 	c.Source = s
 	c.Old = &plan.OldProject{Host: s.Host, IsActive: s.IsActive(), Rehearses: c.Intent.MoveIn.Rehearses, Left: map[string][]string{}, Variables: map[string][]string{}}
 	c.Old.Containers = containersOf(s.Site)
+	c.Old.Name, c.Old.Members = s.Project, s.Members()
 	c.notef("from the project %s on %s:", s.Project, s.Host)
 	for _, arriving := range s.Copies {
 		c.notef("  %s of %s: %s", arriving.Mount, arriving.Service, size.Human(uint64(max(arriving.Bytes, 1<<10))))

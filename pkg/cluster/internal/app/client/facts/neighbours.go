@@ -5,7 +5,9 @@ import (
 	"encoding/json"
 	"slices"
 
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/appstatus"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/view"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/judge"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/internal/app/neighbours"
 	"github.com/corebox-os/corebox/pkg/internal/app/project"
@@ -28,6 +30,31 @@ func (r *Reader) askForNeighbours(ctx context.Context, c *Change) (wait func()) 
 	return func() {
 		r.takeNeighbours(c, <-responses)
 		c.Copies = r.copiesAmong(ctx, c)
+	}
+}
+
+// readSharing reads the applications that share a server with this one. A deployer can read no other application.
+func (r *Reader) readSharing(ctx context.Context, c *Change) {
+	c.Notes = append(c.Notes, c.ServerNotes()...)
+	if r.Catalog.IsDeployer() {
+		return
+	}
+	c.Fellows, c.WorkingClients = map[string][]project.Service{}, map[string]judge.Health{}
+	for _, name := range c.FellowClients() {
+		if revision := r.Catalog.InEffect(name); len(revision.Services) > 0 {
+			c.Fellows[name] = r.Catalog.ServicesAt(ctx, name, revision)
+		}
+	}
+	for _, name := range c.TouchedClients() {
+		all, err := r.Cluster.Applications(ctx, name, appstatus.Live, appstatus.Glance)
+		if err != nil {
+			r.warnf("cannot tell whether %s works, which uses %s: %v", name, c.Now.Name, err)
+			continue
+		}
+		var client Change
+		client.Now.Name = name
+		client.takeHealth(all)
+		c.WorkingClients[name] = judge.Health{Services: client.Working, Sites: client.Proxy.Answering}
 	}
 }
 

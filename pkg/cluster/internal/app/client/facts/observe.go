@@ -32,10 +32,13 @@ func (r *Reader) Observe(ctx context.Context, c *Change) (err error) {
 		awaitNeighbours := r.askForNeighbours(ctx, c)
 		err = r.askNodes(ctx, c)
 		awaitNeighbours()
+	} else if len(c.Saves) > 0 {
+		r.askForNeighbours(ctx, c)()
 	}
 	if err := cmp.Or(<-health, err); err != nil {
 		return err
 	}
+	r.readSharing(ctx, c)
 	r.noteDomains(ctx, c)
 	r.noteOldProxies(ctx, c)
 	r.findDomainsElsewhere(ctx, c)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/oldproxy"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/judge"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 	"github.com/corebox-os/corebox/pkg/internal/app/neighbours"
 	"github.com/corebox-os/corebox/pkg/internal/app/project"
@@ -42,6 +43,10 @@ type Facts struct {
 	Hosts map[string]Host
 	// Neighbours has, by node, the others on the networks of Now and Wanted, and all that those can reach.
 	Neighbours map[string]neighbours.Node
+	// Fellows has the definitions of the FellowClients, as far as the caller may read them.
+	Fellows map[string][]project.Service
+	// WorkingClients has what works now in each of the TouchedClients.
+	WorkingClients map[string]judge.Health
 	// CopyOf is the application whose data this one has got as a copy, now or earlier.
 	CopyOf string
 	// Copies are the applications among the Neighbours that are copies of this one.

@@ -2,11 +2,13 @@ package plan
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/oldproxy"
 	"github.com/corebox-os/corebox/pkg/internal/app/advice"
+	"github.com/corebox-os/corebox/pkg/internal/app/neighbours"
 )
 
 // This file has the risks of moving in from a host that is no node.
@@ -23,6 +25,9 @@ type OldProject struct {
 	Elsewhere []string
 	// Containers are all that the host has, also in other projects.
 	Containers []oldproxy.Container
+	// Members are the running containers on the host's networks. The project's own have the application Name.
+	Members neighbours.Node
+	Name    string
 }
 
 func risksOfMovingIn(f Facts) (all []Risk) {
@@ -35,6 +40,15 @@ func risksOfMovingIn(f Facts) (all []Risk) {
 		all = append(all, Risk{Kind: OldPauses, Detail: old.Host}, Risk{Kind: RunsTwice, Detail: old.Host})
 	case old.IsActive:
 		all = append(all, Risk{Kind: OldStops, Detail: old.Host})
+	}
+	needs := map[string][]neighbours.Need{}
+	for _, need := range old.Members.Needs() {
+		if need.Server.Application == old.Name && isLikely(need) {
+			needs[need.Server.Service] = append(needs[need.Server.Service], need)
+		}
+	}
+	for _, service := range slices.Sorted(maps.Keys(needs)) {
+		all = append(all, Risk{Kind: OldClientsLose, Service: service, Object: old.Host, Detail: printable(describeClients(needs[service]))})
 	}
 	for _, domain := range old.Elsewhere {
 		if !old.Rehearses {
@@ -60,6 +74,8 @@ func (r Risk) textOfMovingIn(words advice.Words, application string) string {
 		return fmt.Sprintf("the site on %s stops for the last pass, and stays stopped unless the move fails", r.Detail)
 	case OldPauses:
 		return fmt.Sprintf("the site on %s is down during the last pass", r.Detail)
+	case OldClientsLose:
+		return fmt.Sprintf("while service %s is stopped on %s, it is also down there for %s", r.Service, r.Object, r.Detail)
 	case RunsTwice:
 		return fmt.Sprintf("the site runs both here and on %s until %s, so its jobs run twice, and may send the same mail twice", r.Detail, words.Quote("stop", application))
 	case DomainElsewhere:

@@ -140,7 +140,10 @@ func risksOfOldProxies(f Facts) []Risk {
 	}
 	wanted, told := f.oldRoutes()
 	lapsed := told.lapses(f.last())
-	return slices.DeleteFunc(wanted.lapses(f.Wanted), func(r Risk) bool { return slices.Contains(lapsed, r) })
+	return slices.DeleteFunc(wanted.lapses(f.Wanted), func(r Risk) bool {
+		isLockedCopy := f.CopyOf != "" && f.Wanted.locks(r.Object) // which has only inherited the labels
+		return slices.Contains(lapsed, r) || r.Kind == OldGuardMayLapse && isLockedCopy
+	})
 }
 
 // textOfOldProxy is Text for the kinds of this file.
@@ -179,7 +182,10 @@ func (f Facts) Translations() (lines []string) {
 }
 
 func (f Facts) translation(state State, s Service, routes []oldproxy.Route) (lines []string) {
-	routes = slices.DeleteFunc(slices.Clone(routes), func(r oldproxy.Route) bool { return !f.replaces(r.Proxy, state, s) })
+	routes = slices.DeleteFunc(slices.Clone(routes), func(r oldproxy.Route) bool {
+		isOfAnother := slices.Contains(f.Proxy.Others, r.Host) // as in the labels that a copy inherits
+		return isOfAnother || !f.replaces(r.Proxy, state, s)
+	})
 	if len(routes) == 0 {
 		return nil
 	}

@@ -21,6 +21,8 @@ type Plan struct {
 	Risks []Risk
 	// Health is what has to work afterwards for the command to succeed.
 	Health judge.Health
+	// Clients are judged afterwards too.
+	Clients []Client
 	// Excused are the services that are meant to run, and whose failure is only a warning, because the command is not
 	// asked to repair them.
 	Excused []string
@@ -79,6 +81,7 @@ func Make(f Facts, i Intent) Plan {
 	p.Steps = steps(f, first)
 	p.MayChangeData = mayChangeData(f)
 	p.Health = health(f, i, p)
+	p.Clients = clients(f)
 	p.Excused = excused(f, i, p.Health)
 	p.Refusal = cmp.Or(refusalOfCopy(f), refusalOfNodes(f, i.Words), refusal)
 	return p

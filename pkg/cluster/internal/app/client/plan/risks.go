@@ -36,10 +36,13 @@ const (
 	DataConverted           // for another major version of its database
 	OldStops                // the project on the host in Detail, which the application moves in from
 	OldPauses               // the same for a rehearsal
+	OldClientsLose          // the Service on the old host; Detail names the projects there that use it
 	RunsTwice               // on that host, and here
 	DomainElsewhere         // it still leads to that host
 	VariablesDiffer         // from the variables on that host
 	WritesMisled            // the name in Object leads a client to the wrong store; Detail is the sentence
+	DataOfTwin              // the application uses the server in Detail just as the application in Object does
+	LoginOutdated           // the variables in Object go back, and the server in Detail does not
 	NameAmbiguous           // the same, where no write is known to go astray
 	CopyMet                 // the application joins a network of its copy in Object, as Detail says
 	ServiceTaken            // from the other applications in Detail
@@ -54,7 +57,7 @@ const (
 	PasswordComes     // before a domain that has been served to everybody
 	SiteInterrupted   // because the proxy restarts or moves
 	SiteStopped       // with the service behind its domain
-	ServiceStopped
+	ServiceStopped    // Detail names its clients in the application, as for ScaledToZero
 	ScaledToZero
 	VariableEmptied
 	Irreversible  // a step that no revert undoes; Detail says why
@@ -81,7 +84,7 @@ const (
 	PortCloses
 	VariableGoesBack // or a secret; Detail says which
 	Superseded       // another command's change is given up; Object names that
-	Downtime
+	Downtime         // Detail names the other applications that use the Service
 )
 
 func has(risks []Risk, kinds ...Kind) bool {
@@ -91,7 +94,7 @@ func has(risks []Risk, kinds ...Kind) bool {
 // risks compares the two states. It knows the operator's overrides, and not the verb.
 func risks(f Facts, i Intent) []Risk {
 	all := slices.Concat(risksOfApplication(f), risksOfMovingIn(f), risksOfDomains(f), risksOfClearTraffic(f), risksOfNetworks(f))
-	all = append(all, risksOfOldProxies(f)...)
+	all = slices.Concat(all, risksOfOldProxies(f), risksOfServers(f, i))
 	for _, now := range f.Now.Services {
 		all = append(all, risksOfLeaving(f, now)...)
 		all = append(all, risksOfBackups(f, now)...)
@@ -126,9 +129,9 @@ func risksOfApplication(f Facts) (all []Risk) {
 		case !stays:
 			all = append(all, Risk{Kind: ServiceRemoved, Service: now.Name})
 		case wanted.IsStopped() && !now.IsStopped(), now.KeepsRunning() && len(wanted.Nodes) == 0:
-			all = append(all, Risk{Kind: ServiceStopped, Service: now.Name})
+			all = append(all, Risk{Kind: ServiceStopped, Service: now.Name, Detail: f.ownClients(now.Name)})
 		case now.KeepsRunning() && wanted.Scale() == 0:
-			all = append(all, Risk{Kind: ScaledToZero, Service: now.Name})
+			all = append(all, Risk{Kind: ScaledToZero, Service: now.Name, Detail: f.ownClients(now.Name)})
 		}
 	}
 	return all
@@ -292,7 +295,7 @@ func (f Facts) last() State {
 func risksOfDowntime(f Facts, first Step) (all []Risk) {
 	for _, wanted := range f.Wanted.Services {
 		if goesDown(f, wanted, slices.Concat(first.Services, f.Saves)) && !slices.Contains(first.Spares, wanted.Name) {
-			all = append(all, Risk{Kind: Downtime, Service: wanted.Name})
+			all = append(all, Risk{Kind: Downtime, Service: wanted.Name, Detail: describeClients(f.needsFor(wanted.Name))})
 		}
 	}
 	return all

@@ -32,10 +32,16 @@ func (r Risk) Text(words advice.Words, application string) string {
 	case DataConverted:
 		const format = "%s is down until the database of %s has been loaded; %s goes back to the old version, without what is written after the upgrade"
 		return fmt.Sprintf(format, application, service, words.Quote("restore", application, "--undo"))
-	case OldStops, OldPauses, RunsTwice, DomainElsewhere, VariablesDiffer:
+	case OldStops, OldPauses, OldClientsLose, RunsTwice, DomainElsewhere, VariablesDiffer:
 		return r.textOfMovingIn(words, application)
 	case WritesMisled:
 		return r.Detail
+	case DataOfTwin:
+		const format = "%s uses %s in the same way as %s does, so it can change the data of %[3]s; give it a server or a database of its own"
+		return fmt.Sprintf(format, application, r.Detail, r.Object)
+	case LoginOutdated:
+		const format = "%s goes back to its earlier %s, but %s does not go back, and may refuse it; --data-only keeps the present definitions"
+		return fmt.Sprintf(format, service, r.Object, r.Detail)
 	case NameAmbiguous:
 		return "a name becomes ambiguous: " + r.Detail
 	case CopyMet:
@@ -65,9 +71,9 @@ func (r Risk) Text(words advice.Words, application string) string {
 		if application == project.ProxyGroup {
 			return "the proxy for HTTPS stops; " + words.OfAppctl().Quote("https", "", "--node", "NODE") + " starts it on a node"
 		}
-		return service + " stops, and stays down"
+		return service + " stops, and stays down" + r.textOfOwnClients()
 	case ScaledToZero:
-		return service + " has no replica left"
+		return service + " has no replica left" + r.textOfOwnClients()
 	case VariableEmptied:
 		return fmt.Sprintf("the variable %s of %s becomes empty; check the env file", r.Object, service)
 	case Irreversible:
@@ -133,7 +139,17 @@ func (r Risk) Text(words advice.Words, application string) string {
 	case Superseded:
 		return r.Object + " has not ended, and is given up"
 	}
+	if r.Detail != "" {
+		return service + " is down for a while, also for " + r.Detail
+	}
 	return service + " is down for a while"
+}
+
+func (r Risk) textOfOwnClients() string {
+	if r.Detail == "" {
+		return ""
+	}
+	return "; " + r.Detail + " may fail without it"
 }
 
 // wayWithoutNode continues the text of DataStranded.

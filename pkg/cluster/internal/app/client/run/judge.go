@@ -49,7 +49,10 @@ func (r Runner) Judge(ctx context.Context, c *facts.Change, p plan.Plan, began t
 		case err != nil && isOverdue:
 			return fmt.Errorf("cannot tell whether %s works: %w", p.Application, err)
 		case isOverdue, err == nil && len(v.failures) == 0 && !v.isPending && !v.awaitsFirstAnswer(p):
-			return r.report(c, p, v)
+			if err := r.report(c, p, v); err != nil {
+				return err
+			}
+			return r.judgeClients(ctx, c, p, r.failuresOf)
 		}
 		if err == nil && len(v.failures) > 0 {
 			failing = v.application.Revision
