@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -14,13 +15,14 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/app/project"
 )
 
-// arrive runs a service after a move or a restore has brought the files of ./data.
+// arrive runs a service after a move or a restore has brought the files of its first mount.
 func (s site) arrive(one spec.Service, isOfProject bool, files map[string]string) {
 	for name, content := range files {
 		s.write(name, content)
 	}
 	record := s.observe(spec.Request{}).Record
-	place := spec.Place{Target: "/data", Source: s.path("data")}
+	entry := one.VolumeEntries()[0]
+	place := spec.Place{Target: entry.Target, Source: s.l.Path(project.FilesDir, strings.TrimPrefix(entry.Source, spec.FilesPrefix))}
 	record.NoteArrival(state.Arrival{Service: "db", Place: place, Location: observe.RealPath(place.Source), Revision: 2, IsOfProject: isOfProject})
 	require.NoError(s.t, record.Save(s.l))
 	one.Consent = project.Consent{Arriving: true, Revision: 2}
@@ -90,4 +92,50 @@ func TestAnEditThatAnArrivalHasWithheldIsNamed(t *testing.T) {
 	s.arrive(edited, false, map[string]string{"data/conf": "old", "data/app.db": "rows"})
 	s.document = "next"
 	require.Contains(t, s.warnings(edited), "does not get the project's ./data/conf; to overwrite what the node has, deploy with --replace-files db")
+}
+
+func TestACopyInTheProjectDoesNotMakeDataTheProjects(t *testing.T) {
+	for _, isReverted := range []bool{false, true} {
+		s := newSite(t)
+		checkout := db("data:/data", "data/.gitkeep=")
+		s.run(checkout)
+		s.write("data/photo", "cat")
+		s.run(db("data:/data", "data/.gitkeep=", "data/photo=cat"))
+		if isReverted {
+			s.revert(checkout)
+		} else {
+			s.run(checkout)
+		}
+		require.Equal(t, "cat", s.read("data/photo"), "reverted: %v", isReverted)
+	}
+}
+
+func TestASeedDoesNotReplaceADatabaseThatTheProjectHasCopied(t *testing.T) {
+	s := newSite(t)
+	seeded := db("app.db:/app.db", "app.db=seed")
+	s.run(seeded)
+	s.write("app.db", "rows")
+	s.run(db("app.db:/app.db", "app.db=rows"))
+	require.Contains(t, s.refusal(seeded), "--keep-files db")
+}
+
+func TestANewModeArrivesBesideData(t *testing.T) {
+	s := newSite(t)
+	one := db("data:/data", "data/start=script")
+	s.run(one)
+	s.write("data/photo", "cat")
+	one.Files[1].Mode = 0o755
+	s.run(one)
+	info, err := os.Stat(s.path("data/start"))
+	require.NoError(t, err)
+	require.Equal(t, os.FileMode(0o755), info.Mode())
+}
+
+func TestDataStaysWhenItsMountBecomesReadOnlyOrWider(t *testing.T) {
+	for _, next := range []spec.Service{db("data/up:/data/up:ro"), db("data:/data")} {
+		s := newSite(t)
+		s.arrive(db("data/up:/data/up", "data/up/photo=cat"), false, map[string]string{"data/up/photo": "cat"})
+		s.run(next)
+		require.Equal(t, "cat", s.read("data/up/photo"))
+	}
 }

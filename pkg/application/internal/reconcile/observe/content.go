@@ -84,7 +84,8 @@ func (v observation) compareWithDonor(tree *shipping.Tree) {
 
 // isCopyOfProject reports whether a donor's path has exactly the files that its successor gets anyway.
 func (v observation) isCopyOfProject(tree *shipping.Tree, p spec.Place) bool {
-	return p.Volume == "" && !v.Donor.IsCeded(p.Location) && slices.ContainsFunc(v.Services, func(s spec.Service) bool {
+	isOfService := v.Donor.IsCeded(p.Location) || v.Donor.IsAdopted(p)
+	return p.Volume == "" && !isOfService && slices.ContainsFunc(v.Services, func(s spec.Service) bool {
 		m, _ := s.MountAt(p.Target)
 		return s.Consent.Adopt != "" && m.Shipped != "" && tree.HasOnlyFilesOf(m.Shipped, p.Path)
 	})

@@ -76,4 +76,8 @@ func TestARenameTakesACededDirectoryThatEqualsTheProjects(t *testing.T) {
 	v.Donor.Cede(dir)
 	v.inspectData()
 	require.True(t, v.Written[dir])
+
+	v.Donor.Ceded, v.Donor.Adopted = nil, map[string]spec.Place{"/old/uploads": v.Donor.Data["web"].Places[0]}
+	v.inspectData()
+	require.True(t, v.Written[dir], "in a second rename")
 }

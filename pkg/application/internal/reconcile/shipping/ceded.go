@@ -11,8 +11,9 @@ import (
 )
 
 // A comparison of files cannot tell the project's files from data of which the workstation has a copy. So the project
-// cedes a writable mount to its service for good when a move or a restore fills it, and when a deploy still mounts a
-// directory that the project no longer has. A ceded mount counts as written, and none of its files is ever deleted.
+// cedes a writable mount to its service for good when a move or a restore fills it, when a deploy still mounts a
+// directory that the project no longer has, and when a deploy brings a copy of what the service has written.
+// A ceded mount counts as written, and none of its files is ever deleted.
 
 // findCeded returns the locations of the ceded mounts, by their sources.
 func (s *Tree) findCeded(r state.Record) map[string]string {
@@ -20,11 +21,35 @@ func (s *Tree) findCeded(r state.Record) map[string]string {
 	ceded := map[string]string{}
 	for _, source := range s.writable {
 		location := path.Join(base, project.FilesDir, source)
-		if r.IsCeded(location) || s.isTrial() && s.hasLeftProject(source) {
+		switch {
+		case r.IsCeded(location):
+			ceded[source] = location
+		case !s.isTrial(), r.HasJustArrived(location): // what arrives has no receipts, and its old node has said whose it is
+		case s.hasLeftProject(source), s.bringsCopyOfData(source):
 			ceded[source] = location
 		}
 	}
 	return ceded
+}
+
+// bringsCopyOfData reports whether the project has taken a file from a service's directory, or its database.
+func (s *Tree) bringsCopyOfData(source string) bool {
+	changed, _ := s.differences(source)
+	isConfig := func(name string) bool { return name == source && !project.IsDatabaseFile(name) }
+	return len(s.alreadyThere(state.Without(changed, isConfig))) > 0
+}
+
+// alreadyThere returns the files that the node has as the project wants them, although no delivery has written them so.
+func (s *Tree) alreadyThere(names []string) []string {
+	root, err := s.openRoots()
+	if err != nil {
+		return nil
+	}
+	defer root.close()
+	return state.Without(names, func(name string) bool {
+		isOfDelivery := s.intents[name] != "" || contentOf(s.delivered[name]) == contentOf(s.wanted[name])
+		return isOfDelivery || !isAsWritten(root, name, s.wanted[name])
+	})
 }
 
 // hasLeftProject reports whether a service can still write to a directory that the project has filled, and no longer has.

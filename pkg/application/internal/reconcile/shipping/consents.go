@@ -24,7 +24,8 @@ func (s delivery) noteOverwrites(one spec.Service) error {
 		var names []string
 		switch treatment := s.treat(source); {
 		case treatment == state.Merge:
-			names = changed
+			copies := s.alreadyThere(changed) // which no revert may delete
+			names = state.Without(changed, func(name string) bool { return slices.Contains(copies, name) })
 		case treatment == state.Update && s.IsWritten(source):
 			names = slices.Concat(changed, dropped)
 		}

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/spec"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
 )
 
 // This file finds the changes that a project can make to a mount without touching what a service has written there,
@@ -17,7 +18,7 @@ import (
 // any file whose content the project has changed.
 func (s *Tree) mergeable(source string) (names []string) {
 	changed, dropped := s.differences(source)
-	if len(changed)+len(dropped) == 0 || s.adopted[source] != "" {
+	if s.adopted[source] != "" {
 		return nil
 	}
 	root, err := s.openRoots()
@@ -33,16 +34,15 @@ func (s *Tree) mergeable(source string) (names []string) {
 			changed = append(changed, name)
 		}
 	}
-	if len(changed) == 0 {
-		return nil
-	}
+	hasEdits := len(changed) > 0
 	for name, wanted := range s.wanted { // the directories of the new files, and the files with another mode
-		if s.sourceOf(name) != source || wanted == s.receipts[name] || slices.Contains(changed, name) {
+		if wanted == s.receipts[name] || s.sourceOf(name) != source || slices.Contains(changed, name) {
 			continue
 		}
 		_, err := root.Lstat(name)
 		isNewDir := isDirReceipt(wanted) && s.receipts[name] == "" && errors.Is(err, fs.ErrNotExist)
-		if isNewDir || !isDirReceipt(wanted) && s.isFree(root, name) {
+		hasNewMode := !isDirReceipt(wanted) && !project.IsDatabaseFile(name) // a database may be open
+		if isNewDir && hasEdits || hasNewMode && s.isFree(root, name) {
 			changed = append(changed, name)
 		}
 	}

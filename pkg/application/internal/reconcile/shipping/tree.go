@@ -47,7 +47,8 @@ func Open(f *state.Facts) (*Tree, error) {
 	}
 	s.sources = slices.Compact(slices.Sorted(slices.Values(s.sources)))
 	s.writable = slices.Compact(slices.Sorted(slices.Values(s.writable)))
-	s.adopted, s.ceded = s.findAdopted(f.Record), s.findCeded(f.Record)
+	s.adopted = s.findAdopted(f.Record)
+	s.ceded = s.findCeded(f.Record)
 	return s, nil
 }
 

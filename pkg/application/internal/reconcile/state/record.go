@@ -346,6 +346,16 @@ func (r *Record) NoteArrival(a Arrival) {
 	maps.DeleteFunc(r.Writers, func(location string, _ []History) bool { return spec.IsBelow(a.Location, location) })
 }
 
+// HasJustArrived reports whether a move or a restore has filled a location, for a service that has not started since.
+func (r Record) HasJustArrived(location string) bool {
+	for _, d := range r.Data {
+		if r.Arrived.Covers(d.ArrivedFor, location) {
+			return true
+		}
+	}
+	return false
+}
+
 // IsCeded reports whether a location is in Ceded, or below one of its directories.
 func (r Record) IsCeded(location string) bool {
 	return slices.ContainsFunc(r.Ceded, func(dir string) bool { return spec.IsBelow(dir, location) })
