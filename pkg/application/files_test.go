@@ -16,11 +16,12 @@ func TestFilesStayWithTheirOwner(t *testing.T) {
 	n.WriteFile("/shop/config.json", "of the project")
 	n.WriteFile("/shop/html/index", "page")
 	n.WriteFile("/shop/html/old", "page")
-	n.says(n.deploy("shop", `
+	n.deploy("shop", `
 services:
   web: {<<: *app, volumes: [./html:/html]}
   pad: {<<: *app, volumes: [./config.json:/config.json]}
-  box: {<<: *app, volumes: [/uploads]}`))
+  box: {<<: *app, volumes: [/uploads]}`)
+	n.says("cd shop; appctl deploy --yes") // which keeps the project on one node when another joins
 
 	t.Log("a backup of static files says nothing about lost data")
 	n.says(v.setting(), "backed up web")
