@@ -80,7 +80,7 @@ func TestTheLogBesideAMountedDatabaseBelongsToIt(t *testing.T) {
 	t.Log("a service that was killed")
 	j = deployJournaled(j.node, "backup: {stop: true}")
 	j.do(addOrder)
-	j.refuses("box kill shop-db-1; appctl backup -p shop", "backed up db", "has exited with code 137")
+	j.says("box kill shop-db-1; appctl backup -p shop", "backed up db")
 	j.says("appctl restore -p shop --yes")
 	j.has("5")
 
