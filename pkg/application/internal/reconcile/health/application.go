@@ -51,6 +51,9 @@ func Changed(status state.Status, r spec.Request, trial state.Trial) condition.F
 // Bystanders returns the other services that must work after a trial, or all services that must work after its revert: the services
 // that worked before. An operator's stop, a hold and the loss of a lock are not the change's doing.
 func Bystanders(status state.Status, r spec.Request, trial state.Trial) (names []string) {
+	if r.Purpose == spec.Trial && onlyStops(r) { // the others may need what stops, and a revert would start it again
+		return nil
+	}
 	for _, s := range r.Services {
 		w := status.Wants[s.Name]
 		isExcused := s.Once || r.Partial || w.IsHeld || w.StandsBy || len(w.Stopped) > 0
@@ -60,6 +63,13 @@ func Bystanders(status state.Status, r spec.Request, trial state.Trial) (names [
 		}
 	}
 	return names
+}
+
+// onlyStops reports whether a request takes all containers of some service away, and changes no service that keeps running.
+func onlyStops(r spec.Request) bool {
+	stops := func(s spec.Service) bool { return s.Changed && s.Replicas == 0 && !s.HasSchedule }
+	changes := func(s spec.Service) bool { return s.Changed && s.Replicas > 0 && !s.Once }
+	return slices.ContainsFunc(r.Services, stops) && !slices.ContainsFunc(r.Services, changes)
 }
 
 // Stale returns the containers that count as healthy, and have not passed a check since the change. With
