@@ -48,3 +48,12 @@ func TestTheReaderIsToldWhatAnotherServiceWrites(t *testing.T) {
 	})
 	require.Equal(t, []string{"/uploads"}, site.Services(t.Context())["web"].Written)
 }
+
+func TestTheMembersOfTheOldNetworks(t *testing.T) {
+	const networks = `"NetworkSettings": {"Networks": {"dbnet": {"Aliases": ["PG"]}, "bridge": {}}}`
+	members := findIn(t, "", map[string]string{"db": `"State": {"Running": true}, ` + networks, "ended": networks}).Members()
+	require.Len(t, members, 1)
+	require.Equal(t, "blog", members[0].Application)
+	require.Len(t, members[0].Endpoints, 1)
+	require.Equal(t, []string{"db", "pg"}, members[0].Endpoints[0].Names)
+}

@@ -105,3 +105,10 @@ func TestLinesArePrintedWhenOurProxyTakesOver(t *testing.T) {
 	}
 	require.NotEmpty(t, change(nil, list(hook().serving("a.test", "").below("/hook", true))).Translations(), "Traefik has not stripped it")
 }
+
+func TestNoLinesForAServiceThatStripsItsPrefixAlready(t *testing.T) {
+	api := service("api", "1", "labels", `{"traefik.http.routers.a.rule": "Host(\"a.test\") && PathPrefix(\"/api\")",
+		"traefik.http.routers.a.middlewares": "strip", "traefik.http.middlewares.strip.stripprefix.prefixes": "/api"}`).serving("a.test", "")
+	require.Empty(t, change(nil, list(api.below("/api", true))).Translations())
+	require.NotEmpty(t, change(nil, list(api.below("/api", false))).Translations())
+}
