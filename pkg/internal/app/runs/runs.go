@@ -42,6 +42,11 @@ type Record struct {
 	Saved
 	Proved time.Time `json:"proved,omitzero"` // when a backup last passed its trial
 	Proof  string    `json:"proof,omitempty"` // what that trial did
+
+	// Release 0.7.0 has recorded none of the rest.
+
+	Upkeep  Upkeep    `json:"upkeep,omitzero"`  // of the repository of the last backup
+	Expired time.Time `json:"expired,omitzero"` // when retention was last applied to the service's snapshots there
 }
 
 // Saved describes the last good backup.
@@ -61,6 +66,9 @@ type Saved struct {
 	Method     string        `json:"method,omitempty"`  // that the node has chosen; it completes the sentence "it was saved ..."
 	HasStopped bool          `json:"stopped,omitempty"` // that method stops the service
 	Took       time.Duration `json:"took,omitempty"`    // with the group's other backups of that run on the node
+
+	// Added is how many bytes it has added to the repository, with its dump. Release 0.7.0 has recorded none.
+	Added int64 `json:"added,omitempty"`
 }
 
 // SetData records the repository of the backup, and the names of the places that it has.

@@ -1,0 +1,73 @@
+package runs
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
+)
+
+// An Upkeep is what the backups know of a repository. Each service that uses the repository records a copy, and
+// LatestUpkeep says which copy counts. Release 0.7.0 drops it from a record, after which all upkeep is due.
+type Upkeep struct {
+	ID     uint32 `json:"id"`     // of the repository. A directory has another on each node
+	Serial int64  `json:"serial"` // is higher after each run of backups
+
+	Checked time.Time `json:"checked,omitzero"` // when it last passed its check; zero since damage was found
+	Pruned  time.Time `json:"pruned,omitzero"`
+
+	// Size is how many bytes its data takes at the destination: the last measurement, and all uploads since.
+	// It is not known while Measured is zero.
+	Size int64 `json:"size,omitempty"`
+	// Growth is in bytes a day between the last two measurements, after retention. It is nil before the second.
+	Growth       *int64    `json:"growth,omitempty"`
+	Measured     time.Time `json:"measured,omitzero"`
+	MeasuredSize int64     `json:"measuredSize,omitempty"`
+}
+
+// Measure takes the size of the whole repository. A measurement soon after the last says nothing about a day's growth.
+func (u *Upkeep) Measure(size int64, now time.Time) {
+	const day = 24 * time.Hour
+	u.Size = size
+	elapsed := now.Sub(u.Measured)
+	if elapsed.Abs() < day/2 {
+		return
+	}
+	if !u.Measured.IsZero() && elapsed > 0 {
+		u.Growth = new(int64(float64(size-u.MeasuredSize) * float64(day) / float64(elapsed)))
+	}
+	u.Measured, u.MeasuredSize = now, size
+}
+
+// LatestUpkeep returns what some records know of the repository with an ID. Of two nodes that have written at once,
+// the one with the older check counts, because it may have found damage.
+func LatestUpkeep(records []Record, id uint32) Upkeep {
+	latest := Upkeep{ID: id}
+	for _, r := range records {
+		u := r.Upkeep
+		isLater := u.Serial > latest.Serial || u.Serial == latest.Serial && u.Checked.Before(latest.Checked)
+		if u.ID == id && isLater {
+			latest = u
+		}
+	}
+	return latest
+}
+
+// ReadUpkeep returns the LatestUpkeep of all the records of a group. It asks a quorum.
+func ReadUpkeep(ctx context.Context, store clientv3.KV, group string, id uint32) (Upkeep, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	reply, err := store.Get(ctx, layout.Runs+group+".", clientv3.WithPrefix())
+	if err != nil {
+		return Upkeep{}, fmt.Errorf("cannot read the last runs from the store: %w", err)
+	}
+	records := make([]Record, len(reply.Kvs))
+	for i, kv := range reply.Kvs {
+		_ = json.Unmarshal(kv.Value, &records[i]) // a damaged record knows nothing
+	}
+	return LatestUpkeep(records, id), nil
+}
