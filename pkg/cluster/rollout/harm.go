@@ -17,7 +17,7 @@ const maxRecovery = 2 * time.Minute
 
 // ailments returns those that count against a revision on trial.
 func (d decider) ailments(group string) (all []stage.Ailment) {
-	if d.Rollouts[group].Phase != Rolling {
+	if state := d.Rollouts[group]; state.Phase != Rolling || state.Target.stopsMoreThan(state.Stable) {
 		return nil
 	}
 	for _, a := range d.known.Harm[group].Ailments {
@@ -26,6 +26,11 @@ func (d decider) ailments(group string) (all []stage.Ailment) {
 		}
 	}
 	return all
+}
+
+// stopsMoreThan reports whether a revision stops a service. The others may need that service, and a revert would start it again.
+func (r Revision) stopsMoreThan(earlier Revision) bool {
+	return slices.ContainsFunc(r.Stopped, func(name string) bool { return !slices.Contains(earlier.Stopped, name) })
 }
 
 // spreadsHarm reports whether a turn has to wait until the services work again. That of a node which suffers may be its cure.
