@@ -243,7 +243,7 @@ services:
 	deploy(`dump: "sleep 7777", restore: "cat >/dev/null"`)
 	n.inBackground(backUp)
 	n.await("7777", "box top shop-db-1")
-	n.says(restore+"--snapshot "+first+"; nodectl group status shop", "stopped for a restore")
+	require.NotContains(t, n.says(restore+"--snapshot "+first+"; nodectl group status shop"), "stopped for a restore", "that is no failure")
 	require.Equal(t, "saved\nown", n.inside("db", "cat /data/rows /keys/key"))
 }
 

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"os"
 
+	"github.com/corebox-os/corebox/pkg/application/internal/backup/data"
 	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/inventory"
 	"github.com/corebox-os/corebox/pkg/internal/app/project"
 )
@@ -33,12 +34,15 @@ func (n node) deleteLeftovers(ctx context.Context, request project.InventoryRequ
 		return nil
 	}
 	e := n.engine(request.Group)
-	for _, name := range []string{project.DataLock, project.TurnLock} {
-		unlock, err := e.Lock(ctx, name)
-		if err != nil {
-			return err
-		}
-		defer unlock()
+	unlockData, err := data.Node{Root: n.root, Docker: n.docker}.LockData(ctx, e.Local)
+	if err != nil {
+		return err
 	}
+	defer unlockData()
+	unlock, err := e.Lock(ctx, project.TurnLock)
+	if err != nil {
+		return err
+	}
+	defer unlock()
 	return inventory.Delete(ctx, n.docker.Client(), e.Local, request.Delete)
 }

@@ -13,4 +13,6 @@ const (
 	Saving = 6
 	// Routing nodes know the routes by path.
 	Routing = 7
+	// Pacing nodes know Backup.PrefersHourly, which came with the same release.
+	Pacing = Routing
 )

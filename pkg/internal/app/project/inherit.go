@@ -110,6 +110,9 @@ func (o BackupOptions) adjust(b Backup) Backup {
 	if len(o.Keep) > 0 {
 		b.Keep, b.KeepWithin = o.Keep, 0
 	}
+	if o.Schedule != "" || len(o.Keep) > 0 { // {last: 7} was not meant as seven hours
+		b.PrefersHourly = false
+	}
 	return b
 }
 

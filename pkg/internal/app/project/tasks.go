@@ -73,6 +73,9 @@ type Backup struct {
 	OutlastsStop bool `json:"outlastsStop,omitempty"`
 	// KeepWithin is the age up to which all snapshots stay, whatever Keep says. See ClusterBackup.Window.
 	KeepWithin time.Duration `json:"keepWithin,omitempty"`
+	// PrefersHourly has the backups run every hour where that is cheap. Schedule is then daily, and holds for the rest.
+	// Release 0.7.0 ignores it. See runs.WhyDaily.
+	PrefersHourly bool `json:"prefersHourly,omitempty"`
 }
 
 // Values in a Backup.
@@ -162,6 +165,11 @@ func (t Tasks) When() string {
 		return t.Backup.When()
 	}
 	return ""
+}
+
+// MayBeHourly reports whether the service has scheduled backups with PrefersHourly.
+func (t Tasks) MayBeHourly() bool {
+	return t.Backup != nil && t.Backup.PrefersHourly && t.Backup.Schedule != ""
 }
 
 // Kind begins the names of the units, and of the node's problem.

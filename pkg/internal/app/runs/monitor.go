@@ -50,7 +50,8 @@ func (m *Monitor) Findings(ctx context.Context, now time.Time) (findings []findi
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	all := map[Task]watched{}
-	for task, tasks := range m.assigned(ctx) {
+	assigned, isFresh, candidates := m.assigned(ctx), map[Task]bool{}, map[string][]Candidate{}
+	for task, tasks := range assigned {
 		w := m.watched[task]
 		if w.schedule != tasks.When() {
 			w.schedule, w.since = tasks.When(), now
@@ -59,8 +60,15 @@ func (m *Monitor) Findings(ctx context.Context, now time.Time) (findings []findi
 		if err == nil {
 			w.record, w.wasRead = record, true
 		}
-		all[task] = w
-		if err == nil && tasks.Backup != nil && tasks.Backup.IsInherited {
+		all[task], isFresh[task] = w, err == nil
+		if tasks.MayBeHourly() {
+			candidates[task.Group] = append(candidates[task.Group], Candidate{Service: task.Service, Backup: *tasks.Backup, Record: w.record})
+		}
+	}
+	for task, tasks := range assigned {
+		w := all[task]
+		w.record = w.record.Paced(tasks.MayBeHourly() && WhyDaily(candidates[task.Group]) == "")
+		if isFresh[task] && tasks.Backup != nil && tasks.Backup.IsInherited {
 			m.startIfDue(task.Group, w, now)
 		}
 		f := finding.Finding{Kind: finding.Kind(tasks.Kind())}
@@ -78,6 +86,9 @@ func (m *Monitor) Findings(ctx context.Context, now time.Time) (findings []findi
 func (w watched) judge(f finding.Finding, now time.Time) finding.Finding {
 	if w.wasRead {
 		f = f.WithStoredText(w.record.Problem(w.schedule, w.since, now), f.Application)
+		if w.record.awaitsRetry(now) {
+			f.Severity = finding.Pending
+		}
 		return f.OfRun(w.record.Failure != "", !w.record.Missed.IsZero())
 	}
 	f.Cause, f.Hides = "cannot read its last run from the store", []finding.Scope{f.Scope()}

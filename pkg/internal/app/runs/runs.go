@@ -42,6 +42,11 @@ type Record struct {
 	Saved
 	Proved time.Time `json:"proved,omitzero"` // when a backup last passed its trial
 	Proof  string    `json:"proof,omitempty"` // what that trial did
+	Cost   Cost      `json:"cost,omitzero"`
+	// GaveWay is when the backup that is due was last stopped for a command.
+	GaveWay time.Time `json:"gaveWay,omitzero"`
+
+	isHourly bool // see Paced
 
 	// Release 0.7.0 has recorded none of the rest.
 
@@ -119,6 +124,9 @@ func (r Record) follows(schedule string, now time.Time) bool {
 
 // next returns the zero value for an invalid schedule.
 func (r Record) next(after time.Time) time.Time {
+	if r.isHourly {
+		return after.Truncate(time.Hour).Add(time.Hour)
+	}
 	s, _ := cron.Parse(r.Schedule) // the reader has checked it
 	return s.Next(after)
 }
@@ -155,6 +163,9 @@ func (r Record) BeginBackup(schedule string, now time.Time) (_ Record, isDue boo
 		r.Began, r.Running, isDue = now, true, true
 		r.Retries++
 	}
+	if isDue {
+		r.GaveWay = time.Time{}
+	}
 	return r, isDue
 }
 
@@ -183,7 +194,7 @@ func (r Record) End(failure string, now time.Time) Record {
 // Problem returns "" if there is none. since is when the node got the schedule. A text stays the same while its cause does.
 func (r Record) Problem(schedule string, since, now time.Time) string {
 	due := r.next(r.Began)
-	switch isOverdue := now.Sub(due) > grace; {
+	switch isOverdue := r.isOverdue(due, now); {
 	case r.Failure != "":
 		return "the last run has failed: " + r.Failure
 	case r.Running && r.Stall != "":

@@ -11,7 +11,6 @@ import (
 	"reflect"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/application/internal/backup/treecopy"
@@ -32,6 +31,9 @@ type backup struct {
 	isSuspect bool // the last backup or restore has found damage
 	isAlone   bool // no other service shares its disk and its pause, so what does not fit them is left out
 	capture
+
+	isHourly bool          // in the place of its schedule
+	saving   time.Duration // see timeSaving
 
 	// The next two outlast an attempt.
 	uncopied error // see uncopiedServer
@@ -81,8 +83,6 @@ func (b *backup) note(r *runs.Record) {
 
 // backUp saves some services, proves their snapshots, and forgets the snapshots that they no longer keep.
 func (o *operation) backUp(ctx context.Context, all []*backup, request transfer.Backup) {
-	ctx, stop := o.untilRestore(ctx)
-	defer stop()
 	began, run := time.Now(), &backupRun{request: request, opened: map[string][]transfer.Snapshot{}, checked: map[string]error{}}
 	defer run.leaveQueue()
 	for _, b := range all { // BEFORE a service is stopped for nothing
@@ -138,32 +138,6 @@ type backupRun struct {
 func (r *backupRun) leaveQueue() {
 	if r.leave != nil {
 		r.leave()
-	}
-}
-
-// restoreLock is locked while a restore waits for project.DataLock.
-const restoreLock = "restore.lock"
-
-// untilRestore returns a context that ends when a restore is waiting.
-func (o *operation) untilRestore(ctx context.Context) (_ context.Context, stop func()) {
-	ctx, cancel := context.WithCancelCause(ctx)
-	var watcher sync.WaitGroup
-	watcher.Go(func() {
-		for host := o.host(o.local); ctx.Err() == nil; host.Sleep(ctx, time.Second) {
-			brief, end := context.WithTimeout(ctx, time.Second)
-			unlock, err := host.Lock(brief, restoreLock)
-			end()
-			if err == nil {
-				unlock()
-			}
-			if errors.Is(err, context.DeadlineExceeded) {
-				cancel(fmt.Errorf("%w for a restore", errStopped))
-			}
-		}
-	})
-	return ctx, func() {
-		cancel(nil)
-		watcher.Wait()
 	}
 }
 
@@ -228,6 +202,7 @@ func (b *backup) wasUsedByOthers(ctx context.Context) bool {
 
 // saveTogether takes the dumps BEFORE the files, so that each file which a row of a database names is there.
 func (o *operation) saveTogether(ctx context.Context, all []*backup, request transfer.Backup) {
+	defer timeSaving(all)()
 	copies := &copySet{}
 	defer copies.remove()
 	for _, b := range all {

@@ -11,6 +11,7 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/corebox-os/corebox/pkg/application/internal/backup/database"
 	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/decide"
@@ -225,7 +226,9 @@ func (b *backup) askServers(ctx context.Context) error {
 	if b.taken.id != "" { // by the attempt before
 		return nil
 	}
+	began := time.Now()
 	b.taken = b.saveDump(ctx)
+	b.taken.took = time.Since(began)
 	if err := cmp.Or(context.Cause(ctx), b.checkAssignment()); err != nil {
 		return err
 	}

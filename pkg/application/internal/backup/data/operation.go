@@ -12,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/docker/cli/cli/command"
@@ -46,21 +47,29 @@ type operation struct {
 	notef   func(format string, args ...any)
 	unlock  func()
 	vacancy *vacancy
+	hasTurn atomic.Bool // it has project.TurnLock
 }
 
 // host returns a new engine each time, because a turn may have changed the project.
 func (n Node) host(l project.Local) *engine.Engine { return engine.New(n.Docker, l) }
 
-// begin waits for other operations. The caller calls end.
+// begin waits for other operations, except for a scheduled backup, which gives way. The caller calls end.
 func (n Node) begin(ctx context.Context, l project.Local, notef func(string, ...any)) (*operation, error) {
+	return n.beginWith(ctx, l, notef, func() (func(), error) { return n.LockData(ctx, l) })
+}
+
+// beginScheduled is begin for a scheduled backup.
+func (n Node) beginScheduled(ctx context.Context, l project.Local) (*operation, error) {
+	return n.beginWith(ctx, l, n.host(l).Warnf, func() (func(), error) { return n.host(l).Lock(ctx, project.DataLock) })
+}
+
+func (n Node) beginWith(ctx context.Context, l project.Local, notef func(string, ...any), lock func() (unlock func(), err error)) (*operation, error) {
 	if err := os.MkdirAll(l.Path(), 0o700); err != nil {
 		return nil, err
 	}
-	waiting := time.AfterFunc(3*time.Second, func() {
-		notef("waiting for another move, backup or restore of the group; 'sudo systemctl stop backup-%s.*.service' on the node ends a scheduled one", l.Group)
-	})
+	waiting := time.AfterFunc(3*time.Second, func() { notef("waiting for another move, backup or restore of the group") })
 	defer waiting.Stop()
-	unlock, err := n.host(l).Lock(ctx, project.DataLock)
+	unlock, err := lock()
 	if err != nil {
 		return nil, err
 	}
@@ -225,7 +234,9 @@ func (o *operation) inTurn(ctx context.Context, work func() error) error {
 		if err != nil {
 			return err
 		}
+		o.hasTurn.Store(true)
 		err = work()
+		o.hasTurn.Store(false)
 		unlock()
 		mayWait := isBusy(err) && time.Since(began) < jobPatience || errors.Is(err, errOnTrial)
 		if !mayWait || ctx.Err() != nil {

@@ -4,8 +4,10 @@ import (
 	"context"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/engine"
@@ -20,6 +22,8 @@ const (
 	groupPatience = 2 * time.Hour
 	// queueTTL is how many seconds a node that has died keeps its place in the queue of a repository.
 	queueTTL = 30
+	// awaitedEntry is the value of a place in that queue whose backup somebody waits for.
+	awaitedEntry = `{"awaited":true}`
 )
 
 // awaitOtherGroups spares the memory and the disk of a small node. The caller calls the result in the end.
@@ -52,13 +56,17 @@ func (t *task) awaitOtherNodes(ctx context.Context, notef func(string, ...any)) 
 	}
 	queue := layout.Locks + "backups:" + t.Group + "/"
 	key := queue + t.node + "/backup" // a later operation of this node takes the place over
+	entry := "{}"
+	if t.giveWay == nil {
+		entry = awaitedEntry
+	}
 	renewals, err := t.store.KeepAlive(alive, lease.ID)
 	if err == nil {
 		go func() { // it ends with alive
 			for range renewals {
 			}
 		}()
-		_, err = t.store.Put(brief, key, "{}", clientv3.WithLease(lease.ID))
+		_, err = t.store.Put(brief, key, entry, clientv3.WithLease(lease.ID))
 	}
 	waiting := time.AfterFunc(3*time.Second, func() { notef("waiting for the backups of %s on another node", t.Group) })
 	defer waiting.Stop()
@@ -66,10 +74,24 @@ func (t *task) awaitOtherNodes(ctx context.Context, notef func(string, ...any)) 
 		var first *clientv3.GetResponse
 		first, err = t.store.Get(ctx, queue, clientv3.WithFirstCreate()...)
 		if err == nil && (len(first.Kvs) == 0 || string(first.Kvs[0].Key) == key) {
+			if t.giveWay != nil {
+				go t.yieldToOtherNodes(alive, queue)
+			}
 			return leave, nil
 		}
 		t.host(t.local).Sleep(ctx, time.Second)
 	}
 	leave()
 	return nil, fmt.Errorf("cannot queue for the repository: %w", err)
+}
+
+// yieldToOtherNodes ends a scheduled backup when somebody waits behind it in the queue. It returns when ctx ends.
+func (t *task) yieldToOtherNodes(ctx context.Context, queue string) {
+	isAwaited := func(kv *mvccpb.KeyValue) bool { return string(kv.Value) == awaitedEntry }
+	for host := t.host(t.local); ctx.Err() == nil; host.Sleep(ctx, 3*time.Second) {
+		places, err := t.store.Get(ctx, queue, clientv3.WithPrefix(), clientv3.WithSerializable())
+		if err == nil && slices.ContainsFunc(places.Kvs, isAwaited) {
+			t.giveWay(gaveWay("a backup on another node"))
+		}
+	}
 }

@@ -43,6 +43,9 @@ type task struct {
 	node     string
 	before   runs.Record // its claim
 	hasBegun bool        // its work, which cannot be left to another node then
+	isHourly bool        // see runs.WhyDaily
+	// giveWay ends a scheduled backup. It is nil for a backup that somebody waits for.
+	giveWay context.CancelCauseFunc
 }
 
 func (n Node) withTask(group, name string, use func(*task) error) error {
@@ -136,9 +139,14 @@ func (t *task) of(name string) *task {
 // conclude records the end of a run that was claimed.
 func (t *task) conclude(ctx context.Context, failure error, also func(*runs.Record)) {
 	wasCalledOff := ctx.Err() != nil || errors.Is(failure, decide.ErrNotAssigned)
-	if wasCalledOff && !t.hasBegun { // as by a move
+	if hasGivenWay(failure) || wasCalledOff && !t.hasBegun { // as by a move
 		t.persist(ctx, func() error {
-			return t.Update(context.WithoutCancel(ctx), t.store, t.node, func(r runs.Record) runs.Record { return r.PutBack(t.before) })
+			return t.Update(context.WithoutCancel(ctx), t.store, t.node, func(r runs.Record) runs.Record {
+				if hasGivenWay(failure) {
+					r.GaveWay = time.Now()
+				}
+				return r.PutBack(t.before)
+			})
 		})
 		return
 	}
@@ -172,7 +180,7 @@ func (t *task) claim(ctx context.Context, tasks project.Tasks) (isDue bool) {
 		err := t.Update(ctx, t.store, t.node, func(r runs.Record) runs.Record {
 			begin := r.Begin
 			if tasks.Backup != nil {
-				begin = r.BeginBackup
+				begin = r.Paced(t.isHourly).BeginBackup
 			}
 			t.before = r
 			r, isDue = begin(tasks.When(), time.Now())
@@ -215,31 +223,62 @@ func (t *task) runBackups(ctx context.Context) error {
 		return err
 	}
 	defer unlock()
-	a, err := t.local.Assignment()
-	if err != nil {
-		return err
-	}
-	var due []*backup
-	isInherited := false
-	for _, assigned := range a.Services {
-		other := t.of(assigned.Name)
-		s, _ := other.savedService(ctx) // its own timer tries again
-		tasks := project.Tasks{Backup: s.Tasks().Backup}
-		if tasks.When() != "" && other.claim(ctx, tasks) && !other.endsIfUnneeded(ctx, s) {
-			due = append(due, &backup{task: other, limit: limitOf(tasks, time.Now()), grace: s.StopGrace()})
-			isInherited = isInherited || tasks.Backup.IsInherited
+	for {
+		a, err := t.local.Assignment()
+		if err != nil {
+			return err
+		}
+		if isDone := t.runDue(ctx, a); isDone {
+			return nil
+		}
+		if err := t.awaitRepeat(ctx); err != nil {
+			return err
 		}
 	}
+}
+
+// runDue returns false if some backups have given way, and are due again.
+func (t *task) runDue(ctx context.Context, a project.Assignment) (isDone bool) {
+	due, isInherited := t.claimDue(ctx, a)
 	if len(due) == 0 {
-		return nil
+		return true
 	}
 	if isInherited {
 		defer t.awaitOtherGroups(ctx)()
 	}
+	isDone = true
 	for _, b := range t.backUpInTime(ctx, due) {
-		b.task.conclude(ctx, b.failure, b.note)
+		if errors.Is(b.failure, errRedeployed) {
+			b.failure = gaveWay("a deploy")
+		}
+		if hasGivenWay(b.failure) {
+			t.host(t.local).Warnf("the backup of %s will be repeated, because %v", b.task.Service, b.failure)
+			isDone = false
+		}
+		b.task.conclude(ctx, b.failure, b.noteWithCost)
 	}
-	return nil
+	return isDone || ctx.Err() != nil
+}
+
+// claimDue also reports whether any of the backups is the cluster's.
+func (t *task) claimDue(ctx context.Context, a project.Assignment) (due []*backup, isInherited bool) {
+	var others []*task
+	var services []project.Service
+	for _, assigned := range a.Services {
+		other := t.of(assigned.Name)
+		s, _ := other.savedService(ctx) // its own timer tries again
+		others, services = append(others, other), append(services, s)
+	}
+	isCheap := isHourly(ctx, others, services)
+	for i, s := range services {
+		other, tasks := others[i], project.Tasks{Backup: s.Tasks().Backup}
+		other.isHourly = isCheap && tasks.MayBeHourly()
+		if tasks.When() != "" && other.claim(ctx, tasks) && !other.endsIfUnneeded(ctx, s) {
+			due = append(due, &backup{task: other, isHourly: other.isHourly, limit: limitOf(tasks, time.Now()), grace: s.StopGrace()})
+			isInherited = isInherited || tasks.Backup.IsInherited
+		}
+	}
+	return due, isInherited
 }
 
 // A limit ends a backup that hangs, which would keep every later backup, move and restore of the group waiting.
@@ -277,13 +316,13 @@ func (t *task) backUpInTime(ctx context.Context, due []*backup) []*backup {
 	go func() {
 		defer cancel()
 		defer close(done)
-		o, err := t.begin(ctx, t.local, t.host(t.local).Warnf)
+		o, err := t.beginScheduled(ctx, t.local)
 		if err != nil {
 			failAll(due, err)
 			return
 		}
 		defer o.end(ctx)
-		o.backUp(ctx, due, transfer.Backup{Run: newID(), By: transfer.BySchedule})
+		o.backUpOrYield(ctx, due, transfer.Backup{Run: newID(), By: transfer.BySchedule})
 	}()
 	<-ctx.Done()
 	select {
@@ -299,7 +338,7 @@ func (t *task) getImages(ctx context.Context, s project.Service) error {
 	return group.GetImages(ctx, local.Root(t.Root), t.Group, []project.Service{s})
 }
 
-// backUpNow is for an operator. Its result counts as the last run's result, unless the operator has left.
+// backUpNow is for an operator. Its result counts as the last run's result, unless the operator has left, or it has given way.
 func (o *operation) backUpNow(ctx context.Context, r transfer.Request) (reply transfer.Reply, err error) {
 	if r.Service != "" { // from release 0.5.0
 		r.Names, r.Backup = []string{r.Service}, transfer.Backup{Run: newID(), By: transfer.ByOperator}
@@ -310,7 +349,7 @@ func (o *operation) backUpNow(ctx context.Context, r transfer.Request) (reply tr
 		for _, name := range r.Names {
 			all = append(all, &backup{task: t.of(name)})
 		}
-		o.backUp(ctx, all, r.Backup)
+		o.backUpOrYield(ctx, all, r.Backup)
 		for _, b := range all {
 			b.report(ctx, &reply)
 		}
@@ -329,8 +368,8 @@ func (b *backup) report(ctx context.Context, reply *transfer.Reply) {
 		reply.Skipped[name] = string(why)
 		return
 	}
-	if ctx.Err() == nil && b.repository != nil {
-		unrecorded := b.task.record(ctx, b.failure, b.note)
+	if ctx.Err() == nil && b.repository != nil && !hasGivenWay(b.failure) {
+		unrecorded := b.task.record(ctx, b.failure, b.noteWithCost)
 		b.failure = errors.Join(b.failure, unrecorded)
 	}
 	if failure := cmp.Or(b.failure, b.lack); failure != nil {

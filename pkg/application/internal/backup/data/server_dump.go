@@ -21,6 +21,7 @@ type takenDump struct {
 	id      string // see transfer.DumpTag
 	bytes   int64
 	tables  int // how many it must have, or -1
+	took    time.Duration
 	failure error
 }
 
@@ -41,6 +42,9 @@ func (b *backup) isDumpDue(request transfer.Backup) bool {
 		return true
 	}
 	now := time.Now()
+	if b.isHourly {
+		return isDumpDue(b.owner.Own(b.earlier), now, now.Add(time.Hour))
+	}
 	return isDumpDue(b.owner.Own(b.earlier), now, schedule.Next(now))
 }
 
