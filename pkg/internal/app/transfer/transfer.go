@@ -86,6 +86,9 @@ type Request struct {
 	Document    string        `json:",omitempty"`
 	Stable      string        `json:",omitempty"` // the document that a failure of Document is reverted to
 	Journals    []Journal     `json:",omitempty"`
+	// Listed saves a Fetch from listing the repository again. It has the Snapshot and the snapshots with a dump, as the
+	// same node has replied to List. Release 0.7.0 ignores it.
+	Listed []Snapshot `json:",omitempty"`
 }
 
 // A Backup is one run for some services, on any number of nodes.

@@ -74,10 +74,28 @@ func (r *repository) fetchRequested(ctx context.Context, request transfer.Reques
 			return nil, err
 		}
 	}
+	var failure error
+	if len(request.Listed) > 0 {
+		arrivals, err := r.fetchAmong(ctx, request.Listed, request)
+		if err == nil || ctx.Err() != nil {
+			return arrivals, err
+		}
+		failure = err
+	}
 	all, err := r.snapshots(ctx)
 	if err != nil {
-		return nil, err
+		return nil, cmp.Or(failure, err)
 	}
+	// Since the client's list, a trial may have given the snapshot another ID, or it may have expired.
+	isUnchanged := slices.ContainsFunc(all, func(s transfer.Snapshot) bool { return s.ID == request.Snapshot })
+	if failure != nil && isUnchanged {
+		return nil, failure
+	}
+	return r.fetchAmong(ctx, all, request)
+}
+
+// fetchAmong takes the snapshots of the repository.
+func (r *repository) fetchAmong(ctx context.Context, all []transfer.Snapshot, request transfer.Request) ([]arrival, error) {
 	snapshot, err := r.owner.Choose(all, request.Snapshot)
 	if err != nil {
 		return nil, err
@@ -97,7 +115,8 @@ func (r *repository) fetchRequested(ctx context.Context, request transfer.Reques
 // checkWhole notices that `restic repair snapshots` has cut lost data out of a snapshot, which keeps its summary.
 // What is left may be all that there is, so the operator can still ask for it by name.
 func (r *repository) checkWhole(ctx context.Context, s transfer.Snapshot, isNamed bool) error {
-	if s.Original == "" { // it was never rewritten
+	isAsInTrial := s.Tree != "" && s.Tag(transfer.TreeTag) != "" && s.HasPassed()
+	if s.Original == "" || isAsInTrial { // its content was never rewritten
 		return nil
 	}
 	lost := s.Summary.Bytes

@@ -55,6 +55,9 @@ func (e *resticEngine) ContainerCreate(_ context.Context, o client.ContainerCrea
 		e.print(1, spec.Encode(e.snapshots))
 	case args[0] == "forget" && slices.Contains(args, "--dry-run"):
 		e.print(1, spec.Encode([]expiry{{e.expired}}))
+	case args[0] == "restore" && !slices.ContainsFunc(e.snapshots, func(s transfer.Snapshot) bool { return s.ID == args[1] }):
+		e.print(2, []byte("Fatal: failed to find snapshot\n"))
+		e.code = 1
 	case args[0] == "restore":
 		name := path.Base(args[slices.Index(args, "--include")+1])
 		fsynctest.Write(e.t, o.HostConfig.Mounts[0].Source, name+"/rows="+args[1])
@@ -110,6 +113,33 @@ func TestARestoreStagesTheNamedSnapshotOrTheLatest(t *testing.T) {
 		require.Equal(t, dir, arrivals[0].place.Path)
 		require.Equal(t, "rows=live", fsynctest.Files(t, dir))
 	}
+}
+
+func TestARestoreOfAListedSnapshotStartsResticOnce(t *testing.T) {
+	r, e, _ := newRepository(t)
+	tried := snapshotOf("friday", 9, transfer.TrialTag+transfer.Verified, transfer.TreeTag+"12")
+	tried.Original, tried.Tree = "untried", "1234"
+	request := transfer.Request{Snapshot: "friday", Listed: []transfer.Snapshot{tried}}
+	arrivals, err := r.fetchRequested(t.Context(), request)
+	require.NoError(t, err)
+	require.Equal(t, "rows=friday", fsynctest.Files(t, arrivals[0].staged))
+	require.Len(t, e.commands, 1)
+
+	request.Listed[0].Tree, request.Listed[0].Summary.Bytes = "repaired", 1000
+	_, err = r.fetchRequested(t.Context(), request)
+	require.ErrorContains(t, err, "files are missing")
+}
+
+func TestASnapshotMayChangeAfterItWasListed(t *testing.T) {
+	r, e, _ := newRepository(t)
+	request := transfer.Request{Snapshot: "untried", Listed: []transfer.Snapshot{snapshotOf("untried", 6)}}
+	_, err := r.fetchRequested(t.Context(), request)
+	require.ErrorContains(t, err, "no snapshot untried")
+
+	e.snapshots[0].Original = "untried"
+	arrivals, err := r.fetchRequested(t.Context(), request)
+	require.NoError(t, err)
+	require.Equal(t, "rows=tuesday", fsynctest.Files(t, arrivals[0].staged))
 }
 
 func TestWhichSnapshotsAreNotRestored(t *testing.T) {

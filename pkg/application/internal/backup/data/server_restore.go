@@ -8,6 +8,7 @@ import (
 	"os"
 	"runtime"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -54,6 +55,7 @@ type serverRestore struct {
 
 	used       way
 	filesFault error // why the files have not worked
+	dumpFault  error
 }
 
 // isOfServer reports whether a snapshot takes a serverRestore.
@@ -73,7 +75,7 @@ func (r *repository) readServer(ctx context.Context, s transfer.Snapshot) (saved
 }
 
 // fetchServer stages all that the snapshot has.
-func (r *repository) fetchServer(ctx context.Context, facts *state.Facts, s transfer.Snapshot) (filled []arrival, err error) {
+func (r *repository) fetchServer(ctx context.Context, facts *state.Facts, s transfer.Snapshot) ([]arrival, error) {
 	server, err := r.readServer(ctx, s)
 	if err != nil {
 		return nil, err
@@ -89,6 +91,11 @@ func (r *repository) fetchServer(ctx context.Context, facts *state.Facts, s tran
 		return nil, err
 	}
 	withFiles := len(mounts)
+	hasBothCopies := s.Tag(transfer.ServerTag) != "" && s.HasDump()
+	if withFiles == 1 && hasBothCopies { // the dump may fit where the server's files do not
+		others, _ := strconv.ParseInt(s.Tag(transfer.ContentTag), 10, 64) // without it, the download notices a full disk
+		mounts[0].Bytes = min(mounts[0].Bytes, others)
+	}
 	for _, target := range writableDirs(service, true) {
 		if !isMounted && !slices.ContainsFunc(mounts, func(m transfer.Mount) bool { return m.Target == target }) {
 			mounts = append(mounts, transfer.Mount{Service: service.Name, Target: target})
@@ -102,11 +109,7 @@ func (r *repository) fetchServer(ctx context.Context, facts *state.Facts, s tran
 		arrivals[i].isEmpty = i >= withFiles
 	}
 	restore := &serverRestore{repository: r, snapshot: s, server: server, setup: setup{arrivals: arrivals}, hasMount: isMounted}
-	err = r.withInstanceSpace(ctx, roomsFor(arrivals), func(ctx context.Context) (err error) {
-		filled, err = restore.run(ctx)
-		return err
-	})
-	return filled, err
+	return restore.run(ctx)
 }
 
 // ways returns the ways to try, in their order, and why the dump comes first if it does.
@@ -143,32 +146,54 @@ func (r *serverRestore) run(ctx context.Context) ([]arrival, error) {
 		if hasFailed[w] {
 			continue
 		}
-		filled, err := r.try(ctx, w)
+		filled, err := r.afresh(ctx, func(ctx context.Context) ([]arrival, error) { return r.try(ctx, w) })
+		lacksSpace := errors.Is(err, errNoSpace)
 		switch {
 		case err == nil:
 			r.used = w
 			r.report(why)
 			return filled, nil
-		case ctx.Err() != nil, errors.Is(err, errNoSpace):
+		case ctx.Err() != nil, lacksSpace && r.setup.isTrial: // which must not blame a copy for that
 			return nil, err
 		case errors.Is(err, errOtherAccounts):
 			why = err.Error()
 			continue
-		case !w.loadsDump():
+		case w.loadsDump():
+			r.dumpFault = err
+		case lacksSpace:
+			w, r.filesFault, why = byFiles, err, "the files do not fit the disk"
+		default:
 			w, r.filesFault, why = byFiles, err, "the files do not work"
 		}
 		r.notef("cannot restore %s from %v: %s", r.service.Name, w, redactOf(r.local, []project.Service{r.service}, err.Error()))
 		hasFailed[w], failures = true, append(failures, err)
 	}
-	return r.afterAll(ctx, failures)
+	return r.afresh(ctx, func(ctx context.Context) ([]arrival, error) { return r.afterAll(ctx, failures) })
 }
 
-func (r *serverRestore) try(ctx context.Context, w way) ([]arrival, error) {
+// afresh frees the space that the last way has taken, and then stages data while the space lasts.
+func (r *serverRestore) afresh(ctx context.Context, stage func(context.Context) ([]arrival, error)) (filled []arrival, err error) {
 	if err := r.clear(); err != nil {
 		return nil, err
 	}
+	if r.setup.isTrial { // which watches its own scratch space
+		return stage(ctx)
+	}
+	err = r.withInstanceSpace(ctx, roomsFor(r.setup.arrivals), func(ctx context.Context) (err error) {
+		filled, err = stage(ctx)
+		return err
+	})
+	return filled, err
+}
+
+func (r *serverRestore) try(ctx context.Context, w way) ([]arrival, error) {
 	if w.loadsDump() {
 		return r.loadSaved(ctx, w)
+	}
+	if all := r.setup.arrivals; len(all) == 1 && !r.setup.isTrial { // several may be on different disks
+		if err := requireSpace(map[string]int64{roomFor(all[0].place.Path): r.snapshot.Bytes()}); err != nil {
+			return nil, err
+		}
 	}
 	if err := r.downloadAll(ctx, r.snapshot, r.setup.arrivals); err != nil {
 		return nil, err
@@ -285,7 +310,8 @@ func (r *serverRestore) afterAll(ctx context.Context, failures []error) ([]arriv
 	if r.setup.isTrial {
 		return nil, failure
 	}
-	if !r.acceptsGaps && r.snapshot.HasDump() && !errors.As(failure, new(gap)) && !errors.Is(failure, errDamaged) {
+	maySalvage := !errors.As(failure, new(gap)) && !errors.Is(failure, errDamaged) && !errors.Is(r.dumpFault, errNoSpace)
+	if !r.acceptsGaps && r.snapshot.HasDump() && maySalvage {
 		return nil, fmt.Errorf("%w; --accept-incomplete loads all that it can of the dump, and lists the rest", failure)
 	}
 	return nil, fmt.Errorf("%w%s", failure, r.lastDump())

@@ -173,7 +173,7 @@ func (r *restoration) requestFetches(ctx context.Context, sources []source) erro
 			return err
 		}
 		r.change.Requests[s.Name] = transfer.Request{
-			Verb: transfer.Fetch, Services: services, Snapshot: from.ID, From: r.From,
+			Verb: transfer.Fetch, Services: services, Snapshot: from.ID, Listed: from.listed, From: r.From,
 			LoadTimeout: r.LoadTimeout, AcceptsGaps: r.AcceptsGaps, IsNamed: r.Snapshot != "" && from.HasID(r.Snapshot),
 		}
 	}

@@ -22,6 +22,7 @@ type source struct {
 	service   string
 	isForeign bool                 // another cluster has made it
 	written   *transfer.Definition // nil if nobody knows
+	listed    []transfer.Snapshot  // see transfer.Request
 }
 
 // chooseSnapshots returns the named snapshot first. It takes the services that it leaves out from r.restored.
@@ -63,6 +64,9 @@ func (r *restoration) chooseSnapshots(ctx context.Context) (sources []source, er
 		}
 		if err != nil {
 			return nil, fmt.Errorf("cannot restore service %s, so nothing has changed: %w", name, err)
+		}
+		if r.From == "" { // otherwise the node that gets the data may not have reached the repository yet
+			from.listed = slices.DeleteFunc(slices.Clone(lists[name]), func(s transfer.Snapshot) bool { return s.ID != from.ID && !s.HasDump() })
 		}
 		r.noteSource(from, owner.Complete(lists[name]))
 		sources, chosen = append(sources, from), append(chosen, from.Snapshot)
