@@ -4,17 +4,16 @@ package application
 
 import (
 	"context"
+	"crypto/rand"
+	"errors"
 	"flag"
 	"fmt"
-	"maps"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
-	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -24,9 +23,26 @@ import (
 	"github.com/corebox-os/corebox/scripts/internal/lab"
 )
 
-var backupMB = flag.Int("backup.mb", 10, "megabytes of the dump, and of the files, that TestBackupCosts saves")
+// This file is the benchmark of backups and restores. It prints ratios, and judges no figure.
 
-const costedProject = `
+var (
+	backupMB    = flag.Int("backup.mb", 10, "megabytes of the files, or of the dump, that the benchmarks of backups save")
+	backupFiles = flag.Int("backup.files", 100, "number of files that TestBackupCostsOfFiles saves")
+)
+
+const costedSite = `
+x-corebox: {settle: 0s}
+services:
+  web:
+    image: registry.test/site:1
+    command: [sh, -c, "while sleep 0.1; do echo a visit >>/files/log; done & exec httpd -f -h /files"]
+    ports: ["8080:80"]
+    volumes: [files:/files]
+    x-corebox: {backup: {trial: off}}
+volumes: {files: }
+`
+
+const costedDatabase = `
 x-corebox: {settle: 0s}
 services:
   db:
@@ -34,127 +50,204 @@ services:
     environment: {POSTGRES_PASSWORD: of-postgres}
     ports: ["5432:5432"]
     x-corebox: {backup: {trial: off}}
-  files:
-    image: registry.test/site:1
-    command: [sh, -c, "for i in $$(seq 100000); do head -c 10000 /dev/urandom >/files/new$$i; sleep 0.1; done"]
-    volumes: [files:/files]
-    x-corebox: {backup: {trial: off}}
-volumes: {files: }
 `
 
 // fillOrders makes rows that have 500 bytes in a dump. A quarter of each is a hash in hexadecimal.
-const fillOrders = `CREATE UNLOGGED TABLE orders AS
-	SELECT id, encode(sha512(int8send(id)), 'hex') AS hash, repeat('some text ', 36) AS note FROM generate_series(1, %d) AS id;
+const fillOrders = `CREATE TABLE orders AS
+	SELECT id, id %% 9973 AS customer, encode(sha512(int8send(id)), 'hex') AS hash, repeat('some text ', 36) AS note FROM generate_series(1, %d) AS id;
+	ALTER TABLE orders ADD PRIMARY KEY (id); CREATE INDEX ON orders (customer);
 	VACUUM FREEZE orders; CHECKPOINT;`
 
-// TestBackupCosts is a benchmark, and judges no figure. Each backup goes to a repository that exists, and lacks its data.
-func TestBackupCosts(t *testing.T) {
+// A race has one application on one node. Its peer is plain restic on the host, with another repository in the same bucket.
+type race struct {
+	*operator
+	n         *lab.Node
+	dir, path string
+}
+
+func newRace(t *testing.T) *race {
 	o := newPlainOperator(t, 1)
-	n, dir := o.Nodes[0], o.Dir+"/shop"
-	o.pushRestic()
-	o.pushPostgresVersion(17)
-	o.push("registry.test/site:1", o.layer(nil), v1.Config{StopSignal: "SIGKILL"})
-	o.startS3()
-	o.Write(dir+"/compose.yaml", costedProject)
-	o.appctl(dir, "deploy")
-	n.Await("", "docker exec shop-db-1 pg_isready -h 127.0.0.1")
-	o.setBackups()
+	r := &race{operator: o, n: o.Nodes[0], dir: o.Dir + "/shop", path: o.conda("restic=0.18.1") + "/bin:" + os.Getenv("PATH")}
+	r.pushRestic()
+	r.startS3()
+	r.plain("restic init -q")
+	r.Write(r.Dir+"/password", "of-the-whole-cluster")
+	r.schedule(rarely)
+	return r
+}
 
-	// plain runs a script beside the node, with the same builds of Postgres and restic.
-	path := o.conda("postgresql=17.10+pgvector") + "/bin:" + o.conda("restic=0.18.1") + "/bin:" + os.Getenv("PATH")
-	plain := func(script string) {
-		cmd := exec.Command("bash", "-ec", "set -o pipefail; "+script)
-		cmd.Env = []string{
-			"PATH=" + path, "HOME=" + o.Dir, "PGHOST=" + n.Address, "PGUSER=postgres", "PGPASSWORD=of-postgres",
-			"RESTIC_REPOSITORY=" + s3Bucket + "/plain", "RESTIC_PASSWORD=of-restic", "AWS_ACCESS_KEY_ID=" + s3User, "AWS_SECRET_ACCESS_KEY=" + s3Secret,
+func (r *race) schedule(times string) {
+	r.appctl(r.Dir, "backups", s3Bucket, "--schedule", times, "--no-backup", "--password-file", "password",
+		"--env", "AWS_ACCESS_KEY_ID="+s3User, "--env", "AWS_SECRET_ACCESS_KEY="+s3Secret)
+}
+
+// plain runs a script on the host, with the node's builds of restic and Postgres.
+func (r *race) plain(script string) string {
+	cmd := exec.CommandContext(r.T.Context(), "bash", "-ec", "set -o pipefail; "+script)
+	cmd.Env = []string{
+		"PATH=" + r.path, "HOME=" + r.Dir, "PGHOST=" + r.n.Address, "PGUSER=postgres", "PGPASSWORD=of-postgres",
+		"RESTIC_REPOSITORY=" + s3Bucket + "/plain", "RESTIC_PASSWORD=of-restic", "AWS_ACCESS_KEY_ID=" + s3User, "AWS_SECRET_ACCESS_KEY=" + s3Secret,
+	}
+	output, err := cmd.CombinedOutput()
+	require.NoError(r.T, err, "%s", output)
+	return strings.TrimSpace(string(output))
+}
+
+// timePlain has the meter running too, so that both sides bear its load.
+func (r *race) timePlain(script string) time.Duration {
+	return measure(r.Lab, r.n, func(*meter) { r.plain(script) }).took
+}
+
+func (r *race) backUp() cost {
+	return measure(r.Lab, r.n, func(*meter) { r.appctl(r.dir, "backup") })
+}
+
+// report prints a line of the result.
+func (r *race) report(parts ...string) { r.T.Log("RESULT " + strings.Join(parts, "; ")) }
+
+func ratio(ours, peer time.Duration, name string, target float64) string {
+	return fmt.Sprintf("%.2f times the %v of %s (target: at most %v)", ours.Seconds()/peer.Seconds(), peer, name, target)
+}
+
+// A library is a site with files that do not compress.
+type library struct {
+	*race
+	volume  string // on the host
+	changes int
+}
+
+// write gives new content to some files, from the first with a step. A directory has 500 files.
+func (l *library) write(first, step int) {
+	content := make([]byte, *backupMB*1e6 / *backupFiles)
+	for i := first; i < *backupFiles; i += step {
+		name := fmt.Sprintf("%s/%d/%d", l.volume, i/500, i)
+		_, _ = rand.Read(content) // it never fails
+		l.Check(os.MkdirAll(filepath.Dir(name), 0o755))
+		l.Check(os.WriteFile(name, content, 0o644))
+	}
+}
+
+// change rewrites another hundredth of the files each time.
+func (l *library) change() {
+	l.write(l.changes%100, 100)
+	l.changes++
+}
+
+// answered returns when the site first has the saved page, or when ctx ends.
+func (l *library) answered(ctx context.Context) {
+	client := &http.Client{Timeout: 200 * time.Millisecond, Transport: &http.Transport{DisableKeepAlives: true}}
+	for ticks := time.Tick(50 * time.Millisecond); ctx.Err() == nil; <-ticks {
+		if page, _ := get(client, "http://"+l.n.Address+":8080/page"); page == "saved" { // it may be down
+			return
 		}
-		output, err := cmd.CombinedOutput()
-		require.NoError(t, err, "%s", output)
-		t.Logf("%s", output)
 	}
-	plain("restic init -q; psql <<END\n" + fmt.Sprintf(fillOrders, *backupMB*2000) + "\nEND\nsync")
-	peer := measure(o.Lab, n, func() { plain("pg_dumpall | restic backup --stdin") })
-	plain("sync")
-	dump := measure(o.Lab, n, func() { o.appctl(dir, "backup", "db") })
-
-	volume := n.Dir + "/var/lib/docker/volumes/shop_files/_data"
-	plain(fmt.Sprintf("head -c %dMB /dev/urandom | split -a 5 -b 100kB - %s/old; sync", *backupMB, volume))
-	files := measure(o.Lab, n, func() { o.appctl(dir, "backup", "files") }) // which prints the pause
-
-	t.Logf("pg_dumpall | restic backup: %v", peer.took)
-	t.Logf("appctl backup db: %.2f times that (target: at most 1.3); %v", dump.took.Seconds()/peer.took.Seconds(), dump)
-	t.Logf("appctl backup files: %v", files)
 }
 
-// A cost is that of some work on a node.
-type cost struct {
-	took   time.Duration
-	disk   int            // the most that the node's files have grown, in MiB
-	memory map[string]int // the most anonymous memory of each program and of "all", in KiB
-}
-
-func (c cost) String() string {
-	text := fmt.Sprintf("%v, %d MiB of extra disk, and MiB of memory:", c.took, c.disk)
-	for _, name := range slices.Sorted(maps.Keys(c.memory)) {
-		text += fmt.Sprintf(" %s %d,", name, c.memory[name]>>10)
-	}
-	return strings.TrimSuffix(text, ",")
-}
-
-// measure samples the memory five times a second, and the disk once.
-func measure(l *lab.Lab, n *lab.Node, work func()) cost {
-	c := cost{memory: map[string]int{}}
-	diskBefore := diskOf(n)
-	cgroup := regexp.MustCompile(`testbed-\w+`).FindString(l.Read(fmt.Sprintf("/proc/%d/cgroup", n.Pid())))
+// untilAnswer returns the time from the beginning of some work to the site's first response with the saved page.
+func (l *library) untilAnswer(work func()) time.Duration {
 	ctx, cancel := context.WithCancel(l.T.Context())
 	defer cancel()
-	var samplers sync.WaitGroup
-	every := func(interval time.Duration, sample func()) {
-		samplers.Go(func() {
-			for ticks := time.Tick(interval); ctx.Err() == nil; <-ticks {
-				sample()
-			}
-		})
-	}
-	every(time.Second, func() { c.disk = max(c.disk, diskOf(n)-diskBefore) })
-	every(200*time.Millisecond, func() {
-		for name, size := range memoryIn(cgroup) {
-			c.memory[name] = max(c.memory[name], size)
-		}
-	})
-	began := time.Now()
+	began, took := time.Now(), make(chan time.Duration, 1)
+	go func() {
+		l.answered(ctx)
+		took <- since(began)
+	}()
 	work()
-	c.took = time.Since(began).Round(10 * time.Millisecond)
-	cancel()
-	samplers.Wait()
-	return c
+	defer time.AfterFunc(time.Minute, cancel).Stop()
+	result := <-took
+	require.NoError(l.T, ctx.Err(), "the site does not have the saved page")
+	return result
 }
 
-// diskOf returns the size of a node's /var, in MiB.
-func diskOf(n *lab.Node) int {
-	output, _ := exec.Command("du", "-sm", n.Dir+"/var").Output() // files come and go
-	size, _, _ := strings.Cut(string(output), "\t")
-	mebibytes, _ := strconv.Atoi(size) // the next sample may work
-	return mebibytes
-}
-
-var anonymousMemory = regexp.MustCompile(`(?s)Name:\t(\S+).*RssAnon:\s+(\d+) kB`)
-
-// memoryIn adds up the processes below a cgroup by their names, and under "all". It returns KiB.
-func memoryIn(cgroup string) map[string]int {
-	sizes := map[string]int{}
-	processes, _ := filepath.Glob("/proc/[0-9]*") // the pattern is valid
-	for _, process := range processes {
-		cgroups, _ := os.ReadFile(process + "/cgroup") // it may have exited
-		if !strings.Contains(string(cgroups), cgroup) {
-			continue
-		}
-		status, _ := os.ReadFile(process + "/status") // likewise
-		if found := anonymousMemory.FindStringSubmatch(string(status)); found != nil {
-			size, _ := strconv.Atoi(found[2]) // it has only digits
-			sizes[found[1]] += size
-			sizes["all"] += size
-		}
+func (l *library) compareBackups() {
+	for range *rounds + 1 {
+		l.change()
+		peer, ours := l.timePlain("restic backup "+l.volume), l.backUp()
+		share := fmt.Sprintf("extra disk of %.3f of the data (target: at most 0.1)", float64(ours.disk)/1e6/float64(*backupMB))
+		l.report(fmt.Sprintf("backup %d, after 1%% has changed", l.changes+1), ratio(ours.took, peer, "restic backup", 3), share, ours.String())
 	}
-	return sizes
+}
+
+func (l *library) compareRestores() {
+	target := l.Dir + "/restored"
+	download := l.timePlain("restic restore latest --target " + target)
+	flush := time.Now()
+	l.plain("sync")
+	l.report(fmt.Sprint("restic restore leaves a sync of ", since(flush), ", which its time lacks"))
+	l.plain("rm -r " + target)
+	l.n.Run("docker stop shop-web-1")
+	start := l.untilAnswer(func() { l.n.Run("docker start shop-web-1") })
+
+	l.Write(l.volume+"/page", "lost")
+	l.plain("rm -r " + l.volume + "/[0-9]*") // a restore would keep them
+	var answer time.Duration
+	ours := measure(l.Lab, l.n, func(*meter) { answer = l.untilAnswer(func() { l.appctl(l.dir, "restore", "--yes") }) })
+	require.Equal(l.T, strconv.Itoa(*backupFiles), l.plain("find "+l.volume+"/[0-9]* -type f | wc -l"))
+	l.report(fmt.Sprint("a restore, until the site answers after ", answer), ratio(answer, download+start, "restic restore and a start", 1.3), ours.String())
+}
+
+// countScheduled takes two runs, because the first may do the work of a whole day.
+func (l *library) countScheduled() {
+	const state = "systemctl show --property ActiveState backup-shop._all.service"
+	l.schedule("* * * * *")
+	for run := range 2 {
+		l.n.Await("=inactive", state)
+		l.change()
+		ours := measure(l.Lab, l.n, func(m *meter) {
+			l.Await("a scheduled backup begins", func() error {
+				if !m.hasSeenRestic.Load() {
+					return errors.New("restic has not started")
+				}
+				return nil
+			})
+			l.n.Await("=inactive", state)
+		})
+		l.report(fmt.Sprint("scheduled backup ", run+1), fmt.Sprintf("%d starts of restic (target: at most 2) %v", len(ours.starts), ours.starts))
+	}
+	require.Contains(l.T, l.appctl(l.dir, "snapshots"), "by=schedule")
+}
+
+func TestBackupCostsOfFiles(t *testing.T) {
+	require.GreaterOrEqual(t, *backupFiles, 100, "a hundredth of the files has to change")
+	r := newRace(t)
+	r.push("registry.test/site:1", r.layer(nil), v1.Config{StopSignal: "SIGKILL"})
+	r.Write(r.dir+"/compose.yaml", costedSite)
+	r.appctl(r.dir, "deploy")
+	l := &library{race: r, volume: r.n.Dir + "/var/lib/docker/volumes/shop_files/_data"}
+	l.Write(l.volume+"/page", "saved")
+	l.write(0, 1)
+	peer, ours := l.timePlain("restic backup "+l.volume), l.backUp()
+	l.report("the first backup", fmt.Sprintf("%.2f times the %v of restic backup", ours.took.Seconds()/peer.Seconds(), peer), ours.String())
+
+	l.Step("backups", l.compareBackups)
+	l.Step("schedule", l.countScheduled)
+	l.Step("restore", func() {
+		l.schedule(rarely)
+		l.compareRestores()
+	})
+}
+
+func TestBackupCostsOfPostgres(t *testing.T) {
+	r, rows := newRace(t), *backupMB*2000
+	r.path = r.conda("postgresql=17.10+pgvector") + "/bin:" + r.path
+	r.pushPostgresVersion(17)
+	r.Write(r.dir+"/compose.yaml", costedDatabase)
+	r.appctl(r.dir, "deploy")
+	const isReady = "docker exec shop-db-1 pg_isready -h 127.0.0.1"
+	r.n.Await("", isReady)
+	r.plain("psql -v ON_ERROR_STOP=1 <<END\n" + fmt.Sprintf(fillOrders, rows) + "\nEND")
+	peer, ours := r.timePlain("pg_dumpall | restic backup --stdin"), r.backUp()
+	r.report("a backup of Postgres", ratio(ours.took, peer, "pg_dumpall | restic backup", 1.3), ours.String())
+
+	const drop, last = "psql -c 'DROP TABLE orders' -c CHECKPOINT", "psql -Atc 'SELECT max(id) FROM orders'"
+	r.plain(drop)
+	peer = r.timePlain("restic dump latest /stdin | psql") // which complains that the role postgres exists
+	require.Equal(t, strconv.Itoa(rows), r.plain(last))
+	r.plain(drop)
+	ours = measure(r.Lab, r.n, func(*meter) {
+		require.Contains(t, r.appctl(r.dir, "restore", "--yes"), "from its files")
+		r.n.Await("", isReady)
+	})
+	require.Equal(t, strconv.Itoa(rows), r.plain(last))
+	r.report("a restore of Postgres from its files", ratio(ours.took, peer, "restic dump | psql", 0.6), ours.String())
 }
