@@ -27,9 +27,12 @@ type backup struct {
 	task      *task
 	limit     limit
 	grace     time.Duration // of its service's stop
-	earlier   []transfer.Snapshot
-	isSuspect bool // the last backup or restore has found damage
-	isAlone   bool // no other service shares its disk and its pause, so what does not fit them is left out
+	last      runs.Record
+	shared    *sharedRepository
+	mayCreate bool                // its repository
+	earlier   []transfer.Snapshot // see awaitRepository
+	isSuspect bool                // the last backup or restore has found damage
+	isAlone   bool                // no other service shares its disk and its pause, so what does not fit them is left out
 	capture
 
 	isHourly bool          // in the place of its schedule
@@ -42,7 +45,8 @@ type backup struct {
 	snapshot  transfer.Snapshot
 	saved     runs.Saved
 	proof     string
-	needsDump bool // its trial has passed only with its dump
+	expiredAt time.Time // set if this run applies retention to the service
+	needsDump bool      // its trial has passed only with its dump
 	failure   error
 }
 
@@ -70,6 +74,7 @@ func failAll(all []*backup, err error) {
 
 // note adds the backup's results to the record of its runs.
 func (b *backup) note(r *runs.Record) {
+	b.noteUpkeep(r)
 	if !b.saved.Snapshot.IsZero() {
 		if !r.IsIn(b.Repository, b.names) { // that trial was of a snapshot in another repository
 			r.Proved, r.Proof = time.Time{}, ""
@@ -83,9 +88,9 @@ func (b *backup) note(r *runs.Record) {
 
 // backUp saves some services, proves their snapshots, and forgets the snapshots that they no longer keep.
 func (o *operation) backUp(ctx context.Context, all []*backup, request transfer.Backup) {
-	began, run := time.Now(), &backupRun{request: request, opened: map[string][]transfer.Snapshot{}, checked: map[string]error{}}
-	defer run.leaveQueue()
-	for _, b := range all { // BEFORE a service is stopped for nothing
+	began, run := time.Now(), newRun(ctx, request)
+	defer run.end()
+	for _, b := range all {
 		b.step(ctx, func(ctx context.Context) error { return b.prepare(ctx, o, run) })
 	}
 	o.saveTogether(ctx, all, request)
@@ -105,12 +110,10 @@ func (o *operation) backUp(ctx context.Context, all []*backup, request transfer.
 	}
 	for _, b := range all {
 		b.step(ctx, b.checkInodes)
-		b.step(ctx, func(ctx context.Context) error { return b.check(ctx, run) })
-		b.step(ctx, func(ctx context.Context) error { return b.prove(ctx, request.AcceptsSize) })
-		b.step(ctx, b.forget)
-		b.failure = cmp.Or(b.failure, b.harm)
 	}
+	keepUp(ctx, all, request)
 	for _, b := range all {
+		b.failure = cmp.Or(b.failure, b.harm)
 		b.saved.Took = time.Since(began)
 		if b.failure != nil && b.repository != nil {
 			b.failure = redacted{b.failure, redactOf(o.local, []project.Service{b.service}, b.failure.Error())}
@@ -126,20 +129,6 @@ type redacted struct {
 
 func (r redacted) Error() string { return r.text }
 func (r redacted) Unwrap() error { return r.cause }
-
-// A backupRun has what the backups of one request share, because some backups have the same repository.
-type backupRun struct {
-	request transfer.Backup
-	opened  map[string][]transfer.Snapshot // by repository
-	checked map[string]error               // likewise
-	leave   func()                         // set while the node has its turn at the group's repository
-}
-
-func (r *backupRun) leaveQueue() {
-	if r.leave != nil {
-		r.leave()
-	}
-}
 
 func (b *backup) prepare(ctx context.Context, o *operation, run *backupRun) (err error) {
 	request := run.request
@@ -172,24 +161,14 @@ func (b *backup) prepare(ctx context.Context, o *operation, run *backupRun) (err
 	if b.limit.cause == nil {
 		b.limit = limitOf(b.service.Start().Tasks(), time.Now())
 	}
-	last, err := b.task.Read(ctx, b.task.store)
+	b.last, err = b.task.Read(ctx, b.task.store)
 	if err != nil {
 		return err
 	}
-	b.isSuspect = strings.Contains(last.Failure, errDamaged.Error())
+	b.isSuspect = strings.Contains(b.last.Failure, errDamaged.Error())
 	_, isNew := request.Settings[b.service.Name]
-	earlier, isOpen := run.opened[b.Repository]
-	if !isOpen {
-		earlier, err = b.open(ctx, isNew || request.By == transfer.ByOperator || !b.wasUsed(last) && !b.wasUsedByOthers(ctx))
-	}
-	if err == nil {
-		run.opened[b.Repository] = earlier
-	}
-	b.earlier = earlier
-	if b.IsInDirectory() && b.wasUsed(last) && last.Node != b.task.node && transfer.Lacks(b.earlier, last.Snapshot) {
-		b.saved.Warning = fmt.Sprintf("its repository is a directory, and the snapshots up to %s have stayed on %s", runs.Format(last.Snapshot), last.Node)
-	}
-	return err
+	b.mayCreate = isNew || request.By == transfer.ByOperator || !b.wasUsed(b.last) && !b.wasUsedByOthers(ctx)
+	return run.share(ctx, b)
 }
 
 // wasUsedByOthers keeps a new service from creating anew the repository that it shares, which would hide its loss. In doubt it was.
@@ -214,6 +193,9 @@ func (o *operation) saveTogether(ctx context.Context, all []*backup, request tra
 	}
 	for _, b := range all {
 		b.step(ctx, func(ctx context.Context) error { return b.gatherFiles(ctx, copies) })
+	}
+	for _, b := range all {
+		b.step(ctx, b.awaitRepository)
 	}
 	o.finishCopies(ctx, state.Without(all, func(b *backup) bool { return b.failure != nil || !b.stops }))
 	o.finishUnderPause(ctx, state.Without(all, func(b *backup) bool { return b.failure != nil || b.stops || len(b.copies) == 0 }))
@@ -279,14 +261,17 @@ func (b *backup) tags(series, run string) []string {
 
 func (b *backup) upload(ctx context.Context, request transfer.Backup) error {
 	series := b.chooseSeries(request)
-	args := []string{"backup", "--host", b.local.Group, "--tag", strings.Join(b.tags(series, request.Run), ",")}
+	s := transfer.Snapshot{Time: cmp.Or(b.instant, time.Now()).UTC(), Group: b.local.Group, Tags: b.tags(series, request.Run)}
+	args := []string{"backup", "--host", s.Group, "--tag", strings.Join(s.Tags, ",")}
 	for _, m := range b.mounts {
+		s.Paths = append(s.Paths, m.Target)
 		args = append(args, m.Target)
 		if treecopy.IsMountPoint(m.Source) {
 			args = append(args, "--exclude", path.Join(m.Target, treecopy.LostAndFound))
 		}
 	}
-	err := whileSpaceLasts(ctx, b.disks(), func(ctx context.Context) error { return b.restic(ctx, run{args: args, mounts: b.mounts}) })
+	slices.Sort(s.Paths)
+	summary, err := b.save(ctx, run{args: append(args, b.optionsFor(s)...), mounts: b.mounts})
 	switch {
 	case errors.Is(err, errIncomplete):
 		marking, cancel := context.WithTimeout(context.WithoutCancel(ctx), 30*time.Second)
@@ -299,7 +284,7 @@ func (b *backup) upload(ctx context.Context, request transfer.Backup) error {
 	case err != nil:
 		return err
 	}
-	return b.findSnapshot(ctx)
+	return b.adopt(ctx, s, summary)
 }
 
 // disks returns the directories of the node that restic writes to.
@@ -331,26 +316,5 @@ func (b *backup) findSnapshot(ctx context.Context) error {
 		return cmp.Or(err, errors.New("the repository does not have the new snapshot"))
 	}
 	b.snapshot = found[len(found)-1]
-	return nil
-}
-
-// check is needed because restic uploads nothing that the repository's index has, even if its file is gone.
-func (b *backup) check(ctx context.Context, run *backupRun) error {
-	err, isChecked := run.checked[b.Repository]
-	if !isChecked {
-		err = whileSpaceLasts(ctx, b.disks(), func(ctx context.Context) error { return b.do(ctx, "check", "--no-lock") })
-	}
-	if errors.Is(err, errNoSpace) { // for its cache
-		err = b.do(ctx, "check", "--no-lock", "--no-cache")
-	}
-	if ctx.Err() == nil {
-		run.checked[b.Repository] = err
-	}
-	if err != nil {
-		err = b.reject(ctx, err)
-		return fmt.Errorf("the repository fails its check; if it is damaged, run 'restic repair index' on it and back up again, and only if that fails too, 'restic repair snapshots --forget': %w", err)
-	}
-	b.saved.Node, b.saved.Snapshot, b.saved.Point = b.task.node, b.snapshot.Time, b.point
-	b.saved.SetData(b.Repository, state.Without(b.names, func(name string) bool { return slices.Contains(b.saved.LeftOut, name) }))
 	return nil
 }

@@ -62,6 +62,7 @@ func TestOnlyAWholeDumpIsSaved(t *testing.T) {
 		o := d.operation(state.Journal{})
 		o.Docker = silentCli{boxd: d}
 		b := backup{repository: &repository{operation: o, Backup: &project.Backup{Dump: []string{"dump"}}, service: project.Service{Name: "db"}}}
+		b.shared = &sharedRepository{isOpen: true}
 		b.dir = t.TempDir()
 		err := b.dump(t.Context())
 		if failure != "" {

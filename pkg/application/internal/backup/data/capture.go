@@ -41,6 +41,7 @@ type capture struct {
 	assignment project.Assignment // under which it is taken
 	revision   int
 	point      string
+	instant    time.Time // of its pause, or at which its own dump began; zero for live data
 	data       []location
 	names      []string   // of the places that it has
 	remote     []location // on a network file system, and saved only by a dump
@@ -243,6 +244,9 @@ func (b *backup) dump(ctx context.Context) (err error) {
 	if len(b.Dump) == 0 {
 		return b.askServers(ctx)
 	}
+	if err := b.awaitRepository(ctx); err != nil { // a dump may take hours
+		return err
+	}
 	for _, l := range b.data {
 		b.bytes += treecopy.Usage(l.place.Path)
 	}
@@ -259,6 +263,7 @@ func (b *backup) dump(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	b.instant = time.Now()
 	err = b.exec(ctx, c.ID, execution{name: "dump", words: b.Dump, stdout: sparingWriter{file, filepath.Dir(b.dir)}})
 	b.bytes, _ = file.Seek(0, io.SeekCurrent) // 0 is refused
 	if err := cmp.Or(b.checkAssignment(), err, file.Close()); err != nil {
@@ -319,6 +324,7 @@ func (o *operation) lastPass(ctx context.Context, all []*backup) (healthy state.
 	failAll(all, failure)
 	stopped := slices.Compact(slices.Sorted(slices.Values(o.local.Hold().Services)))
 	for _, b := range all {
+		b.instant = time.Now()
 		b.step(ctx, func(ctx context.Context) error { return o.checkStops(ctx, decide.Writers(active, localPlaces(b.data))) })
 		b.step(ctx, func(ctx context.Context) error {
 			finishAll(ctx, b.copies)

@@ -67,6 +67,11 @@ func (b *backup) chooseMethod(ctx context.Context, facts *state.Facts, request t
 		}
 		why = unserved
 	}
+	if b.canDump() { // the earlier snapshots say whether a dump is due
+		if err := b.awaitRepository(ctx); err != nil {
+			return err
+		}
+	}
 	b.takesDump = b.canDump() && (b.isOnlyDump || b.isDumpDue(request))
 	if b.takesDump {
 		why = cmp.Or(why, b.described.Why)

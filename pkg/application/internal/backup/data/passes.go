@@ -194,6 +194,9 @@ func (o *operation) pauseFor(ctx context.Context, all []*backup, copies []*stage
 	err = underLocks(ctx, copies, func(ctx context.Context) (err error) {
 		took, err = pause.During(ctx, o.Docker.Client(), ids, func(ctx context.Context) error {
 			hasBegun = true
+			for _, b := range all {
+				b.instant = time.Now()
+			}
 			finishAll(ctx, copies)
 			return nil
 		})

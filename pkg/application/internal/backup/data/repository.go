@@ -106,26 +106,30 @@ func (r *repository) snapshots(ctx context.Context) ([]transfer.Snapshot, error)
 	return transfer.WithoutOriginals(all), err
 }
 
-// open returns the snapshots and removes stale locks, or else creates the repository.
+// open takes the result of a listing, and creates the repository if that is missing.
+func (r *repository) open(ctx context.Context, unlisted error, mayCreate bool) error {
+	switch {
+	case unlisted == nil:
+		r.noteDestination()
+		return nil
+	case !errors.Is(unlisted, errNoRepository):
+		return unlisted
+	case !mayCreate:
+		return r.vanished(unlisted)
+	}
+	if err := r.checkDestination(); err != nil {
+		return err
+	}
+	return r.create(ctx)
+}
+
+// removeStaleLocks is only for an operation that is exclusive.
 //
 // restic takes a lock for stale if nobody has renewed it for 30 minutes, or if it has restic's own hostname and its
 // process is gone. Only this group's operations on this node have that hostname, and no other of them runs now. But
 // restic is process 1 in each container, so noProbes has to tell it that the process is gone.
-func (r *repository) open(ctx context.Context, mayCreate bool) ([]transfer.Snapshot, error) {
-	all, err := r.snapshots(ctx)
-	switch {
-	case err == nil:
-		r.noteDestination()
-		return all, r.do(ctx, "unlock", "--cleanup-cache")
-	case !errors.Is(err, errNoRepository):
-		return nil, err
-	case !mayCreate:
-		return nil, r.vanished(err)
-	}
-	if err := r.checkDestination(); err != nil {
-		return nil, err
-	}
-	return nil, r.create(ctx)
+func (r *repository) removeStaleLocks(ctx context.Context) error {
+	return r.runOnce(ctx, run{args: []string{"unlock"}, stdout: io.Discard})
 }
 
 // wasUsed reports whether the service's last good backup went to this repository, which must then exist.

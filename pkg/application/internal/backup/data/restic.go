@@ -12,6 +12,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/moby/moby/api/types/container"
@@ -66,6 +67,9 @@ func (r *repository) container(one run) client.ContainerCreateOptions {
 	for name, value := range r.Environment {
 		environment = append(environment, name+"="+value)
 	}
+	if slices.Contains(one.args, "--time") { // which restic reads in its own time zone
+		environment = append(slices.DeleteFunc(environment, func(entry string) bool { return strings.HasPrefix(entry, "TZ=") }), "TZ=UTC")
+	}
 	host := &container.HostConfig{NetworkMode: "host", LogConfig: container.LogConfig{Type: "none"}}
 	host.Mounts = slices.Clip(one.mounts)
 	if !r.hasNoCache {
@@ -77,7 +81,7 @@ func (r *repository) container(one run) client.ContainerCreateOptions {
 	if len(one.mounts) > 0 {
 		host.CapAdd = []string{"SYS_ADMIN"} // for the extended attributes trusted.* and security.*
 	}
-	if one.args[0] == "unlock" { // see open
+	if one.args[0] == "unlock" { // see removeStaleLocks
 		host.SecurityOpt = []string{noProbes}
 	}
 	config := &container.Config{
@@ -124,11 +128,17 @@ func (r *repository) restic(ctx context.Context, one run) error {
 	if err := cmp.Or(checkRESTURL(r.Repository), r.checkDirectory()); err != nil {
 		return err
 	}
+	mayUnlock := r.isExclusive()
 	for began := time.Now(); ; {
 		err := r.runOnce(ctx, one)
 		switch {
 		case errors.Is(err, errPassword) && r.MisreadPassword != "":
 			r.Environment[project.PasswordVariable], r.MisreadPassword, r.isMisread = r.MisreadPassword, "", true
+		case errors.Is(err, errLocked) && mayUnlock:
+			mayUnlock = false
+			if err := r.removeStaleLocks(ctx); err != nil {
+				return err
+			}
 		case errors.Is(err, errLocked) && time.Since(began) < lockPatience && ctx.Err() == nil:
 			r.notef("waiting, because %v", err)
 			r.host(r.local).Sleep(ctx, lockPatience/6)
@@ -215,10 +225,7 @@ func (c *complaints) endStall() {
 }
 
 func (c *complaints) add(line string) (isRetry bool) {
-	var structured struct{ Message string }
-	if json.Unmarshal([]byte(line), &structured) == nil {
-		line = strings.Join(strings.Fields(structured.Message), " ")
-	}
+	line = plainText(line)
 	if _, rest, found := strings.Cut(line, "returned error, retrying after "); found {
 		_, c.cause, _ = strings.Cut(rest, ": ")
 		c.retries++
@@ -240,6 +247,25 @@ func (c *complaints) add(line string) (isRetry bool) {
 		c.last = line
 	}
 	return false
+}
+
+// plainText returns the message in a line that may be JSON.
+func plainText(line string) string {
+	var structured struct {
+		Message, Item string
+		Error         struct {
+			Message string
+			Err     syscall.Errno // in its place before version 0.17
+		}
+	}
+	if json.Unmarshal([]byte(line), &structured) != nil {
+		return line
+	}
+	text := cmp.Or(structured.Message, structured.Error.Message)
+	if text == "" && structured.Error.Err != 0 {
+		text = structured.Item + ": " + structured.Error.Err.Error()
+	}
+	return strings.Join(strings.Fields(cmp.Or(text, line)), " ")
 }
 
 // isAboutAbsence reports whether a message of restic says that a file or a bucket is missing.
@@ -293,7 +319,7 @@ func (b *boundedBuffer) Write(p []byte) (int, error) {
 }
 
 // decode runs a command that only reads. It takes no lock, so that a dead node's lock is not in the way.
-func decode[T []transfer.Snapshot | []expiry | savedServer | savedDirectory](ctx context.Context, r *repository, one run) (value T, err error) {
+func decode[T []transfer.Snapshot | []expiry | repositorySize | savedServer | savedDirectory](ctx context.Context, r *repository, one run) (value T, err error) {
 	ctx, giveUp := context.WithCancelCause(ctx)
 	defer giveUp(nil)
 	output := boundedBuffer{onOverflow: func() { giveUp(fmt.Errorf("restic %s prints more than %d MiB", one.args[0], maxOutput>>20)) }}

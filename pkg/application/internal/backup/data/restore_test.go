@@ -216,13 +216,15 @@ func TestABackupDeletesOnlyExpiredSnapshotsAndNeverTheLastProvedOne(t *testing.T
 	e.snapshots, e.expired = append(e.snapshots, proved), []transfer.Snapshot{proved, e.snapshots[2]}
 	earlier, err := r.snapshots(t.Context())
 	require.NoError(t, err)
-	b := &backup{repository: r, earlier: earlier, snapshot: snapshotOf("new", 10, transfer.ByTag+transfer.BySchedule)}
+	b := &backup{repository: r, shared: dueForExpiry(), earlier: earlier, snapshot: snapshotOf("new", 10, transfer.ByTag+transfer.BySchedule)}
 	e.commands = nil
-	require.NoError(t, b.forget(t.Context()))
+	require.NoError(t, b.findExpired(t.Context()))
+	require.NoError(t, b.forget(t.Context(), true))
 	require.Empty(t, e.commands, "without a policy, all stay")
 
 	b.Keep = map[string]int{"daily": 3}
-	require.NoError(t, b.forget(t.Context()))
+	require.NoError(t, b.findExpired(t.Context()))
+	require.NoError(t, b.forget(t.Context(), true))
 	require.Len(t, e.commands, 2)
 	require.Contains(t, e.commands[0], "--dry-run")
 	require.Equal(t, "forget --prune monday", e.commands[1])
@@ -231,10 +233,11 @@ func TestABackupDeletesOnlyExpiredSnapshotsAndNeverTheLastProvedOne(t *testing.T
 func TestARepositoryThatHasVanishedIsNotCreatedAgain(t *testing.T) {
 	r, e, _ := newRepository(t)
 	e.isMissing = true
-	_, err := r.open(t.Context(), false)
+	_, unlisted := r.snapshots(t.Context())
+	err := r.open(t.Context(), unlisted, false)
 	require.ErrorContains(t, err, "although there were backups")
 	require.NotContains(t, e.commands, "init")
-	_, err = r.open(t.Context(), true)
+	err = r.open(t.Context(), unlisted, true)
 	require.NoError(t, err)
 	require.Contains(t, e.commands, "init")
 
@@ -256,8 +259,8 @@ func TestABackupRecordsThePlacesThatItHas(t *testing.T) {
 	require.NoError(t, err)
 	saved, err := savedData(facts, project.Backup{})
 	require.NoError(t, err)
-	b := &backup{repository: r, task: &task{}, snapshot: snapshotOf("new", 10), capture: capture{names: savedNames(facts, saved)}}
-	require.NoError(t, b.check(t.Context(), &backupRun{checked: map[string]error{}}))
+	b := &backup{repository: r, task: &task{}, shared: &sharedRepository{}, snapshot: snapshotOf("new", 10), capture: capture{names: savedNames(facts, saved)}}
+	require.NoError(t, b.check(t.Context()))
 
 	record := runs.Record{Proof: "restored", Proved: time.Now()}
 	record.SetData(r.Repository, nil)

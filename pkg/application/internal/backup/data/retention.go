@@ -81,18 +81,62 @@ func unusedDumps(o transfer.Owner, all []transfer.Snapshot, forgotten []string) 
 	return ids
 }
 
-func (b *backup) forget(ctx context.Context) error {
-	if len(b.Keep) == 0 || len(b.earlier) == 0 {
+// grownSeries returns the latest snapshot of each series to which retention applies: the new snapshot's series, and the
+// others that have grown since retention was last applied. While the data is in doubt, those others all stay.
+func grownSeries(made []transfer.Snapshot, latest transfer.Snapshot, since time.Time) []transfer.Snapshot {
+	found := []transfer.Snapshot{latest}
+	if latest.Tag(transfer.StateTag) != "" {
+		return found
+	}
+	for _, s := range slices.Backward(made) {
+		by := s.Tag(transfer.ByTag)
+		isFound := slices.ContainsFunc(found, func(other transfer.Snapshot) bool { return other.Tag(transfer.ByTag) == by })
+		if by != "" && !isFound && s.Time.After(since) {
+			found = append(found, s)
+		}
+	}
+	return found
+}
+
+// findExpired adds the service's snapshots to those that forget deletes.
+func (b *backup) findExpired(ctx context.Context) error {
+	if !b.shared.needsExpiry || len(b.Keep) == 0 || len(b.earlier) == 0 {
 		return nil
 	}
-	expired, err := decode[[]expiry](ctx, b.repository, run{args: append([]string{"forget", "--dry-run"}, retention(b.owner, b.snapshot, b.Keep, b.KeepWithin)...)})
-	ids := expendable(expired, append(b.owner.Made(b.earlier), b.snapshot))
-	ids = append(ids, unusedDumps(b.owner, b.earlier, ids)...)
-	if err == nil && len(ids) > 0 {
-		err = whileSpaceLasts(ctx, b.disks(), func(ctx context.Context) error { return b.do(ctx, append([]string{"forget", "--prune"}, ids...)...) })
+	made := b.owner.Made(b.earlier)
+	var expired []expiry
+	for _, s := range grownSeries(made, b.snapshot, b.lastExpiry()) {
+		more, err := decode[[]expiry](ctx, b.repository, run{args: append([]string{"forget", "--dry-run"}, retention(b.owner, s, b.Keep, b.KeepWithin)...)})
+		if err != nil {
+			return fmt.Errorf("the snapshot is saved, but the old ones stay: %w", err)
+		}
+		expired = append(expired, more...)
 	}
-	if err != nil {
-		return fmt.Errorf("the snapshot is saved, but the old ones stay: %w", err)
+	ids := expendable(expired, append(made, b.snapshot))
+	b.shared.expired = slices.Concat(b.shared.expired, ids, unusedDumps(b.owner, b.earlier, ids))
+	return nil
+}
+
+// forget deletes the expired snapshots of ALL the services that share the repository. If it may not prune,
+// because another node has done that today, their space is freed by the next prune.
+func (b *backup) forget(ctx context.Context, mayPrune bool) error {
+	u := &b.shared.upkeep
+	if len(u.expired) > 0 {
+		args := []string{"forget"}
+		if mayPrune {
+			args = append(args, "--prune")
+		}
+		u.unforgotten = whileSpaceLasts(ctx, b.disks(), func(ctx context.Context) error { return b.do(ctx, append(args, u.expired...)...) })
+		u.expired = nil
+		if mayPrune && u.unforgotten == nil {
+			u.Pruned = time.Now()
+		}
+	}
+	if u.unforgotten != nil {
+		return fmt.Errorf("the snapshot is saved, but the old ones stay: %w", u.unforgotten)
+	}
+	if u.needsExpiry {
+		b.expiredAt = time.Now()
 	}
 	return nil
 }

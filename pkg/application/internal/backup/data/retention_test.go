@@ -21,8 +21,8 @@ func TestOnlyTheDefaultKeepsTheLast48Hours(t *testing.T) {
 
 		r, e, _ := newRepository(t)
 		r.Keep, r.KeepWithin = inherited.Keep, inherited.KeepWithin
-		b := &backup{repository: r, earlier: e.snapshots, snapshot: snapshotOf("new", 10, transfer.ByTag+transfer.BySchedule)}
-		require.NoError(t, b.forget(t.Context()))
+		b := &backup{repository: r, shared: dueForExpiry(), earlier: e.snapshots, snapshot: snapshotOf("new", 10, transfer.ByTag+transfer.BySchedule)}
+		require.NoError(t, b.findExpired(t.Context()))
 		return e.commands[0]
 	}
 	const of070 = `{"daily": 7, "monthly": 6, "weekly": 4}`

@@ -20,7 +20,8 @@ import (
 type takenDump struct {
 	id      string // see transfer.DumpTag
 	bytes   int64
-	tables  int // how many it must have, or -1
+	added   int64 // to the repository
+	tables  int   // how many it must have, or -1
 	took    time.Duration
 	failure error
 }
@@ -74,7 +75,8 @@ func (b *backup) saveDump(ctx context.Context) takenDump {
 		dump.bytes, isComplete = out.bytes, err == nil
 		return err
 	}
-	err := whileSpaceLasts(ctx, b.disks(), func(ctx context.Context) error { return b.restic(ctx, one) })
+	summary, err := b.save(ctx, one)
+	dump.added = summary.stored()
 	if err == nil && !isComplete {
 		err = errors.New("restic has ended before the dump did")
 	}

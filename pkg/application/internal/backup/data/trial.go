@@ -68,6 +68,9 @@ func (b *backup) prove(ctx context.Context, acceptsSize bool) error {
 	if !isDue {
 		return nil
 	}
+	if err := b.findSnapshot(ctx); err != nil { // for its Tree
+		return err
+	}
 	result, proof := transfer.Restored, "restored on trial"
 	if len(b.Dump) == 0 && b.described == nil { // many a damaged database passes its health check
 		result, proof = transfer.Verified, "verified, and an instance has started on its files"
