@@ -34,7 +34,7 @@ func settingFlags() []ucli.Flag {
 		&ucli.StringFlag{Name: "known-hosts", Usage: "the `FILE` with what ssh-keyscan prints for that server"},
 		&ucli.StringFlag{Name: "ca-cert", Usage: "trust the CA in `FILE` for the connection to the destination"},
 		list("add-file", "give restic's container a file, as `PATH=FILE`; may be repeated"),
-		&ucli.StringFlag{Name: "schedule", Usage: "the `TIMES`, as for cron", DefaultText: "daily"},
+		&ucli.StringFlag{Name: "schedule", Usage: "the `TIMES`, as for cron", DefaultText: "hourly for a first setting without --keep or a directory, else daily"},
 		&ucli.StringFlag{Name: "timezone", Usage: "the `ZONE` of that schedule", DefaultText: "UTC"},
 		&ucli.StringFlag{Name: "keep", Usage: "how many snapshots stay, as `PERIOD=NUMBER,...`", DefaultText: "daily=7,weekly=4,monthly=6, and all of the last 48 hours"},
 		&ucli.StringFlag{Name: "image", Usage: "an `IMAGE` that has restic"},
@@ -200,13 +200,29 @@ func (a *verbs) showBackups(ctx *ucli.Context, b apps.Backups) error {
 	} else if err := ctl.PrintRows(a.Out, ctx, b, rows); err != nil {
 		return err
 	}
+	if err := a.showRepositories(ctx, b); err != nil {
+		return err
+	}
 	for _, line := range b.Summary() {
 		a.Sayf("%s", line)
 	}
 	return nil
 }
 
-// setBackups also takes the first backup of each application, so that the owner sees now what would fail at night.
+func (a *verbs) showRepositories(ctx *ucli.Context, b apps.Backups) error {
+	if len(b.Repositories) == 0 {
+		return nil
+	}
+	rows := [][]string{{"REPOSITORY OF", "SERVICES", "SIZE", "GROWTH"}}
+	for _, r := range b.Repositories {
+		rows = append(rows, r.Row())
+	}
+	a.Sayf("")
+	defer a.Sayf("")
+	return ctl.PrintRows(a.Out, ctx, b, rows)
+}
+
+// setBackups also takes the first backup of each application, so that the owner sees now what would fail later.
 func (a *verbs) setBackups(ctx *ucli.Context, client *apps.Client, i apps.BackupsIntent) error {
 	if ctx.String("output") == "json" {
 		client.Say = client.Warn

@@ -91,8 +91,13 @@ func (a *verbs) status(ctx *ucli.Context) error {
 			return err
 		}
 	}
-	if len(app.Notes)+len(app.Problems) > 0 {
+	if app.WorstLoss != nil || len(app.Notes)+len(app.Problems) > 0 {
 		a.Sayf("")
+	}
+	if app.WorstLoss != nil {
+		for _, line := range app.WorstLoss.Lines() {
+			a.Sayf("%s", ctl.OneLine(line))
+		}
 	}
 	for _, note := range app.Notes {
 		a.Sayf("note: %s", note)

@@ -45,6 +45,10 @@ type Backups struct {
 	Data        []SavedData    `json:"data"`
 	// KeepHours is the age up to which all snapshots stay, besides the snapshots of Keep.
 	KeepHours int `json:"keepHours,omitempty"`
+	// Fallback is the schedule of an application whose backup stops a service or is slow, if Schedule does not hold for those.
+	Fallback string `json:"fallback,omitempty"`
+	// Repositories is empty for a setting that the cluster is about to get.
+	Repositories []Repository `json:"repositories,omitempty"`
 }
 
 // Summary returns the lines that follow the table of the data.
@@ -71,7 +75,11 @@ func (b Backups) Summary() []string {
 	if bytes > 0 {
 		destination += fmt.Sprintf(", for %s of data before compression", size.Human(bytes))
 	}
-	return []string{destination, fmt.Sprintf("schedule: %s; keeps %s", b.Schedule, strings.Join(periods, ", "))}
+	schedule := b.Schedule
+	if b.Fallback != "" {
+		schedule += ", but " + b.Fallback + " for an application whose backup stops a service or takes over five minutes"
+	}
+	return []string{destination, fmt.Sprintf("schedule: %s; keeps %s", schedule, strings.Join(periods, ", "))}
 }
 
 // Backups returns the setting in effect.
@@ -88,6 +96,10 @@ func (c *Client) describeBackups(ctx context.Context, setting *project.ClusterBa
 		b.Destination, b.Schedule, b.Keep = setting.Public().Repository, setting.When(), setting.Keep
 		b.KeepHours = int(setting.Window().Hours())
 	}
+	if setting != nil && setting.PrefersHourly {
+		b.Schedule, b.Fallback = runs.Hourly, b.Schedule
+	}
+	isInEffect := setting == c.groups().Backups
 	all, err := c.List(ctx, "", Sized)
 	if err != nil {
 		return b, err
@@ -101,10 +113,23 @@ func (c *Client) describeBackups(ctx context.Context, setting *project.ClusterBa
 			c.Warn(fmt.Sprintf("cannot tell which data %s has: %v", app.Name, err))
 			continue
 		}
-		p = p.With(setting)
+		p, whyDaily, err := c.groups().Paced(ctx, p.With(setting))
+		if err != nil {
+			return b, err
+		}
+		if isInEffect {
+			repositories, err := c.repositoriesOf(ctx, p)
+			if err != nil {
+				return b, err
+			}
+			b.Repositories = append(b.Repositories, repositories...)
+		}
 		for _, covered := range p.Coverage() {
 			d := SavedData{Application: app.Name, Service: covered.Service, Name: covered.Data, Backup: covered.Backup, IsInherited: covered.IsInherited}
 			d.Node = p.Entry(d.Service).Home.Node
+			if why := whyDaily[d.Service]; d.IsInherited && why != "" {
+				d.Backup += "; " + why
+			}
 			if d.IsInherited && c.groups().TakesNoBackups(d.Node) {
 				d.Backup, d.IsInherited = "none until "+d.Node+" is updated", false
 			}
@@ -151,6 +176,7 @@ func (c *Client) SetBackups(ctx context.Context, i BackupsIntent) (services map[
 		if err := cmp.Or(err, c.checkReplicas(), c.checkPassword(ctx, i.To.Password)); err != nil {
 			return nil, err
 		}
+		read.PrefersHourly = i.To.PrefersHourly(c.groups().Backups)
 		setting = &read
 	}
 	wanted, err := c.describeBackups(ctx, setting)

@@ -33,6 +33,8 @@ type Application struct {
 	Notes        []string      `json:"notes"`    // what needs attention, although it may work
 	// Findings are the problems and the notes before they became text.
 	Findings []finding.Finding `json:"findings"`
+	// WorstLoss is nil for an application without data. Only a status at the depth Full sets it.
+	WorstLoss *Loss `json:"worstLoss,omitempty"`
 
 	judged     judge.Application
 	cluster    map[string]registry.Node    // all its nodes, by name
@@ -180,13 +182,21 @@ func (a Application) backupOf(d Data) string {
 	if a.lacksReports {
 		return judge.Unknown
 	}
+	if s, isSaved := a.saverOf(d); isSaved {
+		return s.describeBackup()
+	}
+	return a.whyUnsaved(d)
+}
+
+// saverOf returns the service whose last backup has some data, or whose first backup will.
+func (a Application) saverOf(d Data) (_ Service, isSaved bool) {
 	isOutOfReach := d.Kind != "" && slices.ContainsFunc(a.coverage, func(c catalog.Coverage) bool { return d.IsNamed(c.Data) && !c.IsSaved() })
 	for _, s := range a.Services {
 		if !isOutOfReach && catalog.Covers(s.saved, d.Stored) && slices.Contains(d.Services, s.Name) {
-			return s.describeBackup()
+			return s, true
 		}
 	}
-	return a.whyUnsaved(d)
+	return Service{}, false
 }
 
 // whyUnsaved is for data that the last backups lack.

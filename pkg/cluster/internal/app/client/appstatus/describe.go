@@ -9,6 +9,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/judge"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 	"github.com/corebox-os/corebox/pkg/internal/app/advice"
 	"github.com/corebox-os/corebox/pkg/internal/app/finding"
 	"github.com/corebox-os/corebox/pkg/internal/app/project"
@@ -68,6 +69,12 @@ func describe(f facts, words advice.Words) Application {
 		if f.coverage != nil {
 			a.Data[i].Backup = a.backupOf(d)
 		}
+	}
+	if f.coverage != nil {
+		isDown := func(m rollout.Member) bool { return m.Down }
+		a.WorstLoss = a.worstLoss(f.Now, len(f.Silent) > 0 || slices.ContainsFunc(f.Members, isDown))
+	} else if f.isUnread && len(f.data) > 0 {
+		a.WorstLoss = &Loss{IsIncomplete: true}
 	}
 	if f.Failure == nil {
 		return a

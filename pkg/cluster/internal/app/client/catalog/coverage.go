@@ -16,7 +16,7 @@ type Coverage struct {
 	Backup      string
 	IsInherited bool
 
-	isSaved bool
+	isSaved, isOnlyRead bool
 }
 
 // With returns the project as it would be under another setting for backups.
@@ -54,7 +54,7 @@ func (p Project) Coverage() (all []Coverage) {
 	}
 	for _, s := range p.Services {
 		for _, data := range s.Data {
-			add(Coverage{Data: data, Service: s.Name, Backup: "none; it is only read"})
+			add(Coverage{Data: data, Service: s.Name, Backup: "none; it is only read", isOnlyRead: true})
 		}
 		for _, source := range s.SystemMounts() {
 			add(Coverage{Data: source, Service: s.Name, Backup: ofSystem})
@@ -67,6 +67,9 @@ const ofSystem = "none; it belongs to the system"
 
 // IsSaved reports whether some backups are meant to have the data.
 func (c Coverage) IsSaved() bool { return c.isSaved }
+
+// IsOnlyRead reports whether no service of the application writes to the data.
+func (c Coverage) IsOnlyRead() bool { return c.isOnlyRead }
 
 func savedBy(s project.Service, data string) Coverage {
 	b := s.Start().Tasks().Backup

@@ -83,3 +83,10 @@ func (d Destination) asService(ctx context.Context, log io.Writer) (project.Serv
 	}
 	return loaded.Services[0], nil
 }
+
+// PrefersHourly reports whether the destination gets hourly backups, in the place of a setting that may be nil. Only a
+// cluster's first setting begins with them. The owner's own --keep may count on daily ones, and a directory may fill a node's disk.
+func (d Destination) PrefersHourly(now *project.ClusterBackup) bool {
+	hasDefaults := d.Schedule == "" && len(d.Keep) == 0 && !strings.HasPrefix(d.Repository, "/")
+	return hasDefaults && (now == nil || now.PrefersHourly)
+}

@@ -35,6 +35,10 @@ type ServiceReport struct {
 	Took   time.Duration `json:"took,omitempty"` // with the other backups of that run on the node
 	// Excluded is the part of Unsaved that the project has asked to leave out.
 	Excluded []string `json:"excluded,omitempty"`
+	// LastGood is the time of the data in the last backup that has succeeded.
+	LastGood time.Time `json:"lastGood,omitzero"`
+	// WhyDaily says why Schedule is daily, although the cluster's backups are hourly.
+	WhyDaily string `json:"whyDaily,omitempty"`
 
 	last *lastBackup // nil for a job
 }
@@ -59,6 +63,7 @@ func ReportOf(s project.Service, record runs.Record) ServiceReport {
 		r.Succeeded, r.Proved, r.Proof, r.Point = record.Succeeded, record.Proved, record.Proof, record.Point
 		r.IsLatestProved = !record.Proved.IsZero() && !record.Proved.Before(record.Snapshot)
 		r.Method, r.Stops, r.Took = record.Method, record.HasStopped, record.Took
+		r.LastGood = record.LastGood()
 	}
 	if len(tasks.Backup.Dump) > 0 && len(s.Data) > 1 {
 		r.Dumped = slices.Clone(s.Data)
@@ -99,11 +104,16 @@ func (c *Catalog) Reports(ctx context.Context, group string) (all []ServiceRepor
 	if err != nil {
 		return nil, err
 	}
+	p, whyDaily, err := c.Paced(ctx, p)
+	if err != nil {
+		return nil, err
+	}
 	for _, s := range p.Services {
 		one, err := c.reportOnData(ctx, p, s)
 		if err != nil {
 			return nil, err
 		}
+		one.WhyDaily = whyDaily[s.Name]
 		if tasks := s.Start().Tasks(); tasks.Job != nil {
 			record, err := runs.Task{Group: group, Service: s.Name}.Read(ctx, c.snapshot)
 			if err != nil {

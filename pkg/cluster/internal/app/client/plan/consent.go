@@ -133,6 +133,9 @@ func (b BackupsChange) Risks() (all []string) {
 	case b.Now != nil && b.Wanted.Window() < b.Now.Window(): // release 0.7.0 has deleted those snapshots, so its scripts need no consent
 		all = append(all, fmt.Sprintf("only the default keeps all snapshots of the last %.0f hours; last=NUMBER in --keep keeps the latest ones", b.Now.Window().Hours()))
 	}
+	if b.Now != nil && b.Wanted != nil && b.Now.PrefersHourly && !b.Wanted.PrefersHourly {
+		all = append(all, "the backups are hourly now, and then follow the schedule "+b.Wanted.When())
+	}
 	if b.Wanted != nil && b.Wanted.IsInDirectory() {
 		all = append(all, "a directory is lost with its node, unless it is mounted from another machine")
 	}
