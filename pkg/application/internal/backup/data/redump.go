@@ -43,8 +43,7 @@ func (c *dumpCounter) Write(p []byte) (int, error) {
 func (i *instance) dumpSize(ctx context.Context) int64 {
 	ctx, cancel := context.WithTimeout(ctx, startPatience)
 	defer cancel()
-	quiet := *i.operation
-	quiet.notef = func(string, ...any) {}
+	quiet := operation{Node: i.Node, local: i.local, notef: func(string, ...any) {}, unlock: i.unlock, vacancy: i.vacancy}
 	var counter dumpCounter
 	if quiet.exec(ctx, i.container.ID, execution{name: "dump", words: i.Dump, stdout: &counter}) != nil {
 		return plenty
