@@ -15,6 +15,7 @@ for device in null zero full random urandom tty; do cp -a /dev/$device root/dev;
 cp -a /dev/null root/dev/kmsg
 mkdir root/dev/net
 mknod root/dev/net/tun c 10 200 # for wireguard-go
+mknod root/dev/fuse c 10 229 # for the views of backups
 mkdir root/dev/pts
 mount -t devpts -o newinstance,ptmxmode=666 devpts root/dev/pts
 ln -s pts/ptmx root/dev/ptmx

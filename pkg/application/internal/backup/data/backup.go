@@ -38,7 +38,8 @@ type backup struct {
 	isHourly bool          // in the place of its schedule
 	saving   time.Duration // see timeSaving
 
-	// The next two outlast an attempt.
+	// The next three outlast an attempt.
+	attempts
 	uncopied error // see uncopiedServer
 	taken    takenDump
 
@@ -93,11 +94,11 @@ func (o *operation) backUp(ctx context.Context, all []*backup, request transfer.
 	for _, b := range all {
 		b.step(ctx, func(ctx context.Context) error { return b.prepare(ctx, o, run) })
 	}
-	o.saveTogether(ctx, all, request)
+	o.saveAtOneInstant(ctx, all, run)
 	again := func(b *backup) {
 		b.failure = nil
 		b.step(ctx, func(ctx context.Context) error { return b.prepare(ctx, o, run) })
-		o.saveTogether(ctx, []*backup{b}, request)
+		o.saveAtOneInstant(ctx, []*backup{b}, run)
 	}
 	for _, b := range all {
 		if errors.Is(b.failure, errRedeployed) || isTooLarge(b.failure) && len(all) > 1 {
@@ -110,6 +111,7 @@ func (o *operation) backUp(ctx context.Context, all []*backup, request transfer.
 	}
 	for _, b := range all {
 		b.step(ctx, b.checkInodes)
+		b.step(ctx, b.markOrphans)
 	}
 	keepUp(ctx, all, request)
 	for _, b := range all {
@@ -205,7 +207,9 @@ func (o *operation) saveTogether(ctx context.Context, all []*backup, request tra
 	}
 	for i, b := range all {
 		copies.removeUnused(all[i:])
-		b.step(ctx, func(ctx context.Context) error { return b.upload(ctx, request) })
+		if !slices.ContainsFunc(all, (*backup).needsAttempt) { // or else all are repeated
+			b.step(ctx, func(ctx context.Context) error { return b.upload(ctx, request) })
+		}
 		_ = os.RemoveAll(b.dir) // for the space; the end of the operation reports it
 	}
 }
@@ -256,7 +260,7 @@ func (b *backup) tags(series, run string) []string {
 	if b.isEmpty() {
 		tags = append(tags, transfer.TrialTag+transfer.Empty)
 	}
-	return tags
+	return append(tags, b.countTags()...)
 }
 
 func (b *backup) upload(ctx context.Context, request transfer.Backup) error {
@@ -266,7 +270,7 @@ func (b *backup) upload(ctx context.Context, request transfer.Backup) error {
 	for _, m := range b.mounts {
 		s.Paths = append(s.Paths, m.Target)
 		args = append(args, m.Target)
-		if treecopy.IsMountPoint(m.Source) {
+		if b.viewAt(m.Source) == nil && treecopy.IsMountPoint(m.Source) {
 			args = append(args, "--exclude", path.Join(m.Target, treecopy.LostAndFound))
 		}
 	}
@@ -276,8 +280,10 @@ func (b *backup) upload(ctx context.Context, request transfer.Backup) error {
 	case errors.Is(err, errIncomplete):
 		marking, cancel := context.WithTimeout(context.WithoutCancel(ctx), 30*time.Second)
 		defer cancel()
-		unmarked := b.retag(marking, "--remove", series, "--add", transfer.StateTag+transfer.Incomplete)
-		return errors.Join(err, unmarked)
+		if unmarked := b.retag(marking, "--set", strings.Join(uncounted(asIncomplete(s.Tags)), ",")); unmarked != nil {
+			return errors.Join(err, unmarked)
+		}
+		return b.explainLoss(err)
 	case errors.Is(err, errNoSpace) && b.IsInDirectory():
 		unpruned := b.do(ctx, "prune", "--max-repack-size", "0") // what it has written so far
 		return errors.Join(err, unpruned)

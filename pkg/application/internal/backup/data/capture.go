@@ -155,10 +155,19 @@ func (b *backup) gatherFiles(ctx context.Context, copies *copySet) error {
 // add puts a directory or a file into the snapshot, in the place of some data.
 func (b *backup) add(l location, source string) {
 	b.mounts = append(b.mounts, bind(source, transfer.FilesPath+stagedName(l.Target), true))
-	b.bytes += treecopy.Usage(source)
+	b.bytes += b.usageOf(source, nil)
 	b.content += b.contentOf(l, source)
 	b.stored += b.storedIn(l, source)
-	b.hasFiles = b.hasFiles || !b.hasServerIn(l) && observe.HasContent(source, nil)
+	b.hasFiles = b.hasFiles || !b.hasServerIn(l) && b.hasContent(source)
+}
+
+func (b *backup) hasContent(source string) bool {
+	view := b.viewAt(source)
+	if view == nil {
+		return observe.HasContent(source, nil)
+	}
+	files, links := view.Count()
+	return files+links > 0
 }
 
 // takeCopies adds the finished copies to the backup.
@@ -166,6 +175,9 @@ func (b *backup) takeCopies(context.Context) error {
 	var lacking []string
 	for _, c := range b.copies {
 		l := b.locationOf(c)
+		if c.err == nil && c.view != nil {
+			c.view.Show()
+		}
 		if c.err == nil {
 			b.add(l, c.to)
 			continue
@@ -223,7 +235,7 @@ func (b *backup) explain(c *stagedCopy) error {
 	case errors.Is(c.err, errNoSpace) && b.IsInherited:
 		return fmt.Errorf("%s cannot be copied: %w; free some or, "+choices, l.Name, c.err, "", l.Target)
 	case errors.Is(c.err, errNoSpace):
-		return fmt.Errorf("%w; a backup of files first copies them, unless it is live, and can use their own disk only if they are in a directory below its mount point", c.err)
+		return fmt.Errorf("%w; a backup first copies the files that change, unless it is live, and can use their own disk only if they are in a directory below its mount point", c.err)
 	}
 	return c.err
 }
@@ -296,7 +308,7 @@ func (o *operation) finishCopies(ctx context.Context, all []*backup) {
 	}))
 	harm := o.bringBack(ctx, running, all[0].assignment)
 	for _, b := range all {
-		b.point, b.harm = all[0].point, harm
+		b.point, b.harm = all[0].point, cmp.Or(harm, b.harm)
 	}
 }
 

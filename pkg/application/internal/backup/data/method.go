@@ -280,6 +280,9 @@ func (b *backup) describeServer(ctx context.Context) (err error) {
 
 // entriesOf lists the entries in the copy of a server's data directory that its dump stands for.
 func (c *stagedCopy) entriesOf(server savedServer) (names []string, err error) {
+	if c.view != nil {
+		return c.view.List(c.nameOf(server.Dir), server.Owns)
+	}
 	dir, err := c.open(server.Dir)
 	if err != nil {
 		return nil, err

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/application/internal/backup/frozen"
 	"github.com/corebox-os/corebox/pkg/application/internal/backup/treecopy"
 	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/decide"
 	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/spec"
@@ -85,6 +86,9 @@ func (o *operation) reopen(ctx context.Context) error {
 func removeStaging(dir string) error {
 	parent := filepath.Dir(dir)
 	if filepath.Base(parent) != treecopy.LostAndFound {
+		if err := frozen.Unmount(dir); err != nil {
+			return err
+		}
 		return os.RemoveAll(dir)
 	}
 	info, err := os.Lstat(parent)

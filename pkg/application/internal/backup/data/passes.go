@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/application/internal/backup/database"
+	"github.com/corebox-os/corebox/pkg/application/internal/backup/frozen"
 	"github.com/corebox-os/corebox/pkg/application/internal/backup/pause"
 	"github.com/corebox-os/corebox/pkg/application/internal/backup/treecopy"
 	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/decide"
@@ -27,10 +28,14 @@ const (
 	maxPasses = 3
 )
 
-// A stagedCopy is the copy of one volume or directory.
+// A stagedCopy is the frozen view of one volume or directory, or else a whole copy of it.
 type stagedCopy struct {
 	location
-	localCopy
+	localCopy  // only its path is set if there is a view
+	view       *frozen.View
+	choice     frozen.Choice
+	scanTime   time.Duration                      // of the view's first scan, until the first pass has used that
+	dir        string                             // which has the copy, or the view's copies
 	skips      func(name string, isDir bool) bool // what a dump stands for
 	stops      bool                               // see capture
 	servers    []*database.Server                 // that take part in it
@@ -53,19 +58,39 @@ func (s *copySet) of(ctx context.Context, b *backup, l location) *stagedCopy {
 		}
 	}
 	s.all = append(s.all, c)
-	bytes := treecopy.UsageWithout(l.place.Path, c.skips)
-	dir, err := b.scratch(bytes, []location{l})
-	if err == nil {
-		c.localCopy = localCopy{treecopy.NewSource(l.place.Path), filepath.Join(dir, "copy")}
-		c.LeaveOut(c.skips)
-		err = requireSpace(map[string]int64{dir: bytes})
+	c.err = c.beginView(ctx, b)
+	if c.err == nil && c.view == nil {
+		c.err = c.beginWhole(b)
 	}
-	c.err = err
 	c.firstPass(ctx)
 	if c.err != nil {
 		c.remove()
 	}
 	return c
+}
+
+func (c *stagedCopy) beginWhole(b *backup) (err error) {
+	bytes := treecopy.UsageWithout(c.place.Path, c.skips)
+	c.dir, err = b.scratch(bytes, []location{c.location})
+	if err != nil {
+		return err
+	}
+	c.localCopy = localCopy{treecopy.NewSource(c.place.Path), filepath.Join(c.dir, "copy")}
+	c.LeaveOut(c.skips)
+	return requireSpace(map[string]int64{c.dir: bytes})
+}
+
+// A selector chooses the entries that the following passes visit.
+type selector interface {
+	LeaveOut(skips func(name string, isDir bool) bool)
+	Keep(keeps func(name string, isDir bool) bool)
+}
+
+func (c *stagedCopy) selector() selector {
+	if c.view != nil {
+		return c.view
+	}
+	return c.Source
 }
 
 // isPlain reports whether the copy has all the files, and no server takes part in it.
@@ -76,14 +101,19 @@ func (c *stagedCopy) advance(ctx context.Context, isLast bool) {
 		return
 	}
 	began := time.Now()
-	c.err = whileSpaceLasts(ctx, []string{filepath.Dir(c.to)}, func(ctx context.Context) error { return c.pass(ctx, isLast, treecopy.Apply) })
+	c.err = whileSpaceLasts(ctx, []string{c.dir}, func(ctx context.Context) error {
+		if c.view != nil {
+			return c.passOverView(ctx, isLast)
+		}
+		return c.pass(ctx, isLast, treecopy.Apply)
+	})
 	if c.err == nil && isLast {
 		c.err = c.foldJournals(ctx)
 	}
 	if ctx.Err() != nil { // a pause may have ended before it did
 		c.err = context.Cause(ctx)
 	}
-	c.lastPass, c.isFinished = time.Since(began), isLast
+	c.lastPass, c.scanTime, c.isFinished = time.Since(began)+c.scanTime, 0, isLast
 }
 
 func finishAll(ctx context.Context, copies []*stagedCopy) {
@@ -94,8 +124,11 @@ func finishAll(ctx context.Context, copies []*stagedCopy) {
 
 func (c *stagedCopy) remove() {
 	c.closeBase()
-	if c.to != "" {
-		_ = os.RemoveAll(filepath.Dir(c.to)) // for the space; the end of the operation reports it
+	if c.view != nil {
+		c.view.Close()
+	}
+	if c.dir != "" {
+		_ = os.RemoveAll(c.dir) // for the space; the end of the operation reports it
 	}
 }
 

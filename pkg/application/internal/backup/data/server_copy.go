@@ -29,7 +29,7 @@ func (c *stagedCopy) firstPass(ctx context.Context) {
 		}
 		if begun := server.BeginBaseBackup(ctx); begun != nil {
 			c.base = &baseBackup{begun, server.Dir}
-			c.LeaveOut(c.inBase(begun.Skips))
+			c.selector().LeaveOut(c.inBase(begun.Skips))
 		}
 	}
 	c.advance(ctx, false)
@@ -38,10 +38,10 @@ func (c *stagedCopy) firstPass(ctx context.Context) {
 	}
 	if c.err != nil || c.base.End(ctx) != nil { // as when the server has restarted
 		c.closeBase()
-		c.LeaveOut(nil)
+		c.selector().LeaveOut(nil)
 		return
 	}
-	c.Keep(c.inBase(c.base.Keeps))
+	c.selector().Keep(c.inBase(c.base.Keeps))
 	c.advance(ctx, false) // for the WAL, which would otherwise all be left to the pause
 }
 
@@ -60,6 +60,10 @@ func (c *stagedCopy) completeBase() {
 	if c.base == nil || c.err != nil {
 		return
 	}
+	if c.view != nil {
+		c.err = c.labelView()
+		return
+	}
 	dir, err := c.open(c.base.dir)
 	if err != nil {
 		c.err = err
@@ -67,6 +71,21 @@ func (c *stagedCopy) completeBase() {
 	}
 	defer func() { _ = dir.Close() }() // each write has reported its error
 	c.err = c.base.Complete(dir)
+}
+
+func (c *stagedCopy) labelView() error {
+	dir := c.nameOf(c.base.dir)
+	label, err := c.base.Label(func(name string) bool { return c.view.Has(path.Join(dir, name)) })
+	if err != nil {
+		return err
+	}
+	return c.view.Put(dir, database.LabelFile, label)
+}
+
+// nameOf returns the name that a path of the container has in the copy.
+func (c *stagedCopy) nameOf(dir string) string {
+	rest, _ := spec.Below(c.Target, dir)
+	return cmp.Or(rest, ".")
 }
 
 func (c *stagedCopy) closeBase() {
@@ -83,8 +102,7 @@ func (c *stagedCopy) open(dir string) (*os.Root, error) {
 		return nil, err
 	}
 	defer func() { _ = top.Close() }() // it was only read
-	rest, _ := spec.Below(c.Target, dir)
-	return top.OpenRoot(cmp.Or(rest, "."))
+	return top.OpenRoot(c.nameOf(dir))
 }
 
 // underLocks runs a pause while the servers of some copies hold their locks. The locks and the pause together keep no

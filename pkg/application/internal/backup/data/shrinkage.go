@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/corebox-os/corebox/pkg/application/internal/backup/treecopy"
 	"github.com/corebox-os/corebox/pkg/internal/app/runs"
 	"github.com/corebox-os/corebox/pkg/internal/app/transfer"
 	"github.com/corebox-os/corebox/pkg/size"
@@ -24,7 +23,7 @@ var journals = regexp.MustCompile(`[-.](wal|shm|journal)$|^(wal|pg_wal|pg_xlog|i
 // contentOf measures the copy of some data without what may shrink while nothing is lost: journals, and the files of
 // a server whose dump is compared instead.
 func (b *backup) contentOf(l location, source string) int64 {
-	return treecopy.UsageWithout(source, func(name string, isDir bool) bool {
+	return b.usageOf(source, func(name string, isDir bool) bool {
 		return journals.MatchString(path.Base(name)) || b.hasServerIn(l) && b.description.owns(name, isDir)
 	})
 }
@@ -34,7 +33,7 @@ func (b *backup) storedIn(l location, source string) int64 {
 	if !b.hasServerIn(l) {
 		return 0
 	}
-	all := treecopy.UsageWithout(source, func(name string, _ bool) bool { return journals.MatchString(path.Base(name)) })
+	all := b.usageOf(source, func(name string, _ bool) bool { return journals.MatchString(path.Base(name)) })
 	return all - b.contentOf(l, source)
 }
 

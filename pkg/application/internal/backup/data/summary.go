@@ -56,6 +56,9 @@ func (b *backup) save(ctx context.Context, one run) (summary backupMessage, err 
 // It would otherwise compare them with the last snapshot of any service that has the same paths.
 func (b *backup) optionsFor(s transfer.Snapshot) []string {
 	options := []string{"--time", s.Time.UTC().Format("2006-01-02 15:04:05.000000000")}
+	if len(b.drafts) > 0 {
+		return append(options, "--parent", b.drafts[len(b.drafts)-1].ID)
+	}
 	made := b.owner.Made(b.earlier)
 	if len(made) == 0 || b.isSuspect {
 		return append(options, "--force")

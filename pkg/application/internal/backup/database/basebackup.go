@@ -103,24 +103,38 @@ func (b *BaseBackup) isRecycled(name string) bool {
 // Keeps reports whether a file or a directory must stay as the passes before End have copied it.
 func (b *BaseBackup) Keeps(name string) bool { return tableFilesOfPostgres.MatchString(name) }
 
+// LabelFile is the name of a base backup's label.
+const LabelFile = "backup_label"
+
+// Label returns the content of LabelFile, unless the finished copy of the data directory lacks WAL.
+func (b *BaseBackup) Label(has func(name string) bool) ([]byte, error) {
+	if !has(b.first) { // the server removes the oldest first
+		return nil, errors.New("the server has removed WAL that its base backup needs; raise max_slot_wal_keep_size")
+	}
+	return []byte(b.label), nil
+}
+
 // Complete adds the label to the finished copy of the data directory.
 func (b *BaseBackup) Complete(dir *os.Root) error {
-	const name = "backup_label"
-	if _, err := dir.Lstat(b.first); err != nil { // the server removes the oldest first
-		return errors.New("the server has removed WAL that its base backup needs; raise max_slot_wal_keep_size")
+	label, err := b.Label(func(name string) bool {
+		_, err := dir.Lstat(name)
+		return err == nil
+	})
+	if err != nil {
+		return err
 	}
 	info, err := dir.Stat(".")
 	if err != nil {
 		return err
 	}
-	if err := dir.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := dir.Remove(LabelFile); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	if err := dir.WriteFile(name, []byte(b.label), 0o600); err != nil {
+	if err := dir.WriteFile(LabelFile, label, 0o600); err != nil {
 		return err
 	}
 	owner := info.Sys().(*syscall.Stat_t)
-	return dir.Lchown(name, int(owner.Uid), int(owner.Gid))
+	return dir.Lchown(LabelFile, int(owner.Uid), int(owner.Gid))
 }
 
 // Close lets the server recycle its WAL again. It may be repeated.

@@ -23,7 +23,7 @@ func Attributes(dir string) (set func(dir string) error, err error) {
 	if err := unix.Lstat(dir, &info); err != nil {
 		return nil, err
 	}
-	r := receiver{buffer: make([]byte, xattrMax)}
+	r := receiver{buffer: make([]byte, XattrMax)}
 	xattrs, err := readXattrs(dir, r.buffer)
 	return func(dir string) error {
 		file, err := os.Open(dir)

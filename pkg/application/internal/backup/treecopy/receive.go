@@ -164,7 +164,7 @@ func (r receiver) finish(dir int, base string, s step) error {
 }
 
 // setXattrs also removes the ACL that a file has inherited from its directory.
-func (r receiver) setXattrs(file string, wanted []xattr) error {
+func (r receiver) setXattrs(file string, wanted []Xattr) error {
 	names, err := xattrNames(file, r.buffer)
 	if err != nil {
 		return err

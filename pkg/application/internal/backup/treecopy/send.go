@@ -207,7 +207,7 @@ func (p *pass) create(dir int, base, name string, info *unix.Stat_t) error {
 }
 
 func (p *pass) finish(dir int, base, name string, info *unix.Stat_t) error {
-	xattrs, err := readXattrs(inDir(dir, base), p.buffer)
+	xattrs, err := XattrsAt(dir, base, p.buffer)
 	if err != nil {
 		return err
 	}
@@ -313,6 +313,17 @@ func (p *pass) sendBlock(name string, offset int64, block []byte) error {
 
 // Usage returns about how much space a copy of a tree takes. It leaves out what it cannot read.
 func Usage(top string) int64 { return UsageWithout(top, nil) }
+
+// Count returns how many names of regular files a tree has. It leaves out what it cannot read.
+func Count(top string) (files int) {
+	_ = filepath.WalkDir(top, func(_ string, file fs.DirEntry, err error) error { // it returns no error
+		if err == nil && file.Type().IsRegular() {
+			files++
+		}
+		return nil
+	})
+	return files
+}
 
 // UsageWithout is Usage for a source that has got skips through LeaveOut. Nil skips nothing.
 func UsageWithout(top string, skips func(name string, isDir bool) bool) (total int64) {

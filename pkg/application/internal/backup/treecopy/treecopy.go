@@ -28,7 +28,7 @@ type step struct {
 	UID, GID uint32        `json:",omitempty"`
 	Device   uint64        `json:",omitempty"`
 	Modified unix.Timespec `json:",omitzero"`
-	Xattrs   []xattr       `json:",omitempty"`
+	Xattrs   []Xattr       `json:",omitempty"`
 
 	Offset int64 `json:",omitempty"`
 	Size   int64 `json:",omitempty"`
@@ -45,17 +45,18 @@ const (
 	endPass  verb = "end"
 )
 
-type xattr struct{ Name, Value []byte }
+// An Xattr is an extended attribute.
+type Xattr struct{ Name, Value []byte }
 
 // inDir names a file for the calls that take no directory.
 func inDir(dir int, base string) string { return fmt.Sprintf("/proc/self/fd/%d/%s", dir, base) }
 
-// xattrMax is the kernel's limit for a value, and for a list of names.
-const xattrMax = 64 << 10
+// XattrMax is the kernel's limit for a value, and for a list of names.
+const XattrMax = 64 << 10
 
-// xattrNames needs a buffer of xattrMax.
+// xattrNames needs a buffer of XattrMax.
 func xattrNames(file string, buffer []byte) (names [][]byte, err error) {
-	size, err := unix.Llistxattr(file, buffer[:xattrMax])
+	size, err := unix.Llistxattr(file, buffer[:XattrMax])
 	if errors.Is(err, unix.ENOTSUP) {
 		return nil, nil
 	}
@@ -65,17 +66,22 @@ func xattrNames(file string, buffer []byte) (names [][]byte, err error) {
 	return bytes.Split(bytes.Clone(buffer[:size-1]), []byte{0}), nil
 }
 
-func readXattrs(file string, buffer []byte) (all []xattr, err error) {
+func readXattrs(file string, buffer []byte) (all []Xattr, err error) {
 	names, err := xattrNames(file, buffer)
 	if err != nil {
 		return nil, err
 	}
 	for _, name := range names {
-		size, err := unix.Lgetxattr(file, string(name), buffer[:xattrMax])
+		size, err := unix.Lgetxattr(file, string(name), buffer[:XattrMax])
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, xattr{name, bytes.Clone(buffer[:size])})
+		all = append(all, Xattr{name, bytes.Clone(buffer[:size])})
 	}
 	return all, nil
+}
+
+// XattrsAt returns the extended attributes of an entry in an open directory. It needs a buffer of XattrMax.
+func XattrsAt(dir int, base string, buffer []byte) ([]Xattr, error) {
+	return readXattrs(inDir(dir, base), buffer)
 }
