@@ -239,7 +239,8 @@ func (c *complaints) add(line string) (isRetry bool) {
 	if hasRecovered {
 		c.endStall()
 	}
-	isHarmless := strings.HasSuffix(line, "no such file or directory") || strings.HasPrefix(line, "Warning: at least one") || hasRecovered
+	isReread := strings.HasSuffix(line, "storing the file again") // whose parts the parent snapshot has lost
+	isHarmless := strings.HasSuffix(line, "no such file or directory") || isReread || strings.HasPrefix(line, "Warning: at least one") || hasRecovered
 	c.hasUnread = c.hasUnread || !isHarmless
 	if len(c.first) < 3 {
 		c.first = append(c.first, line)

@@ -60,7 +60,8 @@ func (b *backup) optionsFor(s transfer.Snapshot) []string {
 		return append(options, "--parent", b.drafts[len(b.drafts)-1].ID)
 	}
 	made := b.owner.Made(b.earlier)
-	if len(made) == 0 || b.isSuspect {
+	hasFailedCheck := b.shared.Serial > 0 && b.shared.Checked.IsZero() // a repair may have taken parts from the parent
+	if len(made) == 0 || b.isSuspect || hasFailedCheck {
 		return append(options, "--force")
 	}
 	parent := made[len(made)-1] // after a change of the mounts it still has most files

@@ -73,19 +73,23 @@ func TestTheParentIsTheServicesOwn(t *testing.T) {
 	s.Paths = slices.Sorted(slices.Values(s.Paths))
 	otherPaths, ofWeb := snapshotOf("other", 2), snapshotOf("web", 3)
 	otherPaths.Paths, ofWeb.Tags[0] = []string{transfer.DumpPath}, "web"
+	shared := &sharedRepository{}
 	options := func(isSuspect bool, earlier ...transfer.Snapshot) string {
-		return strings.Join((&backup{repository: r, earlier: earlier, isSuspect: isSuspect}).optionsFor(s), " ")
+		return strings.Join((&backup{repository: r, shared: shared, earlier: earlier, isSuspect: isSuspect}).optionsFor(s), " ")
 	}
 	require.Equal(t, "--time 2026-01-09 00:00:00.000000000 --parent same", options(false, snapshotOf("same", 1), otherPaths, ofWeb))
 	require.Contains(t, options(false, otherPaths, ofWeb), "--parent other")
 	require.Contains(t, options(false, ofWeb), "--force")
 	require.Contains(t, options(true, snapshotOf("same", 1)), "--force")
+	shared.Serial = 1
+	require.Contains(t, options(false, snapshotOf("same", 1)), "--force", "the last check has failed")
 }
 
 func TestErrorsOfFilesInJSON(t *testing.T) {
 	var said complaints
 	said.add(`{"message_type":"error","error":{"message":"lstat /backup/a: no such file or directory"},"during":"archival","item":"/backup/a"}`)
 	said.add(`{"message_type":"error","error":{"Op":"lstat","Path":"/backup/a","Err":2},"during":"archival","item":"/backup/a"}`)
+	said.add(`{"message_type":"error","error":{"message":"parts of /backup/a not found in the repository index; storing the file again"}}`)
 	said.add(`{"message_type":"exit_error","code":3,"message":"Warning: at least one source file could not be read"}`)
 	require.NoError(t, said.explain("backup", exitIncomplete))
 	said.add(`{"message_type":"error","error":{"message":"read /backup/b: input/output error"},"during":"archival","item":"/backup/b"}`)
