@@ -5,6 +5,9 @@ package application_test
 import (
 	"os"
 	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -64,6 +67,20 @@ func (v *vault) ext4(size string) string {
 	return dir + "/media"
 }
 
+// holderOf returns the process that has a directory of the test open.
+func holderOf(t *testing.T, dir string) int {
+	t.Helper()
+	links, _ := filepath.Glob("/proc/[0-9]*/fd/*") // the pattern is valid
+	at := slices.IndexFunc(links, func(link string) bool {
+		target, _ := os.Readlink(link) // it may have been closed
+		return target == dir
+	})
+	require.NotEqual(t, -1, at)
+	pid, err := strconv.Atoi(strings.Split(links[at], "/")[2])
+	require.NoError(t, err)
+	return pid
+}
+
 func TestDataThatFillsItsDiskIsSavedAsOfOneInstant(t *testing.T) {
 	t.Parallel()
 	v := newVault(t)
@@ -101,14 +118,15 @@ func TestDataThatFillsItsDiskIsSavedAsOfOneInstant(t *testing.T) {
 	g.inBackground("appctl backup -p shop")
 	g.await("waiting", "ls "+g.dir)
 	before := g.sh("ls " + g.dir + "/snapshots | wc -l")
-	g.StopUnit("noded", unix.SIGKILL) // which would stop restic
-	require.True(t, g.KillHelpers())
+	noded := g.Pid("noded")
+	require.NoError(t, unix.Kill(noded, unix.SIGSTOP)) // it would stop restic
+	require.NoError(t, unix.Kill(holderOf(t, media), unix.SIGKILL))
 	g.pass("rm " + g.dir + "/gated")
 	g.await("more", "[ $(ls "+g.dir+"/snapshots | wc -l) = "+before+" ] || echo more")
-	g.StartUnit("noded")
+	require.NoError(t, unix.Kill(noded, unix.SIGCONT))
 	g.await("[0]", "echo [$(grep -c "+g.Root.Path("/")+".*fuse.corebox /proc/mounts)]")
 	require.Equal(t, a, g.saved("/media/a"))
 	g.says("appctl backup -p shop 2>&1")
 	require.Equal(t, sum("a"), g.saved("/media/a"))
-	require.Equal(t, 2, strings.Count(g.sh("appctl snapshots -p shop web"), "incomplete"))
+	require.Equal(t, 2, strings.Count(g.sh("appctl snapshots -p shop web"), "state=incomplete"))
 }
