@@ -15,8 +15,8 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/app/runs"
 )
 
-// lastRun returns the record of the backups of GROUP.SERVICE.
-func (n *node) lastRun(task string) (r runs.Record) {
+// recordOf returns the record of the backups of GROUP.SERVICE.
+func (n *node) recordOf(task string) (r runs.Record) {
 	n.t.Helper()
 	require.NoError(n.t, json.Unmarshal([]byte(n.sh(n.kvctl()+"get --print-value-only "+layout.Runs+task+"/n1/last")), &r))
 	return r
@@ -26,7 +26,7 @@ func (n *node) lastRun(task string) (r runs.Record) {
 func (n *node) missHours(task string) {
 	n.t.Helper()
 	n.await(`"schedule":"`, n.kvctl()+"get "+layout.Runs+task+"/n1/last | grep daily | grep -v running")
-	r := n.lastRun(task)
+	r := n.recordOf(task)
 	r.Began = time.Now().Add(-3 * time.Hour)
 	text, err := json.Marshal(r)
 	require.NoError(n.t, err)
@@ -72,7 +72,7 @@ services:
 	t.Logf("the operator's backup took %v", time.Since(began))
 	require.NotContains(t, n.says("appctl status -p shop"), "failed")
 	n.await("by=schedule", "appctl snapshots -p shop")
-	require.Empty(t, n.lastRun("shop.db").Failure)
+	require.Empty(t, n.recordOf("shop.db").Failure)
 
 	require.Equal(t, started, n.start("wiki-db-1"))
 	require.NotContains(t, n.says("appctl status -p wiki; appctl snapshots -p wiki"), "by=schedule")
