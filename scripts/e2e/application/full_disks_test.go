@@ -12,7 +12,7 @@ import (
 // TestADumpIsRestoredWhereTheFilesDoNotFit has a database that is mostly deleted rows. With one mount the node knows
 // that in advance, and with two it finds out during the download.
 func TestADumpIsRestoredWhereTheFilesDoNotFit(t *testing.T) {
-	const project = `
+	const file = `
 x-corebox: {settle: 0s}
 services:
   db:
@@ -41,7 +41,7 @@ services:
 	} {
 		o.Step(c.name, func() {
 			n.Run("rm -f /var/small/filler")
-			o.Write(dir+"/compose.yaml", fmt.Sprintf(project, c.mounts))
+			o.Write(dir+"/compose.yaml", fmt.Sprintf(file, c.mounts))
 			o.appctl(dir, "deploy", "--yes")
 			query("CREATE TABLE orders AS SELECT id, repeat('x', 1900) AS note FROM generate_series(1, 100000) AS id; DELETE FROM orders WHERE id < 100000")
 			o.appctl(dir, "backup", "--accept-size")
