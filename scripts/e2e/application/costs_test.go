@@ -235,6 +235,7 @@ func TestBackupCostsOfPostgres(t *testing.T) {
 	r.appctl(r.dir, "deploy")
 	const isReady = "docker exec shop-db-1 pg_isready -h 127.0.0.1"
 	r.n.Await("", isReady)
+	r.appctl(r.dir, "backup") // which creates the repository, as the peer's exists too
 	r.plain("psql -v ON_ERROR_STOP=1 <<END\n" + fmt.Sprintf(fillOrders, rows) + "\nEND")
 	peer, ours := r.timePlain("pg_dumpall | restic backup --stdin"), r.backUp()
 	r.report("a backup of Postgres", ratio(ours.took, peer, "pg_dumpall | restic backup", 1.3), ours.String())

@@ -50,7 +50,7 @@ services:
 
 			leave(80)
 			refusal := (&owner{operator: o, dir: dir}).failingAppctl("restore", "--yes")
-			require.Contains(o.T, refusal, "nothing has changed: not enough free space")
+			require.Contains(o.T, refusal, "nothing has changed: node1: not enough free space")
 			require.NotContains(o.T, refusal, "--accept-incomplete")
 
 			leave(200)
