@@ -21,6 +21,9 @@ const (
 	Credentials = Root + "credentials/" // + ID: who got a client certificate
 	Rollouts    = Root + "rollouts/"    // written by the coordinator, a replica; but see Progress
 
+	// Recovery says which saved cluster this one came from. Everybody reads it; only operators write it.
+	Recovery = Root + "recovery"
+
 	// LastSeen + NODE is when a node that is down was last live. Everybody reads it; replicas write it.
 	LastSeen = Root + "last-seen/"
 	// Drains + NODE is a registry.DrainOrder. Everybody reads it; a node writes its own.

@@ -15,4 +15,6 @@ const (
 	Routing = 7
 	// Pacing nodes know Backup.PrefersHourly, which came with the same release.
 	Pacing = Routing
+	// SavingCluster nodes save the cluster if they are replicas, which came with the same release too.
+	SavingCluster = Routing
 )

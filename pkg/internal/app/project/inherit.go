@@ -19,6 +19,8 @@ import (
 type ClusterBackup struct {
 	Backup
 	Password string `json:"password,omitempty"` // from which theirs are derived
+	// SavesCluster has the cluster save itself too. Release 0.7.0 ignores it, and stores a setting without it.
+	SavesCluster bool `json:"savesCluster,omitempty"`
 }
 
 // CheckName has a repository in the destination that only proves the password. No application can have that name.

@@ -120,7 +120,7 @@ func TestEachApplicationHasItsRepositoryAndPassword(t *testing.T) {
 	} {
 		require.Equal(t, want, ClusterBackup{Backup: Backup{Repository: destination}}.For("shop").Repository)
 	}
-	setting := ClusterBackup{Backup{Repository: "rest:https://me:s3cret@host/", Environment: map[string]string{"KEY": "s3cret"}, Files: map[string][]byte{"/key": {1}}}, "key"}
+	setting := ClusterBackup{Backup: Backup{Repository: "rest:https://me:s3cret@host/", Environment: map[string]string{"KEY": "s3cret"}, Files: map[string][]byte{"/key": {1}}}, Password: "key"}
 	const byOpenSSL = "f7bc83f430538424b13298e6aa6fb143ef4d59a14946175997479dbc2d1a3cd8"
 	require.Equal(t, byOpenSSL, setting.For("The quick brown fox jumps over the lazy dog").Environment[PasswordVariable])
 	require.NotContains(t, setting.Environment, PasswordVariable)

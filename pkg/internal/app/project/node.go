@@ -17,6 +17,8 @@ const (
 	AssignmentsDir = "/etc/corebox/compose"
 	// DataDir has a directory for each group, which outlasts the group.
 	DataDir = "/var/lib/corebox/compose"
+	// BlobDir has GROUP/DIGEST for each file of a built image, and for each Archive, on a replica.
+	BlobDir = "/var/lib/corebox/images"
 	// FilesDir, in a group's directory, has the sources of relative bind mounts.
 	FilesDir = "files"
 )

@@ -63,6 +63,17 @@ const (
 	// Release 0.7.0 does not know the rest.
 
 	Fold Verb = "fold" // applies some Journals to the files that the last pass of Receive has completed
+
+	// The next three are for a replica, with the Services of package saved. The group of their session does not matter.
+
+	// SaveCluster saves a Cluster and proves its snapshot. It replies with all Snapshots that it knows of, with the new one
+	// last, and with the Failures, by the name of the service.
+	SaveCluster Verb = "save-cluster"
+	// ListCluster replies with the Snapshots of the saved cluster. It writes nothing to the destination.
+	ListCluster Verb = "list-cluster"
+	// LoadBlobs puts the Blobs that the replica lacks into its blob store, from a Snapshot of the saved cluster. It writes
+	// nothing to the destination. The store keeps them for two hours, unless a revision uses them.
+	LoadBlobs Verb = "load-blobs"
 )
 
 // A Request is from the client.
@@ -89,6 +100,19 @@ type Request struct {
 	// Listed saves a Fetch from listing the repository again. It has the Snapshot and the snapshots with a dump, as the
 	// same node has replied to List. Release 0.7.0 ignores it.
 	Listed []Snapshot `json:",omitempty"`
+
+	Blobs   map[string][]string `json:",omitempty"` // digests, by group
+	Cluster *ClusterSave        `json:",omitempty"`
+}
+
+// A ClusterSave is the request to save a cluster.
+type ClusterSave struct {
+	File      json.RawMessage // a saved.Cluster
+	By        string          // see ByTag
+	MayCreate bool            // the repository
+	// NeedsUpkeep adds the check of the repository, the trial of all blobs, and retention.
+	NeedsUpkeep bool
+	IsSuspect   bool // the last attempt has failed, so all files are read again
 }
 
 // A Backup is one run for some services, on any number of nodes.
@@ -124,6 +148,8 @@ type Reply struct {
 	IsStandby  bool              `json:",omitempty"`
 
 	Architecture string `json:",omitempty"` // as Go calls it
+	// LacksDirectory says that SaveCluster has done nothing, because the node does not have the destination's directory.
+	LacksDirectory bool `json:",omitempty"`
 }
 
 // A Mount has data. Each node finds its own path for it.

@@ -20,6 +20,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
 )
 
 // The paths of a replica are Path + GROUP/KIND/ID, on layout.JoinPort.
@@ -32,7 +33,7 @@ const (
 )
 
 // Dir has GROUP/DIGEST for each file of a built image, on a replica.
-const Dir = "/var/lib/corebox/images"
+const Dir = project.BlobDir
 
 // ErrAbsent says that a replica does not have a file, or does not know a path.
 var ErrAbsent = errors.New("it does not have it")

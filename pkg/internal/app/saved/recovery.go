@@ -1,0 +1,81 @@
+package saved
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"time"
+)
+
+// An Ancestor is a cluster that another has taken the place of.
+type Ancestor struct {
+	ID   string    `json:"id"`
+	Time time.Time `json:"time"` // when it was replaced
+}
+
+// A Recovery is the value of layout.Recovery. It says which saved cluster this one came from.
+type Recovery struct {
+	Cluster  string    `json:"cluster"`  // its ID
+	Snapshot string    `json:"snapshot"` // the whole ID
+	Time     time.Time `json:"time"`
+	// Replaces has that cluster, and all its ancestors.
+	Replaces []Ancestor `json:"replaces,omitempty"`
+	// IsRehearsal says that the saved cluster may still run, so that this one must have no effect outside.
+	IsRehearsal bool `json:"rehearsal,omitempty"`
+	// Pending names the groups that are not back yet.
+	Pending []string `json:"pending,omitempty"`
+}
+
+// Descent returns the ancestors of a cluster that replaces this one now.
+func (c Cluster) Descent(now time.Time) []Ancestor {
+	return append(slices.Clone(c.Replaces), Ancestor{ID: c.ID, Time: now.UTC().Truncate(time.Second)})
+}
+
+// maxChain is how many interrupted recoveries in a row Read follows.
+const maxChain = 16
+
+// Read returns the cluster in a snapshot, with the groups that were pending then. dump returns the file ClusterPath of a
+// snapshot. The groups that stay in the result's Pending are lost, and lack says why.
+func Read(snapshot string, dump func(snapshot string) ([]byte, error)) (c Cluster, lack, err error) {
+	c, err = readOne(snapshot, dump)
+	if err != nil {
+		return c, nil, err
+	}
+	from := c.PendingIn
+	for range maxChain {
+		c.Pending = slices.DeleteFunc(c.Pending, func(name string) bool { return c.Groups[name].Document != nil })
+		if len(c.Pending) == 0 || from == "" {
+			break
+		}
+		earlier, err := readOne(from, dump)
+		if err != nil {
+			return c, fmt.Errorf("cannot read the snapshot %.8s, which has %q: %w", from, c.Pending, err), nil
+		}
+		for _, name := range c.Pending {
+			if g, exists := earlier.Groups[name]; exists {
+				c.Groups[name] = g
+			}
+		}
+		from = earlier.PendingIn
+	}
+	if len(c.Pending) > 0 {
+		return c, fmt.Errorf("no snapshot has %q", c.Pending), nil
+	}
+	return c, nil, nil
+}
+
+func readOne(snapshot string, dump func(string) ([]byte, error)) (Cluster, error) {
+	text, err := dump(snapshot)
+	if err != nil {
+		return Cluster{}, err
+	}
+	c, err := Decode(bytes.NewReader(text))
+	if c.Groups == nil {
+		c.Groups = map[string]Group{}
+	}
+	for name, g := range c.Groups {
+		g.Snapshot = snapshot
+		c.Groups[name] = g
+	}
+	return c, err
+}
