@@ -4,42 +4,31 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
 	ucli "github.com/urfave/cli/v2"
-	"golang.org/x/term"
 
 	"github.com/corebox-os/corebox/applets/internal/appverb"
 	"github.com/corebox-os/corebox/applets/internal/ctl"
-	"github.com/corebox-os/corebox/applets/internal/repeated"
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/cluster/apps"
 	"github.com/corebox-os/corebox/pkg/quote"
 )
 
+func accessOptions() appverb.AccessOptions {
+	return appverb.AccessOptions{SSHKey: "ssh-key", Image: "image"}
+}
+
 // settingFlags are the options that go with a destination.
 func settingFlags() []ucli.Flag {
-	list := func(name, usage string) ucli.Flag {
-		return &ucli.GenericFlag{Name: name, Value: new(repeated.Values), Usage: usage}
-	}
-	return []ucli.Flag{
-		&ucli.StringFlag{Name: "password-file", Usage: "read the password from the first line of `FILE` (default: $RESTIC_PASSWORD, or ask)"},
-		list("env", "give restic a variable, as `NAME=VALUE`, or as NAME to take this shell's; may be repeated"),
-		&ucli.StringFlag{Name: "ssh-key", Usage: "the private key for SFTP, in `FILE`"},
-		&ucli.StringFlag{Name: "known-hosts", Usage: "the `FILE` with what ssh-keyscan prints for that server"},
-		&ucli.StringFlag{Name: "ca-cert", Usage: "trust the CA in `FILE` for the connection to the destination"},
-		list("add-file", "give restic's container a file, as `PATH=FILE`; may be repeated"),
+	return append(accessOptions().Flags(),
 		&ucli.StringFlag{Name: "schedule", Usage: "the `TIMES`, as for cron", DefaultText: "hourly for a first setting without --keep or a directory, else daily"},
 		&ucli.StringFlag{Name: "timezone", Usage: "the `ZONE` of that schedule", DefaultText: "UTC"},
 		&ucli.StringFlag{Name: "keep", Usage: "how many snapshots stay, as `PERIOD=NUMBER,...`", DefaultText: "daily=7,weekly=4,monthly=6, and all of the last 48 hours"},
-		&ucli.StringFlag{Name: "image", Usage: "an `IMAGE` that has restic"},
 		&ucli.BoolFlag{Name: "no-backup", Usage: "leave the first backups to the schedule"},
-	}
+	)
 }
 
 func (a *verbs) backupsCommand() *ucli.Command {
@@ -109,82 +98,30 @@ func checkBackupsOptions(ctx *ucli.Context) error {
 	return nil
 }
 
-func (a *verbs) destination(ctx *ucli.Context) (d apps.Destination, err error) {
-	d = apps.Destination{
-		Repository: ctx.Args().Get(1), Schedule: ctx.String("schedule"), Timezone: ctx.String("timezone"), Image: ctx.String("image"),
-		SSHKey: absolute(ctx.String("ssh-key")), KnownHosts: absolute(ctx.String("known-hosts")), CACert: absolute(ctx.String("ca-cert")),
-		Environment: map[string]string{}, Files: map[string]string{}, Keep: map[string]string{},
+func (a *verbs) destination(ctx *ucli.Context) (apps.Destination, error) {
+	d, err := accessOptions().Destination(ctx, ctx.Args().Get(1))
+	if err != nil {
+		return d, err
 	}
-	for _, variable := range repeated.Of(ctx, "env") {
-		name, value, hasValue := strings.Cut(variable, "=")
-		if !hasValue {
-			value = os.Getenv(name)
-		}
-		if name == "" || value == "" {
-			return d, cli.Usagef("--env %s has no value; export that variable, or give NAME=VALUE", name)
-		}
-		d.Environment[name] = value
-	}
-	for _, pair := range repeated.Of(ctx, "add-file") {
-		target, file, _ := strings.Cut(pair, "=")
-		if file == "" {
-			return d, cli.Usagef("--add-file takes PATH=FILE, such as /key.json=./key.json")
-		}
-		d.Files[target] = absolute(file)
-	}
+	d.Schedule, d.Timezone, d.Keep = ctx.String("schedule"), ctx.String("timezone"), map[string]string{}
 	for pair := range strings.FieldsFuncSeq(ctx.String("keep"), func(r rune) bool { return r == ',' || r == ' ' }) {
 		period, count, _ := strings.Cut(pair, "=")
 		d.Keep[period] = count
 	}
-	d.Password, err = a.password(ctx)
+	d.Password, err = a.BackupPassword(ctx, a.askPasswordTwice)
 	return d, err
 }
 
-// absolute leaves a name as it is if it cannot tell, and the reader then reports it.
-func absolute(name string) string {
-	if whole, err := filepath.Abs(name); err == nil && name != "" {
-		return whole
+func (a *verbs) askPasswordTwice() (string, error) {
+	password, err := a.AskPassword("Password for the backups: ")
+	if err != nil {
+		return "", err
 	}
-	return name
-}
-
-func (a *verbs) password(ctx *ucli.Context) (string, error) {
-	const maxPassword = 1024
-	if ctx.IsSet("password-file") {
-		file, err := os.Open(ctx.String("password-file"))
-		if err != nil {
-			return "", fmt.Errorf("cannot read the password: %w", err)
-		}
-		defer func() { _ = file.Close() }() // it was only read
-		text, err := io.ReadAll(io.LimitReader(file, maxPassword+1))
-		line, _, _ := strings.Cut(strings.TrimPrefix(string(text), "\ufeff"), "\n")
-		if len(line) > maxPassword {
-			return "", fmt.Errorf("the password may have %d bytes", maxPassword)
-		}
-		return strings.TrimSuffix(line, "\r"), err
+	again, err := a.AskPassword("The same again: ")
+	if err == nil && again != password {
+		err = errors.New("the two passwords differ")
 	}
-	if password := os.Getenv("RESTIC_PASSWORD"); password != "" {
-		return password, nil
-	}
-	terminal, isFile := a.In.(*os.File)
-	if !isFile || !a.IsInteractive() {
-		return "", cli.Usagef("missing password: give --password-file FILE, or set RESTIC_PASSWORD")
-	}
-	var typed []string
-	for _, question := range []string{"Password for the backups: ", "The same again: "} {
-		_ = a.Out.Flush()                  // for the order of the lines
-		_, _ = fmt.Fprint(a.Err, question) // the read reports a lost terminal
-		password, err := term.ReadPassword(int(terminal.Fd()))
-		_, _ = fmt.Fprintln(a.Err)
-		if err != nil {
-			return "", fmt.Errorf("cannot read the password: %w", err)
-		}
-		typed = append(typed, string(password))
-	}
-	if typed[0] != typed[1] {
-		return "", errors.New("the two passwords differ")
-	}
-	return typed[0], nil
+	return password, err
 }
 
 func (a *verbs) showBackups(ctx *ucli.Context, b apps.Backups) error {
