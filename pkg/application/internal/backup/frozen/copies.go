@@ -181,6 +181,8 @@ func (v *View) copyFile(ctx context.Context, n *node, buffer, zeros []byte) (err
 		return err
 	}
 	defer func() { _ = from.Close() }() // it was only read
+	// A write sets the change time only as it begins, however long it takes. This waits for the lock that it holds.
+	_, _ = from.Seek(0, unix.SEEK_DATA) // it fails for a file without data
 	if v.copies[n.fileID] == nil {
 		v.copies[n.fileID] = v.newCopy()
 	}

@@ -47,13 +47,14 @@ func (v *View) appendEntry(out []byte, n *node) []byte {
 	return v.appendAttributes(append64(out, uint64(n.number), 0, forever, forever, 0), n)
 }
 
-// inodeOf keeps files of different file systems from looking like hard links of each other.
+// inodeOf keeps files of different file systems from looking like hard links of each other. It never returns the
+// file's own number: a live backup may have read the file before its last writes, at the same change time.
 func (v *View) inodeOf(n *node) uint64 {
 	if n.number == 1 {
 		return 1
 	}
 	const oddFactor = 0x9e3779b97f4a7c15
-	return n.inode ^ (n.device^v.top.device)*oddFactor
+	return ^n.inode ^ (n.device^v.top.device)*oddFactor
 }
 
 // appendAttributes appends fuse_attr. A file has no blocks, because the view takes no space for it.

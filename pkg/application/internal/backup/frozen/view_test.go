@@ -101,13 +101,14 @@ func TestAViewIsLikeItsDirectory(t *testing.T) {
 		require.NoError(t, unix.Setxattr(dir+"/sparse", name, value, 0))
 	}
 	awaitTick(t)
-	const describe = `find . -printf '%p %y %m %U %G %s %n %i %T@ %C@ %l\n' | sort; stat -c %t:%T device
+	const describe = `find . -printf '%p %y %m %U %G %s %n %T@ %C@ %l\n' | sort; stat -c %t:%T device
 		tar -c --sort=name --xattrs --xattrs-include='*' --pax-option=delete=atime,exthdr.name=x . | cksum`
 	want := sh(t, dir, describe)
 	for _, c := range []Choice{{}, all()} {
 		f := viewOf(t, dir).freeze(c)
 		require.Equal(t, want, sh(t, f.at, describe))
 		require.Empty(t, f.Lost().Example)
+		require.NotEqual(t, sh(t, dir, "stat -c %i sparse"), sh(t, f.at, "stat -c %i sparse"), "restic must not trust a live backup")
 		require.Less(t, len(sh(t, f.store, "du -sk --exclude=view . | cut -f1")), 4, "a hole takes no space, and hard links have one copy")
 		files, links := f.Count()
 		require.Equal(t, []int{3005, 1}, []int{files, links})

@@ -273,6 +273,8 @@ func (p *pass) sendBlocks(ctx context.Context, dir int, base, name string, e *en
 	if versionOf(&info).inode != expected.inode || info.Mode&unix.S_IFMT != unix.S_IFREG {
 		return 0, errChanged
 	}
+	// A write sets the change time only as it begins, however long it takes. This waits for the lock that it holds.
+	_, _ = file.Seek(0, unix.SEEK_DATA) // it fails for a file without data
 	old := e.blocks
 	e.blocks = nil
 	for size < expected.size && size%blockSize == 0 && ctx.Err() == nil {
