@@ -1,0 +1,183 @@
+package apps
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/internal/app/saved"
+	"github.com/corebox-os/corebox/pkg/internal/app/transfer"
+)
+
+// This file reads a destination without a cluster. It takes no lock there, and writes nothing.
+
+// A Recovery is what a destination has of one cluster.
+type Recovery struct {
+	Cluster  saved.Cluster
+	Snapshot transfer.Snapshot // that has the Cluster
+	// Setting is the saved setting for backups, with the destination, the credentials and the password that the owner has given.
+	Setting project.ClusterBackup
+	// Snapshots has those of each repository, with the oldest first. The key is APPLICATION for a repository in the destination,
+	// and APPLICATION/SERVICE for a service's own. A repository that does not exist has none.
+	Snapshots map[string][]transfer.Snapshot
+	// Unlisted says why a repository with such a key could not be read.
+	Unlisted map[string]error
+	// Lack says why the groups in Cluster.Pending are lost. It is nil if there are none.
+	Lack error
+
+	others []transfer.Snapshot // the other saved clusters, with the oldest first
+}
+
+// ReadDestination checks a destination and its password, and returns the saved cluster whose snapshot has an ID or, without
+// an ID, the newest that no other has replaced. log gets warnings.
+func ReadDestination(ctx context.Context, run RunRestic, d Destination, id string, log io.Writer) (*Recovery, error) {
+	given, err := d.Read(ctx, log)
+	if err != nil {
+		return nil, err
+	}
+	r, err := readSavedCluster(ctx, run, given, id)
+	if err != nil {
+		return nil, err
+	}
+	if d.Image == "" { // the owner has chosen none now, but may have done so before
+		r.Setting.Image = cmp.Or(r.Cluster.Backups.Image, given.Image)
+	}
+	return r, r.listData(ctx, run, given)
+}
+
+func readSavedCluster(ctx context.Context, run RunRestic, given project.ClusterBackup, id string) (*Recovery, error) {
+	repository := saved.Repository(given)
+	all, err := run.list(ctx, repository)
+	if errors.Is(err, errNoRepository) || (err == nil && len(all) == 0) {
+		return nil, explainNoSavedCluster(ctx, run, given)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("cannot read %s: %w", given.Public().Repository, err)
+	}
+	chosen, err := saved.Choose(all, id)
+	if err != nil {
+		return nil, err
+	}
+	r := &Recovery{Snapshot: chosen}
+	r.others = slices.DeleteFunc(all, func(s transfer.Snapshot) bool { return s.ID == chosen.ID || !saved.IsGood(s) })
+	r.Cluster, r.Lack, err = saved.Read(chosen.ID, func(snapshot string) ([]byte, error) {
+		if found, err := saved.Choose(r.others, snapshot); err == nil { // a new tag has given it another ID
+			snapshot = found.ID
+		}
+		return run.one(ctx, repository, "dump", snapshot, saved.ClusterPath)
+	})
+	if err != nil {
+		return nil, fmt.Errorf("cannot read the snapshot %.8s: %w; %s", chosen.ID, err, cmp.Or(r.Alternatives(), "there is no other"))
+	}
+	r.Setting = project.ClusterBackup{Backup: r.Cluster.Backups.WithAccess(given.Backup), Password: given.Password}
+	return r, nil
+}
+
+// explainNoSavedCluster asks the repository that `appctl backups` of every release creates.
+func explainNoSavedCluster(ctx context.Context, run RunRestic, given project.ClusterBackup) error {
+	destination := given.Public().Repository
+	_, err := run.list(ctx, given.For(project.CheckName))
+	switch {
+	case errors.Is(err, errNoRepository):
+		return fmt.Errorf("%s has no backups of a cluster; give the destination exactly as you gave it to 'appctl backups'", destination)
+	case err != nil:
+		return fmt.Errorf("cannot read %s: %w", destination, err)
+	}
+	return fmt.Errorf("%s has the backups of applications, but no saved cluster, which begins with an 'appctl backups' of release 0.8.0; "+
+		"install with --new-cluster instead, give that destination to 'appctl backups', and run 'appctl restore' in each project's directory", destination)
+}
+
+// repositories returns those that may have data of the saved cluster, by the keys of Snapshots.
+func (r *Recovery) repositories(given project.ClusterBackup) map[string]project.Backup {
+	all := map[string]project.Backup{}
+	for name, g := range r.Cluster.Groups {
+		if !g.IsApplication() || name == project.ProxyGroup {
+			continue
+		}
+		all[name] = given.For(name)
+		services, _ := g.Services() // the plan reports that
+		for _, s := range services {
+			own := s.Start().DeclaredTasks().Backup
+			if own == nil {
+				continue
+			}
+			own.Image = given.Image
+			if image := s.Restic(); len(image.Blobs) == 0 && s.RegistryAuth == "" { // no cluster can supply another image yet
+				own.Image = &image
+			}
+			all[name+"/"+s.Name] = *own
+		}
+	}
+	return all
+}
+
+func (r *Recovery) listData(ctx context.Context, run RunRestic, given project.ClusterBackup) error {
+	repositories := r.repositories(given)
+	keys := slices.Sorted(maps.Keys(repositories))
+	var runs []ResticRun
+	for _, key := range keys {
+		runs = append(runs, listingOf(repositories[key]))
+	}
+	results, err := run(ctx, runs)
+	if err != nil {
+		return err
+	}
+	r.Snapshots, r.Unlisted = map[string][]transfer.Snapshot{}, map[string]error{}
+	for i, key := range keys {
+		r.Snapshots[key], err = results[i].snapshots(repositories[key])
+		if err != nil && !errors.Is(err, errNoRepository) {
+			r.Unlisted[key] = err
+		}
+	}
+	return nil
+}
+
+// Describe says for people which saved cluster this is.
+func (r *Recovery) Describe() string {
+	var nodes []string
+	for _, n := range r.Cluster.Nodes {
+		nodes = append(nodes, fmt.Sprintf("%s (%s)", n.Name, n.Address))
+	}
+	return fmt.Sprintf("the cluster of %s, from the snapshot %s", strings.Join(nodes, ", "), describeSaved(r.Snapshot))
+}
+
+// Alternatives names the other saved clusters that --snapshot takes, or returns "". Of many, it names the latest few of each
+// cluster, and the last of each day before those.
+func (r *Recovery) Alternatives() string {
+	const latest, most = 5, 20
+	var texts []string
+	counts, days := map[string]int{}, map[string]bool{}
+	for _, s := range slices.Backward(r.others) {
+		cluster := s.Tag(transfer.ClusterTag)
+		day := cluster + s.Time.UTC().Format(" 2006-01-02")
+		if counts[cluster] >= most || (counts[cluster] >= latest && days[day]) {
+			continue
+		}
+		counts[cluster]++
+		days[day] = true
+		text := describeSaved(s)
+		if cluster != r.Snapshot.Tag(transfer.ClusterTag) {
+			text += " of the cluster " + cluster
+		}
+		texts = append(texts, text)
+	}
+	if len(texts) == 0 {
+		return ""
+	}
+	return "--snapshot also takes " + strings.Join(texts, ", ")
+}
+
+func describeSaved(s transfer.Snapshot) string {
+	return fmt.Sprintf("%.8s (%s)", s.ID, s.Time.UTC().Format("2006-01-02 15:04:05 UTC"))
+}
+
+// PublicDestination returns the destination without the login that its URL may have.
+func PublicDestination(d Destination) string {
+	return project.ClusterBackup{Backup: project.Backup{Repository: d.Repository}}.Public().Repository
+}
