@@ -23,6 +23,8 @@ const (
 
 	// Recovery says which saved cluster this one came from. Everybody reads it; only operators write it.
 	Recovery = Root + "recovery"
+	// Replaced has the time at which another cluster has taken this one's place. Everybody reads it; replicas write it.
+	Replaced = Root + "replaced"
 
 	// LastSeen + NODE is when a node that is down was last live. Everybody reads it; replicas write it.
 	LastSeen = Root + "last-seen/"

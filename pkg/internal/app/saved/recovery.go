@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/corebox-os/corebox/pkg/internal/app/transfer"
 )
 
 // An Ancestor is a cluster that another has taken the place of.
@@ -78,4 +80,24 @@ func readOne(snapshot string, dump func(string) ([]byte, error)) (Cluster, error
 		c.Groups[name] = g
 	}
 	return c, err
+}
+
+// Times returns when each of some ancestors was replaced.
+func Times(ancestors []Ancestor) transfer.Replaced {
+	times := transfer.Replaced{}
+	for _, a := range ancestors {
+		times[a.ID] = a.Time
+	}
+	return times
+}
+
+// ReplacedAt returns when the first successor in a listing of the repository has replaced a cluster, or the zero time.
+func ReplacedAt(snapshots []transfer.Snapshot, cluster string) (first time.Time) {
+	for _, s := range snapshots {
+		at, isNamed := Times(Ancestors(s))[cluster]
+		if isNamed && (first.IsZero() || at.Before(first)) {
+			first = at
+		}
+	}
+	return first
 }

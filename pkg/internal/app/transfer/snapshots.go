@@ -137,10 +137,10 @@ type Definition struct {
 // An Owner is a service that has snapshots. Its methods take them with the oldest first.
 type Owner struct{ Cluster, Group, Service string }
 
-// Complete returns its snapshots that have all their files, from any cluster.
+// Complete returns its snapshots that have all their files, from any cluster, without the stray ones.
 func (o Owner) Complete(all []Snapshot) []Snapshot {
 	return slices.DeleteFunc(slices.Clone(all), func(s Snapshot) bool {
-		return s.Group != o.Group || !slices.Contains(s.Tags, o.Service) || s.Tag(StateTag) == Incomplete
+		return s.Group != o.Group || !slices.Contains(s.Tags, o.Service) || s.Tag(StateTag) == Incomplete || s.IsStray()
 	})
 }
 
@@ -181,7 +181,9 @@ func (o Owner) Choose(all []Snapshot, id string) (Snapshot, error) {
 // Companion returns its snapshot from the same backup as another service's, or else the nearest in time from the same cluster,
 // and if possible from the same revision.
 func (o Owner) Companion(all []Snapshot, other Snapshot) (Snapshot, error) {
-	found := Owner{other.Tag(ClusterTag), other.Group, o.Service}.Own(all)
+	found := slices.DeleteFunc(Owner{other.Tag(ClusterTag), other.Group, o.Service}.Made(all), func(s Snapshot) bool {
+		return s.Tag(StateTag) == Incomplete || s.IsStray() && !other.IsStray()
+	})
 	if len(found) == 0 {
 		return Snapshot{}, fmt.Errorf("it has no snapshot that goes with %.8s; name the services to restore", other.ID)
 	}

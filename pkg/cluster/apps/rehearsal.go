@@ -1,0 +1,50 @@
+package apps
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/internal/app/finding"
+	"github.com/corebox-os/corebox/pkg/internal/app/rehearsal"
+)
+
+// awaitRehearsal returns when a node has confined its applications, after the cluster's record of a rehearsal was written.
+func (c *Client) awaitRehearsal(ctx context.Context, node string) error {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	last := checkConfined(ctx, c.Store, node)
+	for last != nil && clock.Sleep(ctx, 200*time.Millisecond) {
+		if err := checkConfined(ctx, c.Store, node); ctx.Err() == nil {
+			last = err
+		}
+	}
+	if last != nil {
+		return fmt.Errorf("cannot confine the applications on %s for the rehearsal, so none is started: %w", node, last)
+	}
+	return nil
+}
+
+func checkConfined(ctx context.Context, store clientv3.KV, node string) error {
+	entries, _, err := registry.List(ctx, store)
+	if err != nil {
+		return err
+	}
+	for _, e := range entries {
+		for _, f := range FindingsOf(e) {
+			switch {
+			case e.Name != node || f.Kind != rehearsal.Kind:
+			case f.Severity == finding.Warning:
+				return nil
+			default:
+				return f
+			}
+		}
+	}
+	return errors.New("the node has not confirmed it; it may be down, or run a release before 0.8.0")
+}
