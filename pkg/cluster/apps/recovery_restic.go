@@ -93,8 +93,12 @@ func (r ResticResult) snapshots(b project.Backup) (all []transfer.Snapshot, err 
 	if err := r.err(b); err != nil {
 		return nil, err
 	}
-	if err := json.Unmarshal(r.Output, &all); err != nil {
+	var listed []transfer.ListedSnapshot
+	if err := json.Unmarshal(r.Output, &listed); err != nil {
 		return nil, fmt.Errorf("cannot read restic's list of snapshots: %w", err)
+	}
+	for _, s := range listed {
+		all = append(all, s.Checked())
 	}
 	slices.SortFunc(all, func(a, b transfer.Snapshot) int { return a.Time.Compare(b.Time) })
 	return transfer.WithoutOriginals(all), nil

@@ -280,7 +280,7 @@ func (b *backup) upload(ctx context.Context, request transfer.Backup) error {
 	case errors.Is(err, errIncomplete):
 		marking, cancel := context.WithTimeout(context.WithoutCancel(ctx), 30*time.Second)
 		defer cancel()
-		if unmarked := b.retag(marking, "--set", strings.Join(uncounted(asIncomplete(s.Tags)), ",")); unmarked != nil {
+		if unmarked := b.retag(marking, "--set", strings.Join(uncounted(transfer.AsIncomplete(s.Tags)), ",")); unmarked != nil {
 			return errors.Join(err, unmarked)
 		}
 		return b.explainLoss(err)

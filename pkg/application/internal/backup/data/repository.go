@@ -101,10 +101,10 @@ func (o *operation) ownRepository(ctx context.Context, t *task, request transfer
 
 // snapshots returns the oldest snapshot first, also the snapshots from when the group or the service had another name.
 func (r *repository) snapshots(ctx context.Context) ([]transfer.Snapshot, error) {
-	listed, err := decode[[]listedSnapshot](ctx, r, run{args: []string{"snapshots"}, isBrief: true})
+	listed, err := decode[[]transfer.ListedSnapshot](ctx, r, run{args: []string{"snapshots"}, isBrief: true})
 	var all []transfer.Snapshot
 	for _, s := range listed {
-		all = append(all, s.checked())
+		all = append(all, s.Checked())
 	}
 	slices.SortFunc(all, func(a, b transfer.Snapshot) int { return a.Time.Compare(b.Time) })
 	return transfer.WithoutOriginals(all), err

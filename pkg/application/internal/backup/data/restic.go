@@ -320,7 +320,7 @@ func (b *boundedBuffer) Write(p []byte) (int, error) {
 }
 
 // decode runs a command that only reads. It takes no lock, so that a dead node's lock is not in the way.
-func decode[T []transfer.Snapshot | []listedSnapshot | []expiry | repositorySize | savedServer | savedDirectory](ctx context.Context, r *repository, one run) (value T, err error) {
+func decode[T []transfer.Snapshot | []transfer.ListedSnapshot | []expiry | repositorySize | savedServer | savedDirectory](ctx context.Context, r *repository, one run) (value T, err error) {
 	ctx, giveUp := context.WithCancelCause(ctx)
 	defer giveUp(nil)
 	output := boundedBuffer{onOverflow: func() { giveUp(fmt.Errorf("restic %s prints more than %d MiB", one.args[0], maxOutput>>20)) }}

@@ -16,9 +16,9 @@ func TestASnapshotWithTooFewFilesIsIncomplete(t *testing.T) {
 		`{"total_files_processed": 2, "total_bytes_processed": 7}`: false,
 		`null`: true,
 	} {
-		var listed listedSnapshot
+		var listed transfer.ListedSnapshot
 		require.NoError(t, json.Unmarshal([]byte(`{"hostname": "shop", "tags": ["web", "by=schedule", "count=3"], "summary": `+summary+`}`), &listed))
-		s := listed.checked()
+		s := listed.Checked()
 		require.Equal(t, isComplete, len(transfer.Owner{Group: "shop", Service: "web"}.Complete([]transfer.Snapshot{s})) == 1, summary)
 		require.Equal(t, isComplete, s.Tag(transfer.ByTag) != "", summary)
 		require.Equal(t, summary != "null", s.Bytes() == 7)
