@@ -48,9 +48,9 @@ type Cluster struct {
 	// SavedBy is the replica that has saved it. Architecture is that node's, as Go calls it.
 	SavedBy      string `json:"savedBy"`
 	Architecture string `json:"architecture"`
-	// CAs has the pki.Fingerprint of each CA, by which a node that answers is known to be of this cluster.
-	CAs   []string `json:"cas"`
-	Nodes []Node   `json:"nodes"` // sorted by name
+	// CAs has their certificates in PEM, by which a node that answers is known to be of this cluster.
+	CAs   string `json:"cas"`
+	Nodes []Node `json:"nodes"` // sorted by name
 
 	Groups map[string]Group `json:"groups,omitempty"`
 	// Secrets has a secret.Secret by its name. secret.Set makes its index anew.
@@ -90,6 +90,8 @@ type Group struct {
 	Revision json.RawMessage `json:"revision"`
 	Document []byte          `json:"document"`
 	Cause    project.Cause   `json:"cause,omitzero"` // of the revision
+	// Former has the names that it was renamed from, as far as its history goes, with the latest first.
+	Former []string `json:"former,omitempty"`
 	// Parts has the packed parts that the document names, and the part Salt, by their IDs.
 	Parts map[string][]byte `json:"parts,omitempty"`
 	// Passwords has the hash for each project.SiteLogin of the routes, by its ID.
