@@ -173,9 +173,17 @@ func (a *verbs) setBackups(ctx *ucli.Context, client *apps.Client, i apps.Backup
 		return nil
 	}
 	a.Sayf("the setting is stored, and also covers the applications that you deploy later")
-	a.Sayf("keep outside the cluster: this command, its password and credentials, and each project with its .env; nothing can be restored without them")
+	isSaved, unsaved := client.AwaitSave(ctx.Context)
+	if ctx.Context.Err() != nil {
+		return unsaved
+	}
+	if isSaved {
+		a.Sayf("keep outside the cluster: the destination, its credentials and the password; 'nodectl install --restore' needs them, and nothing else")
+	} else {
+		a.Sayf("keep outside the cluster: this command, its password and credentials, and each project with its .env; nothing can be restored without them")
+	}
 	a.Sayf("each application has a repository and a password of its own, but the credentials are shared: a node that has one's data can delete the backups of all")
-	var failures []error
+	failures := []error{unsaved}
 	for _, name := range slices.Sorted(maps.Keys(services)) {
 		if ctx.Bool("no-backup") {
 			break

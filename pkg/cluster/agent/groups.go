@@ -35,6 +35,7 @@ func runRollouts(ctx context.Context, env *Env) error {
 	defer images.Wait()
 	images.Go(func() { depot(env, store).KeepImages(ctx) })
 	images.Go(func() { autoupdate.Run(ctx, store, nodeapi.DialerOf(access), env.Name, env.Log) })
+	images.Go(func() { saveCluster(ctx, env, store) })
 	coordinator.Run(ctx, store, env.Name, leaseTTL, env.Log)
 	return nil
 }

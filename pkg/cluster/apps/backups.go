@@ -14,6 +14,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/catalog"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/nodeapi"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/plan"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/records"
 	"github.com/corebox-os/corebox/pkg/internal/app/project"
 	"github.com/corebox-os/corebox/pkg/internal/app/runs"
 	"github.com/corebox-os/corebox/pkg/internal/app/transfer"
@@ -49,6 +50,9 @@ type Backups struct {
 	Fallback string `json:"fallback,omitempty"`
 	// Repositories is empty for a setting that the cluster is about to get.
 	Repositories []Repository `json:"repositories,omitempty"`
+	// Saves has the last saves of the cluster itself, and Notice says why there are none. A new setting has neither.
+	Saves  []ClusterSave `json:"saves,omitempty"`
+	Notice string        `json:"notice,omitempty"`
 }
 
 // Summary returns the lines that follow the table of the data.
@@ -79,7 +83,14 @@ func (b Backups) Summary() []string {
 	if b.Fallback != "" {
 		schedule += ", but " + b.Fallback + " for an application whose backup stops a service or takes over five minutes"
 	}
-	return []string{destination, fmt.Sprintf("schedule: %s; keeps %s", schedule, strings.Join(periods, ", "))}
+	lines := []string{destination, fmt.Sprintf("schedule: %s; keeps %s", schedule, strings.Join(periods, ", "))}
+	for _, save := range b.Saves {
+		lines = append(lines, save.lines()...)
+	}
+	if b.Notice != "" {
+		lines = append(lines, b.Notice)
+	}
+	return lines
 }
 
 // Backups returns the setting in effect.
@@ -87,7 +98,13 @@ func (c *Client) Backups(ctx context.Context) (Backups, error) {
 	if err := c.reader().NeedCatalog(ctx); err != nil {
 		return Backups{}, err
 	}
-	return c.describeBackups(ctx, c.groups().Backups)
+	b, err := c.describeBackups(ctx, c.groups().Backups)
+	if err != nil {
+		return b, err
+	}
+	saving, err := records.ReadSaving(ctx, c.Store)
+	b.Saves, b.Notice = savesOf(saving, c.groups().Cache)
+	return b, err
 }
 
 func (c *Client) describeBackups(ctx context.Context, setting *project.ClusterBackup) (b Backups, err error) {
@@ -177,6 +194,7 @@ func (c *Client) SetBackups(ctx context.Context, i BackupsIntent) (services map[
 			return nil, err
 		}
 		read.PrefersHourly = i.To.PrefersHourly(c.groups().Backups)
+		read.SavesCluster = true
 		setting = &read
 	}
 	wanted, err := c.describeBackups(ctx, setting)

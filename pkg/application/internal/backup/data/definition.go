@@ -56,25 +56,31 @@ func (b *backup) recordDefinition(ctx context.Context, facts *state.Facts) error
 
 // readDefinition returns what a snapshot records of its project. A restore and a trial both read it this way,
 // so it fails for whatever a restore could not take.
-func (r *repository) readDefinition(ctx context.Context, id string) (*transfer.Definition, error) {
+func (r *repository) readDefinition(ctx context.Context, id string) (d *transfer.Definition, err error) {
+	err = r.readFrom(ctx, id, transfer.DefinitionPath, func(content io.Reader) (invalid error) {
+		d, invalid = transfer.ReadDefinition(content, r.service.Name)
+		return invalid
+	})
+	return d, err
+}
+
+// readFrom passes on a file of a snapshot, or a directory as a tar archive.
+func (r *repository) readFrom(ctx context.Context, id, name string, read func(io.Reader) error) error {
 	ctx, giveUp := context.WithCancelCause(ctx)
 	defer giveUp(nil)
 	output, stdout := io.Pipe()
 	result := make(chan error, 1)
 	go func() {
 		// It takes no lock, so that a dead node's lock is not in the way.
-		result <- r.restic(ctx, run{args: []string{"dump", id, transfer.DefinitionPath, "--json", "--quiet", "--no-lock"}, stdout: stdout})
+		result <- r.restic(ctx, run{args: []string{"dump", id, name, "--json", "--quiet", "--no-lock"}, stdout: stdout})
 		_ = stdout.Close() // it never fails
 	}()
-	d, invalid := transfer.ReadDefinition(output, r.service.Name)
+	invalid := read(output)
 	if invalid != nil {
 		giveUp(invalid) // if the output has ended early, restic has already returned the reason
 	}
 	_, _ = io.Copy(io.Discard, output) // restic would block on its output
-	if err := <-result; err != nil {
-		return nil, err
-	}
-	return d, invalid
+	return cmp.Or(<-result, invalid)
 }
 
 func withImage(s project.Service, name string) project.Service {

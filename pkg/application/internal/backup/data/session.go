@@ -60,7 +60,11 @@ func (s *session) handle(ctx context.Context, r transfer.Request, stream *transf
 	if r.Services != nil {
 		s.services = r.Services
 	}
-	if s.op == nil && !slices.Contains([]transfer.Verb{transfer.List, transfer.Describe, transfer.Probe, transfer.Examine, transfer.RunJob, transfer.Open, transfer.Program}, r.Verb) {
+	withoutOperation := []transfer.Verb{
+		transfer.List, transfer.Describe, transfer.Probe, transfer.Examine, transfer.RunJob, transfer.Open, transfer.Program,
+		transfer.SaveCluster, transfer.ListCluster, transfer.LoadBlobs,
+	}
+	if s.op == nil && !slices.Contains(withoutOperation, r.Verb) {
 		s.op, err = s.beginFor(ctx, r.Verb)
 		if err != nil {
 			return reply, err
@@ -73,6 +77,12 @@ func (s *session) handle(ctx context.Context, r transfer.Request, stream *transf
 		reply.Warnings, err = s.probe(ctx, r)
 	case transfer.Open:
 		err = s.openRepository(ctx)
+	case transfer.SaveCluster:
+		reply, err = s.saveCluster(ctx, r.Cluster)
+	case transfer.ListCluster:
+		reply.Snapshots, err = s.listCluster(ctx)
+	case transfer.LoadBlobs:
+		err = s.loadBlobs(ctx, r.Snapshot, r.Blobs)
 	case transfer.Examine:
 		reply.Failures, err = s.reading().examine(ctx, r.Names, r.MustAnswer)
 	case transfer.RunJob:

@@ -35,7 +35,14 @@ type backupMessage struct {
 func (m backupMessage) stored() int64 { return cmp.Or(m.Packed, m.Added) }
 
 // save runs `restic backup`, and returns its summary.
-func (b *backup) save(ctx context.Context, one run) (summary backupMessage, err error) {
+func (b *backup) save(ctx context.Context, one run) (backupMessage, error) {
+	summary, err := b.backUpWith(ctx, one, b.disks())
+	b.shared.Size += summary.stored()
+	return summary, err
+}
+
+// backUpWith stops restic before it fills one of some disks.
+func (r *repository) backUpWith(ctx context.Context, one run, disks []string) (summary backupMessage, err error) {
 	one.args = append(one.args, "--json")
 	one.stdout = &lines{each: func(line string) {
 		var m backupMessage
@@ -44,11 +51,10 @@ func (b *backup) save(ctx context.Context, one run) (summary backupMessage, err 
 			summary = m
 		}
 		if m.Type == "status" && m.Seconds > 0 {
-			b.notef("%s: %s saved after %v", b.service.Name, size.Human(m.BytesDone), time.Duration(m.Seconds)*time.Second)
+			r.notef("%s: %s saved after %v", r.service.Name, size.Human(m.BytesDone), time.Duration(m.Seconds)*time.Second)
 		}
 	}}
-	err = whileSpaceLasts(ctx, b.disks(), func(ctx context.Context) error { return b.restic(ctx, one) })
-	b.shared.Size += summary.stored()
+	err = whileSpaceLasts(ctx, disks, func(ctx context.Context) error { return r.restic(ctx, one) })
 	return summary, err
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/placement"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/records"
 	"github.com/corebox-os/corebox/pkg/internal/app/project"
 )
 
@@ -59,6 +60,6 @@ func (c *Catalog) Renaming(ctx context.Context, from, to string, s plan.Source) 
 	successor.Timeout, successor.Settle = old.Draft.Timeout, old.Draft.Settle
 	successor.TakeOptions(options)
 	deletion = c.Draft(from, nil)
-	deletion.Settle, deletion.Note, successor.Note = 0, "renamed to "+to, "renamed from "+from
+	deletion.Settle, deletion.Note, successor.Note = 0, "renamed to "+to, records.RenamedFrom+from
 	return deletion, successor, nil
 }

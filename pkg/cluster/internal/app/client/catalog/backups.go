@@ -12,6 +12,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/keys"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/internal/app/saved"
 )
 
 // This file stores the cluster's setting for backups, and reads its credentials.
@@ -52,7 +53,7 @@ func (c *Catalog) WithAccess(ctx context.Context, group string, services []proje
 
 // SetBackups stores the setting, or deletes it for nil. It fails with ErrStale if that has changed since it was read.
 func (w Writer) SetBackups(ctx context.Context, c *Catalog, setting *project.ClusterBackup) error {
-	ops := []clientv3.Op{clientv3.OpDelete(layout.Backups), clientv3.OpDelete(layout.BackupsAccess)}
+	ops := []clientv3.Op{clientv3.OpDelete(layout.Backups), clientv3.OpDelete(layout.BackupsAccess), clientv3.OpDelete(saved.Records, clientv3.WithPrefix())}
 	if setting != nil {
 		public, _ := json.Marshal(setting.Public()) // no field can fail
 		whole, _ := json.Marshal(setting)           // likewise

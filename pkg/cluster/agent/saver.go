@@ -1,0 +1,35 @@
+package agent
+
+import (
+	"context"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/nodeapi"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/replica/saver"
+	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/internal/app/transfer"
+)
+
+// saveCluster saves the cluster itself, on a replica. The store has the role operator.
+func saveCluster(ctx context.Context, env *Env, store *clientv3.Client) {
+	s := saver.Saver{Root: env.Root, Store: store, Node: env.Name, Release: osVersion(env.Root), Report: env.reporter(), Log: env.Log}
+	defer s.Report()
+	s.Call = func(ctx context.Context, request transfer.Request) (transfer.Reply, error) {
+		self, _, err := registry.Get(ctx, store, env.Name)
+		if err != nil {
+			return transfer.Reply{}, err
+		}
+		dial := nodeapi.DialerOf(env.Root.Access(local.OperatorFile))
+		conn, err := dial(ctx, self, "/v1/groups/"+project.ProxyGroup+"/"+project.TransferVerb, transfer.Protocol)
+		if err != nil {
+			return transfer.Reply{}, err
+		}
+		client := transfer.NewClient(ctx, func(_, text string) { env.Log.Debug(text) })
+		defer client.Close()
+		return client.Open(env.Name, conn).Call(request)
+	}
+	s.Run(ctx)
+}

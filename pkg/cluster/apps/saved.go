@@ -1,0 +1,119 @@
+package apps
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/records"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
+	"github.com/corebox-os/corebox/pkg/internal/app/runs"
+	"github.com/corebox-os/corebox/pkg/internal/app/saved"
+)
+
+// This file shows how the cluster has saved itself, and waits for that. The replicas do the work.
+
+// A ClusterSave is the last time that a replica has saved the cluster itself.
+type ClusterSave struct {
+	Node       string    `json:"node"`
+	Repository string    `json:"repository"`
+	Snapshot   string    `json:"snapshot,omitempty"` // empty before the first
+	Time       time.Time `json:"time,omitzero"`
+	Failure    string    `json:"failure,omitempty"` // of the last attempt
+	Gaps       []string  `json:"gaps,omitempty"`    // what the snapshot lacks
+
+	isInDirectory bool
+}
+
+func (s ClusterSave) lines() (lines []string) {
+	place := "in " + s.Repository + " by " + s.Node
+	if s.isInDirectory {
+		place = "in " + s.Repository + " on " + s.Node
+	}
+	if s.Snapshot != "" {
+		lines = append(lines, fmt.Sprintf("the cluster itself: saved %s at %s, as snapshot %.8s", place, runs.Format(s.Time), s.Snapshot))
+	}
+	for _, gap := range s.Gaps {
+		lines = append(lines, "the cluster itself: "+gap)
+	}
+	if s.Failure != "" {
+		lines = append(lines, fmt.Sprintf("the cluster itself: the last attempt to save it %s has failed: %s", place, s.Failure))
+	}
+	return lines
+}
+
+// savesOf returns the saves with the present setting, and a notice if the cluster is not being saved.
+func savesOf(s records.Saving, m *records.Cache) (all []ClusterSave, notice string) {
+	savers := s.Savers(m)
+	for _, node := range slices.Sorted(maps.Keys(s.Records)) {
+		r := s.Records[node]
+		if s.Setting == nil || r.Setting != s.Revision || r.LacksDirectory {
+			continue
+		}
+		one := ClusterSave{Node: node, Repository: saved.Repository(*s.Setting).Repository, Snapshot: r.Snapshot, Time: r.Time, Gaps: r.Gaps}
+		one.Failure, one.isInDirectory = r.Failure, s.Setting.IsInDirectory()
+		if one.isInDirectory || len(savers) == 0 || node == savers[0] {
+			all = append(all, one)
+		}
+	}
+	switch {
+	case s.Setting == nil:
+	case s.Recovery.IsRehearsal:
+		notice = "this is a rehearsal, which saves nothing"
+	case !s.IsOn():
+		notice = "the cluster itself is not saved, so a recovery needs each project and all secrets; to begin, set the destination again with 'appctl backups DESTINATION'"
+	case len(savers) == 0:
+		notice = "the cluster itself is not saved until a replica has release 0.8.0"
+	case s.HasNoPlace(savers):
+		notice = s.NoPlace()
+	case len(all) == 0:
+		notice = "the cluster itself has not been saved yet"
+	}
+	return all, notice
+}
+
+// AwaitSave returns when the replicas have saved the cluster with the present setting, or have failed to.
+// isSaved is false without an error if none of them can.
+func (c *Client) AwaitSave(ctx context.Context) (isSaved bool, err error) {
+	const poll, patience = 200 * time.Millisecond, 25 // polls
+	for polls := 0; ; polls++ {
+		s, err := records.ReadSaving(ctx, c.Store)
+		if err != nil {
+			return false, err
+		}
+		isBusy := func(node string) bool { return s.Records[node].Setting != s.Revision }
+		if !slices.ContainsFunc(s.Savers(c.groups().Cache), isBusy) {
+			return c.reportSaves(s)
+		}
+		if polls == patience {
+			c.Say("saving the cluster itself, with its built images; the replicas go on if you interrupt this")
+		}
+		if polls%patience == patience-1 { // a replica may have gone down
+			err = c.groups().Refresh(ctx)
+		}
+		if err != nil || !clock.Sleep(ctx, poll) {
+			return false, errors.Join(err, ctx.Err())
+		}
+	}
+}
+
+func (c *Client) reportSaves(s records.Saving) (isSaved bool, err error) {
+	saves, notice := savesOf(s, c.groups().Cache)
+	if notice != "" {
+		c.Warn(notice)
+	}
+	for _, one := range saves {
+		if one.Snapshot == "" {
+			err = errors.Join(err, fmt.Errorf("the setting is stored, but %s cannot save the cluster itself: %s", one.Node, one.Failure))
+			continue
+		}
+		isSaved = true
+		for _, line := range one.lines() {
+			c.Say(line)
+		}
+	}
+	return isSaved, err
+}

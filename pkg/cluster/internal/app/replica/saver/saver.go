@@ -1,0 +1,288 @@
+//go:build !client
+
+// Package saver saves the cluster itself in the destination of its backups. It runs in the noded of each replica, reads the
+// allowed keys, and has the node's helper process run restic. See docs/adr/0180-the-saved-cluster.md.
+package saver
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"runtime"
+	"slices"
+	"time"
+
+	"github.com/sirupsen/logrus"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/blobstore"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/keys"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/records"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/mirror"
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/internal/app/finding"
+	"github.com/corebox-os/corebox/pkg/internal/app/runs"
+	"github.com/corebox-os/corebox/pkg/internal/app/saved"
+	"github.com/corebox-os/corebox/pkg/internal/app/transfer"
+)
+
+const (
+	// lookInterval is how often a replica looks at the schedule, and at whether it falls to it to save.
+	lookInterval = 20 * time.Second
+	// gathering lets one save have all the changes of a command.
+	gathering = 15 * time.Second
+	// entriesInterval is how often the owner's own entries alone may cause a save.
+	entriesInterval = time.Hour
+	// lateAfter is how long a save may take before that is a problem, and giveUpAfter is when it is stopped.
+	lateAfter, giveUpAfter = 15 * time.Minute, 6 * time.Hour
+	maxFailure             = 400
+)
+
+// A Saver starts no program unless the cluster has changed, or the schedule says so.
+type Saver struct {
+	Root    local.Root
+	Store   *clientv3.Client // with the role operator
+	Node    string
+	Release string
+	// Call makes a request of the node's helper process.
+	Call func(context.Context, transfer.Request) (transfer.Reply, error)
+	// Report replaces the findings of its last call.
+	Report func(...finding.Finding)
+	// Listed, unless nil, gets the snapshots of the saved cluster after each save, and once when the replica starts.
+	Listed func(ctx context.Context, cluster string, all []transfer.Snapshot)
+	Log    *logrus.Entry
+
+	isCompared    bool      // the configuration has not changed since it was compared with the last snapshot
+	hasNewEntries bool      // since then
+	entriesSaved  time.Time // when the entries were last a reason to save
+	hasListed     bool
+	listingTried  time.Time
+}
+
+// Run runs until ctx ends.
+func (s *Saver) Run(ctx context.Context) {
+	records.Retry(ctx, func() error {
+		v, err := s.round(ctx, time.Now())
+		if err != nil {
+			return err
+		}
+		return s.await(ctx, v)
+	}, func(err error) {
+		s.isCompared = false // a change may have gone unseen
+		s.Log.WithError(err).Debug("not saving the cluster")
+	})
+}
+
+// await returns when something may be due.
+func (s *Saver) await(ctx context.Context, v view) error {
+	setting := []mirror.Range{{Key: layout.Backups}, {Key: layout.Recovery}}
+	never := func([]*mvccpb.Event) bool { return false }
+	if !v.IsOn() {
+		return mirror.Watch(ctx, s.Store, setting, v.Loaded, never)
+	}
+	ranges := configuration()
+	if !s.hasNewEntries {
+		ranges = append(ranges, unreserved()...)
+	}
+	isUrgent := false
+	err := s.watchFor(ctx, lookInterval, ranges, v.Loaded, func(events []*mvccpb.Event) bool {
+		hadNewEntries := s.hasNewEntries
+		for _, e := range events {
+			isUrgent = isUrgent || string(e.Kv.Key) == layout.Backups
+			s.note(e.Kv)
+		}
+		return s.isCompared && !isUrgent && hadNewEntries == s.hasNewEntries
+	})
+	if err != nil || s.isCompared && !s.hasNewEntries || isUrgent {
+		return err
+	}
+	// This watch begins at the same revision, so that no change of the configuration is missed behind an entry.
+	return s.watchFor(ctx, gathering, configuration(), v.Loaded, func(events []*mvccpb.Event) bool {
+		s.isCompared = false
+		return !slices.ContainsFunc(events, func(e *mvccpb.Event) bool { return string(e.Kv.Key) == layout.Backups })
+	})
+}
+
+func (s *Saver) note(kv *mvccpb.KeyValue) {
+	if isReserved(kv.Key) {
+		s.isCompared = false
+	} else if isLasting(kv) {
+		s.hasNewEntries = true
+	}
+}
+
+// watchFor takes the end of its time for no error.
+func (s *Saver) watchFor(ctx context.Context, limit time.Duration, ranges []mirror.Range, after int64, each func([]*mvccpb.Event) bool) error {
+	limited, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer time.AfterFunc(limit, cancel).Stop() // with a deadline, the server might end the stream first
+	if err := mirror.Watch(limited, s.Store, ranges, after, each); limited.Err() == nil {
+		return err
+	}
+	return ctx.Err()
+}
+
+// round saves the cluster if that is due.
+func (s *Saver) round(ctx context.Context, now time.Time) (view, error) {
+	v, err := look(ctx, s.Store)
+	if err != nil {
+		return v, err
+	}
+	if !slices.Contains(v.Savers(v.Cache), s.Node) {
+		s.isCompared = false
+		s.Report(v.findings(s.Node)...)
+		return v, nil
+	}
+	if err := s.saveIfDue(ctx, v, now); err != nil {
+		return v, err
+	}
+	s.Report(v.findings(s.Node)...)
+	s.listOnce(ctx, v, now)
+	return v, nil
+}
+
+func (s *Saver) saveIfDue(ctx context.Context, v view, now time.Time) error {
+	last := v.Records[s.Node]
+	entriesAreDue := s.hasNewEntries && now.Sub(s.entriesSaved).Abs() >= entriesInterval
+	by, isForced := transfer.ByDeploy, last.Failures > 0
+	switch {
+	case last.Setting != v.Revision:
+		by, isForced = transfer.ByOperator, true
+	case awaitsRetry(last, now):
+		return nil
+	case isScheduled(v.setting, last.Scheduled, now):
+		by, isForced = transfer.BySchedule, true
+	case !isForced && s.isCompared && !entriesAreDue:
+		return nil
+	}
+	late := time.AfterFunc(lateAfter, func() {
+		s.Report(newFinding(finding.Problem, fmt.Sprintf("the run of %s has not ended", runs.Format(now))))
+	})
+	defer late.Stop()
+	limited, cancel := context.WithTimeoutCause(ctx, giveUpAfter, fmt.Errorf("it has taken over %v", giveUpAfter))
+	defer cancel()
+	next, isSame, failure := s.save(limited, v, by, isForced, now)
+	if entriesAreDue && !isSame && !isForced {
+		s.entriesSaved = now
+	}
+	s.isCompared, s.hasNewEntries = true, false
+	if isSame || ctx.Err() != nil {
+		return ctx.Err()
+	}
+	return s.record(ctx, v, next, failure)
+}
+
+// save returns the next record. It runs no restic if the last snapshot has the same content, unless it is forced to.
+func (s *Saver) save(ctx context.Context, v view, by string, isForced bool, now time.Time) (r saved.Record, isSame bool, err error) {
+	r = v.Records[s.Node]
+	if r.Setting != v.Revision { // the destination may be another
+		r = saved.Record{Setting: v.Revision, Scheduled: now}
+	}
+	r.Tried, r.Cluster, r.Formerly = now, v.cluster, v.ancestors(now)
+	e, err := s.export(ctx, v, r.Formerly)
+	if err != nil {
+		return r, false, err
+	}
+	timeless, err := e.Encode()
+	if err != nil {
+		return r, false, err
+	}
+	content := fmt.Sprintf("%x", sha256.Sum256(fmt.Append(timeless, e.gaps)))
+	if content == r.Content && !isForced {
+		return r, true, nil
+	}
+	e.Time = now.UTC()
+	request := transfer.ClusterSave{By: by, MayCreate: r.Snapshot == "", IsSuspect: r.Failures > 0}
+	request.NeedsUpkeep = request.IsSuspect || now.Sub(r.Checked).Abs() > upkeepInterval
+	request.File, err = e.Encode()
+	if err != nil {
+		return r, false, err
+	}
+	reply, err := s.Call(ctx, transfer.Request{Verb: transfer.SaveCluster, Services: saved.Services(v.setting), Cluster: &request})
+	if err != nil {
+		return r, false, err
+	}
+	if reply.LacksDirectory && r.Snapshot != "" {
+		return r, false, fmt.Errorf("the directory %s no longer exists; mount its disk", v.setting.Repository)
+	}
+	r.LacksDirectory = reply.LacksDirectory
+	s.listed(ctx, v, reply.Snapshots)
+	if at := len(reply.Snapshots) - 1; at >= 0 && reply.Snapshots[at].Time.Equal(e.Time) {
+		r.Snapshot, r.Time, r.Content, r.Gaps = reply.Snapshots[at].ID, e.Time, content, e.gaps
+	}
+	if failure := reply.Failures[saved.Tag]; failure != "" {
+		return r, false, errors.New(failure)
+	}
+	if by == transfer.BySchedule {
+		r.Scheduled = now
+	}
+	if request.NeedsUpkeep && !r.LacksDirectory {
+		r.Checked = now
+	}
+	return r, false, nil
+}
+
+func (s *Saver) export(ctx context.Context, v view, formerly []saved.Ancestor) (*export, error) {
+	e := &export{store: s.Store, revision: v.Loaded, blobs: blobstore.Store{Root: s.Root}}
+	e.Cluster = saved.Cluster{
+		Format: saved.Format, ID: v.cluster, Release: s.Release, SavedBy: s.Node, Architecture: runtime.GOARCH,
+		Backups: v.setting.Public(), Replaces: slices.Concat(v.Recovery.Replaces, formerly),
+	}
+	if err := e.run(ctx); err != nil {
+		return nil, err
+	}
+	e.Pending = slices.DeleteFunc(slices.Clone(v.Recovery.Pending), func(name string) bool { return e.Groups[name].Document != nil })
+	if len(e.Pending) > 0 {
+		e.PendingIn = v.Recovery.Snapshot
+	}
+	return e, nil
+}
+
+// record also updates the view. It stores nothing if the setting has been deleted or replaced meanwhile.
+func (s *Saver) record(ctx context.Context, v view, r saved.Record, failure error) error {
+	if failure == nil {
+		r.Failure, r.Failures = "", 0
+	} else {
+		r.Failure, r.Failures = fmt.Sprintf("%.*s", maxFailure, failure), r.Failures+1
+		s.Log.WithError(failure).Warn("cannot save the cluster")
+	}
+	v.Records[s.Node] = r
+	value, _ := json.Marshal(r) // no field can fail
+	ops := []clientv3.Op{clientv3.OpPut(saved.Records+s.Node, string(value))}
+	for node := range v.Records {
+		if _, isMember := v.Nodes[node]; !isMember && node != s.Node {
+			ops = append(ops, clientv3.OpDelete(saved.Records+node))
+		}
+	}
+	_, err := keys.Commit(ctx, s.Store, []clientv3.Cmp{keys.Unchanged(layout.Backups, v.Revision)}, ops...)
+	return err
+}
+
+// listOnce lets a replica that was down learn what has been saved meanwhile. Its failure is no problem; the next save has one.
+func (s *Saver) listOnce(ctx context.Context, v view, now time.Time) {
+	r := v.Records[s.Node]
+	if s.hasListed || s.Listed == nil || r.Failures > 0 || r.LacksDirectory || now.Sub(s.listingTried).Abs() < 2*time.Minute {
+		return
+	}
+	s.listingTried = now
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	reply, err := s.Call(ctx, transfer.Request{Verb: transfer.ListCluster, Services: saved.Services(v.setting)})
+	if err != nil {
+		s.Log.WithError(err).Debug("cannot list the saved cluster")
+		return
+	}
+	s.hasListed = true
+	s.listed(ctx, v, reply.Snapshots)
+}
+
+func (s *Saver) listed(ctx context.Context, v view, all []transfer.Snapshot) {
+	s.hasListed = s.hasListed || len(all) > 0
+	if len(all) > 0 && s.Listed != nil {
+		s.Listed(ctx, v.cluster, all)
+	}
+}

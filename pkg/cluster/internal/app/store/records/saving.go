@@ -1,0 +1,92 @@
+package records
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/keys"
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/internal/app/saved"
+)
+
+// RenamedFrom + NAME is the note of the first revision of a group that was renamed.
+const RenamedFrom = "renamed from "
+
+// Saving says whether and how the cluster saves itself. Only an operator gets its Records.
+type Saving struct {
+	Setting  *project.ClusterBackup // without its credentials; nil if there is none
+	Revision int64                  // of the Setting
+	Recovery saved.Recovery
+	Records  map[string]saved.Record // by node
+}
+
+// SavingReads returns the operations whose reply SavingIn takes.
+func SavingReads() []clientv3.Op {
+	return []clientv3.Op{clientv3.OpGet(layout.Backups), clientv3.OpGet(layout.Recovery), clientv3.OpGet(saved.Records, clientv3.WithPrefix())}
+}
+
+// SavingIn takes a Recovery that it cannot read for a rehearsal, which must write nothing to the destination.
+func SavingIn(reply *clientv3.TxnResponse) Saving {
+	s := Saving{Records: map[string]saved.Record{}}
+	for _, response := range reply.Responses {
+		for _, kv := range response.GetResponseRange().Kvs {
+			key := string(kv.Key)
+			Decode(s.Records, saved.Records, key, kv.Value)
+			if key == layout.Backups && json.Unmarshal(kv.Value, &s.Setting) == nil {
+				s.Revision = kv.ModRevision
+			}
+			if key == layout.Recovery && json.Unmarshal(kv.Value, &s.Recovery) != nil {
+				s.Recovery.IsRehearsal = true
+			}
+		}
+	}
+	return s
+}
+
+// ReadSaving asks a quorum.
+func ReadSaving(ctx context.Context, store clientv3.KV) (Saving, error) {
+	reply, err := keys.Commit(ctx, store, nil, SavingReads()...)
+	if err != nil {
+		return Saving{}, fmt.Errorf("cannot read when the cluster was saved: %w", err)
+	}
+	return SavingIn(reply), nil
+}
+
+// IsOn reports whether the cluster is to be saved.
+func (s Saving) IsOn() bool {
+	return s.Setting != nil && s.Setting.SavesCluster && !s.Recovery.IsRehearsal
+}
+
+// Savers returns the sorted names of the replicas that save the cluster. That is the first which is up and can. A directory
+// may be another on each node, so then each saves, and any of their directories serves a recovery.
+func (s Saving) Savers(m *Cache) []string {
+	if !s.IsOn() {
+		return nil
+	}
+	able := slices.DeleteFunc(slices.Sorted(maps.Keys(m.Live)), func(name string) bool {
+		return !m.Nodes[name].Replica || m.Live[name].Compose < project.SavingCluster
+	})
+	if s.Setting.IsInDirectory() {
+		return able
+	}
+	return able[:min(len(able), 1)]
+}
+
+// HasNoPlace reports whether all of some nodes have found that they lack the destination's directory.
+func (s Saving) HasNoPlace(savers []string) bool {
+	mayHaveIt := func(node string) bool {
+		return !s.Records[node].LacksDirectory || s.Records[node].Setting != s.Revision
+	}
+	return len(savers) > 0 && !slices.ContainsFunc(savers, mayHaveIt)
+}
+
+// NoPlace says what follows from HasNoPlace.
+func (s Saving) NoPlace() string {
+	return fmt.Sprintf("the cluster itself is not saved, because no replica has the directory %s; create it on one, and set the destination again", s.Setting.Repository)
+}
