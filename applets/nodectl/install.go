@@ -64,6 +64,11 @@ type installVerb struct {
 	answers *bufio.Reader
 	target  openssh.Target
 	members []registry.Entry // of the cluster to join; none for a new one
+
+	// The rest is nil, except in `nodectl replace`.
+
+	fits     func(architecture string, disk, memory uint64) error // see takeover.Installation
+	enrolled func(takeover.Login) error
 }
 
 func (v installVerb) run() (err error) {
@@ -103,7 +108,7 @@ func (v installVerb) install(request takeover.Request) error {
 	i := takeover.Installation{
 		Request: request, Shell: takeover.SSH(v.target), Host: v.target.Host, Replace: v.ctx.Bool("replace"), Timeout: v.ctx.Duration("timeout"),
 		Command: "nodectl " + strings.Join(v.Args, " "), Replicas: v.replicas(),
-		Role: v.role, Confirm: v.confirm, OfferWindow: v.offerWindow, Say: v.say,
+		Role: v.role, Confirm: v.confirm, OfferWindow: v.offerWindow, Say: v.say, Fits: v.fits,
 		Slot: func(ctx context.Context, architecture string) (slotdir.Slot, error) {
 			images, err := slotdir.Find(imageChoice(v.ctx), scratch, v.say)
 			if err != nil {
@@ -119,7 +124,10 @@ func (v installVerb) install(request takeover.Request) error {
 	if !isNew {
 		v.say(v.target.Host + " runs corebox already, so its disk and its settings stay as they are")
 	}
-	return v.enroll(node, isNew)
+	if err := v.enroll(node, isNew); err != nil || v.enrolled == nil {
+		return err
+	}
+	return v.enrolled(node)
 }
 
 func (v installVerb) checkOptions() error {

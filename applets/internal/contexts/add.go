@@ -157,6 +157,26 @@ func (c Context) Try(ctx context.Context) error {
 	return err
 }
 
+// NodeAt returns the ID of the cluster's node to which an address leads. The address need not be the context's.
+func (c Context) NodeAt(ctx context.Context, text string) (id string, err error) {
+	addresses, err := parseAddresses([]string{text})
+	if err != nil {
+		return "", err
+	}
+	access, err := local.FindRoot().FindAccess(c.Dir)
+	if err != nil {
+		return "", err
+	}
+	a := addresses[0]
+	a.Target = a.login(false)
+	r, err := openRelay(ctx, a, access, findTerminal())
+	if err != nil {
+		return "", err
+	}
+	defer r.close()
+	return r.nodeID, nil
+}
+
 // TrySpares follows Try, which stops at the first address that works. It only warns of those that
 // do not, because a node may be down. It renews nothing, because an address may be another cluster's.
 func (c Context) TrySpares(ctx context.Context, warn func(string)) error {

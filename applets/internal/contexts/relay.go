@@ -49,6 +49,7 @@ type relay struct {
 	Connected bool     `json:"connected"`
 
 	address string
+	nodeID  string // of the node that runs it
 	carrier net.Conn
 	streams *http.ClientConn
 }
@@ -70,6 +71,7 @@ func openRelay(ctx context.Context, a address, access local.Access, terminal *os
 		r.close()
 		return nil, err
 	}
+	r.nodeID = secured.ConnectionState().PeerCertificates[0].Subject.SerialNumber
 	return r, nil
 }
 

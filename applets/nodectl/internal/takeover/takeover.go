@@ -60,6 +60,8 @@ type Installation struct {
 	// Timeout is for each boot, and sets the live system's timer.
 	Timeout time.Duration
 	Slot    func(ctx context.Context, architecture string) (slotdir.Slot, error)
+	// Fits, if set, refuses a server by its architecture, and the bytes of its boot disk and its memory.
+	Fits func(architecture string, disk, memory uint64) error
 	// Role says what a host with this name would become, or why it cannot.
 	Role func(name string) (string, error)
 	// Confirm returns an error unless the operator agrees. OfferWindow returns a reboot window, or "".
@@ -165,6 +167,9 @@ func (i *Installation) load(ctx context.Context, old Login) (o order, err error)
 		return o, err
 	}
 	o, err = i.plan(old, f, image.needs)
+	if err == nil && i.Fits != nil {
+		err = i.Fits(string(architecture), uint64(o.Disk.Size), uint64(old.memory))
+	}
 	if err != nil {
 		return o, err
 	}

@@ -1,0 +1,202 @@
+package apps
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/catalog"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/nodeapi"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/succession"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/keys"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/records"
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+)
+
+// This file reads the facts of a replacement. It takes no failure for "nothing there", because the old node is removed by them.
+
+// journalKeys has a succession.Journal below each old node's name. Only operators write there.
+const journalKeys = layout.Root + "replacements/"
+
+// reopen makes the next plan see what earlier steps have stored.
+func (c *Client) reopen(ctx context.Context) error {
+	c.reader().Catalog = nil
+	return c.reader().NeedCatalog(ctx)
+}
+
+func (c *Client) readSuccession(ctx context.Context, r Replacement) (f succession.Facts, err error) {
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Minute)
+	defer cancel()
+	if err := c.reopen(ctx); err != nil {
+		return f, err
+	}
+	f = succession.Facts{IsLost: r.IsLost, SkipsDNS: r.SkipsDNS, Words: c.Words}
+	f.Old, err = c.readNode(ctx, r.Old)
+	if err != nil {
+		return f, err
+	}
+	f.New.Name, f.New.IsPending = r.New, r.IsPending
+	if !r.IsPending {
+		f.New, err = c.readNode(ctx, r.New)
+	}
+	if err != nil {
+		return f, err
+	}
+	f.Journal, err = c.readJournal(ctx, f.Old)
+	if err != nil {
+		return f, err
+	}
+	if err := c.readGroups(ctx, &f); err != nil {
+		return f, err
+	}
+	for _, n := range []*succession.Node{&f.Old, &f.New} {
+		if n.Status == nil || n.Leaving {
+			continue
+		}
+		n.Contents, err = r.Inspect(ctx, n.Node)
+		if err == nil {
+			err = c.readByHand(ctx, f.Groups, n)
+		}
+		if err != nil {
+			return f, fmt.Errorf("cannot tell what is on %s: %w", n.Name, err)
+		}
+	}
+	if f.Old.Status == nil || f.Old.Leaving {
+		return f, nil
+	}
+	if err := c.readStored(ctx, &f); err != nil {
+		return f, fmt.Errorf("cannot tell which data is on %s: %w", r.Old, err)
+	}
+	return f, nil
+}
+
+func (c *Client) readNode(ctx context.Context, name string) (n succession.Node, err error) {
+	entries, _, err := registry.List(ctx, c.Store)
+	if err != nil {
+		return n, err
+	}
+	at := slices.IndexFunc(entries, func(e registry.Entry) bool { return e.Name == name })
+	if at < 0 {
+		return n, registry.UnknownError(name)
+	}
+	n.Node, n.Status = records.WithFacts(entries[at].Node), entries[at].Status
+	agent, err := keys.Get(ctx, c.Store, layout.KubernetesAgents+name)
+	n.InKubernetes = agent != nil
+	return n, err
+}
+
+// readJournal ignores the journal of a former node with the same name.
+func (c *Client) readJournal(ctx context.Context, old succession.Node) (j succession.Journal, err error) {
+	text, err := keys.Get(ctx, c.Store, journalKeys+old.Name)
+	if err == nil && text != nil {
+		err = json.Unmarshal(text, &j)
+	}
+	if err != nil {
+		return j, fmt.Errorf("cannot read how far an earlier replacement of %s has come: %w", old.Name, err)
+	}
+	if j.Machine != old.MachineID {
+		j = succession.Journal{Machine: old.MachineID}
+	}
+	return j, nil
+}
+
+func (c *Client) readGroups(ctx context.Context, f *succession.Facts) error {
+	groups := c.groups()
+	for _, name := range slices.Sorted(maps.Keys(groups.Nodes)) {
+		if groups.Nodes[name].Labels[succession.ProxyLabel] == f.Old.Name {
+			f.Labelled = append(f.Labelled, name)
+		}
+	}
+	if b := groups.Backups; b != nil && b.IsInDirectory() {
+		f.BackupDirectory = b.Repository
+	}
+	for _, name := range slices.Sorted(maps.Keys(groups.Groups)) {
+		revision := groups.InEffect(name)
+		if revision.Digest == "" {
+			continue
+		}
+		state, err := groups.StateAt(ctx, name, revision)
+		if err != nil {
+			return fmt.Errorf("cannot read %s: %w", name, err)
+		}
+		g := succession.Group{Name: name, Selector: revision.Selector, OnlyNode: catalog.Draft{Revision: revision}.OnlyNode()}
+		g.IsBehind = slices.ContainsFunc(groups.State().Status(name).Members, func(m rollout.Member) bool {
+			return m.Node == f.New.Name && m.Selected && m.Standing != rollout.Current
+		})
+		for i, s := range state.Services {
+			one := succession.Service{Placement: revision.Services[i], Nodes: s.Nodes, Member: s.Member(name), HasPublicPorts: len(s.URLs) > 0}
+			one.HasData, one.IsPerNode, one.IsStopped = len(s.Data) > 0, s.PerNode, s.IsStopped()
+			if b := s.DeclaredTasks().Backup; b != nil && b.IsInDirectory() {
+				one.BackupDirectory = project.Redact(b.Repository, s.Hidden)
+			}
+			g.Services = append(g.Services, one)
+		}
+		for _, route := range revision.Routes {
+			f.Domains = append(f.Domains, route.Host)
+		}
+		f.Groups = append(f.Groups, g)
+	}
+	slices.Sort(f.Domains)
+	f.Domains = slices.Compact(f.Domains)
+	return groups.Err()
+}
+
+// readByHand asks a node which containers without a group are on the networks of applications.
+func (c *Client) readByHand(ctx context.Context, groups []succession.Group, n *succession.Node) error {
+	var query project.MemberQuery
+	for _, g := range groups {
+		for _, s := range g.Services {
+			for _, e := range s.Member.Endpoints {
+				query.Networks, query.Names = append(query.Networks, e.Network), append(query.Names, e.Names...)
+			}
+		}
+	}
+	if len(n.Containers) == 0 || len(query.Networks) == 0 {
+		return nil
+	}
+	body, _ := json.Marshal(project.Outline{Members: &query}) // it has only strings
+	response := nodeapi.Foresee(ctx, c.Nodes, groups[0].Name, []registry.Node{n.Node}, map[string][]byte{n.Name: body})[0]
+	for _, line := range response.Values {
+		if line.Member != nil && line.Member.IsByHand {
+			n.ByHand = append(n.ByHand, *line.Member)
+		}
+	}
+	return response.Err
+}
+
+// readStored asks again for each application on the old node, because only then does the node tell the kinds of data.
+func (c *Client) readStored(ctx context.Context, f *succession.Facts) error {
+	const timeout = 5 * time.Minute
+	request := Request{Path: fmt.Sprint("/v1/data?timeout=", timeout), Timeout: timeout}
+	err := nodeapi.Each(ctx, c.Nodes, f.Old.Node, request, func(d project.Stored) {
+		if len(f.Group(d.Group).On(f.Old.Name)) == 0 {
+			f.Old.Stored = append(f.Old.Stored, d)
+		}
+	})
+	if err != nil {
+		return err
+	}
+	for _, g := range f.Groups {
+		if len(g.On(f.Old.Name)) == 0 {
+			continue
+		}
+		stored, err := c.reader().Cluster.StoredOn(ctx, g.Name, f.Old.Node)
+		if err != nil {
+			return err
+		}
+		f.Old.Stored = append(f.Old.Stored, stored...)
+		for i, s := range g.Services {
+			hasWritten := slices.ContainsFunc(stored, func(d project.Stored) bool {
+				return d.Kind == project.Undeclared && !d.Leftover && slices.Contains(d.Services, s.Name)
+			})
+			g.Services[i].HasData = s.HasData || hasWritten && len(s.Nodes) == 1
+		}
+	}
+	return nil
+}

@@ -1,0 +1,133 @@
+// Package succession plans `nodectl replace`: which steps hand all that one node does over to another, and what keeps the
+// old node in the cluster. A plan is made from the present state, so a repeated command does what is left. The package has
+// no I/O and no clock. Package apps reads its facts and takes its steps, each of which has its own plan from package plan.
+// See docs/adr/0181-replacing-a-node.md.
+package succession
+
+import (
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/app/advice"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+)
+
+// Facts are the cluster as a replacement sees it.
+type Facts struct {
+	Old, New Node
+	// IsLost says that the operator has given Old up. Nothing is known of it but its records in the store.
+	IsLost bool
+	// SkipsDNS says that the operator vouches that no domain leads to Old any more.
+	SkipsDNS bool
+	Words    advice.Words
+
+	// Groups are all that have a revision in effect, sorted by name, with the proxy and the configs for nodes.
+	Groups []Group
+	// Domains are the names that the proxy serves.
+	Domains []string
+	// BackupDirectory is the cluster's destination for backups, if that is a directory on each node.
+	BackupDirectory string
+	// Labelled names the nodes that have ProxyLabel for Old.
+	Labelled []string
+	Journal  Journal
+}
+
+// A Node is one of the two.
+type Node struct {
+	// Entry has the labels that placement adds. Its Status is nil for a node that is down.
+	registry.Entry
+	// IsPending says that it is a server which is still to be installed, and has only a Name for people.
+	IsPending    bool
+	InKubernetes bool
+	Contents
+	// Stored is the data of all applications on it, also of removed ones.
+	Stored []project.Stored
+	// ByHand has those of its containers that no group has deployed, and that are on the networks of applications.
+	ByHand []project.Member
+}
+
+// Contents are what a node's engine says of itself.
+type Contents struct {
+	Architecture string
+	// Containers names those that no group has deployed.
+	Containers []string
+	Volumes    []Volume // all
+}
+
+// A Volume is one of an engine.
+type Volume struct {
+	Name, Path  string
+	IsAnonymous bool
+}
+
+// A Group is an application, or a config for nodes if it has no Services.
+type Group struct {
+	Name     string
+	Selector rollout.Selector
+	// OnlyNode is set if the selector is just that node's name.
+	OnlyNode string
+	Services []Service
+	// IsBehind says that the group selects the new node, which lacks its revision.
+	IsBehind bool
+}
+
+// A Service is one of a Group.
+type Service struct {
+	project.Placement
+	Nodes []string
+	// Member is how other applications see it on their networks.
+	Member project.Member
+	// HasData includes the files that it has written to a mount which it does not declare as data.
+	HasData, IsPerNode, IsStopped bool
+	// HasPublicPorts says that clients reach it at its node's address.
+	HasPublicPorts bool
+	// BackupDirectory is its own repository, if that is a directory.
+	BackupDirectory string
+}
+
+// A Journal is what a repeated command cannot tell from the cluster's state. It is in the store until Old is removed.
+type Journal struct {
+	Machine string `json:"machine"` // the ID of Old
+	New     string `json:"new"`
+	// Moves are those of the applications that were stopped for each other, and have not all started again.
+	Moves [][]Move `json:"moves,omitempty"`
+	// Replicas is the cluster's setting from before New was promoted, or 0.
+	Replicas int  `json:"replicas,omitempty"`
+	DNS      Wait `json:"dns,omitzero"`
+}
+
+// A Wait is the state of the wait for DNS.
+type Wait struct {
+	// TTL is the longest that a record has had at the last look.
+	TTL time.Duration `json:"ttl,omitempty"`
+	// Until is when the last record that has led to Old expires in all caches. It is final if HasArrived.
+	Until      time.Time `json:"until,omitzero"`
+	HasArrived bool      `json:"arrived,omitempty"`
+}
+
+// Addresses returns the one or two that the cluster knows.
+func (n Node) Addresses() []netip.Addr {
+	return slices.DeleteFunc([]netip.Addr{n.Address, n.SecondAddress}, func(a netip.Addr) bool { return !a.IsValid() })
+}
+
+// Group returns the zero value for an unknown name.
+func (f Facts) Group(name string) Group {
+	at := slices.IndexFunc(f.Groups, func(g Group) bool { return g.Name == name })
+	if at < 0 {
+		return Group{}
+	}
+	return f.Groups[at]
+}
+
+// On returns the services that a node has, or is to have.
+func (g Group) On(node string) []Service {
+	return slices.DeleteFunc(slices.Clone(g.Services), func(s Service) bool { return !slices.Contains(s.Nodes, node) })
+}
+
+// matches reports whether a node with some labels would run a service.
+func (g Group) matches(s Service, labels registry.Labels) bool {
+	return g.Selector.Matches(labels) && s.Matches(labels)
+}

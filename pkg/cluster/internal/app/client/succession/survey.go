@@ -1,0 +1,99 @@
+package succession
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/size"
+)
+
+// This file names what is on Old besides the services that move.
+
+// surveyOld comes AFTER the moves are planned.
+func (p *Plan) surveyOld(f Facts, labels registry.Labels) {
+	for _, g := range f.Groups {
+		p.surveyGroup(f, g, labels)
+	}
+	p.surveyData(f)
+	p.surveyEngine(f)
+	if f.Old.InKubernetes {
+		p.stayf("%s is a node of Kubernetes, whose pods and volumes this command does not move", p.Old)
+	}
+	if f.BackupDirectory != "" {
+		p.noteBackups("the cluster's backups", f.BackupDirectory)
+	}
+}
+
+func (p *Plan) noteBackups(subject, directory string) {
+	p.notef("%s in the directory %s go with %s; unless the nodes share it, copy it to %s", subject, directory, p.Old, p.New)
+}
+
+// moves reports whether a step moves an application.
+func (p *Plan) moves(application string) bool {
+	return slices.ContainsFunc(p.Steps, func(s Step) bool {
+		return slices.ContainsFunc(s.Moves, func(m Move) bool { return m.Application == application && !m.IsDone })
+	})
+}
+
+func (p *Plan) surveyGroup(f Facts, g Group, labels registry.Labels) {
+	isConfig := len(g.Services) == 0 && g.Selector.Matches(f.Old.Labels)
+	if isConfig && !g.Selector.Matches(labels) {
+		p.stayf("group %s configures %s, and its selector %q does not match %s; change it with 'nodectl group set %[1]s --selector LABELS'", g.Name, p.Old, g.Selector, p.New)
+	}
+	if g.IsBehind && (isConfig || len(g.On(p.Old)) > 0 && !p.moves(g.Name)) {
+		p.stayf("%s does not run on %s yet; see 'nodectl group status %[1]s'", g.Name, p.New)
+	}
+	for _, s := range g.On(p.Old) {
+		if s.HasPublicPorts && g.Name != project.ProxyGroup {
+			p.notef("service %s of %s publishes ports; their clients have to use the address of %s instead of that of %s", s.Name, g.Name, p.New, p.Old)
+		}
+		if s.BackupDirectory != "" {
+			p.noteBackups("the backups of service "+s.Name+" of "+g.Name, s.BackupDirectory)
+		}
+	}
+}
+
+// surveyData leaves out the proxy's certificates, which each node gets by itself.
+func (p *Plan) surveyData(f Facts) {
+	for _, d := range f.Old.Stored {
+		isOfNoValue := d.Kind == project.OfSystem || d.Kind == project.Unchanged || d.Kind == project.OnNetwork
+		isNamed := slices.ContainsFunc(f.Group(d.Group).On(p.Old), func(s Service) bool { return s.HasData && slices.Contains(d.Services, s.Name) })
+		switch {
+		case isOfNoValue, d.Group == project.ProxyGroup:
+		case d.Leftover && f.Group(d.Group).Name == "":
+			p.notef("%s of the removed application %s (%s) goes with %s", d.Name, d.Group, size.Human(d.Bytes), p.Old)
+		case d.Leftover:
+			p.notef("a leftover of %s goes with %s: %s (%s)", d.Group, p.Old, d.Name, size.Human(d.Bytes))
+		case p.moves(d.Group):
+			p.Bytes += d.Bytes
+		case !isNamed: // otherwise its service is why Old stays
+			p.stayf("%s of %s is in use on %s (%s)", d.Name, d.Group, p.Old, size.Human(d.Bytes))
+		}
+	}
+}
+
+// surveyEngine counts an anonymous volume only through its container.
+func (p *Plan) surveyEngine(f Facts) {
+	if names := f.Old.Containers; len(names) > 0 {
+		p.stayf("%s has containers that were started by hand: %s; deploy them with appctl, or remove them", p.Old, strings.Join(names, ", "))
+	}
+	var named []string
+	anonymous := 0
+	for _, v := range f.Old.Volumes {
+		switch {
+		case slices.ContainsFunc(f.Old.Stored, func(d project.Stored) bool { return d.Path == v.Path || d.IsNamed("the volume "+v.Name) }):
+		case v.IsAnonymous:
+			anonymous++
+		default:
+			named = append(named, v.Name)
+		}
+	}
+	if len(named) > 0 {
+		p.stayf("%s has volumes of no application: %s; save what you need of them, and remove them", p.Old, strings.Join(named, ", "))
+	}
+	if anonymous > 0 {
+		p.notef("%d anonymous volume(s) of no application go with %s", anonymous, p.Old)
+	}
+}
