@@ -100,7 +100,9 @@ func (r *Recovery) repositories(given project.ClusterBackup) map[string]project.
 		if !g.IsApplication() || name == project.ProxyGroup {
 			continue
 		}
-		all[name] = given.For(name)
+		for _, name := range append([]string{name}, g.Former...) {
+			all[name] = given.For(name)
+		}
 		services, _ := g.Services() // the plan reports that
 		for _, s := range services {
 			own := s.Start().DeclaredTasks().Backup

@@ -147,6 +147,15 @@ func Configure(ctx context.Context, store *clientv3.Client, c Change) (_ Setting
 	return s, tester, err
 }
 
+// Restore stores the settings that a lost cluster has had, unless this one has any. It sends no test.
+func Restore(ctx context.Context, store clientv3.KV, s Settings) error {
+	if err := s.check(); err != nil {
+		return err
+	}
+	_, err := store.Txn(ctx).If(isAt(settingsKey, 0)).Then(clientv3.OpPut(settingsKey, encode(s))).Commit()
+	return err
+}
+
 // A test goes out from the node that will send the messages, because a workstation has another network.
 type test struct {
 	Settings

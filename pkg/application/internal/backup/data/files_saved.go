@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"net/url"
 	"path"
 	"slices"
 	"strconv"
@@ -69,7 +68,7 @@ func (c *copying) visitSnapshot(ctx context.Context, r *repository, visit tarcop
 		return c.visitMounts(ctx, r, s, visit)
 	}
 	if !s.HasDump() {
-		return fmt.Errorf("the snapshot has no dump, but the files in %s", strings.Join(targetsIn(s), ", "))
+		return fmt.Errorf("the snapshot has no dump, but the files in %s", strings.Join(s.Targets(), ", "))
 	}
 	if s.Tag(transfer.DumpTag) != "" {
 		s, err = r.dumpOf(ctx, s)
@@ -105,22 +104,9 @@ func (c *copying) chooseSnapshot(ctx context.Context, r *repository) (transfer.S
 	return r.owner.Choose(own, c.Snapshot)
 }
 
-// targetsIn returns where the service had the mounts that a snapshot has, outer mounts first. It is the reverse of stagedName.
-func targetsIn(s transfer.Snapshot) (targets []string) {
-	for _, name := range s.Paths {
-		name, isMount := strings.CutPrefix(name, transfer.FilesPath)
-		target, err := url.PathUnescape(strings.ReplaceAll(name, "-", "/"))
-		if isMount && err == nil {
-			targets = append(targets, "/"+target)
-		}
-	}
-	slices.Sort(targets)
-	return targets
-}
-
 // visitMounts puts the mounts together as the service saw them: the mount that has the path, and the mounts below the path.
 func (c *copying) visitMounts(ctx context.Context, r *repository, s transfer.Snapshot, visit tarcopy.Visitor) error {
-	wanted, targets := path.Clean(c.Path), targetsIn(s)
+	wanted, targets := path.Clean(c.Path), s.Targets()
 	over := innermost(targets, wanted)
 	inner := state.Without(targets, func(target string) bool { return target == over || !spec.IsBelow(wanted, target) })
 	if s.HasDump() && s.Tag(transfer.ServerTag) == "" {

@@ -19,6 +19,9 @@ func (r *Reader) Want(ctx context.Context, i plan.Intent) (*Change, error) {
 	if err := r.requireApplication(i); err != nil {
 		return nil, err
 	}
+	if i.Saved != nil {
+		return c, r.wantSaved(ctx, c)
+	}
 	switch i.Verb {
 	case plan.BackUp:
 		return c, r.wantBackup(ctx, c)

@@ -63,6 +63,8 @@ type Intent struct {
 	Restore  RestoreOptions
 	Proxy    ProxyOptions
 	MoveIn   MoveInOptions
+	// Saved is the source of a restore in the place of files: a group of a lost cluster, which may have no data.
+	Saved *Return
 	// Timeout limits the restart of a service on one node.
 	Timeout time.Duration
 

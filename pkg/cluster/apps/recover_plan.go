@@ -1,0 +1,97 @@
+package apps
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/catalog"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/plan"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/secret"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/app/saved"
+	"github.com/corebox-os/corebox/pkg/internal/app/transfer"
+)
+
+// This file gives package plan what a Recovery has.
+
+// A RecoveryPlan says which groups of a lost cluster come back on one node, with which data, and which stay away.
+type RecoveryPlan = plan.Comeback
+
+// A RecoveryTarget is the node that gets the groups. It need not be installed yet.
+type RecoveryTarget struct {
+	Name         string
+	Architecture string // as Go calls it; empty if it is not known
+	Labels       registry.Labels
+}
+
+// RecoveryOptions are the operator's choices for a recovery.
+type RecoveryOptions struct {
+	// Node and its Architecture are for Recover. Node may be empty if the cluster has only one.
+	Node, Architecture string
+	// EmptyVolumes has APPLICATION or APPLICATION/SERVICE for what may start without the data that no backup has.
+	EmptyVolumes []string
+	// DataFrom has the IDs of applications' snapshots that take the place of the latest ones.
+	DataFrom    []string
+	IsRehearsal bool
+}
+
+// Plan needs no cluster. It fails only for options that name nothing, or for a saved cluster that is damaged.
+func (r *Recovery) Plan(target RecoveryTarget, o RecoveryOptions) (RecoveryPlan, error) {
+	return r.plan(plan.Successor{Name: target.Name, Architecture: target.Architecture, Labels: target.Labels}, r.Cluster.Replaces, o)
+}
+
+func (r *Recovery) plan(to plan.Successor, replaces []saved.Ancestor, o RecoveryOptions) (RecoveryPlan, error) {
+	c := r.Cluster
+	lost := plan.LostCluster{
+		ID: c.ID, Backups: r.Setting.Public(), HasKubernetes: c.HasKubernetes, Clash: catalog.Clash,
+		Secrets: map[string]rollout.Selector{}, Listings: r.listings(replaces, o.DataFrom),
+	}
+	for _, n := range c.Nodes {
+		lost.Nodes = append(lost.Nodes, plan.LostNode{Name: n.Name, Architecture: c.Architecture, Labels: n.Labels, IsReplica: n.IsReplica})
+	}
+	for name := range c.Secrets {
+		s, err := r.secret(name)
+		if err != nil {
+			return RecoveryPlan{}, err
+		}
+		lost.Secrets[name] = s.Selector
+	}
+	for _, name := range slices.Sorted(maps.Keys(c.Groups)) {
+		g := c.Groups[name]
+		group := plan.SavedGroup{Name: name, Document: g.Document, Parts: g.Parts, Former: g.Former, CopyOf: g.Cause.CopyOf}
+		if err := json.Unmarshal(g.Revision, &group.Revision); err != nil {
+			return RecoveryPlan{}, fmt.Errorf("cannot read group %s in the saved cluster: %w", name, err)
+		}
+		lost.Groups = append(lost.Groups, group)
+	}
+	to.EmptyVolumes, to.DataFrom, to.IsRehearsal = o.EmptyVolumes, o.DataFrom, o.IsRehearsal
+	return plan.PlanComeback(lost, to)
+}
+
+// listings has the snapshots of the saved cluster's line, and any other only if the operator has named it.
+func (r *Recovery) listings(replaces []saved.Ancestor, named []string) map[string]plan.SnapshotList {
+	replaced := saved.Times(replaces)
+	all := map[string]plan.SnapshotList{}
+	for key, err := range r.Unlisted {
+		all[key] = plan.SnapshotList{Err: err}
+	}
+	for key, snapshots := range r.Snapshots {
+		ofLine := map[string]bool{}
+		for _, s := range replaced.Line(snapshots, r.Cluster.ID) {
+			ofLine[s.ID] = true
+		}
+		isForeign := func(s transfer.Snapshot) bool { return !ofLine[s.ID] && !slices.ContainsFunc(named, s.HasID) }
+		all[key] = plan.SnapshotList{Snapshots: slices.DeleteFunc(slices.Clone(snapshots), isForeign), Err: r.Unlisted[key]}
+	}
+	return all
+}
+
+func (r *Recovery) secret(name string) (s secret.Secret, err error) {
+	if json.Unmarshal(r.Cluster.Secrets[name], &s) != nil || s.Name != name { // json's error may quote the value
+		return s, fmt.Errorf("cannot read the secret %.80q in the saved cluster", name)
+	}
+	return s, nil
+}

@@ -1,0 +1,95 @@
+package catalog
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/plan"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/keys"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/records"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/node/config/document"
+	"github.com/corebox-os/corebox/pkg/node/provision"
+)
+
+// This file drafts the groups of a lost cluster.
+
+// DraftSaved drafts the revision that brings a group back on a node. Its parts keep their salt, and so their IDs. A deploy of
+// the owner's unchanged project then finds nothing to change.
+func (c *Catalog) DraftSaved(ctx context.Context, g *plan.Return, node string) (Draft, error) {
+	d := c.Draft(g.Name, g.Document)
+	d.Selector, d.Parallel, d.Timeout, d.Settle = g.Selector, g.Revision.Parallel, g.Revision.Timeout, g.Revision.Settle
+	d.Note = fmt.Sprintf("revision %d of the lost cluster", g.Revision.Number)
+	if !g.IsApplication() {
+		return d, nil
+	}
+	if err := c.parts(g.Name).takeSaved(ctx, g.Parts); err != nil {
+		return d, err
+	}
+	c.AddWriters(g.Name, g.Writers...)
+	p, err := c.ProjectOf(ctx, d)
+	if err != nil {
+		return d, err
+	}
+	byName, err := rollout.ParseSelector(project.NameLabel + "=" + node)
+	if err != nil {
+		return d, err
+	}
+	p.Manifest.Homes = nil
+	for i := range p.Manifest.Services {
+		e := &p.Manifest.Services[i]
+		e.Home = project.Home{}
+		if slices.Contains(g.Pinned, e.Name) {
+			e.Constraints = byName
+		}
+	}
+	if len(g.Held) > 0 {
+		return c.rewrite(ctx, p, g.Held, stop)
+	}
+	d.Text = p.Manifest.Encode()
+	d.Digest = records.Digest(d.Text)
+	return d, nil
+}
+
+// takeSaved fails if an attempt from other files has given the group another salt.
+func (p *parts) takeSaved(ctx context.Context, saved map[string][]byte) error {
+	p.salt = saved[saltID]
+	if len(p.salt) == 0 {
+		return fmt.Errorf("the saved cluster lacks a part of %s", p.group)
+	}
+	stored, err := p.store.get(ctx, keys.Part(p.group, saltID))
+	if err != nil {
+		return err
+	}
+	if stored != nil && !slices.Equal(stored, p.salt) {
+		return fmt.Errorf("another project has been deployed as %s in this cluster; run 'appctl restore' in the directory of the right one", p.group)
+	}
+	maps.Copy(p.fresh, saved)
+	delete(p.fresh, saltID)
+	return nil
+}
+
+// Clash returns the first problem that a node has only with both of two configs, or "".
+func Clash(a, b plan.SavedGroup) string {
+	problemsOf := func(groups ...plan.SavedGroup) (problems []string) {
+		var report document.Report
+		model := provision.NewModel(nil) // what it reports for the lack of applets, it reports for either config alone too
+		for _, g := range groups {
+			model.Put(g.Name, provision.Document{Name: g.Name, Text: g.Document}, &report)
+		}
+		for _, problem := range report.Errors() {
+			problems = append(problems, problem.String())
+		}
+		return problems
+	}
+	known := slices.Concat(problemsOf(a), problemsOf(b))
+	for _, problem := range problemsOf(b, a) {
+		if !slices.Contains(known, problem) {
+			return problem
+		}
+	}
+	return ""
+}

@@ -1,0 +1,270 @@
+package plan
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/internal/app/transfer"
+)
+
+// The files comeback*.go plan how the groups of a lost cluster come back on one node. That plan is made before the node is
+// installed, so it has no facts of a running cluster. Each Return then becomes an Intent, and gets a Plan like any other.
+
+// A LostCluster is what the destination of the backups has of a cluster.
+type LostCluster struct {
+	ID      string
+	Nodes   []LostNode
+	Groups  []SavedGroup
+	Secrets map[string]rollout.Selector // by name
+	Backups project.ClusterBackup
+	// Listings has the repositories in the destination by application, and the services' own by APPLICATION/SERVICE.
+	// They have only the snapshots of this cluster and of its ancestors, oldest first.
+	Listings      map[string]SnapshotList
+	HasKubernetes bool
+	// Clash says why a node cannot have two configs, or returns "". It must have no effects.
+	Clash func(a, b SavedGroup) string
+}
+
+// A LostNode is a node of a LostCluster.
+type LostNode struct {
+	Name, Architecture string
+	Labels             registry.Labels
+	IsReplica          bool
+}
+
+// A SavedGroup is the revision that a group of a LostCluster had in effect.
+type SavedGroup struct {
+	Name     string
+	Revision rollout.Revision
+	Document []byte
+	Parts    map[string][]byte // packed, by ID, with the group's salt
+	Former   []string          // the names that it had before, newest first
+	CopyOf   string            // see project.Cause
+}
+
+// A SnapshotList is the content of a repository, or the failure to read it.
+type SnapshotList struct {
+	Snapshots []transfer.Snapshot
+	Err       error
+}
+
+// A Successor is the node that gets the groups, with the operator's choices.
+type Successor struct {
+	Name, Architecture string
+	Labels             registry.Labels
+	// KeepsLabels says that the node gets no further labels, because an earlier run has chosen them.
+	KeepsLabels bool
+	// HasPeers says that its cluster has other nodes by now.
+	HasPeers bool
+	// IsRehearsal leaves out the configs for nodes, whose units cannot be kept from the outside.
+	IsRehearsal bool
+	// Back has the groups that an earlier run has brought back, and says whether each is on this node.
+	Back map[string]bool
+
+	EmptyVolumes []string // APPLICATION or APPLICATION/SERVICE: may start without the data that has no backup
+	DataFrom     []string // the IDs of snapshots that take the place of the latest ones
+}
+
+// A Comeback is the plan for a LostCluster.
+type Comeback struct {
+	Node   string
+	Labels registry.Labels // that the node is granted
+	// Reselected names the secrets whose selectors cannot match the node. They get RestoredLabel as their selector.
+	Reselected []string
+	Returns    []*Return // each AFTER the groups that it needs, unless it has Held services
+
+	hasKubernetes bool
+	unrehearsed   []string
+}
+
+// A Return is the plan for one group.
+type Return struct {
+	SavedGroup
+	// IsBack says that an earlier run has brought the group back.
+	IsBack bool
+	// Obstacle says why the group stays away, and names a way on. It is empty if the group can come back.
+	Obstacle string
+	Notes    []string
+
+	Selector rollout.Selector
+	Pinned   []string // the services whose constraints give way to the node's name
+	IsIdle   bool     // it is a config that no node had, and that this node does not get either
+
+	Sources   []DataSource
+	Writers   []string // the services that have snapshots of undeclared mounts
+	Overrides project.Consents
+	// Migrates says that all migrations run, because some data that they may work on is empty or older.
+	Migrates bool
+
+	// Awaits names the groups without which it must not start.
+	Awaits []string
+	// Held names the services that start only after all groups, because applications need each other in a circle.
+	Held []string
+
+	manifest project.Manifest
+	services []project.Service
+	nodes    map[string][]string // the lost nodes of each service
+	needs    []need
+	unsaved  []string // the services that lack data
+}
+
+// PlanComeback fails only for options that name nothing. Whatever is wrong with one group is that group's Obstacle.
+func PlanComeback(lost LostCluster, to Successor) (Comeback, error) {
+	c := Comeback{Node: to.Name, hasKubernetes: lost.HasKubernetes}
+	lost.Nodes = slices.Concat(lost.Nodes, lost.formerNodes())
+	for _, g := range lost.Groups {
+		if to.IsRehearsal && !project.IsManifest(g.Document) {
+			c.unrehearsed = append(c.unrehearsed, g.Name)
+			continue
+		}
+		c.Returns = append(c.Returns, newReturn(lost, g, to))
+	}
+	slices.SortFunc(c.Returns, func(a, b *Return) int { return cmp.Or(a.rank()-b.rank(), strings.Compare(a.Name, b.Name)) })
+	if err := c.checkChoices(lost, to); err != nil {
+		return Comeback{}, err
+	}
+	if err := c.fit(lost, to); err != nil {
+		return Comeback{}, err
+	}
+	for _, r := range c.Returns {
+		r.chooseData(lost, to)
+	}
+	for _, r := range c.Returns {
+		c.findData(r, to)
+	}
+	c.findNeeds(lost)
+	c.order()
+	c.findConflicts(lost, to)
+	c.holdUpClients()
+	for _, r := range c.Returns {
+		r.Migrates = c.mustMigrate(r)
+	}
+	return c, nil
+}
+
+// formerNodes returns the nodes that only the groups name: a removed one, or one of the cluster that a pending group is from.
+func (l LostCluster) formerNodes() (all []LostNode) {
+	for _, g := range l.Groups {
+		var names []string
+		name, isByName := strings.CutPrefix(g.Revision.Selector.String(), project.NameLabel+"=")
+		if isByName && len(g.Revision.Selector) == 1 && project.IsManifest(g.Document) {
+			names = append(names, name)
+		}
+		for _, s := range g.Revision.Services {
+			names = append(names, s.Home.Node)
+		}
+		for _, name := range names {
+			isKnown := slices.ContainsFunc(slices.Concat(l.Nodes, all), func(n LostNode) bool { return n.Name == name })
+			if name != "" && !isKnown {
+				all = append(all, LostNode{Name: name})
+			}
+		}
+	}
+	return all
+}
+
+func newReturn(lost LostCluster, g SavedGroup, to Successor) *Return {
+	r := &Return{SavedGroup: g, Selector: g.Revision.Selector, nodes: map[string][]string{}}
+	_, r.IsBack = to.Back[g.Name]
+	if !project.IsManifest(g.Document) {
+		return r
+	}
+	if err := r.readServices(); err != nil {
+		r.manifest, r.services = project.Manifest{}, nil
+		r.refusef("%v; %s", err, wayByProject)
+	}
+	for _, e := range r.manifest.Services {
+		for _, n := range lost.Nodes {
+			isAway := e.Home.Node != "" && e.Home.Node != n.Name
+			hasRun := e.Home.Node == n.Name || !isAway && r.Selector.Matches(n.facts()) && e.Constraints.Matches(n.facts())
+			if hasRun {
+				r.nodes[e.Name] = append(r.nodes[e.Name], n.Name)
+			}
+		}
+	}
+	return r
+}
+
+func (r *Return) readServices() (err error) {
+	r.manifest, err = project.ParseManifest(r.Document)
+	if err != nil {
+		return err
+	}
+	for _, e := range r.manifest.Services {
+		s, err := project.ParseService(r.Parts[e.Part])
+		if err != nil {
+			return err
+		}
+		r.services = append(r.services, s)
+	}
+	return nil
+}
+
+// IsApplication is false for a config for nodes.
+func (r *Return) IsApplication() bool { return project.IsManifest(r.Document) }
+
+// rank puts the configs first, which may mount the disks for data, and then the proxy, whose settings the domains need.
+func (r *Return) rank() int {
+	switch {
+	case !r.IsApplication():
+		return 0
+	case r.Name == project.ProxyGroup:
+		return 1
+	}
+	return 2
+}
+
+// refusef keeps the first obstacle. Nothing stands in the way of a group that is back.
+func (r *Return) refusef(format string, args ...any) {
+	if r.Obstacle == "" && !r.IsBack {
+		r.Obstacle = fmt.Sprintf(format, args...)
+	}
+}
+
+func (r *Return) notef(format string, args ...any) {
+	r.Notes = append(r.Notes, fmt.Sprintf(format, args...))
+}
+
+// Find returns nil for a name that the lost cluster did not have.
+func (c Comeback) Find(name string) *Return {
+	for _, r := range c.Returns {
+		if r.Name == name {
+			return r
+		}
+	}
+	return nil
+}
+
+func (c Comeback) checkChoices(lost LostCluster, to Successor) error {
+	for _, choice := range to.EmptyVolumes {
+		name, service, hasService := strings.Cut(choice, "/")
+		r := c.Find(name)
+		if r == nil || !r.IsApplication() {
+			return fmt.Errorf("--empty-volumes takes APPLICATION or APPLICATION/SERVICE, and the saved cluster has no application %q", name)
+		}
+		if hasService && !slices.Contains(project.NamesOf(r.services), service) {
+			return fmt.Errorf("--empty-volumes: %s has no service %q", name, service)
+		}
+	}
+	for _, id := range to.DataFrom {
+		var found []string
+		for _, r := range c.Returns {
+			for _, s := range r.services {
+				for _, snapshot := range r.snapshotsOf(lost, s) {
+					if id != "" && snapshot.HasID(id) {
+						found = append(found, snapshot.ID)
+					}
+				}
+			}
+		}
+		if len(found) != 1 {
+			return fmt.Errorf("--data-from takes the ID of one complete snapshot of a service, and %d of the saved cluster's begin with %q", len(found), id)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,258 @@
+package plan
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/corebox-os/corebox/pkg/internal/app/neighbours"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+)
+
+// This file orders the groups of a Comeback, and finds those that cannot share one node.
+
+// The ways on for a group that cannot come back on the node.
+const (
+	wayByServer  = "add a server with 'nodectl install', and run this command again for that server"
+	wayByProject = "run 'appctl restore' in the directory of its project, or 'appctl deploy' if it has no data"
+)
+
+// A need is what a service wants of another group.
+type need struct {
+	client, group string
+	// isVital says that the other group has data of the client. Any other need only orders the two groups.
+	isVital bool
+}
+
+// membersOn returns the services of the group that a lost node had.
+func (r *Return) membersOn(node string) (all neighbours.Node) {
+	for _, s := range r.services {
+		if slices.Contains(r.nodes[s.Name], node) {
+			all = append(all, s.Member(r.Name))
+		}
+	}
+	return all
+}
+
+// findNeeds goes by the lost nodes, because no network has spanned them.
+func (c Comeback) findNeeds(lost LostCluster) {
+	for _, n := range lost.Nodes {
+		var members neighbours.Node
+		for _, r := range c.Returns {
+			members = append(members, r.membersOn(n.Name)...)
+		}
+		for _, found := range members.Needs() {
+			client, server := c.Find(found.Client.Application), c.Find(found.Server.Application)
+			isStore := found.Server.Role == project.DatabaseRole || found.Server.Role == project.StoreRole
+			hasData := slices.ContainsFunc(server.services, func(s project.Service) bool { return len(s.Data) > 0 })
+			client.needs = append(client.needs, need{client: found.Client.Service, group: server.Name, isVital: isStore || hasData && !found.IsPresumed})
+		}
+		c.findHosts(members)
+	}
+}
+
+// findHosts lets the group that defines a network come before its guests, which would create it with the defaults.
+func (c Comeback) findHosts(members neighbours.Node) {
+	hosts := map[string]string{}
+	for _, m := range members {
+		for _, e := range m.Endpoints {
+			if !e.IsGuest {
+				hosts[e.Network] = m.Application
+			}
+		}
+	}
+	for _, m := range members {
+		for _, e := range m.Endpoints {
+			if host := hosts[e.Network]; e.IsGuest && host != "" && host != m.Application {
+				guest := c.Find(m.Application)
+				guest.needs = append(guest.needs, need{client: m.Service, group: host})
+			}
+		}
+	}
+}
+
+// order always takes the first group that waits for no other. In a circle it takes the first that waits for no data, and
+// if there is none, it holds the clients of one group.
+func (c *Comeback) order() {
+	rest := slices.Clone(c.Returns)
+	var ordered []*Return
+	isOpen := func(n need) bool { return slices.ContainsFunc(rest, func(r *Return) bool { return r.Name == n.group }) }
+	isOpenAndVital := func(n need) bool { return n.isVital && isOpen(n) }
+	for len(rest) > 0 {
+		at := slices.IndexFunc(rest, func(r *Return) bool { return !slices.ContainsFunc(r.needs, isOpen) })
+		if at < 0 {
+			at = slices.IndexFunc(rest, func(r *Return) bool { return !slices.ContainsFunc(r.needs, isOpenAndVital) })
+		}
+		if at < 0 {
+			at = slices.IndexFunc(rest, func(r *Return) bool { return c.reaches(r, r.Name) })
+		}
+		next := rest[at]
+		for _, n := range next.needs {
+			if n.isVital {
+				next.Awaits = append(next.Awaits, without([]string{n.group}, next.Awaits)...)
+			}
+			if isOpenAndVital(n) {
+				next.hold(n.client)
+			}
+		}
+		ordered, rest = append(ordered, next), slices.Delete(rest, at, at+1)
+	}
+	c.Returns = ordered
+}
+
+// reaches reports whether a group needs the data of a group, also through others.
+func (c Comeback) reaches(r *Return, name string) bool {
+	var reached []string
+	add := func(from *Return) {
+		for _, n := range from.needs {
+			if n.isVital && !slices.Contains(reached, n.group) {
+				reached = append(reached, n.group)
+			}
+		}
+	}
+	add(r)
+	for i := 0; i < len(reached); i++ {
+		add(c.Find(reached[i]))
+	}
+	return slices.Contains(reached, name)
+}
+
+// hold also holds the services that depend on the client. A migration among them does not run.
+func (r *Return) hold(client string) {
+	for _, e := range r.manifest.Services {
+		if (e.Name == client || overlaps(e.After, r.Held)) && !slices.Contains(r.Held, e.Name) {
+			r.Held = append(r.Held, e.Name)
+		}
+	}
+}
+
+// findConflicts lets the earlier of two groups come back. The groups that are on the node already come first.
+func (c Comeback) findConflicts(lost LostCluster, to Successor) {
+	present := slices.DeleteFunc(slices.Clone(c.Returns), func(r *Return) bool { return !to.Back[r.Name] })
+	for _, r := range c.Returns {
+		r.checkArchitecture(lost, to)
+		if conflict := r.conflictWith(r); conflict != "" {
+			r.refusef("%s on one node; add a server with 'nodectl install', and %s", conflict, wayByProject)
+		}
+		for _, other := range present {
+			conflict := r.conflictWith(other)
+			if conflict == "" {
+				conflict = r.clashWith(other, lost)
+			}
+			if conflict != "" {
+				r.refusef("%s on one node; %s", conflict, wayByServer)
+			}
+		}
+		if r.Obstacle == "" && !r.IsBack {
+			present = append(present, r)
+		}
+	}
+}
+
+func (r *Return) checkArchitecture(lost LostCluster, to Successor) {
+	for _, s := range r.services {
+		isTied := slices.ContainsFunc(s.Images, func(i project.Image) bool {
+			return (len(i.Blobs) > 0 || i.Platform != "") && !strings.Contains(i.Platform+"/", "/"+to.Architecture+"/")
+		})
+		for _, n := range lost.Nodes {
+			differs := n.Architecture != "" && to.Architecture != "" && n.Architecture != to.Architecture
+			if isTied && differs && slices.Contains(r.nodes[s.Name], n.Name) {
+				r.refusef("the image of service %s is for %s, and %s has %s; %s", s.Name, n.Architecture, to.Name, to.Architecture, wayByProject)
+			}
+		}
+	}
+}
+
+// conflictWith compares the services that have not shared a node before. The other group may be the group itself.
+func (r *Return) conflictWith(other *Return) string {
+	for _, ours := range r.services {
+		for _, theirs := range other.services {
+			if other == r && ours.Name == theirs.Name || overlaps(r.nodes[ours.Name], other.nodes[theirs.Name]) {
+				continue
+			}
+			both := "its service " + ours.Name + " and service " + theirs.Name + " of " + other.Name
+			if claim := commonClaim(ours, theirs, other == r); claim != "" {
+				return both + " would both need the " + claim
+			}
+			if data := commonData(ours, theirs, other == r); data != "" {
+				return both + " have had different data in " + data + ", and cannot both have it"
+			}
+		}
+	}
+	return ""
+}
+
+// commonClaim leaves out the private ports of different groups, which get other numbers.
+func commonClaim(ours, theirs project.Service, isSameGroup bool) string {
+	if ours.Once || theirs.Once || !isSameGroup && (ours.IsStopped() || theirs.IsStopped()) {
+		return ""
+	}
+	ours.Claims = slices.DeleteFunc(slices.Clone(ours.Claims), func(claim string) bool {
+		return !isSameGroup && project.Service{Claims: []string{claim}}.HasPrivatePorts()
+	})
+	return ours.ClaimOn(theirs.Claims)
+}
+
+// commonData leaves out a network file system, which both have shared before.
+func commonData(ours, theirs project.Service, isSameGroup bool) string {
+	ours.Data, theirs.Data = ours.WrittenData(), theirs.WrittenData()
+	data := ours.SharedAcrossGroups(theirs, true)
+	if isSameGroup {
+		data = ours.SharedWith(theirs)
+	}
+	if len(ours.Data) == 0 || data == ours.SharedAcrossGroups(theirs, false) {
+		return ""
+	}
+	return data
+}
+
+// clashWith finds what only different groups can do to each other: configs that conflict, and names that mislead a client.
+func (r *Return) clashWith(other *Return, lost LostCluster) string {
+	if r == other || r.IsIdle || other.IsIdle || r.IsApplication() != other.IsApplication() {
+		return ""
+	}
+	if !r.IsApplication() {
+		if clash := lost.Clash(r.SavedGroup, other.SavedGroup); clash != "" {
+			return "it would conflict with group " + other.Name + " (" + clash + ")"
+		}
+		return ""
+	}
+	var ours, theirs neighbours.Node
+	for _, n := range lost.Nodes {
+		here, there := r.membersOn(n.Name), other.membersOn(n.Name)
+		if len(here) > 0 && len(there) > 0 { // they have been neighbours before
+			return ""
+		}
+		ours, theirs = append(ours, here...), append(theirs, there...)
+	}
+	for _, conflict := range neighbours.NewConflicts(theirs, slices.Concat(theirs, ours), r.Name) {
+		if conflict.LosesData() {
+			return "beside " + other.Name + ", the name " + conflict.Name + " would lead a client to the wrong server"
+		}
+	}
+	for _, a := range ours {
+		for _, b := range theirs {
+			isCopy := r.CopyOf == other.Name || other.CopyOf == r.Name
+			if network := neighbours.SharedNetwork(a, b); isCopy && network != "" {
+				return "it and " + other.Name + " are an application and its copy, and would meet on the network " + network
+			}
+		}
+	}
+	return ""
+}
+
+// holdUpClients keeps away the groups whose data is in a group that stays away.
+func (c Comeback) holdUpClients() {
+	away := slices.DeleteFunc(slices.Clone(c.Returns), func(r *Return) bool { return r.Obstacle == "" })
+	for _, r := range c.Returns {
+		for _, server := range away {
+			if c.reaches(r, server.Name) {
+				r.refusef("%s", WaitsFor(server.Name))
+			}
+		}
+	}
+}
+
+// WaitsFor is the obstacle of a group that needs another.
+func WaitsFor(group string) string {
+	return "it needs " + group + ", and comes back when you run this command again and " + group + " can"
+}

@@ -1,0 +1,117 @@
+package plan
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/size"
+)
+
+// This file describes a Comeback for people.
+
+// Rows returns a table with its header, and a row for each group in the order of their return.
+func (c Comeback) Rows(now time.Time) [][]string {
+	rows := [][]string{{"NAME", "KIND", "DATA", "PLAN"}}
+	for _, r := range c.Returns {
+		kind := [...]string{"config for nodes", "proxy for HTTPS", "application"}[r.rank()]
+		rows = append(rows, []string{r.Name, kind, r.describeData(now), r.describeFate()})
+	}
+	return rows
+}
+
+func (r *Return) describeData(now time.Time) string {
+	var parts []string
+	if len(r.Sources) > 0 {
+		var bytes int64
+		for _, from := range r.Sources {
+			bytes += from.Bytes()
+		}
+		parts = append(parts, fmt.Sprintf("%s old (%s), %s", describeAge(now.Sub(r.oldest())), r.oldest().UTC().Format(time.RFC3339), size.Human(uint64(max(0, bytes)))))
+	}
+	if len(r.unsaved) > 0 {
+		parts = append(parts, "no backup of "+strings.Join(r.unsaved, ", "))
+	}
+	return cmp.Or(strings.Join(parts, "; "), "none")
+}
+
+func describeAge(age time.Duration) string {
+	switch {
+	case age >= 48*time.Hour:
+		return fmt.Sprintf("%d days", age/(24*time.Hour))
+	case age >= 2*time.Hour:
+		return fmt.Sprintf("%d hours", age/time.Hour)
+	case age >= 2*time.Minute:
+		return fmt.Sprintf("%d minutes", age/time.Minute)
+	}
+	return fmt.Sprintf("%d seconds", max(0, age/time.Second))
+}
+
+func (r *Return) describeFate() string {
+	switch {
+	case r.IsBack:
+		return "is back"
+	case r.Obstacle != "":
+		return "stays away"
+	case r.IsIdle:
+		return "comes back, on no node"
+	case len(r.Revision.Stopped) > 0:
+		return "comes back, with " + strings.Join(r.Revision.Stopped, ", ") + " stopped"
+	}
+	return "comes back"
+}
+
+// Notes returns the sentences that follow the table: what changes, and why a group stays away.
+func (c Comeback) Notes() (all []string) {
+	if len(c.Labels) > 0 {
+		all = append(all, fmt.Sprintf("%s gets the labels %s", c.Node, c.Labels))
+	}
+	if len(c.Reselected) > 0 {
+		const format = "the selector of these secrets becomes %s=true, because one node cannot have the labels of all: %s"
+		all = append(all, fmt.Sprintf(format, RestoredLabel, strings.Join(c.Reselected, ", ")))
+	}
+	for _, r := range c.Returns {
+		if r.IsBack {
+			continue
+		}
+		for _, note := range r.Notes {
+			all = append(all, r.Name+": "+note)
+		}
+		if r.Obstacle != "" {
+			all = append(all, r.Name+" stays away: "+r.Obstacle)
+		}
+	}
+	if len(c.unrehearsed) > 0 {
+		all = append(all, "a rehearsal leaves out the configs for nodes, because it cannot confine their units: "+strings.Join(c.unrehearsed, ", "))
+	}
+	if c.hasKubernetes {
+		all = append(all, "Kubernetes does not come back this way: it needs the store's own backups, and 'nodectl init --from-backup'")
+	}
+	return all
+}
+
+// Left names the groups that stay away.
+func (c Comeback) Left() (names []string) {
+	for _, r := range c.Returns {
+		if r.Obstacle != "" {
+			names = append(names, r.Name)
+		}
+	}
+	return names
+}
+
+// Domains returns the sorted hosts of the applications that do not stay away. Their DNS records have to lead to the node.
+func (c Comeback) Domains() (hosts []string) {
+	for _, r := range c.Returns {
+		for _, route := range r.Revision.Routes {
+			if r.Obstacle == "" && r.Name != project.ProxyGroup {
+				hosts = append(hosts, route.Host)
+			}
+		}
+	}
+	slices.Sort(hosts)
+	return slices.Compact(hosts)
+}
