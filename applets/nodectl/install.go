@@ -2,6 +2,7 @@ package nodectl
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,8 +28,9 @@ func installCommands(c *cli.Call, applets cli.Table) []*ucli.Command {
 	return []*ucli.Command{
 		{
 			Name: "install", ArgsUsage: "[USER@]HOST[:PORT]", Usage: "Erase a server over SSH, and make it a node of the current cluster or of a new one",
-			Description: "nodectl install root@192.0.2.7\nnodectl install --new-cluster --name shop --window 'Sun 03:00 2h' admin@shop.example",
-			Flags: []ucli.Flag{
+			Description: "nodectl install root@192.0.2.7\nnodectl install --new-cluster --name shop --window 'Sun 03:00 2h' admin@shop.example\n" +
+				"nodectl install --restore s3:https://s3.example.com/my-bucket --env AWS_ACCESS_KEY_ID --env AWS_SECRET_ACCESS_KEY root@192.0.2.8",
+			Flags: append([]ucli.Flag{
 				&ucli.StringFlag{Name: "disk", Usage: "install to `DEVICE` (default: the only disk)"},
 				&ucli.StringSliceFlag{Name: "wipe", Usage: "also erase `DEVICE`; the other half of a RAID 1 becomes the node's mirror"},
 				&ucli.StringFlag{Name: "name", Usage: "give the node, and a new cluster's context, this `NAME` (default: the host name)"},
@@ -44,8 +46,10 @@ func installCommands(c *cli.Call, applets cli.Table) []*ucli.Command {
 				&ucli.BoolFlag{Name: "replace", Usage: "from a rescue system: erase the disk although it holds a corebox node"},
 				&ucli.BoolFlag{Name: "yes", Aliases: []string{"y"}, Usage: "ask no questions"},
 				&ucli.DurationFlag{Name: "timeout", Value: 10 * time.Minute, Usage: "wait for `DURATION` at each boot; after it, the live system returns to the old one"},
+				&ucli.BoolFlag{Name: "dry-run", Usage: "check and show the plan, and change nothing"},
 				ctl.CredentialsFlag(),
-			},
+				&ucli.StringFlag{Name: "restore", Usage: "bring a lost cluster back from the `DESTINATION` of its backups"},
+			}, recoveryFlags()...),
 			Action: func(ctx *ucli.Context) error {
 				v := installVerb{inspectVerbs: inspectVerbs{c}, ctx: ctx, answers: bufio.NewReader(c.In)}
 				for _, a := range applets {
@@ -77,7 +81,7 @@ func (v installVerb) run() (err error) {
 	}
 	v.target, err = openssh.Parse(v.ctx.Args().First())
 	if err == nil {
-		err = v.checkOptions()
+		err = cmp.Or(checkRestoreOptions(v.Call, v.ctx), v.checkOptions())
 	}
 	if err != nil {
 		return cli.Usagef("%w", err)
@@ -86,6 +90,9 @@ func (v installVerb) run() (err error) {
 	if err != nil {
 		return err
 	}
+	if v.ctx.IsSet("restore") {
+		return v.restore(request)
+	}
 	v.members, err = v.currentMembers()
 	if contexts.IsRevoked(err) {
 		return err
@@ -93,41 +100,60 @@ func (v installVerb) run() (err error) {
 	if err != nil {
 		return fmt.Errorf("cannot add a node to the current cluster: %w; for a separate, empty cluster, pass --new-cluster", err)
 	}
-	if err := v.install(request); err != nil {
+	return v.conclude(v.install(request))
+}
+
+// conclude takes the result of the work on the server.
+func (v installVerb) conclude(err error) error {
+	if errors.Is(err, takeover.ErrDryRun) {
+		v.say("this is a dry run, and nothing was changed")
+		return nil
+	}
+	if err != nil {
 		return errors.New(ctl.OneLine(v.target.Host + ": " + err.Error()))
 	}
 	return nil
 }
 
 func (v installVerb) install(request takeover.Request) error {
-	scratch, err := os.MkdirTemp("", "nodectl-install")
+	node, isNew, err := v.takeOver(v.installation(request))
 	if err != nil {
 		return err
-	}
-	defer func() { _ = os.RemoveAll(scratch) }()
-	i := takeover.Installation{
-		Request: request, Shell: takeover.SSH(v.target), Host: v.target.Host, Replace: v.ctx.Bool("replace"), Timeout: v.ctx.Duration("timeout"),
-		Command: "nodectl " + strings.Join(v.Args, " "), Replicas: v.replicas(),
-		Role: v.role, Confirm: v.confirm, OfferWindow: v.offerWindow, Say: v.say, Fits: v.fits,
-		Slot: func(ctx context.Context, architecture string) (slotdir.Slot, error) {
-			images, err := slotdir.Find(imageChoice(v.ctx), scratch, v.say)
-			if err != nil {
-				return slotdir.Slot{}, err
-			}
-			return images.For(ctx, architecture, v.ctx.String("flavor"))
-		},
-	}
-	node, isNew, err := i.Run(v.ctx.Context)
-	if err != nil {
-		return err
-	}
-	if !isNew {
-		v.say(v.target.Host + " runs corebox already, so its disk and its settings stay as they are")
 	}
 	if err := v.enroll(node, isNew); err != nil || v.enrolled == nil {
 		return err
 	}
 	return v.enrolled(node)
+}
+
+// installation lacks only the Slot.
+func (v installVerb) installation(request takeover.Request) takeover.Installation {
+	return takeover.Installation{
+		Request: request, Shell: takeover.SSH(v.target), Host: v.target.Host, Replace: v.ctx.Bool("replace"), Timeout: v.ctx.Duration("timeout"),
+		Command: "nodectl " + strings.Join(v.Args, " "), Replicas: v.replicas(), DryRun: v.ctx.Bool("dry-run"),
+		Role: v.role, Confirm: v.confirm, OfferWindow: v.offerWindow, Say: v.say, Fits: v.fits,
+	}
+}
+
+// takeOver returns when the server is a node. isNew is false if it was one before.
+func (v installVerb) takeOver(i takeover.Installation) (node takeover.Login, isNew bool, err error) {
+	scratch, err := os.MkdirTemp("", "nodectl-install")
+	if err != nil {
+		return node, false, err
+	}
+	defer func() { _ = os.RemoveAll(scratch) }()
+	i.Slot = func(ctx context.Context, architecture string) (slotdir.Slot, error) {
+		images, err := slotdir.Find(imageChoice(v.ctx), scratch, v.say)
+		if err != nil {
+			return slotdir.Slot{}, err
+		}
+		return images.For(ctx, architecture, v.ctx.String("flavor"))
+	}
+	node, isNew, err = i.Run(v.ctx.Context)
+	if err == nil && !isNew {
+		v.say(v.target.Host + " runs corebox already, so its disk and its settings stay as they are")
+	}
+	return node, isNew, err
 }
 
 func (v installVerb) checkOptions() error {

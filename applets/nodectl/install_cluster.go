@@ -31,6 +31,7 @@ grep -hs = /usr/lib/corebox/update.conf update.conf update.conf.d/*.conf
 date +zone=%Z
 if [ -e update-root.json ] || [ -e /usr/lib/corebox/update-root.json ]; then echo publisher=yes; fi
 if [ -e ` + unfinishedFile + ` ]; then echo unfinished=yes; fi
+if [ -e ` + restoreFile + ` ]; then echo "restore=$(cat ` + restoreFile + `)"; fi
 state=` + local.StateFile + `
 if [ -e $state ]; then printf state=; tr -d '\n' <$state; echo; fi
 if [ -e cluster.conf ] || [ -e $state ]; then echo member=yes; fi`
@@ -99,29 +100,72 @@ func (v installVerb) role(hostname string) (string, error) {
 }
 
 func (v installVerb) enroll(node takeover.Login, isNew bool) error {
+	if v.ctx.Bool("dry-run") {
+		return v.foresee(node)
+	}
 	v.say("waiting until the node is healthy")
 	isCopying, unhealthy := node.AwaitHealth(v.ctx.Context, v.ctx.Duration("timeout"))
-	output, err := node.AsRoot(v.ctx.Context, strings.NewReader(settingsScript), "sh")
+	settings, err := v.readSettings(node)
 	if err != nil {
 		return err
+	}
+	if err := v.makeMember(node, isNew, settings); err != nil {
+		return err
+	}
+	v.explainNode(node, settings, isCopying)
+	if unhealthy != nil {
+		return fmt.Errorf("the node is not healthy: %w", unhealthy)
+	}
+	return nil
+}
+
+// foresee is enroll for a dry run. It returns takeover.ErrDryRun unless the command would fail.
+func (v installVerb) foresee(node takeover.Login) error {
+	settings, err := v.readSettings(node)
+	if err != nil {
+		return err
+	}
+	if settings["member"] != "" {
+		_, err := v.checkMember(node, settings)
+		return cmp.Or(err, takeover.ErrDryRun)
+	}
+	role, err := v.role(node.Hostname)
+	if err != nil {
+		return err
+	}
+	v.say("it would be " + role)
+	return takeover.ErrDryRun
+}
+
+// readSettings returns what settingsScript prints.
+func (v installVerb) readSettings(node takeover.Login) (map[string]string, error) {
+	output, err := node.AsRoot(v.ctx.Context, strings.NewReader(settingsScript), "sh")
+	if err != nil {
+		return nil, err
 	}
 	settings := map[string]string{}
 	for line := range strings.Lines(string(output)) {
 		key, value, _ := strings.Cut(line, "=")
 		settings[strings.TrimSpace(key)] = strings.Trim(value, "\"' \r\n")
 	}
-	if err := v.makeMember(node, isNew, settings); err != nil {
-		return err
-	}
+	return settings, nil
+}
+
+func (v installVerb) explainNode(node takeover.Login, settings map[string]string, isCopying bool) {
 	v.say("log in with 'ssh " + v.address(node.User) + "'")
 	v.explainUpdates(settings)
 	if isCopying {
 		v.say("mirror: the second disk protects the data only once its copy is complete; 'nodectl mirror' on the node shows the progress")
 	}
-	if unhealthy != nil {
-		return fmt.Errorf("the node is not healthy: %w", unhealthy)
+}
+
+// memberOptions are for `nodectl init` and `nodectl join` on the node.
+func (v installVerb) memberOptions(name string) []string {
+	options := []string{"--name", name, "--timeout", v.ctx.Duration("timeout").String()}
+	if v.ctx.IsSet("subnet") {
+		options = append(options, "--subnet", v.ctx.String("subnet"))
 	}
-	return nil
+	return options
 }
 
 func (v installVerb) makeMember(node takeover.Login, isNew bool, settings map[string]string) (err error) {
@@ -155,10 +199,7 @@ func (v installVerb) enter(node takeover.Login, isNew bool) error {
 		return err
 	}
 	v.say("making it " + role)
-	options := []string{"--name", v.nodeName(node.Hostname), "--timeout", v.ctx.Duration("timeout").String()}
-	if v.ctx.IsSet("subnet") {
-		options = append(options, "--subnet", v.ctx.String("subnet"))
-	}
+	options := v.memberOptions(v.nodeName(node.Hostname))
 	if len(v.members) == 0 {
 		if _, err := node.AsRoot(v.ctx.Context, nil, "touch", unfinishedFile); err != nil {
 			return err

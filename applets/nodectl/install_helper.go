@@ -9,6 +9,7 @@ import (
 
 	ucli "github.com/urfave/cli/v2"
 
+	"github.com/corebox-os/corebox/applets/nodectl/internal/restic"
 	"github.com/corebox-os/corebox/applets/nodectl/internal/takeover"
 	"github.com/corebox-os/corebox/pkg/cli"
 )
@@ -18,7 +19,10 @@ func installHelperCommand(c *cli.Call) *ucli.Command {
 	return &ucli.Command{
 		Name: takeover.HelperVerb, Hidden: true,
 		Action: func(ctx *ucli.Context) error {
-			signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE)             // a lost connection must not cut a write short
+			signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE) // a lost connection must not cut a write short
+			if ctx.Args().First() == restic.Verb {
+				return restic.Serve(c.In, os.Stdout)
+			}
 			return takeover.Serve(ctx.Args().First(), c.In, os.Stdout) // c.Out would buffer
 		},
 	}

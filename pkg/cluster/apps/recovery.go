@@ -9,6 +9,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/corebox-os/corebox/pkg/internal/app/project"
 	"github.com/corebox-os/corebox/pkg/internal/app/saved"
@@ -140,6 +141,17 @@ func (r *Recovery) listData(ctx context.Context, run RunRestic, given project.Cl
 	return nil
 }
 
+// OwnDirectories returns the services' own repositories that are directories of the server, and exist.
+func (r *Recovery) OwnDirectories() (dirs []string) {
+	for key, b := range r.repositories(r.Setting) {
+		if !b.IsInherited && b.IsInDirectory() && len(r.Snapshots[key]) > 0 {
+			dirs = append(dirs, b.Repository)
+		}
+	}
+	slices.Sort(dirs)
+	return dirs
+}
+
 // Describe says for people which saved cluster this is.
 func (r *Recovery) Describe() string {
 	var nodes []string
@@ -182,4 +194,15 @@ func describeSaved(s transfer.Snapshot) string {
 // PublicDestination returns the destination without the login that its URL may have.
 func PublicDestination(d Destination) string {
 	return project.ClusterBackup{Backup: project.Backup{Repository: d.Repository}}.Public().Repository
+}
+
+// UnfinishedRecovery returns the snapshot that the cluster is being recovered from, or "" unless some group is still to come.
+func (c *Client) UnfinishedRecovery(ctx context.Context) (snapshot string, isRehearsal bool, err error) {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	record, err := c.readRecovery(ctx)
+	if err != nil || len(record.Pending) == 0 {
+		return "", false, err
+	}
+	return record.Snapshot, record.IsRehearsal, nil
 }

@@ -24,6 +24,9 @@ func (r Request) writes(file string) bool {
 	return slices.ContainsFunc(r.config().Storage.Files, func(f types.File) bool { return f.Path == file })
 }
 
+// NamesCluster reports whether the config has the node start or join a cluster by itself.
+func (r Request) NamesCluster() bool { return r.writes("/etc/corebox/cluster.conf") }
+
 // setsUpDisks reports whether the config has plans of its own for any disk.
 func (r Request) setsUpDisks() bool {
 	c := r.config()

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/applets/internal/openssh"
+	"github.com/corebox-os/corebox/pkg/arch"
 )
 
 const (
@@ -30,13 +31,16 @@ type Shell func(ctx context.Context, user string, stdin io.Reader, words ...stri
 // SSH returns a Shell that shares no connection and notices a dead one, because the server changes its system twice.
 func SSH(target openssh.Target) Shell {
 	return func(ctx context.Context, user string, stdin io.Reader, words ...string) ([]byte, error) {
-		t := target
-		t.Options = []string{"-S", "none", "-o", "ConnectTimeout=30", "-o", "ServerAliveInterval=15", "-o", "ServerAliveCountMax=8"}
-		if user != "" { // the old system must not ask for this user's password
-			t.User, t.Options = user, append(t.Options, "-o", "PreferredAuthentications=publickey")
-		}
-		return t.Output(ctx, stdin, words...)
+		return asUser(target, user).Output(ctx, stdin, words...)
 	}
+}
+
+func asUser(t openssh.Target, user string) openssh.Target {
+	t.Options = []string{"-S", "none", "-o", "ConnectTimeout=30", "-o", "ServerAliveInterval=15", "-o", "ServerAliveCountMax=8"}
+	if user != "" { // the old system must not ask for this user's password
+		t.User, t.Options = user, append(t.Options, "-o", "PreferredAuthentications=publickey")
+	}
+	return t
 }
 
 // isDisconnected tells a failure of ssh from one of the command.
@@ -190,12 +194,30 @@ func (l Login) removeHelper(ctx context.Context) {
 	_, _ = l.AsRoot(ctx, nil, "sh", "-c", removeScript) // a reboot does that too
 }
 
-func (l Login) helper(ctx context.Context, stdin io.Reader, args ...string) ([]byte, error) {
+func (l Login) helper(ctx context.Context, stdin io.Reader, verb string) ([]byte, error) {
+	return l.AsRoot(ctx, stdin, l.helperWords(verb)...)
+}
+
+// HelperCommand prepares a verb of the helper that keeps its connection. The target is the one of the Shell.
+func (l Login) HelperCommand(ctx context.Context, target openssh.Target, verb string) *exec.Cmd {
+	return asUser(target, l.User).Command(ctx, openssh.AsRoot(l.helperWords(verb)...)...)
+}
+
+// Architecture returns the server's, or an error if corebox does not run on that.
+func (l Login) Architecture() (arch.Arch, error) {
+	architecture, err := arch.Parse(l.architecture)
+	if err != nil {
+		return "", fmt.Errorf("its architecture is %.20s, and corebox runs on x86-64 and arm64", l.architecture)
+	}
+	return architecture, nil
+}
+
+func (l Login) helperWords(verb string) []string {
 	program := "nodectl"
 	if l.stage == foreign {
 		program = helperDir + "/nodectl"
 	}
-	return l.AsRoot(ctx, stdin, append([]string{program, HelperVerb}, args...)...)
+	return []string{program, HelperVerb, verb}
 }
 
 // disconnectBy runs a verb that ends the server's system, and may take the connection with it.

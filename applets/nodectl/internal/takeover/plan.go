@@ -25,6 +25,7 @@ import (
 type query struct {
 	Disks    []string // as the operator has named them
 	Replicas []netip.AddrPort
+	Needed   string // a directory
 }
 
 // facts are the result of a survey.
@@ -47,6 +48,8 @@ type facts struct {
 	Workloads   []workload
 	Vendor      string // of the server, by SMBIOS
 	NetworkBoot bool   // UEFI has started it from the network
+
+	Needed place // of the query's. The installers before 0.8.0 lack it
 }
 
 type disk struct {

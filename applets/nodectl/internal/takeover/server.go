@@ -64,6 +64,12 @@ func (s Server) serve(verb string, in io.Reader, out io.Writer) error {
 			return err
 		}
 		return json.NewEncoder(out).Encode(f)
+	case verb == "former":
+		var f Former
+		if err := json.NewDecoder(in).Decode(&f); err != nil {
+			return err
+		}
+		return json.NewEncoder(out).Encode(f.answering(context.Background()))
 	case verb == "load":
 		return s.loadLive(bufio.NewReader(in))
 	case verb == "compare":

@@ -74,6 +74,7 @@ func (s Server) survey(q query) (f facts, err error) {
 	}
 	f.Mounts, f.Swap, f.Workloads = st.mounted(s.read(fstabFile)), s.swap(), s.workloads(st)
 	f.Vendor, f.NetworkBoot = s.read("/sys/class/dmi/id/sys_vendor"), installer.StartedFromNetwork(s.path(esp.Vars))
+	f.Needed = s.placeOf(q.Needed, st)
 	f.IsComplete = true
 	f.Disks, err = s.disks(q.Disks...)
 	return f, err

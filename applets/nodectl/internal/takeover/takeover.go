@@ -22,7 +22,6 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/applets/nodectl/internal/slotdir"
-	"github.com/corebox-os/corebox/pkg/arch"
 )
 
 // A Request is what the operator has asked for. All fields may be zero.
@@ -68,7 +67,16 @@ type Installation struct {
 	Confirm     func(question string) error
 	OfferWindow func() string
 	Say         func(line string)
+
+	// Examine may be nil. It can use the helper on the old system, and refuse BEFORE the operator is asked.
+	// keeps fails unless the node will have a directory of the old system too. The result is the node's host name.
+	Examine func(old Login, keeps func(dir string) error) (hostname string, err error)
+	// DryRun makes Run end with ErrDryRun in the place of its first question.
+	DryRun bool
 }
+
+// ErrDryRun says that the plan has been shown, and that nothing was changed.
+var ErrDryRun = errors.New("this is a dry run")
 
 // Run returns when the server is a node. isNew is false if it was one before.
 func (i *Installation) Run(ctx context.Context) (node Login, isNew bool, err error) {
@@ -139,9 +147,9 @@ func (i *Installation) startLive(ctx context.Context, old Login) (Login, error) 
 
 // load returns what the operator has agreed to, once the server is ready to start the live system.
 func (i *Installation) load(ctx context.Context, old Login) (o order, err error) {
-	architecture, err := arch.Parse(old.architecture)
+	architecture, err := old.Architecture()
 	if err != nil {
-		return o, fmt.Errorf("its architecture is %.20s, and corebox runs on x86-64 and arm64", old.architecture)
+		return o, err
 	}
 	slot, err := i.Slot(ctx, string(architecture))
 	if err != nil {
@@ -172,6 +180,12 @@ func (i *Installation) load(ctx context.Context, old Login) (o order, err error)
 	}
 	if err != nil {
 		return o, err
+	}
+	if i.Examine != nil {
+		o.Hostname, err = i.Examine(old, func(dir string) error { return o.keeps(ctx, old, dir) })
+		if err != nil {
+			return o, err
+		}
 	}
 	o.Role, err = i.Role(o.Hostname)
 	if err != nil {
@@ -235,6 +249,9 @@ func (i *Installation) ask(old Login, f facts, o order, slot slotdir.Slot) error
 	if slot.IsDevelopment() {
 		i.show("warning", "this is a development image, whose console needs no login")
 	}
+	if i.DryRun {
+		return ErrDryRun
+	}
 	i.Say("")
 	i.Say("The server now restarts into a live system. Nothing is erased until that has been reached.")
 	i.Say(fmt.Sprintf("Otherwise it returns to its old system after %v. A server that hangs needs the hoster's reset.", i.Timeout))
@@ -267,6 +284,9 @@ func (i *Installation) resume(ctx context.Context, login Login) (order, error) {
 		i.show("erases", d.describe()...)
 	}
 	i.show("installs", o.Hostname+", "+role)
+	if i.DryRun {
+		return o, ErrDryRun
+	}
 	return o, i.Confirm("Go on?")
 }
 
