@@ -2,6 +2,7 @@ package appctl
 
 import (
 	"cmp"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"maps"
@@ -108,16 +109,37 @@ func (a *verbs) destination(ctx *ucli.Context) (apps.Destination, error) {
 		period, count, _ := strings.Cut(pair, "=")
 		d.Keep[period] = count
 	}
-	d.Password, err = a.BackupPassword(ctx, a.askPasswordTwice)
+	d.Password, err = a.BackupPassword(ctx, func() (string, error) { return a.askPassword(ctx) })
 	return d, err
 }
 
-func (a *verbs) askPasswordTwice() (string, error) {
-	password, err := a.AskPassword("Password for the backups: ")
+func (a *verbs) askPassword(ctx *ucli.Context) (string, error) {
+	var isFirst bool
+	err := a.WithClient(ctx, func(client *apps.Client) (err error) {
+		isFirst, err = client.LacksBackups(ctx.Context)
+		return err
+	})
 	if err != nil {
 		return "", err
 	}
-	again, err := a.AskPassword("The same again: ")
+	return choosePassword(a.AskPassword, isFirst)
+}
+
+// choosePassword offers a generated password for a first setting. That has to be typed too, so that the owner has a copy.
+func choosePassword(ask func(question string) (string, error), isFirst bool) (string, error) {
+	question, repeat := "Password for the backups: ", "The same again: "
+	if isFirst {
+		question = "Password for the backups (or Enter for a generated one): "
+	}
+	password, err := ask(question)
+	if err != nil {
+		return "", err
+	}
+	if isFirst && password == "" {
+		password = strings.ToLower(rand.Text())
+		repeat = "The password is " + password + "\nStore it outside the cluster, and enter it from there: "
+	}
+	again, err := ask(repeat)
 	if err == nil && again != password {
 		err = errors.New("the two passwords differ")
 	}

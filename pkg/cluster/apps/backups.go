@@ -107,6 +107,12 @@ func (c *Client) Backups(ctx context.Context) (Backups, error) {
 	return b, err
 }
 
+// LacksBackups reports whether the cluster has no setting.
+func (c *Client) LacksBackups(ctx context.Context) (bool, error) {
+	setting, _, err := runs.ReadSetting(ctx, c.Store)
+	return setting == nil, err
+}
+
 func (c *Client) describeBackups(ctx context.Context, setting *project.ClusterBackup) (b Backups, err error) {
 	b.Data = []SavedData{}
 	if setting != nil {

@@ -1,7 +1,6 @@
 package saved
 
 import (
-	"cmp"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
@@ -32,12 +31,4 @@ type Record struct {
 	// Cluster is the ID that the store had. Formerly has the IDs that it had before it was restored or recovered.
 	Cluster  string     `json:"cluster,omitempty"`
 	Formerly []Ancestor `json:"formerly,omitempty"`
-}
-
-// Problem returns what is wrong with the last attempt or its snapshot, or "".
-func (r Record) Problem() string {
-	if len(r.Gaps) > 0 {
-		return cmp.Or(r.Failure, r.Gaps[0])
-	}
-	return r.Failure
 }

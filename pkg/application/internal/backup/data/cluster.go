@@ -264,9 +264,7 @@ func checkBlobs(archive io.Reader, digests []string) error {
 // expire applies the setting's retention to each series of this cluster's snapshots.
 func (b *clusterBackup) expire(ctx context.Context) error {
 	made := b.owner.Made(b.all)
-	isReplaced := slices.ContainsFunc(b.all, func(s transfer.Snapshot) bool {
-		return slices.ContainsFunc(saved.Ancestors(s), func(a saved.Ancestor) bool { return a.ID == b.cluster.ID })
-	})
+	isReplaced := !saved.ReplacedAt(b.all, b.cluster.ID).IsZero()
 	if len(made) < 2 || len(b.Keep) == 0 || isReplaced { // its successor may still need a snapshot
 		return nil
 	}

@@ -5,6 +5,7 @@
 package saver
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/json"
@@ -12,6 +13,7 @@ import (
 	"fmt"
 	"runtime"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/sirupsen/logrus"
@@ -21,6 +23,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/blobstore"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/keys"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/records"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/mirror"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
@@ -36,7 +39,8 @@ const (
 	// gathering lets one save have all the changes of a command.
 	gathering = 15 * time.Second
 	// entriesInterval is how often the owner's own entries alone may cause a save.
-	entriesInterval = time.Hour
+	// entriesPause follows a look at them that has found nothing new.
+	entriesInterval, entriesPause = time.Hour, 5 * time.Minute
 	// lateAfter is how long a save may take before that is a problem, and giveUpAfter is when it is stopped.
 	lateAfter, giveUpAfter = 15 * time.Minute, 6 * time.Hour
 	maxFailure             = 400
@@ -58,9 +62,13 @@ type Saver struct {
 
 	isCompared    bool      // the configuration has not changed since it was compared with the last snapshot
 	hasNewEntries bool      // since then
-	entriesSaved  time.Time // when the entries were last a reason to save
-	hasListed     bool
-	listingTried  time.Time
+	entriesWait   time.Time // until when they are no reason to save
+	// Each change up to the revision seen has been noted. A watch begins there, and not at the revision looked, of the
+	// last round, because no watch runs during a round.
+	seen, looked int64
+	patience     time.Duration // takes the place of lateAfter
+	hasListed    bool
+	listingTried time.Time
 }
 
 // Run runs until ctx ends.
@@ -84,12 +92,17 @@ func (s *Saver) await(ctx context.Context, v view) error {
 	if !v.IsOn() {
 		return mirror.Watch(ctx, s.Store, setting, v.Loaded, never)
 	}
+	return s.watchChanges(ctx, lookInterval, gathering)
+}
+
+// watchChanges waits for a change, and then for those that follow it. A new setting ends either wait.
+func (s *Saver) watchChanges(ctx context.Context, forFirst, forMore time.Duration) error {
 	ranges := configuration()
 	if !s.hasNewEntries {
 		ranges = append(ranges, unreserved()...)
 	}
 	isUrgent := false
-	err := s.watchFor(ctx, lookInterval, ranges, v.Loaded, func(events []*mvccpb.Event) bool {
+	err := s.watchFor(ctx, forFirst, ranges, s.seen, func(events []*mvccpb.Event) bool {
 		hadNewEntries := s.hasNewEntries
 		for _, e := range events {
 			isUrgent = isUrgent || string(e.Kv.Key) == layout.Backups
@@ -101,7 +114,7 @@ func (s *Saver) await(ctx context.Context, v view) error {
 		return err
 	}
 	// This watch begins at the same revision, so that no change of the configuration is missed behind an entry.
-	return s.watchFor(ctx, gathering, configuration(), v.Loaded, func(events []*mvccpb.Event) bool {
+	return s.watchFor(ctx, forMore, configuration(), s.seen, func(events []*mvccpb.Event) bool {
 		s.isCompared = false
 		return !slices.ContainsFunc(events, func(e *mvccpb.Event) bool { return string(e.Kv.Key) == layout.Backups })
 	})
@@ -132,6 +145,7 @@ func (s *Saver) round(ctx context.Context, now time.Time) (view, error) {
 	if err != nil {
 		return v, err
 	}
+	s.seen, s.looked = min(cmp.Or(s.looked, v.Loaded), v.Loaded), v.Loaded // a restore takes the store back
 	if !slices.Contains(v.Savers(v.Cache), s.Node) {
 		s.isCompared = false
 		s.Report(v.findings(s.Node)...)
@@ -147,8 +161,8 @@ func (s *Saver) round(ctx context.Context, now time.Time) (view, error) {
 
 func (s *Saver) saveIfDue(ctx context.Context, v view, now time.Time) error {
 	last := v.Records[s.Node]
-	entriesAreDue := s.hasNewEntries && now.Sub(s.entriesSaved).Abs() >= entriesInterval
-	by, isForced := transfer.ByDeploy, last.Failures > 0
+	entriesAreDue := s.hasNewEntries && !now.Before(s.entriesWait)
+	by, isForced := transfer.ByDeploy, last.Failures > 0 || v.isOvertaken(s.Node, now)
 	switch {
 	case last.Setting != v.Revision:
 		by, isForced = transfer.ByOperator, true
@@ -159,21 +173,39 @@ func (s *Saver) saveIfDue(ctx context.Context, v view, now time.Time) error {
 	case !isForced && s.isCompared && !entriesAreDue:
 		return nil
 	}
-	late := time.AfterFunc(lateAfter, func() {
-		s.Report(newFinding(finding.Problem, fmt.Sprintf("the run of %s has not ended", runs.Format(now))))
-	})
-	defer late.Stop()
-	limited, cancel := context.WithTimeoutCause(ctx, giveUpAfter, fmt.Errorf("it has taken over %v", giveUpAfter))
-	defer cancel()
+	limited, end := s.supervise(ctx, v, now)
 	next, isSame, failure := s.save(limited, v, by, isForced, now)
-	if entriesAreDue && !isSame && !isForced {
-		s.entriesSaved = now
+	end()
+	if entriesAreDue && isSame {
+		s.entriesWait = now.Add(entriesPause)
+	} else if entriesAreDue && s.isCompared && !isForced {
+		s.entriesWait = now.Add(entriesInterval)
 	}
-	s.isCompared, s.hasNewEntries = true, false
+	s.isCompared, s.hasNewEntries, s.seen = true, false, v.Loaded
 	if isSame || ctx.Err() != nil {
 		return ctx.Err()
 	}
 	return s.record(ctx, v, next, failure)
+}
+
+// supervise reports a save that is late. Its context ends with the setting, so that a dead destination does not hold up the next.
+func (s *Saver) supervise(ctx context.Context, v view, began time.Time) (_ context.Context, end func()) {
+	ctx, cancel := context.WithTimeoutCause(ctx, giveUpAfter, fmt.Errorf("it has taken over %v", giveUpAfter))
+	var tasks sync.WaitGroup
+	tasks.Go(func() {
+		if mirror.Await(ctx, s.Store, v.Loaded, layout.Backups) == nil {
+			cancel()
+		}
+	})
+	tasks.Go(func() {
+		if clock.Sleep(ctx, cmp.Or(s.patience, lateAfter)) {
+			s.Report(newFinding(finding.Problem, fmt.Sprintf("the run of %s has not ended", runs.Format(began))))
+		}
+	})
+	return ctx, func() {
+		cancel()
+		tasks.Wait()
+	}
 }
 
 // save returns the next record. It runs no restic if the last snapshot has the same content, unless it is forced to.

@@ -81,6 +81,16 @@ func awaitsRetry(r saved.Record, now time.Time) bool {
 	return r.Failures > 0 && now.Sub(r.Tried).Abs() < min(firstRetry<<min(r.Failures-1, 10), runs.RetryDelay)
 }
 
+// isOvertaken reports whether another replica has saved to the same repository since a node did.
+func (v view) isOvertaken(node string, now time.Time) bool {
+	for _, r := range v.Records {
+		if r.Setting == v.Revision && r.Time.After(v.Records[node].Time) && r.Time.Before(now) {
+			return !v.setting.IsInDirectory()
+		}
+	}
+	return false
+}
+
 // ancestors adds the earlier IDs of a store that was restored or recovered, whose snapshots are not another cluster's.
 func (v view) ancestors(now time.Time) (formerly []saved.Ancestor) {
 	for _, r := range v.Records {

@@ -1,0 +1,120 @@
+package saved
+
+import (
+	"bytes"
+	"io/fs"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/internal/app/transfer"
+)
+
+func savedAt(id string, hour int64, c Cluster) transfer.Snapshot {
+	return transfer.Snapshot{ID: id, Time: time.Unix(hour*3600, 0), Group: Name, Tags: c.Tags(transfer.BySchedule)}
+}
+
+func TestChoose(t *testing.T) {
+	old := Cluster{ID: "a"}
+	next := Cluster{ID: "b", Replaces: old.Descent(time.Unix(3*3600, 0))}
+	third := Cluster{ID: "c", Replaces: next.Descent(time.Unix(5*3600, 0))}
+	failed := savedAt("failed", 9, old)
+	failed.Tags = transfer.AsIncomplete(failed.Tags)
+	all := []transfer.Snapshot{savedAt("a2", 2, old), savedAt("a1", 1, old), failed}
+	chosen := func(id string) string {
+		s, err := Choose(all, id)
+		require.NoError(t, err)
+		return s.ID
+	}
+	require.Equal(t, "a2", chosen(""))
+	all = append(all, savedAt("a8", 8, old), savedAt("c6", 6, third))
+	require.Equal(t, "c6", chosen(""), "the old server has come back, and the cluster in between has saved nothing")
+	require.Equal(t, "a8", chosen("a8"))
+
+	all = append(all, savedAt("d7", 7, Cluster{ID: "d"}))
+	_, err := Choose(all, "")
+	require.Equal(t, AmbiguousError{all[5], all[4]}, err)
+	_, err = Choose(all, "a")
+	require.ErrorContains(t, err, "several")
+	_, err = Choose(all, "e")
+	require.ErrorContains(t, err, "no snapshot e")
+	_, err = Choose([]transfer.Snapshot{failed}, "")
+	require.ErrorIs(t, err, ErrNone)
+}
+
+func TestALossDuringARecoveryLosesNoDefinition(t *testing.T) {
+	groups := func(document string, names ...string) map[string]Group {
+		all := map[string]Group{}
+		for _, name := range names {
+			all[name] = Group{Revision: []byte("{}"), Document: []byte(document)}
+		}
+		return all
+	}
+	snapshots := map[string]Cluster{
+		"first":  {Groups: groups("1", "blog", "shop", "wiki", "removed")},
+		"second": {Groups: groups("2", "blog", "shop"), Pending: []string{"wiki"}, PendingIn: "first"},
+		"third":  {Groups: groups("3", "blog"), Pending: []string{"blog", "shop", "wiki"}, PendingIn: "second"},
+	}
+	dump := func(id string) ([]byte, error) {
+		c, exists := snapshots[id]
+		if !exists {
+			return nil, fs.ErrNotExist
+		}
+		c.Format, c.ID = Format, id
+		return c.Encode()
+	}
+	c, lack, err := Read("third", dump)
+	require.NoError(t, err)
+	require.NoError(t, lack)
+	require.Empty(t, c.Pending)
+	require.Equal(t, map[string]Group{
+		"blog": {Revision: []byte("{}"), Document: []byte("3"), Snapshot: "third"},
+		"shop": {Revision: []byte("{}"), Document: []byte("2"), Snapshot: "second"},
+		"wiki": {Revision: []byte("{}"), Document: []byte("1"), Snapshot: "first"},
+	}, c.Groups)
+
+	delete(snapshots, "first")
+	c, lack, err = Read("third", dump)
+	require.NoError(t, err)
+	require.ErrorIs(t, lack, fs.ErrNotExist)
+	require.Equal(t, []string{"wiki"}, c.Pending)
+	require.Len(t, c.Groups, 2)
+}
+
+func TestTheRepositoryHasTheClustersOwnPassword(t *testing.T) {
+	setting := project.ClusterBackup{Backup: project.Backup{Repository: "b2:bucket", Environment: map[string]string{"KEY": "key"}}, Password: "own"}
+	b := Repository(setting)
+	require.Equal(t, "b2:bucket:_cluster", b.Repository)
+	require.Equal(t, map[string]string{"KEY": "key", project.PasswordVariable: "own"}, b.Environment)
+	require.Len(t, setting.Environment, 1)
+}
+
+func TestDecodeRefuses(t *testing.T) {
+	for text, want := range map[string]string{
+		`{"format": 2, "id": 7}`:                                         "needs a later release",
+		`{"format": 1}`:                                                  "damaged",
+		`{"format": 1, "id": "a", "secrets`:                              "damaged",
+		`{"format": 1, "id": "a", "groups": {"..": {}}}`:                 "invalid name",
+		`{"format": 1, "id": "a", "groups": {"a": {"blobs": ["../x"]}}}`: "invalid digest",
+	} {
+		_, err := Decode(strings.NewReader(text))
+		require.ErrorContains(t, err, want, text)
+	}
+}
+
+func FuzzDecode(f *testing.F) {
+	f.Add([]byte(`{"format": 1, "id": "a", "later": 1, "groups": {"a": {"document": "eyJjb21wb3NlIjoxfQ=="}}, "entries": [{"key": "AA=="}]}`))
+	f.Fuzz(func(t *testing.T, text []byte) {
+		c, err := Decode(bytes.NewReader(text))
+		if err != nil {
+			return
+		}
+		require.NoError(t, CheckBlobs(c.Blobs()))
+		for _, g := range c.Groups {
+			_, _ = g.Services() // it must not panic
+		}
+	})
+}
