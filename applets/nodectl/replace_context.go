@@ -21,8 +21,11 @@ import (
 // reachNew adds the new node to the context if the old node is in it. It fails if no address would be left without the old node.
 func (v *replaceVerb) reachNew(old, successor registry.Node) error {
 	store, current, err := v.storedContext()
-	if err != nil || len(current.Addresses) == 0 {
+	if err != nil {
 		return err
+	}
+	if dir := ctl.SelectedCluster(v.ctx).Dir; current.Name == "" && dir != "" {
+		v.Warnf("the credentials in %s are no context; if their files endpoints and env have %s, change that to %s afterwards", dir, old.Address, successor.Address)
 	}
 	hasOther, hasNew := false, false
 	for _, address := range current.Addresses {
@@ -70,6 +73,7 @@ func (v *replaceVerb) storedContext() (store contexts.Store, current contexts.Co
 	if err == nil {
 		current, err = store.Get(name)
 	}
+	current.Addresses = current.Entries()
 	return store, current, err
 }
 

@@ -109,6 +109,9 @@ func (s *Succession) Propose(ctx context.Context) error {
 
 // HandOver takes all steps but the removal, and goes on past an application that fails. It fails unless the old node may go.
 func (s *Succession) HandOver(ctx context.Context) error {
+	if err := s.settle(ctx); err != nil { // an interrupted command may have left a rollout
+		return err
+	}
 	var failures []error
 	hasToldDNS := false
 	for _, step := range s.plan.Steps {
@@ -125,7 +128,7 @@ func (s *Succession) HandOver(ctx context.Context) error {
 			failures = append(failures, err)
 		}
 	}
-	if err := s.replan(ctx); err != nil {
+	if err := s.settle(ctx); err != nil {
 		return errors.Join(append(failures, err)...)
 	}
 	if err := errors.Join(append(failures, s.plan.Obstacles())...); err != nil {
@@ -137,6 +140,14 @@ func (s *Succession) HandOver(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// settle plans again when the rollouts on both nodes have ended.
+func (s *Succession) settle(ctx context.Context) error {
+	if err := s.awaitGroups(ctx); err != nil {
+		return err
+	}
+	return s.replan(ctx)
 }
 
 // prepare takes a step that gives the new node something.
@@ -209,11 +220,11 @@ func (s *Succession) copyLabels(ctx context.Context, step succession.Step) error
 	return s.awaitGroups(ctx)
 }
 
-// awaitGroups waits while the new node gets the groups that select it. The next plan names those that it lacks.
+// awaitGroups waits while either node gets or loses a group. The next plan names the groups that the new node lacks.
 func (s *Succession) awaitGroups(ctx context.Context) error {
 	isBusy := func(group rollout.Status) bool {
 		return slices.ContainsFunc(group.Members, func(m rollout.Member) bool {
-			return m.Node == s.New && (m.Standing == rollout.Waiting || m.Standing == rollout.Applying)
+			return (m.Node == s.New || m.Node == s.Old) && !m.Down && (m.Standing == rollout.Waiting || m.Standing == rollout.Applying)
 		})
 	}
 	for deadline := time.Now().Add(10 * time.Minute); time.Now().Before(deadline); {

@@ -65,7 +65,7 @@ func (s *Succession) describeChange(r succession.Records) string {
 			changes = append(changes, fmt.Sprintf("from %s to the address of %s", from, s.New))
 		}
 	}
-	return fmt.Sprintf("%s %s (its TTL is %s)", r.Domain, strings.Join(changes, " and "), span.Format(r.TTL))
+	return fmt.Sprintf("%s %s (TTL %s)", r.Domain, strings.Join(changes, " and "), span.Format(r.TTL))
 }
 
 // previewDNS is for a dry run, so that the operator can lower the TTLs in time.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/succession"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
 )
 
 // This file moves the applications of a node that is replaced, through the plans of their verbs.
@@ -64,11 +65,12 @@ func (s *Succession) previewMoves(ctx context.Context) error {
 	}
 	c := s.client
 	successor := c.groups().Nodes[s.New]
-	successor.Labels, successor.Granted = maps.Clone(successor.Labels), maps.Clone(successor.Granted)
+	successor.Labels, successor.Granted = maps.Clone(successor.Labels), registry.Labels{}
+	maps.Copy(successor.Granted, s.NewNode.Granted)
 	for _, step := range s.plan.Steps {
 		if step.Action == succession.CopyLabels {
 			maps.Copy(successor.Labels, step.Labels)
-			_ = successor.Grant(step.Granted, nil) // the step reports too many labels
+			maps.Copy(successor.Granted, step.Granted)
 			c.groups().Nodes[s.New] = successor
 		}
 		for _, m := range step.Moves {
@@ -119,13 +121,15 @@ func (s *Succession) moveTogether(ctx context.Context, moves []succession.Move) 
 			return errors.Join(failure, fmt.Errorf("%w; the applications that need it stay stopped until this command succeeds", err))
 		}
 	}
+	var unstarted error
 	for _, m := range moves {
-		if len(m.Pauses) == 0 {
-			continue
+		if len(m.Pauses) > 0 && ctx.Err() == nil {
+			err := s.do(ctx, Intent{Verb: Start, Application: m.Application, Services: m.Pauses})
+			unstarted = errors.Join(unstarted, err)
 		}
-		if err := s.do(ctx, Intent{Verb: Start, Application: m.Application, Services: m.Pauses}); err != nil {
-			return errors.Join(failure, err)
-		}
+	}
+	if unstarted != nil {
+		return errors.Join(failure, unstarted)
 	}
 	return errors.Join(failure, s.note(ctx, func(j *succession.Journal) { j.Moves = others }))
 }

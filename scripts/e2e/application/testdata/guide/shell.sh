@@ -20,15 +20,23 @@ nodectl() {
 		command nodectl "$@" --yes
 		case $* in *node2*) ask replicas ;; *) ask acme ;; esac
 		;;
+	"replace node1 node2") # the reader changes the DNS records when the command says so
+		command nodectl "$@" --yes &
+		until grep -q 'you can now change' "$HOME/output"; do
+			kill -0 $!
+			sleep 0.1
+		done
+		ask dns
+		wait $!
+		;;
 	"context add ci"*) NODECTL_CONFIG=$HOME/pipeline command nodectl "$@" ;;
 	*) command nodectl "$@" ;;
 	esac
 }
 
-# The reader agrees to each plan, takes the ID of a snapshot from the output, and changes DNS records when the page says so.
+# The reader agrees to each plan, and takes the ID of a snapshot from the output.
 appctl() {
 	case $* in
-	"https --node node2") ask dns ;;&
 	*--context\ ci*) NODECTL_CONFIG=$HOME/pipeline command appctl "$@" ;;
 	forward*)
 		command appctl "$@" &

@@ -26,7 +26,11 @@ func (p *Plan) moveApplications(f Facts, labels registry.Labels) {
 			m, isNeeded, left := f.moveOf(g, labels)
 			m.IsDone, m.Pauses = !isNeeded, f.pausesOf(g, needs, isNeeded)
 			stays = append(stays, left...)
-			if isNeeded || len(m.Pauses) > 0 || f.isBegun(name) {
+			begun, isBegun := f.begunMove(name)
+			if m.IsDone {
+				m.Services = begun.Services // for the way back
+			}
+			if isNeeded || isBegun {
 				moves = append(moves, m)
 			}
 		}
@@ -161,10 +165,9 @@ func serversFirst(set []string, needs []neighbours.Need) (ordered []string) {
 // pausesOf returns the services that run and have to wait for another application, or that an earlier command has stopped.
 func (f Facts) pausesOf(g Group, needs []neighbours.Need, moves bool) (names []string) {
 	isClient := moves && slices.ContainsFunc(needs, func(n neighbours.Need) bool { return n.Client.Application == g.Name })
+	begun, _ := f.begunMove(g.Name)
 	for _, s := range g.Services {
-		wasPaused := slices.ContainsFunc(slices.Concat(f.Journal.Moves...), func(m Move) bool {
-			return m.Application == g.Name && slices.Contains(m.Pauses, s.Name)
-		})
+		wasPaused := slices.Contains(begun.Pauses, s.Name)
 		isRunning := !s.IsStopped && slices.Contains(s.Nodes, f.Old.Name)
 		if isClient && isRunning || wasPaused && (s.IsStopped || moves) {
 			names = append(names, s.Name)
@@ -173,8 +176,14 @@ func (f Facts) pausesOf(g Group, needs []neighbours.Need, moves bool) (names []s
 	return names
 }
 
-func (f Facts) isBegun(application string) bool {
-	return slices.ContainsFunc(slices.Concat(f.Journal.Moves...), func(m Move) bool { return m.Application == application })
+// begunMove returns what the journal has for an application.
+func (f Facts) begunMove(application string) (_ Move, isBegun bool) {
+	for _, m := range slices.Concat(f.Journal.Moves...) {
+		if m.Application == application {
+			return m, true
+		}
+	}
+	return Move{}, false
 }
 
 // tiesOf describes the needs between a set and containers that cannot move.

@@ -130,8 +130,8 @@ func (f Facts) checkNodes() error {
 		return fmt.Errorf("%s is down", successor)
 	case f.New.Status.Compose < project.Routing:
 		return fmt.Errorf("%s runs release %s; update it first with 'nodectl upgrade --node %[1]s'", successor, f.New.Status.Version)
-	case len(f.New.Status.Drain.By) > 0:
-		return fmt.Errorf("%s is drained; wait for the end of its update or rollout, or run 'nodectl undrain %[1]s'", successor)
+	case slices.Contains(f.New.Status.Drain.By, registry.ByOperator):
+		return fmt.Errorf("%s is drained; run 'nodectl undrain %[1]s' first", successor)
 	}
 	return nil
 }
