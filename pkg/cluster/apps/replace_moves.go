@@ -112,46 +112,37 @@ func (s *Succession) moveTogether(ctx context.Context, moves []succession.Move) 
 	if err := s.note(ctx, func(j *succession.Journal) { j.Moves = append(slices.Clone(others), moves) }); err != nil {
 		return err
 	}
-	failure := s.stopAndMove(ctx, moves)
+	failure := s.moveForth(ctx, moves)
 	if failure != nil && ctx.Err() != nil {
 		return failure
 	}
 	if failure != nil {
 		if err := s.moveBack(ctx, moves); err != nil {
-			return errors.Join(failure, fmt.Errorf("%w; the applications that need it stay stopped until this command succeeds", err))
+			return errors.Join(failure, fmt.Errorf("%w; applications that were stopped for the move stay so until this command succeeds", err))
 		}
-	}
-	var unstarted error
-	for _, m := range moves {
-		if len(m.Pauses) > 0 && ctx.Err() == nil {
-			err := s.do(ctx, Intent{Verb: Start, Application: m.Application, Services: m.Pauses})
-			unstarted = errors.Join(unstarted, err)
-		}
-	}
-	if unstarted != nil {
-		return errors.Join(failure, unstarted)
 	}
 	return errors.Join(failure, s.note(ctx, func(j *succession.Journal) { j.Moves = others }))
 }
 
-func (s *Succession) stopAndMove(ctx context.Context, moves []succession.Move) error {
-	for _, m := range slices.Backward(moves) {
-		if m.IsDone || len(m.Pauses) == 0 {
-			continue
+// moveForth stops nothing for a move that would be refused.
+func (s *Succession) moveForth(ctx context.Context, moves []succession.Move) error {
+	left := slices.DeleteFunc(slices.Clone(moves), func(m succession.Move) bool { return m.IsDone })
+	if err := s.client.reopen(ctx); err != nil {
+		return err
+	}
+	for _, m := range left {
+		change, err := s.client.Plan(ctx, moveTo(s.New, m))
+		if err == nil {
+			err = change.Refusal
 		}
-		if err := s.do(ctx, Intent{Verb: Stop, Application: m.Application, Services: m.Pauses}); err != nil {
-			return err
+		if err != nil {
+			return fmt.Errorf("cannot move %s: %w", m.Application, err)
 		}
 	}
-	for _, m := range moves {
-		if m.IsDone {
-			continue
-		}
-		if err := s.do(ctx, moveTo(s.New, m)); err != nil {
-			return err
-		}
+	if err := s.stopAndMove(ctx, moves, left, s.New); err != nil {
+		return err
 	}
-	return nil
+	return s.startClients(ctx, moves)
 }
 
 // moveBack goes by where the applications are, because a move can fail before or after it has stored its revision.
@@ -163,17 +154,45 @@ func (s *Succession) moveBack(ctx context.Context, moves []succession.Move) erro
 	if err := s.client.readGroups(ctx, &now); err != nil {
 		return err
 	}
-	for _, m := range slices.Backward(moves) {
-		isLeft := slices.ContainsFunc(now.Group(m.Application).On(s.Old), func(service succession.Service) bool {
-			return len(m.Services) == 0 && len(service.Nodes) == 1 || slices.Contains(m.Services, service.Name)
+	gone := slices.DeleteFunc(slices.Clone(moves), func(m succession.Move) bool {
+		return slices.ContainsFunc(now.Group(m.Application).On(s.Old), func(service succession.Service) bool {
+			return len(m.Services) == 0 || slices.Contains(m.Services, service.Name)
 		})
-		if isLeft {
+	})
+	if len(gone) > 0 {
+		s.client.Say("step: take these applications back to " + s.Old + ", because they need each other, and one has failed")
+	}
+	if err := s.stopAndMove(ctx, moves, gone, s.Old); err != nil {
+		return err
+	}
+	return s.startClients(ctx, moves)
+}
+
+// stopAndMove stops the clients among all applications of a step, and moves some.
+func (s *Succession) stopAndMove(ctx context.Context, all, some []succession.Move, to string) error {
+	for _, m := range slices.Backward(all) {
+		if len(some) == 0 || len(m.Pauses) == 0 {
 			continue
 		}
-		s.client.Say(fmt.Sprintf("moving %s back to %s, to the applications that it belongs with", m.Application, s.Old))
-		if err := s.do(ctx, moveTo(s.Old, m)); err != nil {
+		if err := s.do(ctx, Intent{Verb: Stop, Application: m.Application, Services: m.Pauses}); err != nil {
+			return err
+		}
+	}
+	for _, m := range some {
+		if err := s.do(ctx, moveTo(to, m)); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// startClients goes on past a client that fails.
+func (s *Succession) startClients(ctx context.Context, moves []succession.Move) (failures error) {
+	for _, m := range moves {
+		if len(m.Pauses) > 0 {
+			err := s.do(ctx, Intent{Verb: Start, Application: m.Application, Services: m.Pauses})
+			failures = errors.Join(failures, err)
+		}
+	}
+	return failures
 }
