@@ -13,6 +13,7 @@ import (
 	"github.com/moby/sys/capability"
 
 	"github.com/corebox-os/corebox/pkg/box/runtime"
+	"github.com/corebox-os/corebox/pkg/internal/app/rehearsal"
 )
 
 // unified says whether the machine has cgroup v2 alone.
@@ -126,6 +127,9 @@ func (e *Engine) Pressure(r *Record) map[string]runtime.Pressure {
 // because Netdata and others find containers by it. Releases up to 0.4.0 named it by the ID alone.
 func (e *Engine) cgroup(r *Record) string {
 	plain := path.Join("/", cmp.Or(r.Host.CgroupParent, e.config.Cgroup), r.ID)
+	if rehearsal.IsOn("/") && !cgroupExists(plain) {
+		plain = path.Join(e.rehearsedCgroup(r), r.ID)
+	}
 	if r.Host.CgroupParent != "" || cgroupExists(plain) {
 		return plain
 	}

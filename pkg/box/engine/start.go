@@ -20,6 +20,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/box/runtime"
 	"github.com/corebox-os/corebox/pkg/box/shim"
 	"github.com/corebox-os/corebox/pkg/box/spec"
+	"github.com/corebox-os/corebox/pkg/internal/app/rehearsal"
 )
 
 // Start runs a container's process. A container that runs already is an error of the kind
@@ -126,6 +127,9 @@ func (e *Engine) launch(r *Record) (*shim.Starting, error) {
 
 // prepare makes all that a container's process needs: its files, its networks, its bundle.
 func (e *Engine) prepare(r *Record) error {
+	if err := e.confine(r); err != nil {
+		return err
+	}
 	if users := r.More.Users; users != nil { // its root has to get to its files
 		if err := os.Chown(e.run(r.ID), 0, int(users.First)); err != nil {
 			return err
@@ -178,6 +182,9 @@ func (e *Engine) shimConfig(r *Record) shim.Config {
 	}
 	if !r.More.ofPod() || r.Host.LogConfig.Type == "journald" { // pods do not depend on a log server
 		configureLogDriver(&s, r)
+	}
+	if s.Logging != nil && rehearsal.IsOn("/") { // the shim is not confined
+		s.Logging.Remote = nil
 	}
 	return s
 }

@@ -58,7 +58,7 @@ func (n *Networks) Join(id, name, namespace, what string, ask *api.EndpointSetti
 	if err != nil {
 		return nil, err
 	}
-	if err := makeParent(one); err != nil { // at boot, the interface of a VLAN may come after boxd
+	if err := prepareParent(one, p); err != nil {
 		return nil, err
 	}
 	if one.Driver != "null" && one.Driver != "host" {

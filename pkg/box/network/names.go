@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/miekg/dns"
+
+	"github.com/corebox-os/corebox/pkg/internal/app/rehearsal"
 )
 
 const lifetime = 600 // seconds, as Docker says; names change only when containers do
@@ -32,7 +34,7 @@ func (s *service) answer(id string, r *resolver, q *dns.Msg, protocol string) *d
 		reply.Truncate(replySize(q, protocol))
 		return reply
 	}
-	if answered := r.forward(q, protocol, who.Confined); answered != nil {
+	if answered := r.forward(q, protocol, who.Confined || rehearsal.IsOn("/")); answered != nil {
 		return answered
 	}
 	reply.Rcode = dns.RcodeServerFailure

@@ -36,6 +36,7 @@ func components() []component {
 		{"metrics", runMetrics},
 		{"offline findings", runOfflineFindings},
 		{"peers", onReplica(runPeers)},
+		{"rehearsal", runRehearsal},
 		{"rollouts", onReplica(runRollouts)},
 		{"schedules", runSchedules},
 		{"secrets", runSecrets},

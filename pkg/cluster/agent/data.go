@@ -9,6 +9,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/internal/app/node/follower"
 	"github.com/corebox-os/corebox/pkg/internal/app/finding"
 	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/internal/app/rehearsal"
 	"github.com/corebox-os/corebox/pkg/internal/app/runs"
 	"github.com/corebox-os/corebox/pkg/internal/cadence"
 )
@@ -49,6 +50,10 @@ func runSchedules(ctx context.Context, env *Env) error {
 	report := env.reporter()
 	report(notYetSeen("jobs and backups", finding.Job, finding.Backup))
 	for isAlive := true; isAlive; isAlive = cadence.Wait(ctx, workloadInterval) {
+		if rehearsal.IsOn(monitor.Root) { // nothing is due
+			report()
+			continue
+		}
 		report(finding.Limit(monitor.Findings(ctx, time.Now()), "jobs and backups", "%d more have a problem")...)
 	}
 	return nil

@@ -17,7 +17,7 @@ import (
 
 // runGroups applies the configs of the node's groups.
 func runGroups(ctx context.Context, env *Env) error {
-	machine := sparingNewConnections(env, sparingReplica(env, follower.Helper(env.Root)))
+	machine := sparingNewConnections(env, sparingReplica(env, markingRehearsal(env, follower.Helper(env.Root))))
 	follower.Follow(ctx, env.Store, env.Name, machine, env.Log)
 	return nil
 }

@@ -36,7 +36,7 @@ func runUpkeep(ctx context.Context, env *Env) error {
 	tasks.Go(func() { guardCA(ctx, env, store) })
 	tasks.Go(func() { recall(ctx, env, store) })
 	tasks.Go(func() { reap(ctx, env, authority.New(store)) })
-	tasks.Go(func() { notify.Run(ctx, store, env.Name, env.Root.Path(notifiedFile), env.warn) })
+	tasks.Go(func() { notify.Run(ctx, store, env.Name, string(env.Root), env.Root.Path(notifiedFile), env.warn) })
 	tasks.Wait()
 	return nil
 }

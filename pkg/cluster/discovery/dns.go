@@ -19,6 +19,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/dirwatch"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/nameserver"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/internal/app/rehearsal"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/nodedconf"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/settings"
 	"github.com/corebox-os/corebox/pkg/node/resolv"
@@ -131,7 +132,11 @@ type upstreams struct {
 	read    time.Time
 }
 
+// get returns none in a rehearsal. The node's own programs then ask the next server in resolv.conf, which containers cannot reach.
 func (u *upstreams) get() []netip.AddrPort {
+	if rehearsal.IsOn(string(u.root)) {
+		return nil
+	}
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if len(u.servers) > 0 && time.Since(u.read) < time.Second {

@@ -16,6 +16,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/fence"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/standby"
 	"github.com/corebox-os/corebox/pkg/cluster/service"
+	"github.com/corebox-os/corebox/pkg/internal/app/rehearsal"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/lockfile"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/noded"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/settings"
@@ -54,6 +55,9 @@ func (d *daemon) scanLocks(ctx context.Context, invalid problems) {
 		lock, err := readLock(path)
 		if err != nil {
 			invalid[path], lock = err, d.files.locks[path]
+		}
+		if rehearsal.IsOn(string(d.Root)) { // the original may have them
+			lock.Addresses = nil
 		}
 		if lock.Name != "" {
 			now[path], locks = lock, append(locks, lock)

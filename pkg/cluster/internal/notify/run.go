@@ -15,6 +15,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/internal/mirror"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/internal/app/finding"
+	"github.com/corebox-os/corebox/pkg/internal/app/rehearsal"
 )
 
 // The topics of the sender's own warnings.
@@ -36,6 +37,7 @@ const (
 type notifier struct {
 	store *clientv3.Client
 	node  string
+	root  string
 	warn  func(topic string, problem error)
 
 	tracker tracker
@@ -53,9 +55,9 @@ type notifier struct {
 }
 
 // Run serves until ctx ends. The store has the role operator. file is for what the node has sent without the store.
-// warn takes nil when a warning is over.
-func Run(ctx context.Context, store *clientv3.Client, node, file string, warn func(topic string, problem error)) {
-	n := &notifier{store: store, node: node, warn: warn, tracker: tracker{}, started: time.Now()}
+// The node below root sends nothing if it is a rehearsal. warn takes nil when a warning is over.
+func Run(ctx context.Context, store *clientv3.Client, node, root, file string, warn func(topic string, problem error)) {
+	n := &notifier{store: store, node: node, root: root, warn: warn, tracker: tracker{}, started: time.Now()}
 	quorum := newQuorumAlarm(store, node, file)
 	defer n.standBy()
 	defer warn(settingsTopic, nil)
@@ -63,7 +65,11 @@ func Run(ctx context.Context, store *clientv3.Client, node, file string, warn fu
 		call, cancel := context.WithTimeout(ctx, storeTimeout)
 		s, err := load(call, store)
 		cancel()
-		quorum.round(ctx, err == nil, time.Now())
+		if rehearsal.IsOn(root) {
+			s.settings = Settings{Delay: defaultDelay}
+		} else {
+			quorum.round(ctx, err == nil, time.Now())
+		}
 		if err != nil { // the node's session reports that
 			clock.Sleep(ctx, time.Second)
 			continue
@@ -189,6 +195,9 @@ func (n *notifier) runTests(ctx context.Context, tests map[string]test) {
 }
 
 func (n *notifier) try(ctx context.Context, s Settings) error {
+	if rehearsal.IsOn(n.root) {
+		return rehearsal.ErrSilent
+	}
 	if s.Heartbeat != "" {
 		if err := s.beat(ctx); err != nil {
 			return fmt.Errorf("the heartbeat: %w", err)

@@ -17,6 +17,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/group"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/internal/app/rehearsal"
 	"github.com/corebox-os/corebox/pkg/internal/app/runs"
 	"github.com/corebox-os/corebox/pkg/internal/app/transfer"
 )
@@ -147,6 +148,9 @@ func (r *repository) vanished(err error) error {
 
 // create never replaces a repository.
 func (r *repository) create(ctx context.Context) error {
+	if rehearsal.IsOn(r.Root) {
+		return rehearsal.ErrReadOnly
+	}
 	if r.IsInherited && r.IsInDirectory() {
 		_ = os.Mkdir(observe.RealPath(r.Repository), 0o700) // restic reports the rest
 	}
@@ -248,6 +252,9 @@ func (o *operation) checkRestorable(ctx context.Context, s project.Service) erro
 }
 
 func (r *repository) probe(ctx context.Context, t *task) error {
+	if rehearsal.IsOn(r.Root) { // it takes no backups, and a restore reports its own obstacles
+		return nil
+	}
 	if err := r.identify(ctx, t); err != nil {
 		return err
 	}

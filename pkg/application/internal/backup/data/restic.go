@@ -21,6 +21,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/observe"
 	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/internal/app/rehearsal"
 	"github.com/corebox-os/corebox/pkg/internal/app/transfer"
 )
 
@@ -62,6 +63,12 @@ type run struct {
 	stdin   func(context.Context, io.Writer) error
 }
 
+// onlyReads reports whether the run writes nothing to the repository, not even a lock.
+func (one run) onlyReads() bool {
+	isReader := slices.Contains([]string{"cat", "check", "dump", "ls", "restore", "snapshots", "stats"}, one.args[0])
+	return isReader && slices.Contains(one.args, "--no-lock")
+}
+
 func (r *repository) container(one run) client.ContainerCreateOptions {
 	environment := []string{"RESTIC_REPOSITORY=" + r.Repository, "RESTIC_CACHE_DIR=/cache", "RESTIC_PROGRESS_FPS=0.1"}
 	for name, value := range r.Environment {
@@ -76,7 +83,7 @@ func (r *repository) container(one run) client.ContainerCreateOptions {
 		host.Mounts = append(host.Mounts, bind(r.local.Path("restic"), "/cache", false))
 	}
 	if r.IsInDirectory() {
-		host.Mounts, environment[0] = append(host.Mounts, bind(r.Repository, "/repository", false)), "RESTIC_REPOSITORY=/repository"
+		host.Mounts, environment[0] = append(host.Mounts, bind(r.Repository, "/repository", rehearsal.IsOn(r.Root))), "RESTIC_REPOSITORY=/repository"
 	}
 	if len(one.mounts) > 0 {
 		host.CapAdd = []string{"SYS_ADMIN"} // for the extended attributes trusted.* and security.*
@@ -94,8 +101,9 @@ func (r *repository) container(one run) client.ContainerCreateOptions {
 	if name := project.CredentialsDir + "ca-cert"; r.Files[name] != nil {
 		config.Entrypoint = append(config.Entrypoint, "--cacert", name)
 	}
+	config.Labels = map[string]string{rehearsal.ExemptLabel: "restic"}
 	if r.isExclusive() {
-		config.Labels = map[string]string{operationLabel: r.local.Group}
+		config.Labels[operationLabel] = r.local.Group
 	}
 	return client.ContainerCreateOptions{Config: config, HostConfig: host}
 }
@@ -164,6 +172,9 @@ func (r *repository) checkDirectory() error {
 }
 
 func (r *repository) runOnce(ctx context.Context, one run) error {
+	if rehearsal.IsOn(r.Root) && !one.onlyReads() {
+		return rehearsal.ErrReadOnly
+	}
 	created, err := r.Docker.Client().ContainerCreate(ctx, r.container(one))
 	if err != nil {
 		return fmt.Errorf("cannot start restic: %w", err)

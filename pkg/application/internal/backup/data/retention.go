@@ -112,7 +112,10 @@ func (b *backup) findExpired(ctx context.Context) error {
 		}
 		expired = append(expired, more...)
 	}
-	ids := expendable(expired, append(made, b.snapshot))
+	ids, err := b.withoutBequest(ctx, expendable(expired, append(made, b.snapshot)))
+	if err != nil {
+		return fmt.Errorf("the snapshot is saved, but the old ones stay: %w", err)
+	}
 	b.shared.expired = slices.Concat(b.shared.expired, ids, unusedDumps(b.owner, b.earlier, ids))
 	return nil
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/group"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/internal/app/rehearsal"
 	"github.com/corebox-os/corebox/pkg/internal/app/runs"
 	"github.com/corebox-os/corebox/pkg/internal/app/transfer"
 )
@@ -106,6 +107,9 @@ func (n Node) RunBackups(ctx context.Context, group string) error {
 
 // RunScheduled is what a timer starts. It waits for the store. A run that fails is recorded there, and is no error.
 func (n Node) RunScheduled(ctx context.Context, group, name string) error {
+	if rehearsal.IsOn(n.Root) {
+		return nil
+	}
 	return n.withTask(group, name, func(t *task) error {
 		var tasks project.Tasks
 		t.persist(ctx, func() (err error) {

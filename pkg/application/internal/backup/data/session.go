@@ -16,6 +16,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/group"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/internal/app/rehearsal"
 	"github.com/corebox-os/corebox/pkg/internal/app/transfer"
 )
 
@@ -55,6 +56,9 @@ func (s *session) handle(ctx context.Context, r transfer.Request, stream *transf
 	isPlainBackup := r.Verb == transfer.BackUp && !r.Backup.AcceptsSize && len(r.Backup.Settings) == 0
 	if s.onlyBacksUp && !isPlainBackup && r.Verb != transfer.Probe {
 		return reply, errors.New("permission denied: this needs the role operator")
+	}
+	if reply, isOff, err := s.inRehearsal(r); isOff {
+		return reply, err
 	}
 	s.notef = stream.Notef
 	if r.Services != nil {
@@ -126,6 +130,24 @@ func (s *session) handle(ctx context.Context, r transfer.Request, stream *transf
 		return reply, errors.New(redactOf(s.local, s.services, err.Error()))
 	}
 	return reply, nil
+}
+
+// inRehearsal responds to the requests that a rehearsal does not serve. A change goes on without the backup that would come first.
+func (s *session) inRehearsal(r transfer.Request) (reply transfer.Reply, isOff bool, err error) {
+	switch {
+	case !rehearsal.IsOn(s.Root):
+	case r.Verb == transfer.RunJob:
+		return reply, true, rehearsal.ErrNoJobs
+	case r.Verb == transfer.BackUp && r.Backup.By == transfer.ByDeploy:
+		reply.Skipped = map[string]string{}
+		for _, name := range r.Names {
+			reply.Skipped[name] = rehearsal.ErrReadOnly.Error()
+		}
+		return reply, true, nil
+	case r.Verb == transfer.BackUp, r.Verb == transfer.Open:
+		return reply, true, rehearsal.ErrReadOnly
+	}
+	return reply, false, nil
 }
 
 // beginFor makes a backup give way to a restore.
@@ -253,7 +275,10 @@ func (s *session) list(ctx context.Context) ([]transfer.Snapshot, error) {
 	if errors.Is(err, errNoRepository) && r.IsInherited { // the application may be new
 		return nil, nil
 	}
-	return all, err
+	if err != nil {
+		return nil, err
+	}
+	return s.markStrays(ctx, all)
 }
 
 func (s *session) describe(ctx context.Context, id string) (*transfer.Definition, error) {

@@ -22,6 +22,8 @@ type account struct {
 	project.ACME
 	key        *ecdsa.PrivateKey
 	thumbprint string
+	// isRehearsal says that the ACME server is never called, and that Caddy's own CA takes its place.
+	isRehearsal bool
 }
 
 func accountOf(s project.Service) (a account, err error) {
@@ -44,7 +46,7 @@ func accountOf(s project.Service) (a account, err error) {
 // register creates the account, which Caddy only looks up. The node remembers that, so a boot does not wait for the server.
 func (p *proxy) register(ctx context.Context) {
 	mark := p.project().Path("registered." + p.account.thumbprint)
-	if !modified(mark).IsZero() || time.Now().Before(p.registerAt) {
+	if p.account.isRehearsal || !modified(mark).IsZero() || time.Now().Before(p.registerAt) {
 		return
 	}
 	p.registration = p.account.create(ctx)
@@ -55,6 +57,9 @@ func (p *proxy) register(ctx context.Context) {
 }
 
 func (a account) create(ctx context.Context) error {
+	if a.isRehearsal {
+		return nil
+	}
 	trust := new(tls.Config)
 	if a.Roots != "" {
 		trust.RootCAs = x509.NewCertPool()

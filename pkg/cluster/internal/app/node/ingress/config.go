@@ -149,6 +149,9 @@ func challenges(account account) object {
 
 // issuer has neither TLS-ALPN nor a staging server, for whose challenges another proxy could not respond.
 func issuer(account account) object {
+	if account.isRehearsal {
+		return object{"module": "internal"}
+	}
 	o := object{
 		"module": "acme", "ca": account.Directory, "test_ca": account.Directory, "account_key": account.AccountKey,
 		"challenges": object{"distributed": false, "tls-alpn": object{"disabled": true}},

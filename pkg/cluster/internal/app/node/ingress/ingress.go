@@ -24,6 +24,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/internal/app/finding"
 	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/internal/app/rehearsal"
 )
 
 const (
@@ -61,6 +62,7 @@ func Run(ctx context.Context, c Config) error {
 		if err != nil {
 			return err
 		}
+		account.isRehearsal = rehearsal.IsOn(string(c.Root))
 		p := &proxy{Config: c, account: account, diagnoses: map[string]string{}, rests: map[string]rest{}, probed: map[string]netip.AddrPort{}}
 		if err := p.run(ctx, part); err != nil {
 			return err

@@ -54,6 +54,9 @@ func followNames(ctx context.Context, sites []site, last map[string]project.Cert
 
 // followName takes what the last look has found. It keeps that if the resolver does not say.
 func (p *proxy) followName(ctx context.Context, s site, members []member, last project.Way) project.Way {
+	if p.account.isRehearsal { // the name rightly leads to the original
+		return project.Way{}
+	}
 	found, err := net.DefaultResolver.LookupNetIP(ctx, "ip", s.Host+".")
 	failure, isDNS := errors.AsType[*net.DNSError](err)
 	if err != nil && (!isDNS || !failure.IsNotFound) {

@@ -78,6 +78,9 @@ func (u *autoUpdater) round(ctx context.Context, now time.Time) error {
 	if err != nil || string(leader) != u.node {
 		return err
 	}
+	if isRehearsal, err := records.IsRehearsal(ctx, u.store); err != nil || isRehearsal {
+		return err
+	}
 	m, err := records.Load(ctx, u.store, true)
 	if err != nil {
 		return err

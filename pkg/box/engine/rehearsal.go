@@ -1,0 +1,45 @@
+package engine
+
+import (
+	"fmt"
+	"path"
+	"strings"
+
+	"github.com/moby/moby/api/types/mount"
+
+	"github.com/corebox-os/corebox/pkg/internal/app/rehearsal"
+	"github.com/corebox-os/corebox/pkg/internal/app/rehearsal/confine"
+)
+
+// This file keeps containers from reaching other hosts, on a node that rehearses a recovery.
+
+// confine must come BEFORE a container gets its volumes and its networks.
+func (e *Engine) confine(r *Record) error {
+	if !rehearsal.IsOn("/") {
+		return nil
+	}
+	for _, p := range r.Mounts {
+		if p.Type != mount.TypeVolume {
+			continue
+		}
+		v, err := e.Volumes.Find(p.Name)
+		if err == nil && isOnNetwork(v.Options) { // a missing volume is created without options
+			return fmt.Errorf("this node is a rehearsal, which does not mount the volume %s from another host", p.Name)
+		}
+	}
+	return (&confine.Filter{Root: "/"}).Cover(e.config.Cgroup)
+}
+
+// isOnNetwork takes a volume's options. The kernel reaches such a server by itself, outside the container's cgroup.
+func isOnNetwork(options map[string]string) bool {
+	namesHost := strings.HasPrefix(options["device"], "//") || strings.Contains(options["device"], ":/")
+	return namesHost || strings.Contains(options["o"], "addr=")
+}
+
+// rehearsedCgroup returns the cgroup that takes the place of a container's own parent. Only e.config.Cgroup is confined.
+func (e *Engine) rehearsedCgroup(r *Record) string {
+	if _, isExempt := r.Config.Labels[rehearsal.ExemptLabel]; isExempt {
+		return path.Join("/", e.config.Cgroup) + "-exempt"
+	}
+	return path.Join("/", e.config.Cgroup, path.Join("/", r.Host.CgroupParent))
+}

@@ -1,0 +1,49 @@
+package network
+
+import (
+	"errors"
+	"fmt"
+	"os"
+
+	api "github.com/moby/moby/api/types/network"
+	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
+
+	"github.com/corebox-os/corebox/pkg/internal/app/rehearsal"
+	"github.com/corebox-os/corebox/pkg/internal/app/rehearsal/confine"
+)
+
+// voidBridge stands in for the host's own networks in a rehearsal, because no packet filter sees what a container sends there.
+const voidBridge = "corebox-void"
+
+// prepareParent readies the interface that a plug is about to hang on. In a rehearsal, that may be another than its network's.
+func prepareParent(one *api.Network, p *plug) error {
+	if !rehearsal.IsOn("/") || one.Driver == "null" || one.Driver == "host" {
+		return makeParent(one) // at boot, the interface of a VLAN may come after boxd
+	}
+	if hasParent(one.Driver) || one.Options[optionKeep] != "" {
+		p.parent, p.macvlan, p.ipvlan = voidBridge, false, nil
+		if err := makeVoid(); err != nil {
+			return fmt.Errorf("cannot create the bridge %s: %w", voidBridge, err)
+		}
+	}
+	link, err := netlink.LinkByName(p.parent)
+	if err == nil {
+		err = netlink.LinkSetGroup(link, confine.Group)
+	}
+	if err != nil {
+		return fmt.Errorf("cannot open %s for the rehearsal: %w", p.parent, err)
+	}
+	return nil
+}
+
+func makeVoid() error {
+	attributes := netlink.NewLinkAttrs()
+	attributes.Name = voidBridge
+	bridge := &netlink.Bridge{LinkAttrs: attributes}
+	if err := netlink.LinkAdd(bridge); err != nil && !errors.Is(err, unix.EEXIST) {
+		return err
+	}
+	_ = os.WriteFile("/proc/sys/net/ipv6/conf/"+voidBridge+"/disable_ipv6", []byte("1"), 0) // kernels without IPv6 lack the file
+	return netlink.LinkSetUp(bridge)
+}
