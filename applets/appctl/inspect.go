@@ -52,6 +52,9 @@ func (a *verbs) list(ctx *ucli.Context) error {
 		if err != nil {
 			return err
 		}
+		if len(all) > 0 && all[0].IsRehearsal {
+			a.Warnf("%s", apps.RehearsalNotice)
+		}
 		rows := [][]string{{"NAME", "STATE", "REVISION", "SERVICES", "NODES", "URL"}}
 		for _, app := range all {
 			var urls []string

@@ -14,6 +14,9 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/app/rehearsal"
 )
 
+// RehearsalNotice tells the owner what is off in a rehearsal.
+const RehearsalNotice = rehearsal.Notice
+
 // awaitRehearsal returns when a node has confined its applications, after the cluster's record of a rehearsal was written.
 func (c *Client) awaitRehearsal(ctx context.Context, node string) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)

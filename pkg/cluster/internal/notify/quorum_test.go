@@ -105,7 +105,7 @@ func TestRunTellsOfALostQuorum(t *testing.T) {
 	var running sync.WaitGroup
 	t.Cleanup(running.Wait)
 	file := filepath.Join(t.TempDir(), "sent")
-	running.Go(func() { Run(t.Context(), f.store, "a", file, func(string, error) {}) })
+	running.Go(func() { Run(t.Context(), f.store, "a", filepath.Dir(file), file, func(string, error) {}) })
 	select {
 	case body := <-f.bodies:
 		require.Contains(t, body, "PROBLEM a: quorum")

@@ -156,7 +156,7 @@ func TestOnlyTestedSettingsAreStored(t *testing.T) {
 	var running sync.WaitGroup
 	t.Cleanup(running.Wait)
 	file := filepath.Join(t.TempDir(), "sent")
-	running.Go(func() { Run(t.Context(), f.store, "a", file, func(string, error) {}) })
+	running.Go(func() { Run(t.Context(), f.store, "a", filepath.Dir(file), file, func(string, error) {}) })
 	configure := func(c Change) Settings {
 		s, _, err := Configure(t.Context(), f.store, c)
 		require.NoError(t, err)

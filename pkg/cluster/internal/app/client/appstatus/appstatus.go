@@ -35,6 +35,8 @@ type Application struct {
 	Findings []finding.Finding `json:"findings"`
 	// WorstLoss is nil for an application without data. Only a status at the depth Full sets it.
 	WorstLoss *Loss `json:"worstLoss,omitempty"`
+	// IsRehearsal says that its cluster only rehearses a recovery.
+	IsRehearsal bool `json:"rehearsal,omitempty"`
 
 	judged     judge.Application
 	cluster    map[string]registry.Node    // all its nodes, by name

@@ -13,12 +13,14 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/app/advice"
 	"github.com/corebox-os/corebox/pkg/internal/app/finding"
 	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/internal/app/rehearsal"
 )
 
 // facts are what is known of one application.
 type facts struct {
 	judge.Facts
-	nodes map[string]registry.Node
+	nodes       map[string]registry.Node
+	isRehearsal bool
 
 	// The rest needs an operator, or a deployer of the application.
 	plans    []plan.ServicePlan
@@ -47,7 +49,7 @@ func describe(f facts, words advice.Words) Application {
 		Name: f.Name, State: judged.State, Revision: f.Goal().Number, Rollout: f.Summary(), Nodes: []string{}, Services: []Service{},
 		Data: append([]Data{}, f.data...), Certificates: judged.Certificates, Problems: []string{}, Notes: []string{},
 		Findings: append([]finding.Finding{}, judged.Findings...), judged: judged, cluster: f.nodes, statuses: f.Nodes, lacksReports: f.isUnread,
-		coverage: f.coverage,
+		coverage: f.coverage, IsRehearsal: f.isRehearsal,
 	}
 	for _, found := range a.Findings {
 		if found.Severity == finding.Problem {
@@ -56,7 +58,9 @@ func describe(f facts, words advice.Words) Application {
 			a.Notes = append(a.Notes, found.Text(words))
 		}
 	}
-	if f.lacksDestination {
+	if f.isRehearsal {
+		a.Notes = append(a.Notes, rehearsal.Notice)
+	} else if f.lacksDestination {
 		a.Notes = append(a.Notes, "some data has no backup; "+words.OfAppctl().Quote("backups", "", "DESTINATION")+" saves that of all applications")
 	}
 	for _, m := range f.Members {
@@ -70,10 +74,12 @@ func describe(f facts, words advice.Words) Application {
 			a.Data[i].Backup = a.backupOf(d)
 		}
 	}
-	if f.coverage != nil {
+	switch {
+	case f.isRehearsal: // its data is a copy
+	case f.coverage != nil:
 		isDown := func(m rollout.Member) bool { return m.Down }
 		a.WorstLoss = a.worstLoss(f.Now, len(f.Silent) > 0 || slices.ContainsFunc(f.Members, isDown))
-	} else if f.isUnread && len(f.data) > 0 {
+	case f.isUnread && len(f.data) > 0:
 		a.WorstLoss = &Loss{IsIncomplete: true}
 	}
 	if f.Failure == nil {

@@ -124,6 +124,10 @@ func (r *Reader) readStore(ctx context.Context, name string) (all []facts, snaps
 	if err != nil {
 		return nil, nil, err
 	}
+	isRehearsal, err := records.IsRehearsal(ctx, snapshot)
+	if err != nil {
+		return nil, nil, err
+	}
 	common := judge.Facts{HasQuorum: hasQuorum, Now: time.Now(), Proxy: judge.Proxy(proxy), Nodes: map[string]*registry.Status{}, Holders: map[string]string{}}
 	nodes := map[string]registry.Node{}
 	for _, e := range entries {
@@ -137,7 +141,7 @@ func (r *Reader) readStore(ctx context.Context, name string) (all []facts, snaps
 	for _, s := range statuses {
 		isApplication := len(s.Target.Services)+len(s.Stable.Services) > 0
 		if isApplication && (name == "" || s.Name == name) {
-			f := facts{Facts: common, nodes: nodes}
+			f := facts{Facts: common, nodes: nodes, isRehearsal: isRehearsal}
 			f.Status, f.Placed = s, records.NodesOfServices(s.Goal(), entries)
 			all = append(all, f)
 		}

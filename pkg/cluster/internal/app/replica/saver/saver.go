@@ -56,8 +56,6 @@ type Saver struct {
 	Call func(context.Context, transfer.Request) (transfer.Reply, error)
 	// Report replaces the findings of its last call.
 	Report func(...finding.Finding)
-	// Listed, unless nil, gets the snapshots of the saved cluster after each save, and once when the replica starts.
-	Listed func(ctx context.Context, cluster string, all []transfer.Snapshot)
 	Log    *logrus.Entry
 
 	isCompared    bool      // the configuration has not changed since it was compared with the last snapshot
@@ -97,7 +95,7 @@ func (s *Saver) await(ctx context.Context, v view) error {
 
 // watchChanges waits for a change, and then for those that follow it. A new setting ends either wait.
 func (s *Saver) watchChanges(ctx context.Context, forFirst, forMore time.Duration) error {
-	ranges := configuration()
+	ranges := append(configuration(), mirror.Range{Key: layout.Replaced})
 	if !s.hasNewEntries {
 		ranges = append(ranges, unreserved()...)
 	}
@@ -154,7 +152,7 @@ func (s *Saver) round(ctx context.Context, now time.Time) (view, error) {
 	if err := s.saveIfDue(ctx, v, now); err != nil {
 		return v, err
 	}
-	s.Report(v.findings(s.Node)...)
+	s.Report(append(v.findings(s.Node), v.replacementFindings(s.Node)...)...)
 	s.listOnce(ctx, v, now)
 	return v, nil
 }
@@ -297,7 +295,7 @@ func (s *Saver) record(ctx context.Context, v view, r saved.Record, failure erro
 // listOnce lets a replica that was down learn what has been saved meanwhile. Its failure is no problem; the next save has one.
 func (s *Saver) listOnce(ctx context.Context, v view, now time.Time) {
 	r := v.Records[s.Node]
-	if s.hasListed || s.Listed == nil || r.Failures > 0 || r.LacksDirectory || now.Sub(s.listingTried).Abs() < 2*time.Minute {
+	if s.hasListed || r.Failures > 0 || r.LacksDirectory || now.Sub(s.listingTried).Abs() < 2*time.Minute {
 		return
 	}
 	s.listingTried = now
@@ -314,7 +312,11 @@ func (s *Saver) listOnce(ctx context.Context, v view, now time.Time) {
 
 func (s *Saver) listed(ctx context.Context, v view, all []transfer.Snapshot) {
 	s.hasListed = s.hasListed || len(all) > 0
-	if len(all) > 0 && s.Listed != nil {
-		s.Listed(ctx, v.cluster, all)
+	if len(all) == 0 {
+		return
+	}
+	if err := v.noteReplacement(ctx, s.Store, all); err != nil {
+		s.hasListed = false // so it tries again
+		s.Log.WithError(err).Debug("cannot note whether the cluster has been replaced")
 	}
 }

@@ -36,18 +36,23 @@ type view struct {
 	cluster string                // the store's ID
 	setting project.ClusterBackup // with its credentials
 	records.Saving
+	replaced replacement
 }
 
 // look asks a quorum, so that a replica that is cut off saves no old state as the newest.
 func look(ctx context.Context, store clientv3.KV) (view, error) {
 	v := view{Cache: records.New()}
-	reply, err := keys.Commit(ctx, store, nil, append(records.SavingReads(), clientv3.OpGet(layout.BackupsAccess))...)
+	reply, err := keys.Commit(ctx, store, nil, append(records.SavingReads(), clientv3.OpGet(layout.Replaced), clientv3.OpGet(layout.BackupsAccess))...)
 	if err != nil {
 		return v, err
 	}
 	v.Loaded, v.cluster, v.Saving = reply.Header.Revision, fmt.Sprintf("%x", reply.Header.ClusterId), records.SavingIn(reply)
 	for _, kv := range reply.Responses[len(reply.Responses)-1].GetResponseRange().Kvs {
 		_ = json.Unmarshal(kv.Value, &v.setting) // a damaged setting saves nothing, and the applications' backups report it
+	}
+	for _, kv := range reply.Responses[len(reply.Responses)-2].GetResponseRange().Kvs {
+		v.replaced.revision = kv.ModRevision
+		_ = json.Unmarshal(kv.Value, &v.replaced.at) // it is replaced all the same
 	}
 	if !v.IsOn() {
 		return v, nil

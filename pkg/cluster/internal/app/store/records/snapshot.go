@@ -20,7 +20,7 @@ import (
 // responds to reads of those keys from memory, so Load, List and their like take it for the store. It refuses all else.
 // Like the store, it lacks the keys that the caller's role may not read.
 func Snapshot(ctx context.Context, store clientv3.KV, specs bool, options ...clientv3.OpOption) (clientv3.KV, error) {
-	s := snapshot{prefixes: []string{layout.Rollouts, layout.Nodes, layout.Live, layout.Locks}}
+	s := snapshot{prefixes: []string{layout.Rollouts, layout.Nodes, layout.Live, layout.Locks, layout.Recovery}}
 	if specs {
 		s.prefixes = append(s.prefixes, keys.Specs, layout.Backups, layout.SecretIndex)
 	}
