@@ -150,7 +150,10 @@ func (r *reader) read() (err error) {
 	if err != nil {
 		return err
 	}
-	r.rules, _ = netlink.RuleList(netlink.FAMILY_ALL) // a kernel may lack policy routing
+	for _, family := range []int{netlink.FAMILY_V4, netlink.FAMILY_V6} { // FAMILY_ALL adds the kernel's own rules for multicast
+		rules, _ := netlink.RuleList(family) // a kernel may lack policy routing
+		r.rules = append(r.rules, rules...)
+	}
 	routes, err := netlink.RouteListFiltered(netlink.FAMILY_ALL, &netlink.Route{Table: unix.RT_TABLE_UNSPEC}, netlink.RT_FILTER_TABLE)
 	r.routes = r.flatten(routes)
 	return err
