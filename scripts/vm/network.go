@@ -41,5 +41,10 @@ func (c Config) nic() string {
 // passes a close on in both directions. Its messages are discarded because its standard error
 // is the connection too.
 func forward(address string, guest, host int) string {
-	return fmt.Sprintf(",guestfwd=tcp:%s:%d-cmd:socat -lf /dev/null -t 600 FD:0,,shut-down TCP:127.0.0.1:%d", address, guest, host)
+	return Forward(fmt.Sprint(address, ":", guest), fmt.Sprint("127.0.0.1:", host))
+}
+
+// Forward returns the end of a -nic option that leads the guest's connections from one ADDRESS:PORT to another, of the host.
+func Forward(dialed, target string) string {
+	return fmt.Sprintf(",guestfwd=tcp:%s-cmd:socat -lf /dev/null -t 600 FD:0,,shut-down TCP:%s", dialed, target)
 }

@@ -71,14 +71,12 @@ func newRace(t *testing.T) *race {
 	r.pushRestic()
 	r.startS3()
 	r.plain("restic init -q")
-	r.Write(r.Dir+"/password", "of-the-whole-cluster")
 	r.schedule(rarely)
 	return r
 }
 
 func (r *race) schedule(times string) {
-	r.appctl(r.Dir, "backups", s3Bucket, "--schedule", times, "--no-backup", "--password-file", "password",
-		"--env", "AWS_ACCESS_KEY_ID="+s3User, "--env", "AWS_SECRET_ACCESS_KEY="+s3Secret)
+	r.appctl(r.Dir, append([]string{"backups", s3Bucket, "--schedule", times, "--no-backup"}, r.destinationOptions()...)...)
 }
 
 // plain runs a script on the host, with the node's builds of restic and Postgres.
@@ -114,6 +112,20 @@ type library struct {
 	*race
 	volume  string // on the host
 	changes int
+}
+
+const libraryVolume = "/var/lib/docker/volumes/shop_files/_data"
+
+func newLibrary(t *testing.T) *library {
+	require.GreaterOrEqual(t, *backupFiles, 100, "a hundredth of the files has to change")
+	r := newRace(t)
+	r.push("registry.test/site:1", r.layer(nil), v1.Config{StopSignal: "SIGKILL"})
+	r.Write(r.dir+"/compose.yaml", costedSite)
+	r.appctl(r.dir, "deploy")
+	l := &library{race: r, volume: r.n.Dir + libraryVolume}
+	l.Write(l.volume+"/page", "saved")
+	l.write(0, 1)
+	return l
 }
 
 // write gives new content to some files, from the first with a step. A directory has 500 files.
@@ -168,7 +180,8 @@ func (l *library) compareBackups() {
 	}
 }
 
-func (l *library) compareRestores() {
+// timePlainRestore returns the time of restic restore, and of a start of the site until it answers.
+func (l *library) timePlainRestore() time.Duration {
 	target := l.Dir + "/restored"
 	download := l.timePlain("restic restore latest --target " + target)
 	flush := time.Now()
@@ -176,14 +189,17 @@ func (l *library) compareRestores() {
 	l.report(fmt.Sprint("restic restore leaves a sync of ", since(flush), ", which its time lacks"))
 	l.plain("rm -r " + target)
 	l.n.Run("docker stop shop-web-1")
-	start := l.untilAnswer(func() { l.n.Run("docker start shop-web-1") })
+	return download + l.untilAnswer(func() { l.n.Run("docker start shop-web-1") })
+}
 
+func (l *library) compareRestores() {
+	peer := l.timePlainRestore()
 	l.Write(l.volume+"/page", "lost")
 	l.plain("rm -r " + l.volume + "/[0-9]*") // a restore would keep them
 	var answer time.Duration
 	ours := measure(l.Lab, l.n, func(*meter) { answer = l.untilAnswer(func() { l.appctl(l.dir, "restore", "--yes") }) })
 	require.Equal(l.T, strconv.Itoa(*backupFiles), l.plain("find "+l.volume+"/[0-9]* -type f | wc -l"))
-	l.report(fmt.Sprint("a restore, until the site answers after ", answer), ratio(answer, download+start, "restic restore and a start", 1.3), ours.String())
+	l.report(fmt.Sprint("a restore, until the site answers after ", answer), ratio(answer, peer, "restic restore and a start", 1.3), ours.String())
 }
 
 // countScheduled takes two runs, because the first may do the work of a whole day.
@@ -208,14 +224,7 @@ func (l *library) countScheduled() {
 }
 
 func TestBackupCostsOfFiles(t *testing.T) {
-	require.GreaterOrEqual(t, *backupFiles, 100, "a hundredth of the files has to change")
-	r := newRace(t)
-	r.push("registry.test/site:1", r.layer(nil), v1.Config{StopSignal: "SIGKILL"})
-	r.Write(r.dir+"/compose.yaml", costedSite)
-	r.appctl(r.dir, "deploy")
-	l := &library{race: r, volume: r.n.Dir + "/var/lib/docker/volumes/shop_files/_data"}
-	l.Write(l.volume+"/page", "saved")
-	l.write(0, 1)
+	l := newLibrary(t)
 	peer, ours := l.timePlain("restic backup "+l.volume), l.backUp()
 	l.report("the first backup", fmt.Sprintf("%.2f times the %v of restic backup", ours.took.Seconds()/peer.Seconds(), peer), ours.String())
 

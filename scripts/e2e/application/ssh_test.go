@@ -18,13 +18,18 @@ func (o *operator) useSSH() {
 
 // bootServer boots a new node with the files that `nodectl install` writes.
 func (o *operator) bootServer(n *lab.Node) *lab.Node {
+	o.provision(n)
+	o.Boot()
+	n.Await("", "systemctl is-active sshd")
+	return n
+}
+
+// provision gives a node that is off the files that `nodectl install` writes.
+func (o *operator) provision(n *lab.Node) {
 	o.Check(os.Remove(n.Dir + "/etc/systemd/system/sshd.service"))
 	o.Check(os.Remove(n.Dir + "/etc/corebox/update-root.json"))
 	o.Write(n.Dir+"/etc/ssh/authorized_keys.d/core", o.Read(o.Dir+"/key.pub"))
 	o.Write(n.Dir+"/etc/corebox/firewall.conf", "allow tcp 22\nallow deployed\n")
 	o.Write(n.Dir+"/etc/corebox/update.conf", "REBOOT_WINDOW=03:00 2h\n")
 	o.Write(n.Dir+"/etc/tmpfiles.d/systemd-nologin.conf", "") // the lab masks the unit that allows logins
-	o.Boot()
-	n.Await("", "systemctl is-active sshd")
-	return n
 }
