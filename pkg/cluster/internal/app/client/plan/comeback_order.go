@@ -131,7 +131,7 @@ func (c Comeback) findConflicts(lost LostCluster, to Successor) {
 	for _, r := range c.Returns {
 		r.checkArchitecture(lost, to)
 		if conflict := r.conflictWith(r); conflict != "" {
-			r.refusef("%s on one node; add a server with 'nodectl install', and %s", conflict, wayByProject)
+			r.refusef("on one node, %s; add a server with 'nodectl install', and %s", conflict, wayByProject)
 		}
 		for _, other := range present {
 			conflict := r.conflictWith(other)
@@ -139,7 +139,7 @@ func (c Comeback) findConflicts(lost LostCluster, to Successor) {
 				conflict = r.clashWith(other, lost)
 			}
 			if conflict != "" {
-				r.refusef("%s on one node; %s", conflict, wayByServer)
+				r.refusef("on one node, %s; %s", conflict, wayByServer)
 			}
 		}
 		if r.Obstacle == "" && !r.IsBack {
@@ -226,7 +226,7 @@ func (r *Return) clashWith(other *Return, lost LostCluster) string {
 	}
 	for _, conflict := range neighbours.NewConflicts(theirs, slices.Concat(theirs, ours), r.Name) {
 		if conflict.LosesData() {
-			return "beside " + other.Name + ", the name " + conflict.Name + " would lead a client to the wrong server"
+			return "the name " + conflict.Name + " would lead a client of it or of " + other.Name + " to the wrong server"
 		}
 	}
 	for _, a := range ours {

@@ -30,7 +30,11 @@ func (r *Return) describeData(now time.Time) string {
 		for _, from := range r.Sources {
 			bytes += from.Bytes()
 		}
-		parts = append(parts, fmt.Sprintf("%s old (%s), %s", describeAge(now.Sub(r.oldest())), r.oldest().UTC().Format(time.RFC3339), size.Human(uint64(max(0, bytes)))))
+		text := fmt.Sprintf("%s old (%s)", describeAge(now.Sub(r.oldest())), r.oldest().UTC().Format(time.RFC3339))
+		if bytes > 0 {
+			text += ", " + size.Human(uint64(bytes))
+		}
+		parts = append(parts, text)
 	}
 	if len(r.unsaved) > 0 {
 		parts = append(parts, "no backup of "+strings.Join(r.unsaved, ", "))
