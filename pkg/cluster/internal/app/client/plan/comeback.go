@@ -255,8 +255,8 @@ func (c Comeback) checkChoices(lost LostCluster, to Successor) error {
 		var found []string
 		for _, r := range c.Returns {
 			for _, s := range r.services {
-				for _, snapshot := range r.snapshotsOf(lost, s) {
-					if id != "" && snapshot.HasID(id) {
+				for _, snapshot := range slices.Concat(r.snapshotsOf(lost, s), r.orphansFor(lost, s)) {
+					if id != "" && snapshot.HasID(id) && !slices.Contains(found, snapshot.ID) {
 						found = append(found, snapshot.ID)
 					}
 				}

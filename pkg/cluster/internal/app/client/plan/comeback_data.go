@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"fmt"
 	"path"
 	"slices"
@@ -78,6 +79,9 @@ func (r *Return) chooseData(lost LostCluster, to Successor) {
 			const format = "cannot read the backups of service %s: %v; run this command again when they can be read, or start without them with --empty-volumes %s/%[1]s"
 			r.refusef(format, s.Name, failure, r.Name)
 		}
+		if len(all) == 0 {
+			all = r.inheritSnapshots(lost, s, to)
+		}
 		if len(all) > 0 {
 			r.takeSnapshot(lost, s, all, firstSnapshot(namedAmong(all, to), named))
 		}
@@ -87,6 +91,32 @@ func (r *Return) chooseData(lost LostCluster, to Successor) {
 			"and a database with another image or password is loaded from its dump, if the snapshot has one"
 		r.notef(format, r.Revision.Time.UTC().Format(time.RFC3339))
 	}
+}
+
+// orphansFor returns the snapshots of the application's former services that a service may continue under a new name.
+func (r *Return) orphansFor(lost LostCluster, s project.Service) []transfer.Snapshot {
+	all := lost.Listings[r.listingsOf(s)[0]].Snapshots
+	return slices.DeleteFunc(slices.Clone(all), func(old transfer.Snapshot) bool {
+		owner := transfer.Owner{Group: r.Name, Service: cmp.Or(old.Tags...)}
+		isOfService := old.Tag(transfer.DumpOfTag) == "" && len(owner.Complete([]transfer.Snapshot{old})) > 0
+		fits := overlaps(old.Targets(), s.WritableTargets()) || old.HasDump() && len(old.Targets()) == 0
+		return !isOfService || !fits || slices.Contains(project.NamesOf(r.services), owner.Service)
+	})
+}
+
+// inheritSnapshots is for a service without any. Only the operator knows whether it is a former service with a new name.
+func (r *Return) inheritSnapshots(lost LostCluster, s project.Service, to Successor) []transfer.Snapshot {
+	orphans := r.orphansFor(lost, s)
+	if named := namedAmong(orphans, to); named.ID != "" {
+		r.notef("service %s gets the data of the former service %s", s.Name, named.Tags[0])
+		return []transfer.Snapshot{named}
+	}
+	if len(orphans) > 0 && !r.mayStartEmpty(s.Name, to) {
+		last := orphans[len(orphans)-1]
+		const format = "service %s has no snapshot; if it was named %s before, run this command again with --data-from %.8s, and otherwise with --empty-volumes %s/%[1]s"
+		r.refusef(format, s.Name, cmp.Or(last.Tags...), last.ID, r.Name)
+	}
+	return nil
 }
 
 // firstSnapshot returns the first of two snapshots that is not the zero value.
@@ -109,7 +139,8 @@ func namedAmong(all []transfer.Snapshot, to Successor) transfer.Snapshot {
 
 // takeSnapshot takes the latest, unless the operator has named a snapshot of this service or of another one of the application.
 func (r *Return) takeSnapshot(lost LostCluster, s project.Service, all []transfer.Snapshot, named transfer.Snapshot) {
-	from := DataSource{Snapshot: all[len(all)-1], Service: s.Name, IsNamed: slices.Contains(named.Tags, s.Name)}
+	from := DataSource{Snapshot: all[len(all)-1], Service: s.Name}
+	from.IsNamed = slices.ContainsFunc(all, func(own transfer.Snapshot) bool { return own.ID == named.ID })
 	if from.IsNamed {
 		from.Snapshot = named
 	} else if companion, err := (transfer.Owner{Service: s.Name}).Companion(all, named); err == nil { // which fails if none is named

@@ -284,6 +284,14 @@ func TestAComebackChoosesSnapshots(t *testing.T) {
 	require.Equal(t, []string{"shop"}, l.plan().Left(), "the former name is another application's now")
 
 	l = newLoss(t)
+	l.app("shop", "", storeWith("rows"))
+	l.save("abc", "shop", "postgres", -1, 2)
+	require.Contains(t, l.plan().Find("shop").Obstacle, "if it was named postgres before, run this command again with --data-from abc")
+	l.to.DataFrom = []string{"abc"}
+	require.Empty(t, l.plan().Left())
+	require.Equal(t, []string{"abc"}, sourcesOf(l.plan().Find("shop")))
+
+	l = newLoss(t)
 	l.app("own", "", storeWith("rows").savedTo("/elsewhere"))
 	l.save("shared", "own", "db", 1, 3)
 	require.Equal(t, []string{"own"}, l.plan().Left())
