@@ -14,6 +14,7 @@ import (
 
 	"github.com/corebox-os/corebox/applets/internal/appverb"
 	"github.com/corebox-os/corebox/applets/internal/ctl"
+	"github.com/corebox-os/corebox/applets/internal/repeated"
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/cluster/apps"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
@@ -27,6 +28,7 @@ func replaceCommand(c *cli.Call, applets cli.Table) *ucli.Command {
 		&ucli.BoolFlag{Name: "dry-run", Usage: "only print the plan, with its risks"},
 		&ucli.BoolFlag{Name: "yes", Aliases: []string{"y"}, Usage: "ask no questions; a node that still has services or data stays all the same"},
 		&ucli.BoolFlag{Name: "lost", Usage: "OLD is gone for good: restore its applications from their backups"},
+		&ucli.GenericFlag{Name: "empty-volumes", Value: new(repeated.Values), Usage: "with --lost, start `APPLICATION[/SERVICE]` without the data that no backup has; may be repeated"},
 		&ucli.DurationFlag{Name: "dns-timeout", Value: 2 * time.Hour, Usage: "wait for up to `DURATION` until the domains lead to NEW, and their TTL has passed"},
 		&ucli.BoolFlag{Name: "skip-dns", Usage: "do not look at DNS, because no visitor reaches OLD any more"},
 	}
@@ -37,7 +39,7 @@ func replaceCommand(c *cli.Call, applets cli.Table) *ucli.Command {
 	}
 	return &ucli.Command{
 		Name: "replace", ArgsUsage: "OLD NEW", Usage: "Hand all that a node does to another, and remove it; NEW is a node, or USER@HOST of a server to erase and install",
-		Description: "nodectl replace node1 node2 --dry-run\nnodectl replace node1 root@192.0.2.8 --name node2",
+		Description: "nodectl replace node1 node2 --dry-run\nnodectl replace node1 root@192.0.2.8 --name node2\nnodectl replace --lost node1 node2",
 		Flags:       append(flags, ctl.CredentialsFlag()),
 		Action: func(ctx *ucli.Context) error {
 			v := &replaceVerb{Command: appverb.New(c, applets, apps.Words{Context: ctx.String("context")}), ctx: ctx}
@@ -73,6 +75,12 @@ func (v *replaceVerb) readRequest() error {
 		if ctx.IsSet(option) && !r.IsPending {
 			return cli.Usagef("--%s is for a server to install, and %s names a node; write a server as USER@HOST", option, r.New)
 		}
+	}
+	if ctx.IsSet("empty-volumes") && !r.IsLost {
+		return cli.Usagef("--empty-volumes needs --lost")
+	}
+	if err := ctl.Exclusive(ctx, "lost", "skip-dns", "dns-timeout"); err != nil {
+		return err
 	}
 	return ctl.Exclusive(ctx, "skip-dns", "dns-timeout")
 }

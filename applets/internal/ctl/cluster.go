@@ -64,6 +64,11 @@ func OnCluster(c *cli.Call, ctx *ucli.Context, name string, announce bool, actio
 			return err
 		}
 	}
+	return OnContext(c, ctx, selected, announce, action)
+}
+
+// OnContext is OnCluster for a cluster that is selected already, perhaps with other addresses. It has a connection of its own.
+func OnContext(c *cli.Call, ctx *ucli.Context, selected contexts.Context, announce bool, action ucli.ActionFunc) error {
 	// Scripts that use a directory of credentials get the output that they were written for.
 	isNamed := selected.Name != "" || (selected.Dir != "" && term.IsTerminal(int(os.Stderr.Fd())))
 	disconnect := func() {}

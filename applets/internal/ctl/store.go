@@ -59,7 +59,7 @@ func ExplainStore(ctx *ucli.Context, err error) error {
 	if report.Via.IsValid() {
 		return fmt.Errorf("%s; run the command again with sudo to use that replica too", report.Reason)
 	}
-	return errors.New("the store has no quorum, or did not respond in time; start the voters that are down or, if they are gone for good, see 'nodectl recover --help' on a surviving replica")
+	return errors.New("the store has no quorum, or did not respond in time; start the voters that are down; if one is gone for good, run 'nodectl replace --lost OLD NEW', and if several are, see 'nodectl recover --help' on a surviving replica")
 }
 
 // OperatorAccess spares other roles a refusal from every node. It is the nodes that decide.

@@ -112,7 +112,7 @@ func (a Access) Diagnose(ctx context.Context) error {
 	for _, endpoint := range a.Endpoints {
 		err = a.probe(ctx, endpoint)
 		if err == nil {
-			return errors.New("the store has no quorum, or did not respond in time; start the voters that are down or, if they are gone for good, see 'nodectl recover --help' on a surviving replica")
+			return errors.New("the store has no quorum, or did not respond in time; start the voters that are down; if one is gone for good, run 'nodectl replace --lost OLD NEW', and if several are, see 'nodectl recover --help' on a surviving replica")
 		}
 		failures = append(failures, fmt.Sprintf("%s: %v", endpoint, err))
 	}

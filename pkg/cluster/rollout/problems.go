@@ -59,7 +59,7 @@ func (s Status) problem() string {
 func (s Status) afterLoss() string {
 	goal := s.Goal()
 	if s.Name == project.ProxyGroup {
-		return "; no site is served under HTTPS; if its node is lost, run 'appctl https --node NODE', and change the DNS records"
+		return "; no site is served under HTTPS; if its node is lost, run 'nodectl replace --lost OLD NEW' or only 'appctl https --node NODE', and change the DNS records"
 	}
 	for _, service := range goal.Services {
 		if service.Home.Node == "" || service.Once {
@@ -70,10 +70,10 @@ func (s Status) afterLoss() string {
 		if slices.ContainsFunc(goal.Services, isElsewhere) { // that data may not be lost
 			what += " " + service.Name
 		}
-		return fmt.Sprintf("; if %s is lost, restore a backup with 'appctl restore -p %s --to NODE'", service.Home.Node, what)
+		return fmt.Sprintf("; if %s is lost, run 'nodectl replace --lost %[1]s NEW', or restore only this backup with 'appctl restore -p %s --to NODE'", service.Home.Node, what)
 	}
 	if len(goal.Services) > 0 && strings.HasPrefix(goal.Selector.String(), project.NameLabel+"=") {
-		return fmt.Sprintf("; if that node is lost, run 'appctl move -p %s --to NODE'", s.Name)
+		return fmt.Sprintf("; if that node is lost, run 'nodectl replace --lost OLD NEW' or only 'appctl move -p %s --to NODE'", s.Name)
 	}
 	return ""
 }

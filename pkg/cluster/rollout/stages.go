@@ -240,7 +240,7 @@ func (s State) idleService(group string, r Revision) string {
 		switch {
 		case service.Once, live.Has(i):
 		case placed.Has(i) && service.Home != project.Home{}:
-			return fmt.Sprintf("service %s has no live node: all its nodes are down; if %s is lost, restore a backup with 'appctl restore -p %s %[1]s --to NODE'", service.Name, service.Home.Node, group)
+			return fmt.Sprintf("service %s has no live node: all its nodes are down; if %s is lost, run 'nodectl replace --lost %[2]s NEW', or restore only this backup with 'appctl restore -p %s %[1]s --to NODE'", service.Name, service.Home.Node, group)
 		case placed.Has(i):
 			return fmt.Sprintf("service %s has no live node: all its nodes are down", service.Name)
 		case service.Home != project.Home{}:

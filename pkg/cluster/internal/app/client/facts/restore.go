@@ -256,10 +256,11 @@ func (r *restoration) moveTo(node string) (err error) {
 		for _, s := range p.Services {
 			nodes := r.Catalog.NodesFor(p.Draft.Selector, p.Entry(s.Name).Placement)
 			isStranded := len(s.Data) == 0 && !slices.ContainsFunc(nodes, func(name string) bool { return !r.Catalog.IsLost(r.Catalog.HomeAt(name)) })
+			isGivenUp := slices.Contains(r.overrides().EmptyVolumes, s.Name) && r.Catalog.IsLost(p.Entry(s.Name).Home) && len(nodes) == 0
 			isTied := slices.ContainsFunc(p.Only(names), func(moved project.Service) bool {
 				return s.Beside[moved.Name] != "" || moved.Beside[s.Name] != "" && !slices.Contains(nodes, node)
 			})
-			if (isStranded || isTied || isOnOneNode) && !s.PerNode && !slices.Contains(names, s.Name) {
+			if (isStranded || isGivenUp || isTied || isOnOneNode) && !s.PerNode && !slices.Contains(names, s.Name) {
 				names = append(names, s.Name)
 			}
 		}

@@ -35,6 +35,8 @@ func (r *Reader) Want(ctx context.Context, i plan.Intent) (*Change, error) {
 		return c, r.WantRestore(ctx, c, d)
 	case plan.Move:
 		return c, r.wantMove(ctx, c)
+	case plan.Resettle:
+		return c, r.wantResettlement(ctx, c)
 	}
 	if i.MoveIn.Host != "" {
 		return c, r.wantMoveIn(ctx, c)

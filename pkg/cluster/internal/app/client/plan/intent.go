@@ -28,6 +28,7 @@ const (
 	Restore    Verb = "restore"
 	Undo       Verb = "undo" // of the last restore
 	Move       Verb = "move"
+	Resettle   Verb = "resettle" // ties the services of a lost node to another, and takes no data along
 	Rename     Verb = "rename"
 	Stop       Verb = "stop"
 	Start      Verb = "start"

@@ -242,3 +242,21 @@ func (c *countingReader) Read(p []byte) (int, error) {
 	}
 	return n, err
 }
+
+// Lacking returns those of some blobs that none of the Replicas has. It uploads nothing.
+func (u *Upload) Lacking(ctx context.Context, digests []string) ([]string, error) {
+	if len(digests) > 0 && len(u.Replicas.Addresses) == 0 {
+		return nil, errors.New("no replica is up")
+	}
+	for replica := range u.Replicas.Addresses {
+		if len(digests) == 0 {
+			break
+		}
+		gathered, err := u.gather(ctx, replica, Wanted{Digests: digests})
+		if err != nil {
+			return nil, fmt.Errorf("cannot ask %s: %w", replica, err)
+		}
+		digests = gathered.Missing
+	}
+	return digests, nil
+}

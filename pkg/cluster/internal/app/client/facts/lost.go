@@ -1,0 +1,96 @@
+package facts
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/catalog"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/plan"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/records"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+)
+
+// A Succession is a lost node and the node that takes its place, with the labels that it will have. The cluster may have
+// neither. It reads only the Catalog, so a replica's copy without a quorum is enough.
+type Succession struct {
+	Catalog         *catalog.Catalog
+	Lost, Successor registry.Node
+}
+
+// Groups names the groups that the lost node has had, or whose data has come to the successor.
+func (s Succession) Groups() []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(s.Catalog.Groups)), func(name string) bool {
+		r := s.Catalog.InEffect(name)
+		if len(r.Services) == 0 {
+			return r.Digest == "" || !r.Selector.Matches(records.WithFacts(s.Lost).Labels)
+		}
+		return !slices.ContainsFunc(r.Services, func(p project.Placement) bool {
+			return s.isLost(p.Home) || runsOn(r, p, s.Lost) || s.wasBrought(name) && runsOn(r, p, s.Successor)
+		})
+	})
+}
+
+// wasBrought reports whether the last good revision of a group, or the one before, has needed the lost node.
+func (s Succession) wasBrought(name string) bool {
+	stable := s.Catalog.Rollouts[name].Stable
+	previous, _ := s.Catalog.Groups[name].Find(stable.Number - 1) // the first revision has none
+	return slices.ContainsFunc([]rollout.Revision{stable, previous}, func(r rollout.Revision) bool {
+		return slices.ContainsFunc(r.Services, func(p project.Placement) bool { return s.isLost(p.Home) || runsOn(r, p, s.Lost) })
+	})
+}
+
+func runsOn(r rollout.Revision, p project.Placement, n registry.Node) bool {
+	labels := records.WithFacts(n).Labels
+	return r.Selector.Matches(labels) && p.Matches(labels)
+}
+
+// isLost also holds while the lost node's lease has not ended, and never for a successor of the same name.
+func (s Succession) isLost(home project.Home) bool {
+	present, exists := s.Catalog.Nodes[home.Node]
+	isOfSuccessor := exists && present.ID != s.Lost.ID && s.Catalog.HomeAt(home.Node) == home
+	return home.Node == s.Lost.Name && !isOfSuccessor
+}
+
+// Stranded describes an application of Groups.
+func (s Succession) Stranded(ctx context.Context, name string) (plan.Stranded, error) {
+	a := plan.Stranded{Name: name}
+	p, err := s.Catalog.Current(ctx, name)
+	if err != nil {
+		return a, err
+	}
+	reports, err := s.Catalog.Reports(ctx, name)
+	if err != nil {
+		return a, fmt.Errorf("cannot tell which data has backups: %w", err)
+	}
+	for _, service := range p.Services {
+		one := s.describe(p, service)
+		for _, r := range reports { // the report on a job's data comes after the report on its runs
+			if r.Service == service.Name && one.IsLost {
+				one.HasBackups, one.LastGood, one.Unsaved = r.Kind == "backup", r.LastGood, r.Unsaved
+			}
+		}
+		a.Services = append(a.Services, one)
+	}
+	return a, nil
+}
+
+func (s Succession) describe(p catalog.Project, service project.Service) plan.StrandedService {
+	r, placement := p.Draft.Revision, p.Entry(service.Name).Placement
+	others := slices.DeleteFunc(s.Catalog.NodesFor(r.Selector, placement), func(node string) bool { return s.Catalog.Nodes[node].ID == s.Lost.ID })
+	hasOneHome := len(service.Data) > 0 && !service.PerNode
+	ranThere := runsOn(r, placement, s.Lost)
+	one := plan.StrandedService{
+		Member: service.Member(p.Draft.Group), IsLost: hasOneHome && s.isLost(placement.Home),
+		HasNoNode:  ranThere && len(others) == 0 && !runsOn(r, placement, s.Successor),
+		WasPerNode: ranThere && len(service.Data) > 0 && service.PerNode && p.Draft.Group != project.ProxyGroup, // which orders new certificates
+	}
+	one.HasSurvived = hasOneHome && !one.IsLost
+	if one.WasPerNode && len(others) == 0 {
+		one.Unsaved = service.Data
+	}
+	return one
+}

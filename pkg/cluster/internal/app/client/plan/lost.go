@@ -1,0 +1,196 @@
+package plan
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/internal/app/neighbours"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/span"
+)
+
+// This file decides how an application comes back after the loss of a node. It goes only by the present state, so a service
+// that has been restored is never restored again: its data is no longer on the lost node.
+
+// A Stranded is an application that a lost node has run, or that its successor runs.
+type Stranded struct {
+	Name     string
+	Services []StrandedService
+}
+
+// A StrandedService is a service of a Stranded.
+type StrandedService struct {
+	project.Member
+	// IsLost says that its data is on the lost node, and HasSurvived that it is on another.
+	IsLost, HasSurvived bool
+	// HasNoNode says that neither the successor nor any other node matches its constraints.
+	HasNoNode bool
+	// WasPerNode says that the lost node had per-node volumes of it. Those count as Unsaved if no other node runs it.
+	WasPerNode bool
+
+	HasBackups bool
+	LastGood   time.Time // of its last backup; zero if none is on record
+	Unsaved    []string  // its lost data that no backup has
+}
+
+// A Rescue is what brings a Stranded back. With no service in it, the application follows the labels by itself.
+type Rescue struct {
+	Stranded
+	Restored []string
+	Emptied  []string // the services that start without any of their data
+	Moved    []string // all that get another node, if none is restored
+	// Unagreed are the services that would start without some data, although the operator has not given it up.
+	Unagreed []string
+}
+
+// Rescue takes the data that the operator gives up, as APPLICATION or APPLICATION/SERVICE.
+func (a Stranded) Rescue(givenUp []string) Rescue {
+	c := Rescue{Stranded: a}
+	for _, s := range a.Services {
+		isGivenUp := slices.Contains(givenUp, a.Name) || slices.Contains(givenUp, a.Name+"/"+s.Service)
+		if s.IsLost || s.HasNoNode {
+			c.Moved = append(c.Moved, s.Service)
+		}
+		if len(s.Unsaved) > 0 && !isGivenUp {
+			c.Unagreed = append(c.Unagreed, s.Service)
+		}
+		// Without a record there may still be snapshots, as in a cluster that was restored a moment ago.
+		mayHaveSnapshot := s.HasBackups && (!s.LastGood.IsZero() || !isGivenUp)
+		switch {
+		case !s.IsLost:
+		case mayHaveSnapshot:
+			c.Restored = append(c.Restored, s.Service)
+		case isGivenUp && (s.HasBackups || len(s.Unsaved) > 0 || !a.hasSnapshot()):
+			c.Emptied = append(c.Emptied, s.Service)
+		} // the rest is in the backups of services that share it
+	}
+	return c
+}
+
+func (a Stranded) hasSnapshot() bool {
+	return slices.ContainsFunc(a.Services, func(s StrandedService) bool { return s.IsLost && !s.LastGood.IsZero() })
+}
+
+// Refusal is nil unless data would start empty unasked. No --yes changes that.
+func (c Rescue) Refusal() error {
+	if len(c.Unagreed) == 0 {
+		return nil
+	}
+	var places, options []string
+	for _, s := range c.Services {
+		if slices.Contains(c.Unagreed, s.Service) {
+			places = append(places, without(s.Unsaved, places)...)
+			options = append(options, "--empty-volumes "+c.Name+"/"+s.Service)
+		}
+	}
+	return fmt.Errorf("no backup has %s; to start without that data, add %s", strings.Join(places, ", "), strings.Join(options, " "))
+}
+
+// StartsByItself reports whether the successor's name or labels alone may start a service that the Refusal is about.
+func (c Rescue) StartsByItself() bool {
+	return slices.ContainsFunc(c.Services, func(s StrandedService) bool { return s.WasPerNode && slices.Contains(c.Unagreed, s.Service) })
+}
+
+// Intent returns the verb that takes the application to a node, or false if it needs none.
+func (c Rescue) Intent(node string) (i Intent, isNeeded bool) {
+	i = Intent{Application: c.Name, Node: node, Yes: true, NoBackup: true}
+	i.Overrides.EmptyVolumes = c.Emptied
+	switch {
+	case len(c.Moved) == 0:
+		return i, false
+	case c.Name == project.ProxyGroup:
+		i.Verb, i.Node, i.Proxy.Node = SetProxy, "", node
+	case len(c.Restored) > 0:
+		i.Verb, i.Services = Restore, c.Restored
+	default:
+		i.Verb, i.Services = Resettle, c.Moved
+	}
+	return i, true
+}
+
+// Lines describes the rescue for people, with the age of the data.
+func (c Rescue) Lines(node string, now time.Time) (lines []string) {
+	if err := c.Refusal(); err != nil {
+		return []string{fmt.Sprintf("%s: stays down, because %v", c.Name, err)}
+	}
+	replaced := slices.Concat(c.Restored, c.Emptied)
+	if len(c.Moved) == 0 {
+		lines = append(lines, "has nothing to restore or to move, and is checked")
+	} else if len(replaced) == 0 {
+		lines = append(lines, "moves to "+node)
+	}
+	var survivors []string
+	for _, s := range c.Services {
+		lines = append(lines, c.linesOf(s, node, now)...)
+		if s.HasSurvived {
+			survivors = append(survivors, s.Service)
+		}
+	}
+	if len(survivors) > 0 && len(replaced) > 0 {
+		lines = append(lines, fmt.Sprintf("the data of %s stays as it is now, and may not fit the data of %s", strings.Join(survivors, ", "), strings.Join(replaced, ", ")))
+	}
+	for at, line := range lines {
+		lines[at] = c.Name + ": " + line
+	}
+	return lines
+}
+
+func (c Rescue) linesOf(s StrandedService, node string, now time.Time) []string {
+	switch {
+	case slices.Contains(c.Emptied, s.Service):
+		return []string{fmt.Sprintf("%s starts on %s without its data", s.Service, node)}
+	case s.WasPerNode:
+		return []string{s.Service + " has per-node volumes, and those of the lost node do not come back"}
+	case !slices.Contains(c.Restored, s.Service):
+		return nil
+	}
+	line := fmt.Sprintf("%s has no backup on record; it is restored on %s if it has a snapshot, and otherwise stays down", s.Service, node)
+	if !s.LastGood.IsZero() {
+		age := span.Format(max(time.Second, now.Sub(s.LastGood)).Round(time.Second))
+		line = fmt.Sprintf("%s is restored on %s, with data that is %s old (%s)", s.Service, node, age, s.LastGood.UTC().Format(time.RFC3339))
+	}
+	if len(s.Unsaved) > 0 {
+		return []string{line, fmt.Sprintf("%s starts without %s", s.Service, strings.Join(s.Unsaved, ", "))}
+	}
+	return []string{line}
+}
+
+// InOrderOfNeed puts the proxy first, and each application after those whose servers it uses. needs has, by client, those
+// that its settings name.
+func InOrderOfNeed(all []Stranded) (ordered []Stranded, needs map[string][]string) {
+	var members neighbours.Node
+	for _, a := range all {
+		for _, s := range a.Services {
+			members = append(members, s.Member)
+		}
+	}
+	needs = map[string][]string{}
+	uses := map[string][]string{}
+	for _, need := range members.Needs() {
+		client, server := need.Client.Application, need.Server.Application
+		uses[client] = append(uses[client], server)
+		if !need.IsPresumed && !slices.Contains(needs[client], server) {
+			needs[client] = append(needs[client], server)
+		}
+	}
+	var visited []string
+	var visit func(name string)
+	visit = func(name string) {
+		at := slices.IndexFunc(all, func(a Stranded) bool { return a.Name == name })
+		if at < 0 || slices.Contains(visited, name) {
+			return
+		}
+		visited = append(visited, name)
+		for _, server := range uses[name] {
+			visit(server)
+		}
+		ordered = append(ordered, all[at])
+	}
+	visit(project.ProxyGroup)
+	for _, a := range all {
+		visit(a.Name)
+	}
+	return ordered, needs
+}

@@ -1,0 +1,80 @@
+package plan
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+)
+
+func TestWhatARescueDoes(t *testing.T) {
+	now := time.Date(2027, 1, 5, 12, 0, 0, 0, time.UTC)
+	named := func(name string, s StrandedService) StrandedService {
+		s.Service = name
+		return s
+	}
+	db := named("db", StrandedService{IsLost: true, HasBackups: true, LastGood: now.Add(-time.Hour)})
+	partial := db
+	partial.Unsaved = []string{"logs"}
+	cache := named("cache", StrandedService{IsLost: true, Unsaved: []string{"cache"}})
+	unrecorded := named("db", StrandedService{IsLost: true, HasBackups: true})
+	sharer, files := named("worker", StrandedService{IsLost: true}), named("files", StrandedService{HasSurvived: true})
+	web := named("web", StrandedService{HasNoNode: true})
+	for name, c := range map[string]struct {
+		services          []StrandedService
+		givenUp           string
+		verb              Verb
+		named, empty      []string
+		refusal, sentence string
+	}{
+		"saved data":          {services: []StrandedService{db, sharer, web}, verb: Restore, named: []string{"db"}, sentence: "with data that is 1h old"},
+		"a survivor":          {services: []StrandedService{db, files}, verb: Restore, named: []string{"db"}, sentence: "the data of files stays as it is now, and may not fit"},
+		"restored already":    {services: []StrandedService{files}, sentence: "nothing to restore"},
+		"no data":             {services: []StrandedService{web}, verb: Resettle, named: []string{"web"}},
+		"no backup":           {services: []StrandedService{db, cache}, refusal: "--empty-volumes shop/cache"},
+		"another's consent":   {services: []StrandedService{cache}, givenUp: "blog", refusal: "--empty-volumes shop/cache"},
+		"a part has none":     {services: []StrandedService{partial}, refusal: "no backup has logs"},
+		"that is given up":    {services: []StrandedService{partial}, givenUp: "shop/db", verb: Restore, named: []string{"db"}, sentence: "db starts without logs"},
+		"only what has none":  {services: []StrandedService{db, sharer, cache}, givenUp: "shop", verb: Restore, named: []string{"db"}, empty: []string{"cache"}},
+		"all is given up":     {services: []StrandedService{cache, web}, givenUp: "shop", verb: Resettle, named: []string{"cache", "web"}, empty: []string{"cache"}},
+		"no record of backup": {services: []StrandedService{unrecorded}, verb: Restore, named: []string{"db"}, sentence: "no backup on record"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := Stranded{Name: "shop", Services: c.services}.Rescue([]string{c.givenUp})
+			if c.refusal != "" {
+				require.ErrorContains(t, r.Refusal(), c.refusal)
+				return
+			}
+			require.NoError(t, r.Refusal())
+			i, isNeeded := r.Intent("n2")
+			require.Equal(t, c.verb != "", isNeeded)
+			require.Equal(t, c.verb, i.Verb)
+			require.Equal(t, c.named, i.Services)
+			require.Equal(t, c.empty, i.Overrides.EmptyVolumes)
+			require.Contains(t, strings.Join(r.Lines("n2", now), "\n"), c.sentence)
+		})
+	}
+}
+
+func TestPerNodeVolumesOfTheOnlyNodeNeedConsentFirst(t *testing.T) {
+	a := Stranded{Name: "shop", Services: []StrandedService{{WasPerNode: true, Unsaved: []string{"cache"}}}}
+	require.True(t, a.Rescue(nil).StartsByItself())
+	require.False(t, a.Rescue([]string{"shop"}).StartsByItself())
+}
+
+func TestServersComeBackBeforeTheirClients(t *testing.T) {
+	on := func(application, service string, uses ...string) Stranded {
+		m := project.Member{Application: application, Service: service, Uses: uses, Endpoints: []project.Endpoint{{Network: "shared", Names: []string{service}}}}
+		return Stranded{Name: application, Services: []StrandedService{{Member: m}}}
+	}
+	ordered, needs := InOrderOfNeed([]Stranded{on("blog", "web", "api"), {Name: project.ProxyGroup}, on("core", "api", "db", "web"), on("store", "db")})
+	var names []string
+	for _, a := range ordered {
+		names = append(names, a.Name)
+	}
+	require.Equal(t, []string{project.ProxyGroup, "store", "core", "blog"}, names)
+	require.Equal(t, []string{"core"}, needs["blog"])
+}
