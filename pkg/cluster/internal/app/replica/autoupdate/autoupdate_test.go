@@ -12,6 +12,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/keys"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/records"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/storetest"
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 	"github.com/corebox-os/corebox/pkg/internal/app/project"
 )
@@ -69,6 +70,9 @@ func TestAFailedUpdateHasOneWarningThatOutlastsTheCoordinator(t *testing.T) {
 	require.Contains(t, warnings("a", done), "image web")
 	require.Contains(t, warnings("b", done), "image web")
 	web.Images[0].Pinned = "app:1@sha256:new"
+	put(layout.Recovery, `{"rehearsal": true}`)
+	require.Contains(t, warnings("a", done), "image web", "a rehearsal looks at no tag")
+	put(layout.Recovery, `{}`)
 	require.Empty(t, warnings("a", done))
 }
 

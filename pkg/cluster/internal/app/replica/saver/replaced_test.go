@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/pkg/internal/app/finding"
 	"github.com/corebox-os/corebox/pkg/internal/app/saved"
 	"github.com/corebox-os/corebox/pkg/internal/app/transfer"
 )
@@ -20,4 +21,23 @@ func TestOnlyAnotherClusterReplacesThisOne(t *testing.T) {
 	require.Zero(t, at("cluster=other", "replaces=stranger@100"))
 	require.EqualValues(t, 100, at("cluster=new", "replaces=recovered@100").Unix())
 	require.EqualValues(t, 200, at("cluster=new", "replaces=first@200").Unix())
+}
+
+func TestAReplacementIsAProblemUntilTheDestinationChanges(t *testing.T) {
+	f := newFixture(t)
+	f.after(0)
+	f.listing = []transfer.Snapshot{{Tags: []string{"cluster=new", "replaces=" + f.last().ID + "@100"}}}
+	f.Saver = &Saver{Root: f.Root, Store: f.Store, Node: f.Node, Call: f.call, Report: f.Report, Log: f.Log} // after a boot
+	f.after(time.Minute)
+	f.after(time.Minute)
+	require.Len(t, f.findings, 1)
+	require.Equal(t, finding.Problem, f.findings[0].Severity)
+	require.Contains(t, f.findings[0].Error(), "appctl backups DESTINATION")
+
+	f.set("s3:its-own", true)
+	f.after(time.Minute)
+	require.Empty(t, f.findings)
+	v, err := look(t.Context(), f.Store)
+	require.NoError(t, err)
+	require.Zero(t, v.replaced, "retention goes on")
 }

@@ -41,6 +41,7 @@ type fixture struct {
 	t        *testing.T
 	now      time.Time
 	saves    []transfer.ClusterSave
+	listing  []transfer.Snapshot
 	findings []finding.Finding
 	reply    func(context.Context) (transfer.Reply, error) // takes the place of a success
 }
@@ -103,6 +104,9 @@ func (f *fixture) deploy(name string) string {
 }
 
 func (f *fixture) call(ctx context.Context, r transfer.Request) (transfer.Reply, error) {
+	if r.Verb == transfer.ListCluster {
+		return transfer.Reply{Snapshots: f.listing}, nil
+	}
 	f.saves = append(f.saves, *r.Cluster)
 	if f.reply != nil {
 		return f.reply(ctx)
