@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/catalog"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/judge"
 	"github.com/corebox-os/corebox/pkg/internal/app/cron"
 	"github.com/corebox-os/corebox/pkg/internal/app/project"
 	"github.com/corebox-os/corebox/pkg/span"
@@ -36,7 +37,7 @@ func (a Application) worstLoss(now time.Time, lacksNodes bool) *Loss {
 			loss.WhyDaily = append(loss.WhyDaily, r.WhyDaily)
 		}
 		if lacksNodes && s.saved.Kind == "backup" { // the record is all that is known of a node that is down
-			loss.add(s.saved, now)
+			loss.add(s.saved, now, now)
 		}
 	}
 	for _, d := range a.Data {
@@ -44,7 +45,7 @@ func (a Application) worstLoss(now time.Time, lacksNodes bool) *Loss {
 			continue
 		}
 		if s, isSaved := a.saverOf(d); isSaved && !s.saved.LastGood.IsZero() {
-			loss.add(s.saved, now)
+			loss.add(s.saved, a.lastWrite(d, now), now)
 		} else if !slices.Contains(loss.Unsaved, d.Name) {
 			loss.Unsaved = append(loss.Unsaved, d.Name)
 		}
@@ -62,14 +63,32 @@ func (a Application) canBeLost(d Data) bool {
 	return !d.Leftover && !isOnlyRead && d.Kind != project.Unchanged && d.Kind != project.OfSystem && d.Kind != project.OnNetwork
 }
 
-func (l *Loss) add(r catalog.ServiceReport, now time.Time) {
+// lastWrite returns now, unless all the services that mount some data are known to have stopped.
+func (a Application) lastWrite(d Data, now time.Time) (last time.Time) {
+	for _, s := range a.Services {
+		if !slices.Contains(d.Services, s.Name) {
+			continue
+		}
+		for _, i := range s.Instances {
+			if s.State != judge.Stopped || i.Vitals == nil || i.Running > 0 || i.Finished.IsZero() {
+				return now
+			}
+			if i.Finished.After(last) {
+				last = i.Finished
+			}
+		}
+	}
+	return cmp.Or(last, now)
+}
+
+func (l *Loss) add(r catalog.ServiceReport, lastWrite, now time.Time) {
 	if r.LastGood.IsZero() {
 		return
 	}
 	if l.Since.IsZero() || r.LastGood.Before(l.Since) {
 		l.Since = r.LastGood
 	}
-	worst := max(longestGap(r.Schedule, now), now.Sub(r.LastGood), time.Minute)
+	worst := max(longestGap(r.Schedule, now), lastWrite.Sub(r.LastGood), time.Minute)
 	l.Seconds = max(l.Seconds, int64(worst.Seconds()))
 	if r.Failure != "" && !slices.Contains(l.Failing, r.Service) {
 		l.Failing = append(l.Failing, r.Service)

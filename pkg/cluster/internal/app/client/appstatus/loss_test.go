@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/catalog"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/judge"
 	"github.com/corebox-os/corebox/pkg/internal/app/project"
 	"github.com/corebox-os/corebox/pkg/internal/app/runs"
 )
@@ -41,5 +42,12 @@ func TestTheWorstLoss(t *testing.T) {
 		a := Application{Services: []Service{{Name: "db", saved: catalog.ReportOf(db, c.record)}}, Data: c.data}
 		require.Equal(t, "worst loss: "+want, strings.Join(a.worstLoss(at.Add(c.age), c.lacksNodes).Lines(), "\n"))
 	}
+
+	db := project.Service{Name: "db", Data: []string{"rows"}}.WithBackup(project.Backup{Repository: "s3:all", Schedule: "hourly"})
+	ended := []Instance{{Vitals: &project.Vitals{Finished: at.Add(2 * time.Hour)}}}
+	a := Application{Services: []Service{{Name: "db", State: judge.Stopped, Instances: ended, saved: catalog.ReportOf(db, good)}}, Data: []Data{rows}}
+	require.EqualValues(t, 2*3600, a.worstLoss(at.Add(9*time.Hour), false).Seconds, "a stopped service writes nothing")
+	a.Services[0].State = judge.Running
+	require.EqualValues(t, 9*3600, a.worstLoss(at.Add(9*time.Hour), false).Seconds)
 	require.Nil(t, Application{Data: []Data{logs}}.worstLoss(at, false))
 }
