@@ -63,7 +63,7 @@ func (r Record) Paced(isHourly bool) Record {
 // isOverdue reports whether the run that is due at a time should have begun.
 func (r Record) isOverdue(due, now time.Time) bool {
 	switch {
-	case now.Sub(r.GaveWay) < yieldGrace:
+	case now.Sub(r.GaveWay) < yieldGrace && now.Sub(due) < minBackupTime: // it may give way again and again
 		return false
 	case r.isHourly && r.Running && r.Succeeded.IsZero(): // the first upload has as long as that of a daily backup
 		return now.After(BackupDeadline(r.Schedule, r.Began))

@@ -109,6 +109,9 @@ func TestABackupThatHasGivenWayIsDueAndNoProblem(t *testing.T) {
 	r = r.PutBack(before)
 	require.Empty(t, r.Problem("daily", at(0, 0), at(25, 0)))
 	require.Contains(t, r.Problem("daily", at(0, 0), at(27, 0)), "overdue")
+	starved := r
+	starved.GaveWay = at(30, 50)
+	require.Contains(t, starved.Problem("daily", at(0, 0), at(31, 0)), "overdue")
 	r, isDue := r.BeginBackup("daily", at(24, 11))
 	require.True(t, isDue)
 	require.Zero(t, r.GaveWay)
