@@ -33,7 +33,7 @@ type cost struct {
 }
 
 func (c cost) String() string {
-	const format = "%v; %d MB of extra disk; %d MiB of memory for the helper and restic, and %d MiB for the node; %d starts of restic %v"
+	const format = "%v; %d MB of extra disk, with what the repository has gained; %d MiB of memory for the helper and restic, and %d MiB for the node; %d starts of restic %v"
 	return fmt.Sprintf(format, c.took, c.disk/1e6, c.memory>>20, c.nodeMemory>>20, len(c.starts), c.starts)
 }
 
