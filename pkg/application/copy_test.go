@@ -154,7 +154,7 @@ volumes: {site: , uploads: }`))
 	t.Log("dumps")
 	n.refuses(cp+"--snapshot latest --dump web .", "the snapshot has no dump")
 	n.says(cp+"--snapshot latest --dump db .; stat -c %a db.dump; grep canary db.dump", "600", "CREATE TABLE public.canary")
-	n.says(cp+"--snapshot latest db:/var/lib/postgresql/data . 2>&1", "--dump copies that")
+	n.says(cp+"--snapshot latest db:/var/lib/postgresql/data .; ls data", "PG_VERSION")
 	require.Equal(t, "rows", n.sh(cp+"--snapshot latest --dump own - 2>/dev/null"))
 
 	t.Log("a repository that has lost data gives no file")
