@@ -26,6 +26,11 @@ func (v *vault) newGatedLab() gate {
 if [ $1 = backup ] && [ -e /repository/gated ]; then
 	: >/repository/waiting
 	while [ -e /repository/waiting ]; do sleep 0.1; done
+	if [ -e /repository/untied ]; then export TMPDIR=/tmp; fi
+	real "$@"
+	code=$?
+	echo "restic has exited with $code" >/repository/ended
+	exit $code
 fi
 exec real "$@"
 `
@@ -113,18 +118,27 @@ func TestDataThatFillsItsDiskIsSavedAsOfOneInstant(t *testing.T) {
 	g.contains("backup", g.backUp(change, change, change, change), []string{"files that keep changing", `"live: true"`, "exit 1"})
 	require.Equal(t, a, g.saved("/media/a"))
 
-	t.Log("what restic saves after the helper has died does not count")
-	g.sh(": >" + g.dir + "/gated")
-	g.inBackground("appctl backup -p shop")
-	g.await("waiting", "ls "+g.dir)
-	before := g.sh("ls " + g.dir + "/snapshots | wc -l")
-	noded := g.Pid("noded")
-	require.NoError(t, unix.Kill(noded, unix.SIGSTOP)) // it would stop restic
-	require.NoError(t, unix.Kill(holderOf(t, media), unix.SIGKILL))
-	g.pass("rm " + g.dir + "/gated")
-	g.await("more", "[ $(ls "+g.dir+"/snapshots | wc -l) = "+before+" ] || echo more")
-	require.NoError(t, unix.Kill(noded, unix.SIGCONT))
-	g.await("[0]", "echo [$(grep -c "+g.Root.Path("/")+".*fuse.corebox /proc/mounts)]")
+	orphan := func(end string) (added int) {
+		before, _ := filepath.Glob(g.dir + "/snapshots/*") // the pattern is valid
+		g.sh(": >" + g.dir + "/gated; : >" + g.dir + "/ended")
+		g.inBackground("appctl backup -p shop")
+		g.await("waiting", "ls "+g.dir)
+		noded := g.Pid("noded")
+		require.NoError(t, unix.Kill(noded, unix.SIGSTOP)) // it would stop restic
+		require.NoError(t, unix.Kill(holderOf(t, media), unix.SIGKILL))
+		g.pass("rm " + g.dir + "/gated")
+		g.await(end, "cat "+g.dir+"/ended")
+		require.NoError(t, unix.Kill(noded, unix.SIGCONT))
+		g.await("[0]", "echo [$(grep -c "+g.Root.Path("/")+".*fuse.corebox /proc/mounts)]")
+		after, _ := filepath.Glob(g.dir + "/snapshots/*") // likewise
+		return len(after) - len(before)
+	}
+	t.Log("restic saves nothing after the helper has died")
+	require.Zero(t, orphan("exited with 1"))
+
+	t.Log("a snapshot that lacks files does not count, although nobody has marked it")
+	g.sh(": >" + g.dir + "/untied")
+	require.Equal(t, 1, orphan("exited with 3"))
 	require.Equal(t, a, g.saved("/media/a"))
 	g.says("appctl backup -p shop 2>&1")
 	require.Equal(t, sum("a"), g.saved("/media/a"))

@@ -18,8 +18,8 @@ type ListedSnapshot struct {
 	} `json:"summary"`
 }
 
-// Checked marks a snapshot as incomplete if it lacks files. restic saves such a snapshot if the helper dies, and its
-// views with it.
+// Checked marks a snapshot as incomplete if it lacks files. The helper may have died before it could store that
+// mark.
 func (l ListedSnapshot) Checked() Snapshot {
 	s := l.Snapshot
 	if l.Summary == nil {

@@ -275,7 +275,7 @@ func (b *backup) upload(ctx context.Context, request transfer.Backup) error {
 		}
 	}
 	slices.Sort(s.Paths)
-	summary, err := b.save(ctx, run{args: append(args, b.optionsFor(s)...), mounts: b.mounts})
+	summary, err := b.save(ctx, run{args: append(args, b.optionsFor(s)...), mounts: b.mounts, viewMount: b.viewMount()})
 	switch {
 	case errors.Is(err, errIncomplete):
 		marking, cancel := context.WithTimeout(context.WithoutCancel(ctx), 30*time.Second)

@@ -19,6 +19,7 @@ import (
 	"github.com/moby/moby/api/types/mount"
 	"github.com/moby/moby/client"
 
+	"github.com/corebox-os/corebox/pkg/application/internal/backup/frozen"
 	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/observe"
 	"github.com/corebox-os/corebox/pkg/internal/app/project"
 	"github.com/corebox-os/corebox/pkg/internal/app/rehearsal"
@@ -61,6 +62,8 @@ type run struct {
 	stdout  io.Writer // if nil, the operator sees restic's progress
 	isBrief bool      // it is the first contact with the repository
 	stdin   func(context.Context, io.Writer) error
+	// viewMount, unless it is "", is the mount of a view without which restic must save no snapshot.
+	viewMount string
 }
 
 // onlyReads reports whether the run writes nothing to the repository, not even a lock.
@@ -70,7 +73,15 @@ func (one run) onlyReads() bool {
 }
 
 func (r *repository) container(one run) client.ContainerCreateOptions {
-	environment := []string{"RESTIC_REPOSITORY=" + r.Repository, "RESTIC_CACHE_DIR=/cache", "RESTIC_PROGRESS_FPS=0.1"}
+	environment := []string{"RESTIC_REPOSITORY=" + r.Repository, "RESTIC_PROGRESS_FPS=0.1"}
+	mounts, root := slices.Clip(one.mounts), "/"
+	if one.viewMount != "" { // restic writes to its cache between its last read and the snapshot
+		mounts, root = append(mounts, bind(one.viewMount, "/view", true)), path.Join("/view", frozen.RootLink)
+	}
+	environment = append(environment, "RESTIC_CACHE_DIR="+path.Join(root, "cache"))
+	if one.viewMount != "" && r.Environment["TMPDIR"] == "" { // it does without a cache that is gone from the start
+		environment = append(environment, "TMPDIR="+path.Join(root, "tmp"))
+	}
 	for name, value := range r.Environment {
 		environment = append(environment, name+"="+value)
 	}
@@ -78,7 +89,7 @@ func (r *repository) container(one run) client.ContainerCreateOptions {
 		environment = append(slices.DeleteFunc(environment, func(entry string) bool { return strings.HasPrefix(entry, "TZ=") }), "TZ=UTC")
 	}
 	host := &container.HostConfig{NetworkMode: "host", LogConfig: container.LogConfig{Type: "none"}}
-	host.Mounts = slices.Clip(one.mounts)
+	host.Mounts = mounts
 	if !r.hasNoCache {
 		host.Mounts = append(host.Mounts, bind(r.local.Path("restic"), "/cache", false))
 	}

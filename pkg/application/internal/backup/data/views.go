@@ -123,6 +123,16 @@ func (b *backup) viewAt(source string) *frozen.View {
 	return nil
 }
 
+// viewMount returns the mount of one of the snapshot's views, or "". They all end with this process.
+func (b *backup) viewMount() string {
+	for _, m := range b.mounts {
+		if b.viewAt(m.Source) != nil {
+			return path.Dir(m.Source)
+		}
+	}
+	return ""
+}
+
 // usageOf takes the source of one of the backup's mounts.
 func (b *backup) usageOf(source string, skips func(name string, isDir bool) bool) int64 {
 	if view := b.viewAt(source); view != nil {

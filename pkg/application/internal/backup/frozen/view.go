@@ -29,8 +29,11 @@ const granularity = 2 * time.Second
 
 const (
 	mountName = "view"
-	// topName is the only entry of the mount. Whoever does not see the mount thus gets an error, and no empty directory.
+	// topName is the view's entry in the mount. Whoever does not see the mount thus gets an error, and no empty directory.
 	topName = "data"
+	// RootLink is a symbolic link to / beside a view. The kernel does not cache it, so a path through it fails once the
+	// view has gone.
+	RootLink = "root"
 )
 
 // A View is one directory. After an error it can only be closed.
@@ -149,7 +152,8 @@ func (v *View) Show() {
 	if v.top.number != 0 {
 		return
 	}
-	all := []*node{nil, newRoot(v.top)}
+	link := &node{name: RootLink, number: 2, mode: unix.S_IFLNK | 0o777, links: 1, rare: &rare{target: "/"}}
+	all := []*node{nil, newRoot(v.top, link), link}
 	v.top.walk(func(n *node) bool {
 		n.number = uint32(len(all))
 		all = append(all, n)

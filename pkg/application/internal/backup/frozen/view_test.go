@@ -240,3 +240,13 @@ func TestAMountCanBeRemovedAfterItsServerHasDied(t *testing.T) {
 	}
 	require.NoError(t, os.RemoveAll(f.store))
 }
+
+func TestAPathThroughTheRootLinkEndsWithTheServer(t *testing.T) {
+	dir := tree(t, "echo content >f")
+	f := viewOf(t, dir).freeze(Choice{})
+	read := "cat " + f.store + "/" + mountName + "/" + RootLink + dir + "/f"
+	require.Equal(t, "content", sh(t, "/", read))
+	f.server.close()
+	_, err := try("/", read)
+	require.Error(t, err)
+}
