@@ -178,7 +178,7 @@ func (r *restoreVerb) examine(server takeover.Login, begun restoreMark) error {
 	if err := r.showPlan(recovery); err != nil {
 		return err
 	}
-	if err := r.checkFormer(server, recovery); err != nil {
+	if err := r.checkFormer(server, recovery, begun); err != nil {
 		return err
 	}
 	r.recovery = recovery
@@ -228,27 +228,35 @@ func (r *restoreVerb) showPlan(recovery *apps.Recovery) error {
 	for _, note := range r.plan.Notes() {
 		r.say(note)
 	}
+	if recovery.Lack != nil {
+		r.command.Warnf("an earlier recovery was incomplete, and some of what it lacked is lost: %v", recovery.Lack)
+	}
 	return nil
 }
 
 // checkFormer refuses to make a second cluster that runs the same jobs, and writes to the same destination.
-func (r *restoreVerb) checkFormer(server takeover.Login, recovery *apps.Recovery) error {
+func (r *restoreVerb) checkFormer(server takeover.Login, recovery *apps.Recovery, begun restoreMark) error {
 	if r.isRehearsal() {
 		return nil
 	}
-	former := takeover.Former{CAs: recovery.Cluster.CAs}
-	for _, n := range recovery.Cluster.Nodes {
-		former.Ports = append(former.Ports, netip.AddrPortFrom(n.Address, layout.JoinPort), netip.AddrPortFrom(n.Address, layout.InspectPort))
+	former, nodes := takeover.Former{CAs: recovery.Cluster.CAs}, recovery.Cluster.Nodes
+	if begun.node == "" { // or else the latest cluster is this one
+		former.CAs, nodes = former.CAs+recovery.Latest.CAs, slices.Concat(nodes, recovery.Latest.Nodes)
+	}
+	names := map[netip.Addr]string{}
+	for _, n := range nodes {
+		names[n.Address] = n.Name
+	}
+	for address := range names {
+		former.Ports = append(former.Ports, netip.AddrPortFrom(address, layout.JoinPort), netip.AddrPortFrom(address, layout.InspectPort))
 	}
 	addresses, err := former.Answering(r.ctx.Context, server)
 	if err != nil || len(addresses) == 0 {
 		return err
 	}
 	var alive []string
-	for _, n := range recovery.Cluster.Nodes {
-		if slices.Contains(addresses, n.Address) {
-			alive = append(alive, fmt.Sprintf("%s (%s)", n.Name, n.Address))
-		}
+	for _, address := range addresses {
+		alive = append(alive, fmt.Sprintf("%s (%s)", names[address], address))
 	}
 	return fmt.Errorf("the old cluster still answers on %s; switch that off first, or use 'nodectl replace' to replace one of its servers, "+
 		"or add --rehearse to prove the recovery on a spare server", strings.Join(alive, " and "))

@@ -61,7 +61,7 @@ func (r *restoreVerb) checkBegun(node takeover.Login, settings map[string]string
 	const afresh = "to erase it, run 'sudo nodectl reset' on it"
 	switch {
 	case mark.Snapshot == "":
-		return mark, fmt.Errorf("it is already the node %s of a cluster, and has no recovery to go on with; 'appctl ls' shows what that cluster runs; %s", mark.node, afresh)
+		return mark, fmt.Errorf("it is already the node %s of a cluster, and a recovery needs a server that is in none; %s", mark.node, afresh)
 	case mark.IsRehearsal && !r.isRehearsal():
 		return mark, errors.New("it has begun a rehearsal, which cannot become the real recovery; add --rehearse or, " + afresh)
 	case !mark.IsRehearsal && r.isRehearsal():
@@ -77,7 +77,8 @@ func (r *restoreVerb) checkBegun(node takeover.Login, settings map[string]string
 	return mark, nil
 }
 
-// completeMark drops the mark of another cluster. A node without one may have joined a cluster whose recovery is under way.
+// completeMark drops the mark of another cluster. A node without one may have ended its recovery, or have joined a
+// recovered cluster, whose store then knows.
 func (r *restoreVerb) completeMark(mark restoreMark, state local.State) (restoreMark, error) {
 	if mark.CA != "" && !slices.Contains(fingerprints(state.Trust.CAs), mark.CA) {
 		mark = restoreMark{}
@@ -91,7 +92,7 @@ func (r *restoreVerb) completeMark(mark restoreMark, state local.State) (restore
 		return mark, nil
 	}
 	err = r.withClient(mark.context, func(client *apps.Client) (err error) {
-		mark.Snapshot, mark.IsRehearsal, err = client.UnfinishedRecovery(r.ctx.Context)
+		mark.Snapshot, mark.IsRehearsal, err = client.RecoveredFrom(r.ctx.Context)
 		return err
 	})
 	return mark, err
@@ -127,7 +128,7 @@ func (r *restoreVerb) chooseContext(recovery *apps.Recovery, begun restoreMark) 
 	}
 	name, known := r.name+"-rehearsal", begun.context
 	if !r.isRehearsal() {
-		name, known = r.name, cmp.Or(known, preferredContext(store, recovery.Cluster.CAs, r.name))
+		name, known = r.name, cmp.Or(known, preferredContext(store, recovery.Cluster.CAs+recovery.Latest.CAs, r.name))
 	}
 	if known != "" {
 		return known, nil
@@ -169,7 +170,7 @@ func (r *restoreVerb) bringBack(node takeover.Login, begun restoreMark) error {
 	if unhealthy != nil && begun.node == "" {
 		return fmt.Errorf("the node is not healthy: %w", unhealthy)
 	}
-	_, err = node.AsRoot(r.ctx.Context, nil, "rm", "-f", restoreFile) // LAST, because it ends the right to repeat the command
+	_, err = node.AsRoot(r.ctx.Context, nil, "rm", "-f", restoreFile) // the store now has all that it says
 	return err
 }
 
@@ -269,6 +270,7 @@ func (r *restoreVerb) explainRest(node takeover.Login, state local.State) {
 		}
 		r.say("- point the DNS records of " + strings.Join(domains, ", ") + " at " + address + "; 'appctl https' then shows the certificates")
 	}
-	r.say("- give other people, workstations and CI new credentials, because the old cluster's no longer work: nodectl context add --replace " + r.context + " " + r.address(node.User))
+	r.say("- give other people, workstations and CI new credentials, because the old cluster's no longer work")
+	r.say("  with a login on the node, they run: nodectl context add --replace " + r.context + " " + r.address(node.User))
 	r.say("- keep the old servers off, because they would run the same applications and jobs again")
 }

@@ -31,6 +31,8 @@ type Recovery struct {
 	Unlisted map[string]error
 	// Lack says why the groups in Cluster.Pending are lost. It is nil if there are none.
 	Lack error
+	// Latest is what Cluster, or a cluster that has replaced it, has saved last. Its nodes may be others, and may still run.
+	Latest saved.Cluster
 
 	others []transfer.Snapshot // the other saved clusters, with the oldest first
 }
@@ -67,17 +69,34 @@ func readSavedCluster(ctx context.Context, run RunRestic, given project.ClusterB
 	}
 	r := &Recovery{Snapshot: chosen}
 	r.others = slices.DeleteFunc(all, func(s transfer.Snapshot) bool { return s.ID == chosen.ID || !saved.IsGood(s) })
-	r.Cluster, r.Lack, err = saved.Read(chosen.ID, func(snapshot string) ([]byte, error) {
+	dump := func(snapshot string) ([]byte, error) {
 		if found, err := saved.Choose(r.others, snapshot); err == nil { // a new tag has given it another ID
 			snapshot = found.ID
 		}
 		return run.one(ctx, repository, "dump", snapshot, saved.ClusterPath)
-	})
+	}
+	r.Cluster, r.Lack, err = saved.Read(chosen.ID, dump)
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the snapshot %.8s: %w; %s", chosen.ID, err, cmp.Or(r.Alternatives(), "there is no other"))
 	}
+	r.Latest = r.Cluster
+	if id := r.laterSnapshot(); id != "" {
+		r.Latest, _, _ = saved.Read(id, dump) // its damage may be the reason for the choice of an earlier one
+	}
 	r.Setting = project.ClusterBackup{Backup: r.Cluster.Backups.WithAccess(given.Backup), Password: given.Password}
 	return r, nil
+}
+
+// laterSnapshot returns the ID of the last one of the cluster or of a descendant, or "" if that is the chosen one.
+func (r *Recovery) laterSnapshot() string {
+	for _, s := range slices.Backward(r.others) {
+		descends := slices.ContainsFunc(saved.Ancestors(s), func(a saved.Ancestor) bool { return a.ID == r.Cluster.ID })
+		isLater := s.Tag(transfer.ClusterTag) == r.Cluster.ID && s.Time.After(r.Snapshot.Time)
+		if descends || isLater {
+			return s.ID
+		}
+	}
+	return ""
 }
 
 // explainNoSavedCluster asks the repository that `appctl backups` of every release creates.
@@ -196,13 +215,10 @@ func PublicDestination(d Destination) string {
 	return project.ClusterBackup{Backup: project.Backup{Repository: d.Repository}}.Public().Repository
 }
 
-// UnfinishedRecovery returns the snapshot that the cluster is being recovered from, or "" unless some group is still to come.
-func (c *Client) UnfinishedRecovery(ctx context.Context) (snapshot string, isRehearsal bool, err error) {
+// RecoveredFrom returns the snapshot of the saved cluster that this cluster has come from, or "".
+func (c *Client) RecoveredFrom(ctx context.Context) (snapshot string, isRehearsal bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	record, err := c.readRecovery(ctx)
-	if err != nil || len(record.Pending) == 0 {
-		return "", false, err
-	}
-	return record.Snapshot, record.IsRehearsal, nil
+	return record.Snapshot, record.IsRehearsal, err
 }

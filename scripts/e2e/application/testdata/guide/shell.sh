@@ -14,7 +14,11 @@ make() { :; }
 # The lab's servers run corebox already, so an installation only makes the cluster and the context.
 nodectl() {
 	case $* in
-	install*--new-cluster*) ask lose ;;&
+	install*--restore*)
+		ask lose
+		ask boot
+		command nodectl "$@" --yes
+		;;
 	install*)
 		ask boot
 		command nodectl "$@" --yes

@@ -1,0 +1,96 @@
+package takeover
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"io"
+	"log"
+	"net/http"
+	"net/http/httptest"
+	"net/netip"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/cluster/pki"
+)
+
+// serveAsNode shows a node's certificate, and more.
+func serveAsNode(t *testing.T, ca *pki.CA, more ...[]byte) netip.AddrPort {
+	text, err := ca.IssuePair(pki.Subject{Name: "web", Role: layout.Replica, Host: "web", Address: netip.MustParseAddr("192.0.2.5")}, time.Now(), time.Hour)
+	require.NoError(t, err)
+	pair, err := tls.X509KeyPair([]byte(text), []byte(text))
+	require.NoError(t, err)
+	pair.Certificate = append(pair.Certificate, more...)
+	server := httptest.NewUnstartedServer(http.NotFoundHandler())
+	server.Config.ErrorLog = log.New(io.Discard, "", 0)
+	server.TLS = &tls.Config{Certificates: []tls.Certificate{pair}, ClientAuth: tls.RequireAnyClientCert}
+	server.StartTLS()
+	t.Cleanup(server.Close)
+	return netip.MustParseAddrPort(server.Listener.Addr().String())
+}
+
+func TestAFormerClusterIsKnownByItsCA(t *testing.T) {
+	old, err := pki.NewCA(nil)
+	require.NoError(t, err)
+	other, err := pki.NewCA(nil)
+	require.NoError(t, err)
+	rotated, err := pki.NewCA(old)
+	require.NoError(t, err)
+	answering := func(port netip.AddrPort) []netip.Addr {
+		return Former{CAs: pki.Encode(old.Cert), Ports: []netip.AddrPort{port}}.answering(t.Context())
+	}
+	require.Len(t, answering(serveAsNode(t, old)), 1)
+	require.Len(t, answering(serveAsNode(t, rotated)), 1, "its CA was rotated after it has saved itself")
+	require.Empty(t, answering(serveAsNode(t, other, other.Cert.Raw)), "a new server has the address")
+
+	// Only the server reaches the cluster.
+	output, failure := "a greeting\n[\"192.0.2.5\"]\n", error(nil)
+	server := Login{shell: func(context.Context, string, io.Reader, ...string) ([]byte, error) { return []byte(output), failure }}
+	found, err := Former{}.Answering(t.Context(), server)
+	require.NoError(t, err)
+	require.Equal(t, []netip.Addr{netip.MustParseAddr("192.0.2.5")}, found)
+	failure = errors.New("the connection is lost")
+	_, err = Former{}.Answering(t.Context(), server)
+	require.ErrorContains(t, err, "cannot tell whether")
+}
+
+func TestANeededDirectoryMustStay(t *testing.T) {
+	o := order{Disk: disk{Path: "/dev/sda", Volumes: []string{"sda1"}}, Wiped: []disk{{Path: "/dev/sdd"}}, Mounts: []carriedMount{
+		{mounted{Path: "/mnt/disk", Device: "sdb1"}, "/mnt/disk"}, {mounted{Path: "/data", Device: "sdc1"}, "/mnt/data"},
+	}}
+	require.NoError(t, o.checkNeeded("/mnt/disk/backups/", place{"/mnt/disk/backups", "/mnt/disk", "sdb1", true}))
+	for _, c := range []struct {
+		dir  string
+		at   place
+		want string
+	}{
+		{"/srv/backups", place{"/srv/backups", "/", "sda1", true}, "would be erased"},
+		{"/mnt/old/backups", place{"/mnt/old/backups", "/mnt/old", "sdd", true}, "would be erased"},
+		{"/mnt/disk/link", place{"/srv/backups", "/", "sda1", true}, "would be erased"},
+		{"/mnt/disk/none", place{"/mnt/disk/none", "/mnt/disk", "sdb1", false}, "has no directory"},
+		{"/mnt/nfs/backups", place{"/mnt/nfs/backups", "/mnt/nfs", "", true}, "would not mount /mnt/nfs"},
+		{"/data/backups", place{"/data/backups", "/data", "sdc1", true}, "with --restore /mnt/data/backups"},
+		{"/backups", place{"/mnt/disk/backups", "/mnt/disk", "sdb1", true}, "with --restore /mnt/disk/backups"},
+	} {
+		require.ErrorContains(t, o.checkNeeded(c.dir, c.at), c.want, c.dir)
+	}
+}
+
+func TestAServerIsExaminedBeforeAnythingChanges(t *testing.T) {
+	r := newRented(t)
+	r.sh("mkdir -p srv/backups")
+	output := r.install(Installation{Examine: func(_ Login, keeps func(string) error) (string, error) { return "", keeps("/srv/backups") }})
+	require.Regexp(t, "/srv/backups is on a disk that would be erased.*; nothing was changed$", output)
+
+	rename := func(Login, func(string) error) (string, error) { return "lost", nil }
+	output = r.install(Installation{Examine: rename, DryRun: true})
+	require.Contains(t, output, "as lost, a node")
+	require.True(t, strings.HasSuffix(output, ErrDryRun.Error()+"; nothing was changed"), output)
+	require.NoFileExists(t, r.path("initramfs"))
+	require.Equal(t, []string{"old1", "old2"}, r.holds())
+}

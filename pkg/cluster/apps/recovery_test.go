@@ -1,0 +1,93 @@
+package apps
+
+import (
+	"context"
+	"encoding/json"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/internal/app/saved"
+	"github.com/corebox-os/corebox/pkg/internal/app/transfer"
+)
+
+// A savedDestination responds as restic does. Its keys are the repositories.
+type savedDestination struct {
+	t         *testing.T
+	passwords map[string]string
+	snapshots map[string][]transfer.Snapshot
+	clusters  map[string]saved.Cluster // by snapshot
+}
+
+func (d savedDestination) run(_ context.Context, runs []ResticRun) (results []ResticResult, err error) {
+	for _, run := range runs {
+		require.Contains(d.t, run.Args, "--no-lock")
+		var result ResticResult
+		switch password, exists := d.passwords[run.Repository]; {
+		case !exists:
+			result = ResticResult{Code: exitNoRepository, Failure: "no config"}
+		case password != run.Environment[project.PasswordVariable]:
+			result = ResticResult{Code: exitPassword, Failure: "no key"}
+		case run.Args[0] == "dump":
+			result.Output, err = d.clusters[run.Args[1]].Encode()
+		default:
+			result.Output, err = json.Marshal(d.snapshots[run.Repository])
+		}
+		require.NoError(d.t, err)
+		results = append(results, result)
+	}
+	return results, nil
+}
+
+func (d savedDestination) save(id string, c saved.Cluster) {
+	const repository = "/backups/" + saved.Name
+	c.Format, c.Backups.Schedule = saved.Format, "weekly"
+	d.passwords[repository], d.clusters[id] = "the-password", c
+	at := time.Unix(int64(len(d.clusters)), 0)
+	d.snapshots[repository] = append(d.snapshots[repository], transfer.Snapshot{ID: id, Time: at, Group: saved.Name, Tags: c.Tags(transfer.ByOperator)})
+}
+
+func TestADestinationSaysWhatItHas(t *testing.T) {
+	d := savedDestination{t, map[string]string{}, map[string][]transfer.Snapshot{}, map[string]saved.Cluster{}}
+	setting := func(password string) project.ClusterBackup {
+		return project.ClusterBackup{Backup: project.Backup{Repository: "/backups", Image: &project.Image{Pinned: "restic"}}, Password: password}
+	}
+	read := func(password, id string) (*Recovery, error) {
+		return readSavedCluster(t.Context(), d.run, setting(password), id)
+	}
+	refused := func(password, want string) {
+		t.Helper()
+		_, err := read(password, "")
+		require.ErrorContains(t, err, want)
+	}
+	refused("the-password", "has no backups of a cluster")
+	check := setting("the-password").For(project.CheckName)
+	d.passwords[check.Repository] = check.Environment[project.PasswordVariable]
+	refused("the-password", "has the backups of applications, but no saved cluster")
+	refused("another", "the password does not open it")
+
+	d.save("a1", saved.Cluster{ID: "a", CAs: "first"})
+	d.save("a2", saved.Cluster{ID: "a", CAs: "rotated"})
+	refused("another", "the password does not open it")
+	r, err := read("the-password", "")
+	require.NoError(t, err)
+	require.Equal(t, []string{"a2", "rotated", "weekly", "the-password"}, []string{r.Snapshot.ID, r.Latest.CAs, r.Setting.Schedule, r.Setting.Password})
+	require.Contains(t, r.Alternatives(), "a1")
+
+	d.save("b1", saved.Cluster{ID: "b", CAs: "recovered", Replaces: []saved.Ancestor{{ID: "a", Time: time.Unix(2, 0)}}})
+	d.save("c1", saved.Cluster{ID: "c", CAs: "unrelated"})
+	refused("the-password", "several clusters")
+	r, err = read("the-password", "a1")
+	require.NoError(t, err)
+	require.Equal(t, []string{"first", "recovered"}, []string{r.Cluster.CAs, r.Latest.CAs})
+	require.Contains(t, r.Alternatives(), "of the cluster c")
+}
+
+func TestResticsFailuresQuoteNoCredentials(t *testing.T) {
+	b := project.Backup{Repository: "rest:https://ann:in-the-url@host/x", Environment: map[string]string{"KEY": "in-a-variable"}}
+	err := ResticResult{Code: 1, Failure: strings.Join([]string{"denied:", b.Repository, "in-a-variable"}, " ")}.err(b)
+	require.EqualError(t, err, "denied: rest:https://***@host/x ***")
+}
