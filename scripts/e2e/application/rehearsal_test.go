@@ -33,7 +33,7 @@ services:
   host: {<<: *idle, network_mode: host}
   apart: {<<: *idle, network_mode: host, cgroup_parent: /apart}
   lan: {<<: *idle, networks: {lan: {ipv4_address: 10.77.0.200}}}
-  peer: *idle
+  peer: {<<: *idle, x-corebox: {standby: true, address: ` + floating + `}}
   report: {image: "registry.test/shell:1", command: [wget, -qO-, "http://10.77.0.1:8099/job"], x-corebox: {schedule: "* * * * *"}}
 volumes: {data: {}}
 networks:
@@ -83,6 +83,7 @@ func TestARehearsalHasNoEffectOutside(t *testing.T) {
 	for _, way := range waysOut() {
 		n.Await("", way)
 	}
+	n.Await(floating, "ip address")
 	destination := func() string {
 		return o.Host("sh", "-ec", `cd "$0"; find . -printf '%p %T@\n' | sort; find . -type f | sort | xargs sha256sum`, n.Dir+"/var/snapshots")
 	}
@@ -99,6 +100,7 @@ func TestARehearsalHasNoEffectOutside(t *testing.T) {
 		assert.Empty(o.T, n.Run(script+"wait"))
 		n.Await("saved", "docker exec shop-peer-1 wget -qO- http://web:8080/")
 		n.Await("saved", "docker exec shop-host-1 wget -qO- http://127.0.0.1:8080/")
+		assert.NotContains(o.T, n.Run("ip address"), floating)
 		page, err := get(o.client, "http://"+n.Address+":8080/")
 		assert.NoError(o.T, err)
 		assert.Contains(o.T, page, "saved")
