@@ -67,8 +67,9 @@ func TestARehearsalHasNoEffectOutside(t *testing.T) {
 	o.Check(err)
 	o.Serve(listener, http.HandlerFunc(func(http.ResponseWriter, *http.Request) { requests.Add(1) }))
 	o.Host("ip", "address", "add", "fd77::1/64", "dev", "switch", "nodad")
-	o.Write(n.Dir+"/etc/systemd/network/00-eth0.network.d/six.conf", "[Network]\nAddress=fd77::11/64\nLinkLocalAddressing=ipv6\n")
+	n.Run(`printf 'Address=fd77::11/64\nLinkLocalAddressing=ipv6\n' >>/etc/systemd/network/00-eth0.network`)
 	n.Run("mkdir /var/snapshots; systemctl restart systemd-networkd")
+	n.Await("fd77::11", "ip address")
 	o.pushRestic()
 	o.pushCaddy()
 	for _, tag := range []string{"1", "2"} {

@@ -103,7 +103,7 @@ func (s *Saver) watchChanges(ctx context.Context, forFirst, forMore time.Duratio
 	err := s.watchFor(ctx, forFirst, ranges, s.seen, func(events []*mvccpb.Event) bool {
 		hadNewEntries := s.hasNewEntries
 		for _, e := range events {
-			isUrgent = isUrgent || string(e.Kv.Key) == layout.Backups
+			isUrgent = isUrgent || string(e.Kv.Key) == layout.Backups || string(e.Kv.Key) == layout.Replaced
 			s.note(e.Kv)
 		}
 		return s.isCompared && !isUrgent && hadNewEntries == s.hasNewEntries
