@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/testbed/need"
@@ -77,17 +78,17 @@ func TestALostClusterComesBackOnOneNode(t *testing.T) {
 		}
 		o.Write(o.Dir+"/site/Dockerfile", "FROM registry.test/busybox:1\nCOPY .env /www/index.html\n")
 		o.Write(o.Dir+"/site/.env", "PASSWORD=of-the-site\n")
-		in("base", "deploy", "--node", "node1")
+		in("base", "deploy", "--yes", "--node", "node1")
 		read("base", "db", "echo rows >/data/f")
 		for _, name := range []string{"api", "cache", "former", "old"} {
-			in(name, "deploy", "--node", "node1")
+			in(name, "deploy", "--yes", "--node", "node1")
 		}
-		in("site", "deploy", "--node", "node1", "--build-on", "node1")
-		in("wide", "deploy")
+		in("site", "deploy", "--yes", "--node", "node1", "--build-on", "node1")
+		in("wide", "deploy", "--yes")
 		read("former", "db", "echo named >/data/f")
 		read("site", "paused", "echo kept >/data/f")
-		in("site", "stop", "paused")
-		in("site", "scale", "worker=2")
+		in("site", "stop", "--yes", "paused")
+		in("site", "scale", "--yes", "worker=2")
 		o.Write(o.Dir+"/motd.bu", "variant: fcos\nversion: 1.5.0\nstorage: {files: [{path: /etc/greeting, contents: {inline: hello}}]}\n")
 		o.succeed("group", "set", "motd", "-f", "motd.bu", "--selector", "role=db", "--settle", "0s")
 		first.Run("kvctl put /mine entry")
@@ -115,20 +116,20 @@ func TestALostClusterComesBackOnOneNode(t *testing.T) {
 		output, err := o.nodectl(append(restore, "root@"+successor.Address)...)
 		t.Log(output)
 		require.Error(t, err)
-		require.Contains(t, output, "not back: cache;")
-		require.NotContains(t, output, "not working")
-		require.Empty(t, successor.Run("docker ps -aq -f name=cache"))
+		assert.Contains(t, output, "not back: cache;")
+		assert.NotContains(t, output, "not working")
+		assert.Empty(t, successor.Run("docker ps -aq -f name=cache"))
 
-		require.Equal(t, "rows", read("api", "client", "cat /tmp/got"))
-		require.Equal(t, "first\nsecond", read("old", "db", "cat /data/f"), "only the migration that the snapshot lacks runs")
-		require.Equal(t, "migrated\na-token", read("wide", "db", "cat /data/f /run/secrets/token"))
-		require.Equal(t, "named", read("renamed", "db", "cat /data/f"))
-		require.Equal(t, "hello", successor.Run("cat /etc/greeting"))
-		require.Contains(t, successor.Run("kvctl get /mine"), "entry")
-		require.Len(t, strings.Fields(successor.Run("docker ps -q -f name=site-worker")), 2)
-		require.Empty(t, successor.Run("docker ps -q -f name=site-paused"))
-		require.Contains(t, o.succeed("group", "status", "site"), "job of report")
-		require.Contains(t, o.appctl(o.Dir, "https"), "acme.test")
+		assert.Equal(t, "rows", read("api", "client", "cat /tmp/got"))
+		assert.Equal(t, "first\nsecond", read("old", "db", "cat /data/f"), "only the migration that the snapshot lacks runs")
+		assert.Equal(t, "migrated\na-token", read("wide", "db", "cat /data/f /run/secrets/token"))
+		assert.Equal(t, "named", read("renamed", "db", "cat /data/f"))
+		assert.Equal(t, "hello", successor.Run("cat /etc/greeting"))
+		assert.Contains(t, successor.Run("kvctl get /mine"), "entry")
+		assert.Len(t, strings.Fields(successor.Run("docker ps -q -f name=site-worker")), 2)
+		assert.Empty(t, successor.Run("docker ps -q -f name=site-paused"))
+		assert.Contains(t, o.succeed("group", "status", "site"), "job of report")
+		assert.Contains(t, o.appctl(o.Dir, "https"), "acme.test")
 		o.Await("the site is back, with its password", func() error {
 			open, closed := request(browser, "https://staff:of-the-site@first.test/"), request(browser, "https://first.test/")
 			if !strings.Contains(open.text, "of-the-site") || closed.status != 401 {
@@ -141,16 +142,16 @@ func TestALostClusterComesBackOnOneNode(t *testing.T) {
 		read("base", "db", "echo later >>/data/f")
 		successor.Run("kvctl put /mine changed")
 		o.succeed(append(restore, "--empty-volumes", "cache/db", "root@"+successor.Address)...)
-		require.Equal(t, "rows\nlater", read("base", "db", "cat /data/f"))
-		require.Empty(t, read("cache", "db", "ls /data"))
-		require.Contains(t, successor.Run("kvctl get /mine"), "changed")
+		assert.Equal(t, "rows\nlater", read("base", "db", "cat /data/f"))
+		assert.Empty(t, read("cache", "db", "ls /data"))
+		assert.Contains(t, successor.Run("kvctl get /mine"), "changed")
 	})
 	o.Step("the projects still fit", func() {
 		for _, name := range []string{"api", "base", "old"} {
-			require.Contains(t, in(name, "deploy"), "unchanged at revision")
+			assert.Contains(t, in(name, "deploy", "--yes"), "unchanged at revision")
 		}
-		require.Equal(t, "first\nsecond", read("old", "db", "cat /data/f"))
+		assert.Equal(t, "first\nsecond", read("old", "db", "cat /data/f"))
 		o.appctl(o.Dir, "start", "-p", "site", "paused")
-		require.Equal(t, "kept", read("site", "paused", "cat /data/f"))
+		assert.Equal(t, "kept", read("site", "paused", "cat /data/f"))
 	})
 }
