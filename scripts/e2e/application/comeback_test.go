@@ -59,7 +59,8 @@ func TestALostClusterComesBackOnOneNode(t *testing.T) {
 	first, second, successor := o.bootServer(o.addNode()), o.bootServer(o.addNode()), o.bootServer(o.addNode())
 	o.pushRestic()
 	o.push("registry.test/busybox:1", o.layer(nil), v1.Config{})
-	o.typeBlock(block{commands: "nodectl install root@" + first.Address + "\nnodectl install root@" + second.Address})
+	o.succeed("install", "--yes", "root@"+first.Address)
+	o.succeed("install", "--yes", "root@"+second.Address)
 	first.Run("nodectl label node1 role=web; nodectl label node2 role=db; printf a-token | nodectl secret set token --selector role=db")
 	browser := o.startHTTPS()
 	write := func(name, text string) {
