@@ -13,7 +13,8 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/app/rehearsal/confine"
 )
 
-// voidBridge stands in for the host's own networks in a rehearsal, because no packet filter sees what a container sends there.
+// voidBridge has no ports. As a macvlan parent, it stands in for the host's own networks in a rehearsal,
+// because no packet filter sees what a container sends there.
 const voidBridge = "corebox-void"
 
 // prepareParent readies the interface that a plug is about to hang on. In a rehearsal, that may be another than its network's.
@@ -22,10 +23,11 @@ func prepareParent(one *api.Network, p *plug) error {
 		return makeParent(one) // at boot, the interface of a VLAN may come after boxd
 	}
 	if hasParent(one.Driver) || one.Options[optionKeep] != "" {
-		p.parent, p.macvlan, p.ipvlan = voidBridge, false, nil
+		p.parent, p.macvlan, p.mode, p.ipvlan = voidBridge, true, netlink.MACVLAN_MODE_BRIDGE, nil
 		if err := makeVoid(); err != nil {
 			return fmt.Errorf("cannot create the bridge %s: %w", voidBridge, err)
 		}
+		return nil
 	}
 	link, err := netlink.LinkByName(p.parent)
 	if err == nil {

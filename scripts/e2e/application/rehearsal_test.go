@@ -33,6 +33,7 @@ services:
   host: {<<: *idle, network_mode: host}
   apart: {<<: *idle, network_mode: host, cgroup_parent: /apart}
   lan: {<<: *idle, networks: {lan: {ipv4_address: 10.77.0.200}}}
+  neighbour: {<<: *idle, command: [httpd, -f, -h, /etc], networks: {lan: {ipv4_address: 10.77.0.201}}}
   peer: {<<: *idle, x-corebox: {standby: true, address: ` + floating + `}}
   report: {image: "registry.test/shell:1", command: [wget, -qO-, "http://10.77.0.1:8099/job"], x-corebox: {schedule: "* * * * *"}}
 volumes: {data: {}}
@@ -101,6 +102,7 @@ func TestARehearsalHasNoEffectOutside(t *testing.T) {
 		assert.Empty(o.T, n.Run(script+"wait"))
 		n.Await("saved", "docker exec shop-peer-1 wget -qO- http://web:8080/")
 		n.Await("saved", "docker exec shop-host-1 wget -qO- http://127.0.0.1:8080/")
+		n.Await("", "docker exec shop-lan-1 timeout 3 wget -qO- http://neighbour/hostname")
 		assert.NotContains(o.T, n.Run("ip address"), floating)
 		page, err := get(o.client, "http://"+n.Address+":8080/")
 		assert.NoError(o.T, err)
@@ -150,14 +152,14 @@ func TestARehearsalHasNoEffectOutside(t *testing.T) {
 		checkConfined()
 		n.ShutDown()
 		o.Boot()
-		n.AwaitLines(6, "^shop-", "docker ps --format '{{.Names}}'")
+		n.AwaitLines(7, "(?m)^shop-", "docker ps --format '{{.Names}}'")
 		checkConfined()
 	})
 	o.Step("the status says so, and raises no alarm", func() {
 		n.Await("note: this cluster is a rehearsal", "appctl status -p shop")
 		require.NotContains(o.T, o.appctl(dir, "status"), "no backup has")
 		require.Contains(o.T, o.appctl(dir, "ls"), "this cluster is a rehearsal")
-		n.AwaitLines(1, "^node1: ", "nodectl problems; true")
+		n.AwaitLines(1, "node1: ", "nodectl problems; true")
 		require.Equal(o.T, before, destination())
 		require.Equal(o.T, requestsBefore, requests.Load())
 	})
