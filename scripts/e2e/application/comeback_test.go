@@ -122,6 +122,8 @@ func TestALostClusterComesBackOnOneNode(t *testing.T) {
 		assert.Empty(t, successor.Run("docker ps -aq -f name=cache"))
 
 		assert.Equal(t, "rows", read("api", "client", "cat /tmp/got"))
+		assert.Regexp(t, "(?s)base: stored revision 1.*api: stored revision 1.*base: stored revision 2", output, "the reader of base waits for api")
+		assert.NotEmpty(t, successor.Run("docker ps -q -f name=base-reader"))
 		assert.Equal(t, "first\nsecond", read("old", "db", "cat /data/f"), "only the migration that the snapshot lacks runs")
 		assert.Equal(t, "migrated\na-token", read("wide", "db", "cat /data/f /run/secrets/token"))
 		assert.Equal(t, "named", read("renamed", "db", "cat /data/f"))

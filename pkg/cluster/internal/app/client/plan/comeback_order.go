@@ -21,6 +21,8 @@ type need struct {
 	client, group string
 	// isVital says that the other group has data of the client. Any other need only orders the two groups.
 	isVital bool
+	// isForNetwork says that the other group defines a network of the client.
+	isForNetwork bool
 }
 
 // membersOn returns the services of the group that a lost node had.
@@ -64,28 +66,38 @@ func (c Comeback) findHosts(members neighbours.Node) {
 		for _, e := range m.Endpoints {
 			if host := hosts[e.Network]; e.IsGuest && host != "" && host != m.Application {
 				guest := c.Find(m.Application)
-				guest.needs = append(guest.needs, need{client: m.Service, group: host})
+				guest.needs = append(guest.needs, need{client: m.Service, group: host, isForNetwork: true})
 			}
 		}
 	}
 }
 
-// order always takes the first group that waits for no other. In a circle it takes the first that waits for no data, and
-// if there is none, it holds the clients of one group.
+// order always takes the first group that waits for no other. In a circle it takes one that waits for no data, and if there is
+// none, it holds the clients of one group. Either way it prefers a group whose networks are there.
 func (c *Comeback) order() {
 	rest := slices.Clone(c.Returns)
 	var ordered []*Return
 	isOpen := func(n need) bool { return slices.ContainsFunc(rest, func(r *Return) bool { return r.Name == n.group }) }
 	isOpenAndVital := func(n need) bool { return n.isVital && isOpen(n) }
+	// cost is lowest for the group to take next.
+	cost := func(r *Return) (points int) {
+		lacksData := slices.ContainsFunc(r.needs, isOpenAndVital)
+		if lacksData && !c.reaches(r, r.Name) { // it only has to wait for a circle
+			points += 8
+		}
+		if lacksData {
+			points += 4
+		}
+		if slices.ContainsFunc(r.needs, func(n need) bool { return n.isForNetwork && isOpen(n) }) {
+			points += 2
+		}
+		if slices.ContainsFunc(r.needs, isOpen) {
+			points++
+		}
+		return points
+	}
 	for len(rest) > 0 {
-		at := slices.IndexFunc(rest, func(r *Return) bool { return !slices.ContainsFunc(r.needs, isOpen) })
-		if at < 0 {
-			at = slices.IndexFunc(rest, func(r *Return) bool { return !slices.ContainsFunc(r.needs, isOpenAndVital) })
-		}
-		if at < 0 {
-			at = slices.IndexFunc(rest, func(r *Return) bool { return c.reaches(r, r.Name) })
-		}
-		next := rest[at]
+		next := slices.MinFunc(rest, func(a, b *Return) int { return cost(a) - cost(b) })
 		for _, n := range next.needs {
 			if n.isVital {
 				next.Awaits = append(next.Awaits, without([]string{n.group}, next.Awaits)...)
@@ -94,7 +106,7 @@ func (c *Comeback) order() {
 				next.hold(n.client)
 			}
 		}
-		ordered, rest = append(ordered, next), slices.Delete(rest, at, at+1)
+		ordered, rest = append(ordered, next), slices.DeleteFunc(rest, func(r *Return) bool { return r == next })
 	}
 	c.Returns = ordered
 }

@@ -330,6 +330,13 @@ func TestAComebackStartsNoClientBeforeItsData(t *testing.T) {
 	require.True(t, c.Find("a").Migrates, "its database is older than its definitions")
 
 	l = newLoss(t)
+	host := service("postgres", "1", "networks", `{"common":{}}`)
+	host.Resources = project.NewResources(map[string]map[string]json.RawMessage{"networks": {"common": json.RawMessage(`{"name":"common"}`)}})
+	l.app("a", "", serving("redis"), user("web", "postgres"))
+	l.app("b", "", host.mounting("rows", "/data"), user("api", "redis"))
+	require.Equal(t, []string{"b", "a"}, orderOf(l.plan()), "b defines the network")
+
+	l = newLoss(t)
 	l.app("a", "", storeWith("common"))
 	l.app("b", "", storeWith("common"))
 	l.save("1", "a", "db", 1, 3)
