@@ -85,6 +85,13 @@ func (s *Succession) previewMoves(ctx context.Context) error {
 func (s *Succession) previewMove(ctx context.Context, m succession.Move) {
 	c, i := s.client, moveTo(s.New, m)
 	i.DryRun = true
+	if len(m.Services) > 0 {
+		c.Say(fmt.Sprintf("note: before the next deploy of %s, make sure that the constraints in its Compose file match %s", m.Application, s.New))
+	}
+	if len(m.Services) > 0 && s.plan.Has(succession.CopyLabels) { // the labels begin a rollout, during which a move has no plan
+		c.Say(fmt.Sprintf("risk: %s: the services that move are down for a while", m.Application))
+		return
+	}
 	change, err := s.planVerb(ctx, i)
 	if err != nil {
 		c.Warn(fmt.Sprintf("%s may fail to move, and then %s stays: %v", m.Application, s.Old, err))
@@ -94,9 +101,6 @@ func (s *Succession) previewMove(ctx context.Context, m succession.Move) {
 		if risk.Kind != plan.ServiceTaken { // its clients come along
 			c.Say(fmt.Sprintf("risk: %s: %s", m.Application, risk.Text(c.Words, m.Application)))
 		}
-	}
-	if len(m.Services) > 0 {
-		c.Say(fmt.Sprintf("note: before the next deploy of %s, make sure that the constraints in its Compose file match %s", m.Application, s.New))
 	}
 }
 
