@@ -9,6 +9,7 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/testbed/need"
 	"github.com/corebox-os/corebox/scripts/internal/lab"
 )
@@ -90,7 +91,7 @@ func TestReplaceTheLostVoter(t *testing.T) {
 		require.Regexp(o.T, `shop: web is restored on node2, with data that is \S+ old`, plan)
 		require.Contains(o.T, plan, "notes: stays down")
 		require.NotContains(o.T, o.succeed("context", "list"), successor.Address)
-		require.Contains(o.T, successor.Run("kvctl member list"), old.Name)
+		require.Contains(o.T, successor.Run("cat "+local.StateFile), old.Address, "it is still a replica")
 	})
 	o.Step("all comes back, but for the data without a backup", func() {
 		o.PointDNS("first.test", successor.Address)

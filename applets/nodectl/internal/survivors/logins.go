@@ -55,7 +55,7 @@ func (l Login) run(ctx context.Context, words ...string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	target.Options = []string{"-o", "ConnectTimeout=10", "-o", "ServerAliveInterval=15"}
+	target.Options = []string{"-o", "ConnectTimeout=5", "-o", "ServerAliveInterval=15"}
 	if l.IsGuess { // nobody is asked to trust a host that they have not named
 		target.Options = append(target.Options, "-o", "BatchMode=yes")
 	}

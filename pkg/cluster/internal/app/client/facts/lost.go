@@ -88,6 +88,9 @@ func (s Succession) describe(p catalog.Project, service project.Service) plan.St
 		HasNoNode:  ranThere && len(others) == 0 && !runsOn(r, placement, s.Successor),
 		WasPerNode: ranThere && len(service.Data) > 0 && service.PerNode && p.Draft.Group != project.ProxyGroup, // which orders new certificates
 	}
+	if b := service.Tasks().Backup; b != nil && b.IsInDirectory() {
+		one.Directory = project.Redact(b.Repository, service.Hidden)
+	}
 	one.HasSurvived = hasOneHome && !one.IsLost
 	if one.WasPerNode && len(others) == 0 {
 		one.Unsaved = service.Data

@@ -32,7 +32,9 @@ type StrandedService struct {
 
 	HasBackups bool
 	LastGood   time.Time // of its last backup; zero if none is on record
-	Unsaved    []string  // its lost data that no backup has
+	// Directory is set if that is where its backups are. It may have gone with the node.
+	Directory string
+	Unsaved   []string // its lost data that no backup has
 }
 
 // A Rescue is what brings a Stranded back. With no service in it, the application follows the labels by itself.
@@ -45,11 +47,14 @@ type Rescue struct {
 	Unagreed []string
 }
 
-// Rescue takes the data that the operator gives up, as APPLICATION or APPLICATION/SERVICE.
+// Rescue takes the data that the operator gives up. APPLICATION gives up what no backup has. APPLICATION/SERVICE does that for
+// one service or, if its backups lack nothing, gives those up too: they may be gone.
 func (a Stranded) Rescue(givenUp []string) Rescue {
 	c := Rescue{Stranded: a}
+	var sharers []string // whose data is in the backups of other services
 	for _, s := range a.Services {
-		isGivenUp := slices.Contains(givenUp, a.Name) || slices.Contains(givenUp, a.Name+"/"+s.Service)
+		isNamed := slices.Contains(givenUp, a.Name+"/"+s.Service)
+		isGivenUp := isNamed || slices.Contains(givenUp, a.Name)
 		if s.IsLost || s.HasNoNode {
 			c.Moved = append(c.Moved, s.Service)
 		}
@@ -57,20 +62,21 @@ func (a Stranded) Rescue(givenUp []string) Rescue {
 			c.Unagreed = append(c.Unagreed, s.Service)
 		}
 		// Without a record there may still be snapshots, as in a cluster that was restored a moment ago.
-		mayHaveSnapshot := s.HasBackups && (!s.LastGood.IsZero() || !isGivenUp)
+		dropsBackups := isNamed && (len(s.Unsaved) == 0 || s.LastGood.IsZero())
 		switch {
 		case !s.IsLost:
-		case mayHaveSnapshot:
+		case s.HasBackups && !dropsBackups:
 			c.Restored = append(c.Restored, s.Service)
-		case isGivenUp && (s.HasBackups || len(s.Unsaved) > 0 || !a.hasSnapshot()):
+		case !s.HasBackups && len(s.Unsaved) == 0:
+			sharers = append(sharers, s.Service)
+		case isGivenUp:
 			c.Emptied = append(c.Emptied, s.Service)
-		} // the rest is in the backups of services that share it
+		}
+	}
+	if len(c.Restored) == 0 && len(c.Emptied) > 0 {
+		c.Emptied = append(c.Emptied, sharers...)
 	}
 	return c
-}
-
-func (a Stranded) hasSnapshot() bool {
-	return slices.ContainsFunc(a.Services, func(s StrandedService) bool { return s.IsLost && !s.LastGood.IsZero() })
 }
 
 // Refusal is nil unless data would start empty unasked. No --yes changes that.
@@ -150,6 +156,9 @@ func (c Rescue) linesOf(s StrandedService, node string, now time.Time) []string 
 	if !s.LastGood.IsZero() {
 		age := span.Format(max(time.Second, now.Sub(s.LastGood)).Round(time.Second))
 		line = fmt.Sprintf("%s is restored on %s, with data that is %s old (%s)", s.Service, node, age, s.LastGood.UTC().Format(time.RFC3339))
+	}
+	if s.Directory != "" {
+		line += fmt.Sprintf("; that needs the directory %s on %s", s.Directory, node)
 	}
 	if len(s.Unsaved) > 0 {
 		return []string{line, fmt.Sprintf("%s starts without %s", s.Service, strings.Join(s.Unsaved, ", "))}

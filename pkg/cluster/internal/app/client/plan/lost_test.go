@@ -40,7 +40,8 @@ func TestWhatARescueDoes(t *testing.T) {
 		"that is given up":    {services: []StrandedService{partial}, givenUp: "shop/db", verb: Restore, named: []string{"db"}, sentence: "db starts without logs"},
 		"only what has none":  {services: []StrandedService{db, sharer, cache}, givenUp: "shop", verb: Restore, named: []string{"db"}, empty: []string{"cache"}},
 		"all is given up":     {services: []StrandedService{cache, web}, givenUp: "shop", verb: Resettle, named: []string{"cache", "web"}, empty: []string{"cache"}},
-		"no record of backup": {services: []StrandedService{unrecorded}, verb: Restore, named: []string{"db"}, sentence: "no backup on record"},
+		"backups are gone":    {services: []StrandedService{db, sharer}, givenUp: "shop/db", verb: Resettle, named: []string{"db", "worker"}, empty: []string{"db", "worker"}},
+		"no record of backup": {services: []StrandedService{unrecorded}, givenUp: "shop", verb: Restore, named: []string{"db"}, sentence: "no backup on record"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := Stranded{Name: "shop", Services: c.services}.Rescue([]string{c.givenUp})
