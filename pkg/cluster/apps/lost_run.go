@@ -124,12 +124,11 @@ func (c *Client) loadLostBlobs(ctx context.Context, name string) error {
 	return c.loadSavedBlobs(ctx, name, slices.Min(slices.Collect(maps.Keys(upload.Replicas.Addresses))), missing)
 }
 
+// loadSavedBlobs goes back in time, because a replica that lacks the blobs may have saved the cluster since the loss.
+// The snapshot of any cluster will do, as the replica checks the digests.
 func (c *Client) loadSavedBlobs(ctx context.Context, name, replica string, digests []string) error {
+	const attempts = 20
 	setting, err := c.groups().BackupAccess(ctx)
-	if err != nil {
-		return err
-	}
-	cluster, err := transfer.ClusterID(ctx, c.Store)
 	if err != nil {
 		return err
 	}
@@ -138,12 +137,15 @@ func (c *Client) loadSavedBlobs(ctx context.Context, name, replica string, diges
 	if err != nil {
 		return err
 	}
-	own := slices.DeleteFunc(listing.Snapshots, func(s transfer.Snapshot) bool { return s.Tag(transfer.ClusterTag) != cluster })
-	snapshot, err := saved.Choose(own, "")
-	if err != nil {
-		return err
+	all := transfer.WithoutOriginals(listing.Snapshots)
+	slices.SortFunc(all, func(a, b transfer.Snapshot) int { return b.Time.Compare(a.Time) })
+	err = saved.ErrNone
+	for _, snapshot := range all[:min(len(all), attempts)] {
+		request := transfer.Request{Verb: transfer.LoadBlobs, Services: saved.Services(setting), Snapshot: snapshot.ID, Blobs: map[string][]string{name: digests}}
+		_, err = sessions.Call(ctx, name, replica, request)
+		if err == nil || ctx.Err() != nil {
+			break
+		}
 	}
-	request := transfer.Request{Verb: transfer.LoadBlobs, Services: saved.Services(setting), Snapshot: snapshot.ID, Blobs: map[string][]string{name: digests}}
-	_, err = sessions.Call(ctx, name, replica, request)
 	return err
 }

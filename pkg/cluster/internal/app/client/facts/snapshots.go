@@ -46,6 +46,10 @@ func (r *restoration) chooseSnapshots(ctx context.Context) (sources []source, er
 	var chosen []transfer.Snapshot
 	for _, name := range slices.Concat(r.restored[first:], r.restored[:first]) {
 		from, owner := source{service: name}, transfer.Owner{Cluster: cluster, Group: r.owner(), Service: name}
+		owner.Cluster, err = r.makerOf(ctx, owner, lists[name])
+		if err != nil {
+			return nil, err
+		}
 		switch {
 		case r.Snapshot == "":
 			from.Snapshot, err = owner.Latest(lists[name]), r.checkLatest(ctx, owner, lists[name])
@@ -75,6 +79,21 @@ func (r *restoration) chooseSnapshots(ctx context.Context) (sources []source, er
 		r.notef("%s", point)
 	}
 	return sources, nil
+}
+
+// makerOf returns the ID under which this cluster has made a service's last backup. A recovery of the quorum changes the ID,
+// but keeps the record of that backup.
+func (r *restoration) makerOf(ctx context.Context, owner transfer.Owner, all []transfer.Snapshot) (string, error) {
+	if len(owner.Own(all)) > 0 {
+		return owner.Cluster, nil
+	}
+	last, err := r.Cluster.LastRun(ctx, runs.BackupOf(r.owner(), r.saved().Services[r.saved().Index(owner.Service)]))
+	for _, s := range owner.Complete(all) {
+		if s.Time.Equal(last.Snapshot) {
+			return s.Tag(transfer.ClusterTag), nil
+		}
+	}
+	return owner.Cluster, err
 }
 
 // noteSource takes the complete snapshots of the same service.

@@ -66,7 +66,7 @@ type Intent struct {
 	MoveIn   MoveInOptions
 	// Saved is the source of a restore in the place of files: a group of a lost cluster, which may have no data.
 	Saved *Return
-	// Timeout limits the restart of a service on one node.
+	// Timeout limits the restart of a service on one node, and the wait for the verdict.
 	Timeout time.Duration
 
 	// Overrides each consent to one risk for the data of a service. Without them the nodes refuse that risk.

@@ -108,6 +108,7 @@ func (c Rescue) Intent(node string) (i Intent, isNeeded bool) {
 		return i, false
 	case c.Name == project.ProxyGroup:
 		i.Verb, i.Node, i.Proxy.Node = SetProxy, "", node
+		i.Timeout = 15 * time.Second // its certificates may need a change of DNS, which must not hold up the data
 	case len(c.Restored) > 0:
 		i.Verb, i.Services = Restore, c.Restored
 	default:

@@ -18,8 +18,6 @@ import (
 // Facts are the cluster as a replacement sees it.
 type Facts struct {
 	Old, New Node
-	// IsLost says that the operator has given Old up. Nothing is known of it but its records in the store.
-	IsLost bool
 	// SkipsDNS says that the operator vouches that no domain leads to Old any more.
 	SkipsDNS bool
 	Words    advice.Words

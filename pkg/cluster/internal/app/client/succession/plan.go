@@ -118,7 +118,7 @@ func (f Facts) checkNodes() error {
 	switch {
 	case old == successor:
 		return fmt.Errorf("cannot replace %s with itself", old)
-	case f.Old.Status == nil && !f.IsLost && !f.Old.Leaving:
+	case f.Old.Status == nil && !f.Old.Leaving:
 		return fmt.Errorf("%s is down; start it or, if it is gone for good, add --lost, which restores its applications from their backups", old)
 	case f.New.IsPending:
 		return nil
