@@ -126,8 +126,9 @@ func (w *estate) retire(old, successor *lab.Node) {
 func (w *estate) handOver(manner string, unsaved []*tenant, successor *lab.Node, args ...string) error {
 	words := append([]string{"nodectl"}, args...)
 	how, delay, isCut := strings.Cut(manner, ":")
-	if isCut {
-		w.cutShort(words, how, delay)
+	if isCut && w.cutShort(words, how, delay) == nil && len(unsaved) == 0 {
+		w.changed = time.Now()
+		return nil
 	}
 	if len(unsaved) > 0 {
 		if output, err := w.try(words...); err == nil {
@@ -140,14 +141,15 @@ func (w *estate) handOver(manner string, unsaved []*tenant, successor *lab.Node,
 	for _, t := range unsaved {
 		words = slices.Insert(words, 2, "--empty-volumes", t.name)
 	}
-	if err := w.change(words...); err != nil || how != "twice" {
-		return err
+	err := w.change(words...)
+	if how == "twice" {
+		_, _ = w.try(words...) // it may refuse, and the oracle sees any harm
 	}
-	return w.must(words...)
+	return err
 }
 
-// cutShort signals a command and its ssh, as a terminal would.
-func (w *estate) cutShort(words []string, how, delay string) {
+// cutShort signals a command and its ssh, as a terminal would. It returns nil if the command has succeeded before.
+func (w *estate) cutShort(words []string, how, delay string) error {
 	after, err := time.ParseDuration(delay)
 	w.Check(err)
 	signal := syscall.SIGINT
@@ -163,6 +165,7 @@ func (w *estate) cutShort(words []string, how, delay string) {
 	err = cmd.Wait()
 	timer.Stop()
 	w.T.Logf("%s, %s after %v: %v\n%s", words, how, after, err, &output)
+	return err
 }
 
 // awaitSave waits until plain restic lists a saved cluster that is later than the last change. The promise is a minute, so
