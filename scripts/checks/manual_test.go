@@ -1,0 +1,37 @@
+package checks
+
+import (
+	"os/exec"
+	"path"
+	"strings"
+	"testing"
+)
+
+// TestEveryPageIsInTheNavigation checks what `make docs` takes from the README's tables, and needs no MkDocs.
+func TestEveryPageIsInTheNavigation(t *testing.T) {
+	navigation, err := exec.CommandContext(t.Context(), "../manual", "navigation").Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	topicsOf := map[string][]string{}
+	topic := ""
+	for line := range strings.SplitSeq(string(navigation), "\n") {
+		if page, isPage := strings.CutPrefix(line, "  - "); isPage {
+			topicsOf[page] = append(topicsOf[page], topic)
+		} else {
+			topic = strings.Trim(line, `- ":`)
+		}
+	}
+	for _, page := range files(t, ".md") {
+		isManual := within(page, "docs") || path.Dir(page) == "."
+		isDecision := within(page, "docs/adr") && path.Base(page) != "README.md" // their index leads to them
+		if isManual && !isDecision && page != "README.md" && len(topicsOf[page]) != 1 {
+			t.Errorf("%s is under the topics %q: link to it once in the tables of the README's section Manual", page, topicsOf[page])
+		}
+	}
+	for page, want := range map[string]string{"docs/guide/backups.md": "The guide", "docs/firewall.md": "Security", "docs/hacking.md": "Development"} {
+		if got := strings.Join(topicsOf[page], ", "); got != want {
+			t.Errorf("%s is under the topic %q, want %q", page, got, want)
+		}
+	}
+}
