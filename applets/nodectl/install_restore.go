@@ -228,9 +228,6 @@ func (r *restoreVerb) showPlan(recovery *apps.Recovery) error {
 	for _, note := range r.plan.Notes() {
 		r.say(note)
 	}
-	if recovery.Lack != nil {
-		r.command.Warnf("an earlier recovery was incomplete, and some of what it lacked is lost: %v", recovery.Lack)
-	}
 	return nil
 }
 

@@ -156,7 +156,7 @@ func (r *restoreVerb) bringBack(node takeover.Login, begun restoreMark) error {
 	}
 	report, err := r.recover()
 	r.say("")
-	for _, line := range report.Lines() {
+	for _, line := range append(report.Lines(), r.plan.Omissions()...) {
 		r.say(line)
 	}
 	if err != nil {

@@ -77,8 +77,15 @@ func (c *Client) bringBack(ctx context.Context, s facts.Succession, name string,
 		return err
 	}
 	i, isNeeded := rescue.Intent(s.Successor.Name)
-	if !isNeeded {
-		return c.runner().Repair(ctx, name)
+	switch {
+	case isNeeded:
+	case c.groups().Rollouts[name].Phase == rollout.Paused: // an earlier command has placed it, and it has failed to start
+		i.Verb = plan.Resettle
+	default:
+		if err := c.runner().Repair(ctx, name); err != nil { // which asks only the nodes that have its revision
+			return err
+		}
+		return c.judgeAsItIs(ctx, name)
 	}
 	decidedOn := c.groups().InEffect(name)
 	change, err := c.Propose(ctx, i)

@@ -42,6 +42,7 @@ type file struct {
 	Volume, Repository     string // of db
 	Domain, Port, Password string // of web
 	Script                 string // the content of a file that db mounts
+	HasFiles               bool   // web can write to a file of the project
 	HasUploads             bool   // web and cron each write to a volume of their own, and to a common one
 }
 
@@ -182,6 +183,9 @@ func (f file) web(group string) project.Service {
 	s := service("web", f.Web)
 	s.Secrets = map[string]string{"token": "token"}
 	projecttest.Set(&s, "environment", encode(map[string]string{"PASSWORD": f.Password}))
+	if f.HasFiles {
+		projecttest.Set(&s, "volumes", []byte(`[{"type": "bind", "source": "./site.db", "target": "/data"}]`))
+	}
 	if f.Port != "" {
 		projecttest.Set(&s, "ports", encode([]project.Port{{Target: 80, Published: f.Port, Protocol: "tcp"}}))
 	}

@@ -94,8 +94,12 @@ func (c *Client) Recover(ctx context.Context, from *Recovery, o RecoveryOptions)
 			return nil, err
 		}
 	}
-	if !r.hasBase() {
+	if !r.record.HasBase {
 		if err := r.restoreBase(ctx, from, r.plan); err != nil {
+			return nil, err
+		}
+		r.record.HasBase = true
+		if err := r.writeRecovery(ctx, &r.record); err != nil {
 			return nil, err
 		}
 	}
@@ -134,7 +138,7 @@ func (c *Client) beginRecovery(ctx context.Context, from *Recovery, o RecoveryOp
 	isFirst := r.record.revision == 0
 	if isFirst {
 		now := time.Now().UTC()
-		r.record.Recovery = saved.Recovery{Cluster: from.Cluster.ID, Snapshot: from.Snapshot.ID, Time: now, Replaces: from.Cluster.Descent(now), IsRehearsal: o.IsRehearsal}
+		r.record.Recovery = saved.Recovery{Cluster: from.Cluster.ID, Snapshot: from.Snapshot.ID, Time: now, Replaces: from.descent(now), IsRehearsal: o.IsRehearsal}
 	}
 	to, err := r.successor(o, isFirst)
 	if err != nil {
@@ -174,9 +178,6 @@ func (r *recovering) checkRecord(ctx context.Context, o RecoveryOptions) error {
 	return nil
 }
 
-// hasBase also holds if the owner has ended the backups since.
-func (r *recovering) hasBase() bool { return r.groups().Backups != nil || len(r.groups().Groups) > 0 }
-
 func (r *recovering) successor(o RecoveryOptions, isFirst bool) (plan.Successor, error) {
 	groups := r.groups()
 	name := o.Node
@@ -189,7 +190,7 @@ func (r *recovering) successor(o RecoveryOptions, isFirst bool) (plan.Successor,
 	}
 	to := plan.Successor{
 		Name: name, Architecture: o.Architecture, Labels: node.Labels,
-		KeepsLabels: r.hasBase(), HasPeers: len(groups.Nodes) > 1, Back: map[string]bool{},
+		KeepsLabels: r.record.HasBase, HasPeers: len(groups.Nodes) > 1, Back: map[string]bool{},
 	}
 	for group := range r.from.Cluster.Groups {
 		if !isFirst && (!slices.Contains(r.record.Pending, group) || r.hasWorked(group)) {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/facts"
@@ -122,17 +123,40 @@ func (r *recovering) awaited(g *plan.Return, all bool) string {
 
 // judgeAgain keeps a repeated command from calling an application back that does not work.
 func (r *recovering) judgeAgain(ctx context.Context, g *plan.Return) error {
-	c := &facts.Change{Intent: Intent{Verb: Restore, Application: g.Name, Words: r.Words}}
-	if err := r.reader().ReadStates(ctx, c); err != nil {
+	if stopped := r.givenUp(g); len(stopped) > 0 {
+		return fmt.Errorf("it runs without %s, which failed to start; repair that, and run %s", strings.Join(stopped, ", "), r.Words.Quote("start", g.Name))
+	}
+	return r.judgeAsItIs(ctx, g.Name)
+}
+
+// givenUp returns the services that the restore has stopped so that the others could start. See plan.Salvage.
+func (r *recovering) givenUp(g *plan.Return) []string {
+	groups := r.groups()
+	now := groups.InEffect(g.Name)
+	hasWorkedBefore := slices.ContainsFunc(groups.Groups[g.Name].Revisions, func(earlier rollout.Revision) bool {
+		return earlier.Number < now.Number && groups.WasDone(g.Name, earlier)
+	})
+	if hasWorkedBefore { // so the owner has stopped them
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(now.Stopped), func(name string) bool {
+		return slices.Contains(g.Held, name) || slices.Contains(g.Revision.Stopped, name)
+	})
+}
+
+// judgeAsItIs fails unless the services of the revision in effect work.
+func (c *Client) judgeAsItIs(ctx context.Context, name string) error {
+	change := &facts.Change{Intent: Intent{Verb: Restore, Application: name, Words: c.Words}}
+	if err := c.reader().ReadStates(ctx, change); err != nil {
 		return err
 	}
-	expected := Plan{Application: g.Name}
-	for _, s := range c.Now.Services {
+	expected := Plan{Application: name}
+	for _, s := range change.Now.Services {
 		if s.KeepsRunning() {
 			expected.Health.Services = append(expected.Health.Services, s.Name)
 		}
 	}
-	return r.runner().Judge(ctx, c, expected, time.Now())
+	return c.runner().Judge(ctx, change, expected, time.Now())
 }
 
 // startHeld starts the clients that had to wait for a later group.

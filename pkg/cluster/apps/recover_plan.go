@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/catalog"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/plan"
@@ -40,13 +41,29 @@ type RecoveryOptions struct {
 
 // Plan needs no cluster. It fails only for options that name nothing, or for a saved cluster that is damaged.
 func (r *Recovery) Plan(target RecoveryTarget, o RecoveryOptions) (RecoveryPlan, error) {
-	return r.plan(plan.Successor{Name: target.Name, Architecture: target.Architecture, Labels: target.Labels}, r.Cluster.Replaces, o)
+	return r.plan(plan.Successor{Name: target.Name, Architecture: target.Architecture, Labels: target.Labels}, r.descent(time.Now()), o)
+}
+
+// descent returns the ancestors of the cluster that is recovered now. The saved cluster's data counts up to its time there.
+// If it has been replaced before, what its server has saved since does not count, unless the operator has chosen such a state.
+// Otherwise all that is listed counts, because the lost server's clock may have been ahead of this one.
+func (r *Recovery) descent(now time.Time) []saved.Ancestor {
+	if at := saved.ReplacedAt(r.others, r.Cluster.ID); at.After(r.Snapshot.Time) {
+		return r.Cluster.Descent(at)
+	}
+	end := now
+	for _, s := range append(slices.Concat(slices.Collect(maps.Values(r.Snapshots))...), r.Snapshot) {
+		if s.Tag(transfer.ClusterTag) == r.Cluster.ID && s.Time.After(end) {
+			end = s.Time
+		}
+	}
+	return r.Cluster.Descent(end.Add(time.Second)) // Descent rounds down
 }
 
 func (r *Recovery) plan(to plan.Successor, replaces []saved.Ancestor, o RecoveryOptions) (RecoveryPlan, error) {
 	c := r.Cluster
 	lost := plan.LostCluster{
-		ID: c.ID, Backups: r.Setting.Public(), HasKubernetes: c.HasKubernetes, Clash: catalog.Clash,
+		ID: c.ID, Backups: r.Setting.Public(), HasKubernetes: c.HasKubernetes, Gaps: c.Gaps, Clash: catalog.Clash,
 		Secrets: map[string]rollout.Selector{}, Listings: r.listings(replaces, o.DataFrom),
 	}
 	for _, n := range c.Nodes {

@@ -58,8 +58,8 @@ func (c *Client) writeRecovery(ctx context.Context, record *recoveryRecord) erro
 	return nil
 }
 
-// restoreBase writes what the groups need. The setting for backups comes LAST: with it the cluster begins to save itself,
-// and a repeated command knows by it that it must not write any of this again.
+// restoreBase writes what the groups need. The setting for backups comes LAST: with it the cluster begins to save itself.
+// A secret or a destination that the owner has set after an interruption stays.
 func (c *Client) restoreBase(ctx context.Context, r *Recovery, p RecoveryPlan) error {
 	if err := c.restoreSettings(ctx, r.Cluster.Settings); err != nil {
 		return fmt.Errorf("cannot restore the cluster's settings: %w", err)
@@ -76,6 +76,9 @@ func (c *Client) restoreBase(ctx context.Context, r *Recovery, p RecoveryPlan) e
 	}
 	if err := c.restoreEntries(ctx, r.Cluster.Entries); err != nil {
 		return fmt.Errorf("cannot restore your entries in the store: %w", err)
+	}
+	if c.groups().Backups != nil {
+		return nil
 	}
 	setting := r.Setting
 	setting.SavesCluster = true
@@ -103,7 +106,9 @@ func (c *Client) restoreSecret(ctx context.Context, r *Recovery, name string, is
 		then.Selector, _ = rollout.ParseSelector(plan.RestoredLabel + "=true") // it is valid
 	}
 	_, err = secret.Set(ctx, c.Store, name, time.Now(), func(now *secret.Secret) error {
-		*now = then
+		if now.Version == "" {
+			*now = then
+		}
 		return nil
 	})
 	return err

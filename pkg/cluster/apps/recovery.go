@@ -29,8 +29,6 @@ type Recovery struct {
 	Snapshots map[string][]transfer.Snapshot
 	// Unlisted says why a repository with such a key could not be read.
 	Unlisted map[string]error
-	// Lack says why the groups in Cluster.Pending are lost. It is nil if there are none.
-	Lack error
 	// Latest is what Cluster, or a cluster that has replaced it, has saved last. Its nodes may be others, and may still run.
 	Latest saved.Cluster
 
@@ -75,13 +73,13 @@ func readSavedCluster(ctx context.Context, run RunRestic, given project.ClusterB
 		}
 		return run.one(ctx, repository, "dump", snapshot, saved.ClusterPath)
 	}
-	r.Cluster, r.Lack, err = saved.Read(chosen.ID, dump)
+	r.Cluster, err = saved.Read(chosen.ID, dump)
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the snapshot %.8s: %w; %s", chosen.ID, err, cmp.Or(r.Alternatives(), "there is no other"))
 	}
 	r.Latest = r.Cluster
 	if id := r.laterSnapshot(); id != "" {
-		r.Latest, _, _ = saved.Read(id, dump) // its damage may be the reason for the choice of an earlier one
+		r.Latest, _ = saved.Read(id, dump) // its damage may be the reason for the choice of an earlier one
 	}
 	r.Setting = project.ClusterBackup{Backup: r.Cluster.Backups.WithAccess(given.Backup), Password: given.Password}
 	return r, nil

@@ -2,6 +2,7 @@ package saved
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -24,6 +25,8 @@ type Recovery struct {
 	Replaces []Ancestor `json:"replaces,omitempty"`
 	// IsRehearsal says that the saved cluster may still run, so that this one must have no effect outside.
 	IsRehearsal bool `json:"rehearsal,omitempty"`
+	// HasBase says that the settings, labels, secrets and entries are back.
+	HasBase bool `json:"base,omitempty"`
 	// Pending names the groups that are not back yet.
 	Pending []string `json:"pending,omitempty"`
 }
@@ -36,34 +39,36 @@ func (c Cluster) Descent(now time.Time) []Ancestor {
 // maxChain is how many interrupted recoveries in a row Read follows.
 const maxChain = 16
 
-// Read returns the cluster in a snapshot, with the groups that were pending then. dump returns the file ClusterPath of a
-// snapshot. The groups that stay in the result's Pending are lost, and lack says why.
-func Read(snapshot string, dump func(snapshot string) ([]byte, error)) (c Cluster, lack, err error) {
-	c, err = readOne(snapshot, dump)
+// Read returns the cluster in a snapshot, with what a recovery had not brought back then. dump returns the file ClusterPath
+// of a snapshot. The groups that stay in the result's Pending are lost, and its Gaps say why.
+func Read(snapshot string, dump func(snapshot string) ([]byte, error)) (Cluster, error) {
+	c, err := readOne(snapshot, dump)
 	if err != nil {
-		return c, nil, err
+		return c, err
 	}
-	from := c.PendingIn
-	for range maxChain {
-		c.Pending = slices.DeleteFunc(c.Pending, func(name string) bool { return c.Groups[name].Document != nil })
-		if len(c.Pending) == 0 || from == "" {
-			break
-		}
+	from, cause := c.PendingIn, errors.New("no snapshot has it")
+	isThere := func(name string) bool { return c.Groups[name].Document != nil }
+	c.Pending = slices.DeleteFunc(c.Pending, isThere)
+	for chain := 0; chain < maxChain && len(c.Pending) > 0 && from != ""; chain++ {
 		earlier, err := readOne(from, dump)
 		if err != nil {
-			return c, fmt.Errorf("cannot read the snapshot %.8s, which has %q: %w", from, c.Pending, err), nil
+			cause = fmt.Errorf("cannot read the snapshot %.8s: %w", from, err)
+			break
 		}
 		for _, name := range c.Pending {
 			if g, exists := earlier.Groups[name]; exists {
 				c.Groups[name] = g
 			}
 		}
-		from = earlier.PendingIn
+		if c.Notifications == nil { // a recovery restores them last
+			c.Notifications = earlier.Notifications
+		}
+		c.Pending, from = slices.DeleteFunc(c.Pending, isThere), earlier.PendingIn
 	}
-	if len(c.Pending) > 0 {
-		return c, fmt.Errorf("no snapshot has %q", c.Pending), nil
+	for _, name := range c.Pending {
+		c.Gaps = append(c.Gaps, fmt.Sprintf("it lacks %s, which an earlier recovery had not brought back: %v", name, cause))
 	}
-	return c, nil, nil
+	return c, nil
 }
 
 func readOne(snapshot string, dump func(string) ([]byte, error)) (Cluster, error) {

@@ -63,8 +63,8 @@ type Cluster struct {
 	Backups project.ClusterBackup `json:"backups"`
 
 	Entries []Entry `json:"entries,omitempty"` // sorted by key
-	// LacksEntries says that the entries were beyond the limits.
-	LacksEntries bool `json:"lacksEntries,omitempty"`
+	// Gaps has a sentence for each thing that is left out, so that one damaged group does not keep the others from being saved.
+	Gaps []string `json:"gaps,omitempty"`
 	// HasKubernetes says that the cluster ran Kubernetes, whose group, secrets and objects are not saved.
 	HasKubernetes bool `json:"hasKubernetes,omitempty"`
 

@@ -54,7 +54,7 @@ func TestALossDuringARecoveryLosesNoDefinition(t *testing.T) {
 		return all
 	}
 	snapshots := map[string]Cluster{
-		"first":  {Groups: groups("1", "blog", "shop", "wiki", "removed")},
+		"first":  {Groups: groups("1", "blog", "shop", "wiki", "removed"), Notifications: []byte(`"alerts"`)},
 		"second": {Groups: groups("2", "blog", "shop"), Pending: []string{"wiki"}, PendingIn: "first"},
 		"third":  {Groups: groups("3", "blog"), Pending: []string{"blog", "shop", "wiki"}, PendingIn: "second"},
 	}
@@ -66,9 +66,10 @@ func TestALossDuringARecoveryLosesNoDefinition(t *testing.T) {
 		c.Format, c.ID = Format, id
 		return c.Encode()
 	}
-	c, lack, err := Read("third", dump)
+	c, err := Read("third", dump)
 	require.NoError(t, err)
-	require.NoError(t, lack)
+	require.Empty(t, c.Gaps)
+	require.Equal(t, `"alerts"`, string(c.Notifications))
 	require.Empty(t, c.Pending)
 	require.Equal(t, map[string]Group{
 		"blog": {Revision: []byte("{}"), Document: []byte("3"), Snapshot: "third"},
@@ -77,9 +78,9 @@ func TestALossDuringARecoveryLosesNoDefinition(t *testing.T) {
 	}, c.Groups)
 
 	delete(snapshots, "first")
-	c, lack, err = Read("third", dump)
+	c, err = Read("third", dump)
 	require.NoError(t, err)
-	require.ErrorIs(t, lack, fs.ErrNotExist)
+	require.Equal(t, []string{"it lacks wiki, which an earlier recovery had not brought back: cannot read the snapshot first: file does not exist"}, c.Gaps)
 	require.Equal(t, []string{"wiki"}, c.Pending)
 	require.Len(t, c.Groups, 2)
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/catalog"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/plan"
@@ -66,6 +67,7 @@ func (s Succession) Stranded(ctx context.Context, name string) (plan.Stranded, e
 	if err != nil {
 		return a, fmt.Errorf("cannot tell which data has backups: %w", err)
 	}
+	a.Deployed = s.lastDeploy(ctx, name)
 	for _, service := range p.Services {
 		one := s.describe(p, service)
 		for _, r := range reports { // the report on a job's data comes after the report on its runs
@@ -73,9 +75,54 @@ func (s Succession) Stranded(ctx context.Context, name string) (plan.Stranded, e
 				one.HasBackups, one.LastGood, one.Unsaved = r.Kind == "backup", r.LastGood, r.Unsaved
 			}
 		}
+		files, err := s.lostFiles(ctx, p, service)
+		if err != nil {
+			return a, fmt.Errorf("cannot tell whether service %s has data: %w", service.Name, err)
+		}
+		if !files.IsZero() {
+			one.IsLost, one.HasBackups, one.LastGood = true, true, files
+		}
 		a.Services = append(a.Services, one)
 	}
 	return a, nil
+}
+
+// lastDeploy returns the time of the last deploy or automatic update that is in effect.
+func (s Succession) lastDeploy(ctx context.Context, name string) (at time.Time) {
+	for _, r := range s.standing(name) {
+		if verb := plan.Verb(s.Catalog.CauseOf(ctx, name, r).Verb); verb == "" || verb == plan.Deploy || verb == plan.AutoUpdate {
+			at = r.Time
+		}
+	}
+	return at
+}
+
+// standing returns the revisions of a group that have not been reverted, oldest first.
+func (s Succession) standing(name string) []rollout.Revision {
+	return slices.DeleteFunc(slices.Clone(s.Catalog.Groups[name].Revisions), func(r rollout.Revision) bool {
+		return !s.Catalog.WasDone(name, r) && !r.Is(s.Catalog.InEffect(name))
+	})
+}
+
+// lostFiles returns the time of the last backup of a service whose only data was in the project's files on the lost node,
+// or the zero value. Such a service has no home that would tell whether it has been restored since.
+func (s Succession) lostFiles(ctx context.Context, p catalog.Project, service project.Service) (time.Time, error) {
+	name := p.Draft.Group
+	last, err := s.Catalog.BackupOfFiles(ctx, name, service)
+	if err != nil || last.Node != s.Lost.Name {
+		return time.Time{}, err
+	}
+	namesake, exists := s.Catalog.Nodes[last.Node]
+	isOfNamesake := exists && namesake.ID != s.Lost.ID && last.Snapshot.After(namesake.Joined)
+	hasLeft := slices.ContainsFunc(s.standing(name), func(r rollout.Revision) bool {
+		cause := s.Catalog.CauseOf(ctx, name, r)
+		places := slices.Contains([]plan.Verb{plan.Restore, plan.Resettle, plan.Move}, plan.Verb(cause.Verb))
+		return places && slices.Contains(cause.Services, service.Name) && r.Time.After(last.Snapshot)
+	})
+	if isOfNamesake || hasLeft {
+		return time.Time{}, nil
+	}
+	return last.Snapshot, nil
 }
 
 func (s Succession) describe(p catalog.Project, service project.Service) plan.StrandedService {

@@ -26,6 +26,7 @@ type LostCluster struct {
 	// They have only the snapshots of this cluster and of its ancestors, oldest first.
 	Listings      map[string]SnapshotList
 	HasKubernetes bool
+	Gaps          []string // see saved.Cluster
 	// Clash says why a node cannot have two configs, or returns "". It must have no effects.
 	Clash func(a, b SavedGroup) string
 }
@@ -79,6 +80,7 @@ type Comeback struct {
 	Returns    []*Return // each AFTER the groups that it needs, unless it has Held services
 
 	hasKubernetes bool
+	gaps          []string
 	unrehearsed   []string
 }
 
@@ -115,7 +117,7 @@ type Return struct {
 
 // PlanComeback fails only for options that name nothing. Whatever is wrong with one group is that group's Obstacle.
 func PlanComeback(lost LostCluster, to Successor) (Comeback, error) {
-	c := Comeback{Node: to.Name, hasKubernetes: lost.HasKubernetes}
+	c := Comeback{Node: to.Name, hasKubernetes: lost.HasKubernetes, gaps: lost.Gaps}
 	lost.Nodes = slices.Concat(lost.Nodes, lost.formerNodes())
 	for _, g := range lost.Groups {
 		if to.IsRehearsal && !project.IsManifest(g.Document) {

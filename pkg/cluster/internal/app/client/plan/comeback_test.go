@@ -112,6 +112,16 @@ func (s Service) claiming(claims ...string) Service {
 
 func storeWith(volume string) Service { return service("db", "1").mounting(volume, "/data") }
 
+// Left names the groups that stay away.
+func (c Comeback) Left() (names []string) {
+	for _, r := range c.Returns {
+		if r.Obstacle != "" {
+			names = append(names, r.Name)
+		}
+	}
+	return names
+}
+
 func orderOf(c Comeback) (names []string) {
 	for _, r := range c.Returns {
 		names = append(names, r.Name)

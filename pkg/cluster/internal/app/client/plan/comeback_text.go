@@ -91,20 +91,18 @@ func (c Comeback) Notes() (all []string) {
 	if len(c.unrehearsed) > 0 {
 		all = append(all, "a rehearsal leaves out the configs for nodes, because it cannot confine their units: "+strings.Join(c.unrehearsed, ", "))
 	}
+	return append(all, c.Omissions()...)
+}
+
+// Omissions returns a sentence for each part of the lost cluster that the saved one does not have.
+func (c Comeback) Omissions() (all []string) {
+	for _, gap := range c.gaps {
+		all = append(all, "the saved cluster is incomplete, and an earlier --snapshot may not be: "+gap)
+	}
 	if c.hasKubernetes {
 		all = append(all, "Kubernetes does not come back this way: it needs the store's own backups, and 'nodectl init --from-backup'")
 	}
 	return all
-}
-
-// Left names the groups that stay away.
-func (c Comeback) Left() (names []string) {
-	for _, r := range c.Returns {
-		if r.Obstacle != "" {
-			names = append(names, r.Name)
-		}
-	}
-	return names
 }
 
 // Domains returns the sorted hosts of the applications that do not stay away. Their DNS records have to lead to the node.

@@ -18,6 +18,8 @@ import (
 type Stranded struct {
 	Name     string
 	Services []StrandedService
+	// Deployed is when it has last got other definitions.
+	Deployed time.Time
 }
 
 // A StrandedService is a service of a Stranded.
@@ -134,6 +136,12 @@ func (c Rescue) Lines(node string, now time.Time) (lines []string) {
 		if s.HasSurvived {
 			survivors = append(survivors, s.Service)
 		}
+	}
+	isOutdated := func(s StrandedService) bool {
+		return slices.Contains(c.Restored, s.Service) && !s.LastGood.IsZero() && s.LastGood.Before(c.Deployed)
+	}
+	if slices.ContainsFunc(c.Services, isOutdated) {
+		lines = append(lines, "its data is older than its last deploy, so it gets the images and settings that wrote that data; deploy again afterwards")
 	}
 	if len(survivors) > 0 && len(replaced) > 0 {
 		lines = append(lines, fmt.Sprintf("the data of %s stays as it is now, and may not fit the data of %s", strings.Join(survivors, ", "), strings.Join(replaced, ", ")))

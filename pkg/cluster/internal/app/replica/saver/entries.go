@@ -68,21 +68,21 @@ func (e *export) readEntries(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	count, size := 0, 0
+	count, size, isTooMuch := 0, 0, false
 	err = e.eachUnreserved(ctx, func(kv *mvccpb.KeyValue) {
 		isForeign := slices.ContainsFunc(foreign, func(prefix string) bool { return bytes.HasPrefix(kv.Key, []byte(prefix)) })
 		if isForeign || !isLasting(kv) {
 			return
 		}
 		count, size = count+1, size+len(kv.Key)+len(kv.Value)
-		e.LacksEntries = count > saved.MaxEntries || size > saved.MaxEntryBytes
-		if !e.LacksEntries {
+		isTooMuch = count > saved.MaxEntries || size > saved.MaxEntryBytes
+		if !isTooMuch {
 			e.Entries = append(e.Entries, saved.Entry{Key: kv.Key, Value: kv.Value})
 		}
 	})
-	if e.LacksEntries {
+	if isTooMuch {
 		const format = "it lacks your own entries in the store, which are more than %d or %d MiB; they need the store's own backups"
-		e.Entries, e.gaps = nil, append(e.gaps, fmt.Sprintf(format, saved.MaxEntries, saved.MaxEntryBytes>>20))
+		e.Entries, e.Gaps = nil, append(e.Gaps, fmt.Sprintf(format, saved.MaxEntries, saved.MaxEntryBytes>>20))
 	}
 	return err
 }

@@ -54,7 +54,6 @@ type export struct {
 	blobs    blobstore.Store
 
 	saved.Cluster
-	gaps []string // what is left out, so that one damaged group does not keep the others from being saved
 }
 
 // errDamaged is a fault of one item.
@@ -122,7 +121,7 @@ func (e *export) readSecrets(ctx context.Context) error {
 		case json.Valid(value):
 			e.Secrets[name] = value
 		default:
-			e.gaps = append(e.gaps, fmt.Sprintf("it lacks the secret %s, which is damaged; delete it and set it again", name))
+			e.Gaps = append(e.Gaps, fmt.Sprintf("it lacks the secret %s, which is damaged; delete it and set it again", name))
 		}
 	})
 }
@@ -142,7 +141,7 @@ func (e *export) readGroups(ctx context.Context) error {
 		}
 		g, err := e.readGroup(ctx, name, r)
 		if errors.Is(err, errDamaged) {
-			e.gaps = append(e.gaps, fmt.Sprintf("it lacks %s, because %v", name, err))
+			e.Gaps = append(e.Gaps, fmt.Sprintf("it lacks %s, because %v", name, err))
 			continue
 		}
 		if err != nil {
@@ -240,7 +239,7 @@ func (e *export) obtain(ctx context.Context, group string, digests []string) []s
 	if e.blobs.Copy(ctx, files) == nil {
 		return digests
 	}
-	e.gaps = append(e.gaps, fmt.Sprintf("it lacks an image or files of %s, which no replica that is up has; deploy it again", group))
+	e.Gaps = append(e.Gaps, fmt.Sprintf("it lacks an image or files of %s, which no replica that is up has; deploy it again", group))
 	return slices.DeleteFunc(digests, func(digest string) bool {
 		_, err := os.Stat(e.blobs.File(group, digest))
 		return err != nil

@@ -221,7 +221,7 @@ func (s *Saver) save(ctx context.Context, v view, by string, isForced bool, now 
 	if err != nil {
 		return r, false, err
 	}
-	content := fmt.Sprintf("%x", sha256.Sum256(fmt.Append(timeless, e.gaps)))
+	content := fmt.Sprintf("%x", sha256.Sum256(timeless))
 	if content == r.Content && !isForced {
 		return r, true, nil
 	}
@@ -242,7 +242,7 @@ func (s *Saver) save(ctx context.Context, v view, by string, isForced bool, now 
 	r.LacksDirectory = reply.LacksDirectory
 	s.listed(ctx, v, reply.Snapshots)
 	if at := len(reply.Snapshots) - 1; at >= 0 && reply.Snapshots[at].Time.Equal(e.Time) {
-		r.Snapshot, r.Time, r.Content, r.Gaps = reply.Snapshots[at].ID, e.Time, content, e.gaps
+		r.Snapshot, r.Time, r.Content, r.Gaps = reply.Snapshots[at].ID, e.Time, content, e.Gaps
 	}
 	if failure := reply.Failures[saved.Tag]; failure != "" {
 		return r, false, errors.New(failure)

@@ -274,7 +274,7 @@ func TestOneDamagedItemLeavesTheRestSaved(t *testing.T) {
 	}
 	f.after(0)
 	require.Len(t, f.last().Groups, 1)
-	require.True(t, f.last().LacksEntries)
+	require.Regexp(t, "lacks blog.*lacks your own entries", f.last().Gaps)
 	require.Empty(t, f.last().Entries)
 	require.Contains(t, f.findings[0].Cause, "it lacks blog")
 }

@@ -1,0 +1,123 @@
+package apps
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/internal/app/runs"
+)
+
+// This file has examples of the applications' part of `nodectl replace --lost n1 n2`.
+
+func (c *cluster) lose() {
+	client := c.newClient()
+	lost, err := client.FindLost(c.t.Context(), "n1", true)
+	require.NoError(c.t, err)
+	require.NoError(c.t, client.RememberLost(c.t.Context(), lost))
+	c.powerOff("n1")
+	c.delete(layout.Nodes + "n1")
+	c.delete(layout.Progress + "n1")
+	c.locked(func() { delete(c.nodes, "n1") })
+	c.settle()
+}
+
+func rescue(ctx context.Context, client *Client) error {
+	lost, err := client.FindLost(ctx, "n1", true)
+	if err != nil {
+		return err
+	}
+	_, err = client.BringBack(ctx, lost, lost.groups.Nodes["n2"], nil)
+	return err
+}
+
+func (c *cluster) rescue() error {
+	defer c.settle()
+	return rescue(c.t.Context(), c.newClient())
+}
+
+func (c *cluster) rescuePlan() string {
+	lost, err := c.newClient().FindLost(c.t.Context(), "n1", true)
+	require.NoError(c.t, err)
+	return strings.Join(lost.Plan(c.t.Context(), lost.groups.Nodes["n2"], nil, time.Now()).Lines, "\n")
+}
+
+// noteBackup writes the record that n1 has of a backup.
+func (c *cluster) noteBackup(service string) {
+	require.NoError(c.t, runs.Task{Group: "shop", Service: service}.Update(c.t.Context(), c.store, "n1", func(r runs.Record) runs.Record {
+		r.Node, r.Snapshot, r.Succeeded = "n1", time.Now(), time.Now()
+		r.SetData(firstFile().Repository, []string{volumeName("shop", firstFile().Volume)})
+		return r
+	}))
+}
+
+func TestARescueGoesOnAfterEachOfItsWrites(t *testing.T) {
+	for writes := 1; writes <= 5; writes++ {
+		t.Run(fmt.Sprint(writes), func(t *testing.T) {
+			c := newShop(t)
+			c.lose()
+			c.interrupt(writes, func(ctx context.Context, client *Client) { _ = rescue(ctx, client) }) // the repetition counts
+			c.locked(c.write)
+			require.NoError(t, c.rescue())
+			require.Equal(t, append([]int{1}, c.written...), c.view().Rows)
+			require.Equal(t, map[string]int{"db": 1, "web": 1}, c.view().Running)
+		})
+	}
+}
+
+func TestThePlanOfARescueSaysThatALaterDeployIsUndone(t *testing.T) {
+	c := newShop(t)
+	c.noteBackup("db")
+	require.NotContains(t, c.rescuePlan(), "deploy again")
+	later := deploy(func(f *file) { f.Web, f.Password = "2", "later" })
+	later.NoBackup = true
+	c.succeed(later)
+	c.lose()
+	require.Contains(t, c.rescuePlan(), "deploy again")
+	require.NoError(t, c.rescue())
+	require.Equal(t, "1", c.view().Web)
+}
+
+func TestARescueKeepsWhatWasStopped(t *testing.T) {
+	c := newShop(t)
+	c.succeed(yes(Intent{Verb: Stop}))
+	c.lose()
+	require.NoError(t, c.rescue())
+	require.Empty(t, c.view().Running)
+	c.succeed(yes(Intent{Verb: Start}))
+	require.Contains(t, c.view().Rows, 1)
+}
+
+func TestARescueTriesAgainAfterAFailure(t *testing.T) {
+	for name, fault := range map[string]faults{"fetch": {loadsFail: true}, "db": {broken: "db"}, "web": {broken: "web"}} {
+		t.Run(name, func(t *testing.T) {
+			c := newShop(t)
+			c.lose()
+			c.locked(func() { c.faults = fault })
+			require.ErrorContains(t, c.rescue(), "not all applications are back")
+			c.reset()
+			require.NoError(t, c.rescue())
+			require.Equal(t, []int{1}, c.view().Rows)
+			require.Equal(t, map[string]int{"db": 1, "web": 1}, c.view().Running)
+		})
+	}
+}
+
+func TestARescueRestoresTheProjectsFilesThatAServiceHasWrittenTo(t *testing.T) {
+	c := newShop(t)
+	c.setBackups()
+	c.succeed(deploy(func(f *file) { f.Repository, f.HasFiles = "", true }))
+	c.succeed(yes(Intent{Verb: BackUp}))
+	c.addSnapshot(c.snapshots[len(c.snapshots)-1], "files", nil, "web")
+	c.noteBackup("web")
+	c.lose()
+	require.Contains(t, c.rescuePlan(), "web is restored on n2")
+	require.NoError(t, c.rescue())
+	require.NoError(t, c.rescue())
+	require.Len(t, c.fetches, 2, "db and web, each once")
+}

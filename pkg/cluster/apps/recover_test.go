@@ -1,0 +1,298 @@
+package apps
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/netip"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/replica/saver"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/secret"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/storetest"
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/cluster/pki"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/internal/app/finding"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/internal/app/saved"
+	"github.com/corebox-os/corebox/pkg/internal/app/transfer"
+)
+
+// This file has examples of Recover, from what the real saver has read in another cluster.
+
+// found gives the store the keys that `nodectl init` writes.
+func (c *cluster) found() {
+	ca, err := pki.NewCA(nil)
+	require.NoError(c.t, err)
+	whole, err := ca.Encode()
+	require.NoError(c.t, err)
+	c.put(layout.CAKeys, []byte(whole))
+	c.put(layout.Trust, encode(registry.Trust{Serial: 1, CAs: pki.Encode(pki.Certificates(whole)...)}))
+	c.put(layout.FormatKey, []byte(layout.Format))
+	c.put(layout.Settings, encode(registry.Settings{MaxReplicas: 3, CertLifetime: registry.DefaultCertLifetime, Replicas: map[string]netip.Addr{"n1": netip.MustParseAddr("127.0.0.1")}}))
+}
+
+// save returns what a destination has of the cluster.
+func (c *cluster) save() *Recovery {
+	setting := project.ClusterBackup{Backup: project.Backup{Schedule: "@daily", Repository: "s3:all", Image: new(image("restic", "1"))}, Password: "secret", SavesCluster: true}
+	c.put(layout.Backups, encode(setting.Public()))
+	c.put(layout.BackupsAccess, encode(setting))
+	c.put(layout.Live+"n1", encode(registry.Status{Compose: project.SavingCluster}))
+	ctx, end := context.WithTimeout(c.t.Context(), deadline)
+	defer end()
+	var file []byte
+	s := saver.Saver{Root: local.Root(c.t.TempDir()), Store: c.store, Node: "n1", Log: storetest.Quiet()}
+	s.Call = func(_ context.Context, r transfer.Request) (transfer.Reply, error) {
+		if r.Cluster != nil {
+			file = r.Cluster.File
+			end()
+		}
+		return transfer.Reply{}, nil
+	}
+	s.Report = func(all ...finding.Finding) { require.Empty(c.t, all) }
+	s.Run(ctx)
+	read, err := saved.Decode(bytes.NewReader(file))
+	require.NoError(c.t, err)
+	r := &Recovery{Cluster: read, Snapshot: transfer.Snapshot{ID: "saved", Time: read.Time}, Setting: setting, Snapshots: map[string][]transfer.Snapshot{}}
+	for _, made := range c.snapshots {
+		r.Snapshots["shop/db"] = append(r.Snapshots["shop/db"], made.Snapshot)
+	}
+	return r
+}
+
+// lostShop returns a cluster with a secret, and the row 1 in its snapshot.
+func lostShop(t *testing.T) *cluster {
+	lost := newShop(t)
+	lost.found()
+	lost.setSecret("first")
+	return lost
+}
+
+func (c *cluster) setSecret(value string) {
+	_, err := secret.Set(c.t.Context(), c.store, "token", time.Now(), func(s *secret.Secret) error {
+		s.Value = []byte(value)
+		return nil
+	})
+	require.NoError(c.t, err)
+}
+
+// heir returns an empty cluster that reaches the snapshots of another.
+func (c *cluster) heir(t *testing.T) *cluster {
+	heir := newCluster(t)
+	heir.found()
+	heir.delete(layout.SecretIndex + "token")
+	heir.snapshots, heir.rows = append(heir.snapshots, c.snapshots...), 100
+	return heir
+}
+
+// newClient collects its output in the test's log.
+func (c *cluster) newClient() *Client {
+	var printing sync.Mutex
+	say := func(line string) {
+		printing.Lock()
+		defer printing.Unlock()
+		c.t.Log(line)
+	}
+	return &Client{
+		Store: c.kvd.Client(), Access: c.access, Nodes: c, Author: "test", Say: say, Warn: say,
+		Table: func(*Change) error { return nil }, Progress: func(int64, int64) {}, patience: time.Nanosecond,
+	}
+}
+
+// recover returns what makes the command fail.
+func (c *cluster) recover(from *Recovery) error {
+	report, err := c.newClient().Recover(c.t.Context(), from, RecoveryOptions{Node: "n2"})
+	c.settle()
+	return errors.Join(err, report.Err())
+}
+
+// A dyingKV ends a command after some of its writes.
+type dyingKV struct {
+	clientv3.KV
+	left atomic.Int64
+	kill func()
+}
+
+type dyingTxn struct {
+	clientv3.Txn
+	kv     *dyingKV
+	writes bool
+}
+
+func (kv *dyingKV) Txn(ctx context.Context) clientv3.Txn {
+	return &dyingTxn{Txn: kv.KV.Txn(ctx), kv: kv}
+}
+
+func (t *dyingTxn) If(conditions ...clientv3.Cmp) clientv3.Txn {
+	t.Txn = t.Txn.If(conditions...)
+	return t
+}
+
+func (t *dyingTxn) Then(ops ...clientv3.Op) clientv3.Txn {
+	for _, op := range ops {
+		t.writes = t.writes || op.IsPut() || op.IsDelete()
+	}
+	t.Txn = t.Txn.Then(ops...)
+	return t
+}
+
+func (t *dyingTxn) Else(ops ...clientv3.Op) clientv3.Txn {
+	t.Txn = t.Txn.Else(ops...)
+	return t
+}
+
+func (t *dyingTxn) Commit() (*clientv3.TxnResponse, error) {
+	reply, err := t.Txn.Commit()
+	if err == nil && reply.Succeeded && t.writes && t.kv.left.Add(-1) == 0 {
+		t.kv.kill()
+	}
+	return reply, err
+}
+
+// interrupt runs a command until it has made some writes, and reports whether it has got that far.
+func (c *cluster) interrupt(writes int, command func(context.Context, *Client)) bool {
+	ctx, kill := context.WithTimeout(c.t.Context(), deadline)
+	defer kill()
+	client := c.newClient()
+	kv := &dyingKV{KV: client.Store.KV, kill: kill}
+	kv.left.Store(int64(writes))
+	client.Store.KV = kv
+	command(ctx, client)
+	c.settle()
+	return kv.left.Load() <= 0
+}
+
+func (c *cluster) secret() string {
+	reply, err := c.store.Get(c.t.Context(), layout.SecretValues+"token")
+	require.NoError(c.t, err)
+	require.Len(c.t, reply.Kvs, 1, "the secret is missing")
+	s, err := (&Recovery{Cluster: saved.Cluster{Secrets: map[string]json.RawMessage{"token": reply.Kvs[0].Value}}}).secret("token")
+	require.NoError(c.t, err)
+	return string(s.Value)
+}
+
+func TestARecoveryGoesOnAfterEachOfItsWrites(t *testing.T) {
+	lost := lostShop(t)
+	from := lost.save()
+	for writes, isInterrupted := 1, true; isInterrupted; writes++ {
+		require.True(t, t.Run(fmt.Sprint(writes), func(t *testing.T) {
+			c := lost.heir(t)
+			isInterrupted = c.interrupt(writes, func(ctx context.Context, client *Client) {
+				_, _ = client.Recover(ctx, from, RecoveryOptions{Node: "n2"}) // the repetition counts
+			})
+			c.locked(c.write)
+			require.NoError(t, c.recover(from))
+			require.Equal(t, append([]int{1}, c.written...), c.view().Rows)
+			require.Equal(t, map[string]int{"db": 1, "web": 1}, c.view().Running)
+			require.Equal(t, "first", c.secret())
+		}))
+	}
+}
+
+func TestARecoveryTakesTheDataOfItsPlanWhateverTheClocksSay(t *testing.T) {
+	lost := lostShop(t)
+	lost.succeed(yes(Intent{Verb: BackUp}))
+	lost.snapshots[1].Time = time.Now().Add(time.Hour)
+	from, c := lost.save(), lost.heir(t)
+	require.NoError(t, c.recover(from))
+	require.Equal(t, []int{1, 2}, c.view().Rows)
+}
+
+func TestARepeatedRecoveryNamesAServiceThatItHasGivenUp(t *testing.T) {
+	lost := lostShop(t)
+	from, c := lost.save(), lost.heir(t)
+	c.locked(func() { c.broken = "web" })
+	require.ErrorContains(t, c.recover(from), "back, but not working: shop")
+	c.reset()
+	require.ErrorContains(t, c.recover(from), "back, but not working: shop")
+	c.succeed(yes(Intent{Verb: Start}))
+	require.NoError(t, c.recover(from))
+	c.succeed(yes(Intent{Verb: Stop, Services: []string{"web"}}))
+	require.NoError(t, c.recover(from), "that was the owner")
+}
+
+func TestARepeatedRecoveryJudgesWhatIsBack(t *testing.T) {
+	lost := lostShop(t)
+	from, c := lost.save(), lost.heir(t)
+	require.NoError(t, c.recover(from))
+	c.locked(func() { c.exited = "web" })
+	require.ErrorContains(t, c.recover(from), "back, but not working: shop")
+}
+
+func TestARecoveryTriesAgainAfterAFailure(t *testing.T) {
+	lost := lostShop(t)
+	from := lost.save()
+	for name, fault := range map[string]faults{"fetch": {loadsFail: true}, "start": {broken: "db"}} {
+		t.Run(name, func(t *testing.T) {
+			c := lost.heir(t)
+			c.locked(func() { c.faults = fault })
+			require.ErrorContains(t, c.recover(from), "not back: shop")
+			require.Empty(t, c.view().Running)
+			c.reset()
+			require.NoError(t, c.recover(from))
+			require.Equal(t, []int{1}, c.view().Rows)
+		})
+	}
+}
+
+func TestWhatWasStoppedComesBackStoppedWithItsData(t *testing.T) {
+	lost := lostShop(t)
+	lost.succeed(yes(Intent{Verb: Stop}))
+	from, c := lost.save(), lost.heir(t)
+	require.NoError(t, c.recover(from))
+	require.Empty(t, c.view().Running)
+	c.succeed(yes(Intent{Verb: Start}))
+	require.Equal(t, []int{1}, c.view().Rows)
+}
+
+func TestARecoveryRestoresTheSecretsAlthoughTheOwnerHasGoneAhead(t *testing.T) {
+	lost := lostShop(t)
+	from := lost.save()
+	for want, goAhead := range map[string]func(*cluster){"first": (*cluster).setBackups, "own": func(c *cluster) { c.setSecret("own") }} {
+		t.Run(want, func(t *testing.T) {
+			c := lost.heir(t)
+			c.interrupt(1, func(ctx context.Context, client *Client) {
+				_, _ = client.Recover(ctx, from, RecoveryOptions{Node: "n2"}) // it has written only its record
+			})
+			goAhead(c)
+			require.NoError(t, c.recover(from))
+			require.Equal(t, want, c.secret())
+		})
+	}
+}
+
+func TestARecoveryNamesWhatTheSavedClusterLacks(t *testing.T) {
+	lost := lostShop(t)
+	lost.put(layout.SecretValues+"other", []byte("{"))
+	p, err := lost.save().Plan(RecoveryTarget{Name: "n2"}, RecoveryOptions{})
+	require.NoError(t, err)
+	require.Contains(t, strings.Join(p.Notes(), "\n"), "it lacks the secret other")
+}
+
+func TestAnEarlierStateGetsNoDataThatItsServerHasSavedAfterItsReplacement(t *testing.T) {
+	lost := lostShop(t)
+	lost.succeed(yes(Intent{Verb: BackUp}))
+	lost.snapshots[1].Time = time.Now().Add(time.Hour)
+	from := lost.save()
+	next := saved.Cluster{ID: "next", Replaces: from.Cluster.Descent(time.Now().Add(time.Minute))}
+	from.others = []transfer.Snapshot{{Tags: next.Tags(transfer.ByOperator)}}
+	taken := func() string {
+		p, err := from.Plan(RecoveryTarget{Name: "n2"}, RecoveryOptions{})
+		require.NoError(t, err)
+		return p.Find("shop").Sources[0].ID
+	}
+	require.Equal(t, lost.snapshots[0].ID, taken())
+	from.Snapshot.Time = time.Now().Add(2 * time.Minute)
+	require.Equal(t, lost.snapshots[1].ID, taken(), "the operator has chosen a state of the server that came back")
+}
