@@ -57,6 +57,7 @@ volumes: {orders: {}}`)
 	b.Sees("#application-shop", "the volume shop_orders")
 	b.Sees("#application-shop a", ":8080")
 	b.Sees(`#application-shop figure:last-child:has(path[d*="L"])`, "Memory")
+	b.Sees(`#application-shop figure:last-child:not(:has(svg[viewBox="0 0 3600 100"]))`, "Memory") // a short history fills its plot
 	b.Sees("#figure-backup", "The store's backup")
 	n.sh("box kill blog-web-1")
 	b.Sees("#application-blog:not(:has(.good))", "has exited with code 137")

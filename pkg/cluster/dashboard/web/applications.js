@@ -5,7 +5,6 @@ import { badge, code, html, muted, svg, table, words } from "./dom.js";
 const tones = { running: "good", deploying: "busy", starting: "busy", unknown: "warn", failing: "bad", failed: "bad", down: "bad" };
 const state = (text) => badge(text, Object.hasOwn(tones, text) ? tones[text] : "");
 const link = (url) => (/^https?:\/\//.test(url) ? html("a", { href: url, target: "_blank", rel: "noreferrer" }, url) : code(url));
-const hour = 3600;
 const longestGap = 75; // seconds between two samples of one line
 const colours = 6;
 
@@ -33,20 +32,23 @@ function listing([headings, ...rows]) {
   return element;
 }
 
-// A plot ends now, or at the newest sample if the browser's clock is behind.
+// A plot ends now, or at the newest sample if the browser's clock is behind. It begins at the oldest sample, at most an hour before.
 function plot(title, series, value, unit) {
   const all = series.flatMap(({ samples }) => samples);
   const end = all.reduce((latest, { time }) => Math.max(latest, Date.parse(time)), Date.now());
+  const begin = all.reduce((earliest, { time }) => Math.min(earliest, Date.parse(time)), end);
+  const minutes = Math.min(60, Math.max(2, Math.ceil((end - begin) / 60000)));
+  const span = 60 * minutes;
   const top = Math.ceil(all.reduce((most, sample) => Math.max(most, value(sample) * 1.1), 1));
   const lines = series.map(({ samples }, i) => {
-    const xs = samples.map(({ time }) => hour - (end - Date.parse(time)) / 1000);
+    const xs = samples.map(({ time }) => span - (end - Date.parse(time)) / 1000);
     const points = samples.map((sample, j) => `${xs[j] - xs[j - 1] <= longestGap ? "L" : "M"}${xs[j]} ${(100 - (100 * value(sample)) / top).toFixed(1)}h0`);
     return svg("path", { class: `series-${i % colours}`, d: points.join("") });
   });
   return html("figure", {},
     html("figcaption", { class: "row" }, html("strong", {}, title), muted(`0 to ${top.toLocaleString()}${unit}`)),
-    svg("svg", { viewBox: `0 0 ${hour} 100`, preserveAspectRatio: "none", role: "img", "aria-label": `${title} in the last hour` }, lines),
-    html("div", { class: "row" }, muted("an hour ago"), muted("now")));
+    svg("svg", { viewBox: `0 0 ${span} 100`, preserveAspectRatio: "none", role: "img", "aria-label": `${title} in the last ${minutes} minutes` }, lines),
+    html("div", { class: "row" }, muted(`${minutes} minutes ago`), muted("now")));
 }
 
 function plots({ services, nodes }) {
