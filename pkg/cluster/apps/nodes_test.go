@@ -341,6 +341,7 @@ func (c *cluster) Call(ctx context.Context, target registry.Node, r Request, eac
 			v.Problem = "service " + c.crashed + c.exited + " has exited"
 		}
 		each(encode(v))
+	case "data": // it has none besides the volumes of its services
 	case "vitals":
 		for _, s := range n.groups[group].services {
 			each(encode(n.vitals(s)))

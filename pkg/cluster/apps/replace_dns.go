@@ -43,11 +43,9 @@ func (s *Succession) look(ctx context.Context) succession.Look {
 	}
 	_ = lookups.Wait() // none fails
 	proxies := s.facts.New.Addresses()
-	for _, service := range s.facts.Group(ProxyApplication).Services {
-		for _, name := range service.Nodes {
-			n := s.client.groups().Nodes[name]
-			proxies = append(proxies, n.Address, n.SecondAddress)
-		}
+	for _, name := range s.plan.LastingProxies(s.facts) {
+		n := s.client.groups().Nodes[name]
+		proxies = append(proxies, n.Address, n.SecondAddress)
 	}
 	return succession.Judge(all, s.facts.Old.Addresses(), proxies)
 }

@@ -129,6 +129,9 @@ func (c *Client) readGroups(ctx context.Context, f *succession.Facts) error {
 		g.IsBehind = slices.ContainsFunc(groups.State().Status(name).Members, func(m rollout.Member) bool {
 			return m.Node == f.New.Name && m.Selected && m.Standing != rollout.Current
 		})
+		last := groups.Rollouts[name]
+		wasOnOld := len(last.Stable.Services) > 0 && last.Stable.For(groups.Nodes[f.Old.Name].Labels) != ""
+		g.IsHalfway = wasOnOld && last.Phase == rollout.Paused
 		for i, s := range state.Services {
 			one := succession.Service{Placement: revision.Services[i], Nodes: s.Nodes, Member: s.Member(name), HasPublicPorts: len(s.URLs) > 0}
 			one.HasData, one.IsPerNode, one.IsStopped = len(s.Data) > 0, s.PerNode, s.IsStopped()

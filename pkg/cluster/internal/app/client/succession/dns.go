@@ -5,6 +5,8 @@ import (
 	"net/netip"
 	"slices"
 	"time"
+
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
 )
 
 // This file judges the DNS records of the proxy's domains.
@@ -25,7 +27,18 @@ type Look struct {
 	TTL    time.Duration // the longest
 }
 
-// Judge takes the addresses of the old node, and of the other nodes that run the proxy.
+// LastingProxies names the nodes that run the proxy, and that no step takes it from. An earlier command may have had another new node.
+func (p Plan) LastingProxies(f Facts) (nodes []string) {
+	if p.Has(MoveProxy) {
+		return nil
+	}
+	for _, s := range f.Group(project.ProxyGroup).Services {
+		nodes = append(nodes, s.Nodes...)
+	}
+	return nodes
+}
+
+// Judge takes the addresses of the old node, and of the nodes that are going to run the proxy.
 func Judge(all []Records, old, proxies []netip.Addr) (l Look) {
 	for _, r := range all {
 		l.TTL = max(l.TTL, r.TTL)

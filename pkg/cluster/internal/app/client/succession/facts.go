@@ -70,6 +70,8 @@ type Group struct {
 	Services []Service
 	// IsBehind says that the group selects the new node, which lacks its revision.
 	IsBehind bool
+	// IsHalfway says that its rollout has failed without a revert, and that the last revision which worked was on the old node.
+	IsHalfway bool
 }
 
 // A Service is one of a Group.

@@ -243,3 +243,11 @@ func TestTheWaitOutlastsTheOldRecords(t *testing.T) {
 	require.False(t, w.After(look(time.Minute, old), changed.Add(time.Hour)).IsOver(changed.Add(2*time.Hour)), "the record was changed back")
 	require.False(t, w.After(look(time.Minute, other), changed.Add(time.Hour)).IsOver(changed.Add(2*time.Hour)))
 }
+
+func TestARecordMustNotLeadToANodeThatLosesTheProxy(t *testing.T) {
+	f := cluster(application(project.ProxyGroup, ProxyLabel+"=old", Service{Nodes: []string{"first-choice", "old"}}))
+	f.Domains = []string{"shop.test"}
+	require.Empty(t, Make(f).LastingProxies(f))
+	f.Groups[0].Selector = selector("role=web")
+	require.Contains(t, Make(f).LastingProxies(f), "first-choice")
+}

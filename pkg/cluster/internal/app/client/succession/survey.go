@@ -45,6 +45,10 @@ func (p *Plan) surveyGroup(f Facts, g Group, labels registry.Labels) {
 	if g.IsBehind && (isConfig || len(g.On(p.Old)) > 0 && !p.moves(g.Name)) {
 		p.stayf("%s does not run on %s yet; see 'nodectl group status %[1]s'", g.Name, p.New)
 	}
+	if g.IsHalfway && !p.moves(g.Name) {
+		const format = "%s last worked on %s, and its present revision does not; see %s, and then run %s, or move it back"
+		p.stayf(format, g.Name, p.Old, f.Words.Quote("status", g.Name), f.Words.Quote("deploy", g.Name))
+	}
 	for _, s := range g.On(p.Old) {
 		if s.HasPublicPorts && g.Name != project.ProxyGroup {
 			p.notef("service %s of %s publishes ports; their clients have to use the address of %s instead of that of %s", s.Name, g.Name, p.New, p.Old)

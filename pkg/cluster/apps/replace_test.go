@@ -1,0 +1,75 @@
+package apps
+
+import (
+	"context"
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/succession"
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+)
+
+// This file has examples of `nodectl replace n1 n2`, up to the removal.
+
+func newReplaceableShop(t *testing.T) *cluster {
+	c := newShop(t)
+	c.put(layout.Live+"n2", encode(registry.Status{Compose: project.Routing}))
+	return c
+}
+
+func planReplacement(ctx context.Context, client *Client) (*Succession, error) {
+	inspect := func(context.Context, registry.Node) (EngineContents, error) { return EngineContents{}, nil }
+	return client.PlanReplacement(ctx, Replacement{Old: "n1", New: "n2", Yes: true, Inspect: inspect})
+}
+
+func handOver(ctx context.Context, client *Client) error {
+	s, err := planReplacement(ctx, client)
+	if err != nil {
+		return err
+	}
+	return s.HandOver(ctx)
+}
+
+func TestAReplacementLosesNoWriteWhereverItIsInterrupted(t *testing.T) {
+	for writes := 1; writes <= 4; writes++ {
+		t.Run(fmt.Sprint(writes), func(t *testing.T) {
+			c := newReplaceableShop(t)
+			c.interrupt(writes, func(ctx context.Context, client *Client) { _ = handOver(ctx, client) }) // the repetition counts
+			c.locked(c.write)
+			require.NoError(t, handOver(t.Context(), c.newClient()))
+			c.settle()
+			require.Equal(t, "n2", c.view().Owner)
+			require.Equal(t, append([]int{1, 2}, c.written...), c.view().Rows)
+			require.Equal(t, map[string]int{"db": 1, "web": 1}, c.view().Running)
+			require.False(t, c.hadTwoOwners)
+		})
+	}
+}
+
+func TestTheOldNodeStaysAfterAMoveHasFailed(t *testing.T) {
+	for _, broken := range []string{"db", "web"} {
+		t.Run(broken, func(t *testing.T) {
+			c := newReplaceableShop(t)
+			c.locked(func() { c.broken = broken })
+			require.Error(t, handOver(t.Context(), c.newClient()))
+			c.settle()
+			s, err := planReplacement(t.Context(), c.newClient())
+			require.NoError(t, err)
+			require.ErrorContains(t, s.Remove(t.Context()), "shop last worked on n1")
+
+			c.reset()
+			c.succeed(deploy(func(*file) {}))
+			require.NoError(t, handOver(t.Context(), c.newClient()))
+			c.settle()
+			require.Subset(t, c.view().Rows, []int{1, 2})
+			require.Equal(t, map[string]int{"db": 1, "web": 1}, c.view().Running)
+			s, err = planReplacement(t.Context(), c.newClient())
+			require.NoError(t, err)
+			require.Equal(t, []succession.Step{{Action: succession.Remove}}, s.plan.Steps)
+		})
+	}
+}
