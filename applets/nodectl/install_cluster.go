@@ -14,6 +14,7 @@ import (
 	"github.com/corebox-os/corebox/applets/internal/contexts"
 	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/applets/nodectl/internal/takeover"
+	"github.com/corebox-os/corebox/pkg/cluster/apps"
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
@@ -32,6 +33,7 @@ date +zone=%Z
 if [ -e update-root.json ] || [ -e /usr/lib/corebox/update-root.json ]; then echo publisher=yes; fi
 if [ -e ` + unfinishedFile + ` ]; then echo unfinished=yes; fi
 if [ -e ` + restoreFile + ` ]; then echo "restore=$(cat ` + restoreFile + `)"; fi
+if [ -e ` + apps.RehearsalFile + ` ]; then echo rehearsed=yes; fi
 state=` + local.StateFile + `
 if [ -e $state ]; then printf state=; tr -d '\n' <$state; echo; fi
 if [ -e cluster.conf ] || [ -e $state ]; then echo member=yes; fi`

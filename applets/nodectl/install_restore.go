@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"path"
 	"slices"
 	"strings"
 	"time"
@@ -13,6 +12,7 @@ import (
 	ucli "github.com/urfave/cli/v2"
 
 	"github.com/corebox-os/corebox/applets/internal/appverb"
+	"github.com/corebox-os/corebox/applets/internal/contexts"
 	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/applets/internal/repeated"
 	"github.com/corebox-os/corebox/applets/nodectl/internal/restic"
@@ -103,7 +103,7 @@ func (r *restoreVerb) run(request takeover.Request) error {
 	if err != nil {
 		return err
 	}
-	begun, err := r.checkBegun(node, settings)
+	begun, err := r.checkBegun(settings)
 	if err != nil {
 		return err
 	}
@@ -135,17 +135,15 @@ func (r *restoreVerb) role() string {
 }
 
 // examineOldSystem also refuses backups that the installation would erase, or that the node would not find.
-func (r *restoreVerb) examineOldSystem(old takeover.Login, keeps func(dir string) error) (hostname string, err error) {
-	if path.IsAbs(r.destination.Repository) {
-		if err := keeps(r.destination.Repository); err != nil {
-			return "", err
-		}
+func (r *restoreVerb) examineOldSystem(old takeover.Login, keeps func(repository string) error) (hostname string, err error) {
+	if err := keeps(r.destination.Repository); err != nil {
+		return "", err
 	}
 	if err := r.examine(old, restoreMark{}); err != nil {
 		return "", err
 	}
-	for _, dir := range r.recovery.OwnDirectories() {
-		if err := keeps(dir); err != nil {
+	for _, repository := range r.recovery.OwnRepositories() {
+		if err := keeps(repository); err != nil && !errors.Is(err, takeover.ErrNoDirectory) { // the plan has said that
 			return "", err
 		}
 	}
@@ -248,13 +246,33 @@ func (r *restoreVerb) checkFormer(server takeover.Login, recovery *apps.Recovery
 		former.Ports = append(former.Ports, netip.AddrPortFrom(address, layout.JoinPort), netip.AddrPortFrom(address, layout.InspectPort))
 	}
 	addresses, err := former.Answering(r.ctx.Context, server)
-	if err != nil || len(addresses) == 0 {
+	if err != nil {
 		return err
 	}
 	var alive []string
 	for _, address := range addresses {
 		alive = append(alive, fmt.Sprintf("%s (%s)", names[address], address))
 	}
+	if len(alive) == 0 {
+		alive, err = r.answeringContexts(former.CAs)
+	}
+	if err != nil || len(alive) == 0 {
+		return err
+	}
 	return fmt.Errorf("the old cluster still answers on %s; switch that off first, or use 'nodectl replace' to replace one of its servers, "+
 		"or add --rehearse to prove the recovery on a spare server", strings.Join(alive, " and "))
+}
+
+// answeringContexts returns the addresses at which a context reaches the cluster that has some CAs. The saved addresses may
+// be those of a private network.
+func (r *restoreVerb) answeringContexts(cas string) (alive []string, err error) {
+	store, err := contexts.UserStore()
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range store.Trusting(cas) {
+		known, _ := store.Get(name) // a damaged one has no addresses
+		alive = append(alive, known.Answering(r.ctx.Context)...)
+	}
+	return alive, nil
 }

@@ -41,7 +41,11 @@ type restoreMark struct {
 }
 
 // checkBegun returns the zero value for a node in no cluster. It refuses a member, unless this command has made it one.
-func (r *restoreVerb) checkBegun(node takeover.Login, settings map[string]string) (mark restoreMark, err error) {
+func (r *restoreVerb) checkBegun(settings map[string]string) (mark restoreMark, err error) {
+	const afresh = "to erase it, run 'sudo nodectl reset' on it"
+	if settings["member"] == "" && settings["rehearsed"] != "" && !r.isRehearsal() {
+		return mark, errors.New("it has rehearsed a recovery, so its applications would reach nothing and get no backups; " + afresh)
+	}
 	if settings["member"] == "" {
 		return mark, nil
 	}
@@ -58,7 +62,6 @@ func (r *restoreVerb) checkBegun(node takeover.Login, settings map[string]string
 		return mark, err
 	}
 	subnet, _ := parseSubnet(r.ctx.String("subnet")) // checkOptions has read it
-	const afresh = "to erase it, run 'sudo nodectl reset' on it"
 	switch {
 	case mark.Snapshot == "":
 		return mark, fmt.Errorf("it is already the node %s of a cluster, and a recovery needs a server that is in none; %s", mark.node, afresh)

@@ -2,6 +2,10 @@ package contexts
 
 import (
 	"cmp"
+	"crypto/tls"
+	"net/http"
+	"net/http/httptest"
+	"net/netip"
 	"os"
 	"testing"
 	"time"
@@ -95,4 +99,30 @@ func TestCredentialsWarnBeforeTheyExpire(t *testing.T) {
 	_, err = connectAfter(31)
 	require.ErrorContains(t, err, "have expired")
 	require.ErrorContains(t, err, advice)
+}
+
+func TestOnlyANodeOfItsClusterAnswersAContext(t *testing.T) {
+	serve := func() (address, cas string, end func()) {
+		ca, err := pki.NewCA(nil)
+		require.NoError(t, err)
+		text, err := ca.IssuePair(pki.Subject{Name: "web", Role: layout.Node, Host: "web", Address: netip.MustParseAddr("10.0.0.5")}, time.Now(), time.Hour)
+		require.NoError(t, err)
+		pair, err := tls.X509KeyPair([]byte(text), []byte(text))
+		require.NoError(t, err)
+		server := httptest.NewUnstartedServer(http.NotFoundHandler())
+		server.TLS = &tls.Config{Certificates: []tls.Certificate{pair}}
+		server.StartTLS()
+		t.Cleanup(server.Close)
+		whole, err := ca.Encode()
+		require.NoError(t, err)
+		return server.Listener.Addr().String(), pki.Encode(pki.Certificates(whole)...), server.Close
+	}
+	own, cas, switchOff := serve()
+	other, _, _ := serve()
+	c := Context{Dir: t.TempDir(), Addresses: []string{other, own}}
+	require.NoError(t, c.write("ca.pem", cas))
+	require.NoError(t, c.write("endpoints", ""))
+	require.Equal(t, []string{own}, c.Answering(t.Context()))
+	switchOff()
+	require.Empty(t, c.Answering(t.Context()))
 }

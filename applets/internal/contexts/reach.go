@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"sync"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
@@ -37,6 +38,36 @@ func Responds(ctx context.Context, access local.Access, n registry.Node) bool {
 	defer cancel()
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", nodedAt(n))
 	return err == nil && isNode(ctx, conn, access, n)
+}
+
+// Answering returns the context's addresses at which a node of its cluster answers. It asks the operator nothing.
+func (c Context) Answering(ctx context.Context) (alive []string) {
+	addresses, _ := parseAddresses(c.Addresses) // a damaged context reaches nothing
+	access, err := local.FindRoot().FindAccess(c.Dir)
+	if err != nil {
+		return nil
+	}
+	for _, a := range addresses {
+		if a.answers(ctx, access) {
+			alive = append(alive, a.String())
+		}
+	}
+	return alive
+}
+
+// answers only begins a TLS handshake, so the credentials need not be valid any more.
+func (a address) answers(ctx context.Context, access local.Access) bool {
+	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
+	defer cancel()
+	a.Options = []string{"-o", "ConnectTimeout=5", "-o", "BatchMode=yes"}
+	carrier, secured, err := a.connect(ctx, nodeTLS(access, ""), nil)
+	if carrier == nil {
+		return false
+	}
+	hangUp := sync.OnceFunc(func() { _ = carrier.Close() }) // there was only a handshake
+	defer hangUp()
+	context.AfterFunc(ctx, hangUp) // which also ends a handshake that connect has begun
+	return err == nil && secured.HandshakeContext(ctx) == nil
 }
 
 // isNode closes the connection.

@@ -14,7 +14,9 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/catalog"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/nodeapi"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/plan"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/keys"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/records"
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/internal/app/project"
 	"github.com/corebox-os/corebox/pkg/internal/app/runs"
 	"github.com/corebox-os/corebox/pkg/internal/app/transfer"
@@ -53,6 +55,8 @@ type Backups struct {
 	// Saves has the last saves of the cluster itself, and Notice says why there are none. A new setting has neither.
 	Saves  []ClusterSave `json:"saves,omitempty"`
 	Notice string        `json:"notice,omitempty"`
+	// HasKubernetes says that the cluster runs Kubernetes, which these backups leave out.
+	HasKubernetes bool `json:"hasKubernetes,omitempty"`
 }
 
 // Summary returns the lines that follow the table of the data.
@@ -90,6 +94,9 @@ func (b Backups) Summary() []string {
 	if b.Notice != "" {
 		lines = append(lines, b.Notice)
 	}
+	if b.HasKubernetes {
+		lines = append(lines, "Kubernetes is not saved this way: it needs the store's own backups")
+	}
 	return lines
 }
 
@@ -122,6 +129,11 @@ func (c *Client) describeBackups(ctx context.Context, setting *project.ClusterBa
 	if setting != nil && setting.PrefersHourly {
 		b.Schedule, b.Fallback = runs.Hourly, b.Schedule
 	}
+	kubernetes, err := keys.Get(ctx, c.Store, layout.KubernetesSetup+"spec")
+	if err != nil {
+		return b, err
+	}
+	b.HasKubernetes = kubernetes != nil
 	isInEffect := setting == c.groups().Backups
 	all, err := c.List(ctx, "", Sized)
 	if err != nil {

@@ -67,7 +67,10 @@ func (c *Client) FindLost(ctx context.Context, name string, hasQuorum bool) (Los
 		return l, err
 	}
 	isUnfinished := value != nil && (!record.IsDone || hasDataOn(l.groups, record.Node))
+	_, isUp := l.groups.Live[name]
 	switch {
+	case present.Name != "" && isUnfinished && present.ID != record.Node.ID && !isUp:
+		return l, fmt.Errorf("%s has taken the name of a lost node, and is down; start it or, if it is lost too, run 'nodectl remove %[1]s' first", name)
 	case present.Name != "" && (!isUnfinished || present.ID == record.Node.ID):
 		l.Node, l.IsRemoved = present, false
 	case value != nil:

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/internal/app/runs"
 )
 
@@ -120,4 +121,12 @@ func TestARescueRestoresTheProjectsFilesThatAServiceHasWrittenTo(t *testing.T) {
 	require.NoError(t, c.rescue())
 	require.NoError(t, c.rescue())
 	require.Len(t, c.fetches, 2, "db and web, each once")
+}
+
+func TestALostNamesakeIsNotTakenForTheSuccessor(t *testing.T) {
+	c := newShop(t)
+	c.lose()
+	c.put(layout.Nodes+"n1", encode(registry.Node{Name: "n1", ID: "second", MachineID: "second"}))
+	_, err := c.newClient().FindLost(t.Context(), "n1", true)
+	require.ErrorContains(t, err, "run 'nodectl remove n1' first")
 }

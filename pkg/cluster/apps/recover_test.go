@@ -296,3 +296,26 @@ func TestAnEarlierStateGetsNoDataThatItsServerHasSavedAfterItsReplacement(t *tes
 	from.Snapshot.Time = time.Now().Add(2 * time.Minute)
 	require.Equal(t, lost.snapshots[1].ID, taken(), "the operator has chosen a state of the server that came back")
 }
+
+func TestADirectoryThatCouldNotBeReadMayHaveBackups(t *testing.T) {
+	lost := lostShop(t)
+	lost.succeed(deploy(func(f *file) { f.Repository = "/srv/backups" }))
+	from := lost.save()
+	from.Snapshots = nil
+	require.Empty(t, from.OwnRepositories())
+	from.Unlisted = map[string]error{"shop/db": errors.New("the server cannot pull restic")}
+	require.Equal(t, []string{"/srv/backups"}, from.OwnRepositories())
+}
+
+func TestThePlanForBackupsSaysThatKubernetesIsNotSaved(t *testing.T) {
+	c := newCluster(t)
+	c.setBackups()
+	summary := func() string {
+		b, err := c.newClient().Backups(t.Context())
+		require.NoError(t, err)
+		return strings.Join(b.Summary(), "\n")
+	}
+	require.NotContains(t, summary(), "Kubernetes")
+	c.put(layout.KubernetesSetup+"spec", []byte("{}"))
+	require.Contains(t, summary(), "Kubernetes")
+}

@@ -158,15 +158,17 @@ func (r *Recovery) listData(ctx context.Context, run RunRestic, given project.Cl
 	return nil
 }
 
-// OwnDirectories returns the services' own repositories that are directories of the server, and exist.
-func (r *Recovery) OwnDirectories() (dirs []string) {
+// OwnRepositories returns the services' own repositories that have snapshots, and the directories among them that could
+// not be read. A URL may have a login.
+func (r *Recovery) OwnRepositories() (all []string) {
 	for key, b := range r.repositories(r.Setting) {
-		if !b.IsInherited && b.IsInDirectory() && len(r.Snapshots[key]) > 0 {
-			dirs = append(dirs, b.Repository)
+		mayHaveData := len(r.Snapshots[key]) > 0 || b.IsInDirectory() && r.Unlisted[key] != nil
+		if !b.IsInherited && mayHaveData {
+			all = append(all, b.Repository)
 		}
 	}
-	slices.Sort(dirs)
-	return dirs
+	slices.Sort(all)
+	return all
 }
 
 // Describe says for people which saved cluster this is.

@@ -17,6 +17,9 @@ import (
 // RehearsalNotice tells the owner what is off in a rehearsal.
 const RehearsalNotice = rehearsal.Notice
 
+// RehearsalFile marks a node that has rehearsed, also after it has left that cluster.
+const RehearsalFile = rehearsal.File
+
 // awaitRehearsal returns when a node has confined its applications, after the cluster's record of a rehearsal was written.
 func (c *Client) awaitRehearsal(ctx context.Context, node string) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)

@@ -81,6 +81,22 @@ func TestANeededDirectoryMustStay(t *testing.T) {
 	}
 }
 
+func TestBackupsThatTheServerItselfServesAreRefused(t *testing.T) {
+	var o order
+	o.Before.Addresses = []netip.Prefix{netip.MustParsePrefix("10.0.0.5/24"), netip.MustParsePrefix("2001:db8::5/64")}
+	keeps := func(repository string) error { return o.keeps(t.Context(), Login{}, "192.0.2.9", repository) }
+	for _, repository := range []string{
+		"sftp:me@192.0.2.9:/backups", "sftp:10.0.0.5:backups", "sftp:10.0.0.5:/srv//backups", "sftp://me@[2001:db8::5]:2222//backups",
+		"rest:https://me:secret@10.0.0.5:8000/", "s3:http://127.0.0.1:9000/bucket", "s3:192.0.2.9/bucket",
+	} {
+		require.ErrorContains(t, keeps(repository), "are on this server", repository)
+		require.NotContains(t, keeps(repository).Error(), "secret")
+	}
+	for _, repository := range []string{"sftp:me@10.0.0.6:/backups", "s3:https://192.0.2.1/10.0.0.5", "b2:10.0.0.5"} {
+		require.NoError(t, keeps(repository), repository)
+	}
+}
+
 func TestAServerIsExaminedBeforeAnythingChanges(t *testing.T) {
 	r := newRented(t)
 	r.sh("mkdir -p srv/backups")

@@ -4,12 +4,18 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
+	"net/netip"
 	"path"
 	"slices"
 	"strings"
+	"time"
 )
 
-// This file decides whether the node will still have a directory of the old system.
+// This file decides whether a repository of backups outlasts the installation.
+
+// ErrNoDirectory says that the old system lacks the directory of a repository.
+var ErrNoDirectory = errors.New("it has no directory")
 
 // A place is where a directory is stored.
 type place struct {
@@ -19,15 +25,66 @@ type place struct {
 	Exists bool
 }
 
-func (o order) keeps(ctx context.Context, old Login, dir string) error {
-	f, err := old.survey(ctx, query{Needed: dir})
+// keeps takes a repository as restic does, and the host that the operator has named.
+func (o order) keeps(ctx context.Context, old Login, host, repository string) error {
+	if !path.IsAbs(repository) {
+		return o.checkElsewhere(ctx, host, hostOf(repository))
+	}
+	f, err := old.survey(ctx, query{Needed: repository})
 	if err != nil {
 		return err
 	}
 	if f.Needed.Path == "" {
 		return errors.New("a recovery needs an image of release 0.8.0 or later")
 	}
-	return o.checkNeeded(dir, f.Needed)
+	return o.checkNeeded(repository, f.Needed)
+}
+
+// hostOf returns the server of a repository, or "" for the backends that name none.
+func hostOf(repository string) string {
+	backend, rest, _ := strings.Cut(repository, ":")
+	if !slices.Contains([]string{"rest", "s3", "sftp"}, backend) {
+		return ""
+	}
+	for _, scheme := range []string{"https://", "http://", "//"} {
+		rest = strings.TrimPrefix(rest, scheme)
+	}
+	authority, _, _ := strings.Cut(rest, "/")
+	authority = authority[strings.LastIndex(authority, "@")+1:]
+	if literal, _, isIPv6 := strings.Cut(authority, "]"); isIPv6 {
+		return strings.TrimPrefix(literal, "[")
+	}
+	host, _, _ := strings.Cut(authority, ":")
+	return host
+}
+
+// checkElsewhere fails if the old system itself serves the backups.
+func (o order) checkElsewhere(ctx context.Context, host, server string) error {
+	if server == "" {
+		return nil
+	}
+	own := addressesOf(ctx, host)
+	for _, prefix := range o.Before.Addresses {
+		own = append(own, prefix.Addr())
+	}
+	isOwn := func(a netip.Addr) bool { return a.IsLoopback() || slices.Contains(own, a) }
+	if !strings.EqualFold(server, host) && !slices.ContainsFunc(addressesOf(ctx, server), isOwn) {
+		return nil
+	}
+	const format = "the backups at %s are on this server, which would be erased; choose another server, or copy them elsewhere. " +
+		"If that address leads to another host, install with --no-cluster first, and then repeat this command"
+	return fmt.Errorf(format, server)
+}
+
+// addressesOf returns none for a name that only the server can resolve.
+func addressesOf(ctx context.Context, host string) []netip.Addr {
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	all, _ := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
+	for i := range all {
+		all[i] = all[i].Unmap()
+	}
+	return all
 }
 
 // checkNeeded fails unless the node will have a directory, with its content, under the same name.
@@ -36,7 +93,7 @@ func (o order) checkNeeded(dir string, p place) error {
 	at := slices.IndexFunc(o.Mounts, func(m carriedMount) bool { return m.Path == p.Mount })
 	switch {
 	case !p.Exists:
-		return fmt.Errorf("it has no directory %s; copy the backups to a disk that stays, or mount theirs", dir)
+		return fmt.Errorf("%w %s; copy the backups to a disk that stays, or mount theirs", ErrNoDirectory, dir)
 	case o.erases(p.Device):
 		return fmt.Errorf("%s is on a disk that would be erased; move the backups to another disk, or keep a copy elsewhere, "+later, dir, "copy them to the node")
 	case at < 0:

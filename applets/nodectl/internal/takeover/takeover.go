@@ -69,8 +69,8 @@ type Installation struct {
 	Say         func(line string)
 
 	// Examine may be nil. It can use the helper on the old system, and refuse BEFORE the operator is asked.
-	// keeps fails unless the node will have a directory of the old system too. The result is the node's host name.
-	Examine func(old Login, keeps func(dir string) error) (hostname string, err error)
+	// keeps fails unless a repository of backups outlasts the installation. The result is the node's host name.
+	Examine func(old Login, keeps func(repository string) error) (hostname string, err error)
 	// DryRun makes Run end with ErrDryRun in the place of its first question.
 	DryRun bool
 }
@@ -182,7 +182,7 @@ func (i *Installation) load(ctx context.Context, old Login) (o order, err error)
 		return o, err
 	}
 	if i.Examine != nil {
-		o.Hostname, err = i.Examine(old, func(dir string) error { return o.keeps(ctx, old, dir) })
+		o.Hostname, err = i.Examine(old, func(repository string) error { return o.keeps(ctx, old, i.Host, repository) })
 		if err != nil {
 			return o, err
 		}

@@ -38,21 +38,25 @@ func (r *Return) listingsOf(s project.Service) []string {
 	return append([]string{r.Name}, r.Former...)
 }
 
-// snapshotsOf returns a service's complete snapshots, oldest first. A former name counts only until the first backup under the present one.
+// snapshotsOf returns a service's complete snapshots under all its names, oldest first. The present name may have older ones
+// than a former name: of this application before it was renamed twice, or of a removed one.
 func (r *Return) snapshotsOf(lost LostCluster, s project.Service) (found []transfer.Snapshot) {
-	for _, key := range r.listingsOf(s) {
-		for _, name := range append([]string{r.Name}, r.Former...) {
-			found = transfer.Owner{Group: name, Service: s.Name}.Complete(lost.Listings[key].Snapshots)
-			isTakenAgain := slices.ContainsFunc(lost.Groups, func(g SavedGroup) bool { return g.Name == name })
-			if name != r.Name && isTakenAgain { // so its snapshots may be another application's
-				continue
-			}
-			if len(found) > 0 {
-				return found
-			}
+	for _, name := range append([]string{r.Name}, r.Former...) {
+		isTakenAgain := slices.ContainsFunc(lost.Groups, func(g SavedGroup) bool { return g.Name == name })
+		if name != r.Name && isTakenAgain { // so its snapshots may be another application's
+			continue
 		}
+		var more []transfer.Snapshot
+		for _, key := range r.listingsOf(s) {
+			more = append(more, transfer.Owner{Group: name, Service: s.Name}.Complete(lost.Listings[key].Snapshots)...)
+		}
+		if name != r.Name && len(found) > 0 && found[len(found)-1].Time.After(r.Revision.Time) { // it has been saved since the rename
+			more = slices.DeleteFunc(more, func(old transfer.Snapshot) bool { return old.Time.After(r.Revision.Time) })
+		}
+		found = append(more, found...)
+		slices.SortStableFunc(found, func(a, b transfer.Snapshot) int { return a.Time.Compare(b.Time) })
 	}
-	return nil
+	return found
 }
 
 func (r *Return) chooseData(lost LostCluster, to Successor) {
@@ -75,7 +79,13 @@ func (r *Return) chooseData(lost LostCluster, to Successor) {
 		}
 		all := r.snapshotsOf(lost, s)
 		failure := lost.Listings[r.listingsOf(s)[0]].Err
-		if failure != nil && !r.mayStartEmpty(s.Name, to) {
+		for _, key := range r.listingsOf(s) {
+			if len(all) == 0 {
+				failure = cmp.Or(failure, lost.Listings[key].Err)
+			}
+		}
+		// The application's name gives up only what no backup has, and a repository may be unreadable for a moment.
+		if failure != nil && !slices.Contains(to.EmptyVolumes, r.Name+"/"+s.Name) {
 			const format = "cannot read the backups of service %s: %v; run this command again when they can be read, or start without them with --empty-volumes %s/%[1]s"
 			r.refusef(format, s.Name, failure, r.Name)
 		}

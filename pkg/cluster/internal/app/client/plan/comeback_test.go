@@ -357,3 +357,28 @@ func TestAComebackStartsNoClientBeforeItsData(t *testing.T) {
 	require.Equal(t, []string{"a"}, c.Find("b").Awaits)
 	require.Equal(t, []string{"db"}, c.Find("b").Overrides.ShareData)
 }
+
+func TestAnUnreadableRepositoryIsGivenUpOnlyByItsServicesName(t *testing.T) {
+	for _, key := range []string{"shop", "store"} {
+		l := newLoss(t)
+		l.app("shop", "", storeWith("rows")).Former = []string{"store"}
+		l.Listings[key] = SnapshotList{Err: errors.New("it is away")}
+		l.to.EmptyVolumes = []string{"shop"}
+		require.Contains(t, l.plan().Find("shop").Obstacle, "it is away")
+		l.to.EmptyVolumes = []string{"shop/db"}
+		require.Empty(t, l.plan().Left())
+	}
+}
+
+func TestARenamedApplicationGetsNoDataOfAnotherWithOneOfItsNames(t *testing.T) {
+	l := newLoss(t)
+	l.app("shop", "", storeWith("rows")).Former = []string{"copy"}
+	l.save("removed", "shop", "db", -5, 9)
+	l.save("own", "copy", "db", -1, 2)
+	require.Equal(t, []string{"own"}, sourcesOf(l.plan().Find("shop")))
+	require.Equal(t, "copy", l.plan().Find("shop").Sources[0].From)
+
+	l.save("renamed", "shop", "db", 1, 3)
+	l.save("of-a-later-copy", "copy", "db", 2, 1)
+	require.Equal(t, []string{"renamed"}, sourcesOf(l.plan().Find("shop")))
+}

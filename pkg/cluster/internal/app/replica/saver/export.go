@@ -129,7 +129,13 @@ func (e *export) readSecrets(ctx context.Context) error {
 func (e *export) readGroups(ctx context.Context) error {
 	m := records.New()
 	for _, prefix := range []string{keys.Specs, keys.Rollouts} {
-		if err := e.each(ctx, mirror.Prefix(prefix), func(key string, value []byte) { m.Put(key, value, e.revision, false) }); err != nil {
+		err := e.each(ctx, mirror.Prefix(prefix), func(key string, value []byte) {
+			m.Put(key, value, e.revision, false) // which ignores what it cannot read
+			if !json.Valid(value) {
+				e.noteDamaged(strings.TrimPrefix(key, prefix))
+			}
+		})
+		if err != nil {
 			return err
 		}
 	}
@@ -141,7 +147,7 @@ func (e *export) readGroups(ctx context.Context) error {
 		}
 		g, err := e.readGroup(ctx, name, r)
 		if errors.Is(err, errDamaged) {
-			e.Gaps = append(e.Gaps, fmt.Sprintf("it lacks %s, because %v", name, err))
+			e.noteDamaged(name)
 			continue
 		}
 		if err != nil {
@@ -152,6 +158,10 @@ func (e *export) readGroups(ctx context.Context) error {
 		e.Groups[name] = g
 	}
 	return nil
+}
+
+func (e *export) noteDamaged(group string) {
+	e.Gaps = append(e.Gaps, fmt.Sprintf("it lacks %s, because %v", group, errDamaged))
 }
 
 // toSave returns the last revision that was done. A first revision that has failed with data of its own has none before it.

@@ -30,14 +30,16 @@ type replacement struct {
 func (v view) isReplaced() bool { return v.IsOn() && v.replaced.revision > v.Revision }
 
 // replacedAt returns the zero time unless another cluster in a listing descends from this one, under any ID that it has had.
+// The successor of an earlier ID must have saved since that ended here. Otherwise it may be this store, before a second restore.
 func (v view) replacedAt(all []transfer.Snapshot, now time.Time) time.Time {
-	own := []string{v.cluster}
-	for _, a := range v.ancestors(now) {
-		own = append(own, a.ID)
-	}
-	others := slices.DeleteFunc(slices.Clone(all), func(s transfer.Snapshot) bool { return slices.Contains(own, s.Tag(transfer.ClusterTag)) })
-	for _, id := range own {
-		if at := saved.ReplacedAt(others, id); !at.IsZero() {
+	own := append([]saved.Ancestor{{ID: v.cluster}}, v.ancestors(now)...)
+	ended := saved.Times(own)
+	for _, a := range own {
+		others := slices.DeleteFunc(slices.Clone(all), func(s transfer.Snapshot) bool {
+			_, isOwn := ended[s.Tag(transfer.ClusterTag)]
+			return isOwn || s.Time.Before(a.Time)
+		})
+		if at := saved.ReplacedAt(others, a.ID); !at.IsZero() {
 			return at
 		}
 	}

@@ -23,6 +23,15 @@ func TestOnlyAnotherClusterReplacesThisOne(t *testing.T) {
 	require.EqualValues(t, 200, at("cluster=new", "replaces=first@200").Unix())
 }
 
+func TestAStoreThatIsRestoredTwiceHasNotBeenReplaced(t *testing.T) {
+	v := view{cluster: "third"}
+	v.Records = map[string]saved.Record{"a": {Cluster: "third", Formerly: []saved.Ancestor{{ID: "first", Time: time.Unix(300, 0)}}}}
+	second := []transfer.Snapshot{{Time: time.Unix(200, 0), Tags: []string{"cluster=second", "replaces=first@100"}}}
+	require.Zero(t, v.replacedAt(second, time.Now()))
+	second[0].Time = time.Unix(400, 0)
+	require.NotZero(t, v.replacedAt(second, time.Now()), "both run")
+}
+
 func TestAReplacementIsAProblemUntilTheDestinationChanges(t *testing.T) {
 	f := newFixture(t)
 	f.after(0)

@@ -292,3 +292,27 @@ func TestASaveNamesWhatItReplacesAndWhatIsPending(t *testing.T) {
 	require.Equal(t, []string{"blog"}, c.Pending)
 	require.Equal(t, "earlier", c.PendingIn)
 }
+
+func TestAChangeDuringASaveIsSavedNext(t *testing.T) {
+	f := newFixture(t)
+	f.put(layout.SecretValues+"key", "1")
+	f.reply = func(ctx context.Context) (transfer.Reply, error) {
+		f.reply = nil
+		_, err := f.Store.Delete(ctx, layout.SecretValues+"key")
+		return transfer.Reply{Snapshots: []transfer.Snapshot{{ID: "id", Time: f.last().Time}}}, err
+	}
+	f.after(0)
+	require.Len(t, f.last().Secrets, 1)
+	require.Equal(t, transfer.ByDeploy, f.after(time.Second))
+	require.Empty(t, f.last().Secrets)
+}
+
+func TestAGroupWhoseRecordIsDamagedIsNamed(t *testing.T) {
+	for _, prefix := range []string{keys.Specs, keys.Rollouts} {
+		f := newFixture(t)
+		f.deploy("shop")
+		f.put(prefix+"shop", "{")
+		f.after(0)
+		require.Regexp(t, "it lacks shop", f.last().Gaps)
+	}
+}
