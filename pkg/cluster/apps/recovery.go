@@ -42,6 +42,7 @@ func ReadDestination(ctx context.Context, run RunRestic, d Destination, id strin
 	if err != nil {
 		return nil, err
 	}
+	run = run.warning(log)
 	r, err := readSavedCluster(ctx, run, given, id)
 	if err != nil {
 		return nil, err

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 
@@ -31,6 +32,8 @@ type ResticResult struct {
 	Output  []byte
 	Code    int    // restic's exit code, or 0 if it has none
 	Failure string // empty if restic has succeeded
+	// HasIgnored says that restic has succeeded without a snapshot that it cannot read.
+	HasIgnored bool
 }
 
 // The exit codes of restic 0.17 and later.
@@ -53,6 +56,20 @@ func resticRun(b project.Backup, args ...string) ResticRun {
 }
 
 func listingOf(b project.Backup) ResticRun { return resticRun(b, "snapshots", "--json") }
+
+// warning returns a RunRestic that also names each repository whose listing is incomplete.
+func (run RunRestic) warning(log io.Writer) RunRestic {
+	return func(ctx context.Context, runs []ResticRun) ([]ResticResult, error) {
+		results, err := run(ctx, runs)
+		for i, result := range results {
+			if result.HasIgnored {
+				const format = "warning: %s has a damaged snapshot, which may be newer than the one that is restored\n"
+				_, _ = fmt.Fprintf(log, format, PublicDestination(Destination{Repository: runs[i].Repository})) // the plan has the age
+			}
+		}
+		return results, err
+	}
+}
 
 func (run RunRestic) one(ctx context.Context, b project.Backup, args ...string) ([]byte, error) {
 	results, err := run(ctx, []ResticRun{resticRun(b, args...)})

@@ -91,3 +91,13 @@ func TestResticsFailuresQuoteNoCredentials(t *testing.T) {
 	err := ResticResult{Code: 1, Failure: strings.Join([]string{"denied:", b.Repository, "in-a-variable"}, " ")}.err(b)
 	require.EqualError(t, err, "denied: rest:https://***@host/x ***")
 }
+
+func TestADamagedSnapshotIsNamed(t *testing.T) {
+	var log strings.Builder
+	run := RunRestic(func(context.Context, []ResticRun) ([]ResticResult, error) {
+		return []ResticResult{{}, {HasIgnored: true}}, nil
+	})
+	_, err := run.warning(&log)(t.Context(), []ResticRun{{Repository: "/whole"}, {Repository: "rest:https://ann:secret@host/shop"}})
+	require.NoError(t, err)
+	require.Regexp(t, `^warning: rest:https://\*\*\*@host/shop has a damaged snapshot.*\n$`, log.String())
+}

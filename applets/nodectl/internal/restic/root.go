@@ -33,6 +33,8 @@ const (
 	// retryMark is in each line by which restic announces another attempt. It would go on for 15 minutes.
 	retryMark  = "returned error, retrying after "
 	maxRetries = 3
+	// ignoredMark is in the line by which restic leaves a snapshot out of its list.
+	ignoredMark = "failed to load snapshot"
 	// patience bounds a run, because restic waits long for a server that accepts a connection and sends nothing.
 	patience = 15 * time.Minute
 )
@@ -163,7 +165,7 @@ func (r root) run(ctx context.Context, ofImage []string, run apps.ResticRun) app
 	case err != nil:
 		return apps.ResticResult{Code: max(0, cmd.ProcessState.ExitCode()), Failure: cmp.Or(said.String(), err.Error())}
 	}
-	return apps.ResticResult{Output: output.content}
+	return apps.ResticResult{Output: output.content, HasIgnored: bytes.Contains(said.text, []byte(ignoredMark))}
 }
 
 // A bounded output never fails, because restic would then block.

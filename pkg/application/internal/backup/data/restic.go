@@ -82,6 +82,9 @@ func (r *repository) container(one run) client.ContainerCreateOptions {
 	if one.viewMount != "" && r.Environment["TMPDIR"] == "" { // it does without a cache that is gone from the start
 		environment = append(environment, "TMPDIR="+path.Join(root, "tmp"))
 	}
+	if one.viewMount != "" && r.Environment["RESTIC_FEATURES"] == "" {
+		environment = append(environment, featuresForViews(r.service.Restic())...)
+	}
 	for name, value := range r.Environment {
 		environment = append(environment, name+"="+value)
 	}

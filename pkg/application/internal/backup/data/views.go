@@ -6,11 +6,13 @@ import (
 	"fmt"
 	"path"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/application/internal/backup/frozen"
 	"github.com/corebox-os/corebox/pkg/application/internal/backup/treecopy"
 	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
 	"github.com/corebox-os/corebox/pkg/internal/app/transfer"
 )
 
@@ -131,6 +133,15 @@ func (b *backup) viewMount() string {
 		}
 	}
 	return ""
+}
+
+// featuresForViews returns the variables that keep a view's device number out of a snapshot. That changes from mount to
+// mount, and restic would then store all directories again. It refuses a feature that it does not know, so only a known release gets it.
+func featuresForViews(restic project.Image) []string {
+	if !strings.Contains(restic.Name, "restic/restic:0.18.") {
+		return nil
+	}
+	return []string{"RESTIC_FEATURES=device-id-for-hardlinks"}
 }
 
 // usageOf takes the source of one of the backup's mounts.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
 	"github.com/corebox-os/corebox/pkg/internal/app/transfer"
 )
 
@@ -43,4 +44,9 @@ func TestEachAttemptCopiesMore(t *testing.T) {
 	require.Zero(t, last.Last, "no attempt follows")
 	require.Greater(t, last.Limit, second.Limit)
 	require.Less(t, last.Limit, int64(spare))
+}
+
+func TestTheDefaultResticStoresNoDeviceNumberOfAView(t *testing.T) {
+	require.NotEmpty(t, featuresForViews(project.Image{Name: project.DefaultRestic}), "see whether 'restic features' of the new release lists it")
+	require.Empty(t, featuresForViews(project.Image{Name: "restic/restic:latest"}))
 }
