@@ -107,8 +107,8 @@ func TestEveryVerbWithAndWithoutItsConsent(t *testing.T) {
 	c := newSite(t)
 	c.succeed(yes(Intent{Verb: BackUp}))
 	c.succeed(yes(Intent{Verb: Restore}))
-	// Only nodectl has Apply, which is its Deploy. Nobody types the other two.
-	listed := []Verb{Apply, plan.AutoUpdate, plan.MovedIn}
+	// Only nodectl has Apply, which is its Deploy. Nobody types the others.
+	listed := []Verb{Apply, plan.AutoUpdate, plan.MovedIn, plan.Resettle}
 	for name, want := range c.everyConsent() {
 		listed = append(listed, want.verb)
 		t.Run(name, func(t *testing.T) { c.checkConsent(t, want) })

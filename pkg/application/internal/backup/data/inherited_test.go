@@ -50,6 +50,8 @@ func (s lastRuns) Get(_ context.Context, prefix string, _ ...clientv3.OpOption) 
 	return reply, nil
 }
 
+func withEmptyStore() *task { return &task{store: &clientv3.Client{KV: lastRuns{}}} }
+
 func TestANewServiceDoesNotHideTheLossOfASharedRepository(t *testing.T) {
 	store := lastRuns{prefix: layout.Runs + "shop.db/"}
 	store.record.SetData("/nas/shop", nil)

@@ -216,7 +216,7 @@ func TestABackupDeletesOnlyExpiredSnapshotsAndNeverTheLastProvedOne(t *testing.T
 	e.snapshots, e.expired = append(e.snapshots, proved), []transfer.Snapshot{proved, e.snapshots[2]}
 	earlier, err := r.snapshots(t.Context())
 	require.NoError(t, err)
-	b := &backup{repository: r, shared: dueForExpiry(), earlier: earlier, snapshot: snapshotOf("new", 10, transfer.ByTag+transfer.BySchedule)}
+	b := &backup{repository: r, task: withEmptyStore(), shared: dueForExpiry(), earlier: earlier, snapshot: snapshotOf("new", 10, transfer.ByTag+transfer.BySchedule)}
 	e.commands = nil
 	require.NoError(t, b.findExpired(t.Context()))
 	require.NoError(t, b.forget(t.Context(), true))

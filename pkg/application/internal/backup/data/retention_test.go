@@ -21,7 +21,7 @@ func TestOnlyTheDefaultKeepsTheLast48Hours(t *testing.T) {
 
 		r, e, _ := newRepository(t)
 		r.Keep, r.KeepWithin = inherited.Keep, inherited.KeepWithin
-		b := &backup{repository: r, shared: dueForExpiry(), earlier: e.snapshots, snapshot: snapshotOf("new", 10, transfer.ByTag+transfer.BySchedule)}
+		b := &backup{repository: r, task: withEmptyStore(), shared: dueForExpiry(), earlier: e.snapshots, snapshot: snapshotOf("new", 10, transfer.ByTag+transfer.BySchedule)}
 		require.NoError(t, b.findExpired(t.Context()))
 		return e.commands[0]
 	}
