@@ -196,7 +196,7 @@ func (a *verbs) setBackups(ctx *ucli.Context, client *apps.Client, i apps.Backup
 	}
 	a.Sayf("the setting is stored, and also covers the applications that you deploy later")
 	isSaved, unsaved := client.AwaitSave(ctx.Context)
-	if ctx.Context.Err() != nil {
+	if ctx.Err() != nil {
 		return unsaved
 	}
 	if isSaved {

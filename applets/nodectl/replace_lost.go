@@ -251,7 +251,7 @@ func (l *lostVerb) await(store *clientv3.Client, what string, holds func([]overv
 		select {
 		case <-time.After(time.Second):
 		case <-ctx.Done():
-			return cmp.Or(l.ctx.Context.Err(), errors.New("it has taken too long until "+what+"; see 'nodectl nodes', and run this command again"))
+			return cmp.Or(l.ctx.Err(), errors.New("it has taken too long until "+what+"; see 'nodectl nodes', and run this command again"))
 		}
 	}
 }

@@ -90,7 +90,7 @@ func (t fileTree) state() treeState {
 			continue
 		}
 		firstPaths[n] = path
-		text.WriteString(fmt.Sprintf("%s %v, %d bytes, CRC %08x, backdated: %t\n", path, n.mode, len(n.content), n.sum, n.isBackdated))
+		fmt.Fprintf(&text, "%s %v, %d bytes, CRC %08x, backdated: %t\n", path, n.mode, len(n.content), n.sum, n.isBackdated)
 	}
 	return treeState(text.String())
 }
