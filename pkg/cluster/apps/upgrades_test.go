@@ -127,6 +127,17 @@ func TestASecondTryOfAnUpgradePutsNoSnapshotInDoubt(t *testing.T) {
 	require.Equal(t, []int{1, 2}, c.view().Rows)
 }
 
+func TestNoWayBackTakesAnEarlierImageForAMovedTag(t *testing.T) {
+	c := newUndeclaredShop(t)
+	c.says(deploy(func(f *file) { f.Repository, f.DB = "", "2" }), "has moved")
+	for _, verb := range []plan.Verb{Restore, Undo, Rollback} {
+		o := c.do(yes(Intent{Verb: verb}))
+		require.NoError(t, o.err, verb)
+		require.NotContains(t, strings.Join(o.output, "\n"), "has moved", verb)
+		c.settle()
+	}
+}
+
 // followTags starts auto-update, which looks at one tag in 20 seconds.
 func (c *cluster) followTags() (warnings func() string) {
 	need.Long(c.t)

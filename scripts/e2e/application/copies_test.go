@@ -54,7 +54,7 @@ func TestEachCopyOfADatabaseStandsInForTheOther(t *testing.T) {
 	o.Step("unlogged tables come from the dump, or are named", func() {
 		sql("CREATE UNLOGGED TABLE cache AS SELECT 1 n")
 		backUp()
-		require.Contains(o.T, restore(), "from its dump, because the files lack the rows of unlogged tables")
+		require.Regexp(o.T, `(?s)from its dump, because the files lack the rows of unlogged tables.*begun before the backup's pause`, restore())
 		require.Equal(o.T, "1", sql("TABLE cache"))
 
 		sql("CREATE FUNCTION holds() RETURNS bool LANGUAGE sql AS 'SELECT true'; ALTER TABLE orders ADD CHECK (holds())")

@@ -278,6 +278,9 @@ func (r *serverRestore) report(why string) {
 		text += ", because " + why
 	}
 	r.notef("%s", text)
+	if isFromDump && r.snapshot.Tag(transfer.ServerTag) != "" {
+		r.notef("that dump was begun before the backup's pause, so the files of other services may have later changes")
+	}
 	if !isFromDump && len(r.server.Unlogged) > 0 {
 		r.notef("warning: service %s: these unlogged tables come back empty: %q%s", r.service.Name, r.server.Unlogged, r.lastDump())
 	}

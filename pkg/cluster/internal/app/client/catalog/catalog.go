@@ -86,6 +86,8 @@ type Draft struct {
 	// MayChangeData says that a site which fails afterwards is no reason for a revert. Package run copies it from the plan.
 	MayChangeData bool
 	Cause         project.Cause
+	// GoesBack says that its images are those of an earlier revision or of a snapshot, whatever their tags name now.
+	GoesBack bool
 	// Postgres is passed on as project.Outline.Postgres. Only a draft that was read from files has it.
 	Postgres map[string]string
 	// IsRename says that the group of Consents.Adopt is deleted before this draft is stored.

@@ -7,7 +7,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/keys"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/placement"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/records"
@@ -36,7 +35,7 @@ func (c *Catalog) Place(ctx context.Context, d Draft) (Draft, error) {
 		return d, err
 	}
 	pl := placement.Request{Group: d.Group, Selector: d.Selector, Entries: m.Services, Hash: p.hash, MayMove: slices.Concat(d.Consents.EmptyVolumes, d.Consents.Arriving), Words: c.Words, MaySplit: d.Consents.SplitData, Online: slices.Collect(maps.Keys(c.Live))}
-	pl.GoesBack = d.Cause.Verb == string(plan.Rollback) // not a restore, which may take the files, as the upgrade of a database does
+	pl.GoesBack = d.GoesBack
 	for name, can := range c.Live {
 		if can.Compose >= project.Judging {
 			pl.Renaming = append(pl.Renaming, name)

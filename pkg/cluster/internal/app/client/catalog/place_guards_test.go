@@ -8,7 +8,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/records"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/internal/app/project"
@@ -49,14 +48,15 @@ func TestOnlyANodeThatJudgesHandsAnAnonymousVolumeOver(t *testing.T) {
 	require.NoError(t, err)
 }
 
-func TestAMovedTagIsNoSurpriseInARollback(t *testing.T) {
-	for verb, warns := range map[plan.Verb]bool{plan.Deploy: true, plan.Rollback: false} {
+func TestAnEarlierImageIsNoMovedTag(t *testing.T) {
+	for _, goesBack := range []bool{false, true} {
 		c, d := draftAfter(t, databaseOf("db", "1"), "shop", databaseOf("db", "2"))
 		warned := false
-		c.Warn, d.Cause.Verb = func(text string) { warned = warned || strings.Contains(text, "has moved") }, string(verb)
+		c.Warn = func(text string) { warned = warned || strings.Contains(text, "has moved") }
+		d.GoesBack = goesBack
 		_, err := c.Place(t.Context(), d)
 		require.NoError(t, err)
-		require.Equal(t, warns, warned, verb)
+		require.Equal(t, !goesBack, warned)
 	}
 }
 

@@ -54,6 +54,8 @@ func DescribePoint(all []transfer.Snapshot) string {
 	switch {
 	case len(all) < 2:
 		return ""
+	case transfer.AtOnePoint(all) && slices.ContainsFunc(all, transfer.Snapshot.HasDump):
+		return "these snapshots are of one point in time, except for a database that is loaded from its dump, which is earlier"
 	case transfer.AtOnePoint(all):
 		return "these snapshots are of one point in time"
 	case onlyDumpsDiffer(all):

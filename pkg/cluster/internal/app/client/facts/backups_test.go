@@ -16,6 +16,7 @@ func TestWhichSnapshotsFitTogether(t *testing.T) {
 	later.Time = later.Time.Add(time.Hour)
 	for want, all := range map[string][]transfer.Snapshot{
 		"are of one point in time":   {files, tagged("cache", "run=1", "point=a")},
+		"its dump, which is earlier": {files, {Tags: files.Tags, Paths: []string{transfer.DumpPath}}},
 		"each dump has its own":      {dump, files},
 		"changes that another lacks": {files, tagged("db", "run=2", "point=b", "dump=x")},
 		"1h0m0s apart":               {files, later},

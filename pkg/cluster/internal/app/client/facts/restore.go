@@ -203,6 +203,7 @@ func (r *restoration) arriving() (names []string) {
 func (r *restoration) complete(ctx context.Context, origin string, sources ...source) error {
 	d, displaced := &r.project.Draft, r.Catalog.InEffect(r.group).Number
 	d.Skips = r.skips
+	d.GoesBack = r.file.Text == nil
 	d.Cause = project.Cause{Verb: string(plan.Restore), Services: r.restored, Displaced: displaced, CopyOf: r.From, Sources: map[string]string{}}
 	for _, from := range sources {
 		d.Cause.Sources[from.service] = cmp.Or(from.Original, from.ID) // a trial gives it another ID
