@@ -3,7 +3,6 @@ package oldproxy
 import (
 	"cmp"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 )
@@ -11,19 +10,19 @@ import (
 // This file reads the labels of caddy-docker-proxy: https://github.com/lucaslorentz/caddy-docker-proxy#labels-to-caddyfile-conversion
 
 var (
-	caddyBlock = regexp.MustCompile(`^caddy(_\d+)?$`)
+	caddyBlock = pattern(`^caddy(_\d+)?$`)
 	// caddyNumbers order a directive, or keep it apart from others of its name.
-	caddyNumbers   = regexp.MustCompile(`^\d+_|_\d+$`)
-	caddyUpstreams = regexp.MustCompile(`upstreams(?:\s+"?https?"?)?\s+(\d+)|:(\d+)\s*$`)
-	caddyAddresses = regexp.MustCompile(`\b(remote_ip|client_ip)\b`)
-	caddyRedirect  = regexp.MustCompile(`^https?://([^/{\s]+)\{uri\}`)
+	caddyNumbers   = pattern(`^\d+_|_\d+$`)
+	caddyUpstreams = pattern(`upstreams(?:\s+"?https?"?)?\s+(\d+)|:(\d+)\s*$`)
+	caddyAddresses = pattern(`\b(remote_ip|client_ip)\b`)
+	caddyRedirect  = pattern(`^https?://([^/{\s]+)\{uri\}`)
 )
 
 // caddyBlocks returns the directives of a container's sites and snippets, by each of their addresses.
 func caddyBlocks(c Container) map[string][]tree {
 	blocks := map[string][]tree{}
 	for _, key := range slices.Sorted(maps.Keys(c.Labels)) {
-		if !caddyBlock.MatchString(key) {
+		if !caddyBlock().MatchString(key) {
 			continue
 		}
 		for _, address := range listOf(c.Labels[key]) {
@@ -73,21 +72,21 @@ func (r Route) handlers(block, site tree) (all []Route) {
 		if len(args) > 0 && strings.HasPrefix(args[0], "@") {
 			inner = r.matching(args[0], site)
 		}
-		switch directive := caddyNumbers.ReplaceAllString(key, ""); directive {
+		switch directive := caddyNumbers().ReplaceAllString(key, ""); directive {
 		case "handle", "handle_path", "route":
 			inner.Strips = inner.Strips || directive == "handle_path"
 			all = append(all, inner.handlers(block.below(key), site)...)
 		case "uri":
 			r.Strips = r.Strips || len(args) == 2 && args[0] == "strip_prefix" && prefixOf(args[1]) == r.Path
 		case "reverse_proxy":
-			if port := caddyUpstreams.FindStringSubmatch(block[key]); port != nil {
+			if port := caddyUpstreams().FindStringSubmatch(block[key]); port != nil {
 				inner.Port = PortOf(cmp.Or(port[1], port[2]))
 			} else if strings.Contains(block[key], "upstreams") {
 				inner.Port = 80
 			}
 			all = append(all, inner)
 		case "redir":
-			if target := caddyRedirect.FindStringSubmatch(block[key]); target != nil && target[1] != r.Host {
+			if target := caddyRedirect().FindStringSubmatch(block[key]); target != nil && target[1] != r.Host {
 				inner.Redirect, inner.redirectedBy = target[1], "directive redir"
 				all = append(all, inner)
 			}
@@ -143,7 +142,7 @@ func (r *Route) inspect(address string, blocks map[string][]tree, seen map[strin
 func directiveOf(key string) (directive, options string) {
 	for options = key; options != ""; {
 		directive, options, _ = strings.Cut(options, ".")
-		directive = caddyNumbers.ReplaceAllString(directive, "")
+		directive = caddyNumbers().ReplaceAllString(directive, "")
 		if !slices.Contains([]string{"handle", "handle_path", "route"}, directive) {
 			return directive, options
 		}
@@ -154,7 +153,7 @@ func directiveOf(key string) (directive, options string) {
 func (r *Route) inspectDirective(directive, options, value string) {
 	title := "directive " + directive
 	if strings.HasPrefix(directive, "@") {
-		if caddyAddresses.MatchString(caddyNumbers.ReplaceAllString(options, "") + " " + value) {
+		if caddyAddresses().MatchString(caddyNumbers().ReplaceAllString(options, "") + " " + value) {
 			r.guard(Filter, "matcher "+directive)
 		}
 		return

@@ -4,6 +4,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 )
 
 // This file reads the rules of Traefik 2 and 3, such as Host(`a`) && (PathPrefix(`/b`) || !ClientIP(`10.0.0.0/8`)).
@@ -14,7 +15,12 @@ const (
 	maxAlternatives = 256
 )
 
-var ruleTokens = regexp.MustCompile("`[^`]*`" + `|"(?:[^"\\]|\\.)*"|&&|\|\||\w+|\S`)
+// pattern compiles at the first use, because kvd and the other daemons initialise this package too.
+func pattern(text string) func() *regexp.Regexp {
+	return sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(text) })
+}
+
+var ruleTokens = pattern("`[^`]*`" + `|"(?:[^"\\]|\\.)*"|&&|\|\||\w+|\S`)
 
 // A matcher is a function of a rule with its arguments. Its name is in lower case, and is "!" for any negation.
 type matcher struct {
@@ -35,7 +41,7 @@ func parseRule(rule string) []alternative {
 	if len(rule) > maxRuleLength {
 		return nil
 	}
-	p := &ruleParser{tokens: ruleTokens.FindAllString(rule, -1)}
+	p := &ruleParser{tokens: ruleTokens().FindAllString(rule, -1)}
 	all := p.either()
 	if p.hasFailed || len(p.tokens) > 0 || len(all) > maxAlternatives {
 		return nil

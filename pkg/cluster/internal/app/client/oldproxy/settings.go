@@ -3,7 +3,6 @@ package oldproxy
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -21,7 +20,7 @@ type Settings struct {
 	Omitted []string
 }
 
-var plainPath = regexp.MustCompile(`^(/[\w.~-]+)*$`)
+var plainPath = pattern(`^(/[\w.~-]+)*$`)
 
 // Translate returns the settings for the routes of a service.
 func Translate(routes []Route) (s Settings) {
@@ -30,7 +29,7 @@ func Translate(routes []Route) (s Settings) {
 		switch {
 		case project.CheckHost(r.Host) != nil:
 			s.omit("route without a public name")
-		case !plainPath.MatchString(r.Path):
+		case !plainPath().MatchString(r.Path):
 			s.omit("pattern of paths of " + r.Host)
 		case r.Redirect != "":
 			redirects = append(redirects, r)
