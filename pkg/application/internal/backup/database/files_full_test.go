@@ -28,7 +28,8 @@ func TestABaseBackupHasTheWritesUpToItsLastPass(t *testing.T) {
 		return h.sh(psql + "-c '" + strings.Join(statements, "' -c '") + "'")
 	}
 	churn := []string{"insert into t select generate_series(1, 30000)", "select pg_switch_wal()", "checkpoint"}
-	sql("create table t (n int)", "create table dropped as select 1", "create unlogged table cache (n int)")
+	sql("create table t (n int)", "create table dropped as select 1", "create unlogged table cache as select 1 n")
+	sql(`create unlogged table "no; rows" as select 1 n`, `delete from "no; rows"`)
 	sql(churn...) // which leaves recycled segments
 	sql(churn...)
 	s := h.find()
@@ -50,7 +51,7 @@ func TestABaseBackupHasTheWritesUpToItsLastPass(t *testing.T) {
 	dir, err := os.OpenRoot(copied)
 	require.NoError(t, err)
 	require.NoError(t, b.Complete(dir))
-	require.Equal(t, 2, s.Recount(t.Context()), "one of the three tables is another now")
+	require.Equal(t, 3, s.Recount(t.Context()), "one of the four tables is another now")
 
 	current := sql("select pg_walfile_name(pg_current_wal_insert_lsn() + 1)")
 	segments, err := filepath.Glob(copied + "/pg_wal/0*")

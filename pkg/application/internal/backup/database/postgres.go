@@ -109,15 +109,39 @@ func tablesOfPostgres(ctx context.Context, s *Server) (ids []string, err error) 
 		if err != nil {
 			return nil, err
 		}
+		var unlogged []string
 		for ; len(values) >= 2; values = values[2:] {
-			oid, unlogged := values[0], values[1]
-			ids = append(ids, oid+" "+database)
-			if unlogged != "" {
-				s.Unlogged = append(s.Unlogged, database+"."+unlogged)
+			ids = append(ids, values[0]+" "+database)
+			if name := values[1]; name != "" {
+				unlogged = append(unlogged, name)
 			}
+		}
+		for _, name := range withRows(ctx, s, database, unlogged) {
+			s.Unlogged = append(s.Unlogged, database+"."+name)
 		}
 	}
 	return ids, nil
+}
+
+// withRows leaves out the tables that are known to be empty. Postgres has quoted their names.
+func withRows(ctx context.Context, s *Server, database string, tables []string) (names []string) {
+	if len(tables) == 0 {
+		return nil
+	}
+	query := "SET statement_timeout = '2s'; SELECT 0" // the first value may begin with the response to SET
+	for _, name := range tables {
+		query += ", EXISTS (SELECT 1 FROM " + name + ")"
+	}
+	values, err := queryPostgres(ctx, s, database, query)
+	if err != nil || len(values) <= len(tables) {
+		return tables
+	}
+	for i, hasRows := range values[len(values)-len(tables):] {
+		if hasRows != "f" {
+			names = append(names, tables[i])
+		}
+	}
+	return names
 }
 
 func surveyPostgres(ctx context.Context, s *Server) error {
