@@ -230,7 +230,7 @@ func (l *lostVerb) conclude(successor registry.Node, domains []string, isComplet
 	for _, domain := range domains {
 		l.Sayf("DNS: point %s at %s (%s)", domain, successor.Name, successor.Address)
 	}
-	l.Sayf("DNS: change any other record that leads to the lost server; 'appctl https' shows the certificates")
+	l.Sayf("DNS: change any other record that leads to the lost server; 'appctl https' shows the certificates, and 'appctl status -p NAME' then checks a site")
 }
 
 // await polls the nodes until a condition holds.

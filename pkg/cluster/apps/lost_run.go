@@ -34,6 +34,7 @@ func (c *Client) BringBack(ctx context.Context, lost LostNode, successor registr
 // bringAllBack goes on past a failure, but not with the applications that need the one that has failed.
 func (c *Client) bringAllBack(ctx context.Context, s facts.Succession, p LostPlan, givenUp []string) error {
 	var failed, causes []string
+	sites := siteCheck{Client: c, began: time.Now()}
 	for _, name := range p.order {
 		var err error
 		if at := slices.IndexFunc(failed, func(server string) bool { return slices.Contains(p.needs[name], server) }); at >= 0 {
@@ -52,7 +53,18 @@ func (c *Client) bringAllBack(ctx context.Context, s facts.Succession, p LostPla
 	if err := c.recordLost(ctx, lostRecord{Node: s.Lost, IsDone: true}); err != nil {
 		return err
 	}
-	if len(failed) > 0 {
+	if err := c.groups().Refresh(ctx); err != nil {
+		return err
+	}
+	for _, name := range p.order {
+		if slices.Contains(failed, name) {
+			continue
+		}
+		if err := sites.judge(ctx, name); err != nil {
+			causes = append(causes, fmt.Sprintf("%s: %v", name, err))
+		}
+	}
+	if len(causes) > 0 {
 		return plan.Listing("not all applications are back; the same command goes on with these", causes)
 	}
 	return nil

@@ -103,11 +103,20 @@ func (c *Client) Recover(ctx context.Context, from *Recovery, o RecoveryOptions)
 			return nil, err
 		}
 	}
+	sites := siteCheck{Client: r.Client, began: time.Now()}
 	report, err := r.bringAllBack(ctx)
 	if err != nil {
 		return report, err
 	}
-	return report, r.restoreNotifications(ctx, from.Cluster.Notifications) // only now, so that the recovery itself alarms nobody
+	if err := r.restoreNotifications(ctx, from.Cluster.Notifications); err != nil { // only now, so that the recovery itself alarms nobody
+		return report, err
+	}
+	for i, g := range report {
+		if g.Failure == nil {
+			report[i].Failure = sites.judge(ctx, g.Name)
+		}
+	}
+	return report, ctx.Err()
 }
 
 // PlanRecovery returns the plan that Recover would follow now. Unlike Recovery.Plan, it knows what an earlier run has brought back.

@@ -115,3 +115,24 @@ func TestARestoreThatIsUndoneWhileItWaitsForItsSiteFails(t *testing.T) {
 	c.respond(500)
 	require.ErrorContains(t, client.Run(t.Context(), change), "revision 3 was superseded by revision 4 before it worked")
 }
+
+func TestARecoveryFailsForASiteThatTheNewProxyHasNeverSeenAnswer(t *testing.T) {
+	lost := lostShop(t)
+	lost.respond(200)
+	lost.succeed(deploySite("1"))
+	from, heir := lost.save(), lost.heir(t)
+	heir.respond(500)
+	require.ErrorContains(t, heir.recover(from), "back, but not working: shop")
+	heir.respond(200)
+	require.NoError(t, heir.recover(from))
+}
+
+func TestARescueFailsForASiteThatTheNewProxyHasNeverSeenAnswer(t *testing.T) {
+	c := newSite(t)
+	c.lose()
+	c.locked(func() { c.visit = project.Visit{} })
+	c.respond(500)
+	require.ErrorContains(t, c.rescue(), "https://a.test responds with 500")
+	c.respond(200)
+	require.NoError(t, c.rescue())
+}

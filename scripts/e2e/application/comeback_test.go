@@ -133,6 +133,7 @@ func TestALostClusterComesBackOnOneNode(t *testing.T) {
 		assert.Empty(t, successor.Run("docker ps -q -f name=site-paused"))
 		assert.Contains(t, o.succeed("group", "status", "site"), "job of report")
 		assert.Contains(t, o.appctl(o.Dir, "https"), "acme.test")
+		assert.Contains(t, o.appctl(o.Dir, "status", "-p", "site"), "worst loss: the writes to the volume site_data since the restore")
 		o.Await("the site is back, with its password", func() error {
 			open, closed := request(browser, "https://staff:of-the-site@first.test/"), request(browser, "https://first.test/")
 			if !strings.Contains(open.text, "of-the-site") || closed.status != 401 {

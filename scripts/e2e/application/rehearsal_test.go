@@ -137,7 +137,7 @@ func TestARehearsalHasNoEffectOutside(t *testing.T) {
 	o.Step("the proxy serves with its own CA", func() {
 		o.Write(o.Dir+"/page/compose.yaml", `services: {web: {image: "registry.test/shell:1", init: true, command: [httpd, -f, -h, /etc], x-corebox: {https: "shop.test:80"}}}`)
 		o.appctl(o.Dir, "https", "--node", n.Name, "--acme-server", "https://acme.test:8099/dir", "--acme-ca", o.cert)
-		o.appctl(o.Dir+"/page", "deploy")
+		require.NotContains(o.T, o.appctl(o.Dir+"/page", "deploy"), "has to lead to")
 		require.Contains(o.T, o.Host("curl", "-ksv", "--stderr", "-", "--noproxy", "*", "--resolve", "shop.test:443:"+n.Address, "https://shop.test/hostname"), "Caddy Local Authority")
 	})
 	o.Step("it outlasts a flush and a reboot", func() {

@@ -197,7 +197,7 @@ func (c *complaints) Write(p []byte) (int, error) {
 	if len(retries) >= maxRetries {
 		line, _, _ := strings.Cut(string(retries[0]), "\n")
 		_, cause, _ := strings.Cut(line, ": ")
-		c.giveUp(errors.New("the server cannot reach it: " + cause))
+		c.giveUp(errors.New("the server cannot read it: " + cause))
 	}
 	return len(p), nil
 }

@@ -23,6 +23,8 @@ type Loss struct {
 	Since   time.Time `json:"since,omitzero"`
 	Unsaved []string  `json:"unsaved,omitempty"` // the data that would be lost whole
 	Failing []string  `json:"failing,omitempty"` // the services whose last backup has failed
+	// Restored is the data that has come from a backup, and has had none since.
+	Restored []string `json:"restored,omitempty"`
 	// WhyDaily says why backups are daily, although the cluster's are hourly.
 	WhyDaily []string `json:"whyDaily,omitempty"`
 	// IsIncomplete says that some data or backups could not be read, so the loss may be greater.
@@ -44,13 +46,17 @@ func (a Application) worstLoss(now time.Time, lacksNodes bool) *Loss {
 		if !a.canBeLost(d) {
 			continue
 		}
-		if s, isSaved := a.saverOf(d); isSaved && !s.saved.LastGood.IsZero() {
+		s, isSaved := a.saverOf(d)
+		switch {
+		case isSaved && !s.saved.LastGood.IsZero():
 			loss.add(s.saved, a.lastWrite(d, now), now)
-		} else if !slices.Contains(loss.Unsaved, d.Name) {
+		case isSaved && s.restoredFrom != "":
+			loss.Restored = append(loss.Restored, d.Name)
+		case !slices.Contains(loss.Unsaved, d.Name):
 			loss.Unsaved = append(loss.Unsaved, d.Name)
 		}
 	}
-	hasData := loss.Seconds > 0 || len(loss.Unsaved) > 0 || lacksNodes && len(a.coverage) > 0
+	hasData := loss.Seconds > 0 || len(loss.Unsaved)+len(loss.Restored) > 0 || lacksNodes && len(a.coverage) > 0
 	if !hasData {
 		return nil
 	}
@@ -115,9 +121,12 @@ func (l Loss) Lines() []string {
 	if len(l.Unsaved) > 0 {
 		parts = append(parts, "all of "+strings.Join(l.Unsaved, ", ")+", which no backup has")
 	}
+	if len(l.Restored) > 0 {
+		parts = append(parts, "the writes to "+strings.Join(l.Restored, ", ")+" since the restore")
+	}
 	if l.Seconds > 0 {
 		text := span.Format((time.Duration(l.Seconds) * time.Second).Round(time.Minute)) + " of writes"
-		if len(l.Unsaved) > 0 {
+		if len(parts) > 0 {
 			text += " to the rest"
 		}
 		if len(l.Failing) > 0 {

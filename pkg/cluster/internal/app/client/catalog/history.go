@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -127,6 +128,19 @@ func (c *Catalog) CauseOf(ctx context.Context, group string, r rollout.Revision)
 // OriginOf returns the application that a group is a copy of, or "".
 func (c *Catalog) OriginOf(ctx context.Context, group string) string {
 	return c.causes(ctx, group)[c.Groups[group].Latest().Number].CopyOf
+}
+
+// RestoredFrom returns the ID of the snapshot that each service was last restored from, as far as the history goes.
+// It leaves out the snapshots of other applications.
+func (c *Catalog) RestoredFrom(ctx context.Context, group string) map[string]string {
+	all, causes := map[string]string{}, c.causes(ctx, group)
+	for _, number := range slices.Sorted(maps.Keys(causes)) {
+		revision, exists := c.Groups[group].Find(number)
+		if exists && c.WasDone(group, revision) && causes[number].CopyOf == "" {
+			maps.Copy(all, causes[number].Sources)
+		}
+	}
+	return all
 }
 
 // causes returns the recorded causes, by revision.

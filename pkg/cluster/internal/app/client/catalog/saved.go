@@ -17,6 +17,12 @@ import (
 
 // This file drafts the groups of a lost cluster.
 
+// IsRehearsal is false if the store does not tell, which the verb's next read reports.
+func (c *Catalog) IsRehearsal(ctx context.Context) bool {
+	is, err := records.IsRehearsal(ctx, c.snapshot)
+	return is && err == nil
+}
+
 // DraftSaved drafts the revision that brings a group back on a node. Its parts keep their salt, and so their IDs. A deploy of
 // the owner's unchanged project then finds nothing to change.
 func (c *Catalog) DraftSaved(ctx context.Context, g *plan.Return, node string) (Draft, error) {

@@ -1,0 +1,67 @@
+package apps
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/appstatus"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/facts"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/judge"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
+)
+
+// certificateWait is short, because the DNS records often lead to the lost server still.
+const certificateWait = 30 * time.Second
+
+// A siteCheck ends the return of lost applications. A new proxy does not know that their sites have answered before, so
+// their rollouts only warn of one that fails. The applications share one wait, so that none holds up another's return.
+type siteCheck struct {
+	*Client
+	began   time.Time // before the first application was started
+	waiting time.Time // since the first site was checked
+}
+
+// judge fails if the proxy has a site's certificate, and the site gives no answer.
+func (s *siteCheck) judge(ctx context.Context, name string) error {
+	revision := s.groups().InEffect(name)
+	if len(revision.Routes) == 0 || len(revision.Stopped) > 0 { // a site may need the stopped service
+		return nil
+	}
+	if s.waiting.IsZero() {
+		s.waiting = time.Now()
+	}
+	if err := s.awaitCertificates(ctx, name); err != nil {
+		return err
+	}
+	left := max(revision.Timeout-time.Since(s.waiting), time.Second)
+	change := &facts.Change{Intent: Intent{Verb: Restore, Application: name, Words: s.Words, Timeout: left}}
+	if err := s.reader().ReadStates(ctx, change); err != nil {
+		return err
+	}
+	expected := Plan{Application: name}
+	expected.Health.NoSiteIsNew = true
+	for _, route := range revision.Routes {
+		expected.Health.Sites = append(expected.Health.Sites, route.Name())
+	}
+	quiet := s.runner()
+	quiet.Warn = func(string) {} // the rollout has printed them
+	return quiet.Judge(ctx, change, expected, s.began)
+}
+
+func (s *siteCheck) awaitCertificates(ctx context.Context, name string) error {
+	isPending := func(a appstatus.Application) bool {
+		return slices.ContainsFunc(a.Certificates, judge.Certificate.IsPending)
+	}
+	for time.Since(s.waiting) < cmp.Or(s.patience, certificateWait) {
+		all, err := s.runner().Status.At(appstatus.Brief).Read(ctx, name)
+		if err == nil && !slices.ContainsFunc(all, isPending) { // the verdict reports an error
+			return nil
+		}
+		if !clock.Sleep(ctx, time.Second) {
+			break
+		}
+	}
+	return ctx.Err()
+}
