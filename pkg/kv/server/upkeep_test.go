@@ -51,7 +51,10 @@ func TestMembersDefragmentOneAtATime(t *testing.T) {
 	g := readyGroup(t, func(c *Config) { c.DefragmentAbove, c.Election = 2<<20, 2*time.Second }, "a", "b", "c")
 	leader := g.leader()
 	fill(t, leader, 6)
-	check(t, leader.Sync(t.Context()))
+	for _, n := range g.members { // one that lags would commit the values together with their deletion, and never grow
+		g.caughtUp(n)
+		check(t, n.Sync(t.Context()))
+	}
 	deleteAndCompact(t, leader)
 	large := func() (count int) {
 		for _, n := range g.members {
