@@ -83,7 +83,7 @@ func TestEachCopyOfADatabaseStandsInForTheOther(t *testing.T) {
 	o.Step("the present password wins over that of a snapshot", func() {
 		sql("ALTER USER postgres PASSWORD 'the-second-one'")
 		deploy("the-second-one", "trial: weekly")
-		require.Contains(o.T, restore("--data-only", "--snapshot", first), "from its dump, because the service's variables name other accounts")
+		require.Regexp(o.T, `(?s)gets the password of the present variables.*from its files`, restore("--data-only", "--snapshot", first))
 		appctl("exec", "db", "sh", "-c", "PGPASSWORD=the-second-one psql -h 127.0.0.1 -U postgres -c 'SELECT 1'")
 	})
 	o.Step("a dump that is the only copy is loaded, or is unproved", func() {

@@ -205,6 +205,9 @@ func (r *serverRestore) try(ctx context.Context, w way) ([]arrival, error) {
 	if err != nil {
 		return nil, err
 	}
+	if now.HasNewPassword {
+		r.notef("the user %s of %s gets the password of the present variables", r.server.Account.User, r.service.Name)
+	}
 	hasOtherAccounts := now.HasOtherAccounts(r.server.Description)
 	if hasOtherAccounts && w == byFilesIfAccountsFit {
 		return nil, errOtherAccounts

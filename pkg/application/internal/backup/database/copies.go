@@ -63,6 +63,14 @@ func adaptPostgres(ctx context.Context, s *Server, theirs Account) error {
 	return runInPostgres(ctx, s, "template1", strings.NewReader(script))
 }
 
+// renewPostgres is for a server on restored files, whose variables differ only in the password.
+func renewPostgres(ctx context.Context, s *Server, theirs Account) (bool, error) {
+	if ours, password := postgresAccount(s.container); ours != theirs || password == "" {
+		return false, nil
+	}
+	return true, adaptPostgres(ctx, s, theirs)
+}
+
 // renamingInPostgres returns the statements that put a database in the place of an empty database.
 func renamingInPostgres(ctx context.Context, s *Server, from, to string) (string, error) {
 	all, err := queryPostgres(ctx, s, "postgres", "SELECT datname FROM pg_database")

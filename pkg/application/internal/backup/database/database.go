@@ -52,8 +52,10 @@ type kind struct {
 	// survey completes the description after the login. It returns an obstacle if a dump would lack something.
 	survey func(context.Context, *Server) error
 	// needsStop, if set, returns why a paused copy of the files may be of no use, or "".
-	needsStop  func(*Server) string
-	accounts   func(*container) []string // returns what the container's variables say of the accounts
+	needsStop func(*Server) string
+	accounts  func(*container) []string // returns what the container's variables say of the accounts
+	// renew, if set, gives the account of an earlier description the password of the variables, and reports whether it could.
+	renew      func(context.Context, *Server, Account) (bool, error)
 	owns       func(d Description, name string, isDir bool) bool
 	dump       func(context.Context, *Server, io.Writer) error
 	load       func(context.Context, *Server, Loading, io.Reader) error
@@ -66,7 +68,7 @@ var kinds = []*kind{
 	{
 		name: "Postgres", programs: []string{"postgres"}, client: []string{"psql"}, dumper: []string{"pg_dumpall"}, method: Dump,
 		logIn: logInToPostgres, tables: tablesOfPostgres, survey: surveyPostgres, accounts: postgresAccounts,
-		owns: postgresOwns, dump: dumpPostgres, load: loadPostgres,
+		renew: renewPostgres, owns: postgresOwns, dump: dumpPostgres, load: loadPostgres,
 		trailer: "\n-- PostgreSQL database cluster dump complete\n", configures: configuresPostgres, shutdown: unix.SIGINT,
 	},
 	{
@@ -108,6 +110,9 @@ type Description struct {
 	Variables string `json:"variables,omitempty"`
 	// Unlogged names the tables whose rows only a dump has.
 	Unlogged []string `json:"unlogged,omitempty"`
+
+	// HasNewPassword says that Verify has set the password of the variables.
+	HasNewPassword bool `json:"-"`
 }
 
 // HasDumps reports whether servers of its engine can be dumped.
@@ -115,7 +120,7 @@ func (d Description) HasDumps() bool { return d.kind() != nil && d.kind().method
 
 // HasOtherAccounts reports whether the variables of a server's container differ from the variables in an earlier description.
 func (d Description) HasOtherAccounts(earlier Description) bool {
-	return earlier.Variables != "" && d.Variables != earlier.Variables
+	return earlier.Variables != "" && d.Variables != earlier.Variables && !d.HasNewPassword
 }
 
 func (d Description) kind() *kind {

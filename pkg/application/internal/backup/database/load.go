@@ -53,7 +53,7 @@ func Verify(ctx context.Context, boxd client.APIClient, containerID string, d De
 	if err := d.Check(); err != nil {
 		return Description{}, err
 	}
-	now, err := instance{boxd, containerID, d.kind()}.conclude(ctx)
+	now, err := instance{boxd, containerID, d.kind()}.conclude(ctx, d)
 	if err != nil {
 		return Description{}, fmt.Errorf("cannot start %s on the restored files: %w", d.Engine, cmp.Or(context.Cause(ctx), err))
 	}
@@ -99,11 +99,11 @@ func (i instance) load(ctx context.Context, l Loading) (d Description, err error
 	if err := i.restart(ctx, s, func() error { return dir.receive(l.Extras, late) }); err != nil {
 		return d, err
 	}
-	return i.conclude(ctx)
+	return i.conclude(ctx, Description{})
 }
 
-// conclude waits for the server, counts its tables if it can log in, and stops it.
-func (i instance) conclude(ctx context.Context) (Description, error) {
+// conclude waits for the server, counts its tables if it can log in, and stops it. files describes the server that has written its files.
+func (i instance) conclude(ctx context.Context, files Description) (Description, error) {
 	s, err := i.awaitResponse(ctx)
 	if err != nil {
 		return Description{}, err
@@ -111,6 +111,12 @@ func (i instance) conclude(ctx context.Context) (Description, error) {
 	if s.isLoggedIn {
 		if err := s.countTables(ctx); err != nil {
 			return Description{}, fmt.Errorf("cannot list its tables: %w", err)
+		}
+	}
+	if s.isLoggedIn && i.kind.renew != nil && s.HasOtherAccounts(files) {
+		s.HasNewPassword, err = i.kind.renew(ctx, s, files.Account)
+		if err != nil {
+			return Description{}, fmt.Errorf("cannot set the password of its variables: %w", err)
 		}
 	}
 	if i.kind.method != Dump { // only a trial starts a server without dumps, and discards its files
