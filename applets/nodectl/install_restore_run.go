@@ -274,6 +274,7 @@ func (r *restoreVerb) explainRest(node takeover.Login, state local.State) {
 		r.say("- point the DNS records of " + strings.Join(domains, ", ") + " at " + address + "; 'appctl https' then shows the certificates")
 		r.say("  only then can a site be checked, so run 'appctl status -p NAME' for each application with a domain")
 	}
+	r.say("- when an application works, run 'appctl backup -p NAME'; the schedule passes over one that is stopped")
 	r.say("- give other people, workstations and CI new credentials, because the old cluster's no longer work")
 	r.say("  with a login on the node, they run: nodectl context add --replace " + r.context + " " + r.address(node.User))
 	r.say("- keep the old servers off, because they would run the same applications and jobs again")

@@ -297,6 +297,7 @@ services:
 	deploy := write(n, "later")
 	t.Log(n.refuses("cd shop; appctl restore --yes", "other values of PASSWORD", "runs without migrate, web, worker"))
 	require.Equal(t, "earlier", n.inside("db", "cat /data/role"))
+	n.refuses("appctl status -p shop", "shop: failing", "which failed to start on the restored data", "since the restore")
 	n.says("appctl exec -p shop db sh -c 'echo later >/data/role'; appctl start -p shop")
 	n.runs("shop-db-1 shop-web-1 shop-worker-1")
 	n.says(deploy)

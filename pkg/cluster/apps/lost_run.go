@@ -34,6 +34,7 @@ func (c *Client) BringBack(ctx context.Context, lost LostNode, successor registr
 // bringAllBack goes on past a failure, but not with the applications that need the one that has failed.
 func (c *Client) bringAllBack(ctx context.Context, s facts.Succession, p LostPlan, givenUp []string) error {
 	var failed, causes []string
+	failures := map[string]error{}
 	sites := siteCheck{Client: c, began: time.Now()}
 	for _, name := range p.order {
 		var err error
@@ -47,7 +48,8 @@ func (c *Client) bringAllBack(ctx context.Context, s facts.Succession, p LostPla
 		}
 		if err != nil {
 			c.Warn(fmt.Sprintf("%s is not back: %v", name, err))
-			failed, causes = append(failed, name), append(causes, fmt.Sprintf("%s: %v", name, err))
+			failed = append(failed, name)
+			failures[name] = err
 		}
 	}
 	if err := c.recordLost(ctx, lostRecord{Node: s.Lost, IsDone: true}); err != nil {
@@ -57,10 +59,7 @@ func (c *Client) bringAllBack(ctx context.Context, s facts.Succession, p LostPla
 		return err
 	}
 	for _, name := range p.order {
-		if slices.Contains(failed, name) {
-			continue
-		}
-		if err := sites.judge(ctx, name); err != nil {
+		if err := sites.judge(ctx, name, failures[name]); err != nil {
 			causes = append(causes, fmt.Sprintf("%s: %v", name, err))
 		}
 	}

@@ -112,9 +112,7 @@ func (c *Client) Recover(ctx context.Context, from *Recovery, o RecoveryOptions)
 		return report, err
 	}
 	for i, g := range report {
-		if g.Failure == nil {
-			report[i].Failure = sites.judge(ctx, g.Name)
-		}
+		report[i].Failure = sites.judge(ctx, g.Name, g.Failure)
 	}
 	return report, ctx.Err()
 }

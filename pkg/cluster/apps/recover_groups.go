@@ -123,25 +123,10 @@ func (r *recovering) awaited(g *plan.Return, all bool) string {
 
 // judgeAgain keeps a repeated command from calling an application back that does not work.
 func (r *recovering) judgeAgain(ctx context.Context, g *plan.Return) error {
-	if stopped := r.givenUp(g); len(stopped) > 0 {
+	if stopped := r.groups().InEffect(g.Name).GivenUp; len(stopped) > 0 {
 		return fmt.Errorf("it runs without %s, which failed to start; repair that, and run %s", strings.Join(stopped, ", "), r.Words.Quote("start", g.Name))
 	}
 	return r.judgeAsItIs(ctx, g.Name)
-}
-
-// givenUp returns the services that the restore has stopped so that the others could start. See plan.Salvage.
-func (r *recovering) givenUp(g *plan.Return) []string {
-	groups := r.groups()
-	now := groups.InEffect(g.Name)
-	hasWorkedBefore := slices.ContainsFunc(groups.Groups[g.Name].Revisions, func(earlier rollout.Revision) bool {
-		return earlier.Number < now.Number && groups.WasDone(g.Name, earlier)
-	})
-	if hasWorkedBefore { // so the owner has stopped them
-		return nil
-	}
-	return slices.DeleteFunc(slices.Clone(now.Stopped), func(name string) bool {
-		return slices.Contains(g.Held, name) || slices.Contains(g.Revision.Stopped, name)
-	})
 }
 
 // judgeAsItIs fails unless the services of the revision in effect work.

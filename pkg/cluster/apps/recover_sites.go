@@ -9,6 +9,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/appstatus"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/facts"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/judge"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/records"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
 )
 
@@ -23,11 +24,18 @@ type siteCheck struct {
 	waiting time.Time // since the first site was checked
 }
 
-// judge fails if the proxy has a site's certificate, and the site gives no answer.
-func (s *siteCheck) judge(ctx context.Context, name string) error {
+// judge fails if the proxy has a site's certificate, and the site gives no answer. From now on that is a problem of the
+// application too. It returns an earlier failure without looking.
+func (s *siteCheck) judge(ctx context.Context, name string, failure error) error {
 	revision := s.groups().InEffect(name)
-	if len(revision.Routes) == 0 || len(revision.Stopped) > 0 { // a site may need the stopped service
-		return nil
+	if len(revision.Routes) == 0 {
+		return failure
+	}
+	if err := records.PutInheritedSites(ctx, s.Store, name, revision.Routes); err != nil {
+		return cmp.Or(failure, err)
+	}
+	if failure != nil || len(revision.Stopped) > 0 { // a site may need the stopped service
+		return failure
 	}
 	if s.waiting.IsZero() {
 		s.waiting = time.Now()
@@ -41,7 +49,6 @@ func (s *siteCheck) judge(ctx context.Context, name string) error {
 		return err
 	}
 	expected := Plan{Application: name}
-	expected.Health.NoSiteIsNew = true
 	for _, route := range revision.Routes {
 		expected.Health.Sites = append(expected.Health.Sites, route.Name())
 	}

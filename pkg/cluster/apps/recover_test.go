@@ -17,10 +17,12 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/app/replica/saver"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/records"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/secret"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/storetest"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/cluster/overview"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/internal/app/finding"
@@ -118,6 +120,27 @@ func (c *cluster) recover(from *Recovery) error {
 	report, err := c.newClient().Recover(c.t.Context(), from, RecoveryOptions{Node: "n2"})
 	c.settle()
 	return errors.Join(err, report.Err())
+}
+
+// problems returns the lines of `nodectl problems`.
+func (c *cluster) problems() string {
+	found, err := overview.Read(c.t.Context(), c.store)
+	require.NoError(c.t, err)
+	groups, err := records.List(c.t.Context(), c.store)
+	require.NoError(c.t, err)
+	return fmt.Sprint(found.Problems(groups))
+}
+
+func TestAnApplicationThatIsNotBackIsAmongTheProblems(t *testing.T) {
+	lost := lostShop(t)
+	from, heir := lost.save(), lost.heir(t)
+	snapshots := from.Snapshots
+	from.Snapshots = nil
+	require.ErrorContains(t, heir.recover(from), "not back: shop")
+	require.Contains(t, heir.problems(), "it is not back from the backups")
+	from.Snapshots = snapshots
+	require.NoError(t, heir.recover(from))
+	require.NotContains(t, heir.problems(), "not back")
 }
 
 // A dyingKV ends a command after some of its writes.

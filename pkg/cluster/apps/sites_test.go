@@ -123,6 +123,7 @@ func TestARecoveryFailsForASiteThatTheNewProxyHasNeverSeenAnswer(t *testing.T) {
 	from, heir := lost.save(), lost.heir(t)
 	heir.respond(500)
 	require.ErrorContains(t, heir.recover(from), "back, but not working: shop")
+	heir.fail(yes(Intent{Verb: Restart}), "responds with 500")
 	heir.respond(200)
 	require.NoError(t, heir.recover(from))
 }

@@ -83,6 +83,7 @@ type Cluster struct {
 	imageWarnings map[string]map[string]string // by group and topic
 	// proxyReports are by node and domain.
 	proxyReports map[string]map[string]project.Certificate
+	notBack      []string // the groups that a recent recovery has not finished
 }
 
 // facts are what Read has found in the store.

@@ -57,7 +57,7 @@ func (c Cluster) Findings(groups []rollout.Status) (all []finding.Finding) {
 		all = append(all, judge.Node(n.Name, n.Status, services)...)
 	}
 	all = judge.WithoutStoppedDomains(all, groups)
-	return slices.Concat(all, judge.Groups(groups, c.imageWarnings), judge.Sites(groups, c.proxyReports), c.expiring)
+	return slices.Concat(all, judge.Groups(groups, c.imageWarnings), judge.Sites(groups, c.proxyReports), judge.NotBack(groups, c.notBack), c.expiring)
 }
 
 // Problems returns the cluster's one list of problems, given the result of group.List. Warnings come last.

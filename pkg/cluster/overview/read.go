@@ -11,6 +11,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/judge"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/records"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
@@ -67,6 +68,13 @@ func read(ctx context.Context, store *clientv3.Client, quorum bool, options ...c
 	c.proxyReports, err = records.ReadProxyReports(ctx, store)
 	if err != nil {
 		return Cluster{}, err
+	}
+	recovery, err := records.ReadRecovery(ctx, store)
+	if err != nil {
+		return Cluster{}, err
+	}
+	if time.Since(recovery.Time) < judge.RecoveryReminder {
+		c.notBack = recovery.Pending
 	}
 	return c, nil
 }

@@ -29,6 +29,8 @@ type Revision struct {
 	Services []project.Placement `json:"services,omitempty"`
 	// Stopped names those that an operator has stopped. Their nodes know that from their parts.
 	Stopped []string `json:"stopped,omitempty"`
+	// GivenUp names those among them that a restore has stopped, because they failed to start. The next revision has none.
+	GivenUp []string `json:"givenUp,omitempty"`
 	// Jobs names those that have a schedule, and Locks has the lock of each that has standbys. Both are for readers, who get no parts.
 	Jobs  []string          `json:"jobs,omitempty"`
 	Locks map[string]string `json:"locks,omitempty"`

@@ -60,8 +60,7 @@ type Service struct {
 
 	isMigration bool
 	saved       catalog.ServiceReport // differs from Schedule for a job
-	// restoredFrom is the ID of a snapshot. A recovered cluster has no record of the backup that has made it.
-	restoredFrom string
+	isRestored  bool                  // from a snapshot, of whose backup a recovered cluster has no record
 }
 
 type (
@@ -224,8 +223,8 @@ func (s Service) describeBackup() string {
 	r := s.saved
 	text, proved := r.Succeeded.UTC().Format(layout), r.Proved.UTC().Format(layout)
 	switch {
-	case r.Succeeded.IsZero() && s.restoredFrom != "":
-		text = fmt.Sprintf("none since its restore from snapshot %.8s", s.restoredFrom)
+	case r.Succeeded.IsZero() && s.isRestored:
+		text = "none since its restore; see 'appctl snapshots'"
 	case r.Succeeded.IsZero():
 		text = "none on record; see 'appctl snapshots'" // a removal deletes the record, and no snapshot
 	case r.Proved.IsZero():

@@ -34,8 +34,7 @@ type facts struct {
 	// saved has the snapshot that is the way back from a failed revision. It was taken before the revision savedBefore.
 	saved       project.Cause
 	savedBefore int
-	// restoredFrom has the ID of a snapshot by service.
-	restoredFrom map[string]string
+	restored    []string // the services that have got their data from a snapshot
 }
 
 // cannotLook returns a warning about something that could not be read.
@@ -101,7 +100,7 @@ func describe(f facts, words advice.Words) Application {
 
 func (f facts) describeService(judged judge.Service) Service {
 	s := Service{Name: judged.Name, State: judged.State, Nodes: f.Placed[judged.Name], Instances: judged.Instances, isMigration: judged.IsMigration}
-	s.restoredFrom = f.restoredFrom[s.Name]
+	s.isRestored = slices.Contains(f.restored, s.Name)
 	for _, route := range f.Goal().Routes {
 		if route.Service == s.Name {
 			s.URLs = append(s.URLs, "https://"+route.Name())

@@ -50,7 +50,7 @@ func (a Application) worstLoss(now time.Time, lacksNodes bool) *Loss {
 		switch {
 		case isSaved && !s.saved.LastGood.IsZero():
 			loss.add(s.saved, a.lastWrite(d, now), now)
-		case isSaved && s.restoredFrom != "":
+		case isSaved && s.isRestored:
 			loss.Restored = append(loss.Restored, d.Name)
 		case !slices.Contains(loss.Unsaved, d.Name):
 			loss.Unsaved = append(loss.Unsaved, d.Name)

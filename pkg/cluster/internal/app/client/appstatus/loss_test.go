@@ -49,8 +49,8 @@ func TestTheWorstLoss(t *testing.T) {
 	require.EqualValues(t, 2*3600, a.worstLoss(at.Add(9*time.Hour), false).Seconds, "a stopped service writes nothing")
 	a.Services[0].State = judge.Running
 	require.EqualValues(t, 9*3600, a.worstLoss(at.Add(9*time.Hour), false).Seconds)
-	a.Services[0] = Service{Name: "db", saved: catalog.ReportOf(db, runs.Record{}), restoredFrom: "61f05f6f00"}
+	a.Services[0] = Service{Name: "db", saved: catalog.ReportOf(db, runs.Record{}), isRestored: true}
 	require.Equal(t, []string{"worst loss: the writes to rows since the restore"}, a.worstLoss(at, false).Lines())
-	require.Equal(t, "none since its restore from snapshot 61f05f6f", a.backupOf(rows))
+	require.Equal(t, "none since its restore; see 'appctl snapshots'", a.backupOf(rows))
 	require.Nil(t, Application{Data: []Data{logs}}.worstLoss(at, false))
 }

@@ -111,7 +111,7 @@ func (s survey) readCatalog(ctx context.Context, f *facts) *catalog.Catalog {
 		f.plans, err = c.Services(ctx, f.Name)
 	}
 	if err == nil && s.Depth != Brief {
-		f.restoredFrom = c.RestoredFrom(ctx, f.Name)
+		f.restored = c.Restored(ctx, f.Name)
 	}
 	if err == nil && f.Failure != nil {
 		f.savedBefore, f.saved = c.FirstSaved(ctx, f.Name, f.Target, c.CauseOf(ctx, f.Name, f.Target))

@@ -130,17 +130,15 @@ func (c *Catalog) OriginOf(ctx context.Context, group string) string {
 	return c.causes(ctx, group)[c.Groups[group].Latest().Number].CopyOf
 }
 
-// RestoredFrom returns the ID of the snapshot that each service was last restored from, as far as the history goes.
-// It leaves out the snapshots of other applications.
-func (c *Catalog) RestoredFrom(ctx context.Context, group string) map[string]string {
-	all, causes := map[string]string{}, c.causes(ctx, group)
-	for _, number := range slices.Sorted(maps.Keys(causes)) {
+// Restored returns the services that have got their data from a snapshot of their own application, as far as the history goes.
+func (c *Catalog) Restored(ctx context.Context, group string) (services []string) {
+	for number, cause := range c.causes(ctx, group) {
 		revision, exists := c.Groups[group].Find(number)
-		if exists && c.WasDone(group, revision) && causes[number].CopyOf == "" {
-			maps.Copy(all, causes[number].Sources)
+		if exists && c.WasDone(group, revision) && cause.CopyOf == "" {
+			services = slices.AppendSeq(services, maps.Keys(cause.Sources))
 		}
 	}
-	return all
+	return services
 }
 
 // causes returns the recorded causes, by revision.

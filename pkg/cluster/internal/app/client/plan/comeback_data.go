@@ -98,7 +98,7 @@ func (r *Return) chooseData(lost LostCluster, to Successor) {
 	}
 	if slices.ContainsFunc(r.Sources, func(from DataSource) bool { return from.Time.Before(r.Revision.Time) && from.IsOutdated }) {
 		const format = "its data is older than its definitions of %s, which start on that data as they did then: the migrations that have changed run, " +
-			"and a database with another image or password is loaded from its dump, if the snapshot has one"
+			"and a database with another image or account may be loaded from its dump, which is older than the files"
 		r.notef(format, r.Revision.Time.UTC().Format(time.RFC3339))
 	}
 }

@@ -32,9 +32,11 @@ func (r *restore) salvage(ctx context.Context, failure error) error {
 	if len(stopped) == 0 {
 		return failure
 	}
-	const format = "%w; the data is restored, and the application runs without %s, which may need a password of then; correct your files and run %s, or repair the data with %s and run %s"
-	exec := r.groups().Words.Quote("exec", r.name, "SERVICE")
-	return fmt.Errorf(format, failure, strings.Join(stopped, ", "), r.groups().Words.Quote("deploy", r.name), exec, r.groups().Words.Quote("start", r.name))
+	const format = "%w; the data is restored, and the application runs without %s, which may need a password of then; " +
+		"correct your files and run %s, whose plan names the restored files that it would keep, or repair the data with %s, or with %s for a stopped service, and run %s"
+	words := r.groups().Words
+	exec, run := words.Quote("exec", r.name, "SERVICE"), words.OfAppctl().Quote("run", r.name, "SERVICE")
+	return fmt.Errorf(format, failure, strings.Join(stopped, ", "), words.Quote("deploy", r.name), exec, run, words.Quote("start", r.name))
 }
 
 // rollOutWithout does not fail if that rollout is reverted too. The catalog has its end.
@@ -65,7 +67,8 @@ func (r *restore) rollOutWithout(ctx context.Context, stopped []string) error {
 func (r *restore) draftWithout(ctx context.Context, stopped []string) (d catalog.Draft, err error) {
 	d = r.Project.Draft
 	d.Number, d.Note = r.stored.Number+1, "stop "+strings.Join(stopped, " ")
-	d.Cause = project.Cause{Verb: string(plan.Stop), Services: stopped}
+	d.Cause = project.Cause{Verb: string(plan.Stop), Services: stopped, Sources: d.Cause.Sources, CopyOf: d.Cause.CopyOf}
+	d.GivenUp = stopped
 	d.Skips, d.Consents.Arriving = slices.Concat(d.Skips, stopped), nil
 	m := r.Project.Manifest
 	m.Services = slices.Clone(m.Services)

@@ -136,6 +136,9 @@ func (a *Application) judgeRollout(f Facts) {
 	if f.Problem != "" && !a.isStopped() {
 		a.add(finding.Problem, placement(f.Status))
 	}
+	if len(f.Goal().GivenUp) > 0 {
+		a.add(finding.Problem, givenUp(f.Status))
+	}
 	if !f.HasQuorum {
 		const cause = "the store has no quorum, so nothing is known of its proxy, its checks and its backups"
 		a.add(finding.Problem, finding.Finding{Kind: finding.Unknown, Cause: cause, Remedy: seeNodes()})

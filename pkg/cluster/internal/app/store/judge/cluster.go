@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
@@ -79,6 +80,9 @@ func Groups(groups []rollout.Status, imageWarnings map[string]map[string]string)
 		if needsProxy && !hasProxy {
 			own = append(own, finding.Finding{Kind: finding.Domain, Cause: "the proxy is stopped or removed, so nobody serves its names"})
 		}
+		if len(g.Goal().GivenUp) > 0 {
+			own = append(own, givenUp(g))
+		}
 		if g.Halted() {
 			own = append(own, halt(g))
 		}
@@ -89,6 +93,11 @@ func Groups(groups []rollout.Status, imageWarnings map[string]map[string]string)
 		}
 	}
 	return all
+}
+
+func givenUp(g rollout.Status) finding.Finding {
+	cause := "it runs without " + strings.Join(g.Goal().GivenUp, ", ") + ", which failed to start on the restored data"
+	return finding.Finding{Kind: finding.Rollout, Cause: cause, Remedy: finding.Suggest("repair that, and run %s", finding.Appctl("start", g.Name))}
 }
 
 // isStopped reports whether an operator has stopped all services. A migration has nothing to stop.

@@ -29,7 +29,9 @@ func (a *Application) judgeSite(f Facts, route project.Route, node string) proje
 	v := project.FreshVisit{Visit: f.Proxy.Certificates[node][route.Name()].Visit}
 	at := slices.IndexFunc(f.Visits[node], func(fresh project.FreshVisit) bool { return fresh.Host == route.Name() })
 	if at >= 0 {
+		hasAnswered := v.HasAnswered // the store also knows what lost proxies have seen
 		v = f.Visits[node][at]
+		v.HasAnswered = v.HasAnswered || hasAnswered
 	}
 	about := aboutSite(a.Name, route, v.Visit)
 	if len(f.Proxy.Nodes) > 1 {

@@ -13,8 +13,6 @@ type Health struct {
 	Services, Domains, Sites []string
 	// OnEveryProxy says that it is not enough for one of several proxies to serve a domain.
 	OnEveryProxy bool
-	// NoSiteIsNew says that a site has to answer even if it has never done so on these proxies.
-	NoSiteIsNew bool
 }
 
 // Verdict ends a verb that began some time ago. failures are the problems of what has to work, and others are all other
@@ -39,8 +37,7 @@ func (a Application) Verdict(expected Health, elapsed time.Duration) (failures, 
 		if f.Kind == finding.Records { // the owner may change them only after a move of the proxy, or after a restore
 			isExpected = expected.OnEveryProxy && isExpected
 		}
-		isProblem := f.Severity == finding.Problem || f.Kind == finding.Site && expected.NoSiteIsNew
-		if !isProblem || !isExpected || isUnseen && (worksElsewhere || i.isVouchedFor) || isServed {
+		if f.Severity != finding.Problem || !isExpected || isUnseen && (worksElsewhere || i.isVouchedFor) || isServed {
 			others = append(others, f)
 			continue
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -61,7 +62,41 @@ func ReadProxyReports(ctx context.Context, store clientv3.KV) (map[string]map[st
 			reports[node] = report
 		}
 	}
+	inheritAnswers(reports)
 	return reports, nil
+}
+
+// inherited begins the name of a report that stands for a lost proxy. No node has such a name.
+const inherited = "_lost."
+
+// PutInheritedSites records that an application's sites are not new, although no proxy of this cluster may have seen them answer.
+func PutInheritedSites(ctx context.Context, store clientv3.KV, application string, routes []project.Route) error {
+	report := map[string]project.Certificate{}
+	for _, route := range routes {
+		report[route.Name()] = project.Certificate{Visit: project.Visit{HasAnswered: true}}
+	}
+	value, _ := json.Marshal(report) // no field can fail
+	if _, err := store.Put(ctx, layout.Runs+project.ProxyReports+inherited+application+"/certificates", string(value)); err != nil {
+		return fmt.Errorf("cannot record its sites: %w", err)
+	}
+	return nil
+}
+
+// inheritAnswers merges the reports of PutInheritedSites into those of the nodes.
+func inheritAnswers(reports map[string]map[string]project.Certificate) {
+	known := map[string]project.Certificate{}
+	for name, report := range reports {
+		if strings.HasPrefix(name, inherited) {
+			maps.Copy(known, report)
+			delete(reports, name)
+		}
+	}
+	for _, report := range reports {
+		for site, c := range report {
+			c.Visit.HasAnswered = c.Visit.HasAnswered || known[site].Visit.HasAnswered
+			report[site] = c
+		}
+	}
 }
 
 // IsServing reports whether a revision of the proxy's group runs the proxy.

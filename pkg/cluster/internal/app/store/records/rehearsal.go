@@ -11,12 +11,20 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/app/saved"
 )
 
-// IsRehearsal reports whether the cluster only rehearses a recovery. It needs no quorum.
-func IsRehearsal(ctx context.Context, store clientv3.KV) (bool, error) {
+// ReadRecovery returns the zero value for a cluster that is no recovery, or whose record is damaged. It needs no quorum.
+func ReadRecovery(ctx context.Context, store clientv3.KV) (r saved.Recovery, err error) {
 	reply, err := store.Get(ctx, layout.Recovery, clientv3.WithSerializable())
 	if err != nil {
-		return false, fmt.Errorf("cannot tell whether the cluster is a rehearsal: %w", err)
+		return r, fmt.Errorf("cannot tell whether the cluster is a recovery: %w", err)
 	}
-	var r saved.Recovery
-	return len(reply.Kvs) > 0 && json.Unmarshal(reply.Kvs[0].Value, &r) == nil && r.IsRehearsal, nil
+	if len(reply.Kvs) == 0 || json.Unmarshal(reply.Kvs[0].Value, &r) != nil {
+		return saved.Recovery{}, nil
+	}
+	return r, nil
+}
+
+// IsRehearsal reports whether the cluster only rehearses a recovery. It needs no quorum.
+func IsRehearsal(ctx context.Context, store clientv3.KV) (bool, error) {
+	r, err := ReadRecovery(ctx, store)
+	return r.IsRehearsal, err
 }
