@@ -98,7 +98,8 @@ func (m *meter) sample() {
 		if isRestic || isHelper {
 			memory += kibibytes << 10
 		}
-		if isRestic && !m.restics[process.Name()] {
+		savesCluster := isRestic && strings.Contains(readOf(process, "environ"), "/_cluster\x00") // which is no part of a backup of data
+		if isRestic && !savesCluster && !m.restics[process.Name()] {
 			command, _, _ := strings.Cut(args, "\x00")
 			m.restics[process.Name()] = true
 			m.starts = append(m.starts, fmt.Sprintf("%s@%.1fs", command, time.Since(m.began).Seconds()))
