@@ -51,22 +51,21 @@ func TestEachCopyOfADatabaseStandsInForTheOther(t *testing.T) {
 	sql("CREATE TABLE orders AS SELECT generate_series(1, 1000) n")
 	_, first := backUp()
 
-	o.Step("unlogged tables come from the dump, or are named", func() {
+	o.Step("unlogged tables get the rows of the dump, even if the rest of that does not load", func() {
 		sql("CREATE UNLOGGED TABLE cache AS SELECT 1 n")
-		backUp()
-		require.Regexp(o.T, `(?s)from its dump, because the files lack the rows of unlogged tables.*begun before the backup's pause`, restore())
-		require.Equal(o.T, "1", sql("TABLE cache"))
-
 		sql("CREATE FUNCTION holds() RETURNS bool LANGUAGE sql AS 'SELECT true'; ALTER TABLE orders ADD CHECK (holds())")
 		sql("CREATE OR REPLACE FUNCTION holds() RETURNS bool LANGUAGE sql AS 'SELECT false'")
 		backUp()
-		require.Regexp(o.T, `(?s)cannot restore db from its dump.*from its files.*come back empty: \["postgres.cache"\]`, restore())
+		output := restore()
+		require.Regexp(o.T, `(?s)from its files.*have the rows of the dump.*\["postgres.cache"\]`, output)
+		require.NotContains(o.T, output, "come back empty")
+		require.Equal(o.T, "1", sql("TABLE cache"))
 		sql("DROP TABLE cache; DROP FUNCTION holds CASCADE")
 	})
 	o.Step("files that do not start leave it to the dump", func() {
 		inData("mv pg_notify pg_notify.away") // a running server does not miss it
 		backUp()
-		require.Regexp(o.T, `(?s)cannot restore db from its files.*from its dump, because the files do not work`, restore())
+		require.Regexp(o.T, `(?s)cannot restore db from its files.*from its dump, because the files do not work.*begun before the backup's pause`, restore())
 	})
 	o.Step("a damaged page fails only the dump, and is a problem", func() {
 		file := sql("CREATE TABLE rotten AS SELECT generate_series(1, 1000); SELECT pg_relation_filepath('rotten')")

@@ -41,9 +41,7 @@ func (r *serverRestore) loadSaved(ctx context.Context, w way) ([]arrival, error)
 		return nil, err
 	}
 	l := database.Loading{Description: r.server.Description, Extras: extras, IsCopy: r.isForeign}
-	l.Dump = func(ctx context.Context, to io.Writer) error {
-		return r.restic(ctx, run{args: []string{"dump", "--no-lock", dump.ID, transfer.DumpPath}, stdout: to})
-	}
+	l.Dump = r.dumpSender(dump)
 	gaps := 0
 	if w == bySalvage {
 		l.OnGap = func(message string) {
@@ -66,6 +64,20 @@ func (r *serverRestore) loadSaved(ctx context.Context, w way) ([]arrival, error)
 		return nil, err
 	}
 	return loaded.handOverServer(ctx, now)
+}
+
+func (r *serverRestore) sendDump(ctx context.Context, to io.Writer) error {
+	dump, err := r.dumpOf(ctx, r.snapshot)
+	if err != nil {
+		return err
+	}
+	return r.dumpSender(dump)(ctx, to)
+}
+
+func (r *serverRestore) dumpSender(dump transfer.Snapshot) func(context.Context, io.Writer) error {
+	return func(ctx context.Context, to io.Writer) error {
+		return r.restic(ctx, run{args: []string{"dump", "--no-lock", dump.ID, transfer.DumpPath}, stdout: to})
+	}
 }
 
 // downloadBesideDump stages the files that the dump does not stand for, and returns the result of takeExtras.

@@ -56,6 +56,7 @@ type serverRestore struct {
 	used       way
 	filesFault error // why the files have not worked
 	dumpFault  error
+	refilled   []string // the unlogged tables that have got the rows of the dump
 }
 
 // isOfServer reports whether a snapshot takes a serverRestore.
@@ -129,8 +130,6 @@ func (r *serverRestore) ways() (ways []way, why string) {
 		why = "the files are of another architecture"
 	case r.server.Image != r.service.ImageDigest():
 		why = "another image has written the files"
-	case len(r.server.Unlogged) > 0:
-		why = "the files lack the rows of unlogged tables"
 	default:
 		return []way{byFilesIfAccountsFit, byDump, byFiles, load}, ""
 	}
@@ -201,10 +200,15 @@ func (r *serverRestore) try(ctx context.Context, w way) ([]arrival, error) {
 	if r.OnlyVerifies {
 		return r.filesArrivals(), nil
 	}
-	now, err := r.startOnFiles(ctx, r.server, r.setup)
+	files := database.Loading{Description: r.server.Description, Notef: r.notef}
+	if r.snapshot.HasDump() && !r.setup.isTrial {
+		files.Dump = r.sendDump
+	}
+	now, err := r.startOnFiles(ctx, files, r.setup)
 	if err != nil {
 		return nil, err
 	}
+	r.refilled = now.Unlogged
 	if now.HasNewPassword {
 		r.notef("the user %s of %s gets the password of the present variables", r.server.Account.User, r.service.Name)
 	}
@@ -237,13 +241,13 @@ func (r *serverRestore) filesArrivals() []arrival {
 }
 
 // startOnFiles has a second instance recover the staged files, and returns what its server is like.
-func (r *repository) startOnFiles(ctx context.Context, server savedServer, u setup) (now database.Description, err error) {
+func (r *repository) startOnFiles(ctx context.Context, server database.Loading, u setup) (now database.Description, err error) {
 	r.notef("starting a new instance of %s on the files, without a network", r.service.Name)
 	u.hasData, u.isServer = true, true
 	i, err := r.startInstance(ctx, u)
 	defer i.remove(ctx)
 	if err == nil {
-		now, err = database.Verify(ctx, r.Docker.Client(), i.container.ID, server.Description)
+		now, err = database.Verify(ctx, r.Docker.Client(), i.container.ID, server)
 		err = i.explain(ctx, err)
 	}
 	switch {
@@ -284,8 +288,12 @@ func (r *serverRestore) report(why string) {
 	if isFromDump && r.snapshot.Tag(transfer.ServerTag) != "" {
 		r.notef("that dump was begun before the backup's pause, so the files of other services may have later changes")
 	}
-	if !isFromDump && len(r.server.Unlogged) > 0 {
-		r.notef("warning: service %s: these unlogged tables come back empty: %q%s", r.service.Name, r.server.Unlogged, r.lastDump())
+	empty := state.Without(r.server.Unlogged, func(table string) bool { return slices.Contains(r.refilled, table) })
+	if !isFromDump && len(r.refilled) > 0 {
+		r.notef("these unlogged tables have the rows of the dump, which is older than the files: %q", r.refilled)
+	}
+	if !isFromDump && len(empty) > 0 {
+		r.notef("warning: service %s: these unlogged tables come back empty: %q%s", r.service.Name, empty, r.lastDump())
 	}
 	if r.snapshot.Tag(transfer.StateTag) == transfer.Undumped {
 		r.notef("warning: service %s: the dump of this backup has failed, so its files may have damaged pages%s", r.service.Name, r.lastDump())
@@ -334,7 +342,7 @@ func (r *serverRestore) startsEmpty(ctx context.Context) bool {
 	i, err := r.startInstance(ctx, u)
 	defer i.remove(ctx)
 	if err == nil {
-		_, err = database.Verify(ctx, r.Docker.Client(), i.container.ID, r.server.Description)
+		_, err = database.Verify(ctx, r.Docker.Client(), i.container.ID, database.Loading{Description: r.server.Description})
 	}
 	return err == nil
 }

@@ -67,7 +67,7 @@ func TestWhichCopyARestoreTriesFirst(t *testing.T) {
 		"a copy":               {both, func(r *serverRestore) { r.isForeign = true }, dumpFirst},
 		"another image":        {both, func(r *serverRestore) { r.server.Image = "other" }, dumpFirst},
 		"another architecture": {both, func(r *serverRestore) { r.server.Architecture = "other" }, dumpFirst},
-		"unlogged tables":      {both, func(r *serverRestore) { r.server.Unlogged = []string{"shop.cache"} }, dumpFirst},
+		"unlogged tables":      {both, func(r *serverRestore) { r.server.Unlogged = []string{"shop.cache"} }, filesFirst},
 		"another mount":        {both, func(r *serverRestore) { r.hasMount = false }, []way{byDump}},
 		"no dump":              {"server=Postgres", func(r *serverRestore) { r.isForeign = true }, []way{byFiles}},
 		"release 0.7.0":        {"dump=1", func(*serverRestore) {}, []way{byDump}},

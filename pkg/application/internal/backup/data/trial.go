@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/application/internal/backup/database"
 	"github.com/corebox-os/corebox/pkg/application/internal/backup/treecopy"
 	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/observe"
 	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/spec"
@@ -280,7 +281,7 @@ func (b *backup) tryServer(ctx context.Context, dir string) error {
 	if err := b.downloadAll(ctx, b.snapshot, u.arrivals); err != nil {
 		return err
 	}
-	_, err = b.startOnFiles(ctx, server, u)
+	_, err = b.startOnFiles(ctx, database.Loading{Description: server.Description}, u)
 	return err
 }
 

@@ -48,8 +48,8 @@ func Load(ctx context.Context, boxd client.APIClient, containerID string, l Load
 }
 
 // Verify waits until a server that was started on restored files has recovered them, and responds. It leaves the
-// container stopped, and describes the NEW server.
-func Verify(ctx context.Context, boxd client.APIClient, containerID string, d Description) (Description, error) {
+// container stopped, and describes the NEW server. If there is a dump, the unlogged tables get its rows.
+func Verify(ctx context.Context, boxd client.APIClient, containerID string, d Loading) (Description, error) {
 	if err := d.Check(); err != nil {
 		return Description{}, err
 	}
@@ -99,21 +99,27 @@ func (i instance) load(ctx context.Context, l Loading) (d Description, err error
 	if err := i.restart(ctx, s, func() error { return dir.receive(l.Extras, late) }); err != nil {
 		return d, err
 	}
-	return i.conclude(ctx, Description{})
+	return i.conclude(ctx, Loading{})
 }
 
 // conclude waits for the server, counts its tables if it can log in, and stops it. files describes the server that has written its files.
-func (i instance) conclude(ctx context.Context, files Description) (Description, error) {
+func (i instance) conclude(ctx context.Context, files Loading) (Description, error) {
 	s, err := i.awaitResponse(ctx)
 	if err != nil {
 		return Description{}, err
+	}
+	if s.isLoggedIn && len(files.Unlogged) > 0 && files.Dump != nil {
+		refill := func(ctx context.Context, dump io.Reader) error { return refillPostgres(ctx, s, dump) }
+		if err := s.stream(ctx, files, refill); err != nil { // the description says which tables are still empty
+			files.Notef("cannot take the rows of unlogged tables from the dump: %v", err)
+		}
 	}
 	if s.isLoggedIn {
 		if err := s.countTables(ctx); err != nil {
 			return Description{}, fmt.Errorf("cannot list its tables: %w", err)
 		}
 	}
-	if s.isLoggedIn && i.kind.renew != nil && s.HasOtherAccounts(files) {
+	if s.isLoggedIn && i.kind.renew != nil && s.HasOtherAccounts(files.Description) {
 		s.HasNewPassword, err = i.kind.renew(ctx, s, files.Account)
 		if err != nil {
 			return Description{}, fmt.Errorf("cannot set the password of its variables: %w", err)
@@ -127,6 +133,11 @@ func (i instance) conclude(ctx context.Context, files Description) (Description,
 
 // feed streams the dump into the client.
 func (s *Server) feed(ctx context.Context, l Loading) error {
+	return s.stream(ctx, l, func(ctx context.Context, dump io.Reader) error { return s.kind.load(ctx, s, l, dump) })
+}
+
+// stream fails unless the dump is whole, and its reader succeeds.
+func (s *Server) stream(ctx context.Context, l Loading, read func(context.Context, io.Reader) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	s.notef = l.Notef
@@ -140,7 +151,7 @@ func (s *Server) feed(ctx context.Context, l Loading) error {
 		}
 		writer.CloseWithError(err)
 	}()
-	err := s.kind.load(ctx, s, l, reader)
+	err := read(ctx, reader)
 	if err == nil {
 		_, err = io.Copy(io.Discard, reader) // for the verdict of l.Dump
 	}

@@ -28,7 +28,7 @@ func (r *restoration) noteVariables(sources []source) {
 			continue
 		}
 		for _, risk := range plan.IgnoredPasswords(old, s, project.NamesOf(r.project.Services)) {
-			const format = "service %s gets its present %s only if the restore can load a dump; if the restore warns of that, %s"
+			const format = "service %s gets its present %s only if the restore can set it; if the restore warns of that, %s"
 			r.notef(format, s.Name, risk.Object, risk.WayToPassword(r.Catalog.Words, r.group))
 		}
 	}
