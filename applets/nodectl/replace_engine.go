@@ -58,7 +58,7 @@ func (v *replaceVerb) inspectEngine(ctx context.Context, node registry.Node) (fo
 		return found, err
 	}
 	for _, c := range containers {
-		if c.Labels[apps.GroupLabel] == "" {
+		if apps.IsByHand(c.Labels) {
 			found.Containers = append(found.Containers, strings.TrimPrefix(strings.Join(c.Names, " "), "/"))
 		}
 	}

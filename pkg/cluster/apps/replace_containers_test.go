@@ -1,0 +1,15 @@
+package apps
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/internal/app/rehearsal"
+)
+
+func TestTheNodesOwnResticKeepsNoNodeInTheCluster(t *testing.T) {
+	require.False(t, IsByHand(map[string]string{rehearsal.ExemptLabel: "restic"}))
+	require.False(t, IsByHand(map[string]string{GroupLabel: "shop"}))
+	require.True(t, IsByHand(map[string]string{"com.docker.compose.project": "adminer"}))
+}
