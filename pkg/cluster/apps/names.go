@@ -49,9 +49,6 @@ const (
 // ProxyApplication is the name of the application that runs the proxy for HTTPS.
 const ProxyApplication = project.ProxyGroup
 
-// GroupLabel is on each container that a group has deployed.
-const GroupLabel = project.GroupLabel
-
 // What a command would do.
 type (
 	// A Plan has the steps and the risks of an Intent.

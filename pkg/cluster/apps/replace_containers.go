@@ -1,10 +1,11 @@
 package apps
 
 import (
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
 	"github.com/corebox-os/corebox/pkg/internal/app/rehearsal"
 )
 
 // IsByHand reports whether a container with some labels is neither a group's nor one that works for the node, as restic's does.
 func IsByHand(labels map[string]string) bool {
-	return labels[GroupLabel] == "" && labels[rehearsal.ExemptLabel] == ""
+	return labels[project.GroupLabel] == "" && labels[rehearsal.ExemptLabel] == ""
 }

@@ -5,11 +5,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
 	"github.com/corebox-os/corebox/pkg/internal/app/rehearsal"
 )
 
 func TestTheNodesOwnResticKeepsNoNodeInTheCluster(t *testing.T) {
 	require.False(t, IsByHand(map[string]string{rehearsal.ExemptLabel: "restic"}))
-	require.False(t, IsByHand(map[string]string{GroupLabel: "shop"}))
+	require.False(t, IsByHand(map[string]string{project.GroupLabel: "shop"}))
 	require.True(t, IsByHand(map[string]string{"com.docker.compose.project": "adminer"}))
 }
