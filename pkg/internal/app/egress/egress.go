@@ -1,0 +1,13 @@
+// Package egress has the label with which a deploy tells boxd where a container may not connect to.
+// A container without the label connects to wherever it would on Docker.
+package egress
+
+// Label has one of the values below.
+const Label = "io.corebox.egress"
+
+const (
+	// NoMetadata keeps a container from the hoster's metadata service. DNS and NTP at its address still work.
+	NoMetadata = "no-metadata"
+	// Confined keeps a container from everything outside its own application, as in a rehearsal. That includes the metadata service.
+	Confined = "confined"
+)
