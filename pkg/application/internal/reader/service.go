@@ -12,6 +12,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/corebox-os/corebox/pkg/cluster/service"
+	"github.com/corebox-os/corebox/pkg/internal/app/egress"
 	"github.com/corebox-os/corebox/pkg/internal/app/project"
 )
 
@@ -47,7 +48,7 @@ func (r *reader) service(name string) (project.Service, project.Placement, error
 	if err := r.takeSettings(d.config, &d.Service); err != nil {
 		return d.Service, placement, err
 	}
-	for _, step := range []func() error{d.check, d.checkUlimits, d.warnIgnored, d.warnOfUpdateConfig, d.checkDrivers, d.checkPaths, d.takeTasks, d.takeMounts, d.takeConfigs, d.takeSecrets, d.takePorts, d.takeRoutes, d.encode} {
+	for _, step := range []func() error{d.check, d.checkUlimits, d.warnIgnored, d.warnOfUpdateConfig, d.checkDrivers, d.checkPaths, d.takeTasks, d.takeMounts, d.takeConfigs, d.takeSecrets, d.takePorts, d.takeRoutes, d.encode, d.takeEgress} {
 		if err := step(); err != nil {
 			return d.Service, placement, err
 		}
@@ -92,7 +93,7 @@ func (d *draft) check() error {
 		return errors.New("a pre_start hook cannot have env_file or label_file in a group; use environment and labels")
 	}
 	for label := range c.Labels {
-		if strings.HasPrefix(label, project.GroupLabel) || label == project.LockLabel {
+		if strings.HasPrefix(label, project.GroupLabel) || label == project.LockLabel || label == egress.Label {
 			return fmt.Errorf("the label %s is reserved", label)
 		}
 	}

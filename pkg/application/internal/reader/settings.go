@@ -20,11 +20,11 @@ import (
 const extension = "x-corebox"
 
 func projectKeys() []string {
-	return []string{"selector", "parallel", "timeout", "settle", "registry-auth", contextKey, envFileKey, backupFirstKey}
+	return []string{"selector", "parallel", "timeout", "settle", "registry-auth", contextKey, envFileKey, backupFirstKey, metadataKey, confinedKey}
 }
 
 func serviceKeys() []string {
-	return []string{"volumes", "standby", "lock", "address", "ttl", scheduleKey, timezoneKey, timeoutKey, backupKey, privatePorts, httpsKey, certificateKey, checkKey, redirectKey, authKey, trustedKey, stripKey, autoUpdateKey}
+	return []string{"volumes", "standby", "lock", "address", "ttl", scheduleKey, timezoneKey, timeoutKey, backupKey, privatePorts, httpsKey, certificateKey, checkKey, redirectKey, authKey, trustedKey, stripKey, autoUpdateKey, metadataKey, confinedKey}
 }
 
 // checkKeys refuses a mapping that has other keys than the valid keys.
@@ -78,15 +78,20 @@ func readExtension(extensions types.Extensions, keys []string) (map[string]strin
 // projectSettings are the top-level x-corebox.
 type projectSettings struct {
 	RegistryAuth string
+	egress       egressChoice
 	values       map[string]string
 }
 
 func readProjectSettings(extensions types.Extensions) (projectSettings, error) {
 	values, err := readExtension(extensions, projectKeys())
 	s := projectSettings{RegistryAuth: values["registry-auth"], values: values}
-	if err == nil && s.RegistryAuth != "" && !isSecretName(s.RegistryAuth) {
-		err = fmt.Errorf("%s.registry-auth must be the name of a secret of the cluster", extension)
+	if err != nil {
+		return s, err
 	}
+	if s.RegistryAuth != "" && !isSecretName(s.RegistryAuth) {
+		return s, fmt.Errorf("%s.registry-auth must be the name of a secret of the cluster", extension)
+	}
+	s.egress, err = readEgress(values)
 	return s, err
 }
 

@@ -122,7 +122,7 @@ services:
 	})
 	require.NoError(t, err)
 	require.JSONEq(t, `{"OWN": "written", "PASSED": "project", "BOTH": "shell", "A": "2", "B": "1-written-project", "RAW": "\"a$b\""}`, string(projecttest.Keys(services["web"])["environment"]))
-	require.JSONEq(t, `{"own": "written", "other": "file"}`, string(projecttest.Keys(services["web"])["labels"]))
+	require.JSONEq(t, `{"own": "written", "other": "file", "io.corebox.egress": "no-metadata"}`, string(projecttest.Keys(services["web"])["labels"]))
 	for want, files := range map[string]map[string]string{
 		"web.env: no such file":                {},
 		"web.env: the value of A is not UTF-8": {"web.env": "A=caf\xe9"},

@@ -67,7 +67,7 @@ type Summary struct {
 // settingKeys are our own keys of a Definition whose change replaces no container of the service. Such a change
 // still restarts the services that depend on it with "restart: true", unless the node's spec.Decode leaves the key out.
 func settingKeys() []string {
-	return []string{TasksKey, OwnersKey, stoppedKey, RoutesKey, AutoUpdateKey}
+	return []string{TasksKey, OwnersKey, stoppedKey, RoutesKey, AutoUpdateKey, EgressKey}
 }
 
 // Summary is the same for a service and for its outline.
