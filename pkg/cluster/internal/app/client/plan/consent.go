@@ -52,7 +52,11 @@ func habitOf(i Intent) habit {
 	}
 	switch i.Verb {
 	case Deploy, Rollback:
-		return habit{needs: []Kind{ApplicationRemoved, DataReplaced, DataConverted, OldStops, OldPauses, WritesMisled, ServiceRemoved, DomainGoes, PasswordGoes, ServiceStopped, VariableEmptied, Irreversible}, asksAlways: true, isThorough: true}
+		needs := []Kind{
+			ApplicationRemoved, DataReplaced, DataConverted, OldStops, OldPauses, WritesMisled, ServiceRemoved, DomainGoes, PasswordGoes,
+			WayOutCloses, WayOutOpens, FilesClosed, ServiceStopped, VariableEmptied, Irreversible,
+		}
+		return habit{needs: needs, asksAlways: true, isThorough: true}
 	case Restore, Undo:
 		return habit{needs: []Kind{DataReplaced, WritesMisled, PasswordGoes}, asksAlways: true}
 	case Remove:

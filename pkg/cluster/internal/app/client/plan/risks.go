@@ -50,6 +50,10 @@ const (
 	ServiceRemoved
 	DomainGoes
 	PasswordGoes      // of the domain in Object
+	WayOutCloses      // a service that has run is confined from now on; Object names the services
+	WayOutOpens       // the reverse
+	FilesClosed       // Object names the files of the Service that not every user can read any more
+	FilesOpened       // the reverse
 	OldPasswordLapses // that another proxy has asked for at the domain in Object; Detail names the setting
 	OldFilterLapses   // the same for a filter of addresses
 	OldGuardMayLapse  // the same for a setting whose effect is not known

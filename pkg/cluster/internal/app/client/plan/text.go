@@ -56,6 +56,15 @@ func (r Risk) Text(words advice.Words, application string) string {
 		return r.Object + " will no longer be served"
 	case PasswordGoes:
 		return r.Object + " will be served to everybody, without a password"
+	case WayOutCloses:
+		const format = "%s can no longer connect to anything outside %s, so it sends no mail; 'x-corebox: {confined: false}' at the top of the file keeps it open"
+		return fmt.Sprintf(format, r.Object, application)
+	case WayOutOpens:
+		return fmt.Sprintf("%s is no longer confined, so it can send mail and reach other servers with the data that %s has", r.Object, application)
+	case FilesClosed:
+		return fmt.Sprintf("not every user of %s can read %s any more, as under Compose; if the service needs that, run 'chmod a+rX' on them", service, r.Object)
+	case FilesOpened:
+		return fmt.Sprintf("every user of %s can now read %s", service, r.Object)
 	case OldPasswordLapses, OldFilterLapses, OldGuardMayLapse:
 		return r.textOfOldProxy()
 	case PasswordIgnored:
@@ -202,6 +211,12 @@ func Summarize(risks []Risk, application string) string {
 		return "stops serving " + list
 	case PasswordGoes:
 		return "removes the password of " + list
+	case WayOutCloses:
+		return "confines " + list
+	case WayOutOpens:
+		return "ends the confinement of " + list
+	case FilesClosed:
+		return "takes away the right to read " + list
 	case SiteInterrupted:
 		return "can interrupt " + list
 	case ServiceStopped:
