@@ -46,6 +46,7 @@ func (c clusterVerbs) problemCommands() []*ucli.Command {
 				&ucli.DurationFlag{Name: "delay", DefaultText: "2m", Usage: "report a problem, or its end, once it has lasted for `DURATION`"},
 				&ucli.StringFlag{Name: "heartbeat", Usage: "request `URL` each minute while the cluster works; also takes - and off"},
 				&ucli.BoolFlag{Name: "test", Usage: "send a test again"},
+				&ucli.BoolFlag{Name: "decline", Usage: "do without alerts, which ends the warning that there are none"},
 				ctl.FormatFlag(), ctl.CredentialsFlag(), ctl.TimeoutFlag(time.Minute),
 			},
 			Action: c.notify,
@@ -122,7 +123,7 @@ func (c clusterVerbs) problems(ctx *ucli.Context) error {
 }
 
 func (c clusterVerbs) notify(ctx *ucli.Context) (err error) {
-	change := dashboard.NotificationChange{Test: ctx.Bool("test")}
+	change := dashboard.NotificationChange{Test: ctx.Bool("test"), Decline: ctx.Bool("decline")}
 	change.Webhook, err = c.urlOption(ctx, "webhook")
 	if err != nil {
 		return err
@@ -144,6 +145,9 @@ func (c clusterVerbs) notify(ctx *ucli.Context) (err error) {
 		}
 		if tester != "" {
 			c.note("%s has sent a test, and it was accepted", tester)
+		}
+		if s.Declined {
+			c.note("alerts are declined, so nobody is told when something fails")
 		}
 		return ctl.PrintRows(c.Out, ctx, s, [][]string{
 			{"webhook", cmp.Or(s.Webhook, "off")},

@@ -84,6 +84,7 @@ type Cluster struct {
 	// proxyReports are by node and domain.
 	proxyReports map[string]map[string]project.Certificate
 	notBack      []string // the groups that a recent recovery has not finished
+	lacksAlerts  bool     // see layout.NoAlerts
 }
 
 // facts are what Read has found in the store.

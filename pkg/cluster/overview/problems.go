@@ -57,7 +57,17 @@ func (c Cluster) Findings(groups []rollout.Status) (all []finding.Finding) {
 		all = append(all, judge.Node(n.Name, n.Status, services)...)
 	}
 	all = judge.WithoutStoppedDomains(all, groups)
-	return slices.Concat(all, judge.Groups(groups, c.imageWarnings), judge.Sites(groups, c.proxyReports), judge.NotBack(groups, c.notBack), c.expiring)
+	return slices.Concat(all, judge.Groups(groups, c.imageWarnings), judge.Sites(groups, c.proxyReports), judge.NotBack(groups, c.notBack), c.expiring, c.alertFindings())
+}
+
+func (c Cluster) alertFindings() []finding.Finding {
+	if !c.lacksAlerts {
+		return nil
+	}
+	setUp, decline := finding.Nodectl("notify", "--webhook", "URL"), finding.Nodectl("notify", "--decline")
+	remedy := finding.Suggest("set them up with %s, or do without them with %s", setUp, decline)
+	remedy.Next = setUp
+	return []finding.Finding{{Kind: "alerts", Severity: finding.Warning, Cause: "nobody is told when something fails", Remedy: remedy}}
 }
 
 // Problems returns the cluster's one list of problems, given the result of group.List. Warnings come last.

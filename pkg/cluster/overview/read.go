@@ -69,6 +69,11 @@ func read(ctx context.Context, store *clientv3.Client, quorum bool, options ...c
 	if err != nil {
 		return Cluster{}, err
 	}
+	mark, err := store.Get(ctx, layout.NoAlerts, options...)
+	if err != nil {
+		return Cluster{}, fmt.Errorf("cannot read %s: %w", layout.NoAlerts, err)
+	}
+	c.lacksAlerts = len(mark.Kvs) > 0
 	recovery, err := records.ReadRecovery(ctx, store)
 	if err != nil {
 		return Cluster{}, err

@@ -111,6 +111,7 @@ func TestReplaceUnderWrites(t *testing.T) {
 		o.Write(o.Dir+"/till/compose.yaml", strings.Replace(tillProject, `"first.test:80"`, `["first.test:80", "second.test:80"]`, 1))
 		o.appctl(o.Dir+"/till", "deploy", "--yes")
 		require.Equal(o.T, "open\n", request(browser, "https://second.test/").text)
+		o.mustNodectl("notify", "--decline")
 		o.Await("no problem is left", func() error {
 			if problems, _ := o.nodectl("problems"); !strings.Contains(problems, "no problems") { // the text has any error
 				return errors.New(problems)

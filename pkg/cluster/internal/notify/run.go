@@ -47,6 +47,8 @@ type notifier struct {
 	sent         record
 	sentRevision int64
 
+	markedAt *int64 // the revision of the settings with which layout.NoAlerts is known to agree
+
 	settings     Settings
 	nextPost     time.Time
 	failingSince time.Time // zero unless a message is waiting
@@ -75,6 +77,7 @@ func Run(ctx context.Context, store *clientv3.Client, node, root, file string, w
 			continue
 		}
 		warn(settingsTopic, s.damage)
+		n.mark(ctx, s)
 		n.runTests(ctx, s.tests)
 		n.round(ctx, s, time.Now())
 		n.pause(ctx, s)

@@ -40,6 +40,8 @@ type Settings struct {
 	Heartbeat string `json:"heartbeat,omitempty"`
 	// Delay is how long a problem, or its absence, has to last before it is reported.
 	Delay time.Duration `json:"delay"`
+	// Declined says that the owner wants no URL, and no warning about that.
+	Declined bool `json:"declined,omitempty"`
 }
 
 // Redacted returns the settings for display. A template may hold a token too.
@@ -87,6 +89,7 @@ type Change struct {
 	Webhook, Template, Heartbeat *string
 	Delay                        *time.Duration
 	Test                         bool // also of the URLs that stay
+	Decline                      bool
 }
 
 // apply returns the new settings, and the part of them that needs a test.
@@ -100,6 +103,7 @@ func (c Change) apply(s Settings) (next, untested Settings) {
 	s.Template = *cmp.Or(c.Template, &s.Template)
 	s.Heartbeat = *cmp.Or(c.Heartbeat, &s.Heartbeat)
 	s.Delay = *cmp.Or(c.Delay, &s.Delay)
+	s.Declined = s.isOff() && (s.Declined || c.Decline)
 	if c.Test || c.Webhook != nil || c.Template != nil {
 		untested.Webhook, untested.Template = s.Webhook, s.Template
 	}
@@ -120,6 +124,9 @@ func Configure(ctx context.Context, store *clientv3.Client, c Change) (_ Setting
 	if err := s.check(); err != nil {
 		return s, "", err
 	}
+	if c.Decline && !s.Declined {
+		return s, "", errors.New("cannot decline alerts while a URL is set; add --webhook off and --heartbeat off")
+	}
 	if untested != (Settings{}) {
 		tester, err = requestTest(ctx, store, untested)
 	} else if c.Test {
@@ -129,7 +136,7 @@ func Configure(ctx context.Context, store *clientv3.Client, c Change) (_ Setting
 	if err != nil || isUnchanged {
 		return s, tester, err
 	}
-	writes := []clientv3.Op{clientv3.OpPut(settingsKey, encode(s))}
+	writes := []clientv3.Op{clientv3.OpPut(settingsKey, encode(s)), markOp(s.IsUndecided())}
 	if s.Webhook != before.settings.Webhook {
 		latest, err := load(ctx, store) // messages may have gone out during the test
 		if err != nil {
@@ -152,7 +159,7 @@ func Restore(ctx context.Context, store clientv3.KV, s Settings) error {
 	if err := s.check(); err != nil {
 		return err
 	}
-	_, err := store.Txn(ctx).If(isAt(settingsKey, 0)).Then(clientv3.OpPut(settingsKey, encode(s))).Commit()
+	_, err := store.Txn(ctx).If(isAt(settingsKey, 0)).Then(clientv3.OpPut(settingsKey, encode(s)), markOp(s.IsUndecided())).Commit()
 	return err
 }
 

@@ -1,0 +1,38 @@
+package notify
+
+import (
+	"context"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/internal/app/rehearsal"
+)
+
+// IsUndecided reports whether the owner has neither given a URL nor declined to.
+func (s Settings) IsUndecided() bool { return s.isOff() && !s.Declined }
+
+func markOp(isUndecided bool) clientv3.Op {
+	if isUndecided {
+		return clientv3.OpPut(layout.NoAlerts, "true")
+	}
+	return clientv3.OpDelete(layout.NoAlerts)
+}
+
+// mark makes layout.NoAlerts agree with the settings. Configure does that too, but a new cluster has no
+// settings, and release 0.8.0 changes them without the mark. Damaged settings and a rehearsal have warnings of their own.
+func (n *notifier) mark(ctx context.Context, s stored) {
+	if n.markedAt != nil && *n.markedAt == s.settingsRevision {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
+	isWanted := s.settings.IsUndecided() && s.damage == nil && !rehearsal.IsOn(n.root)
+	conditions := []clientv3.Cmp{isAt(settingsKey, s.settingsRevision)}
+	if isWanted {
+		conditions = append(conditions, isAt(layout.NoAlerts, 0)) // so that a restart writes nothing
+	}
+	if _, err := n.store.Txn(ctx).If(conditions...).Then(markOp(isWanted)).Commit(); err == nil { // otherwise the next round tries again
+		n.markedAt = &s.settingsRevision
+	}
+}
