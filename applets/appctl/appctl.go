@@ -23,25 +23,32 @@ import (
 type verbs struct {
 	*appverb.Command
 	project apps.Identity // known once a verb has begun
+	// reminder returns the command's last line, or "". It is nil until a verb has begun on a terminal.
+	reminder func(failure error) string
 }
 
 // Run is the applet. applets lists the applets of a node's image.
 func Run(c *cli.Call, applets cli.Table) error {
-	app := newApp(c, applets)
+	a := newVerbs(c, applets)
+	app := a.app()
 	c.Args = verb.OptionsAnywhere(app, respell(verbFirst(c.Args)), "exec", "run")
 	if typed := cmp.Or(c.Args...); composeVerb(typed) != "" {
 		return cli.Usagef("unknown command %s: did you mean 'appctl %s'?", typed, composeVerb(typed))
 	}
 	err := ctl.ExplainHost(verb.Run(c, app))
 	if unknown, is := errors.AsType[group.UnknownError](err); is {
-		return fmt.Errorf("no application is named %q; 'appctl ls' lists them, and 'appctl deploy' creates one", string(unknown))
+		err = fmt.Errorf("no application is named %q; 'appctl ls' lists them, and 'appctl deploy' creates one", string(unknown))
 	}
-	return err
+	return a.remind(err)
 }
 
-func newApp(c *cli.Call, applets cli.Table) *ucli.App {
+func newVerbs(c *cli.Call, applets cli.Table) *verbs {
 	a := &verbs{Command: appverb.New(c, applets, apps.Words{})}
 	a.Source = a.projectFiles
+	return a
+}
+
+func (a *verbs) app() *ucli.App {
 	app := &ucli.App{
 		Usage:       "Deploy and operate Compose applications on a cluster",
 		Description: "appctl deploy\nappctl logs -f web\nappctl -p shop status",

@@ -19,7 +19,7 @@ import (
 // withOptions calls use with the context of a verb's command line.
 func withOptions(t *testing.T, verb, options string, use func(*verbs, *ucli.Context)) {
 	call := &cli.Call{In: strings.NewReader("y\n"), Out: bufio.NewWriter(io.Discard), Err: io.Discard}
-	app := &ucli.App{Flags: newApp(call, nil).Command(verb).Flags, Action: func(ctx *ucli.Context) error {
+	app := &ucli.App{Flags: newVerbs(call, nil).app().Command(verb).Flags, Action: func(ctx *ucli.Context) error {
 		use(&verbs{Command: appverb.New(call, nil, apps.Words{})}, ctx)
 		return nil
 	}}

@@ -1,6 +1,7 @@
 package appctl
 
 import (
+	"bufio"
 	"cmp"
 	"crypto/rand"
 	"errors"
@@ -11,6 +12,7 @@ import (
 
 	ucli "github.com/urfave/cli/v2"
 
+	"github.com/corebox-os/corebox/applets/internal/alerts"
 	"github.com/corebox-os/corebox/applets/internal/appverb"
 	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/pkg/cli"
@@ -186,6 +188,10 @@ func (a *verbs) setBackups(ctx *ucli.Context, client *apps.Client, i apps.Backup
 	if ctx.String("output") == "json" {
 		client.Say = client.Warn
 	}
+	offersAlerts := false
+	if a.IsInteractive() && i.To != nil {
+		offersAlerts, _ = client.LacksBackups(ctx.Context) // SetBackups reports a failure of the store
+	}
 	services, err := client.SetBackups(ctx.Context, i)
 	if err != nil || i.DryRun {
 		return err
@@ -205,6 +211,9 @@ func (a *verbs) setBackups(ctx *ucli.Context, client *apps.Client, i apps.Backup
 		a.Sayf("keep outside the cluster: this command, its password and credentials, and each project with its .env; nothing can be restored without them")
 	}
 	a.Sayf("each application has a repository and a password of its own, but the credentials are shared: a node that has one's data can delete the backups of all")
+	if offersAlerts {
+		alerts.Offer(ctx.Context, client.Store, alerts.Terminal{In: bufio.NewReader(a.In), Err: a.Err, AsksNothing: i.Yes})
+	}
 	failures := []error{unsaved}
 	for _, name := range slices.Sorted(maps.Keys(services)) {
 		if ctx.Bool("no-backup") {

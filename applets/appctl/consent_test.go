@@ -39,7 +39,7 @@ func TestEveryVerbThatChangesSomethingPassesItsConsentOn(t *testing.T) {
 		"run-job": ofIntent, "move": ofIntent, "backup": ofIntent, "restore": ofIntent, "https": ofProxy, "backups": ofBackups,
 	}
 	withoutPlan := []string{"ls", "status", "logs", "history", "snapshots", "exec", "run", "cp", "forward"}
-	for _, command := range newApp(&cli.Call{}, nil).Commands {
+	for _, command := range newVerbs(&cli.Call{}, nil).app().Commands {
 		if slices.Contains(withoutPlan, command.Name) {
 			isConsent := func(f ucli.Flag) bool { return f.Names()[0] == "yes" || f.Names()[0] == "dry-run" }
 			require.False(t, slices.ContainsFunc(command.Flags, isConsent), command.Name)

@@ -58,6 +58,7 @@ func (a *verbs) inProject(action ucli.ActionFunc) ucli.ActionFunc {
 			return fmt.Errorf("the project is for the context %s; leave --context and --credentials out, or add an override file with another x-corebox.context", a.project.Context)
 		}
 		a.Words.Context, a.Words.Project = cluster, projectOptions(ctx)
+		a.prepareReminder(ctx, name)
 		return ctl.OnCluster(a.Call, ctx, cluster, false, func(ctx *ucli.Context) error {
 			if !isReadOnly && !slices.Contains([]string{"exec", "run", "cp", "forward"}, ctx.Command.Name) {
 				a.announce(ctx)

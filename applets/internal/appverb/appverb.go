@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/signal"
 	"slices"
@@ -36,6 +37,7 @@ type Command struct {
 
 	printing sync.Mutex
 	progress *progress.Line
+	said     strings.Builder // by Sayf and Warnf
 }
 
 // New returns a Command that finds configs by the options of nodectl.
@@ -61,7 +63,7 @@ func (c *Command) Sayf(format string, args ...any) {
 	c.printing.Lock()
 	defer c.printing.Unlock()
 	c.progress.Clear()
-	_, _ = fmt.Fprintln(c.Out, ctl.OneLine(fmt.Sprintf(format, args...)))
+	_, _ = fmt.Fprintln(io.MultiWriter(&c.said, c.Out), ctl.OneLine(fmt.Sprintf(format, args...)))
 	_ = c.Out.Flush()
 }
 
@@ -71,7 +73,14 @@ func (c *Command) Warnf(format string, args ...any) {
 	defer c.printing.Unlock()
 	c.progress.Clear()
 	_ = c.Out.Flush() // for the order of the lines
-	_, _ = fmt.Fprintln(c.Err, ctl.OneLine("warning: "+fmt.Sprintf(format, args...)))
+	_, _ = fmt.Fprintln(io.MultiWriter(&c.said, c.Err), ctl.OneLine("warning: "+fmt.Sprintf(format, args...)))
+}
+
+// Said returns the lines that Sayf and Warnf have printed.
+func (c *Command) Said() string {
+	c.printing.Lock()
+	defer c.printing.Unlock()
+	return c.said.String()
 }
 
 // IsInteractive reports whether a person can be asked.

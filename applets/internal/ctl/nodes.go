@@ -12,18 +12,20 @@ import (
 
 	"github.com/corebox-os/corebox/applets/internal/fanout"
 	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 )
 
 // Targets returns the request for a path, and the nodes that the options choose. It needs no quorum.
-func Targets(ctx *ucli.Context, path string) (fanout.Request, []registry.Node, error) {
+// It refuses every role but the operator and the others that are named.
+func Targets(ctx *ucli.Context, path string, others ...layout.Role) (fanout.Request, []registry.Node, error) {
 	request := fanout.Request{Path: path, Timeout: ctx.Duration("timeout")}
 	selector, err := rollout.ParseSelector(ctx.String("selector"))
 	if err != nil {
 		return request, nil, cli.Usagef("%w", err)
 	}
-	request.Access, err = OperatorAccess(ctx)
+	request.Access, err = accessAs(ctx, others...)
 	if err != nil {
 		return request, nil, err
 	}

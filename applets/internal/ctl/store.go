@@ -1,12 +1,14 @@
 package ctl
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"strings"
 
 	ucli "github.com/urfave/cli/v2"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	grpcstatus "google.golang.org/grpc/status"
 
@@ -31,7 +33,15 @@ func WithStore(ctx *ucli.Context, use func(*clientv3.Client) error) error {
 	if via := local.FindRoot().Report().Via; isRoot && via.IsValid() {
 		access.Endpoints = []string{local.URL(via, layout.ClientPort)}
 	}
+	access.Interceptor, _ = ctx.Context.Value(interceptorKey{}).(grpc.UnaryClientInterceptor) // most commands have none
 	return access.Use(ctx.Context, use)
+}
+
+type interceptorKey struct{}
+
+// InterceptStore shows an interceptor the requests that the command makes through WithStore from now on.
+func InterceptStore(ctx *ucli.Context, interceptor grpc.UnaryClientInterceptor) {
+	ctx.Context = context.WithValue(ctx.Context, interceptorKey{}, interceptor)
 }
 
 // ExplainStore turns the store's errors into advice.
@@ -63,7 +73,10 @@ func ExplainStore(ctx *ucli.Context, err error) error {
 }
 
 // OperatorAccess spares other roles a refusal from every node. It is the nodes that decide.
-func OperatorAccess(ctx *ucli.Context) (local.Access, error) {
+func OperatorAccess(ctx *ucli.Context) (local.Access, error) { return accessAs(ctx) }
+
+// accessAs is OperatorAccess for a request that some other roles may make too.
+func accessAs(ctx *ucli.Context, others ...layout.Role) (local.Access, error) {
 	denied := errors.New("permission denied: this needs the role operator; use sudo on a node with a replica, or --credentials")
 	access, err := FindAccess(ctx)
 	if err != nil {
@@ -76,7 +89,7 @@ func OperatorAccess(ctx *ucli.Context) (local.Access, error) {
 	if err != nil {
 		return access, err
 	}
-	if !pki.HasRole(pair.Leaf, layout.Operator) {
+	if !pki.HasRole(pair.Leaf, layout.Operator) && !pki.HasRole(pair.Leaf, others...) {
 		return access, denied
 	}
 	return access, nil

@@ -38,6 +38,8 @@ type Access struct {
 	CA, Cert, Key string // empty for a local client without a certificate
 	// DialContext, if set, opens the connections to nodes in place of this host's network.
 	DialContext func(ctx context.Context, network, address string) (net.Conn, error) `json:"-"`
+	// Interceptor, if set, sees the requests to the store and their responses, except for streams.
+	Interceptor grpc.UnaryClientInterceptor `json:"-"`
 }
 
 // URL returns the https URL of a port of a node.
@@ -136,6 +138,9 @@ func (a Access) Dial(options ...grpc.DialOption) (*clientv3.Client, error) {
 	if a.DialContext != nil {
 		dial := func(ctx context.Context, address string) (net.Conn, error) { return a.DialContext(ctx, "tcp", address) }
 		options = append([]grpc.DialOption{grpc.WithContextDialer(dial)}, options...)
+	}
+	if a.Interceptor != nil {
+		options = append([]grpc.DialOption{grpc.WithChainUnaryInterceptor(a.Interceptor)}, options...)
 	}
 	retry := backoff.Config{BaseDelay: 100 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: 2 * time.Second}
 	config := clientv3.Config{
