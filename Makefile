@@ -199,14 +199,20 @@ install-image: needs-image build check-pins
 	go run ./scripts/image -version '$(VERSION)' $(UPDATE) -out $(INSTALL_OUT) -formats '$(if $(CROSS),,qcow2)' $(CONTENTS)
 	@scripts/restore-owner
 
+# `nodectl upgrade-timer` repeats the last build. A package, which DESTDIR is for, has no clone.
+RECORD_CLONE = $(if $(DESTDIR),,@printf '%s\n' "$$(pwd)" "FLAVOR=$$FLAVOR" "EXTRA=$$EXTRA" "EXTENSIONS=$$EXTENSIONS" \
+	$(if $(NAMED_VERSION),'VERSION=$(VERSION)') >"$(DESTINATION)/share/corebox/clone")
+
 install: install-image ## install our own commands, their man pages and completions, and an image for VMs and servers under PREFIX=/usr/local; ARCH= adds the image for servers of the other architecture
 	scripts/release/install "$(DESTINATION)" '$(if $(CROSS),,$(INSTALL_OUT)/corebox.qcow2)' $(INSTALL_OUT)/slot
+	$(RECORD_CLONE)
 
 upgrade: export PULL := $(PULL)
 upgrade: export BOOT := $(BOOT)
 upgrade: needs-image ## daily: take the fixes of Debian and Go, boot-test and install the next version under PREFIX, and bring the cluster to it; PULL=yes also takes corebox's own fixes, ARCH= adds the other architecture, OPTIONS= are those of `nodectl upgrade`
 	@COREBOX_DEBIAN_DOWNGRADE='$(DOWNGRADE)' go run ./scripts/update/publish upgrade -prefix "$(DESTINATION)" -chosen-go '$(CHOSEN_GO)' \
 		$(NAMED_VERSION) $(UPDATE) $(CONTENTS) -- $(OPTIONS)
+	$(RECORD_CLONE)
 
 # A node warns when the source of its release is old.
 install-image: export COREBOX_SOURCE_DATE = $(shell scripts/source-date)

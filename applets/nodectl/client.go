@@ -36,6 +36,7 @@ func Run(c *cli.Call, applets cli.Table) error {
 		"config show", "config diff", "config apply", "config confirm", "config revert",
 		"drain-for-shutdown", "prepare-dns", "guard-lock", group.HelperVerb)
 	linuxonly.Refuse(app, "it needs the whole corebox, on a node or another Linux host", "netboot")
+	linuxonly.Refuse(app, "it needs a clone on a Linux workstation", "upgrade-timer")
 	withContexts(c, app)
 	ctl.RefuseOperands(app.Commands)
 	c.Args = verb.OptionsAnywhere(app, c.Args, "exec", "run")

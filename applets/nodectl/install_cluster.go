@@ -118,6 +118,9 @@ func (v installVerb) enroll(node takeover.Login, isNew bool) error {
 	if unhealthy != nil {
 		return fmt.Errorf("the node is not healthy: %w", unhealthy)
 	}
+	if len(v.members) == 0 && !v.ctx.Bool("no-cluster") {
+		v.offerUpkeep(v.nodeName(node.Hostname), settings)
+	}
 	return nil
 }
 
@@ -252,7 +255,7 @@ func (v installVerb) remember(node takeover.Login, hasContext bool) error {
 	if current.Name == "" || len(current.Entries()) >= enough || slices.Contains(current.Addresses, address) {
 		return nil
 	}
-	return store.SetAddresses(current.Name, append(current.Entries(), address))
+	return setAddresses(v.Call, v.ctx, store, current.Name, append(current.Entries(), address))
 }
 
 func (v installVerb) explainUpdates(settings map[string]string) {
@@ -260,7 +263,7 @@ func (v installVerb) explainUpdates(settings map[string]string) {
 	case settings["REPOSITORY"] == "" && settings["publisher"] != "":
 		v.say("updates: none until you put your publisher's REPOSITORY into its /etc/corebox/update.conf")
 	case settings["REPOSITORY"] == "":
-		v.say("updates: only when you run 'make upgrade' in your clone; have a daily timer do that")
+		v.say("updates: only when you run 'make upgrade' in your clone; 'nodectl upgrade-timer' does that each day")
 	case settings["UPDATES"] == "off":
 		v.say("updates: only when you run 'sudo updatectl apply' on the node")
 	default:

@@ -225,6 +225,7 @@ func (r *restoreVerb) takeContext(node takeover.Login, state local.State) error 
 	}
 	clusterVerbs{r.Call}.warnOfOverrides()
 	r.say("the current context is now " + r.context + ", and leads to the new cluster")
+	renewTimer(r.Call, r.ctx, r.context)
 	return nil
 }
 

@@ -39,7 +39,7 @@ func Run(c *cli.Call, applets cli.Table) error {
 			ctl.Section("Cluster",
 				clusterCommands(c),
 				installCommands(c, applets),
-				[]*ucli.Command{installHelperCommand(c), replaceCommand(c, applets), upgradeCommand(c), netbootCommand(c, applets)},
+				[]*ucli.Command{installHelperCommand(c), replaceCommand(c, applets), upgradeCommand(c), upgradeTimerCommand(c), netbootCommand(c, applets)},
 			),
 			ctl.Section("Workloads",
 				groupCommands(c, applets),

@@ -45,7 +45,7 @@ func (v *replaceVerb) reachNew(old, successor registry.Node) error {
 	switch {
 	case id == successor.ID:
 		v.Sayf("the context %s gets the address %s", current.Name, address)
-		return store.SetAddresses(current.Name, append(current.Addresses, address))
+		return setAddresses(v.Call, v.ctx, store, current.Name, append(current.Addresses, address))
 	case hasOther:
 		v.Warnf("the context %s goes on without %s, which this host does not reach at %s", current.Name, successor.Name, address)
 		return nil
@@ -87,7 +87,7 @@ func (v *replaceVerb) apartFromOld(act func() error) error {
 		return act()
 	}
 	others := slices.DeleteFunc(current.Addresses, func(address string) bool { return slices.Contains(v.oldAddresses, address) })
-	if err := store.SetAddresses(current.Name, others); err != nil {
+	if err := setAddresses(v.Call, v.ctx, store, current.Name, others); err != nil {
 		return err
 	}
 	v.Sayf("the context %s now has %s", current.Name, strings.Join(others, ", "))

@@ -14,6 +14,7 @@ import (
 	"github.com/corebox-os/corebox/applets/nodectl/internal/slotdir"
 	"github.com/corebox-os/corebox/applets/nodectl/internal/upgrade"
 	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
 )
 
 func upgradeCommand(c *cli.Call) *ucli.Command {
@@ -41,7 +42,7 @@ func (c inspectVerbs) upgrade(ctx *ucli.Context) error {
 	if err := checkImageChoice(ctx); err != nil {
 		return err
 	}
-	request, members, err := ctl.Targets(ctx, "")
+	request, members, err := ctl.Targets(ctx, "", layout.Upgrader)
 	if err != nil {
 		return err
 	}

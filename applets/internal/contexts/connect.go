@@ -74,6 +74,9 @@ func (c *Connection) useAddresses(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	for i := range c.addresses {
+		c.addresses[i].Options = c.context.identityOptions()
+	}
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt) // which ssh itself ignores
 	defer stop()
 	c.relay, err = c.enter(ctx, findTerminal())

@@ -11,6 +11,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -134,9 +135,10 @@ func (a address) String() string {
 
 // login gives up sooner on a host that is down if there is another to try.
 func (a address) login(isLast bool) openssh.Target {
-	a.Options = []string{"-o", "ConnectTimeout=5"}
+	timeout := "ConnectTimeout=5"
 	if isLast {
-		a.Options = []string{"-o", "ConnectTimeout=30"}
+		timeout = "ConnectTimeout=30"
 	}
+	a.Options = slices.Concat(a.Options, []string{"-o", timeout})
 	return a.Target
 }

@@ -67,6 +67,9 @@ func (c *Connection) keepValid(ctx context.Context) error {
 
 // howToReplace names the commands that give the same rights again, and no more.
 func (c Context) howToReplace(cert *x509.Certificate) string {
+	if pki.HasRole(cert, layout.Upgrader) {
+		return "run 'nodectl upgrade-timer --context " + c.Name + "' again"
+	}
 	rights := "--role " + strings.Join(cert.Subject.Organization, ",")
 	if pki.HasRole(cert, layout.Deployer) {
 		rights = "--group " + strings.Join(cert.Subject.OrganizationalUnit, " --group ")
@@ -94,6 +97,9 @@ func (c *Connection) renew(ctx context.Context) error {
 	cert, err := c.context.Certificate()
 	if err != nil {
 		return err
+	}
+	if c.context.identityOptions() != nil {
+		return errors.New("this context cannot renew them")
 	}
 	b, err := askReplica(ctx, c.ordered(), pki.Encode(cert), "renew")
 	if err != nil {

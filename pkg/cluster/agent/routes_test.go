@@ -52,10 +52,10 @@ var admitted = map[string]string{
 	"inspect POST /v1/restart":         operators,
 	"inspect POST /v1/restart/plan":    operators,
 	"inspect POST /v1/reboot":          operators,
-	"inspect GET /v1/upgrade":          operators,
-	"inspect POST /v1/upgrade":         operators,
-	"inspect POST /v1/upgrade/confirm": operators,
-	"inspect /v1/relay":                writers + " other-deployer application reader reader-of-shop",
+	"inspect GET /v1/upgrade":          operators + " upgrader",
+	"inspect POST /v1/upgrade":         operators + " upgrader",
+	"inspect POST /v1/upgrade/confirm": operators + " upgrader",
+	"inspect /v1/relay":                writers + " other-deployer application reader reader-of-shop upgrader",
 
 	"inspect GET /v1/groups/{name}/vitals":            writers,
 	"inspect GET /v1/groups/{name}/data":              writers,
@@ -170,6 +170,7 @@ func allCallers(c *callertest.Cluster) map[string]*tls.Certificate {
 		"deployer-with-exec": c.IssueForGroups(withExec, "wiki,shop"),
 		"other-deployer":     c.IssueForGroups(withExec, "blog,shop2"),
 		"reader-of-shop":     c.IssueForGroups(layout.Reader, "shop"),
+		"upgrader":           c.IssueForGroups(layout.Reader+"+"+layout.Upgrader, "shop"),
 		"only-exec":          c.IssueForGroups(layout.Exec, "shop"),
 	}
 	for _, role := range []layout.Role{layout.Operator, layout.Application, layout.Reader, layout.Replica, layout.Engine, layout.Kubernetes} {

@@ -85,7 +85,7 @@ func (l lag) problems(now time.Time) map[string]string {
 	last := slices.MaxFunc([]time.Time{l.installed, l.confirmed}, time.Time.Compare)
 	if l.awaitsJob && olderThan(maxSilence, last) {
 		problems["upgrade job"] = "no workstation has upgraded this node or found it up to date since " + last.Format(time.DateOnly) +
-			"; check the daily job that runs 'make upgrade' or 'nodectl upgrade'"
+			"; check the daily job that runs 'make upgrade' or 'nodectl upgrade'; 'nodectl upgrade-timer' sets one up"
 	}
 	return problems
 }

@@ -26,6 +26,10 @@ func (s Server) roleFor(r *http.Request, chain []*x509.Certificate) layout.Role 
 	if isSession(r) {
 		return roleForSession(r, chain)
 	}
+	isUpgrade := r.URL.Path == "/v1/upgrade" || r.URL.Path == "/v1/upgrade/confirm"
+	if isUpgrade && len(chain) > 0 && pki.HasRole(chain[0], layout.Upgrader) {
+		return layout.Upgrader
+	}
 	rest, isGroups := strings.CutPrefix(r.URL.Path, groupsPath)
 	name, verb, _ := strings.Cut(rest, "/")
 	if !isGroups || !slices.Contains([]string{"foresee", "repair", project.BackUpVerb, "vitals", "data", "visits"}, verb) || len(chain) == 0 {

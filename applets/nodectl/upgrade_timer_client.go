@@ -1,0 +1,19 @@
+//go:build client
+
+package nodectl
+
+import (
+	ucli "github.com/urfave/cli/v2"
+
+	"github.com/corebox-os/corebox/applets/internal/contexts"
+	"github.com/corebox-os/corebox/pkg/cli"
+)
+
+// The client builds no release, so it has no timer.
+
+func (installVerb) offerTimer(string)                  {}
+func renewTimer(*cli.Call, *ucli.Context, string) bool { return false }
+
+func setAddresses(_ *cli.Call, _ *ucli.Context, store contexts.Store, name string, addresses []string) error {
+	return store.SetAddresses(name, addresses)
+}
