@@ -4,10 +4,12 @@ package provision
 
 import (
 	"fmt"
+	"os"
 
 	"github.com/corebox-os/corebox/pkg/account"
 	"github.com/corebox-os/corebox/pkg/node/change"
 	"github.com/corebox-os/corebox/pkg/node/plan"
+	"github.com/corebox-os/corebox/pkg/node/source"
 )
 
 // Accounts are a node's account files, for editing.
@@ -17,9 +19,9 @@ type Accounts struct {
 
 // EditAccounts changes the account files below root in one transaction, apart from the applied
 // config. The keys that a config gave to a user follow a new name, and go with the account.
-// renamed maps old names to new ones, and may be nil.
+// renamed maps old names to new ones, and may be nil. It refuses to take away the last administrator.
 func EditAccounts(root string, renamed map[string]string, edit func(*Accounts) error) error {
-	n := &Node{Root: root}
+	n := &Node{Root: root, Host: source.Host{Root: os.DirFS(root)}}
 	return n.locked(func() error {
 		if n.undoLog().Open() {
 			return errOnTrial
@@ -38,6 +40,7 @@ func EditAccounts(root string, renamed map[string]string, edit func(*Accounts) e
 			}
 			files[i], *tables[i] = file, account.ParseTable(string(file.Data))
 		}
+		before := n.accessAfter(nil) // an edit may move a home directory
 		if err := edit(&a); err != nil {
 			return err
 		}
@@ -51,6 +54,10 @@ func EditAccounts(root string, renamed map[string]string, edit func(*Accounts) e
 			if !edited.Equal(old) {
 				changes = append(changes, change.Change{Path: names[i], Old: old, New: edited})
 			}
+		}
+		if loss := before.Loss(n.accessAfter(changes)); loss != nil && !n.allowsLockout(nil) {
+			return fmt.Errorf("no administrator could log in afterwards: %w; "+
+				"first give another one SSH access or, for a node without logins, create %s", loss, allowLockoutFile)
 		}
 		if err := n.undoLog().Apply(changes); err != nil {
 			return err

@@ -89,3 +89,34 @@ func TestANewHomeWarnsOfTheOldOne(t *testing.T) {
 	require.Contains(t, n.log.String(), "the files in /home/app are not moved to /var/app")
 	n.expect("/var/home/app/notes", "<mine>", "/etc/passwd", ":/var/app:")
 }
+
+func TestAnEditOfAccountsKeepsTheLastAdministrator(t *testing.T) {
+	const fieldMembers, fieldShell, fieldExpires = 3, 6, 7
+	for name, edit := range map[string]func(*Accounts){
+		"usermod -G":         func(a *Accounts) { a.Group.Find("wheel")[fieldMembers], a.Group.Find("sudo")[fieldMembers] = "", "" },
+		"usermod -s nologin": func(a *Accounts) { a.Passwd.Find("core")[fieldShell] = "/usr/bin/nologin" },
+		"chage -E":           func(a *Accounts) { a.Shadow.Find("core")[fieldExpires] = "1" },
+		"userdel":            func(a *Accounts) { a.Passwd.Delete("core") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			try := func(n *testNode) error {
+				return EditAccounts(n.Root, nil, func(a *Accounts) error {
+					edit(a)
+					return nil
+				})
+			}
+			n := newNode(t)
+			n.must(n.boot(butane + withAdmin))
+			unchanged := n.unchanged()
+			require.ErrorContains(t, try(n), "no administrator could log in")
+			unchanged()
+			n.write(allowLockoutFile, "")
+			n.must(try(n))
+
+			n = newNode(t)
+			n.must(n.boot(butane + withAdmin))
+			n.write(keys+"root", publicKey)
+			n.must(try(n))
+		})
+	}
+}
