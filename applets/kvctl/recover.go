@@ -25,7 +25,7 @@ func (t *tool) recover() *ucli.Command {
 		Flags: []ucli.Flag{
 			&ucli.StringFlag{Name: "name", Usage: "member `NAME` (default: unchanged)"},
 			&ucli.StringFlag{Name: "initial-advertise-peer-urls", Usage: "peer `URLS` to advertise (default: unchanged)"},
-			&ucli.Int64Flag{Name: "bump-revision", Usage: "raise the revision by `NUMBER` and compact the history, so that watchers list again"},
+			&ucli.Int64Flag{Name: "bump-revision", Value: 1_000_000_000, Usage: "raise the revision by `NUMBER` and compact the history, so that watchers list again; 0 does neither"},
 			&ucli.BoolFlag{Name: "yes", Usage: "do not prompt for confirmation"},
 		},
 		Action: offline(operands{1, 1, "recover needs one data directory"}, t.recoverFrom),
