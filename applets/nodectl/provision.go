@@ -33,7 +33,11 @@ func provisionCommands(call *cli.Call, applets cli.Table) []*ucli.Command {
 		c.command(),
 		{
 			Name: "reset", Usage: "Erase /var and the changes to /etc, and reboot as a new node", Description: "sudo nodectl reset --confirm web1",
-			Flags: []ucli.Flag{&ucli.StringFlag{Name: "confirm", Usage: "the node's host `NAME`"}}, Action: c.onNode(0, reset),
+			Flags: []ucli.Flag{
+				&ucli.StringFlag{Name: "confirm", Usage: "the node's host `NAME`"},
+				&ucli.BoolFlag{Name: "force", Usage: "also if that loses the data of other disks, or brings back removed SSH keys"},
+			},
+			Action: c.onNode(0, reset),
 		},
 		c.templateCommand(),
 		c.fsckCommand(),
@@ -123,6 +127,13 @@ func reset(ctx *ucli.Context, n *provision.Node) error {
 	}
 	if ctx.String("confirm") != name {
 		return cli.Usagef("cannot reset without --confirm %s: it erases all containers, volumes, kvd's data, homes, SSH keys and the keys of encrypted disks", name)
+	}
+	harms, err := n.CheckReset(ctx.Context)
+	if err != nil {
+		harms = append(harms, err.Error())
+	}
+	if len(harms) > 0 && !ctx.Bool("force") {
+		return fmt.Errorf("cannot reset without --force:\n  %s", strings.Join(harms, "\n  "))
 	}
 	return n.Reset()
 }

@@ -16,6 +16,9 @@ type State string
 
 const resetName = ".corebox-reset"
 
+// ResetNote is the name of the one file in STATE that outlasts a reset.
+const ResetNote = ".corebox-reset-note"
+
 // corebox-provision.service has a condition on this path.
 func (s State) marker() string { return filepath.Join(string(s), "lib/corebox/first-boot") }
 
@@ -51,7 +54,7 @@ func (s State) Reset() (requested bool, err error) {
 	}
 	entries, err := os.ReadDir(string(s))
 	for _, entry := range entries {
-		if name := entry.Name(); name != resetName && name != "lost+found" {
+		if name := entry.Name(); name != resetName && name != ResetNote && name != "lost+found" {
 			err = errors.Join(err, os.RemoveAll(filepath.Join(string(s), name)))
 		}
 	}

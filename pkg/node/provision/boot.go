@@ -15,8 +15,6 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/internal/boot/live"
-	"github.com/corebox-os/corebox/pkg/internal/disk/mirror"
-	"github.com/corebox-os/corebox/pkg/internal/disk/sealed/handover"
 	"github.com/corebox-os/corebox/pkg/node/change"
 	"github.com/corebox-os/corebox/pkg/node/config"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
@@ -125,6 +123,9 @@ func (b *boot) run(ctx context.Context) (err error) {
 	}
 	if b.rebooting { // to encrypt or mirror STATE
 		return err
+	}
+	if failure := b.settleKeys(); failure != nil { // also after a refusal, which has installed keys
+		err = errors.Join(err, failure)
 	}
 	if err == nil {
 		err = os.RemoveAll(b.path(cloneFile))
@@ -303,23 +304,8 @@ func (n *Node) Complete() error {
 	if err := n.state().Complete(); err != nil {
 		return err
 	}
-	return os.RemoveAll(n.path(firstBootFlag))
-}
-
-// Reset reboots into a first boot, which erases STATE.
-func (n *Node) Reset() error {
-	if err := mirror.Node(n.Root).Status().CheckReachesAll(); err != nil {
-		return fmt.Errorf("cannot reset: %w", err)
-	}
-	n.WarnOfDetachedDisk()
-	if n.exists(handover.PartitionLink) {
-		return n.resetEncrypted()
-	}
-	if n.exists(stateLost) {
-		return fmt.Errorf("cannot reset: STATE is not mounted; see %s", stateLost)
-	}
-	if err := n.state().RequestReset(); err != nil {
+	if err := os.RemoveAll(n.path(keyNoteFile)); err != nil {
 		return err
 	}
-	return n.Run("systemctl", "--no-block", "--job-mode=replace-irreversibly", "start", "reboot.target")
+	return os.RemoveAll(n.path(firstBootFlag))
 }

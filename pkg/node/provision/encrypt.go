@@ -246,11 +246,3 @@ func seedFor(access encryption.Access, discard bool) []byte {
 	})
 	return text
 }
-
-// resetEncrypted destroys the keys, which leaves an empty partition for the next boot.
-func (n *Node) resetEncrypted() error {
-	if err := n.encrypter.Destroy(); err != nil {
-		return fmt.Errorf("cannot destroy the keys of STATE: %w", err)
-	}
-	return n.Run("systemctl", "--no-block", "--job-mode=replace-irreversibly", "start", "reboot.target")
-}

@@ -1,0 +1,120 @@
+//go:build !client
+
+package provision
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/coreos/ignition/v2/config/v3_5/types"
+
+	"github.com/corebox-os/corebox/pkg/internal/disk/mirror"
+	"github.com/corebox-os/corebox/pkg/internal/disk/sealed/handover"
+)
+
+// Reset reboots into a first boot, which erases STATE. Call CheckReset first.
+func (n *Node) Reset() error {
+	if err := mirror.Node(n.Root).Status().CheckReachesAll(); err != nil {
+		return fmt.Errorf("cannot reset: %w", err)
+	}
+	n.WarnOfDetachedDisk()
+	if n.exists(handover.PartitionLink) {
+		return n.resetEncrypted()
+	}
+	if n.exists(stateLost) {
+		return fmt.Errorf("cannot reset: STATE is not mounted; see %s", stateLost)
+	}
+	if err := n.leaveKeyNote(); err != nil {
+		return fmt.Errorf("cannot record which SSH keys were removed: %w", err)
+	}
+	if err := n.state().RequestReset(); err != nil {
+		return err
+	}
+	return n.shutDown("reboot.target")
+}
+
+// resetEncrypted destroys the keys, which leaves an empty partition for the next boot.
+func (n *Node) resetEncrypted() error {
+	if err := n.encrypter.Destroy(); err != nil {
+		return fmt.Errorf("cannot destroy the keys of STATE: %w", err)
+	}
+	return n.shutDown("reboot.target")
+}
+
+// CheckReset returns the harm that a reset would do besides erasing STATE, one sentence each. On an encrypted node it
+// first gives the installer's seed the present administrators.
+func (n *Node) CheckReset(ctx context.Context) (harms []string, err error) {
+	if n.exists(stateLost) {
+		return nil, nil
+	}
+	own, _, err := n.applied()
+	if err != nil {
+		return nil, err
+	}
+	var storage types.Storage
+	if own.Storage != "" {
+		if err := json.Unmarshal([]byte(own.Storage), &storage); err != nil {
+			return nil, fmt.Errorf("cannot read %s: %w", appliedFile, err)
+		}
+	}
+	harms = lostDisks(storage)
+	if !n.exists(handover.PartitionLink) {
+		return harms, nil
+	}
+	returning, err := n.keysThatReturn(ctx)
+	for _, line := range returning {
+		harms = append(harms, "an SSH key that was removed here comes back, unless you remove it from the config source too: "+line)
+	}
+	return harms, err
+}
+
+// lostDisks names what a second first boot loses of the disks that the first has set up.
+func lostDisks(s types.Storage) (harms []string) {
+	isSet := func(flag *bool) bool { return flag != nil && *flag }
+	for _, d := range s.Disks {
+		if isSet(d.WipeTable) {
+			harms = append(harms, "the config's wipe_table erases "+d.Device+" again")
+		}
+	}
+	for _, v := range s.Luks {
+		switch {
+		case isSet(v.WipeVolume):
+			harms = append(harms, "the config's wipe_volume erases the encrypted volume "+v.Name+" again")
+		case v.KeyFile.Source == nil:
+			harms = append(harms, fmt.Sprintf("the encrypted volume %s is lost with its key, unless you have a copy of %s/%[1]s", v.Name, keysDir))
+		}
+	}
+	for _, f := range s.Filesystems {
+		isSwap := f.Format != nil && *f.Format == "swap"
+		if isSet(f.WipeFilesystem) && !isSwap {
+			harms = append(harms, "the config's wipe_filesystem erases "+f.Device+" again")
+		}
+	}
+	return harms
+}
+
+// keysThatReturn is for an encrypted STATE, on which no note outlasts a reset.
+func (n *Node) keysThatReturn(ctx context.Context) ([]string, error) {
+	note, err := n.makeKeyNote()
+	if err != nil || len(note.Removed) == 0 {
+		return nil, err
+	}
+	access, err := n.encrypter.ReadAccess()
+	if err != nil {
+		return nil, err
+	}
+	if strings.TrimSpace(access.Keys) != "" {
+		wanted := n.appliedConfig().Encryption
+		if err := n.replaceSeed(seedFor(access, wanted != nil && wanted.Discard)); err != nil {
+			return nil, fmt.Errorf("cannot update the config on the ESP: %w", err)
+		}
+	}
+	offered, err := n.Host.AdminKeys(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("cannot read the config source: %w", err)
+	}
+	return slices.DeleteFunc(offered, func(line string) bool { return !slices.Contains(note.Removed, keyOf(line)) }), nil
+}

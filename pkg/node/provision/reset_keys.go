@@ -1,0 +1,207 @@
+//go:build !client
+
+package provision
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/corebox-os/corebox/pkg/account"
+	"github.com/corebox-os/corebox/pkg/atomicfile"
+	"github.com/corebox-os/corebox/pkg/node/change"
+	"github.com/corebox-os/corebox/pkg/node/firstboot"
+	"github.com/corebox-os/corebox/pkg/node/plan"
+	"github.com/corebox-os/corebox/pkg/node/source"
+)
+
+// The config source still lists the SSH keys that the owner has removed on the node. So a first boot records the keys
+// that it is given, a reset leaves a note of those that are gone, and the next first boot takes them out again
+// (docs/adr/0193-keys-across-a-reset.md).
+
+const (
+	givenKeysFile = stateDir + "/given-keys.json"
+	keyNoteFile   = "/var/" + firstboot.ResetNote
+)
+
+// A keyNote is what a reset tells the next first boot.
+type keyNote struct {
+	Removed []string `json:"removed"` // as keyOf returns them
+	// Present are the keys at the reset. A user gets them back only in place of a removed one.
+	Present []grant `json:"present"`
+	// Admins are the lines of Present that lead to root.
+	Admins []string `json:"admins"`
+}
+
+// presentGrants returns the keys in the files of all users.
+func (n *Node) presentGrants() (grants []grant) {
+	for _, name := range keyFileNames(n.Host.Root) {
+		g := grant{User: path.Base(name)}
+		if home, isHome := strings.CutSuffix(name, "/.ssh/authorized_keys"); isHome {
+			g = grant{User: path.Base(home), Home: true}
+		}
+		text, _ := fs.ReadFile(n.Host.Root, name[1:]) // what cannot be read admits nobody
+		for _, g.Line = range source.Lines(string(text)) {
+			if keyOf(g.Line) != "" {
+				grants = append(grants, g)
+			}
+		}
+	}
+	return grants
+}
+
+func keysOf(grants []grant) (keys []string) {
+	for _, g := range grants {
+		keys = append(keys, keyOf(g.Line))
+	}
+	return keys
+}
+
+func readJSON[T keyNote | []string](file string) (value T, err error) {
+	text, err := os.ReadFile(file)
+	if errors.Is(err, fs.ErrNotExist) {
+		return value, nil
+	}
+	if err == nil {
+		err = json.Unmarshal(text, &value)
+	}
+	if err != nil {
+		return value, fmt.Errorf("cannot read %s: %w", file, err)
+	}
+	return value, nil
+}
+
+func writeJSON[T keyNote | []string](file string, value T) error {
+	text, err := json.Marshal(value)
+	if err != nil {
+		return err
+	}
+	return atomicfile.Write(file, text, 0o600)
+}
+
+// givenKeys returns all keys that the node is known to have had from a config or a platform.
+func (n *Node) givenKeys() ([]string, error) {
+	given, err := readJSON[[]string](n.path(givenKeysFile))
+	if err != nil {
+		return nil, err
+	}
+	offered, _, err := n.offer()
+	if err != nil {
+		return nil, err
+	}
+	grants := slices.Concat(offered.grants(), configGrants(n.appliedConfig()))
+	if given == nil && n.Host.Drives != nil { // release 0.8.0 has recorded none, but the installer's seed never changes
+		seed, err := n.Host.Drives()
+		if err != nil {
+			n.logf("warning: SSH keys of the installation may come back, because they cannot be read: %v", err)
+		}
+		if seed.IsInstalled() {
+			grants = slices.Concat(grants, platformGrants(seed.Keys, ""), configGrants(loadOffline(seed.Config)))
+		}
+	}
+	return slices.Concat(given, offered.Revoked, keysOf(grants)), nil
+}
+
+// makeKeyNote returns the zero value if no administrator has a key, because the reset is then the way back in.
+func (n *Node) makeKeyNote() (keyNote, error) {
+	given, err := n.givenKeys()
+	if err != nil {
+		return keyNote{}, err
+	}
+	groups, _ := fs.ReadFile(n.Host.Root, "etc/group") // without it, root is the only administrator
+	note := keyNote{Present: n.presentGrants()}
+	for _, g := range note.Present {
+		if isAdmin(account.ParseTable(string(groups)), g.User) {
+			note.Admins = append(note.Admins, g.Line)
+		}
+	}
+	if len(note.Admins) == 0 {
+		return keyNote{}, nil
+	}
+	present := keysOf(note.Present)
+	note.Removed = slices.DeleteFunc(given, func(key string) bool { return key == "" || slices.Contains(present, key) })
+	return note, nil
+}
+
+func isAdmin(groups account.Table, user string) bool {
+	const fieldMembers = 3
+	for _, name := range []string{"wheel", "sudo"} {
+		if group := groups.Find(name); len(group) > fieldMembers && slices.Contains(strings.Split(group[fieldMembers], ","), user) {
+			return true
+		}
+	}
+	return user == "root"
+}
+
+func (n *Node) leaveKeyNote() error {
+	if n.state().Pending() && n.exists(keyNoteFile) { // the first boot since the last reset has not got through
+		return nil
+	}
+	note, err := n.makeKeyNote()
+	if err != nil {
+		return err
+	}
+	if len(note.Removed) == 0 {
+		return os.RemoveAll(n.path(keyNoteFile))
+	}
+	return writeJSON(n.path(keyNoteFile), note)
+}
+
+// settleKeys ends each attempt at a first boot. It records the keys that the node was given, and takes out those that
+// were removed before a reset.
+func (b *boot) settleKeys() error {
+	note, err := readJSON[keyNote](b.path(keyNoteFile))
+	if err != nil {
+		return err
+	}
+	earlier, err := readJSON[[]string](b.path(givenKeysFile))
+	if err != nil {
+		return err
+	}
+	grants := b.presentGrants()
+	given := slices.Compact(slices.Sorted(slices.Values(slices.Concat(earlier, note.Removed, keysOf(grants)))))
+	if !slices.Equal(given, earlier) {
+		if err := writeJSON(b.path(givenKeysFile), given); err != nil {
+			return err
+		}
+	}
+	returned := slices.DeleteFunc(grants, func(g grant) bool { return !slices.Contains(note.Removed, keyOf(g.Line)) })
+	if len(returned) == 0 {
+		return nil
+	}
+	files := keyFiles{&plan.Overlay{System: system{b.tree()}}}
+	replaceKeys(files, returned, note.Present)
+	locksOut := func() bool { return b.accessAfter(nil).Loss(b.accessAfter(files.Changes)) != nil }
+	if locksOut() { // the administrators' accounts were made on the node
+		for _, g := range platformGrants(note.Admins, "") {
+			files.add(g)
+		}
+	}
+	if locksOut() {
+		b.logf("warning: SSH keys that were removed before the reset are back, because no administrator could log in without them")
+		return nil
+	}
+	for _, g := range returned {
+		b.logf("not adding an SSH key for %s, because it was removed before the reset: %s", g.User, g.Line)
+	}
+	return b.commit(files.Net())
+}
+
+// replaceKeys takes keys out, and gives their users the keys that they had in their place.
+func replaceKeys(files keyFiles, returned, present []grant) {
+	for _, g := range returned {
+		if removal, lines := files.without(g, true); lines > 0 {
+			files.Add([]change.Change{removal})
+		}
+	}
+	for _, g := range present {
+		if slices.ContainsFunc(returned, func(r grant) bool { return r.User == g.User }) {
+			files.add(g)
+		}
+	}
+}
