@@ -39,7 +39,10 @@ func secretCommands(call *cli.Call) []*ucli.Command {
 				Flags: []ucli.Flag{ctl.FormatFlag(), ctl.CredentialsFlag(), ctl.TimeoutFlag(20 * time.Second)}, Action: c.list,
 			}, {
 				Name: "delete", Usage: "Delete a secret from the store and from the nodes", ArgsUsage: "NAME", Description: "sudo nodectl secret delete db-password",
-				Flags: []ucli.Flag{ctl.CredentialsFlag(), ctl.TimeoutFlag(20 * time.Second)}, Action: c.delete,
+				Flags: []ucli.Flag{
+					&ucli.BoolFlag{Name: "force", Usage: "also if an application needs it"}, ctl.CredentialsFlag(), ctl.TimeoutFlag(20 * time.Second),
+				},
+				Action: c.delete,
 			}, {
 				Name: "wait", Usage: "Wait until this node has a secret (run by corebox-secret@NAME.service)", ArgsUsage: "NAME", Description: "nodectl secret wait db-password --timeout 1m",
 				Flags: []ucli.Flag{&ucli.DurationFlag{Name: "timeout", Usage: "give up after `DURATION`", DefaultText: "never"}}, Action: c.wait,
@@ -137,6 +140,13 @@ func secretNotes(s authority.SecretSpec, states map[string]authority.SecretState
 func (c secretVerbs) delete(ctx *ucli.Context) error {
 	name, err := secretName(ctx)
 	if err != nil {
+		return err
+	}
+	users, err := c.usersOf(ctx, name)
+	if err != nil {
+		return err
+	}
+	if err := refuseDeletion(name, users); err != nil {
 		return err
 	}
 	return asOperator(ctx, func(call context.Context, a authority.Authority) error { return a.DeleteSecret(call, name) })

@@ -37,6 +37,7 @@ func secretSetFlags() []ucli.Flag {
 		&ucli.StringFlag{Name: "mode", Usage: "the file's `MODE`: 0400, 0440, 0600 or 0640", DefaultText: "as before, or 0400"},
 		&ucli.StringSliceFlag{Name: "restart", Usage: "restart `UNIT` when the file changes; may be repeated; '' is none", DefaultText: "as before"},
 		&ucli.StringSliceFlag{Name: "restart-container", Usage: "restart the container `NAME` when the file changes; may be repeated; '' is none", DefaultText: "as before"},
+		&ucli.BoolFlag{Name: "force", Usage: "also if the selector leaves out a node where an application needs the secret"},
 		&ucli.BoolFlag{Name: "no-wait", Usage: "return when the store has the secret"},
 		ctl.CredentialsFlag(), ctl.TimeoutFlag(2*time.Minute),
 	)
@@ -61,6 +62,13 @@ func (c secretVerbs) set(ctx *ucli.Context) error {
 			return err
 		}
 	}
+	var users []apps.SecretUser
+	if ctx.IsSet("selector") {
+		users, err = c.usersOf(ctx, name)
+		if err != nil {
+			return err
+		}
+	}
 	var nodes []registry.Entry
 	edit := func(s *authority.Secret) error {
 		isNew := s.Version == ""
@@ -77,6 +85,9 @@ func (c secretVerbs) set(ctx *ucli.Context) error {
 		configure(&s.Spec)
 		if !isNew && reachesNodes(before, nodes) && !reachesNodes(s.Spec, nodes) {
 			return fmt.Errorf("no node earns a secret for the selector %s, so all nodes that have %s would lose it; 'nodectl secret delete' does that", s.Selector, name)
+		}
+		if err := refuseSelector(before, s.Spec, nodes, users); err != nil && !isNew {
+			return err
 		}
 		if ctx.Bool("dry-run") {
 			return errOnlyChecked

@@ -1,0 +1,30 @@
+package apps
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/plan"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+)
+
+func TestWhatNeedsASecret(t *testing.T) {
+	on := func(node string, s project.Service) plan.Service {
+		return plan.Service{Service: s, Nodes: []string{node}}
+	}
+	shop := plan.State{Name: "shop", Services: []plan.Service{
+		on("n1", project.Service{Name: "db", Secrets: map[string]string{"key": "password"}}),
+		on("n2", project.Service{Name: "web", RegistryAuth: "login"}),
+	}}
+	shop.Revision.Routes = []project.Route{{Host: "shop.test", Certificate: "tls"}, {Host: "www.shop.test"}}
+	all := []plan.State{shop, {Name: ProxyApplication, Services: []plan.Service{on("n3", project.Service{Name: "proxy"})}}}
+	for secret, want := range map[string][]SecretUser{
+		"password": {{"shop/db", []string{"n1"}}},
+		"login":    {{"shop/web", []string{"n2"}}},
+		"tls":      {{"https://shop.test", []string{"n3"}}},
+		"key":      nil,
+	} {
+		require.Equal(t, want, secretUsers(all, secret), secret)
+	}
+}
