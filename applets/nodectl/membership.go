@@ -21,7 +21,7 @@ func (c clusterVerbs) membershipCommands() []*ucli.Command {
 			Name: "promote", Usage: "Give a watcher a replica of the store, and with it the CA's key", ArgsUsage: "NODE", Description: "sudo nodectl promote web1",
 			Flags: []ucli.Flag{ctl.CredentialsFlag(), ctl.TimeoutFlag(2 * time.Minute)}, Action: c.promote,
 		}, {
-			Name: "demote", Usage: "Take a node's replica away, and keep it a watcher", ArgsUsage: "NODE", Description: "sudo nodectl demote web1",
+			Name: "demote", Usage: "Take a node's replica away, keep it a watcher, and replace the CA", ArgsUsage: "NODE", Description: "sudo nodectl demote web1",
 			Flags: []ucli.Flag{ctl.CredentialsFlag(), ctl.TimeoutFlag(time.Minute)}, Action: c.demote,
 		}, {
 			Name: "settings", Usage: "Show or change the cluster's settings", Description: "nodectl settings\nsudo nodectl settings --replicas 5 --reap-after 30d",
@@ -64,20 +64,22 @@ func (c clusterVerbs) demote(ctx *ucli.Context) error {
 		return err
 	}
 	name := ctx.Args().First()
-	return asOperator(ctx, func(call context.Context, a authority.Authority) error {
+	hadReplica := false
+	err := asOperator(ctx, func(call context.Context, a authority.Authority) (err error) {
 		if err := a.Avoid(call, name); err != nil {
 			return err
 		}
-		hadReplica, err := a.Demote(call, name)
-		if err != nil {
-			return err
-		}
-		if hadReplica {
-			c.note("%s held the CA's key; unless you trust its disk, run 'sudo nodectl ca rotate --retire'", name)
-		}
-		_, err = fmt.Fprintf(c.Out, "%s is a watcher, and stays one until it is promoted\n", name)
+		hadReplica, err = a.Demote(call, name)
 		return err
 	})
+	if err != nil {
+		return err
+	}
+	if hadReplica {
+		c.retireExposedCA(ctx, ctl.SelectedCluster(ctx), name)
+	}
+	_, err = fmt.Fprintf(c.Out, "%s is a watcher, and stays one until it is promoted\n", name)
+	return err
 }
 
 func (c clusterVerbs) settings(ctx *ucli.Context) error {

@@ -43,7 +43,7 @@ func (c clusterVerbs) nodeCommands() []*ucli.Command {
 			Name: "label", Usage: "Set labels of a node; KEY- removes one", ArgsUsage: "NODE KEY=VALUE...", Description: "sudo nodectl label web1 role=web canary-",
 			Flags: []ucli.Flag{ctl.CredentialsFlag(), ctl.TimeoutFlag(20 * time.Second)}, Action: c.label,
 		}, {
-			Name: "remove", Usage: "Remove a node from the cluster, and revoke its certificates", ArgsUsage: "NODE", Description: "sudo nodectl remove web1",
+			Name: "remove", Usage: "Remove a node from the cluster, revoke its certificates, and replace the CA if the node has its key", ArgsUsage: "NODE", Description: "sudo nodectl remove web1",
 			Flags: append(appverb.ChangeFlags(), ctl.CredentialsFlag(), ctl.TimeoutFlag(time.Minute)), Action: c.remove,
 		},
 	}, c.problemCommands()...)
@@ -232,20 +232,28 @@ func (c clusterVerbs) remove(ctx *ucli.Context) error {
 	}
 	name := ctx.Args().First()
 	i := apps.Intent{Verb: apps.RemoveNode, Node: name, DryRun: ctx.Bool("dry-run"), Yes: ctx.Bool("yes")}
-	return newGroupVerbs(c.Call, nil).WithClient(ctx, func(client *apps.Client) error {
-		return client.Around(ctx.Context, i, func() error { return c.removeNode(ctx, name) })
+	hadKey := false
+	err := newGroupVerbs(c.Call, nil).WithClient(ctx, func(client *apps.Client) error {
+		return client.Around(ctx.Context, i, func() (err error) {
+			hadKey, err = removeNode(ctx, name)
+			return err
+		})
 	})
+	if err == nil && hadKey {
+		c.retireExposedCA(ctx, ctl.SelectedCluster(ctx), name)
+	}
+	return err
 }
 
-func (c clusterVerbs) removeNode(ctx *ucli.Context, name string) error {
-	return asOperator(ctx, func(call context.Context, a authority.Authority) error {
+// removeNode reports whether the node had the CA's key.
+func removeNode(ctx *ucli.Context, name string) (hadKey bool, err error) {
+	err = asOperator(ctx, func(call context.Context, a authority.Authority) error {
 		if err := a.Avoid(call, name); err != nil {
 			return err
 		}
 		n, err := a.Remove(call, name)
-		if err == nil && (n.Replica || n.Lost) {
-			_, err = fmt.Fprintf(c.Err, "%s held the CA's key; unless its disk is destroyed or trusted, run 'sudo nodectl ca rotate --retire'\n", name)
-		}
+		hadKey = n.Replica || n.Lost
 		return err
 	})
+	return hadKey, err
 }

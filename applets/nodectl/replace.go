@@ -120,7 +120,13 @@ func (v *replaceVerb) run() error {
 			return err
 		}
 	}
-	return v.apartFromOld(func() error { return v.withPlan(v.remove) })
+	return v.apartFromOld(func() error {
+		if err := v.withPlan(v.remove); err != nil {
+			return err
+		}
+		clusterVerbs{v.Call}.retireExposedCA(v.ctx, ctl.SelectedCluster(v.ctx), v.request.Old)
+		return nil
+	})
 }
 
 // withPlan calls use with the present plan.

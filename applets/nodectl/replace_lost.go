@@ -67,10 +67,12 @@ func (v *replaceVerb) replaceLost(install serverInstall) error {
 			return err
 		}
 	}
+	if err := l.connected(false, l.removeLost); err != nil {
+		return err
+	}
+	// Now, because the replicas would otherwise do it while the data is being restored.
+	clusterVerbs{l.Call}.retireExposedCA(l.ctx, l.cluster, l.lost.Name)
 	return l.connected(false, func(client *apps.Client) error {
-		if err := l.removeLost(client); err != nil {
-			return err
-		}
 		if install != nil {
 			l.successor.Name, err = install(apps.Capacity{})
 		}
@@ -109,6 +111,9 @@ func (l *lostVerb) propose(client *apps.Client, present []string) error {
 	}
 	if !l.lost.IsRemoved {
 		steps = append(steps, "remove "+l.lost.Name+", and revoke its certificates")
+	}
+	if hasKey := l.lost.Replica || l.lost.Lost; hasKey && !l.lost.IsRemoved {
+		steps[len(steps)-1] += "; replace the CA, whose key it has"
 	}
 	if l.request.IsPending {
 		steps = append(steps, "erase and install "+l.request.New+", unless it is a node already")
@@ -219,9 +224,6 @@ func (l *lostVerb) bringBack(client *apps.Client) error {
 func (l *lostVerb) conclude(successor registry.Node, domains []string, isComplete bool) {
 	if isComplete {
 		l.Sayf("%s has replaced %s; keep that server off", successor.Name, l.lost.Name)
-	}
-	if l.lost.Replica || l.lost.Lost {
-		l.Sayf("%s held the CA's key; unless its disk is destroyed or trusted, run 'sudo nodectl ca rotate --retire' on a replica", l.lost.Name)
 	}
 	if successor.Address == l.lost.Address {
 		l.Sayf("DNS: %s has the address of the lost node, so records with that address stay as they are", successor.Name)

@@ -34,6 +34,7 @@ func runUpkeep(ctx context.Context, env *Env) error {
 	defer func() { _ = store.Close() }() // nothing uses it any more
 	var tasks sync.WaitGroup
 	tasks.Go(func() { guardCA(ctx, env, store) })
+	tasks.Go(func() { retireExposedCA(ctx, env, authority.New(store)) })
 	tasks.Go(func() { recall(ctx, env, store) })
 	tasks.Go(func() { reap(ctx, env, authority.New(store)) })
 	tasks.Go(func() { notify.Run(ctx, store, env.Name, string(env.Root), env.Root.Path(notifiedFile), env.warn) })
@@ -53,6 +54,18 @@ func guardCA(ctx context.Context, env *Env, store *clientv3.Client) {
 		if err == nil || errors.As(err, new(*registry.DamageError)) {
 			env.Report(caTopic, err)
 			_ = mirror.Await(ctx, store, reply.Header.Revision, layout.CAKeys) // the session reports an unreachable store
+		}
+	}
+}
+
+// retireExposedCA finishes what the removal or the demotion of a replica has had to leave.
+func retireExposedCA(ctx context.Context, env *Env, a authority.Authority) {
+	for clock.Sleep(ctx, maxUpkeepInterval) {
+		call, cancel := context.WithTimeout(ctx, time.Minute)
+		found, serial, _ := a.RetireExposed(call) // an exposure that stays is among the cluster's problems
+		cancel()
+		if serial != 0 {
+			env.Log.WithField("nodes", found.Nodes).Info("retired a CA whose key former replicas have")
 		}
 	}
 }

@@ -305,9 +305,6 @@ func (s *Succession) Remove(ctx context.Context) error {
 		return fmt.Errorf("%s is removed, but the store does not respond: %w", s.Old, err)
 	}
 	s.client.Say(fmt.Sprintf("%s has replaced %s, which you can switch off; its disk still has your data", s.New, s.Old))
-	if s.OldNode.Replica || s.facts.Journal.Replicas > 0 {
-		s.client.Say(fmt.Sprintf("%s held the CA's key; unless its disk is destroyed or trusted, run 'sudo nodectl ca rotate --retire' on %s", s.Old, s.New))
-	}
 	return nil
 }
 

@@ -61,13 +61,18 @@ func (a Authority) Avoid(ctx context.Context, name string) error {
 }
 
 // Remove takes a node out of the cluster and revokes its certificates; call Avoid first.
+// If the node has the CA's key, it also rotates the CA; call RetireExposed afterwards.
 // An interrupted removal is finished by repeating it.
 func (a Authority) Remove(ctx context.Context, name string) (registry.Node, error) {
-	return a.remove(ctx, target{name: name})
+	return a.remove(ctx, target{name: name, rotates: true})
 }
 
 // A target is the node with a name and, unless that is empty, with an ID.
-type target struct{ name, id string }
+type target struct {
+	name, id string
+	// rotates is false where a restored store repeats a change, because it has learnt of that change's rotation too.
+	rotates bool
+}
 
 func (a Authority) find(ctx context.Context, t target) (registry.Node, error) {
 	n, _, err := registry.Get(ctx, a.Store, t.name)
@@ -83,13 +88,18 @@ func (a Authority) remove(ctx context.Context, t target) (registry.Node, error) 
 		return n, err
 	}
 	_, err = a.update(ctx, func(s *snapshot, c *change) error {
-		_, err := a.find(ctx, target{n.Name, n.ID})
+		_, err := a.find(ctx, target{name: n.Name, id: n.ID})
 		gone := errors.Is(err, registry.UnknownError(n.Name))
 		if gone && s.revokes(n.ID) {
 			return nil // another removal was faster, and the name may be a new node's
 		}
 		if err != nil && !gone {
 			return err
+		}
+		if hasKey := n.Replica || s.lost(n); hasKey && t.rotates {
+			if err := a.replaceExposedCA(s, c, n.Name); err != nil {
+				return err
+			}
 		}
 		a.evict(s, c, n)
 		put(c, layout.Settings, s.settings)

@@ -150,9 +150,9 @@ func (a Authority) repeatChanges(ctx context.Context, s snapshot) error {
 		switch {
 		case s.onlyReplica(n): // its successor has yet to be readmitted
 		case s.revokes(n.ID):
-			_, err = a.remove(ctx, target{n.Name, n.ID})
+			_, err = a.remove(ctx, target{name: n.Name, id: n.ID})
 		case s.awaitsDemotion(n):
-			_, err = a.demote(ctx, target{n.Name, n.ID})
+			_, err = a.demote(ctx, target{name: n.Name, id: n.ID})
 		}
 		gone := errors.Is(err, registry.UnknownError(n.Name)) // another reminder was faster
 		if err != nil && !gone {

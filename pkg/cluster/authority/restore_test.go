@@ -35,9 +35,9 @@ func TestSurvivorsRemindARestoredStore(t *testing.T) {
 			get(f.Issue(f.ctx, "bob", layout.Operator, time.Hour))
 			restore := f.backup()
 			get(f.Revoke(f.ctx, "alice"))
-			get(f.Remove(f.ctx, "n2"))
-			get(f.Remove(f.ctx, "n3"))
 			f.must(f.RevokeToken(f.ctx, t.ID()))
+			get(f.remove(f.ctx, target{name: "n2"})) // as release 0.8.0 does, without a new CA
+			get(f.Remove(f.ctx, "n3"))
 			known := f.state().trust
 			restore()
 			get(f.Revoke(f.ctx, "bob")) // which lifts the serial above the survivor's

@@ -19,35 +19,48 @@ import (
 // is set. It returns the serial of the new trust. Nodes keep their keys; but see Rekey.
 func (a Authority) Rotate(ctx context.Context, retire bool) (int64, error) {
 	s, err := a.update(ctx, func(s *snapshot, c *change) error {
-		ca, err := pki.NewCA(s.ca)
-		if err != nil {
+		if err := a.rotate(s, c); err != nil {
 			return err
 		}
-		s.ca, s.trust.CAs = ca, pki.Encode(ca.Cert)+s.trust.CAs
 		if retire {
 			s.retire()
 			s.trust.Lockout = s.trust.Rekey
 		}
-		a.advance(s)
-		c.putCA(ca)
 		c.putTrust(s)
-		c.delete(layout.Tokens, clientv3.WithPrefix())
 		return nil
 	})
 	return s.trust.Serial, err
 }
 
+// rotate leaves it to the caller to write the trust.
+func (a Authority) rotate(s *snapshot, c *change) error {
+	ca, err := pki.NewCA(s.ca)
+	if err != nil {
+		return err
+	}
+	s.ca, s.trust.CAs = ca, pki.Encode(ca.Cert)+s.trust.CAs
+	a.advance(s)
+	c.putCA(ca)
+	c.delete(layout.Tokens, clientv3.WithPrefix())
+	return nil
+}
+
 // Retire stops trusting all CAs but the signer, and returns the serial of the new trust.
 func (a Authority) Retire(ctx context.Context) (int64, error) {
 	s, err := a.update(ctx, func(s *snapshot, c *change) error {
-		if len(trust.Trusted(s.trust)) > 1 {
-			s.retire()
-			a.advance(s)
-			c.putTrust(s)
-		}
+		a.retireEarlier(s, c)
 		return nil
 	})
 	return s.trust.Serial, err
+}
+
+func (a Authority) retireEarlier(s *snapshot, c *change) {
+	if len(trust.Trusted(s.trust)) > 1 {
+		s.retire()
+		c.delete(layout.Exposed, clientv3.WithPrefix())
+		a.advance(s)
+		c.putTrust(s)
+	}
 }
 
 func (s *snapshot) retire() {

@@ -80,13 +80,13 @@ func (a Authority) Promote(ctx context.Context, name string) error {
 
 // Demote makes a node a watcher for good, and reports whether it had a replica; call Avoid first.
 // If all replicas were taken it lowers their number, so that no other node gets the CA's key in
-// passing. It waits until a running node has followed. An interrupted demotion is finished by repeating it.
+// passing. It rotates the CA as Remove does. It waits until a running node has followed. An interrupted demotion is finished by repeating it.
 func (a Authority) Demote(ctx context.Context, name string) (hadReplica bool, err error) {
 	live, err := a.Store.Get(ctx, layout.Live+name)
 	if err != nil {
 		return false, err
 	}
-	hadReplica, err = a.demote(ctx, target{name: name})
+	hadReplica, err = a.demote(ctx, target{name: name, rotates: true})
 	if err != nil || !hadReplica || len(live.Kvs) == 0 {
 		return hadReplica, err
 	}
@@ -103,6 +103,11 @@ func (a Authority) demote(ctx context.Context, t target) (hadReplica bool, err e
 		n, err := a.find(ctx, t)
 		if err != nil {
 			return err
+		}
+		if n.Replica && t.rotates {
+			if err := a.replaceExposedCA(s, c, name); err != nil {
+				return err
+			}
 		}
 		wasFull := s.settings.Seats() >= s.settings.MaxReplicas
 		delete(s.settings.Replicas, name)

@@ -94,7 +94,8 @@ func TestLeaderLossAndReplacement(t *testing.T) {
 	fresh.PowerOn()
 	refused(t, fresh, "nodectl remove n1", "nodectl", "join", token)
 	d.MustRun("nodectl", "remove", "n1")
-	fresh.MustRun("nodectl", "join", token)
+	refused(t, fresh, "older than the last CA rotation", "nodectl", "join", token)
+	fresh.MustRun("nodectl", "join", d.MustRun("nodectl", "ticket"))
 	sees("n4 10.77.0.1 healthy voter")
 	c.AwaitVoters(fresh, 3)
 }
@@ -109,6 +110,7 @@ func TestRevokedNode(t *testing.T) {
 	d.WriteFile("/peer.pem", readFile(t, d, local.ReplicaFile))
 	d.MustRun("nodectl", "remove", "n3") // itself
 	await(t, d, "state expelled: node n3 was removed from the cluster, and its certificates are revoked", "nodectl", "cluster")
+	await(t, a, "old CA: its key is on the disk of n3", "nodectl", "problems")
 	await(t, d, "n3 was revoked", "curl", "-sk", "--cert", "stolen.pem", "https://10.77.0.1:2379/v2/keys/")
 	refused(t, d, "", "curl", "-sk", "--cert", "peer.pem", "https://10.77.0.1:2380/version")
 	clustertest.Eventually(t, func() error {

@@ -1,0 +1,62 @@
+package nodectl
+
+import (
+	"context"
+	"time"
+
+	ucli "github.com/urfave/cli/v2"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/applets/internal/contexts"
+	"github.com/corebox-os/corebox/applets/internal/ctl"
+	"github.com/corebox-os/corebox/pkg/cluster/authority"
+	"github.com/corebox-os/corebox/pkg/cluster/local"
+)
+
+// retirePatience limits the wait for the nodes to follow a new CA.
+const retirePatience = time.Minute
+
+// retireExposedCA follows the removal or the demotion of a node, which has rotated the CA if the node had its key.
+// It fails no command: the replicas do what it leaves, and until then the cluster has a problem.
+func (c clusterVerbs) retireExposedCA(ctx *ucli.Context, cluster contexts.Context, node string) {
+	const later = "the cluster retires the old CA within minutes, and 'nodectl problems' lists it until then"
+	if own, err := local.FindRoot().State(); cluster.Dir == "" && err == nil && own.Node.Name == node { // root here is no operator any more
+		c.note("the CA is replaced, because %s has its key, and all join tokens have ended; %s", node, later)
+		return
+	}
+	err := ctl.OnContext(c.Call, ctx, cluster, false, func(ctx *ucli.Context) error {
+		return ctl.WithStore(ctx, func(store *clientv3.Client) error {
+			call, cancel := context.WithTimeout(ctx.Context, retirePatience)
+			defer cancel()
+			return c.retireWith(call, authority.New(store), cluster)
+		})
+	})
+	if err != nil {
+		c.note("warning: cannot retire the CA whose key %s has: %s; %s", node, ctl.OneLine(err.Error()), later)
+	}
+}
+
+func (c clusterVerbs) retireWith(ctx context.Context, a authority.Authority, cluster contexts.Context) error {
+	exposure, err := authority.ReadExposure(ctx, a.Store, a.Now())
+	if err != nil || len(exposure.Nodes) == 0 {
+		return err
+	}
+	c.note("the CA is replaced, because its key is on the disk of %s, and all join tokens have ended", ctl.SomeNames(exposure.Nodes))
+	if err := cluster.Renew(ctx); err != nil {
+		c.note("warning: the context needs a certificate of the new CA; give it the address of a replica where you have sudo: %s", ctl.OneLine(err.Error()))
+	}
+	exposure, serial, err := a.RetireExposed(ctx)
+	if err != nil {
+		return err
+	}
+	if len(exposure.Dependents) > 0 {
+		c.note("warning: that key works until you run 'nodectl ca retire'; first replace these credentials, which end with it: %s", ctl.SomeNames(exposure.Dependents))
+		return nil
+	}
+	if _, err := a.AwaitTrust(ctx, serial); err != nil {
+		return err
+	}
+	_ = cluster.Renew(ctx) // so that the workstation distrusts the old CA too; otherwise its next renewal does that
+	c.note("the old CA is retired, so that key opens nothing any more")
+	return nil
+}
