@@ -64,7 +64,7 @@ func (g groupVerbs) apply(ctx *ucli.Context, client *apps.Client, path string) e
 			left = append(left, d.Group)
 			continue
 		}
-		i := apps.Intent{Verb: apps.Apply, Application: d.Group, Overrides: d.Consents, DryRun: ctx.Bool("dry-run"), NoBackup: ctx.Bool("no-backup")}
+		i := apps.Intent{Verb: apps.Apply, Application: d.Group, Overrides: d.Consents, DryRun: ctx.Bool("dry-run"), Yes: ctx.Bool("yes"), NoBackup: ctx.Bool("no-backup")}
 		if i.DryRun {
 			g.Sayf("%s: %s", d.Group, describeDraft(d.Revision))
 		}

@@ -26,7 +26,7 @@ const (
 // repairs what is missing, and reports the rest.
 func runWorkloads(ctx context.Context, env *Env) error {
 	publish := env.reporter()
-	publish(notYetSeen("workloads", finding.Workload, finding.Check, finding.Name))
+	publish(notYetSeen("workloads", finding.Workload, finding.Check, finding.Name, finding.OpenPort, finding.Isolation))
 	watch := workload.NewWatch(workload.Node{Root: env.Root})
 	if err := watch.EndStaleDrain(ctx); err != nil {
 		return err
@@ -42,6 +42,7 @@ func runWorkloads(ctx context.Context, env *Env) error {
 	defer follower.Wait()
 	follower.Go(func() { watch.FollowEngine(ctx, changed) })
 	w := workloads{publish: publish, watch: watch, repairer: &workload.Repairer{Repair: env.repair, Changed: changed}}
+	w.exposures.Root = string(env.Root)
 	defer w.repairer.Wait()
 	for {
 		pause := w.round(ctx)
@@ -57,9 +58,10 @@ func runWorkloads(ctx context.Context, env *Env) error {
 }
 
 type workloads struct {
-	publish  func(...finding.Finding)
-	watch    *workload.Watch
-	repairer *workload.Repairer
+	publish   func(...finding.Finding)
+	watch     *workload.Watch
+	repairer  *workload.Repairer
+	exposures workload.Exposures
 
 	units        []finding.Finding // about the dead units
 	unitsErr     error
@@ -82,7 +84,7 @@ func (w *workloads) round(ctx context.Context) time.Duration {
 	for group, failure := range w.repairer.Failures() {
 		dead = append(dead, workload.OfGroup(group, failure))
 	}
-	w.report(dead, comparison.Undecided(), comparison.Names, errors.Join(w.unitsErr, err), now)
+	w.report(dead, comparison.Undecided(), append(comparison.Names, w.exposures.Find()...), errors.Join(w.unitsErr, err), now)
 	awaitsTrial := len(comparison.OnTrial) > 0 && len(comparison.Findings) > 0 // no event says when it ends
 	if waiting || awaitsTrial {
 		return time.Second
@@ -90,7 +92,7 @@ func (w *workloads) round(ctx context.Context) time.Duration {
 	return workloadInterval
 }
 
-func (w *workloads) report(dead, undecided, names []finding.Finding, err error, now time.Time) {
+func (w *workloads) report(dead, undecided, others []finding.Finding, err error, now time.Time) {
 	if err == nil || w.failingSince.IsZero() {
 		w.failingSince = now
 	}
@@ -101,7 +103,7 @@ func (w *workloads) report(dead, undecided, names []finding.Finding, err error, 
 	if err != nil {
 		dead = append(dead, finding.Finding{Kind: "workloads", Cause: err.Error(), Hides: []finding.Scope{{Kind: finding.Workload}, {Kind: finding.Check}, {Kind: finding.Name}}})
 	}
-	dead = append(dead, names...)
+	dead = append(dead, others...)
 	w.publish(append(dead, finding.Limit(undecided, "starts", "%d more are not known to work yet")...)...)
 }
 

@@ -23,9 +23,9 @@ func TestEgress(t *testing.T) {
 		{"metadata: true", "", "", project.EgressSettings{Metadata: true}},
 		{"metadata: true", "x-corebox: {metadata: 'false'}", egress.NoMetadata, project.EgressSettings{}},
 		{"confined: false", "", egress.NoMetadata, project.EgressSettings{Unconfined: true}},
-		{"confined: false", "x-corebox: {confined: true}", egress.Confined, project.EgressSettings{}},
+		{"confined: false", "x-corebox: {confined: true}", egress.Confined, project.EgressSettings{Confined: true}},
 		{"", "network_mode: host", egress.NoMetadata, project.EgressSettings{}},
-		{"confined: true", "network_mode: 'service:vpn'", "", project.EgressSettings{}},
+		{"confined: true", "network_mode: 'service:vpn'", "", project.EgressSettings{Confined: true}},
 	} {
 		byName, _, err := read(t, file(c.top, c.service))
 		require.NoError(t, err, c)

@@ -141,15 +141,13 @@ func (d *draft) openToProxy(port uint16) {
 		if p.Target != uint32(port) || p.Protocol != "tcp" || isLocalOnly(p) {
 			continue
 		}
-		if p.HostIP != private {
-			d.warnf("service %s: its port %d is also in ports, where everybody reaches it without HTTPS; remove it there", d.Name, port)
-		}
 		hasFixedNumber := p.Published != "" && p.Published != "0" && !strings.Contains(p.Published, "-")
-		if p.HostIP == private || p.HostIP == "" && hasFixedNumber { // a restart changes neither
+		if p.HostIP == private || p.HostIP == "" && hasFixedNumber { // a restart changes neither, and package exposure makes the second private
 			return
 		}
 	}
 	d.config.Ports = append(d.config.Ports, types.ServicePortConfig{Mode: "ingress", HostIP: private, Target: uint32(port), Protocol: "tcp"})
+	d.config.Labels = d.config.Labels.Add(privateport.SitesLabel, privateport.WithSite(d.config.Labels[privateport.SitesLabel], port))
 }
 
 // registrations returns what noded will register, but with the container's ports.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/docker/compose/v5/pkg/api"
 
+	"github.com/corebox-os/corebox/pkg/internal/app/exposure"
 	"github.com/corebox-os/corebox/pkg/internal/app/project"
 )
 
@@ -38,7 +39,7 @@ func (r *reader) pinImages(ctx context.Context, services []project.Service, spoo
 		}
 	}
 	r.shareData(services)
-	return p.offsets, nil
+	return p.offsets, exposure.Close(services) // which must see the names of the images as a node does
 }
 
 func versionsOfPostgres(services []project.Service) map[string]string {

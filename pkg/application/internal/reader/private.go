@@ -72,7 +72,7 @@ func privatePort(text string, c types.ServiceConfig) (types.ServicePortConfig, e
 		return isSame && !isLocalOnly(p)
 	})
 	if isPublished {
-		return port, errors.New("the port " + text + " is published already; if it is in ports, remove it there, or it is not private")
+		return port, errors.New("the port " + text + " is published already; if it is in ports, remove it there")
 	}
 	return port, nil
 }

@@ -42,9 +42,11 @@ const (
 	HealthCheck Kind = "health check" // a single health check, as notifications report it
 	Down        Kind = "down"
 	Unreachable Kind = "unreachable"
-	Tunnel      Kind = "tunnel"  // traffic between two nodes is in clear, or does not arrive
-	Further     Kind = "further" // it stands for the findings that a node has cut from a long list
-	Unknown     Kind = "unknown" // nobody could look
+	Tunnel      Kind = "tunnel"    // traffic between two nodes is in clear, or does not arrive
+	OpenPort    Kind = "open port" // a deploy would keep it to the cluster
+	Isolation   Kind = "isolation" // an application lacks the filters that a deploy would give it
+	Further     Kind = "further"   // it stands for the findings that a node has cut from a long list
+	Unknown     Kind = "unknown"   // nobody could look
 )
 
 // A Severity says how much a finding counts.

@@ -13,6 +13,8 @@ const EgressKey = "x-corebox-egress"
 type EgressSettings struct {
 	// Metadata says that the service may read the hoster's metadata service.
 	Metadata bool `json:"metadata,omitempty"`
+	// Confined says that the service is confined whether it is a copy or not.
+	Confined bool `json:"confined,omitempty"`
 	// Unconfined says that a copy of the service may connect to other hosts.
 	Unconfined bool `json:"unconfined,omitempty"`
 }

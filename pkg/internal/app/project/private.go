@@ -24,6 +24,7 @@ type Port struct {
 	HostIP              string `json:"host_ip"`
 	Target              uint16
 	Published, Protocol string
+	Guard               Guard `json:"name"` // or any name that the file gives it
 }
 
 // IsPrivate reports whether only the cluster's nodes can connect to it.
@@ -66,7 +67,7 @@ func (s Service) WithDetour(d privateport.Detour, owners ...string) Service {
 	s.Claims[at], s.Published = PrivateClaim(d.To, d.Protocol), false
 	entries := get[[]object](s, "ports") // the claim comes from there
 	for i, p := range s.Ports() {
-		if p.IsPrivate() && p.Target == d.From && p.Protocol == d.Protocol {
+		if (p.IsPrivate() || p.IsClosed()) && p.Number() == d.From && p.Protocol == d.Protocol {
 			entries[i]["published"] = fmt.Appendf(nil, `"%d"`, d.To)
 		}
 	}

@@ -31,8 +31,7 @@ func (c Consent) Obtain(ask func() bool) error {
 	return nil
 }
 
-// A habit says how a command treats its plan. Every command prints all risks. Released commands keep their habits, so a
-// script needs --yes only for the risks that it always has, and for the risks that would lose data.
+// A habit says how a command treats its plan. Every command prints all risks. A script needs --yes only for some.
 type habit struct {
 	// needs are the risks that stop a script without --yes. On a terminal they are asked about.
 	needs []Kind
@@ -42,13 +41,13 @@ type habit struct {
 	isThorough bool
 }
 
-// habitOf is the table of commands. nodectl refuses no script.
+// habitOf is the table of commands. nodectl refuses a script only what ends an exposure, or brings one back.
 func habitOf(i Intent) habit {
 	if i.Verb == RemoveNode {
 		return habit{asks: true}
 	}
 	if i.Words.OfNodectl {
-		return habit{}
+		return habitOfNodectl(i.Verb)
 	}
 	switch i.Verb {
 	case Deploy, Rollback:
@@ -56,9 +55,9 @@ func habitOf(i Intent) habit {
 			ApplicationRemoved, DataReplaced, DataConverted, OldStops, OldPauses, WritesMisled, ServiceRemoved, DomainGoes, PasswordGoes,
 			WayOutCloses, WayOutOpens, FilesClosed, ServiceStopped, VariableEmptied, Irreversible,
 		}
-		return habit{needs: needs, asksAlways: true, isThorough: true}
+		return habit{needs: append(needs, exposureKinds()...), asksAlways: true, isThorough: true}
 	case Restore, Undo:
-		return habit{needs: []Kind{DataReplaced, WritesMisled, PasswordGoes}, asksAlways: true}
+		return habit{needs: append(exposureKinds(), DataReplaced, WritesMisled, PasswordGoes), asksAlways: true}
 	case Remove:
 		return habit{needs: []Kind{ApplicationRemoved}, asksAlways: true}
 	case Move:
@@ -71,6 +70,16 @@ func habitOf(i Intent) habit {
 		return habit{needs: []Kind{DomainGoes, SiteInterrupted}}
 	case AutoUpdate: // nobody is there to ask
 		return habit{needs: []Kind{Irreversible}}
+	}
+	return habit{}
+}
+
+func habitOfNodectl(verb Verb) habit {
+	switch verb {
+	case Deploy, Apply, Rollback, Rename:
+		return habit{needs: append(exposureKinds(), WayOutCloses, WayOutOpens, FilesClosed)}
+	case Restore, Undo:
+		return habit{needs: exposureKinds()}
 	}
 	return habit{}
 }

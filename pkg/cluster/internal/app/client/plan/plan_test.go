@@ -172,13 +172,9 @@ func TestRisksComeFromTheStatesWhateverTheVerb(t *testing.T) {
 		"the old node's data is no older copy": {
 			facts: change(list(db.on("n2")), list(db)).planning("n1", "db", found(rows, false)).planning("n2", "db", found(rows, true)), want: []Kind{DataGivenUp, Downtime},
 		},
-		"a domain goes":  {facts: change(list(site("a.test", "b.test")), list(site("a.test"))), want: []Kind{DomainGoes}, names: "b.test"},
-		"a domain comes": {facts: change(list(site("a.test")), list(site("a.test", "b.test")))},
-		"a port opens":   {facts: change(list(web), list(port(""))), want: []Kind{PortOpens}, names: "8080/tcp"},
-		"a database's port opens": {
-			facts: change(list(web), list(service("web", "1", "ports", `[{"target": 5432, "published": "15432", "protocol": "tcp"}]`))),
-			want:  []Kind{PortOpens}, names: "15432/tcp to other hosts; 'appctl forward -p shop web 5432'",
-		},
+		"a domain goes":                          {facts: change(list(site("a.test", "b.test")), list(site("a.test"))), want: []Kind{DomainGoes}, names: "b.test"},
+		"a domain comes":                         {facts: change(list(site("a.test")), list(site("a.test", "b.test")))},
+		"a port opens":                           {facts: change(list(web), list(port(""))), want: []Kind{PortOpens}, names: "8080/tcp"},
 		"a local port becomes public":            {facts: change(list(port("127.0.0.1")), list(port("0.0.0.0"))), want: []Kind{PortOpens}},
 		"a local port":                           {facts: change(list(web), list(port("127.0.0.1")))},
 		"a stopped service has no port":          {facts: change(nil, list(port("").stopped()))},
@@ -333,6 +329,14 @@ func TestEachCommandKeepsItsHabitOfAsking(t *testing.T) {
 		SetProxy:   {DomainGoes, SiteInterrupted},
 		AutoUpdate: {Irreversible},
 	}
+	exposures := []Kind{PortTakenBack, PortExposedAgain, MetadataCloses, MetadataOpensAgain, SitePortCloses, SitePortOpensAgain}
+	ofNodectl := map[Verb][]Kind{Restore: exposures, Undo: exposures}
+	for _, verb := range []Verb{Deploy, Apply, Rollback, Rename} {
+		ofNodectl[verb] = slices.Concat(exposures, []Kind{WayOutCloses, WayOutOpens, FilesClosed})
+	}
+	for _, verb := range []Verb{Deploy, Rollback, Restore, Undo} {
+		needs[verb] = append(needs[verb], exposures...)
+	}
 	alwaysAsk := []Verb{Deploy, Rollback, Restore, Undo, Remove}
 	for _, verb := range allVerbs() {
 		require.Equal(t, slices.Contains(alwaysAsk, verb), Plan{}.Asks(Intent{Verb: verb}), verb)
@@ -340,10 +344,11 @@ func TestEachCommandKeepsItsHabitOfAsking(t *testing.T) {
 			p, isNeeded := Plan{Risks: []Risk{{Kind: kind}}}, slices.Contains(needs[verb], kind)
 			require.Equal(t, isNeeded, len(p.Unconsented(Intent{Verb: verb})) > 0, "%s, risk %d", verb, kind)
 			require.Equal(t, isNeeded || slices.Contains(alwaysAsk, verb) || verb == Move || verb == RemoveNode, p.Asks(Intent{Verb: verb}), "%s, risk %d", verb, kind)
-			for _, exempt := range []Intent{{Verb: verb, Yes: true}, {Verb: verb, Words: advice.Words{OfNodectl: true}}} {
-				require.Empty(t, p.Unconsented(exempt))
-				require.Equal(t, verb == RemoveNode && !exempt.Yes, p.Asks(exempt))
-			}
+			require.Empty(t, p.Unconsented(Intent{Verb: verb, Yes: true}))
+			require.False(t, p.Asks(Intent{Verb: verb, Yes: true}))
+			nodectl, isNeeded := Intent{Verb: verb, Words: advice.Words{OfNodectl: true}}, slices.Contains(ofNodectl[verb], kind)
+			require.Equal(t, isNeeded, len(p.Unconsented(nodectl)) > 0, "%s, risk %d", verb, kind)
+			require.Equal(t, isNeeded || verb == RemoveNode, p.Asks(nodectl), "%s, risk %d", verb, kind)
 		}
 	}
 }

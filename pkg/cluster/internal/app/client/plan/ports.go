@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"slices"
 	"strconv"
 
 	"github.com/corebox-os/corebox/pkg/internal/app/portrange"
@@ -19,12 +18,6 @@ type publicPort struct {
 	protocol string // with a slash before it
 }
 
-// An opening is a publicPort with the container's port behind it.
-type opening struct {
-	publicPort
-	target uint16
-}
-
 // risksOfPorts finds the ports that open or close. A range of them is one risk.
 func risksOfPorts(now, wanted Service) []Risk {
 	before, after := openings(now), openings(wanted)
@@ -36,9 +29,8 @@ func risksOfPorts(now, wanted Service) []Risk {
 }
 
 // portRisks names each port as [ADDRESS:]NUMBER[-NUMBER]/PROTOCOL.
-func portRisks(kind Kind, service string, ports []opening) (all []Risk) {
-	const mySQL, postgres, redis, mongoDB = 3306, 5432, 6379, 27017
-	split := func(o opening) (publicPort, uint16) {
+func portRisks(kind Kind, service string, ports []publicPort) (all []Risk) {
+	split := func(o publicPort) (publicPort, uint16) {
 		return publicPort{address: o.address, words: o.words, protocol: o.protocol}, o.number
 	}
 	for _, r := range portrange.Join(ports, split) {
@@ -49,8 +41,6 @@ func portRisks(kind Kind, service string, ports []opening) (all []Risk) {
 		}
 		if r.Last != r.First {
 			risk.Object += fmt.Sprint("-", ports[r.Last].number)
-		} else if kind == PortOpens && slices.Contains([]uint16{mySQL, postgres, redis, mongoDB}, first.target) {
-			risk.Detail = fmt.Sprint(first.target)
 		}
 		if first.address != "" {
 			risk.Object = net.JoinHostPort(first.address, risk.Object)
@@ -62,30 +52,30 @@ func portRisks(kind Kind, service string, ports []opening) (all []Risk) {
 }
 
 // lacking returns the ports of all that are not among some, each only once.
-func lacking(all, some []opening) (rest []opening) {
+func lacking(all, some []publicPort) (rest []publicPort) {
 	isKnown := map[publicPort]bool{}
 	for _, o := range some {
-		isKnown[o.publicPort] = true
+		isKnown[o] = true
 	}
 	for _, o := range all {
-		if !isKnown[o.publicPort] {
+		if !isKnown[o] {
 			rest = append(rest, o)
 		}
-		isKnown[o.publicPort] = true
+		isKnown[o] = true
 	}
 	return rest
 }
 
-func openings(s Service) (all []opening) {
+func openings(s Service) (all []publicPort) {
 	if s.isIdle() {
 		return nil
 	}
 	if s.NetworkMode() == "host" {
-		all = append(all, opening{publicPort: publicPort{words: "range of the host's network"}})
+		all = append(all, publicPort{words: "range of the host's network"})
 	}
 	for _, p := range s.Ports() {
 		if port, isPublic := publicPortOf(p); isPublic {
-			all = append(all, opening{port, p.Target})
+			all = append(all, port)
 		}
 	}
 	return all

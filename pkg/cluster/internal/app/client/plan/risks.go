@@ -16,7 +16,7 @@ type Risk struct {
 	Service string
 	// Object is the place of data, the domain, the port or the variable that the risk is about.
 	Object string
-	// Detail is a node, an origin of data, a cause or a database's port, as the Kind says.
+	// Detail is a node, an origin of data or a cause, as the Kind says.
 	Detail string
 	// HasBackup says that a backup has the data of DataStranded.
 	HasBackup bool
@@ -24,6 +24,8 @@ type Risk struct {
 	IsOfAll bool
 	// IsCopy says that DataReplaced brings the data of another application.
 	IsCopy bool
+	// Guard says what a port leads to. Detail then has the entry of a Compose file that makes it public.
+	Guard project.Guard
 }
 
 // A Kind classifies a Risk. A question names the first kind that it is about, in this order.
@@ -49,7 +51,13 @@ const (
 	OthersDataReplaced      // the Service has the data of those applications too
 	ServiceRemoved
 	DomainGoes
-	PasswordGoes      // of the domain in Object
+	PasswordGoes     // of the domain in Object
+	PortTakenBack    // an exposed port of a running service is for the cluster only from now on
+	PortExposedAgain // the reverse, with a definition of an earlier release
+	MetadataCloses   // for the running services in Object
+	MetadataOpensAgain
+	SitePortCloses // to other applications, for the running services in Object
+	SitePortOpensAgain
 	WayOutCloses      // a service that has run is confined from now on; Object names the services
 	WayOutOpens       // the reverse
 	FilesClosed       // Object names the files of the Service that not every user can read any more
@@ -84,6 +92,8 @@ const (
 	BackupsExpire    // fewer snapshots are kept
 	VisitsInClear    // between the proxy and the service behind the domain in Object; Detail names the two nodes
 	TrafficInClear   // between a Service and its clients; Detail as before
+	DatabaseOnHost   // where no private port can protect it
+	PortForCluster   // although the file has it in ports
 	PortOpens
 	PortCloses
 	VariableGoesBack // or a secret; Detail says which
@@ -98,7 +108,7 @@ func has(risks []Risk, kinds ...Kind) bool {
 // risks compares the two states. It knows the operator's overrides, and not the verb.
 func risks(f Facts, i Intent) []Risk {
 	all := slices.Concat(risksOfApplication(f), risksOfMovingIn(f), risksOfDomains(f), risksOfClearTraffic(f), risksOfNetworks(f))
-	all = slices.Concat(all, risksOfOldProxies(f), risksOfServers(f, i))
+	all = slices.Concat(all, risksOfOldProxies(f), risksOfServers(f, i), risksOfExposures(f))
 	for _, now := range f.Now.Services {
 		all = append(all, risksOfLeaving(f, now)...)
 		all = append(all, risksOfBackups(f, now)...)
@@ -113,6 +123,7 @@ func risks(f Facts, i Intent) []Risk {
 			all = append(all, risksOfClient(f, wanted)...)
 		}
 	}
+	all = withoutPlainPortRisks(all)
 	slices.SortStableFunc(all, func(a, b Risk) int { return cmp.Compare(a.Kind, b.Kind) })
 	return slices.Compact(all) // several nodes report the same
 }

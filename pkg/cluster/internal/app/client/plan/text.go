@@ -56,6 +56,8 @@ func (r Risk) Text(words advice.Words, application string) string {
 		return r.Object + " will no longer be served"
 	case PasswordGoes:
 		return r.Object + " will be served to everybody, without a password"
+	case PortTakenBack, PortExposedAgain, MetadataCloses, MetadataOpensAgain, SitePortCloses, SitePortOpensAgain, DatabaseOnHost, PortForCluster:
+		return r.textOfExposure(words, application)
 	case WayOutCloses:
 		const format = "%s can no longer connect to anything outside %s, so it sends no mail; 'x-corebox: {confined: false}' at the top of the file keeps it open"
 		return fmt.Sprintf(format, r.Object, application)
@@ -136,11 +138,7 @@ func (r Risk) Text(words advice.Words, application string) string {
 	case TrafficInClear:
 		return fmt.Sprintf("unless %s uses TLS, its traffic crosses unencrypted %s", service, r.Detail)
 	case PortOpens:
-		text := fmt.Sprintf("%s opens the port %s to other hosts", service, r.Object)
-		if r.Detail != "" {
-			text += "; " + words.Quote("forward", application, r.Service, r.Detail) + " reaches a database without that"
-		}
-		return text
+		return fmt.Sprintf("%s opens the port %s to other hosts", service, r.Object)
 	case PortCloses:
 		return fmt.Sprintf("%s closes the port %s to other hosts", service, r.Object)
 	case VariableGoesBack:
@@ -193,6 +191,9 @@ func Summarize(risks []Risk, application string) string {
 	list := strings.Join(slices.Compact(names), ", ")
 	if len(risks) > shown {
 		list += fmt.Sprintf(" and %d more", len(risks)-shown)
+	}
+	if slices.Contains(exposureKinds(), risks[0].Kind) {
+		return summarizeExposure(risks[0].Kind, list)
 	}
 	switch risks[0].Kind {
 	case ApplicationRemoved:

@@ -160,8 +160,11 @@ func (r Runner) report(c *facts.Change, p plan.Plan, v verdict) error {
 }
 
 // mayBeOutdated reports whether a finding is about a backup or a job that a plan has just run or restored. A node takes
-// some seconds to withdraw it, and its remedy would be wrong by then.
+// some seconds to withdraw it, and its remedy would be wrong by then. The same holds for an exposure, which the plan has named if it changes.
 func mayBeOutdated(f finding.Finding, p plan.Plan) bool {
+	if f.Kind == finding.OpenPort || f.Kind == finding.Isolation {
+		return true
+	}
 	isAboutRun := f.Kind == finding.Backup || f.Kind == finding.Job
 	return isAboutRun && slices.ContainsFunc(p.Steps, func(s plan.Step) bool {
 		mayEndIt := slices.Contains([]plan.Action{plan.SaveFirst, plan.Save, plan.StageData, plan.RunOnce}, s.Action)

@@ -86,6 +86,7 @@ func (f Facts) Judge() Application {
 	a.judgeDomains(f)
 	a.judgeRollout(f)
 	a.State = a.state(f)
+	a.judgeExposures(f)
 	return a
 }
 
@@ -119,7 +120,7 @@ func (a *Application) judgeMember(f Facts, m rollout.Member) {
 		a.add(finding.Warning, about.WithStoredText(m.Node+": "+m.Kept, a.Name))
 	}
 	for _, reported := range f.reportedBy(m.Node) { // backups, jobs, repairs and moves
-		isOurs := reported.Application == a.Name && !isAboutInstance(reported)
+		isOurs := reported.Application == a.Name && !isAboutInstance(reported) && !isExposure(reported)
 		hidesOurs := reported.Kind == finding.Further && reported.Conceals(finding.Scope{Kind: finding.Backup, Application: a.Name})
 		if isOurs && reported.Kind == finding.Name {
 			a.add(reported.Severity, reported)

@@ -138,3 +138,24 @@ func TestAPrivatePortThatIsTakenGetsADetourAndKeepsIt(t *testing.T) {
 	require.Empty(t, p.Detours(taken))
 	require.Equal(t, want, p.next("n1", db).Detours(nil))
 }
+
+func TestAClosedPortGetsADetourFromItsNumberOnTheNode(t *testing.T) {
+	closed := func(published string, target uint16) project.Service {
+		ports := fmt.Sprintf(`[{"target": %d, "published": %q, "protocol": "tcp"}]`, target, published)
+		s := project.Service{Name: "db", Claims: []string{"port " + published + "/tcp"}, Definition: project.NewDefinition(map[string]json.RawMessage{"ports": []byte(ports)})}
+		return s.WithClosedPorts(map[project.Port]project.Guard{s.Ports()[0]: project.OfDatabase})
+	}
+	db := closed("5433", 5432)
+	p := Request{}.next("n1", db)
+	require.Empty(t, p.Detours(map[string][]string{"n1": {project.PrivateClaim(5432, "tcp")}}))
+	taken := map[string][]string{"n1": db.Claims}
+	want := []privateport.Detour{{From: 5433, To: 28000, Protocol: "tcp"}}
+	require.Equal(t, want, p.Detours(taken))
+	p.Services[0] = db.WithDetour(want[0])
+	require.Len(t, p.Services[0].Ports(), 2)
+	for _, port := range p.Services[0].Ports() {
+		require.Equal(t, "28000", port.Published, port.HostIP)
+	}
+	require.Empty(t, p.Detours(taken))
+	require.Empty(t, Request{}.next("n1", closed("80", 80)).Detours(map[string][]string{"n1": {"port 80/tcp"}}))
+}

@@ -26,21 +26,24 @@ func (p Request) Detours(taken map[string][]string) (needed []privateport.Detour
 	}
 	for i, s := range p.Services {
 		for _, port := range s.Ports() {
-			if !port.IsPrivate() || port.Published == "" {
+			from := port.Number()
+			isOfProxy := port.IsClosed() && (from == 80 || from == 443) // a detour would hide all sites from the group
+			if !port.IsPrivate() || from == 0 || isOfProxy || s.NetworkMode() == "host" {
 				continue
 			}
-			isFor := func(d privateport.Detour) bool { return d.From == port.Target && d.Protocol == port.Protocol }
-			isDone := slices.ContainsFunc(slices.Concat(needed, s.Detours()), isFor)
-			if isDone || p.publishes(port.Target, port.Protocol) {
+			isFor := func(d privateport.Detour) bool { return d.From == from && d.Protocol == port.Protocol }
+			endsHere := func(d privateport.Detour) bool { return d.To == from && d.Protocol == port.Protocol }
+			isDone := slices.ContainsFunc(slices.Concat(needed, s.Detours()), isFor) || slices.ContainsFunc(s.Detours(), endsHere)
+			if isDone || p.publishes(from, port.Protocol) {
 				continue
 			}
 			if at := slices.IndexFunc(had, isFor); at >= 0 {
 				needed = append(needed, had[at])
 				continue
 			}
-			collides := slices.ContainsFunc(p.NodesOf(i), func(n registry.Node) bool { return isClaimed(port.Target, port.Protocol, taken[n.Name]) })
+			collides := slices.ContainsFunc(p.NodesOf(i), func(n registry.Node) bool { return isClaimed(from, port.Protocol, taken[n.Name]) })
 			if number, found := freeNumber(port.Protocol, used); collides && found {
-				needed = append(needed, privateport.Detour{From: port.Target, To: number, Protocol: port.Protocol})
+				needed = append(needed, privateport.Detour{From: from, To: number, Protocol: port.Protocol})
 				used = append(used, project.PrivateClaim(number, port.Protocol))
 			}
 		}

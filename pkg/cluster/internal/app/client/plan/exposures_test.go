@@ -1,0 +1,68 @@
+package plan
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/internal/app/advice"
+	"github.com/corebox-os/corebox/pkg/internal/app/exposure"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/internal/privateport"
+)
+
+// deployed returns a definition of release 0.8.0 as the reader makes it now.
+func deployed(t *testing.T, s Service) Service {
+	all := []project.Service{s.WithEgress(s.DefaultEgress())}
+	require.NoError(t, exposure.Close(all))
+	s.Service = all[0]
+	return s
+}
+
+func TestExposuresCloseAndOpenOnlyWithConsent(t *testing.T) {
+	publishing := func(address string, more ...string) Service {
+		ports := `[{"host_ip": "` + address + `", "target": 5432, "published": "15432", "protocol": "tcp"}]`
+		return service("postgres", "1", append(more, "ports", ports)...)
+	}
+	old, explicit := publishing(""), publishing("0.0.0.0")
+	closed, allowed := deployed(t, old), explicit
+	allowed.Service = allowed.WithEgressSettings(project.EgressSettings{Metadata: true})
+	siteWith := func(more ...string) Service {
+		const routes, ports = `[{"host": "a.test", "port": 80}]`, `[{"host_ip": "127.198.19.1", "target": 80, "protocol": "tcp"}]`
+		return deployed(t, service("web", "1", append(more, project.RoutesKey, routes, "ports", ports)...))
+	}
+	oldSite, newSite := siteWith(), siteWith("labels", `{"`+privateport.SitesLabel+`": "80"}`)
+	removed := func(f *Facts) { f.Removed = state("removed", closed) }
+	for name, test := range map[string]struct {
+		facts         Facts
+		want          []Kind
+		says, refusal string
+	}{
+		"a new database": {
+			change(nil, list(closed)), []Kind{PortForCluster},
+			"15432/tcp of service postgres leads to a database, so it is for the cluster only; '0.0.0.0:15432:5432' in ports makes it public, and 'appctl forward -p shop postgres 5432'", "",
+		},
+		"the same again":           {change(list(closed), list(closed)), nil, "", ""},
+		"a move of an exposure":    {change(list(old), list(old)), nil, "", ""},
+		"a recovery of it":         {change(nil, list(old)), []Kind{PortOpens}, "15432/tcp", ""},
+		"a start of it":            {change(list(old.stopped()), list(old)), []Kind{PortOpens}, "15432/tcp", ""},
+		"the next deploy":          {change(list(old), list(closed)), []Kind{PortTakenBack, MetadataCloses}, "other hosts lose it", "closes these ports to other hosts: 15432/tcp"},
+		"a deploy that keeps both": {change(list(old), list(allowed)), nil, "", ""},
+		"one that keeps the port":  {change(list(old), list(deployed(t, explicit))), []Kind{MetadataCloses}, "metadata: true", "keeps postgres from the hoster's metadata service"},
+		"the owner closes it":      {change(list(deployed(t, explicit)), list(closed)), []Kind{PortForCluster}, "cluster only", ""},
+		"the owner opens it":       {change(list(closed), list(deployed(t, explicit))), []Kind{PortOpens}, "15432/tcp", ""},
+		"a rollback":               {change(list(closed), list(old)), []Kind{PortExposedAgain, MetadataOpensAgain}, "all hosts again", "opens these ports to all hosts again: 15432/tcp"},
+		"one after a removal":      {change(nil, list(old)).with(removed), []Kind{PortExposedAgain, MetadataOpensAgain}, "again", "opens these ports to all hosts again: 15432/tcp"},
+		"one of a public port":     {change(list(allowed), list(old)), nil, "", ""},
+		"the host's network":       {change(nil, list(deployed(t, publishing("", "network_mode", `"host"`)))), []Kind{DatabaseOnHost, PortOpens}, "only the node's firewall", ""},
+		"the port of a site":       {change(list(oldSite), list(newSite)), []Kind{SitePortCloses}, "can no longer reach web", "keeps other applications from the port of web"},
+		"and its rollback":         {change(list(newSite), list(oldSite)), []Kind{SitePortOpensAgain}, "again", "lets other applications reach web round the proxy again"},
+	} {
+		p := Make(test.facts, Intent{Verb: Deploy})
+		require.Equal(t, test.want, kindsOf(p), name)
+		require.Equal(t, test.refusal, p.Consent(Intent{Verb: Deploy}).Risk, name)
+		if len(p.Risks) > 0 {
+			require.Contains(t, p.Risks[0].Text(advice.Words{}, "shop"), test.says, name)
+		}
+	}
+}
