@@ -179,7 +179,9 @@ func (c clusterVerbs) updateContext(ctx *ucli.Context, store contexts.Store) err
 	if err != nil {
 		return err
 	}
+	former := changed.Addresses
 	changed.Addresses = ctx.Args().Tail()
+	changed.OpenPorts(ctx.Context, former)
 	if err := changed.Try(ctx.Context); err != nil {
 		return err
 	}

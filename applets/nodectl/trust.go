@@ -34,6 +34,7 @@ func (c clusterVerbs) trustCommands() []*ucli.Command {
 				&ucli.DurationFlag{Name: "ttl", Value: 30 * 24 * time.Hour, Usage: "the certificate expires after `DURATION`, such as 90d"},
 				&ucli.StringFlag{Name: "dir", DefaultText: "NAME", Usage: "write the files to `DIR`; - writes a tar archive of NAME/ to standard output"},
 				&ucli.BoolFlag{Name: "revoke", Usage: "revoke the credentials with this name or ID instead"},
+				&ucli.StringFlag{Name: "route", Usage: "instead, record the `ROUTE` of the credentials with this name or ID: ssh, or direct, for which a lone node opens its ports"},
 				&ucli.BoolFlag{Name: "list", Usage: "list the credentials instead"},
 				ctl.FormatFlag(), ctl.CredentialsFlag(), ctl.TimeoutFlag(20 * time.Second),
 			},
@@ -68,7 +69,8 @@ func (c clusterVerbs) credentials(ctx *ucli.Context) error {
 		return cli.Usagef("--exec needs --group")
 	}
 	if err := cmp.Or(ctl.WantOperands(ctx, operands, operands), ctl.Exclusive(ctx, "list", "role", "group", "ttl", "dir", "revoke"),
-		ctl.Exclusive(ctx, "revoke", "role", "group", "ttl", "dir"), ctl.Exclusive(ctx, "group", "role")); err != nil {
+		ctl.Exclusive(ctx, "revoke", "role", "group", "ttl", "dir"), ctl.Exclusive(ctx, "group", "role"),
+		ctl.Exclusive(ctx, "route", "role", "group", "ttl", "dir", "revoke", "list")); err != nil {
 		return err
 	}
 	name := ctx.Args().First()
@@ -76,12 +78,20 @@ func (c clusterVerbs) credentials(ctx *ucli.Context) error {
 		if ctx.Bool("revoke") {
 			return c.revokeCredentials(call, ctl.SelectedCluster(ctx), a, name)
 		}
+		if ctx.IsSet("route") {
+			n, err := a.SetRoute(call, name, authority.Route(ctx.String("route")))
+			if err != nil {
+				return err
+			}
+			_, err = fmt.Fprintf(c.Out, "recorded the route %s for %d certificate(s)\n", ctx.String("route"), n)
+			return err
+		}
 		if ctx.Bool("list") {
 			all, err := a.Review(call)
 			if err != nil {
 				return err
 			}
-			rows := [][]string{{"NAME", "ROLE", "STATUS", "EXPIRES", "ID", "HOST"}}
+			rows := [][]string{{"NAME", "ROLE", "STATUS", "EXPIRES", "ID", "ROUTE", "HOST"}}
 			own := holderOf(ctl.SelectedCluster(ctx))
 			for _, one := range all {
 				role := strings.TrimSuffix(string(one.Role)+":"+one.Groups, ":")
@@ -89,7 +99,7 @@ func (c clusterVerbs) credentials(ctx *ucli.Context) error {
 				if one.ID == own.SerialNumber {
 					host += " (in use)"
 				}
-				rows = append(rows, []string{one.Name, role, one.Status, one.Expires.Format(time.RFC3339), one.ID, host})
+				rows = append(rows, []string{one.Name, role, one.Status, one.Expires.Format(time.RFC3339), one.ID, cmp.Or(string(one.Route), "-"), host})
 			}
 			return ctl.PrintRows(c.Out, ctx, all, rows)
 		}

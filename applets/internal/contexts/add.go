@@ -64,6 +64,9 @@ func (s Store) Add(ctx context.Context, r Request) (Context, error) {
 			return Context{}, err
 		}
 	}
+	if r.Credentials == "" { // those of a directory are direct already
+		draft.OpenPorts(ctx, nil)
+	}
 	if err := draft.Try(ctx); err != nil {
 		return Context{}, err
 	}

@@ -30,6 +30,8 @@ type Credential struct {
 	Renewal time.Duration `json:"renewal,omitempty"`
 	// Host is the workstation whose context has asked for it, as that names itself.
 	Host string `json:"host,omitempty"`
+	// Route decides whether a lone node opens its ports for it.
+	Route Route `json:"route,omitempty"`
 }
 
 // MaxCredentialTTL is the longest life of a client certificate.
@@ -37,15 +39,19 @@ const MaxCredentialTTL = 10 * 366 * 24 * time.Hour
 
 // Issue returns new credentials for a person or an application.
 func (a Authority) Issue(ctx context.Context, name string, role layout.Role, ttl time.Duration) (b local.Bundle, err error) {
-	return a.IssueToHost(ctx, name, "", role, ttl)
+	return a.issueForRole(ctx, Credential{Name: name, Role: role, Route: Direct}, ttl)
 }
 
-// IssueToHost is Issue, and records which host gets them.
+// IssueToHost is Issue for the context of a host that logs in over SSH.
 func (a Authority) IssueToHost(ctx context.Context, name, host string, role layout.Role, ttl time.Duration) (b local.Bundle, err error) {
-	if !slices.Contains([]layout.Role{layout.Operator, layout.Reader, layout.Application}, role) {
-		return b, fmt.Errorf("invalid role %q: use operator, reader or application, or --group for a deployer", role)
+	return a.issueForRole(ctx, Credential{Name: name, Role: role, Host: fmt.Sprintf("%.64s", host), Route: OverSSH}, ttl)
+}
+
+func (a Authority) issueForRole(ctx context.Context, record Credential, ttl time.Duration) (local.Bundle, error) {
+	if !slices.Contains([]layout.Role{layout.Operator, layout.Reader, layout.Application}, record.Role) {
+		return local.Bundle{}, fmt.Errorf("invalid role %q: use operator, reader or application, or --group for a deployer", record.Role)
 	}
-	return a.issue(ctx, Credential{Name: name, Role: role, Host: fmt.Sprintf("%.64s", host)}, ttl)
+	return a.issue(ctx, record, ttl)
 }
 
 // maxDeployerGroups keeps a certificate small. It is also how many groups a cluster may have.
@@ -70,7 +76,7 @@ func (a Authority) issueForGroups(ctx context.Context, name string, role layout.
 			return local.Bundle{}, err
 		}
 	}
-	return a.issue(ctx, Credential{Name: name, Role: role, Groups: strings.Join(groups, ",")}, ttl)
+	return a.issue(ctx, Credential{Name: name, Role: role, Groups: strings.Join(groups, ","), Route: Direct}, ttl)
 }
 
 func (a Authority) issue(ctx context.Context, record Credential, ttl time.Duration) (b local.Bundle, err error) {
@@ -104,6 +110,11 @@ func (a Authority) issue(ctx context.Context, record Credential, ttl time.Durati
 	if err != nil {
 		return b, err
 	}
+	if record.Route == Direct {
+		if err := a.awaitPorts(ctx, s.settings); err != nil {
+			return b, err
+		}
+	}
 	b.CAs, b.Endpoints = s.trust.CAs, local.State{Settings: s.settings}.Endpoints()
 	b.Key, err = pki.EncodeKey(key)
 	if err != nil {
@@ -126,20 +137,24 @@ func (a Authority) Review(ctx context.Context) ([]Credential, error) {
 	}
 	all, err := a.Credentials(ctx)
 	all = slices.DeleteFunc(all, func(c Credential) bool { return s.revokes(c.ID) }) // a restore brings their records back
-	trusted := pki.Certificates(s.trust.CAs)
 	for i, c := range all {
-		switch {
-		case a.Now().After(c.Expires):
-			all[i].Status = "expired"
-		case c.CA == pki.Fingerprint(s.ca.Cert):
-			all[i].Status = "valid"
-		case slices.ContainsFunc(trusted, func(ca *x509.Certificate) bool { return pki.Fingerprint(ca) == c.CA }):
-			all[i].Status = "previous-ca"
-		default:
-			all[i].Status = "retired-ca"
-		}
+		all[i].Status = s.status(c, a.Now())
 	}
 	return all, err
+}
+
+const retiredCA = "retired-ca"
+
+func (s *snapshot) status(c Credential, now time.Time) string {
+	switch {
+	case now.After(c.Expires):
+		return "expired"
+	case c.CA == pki.Fingerprint(s.ca.Cert):
+		return "valid"
+	case slices.ContainsFunc(pki.Certificates(s.trust.CAs), func(ca *x509.Certificate) bool { return pki.Fingerprint(ca) == c.CA }):
+		return "previous-ca"
+	}
+	return retiredCA
 }
 
 // Revoke revokes all credentials with a name, or the one with an ID, and returns how many.
@@ -166,7 +181,11 @@ func (a Authority) Revoke(ctx context.Context, which string) (total int, err err
 		}
 	}
 	if total == 0 {
-		return 0, fmt.Errorf("no credentials have the name or ID %.80q; 'nodectl credentials --list' shows them", which)
+		return 0, noSuchCredentials(which)
 	}
 	return total, nil
+}
+
+func noSuchCredentials(which string) error {
+	return fmt.Errorf("no credentials have the name or ID %.80q; 'nodectl credentials --list' shows them", which)
 }

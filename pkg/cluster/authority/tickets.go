@@ -48,8 +48,9 @@ func (a Authority) NewToken(ctx context.Context, ttl time.Duration, uses int, wa
 }
 
 // NewLabeledToken is NewToken for nodes that are granted labels when they join.
+// It returns when the firewall of a lone node admits them.
 func (a Authority) NewLabeledToken(ctx context.Context, ttl time.Duration, uses int, watchOnly bool, labels registry.Labels) (t token.Token, err error) {
-	_, err = a.update(ctx, func(s *snapshot, c *change) error {
+	s, err := a.update(ctx, func(s *snapshot, c *change) error {
 		var peers []string
 		for _, name := range slices.Sorted(maps.Keys(s.settings.Replicas)) {
 			peers = append(peers, s.settings.Replicas[name].String())
@@ -71,7 +72,10 @@ func (a Authority) NewLabeledToken(ctx context.Context, ttl time.Duration, uses 
 		put(c, layout.Tokens+ticket.ID, ticket)
 		return err
 	})
-	return t, err
+	if err != nil {
+		return t, err
+	}
+	return t, a.awaitPorts(ctx, s.settings)
 }
 
 // Tickets lists the tokens, without their keys.

@@ -41,6 +41,7 @@ type membership struct {
 	members  []Member
 	replicas []netip.Addr // known before noded has read the members
 	tunnel   tunnel.Config
+	solitude solitude
 }
 
 func (h Host) membership(members []Member) membership {
@@ -52,6 +53,9 @@ func (h Host) membership(members []Member) membership {
 	m.tunnel, _ = tunnel.Load(string(h.Root)) // noded reports a file that cannot be read
 	if state.Node.Replica {
 		m.ports = append(m.ports, layout.ClientPort, layout.PeerPort)
+	}
+	if state.Node.Replica && len(state.Replicas) == 1 { // release 0.8.0 may have added one, after a fallback
+		m.solitude = h.solitude()
 	}
 	for _, address := range state.Replicas {
 		m.replicas = append(m.replicas, address)
@@ -154,5 +158,8 @@ func (h Host) Update(members []Member) error {
 // Forget closes the cluster's ports and drops its nodes, on a node that is leaving.
 func (h Host) Forget() error {
 	h.dropMembers()
+	if err := os.RemoveAll(h.Root.Path(loneFile)); err != nil {
+		return err
+	}
 	return h.Update(nil)
 }

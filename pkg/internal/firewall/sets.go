@@ -67,7 +67,7 @@ func clusterSets(list []rules.Rule, m membership) []set {
 	for _, port := range m.ports {
 		ports.elements = append(ports.elements, nftables.SetElement{Key: binaryutil.BigEndian.PutUint16(port)})
 	}
-	sets := append(tunnelSets(list, m.tunnel), ports)
+	sets := slices.Concat(tunnelSets(list, m.tunnel), []set{ports}, loneSets(ports, m.solitude))
 	seen := map[string]bool{}
 	for _, r := range list {
 		if r.Nodes == nil || seen[r.Nodes.String()] {

@@ -99,6 +99,9 @@ func describeRules(counted []RuleStatus, list []rules.Rule, m membership) []Rule
 		}
 		s := &counted[at]
 		s.Rule, s.Origin = r.String(), r.Origin.String()
+		if isDefaultForCluster(r) && m.solitude.IsClosed {
+			s.Rule = m.solitude.describe()
+		}
 		if r.Nodes == nil {
 			continue
 		}

@@ -174,6 +174,10 @@ func (b *batch) allow(chain *nftables.Chain, index int, r rules.Rule) {
 		return
 	}
 	name := ruleComment(index)
+	if isDefaultForCluster(r) {
+		b.allowClusterByDefault(chain, name)
+		return
+	}
 	var destination match
 	for _, f := range []family{ipv4, ipv6} {
 		if r.To.IsValid() && f.has(r.To) {

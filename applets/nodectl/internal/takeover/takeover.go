@@ -231,7 +231,7 @@ func (i *Installation) ask(old Login, f facts, o order, slot slotdir.Slot) error
 	if i.writes(firewallFile) {
 		i.show("firewall", "as the config says; deployed applications need its rule 'allow deployed'")
 	} else {
-		i.show("firewall", "open for SSH, the cluster, and the ports of deployed applications")
+		i.show("firewall", "open for SSH and the ports of deployed applications, and for the cluster once that needs it")
 	}
 	if slot.HasPublisher() {
 		i.show("updates", "only from the channel of this image's publisher, and not from 'make upgrade'")
