@@ -185,7 +185,7 @@ func (c clusterVerbs) updateContext(ctx *ucli.Context, store contexts.Store) err
 	if err := changed.Try(ctx.Context); err != nil {
 		return err
 	}
-	if err := store.SetAddresses(changed.Name, changed.Addresses); err != nil {
+	if err := setAddresses(c.Call, ctx, store, changed.Name, changed.Addresses); err != nil {
 		return err
 	}
 	return c.trySpares(ctx, changed)
