@@ -266,6 +266,9 @@ func (e *Engine) plugInAgain(r *Record) {
 			e.config.Log.WithError(err).WithField("container", r.ID).Error("cannot restore the pod's host ports")
 		}
 	}
+	if err := e.limitGuest(r); err != nil {
+		e.config.Log.WithError(err).WithField("container", r.ID).Error("cannot filter the container's connections")
+	}
 	if !plugged(r) || r.More.Outside {
 		return
 	}

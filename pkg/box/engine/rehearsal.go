@@ -7,15 +7,23 @@ import (
 
 	"github.com/moby/moby/api/types/mount"
 
+	"github.com/corebox-os/corebox/pkg/internal/app/egress"
 	"github.com/corebox-os/corebox/pkg/internal/app/rehearsal"
 	"github.com/corebox-os/corebox/pkg/internal/app/rehearsal/confine"
 )
 
-// This file keeps containers from reaching other hosts, on a node that rehearses a recovery.
+// This file keeps containers from reaching other hosts, on a node that rehearses a recovery or if their label says so.
+
+func isConfined(r *Record) bool {
+	return r.Config.Labels[egress.Label] == egress.Confined || rehearsal.IsOn("/")
+}
 
 // confine must come BEFORE a container gets its volumes and its networks.
 func (e *Engine) confine(r *Record) error {
-	if !rehearsal.IsOn("/") {
+	if err := egress.Check(r.Config.Labels[egress.Label]); err != nil {
+		return wrong("%v", err)
+	}
+	if !isConfined(r) {
 		return nil
 	}
 	for _, p := range r.Mounts {
@@ -24,10 +32,23 @@ func (e *Engine) confine(r *Record) error {
 		}
 		v, err := e.Volumes.Find(p.Name)
 		if err == nil && isOnNetwork(v.Options) { // a missing volume is created without options
-			return fmt.Errorf("this node is a rehearsal, which does not mount the volume %s from another host", p.Name)
+			return fmt.Errorf("the container is confined as in a rehearsal, which does not mount the volume %s from another host", p.Name)
 		}
 	}
+	if !rehearsal.IsOn("/") {
+		return nil
+	}
 	return (&confine.Filter{Root: "/"}).Cover(e.config.Cgroup)
+}
+
+// limitGuest filters the connections of a container that has the host's network namespace or another container's.
+// Its process exists, and has NOT begun unless the engine is starting.
+func (e *Engine) limitGuest(r *Record) error {
+	mode := r.Host.NetworkMode
+	if !mode.IsHost() && !mode.IsContainer() {
+		return nil
+	}
+	return e.Networks.LimitGuest(r.ID, r.Config.Labels, e.cgroup(r), fmt.Sprintf("/proc/%d/ns/net", r.PID))
 }
 
 // isOnNetwork takes a volume's options. The kernel reaches such a server by itself, outside the container's cgroup.

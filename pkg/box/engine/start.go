@@ -20,7 +20,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/box/runtime"
 	"github.com/corebox-os/corebox/pkg/box/shim"
 	"github.com/corebox-os/corebox/pkg/box/spec"
-	"github.com/corebox-os/corebox/pkg/internal/app/rehearsal"
 )
 
 // Start runs a container's process. A container that runs already is an error of the kind
@@ -116,6 +115,10 @@ func (e *Engine) launch(r *Record) (*shim.Starting, error) {
 	if r.PID, r.Shim, err = s.Launch(e.shimConfig(r)); err != nil {
 		return nil, reason("failed to create task for container", err)
 	}
+	if err := e.limitGuest(r); err != nil {
+		s.CallOff()
+		return nil, err
+	}
 	if r.More.Users != nil && spec.IsSystem(r.Host) {
 		if err := runtime.Delegate(e.cgroup(r), r.firstUser()); err != nil {
 			s.CallOff()
@@ -183,7 +186,7 @@ func (e *Engine) shimConfig(r *Record) shim.Config {
 	if !r.More.ofPod() || r.Host.LogConfig.Type == "journald" { // pods do not depend on a log server
 		configureLogDriver(&s, r)
 	}
-	if s.Logging != nil && rehearsal.IsOn("/") { // the shim is not confined
+	if s.Logging != nil && isConfined(r) { // the shim is not confined
 		s.Logging.Remote = nil
 	}
 	return s

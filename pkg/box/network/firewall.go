@@ -1,7 +1,6 @@
 package network
 
 import (
-	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -9,9 +8,9 @@ import (
 	"github.com/google/nftables"
 	"github.com/google/nftables/binaryutil"
 	"github.com/google/nftables/expr"
-	"github.com/mdlayher/netlink"
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/pkg/internal/app/rehearsal/confine"
 	"github.com/corebox-os/corebox/pkg/internal/box/hostport"
 )
 
@@ -26,6 +25,7 @@ type wall struct {
 	ports   []forward
 	nodes   []netip.Addr // that may connect to the private ones
 	detours map[detour]bool
+	sites   []uint16 // the private ports that are only for the nodes themselves
 
 	hairpins []hairpin
 	openings []opening
@@ -59,7 +59,7 @@ type forward struct {
 
 // apply replaces the rules.
 func (w *wall) apply() error {
-	conn, err := nftables.New(nftables.WithSockOptions(roomy))
+	conn, err := nftables.New(nftables.WithSockOptions(confine.Roomy))
 	if err != nil {
 		return fmt.Errorf("cannot connect to nftables: %w", err)
 	}
@@ -79,13 +79,6 @@ func (w *wall) apply() error {
 		return fmt.Errorf("cannot update the nftables rules: %w", err)
 	}
 	return nil
-}
-
-// roomy lets a transaction have the rules of a wide range of ports: it is one message, and each
-// rule is answered before any answer is read. The buffers take only what is in them.
-func roomy(conn *netlink.Conn) error {
-	const size = 512 << 20
-	return errors.Join(conn.SetWriteBuffer(size), conn.SetReadBuffer(size))
 }
 
 // A ruler writes the rules of one family.

@@ -42,15 +42,16 @@ func replicaOf(labels map[string]string) string {
 	return strings.Join(parts, "/")
 }
 
-// Enter tells which replica a container is, if any. Call it BEFORE Join, or AFTER Restore.
+// Enter tells which replica a container is, if any, and where it may connect to. Call it BEFORE Join, or AFTER Restore.
 func (n *Networks) Enter(id, name string, labels map[string]string, created time.Time) {
 	replica := replicaOf(labels)
-	if replica == "" {
-		return
-	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.member(id, name).tenure = tenure{replica: replica, created: created}
+	m := n.member(id, name)
+	m.limit = limitOf(id, labels)
+	if replica != "" {
+		m.tenure = tenure{replica: replica, created: created}
+	}
 }
 
 // SetReady comes AFTER Enter. A container that is not ready has the service's names only if no replica that serves is ready.

@@ -24,6 +24,7 @@ type member struct {
 	links     map[string]api.PortSet // see Link
 	outside   *outsider              // in place of plugs
 	tenure
+	limit limit
 
 	namespace string
 	redirects redirects // the rules in it
@@ -58,7 +59,11 @@ func (n *Networks) Join(id, name, namespace, what string, ask *api.EndpointSetti
 	if err != nil {
 		return nil, err
 	}
-	if err := prepareParent(one, p); err != nil {
+	if err := prepareParent(one, p, m.limit.isConfined()); err != nil {
+		return nil, err
+	}
+	m.namespace = namespace
+	if err := n.limitAhead(m, one.ID, settings); err != nil {
 		return nil, err
 	}
 	if one.Driver != "null" && one.Driver != "host" {
@@ -78,7 +83,6 @@ func (n *Networks) Join(id, name, namespace, what string, ask *api.EndpointSetti
 		return nil, errors.Join(err, disconnect(namespace, settings))
 	}
 	n.advertiser.start(namespace, p.port, addresses(settings), scheduleOf(one))
-	m.namespace = namespace
 	n.renew(m)
 	n.updateRedirects()
 	return settings, n.follow(m)
@@ -202,6 +206,7 @@ func (n *Networks) Leave(id, namespace, what string) error {
 		n.log.WithError(err).WithField("container", id).Warn("cannot restore the container's default route")
 	}
 	n.updateRedirects()
+	n.tidyLimits()
 	return n.follow(m)
 }
 
@@ -209,6 +214,8 @@ func (n *Networks) Leave(id, namespace, what string) error {
 func (n *Networks) End(id string) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	defer n.tidyLimits()
+	n.endGuest(id)
 	m := n.members[id]
 	if m == nil {
 		return nil
@@ -311,6 +318,7 @@ func (n *Networks) Close() {
 	members := n.members
 	n.members, n.restored = map[string]*member{}, false
 	n.disconnect()
+	n.limits.close()
 	n.announcer.close()
 	n.advertiser.close()
 	n.mu.Unlock()

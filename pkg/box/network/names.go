@@ -34,7 +34,7 @@ func (s *service) answer(id string, r *resolver, q *dns.Msg, protocol string) *d
 		reply.Truncate(replySize(q, protocol))
 		return reply
 	}
-	if answered := r.forward(q, protocol, who.Confined || rehearsal.IsOn("/")); answered != nil {
+	if answered := r.forward(q, protocol, who.Confined || who.Sealed || rehearsal.IsOn("/")); answered != nil {
 		return answered
 	}
 	reply.Rcode = dns.RcodeServerFailure

@@ -15,6 +15,7 @@ import (
 	"fmt"
 	"maps"
 	"net/netip"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -27,6 +28,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"go.etcd.io/bbolt"
 
+	"github.com/corebox-os/corebox/pkg/internal/app/egress"
 	"github.com/corebox-os/corebox/pkg/internal/ruleset"
 )
 
@@ -60,6 +62,7 @@ type Networks struct {
 	written  ruleset.Seal            // the rules that it wrote last
 	sealFile string                  // see KeepRules
 	admitted admission               // by those rules
+	limits   limits
 
 	leases     []lease // the least recently used first
 	lasting    lastingPorts
@@ -83,9 +86,13 @@ func Open(db *bbolt.DB, defaultBridge netip.Prefix, walled bool, log *logrus.Ent
 // OpenWith is Open with all settings.
 func OpenWith(db *bbolt.DB, config Config, log *logrus.Entry) (*Networks, error) {
 	n := &Networks{db: db, config: config, walled: !config.NoFirewall, log: log, all: map[string]*api.Network{}, members: map[string]*member{}}
+	n.limits.guests = map[string]guest{}
+	var err error
+	if n.limits.metadata, err = egress.MetadataAddresses(os.Getenv(egress.MetadataVariable)); err != nil {
+		return nil, err
+	}
 	n.advertiser = newAdvertiser(log)
 	if n.walled {
-		var err error
 		if n.blocked, err = markedBefore(noRouting); err != nil {
 			return nil, err
 		}
@@ -93,7 +100,7 @@ func OpenWith(db *bbolt.DB, config Config, log *logrus.Entry) (*Networks, error)
 			return nil, err
 		}
 	}
-	err := db.Update(func(tx *bbolt.Tx) error {
+	err = db.Update(func(tx *bbolt.Tx) error {
 		b, err := tx.CreateBucketIfNotExists(bucket)
 		if err != nil {
 			return err
@@ -398,6 +405,9 @@ func (n *Networks) wall() *wall {
 	}
 	for _, m := range n.members {
 		w.openings = append(w.openings, n.openings(m)...)
+		for _, s := range m.sites() {
+			w.sites = append(w.sites, s.Port)
+		}
 		for _, p := range n.leading(m) {
 			if !p.to.IsValid() {
 				continue

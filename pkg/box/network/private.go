@@ -16,7 +16,7 @@ import (
 
 // A port that is published on privateport.Address is also open on the host's other addresses, but
 // only to the cluster's nodes and to this host's containers. No rule closes it to the others:
-// nothing leads them anywhere, so a loss of the rules does not open it.
+// nothing leads them anywhere, so a loss of the rules does not open it. The port of a site is not for containers.
 
 // nodesInterval is how soon a change of the cluster's nodes takes effect, while there are private ports.
 const nodesInterval = 500 * time.Millisecond
@@ -35,9 +35,10 @@ func isServedToOthers(udp bool, number uint16) bool {
 	return slices.ContainsFunc(hostport.Listeners(udp, number), func(a netip.Addr) bool { return a.Is4() && !a.IsLoopback() })
 }
 
-func clusterNodes() []netip.Addr {
-	return privateport.Nodes(cmp.Or(os.Getenv("COREBOX_ROOT"), "/")) // tests run several nodes on one host
-}
+// nodeRoot is another directory than / in tests, which run several nodes on one host.
+func nodeRoot() string { return cmp.Or(os.Getenv("COREBOX_ROOT"), "/") }
+
+func clusterNodes() []netip.Addr { return privateport.Nodes(nodeRoot()) }
 
 // admit gives a wall the nodes, and follows their changes while it has private ports. The caller holds mu.
 func (n *Networks) admit(w *wall) {
@@ -71,19 +72,26 @@ func (r ruler) leadingNodes(ports *nftables.Chain, w *wall) {
 	if r.v6 || !slices.ContainsFunc(w.ports, forward.isPrivate) {
 		return
 	}
-	targets, clients := r.chain("private-ports", "", nil, nil), r.chain("private-clients", "", nil, nil)
+	targets := r.chain("private-ports", "", nil, nil)
+	nodes, clients := r.chain("private-nodes", "", nil, nil), r.chain("private-clients", "", nil, nil)
 	jump := func(to *nftables.Chain) []expr.Any {
 		return []expr.Any{&expr.Verdict{Kind: expr.VerdictJump, Chain: to.Name}}
 	}
 	for _, f := range w.ports {
-		if f.isPrivate() && f.to.Addr().Is4() {
-			r.rule(ports, r.address(offsetTo(false), loopback(), false), port(f.udp, f.host.Port()), jump(clients))
-			r.rule(targets, port(f.udp, f.host.Port()), r.dnat(f.to))
+		if !f.isPrivate() || !f.to.Addr().Is4() {
+			continue
 		}
+		admitted := clients
+		if !f.udp && slices.Contains(w.sites, f.host.Port()) {
+			admitted = nodes
+		}
+		r.rule(ports, r.address(offsetTo(false), loopback(), false), port(f.udp, f.host.Port()), jump(admitted))
+		r.rule(targets, port(f.udp, f.host.Port()), r.dnat(f.to))
 	}
 	for _, node := range w.nodes {
-		r.rule(clients, r.address(offsetFrom(false), netip.PrefixFrom(node, node.BitLen()), true), jump(targets))
+		r.rule(nodes, r.address(offsetFrom(false), netip.PrefixFrom(node, node.BitLen()), true), jump(targets))
 	}
+	r.rule(clients, jump(nodes))
 	for _, b := range w.bridges {
 		for _, subnet := range b.subnets {
 			if subnet.Addr().Is4() && !b.internal && !b.foreign {

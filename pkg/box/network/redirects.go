@@ -12,6 +12,8 @@ import (
 	"github.com/google/nftables/expr"
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
+
+	"github.com/corebox-os/corebox/pkg/internal/app/rehearsal/confine"
 )
 
 // Each address of a replica leads to the container that serves. The rules for that are in the
@@ -85,7 +87,7 @@ func (wanted redirects) write(namespace string, before redirects) error {
 		return err
 	}
 	defer func() { _ = file.Close() }()
-	conn, err := nftables.New(nftables.WithNetNSFd(int(file.Fd())), nftables.WithSockOptions(roomy))
+	conn, err := nftables.New(nftables.WithNetNSFd(int(file.Fd())), nftables.WithSockOptions(confine.Roomy))
 	if err != nil {
 		return err
 	}

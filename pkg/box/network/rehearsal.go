@@ -13,13 +13,15 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/app/rehearsal/confine"
 )
 
-// voidBridge has no ports. As a macvlan parent, it stands in for the host's own networks in a rehearsal,
-// because no packet filter sees what a container sends there.
+// voidBridge has no ports. As a macvlan parent, it stands in for the host's own networks for a confined container,
+// because no packet filter of the host sees what a container sends there.
 const voidBridge = "corebox-void"
 
-// prepareParent readies the interface that a plug is about to hang on. In a rehearsal, that may be another than its network's.
-func prepareParent(one *api.Network, p *plug) error {
-	if !rehearsal.IsOn("/") || one.Driver == "null" || one.Driver == "host" {
+// prepareParent readies the interface that a plug is about to hang on. For a confined container and
+// in a rehearsal, that may be another than its network's.
+func prepareParent(one *api.Network, p *plug, isConfined bool) error {
+	isRehearsal := rehearsal.IsOn("/")
+	if !isRehearsal && !isConfined || one.Driver == "null" || one.Driver == "host" {
 		return makeParent(one) // at boot, the interface of a VLAN may come after boxd
 	}
 	if hasParent(one.Driver) || one.Options[optionKeep] != "" {
@@ -27,6 +29,9 @@ func prepareParent(one *api.Network, p *plug) error {
 		if err := makeVoid(); err != nil {
 			return fmt.Errorf("cannot create the bridge %s: %w", voidBridge, err)
 		}
+		return nil
+	}
+	if !isRehearsal {
 		return nil
 	}
 	link, err := netlink.LinkByName(p.parent)

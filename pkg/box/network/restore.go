@@ -67,6 +67,9 @@ func (n *Networks) KeepRules(ctx context.Context, file string) error {
 func (n *Networks) restoreRules() error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	if err := n.restoreLimits(); err != nil { // BEFORE containers are masqueraded again
+		return err
+	}
 	err := n.written.Check()
 	if !errors.Is(err, ruleset.ErrChanged) {
 		return err

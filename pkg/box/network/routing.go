@@ -69,6 +69,9 @@ func (n *Networks) protect() error {
 	if !n.restored {
 		return nil
 	}
+	if err := n.writeLimits(nil); err != nil { // BEFORE a rule leads to the port of a site
+		return err
+	}
 	w := n.wall()
 	var turnOn families
 	if !n.config.NoForwarding {

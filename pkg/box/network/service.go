@@ -27,6 +27,7 @@ type host struct {
 	DNS       *dnsConfig // nil if it does not use the embedded server
 	Proxies   []proxyConfig
 	Confined  bool // all its networks are internal
+	Sealed    bool // it may reach nothing outside its application
 }
 
 type endpoint struct {

@@ -16,7 +16,7 @@ func (n *Networks) describe(id string) *host {
 	if m == nil {
 		return nil
 	}
-	h := &host{Name: m.name, DNS: m.dns, Confined: n.preferredGateways(m) == defaultGateways{}}
+	h := &host{Name: m.name, DNS: m.dns, Confined: n.preferredGateways(m) == defaultGateways{}, Sealed: m.limit.isConfined()}
 	for _, network := range n.ordered(m) {
 		s := m.plugs[network]
 		h.Endpoints = append(h.Endpoints, endpoint{

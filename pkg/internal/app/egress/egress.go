@@ -2,6 +2,8 @@
 // A container without the label connects to wherever it would on Docker.
 package egress
 
+import "fmt"
+
 // Label has one of the values below.
 const Label = "io.corebox.egress"
 
@@ -11,3 +13,11 @@ const (
 	// Confined keeps a container from everything outside its own application, as in a rehearsal. That includes the metadata service.
 	Confined = "confined"
 )
+
+// Check takes a value of Label, or "" for none.
+func Check(value string) error {
+	if value != "" && value != NoMetadata && value != Confined {
+		return fmt.Errorf("the label %s must be %s or %s, not %q", Label, NoMetadata, Confined, value)
+	}
+	return nil
+}

@@ -1,6 +1,9 @@
-// Package confine keeps the containers of a rehearsal from opening connections to other hosts. It owns the nftables table
-// corebox-rehearsal. boxd writes that BEFORE it starts each container, and starts none if it cannot. noded writes it again
-// when another program has changed it, or when the cluster has other nodes.
+// Package confine has the nftables rules that keep containers from opening connections. boxd writes them BEFORE it starts
+// a container, and starts none if it cannot.
+//
+// A Filter confines all containers of a rehearsal, in the table corebox-rehearsal. noded writes that again when another
+// program has changed it, or when the cluster has other nodes. Limits confine single applications, and keep containers
+// from the metadata service and from the ports of sites, in the table corebox-egress.
 package confine
 
 import (
@@ -58,7 +61,7 @@ func (f *Filter) update(cgroup string) error {
 		return fmt.Errorf("cannot note the cgroup of the rehearsal: %w", err)
 	}
 	t := table{isOn: rehearsal.IsOn(f.Root), peers: rehearsal.Read(f.Root).Peers}
-	t.cgroup, err = identify(cgroup)
+	t.cgroup, err = Identify(cgroup)
 	if err != nil {
 		return err
 	}
@@ -100,30 +103,30 @@ func exchange(file *os.File, cgroup string) (string, error) {
 	return cgroup, file.Truncate(int64(len(cgroup)))
 }
 
-// A cgroupID is how nftables knows a cgroup. The zero value stands for none.
-type cgroupID struct {
+// A Cgroup is how nftables knows a cgroup. The zero value stands for none.
+type Cgroup struct {
 	inode uint64
 	level uint32 // of the hierarchy, whose root has 0
 }
 
-// identify returns the zero value for a cgroup that is gone, and so has no processes.
-func identify(cgroup string) (cgroupID, error) {
+// Identify returns the zero value for a cgroup that is gone, and so has no processes.
+func Identify(cgroup string) (Cgroup, error) {
 	if cgroup == "" {
-		return cgroupID{}, nil
+		return Cgroup{}, nil
 	}
 	dir, err := cgroupDir(cgroup)
 	if err != nil {
-		return cgroupID{}, err
+		return Cgroup{}, err
 	}
 	var info unix.Stat_t
 	err = unix.Stat(dir, &info)
 	if errors.Is(err, fs.ErrNotExist) {
-		return cgroupID{}, nil
+		return Cgroup{}, nil
 	}
 	if err != nil {
-		return cgroupID{}, fmt.Errorf("cannot find the cgroup of the rehearsal: %w", err)
+		return Cgroup{}, fmt.Errorf("cannot find the cgroup %s: %w", cgroup, err)
 	}
-	return cgroupID{inode: info.Ino, level: uint32(strings.Count(filepath.Join("/", cgroup), "/"))}, nil
+	return Cgroup{inode: info.Ino, level: uint32(strings.Count(filepath.Join("/", cgroup), "/"))}, nil
 }
 
 func cgroupDir(cgroup string) (string, error) {
@@ -133,5 +136,5 @@ func cgroupDir(cgroup string) (string, error) {
 			return filepath.Join(mountPoint, cgroup), nil
 		}
 	}
-	return "", errors.New("a rehearsal needs cgroup v2, which is not mounted")
+	return "", errors.New("filtering a container's connections needs cgroup v2, which is not mounted")
 }
