@@ -17,7 +17,9 @@ import (
 
 // runGroups applies the configs of the node's groups.
 func runGroups(ctx context.Context, env *Env) error {
-	machine := sparingNewConnections(env, sparingReplica(env, markingRehearsal(env, follower.Helper(env.Root))))
+	confined := followConfined(ctx, env)
+	defer confined.stop()
+	machine := sparingNewConnections(env, sparingReplica(env, markingRehearsal(env, confined.around(follower.Helper(env.Root)))))
 	follower.Follow(ctx, env.Store, env.Name, machine, env.Log)
 	return nil
 }
