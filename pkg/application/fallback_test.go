@@ -107,7 +107,7 @@ services:
   proxy: {<<: *app, volumes: ['./uploads:/www:ro']}`)
 	n1.MustRun("nodectl", "group", "set", "shop", "-f", "shop")
 	n1.bootInto("")
-	n1.says(set, "unchanged at revision 1")
+	n1.refuses(set, "from the hoster's metadata service", "add --yes")
 	n2 := l.join("--watcher")
 	n1.says("nodectl group status shop --wait", "1 of 1 nodes")
 	n2.runs("")

@@ -138,9 +138,9 @@ volumes: {uploads: }`)
 	write("later")
 
 	use("")
-	n.says(deploy("dump: tar -c /data, restore: tar -x"), "has read the password as a number")
+	n.says(deploy("dump: tar -c /data, restore: tar -x")+" --yes", "has read the password as a number")
 	require.Equal(t, []string{"/dump"}, n.snapshots("db")[0].Paths, "release 0.5.0 has made it")
-	n.says(restore, "revision 1 has written that data")
+	n.says(restore+" --yes", "revision 1 has written that data", "metadata service again")
 	require.Equal(t, "saved", n.inside("db", "cat /data/rows"))
 	require.Equal(t, "saved\nlater", n.inside("web", "cat /certs/key /www/photo"))
 

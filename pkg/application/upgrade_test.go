@@ -32,6 +32,11 @@ func TestRelease050AndThisOneRestartNothingOfEachOther(t *testing.T) {
 		n.StartUnit("noded")
 		n.await("n1 10.77.0.1 healthy", "nodectl nodes")
 		n.WriteFile("/shop/.env", "REVISION="+revision)
+		override := "services: {}"
+		if programs != "" { // this release adds the label by itself
+			override = "services: {db: &closed {labels: {io.corebox.egress: no-metadata}}, web: *closed, other: *closed}"
+		}
+		n.WriteFile("/shop/compose.override.yaml", override)
 		n.MustRun("nodectl", "group", "set", "shop", "-f", "shop")
 	}
 	const unchanged, rows = "shop-db-1 shop-web-1 shop-web-2 shop-sidecar-1", "box exec shop-sidecar-1 cat /a/rows /b/rows /c/rows"

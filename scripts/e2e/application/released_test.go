@@ -35,13 +35,15 @@ func TestAProjectOfRelease040KeepsRunning(t *testing.T) {
 		n.Run("box group compose boot")
 		first.AwaitLines(3, " healthy +voter", "nodectl nodes")
 	}
-	o.deploy(first, "1")
+	output, err := o.set(first, "1")
+	require.Error(t, err, output)
+	require.Contains(t, output, "closes these ports to other hosts: 5432/tcp")
 	o.awaitShop(first, "1")
 	require.Len(t, o.witness.instances, started, "a container has started again")
 
 	// The order of a move comes from what that release stored.
 	o.witness.givenUp["db"] = true
-	o.deploy(second, "1", "--empty-volumes", "db")
+	o.deploy(second, "1", "--empty-volumes", "db", "--yes")
 	o.awaitShop(second, "1")
 	require.Contains(t, strings.Fields(first.Run("docker volume ls -q")), "shop_data")
 }

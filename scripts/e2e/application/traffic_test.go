@@ -143,7 +143,7 @@ func (w *traffic) deploy(fault string) error {
 	r := release{version: fmt.Sprint(fault, "-", w.count), public: w.public}
 	port := "x-corebox: {private-ports: [5432]}"
 	if r.public {
-		port = "ports: ['5432:5432']"
+		port = "ports: ['0.0.0.0:5432:5432']"
 	}
 	w.Write(w.Dir+"/site/port.yaml", "services: {db: {image: 'registry.test/site:1', "+port+"}}")
 	shell := map[bool]string{false: "/bin/sh", true: "/absent"}[fault == "absent"]

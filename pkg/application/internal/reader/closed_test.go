@@ -64,6 +64,7 @@ func TestWhichPortsAreForTheClusterOnly(t *testing.T) {
 		"image: postgres, ports: ['10.0.0.1:5432:5432', '127.0.0.1:5433:5432']":                           "public 5432:5432, local 5433:5432",
 		"image: postgres, networks: [bound], ports: ['5432:5432']":                                        "public 5432:5432",
 		"image: postgres, networks: [closed], ports: ['5432:5432']":                                       "public 5432:5432", // which publishes nothing
+		"image: analogj/scrutiny, ports: ['80:8080', '8086:8086']":                                        "public 80:8080, " + closed("8086:8086"),
 		"image: home-assistant, ports: ['8123:8123']":                                                     "public 8123:8123",
 		"image: mongo-express, ports: ['8081:8081']":                                                      "public 8081:8081",
 		"image: vaultwarden/server, ports: ['80:80']":                                                     "public 80:80",

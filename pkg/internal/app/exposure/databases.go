@@ -33,7 +33,7 @@ func servers() []server {
 			programs: "mysqld mysqld_safe mariadbd mariadbd-safe", ports: "3306 33060", sharedPorts: "3307 6033",
 		},
 		{
-			images:   "redis redis-stack redis-stack-server redis-sentinel redis-cluster valkey valkey-bundle valkey-cluster keydb dragonfly garnet kvrocks falkordb",
+			images:   "redis redismod redis-stack redis-stack-server redis-sentinel redis-cluster valkey valkey-bundle valkey-cluster keydb dragonfly garnet kvrocks falkordb",
 			programs: "redis-server redis-sentinel redis-stack-server valkey-server keydb-server dragonfly", ports: "6379 16379 26379", sharedPorts: "6380",
 		},
 		{images: "memcached", programs: "memcached", ports: "11211"},
@@ -135,6 +135,9 @@ func wellKnownPorts(s project.Service, ports []project.Port) (found []uint16) {
 	}
 	if hasWord("ocis ocis-rolling opencloud opencloud-rolling", s.ImageName()) { // its web server has the port of Elasticsearch
 		known = slices.DeleteFunc(known, func(port uint16) bool { return port == 9200 })
+	}
+	if s.ImageName() == "scrutiny" { // it has InfluxDB inside
+		known = append(known, 8086)
 	}
 	for _, port := range known {
 		first := port

@@ -33,8 +33,9 @@ func Decode(part project.Service) Service {
 		Volumes: part.Volumes(), Devices: part.Devices(), FileOwners: part.Owners(),
 		HasHealthcheck: summary.Healthcheck, HasLinks: part.HasLinks(), HasSchedule: part.Tasks().Job != nil,
 	}
-	part = part.WithTasks(project.Tasks{}) // they have the password of its backups
-	part = part.WithOwners(nil)            // other owners are no reason to restart it
+	part = part.WithTasks(project.Tasks{})                   // they have the password of its backups
+	part = part.WithOwners(nil)                              // other owners are no reason to restart it
+	part = part.WithEgressSettings(project.EgressSettings{}) // nor are these, whose effect is in a label
 	s.Service = &part
 	return s
 }

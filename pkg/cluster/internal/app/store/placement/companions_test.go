@@ -151,6 +151,9 @@ func TestAClosedPortGetsADetourFromItsNumberOnTheNode(t *testing.T) {
 	taken := map[string][]string{"n1": db.Claims}
 	want := []privateport.Detour{{From: 5433, To: 28000, Protocol: "tcp"}}
 	require.Equal(t, want, p.Detours(taken))
+	for _, address := range []string{"0.0.0.0", "127.0.0.1"} {
+		require.Equal(t, want, p.Detours(map[string][]string{"n1": {"port 5433/tcp on " + address}}), address)
+	}
 	p.Services[0] = db.WithDetour(want[0])
 	require.Len(t, p.Services[0].Ports(), 2)
 	for _, port := range p.Services[0].Ports() {

@@ -41,7 +41,7 @@ func (p Request) Detours(taken map[string][]string) (needed []privateport.Detour
 				needed = append(needed, had[at])
 				continue
 			}
-			collides := slices.ContainsFunc(p.NodesOf(i), func(n registry.Node) bool { return isClaimed(from, port.Protocol, taken[n.Name]) })
+			collides := slices.ContainsFunc(p.NodesOf(i), func(n registry.Node) bool { return isTaken(port, taken[n.Name]) })
 			if number, found := freeNumber(port.Protocol, used); collides && found {
 				needed = append(needed, privateport.Detour{From: from, To: number, Protocol: port.Protocol})
 				used = append(used, project.PrivateClaim(number, port.Protocol))
@@ -54,8 +54,17 @@ func (p Request) Detours(taken map[string][]string) (needed []privateport.Detour
 // publishes reports whether the project also has a public port with a number. A detour would hide that from its services.
 func (p Request) publishes(number uint16, protocol string) bool {
 	return slices.ContainsFunc(p.Services, func(s project.Service) bool {
-		return slices.Contains(s.Claims, fmt.Sprintf("port %d/%s", number, protocol))
+		claim := fmt.Sprintf("port %d/%s", number, protocol)
+		return slices.Contains(s.Claims, claim) || slices.Contains(s.Claims, claim+" on 0.0.0.0")
 	})
+}
+
+// isTaken reports whether a private port cannot have its number. A closed port needs it on 127.0.0.1 too.
+func isTaken(port project.Port, claims []string) bool {
+	isTakenOn := func(address string) bool {
+		return slices.Contains(claims, fmt.Sprintf("port %d/%s on %s", port.Number(), port.Protocol, address))
+	}
+	return isClaimed(port.Number(), port.Protocol, claims) || isTakenOn("0.0.0.0") || port.IsClosed() && isTakenOn("127.0.0.1")
 }
 
 func isClaimed(number uint16, protocol string, claims []string) bool {
