@@ -29,14 +29,17 @@ func firewallCommand(c *cli.Call) *ucli.Command {
 				Name: "check", ArgsUsage: "FILE...", Usage: "Check files of rules and print the rules; works on any host", Description: "nodectl firewall check firewall.conf",
 				Flags: []ucli.Flag{ctl.FormatFlag()}, Action: func(ctx *ucli.Context) error { return checkFirewall(c, ctx) },
 			}, {
-				Name: "reload", Usage: "Load the node's files after an edit, unless they are invalid", Description: "sudo nodectl firewall reload",
-				Action: onFirewall(func(_ *ucli.Context, host provision.Firewall) error { return reloadFirewall(c, host) }),
+				Name: "reload", Usage: "Load the node's files after an edit, unless they are invalid or lock you out", Description: "sudo nodectl firewall reload",
+				Action: onFirewall(func(_ *ucli.Context, host provision.Firewall) error { return loadFirewall(c, host, host.Reload) }),
 			}, {
 				Name: "unload", Usage: "Open all ports until the next reload or boot", Description: "sudo nodectl firewall unload",
 				Action: onFirewall(func(_ *ucli.Context, host provision.Firewall) error { return host.Unload() }),
 			},
 			// For corebox-firewall.service, and for configs.
-			{Name: "load", Hidden: true, Action: onFirewall(func(_ *ucli.Context, host provision.Firewall) error { return loadFirewall(host, host.Load) })},
+			{Name: "load", Hidden: true, Action: onFirewall(func(_ *ucli.Context, host provision.Firewall) error { return loadFirewall(c, host, host.Load) })},
+			// For sshd.
+			{Name: "follow-sshd", Hidden: true, Action: onFirewall(func(_ *ucli.Context, host provision.Firewall) error { return host.FollowSSHD() })},
+			{Name: "check-first-boot", Hidden: true, Action: onFirewall(func(_ *ucli.Context, host provision.Firewall) error { return host.CheckFirstBoot() })},
 			// For corebox-firewall-restore.service.
 			{Name: "keep", Hidden: true, Action: onFirewall(func(ctx *ucli.Context, host provision.Firewall) error { return keepFirewall(c, ctx, host) })},
 		},
@@ -57,7 +60,7 @@ func onFirewall(action func(*ucli.Context, provision.Firewall) error) ucli.Actio
 }
 
 // loadFirewall also clears the failure that an invalid file gave the unit at boot.
-func loadFirewall(host provision.Firewall, load func() error) error {
+func loadFirewall(c *cli.Call, host provision.Firewall, load func() error) error {
 	hadProblem := host.HasProblem()
 	err := load()
 	if !host.LoadedAt().IsZero() {
@@ -65,6 +68,9 @@ func loadFirewall(host provision.Firewall, load func() error) error {
 	}
 	if err != nil {
 		return err
+	}
+	if problem := host.Problem(); problem != "" {
+		_, _ = fmt.Fprint(c.Err, "warning: ", problem)
 	}
 	if hadProblem {
 		_ = exec.Command("systemctl", "reset-failed", "corebox-firewall.service").Run() // the rules are loaded either way
@@ -79,16 +85,6 @@ func keepFirewall(c *cli.Call, ctx *ucli.Context, host provision.Firewall) error
 		socket = os.NewFile(firstPassed, "nftables")
 	}
 	return host.Keep(ctx.Context, socket, c.Err)
-}
-
-func reloadFirewall(c *cli.Call, host provision.Firewall) error {
-	if err := loadFirewall(host, host.Reload); err != nil {
-		return err
-	}
-	if port, closed := host.ClosesSSH(); closed {
-		_, _ = fmt.Fprintf(c.Err, "warning: SSH is now closed; before you log out, add a rule such as 'allow tcp %d' and reload\n", port)
-	}
-	return nil
 }
 
 func checkFirewall(c *cli.Call, ctx *ucli.Context) error {

@@ -58,6 +58,8 @@ func Main(c *cli.Call) error {
 	configure := s.Configure
 	if test || dump {
 		configure = s.Check
+	} else if !isConnection && isService() {
+		configure = func() ([]error, error) { return s.ConfigureService(address) }
 	}
 	warnings, err := configure()
 	for _, warning := range warnings {
@@ -91,6 +93,12 @@ func Main(c *cli.Call) error {
 		announce(filepath.Join(s.Root, "run/issue.d"), keys)
 		daemon.SdNotify(false, daemon.SdNotifyReady)
 	})
+}
+
+// isService tells the node's own daemon from another one that somebody has started.
+func isService() bool {
+	cgroup, _ := os.ReadFile("/proc/self/cgroup") // without it, systemd does not run
+	return os.Getppid() == 1 && strings.HasSuffix(string(cgroup), "/system.slice/sshd.service\n")
 }
 
 func printSettings(c *cli.Call, s *sshd.Server, connection []string) error {

@@ -174,10 +174,21 @@ func (c call) environ(r Request, request sudopolicy.Request, grant sudopolicy.Gr
 	const maxShown = 4096 // of SUDO_COMMAND, which must not make a long command line too long
 	line := strings.Join(append([]string{grant.Path}, request.Command.Args...), " ")
 	search := "PATH=" + grant.SearchPath(session.Path)
-	return session.Merge(session.Person{User: request.Target.User}.Environ(), []string{search}, passed, []string{
+	return session.Merge(session.Person{User: request.Target.User}.Environ(), []string{search}, passed, sshConnection(r.Environ), []string{
 		"SUDO_USER=" + c.caller.Name, "SUDO_UID=" + strconv.Itoa(int(c.caller.UID)), "SUDO_GID=" + strconv.Itoa(int(c.caller.GID)),
 		"SUDO_COMMAND=" + line[:min(len(line), maxShown)],
 	}), nil
+}
+
+// sshConnection tells the command which SSH session it was called from, so that nodectl can keep that session's way in.
+func sshConnection(environ []string) []string {
+	for _, entry := range environ {
+		value, found := strings.CutPrefix(strings.TrimPrefix(entry, "SUDO_"), "SSH_CONNECTION=")
+		if found && strings.Trim(value, "0123456789abcdef.: ") == "" {
+			return []string{"SUDO_SSH_CONNECTION=" + value}
+		}
+	}
+	return nil
 }
 
 // enter goes to the command's directory now, for the target may be unable to enter it. A caller

@@ -1,11 +1,9 @@
 package sshd
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io/fs"
-	"net"
 	"net/netip"
 	"path/filepath"
 	"slices"
@@ -44,35 +42,17 @@ func (s *Server) findLockout() (problems sshconfig.Problems) {
 		accountsCount := lockout.Cause == sshconfig.ByAccounts && s.File == ""
 		report(isNode || accountsCount || lockout.Cause == sshconfig.BySettings, lockout)
 	}
-	isAssigned, err := s.listensOnHost()
+	endpoints, err := resolved(s.endpoints(s.service.address))
 	if err != nil {
 		report(true, err)
-	} else if !isAssigned {
-		report(isNode, errors.New("nobody could log in: no ListenAddress is an address of this host"))
+		return problems
+	}
+	if isNode {
+		if err := s.checkReach(endpoints); err != nil {
+			report(true, err)
+		}
 	}
 	return problems
-}
-
-func (s *Server) listensOnHost() (isAssigned bool, err error) {
-	own, err := net.InterfaceAddrs()
-	if err != nil {
-		return false, fmt.Errorf("cannot list the addresses of this host: %w", err)
-	}
-	for _, e := range s.config.Global().Endpoints() {
-		host, _, _ := net.SplitHostPort(e.Address) // Endpoints has joined them
-		if host == "" {
-			return true, nil
-		}
-		addresses, err := net.DefaultResolver.LookupIPAddr(context.Background(), host)
-		if err != nil {
-			return false, fmt.Errorf("cannot resolve the ListenAddress %s: %w", host, err)
-		}
-		for _, address := range addresses {
-			isOwn := slices.ContainsFunc(own, func(a net.Addr) bool { return strings.HasPrefix(a.String(), address.IP.String()+"/") })
-			isAssigned = isAssigned || isOwn || address.IP.IsUnspecified() || address.IP.IsLoopback()
-		}
-	}
-	return isAssigned, nil
 }
 
 // Settings returns the lines of `sshd -T`. Each of connection is a part of its option -C, such

@@ -99,6 +99,9 @@ func (s *Server) Listen(address string) ([]net.Listener, error) {
 }
 
 func (s *Server) endpoints(address string) []sshconfig.Endpoint {
+	if s.service.refusal != nil {
+		return s.service.listening
+	}
 	if address != "" {
 		return []sshconfig.Endpoint{{Network: "tcp", Address: address}}
 	}

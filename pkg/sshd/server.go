@@ -55,6 +55,7 @@ type Server struct {
 
 	config   sshconfig.Config // see Configure
 	hostKeys keyFiles         // see LoadHostKeys; empty: each connection loads them
+	service  service          // see ConfigureService
 }
 
 // What a connection's process reports to the daemon, once, when it knows.
@@ -139,7 +140,8 @@ func (l *lobby) current() *Server {
 // admit starts the process for a connection, if the door lets it in.
 func (s *Server) admit(l *lobby, conn *net.TCPConn) {
 	defer conn.Close() // the process has its own copy
-	from := conn.RemoteAddr().(*net.TCPAddr).AddrPort().Addr().Unmap()
+	client, local := conn.RemoteAddr().(*net.TCPAddr).AddrPort(), conn.LocalAddr().(*net.TCPAddr).AddrPort()
+	from := client.Addr().Unmap()
 	log := s.Log.WithField("from", from)
 	l.Lock()
 	defer l.Unlock()
@@ -159,14 +161,18 @@ func (s *Server) admit(l *lobby, conn *net.TCPConn) {
 	}
 	l.processes[id] = cmd.Process
 	go func() {
-		l.await(id, from, report)
+		ended := func() {}
+		if l.await(id, from, report) {
+			ended = s.noteLogin(client, local)
+		}
 		cmd.Wait()
+		ended()
 	}()
 }
 
 // await waits for what a process has to say of its connection; when it ends, that is said
 // as well.
-func (l *lobby) await(id door.ID, from netip.Addr, report *os.File) {
+func (l *lobby) await(id door.ID, from netip.Addr, report *os.File) (hasLoggedIn bool) {
 	defer report.Close()
 	outcome := make([]byte, 1)
 	report.Read(outcome)
@@ -187,6 +193,7 @@ func (l *lobby) await(id door.ID, from netip.Addr, report *os.File) {
 	default:
 		l.door.Fail(from, door.CostOfSilence, time.Now())
 	}
+	return outcome[0] == reportWelcome
 }
 
 func (s *Server) start(conn *net.TCPConn) (*exec.Cmd, *os.File, error) {

@@ -41,7 +41,7 @@ func layers() []layer {
 			"login": inPkg("sshd scp become session issue internal/login"),
 			"tools": inPkg("shell editor pager lineedit sed grep find jq diff dig ping tail order dump printf batch filecopy"),
 		},
-		{"leaves": inPkg(`cluster/layout cluster/service cluster/token internal/app internal/cluster internal/firewall/rules internal/kv
+		{"leaves": inPkg(`cluster/layout cluster/service cluster/token internal/app internal/cluster internal/firewall/rules internal/kv internal/lockout
 			internal/login/sshconfig sshd/authorized internal/update/config update/manifest update/payload
 			node/etc node/firstboot node/health node/scrub node/slots`)},
 		{"disk": inPkg("disk blkid block mount uki secureboot internal/boot internal/disk")},

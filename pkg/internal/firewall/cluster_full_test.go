@@ -164,7 +164,7 @@ func TestRollouts(t *testing.T) {
 		third.says("nodectl group set "+group+" -f group.bu --selector '' --settle 0s --timeout "+timeout+" 2>&1", wants...)
 	}
 
-	set("base", rules.File, "allow tcp 80", "2m", "the firewall closes SSH", "exit status 1", "failed on n1", "would close SSH")
+	set("base", rules.File, "allow tcp 80", "2m", "the firewall would close SSH", "exit status 1", "failed on n1", "would close SSH")
 	first.await("nodectl firewall", "the firewall is off")
 
 	set("base", rules.File, "allow tcp 22\nallow cluster from 192.0.2.0/24", "2m", "<nil>")

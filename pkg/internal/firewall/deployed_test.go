@@ -55,7 +55,6 @@ func TestDeployedPorts(t *testing.T) {
 	server.load("allow deployed from fd77::/64")
 	client.reaches("tcp [fd77::1]:81")
 	client.isDroppedBy(server, "tcp 10.77.0.1:81")
-	server.says("nodectl firewall reload 2>&1", "SSH is now closed")
 
 	foresee := func(s project.Service) ([]string, string) {
 		added, warning, err := firewall.Host{Root: server.Root}.Foresee("shop", s)

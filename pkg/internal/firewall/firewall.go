@@ -20,13 +20,14 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/labels"
 	"github.com/corebox-os/corebox/pkg/internal/firewall/rules"
+	"github.com/corebox-os/corebox/pkg/internal/lockout/survey"
 )
 
 const (
 	runDir   = "/run/corebox/firewall"
 	lockFile = runDir + "/lock"
 	// loadedFile has the rules that are in the kernel. The files in /etc may have changed since.
-	loadedFile = runDir + "/loaded.json"
+	loadedFile = survey.LoadedFile
 	// problemFile and checkFile exist only while the last load has left a problem.
 	problemFile = runDir + "/problem"
 	checkFile   = "/run/corebox/health.d/25-firewall"
@@ -47,25 +48,31 @@ type Host struct{ Root local.Root }
 //
 // If they have problems, it loads the valid rules, opens SSH to everybody, and returns the
 // problems. It does NOT keep the earlier rules, because a revert of those has to succeed.
+// If they lock the owner out, it adds a rule for SSH. That is only a Problem: a unit that
+// fails would make the node reject an update.
 func (h Host) Load() error {
 	return h.locked(func() error {
 		config := rules.Read(h.files())
-		if err := h.replace(config); err != nil {
+		wayIn, lockedOut := h.keepWayIn(config)
+		if err := h.replace(config, wayIn...); err != nil {
 			return h.report(err)
 		}
 		if err := config.Err(); err != nil {
 			return h.report(fmt.Errorf("the firewall has skipped invalid rules, and SSH is open to every address:\n%w", err))
 		}
-		return h.report(nil)
+		return h.setProblem(lockedOut)
 	})
 }
 
-// Reload is Load for a person: if the files have problems, it changes nothing.
+// Reload is Load for a person: if the files have problems or lock the owner out, it changes nothing.
 func (h Host) Reload() error {
 	return h.locked(func() error {
 		config := rules.Read(h.files())
 		if err := config.Err(); err != nil {
 			return fmt.Errorf("cannot reload the firewall; nothing was changed:\n%w", err)
+		}
+		if err := h.checkReload(config); err != nil {
+			return fmt.Errorf("cannot reload the firewall; nothing was changed: %w", err)
 		}
 		return h.report(h.replace(config))
 	})
@@ -84,21 +91,15 @@ func (h Host) Unload() error {
 	})
 }
 
-// ClosesSSH reports whether the files let no other host reach sshd, and returns its first port.
-// Invalid files never do: see Load.
-func (h Host) ClosesSSH() (port uint16, closed bool) {
-	config, ports := rules.Read(h.files()), rules.SSHPorts(h.files())
-	return ports[0], len(config.Problems) == 0 && config.Audience(ports) == rules.Nobody
-}
-
 func (h Host) files() fs.FS { return os.DirFS(string(h.Root)) }
 
-func (h Host) replace(config rules.Config) error {
+func (h Host) replace(config rules.Config, wayIn ...rules.Rule) error {
+	_ = h.writeFallback(config.Rules) // the unit cannot write to /etc, and FollowSSHD tries again
 	if len(config.Files) == 0 {
 		h.dropMembers()
 		return h.remove()
 	}
-	list := h.complete(config)
+	list := h.complete(config, wayIn...)
 	if !selectsNodes(list) && len(config.Problems) == 0 {
 		h.dropMembers()
 	}
@@ -121,21 +122,14 @@ func (h Host) write(list []rules.Rule) error {
 	return h.writeCheck(kernelCheckFile, kernelCheck)
 }
 
-// complete adds the rules that keep the cluster working and, after a mistake, the owner's way in.
-func (h Host) complete(config rules.Config) []rules.Rule {
+// complete adds the rules that keep the cluster working, those that follow sshd and, after a mistake, the owner's way in.
+func (h Host) complete(config rules.Config, wayIn ...rules.Rule) []rules.Rule {
 	cluster := rules.Rule{Cluster: true}
 	if slices.ContainsFunc(config.Rules, func(r rules.Rule) bool { return r.Cluster }) {
 		cluster.Nodes = new(labels.Selector)
 	}
 	list := append(slices.Clone(config.Rules), cluster)
-	if len(config.Problems) == 0 {
-		return list
-	}
-	ssh := rules.Rule{Protocols: []rules.Protocol{rules.TCP}}
-	for _, port := range rules.SSHPorts(h.files()) {
-		ssh.Ports = append(ssh.Ports, rules.PortRange{First: port, Last: port})
-	}
-	return append(list, ssh)
+	return h.withSSHD(append(list, wayIn...))
 }
 
 func (h Host) remove() error {
@@ -192,10 +186,13 @@ func (h Host) writeCheck(file, script string) error {
 	return os.WriteFile(path, []byte(script), 0o644)
 }
 
-// HasProblem reports whether the last load failed, or skipped rules.
-func (h Host) HasProblem() bool {
-	_, err := os.Stat(h.Root.Path(problemFile))
-	return err == nil
+// HasProblem reports whether the last load failed, skipped rules, or had to open SSH.
+func (h Host) HasProblem() bool { return h.Problem() != "" }
+
+// Problem returns what the last load has left wrong, as a line of text, or "".
+func (h Host) Problem() string {
+	text, _ := os.ReadFile(h.Root.Path(problemFile)) // it is usually missing
+	return string(text)
 }
 
 // locked keeps nodectl and noded from changing the table at the same time.

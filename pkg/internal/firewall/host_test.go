@@ -219,16 +219,6 @@ func TestStatusNamesTheSelectedNodes(t *testing.T) {
 	}
 }
 
-func TestWhichFilesCloseSSH(t *testing.T) {
-	h := threadHost{Host{Root: local.Root(t.TempDir())}, t}
-	for text, want := range map[string]bool{"allow tcp 80": true, "allow tcp 22": false, "allow tcp 22 from nodes": false, "allow tcp 80\nx": false} {
-		h.write(rules.File, text)
-		if port, closed := h.ClosesSSH(); port != 22 || closed != want {
-			t.Errorf("%q: port %d, closed %t", text, port, closed)
-		}
-	}
-}
-
 func TestReloadTakesOnlyValidFiles(t *testing.T) {
 	h := newThreadHost(t)
 	h.load(fromWeb)

@@ -138,7 +138,12 @@ func TestInvalidFiles(t *testing.T) {
 	stranger.isDroppedBy(server, "tcp 10.77.0.1:80")
 
 	server.WriteFile(rules.File, "allow tcp 80")
-	server.says("nodectl firewall reload 2>&1", "warning: SSH is now closed", "'allow tcp 2222'")
+	const enabled = "/etc/systemd/system/multi-user.target.wants/sshd.service"
+	server.WriteFile(enabled, "")
+	server.says("nodectl firewall reload", "exit status 1", "nothing was changed", "'allow tcp 2222'")
+	friend.reaches("tcp 10.77.0.1:2222")
+	require.NoError(t, os.Remove(server.Root.Path(enabled)))
+	server.sh("nodectl firewall reload")
 	friend.isDroppedBy(server, "tcp 10.77.0.1:2222")
 	require.NoError(t, roundTrip(open, 1, time.Minute))
 	if problem := server.status().Problem; problem != "" || server.has("/run/corebox/health.d/25-firewall") {

@@ -25,14 +25,17 @@ const (
 	LastChosen  = 63999
 )
 
-// NodesFile has the IPv4 addresses of the cluster's nodes, one a line. It lasts for a boot without the store.
+// NodesFile has the addresses of the cluster's nodes, one a line. It lasts for a boot without the store.
 const NodesFile = "/var/lib/corebox/cluster/node-addresses"
 
-// Nodes returns the addresses that a node admits. If its file cannot be read, there are none.
-func Nodes(root string) (all []netip.Addr) {
+// Nodes returns the addresses that a node admits, which are those of IPv4.
+func Nodes(root string) []netip.Addr { return slices.DeleteFunc(AllNodes(root), netip.Addr.Is6) }
+
+// AllNodes returns the addresses in NodesFile. If it cannot be read, there are none.
+func AllNodes(root string) (all []netip.Addr) {
 	text, _ := os.ReadFile(filepath.Join(root, NodesFile))
 	for line := range strings.FieldsSeq(string(text)) {
-		if address, err := netip.ParseAddr(line); err == nil && address.Is4() {
+		if address, err := netip.ParseAddr(line); err == nil {
 			all = append(all, address)
 		}
 	}
@@ -43,7 +46,7 @@ func Nodes(root string) (all []netip.Addr) {
 func SetNodes(root string, addresses []netip.Addr) error {
 	var text []byte
 	for _, address := range slices.SortedFunc(slices.Values(addresses), netip.Addr.Compare) {
-		if address.Is4() {
+		if address.IsValid() {
 			text = fmt.Appendln(text, address)
 		}
 	}

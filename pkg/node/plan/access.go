@@ -8,11 +8,9 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/account"
-	"github.com/corebox-os/corebox/pkg/internal/firewall/rules"
+	"github.com/corebox-os/corebox/pkg/internal/lockout"
 	"github.com/corebox-os/corebox/pkg/internal/login/sshconfig"
 	"github.com/corebox-os/corebox/pkg/internal/login/sudopolicy"
-	"github.com/corebox-os/corebox/pkg/node/change"
-	"github.com/corebox-os/corebox/pkg/node/config/document"
 )
 
 // Access says how an administrator can log in: root, or a user with a shell whom sudo lets do everything.
@@ -21,8 +19,8 @@ type Access struct {
 	NoSSH error
 	// SSHIsOff says that sshd or the network is turned off, whatever NoSSH says.
 	SSHIsOff bool
-	// firewallCloses says that SSHIsOff because of the firewall.
-	firewallCloses bool
+	// Reach says who can connect to sshd.
+	Reach lockout.Node
 	// Console says that an administrator has a password.
 	Console bool
 }
@@ -38,12 +36,11 @@ func FindAccess(system System, names []string, hostname string, now time.Time) A
 	files := p.plannedFiles()
 	db, err := account.Read(files)
 	if err != nil {
-		return Access{NoSSH: err}
+		return Access{NoSSH: err, Reach: lockout.Read(files)}
 	}
 	secrets, _ := account.ReadSecrets(files) // without them, nobody has a password
 	policy := sudopolicy.Load(sudopolicy.Source{Root: files, Group: "wheel", Host: hostname})
-	access := Access{firewallCloses: firewallClosesSSH(files, names)}
-	access.SSHIsOff = access.firewallCloses || isSSHOff(files)
+	access := Access{SSHIsOff: isSSHOff(files), Reach: lockout.Read(files)}
 	_, err = files.Stat("etc/nologin")
 	onlyRoot := err == nil
 	var administrators []account.User
@@ -69,20 +66,6 @@ func FindAccess(system System, names []string, hostname string, now time.Time) A
 	return access
 }
 
-func firewallClosesSSH(files *plannedFiles, names []string) bool {
-	units := &planner{origin: map[string]document.Position{}, wanted: map[string]change.Entry{}}
-	for _, name := range names {
-		units.origin[name] = document.Position{}
-		units.wanted[name], _ = files.p.whole.Lookup(name) // what cannot be read names no port
-	}
-	ports := units.portsOfSSHDUnit()
-	if len(ports) == 0 {
-		ports = rules.SSHPorts(files)
-	}
-	config := rules.Read(files)
-	return len(config.Problems) == 0 && config.Audience(ports) == rules.Nobody // invalid rules leave SSH open
-}
-
 func isSSHOff(files *plannedFiles) bool {
 	isMasked := func(unit string) bool {
 		e, _ := files.p.whole.Lookup(unitDir + unit) // what cannot be read is no mask
@@ -94,14 +77,12 @@ func isSSHOff(files *plannedFiles) bool {
 	return isDisabled || isMasked("sshd.service") || isMasked("systemd-networkd.service")
 }
 
-// Loss says why the step from one Access to the next locks the owner out, or is nil. A password
-// makes up only for SSH that is turned off on purpose: a console may be far away.
+// Loss says why the step from one Access to the next leaves no administrator, or is nil. A password
+// makes up only for SSH that is turned off on purpose: a console may be far away. Reach is for lockout.Check.
 func (a Access) Loss(next Access) error {
 	switch {
 	case next.SSHIsOff && next.Console:
 		return nil
-	case next.firewallCloses && !a.SSHIsOff && a.NoSSH == nil:
-		return errors.New("the firewall would close SSH, and none has a password for the console")
 	case next.SSHIsOff && !a.SSHIsOff && a.NoSSH == nil:
 		return errors.New("sshd or the network is turned off, and none has a password for the console")
 	case a.NoSSH == nil && next.NoSSH != nil:

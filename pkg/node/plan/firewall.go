@@ -3,16 +3,15 @@ package plan
 import (
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/internal/firewall/rules"
+	"github.com/corebox-os/corebox/pkg/internal/lockout"
 	"github.com/corebox-os/corebox/pkg/node/change"
-	"github.com/corebox-os/corebox/pkg/node/internal/systemdconf"
 )
 
-// lintFirewall checks the rules that the config writes, and what they leave of SSH together
-// with the node's other files.
+// lintFirewall checks the rules that the config writes, and what they and sshd's addresses leave of
+// SSH together with the node's other files. A lockout is a warning here: only the node sees all of it, and refuses it.
 func (p *planner) lintFirewall() {
 	concerned := false
 	at := p.config.At("")
@@ -28,30 +27,30 @@ func (p *planner) lintFirewall() {
 	if !concerned {
 		return
 	}
-	files := p.plannedFiles()
-	config := rules.Read(files)
-	known := !slices.ContainsFunc(config.Files, p.isUnfetched)
+	node := lockout.Read(p.plannedFiles())
+	config := &node.Firewall
 	p.reportFirewall(config.Problems)
 	sshdOn, sshdSet := p.record.Enabled["sshd.service"]
-	sshdOff := sshdSet && !sshdOn
-	if !known || sshdOff || len(config.Problems) > 0 {
+	node.SSHDIsOff = sshdSet && !sshdOn // a model of the image lacks the link that enables it
+	if slices.ContainsFunc(config.Files, p.isUnfetched) || node.SSHDIsOff || len(config.Problems) > 0 {
 		return
 	}
 	unless := ""
 	if p.Group != "" {
-		unless = ", unless the node's own config allows it"
-	}
-	ports := p.portsOfSSHDUnit()
-	if len(ports) == 0 {
-		ports = rules.SSHPorts(files)
+		unless = ", unless the node's own config has one"
 	}
 	config.Rules = slices.DeleteFunc(config.Rules, p.neverMatches)
-	switch config.Audience(ports) {
-	case rules.Nobody:
-		p.Warnf(at, "the firewall closes SSH%s; add a rule such as 'allow tcp %d'", unless, ports[0])
-	case rules.OnlyNodes:
-		p.Warnf(at, "the firewall closes SSH to all but the cluster's nodes%s; add a rule such as 'allow tcp %d from NETWORK'", unless, ports[0])
-	case rules.Networks:
+	if err := lockout.Check(lockout.Node{}, node, nil); err != nil {
+		p.Warnf(at, "%v%s", err, unless)
+		return
+	}
+	for i, r := range config.Rules {
+		if r.Nodes != nil { // the same rules, on a node that is alone
+			config.Rules[i].Nodes, config.Rules[i].Containers = nil, true
+		}
+	}
+	if err := lockout.Check(lockout.Node{}, node, nil); err != nil {
+		p.Warnf(at, "the firewall closes SSH to all but the cluster's nodes; add a rule such as 'allow tcp PORT from NETWORK'%s", unless)
 	}
 }
 
@@ -73,24 +72,6 @@ func (p *planner) neverMatches(r rules.Rule) bool {
 		return false
 	}
 	return true
-}
-
-// portsOfSSHDUnit returns the ports of sshd's option -p, if the config gives it one in a unit.
-func (p *planner) portsOfSSHDUnit() (ports []uint16) {
-	for name := range p.origin {
-		if configuredBy(name) != unitDir+"sshd.service" {
-			continue
-		}
-		_, _, args := systemdconf.Command(systemdconf.Parse(p.wanted[name].Data).Last("Service", "ExecStart"))
-		for _, option := range strings.Split(" "+strings.Join(args, " "), " -p")[1:] {
-			text, _, _ := strings.Cut(strings.TrimSpace(option), " ")
-			if port, err := strconv.ParseUint(text, 10, 16); err == nil {
-				ports = append(ports, uint16(port))
-			}
-		}
-	}
-	slices.Sort(ports)
-	return ports
 }
 
 // reportFirewall reports the problems of the files that the config writes.

@@ -48,10 +48,6 @@ func endsLogin(script []byte) bool {
 
 // lintSSHDReach warns of settings with which sshd serves only the node itself.
 func (p *planner) lintSSHDReach(at position, settings sshconfig.Config) {
-	listensOutside := slices.ContainsFunc(settings.Global().Endpoints(), func(e sshconfig.Endpoint) bool {
-		host, _, _ := net.SplitHostPort(e.Address) // Endpoints has joined them
-		return !isLoopback(host)
-	})
 	listensOnOwn := slices.ContainsFunc(settings.Global().Endpoints(), p.mayHaveAddress)
 	users := settings.Every("allowusers")
 	admitsOutside := len(users) == 0 || slices.ContainsFunc(users, func(user string) bool {
@@ -59,8 +55,6 @@ func (p *planner) lintSSHDReach(at position, settings sshconfig.Config) {
 		return !isLoopback(hosts)
 	})
 	switch {
-	case !listensOutside:
-		p.Warnf(at, "nobody can log in from another host: ListenAddress has only loopback addresses")
 	case !admitsOutside:
 		p.Warnf(at, "nobody can log in from another host: AllowUsers has only loopback addresses")
 	case !listensOnOwn:
@@ -76,7 +70,7 @@ func isNotSFTP(command string) bool { return command != "internal-sftp" }
 func (p *planner) mayHaveAddress(e sshconfig.Endpoint) bool {
 	host, _, _ := net.SplitHostPort(e.Address) // Endpoints has joined them
 	address, err := netip.ParseAddr(host)
-	if err != nil || address.IsUnspecified() || !address.Is4() || !p.seesAll() {
+	if err != nil || address.IsUnspecified() || address.IsLoopback() || !address.Is4() || !p.seesAll() {
 		return true
 	}
 	usesDHCP := slices.ContainsFunc(p.networks, func(f networkFile) bool {

@@ -1,7 +1,6 @@
 package provision
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"strings"
@@ -26,8 +25,9 @@ func TestCheckOfFirewall(t *testing.T) {
 		{withFiles(firewallFile, "allow tcp 80", dropIn, "allow tcp 22"), ""},
 		{withFiles(firewallFile, "allow tcp 80") + "systemd: {units: [{name: sshd.service, enabled: false}]}", "nobody can log in"},
 		{butane + "storage: {files: [{path: " + firewallFile + ", contents: {source: 'https://example.com/a'}}]}", "not checked offline"},
-		{withFiles(dropIn, "allow tcp 80"), "warning: storage.files.0.path: the firewall closes SSH; add a rule such as 'allow tcp 22'"},
-		{withFiles(firewallFile, "allow tcp 22", port, "Port 2222"), "'allow tcp 2222'"},
+		{withFiles(dropIn, "allow tcp 80"), "warning: storage.files.0.path: the firewall would close SSH; add a rule such as 'allow tcp 22'"},
+		{withFiles(firewallFile, "allow tcp 22", port, "Port 2222"), ""},
+		{withFiles(firewallFile, "allow tcp 80", port, "Port 2222"), "'allow tcp 2222'"},
 		{withFiles(firewallFile, "allow tcp 22 from role=bastion"), "to all but the cluster's nodes"},
 		{withFiles(firewallFile, "allow tcp 22\nallow tcp http"), `firewall.conf:2: invalid port "http"`},
 		{withFiles(firewallFile, ""), "there is no rule"},
@@ -108,7 +108,7 @@ func TestGroupCannotCloseSSH(t *testing.T) {
 		n.write(wanted, "")
 		c.prepare(n)
 		err := n.setGroups("web", oneFile(firewallFile, c.rule))
-		if errors.Is(err, errClosesSSH) != c.refused || (err != nil) != c.refused || n.exists(firewallFile) == c.refused {
+		if strings.Contains(fmt.Sprint(err), "would close SSH") != c.refused || (err != nil) != c.refused || n.exists(firewallFile) == c.refused {
 			t.Errorf("%s: got %v, and the file is %s", name, err, n.describe(firewallFile))
 		}
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/vishvananda/netlink"
 
 	"github.com/corebox-os/corebox/pkg/internal/boot/live"
+	"github.com/corebox-os/corebox/pkg/internal/lockout/survey"
 	"github.com/corebox-os/corebox/pkg/node/encryption"
 	"github.com/corebox-os/corebox/pkg/node/internal/fetch"
 	"github.com/corebox-os/corebox/pkg/node/resolv"
@@ -40,7 +41,7 @@ func Local(log io.Writer) (*Node, error) {
 		n.grow = n.disks().GrowState
 	}
 	n.encrypter, n.replaceSeed = encryption.Host{}, source.ReplaceSeed
-	n.surveyMirror = surveyMirror
+	n.surveyMirror, n.running = surveyMirror, survey.Running
 	reported := time.Now()
 	n.Host = source.Host{
 		Root: os.DirFS("/"), MetadataURL: "http://169.254.169.254", WireServerURL: "http://168.63.129.16",

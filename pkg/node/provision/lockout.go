@@ -3,20 +3,24 @@
 package provision
 
 import (
+	"cmp"
 	"fmt"
 	"io/fs"
 	"os"
+	"reflect"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/internal/lockout"
+	"github.com/corebox-os/corebox/pkg/internal/lockout/survey"
 	"github.com/corebox-os/corebox/pkg/node/change"
 	"github.com/corebox-os/corebox/pkg/node/plan"
 	"github.com/corebox-os/corebox/pkg/session"
 )
 
 // allowLockoutFile is how a config of any kind asks for a node that no administrator can log in to.
-const allowLockoutFile = "/etc/corebox/allow-lockout"
+const allowLockoutFile = lockout.AllowFile
 
 // lockoutMark says that the config on trial locks the administrators out. No trial outlives a reboot.
 const lockoutMark = "/run/corebox-config-lockout"
@@ -58,7 +62,8 @@ func (n *Node) checkFurtherAccess(pending, further []change.Change) error {
 }
 
 func (n *Node) checkAccessSince(before plan.Access, changes []change.Change) error {
-	loss := before.Loss(n.accessAfter(changes))
+	after := n.accessAfter(changes)
+	loss := cmp.Or(before.Loss(after), n.checkReach(before.Reach, after.Reach, changes))
 	if loss == nil || n.allowsLockout(changes) {
 		return nil
 	}
@@ -69,16 +74,50 @@ func (n *Node) checkAccessSince(before plan.Access, changes []change.Change) err
 		"keep one's SSH access or, for a node without logins, have the config create %s", loss, allowLockoutFile)
 }
 
+// checkReach adds to the files what the running node knows: where sshd has listened, the network, and who is logged in.
+func (n *Node) checkReach(before, after lockout.Node, changes []change.Change) error {
+	isSame := slices.Equal(before.SSHD, after.SSHD) && reflect.DeepEqual(before.Firewall, after.Firewall)
+	if isSame { // as in every deploy
+		return nil
+	}
+	if n.running != nil { // the files may have edits that were refused
+		var err error
+		if before, err = n.running(n.Root); err != nil {
+			return err
+		}
+	}
+	after.Ports = before.Ports.With(before.SSHD)
+	if !slices.ContainsFunc(changes, changesNetwork) {
+		after.Network = before.Network
+	}
+	logins := survey.Logins(n.Root, before.Network)
+	if slices.ContainsFunc(changes, replacesInterface) {
+		for i := range logins {
+			logins[i].Interface = ""
+		}
+	}
+	return lockout.Check(before, after, logins)
+}
+
+func changesNetwork(c change.Change) bool { return strings.HasPrefix(c.Path, "/etc/systemd/network/") }
+
+// replacesInterface reports whether connections may arrive on an interface of another name after a change.
+func replacesInterface(c change.Change) bool {
+	text := string(c.Old.Data) + string(c.New.Data)
+	stacksDevice := slices.ContainsFunc([]string{"Bridge=", "Bond=", "VLAN="}, func(key string) bool { return strings.Contains(text, key) })
+	return changesNetwork(c) && (stacksDevice || strings.HasSuffix(c.Path, ".link"))
+}
+
 // checkOwnAccess lets a trial pass, which ends by itself. It leaves the refusal to checkTrialAccess.
 func (n *Node) checkOwnAccess(changes []change.Change, isTrial bool) error {
-	lockout, mark := n.checkAccess(changes), n.path(lockoutMark)
-	if lockout == nil {
+	loss, mark := n.checkAccess(changes), n.path(lockoutMark)
+	if loss == nil {
 		return os.RemoveAll(mark)
 	}
 	if !isTrial {
-		return lockout
+		return loss
 	}
-	n.logf("warning: %v", lockout)
+	n.logf("warning: %v", loss)
 	return os.WriteFile(mark, nil, 0o600)
 }
 

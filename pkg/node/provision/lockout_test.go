@@ -1,6 +1,7 @@
 package provision
 
 import (
+	"net/netip"
 	"os"
 	"strings"
 	"testing"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/pkg/internal/lockout"
 	"github.com/corebox-os/corebox/pkg/node/config"
 )
 
@@ -44,24 +46,26 @@ func TestApplyKeepsAnAdministrator(t *testing.T) {
 		config  string
 		refused bool
 	}{
-		"no key":                  {butane, true},
-		"only a guest":            {usersConfig(guestWithKey), true},
-		"only a password":         {usersConfig("{name: core, password_hash: $6$a$1}"), true},
-		"no shell":                {usersConfig("{name: core, shell: /sbin/nologin, ssh_authorized_keys: [" + publicKey + "]}"), true},
-		"a forced command":        {usersConfig(`{name: core, ssh_authorized_keys: ['command="sync" ` + publicKey + "']}"), true},
-		"sshd admits a guest":     {usersConfig(coreWithKey, guestWithKey) + withFile("/etc/ssh/sshd_config.d/a.conf", "AllowUsers guest"), true},
-		"only SFTP":               {usersConfig(coreWithKey) + withFile("/etc/ssh/sshd_config.d/a.conf", "ForceCommand internal-sftp"), true},
-		"no sudo":                 {usersConfig(coreWithKey) + withFile("/etc/sudoers.d/a", "core ALL=(ALL) !ALL"), true},
-		"nologin":                 {usersConfig(coreWithKey) + withFile("/etc/nologin", "closed"), true},
-		"a closed firewall":       {usersConfig(coreWithKey) + withFile("/etc/corebox/firewall.conf", "allow tcp 443"), true},
-		"an open firewall":        {usersConfig(coreWithKey) + withFile("/etc/corebox/firewall.conf", "allow tcp 22 from 10.0.0.0/8"), false},
-		"sshd masked":             {usersConfig(coreWithKey) + masked, true},
-		"sshd disabled":           {usersConfig(coreWithKey) + "systemd: {units: [{name: sshd.service, enabled: false}]}", true},
-		"the console instead":     {usersConfig("{name: core, password_hash: $6$a$1}") + masked, false},
-		"a guest with sudo":       {usersConfig(guestWithKey) + withFile("/etc/sudoers.d/a", "guest ALL=(ALL) NOPASSWD: ALL"), false},
-		"root":                    {usersConfig("{name: root, ssh_authorized_keys: [" + secondKey + "]}"), false},
-		"a CA":                    {butane + withFile("/etc/ssh/user_ca.pub", secondKey), false},
-		"a lockout that is meant": {butane + withFile(allowLockoutFile, ""), false},
+		"no key":                            {butane, true},
+		"only a guest":                      {usersConfig(guestWithKey), true},
+		"only a password":                   {usersConfig("{name: core, password_hash: $6$a$1}"), true},
+		"no shell":                          {usersConfig("{name: core, shell: /sbin/nologin, ssh_authorized_keys: [" + publicKey + "]}"), true},
+		"a forced command":                  {usersConfig(`{name: core, ssh_authorized_keys: ['command="sync" ` + publicKey + "']}"), true},
+		"sshd admits a guest":               {usersConfig(coreWithKey, guestWithKey) + withFile("/etc/ssh/sshd_config.d/a.conf", "AllowUsers guest"), true},
+		"only SFTP":                         {usersConfig(coreWithKey) + withFile("/etc/ssh/sshd_config.d/a.conf", "ForceCommand internal-sftp"), true},
+		"no sudo":                           {usersConfig(coreWithKey) + withFile("/etc/sudoers.d/a", "core ALL=(ALL) !ALL"), true},
+		"nologin":                           {usersConfig(coreWithKey) + withFile("/etc/nologin", "closed"), true},
+		"a closed firewall":                 {usersConfig(coreWithKey) + withFile("/etc/corebox/firewall.conf", "allow tcp 443"), true},
+		"an open firewall":                  {usersConfig(coreWithKey) + withFile("/etc/corebox/firewall.conf", "allow tcp 22 from 10.0.0.0/8"), false},
+		"a closed firewall, and a password": {usersConfig("{name: core, password_hash: $6$a$1, ssh_authorized_keys: ["+publicKey+"]}") + withFile(firewallFile, "allow tcp 443"), true},
+		"sshd on loopback":                  {usersConfig(coreWithKey) + withFile("/etc/ssh/sshd_config.d/a.conf", "ListenAddress 127.0.0.1"), true},
+		"sshd masked":                       {usersConfig(coreWithKey) + masked, true},
+		"sshd disabled":                     {usersConfig(coreWithKey) + "systemd: {units: [{name: sshd.service, enabled: false}]}", true},
+		"the console instead":               {usersConfig("{name: core, password_hash: $6$a$1}") + masked, false},
+		"a guest with sudo":                 {usersConfig(guestWithKey) + withFile("/etc/sudoers.d/a", "guest ALL=(ALL) NOPASSWD: ALL"), false},
+		"root":                              {usersConfig("{name: root, ssh_authorized_keys: [" + secondKey + "]}"), false},
+		"a CA":                              {butane + withFile("/etc/ssh/user_ca.pub", secondKey), false},
+		"a lockout that is meant":           {butane + withFile(allowLockoutFile, ""), false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			v := newVM(t, usersConfig(coreWithKey))
@@ -72,6 +76,42 @@ func TestApplyKeepsAnAdministrator(t *testing.T) {
 			defer v.unchanged()()
 			require.ErrorContains(t, v.apply(c.config, 0), lockedOut, &v.log)
 		})
+	}
+}
+
+func TestApplyLooksAtTheRunningNode(t *testing.T) {
+	const (
+		sshd    = "/etc/ssh/sshd_config.d/a.conf"
+		netdev  = "/etc/systemd/network/wg0.netdev"
+		session = "0: 0502000A:0016 070200C0:C001 01\n" // from 192.0.2.7
+	)
+	for _, c := range []struct {
+		files []string
+		want  string
+	}{
+		{[]string{firewallFile, "allow tcp 22 from 192.0.2.0/24"}, ""},
+		{[]string{firewallFile, "allow tcp 22", sshd, "Port 2222"}, ""},
+		{[]string{firewallFile, "allow tcp 22 from 198.51.100.0/24"}, "close SSH to 192.0.2.7"},
+		{[]string{firewallFile, "allow tcp 22 on eth9"}, "names no interface"},
+		{[]string{firewallFile, "allow tcp 22 on br0", netdev, "[NetDev]\nName=br0\nKind=bridge"}, "close SSH to 192.0.2.7"},
+		{[]string{firewallFile, "allow tcp 22 on br0", netdev, "[NetDev]\nName=br0\nKind=bridge", "/etc/systemd/network/10-a.network", "[Match]\nName=eth0\n[Network]\nBridge=br0"}, ""},
+		{[]string{sshd, "ListenAddress 10.0.2.6"}, "no ListenAddress is an address"},
+	} {
+		v := newVM(t, usersConfig(coreWithKey))
+		v.running = func(root string) (lockout.Node, error) {
+			n := lockout.Read(os.DirFS(root))
+			n.Network = &lockout.Network{Interfaces: []lockout.Interface{{Name: "eth0", Addresses: []netip.Prefix{netip.MustParsePrefix("10.0.2.5/24")}}}}
+			return n, nil
+		}
+		v.write("/proc/net/tcp", session)
+		v.write("/run/corebox/sshd/logins/192.0.2.7:49153-10.0.2.5:22", "")
+		err := v.apply(usersConfig(coreWithKey)+strings.TrimPrefix(withFiles(c.files...), butane), 0)
+		if c.want == "" {
+			require.NoError(t, err, c.files)
+			continue
+		}
+		require.ErrorContains(t, err, c.want, c.files)
+		v.expect(c.files[0], "absent")
 	}
 }
 

@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/atomicfile"
+	"github.com/corebox-os/corebox/pkg/internal/lockout"
 	"github.com/corebox-os/corebox/pkg/node/change"
 	"github.com/corebox-os/corebox/pkg/node/config"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
@@ -47,6 +48,7 @@ type Node struct {
 	replaceSeed     func(config []byte) error               // source.ReplaceSeed, if there is an encrypter
 	surveyMirror    func(config.Mirror) (mirrorPlan, error) // nil for a node in a directory
 	listCards       func() (network.Cards, error)           // nil for a node that has none to look at
+	running         func(root string) (lockout.Node, error) // nil for a node in a directory
 	grow            func() error                            // extends STATE's filesystem; nil for a node in a directory
 	staticAddresses []netip.Addr                            // of a network that is only now coming up
 	project         string                                  // see Project

@@ -118,7 +118,7 @@ func TestWhatBlocksLogins(t *testing.T) {
 		{firewall("allow tcp 22\nallow tcp 80 on wg0"), "nothing creates that device"},
 		{beside(firewall("allow tcp 22\nallow tcp 80 on eth0"), bridged), "arrive on br0"},
 		{beside(firewall("allow tcp 22 on br0"), bridged), ""},
-		{beside(firewall("allow tcp 22"), oneFile(units+"sshd.service.d/a.conf", "[Service]\nExecStart=\nExecStart=/usr/bin/sshd -p 2222")), "allow tcp 2222"},
+		{beside(firewall("allow tcp 80"), oneFile(units+"sshd.service.d/a.conf", "[Service]\nExecStart=\nExecStart=/usr/bin/sshd -o Port=2222")), "allow tcp 2222"},
 		{"storage: {links: [{path: /etc/systemd/system/sshd.service, target: /dev/null}]}", "nobody can log in"},
 		{"passwd: {users: [{name: core, shell: /sbin/nologin}]}", "core has no shell"},
 		{oneFile("/etc/nologin", "closed"), "nobody but root"},

@@ -160,11 +160,10 @@ func (n *Node) beginTrial(ctx context.Context, t Trial) (trialState, error) {
 	if err := n.armTrial(state, t.Expiry); err != nil {
 		return state, err
 	}
-	sshWasClosed := n.firewallClosesSSH()
 	if err := n.begin(changes); err != nil {
 		return state, errors.Join(err, n.stopTimer())
 	}
-	if err := n.activateTrial(changes, sshWasClosed); err != nil && !t.Restore {
+	if err := n.activate(changes, false); err != nil && !t.Restore {
 		_, undoErr := n.revertGroups(err.Error())
 		return state, errors.Join(err, undoErr)
 	}

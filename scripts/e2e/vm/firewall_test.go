@@ -22,10 +22,10 @@ func TestFirewall(t *testing.T) {
 	n.prints(countsSSH, "1")
 
 	// The session that closes SSH stays open, and cannot confirm.
-	n.pipe([]byte(config("allow tcp 80\n")), "cat > closed.bu")
+	n.pipe([]byte(config("allow tcp 22 from 192.0.2.0/24\n")), "cat > closed.bu")
 	output := n.run(`sudo nodectl config apply --try 1m closed.bu; sudo nodectl config confirm
-		until sudo nodectl firewall 2>&1 | grep -q 'allow tcp 22 from'; do sleep 5; done`)
-	for _, want := range []string{"the firewall closes SSH", "cannot confirm: the config changes the firewall"} {
+		until sudo nodectl firewall 2>&1 | grep -q 'allow tcp 22 from 10'; do sleep 5; done`)
+	for _, want := range []string{"the firewall would close SSH to", "cannot confirm: the config changes the firewall"} {
 		if !strings.Contains(output, want) {
 			t.Errorf("no %q in:\n%s", want, output)
 		}
@@ -42,6 +42,9 @@ func TestFirewall(t *testing.T) {
 		"sudo nodectl firewall 2> /dev/null | grep -c '^[1-9].* built in  *allow tcp 22$'", "1")
 
 	n.run("echo 'allow tcp 80' | sudo tee /etc/corebox/firewall.conf")
+	n.powerCycle()
+	n.prints("nodectl health 2>&1 | grep -o 'would close SSH'", "would close SSH")
+
 	rescued := &patient{node: n}
 	rescued.leaveWith("sudo nodectl rescue reboot")
 	rescued.expect(`rescue boot, because`)

@@ -165,11 +165,17 @@ func commaList[T fmt.Stringer](items []T) string {
 	return strings.Join(texts, ",")
 }
 
-// coversTCP reports whether the rule is about a TCP port, whatever its sources.
-func (r Rule) coversTCP(port uint16) bool {
+// CoversTCP reports whether the rule is about a TCP port, whatever its sources.
+func (r Rule) CoversTCP(port uint16) bool {
 	anyProtocol := len(r.Protocols) == 0 && !r.Cluster && !r.Deployed
 	if !anyProtocol && !slices.Contains(r.Protocols, TCP) {
 		return false
 	}
 	return len(r.Ports) == 0 || slices.ContainsFunc(r.Ports, func(p PortRange) bool { return p.First <= port && port <= p.Last })
+}
+
+// IsOn reports whether the rule is about what arrives on an interface.
+func (r Rule) IsOn(name string) bool {
+	prefix, isPattern := strings.CutSuffix(r.Interface, "*")
+	return r.Interface == "" || r.Interface == name || isPattern && strings.HasPrefix(name, prefix)
 }

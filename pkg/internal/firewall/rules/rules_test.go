@@ -164,30 +164,3 @@ func TestIsFile(t *testing.T) {
 		}
 	}
 }
-
-func TestEverybodyReachesSSHWithoutAFirewall(t *testing.T) {
-	root := files()
-	if got := Read(root).Audience(SSHPorts(root)); got != Networks {
-		t.Errorf("got %v", got)
-	}
-}
-
-func TestAudienceOfSSH(t *testing.T) {
-	for _, c := range []struct {
-		sshd, rules string
-		want        Audience
-	}{
-		{"", "allow tcp 20-30 from 10.0.0.0/8", Networks},
-		{"", "allow all on wg0", Networks},
-		{"", "allow udp 22\nallow tcp 80\nallow cluster\nallow gre", Nobody},
-		{"", "allow tcp 22 from containers 127.0.0.1\nallow all on lo", Nobody},
-		{"", "allow tcp 22 from role=bastion", OnlyNodes},
-		{"Port 2222", "allow tcp 22", Nobody},
-		{"ListenAddress [::]:2222", "allow tcp 2222", Networks},
-	} {
-		root := files(File, c.rules, "/etc/ssh/sshd_config", c.sshd)
-		if got := Read(root).Audience(SSHPorts(root)); got != c.want {
-			t.Errorf("%q with %q: got %v, want %v", c.rules, c.sshd, got, c.want)
-		}
-	}
-}

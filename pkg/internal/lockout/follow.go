@@ -1,0 +1,92 @@
+package lockout
+
+import (
+	"slices"
+
+	"github.com/corebox-os/corebox/pkg/internal/firewall/rules"
+	"github.com/corebox-os/corebox/pkg/internal/login/sshconfig"
+)
+
+// A History lists the sets of ports that sshd has listened on, the oldest first.
+type History [][]uint16
+
+// With returns the history after sshd has moved to some endpoints.
+func (h History) With(endpoints []sshconfig.Endpoint) History {
+	var ports []uint16
+	for _, e := range endpoints {
+		if s := parseEndpoint(e); !s.address.IsLoopback() {
+			ports = append(ports, s.port)
+		}
+	}
+	slices.Sort(ports)
+	ports = slices.Compact(ports)
+	if len(ports) == 0 || slices.Equal(ports, h.Last()) {
+		return h
+	}
+	return append(slices.Clone(h), ports)
+}
+
+// Last returns the present ports.
+func (h History) Last() []uint16 {
+	if len(h) == 0 {
+		return nil
+	}
+	return h[len(h)-1]
+}
+
+// followOrigin stands in the place of a file in the rules that Follow returns.
+const followOrigin = "sshd"
+
+// IsFollowed reports whether Follow has made a rule.
+func IsFollowed(r rules.Rule) bool { return r.Origin.File == followOrigin }
+
+// isDerived finds the loaded rules that stand in no file. A port of an application says nothing about SSH.
+func isDerived(r rules.Rule) bool { return IsFollowed(r) || r.Group != "" }
+
+// Follow returns the rules that open sshd's present ports to the sources that reached it before it moved
+// there. A port that a rule names gets none: the owner has chosen its sources. A port that sshd has
+// always had gets those of port 22, but only if there is no rule for SSH at all.
+func Follow(list []rules.Rule, h History) (added []rules.Rule) {
+	list = slices.DeleteFunc(slices.Clone(list), isDerived)
+	for _, port := range h.Last() {
+		for _, r := range inherited(list, h, port) {
+			r.Origin, r.Protocols, r.Ports = rules.Origin{File: followOrigin}, []rules.Protocol{rules.TCP}, []rules.PortRange{{First: port, Last: port}}
+			if !slices.ContainsFunc(added, func(other rules.Rule) bool { return other.String() == r.String() }) {
+				added = append(added, r)
+			}
+		}
+	}
+	return added
+}
+
+// inherited returns the rules for earlier ports that also count for one of the present ports.
+func inherited(list []rules.Rule, h History, port uint16) (found []rules.Rule) {
+	const defaultPort = 22
+	covering := func(ports ...uint16) []rules.Rule {
+		return slices.DeleteFunc(slices.Clone(list), func(r rules.Rule) bool { return !slices.ContainsFunc(ports, r.CoversTCP) })
+	}
+	if len(covering(slices.Concat(h...)...)) == 0 {
+		return covering(defaultPort)
+	}
+	earlier := h
+	for slices.Contains(earlier.Last(), port) {
+		earlier = earlier[:len(earlier)-1]
+	}
+	for ports := []uint16{port}; len(earlier) > 0 && !namesAny(list, ports); earlier = earlier[:len(earlier)-1] {
+		ports = earlier.Last()
+		found = append(found, covering(ports...)...)
+	}
+	return slices.DeleteFunc(found, func(r rules.Rule) bool { return r.CoversTCP(port) })
+}
+
+// namesAny counts neither a range, which may include a port by chance, nor a built-in rule.
+func namesAny(list []rules.Rule, ports []uint16) bool {
+	for _, r := range list {
+		for _, port := range ports {
+			if r.Origin != (rules.Origin{}) && r.CoversTCP(port) && slices.Contains(r.Ports, rules.PortRange{First: port, Last: port}) {
+				return true
+			}
+		}
+	}
+	return false
+}
