@@ -37,6 +37,10 @@ func (n *Networks) firstBridge() api.CreateRequest {
 	name = cmp.Or(c.Bridge.Name, name)
 	current := addressesOf(name)
 	ask := c.defaultBridge(name, current)
+	if checkHidden(&api.Network{Driver: ask.Driver, Options: ask.Options, IPAM: withGateways(*ask.IPAM)}, current) != nil {
+		c.Bridge = Bridge{} // configureBridge says why
+		ask = c.defaultBridge(name, current)
+	}
 	link, err := netlink.LinkByName(name)
 	if err != nil || hasPorts(link) {
 		return ask
@@ -48,6 +52,14 @@ func (n *Networks) firstBridge() api.CreateRequest {
 		}
 	}
 	return ask
+}
+
+func withGateways(ipam api.IPAM) api.IPAM {
+	ipam.Config = slices.Clone(ipam.Config)
+	for i, config := range ipam.Config {
+		ipam.Config[i].Gateway = cmp.Or(config.Gateway, defaultGateway(config))
+	}
+	return ipam
 }
 
 // isKernelAddress reports whether an address is in fe80::/64, in which every interface has one.
@@ -191,6 +203,10 @@ func (n *Networks) configureBridge() error {
 		return a.Subnet == b.Subnet && a.Gateway == b.Gateway && cmp.Or(a.IPRange, a.Subnet) == cmp.Or(b.IPRange, b.Subnet)
 	}
 	if maps.Equal(next.Options, old.Options) && slices.EqualFunc(next.IPAM.Config, old.IPAM.Config, same) {
+		return nil
+	}
+	if err := checkHidden(next, bridgeAddresses(old)); err != nil {
+		n.warnings = append(n.warnings, "the new settings of the default bridge are not applied: "+err.Error())
 		return nil
 	}
 	for _, m := range n.members {

@@ -1,13 +1,18 @@
 package network
 
 import (
+	"cmp"
 	"encoding/hex"
 	"net/netip"
+	"os"
 	"slices"
 
 	"github.com/containerd/errdefs"
 	api "github.com/moby/moby/api/types/network"
 	"github.com/vishvananda/netlink"
+
+	"github.com/corebox-os/corebox/pkg/internal/lockout"
+	"github.com/corebox-os/corebox/pkg/internal/lockout/survey"
 )
 
 // addresses fills in the subnets of a new network: those asked for, or a free one.
@@ -53,8 +58,34 @@ func (n *Networks) addresses(one *api.Network, ask *api.IPAM) error {
 			one.IPAM.Config[i].Gateway = defaultGateway(config)
 		}
 	}
-	if one.Name == "bridge" { // in one order, for configureBridge to compare
+	if one.Name == "bridge" { // in one order, for configureBridge to compare. That also calls checkHidden
 		slices.SortFunc(one.IPAM.Config, func(a, b api.IPAMConfig) int { return a.Subnet.Addr().Compare(b.Subnet.Addr()) })
+		return nil
+	}
+	return checkHidden(one, nil)
+}
+
+func surroundings() (*lockout.Network, error) {
+	return survey.Surroundings(cmp.Or(os.Getenv("COREBOX_ROOT"), "/")) // tests run several nodes on one host
+}
+
+// checkHidden refuses a bridge whose route would cut the host off. The addresses that the bridge has already stay as they are.
+func checkHidden(one *api.Network, kept []netip.Prefix) error {
+	if one.Driver != "bridge" || one.ConfigOnly {
+		return nil
+	}
+	added := slices.DeleteFunc(bridgeAddresses(one), func(p netip.Prefix) bool { return slices.Contains(kept, p) })
+	if len(added) == 0 {
+		return nil
+	}
+	host, err := surroundings()
+	if err != nil {
+		return err
+	}
+	for _, address := range added {
+		if err := host.CheckBridge(lockout.Bridge{Device: one.Options[optionName], Subnet: address.Masked(), Address: address.Addr()}); err != nil {
+			return errdefs.ErrPermissionDenied.WithMessage(err.Error() + "; choose another subnet, or the driver macvlan or ipvlan for addresses of the host's network")
+		}
 	}
 	return nil
 }
@@ -103,9 +134,12 @@ func (n *Networks) subnets() (all []netip.Prefix) {
 	return all
 }
 
-// used returns the subnets that this machine can reach in another way.
+// used returns the subnets that this machine can reach in another way, and the addresses that it must go on reaching.
 func (n *Networks) used() []netip.Prefix {
 	all := n.subnets()
+	if host, err := surroundings(); err == nil { // checkHidden reports an error
+		all = append(all, host.Vital()...)
+	}
 	routes, err := netlink.RouteList(nil, netlink.FAMILY_V4)
 	if err != nil {
 		return all

@@ -15,6 +15,7 @@ type Network struct {
 	Aliases     []string       // of the service
 	Subnets     []netip.Prefix // the subnets that the project chooses
 	NeedsSubnet bool           // the engine has to choose its IPv4 subnet
+	Bridged     []netip.Prefix // those of Subnets that the node gets a route to
 	HasOptions  bool
 	HasAddress  bool // the service needs a certain subnet, which only an operator knows
 }
@@ -38,13 +39,29 @@ func (s Service) Networks() (networks []Network) {
 		}
 		hasIPv4 := slices.ContainsFunc(subnets, func(p netip.Prefix) bool { return p.Addr().Is4() })
 		networks = append(networks, Network{
-			Subnets: subnets, NeedsSubnet: !hasIPv4 && string(definition["enable_ipv4"]) != "false",
+			Subnets: subnets, Bridged: bridged(definition, subnets), NeedsSubnet: !hasIPv4 && string(definition["enable_ipv4"]) != "false",
 			Resource: field[Resource](all, key), Key: key, Aliases: field[[]string](settings[key], "aliases"),
 			HasOptions: len(definition) > 2, // beyond its name and an empty ipam
 			HasAddress: settings[key]["ipv4_address"] != nil || settings[key]["ipv6_address"] != nil,
 		})
 	}
 	return networks
+}
+
+// bridged leaves out the subnets of macvlan and ipvlan, and those in which a bridge has no address.
+func bridged(definition object, subnets []netip.Prefix) []netip.Prefix {
+	if driver := field[string](definition, "driver"); driver != "" && driver != "bridge" {
+		return nil
+	}
+	const prefix = "com.docker.network.bridge."
+	options := field[map[string]string](definition, "driver_opts")
+	isInhibited, _ := strconv.ParseBool(options[prefix+"inhibit_ipv4"]) // the engine refuses another word
+	return slices.DeleteFunc(slices.Clone(subnets), func(p netip.Prefix) bool {
+		if p.Addr().Is4() {
+			return isInhibited || options[prefix+"gateway_mode_ipv4"] == "isolated"
+		}
+		return options[prefix+"gateway_mode_ipv6"] == "isolated"
+	})
 }
 
 // JoinedNetworks returns the engine's names for the networks that the Definition lists. With a NetworkMode it lists none.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/internal/lockout"
 )
 
 func attached(containers state.Containers, n state.Network) state.Containers {
@@ -76,12 +77,13 @@ func (p *networkPlanner) subnetsNeeded() int {
 	return len(created) - len(removed)
 }
 
-// checkSubnets refuses a service with a new network for which the engine would find no addresses.
+// checkSubnets refuses a service with a new network for which the engine would find no addresses, or which would cut the node off.
 func (p *networkPlanner) checkSubnets(s spec.Service) {
 	for _, wanted := range s.Networks {
 		if !p.isCreated(wanted) {
 			continue
 		}
+		p.checkHidden(s, wanted)
 		for _, other := range p.facts.Networks {
 			for _, subnet := range wanted.Subnets {
 				if slices.ContainsFunc(other.Subnets, subnet.Overlaps) && !p.isRemoved(other) {
@@ -93,6 +95,17 @@ func (p *networkPlanner) checkSubnets(s spec.Service) {
 			p.report.refusef(s.Name, "needs a subnet for the network %s, but the node has %d left, and the project needs %d; "+
 				"remove unused networks with 'docker network prune', or add default-address-pools to the node's /etc/docker/daemon.json", wanted.Name, *free, p.subnetsNeeded())
 			return
+		}
+	}
+}
+
+func (p *networkPlanner) checkHidden(s spec.Service, wanted spec.Network) {
+	if p.facts.Host == nil {
+		return
+	}
+	for _, subnet := range wanted.Bridged {
+		if err := p.facts.Host.CheckBridge(lockout.Bridge{Device: wanted.Options["com.docker.network.bridge.name"], Subnet: subnet.Masked()}); err != nil {
+			p.report.refusef(s.Name, "needs the network %s, but %v; choose another subnet, or leave ipam out", wanted.Name, err)
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/internal/lockout"
 )
 
 func TestANetworkWithoutAddressesIsRefused(t *testing.T) {
@@ -41,6 +42,29 @@ func TestANetworkWithoutAddressesIsRefused(t *testing.T) {
 			require.NoError(t, planOf(t, f).Refusal(), name)
 		} else {
 			require.ErrorContains(t, planOf(t, f).Refusal(), c.want, name)
+		}
+	}
+}
+
+func TestASubnetThatHidesTheNodeIsRefused(t *testing.T) {
+	lan := []netip.Prefix{netip.MustParsePrefix("10.77.0.0/24")}
+	for name, c := range map[string]struct {
+		bridged  []netip.Prefix
+		existing string
+		refused  bool
+	}{
+		"a new bridge":         {bridged: lan, refused: true},
+		"macvlan":              {},
+		"a bridge that exists": {bridged: lan, existing: "back"},
+	} {
+		web := service("web")
+		web.Networks = []spec.Network{{Resource: spec.Resource{Name: "back"}, Subnets: lan, Bridged: c.bridged}}
+		f := trialOf(web)
+		f.Host, f.Networks = &lockout.Network{Gateways: []netip.Addr{netip.MustParseAddr("10.77.0.1")}}, []state.Network{{Name: c.existing}}
+		if c.refused {
+			require.ErrorContains(t, planOf(t, f).Refusal(), "would hide the node's gateway 10.77.0.1", name)
+		} else {
+			require.NoError(t, planOf(t, f).Refusal(), name)
 		}
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/internal/app/condition"
 	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/internal/lockout"
 )
 
 // A Status is how a project's containers are doing. It is cheap enough to be polled.
@@ -46,7 +47,8 @@ type Facts struct {
 	Neighbours  map[string]Neighbour // the node's other groups, also deleted groups
 	Donor       Record               // of the project that a consent adopts
 	Networks    []Network
-	FreeSubnets *int // how many more networks can get an IPv4 subnet; nil if that is not known
+	FreeSubnets *int             // how many more networks can get an IPv4 subnet; nil if that is not known
+	Host        *lockout.Network // what no new subnet may hide; nil if that is not known
 	Volumes     map[string]Volume
 	ImageIDs    map[string]string // of the names that the group's containers were created with
 
