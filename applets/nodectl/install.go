@@ -116,6 +116,11 @@ func (v installVerb) conclude(err error) error {
 }
 
 func (v installVerb) install(request takeover.Request) error {
+	done, err := v.expectServer()
+	if err != nil {
+		return err
+	}
+	defer done()
 	node, isNew, err := v.takeOver(v.installation(request))
 	if err != nil {
 		return err
