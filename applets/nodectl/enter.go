@@ -20,6 +20,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/cluster/join"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/cluster/overview"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/token"
 )
@@ -67,8 +68,22 @@ func (c clusterVerbs) enter(ctx *ucli.Context, step func(context.Context, join.H
 	if ctx.Command.Name == "join" && s.Node.Replica {
 		c.note("%s has a replica of the store, and so the CA's key: root on it is root on every node", s.Node.Name)
 	}
+	if ctx.Command.Name == "join" {
+		if err := c.checkTunnel(ctx.Context, host.Root, s.Node.Name); err != nil {
+			return err
+		}
+	}
 	_, err = fmt.Fprintf(c.Out, "%s is in the cluster, at %s\n", s.Node.Name, s.Node.Address)
 	return err
+}
+
+func (c clusterVerbs) checkTunnel(ctx context.Context, root local.Root, name string) error {
+	store, err := root.Access(local.NodeFile).Dial()
+	if err != nil {
+		return err
+	}
+	defer func() { _ = store.Close() }() // it has only read
+	return overview.AwaitTunnel(ctx, store, name, func(text string) { c.note("%s", text) })
 }
 
 func (c clusterVerbs) init(ctx *ucli.Context) error {

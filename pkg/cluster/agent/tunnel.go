@@ -3,6 +3,7 @@ package agent
 import (
 	"context"
 	"errors"
+	"net/netip"
 	"os"
 	"slices"
 	"sync"
@@ -22,7 +23,7 @@ const (
 	tunnelUnit = "/usr/lib/systemd/system/corebox-tunnel.service"
 	// tunnelInterval is how soon noded repairs the tunnel.
 	tunnelInterval = 5 * time.Second
-	// tunnelPause is the least time between two rounds. It is also the most while a handshake or an address is awaited.
+	// tunnelPause is the least time between two rounds, unless a floating address moves. It is also the most while a handshake or an address is awaited.
 	tunnelPause = 200 * time.Millisecond
 )
 
@@ -34,7 +35,8 @@ func firstTunnelReport(root local.Root) tunnel.Report {
 	if _, err := os.Stat(root.Path(tunnelUnit)); errors.Is(err, os.ErrNotExist) {
 		return tunnel.Report{Phase: tunnel.Unsupported}
 	}
-	return tunnel.Report{Phase: tunnel.Starting}
+	state, _ := root.State() // noded does not run without it
+	return tunnel.Report{Phase: tunnel.Starting, IsStrict: state.IsTunnelStrict}
 }
 
 // A tunnelKeeper does the I/O for the decisions of package tunnel.
@@ -59,16 +61,24 @@ func runTunnel(ctx context.Context, env *Env) error {
 	defer following.Wait()
 	defer cancel()
 	members := newCell[[]tunnel.Member](nil)
-	following.Go(func() { followTunnels(ctx, env, members) })
+	floating := newCell[map[netip.Addr]string](nil)
+	following.Go(func() { followTunnels(ctx, env, members, floating) })
 	k.load(ctx)
 	for began := time.Now(); ; {
 		current, membersChanged := members.get()
+		holders, holdersChanged := floating.get()
 		state, stateChanged := env.state.get()
 		_, sessionChanged := env.session.get()
-		isAwaiting, err := k.round(ctx, tunnel.View{Self: env.Name, IsOff: state.TunnelOff, Members: current, LeaseTTL: state.LeaseTTL()})
+		isAwaiting, err := k.round(ctx, tunnel.View{
+			Self: env.Name, IsOff: state.TunnelOff, IsStrict: state.IsTunnelStrict, Members: current, Floating: holders, LeaseTTL: state.LeaseTTL(),
+		})
 		env.Report(string(finding.Tunnel), err)
-		if !clock.Sleep(ctx, tunnelPause) {
+		select {
+		case <-ctx.Done():
 			return nil
+		case <-holdersChanged:
+			continue
+		case <-time.After(tunnelPause):
 		}
 		isBooting := len(k.config.Closed()) > 0 && time.Since(began) < tunnelInterval // the addresses may be about to come
 		if isAwaiting || isBooting {
@@ -82,6 +92,7 @@ func runTunnel(ctx context.Context, env *Env) error {
 		case <-ctx.Done():
 			return nil
 		case <-membersChanged:
+		case <-holdersChanged:
 		case <-stateChanged:
 		case <-sessionChanged:
 		case <-due:
@@ -89,7 +100,7 @@ func runTunnel(ctx context.Context, env *Env) error {
 	}
 }
 
-// load reads the node's file. If that is damaged, it waits for the store, and meanwhile leaves the kernel as it is.
+// load reads the node's file. If that and its spare are damaged, it waits for the store, and meanwhile leaves the kernel as it is.
 func (k *tunnelKeeper) load(ctx context.Context) {
 	config, damage := tunnel.Load(string(k.env.Root))
 	for damage != nil {
@@ -122,7 +133,7 @@ func (k *tunnelKeeper) round(ctx context.Context, view tunnel.View) (isAwaiting 
 	}
 	verdict := k.monitor.Judge(k.config, view, result.Counters, time.Now())
 	k.report(verdict.Findings...)
-	report := tunnel.Report{Phase: tunnel.Running, Peers: verdict.Peers}
+	report := tunnel.Report{Phase: tunnel.Running, IsStrict: view.IsStrict, FollowsFloating: true, Peers: verdict.Peers}
 	switch {
 	case len(k.config.Peers) > 0 && result.Key != "":
 		report.Key, report.Port = result.Key, k.config.Port

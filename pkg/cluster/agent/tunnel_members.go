@@ -3,16 +3,18 @@ package agent
 import (
 	"context"
 	"maps"
+	"net/netip"
 	"slices"
 	"sync"
 
+	"github.com/corebox-os/corebox/pkg/cluster/discovery"
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/internal/cluster/tunnel"
 )
 
-// followTunnels keeps the members and their reports up to date. While the tunnel is off it has none, and costs the store nothing.
-func followTunnels(ctx context.Context, env *Env, members *cell[[]tunnel.Member]) {
+// followTunnels keeps the members, their reports and the floating addresses up to date. While the tunnel is off it has none, and costs the store nothing.
+func followTunnels(ctx context.Context, env *Env, members *cell[[]tunnel.Member], floating *cell[map[netip.Addr]string]) {
 	awaitSetting := func(isOff bool) {
 		for state, changed := env.state.get(); state.TunnelOff != isOff && ctx.Err() == nil; state, changed = env.state.get() {
 			select {
@@ -24,16 +26,17 @@ func followTunnels(ctx context.Context, env *Env, members *cell[[]tunnel.Member]
 	for awaitSetting(false); ctx.Err() == nil; awaitSetting(false) {
 		whileOn, cancel := context.WithCancel(ctx)
 		var following sync.WaitGroup
-		following.Go(func() { followReports(whileOn, env, members) })
+		following.Go(func() { followReports(whileOn, env, members, floating) })
 		awaitSetting(true)
 		cancel()
 		following.Wait()
 		members.set(nil)
+		floating.set(nil)
 	}
 }
 
-// followReports reads no status while the node is alone.
-func followReports(ctx context.Context, env *Env, members *cell[[]tunnel.Member]) {
+// followReports reads no status and no lock while the node is alone.
+func followReports(ctx context.Context, env *Env, members *cell[[]tunnel.Member], floating *cell[map[netip.Addr]string]) {
 	var mu sync.Mutex
 	var nodes map[string]tunnel.Member
 	var statuses map[string]tunnelStatus
@@ -49,6 +52,9 @@ func followReports(ctx context.Context, env *Env, members *cell[[]tunnel.Member]
 	var following sync.WaitGroup
 	defer following.Wait()
 	followStatuses := sync.OnceFunc(func() {
+		following.Go(func() {
+			discovery.FollowFloating(ctx, env.Store, func(now map[netip.Addr]string) { floating.set(now) })
+		})
 		following.Go(func() {
 			followRecords(ctx, env, layout.Live, func(now map[string]tunnelStatus) {
 				mu.Lock()
@@ -91,8 +97,13 @@ func readTunnels(ctx context.Context, env *Env) (tunnel.View, error) {
 	if err != nil {
 		return tunnel.View{}, err
 	}
+	floating, err := discovery.ReadFloating(ctx, env.Store)
+	if err != nil {
+		return tunnel.View{}, err
+	}
 	entries, _, err := registry.List(ctx, env.Store)
-	view := tunnel.View{Self: env.Name, IsOff: keys.Settings.TunnelOff}
+	state, _ := env.state.get()
+	view := tunnel.View{Self: env.Name, IsOff: keys.Settings.TunnelOff, IsStrict: state.IsTunnelStrict, Floating: floating}
 	for _, e := range entries {
 		m := tunnel.Member{Name: e.Name, MachineID: e.MachineID, Address: e.Address, SecondAddress: e.SecondAddress}
 		if e.Status != nil {

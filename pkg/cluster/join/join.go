@@ -106,7 +106,7 @@ func (h Host) enter(ctx context.Context, t token.Token, o Options, peers []netip
 	if err := h.remove(foundingFile, takeoverFile); err != nil { // of an init that did not commit
 		return err
 	}
-	s, err := h.accept(local.State{Subnet: o.Subnet, Interface: own.link, Token: t.ID()}, grant)
+	s, err := h.accept(local.State{Subnet: o.Subnet, Interface: own.link, Token: t.ID(), IsTunnelStrict: true}, grant)
 	if err != nil {
 		return err
 	}

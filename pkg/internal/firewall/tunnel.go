@@ -29,7 +29,7 @@ func (b *batch) allowTunnel(chain *nftables.Chain, name string) {
 }
 
 // arrivals returns the alternatives by which a rule's interface matches. What comes through the tunnel counts as coming
-// through the interface on which its sender is reached.
+// through the interface on which its sender is reached. If it is for a floating address, it also counts for that address's interface.
 func arrivals(name string, r rules.Rule) []match {
 	if r.Interface == "" {
 		return []match{{}}
@@ -37,11 +37,13 @@ func arrivals(name string, r rules.Rule) []match {
 	all := []match{onInterface(r.Interface)}
 	for _, f := range []family{ipv4, ipv6} {
 		all = append(all, slices.Concat(onInterface(tunnel.Interface), f.is(), f.fromSet(f.setName(name+"_tunnel"))))
+		toFloating := match{&expr.Ct{Key: expr.CtKeyDST, Register: register}, in(f.setName(name + "_floating"))} // before any DNAT
+		all = append(all, slices.Concat(onInterface(tunnel.Interface), f.is(), toFloating))
 	}
 	return all
 }
 
-// tunnelSets returns the port, the peers, and for each rule with an interface the peers that are reached on that.
+// tunnelSets returns the port, the peers, and for each rule with an interface the peers and the floating addresses on that.
 func tunnelSets(list []rules.Rule, c tunnel.Config) []set {
 	port := set{name: tunnelPortSet, key: nftables.TypeInetService}
 	if c.Port != 0 {
@@ -51,6 +53,7 @@ func tunnelSets(list []rules.Rule, c tunnel.Config) []set {
 	for i, r := range list {
 		if r.Interface != "" {
 			sets = append(sets, peerSets(ruleComment(i)+"_tunnel", c.Peers, r.Interface)...)
+			sets = append(sets, floatingSets(ruleComment(i)+"_floating", c.Floating, r.Interface)...)
 		}
 	}
 	return sets
@@ -58,14 +61,32 @@ func tunnelSets(list []rules.Rule, c tunnel.Config) []set {
 
 // peerSets returns one set for each family, with the peers whose interface matches a pattern.
 func peerSets(name string, peers []tunnel.Peer, pattern string) []set {
-	prefix, isPattern := strings.CutSuffix(pattern, "*")
 	var addresses []netip.Addr
 	for _, p := range peers {
-		if p.Interface == pattern || isPattern && strings.HasPrefix(p.Interface, prefix) {
+		if isInterface(p.Interface, pattern) {
 			addresses = append(addresses, p.Addresses...)
 		}
 	}
+	return bothFamilies(name, addresses)
+}
+
+func floatingSets(name string, floating []tunnel.Floating, pattern string) []set {
+	var addresses []netip.Addr
+	for _, f := range floating {
+		if isInterface(f.Interface, pattern) {
+			addresses = append(addresses, f.Address)
+		}
+	}
+	return bothFamilies(name, addresses)
+}
+
+func bothFamilies(name string, addresses []netip.Addr) []set {
 	return []set{addressSet(ipv4.setName(name), ipv4, addresses), addressSet(ipv6.setName(name), ipv6, addresses)}
+}
+
+func isInterface(name, pattern string) bool {
+	prefix, isPattern := strings.CutSuffix(pattern, "*")
+	return name == pattern || isPattern && strings.HasPrefix(name, prefix)
 }
 
 func (f family) setName(base string) string { return base + "_" + f.header().name }

@@ -23,8 +23,9 @@ func TestTheTunnelsPeers(t *testing.T) {
 	server.load("allow tcp 80 on eth1\nallow tcp 81 on eth*\nallow tcp 82 on eth2\n")
 	peer.isDroppedBy(server, "udp 10.77.0.1:2384", "tcp 10.77.0.1:80")
 
+	var floating []tunnel.Floating
 	store := func(peers ...tunnel.Peer) {
-		require.NoError(t, tunnel.Config{Addresses: []netip.Addr{server.Address}, Port: tunnel.FirstPort, Peers: peers}.Save(string(server.Root)))
+		require.NoError(t, tunnel.Config{Addresses: []netip.Addr{server.Address}, Port: tunnel.FirstPort, Peers: peers, Floating: floating}.Save(string(server.Root)))
 		require.NoError(t, server.Do(func() error { return firewall.Host{Root: server.Root}.Update(nil) }))
 	}
 	store(tunnel.Peer{Addresses: []netip.Addr{peer.Address, netip.MustParseAddr("fd77::2")}, Interface: "eth1"})
@@ -34,6 +35,12 @@ func TestTheTunnelsPeers(t *testing.T) {
 	server.says("nodectl firewall reload && nodectl firewall", "tunnel: udp 2384")
 	peer.reaches("udp 10.77.0.1:2384", "tcp 10.77.0.1:80")
 
+	floating = []tunnel.Floating{{Address: server.Address, Interface: "eth2"}, {Address: netip.MustParseAddr("fd77::1"), Interface: "eth3"}}
+	store(tunnel.Peer{Addresses: []netip.Addr{peer.Address, netip.MustParseAddr("fd77::2")}, Interface: "eth1"})
+	peer.reaches("tcp 10.77.0.1:82")
+	peer.isDroppedBy(server, "tcp [fd77::1]:82")
+
+	require.NoError(t, os.Remove(server.Root.Path(tunnel.SpareFile)))
 	store()
 	peer.isDroppedBy(server, "udp 10.77.0.1:2384", "tcp 10.77.0.1:80")
 }

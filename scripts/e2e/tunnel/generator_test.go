@@ -18,9 +18,28 @@ import (
 
 func TestMain(m *testing.M) { lab.Main(m) }
 
-// TestNothingCrossesInClear takes the steps of Kinds. Meanwhile a container on each node sends a marker to all others.
+// TestNothingCrossesInClear takes the steps of Kinds. Meanwhile a container on each node sends a marker to all others,
+// and to a floating address.
 func TestNothingCrossesInClear(t *testing.T) {
 	sequence.Run(t, sequence.Size{Seeds: 1, Steps: 25}, newWorld)
+}
+
+func TestNothingCrossesAPublicNetworkInClear(t *testing.T) {
+	sequence.Run(t, sequence.Size{Seeds: 1, Steps: 15}, newPublicWorld)
+}
+
+// TestAJoinOverPublicAddresses is a fixed sequence, with a hoster that drops UDP from the start.
+func TestAJoinOverPublicAddresses(t *testing.T) {
+	sequence.Replay(t, newPublicWorld, `
+		block node2
+		join node2
+		reboot-with-empty-file node2
+		unblock node2
+		join node3
+		failover node1
+		failover node2
+		damage-file node3
+	`)
 }
 
 // TestEveryKindOfStep is a fixed sequence, with a hoster that drops UDP before and after a pair's first handshake.
@@ -36,6 +55,8 @@ func TestEveryKindOfStep(t *testing.T) {
 		partition node3
 		stop-noded node2
 		damage-file node3
+		reboot-with-empty-file node3
+		failover node1
 		flush node1
 		block node2
 		reboot node2
@@ -51,11 +72,12 @@ func TestEveryKindOfStep(t *testing.T) {
 type world struct {
 	*lab.Lab
 	sequence.Outcome
+	network network
 	wire    *wire
 	members []*lab.Node
 	blocked map[*lab.Node]bool // their hoster drops the tunnel's packets
 	isOff   bool
-	// closed has the pairs that have had their tunnel, with the wire's count of that moment.
+	// closed has the pairs that must send nothing in clear, with the wire's count of that moment.
 	closed map[pair]int
 	keys   map[string]bool // of removed nodes
 }
@@ -67,12 +89,35 @@ const startContainer = `tar -C /var/app -c . | box import - app
 box run -d --name app --restart always --stop-signal KILL -p 8080:80 app /bin/sh -c 'httpd -h /www
 	while :; do for n in %s; do timeout 1 nslookup ` + marker + ` $n >/dev/null 2>&1 & done; sleep 0.5; done'`
 
-// Each node also has the firewall on, with a rule that only its own interface matches.
+// A network has the starts of the addresses. The public ones are for documentation, and the lab has no way out.
+type network struct {
+	v4, v6   string
+	isPublic bool
+}
+
+func (n network) floating() (v4, v6 string) { return n.v4 + "100", n.v6 + "100" }
+
 func newWorld(t *testing.T) sequence.World {
-	w := &world{Lab: lab.NewOf(t, sequence.Build(t)), blocked: map[*lab.Node]bool{}, closed: map[pair]int{}, keys: map[string]bool{}}
-	var addresses []string
-	for range 3 {
+	return newWorldOn(t, network{v4: lab.Subnet, v6: "fd77::"})
+}
+
+func newPublicWorld(t *testing.T) sequence.World {
+	return newWorldOn(t, network{v4: "203.0.113.", v6: "2001:db8::", isPublic: true})
+}
+
+// Each node also has the firewall on, with a rule that only its own interface matches.
+func newWorldOn(t *testing.T, on network) sequence.World {
+	w := &world{Lab: lab.NewOf(t, sequence.Build(t)), network: on, blocked: map[*lab.Node]bool{}, closed: map[pair]int{}, keys: map[string]bool{}}
+	w.Host("ip", "address", "replace", on.v4+"1/24", "dev", "switch")
+	floating4, floating6 := on.floating()
+	addresses := []string{floating4}
+	for i := range 3 {
 		n := w.Add()
+		n.Address = fmt.Sprint(on.v4, 11+i)
+		w.Write(n.Dir+"/etc/systemd/network/00-eth0.network",
+			fmt.Sprintf("[Match]\nName=eth0\n[Network]\nAddress=%s/24\nAddress=%s%d/64\nGateway=%s1\nDNS=%s\nIPv6AcceptRA=no\n", n.Address, on.v6, 11+i, on.v4, lab.Gateway))
+		w.Write(n.Dir+"/etc/systemd/system/front.service", "[Service]\nExecStart=/usr/bin/sleep 1000000\n")
+		w.Write(n.Dir+"/etc/corebox/services.d/front.lock", fmt.Sprintf("UNITS=front.service\nADDRESS=%s %s\n", floating4, floating6))
 		addresses = append(addresses, n.Address)
 		w.Write(n.Dir+"/etc/corebox/firewall.conf", "allow tcp 8080 on eth0\n")
 		w.Write(n.Dir+"/var/app/www/index.html", strings.Repeat(marker, 5000))
@@ -90,7 +135,8 @@ func newWorld(t *testing.T) sequence.World {
 }
 
 func (w *world) Kinds() []string {
-	return []string{"join", "remove", "reboot", "reboot-without-noded", "reboot-without-quorum", "partition", "stop-noded", "damage-file", "flush", "block", "unblock", "off", "on"}
+	return []string{"join", "remove", "reboot", "reboot-without-noded", "reboot-without-quorum", "partition", "stop-noded", "damage-file",
+		"reboot-with-empty-file", "failover", "flush", "block", "unblock", "off", "on"}
 }
 
 func (w *world) Next(random *rand.Rand) string {
@@ -112,6 +158,8 @@ func (w *world) isPossible(kind string, n *lab.Node) bool {
 		return isMember && !isFirst
 	case "block", "unblock":
 		return !isFirst && w.blocked[n] == (kind == "unblock")
+	case "failover":
+		return isMember && len(w.members) > 1 && !slices.ContainsFunc(w.pairs(), w.isBroken)
 	case "on", "off":
 		hasSetting := sequence.Release() != "0.7.0"
 		return isFirst && hasSetting && w.isOff == (kind == "on")
@@ -136,13 +184,17 @@ func (w *world) take(kind string, n *lab.Node) error {
 	first := w.Nodes[0]
 	switch kind {
 	case "join":
-		n.Run("nodectl join " + first.Run("nodectl ticket --watcher 2>/dev/null"))
-		w.members = append(w.members, n)
+		return w.join(n)
 	case "remove":
 		return w.remove(n)
 	case "reboot":
 		w.reboot(n)
-	case "reboot-without-noded":
+	case "failover":
+		return w.failover(n)
+	case "reboot-without-noded", "reboot-with-empty-file":
+		if kind == "reboot-with-empty-file" {
+			n.Run("systemctl stop noded; test ! -e " + configFile + " || : >" + configFile)
+		}
 		n.Run("ln -s /dev/null /etc/systemd/system/noded.service")
 		w.reboot(n)
 		w.sendFrom(n)
@@ -159,7 +211,7 @@ func (w *world) take(kind string, n *lab.Node) error {
 		defer n.Run("systemctl start noded")
 		return w.checkFlow(n)
 	case "damage-file":
-		n.Run("test ! -e " + configFile + " || { systemctl stop noded; echo { >" + configFile + "; systemctl start noded; }")
+		n.Run("test ! -e " + configFile + " || { systemctl stop noded; echo { | tee " + configFile + " " + configFile + ".spare; systemctl start noded; }")
 		w.sendFrom(n)
 	case "flush":
 		w.Host("nsenter", "--net", "--target", strconv.Itoa(n.Pid()), "nft", "flush ruleset")
@@ -172,6 +224,39 @@ func (w *world) take(kind string, n *lab.Node) error {
 			clear(w.closed)
 		}
 		first.Run("nodectl settings --tunnel " + kind)
+	}
+	return nil
+}
+
+// join has to name the port if a pair gets no handshake, and to fail if that pair's traffic is dropped.
+func (w *world) join(n *lab.Node) error {
+	output, err := n.Try("nodectl join " + w.Nodes[0].Run("nodectl ticket --watcher 2>/dev/null"))
+	w.T.Log(output)
+	lacksTunnel := false
+	for _, other := range w.members {
+		l := link{n, other}
+		lacksTunnel = lacksTunnel || w.isBlocked(l) && !w.isOff
+		if w.network.isPublic && !w.isOff {
+			w.closed[l.pair()] = w.wire.count(l.pair())
+		}
+	}
+	w.members = append(w.members, n)
+	if strings.Contains(output, "UDP port 2384") != lacksTunnel || (err != nil) != (lacksTunnel && w.network.isPublic) {
+		return sequence.Violated("a join misreports the tunnel", fmt.Sprint(output, err))
+	}
+	return nil
+}
+
+// failover drains the holder of the lock. When that has ended, the node n reaches the next holder at its first attempt.
+func (w *world) failover(n *lab.Node) error {
+	old := w.holder()
+	w.Nodes[0].Run("nodectl drain " + old.Name)
+	defer w.Nodes[0].Run("nodectl undrain " + old.Name)
+	if err := w.fetchFloating(n, 3); err != nil {
+		return sequence.Violated("a failover is slow", err.Error())
+	}
+	if w.holder() == old {
+		return sequence.Violated("a drain does not move the lock", old.Name)
 	}
 	return nil
 }

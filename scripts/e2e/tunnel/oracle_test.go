@@ -50,7 +50,7 @@ func (w *world) eventually(kind string, condition func() error) (violation error
 
 // check has what holds after each step.
 func (w *world) check() error {
-	for _, statement := range []func() error{w.checkClosed, w.checkNewPairs, w.checkAllFlow, w.checkStatus, w.checkLoneNodes, w.checkClosed} {
+	for _, statement := range []func() error{w.checkClosed, w.checkNewPairs, w.checkAllFlow, w.checkFloating, w.checkStatus, w.checkLoneNodes, w.checkClosed} {
 		if violation := statement(); violation != nil {
 			return violation
 		}
@@ -61,21 +61,24 @@ func (w *world) check() error {
 func (w *world) checkClosed() error {
 	for p, before := range w.closed {
 		if now := w.wire.count(p); now > before {
-			return sequence.Violated("a pair that has had its tunnel is in clear", fmt.Sprintf("%d packets between %s and %s", now-before, p[0], p[1]))
+			return sequence.Violated("a closed pair is in clear", fmt.Sprintf("%d packets between %s and %s", now-before, p[0], p[1]))
 		}
 	}
 	return nil
 }
 
-// checkNewPairs waits until each pair that can have a tunnel has it. That pair is closed from then on.
+// checkNewPairs waits until each pair that can have a tunnel has it, and each other public one is silent. That pair is closed from then on.
 func (w *world) checkNewPairs() error {
 	for _, l := range w.pairs() {
-		if _, isClosed := w.closed[l.pair()]; isClosed || w.isOff || w.isBlocked(l) {
+		if _, isClosed := w.closed[l.pair()]; isClosed || w.isOff || w.isBlocked(l) && !w.network.isPublic {
 			continue
 		}
 		violation := w.eventually("traffic is in clear for no reason", func() error {
 			before := w.wire.count(l.pair())
-			if err := w.fetch(l); err != nil {
+			if w.isBlocked(l) {
+				w.sendFrom(l[0])
+				w.sendFrom(l[1])
+			} else if err := w.fetch(l); err != nil {
 				return err
 			}
 			if w.wire.count(l.pair()) > before {
@@ -121,6 +124,43 @@ func (w *world) checkAllFlow() error {
 	return nil
 }
 
+// holder waits until a member has the floating address.
+func (w *world) holder() (holder *lab.Node) {
+	floating, _ := w.network.floating()
+	w.Await("a node has the floating address", func() (err error) {
+		for _, holder = range w.members {
+			if _, err = holder.Try("ip address | grep -F " + floating + "/"); err == nil {
+				break
+			}
+		}
+		return err
+	})
+	return holder
+}
+
+// fetchFloating gets the page from a container over IPv4, and from the host over IPv6.
+func (w *world) fetchFloating(n *lab.Node, seconds int) error {
+	v4, v6 := w.network.floating()
+	_, err := n.Try(fmt.Sprintf("box exec app timeout %[1]d wget -qO /dev/null http://%[2]s:8080/; curl -fsS -m %[1]d -o /dev/null 'http://[%[3]s]:8080/'", seconds, v4, v6))
+	return err
+}
+
+// checkFloating leaves it to checkClosed whether the page was readable.
+func (w *world) checkFloating() error {
+	for _, n := range w.members {
+		violation := w.eventually("a floating address is cut off", func() error {
+			if w.isBroken(link{n, w.holder()}) {
+				return nil
+			}
+			return w.fetchFloating(n, 10)
+		})
+		if violation != nil {
+			return violation
+		}
+	}
+	return nil
+}
+
 // checkFlow is for a node's pairs in the middle of a step, while some other nodes are off.
 func (w *world) checkFlow(n *lab.Node, off ...*lab.Node) error {
 	for _, other := range w.members {
@@ -157,9 +197,14 @@ func (w *world) nodes() map[string]listed {
 	return byName
 }
 
+// problems counts a pair that has been closed from the start as a broken one.
 func (w *world) problems() string {
 	text, _ := w.Nodes[0].Try("nodectl problems") // which fails if there are any
-	return text
+	lines := slices.DeleteFunc(strings.Split(text, "\n"), func(line string) bool {
+		node, _, isClosed := strings.Cut(line, ": tunnel closed")
+		return isClosed && strings.Contains(text, node+": tunnel broken")
+	})
+	return strings.ReplaceAll(strings.Join(lines, "\n"), "tunnel closed", "tunnel broken")
 }
 
 // expected returns a node's state, and the topics of its problems with the tunnel.

@@ -5,7 +5,6 @@ package tunnel
 import (
 	"bytes"
 	"encoding/binary"
-	"net/netip"
 	"os"
 	"sync"
 
@@ -26,15 +25,20 @@ func pairOf(a, b string) pair { return pair{min(a, b), max(a, b)} }
 type wire struct {
 	mu   sync.Mutex
 	seen map[pair]int
+	// addresses has those of the nodes, by the last byte of their hardware addresses.
+	addresses map[byte]string
 }
 
 func watchWire(l *lab.Lab) *wire {
 	everyProtocol := binary.NativeEndian.Uint16(binary.BigEndian.AppendUint16(nil, unix.ETH_P_ALL))
-	fd, err := unix.Socket(unix.AF_PACKET, unix.SOCK_DGRAM|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, int(everyProtocol))
+	fd, err := unix.Socket(unix.AF_PACKET, unix.SOCK_RAW|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, int(everyProtocol))
 	l.Check(err)
 	l.Check(unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, 64<<20))
 	socket := os.NewFile(uintptr(fd), "wire")
-	w := &wire{seen: map[pair]int{}}
+	w := &wire{seen: map[pair]int{}, addresses: map[byte]string{}}
+	for i, n := range l.Nodes {
+		w.addresses[byte(i+1)] = n.Address
+	}
 	var reading sync.WaitGroup
 	reading.Go(func() {
 		packet := make([]byte, 1<<17)
@@ -49,15 +53,15 @@ func watchWire(l *lab.Lab) *wire {
 	return w
 }
 
-// note takes an IPv4 packet (RFC 791).
+// note takes an Ethernet frame. So a packet counts for two nodes whichever IP addresses it has.
 func (w *wire) note(packet []byte) {
 	if !bytes.Contains(packet, []byte(marker)) {
 		return
 	}
-	source, destination := netip.AddrFrom4([4]byte(packet[12:16])), netip.AddrFrom4([4]byte(packet[16:20]))
+	source, destination := w.addresses[packet[11]], w.addresses[packet[5]]
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.seen[pairOf(source.String(), destination.String())]++
+	w.seen[pairOf(source, destination)]++
 }
 
 func (w *wire) count(p pair) int {

@@ -137,23 +137,41 @@ func freePort(last int) (int, error) {
 	return 0, fmt.Errorf("cannot start WireGuard: the UDP ports %d to %d are all in use", tunnel.FirstPort, tunnel.LastPort)
 }
 
+// forget removes peers, so that setPeers creates them anew.
+func (d *device) forget(keys []wgtypes.Key) error {
+	if len(keys) == 0 {
+		return nil
+	}
+	var removals []wgtypes.PeerConfig
+	for _, key := range keys {
+		removals = append(removals, wgtypes.PeerConfig{PublicKey: key, Remove: true})
+	}
+	d.state.Peers = slices.DeleteFunc(d.state.Peers, func(p wgtypes.Peer) bool { return slices.Contains(keys, p.PublicKey) })
+	if err := d.client.ConfigureDevice(d.name, wgtypes.Config{Peers: removals}); err != nil {
+		return fmt.Errorf("cannot reset the silent peers of WireGuard: %w", err)
+	}
+	return nil
+}
+
 // setPeers leaves the sessions of unchanged peers alone. It returns their counters, by key.
-func (d *device) setPeers(peers []tunnel.Peer) (map[string]tunnel.Counter, error) {
+func (d *device) setPeers(c tunnel.Config) (map[string]tunnel.Counter, error) {
 	present := map[wgtypes.Key]wgtypes.Peer{}
 	for _, p := range d.state.Peers {
 		present[p.PublicKey] = p
 	}
 	counters := map[string]tunnel.Counter{}
 	var changes []wgtypes.PeerConfig
-	for _, p := range peers {
+	for _, p := range c.Peers {
 		key, err := wgtypes.ParseKey(p.Key)
 		if err != nil || !p.IsConnectable() {
 			continue
 		}
-		now, wanted := present[key], peerConfig(key, p)
+		now, wanted := present[key], peerConfig(key, p, c.Behind(p))
 		delete(present, key)
 		counters[p.Key] = tunnel.Counter{HasShakenHands: now.LastHandshakeTime.Unix() > 0, Received: now.ReceiveBytes}
 		if !matches(now, wanted) {
+			// A replacement drops the peer's packets for a moment, so a new holder only gains its floating addresses.
+			wanted.ReplaceAllowedIPs = slices.ContainsFunc(texts(now.AllowedIPs), func(old string) bool { return !slices.Contains(texts(wanted.AllowedIPs), old) })
 			changes = append(changes, wanted)
 		}
 	}
@@ -169,27 +187,27 @@ func (d *device) setPeers(peers []tunnel.Peer) (map[string]tunnel.Counter, error
 	return counters, nil
 }
 
-func peerConfig(key wgtypes.Key, p tunnel.Peer) wgtypes.PeerConfig {
+func peerConfig(key wgtypes.Key, p tunnel.Peer, allowed []netip.Addr) wgtypes.PeerConfig {
 	config := wgtypes.PeerConfig{
 		PublicKey:                   key,
 		Endpoint:                    net.UDPAddrFromAddrPort(netip.AddrPortFrom(p.Addresses[0], p.Port)),
 		PersistentKeepaliveInterval: new(keepalive),
-		ReplaceAllowedIPs:           true,
 	}
-	for _, address := range p.Addresses {
+	for _, address := range allowed {
 		config.AllowedIPs = append(config.AllowedIPs, *hostNetwork(address))
 	}
 	return config
 }
 
 func matches(now wgtypes.Peer, wanted wgtypes.PeerConfig) bool {
-	texts := func(networks []net.IPNet) (all []string) {
-		for _, network := range networks {
-			all = append(all, network.String())
-		}
-		return slices.Sorted(slices.Values(all))
-	}
 	return now.Endpoint.String() == wanted.Endpoint.String() && slices.Equal(texts(now.AllowedIPs), texts(wanted.AllowedIPs))
+}
+
+func texts(networks []net.IPNet) (all []string) {
+	for _, network := range networks {
+		all = append(all, network.String())
+	}
+	return slices.Sorted(slices.Values(all))
 }
 
 func hostNetwork(address netip.Addr) *net.IPNet {

@@ -38,6 +38,8 @@ type lab struct {
 	a, b   *node
 	wire   int  // a packet socket on the router
 	isIPv6 bool // the nodes advertise their IPv6 addresses
+	// floating has the holders, as the store has them.
+	floating map[netip.Addr]string
 }
 
 type node struct {
@@ -47,16 +49,21 @@ type node struct {
 	name      string
 	v4, v6    netip.Addr
 	last      Result
+	isStrict  bool
+	isEarlier bool // it runs release 0.8.0
 }
 
-func newLab(t *testing.T) *lab {
+func newLab(t *testing.T) *lab { return newLabIn(t, "fd77") }
+
+// newLabIn takes the start of the nodes' IPv6 addresses.
+func newLabIn(t *testing.T, prefix string) *lab {
 	t.Parallel()
 	need.Root(t)
 	need.Long(t)
 	need.Programs(t, "ip", "nft", userspace)
 	l := &lab{t: t}
 	l.router = l.newHost()
-	l.a, l.b = l.addNode("a", 1), l.addNode("b", 2)
+	l.a, l.b = l.addNode("a", 1, prefix), l.addNode("b", 2, prefix)
 	require.NoError(t, l.router.Do(func() (err error) {
 		everyProtocol := binary.NativeEndian.Uint16(binary.BigEndian.AppendUint16(nil, unix.ETH_P_ALL))
 		l.wire, err = unix.Socket(unix.AF_PACKET, unix.SOCK_RAW|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, int(everyProtocol))
@@ -93,8 +100,8 @@ func (l *lab) wireUp(host, gateway *testbed.Host, port, v4, v6 string) {
 	l.sh(host, `ip address add ${1}2/24 dev eth0; ip address add ${2}2/64 dev eth0; ip link set eth0 up; ip route add default via ${1}1; ip route add default via ${2}1`, v4, v6)
 }
 
-func (l *lab) addNode(name string, number int) *node {
-	v4, v6 := fmt.Sprintf("10.77.%d.", number), fmt.Sprintf("fd77:%d::", number)
+func (l *lab) addNode(name string, number int, prefix string) *node {
+	v4, v6 := fmt.Sprintf("10.77.%d.", number), fmt.Sprintf("%s:%d::", prefix, number)
 	n := &node{Host: l.newHost(), container: l.newHost(), name: name, v4: netip.MustParseAddr(v4 + "2"), v6: netip.MustParseAddr(v6 + "2")}
 	l.wireUp(n.container, n.Host, "docker0", "172.17.0.", "fd17::") // first, so that its address is the one that masquerading would take
 	l.wireUp(n.Host, l.router, "to-"+name, v4, v6)
@@ -134,13 +141,16 @@ func (l *lab) serve(host *testbed.Host, port int) {
 
 // round does on a node what noded does, with what both have reported.
 func (l *lab) round(n *node) error {
-	view := tunnel.View{Self: n.name}
+	view := tunnel.View{Self: n.name, IsStrict: n.isStrict}
+	if !n.isEarlier {
+		view.Floating = l.floating
+	}
 	for _, m := range []*node{l.a, l.b} {
 		member := tunnel.Member{Name: m.name, Address: m.v4, SecondAddress: m.v6}
 		if l.isIPv6 {
 			member.Address, member.SecondAddress = m.v6, m.v4
 		}
-		member.Report = &tunnel.Report{Phase: tunnel.Running, Key: m.last.Key, Port: m.last.Config.Port}
+		member.Report = &tunnel.Report{Phase: tunnel.Running, Key: m.last.Key, Port: m.last.Config.Port, IsStrict: m.isStrict, FollowsFloating: !m.isEarlier}
 		view.Members = append(view.Members, member)
 	}
 	return n.Do(func() (err error) {

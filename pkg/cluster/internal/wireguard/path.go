@@ -67,7 +67,28 @@ func (p *prober) survey(c tunnel.Config, now time.Time) tunnel.Config {
 		paths[endpoint] = known
 	}
 	p.paths = paths
+	c.Floating = withInterfaces(c.Floating)
 	return c
+}
+
+// withInterfaces finds the interface on which the node would carry each floating address.
+func withInterfaces(floating []tunnel.Floating) []tunnel.Floating {
+	if len(floating) == 0 {
+		return nil
+	}
+	floating = slices.Clone(floating)
+	assigned, _ := netlink.AddrList(nil, netlink.FAMILY_ALL) // it is asked again soon
+	for i, f := range floating {
+		for _, a := range assigned {
+			if !a.Contains(f.Address.AsSlice()) {
+				continue
+			}
+			if link, err := netlink.LinkByIndex(a.LinkIndex); err == nil {
+				floating[i].Interface = link.Attrs().Name
+			}
+		}
+	}
+	return floating
 }
 
 // routeOutside returns the interface and the MTU of the way that the encrypted packets take.

@@ -16,7 +16,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/cluster/tunnel"
 )
 
-// routingTable has a route to each address of a sealed peer.
+// routingTable has a route to each address of a closed peer, and to the floating ones that it holds.
 const routingTable = tunnel.FirstPort
 
 // The priorities of the routing rules. They come before any of the owner's, which may lead to a default route.
@@ -63,9 +63,9 @@ func (h *Host) wantedRoutes(c tunnel.Config) (routes []netlink.Route, err error)
 	c.Addresses = slices.DeleteFunc(slices.Clone(c.Addresses), func(a netip.Addr) bool { return !isAssigned(a) })
 	largest := minIPv6MTU
 	for _, p := range c.Peers {
-		for _, address := range p.Addresses {
+		for _, address := range c.Behind(p) {
 			source := c.Source(address)
-			if !p.IsSealed || !source.IsValid() {
+			if !p.IsClosed() || !source.IsValid() {
 				continue
 			}
 			mtu := h.prober.mtuInside(p, address)
@@ -206,6 +206,21 @@ func ownTCP(family, priority int, first, last uint16) []netlink.Rule {
 	return []netlink.Rule{from, to}
 }
 
+// dropQueued forgets the hardware address of each floating address that has just been closed. Packets that have waited for
+// it since the address had no holder are past the guard, and would leave in clear when the holder announces itself.
+func (h *Host) dropQueued(c tunnel.Config) {
+	closed := c.Closed()
+	for _, f := range c.Floating {
+		if !slices.Contains(closed, f.Address) || slices.Contains(h.closed, f.Address) {
+			continue
+		}
+		if link, err := netlink.LinkByName(f.Interface); err == nil {
+			_ = netlink.NeighDel(&netlink.Neigh{LinkIndex: link.Attrs().Index, IP: f.Address.AsSlice()}) // there is rarely one
+		}
+	}
+	h.closed = closed
+}
+
 // enableIPv6 is for a host that has IPv6 only on chosen interfaces. The kernel would refuse the routes, and the pair would be cut.
 func enableIPv6(device string) error {
 	file := "/proc/sys/net/ipv6/conf/" + device + "/disable_ipv6"
@@ -230,7 +245,7 @@ func loosenPathFilter(own string, c tunnel.Config) error {
 	}
 	names := []string{own}
 	for _, p := range c.Peers {
-		if p.IsSealed && !slices.Contains(names, p.Interface) {
+		if p.IsClosed() && !slices.Contains(names, p.Interface) {
 			names = append(names, p.Interface)
 		}
 	}

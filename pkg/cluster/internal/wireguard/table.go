@@ -25,7 +25,7 @@ type table struct {
 
 // write replaces the tables in one transaction, unless the kernel has them. A family without sealed peers has none.
 func (t *table) write(device string, c tunnel.Config, outside []uint16) error {
-	content := fmt.Sprint(c.Addresses, c.Closed(), outside)
+	content := fmt.Sprint(c.Addresses, c.Closed(), floatingAddresses(c), c.Followers(), outside)
 	if content == t.content && t.seal.Check() == nil {
 		return nil
 	}
@@ -67,7 +67,7 @@ func (w writer) replace(c tunnel.Config, outside []uint16) error {
 		return nil
 	}
 	w.conn.AddTable(w.table)
-	if err := w.addSets(closed, outside); err != nil {
+	if err := w.addSets(c, outside); err != nil {
 		return err
 	}
 	own := c.Source(closed[0])
@@ -79,36 +79,61 @@ func (w writer) replace(c tunnel.Config, outside []uint16) error {
 
 // The sets.
 const (
-	sealedSet  = "sealed"
-	outsideSet = "outside"
-	fixedSet   = "fixed"
+	sealedSet    = "sealed"
+	floatingSet  = "floating"
+	followersSet = "followers"
+	outsideSet   = "outside"
+	fixedSet     = "fixed"
 )
 
-func (w writer) addSets(closed []netip.Addr, outside []uint16) error {
-	const elementsPerMessage = 1000 // a list's length has 16 bits
-	addressType := nftables.TypeIPAddr
-	if w.isIPv6() {
-		addressType = nftables.TypeIP6Addr
-	}
-	var addresses []nftables.SetElement
-	for _, address := range closed {
-		addresses = append(addresses, nftables.SetElement{Key: address.AsSlice()})
-	}
+func (w writer) addSets(c tunnel.Config, outside []uint16) error {
 	// The library's own counter for IDs is not safe for concurrent use.
-	id := 3 * uint32(w.table.Family)
-	sealed := &nftables.Set{Table: w.table, ID: id, Name: sealedSet, KeyType: addressType}
-	if err := w.conn.AddSet(sealed, nil); err != nil {
+	id := 5 * uint32(w.table.Family)
+	if err := w.addAddresses(id, sealedSet, c.Closed()); err != nil {
 		return err
 	}
-	for part := range slices.Chunk(addresses, elementsPerMessage) {
-		if err := w.conn.SetAddElements(sealed, part); err != nil {
+	if err := w.addAddresses(id+1, floatingSet, floatingAddresses(c)); err != nil {
+		return err
+	}
+	if err := w.addAddresses(id+2, followersSet, c.Followers()); err != nil {
+		return err
+	}
+	if err := w.addPorts(id+3, outsideSet, outside); err != nil {
+		return err
+	}
+	return w.addPorts(id+4, fixedSet, fixedPorts)
+}
+
+// floatingAddresses is the same for any holders, so a failover writes no table.
+func floatingAddresses(c tunnel.Config) (all []netip.Addr) {
+	for _, f := range c.Floating {
+		all = append(all, f.Address)
+	}
+	return all
+}
+
+// addAddresses leaves out those of the other family.
+func (w writer) addAddresses(id uint32, name string, addresses []netip.Addr) error {
+	const elementsPerMessage = 1000 // a list's length has 16 bits
+	set := &nftables.Set{Table: w.table, ID: id, Name: name, KeyType: nftables.TypeIPAddr}
+	if w.isIPv6() {
+		set.KeyType = nftables.TypeIP6Addr
+	}
+	var elements []nftables.SetElement
+	for _, address := range addresses {
+		if address.Is6() == w.isIPv6() {
+			elements = append(elements, nftables.SetElement{Key: address.AsSlice()})
+		}
+	}
+	if err := w.conn.AddSet(set, nil); err != nil {
+		return err
+	}
+	for part := range slices.Chunk(elements, elementsPerMessage) {
+		if err := w.conn.SetAddElements(set, part); err != nil {
 			return err
 		}
 	}
-	if err := w.addPorts(id+1, outsideSet, outside); err != nil {
-		return err
-	}
-	return w.addPorts(id+2, fixedSet, fixedPorts)
+	return nil
 }
 
 func (w writer) addPorts(id uint32, name string, ports []uint16) error {
@@ -165,12 +190,18 @@ func (w writer) translateSource(own netip.Addr) {
 // keepOutside marks the packets that a routing rule cannot tell from those for the tunnel.
 func (w writer) keepOutside(own netip.Addr) {
 	const original, reply = 0, 1 // IP_CT_DIR_*; the other keys are those of the original direction
-	// A peer's connection to another address than the node's own, such as a floating one, has come outside the tunnel.
+	// A peer's connection to another address than the node's own has come outside the tunnel.
 	// The peer would drop a reply from that address in the tunnel.
 	isSuchAReply := slices.Concat(
 		connection(expr.CtKeyDIRECTION), equals(reply),
 		connection(expr.CtKeySRC), in(sealedSet),
 		connection(expr.CtKeyDST), match{&expr.Cmp{Op: expr.CmpOpNeq, Register: register, Data: own.AsSlice()}},
+	)
+	// The exception is a floating address, for a peer that follows those.
+	isReplyToFollower := slices.Concat(
+		connection(expr.CtKeyDIRECTION), equals(reply),
+		connection(expr.CtKeySRC), in(followersSet),
+		connection(expr.CtKeyDST), in(floatingSet),
 	)
 	isRequestToOutsidePort := slices.Concat(
 		w.destination(), in(sealedSet),
@@ -179,8 +210,11 @@ func (w writer) keepOutside(own netip.Addr) {
 	)
 	output := w.chain("own-marks", nftables.ChainTypeRoute, nftables.ChainHookOutput, *nftables.ChainPriorityMangle)
 	w.rule(output, isRequestToOutsidePort, setOutsideMark())
-	w.rule(output, isSuchAReply, setOutsideMark())
-	w.rule(w.chain("routed-replies", nftables.ChainTypeFilter, nftables.ChainHookPrerouting, *nftables.ChainPriorityMangle), isSuchAReply, setOutsideMark())
+	routed := w.chain("routed-replies", nftables.ChainTypeFilter, nftables.ChainHookPrerouting, *nftables.ChainPriorityMangle)
+	for _, c := range []*nftables.Chain{output, routed} {
+		w.rule(c, isReplyToFollower, verdict(expr.VerdictAccept))
+		w.rule(c, isSuchAReply, setOutsideMark())
+	}
 }
 
 func (w writer) chain(name string, kind nftables.ChainType, hook *nftables.ChainHook, priority nftables.ChainPriority) *nftables.Chain {

@@ -12,6 +12,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -38,9 +39,11 @@ type Host struct {
 	// NodeID is that of the node's certificate. The tunnel's key changes with it.
 	NodeID string
 
-	stored *tunnel.Config // what the file and the firewall have
-	table  table
-	prober prober
+	stored  *tunnel.Config // what the firewall has
+	silence silence
+	table   table
+	prober  prober
+	closed  []netip.Addr // at the last Apply
 }
 
 // NewHost returns the tunnel of the node at a root.
@@ -64,13 +67,14 @@ func (h *Host) Apply(c tunnel.Config, now time.Time) (Result, error) {
 	if !r.Config.NeedsInterface() {
 		return r, errors.Join(h.removeFromKernel(), h.store(r.Config))
 	}
-	connectErr := h.connect(&r)
+	connectErr := h.connect(&r, now)
 	r.Config = r.Config.Sealing(r.Counters)
 	storeErr := h.store(r.Config) // BEFORE a pair counts as sealed, so that a boot closes it too
 	// The routes come first. A pair that is being sealed then loses no packet to the table.
 	outside := h.outsidePorts()
 	routeErr := h.route(r.Config, outside)
 	tableErr := h.table.write(h.Interface, r.Config, outside)
+	h.dropQueued(r.Config)
 	if r.Key != "" {
 		h.prober.poke(r.Config, now)
 	}
@@ -78,7 +82,7 @@ func (h *Host) Apply(c tunnel.Config, now time.Time) (Result, error) {
 }
 
 // connect sets up the interface and its peers.
-func (h *Host) connect(r *Result) error {
+func (h *Host) connect(r *Result, now time.Time) error {
 	// A copy of the node's disk has its key and not its address. Its handshakes would draw the node's traffic away.
 	if !isAssigned(r.Config.Addresses[0]) {
 		return nil
@@ -98,17 +102,22 @@ func (h *Host) connect(r *Result) error {
 	}
 	r.Key, r.Config.Port = key.PublicKey().String(), port
 	// The firewall has to know a peer BEFORE that can seal the pair. A full disk must not keep the others from connecting.
-	storeErr := h.store(r.Config)
-	r.Counters, err = d.setPeers(r.Config.Peers)
-	return errors.Join(storeErr, err)
+	// A floating address that has only moved does not wait for the disk.
+	var storeErr error
+	if h.stored == nil || h.stored.Port != port || !reflect.DeepEqual(h.stored.Peers, r.Config.Peers) {
+		storeErr = h.store(r.Config)
+	}
+	forgetErr := d.forget(h.silence.overdue(d.state.Peers, now))
+	r.Counters, err = d.setPeers(r.Config)
+	return errors.Join(storeErr, forgetErr, err)
 }
 
 func (h *Host) store(c tunnel.Config) error {
-	if h.stored != nil && reflect.DeepEqual(*h.stored, c) {
-		return nil
-	}
 	if err := c.Save(string(h.Root)); err != nil {
 		return err
+	}
+	if h.stored != nil && reflect.DeepEqual(*h.stored, c) {
+		return nil
 	}
 	if err := (firewall.Host{Root: h.Root}).Update(nil); err != nil {
 		return err
@@ -128,15 +137,6 @@ func (h *Host) outsidePorts() []uint16 {
 	return slices.Compact(ports)
 }
 
-// CloseSealed drops the traffic for the sealed peers of the node's file. A boot calls it before the network starts.
-func (h *Host) CloseSealed() error {
-	c, err := tunnel.Load(string(h.Root))
-	if err != nil {
-		return err
-	}
-	return h.table.write(h.Interface, c, h.outsidePorts())
-}
-
 // Disconnect deletes the interface and the key of a node that has been removed. Its sealed pairs stay closed.
 func (h *Host) Disconnect() error {
 	if err := deleteDevice(h.Interface); err != nil {
@@ -154,9 +154,11 @@ func (h *Host) Remove() error {
 	if err := h.removeFromKernel(); err != nil {
 		return err
 	}
-	h.stored = nil
-	if err := h.removeFile(tunnel.File); err != nil {
-		return err
+	h.stored, h.closed = nil, nil
+	for _, file := range []string{tunnel.SpareFile, tunnel.File} {
+		if err := h.removeFile(file); err != nil {
+			return err
+		}
 	}
 	return firewall.Host{Root: h.Root}.Update(nil)
 }

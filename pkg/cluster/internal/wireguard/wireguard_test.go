@@ -188,7 +188,8 @@ func TestAPodNetwork(t *testing.T) {
 	require.False(t, l.crossesInClear(l.a.container, pod, 8080))
 }
 
-func TestAFloatingAddressStillResponds(t *testing.T) {
+// The addresses are of no lock, as those of keepalived.
+func TestAnotherAddressStillResponds(t *testing.T) {
 	l := newLab(t)
 	l.sh(l.b.Host, "ip address add 10.77.2.100/32 dev eth0; ip address add fd77:2::100/128 dev eth0 preferred_lft 0")
 	l.seal()

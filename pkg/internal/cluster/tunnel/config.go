@@ -14,6 +14,8 @@ type Config struct {
 	Addresses []netip.Addr `json:"addresses"`
 	Port      uint16       `json:"port,omitempty"`
 	Peers     []Peer       `json:"peers"` // sorted by name
+	// Floating is sorted by address.
+	Floating []Floating `json:"floating,omitempty"`
 }
 
 // A Peer is another node of the cluster.
@@ -27,6 +29,10 @@ type Peer struct {
 	Port uint16 `json:"port,omitempty"`
 	// IsSealed says that the pair has had its tunnel.
 	IsSealed bool `json:"sealed,omitempty"`
+	// NeedsTunnel says that the pair began with a join over public addresses, and so is closed before its first handshake.
+	NeedsTunnel bool `json:"needsTunnel,omitempty"`
+	// FollowsFloating is from the peer's last Report.
+	FollowsFloating bool `json:"followsFloating,omitempty"`
 	// Interface is the one through which the peer is reached outside the tunnel.
 	Interface string `json:"interface,omitempty"`
 	// IsViaVPN says that Interface is a tunnel of the owner's. ReportsVPN says that the peer has found the same on its side.
@@ -36,6 +42,9 @@ type Peer struct {
 
 // IsLeftAlone reports whether the pair needs no tunnel of ours. A route never opens a sealed pair.
 func (p Peer) IsLeftAlone() bool { return !p.IsSealed && (p.IsViaVPN || p.ReportsVPN) }
+
+// IsClosed reports whether the peer is reached only through the tunnel.
+func (p Peer) IsClosed() bool { return p.IsSealed || p.NeedsTunnel && !p.IsLeftAlone() }
 
 // IsConnectable reports whether WireGuard is to shake hands with the peer.
 func (p Peer) IsConnectable() bool { return p.Key != "" && len(p.Addresses) > 0 && !p.IsLeftAlone() }
@@ -48,11 +57,11 @@ func (c Config) NeedsInterface() bool {
 // Closed returns the addresses that are reached only through the tunnel.
 func (c Config) Closed() (all []netip.Addr) {
 	for _, p := range c.Peers {
-		if p.IsSealed {
+		if p.IsClosed() {
 			all = append(all, p.Addresses...)
 		}
 	}
-	return all
+	return append(all, c.closedFloating()...)
 }
 
 // Opens reports whether next would let traffic out in clear that c keeps in the tunnel.
@@ -79,6 +88,10 @@ type View struct {
 	Self    string
 	IsOff   bool
 	Members []Member // sorted by name
+	// IsStrict is the node's own Report.IsStrict.
+	IsStrict bool
+	// Floating has the name of the holder of each floating address.
+	Floating map[netip.Addr]string
 	// LeaseTTL is how long a node that has died keeps its Report.
 	LeaseTTL time.Duration
 }
@@ -118,7 +131,7 @@ func (c Config) Following(v View) Config {
 		return c
 	}
 	addresses := v.addresses()
-	next := Config{Addresses: addresses[v.Self], Port: c.Port}
+	next := Config{Addresses: addresses[v.Self], Port: c.Port, Floating: v.floating()}
 	holders := map[string]string{} // by key
 	for _, m := range v.Members {
 		holders[c.peerFor(m).Key] = m.Name
@@ -134,9 +147,29 @@ func (c Config) Following(v View) Config {
 			p = p.told(*m.Report, v.Self, !isTaken || holder == m.Name)
 			holders[p.Key] = m.Name
 		}
+		isPublic := slices.ContainsFunc(p.Addresses, func(a netip.Addr) bool { return IsPublic(a) || IsPublic(next.Source(a)) })
+		p.NeedsTunnel = isPublic && v.isStrictWith(p, m.Report)
 		next.Peers = append(next.Peers, p)
 	}
 	return next
+}
+
+// isStrictWith reports whether a pair has never carried traffic in clear, so that closing it cuts off nothing.
+func (v View) isStrictWith(p Peer, r *Report) bool {
+	switch {
+	case r == nil:
+		return p.NeedsTunnel || v.IsStrict
+	case r.Phase == Unsupported:
+		return false
+	}
+	isClosedThere := r.about(v.Self) == Broken // this node may have forgotten that in a fallback
+	return p.NeedsTunnel || v.IsStrict || r.IsStrict || isClosedThere
+}
+
+// IsPublic reports whether an address is one of the internet.
+func IsPublic(a netip.Addr) bool {
+	shared := netip.PrefixFrom(netip.AddrFrom4([4]byte{100, 64, 0, 0}), 10) // RFC 6598, which Tailscale and NetBird use
+	return a.IsGlobalUnicast() && !a.IsPrivate() && !shared.Contains(a)
 }
 
 // Source returns the node's own address of another one's family, or the zero value.
@@ -165,7 +198,7 @@ func (p Peer) told(r Report, self string, mayHaveKey bool) Peer {
 	case Unsupported:
 		p.Key, p.Port, p.IsSealed, p.ReportsVPN = "", 0, false, false
 	case Running:
-		p.ReportsVPN = r.Peers[self] == VPN
+		p.ReportsVPN, p.FollowsFloating = r.Peers[self] == VPN, r.FollowsFloating
 		if isKey(r.Key) && r.Port != 0 && mayHaveKey {
 			p.Key, p.Port = r.Key, r.Port
 		}

@@ -1,46 +1,77 @@
 package tunnel
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
+	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/corebox-os/corebox/pkg/atomicfile"
 )
 
-// File has a node's Config. It exists only while the node has peers. Release 0.7.0 does not read it.
-const File = "/var/lib/corebox/cluster/tunnel.json"
+const (
+	// File has a node's Config. It exists only while the node has peers.
+	File = "/var/lib/corebox/cluster/tunnel.json"
+	// SpareFile is a copy, which counts only while File is damaged. Release 0.8.0 neither updates nor removes it.
+	SpareFile = File + ".spare"
+)
 
-// Load returns the config below a root directory, or the zero value if there is none.
+// Load returns the config below a root directory, or the zero value if there is none. It fails only if both files are damaged.
 func Load(root string) (Config, error) {
-	var c Config
-	text, err := os.ReadFile(filepath.Join(root, File))
-	if errors.Is(err, fs.ErrNotExist) {
+	c, err := read(filepath.Join(root, File))
+	if err == nil || errors.Is(err, fs.ErrNotExist) {
 		return c, nil
 	}
-	if err == nil {
-		err = json.Unmarshal(text, &c)
+	if spare, err := read(filepath.Join(root, SpareFile)); err == nil {
+		return spare, nil
 	}
-	if err == nil && len(c.Peers) > 0 && len(c.Addresses) == 0 {
-		err = errors.New("it lacks the node's address")
-	}
+	return Config{}, fmt.Errorf("cannot read %s: %w", File, err)
+}
+
+func read(path string) (Config, error) {
+	text, err := os.ReadFile(path)
 	if err != nil {
-		return Config{}, fmt.Errorf("cannot read %s: %w", File, err)
+		return Config{}, err
+	}
+	var c Config
+	if err := json.Unmarshal(text, &c); err != nil {
+		return Config{}, err
+	}
+	if len(c.Peers) == 0 || len(c.Addresses) == 0 {
+		return Config{}, errors.New("it lacks the peers or the node's address")
+	}
+	addresses := slices.Clone(c.Addresses)
+	for _, p := range c.Peers {
+		addresses = append(addresses, p.Addresses...)
+	}
+	for _, f := range c.Floating {
+		addresses = append(addresses, f.Address)
+	}
+	if slices.Contains(addresses, netip.Addr{}) {
+		return Config{}, errors.New("it has an empty address")
 	}
 	return c, nil
 }
 
-// Save replaces the file.
+// Save replaces each file that differs, so it also repairs a damaged one.
 func (c Config) Save(root string) error {
 	text, err := json.Marshal(c)
-	if err == nil {
-		err = atomicfile.Write(filepath.Join(root, File), text, 0o644)
-	}
 	if err != nil {
-		return fmt.Errorf("cannot store the tunnel's peers for the next boot: %w", err)
+		return err
+	}
+	for _, file := range []string{File, SpareFile} {
+		path := filepath.Join(root, file)
+		if old, err := os.ReadFile(path); err == nil && bytes.Equal(old, text) {
+			continue
+		}
+		if err := atomicfile.Write(path, text, 0o644); err != nil {
+			return fmt.Errorf("cannot store the tunnel's peers for the next boot: %w", err)
+		}
 	}
 	return nil
 }

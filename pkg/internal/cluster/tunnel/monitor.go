@@ -1,6 +1,7 @@
 package tunnel
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -34,7 +35,7 @@ type Verdict struct {
 // Judge takes the counters by key. The view has no reports while the node itself is cut off from the store.
 func (m *Monitor) Judge(c Config, v View, counters map[string]Counter, now time.Time) Verdict {
 	verdict, signs := Verdict{}, map[string]sign{}
-	var broken, blocked, keyless, earlier []Peer
+	var faulty faults
 	for _, p := range c.Peers {
 		member, _ := v.find(p.Name)
 		isUp := member.Report != nil
@@ -42,29 +43,37 @@ func (m *Monitor) Judge(c Config, v View, counters map[string]Counter, now time.
 		if p.IsSealed { // before that, the peer's attempts at a handshake would count
 			s.received = counters[p.Key].Received
 		}
-		if last, isKnown := m.last[p.Name]; !isKnown || s != last {
+		// A counter that falls is no sign of life: a silent peer is recreated.
+		if last, isKnown := m.last[p.Name]; !isKnown || s.key != last.key || s.isUp != last.isUp || s.received > last.received {
 			s.at = now
 		}
 		signs[p.Name] = s
 		isOverdue := isUp && now.Sub(s.at) > Patience+v.LeaseTTL
+		if isUp && c.leaksFloating(p) {
+			faulty.floating = append(faulty.floating, p)
+		}
 
 		state := Clear
 		switch {
 		case p.IsSealed && isOverdue:
-			state, broken = Broken, append(broken, p)
+			state, faulty.broken = Broken, append(faulty.broken, p)
 		case p.IsLeftAlone() && p.IsViaVPN:
 			state = VPN
 		case p.IsSealed, p.IsLeftAlone():
 			continue
+		case !isUp && p.IsClosed():
+			state = Broken
 		case !isUp:
 		case member.Report.Phase == Unsupported:
-			earlier = append(earlier, p)
+			faulty.earlier = append(faulty.earlier, p)
 		case !isOverdue:
 			state = Connecting
+		case p.IsClosed():
+			state, faulty.closed = Broken, append(faulty.closed, p)
 		case p.IsConnectable():
-			blocked = append(blocked, p)
+			faulty.blocked = append(faulty.blocked, p)
 		default:
-			keyless = append(keyless, p)
+			faulty.keyless = append(faulty.keyless, p)
 		}
 		if verdict.Peers == nil {
 			verdict.Peers = map[string]State{}
@@ -72,12 +81,15 @@ func (m *Monitor) Judge(c Config, v View, counters map[string]Counter, now time.
 		verdict.Peers[p.Name] = state
 	}
 	m.last = signs
-	verdict.Findings = c.findings(broken, blocked, keyless, earlier)
+	verdict.Findings = c.findings(faulty)
 	return verdict
 }
 
+// faults has the peers of each finding.
+type faults struct{ broken, closed, blocked, keyless, earlier, floating []Peer }
+
 // findings has only warnings for traffic in clear. That works as it always has, so it must hold up no rollout and no upgrade.
-func (c Config) findings(broken, blocked, keyless, earlier []Peer) (all []finding.Finding) {
+func (c Config) findings(of faults) (all []finding.Finding) {
 	add := func(name string, severity finding.Severity, peers []Peer, cause string, remedy finding.Remedy) {
 		if len(peers) > 0 {
 			f := finding.Finding{Kind: finding.Tunnel, Severity: severity, Cause: fmt.Sprintf(cause, namesOf(peers)), Remedy: remedy}
@@ -85,17 +97,20 @@ func (c Config) findings(broken, blocked, keyless, earlier []Peer) (all []findin
 			all = append(all, f)
 		}
 	}
-	add("broken", finding.Problem, broken, "nothing arrives through the tunnel from %s, although the store does hear from there", c.adviseOnPorts(broken))
-	add("blocked", finding.Warning, blocked, "traffic to %s is not encrypted, because no handshake has succeeded", c.adviseOnPorts(blocked))
-	add("missing", finding.Warning, keyless, "traffic to %s is not encrypted, because there is no tunnel on that side", finding.See(finding.Nodectl("problems")))
-	add("unsupported", finding.Warning, earlier, "traffic to %s is not encrypted, because an earlier release runs there", finding.Advise("run %s", finding.Nodectl("upgrade")))
+	add("broken", finding.Problem, of.broken, "nothing arrives through the tunnel from %s, although the store does hear from there", c.adviseOnPorts(of.broken))
+	add("closed", finding.Problem, of.closed, "traffic to %s is dropped, because no handshake has succeeded and the addresses are public", c.adviseOnPorts(of.closed))
+	add("blocked", finding.Warning, of.blocked, "traffic to %s is not encrypted, because no handshake has succeeded", c.adviseOnPorts(of.blocked))
+	add("missing", finding.Warning, of.keyless, "traffic to %s is not encrypted, because there is no tunnel on that side", finding.See(finding.Nodectl("problems")))
+	add("unsupported", finding.Warning, of.earlier, "traffic to %s is not encrypted, because an earlier release runs there", finding.Advise("run %s", finding.Nodectl("upgrade")))
+	add("floating", finding.Warning, of.floating, "traffic with %s at a floating address is not encrypted, because an earlier release runs there", finding.Advise("run %s", finding.Nodectl("upgrade")))
 	return all
 }
 
 func (c Config) adviseOnPorts(peers []Peer) finding.Remedy {
-	ports := fmt.Sprint("port ", c.Port)
+	own := cmp.Or(c.Port, FirstPort)
+	ports := fmt.Sprint("port ", own)
 	for _, p := range peers {
-		if p.Port != c.Port && p.Port != 0 {
+		if p.Port != own && p.Port != 0 {
 			ports = fmt.Sprintf("ports %d to %d", FirstPort, LastPort)
 		}
 	}

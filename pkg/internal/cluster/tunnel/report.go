@@ -3,7 +3,8 @@
 //
 // Each node publishes a Report in its status, and keeps a Config on its disk. A node seals a pair at its first handshake
 // with the peer. From then on it sends the peer nothing outside the tunnel, except for SSH and the cluster's TLS. Each side
-// seals by itself, because both accept what arrives either way.
+// seals by itself, because both accept what arrives either way. A pair that begins with a join over public addresses is closed
+// in the same way BEFORE its first handshake.
 //
 // Only file.go does I/O, and nothing here has a clock.
 package tunnel
@@ -41,9 +42,9 @@ const (
 	Unknown    State = "" // neither node reports on it
 	Encrypted  State = "encrypted"
 	VPN        State = "vpn"        // it goes through a tunnel of the owner's, and is left alone
-	Connecting State = "connecting" // in clear, and the first handshake is expected
+	Connecting State = "connecting" // the first handshake is expected
 	Clear      State = "clear"      // the pair has never shaken hands
-	Broken     State = "broken"     // the pair is sealed, both nodes are up, and the tunnel carries nothing
+	Broken     State = "broken"     // the pair is closed, and the tunnel carries nothing
 	Off        State = "off"
 )
 
@@ -61,6 +62,10 @@ type Report struct {
 	Phase Phase  `json:"phase"`
 	Key   string `json:"key,omitempty"` // public, in base64; empty while the node has no interface
 	Port  uint16 `json:"port,omitempty"`
+	// IsStrict says that the node has joined with a release after 0.8.0, so no traffic in clear depends on its pairs.
+	IsStrict bool `json:"strict,omitempty"`
+	// FollowsFloating says that the node routes floating addresses through the tunnel, as release 0.8.0 does not.
+	FollowsFloating bool `json:"followsFloating,omitempty"`
 	// Peers leaves out those that are Encrypted, so that it is empty in a healthy cluster of any size.
 	Peers map[string]State `json:"peers,omitempty"`
 }

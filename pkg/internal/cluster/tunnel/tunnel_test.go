@@ -143,17 +143,30 @@ func TestFile(t *testing.T) {
 	c, err = Load(root)
 	require.NoError(t, err)
 	require.Equal(t, sealed(), c)
-	for _, damaged := range []string{`{`, `{"peers": [{}]}`} {
+	for _, damaged := range []string{``, `{`, `{}`, `null`, "\x00\x00", `{"peers": [{}]}`, `{"addresses": [""], "peers": [{}]}`} {
 		require.NoError(t, os.WriteFile(root+File, []byte(damaged), 0o644))
+		c, err = Load(root)
+		require.NoError(t, err, damaged)
+		require.Equal(t, sealed(), c, damaged)
+
+		require.NoError(t, os.WriteFile(root+SpareFile, []byte(damaged), 0o644))
 		_, err = Load(root)
-		require.ErrorContains(t, err, File)
+		require.ErrorContains(t, err, File, damaged)
+		require.NoError(t, sealed().Save(root))
 	}
+	require.NoError(t, os.Remove(root+File))
+	c, err = Load(root)
+	require.NoError(t, err)
+	require.Zero(t, c, "release 0.8.0 leaves the spare behind")
 }
 
 func TestMonitor(t *testing.T) {
 	open := Config{Port: FirstPort}.Following(three(unchanged)).Sealing(handshakes(key(3)))
 	down, earlier := three(func(m *Member) { m.Report = nil }), three(func(m *Member) { m.Report = &Report{} })
 	keyless, otherPort := three(func(m *Member) { m.Report.Key = "" }), three(func(m *Member) { m.Report.Port = LastPort })
+	closed := Config{Port: FirstPort}.Following(public(strict)).Sealing(handshakes(key(3)))
+	floating := sealed()
+	floating.Floating = []Floating{{Address: address(100), Holder: "n2"}}
 	for name, c := range map[string]struct {
 		config        Config
 		before, after View
@@ -161,17 +174,20 @@ func TestMonitor(t *testing.T) {
 		early, late   State
 		want          string
 	}{
-		"it responds":        {config: sealed(), received: 32},
-		"it is silent":       {config: sealed(), late: Broken, want: "n1: tunnel broken: nothing arrives through the tunnel from n2, although the store does hear from there; allow UDP port 2384 between"},
-		"it is down":         {config: sealed(), before: down, after: down},
-		"it may have died":   {config: sealed(), after: View{Self: "n1", Members: three(unchanged).Members, LeaseTTL: time.Minute}},
-		"it has just booted": {config: sealed(), before: down},
-		"UDP is dropped":     {config: open, early: Connecting, late: Clear, want: "n1: warning: tunnel blocked: traffic to n2 is not encrypted, because no handshake has succeeded; allow UDP port 2384 "},
-		"in one direction":   {config: open, received: 148, early: Connecting, late: Clear, want: "tunnel blocked"},
-		"on another port":    {config: open.Following(otherPort), early: Connecting, late: Clear, want: "allow UDP ports 2384 to 2393"},
-		"down, never sealed": {config: open, before: down, after: down, early: Clear, late: Clear},
-		"an earlier release": {config: open.Following(earlier), before: earlier, after: earlier, early: Clear, late: Clear, want: "warning: tunnel unsupported"},
-		"it has no key":      {config: Config{}.Following(keyless).Sealing(handshakes(key(3))), early: Connecting, late: Clear, want: "warning: tunnel missing"},
+		"it responds":           {config: sealed(), received: 32},
+		"it is silent":          {config: sealed(), late: Broken, want: "n1: tunnel broken: nothing arrives through the tunnel from n2, although the store does hear from there; allow UDP port 2384 between"},
+		"it is down":            {config: sealed(), before: down, after: down},
+		"it may have died":      {config: sealed(), after: View{Self: "n1", Members: three(unchanged).Members, LeaseTTL: time.Minute}},
+		"it has just booted":    {config: sealed(), before: down},
+		"UDP is dropped":        {config: open, early: Connecting, late: Clear, want: "n1: warning: tunnel blocked: traffic to n2 is not encrypted, because no handshake has succeeded; allow UDP port 2384 "},
+		"closed from the start": {config: closed, early: Connecting, late: Broken, want: "n1: tunnel closed: traffic to n2 is dropped, because no handshake has succeeded and the addresses are public; allow UDP port 2384 "},
+		"closed and down":       {config: closed, before: down, after: down, early: Broken, late: Broken},
+		"a holder of 0.8.0":     {config: floating, received: 32, want: "warning: tunnel floating: traffic with n2 at a floating address is not encrypted"},
+		"in one direction":      {config: open, received: 148, early: Connecting, late: Clear, want: "tunnel blocked"},
+		"on another port":       {config: open.Following(otherPort), early: Connecting, late: Clear, want: "allow UDP ports 2384 to 2393"},
+		"down, never sealed":    {config: open, before: down, after: down, early: Clear, late: Clear},
+		"an earlier release":    {config: open.Following(earlier), before: earlier, after: earlier, early: Clear, late: Clear, want: "warning: tunnel unsupported"},
+		"it has no key":         {config: Config{}.Following(keyless).Sealing(handshakes(key(3))), early: Connecting, late: Clear, want: "warning: tunnel missing"},
 	} {
 		for _, v := range []*View{&c.before, &c.after} {
 			if v.Self == "" {
@@ -195,6 +211,14 @@ func TestMonitor(t *testing.T) {
 		require.Contains(t, f.Line(), c.want, name)
 		require.Equal(t, f.Name, finding.New(f.Topic(), "").Name, name)
 	}
+}
+
+func TestARecreatedPeerIsStillSilent(t *testing.T) {
+	var m Monitor
+	start := time.Unix(1000, 0)
+	m.Judge(sealed(), three(unchanged), map[string]Counter{key(2): {Received: 32}}, start)
+	require.Equal(t, Broken, m.Judge(sealed(), three(unchanged), nil, start.Add(2*Patience)).Peers["n2"])
+	require.NotContains(t, m.Judge(sealed(), three(unchanged), map[string]Counter{key(2): {Received: 1}}, start.Add(3*Patience)).Peers, "n2")
 }
 
 // Summaries takes a short cut, which has to agree with a look at every pair.

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/cluster/layout"
@@ -24,6 +25,9 @@ type Claim struct {
 	Unfit     string       `json:"unfit,omitempty"`
 	Addresses []netip.Addr `json:"addresses,omitempty"`
 }
+
+// CannotCarry is the Claim.Unfit of a node that refuses an address, such as that of its router.
+const CannotCarry = "cannot carry the address"
 
 // An Entry is one node's place in a queue.
 type Entry struct {
@@ -55,17 +59,27 @@ func Read(ctx context.Context, store clientv3.KV, prefix string, options ...clie
 	}
 	queue := Queue{}
 	for _, kv := range reply.Kvs {
-		e := Entry{Key: string(kv.Key), Value: string(kv.Value), Lease: clientv3.LeaseID(kv.Lease), Created: kv.CreateRevision, Modified: kv.ModRevision}
-		lock, rest, _ := strings.Cut(strings.TrimPrefix(e.Key, layout.Locks), "/")
-		e.Lock = lock
-		e.Node, _, _ = strings.Cut(rest, "/")
-		if json.Unmarshal(kv.Value, &e.Claim) != nil {
-			e.Claim = Claim{Unfit: "unreadable"} // it keeps its place, because it may be the holder
-		}
-		queue = append(queue, e)
+		queue = append(queue, EntryOf(kv))
 	}
-	slices.SortFunc(queue, func(a, b Entry) int { return cmp.Or(cmp.Compare(a.Lock, b.Lock), cmp.Compare(a.Created, b.Created)) })
-	return queue, nil
+	return Sorted(queue), nil
+}
+
+// EntryOf decodes a key below layout.Locks.
+func EntryOf(kv *mvccpb.KeyValue) Entry {
+	e := Entry{Key: string(kv.Key), Value: string(kv.Value), Lease: clientv3.LeaseID(kv.Lease), Created: kv.CreateRevision, Modified: kv.ModRevision}
+	lock, rest, _ := strings.Cut(strings.TrimPrefix(e.Key, layout.Locks), "/")
+	e.Lock = lock
+	e.Node, _, _ = strings.Cut(rest, "/")
+	if json.Unmarshal(kv.Value, &e.Claim) != nil {
+		e.Claim = Claim{Unfit: "unreadable"} // it keeps its place, because it may be the holder
+	}
+	return e
+}
+
+// Sorted sorts entries in place, by lock and then from the oldest.
+func Sorted(entries []Entry) Queue {
+	slices.SortFunc(entries, func(a, b Entry) int { return cmp.Or(cmp.Compare(a.Lock, b.Lock), cmp.Compare(a.Created, b.Created)) })
+	return entries
 }
 
 // Find returns the entry with a key.
@@ -84,6 +98,23 @@ func (q Queue) OwnerOf(address netip.Addr) string {
 		return ""
 	}
 	return slices.MinFunc(claims, func(a, b Entry) int { return cmp.Compare(a.Created, b.Created) }).Lock
+}
+
+// Floating returns the node that holds each floating address, given the queues of all locks.
+func (q Queue) Floating() map[netip.Addr]string {
+	holders := map[netip.Addr]string{}
+	for i, e := range q {
+		isHolder := i == 0 || q[i-1].Lock != e.Lock
+		if !isHolder || e.Unfit == CannotCarry {
+			continue
+		}
+		for _, address := range e.Addresses {
+			if q.OwnerOf(address) == e.Lock {
+				holders[address] = e.Node
+			}
+		}
+	}
+	return holders
 }
 
 // A Role is what a node has to do.

@@ -104,7 +104,7 @@ func (h *host) inspect(ctx context.Context, before report) report {
 		return now
 	}
 	if err := fence.CheckAddresses(w.lock); err != nil {
-		now.unfit, now.problem = "cannot carry the address", err
+		now.unfit, now.problem = lockqueue.CannotCarry, err
 		return now
 	}
 	now.unfit, now.problem = h.watchUnits(ctx, w.lock)

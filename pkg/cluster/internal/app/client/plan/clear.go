@@ -58,7 +58,7 @@ func (f Facts) clearHop(clients, servers []string, isPrivatePort bool) string {
 	for _, server := range servers {
 		for _, client := range without(clients, []string{server}) {
 			from, to := f.Hosts[client].addressFor(isPrivatePort), f.Hosts[server].addressFor(isPrivatePort)
-			if why := whyClear(tunnel.Between(f.Tunnels, client, server), isPublic(from) || isPublic(to)); why != "" {
+			if why := whyClear(tunnel.Between(f.Tunnels, client, server), tunnel.IsPublic(from) || tunnel.IsPublic(to)); why != "" {
 				return fmt.Sprintf("from %s (%s) to %s (%s), because %s", client, from, server, to, why)
 			}
 		}
@@ -105,9 +105,4 @@ func (h Host) addressFor(privatePort bool) netip.Addr {
 		return h.SecondAddress
 	}
 	return h.Address
-}
-
-func isPublic(a netip.Addr) bool {
-	shared := netip.MustParsePrefix("100.64.0.0/10") // RFC 6598, which Tailscale and NetBird use
-	return a.IsGlobalUnicast() && !a.IsPrivate() && !shared.Contains(a)
 }

@@ -1,0 +1,56 @@
+package discovery
+
+import (
+	"context"
+	"maps"
+	"net/netip"
+	"slices"
+
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/lockqueue"
+	"github.com/corebox-os/corebox/pkg/cluster/internal/mirror"
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
+)
+
+// ReadFloating returns the node that holds each floating address.
+func ReadFloating(ctx context.Context, store clientv3.KV) (map[netip.Addr]string, error) {
+	queue, err := lockqueue.Read(ctx, store, layout.Locks)
+	return queue.Floating(), err
+}
+
+// FollowFloating calls changed whenever ReadFloating would return something else, until ctx ends. The new holder of a lock learns
+// of it by the same event, so the call comes no later than its address.
+func FollowFloating(ctx context.Context, store *clientv3.Client, changed func(map[netip.Addr]string)) {
+	var entries map[string]lockqueue.Entry
+	var last map[netip.Addr]string
+	publish := func() {
+		now := lockqueue.Sorted(slices.Collect(maps.Values(entries))).Floating()
+		if !maps.Equal(now, last) {
+			last = now
+			changed(now)
+		}
+	}
+	mirror.Follow(ctx, store, mirror.Prefix(layout.Locks), mirror.Follower{
+		Load: func() (func(*mvccpb.KeyValue), func()) {
+			fresh := map[string]lockqueue.Entry{}
+			commit := func() {
+				entries = fresh
+				publish()
+			}
+			return func(kv *mvccpb.KeyValue) { fresh[string(kv.Key)] = lockqueue.EntryOf(kv) }, commit
+		},
+		Change: func(events []*mvccpb.Event) {
+			for _, event := range events {
+				if event.Type == mvccpb.DELETE {
+					delete(entries, string(event.Kv.Key))
+				} else {
+					entries[string(event.Kv.Key)] = lockqueue.EntryOf(event.Kv)
+				}
+			}
+			publish()
+		},
+		Failed: func(error) {}, // noded's session reports it
+	})
+}
