@@ -37,7 +37,8 @@ func arrivals(name string, r rules.Rule) []match {
 	all := []match{onInterface(r.Interface)}
 	for _, f := range []family{ipv4, ipv6} {
 		all = append(all, slices.Concat(onInterface(tunnel.Interface), f.is(), f.fromSet(f.setName(name+"_tunnel"))))
-		toFloating := match{&expr.Ct{Key: expr.CtKeyDST, Register: register}, in(f.setName(name + "_floating"))} // before any DNAT
+		h := f.header()
+		toFloating := match{payload(expr.PayloadBaseNetworkHeader, h.destination, h.address.Bytes), in(f.setName(name + "_floating"))}
 		all = append(all, slices.Concat(onInterface(tunnel.Interface), f.is(), toFloating))
 	}
 	return all

@@ -37,7 +37,7 @@ func TestAJoinOverPublicAddresses(t *testing.T) {
 		unblock node2
 		join node3
 		failover node1
-		failover node2
+		failover node1
 		damage-file node3
 	`)
 }
@@ -159,7 +159,7 @@ func (w *world) isPossible(kind string, n *lab.Node) bool {
 	case "block", "unblock":
 		return !isFirst && w.blocked[n] == (kind == "unblock")
 	case "failover":
-		return isMember && len(w.members) > 1 && !slices.ContainsFunc(w.pairs(), w.isBroken)
+		return isFirst && len(w.members) > 1 && !slices.ContainsFunc(w.pairs(), w.isBroken)
 	case "on", "off":
 		hasSetting := sequence.Release() != "0.7.0"
 		return isFirst && hasSetting && w.isOff == (kind == "on")
@@ -190,7 +190,7 @@ func (w *world) take(kind string, n *lab.Node) error {
 	case "reboot":
 		w.reboot(n)
 	case "failover":
-		return w.failover(n)
+		return w.failover()
 	case "reboot-without-noded", "reboot-with-empty-file":
 		if kind == "reboot-with-empty-file" {
 			n.Run("systemctl stop noded; test ! -e " + configFile + " || : >" + configFile)
@@ -247,16 +247,22 @@ func (w *world) join(n *lab.Node) error {
 	return nil
 }
 
-// failover drains the holder of the lock. When that has ended, the node n reaches the next holder at its first attempt.
-func (w *world) failover(n *lab.Node) error {
+// failover drains the holder of the lock. When that has ended, each other node reaches the next holder at its first attempt.
+func (w *world) failover() error {
 	old := w.holder()
 	w.Nodes[0].Run("nodectl drain " + old.Name)
 	defer w.Nodes[0].Run("nodectl undrain " + old.Name)
-	if err := w.fetchFloating(n, 3); err != nil {
-		return sequence.Violated("a failover is slow", err.Error())
-	}
-	if w.holder() == old {
+	next := w.holder()
+	if next == old {
 		return sequence.Violated("a drain does not move the lock", old.Name)
+	}
+	for _, n := range w.members {
+		if n == next {
+			continue
+		}
+		if err := w.fetchFloating(n, 3); err != nil {
+			return sequence.Violated("a failover is slow", err.Error())
+		}
 	}
 	return nil
 }

@@ -149,7 +149,7 @@ func (w *world) fetchFloating(n *lab.Node, seconds int) error {
 func (w *world) checkFloating() error {
 	for _, n := range w.members {
 		violation := w.eventually("a floating address is cut off", func() error {
-			if w.isBroken(link{n, w.holder()}) {
+			if holder := w.holder(); n == holder || w.isBroken(link{n, holder}) { // the firewall's rule is not for the holder's own container
 				return nil
 			}
 			return w.fetchFloating(n, 10)
