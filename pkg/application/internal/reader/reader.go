@@ -4,6 +4,7 @@
 package reader
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -43,7 +44,8 @@ type reader struct {
 	warnings []string
 	sources  sources
 	streams  map[string][]byte // what was read from pipes, by their names
-	inserted atomic.Int64      // the bytes that variables have inserted
+	dollars  dollars
+	inserted atomic.Int64 // the bytes that variables have inserted
 
 	mu     sync.Mutex
 	values map[string]bool // of the variables that the files use
@@ -73,6 +75,7 @@ func newReader(docker command.Cli, request project.LoadRequest) (*reader, error)
 	return &reader{
 		request: request, docker: docker, compose: service, values: map[string]bool{}, passed: map[string]bool{},
 		sources: sources{seen: map[reference]tally{}, weights: map[string]weight{}, aliased: map[*yaml.Node]bool{}}, streams: map[string][]byte{},
+		dollars: dollars{unset: map[string]bool{}, cut: map[assignment]string{}},
 	}, err
 }
 
@@ -81,6 +84,7 @@ func (r *reader) load(ctx context.Context, spool io.Writer) (project.Loaded, err
 		return project.Loaded{Lookups: r.lookUpTags(ctx)}, nil
 	}
 	if r.request.Identify {
+		defer r.takeLog()()
 		id, err := r.identify(ctx)
 		r.warnings = nil // the request that reads the project prints them
 		return project.Loaded{Identity: id}, err
@@ -152,19 +156,27 @@ func (r *reader) Levels() []logrus.Level { return []logrus.Level{logrus.WarnLeve
 
 // Fire implements logrus.Hook.
 func (r *reader) Fire(entry *logrus.Entry) error {
-	r.warnf("%s", entry.Message)
+	if !r.dollars.givesAway(entry.Message) {
+		r.warnf("%s", entry.Message)
+	}
 	return nil
 }
 
-// parse reads the project, and returns the text of its main files.
-func (r *reader) parse(ctx context.Context) ([]byte, error) {
+// takeLog makes warnings of what compose-go logs, until the result is called.
+func (r *reader) takeLog() (restore func()) {
 	log := logrus.StandardLogger()
 	output, hooks := log.Out, log.ReplaceHooks(logrus.LevelHooks{})
 	log.SetOutput(io.Discard)
 	log.AddHook(r)
-	defer log.SetOutput(output)
-	defer log.ReplaceHooks(hooks)
+	return func() {
+		log.ReplaceHooks(hooks)
+		log.SetOutput(output)
+	}
+}
 
+// parse reads the project, and returns the text of its main files.
+func (r *reader) parse(ctx context.Context) ([]byte, error) {
+	defer r.takeLog()()
 	files, err := r.readMainFiles()
 	if err != nil {
 		return nil, err
@@ -255,8 +267,10 @@ func (r *reader) substitute(text string, lookup template.Mapping) (string, error
 		r.passed[text+"="+value] = true
 		r.mu.Unlock()
 	}
+	var cut error
 	text, err := template.Substitute(text, func(variable string) (string, bool) {
 		value, found := lookup(variable)
+		cut = cmp.Or(cut, r.dollars.check(variable, value))
 		if value != "" && !isPublic(variable) {
 			r.mu.Lock()
 			defer r.mu.Unlock()
@@ -264,7 +278,7 @@ func (r *reader) substitute(text string, lookup template.Mapping) (string, error
 		}
 		return r.insert(value), found
 	})
-	return text, r.checkInserted(err)
+	return text, r.checkInserted(cmp.Or(cut, err))
 }
 
 // substituteRelatively keeps a path that begins with $PWD or $HOME from looking like a path of the node.

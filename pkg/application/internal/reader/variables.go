@@ -2,6 +2,7 @@ package reader
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"io/fs"
 	"maps"
 	"os"
+	"slices"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -123,7 +125,7 @@ func (r *reader) readVariables(ctx context.Context, outer types.Mapping, files [
 		if err := r.checkLines(file.Path, string(text)); err != nil {
 			return nil, err
 		}
-		err = parseVariables(text, file, own, lookup)
+		err = r.parseVariables(text, file, own, lookup)
 		if err := r.checkInserted(err); err != nil {
 			return nil, err
 		}
@@ -136,12 +138,13 @@ func (r *reader) readVariables(ctx context.Context, outer types.Mapping, files [
 	return own, nil
 }
 
-func parseVariables(text []byte, file types.EnvFile, into types.Mapping, lookup dotenv.LookupFn) error {
+func (r *reader) parseVariables(text []byte, file types.EnvFile, into types.Mapping, lookup dotenv.LookupFn) error {
 	if file.Format != "raw" { // only the command `docker compose` registers that format, and a workstation does not link it
 		if _, err := substitutionCost(string(text)); err != nil {
 			return fmt.Errorf("%s: %w", file.Path, err)
 		}
-		return dotenv.ParseWithFormat(bytes.NewReader(text), file.Path, into, lookup, file.Format)
+		defer r.dollars.unmark(file.Path, into)
+		return dotenv.ParseWithFormat(bytes.NewReader(text), file.Path, into, r.dollars.marking(string(text), lookup), file.Format)
 	}
 	lines, err := kvfile.ParseFromReader(bytes.NewReader(text), lookup)
 	if err != nil { // the error quotes the line, which may have a password
@@ -216,6 +219,11 @@ func (r *reader) readContainerFiles(ctx context.Context, c *types.ContainerSpec)
 	for label, value := range labels {
 		if _, isWritten := c.Labels[label]; !isWritten {
 			c.Labels = c.Labels.Add(label, value)
+		}
+	}
+	for _, used := range []map[string]string{c.Environment.ToMapping(), c.Labels} {
+		for _, name := range slices.Sorted(maps.Keys(used)) {
+			err = cmp.Or(err, r.dollars.check(name, used[name]))
 		}
 	}
 	return err
