@@ -23,8 +23,11 @@ func tooLarge() error {
 		project.MaxFiles, project.MaxFileBytes>>20)
 }
 
-// plainMode keeps what matters to a program, and drops what a umask or a checkout changes.
+// plainMode keeps what matters to a program, and drops what a umask or a checkout changes. It adds no reader.
 func plainMode(mode fs.FileMode) fs.FileMode {
+	if isForSome(mode) {
+		return mode.Type() | mode.Perm()
+	}
 	plain := mode.Type() | 0o644
 	if mode&0o100 != 0 {
 		plain |= 0o111
@@ -141,8 +144,7 @@ func (d *draft) hideValuesOf(text []byte) {
 	}
 	values := map[string]string{}
 	lookup := func(variable string) (string, bool) {
-		value, found := values[variable]
-		return d.insert(value), found
+		return d.insert(values[variable]), true // otherwise Compose prints the name, which may be the end of a password
 	}
 	_ = dotenv.ParseWithFormat(bytes.NewReader(text), "", values, lookup, "") // it need not be valid
 	for _, value := range values {

@@ -5,7 +5,11 @@ import (
 	"maps"
 	"os"
 	"path"
+	"path/filepath"
 	"slices"
+
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/internal/hostfile"
 )
 
 func (d *draft) takeConfigs() error {
@@ -17,6 +21,9 @@ func (d *draft) takeConfigs() error {
 		case config.Environment != "" && config.Content == "":
 			return fmt.Errorf("the config %s needs the variable %s, which is not set", key, config.Environment)
 		case config.Environment != "":
+			if err := d.dollars.check(config.Environment, config.Content); err != nil {
+				return err
+			}
 			config.Environment = ""
 			d.Hidden = append(d.Hidden, config.Content)
 		case config.File != "":
@@ -49,13 +56,15 @@ func (d *draft) takeSecrets() error {
 		case secret.Environment != "" && secret.Content == "":
 			return fmt.Errorf("the secret %s needs the variable %s, which is not set", key, secret.Environment)
 		case secret.Environment != "":
+			if err := d.dollars.check(secret.Environment, secret.Content); err != nil {
+				return err
+			}
 			secret.Environment = "COREBOX_SECRET_" + key
 			d.Variables[secret.Environment] = secret.Content
 			d.Hidden = append(d.Hidden, secret.Content)
 		default:
 			name := path.Join("secrets", key)
-			_, err := d.packFile(secret.File, name, 0o444) // for any user of the container; on the node only root gets to it
-			if err != nil {
+			if err := d.packSecret(secret.File, name); err != nil {
 				return fmt.Errorf("cannot read the secret %s: %w", key, err)
 			}
 			secret.File = onNode(name)
@@ -63,4 +72,20 @@ func (d *draft) takeSecrets() error {
 		d.alone.Secrets[key] = secret
 	}
 	return nil
+}
+
+// packSecret keeps the readers that the file has under Compose, which mounts it as it is. On the node only root gets to it.
+func (d *draft) packSecret(source, name string) error {
+	info, err := os.Stat(source)
+	if err != nil {
+		return err
+	}
+	mode := hostfile.Mode(os.DirFS(filepath.Dir(source)), filepath.Base(source), info).Perm()
+	if project.IsReadableByAll(mode) {
+		mode = 0o444
+	} else {
+		d.keepReaders(source, name, mode, info)
+	}
+	_, err = d.packFile(source, name, mode)
+	return err
 }

@@ -163,3 +163,14 @@ func TestAnUpdateThatHasEndedLeavesNoIntents(t *testing.T) {
 	require.NoError(t, (&ledger{local: l}).store(nil))
 	require.NoFileExists(t, l.Path(intentFile))
 }
+
+func TestADirectoryThatIsOnlyReadFollowsItsMode(t *testing.T) {
+	l := project.Local{Root: t.TempDir(), Group: "shop"}
+	for _, mode := range []fs.FileMode{0o755, 0o700, 0o755} {
+		s := spec.Service{Service: &project.Service{Files: []project.File{{Path: "conf", Mode: fs.ModeDir | mode}}}}
+		require.NoError(t, Deliver(factsOf(l, s), s, nil))
+		info, err := os.Stat(l.Path(project.FilesDir, "conf"))
+		require.NoError(t, err)
+		require.Equal(t, mode, info.Mode().Perm())
+	}
+}

@@ -204,7 +204,10 @@ func (s delivery) writeFile(root roots, f project.File, receipt string) error {
 	old, err := root.Lstat(f.Path)
 	exists := err == nil
 	if f.Mode.IsDir() && exists && old.IsDir() {
-		return nil // its service may have given it an owner and a mode
+		if s.sourceOf(f.Path) != "" { // its service may have given it an owner and a mode
+			return nil
+		}
+		return s.setOwner(root, f.Path, f)
 	}
 	if exists && old.IsDir() {
 		exists = root.Remove(f.Path) != nil // the engine makes an empty directory for a missing source

@@ -257,6 +257,9 @@ func (c *Catalog) readProxy(ctx context.Context, o plan.ProxyOptions, log io.Wri
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644); err != nil { // only the owner enters the directory
 			return Draft{}, err
 		}
+		if err := os.Chmod(filepath.Join(dir, name), 0o644); err != nil { // the operator's umask must not keep Caddy from them
+			return Draft{}, err
+		}
 	}
 	return c.Read(ctx, project.ProxyGroup, plan.Source{Files: []string{dir}, Log: log, SparesData: o.Image == ""})
 }
