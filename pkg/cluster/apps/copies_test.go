@@ -46,7 +46,7 @@ func TestACopyGetsOnlyTheData(t *testing.T) {
 	output := c.outputOf(firstCopy(func(f *file) { f.DB, f.Password, f.Migration, f.HasUploads = "2", "other", "1", true }))
 	for _, want := range []string{
 		"staging: service db gets the data of snapshot " + c.snapshots[0].ID[:8], "Z) of shop\n",
-		"risk: staging runs its jobs and sends mail with the data of shop", "service db keeps its image", "service web has other values of PASSWORD than shop",
+		"staging: it is confined", "service db keeps its image", "service web has other values of PASSWORD than shop",
 		"service web gets no copy", "the password of the backups of shop goes to n2",
 	} {
 		require.Equal(t, 1, strings.Count(output, want), "%s in %s", want, output)
@@ -89,7 +89,7 @@ func TestACopyIsRefused(t *testing.T) {
 		c.fail(firstCopy(func(f *file) { f.Repository = "s3:one/" }), "service db uses a repository of backups, as service db of shop does")
 		c.fail(firstCopy(func(f *file) { f.Domain = "a.test" }), "a.test")
 		c.put(layout.Live+"n2", encode(registry.Status{Compose: project.Judging}))
-		c.fail(from("shop"), "the release of n2 cannot restore the data of another application")
+		c.fail(firstCopy(func(f *file) { f.IsOpened = true }), "the release of n2 cannot restore the data of another application")
 		c.report("n2")
 		c.addSnapshot(c.snapshots[0], "later", nil, "db", transfer.ClusterTag+"other")
 		c.fail(from("shop"), "\n  appctl restore -p staging --snapshot later --from shop\n")

@@ -44,6 +44,8 @@ type file struct {
 	Script                 string // the content of a file that db mounts
 	HasFiles               bool   // web can write to a file of the project
 	HasUploads             bool   // web and cron each write to a volume of their own, and to a common one
+	IsOpened               bool   // it has 'x-corebox: {confined: false}'
+	NetworkMode            string // of cron
 }
 
 // A source is what the loader reads. With a Home, that node has db, and all nodes have the other services.
@@ -111,7 +113,13 @@ func load() error {
 	}
 	job := service("cron", "1")
 	projecttest.Set(&job, project.TasksKey, encode(project.Tasks{Job: &project.Job{Schedule: "@daily", Lock: request.Group + "-cron"}}))
+	if f.NetworkMode != "" {
+		projecttest.Set(&job, "network_mode", encode(f.NetworkMode))
+	}
 	add(job)
+	for at, s := range loaded.Services {
+		loaded.Services[at] = s.WithEgressSettings(project.EgressSettings{Unconfined: f.IsOpened})
+	}
 	for at, s := range loaded.Services {
 		if f.HasUploads && (s.Name == "web" || s.Name == "cron") {
 			loaded.Services[at] = withVolume(s, request.Group, "uploads", s.Name)

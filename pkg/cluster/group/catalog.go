@@ -118,7 +118,7 @@ func (c *Catalog) in(d Draft) catalog.Draft {
 	inner := catalog.Draft{Group: d.Group, Revision: d.Revision, Text: d.Text, Consents: c.consents(), Skips: c.SkipMigrations, Agreed: c.agreed[d.Group]}
 	if last := c.drafted[d.Group]; last.Number == d.Number && last.Note == d.Note {
 		inner.Cause, inner.Consents.Arriving, inner.Skips = last.Cause, last.Consents.Arriving, slices.Concat(inner.Skips, last.Skips)
-		inner.IsRename = last.IsRename
+		inner.IsRename, inner.Confinement = last.IsRename, last.Confinement
 		inner.Consents.Adopt = cmp.Or(c.Adopt, last.Consents.Adopt)
 	}
 	return inner

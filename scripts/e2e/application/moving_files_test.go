@@ -41,9 +41,11 @@ func TestTheFilesOfAProjectThatMovesIn(t *testing.T) {
 	o.Write(dir+"/state.json", "saved\n")
 	o.Write(dir+"/compose.yaml", sharingProject+"  cache: {image: registry.test/busybox:1, command: [sleep, '9999'], init: true, volumes: [./cache:/cache]}")
 	require.Contains(t, o.appctl(dir, append(moveIn, "--rehearse")...), "nothing for ./cache of cache, which keeps")
+	o.appctl(dir, "exec", "cache", "touch", "/cache/rehearsal")
 	old.run("docker exec shop-app-1 sh -c 'echo later >/uploads/2'")
 	o.appctl(dir, moveIn...)
 	require.Equal(t, "later\n", o.appctl(dir, "exec", "web", "cat", "/uploads/2"))
+	require.Empty(t, o.appctl(dir, "exec", "cache", "ls", "/cache"))
 }
 
 func TestTheLogOfADatabaseMovesIn(t *testing.T) {

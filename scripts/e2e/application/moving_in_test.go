@@ -154,7 +154,7 @@ func TestMovingIn(t *testing.T) {
 		requireOnlyOld()
 	})
 	n.Step("a rehearsal", func() {
-		require.Contains(n.T, n.appctl(n.dir, with("--rehearse", "--yes")...), "its jobs run twice")
+		require.Contains(n.T, n.appctl(n.dir, with("--rehearse", "--yes")...), "it is confined")
 		require.Equal(n.T, allRunning, n.old.run(oldRunning))
 		n.appctl(n.dir, "exec", "tool", "touch", "/reports/rehearsal")
 		n.awaitOld()
@@ -164,7 +164,8 @@ func TestMovingIn(t *testing.T) {
 		var output string
 		n.Write(n.dir+"/reports/stale", "a copy from the old host")
 		require.NotEmpty(n.T, n.underAllWrites(func() { output = n.appctl(n.dir, with("--yes")...) }))
-		require.Contains(n.T, output, "docker update --restart=no blog-wordpress-1")
+		require.Equal(n.T, "unless-stopped", strings.TrimSpace(n.old.run("docker inspect -f '{{.HostConfig.RestartPolicy.Name}}' blog-wordpress-1")))
+		require.NotContains(n.T, output, "it is confined")
 		require.Contains(n.T, output, "is down until you point first.test at the proxy ("+node.Address+")")
 		require.Empty(n.T, n.old.run(oldRunning))
 		require.Equal(n.T, inventory, n.old.run(oldInventory))

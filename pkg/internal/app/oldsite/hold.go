@@ -176,3 +176,17 @@ func (s *Site) StartingAtBoot() (names []string) {
 	}
 	return names
 }
+
+// retireScript turns always into unless-stopped, which differs only after a stop. on-failure has no such twin.
+const retireScript = `for id do
+	policy=$($docker container inspect --format '{{.HostConfig.RestartPolicy.Name}}' "$id") || exit
+	if [ "$policy" = always ]; then policy=unless-stopped; else policy=no; fi
+	$docker update --restart=$policy "$id" >/dev/null || exit
+done
+`
+
+// KeepStoppedAtBoot changes the restart policies of the containers of StartingAtBoot, which have been stopped.
+func (s *Site) KeepStoppedAtBoot(ctx context.Context) error {
+	_, err := s.Login.output(ctx, retireScript, s.StartingAtBoot()...)
+	return err
+}

@@ -17,4 +17,8 @@ const (
 	Pacing = Routing
 	// SavingCluster nodes save the cluster if they are replicas, which came with the same release too.
 	SavingCluster = Routing
+	// Confining nodes obey the label of package egress.
+	Confining = 8
+	// Emptying nodes know transfer.Mount.StartsEmpty, which came with the same release.
+	Emptying = Confining
 )

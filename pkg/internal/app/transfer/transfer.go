@@ -164,6 +164,8 @@ type Mount struct {
 	IsCopied bool `json:",omitempty"`
 	// IsOfProject says that a node has only the project's files there, so that a move does not make them the service's.
 	IsOfProject bool `json:",omitempty"`
+	// StartsEmpty says that nothing is sent for it, and an empty directory takes its place. It is for Prepare.
+	StartsEmpty bool `json:",omitempty"`
 }
 
 // A frame is its kind, the length of its payload in four bytes, and the payload.

@@ -235,7 +235,18 @@ func (s *session) prepare(ctx context.Context, mounts []transfer.Mount) error {
 		return err
 	}
 	s.arrivals, err = s.op.expect(ctx, facts, mounts)
-	return err
+	if err != nil {
+		return err
+	}
+	for _, a := range s.arrivals {
+		if !a.StartsEmpty {
+			continue
+		}
+		if err := a.stageEmpty(); err != nil {
+			return fmt.Errorf("cannot empty %s: %w", a.Name, err)
+		}
+	}
+	return nil
 }
 
 func (s *session) receive(stream io.Reader) error {
@@ -243,6 +254,9 @@ func (s *session) receive(stream io.Reader) error {
 		s.in = bufio.NewReaderSize(stream, treecopy.BufferSize)
 	}
 	for _, a := range s.arrivals {
+		if a.StartsEmpty {
+			continue
+		}
 		if err := treecopy.Receive(s.in, a.staged); err != nil {
 			return fmt.Errorf("cannot receive %s: %w", a.Name, err)
 		}

@@ -2,6 +2,7 @@ package data
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"hash/crc32"
 	"io/fs"
@@ -9,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/docker/go-units"
@@ -78,7 +80,7 @@ func (o *operation) expect(ctx context.Context, facts *state.Facts, mounts []tra
 		} else if l.isExposed {
 			inReach = append(inReach, l.place)
 		}
-		l.Bytes, l.IsOfProject = m.Bytes, m.IsOfProject
+		l.Bytes, l.IsOfProject, l.StartsEmpty = m.Bytes, m.IsOfProject, m.StartsEmpty
 		arrivals = append(arrivals, arrival{location: l})
 	}
 	if err := obstacle(decide.Install(facts, recordsOf(arrivals, 0), nil)); err != nil {
@@ -105,6 +107,25 @@ func (o *operation) makeSpace(facts *state.Facts, arrivals []arrival) error {
 		needed[filepath.Dir(dir)] += a.Bytes
 	}
 	return requireSpace(needed)
+}
+
+// stageEmpty gives the directory the owner and the mode of its place, which an image or a service may have chosen.
+func (a arrival) stageEmpty() error {
+	if err := os.Mkdir(a.staged, 0o755); err != nil {
+		return err
+	}
+	info, err := os.Stat(a.place.Path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	stat := info.Sys().(*syscall.Stat_t)
+	if err := os.Chown(a.staged, int(stat.Uid), int(stat.Gid)); err != nil {
+		return err
+	}
+	return os.Chmod(a.staged, info.Mode())
 }
 
 func recordsOf(arrivals []arrival, revision int) (all []state.Arrival) {

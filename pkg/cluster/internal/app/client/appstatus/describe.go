@@ -30,7 +30,8 @@ type facts struct {
 	isUnread bool              // the store has not given its reports
 	warnings []finding.Finding // about moved tags, and what could not be read
 
-	lacksDestination bool // the cluster's backups would save some of its data
+	confinement      string // says that it is confined, or should be and is not
+	lacksDestination bool   // the cluster's backups would save some of its data
 	// saved has the snapshot that is the way back from a failed revision. It was taken before the revision savedBefore.
 	saved       project.Cause
 	savedBefore int
@@ -58,6 +59,9 @@ func describe(f facts, words advice.Words) Application {
 		} else {
 			a.Notes = append(a.Notes, found.Text(words))
 		}
+	}
+	if f.confinement != "" {
+		a.Notes = append(a.Notes, f.confinement)
 	}
 	if f.isRehearsal {
 		a.Notes = append(a.Notes, rehearsal.Notice)

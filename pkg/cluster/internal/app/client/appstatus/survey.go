@@ -1,6 +1,7 @@
 package appstatus
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -110,6 +111,9 @@ func (s survey) readCatalog(ctx context.Context, f *facts) *catalog.Catalog {
 		c = c.Fork()
 		f.plans, err = c.Services(ctx, f.Name)
 	}
+	if err == nil {
+		err = f.readConfinement(ctx, c)
+	}
 	if err == nil && s.Depth != Brief {
 		f.restored = c.Restored(ctx, f.Name)
 	}
@@ -125,6 +129,12 @@ func (s survey) readCatalog(ctx context.Context, f *facts) *catalog.Catalog {
 		return nil
 	}
 	return c
+}
+
+func (f *facts) readConfinement(ctx context.Context, c *catalog.Catalog) error {
+	now, err := c.StateAt(ctx, f.Name, c.InEffect(f.Name))
+	f.confinement = cmp.Or(c.WhyUnconfined(ctx, f.Name, c.ServicesAt(ctx, f.Name, now.Revision)), now.DescribeConfinement())
+	return err
 }
 
 func (s survey) movedTags(ctx context.Context, f *facts, c *catalog.Catalog) []finding.Finding {

@@ -35,8 +35,8 @@ func (c *Catalog) checkAbilities(d Draft, pl placement.Request) error {
 				return fmt.Errorf("service %s has 'order: start-first', which release 0.4.0 ignores; update %s first", s.Name, n.Name)
 			case isOld && s.HasPrivatePorts():
 				return fmt.Errorf("service %s has private ports, which no other node could reach under release 0.4.0; update %s first", s.Name, n.Name)
-			case s.HasPrivatePorts() && !n.Address.Is4() && !n.SecondAddress.Is4():
-				return fmt.Errorf("service %s has private ports, which need IPv4, and %s has no such address; use ports and the firewall", s.Name, n.Name)
+			case s.HasPrivatePorts() && len(pl.Nodes) > 1 && !n.Address.Is4() && !n.SecondAddress.Is4():
+				return fmt.Errorf("service %s has private ports, which need IPv4, and %s has no such address; publish them with an address, as in '[::]:5432:5432', and use the firewall", s.Name, n.Name)
 			}
 		}
 	}

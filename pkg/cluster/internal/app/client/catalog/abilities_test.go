@@ -21,6 +21,8 @@ func TestANodeGetsNoSettingThatItWouldIgnore(t *testing.T) {
 
 	f.put(layout.Live+"n1", `{"compose":2}`)
 	require.NoError(t, f.setProject(startsFirst))
+	require.NoError(t, f.setProject(private), "no other node needs the port")
+	f.put(layout.Nodes+"n2", `{"name":"n2","address":"10.0.0.2"}`)
 	require.ErrorContains(t, f.setProject(private), "need IPv4")
 	f.put(layout.Nodes+"n1", `{"name":"n1","address":"fd00::1","secondAddress":"10.0.0.1"}`)
 	require.NoError(t, f.setProject(private))

@@ -92,6 +92,8 @@ type Draft struct {
 	Postgres map[string]string
 	// IsRename says that the group of Consents.Adopt is deleted before this draft is stored.
 	IsRename bool
+	// Confinement is applied by Place.
+	Confinement Confinement
 }
 
 // Draft begins the next revision of a group, with the selector and limits that its status shows.

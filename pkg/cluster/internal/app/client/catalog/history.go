@@ -127,7 +127,10 @@ func (c *Catalog) CauseOf(ctx context.Context, group string, r rollout.Revision)
 
 // OriginOf returns the application that a group is a copy of, or "".
 func (c *Catalog) OriginOf(ctx context.Context, group string) string {
-	return c.causes(ctx, group)[c.Groups[group].Latest().Number].CopyOf
+	if r := c.InEffect(group); r.Digest != "" { // a restore that was reverted has made no copy
+		return c.OriginAt(ctx, group, r)
+	}
+	return c.OriginAt(ctx, group, c.Groups[group].Latest())
 }
 
 // Restored returns the services that have got their data from a snapshot of their own application, as far as the history goes.

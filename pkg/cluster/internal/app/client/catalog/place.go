@@ -45,6 +45,9 @@ func (c *Catalog) Place(ctx context.Context, d Draft) (Draft, error) {
 	if err != nil {
 		return d, err
 	}
+	if err := c.confine(ctx, d, pl); err != nil {
+		return d, err
+	}
 	pl.Running = c.servicesInUse(ctx, d.Group)
 	pl.Ran, pl.Unchanged = c.compareWithEffect(ctx, d.Group, m)
 	pl.Homes, pl.Before, err = c.pastHomes(ctx, d.Group)
@@ -71,6 +74,9 @@ func (c *Catalog) Place(ctx context.Context, d Draft) (Draft, error) {
 		return d, err
 	}
 	if err := c.checkAbilities(d, pl); err != nil {
+		return d, err
+	}
+	if err := c.checkConfiningNodes(d, pl); err != nil {
 		return d, err
 	}
 	if err := c.checkGuards(d, pl); err != nil {

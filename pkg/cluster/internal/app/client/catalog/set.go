@@ -94,7 +94,7 @@ func (c *Catalog) termsOf(ctx context.Context, d Draft, history []rollout.Revisi
 			causes[r.Number] = cause
 		}
 	}
-	if d.Text != nil && d.Cause.CopyOf == "" {
+	if d.Text != nil && d.Cause.CopyOf == "" && d.Confinement != Release {
 		d.Cause.CopyOf = c.OriginOf(ctx, d.Group)
 	}
 	causes[d.Number] = d.Cause

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -29,7 +28,7 @@ import (
 type source struct {
 	plan.Source
 	isCompose bool   // whatever the files look like
-	imagesOf  string // another group, whose images stay although their tags may have moved
+	imagesOf  string // the former name of the group, whose images stay although their tags may have moved
 }
 
 // Read drafts the next revision of a group from any kind of config, with the options of its
@@ -51,7 +50,7 @@ func (c *Catalog) read(ctx context.Context, name string, s source) (Draft, proje
 	first := s.Files[0]
 	if file := composeFileIn(first); file != "" {
 		request.Files = slices.Concat([]string{file}, overrideFileIn(first), s.Files[1:])
-		return c.readCompose(ctx, request, s.Log)
+		return c.readCompose(ctx, request, s)
 	}
 	d, err := readConfig(first, s.Dir)
 	if err != nil {
@@ -60,9 +59,9 @@ func (c *Catalog) read(ctx context.Context, name string, s source) (Draft, proje
 	isNamedSo := strings.Contains(filepath.Base(first), "compose.y") && !otherKey().Match(document.Normalize(d.Text))
 	switch {
 	case isCompose(d.Text) && first == "-":
-		return c.readPipedCompose(ctx, request, d.Text, s.Log)
+		return c.readPipedCompose(ctx, request, d.Text, s)
 	case isCompose(d.Text), isNamedSo, s.isCompose:
-		return c.readCompose(ctx, request, s.Log)
+		return c.readCompose(ctx, request, s)
 	case len(s.Files) > 1:
 		return Draft{}, project.Options{}, cli.Usagef("give -f only once: %s is no Compose file, and only those have override files", d.Name)
 	case len(s.EnvFiles)+len(s.Profiles) > 0:
@@ -118,7 +117,7 @@ func isCompose(text []byte) bool {
 }
 
 // readPipedCompose takes the working directory for the project's, as Compose does.
-func (c *Catalog) readPipedCompose(ctx context.Context, request project.LoadRequest, text []byte, log io.Writer) (Draft, project.Options, error) {
+func (c *Catalog) readPipedCompose(ctx context.Context, request project.LoadRequest, text []byte, s source) (Draft, project.Options, error) {
 	dir, err := os.MkdirTemp("", "nodectl")
 	if err != nil {
 		return Draft{}, project.Options{}, err
@@ -130,19 +129,19 @@ func (c *Catalog) readPipedCompose(ctx context.Context, request project.LoadRequ
 	}
 	request.Files = slices.Concat([]string{file}, request.Files[1:])
 	request.Dir = cmp.Or(request.Dir, ".")
-	return c.readCompose(ctx, request, log)
+	return c.readCompose(ctx, request, s)
 }
 
-func (c *Catalog) readCompose(ctx context.Context, request project.LoadRequest, log io.Writer) (Draft, project.Options, error) {
+func (c *Catalog) readCompose(ctx context.Context, request project.LoadRequest, s source) (Draft, project.Options, error) {
 	name := request.Group
 	p := c.parts(name)
 	if err := p.prepare(ctx); err != nil {
 		return Draft{}, project.Options{}, err
 	}
-	loaded, err := project.Load(ctx, request, p.spool, log)
+	loaded, err := project.Load(ctx, request, p.spool, s.Log)
 	if err == nil && loaded.NeedsAuth != "" {
 		request.Auth, request.AuthKnown = c.SecretValue(ctx, loaded.NeedsAuth), true
-		loaded, err = project.Load(ctx, request, p.spool, log)
+		loaded, err = project.Load(ctx, request, p.spool, s.Log)
 	}
 	if err == nil && loaded.Options.Selector == nil {
 		err = checkNoCommentedOptions(loaded.Source)
@@ -150,6 +149,7 @@ func (c *Catalog) readCompose(ctx context.Context, request project.LoadRequest, 
 	if err != nil {
 		return Draft{}, project.Options{}, err
 	}
+	c.confineRead(ctx, cmp.Or(s.imagesOf, name), loaded.Services)
 	m, err := p.seal(loaded)
 	if err != nil {
 		return Draft{}, project.Options{}, err

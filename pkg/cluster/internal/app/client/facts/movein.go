@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/catalog"
@@ -23,7 +24,13 @@ type OldSource struct {
 	// Node gets the data, and Session sends it. That stays open from the plan to Reader.Close.
 	Node    string
 	Session *transfer.Session
+	// FollowsRehearsal says that the application has had the data of a rehearsal. Emptied are the places that get no copy, and lose that data.
+	FollowsRehearsal bool
+	Emptied          []transfer.Mount
 }
+
+// rehearsalNote begins the note of a rehearsal's revision.
+const rehearsalNote = "rehearsal of "
 
 // wantMoveIn wants the operator's project with the images and the data that it has on a host which is no node.
 func (r *Reader) wantMoveIn(ctx context.Context, c *Change) error {
@@ -56,6 +63,7 @@ func (r *Reader) wantMoveIn(ctx context.Context, c *Change) error {
 	if err := hostOf(site).CheckData(i, source.Match); err != nil {
 		return err
 	}
+	r.findRehearsal(source, p)
 	if err := r.WantDraft(ctx, c, source.draftOf(c, p)); err != nil {
 		return err
 	}
@@ -68,6 +76,22 @@ func (r *Reader) wantMoveIn(ctx context.Context, c *Change) error {
 	}
 	source.describeIn(c)
 	return nil
+}
+
+// findRehearsal empties places only if the whole application is on one node, which then gets all data.
+func (r *Reader) findRehearsal(s *OldSource, p catalog.Project) {
+	for _, revision := range r.Catalog.Groups[p.Draft.Group].Revisions {
+		s.FollowsRehearsal = s.FollowsRehearsal || strings.HasPrefix(revision.Note, rehearsalNote)
+	}
+	nodes := r.Catalog.NodesFor(p.Draft.Selector, project.Placement{})
+	if s.FollowsRehearsal && len(nodes) == 1 && r.Catalog.Live[nodes[0]].Compose >= project.Emptying {
+		s.Emptied = s.Uncopied(p.Draft.Group, p.Services)
+	}
+}
+
+// empties takes a name of project.Service.Data.
+func (s *OldSource) empties(place string) bool {
+	return slices.ContainsFunc(s.Emptied, func(m transfer.Mount) bool { return m.Name == place })
 }
 
 func (r *Reader) checkNotMovedIn(ctx context.Context, name string, site *oldsite.Site) error {
@@ -91,7 +115,7 @@ func hostOf(site *oldsite.Site) plan.OldHost {
 func (s *OldSource) draftOf(c *Change, p catalog.Project) catalog.Draft {
 	d, origin := p.Draft, s.Host+"/"+s.Project
 	for _, service := range p.Services {
-		if slices.ContainsFunc(service.Data, s.Brings) {
+		if slices.ContainsFunc(service.Data, s.Brings) || slices.ContainsFunc(service.Data, s.empties) {
 			c.Arrivals = append(c.Arrivals, plan.Arrival{Service: service.Name, Origin: "its first start here, as in a rehearsal"})
 			d.Consents.Arriving = append(d.Consents.Arriving, service.Name)
 		}
@@ -101,8 +125,10 @@ func (s *OldSource) draftOf(c *Change, p catalog.Project) catalog.Draft {
 		return p.Index(name) < 0 && slices.ContainsFunc(s.Containers, func(old oldsite.Container) bool { return old.Service == name })
 	})
 	d.Note, d.Cause = "adopt "+origin, project.Cause{Verb: string(plan.MovedIn)}
+	d.Confinement = catalog.Release
 	if c.Intent.MoveIn.Rehearses {
-		d.Note, d.Cause = "rehearsal of "+origin, project.Cause{}
+		d.Note, d.Cause = rehearsalNote+origin, project.Cause{}
+		d.Confinement = catalog.Confine
 	}
 	return d
 }
@@ -184,7 +210,9 @@ func (s *OldSource) describeIn(c *Change) {
 	}
 	for _, service := range c.Project.Services {
 		for _, place := range service.WrittenData() {
-			if !s.Brings(place) && !service.HasOnNetwork(place) {
+			if s.empties(place) {
+				c.notef("  nothing for %s of %s, which starts empty; what the rehearsal has written there is set aside", place, service.Name)
+			} else if !s.Brings(place) && !service.HasOnNetwork(place) {
 				c.notef("  nothing for %s of %s, which keeps what it has here, also from a rehearsal", place, service.Name)
 			}
 		}

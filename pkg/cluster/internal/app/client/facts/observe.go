@@ -39,6 +39,9 @@ func (r *Reader) Observe(ctx context.Context, c *Change) (err error) {
 		return err
 	}
 	r.readSharing(ctx, c)
+	if note := c.Wanted.DescribeConfinement(); note != "" && c.IsRevision {
+		c.notef("%s: %s", c.Wanted.Name, note)
+	}
 	r.noteDomains(ctx, c)
 	r.noteOldProxies(ctx, c)
 	r.findDomainsElsewhere(ctx, c)

@@ -54,6 +54,7 @@ func (r *restoration) wantCopy(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	r.chooseConfinement(ctx)
 	if err := r.chooseNodes(ctx); err != nil {
 		return err
 	}
@@ -73,6 +74,15 @@ func (r *restoration) wantCopy(ctx context.Context) (err error) {
 	}
 	r.noteDifferences(sources)
 	return r.requestFetches(ctx, sources)
+}
+
+// chooseConfinement makes no copy of an application that gets its own data back, or that takes over from a removed one.
+func (r *restoration) chooseConfinement(ctx context.Context) {
+	getsOwnData := r.Catalog.OriginOf(ctx, r.From) == r.group
+	takesOver := r.Catalog.IsRemoved(r.From) && !r.Catalog.IsConfinedAt(ctx, r.From, r.Catalog.BeforeRemoval(r.From))
+	if !getsOwnData && !takesOver {
+		r.copyOf, r.project.Draft.Confinement = r.From, catalog.Confine
+	}
 }
 
 func (r *restoration) readBoth(ctx context.Context) (err error) {

@@ -35,6 +35,8 @@ type restoration struct {
 	skips    []string // the migrations that do not run
 	// origin is the application of the option From. Its homes are the nodes that read its repositories. See origin.go.
 	origin catalog.Project
+	// copyOf is the application that this one becomes a copy of, if any.
+	copyOf string
 }
 
 // SourceOfRestore drafts the revision that a restore or a list of snapshots begins with. It has no text if that is the revision in effect.
@@ -204,7 +206,7 @@ func (r *restoration) complete(ctx context.Context, origin string, sources ...so
 	d, displaced := &r.project.Draft, r.Catalog.InEffect(r.group).Number
 	d.Skips = r.skips
 	d.GoesBack = r.file.Text == nil
-	d.Cause = project.Cause{Verb: string(plan.Restore), Services: r.restored, Displaced: displaced, CopyOf: r.From, Sources: map[string]string{}}
+	d.Cause = project.Cause{Verb: string(plan.Restore), Services: r.restored, Displaced: displaced, CopyOf: r.copyOf, Sources: map[string]string{}}
 	for _, from := range sources {
 		d.Cause.Sources[from.service] = cmp.Or(from.Original, from.ID) // a trial gives it another ID
 	}

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/catalog"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/records"
 	"github.com/corebox-os/corebox/pkg/cluster/rollout"
@@ -105,10 +106,22 @@ func (r *restoration) wantUndo(ctx context.Context) (err error) {
 		r.change.Requests[name] = request
 	}
 	r.skipKnownMigrations(ctx)
+	r.recallConfinement(ctx, restore, displaced)
 	for _, name := range r.restored {
 		r.change.Arrivals = append(r.change.Arrivals, plan.Arrival{Service: name, Origin: "the restore of " + runs.Format(restore.Time)})
 	}
 	return r.complete(ctx, plan.OriginOfUndo(restore))
+}
+
+// recallConfinement confines the application as it was with the data that comes back. Data of a later restore stays confined.
+func (r *restoration) recallConfinement(ctx context.Context, restore, displaced rollout.Revision) {
+	r.copyOf = r.Catalog.OriginAt(ctx, r.group, displaced)
+	switch {
+	case r.copyOf != "" && r.Catalog.IsConfinedAt(ctx, r.group, displaced):
+		r.project.Draft.Confinement = catalog.Confine
+	case r.copyOf == "" && !r.Catalog.IsConfinedAt(ctx, r.group, displaced) && len(r.restoresAfter(ctx, restore.Number)) == 0:
+		r.project.Draft.Confinement = catalog.Release
+	}
 }
 
 // recall stages nothing for a service that was restored on another node: its earlier node still has the data in place.

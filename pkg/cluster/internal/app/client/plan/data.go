@@ -81,7 +81,7 @@ func risksOfData(f Facts, wanted Service, override project.Consent) (all []Risk)
 		places := strings.Join(replacedPlaces(f, wanted), ", ")
 		all = append(all, Risk{Kind: DataReplaced, Service: wanted.Name, Object: places, Detail: arrival.Origin, IsCopy: arrival.CopyOf != ""})
 	}
-	if arrival.CopyOf != "" {
+	if arrival.CopyOf != "" && f.Wanted.reachesOut() {
 		all = append(all, Risk{Kind: DataCopied, Object: arrival.CopyOf})
 	}
 	unreachable := without(last.Nodes, without(last.Nodes, f.Lost))

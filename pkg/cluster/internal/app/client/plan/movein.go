@@ -37,7 +37,10 @@ func risksOfMovingIn(f Facts) (all []Risk) {
 	}
 	switch {
 	case old.IsActive && old.Rehearses:
-		all = append(all, Risk{Kind: OldPauses, Detail: old.Host}, Risk{Kind: RunsTwice, Detail: old.Host})
+		all = append(all, Risk{Kind: OldPauses, Detail: old.Host})
+		if f.Wanted.reachesOut() {
+			all = append(all, Risk{Kind: RunsTwice, Detail: old.Host})
+		}
 	case old.IsActive:
 		all = append(all, Risk{Kind: OldStops, Detail: old.Host})
 	}

@@ -8,7 +8,7 @@ import (
 
 func TestTheRisksOfAMoveAndOfItsRehearsal(t *testing.T) {
 	kindsOf := func(old OldProject) (kinds []Kind) {
-		for _, r := range risksOfMovingIn(Facts{Old: &old}) {
+		for _, r := range risksOfMovingIn(Facts{Old: &old, Wanted: State{Services: []Service{{}}}}) {
 			kinds = append(kinds, r.Kind)
 		}
 		return kinds

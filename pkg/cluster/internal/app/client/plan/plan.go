@@ -72,7 +72,8 @@ const (
 // Make returns the plan for an intent.
 func Make(f Facts, i Intent) Plan {
 	p := Plan{Application: f.Wanted.Name, Services: Compare(f.Now, f.Wanted), Lines: f.Lines, Agreed: agreed(f)}
-	p.Risks = risks(f, i)
+	p.Risks = slices.Concat(risks(f, i), risksOfConfinement(f), risksOfReaders(f))
+	slices.SortStableFunc(p.Risks, func(a, b Risk) int { return cmp.Compare(a.Kind, b.Kind) })
 	first, unprotected, refusal := backUpFirst(f, i, p.Risks)
 	p.Risks = slices.Concat(p.Risks, risksOfDowntime(f, first), unprotected)
 	for at, r := range p.Risks {
@@ -83,7 +84,7 @@ func Make(f Facts, i Intent) Plan {
 	p.Health = health(f, i, p)
 	p.Clients = clients(f)
 	p.Excused = excused(f, i, p.Health)
-	p.Refusal = cmp.Or(refusalOfCopy(f), refusalOfNodes(f, i.Words), refusal)
+	p.Refusal = cmp.Or(refusalOfCopy(f), refusalOfOpenClient(f, i.Words), refusalOfNodes(f, i.Words), refusal)
 	return p
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -89,7 +90,7 @@ func (j job) copyFromOld(ctx context.Context, client *transfer.Client, sessions 
 			arriving = append(arriving, s.Name)
 		}
 	}
-	if _, err := m.target.Call(transfer.Request{Verb: transfer.Prepare, Services: j.Project.Only(arriving), Mounts: m.mounts}); err != nil {
+	if _, err := m.target.Call(transfer.Request{Verb: transfer.Prepare, Services: j.Project.Only(arriving), Mounts: slices.Concat(m.mounts, old.Emptied)}); err != nil {
 		return err
 	}
 	if err := m.copyWhileRunning(); err != nil {
@@ -161,6 +162,8 @@ func (j job) endMoveIn(ctx context.Context, failure error) error {
 		}
 		return nil
 	case failure == nil:
+		j.retireOld(ctx)
+		j.outdateRehearsal(ctx)
 		j.reportMove()
 		return nil
 	case old.hold == nil:
@@ -178,13 +181,38 @@ func (j job) endMoveIn(ctx context.Context, failure error) error {
 	return fmt.Errorf("%w; the move has failed, and the project on %s is as it was", failure, old.Host)
 }
 
+// retireOld keeps the next boot of the old host from starting a second copy.
+func (j job) retireOld(ctx context.Context) {
+	old := j.arrival
+	names := strings.Join(old.StartingAtBoot(), " ")
+	if names == "" {
+		return
+	}
+	if err := old.KeepStoppedAtBoot(ctx); err != nil {
+		j.warnf("%s would start the old copy at its next boot: %v; run 'docker update --restart=no %s' there", old.Host, err, names)
+		return
+	}
+	j.sayf("changed the restart policy of %s on %s, so that a boot does not start the old copy", names, old.Host)
+}
+
+// outdateRehearsal takes a backup, because a restore would otherwise take the rehearsal's snapshot for the latest.
+func (j job) outdateRehearsal(ctx context.Context) {
+	names := j.Project.WithBackups()
+	if !j.arrival.FollowsRehearsal || len(names) == 0 {
+		return
+	}
+	err := j.groups().Refresh(ctx)
+	if err == nil {
+		err = j.Save(ctx, j.name, names, transfer.Backup{By: transfer.ByOperator, AcceptsSize: true})
+	}
+	if err != nil {
+		j.warnf("%s: its latest snapshot may be the rehearsal's until %s succeeds: %v", j.name, j.groups().Words.Quote("backup", j.name), err)
+	}
+}
+
 func (j job) reportMove() {
 	old := j.arrival
 	j.sayf("%s has moved in; the project on %s is stopped, and nothing was deleted there", j.name, old.Host)
-	if names := old.StartingAtBoot(); len(names) > 0 {
-		const format = "%s would start the old copy at its next boot, because of 'restart: always' or 'on-failure'; run 'docker update --restart=no %s' there"
-		j.warnf(format, old.Host, strings.Join(names, " "))
-	}
 	if len(j.Old.Elsewhere) > 0 {
 		var addresses []string
 		for _, node := range j.Proxy.Nodes {

@@ -52,6 +52,8 @@ type autoUpdater struct {
 	node     string
 	save     saver
 	projects map[string][]project.Service // by the digests of their documents; nil if no service has opted in
+	// unconfined has the last result of catalog.WhyUnconfined, by group.
+	unconfined map[string]verdict
 }
 
 // A saver takes the backups before a draft is stored, and returns the draft's cause with their snapshot.
@@ -93,11 +95,13 @@ func (u *autoUpdater) round(ctx context.Context, now time.Time) error {
 			continue
 		}
 		projects[state.Stable.Digest] = services
-		if err := c.storeWarnings(ctx, name, c.followTags(ctx, name, services, now)); err != nil {
+		warnings := u.withConfinement(ctx, c, name, c.followTags(ctx, name, services, now))
+		if err := c.storeWarnings(ctx, name, warnings); err != nil {
 			return err
 		}
 	}
 	u.projects = projects
+	maps.DeleteFunc(u.unconfined, func(name string, _ verdict) bool { return m.Rollouts[name].Stable.Digest == "" })
 	if err := u.sweep(ctx, m, catalog.TagChecks); err != nil {
 		return err
 	}

@@ -1,0 +1,146 @@
+package catalog
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/placement"
+	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/internal/app/finding"
+	"github.com/corebox-os/corebox/pkg/internal/app/project"
+)
+
+// This file confines the applications that work with a copy of another's data. See docs/adr/0190-confined-copies.md.
+
+// A Confinement says what a draft does to the services whose files have no x-corebox.confined.
+type Confinement int
+
+// The confinements.
+const (
+	// AsBefore keeps a confined application confined, whichever revision or snapshot the definitions come from.
+	AsBefore Confinement = iota
+	// Confine is for a draft that brings a copy of data.
+	Confine
+	// Release is for a draft that takes the place of all such data. The application then is no copy any more.
+	Release
+)
+
+// IsRemoved reports whether the cluster has run an application, and no longer does.
+func (c *Catalog) IsRemoved(name string) bool { return c.BeforeRemoval(name).Digest != "" }
+
+// OriginAt returns the application that a group was a copy of at a revision, or "".
+func (c *Catalog) OriginAt(ctx context.Context, group string, r rollout.Revision) string {
+	return c.causes(ctx, group)[r.Number].CopyOf
+}
+
+// IsConfinedAt reports whether a revision has confined a service whose file has not asked for that.
+func (c *Catalog) IsConfinedAt(ctx context.Context, group string, r rollout.Revision) bool {
+	return slices.ContainsFunc(c.ServicesAt(ctx, group, r), project.Service.IsConfinedByDefault)
+}
+
+// staysConfined also holds for a copy that was removed, because its data stays on its nodes.
+func (c *Catalog) staysConfined(ctx context.Context, group string) bool {
+	if r := c.InEffect(group); r.Digest != "" {
+		return c.IsConfinedAt(ctx, group, r)
+	}
+	for _, r := range slices.Backward(c.Groups[group].Revisions) {
+		if r.Digest != "" {
+			return c.OriginAt(ctx, group, r) != "" && c.IsConfinedAt(ctx, group, r)
+		}
+	}
+	return false
+}
+
+// isLiveCopy leaves out a copy whose origin was removed. That may have taken over from its origin.
+func (c *Catalog) isLiveCopy(ctx context.Context, group string) bool {
+	origin := c.OriginOf(ctx, group)
+	return origin != "" && !c.IsRemoved(origin)
+}
+
+// confineRead confines what was read from the files of a copy, so also a copy that release 0.8.0 has left open.
+func (c *Catalog) confineRead(ctx context.Context, group string, services []project.Service) {
+	if !c.isLiveCopy(ctx, group) && !c.staysConfined(ctx, group) {
+		return
+	}
+	for i, s := range services {
+		services[i], _ = s.WithDefaultConfinement(true)
+	}
+}
+
+// confine gives the services of a draft their confinement, and refuses those that cannot have it.
+func (c *Catalog) confine(ctx context.Context, d Draft, pl placement.Request) (err error) {
+	confines := d.Confinement == Confine || d.Confinement == AsBefore && c.staysConfined(ctx, d.Group)
+	// An application that has moved in must not get the confinement of its rehearsal back, in a rollback or a restore.
+	isOrdinary := c.InEffect(d.Group).Digest != "" && c.OriginOf(ctx, d.Group) == ""
+	if !confines && !isOrdinary && d.Confinement != Release {
+		return checkConfinable(d.Group, pl.Services)
+	}
+	for i, s := range pl.Services {
+		changed, isChanged := s.WithDefaultConfinement(confines)
+		if !isChanged {
+			continue
+		}
+		pl.Services[i] = changed
+		pl.Entries[i].Part, err = c.parts(d.Group).addService(changed)
+		if err != nil {
+			return err
+		}
+	}
+	return checkConfinable(d.Group, pl.Services)
+}
+
+func checkConfinable(group string, services []project.Service) error {
+	for _, s := range services {
+		if why := s.WhyUnconfinable(); s.IsConfined() && why != "" {
+			const format = "%s is to be confined, and service %s cannot be, because it has %s; take that away, or let the service reach other hosts with 'x-corebox: {confined: false}'"
+			return fmt.Errorf(format, group, s.Name, why)
+		}
+	}
+	return nil
+}
+
+// ignoresConfinement reports whether a node is up with a release that lets a confined service connect out.
+func (c *Catalog) ignoresConfinement(node string) bool {
+	can, isUp := c.Live[node]
+	return isUp && can.Compose < project.Confining
+}
+
+// checkConfiningNodes leaves a service alone that runs on such a node already, so that it can be stopped.
+func (c *Catalog) checkConfiningNodes(d Draft, pl placement.Request) error {
+	for i, s := range pl.Services {
+		wasConfined := slices.ContainsFunc(pl.Running, func(old project.Service) bool { return old.Name == s.Name && old.IsConfined() })
+		for _, n := range pl.NodesOf(i) {
+			isNew := d.Confinement == Confine || !wasConfined || !slices.Contains(pl.Ran[s.Name], n.Name)
+			if s.IsConfined() && isNew && c.ignoresConfinement(n.Name) {
+				return fmt.Errorf("the release of %s cannot confine service %s; update that node first, or let the service reach other hosts with 'x-corebox: {confined: false}'", n.Name, s.Name)
+			}
+		}
+	}
+	return nil
+}
+
+// ConfinementTopic is the topic of the result of WhyUnconfined.
+const ConfinementTopic = "confinement"
+
+// WhyUnconfined returns a warning if a service that should be confined can connect out, or "". services are those in effect.
+func (c *Catalog) WhyUnconfined(ctx context.Context, group string, services []project.Service) string {
+	r := c.InEffect(group)
+	for i, s := range services {
+		if s.IsStopped() || i >= len(r.Services) {
+			continue
+		}
+		if s.IsOpenByDefault() && c.isLiveCopy(ctx, group) {
+			f := finding.Finding{Cause: fmt.Sprintf("it is a copy of %s, and can send mail and reach other servers with that data", c.OriginOf(ctx, group))}
+			f.Remedy = finding.Advise("unless its file has x-corebox.confined set to false, %s confines it", finding.Appctl("deploy", group))
+			return f.Error()
+		}
+		nodes := c.NodesFor(r.Selector, r.Services[i])
+		if at := slices.IndexFunc(nodes, c.ignoresConfinement); at >= 0 && s.IsConfined() {
+			f := finding.Finding{Cause: fmt.Sprintf("the release of %s does not confine service %s", nodes[at], s.Name)}
+			f.Remedy = finding.Advise("update that node, or run %s", finding.Appctl("stop", group))
+			return f.Error()
+		}
+	}
+	return ""
+}

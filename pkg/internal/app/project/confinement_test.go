@@ -1,0 +1,34 @@
+package project
+
+import (
+	"encoding/json"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestWhatCannotBeConfined(t *testing.T) {
+	for text, want := range map[string]string{
+		`{"resources": {"networks": {"default": {"driver": "bridge"}}, "volumes": {"data": {"name": "data"}}}}`: "",
+		`{"definition": {"network_mode": "host"}}`:                                                              "network_mode: host",
+		`{"definition": {"network_mode": "container:vpn"}}`:                                                     "network_mode: container:vpn",
+		`{"resources": {"networks": {"lan": {"driver": "macvlan"}}}}`:                                           "the macvlan network lan",
+		`{"resources": {"volumes": {"data": {"name": "data", "driver_opts": {"type": "nfs"}}}}}`:                "the volume data, which is on another host",
+	} {
+		var s Service
+		require.NoError(t, json.Unmarshal([]byte(text), &s))
+		confined, isChanged := s.WithDefaultConfinement(true)
+		require.True(t, isChanged)
+		require.Equal(t, want, confined.WhyUnconfinable())
+	}
+}
+
+func TestAFilesChoiceOfConfinementHolds(t *testing.T) {
+	confined, _ := Service{}.WithDefaultConfinement(true)
+	freed, _ := confined.WithDefaultConfinement(false)
+	require.Equal(t, Service{}.DefaultEgress(), freed.Egress())
+	_, isChanged := confined.WithEgressSettings(EgressSettings{Confined: true}).WithDefaultConfinement(false)
+	require.False(t, isChanged)
+	_, isChanged = freed.WithEgressSettings(EgressSettings{Unconfined: true}).WithDefaultConfinement(true)
+	require.False(t, isChanged)
+}
