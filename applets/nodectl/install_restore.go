@@ -241,6 +241,10 @@ func (r *restoreVerb) checkFormer(server takeover.Login, recovery *apps.Recovery
 	names := map[netip.Addr]string{}
 	for _, n := range nodes {
 		names[n.Address] = n.Name
+		former.HostKeys = append(former.HostKeys, n.SSH.HostKeys...)
+		for _, port := range n.SSH.Ports {
+			former.SSHPorts = append(former.SSHPorts, netip.AddrPortFrom(n.Address, port))
+		}
 	}
 	for address := range names {
 		former.Ports = append(former.Ports, netip.AddrPortFrom(address, layout.JoinPort), netip.AddrPortFrom(address, layout.InspectPort))

@@ -10,6 +10,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/internal/app/saved"
 	"github.com/corebox-os/corebox/pkg/internal/app/transfer"
 )
 
@@ -17,6 +18,7 @@ import (
 func saveCluster(ctx context.Context, env *Env, store *clientv3.Client) {
 	s := saver.Saver{Root: env.Root, Store: store, Node: env.Name, Release: osVersion(env.Root), Report: env.reporter(), Log: env.Log}
 	defer s.Report()
+	s.SSH = func() saved.SSHServer { return sshServerOf(env.Root) }
 	s.Call = func(ctx context.Context, request transfer.Request) (transfer.Reply, error) {
 		self, _, err := registry.Get(ctx, store, env.Name)
 		if err != nil {

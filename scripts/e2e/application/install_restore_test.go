@@ -52,7 +52,8 @@ func TestInstallRestores(t *testing.T) {
 		o.appctl(o.Dir, append([]string{"backups", s3Bucket, "--yes"}, o.destinationOptions()...)...)
 	})
 	o.Step("only a rehearsal runs beside it", func() {
-		refused("the old cluster still answers on web", restore())
+		old.Await("until a token", "nodectl firewall") // so only sshd answers
+		refused("the old cluster still answers on web ("+old.Address+")", restore())
 		refused("a recovery needs a server that is in none", o.restoreCommand(old.Address))
 		require.Contains(t, o.mustNodectl(o.restoreCommand(spare.Address, "--rehearse")...), "appctl ls --context web-rehearsal")
 		require.Regexp(t, `web \*.*`+old.Address, o.mustNodectl("context", "list"))

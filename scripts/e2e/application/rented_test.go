@@ -166,20 +166,6 @@ func (o *operator) checkLedger(a *hostedLedger, browser *http.Client) {
 // bootDebian starts a VM at rentedAddress, on which root has the workstation's key. It does not wait for the boot.
 // The guest reaches only the gateway's registry, S3 and ACME servers.
 func (o *operator) bootDebian(original string) {
-	o.Host(o.Source+"/scripts/bench/reboot/debian", original, "sudo,iproute2")
-	dir := o.T.TempDir()
-	o.Write(dir+"/hosts", "127.0.0.1 localhost\n"+labHosts())
-	o.Write(dir+"/network", "[Match]\nType=ether\n[Network]\nAddress="+rentedAddress+"/24\nGateway="+lab.Subnet+"2\n")
-	o.Write(dir+"/edits", fmt.Sprintf(`rm /etc/resolv.conf
-		write hosts /etc/hosts
-		write network /etc/systemd/network/10-static.network
-		mkdir /etc/ssl
-		mkdir /etc/ssl/certs
-		write %s /etc/ssl/certs/ca-certificates.crt
-		write %s/key.pub /root/.ssh/authorized_keys
-		`, o.cert, o.Dir))
-	o.Host("sh", "-ec", `cd "$0"; cp --sparse=always "$1" disk.raw; debugfs -w -f edits "disk.raw?offset=$((256 << 20))"`, dir, original)
-
 	// QEMU listens at the guest's own address, so that the lab's DNS records hold on both sides.
 	o.Host("ip", "route", "add", "local", rentedAddress, "dev", "lo", "src", "127.0.0.1")
 	nic := "user,model=virtio-net-pci,restrict=on,net=" + lab.Subnet + "0/24"
@@ -190,6 +176,25 @@ func (o *operator) bootDebian(original string) {
 		server := fmt.Sprint(lab.Gateway, ":", port)
 		nic += vm.Forward(server, server)
 	}
+	o.startDebian(original, "Gateway="+lab.Subnet+"2\n", nic)
+}
+
+// startDebian takes further lines for the section [Network] of the guest's settings, and the value of QEMU's -nic.
+func (o *operator) startDebian(original, network, nic string) {
+	o.Host(o.Source+"/scripts/bench/reboot/debian", original, "sudo,iproute2")
+	dir := o.T.TempDir()
+	o.Write(dir+"/hosts", "127.0.0.1 localhost\n"+labHosts())
+	o.Write(dir+"/network", "[Match]\nType=ether\n[Network]\nAddress="+rentedAddress+"/24\n"+network)
+	o.Write(dir+"/edits", fmt.Sprintf(`rm /etc/resolv.conf
+		write hosts /etc/hosts
+		write network /etc/systemd/network/10-static.network
+		mkdir /etc/ssl
+		mkdir /etc/ssl/certs
+		write %s /etc/ssl/certs/ca-certificates.crt
+		write %s/key.pub /root/.ssh/authorized_keys
+		`, o.cert, o.Dir))
+	o.Host("sh", "-ec", `cd "$0"; cp --sparse=always "$1" disk.raw; debugfs -w -f edits "disk.raw?offset=$((256 << 20))"`, dir, original)
+
 	log := o.Source + "/build/logs/" + o.T.Name() + "-console.log"
 	o.Write(log, "")
 	console, err := os.Create(log)
@@ -205,11 +210,15 @@ func labHosts() string {
 	return fmt.Sprintf("%s %s\n%s %s\n", lab.Gateway, strings.Join(gatewayNames(), " "), rentedAddress, strings.Join(proxiedDomains(), " "))
 }
 
-// introduceLab waits for Debian, and returns a config with what a node on the Internet has anyway: names, and trust in the registry.
-func (o *operator) introduceLab() (file string) {
+func (o *operator) awaitDebian() {
 	o.Await("Debian runs", func() error {
 		return exec.CommandContext(o.T.Context(), o.Dir+"/bin/ssh", "-o", "ConnectTimeout=30", "root@"+rentedAddress, "true").Run()
 	})
+}
+
+// introduceLab waits for Debian, and returns a config with what a node on the Internet has anyway: names, and trust in the registry.
+func (o *operator) introduceLab() (file string) {
+	o.awaitDebian()
 	config := fmt.Sprintf("#cloud-config\nwrite_files:\n- {path: /etc/hosts, append: true, content: %q}\n", labHosts())
 	for _, host := range gatewayNames() {
 		config += fmt.Sprintf("- {path: /etc/docker/certs.d/%s/ca.crt, content: %q}\n", host, o.Read(o.cert))

@@ -82,6 +82,14 @@ type Node struct {
 	Labels    labels.Labels `json:"labels,omitempty"`
 	Granted   labels.Labels `json:"granted,omitempty"` // the Labels that an operator chose
 	IsReplica bool          `json:"replica,omitempty"`
+	// SSH is set only for the node of a cluster of one, which may have closed the ports that show its certificate.
+	SSH SSHServer `json:"ssh,omitzero"`
+}
+
+// An SSHServer tells a node from another server that has its address by now.
+type SSHServer struct {
+	Ports    []uint16 `json:"ports"`
+	HostKeys []string `json:"hostKeys"` // SHA-256 fingerprints, as OpenSSH prints them
 }
 
 // A Group is an application, or a group that has a config, at its last revision that was done.

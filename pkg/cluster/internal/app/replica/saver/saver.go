@@ -52,6 +52,8 @@ type Saver struct {
 	Store   *clientv3.Client // with the role operator
 	Node    string
 	Release string
+	// SSH describes the node's sshd. It may be nil.
+	SSH func() saved.SSHServer
 	// Call makes a request of the node's helper process.
 	Call func(context.Context, transfer.Request) (transfer.Reply, error)
 	// Report replaces the findings of its last call.
@@ -264,6 +266,9 @@ func (s *Saver) export(ctx context.Context, v view, formerly []saved.Ancestor) (
 	}
 	if err := e.run(ctx); err != nil {
 		return nil, err
+	}
+	if len(e.Nodes) == 1 && s.SSH != nil {
+		e.Nodes[0].SSH = s.SSH()
 	}
 	e.Pending = slices.DeleteFunc(slices.Clone(v.Recovery.Pending), func(name string) bool { return e.Groups[name].Document != nil })
 	if len(e.Pending) > 0 {

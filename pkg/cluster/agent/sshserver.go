@@ -1,0 +1,32 @@
+package agent
+
+import (
+	"io/fs"
+	"os"
+	"path"
+
+	"golang.org/x/crypto/ssh"
+
+	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/internal/app/saved"
+	"github.com/corebox-os/corebox/pkg/internal/firewall/rules"
+	"github.com/corebox-os/corebox/pkg/internal/login/sshconfig"
+)
+
+// sshServerOf describes the node's sshd. It leaves out what sshd cannot use either, and reports itself.
+func sshServerOf(root local.Root) saved.SSHServer {
+	files := os.DirFS(string(root))
+	config, _ := sshconfig.Load(sshconfig.Source{Root: files})
+	keys, _ := config.Global().HostKeys(files)
+	for _, name := range keys.Generated {
+		text, _ := fs.ReadFile(files, path.Join("var/lib/corebox/ssh", name))
+		keys.Private = append(keys.Private, text)
+	}
+	server := saved.SSHServer{Ports: rules.SSHPorts(files)}
+	for _, text := range keys.Private {
+		if key, err := ssh.ParsePrivateKey(text); err == nil {
+			server.HostKeys = append(server.HostKeys, ssh.FingerprintSHA256(key.PublicKey()))
+		}
+	}
+	return server
+}
