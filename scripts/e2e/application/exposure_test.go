@@ -24,6 +24,9 @@ import (
 // The tests of this file follow the README, and then scan all TCP ports of the node.
 
 const (
+	publicPorts  = "22 80 443 2222"
+	clusterPorts = " 2376 2379 2380 2381 2382"
+
 	ipv6Subnet = "fd77::"
 	// mockMetadata stands in for the hoster's service. No test sends anything to a real one's address.
 	mockMetadata = "192.0.2.99"
@@ -74,11 +77,16 @@ func TestInstallOverSSHOpensOnlyWhatIsMeant(t *testing.T) {
 	o := newScanningOperator(t, build)
 	o.Host("sh", "-ec", "ip tuntap add rented mode tap; ip link set rented up master switch")
 	t.Cleanup(func() { o.Host("ip", "link", "delete", "rented") })
-	network := fmt.Sprintf("Address=%s50/64\nGateway=%s\nDNS=%[2]s\n", ipv6Subnet, lab.Gateway)
+	network := fmt.Sprintf("Address=%s50/64\nGateway=%s\n", ipv6Subnet, lab.Gateway)
 	o.startDebian(build+"/rented-debian.raw", network, "tap,model=virtio-net-pci,ifname=rented,script=no,downscript=no")
 	o.prepareServers()
 	o.awaitDebian()
+	o.Host(o.Dir+"/bin/ssh", "root@"+rentedAddress, "echo nameserver "+lab.Gateway+" >/etc/resolv.conf")
 	o.followREADMEAndScan(rentedAddress, ipv6Subnet+"50", "--image", build+"/slot", "--timeout", "20m")
+	o.Step("a token", func() {
+		o.succeed("ticket")
+		require.Equal(o.T, publicPorts+clusterPorts, o.scan(rentedAddress))
+	})
 }
 
 // TestALoneNodeOpensOnlyWhatIsMeant is the same on a node of the lab, and takes a fraction of the time.
@@ -89,6 +97,44 @@ func TestALoneNodeOpensOnlyWhatIsMeant(t *testing.T) {
 	o.bootServer(n)
 	o.prepareServers()
 	o.followREADMEAndScan(n.Address, ipv6Subnet+"11")
+	closes := func() {
+		n.Await("until a token", "nodectl firewall")
+		require.Equal(o.T, publicPorts, o.scan(n.Address))
+	}
+	o.Step("a context without SSH", func() {
+		o.succeed("context", "add", "direct", "--user", "bob", "ssh://core@"+n.Address)
+		closes()
+		o.succeed("context", "update", "direct", n.Address)
+		o.succeed("nodes", "--context", "direct")
+		o.succeed("credentials", "--revoke", "bob")
+		closes()
+		o.succeed("context", "add", "both", "--user", "eve", n.Address, "ssh://core@"+n.Address)
+		require.Equal(o.T, publicPorts+clusterPorts, o.scan(n.Address))
+		o.succeed("credentials", "--route", "ssh", "eve")
+		closes()
+	})
+	o.Step("a second server", func() {
+		second := o.addServer()
+		install := o.command("install", "core@"+second.Address)
+		answers, err := install.StdinPipe()
+		o.Check(err)
+		o.Check(install.Start())
+		o.Await("the ports are open while it asks", func() error {
+			if open := o.scan(n.Address); open != publicPorts+clusterPorts {
+				return fmt.Errorf("only %s are", open)
+			}
+			return nil
+		})
+		o.Check(answers.Close())
+		require.Error(o.T, install.Wait())
+		closes()
+		o.succeed("install", "--yes", "core@"+second.Address)
+	})
+}
+
+// scan returns the TCP ports that are open to the workstation, which to a node is any other host.
+func (o *operator) scan(address string) string {
+	return strings.TrimSpace(o.Host(o.Dir+"/scan", address))
 }
 
 func newScanningOperator(t *testing.T, build string) *operator {
@@ -141,7 +187,6 @@ func (o *operator) followREADMEAndScan(ipv4, ipv6 string, installOptions ...stri
 	o.Write(neighbourDir+"/compose.yaml", neighbour)
 	o.PointDNS("first.test", ipv4)
 	browser := &http.Client{Transport: trusting(o.startPebble())}
-	fromOutside := func(address string) string { return strings.TrimSpace(o.Host(o.Dir+"/scan", address)) }
 	inNeighbour := func(service string, command ...string) string {
 		output, err := o.commandIn(neighbourDir, slices.Concat([]string{"appctl", "exec", service}, command)...).CombinedOutput()
 		lines := slices.DeleteFunc(strings.Split(strings.TrimSpace(string(output)), "\n"), func(line string) bool { return strings.HasPrefix(line, "cluster: ") })
@@ -172,19 +217,15 @@ func (o *operator) followREADMEAndScan(ipv4, ipv6 string, installOptions ...stri
 	})
 	// One step, so that a failure hides no other.
 	o.Step("scan", func() {
-		const public = "22 80 443 2222"
-		assert.Equal(o.T, public, fromOutside(ipv4), "from outside, over IPv4")
-		assert.Equal(o.T, public, fromOutside(ipv6), "from outside, over IPv6")
+		assert.Equal(o.T, publicPorts, o.scan(ipv4), "from outside, over IPv4")
+		assert.Equal(o.T, publicPorts, o.scan(ipv6), "from outside, over IPv6")
 		// The closed ports of the file are for the cluster, which includes its containers. The port for the proxy is not.
-		assert.Equal(o.T, public+" 5432 8080", inNeighbour("plain", "scan", ipv4), "from a container, over IPv4")
-		assert.Equal(o.T, public, inNeighbour("plain", "scan", ipv6), "from a container, over IPv6")
+		assert.Equal(o.T, publicPorts+" 5432 8080", inNeighbour("plain", "scan", ipv4), "from a container, over IPv4")
+		assert.Equal(o.T, publicPorts, inNeighbour("plain", "scan", ipv6), "from a container, over IPv6")
 
 		fetch := []string{"wget", "-qO-", "http://" + mockMetadata}
 		assert.Equal(o.T, "the hoster's token", inNeighbour("trusted", fetch...))
 		assert.Contains(o.T, inNeighbour("plain", fetch...), "Connection refused")
 		assert.Contains(o.T, inNeighbour("plain", "nslookup", "-type=a", "registry.test", mockMetadata), lab.Gateway)
-
-		o.succeed("ticket")
-		assert.Equal(o.T, public+" 2376 2379 2380 2381 2382", fromOutside(ipv4), "with a token")
 	})
 }
