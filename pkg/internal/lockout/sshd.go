@@ -1,6 +1,7 @@
 package lockout
 
 import (
+	"encoding/json"
 	"io/fs"
 	"net"
 	"net/netip"
@@ -11,18 +12,36 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/login/sshconfig"
 )
 
+// RecordFile has what sshd runs with. Package survey writes it.
+const RecordFile = "/run/corebox/sshd/settings.json"
+
 const (
 	sshdUnit = "etc/systemd/system/sshd.service"
 	sshdLink = "etc/systemd/system/multi-user.target.wants/sshd.service"
 )
 
-// Read returns a node as the files below root describe it. It has neither Ports nor a Network.
+// Read returns a node as the files below root describe it. It has no Network.
 func Read(root fs.FS) Node {
 	unit, unitErr := fs.ReadFile(root, sshdUnit)
 	isMasked := unitErr == nil && len(unit) == 0
 	_, linkErr := fs.Lstat(root, sshdLink)
 	_, allowErr := fs.Lstat(root, AllowFile[1:])
-	return Node{SSHDIsOff: isMasked || linkErr != nil, AllowsLockout: allowErr == nil, SSHD: readEndpoints(root), Firewall: rules.Read(root)}
+	return Node{
+		SSHDIsOff: isMasked || linkErr != nil, AllowsLockout: allowErr == nil,
+		SSHD: readEndpoints(root), Ports: readPorts(root), Firewall: rules.Read(root),
+	}
+}
+
+// readPorts returns none unless sshd has run in this boot.
+func readPorts(root fs.FS) History {
+	var record struct {
+		Ports History `json:"ports"`
+	}
+	text, err := fs.ReadFile(root, RecordFile[1:])
+	if err != nil || json.Unmarshal(text, &record) != nil {
+		return nil
+	}
+	return record.Ports
 }
 
 // readEndpoints also follows the options that a unit of the owner gives sshd.

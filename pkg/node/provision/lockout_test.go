@@ -115,6 +115,14 @@ func TestApplyLooksAtTheRunningNode(t *testing.T) {
 	}
 }
 
+func TestApplyKnowsWhereSSHDHasListened(t *testing.T) {
+	v := newVM(t, usersConfig(coreWithKey))
+	v.write(firewallFile, "allow tcp 2200")
+	v.write(lockout.RecordFile, `{"ports": [[2200], [22]]}`)
+	v.must(v.apply(usersConfig(coreWithKey)+withFile("/etc/ssh/sshd_config.d/a.conf", "Port 2222"), 0))
+	require.NotContains(t, v.log.String(), "close SSH")
+}
+
 func TestAGroupKeepsAnAdministrator(t *testing.T) {
 	v := newVM(t, usersConfig(coreWithKey, guestWithKey))
 	d := GroupDocument{Group: "a", Digest: "1", Text: []byte(butane + withFile("/etc/ssh/sshd_config.d/a.conf", "AllowUsers guest"))}

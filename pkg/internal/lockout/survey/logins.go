@@ -19,7 +19,7 @@ import (
 const (
 	// loginsDir has an empty file for each connection over which somebody has logged in. The kernel's
 	// table alone would not do: it also has the scanners that are only trying to.
-	loginsDir     = runDir + "/logins"
+	loginsDir     = "/run/corebox/sshd/logins"
 	lastLoginFile = stateDir + "/last-login.json"
 )
 

@@ -13,10 +13,9 @@ import (
 )
 
 const (
-	// The record is in both directories, so that the firewall follows sshd also while STATE is full.
-	runDir     = "/run/corebox/sshd"
-	stateDir   = "/var/lib/corebox/sshd"
-	recordName = "/settings.json"
+	stateDir = "/var/lib/corebox/sshd"
+	// keptFile is a copy of lockout.RecordFile. That is in /run, so that the firewall follows sshd also while STATE is full.
+	keptFile = stateDir + "/settings.json"
 
 	// LoadedFile has the firewall's rules that are in the kernel. The files in /etc may have changed since.
 	LoadedFile = "/run/corebox/firewall/loaded.json"
@@ -33,19 +32,19 @@ type Record struct {
 
 // ReadRecord returns the zero value if there is no record, or only a damaged one.
 func ReadRecord(root string) Record {
-	if r, ok := read[Record](root, runDir+recordName); ok {
+	if r, ok := read[Record](root, lockout.RecordFile); ok {
 		r.IsOfThisBoot = true
 		return r
 	}
-	r, _ := read[Record](root, stateDir+recordName)
+	r, _ := read[Record](root, keptFile)
 	return r
 }
 
 // Announce makes the record that of this boot.
-func (r Record) Announce(root string) error { return write(root, runDir+recordName, r) }
+func (r Record) Announce(root string) error { return write(root, lockout.RecordFile, r) }
 
 // Keep stores the record for the next boot. It may block if STATE has failed.
-func (r Record) Keep(root string) error { return write(root, stateDir+recordName, r) }
+func (r Record) Keep(root string) error { return write(root, keptFile, r) }
 
 // Running returns the node with the rules that are in the kernel, and with sshd where it last listened.
 func Running(root string) (lockout.Node, error) {
