@@ -25,27 +25,30 @@ func (c clusterVerbs) retireExposedCA(ctx *ucli.Context, cluster contexts.Contex
 		return
 	}
 	err := ctl.OnContext(c.Call, ctx, cluster, false, func(ctx *ucli.Context) error {
-		return ctl.WithStore(ctx, func(store *clientv3.Client) error {
-			call, cancel := context.WithTimeout(ctx.Context, retirePatience)
-			defer cancel()
-			return c.retireWith(call, authority.New(store), cluster)
-		})
+		return ctl.WithStore(ctx, func(store *clientv3.Client) error { return c.retireWith(ctx, authority.New(store), cluster) })
 	})
 	if err != nil {
 		c.note("warning: cannot retire the CA whose key %s has: %s; %s", node, ctl.OneLine(err.Error()), later)
 	}
 }
 
-func (c clusterVerbs) retireWith(ctx context.Context, a authority.Authority, cluster contexts.Context) error {
-	exposure, err := authority.ReadExposure(ctx, a.Store, a.Now())
+func (c clusterVerbs) retireWith(ctx *ucli.Context, a authority.Authority, cluster contexts.Context) error {
+	reading, cancel := context.WithTimeout(ctx.Context, retirePatience)
+	defer cancel()
+	exposure, err := authority.ReadExposure(reading, a.Store, a.Now())
 	if err != nil || len(exposure.Nodes) == 0 {
 		return err
 	}
 	c.note("the CA is replaced, because its key is on the disk of %s, and all join tokens have ended", ctl.SomeNames(exposure.Nodes))
-	if err := cluster.Renew(ctx); err != nil {
+	if err := cluster.Renew(ctx.Context); err != nil {
 		c.note("warning: the context needs a certificate of the new CA; give it the address of a replica where you have sudo: %s", ctl.OneLine(err.Error()))
 	}
-	exposure, serial, err := a.RetireExposed(ctx)
+	if cluster.Name != "" {
+		renewTimer(c.Call, ctx, cluster.Name) // its credentials cannot renew themselves
+	}
+	retiring, cancel := context.WithTimeout(ctx.Context, retirePatience)
+	defer cancel()
+	exposure, serial, err := a.RetireExposed(retiring)
 	if err != nil {
 		return err
 	}
@@ -53,10 +56,10 @@ func (c clusterVerbs) retireWith(ctx context.Context, a authority.Authority, clu
 		c.note("warning: that key works until you run 'nodectl ca retire'; first replace these credentials, which end with it: %s", ctl.SomeNames(exposure.Dependents))
 		return nil
 	}
-	if _, err := a.AwaitTrust(ctx, serial); err != nil {
+	if _, err := a.AwaitTrust(retiring, serial); err != nil {
 		return err
 	}
-	_ = cluster.Renew(ctx) // so that the workstation distrusts the old CA too; otherwise its next renewal does that
+	_ = cluster.Renew(ctx.Context) // so that the workstation distrusts the old CA too; otherwise its next renewal does that
 	c.note("the old CA is retired, so that key opens nothing any more")
 	return nil
 }

@@ -150,7 +150,7 @@ func (l *lostVerb) updateContext(present []string) error {
 		return err
 	}
 	l.Sayf("the context %s now has %s", l.cluster.Name, strings.Join(l.addresses, ", "))
-	return store.SetAddresses(l.cluster.Name, l.addresses)
+	return setAddresses(l.Call, l.ctx, store, l.cluster.Name, l.addresses)
 }
 
 // regainQuorum looks for the lost node once more, because the question may have waited for hours.
