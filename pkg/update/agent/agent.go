@@ -68,6 +68,7 @@ type agent struct {
 	countdown  plan.Countdown
 	undrained  gate.Baseline // what worked before the pre-reboot hooks
 	blocker    lock.Holder   // the oldest holder when the lock was last refused
+	busySince  time.Time     // see plan.Facts
 	validated  time.Time
 	extensions []string // those that the node named then
 	booted     bool

@@ -95,6 +95,7 @@ func (a *agent) facts() plan.Facts {
 		f.Task = a.runningTask()
 		f.PostponedUntil = a.record.postponement(f.Version).Until
 	}
+	f.BusySince = a.noteBusy(f)
 	if a.Manual && f.Urgency == plan.ByStrategy {
 		f.Urgency = plan.Never
 	}

@@ -4,7 +4,21 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/update/internal/plan"
 )
+
+// noteBusy returns plan.Facts.BusySince.
+func (a *agent) noteBusy(f plan.Facts) time.Time {
+	switch {
+	case f.Task == "" || f.Phase < plan.Staged:
+		a.busySince = time.Time{}
+	case a.busySince.IsZero():
+		a.busySince = f.Now
+	}
+	return a.busySince
+}
 
 // runningTask returns the unit of an application's scheduled job or backup that runs now, or "". Such a unit is named
 // KIND-APPLICATION.SERVICE.service. Its cgroup is read instead of asking systemd, which would start a process at each step.

@@ -4,10 +4,12 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/update/internal/plan"
 )
 
 func TestOnlyTheRunsOfApplicationsHoldUpAReboot(t *testing.T) {
@@ -25,4 +27,16 @@ func TestOnlyTheRunsOfApplicationsHoldUpAReboot(t *testing.T) {
 		populate(unit, "0")
 		require.Empty(t, a.runningTask())
 	}
+}
+
+func TestTheWaitForRunsBeginsAnewAfterAPause(t *testing.T) {
+	a := new(agent)
+	look := func(second int64, phase plan.Phase, task string) time.Time {
+		return a.noteBusy(plan.Facts{Now: time.Unix(second, 0), Phase: phase, Task: task})
+	}
+	require.Zero(t, look(1, plan.Partial, "one"))
+	require.Equal(t, time.Unix(2, 0), look(2, plan.Staged, "one"))
+	require.Equal(t, time.Unix(2, 0), look(3, plan.Staged, "another"))
+	require.Zero(t, look(4, plan.Staged, ""))
+	require.Equal(t, time.Unix(5, 0), look(5, plan.Staged, "one"))
 }

@@ -11,6 +11,9 @@ import (
 // hooks and the warning.
 const rebootReserve = 15 * time.Minute
 
+// taskPatience is how long a node without a window waits for its jobs and backups. `nodectl upgrade` waits twice as long.
+const taskPatience = 30 * time.Minute
+
 // Next returns the next step.
 func Next(f Facts) Step {
 	booted := !f.Trial && !f.Booting
@@ -99,7 +102,10 @@ func (f Facts) updating() Step {
 	// An outage or a typing error is no decision against an update that is already activated.
 	blockedOnPurpose := blocked && !f.Invalid && nothingToAwait
 	windowOpens, windowCloses := f.Config.Windows.Next(f.Now)
-	lastChance := windowCloses.Add(-rebootReserve) // long past without a window
+	lastChance := windowCloses.Add(-rebootReserve)
+	if windowCloses.IsZero() {
+		lastChance = f.BusySince.Add(taskPatience)
+	}
 	awaitsTask := f.Task != "" && !f.due(lastChance) && !f.Countdown.Drained
 	switch {
 	case !f.due(f.RetryAt) && f.Refused == "":

@@ -41,6 +41,8 @@ type Facts struct {
 	Booting   bool // the health gate is still running
 	Rebooting bool
 	Task      string // the unit of a scheduled job or backup that is running, or ""
+	// BusySince is when the node, with an update ready, began to find a Task each time that it looked.
+	BusySince time.Time
 
 	Offer   Offer
 	Checked bool // the last check succeeded, so Offer is current
