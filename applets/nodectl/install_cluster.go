@@ -189,6 +189,9 @@ func (v installVerb) makeMember(node takeover.Login, isNew bool, settings map[st
 	if err != nil || v.ctx.Bool("no-cluster") {
 		return err
 	}
+	if err := v.checkTunnel(node.Hostname, settings); err != nil {
+		return fmt.Errorf(repeatable, err)
+	}
 	if err := v.remember(node, hasContext); err != nil {
 		return fmt.Errorf(repeatable, err)
 	}
