@@ -21,12 +21,12 @@ import (
 // groupsPath + NAME/foresee takes a project.Outline, and NAME/repair brings up what does not run.
 const groupsPath = "/v1/groups/"
 
-// roleFor returns the role that a request needs. A deployer may ask about its groups on the nodes that run them.
+// roleFor returns the role that a request needs. A deployer may ask about its groups on the nodes that run them, and an upgrader may upgrade.
 func (s Server) roleFor(r *http.Request, chain []*x509.Certificate) layout.Role {
 	if isSession(r) {
 		return roleForSession(r, chain)
 	}
-	isUpgrade := r.URL.Path == "/v1/upgrade" || r.URL.Path == "/v1/upgrade/confirm"
+	isUpgrade := slices.Contains([]string{"/v1/upgrade", "/v1/upgrade/confirm"}, r.URL.Path)
 	if isUpgrade && len(chain) > 0 && pki.HasRole(chain[0], layout.Upgrader) {
 		return layout.Upgrader
 	}
