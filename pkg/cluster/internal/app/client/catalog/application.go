@@ -8,6 +8,7 @@ import (
 	"io"
 	"net/netip"
 	"os"
+	"slices"
 	"strconv"
 
 	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/plan"
@@ -93,7 +94,7 @@ func (c *Catalog) urlsOf(s project.Service, nodes []string) (urls []string) {
 			urls = append(urls, fmt.Sprintf("tcp://%s-%d", ports[r.First], ports[r.Last].Port()))
 		}
 	}
-	return urls
+	return slices.Compact(urls) // a port may be on both 0.0.0.0 and [::]
 }
 
 func jobsAndLocksOf(services []project.Service) (jobs []string, locks map[string]string) {

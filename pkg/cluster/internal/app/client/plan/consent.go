@@ -53,7 +53,7 @@ func habitOf(i Intent) habit {
 	case Deploy, Rollback:
 		needs := []Kind{
 			ApplicationRemoved, DataReplaced, DataConverted, OldStops, OldPauses, WritesMisled, ServiceRemoved, DomainGoes, PasswordGoes,
-			WayOutCloses, WayOutOpens, FilesClosed, ServiceStopped, VariableEmptied, Irreversible,
+			WayOutCloses, WayOutOpens, FilesClosed, OldPasswordLapses, OldFilterLapses, ServiceStopped, VariableEmptied, Irreversible,
 		}
 		return habit{needs: append(needs, exposureKinds()...), asksAlways: true, isThorough: true}
 	case Restore, Undo:

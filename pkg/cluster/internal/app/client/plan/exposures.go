@@ -128,7 +128,7 @@ func (r Risk) textOfExposure(words advice.Words, application string) string {
 	case DatabaseOnHost:
 		return fmt.Sprintf("service %s is a database on the host's network, so only the node's firewall keeps other hosts from it; without network_mode it needs none", r.Service)
 	case MetadataCloses:
-		return r.Object + " can no longer read the hoster's metadata service; 'x-corebox: {metadata: true}' keeps that, and restarts nothing"
+		return r.Object + " can no longer read the hoster's metadata service; 'x-corebox: {metadata: true}' keeps that"
 	case MetadataOpensAgain:
 		return r.Object + " can read the hoster's metadata service again, until the next deploy"
 	case SitePortCloses:

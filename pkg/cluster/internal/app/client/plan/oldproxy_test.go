@@ -74,7 +74,7 @@ func TestAnotherProxysPasswordLapsesOnce(t *testing.T) {
 	deploy := Intent{Verb: Deploy}
 	p := Make(change(nil, list(open)), deploy)
 	require.Equal(t, lapses, p.Risks)
-	require.Equal(t, Consent{Asks: true}, p.Consent(deploy))
+	require.Equal(t, Consent{Asks: true, Risk: "serves a.test without the protection that its other proxy had"}, p.Consent(deploy))
 }
 
 func TestLinesArePrintedWhenOurProxyTakesOver(t *testing.T) {

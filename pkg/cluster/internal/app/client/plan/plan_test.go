@@ -317,8 +317,8 @@ func TestNewCodeDoesNotStartWithoutABackupOnWhatARemovalHasLeft(t *testing.T) {
 
 func TestEachCommandKeepsItsHabitOfAsking(t *testing.T) {
 	needs := map[Verb][]Kind{
-		Deploy:     {ApplicationRemoved, DataReplaced, DataConverted, OldStops, OldPauses, WritesMisled, ServiceRemoved, DomainGoes, PasswordGoes, WayOutCloses, WayOutOpens, FilesClosed, ServiceStopped, VariableEmptied, Irreversible},
-		Rollback:   {ApplicationRemoved, DataReplaced, DataConverted, OldStops, OldPauses, WritesMisled, ServiceRemoved, DomainGoes, PasswordGoes, WayOutCloses, WayOutOpens, FilesClosed, ServiceStopped, VariableEmptied, Irreversible},
+		Deploy:     {ApplicationRemoved, DataReplaced, DataConverted, OldStops, OldPauses, WritesMisled, ServiceRemoved, DomainGoes, PasswordGoes, WayOutCloses, WayOutOpens, FilesClosed, OldPasswordLapses, OldFilterLapses, ServiceStopped, VariableEmptied, Irreversible},
+		Rollback:   {ApplicationRemoved, DataReplaced, DataConverted, OldStops, OldPauses, WritesMisled, ServiceRemoved, DomainGoes, PasswordGoes, WayOutCloses, WayOutOpens, FilesClosed, OldPasswordLapses, OldFilterLapses, ServiceStopped, VariableEmptied, Irreversible},
 		Restore:    {DataReplaced, WritesMisled, PasswordGoes},
 		Undo:       {DataReplaced, WritesMisled, PasswordGoes},
 		Remove:     {ApplicationRemoved},

@@ -212,6 +212,8 @@ func Summarize(risks []Risk, application string) string {
 		return "stops serving " + list
 	case PasswordGoes:
 		return "removes the password of " + list
+	case OldPasswordLapses, OldFilterLapses:
+		return "serves " + list + " without the protection that its other proxy had"
 	case WayOutCloses:
 		return "confines " + list
 	case WayOutOpens:
