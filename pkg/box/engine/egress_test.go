@@ -25,6 +25,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/app/project"
 	"github.com/corebox-os/corebox/pkg/internal/app/rehearsal/confine"
 	"github.com/corebox-os/corebox/pkg/internal/privateport"
+	"github.com/corebox-os/corebox/pkg/internal/ruleset"
 	"github.com/corebox-os/corebox/pkg/netx"
 	"github.com/corebox-os/corebox/pkg/testbed/need"
 	"github.com/corebox-os/corebox/pkg/thread"
@@ -214,6 +215,10 @@ func TestAContainerCannotReadTheMetadataService(t *testing.T) {
 	l.sh("nsenter --net=" + l.Sandbox(new(bridged.Record())) + " sh -c 'ip address add 10.88.0.99/24 dev eth0; ip route replace default via 10.88.0.1 src 10.88.0.99'")
 	l.expect(false, "bridged", mockedData+":80")
 	l.expect(true, "bridged", internet+":80")
+	seal, err := ruleset.Load(filepath.Join(l.config.Run, ruleset.EngineSeal))
+	require.NoError(t, err)
+	require.NoError(t, seal.Check())
+	require.Contains(t, fmt.Sprint(seal), "corebox-egress", "for 'nodectl firewall'")
 	l.sh("nft flush ruleset")
 	l.sh("for try in $(seq 100); do nft list table inet corebox-egress >/dev/null && exit; sleep 0.1; done; false")
 	l.expect(false, "on-host", mockedData+":80")

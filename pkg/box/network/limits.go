@@ -114,6 +114,7 @@ func (n *Networks) commitLimits(wanted confine.Limits) error {
 		return err
 	}
 	n.limits.written, n.limits.seal = &wanted, seal
+	n.saveSeal()
 	return nil
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"slices"
 
 	"github.com/google/nftables"
 
@@ -35,7 +36,7 @@ func (n *Networks) saveSeal() {
 	if n.sealFile == "" {
 		return
 	}
-	if err := n.written.Save(n.sealFile); err != nil {
+	if err := slices.Concat(n.written, n.limits.seal).Save(n.sealFile); err != nil {
 		n.log.WithError(err).Warn("cannot record the nftables rules for 'nodectl firewall'")
 	}
 }

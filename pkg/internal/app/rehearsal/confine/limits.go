@@ -2,6 +2,7 @@ package confine
 
 import (
 	"fmt"
+	"maps"
 	"net/netip"
 	"os"
 	"slices"
@@ -68,9 +69,9 @@ func (l Limits) Commit() (ruleset.Seal, error) {
 // limit comes AFTER the translation of published ports, so it sees which container a connection leads to.
 func (l Limits) limit(w writer) {
 	verdicts := map[string]match{"": verdict(expr.VerdictAccept)}
-	for name, p := range l.Policies {
+	for _, name := range slices.Sorted(maps.Keys(l.Policies)) {
 		c := w.chain(fmt.Sprint("policy-", len(verdicts)))
-		p.fill(w, c)
+		l.Policies[name].fill(w, c)
 		verdicts[name] = goTo(c)
 	}
 	bridges, cgroups := w.chain("bridges"), w.chain("cgroups")
