@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/internal/app/advice"
+	"github.com/corebox-os/corebox/pkg/internal/app/egress"
 	"github.com/corebox-os/corebox/pkg/internal/app/exposure"
 	"github.com/corebox-os/corebox/pkg/internal/app/project"
 )
@@ -36,8 +37,8 @@ func risksOfExposures(f Facts) (all []Risk) {
 			all = append(all, risksOfExposedPorts(before, wanted, has.Ports)...)
 		}
 		for kind, applies := range map[Kind]bool{
-			MetadataCloses:     runs && had.Metadata && wanted.Egress() != "",
-			MetadataOpensAgain: existed && before.Egress() != "" && has.Metadata,
+			MetadataCloses:     runs && had.Metadata && wanted.Egress() == egress.NoMetadata, // confinement has risks of its own
+			MetadataOpensAgain: existed && before.Egress() == egress.NoMetadata && has.Metadata,
 			SitePortCloses:     runs && had.Site && !has.Site && len(wanted.Routes()) > 0,
 			SitePortOpensAgain: existed && !had.Site && has.Site,
 		} {
