@@ -67,7 +67,8 @@ func (h Host) keepWayIn(config rules.Config) ([]rules.Rule, error) {
 	return nil, nil
 }
 
-// checkAny passes if one of some nodes does. It compares each with the last of them, without a firewall.
+// checkAny passes if one of some nodes does. It compares each with the last of them, without a firewall, and so
+// returns the first fault of a firewall.
 func checkAny(nodes []lockout.Node, logins []lockout.Login) (first error) {
 	open := nodes[len(nodes)-1]
 	open.Firewall = rules.Config{}
@@ -76,7 +77,11 @@ func checkAny(nodes []lockout.Node, logins []lockout.Login) (first error) {
 		if err == nil {
 			return nil
 		}
-		first = cmp.Or(first, err)
+		unfiltered := n
+		unfiltered.Firewall = rules.Config{}
+		if lockout.Check(open, unfiltered, logins) == nil { // otherwise the fault is sshd's, which reports it
+			first = cmp.Or(first, err)
+		}
 	}
 	return first
 }

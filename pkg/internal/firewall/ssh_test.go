@@ -103,6 +103,11 @@ func TestABootKeepsTheWayIn(t *testing.T) {
 	require.Equal(t, "22 from 198.51.100.0/24", h.tcpRules())
 	require.Empty(t, h.Problem())
 
+	h.write(sshdConfig, "ListenAddress 127.0.0.1")
+	h.boot("allow tcp 80")
+	require.Equal(t, "80; 22", h.tcpRules())
+	require.Contains(t, h.Problem(), "add a rule such as 'allow tcp 22'")
+
 	h.write("/etc/corebox/allow-lockout", "")
 	h.boot("allow tcp 80")
 	require.Equal(t, "80", h.tcpRules())

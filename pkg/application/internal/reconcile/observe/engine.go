@@ -26,7 +26,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/app/condition"
 	"github.com/corebox-os/corebox/pkg/internal/app/project"
 	"github.com/corebox-os/corebox/pkg/internal/box/infokey"
-	"github.com/corebox-os/corebox/pkg/internal/lockout/survey"
 )
 
 // findContainers inspects the containers of the group's services.
@@ -219,9 +218,6 @@ func (v observation) findNetworks(ctx context.Context) error {
 	}
 	if v.Purpose != spec.Trial && !v.Preview { // no other plan can refuse
 		return nil
-	}
-	if v.Host, err = survey.Surroundings(v.Local.Root); err != nil {
-		return err
 	}
 	info, err := v.boxd.Info(ctx, client.InfoOptions{})
 	if err != nil {

@@ -30,6 +30,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/app/space"
 	"github.com/corebox-os/corebox/pkg/internal/box/hostpath"
 	"github.com/corebox-os/corebox/pkg/internal/box/hostport"
+	"github.com/corebox-os/corebox/pkg/internal/lockout/survey"
 )
 
 // An Observer looks at one project.
@@ -140,6 +141,11 @@ func (o Observer) Observe(ctx context.Context, r spec.Request) (*state.Facts, er
 			if err := find(ctx); err != nil {
 				return nil, err
 			}
+		}
+	}
+	if v.Purpose == spec.Trial || v.Preview { // also if boxd has never run; no other plan can refuse
+		if v.Host, err = survey.Surroundings(v.Local.Root); err != nil {
+			return nil, err
 		}
 	}
 	if err := v.findDisks(); err != nil {
