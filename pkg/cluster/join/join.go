@@ -90,6 +90,8 @@ func (h Host) enter(ctx context.Context, t token.Token, o Options, peers []netip
 	}
 	request := authority.Request{
 		Name: cmp.Or(o.Name, h.defaultName()), Rename: o.Name == "", Address: own.address, Labels: o.Labels, MachineID: h.machineID(), BootID: h.BootID(),
+		// The tunnel closes only the addresses in the node's record.
+		SecondAddress: SecondAddress(local.State{Interface: own.link, Node: registry.Node{Address: own.address}}),
 	}
 	grant, err := h.apply(ctx, candidate{enroll.Client{Key: key, Token: &t, Now: time.Now}, request, peers}, o)
 	if refused := new(authority.Refusal); errors.As(err, &refused) && refused.Kind == authority.Expelled {
