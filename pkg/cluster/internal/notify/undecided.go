@@ -30,7 +30,9 @@ func (n *notifier) mark(ctx context.Context, s stored) {
 	isWanted := s.settings.IsUndecided() && s.damage == nil && !rehearsal.IsOn(n.root)
 	conditions := []clientv3.Cmp{isAt(settingsKey, s.settingsRevision)}
 	if isWanted {
-		conditions = append(conditions, isAt(layout.NoAlerts, 0)) // so that a restart writes nothing
+		// A restart writes nothing, and a store that has lost its cluster stays empty for the restore.
+		hasCluster := clientv3.Compare(clientv3.Version(layout.FormatKey), ">", 0)
+		conditions = append(conditions, isAt(layout.NoAlerts, 0), hasCluster)
 	}
 	if _, err := n.store.Txn(ctx).If(conditions...).Then(markOp(isWanted)).Commit(); err == nil { // otherwise the next round tries again
 		n.markedAt = &s.settingsRevision

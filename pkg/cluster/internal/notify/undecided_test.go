@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/overview"
 )
 
@@ -61,6 +62,15 @@ func TestTheMarkFollowsSettingsThatWereWrittenWithoutIt(t *testing.T) {
 		n.mark(t.Context(), s)
 		require.Equal(t, text == off, f.warnsOfNoAlerts(), text)
 	}
+}
+
+func TestAnEmptiedStoreGetsNoMark(t *testing.T) {
+	f := newFixture(t)
+	f.delete(layout.FormatKey)
+	s, err := load(t.Context(), f.store)
+	require.NoError(t, err)
+	f.replica("a").mark(t.Context(), s)
+	require.False(t, f.warnsOfNoAlerts())
 }
 
 func TestARecoveryKeepsTheDecision(t *testing.T) {
