@@ -95,7 +95,7 @@ func (n *notifier) pause(ctx context.Context, s stored) {
 		defer cancel()
 		ctx = limited
 	}
-	keys := []mirror.Range{mirror.Prefix(layout.Notifications)}
+	keys := []mirror.Range{mirror.Prefix(layout.Notifications), mirror.Prefix(layout.FormatKey)}  // see mark
 	_ = mirror.Watch(ctx, n.store, keys, s.revision, func([]*mvccpb.Event) bool { return false }) // the caller reads again
 }
 

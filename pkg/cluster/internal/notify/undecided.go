@@ -34,7 +34,11 @@ func (n *notifier) mark(ctx context.Context, s stored) {
 		hasCluster := clientv3.Compare(clientv3.Version(layout.FormatKey), ">", 0)
 		conditions = append(conditions, isAt(layout.NoAlerts, 0), hasCluster)
 	}
-	if _, err := n.store.Txn(ctx).If(conditions...).Then(markOp(isWanted)).Commit(); err == nil { // otherwise the next round tries again
+	reply, err := n.store.Txn(ctx).If(conditions...).Then(markOp(isWanted)).Else(clientv3.OpGet(layout.FormatKey)).Commit()
+	if err != nil { // the next round tries again
+		return
+	}
+	if reply.Succeeded || reply.Responses[0].GetResponseRange().Count > 0 {
 		n.markedAt = &s.settingsRevision
 	}
 }

@@ -69,8 +69,12 @@ func TestAnEmptiedStoreGetsNoMark(t *testing.T) {
 	f.delete(layout.FormatKey)
 	s, err := load(t.Context(), f.store)
 	require.NoError(t, err)
-	f.replica("a").mark(t.Context(), s)
+	n := f.replica("a")
+	n.mark(t.Context(), s)
 	require.False(t, f.warnsOfNoAlerts())
+	f.put(layout.FormatKey, layout.Format)
+	n.mark(t.Context(), s)
+	require.True(t, f.warnsOfNoAlerts())
 }
 
 func TestARecoveryKeepsTheDecision(t *testing.T) {
