@@ -1,8 +1,11 @@
 package reader
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/compose-spec/compose-go/v2/dotenv"
@@ -26,6 +29,7 @@ type dollars struct {
 
 // marking returns a lookup for a text. It gives cutMark for an unset name that the text has only without braces.
 func (d dollars) marking(text string, lookup dotenv.LookupFn) dotenv.LookupFn {
+	text = regexp.MustCompile(`(?m)^[ \t]*#.*`).ReplaceAllString(text, "") // a comment may name a variable in any way
 	isBare := map[string]bool{}
 	for _, match := range regexp.MustCompile(`\$(\{?)([_a-zA-Z]\w*)`).FindAllStringSubmatch(text, -1) {
 		braces, name := match[1], match[2]
@@ -64,6 +68,14 @@ func (d dollars) check(variable, value string) error {
 	const format = "%s: the value of %s has a $ before a name that is no variable, and would lose that part; to keep it, put the value in single quotes; " +
 		"if a database has got the shortened password already, delete that part; for a variable that may be unset, write ${NAME:-}"
 	return fmt.Errorf(format, file, variable)
+}
+
+// checkAll is check for each variable.
+func (d dollars) checkAll(variables map[string]string) (err error) {
+	for _, name := range slices.Sorted(maps.Keys(variables)) {
+		err = cmp.Or(err, d.check(name, variables[name]))
+	}
+	return err
 }
 
 // givesAway reports whether a warning of Compose quotes such a name.

@@ -10,7 +10,6 @@ import (
 	"io/fs"
 	"maps"
 	"os"
-	"slices"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -203,6 +202,11 @@ func (r *reader) readServiceFiles(ctx context.Context) error {
 				return fmt.Errorf("service %s: %w", name, err)
 			}
 		}
+		if s.Build != nil {
+			if err := r.dollars.checkAll(s.Build.Args.ToMapping()); err != nil {
+				return fmt.Errorf("service %s: %w", name, err)
+			}
+		}
 		r.project.Services[name] = s
 	}
 	return nil
@@ -221,10 +225,5 @@ func (r *reader) readContainerFiles(ctx context.Context, c *types.ContainerSpec)
 			c.Labels = c.Labels.Add(label, value)
 		}
 	}
-	for _, used := range []map[string]string{c.Environment.ToMapping(), c.Labels} {
-		for _, name := range slices.Sorted(maps.Keys(used)) {
-			err = cmp.Or(err, r.dollars.check(name, used[name]))
-		}
-	}
-	return err
+	return cmp.Or(err, r.dollars.checkAll(c.Environment.ToMapping()), r.dollars.checkAll(c.Labels))
 }
