@@ -37,7 +37,7 @@ func reachOf(s project.Service) string {
 
 func TestWhichPortsAreForTheClusterOnly(t *testing.T) {
 	const networks = "networks:\n  closed: {internal: true}\n  v6: {enable_ipv4: false, enable_ipv6: true}\n" +
-		"  bound: {driver_opts: {com.docker.network.bridge.host_binding_ipv4: 10.0.0.1}}\n"
+		"  bound: {driver_opts: {com.docker.network.bridge.host_binding_ipv4: 10.0.0.1}}\n  all: {driver_opts: {com.docker.network.bridge.host_binding_ipv4: 0.0.0.0}}\n"
 	load := func(services string) ([]project.Service, error) {
 		_, loaded, err := read(t, map[string]string{"compose.yaml": networks + "services:\n  s: {" + services + "}", ".env": "PORT=15432\nEMPTY="})
 		require.NoError(t, err, services)
@@ -75,6 +75,15 @@ func TestWhichPortsAreForTheClusterOnly(t *testing.T) {
 		"image: app, command: [sh, -c, 'redis-server -d; node app.js'], ports: ['80:80']":                 "public 80:80",
 		site + "ports: ['8080:80', '2222:22']":                                                            closed("8080:80") + ", public 2222:22",
 		site + "ports: ['8443:443']":                                                                      closed("8443:443") + ", cluster :80",
+		"image: postgres, networks: [bound, closed], ports: ['5432:5432']":                                "public 5432:5432",
+		"image: postgres, networks: [bound, default], ports: ['5432:5432']":                               closed("5432:5432"),
+		"image: postgres, networks: [all], ports: ['5432:5432']":                                          closed("5432:5432"),
+		"image: mine, ports: [{target: 5432, published: 5432, protocol: TCP}]":                            closed("5432:5432"),
+		"image: mine, ports: ['8107:8107', '8108:8108']":                                                  "public 8107:8107, " + closed("8108:8108"),
+		"image: mine, command: 'gosu redis redis-server --port 7', ports: ['7:7']":                        closed("7:7"),
+		"image: pgweb, command: '--bind=0.0.0.0 postgres://db/postgres', ports: ['1:1']":                  "public 1:1",
+		site + "ports: [{target: 80, published: 8080, protocol: TCP}]":                                    closed("8080:80"),
+		site + "ports: ['8443:443/udp', '81:80/udp']":                                                     closed("8443:443") + ", public 81:80, cluster :80",
 		site + "ports: ['80']":                                                                            "cluster :80",
 		site + "ports: ['0.0.0.0:8080:80']":                                                               "public 8080:80, cluster :80",
 		"image: vpn, ports: ['8123:8123', '80:80']}\n  db: {image: clickhouse, network_mode: 'service:s'": closed("8123:8123") + ", public 80:80",
@@ -84,7 +93,7 @@ func TestWhichPortsAreForTheClusterOnly(t *testing.T) {
 		require.Equal(t, want, reachOf(all[0]), services)
 		require.Equal(t, exposure.Exposure{}, withoutEmptyPorts(exposure.Of(all[0], all)), services)
 	}
-	all, err := load("image: postgres, ports: ['5433:5432']")
+	all, err := load("image: postgres, ports: [{target: 5432, published: 5433, protocol: TCP}]")
 	require.NoError(t, err)
 	require.Equal(t, []string{project.PrivateClaim(5433, "tcp")}, all[0].Claims)
 	_, err = load("image: postgres, networks: [v6], ports: ['5432:5432']")

@@ -97,6 +97,11 @@ func (d *draft) check() error {
 			return fmt.Errorf("the label %s is reserved", label)
 		}
 	}
+	for _, hook := range c.PreStart {
+		if _, isSet := hook.Labels[egress.Label]; isSet { // it would win over the service's
+			return fmt.Errorf("the label %s is reserved", egress.Label)
+		}
+	}
 	if c.GetScale() > 1 && c.Deploy != nil && c.Deploy.Replicas != nil {
 		d.warnf("service %s: deploy.replicas is the number of containers on EACH of its nodes", d.Name)
 	}
@@ -130,7 +135,10 @@ func (d *draft) takePorts() error {
 	if c.ContainerName != "" {
 		d.Claims = append(d.Claims, "name "+c.ContainerName)
 	}
-	for _, port := range c.Ports {
+	c.Ports = slices.Clone(c.Ports)
+	for i, port := range c.Ports {
+		port.Protocol = strings.ToLower(port.Protocol) // as the engine does; Compose does it only for the short form
+		c.Ports[i] = port
 		claim := "port " + port.Published + "/" + port.Protocol
 		if port.HostIP != "" {
 			claim += " on " + port.HostIP

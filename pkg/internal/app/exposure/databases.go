@@ -96,6 +96,10 @@ func programOf(words []string) string {
 			words = strings.Fields(script[strings.LastIndex(script, "\n")+1:])
 		case hasWord("exec env tini dumb-init --", name), strings.Contains(name, "entrypoint"), strings.Contains(words[0], "="):
 			words = words[1:]
+		case hasWord("gosu su-exec", name) && len(words) > 1:
+			words = words[2:]
+		case strings.Contains(words[0], "://"): // an argument for the image's entrypoint, which is a client
+			return ""
 		default:
 			return name
 		}
@@ -123,7 +127,7 @@ func numbersIn(words string) (numbers []uint16) {
 }
 
 // wellKnownPorts returns the container's ports that only databases use. It leaves out a port in the middle of
-// a range, such as the 27015-27030 of a game's server.
+// a range of three or more, such as the 27015-27030 of a game's server.
 func wellKnownPorts(s project.Service, ports []project.Port) (found []uint16) {
 	isTarget := map[uint16]bool{}
 	for _, p := range ports {
@@ -144,7 +148,8 @@ func wellKnownPorts(s project.Service, ports []project.Port) (found []uint16) {
 		for first > 1 && isTarget[first-1] {
 			first--
 		}
-		if isTarget[port] && slices.Contains(known, first) {
+		isInRange := first < port-1 || first < port && isTarget[port+1]
+		if isTarget[port] && (!isInRange || slices.Contains(known, first)) {
 			found = append(found, port)
 		}
 	}

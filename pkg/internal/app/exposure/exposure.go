@@ -55,7 +55,7 @@ func guards(s project.Service, all []project.Service) map[project.Port]project.G
 	for _, p := range ports {
 		switch {
 		case p.HostIP != "":
-		case slices.Contains(sites, p.Target) && p.Protocol == "tcp":
+		case slices.Contains(sites, p.Target) && (p.Protocol == "tcp" || p.Target == 443): // HTTP/3 is on UDP
 			found[p] = project.OfSite
 		case isServer, slices.Contains(databasePorts, p.Target) && p.Protocol == "tcp":
 			found[p] = project.OfDatabase
@@ -89,10 +89,13 @@ func waysIn(s project.Service) (isReachable, hasIPv4 bool) {
 	return isReachable, hasIPv4
 }
 
-// hasDefaultAddress reports whether a network of the service gives an address to the ports that have none.
+// hasDefaultAddress reports whether each network that can publish the service's ports gives an address to those that have none.
+// 0.0.0.0 says nothing there: files copy it with the other options of the default bridge.
 func hasDefaultAddress(s project.Service) bool {
-	return slices.ContainsFunc(s.Networks(), func(n project.Network) bool {
-		return n.Options["com.docker.network.bridge.host_binding_ipv4"] != ""
+	networks := slices.DeleteFunc(s.Networks(), func(n project.Network) bool { return n.IsInternal })
+	return len(networks) > 0 && !slices.ContainsFunc(networks, func(n project.Network) bool {
+		address := n.Options["com.docker.network.bridge.host_binding_ipv4"]
+		return address == "" || address == "0.0.0.0"
 	})
 }
 

@@ -16,6 +16,7 @@ type Network struct {
 	Subnets     []netip.Prefix // the subnets that the project chooses
 	NeedsSubnet bool           // the engine has to choose its IPv4 subnet
 	Bridged     []netip.Prefix // those of Subnets that the node gets a route to
+	IsInternal  bool
 	HasOptions  bool
 	HasAddress  bool // the service needs a certain subnet, which only an operator knows
 }
@@ -41,6 +42,7 @@ func (s Service) Networks() (networks []Network) {
 		networks = append(networks, Network{
 			Subnets: subnets, Bridged: bridged(definition, subnets), NeedsSubnet: !hasIPv4 && string(definition["enable_ipv4"]) != "false",
 			Resource: field[Resource](all, key), Key: key, Aliases: field[[]string](settings[key], "aliases"),
+			IsInternal: field[bool](definition, "internal"),
 			HasOptions: len(definition) > 2, // beyond its name and an empty ipam
 			HasAddress: settings[key]["ipv4_address"] != nil || settings[key]["ipv6_address"] != nil,
 		})

@@ -31,7 +31,13 @@ type Port struct {
 func (p Port) IsPrivate() bool { return p.HostIP == privateport.Address().String() }
 
 // Ports returns the ports that the service publishes.
-func (s Service) Ports() []Port { return get[[]Port](s, "ports") }
+func (s Service) Ports() []Port {
+	ports := get[[]Port](s, "ports")
+	for i, p := range ports {
+		ports[i].Protocol = strings.ToLower(p.Protocol) // release 0.8.0 has stored it as it was written
+	}
+	return ports
+}
 
 func (s Service) labels() map[string]string {
 	labels := map[string]string{}
