@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -44,12 +45,29 @@ func (c *Catalog) staysConfined(ctx context.Context, group string) bool {
 	if r := c.InEffect(group); r.Digest != "" {
 		return c.IsConfinedAt(ctx, group, r)
 	}
-	for _, r := range slices.Backward(c.Groups[group].Revisions) {
-		if r.Digest != "" {
-			return c.OriginAt(ctx, group, r) != "" && c.IsConfinedAt(ctx, group, r)
-		}
+	return c.originOfRemovedCopy(ctx, group) != ""
+}
+
+// originOfRemovedCopy returns "" unless a group was a confined copy when it was removed.
+func (c *Catalog) originOfRemovedCopy(ctx context.Context, group string) string {
+	if c.InEffect(group).Digest != "" {
+		return ""
 	}
-	return false
+	for _, r := range slices.Backward(c.Groups[group].Revisions) {
+		if r.Digest == "" {
+			continue
+		}
+		if c.IsConfinedAt(ctx, group, r) {
+			return c.OriginAt(ctx, group, r)
+		}
+		break
+	}
+	return ""
+}
+
+// originOfFoundData returns the origin of a removed copy whose data a draft finds again, or adopts.
+func (c *Catalog) originOfFoundData(ctx context.Context, d Draft) string {
+	return c.originOfRemovedCopy(ctx, cmp.Or(d.Consents.Adopt, d.Group))
 }
 
 // isLiveCopy leaves out a copy whose origin was removed. That may have taken over from its origin.
@@ -70,7 +88,8 @@ func (c *Catalog) confineRead(ctx context.Context, group string, services []proj
 
 // confine gives the services of a draft their confinement, and refuses those that cannot have it.
 func (c *Catalog) confine(ctx context.Context, d Draft, pl placement.Request) (err error) {
-	confines := d.Confinement == Confine || d.Confinement == AsBefore && c.staysConfined(ctx, d.Group)
+	hasCopiedData := c.staysConfined(ctx, d.Group) || c.originOfFoundData(ctx, d) != ""
+	confines := d.Confinement == Confine || d.Confinement == AsBefore && hasCopiedData
 	// An application that has moved in must not get the confinement of its rehearsal back, in a rollback or a restore.
 	isOrdinary := c.InEffect(d.Group).Digest != "" && c.OriginOf(ctx, d.Group) == ""
 	if !confines && !isOrdinary && d.Confinement != Release {

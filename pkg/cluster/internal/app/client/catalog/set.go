@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -95,7 +96,7 @@ func (c *Catalog) termsOf(ctx context.Context, d Draft, history []rollout.Revisi
 		}
 	}
 	if d.Text != nil && d.Cause.CopyOf == "" && d.Confinement != Release {
-		d.Cause.CopyOf = c.OriginOf(ctx, d.Group)
+		d.Cause.CopyOf = cmp.Or(c.OriginOf(ctx, d.Group), c.originOfFoundData(ctx, d))
 	}
 	causes[d.Number] = d.Cause
 	terms := project.Terms{Revision: d.Number, Document: d.Digest, Agreed: d.Agreed, MayChangeData: d.MayChangeData, Returning: c.returning(ctx, d), Causes: causes}
