@@ -45,6 +45,7 @@ func TestWhichPortsAreForTheClusterOnly(t *testing.T) {
 	}
 	closed := func(ports string) string { return "cluster " + ports + ", local " + ports }
 	const site = "image: shop, x-corebox: {https: 'shop.test:80'}, "
+	const login = "image: shop, x-corebox: {https: 'shop.test:80', https-auth: {user: ann, password: of-the-site}}, "
 	for services, want := range map[string]string{
 		"image: 'postgres:17', ports: ['5432:5432']":                                                      closed("5432:5432"),
 		"image: mine, ports: ['${EMPTY}:${PORT}:5432']":                                                   closed("15432:5432"),
@@ -84,6 +85,8 @@ func TestWhichPortsAreForTheClusterOnly(t *testing.T) {
 		"image: pgweb, command: '--bind=0.0.0.0 postgres://db/postgres', ports: ['1:1']":                  "public 1:1",
 		site + "ports: [{target: 80, published: 8080, protocol: TCP}]":                                    closed("8080:80"),
 		site + "ports: ['8443:443/udp', '81:80/udp']":                                                     closed("8443:443") + ", public 81:80, cluster :80",
+		login + "ports: ['8080:80', '8443:443', '2222:22']":                                               "local 8080:80, local 8443:443, public 2222:22, cluster :80",
+		login + "ports: ['80']":                                                                           "local :80, cluster :80",
 		site + "ports: ['80']":                                                                            "cluster :80",
 		site + "ports: ['0.0.0.0:8080:80']":                                                               "public 8080:80, cluster :80",
 		"image: vpn, ports: ['8123:8123', '80:80']}\n  db: {image: clickhouse, network_mode: 'service:s'": closed("8123:8123") + ", public 80:80",

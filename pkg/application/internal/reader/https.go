@@ -81,7 +81,7 @@ func (d *draft) takeRoutes() error {
 	}
 	sites, err := readSites(value)
 	if err == nil {
-		err = d.addRoutes(sites, common)
+		err = d.addRoutes(sites, common, options.Login != project.SiteLogin{})
 	}
 	if err != nil {
 		return fmt.Errorf("%s.%s: %w", extension, httpsKey, err)
@@ -107,7 +107,7 @@ func readCheck(text string, route *project.Route) error {
 }
 
 // addRoutes takes the settings that all names of the service have in common.
-func (d *draft) addRoutes(sites []site, common project.Route) error {
+func (d *draft) addRoutes(sites []site, common project.Route, hasLogin bool) error {
 	switch {
 	case d.Once, d.tasks.Job != nil:
 		return errors.New("the service has to keep running")
@@ -115,7 +115,7 @@ func (d *draft) addRoutes(sites []site, common project.Route) error {
 		return errors.New("the service needs a bridge network that is not internal, and no macvlan, nat-unprotected or network_mode")
 	}
 	for _, s := range sites {
-		d.openToProxy(s.port)
+		d.openToProxy(s.port, hasLogin)
 	}
 	registered, err := d.registrations()
 	if err != nil {
@@ -135,14 +135,14 @@ func (d *draft) addRoutes(sites []site, common project.Route) error {
 }
 
 // openToProxy adds a private port whose number the engine chooses, so that replicas and projects never collide.
-func (d *draft) openToProxy(port uint16) {
+func (d *draft) openToProxy(port uint16, hasLogin bool) {
 	private := privateport.Address().String()
 	for _, p := range d.config.Ports {
 		if p.Target != uint32(port) || p.Protocol != "tcp" || isLocalOnly(p) {
 			continue
 		}
 		hasFixedNumber := p.Published != "" && p.Published != "0" && !strings.Contains(p.Published, "-")
-		if p.HostIP == private || p.HostIP == "" && hasFixedNumber { // a restart changes neither, and package exposure makes the second private
+		if p.HostIP == private || p.HostIP == "" && hasFixedNumber && !hasLogin { // a restart changes neither, and package exposure makes the second private
 			return
 		}
 	}

@@ -56,12 +56,19 @@ func guards(s project.Service, all []project.Service) map[project.Port]project.G
 		switch {
 		case p.HostIP != "":
 		case slices.Contains(sites, p.Target) && (p.Protocol == "tcp" || p.Target == 443): // HTTP/3 is on UDP
-			found[p] = project.OfSite
+			found[p] = guardOfSite(s)
 		case isServer, slices.Contains(databasePorts, p.Target) && p.Protocol == "tcp":
 			found[p] = project.OfDatabase
 		}
 	}
 	return found
+}
+
+func guardOfSite(s project.Service) project.Guard {
+	if slices.ContainsFunc(s.Routes(), func(r project.Route) bool { return r.Settings().Login != project.SiteLogin{} }) {
+		return project.OfLogin
+	}
+	return project.OfSite
 }
 
 // sitePorts returns the container's ports that serve one of its sites. A web server has on port 443 what it has on port 80.

@@ -47,8 +47,19 @@ func Ranges(guards map[project.Port]project.Guard) (all []Range) {
 
 // Why completes the sentence "the port ...".
 func Why(guard project.Guard) string {
-	if guard == project.OfSite {
+	switch guard {
+	case project.OfSite:
 		return "leads round the proxy for HTTPS"
+	case project.OfLogin:
+		return "leads round the password of its site"
 	}
 	return "leads to a database"
+}
+
+// Whom completes the sentence "the port is for ... only".
+func Whom(guard project.Guard) string {
+	if guard == project.OfLogin {
+		return "its node"
+	}
+	return "the cluster"
 }

@@ -15,10 +15,13 @@ type Guard string
 const (
 	OfDatabase Guard = "corebox-database" // or of a cache or a search server
 	OfSite     Guard = "corebox-site"     // it leads round the proxy
+	OfLogin    Guard = "corebox-login"    // and round a password, so it is only for the node itself
 )
 
 // IsClosed reports whether the port is an entry that WithClosedPorts has made.
-func (p Port) IsClosed() bool { return p.Guard == OfDatabase || p.Guard == OfSite }
+func (p Port) IsClosed() bool {
+	return p.Guard == OfDatabase || p.Guard == OfSite || p.Guard == OfLogin
+}
 
 // Number returns the port's number on the node, or 0 if the engine chooses it.
 func (p Port) Number() uint16 {
@@ -31,6 +34,7 @@ func (p Port) Number() uint16 {
 
 // WithClosedPorts makes those of a service's Ports private that have a guard. They must have no address so far.
 // A port with a number gets a second entry for 127.0.0.1, so that programs of the node go on reaching it there.
+// A port with the guard OfLogin gets only that entry, because every container of the cluster reaches a private port.
 func (s Service) WithClosedPorts(guards map[Port]Guard) Service {
 	if len(guards) == 0 {
 		return s
@@ -41,7 +45,7 @@ func (s Service) WithClosedPorts(guards map[Port]Guard) Service {
 	for i, entry := range get[[]object](s, "ports") {
 		p := ports[i]
 		// The proxy's port gives way to a port of the file that would become its twin.
-		if p.IsPrivate() && p.Published == "" && guards[Port{Target: p.Target, Protocol: p.Protocol}] != "" {
+		if p.IsPrivate() && p.Published == "" && guards[Port{Target: p.Target, Protocol: p.Protocol}] == OfSite {
 			continue
 		}
 		guard, closes := guards[p]
@@ -49,12 +53,16 @@ func (s Service) WithClosedPorts(guards map[Port]Guard) Service {
 			entries = append(entries, entry)
 			continue
 		}
-		entries = append(entries, entryOn(entry, privateport.Address().String(), guard))
-		if p.Number() != 0 && s.NetworkMode() != "host" {
+		address := privateport.Address().String()
+		if guard == OfLogin {
+			address = "127.0.0.1"
+		}
+		entries = append(entries, entryOn(entry, address, guard))
+		if guard != OfLogin && p.Number() != 0 && s.NetworkMode() != "host" {
 			entries = append(entries, entryOn(entry, "127.0.0.1", guard))
 		}
 		if at := slices.Index(s.Claims, fmt.Sprintf("port %s/%s", p.Published, p.Protocol)); at >= 0 {
-			s.Claims[at] = PrivateClaim(p.Number(), p.Protocol)
+			s.Claims[at] += " on " + address
 		}
 	}
 	return s.with("ports", encode(entries))

@@ -65,7 +65,7 @@ func risksOfClosedPorts(before, wanted Service, exposed map[project.Port]project
 	takenBack, added := map[project.Port]project.Guard{}, map[project.Port]project.Guard{}
 	for _, p := range wanted.Ports() {
 		switch {
-		case !p.IsClosed() || !p.IsPrivate() || had[p]:
+		case !p.IsClosed() || !p.IsPrivate() && p.Guard != project.OfLogin || had[p]:
 		case wasExposed[project.Port{Target: p.Target, Protocol: p.Protocol}]:
 			takenBack[p] = p.Guard
 		default:
@@ -114,7 +114,7 @@ func (r Risk) textOfExposure(words advice.Words, application string) string {
 	port := fmt.Sprintf("the port %s of service %s %s", r.Object, r.Service, exposure.Why(r.Guard))
 	switch r.Kind {
 	case PortForCluster:
-		text := fmt.Sprintf("%s, so it is for the cluster only; '%s' in ports makes it public", port, r.Detail)
+		text := fmt.Sprintf("%s, so it is for %s only; '%s' in ports makes it public", port, exposure.Whom(r.Guard), r.Detail)
 		if r.Guard == project.OfDatabase {
 			target := r.Detail[strings.LastIndex(r.Detail, ":")+1:]
 			if isOneTCPPort := !strings.ContainsAny(target, "-/"); isOneTCPPort {
@@ -123,7 +123,7 @@ func (r Risk) textOfExposure(words advice.Words, application string) string {
 		}
 		return text
 	case PortTakenBack:
-		return fmt.Sprintf("%s, so it is for the cluster only from now on, and other hosts lose it; '%s' in ports keeps it public", port, r.Detail)
+		return fmt.Sprintf("%s, so it is for %s only from now on, and other hosts lose it; '%s' in ports keeps it public", port, exposure.Whom(r.Guard), r.Detail)
 	case PortExposedAgain:
 		return port + ", and opens to all hosts again, until the next deploy"
 	case DatabaseOnHost:

@@ -32,6 +32,11 @@ func TestExposuresCloseAndOpenOnlyWithConsent(t *testing.T) {
 		return deployed(t, service("web", "1", append(more, project.RoutesKey, routes, "ports", ports)...))
 	}
 	oldSite, newSite := siteWith(), siteWith("labels", `{"`+privateport.SitesLabel+`": "80"}`)
+	route := project.Route{Host: "a.test", Port: 80}.With(project.SiteSettings{Login: project.SiteLogin{User: "ann", Secret: "word"}})
+	oldLogin := service("web", "1", "ports", `[{"target": 80, "published": "8080", "protocol": "tcp"}]`)
+	oldLogin.Service = oldLogin.WithRoutes([]project.Route{route}, "").WithEgress(oldLogin.DefaultEgress())
+	newLogin := deployed(t, oldLogin)
+	require.Equal(t, []project.Port{{HostIP: "127.0.0.1", Target: 80, Published: "8080", Protocol: "tcp", Guard: project.OfLogin}}, newLogin.Ports())
 	removed := func(f *Facts) { f.Removed = state("removed", closed) }
 	for name, test := range map[string]struct {
 		facts         Facts
@@ -57,6 +62,7 @@ func TestExposuresCloseAndOpenOnlyWithConsent(t *testing.T) {
 		"the host's network":       {change(nil, list(deployed(t, publishing("", "network_mode", `"host"`)))), []Kind{DatabaseOnHost, PortOpens}, "only the node's firewall", ""},
 		"the port of a site":       {change(list(oldSite), list(newSite)), []Kind{SitePortCloses}, "can no longer reach web", "keeps other applications from the port of web"},
 		"and its rollback":         {change(list(newSite), list(oldSite)), []Kind{SitePortOpensAgain}, "again", "lets other applications reach web round the proxy again"},
+		"a way round a password":   {change(list(oldLogin), list(newLogin)), []Kind{PortTakenBack}, "for its node only", "closes these ports to other hosts: 8080/tcp"},
 	} {
 		p := Make(test.facts, Intent{Verb: Deploy})
 		require.Equal(t, test.want, kindsOf(p), name)
