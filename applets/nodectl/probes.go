@@ -33,7 +33,7 @@ func probes() health.Builtins {
 	firewall := provision.Firewall{Root: local.FindRoot()}
 	return health.Builtins{
 		"nodectl probe boxd":            checkEngine,
-		"nodectl probe container-rules": func(context.Context) error { return firewall.CheckEngine() },
+		"nodectl probe container-rules": func(context.Context) error { return firewall.CheckEngineRules() },
 		"nodectl probe extensions":      func(context.Context) error { return updater.Extensions{Root: "/"}.Check() },
 		"nodectl probe kvd":             checkRunning("kvd.service"),
 		"nodectl probe mirror":          checkMirror,

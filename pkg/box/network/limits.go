@@ -25,10 +25,11 @@ type limits struct {
 	metadata []netip.Addr
 	guests   map[string]guest // by container
 
-	written *confine.Limits // nil if the kernel may have others
-	seal    ruleset.Seal
-	ports   egress.Ports // from which the rules were made
-	timer   *time.Timer  // nil until a container is confined
+	written    *confine.Limits // nil if the kernel may have others
+	seal       ruleset.Seal
+	isUnmarked bool         // the kernel has refused the marks of written
+	ports      egress.Ports // from which the rules were made
+	timer      *time.Timer  // nil until a container is confined
 }
 
 func (l *limits) close() {
@@ -104,7 +105,8 @@ func (n *Networks) commitLimits(wanted confine.Limits) error {
 		return nil
 	}
 	seal, err := wanted.Commit()
-	if errors.Is(err, unix.EPERM) && len(wanted.Marked) > 0 { // in a user namespace, a kernel may refuse to edit packets
+	isUnmarked := errors.Is(err, unix.EPERM) && len(wanted.Marked) > 0
+	if isUnmarked { // in a user namespace, a kernel may refuse to edit packets
 		n.log.WithError(err).Warn("cannot mark the connections of containers, so they reach the ports of sites on other nodes")
 		unmarked := wanted
 		unmarked.Marked = nil
@@ -113,7 +115,7 @@ func (n *Networks) commitLimits(wanted confine.Limits) error {
 	if err != nil {
 		return err
 	}
-	n.limits.written, n.limits.seal = &wanted, seal
+	n.limits.written, n.limits.seal, n.limits.isUnmarked = &wanted, seal, isUnmarked
 	n.saveSeal()
 	return nil
 }

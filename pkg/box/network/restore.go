@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"path/filepath"
 	"slices"
 
 	"github.com/google/nftables"
@@ -36,7 +37,12 @@ func (n *Networks) saveSeal() {
 	if n.sealFile == "" {
 		return
 	}
-	if err := slices.Concat(n.written, n.limits.seal).Save(n.sealFile); err != nil {
+	unmarked := filepath.Join(filepath.Dir(n.sealFile), ruleset.EngineUnmarked)
+	err := os.RemoveAll(unmarked)
+	if n.limits.isUnmarked {
+		err = os.WriteFile(unmarked, nil, 0o644)
+	}
+	if err := errors.Join(err, slices.Concat(n.written, n.limits.seal).Save(n.sealFile)); err != nil {
 		n.log.WithError(err).Warn("cannot record the nftables rules for 'nodectl firewall'")
 	}
 }

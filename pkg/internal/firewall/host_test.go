@@ -193,6 +193,16 @@ func TestStatusNoticesThatTheEnginesRulesAreGone(t *testing.T) {
 	}
 }
 
+func TestStatusNoticesThatContainersAreNotMarked(t *testing.T) {
+	t.Parallel()
+	h := newThreadHost(t)
+	h.write(engineUnmarkedFile, "")
+	if got := h.status().Problem; !strings.Contains(got, "without their passwords") {
+		t.Errorf("got %q", got)
+	}
+	h.must(h.CheckEngineRules()) // or the node would fall back after each upgrade
+}
+
 func TestChangesExcludeEachOther(t *testing.T) {
 	h := threadHost{Host{Root: local.Root(t.TempDir())}, t}
 	err := h.locked(func() error {

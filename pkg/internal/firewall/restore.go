@@ -18,7 +18,8 @@ const (
 	// sealFile describes the table as it was last written.
 	sealFile = runDir + "/seal.json"
 	// engineSealFile does the same for the tables of boxd, which restores them itself.
-	engineSealFile = "/run/boxd/" + ruleset.EngineSeal
+	engineSealFile     = "/run/boxd/" + ruleset.EngineSeal
+	engineUnmarkedFile = "/run/boxd/" + ruleset.EngineUnmarked
 )
 
 // commit makes one transaction on the table. The caller holds the lock.
@@ -92,8 +93,17 @@ func (h Host) Keep(ctx context.Context, passed *os.File, log io.Writer) error {
 	})
 }
 
-// CheckEngine returns an error if the kernel lacks the rules that boxd wrote last.
+// CheckEngine is CheckEngineRules, and also reports the rules that the kernel refuses. No restart or fallback would bring those.
 func (h Host) CheckEngine() error {
+	var refused error
+	if _, err := os.Stat(h.Root.Path(engineUnmarkedFile)); err == nil {
+		refused = errors.New("the kernel does not let boxd edit packets, so this node's containers reach the sites on other nodes without their passwords; run the node outside a user namespace")
+	}
+	return errors.Join(h.CheckEngineRules(), refused)
+}
+
+// CheckEngineRules returns an error if the kernel lacks the rules that boxd wrote last.
+func (h Host) CheckEngineRules() error {
 	err := h.check(engineSealFile)
 	// boxd may be between a transaction and its seal.
 	for retries := 5; err != nil && retries > 0; retries-- {

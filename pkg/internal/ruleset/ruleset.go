@@ -22,6 +22,9 @@ import (
 // EngineSeal is the name of boxd's Seal in its exec-root.
 const EngineSeal = "nftables.json"
 
+// EngineUnmarked is a file beside EngineSeal. It exists while the kernel refuses to mark the connections of containers.
+const EngineUnmarked = "nftables.unmarked"
+
 // attempts limits how often other programs' transactions make a read or a write start over.
 const attempts = 4
 
