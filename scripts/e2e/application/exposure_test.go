@@ -219,8 +219,8 @@ func (o *operator) followREADMEAndScan(ipv4, ipv6 string, installOptions ...stri
 	o.Step("scan", func() {
 		assert.Equal(o.T, publicPorts, o.scan(ipv4), "from outside, over IPv4")
 		assert.Equal(o.T, publicPorts, o.scan(ipv6), "from outside, over IPv6")
-		// The closed ports of the file are for the cluster, which includes its containers. The port for the proxy is not.
-		assert.Equal(o.T, publicPorts+" 5432 8080", inNeighbour("plain", "scan", ipv4), "from a container, over IPv4")
+		// The database's port is for the cluster, which includes its containers. No port of the site is.
+		assert.Equal(o.T, publicPorts+" 5432", inNeighbour("plain", "scan", ipv4), "from a container, over IPv4")
 		assert.Equal(o.T, publicPorts, inNeighbour("plain", "scan", ipv6), "from a container, over IPv6")
 
 		fetch := []string{"wget", "-qO-", "http://" + mockMetadata}
