@@ -103,7 +103,7 @@ func (c Change) apply(s Settings) (next, untested Settings) {
 	s.Template = *cmp.Or(c.Template, &s.Template)
 	s.Heartbeat = *cmp.Or(c.Heartbeat, &s.Heartbeat)
 	s.Delay = *cmp.Or(c.Delay, &s.Delay)
-	s.Declined = s.isOff() && (s.Declined || c.Decline)
+	s.Declined = s.Webhook == "" && (s.Declined || c.Decline)
 	if c.Test || c.Webhook != nil || c.Template != nil {
 		untested.Webhook, untested.Template = s.Webhook, s.Template
 	}
@@ -125,7 +125,7 @@ func Configure(ctx context.Context, store *clientv3.Client, c Change) (_ Setting
 		return s, "", err
 	}
 	if c.Decline && !s.Declined {
-		return s, "", errors.New("cannot decline alerts while a URL is set; add --webhook off and --heartbeat off")
+		return s, "", errors.New("cannot decline alerts while a webhook is set; add --webhook off")
 	}
 	if untested != (Settings{}) {
 		tester, err = requestTest(ctx, store, untested)

@@ -9,8 +9,8 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/app/rehearsal"
 )
 
-// IsUndecided reports whether the owner has neither given a URL nor declined to.
-func (s Settings) IsUndecided() bool { return s.isOff() && !s.Declined }
+// IsUndecided reports whether the owner has neither given a webhook nor declined to. A heartbeat tells of no failed backup.
+func (s Settings) IsUndecided() bool { return s.Webhook == "" && !s.Declined }
 
 func markOp(isUndecided bool) clientv3.Op {
 	if isUndecided {

@@ -38,7 +38,8 @@ func TestTheWarningStandsUntilTheOwnerDecides(t *testing.T) {
 		{change: Change{Webhook: &f.url}},
 		{change: Change{Decline: true}, failure: "cannot decline"},
 		{change: Change{Webhook: new("")}, warns: true},
-		{change: Change{Heartbeat: &f.url}},
+		{change: Change{Heartbeat: &f.url}, warns: true},
+		{change: Change{Decline: true}},
 		{change: Change{Heartbeat: new(""), Decline: true}},
 	} {
 		_, _, err := Configure(t.Context(), f.store, step.change)
