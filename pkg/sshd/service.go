@@ -167,7 +167,9 @@ func (s *Server) announce(ctx context.Context) {
 	if !s.service.isOn {
 		return
 	}
-	r := survey.Record{Settings: s.config, Listening: s.service.listening, Ports: survey.ReadRecord(s.Root).Ports}
+	last := survey.ReadRecord(s.Root)
+	r := survey.Record{Settings: s.config, Listening: s.service.listening, Ports: last.Ports}
+	r.WasClosed = last.MayStayClosed(s.Root) && s.isShutOut(r.Listening, nil)
 	if refusal := s.service.refusal; refusal != nil {
 		s.Log.WithError(refusal).Error("sshd_config is not in force")
 		r.Ports = s.portsWhileRefused(r)
@@ -182,13 +184,17 @@ func (s *Server) announce(ctx context.Context) {
 // portsWhileRefused counts the ports of the refused files as visited if the firewall's files have moved on to
 // them, so that their sources reach the ports on which the daemon stays.
 func (s *Server) portsWhileRefused(r survey.Record) lockout.History {
-	staying, _ := survey.Running(s.Root) // only the network can fail, and it may not be up anyway
-	staying.SSHD, staying.SSHDIsOff, staying.Network = r.Listening, false, nil
-	open := lockout.Node{SSHD: r.Listening}
-	if lockout.Check(open, staying, s.service.logins) == nil {
+	if !s.isShutOut(r.Listening, s.service.logins) {
 		return r.Ports
 	}
 	return r.Ports.With(lockout.Read(s.files()).SSHD)
+}
+
+// isShutOut reports whether the loaded rules keep everybody, or all of some logins, from endpoints.
+func (s *Server) isShutOut(endpoints []sshconfig.Endpoint, logins []lockout.Login) bool {
+	staying, _ := survey.Running(s.Root) // only the network can fail, and it may not be up anyway
+	staying.SSHD, staying.SSHDIsOff, staying.Network = endpoints, false, nil
+	return lockout.Check(lockout.Node{SSHD: endpoints}, staying, logins) != nil
 }
 
 func (s *Server) warn(text string, err error) {

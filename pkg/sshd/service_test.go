@@ -111,6 +111,18 @@ func TestOnlyANewNodeListensBeyondItsSettings(t *testing.T) {
 	require.Equal(t, "[:2222] true", created.restart(config))
 }
 
+func TestSSHThatAnUpgradeFindsClosedIsRecorded(t *testing.T) {
+	h := newServiceHost(t)
+	for _, step := range []struct {
+		allowed   int
+		wasClosed bool
+	}{{80, true}, {80, true}, {22, false}, {80, false}} {
+		h.write(survey.LoadedFile, fmt.Sprintf(`[{"origin": {"line": 1}, "protocols": [6], "ports": [{"first": %d, "last": %[1]d}]}]`, step.allowed))
+		h.restart("")
+		require.Equal(t, step.wasClosed, survey.ReadRecord(h.root).WasClosed, step)
+	}
+}
+
 func TestTheFirewallIsToldOfAMove(t *testing.T) {
 	h := newServiceHost(t)
 	h.write("usr/bin/nodectl", "#!/bin/sh\necho \"$*\" >"+h.root+"/called\n")

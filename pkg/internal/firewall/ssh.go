@@ -50,6 +50,9 @@ func (h Host) keepWayIn(config rules.Config) ([]rules.Rule, error) {
 		return []rules.Rule{sshRule(ports)}, nil
 	}
 	if err := checkAny(nodes, nil); err != nil {
+		if last.MayStayClosed(root) {
+			return nil, nil
+		}
 		return []rules.Rule{sshRule(ports)}, openedError("every address", err)
 	}
 	if last.IsOfThisBoot { // a config or a person has checked the change

@@ -113,6 +113,25 @@ func TestABootKeepsTheWayIn(t *testing.T) {
 	require.Equal(t, "80", h.tcpRules())
 }
 
+func TestAnUpgradeOpensNoClosedSSH(t *testing.T) {
+	const closed, firstBoot = "allow tcp 80", "/var/lib/corebox/first-boot"
+	h := withSSHD(t)
+	h.write(firstBoot, "")
+	h.boot(closed)
+	require.Equal(t, "80; 22", h.tcpRules(), "a first boot is no upgrade")
+	h.must(os.Remove(h.Root.Path(firstBoot)))
+	for range 2 {
+		h.boot(closed)
+		require.Equal(t, "80", h.tcpRules())
+		require.Empty(t, h.Problem())
+		h.must(survey.Record{WasClosed: true}.Keep(string(h.Root)))
+		h.startSSHD("22")
+	}
+	h.write("/var/lib/corebox/sshd/last-login.json", `{"from": "192.0.2.7", "to": "10.0.0.5"}`)
+	h.boot(closed)
+	require.Equal(t, "80; 22", h.tcpRules(), "the owner has used that way since")
+}
+
 func TestAFirstBootComparesTheRulesWithTheNetwork(t *testing.T) {
 	h := withSSHD(t)
 	for _, c := range [][2]string{{"allow tcp 22", "22"}, {"allow tcp 22 on eth9", "22 on eth9; 22"}} {
