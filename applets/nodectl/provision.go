@@ -135,7 +135,7 @@ func reset(ctx *ucli.Context, n *provision.Node) error {
 	if len(harms) > 0 && !ctx.Bool("force") {
 		return fmt.Errorf("cannot reset without --force:\n  %s", strings.Join(harms, "\n  "))
 	}
-	return n.Reset()
+	return n.Reset(ctx.Bool("force"))
 }
 
 func (c configVerbs) show(_ *ucli.Context, n *provision.Node) error {

@@ -5,6 +5,7 @@ package provision
 import (
 	"fmt"
 	"os"
+	"slices"
 
 	"github.com/corebox-os/corebox/pkg/account"
 	"github.com/corebox-os/corebox/pkg/node/change"
@@ -55,7 +56,7 @@ func EditAccounts(root string, renamed map[string]string, edit func(*Accounts) e
 				changes = append(changes, change.Change{Path: names[i], Old: old, New: edited})
 			}
 		}
-		if loss := before.Loss(n.accessAfter(changes)); loss != nil && !n.allowsLockout(nil) {
+		if loss := before.Loss(n.accessAfter(n.withoutMissingShells(changes))); loss != nil && !n.allowsLockout(nil) {
 			return fmt.Errorf("no administrator could log in afterwards: %w; "+
 				"first give another one SSH access or, for a node without logins, create %s", loss, allowLockoutFile)
 		}
@@ -64,6 +65,29 @@ func EditAccounts(root string, renamed map[string]string, edit func(*Accounts) e
 		}
 		return n.undoLog().Commit()
 	})
+}
+
+// withoutMissingShells returns changes as sshd takes them: a new shell that does not exist admits nobody.
+func (n *Node) withoutMissingShells(changes []change.Change) []change.Change {
+	const fieldShell = 6
+	at := slices.IndexFunc(changes, func(c change.Change) bool { return c.Path == "/etc/passwd" })
+	if at < 0 {
+		return changes
+	}
+	before, after := account.ParseTable(string(changes[at].Old.Data)), account.ParseTable(string(changes[at].New.Data))
+	for _, entry := range after {
+		if len(entry) <= fieldShell || entry[fieldShell] == "" {
+			continue
+		}
+		old := before.Find(entry[0])
+		isNew := len(old) <= fieldShell || old[fieldShell] != entry[fieldShell]
+		if info, err := os.Stat(n.path(entry[fieldShell])); isNew && (err != nil || info.IsDir()) {
+			entry[fieldShell] = "/usr/bin/nologin"
+		}
+	}
+	changes = slices.Clone(changes)
+	changes[at].New.Data = []byte(after.String())
+	return changes
 }
 
 // keyChanges leaves no key file under a name that is gone, where a later user would inherit it.

@@ -95,6 +95,7 @@ func TestAnEditOfAccountsKeepsTheLastAdministrator(t *testing.T) {
 	for name, edit := range map[string]func(*Accounts){
 		"usermod -G":         func(a *Accounts) { a.Group.Find("wheel")[fieldMembers], a.Group.Find("sudo")[fieldMembers] = "", "" },
 		"usermod -s nologin": func(a *Accounts) { a.Passwd.Find("core")[fieldShell] = "/usr/bin/nologin" },
+		"usermod -s zsh":     func(a *Accounts) { a.Passwd.Find("core")[fieldShell] = "/bin/zsh" },
 		"chage -E":           func(a *Accounts) { a.Shadow.Find("core")[fieldExpires] = "1" },
 		"userdel":            func(a *Accounts) { a.Passwd.Delete("core") },
 	} {
@@ -119,4 +120,15 @@ func TestAnEditOfAccountsKeepsTheLastAdministrator(t *testing.T) {
 			n.must(try(n))
 		})
 	}
+}
+
+func TestTheLastAdministratorMayHaveAnotherShell(t *testing.T) {
+	const fieldShell, shell = 6, "/var/opt/zsh"
+	n := newNode(t)
+	n.must(n.boot(butane + withAdmin))
+	n.write(shell, "")
+	n.must(EditAccounts(n.Root, nil, func(a *Accounts) error {
+		a.Passwd.Find("core")[fieldShell] = shell
+		return nil
+	}))
 }

@@ -151,7 +151,7 @@ func TestDiscardsReachTheRequestAndTheSeed(t *testing.T) {
 	if !strings.Contains(f.seed, `"discard":true`) {
 		t.Errorf("a reset would use the config %s", f.seed)
 	}
-	n.must(n.Reset())
+	n.must(n.Reset(false))
 	if !strings.Contains(n.commands.String(), "reboot.target") {
 		t.Error("the node goes on without its keys")
 	}

@@ -187,7 +187,7 @@ func TestLockedNodeAdmitsItsOwnerAndEncryptsNothing(t *testing.T) {
 	n.must(n.boot(secretConfig))
 	n.expect(keys+"core", publicKey, "/etc/secret", "absent")
 	f.expect(t, "")
-	n.must(n.Reset())
+	n.must(n.Reset(false))
 	f.expect(t, "destroy")
 }
 

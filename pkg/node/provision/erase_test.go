@@ -146,7 +146,7 @@ func TestWhichNodesRefuseATemplateOrAReset(t *testing.T) {
 		if err := n.MakeTemplate(); (err == nil) != clones || n.exists(clone) != clones || strings.Contains(n.commands.String(), "poweroff.target") != clones {
 			t.Errorf("a template with %s: %v", obstacle, err)
 		}
-		if err := n.Reset(); (err == nil) != resets || n.exists(reset) != resets || strings.Contains(n.commands.String(), "reboot.target") != resets {
+		if err := n.Reset(false); (err == nil) != resets || n.exists(reset) != resets || strings.Contains(n.commands.String(), "reboot.target") != resets {
 			t.Errorf("a reset with %s: %v", obstacle, err)
 		}
 	}

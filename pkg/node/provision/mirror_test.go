@@ -150,7 +150,7 @@ func TestResetWarnsOfADetachedDisk(t *testing.T) {
 			n.write("/sys/block/md0/md/dev-"+member+"/state", "in_sync")
 			n.write("/sys/class/block/"+member+"/dev", "")
 		}
-		n.must(n.Reset())
+		n.must(n.Reset(false))
 		if strings.Contains(n.log.String(), "is detached, and keeps its data") != warns {
 			t.Errorf("with the members %q: %q", members, &n.log)
 		}
@@ -159,7 +159,7 @@ func TestResetWarnsOfADetachedDisk(t *testing.T) {
 
 func TestResetOfADegradedMirror(t *testing.T) {
 	n, f := withTwoDisks(t, mirror.Dir+"/sdb")
-	if err := n.Reset(); err == nil || !strings.Contains(err.Error(), "/dev/sdb is not in the mirror") {
+	if err := n.Reset(false); err == nil || !strings.Contains(err.Error(), "/dev/sdb is not in the mirror") {
 		t.Errorf("with a disk that is left out: %v", err)
 	}
 

@@ -15,8 +15,9 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/disk/sealed/handover"
 )
 
-// Reset reboots into a first boot, which erases STATE. Call CheckReset first.
-func (n *Node) Reset() error {
+// Reset reboots into a first boot, which erases STATE. Call CheckReset first. A forced one goes on if STATE is
+// too full or damaged for the note of removed SSH keys.
+func (n *Node) Reset(isForced bool) error {
 	if err := mirror.Node(n.Root).Status().CheckReachesAll(); err != nil {
 		return fmt.Errorf("cannot reset: %w", err)
 	}
@@ -28,7 +29,10 @@ func (n *Node) Reset() error {
 		return fmt.Errorf("cannot reset: STATE is not mounted; see %s", stateLost)
 	}
 	if err := n.leaveKeyNote(); err != nil {
-		return fmt.Errorf("cannot record which SSH keys were removed: %w", err)
+		if !isForced {
+			return fmt.Errorf("cannot reset without --force, because SSH keys that were removed here may come back: %w", err)
+		}
+		n.logf("warning: SSH keys that were removed here may come back: %v", err)
 	}
 	if err := n.state().RequestReset(); err != nil {
 		return err

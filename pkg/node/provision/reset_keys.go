@@ -12,6 +12,8 @@ import (
 	"slices"
 	"strings"
 
+	"golang.org/x/crypto/ssh"
+
 	"github.com/corebox-os/corebox/pkg/account"
 	"github.com/corebox-os/corebox/pkg/atomicfile"
 	"github.com/corebox-os/corebox/pkg/node/change"
@@ -32,6 +34,8 @@ const (
 // A keyNote is what a reset tells the next first boot.
 type keyNote struct {
 	Removed []string `json:"removed"` // as keyOf returns them
+	// Limited are the given keys that were still there, but led to no administrator's shell.
+	Limited []string `json:"limited,omitempty"`
 	// Present are the keys at the reset. A user gets them back only in place of a removed one.
 	Present []grant `json:"present"`
 	// Admins are the lines of Present that lead to root.
@@ -124,8 +128,21 @@ func (n *Node) makeKeyNote() (keyNote, error) {
 		return keyNote{}, nil
 	}
 	present := keysOf(note.Present)
+	unlimited := keysOf(n.adminGrants(note.Present))
+	note.Limited = slices.DeleteFunc(slices.Clone(given), func(key string) bool { return !slices.Contains(present, key) || slices.Contains(unlimited, key) })
 	note.Removed = slices.DeleteFunc(given, func(key string) bool { return key == "" || slices.Contains(present, key) })
 	return note, nil
+}
+
+// adminGrants returns those that give an administrator's shell.
+func (n *Node) adminGrants(grants []grant) []grant {
+	text, _ := fs.ReadFile(n.Host.Root, "etc/group") // as in makeKeyNote
+	groups := account.ParseTable(string(text))
+	return slices.DeleteFunc(slices.Clone(grants), func(g grant) bool {
+		_, _, options, _, _ := ssh.ParseAuthorizedKey([]byte(g.Line)) // presentGrants has parsed it
+		forcesCommand := slices.ContainsFunc(options, func(option string) bool { return strings.HasPrefix(strings.ToLower(option), "command=") })
+		return forcesCommand || !isAdmin(groups, g.User)
+	})
 }
 
 func isAdmin(groups account.Table, user string) bool {
@@ -146,7 +163,7 @@ func (n *Node) leaveKeyNote() error {
 	if err != nil {
 		return err
 	}
-	if len(note.Removed) == 0 {
+	if len(note.Removed)+len(note.Limited) == 0 {
 		return os.RemoveAll(n.path(keyNoteFile))
 	}
 	return writeJSON(n.path(keyNoteFile), note)
@@ -170,7 +187,8 @@ func (b *boot) settleKeys() error {
 			return err
 		}
 	}
-	returned := slices.DeleteFunc(grants, func(g grant) bool { return !slices.Contains(note.Removed, keyOf(g.Line)) })
+	promoted := slices.DeleteFunc(b.adminGrants(grants), func(g grant) bool { return !slices.Contains(note.Limited, keyOf(g.Line)) })
+	returned := append(slices.DeleteFunc(grants, func(g grant) bool { return !slices.Contains(note.Removed, keyOf(g.Line)) }), promoted...)
 	if len(returned) == 0 {
 		return nil
 	}

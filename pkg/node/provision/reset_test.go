@@ -28,7 +28,7 @@ func keyNamed(name string) string {
 // afterReset returns the node as the next boot finds it, with the same config source.
 func (n *testNode) afterReset() *testNode {
 	n.t.Helper()
-	n.must(n.Reset())
+	n.must(n.Reset(false))
 	requested, err := n.state().Reset()
 	require.NoError(n.t, err)
 	require.True(n.t, requested)
@@ -80,6 +80,30 @@ func TestAResetBringsBackNoRemovedKey(t *testing.T) {
 			require.False(t, n.exists(keyNoteFile))
 		}
 	}
+}
+
+func TestAResetPromotesNoKey(t *testing.T) {
+	n := installedWith(t, "ann", "bob", "ci")
+	limited := `command="backup" ` + keyNamed("ci")
+	n.write(coresOwnKeys, keyNamed("ann")+"\n"+limited+"\n")
+	n.write(keys+"guest", keyNamed("bob")+"\n")
+	for range 2 {
+		n = n.afterReset()
+		n.firstBoot("")
+		text, err := os.ReadFile(n.path(coresOwnKeys))
+		n.must(err)
+		require.Equal(t, keyNamed("ann")+"\n"+limited+"\n", string(text))
+	}
+}
+
+func TestAForcedResetNeedsNoRecordOfKeys(t *testing.T) {
+	n := installedWith(t, "ann")
+	n.write(givenKeysFile, "{")
+	require.ErrorContains(t, n.Reset(false), "without --force")
+	require.NotContains(t, n.commands.String(), "reboot.target")
+	n.must(n.Reset(true))
+	require.Contains(t, n.commands.String(), "reboot.target")
+	require.Contains(t, n.log.String(), "may come back")
 }
 
 func TestAResetErasesAddedKeysIfNoneWasRemoved(t *testing.T) {
