@@ -36,7 +36,7 @@ func components() []component {
 		{"metrics", runMetrics},
 		{"offline findings", runOfflineFindings},
 		{"peers", onReplica(runPeers)},
-		{"ports", onReplica(runPorts)},
+		{"ports", runPorts},
 		{"rehearsal", runRehearsal},
 		{"rollouts", onReplica(runRollouts)},
 		{"schedules", runSchedules},

@@ -26,6 +26,12 @@ const portsTopic = "cluster ports"
 // It also decides while the firewall is off, so that the first load is right.
 func runPorts(ctx context.Context, env *Env) error {
 	host := firewall.Host{Root: env.Root}
+	if node, _ := env.Node(); !node.Replica { // it may have been alone before a fallback to 0.8.0
+		if err := host.SetClusterPorts(false, nil); err != nil {
+			return err
+		}
+		<-ctx.Done()
+	}
 	for ctx.Err() == nil {
 		state, changed := env.state.get()
 		if len(state.Replicas) <= 1 {
