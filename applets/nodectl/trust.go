@@ -215,13 +215,20 @@ func (c clusterVerbs) rotate(ctx *ucli.Context) error {
 		if len(lockedOut) > 0 {
 			c.note("these nodes are down, and locked out until you run 'sudo nodectl join TOKEN' on them: %s", strings.Join(lockedOut, " "))
 		}
-		return c.awaitTrust(call, ctx, a, serial, lockedOut)
+		err = c.awaitTrust(call, ctx, a, serial, lockedOut)
+		if name := ctl.SelectedCluster(ctx).Name; name != "" { // the timer's credentials would end with the old CA
+			renewTimer(c.Call, ctx, name)
+		}
+		return err
 	})
 }
 
 func (c clusterVerbs) retire(ctx *ucli.Context) error {
 	if err := ctl.WantOperands(ctx, 0, 0); err != nil {
 		return err
+	}
+	if name := ctl.SelectedCluster(ctx).Name; name != "" { // another host may have rotated the CA
+		renewTimer(c.Call, ctx, name)
 	}
 	return asOperator(ctx, func(call context.Context, a authority.Authority) error {
 		serial, err := a.Retire(call)

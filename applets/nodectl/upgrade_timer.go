@@ -140,9 +140,13 @@ func (v timerVerb) withTimer(name string, use func(timer.Timer, timer.Cluster) e
 	}
 	cluster := timer.Cluster{Addresses: owner.Addresses, Warn: v.warn}
 	cluster.Issue = func() (b local.Bundle, err error) {
-		host, _ := os.Hostname() // it is only shown
+		host, _ := os.Hostname()  // it is only shown
+		route := authority.Direct // the owner's credentials, which also keep a lone node's ports open, end sooner
+		if owner.HasSSH() {
+			route = authority.OverSSH
+		}
 		err = withAuthority(func(call context.Context, a authority.Authority) (err error) {
-			b, err = a.IssueUpgrader(call, "upgrade-timer", host, timerTTL)
+			b, err = a.IssueUpgrader(call, "upgrade-timer", host, route, timerTTL)
 			return err
 		})
 		return b, err

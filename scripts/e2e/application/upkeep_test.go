@@ -146,6 +146,11 @@ func TestTheOwnerHearsAndFixesArrive(t *testing.T) {
 		}
 		require.NotContains(o.T, appctl("ls -o json")+o.appctl(o.Dir+"/shop", "ls"), reminder)
 	})
+	o.Step("the timer follows a rotation of the CA", func() {
+		o.mustNodectl("ca", "rotate")
+		require.NotRegexp(o.T, "upgrade-timer.*previous-ca", o.mustNodectl("credentials", "--list"))
+		require.Regexp(o.T, "is up to date\n<nil>$", asTimer("nodectl", "upgrade-timer", "--run", timerDir))
+	})
 	o.Step("the timer ends", func() {
 		o.mustNodectl("credentials", "--revoke", "upgrade-timer")
 		o.Await("it is refused for good", func() error {
