@@ -174,7 +174,7 @@ func (s *Server) announce(ctx context.Context) {
 		s.Log.WithError(refusal).Error("sshd_config is not in force")
 		r.Ports = s.portsWhileRefused(r)
 	}
-	r.Ports = r.Ports.With(r.Listening)
+	r.Ports = r.Moved(s.Root, r.Listening)
 	s.warn("cannot record the ports for the firewall", r.Announce(s.Root))
 	s.warn("the firewall has not followed the ports", s.tellFirewall(ctx, "follow-sshd"))
 	s.warn("cannot update the health check", s.setProblem())
@@ -187,7 +187,7 @@ func (s *Server) portsWhileRefused(r survey.Record) lockout.History {
 	if !s.isShutOut(r.Listening, s.service.logins) {
 		return r.Ports
 	}
-	return r.Ports.With(lockout.Read(s.files()).SSHD)
+	return r.Moved(s.Root, lockout.Read(s.files()).SSHD)
 }
 
 // isShutOut reports whether the loaded rules keep everybody, or all of some logins, from endpoints.

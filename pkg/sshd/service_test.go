@@ -129,7 +129,13 @@ func TestTheFirewallIsToldOfAMove(t *testing.T) {
 	allow := func(port int) {
 		h.write(survey.LoadedFile, fmt.Sprintf(`[{"origin": {"line": 1}, "protocols": [6], "ports": [{"first": %d, "last": %[1]d}]}]`, port))
 	}
-	ports := func() string { return fmt.Sprint(survey.ReadRecord(h.root).Ports) }
+	ports := func() string {
+		var all [][]uint16
+		for _, move := range survey.ReadRecord(h.root).Ports {
+			all = append(all, move.Ports)
+		}
+		return fmt.Sprint(all)
+	}
 	allow(22)
 	h.restart("")
 	require.Equal(t, "[:2222] false", h.restart("Port 2222"))

@@ -37,7 +37,8 @@ func (h Host) checkReload(config rules.Config) error {
 func (h Host) keepWayIn(config rules.Config) ([]rules.Rule, error) {
 	root := string(h.Root)
 	planned, last := lockout.Read(h.files()), survey.ReadRecord(root)
-	planned.Firewall, planned.Ports = config, last.Ports.With(planned.SSHD)
+	planned.Firewall, planned.Ports = config, last.Ports
+	planned.Ports = planned.Moved(planned.SSHD)
 	nodes := []lockout.Node{planned}
 	if len(last.Listening) > 0 { // sshd stays there if its files would lock the owner out
 		staying, back := planned, planned
@@ -117,7 +118,7 @@ func (h Host) CheckFirstBoot() error {
 		if lockedOut == nil {
 			return nil
 		}
-		list := append(withoutGroups(n.Firewall.Rules), sshRule(n.Ports.With(n.SSHD).Last()))
+		list := append(withoutGroups(n.Firewall.Rules), sshRule(n.Moved(n.SSHD).Last()))
 		if err := h.write(h.withGroups(h.withSSHD(list))); err != nil {
 			return err
 		}

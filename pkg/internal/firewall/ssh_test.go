@@ -25,7 +25,7 @@ func (h threadHost) startSSHD(port string) {
 	h.write(sshdConfig, "Port "+port)
 	r := survey.ReadRecord(string(h.Root))
 	r.Listening = []sshconfig.Endpoint{{Network: "tcp", Address: ":" + port}}
-	r.Ports = r.Ports.With(r.Listening)
+	r.Ports = r.Moved(string(h.Root), r.Listening)
 	h.must(r.Announce(string(h.Root)))
 	h.must(r.Keep(string(h.Root)))
 	h.must(h.FollowSSHD())
@@ -67,6 +67,16 @@ func TestRulesFollowSSHD(t *testing.T) {
 	h.must(os.Remove(h.Root.Path(rules.File)))
 	h.must(h.Reload())
 	require.False(t, h.status().On || h.has(rules.FallbackFile))
+}
+
+func TestALaterRuleDoesNotFollowSSHD(t *testing.T) {
+	h := withSSHD(t)
+	h.startSSHD("22")
+	h.load("allow tcp 22 from 192.0.2.0/24")
+	h.startSSHD("2222")
+	h.boot("allow tcp 22 from 192.0.2.0/24\nallow tcp 22")
+	h.startSSHD("2222")
+	require.Equal(t, "22 from 192.0.2.0/24; 22; 2222 from 192.0.2.0/24", h.tcpRules())
 }
 
 func TestReloadKeepsTheWayIn(t *testing.T) {

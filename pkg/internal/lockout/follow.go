@@ -7,11 +7,19 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/login/sshconfig"
 )
 
-// A History lists the sets of ports that sshd has listened on, the oldest first.
-type History [][]uint16
+// A History lists where sshd has listened, the oldest first.
+type History []Move
 
-// With returns the history after sshd has moved to some endpoints.
-func (h History) With(endpoints []sshconfig.Endpoint) History {
+// A Move is sshd's arrival at a set of ports.
+type Move struct {
+	Ports []uint16 `json:"ports"`
+	// Reached has the rules that admitted to its earlier ports at that time. No other source follows it.
+	Reached []rules.Rule `json:"reached,omitempty"`
+}
+
+// Moved returns the history after sshd has moved to some endpoints, under the node's firewall.
+func (n Node) Moved(endpoints []sshconfig.Endpoint) History {
+	h := n.Ports
 	var ports []uint16
 	for _, e := range endpoints {
 		if s := parseEndpoint(e); !s.address.IsLoopback() {
@@ -23,7 +31,17 @@ func (h History) With(endpoints []sshconfig.Endpoint) History {
 	if len(ports) == 0 || slices.Equal(ports, h.Last()) {
 		return h
 	}
-	return append(slices.Clone(h), ports)
+	return append(slices.Clone(h), Move{Ports: ports, Reached: n.reached(h.Last())})
+}
+
+// reached leaves out the rules for all ports. They need not follow, and their sources must go with them.
+func (n Node) reached(ports []uint16) []rules.Rule {
+	if n.isOpen() {
+		return []rules.Rule{{}}
+	}
+	return slices.DeleteFunc(n.rulesAfter(n.Ports), func(r rules.Rule) bool {
+		return len(r.Ports) == 0 || !slices.ContainsFunc(ports, r.CoversTCP)
+	})
 }
 
 // Last returns the present ports.
@@ -31,7 +49,7 @@ func (h History) Last() []uint16 {
 	if len(h) == 0 {
 		return nil
 	}
-	return h[len(h)-1]
+	return h[len(h)-1].Ports
 }
 
 // followOrigin stands in the place of a file in the rules that Follow returns.
@@ -44,7 +62,8 @@ func IsFollowed(r rules.Rule) bool { return r.Origin.File == followOrigin }
 func isDerived(r rules.Rule) bool { return IsFollowed(r) || r.Group != "" }
 
 // Follow returns the rules that open sshd's present ports to the sources that reached it before it moved
-// there. A port that a rule names gets none: the owner has chosen its sources. A port that sshd has
+// there, as far as a rule for the old port still admits them.
+// A port that a rule names gets none: the owner has chosen its sources. A port that sshd has
 // always had gets those of port 22, but only if there is no rule for SSH at all.
 func Follow(list []rules.Rule, h History) (added []rules.Rule) {
 	list = slices.DeleteFunc(slices.Clone(list), isDerived)
@@ -65,18 +84,31 @@ func inherited(list []rules.Rule, h History, port uint16) (found []rules.Rule) {
 	covering := func(ports ...uint16) []rules.Rule {
 		return slices.DeleteFunc(slices.Clone(list), func(r rules.Rule) bool { return !slices.ContainsFunc(ports, r.CoversTCP) })
 	}
-	if len(covering(slices.Concat(h...)...)) == 0 {
+	if !slices.ContainsFunc(h, func(m Move) bool { return len(covering(m.Ports...)) > 0 }) {
 		return covering(defaultPort)
 	}
 	earlier := h
 	for slices.Contains(earlier.Last(), port) {
 		earlier = earlier[:len(earlier)-1]
 	}
+	arrival := h[len(earlier)]
 	for ports := []uint16{port}; len(earlier) > 0 && !namesAny(list, ports); earlier = earlier[:len(earlier)-1] {
 		ports = earlier.Last()
 		found = append(found, covering(ports...)...)
 	}
-	return slices.DeleteFunc(found, func(r rules.Rule) bool { return r.CoversTCP(port) })
+	return arrival.limit(slices.DeleteFunc(found, func(r rules.Rule) bool { return r.CoversTCP(port) }))
+}
+
+// limit cuts rules down to the sources that reached sshd at the move.
+func (m Move) limit(list []rules.Rule) (left []rules.Rule) {
+	for _, r := range list {
+		for _, reached := range m.Reached {
+			if common, ok := narrow(r, reached); ok {
+				left = append(left, common)
+			}
+		}
+	}
+	return left
 }
 
 // namesAny counts neither a range, which may include a port by chance, nor a built-in rule.

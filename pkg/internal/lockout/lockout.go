@@ -81,12 +81,20 @@ func (n Node) matches(r rules.Rule, l Login) bool {
 
 // rulesFor returns the rules that let another host reach a port of sshd.
 func (n Node) rulesFor(port uint16) []rules.Rule {
-	if len(n.Firewall.Files) == 0 || len(n.Firewall.Problems) > 0 { // invalid files leave SSH open
+	if n.isOpen() {
 		return []rules.Rule{{}}
 	}
-	own := slices.DeleteFunc(slices.Clone(n.Firewall.Rules), isDerived)
-	all := append(own, Follow(own, n.Ports.With(n.SSHD))...)
+	all := n.rulesAfter(n.Moved(n.SSHD))
 	return slices.DeleteFunc(all, func(r rules.Rule) bool { return !r.CoversTCP(port) || r.Interface == "lo" })
+}
+
+// isOpen reports whether the firewall is off, or has invalid files, which leave SSH open.
+func (n Node) isOpen() bool { return len(n.Firewall.Files) == 0 || len(n.Firewall.Problems) > 0 }
+
+// rulesAfter returns the node's own rules, and those that follow sshd through a history.
+func (n Node) rulesAfter(h History) []rules.Rule {
+	own := slices.DeleteFunc(slices.Clone(n.Firewall.Rules), isDerived)
+	return append(own, Follow(own, h)...)
 }
 
 // findWayIn returns why no other host can reach sshd, or nil.

@@ -86,7 +86,7 @@ func TestCheck(t *testing.T) {
 		"another address":            {"ListenAddress 10.0.0.6", "", dual, []Login{owner}, "would not listen on 10.0.0.5"},
 	} {
 		before, after := node("", ""), node(c.sshd, c.rules)
-		before.Network, after.Network, after.Ports = c.network, c.network, History{{22}}
+		before.Network, after.Network, after.Ports = c.network, c.network, before.Moved(before.SSHD)
 		expect(t, Check(before, after, c.logins), c.want, name)
 	}
 }
@@ -116,26 +116,53 @@ func TestOptionsOfTheUnit(t *testing.T) {
 func TestFollow(t *testing.T) {
 	for name, c := range map[string]struct {
 		rules   string
-		history History
+		history [][]uint16
 		want    string
 	}{
-		"no move":             {"allow tcp 22", History{{22}}, ""},
-		"the same sources":    {"allow tcp,udp 22,80 from 192.0.2.0/24 on eth0\nallow tcp 443", History{{22}, {2222}}, "allow tcp 2222 from 192.0.2.0/24 on eth0"},
-		"the installer's":     {"allow tcp 2200", History{{2200}, {2222}}, "allow tcp 2222"},
-		"two moves":           {"allow tcp 2200", History{{2200}, {2222}, {2223}}, "allow tcp 2223"},
-		"a second port":       {"allow tcp 22", History{{22}, {22, 2222}}, "allow tcp 2222"},
-		"beside a VPN":        {"allow tcp 22\nallow all on wg0", History{{22}, {2222}}, "allow tcp 2222"},
-		"into a range":        {"allow tcp 22\nallow tcp 2000-3000 from 10.0.0.9", History{{22}, {2222}}, "allow tcp 2222"},
-		"a rule of its own":   {"allow tcp 22\nallow tcp 2222 from 10.0.0.9", History{{22}, {2222}}, ""},
-		"22 is Gitea's now":   {"allow tcp 22\nallow tcp 2222 from 10.0.0.9", History{{22}, {2222}, {2223}}, "allow tcp 2223 from 10.0.0.9"},
-		"an upgrade":          {"allow tcp 22\nallow all on wg0", History{{2222}}, ""},
-		"a closed other port": {"allow tcp 22", History{{22, 2222}}, ""},
-		"a new node":          {"allow tcp 22 from 10.0.0.9", History{{2222}}, "allow tcp 2222 from 10.0.0.9"},
+		"no move":             {"allow tcp 22", [][]uint16{{22}}, ""},
+		"the same sources":    {"allow tcp,udp 22,80 from 192.0.2.0/24 on eth0\nallow tcp 443", [][]uint16{{22}, {2222}}, "allow tcp 2222 from 192.0.2.0/24 on eth0"},
+		"the installer's":     {"allow tcp 2200", [][]uint16{{2200}, {2222}}, "allow tcp 2222"},
+		"two moves":           {"allow tcp 2200", [][]uint16{{2200}, {2222}, {2223}}, "allow tcp 2223"},
+		"a second port":       {"allow tcp 22", [][]uint16{{22}, {22, 2222}}, "allow tcp 2222"},
+		"beside a VPN":        {"allow tcp 22\nallow all on wg0", [][]uint16{{22}, {2222}}, "allow tcp 2222"},
+		"into a range":        {"allow tcp 22\nallow tcp 2000-3000 from 10.0.0.9", [][]uint16{{22}, {2222}}, "allow tcp 2222"},
+		"a rule of its own":   {"allow tcp 22\nallow tcp 2222 from 10.0.0.9", [][]uint16{{22}, {2222}}, ""},
+		"22 is Gitea's now":   {"allow tcp 22\nallow tcp 2222 from 10.0.0.9", [][]uint16{{22}, {2222}, {2223}}, "allow tcp 2223 from 10.0.0.9"},
+		"an upgrade":          {"allow tcp 22\nallow all on wg0", [][]uint16{{2222}}, ""},
+		"a closed other port": {"allow tcp 22", [][]uint16{{22, 2222}}, ""},
+		"a new node":          {"allow tcp 22 from 10.0.0.9", [][]uint16{{2222}}, "allow tcp 2222 from 10.0.0.9"},
 		"sshd has never run":  {"allow tcp 22", nil, ""},
 	} {
-		list := node("", c.rules).Firewall.Rules
+		n := node("", c.rules)
+		for _, ports := range c.history {
+			var sshd string
+			for _, port := range ports {
+				sshd += fmt.Sprintln("Port", port)
+			}
+			n.Ports = n.Moved(node(sshd, "").SSHD)
+		}
+		list := n.Firewall.Rules
 		deployed := rules.Rule{Group: "git", Protocols: []rules.Protocol{rules.TCP}, Ports: []rules.PortRange{{First: 22, Last: 22}}}
-		require.Equal(t, "["+c.want+"]", fmt.Sprint(Follow(append(list, deployed), c.history)), name)
+		require.Equal(t, "["+c.want+"]", fmt.Sprint(Follow(append(list, deployed), n.Ports)), name)
+	}
+}
+
+func TestOnlyWhoReachedSSHDFollows(t *testing.T) {
+	const office = "allow tcp 22 from 192.0.2.0/24"
+	for _, c := range [][3]string{ // at the move, later, and what follows
+		{"allow all on wg0", "allow all on wg0\nallow tcp 22", ""},
+		{office, office + "\nallow tcp 22", "allow tcp 2222 from 192.0.2.0/24"},
+		{office, "allow tcp 22 from 192.0.0.0/8 10.0.0.9", "allow tcp 2222 from 192.0.2.0/24"},
+		{office, "allow tcp 22 from 192.0.2.7 on eth0", "allow tcp 2222 from 192.0.2.7 on eth0"},
+		{office, "allow tcp 22 from 10.0.0.9 nodes containers", ""},
+		{office, "allow tcp 80", ""},
+		{"allow tcp 22 on wg0", "allow tcp 22 on w*\nallow tcp 22 on eth0", "allow tcp 2222 on wg0"},
+		{"allow tcp 22 from nodes", "allow tcp 22 from nodes 10.0.0.9", "allow tcp 2222 from nodes"},
+		{"", office, "allow tcp 2222 from 192.0.2.0/24"},
+	} {
+		n := node("Port 2222", c[0])
+		n.Ports = History{{Ports: []uint16{22}}}
+		require.Equal(t, "["+c[2]+"]", fmt.Sprint(Follow(node("", c[1]).Firewall.Rules, n.Moved(n.SSHD))), c)
 	}
 }
 
@@ -150,10 +177,11 @@ func TestMovesNeitherLoseNorGainAClient(t *testing.T) {
 			fmt.Fprintf(&text, "allow %s from 192.0.2.%d\n", []string{"all", "tcp 22", "tcp 2200", "tcp 1-2999", "udp 22"}[random.IntN(5)], client)
 		}
 		start := node(fmt.Sprint("Port ", first), text.String())
-		history := History{}.With(start.SSHD)
+		history := start.Moved(start.SSHD)
 		for range 5 {
 			moved := node(fmt.Sprintf("Port %d\nPort %d", 3000+random.IntN(3), 3000+random.IntN(3)), text.String())
-			moved.Ports, history = history, history.With(moved.SSHD)
+			moved.Ports = history
+			history = moved.Moved(moved.SSHD)
 			for client := range 5 {
 				l := login(fmt.Sprint("192.0.2.", client), "10.0.0.5")
 				require.Equal(t, start.Admits(l), moved.Admits(l), "%v after %v with\n%s", l, history, &text)

@@ -86,7 +86,7 @@ func (n *Node) checkReach(before, after lockout.Node, changes []change.Change) e
 			return err
 		}
 	}
-	after.Ports = before.Ports.With(before.SSHD)
+	after.Ports = before.Moved(before.SSHD)
 	if !slices.ContainsFunc(changes, changesNetwork) {
 		after.Network = before.Network
 	}

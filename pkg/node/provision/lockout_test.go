@@ -118,7 +118,7 @@ func TestApplyLooksAtTheRunningNode(t *testing.T) {
 func TestApplyKnowsWhereSSHDHasListened(t *testing.T) {
 	v := newVM(t, usersConfig(coreWithKey))
 	v.write(firewallFile, "allow tcp 2200")
-	v.write(lockout.RecordFile, `{"ports": [[2200], [22]]}`)
+	v.write(lockout.RecordFile, `{"ports": [{"ports": [2200]}, {"ports": [22], "reached": [{}]}]}`)
 	v.must(v.apply(usersConfig(coreWithKey)+withFile("/etc/ssh/sshd_config.d/a.conf", "Port 2222"), 0))
 	require.NotContains(t, v.log.String(), "close SSH")
 }

@@ -55,6 +55,11 @@ func (r Record) Announce(root string) error { return write(root, lockout.RecordF
 // Keep stores the record for the next boot. It may block if STATE has failed.
 func (r Record) Keep(root string) error { return write(root, keptFile, r) }
 
+// Moved returns the record's history after sshd has moved to some endpoints, under the rules that are in the kernel.
+func (r Record) Moved(root string, endpoints []sshconfig.Endpoint) lockout.History {
+	return lockout.Node{Ports: r.Ports, Firewall: loadedRules(root)}.Moved(endpoints)
+}
+
 // Running returns the node with the rules that are in the kernel, and with sshd where it last listened.
 func Running(root string) (lockout.Node, error) {
 	n, last := lockout.Read(os.DirFS(root)), ReadRecord(root)
