@@ -37,7 +37,7 @@ func (h Host) checkReload(config rules.Config) error {
 func (h Host) keepWayIn(config rules.Config) ([]rules.Rule, error) {
 	root := string(h.Root)
 	planned, last := lockout.Read(h.files()), survey.ReadRecord(root)
-	planned.Firewall, planned.Ports = config, last.Ports
+	planned.IsNew, planned.Firewall, planned.Ports = survey.IsFirstBoot(root), config, last.Ports
 	planned.Ports = planned.Moved(planned.SSHD)
 	nodes := []lockout.Node{planned}
 	if len(last.Listening) > 0 { // sshd stays there if its files would lock the owner out

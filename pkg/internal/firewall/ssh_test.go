@@ -79,6 +79,20 @@ func TestALaterRuleDoesNotFollowSSHD(t *testing.T) {
 	require.Equal(t, "22 from 192.0.2.0/24; 22; 2222 from 192.0.2.0/24", h.tcpRules())
 }
 
+func TestANewNodeFollowsSSHDBesideARuleForAllPorts(t *testing.T) {
+	const text, firstBoot = "allow tcp 22 from 192.0.2.0/24\nallow all from containers", "/var/lib/corebox/first-boot"
+	h := withSSHD(t)
+	h.write(firstBoot, "")
+	h.write(sshdConfig, "Port 2222")
+	h.boot(text)
+	h.startSSHD("2222")
+	require.Equal(t, "22 from 192.0.2.0/24; 2222 from 192.0.2.0/24", h.tcpRules())
+	require.Empty(t, h.Problem())
+	h.must(os.Remove(h.Root.Path(firstBoot)))
+	h.boot(text + "\nallow tcp 22")
+	require.Equal(t, "22 from 192.0.2.0/24; 22; 2222 from 192.0.2.0/24", h.tcpRules())
+}
+
 func TestReloadKeepsTheWayIn(t *testing.T) {
 	h := withSSHD(t)
 	h.write(rules.File, "allow udp 51820")

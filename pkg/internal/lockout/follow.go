@@ -7,6 +7,8 @@ import (
 	"github.com/corebox-os/corebox/pkg/internal/login/sshconfig"
 )
 
+const defaultPort = 22
+
 // A History lists where sshd has listened, the oldest first.
 type History []Move
 
@@ -14,6 +16,7 @@ type History []Move
 type Move struct {
 	Ports []uint16 `json:"ports"`
 	// Reached has the rules that admitted to its earlier ports at that time. No other source follows it.
+	// A first move has some only on a new node, where port 22 counts as the earlier one.
 	Reached []rules.Rule `json:"reached,omitempty"`
 }
 
@@ -31,7 +34,24 @@ func (n Node) Moved(endpoints []sshconfig.Endpoint) History {
 	if len(ports) == 0 || slices.Equal(ports, h.Last()) {
 		return h
 	}
+	if len(h) == 0 {
+		return History{{Ports: ports, Reached: n.reachedAtFirst(ports)}}
+	}
 	return append(slices.Clone(h), Move{Ports: ports, Reached: n.reached(h.Last())})
+}
+
+// reachedAtFirst returns the rules for port 22 of a new node whose sshd starts elsewhere. One for everybody
+// may be a Git server's, so it counts only if no rule lets another host reach sshd.
+func (n Node) reachedAtFirst(ports []uint16) []rules.Rule {
+	if !n.IsNew || n.isOpen() || slices.Contains(ports, defaultPort) {
+		return nil
+	}
+	hasWayIn := slices.ContainsFunc(n.rulesAfter(nil), func(r rules.Rule) bool {
+		return slices.ContainsFunc(ports, r.CoversTCP) && r.Interface != "lo" && Node{}.obstacle(r, listener{families: ipv4 | ipv6}) == ""
+	})
+	return slices.DeleteFunc(n.reached([]uint16{defaultPort}), func(r rules.Rule) bool {
+		return hasWayIn && r.FromAnywhere() && r.Interface == ""
+	})
 }
 
 // reached leaves out the rules for all ports. They need not follow, and their sources must go with them.
@@ -64,7 +84,7 @@ func isDerived(r rules.Rule) bool { return IsFollowed(r) || r.Group != "" }
 // Follow returns the rules that open sshd's present ports to the sources that reached it before it moved
 // there, as far as a rule for the old port still admits them.
 // A port that a rule names gets none: the owner has chosen its sources. A port that sshd has
-// always had gets those of port 22, but only if there is no rule for SSH at all.
+// always had gets those of port 22 on a new node, or if there is no rule for SSH at all.
 func Follow(list []rules.Rule, h History) (added []rules.Rule) {
 	list = slices.DeleteFunc(slices.Clone(list), isDerived)
 	for _, port := range h.Last() {
@@ -80,7 +100,9 @@ func Follow(list []rules.Rule, h History) (added []rules.Rule) {
 
 // inherited returns the rules for earlier ports that also count for one of the present ports.
 func inherited(list []rules.Rule, h History, port uint16) (found []rules.Rule) {
-	const defaultPort = 22
+	if len(h[0].Reached) > 0 {
+		h = slices.Concat(History{{Ports: []uint16{defaultPort}}}, h)
+	}
 	covering := func(ports ...uint16) []rules.Rule {
 		return slices.DeleteFunc(slices.Clone(list), func(r rules.Rule) bool { return !slices.ContainsFunc(ports, r.CoversTCP) })
 	}

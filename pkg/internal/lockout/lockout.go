@@ -21,6 +21,7 @@ const AllowFile = "/etc/corebox/allow-lockout"
 type Node struct {
 	SSHDIsOff     bool // its unit is disabled or masked
 	AllowsLockout bool // AllowFile exists
+	IsNew         bool // this is its first boot, and not one after an upgrade
 
 	SSHD     []sshconfig.Endpoint
 	Ports    History // where sshd has listened before
@@ -131,7 +132,8 @@ func (n Node) obstacle(r rules.Rule, s listener) string {
 		sources = ipv4 | ipv6
 	}
 	for _, network := range r.Networks {
-		if !network.Addr().IsLoopback() {
+		isOwn := n.Network != nil && network.IsSingleIP() && n.Network.isOwn(network.Addr())
+		if !isOwn && !network.Addr().IsLoopback() {
 			sources |= familyOf(network.Addr())
 		}
 	}

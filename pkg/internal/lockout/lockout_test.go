@@ -63,6 +63,8 @@ func TestCheck(t *testing.T) {
 		"a range":                    {"", "allow tcp 20-30 from 192.0.2.0/24", dual, []Login{owner}, ""},
 		"invalid files":              {"", "allow tcp 80\nx", dual, []Login{owner}, ""},
 		"only this host":             {"", "allow all on lo\nallow tcp 22 from containers 127.0.0.1", nil, nil, "admits no other host"},
+		"its own address":            {"", "allow tcp 22 from 10.0.0.5 fd00::5", dual, nil, "admits no other host"},
+		"its own subnet":             {"", "allow tcp 22 from 10.0.0.6/31", dual, nil, ""},
 		"a missing interface":        {"", "allow tcp 22 on eth9", dual, nil, "names no interface"},
 		"one without an address":     {"", "allow tcp 22 on eth1", dual, nil, "names no interface"},
 		"one that is not known":      {"", "allow all on wg0", nil, nil, ""},
@@ -163,6 +165,20 @@ func TestOnlyWhoReachedSSHDFollows(t *testing.T) {
 		n := node("Port 2222", c[0])
 		n.Ports = History{{Ports: []uint16{22}}}
 		require.Equal(t, "["+c[2]+"]", fmt.Sprint(Follow(node("", c[1]).Firewall.Rules, n.Moved(n.SSHD))), c)
+	}
+}
+
+func TestANewNodeStartsFromPort22(t *testing.T) {
+	for text, want := range map[string]string{
+		"allow tcp 22 from 10.0.0.9\nallow all on wg0":      "[allow tcp 2222 from 10.0.0.9]",
+		"allow tcp 22 from 10.0.0.9\nallow tcp 2222 on wg0": "[]",
+		"allow tcp 22\nallow all from containers":           "[allow tcp 2222]",
+		"allow tcp 22\nallow all on wg0":                    "[]",
+	} {
+		n := node("Port 2222", text)
+		require.Empty(t, Follow(n.Firewall.Rules, n.Moved(n.SSHD)), "an upgrade with %s", text)
+		n.IsNew = true
+		require.Equal(t, want, fmt.Sprint(Follow(n.Firewall.Rules, n.Moved(n.SSHD))), text)
 	}
 }
 

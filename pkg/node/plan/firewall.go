@@ -28,6 +28,7 @@ func (p *planner) lintFirewall() {
 		return
 	}
 	node := lockout.Read(p.plannedFiles())
+	node.IsNew = true // a running node checks the config against its own history
 	config := &node.Firewall
 	p.reportFirewall(config.Problems)
 	sshdOn, sshdSet := p.record.Enabled["sshd.service"]

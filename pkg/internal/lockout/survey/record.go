@@ -57,13 +57,13 @@ func (r Record) Keep(root string) error { return write(root, keptFile, r) }
 
 // Moved returns the record's history after sshd has moved to some endpoints, under the rules that are in the kernel.
 func (r Record) Moved(root string, endpoints []sshconfig.Endpoint) lockout.History {
-	return lockout.Node{Ports: r.Ports, Firewall: loadedRules(root)}.Moved(endpoints)
+	return lockout.Node{IsNew: IsFirstBoot(root), Ports: r.Ports, Firewall: loadedRules(root)}.Moved(endpoints)
 }
 
 // Running returns the node with the rules that are in the kernel, and with sshd where it last listened.
 func Running(root string) (lockout.Node, error) {
 	n, last := lockout.Read(os.DirFS(root)), ReadRecord(root)
-	n.Ports, n.Firewall = last.Ports, loadedRules(root)
+	n.IsNew, n.Ports, n.Firewall = IsFirstBoot(root), last.Ports, loadedRules(root)
 	if len(last.Listening) > 0 {
 		n.SSHD = last.Listening
 	}
