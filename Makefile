@@ -6,11 +6,11 @@ VERSION := $(shell cat VERSION)
 TAGS    := netgo,osusergo,seccomp,urfave_cli_no_docs
 LDFLAGS := -w -buildid= -linkmode external -extldflags '-static -Wl,--build-id=none' \
            -X github.com/docker/compose/v5/internal.Version=$(shell awk '$$1 == "github.com/docker/compose/v5" { print $$2 }' go.mod) \
-           -X github.com/corebox-os/corebox/pkg/version.Version=$(VERSION)
+           -X github.com/corebox-os/corebox/pkg/base/version.Version=$(VERSION)
 # Only packages whose speed counts are compiled with inlining, which makes code larger: see docs/adr/0135-inlining.md.
 INLINED := std golang.org/x/... google.golang.org/... go.etcd.io/... \
            $(patsubst %,github.com/%/...,klauspost cespare ulikunitz miekg vishvananda mdlayher opencontainers) \
-           $(addprefix github.com/corebox-os/corebox/pkg/,kv/... rpc/... metrics/... update/payload/...)
+           $(addprefix github.com/corebox-os/corebox/pkg/,kv/... base/metrics/... update/payload/...)
 export GOFLAGS := -trimpath -buildvcs=false -tags=$(TAGS) -gcflags=all=-l $(INLINED:%=-gcflags=%=)
 export CGO_ENABLED := 1
 # The Go of go.mod builds everything, also where the host's Go is set not to fetch another. GOTOOLCHAIN=go1.N.P overrides it.

@@ -6,17 +6,17 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/corebox-os/corebox/applets/base"
-	"github.com/corebox-os/corebox/applets/box"
-	"github.com/corebox-os/corebox/applets/box/compose"
-	"github.com/corebox-os/corebox/applets/boxd"
-	"github.com/corebox-os/corebox/applets/clients"
-	"github.com/corebox-os/corebox/applets/corebox"
-	"github.com/corebox-os/corebox/applets/live"
-	"github.com/corebox-os/corebox/applets/oci"
-	"github.com/corebox-os/corebox/applets/vm"
-	"github.com/corebox-os/corebox/pkg/application"
-	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/applets/containers/box"
+	"github.com/corebox-os/corebox/applets/containers/box/compose"
+	"github.com/corebox-os/corebox/applets/containers/boxd"
+	"github.com/corebox-os/corebox/applets/node/corebox"
+	"github.com/corebox-os/corebox/applets/node/live"
+	"github.com/corebox-os/corebox/applets/node/vm"
+	"github.com/corebox-os/corebox/applets/tables/base"
+	"github.com/corebox-os/corebox/applets/tables/clients"
+	"github.com/corebox-os/corebox/applets/tables/oci"
+	"github.com/corebox-os/corebox/pkg/app/helper"
+	"github.com/corebox-os/corebox/pkg/base/cli"
 )
 
 // late is sorted by name. It has the applets that need more than the few small packages that
@@ -24,8 +24,8 @@ import (
 // applet belongs in package base.
 func late() cli.Table {
 	withCompose := func(c *cli.Call) error {
-		if application.IsCall(c.Args) {
-			return box.Run(c, application.Command)
+		if helper.IsCall(c.Args) {
+			return box.Run(c, helper.Command)
 		}
 		return box.Run(c, compose.Command)
 	}

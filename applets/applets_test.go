@@ -3,7 +3,7 @@ package applets
 import (
 	"testing"
 
-	"github.com/corebox-os/corebox/pkg/cli/clitest"
+	"github.com/corebox-os/corebox/pkg/testbed/clitest"
 	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 

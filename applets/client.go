@@ -9,26 +9,26 @@ import (
 	"strings"
 	_ "time/tzdata" // for the check of a config's time zone: Windows has no zoneinfo
 
-	"github.com/corebox-os/corebox/applets/appctl"
-	"github.com/corebox-os/corebox/applets/internal/inventory"
-	"github.com/corebox-os/corebox/applets/kvctl"
-	"github.com/corebox-os/corebox/applets/nodectl"
-	"github.com/corebox-os/corebox/pkg/application"
-	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/applets/containers/appctl"
+	"github.com/corebox-os/corebox/applets/node/kvctl"
+	"github.com/corebox-os/corebox/applets/node/nodectl"
+	"github.com/corebox-os/corebox/applets/tables/inventory"
+	"github.com/corebox-os/corebox/pkg/app/helper"
+	"github.com/corebox-os/corebox/pkg/base/cli"
 )
 
 // Table returns the applets of the client, the small build for workstations, sorted by name.
 func Table() cli.Table {
 	return cli.Table{
 		{Name: "appctl", Group: "containers", Summary: "Deploy and operate Compose applications on a cluster", Main: func(c *cli.Call) error {
-			application.Link()
+			helper.Link()
 			return appctl.Run(c, inventory.Applets())
 		}},
 		{Name: "corebox", Group: "node", Summary: "Run appctl, nodectl or kvctl from a workstation", Main: describeClient},
 		{Name: "etcdctl", Group: "node", Summary: "Manage a kvd or etcd key-value store", Main: kvctl.Main},
 		{Name: "kvctl", Group: "node", Summary: "Manage a kvd or etcd key-value store", Main: kvctl.Main},
 		{Name: "nodectl", Group: "node", Summary: "Install servers, manage a cluster, and check configs", Main: func(c *cli.Call) error {
-			application.Link()
+			helper.Link()
 			return nodectl.Run(c, inventory.Applets())
 		}},
 	}

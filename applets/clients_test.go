@@ -6,9 +6,9 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/corebox-os/corebox/applets/clients"
-	"github.com/corebox-os/corebox/applets/internal/inventory"
-	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/applets/tables/clients"
+	"github.com/corebox-os/corebox/applets/tables/inventory"
+	"github.com/corebox-os/corebox/pkg/base/cli"
 )
 
 func TestClientsKnowEveryApplet(t *testing.T) {
@@ -23,6 +23,6 @@ func TestClientsKnowEveryApplet(t *testing.T) {
 		t.Errorf("clients.Names has %q\nand corebox has %q", got, want)
 	}
 	if got, want := names(inventory.Applets()), names(Table()); !slices.Equal(got, want) {
-		t.Errorf("applets/internal/inventory has %q\nand corebox has %q", got, want)
+		t.Errorf("applets/tables/inventory has %q\nand corebox has %q", got, want)
 	}
 }

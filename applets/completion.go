@@ -5,10 +5,10 @@ package applets
 import (
 	ucli "github.com/urfave/cli/v2"
 
-	"github.com/corebox-os/corebox/applets/live"
-	"github.com/corebox-os/corebox/applets/vm"
-	"github.com/corebox-os/corebox/pkg/cli"
-	"github.com/corebox-os/corebox/pkg/cli/verb"
+	"github.com/corebox-os/corebox/applets/node/live"
+	"github.com/corebox-os/corebox/applets/node/vm"
+	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/cli/verb"
 )
 
 // typedAfterCorebox returns the Main of vm or live. A shell has one completion for the word corebox,

@@ -11,10 +11,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/corebox-os/corebox/applets/early"
-	"github.com/corebox-os/corebox/applets/next"
-	"github.com/corebox-os/corebox/applets/shell"
-	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/applets/tables/early"
+	"github.com/corebox-os/corebox/applets/tables/next"
+	"github.com/corebox-os/corebox/applets/tables/shell"
+	"github.com/corebox-os/corebox/pkg/base/cli"
 )
 
 // Table returns all applets, sorted by name.

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/corebox-os/corebox/pkg/cli/clitest"
+	"github.com/corebox-os/corebox/pkg/testbed/clitest"
 )
 
 // TestExternalFrontend builds with "# syntax=" and the program that is in docker/dockerfile.

@@ -3,8 +3,8 @@
 package applets
 
 import (
-	"github.com/corebox-os/corebox/applets/corebox"
-	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/applets/node/corebox"
+	"github.com/corebox-os/corebox/pkg/base/cli"
 )
 
 // late is what the binary of the initramfs holds beside the small tools and the shell. init is

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/kmod"
+	"github.com/corebox-os/corebox/pkg/base/kmod"
 )
 
 // aliasList has a line for each driver of the initramfs: the modules to load in this order, a

@@ -12,11 +12,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/boot/etc"
 	"github.com/corebox-os/corebox/pkg/disk/dm"
 	"github.com/corebox-os/corebox/pkg/disk/ext4"
 	"github.com/corebox-os/corebox/pkg/disk/gpt"
-	"github.com/corebox-os/corebox/pkg/internal/disk/sealed/handover"
-	"github.com/corebox-os/corebox/pkg/node/etc"
+	"github.com/corebox-os/corebox/pkg/disk/sealed/handover"
 )
 
 // A crypt is what a boot knows about the encryption of STATE (docs/adr/0061-encrypted-state.md).

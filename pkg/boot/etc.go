@@ -12,9 +12,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/atomicfile"
-	"github.com/corebox-os/corebox/pkg/node/etc"
-	"github.com/corebox-os/corebox/pkg/node/firstboot"
+	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/boot/etc"
+	"github.com/corebox-os/corebox/pkg/boot/firstboot"
 )
 
 const (

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/disk/gpt"
+	"github.com/corebox-os/corebox/pkg/disk/owndisk"
 	"github.com/corebox-os/corebox/pkg/disk/verity"
-	"github.com/corebox-os/corebox/pkg/internal/boot/owndisk"
 )
 
 // A candidate is a disk that was looked at; err says why it has no table.

@@ -12,9 +12,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/disk/dm"
+	"github.com/corebox-os/corebox/pkg/disk/live"
+	loop "github.com/corebox-os/corebox/pkg/disk/mount"
 	"github.com/corebox-os/corebox/pkg/disk/verity"
-	"github.com/corebox-os/corebox/pkg/internal/boot/live"
-	loop "github.com/corebox-os/corebox/pkg/mount"
 )
 
 // workingMemory is what a live node needs beside its files, in bytes.

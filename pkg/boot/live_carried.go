@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/internal/boot/live"
+	"github.com/corebox-os/corebox/pkg/disk/live"
 )
 
 // takeCarried moves the files that came in the initramfs to /run: the release, the settings, and units.

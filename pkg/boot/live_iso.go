@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/block"
-	"github.com/corebox-os/corebox/pkg/internal/boot/live"
+	"github.com/corebox-os/corebox/pkg/disk/block"
+	"github.com/corebox-os/corebox/pkg/disk/live"
 )
 
 // isoWait is how long the ISO may take to appear after the last driver. A BMC's virtual drive is slow.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/boot/internal/dhcp"
 	"github.com/corebox-os/corebox/pkg/boot/internal/download"
-	"github.com/corebox-os/corebox/pkg/internal/boot/live"
+	"github.com/corebox-os/corebox/pkg/disk/live"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/disk"
 	"github.com/corebox-os/corebox/pkg/disk/gpt"
-	"github.com/corebox-os/corebox/pkg/internal/disk/mirror"
+	"github.com/corebox-os/corebox/pkg/disk/mirror"
 )
 
 // errCaughtUp ends a boot from a disk of a mirror that had an older version than the other.

@@ -13,10 +13,10 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/account"
+	"github.com/corebox-os/corebox/pkg/base/account"
+	"github.com/corebox-os/corebox/pkg/boot/etc"
+	"github.com/corebox-os/corebox/pkg/boot/firstboot"
 	"github.com/corebox-os/corebox/pkg/disk/ext4"
-	"github.com/corebox-os/corebox/pkg/node/etc"
-	"github.com/corebox-os/corebox/pkg/node/firstboot"
 )
 
 // SavedNetwork holds the node's own /etc/systemd/network during a rescue boot, which tries DHCP first.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/node/firstboot"
+	"github.com/corebox-os/corebox/pkg/boot/firstboot"
 )
 
 func TestARescueBootKeepsTheInstalledSSHPort(t *testing.T) {

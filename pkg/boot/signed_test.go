@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/corebox-os/corebox/pkg/internal/boot/kargs"
+	"github.com/corebox-os/corebox/pkg/disk/kargs"
 )
 
 func TestSignedLineIgnoresWhatIsAppended(t *testing.T) {

@@ -9,11 +9,11 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/pkg/boot/firstboot"
 	"github.com/corebox-os/corebox/pkg/disk/ext4"
 	"github.com/corebox-os/corebox/pkg/disk/gpt"
-	"github.com/corebox-os/corebox/pkg/internal/disk/mirror"
-	"github.com/corebox-os/corebox/pkg/internal/disk/sealed/handover"
-	"github.com/corebox-os/corebox/pkg/node/firstboot"
+	"github.com/corebox-os/corebox/pkg/disk/mirror"
+	"github.com/corebox-os/corebox/pkg/disk/sealed/handover"
 )
 
 func TestOnlyAnEmptyStateIsFormatted(t *testing.T) {

@@ -4,8 +4,8 @@ import (
 	"io"
 	"os"
 
+	"github.com/corebox-os/corebox/pkg/boot/firstboot"
 	"github.com/corebox-os/corebox/pkg/disk/ext4"
-	"github.com/corebox-os/corebox/pkg/node/firstboot"
 )
 
 // provisionalSize is how far STATE's file system grows before the first boot's config has

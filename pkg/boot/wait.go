@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/disk/gpt"
+	"github.com/corebox-os/corebox/pkg/disk/owndisk"
 	"github.com/corebox-os/corebox/pkg/disk/verity"
-	"github.com/corebox-os/corebox/pkg/internal/boot/owndisk"
 )
 
 // Both waits count from the loading of the last driver.

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/disk/gpt"
+	"github.com/corebox-os/corebox/pkg/disk/owndisk"
 	"github.com/corebox-os/corebox/pkg/disk/verity"
-	"github.com/corebox-os/corebox/pkg/internal/boot/owndisk"
 )
 
 func TestChoose(t *testing.T) {

@@ -21,7 +21,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/thread"
+	"github.com/corebox-os/corebox/pkg/base/thread"
 )
 
 // Enter runs a shell script, and then this program again, with a network and mounts of its own and

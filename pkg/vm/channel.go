@@ -13,8 +13,8 @@ import (
 
 	"golang.org/x/term"
 
-	"github.com/corebox-os/corebox/pkg/arch"
-	"github.com/corebox-os/corebox/pkg/size"
+	"github.com/corebox-os/corebox/pkg/base/arch"
+	"github.com/corebox-os/corebox/pkg/base/size"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
 	"github.com/corebox-os/corebox/pkg/update/release"
 )

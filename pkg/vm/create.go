@@ -10,12 +10,12 @@ import (
 	"os"
 	"os/exec"
 
-	"github.com/corebox-os/corebox/pkg/atomicfile"
+	"github.com/corebox-os/corebox/pkg/base/atomicfile"
 	"github.com/corebox-os/corebox/pkg/disk/esp"
 	"github.com/corebox-os/corebox/pkg/disk/fat"
 	"github.com/corebox-os/corebox/pkg/disk/gpt"
+	"github.com/corebox-os/corebox/pkg/disk/uki"
 	"github.com/corebox-os/corebox/pkg/node/source"
-	"github.com/corebox-os/corebox/pkg/uki"
 )
 
 // create gives a node its own sparse copy of the image, so that the image may change or go.

@@ -6,9 +6,9 @@ import (
 	"io/fs"
 	"os"
 
-	"github.com/corebox-os/corebox/pkg/atomicfile"
+	"github.com/corebox-os/corebox/pkg/base/atomicfile"
 	"github.com/corebox-os/corebox/pkg/disk/fat"
-	"github.com/corebox-os/corebox/pkg/internal/boot/grub"
+	"github.com/corebox-os/corebox/pkg/disk/grub"
 	"github.com/corebox-os/corebox/pkg/vm/qemu"
 )
 

@@ -54,10 +54,10 @@ func layers() []layer {
 // exceptions maps each import against that order to the released signature that forces it.
 func exceptions() map[[2]string]string {
 	return map[[2]string]string{
-		{"pkg/cluster/layout", "pkg/kv/policy"}:        "layout.Policy returns a *policy.Policy",
-		{"pkg/internal/firewall", "pkg/cluster/local"}: "provision.Firewall has a field of the type local.Root",
-		{"pkg/node/provision", "pkg/cluster/local"}:    "provision.Firewall has a field of the type local.Root",
-		{"pkg/node/slots", "pkg/update/bootdisk"}:      "slots.Slots has a field of the type *bootdisk.Arguments",
+		{"pkg/model/layout", "pkg/kv/policy"}:       "layout.Policy returns a *policy.Policy",
+		{"pkg/node/firewall", "pkg/cluster/local"}:  "provision.Firewall has a field of the type local.Root",
+		{"pkg/node/provision", "pkg/cluster/local"}: "provision.Firewall has a field of the type local.Root",
+		{"pkg/update/slots", "pkg/update/bootdisk"}: "slots.Slots has a field of the type *bootdisk.Arguments",
 	}
 }
 
@@ -145,7 +145,7 @@ func rules() []rule {
 			reason: "facts reach the store and the nodes only through a catalog and package view, which cannot change an application"},
 		{from: inApp("store"), to: inApp("client replica node"),
 			reason: "all sides import the packages in store, so those import no side"},
-		{from: append(inApp("client"), "pkg/cluster/apps"), to: inApp("replica node"),
+		{from: append(inApp("client"), "pkg/app/client/apps"), to: inApp("replica node"),
 			reason: "the workstation reaches nodes and the coordinator only through the store and package nodeapi"},
 		{from: inApp("node"), to: inApp("client replica"),
 			reason: "a node shares only the packages in store with the other sides"},
@@ -208,13 +208,13 @@ func TestEveryExceptionIsNeeded(t *testing.T) {
 
 func TestRulesCanFail(t *testing.T) {
 	for dir, imported := range map[string]string{
-		"pkg/size": "pkg/kv/mvcc", "pkg/box/engine": "pkg/kv/ctl/remote", "pkg/update/gate": "pkg/node/provision", "pkg/sed": "applets/sed",
-		"pkg/node/plan": "pkg/cluster/join", "pkg/internal/firewall": "pkg/cluster/rollout", "pkg/boot": "pkg/node/provision",
-		"pkg/node/health": "pkg/update/agent", "pkg/internal/cluster/nodedconf": "pkg/cluster/registry", "pkg/sshd": "pkg/boot",
-		"pkg/cluster/internal/app/store/records":    "pkg/cluster/internal/app/client/catalog",
-		"pkg/cluster/internal/app/client/facts":     "pkg/cluster/internal/app/replica/autoupdate",
-		"pkg/cluster/internal/app/node/follower":    "pkg/cluster/internal/app/replica/depot",
-		"pkg/application/internal/reconcile/decide": "pkg/application/internal/backup/data",
+		"pkg/base/size": "pkg/kv/internal/mvcc", "pkg/box/engine": "pkg/kv/remote", "pkg/update/gate": "pkg/node/provision", "pkg/tools/sed": "applets/text/sed",
+		"pkg/node/plan": "pkg/cluster/join", "pkg/node/firewall": "pkg/app/rollout", "pkg/boot": "pkg/node/provision",
+		"pkg/model/health": "pkg/update/agent", "pkg/model/nodedconf": "pkg/cluster/registry", "pkg/login/sshd": "pkg/boot",
+		"pkg/app/store/records":                    "pkg/app/client/catalog",
+		"pkg/app/client/facts":                     "pkg/app/replica/autoupdate",
+		"pkg/app/node/follower":                    "pkg/app/replica/depot",
+		"pkg/app/helper/internal/reconcile/decide": "pkg/app/helper/internal/backup/data",
 	} {
 		if len(broken(rules(), dir, module+"/"+imported)) == 0 {
 			t.Errorf("no rule keeps %s from importing %s", dir, imported)

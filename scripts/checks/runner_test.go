@@ -97,7 +97,7 @@ func TestTheRunner(t *testing.T) {
 		},
 		"areas select steps": {
 			{"AREA=kv,pairs scripts/test --list kv vm pairs", false, "kv/same +kv +not passed.*pairs/bios", "TestOne|make"},
-			{`for dir in pkg/cluster/internal/app/node/follower pkg/cluster/apps pkg/internal/app/project; do mkdir -p $dir; cp pkg/a/full_test.go $dir; done
+			{`for dir in pkg/app/node/follower pkg/app/client/apps pkg/model/project; do mkdir -p $dir; cp pkg/a/full_test.go $dir; done
 			AREA=applications scripts/test --list slow`, false, "cluster/apps +applications.*follower +applications.*project +applications", "slow/pkg/a "},
 			{"AREA=kv,vms" + vm, true, "unknown area vms", "make"},
 		},

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/kmod"
+	"github.com/corebox-os/corebox/pkg/base/kmod"
 )
 
 // earlyAliases returns the list by which init finds the drivers of the host's storage controllers.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/kmod"
+	"github.com/corebox-os/corebox/pkg/base/kmod"
 	"github.com/corebox-os/corebox/scripts/image/internal/needs"
 	"github.com/corebox-os/corebox/scripts/image/root"
 )

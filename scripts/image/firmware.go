@@ -9,7 +9,7 @@ import (
 
 	"github.com/cavaliergopher/cpio"
 
-	"github.com/corebox-os/corebox/pkg/arch"
+	"github.com/corebox-os/corebox/pkg/base/arch"
 	"github.com/corebox-os/corebox/scripts/image/internal/needs"
 	"github.com/corebox-os/corebox/scripts/image/root"
 )

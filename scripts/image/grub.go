@@ -12,7 +12,7 @@ import (
 )
 
 // grubModules are all that GRUB will ever have on a disk, since its core is never updated:
-// what pkg/internal/boot/grub/grub.cfg uses, and a few for later versions of that script.
+// what pkg/disk/grub/grub.cfg uses, and a few for later versions of that script.
 const grubModules = `biosdisk part_gpt fat normal configfile linux boot loopback loadenv probe smbios regexp
 	test true eval echo sleep serial terminal minicmd reboot`
 

@@ -1,6 +1,6 @@
 package main
 
-import "github.com/corebox-os/corebox/pkg/uki"
+import "github.com/corebox-os/corebox/pkg/disk/uki"
 
 // profiles returns the sections that give a UKI two entries in systemd-boot's menu: the normal
 // boot and the rescue boot. They go LAST, so that whoever reads the first .cmdline or .osrel

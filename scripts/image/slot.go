@@ -10,8 +10,8 @@ import (
 	"github.com/cavaliergopher/cpio"
 
 	"github.com/corebox-os/corebox/pkg/disk/layout"
+	"github.com/corebox-os/corebox/pkg/disk/uki"
 	"github.com/corebox-os/corebox/pkg/disk/verity"
-	"github.com/corebox-os/corebox/pkg/uki"
 	"github.com/corebox-os/corebox/scripts/image/root"
 )
 

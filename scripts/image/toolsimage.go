@@ -8,7 +8,7 @@ import (
 	"github.com/corebox-os/corebox/scripts/image/root"
 )
 
-// toolsImagePath is where pkg/internal/disk/toolsimage looks for the image.
+// toolsImagePath is where pkg/disk/toolsimage looks for the image.
 const toolsImagePath = "usr/lib/corebox/tools/tools.erofs"
 
 // addToolsImage puts the programs of rootfs/tools into the root, as one EROFS file.

@@ -22,14 +22,14 @@ import (
 
 // first are the packages that do something when they are initialised, and end the process.
 var first = []string{
-	"github.com/corebox-os/corebox/applets/early",
+	"github.com/corebox-os/corebox/applets/tables/early",
 	"github.com/corebox-os/corebox/pkg/box/runtime", // the first process of a container
-	"github.com/corebox-os/corebox/applets/oci",
-	"github.com/corebox-os/corebox/applets/next",
-	"github.com/corebox-os/corebox/applets/shell",
-	"github.com/corebox-os/corebox/applets/internal/light",
-	"github.com/corebox-os/corebox/applets/base",
-	"github.com/corebox-os/corebox/applets/clients",
+	"github.com/corebox-os/corebox/applets/tables/oci",
+	"github.com/corebox-os/corebox/applets/tables/next",
+	"github.com/corebox-os/corebox/applets/tables/shell",
+	"github.com/corebox-os/corebox/applets/tables/light",
+	"github.com/corebox-os/corebox/applets/tables/base",
+	"github.com/corebox-os/corebox/applets/tables/clients",
 }
 
 func main() {

@@ -73,7 +73,7 @@ func (c *cluster) checkServices() {
 	first.Await("", "cat /sys/fs/cgroup/kubepods/pids.max /sys/fs/cgroup/pids/kubepods/pids.max 2>&1 | grep '^[0-9]'")
 }
 
-// checkKeys tries a real Secret. TestKubernetesKeys in pkg/cluster/clustertest has every role and request.
+// checkKeys tries a real Secret. TestKubernetesKeys in pkg/testbed/clustertest has every role and request.
 func (c *cluster) checkKeys() {
 	const key = "/corebox/cluster/kubernetes/secrets/default/password"
 	first, worker := c.Nodes[0], c.Nodes[3]

@@ -6,8 +6,8 @@ import (
 	"io"
 	"os"
 
-	"github.com/corebox-os/corebox/pkg/archive"
-	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/base/archive"
+	"github.com/corebox-os/corebox/pkg/base/cli"
 )
 
 // counted counts what goes through it.

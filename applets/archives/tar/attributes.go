@@ -10,8 +10,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/glob"
-	"github.com/corebox-os/corebox/pkg/owner"
+	"github.com/corebox-os/corebox/pkg/base/glob"
+	"github.com/corebox-os/corebox/pkg/base/owner"
 )
 
 // PAX records have an extended attribute as it is, and an ACL as text.

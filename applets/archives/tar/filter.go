@@ -5,7 +5,7 @@ import (
 	"io"
 	"os/exec"
 
-	"github.com/corebox-os/corebox/pkg/archive"
+	"github.com/corebox-os/corebox/pkg/base/archive"
 )
 
 const blockSize = 512

@@ -6,8 +6,8 @@ import (
 	"errors"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/cli"
-	"github.com/corebox-os/corebox/pkg/sed"
+	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/tools/sed"
 )
 
 func (t *tool) addTransform(expression string) error {

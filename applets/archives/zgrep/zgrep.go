@@ -4,9 +4,9 @@ package zgrep
 import (
 	"io"
 
-	"github.com/corebox-os/corebox/applets/grep"
-	"github.com/corebox-os/corebox/pkg/archive"
-	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/applets/text/grep"
+	"github.com/corebox-os/corebox/pkg/base/archive"
+	"github.com/corebox-os/corebox/pkg/base/cli"
 )
 
 // Main is grep for files that may be compressed.

@@ -17,7 +17,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/corebox-os/corebox/pkg/box/usage"
-	"github.com/corebox-os/corebox/pkg/screen"
+	"github.com/corebox-os/corebox/pkg/tools/screen"
 )
 
 // settle is how long the first look lasts, against which the first picture is measured.

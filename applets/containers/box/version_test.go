@@ -7,7 +7,7 @@ import (
 )
 
 func TestDockerVersionIsThatOfTheModule(t *testing.T) {
-	modules, err := os.ReadFile("../../go.mod")
+	modules, err := os.ReadFile("../../../go.mod")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -17,13 +17,13 @@ import (
 	"github.com/coreos/go-systemd/v22/daemon"
 	"github.com/sirupsen/logrus"
 
+	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/idle"
 	"github.com/corebox-os/corebox/pkg/box/api"
 	"github.com/corebox-os/corebox/pkg/box/build"
 	"github.com/corebox-os/corebox/pkg/box/buildkit"
 	"github.com/corebox-os/corebox/pkg/box/cri"
 	"github.com/corebox-os/corebox/pkg/box/engine"
-	"github.com/corebox-os/corebox/pkg/cli"
-	"github.com/corebox-os/corebox/pkg/idle"
 )
 
 // lastAnswers is how long requests that are under way may take when the engine stops.

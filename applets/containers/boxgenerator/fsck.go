@@ -11,7 +11,7 @@ import (
 
 	"github.com/coreos/go-systemd/v22/unit"
 
-	"github.com/corebox-os/corebox/pkg/mount"
+	"github.com/corebox-os/corebox/pkg/disk/mount"
 )
 
 // requireChecks writes a drop-in to dir for each mount of /etc that has to wait for the check of its

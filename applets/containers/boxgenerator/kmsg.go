@@ -6,7 +6,7 @@ import (
 	"io"
 	"os"
 
-	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/base/cli"
 )
 
 // logToKernel copies c's messages to the kernel's log, from which the journal reads them.

@@ -4,8 +4,8 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/corebox-os/corebox/pkg/base/cli"
 	"github.com/corebox-os/corebox/pkg/box/quadlet"
-	"github.com/corebox-os/corebox/pkg/cli"
 )
 
 func writeLockDropIns(c *cli.Call, dir string) {

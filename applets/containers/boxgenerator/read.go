@@ -8,9 +8,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/dropin"
 	"github.com/corebox-os/corebox/pkg/box/quadlet"
-	"github.com/corebox-os/corebox/pkg/cli"
-	"github.com/corebox-os/corebox/pkg/dropin"
 )
 
 // A search is what was found below the unit directories.

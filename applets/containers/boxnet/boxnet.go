@@ -5,8 +5,8 @@ package boxnet
 import (
 	"github.com/sirupsen/logrus"
 
+	"github.com/corebox-os/corebox/pkg/base/cli"
 	"github.com/corebox-os/corebox/pkg/box/network"
-	"github.com/corebox-os/corebox/pkg/cli"
 )
 
 // Main serves what boxd requests on the socket that it passes.

@@ -4,8 +4,8 @@ package boxshim
 import (
 	"os"
 
+	"github.com/corebox-os/corebox/pkg/base/cli"
 	"github.com/corebox-os/corebox/pkg/box/shim"
-	"github.com/corebox-os/corebox/pkg/cli"
 )
 
 // Main stands by the process that the engine describes on standard input.

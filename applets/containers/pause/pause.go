@@ -2,8 +2,8 @@
 package pause
 
 import (
+	"github.com/corebox-os/corebox/pkg/base/cli"
 	"github.com/corebox-os/corebox/pkg/box/pause"
-	"github.com/corebox-os/corebox/pkg/cli"
 )
 
 // Main waits for SIGTERM.

@@ -9,7 +9,7 @@ import (
 	"github.com/opencontainers/runc/types"
 	ucli "github.com/urfave/cli/v2"
 
-	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/base/cli"
 )
 
 const defaultInterval = 5 * time.Second

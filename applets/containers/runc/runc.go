@@ -13,10 +13,10 @@ import (
 	"github.com/sirupsen/logrus"
 	ucli "github.com/urfave/cli/v2"
 
+	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/cli/verb"
+	"github.com/corebox-os/corebox/pkg/base/signame"
 	"github.com/corebox-os/corebox/pkg/box/runtime"
-	"github.com/corebox-os/corebox/pkg/cli"
-	"github.com/corebox-os/corebox/pkg/cli/verb"
-	"github.com/corebox-os/corebox/pkg/signame"
 )
 
 // Main runs the verb that the call names.

@@ -16,7 +16,7 @@ import (
 
 	"github.com/corebox-os/corebox/applets"
 	"github.com/corebox-os/corebox/pkg/box/runtime"
-	"github.com/corebox-os/corebox/pkg/cli/clitest"
+	"github.com/corebox-os/corebox/pkg/testbed/clitest"
 	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 

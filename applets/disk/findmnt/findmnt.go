@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/block"
-	"github.com/corebox-os/corebox/pkg/cli"
-	"github.com/corebox-os/corebox/pkg/mountinfo"
+	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/mountinfo"
+	"github.com/corebox-os/corebox/pkg/disk/block"
 )
 
 // A query selects mounts. Its parts may be empty.

@@ -8,10 +8,10 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/mountinfo"
+	"github.com/corebox-os/corebox/pkg/base/size"
 	"github.com/corebox-os/corebox/pkg/disk/ext4"
-	"github.com/corebox-os/corebox/pkg/mountinfo"
-	"github.com/corebox-os/corebox/pkg/size"
 )
 
 // Main tells the disks below mounted file systems which blocks are free.

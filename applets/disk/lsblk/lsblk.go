@@ -8,9 +8,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/block"
-	"github.com/corebox-os/corebox/pkg/cli"
-	"github.com/corebox-os/corebox/pkg/mount"
+	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/disk/block"
+	"github.com/corebox-os/corebox/pkg/disk/mount"
 )
 
 const exitNothing = 32

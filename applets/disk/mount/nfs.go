@@ -6,7 +6,7 @@ import (
 	"os/exec"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/mount"
+	"github.com/corebox-os/corebox/pkg/disk/mount"
 )
 
 // runNFSHelper has mount.nfs look up the server and choose a version of the protocol.

@@ -12,9 +12,9 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/applets/internal/columns"
-	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/disk/mount"
 	"github.com/corebox-os/corebox/pkg/disk/swap"
-	"github.com/corebox-os/corebox/pkg/mount"
 )
 
 type tool struct {

@@ -5,7 +5,7 @@ package basename
 import (
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/base/cli"
 )
 
 // Main prints what follows the last slash.

@@ -6,7 +6,7 @@ import (
 	"io"
 	"os"
 
-	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/base/cli"
 )
 
 // Main prints files, or standard input, one after another.

@@ -6,8 +6,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/mountinfo"
-	"github.com/corebox-os/corebox/pkg/size"
+	"github.com/corebox-os/corebox/pkg/base/mountinfo"
+	"github.com/corebox-os/corebox/pkg/base/size"
 )
 
 func TestPrint(t *testing.T) {

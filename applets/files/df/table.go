@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/size"
+	"github.com/corebox-os/corebox/pkg/base/size"
 )
 
 type table struct {

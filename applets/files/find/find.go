@@ -5,9 +5,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/cli"
-	"github.com/corebox-os/corebox/pkg/find"
-	"github.com/corebox-os/corebox/pkg/tree"
+	"github.com/corebox-os/corebox/applets/files/find/internal/find"
+	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/tools/tree"
 )
 
 const example = `find /var/log -name '*.log' -size +10M

@@ -10,8 +10,8 @@ import (
 	"strconv"
 
 	"github.com/corebox-os/corebox/applets/internal/replace"
-	"github.com/corebox-os/corebox/pkg/cli"
-	"github.com/corebox-os/corebox/pkg/realpath"
+	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/realpath"
 )
 
 type linker struct {

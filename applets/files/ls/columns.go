@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/quote"
+	"github.com/corebox-os/corebox/pkg/base/quote"
 )
 
 // print writes entries in the layout asked for.

@@ -8,10 +8,10 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/cli"
-	"github.com/corebox-os/corebox/pkg/filemode"
-	"github.com/corebox-os/corebox/pkg/size"
-	"github.com/corebox-os/corebox/pkg/strftime"
+	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/filemode"
+	"github.com/corebox-os/corebox/pkg/base/size"
+	"github.com/corebox-os/corebox/pkg/base/strftime"
 )
 
 // A cell is a field of the long format; numbers stand at the right of their column.

@@ -12,9 +12,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/applets/internal/replace"
-	"github.com/corebox-os/corebox/pkg/cli"
-	"github.com/corebox-os/corebox/pkg/filecopy"
-	"github.com/corebox-os/corebox/pkg/realpath"
+	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/realpath"
+	"github.com/corebox-os/corebox/pkg/tools/filecopy"
 )
 
 type mover struct {

@@ -6,7 +6,7 @@ import (
 	"os"
 	"syscall"
 
-	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/base/cli"
 )
 
 // Main prints the path of the present directory.

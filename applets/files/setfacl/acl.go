@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/owner"
+	"github.com/corebox-os/corebox/pkg/base/owner"
 )
 
 // The kernel's format, in linux/posix_acl_xattr.h.

@@ -9,7 +9,7 @@ import (
 	"math"
 	"os"
 
-	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/base/cli"
 )
 
 type splitter struct {

@@ -9,12 +9,12 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/filemode"
-	"github.com/corebox-os/corebox/pkg/owner"
-	"github.com/corebox-os/corebox/pkg/quote"
-	"github.com/corebox-os/corebox/pkg/realpath"
-	"github.com/corebox-os/corebox/pkg/strftime"
-	"github.com/corebox-os/corebox/pkg/tree"
+	"github.com/corebox-os/corebox/pkg/base/filemode"
+	"github.com/corebox-os/corebox/pkg/base/owner"
+	"github.com/corebox-os/corebox/pkg/base/quote"
+	"github.com/corebox-os/corebox/pkg/base/realpath"
+	"github.com/corebox-os/corebox/pkg/base/strftime"
+	"github.com/corebox-os/corebox/pkg/tools/tree"
 )
 
 type file struct {

@@ -2,8 +2,8 @@
 package stat
 
 import (
-	"github.com/corebox-os/corebox/pkg/cli"
-	"github.com/corebox-os/corebox/pkg/owner"
+	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/owner"
 )
 
 // A subject is what one operand names: a file or its file system.

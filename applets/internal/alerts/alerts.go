@@ -15,7 +15,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/applets/internal/ctl"
-	"github.com/corebox-os/corebox/pkg/cluster/dashboard"
+	"github.com/corebox-os/corebox/pkg/noded/dashboard"
 )
 
 const later = "alerts: none yet, so nobody is told when something fails; run 'nodectl notify --webhook URL', or 'nodectl notify --decline'"

@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/cluster/dashboard"
+	"github.com/corebox-os/corebox/pkg/noded/dashboard"
 )
 
 func TestOffer(t *testing.T) {

@@ -6,8 +6,8 @@ import (
 	ucli "github.com/urfave/cli/v2"
 
 	"github.com/corebox-os/corebox/applets/internal/openssh"
-	"github.com/corebox-os/corebox/pkg/cli"
-	"github.com/corebox-os/corebox/pkg/cluster/apps"
+	"github.com/corebox-os/corebox/pkg/app/client/apps"
+	"github.com/corebox-os/corebox/pkg/base/cli"
 )
 
 // takeOldHost reads --adopt ssh://[USER@]HOST[:PORT][/PROJECT], and --rehearse.

@@ -1,6 +1,6 @@
 // Package contexts stores the clusters that a user works with, and connects to them, for nodectl,
 // kvctl and appctl. A context is a directory of credentials, with the addresses at which this host
-// reaches the cluster. Any one of them leads to all nodes, through pkg/cluster/internal/relay.
+// reaches the cluster. Any one of them leads to all nodes, through pkg/cluster/relay.
 // See docs/adr/0156-contexts.md.
 package contexts
 
@@ -16,8 +16,8 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/applets/internal/openssh"
-	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
 // Default is the name for no context: commands use the node that they run on.

@@ -18,9 +18,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
+	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
 // Greeting is the line that `nodectl context dial-stdio` prints once it has connected to noded.
@@ -43,7 +43,7 @@ func IsRevoked(err error) bool {
 	return rejected && strings.Contains(err.Error(), " was revoked")
 }
 
-// A relay is the client of pkg/cluster/internal/relay, which describes the protocol.
+// A relay is the client of pkg/cluster/relay, which describes the protocol.
 type relay struct {
 	Endpoints []string `json:"endpoints"`
 	Connected bool     `json:"connected"`

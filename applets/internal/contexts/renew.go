@@ -13,10 +13,10 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/applets/internal/openssh"
-	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/base/quote"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
-	"github.com/corebox-os/corebox/pkg/quote"
+	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
 var errExpired = errors.New("the credentials have expired")

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/corebox-os/corebox/pkg/atomicfile"
+	"github.com/corebox-os/corebox/pkg/base/atomicfile"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
 )
 

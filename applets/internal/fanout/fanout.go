@@ -1,5 +1,5 @@
 // Package fanout sends one request to the noded of many nodes, for nodectl logs, ps, restart, reboot, exec and run.
-// pkg/cluster/internal/inspect is the server.
+// pkg/noded/internal/inspect is the server.
 package fanout
 
 import (
@@ -17,9 +17,9 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
 const (

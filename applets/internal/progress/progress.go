@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/term"
 
-	"github.com/corebox-os/corebox/pkg/size"
+	"github.com/corebox-os/corebox/pkg/base/size"
 )
 
 const (

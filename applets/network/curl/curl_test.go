@@ -22,8 +22,8 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
-	"github.com/corebox-os/corebox/pkg/cli"
-	"github.com/corebox-os/corebox/pkg/cli/clitest"
+	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/testbed/clitest"
 )
 
 func TestMain(m *testing.M) {

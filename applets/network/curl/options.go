@@ -6,7 +6,7 @@ import (
 
 	"github.com/pborman/getopt/v2"
 
-	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/base/cli"
 )
 
 // options are what the command line said.

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/version"
+	"github.com/corebox-os/corebox/pkg/base/version"
 )
 
 // A question is a request that can be sent again, after a redirect or a failure.

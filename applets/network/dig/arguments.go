@@ -12,7 +12,7 @@ import (
 
 	"github.com/miekg/dns"
 
-	"github.com/corebox-os/corebox/pkg/dig"
+	"github.com/corebox-os/corebox/applets/network/dig/internal/dig"
 )
 
 var (

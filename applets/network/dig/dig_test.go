@@ -9,9 +9,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/corebox-os/corebox/pkg/cli"
-	"github.com/corebox-os/corebox/pkg/cli/clitest"
-	"github.com/corebox-os/corebox/pkg/dig/digtest"
+	"github.com/corebox-os/corebox/applets/network/dig/internal/dig/digtest"
+	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/testbed/clitest"
 )
 
 const zone = `$ORIGIN example.test.

@@ -8,8 +8,8 @@ import (
 
 	"github.com/miekg/dns"
 
-	"github.com/corebox-os/corebox/pkg/cli"
-	"github.com/corebox-os/corebox/pkg/dig"
+	"github.com/corebox-os/corebox/applets/network/dig/internal/dig"
+	"github.com/corebox-os/corebox/pkg/base/cli"
 )
 
 // Nslookup asks for the addresses of a name, or the name of an address.

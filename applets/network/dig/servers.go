@@ -10,8 +10,8 @@ import (
 
 	"github.com/miekg/dns"
 
-	"github.com/corebox-os/corebox/pkg/cli"
-	"github.com/corebox-os/corebox/pkg/dig"
+	"github.com/corebox-os/corebox/applets/network/dig/internal/dig"
+	"github.com/corebox-os/corebox/pkg/base/cli"
 )
 
 const resolvConf = "/etc/resolv.conf"

@@ -14,8 +14,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/cli"
-	"github.com/corebox-os/corebox/pkg/ping"
+	"github.com/corebox-os/corebox/applets/network/ping/internal/ping"
+	"github.com/corebox-os/corebox/pkg/base/cli"
 )
 
 const (

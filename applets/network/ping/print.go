@@ -5,8 +5,8 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/cli"
-	"github.com/corebox-os/corebox/pkg/ping"
+	"github.com/corebox-os/corebox/applets/network/ping/internal/ping"
+	"github.com/corebox-os/corebox/pkg/base/cli"
 )
 
 type printer struct {

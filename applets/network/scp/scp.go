@@ -4,8 +4,8 @@ package scp
 import (
 	"os"
 
-	"github.com/corebox-os/corebox/pkg/cli"
-	"github.com/corebox-os/corebox/pkg/scp"
+	"github.com/corebox-os/corebox/applets/network/scp/internal/scp"
+	"github.com/corebox-os/corebox/pkg/base/cli"
 )
 
 // Main gives or takes files over standard input and output.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/corebox-os/corebox/pkg/sshd"
+	"github.com/corebox-os/corebox/pkg/login/sshd"
 )
 
 // TestCheckAsOpenSSH compares `sshd -T` for the lines of testdata/check.cases.

@@ -5,7 +5,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/sshd"
+	"github.com/corebox-os/corebox/pkg/login/sshd"
 )
 
 func TestSFTPProtectsItsMemoryFirst(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 // TestSettingsOfRelease holds that each configuration that 0.3.0 accepted still means the same, and
 // that a node that rolls back and updates again keeps its host keys and logins.
 func TestSettingsOfRelease(t *testing.T) {
-	build := exec.Command("../../scripts/released", "binary", "0.3.0")
+	build := exec.Command("../../../scripts/released", "binary", "0.3.0")
 	build.Stderr = t.Output()
 	dir, err := build.Output()
 	if err != nil {

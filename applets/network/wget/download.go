@@ -15,7 +15,7 @@ import (
 	"time"
 	"unicode"
 
-	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/base/cli"
 )
 
 // A transfer is one URL, over all attempts.

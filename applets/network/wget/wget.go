@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/base/cli"
 )
 
 // Exit codes of GNU Wget. Of several, the lowest wins, except for 1.

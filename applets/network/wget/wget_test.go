@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/cli"
-	"github.com/corebox-os/corebox/pkg/cli/clitest"
+	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/testbed/clitest"
 )
 
 func TestMain(m *testing.M) {

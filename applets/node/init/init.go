@@ -4,8 +4,8 @@ package initramfs
 import (
 	"fmt"
 
+	"github.com/corebox-os/corebox/pkg/base/cli"
 	"github.com/corebox-os/corebox/pkg/boot"
-	"github.com/corebox-os/corebox/pkg/cli"
 )
 
 // Main boots the machine when the kernel calls it, and otherwise leaves it alone.

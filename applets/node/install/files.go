@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/applets/internal/replace"
-	"github.com/corebox-os/corebox/pkg/cli"
-	"github.com/corebox-os/corebox/pkg/filemode"
-	"github.com/corebox-os/corebox/pkg/owner"
+	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/filemode"
+	"github.com/corebox-os/corebox/pkg/base/owner"
 )
 
 // files are the options of coreutils' install.

@@ -1,7 +1,7 @@
 // Package install is the applet install: corebox on another disk, or coreutils' install.
 package install
 
-import "github.com/corebox-os/corebox/pkg/cli"
+import "github.com/corebox-os/corebox/pkg/base/cli"
 
 // Main writes the running version, an image or a release to a disk that is not in use. A disk that
 // holds something must be asked for twice: with --erase, and by its name in --confirm.

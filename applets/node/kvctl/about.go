@@ -6,9 +6,9 @@ import (
 	ucli "github.com/urfave/cli/v2"
 	etcd "go.etcd.io/etcd/api/v3/version"
 
-	"github.com/corebox-os/corebox/pkg/cli"
-	"github.com/corebox-os/corebox/pkg/cli/verb"
-	"github.com/corebox-os/corebox/pkg/version"
+	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/cli/verb"
+	"github.com/corebox-os/corebox/pkg/base/version"
 )
 
 // about are the verbs about the program itself.

@@ -9,7 +9,7 @@ import (
 	"filippo.io/age"
 	ucli "github.com/urfave/cli/v2"
 
-	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/base/cli"
 )
 
 func TestEveryIdentityIsRead(t *testing.T) {

@@ -5,8 +5,8 @@ import (
 
 	ucli "github.com/urfave/cli/v2"
 
-	"github.com/corebox-os/corebox/pkg/kv/ctl/exitcode"
-	"github.com/corebox-os/corebox/pkg/kv/ctl/remote"
+	"github.com/corebox-os/corebox/pkg/kv/exitcode"
+	"github.com/corebox-os/corebox/pkg/kv/remote"
 )
 
 // connectionFlags are those that every verb takes.

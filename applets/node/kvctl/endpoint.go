@@ -12,8 +12,8 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/corebox-os/corebox/pkg/kv/ctl/exitcode"
-	"github.com/corebox-os/corebox/pkg/kv/ctl/printer"
+	"github.com/corebox-os/corebox/applets/node/kvctl/internal/printer"
+	"github.com/corebox-os/corebox/pkg/kv/exitcode"
 )
 
 func clusterFlag() ucli.Flag {

@@ -8,11 +8,11 @@ import (
 
 	ucli "github.com/urfave/cli/v2"
 
-	"github.com/corebox-os/corebox/pkg/cli"
-	"github.com/corebox-os/corebox/pkg/cli/verb"
+	"github.com/corebox-os/corebox/applets/node/kvctl/internal/printer"
+	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/cli/verb"
 	"github.com/corebox-os/corebox/pkg/kv/backend"
-	"github.com/corebox-os/corebox/pkg/kv/ctl/exitcode"
-	"github.com/corebox-os/corebox/pkg/kv/ctl/printer"
+	"github.com/corebox-os/corebox/pkg/kv/exitcode"
 	"github.com/corebox-os/corebox/pkg/kv/snapshot"
 )
 

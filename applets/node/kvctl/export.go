@@ -10,9 +10,9 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/corebox-os/corebox/pkg/cluster/layout"
-	"github.com/corebox-os/corebox/pkg/kv/ctl/exitcode"
-	"github.com/corebox-os/corebox/pkg/kv/ctl/record"
+	"github.com/corebox-os/corebox/applets/node/kvctl/internal/record"
+	"github.com/corebox-os/corebox/pkg/kv/exitcode"
+	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
 func (t *tool) exports() []*ucli.Command {

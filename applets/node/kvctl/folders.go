@@ -8,7 +8,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/corebox-os/corebox/pkg/kv/ctl/folder"
+	"github.com/corebox-os/corebox/applets/node/kvctl/internal/folder"
 )
 
 // folders are the verbs for people who look around.

@@ -7,7 +7,7 @@ import (
 	ucli "github.com/urfave/cli/v2"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/corebox-os/corebox/pkg/kv/ctl/exitcode"
+	"github.com/corebox-os/corebox/pkg/kv/exitcode"
 )
 
 func (t *tool) get() *ucli.Command {

@@ -9,8 +9,8 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/corebox-os/corebox/pkg/cluster/layout"
-	"github.com/corebox-os/corebox/pkg/kv/ctl/exitcode"
+	"github.com/corebox-os/corebox/pkg/kv/exitcode"
+	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
 // The store lets an operator write anything. So kvctl itself keeps a command from changing the

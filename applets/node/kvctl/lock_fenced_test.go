@@ -24,8 +24,8 @@ import (
 	"golang.org/x/sys/unix"
 	"google.golang.org/grpc"
 
-	"github.com/corebox-os/corebox/pkg/kv/ctl/exitcode"
-	"github.com/corebox-os/corebox/pkg/tty"
+	"github.com/corebox-os/corebox/pkg/base/tty"
+	"github.com/corebox-os/corebox/pkg/kv/exitcode"
 )
 
 const (

@@ -7,8 +7,8 @@ import (
 
 	ucli "github.com/urfave/cli/v2"
 
-	"github.com/corebox-os/corebox/pkg/kv/ctl/exitcode"
-	"github.com/corebox-os/corebox/pkg/kv/ctl/mirror"
+	"github.com/corebox-os/corebox/applets/node/kvctl/internal/mirror"
+	"github.com/corebox-os/corebox/pkg/kv/exitcode"
 )
 
 func (t *tool) makeMirror() *ucli.Command {

@@ -6,7 +6,7 @@ import (
 	ucli "github.com/urfave/cli/v2"
 
 	"github.com/corebox-os/corebox/pkg/cluster/local"
-	"github.com/corebox-os/corebox/pkg/kv/ctl/remote"
+	"github.com/corebox-os/corebox/pkg/kv/remote"
 )
 
 // asNodeOperator makes root an operator on a node that holds a replica of its cluster's store,

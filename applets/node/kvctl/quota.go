@@ -9,9 +9,9 @@ import (
 	ucli "github.com/urfave/cli/v2"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/corebox-os/corebox/pkg/kv/ctl/exitcode"
+	units "github.com/corebox-os/corebox/pkg/base/size"
+	"github.com/corebox-os/corebox/pkg/kv/exitcode"
 	"github.com/corebox-os/corebox/pkg/kv/quota"
-	units "github.com/corebox-os/corebox/pkg/size"
 )
 
 func (t *tool) quota() *ucli.Command {

@@ -13,10 +13,10 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/applets/internal/contexts"
-	"github.com/corebox-os/corebox/pkg/cli"
-	"github.com/corebox-os/corebox/pkg/kv/ctl/exitcode"
-	"github.com/corebox-os/corebox/pkg/kv/ctl/printer"
-	"github.com/corebox-os/corebox/pkg/kv/ctl/scan"
+	"github.com/corebox-os/corebox/applets/node/kvctl/internal/printer"
+	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/kv/exitcode"
+	"github.com/corebox-os/corebox/pkg/kv/scan"
 )
 
 type tool struct {

@@ -17,13 +17,13 @@ import (
 
 	ucli "github.com/urfave/cli/v2"
 
-	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/base/date"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
-	"github.com/corebox-os/corebox/pkg/date"
 	"github.com/corebox-os/corebox/pkg/kv/backend"
-	"github.com/corebox-os/corebox/pkg/kv/ctl/exitcode"
+	"github.com/corebox-os/corebox/pkg/kv/exitcode"
 	"github.com/corebox-os/corebox/pkg/kv/server"
 	"github.com/corebox-os/corebox/pkg/kv/snapshot"
+	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
 func (t *tool) replayBackups(ctx context.Context, backups *snapshot.Backups) error {

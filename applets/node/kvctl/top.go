@@ -12,8 +12,8 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/corebox-os/corebox/pkg/kv/ctl/vitals"
-	"github.com/corebox-os/corebox/pkg/screen"
+	"github.com/corebox-os/corebox/applets/node/kvctl/internal/vitals"
+	"github.com/corebox-os/corebox/pkg/tools/screen"
 )
 
 func (t *tool) top() *ucli.Command {

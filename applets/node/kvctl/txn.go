@@ -12,10 +12,10 @@ import (
 	ucli "github.com/urfave/cli/v2"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/corebox-os/corebox/pkg/cli"
-	"github.com/corebox-os/corebox/pkg/cli/verb"
-	"github.com/corebox-os/corebox/pkg/kv/ctl/exitcode"
-	"github.com/corebox-os/corebox/pkg/kv/ctl/line"
+	"github.com/corebox-os/corebox/applets/node/kvctl/internal/line"
+	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/cli/verb"
+	"github.com/corebox-os/corebox/pkg/kv/exitcode"
 )
 
 func (t *tool) txn() *ucli.Command {

@@ -13,8 +13,8 @@ import (
 	ucli "github.com/urfave/cli/v2"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/corebox-os/corebox/pkg/kv/ctl/exitcode"
-	"github.com/corebox-os/corebox/pkg/kv/ctl/line"
+	"github.com/corebox-os/corebox/applets/node/kvctl/internal/line"
+	"github.com/corebox-os/corebox/pkg/kv/exitcode"
 )
 
 func (t *tool) watch() *ucli.Command {

@@ -13,10 +13,10 @@ import (
 
 	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/applets/internal/fanout"
-	"github.com/corebox-os/corebox/applets/nodectl/internal/opener"
-	"github.com/corebox-os/corebox/pkg/cli"
-	"github.com/corebox-os/corebox/pkg/cluster/apps"
-	"github.com/corebox-os/corebox/pkg/cluster/dashboard"
+	"github.com/corebox-os/corebox/applets/node/nodectl/internal/opener"
+	"github.com/corebox-os/corebox/pkg/app/client/apps"
+	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/noded/dashboard"
 )
 
 func dashboardCommand(c *cli.Call) *ucli.Command {

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/corebox-os/corebox/pkg/mountinfo"
+	"github.com/corebox-os/corebox/pkg/base/mountinfo"
 )
 
 func TestEachDataDiskIsTrimmedOnce(t *testing.T) {

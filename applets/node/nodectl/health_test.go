@@ -8,7 +8,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/corebox-os/corebox/pkg/node/health"
+	"github.com/corebox-os/corebox/pkg/model/health"
 )
 
 func TestChecksThatNeedRootDoNotPassForOthers(t *testing.T) {

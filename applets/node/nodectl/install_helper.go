@@ -9,9 +9,9 @@ import (
 
 	ucli "github.com/urfave/cli/v2"
 
-	"github.com/corebox-os/corebox/applets/nodectl/internal/restic"
-	"github.com/corebox-os/corebox/applets/nodectl/internal/takeover"
-	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/applets/node/nodectl/internal/restic"
+	"github.com/corebox-os/corebox/applets/node/nodectl/internal/takeover"
+	"github.com/corebox-os/corebox/pkg/base/cli"
 )
 
 // installHelperCommand is the side of `nodectl install` that runs on the server.

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/applets/internal/contexts"
-	"github.com/corebox-os/corebox/applets/nodectl/internal/takeover"
+	"github.com/corebox-os/corebox/applets/node/nodectl/internal/takeover"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 )

@@ -11,7 +11,7 @@ import (
 	"github.com/corebox-os/corebox/applets/internal/alerts"
 	"github.com/corebox-os/corebox/applets/internal/contexts"
 	"github.com/corebox-os/corebox/applets/internal/ctl"
-	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/base/cli"
 )
 
 // offerUpkeep ends the installation of a new cluster's first node. It asks a script nothing, and never fails the command.

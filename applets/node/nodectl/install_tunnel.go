@@ -7,7 +7,7 @@ import (
 
 	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
-	"github.com/corebox-os/corebox/pkg/cluster/overview"
+	"github.com/corebox-os/corebox/pkg/noded/overview"
 )
 
 // checkTunnel is for a further server. The warnings of its own `nodectl join` are not shown, and a repeated installation skips that.

@@ -12,10 +12,10 @@ import (
 	ucli "github.com/urfave/cli/v2"
 
 	"github.com/corebox-os/corebox/applets/internal/ctl"
-	"github.com/corebox-os/corebox/pkg/cli"
-	"github.com/corebox-os/corebox/pkg/cli/verb"
+	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/cli/verb"
 	"github.com/corebox-os/corebox/pkg/node/resolv"
-	"github.com/corebox-os/corebox/pkg/node/slots"
+	"github.com/corebox-os/corebox/pkg/update/slots"
 )
 
 // Main runs the verb that the call names.

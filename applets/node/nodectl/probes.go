@@ -17,13 +17,13 @@ import (
 
 	ucli "github.com/urfave/cli/v2"
 
-	"github.com/corebox-os/corebox/applets/nodectl/internal/diagnosis"
-	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/applets/node/nodectl/internal/diagnosis"
+	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/mountinfo"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
-	"github.com/corebox-os/corebox/pkg/mountinfo"
-	"github.com/corebox-os/corebox/pkg/node/health"
+	"github.com/corebox-os/corebox/pkg/login/sshd"
+	"github.com/corebox-os/corebox/pkg/model/health"
 	"github.com/corebox-os/corebox/pkg/node/provision"
-	"github.com/corebox-os/corebox/pkg/sshd"
 	updater "github.com/corebox-os/corebox/pkg/update/agent"
 	"github.com/corebox-os/corebox/pkg/update/gate"
 )

@@ -8,11 +8,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/node/health"
+	"github.com/corebox-os/corebox/pkg/model/health"
 )
 
 func TestTheImagesChecksStartNoProgram(t *testing.T) {
-	checks, err := health.Load([]string{"../../rootfs/usr/lib/corebox/health.d"})
+	checks, err := health.Load([]string{"../../../rootfs/usr/lib/corebox/health.d"})
 	require.NoError(t, err)
 	require.NotEmpty(t, checks)
 	builtins := probes()

@@ -11,7 +11,7 @@ import (
 	"github.com/corebox-os/corebox/applets/internal/contexts"
 	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/applets/internal/openssh"
-	"github.com/corebox-os/corebox/applets/nodectl/internal/takeover"
+	"github.com/corebox-os/corebox/applets/node/nodectl/internal/takeover"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 )
 

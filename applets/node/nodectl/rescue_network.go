@@ -17,9 +17,9 @@ import (
 	ucli "github.com/urfave/cli/v2"
 	"github.com/vishvananda/netlink"
 
-	"github.com/corebox-os/corebox/pkg/atomicfile"
+	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/base/cli"
 	"github.com/corebox-os/corebox/pkg/boot"
-	"github.com/corebox-os/corebox/pkg/cli"
 	"github.com/corebox-os/corebox/pkg/node/provision"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/term"
 
-	"github.com/corebox-os/corebox/pkg/size"
+	"github.com/corebox-os/corebox/pkg/base/size"
 	"github.com/corebox-os/corebox/pkg/update/control"
 )
 

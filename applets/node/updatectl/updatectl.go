@@ -5,8 +5,8 @@ package updatectl
 import (
 	ucli "github.com/urfave/cli/v2"
 
-	"github.com/corebox-os/corebox/pkg/cli"
-	"github.com/corebox-os/corebox/pkg/cli/verb"
+	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/cli/verb"
 	"github.com/corebox-os/corebox/pkg/update/control"
 )
 

@@ -16,9 +16,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/cli"
-	"github.com/corebox-os/corebox/pkg/cli/clitest"
+	"github.com/corebox-os/corebox/pkg/base/cli"
 	"github.com/corebox-os/corebox/pkg/kv/tlsfile"
+	"github.com/corebox-os/corebox/pkg/testbed/clitest"
 	"github.com/corebox-os/corebox/pkg/update/release"
 )
 

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/quote"
+	"github.com/corebox-os/corebox/pkg/base/quote"
 	"github.com/corebox-os/corebox/pkg/vm"
 )
 

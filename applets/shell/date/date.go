@@ -10,9 +10,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/cli"
-	"github.com/corebox-os/corebox/pkg/date"
-	"github.com/corebox-os/corebox/pkg/strftime"
+	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/date"
+	"github.com/corebox-os/corebox/pkg/base/strftime"
 )
 
 // Main prints a time, or sets the clock.

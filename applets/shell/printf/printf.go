@@ -4,8 +4,8 @@ package printf
 import (
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/cli"
-	"github.com/corebox-os/corebox/pkg/printf"
+	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/tools/printf"
 )
 
 // Main prints its arguments as a format says.

@@ -8,9 +8,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/lineedit"
-	"github.com/corebox-os/corebox/pkg/shell"
-	"github.com/corebox-os/corebox/pkg/terminal"
+	"github.com/corebox-os/corebox/pkg/base/terminal"
+	"github.com/corebox-os/corebox/pkg/tools/lineedit"
+	"github.com/corebox-os/corebox/pkg/tools/shell"
 )
 
 // interact is a conversation on the terminal.

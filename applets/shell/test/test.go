@@ -4,7 +4,7 @@ package test
 import (
 	"fmt"
 
-	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/base/cli"
 )
 
 // Exit codes of POSIX: 0 is true.

@@ -1,7 +1,7 @@
 // Package truth is the applets true and false.
 package truth
 
-import "github.com/corebox-os/corebox/pkg/cli"
+import "github.com/corebox-os/corebox/pkg/base/cli"
 
 // True ends with success, whatever it is given, but for --help and --version.
 func True(c *cli.Call) error { return end(c, "while true; do uptime; sleep 60; done", nil) }

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/cli"
-	"github.com/corebox-os/corebox/pkg/screen"
-	"github.com/corebox-os/corebox/pkg/span"
+	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/span"
+	"github.com/corebox-os/corebox/pkg/tools/screen"
 )
 
 type options struct {

@@ -3,7 +3,7 @@ package watch
 import (
 	"testing"
 
-	"github.com/corebox-os/corebox/pkg/screen"
+	"github.com/corebox-os/corebox/pkg/tools/screen"
 )
 
 func TestMark(t *testing.T) {

@@ -4,7 +4,7 @@ package yes
 import (
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/base/cli"
 )
 
 // Main prints a line until nobody reads it.

@@ -15,8 +15,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/corebox-os/corebox/pkg/cli"
-	"github.com/corebox-os/corebox/pkg/tty"
+	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/tty"
 )
 
 func TestMain(m *testing.M) {

@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/corebox-os/corebox/pkg/become"
+	"github.com/corebox-os/corebox/pkg/login/become"
 	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 

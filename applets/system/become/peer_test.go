@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/corebox-os/corebox/pkg/cli/clitest"
+	"github.com/corebox-os/corebox/pkg/testbed/clitest"
 )
 
 // A pair is our sudo and Debian's over the same accounts and sudoers.

@@ -15,7 +15,7 @@ import (
 // whatever sudoers says.
 func TestWheelKeepsSudoOfRelease(t *testing.T) {
 	need.Root(t)
-	build := exec.Command("../../scripts/released", "binary", "0.3.0")
+	build := exec.Command("../../../scripts/released", "binary", "0.3.0")
 	build.Stderr = t.Output()
 	dir, err := build.Output()
 	if err != nil {

@@ -4,8 +4,8 @@ import (
 	"os"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/become"
-	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/login/become"
 )
 
 // Sudo is become with sudo's command line.

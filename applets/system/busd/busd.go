@@ -12,10 +12,10 @@ import (
 	"github.com/coreos/go-systemd/v22/daemon"
 	"github.com/sirupsen/logrus"
 
-	"github.com/corebox-os/corebox/pkg/cli"
-	"github.com/corebox-os/corebox/pkg/idle"
+	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/idle"
+	"github.com/corebox-os/corebox/pkg/login/session"
 	"github.com/corebox-os/corebox/pkg/node/bus"
-	"github.com/corebox-os/corebox/pkg/session"
 )
 
 // Main serves the socket that systemd passes, until it is signalled.

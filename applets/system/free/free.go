@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/cli"
-	"github.com/corebox-os/corebox/pkg/proc"
+	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/proc"
 )
 
 // Main shows how much memory there is and how much is in use.

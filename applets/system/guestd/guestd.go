@@ -8,9 +8,9 @@ import (
 	"os/signal"
 	"syscall"
 
-	"github.com/corebox-os/corebox/applets/guestd/internal/guestagent"
-	"github.com/corebox-os/corebox/pkg/cli"
-	"github.com/corebox-os/corebox/pkg/idle"
+	"github.com/corebox-os/corebox/applets/system/guestd/internal/guestagent"
+	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/idle"
 )
 
 // Main serves the hypervisor until it is signalled or the port is unplugged.

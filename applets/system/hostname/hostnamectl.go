@@ -6,8 +6,8 @@ import (
 	"io/fs"
 	"os"
 
-	"github.com/corebox-os/corebox/pkg/atomicfile"
-	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/base/cli"
 	nodename "github.com/corebox-os/corebox/pkg/node/hostname"
 )
 

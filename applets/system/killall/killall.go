@@ -6,9 +6,9 @@ import (
 	"os"
 	"syscall"
 
-	"github.com/corebox-os/corebox/pkg/cli"
-	"github.com/corebox-os/corebox/pkg/proc"
-	"github.com/corebox-os/corebox/pkg/signame"
+	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/proc"
+	"github.com/corebox-os/corebox/pkg/base/signame"
 )
 
 // Main sends a signal to all processes with a name.

@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/applets/internal/glibc"
-	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/base/cli"
 )
 
 // Main prints the shared libraries that programs need.

@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/applets/internal/columns"
-	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/base/cli"
 )
 
 // Main describes the CPUs, in a summary or one by one.

@@ -9,8 +9,8 @@ import (
 	"os"
 	"strconv"
 
-	"github.com/corebox-os/corebox/pkg/blkid"
-	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/disk/blkid"
 	"github.com/corebox-os/corebox/pkg/disk/gpt"
 	"github.com/corebox-os/corebox/pkg/disk/mkfs"
 )

@@ -7,7 +7,7 @@ import (
 	"os"
 	"runtime"
 
-	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/base/cli"
 )
 
 // Main prints how many processors this process may use.

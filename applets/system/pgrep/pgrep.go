@@ -9,9 +9,9 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/corebox-os/corebox/pkg/cli"
-	"github.com/corebox-os/corebox/pkg/proc"
-	"github.com/corebox-os/corebox/pkg/signame"
+	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/proc"
+	"github.com/corebox-os/corebox/pkg/base/signame"
 )
 
 // Find prints the PIDs of the processes that match.

@@ -7,10 +7,10 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/cli"
-	"github.com/corebox-os/corebox/pkg/owner"
-	"github.com/corebox-os/corebox/pkg/proc"
-	"github.com/corebox-os/corebox/pkg/proc/column"
+	"github.com/corebox-os/corebox/applets/system/ps/internal/column"
+	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/owner"
+	"github.com/corebox-os/corebox/pkg/base/proc"
 )
 
 // arguments is what was typed in either style: POSIX options with a dash, and BSD letters

@@ -7,10 +7,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/cli"
-	"github.com/corebox-os/corebox/pkg/proc"
-	"github.com/corebox-os/corebox/pkg/proc/column"
-	"github.com/corebox-os/corebox/pkg/screen"
+	"github.com/corebox-os/corebox/applets/system/ps/internal/column"
+	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/proc"
+	"github.com/corebox-os/corebox/pkg/tools/screen"
 )
 
 // Main lists processes.

@@ -10,8 +10,8 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/cli"
-	"github.com/corebox-os/corebox/pkg/dropin"
+	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/dropin"
 )
 
 const root = "/proc/sys"

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/atomicfile"
+	"github.com/corebox-os/corebox/pkg/base/atomicfile"
 )
 
 // linksFile lists the links into aside that may exist. systemd-sysext.service has a condition on it.

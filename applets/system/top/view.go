@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/owner"
-	"github.com/corebox-os/corebox/pkg/proc"
-	"github.com/corebox-os/corebox/pkg/screen"
+	"github.com/corebox-os/corebox/pkg/base/owner"
+	"github.com/corebox-os/corebox/pkg/base/proc"
+	"github.com/corebox-os/corebox/pkg/tools/screen"
 )
 
 // A view remembers the last look at the machine: what is shown is what has happened

@@ -8,8 +8,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/corebox-os/corebox/pkg/cli"
-	"github.com/corebox-os/corebox/pkg/cli/clitest"
+	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/testbed/clitest"
 	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 

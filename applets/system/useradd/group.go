@@ -4,8 +4,8 @@ import (
 	"errors"
 	"strconv"
 
-	"github.com/corebox-os/corebox/pkg/account"
-	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/base/account"
+	"github.com/corebox-os/corebox/pkg/base/cli"
 )
 
 // The IDs of a node's own system accounts. Releases add theirs outside this range.

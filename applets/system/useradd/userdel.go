@@ -1,7 +1,7 @@
 package useradd
 
 import (
-	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/base/cli"
 )
 
 // Userdel deletes a user, and the group of that name if nobody else is in it.

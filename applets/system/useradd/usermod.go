@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/account"
-	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/base/account"
+	"github.com/corebox-os/corebox/pkg/base/cli"
 )
 
 // A userChange has the options of usermod. Those that are nil were not given.

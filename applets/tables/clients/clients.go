@@ -8,16 +8,16 @@ import (
 	"os"
 	"slices"
 
-	"github.com/corebox-os/corebox/applets/appctl"
-	"github.com/corebox-os/corebox/applets/base"
-	"github.com/corebox-os/corebox/applets/box"
-	"github.com/corebox-os/corebox/applets/early"
-	"github.com/corebox-os/corebox/applets/install"
-	"github.com/corebox-os/corebox/applets/next"
-	"github.com/corebox-os/corebox/applets/nodectl"
-	"github.com/corebox-os/corebox/applets/oci"
-	"github.com/corebox-os/corebox/applets/shell"
-	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/applets/containers/appctl"
+	"github.com/corebox-os/corebox/applets/containers/box"
+	"github.com/corebox-os/corebox/applets/node/install"
+	"github.com/corebox-os/corebox/applets/node/nodectl"
+	"github.com/corebox-os/corebox/applets/tables/base"
+	"github.com/corebox-os/corebox/applets/tables/early"
+	"github.com/corebox-os/corebox/applets/tables/next"
+	"github.com/corebox-os/corebox/applets/tables/oci"
+	"github.com/corebox-os/corebox/applets/tables/shell"
+	"github.com/corebox-os/corebox/pkg/base/cli"
 )
 
 func init() {

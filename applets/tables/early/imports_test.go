@@ -30,7 +30,7 @@ var late = map[string]string{
 	"crypto/rand": "imports math/big",
 	"math/big":    "a tool that needs it stands in next",
 	"os/exec":     "replace the process with cli.Replace, or put the tool into next",
-	"os/user":     "use pkg/owner or pkg/account",
+	"os/user":     "use pkg/base/owner or pkg/base/account",
 	"regexp":      "a tool that needs it stands in next",
 }
 

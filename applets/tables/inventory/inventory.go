@@ -5,7 +5,7 @@ package inventory
 import (
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/base/cli"
 )
 
 // names is sorted. A test compares it with the real table.

@@ -5,15 +5,15 @@
 package light
 
 import (
-	"github.com/corebox-os/corebox/applets/become"
-	"github.com/corebox-os/corebox/applets/boxnet"
-	"github.com/corebox-os/corebox/applets/busd"
-	"github.com/corebox-os/corebox/applets/getty"
-	"github.com/corebox-os/corebox/applets/guestd"
-	"github.com/corebox-os/corebox/applets/login"
-	"github.com/corebox-os/corebox/applets/scp"
-	"github.com/corebox-os/corebox/applets/sshd"
-	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/applets/containers/boxnet"
+	"github.com/corebox-os/corebox/applets/network/scp"
+	"github.com/corebox-os/corebox/applets/network/sshd"
+	"github.com/corebox-os/corebox/applets/system/become"
+	"github.com/corebox-os/corebox/applets/system/busd"
+	"github.com/corebox-os/corebox/applets/system/guestd"
+	"github.com/corebox-os/corebox/applets/terminal/getty"
+	"github.com/corebox-os/corebox/applets/terminal/login"
+	"github.com/corebox-os/corebox/pkg/base/cli"
 )
 
 // The goroutine that initialises packages is locked to its thread, which would slow a daemon.

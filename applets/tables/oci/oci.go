@@ -5,9 +5,9 @@
 package oci
 
 import (
-	"github.com/corebox-os/corebox/applets/boxshim"
-	"github.com/corebox-os/corebox/applets/runc"
-	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/applets/containers/boxshim"
+	"github.com/corebox-os/corebox/applets/containers/runc"
+	"github.com/corebox-os/corebox/pkg/base/cli"
 )
 
 func init() { Table.Take() }

@@ -5,8 +5,8 @@
 package shell
 
 import (
-	"github.com/corebox-os/corebox/applets/sh"
-	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/applets/shell/sh"
+	"github.com/corebox-os/corebox/pkg/base/cli"
 )
 
 func init() { Table.Take() }

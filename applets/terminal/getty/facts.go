@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/issue"
+	"github.com/corebox-os/corebox/applets/terminal/getty/internal/issue"
 )
 
 func facts(line string) issue.Facts {

@@ -14,11 +14,11 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/account"
-	"github.com/corebox-os/corebox/pkg/cli"
-	"github.com/corebox-os/corebox/pkg/issue"
-	"github.com/corebox-os/corebox/pkg/session"
-	"github.com/corebox-os/corebox/pkg/tty"
+	"github.com/corebox-os/corebox/applets/terminal/getty/internal/issue"
+	"github.com/corebox-os/corebox/pkg/base/account"
+	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/tty"
+	"github.com/corebox-os/corebox/pkg/login/session"
 )
 
 type getty struct {

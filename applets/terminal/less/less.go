@@ -10,10 +10,10 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/cli"
-	"github.com/corebox-os/corebox/pkg/pager"
-	"github.com/corebox-os/corebox/pkg/terminal"
-	"github.com/corebox-os/corebox/pkg/tty"
+	"github.com/corebox-os/corebox/applets/terminal/less/internal/pager"
+	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/terminal"
+	"github.com/corebox-os/corebox/pkg/base/tty"
 )
 
 type options struct {

@@ -8,10 +8,10 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/account/password"
-	"github.com/corebox-os/corebox/pkg/cli"
-	"github.com/corebox-os/corebox/pkg/session"
-	"github.com/corebox-os/corebox/pkg/tty"
+	"github.com/corebox-os/corebox/pkg/base/account/password"
+	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/tty"
+	"github.com/corebox-os/corebox/pkg/login/session"
 )
 
 // Sulogin is what systemd runs on the console of a node that cannot start: a shell for who

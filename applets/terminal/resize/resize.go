@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"os"
 
-	"github.com/corebox-os/corebox/pkg/cli"
-	"github.com/corebox-os/corebox/pkg/terminal"
+	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/terminal"
 )
 
 // patience is for the slowest line, in milliseconds.

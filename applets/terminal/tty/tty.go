@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"os"
 
-	"github.com/corebox-os/corebox/pkg/cli"
-	"github.com/corebox-os/corebox/pkg/tty"
+	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/tty"
 )
 
 // Main prints the name of the terminal that standard input is.

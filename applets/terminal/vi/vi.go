@@ -11,10 +11,10 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/atomicfile"
-	"github.com/corebox-os/corebox/pkg/cli"
-	"github.com/corebox-os/corebox/pkg/editor"
-	"github.com/corebox-os/corebox/pkg/terminal"
+	"github.com/corebox-os/corebox/applets/terminal/vi/internal/editor"
+	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/terminal"
 )
 
 // Main is the applet.

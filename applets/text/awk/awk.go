@@ -7,8 +7,8 @@ import (
 	"os/exec"
 	"strings"
 
-	"github.com/corebox-os/corebox/applets/awk/internal/awk"
-	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/applets/text/awk/internal/awk"
+	"github.com/corebox-os/corebox/pkg/base/cli"
 )
 
 const exitError = 2

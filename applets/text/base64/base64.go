@@ -6,7 +6,7 @@ import (
 	"errors"
 	"io"
 
-	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/base/cli"
 )
 
 // Main encodes and decodes.

@@ -12,8 +12,8 @@ import (
 
 	"golang.org/x/term"
 
-	"github.com/corebox-os/corebox/pkg/cli"
-	"github.com/corebox-os/corebox/pkg/terminal"
+	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/terminal"
 )
 
 // Main arranges lines as a table, or side by side.

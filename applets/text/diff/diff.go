@@ -10,9 +10,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/cli"
-	"github.com/corebox-os/corebox/pkg/diff"
-	"github.com/corebox-os/corebox/pkg/strftime"
+	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/strftime"
+	"github.com/corebox-os/corebox/pkg/tools/diff"
 )
 
 // Exit codes of POSIX: 0 is no difference.

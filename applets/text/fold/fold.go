@@ -7,7 +7,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/corebox-os/corebox/applets/internal/stream"
-	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/base/cli"
 )
 
 // Main breaks long lines.

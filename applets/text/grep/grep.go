@@ -11,9 +11,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/cli"
-	"github.com/corebox-os/corebox/pkg/grep"
-	"github.com/corebox-os/corebox/pkg/posixre"
+	"github.com/corebox-os/corebox/applets/text/grep/internal/grep"
+	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/posixre"
 )
 
 // Exit codes as POSIX has them; a match is 0.

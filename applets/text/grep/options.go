@@ -9,8 +9,8 @@ import (
 
 	"golang.org/x/term"
 
-	"github.com/corebox-os/corebox/pkg/cli"
-	"github.com/corebox-os/corebox/pkg/posixre"
+	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/posixre"
 )
 
 // options are those that do not go into the search itself.

@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/applets/internal/stream"
-	"github.com/corebox-os/corebox/pkg/cli"
-	"github.com/corebox-os/corebox/pkg/size"
+	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/size"
 )
 
 var errEnough = errors.New("enough was read")

@@ -8,9 +8,9 @@ import (
 	"os"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/cli"
-	"github.com/corebox-os/corebox/pkg/dump"
-	"github.com/corebox-os/corebox/pkg/size"
+	"github.com/corebox-os/corebox/applets/text/hexdump/internal/dump"
+	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/size"
 )
 
 // Main prints files in the ways of BSD's hexdump.

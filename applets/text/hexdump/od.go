@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/cli"
-	"github.com/corebox-os/corebox/pkg/dump"
+	"github.com/corebox-os/corebox/applets/text/hexdump/internal/dump"
+	"github.com/corebox-os/corebox/pkg/base/cli"
 )
 
 // A way of od to print a line; with text, what the bytes are as characters follows.

@@ -7,8 +7,8 @@ import (
 	"os"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/cli"
-	"github.com/corebox-os/corebox/pkg/jq"
+	"github.com/corebox-os/corebox/applets/text/jq/internal/jq"
+	"github.com/corebox-os/corebox/pkg/base/cli"
 )
 
 // inputs gives the values of all files, one after another. The filter's own functions

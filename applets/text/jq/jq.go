@@ -8,8 +8,8 @@ import (
 
 	"github.com/itchyny/gojq"
 
-	"github.com/corebox-os/corebox/pkg/cli"
-	"github.com/corebox-os/corebox/pkg/jq"
+	"github.com/corebox-os/corebox/applets/text/jq/internal/jq"
+	"github.com/corebox-os/corebox/pkg/base/cli"
 )
 
 // Exit codes of jq.

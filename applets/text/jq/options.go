@@ -11,8 +11,8 @@ import (
 	"github.com/itchyny/gojq"
 	"golang.org/x/term"
 
-	"github.com/corebox-os/corebox/pkg/cli"
-	"github.com/corebox-os/corebox/pkg/jq"
+	"github.com/corebox-os/corebox/applets/text/jq/internal/jq"
+	"github.com/corebox-os/corebox/pkg/base/cli"
 )
 
 type options struct {

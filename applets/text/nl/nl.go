@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/cli"
-	"github.com/corebox-os/corebox/pkg/posixre"
+	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/posixre"
 )
 
 // Main prints lines with their numbers.

@@ -6,8 +6,8 @@ import (
 	"os"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/cli"
-	"github.com/corebox-os/corebox/pkg/sed"
+	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/tools/sed"
 )
 
 // Exit codes of GNU sed, which scripts look at.

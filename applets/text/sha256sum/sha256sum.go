@@ -12,7 +12,7 @@ import (
 	"io"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/base/cli"
 )
 
 func algorithm(name string) (tag string, create func() hash.Hash) {

@@ -5,8 +5,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/cli"
-	"github.com/corebox-os/corebox/pkg/order"
+	"github.com/corebox-os/corebox/applets/text/sort/internal/order"
+	"github.com/corebox-os/corebox/pkg/base/cli"
 )
 
 func readOptions(c *cli.Call) (*options, []string, error) {

@@ -9,8 +9,8 @@ import (
 	"os"
 	"slices"
 
-	"github.com/corebox-os/corebox/pkg/cli"
-	"github.com/corebox-os/corebox/pkg/order"
+	"github.com/corebox-os/corebox/applets/text/sort/internal/order"
+	"github.com/corebox-os/corebox/pkg/base/cli"
 )
 
 // exitTrouble is for errors: 1 says that -c found lines out of order.

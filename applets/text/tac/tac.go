@@ -6,7 +6,7 @@ import (
 	"io"
 	"slices"
 
-	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/base/cli"
 )
 
 // Main prints the lines of files, the last one first.

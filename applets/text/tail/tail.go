@@ -6,10 +6,10 @@ import (
 	"os"
 	"strings"
 
-	"github.com/corebox-os/corebox/applets/head"
-	"github.com/corebox-os/corebox/pkg/cli"
-	"github.com/corebox-os/corebox/pkg/size"
-	"github.com/corebox-os/corebox/pkg/tail"
+	"github.com/corebox-os/corebox/applets/text/head"
+	"github.com/corebox-os/corebox/applets/text/tail/internal/tail"
+	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/size"
 )
 
 type options struct {

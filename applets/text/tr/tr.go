@@ -4,7 +4,7 @@ package tr
 import (
 	"io"
 
-	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/base/cli"
 )
 
 // Main replaces, deletes and squeezes characters.

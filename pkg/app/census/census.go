@@ -18,8 +18,8 @@ import (
 	"github.com/containerd/errdefs"
 	"github.com/moby/moby/client"
 
-	"github.com/corebox-os/corebox/pkg/internal/app/condition"
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/model/condition"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // secretsDir is local.SecretsDir, whose package is above this one.

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/cluster/clustertest"
+	"github.com/corebox-os/corebox/pkg/testbed/clustertest"
 )
 
 // serveWeb makes web.service a server on port 80. A restart drops its connections, and takes a

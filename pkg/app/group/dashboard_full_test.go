@@ -8,9 +8,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/cluster/clustertest"
-	"github.com/corebox-os/corebox/pkg/cluster/dashboard"
-	"github.com/corebox-os/corebox/pkg/internal/testing/webdriver"
+	"github.com/corebox-os/corebox/pkg/noded/dashboard"
+	"github.com/corebox-os/corebox/pkg/testbed/clustertest"
+	"github.com/corebox-os/corebox/pkg/testbed/webdriver"
 )
 
 // TestDashboardOfARealCluster takes a screenshot, which `go test -artifacts` keeps.

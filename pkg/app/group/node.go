@@ -9,14 +9,14 @@ import (
 	"github.com/sirupsen/logrus"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/nodeapi"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/app/node/follower"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/app/replica/autoupdate"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/app/replica/depot"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/records"
+	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
+	"github.com/corebox-os/corebox/pkg/app/node/follower"
+	"github.com/corebox-os/corebox/pkg/app/replica/autoupdate"
+	"github.com/corebox-os/corebox/pkg/app/replica/depot"
+	"github.com/corebox-os/corebox/pkg/app/store/records"
+	"github.com/corebox-os/corebox/pkg/app/transfer"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
-	"github.com/corebox-os/corebox/pkg/internal/app/transfer"
+	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/node/provision"
 )
 

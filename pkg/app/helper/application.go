@@ -1,10 +1,10 @@
 //go:build !client
 
-// Package application is the helper process, the only code that links Compose. On the workstation it reads a project for
+// Package helper is the helper process, the only code that links Compose. On the workstation it reads a project for
 // appctl and `nodectl group set`. On a node it runs projects and their backups, for noded and for timers. Its callers start
 // it through package project, so that they need not initialise Compose. The client for macOS and Windows reads projects
 // in its own process; see Link. Package cluster/group stores and rolls out what was read.
-package application
+package helper
 
 import (
 	"context"
@@ -18,11 +18,11 @@ import (
 	"github.com/docker/cli/cli/command"
 	"github.com/spf13/cobra"
 
-	"github.com/corebox-os/corebox/pkg/application/internal/backup/data"
-	"github.com/corebox-os/corebox/pkg/application/internal/reader"
-	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/observe"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/data"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reader"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/observe"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // IsCall reports whether box has the arguments that nodectl and the node's units call Command with.

@@ -1,6 +1,6 @@
 //go:build full
 
-package application_test
+package helper_test
 
 import (
 	"encoding/json"
@@ -13,10 +13,10 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/cluster/group"
-	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/app/group"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/model/layout"
+	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
@@ -27,7 +27,7 @@ type vault struct {
 }
 
 var installRestic = sync.OnceValues(func() ([]byte, error) {
-	return exec.Command("sh", "../../scripts/e2e/application/testdata/conda.sh", "restic=0.18.1").Output()
+	return exec.Command("sh", "../../../scripts/e2e/application/testdata/conda.sh", "restic=0.18.1").Output()
 })
 
 const (

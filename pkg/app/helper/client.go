@@ -1,6 +1,6 @@
 //go:build client
 
-package application
+package helper
 
 import (
 	"context"
@@ -12,8 +12,8 @@ import (
 	"github.com/docker/cli/cli/flags"
 	"github.com/spf13/pflag"
 
-	"github.com/corebox-os/corebox/pkg/application/internal/reader"
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reader"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // Link lets `nodectl group set` read Compose files in this process.

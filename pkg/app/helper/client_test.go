@@ -1,6 +1,6 @@
 //go:build full
 
-package application_test
+package helper_test
 
 import (
 	"bufio"
@@ -20,7 +20,7 @@ import (
 // addWorkstation returns a host whose bin/ has the build for macOS and Windows, compiled for Linux.
 func (l *lab) addWorkstation() *node {
 	t, w := l.t, l.addHost()
-	build := exec.CommandContext(t.Context(), "go", "build", "-ldflags=-s -w", "-tags=client,netgo,osusergo,urfave_cli_no_docs", "-o", w.Root.Path("bin/corebox"), "../..")
+	build := exec.CommandContext(t.Context(), "go", "build", "-ldflags=-s -w", "-tags=client,netgo,osusergo,urfave_cli_no_docs", "-o", w.Root.Path("bin/corebox"), "../../..")
 	build.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if output, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, output)
@@ -71,7 +71,7 @@ systemd:
 
 // checkConfigs compares the client with the whole program.
 func checkConfigs(w, _ *node) {
-	examples, err := filepath.Glob("../../docs/examples/*.*")
+	examples, err := filepath.Glob("../../../docs/examples/*.*")
 	require.NoError(w.t, err)
 	w.WriteFile("/faulty.bu", faultyConfig)
 	w.refuses("bin/nodectl config check faulty.bu", "journald", "python3")

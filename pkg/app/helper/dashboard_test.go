@@ -1,6 +1,6 @@
 //go:build full
 
-package application_test
+package helper_test
 
 import (
 	"bufio"
@@ -15,7 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/internal/testing/webdriver"
+	"github.com/corebox-os/corebox/pkg/testbed/webdriver"
 )
 
 // dashboard returns the URL of `nodectl dashboard` on a node, as a browser on this host reaches it.

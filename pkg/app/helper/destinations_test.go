@@ -1,6 +1,6 @@
 //go:build full
 
-package application_test
+package helper_test
 
 import (
 	"os"
@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 func TestNoRepositoryIsCreatedOnTheMountPointOfAMissingDisk(t *testing.T) {

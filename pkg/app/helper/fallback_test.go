@@ -1,6 +1,6 @@
 //go:build full
 
-package application_test
+package helper_test
 
 import (
 	"os"
@@ -17,7 +17,7 @@ import (
 func release050(t *testing.T) string { return programsOf(t, "0.5.0") }
 
 func programsOf(t *testing.T, version string) string {
-	build := exec.Command("../../scripts/released", "binary", version)
+	build := exec.Command("../../../scripts/released", "binary", version)
 	build.Stderr = t.Output()
 	output, err := build.Output()
 	require.NoError(t, err)

@@ -1,6 +1,6 @@
 //go:build full
 
-package application_test
+package helper_test
 
 import (
 	"io"
@@ -15,7 +15,7 @@ import (
 
 func TestForward(t *testing.T) {
 	t.Parallel()
-	prefix, err := exec.Command("sh", "../../scripts/e2e/application/testdata/conda.sh", "redis-server=8.8.0").Output()
+	prefix, err := exec.Command("sh", "../../../scripts/e2e/application/testdata/conda.sh", "redis-server=8.8.0").Output()
 	require.NoError(t, err)
 	bin := strings.TrimSpace(string(prefix)) + "/bin/"
 	l := newLab(t, "role=shop")

@@ -1,15 +1,15 @@
 //go:build !client
 
-package application
+package helper
 
 import (
 	"context"
 	"encoding/json"
 	"os"
 
-	"github.com/corebox-os/corebox/pkg/application/internal/backup/data"
-	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/inventory"
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/data"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/inventory"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // takeInventory is the other side of project.Inventory.

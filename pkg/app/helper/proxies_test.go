@@ -1,6 +1,6 @@
 //go:build full
 
-package application_test
+package helper_test
 
 import (
 	"context"
@@ -16,7 +16,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/cluster/clustertest"
+	"github.com/corebox-os/corebox/pkg/testbed/clustertest"
 )
 
 // proxiesProject takes the directory of the programs, and the directory of the engine's socket. Without systemd, a restart replaces the socket.
@@ -92,7 +92,7 @@ func (v visitor) visit() string {
 
 func TestStartFirstLosesNoRequestBehindNginxOrTraefik(t *testing.T) {
 	t.Parallel()
-	fetch := exec.Command("../../scripts/box/peers/proxies")
+	fetch := exec.Command("../../../scripts/box/peers/proxies")
 	fetch.Stderr = t.Output()
 	output, err := fetch.Output()
 	require.NoError(t, err)

@@ -1,6 +1,6 @@
 //go:build full
 
-package application_test
+package helper_test
 
 import (
 	"os"
@@ -14,7 +14,7 @@ import (
 
 func TestANodeOfTheLastReleaseRefusesAProject(t *testing.T) {
 	t.Parallel()
-	build := exec.Command("../../scripts/released", "binary", "0.3.0")
+	build := exec.Command("../../../scripts/released", "binary", "0.3.0")
 	build.Stderr = t.Output()
 	output, err := build.Output()
 	require.NoError(t, err)

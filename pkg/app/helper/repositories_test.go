@@ -1,6 +1,6 @@
 //go:build full
 
-package application_test
+package helper_test
 
 import (
 	"bytes"
@@ -91,7 +91,7 @@ func TestRepositoriesAsPeopleHaveThem(t *testing.T) {
 	t.Log(n.says(deploy("password: of-restic, repository: 'rest:http://127.0.0.1:8000/db'"), "connection refused"))
 	n.refuses(backUp, "connection refused")
 
-	minio, err := exec.Command("../../scripts/kv/peers/minio").Output()
+	minio, err := exec.Command("../../../scripts/kv/peers/minio").Output()
 	require.NoError(t, err)
 	n.sh("mkdir certs; openssl req -x509 -newkey rsa:2048 -nodes -keyout certs/private.key -out certs/public.crt -subj /CN=s3 -addext subjectAltName=IP:127.0.0.1 2>&1")
 	stop := n.inBackground("env HOME=$PWD MINIO_ROOT_USER=backups MINIO_ROOT_PASSWORD=0123456701 MINIO_BROWSER=off MINIO_UPDATE=off " + strings.TrimSpace(string(minio)) + " server --quiet -S certs --address 127.0.0.1:9000 buckets")

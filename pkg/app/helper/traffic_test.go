@@ -1,6 +1,6 @@
 //go:build full
 
-package application_test
+package helper_test
 
 import (
 	"context"
@@ -16,7 +16,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/cluster/clustertest"
+	"github.com/corebox-os/corebox/pkg/testbed/clustertest"
 )
 
 // underLoad fetches a URL all the time, and returns the responses and errors in their order, without repetitions.
@@ -150,7 +150,7 @@ func TestReplicasAreReplacedOneAtATime(t *testing.T) {
 
 func TestAPrivatePortStaysClosedUnderRelease040(t *testing.T) {
 	t.Parallel()
-	build := exec.Command("../../scripts/released", "binary", "0.4.0")
+	build := exec.Command("../../../scripts/released", "binary", "0.4.0")
 	build.Stderr = t.Output()
 	output, err := build.Output()
 	require.NoError(t, err)

@@ -1,13 +1,13 @@
 //go:build full
 
-package application_test
+package helper_test
 
 import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
 func TestTheStatusNamesWhatNoBackupReaches(t *testing.T) {

@@ -1,6 +1,6 @@
 //go:build !client
 
-package application
+package helper
 
 import (
 	"context"
@@ -13,14 +13,14 @@ import (
 
 	"github.com/docker/cli/cli/command"
 
-	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/decide"
-	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/engine"
-	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/health"
-	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/observe"
-	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/spec"
-	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/state"
-	"github.com/corebox-os/corebox/pkg/internal/app/condition"
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/decide"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/engine"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/health"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/observe"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/spec"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/model/condition"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // This file turns each verb of a node into a request, and takes the locks for it. It needs neither noded nor the store.

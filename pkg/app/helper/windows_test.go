@@ -1,6 +1,6 @@
 //go:build full
 
-package application_test
+package helper_test
 
 import (
 	"os"
@@ -32,7 +32,7 @@ func TestTheClientUnderWine(t *testing.T) {
 	l := newLab(t, "role=shop")
 	w := l.addHost()
 	build := exec.CommandContext(t.Context(), "scripts/release/clients", string(w.Root), "1.0.0")
-	build.Dir, build.Env = "../..", append(os.Environ(), "CLIENTS=windows-amd64")
+	build.Dir, build.Env = "../../..", append(os.Environ(), "CLIENTS=windows-amd64")
 	output, err := build.CombinedOutput()
 	require.NoError(t, err, "%s", output)
 	w.Env = append(w.Env, "WINEPREFIX="+w.Root.Path("wine"), "WINEDEBUG=-all", "WINEDLLOVERRIDES=mscoree,mshtml=", "LANG=C.UTF-8")

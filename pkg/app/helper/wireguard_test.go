@@ -1,6 +1,6 @@
 //go:build full
 
-package application_test
+package helper_test
 
 import (
 	"os"
@@ -27,7 +27,7 @@ func TestClusterOverWireGuard(t *testing.T) {
 	home.sh("ip address flush dev eth0; ip address add 192.168.1.5/24 dev eth0; ip route add default via 192.168.1.1")
 	home.refuses("nodectl join "+cloud.sh("nodectl ticket --watcher"), "behind NAT")
 
-	manual, err := os.ReadFile("../../docs/wireguard.md")
+	manual, err := os.ReadFile("../../../docs/wireguard.md")
 	require.NoError(t, err)
 	blocks := regexp.MustCompile("(?s)```\\w+\n(.*?)```").FindAllStringSubmatch(string(manual), -1)
 	require.Len(t, blocks, 4)

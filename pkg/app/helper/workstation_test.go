@@ -1,13 +1,13 @@
 //go:build full
 
-package application_test
+package helper_test
 
 import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/internal/testing/workstation"
+	"github.com/corebox-os/corebox/pkg/testbed/workstation"
 )
 
 // TestEverythingOverOneSSHPort works from a host without an engine, which reaches only port 22 of the first node.

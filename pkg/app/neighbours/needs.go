@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // A Need is a client that reaches a server of another application by name. No network spans nodes, so the two

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // startFunction starts containers in their order, and again, because a client may exit while its database starts.

@@ -14,7 +14,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // The old host reads its data with a node's program, in a temporary container that has the data mounted read-only and

@@ -3,7 +3,7 @@ package rollout
 import (
 	"slices"
 
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // Compose projects share no file, so a node can try several at once. Any other config has the node to itself.

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/stage"
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/app/store/stage"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // A node judges its own services in its turn. This file judges what that turn does to the services of other nodes.

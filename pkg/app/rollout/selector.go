@@ -1,6 +1,6 @@
 package rollout
 
-import "github.com/corebox-os/corebox/pkg/internal/cluster/labels"
+import "github.com/corebox-os/corebox/pkg/model/labels"
 
 // A Selector chooses nodes by their labels. All its terms must hold; the zero value chooses
 // every node. As text it is Kubernetes' equality syntax: role=web,zone!=a,ssd,!canary.

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
-	"github.com/corebox-os/corebox/pkg/span"
+	"github.com/corebox-os/corebox/pkg/base/span"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // This file decides whether backups that may be hourly are. See docs/adr/0178-hourly-backups.md.

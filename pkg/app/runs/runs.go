@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/internal/app/cron"
+	"github.com/corebox-os/corebox/pkg/base/cron"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
 // An Upkeep is what the backups know of a repository. Each service that uses the repository records a copy, and

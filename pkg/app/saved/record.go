@@ -3,7 +3,7 @@ package saved
 import (
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
 // Records + NODE is the Record of a replica. Only operators read it.

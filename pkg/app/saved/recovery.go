@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/internal/app/transfer"
+	"github.com/corebox-os/corebox/pkg/app/transfer"
 )
 
 // An Ancestor is a cluster that another has taken the place of.

@@ -17,8 +17,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/labels"
+	"github.com/corebox-os/corebox/pkg/model/labels"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // Format is the version of a Cluster. Readers ignore the fields that they do not know.

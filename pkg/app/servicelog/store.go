@@ -12,8 +12,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/atomicfile"
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // A service's directory has a file for each container. Its name sorts by the container's creation. Its first line

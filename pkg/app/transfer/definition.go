@@ -7,7 +7,7 @@ import (
 	"io"
 	"slices"
 
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // This file bounds the size of a Definition, both when a backup writes it and when a trial or a restore reads it.

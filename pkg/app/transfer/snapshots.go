@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // This file says what a snapshot records, and which snapshot a restore takes. See docs/adr/0117-backups-of-data.md.

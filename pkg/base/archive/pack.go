@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/owner"
+	"github.com/corebox-os/corebox/pkg/base/owner"
 )
 
 // A Packer writes files into a tar archive, those of a directory sorted by name, so that

@@ -5,7 +5,7 @@ import (
 	"io/fs"
 	"os"
 
-	"github.com/corebox-os/corebox/pkg/internal/hostfile"
+	"github.com/corebox-os/corebox/pkg/base/hostfile"
 )
 
 func keepOwner(f *os.File, path string) error {

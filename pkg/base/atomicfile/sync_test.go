@@ -3,7 +3,7 @@ package atomicfile
 import (
 	"testing"
 
-	"github.com/corebox-os/corebox/pkg/internal/testing/fsynctest"
+	"github.com/corebox-os/corebox/pkg/testbed/fsynctest"
 )
 
 func TestWriteSyncsTheFileBeforeTheRenameAndTheDirectoryAfterIt(t *testing.T) {

@@ -16,7 +16,7 @@ import (
 	"os"
 	"syscall"
 
-	"github.com/corebox-os/corebox/pkg/date"
+	"github.com/corebox-os/corebox/pkg/base/date"
 )
 
 // Exit codes, the same for every applet. Tools whose codes POSIX sets (grep, test,

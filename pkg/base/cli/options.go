@@ -7,7 +7,7 @@ import (
 
 	"github.com/pborman/getopt/v2"
 
-	"github.com/corebox-os/corebox/pkg/version"
+	"github.com/corebox-os/corebox/pkg/base/version"
 )
 
 var errHelp = errors.New("help was printed")

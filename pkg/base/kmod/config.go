@@ -4,7 +4,7 @@ import (
 	"os"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/dropin"
+	"github.com/corebox-os/corebox/pkg/base/dropin"
 )
 
 // Config is what modprobe.d and the kernel's command line say about modules.

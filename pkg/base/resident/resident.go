@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/idle"
+	"github.com/corebox-os/corebox/pkg/base/idle"
 )
 
 // onFault is MLOCK_ONFAULT of mlock2(2).

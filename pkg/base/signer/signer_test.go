@@ -19,7 +19,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/internal/testing/signertest"
+	"github.com/corebox-os/corebox/pkg/testbed/signertest"
 )
 
 func TestSoftHSM(t *testing.T) {

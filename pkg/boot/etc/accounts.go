@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"strconv"
 
-	"github.com/corebox-os/corebox/pkg/account"
+	"github.com/corebox-os/corebox/pkg/base/account"
 )
 
 // mergeAccounts adds the image's system users and groups to the node's own account files.

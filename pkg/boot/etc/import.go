@@ -12,7 +12,7 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/corebox-os/corebox/pkg/atomicfile"
+	"github.com/corebox-os/corebox/pkg/base/atomicfile"
 )
 
 // importTree applies to the layer what changed in a tree since the last boot. A file that

@@ -5,7 +5,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/corebox-os/corebox/pkg/internal/testing/fsynctest"
+	"github.com/corebox-os/corebox/pkg/testbed/fsynctest"
 )
 
 func TestResetErasesOnlyOnRequest(t *testing.T) {

@@ -27,9 +27,9 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/box/buildkit"
 	"github.com/corebox-os/corebox/pkg/box/engine"
+	"github.com/corebox-os/corebox/pkg/box/image"
+	"github.com/corebox-os/corebox/pkg/box/image/registry"
 	"github.com/corebox-os/corebox/pkg/box/move"
-	"github.com/corebox-os/corebox/pkg/image"
-	"github.com/corebox-os/corebox/pkg/image/registry"
 )
 
 // Versions of the API that clients may ask for.

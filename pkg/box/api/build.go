@@ -21,8 +21,8 @@ import (
 	apiregistry "github.com/moby/moby/api/types/registry"
 
 	builder "github.com/corebox-os/corebox/pkg/box/build"
-	"github.com/corebox-os/corebox/pkg/image"
-	"github.com/corebox-os/corebox/pkg/image/registry"
+	"github.com/corebox-os/corebox/pkg/box/image"
+	"github.com/corebox-os/corebox/pkg/box/image/registry"
 )
 
 // build makes an image from a Dockerfile, with the builder that the client asks for.

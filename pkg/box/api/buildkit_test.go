@@ -25,10 +25,10 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/box/buildkit"
 	"github.com/corebox-os/corebox/pkg/box/engine"
-	"github.com/corebox-os/corebox/pkg/box/engine/enginetest"
-	"github.com/corebox-os/corebox/pkg/image"
-	"github.com/corebox-os/corebox/pkg/image/imagetest"
-	"github.com/corebox-os/corebox/pkg/image/registry"
+	"github.com/corebox-os/corebox/pkg/box/image"
+	"github.com/corebox-os/corebox/pkg/box/image/imagetest"
+	"github.com/corebox-os/corebox/pkg/box/image/registry"
+	"github.com/corebox-os/corebox/pkg/testbed/enginetest"
 )
 
 // A buildHost is an engine with BuildKit, and a registry that mirrors Docker Hub for it.

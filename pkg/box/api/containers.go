@@ -18,9 +18,9 @@ import (
 	"github.com/moby/moby/api/types/events"
 	"github.com/moby/moby/api/types/network"
 
+	"github.com/corebox-os/corebox/pkg/base/signame"
 	"github.com/corebox-os/corebox/pkg/box/engine"
-	"github.com/corebox-os/corebox/pkg/image"
-	"github.com/corebox-os/corebox/pkg/signame"
+	"github.com/corebox-os/corebox/pkg/box/image"
 )
 
 func (a *API) createContainer(w http.ResponseWriter, r *http.Request) error {

@@ -12,7 +12,7 @@ import (
 	"github.com/containerd/errdefs"
 
 	"github.com/corebox-os/corebox/pkg/box/engine"
-	"github.com/corebox-os/corebox/pkg/internal/box/freezer"
+	"github.com/corebox-os/corebox/pkg/box/freezer"
 )
 
 // freeze is not Docker's. Package freezer describes it, and backups call it.

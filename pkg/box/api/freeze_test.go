@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/internal/box/freezer"
+	"github.com/corebox-os/corebox/pkg/box/freezer"
 )
 
 // freeze is an area of TestEndpoints. Package pause tests what becomes of the processes.

@@ -24,8 +24,8 @@ import (
 
 	builder "github.com/corebox-os/corebox/pkg/box/build"
 	"github.com/corebox-os/corebox/pkg/box/engine"
-	"github.com/corebox-os/corebox/pkg/image"
-	"github.com/corebox-os/corebox/pkg/image/bundle"
+	"github.com/corebox-os/corebox/pkg/box/image"
+	"github.com/corebox-os/corebox/pkg/box/image/bundle"
 )
 
 // find returns the image of a path that ends in what was asked of it.

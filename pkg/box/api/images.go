@@ -23,10 +23,10 @@ import (
 	apiregistry "github.com/moby/moby/api/types/registry"
 
 	builder "github.com/corebox-os/corebox/pkg/box/build"
-	"github.com/corebox-os/corebox/pkg/image"
-	"github.com/corebox-os/corebox/pkg/image/bundle"
-	"github.com/corebox-os/corebox/pkg/image/registry"
-	"github.com/corebox-os/corebox/pkg/image/signature"
+	"github.com/corebox-os/corebox/pkg/box/image"
+	"github.com/corebox-os/corebox/pkg/box/image/bundle"
+	"github.com/corebox-os/corebox/pkg/box/image/registry"
+	"github.com/corebox-os/corebox/pkg/box/image/signature"
 )
 
 func (a *API) listImages(w http.ResponseWriter, r *http.Request) error {

@@ -13,8 +13,8 @@ import (
 	"github.com/moby/moby/api/types/storage"
 
 	"github.com/corebox-os/corebox/pkg/box/engine"
+	"github.com/corebox-os/corebox/pkg/box/freezer"
 	"github.com/corebox-os/corebox/pkg/box/runtime"
-	"github.com/corebox-os/corebox/pkg/internal/box/freezer"
 )
 
 // driver is what Docker calls the way in which containers keep their files.

@@ -18,7 +18,7 @@ import (
 	apiregistry "github.com/moby/moby/api/types/registry"
 	"github.com/moby/moby/client"
 
-	"github.com/corebox-os/corebox/pkg/image/imagetest"
+	"github.com/corebox-os/corebox/pkg/box/image/imagetest"
 )
 
 // serveRegistry starts a registry that lets "me" in, with the password "secret", and returns its

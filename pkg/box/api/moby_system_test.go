@@ -11,7 +11,7 @@ import (
 	"github.com/moby/moby/api/types/volume"
 	"github.com/moby/moby/client"
 
-	"github.com/corebox-os/corebox/pkg/version"
+	"github.com/corebox-os/corebox/pkg/base/version"
 )
 
 func (m *moby) system(t *testing.T) {

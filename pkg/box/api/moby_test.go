@@ -15,8 +15,8 @@ import (
 	"github.com/moby/moby/client"
 	"github.com/sirupsen/logrus"
 
-	"github.com/corebox-os/corebox/pkg/box/engine/enginetest"
-	"github.com/corebox-os/corebox/pkg/image/registry"
+	"github.com/corebox-os/corebox/pkg/box/image/registry"
+	"github.com/corebox-os/corebox/pkg/testbed/enginetest"
 )
 
 // TestEndpoints drives every endpoint with moby's client, which the docker command and the SDKs are

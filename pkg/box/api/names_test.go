@@ -3,7 +3,7 @@ package api
 import (
 	"testing"
 
-	"github.com/corebox-os/corebox/pkg/box/engine/enginetest"
+	"github.com/corebox-os/corebox/pkg/testbed/enginetest"
 )
 
 func TestInspectListsDNSNames(t *testing.T) {

@@ -8,8 +8,8 @@ import (
 	"github.com/sirupsen/logrus"
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/image/imagetest"
-	"github.com/corebox-os/corebox/pkg/image/registry"
+	"github.com/corebox-os/corebox/pkg/box/image/imagetest"
+	"github.com/corebox-os/corebox/pkg/box/image/registry"
 )
 
 func TestPathsLeadThroughTheLink(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"github.com/containerd/platforms"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
-	"github.com/corebox-os/corebox/pkg/image"
+	"github.com/corebox-os/corebox/pkg/box/image"
 )
 
 // parsePlatform reads a platform such as linux/arm64, amd64 or linux/x86_64. "" is the host's.

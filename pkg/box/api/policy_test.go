@@ -11,7 +11,7 @@ import (
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
-	"github.com/corebox-os/corebox/pkg/image/registry"
+	"github.com/corebox-os/corebox/pkg/box/image/registry"
 )
 
 // An archive has no signatures, so loading one must not get around the policy.

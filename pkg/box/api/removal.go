@@ -8,7 +8,7 @@ import (
 	"github.com/moby/moby/api/types/events"
 
 	"github.com/corebox-os/corebox/pkg/box/engine"
-	"github.com/corebox-os/corebox/pkg/image"
+	"github.com/corebox-os/corebox/pkg/box/image"
 )
 
 func (a *API) removeImage(w http.ResponseWriter, r *http.Request, what string) error {

@@ -4,7 +4,7 @@ import (
 	"net/url"
 	"testing"
 
-	"github.com/corebox-os/corebox/pkg/box/engine/enginetest"
+	"github.com/corebox-os/corebox/pkg/testbed/enginetest"
 )
 
 func TestDisconnectFromARemovedNetwork(t *testing.T) {

@@ -20,10 +20,10 @@ import (
 	"github.com/moby/moby/api/types/system"
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/pkg/base/version"
 	"github.com/corebox-os/corebox/pkg/box/engine"
+	"github.com/corebox-os/corebox/pkg/box/infokey"
 	"github.com/corebox-os/corebox/pkg/box/spec"
-	"github.com/corebox-os/corebox/pkg/internal/box/infokey"
-	"github.com/corebox-os/corebox/pkg/version"
 )
 
 func (a *API) ping(w http.ResponseWriter, r *http.Request) error {

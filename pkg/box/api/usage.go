@@ -11,7 +11,7 @@ import (
 	"github.com/moby/moby/api/types/volume"
 
 	"github.com/corebox-os/corebox/pkg/box/engine"
-	"github.com/corebox-os/corebox/pkg/image"
+	"github.com/corebox-os/corebox/pkg/box/image"
 )
 
 // diskUsage is the answer of the versions of the API that we speak; later ones sum it up.

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/corebox-os/corebox/pkg/box/engine/enginetest"
-	"github.com/corebox-os/corebox/pkg/image/imagetest"
+	"github.com/corebox-os/corebox/pkg/box/image/imagetest"
+	"github.com/corebox-os/corebox/pkg/testbed/enginetest"
 )
 
 func TestMain(m *testing.M) { enginetest.Main(m) }

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/corebox-os/corebox/pkg/box/engine/enginetest"
-	"github.com/corebox-os/corebox/pkg/image/imagetest"
+	"github.com/corebox-os/corebox/pkg/box/image/imagetest"
+	"github.com/corebox-os/corebox/pkg/testbed/enginetest"
 )
 
 func TestStartIntervalIsKept(t *testing.T) {

@@ -20,7 +20,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/corebox-os/corebox/pkg/box/buildkit/options"
-	"github.com/corebox-os/corebox/pkg/image/room"
+	"github.com/corebox-os/corebox/pkg/box/image/room"
 )
 
 const dockerfileFrontend = "dockerfile.v0"

@@ -11,7 +11,7 @@ import (
 	"github.com/moby/buildkit/solver"
 	"github.com/moby/buildkit/source"
 
-	"github.com/corebox-os/corebox/pkg/image/room"
+	"github.com/corebox-os/corebox/pkg/box/image/room"
 )
 
 // spaceInterval is too short for a transfer to use up what package room leaves free.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/moby/buildkit/identity"
 
-	"github.com/corebox-os/corebox/pkg/image/room"
+	"github.com/corebox-os/corebox/pkg/box/image/room"
 )
 
 // uploadDomain is reserved (RFC 2606), so no real host has a name in it.

@@ -20,8 +20,8 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/box/cri/stream"
 	"github.com/corebox-os/corebox/pkg/box/engine"
-	"github.com/corebox-os/corebox/pkg/image"
-	"github.com/corebox-os/corebox/pkg/image/registry"
+	"github.com/corebox-os/corebox/pkg/box/image"
+	"github.com/corebox-os/corebox/pkg/box/image/registry"
 )
 
 // A Server answers both services.

@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 	runtime "k8s.io/cri-api/pkg/apis/runtime/v1"
 
-	"github.com/corebox-os/corebox/pkg/box/engine/enginetest"
+	"github.com/corebox-os/corebox/pkg/testbed/enginetest"
 )
 
 // TestMain gives the tests a namespaceDir of their own. The programs that they start inherit the mark.

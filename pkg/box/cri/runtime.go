@@ -7,7 +7,7 @@ import (
 
 	runtime "k8s.io/cri-api/pkg/apis/runtime/v1"
 
-	"github.com/corebox-os/corebox/pkg/version"
+	"github.com/corebox-os/corebox/pkg/base/version"
 )
 
 // Version says what serves here.

@@ -13,10 +13,10 @@ import (
 	"golang.org/x/sys/unix"
 	runtime "k8s.io/cri-api/pkg/apis/runtime/v1"
 
+	"github.com/corebox-os/corebox/pkg/base/thread"
 	"github.com/corebox-os/corebox/pkg/box/cri/stream"
 	"github.com/corebox-os/corebox/pkg/box/engine"
 	"github.com/corebox-os/corebox/pkg/box/shim"
-	"github.com/corebox-os/corebox/pkg/thread"
 )
 
 // url returns where the client that is served by serve has to go.

@@ -13,8 +13,8 @@ import (
 
 	"github.com/containerd/errdefs"
 
+	"github.com/corebox-os/corebox/pkg/base/netx"
 	"github.com/corebox-os/corebox/pkg/box/shim"
-	"github.com/corebox-os/corebox/pkg/netx"
 )
 
 // attached is a connection to a shim, or why there is none.

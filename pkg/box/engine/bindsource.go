@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/internal/box/hostpath"
+	"github.com/corebox-os/corebox/pkg/box/hostpath"
 )
 
 // makeBindSource creates the missing source of a bind mount as a directory, as Docker does.

@@ -14,7 +14,7 @@ import (
 	"github.com/moby/moby/api/types/network"
 	"go.etcd.io/bbolt"
 
-	"github.com/corebox-os/corebox/pkg/internal/box/recorddb"
+	"github.com/corebox-os/corebox/pkg/box/internal/recorddb"
 )
 
 // A Record is what lasts of a container.

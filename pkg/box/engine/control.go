@@ -14,7 +14,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/box/runtime"
 	"github.com/corebox-os/corebox/pkg/box/spec"
-	group "github.com/corebox-os/corebox/pkg/internal/app/project"
+	group "github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // Pause stops all processes of a container, without their noticing, until Unpause.

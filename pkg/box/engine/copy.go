@@ -17,8 +17,8 @@ import (
 	"github.com/moby/moby/api/types/container"
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/archive"
-	"github.com/corebox-os/corebox/pkg/image/layer"
+	"github.com/corebox-os/corebox/pkg/base/archive"
+	"github.com/corebox-os/corebox/pkg/box/image/layer"
 )
 
 // Stat describes a file of a container. One that is missing is fs.ErrNotExist, as for all here.

@@ -18,9 +18,9 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/box/api"
 	"github.com/corebox-os/corebox/pkg/box/engine"
-	"github.com/corebox-os/corebox/pkg/box/engine/enginetest"
-	"github.com/corebox-os/corebox/pkg/image"
-	"github.com/corebox-os/corebox/pkg/image/registry"
+	"github.com/corebox-os/corebox/pkg/box/image"
+	"github.com/corebox-os/corebox/pkg/box/image/registry"
+	"github.com/corebox-os/corebox/pkg/testbed/enginetest"
 )
 
 var fewObjects = flag.Int("objects", 20, "TestCostFollowsTheResult compares this many of each kind with ten times as many")

@@ -11,8 +11,8 @@ import (
 
 	"github.com/moby/moby/api/types/container"
 
+	"github.com/corebox-os/corebox/pkg/base/ruleset"
 	"github.com/corebox-os/corebox/pkg/box/network"
-	"github.com/corebox-os/corebox/pkg/internal/ruleset"
 )
 
 func (e *Engine) networkConfig() network.Config {

@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/box/engine"
-	"github.com/corebox-os/corebox/pkg/box/engine/enginetest"
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/model/project"
+	"github.com/corebox-os/corebox/pkg/testbed/enginetest"
 )
 
 func TestADeployedVolumeStaysUntilItsGroupIsDeleted(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"context"
 	"os"
 
-	"github.com/corebox-os/corebox/pkg/internal/cluster/noded"
+	"github.com/corebox-os/corebox/pkg/model/noded"
 )
 
 // DrainByNoded is the Config.Drain of a node. In a cluster, it takes the container's services out

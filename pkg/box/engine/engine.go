@@ -22,12 +22,12 @@ import (
 	"go.etcd.io/bbolt"
 	bolterrors "go.etcd.io/bbolt/errors"
 
+	"github.com/corebox-os/corebox/pkg/base/tasks"
+	"github.com/corebox-os/corebox/pkg/box/image"
 	_ "github.com/corebox-os/corebox/pkg/box/internal/pid1" // the program is also the init of containers
+	"github.com/corebox-os/corebox/pkg/box/internal/volume"
 	"github.com/corebox-os/corebox/pkg/box/network"
 	"github.com/corebox-os/corebox/pkg/box/runtime"
-	"github.com/corebox-os/corebox/pkg/box/volume"
-	"github.com/corebox-os/corebox/pkg/image"
-	"github.com/corebox-os/corebox/pkg/internal/tasks"
 )
 
 // A Config says where the engine keeps things.

@@ -8,7 +8,7 @@ import (
 	"github.com/moby/moby/api/types/events"
 
 	"github.com/corebox-os/corebox/pkg/box/engine"
-	"github.com/corebox-os/corebox/pkg/box/engine/enginetest"
+	"github.com/corebox-os/corebox/pkg/testbed/enginetest"
 )
 
 // Listeners such as noded and Traefik inspect a container when an event names it.

@@ -15,9 +15,9 @@ import (
 	"github.com/moby/moby/api/types/mount"
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/archive"
+	"github.com/corebox-os/corebox/pkg/base/archive"
 	"github.com/corebox-os/corebox/pkg/box/internal/populate"
-	mountoptions "github.com/corebox-os/corebox/pkg/mount"
+	mountoptions "github.com/corebox-os/corebox/pkg/disk/mount"
 )
 
 // fillVolumes gives the empty volumes of a new container what its image has at their destination.

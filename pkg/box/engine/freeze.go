@@ -10,8 +10,8 @@ import (
 
 	"github.com/moby/moby/api/types/container"
 
-	group "github.com/corebox-os/corebox/pkg/internal/app/project"
-	"github.com/corebox-os/corebox/pkg/internal/box/freezer"
+	"github.com/corebox-os/corebox/pkg/box/freezer"
+	group "github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // freezeState is a container's part in freezes. It is not stored, because adopt thaws what a killed

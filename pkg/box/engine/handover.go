@@ -6,8 +6,8 @@ import (
 
 	"github.com/moby/moby/api/types/events"
 
-	group "github.com/corebox-os/corebox/pkg/internal/app/project"
-	"github.com/corebox-os/corebox/pkg/internal/box/hostport"
+	"github.com/corebox-os/corebox/pkg/box/hostport"
+	group "github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // ActionHandOver is the event of a container whose traffic has passed to its successor.

@@ -11,8 +11,8 @@ import (
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/mount"
 
-	"github.com/corebox-os/corebox/pkg/box/engine/enginetest"
 	"github.com/corebox-os/corebox/pkg/box/spec"
+	"github.com/corebox-os/corebox/pkg/testbed/enginetest"
 )
 
 // hostFields says what becomes of each field of HostConfig, given the value that follows:

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/image"
+	"github.com/corebox-os/corebox/pkg/box/image"
 )
 
 // StartInterval returns HEALTHCHECK's --start-interval of an image, which v1.Config has no field for.

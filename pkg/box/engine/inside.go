@@ -11,8 +11,8 @@ import (
 	"github.com/opencontainers/runtime-spec/specs-go"
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/pkg/base/thread"
 	"github.com/corebox-os/corebox/pkg/box/runtime"
-	"github.com/corebox-os/corebox/pkg/thread"
 )
 
 // inside calls do in a place where "/" is the root folder of a container, with its volumes,

@@ -13,7 +13,7 @@ import (
 	"github.com/moby/sys/capability"
 
 	"github.com/corebox-os/corebox/pkg/box/runtime"
-	"github.com/corebox-os/corebox/pkg/internal/app/rehearsal"
+	"github.com/corebox-os/corebox/pkg/model/rehearsal"
 )
 
 // unified says whether the machine has cgroup v2 alone.

@@ -17,8 +17,8 @@ import (
 	"github.com/opencontainers/runtime-spec/specs-go"
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/pkg/box/hostpath"
 	"github.com/corebox-os/corebox/pkg/box/spec"
-	"github.com/corebox-os/corebox/pkg/internal/box/hostpath"
 )
 
 func wrong(format string, args ...any) error {

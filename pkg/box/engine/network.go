@@ -17,10 +17,10 @@ import (
 	"github.com/opencontainers/runtime-spec/specs-go"
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/pkg/base/netx"
+	"github.com/corebox-os/corebox/pkg/base/thread"
 	"github.com/corebox-os/corebox/pkg/box/network"
 	"github.com/corebox-os/corebox/pkg/box/spec"
-	"github.com/corebox-os/corebox/pkg/netx"
-	"github.com/corebox-os/corebox/pkg/thread"
 )
 
 // namespacePath is where the network namespace of a running container is mounted.

@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/vishvananda/netlink"
 
-	"github.com/corebox-os/corebox/pkg/box/engine/enginetest"
 	boxnet "github.com/corebox-os/corebox/pkg/box/network"
+	"github.com/corebox-os/corebox/pkg/testbed/enginetest"
 )
 
 func TestPort53BesideTheNodesResolver(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/moby/moby/api/types/container"
 
-	group "github.com/corebox-os/corebox/pkg/internal/app/project"
+	group "github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // leastGrace is what a container has after hooks that took all of its stop timeout, as in Kubernetes.

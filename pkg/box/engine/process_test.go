@@ -13,8 +13,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/box/engine"
-	"github.com/corebox-os/corebox/pkg/box/engine/enginetest"
-	"github.com/corebox-os/corebox/pkg/image/imagetest"
+	"github.com/corebox-os/corebox/pkg/box/image/imagetest"
+	"github.com/corebox-os/corebox/pkg/testbed/enginetest"
 )
 
 // TestInherited looks for what a process must not have from its shim, and at the cgroups that it sees.

@@ -9,8 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/box/engine"
-	"github.com/corebox-os/corebox/pkg/box/engine/enginetest"
 	"github.com/corebox-os/corebox/pkg/box/spec"
+	"github.com/corebox-os/corebox/pkg/testbed/enginetest"
 )
 
 func TestSystemContainerCannotRemountReadOnly(t *testing.T) {

@@ -10,8 +10,8 @@ import (
 	"github.com/opencontainers/runc/libcontainer"
 	"github.com/opencontainers/runc/libcontainer/configs"
 
-	"github.com/corebox-os/corebox/pkg/box/engine/enginetest"
 	"github.com/corebox-os/corebox/pkg/box/runtime"
+	"github.com/corebox-os/corebox/pkg/testbed/enginetest"
 )
 
 // TestExecWithJoinedSyscalls gives a container the state that version 0.1.0 wrote.

@@ -10,8 +10,8 @@ import (
 	"github.com/moby/moby/api/types/events"
 	api "github.com/moby/moby/api/types/volume"
 
-	"github.com/corebox-os/corebox/pkg/box/volume"
-	"github.com/corebox-os/corebox/pkg/internal/box/hostpath"
+	"github.com/corebox-os/corebox/pkg/box/hostpath"
+	"github.com/corebox-os/corebox/pkg/box/internal/volume"
 )
 
 // VolumeUserCount returns how many containers have a volume, or may have it.

@@ -13,9 +13,9 @@ import (
 
 	"github.com/moby/moby/api/types/mount"
 
-	"github.com/corebox-os/corebox/pkg/internal/box/hostpath"
-	"github.com/corebox-os/corebox/pkg/mountinfo"
-	"github.com/corebox-os/corebox/pkg/realpath"
+	"github.com/corebox-os/corebox/pkg/base/mountinfo"
+	"github.com/corebox-os/corebox/pkg/base/realpath"
+	"github.com/corebox-os/corebox/pkg/box/hostpath"
 )
 
 // This file keeps bind mounts into the data root apart from the engine's own files.

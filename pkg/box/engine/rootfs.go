@@ -11,8 +11,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/image/layer"
-	"github.com/corebox-os/corebox/pkg/thread"
+	"github.com/corebox-os/corebox/pkg/base/thread"
+	"github.com/corebox-os/corebox/pkg/box/image/layer"
 )
 
 // rootfs is where a running container's files are mounted.

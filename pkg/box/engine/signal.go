@@ -14,7 +14,7 @@ import (
 	"github.com/moby/moby/api/types/container"
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/signame"
+	"github.com/corebox-os/corebox/pkg/base/signame"
 )
 
 // patience is how long a container may take to stop if nothing else is said; Docker's.

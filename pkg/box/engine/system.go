@@ -11,8 +11,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/pkg/box/image/lxc"
 	"github.com/corebox-os/corebox/pkg/box/spec"
-	"github.com/corebox-os/corebox/pkg/image/lxc"
 )
 
 // How the first process of a system container ends when a person in it has called poweroff or

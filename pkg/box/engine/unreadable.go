@@ -14,8 +14,8 @@ import (
 	"github.com/moby/moby/api/types/network"
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/pkg/box/internal/recorddb"
 	"github.com/corebox-os/corebox/pkg/box/runtime"
-	"github.com/corebox-os/corebox/pkg/internal/box/recorddb"
 )
 
 // format is the version of box.db; package recorddb says when it changes.

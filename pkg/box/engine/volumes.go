@@ -12,7 +12,7 @@ import (
 	"github.com/moby/moby/api/types/mount"
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/internal/box/hostpath"
+	"github.com/corebox-os/corebox/pkg/box/hostpath"
 )
 
 // makeVolumes makes the volumes of a container that are not there yet. The container is noted

@@ -8,8 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/pkg/base/thread"
 	"github.com/corebox-os/corebox/pkg/testbed/need"
-	"github.com/corebox-os/corebox/pkg/thread"
 )
 
 func TestOnAReadOnlyRoot(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 
 	"go.etcd.io/bbolt"
 
-	"github.com/corebox-os/corebox/pkg/internal/box/recorddb"
+	"github.com/corebox-os/corebox/pkg/box/internal/recorddb"
 )
 
 type cachingKey struct{}

@@ -19,8 +19,8 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"go.etcd.io/bbolt"
 
-	"github.com/corebox-os/corebox/pkg/image/blob"
-	"github.com/corebox-os/corebox/pkg/internal/box/recorddb"
+	"github.com/corebox-os/corebox/pkg/box/image/blob"
+	"github.com/corebox-os/corebox/pkg/box/internal/recorddb"
 )
 
 var (

@@ -5,7 +5,7 @@ import (
 
 	"go.etcd.io/bbolt"
 
-	"github.com/corebox-os/corebox/pkg/image/blob"
+	"github.com/corebox-os/corebox/pkg/box/image/blob"
 )
 
 // A Store holds images in a directory. Its methods may be called from several goroutines.

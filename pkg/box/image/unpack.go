@@ -19,9 +19,9 @@ import (
 	"github.com/klauspost/readahead"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/corebox-os/corebox/pkg/atomicfile"
-	"github.com/corebox-os/corebox/pkg/image/layer"
-	"github.com/corebox-os/corebox/pkg/image/room"
+	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/box/image/layer"
+	"github.com/corebox-os/corebox/pkg/box/image/room"
 )
 
 const (

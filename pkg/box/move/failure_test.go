@@ -18,8 +18,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/box/engine"
-	"github.com/corebox-os/corebox/pkg/box/engine/enginetest"
 	"github.com/corebox-os/corebox/pkg/box/move"
+	"github.com/corebox-os/corebox/pkg/testbed/enginetest"
 )
 
 func movers(t *testing.T) (here, there *move.Mover) {

@@ -16,8 +16,8 @@ import (
 	"github.com/moby/moby/api/types/container"
 
 	"github.com/corebox-os/corebox/pkg/box/engine"
-	"github.com/corebox-os/corebox/pkg/box/engine/enginetest"
 	"github.com/corebox-os/corebox/pkg/box/move"
+	"github.com/corebox-os/corebox/pkg/testbed/enginetest"
 )
 
 func TestMain(m *testing.M) { enginetest.Main(m) }

@@ -14,11 +14,11 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/archive"
+	"github.com/corebox-os/corebox/pkg/base/archive"
 	"github.com/corebox-os/corebox/pkg/box/engine"
-	"github.com/corebox-os/corebox/pkg/box/volume"
-	"github.com/corebox-os/corebox/pkg/image"
-	"github.com/corebox-os/corebox/pkg/image/layer"
+	"github.com/corebox-os/corebox/pkg/box/image"
+	"github.com/corebox-os/corebox/pkg/box/image/layer"
+	"github.com/corebox-os/corebox/pkg/box/internal/volume"
 )
 
 // An arrival is a container that is being received.

@@ -10,8 +10,8 @@ import (
 	"github.com/moby/moby/api/types/container"
 
 	"github.com/corebox-os/corebox/pkg/box/engine"
-	"github.com/corebox-os/corebox/pkg/box/engine/enginetest"
 	"github.com/corebox-os/corebox/pkg/box/move"
+	"github.com/corebox-os/corebox/pkg/testbed/enginetest"
 )
 
 func must(t *testing.T, err error) {

@@ -16,8 +16,8 @@ import (
 	"github.com/vishvananda/netns"
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/internal/tasks"
-	"github.com/corebox-os/corebox/pkg/thread"
+	"github.com/corebox-os/corebox/pkg/base/tasks"
+	"github.com/corebox-os/corebox/pkg/base/thread"
 )
 
 // A schedule says how often a container's interface announces its addresses.

@@ -16,7 +16,7 @@ import (
 // optionKeep marks a network whose bridge the machine had before, and keeps afterwards.
 const optionKeep = "io.corebox.bridge.keep"
 
-// linkGroup tells the host firewall (pkg/internal/firewall) which bridges boxd has created.
+// linkGroup tells the host firewall (pkg/node/firewall) which bridges boxd has created.
 const linkGroup = 0x626f78
 
 // makeBridge makes a network's bridge, or mends one that is there.

@@ -12,7 +12,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"go.etcd.io/bbolt"
 
-	"github.com/corebox-os/corebox/pkg/internal/box/recorddb"
+	"github.com/corebox-os/corebox/pkg/box/internal/recorddb"
 )
 
 // The names of a default bridge that boxd manages. Releases up to 0.4.0 had only the second, and a

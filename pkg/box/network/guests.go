@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"os"
 
-	"github.com/corebox-os/corebox/pkg/internal/app/egress"
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
-	"github.com/corebox-os/corebox/pkg/internal/app/rehearsal/confine"
+	"github.com/corebox-os/corebox/pkg/model/egress"
+	"github.com/corebox-os/corebox/pkg/model/project"
+	"github.com/corebox-os/corebox/pkg/model/rehearsal/confine"
 )
 
 // A guest is a container in the host's network namespace or in another container's. Only its cgroup tells its packets apart.

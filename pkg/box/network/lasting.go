@@ -8,7 +8,7 @@ import (
 	api "github.com/moby/moby/api/types/network"
 	"go.etcd.io/bbolt"
 
-	"github.com/corebox-os/corebox/pkg/internal/privateport"
+	"github.com/corebox-os/corebox/pkg/model/privateport"
 )
 
 // A private port without a number gets the same one at each start of its container, so that the proxy of another

@@ -12,9 +12,9 @@ import (
 	api "github.com/moby/moby/api/types/network"
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/internal/app/egress"
-	"github.com/corebox-os/corebox/pkg/internal/app/rehearsal/confine"
-	"github.com/corebox-os/corebox/pkg/internal/ruleset"
+	"github.com/corebox-os/corebox/pkg/base/ruleset"
+	"github.com/corebox-os/corebox/pkg/model/egress"
+	"github.com/corebox-os/corebox/pkg/model/rehearsal/confine"
 )
 
 // portsInterval is how soon a confined container reaches a new port of its application on another node.

@@ -28,8 +28,8 @@ import (
 	"github.com/vishvananda/netlink"
 	"go.etcd.io/bbolt"
 
-	"github.com/corebox-os/corebox/pkg/internal/app/egress"
-	"github.com/corebox-os/corebox/pkg/internal/ruleset"
+	"github.com/corebox-os/corebox/pkg/base/ruleset"
+	"github.com/corebox-os/corebox/pkg/model/egress"
 )
 
 var bucket = []byte("networks") // ID -> api.Network as JSON

@@ -10,8 +10,8 @@ import (
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
 
-	"github.com/corebox-os/corebox/pkg/internal/box/hostport"
-	"github.com/corebox-os/corebox/pkg/internal/privateport"
+	"github.com/corebox-os/corebox/pkg/box/hostport"
+	"github.com/corebox-os/corebox/pkg/model/privateport"
 )
 
 // A port that is published on privateport.Address is also open on the host's other addresses, but

@@ -15,7 +15,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/internal/box/hostport"
+	"github.com/corebox-os/corebox/pkg/box/hostport"
 )
 
 // published is a port of this machine that leads to a container. Nobody reads from its

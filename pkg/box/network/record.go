@@ -13,7 +13,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"go.etcd.io/bbolt"
 
-	"github.com/corebox-os/corebox/pkg/internal/box/recorddb"
+	"github.com/corebox-os/corebox/pkg/box/internal/recorddb"
 )
 
 // load adds a stored network. One that cannot be decoded stays in the database but is not

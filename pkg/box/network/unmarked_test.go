@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/internal/ruleset"
+	"github.com/corebox-os/corebox/pkg/base/ruleset"
 )
 
 func TestRefusedMarksAreRecordedForTheStatus(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"io/fs"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/internal/cluster/lockfile"
+	"github.com/corebox-os/corebox/pkg/model/lockfile"
 )
 
 // LockDropIns returns the drop-ins that keep the units of each lock from starting on a standby, by

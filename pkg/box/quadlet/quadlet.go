@@ -1,6 +1,6 @@
 // Package quadlet turns files that describe containers, volumes, networks, images and builds
 // into units of systemd: the files of podman's Quadlet (podman-systemd.unit(5)), with `box` in
-// place of podman. It only computes; applets/boxgenerator reads and writes the files.
+// place of podman. It only computes; applets/containers/boxgenerator reads and writes the files.
 package quadlet
 
 import (

@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/tty"
+	"github.com/corebox-os/corebox/pkg/base/tty"
 )
 
 // A console joins the terminal that a container makes for its process to the standard

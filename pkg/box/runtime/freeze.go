@@ -10,7 +10,7 @@ import (
 
 	"github.com/opencontainers/cgroups"
 
-	"github.com/corebox-os/corebox/pkg/internal/box/freezer"
+	"github.com/corebox-os/corebox/pkg/box/freezer"
 )
 
 // freezeTries is for a host with cgroup v1. Its freezer needs each process to run once, and

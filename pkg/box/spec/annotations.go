@@ -3,7 +3,7 @@ package spec
 import (
 	"maps"
 
-	"github.com/corebox-os/corebox/pkg/internal/cluster/lockfile"
+	"github.com/corebox-os/corebox/pkg/model/lockfile"
 )
 
 // annotations adds the label of a lock, so that its guard finds the container without the engine.

@@ -13,7 +13,7 @@ import (
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/network"
 
-	"github.com/corebox-os/corebox/pkg/signame"
+	"github.com/corebox-os/corebox/pkg/base/signame"
 )
 
 // Check refuses settings that no container can have. Make finds more, but also needs more.

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
 func TestAnAbsenceBeginsAtTheFirstLookWithoutAStatus(t *testing.T) {

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
 // checkToken checks that the node knows the token, if it names one. Whether that can still be

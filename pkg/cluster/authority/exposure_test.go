@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
+	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
 // opens reports whether the CA's key on a member's disk makes credentials that the cluster accepts.

@@ -7,8 +7,8 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
+	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
 // A holder has proved that it has a key, and perhaps a second one that is to replace it.

@@ -11,10 +11,10 @@ import (
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/trust"
-	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/cluster/trust"
+	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
 func peerURL(address netip.Addr) string { return local.URL(address, layout.PeerPort) }

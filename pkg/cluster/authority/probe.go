@@ -3,7 +3,7 @@ package authority
 import (
 	"context"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/reach"
+	"github.com/corebox-os/corebox/pkg/cluster/reach"
 )
 
 // probe decides on a join without committing it, and connects back to the node. The grant has no

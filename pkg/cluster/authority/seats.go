@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/trust"
-	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/cluster/trust"
+	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
 // Configure changes the cluster's settings with edit, and returns them.

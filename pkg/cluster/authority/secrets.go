@@ -3,8 +3,8 @@ package authority
 import (
 	"context"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/secret"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/cluster/secret"
 )
 
 type (

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
 // IssueUpgrader returns new credentials with which a host can read as a reader does, and run `nodectl upgrade`.

@@ -8,9 +8,9 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
 // Verify returns nil if chain, as TLS received it, is a current client certificate of the cluster

@@ -21,11 +21,11 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/box/api"
 	"github.com/corebox-os/corebox/pkg/box/engine"
-	"github.com/corebox-os/corebox/pkg/box/engine/enginetest"
-	nodeengine "github.com/corebox-os/corebox/pkg/cluster/internal/boxconn"
+	"github.com/corebox-os/corebox/pkg/box/freezer"
+	nodeengine "github.com/corebox-os/corebox/pkg/cluster/boxconn"
 	"github.com/corebox-os/corebox/pkg/cluster/service"
-	"github.com/corebox-os/corebox/pkg/internal/box/freezer"
 	"github.com/corebox-os/corebox/pkg/node/resolv"
+	"github.com/corebox-os/corebox/pkg/testbed/enginetest"
 )
 
 // A boxd is a real engine behind the node's Docker socket.

@@ -19,9 +19,9 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/dirwatch"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/nameserver"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
-	"github.com/corebox-os/corebox/pkg/internal/app/rehearsal"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/nodedconf"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/settings"
+	"github.com/corebox-os/corebox/pkg/model/nodedconf"
+	"github.com/corebox-os/corebox/pkg/model/rehearsal"
+	"github.com/corebox-os/corebox/pkg/model/settings"
 	"github.com/corebox-os/corebox/pkg/node/resolv"
 )
 

@@ -1,6 +1,6 @@
 package discovery
 
-import "github.com/corebox-os/corebox/pkg/internal/cluster/nodedconf"
+import "github.com/corebox-os/corebox/pkg/model/nodedconf"
 
 // SettingsFile has noded's settings.
 const SettingsFile = nodedconf.File

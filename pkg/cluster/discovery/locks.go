@@ -16,10 +16,10 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/fence"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/standby"
 	"github.com/corebox-os/corebox/pkg/cluster/service"
-	"github.com/corebox-os/corebox/pkg/internal/app/rehearsal"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/lockfile"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/noded"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/settings"
+	"github.com/corebox-os/corebox/pkg/model/lockfile"
+	"github.com/corebox-os/corebox/pkg/model/noded"
+	"github.com/corebox-os/corebox/pkg/model/rehearsal"
+	"github.com/corebox-os/corebox/pkg/model/settings"
 )
 
 func (d *daemon) newLocks() *standby.Locks {

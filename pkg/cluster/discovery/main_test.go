@@ -20,12 +20,12 @@ import (
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/corebox-os/corebox/pkg/box/engine/enginetest"
-	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	kvconfig "github.com/corebox-os/corebox/pkg/kv/config"
 	kvdaemon "github.com/corebox-os/corebox/pkg/kv/daemon"
+	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/node/resolv"
+	"github.com/corebox-os/corebox/pkg/testbed/enginetest"
 	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 

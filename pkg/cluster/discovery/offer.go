@@ -7,7 +7,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
+	"github.com/corebox-os/corebox/pkg/base/clock"
 )
 
 // ordersPatience is how long a starting node waits to hear whether it was drained, or a service has moved away.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/zone"
-	"github.com/corebox-os/corebox/pkg/internal/privateport"
+	"github.com/corebox-os/corebox/pkg/model/privateport"
 )
 
 // noteNodes passes the members' addresses to admitNodes. It has one caller, and never blocks.

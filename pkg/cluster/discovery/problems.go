@@ -9,9 +9,9 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/registrar"
-	"github.com/corebox-os/corebox/pkg/internal/app/condition"
-	"github.com/corebox-os/corebox/pkg/internal/app/finding"
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/model/condition"
+	"github.com/corebox-os/corebox/pkg/model/finding"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // failures returns the services, templates and containers that do not work, by topic.

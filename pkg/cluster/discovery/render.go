@@ -8,7 +8,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/dirwatch"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/templater"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/render"
+	"github.com/corebox-os/corebox/pkg/model/render"
 )
 
 // LintTemplateFile is LintTemplate for a file. Render reports one that cannot be read.

@@ -7,12 +7,12 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/corebox-os/corebox/pkg/cluster/boxconn"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/dirwatch"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/probe"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/boxconn"
 	"github.com/corebox-os/corebox/pkg/cluster/service"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/lockfile"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/settings"
+	"github.com/corebox-os/corebox/pkg/model/lockfile"
+	"github.com/corebox-os/corebox/pkg/model/settings"
 )
 
 // serviceFiles holds the last valid definition of each file, by path.

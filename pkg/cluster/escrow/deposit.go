@@ -6,8 +6,8 @@ import (
 	"crypto/subtle"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/internal/disk/sealed"
-	"github.com/corebox-os/corebox/pkg/internal/disk/tpm"
+	"github.com/corebox-os/corebox/pkg/disk/sealed"
+	"github.com/corebox-os/corebox/pkg/disk/tpm"
 )
 
 // deposit takes the key of the member whose certificate has an ID. That ends its appeal.

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
-	"github.com/corebox-os/corebox/pkg/internal/disk/sealed"
-	"github.com/corebox-os/corebox/pkg/internal/disk/tpm"
-	"github.com/corebox-os/corebox/pkg/internal/testing/tpmtest"
+	"github.com/corebox-os/corebox/pkg/disk/sealed"
+	"github.com/corebox-os/corebox/pkg/disk/tpm"
+	"github.com/corebox-os/corebox/pkg/testbed/tpmtest"
 )
 
 type fixture struct {

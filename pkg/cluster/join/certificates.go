@@ -13,10 +13,10 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/trust"
-	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
+	"github.com/corebox-os/corebox/pkg/cluster/trust"
+	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
 // key returns the node's identity, which it makes the first time.

@@ -13,8 +13,8 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/cluster/enroll"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/reach"
-	"github.com/corebox-os/corebox/pkg/internal/firewall"
+	"github.com/corebox-os/corebox/pkg/cluster/reach"
+	"github.com/corebox-os/corebox/pkg/node/firewall"
 )
 
 // otherProbeTime bounds the wait for a replica that is up, but whose own store is not.

@@ -24,9 +24,9 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/quorum"
+	"github.com/corebox-os/corebox/pkg/kv/quorum"
+	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
 // Loopback is where a node's own processes reach the store, with or without TLS.

@@ -5,9 +5,9 @@ import (
 	"os"
 	"testing"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/caller/callertest"
-	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/cluster/caller/callertest"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
 func TestOnlyAReplicaIsTakenForTheStore(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"net/netip"
 	"os"
 
-	"github.com/corebox-os/corebox/pkg/atomicfile"
+	"github.com/corebox-os/corebox/pkg/base/atomicfile"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 )
 

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/storetest"
+	"github.com/corebox-os/corebox/pkg/cluster/storetest"
 )
 
 func TestRestoreBetweenReadAndWatch(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
 // TestRotationIsOneWay: earlier CAs vouch for later ones, never the reverse.

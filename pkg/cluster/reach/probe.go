@@ -15,7 +15,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
 // Before a node joins, it listens on the ports that it will need, and has the replicas connect

@@ -8,9 +8,9 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/caller"
-	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/cluster/caller"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
 // A request is a POST to path on layout.JoinPort, with the node's certificate and a parameter

@@ -6,7 +6,7 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/span"
+	"github.com/corebox-os/corebox/pkg/base/span"
 )
 
 // Settings is the value of layout.Settings.

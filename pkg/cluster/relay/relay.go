@@ -23,7 +23,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
 // The request that starts a relay.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/internal/cluster/settings"
+	"github.com/corebox-os/corebox/pkg/model/settings"
 )
 
 // A Definition declares a service on this node, healthy or not.

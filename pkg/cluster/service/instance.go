@@ -12,7 +12,7 @@ import (
 	"net/netip"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
 // Prefix is where the store holds instances, as NAME/NODE/ID.

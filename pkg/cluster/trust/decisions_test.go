@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
 // A lineage is three CAs of one cluster, each the successor of the one before, and another cluster's.

@@ -6,8 +6,8 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/corebox-os/corebox/pkg/internal/cluster/tunnel"
-	"github.com/corebox-os/corebox/pkg/internal/privateport"
+	"github.com/corebox-os/corebox/pkg/model/privateport"
+	"github.com/corebox-os/corebox/pkg/model/tunnel"
 )
 
 // CloseSealed drops the traffic for the closed peers of the node's file. A boot calls it before the network starts.

@@ -19,12 +19,12 @@ import (
 	"slices"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/atomicfile"
-	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/base/atomicfile"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/tunnel"
-	"github.com/corebox-os/corebox/pkg/internal/firewall"
-	"github.com/corebox-os/corebox/pkg/internal/firewall/rules"
+	"github.com/corebox-os/corebox/pkg/model/firewall/rules"
+	"github.com/corebox-os/corebox/pkg/model/layout"
+	"github.com/corebox-os/corebox/pkg/model/tunnel"
+	"github.com/corebox-os/corebox/pkg/node/firewall"
 )
 
 // outsideMark in the lowest byte of a packet's mark keeps the packet out of the tunnel. Kubernetes and its add-ons use higher bits.

@@ -10,7 +10,7 @@ import (
 	"io"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/internal/disk/trailer"
+	"github.com/corebox-os/corebox/pkg/disk/trailer"
 )
 
 // Content is what was recognised. The zero value means nothing was.

@@ -13,7 +13,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/blkid"
+	"github.com/corebox-os/corebox/pkg/disk/blkid"
 )
 
 // A System is where the kernel shows its devices. Host is the running one; a copy of it

@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/thread"
+	"github.com/corebox-os/corebox/pkg/base/thread"
 )
 
 // Mounted calls use with the folder of images on the ESP at device, writable. The file

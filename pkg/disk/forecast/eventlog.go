@@ -8,7 +8,7 @@ import (
 	"slices"
 	"unicode/utf16"
 
-	"github.com/corebox-os/corebox/pkg/internal/disk/tpm"
+	"github.com/corebox-os/corebox/pkg/disk/tpm"
 )
 
 // Event types of the TCG PC Client Platform Firmware Profile, section 10.4.1.

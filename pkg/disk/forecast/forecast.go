@@ -17,7 +17,7 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/disk/esp"
-	"github.com/corebox-os/corebox/pkg/secureboot"
+	"github.com/corebox-os/corebox/pkg/disk/secureboot"
 )
 
 // Where Linux shows the event log and the variables, below the root.

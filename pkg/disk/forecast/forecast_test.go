@@ -13,8 +13,8 @@ import (
 	"testing"
 	"testing/fstest"
 
-	"github.com/corebox-os/corebox/pkg/internal/disk/tpm"
-	"github.com/corebox-os/corebox/pkg/secureboot"
+	"github.com/corebox-os/corebox/pkg/disk/secureboot"
+	"github.com/corebox-os/corebox/pkg/disk/tpm"
 )
 
 const vars = "sys/firmware/efi/efivars/"

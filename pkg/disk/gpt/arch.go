@@ -1,6 +1,6 @@
 package gpt
 
-import "github.com/corebox-os/corebox/pkg/arch"
+import "github.com/corebox-os/corebox/pkg/base/arch"
 
 // SlotTypes returns the partition types of a root file system and of its hash tree. The
 // Discoverable Partitions Specification has a pair for each architecture.

@@ -3,7 +3,7 @@ package layout
 import (
 	"slices"
 
-	"github.com/corebox-os/corebox/pkg/arch"
+	"github.com/corebox-os/corebox/pkg/base/arch"
 	"github.com/corebox-os/corebox/pkg/disk/fat"
 )
 

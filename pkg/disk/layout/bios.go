@@ -8,7 +8,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/disk/esp"
 	"github.com/corebox-os/corebox/pkg/disk/fat"
-	"github.com/corebox-os/corebox/pkg/internal/boot/grub"
+	"github.com/corebox-os/corebox/pkg/disk/grub"
 )
 
 // GRUBPath is where a root file system holds the value for Disk.GRUB.

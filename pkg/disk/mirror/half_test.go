@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/disk/ext4"
-	"github.com/corebox-os/corebox/pkg/internal/disk/sealed/handover"
+	"github.com/corebox-os/corebox/pkg/disk/sealed/handover"
 )
 
 // partitionWith returns a half with the number 2. TestMirrorWithBIOS reads those of mdadm and the kernel.

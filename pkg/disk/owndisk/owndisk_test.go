@@ -14,12 +14,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/blkid"
+	"github.com/corebox-os/corebox/pkg/disk/blkid"
 	"github.com/corebox-os/corebox/pkg/disk/fat"
 	"github.com/corebox-os/corebox/pkg/disk/gpt"
+	"github.com/corebox-os/corebox/pkg/disk/grub"
 	"github.com/corebox-os/corebox/pkg/disk/layout"
-	"github.com/corebox-os/corebox/pkg/internal/boot/grub"
-	"github.com/corebox-os/corebox/pkg/internal/boot/owndisk"
+	"github.com/corebox-os/corebox/pkg/disk/owndisk"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk/disktest"
 )
 

@@ -11,9 +11,9 @@ import (
 	"github.com/corebox-os/corebox/pkg/disk/dm"
 	"github.com/corebox-os/corebox/pkg/disk/ext4"
 	"github.com/corebox-os/corebox/pkg/disk/gpt"
-	"github.com/corebox-os/corebox/pkg/internal/disk/luks"
-	"github.com/corebox-os/corebox/pkg/internal/disk/sealed/handover"
-	"github.com/corebox-os/corebox/pkg/internal/disk/tpm"
+	"github.com/corebox-os/corebox/pkg/disk/luks"
+	"github.com/corebox-os/corebox/pkg/disk/sealed/handover"
+	"github.com/corebox-os/corebox/pkg/disk/tpm"
 )
 
 // markBlock holds the request, which must stay until the header replaces it.

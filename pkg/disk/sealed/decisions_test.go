@@ -12,10 +12,10 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/disk/dm"
 	"github.com/corebox-os/corebox/pkg/disk/ext4"
-	"github.com/corebox-os/corebox/pkg/internal/disk/luks"
-	"github.com/corebox-os/corebox/pkg/internal/disk/sealed/handover"
-	"github.com/corebox-os/corebox/pkg/internal/disk/tpm"
-	"github.com/corebox-os/corebox/pkg/internal/testing/tpmtest"
+	"github.com/corebox-os/corebox/pkg/disk/luks"
+	"github.com/corebox-os/corebox/pkg/disk/sealed/handover"
+	"github.com/corebox-os/corebox/pkg/disk/tpm"
+	"github.com/corebox-os/corebox/pkg/testbed/tpmtest"
 )
 
 // copied returns the node's volume, unlocked, on a disk of its own.

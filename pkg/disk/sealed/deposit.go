@@ -1,6 +1,6 @@
 package sealed
 
-import "github.com/corebox-os/corebox/pkg/internal/disk/tpm"
+import "github.com/corebox-os/corebox/pkg/disk/tpm"
 
 // A Deposit is what a node leaves with its cluster, so that the cluster can seal the key again.
 type Deposit struct {

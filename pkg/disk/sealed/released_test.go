@@ -14,13 +14,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/internal/testing/tpmtest"
+	"github.com/corebox-os/corebox/pkg/testbed/tpmtest"
 )
 
 // runReleased runs testdata/release030.go.txt in the source of 0.3.0, with the node's disk and TPM.
 func (n *node) runReleased() (recoveryKey string) {
 	t, dir := n.t, n.t.TempDir()
-	output, err := exec.Command("../../../../scripts/released", "binary", "0.3.0").Output()
+	output, err := exec.Command("../../../scripts/released", "binary", "0.3.0").Output()
 	require.NoError(t, err)
 	source, err := filepath.EvalSymlinks(filepath.Dir(strings.TrimSpace(string(output))))
 	require.NoError(t, err)

@@ -11,11 +11,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/disk/ext4"
-	"github.com/corebox-os/corebox/pkg/internal/disk/luks"
-	"github.com/corebox-os/corebox/pkg/internal/disk/sealed/handover"
-	"github.com/corebox-os/corebox/pkg/internal/disk/tpm"
-	"github.com/corebox-os/corebox/pkg/internal/testing/tpmtest"
+	"github.com/corebox-os/corebox/pkg/disk/luks"
+	"github.com/corebox-os/corebox/pkg/disk/sealed/handover"
+	"github.com/corebox-os/corebox/pkg/disk/tpm"
 	"github.com/corebox-os/corebox/pkg/testbed/need"
+	"github.com/corebox-os/corebox/pkg/testbed/tpmtest"
 )
 
 const (

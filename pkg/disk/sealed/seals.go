@@ -6,7 +6,7 @@ import (
 	"bytes"
 	"slices"
 
-	"github.com/corebox-os/corebox/pkg/internal/disk/tpm"
+	"github.com/corebox-os/corebox/pkg/disk/tpm"
 )
 
 // Seals returns what the token claims to have. The first is the main one.

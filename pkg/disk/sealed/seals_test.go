@@ -9,9 +9,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/internal/disk/sealed/handover"
-	"github.com/corebox-os/corebox/pkg/internal/disk/tpm"
-	"github.com/corebox-os/corebox/pkg/internal/testing/tpmtest"
+	"github.com/corebox-os/corebox/pkg/disk/sealed/handover"
+	"github.com/corebox-os/corebox/pkg/disk/tpm"
+	"github.com/corebox-os/corebox/pkg/testbed/tpmtest"
 )
 
 // unlocks starts the host, and reports whether it opens the volume.

@@ -17,7 +17,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/atomicfile"
+	"github.com/corebox-os/corebox/pkg/base/atomicfile"
 )
 
 // maxDatabase bounds db, in bytes. Firmware stores variables of about 32 KiB.

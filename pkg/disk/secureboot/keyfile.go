@@ -16,7 +16,7 @@ import (
 
 	"github.com/secure-systems-lab/go-securesystemslib/encrypted"
 
-	"github.com/corebox-os/corebox/pkg/internal/update/signer"
+	"github.com/corebox-os/corebox/pkg/base/signer"
 )
 
 // The kinds of key file. The last two are those of a repository's keys too.

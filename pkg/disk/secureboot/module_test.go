@@ -10,10 +10,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/internal/boot/extension"
-	"github.com/corebox-os/corebox/pkg/secureboot"
+	"github.com/corebox-os/corebox/pkg/disk/extension"
+	"github.com/corebox-os/corebox/pkg/disk/secureboot"
+	"github.com/corebox-os/corebox/pkg/disk/uki"
 	"github.com/corebox-os/corebox/pkg/testbed/need"
-	"github.com/corebox-os/corebox/pkg/uki"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk/disktest"
 )
 

@@ -8,7 +8,7 @@ import (
 	"encoding/hex"
 	"encoding/json"
 
-	"github.com/corebox-os/corebox/pkg/uki"
+	"github.com/corebox-os/corebox/pkg/disk/uki"
 )
 
 const kernelPCR = 11

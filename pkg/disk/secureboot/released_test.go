@@ -10,14 +10,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/secureboot"
+	"github.com/corebox-os/corebox/pkg/disk/secureboot"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk/disktest"
 )
 
 // TestKeysOf030 signs with the boot keys that 0.3.0 has made, rotates them, and has 0.3.0 rotate again.
 func TestKeysOf030(t *testing.T) {
 	dir := t.TempDir()
-	output := strings.Fields(run(t, "../../scripts/released", "binary", "0.3.0"))
+	output := strings.Fields(run(t, "../../../scripts/released", "binary", "0.3.0"))
 	released := func(args ...string) {
 		run(t, filepath.Join(output[len(output)-1], "corebox"), append([]string{"updatectl", "secure-boot"}, args...)...)
 	}

@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/corebox-os/corebox/pkg/cli/clitest"
+	"github.com/corebox-os/corebox/pkg/testbed/clitest"
 )
 
 func TestFlags(t *testing.T) {

@@ -20,7 +20,7 @@ import (
 func builtRoot(t *testing.T) string {
 	t.Helper()
 	root := t.TempDir()
-	if err := mountImage("../../../../build/slot/root.erofs", root); err != nil {
+	if err := mountImage("../../../build/slot/root.erofs", root); err != nil {
 		t.Fatalf("cannot mount the image's root; run 'make disk', and this test as root: %v", err)
 	}
 	t.Cleanup(func() {

@@ -20,7 +20,7 @@ import (
 	bolterrors "go.etcd.io/bbolt/errors"
 
 	"github.com/corebox-os/corebox/pkg/kv/backend/internal/pages"
-	"github.com/corebox-os/corebox/pkg/kv/mvcc"
+	"github.com/corebox-os/corebox/pkg/kv/internal/mvcc"
 )
 
 // A Bucket is one of etcd's (server/storage/schema).

@@ -1,6 +1,6 @@
 package backend
 
-import "github.com/corebox-os/corebox/pkg/kv/mvcc"
+import "github.com/corebox-os/corebox/pkg/kv/internal/mvcc"
 
 // A Batch collects changes for one Commit. The last change of a key wins.
 type Batch struct {

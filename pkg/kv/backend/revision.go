@@ -6,7 +6,7 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 
-	"github.com/corebox-os/corebox/pkg/kv/mvcc"
+	"github.com/corebox-os/corebox/pkg/kv/internal/mvcc"
 )
 
 // Revision is the key of a version in the bucket Keys: the revision, "_", which change of

@@ -11,8 +11,8 @@ import (
 	"slices"
 
 	"github.com/corebox-os/corebox/pkg/kv/backend/internal/pages"
+	"github.com/corebox-os/corebox/pkg/kv/internal/mvcc"
 	"github.com/corebox-os/corebox/pkg/kv/internal/reread"
-	"github.com/corebox-os/corebox/pkg/kv/mvcc"
 )
 
 // A survey has the places in a damaged file where there seems to be a version. It needs none of

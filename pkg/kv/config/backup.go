@@ -9,7 +9,7 @@ import (
 
 	"filippo.io/age"
 
-	"github.com/corebox-os/corebox/pkg/internal/kv/objects"
+	"github.com/corebox-os/corebox/pkg/base/objects"
 )
 
 // Backup says where the leader stores continuous backups. There are none without a URL.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/span"
+	"github.com/corebox-os/corebox/pkg/base/span"
 )
 
 // finish derives what was not given and refuses what cannot be.

@@ -1,6 +1,6 @@
 // Package config turns what a member was told, with etcd's flags, environment and file, into
 // one Config, and refuses what contradicts itself. It opens nothing but that file; package
-// daemon makes the Config true, and applets/kvd calls both.
+// daemon makes the Config true, and applets/node/kvd calls both.
 //
 // This package is meant for other programs too: see docs/library.md.
 package config

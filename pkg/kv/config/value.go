@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/span"
+	"github.com/corebox-os/corebox/pkg/base/span"
 )
 
 // Set reads text into the place of the option. It makes Option a flag.Value.

@@ -4,9 +4,9 @@ import (
 	"context"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/internal/kv/objects"
+	"github.com/corebox-os/corebox/pkg/base/metrics"
+	"github.com/corebox-os/corebox/pkg/base/objects"
 	"github.com/corebox-os/corebox/pkg/kv/internal/backup"
-	"github.com/corebox-os/corebox/pkg/metrics"
 )
 
 // lastLog is how long a member that stops tries to ship its last writes.

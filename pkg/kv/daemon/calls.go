@@ -12,8 +12,8 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/corebox-os/corebox/pkg/metrics"
-	"github.com/corebox-os/corebox/pkg/rpc"
+	"github.com/corebox-os/corebox/pkg/base/metrics"
+	"github.com/corebox-os/corebox/pkg/kv/internal/rpc"
 )
 
 // calls counts gRPC calls, and logs those that are slow.

@@ -7,8 +7,8 @@ import (
 	"github.com/sirupsen/logrus"
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"github.com/corebox-os/corebox/pkg/kv/auth"
 	"github.com/corebox-os/corebox/pkg/kv/config"
+	"github.com/corebox-os/corebox/pkg/kv/internal/auth"
 )
 
 // A compactor decides which revisions are old. It has no clock of its own.

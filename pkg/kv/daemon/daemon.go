@@ -1,6 +1,6 @@
 // Package daemon makes a member of the store a service: it opens the listeners, starts the
 // member, puts the APIs before it, tells systemd, and stops all of it in order. What it is
-// told comes from package config; applets/kvd calls it.
+// told comes from package config; applets/node/kvd calls it.
 //
 // This package is meant for other programs too: see docs/library.md.
 package daemon
@@ -20,13 +20,13 @@ import (
 	"go.etcd.io/etcd/api/v3/version"
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/internal/resident"
+	"github.com/corebox-os/corebox/pkg/base/resident"
 	"github.com/corebox-os/corebox/pkg/kv/config"
-	"github.com/corebox-os/corebox/pkg/kv/gateway"
-	"github.com/corebox-os/corebox/pkg/kv/identity"
 	"github.com/corebox-os/corebox/pkg/kv/internal/backup"
+	"github.com/corebox-os/corebox/pkg/kv/internal/gateway"
+	"github.com/corebox-os/corebox/pkg/kv/internal/identity"
+	"github.com/corebox-os/corebox/pkg/kv/internal/rpc"
 	"github.com/corebox-os/corebox/pkg/kv/server"
-	"github.com/corebox-os/corebox/pkg/rpc"
 )
 
 // A service is a member and what stands around it.

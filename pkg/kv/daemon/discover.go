@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/kv/config"
-	"github.com/corebox-os/corebox/pkg/kv/discovery"
+	"github.com/corebox-os/corebox/pkg/kv/internal/discovery"
 )
 
 // firstMembers returns who begins the cluster, as --initial-cluster has it.

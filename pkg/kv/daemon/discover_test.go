@@ -14,7 +14,7 @@ import (
 	"google.golang.org/grpc/credentials"
 
 	"github.com/corebox-os/corebox/pkg/kv/config"
-	"github.com/corebox-os/corebox/pkg/kv/discovery"
+	"github.com/corebox-os/corebox/pkg/kv/internal/discovery"
 	"github.com/corebox-os/corebox/pkg/kv/tlsfile/tlstest"
 )
 

@@ -7,7 +7,7 @@ import (
 	"runtime/metrics"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/internal/cadence"
+	"github.com/corebox-os/corebox/pkg/base/cadence"
 )
 
 // Go lets garbage grow as large as what is in use before it collects, and gives memory back

@@ -7,8 +7,8 @@ import (
 	"net/http"
 	"net/http/pprof"
 
-	"github.com/corebox-os/corebox/pkg/kv/discovery"
-	"github.com/corebox-os/corebox/pkg/kv/v2api"
+	"github.com/corebox-os/corebox/pkg/kv/internal/discovery"
+	"github.com/corebox-os/corebox/pkg/kv/internal/v2api"
 )
 
 // routes is what clients get over HTTP.

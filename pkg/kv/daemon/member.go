@@ -4,13 +4,13 @@ import (
 	"context"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/kv/cluster"
 	"github.com/corebox-os/corebox/pkg/kv/config"
-	"github.com/corebox-os/corebox/pkg/kv/gateway"
-	"github.com/corebox-os/corebox/pkg/kv/identity"
+	"github.com/corebox-os/corebox/pkg/kv/internal/cluster"
+	"github.com/corebox-os/corebox/pkg/kv/internal/gateway"
+	"github.com/corebox-os/corebox/pkg/kv/internal/identity"
+	"github.com/corebox-os/corebox/pkg/kv/internal/rpc"
+	"github.com/corebox-os/corebox/pkg/kv/internal/v3api"
 	"github.com/corebox-os/corebox/pkg/kv/server"
-	"github.com/corebox-os/corebox/pkg/kv/v3api"
-	"github.com/corebox-os/corebox/pkg/rpc"
 )
 
 // memberConfig says how the member itself runs.

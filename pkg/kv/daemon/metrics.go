@@ -7,9 +7,9 @@ import (
 
 	"go.etcd.io/etcd/api/v3/version"
 
-	"github.com/corebox-os/corebox/pkg/kv/peer"
+	"github.com/corebox-os/corebox/pkg/base/metrics"
+	"github.com/corebox-os/corebox/pkg/kv/internal/peer"
 	"github.com/corebox-os/corebox/pkg/kv/quota"
-	"github.com/corebox-os/corebox/pkg/metrics"
 )
 
 // serveMetrics gives what etcd's dashboards and alerts ask for, under etcd's names.

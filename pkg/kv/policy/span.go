@@ -3,7 +3,7 @@ package policy
 import (
 	"slices"
 
-	"github.com/corebox-os/corebox/pkg/kv/tree"
+	"github.com/corebox-os/corebox/pkg/kv/internal/tree"
 )
 
 // A span is the keys in [from, to). An empty to is after all keys.

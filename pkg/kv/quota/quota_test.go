@@ -8,7 +8,7 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
-	"github.com/corebox-os/corebox/pkg/kv/mvcc"
+	"github.com/corebox-os/corebox/pkg/kv/internal/mvcc"
 )
 
 // TestScripts plays testdata: each `txn` is one transaction, with a put or a delete a line.

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/kv/ctl/exitcode"
+	"github.com/corebox-os/corebox/pkg/kv/exitcode"
 )
 
 // Discovery finds endpoints by the SRV records of a domain: _etcd-client-ssl._tcp for

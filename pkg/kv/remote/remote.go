@@ -13,7 +13,7 @@ import (
 	"go.uber.org/zap"
 	"google.golang.org/grpc/grpclog"
 
-	"github.com/corebox-os/corebox/pkg/kv/ctl/exitcode"
+	"github.com/corebox-os/corebox/pkg/kv/exitcode"
 )
 
 // Options say where the store is and who asks.

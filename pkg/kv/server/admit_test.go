@@ -7,7 +7,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/corebox-os/corebox/pkg/kv/peer"
+	"github.com/corebox-os/corebox/pkg/kv/internal/peer"
 )
 
 // unelected returns the first member of a new cluster as it is before its first election.

@@ -1,6 +1,6 @@
 package server
 
-import "github.com/corebox-os/corebox/pkg/kv/cluster"
+import "github.com/corebox-os/corebox/pkg/kv/internal/cluster"
 
 // Begin fills a data directory as the first Start of a first member does, but asks no other
 // member and runs nothing. When there is a store's file already, the new cluster begins with

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/kv/peer"
+	"github.com/corebox-os/corebox/pkg/kv/internal/peer"
 )
 
 func (n *node) writeInParallel(t *testing.T, writes, size int) {

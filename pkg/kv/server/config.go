@@ -9,7 +9,7 @@ import (
 
 	"github.com/sirupsen/logrus"
 
-	"github.com/corebox-os/corebox/pkg/kv/cluster"
+	"github.com/corebox-os/corebox/pkg/kv/internal/cluster"
 )
 
 // Config says how the member runs. What it says about the cluster matters only at the first

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/kv/peer"
+	"github.com/corebox-os/corebox/pkg/kv/internal/peer"
 )
 
 // compareHashes raises an alarm for members whose keys are not those of the majority.

@@ -13,9 +13,9 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/corebox-os/corebox/pkg/atomicfile"
-	"github.com/corebox-os/corebox/pkg/kv/apply"
-	"github.com/corebox-os/corebox/pkg/kv/mvcc"
+	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/kv/internal/apply"
+	"github.com/corebox-os/corebox/pkg/kv/internal/mvcc"
 )
 
 // The backend tells of damage, whoever has met it. The member then shows the alarm CORRUPT, and

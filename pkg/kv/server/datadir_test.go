@@ -17,7 +17,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/corebox-os/corebox/pkg/kv/backend"
-	"github.com/corebox-os/corebox/pkg/kv/replica"
+	"github.com/corebox-os/corebox/pkg/kv/internal/replica"
 )
 
 func TestMissingFilesDestroyNothing(t *testing.T) {

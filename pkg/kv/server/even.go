@@ -3,7 +3,7 @@ package server
 import (
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/kv/cluster"
+	"github.com/corebox-os/corebox/pkg/kv/internal/cluster"
 )
 
 // evenVoters is the leader's memory of since when the number of voters has been even.

@@ -8,8 +8,8 @@ import (
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
-	"github.com/corebox-os/corebox/pkg/kv/cluster"
-	"github.com/corebox-os/corebox/pkg/kv/peer"
+	"github.com/corebox-os/corebox/pkg/kv/internal/cluster"
+	"github.com/corebox-os/corebox/pkg/kv/internal/peer"
 )
 
 // HandOver prepares a clean stop. The member gives away the leadership and, where the leader

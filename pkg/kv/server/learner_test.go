@@ -10,7 +10,7 @@ import (
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"github.com/corebox-os/corebox/pkg/kv/cluster"
+	"github.com/corebox-os/corebox/pkg/kv/internal/cluster"
 )
 
 func TestLearnerNoticesALostLeader(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/corebox-os/corebox/pkg/kv/lease"
+	"github.com/corebox-os/corebox/pkg/kv/internal/lease"
 )
 
 // Renew gives a lease its full time again and returns it in seconds. Members that do not

@@ -8,7 +8,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/corebox-os/corebox/pkg/kv/auth"
+	"github.com/corebox-os/corebox/pkg/kv/internal/auth"
 )
 
 // TestLeaseEndsWithUsers has a lease end while only users may delete its key.

@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/metrics"
+	"github.com/corebox-os/corebox/pkg/base/metrics"
 )
 
 // Measures are what a member counts and times while it runs.

@@ -1,10 +1,10 @@
 package server
 
 import (
-	"github.com/corebox-os/corebox/pkg/kv/apply"
-	"github.com/corebox-os/corebox/pkg/kv/auth"
-	"github.com/corebox-os/corebox/pkg/kv/cluster"
-	"github.com/corebox-os/corebox/pkg/kv/lease"
+	"github.com/corebox-os/corebox/pkg/kv/internal/apply"
+	"github.com/corebox-os/corebox/pkg/kv/internal/auth"
+	"github.com/corebox-os/corebox/pkg/kv/internal/cluster"
+	"github.com/corebox-os/corebox/pkg/kv/internal/lease"
 )
 
 // outgoing is the small part of a state that a snapshot replaces. It stays while the snapshot is

@@ -3,7 +3,7 @@ package server
 import (
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/internal/cadence"
+	"github.com/corebox-os/corebox/pkg/base/cadence"
 )
 
 // pacing lets the only member of a store skip ticks while nothing depends on them. It has nobody

@@ -12,7 +12,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/corebox-os/corebox/pkg/kv/auth"
+	"github.com/corebox-os/corebox/pkg/kv/internal/auth"
 )
 
 // proposing is the loop's part about requests on their way through the log.

@@ -7,7 +7,7 @@ import (
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"github.com/corebox-os/corebox/pkg/kv/apply"
+	"github.com/corebox-os/corebox/pkg/kv/internal/apply"
 )
 
 // TestRecover loses two of three members, and makes the third a cluster that can grow again.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/kv/backend"
-	"github.com/corebox-os/corebox/pkg/kv/wal"
+	"github.com/corebox-os/corebox/pkg/kv/internal/wal"
 )
 
 // A damaged member goes on voting and serving while it looks for a remedy. Only when it has one does it

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/kv/backend"
-	"github.com/corebox-os/corebox/pkg/kv/cluster"
-	"github.com/corebox-os/corebox/pkg/kv/peer"
-	"github.com/corebox-os/corebox/pkg/kv/wal"
+	"github.com/corebox-os/corebox/pkg/kv/internal/cluster"
+	"github.com/corebox-os/corebox/pkg/kv/internal/peer"
+	"github.com/corebox-os/corebox/pkg/kv/internal/wal"
 )
 
 // copyBeforeStart replaces a database with which the member cannot even start, as one without a manifest.

@@ -10,7 +10,7 @@ import (
 	"github.com/coreos/go-semver/semver"
 	"go.etcd.io/etcd/api/v3/version"
 
-	"github.com/corebox-os/corebox/pkg/kv/cluster"
+	"github.com/corebox-os/corebox/pkg/kv/internal/cluster"
 )
 
 // Members exchange reports through POST /version, which the first release answers too.

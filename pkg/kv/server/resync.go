@@ -16,9 +16,9 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/corebox-os/corebox/pkg/atomicfile"
+	"github.com/corebox-os/corebox/pkg/base/atomicfile"
 	"github.com/corebox-os/corebox/pkg/kv/backend"
-	"github.com/corebox-os/corebox/pkg/kv/wal"
+	"github.com/corebox-os/corebox/pkg/kv/internal/wal"
 )
 
 // A damaged member that cannot keep its ID (repair.go) rejoins as one that has lost its data (join.go).

@@ -8,7 +8,7 @@ import (
 	"go.etcd.io/etcd/api/v3/version"
 
 	"github.com/corebox-os/corebox/pkg/kv/backend"
-	"github.com/corebox-os/corebox/pkg/kv/peer"
+	"github.com/corebox-os/corebox/pkg/kv/internal/peer"
 )
 
 // routes is what members ask each other, beside raft's messages. Those who join ask before

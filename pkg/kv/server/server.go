@@ -19,15 +19,15 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/corebox-os/corebox/pkg/internal/tasks"
-	"github.com/corebox-os/corebox/pkg/kv/apply"
+	"github.com/corebox-os/corebox/pkg/base/tasks"
 	"github.com/corebox-os/corebox/pkg/kv/backend"
+	"github.com/corebox-os/corebox/pkg/kv/internal/apply"
+	"github.com/corebox-os/corebox/pkg/kv/internal/mvcc"
+	"github.com/corebox-os/corebox/pkg/kv/internal/peer"
+	"github.com/corebox-os/corebox/pkg/kv/internal/replica"
 	"github.com/corebox-os/corebox/pkg/kv/internal/tail"
-	"github.com/corebox-os/corebox/pkg/kv/mvcc"
-	"github.com/corebox-os/corebox/pkg/kv/peer"
-	"github.com/corebox-os/corebox/pkg/kv/replica"
-	"github.com/corebox-os/corebox/pkg/kv/wal"
-	"github.com/corebox-os/corebox/pkg/kv/watch"
+	"github.com/corebox-os/corebox/pkg/kv/internal/wal"
+	"github.com/corebox-os/corebox/pkg/kv/internal/watch"
 )
 
 // A Server is a running member.

@@ -3,12 +3,12 @@ package server
 import (
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"github.com/corebox-os/corebox/pkg/kv/apply"
-	"github.com/corebox-os/corebox/pkg/kv/auth"
-	"github.com/corebox-os/corebox/pkg/kv/cluster"
-	"github.com/corebox-os/corebox/pkg/kv/lease"
+	"github.com/corebox-os/corebox/pkg/kv/internal/apply"
+	"github.com/corebox-os/corebox/pkg/kv/internal/auth"
+	"github.com/corebox-os/corebox/pkg/kv/internal/cluster"
+	"github.com/corebox-os/corebox/pkg/kv/internal/lease"
+	"github.com/corebox-os/corebox/pkg/kv/internal/watch"
 	"github.com/corebox-os/corebox/pkg/kv/quota"
-	"github.com/corebox-os/corebox/pkg/kv/watch"
 )
 
 // A Status is how the member stands now.

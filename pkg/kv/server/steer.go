@@ -8,8 +8,8 @@ import (
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/tracker"
 
-	"github.com/corebox-os/corebox/pkg/kv/cluster"
-	"github.com/corebox-os/corebox/pkg/kv/peer"
+	"github.com/corebox-os/corebox/pkg/kv/internal/cluster"
+	"github.com/corebox-os/corebox/pkg/kv/internal/peer"
 )
 
 // steer gives votes to learners when the members need that.

@@ -7,7 +7,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/corebox-os/corebox/pkg/kv/backend"
-	"github.com/corebox-os/corebox/pkg/kv/cluster"
+	"github.com/corebox-os/corebox/pkg/kv/internal/cluster"
 	"github.com/corebox-os/corebox/pkg/kv/internal/tail"
 )
 

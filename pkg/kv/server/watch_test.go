@@ -7,7 +7,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/corebox-os/corebox/pkg/kv/watch"
+	"github.com/corebox-os/corebox/pkg/kv/internal/watch"
 )
 
 func TestDeletionAtTheCompactionSurvivesARestart(t *testing.T) {

@@ -5,8 +5,8 @@ package snapshot
 import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/corebox-os/corebox/pkg/kv/apply"
 	"github.com/corebox-os/corebox/pkg/kv/backend"
+	"github.com/corebox-os/corebox/pkg/kv/internal/apply"
 )
 
 // Keys returns the values below a prefix that is not empty, by key. The caller must not modify them.

@@ -16,11 +16,11 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/internal/testing/fsynctest"
-	"github.com/corebox-os/corebox/pkg/kv/apply"
 	"github.com/corebox-os/corebox/pkg/kv/backend"
+	"github.com/corebox-os/corebox/pkg/kv/internal/apply"
 	"github.com/corebox-os/corebox/pkg/kv/internal/tail"
 	"github.com/corebox-os/corebox/pkg/kv/server"
+	"github.com/corebox-os/corebox/pkg/testbed/fsynctest"
 )
 
 func TestALogThatDivergesIsNotRestored(t *testing.T) {

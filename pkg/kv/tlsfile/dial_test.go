@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/kv/peer"
+	"github.com/corebox-os/corebox/pkg/kv/internal/peer"
 	"github.com/corebox-os/corebox/pkg/kv/tlsfile/tlstest"
 )
 

@@ -5,7 +5,7 @@ import (
 	"iter"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/kv/mvcc"
+	"github.com/corebox-os/corebox/pkg/kv/internal/mvcc"
 )
 
 // An Action is what a v2 client is told that happened. What v3 did is a Set or a Delete.

@@ -6,8 +6,8 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/kv/lease"
-	"github.com/corebox-os/corebox/pkg/kv/mvcc"
+	"github.com/corebox-os/corebox/pkg/kv/internal/lease"
+	"github.com/corebox-os/corebox/pkg/kv/internal/mvcc"
 )
 
 // An Encoder writes answers as etcd's JSON. It writes a long list while it makes it.

@@ -16,7 +16,7 @@ import (
 	"sort"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/kv/mvcc"
+	"github.com/corebox-os/corebox/pkg/kv/internal/mvcc"
 )
 
 // marker is what keys of markers begin with. Paths begin with a slash, so v3 clients that

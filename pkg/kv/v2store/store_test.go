@@ -10,8 +10,8 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
-	"github.com/corebox-os/corebox/pkg/kv/lease"
-	"github.com/corebox-os/corebox/pkg/kv/mvcc"
+	"github.com/corebox-os/corebox/pkg/kv/internal/lease"
+	"github.com/corebox-os/corebox/pkg/kv/internal/mvcc"
 )
 
 // operations are the verbs of the scripts that write.

@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/tty"
+	"github.com/corebox-os/corebox/pkg/base/tty"
 )
 
 // Ask has the server at a socket run a command, and returns when it has ended. The

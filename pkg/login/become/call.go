@@ -13,9 +13,9 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/corebox-os/corebox/pkg/account"
-	"github.com/corebox-os/corebox/pkg/internal/login/sudopolicy"
-	"github.com/corebox-os/corebox/pkg/session"
+	"github.com/corebox-os/corebox/pkg/base/account"
+	"github.com/corebox-os/corebox/pkg/login/session"
+	"github.com/corebox-os/corebox/pkg/login/sudopolicy"
 )
 
 // A call is one caller's, whom a rule is about.

@@ -13,9 +13,9 @@ import (
 	"github.com/sirupsen/logrus"
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/account"
-	"github.com/corebox-os/corebox/pkg/internal/login/confined"
-	"github.com/corebox-os/corebox/pkg/session"
+	"github.com/corebox-os/corebox/pkg/base/account"
+	"github.com/corebox-os/corebox/pkg/login/confined"
+	"github.com/corebox-os/corebox/pkg/login/session"
 )
 
 // A Server is the privileged side.

@@ -6,7 +6,7 @@ import (
 	"io/fs"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/account"
+	"github.com/corebox-os/corebox/pkg/base/account"
 )
 
 var errExpired = errors.New("the account has expired")

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/corebox-os/corebox/pkg/account"
+	"github.com/corebox-os/corebox/pkg/base/account"
 )
 
 // assumeInChild runs the calling test again in a process that drops root, and then drops it there.

@@ -16,8 +16,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/account"
-	"github.com/corebox-os/corebox/pkg/internal/login/standby"
+	"github.com/corebox-os/corebox/pkg/base/account"
+	"github.com/corebox-os/corebox/pkg/login/internal/standby"
 )
 
 // Path is where programs are found in every session.

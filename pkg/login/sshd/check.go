@@ -10,9 +10,9 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/account"
-	"github.com/corebox-os/corebox/pkg/internal/login/sshconfig"
-	"github.com/corebox-os/corebox/pkg/internal/login/standby"
+	"github.com/corebox-os/corebox/pkg/base/account"
+	"github.com/corebox-os/corebox/pkg/login/internal/standby"
+	"github.com/corebox-os/corebox/pkg/model/sshconfig"
 )
 
 // Check is Configure for `sshd -t`. It also fails for what OpenSSH refuses, and if nobody could

@@ -7,9 +7,9 @@ import (
 	"golang.org/x/crypto/ssh"
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/internal/login/sftpserver"
-	"github.com/corebox-os/corebox/pkg/internal/login/sshconfig"
-	"github.com/corebox-os/corebox/pkg/internal/login/sshconfig/sftpoptions"
+	"github.com/corebox-os/corebox/pkg/login/internal/sftpserver"
+	"github.com/corebox-os/corebox/pkg/model/sshconfig"
+	"github.com/corebox-os/corebox/pkg/model/sshconfig/sftpoptions"
 )
 
 // checkChroot says why the ChrootDirectory of a login cannot be used.

@@ -15,10 +15,10 @@ import (
 	"golang.org/x/crypto/ssh"
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/internal/login/sshconfig"
-	"github.com/corebox-os/corebox/pkg/session"
-	"github.com/corebox-os/corebox/pkg/session/scope"
-	"github.com/corebox-os/corebox/pkg/sshd/authorized"
+	"github.com/corebox-os/corebox/pkg/login/session"
+	"github.com/corebox-os/corebox/pkg/login/session/scope"
+	"github.com/corebox-os/corebox/pkg/model/authorized"
+	"github.com/corebox-os/corebox/pkg/model/sshconfig"
 )
 
 // A connection is the state of the one that this process serves.

@@ -17,9 +17,9 @@ import (
 	"golang.org/x/crypto/ssh"
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/atomicfile"
-	"github.com/corebox-os/corebox/pkg/internal/login/sshconfig"
-	"github.com/corebox-os/corebox/pkg/internal/login/standby"
+	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/login/internal/standby"
+	"github.com/corebox-os/corebox/pkg/model/sshconfig"
 )
 
 // hostKeyFiles are the names that OpenSSH has for them, so that keys can be brought along.

@@ -34,8 +34,8 @@ import (
 	"github.com/sirupsen/logrus"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/corebox-os/corebox/pkg/internal/login/sshconfig"
-	"github.com/corebox-os/corebox/pkg/sshd/door"
+	"github.com/corebox-os/corebox/pkg/login/internal/door"
+	"github.com/corebox-os/corebox/pkg/model/sshconfig"
 )
 
 // A Server holds what the daemon and the processes of its connections have in common.

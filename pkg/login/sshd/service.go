@@ -11,10 +11,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/internal/lockout"
-	"github.com/corebox-os/corebox/pkg/internal/lockout/survey"
-	"github.com/corebox-os/corebox/pkg/internal/login/sshconfig"
-	"github.com/corebox-os/corebox/pkg/internal/login/standby"
+	"github.com/corebox-os/corebox/pkg/login/internal/standby"
+	"github.com/corebox-os/corebox/pkg/model/lockout"
+	"github.com/corebox-os/corebox/pkg/model/lockout/survey"
+	"github.com/corebox-os/corebox/pkg/model/sshconfig"
 )
 
 // This file has what only a node's sshd.service does. A restart or a boot cannot be refused, so with

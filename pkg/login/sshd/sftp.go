@@ -6,8 +6,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/internal/login/sftpserver"
-	"github.com/corebox-os/corebox/pkg/internal/login/sshconfig/sftpoptions"
+	"github.com/corebox-os/corebox/pkg/login/internal/sftpserver"
+	"github.com/corebox-os/corebox/pkg/model/sshconfig/sftpoptions"
 )
 
 // ServeSFTP serves one client on standard input and output. arguments are those that may follow

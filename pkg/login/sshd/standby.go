@@ -6,10 +6,10 @@ import (
 	"os"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/account"
-	"github.com/corebox-os/corebox/pkg/internal/login/sshconfig"
-	"github.com/corebox-os/corebox/pkg/internal/login/standby"
-	"github.com/corebox-os/corebox/pkg/internal/login/sudopolicy"
+	"github.com/corebox-os/corebox/pkg/base/account"
+	"github.com/corebox-os/corebox/pkg/login/internal/standby"
+	"github.com/corebox-os/corebox/pkg/login/sudopolicy"
+	"github.com/corebox-os/corebox/pkg/model/sshconfig"
 )
 
 // standbyInterval is how long a changed file may be without a copy. Should STATE fail in that

@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/account"
+	"github.com/corebox-os/corebox/pkg/base/account"
 )
 
 // A Caller is who runs sudo, where and when.

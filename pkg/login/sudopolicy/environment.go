@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/glob"
+	"github.com/corebox-os/corebox/pkg/base/glob"
 )
 
 // An Environment is what a caller has, and asks for.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/corebox-os/corebox/pkg/internal/hostfile"
+	"github.com/corebox-os/corebox/pkg/base/hostfile"
 )
 
 // checkOnlyRootChanges says why somebody other than root could make a path lead to other contents.

@@ -10,11 +10,11 @@ import (
 	"testing"
 	"testing/fstest"
 
-	"github.com/corebox-os/corebox/pkg/account"
+	"github.com/corebox-os/corebox/pkg/base/account"
 	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
-// applets/become also compares decisions about commands with those of the original sudo.
+// applets/system/become also compares decisions about commands with those of the original sudo.
 
 var core = Caller{Person: Person{User: account.User{Name: "core", UID: 1000}, Groups: []account.Group{{Name: "wheel", GID: 27}}}}
 

@@ -8,7 +8,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/corebox-os/corebox/pkg/atomicfile"
+	"github.com/corebox-os/corebox/pkg/base/atomicfile"
 )
 
 // portsFile is written by noded and followed by boxd. It lasts for a boot without the store.

@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
-	"github.com/corebox-os/corebox/pkg/internal/privateport"
+	"github.com/corebox-os/corebox/pkg/model/privateport"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // An Exposure is what a service leaves open, although its file has not asked for that.

@@ -6,8 +6,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/corebox-os/corebox/pkg/internal/app/portrange"
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/base/portrange"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // A Range is one or several ports with one guard.

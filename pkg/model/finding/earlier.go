@@ -8,7 +8,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/corebox-os/corebox/pkg/internal/app/advice"
+	"github.com/corebox-os/corebox/pkg/model/advice"
 )
 
 // This file is the only one that parses messages. Releases up to 0.6.0 have only text, in the words of nodectl. Their

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/internal/app/advice"
+	"github.com/corebox-os/corebox/pkg/model/advice"
 )
 
 // A Kind says what a finding is about. It is also how the finding's topic begins. A node may report kinds that are not

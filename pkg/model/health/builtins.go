@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/internal/systemd"
+	"github.com/corebox-os/corebox/pkg/base/systemd"
 )
 
 // Builtins are functions that do the work of commands, by the command's whole text. With them, the

@@ -2,7 +2,7 @@
 
 package health
 
-import "github.com/corebox-os/corebox/pkg/internal/disk/mirror"
+import "github.com/corebox-os/corebox/pkg/disk/mirror"
 
 // A Mirror describes the disks of a mirrored boot disk.
 type Mirror = mirror.Status

@@ -9,9 +9,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/pkg/base/mountinfo"
 	"github.com/corebox-os/corebox/pkg/disk/ext4"
 	"github.com/corebox-os/corebox/pkg/disk/quota"
-	"github.com/corebox-os/corebox/pkg/mountinfo"
 )
 
 // A State is what a running node knows of its STATE partition. The zero State is that of a

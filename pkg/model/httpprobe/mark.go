@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // Mark is in the query and the User-Agent of every request, because an access log has one of the two.

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/internal/cluster/settings"
+	"github.com/corebox-os/corebox/pkg/model/settings"
 )
 
 const (

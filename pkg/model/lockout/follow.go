@@ -3,8 +3,8 @@ package lockout
 import (
 	"slices"
 
-	"github.com/corebox-os/corebox/pkg/internal/firewall/rules"
-	"github.com/corebox-os/corebox/pkg/internal/login/sshconfig"
+	"github.com/corebox-os/corebox/pkg/model/firewall/rules"
+	"github.com/corebox-os/corebox/pkg/model/sshconfig"
 )
 
 const defaultPort = 22

@@ -10,8 +10,8 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/corebox-os/corebox/pkg/internal/firewall/rules"
-	"github.com/corebox-os/corebox/pkg/internal/login/sshconfig"
+	"github.com/corebox-os/corebox/pkg/model/firewall/rules"
+	"github.com/corebox-os/corebox/pkg/model/sshconfig"
 )
 
 // AllowFile is how an owner asks for a node that nobody can log in to.

@@ -4,8 +4,8 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/corebox-os/corebox/pkg/internal/cluster/labels"
-	"github.com/corebox-os/corebox/pkg/internal/firewall/rules"
+	"github.com/corebox-os/corebox/pkg/model/firewall/rules"
+	"github.com/corebox-os/corebox/pkg/model/labels"
 )
 
 // narrow returns a rule with only the sources that limit has too, and whether any are left.

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/atomicfile"
+	"github.com/corebox-os/corebox/pkg/base/atomicfile"
 )
 
 // A Holder is a reason to keep healthy services out of the store. Each has a file, so its hold

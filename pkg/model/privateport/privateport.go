@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/atomicfile"
+	"github.com/corebox-os/corebox/pkg/base/atomicfile"
 )
 
 // Address returns the address on which a private port is published. It is one of loopback, so an

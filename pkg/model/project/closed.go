@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/corebox-os/corebox/pkg/internal/privateport"
+	"github.com/corebox-os/corebox/pkg/model/privateport"
 )
 
 // A Guard says why a deploy keeps a published port to the cluster. It is stored as the port's name, which has no effect in Compose.

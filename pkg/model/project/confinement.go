@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/internal/app/egress"
+	"github.com/corebox-os/corebox/pkg/model/egress"
 )
 
 // IsConfined reports whether the service's containers can connect only to their own application.

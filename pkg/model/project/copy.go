@@ -12,7 +12,7 @@ import (
 	"os/signal"
 	"syscall"
 
-	"github.com/corebox-os/corebox/pkg/internal/app/console"
+	"github.com/corebox-os/corebox/pkg/app/console"
 )
 
 // CopyVerb is the helper's verb for StartCopy. Its standard streams have the archive, and reportsFD has a Verdict for each note or failure.

@@ -3,7 +3,7 @@ package project
 import (
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/internal/app/egress"
+	"github.com/corebox-os/corebox/pkg/model/egress"
 )
 
 // EgressKey is the key of a Definition that has its EgressSettings. A change of only this key replaces no container.

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/atomicfile"
+	"github.com/corebox-os/corebox/pkg/base/atomicfile"
 )
 
 // Release 0.5.0 runs the parts of an assignment as they are in PartPath. Where it could not read a part, or would do harm

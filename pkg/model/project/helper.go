@@ -13,7 +13,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/internal/cluster/labels"
+	"github.com/corebox-os/corebox/pkg/model/labels"
 )
 
 // HelperArgs are the arguments of box for the process that links Compose. Other commands end

@@ -3,7 +3,7 @@ package project
 import (
 	"testing"
 
-	"github.com/corebox-os/corebox/pkg/internal/testing/fsynctest"
+	"github.com/corebox-os/corebox/pkg/testbed/fsynctest"
 )
 
 func TestAHoldBeginsAndEndsOnTheDisk(t *testing.T) {

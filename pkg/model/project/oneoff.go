@@ -4,7 +4,7 @@ import (
 	"context"
 	"io"
 
-	"github.com/corebox-os/corebox/pkg/internal/app/console"
+	"github.com/corebox-os/corebox/pkg/app/console"
 )
 
 // OneOffVerb is the helper's verb for CreateOneOff.

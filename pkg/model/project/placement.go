@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/internal/cluster/labels"
+	"github.com/corebox-os/corebox/pkg/model/labels"
 )
 
 // The labels that placement adds to a node's own labels.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/internal/privateport"
+	"github.com/corebox-os/corebox/pkg/model/privateport"
 )
 
 // HasPrivatePorts reports whether a service has ports that only the cluster's nodes can connect to.

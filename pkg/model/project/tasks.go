@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/internal/app/cron"
+	"github.com/corebox-os/corebox/pkg/base/cron"
 )
 
 // TasksKey is the key of a Definition that has the service's Tasks. Release 0.4.0 refuses a field of

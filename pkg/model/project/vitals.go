@@ -3,7 +3,7 @@ package project
 import (
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/internal/app/finding"
+	"github.com/corebox-os/corebox/pkg/model/finding"
 )
 
 // A State says in a word what a service or an application does.

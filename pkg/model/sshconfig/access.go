@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/sshd/authorized"
+	"github.com/corebox-os/corebox/pkg/model/authorized"
 )
 
 // Admit returns what is left of a key's rights, or why the login is refused.

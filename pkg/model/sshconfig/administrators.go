@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
-	"github.com/corebox-os/corebox/pkg/account"
+	"github.com/corebox-os/corebox/pkg/base/account"
 )
 
 // CheckAdministrators says why none of some users could get a shell from anywhere, or is nil.

@@ -7,10 +7,10 @@ import (
 	"testing"
 	"testing/fstest"
 
-	"github.com/corebox-os/corebox/pkg/sshd/authorized"
+	"github.com/corebox-os/corebox/pkg/model/authorized"
 )
 
-// applets/sshd also compares access decisions with those of OpenSSH.
+// applets/network/sshd also compares access decisions with those of OpenSSH.
 
 func load(main, dropIn string) (Config, []error, error) {
 	c, problems := Load(Source{Root: fstest.MapFS{"etc/ssh/sshd_config": {Data: []byte(main)}, dropIns + "/a.conf": {Data: []byte(dropIn)}}})

@@ -11,9 +11,9 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
-	"github.com/corebox-os/corebox/pkg/account"
-	"github.com/corebox-os/corebox/pkg/internal/hostfile"
-	"github.com/corebox-os/corebox/pkg/internal/login/sshconfig/revocation"
+	"github.com/corebox-os/corebox/pkg/base/account"
+	"github.com/corebox-os/corebox/pkg/base/hostfile"
+	"github.com/corebox-os/corebox/pkg/model/sshconfig/revocation"
 )
 
 // Below returns a path of sshd_config as a name in an fs.FS of the root directory.

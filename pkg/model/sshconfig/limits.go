@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
-	"github.com/corebox-os/corebox/pkg/sshd/authorized"
+	"github.com/corebox-os/corebox/pkg/model/authorized"
 )
 
 // Transport returns the algorithms and the rekey limit of connections.

@@ -15,8 +15,8 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
-	"github.com/corebox-os/corebox/pkg/account"
-	"github.com/corebox-os/corebox/pkg/sshd/authorized"
+	"github.com/corebox-os/corebox/pkg/base/account"
+	"github.com/corebox-os/corebox/pkg/model/authorized"
 )
 
 func TestFindLockout(t *testing.T) {
@@ -76,7 +76,7 @@ func TestLockoutByStrictModes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	check, err := os.ReadFile("../../../../applets/nodectl/probes.go")
+	check, err := os.ReadFile("../../../applets/node/nodectl/probes.go")
 	if err != nil {
 		t.Fatal(err)
 	}

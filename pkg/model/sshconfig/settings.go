@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/sshd/authorized"
+	"github.com/corebox-os/corebox/pkg/model/authorized"
 )
 
 // A Login is who connects, and between which addresses.

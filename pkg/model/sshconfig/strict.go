@@ -8,8 +8,8 @@ import (
 	"path"
 	"slices"
 
-	"github.com/corebox-os/corebox/pkg/account"
-	"github.com/corebox-os/corebox/pkg/internal/hostfile"
+	"github.com/corebox-os/corebox/pkg/base/account"
+	"github.com/corebox-os/corebox/pkg/base/hostfile"
 )
 
 // CheckMode is StrictModes for one file or directory: it must belong to a user or to root, and be

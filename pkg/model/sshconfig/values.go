@@ -12,8 +12,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/internal/login/sshconfig/sftpoptions"
-	"github.com/corebox-os/corebox/pkg/sshd/authorized"
+	"github.com/corebox-os/corebox/pkg/model/authorized"
+	"github.com/corebox-os/corebox/pkg/model/sshconfig/sftpoptions"
 )
 
 // A checker validates the arguments of a directive, of which there is at least one.

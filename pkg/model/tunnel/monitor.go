@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/internal/app/finding"
+	"github.com/corebox-os/corebox/pkg/model/finding"
 )
 
 // Patience is how long a peer may be silent, besides the time in which its lease would end. Each side sends something every

@@ -12,7 +12,7 @@ import (
 	"github.com/godbus/dbus/v5"
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/internal/login/confined"
+	"github.com/corebox-os/corebox/pkg/login/confined"
 )
 
 const (

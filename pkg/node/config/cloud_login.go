@@ -10,7 +10,7 @@ import (
 
 	"github.com/go-crypt/x/yescrypt"
 
-	"github.com/corebox-os/corebox/pkg/account/password"
+	"github.com/corebox-os/corebox/pkg/base/account/password"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
 )
 

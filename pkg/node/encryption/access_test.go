@@ -9,7 +9,7 @@ import (
 	"testing"
 	"testing/fstest"
 
-	"github.com/corebox-os/corebox/pkg/internal/disk/tpm"
+	"github.com/corebox-os/corebox/pkg/disk/tpm"
 )
 
 func TestNetworkSecretsStayOutOfTheHeader(t *testing.T) {

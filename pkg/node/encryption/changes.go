@@ -7,11 +7,11 @@ import (
 	"os"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/atomicfile"
-	"github.com/corebox-os/corebox/pkg/internal/disk/forecast"
-	"github.com/corebox-os/corebox/pkg/internal/disk/sealed"
-	"github.com/corebox-os/corebox/pkg/internal/disk/tpm"
-	"github.com/corebox-os/corebox/pkg/secureboot"
+	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/disk/forecast"
+	"github.com/corebox-os/corebox/pkg/disk/sealed"
+	"github.com/corebox-os/corebox/pkg/disk/secureboot"
+	"github.com/corebox-os/corebox/pkg/disk/tpm"
 )
 
 // announcementTime is for how long a host may be on after a change of its firmware was announced.

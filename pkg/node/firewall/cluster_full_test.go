@@ -13,9 +13,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/applets"
-	"github.com/corebox-os/corebox/pkg/cli"
-	"github.com/corebox-os/corebox/pkg/cluster/clustertest"
-	"github.com/corebox-os/corebox/pkg/internal/firewall/rules"
+	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/model/firewall/rules"
+	"github.com/corebox-os/corebox/pkg/testbed/clustertest"
 )
 
 func engineApplets() cli.Table {

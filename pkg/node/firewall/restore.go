@@ -10,8 +10,8 @@ import (
 
 	"github.com/google/nftables"
 
-	"github.com/corebox-os/corebox/pkg/internal/firewall/rules"
-	"github.com/corebox-os/corebox/pkg/internal/ruleset"
+	"github.com/corebox-os/corebox/pkg/base/ruleset"
+	"github.com/corebox-os/corebox/pkg/model/firewall/rules"
 )
 
 const (

@@ -8,10 +8,10 @@ import (
 	"os"
 	"slices"
 
-	"github.com/corebox-os/corebox/pkg/atomicfile"
-	"github.com/corebox-os/corebox/pkg/internal/firewall/rules"
-	"github.com/corebox-os/corebox/pkg/internal/lockout"
-	"github.com/corebox-os/corebox/pkg/internal/lockout/survey"
+	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/model/firewall/rules"
+	"github.com/corebox-os/corebox/pkg/model/lockout"
+	"github.com/corebox-os/corebox/pkg/model/lockout/survey"
 )
 
 // This file keeps the owner's way in. The decisions are those of package lockout.

@@ -17,7 +17,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/internal/firewall/rules"
+	"github.com/corebox-os/corebox/pkg/model/firewall/rules"
 )
 
 // A wire is a veth pair in the network namespace of the test's thread. What is sent on it arrives on eth0.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/disk/gpt"
 	"github.com/corebox-os/corebox/pkg/disk/layout"
-	"github.com/corebox-os/corebox/pkg/internal/disk/luks"
+	"github.com/corebox-os/corebox/pkg/disk/luks"
 )
 
 func TestMediumDoesNotRebootForEver(t *testing.T) {

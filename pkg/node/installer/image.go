@@ -9,16 +9,16 @@ import (
 	"path"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/archive"
+	"github.com/corebox-os/corebox/pkg/base/archive"
 	"github.com/corebox-os/corebox/pkg/disk/esp"
 	"github.com/corebox-os/corebox/pkg/disk/ext4"
 	"github.com/corebox-os/corebox/pkg/disk/fat"
 	"github.com/corebox-os/corebox/pkg/disk/gpt"
+	"github.com/corebox-os/corebox/pkg/disk/grub"
 	"github.com/corebox-os/corebox/pkg/disk/layout"
+	"github.com/corebox-os/corebox/pkg/disk/uki"
 	"github.com/corebox-os/corebox/pkg/disk/verity"
-	"github.com/corebox-os/corebox/pkg/internal/boot/grub"
 	"github.com/corebox-os/corebox/pkg/node/source"
-	"github.com/corebox-os/corebox/pkg/uki"
 )
 
 // maxImage is the most that is unpacked of an image, nearly all of it holes.

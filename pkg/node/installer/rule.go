@@ -7,10 +7,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/base/glob"
+	"github.com/corebox-os/corebox/pkg/base/size"
 	"github.com/corebox-os/corebox/pkg/disk/layout"
-	"github.com/corebox-os/corebox/pkg/glob"
 	"github.com/corebox-os/corebox/pkg/node/source"
-	"github.com/corebox-os/corebox/pkg/size"
 )
 
 const (

@@ -9,8 +9,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/pkg/base/thread"
 	"github.com/corebox-os/corebox/pkg/testbed/need"
-	"github.com/corebox-os/corebox/pkg/thread"
 )
 
 // TestInspectFindsTheRunningDisk mounts a loop device in a namespace, and then makes it the root.

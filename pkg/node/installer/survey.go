@@ -11,15 +11,15 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/blkid"
-	"github.com/corebox-os/corebox/pkg/block"
+	"github.com/corebox-os/corebox/pkg/base/size"
+	"github.com/corebox-os/corebox/pkg/disk/blkid"
+	"github.com/corebox-os/corebox/pkg/disk/block"
 	"github.com/corebox-os/corebox/pkg/disk/ext4"
 	"github.com/corebox-os/corebox/pkg/disk/fat"
 	"github.com/corebox-os/corebox/pkg/disk/gpt"
 	"github.com/corebox-os/corebox/pkg/disk/layout"
-	"github.com/corebox-os/corebox/pkg/internal/boot/live"
-	"github.com/corebox-os/corebox/pkg/internal/disk/mirror"
-	"github.com/corebox-os/corebox/pkg/size"
+	"github.com/corebox-os/corebox/pkg/disk/live"
+	"github.com/corebox-os/corebox/pkg/disk/mirror"
 )
 
 // A use is what a disk is good for in an unattended installation.

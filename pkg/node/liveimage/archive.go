@@ -12,7 +12,7 @@ import (
 	"github.com/cavaliergopher/cpio"
 
 	"github.com/corebox-os/corebox/pkg/disk/layout"
-	"github.com/corebox-os/corebox/pkg/internal/boot/live"
+	"github.com/corebox-os/corebox/pkg/disk/live"
 )
 
 // The modules of a live boot, as prefixes of their paths, in the order of loading.

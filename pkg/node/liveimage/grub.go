@@ -10,8 +10,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/internal/boot/grub"
-	"github.com/corebox-os/corebox/pkg/internal/boot/live"
+	"github.com/corebox-os/corebox/pkg/disk/grub"
+	"github.com/corebox-os/corebox/pkg/disk/live"
 )
 
 // The ISO's files for a BIOS.

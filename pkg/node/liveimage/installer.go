@@ -5,7 +5,7 @@ package liveimage
 import (
 	"os"
 
-	"github.com/corebox-os/corebox/pkg/internal/boot/grub"
+	"github.com/corebox-os/corebox/pkg/disk/grub"
 	"github.com/corebox-os/corebox/pkg/node/installer"
 )
 

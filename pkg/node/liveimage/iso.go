@@ -10,7 +10,7 @@ import (
 	"os"
 	"slices"
 
-	"github.com/corebox-os/corebox/pkg/internal/boot/live"
+	"github.com/corebox-os/corebox/pkg/disk/live"
 )
 
 // WriteISO writes a hybrid ISO, for CD drives and USB sticks. A config may be nil. With one, only

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/corebox-os/corebox/pkg/disk/live"
 	"github.com/corebox-os/corebox/pkg/disk/verity"
-	"github.com/corebox-os/corebox/pkg/internal/boot/live"
 )
 
 // checkSizes finds a file whose download broke off, by the sizes that the files' headers give.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/erofs/go-erofs"
 
-	"github.com/corebox-os/corebox/pkg/internal/boot/extension"
+	"github.com/corebox-os/corebox/pkg/disk/extension"
 )
 
 // WriteSlot writes the slot directory that the files were derived from. It verifies the extensions,

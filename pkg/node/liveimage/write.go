@@ -7,7 +7,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/corebox-os/corebox/pkg/internal/boot/live"
+	"github.com/corebox-os/corebox/pkg/disk/live"
 )
 
 // WriteDirectory writes the files for a static HTTP server. A config, if there is one, is written

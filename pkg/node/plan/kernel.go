@@ -5,7 +5,7 @@ import (
 
 	"github.com/coreos/ignition/v2/config/v3_5/types"
 
-	"github.com/corebox-os/corebox/pkg/internal/boot/kargs"
+	"github.com/corebox-os/corebox/pkg/disk/kargs"
 	"github.com/corebox-os/corebox/pkg/node/change"
 )
 

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/internal/cluster/nodedconf"
 	kvconfig "github.com/corebox-os/corebox/pkg/kv/config"
+	"github.com/corebox-os/corebox/pkg/model/nodedconf"
 )
 
 const kvdEnvFile = "/etc/corebox/kvd.env"

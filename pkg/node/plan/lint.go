@@ -9,10 +9,10 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/box/daemonconfig"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/nodedconf"
-	updateconfig "github.com/corebox-os/corebox/pkg/internal/update/config"
+	"github.com/corebox-os/corebox/pkg/model/nodedconf"
 	"github.com/corebox-os/corebox/pkg/node/change"
 	"github.com/corebox-os/corebox/pkg/node/hostname"
+	updateconfig "github.com/corebox-os/corebox/pkg/update/config"
 )
 
 // lint looks at what the config writes, for settings that would not do what they say.

@@ -5,7 +5,7 @@ import (
 	"path"
 	"slices"
 
-	"github.com/corebox-os/corebox/pkg/internal/login/sudopolicy"
+	"github.com/corebox-os/corebox/pkg/login/sudopolicy"
 	"github.com/corebox-os/corebox/pkg/node/change"
 )
 

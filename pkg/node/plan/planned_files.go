@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/internal/hostfile"
+	"github.com/corebox-os/corebox/pkg/base/hostfile"
 	"github.com/corebox-os/corebox/pkg/node/change"
 )
 

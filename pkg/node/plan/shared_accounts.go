@@ -7,7 +7,7 @@ import (
 
 	"github.com/coreos/ignition/v2/config/v3_5/types"
 
-	"github.com/corebox-os/corebox/pkg/account"
+	"github.com/corebox-os/corebox/pkg/base/account"
 )
 
 // An AccountSetting is one thing that a config says about a user. Layers share the account

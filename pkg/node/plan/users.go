@@ -9,9 +9,9 @@ import (
 
 	"github.com/coreos/ignition/v2/config/v3_5/types"
 
+	"github.com/corebox-os/corebox/pkg/model/authorized"
 	"github.com/corebox-os/corebox/pkg/node/change"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
-	"github.com/corebox-os/corebox/pkg/sshd/authorized"
 )
 
 // KeysDir holds the SSH keys that a config gives to each user.

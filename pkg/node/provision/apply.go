@@ -11,11 +11,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/base/proc"
+	"github.com/corebox-os/corebox/pkg/boot/etc"
 	"github.com/corebox-os/corebox/pkg/node/change"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
-	"github.com/corebox-os/corebox/pkg/node/etc"
 	"github.com/corebox-os/corebox/pkg/node/plan"
-	"github.com/corebox-os/corebox/pkg/proc"
 )
 
 const revertUnit = "corebox-config-revert"

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/proc"
+	"github.com/corebox-os/corebox/pkg/base/proc"
 )
 
 func (n *testNode) ran(commands ...string) {

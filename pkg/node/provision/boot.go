@@ -14,15 +14,15 @@ import (
 	"strings"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/internal/boot/live"
+	"github.com/corebox-os/corebox/pkg/boot/firstboot"
+	"github.com/corebox-os/corebox/pkg/disk/live"
+	"github.com/corebox-os/corebox/pkg/login/session"
 	"github.com/corebox-os/corebox/pkg/node/change"
 	"github.com/corebox-os/corebox/pkg/node/config"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
-	"github.com/corebox-os/corebox/pkg/node/firstboot"
 	"github.com/corebox-os/corebox/pkg/node/internal/network"
 	"github.com/corebox-os/corebox/pkg/node/plan"
 	"github.com/corebox-os/corebox/pkg/node/source"
-	"github.com/corebox-os/corebox/pkg/session"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/node/etc"
+	"github.com/corebox-os/corebox/pkg/boot/etc"
 )
 
 func TestTheRecordsFollowAFallback(t *testing.T) {

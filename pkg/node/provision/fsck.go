@@ -6,7 +6,7 @@ import (
 	"context"
 	"io"
 
-	"github.com/corebox-os/corebox/pkg/internal/disk/toolsimage"
+	"github.com/corebox-os/corebox/pkg/disk/toolsimage"
 	"github.com/corebox-os/corebox/pkg/node/internal/disks"
 )
 

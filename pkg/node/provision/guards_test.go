@@ -10,14 +10,14 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/internal/disk/mirror"
-	"github.com/corebox-os/corebox/pkg/internal/disk/sealed/handover"
-	"github.com/corebox-os/corebox/pkg/internal/testing/fsynctest"
+	"github.com/corebox-os/corebox/pkg/disk/mirror"
+	"github.com/corebox-os/corebox/pkg/disk/sealed/handover"
 	"github.com/corebox-os/corebox/pkg/node/change"
 	"github.com/corebox-os/corebox/pkg/node/config"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
 	"github.com/corebox-os/corebox/pkg/node/plan"
 	"github.com/corebox-os/corebox/pkg/node/source"
+	"github.com/corebox-os/corebox/pkg/testbed/fsynctest"
 )
 
 func TestAFailedEncryptionIsNotRequestedAgain(t *testing.T) {

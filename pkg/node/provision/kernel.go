@@ -3,9 +3,9 @@
 package provision
 
 import (
-	"github.com/corebox-os/corebox/pkg/internal/boot/kargs"
-	"github.com/corebox-os/corebox/pkg/node/slots"
+	"github.com/corebox-os/corebox/pkg/disk/kargs"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk"
+	"github.com/corebox-os/corebox/pkg/update/slots"
 )
 
 // stageArguments is Node.StageArguments for the running node.

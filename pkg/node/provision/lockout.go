@@ -12,11 +12,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/internal/lockout"
-	"github.com/corebox-os/corebox/pkg/internal/lockout/survey"
+	"github.com/corebox-os/corebox/pkg/login/session"
+	"github.com/corebox-os/corebox/pkg/model/lockout"
+	"github.com/corebox-os/corebox/pkg/model/lockout/survey"
 	"github.com/corebox-os/corebox/pkg/node/change"
 	"github.com/corebox-os/corebox/pkg/node/plan"
-	"github.com/corebox-os/corebox/pkg/session"
 )
 
 // allowLockoutFile is how a config of any kind asks for a node that no administrator can log in to.

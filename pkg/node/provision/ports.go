@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/internal/cluster/noded"
+	"github.com/corebox-os/corebox/pkg/model/noded"
 )
 
 // This file decides which of the ports that Compose services publish need a listener after a trial: those that had one before.

@@ -11,8 +11,8 @@ import (
 
 	"github.com/coreos/ignition/v2/config/v3_5/types"
 
-	"github.com/corebox-os/corebox/pkg/internal/disk/mirror"
-	"github.com/corebox-os/corebox/pkg/internal/disk/sealed/handover"
+	"github.com/corebox-os/corebox/pkg/disk/mirror"
+	"github.com/corebox-os/corebox/pkg/disk/sealed/handover"
 )
 
 // Reset reboots into a first boot, which erases STATE. Call CheckReset first. A forced one goes on if STATE is

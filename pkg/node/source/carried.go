@@ -10,7 +10,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/disk/esp"
 	"github.com/corebox-os/corebox/pkg/disk/fat"
-	"github.com/corebox-os/corebox/pkg/internal/boot/live"
+	"github.com/corebox-os/corebox/pkg/disk/live"
 )
 
 func (d Data) isCarried() bool { return len(d.Files) > 0 }

@@ -7,9 +7,9 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/disk/fat"
+	"github.com/corebox-os/corebox/pkg/model/authorized"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
 	"github.com/corebox-os/corebox/pkg/node/internal/network"
-	"github.com/corebox-os/corebox/pkg/sshd/authorized"
 )
 
 // This file has what it takes to write a seed, which a workstation without Linux does too.

@@ -6,9 +6,9 @@ import (
 	"context"
 	"slices"
 
+	"github.com/corebox-os/corebox/pkg/model/authorized"
 	"github.com/corebox-os/corebox/pkg/node/config"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
-	"github.com/corebox-os/corebox/pkg/sshd/authorized"
 )
 
 // AdminKeys returns the valid SSH keys, as lines of authorized_keys, of those whom the node's

@@ -5,7 +5,7 @@ package source
 import (
 	"io/fs"
 
-	"github.com/corebox-os/corebox/pkg/internal/boot/live"
+	"github.com/corebox-os/corebox/pkg/disk/live"
 )
 
 // embedded returns the config that init has copied from the live ISO, if it has one.

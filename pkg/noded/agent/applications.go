@@ -3,7 +3,7 @@ package agent
 import (
 	"context"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/app/node/ingress"
+	"github.com/corebox-os/corebox/pkg/app/node/ingress"
 )
 
 // runHTTPS configures the proxy, if the node has it.

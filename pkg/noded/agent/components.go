@@ -6,7 +6,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
+	"github.com/corebox-os/corebox/pkg/base/clock"
 )
 
 // A component runs until its context ends. If it returns earlier, it is started again. It is

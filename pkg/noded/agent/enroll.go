@@ -11,11 +11,11 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/cluster/enroll"
 	"github.com/corebox-os/corebox/pkg/cluster/escrow"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/reach"
 	"github.com/corebox-os/corebox/pkg/cluster/join"
-	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
+	"github.com/corebox-os/corebox/pkg/cluster/reach"
+	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
 // runEnroll admits nodes and renews their certificates, on a replica.

@@ -11,11 +11,11 @@ import (
 	"github.com/sirupsen/logrus"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/app/node/ingress"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/uplink"
+	"github.com/corebox-os/corebox/pkg/app/node/ingress"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
-	"github.com/corebox-os/corebox/pkg/internal/app/finding"
+	"github.com/corebox-os/corebox/pkg/cluster/uplink"
+	"github.com/corebox-os/corebox/pkg/model/finding"
 )
 
 // An Env is what a component gets.

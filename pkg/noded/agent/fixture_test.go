@@ -8,12 +8,12 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/storetest"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/uplink"
 	"github.com/corebox-os/corebox/pkg/cluster/join"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
-	"github.com/corebox-os/corebox/pkg/internal/app/finding"
+	"github.com/corebox-os/corebox/pkg/cluster/storetest"
+	"github.com/corebox-os/corebox/pkg/cluster/uplink"
+	"github.com/corebox-os/corebox/pkg/model/finding"
 )
 
 // get is for calls that fail only if the test itself is broken.

@@ -9,11 +9,11 @@ import (
 	"sync"
 	"syscall"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/app/node/follower"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/app/node/workload"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/inspect"
-	"github.com/corebox-os/corebox/pkg/cluster/layout"
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/app/node/follower"
+	"github.com/corebox-os/corebox/pkg/app/node/workload"
+	"github.com/corebox-os/corebox/pkg/model/layout"
+	"github.com/corebox-os/corebox/pkg/model/project"
+	"github.com/corebox-os/corebox/pkg/noded/internal/inspect"
 )
 
 // runInspect shows the node's logs and containers to operators.

@@ -6,12 +6,12 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/app/node/follower"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/uplink"
-	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/app/node/follower"
+	"github.com/corebox-os/corebox/pkg/app/rollout"
+	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
-	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/cluster/uplink"
+	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
 // connect gives env its link to the store, which the caller runs and closes.

@@ -7,9 +7,9 @@ import (
 	"os"
 	"slices"
 
-	"github.com/corebox-os/corebox/pkg/atomicfile"
+	"github.com/corebox-os/corebox/pkg/base/atomicfile"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
-	"github.com/corebox-os/corebox/pkg/internal/app/finding"
+	"github.com/corebox-os/corebox/pkg/model/finding"
 )
 
 // runOfflineFindings leaves the node's findings for nodectl while it has no session, such as why a service waits.

@@ -5,7 +5,7 @@ package agent
 import (
 	"testing"
 
-	"github.com/corebox-os/corebox/pkg/internal/testing/promtool"
+	"github.com/corebox-os/corebox/pkg/testbed/promtool"
 )
 
 func TestPromtool(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/mirror"
+	"github.com/corebox-os/corebox/pkg/cluster/mirror"
 )
 
 // followRecords passes on the values below a prefix after each change, by the rest of their keys. It leaves out the values that

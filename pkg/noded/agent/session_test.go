@@ -14,13 +14,13 @@ import (
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/mirror"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/uplink"
-	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/cluster/mirror"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
-	"github.com/corebox-os/corebox/pkg/internal/app/finding"
-	"github.com/corebox-os/corebox/pkg/node/health"
+	"github.com/corebox-os/corebox/pkg/cluster/uplink"
+	"github.com/corebox-os/corebox/pkg/model/finding"
+	"github.com/corebox-os/corebox/pkg/model/health"
+	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
 func TestACloneDoesNotTakeOverTheStatus(t *testing.T) {

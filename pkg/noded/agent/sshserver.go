@@ -7,10 +7,10 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
+	"github.com/corebox-os/corebox/pkg/app/saved"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
-	"github.com/corebox-os/corebox/pkg/internal/app/saved"
-	"github.com/corebox-os/corebox/pkg/internal/firewall/rules"
-	"github.com/corebox-os/corebox/pkg/internal/login/sshconfig"
+	"github.com/corebox-os/corebox/pkg/model/firewall/rules"
+	"github.com/corebox-os/corebox/pkg/model/sshconfig"
 )
 
 // sshServerOf describes the node's sshd. It leaves out what sshd cannot use either, and reports itself.

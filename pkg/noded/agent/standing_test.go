@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/trust"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/cluster/trust"
 )
 
 func host(n byte) netip.Addr { return netip.AddrFrom4([4]byte{10, 0, 0, n}) }

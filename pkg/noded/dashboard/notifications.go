@@ -5,7 +5,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/notify"
+	"github.com/corebox-os/corebox/pkg/noded/notify"
 )
 
 type (

@@ -12,12 +12,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
-	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 	"github.com/corebox-os/corebox/pkg/cluster/service"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/tunnel"
-	"github.com/corebox-os/corebox/pkg/internal/testing/webdriver"
+	"github.com/corebox-os/corebox/pkg/model/layout"
+	"github.com/corebox-os/corebox/pkg/model/tunnel"
+	"github.com/corebox-os/corebox/pkg/testbed/webdriver"
 )
 
 const markup = `"><img src=x onerror=alert(1)>&amp;`

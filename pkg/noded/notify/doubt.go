@@ -3,7 +3,7 @@ package notify
 import (
 	"slices"
 
-	"github.com/corebox-os/corebox/pkg/internal/app/finding"
+	"github.com/corebox-os/corebox/pkg/model/finding"
 )
 
 // This file says when a problem that has left the list is not resolved: nobody could look at its subject, or that has

@@ -22,7 +22,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 	"github.com/rogpeppe/go-internal/txtar"
 
-	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/base/cli"
 )
 
 const debianPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
@@ -71,7 +71,7 @@ func Files(t *testing.T, applets string, table cli.Table, pattern string) []stri
 	var files []string
 	for _, a := range table {
 		name, _, _ := strings.Cut(strings.ReplaceAll(a.Name, "-", ""), ".") // docker-init, mkfs.ext4
-		dir := filepath.Join(applets, name, "testdata")                     // not a pattern: there is an applet [
+		dir := filepath.Join(applets, a.Group, name, "testdata")            // not a pattern: there is an applet [
 		found, err := fs.Glob(os.DirFS(dir), pattern)
 		if err != nil {
 			t.Fatal(err)

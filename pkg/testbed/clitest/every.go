@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/base/cli"
 )
 
 // EveryApplet holds what all applets of a table have in common: the table is sorted,
@@ -19,7 +19,7 @@ func EveryApplet(t *testing.T, applets string, table cli.Table) {
 	if !slices.IsSortedFunc(table, func(a, b cli.Applet) int { return strings.Compare(a.Name, b.Name) }) {
 		t.Error("the table is not sorted by name")
 	}
-	files, err := filepath.Glob(filepath.Join(applets, "*/testdata/*.txt*"))
+	files, err := filepath.Glob(filepath.Join(applets, "*/*/testdata/*.txt*"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -46,7 +46,7 @@ func EveryApplet(t *testing.T, applets string, table cli.Table) {
 				t.Errorf("%s --version: %v\n%s", a.Name, err, version)
 			}
 			if !regexp.MustCompile(`(?m)(^|\W)` + regexp.QuoteMeta(a.Name) + `(\W|$)`).Match(scripts) {
-				t.Errorf("no script under applets/*/testdata calls %s", a.Name)
+				t.Errorf("no script under applets/*/*/testdata calls %s", a.Name)
 			}
 		})
 	}

@@ -10,9 +10,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/cluster/clustertest"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
-	"github.com/corebox-os/corebox/pkg/internal/testing/workstation"
+	"github.com/corebox-os/corebox/pkg/testbed/clustertest"
+	"github.com/corebox-os/corebox/pkg/testbed/workstation"
 )
 
 func TestContextRenews(t *testing.T) {

@@ -8,9 +8,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/cluster/clustertest"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
-	"github.com/corebox-os/corebox/pkg/internal/testing/workstation"
+	"github.com/corebox-os/corebox/pkg/testbed/clustertest"
+	"github.com/corebox-os/corebox/pkg/testbed/workstation"
 )
 
 // both returns the standard output and error of a script.

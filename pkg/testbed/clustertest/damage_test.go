@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/cluster/clustertest"
+	"github.com/corebox-os/corebox/pkg/testbed/clustertest"
 )
 
 func TestVoterOfTwoNodesIsRepairedInPlace(t *testing.T) {

@@ -14,9 +14,9 @@ import (
 	"filippo.io/age"
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/cluster/clustertest"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/kv/snapshot"
+	"github.com/corebox-os/corebox/pkg/testbed/clustertest"
 )
 
 // destroy leaves nothing of a node.

@@ -13,8 +13,8 @@ import (
 	"github.com/vishvananda/netlink"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"github.com/corebox-os/corebox/pkg/cluster/clustertest"
-	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/model/layout"
+	"github.com/corebox-os/corebox/pkg/testbed/clustertest"
 )
 
 func awaitMetric(t *testing.T, n *node, line string) {

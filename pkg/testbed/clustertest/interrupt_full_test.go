@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/corebox-os/corebox/pkg/cluster/clustertest"
+	"github.com/corebox-os/corebox/pkg/testbed/clustertest"
 )
 
 func TestInitAndJoinAreKilledAtEachStepAndRepeated(t *testing.T) {

@@ -10,13 +10,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/applets/kvctl"
-	"github.com/corebox-os/corebox/applets/kvd"
-	"github.com/corebox-os/corebox/applets/nodectl"
-	"github.com/corebox-os/corebox/applets/noded"
-	"github.com/corebox-os/corebox/applets/sshd"
-	"github.com/corebox-os/corebox/pkg/cli"
-	"github.com/corebox-os/corebox/pkg/cluster/clustertest"
+	"github.com/corebox-os/corebox/applets/network/sshd"
+	"github.com/corebox-os/corebox/applets/node/kvctl"
+	"github.com/corebox-os/corebox/applets/node/kvd"
+	"github.com/corebox-os/corebox/applets/node/nodectl"
+	"github.com/corebox-os/corebox/applets/node/noded"
+	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/testbed/clustertest"
 )
 
 func TestMain(m *testing.M) {

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/cluster/clustertest"
+	"github.com/corebox-os/corebox/pkg/testbed/clustertest"
 )
 
 // filter replaces a node's packet filter, which stands for a provider's, with one rule.

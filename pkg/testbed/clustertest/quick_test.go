@@ -2,6 +2,6 @@
 
 package clustertest_test
 
-import "github.com/corebox-os/corebox/pkg/cli"
+import "github.com/corebox-os/corebox/pkg/base/cli"
 
 func engineApplets() cli.Table { return nil }

@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/cluster/clustertest"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
+	"github.com/corebox-os/corebox/pkg/testbed/clustertest"
 )
 
 func expiry(t *testing.T, n *node) time.Time {

@@ -14,10 +14,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/cluster/clustertest"
+	"github.com/corebox-os/corebox/pkg/base/version"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/node/resolv"
-	"github.com/corebox-os/corebox/pkg/version"
+	"github.com/corebox-os/corebox/pkg/testbed/clustertest"
 )
 
 // eachRelease runs a test against the releases that have clusters.

@@ -17,11 +17,11 @@ import (
 	"github.com/vishvananda/netlink"
 
 	"github.com/corebox-os/corebox/pkg/box/engine"
+	"github.com/corebox-os/corebox/pkg/box/image"
+	"github.com/corebox-os/corebox/pkg/box/image/bundle"
+	"github.com/corebox-os/corebox/pkg/box/image/imagetest"
 	"github.com/corebox-os/corebox/pkg/box/network"
 	"github.com/corebox-os/corebox/pkg/box/shim"
-	"github.com/corebox-os/corebox/pkg/image"
-	"github.com/corebox-os/corebox/pkg/image/bundle"
-	"github.com/corebox-os/corebox/pkg/image/imagetest"
 	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
@@ -134,7 +134,7 @@ func Inside(t testing.TB, c *engine.Config) {
 	t.Helper()
 	need.Long(t)
 	c.Inside = filepath.Join(t.TempDir(), "inside")
-	build := exec.Command("go", "build", "-o", c.Inside, "github.com/corebox-os/corebox/pkg/box/engine/enginetest/inside")
+	build := exec.Command("go", "build", "-o", c.Inside, "github.com/corebox-os/corebox/pkg/testbed/enginetest/inside")
 	build.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("go build: %v\n%s", err, out)

@@ -7,8 +7,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/filemode"
-	"github.com/corebox-os/corebox/pkg/tree"
+	"github.com/corebox-os/corebox/pkg/base/filemode"
+	"github.com/corebox-os/corebox/pkg/tools/tree"
 )
 
 // finish gives a copy the owner, mode, attributes and times that it shall have, in the

@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/tree"
+	"github.com/corebox-os/corebox/pkg/tools/tree"
 )
 
 // regular copies the contents of anything that can be read into a regular file, or into

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/testbed/need"
-	"github.com/corebox-os/corebox/pkg/tree"
+	"github.com/corebox-os/corebox/pkg/tools/tree"
 )
 
 func write(t *testing.T, path string, data []byte) {

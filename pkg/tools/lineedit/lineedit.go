@@ -1,5 +1,5 @@
 // Package lineedit is the line editor of the shell: keys in, what to print out. It does
-// no input or output by itself; applets/sh connects it to a terminal. It knows the keys of
+// no input or output by itself; applets/shell/sh connects it to a terminal. It knows the keys of
 // Emacs, which readline made everybody's.
 //
 // peterh/liner was tried first. It reads beyond the line, so that what is typed ahead never
@@ -13,7 +13,7 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/corebox-os/corebox/pkg/terminal"
+	"github.com/corebox-os/corebox/pkg/base/terminal"
 )
 
 // An Outcome says whether the line is still being edited.

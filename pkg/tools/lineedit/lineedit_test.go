@@ -11,8 +11,8 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
-	"github.com/corebox-os/corebox/pkg/terminal"
-	"github.com/corebox-os/corebox/pkg/terminal/terminaltest"
+	"github.com/corebox-os/corebox/pkg/base/terminal"
+	"github.com/corebox-os/corebox/pkg/base/terminal/terminaltest"
 )
 
 // Keys returns what a person's bytes are as keys.

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"unicode/utf8"
 
-	"github.com/corebox-os/corebox/pkg/posixre"
+	"github.com/corebox-os/corebox/pkg/base/posixre"
 )
 
 // addresses reads none, one or two addresses.

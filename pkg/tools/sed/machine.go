@@ -8,7 +8,7 @@ import (
 	"io"
 	"strconv"
 
-	"github.com/corebox-os/corebox/pkg/posixre"
+	"github.com/corebox-os/corebox/pkg/base/posixre"
 )
 
 // A Machine runs a script. What the script holds stays from one Run to the next.

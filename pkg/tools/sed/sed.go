@@ -8,7 +8,7 @@ import (
 	"bufio"
 	"io"
 
-	"github.com/corebox-os/corebox/pkg/posixre"
+	"github.com/corebox-os/corebox/pkg/base/posixre"
 )
 
 // Options say how a script is read and run.

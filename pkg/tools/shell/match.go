@@ -7,7 +7,7 @@ import (
 
 	"mvdan.cc/sh/v3/syntax"
 
-	"github.com/corebox-os/corebox/pkg/glob"
+	"github.com/corebox-os/corebox/pkg/base/glob"
 )
 
 // A pattern is a compiled shell pattern (POSIX, 2.13), with bash's groups such as @(a|b).

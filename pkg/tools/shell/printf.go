@@ -8,9 +8,9 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/corebox-os/corebox/pkg/date"
-	"github.com/corebox-os/corebox/pkg/printf"
-	"github.com/corebox-os/corebox/pkg/strftime"
+	"github.com/corebox-os/corebox/pkg/base/date"
+	"github.com/corebox-os/corebox/pkg/base/strftime"
+	"github.com/corebox-os/corebox/pkg/tools/printf"
 )
 
 // formatIn prints as bash's printf does. The text comes with any error, as it is printed all the same.

@@ -15,7 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 	"mvdan.cc/sh/v3/syntax"
 
-	"github.com/corebox-os/corebox/pkg/signame"
+	"github.com/corebox-os/corebox/pkg/base/signame"
 )
 
 // traps holds what `trap` set, by the signal's name without SIG, or EXIT or a hook.

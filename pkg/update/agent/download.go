@@ -11,7 +11,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/size"
+	"github.com/corebox-os/corebox/pkg/base/size"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk"
 	"github.com/corebox-os/corebox/pkg/update/control"
 	"github.com/corebox-os/corebox/pkg/update/internal/fetch"

@@ -10,8 +10,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/internal/boot/extension"
-	"github.com/corebox-os/corebox/pkg/internal/update/config"
+	"github.com/corebox-os/corebox/pkg/disk/extension"
+	"github.com/corebox-os/corebox/pkg/update/config"
 )
 
 const (

@@ -15,9 +15,9 @@ import (
 	"github.com/sirupsen/logrus"
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/internal/boot/extension"
-	"github.com/corebox-os/corebox/pkg/internal/boot/kargs"
-	"github.com/corebox-os/corebox/pkg/internal/update/config"
+	"github.com/corebox-os/corebox/pkg/disk/extension"
+	"github.com/corebox-os/corebox/pkg/disk/kargs"
+	"github.com/corebox-os/corebox/pkg/update/config"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
 	"github.com/corebox-os/corebox/pkg/update/payload"
 	"github.com/corebox-os/corebox/pkg/update/release"

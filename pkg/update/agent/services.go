@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/corebox-os/corebox/pkg/internal/cluster/noded"
+	"github.com/corebox-os/corebox/pkg/model/noded"
 )
 
 func (a *agent) noded() noded.Client { return noded.Client{Root: a.Root} }

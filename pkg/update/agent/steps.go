@@ -9,12 +9,12 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/base/version"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk"
 	"github.com/corebox-os/corebox/pkg/update/gate"
 	"github.com/corebox-os/corebox/pkg/update/internal/lock"
 	"github.com/corebox-os/corebox/pkg/update/internal/omaha"
 	"github.com/corebox-os/corebox/pkg/update/internal/plan"
-	"github.com/corebox-os/corebox/pkg/version"
 )
 
 // lockPoll is the pause between two requests for the reboot lock.

@@ -16,7 +16,7 @@ import (
 
 	"golang.org/x/net/http/httpproxy"
 
-	"github.com/corebox-os/corebox/pkg/internal/update/config"
+	"github.com/corebox-os/corebox/pkg/update/config"
 )
 
 // client is the one HTTP client for repository, Omaha and FleetLock.

@@ -5,7 +5,7 @@ import (
 
 	"golang.org/x/net/http/httpproxy"
 
-	"github.com/corebox-os/corebox/pkg/internal/update/config"
+	"github.com/corebox-os/corebox/pkg/update/config"
 )
 
 func TestProxies(t *testing.T) {

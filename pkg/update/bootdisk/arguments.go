@@ -12,7 +12,7 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/corebox-os/corebox/pkg/internal/boot/kargs"
+	"github.com/corebox-os/corebox/pkg/disk/kargs"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk/internal/amend"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk/internal/sdboot"
 )

@@ -6,7 +6,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/disk/esp"
 	"github.com/corebox-os/corebox/pkg/disk/fat"
-	"github.com/corebox-os/corebox/pkg/internal/boot/grub"
+	"github.com/corebox-os/corebox/pkg/disk/grub"
 )
 
 const grubStateFile = esp.Folder + "/" + grub.StateName

@@ -7,8 +7,8 @@ import (
 	"os"
 
 	"github.com/corebox-os/corebox/pkg/disk/esp"
-	"github.com/corebox-os/corebox/pkg/internal/disk/forecast"
-	"github.com/corebox-os/corebox/pkg/internal/disk/sealed/handover"
+	"github.com/corebox-os/corebox/pkg/disk/forecast"
+	"github.com/corebox-os/corebox/pkg/disk/sealed/handover"
 )
 
 // CheckOpensState refuses a version that would leave this node without its STATE, because that is

@@ -3,7 +3,7 @@ package bootdisk
 import (
 	"io/fs"
 
-	"github.com/corebox-os/corebox/pkg/internal/disk/forecast"
+	"github.com/corebox-os/corebox/pkg/disk/forecast"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk/internal/sdboot"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/disk"
 	"github.com/corebox-os/corebox/pkg/disk/esp"
-	"github.com/corebox-os/corebox/pkg/internal/disk/mirror"
+	"github.com/corebox-os/corebox/pkg/disk/mirror"
 )
 
 // generationFile counts the changes of a mirror's slots. It is the last thing that a disk copies

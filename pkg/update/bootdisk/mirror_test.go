@@ -14,7 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/internal/disk/mirror"
+	"github.com/corebox-os/corebox/pkg/disk/mirror"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk"
 )
 

@@ -3,7 +3,7 @@ package bootdisk
 import (
 	"testing"
 
-	"github.com/corebox-os/corebox/pkg/block"
+	"github.com/corebox-os/corebox/pkg/disk/block"
 )
 
 func TestBootDiskIsTheOneBelowTheVerifiedRoot(t *testing.T) {

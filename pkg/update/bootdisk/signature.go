@@ -8,8 +8,8 @@ import (
 	"os"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/internal/boot/kargs"
-	"github.com/corebox-os/corebox/pkg/secureboot"
+	"github.com/corebox-os/corebox/pkg/disk/kargs"
+	"github.com/corebox-os/corebox/pkg/disk/secureboot"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk/internal/sdboot"
 )
 

@@ -14,9 +14,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/internal/boot/kargs"
-	"github.com/corebox-os/corebox/pkg/internal/disk/forecast"
-	"github.com/corebox-os/corebox/pkg/secureboot"
+	"github.com/corebox-os/corebox/pkg/disk/forecast"
+	"github.com/corebox-os/corebox/pkg/disk/kargs"
+	"github.com/corebox-os/corebox/pkg/disk/secureboot"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk/disktest"
 )

@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/dropin"
+	"github.com/corebox-os/corebox/pkg/base/dropin"
 )
 
 // A Strategy says who decides when a node reboots into a staged version.

@@ -150,7 +150,7 @@ func TestWindowWithATimeZoneIsExplained(t *testing.T) {
 }
 
 func TestEveryKeyIsDocumented(t *testing.T) {
-	manual, err := os.ReadFile("../../../../docs/updates.md")
+	manual, err := os.ReadFile("../../../docs/updates.md")
 	if err != nil {
 		t.Fatal(err)
 	}

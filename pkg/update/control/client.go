@@ -11,7 +11,7 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/internal/boot/live"
+	"github.com/corebox-os/corebox/pkg/disk/live"
 )
 
 // ErrNotRunning means that nothing listens on the socket.

@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/disk/esp"
-	"github.com/corebox-os/corebox/pkg/node/scrub"
-	"github.com/corebox-os/corebox/pkg/node/slots"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk"
+	"github.com/corebox-os/corebox/pkg/update/internal/scrub"
+	"github.com/corebox-os/corebox/pkg/update/slots"
 )
 
 // What the units of one boot tell each other.

@@ -3,7 +3,7 @@ package gate
 import (
 	"os"
 
-	"github.com/corebox-os/corebox/pkg/internal/boot/extension"
+	"github.com/corebox-os/corebox/pkg/disk/extension"
 )
 
 // surveyExtensions covers those that the node names and this version offers. Only one that was

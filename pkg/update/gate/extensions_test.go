@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/internal/boot/extension"
+	"github.com/corebox-os/corebox/pkg/disk/extension"
 )
 
 func TestUpdateMustKeepItsExtensions(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"os"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/internal/cluster/noded"
+	"github.com/corebox-os/corebox/pkg/model/noded"
 )
 
 // The files of noded's service discovery.

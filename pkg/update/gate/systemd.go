@@ -8,7 +8,7 @@ import (
 	"os/exec"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/internal/systemd"
+	"github.com/corebox-os/corebox/pkg/base/systemd"
 )
 
 func systemctl(ctx context.Context, args ...string) (string, error) {

@@ -11,9 +11,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/pkg/base/quote"
 	kvconfig "github.com/corebox-os/corebox/pkg/kv/config"
-	"github.com/corebox-os/corebox/pkg/node/health"
-	"github.com/corebox-os/corebox/pkg/quote"
+	"github.com/corebox-os/corebox/pkg/model/health"
 )
 
 // validators holds checks of the stored configuration, in the format of health.d.

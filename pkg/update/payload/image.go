@@ -12,8 +12,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/disk/uki"
 	"github.com/corebox-os/corebox/pkg/disk/verity"
-	"github.com/corebox-os/corebox/pkg/uki"
 )
 
 // The files of a slot directory.

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/corebox-os/corebox/pkg/internal/kv/objects"
+	"github.com/corebox-os/corebox/pkg/base/objects"
 	"github.com/corebox-os/corebox/pkg/update/internal/fetch"
 )
 

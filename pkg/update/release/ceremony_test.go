@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/theupdateframework/go-tuf/v2/metadata"
 
-	"github.com/corebox-os/corebox/pkg/internal/testing/signertest"
+	"github.com/corebox-os/corebox/pkg/testbed/signertest"
 )
 
 // createKey puts a key in SoftHSM into a key directory, and returns its public key.

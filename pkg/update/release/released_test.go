@@ -12,7 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/internal/testing/signertest"
+	"github.com/corebox-os/corebox/pkg/testbed/signertest"
 )
 
 // releasedTool runs `updatectl release` of an earlier release, which verifies a repository with the

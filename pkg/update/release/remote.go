@@ -16,7 +16,7 @@ import (
 
 	"github.com/theupdateframework/go-tuf/v2/metadata"
 
-	"github.com/corebox-os/corebox/pkg/internal/kv/objects"
+	"github.com/corebox-os/corebox/pkg/base/objects"
 	"github.com/corebox-os/corebox/pkg/update/internal/fetch"
 	"github.com/corebox-os/corebox/pkg/update/internal/mutex"
 	"github.com/corebox-os/corebox/pkg/update/internal/registry"

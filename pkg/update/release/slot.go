@@ -12,7 +12,7 @@ import (
 
 	"github.com/erofs/go-erofs"
 
-	"github.com/corebox-os/corebox/pkg/uki"
+	"github.com/corebox-os/corebox/pkg/disk/uki"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
 	"github.com/corebox-os/corebox/pkg/update/payload"
 )

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/internal/testing/webdriver"
+	"github.com/corebox-os/corebox/pkg/testbed/webdriver"
 	"github.com/corebox-os/corebox/pkg/update/internal/omaha"
 	"github.com/corebox-os/corebox/pkg/update/release"
 )

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/arch"
+	"github.com/corebox-os/corebox/pkg/base/arch"
 )
 
 // BestAccel returns "kvm" if a kernel really runs under KVM on this host, and otherwise "tcg",

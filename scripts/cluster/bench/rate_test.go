@@ -19,9 +19,9 @@ import (
 	"github.com/miekg/dns"
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/cluster/clustertest"
 	access "github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/node/resolv"
+	"github.com/corebox-os/corebox/pkg/testbed/clustertest"
 )
 
 const local = resolv.Local + ":53"

@@ -15,8 +15,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/vishvananda/netlink"
 
+	"github.com/corebox-os/corebox/pkg/base/tty"
 	"github.com/corebox-os/corebox/pkg/testbed/need"
-	"github.com/corebox-os/corebox/pkg/tty"
 	"github.com/corebox-os/corebox/scripts/internal/lab"
 )
 

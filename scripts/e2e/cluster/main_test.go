@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/applets"
-	"github.com/corebox-os/corebox/pkg/cli"
-	"github.com/corebox-os/corebox/pkg/cluster/clustertest"
+	"github.com/corebox-os/corebox/pkg/base/cli"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/testbed/clustertest"
 	"github.com/corebox-os/corebox/pkg/update/gate"
 )
 

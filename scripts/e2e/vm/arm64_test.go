@@ -10,7 +10,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/corebox-os/corebox/pkg/arch"
+	"github.com/corebox-os/corebox/pkg/base/arch"
 	"github.com/corebox-os/corebox/scripts/update/lab"
 )
 

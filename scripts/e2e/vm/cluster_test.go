@@ -14,7 +14,7 @@ import (
 const awaitHealthyVoter = "timeout 600 sh -c 'until nodectl nodes 2>&1 | grep -q \" healthy *voter\"; do sleep 2; done'"
 
 // TestClusterUnits starts a cluster from a first-boot config under the real units, with their users
-// and sandboxes. Its steps build on each other. pkg/cluster/clustertest has the tests with several nodes.
+// and sandboxes. Its steps build on each other. pkg/testbed/clustertest has the tests with several nodes.
 func TestClusterUnits(t *testing.T) {
 	t.Parallel()
 	ticket, err := token.Founding([]string{"10.0.2.15"}, 1, time.Now().Add(time.Hour))

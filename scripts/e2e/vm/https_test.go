@@ -24,7 +24,7 @@ func TestHTTPS(t *testing.T) {
 // httpsFiles returns an archive with https.sh, and the images and the keys that it needs.
 func httpsFiles(t *testing.T) []byte {
 	dir := t.TempDir()
-	command(t, exec.Command("sh", "../../../pkg/application/testdata/https-images.sh", dir, "127.0.0.1"))
+	command(t, exec.Command("sh", "../../../pkg/app/helper/testdata/https-images.sh", dir, "127.0.0.1"))
 	command(t, exec.Command("sh", "../application/testdata/image.sh", dir+"/pebble.tar", dir+"/pebble", "/usr/bin/pebble"))
 	command(t, exec.Command("cp", "testdata/https.sh", dir))
 	return []byte(command(t, exec.Command("tar", "-C", dir, "-c", "caddy.tar", "site.tar", "pebble.tar", "acme.crt", "acme.key", "https.sh")))

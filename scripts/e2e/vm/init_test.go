@@ -11,9 +11,9 @@ import (
 	"testing"
 
 	"github.com/corebox-os/corebox/pkg/disk/gpt"
+	"github.com/corebox-os/corebox/pkg/disk/uki"
 	"github.com/corebox-os/corebox/pkg/disk/verity"
 	"github.com/corebox-os/corebox/pkg/testbed/need"
-	"github.com/corebox-os/corebox/pkg/uki"
 	"github.com/corebox-os/corebox/scripts/vm"
 )
 

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/secureboot"
+	"github.com/corebox-os/corebox/pkg/disk/secureboot"
 	"github.com/corebox-os/corebox/scripts/update/lab"
 	"github.com/corebox-os/corebox/scripts/vm"
 )

@@ -3,7 +3,7 @@ package debian
 import (
 	"path/filepath"
 
-	"github.com/corebox-os/corebox/pkg/arch"
+	"github.com/corebox-os/corebox/pkg/base/arch"
 )
 
 // LockFile is the path of an architecture's lock, from the top of the repository.

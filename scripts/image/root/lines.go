@@ -5,7 +5,7 @@ import (
 	"os"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/arch"
+	"github.com/corebox-os/corebox/pkg/base/arch"
 )
 
 // ReadLines returns the lines of a list that apply to an architecture, without comments. A

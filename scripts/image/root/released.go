@@ -1,6 +1,6 @@
 package root
 
-import "github.com/corebox-os/corebox/pkg/arch"
+import "github.com/corebox-os/corebox/pkg/base/arch"
 
 // ReadList is ReadListFor on x86-64.
 func ReadList(name string) ([]Section, error) { return ReadListFor(name, arch.AMD64) }

@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/applets"
-	"github.com/corebox-os/corebox/pkg/cli/clitest"
+	"github.com/corebox-os/corebox/pkg/testbed/clitest"
 )
 
 // With TestMain, PATH finds corebox's etcdctl.

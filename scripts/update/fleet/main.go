@@ -13,8 +13,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/corebox-os/corebox/applets/updateserver"
-	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/applets/node/updateserver"
+	"github.com/corebox-os/corebox/pkg/base/cli"
 )
 
 const (

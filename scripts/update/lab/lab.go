@@ -13,7 +13,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/arch"
+	"github.com/corebox-os/corebox/pkg/base/arch"
 	"github.com/corebox-os/corebox/scripts/vm"
 )
 

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/arch"
+	"github.com/corebox-os/corebox/pkg/base/arch"
 	"github.com/corebox-os/corebox/pkg/vm/qemu"
 	"github.com/corebox-os/corebox/scripts/update/lab"
 	"github.com/corebox-os/corebox/scripts/vm"

@@ -24,7 +24,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/arch"
+	"github.com/corebox-os/corebox/pkg/base/arch"
 	"github.com/corebox-os/corebox/scripts/internal/publisher"
 	"github.com/corebox-os/corebox/scripts/update/lab"
 )

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/atomicfile"
+	"github.com/corebox-os/corebox/pkg/base/atomicfile"
 )
 
 // pins puts the fixes of Go code into the checkout. rootfs/pinned gets today's date only if none is missing.

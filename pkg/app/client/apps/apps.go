@@ -3,7 +3,7 @@
 //	Intent + facts of the cluster --> plan --> show, ask --> run --> judge
 //
 // It runs on the workstation. Propose takes the steps up to the question, and Run the rest. They are the packages facts, plan and run below
-// pkg/cluster/internal/group, and pkg/cluster/internal/app/store/judge. This package has the names that callers need of them.
+// pkg/cluster/internal/group, and pkg/app/store/judge. This package has the names that callers need of them.
 package apps
 
 import (
@@ -15,15 +15,15 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/appstatus"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/catalog"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/facts"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/plan"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/run"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/keys"
-	"github.com/corebox-os/corebox/pkg/cluster/layout"
+	"github.com/corebox-os/corebox/pkg/app/client/appstatus"
+	"github.com/corebox-os/corebox/pkg/app/client/catalog"
+	"github.com/corebox-os/corebox/pkg/app/client/facts"
+	"github.com/corebox-os/corebox/pkg/app/client/plan"
+	"github.com/corebox-os/corebox/pkg/app/client/run"
+	"github.com/corebox-os/corebox/pkg/app/rollout"
+	"github.com/corebox-os/corebox/pkg/app/store/keys"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
-	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
 // A Client serves one command, on one cluster. Set all its exported fields.

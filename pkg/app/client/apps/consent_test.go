@@ -12,10 +12,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/plan"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/keys"
-	"github.com/corebox-os/corebox/pkg/cluster/layout"
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/app/client/plan"
+	"github.com/corebox-os/corebox/pkg/app/store/keys"
+	"github.com/corebox-os/corebox/pkg/model/layout"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // A consentCase is a command, and the consent that it needs.
@@ -147,7 +147,7 @@ func (c *cluster) checkConsent(t *testing.T, want consentCase) {
 
 // declaredVerbs reads the constants of package plan.
 func declaredVerbs(t *testing.T) (all []Verb) {
-	_, dir, _ := strings.Cut(reflect.TypeFor[Verb]().PkgPath(), "/pkg/cluster/")
+	_, dir, _ := strings.Cut(reflect.TypeFor[Verb]().PkgPath(), "/pkg/app/client/")
 	names, err := filepath.Glob(filepath.Join("..", dir, "*.go"))
 	require.NoError(t, err)
 	for _, name := range names {

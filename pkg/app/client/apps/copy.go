@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/internal/app/console"
-	"github.com/corebox-os/corebox/pkg/internal/app/tarcopy"
+	"github.com/corebox-os/corebox/pkg/app/console"
+	"github.com/corebox-os/corebox/pkg/app/tarcopy"
 )
 
 // Stdio is the local path that stands for a tar archive on a standard stream.

@@ -8,8 +8,8 @@ import (
 	"net"
 	"sync"
 
-	"github.com/corebox-os/corebox/pkg/internal/app/console"
-	"github.com/corebox-os/corebox/pkg/internal/app/portforward"
+	"github.com/corebox-os/corebox/pkg/app/console"
+	"github.com/corebox-os/corebox/pkg/app/portforward"
 )
 
 // A Forward is one use of `appctl forward`.

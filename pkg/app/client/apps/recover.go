@@ -10,11 +10,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/plan"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/run"
+	"github.com/corebox-os/corebox/pkg/app/client/plan"
+	"github.com/corebox-os/corebox/pkg/app/client/run"
+	"github.com/corebox-os/corebox/pkg/app/saved"
+	"github.com/corebox-os/corebox/pkg/app/transfer"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
-	"github.com/corebox-os/corebox/pkg/internal/app/saved"
-	"github.com/corebox-os/corebox/pkg/internal/app/transfer"
 )
 
 // This file brings a lost cluster back into a new one. The record at layout.Recovery names the groups that are still to

@@ -11,15 +11,15 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/app/client/internal/succession"
+	"github.com/corebox-os/corebox/pkg/app/client/plan"
+	"github.com/corebox-os/corebox/pkg/app/rollout"
+	"github.com/corebox-os/corebox/pkg/app/store/keys"
+	"github.com/corebox-os/corebox/pkg/app/store/records"
+	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/plan"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/succession"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/keys"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/records"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
-	"github.com/corebox-os/corebox/pkg/cluster/rollout"
 )
 
 // This file takes the steps of `nodectl replace`. The command calls Propose, HandOver and Remove. It installs

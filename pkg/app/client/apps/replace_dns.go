@@ -11,11 +11,11 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/dnslookup"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/plan"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/succession"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
-	"github.com/corebox-os/corebox/pkg/span"
+	"github.com/corebox-os/corebox/pkg/app/client/internal/dnslookup"
+	"github.com/corebox-os/corebox/pkg/app/client/internal/succession"
+	"github.com/corebox-os/corebox/pkg/app/client/plan"
+	"github.com/corebox-os/corebox/pkg/base/clock"
+	"github.com/corebox-os/corebox/pkg/base/span"
 )
 
 // This file waits until the domains have left a node that is replaced.

@@ -4,8 +4,8 @@ import (
 	"context"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/catalog"
-	"github.com/corebox-os/corebox/pkg/size"
+	"github.com/corebox-os/corebox/pkg/app/client/catalog"
+	"github.com/corebox-os/corebox/pkg/base/size"
 )
 
 // A Repository is what the backups of an application take at their destination.

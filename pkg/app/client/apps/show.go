@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/plan"
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/app/client/plan"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // Show prints a plan, and returns its refusal. Outside a dry run, nodectl prints only the risks and what leads to them, and

@@ -3,8 +3,8 @@ package appstatus
 import (
 	"slices"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/judge"
-	"github.com/corebox-os/corebox/pkg/internal/app/finding"
+	"github.com/corebox-os/corebox/pkg/app/store/judge"
+	"github.com/corebox-os/corebox/pkg/model/finding"
 )
 
 // This file says what works before a command, which the command then has to leave working.

@@ -6,8 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/nodeapi"
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 func TestAResponseAboutAllGroupsThatEndsEarlyCountsOnlyForThoseThatItHas(t *testing.T) {

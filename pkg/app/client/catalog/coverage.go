@@ -5,7 +5,7 @@ import (
 	"path"
 	"slices"
 
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // A Coverage says what saves one volume or directory.

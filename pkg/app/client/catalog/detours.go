@@ -4,8 +4,8 @@ import (
 	"context"
 	"slices"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/placement"
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/app/store/placement"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // addDetours gives a private port another number on the nodes if another group has its own there.

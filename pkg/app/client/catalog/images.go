@@ -5,8 +5,8 @@ import (
 	"context"
 	"slices"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/placement"
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/app/store/placement"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // keptImages returns, by service, the images of failed revisions that nodes have left on their data. A tag stands for

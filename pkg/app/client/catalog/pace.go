@@ -4,8 +4,8 @@ import (
 	"context"
 	"slices"
 
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
-	"github.com/corebox-os/corebox/pkg/internal/app/runs"
+	"github.com/corebox-os/corebox/pkg/app/runs"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // This file reads the records of an application's backups, for how often they run and for what they take at the destination.

@@ -11,11 +11,11 @@ import (
 	"io"
 	"os"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/blobstore"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/keys"
-	"github.com/corebox-os/corebox/pkg/cluster/rollout"
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
-	"github.com/corebox-os/corebox/pkg/internal/hostfile"
+	"github.com/corebox-os/corebox/pkg/app/rollout"
+	"github.com/corebox-os/corebox/pkg/app/store/blobstore"
+	"github.com/corebox-os/corebox/pkg/app/store/keys"
+	"github.com/corebox-os/corebox/pkg/base/hostfile"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // saltID is the part with the key of a group's hashes. Plain hashes would let every node test guesses.

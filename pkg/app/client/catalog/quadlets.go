@@ -10,9 +10,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/app/store/butane"
+	"github.com/corebox-os/corebox/pkg/base/hostfile"
 	"github.com/corebox-os/corebox/pkg/box/quadlet"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/butane"
-	"github.com/corebox-os/corebox/pkg/internal/hostfile"
 	"github.com/corebox-os/corebox/pkg/node/provision"
 )
 

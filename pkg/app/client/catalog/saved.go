@@ -6,11 +6,11 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/plan"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/keys"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/records"
-	"github.com/corebox-os/corebox/pkg/cluster/rollout"
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/app/client/plan"
+	"github.com/corebox-os/corebox/pkg/app/rollout"
+	"github.com/corebox-os/corebox/pkg/app/store/keys"
+	"github.com/corebox-os/corebox/pkg/app/store/records"
+	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
 	"github.com/corebox-os/corebox/pkg/node/provision"
 )

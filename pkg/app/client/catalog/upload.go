@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"net/netip"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/blobstore"
+	"github.com/corebox-os/corebox/pkg/app/store/blobstore"
 )
 
 // uploadImages gives the built images and the large files that Read has found to the replicas.

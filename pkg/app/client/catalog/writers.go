@@ -3,7 +3,7 @@ package catalog
 import (
 	"slices"
 
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // This file gives the cluster's backups to the services that have data only in undeclared mounts. No revision says

@@ -4,8 +4,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/plan"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/tunnel"
+	"github.com/corebox-os/corebox/pkg/app/client/plan"
+	"github.com/corebox-os/corebox/pkg/model/tunnel"
 )
 
 // readNetwork sets the facts about the ways between the nodes. It comes AFTER readProxy.

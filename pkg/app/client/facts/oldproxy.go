@@ -4,9 +4,9 @@ import (
 	"context"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/oldproxy"
-	"github.com/corebox-os/corebox/pkg/internal/app/oldsite"
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/app/client/internal/oldproxy"
+	"github.com/corebox-os/corebox/pkg/app/oldsite"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // noteOldProxies adds the x-corebox lines that take the place of the settings for another proxy.

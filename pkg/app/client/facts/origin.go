@@ -7,11 +7,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/catalog"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/plan"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/rewind"
+	"github.com/corebox-os/corebox/pkg/app/client/catalog"
+	"github.com/corebox-os/corebox/pkg/app/client/internal/rewind"
+	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // A copy is a restore from the snapshots of another application, its origin. Only the data comes from there: no definition

@@ -8,9 +8,9 @@ import (
 	"io"
 	"net/http"
 
-	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
 // A Dialer is the Transport of a caller that can only upgrade connections.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/internal/app/advice"
+	"github.com/corebox-os/corebox/pkg/model/advice"
 )
 
 // DescribeConfinement returns a sentence for the plan and the status, or "" if no service is confined.

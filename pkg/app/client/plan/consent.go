@@ -6,7 +6,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // A Consent is what a command needs from its operator before it changes anything. The zero value needs nothing.

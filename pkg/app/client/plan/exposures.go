@@ -6,10 +6,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/internal/app/advice"
-	"github.com/corebox-os/corebox/pkg/internal/app/egress"
-	"github.com/corebox-os/corebox/pkg/internal/app/exposure"
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/model/advice"
+	"github.com/corebox-os/corebox/pkg/model/egress"
+	"github.com/corebox-os/corebox/pkg/model/exposure"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // This file finds what a deploy keeps closed, what it closes that an earlier release has left open, and what opens again.

@@ -4,13 +4,13 @@ import (
 	"slices"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/oldproxy"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/judge"
-	"github.com/corebox-os/corebox/pkg/cluster/rollout"
-	"github.com/corebox-os/corebox/pkg/internal/app/neighbours"
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
-	"github.com/corebox-os/corebox/pkg/internal/app/transfer"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/tunnel"
+	"github.com/corebox-os/corebox/pkg/app/client/internal/oldproxy"
+	"github.com/corebox-os/corebox/pkg/app/neighbours"
+	"github.com/corebox-os/corebox/pkg/app/rollout"
+	"github.com/corebox-os/corebox/pkg/app/store/judge"
+	"github.com/corebox-os/corebox/pkg/app/transfer"
+	"github.com/corebox-os/corebox/pkg/model/project"
+	"github.com/corebox-os/corebox/pkg/model/tunnel"
 )
 
 // Facts are what is known of an application, and of the state that an intent wants it in.

@@ -11,10 +11,10 @@ import (
 	"io"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/cluster/rollout"
-	"github.com/corebox-os/corebox/pkg/internal/app/advice"
-	"github.com/corebox-os/corebox/pkg/internal/app/oldsite"
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/app/oldsite"
+	"github.com/corebox-os/corebox/pkg/app/rollout"
+	"github.com/corebox-os/corebox/pkg/model/advice"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // A Verb names an intent. It is also stored, as the cause of a revision.

@@ -6,9 +6,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/internal/app/neighbours"
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
-	"github.com/corebox-os/corebox/pkg/span"
+	"github.com/corebox-os/corebox/pkg/app/neighbours"
+	"github.com/corebox-os/corebox/pkg/base/span"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // This file decides how an application comes back after the loss of a node. It goes only by the present state, so a service

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/oldproxy"
-	"github.com/corebox-os/corebox/pkg/internal/app/advice"
-	"github.com/corebox-os/corebox/pkg/internal/app/neighbours"
+	"github.com/corebox-os/corebox/pkg/app/client/internal/oldproxy"
+	"github.com/corebox-os/corebox/pkg/app/neighbours"
+	"github.com/corebox-os/corebox/pkg/model/advice"
 )
 
 // This file has the risks of moving in from a host that is no node.

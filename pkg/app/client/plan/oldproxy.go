@@ -8,8 +8,8 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/oldproxy"
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/app/client/internal/oldproxy"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // This file compares what Traefik and its like have done for a service with what our proxy will do.

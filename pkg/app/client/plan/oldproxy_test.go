@@ -6,8 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/oldproxy"
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/app/client/internal/oldproxy"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 const staffLabels = `{"traefik.http.routers.a.rule": "Host(\"a.test\")", "traefik.http.routers.a.middlewares": "staff",

@@ -6,8 +6,8 @@ import (
 	"net/netip"
 	"strconv"
 
-	"github.com/corebox-os/corebox/pkg/internal/app/portrange"
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/base/portrange"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // A publicPort is one that other hosts than the cluster's nodes can connect to.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/internal/app/advice"
+	"github.com/corebox-os/corebox/pkg/model/advice"
 )
 
 // Risk.Text and Summarize each end with the sentence of one kind, which a kind without its own case would get too.

@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/appstatus"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/facts"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/plan"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
-	"github.com/corebox-os/corebox/pkg/internal/app/finding"
-	"github.com/corebox-os/corebox/pkg/internal/app/httpprobe"
+	"github.com/corebox-os/corebox/pkg/app/client/appstatus"
+	"github.com/corebox-os/corebox/pkg/app/client/facts"
+	"github.com/corebox-os/corebox/pkg/app/client/plan"
+	"github.com/corebox-os/corebox/pkg/base/clock"
+	"github.com/corebox-os/corebox/pkg/model/finding"
+	"github.com/corebox-os/corebox/pkg/model/httpprobe"
 )
 
 // reconnectPatience is how long another application may fail after its server works again.

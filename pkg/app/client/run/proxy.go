@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/catalog"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/plan"
+	"github.com/corebox-os/corebox/pkg/app/client/catalog"
+	"github.com/corebox-os/corebox/pkg/app/client/plan"
 )
 
 // This file starts and stops the proxy for HTTPS, which runs only while some application has a domain.

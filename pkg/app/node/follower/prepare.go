@@ -12,11 +12,11 @@ import (
 	"slices"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/blobstore"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/butane"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/records"
+	"github.com/corebox-os/corebox/pkg/app/store/blobstore"
+	"github.com/corebox-os/corebox/pkg/app/store/butane"
+	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/node/provision"
 )
 

@@ -8,9 +8,9 @@ import (
 	"maps"
 	"sync"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/records"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/mirror"
-	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/app/rollout"
+	"github.com/corebox-os/corebox/pkg/app/store/records"
+	"github.com/corebox-os/corebox/pkg/cluster/mirror"
 	"github.com/corebox-os/corebox/pkg/node/provision"
 )
 

@@ -7,7 +7,7 @@ import (
 	"io"
 
 	"github.com/corebox-os/corebox/pkg/cluster/local"
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // Repair is noded's project.Run for project.Recreate and project.Repair. It first gets back the images that were pruned.

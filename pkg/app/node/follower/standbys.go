@@ -10,10 +10,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/app/store/butane"
 	"github.com/corebox-os/corebox/pkg/box/quadlet"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/butane"
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/nodedconf"
+	"github.com/corebox-os/corebox/pkg/model/nodedconf"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // standbyUnit runs a service while the node holds its lock. Its text does not depend on the

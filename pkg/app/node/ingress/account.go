@@ -13,8 +13,8 @@ import (
 
 	"golang.org/x/crypto/acme"
 
-	"github.com/corebox-os/corebox/pkg/atomicfile"
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // An account is the ACME account that all proxies share.

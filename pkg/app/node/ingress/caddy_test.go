@@ -20,7 +20,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/crypto/bcrypt"
 
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // startCaddy serves the sites of a view without TLS, and returns its address. Each service responds with its name and the
@@ -51,7 +51,7 @@ func startCaddy(t *testing.T, v *view) string {
 	config, err := json.Marshal(object{"admin": object{"disabled": true}, "apps": object{"http": object{"servers": object{"test": server(address, routes, "h1")}}}})
 	require.NoError(t, err)
 
-	prefix, err := exec.Command("sh", "../../../../../../scripts/e2e/application/testdata/conda.sh", "caddy=2.11.2").Output()
+	prefix, err := exec.Command("sh", "../../../../scripts/e2e/application/testdata/conda.sh", "caddy=2.11.2").Output()
 	require.NoError(t, err)
 	caddy := exec.CommandContext(t.Context(), strings.TrimSpace(string(prefix))+"/bin/caddy", "run", "--config", "-")
 	caddy.Env, caddy.Stdin, caddy.Stderr = []string{"HOME=" + t.TempDir()}, bytes.NewReader(config), t.Output()

@@ -5,9 +5,9 @@ import (
 	"net/http"
 	"net/netip"
 
+	"github.com/corebox-os/corebox/pkg/box/hostport"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
-	"github.com/corebox-os/corebox/pkg/internal/box/hostport"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // An object is a part of Caddy's JSON config: https://caddyserver.com/docs/json/.

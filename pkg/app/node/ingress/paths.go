@@ -10,8 +10,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/internal/app/finding"
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/model/finding"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // This file has the domains that lead to several services by path. A certificate, a password and the DNS records belong to

@@ -10,7 +10,7 @@ import (
 	"path"
 	"slices"
 
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 const savedConfig = "/caddy/autosave.json"

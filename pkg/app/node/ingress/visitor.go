@@ -5,8 +5,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/internal/app/httpprobe"
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/model/httpprobe"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 const (

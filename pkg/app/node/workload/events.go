@@ -7,9 +7,9 @@ import (
 	"github.com/moby/moby/api/types/events"
 	"github.com/moby/moby/client"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/boxconn"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/clock"
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/base/clock"
+	"github.com/corebox-os/corebox/pkg/cluster/boxconn"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // FollowEngine calls changed after each event that concerns a group, until ctx ends. It never starts boxd.

@@ -12,10 +12,10 @@ import (
 
 	"github.com/moby/moby/api/types/container"
 
-	"github.com/corebox-os/corebox/pkg/internal/app/condition"
-	"github.com/corebox-os/corebox/pkg/internal/app/httpprobe"
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
-	"github.com/corebox-os/corebox/pkg/internal/box/hostport"
+	"github.com/corebox-os/corebox/pkg/box/hostport"
+	"github.com/corebox-os/corebox/pkg/model/condition"
+	"github.com/corebox-os/corebox/pkg/model/httpprobe"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // startUp is how long a container commonly takes to listen.

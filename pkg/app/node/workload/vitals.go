@@ -10,10 +10,10 @@ import (
 
 	"github.com/moby/moby/client"
 
-	"github.com/corebox-os/corebox/pkg/internal/app/census"
-	"github.com/corebox-os/corebox/pkg/internal/app/condition"
-	"github.com/corebox-os/corebox/pkg/internal/app/finding"
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/app/census"
+	"github.com/corebox-os/corebox/pkg/model/condition"
+	"github.com/corebox-os/corebox/pkg/model/finding"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // Vitals returns what the services of a group do on the node, without their usage.

@@ -7,13 +7,13 @@ import (
 
 	"github.com/sirupsen/logrus"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/appstatus"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/catalog"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/facts"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/nodeapi"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/plan"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/run"
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/app/client/appstatus"
+	"github.com/corebox-os/corebox/pkg/app/client/catalog"
+	"github.com/corebox-os/corebox/pkg/app/client/facts"
+	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
+	"github.com/corebox-os/corebox/pkg/app/client/plan"
+	"github.com/corebox-os/corebox/pkg/app/client/run"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // saverOn returns a saver that logs its progress.

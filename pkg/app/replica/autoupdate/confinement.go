@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"maps"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/app/client/catalog"
+	"github.com/corebox-os/corebox/pkg/app/client/catalog"
 )
 
 // The coordinator's warnings about a group also say that a copy is not confined, because not every role can read its definitions.

@@ -10,9 +10,9 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/blobstore"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/gateway"
-	"github.com/corebox-os/corebox/pkg/cluster/internal/app/store/records"
+	"github.com/corebox-os/corebox/pkg/app/store/blobstore"
+	"github.com/corebox-os/corebox/pkg/app/store/gateway"
+	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 )

@@ -8,9 +8,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/internal/app/finding"
-	"github.com/corebox-os/corebox/pkg/internal/app/saved"
-	"github.com/corebox-os/corebox/pkg/internal/app/transfer"
+	"github.com/corebox-os/corebox/pkg/app/saved"
+	"github.com/corebox-os/corebox/pkg/app/transfer"
+	"github.com/corebox-os/corebox/pkg/model/finding"
 )
 
 func TestOnlyAnotherClusterReplacesThisOne(t *testing.T) {

@@ -6,9 +6,9 @@ import (
 	"io"
 	"net/http"
 
-	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
 // An Engine is the container engine of the node which has built an image. Access needs the role operator.

@@ -15,8 +15,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/cluster/local"
-	"github.com/corebox-os/corebox/pkg/internal/testing/fsynctest"
-	"github.com/corebox-os/corebox/pkg/internal/testing/roottest"
+	"github.com/corebox-os/corebox/pkg/testbed/fsynctest"
+	"github.com/corebox-os/corebox/pkg/testbed/roottest"
 )
 
 func TestABlobIsStoredOnlyWithItsDigestAndSynced(t *testing.T) {

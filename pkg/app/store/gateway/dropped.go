@@ -6,7 +6,7 @@ import (
 	"reflect"
 	"slices"
 
-	"github.com/corebox-os/corebox/pkg/cluster/rollout"
+	"github.com/corebox-os/corebox/pkg/app/rollout"
 )
 
 // restoreDropped gives next the fields back that a client of release 0.5.0 does not know. It takes them

@@ -3,7 +3,7 @@ package judge
 import (
 	"slices"
 
-	"github.com/corebox-os/corebox/pkg/internal/app/finding"
+	"github.com/corebox-os/corebox/pkg/model/finding"
 )
 
 func isExposure(f finding.Finding) bool {

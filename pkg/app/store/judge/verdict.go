@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/internal/app/finding"
+	"github.com/corebox-os/corebox/pkg/model/finding"
 )
 
 // Health names what has to work after a verb. A service that is not meant to run, such as a job, may be among them.

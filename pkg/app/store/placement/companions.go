@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // This file keeps a service with another whose data it mounts, or which it can reach only on its own node.

@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
-	"github.com/corebox-os/corebox/pkg/internal/privateport"
+	"github.com/corebox-os/corebox/pkg/model/privateport"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // The numbers for private ports whose own is taken lie below Kubernetes' node ports and Linux's ephemeral ports.

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // Warnings comes after Place. It says what an operator may not expect of the revision.

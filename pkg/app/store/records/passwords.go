@@ -3,8 +3,8 @@ package records
 import (
 	"slices"
 
-	"github.com/corebox-os/corebox/pkg/cluster/rollout"
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/app/rollout"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // A client of release 0.6.0 can roll back to a revision from before a site had its password, and cannot warn of that.

@@ -3,7 +3,7 @@ package stage
 import (
 	"slices"
 
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // where returns the services of a revision that meet a condition.

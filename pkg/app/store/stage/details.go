@@ -3,7 +3,7 @@ package stage
 import (
 	"slices"
 
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // DetailsOf returns what the order of a change depends on, from a service's definition and the ID of that.

@@ -3,7 +3,7 @@ package stage
 import (
 	"slices"
 
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // A Handoff says that a move has stopped some services on their node, which cannot start them again,

@@ -3,7 +3,7 @@ package stage
 import (
 	"slices"
 
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // This file is about the steps that cannot be undone: a migration, and another image on existing data.

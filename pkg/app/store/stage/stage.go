@@ -13,8 +13,8 @@ package stage
 import (
 	"slices"
 
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/labels"
+	"github.com/corebox-os/corebox/pkg/model/labels"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // Details are what a plan needs from the parts of a service, which only operators can read.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // This file is about the services that a revision leaves as they are. They cost no turn's time, and must not suffer.

@@ -7,7 +7,7 @@ import (
 
 	ucli "github.com/urfave/cli/v2"
 
-	"github.com/corebox-os/corebox/pkg/span"
+	"github.com/corebox-os/corebox/pkg/base/span"
 )
 
 // withDays returns flags whose durations also take days.

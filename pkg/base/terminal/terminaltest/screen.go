@@ -7,7 +7,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/corebox-os/corebox/pkg/terminal"
+	"github.com/corebox-os/corebox/pkg/base/terminal"
 )
 
 // A Screen is the part of a VT100 that corebox's programs use. Write takes what they

@@ -8,7 +8,7 @@ import (
 	"io"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/internal/boot/live"
+	"github.com/corebox-os/corebox/pkg/disk/live"
 )
 
 // A File is to be downloaded.

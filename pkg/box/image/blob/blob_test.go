@@ -13,7 +13,7 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/internal/testing/fsynctest"
+	"github.com/corebox-os/corebox/pkg/testbed/fsynctest"
 )
 
 const text = "sixteen bytes..."

@@ -11,9 +11,9 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/types"
 
-	"github.com/corebox-os/corebox/pkg/archive"
-	"github.com/corebox-os/corebox/pkg/image/blob"
-	"github.com/corebox-os/corebox/pkg/image/lxc"
+	"github.com/corebox-os/corebox/pkg/base/archive"
+	"github.com/corebox-os/corebox/pkg/box/image/blob"
+	"github.com/corebox-os/corebox/pkg/box/image/lxc"
 )
 
 // A root makes a layer of the files of a system's root folder, one after the other.

@@ -12,10 +12,10 @@ import (
 	"github.com/google/go-containerregistry/pkg/name"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
-	"github.com/corebox-os/corebox/pkg/archive"
-	"github.com/corebox-os/corebox/pkg/image"
-	"github.com/corebox-os/corebox/pkg/image/lxc"
-	"github.com/corebox-os/corebox/pkg/squashfs"
+	"github.com/corebox-os/corebox/pkg/base/archive"
+	"github.com/corebox-os/corebox/pkg/box/image"
+	"github.com/corebox-os/corebox/pkg/box/image/lxc"
+	"github.com/corebox-os/corebox/pkg/box/internal/squashfs"
 )
 
 // A system is an image for LXC or Incus: the root folder of a whole system, and what is to be

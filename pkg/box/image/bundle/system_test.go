@@ -12,9 +12,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/corebox-os/corebox/pkg/archive"
-	"github.com/corebox-os/corebox/pkg/image/imagetest"
-	"github.com/corebox-os/corebox/pkg/image/lxc"
+	"github.com/corebox-os/corebox/pkg/base/archive"
+	"github.com/corebox-os/corebox/pkg/box/image/imagetest"
+	"github.com/corebox-os/corebox/pkg/box/image/lxc"
 	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 

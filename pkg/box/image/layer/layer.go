@@ -17,8 +17,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/archive"
-	"github.com/corebox-os/corebox/pkg/image/room"
+	"github.com/corebox-os/corebox/pkg/base/archive"
+	"github.com/corebox-os/corebox/pkg/box/image/room"
 )
 
 const (

@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/image/room"
+	"github.com/corebox-os/corebox/pkg/box/image/room"
 	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 

@@ -18,8 +18,8 @@ import (
 	"github.com/klauspost/readahead"
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/image"
-	"github.com/corebox-os/corebox/pkg/image/blob"
+	"github.com/corebox-os/corebox/pkg/box/image"
+	"github.com/corebox-os/corebox/pkg/box/image/blob"
 )
 
 // A fetch is the transfer of one layer.

@@ -16,7 +16,7 @@ import (
 	notary "github.com/notaryproject/notation-core-go/signature"
 	"github.com/notaryproject/notation-core-go/testhelper"
 
-	"github.com/corebox-os/corebox/pkg/image/signature"
+	"github.com/corebox-os/corebox/pkg/box/image/signature"
 	"github.com/corebox-os/corebox/pkg/testbed/need"
 
 	"github.com/google/go-containerregistry/pkg/name"
@@ -28,8 +28,8 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/static"
 	"github.com/google/go-containerregistry/pkg/v1/types"
 
-	"github.com/corebox-os/corebox/pkg/image"
-	"github.com/corebox-os/corebox/pkg/image/imagetest"
+	"github.com/corebox-os/corebox/pkg/box/image"
+	"github.com/corebox-os/corebox/pkg/box/image/imagetest"
 )
 
 // notarize signs a digest with the library that notation does it with.

@@ -10,7 +10,7 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/remote"
 
-	"github.com/corebox-os/corebox/pkg/image"
+	"github.com/corebox-os/corebox/pkg/box/image"
 )
 
 // unchanged returns the stored image that a name still stands for at the registry, with the

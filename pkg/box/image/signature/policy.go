@@ -15,7 +15,7 @@ import (
 
 	"github.com/google/go-containerregistry/pkg/name"
 
-	"github.com/corebox-os/corebox/pkg/image"
+	"github.com/corebox-os/corebox/pkg/box/image"
 )
 
 // Policy is the file. Transports has, for each way that an image can come, the requirements

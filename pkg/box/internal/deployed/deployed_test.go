@@ -8,7 +8,7 @@ import (
 	"github.com/moby/moby/api/types/volume"
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 func TestWhichVolumesAreKept(t *testing.T) {

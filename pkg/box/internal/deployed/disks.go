@@ -4,8 +4,8 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
-	"github.com/corebox-os/corebox/pkg/internal/box/hostpath"
+	"github.com/corebox-os/corebox/pkg/box/hostpath"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // ErrNoDisk is about a container that would start on an empty directory.

@@ -9,7 +9,7 @@ import (
 	"path"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // The prefixes of a service's files. Release 0.4.0 wrote only the second, which has anonymous volumes.

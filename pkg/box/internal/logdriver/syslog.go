@@ -14,7 +14,7 @@ import (
 	"time"
 	"unicode"
 
-	"github.com/corebox-os/corebox/pkg/syslog"
+	"github.com/corebox-os/corebox/pkg/base/syslog"
 )
 
 type syslogOptions struct {

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/box/volume"
+	"github.com/corebox-os/corebox/pkg/box/internal/volume"
 	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 

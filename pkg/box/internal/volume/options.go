@@ -13,9 +13,9 @@ import (
 	"github.com/docker/go-units"
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/pkg/box/hostpath"
+	"github.com/corebox-os/corebox/pkg/disk/mount"
 	"github.com/corebox-os/corebox/pkg/disk/quota"
-	"github.com/corebox-os/corebox/pkg/internal/box/hostpath"
-	"github.com/corebox-os/corebox/pkg/mount"
 )
 
 // checkOptions refuses driver options that would have no effect.

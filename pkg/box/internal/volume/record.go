@@ -12,7 +12,7 @@ import (
 	api "github.com/moby/moby/api/types/volume"
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/atomicfile"
+	"github.com/corebox-os/corebox/pkg/base/atomicfile"
 )
 
 // A record is the content of a volume's recordFile.

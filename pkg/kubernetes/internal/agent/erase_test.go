@@ -14,10 +14,10 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/cluster/layout"
-	"github.com/corebox-os/corebox/pkg/internal/testing/kvtest"
-	"github.com/corebox-os/corebox/pkg/internal/testing/roottest"
 	"github.com/corebox-os/corebox/pkg/kubernetes/internal/plan"
+	"github.com/corebox-os/corebox/pkg/model/layout"
+	"github.com/corebox-os/corebox/pkg/testbed/kvtest"
+	"github.com/corebox-os/corebox/pkg/testbed/roottest"
 )
 
 // A scriptedNode has a root and a network of its own, and shell scripts for its programs.

@@ -8,8 +8,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/internal/testing/kvtest"
 	"github.com/corebox-os/corebox/pkg/kubernetes/internal/record"
+	"github.com/corebox-os/corebox/pkg/testbed/kvtest"
 )
 
 func TestTheCAsAreCreatedOnlyOnceAndOnlyForANewCluster(t *testing.T) {

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"testing/fstest"
 
-	"github.com/corebox-os/corebox/pkg/internal/testing/fsynctest"
 	"github.com/corebox-os/corebox/pkg/kubernetes/internal/plan"
+	"github.com/corebox-os/corebox/pkg/testbed/fsynctest"
 )
 
 func TestProgramsArePinnedForBothArchitectures(t *testing.T) {

@@ -13,9 +13,9 @@ import (
 	"strings"
 	"text/template"
 
-	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/kubernetes/internal/plan"
+	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
 //go:embed files

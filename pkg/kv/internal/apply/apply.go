@@ -13,11 +13,11 @@ import (
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/corebox-os/corebox/pkg/kv/auth"
 	"github.com/corebox-os/corebox/pkg/kv/backend"
-	"github.com/corebox-os/corebox/pkg/kv/cluster"
-	"github.com/corebox-os/corebox/pkg/kv/lease"
-	"github.com/corebox-os/corebox/pkg/kv/mvcc"
+	"github.com/corebox-os/corebox/pkg/kv/internal/auth"
+	"github.com/corebox-os/corebox/pkg/kv/internal/cluster"
+	"github.com/corebox-os/corebox/pkg/kv/internal/lease"
+	"github.com/corebox-os/corebox/pkg/kv/internal/mvcc"
 	"github.com/corebox-os/corebox/pkg/kv/quota"
 )
 

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/corebox-os/corebox/pkg/kv/backend"
-	"github.com/corebox-os/corebox/pkg/kv/cluster"
+	"github.com/corebox-os/corebox/pkg/kv/internal/cluster"
 )
 
 // Names in the bucket Cluster. The first two are etcd's.

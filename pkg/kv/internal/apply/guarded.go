@@ -3,7 +3,7 @@ package apply
 import (
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"github.com/corebox-os/corebox/pkg/kv/mvcc"
+	"github.com/corebox-os/corebox/pkg/kv/internal/mvcc"
 )
 
 // Kubernetes writes with transactions that compare single keys and then put. Like plain puts,

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/corebox-os/corebox/pkg/kv/auth"
+	"github.com/corebox-os/corebox/pkg/kv/internal/auth"
 	"github.com/corebox-os/corebox/pkg/kv/quota"
 	"github.com/corebox-os/corebox/pkg/kv/v2store"
 )

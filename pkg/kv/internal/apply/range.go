@@ -12,8 +12,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/corebox-os/corebox/pkg/kv/mvcc"
-	"github.com/corebox-os/corebox/pkg/kv/tree"
+	"github.com/corebox-os/corebox/pkg/kv/internal/mvcc"
+	"github.com/corebox-os/corebox/pkg/kv/internal/tree"
 )
 
 // Bounds is tree.Bounds.

@@ -8,7 +8,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/corebox-os/corebox/pkg/kv/tree"
+	"github.com/corebox-os/corebox/pkg/kv/internal/tree"
 )
 
 // Changes names what a request changed, for the disk: the new View has it, or, if it was

@@ -15,7 +15,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/corebox-os/corebox/pkg/kv/tree"
+	"github.com/corebox-os/corebox/pkg/kv/internal/tree"
 )
 
 // Root is the name of the user that must exist while checks are on, and of the role that may

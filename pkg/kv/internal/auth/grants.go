@@ -7,7 +7,7 @@ import (
 
 	"go.etcd.io/etcd/api/v3/authpb"
 
-	"github.com/corebox-os/corebox/pkg/kv/tree"
+	"github.com/corebox-os/corebox/pkg/kv/internal/tree"
 )
 
 // An account is a user and what all his roles together allow, at some revision.

@@ -9,7 +9,7 @@ import (
 
 	"filippo.io/age"
 
-	"github.com/corebox-os/corebox/pkg/internal/kv/objects"
+	"github.com/corebox-os/corebox/pkg/base/objects"
 	"github.com/corebox-os/corebox/pkg/kv/internal/catalog"
 	"github.com/corebox-os/corebox/pkg/kv/internal/tail"
 )

@@ -14,9 +14,9 @@ import (
 
 	"github.com/sirupsen/logrus"
 
+	"github.com/corebox-os/corebox/pkg/kv/internal/v2api"
+	"github.com/corebox-os/corebox/pkg/kv/internal/v3api"
 	"github.com/corebox-os/corebox/pkg/kv/server"
-	"github.com/corebox-os/corebox/pkg/kv/v2api"
-	"github.com/corebox-os/corebox/pkg/kv/v3api"
 )
 
 func quiet() *logrus.Entry {

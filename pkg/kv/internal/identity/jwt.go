@@ -13,7 +13,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/corebox-os/corebox/pkg/kv/auth"
+	"github.com/corebox-os/corebox/pkg/kv/internal/auth"
 )
 
 // A signer makes and reads JSON Web Tokens with the claims that etcd uses: username,

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"github.com/corebox-os/corebox/pkg/kv/tree"
+	"github.com/corebox-os/corebox/pkg/kv/internal/tree"
 )
 
 // A Store holds the newest View and is changed by one writer.

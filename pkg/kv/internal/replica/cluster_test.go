@@ -11,8 +11,8 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/corebox-os/corebox/pkg/kv/wal"
-	"github.com/corebox-os/corebox/pkg/kv/wal/waltest"
+	"github.com/corebox-os/corebox/pkg/kv/internal/wal"
+	"github.com/corebox-os/corebox/pkg/kv/internal/wal/waltest"
 )
 
 // A cluster is simulated in one goroutine: time passes when the test says so, and the

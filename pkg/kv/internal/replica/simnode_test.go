@@ -13,10 +13,10 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/corebox-os/corebox/pkg/kv/cluster"
-	"github.com/corebox-os/corebox/pkg/kv/replica"
-	"github.com/corebox-os/corebox/pkg/kv/wal"
-	"github.com/corebox-os/corebox/pkg/kv/wal/waltest"
+	"github.com/corebox-os/corebox/pkg/kv/internal/cluster"
+	"github.com/corebox-os/corebox/pkg/kv/internal/replica"
+	"github.com/corebox-os/corebox/pkg/kv/internal/wal"
+	"github.com/corebox-os/corebox/pkg/kv/internal/wal/waltest"
 )
 
 // state is what the store's file holds: everything up to one entry.

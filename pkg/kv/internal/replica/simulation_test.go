@@ -29,7 +29,7 @@ func simulate(t *testing.T, seed uint64, crashAt int, seen map[string]int) *worl
 // TestSimulation checks one leader per term, equal committed logs, fresh reads and convergence
 // through membership changes, wipes, snapshots, partitions and crashes. To repeat seed N:
 //
-//	COREBOX_TEST_SEED=N go test ./pkg/kv/replica -run TestSimulation -seeds 1
+//	COREBOX_TEST_SEED=N go test ./pkg/kv/internal/replica -run TestSimulation -seeds 1
 func TestSimulation(t *testing.T) {
 	need.Long(t)
 	seen, ran := map[string]int{}, 0

@@ -2,7 +2,7 @@
 // would take too much. Packages server and snapshot flush between the parts.
 package rewrite
 
-import "github.com/corebox-os/corebox/pkg/kv/mvcc"
+import "github.com/corebox-os/corebox/pkg/kv/internal/mvcc"
 
 // Cost estimates the bytes of the pages that a flush has in memory to delete versions. They may be
 // all over the file, and each then has its page and a neighbour written anew.

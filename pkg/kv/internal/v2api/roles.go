@@ -9,7 +9,7 @@ import (
 	"go.etcd.io/etcd/api/v3/authpb"
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"github.com/corebox-os/corebox/pkg/kv/auth"
+	"github.com/corebox-os/corebox/pkg/kv/internal/auth"
 )
 
 // A role is one as v2 shows it, and as it is told to change one.

@@ -6,10 +6,10 @@ import (
 	"math"
 	"net/http"
 
-	"github.com/corebox-os/corebox/pkg/kv/mvcc"
+	"github.com/corebox-os/corebox/pkg/kv/internal/mvcc"
+	"github.com/corebox-os/corebox/pkg/kv/internal/watch"
 	"github.com/corebox-os/corebox/pkg/kv/policy"
 	"github.com/corebox-os/corebox/pkg/kv/v2store"
-	"github.com/corebox-os/corebox/pkg/kv/watch"
 )
 
 // wait answers with the next event of a node, or with all that follow when it is a stream.

@@ -6,7 +6,7 @@ import (
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
-	"github.com/corebox-os/corebox/pkg/kv/auth"
+	"github.com/corebox-os/corebox/pkg/kv/internal/auth"
 	"github.com/corebox-os/corebox/pkg/kv/policy"
 )
 

@@ -9,7 +9,7 @@ import (
 	"golang.org/x/crypto/bcrypt"
 	"google.golang.org/grpc/metadata"
 
-	"github.com/corebox-os/corebox/pkg/kv/identity"
+	"github.com/corebox-os/corebox/pkg/kv/internal/identity"
 	"github.com/corebox-os/corebox/pkg/kv/policy"
 )
 

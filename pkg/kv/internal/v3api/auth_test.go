@@ -16,7 +16,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"golang.org/x/crypto/bcrypt"
 
-	"github.com/corebox-os/corebox/pkg/kv/identity"
+	"github.com/corebox-os/corebox/pkg/kv/internal/identity"
 )
 
 // calls is what a user may try. The answer is printed, or the error.

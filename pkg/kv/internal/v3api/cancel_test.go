@@ -13,8 +13,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/corebox-os/corebox/pkg/kv/internal/rpc"
 	"github.com/corebox-os/corebox/pkg/kv/policy"
-	"github.com/corebox-os/corebox/pkg/rpc"
 )
 
 type watchClient struct {

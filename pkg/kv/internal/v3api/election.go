@@ -8,8 +8,8 @@ import (
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 
-	"github.com/corebox-os/corebox/pkg/kv/apply"
-	"github.com/corebox-os/corebox/pkg/kv/lockpb"
+	"github.com/corebox-os/corebox/pkg/kv/internal/apply"
+	"github.com/corebox-os/corebox/pkg/kv/internal/lockpb"
 )
 
 type elections struct {

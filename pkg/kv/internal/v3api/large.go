@@ -10,8 +10,8 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/corebox-os/corebox/pkg/kv/apply"
-	"github.com/corebox-os/corebox/pkg/kv/mvcc"
+	"github.com/corebox-os/corebox/pkg/kv/internal/apply"
+	"github.com/corebox-os/corebox/pkg/kv/internal/mvcc"
 )
 
 // A large response points at the store's versions and is encoded as the client reads it: the

@@ -6,7 +6,7 @@ import (
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"github.com/corebox-os/corebox/pkg/kv/lockpb"
+	"github.com/corebox-os/corebox/pkg/kv/internal/lockpb"
 )
 
 type locks struct {

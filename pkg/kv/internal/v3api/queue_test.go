@@ -8,7 +8,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
 
-	"github.com/corebox-os/corebox/pkg/kv/lockpb"
+	"github.com/corebox-os/corebox/pkg/kv/internal/lockpb"
 )
 
 // TestLock has our service and etcd's client, which locks by itself, wait for each other.

@@ -16,14 +16,14 @@ import (
 	"google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/corebox-os/corebox/pkg/internal/kv/backuppb"
-	"github.com/corebox-os/corebox/pkg/kv/gateway"
-	"github.com/corebox-os/corebox/pkg/kv/identity"
-	"github.com/corebox-os/corebox/pkg/kv/lockpb"
-	"github.com/corebox-os/corebox/pkg/kv/mvcc"
+	"github.com/corebox-os/corebox/pkg/kv/internal/backuppb"
+	"github.com/corebox-os/corebox/pkg/kv/internal/gateway"
+	"github.com/corebox-os/corebox/pkg/kv/internal/identity"
+	"github.com/corebox-os/corebox/pkg/kv/internal/lockpb"
+	"github.com/corebox-os/corebox/pkg/kv/internal/mvcc"
+	"github.com/corebox-os/corebox/pkg/kv/internal/rpc"
 	"github.com/corebox-os/corebox/pkg/kv/policy"
 	"github.com/corebox-os/corebox/pkg/kv/server"
-	"github.com/corebox-os/corebox/pkg/rpc"
 )
 
 // Config says how the API behaves. The zero value is as etcd is without flags.

@@ -9,8 +9,8 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 
+	"github.com/corebox-os/corebox/pkg/kv/internal/rpc"
 	"github.com/corebox-os/corebox/pkg/kv/server"
-	"github.com/corebox-os/corebox/pkg/rpc"
 )
 
 // start runs a member alone and returns it, and etcd's client connected to it.

@@ -12,11 +12,11 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/mem"
 
-	"github.com/corebox-os/corebox/pkg/kv/apply"
-	"github.com/corebox-os/corebox/pkg/kv/mvcc"
+	"github.com/corebox-os/corebox/pkg/kv/internal/apply"
+	"github.com/corebox-os/corebox/pkg/kv/internal/mvcc"
+	"github.com/corebox-os/corebox/pkg/kv/internal/rpc"
+	"github.com/corebox-os/corebox/pkg/kv/internal/watch"
 	"github.com/corebox-os/corebox/pkg/kv/policy"
-	"github.com/corebox-os/corebox/pkg/kv/watch"
-	"github.com/corebox-os/corebox/pkg/rpc"
 )
 
 // watches is the Watch service.

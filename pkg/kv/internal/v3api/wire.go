@@ -4,7 +4,7 @@ import (
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/protobuf/encoding/protowire"
 
-	"github.com/corebox-os/corebox/pkg/kv/mvcc"
+	"github.com/corebox-os/corebox/pkg/kv/internal/mvcc"
 )
 
 // The numbers below are those of the fields in etcd's rpc.proto and kv.proto.

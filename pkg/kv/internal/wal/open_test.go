@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/corebox-os/corebox/pkg/kv/wal"
+	"github.com/corebox-os/corebox/pkg/kv/internal/wal"
 )
 
 const segmentSize = 64 << 14 // the first segment has a 64th of it

@@ -11,8 +11,8 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/corebox-os/corebox/pkg/kv/wal"
-	"github.com/corebox-os/corebox/pkg/kv/wal/waltest"
+	"github.com/corebox-os/corebox/pkg/kv/internal/wal"
+	"github.com/corebox-os/corebox/pkg/kv/internal/wal/waltest"
 	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 

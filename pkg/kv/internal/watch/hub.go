@@ -12,7 +12,7 @@ import (
 	"context"
 	"sync"
 
-	"github.com/corebox-os/corebox/pkg/kv/mvcc"
+	"github.com/corebox-os/corebox/pkg/kv/internal/mvcc"
 )
 
 // A Source is the store that is watched. Changed returns a channel that is closed at the

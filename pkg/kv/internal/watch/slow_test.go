@@ -3,7 +3,7 @@ package watch
 import (
 	"testing"
 
-	"github.com/corebox-os/corebox/pkg/kv/mvcc"
+	"github.com/corebox-os/corebox/pkg/kv/internal/mvcc"
 )
 
 // unannounced is a store whose changes the test publishes itself.

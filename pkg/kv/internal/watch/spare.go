@@ -3,7 +3,7 @@ package watch
 import (
 	"slices"
 
-	"github.com/corebox-os/corebox/pkg/kv/mvcc"
+	"github.com/corebox-os/corebox/pkg/kv/internal/mvcc"
 )
 
 // A compaction may come before a stream has had its turn to send what preceded it. A watcher

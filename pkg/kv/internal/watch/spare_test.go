@@ -6,7 +6,7 @@ import (
 	"testing"
 	"weak"
 
-	"github.com/corebox-os/corebox/pkg/kv/mvcc"
+	"github.com/corebox-os/corebox/pkg/kv/internal/mvcc"
 )
 
 type polled struct{ *mvcc.Store }

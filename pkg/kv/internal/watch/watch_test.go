@@ -9,7 +9,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/corebox-os/corebox/pkg/kv/mvcc"
+	"github.com/corebox-os/corebox/pkg/kv/internal/mvcc"
 )
 
 func change(store *mvcc.Store, f func(*mvcc.Txn)) {

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/account"
-	"github.com/corebox-os/corebox/pkg/internal/login/sudopolicy"
+	"github.com/corebox-os/corebox/pkg/base/account"
+	"github.com/corebox-os/corebox/pkg/login/sudopolicy"
 )
 
 // A Rule is a line other than a comment, an include or a Defaults line.

@@ -13,7 +13,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/internal/cluster/labels"
+	"github.com/corebox-os/corebox/pkg/model/labels"
 )
 
 // A Rule allows new connections to the node and to its published ports.

@@ -3,7 +3,7 @@ package bootmirror
 import (
 	"context"
 
-	"github.com/corebox-os/corebox/pkg/internal/disk/mirror"
+	"github.com/corebox-os/corebox/pkg/disk/mirror"
 )
 
 // admit adds a half to the array. Before that, the other one forgets its partner, whose number the new half may get.

@@ -10,8 +10,8 @@ import (
 	"github.com/corebox-os/corebox/pkg/disk"
 	"github.com/corebox-os/corebox/pkg/disk/gpt"
 	"github.com/corebox-os/corebox/pkg/disk/layout"
-	"github.com/corebox-os/corebox/pkg/internal/disk/luks"
-	"github.com/corebox-os/corebox/pkg/internal/disk/mirror"
+	"github.com/corebox-os/corebox/pkg/disk/luks"
+	"github.com/corebox-os/corebox/pkg/disk/mirror"
 	"github.com/corebox-os/corebox/pkg/node/config"
 )
 

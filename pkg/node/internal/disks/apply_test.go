@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/internal/disk/luks"
+	"github.com/corebox-os/corebox/pkg/disk/luks"
 )
 
 func TestOnlyWhatDiffersIsFormatted(t *testing.T) {

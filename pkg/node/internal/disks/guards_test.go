@@ -11,9 +11,9 @@ import (
 	"github.com/corebox-os/corebox/pkg/disk"
 	"github.com/corebox-os/corebox/pkg/disk/ext4"
 	"github.com/corebox-os/corebox/pkg/disk/gpt"
-	"github.com/corebox-os/corebox/pkg/internal/disk/luks"
-	"github.com/corebox-os/corebox/pkg/internal/testing/fsynctest"
-	"github.com/corebox-os/corebox/pkg/internal/testing/roottest"
+	"github.com/corebox-os/corebox/pkg/disk/luks"
+	"github.com/corebox-os/corebox/pkg/testbed/fsynctest"
+	"github.com/corebox-os/corebox/pkg/testbed/roottest"
 )
 
 func TestOnlyPartitionsBehindStateAreNotTheSystems(t *testing.T) {

@@ -14,16 +14,16 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/block"
 	"github.com/corebox-os/corebox/pkg/disk"
+	"github.com/corebox-os/corebox/pkg/disk/block"
 	"github.com/corebox-os/corebox/pkg/disk/dm"
 	"github.com/corebox-os/corebox/pkg/disk/ext4"
+	"github.com/corebox-os/corebox/pkg/disk/luks"
+	"github.com/corebox-os/corebox/pkg/disk/mirror"
+	"github.com/corebox-os/corebox/pkg/disk/owndisk"
 	"github.com/corebox-os/corebox/pkg/disk/quota"
-	"github.com/corebox-os/corebox/pkg/internal/boot/owndisk"
-	"github.com/corebox-os/corebox/pkg/internal/disk/luks"
-	"github.com/corebox-os/corebox/pkg/internal/disk/mirror"
-	"github.com/corebox-os/corebox/pkg/internal/disk/sealed/handover"
-	"github.com/corebox-os/corebox/pkg/internal/disk/toolsimage"
+	"github.com/corebox-os/corebox/pkg/disk/sealed/handover"
+	"github.com/corebox-os/corebox/pkg/disk/toolsimage"
 )
 
 // Tests replace openDisk, so that files can be disks.

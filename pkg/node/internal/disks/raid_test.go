@@ -9,7 +9,7 @@ import (
 
 	"github.com/coreos/ignition/v2/config/v3_5/types"
 
-	"github.com/corebox-os/corebox/pkg/blkid"
+	"github.com/corebox-os/corebox/pkg/disk/blkid"
 )
 
 func TestReusableArray(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/disk"
 	"github.com/corebox-os/corebox/pkg/disk/ext4"
 	"github.com/corebox-os/corebox/pkg/disk/gpt"
-	"github.com/corebox-os/corebox/pkg/internal/disk/trailer"
+	"github.com/corebox-os/corebox/pkg/disk/trailer"
 )
 
 // This file protects the data that a disk keeps when it gets a new table.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/corebox-os/corebox/pkg/cli"
+	"github.com/corebox-os/corebox/pkg/base/cli"
 )
 
 //go:embed directives.txt

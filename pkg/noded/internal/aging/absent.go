@@ -8,10 +8,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/base/mountinfo"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
-	"github.com/corebox-os/corebox/pkg/internal/app/finding"
-	"github.com/corebox-os/corebox/pkg/mount"
-	"github.com/corebox-os/corebox/pkg/mountinfo"
+	"github.com/corebox-os/corebox/pkg/disk/mount"
+	"github.com/corebox-os/corebox/pkg/model/finding"
 )
 
 // absentDisks returns a pending finding for each mount point that is configured, and has no writable disk now. So a warning

@@ -11,9 +11,9 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/pkg/base/mountinfo"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
-	"github.com/corebox-os/corebox/pkg/internal/app/finding"
-	"github.com/corebox-os/corebox/pkg/mountinfo"
+	"github.com/corebox-os/corebox/pkg/model/finding"
 )
 
 func TestADiskThatIsAwayIsNotKnownToHaveFreeSpace(t *testing.T) {

@@ -5,9 +5,9 @@ package aging
 import (
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/pkg/base/proc"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
-	"github.com/corebox-os/corebox/pkg/proc"
 )
 
 // Each change of a node's status is a write to the store, so a figure stays until it is off by so many percentage points.

@@ -4,8 +4,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/secret"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/cluster/secret"
 )
 
 // A view is what the store says about this node and the secrets.

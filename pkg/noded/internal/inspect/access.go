@@ -17,10 +17,10 @@ import (
 	"github.com/moby/moby/client"
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/internal/app/console"
-	"github.com/corebox-os/corebox/pkg/internal/app/portforward"
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
-	"github.com/corebox-os/corebox/pkg/thread"
+	"github.com/corebox-os/corebox/pkg/app/console"
+	"github.com/corebox-os/corebox/pkg/app/portforward"
+	"github.com/corebox-os/corebox/pkg/base/thread"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // This file starts the sessions of `appctl cp` and `appctl forward`.

@@ -9,8 +9,8 @@ import (
 	"os"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/app/node/workload"
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/app/node/workload"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // handleApplications adds the routes of appctl. Only vitals, data and visits are open to the group's deployers.

@@ -3,8 +3,8 @@ package inspect
 import (
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
-	"github.com/corebox-os/corebox/pkg/internal/firewall"
+	"github.com/corebox-os/corebox/pkg/model/project"
+	"github.com/corebox-os/corebox/pkg/node/firewall"
 )
 
 // withOpenedPorts adds to the lines of a plan what "allow deployed" would open.

@@ -3,8 +3,8 @@ package inspect
 import (
 	"context"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/app/node/workload"
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/app/node/workload"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // sendMembers responds to Outline.Members.

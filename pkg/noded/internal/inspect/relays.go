@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 	"net/http"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/relay"
+	"github.com/corebox-os/corebox/pkg/cluster/relay"
 )
 
 // maxRelays is apart from maxRequests, because a relay carries requests to this node too.

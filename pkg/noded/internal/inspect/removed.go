@@ -6,9 +6,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/internal/app/httpprobe"
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
-	"github.com/corebox-os/corebox/pkg/internal/app/servicelog"
+	"github.com/corebox-os/corebox/pkg/app/servicelog"
+	"github.com/corebox-os/corebox/pkg/model/httpprobe"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // This file adds the logs of the containers that deploys have removed to the logs of a project.

@@ -9,9 +9,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/pkg/app/servicelog"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
-	"github.com/corebox-os/corebox/pkg/internal/app/servicelog"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 func TestWhichLinesOfRemovedContainersAreShown(t *testing.T) {

@@ -6,9 +6,9 @@ import (
 	"os"
 	"path"
 
+	"github.com/corebox-os/corebox/pkg/app/transfer"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
-	"github.com/corebox-os/corebox/pkg/internal/app/transfer"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // transfer upgrades the connection to package transfer's protocol, and hands it to a process that links Compose.

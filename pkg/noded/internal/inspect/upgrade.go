@@ -18,11 +18,11 @@ import (
 	"sync"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/atomicfile"
+	"github.com/corebox-os/corebox/pkg/base/atomicfile"
 	"github.com/corebox-os/corebox/pkg/disk/esp"
-	"github.com/corebox-os/corebox/pkg/internal/boot/kargs"
-	"github.com/corebox-os/corebox/pkg/internal/update/config"
-	"github.com/corebox-os/corebox/pkg/secureboot"
+	"github.com/corebox-os/corebox/pkg/disk/kargs"
+	"github.com/corebox-os/corebox/pkg/disk/secureboot"
+	"github.com/corebox-os/corebox/pkg/update/config"
 	"github.com/corebox-os/corebox/pkg/update/control"
 )
 

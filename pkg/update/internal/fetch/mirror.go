@@ -16,8 +16,8 @@ import (
 
 	"golang.org/x/time/rate"
 
+	"github.com/corebox-os/corebox/pkg/base/version"
 	"github.com/corebox-os/corebox/pkg/update/internal/registry"
-	"github.com/corebox-os/corebox/pkg/version"
 )
 
 // quantum is how many bytes a server must send within the stall timeout. Requiring more

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/corebox-os/corebox/pkg/internal/update/config"
+	"github.com/corebox-os/corebox/pkg/update/config"
 )
 
 // ErrOutage means that the store fails for a reason that may be outside this node.

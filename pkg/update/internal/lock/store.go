@@ -11,9 +11,9 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/corebox-os/corebox/pkg/internal/cluster/quorum"
-	"github.com/corebox-os/corebox/pkg/internal/update/config"
-	"github.com/corebox-os/corebox/pkg/kv/ctl/remote"
+	"github.com/corebox-os/corebox/pkg/kv/quorum"
+	"github.com/corebox-os/corebox/pkg/kv/remote"
+	"github.com/corebox-os/corebox/pkg/update/config"
 )
 
 // Key holds the Semaphore as JSON.

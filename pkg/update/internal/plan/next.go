@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/disk/esp"
-	"github.com/corebox-os/corebox/pkg/internal/update/config"
+	"github.com/corebox-os/corebox/pkg/update/config"
 )
 
 // rebootReserve is the end of a window in which the node no longer waits for a job or a backup. It is for the lock, the

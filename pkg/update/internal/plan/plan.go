@@ -6,7 +6,7 @@ package plan
 import (
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/internal/update/config"
+	"github.com/corebox-os/corebox/pkg/update/config"
 )
 
 // A Phase is how far an update has come.

@@ -22,7 +22,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/static"
 	"github.com/google/go-containerregistry/pkg/v1/types"
 
-	"github.com/corebox-os/corebox/pkg/internal/kv/objects"
+	"github.com/corebox-os/corebox/pkg/base/objects"
 )
 
 // maxSuperseded limits the list of earlier manifests, for a registry that never deletes one.

@@ -4,7 +4,7 @@ import (
 	"os"
 	"strconv"
 
-	"github.com/corebox-os/corebox/pkg/atomicfile"
+	"github.com/corebox-os/corebox/pkg/base/atomicfile"
 )
 
 // A Suspicion is a file that counts the boots in a row that ended in a crash.

@@ -13,8 +13,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/corebox-os/corebox/pkg/disk/uki"
 	"github.com/corebox-os/corebox/pkg/disk/verity"
-	"github.com/corebox-os/corebox/pkg/uki"
 )
 
 // Slot returns a temporary slot directory. Its root holds content and then the version,

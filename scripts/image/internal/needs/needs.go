@@ -12,8 +12,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/arch"
-	"github.com/corebox-os/corebox/pkg/kmod"
+	"github.com/corebox-os/corebox/pkg/base/arch"
+	"github.com/corebox-os/corebox/pkg/base/kmod"
 	"github.com/corebox-os/corebox/scripts/image/root"
 )
 

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/corebox-os/corebox/pkg/arch"
-	"github.com/corebox-os/corebox/pkg/kmod"
+	"github.com/corebox-os/corebox/pkg/base/arch"
+	"github.com/corebox-os/corebox/pkg/base/kmod"
 	"github.com/corebox-os/corebox/scripts/image/root"
 )
 

@@ -9,8 +9,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/batch"
-	"github.com/corebox-os/corebox/pkg/tree"
+	"github.com/corebox-os/corebox/pkg/tools/batch"
+	"github.com/corebox-os/corebox/pkg/tools/tree"
 )
 
 func (p *parser) printer(text func(*tree.File) string) primary {

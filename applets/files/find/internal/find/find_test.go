@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/tree"
+	"github.com/corebox-os/corebox/pkg/tools/tree"
 )
 
 func search(t *testing.T, expression string) (found []string, err error) {

@@ -3,7 +3,7 @@ package find
 import (
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/tree"
+	"github.com/corebox-os/corebox/pkg/tools/tree"
 )
 
 // primaries is everything that begins with a dash, but for -newerXY.

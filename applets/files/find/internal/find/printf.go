@@ -8,10 +8,10 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/filemode"
-	"github.com/corebox-os/corebox/pkg/printf"
-	"github.com/corebox-os/corebox/pkg/strftime"
-	"github.com/corebox-os/corebox/pkg/tree"
+	"github.com/corebox-os/corebox/pkg/base/filemode"
+	"github.com/corebox-os/corebox/pkg/base/strftime"
+	"github.com/corebox-os/corebox/pkg/tools/printf"
+	"github.com/corebox-os/corebox/pkg/tools/tree"
 )
 
 // long is the line that -ls prints.

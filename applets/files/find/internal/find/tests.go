@@ -8,12 +8,12 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/filemode"
-	"github.com/corebox-os/corebox/pkg/glob"
-	"github.com/corebox-os/corebox/pkg/mountinfo"
-	"github.com/corebox-os/corebox/pkg/owner"
-	"github.com/corebox-os/corebox/pkg/posixre"
-	"github.com/corebox-os/corebox/pkg/tree"
+	"github.com/corebox-os/corebox/pkg/base/filemode"
+	"github.com/corebox-os/corebox/pkg/base/glob"
+	"github.com/corebox-os/corebox/pkg/base/mountinfo"
+	"github.com/corebox-os/corebox/pkg/base/owner"
+	"github.com/corebox-os/corebox/pkg/base/posixre"
+	"github.com/corebox-os/corebox/pkg/tools/tree"
 )
 
 func path(f *tree.File) string { return f.Path }

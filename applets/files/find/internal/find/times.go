@@ -8,8 +8,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/date"
-	"github.com/corebox-os/corebox/pkg/tree"
+	"github.com/corebox-os/corebox/pkg/base/date"
+	"github.com/corebox-os/corebox/pkg/tools/tree"
 )
 
 type stamp func(*unix.Stat_t) time.Time

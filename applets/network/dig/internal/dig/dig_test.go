@@ -13,7 +13,7 @@ import (
 
 	"github.com/miekg/dns"
 
-	"github.com/corebox-os/corebox/pkg/dig/digtest"
+	"github.com/corebox-os/corebox/applets/network/dig/internal/dig/digtest"
 )
 
 const zone = `$ORIGIN example.test.

@@ -13,7 +13,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/corebox-os/corebox/pkg/kv/ctl/scan"
+	"github.com/corebox-os/corebox/pkg/kv/scan"
 )
 
 // A Mirror says what is copied, and where to.

@@ -20,7 +20,7 @@ var (
 )
 
 // responses are what the scripts in testdata print. Their output was compared with that
-// of etcdctl; applets/kvctl compares whole command lines.
+// of etcdctl; applets/node/kvctl compares whole command lines.
 func responses(p *Printer) map[string]func() error {
 	get := &pb.RangeResponse{Header: header, Kvs: []*mvccpb.KeyValue{old, pair}, Count: 3, More: true}
 	del := &pb.DeleteRangeResponse{Header: header, Deleted: 1, PrevKvs: []*mvccpb.KeyValue{old}}

@@ -4,7 +4,7 @@ import (
 	"io"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/terminal"
+	"github.com/corebox-os/corebox/pkg/base/terminal"
 )
 
 // A Column is one thing that a file holds.

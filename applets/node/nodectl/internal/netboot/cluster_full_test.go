@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
-	"github.com/corebox-os/corebox/pkg/cluster/clustertest"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/node/installer"
+	"github.com/corebox-os/corebox/pkg/testbed/clustertest"
 )
 
 // TestTenHostsJoin gives the configs of ten hosts to real nodes, and uses the real commands.

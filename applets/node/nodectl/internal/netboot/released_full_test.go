@@ -13,12 +13,12 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
-	"github.com/corebox-os/corebox/pkg/cluster/clustertest"
 	"github.com/corebox-os/corebox/pkg/node/installer"
+	"github.com/corebox-os/corebox/pkg/testbed/clustertest"
 )
 
 func TestApprovalOfRelease030InstallsAHost(t *testing.T) {
-	build := exec.Command("../../../../scripts/released", "binary", "0.3.0")
+	build := exec.Command("../../../../../scripts/released", "binary", "0.3.0")
 	build.Stderr = t.Output()
 	output, err := build.Output()
 	if err != nil {

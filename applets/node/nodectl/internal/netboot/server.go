@@ -21,7 +21,7 @@ import (
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/time/rate"
 
-	"github.com/corebox-os/corebox/pkg/arch"
+	"github.com/corebox-os/corebox/pkg/base/arch"
 	"github.com/corebox-os/corebox/pkg/node/liveimage"
 )
 

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/atomicfile"
+	"github.com/corebox-os/corebox/pkg/base/atomicfile"
 )
 
 // The list of waiting hosts keeps the latest maxWaiting, each for waitingFor after its last request.

@@ -46,7 +46,7 @@ func run(t *testing.T, dir string, env []string, script string) string {
 // publish sets a channel up as `make publisher` does, and gives it a release with the clients. It returns
 // what the set-up has printed, and the directory with the release's downloads.
 func publish(t *testing.T) (report, files string) {
-	checkout, err := filepath.Abs("../../../..")
+	checkout, err := filepath.Abs("../../../../..")
 	require.NoError(t, err)
 	compiler, err := exec.LookPath("go")
 	require.NoError(t, err)

@@ -12,10 +12,10 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/corebox-os/corebox/applets/internal/openssh"
-	"github.com/corebox-os/corebox/pkg/cluster/layout"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
-	"github.com/corebox-os/corebox/pkg/cluster/overview"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/model/layout"
+	"github.com/corebox-os/corebox/pkg/noded/overview"
 )
 
 // A Replica is a surviving node with a copy of the store.

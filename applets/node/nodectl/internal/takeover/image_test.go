@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/applets/nodectl/internal/slotdir"
+	"github.com/corebox-os/corebox/applets/node/nodectl/internal/slotdir"
 	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 

@@ -11,12 +11,12 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
-	"github.com/corebox-os/corebox/applets/nodectl/internal/netplan"
+	"github.com/corebox-os/corebox/applets/node/nodectl/internal/netplan"
+	"github.com/corebox-os/corebox/pkg/base/kmod"
+	"github.com/corebox-os/corebox/pkg/base/size"
 	"github.com/corebox-os/corebox/pkg/disk/layout"
-	"github.com/corebox-os/corebox/pkg/kmod"
+	"github.com/corebox-os/corebox/pkg/model/authorized"
 	"github.com/corebox-os/corebox/pkg/node/provision"
-	"github.com/corebox-os/corebox/pkg/size"
-	"github.com/corebox-os/corebox/pkg/sshd/authorized"
 )
 
 // This file has the decisions. It does no I/O.

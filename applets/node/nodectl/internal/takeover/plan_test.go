@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/applets/nodectl/internal/netplan"
+	"github.com/corebox-os/corebox/applets/node/nodectl/internal/netplan"
 	"github.com/corebox-os/corebox/pkg/disk/layout"
 )
 

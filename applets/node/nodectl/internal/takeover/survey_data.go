@@ -13,9 +13,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/block"
-	"github.com/corebox-os/corebox/pkg/mount"
-	"github.com/corebox-os/corebox/pkg/mountinfo"
+	"github.com/corebox-os/corebox/pkg/base/mountinfo"
+	"github.com/corebox-os/corebox/pkg/disk/block"
+	"github.com/corebox-os/corebox/pkg/disk/mount"
 )
 
 // This file surveys what the old system has mounted, and its containers. It reads only files, because

@@ -21,7 +21,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/corebox-os/corebox/applets/nodectl/internal/slotdir"
+	"github.com/corebox-os/corebox/applets/node/nodectl/internal/slotdir"
 )
 
 // A Request is what the operator has asked for. All fields may be zero.

@@ -21,13 +21,13 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/applets/nodectl/internal/netplan"
-	"github.com/corebox-os/corebox/applets/nodectl/internal/slotdir"
-	"github.com/corebox-os/corebox/pkg/mount"
+	"github.com/corebox-os/corebox/applets/node/nodectl/internal/netplan"
+	"github.com/corebox-os/corebox/applets/node/nodectl/internal/slotdir"
+	"github.com/corebox-os/corebox/pkg/disk/mount"
+	"github.com/corebox-os/corebox/pkg/disk/uki"
 	"github.com/corebox-os/corebox/pkg/node/installer"
 	"github.com/corebox-os/corebox/pkg/node/source"
 	"github.com/corebox-os/corebox/pkg/testbed/need"
-	"github.com/corebox-os/corebox/pkg/uki"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk/disktest"
 )
 

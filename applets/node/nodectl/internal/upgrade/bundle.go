@@ -7,7 +7,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/corebox-os/corebox/applets/nodectl/internal/slotdir"
+	"github.com/corebox-os/corebox/applets/node/nodectl/internal/slotdir"
 	"github.com/corebox-os/corebox/pkg/update/release"
 )
 

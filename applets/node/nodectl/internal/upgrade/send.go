@@ -7,8 +7,8 @@ import (
 	"sync"
 
 	"github.com/corebox-os/corebox/applets/internal/progress"
-	"github.com/corebox-os/corebox/applets/nodectl/internal/slotdir"
-	"github.com/corebox-os/corebox/pkg/size"
+	"github.com/corebox-os/corebox/applets/node/nodectl/internal/slotdir"
+	"github.com/corebox-os/corebox/pkg/base/size"
 	"github.com/corebox-os/corebox/pkg/update/control"
 )
 

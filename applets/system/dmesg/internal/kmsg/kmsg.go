@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/syslog"
+	"github.com/corebox-os/corebox/pkg/base/syslog"
 )
 
 // A Record is one message.

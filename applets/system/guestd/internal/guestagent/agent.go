@@ -14,7 +14,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/corebox-os/corebox/pkg/mountinfo"
+	"github.com/corebox-os/corebox/pkg/base/mountinfo"
 )
 
 // An Agent serves one port. Local returns that of the running node.

@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/mountinfo"
+	"github.com/corebox-os/corebox/pkg/base/mountinfo"
 )
 
 // frozenFile tells a restarted agent that the hypervisor has yet to thaw the file systems.

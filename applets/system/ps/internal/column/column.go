@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/owner"
-	"github.com/corebox-os/corebox/pkg/proc"
+	"github.com/corebox-os/corebox/pkg/base/owner"
+	"github.com/corebox-os/corebox/pkg/base/proc"
 )
 
 // A View is what columns need to know besides the process.

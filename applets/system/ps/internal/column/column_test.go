@@ -7,14 +7,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/proc"
+	"github.com/corebox-os/corebox/pkg/base/proc"
 )
 
 var rewrite = flag.Bool("rewrite", false, "write what is printed into testdata")
 
 // TestPrint shows the processes of a fixed machine in the formats that ps has names for.
 func TestPrint(t *testing.T) {
-	const dir proc.Dir = "../testdata/proc"
+	const dir proc.Dir = "../../../../../pkg/base/proc/testdata/proc"
 	now := time.Date(2026, 3, 2, 12, 0, 0, 0, time.UTC)
 	view, err := NewView(dir, now)
 	if err != nil {

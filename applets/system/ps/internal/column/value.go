@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/proc"
+	"github.com/corebox-os/corebox/pkg/base/proc"
 )
 
 func seconds(_ view, p process) int64 { return p.Time() / proc.Ticks }

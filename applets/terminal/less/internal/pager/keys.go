@@ -3,7 +3,7 @@ package pager
 import (
 	"fmt"
 
-	"github.com/corebox-os/corebox/pkg/terminal"
+	"github.com/corebox-os/corebox/pkg/base/terminal"
 )
 
 // An Action is what only the owner of the terminal can do after a key.

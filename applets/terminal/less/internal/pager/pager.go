@@ -6,7 +6,7 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/corebox-os/corebox/pkg/posixre"
+	"github.com/corebox-os/corebox/pkg/base/posixre"
 )
 
 // Options are what the command line and the keys after "-" switch.

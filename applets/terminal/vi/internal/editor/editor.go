@@ -9,8 +9,8 @@ import (
 	"iter"
 	"unicode"
 
-	"github.com/corebox-os/corebox/pkg/posixre"
-	"github.com/corebox-os/corebox/pkg/terminal"
+	"github.com/corebox-os/corebox/pkg/base/posixre"
+	"github.com/corebox-os/corebox/pkg/base/terminal"
 )
 
 // Files is how an editor reads and writes. Write replaces a file that the editor did not

@@ -3,7 +3,7 @@ package editor
 import (
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/terminal"
+	"github.com/corebox-os/corebox/pkg/base/terminal"
 )
 
 // insertCommand is i, a, o and their like: the cursor goes where the text does.

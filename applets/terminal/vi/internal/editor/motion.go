@@ -4,7 +4,7 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/corebox-os/corebox/pkg/terminal"
+	"github.com/corebox-os/corebox/pkg/base/terminal"
 )
 
 // A span says what of the text between the cursor and where a motion leads belongs to an

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// The language is compared with Debian's awk in applets/awk/testdata.
+// The language is compared with Debian's awk in applets/text/awk/testdata.
 
 func FuzzProgram(f *testing.F) {
 	f.Add(`/a[/]/,NR==2 { x[$1,2]++; $3 = substr($0, 2) -1; printf "%*.2s\101%c", 3, $NF, 65 } END { print length(x) ? 1e3 : !y }`, "a/ b\nc")

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/corebox-os/corebox/pkg/posixre"
+	"github.com/corebox-os/corebox/pkg/base/posixre"
 )
 
 // compile reads an extended regular expression. Unlike grep's, awk's have the escapes of

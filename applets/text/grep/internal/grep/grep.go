@@ -7,7 +7,7 @@ import (
 	"bytes"
 	"io"
 
-	"github.com/corebox-os/corebox/pkg/posixre"
+	"github.com/corebox-os/corebox/pkg/base/posixre"
 )
 
 // A Search says which lines are wanted and how they are printed.

@@ -5,8 +5,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/internal/app/egress"
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/model/egress"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 func TestEgress(t *testing.T) {

@@ -14,8 +14,8 @@ import (
 	"github.com/docker/cli/cli/flags"
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/image/imagetest"
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/box/image/imagetest"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 func TestAnImageStaysOnABuilderThatServesItsBlobs(t *testing.T) {

@@ -7,8 +7,8 @@ import (
 
 	"github.com/docker/compose/v5/pkg/api"
 
-	"github.com/corebox-os/corebox/pkg/internal/app/exposure"
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/model/exposure"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // A pinner gives each image a name that always means the same content.

@@ -1,6 +1,6 @@
 // Package reader turns Compose files into the services of a group, where `nodectl group set` runs.
 // A service then needs nothing from that host: its variables are resolved, its files are inside it,
-// and its images are pinned. The package runs in the helper process, and package application calls it.
+// and its images are pinned. The package runs in the helper process, and package helper calls it.
 package reader
 
 import (
@@ -26,7 +26,7 @@ import (
 	"github.com/sirupsen/logrus"
 	"go.yaml.in/yaml/v3"
 
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 const overrideHint = "an override file needs the main file before it, as in '-f compose.yaml -f production.yaml'"

@@ -14,7 +14,7 @@ import (
 	"github.com/docker/cli/cli/flags"
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 func testReader(t *testing.T, request project.LoadRequest) *reader {

@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
-	"github.com/corebox-os/corebox/pkg/internal/hostfile"
+	"github.com/corebox-os/corebox/pkg/base/hostfile"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 func (d *draft) takeConfigs() error {

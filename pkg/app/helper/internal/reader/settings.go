@@ -13,8 +13,8 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/labels"
+	"github.com/corebox-os/corebox/pkg/model/labels"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 const extension = "x-corebox"

@@ -11,10 +11,10 @@ import (
 	"github.com/moby/moby/api/pkg/stdcopy"
 	"github.com/moby/moby/client"
 
+	"github.com/corebox-os/corebox/pkg/box/freezer"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/probe"
 	"github.com/corebox-os/corebox/pkg/cluster/service"
-	"github.com/corebox-os/corebox/pkg/internal/app/condition"
-	"github.com/corebox-os/corebox/pkg/internal/box/freezer"
+	"github.com/corebox-os/corebox/pkg/model/condition"
 )
 
 // Health returns the result of a container's own check. A restarted engine reports "starting"

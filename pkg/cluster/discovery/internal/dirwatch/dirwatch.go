@@ -17,7 +17,7 @@ import (
 
 	"github.com/fsnotify/fsnotify"
 
-	"github.com/corebox-os/corebox/pkg/internal/cadence"
+	"github.com/corebox-os/corebox/pkg/base/cadence"
 )
 
 // rescan catches what inotify cannot: a new directory, or a change behind a symlink.

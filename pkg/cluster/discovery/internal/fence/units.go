@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/internal/cluster/lockfile"
+	"github.com/corebox-os/corebox/pkg/model/lockfile"
 )
 
 // stop waits for the units. During a shutdown they are ordered after the node's drain, which waits for them.

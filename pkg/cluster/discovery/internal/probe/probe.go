@@ -15,8 +15,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/base/proc"
 	"github.com/corebox-os/corebox/pkg/cluster/service"
-	"github.com/corebox-os/corebox/pkg/proc"
 )
 
 // ErrUnknown means that the check could not be made, so the last verdict stands.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/cluster/service"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/noded"
+	"github.com/corebox-os/corebox/pkg/model/noded"
 )
 
 // presence is the part of a monitor that says whether its service belongs in the store.

@@ -13,8 +13,8 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/fence"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/lockqueue"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/lockfile"
-	"github.com/corebox-os/corebox/pkg/internal/testing/kvtest"
+	"github.com/corebox-os/corebox/pkg/model/lockfile"
+	"github.com/corebox-os/corebox/pkg/testbed/kvtest"
 )
 
 // A holder has had the lock for a minute, and its units run. Another node waits.

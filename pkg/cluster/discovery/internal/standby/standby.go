@@ -19,7 +19,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/fence"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/lockfile"
+	"github.com/corebox-os/corebox/pkg/model/lockfile"
 )
 
 // MaxLocks is how many locks a node queues for. Each costs the store two requests a renewal.

@@ -11,9 +11,9 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/corebox-os/corebox/pkg/cluster/internal/secret"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
-	"github.com/corebox-os/corebox/pkg/internal/cluster/render"
+	"github.com/corebox-os/corebox/pkg/cluster/secret"
+	"github.com/corebox-os/corebox/pkg/model/render"
 )
 
 // Secrets gives a job the secrets of the node. The zero value gives it none.

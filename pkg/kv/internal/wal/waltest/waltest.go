@@ -7,7 +7,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
-	"github.com/corebox-os/corebox/pkg/kv/wal"
+	"github.com/corebox-os/corebox/pkg/kv/internal/wal"
 )
 
 // A Disk keeps what a real one would: of writes since the last sync, any sectors at all may

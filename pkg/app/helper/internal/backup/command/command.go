@@ -17,7 +17,7 @@ import (
 	"github.com/moby/moby/client"
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/engine"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/engine"
 )
 
 // ErrExited is in the error of a command that has run, and has exited with a code other than 0.

@@ -13,9 +13,9 @@ import (
 
 	"github.com/moby/moby/api/types/mount"
 
-	"github.com/corebox-os/corebox/pkg/atomicfile"
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
-	"github.com/corebox-os/corebox/pkg/internal/app/saved"
+	"github.com/corebox-os/corebox/pkg/app/saved"
+	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // This file brings the blobs of a saved cluster back into a replica's blob store.

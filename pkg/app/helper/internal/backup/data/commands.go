@@ -9,7 +9,7 @@ import (
 
 	"mvdan.cc/sh/v3/syntax"
 
-	"github.com/corebox-os/corebox/pkg/application/internal/backup/command"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/command"
 )
 
 // This file runs the dump and restore commands in a service's container.

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/observe"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/observe"
 )
 
 // This file has what is wrong with a destination in ways that restic does not notice, or reports unsafely.

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"sync"
 
-	"github.com/corebox-os/corebox/pkg/internal/app/runs"
-	"github.com/corebox-os/corebox/pkg/internal/app/transfer"
+	"github.com/corebox-os/corebox/pkg/app/runs"
+	"github.com/corebox-os/corebox/pkg/app/transfer"
 )
 
 // This file lists each repository once for a run of backups, while the first copy of the files is made.

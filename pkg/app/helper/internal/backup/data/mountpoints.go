@@ -9,13 +9,13 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/application/internal/backup/frozen"
-	"github.com/corebox-os/corebox/pkg/application/internal/backup/treecopy"
-	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/decide"
-	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/spec"
-	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/state"
-	"github.com/corebox-os/corebox/pkg/internal/app/condition"
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/frozen"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/treecopy"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/decide"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/spec"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/model/condition"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // Data for a mount point can only be staged inside it, where its services could replace any directory by a link.

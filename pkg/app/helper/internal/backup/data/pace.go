@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
-	"github.com/corebox-os/corebox/pkg/internal/app/runs"
+	"github.com/corebox-os/corebox/pkg/app/runs"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // This file measures what a backup costs, and reads those costs for runs.WhyDaily.

@@ -10,13 +10,13 @@ import (
 	"strings"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/application/internal/backup/database"
-	"github.com/corebox-os/corebox/pkg/application/internal/backup/frozen"
-	"github.com/corebox-os/corebox/pkg/application/internal/backup/pause"
-	"github.com/corebox-os/corebox/pkg/application/internal/backup/treecopy"
-	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/decide"
-	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/observe"
-	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/spec"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/database"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/frozen"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/pause"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/treecopy"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/decide"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/observe"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/spec"
 )
 
 // This file copies data in passes while its services run, and ends with a pass for which they are paused.

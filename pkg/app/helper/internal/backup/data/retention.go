@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/internal/app/transfer"
+	"github.com/corebox-os/corebox/pkg/app/transfer"
 )
 
 // This file decides which snapshots stay. See docs/adr/0154-trials.md.

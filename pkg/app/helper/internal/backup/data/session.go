@@ -9,15 +9,15 @@ import (
 	"runtime"
 	"slices"
 
-	"github.com/corebox-os/corebox/pkg/application/internal/backup/treecopy"
-	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/decide"
-	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/observe"
-	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/state"
-	"github.com/corebox-os/corebox/pkg/cluster/group"
+	"github.com/corebox-os/corebox/pkg/app/group"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/treecopy"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/decide"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/observe"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/app/transfer"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
-	"github.com/corebox-os/corebox/pkg/internal/app/rehearsal"
-	"github.com/corebox-os/corebox/pkg/internal/app/transfer"
+	"github.com/corebox-os/corebox/pkg/model/project"
+	"github.com/corebox-os/corebox/pkg/model/rehearsal"
 )
 
 // chunk is the most that a source sends at once.

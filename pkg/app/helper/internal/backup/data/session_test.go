@@ -11,13 +11,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
-	"github.com/corebox-os/corebox/pkg/internal/app/transfer"
+	"github.com/corebox-os/corebox/pkg/app/transfer"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // verbsOfTransfers reads the source, so that a new verb is tried too.
 func verbsOfTransfers(t *testing.T) (verbs []transfer.Verb) {
-	file, err := parser.ParseFile(token.NewFileSet(), "../../../../internal/app/transfer/transfer.go", nil, 0)
+	file, err := parser.ParseFile(token.NewFileSet(), "../../../../transfer/transfer.go", nil, 0)
 	require.NoError(t, err)
 	for node := range ast.Preorder(file) {
 		if n, isSpec := node.(*ast.ValueSpec); isSpec && n.Type != nil && types.ExprString(n.Type) == "Verb" {

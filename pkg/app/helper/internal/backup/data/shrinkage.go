@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/corebox-os/corebox/pkg/internal/app/runs"
-	"github.com/corebox-os/corebox/pkg/internal/app/transfer"
-	"github.com/corebox-os/corebox/pkg/size"
+	"github.com/corebox-os/corebox/pkg/app/runs"
+	"github.com/corebox-os/corebox/pkg/app/transfer"
+	"github.com/corebox-os/corebox/pkg/base/size"
 )
 
 // This file notices that a service has lost much of its data since its last backup.

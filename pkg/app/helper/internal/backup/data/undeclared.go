@@ -4,9 +4,9 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/corebox-os/corebox/pkg/cluster/group"
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
-	"github.com/corebox-os/corebox/pkg/internal/app/runs"
+	"github.com/corebox-os/corebox/pkg/app/group"
+	"github.com/corebox-os/corebox/pkg/app/runs"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // A service whose only candidates for data are undeclared mounts has the cluster's schedule like any other. Most of

@@ -9,11 +9,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/application/internal/backup/frozen"
-	"github.com/corebox-os/corebox/pkg/application/internal/backup/treecopy"
-	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/state"
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
-	"github.com/corebox-os/corebox/pkg/internal/app/transfer"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/frozen"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/treecopy"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/app/transfer"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // This file has restic read a frozen view in the place of a whole copy, and tries again if a view has lost a file.

@@ -7,8 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
-	"github.com/corebox-os/corebox/pkg/internal/app/transfer"
+	"github.com/corebox-os/corebox/pkg/app/transfer"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 func TestASnapshotWithTooFewFilesIsIncomplete(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/application/internal/backup/treecopy"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/treecopy"
 )
 
 func copyOnce(t *testing.T, source *treecopy.Source, to string) {

@@ -15,8 +15,8 @@ import (
 
 	"github.com/moby/moby/client"
 
-	"github.com/corebox-os/corebox/pkg/application/internal/backup/command"
-	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/engine"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/command"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/engine"
 )
 
 // This file recognises servers by their processes, and chooses their methods.

@@ -12,7 +12,7 @@ import (
 	"github.com/moby/moby/client"
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/engine"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/engine"
 )
 
 // This file loads a dump into a new instance of a service.

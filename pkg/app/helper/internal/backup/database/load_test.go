@@ -17,7 +17,7 @@ import (
 	"github.com/moby/moby/client"
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/application/internal/backup/command"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/command"
 )
 
 // A sqlClient stands in for boxd and for psql or mysql. The statement "BROKEN" fails, and at "CRASH" the client dies.

@@ -12,7 +12,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/application/internal/backup/command"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/command"
 )
 
 // This file is for MariaDB too.

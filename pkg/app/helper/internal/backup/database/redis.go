@@ -10,8 +10,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/application/internal/backup/command"
-	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/engine"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/command"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/engine"
 )
 
 // This file is for Valkey too.

@@ -10,7 +10,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/application/internal/backup/command"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/command"
 )
 
 // This file loads all that it can of a dump whose plain load fails. See Loading.OnGap.

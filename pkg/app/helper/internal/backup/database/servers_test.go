@@ -43,7 +43,7 @@ func serve(t *testing.T, script string, packages ...string) *host {
 	need.Root(t)
 	dirs, _ := filepath.Glob("/usr/lib/postgresql/*/bin") // the pattern is valid
 	for _, name := range packages {
-		prefix, err := exec.Command("sh", "../../../../../scripts/e2e/application/testdata/conda.sh", name).Output()
+		prefix, err := exec.Command("sh", "../../../../../../scripts/e2e/application/testdata/conda.sh", name).Output()
 		require.NoError(t, err)
 		dirs = append(dirs, strings.TrimSpace(string(prefix))+"/bin")
 	}

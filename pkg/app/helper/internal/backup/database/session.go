@@ -8,7 +8,7 @@ import (
 	"io"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/application/internal/backup/command"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/command"
 )
 
 // A session is a SQL client that stays connected between statements, so that the server holds something for it.

@@ -23,8 +23,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/application/internal/backup/containerfs"
-	"github.com/corebox-os/corebox/pkg/internal/app/transfer"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/containerfs"
+	"github.com/corebox-os/corebox/pkg/app/transfer"
 )
 
 // The suffixes of SQLite's files.

@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/application/internal/backup/containerfs"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/containerfs"
 )
 
 // This file folds the journals of a stopped container into the mounted file itself.

@@ -14,7 +14,7 @@ import (
 
 	"github.com/moby/moby/client"
 
-	"github.com/corebox-os/corebox/pkg/internal/box/freezer"
+	"github.com/corebox-os/corebox/pkg/box/freezer"
 )
 
 // Limit is the longest time for which a container is frozen. The work gets a second less.

@@ -15,7 +15,7 @@ import (
 	"github.com/moby/moby/client"
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/internal/box/freezer"
+	"github.com/corebox-os/corebox/pkg/box/freezer"
 )
 
 // patience is how long boxd may wait for a stop or another pause of the containers. They run meanwhile.

@@ -1,6 +1,6 @@
 // Package decide decides what a node does to a project. It is a pure function of the facts that package observe has
 // collected: it does no I/O, has no clock, and leaves its arguments as they are. It runs on a node, in the helper
-// process. Packages execute, data and engine call it, and so do the verbs of package application.
+// process. Packages execute, data and engine call it, and so do the verbs of package helper.
 //
 // Every plan keeps these invariants. A trial that would break an invariant is refused, unless it has a consent. Any other
 // plan has nobody to ask, so it departs from the request, and says so in its notes.
@@ -21,10 +21,10 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/health"
-	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/spec"
-	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/state"
-	"github.com/corebox-os/corebox/pkg/internal/app/condition"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/health"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/spec"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/model/condition"
 )
 
 // Make returns the plan for the request of some facts. isLast says that provisional plans have failed to bring the node

@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"maps"
 
-	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/spec"
-	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/state"
-	"github.com/corebox-os/corebox/pkg/size"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/spec"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/base/size"
 )
 
 // A diskGuard finds data that is not where a service's mounts say: on a disk that is not mounted, or in its container.

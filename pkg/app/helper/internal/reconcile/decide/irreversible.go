@@ -3,9 +3,9 @@ package decide
 import (
 	"slices"
 
-	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/spec"
-	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/state"
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/spec"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // An irreversibleGuard finds the updates that cannot be undone, and puts them last.

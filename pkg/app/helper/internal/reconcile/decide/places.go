@@ -5,8 +5,8 @@ import (
 
 	"github.com/moby/moby/api/types/mount"
 
-	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/spec"
-	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/spec"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/state"
 )
 
 // A stopQueue collects the containers that must stop before it is known what they have written.

@@ -7,9 +7,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/spec"
-	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/state"
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/spec"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 func TestAServiceDoesNotStartWithoutTheDiskOfItsDirectory(t *testing.T) {

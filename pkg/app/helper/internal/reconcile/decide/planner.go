@@ -3,7 +3,7 @@ package decide
 import (
 	"slices"
 
-	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/state"
 )
 
 // A planner calls the subjects of a plan in their order. No subject holds the planner, or a subject that newPlanner makes later.

@@ -10,8 +10,8 @@ import (
 	"github.com/docker/cli/cli/flags"
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/spec"
-	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/spec"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/state"
 )
 
 func TestANodeReadsAsManyPortsAsAProjectMayHave(t *testing.T) {

@@ -1,5 +1,5 @@
 // Package execute carries out the plans of package decide on a Host, and has package health look at the result. It
-// decides nothing. It runs on a node, in the helper process. The verbs of package application and package data call it,
+// decides nothing. It runs on a node, in the helper process. The verbs of package helper and package data call it,
 // through package engine. The caller holds project.TurnLock, except for a restart.
 //
 // It may crash between any two calls of its host. So it stores the record BEFORE it removes a container, which knows
@@ -14,10 +14,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/decide"
-	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/spec"
-	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/state"
-	"github.com/corebox-os/corebox/pkg/internal/app/condition"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/decide"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/spec"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/model/condition"
 )
 
 // maxPlans is how many provisional plans may come before the last plan.

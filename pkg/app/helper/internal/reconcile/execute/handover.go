@@ -5,10 +5,10 @@ import (
 	"errors"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/health"
-	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/spec"
-	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/state"
-	"github.com/corebox-os/corebox/pkg/internal/app/condition"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/health"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/spec"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/model/condition"
 )
 
 // This file replaces the containers of a service one at a time. boxd keeps the traffic with the old

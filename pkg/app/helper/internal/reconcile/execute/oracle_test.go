@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // An oracle knows what the operator has asked for, and what clients were told. It looks at the model's processes

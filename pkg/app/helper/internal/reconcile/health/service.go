@@ -1,6 +1,6 @@
 // Package health says whether a service, and a whole application, works on a node. It builds on package condition,
 // from which the node's health comes too. It does no I/O and has no clock. It runs on a node, in the helper process.
-// Packages decide, execute and data call it, and so do the verbs of package application.
+// Packages decide, execute and data call it, and so do the verbs of package helper.
 //
 // The zero Finding means that all is well.
 package health
@@ -12,8 +12,8 @@ import (
 
 	"github.com/moby/moby/api/types/container"
 
-	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/state"
-	"github.com/corebox-os/corebox/pkg/internal/app/condition"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/model/condition"
 )
 
 // Steady is how long a container must have run before it is believed to work, unless a health check says so.

@@ -9,8 +9,8 @@ import (
 	"github.com/moby/moby/api/types/storage"
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/spec"
-	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/spec"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/state"
 )
 
 // keep removes a container of the service db that has a volume at /uploads, and returns where its strays are.

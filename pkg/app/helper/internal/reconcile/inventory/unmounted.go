@@ -11,10 +11,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/application/internal/backup/containerfs"
-	"github.com/corebox-os/corebox/pkg/application/internal/backup/dbfile"
-	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/spec"
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/containerfs"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/dbfile"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/spec"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // This file guesses which of the files that a container has written outside its mounts are data. As data count databases,

@@ -20,12 +20,12 @@ import (
 	"github.com/moby/moby/api/types/network"
 	"github.com/moby/moby/client"
 
-	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/spec"
-	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/state"
-	"github.com/corebox-os/corebox/pkg/internal/app/census"
-	"github.com/corebox-os/corebox/pkg/internal/app/condition"
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
-	"github.com/corebox-os/corebox/pkg/internal/box/infokey"
+	"github.com/corebox-os/corebox/pkg/app/census"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/spec"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/box/infokey"
+	"github.com/corebox-os/corebox/pkg/model/condition"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // findContainers inspects the containers of the group's services.

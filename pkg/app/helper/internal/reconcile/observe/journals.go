@@ -11,11 +11,11 @@ import (
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/client"
 
-	"github.com/corebox-os/corebox/pkg/application/internal/backup/containerfs"
-	"github.com/corebox-os/corebox/pkg/application/internal/backup/dbfile"
-	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/shipping"
-	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/spec"
-	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/containerfs"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/dbfile"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/shipping"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/spec"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/state"
 )
 
 // This file finds the containers that may have a database's journal beside a mounted file.

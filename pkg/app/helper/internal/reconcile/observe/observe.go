@@ -22,15 +22,15 @@ import (
 	"github.com/moby/moby/client"
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/spec"
-	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/state"
-	"github.com/corebox-os/corebox/pkg/internal/app/census"
-	"github.com/corebox-os/corebox/pkg/internal/app/condition"
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
-	"github.com/corebox-os/corebox/pkg/internal/app/space"
-	"github.com/corebox-os/corebox/pkg/internal/box/hostpath"
-	"github.com/corebox-os/corebox/pkg/internal/box/hostport"
-	"github.com/corebox-os/corebox/pkg/internal/lockout/survey"
+	"github.com/corebox-os/corebox/pkg/app/census"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/spec"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/app/space"
+	"github.com/corebox-os/corebox/pkg/box/hostpath"
+	"github.com/corebox-os/corebox/pkg/box/hostport"
+	"github.com/corebox-os/corebox/pkg/model/condition"
+	"github.com/corebox-os/corebox/pkg/model/lockout/survey"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // An Observer looks at one project.

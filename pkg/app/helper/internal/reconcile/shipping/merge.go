@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/spec"
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/spec"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // This file finds the changes that a project can make to a mount without touching what a service has written there,

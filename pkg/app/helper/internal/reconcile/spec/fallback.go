@@ -3,7 +3,7 @@ package spec
 import (
 	"slices"
 
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // unreachable is an address to which no connection can be made.

@@ -3,7 +3,7 @@ package spec
 import (
 	"path"
 
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // What this file renders decides Compose's config hashes. Any change to it restarts the containers of earlier releases.

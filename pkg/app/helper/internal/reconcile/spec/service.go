@@ -1,14 +1,14 @@
 // Package spec describes what a node is asked to run: services in typed form, the places that they mount,
 // and the compose.yaml that they make. It does no I/O. Package project defines the term part.
 //
-// It runs on a node, in the helper process. Package application and most of its internal packages use these types.
+// It runs on a node, in the helper process. Package helper and most of its internal packages use these types.
 package spec
 
 import (
 	"path"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/internal/app/project"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // A Purpose says why a project is brought up.

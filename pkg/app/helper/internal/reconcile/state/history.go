@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/spec"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/spec"
 )
 
 // KeptRevisions covers a group's history, and the revision that it would revert to.

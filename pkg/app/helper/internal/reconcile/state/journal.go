@@ -1,7 +1,7 @@
 package state
 
 import (
-	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/spec"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/spec"
 )
 
 // A Journal is what the end of a move, a backup or a restore has to do, also after a power cut. Each entry is

@@ -1,7 +1,7 @@
 // Package state has what a node knows of a project: the Record that it stores, and the Facts that package
 // observe collects. Only store.go does I/O.
 //
-// It runs on a node, in the helper process. Package application and most of its internal packages use these types.
+// It runs on a node, in the helper process. Package helper and most of its internal packages use these types.
 package state
 
 import (
@@ -14,8 +14,8 @@ import (
 
 	"github.com/moby/moby/api/types/mount"
 
-	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/spec"
-	"github.com/corebox-os/corebox/pkg/internal/box/hostpath"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/spec"
+	"github.com/corebox-os/corebox/pkg/box/hostpath"
 )
 
 // A Record is what the engine cannot tell, or would forget with a container. Its slices and inner maps are

@@ -4,7 +4,7 @@ import (
 	"maps"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/application/internal/reconcile/spec"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/spec"
 )
 
 // A Restore replaces the data of a service that the node runs, as a part of one revision's trial.
