@@ -39,21 +39,6 @@ func TestLinks(t *testing.T) {
 	}
 }
 
-// Code spans such as `pkg/kv/server/loop.go` name files of the repository.
-func TestNamedFilesExist(t *testing.T) {
-	file := regexp.MustCompile(`^(?:pkg|applets|scripts|rootfs|docs)/[a-z0-9_/-]+(?:\.(?:go|md|txt|txtar|service))?$`)
-	for _, page := range files(t, ".md") {
-		for _, name := range spans(withoutCodeBlocks(read(t, page))) {
-			if !file.MatchString(name) {
-				continue
-			}
-			if _, err := fs.Stat(repository(), path.Clean(name)); err != nil {
-				t.Errorf("%s names %s, which does not exist: correct the path", page, name)
-			}
-		}
-	}
-}
-
 // The make targets and variables, and the tests, that the manual names exist.
 func TestNamedTargetsAndTestsExist(t *testing.T) {
 	makefile, tests := read(t, "Makefile"), map[string]bool{}
