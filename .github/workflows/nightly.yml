@@ -8,19 +8,25 @@ permissions:
   contents: read
 concurrency: nightly
 jobs:
-  test-full:
+  list:
     if: vars.COREBOX_NIGHTLY == 'yes' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-24.04
+    outputs:
+      jobs: ${{ steps.list.outputs.jobs }}
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+      - id: list
+        run: echo "jobs=$(sh -ec '. scripts/test-steps; nightly_jobs')" >>"$GITHUB_OUTPUT"
+  test-full:
+    needs: list
     runs-on: ubuntu-24.04
     timeout-minutes: 360 # the most that GitHub's runners allow
     strategy:
       fail-fast: false
       matrix:
-        area: [quick, applications, cluster, containers, kubernetes, kv, provisioning, disks, updates, releases, pairs, system]
-        include: # of the area generators
-          - {area: generators, run: deploys}
-          - {area: generators, run: "plans|calls|configs"}
-          - {area: generators, run: "damage|faults|raft"}
-          - {area: generators, run: publishing}
+        include: ${{ fromJSON(needs.list.outputs.jobs) }}
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
@@ -31,6 +37,6 @@ jobs:
       - run: make "$GOAL" "area=$AREA" "run=$RUN"
         timeout-minutes: 350
         env:
-          GOAL: ${{ matrix.area == 'generators' && 'soak' || 'test-full' }}
+          GOAL: ${{ matrix.goal }}
           AREA: ${{ matrix.area }}
           RUN: ${{ matrix.run }}

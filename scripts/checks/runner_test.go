@@ -1,6 +1,7 @@
 package checks
 
 import (
+	"encoding/json"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -98,7 +99,7 @@ func TestTheRunner(t *testing.T) {
 		"areas select steps": {
 			{"AREA=kv,pairs scripts/test --list kv vm pairs", false, "kv/same +kv +not passed.*pairs/bios", "TestOne|make"},
 			{`for dir in pkg/app/node/follower pkg/app/client/apps pkg/model/project; do mkdir -p $dir; cp pkg/a/full_test.go $dir; done
-			AREA=applications scripts/test --list slow`, false, "cluster/apps +applications.*follower +applications.*project +applications", "slow/pkg/a "},
+			AREA=applications scripts/test --list slow`, false, "client/apps +applications.*follower +applications.*project +applications", "slow/pkg/a "},
 			{"AREA=kv,vms" + vm, true, "unknown area vms", "make"},
 		},
 		"installing for the tests enables no service": {
@@ -156,8 +157,24 @@ func TestTheRunner(t *testing.T) {
 	}
 }
 
-func TestTheNightlyWorkflowRunsEveryArea(t *testing.T) {
-	runner := regexp.MustCompile(`(?m)^areas='(.*) generators'$`).FindStringSubmatch(read(t, "scripts/test-steps"))
-	require.NotNil(t, runner)
-	require.Contains(t, read(t, ".github/workflows/nightly.yml"), "area: ["+strings.ReplaceAll(runner[1], " ", ", ")+"]")
+func TestTheNightlyWorkflowRunsEveryAreaAndGenerator(t *testing.T) {
+	const jobs = ". scripts/test-steps; nightly_jobs"
+	require.Contains(t, read(t, ".github/workflows/nightly.yml"), jobs)
+	list := exec.Command("sh", "-ec", jobs)
+	list.Dir = "../.."
+	text, err := list.Output()
+	require.NoError(t, err)
+	type job struct{ Goal, Area, Run string }
+	var all []job
+	require.NoError(t, json.Unmarshal(text, &all))
+
+	steps := read(t, "scripts/test-steps")
+	for area := range strings.FieldsSeq(regexp.MustCompile(`(?m)^areas='(.*) generators'$`).FindStringSubmatch(steps)[1]) {
+		require.Contains(t, all, job{"test-full", area, ""})
+	}
+	generators := regexp.MustCompile(`(?m)^\t(?:generators |step soak/)(\w+) `).FindAllStringSubmatch(steps, -1)
+	require.NotEmpty(t, generators)
+	for _, name := range generators {
+		require.Contains(t, all, job{"soak", "generators", "^soak/" + name[1] + "$"})
+	}
 }
