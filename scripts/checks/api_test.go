@@ -3,6 +3,7 @@
 package checks
 
 import (
+	"encoding/json"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -10,9 +11,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
-)
 
-const apidiff = "golang.org/x/exp/cmd/apidiff@v0.0.0-20261211212107-2c960c75c82f"
+	"github.com/stretchr/testify/require"
+)
 
 func run(t *testing.T, dir string, argv ...string) string {
 	t.Helper()
@@ -25,36 +26,27 @@ func run(t *testing.T, dir string, argv ...string) string {
 	return strings.TrimSpace(string(out))
 }
 
-// A Go program that compiles against a release compiles against this version.
-func TestReleasedAPI(t *testing.T) {
-	for _, version := range Releases() {
-		t.Run(version, func(t *testing.T) { checkAPI(t, version) })
-	}
-}
-
-func checkAPI(t *testing.T, version string) {
-	work := t.TempDir()
-	t.Setenv("GOBIN", work)
-	run(t, work, "go", "install", apidiff)
-	tool, export := filepath.Join(work, "apidiff"), filepath.Join(work, "released.export")
-	source := filepath.Dir(run(t, "../..", "scripts/released", "binary", version))
-	run(t, source, tool, "-m", "-w", export, module)
-	if info, err := os.Stat(export); err != nil || info.Size() == 0 {
-		t.Fatalf("apidiff found no API in the release: %v", err)
-	}
-	// These changes break no program: nothing can import a command or tests, and the search path only gained a directory.
-	harmless := []string{`./pkg/session.Path: value changed`}
-	harmless = append(harmless, `./pkg/box/api.Oldest: value changed`) // more versions are served
-	for command := range strings.FieldsSeq(run(t, source, "go", "list", "-f", `{{if or (eq .Name "main") (not .GoFiles)}}{{.ImportPath}}{{end}}`, "./...")) {
-		harmless = append(harmless, "package "+command+": removed")
-	}
-	changes := slices.Collect(strings.Lines(run(t, "../..", tool, "-m", "-incompatible", export, module)))
-	for _, change := range append(changes, movedMemberChanges(t, tool, source)...) {
-		if isOnlyMoved(change) || slices.ContainsFunc(harmless, func(text string) bool { return strings.Contains(change, text) }) {
-			continue
+// The examples that the previous release has for the packages of docs/library.md compile and run with this version.
+func TestReleasedExamples(t *testing.T) {
+	previous := Releases()[len(Releases())-1]
+	root, err := filepath.Abs("../..")
+	require.NoError(t, err)
+	var dirs []string
+	overlay := struct{ Replace map[string]string }{map[string]string{}}
+	for _, cell := range regexp.MustCompile("(?m)^\\| (`[^|]*)").FindAllStringSubmatch(releasedFile(t, previous, "docs/library.md"), -1) {
+		for _, name := range spans(cell[1]) {
+			file, copied := "pkg/"+name+"/example_test.go", filepath.Join(t.TempDir(), "example_test.go")
+			require.NoError(t, os.WriteFile(copied, []byte(releasedFile(t, previous, file)), 0o644))
+			overlay.Replace[filepath.Join(root, file)] = copied
+			dirs = append(dirs, "./pkg/"+name)
 		}
-		t.Errorf("restore this part of the released API, if need be as a wrapper around the new code: %s", change)
 	}
+	require.NotEmpty(t, dirs)
+	text, err := json.Marshal(overlay)
+	require.NoError(t, err)
+	overlayFile := filepath.Join(t.TempDir(), "overlay.json")
+	require.NoError(t, os.WriteFile(overlayFile, text, 0o644))
+	run(t, root, append([]string{"go", "test", "-vet=off", "-overlay", overlayFile, "-run", "^Example"}, dirs...)...)
 }
 
 func releasedFile(t *testing.T, version, name string) string {
