@@ -1,7 +1,7 @@
 // Package kvctl is the applet kvctl: it asks and steers a replicated store, kvd or etcd.
 // Verbs, options, environment, output and exit codes are those of etcdctl 3.7, so that
 // scripts and habits carry over; it answers to that name too. What is more than flags and
-// one call stands in the packages below pkg/kv/ctl.
+// one call stands in the packages below this one.
 package kvctl
 
 import (
