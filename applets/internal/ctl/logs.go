@@ -18,7 +18,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/base/date"
 	"github.com/corebox-os/corebox/pkg/base/span"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
-	"github.com/corebox-os/corebox/pkg/cluster/service"
+	"github.com/corebox-os/corebox/pkg/model/service"
 )
 
 // MaxLogLines is the most that a node sends.

@@ -13,8 +13,8 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/observe"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/spec"
-	discovery "github.com/corebox-os/corebox/pkg/cluster/service"
 	"github.com/corebox-os/corebox/pkg/model/project"
+	discovery "github.com/corebox-os/corebox/pkg/model/service"
 )
 
 // oneOff is `docker compose run --rm --no-deps`, but for the start. It waits for a turn of the group to end.

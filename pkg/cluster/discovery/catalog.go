@@ -8,7 +8,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/zone"
 	"github.com/corebox-os/corebox/pkg/cluster/mirror"
-	"github.com/corebox-os/corebox/pkg/cluster/service"
+	"github.com/corebox-os/corebox/pkg/model/service"
 )
 
 // List returns the instances of a service, or of all for "", sorted. Like DNS it needs no

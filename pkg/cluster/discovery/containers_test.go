@@ -23,7 +23,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/box/engine"
 	"github.com/corebox-os/corebox/pkg/box/freezer"
 	nodeengine "github.com/corebox-os/corebox/pkg/cluster/boxconn"
-	"github.com/corebox-os/corebox/pkg/cluster/service"
+	"github.com/corebox-os/corebox/pkg/model/service"
 	"github.com/corebox-os/corebox/pkg/node/resolv"
 	"github.com/corebox-os/corebox/pkg/testbed/enginetest"
 )

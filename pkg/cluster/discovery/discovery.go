@@ -26,8 +26,8 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/standby"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
-	"github.com/corebox-os/corebox/pkg/cluster/service"
 	"github.com/corebox-os/corebox/pkg/model/lockfile"
+	"github.com/corebox-os/corebox/pkg/model/service"
 )
 
 // A Config describes the node.

@@ -13,8 +13,8 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/zone"
 	"github.com/corebox-os/corebox/pkg/cluster/mirror"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
-	"github.com/corebox-os/corebox/pkg/cluster/service"
 	"github.com/corebox-os/corebox/pkg/model/layout"
+	"github.com/corebox-os/corebox/pkg/model/service"
 )
 
 // followServices copies the services into the zone, and shows the publisher its own keys.

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/app/rollout"
-	"github.com/corebox-os/corebox/pkg/cluster/service"
+	"github.com/corebox-os/corebox/pkg/model/service"
 )
 
 // The limits of secrets.

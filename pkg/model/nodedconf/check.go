@@ -5,9 +5,9 @@ import (
 	slashpath "path"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/cluster/service"
 	"github.com/corebox-os/corebox/pkg/model/lockfile"
 	"github.com/corebox-os/corebox/pkg/model/render"
+	"github.com/corebox-os/corebox/pkg/model/service"
 )
 
 // The other files that an operator writes for noded.

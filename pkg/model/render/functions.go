@@ -9,8 +9,8 @@ import (
 	"strings"
 	"text/template"
 
-	"github.com/corebox-os/corebox/pkg/cluster/service"
 	"github.com/corebox-os/corebox/pkg/model/layout"
+	"github.com/corebox-os/corebox/pkg/model/service"
 )
 
 // functions are what one execution of a template may call.

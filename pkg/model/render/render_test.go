@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/corebox-os/corebox/pkg/cluster/service"
 	"github.com/corebox-os/corebox/pkg/model/layout"
+	"github.com/corebox-os/corebox/pkg/model/service"
 )
 
 type fixed struct{}

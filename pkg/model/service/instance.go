@@ -1,7 +1,5 @@
 // Package service defines services: how a node declares one, in a file or with a container's
 // labels, and how a healthy instance is stored. It does no I/O; package discovery does.
-//
-// This package is meant for other programs too: see docs/library.md.
 package service
 
 import (

@@ -8,9 +8,9 @@ import (
 
 	"github.com/moby/moby/api/types/container"
 
-	"github.com/corebox-os/corebox/pkg/cluster/service"
 	"github.com/corebox-os/corebox/pkg/model/noded"
 	"github.com/corebox-os/corebox/pkg/model/project"
+	"github.com/corebox-os/corebox/pkg/model/service"
 )
 
 // Containers returns the containers that a name means: the container of that name, or else the container of a Quadlet

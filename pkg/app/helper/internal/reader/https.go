@@ -11,9 +11,9 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 
-	"github.com/corebox-os/corebox/pkg/cluster/service"
 	"github.com/corebox-os/corebox/pkg/model/privateport"
 	"github.com/corebox-os/corebox/pkg/model/project"
+	"github.com/corebox-os/corebox/pkg/model/service"
 )
 
 // The keys of a service's x-corebox for HTTPS.

@@ -12,9 +12,9 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 
-	"github.com/corebox-os/corebox/pkg/cluster/service"
 	"github.com/corebox-os/corebox/pkg/model/privateport"
 	"github.com/corebox-os/corebox/pkg/model/project"
+	"github.com/corebox-os/corebox/pkg/model/service"
 )
 
 // This file finds the services that cannot be on different nodes. There is no overlay network: a

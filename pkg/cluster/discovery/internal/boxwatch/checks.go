@@ -13,8 +13,8 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/box/freezer"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/probe"
-	"github.com/corebox-os/corebox/pkg/cluster/service"
 	"github.com/corebox-os/corebox/pkg/model/condition"
+	"github.com/corebox-os/corebox/pkg/model/service"
 )
 
 // Health returns the result of a container's own check. A restarted engine reports "starting"

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/base/proc"
-	"github.com/corebox-os/corebox/pkg/cluster/service"
+	"github.com/corebox-os/corebox/pkg/model/service"
 )
 
 // ErrUnknown means that the check could not be made, so the last verdict stands.

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/cluster/service"
 	"github.com/corebox-os/corebox/pkg/model/noded"
+	"github.com/corebox-os/corebox/pkg/model/service"
 )
 
 // presence is the part of a monitor that says whether its service belongs in the store.

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/probe"
-	"github.com/corebox-os/corebox/pkg/cluster/service"
+	"github.com/corebox-os/corebox/pkg/model/service"
 )
 
 // own returns the node's addresses, the advertised one first.

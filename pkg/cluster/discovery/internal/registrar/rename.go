@@ -5,7 +5,7 @@ package registrar
 import (
 	"context"
 
-	"github.com/corebox-os/corebox/pkg/cluster/service"
+	"github.com/corebox-os/corebox/pkg/model/service"
 )
 
 // followRenames declares the services of a renamed container with the health that they had, BEFORE

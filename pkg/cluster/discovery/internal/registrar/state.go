@@ -1,6 +1,6 @@
 package registrar
 
-import "github.com/corebox-os/corebox/pkg/cluster/service"
+import "github.com/corebox-os/corebox/pkg/model/service"
 
 // A State is a declared service with its health.
 type State struct {

@@ -8,8 +8,8 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/spec"
-	discovery "github.com/corebox-os/corebox/pkg/cluster/service"
 	"github.com/corebox-os/corebox/pkg/model/project"
+	discovery "github.com/corebox-os/corebox/pkg/model/service"
 )
 
 // This file defines a second instance of a service, which can reach neither its data nor its clients.

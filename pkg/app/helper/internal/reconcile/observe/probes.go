@@ -21,9 +21,9 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/state"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
-	discovery "github.com/corebox-os/corebox/pkg/cluster/service"
 	"github.com/corebox-os/corebox/pkg/model/httpprobe"
 	"github.com/corebox-os/corebox/pkg/model/project"
+	discovery "github.com/corebox-os/corebox/pkg/model/service"
 )
 
 // Ports connects to the container's own addresses, because the node's ports may lead to its predecessor.
