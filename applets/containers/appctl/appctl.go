@@ -14,7 +14,7 @@ import (
 	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/applets/internal/repeated"
 	"github.com/corebox-os/corebox/pkg/app/client/apps"
-	"github.com/corebox-os/corebox/pkg/app/group"
+	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/base/cli"
 	"github.com/corebox-os/corebox/pkg/base/cli/verb"
 )
@@ -36,7 +36,7 @@ func Run(c *cli.Call, applets cli.Table) error {
 		return cli.Usagef("unknown command %s: did you mean 'appctl %s'?", typed, composeVerb(typed))
 	}
 	err := ctl.ExplainHost(verb.Run(c, app))
-	if unknown, is := errors.AsType[group.UnknownError](err); is {
+	if unknown, is := errors.AsType[records.UnknownError](err); is {
 		err = fmt.Errorf("no application is named %q; 'appctl ls' lists them, and 'appctl deploy' creates one", string(unknown))
 	}
 	return a.remind(err)

@@ -11,9 +11,9 @@ import (
 
 	"github.com/corebox-os/corebox/applets/internal/appverb"
 	"github.com/corebox-os/corebox/pkg/app/client/apps"
-	"github.com/corebox-os/corebox/pkg/app/group"
 	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // withOptions calls use with the context of a verb's command line.
@@ -27,7 +27,7 @@ func withOptions(t *testing.T, verb, options string, use func(*verbs, *ucli.Cont
 }
 
 func TestWhichLeftoversAreKept(t *testing.T) {
-	external, displaced := apps.Data{Stored: group.Stored{External: true}}, apps.Data{Stored: group.Stored{Displaced: true}}
+	external, displaced := apps.Data{Stored: project.Stored{External: true}}, apps.Data{Stored: project.Stored{Displaced: true}}
 	require.Empty(t, whyKept(apps.Data{}, false))
 	require.NotEmpty(t, whyKept(external, true))
 	require.NotEmpty(t, whyKept(displaced, false))
@@ -35,7 +35,7 @@ func TestWhichLeftoversAreKept(t *testing.T) {
 }
 
 func TestNoLeftoverIsDeletedWhileItsApplicationMayNeedIt(t *testing.T) {
-	doomed := []apps.Data{{Stored: group.Stored{Group: "shop"}}}
+	doomed := []apps.Data{{Stored: project.Stored{Group: "shop"}}}
 	check := func(edit func(*rollout.Status)) error {
 		s := rollout.Status{Name: "shop", Members: []rollout.Member{{Standing: rollout.Current}}}
 		s.Phase = rollout.Done

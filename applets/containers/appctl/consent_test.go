@@ -11,8 +11,8 @@ import (
 	ucli "github.com/urfave/cli/v2"
 
 	"github.com/corebox-os/corebox/pkg/app/client/apps"
-	"github.com/corebox-os/corebox/pkg/app/group"
 	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // Package apps has the table of what each intent needs consent for. This file has the way from the command line to there.
@@ -95,7 +95,7 @@ func TestLeftoversAreDeletedOnlyWithConsent(t *testing.T) {
 			if c.answer != "" {
 				a.In = terminalWith(t, c.answer)
 			}
-			found := []apps.Data{{}, {Stored: group.Stored{Displaced: true}}, {Stored: group.Stored{External: true}}}
+			found := []apps.Data{{}, {Stored: project.Stored{Displaced: true}}, {Stored: project.Stored{External: true}}}
 			doomed, err := a.chooseDoomed(ctx, found)
 			require.Len(t, doomed, c.deleted, "%+v", c)
 			if c.failure == "" {

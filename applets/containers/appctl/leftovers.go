@@ -18,9 +18,10 @@ import (
 	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/applets/internal/fanout"
 	"github.com/corebox-os/corebox/pkg/app/client/apps"
-	"github.com/corebox-os/corebox/pkg/app/group"
 	"github.com/corebox-os/corebox/pkg/app/rollout"
+	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 func (a *verbs) leftoversCommand() *ucli.Command {
@@ -46,8 +47,8 @@ func (a *verbs) leftovers(ctx *ucli.Context) error {
 		return err
 	}
 	found, ends := []apps.Data{}, ctl.Tally{Call: a.Call}
-	fanout.Run(ctx.Context, request, nodes, fanout.Handler[group.Stored]{
-		Object: func(node string, s group.Stored) {
+	fanout.Run(ctx.Context, request, nodes, fanout.Handler[project.Stored]{
+		Object: func(node string, s project.Stored) {
 			if s.Leftover && (ctx.Bool("all") || s.Group == ctx.Args().First()) {
 				found = append(found, apps.Data{Node: node, Stored: s})
 			}
@@ -75,7 +76,7 @@ func (a *verbs) leftovers(ctx *ucli.Context) error {
 		return err
 	}
 	err = ctl.WithStore(ctx, func(store *clientv3.Client) error {
-		statuses, err := group.ListCurrent(ctx.Context, store)
+		statuses, err := records.ListCurrent(ctx.Context, store)
 		return cmp.Or(ctl.ExplainStore(ctx, err), checkAtRest(statuses, found))
 	})
 	if err != nil {
@@ -107,9 +108,9 @@ func (a *verbs) chooseDoomed(ctx *ucli.Context, found []apps.Data) ([]apps.Data,
 
 // markLeftBehind adds what no node knows of its own leftovers.
 func markLeftBehind(ctx *ucli.Context, store *clientv3.Client, leftovers []apps.Data) error {
-	list := group.List
+	list := records.List
 	if ctx.Bool("delete") {
-		list = group.ListCurrent
+		list = records.ListCurrent
 	}
 	statuses, err := list(ctx.Context, store)
 	for i, d := range leftovers {
@@ -154,8 +155,8 @@ func (a *verbs) deleteLeftovers(ctx context.Context, request fanout.Request, nod
 		request.Path = "/v1/groups/" + url.PathEscape(first.Group) + "/delete-leftovers?timeout=" + request.Timeout.String()
 		request.Bodies = map[string][]byte{first.Node: body}
 		at := slices.IndexFunc(nodes, func(n registry.Node) bool { return n.Name == first.Node })
-		fanout.Run(ctx, request, nodes[at:at+1], fanout.Handler[group.Stored]{
-			Object: func(string, group.Stored) {},
+		fanout.Run(ctx, request, nodes[at:at+1], fanout.Handler[project.Stored]{
+			Object: func(string, project.Stored) {},
 			End: func(node string, err error) {
 				if err != nil {
 					failure = errors.New(ctl.OneLine(node + ": " + err.Error()))

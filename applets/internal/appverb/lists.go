@@ -12,7 +12,7 @@ import (
 
 	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/pkg/app/client/apps"
-	"github.com/corebox-os/corebox/pkg/app/group"
+	"github.com/corebox-os/corebox/pkg/app/client/facts"
 	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/base/size"
 )
@@ -49,7 +49,7 @@ func (c *Command) History(ctx *ucli.Context) error {
 
 // Snapshots lists those that a restore with an intent could choose from.
 func (c *Command) Snapshots(ctx *ucli.Context, i apps.Intent) error {
-	var all []group.Snapshot
+	var all []facts.Snapshot
 	err := c.WithClient(ctx, func(client *apps.Client) (err error) {
 		all, err = client.Snapshots(ctx.Context, i)
 		return err

@@ -9,7 +9,7 @@ import (
 
 	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/pkg/app/client/apps"
-	"github.com/corebox-os/corebox/pkg/app/group"
+	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/node/change"
 )
 
@@ -65,7 +65,7 @@ func (c *Command) PrintPlanAsJSON(planned *apps.Change) error {
 		Changes  []map[string]string `json:"changes"`
 		Gained   []map[string]string `json:"gained"`
 		Lost     []map[string]string `json:"lost"`
-		Services []group.ServicePlan `json:"services,omitempty"`
+		Services []plan.ServicePlan  `json:"services,omitempty"`
 		Plan     []apps.Line         `json:"plan,omitempty"`
 		Risks    []string            `json:"risks,omitempty"`
 	}{

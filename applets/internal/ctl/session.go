@@ -21,7 +21,7 @@ import (
 	"github.com/corebox-os/corebox/applets/internal/fanout"
 	"github.com/corebox-os/corebox/applets/internal/repeated"
 	"github.com/corebox-os/corebox/pkg/app/client/apps"
-	"github.com/corebox-os/corebox/pkg/app/group"
+	"github.com/corebox-os/corebox/pkg/app/console"
 	"github.com/corebox-os/corebox/pkg/base/cli"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
@@ -79,7 +79,7 @@ func RunSession(ctx *ucli.Context, words apps.Words) error {
 	}
 	untilSignal, stop := signal.NotifyContext(ctx.Context, os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	status, err := request.Run(untilSignal, conn)
+	status, err := console.Run(untilSignal, conn, request)
 	if err != nil {
 		return cli.ExitWith(exitNoStatus, errors.New(OneLine(node+": "+err.Error())))
 	}
@@ -89,8 +89,8 @@ func RunSession(ctx *ucli.Context, words apps.Words) error {
 	return nil
 }
 
-func sessionRequest(ctx *ucli.Context) (group.Session, error) {
-	r := group.Session{Command: ctx.Args().Tail(), User: ctx.String("user"), Dir: ctx.String("workdir")}
+func sessionRequest(ctx *ucli.Context) (console.Request, error) {
+	r := console.Request{Command: ctx.Args().Tail(), User: ctx.String("user"), Dir: ctx.String("workdir")}
 	if ctx.IsSet("workdir") && !strings.HasPrefix(r.Dir, "/") {
 		return r, cli.Usagef("--workdir takes an absolute path")
 	}
@@ -124,7 +124,7 @@ func sessionRequest(ctx *ucli.Context) (group.Session, error) {
 // ConnectSession asks one node after the other, and tries the next route only if all say that they lack the service.
 // Nothing has started when it returns. release is the first that has the routes.
 func ConnectSession(ctx *ucli.Context, words apps.Words, name, service, release string, routes ...string) (node string, conn io.ReadWriteCloser, err error) {
-	request := fanout.Request{Method: http.MethodPost, Protocol: group.SessionProtocol, Timeout: ctx.Duration("timeout")}
+	request := fanout.Request{Method: http.MethodPost, Protocol: console.Protocol, Timeout: ctx.Duration("timeout")}
 	request.Access, err = sessionAccess(ctx, name)
 	if err != nil {
 		return "", nil, err

@@ -15,8 +15,9 @@ import (
 	"github.com/corebox-os/corebox/applets/internal/appverb"
 	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/pkg/app/client/apps"
-	"github.com/corebox-os/corebox/pkg/app/group"
+	"github.com/corebox-os/corebox/pkg/app/client/catalog"
 	"github.com/corebox-os/corebox/pkg/app/rollout"
+	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 )
 
@@ -44,11 +45,11 @@ func describeStanding(m rollout.Member) string {
 func (g groupVerbs) statuses(ctx *ucli.Context, store *clientv3.Client) ([]rollout.Status, error) {
 	call, cancel := context.WithTimeout(ctx.Context, 5*time.Second)
 	defer cancel()
-	list, err := group.ListCurrent(call, store)
+	list, err := records.ListCurrent(call, store)
 	if !local.NoQuorum(err) {
 		return list, err
 	}
-	if list, err = group.List(ctx.Context, store); err == nil {
+	if list, err = records.List(ctx.Context, store); err == nil {
 		_, _ = fmt.Fprintf(g.Err, "%s: cannot reach a quorum; this is one replica's copy, and may be stale\n", g.Name)
 	}
 	return list, err
@@ -83,7 +84,7 @@ func (g groupVerbs) status(ctx *ucli.Context, client *apps.Client, name string) 
 	}
 	i := slices.IndexFunc(list, func(s rollout.Status) bool { return s.Name == name })
 	if i < 0 {
-		return group.UnknownError(name)
+		return records.UnknownError(name)
 	}
 	s, asJSON := list[i], ctx.String("output") == "json"
 	if ctx.Bool("wait") && !asJSON {
@@ -98,7 +99,7 @@ func (g groupVerbs) status(ctx *ucli.Context, client *apps.Client, name string) 
 	if asJSON {
 		return json.NewEncoder(g.Out).Encode(struct {
 			rollout.Status
-			Services []group.ServiceReport `json:"services,omitempty"`
+			Services []catalog.ServiceReport `json:"services,omitempty"`
 		}{s, g.reports(ctx, client, s)})
 	}
 	g.Sayf("%s: %s (%s)", name, s.Summary(), s.Phase)
@@ -123,8 +124,17 @@ func (g groupVerbs) status(ctx *ucli.Context, client *apps.Client, name string) 
 	return ctl.PrintRows(g.Out, ctx, s, rows)
 }
 
+func openCatalog(ctx context.Context, client *apps.Client) (*catalog.Catalog, error) {
+	c, err := catalog.OpenAs(ctx, client.Store, client.Access, nil)
+	if err != nil {
+		return nil, err
+	}
+	c.Words = apps.Words{OfNodectl: true}
+	return c, nil
+}
+
 func (g groupVerbs) document(ctx *ucli.Context, client *apps.Client, name string) error {
-	c, err := group.OpenAs(ctx.Context, client.Store, client.Access, nil)
+	c, err := openCatalog(ctx.Context, client)
 	if err != nil {
 		return err
 	}
@@ -147,13 +157,13 @@ func (g groupVerbs) document(ctx *ucli.Context, client *apps.Client, name string
 }
 
 // reports is empty for a group that is no Compose project, and for those who may not read its services.
-func (g groupVerbs) reports(ctx *ucli.Context, client *apps.Client, s rollout.Status) []group.ServiceReport {
+func (g groupVerbs) reports(ctx *ucli.Context, client *apps.Client, s rollout.Status) []catalog.ServiceReport {
 	if len(s.Goal().Services) == 0 {
 		return nil
 	}
 	limited, cancel := context.WithTimeout(ctx.Context, 5*time.Second)
 	defer cancel()
-	c, err := group.OpenAs(limited, client.Store, client.Access, nil)
+	c, err := openCatalog(limited, client)
 	if err != nil {
 		return nil
 	}
@@ -164,7 +174,7 @@ func (g groupVerbs) reports(ctx *ucli.Context, client *apps.Client, s rollout.St
 	return all
 }
 
-func (g groupVerbs) sayReports(all []group.ServiceReport) {
+func (g groupVerbs) sayReports(all []catalog.ServiceReport) {
 	points := map[string]bool{}
 	for _, r := range all {
 		if len(r.Unsaved) > 0 {

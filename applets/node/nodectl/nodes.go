@@ -17,8 +17,9 @@ import (
 	"github.com/corebox-os/corebox/applets/internal/appverb"
 	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/pkg/app/client/apps"
-	"github.com/corebox-os/corebox/pkg/app/group"
+	"github.com/corebox-os/corebox/pkg/app/client/catalog"
 	"github.com/corebox-os/corebox/pkg/app/rollout"
+	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/base/cli"
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
@@ -160,7 +161,7 @@ func (c clusterVerbs) nodes(ctx *ucli.Context) error {
 			nodes := cluster.Nodes
 			var groups []rollout.Status
 			if failure == nil && ctx.String("output") != "json" {
-				groups, failure = group.List(ctx.Context, store)
+				groups, failure = records.List(ctx.Context, store)
 			}
 			text, err := renderNodes(ctx, nodes, cluster.Problems(groups))
 			if text != last {
@@ -212,13 +213,14 @@ func (c clusterVerbs) label(ctx *ucli.Context) error {
 		return cli.Usagef("%w", err)
 	}
 	return asOperator(ctx, func(call context.Context, a authority.Authority) error {
-		groups, unreadable := group.Open(call, a.Store, nil) // only for the warnings
+		groups, unreadable := catalog.Open(call, a.Store, nil) // only for the warnings
 		n, err := registry.Change(call, a.Store, ctx.Args().First(), func(n *registry.Node) error {
 			return n.Grant(set, unset)
 		})
 		if err != nil || unreadable != nil {
 			return err
 		}
+		groups.Words = apps.Words{OfNodectl: true}
 		for _, warning := range groups.FilesLeftOn(call, n) {
 			c.note("warning: %s", warning)
 		}

@@ -14,7 +14,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/applets/internal/ctl"
-	"github.com/corebox-os/corebox/pkg/app/group"
+	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/base/cli"
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
@@ -63,7 +63,7 @@ func readProblems(ctx *ucli.Context, timeout time.Duration) (problems []overview
 		if err != nil {
 			return ctl.ExplainStore(ctx, err)
 		}
-		groups, err := group.List(call, store)
+		groups, err := records.List(call, store)
 		problems = cluster.Problems(groups)
 		return ctl.ExplainStore(ctx, err)
 	})

@@ -20,7 +20,7 @@ import (
 	"github.com/corebox-os/corebox/applets/internal/appverb"
 	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/pkg/app/client/apps"
-	"github.com/corebox-os/corebox/pkg/app/group"
+	"github.com/corebox-os/corebox/pkg/app/client/catalog"
 	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/base/cli"
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
@@ -100,7 +100,7 @@ func (c secretVerbs) set(ctx *ucli.Context) error {
 			return err
 		}
 		if !ctx.Bool("keep-value") {
-			if err := group.CheckCertificateSecret(call, a.Store, name, value); err != nil {
+			if err := catalog.CheckCertificateSecret(call, a.Store, name, value); err != nil {
 				return err
 			}
 		}

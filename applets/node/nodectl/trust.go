@@ -13,8 +13,8 @@ import (
 
 	"github.com/corebox-os/corebox/applets/internal/contexts"
 	"github.com/corebox-os/corebox/applets/internal/ctl"
-	"github.com/corebox-os/corebox/pkg/app/group"
 	"github.com/corebox-os/corebox/pkg/app/rollout"
+	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/base/cli"
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
@@ -155,7 +155,7 @@ func (c clusterVerbs) issue(call context.Context, ctx *ucli.Context, a authority
 		return a.Issue(call, name, layout.Role(ctx.String("role")), ctx.Duration("ttl"))
 	}
 	groups := slices.Compact(slices.Sorted(slices.Values(ctx.StringSlice("group"))))
-	statuses, err := group.ListCurrent(call, a.Store)
+	statuses, err := records.ListCurrent(call, a.Store)
 	if err != nil {
 		return local.Bundle{}, err
 	}

@@ -10,7 +10,7 @@ import (
 	ucli "github.com/urfave/cli/v2"
 
 	"github.com/corebox-os/corebox/applets/internal/ctl"
-	"github.com/corebox-os/corebox/pkg/app/group"
+	"github.com/corebox-os/corebox/pkg/app/node/follower"
 	"github.com/corebox-os/corebox/pkg/base/cli"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
@@ -31,7 +31,7 @@ func (g groupVerbs) trial(ctx *ucli.Context) (err error) {
 		_, err := node.Project(name).RevertGroups("reverted on the node by its timer")
 		return err
 	}
-	return group.Serve(ctx.Context, node, g.In, g.Out)
+	return follower.Serve(ctx.Context, node, g.In, g.Out)
 }
 
 func guardLock(c *cli.Call, ctx *ucli.Context) error {

@@ -3,7 +3,7 @@
 // Package helper is the helper process, the only code that links Compose. On the workstation it reads a project for
 // appctl and `nodectl group set`. On a node it runs projects and their backups, for noded and for timers. Its callers start
 // it through package project, so that they need not initialise Compose. The client for macOS and Windows reads projects
-// in its own process; see Link. Package cluster/group stores and rolls out what was read.
+// in its own process; see Link. Package apps stores and rolls out what was read.
 package helper
 
 import (

@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/app/group"
+	"github.com/corebox-os/corebox/pkg/app/client/facts"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -97,7 +97,7 @@ func (n *node) inside(service, script string) string {
 	return n.MustRun("box", "exec", "shop-"+service+"-1", "sh", "-ec", script)
 }
 
-func (n *node) snapshots(service string) (all []group.Snapshot) {
+func (n *node) snapshots(service string) (all []facts.Snapshot) {
 	n.t.Helper()
 	require.NoError(n.t, json.Unmarshal([]byte(n.sh("nodectl group snapshots shop "+service+" -o json")), &all))
 	return all

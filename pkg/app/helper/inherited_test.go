@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/app/group"
+	"github.com/corebox-os/corebox/pkg/app/client/facts"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 )
@@ -22,7 +22,7 @@ func (v *vault) setting() string {
 	return "RESTIC_PASSWORD=" + clusterPassword + " appctl backups " + v.dir + " --image " + resticImage + " 2>&1 "
 }
 
-func (n *node) snapshotsOfAll() (all []group.Snapshot) {
+func (n *node) snapshotsOfAll() (all []facts.Snapshot) {
 	n.t.Helper()
 	require.NoError(n.t, json.Unmarshal([]byte(n.sh("appctl snapshots -p shop -o json")), &all))
 	return all

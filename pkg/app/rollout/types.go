@@ -1,6 +1,6 @@
 // Package rollout decides how the config of a group reaches its nodes: which node changes
 // next, when a revision is done, and when it halts and is reverted. It has no I/O and no
-// clock; package group stores its values and carries out its steps. Package project defines the term share.
+// clock; package coordinator stores its values and carries out its steps. Package project defines the term share.
 package rollout
 
 import (

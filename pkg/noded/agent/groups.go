@@ -8,10 +8,10 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
-	"github.com/corebox-os/corebox/pkg/app/group"
 	"github.com/corebox-os/corebox/pkg/app/node/follower"
 	"github.com/corebox-os/corebox/pkg/app/replica/autoupdate"
 	"github.com/corebox-os/corebox/pkg/app/replica/coordinator"
+	"github.com/corebox-os/corebox/pkg/app/replica/depot"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 )
 
@@ -35,14 +35,14 @@ func runRollouts(ctx context.Context, env *Env) error {
 	defer func() { _ = store.Close() }() // nothing uses it any more
 	var images sync.WaitGroup
 	defer images.Wait()
-	images.Go(func() { depot(env, store).KeepImages(ctx) })
+	images.Go(func() { newDepot(env, store).KeepImages(ctx) })
 	images.Go(func() { autoupdate.Run(ctx, store, nodeapi.DialerOf(access), env.Name, env.Log) })
 	images.Go(func() { saveCluster(ctx, env, store) })
 	coordinator.Run(ctx, store, env.Name, leaseTTL, env.Log)
 	return nil
 }
 
-// depot gives nodes the services and images of Compose groups. The store has the role operator.
-func depot(env *Env, store *clientv3.Client) *group.Depot {
-	return &group.Depot{Root: env.Root, Store: store, Trust: env.trust, Log: env.Log}
+// newDepot returns what gives nodes the services and images of Compose groups. The store has the role operator.
+func newDepot(env *Env, store *clientv3.Client) *depot.Depot {
+	return &depot.Depot{Root: env.Root, Store: store, Trust: env.trust, Log: env.Log}
 }

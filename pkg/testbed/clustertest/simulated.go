@@ -18,7 +18,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/corebox-os/corebox/pkg/app/group"
+	"github.com/corebox-os/corebox/pkg/app/node/follower"
 	"github.com/corebox-os/corebox/pkg/base/version"
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/cluster/enroll"
@@ -26,10 +26,10 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/mirror"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
-	"github.com/corebox-os/corebox/pkg/cluster/service"
 	"github.com/corebox-os/corebox/pkg/cluster/token"
 	"github.com/corebox-os/corebox/pkg/cluster/uplink"
 	"github.com/corebox-os/corebox/pkg/model/layout"
+	"github.com/corebox-os/corebox/pkg/model/service"
 )
 
 const namePrefix = "simulated"
@@ -189,8 +189,8 @@ func (s *Simulated) Follow(ctx context.Context, seen func(service string, exists
 	}
 	quiet := logrus.New()
 	quiet.Level = logrus.PanicLevel
-	unconfigured := func(context.Context, group.Request) (group.Reply, error) { return group.Reply{}, nil }
-	s.running.Go(func() { group.Follow(s.ctx, store, name, unconfigured, logrus.NewEntry(quiet)) })
+	unconfigured := func(context.Context, follower.Request) (follower.Reply, error) { return follower.Reply{}, nil }
+	s.running.Go(func() { follower.Follow(s.ctx, store, name, unconfigured, logrus.NewEntry(quiet)) })
 	for range cap(loaded) {
 		select {
 		case <-loaded:

@@ -10,7 +10,7 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/app/group"
+	"github.com/corebox-os/corebox/pkg/app/client/facts"
 )
 
 // releasedProject has more files than fit the definitions in a snapshot.
@@ -55,9 +55,9 @@ func TestTheBackupsOfRelease070(t *testing.T) {
 		require.Equal(o.T, "27000000\n", o.appctl(dir, "exec", "worker", "stat", "-c", "%s", "/code/index"))
 	}
 	latest := func() string {
-		var all []group.Snapshot
+		var all []facts.Snapshot
 		o.Check(json.Unmarshal([]byte(o.appctl(dir, "snapshots", "db", "-o", "json")), &all))
-		return slices.MaxFunc(all, func(a, b group.Snapshot) int { return a.Time.Compare(b.Time) }).ID
+		return slices.MaxFunc(all, func(a, b facts.Snapshot) int { return a.Time.Compare(b.Time) }).ID
 	}
 	changeTo := func(binary, version string) {
 		o.binary = binary

@@ -3,7 +3,7 @@
 //	Intent + facts of the cluster --> plan --> show, ask --> run --> judge
 //
 // It runs on the workstation. Propose takes the steps up to the question, and Run the rest. They are the packages facts, plan and run below
-// pkg/cluster/internal/group, and pkg/app/store/judge. This package has the names that callers need of them.
+// pkg/app/client, and pkg/app/store/judge. This package has the names that callers need of them.
 package apps
 
 import (

@@ -502,7 +502,7 @@ func (s *session) backUp(ctx context.Context, db container, b transfer.Backup) (
 		return reply, err
 	}
 	made := snapshot{repository: s.repositoryOf(s.group, d.Repository), data: s.volumes[d.Volume]}
-	made.definition, err = follower.DefinitionOf(ctx, s.store, s.group, project.ParseShare(s.groups[s.group].share).Document)
+	made.definition, err = records.DefinitionOf(ctx, s.store, s.group, project.ParseShare(s.groups[s.group].share).Document)
 	for _, name := range slices.Sorted(maps.Keys(s.groups[s.group].services)) {
 		recorded := s.groups[s.group].services[name].Service
 		if name == "db" && !isInherited {

@@ -1,5 +1,5 @@
 // Package catalog reads configs, drafts revisions, and checks them against the cluster. It runs on the workstation, and on a
-// replica for package autoupdate. Packages facts and appstatus read through a Catalog, and packages run, apps and group also
+// replica for package autoupdate. Packages facts and appstatus read through a Catalog, and packages run and apps also
 // store through a Writer. Package project defines the terms part, home and earn.
 package catalog
 

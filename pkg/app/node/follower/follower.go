@@ -2,7 +2,7 @@
 
 // Package follower is a node's side of groups. It takes the turns that the coordinator hands out, gets the services and
 // images for them, and ends the holds that moves and backups leave. Package project defines the terms part, share and home.
-// It runs in noded, where package agent starts it. The helper process calls it through package group.
+// It runs in noded, where package agent starts it.
 package follower
 
 import (

@@ -7,15 +7,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"slices"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/app/store/blobstore"
 	"github.com/corebox-os/corebox/pkg/app/store/butane"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
-	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/app/supply"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/node/provision"
 )
@@ -88,8 +86,7 @@ func pruneParts(node *provision.Node, group string) {
 type preparation struct {
 	project.Local
 	restore  bool
-	limits   map[string]project.Limits // see Request
-	depots   blobstore.Replicas
+	limits   map[string]project.Limits  // see Request
 	services map[string]project.Service // by part
 
 	changesNothing bool // no container starts or stops
@@ -104,7 +101,7 @@ func (p *preparation) prepare(ctx context.Context, d provision.GroupDocument) ([
 	if share.Services == 0 && !share.Partial {
 		return nil, errors.New("the coordinator does not know Compose projects; update all replicas to release 0.4.0")
 	}
-	p.depots, err = blobstore.ReplicasOf(local.Root(p.Root), local.NodeFile)
+	fetcher, err := supply.NewFetcher(p.Local)
 	if err != nil {
 		return nil, err
 	}
@@ -113,7 +110,7 @@ func (p *preparation) prepare(ctx context.Context, d provision.GroupDocument) ([
 		if !share.Services.Has(i) && !share.Fetches.Has(i) {
 			continue
 		}
-		s, err := p.fetch(ctx, e.Part)
+		s, err := p.fetch(ctx, fetcher, e.Part)
 		if err != nil {
 			return nil, fmt.Errorf("cannot get service %s: %w", e.Name, err)
 		}
@@ -128,66 +125,23 @@ func (p *preparation) prepare(ctx context.Context, d provision.GroupDocument) ([
 		return nil, err
 	}
 	p.changesNothing = len(a.Services) == len(before.Services) && !slices.ContainsFunc(a.Services, func(s project.Assigned) bool { return s.Changed })
-	if err := p.prepareEngine(ctx, own); err != nil {
+	if err := fetcher.PrepareEngine(ctx, own); err != nil {
 		return nil, err
 	}
 	return p.config(a), nil
 }
 
 // fetch stores a part on the node.
-func (p *preparation) fetch(ctx context.Context, id string) (project.Service, error) {
+func (p *preparation) fetch(ctx context.Context, fetcher *supply.Fetcher, id string) (project.Service, error) {
 	if !records.IsHex(id, 32) {
 		return project.Service{}, errors.New("its ID is invalid")
 	}
 	s, err := p.Service(id)
 	if err != nil {
-		s, err = p.download(ctx, id)
+		s, err = fetcher.Download(ctx, id)
 	}
 	p.services[id] = s
 	return s, err
-}
-
-func (p *preparation) readPart(ctx context.Context, id string) ([]byte, error) {
-	body, err := p.depots.Open(ctx, p.Group+"/"+blobstore.Parts+"/"+id)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = body.Close() }() // it was only read
-	return io.ReadAll(io.LimitReader(body, project.MaxPart))
-}
-
-func (p *preparation) download(ctx context.Context, id string) (project.Service, error) {
-	packed, err := p.readPart(ctx, id)
-	if err != nil {
-		return project.Service{}, err
-	}
-	s, err := project.ParseService(packed)
-	if err != nil {
-		return s, err
-	}
-	var contents []byte
-	if s.Archive != nil {
-		s, contents, err = p.getArchive(ctx, s)
-		if err != nil {
-			return s, err
-		}
-	}
-	return s, p.StorePart(id, packed, contents)
-}
-
-// getArchive returns a service with its files, and their contents in one piece.
-func (p *preparation) getArchive(ctx context.Context, s project.Service) (project.Service, []byte, error) {
-	body, err := p.depots.Open(ctx, p.Group+"/"+blobstore.Blobs+"/"+s.Archive.Digest)
-	if err != nil {
-		return s, nil, err
-	}
-	defer func() { _ = body.Close() }() // it was only read
-	contents, err := project.Extract(body)
-	if err != nil {
-		return s, nil, err
-	}
-	s, err = s.WithContents(contents)
-	return s, contents, err
 }
 
 // assign returns what the node runs after the turn.

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/app/group"
+	"github.com/corebox-os/corebox/pkg/app/client/catalog"
 	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/kubernetes/internal/download"
@@ -276,18 +276,18 @@ func (o Operator) allNodes(ctx context.Context) (members []plan.Member, err erro
 }
 
 // config returns that of the group, or nil.
-func (o Operator) config(ctx context.Context) (*group.Catalog, []byte, error) {
-	catalog, err := group.Open(ctx, o.Store, o.Applets)
+func (o Operator) config(ctx context.Context) (*catalog.Catalog, []byte, error) {
+	groups, err := o.openGroups(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
-	text, err := catalog.Document(ctx, plan.Label, catalog.InEffect(plan.Label))
-	return catalog, text, err
+	text, err := groups.Document(ctx, plan.Label, groups.InEffect(plan.Label))
+	return groups, text, err
 }
 
 // configure gives the nodes the agent, the kubelet's unit and the updater's hooks.
 func (o Operator) configure(ctx context.Context, keepPrograms bool) error {
-	catalog, current, err := o.config(ctx)
+	groups, current, err := o.config(ctx)
 	if err != nil {
 		return err
 	}
@@ -295,15 +295,15 @@ func (o Operator) configure(ctx context.Context, keepPrograms bool) error {
 	if err != nil {
 		return err
 	}
-	text, err = group.Bundle(plan.Label, provision.Document{Name: plan.Label + ".bu", Text: text}, o.Applets, o.Problems)
+	text, err = catalog.Bundle(plan.Label, provision.Document{Name: plan.Label + ".bu", Text: text}, o.Applets, o.Problems)
 	if err != nil {
 		return err
 	}
-	d := catalog.Draft(plan.Label, text)
+	d := groups.Draft(plan.Label, text)
 	d.Selector, err = rollout.ParseSelector(plan.Label)
 	if err != nil {
 		return err
 	}
 	d.Timeout = 20 * time.Minute // the turn of a node that is added later includes its join
-	return o.rollOut(ctx, catalog, d)
+	return o.rollOut(ctx, groups, d)
 }

@@ -14,12 +14,14 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/corebox-os/corebox/pkg/app/group"
+	"github.com/corebox-os/corebox/pkg/app/client/catalog"
 	"github.com/corebox-os/corebox/pkg/app/rollout"
+	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/kubernetes/internal/download"
 	"github.com/corebox-os/corebox/pkg/kubernetes/internal/plan"
 	"github.com/corebox-os/corebox/pkg/kubernetes/internal/record"
+	"github.com/corebox-os/corebox/pkg/model/advice"
 )
 
 const readTimeout = 30 * time.Second
@@ -273,11 +275,11 @@ func (o Operator) Disable(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	catalog, err := group.Open(ctx, o.Store, o.Applets)
+	groups, err := o.openGroups(ctx)
 	if err != nil {
 		return err
 	}
-	if err := o.rollOut(ctx, catalog, catalog.Draft(plan.Label, nil)); err != nil {
+	if err := o.rollOut(ctx, groups, groups.Draft(plan.Label, nil)); err != nil {
 		return err
 	}
 	if err := record.Erase(ctx, o.Store); err != nil {
@@ -287,16 +289,25 @@ func (o Operator) Disable(ctx context.Context) error {
 	return nil
 }
 
+func (o Operator) openGroups(ctx context.Context) (*catalog.Catalog, error) {
+	groups, err := catalog.Open(ctx, o.Store, o.Applets)
+	if err != nil {
+		return nil, err
+	}
+	groups.Words = advice.Words{OfNodectl: true}
+	return groups, nil
+}
+
 // rollOut stores a revision of the group, and waits for it.
-func (o Operator) rollOut(ctx context.Context, catalog *group.Catalog, d group.Draft) error {
-	revision, stored, err := catalog.Set(ctx, d, o.Author)
+func (o Operator) rollOut(ctx context.Context, groups *catalog.Catalog, d catalog.Draft) error {
+	revision, stored, err := catalog.Writer{Store: o.Store}.Set(ctx, groups, d, o.Author)
 	if err != nil {
 		return err
 	}
 	if stored {
 		o.Say(fmt.Sprintf("rolling out revision %d of the group %s", revision.Number, plan.Label))
 	}
-	status, err := group.Wait(ctx, o.Store, plan.Label, revision.Number, func(rollout.Status) {}, func(error) {})
+	status, err := records.Wait(ctx, o.Store, plan.Label, revision.Number, func(rollout.Status) {}, func(error) {})
 	if err != nil {
 		return fmt.Errorf("gave up waiting for the rollout; see 'nodectl group status %s': %v", plan.Label, err)
 	}

@@ -17,13 +17,13 @@ import (
 	"github.com/moby/moby/client"
 	"golang.org/x/sys/unix"
 
-	"github.com/corebox-os/corebox/pkg/app/group"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/pause"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/treecopy"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/decide"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/observe"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/app/transfer"
 	"github.com/corebox-os/corebox/pkg/model/condition"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -377,7 +377,7 @@ func (o *operation) bringBack(ctx context.Context, healthy state.Containers, bef
 			return o.carryOut(ctx, nil, func(f *state.Facts) (decide.Plan, error) { return decide.Revive(f, healthy.Of(s.Name)) })
 		})
 		if err == nil {
-			_, err = o.awaitService(ctx, s, group.MaxTimeout) // its health check gives up earlier
+			_, err = o.awaitService(ctx, s, records.MaxTimeout) // its health check gives up earlier
 		}
 		if now, _ := o.local.Assignment(); !reflect.DeepEqual(now, before) { // that turn answers for the services
 			return nil

@@ -10,16 +10,16 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/app/group"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/app/transfer"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // recordDefinition adds to the snapshot what the node runs. The backup then goes on with its service as that really runs.
 func (b *backup) recordDefinition(ctx context.Context, facts *state.Facts) error {
-	d, err := group.DefinitionOf(ctx, b.task.store, b.local.Group, b.assignment.Document)
+	d, err := records.DefinitionOf(ctx, b.task.store, b.local.Group, b.assignment.Document)
 	if err != nil {
 		return fmt.Errorf("cannot read the revision from the store: %w", err)
 	}

@@ -12,10 +12,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/app/group"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/observe"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/state"
 	"github.com/corebox-os/corebox/pkg/app/runs"
+	"github.com/corebox-os/corebox/pkg/app/supply"
 	"github.com/corebox-os/corebox/pkg/app/transfer"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -80,7 +80,7 @@ func (o *operation) ownRepository(ctx context.Context, t *task, request transfer
 		settings = *r.Backup
 	}
 	if settings.IsInherited {
-		access, err := group.GetBackupAccess(ctx, local.Root(t.Root), t.Group)
+		access, err := supply.GetBackupAccess(ctx, local.Root(t.Root), t.Group)
 		if err != nil {
 			return r, err
 		}
@@ -220,7 +220,7 @@ func (s *session) tryRepositories(ctx context.Context, parts []string) ([]string
 		var probes sync.WaitGroup
 		defer probes.Wait()
 		for i, part := range parts {
-			service, err := group.GetRepository(ctx, local.Root(s.Root), s.local.Group, part)
+			service, err := supply.GetRepository(ctx, local.Root(s.Root), s.local.Group, part)
 			if err != nil {
 				return err
 			}

@@ -11,10 +11,11 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/corebox-os/corebox/pkg/app/group"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/decide"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/observe"
 	"github.com/corebox-os/corebox/pkg/app/runs"
+	"github.com/corebox-os/corebox/pkg/app/store/records"
+	"github.com/corebox-os/corebox/pkg/app/supply"
 	"github.com/corebox-os/corebox/pkg/app/transfer"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -65,7 +66,7 @@ func (n Node) withTask(group, name string, use func(*task) error) error {
 
 // service asks a quorum, because a node that was down may have an old copy of data that has moved.
 func (t *task) service(ctx context.Context) (project.Service, error) {
-	belongs, err := group.Belongs(ctx, t.store, t.Group, t.Service, t.node)
+	belongs, err := records.Belongs(ctx, t.store, t.Group, t.Service, t.node)
 	if err != nil {
 		return project.Service{}, err
 	}
@@ -339,7 +340,7 @@ func (t *task) backUpInTime(ctx context.Context, due []*backup) []*backup {
 
 // getImages brings back the images that a prune has removed, because no container had them.
 func (t *task) getImages(ctx context.Context, s project.Service) error {
-	return group.GetImages(ctx, local.Root(t.Root), t.Group, []project.Service{s})
+	return supply.GetImages(ctx, local.Root(t.Root), t.Group, []project.Service{s})
 }
 
 // backUpNow is for an operator. Its result counts as the last run's result, unless the operator has left, or it has given way.

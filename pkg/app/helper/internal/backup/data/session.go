@@ -9,11 +9,11 @@ import (
 	"runtime"
 	"slices"
 
-	"github.com/corebox-os/corebox/pkg/app/group"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/treecopy"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/decide"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/observe"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/app/supply"
 	"github.com/corebox-os/corebox/pkg/app/transfer"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -220,7 +220,7 @@ func (s *session) holdFor(ctx context.Context, move string) error {
 
 // getImages also waits for the services' secrets.
 func (s *session) getImages(ctx context.Context) error {
-	return group.GetImages(ctx, local.Root(s.Root), s.local.Group, s.services)
+	return supply.GetImages(ctx, local.Root(s.Root), s.local.Group, s.services)
 }
 
 func (s *session) prepare(ctx context.Context, mounts []transfer.Mount) error {

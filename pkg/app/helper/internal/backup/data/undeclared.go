@@ -4,8 +4,8 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/corebox-os/corebox/pkg/app/group"
 	"github.com/corebox-os/corebox/pkg/app/runs"
+	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -17,7 +17,7 @@ func (t *task) isNeeded(ctx context.Context, s project.Service) (bool, error) {
 	if !s.InheritsOnlyUndeclared() {
 		return true, nil
 	}
-	isHere, err := group.TakesBackups(ctx, t.store, t.Group, s.Name, t.node)
+	isHere, err := records.IsHomeOrSole(ctx, t.store, t.Group, s.Name, t.node)
 	if err != nil || !isHere {
 		return false, err
 	}

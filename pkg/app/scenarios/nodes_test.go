@@ -1,4 +1,5 @@
-package group_test
+// These tests roll out the configs of groups on real kvd and noded processes, through nodectl.
+package scenarios_test
 
 import (
 	"errors"

@@ -1,6 +1,6 @@
 //go:build !client
 
-package follower
+package supply
 
 import (
 	"archive/tar"
@@ -29,60 +29,60 @@ import (
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
-// prepareEngine gets what the services need to start: their secrets and their images.
-func (p *preparation) prepareEngine(ctx context.Context, services []project.Service) error {
-	boxd, err := boxconn.Client(local.Root(p.Root))
+// PrepareEngine gets what the services need to start: their secrets and their images.
+func (f *Fetcher) PrepareEngine(ctx context.Context, services []project.Service) error {
+	boxd, err := boxconn.Client(local.Root(f.Root))
 	if err != nil {
 		return err
 	}
 	defer func() { _ = boxd.Close() }() // idle connections
 	for _, s := range services {
 		for _, name := range slices.Sorted(maps.Values(s.Secrets)) {
-			if _, err := p.awaitSecret(ctx, name); err != nil {
+			if _, err := f.awaitSecret(ctx, name); err != nil {
 				return fmt.Errorf("service %s: %w", s.Name, err)
 			}
 		}
-		if err := p.getImages(ctx, boxd, s); err != nil {
+		if err := f.getImages(ctx, boxd, s); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// restoreImages gets the images of the assigned services. An image that fails does not hold up the others.
-func (p *preparation) restoreImages(ctx context.Context) error {
-	a, err := p.Assignment()
+// RestoreImages gets the images of the assigned services. An image that fails does not hold up the others.
+func RestoreImages(ctx context.Context, l project.Local) error {
+	a, err := l.Assignment()
 	if err != nil || len(a.Services) == 0 {
 		return err
 	}
-	p.depots, err = blobstore.ReplicasOf(local.Root(p.Root), local.NodeFile)
+	f, err := NewFetcher(l)
 	if err != nil {
 		return err
 	}
-	boxd, err := boxconn.Client(local.Root(p.Root))
+	boxd, err := boxconn.Client(local.Root(f.Root))
 	if err != nil {
 		return err
 	}
 	defer func() { _ = boxd.Close() }() // idle connections
 	var failure error
 	for _, assigned := range a.Services {
-		s, err := p.StandIn(assigned.Part)
+		s, err := f.StandIn(assigned.Part)
 		if err != nil || s.Once { // the repair reports the first, and does not run the second
 			continue
 		}
-		failure = cmp.Or(failure, p.getImages(ctx, boxd, s))
+		failure = cmp.Or(failure, f.getImages(ctx, boxd, s))
 	}
 	return failure
 }
 
-func (p *preparation) getImages(ctx context.Context, boxd *client.Client, s project.Service) error {
+func (f *Fetcher) getImages(ctx context.Context, boxd *client.Client, s project.Service) error {
 	for _, image := range s.Images {
-		if err := p.getImage(ctx, boxd, image, s.RegistryAuth); err != nil {
+		if err := f.getImage(ctx, boxd, image, s.RegistryAuth); err != nil {
 			return fmt.Errorf("cannot get the image %s of service %s: %w", image.Name, s.Name, err)
 		}
 	}
 	if b := s.Tasks().Backup; b != nil && b.Image != nil {
-		if err := p.getImage(ctx, boxd, *b.Image, ""); err != nil {
+		if err := f.getImage(ctx, boxd, *b.Image, ""); err != nil {
 			return fmt.Errorf("cannot get the image %s for the backups: %w", b.Image.Name, err)
 		}
 	}
@@ -90,11 +90,11 @@ func (p *preparation) getImages(ctx context.Context, boxd *client.Client, s proj
 }
 
 // awaitSecret gives a node that has just joined, or got its labels, time to receive a secret.
-func (p *preparation) awaitSecret(ctx context.Context, name string) ([]byte, error) {
+func (f *Fetcher) awaitSecret(ctx context.Context, name string) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
 	for {
-		value, err := os.ReadFile(filepath.Join(p.Root, local.SecretsDir, name))
+		value, err := os.ReadFile(filepath.Join(f.Root, local.SecretsDir, name))
 		if err == nil {
 			return value, nil
 		}
@@ -104,12 +104,12 @@ func (p *preparation) awaitSecret(ctx context.Context, name string) ([]byte, err
 	}
 }
 
-func (p *preparation) getImage(ctx context.Context, boxd *client.Client, image project.Image, authSecret string) error {
+func (f *Fetcher) getImage(ctx context.Context, boxd *client.Client, image project.Image, authSecret string) error {
 	if _, err := boxd.ImageInspect(ctx, image.Pinned); err == nil {
 		return nil
 	}
 	if len(image.Blobs) > 0 {
-		return p.loadImage(ctx, boxd, image)
+		return f.loadImage(ctx, boxd, image)
 	}
 	var options client.ImagePullOptions
 	if image.Platform != "" {
@@ -120,7 +120,7 @@ func (p *preparation) getImage(ctx context.Context, boxd *client.Client, image p
 		options.Platforms = []ocispec.Platform{platform}
 	}
 	if authSecret != "" {
-		config, err := p.awaitSecret(ctx, authSecret)
+		config, err := f.awaitSecret(ctx, authSecret)
 		if err != nil {
 			return err
 		}
@@ -142,16 +142,16 @@ func (p *preparation) getImage(ctx context.Context, boxd *client.Client, image p
 
 // loadImage gives the engine a built image. It leaves out the layers that the engine seems to have, and sends them after all
 // if that fails: the files may be from an earlier data root, or have been pruned meanwhile.
-func (p *preparation) loadImage(ctx context.Context, boxd *client.Client, image project.Image) error {
+func (f *Fetcher) loadImage(ctx context.Context, boxd *client.Client, image project.Image) error {
 	var omitted []string
 	for _, layer := range image.Blobs[1:] {
-		if _, err := os.Stat(boxconn.BlobFile(local.Root(p.Root), layer.Digest)); err == nil {
+		if _, err := os.Stat(boxconn.BlobFile(local.Root(f.Root), layer.Digest)); err == nil {
 			omitted = append(omitted, layer.Digest)
 		}
 	}
-	architecture, err := p.loadArchive(ctx, boxd, image, omitted)
+	architecture, err := f.loadArchive(ctx, boxd, image, omitted)
 	if err != nil && len(omitted) > 0 {
-		architecture, err = p.loadArchive(ctx, boxd, image, nil)
+		architecture, err = f.loadArchive(ctx, boxd, image, nil)
 	}
 	if err != nil {
 		return err
@@ -164,11 +164,11 @@ func (p *preparation) loadImage(ctx context.Context, boxd *client.Client, image 
 }
 
 // loadArchive streams an image from the replicas into the engine.
-func (p *preparation) loadArchive(ctx context.Context, boxd *client.Client, image project.Image, omitted []string) (architecture string, _ error) {
+func (f *Fetcher) loadArchive(ctx context.Context, boxd *client.Client, image project.Image, omitted []string) (architecture string, _ error) {
 	archive, writer := io.Pipe()
 	written := make(chan error, 1)
 	go func() {
-		err := p.writeArchive(ctx, writer, image, omitted)
+		err := f.writeArchive(ctx, writer, image, omitted)
 		writer.CloseWithError(err)
 		written <- err
 	}()
@@ -193,7 +193,7 @@ func (p *preparation) loadArchive(ctx context.Context, boxd *client.Client, imag
 }
 
 // writeArchive writes the format of `docker save`, without the layers that have the omitted digests.
-func (p *preparation) writeArchive(ctx context.Context, to io.Writer, image project.Image, omitted []string) error {
+func (f *Fetcher) writeArchive(ctx context.Context, to io.Writer, image project.Image, omitted []string) error {
 	archive := tar.NewWriter(to)
 	var names []string
 	for _, blob := range image.Blobs {
@@ -202,7 +202,7 @@ func (p *preparation) writeArchive(ctx context.Context, to io.Writer, image proj
 			continue
 		}
 		if !slices.Contains(names, blob.Digest) {
-			if err := p.writeBlob(ctx, archive, blob); err != nil {
+			if err := f.writeBlob(ctx, archive, blob); err != nil {
 				return err
 			}
 		}
@@ -222,8 +222,8 @@ func (p *preparation) writeArchive(ctx context.Context, to io.Writer, image proj
 	return archive.Close()
 }
 
-func (p *preparation) writeBlob(ctx context.Context, archive *tar.Writer, blob project.Blob) error {
-	body, err := p.depots.Open(ctx, p.Group+"/"+blobstore.Blobs+"/"+blob.Digest)
+func (f *Fetcher) writeBlob(ctx context.Context, archive *tar.Writer, blob project.Blob) error {
+	body, err := f.depots.Open(ctx, f.Group+"/"+blobstore.Blobs+"/"+blob.Digest)
 	if err != nil {
 		return err
 	}
@@ -236,7 +236,7 @@ func (p *preparation) writeBlob(ctx context.Context, archive *tar.Writer, blob p
 		return err
 	}
 	if fmt.Sprintf("%x", sum.Sum(nil)) != blob.Digest {
-		return fmt.Errorf("a replica's copy of %s/%s/%s is damaged", blobstore.Dir, p.Group, blob.Digest)
+		return fmt.Errorf("a replica's copy of %s/%s/%s is damaged", blobstore.Dir, f.Group, blob.Digest)
 	}
 	return nil
 }

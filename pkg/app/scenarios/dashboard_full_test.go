@@ -1,6 +1,6 @@
 //go:build full
 
-package group_test
+package scenarios_test
 
 import (
 	"sync"

@@ -1,4 +1,4 @@
-package group_test
+package scenarios_test
 
 import (
 	"os"

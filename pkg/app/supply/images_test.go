@@ -1,4 +1,4 @@
-package follower
+package supply
 
 import (
 	"bytes"
@@ -54,8 +54,8 @@ func replicaWith(t *testing.T, contents ...string) (replicas blobstore.Replicas,
 func TestALayerIsLeftOutOnlyIfTheEngineCanDoWithoutIt(t *testing.T) {
 	const layer = "the content of the layer"
 	replicas, blobs := replicaWith(t, "the config", layer)
-	p := &preparation{Local: project.Local{Root: t.TempDir(), Group: "shop"}, depots: replicas}
-	file := boxconn.BlobFile(local.Root(p.Root), blobs[1].Digest)
+	f := &Fetcher{Local: project.Local{Root: t.TempDir(), Group: "shop"}, depots: replicas}
+	file := boxconn.BlobFile(local.Root(f.Root), blobs[1].Digest)
 	require.NoError(t, os.MkdirAll(filepath.Dir(file), 0o700))
 	require.NoError(t, os.WriteFile(file, []byte(layer), 0o600))
 	for hasLayer, want := range map[bool][]bool{true: {false}, false: {false, true}} {
@@ -72,7 +72,7 @@ func TestALayerIsLeftOutOnlyIfTheEngineCanDoWithoutIt(t *testing.T) {
 		}))
 		boxd, err := client.New(client.WithHost("tcp://"+server.Listener.Addr().String()), client.WithAPIVersion("1.44"))
 		require.NoError(t, err)
-		err = p.loadImage(t.Context(), boxd, project.Image{Pinned: "corebox.localhost/shop:1", Blobs: blobs})
+		err = f.loadImage(t.Context(), boxd, project.Image{Pinned: "corebox.localhost/shop:1", Blobs: blobs})
 		server.Close()
 		require.NoError(t, err)
 		require.Equal(t, want, sentLayer)

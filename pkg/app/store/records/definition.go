@@ -1,0 +1,31 @@
+package records
+
+import (
+	"context"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/pkg/app/rollout"
+	"github.com/corebox-os/corebox/pkg/app/store/keys"
+	"github.com/corebox-os/corebox/pkg/app/transfer"
+	"github.com/corebox-os/corebox/pkg/model/project"
+)
+
+// DefinitionOf returns what a snapshot records of the document that a node runs, without its services.
+func DefinitionOf(ctx context.Context, store clientv3.KV, group, document string) (d transfer.Definition, err error) {
+	var history rollout.Group
+	if err := keys.GetJSON(ctx, store, keys.Specs+group, &history); err != nil {
+		return d, err
+	}
+	for _, r := range history.Revisions {
+		if r.Digest == document {
+			d.Revision = r.Number
+		}
+	}
+	text, err := keys.Get(ctx, store, keys.Document(group, document))
+	if err != nil || text == nil { // a node may be far behind
+		return d, err
+	}
+	d.Manifest, err = project.ParseManifest(text)
+	return d, err
+}
