@@ -51,6 +51,9 @@ func (s *Server) findLockout() (problems sshconfig.Problems) {
 		if err := s.checkReach(endpoints); err != nil {
 			report(true, err)
 		}
+		if err := s.checkPortsAreFree(endpoints); err != nil {
+			report(s.File == "", err)
+		}
 	}
 	return problems
 }

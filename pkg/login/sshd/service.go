@@ -2,6 +2,7 @@ package sshd
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"net/netip"
@@ -9,6 +10,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
+	"syscall"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/login/internal/standby"
@@ -106,6 +109,28 @@ func (s *Server) checkReach(endpoints []sshconfig.Endpoint) error {
 	after := before
 	after.SSHD, after.SSHDIsOff = endpoints, false
 	return lockout.Check(before, after, slices.Concat(s.service.logins, survey.Logins(s.Root, before.Network)))
+}
+
+// checkPortsAreFree refuses a new port that another program has. A reload is only a signal, and could not report that.
+func (s *Server) checkPortsAreFree(endpoints []sshconfig.Endpoint) error {
+	running := survey.ReadRecord(s.Root)
+	if !running.IsOfThisBoot {
+		return nil
+	}
+	portOf := func(e sshconfig.Endpoint) string { return e.Address[strings.LastIndexByte(e.Address, ':')+1:] }
+	for _, e := range endpoints {
+		if slices.ContainsFunc(running.Listening, func(own sshconfig.Endpoint) bool { return portOf(own) == portOf(e) }) {
+			continue
+		}
+		listener, err := listen(e, true)
+		if errors.Is(err, syscall.EADDRINUSE) {
+			return fmt.Errorf("another program has the port %s; choose another", portOf(e))
+		}
+		if err == nil {
+			_ = listener.Close() // nothing was written
+		}
+	}
+	return nil
 }
 
 // resolved replaces the host names in endpoints with their addresses.

@@ -100,6 +100,23 @@ func TestARestartKeepsTheWayIn(t *testing.T) {
 	require.Equal(t, "[127.0.0.1:22] false", h.restart("ListenAddress 127.0.0.1"))
 }
 
+func TestTheCheckBeforeAReloadRefusesAPortInUse(t *testing.T) {
+	h := newServiceHost(t)
+	h.write("usr/lib/corebox/image", "")
+	h.restart("")
+	busy, err := net.Listen("tcp", ":8080")
+	require.NoError(t, err)
+	defer func() { _ = busy.Close() }()
+	check := func(config string) error {
+		h.write("etc/ssh/sshd_config", config)
+		_, err := (&Server{Root: h.root}).Check()
+		return err
+	}
+	require.NoError(t, check("ListenAddress 10.0.0.5:22"))
+	require.NoError(t, check("Port 2222"))
+	require.ErrorContains(t, check("Port 22\nPort 8080"), "another program has the port 8080")
+}
+
 func TestOnlyANewNodeListensBeyondItsSettings(t *testing.T) {
 	const config = "Port 2222\nListenAddress 10.8.0.1"
 	upgraded := newServiceHost(t)
