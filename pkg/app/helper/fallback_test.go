@@ -13,9 +13,10 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// release050 returns a directory with the programs of that release.
-func release050(t *testing.T) string { return programsOf(t, "0.5.0") }
+// fallbackRelease is the release that a node can fall back to.
+const fallbackRelease = "0.8.0"
 
+// programsOf returns a directory with the programs of a release.
 func programsOf(t *testing.T, version string) string {
 	build := exec.Command("../../../scripts/released", "binary", version)
 	build.Stderr = t.Output()
@@ -45,11 +46,11 @@ func (n *node) restartEngine(programs string) {
 	n.startEngine()
 }
 
-func TestRelease050RunsLargeFilesAndAKeptImage(t *testing.T) {
+func TestLargeFilesAndAKeptImageAfterAFallback(t *testing.T) {
 	t.Parallel()
-	released := release050(t)
+	released := programsOf(t, fallbackRelease)
 	n := newLab(t, "role=shop").first
-	// The video is more than that release could unpack from a part.
+	// The video is too large for a part.
 	n.sh("mkdir -p site/www site/seed; head -c 30000000 /dev/zero >site/www/video; echo home >site/www/index; echo seed >site/seed/rows")
 	site := n.deploy("site", "services: {web: {<<: *app, volumes: ['./www:/www:ro', ./seed:/seed]}}")
 	n.says(site)
@@ -72,31 +73,8 @@ func TestRelease050RunsLargeFilesAndAKeptImage(t *testing.T) {
 	n.says("box exec shop-db-1 cat /version", "2")
 }
 
-func TestRelease050ReachesNoPrivatePortOfAnotherGroup(t *testing.T) {
-	released := release050(t)
-	l := newLab(t, "a=b")
-	n1, n2 := l.first, l.join("--watcher")
-	file := `
-services:
-  db: {<<: *app, command: [sh, -c, 'echo $COMPOSE_PROJECT_NAME >/tmp/name; exec httpd -f -p 5432 -h /tmp'], x-corebox: {private-ports: [5432]}, ` + on("n1") + `}
-  near: {<<: *app, depends_on: [db], ` + on("n1") + `}
-  far: {<<: *app, depends_on: [db], ` + on("n2") + `}`
-	n1.says(n1.deploy("shop", file))
-	n1.says(n1.deploy("blog", file))
-	const ask = " wget -qO- db:5432/name"
-
-	n1.bootInto(released)
-	n1.says("box exec blog-near-1"+ask, "blog")
-	n2.await("blog <nil>", "box exec blog-far-1"+ask)
-	n2.bootInto(released)
-	n2.await("shop <nil>", "box exec shop-far-1"+ask)
-	n2.refuses("box exec blog-far-1"+ask, "unreachable")
-	n2.bootInto("")
-	n2.await("blog <nil>", "box exec blog-far-1"+ask)
-}
-
 func TestAProjectOfRelease050StaysTogetherAndMovesWithoutItsMigration(t *testing.T) {
-	released := release050(t)
+	released := programsOf(t, "0.5.0")
 	l := newLab(t, "a=b")
 	n1 := l.first
 	n1.bootInto(released)

@@ -156,41 +156,17 @@ func TestARestoreBringsThePasswordBack(t *testing.T) {
 	})
 }
 
-func TestAPasswordHoldsAgainstRelease060(t *testing.T) {
+func TestAPasswordHoldsAfterAFallback(t *testing.T) {
 	t.Parallel()
-	const login, blog = "-u team:sesame-1", `https: "blog.test:8080", https-trusted-proxies: 198.51.100.0/24`
-	released := programsOf(t, "0.6.0")
+	released := programsOf(t, fallbackRelease)
 	w := newInternet(t, 1)
-	n := w.proxies[0]
-	old := "ln -sf $(readlink " + released + "/box) appctl; PATH=$PWD:" + released + ":$PATH; appctl "
 	w.WriteFile("/shop/.env", "PASSWORD=sesame-1\n")
-	w.says(w.write("blog", "b1", blog))
 	w.says(w.write("shop", "s1", openShop))
 	w.says(w.write("shop", "s2", lockedShop))
 	w.withoutLeaks("", func() {
-		t.Log("its client")
-		w.says(old+"--version", "0.6.0")
-		w.says(old + "stop -p shop; appctl start -p shop")
-		w.says(w.curl("shop.test", "/", login), "s2 for")
-		w.says(w.curl("www.shop.test", "/", ""), "HTTP/2 308")
-		_, _ = w.try(old + "rollback -p shop --yes 1") // it may see the proxy's report or not
-		w.await("a client of release 0.6.0 has dropped its password", "appctl -p shop status")
-		w.says(w.curl("shop.test", "/", login), "HTTP/2 503")
-		w.says("cd shop; appctl deploy")
-		w.says(w.curl("shop.test", "/", login), "s2 for")
-
-		t.Log("its proxy, coordinator and replica")
-		n.bootInto(released)
-		w.awaitSite("blog.test")
-		w.await("exit status 28", w.curl("shop.test", "/", login))
-		w.refuses(w.write("blog", "b2", blog+", https-redirect: www.blog.test"), "need release 0.7.0", "update n1 first")
-		w.says(w.write("blog", "b2", blog) + " --credentials " + n.Root.Path("/ci"))
-		w.says(old + "stop -p shop; appctl start -p shop")
-		w.serves("blog.test", "b2")
-		w.refuses(w.curl("shop.test", "/", login), "exit status 28")
-
-		n.bootInto("")
-		w.await("s2 for", w.curl("shop.test", "/", login))
-		w.serves("blog.test", "b2")
+		for _, programs := range []string{released, ""} {
+			w.proxies[0].bootInto(programs)
+			w.await("s2 for", w.curl("shop.test", "/", "-u team:sesame-1"))
+		}
 	})
 }

@@ -270,24 +270,10 @@ func TestHTTPSWhenThingsGoWrong(t *testing.T) {
 	n.runs("")
 }
 
-func TestHTTPSAfterAFallback(t *testing.T) {
-	t.Parallel()
-	released := release050(t)
-	w := newInternet(t, 1)
-	w.says(w.write("shop", "s1", `https: "shop.test:8080"`))
-	w.proxies[0].bootInto(released)
-	w.awaitSite("shop.test")
-	w.serves("shop.test", "s1")
-	w.refuses("appctl -p shop exec -w / web true", "older than 0.6.0")
-	w.proxies[0].bootInto("")
-	w.says(w.write("shop", "s2", `https: "shop.test:8080"`))
-	w.serves("shop.test", "s2")
-}
-
-func TestHTTPSAndDataAfterAFallbackTo060(t *testing.T) {
+func TestHTTPSAndDataAfterAFallback(t *testing.T) {
 	t.Parallel()
 	const shop, order = `https: "shop.test:8080", https-check: /healthz`, "appctl exec -p shop db cat /rows/order"
-	released := programsOf(t, "0.6.0")
+	released := programsOf(t, fallbackRelease)
 	w := newInternet(t, 1)
 	deploy := w.write("shop", "s1", shop)
 	w.WriteFile("/shop/compose.override.yaml", "services: {db: {image: 127.0.0.1:5000/app:1, command: sleep 9999, volumes: [/rows]}}")

@@ -79,25 +79,14 @@ services:
 	require.Equal(t, "forged", n.inside("db", "echo $WORD"))
 }
 
-func TestAFallbackDuringARestore(t *testing.T) {
+func TestASwapIsFinishedAfterAFallback(t *testing.T) {
 	t.Parallel()
-	released := release050(t)
+	released := programsOf(t, fallbackRelease)
 	v := newVault(t)
 	disk := v.disk("disk", "200m")
 	n := v.newLab().first
-	n.says(n.deploy("shop", `
-services:
-  db:
-    <<: *app
-    healthcheck: {test: 'test ! -e /data/slow', interval: 1s, retries: 9999}
-    volumes: ['`+disk+`:/data']
-    x-corebox: {backup: {`+v.settings("db")+`, live: true, trial: off}}`))
-	n.says("touch " + disk + "/slow; " + backUp + "; rm " + disk + "/slow")
-	n.inBackground("nodectl group restore shop >output 2>&1")
-	n.await("slow", "box exec shop-db-1 sh -c 'echo /data/*'")
+	n.says(n.deploy("shop", "services: {db: {<<: *app, volumes: ['"+disk+":/data']}}"))
 	n.bootInto(released)
-	n.sh("rm -f " + disk + "/slow") // noded may have put the earlier data back as it stopped
-	n.await("has fallen back to release 0.5.0", "cat output")
 
 	// A power cut has left a swap in the journal.
 	host := new(engine.Engine)

@@ -108,7 +108,7 @@ func TestFilesOnTheirOwnDiskComeBackExactly(t *testing.T) {
 
 func TestSnapshotsOfRelease050AreRestored(t *testing.T) {
 	t.Parallel()
-	released := release050(t)
+	released := programsOf(t, "0.5.0")
 	v := newVault(t)
 	n := v.newLab().first
 	use := func(programs string) {
@@ -143,8 +143,6 @@ volumes: {uploads: }`)
 	n.says(restore+" --yes", "revision 1 has written that data", "metadata service again")
 	require.Equal(t, "saved", n.inside("db", "cat /data/rows"))
 	require.Equal(t, "saved\nlater", n.inside("web", "cat /certs/key /www/photo"))
-
-	use(released)
 	n.sh("box rm -f shop-db-1")
 	n.await("saved", "box exec shop-db-1 cat /data/rows")
 }

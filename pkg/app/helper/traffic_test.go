@@ -5,9 +5,6 @@ package helper_test
 import (
 	"context"
 	"fmt"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"strings"
 	"sync"
 	"syscall"
@@ -148,16 +145,9 @@ func TestReplicasAreReplacedOneAtATime(t *testing.T) {
 	require.Equal(t, "start 1, healthy 1, die 1, start 2, healthy 2, die 2", order(func() { n.says(n.deploy("shop", web("3", replicas+startFirst))) }))
 }
 
-func TestAPrivatePortStaysClosedUnderRelease040(t *testing.T) {
+func TestAPrivatePortStaysClosedAfterAFallback(t *testing.T) {
 	t.Parallel()
-	build := exec.Command("../../../scripts/released", "binary", "0.4.0")
-	build.Stderr = t.Output()
-	output, err := build.Output()
-	require.NoError(t, err)
-	programs := t.TempDir()
-	for _, name := range []string{"boxd", "box", "noded", "nodectl"} {
-		require.NoError(t, os.Symlink(filepath.Join(strings.TrimSpace(string(output)), "corebox"), filepath.Join(programs, name)))
-	}
+	programs := programsOf(t, fallbackRelease)
 	l := newLab(t, "role=shop")
 	n, outsider := l.first, &node{Node: l.Add(), t: t}
 	const url = "http://10.77.0.1/served"

@@ -19,9 +19,9 @@ volumes: {named: }
 configs: {motd: {content: "5$$"}}
 networks: {back: {internal: true, labels: {price: "5$$"}, ipam: {config: [{subnet: 10.99.0.0/24}]}, driver_opts: {com.docker.network.driver.mtu: 1400}}}`
 
-func TestRelease050AndThisOneRestartNothingOfEachOther(t *testing.T) {
+func TestAnUpgradeFromRelease050AndAFallbackRestartNothing(t *testing.T) {
 	t.Parallel()
-	released := release050(t)
+	earlier, fallback := programsOf(t, "0.5.0"), programsOf(t, fallbackRelease)
 	n := newLab(t, "role=shop").first
 	n.WriteFile("/shop/data/seed", "seed")
 	n.deploy("shop", ofEveryKind)
@@ -40,9 +40,9 @@ func TestRelease050AndThisOneRestartNothingOfEachOther(t *testing.T) {
 		n.MustRun("nodectl", "group", "set", "shop", "-f", "shop")
 	}
 	const unchanged, rows = "shop-db-1 shop-web-1 shop-web-2 shop-sidecar-1", "box exec shop-sidecar-1 cat /a/rows /b/rows /c/rows"
-	deployWith(released, "1")
+	deployWith(earlier, "1")
 	n.sh("box exec shop-db-1 sh -c 'for d in a b c; do echo $d >/$d/rows; done'")
-	for _, next := range []struct{ programs, revision string }{{"", "2"}, {released, "3"}} {
+	for _, next := range []struct{ programs, revision string }{{"", "2"}, {fallback, "3"}} {
 		started := n.start(unchanged)
 		deployWith(next.programs, next.revision)
 		require.Equal(t, started, n.start(unchanged))

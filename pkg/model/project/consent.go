@@ -86,52 +86,24 @@ func (c Consents) IsZero() bool {
 	return c.Adopt == ""
 }
 
-// Releases 0.5.0 and 0.6.0 do not know Arriving, and would refuse a move or a restore without three overrides. So
-// wherever consents are stored or sent, those releases find the three added. Later releases find the exact consents beside
-// them, and ignore the rest.
+// Releases 0.7.0 and 0.8.0 add three overrides wherever they store or send Arriving. The exact consents are beside
+// them, and only those count.
 
-// forEarlierReleases returns the consent with the overrides that stand for Arriving.
-func (c Consent) forEarlierReleases() Consent {
-	if c.Arriving {
-		c.EmptyVolumes, c.Downgrade = true, true
-		c.KeepFiles = !c.ReplaceFiles
-	}
-	return c
-}
-
-// forEarlierReleases returns the consents with the overrides that stand for Arriving.
-func (c Consents) forEarlierReleases() Consents {
-	keeping := slices.DeleteFunc(slices.Clone(c.Arriving), func(name string) bool { return slices.Contains(c.ReplaceFiles, name) })
-	c.EmptyVolumes = slices.Concat(c.EmptyVolumes, c.Arriving)
-	c.Downgrade = slices.Concat(c.Downgrade, c.Arriving)
-	c.KeepFiles = slices.Concat(c.KeepFiles, keeping)
-	return c
-}
-
-// These types are a Consent and Consents as JSON. The plain types lack the methods that encode and decode.
+// These types are a Consent and Consents as JSON. The plain types lack the method that decodes.
 type (
 	plainConsent  Consent
 	plainConsents Consents
 	storedConsent struct {
 		plainConsent
-		Exact *plainConsent `json:"exact,omitempty"`
+		Exact *plainConsent `json:"exact"`
 	}
 	sentConsents struct {
 		plainConsents
-		Exact *plainConsents `json:",omitempty"`
+		Exact *plainConsents
 	}
 )
 
-// MarshalJSON is for an Assignment, which an earlier release reads after a fallback.
-func (c Consent) MarshalJSON() ([]byte, error) {
-	stored := storedConsent{plainConsent: plainConsent(c.forEarlierReleases())}
-	if c.Arriving {
-		stored.Exact = (*plainConsent)(&c)
-	}
-	return json.Marshal(stored)
-}
-
-// UnmarshalJSON undoes MarshalJSON.
+// UnmarshalJSON prefers the exact consent in an Assignment.
 func (c *Consent) UnmarshalJSON(text []byte) error {
 	var stored storedConsent
 	err := json.Unmarshal(text, &stored)
@@ -139,16 +111,7 @@ func (c *Consent) UnmarshalJSON(text []byte) error {
 	return err
 }
 
-// MarshalJSON is for an Outline, which goes to nodes of any release.
-func (c Consents) MarshalJSON() ([]byte, error) {
-	sent := sentConsents{plainConsents: plainConsents(c.forEarlierReleases())}
-	if len(c.Arriving) > 0 {
-		sent.Exact = (*plainConsents)(&c)
-	}
-	return json.Marshal(sent)
-}
-
-// UnmarshalJSON undoes MarshalJSON.
+// UnmarshalJSON prefers the exact consents in an Outline.
 func (c *Consents) UnmarshalJSON(text []byte) error {
 	var sent sentConsents
 	err := json.Unmarshal(text, &sent)
@@ -169,7 +132,7 @@ const (
 	downgrade    = "downgrade"
 	arriving     = "arriving"
 	adopt        = "adopt=" // + the project
-	exact        = "exact=" // + an option that an arriving service really has
+	exact        = "exact=" // + an option that an arriving service really has, from release 0.7.0 or 0.8.0
 )
 
 // SetConsents replaces the consents that a manifest has from earlier revisions.
@@ -191,14 +154,8 @@ func (m *Manifest) SetConsents(c Consents, revision int) error {
 		}
 	}
 	for _, e := range m.Services {
-		for _, option := range c.forEarlierReleases().optionsOf(e.Name) {
-			m.Homes[consentKey(option, e, revision)] = Home{}
-		}
-		if !slices.Contains(c.Arriving, e.Name) {
-			continue
-		}
 		for _, option := range c.optionsOf(e.Name) {
-			m.Homes[consentKey(exact+option, e, revision)] = Home{}
+			m.Homes[consentKey(option, e, revision)] = Home{}
 		}
 	}
 	return nil

@@ -36,52 +36,50 @@ func TestEveryConsentReachesItsService(t *testing.T) {
 	require.ErrorContains(t, m.SetConsents(Consents{Adopt: "a/../b"}, 3), "cannot adopt")
 }
 
-func TestArrivingIsOverridesOnlyToEarlierReleases(t *testing.T) {
+func TestArrivingPermitsNothing(t *testing.T) {
 	db, web := Entry{Placement: Placement{Name: "db"}, Part: "1"}, Entry{Placement: Placement{Name: "web"}, Part: "12"}
 	names := []string{"db"}
 	require.False(t, Consents{Arriving: names}.IsZero())
-	for _, c := range []struct {
-		given          Consents
-		exact, earlier Consent
-	}{
-		{Consents{}, Consent{}, Consent{EmptyVolumes: true, KeepFiles: true, Downgrade: true}},
-		{Consents{EmptyVolumes: names}, Consent{EmptyVolumes: true}, Consent{EmptyVolumes: true, KeepFiles: true, Downgrade: true}},
-		{Consents{ReplaceFiles: names}, Consent{ReplaceFiles: true}, Consent{EmptyVolumes: true, ReplaceFiles: true, Downgrade: true}},
+	for want, given := range map[Consent]Consents{
+		{Arriving: true, Revision: 2}:                     {Arriving: names},
+		{Arriving: true, Revision: 2, EmptyVolumes: true}: {Arriving: names, EmptyVolumes: names},
+		{Arriving: true, Revision: 2, ReplaceFiles: true}: {Arriving: names, ReplaceFiles: names},
 	} {
-		c.given.Arriving, c.exact.Arriving, c.earlier.Arriving = names, true, true
-
-		text, err := json.Marshal(Outline{Consents: c.given})
+		text, err := json.Marshal(Outline{Consents: given})
 		require.NoError(t, err)
 		var outline Outline
 		require.NoError(t, json.Unmarshal(text, &outline))
-		require.Equal(t, c.given, outline.Consents)
-		var earlierOutline struct{ Consents plainConsents }
-		require.NoError(t, json.Unmarshal(text, &earlierOutline))
-		require.Equal(t, c.earlier, Consents(earlierOutline.Consents).Of("db"))
+		require.Equal(t, given, outline.Consents)
 
-		c.exact.Revision, c.earlier.Revision = 2, 2
 		m := Manifest{Services: []Entry{db, web}}
-		require.NoError(t, m.SetConsents(c.given, 2))
-		require.Equal(t, c.exact, m.ConsentOf(db))
+		require.NoError(t, m.SetConsents(given, 2))
+		require.Equal(t, want, m.ConsentOf(db))
 		require.Zero(t, m.ConsentOf(web))
-		for key, isStored := range map[string]bool{"empty-volumes": true, "downgrade": true, "keep-files": c.earlier.KeepFiles} {
-			_, found := m.Homes["consent "+key+" 1 2"]
-			require.Equal(t, isStored, found, key)
-		}
 
-		text, err = json.Marshal(Assigned{Consent: c.exact})
+		text, err = json.Marshal(Assigned{Consent: want})
 		require.NoError(t, err)
 		var assigned Assigned
 		require.NoError(t, json.Unmarshal(text, &assigned))
-		require.Equal(t, c.exact, assigned.Consent)
-		var afterFallback struct{ Consent plainConsent }
-		require.NoError(t, json.Unmarshal(text, &afterFallback))
-		require.Equal(t, c.earlier, Consent(afterFallback.Consent))
+		require.Equal(t, want, assigned.Consent)
 	}
 }
 
-func TestTheConsentsOfAnEarlierClientStayAsTheyAre(t *testing.T) {
-	var outline Outline
-	require.NoError(t, json.Unmarshal([]byte(`{"Consents": {"EmptyVolumes": ["db"], "KeepFiles": ["db"]}}`), &outline))
-	require.Equal(t, Consent{EmptyVolumes: true, KeepFiles: true}, outline.Consents.Of("db"))
+func TestTheOverridesThatRelease080AddsToArrivingDoNotCount(t *testing.T) {
+	want := Consent{Arriving: true, EmptyVolumes: true, Revision: 2}
+	m := Manifest{Homes: map[string]Home{}}
+	for _, option := range []string{"arriving", "empty-volumes", "keep-files", "downgrade", "exact=arriving", "exact=empty-volumes"} {
+		m.Homes["consent "+option+" 1 2"] = Home{}
+	}
+	require.Equal(t, want, m.ConsentOf(Entry{Part: "1"}))
+
+	const stored = `{"emptyVolumes": true, "keepFiles": true, "downgrade": true, "revision": 2, "arriving": true,
+		"exact": {"emptyVolumes": true, "revision": 2, "arriving": true}}`
+	var consent Consent
+	require.NoError(t, json.Unmarshal([]byte(stored), &consent))
+	require.Equal(t, want, consent)
+
+	const sent = `{"EmptyVolumes": ["db"], "KeepFiles": ["db"], "Downgrade": ["db"], "Arriving": ["db"], "Exact": {"Arriving": ["db"]}}`
+	var consents Consents
+	require.NoError(t, json.Unmarshal([]byte(sent), &consents))
+	require.Equal(t, Consent{Arriving: true}, consents.Of("db"))
 }

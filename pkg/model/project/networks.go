@@ -86,11 +86,6 @@ func (s Service) Exposed() []string { return get[[]string](s, "expose") }
 // DeclaresPorts reports whether the service has ports or expose.
 func (s Service) DeclaresPorts() bool { return s.has("ports") || s.has("expose") }
 
-// WithExtraHost returns a service in whose containers a name resolves to an address.
-func (s Service) WithExtraHost(name, address string) Service {
-	return s.with("extra_hosts", encode(append(get[[]string](s, "extra_hosts"), name+"="+address)))
-}
-
 // A Binding is the node's side of a Port.
 type Binding struct {
 	HostIP              netip.Addr `json:"host_ip"`

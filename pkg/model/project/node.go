@@ -109,7 +109,6 @@ func (l Local) Service(id string) (Service, error) {
 	if err != nil {
 		return Service{}, err
 	}
-	s.WasArchived = true
 	return s.WithContents(contents)
 }
 

@@ -50,11 +50,9 @@ func (s Service) Detours() []privateport.Detour {
 	return privateport.ParseDetours(s.labels()[privateport.DetoursLabel])
 }
 
-// detouredLabel has the services that own the ports of Detours, separated by spaces.
+// detouredLabel has the services that own the ports of Detours, separated by spaces. Nothing reads it,
+// but a service without it would get new containers.
 const detouredLabel = privateport.DetoursLabel + ".services"
-
-// DetouredServices returns the owners of the ports of Detours.
-func (s Service) DetouredServices() []string { return strings.Fields(s.labels()[detouredLabel]) }
 
 // WithDetour returns a service that takes a detour and, if the private port is its own, has it at the detour's end.
 func (s Service) WithDetour(d privateport.Detour, owners ...string) Service {
@@ -63,7 +61,7 @@ func (s Service) WithDetour(d privateport.Detour, owners ...string) Service {
 	detours := append(strings.Fields(labels[privateport.DetoursLabel]), d.String())
 	slices.Sort(detours)
 	labels[privateport.DetoursLabel] = strings.Join(detours, " ")
-	labels[detouredLabel] = strings.Join(slices.Concat(s.DetouredServices(), owners), " ")
+	labels[detouredLabel] = strings.Join(slices.Concat(strings.Fields(labels[detouredLabel]), owners), " ")
 	s = s.with("labels", encode(labels))
 
 	at := slices.Index(s.Claims, PrivateClaim(d.From, d.Protocol))

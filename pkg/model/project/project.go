@@ -94,14 +94,13 @@ func decodeStrictly[T Manifest | Service](r io.Reader, into *T) error {
 
 // A Service is the part that a node needs to run one service.
 type Service struct {
-	Name        string            `json:"name"`
-	Definition  Definition        `json:"definition"`
-	Resources   Resources         `json:"resources,omitzero"`
-	Variables   map[string]string `json:"variables,omitempty"` // that its secrets are read from
-	Files       []File            `json:"files,omitempty"`
-	Archive     *Archive          `json:"archive,omitempty"`
-	WasArchived bool              `json:"-"` // a node has taken its Files from an Archive
-	Images      []Image           `json:"images,omitempty"`
+	Name       string            `json:"name"`
+	Definition Definition        `json:"definition"`
+	Resources  Resources         `json:"resources,omitzero"`
+	Variables  map[string]string `json:"variables,omitempty"` // that its secrets are read from
+	Files      []File            `json:"files,omitempty"`
+	Archive    *Archive          `json:"archive,omitempty"`
+	Images     []Image           `json:"images,omitempty"`
 	// Hidden are the values that came from the environment, .env and env_file.
 	Hidden []string `json:"hidden,omitempty"`
 	// Secrets are the names of the cluster's secrets, by their keys in the Compose file.

@@ -143,9 +143,3 @@ func (s Service) WithOtherImages(replace func(name string) (string, error)) (Ser
 	}
 	return s, nil
 }
-
-// WithDefinitionOf returns the service with every key that another service has, and with ONLY that service's Resources.
-func (s Service) WithDefinitionOf(other Service) Service {
-	s.Resources = other.Resources
-	return s.keysFrom(other, slices.Collect(maps.Keys(other.Definition.keys))...)
-}

@@ -113,7 +113,7 @@ func repeatOnce(proxy object) object {
 	}
 }
 
-// forwardWithoutNoded turns to the cluster's DNS while this package has no upstream to offer, as under release 0.5.0.
+// forwardWithoutNoded turns to the cluster's DNS while this package has no upstream to offer.
 func forwardWithoutNoded(s site) object {
 	clusterDNS := hostport.Resolver().String()
 	sources := []object{lookupSite(s)}

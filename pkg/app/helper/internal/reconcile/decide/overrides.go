@@ -31,10 +31,8 @@ func overrides() []override {
 
 // checkOverrides makes the checks again without each override. An override has no effect if the checks find the same problems.
 func (p *planner) checkOverrides() {
-	// Only the trial of a move or a restore knows what arrives. A client of release 0.6.0 marks such a trial with two overrides.
-	isTransfer := slices.ContainsFunc(p.request.Services, func(s spec.Service) bool {
-		return s.Consent.Arriving || s.Consent.EmptyVolumes && s.Consent.KeepFiles
-	})
+	// Only the trial of a move or a restore knows what arrives.
+	isTransfer := slices.ContainsFunc(p.request.Services, func(s spec.Service) bool { return s.Consent.Arriving })
 	if !p.request.Preview || isTransfer {
 		return
 	}

@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -27,8 +26,8 @@ import (
 
 func (e *Engine) Define(ctx context.Context, r spec.Request, keptNetworks []state.Network) error {
 	for _, s := range r.Services {
-		if err := e.setStandIn(r, s); err != nil { // a full disk must not prevent a boot or a revert
-			e.Warnf("cannot prepare service %s for a fallback to release 0.5.0: %v", s.Name, err)
+		if err := e.setStandIn(s); err != nil { // a full disk must not prevent a boot or a revert
+			e.Warnf("cannot record the image of service %s: %v", s.Name, err)
 		}
 	}
 	text := spec.Render(e.Local.Group, filepath.Join(e.Local.Root, local.SecretsDir), r)
@@ -44,19 +43,18 @@ func (e *Engine) Define(ctx context.Context, r spec.Request, keptNetworks []stat
 	return nil
 }
 
-func (e *Engine) setStandIn(r spec.Request, s spec.Service) error {
-	assigned := cmp.Or(s.InPlaceOf, s.Part)
-	if assigned == "" {
+func (e *Engine) setStandIn(s spec.Service) error {
+	if s.Part == "" {
 		return nil
 	}
-	if !r.NeedsStandIn(s) {
-		return e.Local.SetStandIn(assigned, nil)
+	if s.InPlaceOf == "" {
+		return e.Local.SetStandIn(s.Part, nil)
 	}
 	part, err := e.Local.Part(s.Part)
 	if err != nil {
 		return err
 	}
-	return e.Local.SetStandIn(assigned, r.StandIn(s, part))
+	return e.Local.SetStandIn(s.InPlaceOf, s.StandIn(part))
 }
 
 func (e *Engine) Undefine() error { return os.RemoveAll(e.Local.Path(spec.ComposeFile)) }

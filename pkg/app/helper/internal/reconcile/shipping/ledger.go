@@ -26,8 +26,7 @@ const (
 	ownersFile     = "owners.json"
 )
 
-// archivedSuffix ends the stored receipt of a file from an archive. Release 0.5.0 does not know that a service has that
-// file. That release takes it for a file that the service has written, and so does not delete it.
+// archivedSuffix ends the receipt of a file from an archive, as releases 0.6.0 to 0.8.0 store it. It means nothing.
 const archivedSuffix = " archived"
 
 // A ledger tells what deliveries have written from what services have. Its maps go by the names of the files.
@@ -35,7 +34,6 @@ type ledger struct {
 	local project.Local
 	// delivered has the receipts: the fingerprint of each file as it was last written.
 	delivered map[string]string
-	archived  map[string]bool
 	adopted   map[string]string // see findAdopted
 	// intents has the next receipts while files change, or "" for a removal. After a power cut, the old
 	// receipts alone would take those changes for a service's own.
@@ -58,13 +56,13 @@ type withholding struct {
 }
 
 func readLedger(l project.Local) (*ledger, error) {
-	all := &ledger{local: l, archived: map[string]bool{}}
+	all := &ledger{local: l}
 	err := cmp.Or(
 		readMap(l, receiptFile, &all.delivered), readMap(l, intentFile, &all.intents), readMap(l, replacedFile, &all.replaced),
 		readMap(l, overwritesFile, &all.overwrites), readMap(l, withheldFile, &all.withheld), readMap(l, ownersFile, &all.given),
 	)
 	for name, receipt := range all.delivered {
-		all.delivered[name], all.archived[name] = strings.CutSuffix(receipt, archivedSuffix)
+		all.delivered[name] = strings.TrimSuffix(receipt, archivedSuffix)
 	}
 	return all, err
 }
@@ -149,13 +147,7 @@ func (l *ledger) store(receipts map[string]string) error {
 			return err
 		}
 	}
-	stored := maps.Clone(receipts)
-	for name := range stored {
-		if l.archived[name] {
-			stored[name] += archivedSuffix
-		}
-	}
-	if err := atomicfile.Write(l.local.Path(receiptFile), spec.Encode(stored), 0o600); err != nil {
+	if err := atomicfile.Write(l.local.Path(receiptFile), spec.Encode(receipts), 0o600); err != nil {
 		return err
 	}
 	return os.RemoveAll(l.local.Path(intentFile))

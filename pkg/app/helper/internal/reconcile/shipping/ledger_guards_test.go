@@ -9,11 +9,11 @@ import (
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
-func TestOnlyTheReceiptOfAFileFromAnArchiveIsMarked(t *testing.T) {
-	l := &ledger{local: project.Local{Root: t.TempDir(), Group: "shop"}, archived: map[string]bool{"a": true}}
-	require.NoError(t, os.MkdirAll(l.local.Path(project.FilesDir), 0o700))
-	require.NoError(t, l.store(map[string]string{"a": "1", "b": "2"}))
-	stored, err := os.ReadFile(l.local.Path(receiptFile))
+func TestTheReceiptOfAFileFromAnArchiveIsReadAsRelease080StoresIt(t *testing.T) {
+	local := project.Local{Root: t.TempDir(), Group: "shop"}
+	require.NoError(t, os.MkdirAll(local.Path(), 0o700))
+	require.NoError(t, os.WriteFile(local.Path(receiptFile), []byte(`{"a": "1 archived", "b": "2"}`), 0o600))
+	l, err := readLedger(local)
 	require.NoError(t, err)
-	require.JSONEq(t, `{"a": "1 archived", "b": "2"}`, string(stored))
+	require.Equal(t, map[string]string{"a": "1", "b": "2"}, l.delivered)
 }

@@ -149,27 +149,10 @@ func (s delivery) update(selects func(name string) bool, write bool) error {
 	if err := s.updateOwners(root, func(name string) bool { return write && concerns(name) }); err != nil {
 		return err
 	}
-	hasNewMarks := s.markArchived()
-	if !hasNewMarks && maps.Equal(before, receipts) {
+	if maps.Equal(before, receipts) {
 		return nil
 	}
 	return s.store(receipts)
-}
-
-// markArchived notes the delivered files that only services with an archive have, and reports whether that is news.
-func (s delivery) markArchived() (isChanged bool) {
-	inPart := map[string]bool{}
-	for _, one := range s.Services {
-		for _, f := range one.Files {
-			inPart[f.Path] = inPart[f.Path] || !one.WasArchived
-		}
-	}
-	for name, isInPart := range inPart {
-		if s.delivered[name] != "" && s.archived[name] == isInPart {
-			s.archived[name], isChanged = !isInPart, true
-		}
-	}
-	return isChanged
 }
 
 func removeUnchanged(root roots, name, receipt string) (stays bool) {

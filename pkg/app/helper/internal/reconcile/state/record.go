@@ -21,8 +21,8 @@ import (
 // A Record is what the engine cannot tell, or would forget with a container. Its slices and inner maps are
 // never changed in place.
 //
-// Each fact is stored once. The fields without a JSON name are in the files in which release 0.5.0 has them, so
-// that a node can fall back to that release and return. The others are in project.StateFile.
+// Each fact is stored once. The fields without a JSON name are in the files in which release 0.5.0 has them, where
+// later releases read them too. The others are in project.StateFile.
 type Record struct {
 	Version int `json:"version"`
 

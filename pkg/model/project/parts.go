@@ -12,9 +12,9 @@ import (
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
 )
 
-// Release 0.5.0 runs the parts of an assignment as they are in PartPath. Where it could not read a part, or would do harm
-// with it, that file has a stand-in, and the part itself is in originalsDir, which that release leaves alone.
-// See docs/adr/0151-stand-ins-for-a-fallback.md.
+// While a service keeps a later image than its part has, PartPath has a stand-in with that image, and the part itself is
+// in originalsDir. Releases up to 0.8.0 have left stand-ins for other reasons too.
+// See docs/adr/0151-stand-ins-for-kept-images.md.
 const originalsDir = "originals"
 
 // Part is Service for a caller that does not need the contents of the files.
@@ -39,7 +39,7 @@ func (l Local) original(id string) ([]byte, error) {
 	return original, err
 }
 
-// StandIn returns the service that the node runs for a part, maybe without its files.
+// StandIn returns a service with the images that the node runs for a part, maybe without its files.
 func (l Local) StandIn(id string) (Service, error) {
 	packed, err := os.ReadFile(l.PartPath(id))
 	if err != nil {
