@@ -204,25 +204,6 @@ services:
 	n.says(deploy("2")+"--credentials ci", "backed up web", "backed up db")
 }
 
-func TestANodeOfRelease060RunsAnApplicationThatInheritsBackups(t *testing.T) {
-	t.Parallel()
-	released, v := programsOf(t, "0.6.0"), newVault(t)
-	n := v.newLab().first
-	n.says(n.deploy("shop", "services: {db: {<<: *app, volumes: [/data, /cache], x-corebox: {backup: {exclude: [/cache]}}}}"))
-	n.inside("db", "echo saved >/data/rows")
-	n.says(v.setting() + "; appctl restore -p shop --yes")
-
-	n.bootInto(released)
-	require.Equal(t, "saved", n.inside("db", "cat /data/rows; echo later >/data/rows"))
-	n.Programs = "" // for the commands
-	n.says("appctl status -p shop", "n1 takes none of the cluster's backups until it is updated")
-	n.refuses("appctl restore -p shop --yes", "update that node first")
-
-	n.bootInto("")
-	n.says("appctl restore -p shop --yes")
-	require.Equal(t, "saved", n.inside("db", "cat /data/rows"))
-}
-
 func TestTheClustersBackupsOfAStoppedApplicationAndOfAMountThatWasExcluded(t *testing.T) {
 	t.Parallel()
 	v := newVault(t)

@@ -246,8 +246,7 @@ func (f *follower) fetch(ctx context.Context, name, digest string) ([]byte, erro
 		return nil, nil
 	}
 	selects := func(r rollout.Revision) bool {
-		goal := project.ParseShare(r.For(records.WithFacts(node).Labels))
-		return share.LeadsTo(goal) || digest == goal.Document // the second is from release 0.3.0, and the trial refuses it
+		return share.LeadsTo(project.ParseShare(r.For(records.WithFacts(node).Labels)))
 	}
 	if json.Unmarshal(values[1], &node) != nil || !slices.ContainsFunc(group.Revisions, selects) {
 		// After a change of labels the coordinator cancels the turn.

@@ -99,7 +99,7 @@ func (p *preparation) prepare(ctx context.Context, d provision.GroupDocument) ([
 	}
 	share := project.ParseShare(d.Digest)
 	if share.Services == 0 && !share.Partial {
-		return nil, errors.New("the coordinator does not know Compose projects; update all replicas to release 0.4.0")
+		return nil, errors.New("the turn names no service of the Compose project")
 	}
 	fetcher, err := supply.NewFetcher(p.Local)
 	if err != nil {

@@ -133,3 +133,11 @@ func TestANameMayLeadToATrustedProxy(t *testing.T) {
 	require.False(t, s.isBehindProxyAt(node, members))
 	require.False(t, s.isBehindProxyAt(netip.MustParseAddr("192.0.2.1"), members))
 }
+
+func TestASiteWhosePasswordRelease060HasDroppedStaysClosed(t *testing.T) {
+	route := shopRoute("shop.test", project.SiteLogin{}).Locked()
+	p := changing(route, route, rollout.Rolling)
+	sites, _, _ := p.cluster.sites("n1")
+	p.findHashes(t.Context(), sites)
+	require.ErrorContains(t, sites[0].closed, "has dropped its password")
+}
