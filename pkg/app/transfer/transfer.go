@@ -36,7 +36,7 @@ const (
 	Receive Verb = "receive" // applies a pass there
 	Install Verb = "install" // puts that in their place, and keeps what it replaces
 
-	BackUp Verb = "back-up" // saves some Names that the node runs, or one Service
+	BackUp Verb = "back-up" // saves some Names that the node runs
 	List   Verb = "list"    // replies with the Snapshots of a service
 	Fetch  Verb = "fetch"   // stages a service's Snapshot, or its latest, for Install or Stage
 

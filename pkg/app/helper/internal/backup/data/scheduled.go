@@ -345,9 +345,6 @@ func (t *task) getImages(ctx context.Context, s project.Service) error {
 
 // backUpNow is for an operator. Its result counts as the last run's result, unless the operator has left, or it has given way.
 func (o *operation) backUpNow(ctx context.Context, r transfer.Request) (reply transfer.Reply, err error) {
-	if r.Service != "" { // from release 0.5.0
-		r.Names, r.Backup = []string{r.Service}, transfer.Backup{Run: newID(), By: transfer.ByOperator}
-	}
 	reply.Failures, reply.Skipped = map[string]string{}, map[string]string{}
 	err = o.withTask(o.local.Group, "", func(t *task) error {
 		var all []*backup
@@ -360,9 +357,6 @@ func (o *operation) backUpNow(ctx context.Context, r transfer.Request) (reply tr
 		}
 		return nil
 	})
-	if failure := reply.Failures[r.Service]; failure != "" {
-		return reply, errors.New(failure)
-	}
 	return reply, err
 }
 
