@@ -131,7 +131,7 @@ func list[T any](ctx context.Context, store clientv3.KV, prefix string) ([]T, er
 	return values, nil
 }
 
-// Found writes a new cluster into a store that already enforces layout.Policy. It may be repeated.
+// Found writes a new cluster into a store that already enforces Policy. It may be repeated.
 func (a Authority) Found(ctx context.Context, ca *pki.CA, g Grant, ticket *Ticket) error {
 	secret, err := ca.Encode()
 	if err != nil {

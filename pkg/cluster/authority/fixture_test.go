@@ -18,8 +18,8 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/storetest"
-	"github.com/corebox-os/corebox/pkg/cluster/token"
 	"github.com/corebox-os/corebox/pkg/model/layout"
+	"github.com/corebox-os/corebox/pkg/model/token"
 )
 
 // A fixture is a real store with a cluster in it. The clock and the store's members are stand-ins.

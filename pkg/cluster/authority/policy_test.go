@@ -1,16 +1,18 @@
-package layout
+package authority
 
 import (
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"strings"
 	"testing"
+
+	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
 // access returns "r", "rw" or "-" for each role of a client named n1.
 func access(key string, revoked ...string) string {
 	var words []string
-	for _, role := range []Role{Operator, Node, Application, "no certificate", Reader, Replica, Engine, "unknown"} {
+	for _, role := range []layout.Role{layout.Operator, layout.Node, layout.Application, "no certificate", layout.Reader, layout.Replica, layout.Engine, "unknown"} {
 		var cert *x509.Certificate
 		if role != "no certificate" {
 			cert = &x509.Certificate{Subject: pkix.Name{CommonName: "n1", Organization: []string{string(role)}, SerialNumber: "id"}, RawSubject: []byte(role)}
@@ -41,14 +43,14 @@ func TestWhoMayUseWhichKey(t *testing.T) {
 	)
 	for want, keys := range map[string][]string{
 		open:       {"/app/key", "key"},
-		nodeWrites: {KubernetesReports + "n1", KubernetesAgents + "n1", Live + "n1", Progress + "n1", Drains + "n1", Services + "web/n1/id", Updates + "lock"},
+		nodeWrites: {layout.KubernetesReports + "n1", layout.KubernetesAgents + "n1", layout.Live + "n1", layout.Progress + "n1", layout.Drains + "n1", layout.Services + "web/n1/id", layout.Updates + "lock"},
 		readOnly: {
-			KubernetesSetup + "spec", KubernetesReports + "n2", KubernetesAgents + "n2",
-			FormatKey, Trust, Settings, Nodes + "n1", Credentials + "id", Rollouts + "web", Claims + "x", SecretIndex + "db", LastSeen + "n1", Reserved + "new",
-			Live + "n2", Live + "n10", Progress + "n2", Drains + "n2", Services + "web/n2/id", Services + "web/n10/id", Services + "n1/n2/id",
+			layout.KubernetesSetup + "spec", layout.KubernetesReports + "n2", layout.KubernetesAgents + "n2",
+			layout.FormatKey, layout.Trust, layout.Settings, layout.Nodes + "n1", layout.Credentials + "id", layout.Rollouts + "web", layout.Claims + "x", layout.SecretIndex + "db", layout.LastSeen + "n1", layout.Reserved + "new",
+			layout.Live + "n2", layout.Live + "n10", layout.Progress + "n2", layout.Drains + "n2", layout.Services + "web/n2/id", layout.Services + "web/n10/id", layout.Services + "n1/n2/id",
 		},
-		nodeReads:     {Groups + "web"},
-		operatorsOnly: {CAKeys, Tokens + "id", SecretValues + "db"},
+		nodeReads:     {layout.Groups + "web"},
+		operatorsOnly: {layout.CAKeys, layout.Tokens + "id", layout.SecretValues + "db"},
 	} {
 		for _, key := range keys {
 			if got := access(key); got != want {
@@ -62,11 +64,11 @@ func TestWhoMayUseWhichKey(t *testing.T) {
 }
 
 func TestDeployerWritesNothingItself(t *testing.T) {
-	rights, err := Policy(nil).Rights(&x509.Certificate{Subject: pkix.Name{CommonName: "n1", Organization: []string{string(Deployer)}}})
+	rights, err := Policy(nil).Rights(&x509.Certificate{Subject: pkix.Name{CommonName: "n1", Organization: []string{string(layout.Deployer)}}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	for key, readable := range map[string]bool{"/app/key": true, Groups + "specs/web": true, Live + "n1": true, CAKeys: false, SecretValues + "db": false, KubernetesKeys + "a": false} {
+	for key, readable := range map[string]bool{"/app/key": true, layout.Groups + "specs/web": true, layout.Live + "n1": true, layout.CAKeys: false, layout.SecretValues + "db": false, layout.KubernetesKeys + "a": false} {
 		if reads, writes := rights.Read([]byte(key), nil) == nil, rights.Write([]byte(key), nil) == nil; reads != readable || writes {
 			t.Errorf("%s: reads %t, writes %t", key, reads, writes)
 		}

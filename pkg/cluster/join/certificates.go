@@ -209,7 +209,7 @@ func (h Host) share(file, group string) error {
 }
 
 func (h Host) writeTrust(s local.State) error {
-	policy, err := json.MarshalIndent(layout.Policy(slices.Sorted(maps.Keys(s.Trust.Revoked))), "", "  ")
+	policy, err := json.MarshalIndent(authority.Policy(slices.Sorted(maps.Keys(s.Trust.Revoked))), "", "  ")
 	if err != nil {
 		return err
 	}

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
-	"github.com/corebox-os/corebox/pkg/cluster/token"
+	"github.com/corebox-os/corebox/pkg/model/token"
 )
 
 func tokenLine(t testing.TB) string {

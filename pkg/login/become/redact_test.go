@@ -15,7 +15,7 @@ import (
 	"github.com/sirupsen/logrus"
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/cluster/token"
+	"github.com/corebox-os/corebox/pkg/model/token"
 )
 
 func TestJoinTokensAreNotLogged(t *testing.T) {

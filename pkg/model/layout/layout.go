@@ -1,4 +1,4 @@
-// Package layout names the keys that a cluster keeps in its store, and says who may use them.
+// Package layout names the keys that a cluster keeps in its store. authority.Policy says who may use them.
 // Values are JSON. Readers ignore fields that they do not know, so a release may add some
 // without a new format.
 package layout

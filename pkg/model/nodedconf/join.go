@@ -6,8 +6,8 @@ import (
 	"net/netip"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/cluster/token"
 	"github.com/corebox-os/corebox/pkg/model/labels"
+	"github.com/corebox-os/corebox/pkg/model/token"
 )
 
 // A Join is the content of JoinFile.

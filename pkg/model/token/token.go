@@ -1,6 +1,4 @@
 // Package token encodes join tokens. It does no I/O and has no clock.
-//
-// This package is meant for other programs too: see docs/library.md.
 package token
 
 import (

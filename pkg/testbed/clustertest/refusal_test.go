@@ -13,7 +13,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/cluster/enroll"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
-	"github.com/corebox-os/corebox/pkg/cluster/token"
+	"github.com/corebox-os/corebox/pkg/model/token"
 	"github.com/corebox-os/corebox/pkg/testbed/clustertest"
 )
 

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/cluster/token"
+	"github.com/corebox-os/corebox/pkg/model/token"
 	"github.com/corebox-os/corebox/scripts/vm"
 )
 
