@@ -55,7 +55,7 @@ func onFirewall(action func(*ucli.Context, provision.Firewall) error) ucli.Actio
 		if os.Geteuid() != 0 {
 			return errors.New("cannot do this as an ordinary user; use sudo")
 		}
-		return action(ctx, provision.Firewall{Root: local.FindRoot()})
+		return action(ctx, provision.Firewall{Root: string(local.FindRoot())})
 	}
 }
 

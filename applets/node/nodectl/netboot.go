@@ -155,7 +155,7 @@ func warnOfFirewall(log *logrus.Logger, iface string) {
 	if !ctl.IsNode() {
 		return
 	}
-	status, err := provision.Firewall{Root: local.FindRoot()}.Status()
+	status, err := provision.Firewall{Root: string(local.FindRoot())}.Status()
 	if err == nil && status.On {
 		log.Warnf("the firewall is on, and must have these rules: 'allow udp %d,%d,%d on %s' and 'allow tcp %d on %[4]s'",
 			netboot.PortDHCP, netboot.PortTFTP, netboot.PortPXE, iface, netboot.PortHTTP)

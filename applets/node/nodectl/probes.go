@@ -30,7 +30,7 @@ import (
 
 // probes returns the commands of the image's health checks.
 func probes() health.Builtins {
-	firewall := provision.Firewall{Root: local.FindRoot()}
+	firewall := provision.Firewall{Root: string(local.FindRoot())}
 	return health.Builtins{
 		"nodectl probe boxd":            checkEngine,
 		"nodectl probe container-rules": func(context.Context) error { return firewall.CheckEngineRules() },

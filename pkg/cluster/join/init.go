@@ -174,7 +174,7 @@ func (h Host) Leave(ctx context.Context, force bool) error {
 		if err := wireguard.NewHost(h.Root).Remove(); err != nil {
 			return err
 		}
-		if err := (firewall.Host{Root: h.Root}).Forget(); err != nil {
+		if err := (firewall.Host{Root: string(h.Root)}).Forget(); err != nil {
 			h.Log.WithError(err).Warn("cannot remove the cluster from the firewall")
 		}
 		if err := h.setStoreAside(ctx, "before-leave"); err != nil {

@@ -52,7 +52,7 @@ func (h Host) probe(ctx context.Context, c candidate) error {
 	probe, stop := reach.Listen(c.request.Address)
 	defer stop()
 	c.request.Probe = &probe
-	wall := firewall.Host{Root: h.Root}
+	wall := firewall.Host{Root: string(h.Root)}
 	defer func() { _ = wall.Update(nil) }() // if the ports stay open, nothing listens on them
 	if err := wall.AdmitProbes(probe.Ports, c.peers); err != nil {
 		return err

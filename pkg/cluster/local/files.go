@@ -8,6 +8,8 @@ import (
 	"cmp"
 	"os"
 	"path/filepath"
+
+	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
 // A Root is the directory that stands for / on a node.
@@ -26,8 +28,8 @@ const (
 	// FindingsFile has the problems that noded cannot put into the store. It counts only beside ReportFile.
 	FindingsFile = "/run/corebox/noded-findings.json"
 
-	Dir         = "/var/lib/corebox/cluster"
-	StateFile   = Dir + "/state.json"
+	Dir         = layout.StateDir
+	StateFile   = layout.StateFile
 	KeyFile     = Dir + "/node.key"
 	NextKeyFile = Dir + "/next.key" // replaces KeyFile once the cluster has accepted it
 	CAFile      = Dir + "/ca.crt"

@@ -119,7 +119,7 @@ func (h *Host) store(c tunnel.Config) error {
 	if h.stored != nil && reflect.DeepEqual(*h.stored, c) {
 		return nil
 	}
-	if err := (firewall.Host{Root: h.Root}).Update(nil); err != nil {
+	if err := (firewall.Host{Root: string(h.Root)}).Update(nil); err != nil {
 		return err
 	}
 	h.stored = &c
@@ -160,7 +160,7 @@ func (h *Host) Remove() error {
 			return err
 		}
 	}
-	return firewall.Host{Root: h.Root}.Update(nil)
+	return firewall.Host{Root: string(h.Root)}.Update(nil)
 }
 
 // removeFromKernel takes the table away first, so that no packet is dropped between the steps.

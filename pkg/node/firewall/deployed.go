@@ -30,7 +30,7 @@ func (h Host) withGroups(list []rules.Rule) []rules.Rule {
 	if !slices.ContainsFunc(list, isDeployed) {
 		return all
 	}
-	for _, l := range project.Locals(string(h.Root)) {
+	for _, l := range project.Locals(h.Root) {
 		// What cannot be read opens nothing, and the group's status reports it.
 		assignment, _ := l.Assignment()
 		for _, assigned := range assignment.Services {

@@ -24,7 +24,7 @@ func (h host) assign(group, ports string) {
 	require.NoError(h.t, err)
 	h.WriteFile(project.Local{Root: "/", Group: group}.PartPath("1"), string(project.Pack(part)))
 	h.WriteFile(project.AssignmentPath(group), `{"services": [{"name": "web", "part": "1"}]}`)
-	require.NoError(h.t, h.Do(firewall.Host{Root: h.Root}.FollowGroups))
+	require.NoError(h.t, h.Do(firewall.Host{Root: string(h.Root)}.FollowGroups))
 }
 
 func TestDeployedPorts(t *testing.T) {
@@ -57,7 +57,7 @@ func TestDeployedPorts(t *testing.T) {
 	client.isDroppedBy(server, "tcp 10.77.0.1:81")
 
 	foresee := func(s project.Service) ([]string, string) {
-		added, warning, err := firewall.Host{Root: server.Root}.Foresee("shop", s)
+		added, warning, err := firewall.Host{Root: string(server.Root)}.Foresee("shop", s)
 		require.NoError(t, err)
 		return added, warning
 	}

@@ -17,7 +17,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
-	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/model/firewall/rules"
 	"github.com/corebox-os/corebox/pkg/model/labels"
 	"github.com/corebox-os/corebox/pkg/model/lockout/survey"
@@ -42,7 +41,11 @@ const kernelCheck = `# advisory
 `
 
 // A Host is the firewall of a node.
-type Host struct{ Root local.Root }
+type Host struct {
+	Root string // the directory that stands for /
+}
+
+func (h Host) path(file string) string { return filepath.Join(h.Root, file) }
 
 // Load makes the kernel match the files. Without files it turns the firewall off.
 //
@@ -91,7 +94,7 @@ func (h Host) Unload() error {
 	})
 }
 
-func (h Host) files() fs.FS { return os.DirFS(string(h.Root)) }
+func (h Host) files() fs.FS { return os.DirFS(h.Root) }
 
 func (h Host) replace(config rules.Config, wayIn ...rules.Rule) error {
 	_ = h.writeFallback(config.Rules) // the unit cannot write to /etc, and FollowSSHD tries again
@@ -116,7 +119,7 @@ func (h Host) write(list []rules.Rule) error {
 	if err != nil {
 		return err
 	}
-	if err := atomicfile.Write(h.Root.Path(loadedFile), text, 0o600); err != nil {
+	if err := atomicfile.Write(h.path(loadedFile), text, 0o600); err != nil {
 		return err
 	}
 	return h.writeCheck(kernelCheckFile, kernelCheck)
@@ -136,15 +139,15 @@ func (h Host) remove() error {
 	if err := deleteTable(); err != nil {
 		return fmt.Errorf("cannot unload the firewall: %w", err)
 	}
-	if err := os.RemoveAll(h.Root.Path(kernelCheckFile)); err != nil {
+	if err := os.RemoveAll(h.path(kernelCheckFile)); err != nil {
 		return err
 	}
-	return os.RemoveAll(h.Root.Path(loadedFile))
+	return os.RemoveAll(h.path(loadedFile))
 }
 
 // loaded returns the rules of the last load, or nil if the firewall is off.
 func (h Host) loaded() ([]rules.Rule, error) {
-	text, err := os.ReadFile(h.Root.Path(loadedFile))
+	text, err := os.ReadFile(h.path(loadedFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
@@ -164,7 +167,7 @@ func (h Host) report(problem error) error { return errors.Join(problem, h.setPro
 // setProblem makes `nodectl health` fail, or pass again if problem is nil. The check is advisory:
 // a reboot or another version would not repair a file.
 func (h Host) setProblem(problem error) error {
-	check, text := h.Root.Path(checkFile), h.Root.Path(problemFile)
+	check, text := h.path(checkFile), h.path(problemFile)
 	if problem == nil {
 		// The check prints the text, so it goes first.
 		if err := os.RemoveAll(check); err != nil {
@@ -179,7 +182,7 @@ func (h Host) setProblem(problem error) error {
 }
 
 func (h Host) writeCheck(file, script string) error {
-	path := h.Root.Path(file)
+	path := h.path(file)
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return err
 	}
@@ -191,16 +194,16 @@ func (h Host) HasProblem() bool { return h.Problem() != "" }
 
 // Problem returns what the last load has left wrong, as a line of text, or "".
 func (h Host) Problem() string {
-	text, _ := os.ReadFile(h.Root.Path(problemFile)) // it is usually missing
+	text, _ := os.ReadFile(h.path(problemFile)) // it is usually missing
 	return string(text)
 }
 
 // locked keeps nodectl and noded from changing the table at the same time.
 func (h Host) locked(work func() error) error {
-	if err := os.MkdirAll(h.Root.Path(runDir), 0o755); err != nil {
+	if err := os.MkdirAll(h.path(runDir), 0o755); err != nil {
 		return fmt.Errorf("cannot lock the firewall: %w", err)
 	}
-	lock, err := os.OpenFile(h.Root.Path(lockFile), os.O_RDWR|os.O_CREATE, 0o600)
+	lock, err := os.OpenFile(h.path(lockFile), os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
 		return fmt.Errorf("cannot lock the firewall: %w", err)
 	}

@@ -29,11 +29,11 @@ type threadHost struct {
 
 func newThreadHost(t *testing.T) threadHost {
 	need.Root(t)
-	h := threadHost{Host{Root: local.Root(t.TempDir())}, t}
+	h := threadHost{Host{Root: t.TempDir()}, t}
 	runtime.LockOSThread() // the thread ends with the test
 	h.must(unix.Unshare(unix.CLONE_NEWNET))
-	h.must(os.MkdirAll(h.Root.Path(local.Dir), 0o700))
-	h.must(h.Root.Save(local.State{}))
+	h.must(os.MkdirAll(h.path(local.Dir), 0o700))
+	h.must(local.Root(h.Root).Save(local.State{}))
 	return h
 }
 
@@ -45,12 +45,12 @@ func (h threadHost) must(err error) {
 }
 
 func (h threadHost) write(file, text string) {
-	h.must(os.MkdirAll(filepath.Dir(h.Root.Path(file)), 0o755))
-	h.must(os.WriteFile(h.Root.Path(file), []byte(text), 0o644))
+	h.must(os.MkdirAll(filepath.Dir(h.path(file)), 0o755))
+	h.must(os.WriteFile(h.path(file), []byte(text), 0o644))
 }
 
 func (h threadHost) has(file string) bool {
-	_, err := os.Stat(h.Root.Path(file))
+	_, err := os.Stat(h.path(file))
 	return err == nil
 }
 
@@ -143,7 +143,7 @@ func TestNodesAreStoredOnlyWhileARuleSelectsThem(t *testing.T) {
 
 	h.load(fromWeb)
 	h.must(h.Update(webNodes(1)))
-	h.must(os.Remove(h.Root.Path(rules.File)))
+	h.must(os.Remove(h.path(rules.File)))
 	h.must(h.Load())
 	needs(false)
 }
@@ -160,7 +160,7 @@ func TestUnloadedFirewallStaysOff(t *testing.T) {
 	if s := h.status(); s.On || len(s.ClusterPorts) > 0 || !strings.Contains(s.Problem, "was unloaded") || !h.has(checkFile) || h.has(kernelCheckFile) {
 		t.Errorf("after an unload: %+v", s)
 	}
-	h.must(os.Remove(h.Root.Path(rules.File)))
+	h.must(os.Remove(h.path(rules.File)))
 	h.must(h.Unload())
 	if s := h.status(); s.Problem != "" || h.has(checkFile) {
 		t.Errorf("without files: %+v", s)
@@ -187,7 +187,7 @@ func TestStatusNoticesThatTheEnginesRulesAreGone(t *testing.T) {
 	t.Parallel()
 	h := newThreadHost(t)
 	seal := ruleset.Seal{{Family: nftables.TableFamilyINet, Table: "boxd", Digest: "of its last write"}}
-	h.must(seal.Save(h.Root.Path(engineSealFile)))
+	h.must(seal.Save(h.path(engineSealFile)))
 	if got := h.status().Problem; !strings.Contains(got, "containers may be exposed") {
 		t.Errorf("got %q", got)
 	}
@@ -204,9 +204,9 @@ func TestStatusNoticesThatContainersAreNotMarked(t *testing.T) {
 }
 
 func TestChangesExcludeEachOther(t *testing.T) {
-	h := threadHost{Host{Root: local.Root(t.TempDir())}, t}
+	h := threadHost{Host{Root: t.TempDir()}, t}
 	err := h.locked(func() error {
-		other, err := os.Open(h.Root.Path(lockFile))
+		other, err := os.Open(h.path(lockFile))
 		h.must(err)
 		defer func() { _ = other.Close() }() // it is empty
 		return unix.Flock(int(other.Fd()), unix.LOCK_SH|unix.LOCK_NB)
@@ -248,7 +248,7 @@ func TestReloadTakesOnlyValidFiles(t *testing.T) {
 		t.Errorf("after the repair: %v, %v", list, err)
 	}
 
-	h.must(os.Remove(h.Root.Path(rules.File)))
+	h.must(os.Remove(h.path(rules.File)))
 	h.must(h.Reload())
 	if !h.LoadedAt().IsZero() {
 		t.Error("the firewall is on without files")

@@ -76,7 +76,7 @@ func (h host) lacks(command string, wants []string) error {
 func (h host) status() (s firewall.Status) {
 	h.t.Helper()
 	require.NoError(h.t, h.Do(func() (err error) {
-		s, err = firewall.Host{Root: h.Root}.Status()
+		s, err = firewall.Host{Root: string(h.Root)}.Status()
 		return err
 	}))
 	return s

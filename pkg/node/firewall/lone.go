@@ -11,15 +11,15 @@ import (
 	"github.com/google/nftables/expr"
 
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
-	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/model/firewall/rules"
+	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
 // This file closes the built-in rule for the cluster's ports while a node is alone, and nobody needs them.
 // noded decides that. See docs/adr/0187-ports-of-a-lone-node.md.
 
 // loneFile has noded's last decision, for the next boot. Without it the ports are open.
-const loneFile = local.Dir + "/firewall-lone.json"
+const loneFile = layout.StateDir + "/firewall-lone.json"
 
 const (
 	publicPortsSet = "public_cluster_ports"
@@ -37,7 +37,7 @@ type solitude struct {
 }
 
 func (h Host) solitude() solitude {
-	text, _ := os.ReadFile(h.Root.Path(loneFile))
+	text, _ := os.ReadFile(h.path(loneFile))
 	var s solitude
 	if json.Unmarshal(text, &s) != nil { // noded writes it again
 		return solitude{}
@@ -64,8 +64,8 @@ func (h Host) SetClusterPorts(isClosed bool, peers []netip.Addr) error {
 	now.IsClosed = isClosed
 	if now.IsClosed != old.IsClosed || !slices.Equal(now.Peers, old.Peers) {
 		text, _ := json.Marshal(now) // no field can fail
-		if err := atomicfile.Write(h.Root.Path(loneFile), text, 0o644); err != nil {
-			_ = os.Remove(h.Root.Path(loneFile)) // a full disk must not keep a new server out
+		if err := atomicfile.Write(h.path(loneFile), text, 0o644); err != nil {
+			_ = os.Remove(h.path(loneFile)) // a full disk must not keep a new server out
 			if isClosed || h.solitude().IsClosed {
 				return fmt.Errorf("cannot store whether the cluster's ports are open: %w", err)
 			}

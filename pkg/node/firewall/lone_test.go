@@ -25,11 +25,11 @@ func TestTheLastPeersAreRemembered(t *testing.T) {
 }
 
 func TestOnlyTheOnlyReplicaClosesItsPorts(t *testing.T) {
-	h := Host{Root: local.Root(t.TempDir())}
-	require.NoError(t, os.MkdirAll(h.Root.Path(local.Dir), 0o700))
+	h := Host{Root: t.TempDir()}
+	require.NoError(t, os.MkdirAll(h.path(local.Dir), 0o700))
 	state := local.State{Node: registry.Node{Replica: true}, Settings: registry.Settings{Replicas: map[string]netip.Addr{"a": address(1)}}}
 	isClosed := func() bool {
-		require.NoError(t, h.Root.Save(state))
+		require.NoError(t, local.Root(h.Root).Save(state))
 		return h.membership(nil).solitude.IsClosed
 	}
 	require.False(t, isClosed(), "after an upgrade, until noded has decided")

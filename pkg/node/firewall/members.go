@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
-	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/model/firewall/rules"
 	"github.com/corebox-os/corebox/pkg/model/labels"
 	"github.com/corebox-os/corebox/pkg/model/layout"
@@ -19,7 +18,7 @@ import (
 
 // membersFile has the nodes that noded saw last, for a boot at which the cluster is away.
 // It exists only while a rule selects nodes.
-const membersFile = local.Dir + "/firewall-members.json"
+const membersFile = layout.StateDir + "/firewall-members.json"
 
 // A Member is what the rules need to know of a node. The fields have the JSON names of registry.Node.
 type Member struct {
@@ -44,13 +43,24 @@ type membership struct {
 	solitude solitude
 }
 
+// A clusterState has the fields of layout.StateFile that the firewall needs.
+type clusterState struct {
+	Format int `json:"format"`
+	Node   struct {
+		Replica bool `json:"replica"`
+	} `json:"node"`
+	Replicas map[string]netip.Addr `json:"replicas"`
+	Expelled string                `json:"expelled"`
+}
+
 func (h Host) membership(members []Member) membership {
-	state, err := h.Root.State()
-	if err != nil || state.Expelled != "" { // noded reports a state that cannot be read
+	text, _ := os.ReadFile(h.path(layout.StateFile)) // noded reports a state that cannot be read
+	var state clusterState
+	if json.Unmarshal(text, &state) != nil || state.Format != 1 || state.Expelled != "" {
 		return membership{}
 	}
 	m := membership{members: members, ports: []uint16{layout.EnginePort, layout.JoinPort, layout.InspectPort}}
-	m.tunnel, _ = tunnel.Load(string(h.Root)) // noded reports a file that cannot be read
+	m.tunnel, _ = tunnel.Load(h.Root) // noded reports a file that cannot be read
 	if state.Node.Replica {
 		m.ports = append(m.ports, layout.ClientPort, layout.PeerPort)
 	}
@@ -88,7 +98,7 @@ func selectsNodes(list []rules.Rule) bool {
 
 // storedMembers returns none if the file is missing or damaged, until noded writes it again.
 func (h Host) storedMembers() []Member {
-	text, _ := os.ReadFile(h.Root.Path(membersFile))
+	text, _ := os.ReadFile(h.path(membersFile))
 	var members []Member
 	if json.Unmarshal(text, &members) != nil {
 		return nil
@@ -101,10 +111,10 @@ func (h Host) storeMembers(members []Member) error {
 	if err != nil {
 		return err
 	}
-	if old, _ := os.ReadFile(h.Root.Path(membersFile)); bytes.Equal(old, text) {
+	if old, _ := os.ReadFile(h.path(membersFile)); bytes.Equal(old, text) {
 		return nil
 	}
-	if err := atomicfile.Write(h.Root.Path(membersFile), text, 0o644); err != nil {
+	if err := atomicfile.Write(h.path(membersFile), text, 0o644); err != nil {
 		return fmt.Errorf("cannot store the nodes for the next boot: %w", err)
 	}
 	return nil
@@ -112,12 +122,12 @@ func (h Host) storeMembers(members []Member) error {
 
 // dropMembers deletes a list that noded no longer keeps up to date.
 func (h Host) dropMembers() {
-	_ = os.Remove(h.Root.Path(membersFile)) // a failed STATE must not keep the rules from loading
+	_ = os.Remove(h.path(membersFile)) // a failed STATE must not keep the rules from loading
 }
 
 // LoadedAt returns a time that changes with every load, or the zero value while the firewall is off.
 func (h Host) LoadedAt() time.Time {
-	info, err := os.Stat(h.Root.Path(loadedFile))
+	info, err := os.Stat(h.path(loadedFile))
 	if err != nil {
 		return time.Time{}
 	}
@@ -158,7 +168,7 @@ func (h Host) Update(members []Member) error {
 // Forget closes the cluster's ports and drops its nodes, on a node that is leaving.
 func (h Host) Forget() error {
 	h.dropMembers()
-	if err := os.RemoveAll(h.Root.Path(loneFile)); err != nil {
+	if err := os.RemoveAll(h.path(loneFile)); err != nil {
 		return err
 	}
 	return h.Update(nil)

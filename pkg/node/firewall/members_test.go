@@ -76,12 +76,12 @@ func TestWhichNodesOpenTheClustersPorts(t *testing.T) {
 		"replica":  {&local.State{Node: registry.Node{Replica: true}}, append(slices.Clone(watchers), layout.ClientPort, layout.PeerPort)},
 		"expelled": {&local.State{Node: registry.Node{Replica: true}, Expelled: "removed"}, nil},
 	} {
-		h := Host{Root: local.Root(t.TempDir())}
-		if err := os.MkdirAll(h.Root.Path(local.Dir), 0o700); err != nil {
+		h := Host{Root: t.TempDir()}
+		if err := os.MkdirAll(h.path(local.Dir), 0o700); err != nil {
 			t.Fatal(err)
 		}
 		if c.state != nil {
-			if err := h.Root.Save(*c.state); err != nil {
+			if err := local.Root(h.Root).Save(*c.state); err != nil {
 				t.Fatal(err)
 			}
 		}

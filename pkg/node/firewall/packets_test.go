@@ -189,7 +189,7 @@ func TestLargestTable(t *testing.T) {
 	}
 	members = append(members, firewall.Member{Address: netip.MustParseAddr("fd77::2"), Labels: web, Granted: web})
 	server.load(text.String())
-	require.NoError(t, server.Do(func() error { return firewall.Host{Root: server.Root}.Update(members) }))
+	require.NoError(t, server.Do(func() error { return firewall.Host{Root: string(server.Root)}.Update(members) }))
 
 	friend.reaches("tcp [fd77::1]:22", "tcp [fd77::1]:5432", "udp 10.77.0.1:10497")
 	stranger.isDroppedBy(server, "tcp [fd77::1]:22", "tcp [fd77::1]:5432")

@@ -28,12 +28,12 @@ func (h Host) commit(write func() error) error {
 	if err != nil {
 		return err
 	}
-	return seal.Save(h.Root.Path(sealFile))
+	return seal.Save(h.path(sealFile))
 }
 
 // check compares the kernel with a stored seal.
 func (h Host) check(file string) error {
-	seal, err := ruleset.Load(h.Root.Path(file))
+	seal, err := ruleset.Load(h.path(file))
 	if err != nil {
 		return err
 	}
@@ -96,7 +96,7 @@ func (h Host) Keep(ctx context.Context, passed *os.File, log io.Writer) error {
 // CheckEngine is CheckEngineRules, and also reports the rules that the kernel refuses. No restart or fallback would bring those.
 func (h Host) CheckEngine() error {
 	var refused error
-	if _, err := os.Stat(h.Root.Path(engineUnmarkedFile)); err == nil {
+	if _, err := os.Stat(h.path(engineUnmarkedFile)); err == nil {
 		refused = errors.New("the kernel does not let boxd edit packets, so this node's containers reach the sites on other nodes without their passwords; run the node outside a user namespace")
 	}
 	return errors.Join(h.CheckEngineRules(), refused)

@@ -43,7 +43,7 @@ func TestEveryForeignChangeIsReported(t *testing.T) {
 			t.Errorf("no problem is reported after nft %s", change)
 		}
 		// noded's update must not make the change ours.
-		require.NoError(t, server.Do(func() error { return firewall.Host{Root: server.Root}.Update(nil) }))
+		require.NoError(t, server.Do(func() error { return firewall.Host{Root: string(server.Root)}.Update(nil) }))
 		if got, problem := server.sh(listRules), server.status().Problem; got != want || problem != "" {
 			t.Fatalf("after nft %s and an update: %s\n%s", change, problem, got)
 		}

@@ -18,7 +18,7 @@ import (
 
 // checkReload judges the files by the running sshd, which checks its own next move.
 func (h Host) checkReload(config rules.Config) error {
-	root := string(h.Root)
+	root := h.Root
 	before, err := survey.Running(root)
 	if err != nil {
 		return err
@@ -35,7 +35,7 @@ func (h Host) checkReload(config rules.Config) error {
 // keepWayIn returns the rule that a load has to add to the files, if any, and the lockout that is the reason.
 // It does not look at the network, which a boot or the same config is yet to set up.
 func (h Host) keepWayIn(config rules.Config) ([]rules.Rule, error) {
-	root := string(h.Root)
+	root := h.Root
 	planned, last := lockout.Read(h.files()), survey.ReadRecord(root)
 	planned.IsNew, planned.Firewall, planned.Ports = survey.IsFirstBoot(root), config, last.Ports
 	planned.Ports = planned.Moved(planned.SSHD)
@@ -110,7 +110,7 @@ func sshRule(ports []uint16, from ...netip.Prefix) rules.Rule {
 // No later boot does so: a VPN that is down must not open the node.
 func (h Host) CheckFirstBoot() error {
 	return h.locked(func() error {
-		n, err := survey.Running(string(h.Root))
+		n, err := survey.Running(h.Root)
 		if err != nil {
 			return err
 		}
@@ -129,7 +129,7 @@ func (h Host) CheckFirstBoot() error {
 // withSSHD replaces the rules that follow sshd with those for its present ports.
 func (h Host) withSSHD(list []rules.Rule) []rules.Rule {
 	list = slices.DeleteFunc(slices.Clone(list), lockout.IsFollowed)
-	return append(list, lockout.Follow(list, survey.ReadRecord(string(h.Root)).Ports)...)
+	return append(list, lockout.Follow(list, survey.ReadRecord(h.Root).Ports)...)
 }
 
 // FollowSSHD opens and closes ports after sshd has moved. It does not read the firewall's files, in
@@ -153,8 +153,8 @@ func (h Host) FollowSSHD() error {
 
 // writeFallback keeps sshd's ports open after a fallback to release 0.8.0.
 func (h Host) writeFallback(list []rules.Rule) error {
-	file := h.Root.Path(rules.FallbackFile)
-	followed := lockout.Follow(list, survey.ReadRecord(string(h.Root)).Ports)
+	file := h.path(rules.FallbackFile)
+	followed := lockout.Follow(list, survey.ReadRecord(h.Root).Ports)
 	old, err := os.ReadFile(file)
 	if len(followed) == 0 {
 		if err != nil {
@@ -169,7 +169,7 @@ func (h Host) writeFallback(list []rules.Rule) error {
 	if bytes.Equal(old, text) {
 		return nil
 	}
-	if err := os.MkdirAll(h.Root.Path(rules.Dir), 0o755); err != nil {
+	if err := os.MkdirAll(h.path(rules.Dir), 0o755); err != nil {
 		return err
 	}
 	return atomicfile.Write(file, text, 0o644)

@@ -23,16 +23,16 @@ func withSSHD(t *testing.T) threadHost {
 // startSSHD does what sshd.service does when it listens on a port.
 func (h threadHost) startSSHD(port string) {
 	h.write(sshdConfig, "Port "+port)
-	r := survey.ReadRecord(string(h.Root))
+	r := survey.ReadRecord(h.Root)
 	r.Listening = []sshconfig.Endpoint{{Network: "tcp", Address: ":" + port}}
-	r.Ports = r.Moved(string(h.Root), r.Listening)
-	h.must(r.Announce(string(h.Root)))
-	h.must(r.Keep(string(h.Root)))
+	r.Ports = r.Moved(h.Root, r.Listening)
+	h.must(r.Announce(h.Root))
+	h.must(r.Keep(h.Root))
 	h.must(h.FollowSSHD())
 }
 
 func (h threadHost) boot(text string) {
-	h.must(os.RemoveAll(h.Root.Path("/run")))
+	h.must(os.RemoveAll(h.path("/run")))
 	h.load(text)
 }
 
@@ -54,7 +54,7 @@ func TestRulesFollowSSHD(t *testing.T) {
 	h.startSSHD("2222")
 	require.Equal(t, "2200 from 192.0.2.0/24; 2222 from 192.0.2.0/24", h.tcpRules())
 	require.Empty(t, h.status().Problem)
-	text, err := os.ReadFile(h.Root.Path(rules.FallbackFile))
+	text, err := os.ReadFile(h.path(rules.FallbackFile))
 	h.must(err)
 	require.Contains(t, string(text), "\nallow tcp 2222 from 192.0.2.0/24\n")
 
@@ -64,7 +64,7 @@ func TestRulesFollowSSHD(t *testing.T) {
 	require.Equal(t, "2200 from 192.0.2.0/24; 2223 from 192.0.2.0/24", h.tcpRules())
 	require.Empty(t, h.status().Problem)
 
-	h.must(os.Remove(h.Root.Path(rules.File)))
+	h.must(os.Remove(h.path(rules.File)))
 	h.must(h.Reload())
 	require.False(t, h.status().On || h.has(rules.FallbackFile))
 }
@@ -88,7 +88,7 @@ func TestANewNodeFollowsSSHDBesideARuleForAllPorts(t *testing.T) {
 	h.startSSHD("2222")
 	require.Equal(t, "22 from 192.0.2.0/24; 2222 from 192.0.2.0/24", h.tcpRules())
 	require.Empty(t, h.Problem())
-	h.must(os.Remove(h.Root.Path(firstBoot)))
+	h.must(os.Remove(h.path(firstBoot)))
 	h.boot(text + "\nallow tcp 22")
 	require.Equal(t, "22 from 192.0.2.0/24; 22; 2222 from 192.0.2.0/24", h.tcpRules())
 }
@@ -143,12 +143,12 @@ func TestAnUpgradeOpensNoClosedSSH(t *testing.T) {
 	h.write(firstBoot, "")
 	h.boot(closed)
 	require.Equal(t, "80; 22", h.tcpRules(), "a first boot is no upgrade")
-	h.must(os.Remove(h.Root.Path(firstBoot)))
+	h.must(os.Remove(h.path(firstBoot)))
 	for range 2 {
 		h.boot(closed)
 		require.Equal(t, "80", h.tcpRules())
 		require.Empty(t, h.Problem())
-		h.must(survey.Record{WasClosed: true}.Keep(string(h.Root)))
+		h.must(survey.Record{WasClosed: true}.Keep(h.Root))
 		h.startSSHD("22")
 	}
 	h.write("/var/lib/corebox/sshd/last-login.json", `{"from": "192.0.2.7", "to": "10.0.0.5"}`)

@@ -73,7 +73,7 @@ func (h Host) problem(list []rules.Rule) error {
 			return fmt.Errorf("%w, so any port may be open; run 'sudo nodectl firewall reload'", err)
 		}
 	}
-	if text, err := os.ReadFile(h.Root.Path(problemFile)); err == nil {
+	if text, err := os.ReadFile(h.path(problemFile)); err == nil {
 		return errors.New(strings.TrimSpace(string(text)))
 	}
 	config := rules.Read(h.files())

@@ -26,7 +26,7 @@ func TestTheTunnelsPeers(t *testing.T) {
 	var floating []tunnel.Floating
 	store := func(peers ...tunnel.Peer) {
 		require.NoError(t, tunnel.Config{Addresses: []netip.Addr{server.Address}, Port: tunnel.FirstPort, Peers: peers, Floating: floating}.Save(string(server.Root)))
-		require.NoError(t, server.Do(func() error { return firewall.Host{Root: server.Root}.Update(nil) }))
+		require.NoError(t, server.Do(func() error { return firewall.Host{Root: string(server.Root)}.Update(nil) }))
 	}
 	store(tunnel.Peer{Addresses: []netip.Addr{peer.Address, netip.MustParseAddr("fd77::2")}, Interface: "eth1"})
 	peer.reaches("udp 10.77.0.1:2384", "udp [fd77::1]:2384", "tcp 10.77.0.1:80", "tcp [fd77::1]:80", "tcp 10.77.0.1:81")

@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
-	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/model/firewall/rules"
 	"github.com/corebox-os/corebox/pkg/model/lockout/survey"
 	"github.com/corebox-os/corebox/pkg/node/change"
@@ -91,5 +90,5 @@ func (n *Node) openDeployedPorts(changes []change.Change) error {
 	if len(changedProjects(changes)) == 0 {
 		return nil
 	}
-	return Firewall{Root: local.Root(n.Root)}.FollowGroups()
+	return Firewall{Root: n.Root}.FollowGroups()
 }

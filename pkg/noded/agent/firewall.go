@@ -24,7 +24,7 @@ const (
 // runFirewall keeps the cluster's part of the host firewall up to date. It reads the other
 // nodes' records only while a rule selects nodes.
 func runFirewall(ctx context.Context, env *Env) error {
-	host := firewall.Host{Root: env.Root}
+	host := firewall.Host{Root: string(env.Root)}
 	defer func() { _ = host.Update(nil) }() // the node may have been expelled; otherwise the next run reports an error
 	for ctx.Err() == nil {
 		if err := serveLoadedRules(ctx, env, host); err != nil {

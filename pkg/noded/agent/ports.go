@@ -25,7 +25,7 @@ const portsTopic = "cluster ports"
 // runPorts keeps the cluster's ports closed while this replica is the only node, and nobody needs them.
 // It also decides while the firewall is off, so that the first load is right.
 func runPorts(ctx context.Context, env *Env) error {
-	host := firewall.Host{Root: env.Root}
+	host := firewall.Host{Root: string(env.Root)}
 	if node, _ := env.Node(); !node.Replica { // it may have been alone before a fallback to 0.8.0
 		if err := host.SetClusterPorts(false, nil); err != nil {
 			return err

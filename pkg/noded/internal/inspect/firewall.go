@@ -10,7 +10,7 @@ import (
 // withOpenedPorts adds to the lines of a plan what "allow deployed" would open.
 func (s Server) withOpenedPorts(outline project.Outline, lines []project.Problem) ([]project.Problem, error) {
 	for _, service := range outline.Services {
-		added, warning, err := firewall.Host{Root: s.Root}.Foresee(outline.Group, service)
+		added, warning, err := firewall.Host{Root: string(s.Root)}.Foresee(outline.Group, service)
 		if err != nil {
 			return lines, err
 		}
