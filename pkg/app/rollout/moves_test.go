@@ -49,7 +49,7 @@ type site struct {
 
 func newSite(t *testing.T, nodes int) *site {
 	s := &site{world: newWorld(t, nodes), documents: map[string][]app{}, runs: map[string][]app{}, wrote: map[string]string{}}
-	s.known = stage.Known{Details: map[string][]stage.Details{}, Queues: map[string][]string{}, Bars: map[string]stage.Bars{}}
+	s.known = stage.Known{Details: map[string][]stage.Details{}, Queues: map[string][]string{}, Bars: map[string]project.Bars{}}
 	for i, n := range s.Nodes {
 		s.Nodes[i].Labels = project.Facts(registry.Labels{}, n.Name, "", false)
 	}
@@ -381,7 +381,7 @@ func TestANodeThatMissedAMoveIsBarredUntilItHasStopped(t *testing.T) {
 	s.deploy(1, database("b"), web("ab"))
 	s.play("ok b; ok b", "done a:v1+3 b:v2+3")
 	s.play("on a", "done a:v1+3>v2+0+web..! b:v2+3")
-	require.Equal(t, stage.Bars{"v": {Held: "v1", Stop: "v2+0+web.."}}, s.known.Bars["a"])
+	require.Equal(t, project.Bars{"v": {Held: "v1", Stop: "v2+0+web.."}}, s.known.Bars["a"])
 	s.play("ok a; ok a", "done a:v2+2 b:v2+3")
 	require.Empty(t, s.known.Bars["a"])
 }

@@ -25,7 +25,7 @@ func (s State) Next() (Step, bool) {
 }
 
 // NextKnowing is Next for corebox's own coordinator. If bars is not nil, the step is to store them for Step.Node.
-func (s State) NextKnowing(known stage.Known) (step Step, bars stage.Bars, due bool) {
+func (s State) NextKnowing(known stage.Known) (step Step, bars project.Bars, due bool) {
 	d := decider{s, known, map[string]stage.Plan{}}
 	var groups []string
 	for _, name := range slices.Sorted(maps.Keys(s.Groups)) {

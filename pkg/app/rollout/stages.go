@@ -127,14 +127,14 @@ func (d decider) mustWait(group string, n Node, busy int) bool {
 }
 
 // bars returns those that a node should have. It gets one while it is down, and keeps it until its turn.
-func (d decider) bars(n Node, groups []string) stage.Bars {
-	bars := stage.Bars{}
+func (d decider) bars(n Node, groups []string) project.Bars {
+	bars := project.Bars{}
 	for _, group := range groups {
 		_, barred := d.known.Bars[n.Name][group]
 		if !barred && !d.displacedWhileDown(group, n) {
 			continue
 		}
-		if bar := d.plan(group).Bar(d.node(group, n)); bar != (stage.Bar{}) {
+		if bar := d.plan(group).Bar(d.node(group, n)); bar != (project.Bar{}) {
 			bars[group] = bar
 		}
 	}

@@ -13,9 +13,9 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/corebox-os/corebox/pkg/app/store/stage"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/registrar"
 	"github.com/corebox-os/corebox/pkg/cluster/mirror"
+	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/model/service"
 )
@@ -40,7 +40,7 @@ func (s barredService) owns(c service.Container) bool {
 
 // readBars asks a quorum.
 func (d *daemon) readBars(ctx context.Context) (services []barredService, revision int64, err error) {
-	reply, err := d.Store.Get(ctx, stage.BarsPrefix+d.Node)
+	reply, err := d.Store.Get(ctx, layout.Bars+d.Node)
 	if err != nil {
 		return nil, 0, fmt.Errorf("cannot read whether services have moved away: %w", err)
 	}
@@ -51,7 +51,7 @@ func (d *daemon) readBars(ctx context.Context) (services []barredService, revisi
 }
 
 func (d *daemon) barredBy(value []byte) (services []barredService) {
-	var bars stage.Bars
+	var bars project.Bars
 	_ = json.Unmarshal(value, &bars) // a deleted key has no value
 	for group, bar := range bars {
 		l := project.Local{Root: string(d.Root), Group: group}
@@ -102,7 +102,7 @@ func (d *daemon) afterBars(ctx context.Context, session registrar.Session) regis
 // followBars lifts a bar that a revert has made needless. The node's replica may lag, so the
 // revisions keep it from undoing what a session has read.
 func (d *daemon) followBars(ctx context.Context) {
-	mirror.Follow(ctx, d.Store, mirror.Range{Key: stage.BarsPrefix + d.Node}, mirror.Follower{
+	mirror.Follow(ctx, d.Store, mirror.Range{Key: layout.Bars + d.Node}, mirror.Follower{
 		Load: func() (func(*mvccpb.KeyValue), func()) {
 			return func(*mvccpb.KeyValue) {}, func() { d.rereadBars(ctx) }
 		},

@@ -8,7 +8,6 @@ import (
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/corebox-os/corebox/pkg/app/store/stage"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -23,11 +22,11 @@ func TestABarredServiceIsNeverRegistered(t *testing.T) {
 		}, "check=none")
 	}
 	n.write(project.AssignmentPath("shop"), `{"document": "v1", "services": [{"name": "db", "part": "a"}, {"name": "web", "part": "b"}]}`)
-	n.put(stage.BarsPrefix+"n1", fmt.Sprintf(`{"shop": {"held": "v1", "stop": %q}}`, project.StopAllBut("v2", []string{"b"})))
+	n.put(layout.Bars+"n1", fmt.Sprintf(`{"shop": {"held": "v1", "stop": %q}}`, project.StopAllBut("v2", []string{"b"})))
 	n.start()
 	n.awaitServices("web:8002")
 
-	lifted, err := n.store.Delete(t.Context(), stage.BarsPrefix+"n1")
+	lifted, err := n.store.Delete(t.Context(), layout.Bars+"n1")
 	require.NoError(t, err)
 	n.awaitServices("db:8001 web:8002")
 	first := <-n.store.Watch(t.Context(), layout.Services+"db/", clientv3.WithPrefix(), clientv3.WithRev(1))

@@ -54,6 +54,8 @@ type Config struct {
 	Drained func(registry.Drain)
 	// Offer, if not nil, takes a function that lists the node's own healthy services without the store, and nil at the end.
 	Offer func(list func() []service.Instance)
+	// HasData and Belongs respond to the methods of noded.Client that have these names.
+	HasData, Belongs func(ctx context.Context, store clientv3.KV, group, service, node string) (bool, error)
 }
 
 // A daemon is one run of service discovery.

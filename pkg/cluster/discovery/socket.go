@@ -13,7 +13,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/model/noded"
 )
@@ -58,13 +57,13 @@ func (d *daemon) serveRequests(ctx context.Context, listener net.Listener) {
 	routes.HandleFunc("POST "+noded.DataPath, func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithTimeout(r.Context(), noded.SettleTimeout)
 		defer cancel()
-		has, err := records.HasData(ctx, d.Store, r.FormValue("group"), r.FormValue("service"), d.Node)
+		has, err := d.HasData(ctx, d.Store, r.FormValue("group"), r.FormValue("service"), d.Node)
 		respond(w, has, err)
 	})
 	routes.HandleFunc("POST "+noded.BelongsPath, func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithTimeout(r.Context(), noded.SettleTimeout)
 		defer cancel()
-		belongs, err := records.Belongs(ctx, d.Store, r.FormValue("group"), r.FormValue("service"), d.Node)
+		belongs, err := d.Belongs(ctx, d.Store, r.FormValue("group"), r.FormValue("service"), d.Node)
 		respond(w, belongs, err)
 	})
 	routes.HandleFunc("POST "+noded.RedundantPath, func(w http.ResponseWriter, r *http.Request) {

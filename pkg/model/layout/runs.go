@@ -12,3 +12,6 @@ const (
 	Backups       = Groups + "backups"
 	BackupsAccess = Secrets + "backups"
 )
+
+// Bars + NODE holds a project.Bars. The coordinator writes it.
+const Bars = Rollouts + "bars/"

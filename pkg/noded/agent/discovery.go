@@ -6,6 +6,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 )
@@ -23,6 +24,7 @@ func runDiscovery(ctx context.Context, env *Env) error {
 			return session.Lease, session.Done, err
 		},
 		Joined: node.Joined, ApplySettings: env.applySettings, Offer: env.serving.Set,
+		HasData: records.HasData, Belongs: records.Belongs,
 		Drained: func(drain registry.Drain) {
 			env.observe(func(o *registry.Observations) { o.Drain = drain })
 		},

@@ -107,7 +107,7 @@ func (c *coordinator) work(ctx context.Context) (poll bool, err error) {
 	return poll, nil
 }
 
-func (c *coordinator) take(ctx context.Context, step rollout.Step, bars stage.Bars) (written bool, err error) {
+func (c *coordinator) take(ctx context.Context, step rollout.Step, bars project.Bars) (written bool, err error) {
 	if bars != nil {
 		return c.storeBars(ctx, step.Node, bars)
 	}
@@ -136,7 +136,7 @@ func (c *coordinator) sweep(ctx context.Context) error {
 	}
 	for name := range c.Bars {
 		if _, member := c.Nodes[name]; !member {
-			orphans[stage.BarsPrefix+name] = layout.Nodes + name
+			orphans[layout.Bars+name] = layout.Nodes + name
 		}
 	}
 	for name := range c.Rollouts {

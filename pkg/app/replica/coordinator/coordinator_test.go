@@ -12,7 +12,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/app/store/keys"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
-	"github.com/corebox-os/corebox/pkg/app/store/stage"
 	"github.com/corebox-os/corebox/pkg/cluster/storetest"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -48,7 +47,7 @@ func TestANewNameWaitsForTheLockOfANodeThatIsDown(t *testing.T) {
 	c := f.coordinator(t.Context())
 	_, err = c.work(t.Context())
 	require.NoError(t, err)
-	require.Equal(t, stage.Bars{"shop": {Held: held.Document, Stop: project.StopAllBut(c.Groups["shop"].Latest().Digest, nil).String()}}, c.Bars["down"])
+	require.Equal(t, project.Bars{"shop": {Held: held.Document, Stop: project.StopAllBut(c.Groups["shop"].Latest().Digest, nil).String()}}, c.Bars["down"])
 	require.Zero(t, project.ParseShare(c.Progress["up"].Turn.Moves["shop"].Digest).Services)
 }
 

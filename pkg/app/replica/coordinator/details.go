@@ -112,10 +112,10 @@ func readDetails(ctx context.Context, store clientv3.KV, group, digest string, b
 
 // storeBars succeeds only if the node has neither returned nor queued for a lock meanwhile. A node
 // returns or queues first and THEN reads its bars, so either it sees the bars, or the coordinator sees the node.
-func (c *coordinator) storeBars(ctx context.Context, node string, bars stage.Bars) (written bool, err error) {
-	op := clientv3.OpPut(stage.BarsPrefix+node, records.Encode(bars))
+func (c *coordinator) storeBars(ctx context.Context, node string, bars project.Bars) (written bool, err error) {
+	op := clientv3.OpPut(layout.Bars+node, records.Encode(bars))
 	if len(bars) == 0 {
-		op = clientv3.OpDelete(stage.BarsPrefix + node)
+		op = clientv3.OpDelete(layout.Bars + node)
 	}
 	seen := c.Loaded
 	for key := range c.Queued {

@@ -18,7 +18,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/app/runs"
 	"github.com/corebox-os/corebox/pkg/app/store/keys"
-	"github.com/corebox-os/corebox/pkg/app/store/stage"
 	"github.com/corebox-os/corebox/pkg/app/transfer"
 	"github.com/corebox-os/corebox/pkg/cluster/mirror"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
@@ -29,7 +28,7 @@ import (
 )
 
 // Encode returns the value of a key.
-func Encode[T rollout.Group | rollout.Rollout | rollout.Progress | stage.Bars | project.Terms | Baseline](value T) string {
+func Encode[T rollout.Group | rollout.Rollout | rollout.Progress | project.Bars | project.Terms | Baseline](value T) string {
 	text, _ := json.Marshal(value) // none of these types can fail
 	return string(text)
 }
@@ -45,7 +44,7 @@ type Cache struct {
 	Progress  map[string]rollout.Progress
 	Nodes     map[string]registry.Node
 	Live      map[string]Abilities
-	Bars      map[string]stage.Bars
+	Bars      map[string]project.Bars
 	Claims    map[string]transfer.Claim
 	Baselines map[string]Baseline
 	Warnings  map[string]map[string]string // about images
@@ -88,7 +87,7 @@ func New() *Cache {
 	return &Cache{
 		Versions: map[string]Version{},
 		Groups:   map[string]rollout.Group{}, Rollouts: map[string]rollout.Rollout{}, Progress: map[string]rollout.Progress{},
-		Nodes: map[string]registry.Node{}, Live: map[string]Abilities{}, Bars: map[string]stage.Bars{}, Queued: map[string]bool{},
+		Nodes: map[string]registry.Node{}, Live: map[string]Abilities{}, Bars: map[string]project.Bars{}, Queued: map[string]bool{},
 		Claims: map[string]transfer.Claim{}, Baselines: map[string]Baseline{}, Warnings: map[string]map[string]string{}, Runs: map[string]runs.Record{},
 	}
 }
@@ -121,7 +120,7 @@ func (m *Cache) Put(key string, value []byte, revision int64, deleted bool) {
 	Decode(m.Progress, layout.Progress, key, value)
 	Decode(m.Nodes, layout.Nodes, key, value)
 	Decode(m.Live, layout.Live, key, value)
-	Decode(m.Bars, stage.BarsPrefix, key, value)
+	Decode(m.Bars, layout.Bars, key, value)
 	Decode(m.Claims, transfer.Claims, key, value)
 	Decode(m.Baselines, keys.Baselines, key, value)
 	Decode(m.Warnings, layout.ImageWarnings, key, value)

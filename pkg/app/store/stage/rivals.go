@@ -108,7 +108,7 @@ func (c Change) contested(n Node) (rivals project.Set) {
 // have only images to get go first: a pull takes time, and may fail.
 func (p Plan) Prepare(n Node) (share project.Share, needed, due bool) {
 	share, needed = p.Stop(n)
-	if !p.Rolling || n.Bar != (Bar{}) {
+	if !p.Rolling || n.Bar != (project.Bar{}) {
 		return share, needed, true
 	}
 	share.Fetches = p.toFetch(n)
@@ -126,7 +126,7 @@ func (p Plan) Prepare(n Node) (share project.Share, needed, due bool) {
 }
 
 func (p Plan) toFetch(n Node) project.Set {
-	if !n.Online || n.Legacy || n.Bar != (Bar{}) || n.Held.Document == p.Goal.Document {
+	if !n.Online || n.Legacy || n.Bar != (project.Bar{}) || n.Held.Document == p.Goal.Document {
 		return 0
 	}
 	return p.Goal.share(n) & (p.waiting | p.neededEarly(n)) &^ p.arriving(n)
@@ -136,7 +136,7 @@ func (p Plan) toFetch(n Node) project.Set {
 func (c Change) Stop(n Node) (share project.Share, needed bool) {
 	var kept, displaced []string
 	for _, old := range c.instances(n) {
-		if old.rivals == 0 && !n.Bar.stops(old.Part) { // its successor may be on another node that is down
+		if old.rivals == 0 && !n.Bar.Stops(old.Part) { // its successor may be on another node that is down
 			kept = append(kept, old.Part)
 		} else {
 			displaced = append(displaced, old.Part)

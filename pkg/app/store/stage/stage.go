@@ -89,7 +89,7 @@ type Node struct {
 	Trying project.Share // in its turn, also if that was cancelled
 	Failed project.Share // in its last turn
 	Queues []string      // the locks that it holds or waits for
-	Bar    Bar           // as it is stored
+	Bar    project.Bar   // as it is stored
 	// Leaving says that its turn takes the whole group off it.
 	Leaving bool
 	// Legacy says that its release has no turn that only stops services.
@@ -143,7 +143,7 @@ func New(c Change) Plan {
 // Next returns what a node's next turn brings it to, or false if it has to wait for others. A node
 // that Prepare has a share for takes that first.
 func (p Plan) Next(n Node) (next project.Share, due bool) {
-	if n.Bar != (Bar{}) { // any turn would end the bar, and might leave what it is for
+	if n.Bar != (project.Bar{}) { // any turn would end the bar, and might leave what it is for
 		return n.Held, false
 	}
 	own := p.Goal.share(n)
