@@ -12,6 +12,3 @@ type Instance = service.Instance
 
 // Parse reads the text of the file ID.conf, which declares a service.
 func Parse(id, text string) (Definition, error) { return service.Parse(id, text) }
-
-// TCP is the default protocol of an Instance.
-const TCP = service.TCP
