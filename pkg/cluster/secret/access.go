@@ -5,15 +5,15 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/cluster/caller"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/model/labels"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
 // Earns reports whether a node gets the secrets that have a selector. The labels that an operator
 // granted must match by themselves, so those that the node chose can only cost it a secret.
-func Earns(n registry.Node, selector rollout.Selector) bool {
+func Earns(n registry.Node, selector labels.Selector) bool {
 	return selector.Matches(n.Granted) && selector.Matches(n.Labels)
 }
 

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/app/rollout"
+	"github.com/corebox-os/corebox/pkg/model/labels"
 	"github.com/corebox-os/corebox/pkg/model/service"
 )
 
@@ -31,12 +31,12 @@ type Spec struct {
 	Name string `json:"name"`
 	// Version changes with the value and the settings. It is random, because everybody may read
 	// it, and a hash would let them test guesses.
-	Version  string           `json:"version"`
-	Updated  time.Time        `json:"updated"`
-	Selector rollout.Selector `json:"selector"`
-	Owner    string           `json:"owner,omitempty"` // as chown takes it; empty for root
-	Mode     fs.FileMode      `json:"mode"`
-	Restart  Users            `json:"restart"`
+	Version  string          `json:"version"`
+	Updated  time.Time       `json:"updated"`
+	Selector labels.Selector `json:"selector"`
+	Owner    string          `json:"owner,omitempty"` // as chown takes it; empty for root
+	Mode     fs.FileMode     `json:"mode"`
+	Restart  Users           `json:"restart"`
 }
 
 // Users are what a node restarts when a secret's file changes.
@@ -53,8 +53,8 @@ type Secret struct {
 
 // An Index is the value of a key below layout.SecretIndex.
 type Index struct {
-	Version  string           `json:"version"`
-	Selector rollout.Selector `json:"selector"`
+	Version  string          `json:"version"`
+	Selector labels.Selector `json:"selector"`
 }
 
 const alphanumeric = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
