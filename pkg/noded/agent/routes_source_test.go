@@ -25,13 +25,13 @@ const unknown = "*"
 type source map[string][]*ast.File
 
 // readSource leaves out tests, and the packages that serve HTTP outside noded.
-func readSource(t *testing.T, dir string) source {
+func readSource(t *testing.T, dirs ...string) source {
 	s := source{}
-	require.NoError(t, filepath.WalkDir(dir, func(name string, entry fs.DirEntry, err error) error {
+	read := func(name string, entry fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
 			return err
-		case slices.Contains([]string{"dashboard", "clustertest", "testdata"}, entry.Name()):
+		case slices.Contains([]string{"dashboard", "testdata"}, entry.Name()):
 			return fs.SkipDir
 		case !strings.HasSuffix(name, ".go"), strings.HasSuffix(name, "_test.go"):
 			return nil
@@ -41,7 +41,10 @@ func readSource(t *testing.T, dir string) source {
 			s[file.Name.Name] = append(s[file.Name.Name], file)
 		}
 		return err
-	}))
+	}
+	for _, dir := range dirs {
+		require.NoError(t, filepath.WalkDir(dir, read))
+	}
 	return s
 }
 
@@ -53,8 +56,7 @@ func (s source) nodes(pkg string) (all []ast.Node) {
 }
 
 // routes returns "PACKAGE PATTERN" for each pattern of a ServeMux, and for each path that a handler compares itself.
-// constants has the packages that a pattern may name.
-func (s source) routes(constants source) (routes []string) {
+func (s source) routes() (routes []string) {
 	isPath := func(e ast.Expr) bool { return e != nil && strings.HasSuffix(types.ExprString(e), ".URL.Path") }
 	for pkg := range s {
 		var patterns []ast.Expr
@@ -77,7 +79,7 @@ func (s source) routes(constants source) (routes []string) {
 			}
 		}
 		for _, pattern := range patterns {
-			routes = append(routes, pkg+" "+constants.evaluate(pkg, pattern))
+			routes = append(routes, pkg+" "+s.evaluate(pkg, pattern))
 		}
 	}
 	return routes

@@ -249,10 +249,9 @@ func TestTheHelperLearnsWhichRouteATransferHasTaken(t *testing.T) {
 }
 
 func TestEveryRouteIsListed(t *testing.T) {
-	p, served, constants := newPorts(t), readSource(t, ".."), readSource(t, "../../internal")
-	maps.Copy(constants, served)
+	p, served := newPorts(t), readSource(t, "../../noded", "../../app", "../../cluster", "../../model")
 	found := p.routesOfDepot(served.words("depot", "blobstore", "gateway"))
-	for _, route := range served.routes(constants) {
+	for _, route := range served.routes() {
 		if !strings.Contains(route, "/"+unknown) {
 			found = append(found, route)
 			continue
