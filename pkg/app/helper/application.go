@@ -18,6 +18,7 @@ import (
 	"github.com/docker/cli/cli/command"
 	"github.com/spf13/cobra"
 
+	"github.com/corebox-os/corebox/pkg/app/console/backend"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/data"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reader"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/observe"
@@ -41,7 +42,7 @@ func Command(docker command.Cli) *cobra.Command {
 	add("load", cobra.NoArgs, func(ctx context.Context, _ []string) error { return load(ctx, docker) })
 	add("boot", cobra.NoArgs, func(ctx context.Context, _ []string) error { return node.boot(ctx) })
 	add("foresee", cobra.NoArgs, func(ctx context.Context, _ []string) error { return foresee(ctx, node) })
-	add(project.OneOffVerb, cobra.NoArgs, func(ctx context.Context, _ []string) error { return createOneOff(ctx, node) })
+	add(backend.OneOffVerb, cobra.NoArgs, func(ctx context.Context, _ []string) error { return createOneOff(ctx, node) })
 	add(project.RestartVerb, cobra.NoArgs, func(ctx context.Context, _ []string) error { return restart(ctx, node) })
 	add(project.InventoryVerb, cobra.NoArgs, node.takeInventory)
 	add("start", cobra.ExactArgs(2), func(ctx context.Context, args []string) error { return node.startStandby(ctx, args[0], args[1]) })
@@ -88,9 +89,9 @@ func exitWithCaller(lifeline io.Reader, cancel func()) {
 	os.Exit(1)
 }
 
-// createOneOff is the other side of project.CreateOneOff.
+// createOneOff is the other side of backend.CreateOneOff.
 func createOneOff(ctx context.Context, node node) error {
-	var o project.OneOff
+	var o backend.OneOff
 	if err := json.NewDecoder(os.Stdin).Decode(&o); err != nil {
 		return err
 	}

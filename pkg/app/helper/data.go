@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/corebox-os/corebox/pkg/app/console/backend"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/data"
 	"github.com/corebox-os/corebox/pkg/app/oldsite"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -32,8 +33,8 @@ func addDataVerbs(add func(string, cobra.PositionalArgs, func(context.Context, [
 		data.ServeSource(ctx, paths, os.Stdin, os.Stdout)
 		return nil
 	})
-	add(project.CopyVerb, cobra.ExactArgs(1), func(ctx context.Context, args []string) error {
-		return project.ServeCopy(ctx, args[0], node.Copy)
+	add(backend.CopyVerb, cobra.ExactArgs(1), func(ctx context.Context, args []string) error {
+		return backend.ServeCopy(ctx, args[0], node.Copy)
 	})
 	for _, verb := range []string{project.TransferVerb, project.BackUpVerb} {
 		add(verb, cobra.ExactArgs(1), func(ctx context.Context, args []string) error {

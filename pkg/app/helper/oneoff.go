@@ -11,6 +11,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 	"github.com/docker/compose/v5/pkg/api"
 
+	"github.com/corebox-os/corebox/pkg/app/console/backend"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/observe"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -18,7 +19,7 @@ import (
 )
 
 // oneOff is `docker compose run --rm --no-deps`, but for the start. It waits for a turn of the group to end.
-func (n node) oneOff(ctx context.Context, o project.OneOff) project.Verdict {
+func (n node) oneOff(ctx context.Context, o backend.OneOff) project.Verdict {
 	l := project.Local{Root: n.root, Group: o.Group}
 	if err := n.createOneOff(ctx, o); err != nil {
 		return project.Verdict{Problem: observe.Redact(l, err.Error())}
@@ -26,7 +27,7 @@ func (n node) oneOff(ctx context.Context, o project.OneOff) project.Verdict {
 	return project.Verdict{}
 }
 
-func (n node) createOneOff(ctx context.Context, o project.OneOff) error {
+func (n node) createOneOff(ctx context.Context, o backend.OneOff) error {
 	e := n.engine(o.Group)
 	unlock, err := e.Lock(ctx, project.TurnLock)
 	if err != nil {

@@ -143,11 +143,14 @@ func Run(ctx context.Context, root string, verb Verb, groups []string, log io.Wr
 	return v, err
 }
 
-// ask sends a request to a verb of the helper, and returns the problem of its verdict as an error.
-func ask[T OneOff | Restart](ctx context.Context, root, verb string, request T, log io.Writer) error {
-	text, _ := json.Marshal(request) // no field can fail
-	cmd := helper(ctx, log, verb)
-	cmd.Env, cmd.Stdin = nodeEnvironment(root), bytes.NewReader(text)
+// Ask sends a request to a verb of the helper, and returns the problem of its verdict as an error.
+func Ask(ctx context.Context, root, verb string, request any, log io.Writer) error {
+	text, err := json.Marshal(request)
+	if err != nil {
+		return err
+	}
+	cmd := HelperOnNode(ctx, root, log, verb)
+	cmd.Stdin = bytes.NewReader(text)
 	var v Verdict
 	if err := call(cmd, &v); err != nil {
 		return cmp.Or(ctx.Err(), err)
@@ -156,6 +159,13 @@ func ask[T OneOff | Restart](ctx context.Context, root, verb string, request T, 
 		return errors.New(v.Problem)
 	}
 	return nil
+}
+
+// HelperOnNode returns the command of the helper for the node that has this root directory.
+func HelperOnNode(ctx context.Context, root string, log io.Writer, args ...string) *exec.Cmd {
+	cmd := helper(ctx, log, args...)
+	cmd.Env = nodeEnvironment(root)
+	return cmd
 }
 
 func nodeEnvironment(root string) []string {

@@ -33,7 +33,7 @@ func (r Restart) Run(ctx context.Context, root string, log io.Writer) error {
 	if deadline, isLimited := ctx.Deadline(); isLimited { // the restart itself needs time too
 		r.Patience = min(r.Patience, time.Until(deadline)/2)
 	}
-	return ask(ctx, root, RestartVerb, r, log)
+	return Ask(ctx, root, RestartVerb, r, log)
 }
 
 // AwaitRestartable must come before a restart of units. It is Restart.Run for the units that run a service with standbys.

@@ -1,4 +1,4 @@
-package project
+package backend
 
 import (
 	"cmp"
@@ -13,6 +13,7 @@ import (
 	"syscall"
 
 	"github.com/corebox-os/corebox/pkg/app/console"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // CopyVerb is the helper's verb for StartCopy. Its standard streams have the archive, and reportsFD has a Verdict for each note or failure.
@@ -44,8 +45,8 @@ func StartCopy(ctx context.Context, root string, request Copy, log io.Writer) (_
 	}
 	defer func() { _ = theirs.Close() }() // the helper has its own
 	ctx, stop := context.WithCancel(ctx)
-	c := &copier{cmd: helper(ctx, log, CopyVerb, string(text)), reports: reports, stop: stop}
-	c.cmd.Env, c.cmd.ExtraFiles = nodeEnvironment(root), []*os.File{theirs}
+	c := &copier{cmd: project.HelperOnNode(ctx, root, log, CopyVerb, string(text)), reports: reports, stop: stop}
+	c.cmd.ExtraFiles = []*os.File{theirs}
 	c.cmd.Cancel = func() error { return errors.Join(c.cmd.Process.Signal(syscall.SIGTERM), c.Close(), c.output.Close()) }
 	c.WriteCloser, err = c.cmd.StdinPipe()
 	if err == nil {
@@ -80,7 +81,7 @@ func (c *copier) Wait(_ context.Context, stdout, stderr io.Writer) (status int, 
 func (c *copier) relayReports(notes io.Writer) (failure error) {
 	defer func() { _ = c.reports.Close() }() // it was only read
 	for reports := json.NewDecoder(c.reports); ; {
-		var v Verdict
+		var v project.Verdict
 		if reports.Decode(&v) != nil { // the exit status tells of a crash
 			return failure
 		}
@@ -106,10 +107,10 @@ func ServeCopy(ctx context.Context, argument string, run func(context.Context, C
 	os.Stdout = os.Stderr
 	reports := os.NewFile(reportsFD, "reports")
 	notef := func(format string, args ...any) {
-		_ = json.NewEncoder(reports).Encode(Verdict{Notes: []string{fmt.Sprintf(format, args...)}}) // noded may have gone
+		_ = json.NewEncoder(reports).Encode(project.Verdict{Notes: []string{fmt.Sprintf(format, args...)}}) // noded may have gone
 	}
 	if err := run(ctx, request, os.Stdin, out, notef); err != nil {
-		return json.NewEncoder(reports).Encode(Verdict{Problem: err.Error()})
+		return json.NewEncoder(reports).Encode(project.Verdict{Problem: err.Error()})
 	}
 	return nil
 }

@@ -1,10 +1,12 @@
-package project
+// Package backend is how noded has the helper process serve the sessions of run and cp. Both sides import it.
+package backend
 
 import (
 	"context"
 	"io"
 
 	"github.com/corebox-os/corebox/pkg/app/console"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // OneOffVerb is the helper's verb for CreateOneOff.
@@ -19,5 +21,5 @@ type OneOff struct {
 
 // CreateOneOff leaves the container to be attached and started. The engine removes it when it exits.
 func CreateOneOff(ctx context.Context, root string, o OneOff, log io.Writer) error {
-	return ask(ctx, root, OneOffVerb, o, log)
+	return project.Ask(ctx, root, OneOffVerb, o, log)
 }

@@ -18,9 +18,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/app/console"
+	"github.com/corebox-os/corebox/pkg/app/console/backend"
 	"github.com/corebox-os/corebox/pkg/app/portforward"
 	"github.com/corebox-os/corebox/pkg/base/thread"
-	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // This file starts the sessions of `appctl cp` and `appctl forward`.
@@ -48,7 +48,7 @@ func describeAccess(r console.Request) (words []string) {
 func (s session) noContainer(context.Context) (string, error) { return "-", nil }
 
 func (s session) copy(ctx context.Context, r console.Request) (console.Process, error) {
-	return project.StartCopy(ctx, s.root, project.Copy{Group: s.group, Service: s.service, Copy: r.Copy}, os.Stderr)
+	return backend.StartCopy(ctx, s.root, backend.Copy{Group: s.group, Service: s.service, Copy: r.Copy}, os.Stderr)
 }
 
 // A forwarder connects to ports of one run of a container. The client asks for a new session after that.

@@ -15,7 +15,7 @@ import (
 	"github.com/moby/moby/client"
 
 	"github.com/corebox-os/corebox/pkg/app/console"
-	"github.com/corebox-os/corebox/pkg/model/project"
+	"github.com/corebox-os/corebox/pkg/app/console/backend"
 )
 
 const (
@@ -160,7 +160,7 @@ func (s session) run(ctx context.Context, r console.Request) (console.Process, e
 func (s session) startOneOff(ctx context.Context, r console.Request, p *process) error {
 	creating, cancel := context.WithTimeout(ctx, createTimeout)
 	defer cancel()
-	if err := project.CreateOneOff(creating, s.root, project.OneOff{Group: s.group, Service: s.service, Name: s.container, Request: r}, os.Stderr); err != nil {
+	if err := backend.CreateOneOff(creating, s.root, backend.OneOff{Group: s.group, Service: s.service, Name: s.container, Request: r}, os.Stderr); err != nil {
 		return err
 	}
 	attached, err := s.boxd.ContainerAttach(ctx, s.container, client.ContainerAttachOptions{Stream: true, Stdin: true, Stdout: true, Stderr: true, DetachKeys: detachKeys})

@@ -21,6 +21,7 @@ import (
 	"github.com/moby/moby/api/types/mount"
 	"github.com/moby/moby/client"
 
+	"github.com/corebox-os/corebox/pkg/app/console/backend"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/observe"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/state"
@@ -33,11 +34,11 @@ import (
 // A copying is one use of `appctl cp`. Its operation is exclusive only if it writes, or creates a container.
 type copying struct {
 	*operation
-	project.Copy
+	backend.Copy
 }
 
 // Copy reads an upload from in, or writes a download to out.
-func (n Node) Copy(ctx context.Context, request project.Copy, in io.Reader, out io.Writer, notef func(string, ...any)) (err error) {
+func (n Node) Copy(ctx context.Context, request backend.Copy, in io.Reader, out io.Writer, notef func(string, ...any)) (err error) {
 	l := project.Local{Root: n.Root, Group: request.Group}
 	c := &copying{operation: &operation{Node: n, local: l, notef: notef}, Copy: request}
 	c.Path = "/" + strings.TrimLeft(c.Path, "/")
