@@ -20,6 +20,12 @@ import (
 // Targets returns the request for a path, and the nodes that the options choose. It needs no quorum.
 // It refuses every role but the operator and the others that are named.
 func Targets(ctx *ucli.Context, path string, others ...layout.Role) (fanout.Request, []registry.Node, error) {
+	request, entries, err := TargetEntries(ctx, path, others...)
+	return request, nodesOf(entries), err
+}
+
+// TargetEntries is Targets with the nodes' statuses.
+func TargetEntries(ctx *ucli.Context, path string, others ...layout.Role) (fanout.Request, []registry.Entry, error) {
 	request := fanout.Request{Path: path, Timeout: ctx.Duration("timeout")}
 	selector, err := rollout.ParseSelector(ctx.String("selector"))
 	if err != nil {
@@ -39,22 +45,35 @@ func Targets(ctx *ucli.Context, path string, others ...layout.Role) (fanout.Requ
 	if err != nil {
 		return request, nil, err
 	}
-	nodes, err := ChooseNodes(entries, selector, ctx.StringSlice("node"))
-	return request, nodes, err
+	entries, err = chooseEntries(entries, selector, ctx.StringSlice("node"))
+	return request, entries, err
 }
 
 // ChooseNodes includes nodes that are down: they may only be cut off from the store.
 func ChooseNodes(entries []registry.Entry, selector rollout.Selector, names []string) ([]registry.Node, error) {
+	chosen, err := chooseEntries(entries, selector, names)
+	return nodesOf(chosen), err
+}
+
+func nodesOf(entries []registry.Entry) []registry.Node {
+	var nodes []registry.Node
+	for _, e := range entries {
+		nodes = append(nodes, e.Node)
+	}
+	return nodes
+}
+
+func chooseEntries(entries []registry.Entry, selector rollout.Selector, names []string) ([]registry.Entry, error) {
 	for _, name := range names {
 		if !slices.ContainsFunc(entries, func(e registry.Entry) bool { return e.Name == name }) {
 			return nil, registry.UnknownError(name)
 		}
 	}
-	var nodes []registry.Node
+	var nodes []registry.Entry
 	for _, e := range entries {
 		named := len(names) == 0 || slices.Contains(names, e.Name)
 		if named && selector.Matches(e.Labels) {
-			nodes = append(nodes, e.Node)
+			nodes = append(nodes, e)
 		}
 	}
 	if len(nodes) == 0 {

@@ -42,7 +42,7 @@ func (c inspectVerbs) upgrade(ctx *ucli.Context) error {
 	if err := checkImageChoice(ctx); err != nil {
 		return err
 	}
-	request, members, err := ctl.Targets(ctx, "", layout.Upgrader)
+	request, members, err := ctl.TargetEntries(ctx, "", layout.Upgrader)
 	if err != nil {
 		return err
 	}

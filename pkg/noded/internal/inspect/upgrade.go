@@ -39,7 +39,7 @@ type upgradeFacts struct {
 	CommandLine string         `json:"commandLine"`
 	Publisher   bool           `json:"publisher"`
 	SecureBoot  bool           `json:"secureBoot"`
-	TakesDeltas bool           `json:"takesDeltas"` // in a bundle; releases up to 0.6.0 do not
+	TakesDeltas bool           `json:"takesDeltas"` // always true; a client refuses a node without it, or sends it no delta
 }
 
 // An upgradeOrder is the first line of a request. The bundle follows it.

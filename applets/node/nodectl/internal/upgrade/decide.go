@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/applets/node/nodectl/internal/slotdir"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/disk/esp"
 	"github.com/corebox-os/corebox/pkg/update/control"
 )
@@ -19,6 +20,17 @@ type facts struct {
 	Publisher   bool           `json:"publisher"`   // it has a trusted root
 	SecureBoot  bool           `json:"secureBoot"`
 	TakesDeltas bool           `json:"takesDeltas"`
+}
+
+// abilitiesOf080 is the Compose in the status of a node of release 0.8.0.
+const abilitiesOf080 = 7
+
+var errTooOld = errors.New("it runs a release of corebox before 0.8.0, and must go by way of 0.8.0: " +
+	"in your clone, run 'git checkout f0da0340' and 'make upgrade', and then return to your branch")
+
+// isTooOld goes by what a node can do, because owners number their own builds. Without a status, 0.7.0 passes for 0.8.0.
+func (f facts) isTooOld(status *registry.Status) bool {
+	return !f.TakesDeltas || status != nil && status.Compose < abilitiesOf080
 }
 
 // hasOtherRoot reports whether the node is known to run another build than that of a slot.
@@ -100,7 +112,7 @@ const (
 	upgraded
 )
 
-// judge reads the status of a node that has accepted a version. The reasons that it looks for are those of release 0.5.0 too.
+// judge reads the status of a node that has accepted a version.
 func judge(s control.Status, version string) (outcome, string) {
 	isUnderWay := s.Update != nil && s.Update.Version == version
 	reason, isRejected := s.Rejected[version]

@@ -17,32 +17,28 @@ import (
 // requestTimeout also bounds how long a connection to a node that has rebooted can hang.
 const requestTimeout = time.Minute
 
-// A member is reached through noded. It asks anew each time which release that is, because a reboot changes it.
+// A member is reached through noded.
 type member struct {
-	access   local.Access
-	node     registry.Node
-	hasImage bool // see helperImage
+	access local.Access
+	node   registry.Entry // from before the upgrade
 }
 
 // Member returns a node as an operator reaches it.
-func Member(access local.Access, node registry.Node) Node { return &member{access: access, node: node} }
+func Member(access local.Access, node registry.Entry) Node {
+	return &member{access: access, node: node}
+}
 
 func (m *member) name() string { return m.node.Name }
 
 func (m *member) observe(ctx context.Context) (facts, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	f, err := m.request(ctx, http.MethodGet, nil, nil)
-	if errors.Is(err, fanout.ErrNotFound) {
-		return m.observeLegacy(ctx)
-	}
-	return f, err
+	return m.request(ctx, http.MethodGet, nil, nil)
 }
 
+func (m *member) status() *registry.Status { return m.node.Status }
+
 func (m *member) apply(ctx context.Context, o order, bundle []byte, sent io.Writer) error {
-	if _, err := m.request(ctx, http.MethodGet, nil, nil); errors.Is(err, fanout.ErrNotFound) {
-		return m.applyLegacy(ctx, o, bundle, sent)
-	}
 	line, _ := json.Marshal(o) // no field can fail
 	_, err := m.request(ctx, http.MethodPost, slices.Concat(line, []byte("\n"), bundle), sent)
 	return err
@@ -50,13 +46,10 @@ func (m *member) apply(ctx context.Context, o order, bundle []byte, sent io.Writ
 
 func (m *member) confirm(ctx context.Context) (err error) {
 	r := fanout.Request{Access: m.access, Method: http.MethodPost, Path: "/v1/upgrade/confirm", Timeout: requestTimeout}
-	fanout.Run(ctx, r, []registry.Node{m.node}, fanout.Handler[facts]{
+	fanout.Run(ctx, r, []registry.Node{m.node.Node}, fanout.Handler[facts]{
 		Object: func(string, facts) {},
 		End:    func(_ string, failure error) { err = failure },
 	})
-	if errors.Is(err, fanout.ErrNotFound) { // releases up to 0.6.0 do not keep track
-		return nil
-	}
 	return err
 }
 
@@ -65,7 +58,7 @@ func (m *member) request(ctx context.Context, method string, body []byte, sent i
 	deadline, _ := ctx.Deadline()
 	r := fanout.Request{Access: m.access, Method: method, Path: "/v1/upgrade", Bodies: map[string][]byte{m.name(): body}, Timeout: time.Until(deadline)}
 	r.Meter = sent
-	fanout.Run(ctx, r, []registry.Node{m.node}, fanout.Handler[facts]{
+	fanout.Run(ctx, r, []registry.Node{m.node.Node}, fanout.Handler[facts]{
 		Object: func(_ string, got facts) { f = got },
 		End:    func(_ string, failure error) { err = failure },
 	})

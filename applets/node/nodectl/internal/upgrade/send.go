@@ -32,11 +32,8 @@ func (o Options) take(ctx context.Context, t turn, bundles signer) (outcome, err
 	return o.send(ctx, t, slotdir.Slot{}, bundles)
 }
 
-// runningSlot finds the workstation's copy of what a node runs, if the node takes a delta from that.
+// runningSlot finds the workstation's copy of what a node runs.
 func (o Options) runningSlot(t turn) (slotdir.Slot, bool) {
-	if !t.facts.TakesDeltas {
-		return slotdir.Slot{}, false
-	}
 	for _, slot := range o.Source.Earlier(t.facts.Status.Running.Version) {
 		if slot.Platform == t.target.Platform && !t.facts.hasOtherRoot(slot) {
 			return slot, true

@@ -25,8 +25,6 @@ const (
 	minWhole = 256 << 10
 )
 
-func takesDeltas(f *facts) { f.TakesDeltas = true }
-
 func slotOf(t *testing.T, version string) slotdir.Slot {
 	dir := t.TempDir()
 	require.NoError(t, disktest.MakeSlot(dir, version))
@@ -67,12 +65,11 @@ func TestWhichNodesGetADelta(t *testing.T) {
 		name, want string
 		facts      facts
 	}{
-		{"the same build", "delta", running("1", takesDeltas, runsRoot(one.RootHash))},
-		{"release 0.6.0", "whole", running("1", runsRoot(one.RootHash))},
-		{"another build", "whole", running("1", takesDeltas, runsRoot("ab"))},
-		{"an unknown version", "whole", running("0.5", takesDeltas)},
-		{"a second source", "delta", running("1.5", takesDeltas)},
-		{"the first source again", "delta", running("1", takesDeltas)},
+		{"the same build", "delta", running("1", runsRoot(one.RootHash))},
+		{"another build", "whole", running("1", runsRoot("ab"))},
+		{"an unknown version", "whole", running("0.5")},
+		{"a second source", "delta", running("1.5")},
+		{"the first source again", "delta", running("1")},
 	}
 	var nodes []Node
 	for _, c := range cases {
@@ -90,7 +87,7 @@ func TestWhichNodesGetADelta(t *testing.T) {
 
 func TestTheWholeReleaseFollowsOnlyAFailedDelta(t *testing.T) {
 	one := slotOf(t, "1")
-	old := running("1", takesDeltas)
+	old := running("1")
 	badDelta := running("1", rejected, func(f *facts) { f.Status.Error = control.ErrDelta.Error() + ": it is corrupt" })
 	for _, c := range []struct {
 		node         *scripted

@@ -15,6 +15,7 @@ import (
 	"github.com/corebox-os/corebox/applets/internal/fanout"
 	"github.com/corebox-os/corebox/applets/internal/progress"
 	"github.com/corebox-os/corebox/applets/node/nodectl/internal/slotdir"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/noded/overview"
 	"github.com/corebox-os/corebox/pkg/update/control"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
@@ -44,10 +45,10 @@ type Options struct {
 // A Node is the updater of a member of the cluster.
 type Node interface {
 	name() string
+	status() *registry.Status // in the store, before the upgrade; nil if it has none
 	observe(context.Context) (facts, error)
 	apply(ctx context.Context, o order, bundle []byte, sent io.Writer) error
 	confirm(context.Context) error // tells the node that it is up to date, or it warns after two weeks
-	cleanUp(context.Context)
 }
 
 // An order goes with a bundle.
@@ -80,9 +81,6 @@ func (t turn) describe(s control.Status) string {
 
 // Run changes nothing unless every node responds and can take its release. It stops at the first failure.
 func Run(ctx context.Context, nodes []Node, o Options) error {
-	for _, n := range nodes {
-		defer n.cleanUp(context.WithoutCancel(ctx))
-	}
 	turns, err := o.plan(ctx, nodes)
 	if ctx.Err() != nil {
 		return errors.New("interrupted, and nothing was changed; you can repeat this command")
@@ -115,6 +113,10 @@ func (o Options) plan(ctx context.Context, nodes []Node) ([]turn, error) {
 	exempt := 0
 	for _, n := range nodes {
 		f, err := n.observe(ctx)
+		lacksRoute := errors.Is(err, fanout.ErrNotFound)
+		if lacksRoute || err == nil && f.exemption() == "" && f.isTooOld(n.status()) {
+			return nil, fmt.Errorf("cannot upgrade %s, so nothing was changed: %w", n.name(), errTooOld)
+		}
 		if fanout.HasResponded(err) {
 			return nil, fmt.Errorf("cannot upgrade %s, so nothing was changed: %w; correct that, or choose other nodes with --node", n.name(), err)
 		}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/corebox-os/corebox/applets/internal/fanout"
 	"github.com/corebox-os/corebox/applets/node/nodectl/internal/slotdir"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/noded/overview"
 	"github.com/corebox-os/corebox/pkg/testbed/need"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk/disktest"
@@ -22,7 +23,7 @@ import (
 )
 
 func running(version string, changes ...func(*facts)) facts {
-	f := facts{Status: control.Status{State: control.Unconfigured, Platform: "x86-64/default", Running: control.Slot{Version: version}}}
+	f := facts{TakesDeltas: true, Status: control.Status{State: control.Unconfigured, Platform: "x86-64/default", Running: control.Slot{Version: version}}}
 	for _, change := range changes {
 		change(&f)
 	}
@@ -89,6 +90,7 @@ func TestExemption(t *testing.T) {
 // A scripted node reports one state after the other, and stays in the last. The zero state is no response.
 type scripted struct {
 	states []facts
+	stored *registry.Status
 	orders []order
 	err    error // instead of no response
 
@@ -99,8 +101,8 @@ type scripted struct {
 
 func reports(states ...facts) *scripted { return &scripted{states: states} }
 
-func (*scripted) name() string            { return "node" }
-func (*scripted) cleanUp(context.Context) {}
+func (*scripted) name() string               { return "node" }
+func (s *scripted) status() *registry.Status { return s.stored }
 
 func (s *scripted) apply(_ context.Context, o order, bundle []byte, _ io.Writer) error {
 	s.orders = append(s.orders, o)
@@ -183,6 +185,24 @@ func TestOneNodeHoldsUpTheOthers(t *testing.T) {
 		require.Contains(t, upgradeTo2(t, other, reports(f)), want)
 		require.Empty(t, other.orders, want)
 	}
+}
+
+func TestAnOldNodeGoesByWayOf080(t *testing.T) {
+	of070 := &registry.Status{Version: "1", Compose: 6}
+	for release, old := range map[string]*scripted{
+		"0.5.0": {states: []facts{{}}, err: fanout.ErrNotFound},
+		"0.6.0": reports(running("1", func(f *facts) { f.TakesDeltas = false })),
+		"0.7.0": {states: []facts{running("1")}, stored: of070},
+	} {
+		other := reports(running("1"))
+		require.Regexp(t, "nothing was changed: .*by way of 0.8.0.*git checkout f0da0340.*make upgrade", upgradeTo2(t, other, old), release)
+		require.Empty(t, other.orders, release)
+		require.Empty(t, old.orders, release)
+	}
+
+	ownNumber := &scripted{states: []facts{running("0.1")}, stored: &registry.Status{Version: "0.1", Compose: 7}}
+	ofAPublisher := &scripted{states: []facts{running("1", func(f *facts) { f.Publisher = true })}, stored: of070}
+	require.NoError(t, Run(t.Context(), []Node{ownNumber, ofAPublisher}, Options{Source: sourceOf2(t), DryRun: true, Say: func(string) {}}))
 }
 
 func TestANodeThatHasBegun(t *testing.T) {
