@@ -50,9 +50,6 @@ type backupResult struct {
 
 func (s *Server) backUpOn(ctx context.Context, leader uint64) (int64, error) {
 	response, err := s.network.Post(ctx, leader, backupRoute, nil)
-	if status.Code(err) == codes.Unimplemented {
-		return 0, errors.New("the leader runs an earlier release")
-	}
 	if err != nil {
 		return 0, err
 	}

@@ -1,15 +1,12 @@
 package server
 
 import (
-	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/corebox-os/corebox/pkg/kv/internal/peer"
 )
@@ -122,33 +119,4 @@ type blockedReader struct{ until <-chan struct{} }
 func (b blockedReader) Read([]byte) (int, error) {
 	<-b.until
 	return 0, io.ErrUnexpectedEOF
-}
-
-func TestSnapshotForAnOlderMember(t *testing.T) {
-	g := readyGroup(t, nil, "a")
-	fill(t, g.members["a"], 3)
-	var whole atomic.Int32
-	b := g.addLearner("b", func(w http.ResponseWriter, r *http.Request) bool {
-		if strings.HasPrefix(r.URL.Path, "/raft/snapshot/") {
-			http.NotFound(w, r)
-			return false
-		}
-		return counting("/raft/snapshot", &whole)(w, r)
-	})
-	g.wait("b catches up", func() bool { return b.has("bigc") })
-	if whole.Load() == 0 {
-		t.Error("the snapshot did not come in one piece")
-	}
-}
-
-func TestSilentSenderOfAWholeSnapshot(t *testing.T) {
-	g := readyGroup(t, func(c *Config) { c.Heartbeat, c.Election = 20*time.Millisecond, 200*time.Millisecond }, "a", "b")
-	a, b := g.members["a"], g.members["b"]
-	conn, err := net.Dial("tcp", strings.TrimPrefix(b.config.PeerURLs[0], "http://"))
-	check(t, err)
-	defer func() { _ = conn.Close() }()
-	_, err = fmt.Fprintf(conn, "POST /raft/snapshot HTTP/1.1\r\nHost: b\r\nX-Etcd-Cluster-Id: %x\r\nX-Server-From: %x\r\nContent-Length: 1000\r\n\r\n", a.ClusterID(), a.ID())
-	check(t, err)
-	g.wait("b starts to receive", func() bool { return b.Measures().Installing.Load() == 1 })
-	g.wait("b gives up", func() bool { return b.Measures().Installing.Load() == 0 })
 }

@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"os"
 	"strconv"
@@ -239,16 +238,4 @@ func (s *Server) finishDownload(t transfer, size int64, m *raftpb.Message) error
 	s.measures.SnapshotSave.Since(d.began)
 	s.unpacker.Store(nil)
 	return s.offer(s.ctx, m, d.file.Name())
-}
-
-// A stallReader fails when a request's body delivers nothing for a time.
-type stallReader struct {
-	body       io.Reader
-	connection *http.ResponseController
-	patience   time.Duration
-}
-
-func (r stallReader) Read(p []byte) (int, error) {
-	_ = r.connection.SetReadDeadline(time.Now().Add(r.patience)) // TCP keepalives remain
-	return r.body.Read(p)
 }

@@ -2,7 +2,6 @@ package server
 
 import (
 	"context"
-	"net/http"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -77,14 +76,7 @@ func TestRenewAllAsksTheLeaderOnce(t *testing.T) {
 	g := newGroup(t)
 	g.initial["a"] = []string{g.address()}
 	var requests atomic.Int32
-	var older atomic.Bool
-	a := g.startBehind(g.config("a"), func(w http.ResponseWriter, r *http.Request) bool {
-		if older.Load() && r.URL.Path == "/lease/renew-all" {
-			http.NotFound(w, r)
-			return false
-		}
-		return counting("/lease/renew-all", &requests)(w, r)
-	})
+	a := g.startBehind(g.config("a"), counting("/lease/renew-all", &requests))
 	g.ready("a")
 	b := g.addLearner("b", counting("", new(atomic.Int32)))
 	g.ready("b")
@@ -92,12 +84,9 @@ func TestRenewAllAsksTheLeaderOnce(t *testing.T) {
 		_, err := a.Do(t.Context(), &etcdserverpb.InternalRaftRequest{LeaseGrant: &etcdserverpb.LeaseGrantRequest{ID: id, TTL: 100 * id}})
 		check(t, err)
 	}
-	for _, isOlder := range []bool{false, true} {
-		older.Store(isOlder)
-		ttls, err := b.RenewAll(t.Context(), []int64{3, 2, 1})
-		if err != nil || !slices.Equal(ttls, []int64{300, 0, 100}) || requests.Load() != 1 {
-			t.Errorf("older leader %t: %v after %d requests: %v", isOlder, ttls, requests.Load(), err)
-		}
+	ttls, err := b.RenewAll(t.Context(), []int64{3, 2, 1})
+	if err != nil || !slices.Equal(ttls, []int64{300, 0, 100}) || requests.Load() != 1 {
+		t.Errorf("%v after %d requests: %v", ttls, requests.Load(), err)
 	}
 }
 

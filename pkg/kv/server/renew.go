@@ -4,10 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 	"time"
 
-	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
@@ -27,9 +25,6 @@ func (s *Server) RenewAll(ctx context.Context, ids []int64) (ttls []int64, err e
 		ttls, err = s.renewHere(ctx, ids)
 		return err
 	})
-	if status.Code(err) == codes.Unimplemented {
-		return s.renewEach(ctx, ids)
-	}
 	if err == nil && len(ttls) != len(ids) {
 		return nil, fmt.Errorf("the leader renewed %d of %d leases", len(ttls), len(ids))
 	}
@@ -53,25 +48,4 @@ func (s *Server) renewHere(ctx context.Context, ids []int64) ([]int64, error) {
 		}
 	}
 	return ttls, s.note(ctx, noted...)
-}
-
-// renewEach is for a leader of release 0.2.0 or older, which takes one lease in a request.
-func (s *Server) renewEach(ctx context.Context, ids []int64) ([]int64, error) {
-	ttls, errs := make([]int64, len(ids)), make([]error, len(ids))
-	slots := make(chan struct{}, 32)
-	var calls sync.WaitGroup
-	for i, id := range ids {
-		slots <- struct{}{}
-		calls.Go(func() {
-			ttls[i], errs[i] = s.Renew(ctx, id)
-			<-slots
-		})
-	}
-	calls.Wait()
-	for _, err := range errs {
-		if err != nil && !errors.Is(err, rpctypes.ErrGRPCLeaseNotFound) {
-			return nil, err
-		}
-	}
-	return ttls, nil
 }

@@ -15,7 +15,6 @@ import (
 // they belong to the cluster.
 func (s *Server) routes() []peer.Route {
 	return []peer.Route{
-		{Path: "/raft/snapshot", Handler: http.HandlerFunc(s.takeSnapshot)},
 		{Path: partRoute, Handler: http.HandlerFunc(s.takePart)},
 		{Path: installRoute, Handler: http.HandlerFunc(s.installDownload)},
 		{Path: copyRoute, Handler: http.HandlerFunc(s.sendCopy)},

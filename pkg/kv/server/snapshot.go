@@ -1,18 +1,12 @@
 package server
 
 import (
-	"bufio"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io"
-	"net/http"
-	"os"
 	"runtime"
 	"runtime/debug"
-	"sync"
 	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -27,8 +21,6 @@ import (
 )
 
 // A member that is too far behind for the log gets the leader's whole file, in parts (upload.go).
-// Release 0.2.0 and older take and send it in one request: raft's message, the file's bytes, and
-// their checksum (CRC-32, big endian).
 
 const snapshotRate = 100 << 20 // bytes on the network in a second, so that a link of 1 Gbit/s has room for others
 
@@ -76,36 +68,10 @@ func (s *Server) uploadSnapshot(ctx context.Context, m *raftpb.Message) (int64, 
 	m = proto.Clone(m).(*raftpb.Message)
 	m.Snapshot.Metadata = &raftpb.SnapshotMetadata{Index: &snapshot.Index, Term: &snapshot.Term, ConfState: members}
 	err = s.uploadParts(ctx, m, snapshot)
-	if errors.Is(err, errNoParts) {
-		err = s.uploadWhole(ctx, m, snapshot)
-	}
 	if errors.Is(err, errFile) { // the receiver checks the file, which saves the sender from it otherwise
 		err = errors.Join(err, snapshot.Verify(ctx))
 	}
 	return snapshot.Size, err
-}
-
-func (s *Server) uploadWhole(ctx context.Context, m *raftpb.Message, snapshot *backend.Snapshot) error {
-	in, out := io.Pipe()
-	var writing sync.WaitGroup
-	defer writing.Wait() // the snapshot must not be closed while it is read
-	defer in.Close()
-	writing.Go(func() {
-		err := peer.WriteMessage(out, m)
-		sum := crc32.NewIEEE()
-		if err == nil {
-			_, err = snapshot.WriteTo(io.MultiWriter(&throttle{w: out, begin: time.Now()}, sum))
-		}
-		if err == nil {
-			_, err = out.Write(binary.BigEndian.AppendUint32(nil, sum.Sum32()))
-		}
-		out.CloseWithError(err)
-	})
-	answer, err := s.network.Post(ctx, m.GetTo(), "/raft/snapshot", in)
-	if err != nil {
-		return err
-	}
-	return answer.Close()
 }
 
 // A throttle writes no faster than snapshotRate.
@@ -120,49 +86,6 @@ func (t *throttle) Write(p []byte) (int, error) {
 	t.sent += int64(n)
 	time.Sleep(time.Until(t.begin.Add(time.Duration(t.sent) * time.Second / snapshotRate)))
 	return n, err
-}
-
-// takeSnapshot is the other end of sendSnapshot. Everything that takes long happens here,
-// beside the loop.
-func (s *Server) takeSnapshot(w http.ResponseWriter, r *http.Request) {
-	if !s.taking.TryLock() {
-		peer.Refuse(w, errBusy)
-		return
-	}
-	defer s.taking.Unlock()
-	s.measures.Installing.Add(1)
-	defer s.measures.Installing.Add(-1)
-	s.dropDownload()
-	body := stallReader{r.Body, http.NewResponseController(w), 10 * s.config.Election}
-	if err := s.downloadSnapshot(s.ctx, body); err != nil {
-		s.config.Log.WithError(err).Warn("cannot receive a snapshot from the leader")
-		peer.Refuse(w, err)
-	}
-}
-
-func (s *Server) downloadSnapshot(ctx context.Context, body io.Reader) error {
-	in := bufio.NewReaderSize(body, 1<<20)
-	m, err := peer.ReadMessage(in)
-	if err != nil {
-		return err
-	}
-	if m.GetType() != raftpb.MsgSnap || m.GetTo() != s.me.Member {
-		return errors.New("this is not a snapshot for this member")
-	}
-	if err := s.badSnapshots.check(m.GetTerm()); err != nil {
-		return err
-	}
-	if err := s.call(ctx, func() { s.level = false }); err != nil {
-		return err
-	}
-	path := s.file(receivedFile)
-	defer os.Remove(path) // unless it has been installed
-	begin := time.Now()
-	if err := save(path, in); err != nil {
-		return fmt.Errorf("cannot save a snapshot: %w", err)
-	}
-	s.measures.SnapshotSave.Since(begin)
-	return s.offer(ctx, m, path)
 }
 
 // offer checks a snapshot's file, and gives its message to raft.
@@ -183,37 +106,6 @@ func (s *Server) offer(ctx context.Context, m *raftpb.Message, path string) erro
 	}
 	// The loop has installed it, or raft did not want it, by the time of the next call.
 	return s.call(ctx, func() { s.received = nil })
-}
-
-// save writes what comes to a file, all but the checksum at the end, which has to be right.
-func save(path string, in *bufio.Reader) error {
-	file, err := os.Create(path)
-	if err != nil {
-		return err
-	}
-	defer file.Close()
-	sum := crc32.NewIEEE()
-	for {
-		chunk, err := in.Peek(in.Size())
-		if err != nil && !errors.Is(err, io.EOF) {
-			return err
-		}
-		if len(chunk) < 4 {
-			return io.ErrUnexpectedEOF
-		}
-		data := chunk[:len(chunk)-4]
-		sum.Write(data)
-		if _, err := file.Write(data); err != nil {
-			return err
-		}
-		if err != nil { // the end: chunk is all that was left
-			if binary.BigEndian.Uint32(chunk[len(data):]) != sum.Sum32() {
-				return errors.New("it was corrupted in transit")
-			}
-			return file.Sync()
-		}
-		in.Discard(len(data))
-	}
 }
 
 // fitsTwoIndexes reports whether the keys of a snapshot can be in memory beside the current ones.

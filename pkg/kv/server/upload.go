@@ -42,7 +42,7 @@ const (
 // A transfer names one snapshot on its way.
 type transfer struct {
 	term, id uint64
-	total    int64 // bytes of the file; 0 from release 0.5.0 and older
+	total    int64 // bytes of the file
 }
 
 func (t transfer) query(offset int64) string {
@@ -67,9 +67,6 @@ type upload struct {
 	offset int64
 	pace   throttle
 }
-
-// errNoParts says that the receiver is of release 0.2.0 or older.
-var errNoParts = errors.New("the member takes snapshots only in one piece")
 
 // errFile says that the file may be why a transfer has failed, and not the network.
 var errFile = errors.New("the snapshot is unusable")
@@ -128,9 +125,6 @@ func (u *upload) send(size int) error {
 			u.offset += int64(size)
 			_, err = u.pace.Write(u.body)
 			return err
-		}
-		if status.Code(err) == codes.Unimplemented {
-			return errNoParts
 		}
 		if giveUp.IsZero() {
 			giveUp = time.Now().Add(resumeWithin * u.server.config.Election)
