@@ -22,10 +22,13 @@ func stored(n *node) (all string) {
 	return all + n.MustRun("nodectl", "group", "show", "base")
 }
 
-// TestWhatRelease030StoredOpensWhole upgrades a replica and a watcher one after the other, and rolls both back.
-func TestWhatRelease030StoredOpensWhole(t *testing.T) {
+func TestWhatRelease030StoredOpensWhole(t *testing.T) { checkStored(t, "0.3.0") }
+func TestWhatRelease080StoredOpensWhole(t *testing.T) { checkStored(t, "0.8.0") }
+
+// checkStored upgrades a replica and a watcher. From previousRelease it does so one after the other, and rolls both back.
+func checkStored(t *testing.T, release string) {
 	t.Parallel()
-	earlier := earlierPrograms(t, "0.3.0")
+	earlier := earlierPrograms(t, release)
 	c := clustertest.New(t)
 	a, b := addWith(c, earlier), addWith(c, earlier)
 	systemctl, err := exec.LookPath("systemctl")
@@ -44,8 +47,10 @@ func TestWhatRelease030StoredOpensWhole(t *testing.T) {
 		a.MustRun(append([]string{"sh", "-c", `printf %s "$0" >value; ` + a.Command("nodectl").Path + ` secret set db -f value "$@"`, value}, options...)...)
 		awaitSecret(t, b, "db", value)
 	}
-	boot := func(n *node, programs string) {
-		rebootInto(n, programs)
+	boot := func(nodes []*node, programs string) {
+		for _, n := range nodes {
+			rebootInto(n, programs)
+		}
 		await(t, a, "n1 10.77.0.1 healthy voter", "nodectl", "nodes")
 		await(t, a, "n2 10.77.0.2 healthy,drained watcher", "nodectl", "nodes")
 		await(t, a, "db role=db 1/1", "nodectl", "secret", "list")
@@ -58,12 +63,17 @@ func TestWhatRelease030StoredOpensWhole(t *testing.T) {
 	a.MustRun("nodectl", "netboot", "approve", "52:54:00:00:00:01", "--name", "web1", "--label", "role=web", "--config", "base.bu", "--disk", "size>=10G", "--erase")
 	alice := credentials(a, "alice", "operator")
 
-	for i, step := range []struct {
-		node     *node
+	type change struct {
+		nodes    []*node
 		programs string
-	}{{b, ""}, {a, ""}, {b, earlier}, {a, earlier}} {
+	}
+	steps := []change{{[]*node{a, b}, ""}}
+	if release == previousRelease {
+		steps = []change{{[]*node{b}, ""}, {[]*node{a}, ""}, {[]*node{b}, earlier}, {[]*node{a}, earlier}}
+	}
+	for i, step := range steps {
 		before := stored(a)
-		boot(step.node, step.programs)
+		boot(step.nodes, step.programs)
 		if after := stored(a); after != before {
 			t.Fatalf("step %d: the cluster had\n%s\nand has\n%s", i, before, after)
 		}

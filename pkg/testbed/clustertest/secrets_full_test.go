@@ -81,46 +81,6 @@ func TestContainersAcrossNodes(t *testing.T) {
 	}
 }
 
-// TestEarlierNodesLeakNoSecret has a replica and a watcher of the last release without secrets.
-func TestEarlierNodesLeakNoSecret(t *testing.T) {
-	t.Parallel()
-	const value, inBase64 = "second-value-of-it", "c2Vjb25kLXZhbHVlLW9mLWl0"
-	earlier := earlierPrograms(t, "0.2.0")
-	c := clustertest.New(t)
-	oldReplica, replica, oldWatcher, watcher := addWith(c, earlier), add(c), addWith(c, earlier), add(c)
-	oldReplica.MustRun("nodectl", "init", "--replicas", "2")
-	token := oldReplica.MustRun("nodectl", "ticket", "--uses", "3")
-	for _, n := range []*node{replica, oldWatcher, watcher} {
-		n.MustRun("nodectl", "join", token, "--label", "role=db")
-	}
-	replica.MustRun("nodectl", "label", oldWatcher.Name, "role=db")
-	replica.MustRun(setSecret("db", value, "--selector", "role=db")...)
-	await(t, replica, "need an update: n3 db: withheld from nodes that chose their own labels: n2, n4", "nodectl", "secret", "list")
-	replica.MustRun("nodectl", "label", watcher.Name, "role=db")
-	awaitSecret(t, watcher, "db", value)
-
-	// Every role but the operator, through the earlier kvd.
-	shown := oldReplica.MustRun(anonymous("get", "--prefix", "/")...)
-	for _, files := range [][2]string{
-		{oldWatcher.Root.Path(local.NodeFile), oldWatcher.Root.Path(local.NodeFile)},
-		{credentials(oldReplica, "app", "application") + "/cert.pem", oldReplica.Root.Path("app/key.pem")},
-		{credentials(oldReplica, "bob", "reader") + "/cert.pem", oldReplica.Root.Path("bob/key.pem")},
-	} {
-		shown += oldWatcher.MustRun("kvctl", "--endpoints", "https://10.77.0.1:2379", "--cacert", oldWatcher.Root.Path(local.CAFile),
-			"--cert", files[0], "--key", files[1], "get", "--prefix", "/")
-	}
-	if strings.Count(shown, "secret-index/db") != 4 || strings.Contains(shown, inBase64) {
-		t.Errorf("the earlier replica shows:\n%s", shown)
-	}
-	if !strings.Contains(oldReplica.MustRun("kvctl", "get", "--prefix", "/"), inBase64) {
-		t.Error("an operator does not see the value, so the test looks for the wrong text")
-	}
-	if files := filesWith(t, oldWatcher, value, inBase64); len(files) > 0 {
-		t.Errorf("the earlier watcher has the value in %v", files)
-	}
-	refused(t, replica, "n3: nothing listens on port 2382", "nodectl", "ps")
-}
-
 func TestSecretsSurviveARotationAndARestore(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, 2, "--replicas", "1")

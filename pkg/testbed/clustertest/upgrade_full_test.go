@@ -18,14 +18,11 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/node/resolv"
 	"github.com/corebox-os/corebox/pkg/testbed/clustertest"
+	"github.com/corebox-os/corebox/scripts/checks"
 )
 
-// eachRelease runs a test against the releases that have clusters.
-func eachRelease(t *testing.T, test func(t *testing.T, version, programs string)) {
-	for _, version := range []string{"0.2.0", "0.3.0", "0.5.0", "0.6.0", "0.7.0"} {
-		t.Run(version, func(t *testing.T) { test(t, version, earlierPrograms(t, version)) })
-	}
-}
+// previousRelease is the one that a cluster can be mixed with.
+const previousRelease = "0.8.0"
 
 // earlierPrograms returns a directory for Node.Programs.
 func earlierPrograms(t *testing.T, earlierVersion string) string {
@@ -91,9 +88,35 @@ func checkMixed(t *testing.T, c *clustertest.Cluster, earlierVersion, round stri
 	}
 }
 
-func TestUpgradeNodeByNodeAndRollBack(t *testing.T) { eachRelease(t, upgradeAndRollBack) }
+// TestAClusterOfEachReleaseOpens starts all nodes with this version at once, on what a release has stored.
+func TestAClusterOfEachReleaseOpens(t *testing.T) {
+	for _, release := range checks.Releases()[1:] { // the first had no clusters
+		t.Run(release, func(t *testing.T) {
+			earlier := earlierPrograms(t, release)
+			c := clustertest.New(t)
+			first := addWith(c, earlier)
+			first.MustRun("nodectl", "init", "--replicas", "3", "--label", "role=first")
+			token := first.MustRun("nodectl", "ticket", "--uses", "4")
+			for range 3 {
+				addWith(c, earlier).MustRun("nodectl", "join", token)
+			}
+			operator := credentials(first, "alice", "operator")
+			checkMixed(t, c, release, "before")
 
-func upgradeAndRollBack(t *testing.T, version, earlier string) {
+			for _, n := range c.Nodes {
+				n.Programs = ""
+			}
+			powerCycleAll(c.Nodes...)
+			checkMixed(t, c, release, "after")
+			await(t, first, "kept", "kvctl", "get", "/before/n4")
+			await(t, first, "role=first", "nodectl", "nodes", "--credentials", operator)
+			addWith(c, "").MustRun("nodectl", "join", token)
+		})
+	}
+}
+
+func TestUpgradeNodeByNodeAndRollBack(t *testing.T) {
+	earlier := earlierPrograms(t, previousRelease)
 	c := clustertest.New(t)
 	first := addWith(c, earlier)
 	first.MustRun("nodectl", "init", "--replicas", "3", "--label", "role=first")
@@ -102,11 +125,11 @@ func upgradeAndRollBack(t *testing.T, version, earlier string) {
 		addWith(c, earlier).MustRun("nodectl", "join", token)
 	}
 	operator := credentials(first, "alice", "operator")
-	checkMixed(t, c, version, "before")
+	checkMixed(t, c, previousRelease, "before")
 
 	for i, n := range []*node{c.Nodes[1], c.Nodes[3], first, c.Nodes[2]} {
 		rebootInto(n, "")
-		checkMixed(t, c, version, fmt.Sprint("upgrade", i))
+		checkMixed(t, c, previousRelease, fmt.Sprint("upgrade", i))
 		if i == 0 { // a new node, admitted by an earlier replica
 			addWith(c, "").MustRun("nodectl", "join", token)
 		}
@@ -114,11 +137,11 @@ func upgradeAndRollBack(t *testing.T, version, earlier string) {
 	addWith(c, earlier).MustRun("nodectl", "join", token) // and the reverse
 	first.MustRun("nodectl", "settings", "--heartbeat", "3s")
 	first.MustRun("nodectl", "label", "n4", "after=upgrade")
-	checkMixed(t, c, version, "after")
+	checkMixed(t, c, previousRelease, "after")
 
 	for i, n := range c.Nodes[:5] {
 		rebootInto(n, earlier)
-		checkMixed(t, c, version, fmt.Sprint("rollback", i))
+		checkMixed(t, c, previousRelease, fmt.Sprint("rollback", i))
 	}
 	for _, n := range c.Nodes {
 		for _, round := range []string{"before", "upgrade0", "after", "rollback0"} {
@@ -129,9 +152,8 @@ func upgradeAndRollBack(t *testing.T, version, earlier string) {
 	refused(t, addWith(c, earlier), "the token is spent", "nodectl", "join", token)
 }
 
-func TestRollBackAFullStore(t *testing.T) { eachRelease(t, rollBackAFullStore) }
-
-func rollBackAFullStore(t *testing.T, _, earlier string) {
+func TestRollBackAFullStore(t *testing.T) {
+	earlier := earlierPrograms(t, previousRelease)
 	n := fullStore(t).Nodes[0]
 	n.WriteFile("/etc/corebox/services.d/web.conf", "PORT=80\nCHECK=none\n")
 	await(t, n, n.Address.String(), lookup("A", "web.service")...)

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/app/client/facts"
+	"github.com/corebox-os/corebox/scripts/internal/sequence"
 )
 
 // releasedProject has more files than fit the definitions in a snapshot.
@@ -27,13 +28,14 @@ services:
 volumes: {data: {}, uploads: {}}
 `
 
-// TestTheBackupsOfRelease070 replaces the programs under an application and puts them back, without the reboots of a real
-// update and fallback. The workstation always has the release of the node.
+// TestTheBackupsOfRelease070 replaces the programs under an application, first by this version's and then by those of 0.8.0,
+// without the reboots of a real update and fallback. The workstation always has the release of the node.
 func TestTheBackupsOfRelease070(t *testing.T) {
 	t.Setenv("COREBOX_TEST_RELEASE", "0.7.0")
 	o := newPlainOperator(t, 1)
 	n, dir := o.Nodes[0], o.Dir+"/shop"
-	released, current := o.binary, o.Source+"/build/corebox"
+	t.Setenv("COREBOX_TEST_RELEASE", "0.8.0")
+	previous, current := sequence.Build(t)+"/corebox", o.Source+"/build/corebox"
 	o.pushRestic()
 	o.pushPostgresVersion(17)
 	o.push("registry.test/shell:1", o.layer(nil), v1.Config{})
@@ -88,9 +90,9 @@ func TestTheBackupsOfRelease070(t *testing.T) {
 		o.appctl(dir, "restore", "--snapshot", second, "--yes")
 		requireData("second")
 	})
-	o.Step("release 0.7.0 runs the application, and restores that backup", func() {
+	o.Step("release 0.8.0 runs the application, and restores that backup", func() {
 		write("third")
-		changeTo(released, "released")
+		changeTo(previous, "previous")
 		requireData("third")
 		o.appctl(dir, "restore", "--snapshot", second, "--yes")
 		requireData("second")

@@ -24,12 +24,7 @@ func TestAProjectOfRelease040KeepsRunning(t *testing.T) {
 	started := len(o.witness.instances)
 
 	o.binary = o.Source + "/build/corebox"
-	for i, n := range o.Nodes {
-		if i == 1 {
-			output, err := o.set(second, "1", "--empty-volumes", "db")
-			require.Error(t, err, output)
-			require.Contains(t, output, "update node2, node3 first")
-		}
+	for _, n := range o.Nodes {
 		o.Host("cp", o.binary, n.Dir+"/var/corebox")
 		n.Run(`mount --bind /var/corebox "$(realpath /usr/bin/noded)"; systemctl restart boxd kvd noded`)
 		n.Run("box group compose boot")

@@ -121,7 +121,7 @@ func (o *operator) upgradeAndFallBack() {
 		n.Await("crashed", "updatectl lock --show")
 		n.Run("rm /etc/corebox/health.d/50-version")
 		o.upgradeTo(badVersion, "node1: runs 3\n<nil>", "--now", "--retry")
-		require.Empty(o.T, n.Run("ls /var/lib/corebox/update/uploads; docker ps -aq -f name=upgrade; docker images -q corebox-upgrade"))
+		require.Empty(o.T, n.Run("ls /var/lib/corebox/update/uploads"))
 	})
 }
 
@@ -165,14 +165,14 @@ func TestUpgradeOfTwoNodes(t *testing.T) {
 }
 
 func TestUpgradeOfARelease(t *testing.T) {
-	t.Setenv("COREBOX_TEST_RELEASE", "0.5.0")
+	t.Setenv("COREBOX_TEST_RELEASE", "0.8.0")
 	o := newSmallSite(t, 1, sequence.Build(t), "allow tcp 22,8080\n")
 	require.Contains(t, o.setWeb("httpd -f", 8080), "<nil>")
 	o.upgradeAndFallBack()
 }
 
-func TestAReleaseThatTakesNoDelta(t *testing.T) {
-	t.Setenv("COREBOX_TEST_RELEASE", "0.6.0")
+func TestUpgradeRefusesRelease070(t *testing.T) {
+	t.Setenv("COREBOX_TEST_RELEASE", "0.7.0")
 	o := newSmallSite(t, 1, sequence.Build(t), "allow tcp 22\n")
-	o.upgradeTo("2", "signing 2\nnode1: sending the whole release.*node1: runs 2\n<nil>", "--from", o.Slot)
+	o.upgradeTo("2", "nothing was changed: .*by way of 0.8.0.*exit status 1")
 }

@@ -161,8 +161,7 @@ func (w *world) isPossible(kind string, n *lab.Node) bool {
 	case "failover":
 		return isFirst && len(w.members) > 1 && !slices.ContainsFunc(w.pairs(), w.isBroken)
 	case "on", "off":
-		hasSetting := sequence.Release() != "0.7.0"
-		return isFirst && hasSetting && w.isOff == (kind == "on")
+		return isFirst && w.isOff == (kind == "on")
 	}
 	return isMember && len(w.members) > 1
 }

@@ -116,56 +116,50 @@ func (p *cabledPair) awaitStreams() (notes [2]string) {
 }
 
 // restart reboots a node into a version. The requests fail only while it is away: none does after the first has succeeded again.
-func (p *cabledPair) restart(i int, command, version, state string) {
+func (p *cabledPair) restart(i int, command, version string) {
 	p.tb.Helper()
 	p.nodes[i].Reboot(command)
 	p.nodes[i].Blessed(version)
-	p.awaitTunnel(state)
+	p.awaitTunnel("encrypted")
 	notes := p.awaitStreams()
 	p.tb.Logf("%s on node %d: %s and %s", command, i+1, notes[0], notes[1])
 	require.Regexp(p.tb, `^\+*-*\++$`, notes[1-i])
 	require.Regexp(p.tb, `^\+*-*\++$`, notes[i])
 }
 
-// isInClear looks at the wire for a while.
-func (p *cabledPair) isInClear() bool {
-	before := p.inClear.Load()
-	p.awaitStreams()
-	return p.inClear.Load() > before
-}
-
-// TestClusterUpgradesIntoTheTunnel has the kernel's WireGuard, the real order of a boot, and a real fallback.
-func TestClusterUpgradesIntoTheTunnel(t *testing.T) {
-	const earlier, later = "0.7.0", "1.0"
+// TestClusterUpgradesInTheTunnel has the kernel's WireGuard, the real order of a boot, and a real fallback.
+func TestClusterUpgradesInTheTunnel(t *testing.T) {
+	const earlier, later = "0.8.0", "1.0"
 	l := lab.New(t, "../../..")
 	image := l.ReleasedDisk(earlier)
 	l.Add(later, earlier, nil)
 	p := newCabledPair(t, l, image)
-	first, second := p.nodes[0], p.nodes[1]
+	second := p.nodes[1]
 	for _, n := range p.nodes {
 		n.Run("echo REBOOT_STRATEGY=off >>/etc/corebox/update.conf; systemctl restart updated")
 	}
 	l.Promote(later)
+	p.awaitTunnel("encrypted")
 	p.startStreams()
-	require.Positive(t, p.inClear.Load(), "the premise")
 	for _, n := range p.nodes {
 		n.Await("ls /run/reboot-required", "")
 	}
 	p.awaitStreams()
 
-	p.restart(0, "updatectl reboot --force", later, "clear")
-	first.Await("nodectl problems || :", "traffic to second is not encrypted, because an earlier release runs there")
-	p.restart(1, "updatectl reboot --force", later, "encrypted")
-	sealed := p.inClear.Load()
+	p.restart(0, "updatectl reboot --force", later)
+	p.restart(1, "updatectl reboot --force", later)
 	second.Want("cat /sys/class/net/corebox-wg/uevent", "DEVTYPE=wireguard")
 	second.Run("curl -fsm 60 -o /dev/null 'http://[fd99::1]:8080/'")
-	p.restart(1, "systemctl reboot", later, "encrypted")
-	require.Equal(t, sealed, p.inClear.Load(), "frames in clear since the first handshake")
+	p.restart(1, "systemctl reboot", later)
 	second.Want("systemctl is-active corebox-tunnel; systemctl --failed --no-legend --plain", "^active$")
 
-	p.restart(1, "updatectl rollback", earlier, "clear")
-	require.True(t, p.isInClear())
-	require.NotRegexp(t, "corebox-wg|2384", second.Run("ip link; ip route show table all; ip rule"))
+	p.restart(1, "updatectl rollback", earlier)
+	require.Zero(t, p.inClear.Load(), "frames in clear")
+
+	p.nodes[0].Run("nodectl settings --tunnel off")
+	p.awaitTunnel("off")
+	p.awaitStreams()
+	require.Positive(t, p.inClear.Load(), "the premise: the cable shows what is in clear")
 }
 
 // BenchmarkTunnel compares the download of a file through the nodes' tunnel with one through a tunnel of networkd's, by turns.

@@ -98,9 +98,6 @@ func (w *world) Next(random *rand.Rand) string {
 		return 0
 	}
 	rotting := 1 + random.IntN(w.size)
-	if w.isMixed { // the earlier release needs an intact quorum
-		rotting = 1
-	}
 	choices := []struct {
 		weight int
 		step   string
@@ -127,8 +124,8 @@ func (w *world) Next(random *rand.Rand) string {
 		{1, "full-target"},
 		{5, "heal"},
 		{when(w.size > 1, 8), fmt.Sprint("rot ", member, " ", rotting, " ", key, " ", pick("read", "swap", "restart", "crash"))},
-		{when(w.size > 1 && !w.isMixed, 2), fmt.Sprint("tight ", member, " ", key, " db")},
-		{when(w.size > 2 && !w.isMixed, 1), fmt.Sprint("tight ", member, " ", key, " log")},
+		{when(w.size > 1, 2), fmt.Sprint("tight ", member, " ", key, " db")},
+		{when(w.size > 2, 1), fmt.Sprint("tight ", member, " ", key, " log")},
 		{3, fmt.Sprint("hiccup ", member, " ", pick("stay", "restart"))},
 		{when(w.size > 2, 5), fmt.Sprint("replace ", member*random.IntN(2))}, // mostly the founder
 		{when(w.size == 2, 3), "replace 0"},

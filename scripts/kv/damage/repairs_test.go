@@ -31,7 +31,7 @@ func (w *world) repairs(sparesLogs bool, fault func() error) error {
 	if err := w.awaitRepair(); err != nil {
 		return err
 	}
-	if after := w.ids(); sparesLogs && !w.isMixed && !maps.Equal(before, after) {
+	if after := w.ids(); sparesLogs && !maps.Equal(before, after) {
 		return violated("a repair changes an ID", "%v became %v", before, after)
 	}
 	return nil

@@ -31,8 +31,8 @@ var (
 	four   = shape{size: 4, isGrown: true}
 )
 
-// earlierRelease is the last that repairs a member only under a new ID.
-const earlierRelease = "0.5.0"
+// earlierRelease is the one that a cluster can be mixed with.
+const earlierRelease = "0.8.0"
 
 func (w *world) earlierProgram() string {
 	dir, err := exec.Command("../../released", "binary", earlierRelease).Output()
