@@ -19,9 +19,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/base/cli"
 )
 
-// accessRelease is the first that has cp and forward.
-const accessRelease = "0.7.0"
-
 // accessFlags are the options that cp and forward have in common with exec.
 func accessFlags() []ucli.Flag {
 	return []ucli.Flag{
@@ -99,7 +96,7 @@ func (a *verbs) copy(ctx *ucli.Context) error {
 		_, _ = fmt.Fprintln(a.Err, ctl.OneLine(fmt.Sprintf(format, args...))) // the exit status has the result
 	}
 	c.Connect = func() (io.ReadWriteCloser, error) {
-		_, conn, err := ctl.ConnectSession(ctx, a.Words, ctx.Args().First(), service, accessRelease, "cp", "cp-stopped")
+		_, conn, err := ctl.ConnectSession(ctx, a.Words, ctx.Args().First(), service, "cp", "cp-stopped")
 		return conn, err
 	}
 	if isUpload {

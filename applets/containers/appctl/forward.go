@@ -75,7 +75,7 @@ func (a *verbs) forward(ctx *ucli.Context) error {
 	ctx.Context, stop = signal.NotifyContext(ctx.Context, os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	f.Connect = func() (io.ReadWriteCloser, error) {
-		_, conn, err := ctl.ConnectSession(ctx, a.Words, ctx.Args().First(), service, accessRelease, "forward")
+		_, conn, err := ctl.ConnectSession(ctx, a.Words, ctx.Args().First(), service, "forward")
 		return conn, err
 	}
 	f.Ready = func() {

@@ -11,8 +11,8 @@ import (
 	"github.com/corebox-os/corebox/applets/internal/openssh"
 )
 
-// useEndpoints is for credentials without addresses. They dial each node itself, which also works
-// with releases that have no relay, and fall back to the relays at the store's endpoints.
+// useEndpoints is for credentials without addresses. They dial each node itself,
+// and fall back to the relays at the store's endpoints.
 func (c *Connection) useEndpoints(ctx context.Context) error {
 	for _, host := range c.context.Entries() {
 		c.addresses = append(c.addresses, address{Target: openssh.Target{Host: host}})

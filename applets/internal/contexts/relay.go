@@ -32,7 +32,7 @@ const (
 	maxStatus   = 16 << 10
 )
 
-var errNoRelay = errors.New("the node has no relay: it needs a later corebox than 0.5.0; until then, use credentials without an address")
+var errTooOld = errors.New("the node runs a release before 0.8.0: bring it to 0.8.0 first, with 'git checkout f0da0340' and 'make upgrade' in your clone")
 
 // A rejection says that the node and the credentials do not accept each other.
 type rejection struct{ error }
@@ -96,7 +96,7 @@ func (a address) explainLogin(err error) error {
 	exit, exited := errors.AsType[*exec.ExitError](err)
 	switch {
 	case exited && exit.ExitCode() == 2:
-		return fmt.Errorf("%w; %w", err, errNoRelay)
+		return fmt.Errorf("%w; %w", err, errTooOld)
 	case exited && exit.ExitCode() == 255 && cmp.Or(a.User, "root") == "root" && strings.Contains(err.Error(), "Permission denied"):
 		a.User = "core"
 		return fmt.Errorf("%w; a node's default user is core, so try %s", err, a)
@@ -142,12 +142,6 @@ func (r *relay) handshake(ctx context.Context, conn net.Conn) error {
 	if err != nil {
 		return err
 	}
-	if status == nil {
-		status, err = r.askStatus(ctx)
-	}
-	if err != nil {
-		return err
-	}
 	if err := json.Unmarshal(status, r); err != nil {
 		return fmt.Errorf("cannot read the relay's response: %w", err)
 	}
@@ -159,21 +153,7 @@ func (r *relay) handshake(ctx context.Context, conn net.Conn) error {
 	return nil
 }
 
-// askStatus is for a node of release 0.6.0.
-func (r *relay) askStatus(ctx context.Context) ([]byte, error) {
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://relay/", nil)
-	if err != nil {
-		return nil, err
-	}
-	response, err := r.streams.RoundTrip(request)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = response.Body.Close() }() // it was only read
-	return io.ReadAll(io.LimitReader(response.Body, maxStatus))
-}
-
-// upgrade also returns the relay's status, if the node has sent it along.
+// upgrade also returns the relay's status.
 func upgrade(conn net.Conn) (upgraded net.Conn, status []byte, err error) {
 	if _, err := io.WriteString(conn, "GET /v1/relay HTTP/1.1\r\nHost: relay\r\nConnection: Upgrade\r\nUpgrade: corebox-relay\r\n\r\n"); err != nil {
 		return nil, nil, err
@@ -185,12 +165,13 @@ func upgrade(conn net.Conn) (upgraded net.Conn, status []byte, err error) {
 	}
 	switch response.StatusCode {
 	case http.StatusSwitchingProtocols:
-		if header := response.Header.Get("Corebox-Relay-Status"); header != "" {
-			status = []byte(header)
+		status = []byte(response.Header.Get("Corebox-Relay-Status"))
+		if len(status) == 0 {
+			return nil, nil, errTooOld
 		}
 		return struct{ net.Conn }{conn}, status, nil // net/http must not see the TLS
 	case http.StatusNotFound:
-		return nil, nil, errNoRelay
+		return nil, nil, errTooOld
 	case http.StatusForbidden:
 		return nil, nil, rejection{reasonOf(response)}
 	}

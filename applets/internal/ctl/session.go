@@ -69,11 +69,7 @@ func RunSession(ctx *ucli.Context, words apps.Words) error {
 	if err != nil {
 		return err
 	}
-	route, release := ctx.Command.Name, "0.5.0"
-	if ctx.IsSet("env") || ctx.IsSet("workdir") {
-		route, release = route+"/v2", "0.6.0"
-	}
-	node, conn, err := ConnectSession(ctx, words, name, service, release, route)
+	node, conn, err := ConnectSession(ctx, words, name, service, ctx.Command.Name)
 	if err != nil {
 		return cli.ExitWith(exitNoStatus, err)
 	}
@@ -122,8 +118,8 @@ func sessionRequest(ctx *ucli.Context) (console.Request, error) {
 }
 
 // ConnectSession asks one node after the other, and tries the next route only if all say that they lack the service.
-// Nothing has started when it returns. release is the first that has the routes.
-func ConnectSession(ctx *ucli.Context, words apps.Words, name, service, release string, routes ...string) (node string, conn io.ReadWriteCloser, err error) {
+// Nothing has started when it returns.
+func ConnectSession(ctx *ucli.Context, words apps.Words, name, service string, routes ...string) (node string, conn io.ReadWriteCloser, err error) {
 	request := fanout.Request{Method: http.MethodPost, Protocol: console.Protocol, Timeout: ctx.Duration("timeout")}
 	request.Access, err = sessionAccess(ctx, name)
 	if err != nil {
@@ -142,8 +138,6 @@ func ConnectSession(ctx *ucli.Context, words apps.Words, name, service, release 
 			case err == nil:
 				return n.Name, conn, nil
 			case errors.Is(err, fanout.ErrElsewhere):
-			case errors.Is(err, fanout.ErrNotFound):
-				failures = append(failures, n.Name+": its release is older than "+release+", and cannot do this; update it")
 			default:
 				failures = append(failures, OneLine(n.Name+": "+err.Error()))
 			}

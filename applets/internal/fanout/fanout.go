@@ -125,7 +125,7 @@ func open(ctx context.Context, r Request, n registry.Node) (io.ReadCloser, error
 	}
 	response, err := r.Access.NodeTransport(n).RoundTrip(request)
 	if errors.Is(err, syscall.ECONNREFUSED) {
-		return nil, fmt.Errorf("nothing listens on port %d: its noded is stopped, or older than release 0.3.0", layout.InspectPort)
+		return nil, fmt.Errorf("nothing listens on port %d: its noded is stopped", layout.InspectPort)
 	}
 	if err != nil {
 		return nil, err

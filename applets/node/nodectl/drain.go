@@ -78,11 +78,7 @@ func (n nodeCall) await(drained bool) (*registry.Status, error) {
 	if !errors.Is(err, context.DeadlineExceeded) {
 		return status, err
 	}
-	hint := "'nodectl nodes' shows how far it is"
-	if status != nil && status.Version == "0.2.0" {
-		hint = "it runs version 0.2.0, which cannot drain"
-	}
-	return nil, fmt.Errorf("%s has not finished within %v, and the order stands; %s", n.name, n.options.Duration("timeout"), hint)
+	return nil, fmt.Errorf("%s has not finished within %v, and the order stands; 'nodectl nodes' shows how far it is", n.name, n.options.Duration("timeout"))
 }
 
 func (c clusterVerbs) drain(n nodeCall) error {

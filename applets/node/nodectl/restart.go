@@ -40,9 +40,6 @@ func (c inspectVerbs) order(ctx context.Context, request fanout.Request, node re
 		},
 		End: func(_ string, failure error) { err = failure },
 	})
-	if errors.Is(err, fanout.ErrNotFound) {
-		err = errors.New("its release is older than 0.4.0, and cannot do this; update it")
-	}
 	return state, err
 }
 

@@ -126,7 +126,6 @@ func secretNotes(s authority.SecretSpec, states map[string]authority.SecretState
 		{authority.SecretFailed, "failed on %s; 'nodectl nodes' shows why"},
 		{authority.SecretPending, "not yet delivered to %s"},
 		{authority.SecretNodeDown, "not delivered to nodes that are down: %s"},
-		{authority.SecretUnsupported, "not delivered to nodes that need an update: %s"},
 		{authority.SecretWithheld, "withheld from nodes that chose their own labels: %s; grant the labels with 'nodectl label NODE KEY=VALUE'"},
 	} {
 		nodes := nodesIn(states, kind.state)

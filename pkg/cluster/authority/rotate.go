@@ -100,7 +100,7 @@ func (a Authority) Rekey(ctx context.Context) (down []string, err error) {
 		return p.down, nil
 	case len(p.behind) > 0:
 		return nil, fmt.Errorf("the CA is unchanged, because these running nodes have not replaced their keys: %s; "+
-			"update them if they run 0.2.0, or remove them", strings.Join(p.behind, " "))
+			"try again, or remove them", strings.Join(p.behind, " "))
 	case len(restarting) > 0 && p.quorum:
 		return nil, fmt.Errorf("the CA is unchanged, because these nodes have been down for less than %v, and may be restarting: %s; "+
 			"use a longer --timeout", a.restartTime, strings.Join(restarting, " "))

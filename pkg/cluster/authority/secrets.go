@@ -18,12 +18,11 @@ type (
 
 // The states of a secret on a node whose labels match.
 const (
-	SecretDelivered   = secret.Delivered
-	SecretPending     = secret.Pending
-	SecretFailed      = secret.Failed
-	SecretNodeDown    = secret.Down
-	SecretUnsupported = secret.Unsupported
-	SecretWithheld    = secret.Withheld
+	SecretDelivered = secret.Delivered
+	SecretPending   = secret.Pending
+	SecretFailed    = secret.Failed
+	SecretNodeDown  = secret.Down
+	SecretWithheld  = secret.Withheld
 )
 
 // MaxSecretSize is the limit of a secret's value, in bytes.

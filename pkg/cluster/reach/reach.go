@@ -55,7 +55,7 @@ func Paths(replica bool) []Path {
 }
 
 // Survey returns those of the paths that work with at least one of the replicas, in their order.
-// A replica of release 0.2.0 does not connect back. config presents the node's certificate.
+// config presents the node's certificate.
 func Survey(ctx context.Context, config *tls.Config, replicas []netip.Addr, paths []Path) []Path {
 	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
 	defer cancel()

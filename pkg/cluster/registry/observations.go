@@ -15,7 +15,7 @@ type Observations struct {
 	Backup      Backup        `json:"backup,omitzero"` // of the replica that leads the store
 	// Warnings are the problems that leave the node healthy, by topic.
 	Warnings map[string]string `json:"warnings,omitempty"`
-	// Notifies says that the node can send notifications if it is a replica, as 0.5.0 cannot.
+	// Notifies is always true. Release 0.8.0 leaves the notifications only to a replica that says so.
 	Notifies bool  `json:"notifies,omitempty"`
 	Usage    Usage `json:"usage,omitzero"`
 	// Tunnel has the node's public key for WireGuard. It is the zero value on release 0.7.0.

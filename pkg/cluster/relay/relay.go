@@ -2,7 +2,7 @@
 // applets/internal/contexts is the client.
 //
 // The client upgrades a request for Path on layout.InspectPort, with its certificate, and then
-// speaks HTTP/2. The response to the upgrade has a Status in StatusHeader, and a GET returns one too.
+// speaks HTTP/2. The response to the upgrade has a Status in StatusHeader.
 // A CONNECT (RFC 9113, section 8.5) opens a TCP connection to a node, or fails with 403 if that is
 // not allowed, with 503 if the node refuses it, and otherwise with 502. Its body may begin before the response.
 //
@@ -13,7 +13,6 @@ package relay
 import (
 	"context"
 	"crypto/x509"
-	"encoding/json"
 	"errors"
 	"io"
 	"log"
@@ -32,7 +31,7 @@ const (
 	Protocol = "corebox-relay"
 )
 
-// StatusHeader has JSON. A node of release 0.6.0 does not send it.
+// StatusHeader has JSON.
 const StatusHeader = "Corebox-Relay-Status"
 
 const (
@@ -74,7 +73,7 @@ func (s Server) Serve(ctx context.Context, conn net.Conn, user *x509.Certificate
 
 func (s Server) handle(w http.ResponseWriter, r *http.Request, role layout.Role) {
 	if r.Method != http.MethodConnect {
-		_ = json.NewEncoder(w).Encode(s.Status()) // the client may be gone
+		http.Error(w, "a relay takes only CONNECT", http.StatusMethodNotAllowed)
 		return
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), dialTimeout)

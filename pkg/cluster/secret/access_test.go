@@ -98,11 +98,11 @@ func TestProgress(t *testing.T) {
 		entry("behind", "", "role=db", has(map[string]bool{"old": true})),
 		entry("broken", "", "role=db", has(map[string]bool{"new": false})),
 		entry("off", "", "role=db", nil),
-		entry("older", "", "role=db", has(nil)),
+		entry("starting", "", "role=db", has(nil)),
 		entry("claiming", "role=db", "", has(map[string]bool{"new": true})),
 		entry("other", "", "role=web", has(map[string]bool{})),
 	})
-	want := map[string]State{"done": Delivered, "behind": Pending, "broken": Failed, "off": Down, "older": Unsupported, "claiming": Withheld}
+	want := map[string]State{"done": Delivered, "behind": Pending, "broken": Failed, "off": Down, "starting": Pending, "claiming": Withheld}
 	if !maps.Equal(got, want) {
 		t.Errorf("got %v", got)
 	}

@@ -7,12 +7,11 @@ type State string
 
 // The states.
 const (
-	Delivered   State = "delivered"
-	Pending     State = "pending"
-	Failed      State = "failed"      // the node cannot write the file, or restart a user
-	Down        State = "down"        // it gets the secret when it returns
-	Unsupported State = "unsupported" // it runs release 0.2.0
-	Withheld    State = "withheld"    // it matches only by labels that it chose itself
+	Delivered State = "delivered"
+	Pending   State = "pending"
+	Failed    State = "failed"   // the node cannot write the file, or restart a user
+	Down      State = "down"     // it gets the secret when it returns
+	Withheld  State = "withheld" // it matches only by labels that it chose itself
 )
 
 // Progress returns the state of each node whose labels match, by name.
@@ -32,8 +31,6 @@ func stateOn(n registry.Entry, s Spec) State {
 		return Withheld
 	case n.Status == nil:
 		return Down
-	case n.Status.Secrets == nil:
-		return Unsupported
 	}
 	inUse, given := n.Status.Secrets[s.Version]
 	switch {

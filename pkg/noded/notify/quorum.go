@@ -16,7 +16,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/finding"
 	"github.com/corebox-os/corebox/pkg/model/layout"
-	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // A quorumAlarm reports the one problem that cannot go through the store: that its replica cannot read from a quorum.
@@ -74,8 +73,7 @@ func (q *quorumAlarm) readCopy(ctx context.Context) {
 	}
 	q.earlier = nil
 	for _, e := range entries {
-		lacksAlarm := e.Status != nil && e.Status.Compose < project.Judging
-		if e.Replica && e.Name < q.node && !lacksAlarm {
+		if e.Replica && e.Name < q.node {
 			q.earlier = append(q.earlier, e.Address)
 		}
 	}

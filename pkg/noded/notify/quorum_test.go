@@ -3,7 +3,6 @@ package notify
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net/http"
 	"net/netip"
 	"path/filepath"
@@ -15,7 +14,6 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/model/layout"
-	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // A loneStore responds only from its own copy, or not at all.
@@ -34,7 +32,7 @@ func (s *loneStore) Get(ctx context.Context, key string, options ...clientv3.OpO
 func TestALostQuorumIsOneMessageAndItsEndAnother(t *testing.T) {
 	f := newFixture(t)
 	f.put(settingsKey, encode(Settings{Webhook: f.url, Template: placeholder, Delay: defaultDelay}))
-	f.put(layout.Live+"a", fmt.Sprintf(`{"compose": %d}`, project.Judging))
+	f.put(layout.Live+"a", "{}")
 	store, dir, seesA := &loneStore{KV: f.store.KV}, t.TempDir(), true
 	start := func(node string) *quorumAlarm {
 		q := newQuorumAlarm(store, node, filepath.Join(dir, node))
@@ -76,26 +74,16 @@ func TestALostQuorumIsOneMessageAndItsEndAnother(t *testing.T) {
 }
 
 func TestNoReplicaLeavesTheMessageToOneThatCannotSendIt(t *testing.T) {
-	for name, a := range map[string]struct {
-		release    int
-		closedPort uint16
-	}{
-		"its kvd has not started": {project.Judging, layout.PeerPort},
-		"it has release 0.6.0":    {release: project.Judging - 1},
-	} {
-		t.Run(name, func(t *testing.T) {
-			f := newFixture(t)
-			f.put(settingsKey, encode(Settings{Webhook: f.url, Template: placeholder, Delay: defaultDelay}))
-			f.put(layout.Live+"a", fmt.Sprintf(`{"compose": %d}`, a.release))
-			b := newQuorumAlarm(f.store.KV, "b", filepath.Join(t.TempDir(), "sent"))
-			b.responds = func(_ context.Context, to netip.AddrPort) bool { return to.Port() != a.closedPort }
-			for range 2 * defaultDelay / maxInterval {
-				f.now = f.now.Add(maxInterval)
-				b.round(t.Context(), false, f.now)
-			}
-			require.Len(t, f.bodies, 1)
-		})
+	f := newFixture(t)
+	f.put(settingsKey, encode(Settings{Webhook: f.url, Template: placeholder, Delay: defaultDelay}))
+	f.put(layout.Live+"a", "{}")
+	b := newQuorumAlarm(f.store.KV, "b", filepath.Join(t.TempDir(), "sent"))
+	b.responds = func(_ context.Context, to netip.AddrPort) bool { return to.Port() != layout.PeerPort } // its kvd has not started
+	for range 2 * defaultDelay / maxInterval {
+		f.now = f.now.Add(maxInterval)
+		b.round(t.Context(), false, f.now)
 	}
+	require.Len(t, f.bodies, 1)
 }
 
 func TestRunTellsOfALostQuorum(t *testing.T) {

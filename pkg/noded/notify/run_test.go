@@ -124,14 +124,15 @@ func TestEachProblemArrivesOnce(t *testing.T) {
 	f.delete(layout.Live + "a")
 	require.Equal(t, []string{"PROBLEM a: down: it is off, or cut off from the store\nNext, on your workstation: nodectl nodes"}, f.pass(b))
 
-	t.Log("it returns with 0.5.0, and the store is full")
+	t.Log("it returns, and the store is full")
 	f.put(layout.Live+"a", `{}`)
 	working := f.store.KV
 	f.store.KV = fullStore{working}
-	require.Equal(t, []string{"RESOLVED a: down"}, f.pass(b))
+	a = f.replica("a")
+	require.Equal(t, []string{"RESOLVED a: down"}, f.pass(a, b))
 	f.store.KV = working
-	require.Empty(t, f.pass(b))
-	require.Empty(t, f.pass(f.replica("b")))
+	require.Empty(t, f.pass(a, b))
+	require.Empty(t, f.pass(f.replica("a")))
 }
 
 func TestNoHeartbeatWhileNoMessageCanBeSent(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/noded/overview"
 )
 
-// look needs a quorum. The sender is the first live replica whose release can notify. The store's
+// look needs a quorum. The sender is the first live replica. The store's
 // leader would not do: its noded may be the one that has died.
 func look(ctx context.Context, store *clientv3.Client) (v view, sender string, err error) {
 	cluster, err := overview.Read(ctx, store)
@@ -31,7 +31,7 @@ func look(ctx context.Context, store *clientv3.Client) (v view, sender string, e
 		return v, "", err
 	}
 	for _, n := range slices.Backward(cluster.Nodes) {
-		if n.Replica && n.Status != nil && n.Status.Notifies {
+		if n.Replica && n.Status != nil {
 			sender = n.Name
 		}
 	}

@@ -97,9 +97,6 @@ func AdviseOnRevert(g rollout.Status) string {
 	return finding.Finding{Remedy: judge.AfterRevert(g)}.Error()
 }
 
-// Reword puts a message of release 0.6.0 or earlier about an application into appctl's words.
-func Reword(text, name string) string { return finding.Reword(text, name) }
-
 // notice is how long before their end credentials are a problem.
 const notice = 7 * 24 * time.Hour
 

@@ -73,7 +73,7 @@ func (s Server) handleSessions(mux *http.ServeMux) {
 		}
 		route := "POST " + sessionsPath + "{group}/{service}/" + verb.name
 		mux.HandleFunc(route, serve)
-		mux.HandleFunc(route+"/v2", serve) // for a request with Env or Dir, which release 0.5.0 must refuse
+		mux.HandleFunc(route+"/v2", serve) // a client of release 0.8.0 uses it for a request with Env or Dir
 	}
 }
 

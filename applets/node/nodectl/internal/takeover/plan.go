@@ -41,7 +41,7 @@ type facts struct {
 	NoCluster   string // why it reaches no replica
 	Order       order  // of the live system
 
-	// IsComplete is false from the installer of 0.6.0, which lacks what follows, and the later fields of a disk.
+	// IsComplete is false if the survey has ended early, or if the installer is too old to use.
 	IsComplete  bool
 	Mounts      []mounted
 	Swap        []string
@@ -174,9 +174,7 @@ func (i *Installation) plan(old Login, f facts, n needs) (o order, err error) {
 	if module := cmp.Or(n.disks.missing(o.Disk.Drivers), n.cards.missing(f.CardDrivers)); module != "" {
 		return o, fmt.Errorf("its disk or network card needs the driver %s, which this image lacks; the flavor metal has more: 'make install FLAVOR=metal', or --flavor metal for a channel's", module)
 	}
-	if f.IsComplete {
-		o.compare(f, n)
-	}
+	o.compare(f, n)
 	return o, nil
 }
 

@@ -80,7 +80,7 @@ func TestPlan(t *testing.T) {
 		i, old = Installation{Request: Request{Disk: "sdb"}}, Login{port: 22, keys: []string{publicKey}}
 		f = facts{FreeMemory: 400 << 20, HostKeys: 1, Disks: []disk{
 			{Path: "sda", Names: []string{"sda"}, Size: 8 << 30, IDs: "a"},
-			{Path: "sdb", Names: []string{"sdb"}, Volumes: []string{"md0"}, Size: 8 << 30, IDs: "b", HasRoot: true, Drivers: []driver{{"ahci", ""}}},
+			{Path: "sdb", Names: []string{"sdb"}, Volumes: []string{"md0"}, Size: 8 << 30, IDs: "b", HasRoot: true, HasBootCode: true, Drivers: []driver{{"ahci", ""}}},
 		}}
 		f.Network, _ = staticNetwork(netplan.Host{})
 		c.change()

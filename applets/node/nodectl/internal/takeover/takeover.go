@@ -174,6 +174,9 @@ func (i *Installation) load(ctx context.Context, old Login) (o order, err error)
 	if err != nil {
 		return o, err
 	}
+	if f.NoKexec == "" && !f.IsComplete { // the plan would not know what it erases
+		return o, errors.New("cannot survey it, which needs an image of release 0.8.0 or later")
+	}
 	o, err = i.plan(old, f, image.needs)
 	if err == nil && i.Fits != nil {
 		err = i.Fits(string(architecture), uint64(o.Disk.Size), uint64(old.memory))
@@ -240,9 +243,6 @@ func (i *Installation) ask(old Login, f facts, o order, slot slotdir.Slot) error
 		i.show("config", "takes precedence over these settings, and may erase other disks")
 	}
 	i.show("will lack", o.Lacks...)
-	if !f.IsComplete {
-		i.show("warning", "an image of 0.6.0 keeps no mirror and no mounts, and does not tell what else the node will lack")
-	}
 	for _, warning := range o.Warnings {
 		i.show("warning", warning)
 	}
