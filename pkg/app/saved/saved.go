@@ -57,7 +57,7 @@ type Cluster struct {
 	Secrets map[string]json.RawMessage `json:"secrets,omitempty"`
 	// Settings is a registry.Settings without what it says of single nodes.
 	Settings json.RawMessage `json:"settings"`
-	// Notifications is a notify.Settings, or nil.
+	// Notifications is a notifyconf.Settings, or nil.
 	Notifications json.RawMessage `json:"notifications,omitempty"`
 	// Backups has no credentials and no password. See project.ClusterBackup.Public.
 	Backups project.ClusterBackup `json:"backups"`

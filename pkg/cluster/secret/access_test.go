@@ -10,15 +10,15 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/cluster/caller/callertest"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/model/labels"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
-func selector(t *testing.T, text string) rollout.Selector {
+func selector(t *testing.T, text string) labels.Selector {
 	t.Helper()
-	s, err := rollout.ParseSelector(text)
+	s, err := labels.ParseSelector(text)
 	require.NoError(t, err)
 	return s
 }

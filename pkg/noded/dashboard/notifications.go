@@ -5,12 +5,13 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/cluster/notifyconf"
 	"github.com/corebox-os/corebox/pkg/noded/notify"
 )
 
 type (
 	// NotificationSettings say where a cluster reports its problems to.
-	NotificationSettings = notify.Settings
+	NotificationSettings = notifyconf.Settings
 	// A NotificationChange has the settings that an operator has given.
 	NotificationChange = notify.Change
 )

@@ -14,14 +14,12 @@ import (
 	"unicode"
 
 	"github.com/corebox-os/corebox/pkg/base/redact"
+	"github.com/corebox-os/corebox/pkg/cluster/notifyconf"
 	"github.com/corebox-os/corebox/pkg/model/advice"
 	"github.com/corebox-os/corebox/pkg/model/finding"
 )
 
 const (
-	placeholder = "{{message}}"
-	// defaultTemplate has the fields that most chat servers read.
-	defaultTemplate = `{"text":"{{message}}","content":"{{message}}"}`
 	// maxMessage, in bytes, is below Discord's limit of 2,000 characters. Twice that is below ntfy's 4 KiB.
 	maxMessage     = 1700
 	maxLine        = 400
@@ -74,24 +72,24 @@ func plain(text string) string {
 }
 
 // post sends a message to the webhook. In a template that is JSON, the placeholder is within a string.
-func (s Settings) post(ctx context.Context, message string) error {
-	template, contentType := cmp.Or(s.Template, defaultTemplate), "text/plain; charset=utf-8"
+func post(ctx context.Context, s notifyconf.Settings, message string) error {
+	template, contentType := cmp.Or(s.Template, notifyconf.DefaultTemplate), "text/plain; charset=utf-8"
 	if json.Valid([]byte(template)) {
 		quoted, _ := json.Marshal(message) // every string encodes
 		message, contentType = string(quoted[1:len(quoted)-1]), "application/json"
 	}
-	request, err := http.NewRequest(http.MethodPost, s.Webhook, strings.NewReader(strings.ReplaceAll(template, placeholder, message)))
+	request, err := http.NewRequest(http.MethodPost, s.Webhook, strings.NewReader(strings.ReplaceAll(template, notifyconf.Placeholder, message)))
 	if err != nil {
-		return errURL
+		return notifyconf.ErrURL
 	}
 	request.Header.Set("Content-Type", contentType)
 	return send(ctx, request)
 }
 
-func (s Settings) beat(ctx context.Context) error {
+func beat(ctx context.Context, s notifyconf.Settings) error {
 	request, err := http.NewRequest(http.MethodGet, s.Heartbeat, nil)
 	if err != nil {
-		return errURL
+		return notifyconf.ErrURL
 	}
 	return send(ctx, request)
 }

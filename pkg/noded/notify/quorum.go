@@ -13,6 +13,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/cluster/notifyconf"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/finding"
 	"github.com/corebox-os/corebox/pkg/model/layout"
@@ -30,7 +31,7 @@ type quorumAlarm struct {
 	responds func(context.Context, netip.AddrPort) bool
 
 	// These are from the replica's own copy of the store, and outlast its kvd.
-	settings    Settings
+	settings    notifyconf.Settings
 	earlier     []netip.Addr // of the replicas whose names sort before this one's
 	isRebooting bool         // some node has announced that
 
@@ -120,7 +121,7 @@ func (q *quorumAlarm) deliver(ctx context.Context, text string, isBeginning bool
 	if isBeginning && slices.ContainsFunc(q.earlier, func(other netip.Addr) bool { return q.maySend(ctx, other) }) {
 		return false
 	}
-	return q.settings.post(ctx, text) == nil // the heartbeat's silence reports a failure
+	return post(ctx, q.settings, text) == nil // the heartbeat's silence reports a failure
 }
 
 // maySend reports whether another replica has its noded, and the kvd from which that gets the webhook.

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/cluster/notifyconf"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
@@ -31,7 +32,7 @@ func (s *loneStore) Get(ctx context.Context, key string, options ...clientv3.OpO
 
 func TestALostQuorumIsOneMessageAndItsEndAnother(t *testing.T) {
 	f := newFixture(t)
-	f.put(settingsKey, encode(Settings{Webhook: f.url, Template: placeholder, Delay: defaultDelay}))
+	f.put(notifyconf.Key, encode(notifyconf.Settings{Webhook: f.url, Template: notifyconf.Placeholder, Delay: notifyconf.DefaultDelay}))
 	f.put(layout.Live+"a", "{}")
 	store, dir, seesA := &loneStore{KV: f.store.KV}, t.TempDir(), true
 	start := func(node string) *quorumAlarm {
@@ -75,11 +76,11 @@ func TestALostQuorumIsOneMessageAndItsEndAnother(t *testing.T) {
 
 func TestNoReplicaLeavesTheMessageToOneThatCannotSendIt(t *testing.T) {
 	f := newFixture(t)
-	f.put(settingsKey, encode(Settings{Webhook: f.url, Template: placeholder, Delay: defaultDelay}))
+	f.put(notifyconf.Key, encode(notifyconf.Settings{Webhook: f.url, Template: notifyconf.Placeholder, Delay: notifyconf.DefaultDelay}))
 	f.put(layout.Live+"a", "{}")
 	b := newQuorumAlarm(f.store.KV, "b", filepath.Join(t.TempDir(), "sent"))
 	b.responds = func(_ context.Context, to netip.AddrPort) bool { return to.Port() != layout.PeerPort } // its kvd has not started
-	for range 2 * defaultDelay / maxInterval {
+	for range 2 * notifyconf.DefaultDelay / maxInterval {
 		f.now = f.now.Add(maxInterval)
 		b.round(t.Context(), false, f.now)
 	}
@@ -88,7 +89,7 @@ func TestNoReplicaLeavesTheMessageToOneThatCannotSendIt(t *testing.T) {
 
 func TestRunTellsOfALostQuorum(t *testing.T) {
 	f := newFixture(t)
-	f.put(settingsKey, encode(Settings{Webhook: f.url, Template: placeholder, Delay: 5 * time.Second}))
+	f.put(notifyconf.Key, encode(notifyconf.Settings{Webhook: f.url, Template: notifyconf.Placeholder, Delay: 5 * time.Second}))
 	f.store.KV = &loneStore{KV: f.store.KV}
 	var running sync.WaitGroup
 	t.Cleanup(running.Wait)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/mirror"
+	"github.com/corebox-os/corebox/pkg/cluster/notifyconf"
 	"github.com/corebox-os/corebox/pkg/model/finding"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/rehearsal"
@@ -49,7 +50,7 @@ type notifier struct {
 
 	markedAt *int64 // the revision of the settings with which layout.NoAlerts is known to agree
 
-	settings     Settings
+	settings     notifyconf.Settings
 	nextPost     time.Time
 	failingSince time.Time // zero unless a message is waiting
 	nextBeat     time.Time
@@ -68,7 +69,7 @@ func Run(ctx context.Context, store *clientv3.Client, node, root, file string, w
 		s, err := load(call, store)
 		cancel()
 		if rehearsal.IsOn(root) {
-			s.settings = Settings{Delay: defaultDelay}
+			s.settings = notifyconf.Settings{Delay: notifyconf.DefaultDelay}
 		} else {
 			quorum.round(ctx, err == nil, time.Now())
 		}
@@ -84,14 +85,14 @@ func Run(ctx context.Context, store *clientv3.Client, node, root, file string, w
 	}
 }
 
-func (s Settings) isOff() bool { return s.Webhook == "" && s.Heartbeat == "" }
+func isOff(s notifyconf.Settings) bool { return s.Webhook == "" && s.Heartbeat == "" }
 
-func (s Settings) interval() time.Duration { return min(s.Delay/6, maxInterval) }
+func interval(s notifyconf.Settings) time.Duration { return min(s.Delay/6, maxInterval) }
 
 // pause waits for a change of the keys and, unless notifications are off, at most for an interval.
 func (n *notifier) pause(ctx context.Context, s stored) {
-	if !s.settings.isOff() {
-		limited, cancel := context.WithTimeout(ctx, s.settings.interval())
+	if !isOff(s.settings) {
+		limited, cancel := context.WithTimeout(ctx, interval(s.settings))
 		defer cancel()
 		ctx = limited
 	}
@@ -107,7 +108,7 @@ func (n *notifier) round(ctx context.Context, s stored, now time.Time) {
 	if s.sentRevision != n.sentRevision {
 		n.sent, n.sentRevision = s.sent, s.sentRevision
 	}
-	if s.settings.isOff() {
+	if isOff(s.settings) {
 		clear(n.tracker)
 		return
 	}
@@ -117,7 +118,7 @@ func (n *notifier) round(ctx context.Context, s stored, now time.Time) {
 	if err != nil { // the heartbeat's silence reports that
 		return
 	}
-	span := min(now.Sub(n.looked), 2*s.settings.interval()) // one look says little about a long gap
+	span := min(now.Sub(n.looked), 2*interval(s.settings)) // one look says little about a long gap
 	n.looked = now
 	v.mergeFailedImages(n.sent)
 	n.tracker.observe(v, n.sent, span, s.settings.Delay)
@@ -127,7 +128,7 @@ func (n *notifier) round(ctx context.Context, s stored, now time.Time) {
 	}
 	if s.settings.Heartbeat != "" && !now.Before(n.nextBeat) && n.canReport(now) {
 		n.nextBeat = now.Add(beatInterval)
-		n.beats.Go(func() { n.report(heartbeatTopic, s.settings.beat(ctx)) })
+		n.beats.Go(func() { n.report(heartbeatTopic, beat(ctx, s.settings)) })
 	}
 	if s.settings.Webhook != "" && !now.Before(n.nextPost) {
 		n.deliver(ctx, n.tracker.due(v, n.sent, s.settings.Delay), now)
@@ -139,7 +140,7 @@ func (n *notifier) round(ctx context.Context, s stored, now time.Time) {
 
 // canReport is what a heartbeat vouches for. A node that keeps restarting never gets to send a message.
 func (n *notifier) canReport(now time.Time) bool {
-	isSettled := now.Sub(n.started) >= min(n.settings.Delay, defaultDelay)
+	isSettled := now.Sub(n.started) >= min(n.settings.Delay, notifyconf.DefaultDelay)
 	delivers := n.failingSince.IsZero() || now.Sub(n.failingSince) < maxUndelivered
 	return isSettled && delivers
 }
@@ -150,7 +151,7 @@ func (n *notifier) deliver(ctx context.Context, due news, now time.Time) {
 	text, part := due.message()
 	if !part.isEmpty() {
 		n.nextPost = now.Add(n.settings.Delay / 2)
-		err := n.settings.post(ctx, text)
+		err := post(ctx, n.settings, text)
 		n.report(webhookTopic, err)
 		if err != nil {
 			n.failingSince = cmp.Or(n.failingSince, now)
@@ -197,12 +198,12 @@ func (n *notifier) runTests(ctx context.Context, tests map[string]test) {
 	}
 }
 
-func (n *notifier) try(ctx context.Context, s Settings) error {
+func (n *notifier) try(ctx context.Context, s notifyconf.Settings) error {
 	if rehearsal.IsOn(n.root) {
 		return rehearsal.ErrSilent
 	}
 	if s.Heartbeat != "" {
-		if err := s.beat(ctx); err != nil {
+		if err := beat(ctx, s); err != nil {
 			return fmt.Errorf("the heartbeat: %w", err)
 		}
 	}
@@ -211,9 +212,9 @@ func (n *notifier) try(ctx context.Context, s Settings) error {
 	}
 	text := "TEST from " + n.node + ": this cluster's problems will be reported here."
 	if s.Template == "" {
-		text += " If you see this as JSON, run: nodectl notify --template '" + placeholder + "'"
+		text += " If you see this as JSON, run: nodectl notify --template '" + notifyconf.Placeholder + "'"
 	}
-	if err := s.post(ctx, text); err != nil {
+	if err := post(ctx, s, text); err != nil {
 		return fmt.Errorf("the webhook: %w", err)
 	}
 	if s.Webhook == n.settings.Webhook {

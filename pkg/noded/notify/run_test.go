@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/cluster/notifyconf"
 	"github.com/corebox-os/corebox/pkg/cluster/storetest"
 	"github.com/corebox-os/corebox/pkg/model/finding"
 	"github.com/corebox-os/corebox/pkg/model/layout"
@@ -99,7 +100,7 @@ func (t refusingTxn) If(...clientv3.Cmp) clientv3.Txn { return t.Txn.If(isAt(sen
 
 func TestEachProblemArrivesOnce(t *testing.T) {
 	f := newFixture(t)
-	f.put(settingsKey, encode(Settings{Webhook: f.url, Heartbeat: f.url, Template: placeholder, Delay: defaultDelay}))
+	f.put(notifyconf.Key, encode(notifyconf.Settings{Webhook: f.url, Heartbeat: f.url, Template: notifyconf.Placeholder, Delay: notifyconf.DefaultDelay}))
 	a, b := f.replica("a"), f.replica("b")
 	require.Empty(t, f.pass(a, b))
 	require.EqualValues(t, 5, f.beats.Load())
@@ -137,7 +138,7 @@ func TestEachProblemArrivesOnce(t *testing.T) {
 
 func TestNoHeartbeatWhileNoMessageCanBeSent(t *testing.T) {
 	f := newFixture(t)
-	f.put(settingsKey, encode(Settings{Webhook: f.url, Heartbeat: f.url, Delay: defaultDelay}))
+	f.put(notifyconf.Key, encode(notifyconf.Settings{Webhook: f.url, Heartbeat: f.url, Delay: notifyconf.DefaultDelay}))
 	a := f.replica("a")
 	beats := func() int {
 		f.pass(a)
@@ -158,7 +159,7 @@ func TestOnlyTestedSettingsAreStored(t *testing.T) {
 	t.Cleanup(running.Wait)
 	file := filepath.Join(t.TempDir(), "sent")
 	running.Go(func() { Run(t.Context(), f.store, "a", filepath.Dir(file), file, func(string, error) {}) })
-	configure := func(c Change) Settings {
+	configure := func(c Change) notifyconf.Settings {
 		s, _, err := Configure(t.Context(), f.store, c)
 		require.NoError(t, err)
 		return s
@@ -177,7 +178,7 @@ func TestOnlyTestedSettingsAreStored(t *testing.T) {
 		"cannot use the heartbeat": {Heartbeat: new(f.url + " ")},
 		"no other placeholder":     {Template: new("{{message}} {{.Node}}")},
 		"not valid JSON":           {Template: new(`{"hunter2": {{message}}}`)},
-		"needs a webhook":          {Webhook: new(""), Template: new(placeholder)},
+		"needs a webhook":          {Webhook: new(""), Template: new(notifyconf.Placeholder)},
 		"from 5s to 1h":            {Delay: new(-time.Second)},
 	} {
 		_, _, err := Configure(t.Context(), f.store, c)
@@ -193,7 +194,7 @@ func TestOnlyTestedSettingsAreStored(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, record{"b: down": {Stage: unheard}}, s.sent)
 
-	require.Equal(t, Settings{Delay: defaultDelay}, configure(Change{Webhook: new("")}))
+	require.Equal(t, notifyconf.Settings{Delay: notifyconf.DefaultDelay}, configure(Change{Webhook: new("")}))
 	s, err = load(t.Context(), f.store)
 	require.NoError(t, err)
 	require.Empty(t, s.sent, "the next receiver would miss these")
@@ -207,7 +208,7 @@ func TestTextStaysText(t *testing.T) {
 		n.begun = append(n.begun, finding.Finding{Kind: "a", Cause: "\"}\\\xff\nRESOLVED <!channel> <http://a|b> [b](http://a) @everyone {{message}} " + f.url})
 	}
 	text, _ := n.message()
-	require.NoError(t, Settings{Webhook: f.url}.post(t.Context(), text))
+	require.NoError(t, post(t.Context(), notifyconf.Settings{Webhook: f.url}, text))
 	var body map[string]string
 	require.NoError(t, json.Unmarshal([]byte(<-f.bodies), &body))
 	require.Equal(t, map[string]string{"text": text, "content": text}, body)

@@ -7,12 +7,13 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/cluster/notifyconf"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
 // stored is all that is below layout.Notifications.
 type stored struct {
-	settings Settings
+	settings notifyconf.Settings
 	damage   error // of the settings, which are then off
 	sent     record
 	tests    map[string]test // by key
@@ -26,13 +27,13 @@ func load(ctx context.Context, store clientv3.KV, options ...clientv3.OpOption) 
 	if err != nil {
 		return stored{}, fmt.Errorf("cannot read the settings of notifications: %w", err)
 	}
-	s := stored{settings: Settings{Delay: defaultDelay}, tests: map[string]test{}, revision: reply.Header.Revision}
+	s := stored{settings: notifyconf.Settings{Delay: notifyconf.DefaultDelay}, tests: map[string]test{}, revision: reply.Header.Revision}
 	for _, kv := range reply.Kvs {
 		switch key := string(kv.Key); key {
-		case settingsKey:
+		case notifyconf.Key:
 			s.settingsRevision = kv.ModRevision
-			if json.Unmarshal(kv.Value, &s.settings) != nil || s.settings.check() != nil {
-				s.settings, s.damage = Settings{Delay: defaultDelay}, fmt.Errorf("%s is damaged; set it again with 'nodectl notify --webhook URL'", key)
+			if json.Unmarshal(kv.Value, &s.settings) != nil || s.settings.Check() != nil {
+				s.settings, s.damage = notifyconf.Settings{Delay: notifyconf.DefaultDelay}, fmt.Errorf("%s is damaged; set it again with 'nodectl notify --webhook URL'", key)
 			}
 		case sentKey:
 			s.sentRevision = kv.ModRevision
@@ -46,7 +47,7 @@ func load(ctx context.Context, store clientv3.KV, options ...clientv3.OpOption) 
 	return s, nil
 }
 
-func encode[T Settings | record | test](value T) string {
+func encode[T notifyconf.Settings | record | test](value T) string {
 	text, _ := json.Marshal(value) // strings and numbers always encode
 	return string(text)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/app/runs"
 	"github.com/corebox-os/corebox/pkg/app/store/judge"
+	"github.com/corebox-os/corebox/pkg/cluster/notifyconf"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/finding"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -50,8 +51,8 @@ func (s *story) pass(d time.Duration, problems ...string) (messages []string) {
 			}
 		}
 		v.mergeFailedImages(s.sent)
-		s.tracker.observe(v, s.sent, maxInterval, defaultDelay)
-		text, due := s.tracker.due(v, s.sent, defaultDelay).message()
+		s.tracker.observe(v, s.sent, maxInterval, notifyconf.DefaultDelay)
+		text, due := s.tracker.due(v, s.sent, notifyconf.DefaultDelay).message()
 		s.sent = s.tracker.after(s.sent, due)
 		if !due.isEmpty() {
 			messages = append(messages, text)
@@ -88,9 +89,9 @@ func TestPlannedWorkIsExcusedForAWhile(t *testing.T) {
 	deploy.groups = []rollout.Status{{Name: "shop", Members: []rollout.Member{{Node: "n", Standing: rollout.Applying}}}}
 	for problem, s := range map[string]*story{"down": reboot, "service web: refused": deploy} {
 		require.Empty(t, s.pass(Excuse, problem))
-		require.Len(t, s.pass(defaultDelay, problem), 1)
+		require.Len(t, s.pass(notifyconf.DefaultDelay, problem), 1)
 	}
-	require.Len(t, deploy.pass(defaultDelay, "down"), 1, "a deploy does not excuse a crash")
+	require.Len(t, deploy.pass(notifyconf.DefaultDelay, "down"), 1, "a deploy does not excuse a crash")
 }
 
 func TestFlappingIsReportedAndCausesNoFlood(t *testing.T) {
@@ -134,15 +135,15 @@ func TestAProblemThatGetsWorseIsSentOnceMore(t *testing.T) {
 		require.Len(t, s.pass(time.Hour, grave), 1, grave)
 		require.Empty(t, s.pass(time.Hour, mild))
 		require.Empty(t, s.pass(time.Hour, grave))
-		require.Len(t, s.pass(defaultDelay), 1)
+		require.Len(t, s.pass(notifyconf.DefaultDelay), 1)
 	}
 }
 
 func TestAChannelMayBeAwayForAWhile(t *testing.T) {
 	s := newStory()
 	require.Empty(t, s.pass(Excuse, "update check: connection refused"))
-	require.Len(t, s.pass(defaultDelay, "update check: connection refused"), 1)
-	require.Len(t, newStory().pass(defaultDelay, "update check: it has expired"), 1)
+	require.Len(t, s.pass(notifyconf.DefaultDelay, "update check: connection refused"), 1)
+	require.Len(t, newStory().pass(notifyconf.DefaultDelay, "update check: it has expired"), 1)
 }
 
 func TestRemovingANodeResolvesNothing(t *testing.T) {

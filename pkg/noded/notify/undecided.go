@@ -5,19 +5,10 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/cluster/notifyconf"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/rehearsal"
 )
-
-// IsUndecided reports whether the owner has neither given a webhook nor declined to. A heartbeat tells of no failed backup.
-func (s Settings) IsUndecided() bool { return s.Webhook == "" && !s.Declined }
-
-func markOp(isUndecided bool) clientv3.Op {
-	if isUndecided {
-		return clientv3.OpPut(layout.NoAlerts, "true")
-	}
-	return clientv3.OpDelete(layout.NoAlerts)
-}
 
 // mark makes layout.NoAlerts agree with the settings. Configure does that too, but a new cluster has no
 // settings, and release 0.8.0 changes them without the mark. Damaged settings and a rehearsal have warnings of their own.
@@ -28,13 +19,13 @@ func (n *notifier) mark(ctx context.Context, s stored) {
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
 	isWanted := s.settings.IsUndecided() && s.damage == nil && !rehearsal.IsOn(n.root)
-	conditions := []clientv3.Cmp{isAt(settingsKey, s.settingsRevision)}
+	conditions := []clientv3.Cmp{isAt(notifyconf.Key, s.settingsRevision)}
 	if isWanted {
 		// A restart writes nothing, and a store that has lost its cluster stays empty for the restore.
 		hasCluster := clientv3.Compare(clientv3.Version(layout.FormatKey), ">", 0)
 		conditions = append(conditions, isAt(layout.NoAlerts, 0), hasCluster)
 	}
-	reply, err := n.store.Txn(ctx).If(conditions...).Then(markOp(isWanted)).Else(clientv3.OpGet(layout.FormatKey)).Commit()
+	reply, err := n.store.Txn(ctx).If(conditions...).Then(notifyconf.MarkOp(isWanted)).Else(clientv3.OpGet(layout.FormatKey)).Commit()
 	if err != nil { // the next round tries again
 		return
 	}

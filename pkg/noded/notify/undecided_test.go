@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/pkg/cluster/notifyconf"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/noded/overview"
 )
@@ -55,9 +56,9 @@ func TestTheWarningStandsUntilTheOwnerDecides(t *testing.T) {
 func TestTheMarkFollowsSettingsThatWereWrittenWithoutIt(t *testing.T) {
 	f := newFixture(t)
 	n := f.replica("a")
-	off, on := encode(Settings{Delay: defaultDelay}), encode(Settings{Delay: defaultDelay, Webhook: f.url})
+	off, on := encode(notifyconf.Settings{Delay: notifyconf.DefaultDelay}), encode(notifyconf.Settings{Delay: notifyconf.DefaultDelay, Webhook: f.url})
 	for _, text := range []string{off, on, off, "damaged"} {
-		f.put(settingsKey, text)
+		f.put(notifyconf.Key, text)
 		s, err := load(t.Context(), f.store)
 		require.NoError(t, err)
 		n.mark(t.Context(), s)
@@ -84,7 +85,7 @@ func TestARecoveryKeepsTheDecision(t *testing.T) {
 	require.NoError(t, err)
 	f.replica("a").mark(t.Context(), before)
 	require.True(t, f.warnsOfNoAlerts())
-	require.NoError(t, Restore(t.Context(), f.store, Settings{Delay: defaultDelay, Declined: true}))
+	require.NoError(t, notifyconf.Restore(t.Context(), f.store, notifyconf.Settings{Delay: notifyconf.DefaultDelay, Declined: true}))
 	f.replica("b").mark(t.Context(), before) // a replica that is late
 	require.False(t, f.warnsOfNoAlerts())
 }

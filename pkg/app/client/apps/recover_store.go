@@ -17,10 +17,10 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/saved"
 	"github.com/corebox-os/corebox/pkg/app/store/keys"
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
+	"github.com/corebox-os/corebox/pkg/cluster/notifyconf"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/secret"
 	"github.com/corebox-os/corebox/pkg/model/layout"
-	"github.com/corebox-os/corebox/pkg/noded/notify"
 )
 
 // This file has all that a recovery writes to the store, besides the groups.
@@ -140,11 +140,11 @@ func (c *Client) restoreNotifications(ctx context.Context, text json.RawMessage)
 	if text == nil {
 		return nil
 	}
-	var then notify.Settings
+	var then notifyconf.Settings
 	if json.Unmarshal(text, &then) != nil { // json's error may quote a token
 		return errors.New("the saved cluster has invalid settings for notifications")
 	}
-	if err := notify.Restore(ctx, c.Store, then); err != nil {
+	if err := notifyconf.Restore(ctx, c.Store, then); err != nil {
 		return fmt.Errorf("cannot restore the notifications: %w", err)
 	}
 	return nil
