@@ -26,10 +26,10 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/mirror"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
-	"github.com/corebox-os/corebox/pkg/cluster/token"
 	"github.com/corebox-os/corebox/pkg/cluster/uplink"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/service"
+	"github.com/corebox-os/corebox/pkg/model/token"
 )
 
 const namePrefix = "simulated"
