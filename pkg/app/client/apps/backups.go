@@ -165,9 +165,6 @@ func (c *Client) describeBackups(ctx context.Context, setting *project.ClusterBa
 			if why := whyDaily[d.Service]; d.IsInherited && why != "" {
 				d.Backup += "; " + why
 			}
-			if d.IsInherited && c.groups().TakesNoBackups(d.Node) {
-				d.Backup, d.IsInherited = "none until "+d.Node+" is updated", false
-			}
 			if d.IsInherited && c.wasLeftOut(ctx, p, covered) {
 				d.Backup = "none; the last backup has left it out"
 			}
@@ -208,7 +205,7 @@ func (c *Client) SetBackups(ctx context.Context, i BackupsIntent) (services map[
 	var setting *project.ClusterBackup
 	if i.To != nil {
 		read, err := i.To.Read(ctx, i.Log)
-		if err := cmp.Or(err, c.checkReplicas(), c.checkPassword(ctx, i.To.Password)); err != nil {
+		if err := cmp.Or(err, c.groups().CheckReleases(), c.checkPassword(ctx, i.To.Password)); err != nil {
 			return nil, err
 		}
 		read.PrefersHourly = i.To.PrefersHourly(c.groups().Backups)
@@ -250,21 +247,12 @@ func (c *Client) SetBackups(ctx context.Context, i BackupsIntent) (services map[
 	for name := range c.groups().Groups {
 		p, _ := c.groups().Current(ctx, name) // one that is no application has no services
 		for _, s := range p.Services {
-			if s.Inherited != nil && !c.groups().TakesNoBackups(p.Entry(s.Name).Home.Node) {
+			if s.Inherited != nil {
 				services[name] = append(services[name], s.Name)
 			}
 		}
 	}
 	return services, nil
-}
-
-func (c *Client) checkReplicas() error {
-	for _, name := range slices.Sorted(maps.Keys(c.groups().Live)) {
-		if c.groups().Nodes[name].Replica && c.groups().TakesNoBackups(name) {
-			return fmt.Errorf("backups for the whole cluster need release 0.7.0 on all replicas; update %s first", name)
-		}
-	}
-	return nil
 }
 
 // checkPassword refuses the password of an application. The owner would keep the cluster's, which would then open nothing.

@@ -88,9 +88,6 @@ func TestACopyIsRefused(t *testing.T) {
 		c.fail(from("shop", "web"), `cannot copy service "web"`)
 		c.fail(firstCopy(func(f *file) { f.Repository = "s3:one/" }), "service db uses a repository of backups, as service db of shop does")
 		c.fail(firstCopy(func(f *file) { f.Domain = "a.test" }), "a.test")
-		c.put(layout.Live+"n2", encode(registry.Status{Compose: project.Judging}))
-		c.fail(firstCopy(func(f *file) { f.IsOpened = true }), "the release of n2 cannot restore the data of another application")
-		c.report("n2")
 		c.addSnapshot(c.snapshots[0], "later", nil, "db", transfer.ClusterTag+"other")
 		c.fail(from("shop"), "\n  appctl restore -p staging --snapshot later --from shop\n")
 		c.snapshots = c.snapshots[:len(c.snapshots)-1]

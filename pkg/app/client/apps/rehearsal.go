@@ -52,5 +52,5 @@ func checkConfined(ctx context.Context, store clientv3.KV, node string) error {
 			}
 		}
 	}
-	return errors.New("the node has not confirmed it; it may be down, or run a release before 0.8.0")
+	return errors.New("the node has not confirmed it; it may be down")
 }

@@ -36,6 +36,9 @@ func (c *Client) readSuccession(ctx context.Context, r Replacement) (f successio
 	if err := c.reopen(ctx); err != nil {
 		return f, err
 	}
+	if err := c.groups().CheckReleases(); err != nil {
+		return f, err
+	}
 	f = succession.Facts{SkipsDNS: r.SkipsDNS, Words: c.Words}
 	f.Old, err = c.readNode(ctx, r.Old)
 	if err != nil {

@@ -11,8 +11,6 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/app/transfer"
-	"github.com/corebox-os/corebox/pkg/cluster/registry"
-	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/testbed/projecttest"
 )
@@ -113,9 +111,6 @@ func TestAnyDisplacedCopyComesBack(t *testing.T) {
 	c.changesNothing(func() {
 		c.fail(undo(2), "is no restore")
 		c.fail(undo(9), "is no restore")
-		c.put(layout.Live+"n1", encode(registry.Status{Compose: project.Judging}))
-		c.fail(undo(3), "only of the last restore")
-		c.report("n1")
 	})
 	c.succeed(undo(3))
 	require.Equal(t, []int{1, 2}, c.view().Rows)

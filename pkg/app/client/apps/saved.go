@@ -66,7 +66,7 @@ func savesOf(s records.Saving, m *records.Cache) (all []ClusterSave, notice stri
 	case !s.IsOn():
 		notice = "the cluster itself is not saved, so a recovery needs each project and all secrets; to begin, set the destination again with 'appctl backups DESTINATION'"
 	case len(savers) == 0:
-		notice = "the cluster itself is not saved until a replica has release 0.8.0"
+		notice = "the cluster itself is not saved until a replica is up"
 	case s.HasNoPlace(savers):
 		notice = s.NoPlace()
 	case len(all) == 0:

@@ -34,7 +34,6 @@ func TestABackupIsNotOverstated(t *testing.T) {
 		require.Equal(t, want, of("uploads"))
 		require.Equal(t, want, of("/etc/keys", "/etc/keys"))
 		require.Equal(t, want, of("the anonymous volume 0123", "the volume at /data of db"))
-		require.Equal(t, want, of("the anonymous volume 0123"), "on a node of release 0.6.0")
 		require.Equal(t, want == saved, a.Services[0].saved.Proof != "")
 		require.Equal(t, "none", of("cache"))
 		require.Equal(t, "none", of("/etc/other", "/etc/other"))

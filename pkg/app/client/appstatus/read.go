@@ -2,7 +2,6 @@ package appstatus
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"sync"
 	"time"
@@ -160,14 +159,6 @@ func (r *Reader) mayAsk(name string) bool {
 }
 
 func (r *Reader) isOperator() bool { return r.mayAsk("") }
-
-// Explain says why a node lacks a route.
-func Explain(err error) error {
-	if errors.Is(err, errors.ErrUnsupported) {
-		return errors.New("it has release 0.5.0 or earlier; update it")
-	}
-	return err
-}
 
 // At returns a Reader for the same caller, with another depth.
 func (r *Reader) At(depth Depth) *Reader {

@@ -160,9 +160,7 @@ func (r *Reader) askAboutAll(ctx context.Context, all []facts) map[string]nodeap
 	request := nodeapi.Request{Path: fmt.Sprintf("/v1/vitals?timeout=%v", nodeTimeout), Timeout: nodeTimeout}
 	responses := map[string]nodeapi.Response[project.GroupVitals]{}
 	for _, response := range nodeapi.Ask[project.GroupVitals](ctx, r.Nodes, slices.Collect(maps.Values(nodes)), func(string) nodeapi.Request { return request }) {
-		if !errors.Is(response.Err, errors.ErrUnsupported) { // as by release 0.6.0
-			responses[response.Node] = response
-		}
+		responses[response.Node] = response
 	}
 	return responses
 }
@@ -216,9 +214,6 @@ func (s survey) askData(ctx context.Context, f *facts) {
 // StoredOn returns the data that an application has on one node.
 func (r *Reader) StoredOn(ctx context.Context, name string, node registry.Node) ([]project.Stored, error) {
 	response := ask[project.Stored](ctx, r.Nodes, name, []registry.Node{node}, "data", "")[0]
-	if errors.Is(response.Err, errors.ErrUnsupported) { // such a release knows no undeclared data either
-		return nil, nil
-	}
 	return response.Values, response.Err
 }
 
@@ -245,15 +240,12 @@ func completeOnes[T project.Vitals | project.Stored](f *facts, what string, resp
 			values[r.Node] = r.Values
 			continue
 		}
-		f.warnings = append(f.warnings, f.cannotLook("cannot get the %s of %s: %v", what, r.Node, Explain(r.Err)))
-		if !errors.Is(r.Err, errors.ErrUnsupported) {
-			f.Silent = append(f.Silent, r.Node)
-		}
+		f.warnings = append(f.warnings, f.cannotLook("cannot get the %s of %s: %v", what, r.Node, r.Err))
+		f.Silent = append(f.Silent, r.Node)
 	}
 	return values
 }
 
-// askProxies says nothing of a proxy whose node's release sends no requests.
 func (s survey) askProxies(ctx context.Context, f *facts) {
 	defer s.takeSlot()()
 	var proxies []registry.Node
@@ -264,7 +256,7 @@ func (s survey) askProxies(ctx context.Context, f *facts) {
 	f.Visits = map[string][]project.FreshVisit{}
 	for _, response := range nodeapi.Ask[project.FreshVisit](ctx, s.Nodes, proxies, func(string) nodeapi.Request { return request }) {
 		f.Visits[response.Node] = response.Values
-		if response.Err != nil && !errors.Is(response.Err, errors.ErrUnsupported) {
+		if response.Err != nil {
 			f.warnings = append(f.warnings, f.cannotLook("cannot have the proxy on %s request its sites: %v", response.Node, response.Err))
 		}
 	}

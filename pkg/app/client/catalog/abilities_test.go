@@ -1,7 +1,6 @@
 package catalog
 
 import (
-	"encoding/json"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -10,34 +9,27 @@ import (
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
-func TestANodeGetsNoSettingThatItWouldIgnore(t *testing.T) {
+func TestANodeBeforeRelease080StopsEveryChange(t *testing.T) {
+	const refusal = "n2 runs a release before 0.8.0; upgrade it by way of 0.8.0"
+	f := newFleet(t, 0)
+	f.addProxyNode("n1", project.Routing)
+	f.addProxyNode("n2", project.Routing-1)
+	require.ErrorContains(t, f.setProject(project.Service{Name: "web"}), refusal)
+	require.ErrorContains(t, f.open().RequireUpdated("n2"), refusal)
+	require.NoError(t, f.open().RequireUpdated("n1"))
+
+	f.addProxyNode("n2", project.Routing)
+	require.NoError(t, f.setProject(project.Service{Name: "web"}))
+}
+
+func TestPrivatePortsNeedIPv4(t *testing.T) {
 	private := project.Service{Name: "db", Claims: []string{"port 5432/tcp on 127.198.19.1"}}
-	startsFirst := project.Service{Name: "web", Definition: project.NewDefinition(map[string]json.RawMessage{"deploy": []byte(`{"update_config": {"order": "start-first"}}`)})}
 	f := newFleet(t, 0)
 	f.put(layout.Nodes+"n1", `{"name":"n1","address":"fd00::1"}`)
-	f.put(layout.Live+"n1", `{"compose":1}`)
-	require.ErrorContains(t, f.setProject(private), "update n1 first")
-	require.ErrorContains(t, f.setProject(startsFirst), "update n1 first")
-
-	f.put(layout.Live+"n1", `{"compose":2}`)
-	require.NoError(t, f.setProject(startsFirst))
+	f.put(layout.Live+"n1", `{"compose":7}`)
 	require.NoError(t, f.setProject(private), "no other node needs the port")
 	f.put(layout.Nodes+"n2", `{"name":"n2","address":"10.0.0.2"}`)
 	require.ErrorContains(t, f.setProject(private), "need IPv4")
 	f.put(layout.Nodes+"n1", `{"name":"n1","address":"fd00::1","secondAddress":"10.0.0.1"}`)
 	require.NoError(t, f.setProject(private))
-}
-
-func TestANodeOfRelease040GetsNoChangeThatItCannotGuard(t *testing.T) {
-	f := newFleet(t, 0)
-	f.put(layout.Nodes+"n1", `{"name":"n1"}`)
-	f.put(layout.Live+"n1", `{"compose":1}`)
-	require.NoError(t, f.setProject(project.Service{Name: "db", Data: []string{"./data"}}))
-	for _, s := range []project.Service{
-		{Name: "db", Data: []string{"./other"}},
-		{Name: "db", Data: []string{"./data"}, Files: []project.File{{Path: "project/data/app.db"}}},
-	} {
-		require.ErrorContains(t, f.setProject(s), "update n1 first")
-	}
-	require.NoError(t, f.setProject(project.Service{Name: "db", Data: []string{"./data", "./more"}}))
 }

@@ -32,10 +32,6 @@ func (c *Catalog) Edit(ctx context.Context, group string, verb plan.Verb, note s
 	}
 	p.Draft.Note, p.Draft.Cause = strings.TrimSpace(note), project.Cause{Verb: string(verb), Services: names}
 	for _, s := range p.Services {
-		node := p.Entry(s.Name).Home.Node
-		if can, isUp := c.Live[node]; s.Once && isUp && can.Compose < project.Guarding {
-			return Draft{}, fmt.Errorf("the release of %s would run the migration %s again; update that node first", node, s.Name)
-		}
 		p.Draft.Skips = append(p.Draft.Skips, s.Name)
 	}
 	return c.rewrite(ctx, p, names, change)

@@ -160,32 +160,6 @@ func TestWhichTransactionsADeployerRelays(t *testing.T) {
 	}
 }
 
-func TestADeployerOfRelease050LosesNoFields(t *testing.T) {
-	f := newFleet(t, 0)
-	who := gateway.Deployer{Name: "ci", Groups: []string{"web"}, Store: f.store}
-	plain := func(number int, text string) rollout.Revision {
-		return rollout.Revision{Number: number, Digest: records.Digest([]byte(text)), Author: who.Name, Parallel: 1, Timeout: time.Minute}
-	}
-	served, stopped := plain(1, "served"), plain(2, "stopped")
-	served.Routes = []project.Route{{Host: "shop.example"}}
-	stopped.Stopped, stopped.Jobs, stopped.Locks = []string{"web"}, []string{"report"}, map[string]string{"web": "front"}
-	deploy := func(stable rollout.Revision, text string) error {
-		f.put(keys.Specs+"web", records.Encode(rollout.Group{Revisions: []rollout.Revision{served, stopped}}))
-		f.put(keys.Rollouts+"web", records.Encode(rollout.Rollout{Stable: stable, Target: stopped}))
-		next := rollout.Group{Revisions: []rollout.Revision{plain(1, "served"), plain(2, "stopped"), plain(3, text)}}
-		put := &pb.PutRequest{Key: []byte(keys.Specs + "web"), Value: []byte(records.Encode(next))}
-		_, err := who.CarryOut(t.Context(), &pb.TxnRequest{Success: []*pb.RequestOp{{Request: &pb.RequestOp_RequestPut{RequestPut: put}}}})
-		return err
-	}
-	require.NoError(t, deploy(stopped, "new"))
-	require.Equal(t, []rollout.Revision{served, stopped, plain(3, "new")}, f.open().Groups["web"].Revisions)
-	require.ErrorContains(t, deploy(served, "new"), "would take offline")
-	require.NoError(t, deploy(stopped, "served"))
-	require.Equal(t, served.Routes, f.open().Groups["web"].Latest().Routes)
-	f.put(keys.Specs+"other", records.Encode(rollout.Group{Revisions: []rollout.Revision{served}}))
-	require.ErrorContains(t, deploy(stopped, "served"), "belongs to other")
-}
-
 // A gatewayKV has a replica carry out each transaction. Only the text of an error reaches a deployer.
 type gatewayKV struct {
 	pb.KVClient

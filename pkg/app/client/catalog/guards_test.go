@@ -9,9 +9,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/app/store/keys"
-	"github.com/corebox-os/corebox/pkg/app/store/placement"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
-	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -20,15 +18,8 @@ func TestPlaceRefusesWhatANodeCouldNotRun(t *testing.T) {
 	f := newFleet(t, 0)
 	f.put(layout.Nodes+"n1", `{"name":"n1","replica":true}`)
 	f.put(layout.Nodes+"n2", `{"name":"n2"}`)
-	f.put(layout.Live+"n1", `{}`)
-	require.ErrorContains(t, f.setProject(project.Service{Name: "web"}), "needs release 0.4.0")
-
-	f.put(layout.Live+"n1", `{"compose":1}`)
+	f.put(layout.Live+"n1", `{"compose":7}`)
 	require.ErrorContains(t, f.setProject(project.Service{Name: "web", RegistryAuth: "login"}), "needs the secret login")
-	job := map[string]json.RawMessage{project.TasksKey: []byte(`{"job": {"schedule": "daily", "lock": "shop-report"}}`)}
-	require.ErrorContains(t, f.setProject(project.Service{Name: "report", Definition: project.NewDefinition(job)}), "needs release 0.5.0")
-	require.NoError(t, f.setProject(project.Service{Name: "old", Lock: &project.Lock{Name: "shop-old"}}))
-	require.ErrorContains(t, f.setProject(project.Service{Name: "new", Lock: &project.Lock{Name: "shop-new"}}), "could run twice")
 }
 
 func TestPlacingARevisionAgainChangesOnlyItsConsents(t *testing.T) {
@@ -55,7 +46,7 @@ func TestPlacingARevisionAgainChangesOnlyItsConsents(t *testing.T) {
 func TestWhichRevisionKnowsBestWhereTheDataIs(t *testing.T) {
 	f := newFleet(t, 0)
 	f.put(layout.Nodes+"n1", `{"name":"n1"}`)
-	f.put(layout.Live+"n1", `{"compose":2}`)
+	f.put(layout.Live+"n1", `{"compose":7}`)
 	db := project.Placement{Name: "db", Home: project.Home{Node: "n1"}}
 	// Each pair of revisions disagrees about one volume.
 	var all []rollout.Revision
@@ -87,32 +78,6 @@ func TestWhichRevisionKnowsBestWhereTheDataIs(t *testing.T) {
 		require.Len(t, last, 1, name)
 		require.Equal(t, test.unguarded, last[0].Unguarded, name)
 	}
-}
-
-func TestWhichChangesNeedNoGuardOnTheNode(t *testing.T) {
-	f := newFleet(t, 0)
-	for node, live := range map[string]string{"old": `{"compose":1}`, "new": `{"compose":2}`} {
-		f.put(layout.Live+node, live)
-	}
-	c, files := f.open(), []project.File{{Path: "project/data/app.db"}}
-	var d Draft
-	check := func(node string, before, after project.Service) error {
-		return c.checkGuards(d, placement.Request{
-			Nodes: []registry.Node{{Name: node}}, Before: []placement.Earlier{{Service: before}},
-			Services: []project.Service{after}, Entries: []project.Entry{{}},
-		})
-	}
-	db := project.Service{Name: "db", Data: []string{"./data"}}
-	abandons, overwrites := project.Service{Name: "db"}, project.Service{Name: "db", Data: db.Data, Files: files}
-	require.Error(t, check("old", db, abandons))
-	require.Error(t, check("old", db, overwrites))
-	require.NoError(t, check("new", db, abandons))
-	require.NoError(t, check("down", db, abandons))
-	require.NoError(t, check("old", db, project.Service{Name: "web"}))
-	require.NoError(t, check("old", project.Service{Name: "db"}, overwrites))
-	d.Consents.EmptyVolumes, d.Consents.ReplaceFiles = []string{"db"}, []string{"db"}
-	require.NoError(t, check("old", db, abandons))
-	require.NoError(t, check("old", db, overwrites))
 }
 
 func TestAServiceLeavesNoFileOnANodeThatCannotBeAsked(t *testing.T) {

@@ -62,9 +62,6 @@ func (c *Catalog) checkRoutes(ctx context.Context, d Draft) error {
 	}
 	for _, name := range slices.Sorted(maps.Keys(c.Live)) {
 		n, runsIt := c.Nodes[name], slices.Contains(nodes, name)
-		if (n.Replica || runsIt) && c.Live[name].Compose < project.Guarding {
-			return fmt.Errorf("HTTPS needs release 0.6.0 on its nodes and on all replicas; update %s first", name)
-		}
 		if runsIt && !n.Address.Is4() && !n.SecondAddress.Is4() {
 			return fmt.Errorf("the proxy reaches services over IPv4, and %s has no such address", name)
 		}

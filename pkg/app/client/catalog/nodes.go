@@ -54,18 +54,16 @@ func (c *Catalog) onIdlestNode(ctx context.Context, d Draft) (Draft, error) {
 	return d, cmp.Or(refusal, errors.New("no node is up; see 'nodectl nodes'"))
 }
 
-// RequireUpdated refuses a node that is down, or whose release has no transfers.
+// RequireUpdated refuses a node that is down, or whose release is before 0.8.0.
 func (c *Catalog) RequireUpdated(node string) error {
 	_, isMember := c.Nodes[node]
-	switch can, isUp := c.Live[node]; {
+	switch _, isUp := c.Live[node]; {
 	case !isMember:
 		return registry.UnknownError(node)
 	case !isUp:
 		return fmt.Errorf("%s is down", node)
-	case can.Compose < project.Stopping:
-		return fmt.Errorf("this needs release 0.5.0; update %s first", node)
 	}
-	return nil
+	return c.checkRelease(node)
 }
 
 // Pin ties some services to a node, whatever their constraints. A project that runs on one node goes there as a whole.

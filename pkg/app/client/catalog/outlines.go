@@ -32,8 +32,8 @@ func (c *Catalog) Outlines(ctx context.Context, d Draft) (outlines []Outline, er
 	}
 	byNode := map[string]project.Outline{}
 	for name, p := range c.Progress {
-		canPlan := c.Live[name].Compose >= project.Guarding
-		if canPlan && p.Held[d.Group] != "" && len(services) > 0 { // it may lose all its services
+		_, isUp := c.Live[name]
+		if isUp && p.Held[d.Group] != "" && len(services) > 0 { // it may lose all its services
 			byNode[name] = project.Outline{}
 		}
 	}
@@ -157,7 +157,7 @@ func (c *Catalog) leftFor(group string, s project.Service, nodes []string) []str
 func (c *Catalog) FormerNodes(group string) (nodes []registry.Node) {
 	for name, n := range c.Nodes {
 		wasSelected := slices.ContainsFunc(c.Groups[group].Revisions, func(r rollout.Revision) bool { return len(r.Services) > 0 && r.For(n.Labels) != "" })
-		if wasSelected && c.Progress[name].Held[group] == "" && c.Live[name].Compose >= project.Guarding {
+		if _, isUp := c.Live[name]; isUp && wasSelected && c.Progress[name].Held[group] == "" {
 			nodes = append(nodes, n)
 		}
 	}

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/corebox-os/corebox/pkg/app/runs"
-	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // This file reads the records of an application's backups, for how often they run and for what they take at the destination.
@@ -26,11 +25,8 @@ func (c *Catalog) Paced(ctx context.Context, p Project) (_ Project, whyDaily map
 		byNode[node] = append(byNode[node], runs.Candidate{Service: s.Name, Backup: *s.Tasks().Backup, Record: record})
 	}
 	p.Services, whyDaily = slices.Clone(p.Services), map[string]string{}
-	for node, candidates := range byNode {
+	for _, candidates := range byNode {
 		why := runs.WhyDaily(candidates)
-		if can, isUp := c.Live[node]; isUp && can.Compose < project.Pacing {
-			why = node + " has release 0.7.0 or earlier"
-		}
 		for _, candidate := range candidates {
 			if why != "" {
 				whyDaily[candidate.Service] = why

@@ -3,7 +3,6 @@ package catalog
 import (
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -17,7 +16,7 @@ import (
 
 // This file checks the settings of sites, and stores the hashes of their passwords for the proxy.
 
-// checkSettings refuses a setting that some proxy would ignore. Settings in effect pass, so that a fallback prevents no repair.
+// checkSettings refuses a password that some proxy would not get. Settings in effect pass, so that a proxy which is down prevents no repair.
 func (c *Catalog) checkSettings(ctx context.Context, d Draft) error {
 	if d.Group == project.ProxyGroup {
 		return c.checkNewProxies(ctx, d)
@@ -30,10 +29,6 @@ func (c *Catalog) checkSettings(ctx context.Context, d Draft) error {
 			continue
 		}
 		if err := c.checkProxiesFor(ctx, route, c.ProxyNodes(d)); err != nil {
-			return err
-		}
-		replicas := slices.DeleteFunc(slices.Sorted(maps.Keys(c.Live)), func(node string) bool { return !c.Nodes[node].Replica })
-		if err := c.checkRouting(route, replicas); err != nil {
 			return err
 		}
 	}
@@ -54,31 +49,13 @@ func (c *Catalog) checkNewProxies(ctx context.Context, d Draft) error {
 	return nil
 }
 
-// checkRouting refuses a route by path that one of some nodes would not serve or, as a replica, would not accept from a deployer.
-func (c *Catalog) checkRouting(route project.Route, nodes []string) error {
-	for _, node := range nodes {
-		if can, isUp := c.Live[node]; isUp && can.Compose < project.Routing && route.Settings().Prefix != "" {
-			return fmt.Errorf("%s has routes by path, which need release 0.8.0 on the proxy's nodes and on all replicas; update %s first", route.Host, node)
-		}
-	}
-	return nil
-}
-
 func (c *Catalog) checkProxiesFor(ctx context.Context, route project.Route, proxies []string) error {
-	if err := c.checkRouting(route, proxies); err != nil {
-		return err
-	}
 	settings := route.Settings()
-	isPlain := settings.Redirect == "" && len(settings.Trusted) == 0 && !route.IsLocked()
-	if isPlain || len(proxies) == 0 {
+	if !route.IsLocked() || len(proxies) == 0 {
 		return nil
 	}
 	for _, node := range proxies {
-		can, isUp := c.Live[node]
-		if isUp && can.Compose <= project.Guarding {
-			return fmt.Errorf("%s has a redirect, a password or trusted proxies, which need release 0.7.0 on the proxy's nodes; update %s first", route.Host, node)
-		}
-		if !isUp && route.IsLocked() { // it would boot with its last config
+		if _, isUp := c.Live[node]; !isUp { // it would boot with its last config
 			return fmt.Errorf("the proxy on %s is down, and cannot learn the password of %s; start that node, or move the proxy with 'appctl https --node NODE'", node, route.Host)
 		}
 	}

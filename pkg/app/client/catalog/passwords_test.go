@@ -29,7 +29,7 @@ func (f *fleet) addProxyNode(name string, ability int) {
 
 func TestTheStoreHasTheHashesOfTheKeptRevisions(t *testing.T) {
 	f := newFleet(t, 0)
-	f.addProxyNode("n1", project.Saving)
+	f.addProxyNode("n1", project.Routing)
 	login := project.SiteSettings{Login: project.SiteLogin{User: "team"}}
 	hashes := func() *clientv3.GetResponse {
 		reply, err := f.store.Get(t.Context(), keys.Password("shop", ""), clientv3.WithPrefix())
@@ -57,8 +57,7 @@ func TestTheStoreHasTheHashesOfTheKeptRevisions(t *testing.T) {
 
 func TestNoProxyIgnoresASetting(t *testing.T) {
 	f := newFleet(t, 0)
-	f.addProxyNode("new", project.Saving)
-	f.addProxyNode("old", project.Guarding)
+	f.addProxyNode("new", project.Routing)
 	f.put(layout.Nodes+"down", `{"name":"down"}`)
 	c := f.open()
 	on := func(node string) rollout.Revision {
@@ -70,17 +69,16 @@ func TestNoProxyIgnoresASetting(t *testing.T) {
 		c.Groups[group], c.Rollouts[group] = rollout.Group{Revisions: []rollout.Revision{r}}, rollout.Rollout{Target: r, Stable: r, Phase: rollout.Done}
 	}
 	site := rollout.Revision{Number: 1, Digest: "a", Routes: siteWith(project.SiteSettings{Login: project.SiteLogin{User: "team"}}, "a").Routes()}
-	for node, want := range map[string]string{"old": "update old first", "down": "the proxy on down is down"} {
-		inEffect("shop", rollout.Revision{})
-		inEffect(project.ProxyGroup, on(node))
-		require.ErrorContains(t, c.checkSettings(t.Context(), Draft{Group: "shop", Revision: site}), want)
+	const node, want = "down", "the proxy on down is down"
+	inEffect("shop", rollout.Revision{})
+	inEffect(project.ProxyGroup, on(node))
+	require.ErrorContains(t, c.checkSettings(t.Context(), Draft{Group: "shop", Revision: site}), want)
 
-		inEffect("shop", site)
-		require.NoError(t, c.checkSettings(t.Context(), Draft{Group: "shop", Revision: site}))
-		require.NoError(t, c.checkSettings(t.Context(), Draft{Group: project.ProxyGroup, Revision: on(node)}))
-		require.NoError(t, c.checkSettings(t.Context(), Draft{Group: project.ProxyGroup, Revision: on("new")}))
-		inEffect(project.ProxyGroup, on("new"))
-		require.ErrorContains(t, c.checkSettings(t.Context(), Draft{Group: project.ProxyGroup, Revision: on(node)}), want)
-	}
+	inEffect("shop", site)
+	require.NoError(t, c.checkSettings(t.Context(), Draft{Group: "shop", Revision: site}))
+	require.NoError(t, c.checkSettings(t.Context(), Draft{Group: project.ProxyGroup, Revision: on(node)}))
+	require.NoError(t, c.checkSettings(t.Context(), Draft{Group: project.ProxyGroup, Revision: on("new")}))
+	inEffect(project.ProxyGroup, on("new"))
+	require.ErrorContains(t, c.checkSettings(t.Context(), Draft{Group: project.ProxyGroup, Revision: on(node)}), want)
 	require.ErrorContains(t, gateway.CheckRoutes("shop", []project.Route{{Host: "a.test", Upstream: `web {"later":1}`}}, nil, nil), "are invalid")
 }

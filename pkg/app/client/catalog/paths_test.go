@@ -11,14 +11,8 @@ import (
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
-func TestRoutesByPathNeedTheirReleaseAndTheirDomain(t *testing.T) {
-	f := newFleet(t, 0)
-	f.addProxyNode("new", project.Routing)
-	f.addProxyNode("old", project.Saving)
+func TestRoutesByPathNeedTheirDomain(t *testing.T) {
 	routes := routesOf([]project.Service{siteWith(project.SiteSettings{Prefix: "/api"}, "")})
-	require.NoError(t, f.open().checkProxiesFor(t.Context(), routes[0], []string{"new"}))
-	require.ErrorContains(t, f.open().checkProxiesFor(t.Context(), routes[0], []string{"old"}), "update old first")
-
 	owner := rollout.Group{Revisions: []rollout.Revision{{Number: 1, Routes: []project.Route{{Host: "shop.test"}}}}}
 	require.ErrorContains(t, gateway.CheckRoutes("blog", routes, map[string]rollout.Group{"shop": owner}, nil), "belongs to shop")
 }

@@ -26,6 +26,9 @@ func (c *Catalog) Place(ctx context.Context, d Draft) (Draft, error) {
 		}
 		return d, nil
 	}
+	if err := c.CheckReleases(); err != nil {
+		return d, err
+	}
 	m, err := project.ParseManifest(d.Text)
 	if err != nil {
 		return d, err
@@ -36,11 +39,6 @@ func (c *Catalog) Place(ctx context.Context, d Draft) (Draft, error) {
 	}
 	pl := placement.Request{Group: d.Group, Selector: d.Selector, Entries: m.Services, Hash: p.hash, MayMove: slices.Concat(d.Consents.EmptyVolumes, d.Consents.Arriving), Words: c.Words, MaySplit: d.Consents.SplitData, Online: slices.Collect(maps.Keys(c.Live))}
 	pl.GoesBack = d.GoesBack
-	for name, can := range c.Live {
-		if can.Compose >= project.Judging {
-			pl.Renaming = append(pl.Renaming, name)
-		}
-	}
 	pl.Services, err = p.services(ctx, m)
 	if err != nil {
 		return d, err
@@ -70,16 +68,10 @@ func (c *Catalog) Place(ctx context.Context, d Draft) (Draft, error) {
 	if err := c.checkSecrets(ctx, pl); err != nil {
 		return d, err
 	}
-	if err := c.checkTimers(pl); err != nil {
-		return d, err
-	}
 	if err := c.checkAbilities(d, pl); err != nil {
 		return d, err
 	}
 	if err := c.checkConfiningNodes(d, pl); err != nil {
-		return d, err
-	}
-	if err := c.checkGuards(d, pl); err != nil {
 		return d, err
 	}
 	m.Homes, d.Services = pl.Homes, nil
@@ -93,10 +85,7 @@ func (c *Catalog) Place(ctx context.Context, d Draft) (Draft, error) {
 	}
 	d.Text = m.Encode()
 	d.Digest = records.Digest(d.Text)
-	if err := c.checkReleases(d); err != nil {
-		return d, err
-	}
-	return d, c.checkStops(ctx, d)
+	return d, nil
 }
 
 // compareWithEffect returns the nodes of each service in the revision in effect, and whether a manifest has the same services.

@@ -38,12 +38,12 @@ func TestNoGroupAdoptsDataThatIsInUse(t *testing.T) {
 	require.ErrorContains(t, err, "still uses its data")
 }
 
-func TestOnlyANodeThatJudgesHandsAnAnonymousVolumeOver(t *testing.T) {
+func TestOnlyANodeThatIsUpHandsAnAnonymousVolumeOver(t *testing.T) {
 	c, d := draftAfter(t, databaseOf("db", "1"), "shop", databaseOf("store", "1"))
-	c.Live["n1"] = records.Abilities{Compose: project.Judging - 1}
+	delete(c.Live, "n1")
 	_, err := c.Place(t.Context(), d)
 	require.ErrorContains(t, err, "without the data that db has")
-	c.Live["n1"] = records.Abilities{Compose: project.Judging}
+	c.Live["n1"] = records.Abilities{Compose: project.Routing}
 	_, err = c.Place(t.Context(), d)
 	require.NoError(t, err)
 }

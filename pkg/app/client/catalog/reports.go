@@ -3,7 +3,6 @@ package catalog
 import (
 	"context"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/app/runs"
@@ -83,11 +82,8 @@ func Covers(r ServiceReport, d project.Stored) bool {
 		return false
 	}
 	names := d.DataNames
-	if len(names) == 0 { // a node of release 0.6.0 names an anonymous volume by its ID
+	if len(names) == 0 {
 		names = []string{d.Name}
-		if strings.HasPrefix(d.Name, "the anonymous volume ") {
-			names = slices.DeleteFunc(slices.Clone(r.last.declared), func(name string) bool { return !project.IsAnonymousVolume(name) })
-		}
 	}
 	return slices.ContainsFunc(names, func(name string) bool { return r.last.Has(r.last.repository, name, r.last.declared) })
 }
@@ -140,19 +136,10 @@ func (c *Catalog) reportOnData(ctx context.Context, p Project, s project.Service
 	r = ReportOf(s, record)
 	r.Unsaved = append(p.Uncovered(s.Name, p.WithBackups()), r.Unsaved...)
 	r.Excluded = slices.DeleteFunc(slices.Clone(r.Unsaved), func(name string) bool { return !p.OptsOut(s, name) })
-	if node := p.Entry(s.Name).Home.Node; s.Inherited != nil && c.TakesNoBackups(node) {
-		r.Warning = node + " takes none of the cluster's backups until it is updated"
-	}
 	return r, err
 }
 
 // OptsOut reports whether the project has asked to leave some data of a service out of the cluster's backups.
 func (p Project) OptsOut(s project.Service, data string) bool {
 	return s.BackupOptions().IsOff || slices.Contains(project.Excluded(p.Services), data)
-}
-
-// TakesNoBackups reports whether a node is up, and has a release that does not know the cluster's backups.
-func (c *Catalog) TakesNoBackups(node string) bool {
-	can, isUp := c.Live[node]
-	return isUp && can.Compose < project.Saving
 }

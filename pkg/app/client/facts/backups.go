@@ -80,9 +80,6 @@ var errUnlisted = errors.New("cannot list the backups")
 func (r *Reader) list(ctx context.Context, p catalog.Project, name, node string) ([]transfer.Snapshot, error) {
 	isShared, key := p.Services[p.Index(name)].Tasks().Backup.IsInherited, p.Draft.Group+" "+node
 	all, isListed := r.listed[key]
-	if err := r.releaseOf(node).Require(plan.ClusterBackups); isShared && err != nil {
-		return nil, err
-	}
 	if !isShared || !isListed {
 		found, err := r.node(p.Draft.Group, node).Snapshots(ctx, p.Services[p.Index(name)])
 		if err != nil {

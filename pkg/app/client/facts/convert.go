@@ -28,7 +28,7 @@ func (r *Reader) wantConversion(ctx context.Context, c *Change, d catalog.Draft)
 	if conversion.HasData {
 		wanted, home = next.Services[next.Index(name)], now.Entry(name).Home
 		conversion.KeepsImage = now.Services[now.Index(name)].ImageDigest() == wanted.ImageDigest()
-		conversion.Release = r.releaseOf(home.Node)
+		conversion.Node = home.Node
 	}
 	if err := conversion.Check(c.Intent); err != nil {
 		return err

@@ -119,10 +119,6 @@ func (c *Change) notef(format string, args ...any) {
 	c.Notes = append(c.Notes, fmt.Sprintf(format, args...))
 }
 
-func (r *Reader) releaseOf(node string) plan.Release {
-	return plan.Release{Node: node, Is050: r.Catalog.IsOf050(node), IsBefore070: r.Catalog.TakesNoBackups(node)}
-}
-
 func (r *Reader) node(group, name string) view.Node { return r.Cluster.Node(r.Catalog, group, name) }
 
 func (r *Reader) warnf(format string, args ...any) { r.Warn(fmt.Sprintf(format, args...)) }

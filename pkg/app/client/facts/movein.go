@@ -138,9 +138,6 @@ func (r *Reader) openSource(ctx context.Context, c *Change, s *OldSource) error 
 	if err := r.Catalog.RequireUpdated(s.Node); err != nil {
 		return err
 	}
-	if err := r.releaseOf(s.Node).Require(plan.MovingIn); err != nil {
-		return err
-	}
 	program, architecture, err := r.node(c.Intent.Application, s.Node).Program(ctx)
 	if err != nil {
 		return err

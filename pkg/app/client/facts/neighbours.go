@@ -21,7 +21,7 @@ func (r *Reader) askForNeighbours(ctx context.Context, c *Change) (wait func()) 
 	var nodes []registry.Node
 	bodies := map[string][]byte{}
 	for _, name := range names {
-		if r.Catalog.Live[name].Compose >= project.Guarding && len(query.Networks) > 0 {
+		if _, isUp := r.Catalog.Live[name]; isUp && len(query.Networks) > 0 {
 			nodes, bodies[name] = append(nodes, r.Catalog.Nodes[name]), body
 		}
 	}
@@ -74,7 +74,7 @@ func (r *Reader) copiesAmong(ctx context.Context, c *Change) (copies []string) {
 	return slices.Compact(copies)
 }
 
-// takeNeighbours leaves out the application itself, and the projects that it takes over. A node of release 0.7.0 names nobody.
+// takeNeighbours leaves out the application itself, and the projects that it takes over.
 func (r *Reader) takeNeighbours(c *Change, responses []view.Foresight) {
 	own := []string{c.Now.Name, c.Wanted.Name, c.Project.Draft.Consents.Adopt}
 	c.Neighbours = map[string]neighbours.Node{}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -139,7 +138,6 @@ func (r *Reader) readBackups(ctx context.Context, c *Change) error {
 		c.Unsaved[report.Service] = slices.DeleteFunc(report.Unsaved, staysExcluded)
 		c.LastBackups[report.Service] = plan.LastBackup{Took: report.Took, HasStopped: report.Stops}
 	}
-	c.Outdated = slices.DeleteFunc(slices.Sorted(maps.Keys(r.Catalog.Live)), func(node string) bool { return !r.Catalog.TakesNoBackups(node) })
 	return nil
 }
 

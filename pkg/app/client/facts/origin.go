@@ -9,7 +9,6 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/client/catalog"
 	"github.com/corebox-os/corebox/pkg/app/client/internal/rewind"
-	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -135,9 +134,6 @@ func (r *restoration) chooseReaders() error {
 	var strangers []string
 	for _, e := range r.project.Entries(r.restored) {
 		node, at := e.Home.Node, r.origin.Index(e.Name)
-		if err := r.releaseOf(node).Require(plan.Copies); err != nil {
-			return err
-		}
 		theirs := &r.origin.Manifest.Services[at]
 		if theirs.Home.Node != node && !r.Catalog.Nodes[node].Replica && !slices.Contains(strangers, node) {
 			strangers = append(strangers, node)

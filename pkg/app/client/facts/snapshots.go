@@ -190,9 +190,6 @@ func (r *restoration) checkDirectory(ctx context.Context, e project.Entry, found
 func (r *restoration) describe(ctx context.Context, from source) (*transfer.Definition, error) {
 	if slices.Contains(from.Paths, transfer.DefinitionPath) {
 		node := r.saved().Entry(from.service).Home.Node
-		if err := r.releaseOf(node).CheckReads(from.ID); err != nil {
-			return nil, err
-		}
 		definition, err := r.node(r.owner(), node).Definition(ctx, r.saved().Services[r.saved().Index(from.service)], from.ID)
 		if err != nil && !r.DataOnly {
 			return nil, fmt.Errorf("cannot read the definitions in the snapshot %.8s, which --data-only does without: %w", from.ID, err)

@@ -127,25 +127,19 @@ func (r *restoration) recallConfinement(ctx context.Context, restore, displaced 
 // recall stages nothing for a service that was restored on another node: its earlier node still has the data in place.
 func (r *restoration) recall(ctx context.Context, name string, restore, displaced rollout.Revision) error {
 	before, after := r.Catalog.HomeOrSole(displaced, name), r.Catalog.HomeOrSole(restore, name)
-	isRestoredAgain := slices.ContainsFunc(r.restoresAfter(ctx, restore.Number), func(later rollout.Revision) bool {
-		return slices.Contains(r.Catalog.CauseOf(ctx, r.group, later).Services, name)
-	})
 	wasBack := slices.ContainsFunc(r.after(restore.Number), func(later rollout.Revision) bool { return r.Catalog.HomeOrSole(later, name) == before })
 	recall := plan.Recall{
 		Application: r.group, Service: name, Restore: restore.Number,
 		Before: before, After: after, Now: r.Catalog.HomeOrSole(r.Catalog.InEffect(r.group), name),
-		IsLost: r.Catalog.IsLost(before), WasBack: wasBack, Release: r.releaseOf(before.Node),
-		IsRemoved: r.project.Index(name) < 0, IsRestoredAgain: isRestoredAgain,
+		IsLost: r.Catalog.IsLost(before), WasBack: wasBack, IsRemoved: r.project.Index(name) < 0,
 	}
 	if err := recall.Check(r.Catalog.Words); err != nil {
 		return err
 	}
-	switch {
-	case before == after:
-		r.change.Requests[name] = transfer.Request{Verb: transfer.Recall, Service: name, Revision: restore.Number}
-	case !r.Catalog.IsOf050(before.Node):
+	if before != after {
 		return r.node(r.group, before.Node).CheckData(ctx, name)
 	}
+	r.change.Requests[name] = transfer.Request{Verb: transfer.Recall, Service: name, Revision: restore.Number}
 	return nil
 }
 

@@ -52,9 +52,6 @@ func (r *Reader) findPastWriters(ctx context.Context, d catalog.Draft, names []s
 		entry := p.Entry(name)
 		entry.Home.Node = cmp.Or(to, entry.Home.Node, r.Catalog.SoleNodeOf(p))
 		node := r.readerOf(entry)
-		if r.Catalog.TakesNoBackups(node) {
-			continue
-		}
 		all, err := r.list(ctx, p.WithWriter(name, r.Catalog.Backups), name, node)
 		isWanted := len(names) == 0 || slices.Contains(names, name) // the others may have repositories of their own
 		if err != nil && isWanted {

@@ -2,7 +2,6 @@ package nodeapi
 
 import (
 	"context"
-	"errors"
 	"net/http"
 	"net/url"
 	"time"
@@ -26,13 +25,7 @@ func Repair(ctx context.Context, t Transport, group string, nodes []registry.Nod
 
 func post[T project.Problem | project.Verdict](ctx context.Context, t Transport, nodes []registry.Node, group, verb string, timeout time.Duration, bodies map[string][]byte) []Response[T] {
 	path := "/v1/groups/" + group + "/" + verb + "?timeout=" + url.QueryEscape(timeout.String())
-	responses := Ask[T](ctx, t, nodes, func(node string) Request {
+	return Ask[T](ctx, t, nodes, func(node string) Request {
 		return Request{Method: http.MethodPost, Path: path, Body: bodies[node], Timeout: timeout + time.Minute} // the node's own error says more
 	})
-	for i, r := range responses {
-		if errors.Is(r.Err, errors.ErrUnsupported) {
-			responses[i].Err = errors.New("its release is older than 0.5.0, and neither guards data nor repairs services")
-		}
-	}
-	return responses
 }

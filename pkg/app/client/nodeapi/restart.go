@@ -2,7 +2,6 @@ package nodeapi
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -67,9 +66,9 @@ func (r Restart) Run(ctx context.Context, t Transport, nodes []registry.Node) er
 }
 
 func (r Restart) runOn(ctx context.Context, t Transport, n registry.Node) (last restartStep, err error) {
-	path, since := "/v1/restart?", "0.4.0"
+	path := "/v1/restart?"
 	if r.DryRun {
-		path, since = "/v1/restart/plan?", "0.7.0"
+		path = "/v1/restart/plan?"
 	}
 	query := url.Values{"name": {r.Name}, "timeout": {r.Timeout.String()}}
 	request := Request{Method: http.MethodPost, Path: path + query.Encode(), Timeout: r.Timeout + 15*time.Second} // the node's own error says more
@@ -79,8 +78,5 @@ func (r Restart) runOn(ctx context.Context, t Transport, n registry.Node) (last 
 			r.Say(strings.TrimSpace(n.Name + ": " + step.State + " " + strings.Join(step.Names, " ")))
 		}
 	})
-	if errors.Is(err, errors.ErrUnsupported) {
-		return last, fmt.Errorf("its release is older than %s, and cannot do this; update it", since)
-	}
 	return last, err
 }

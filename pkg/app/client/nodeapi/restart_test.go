@@ -16,8 +16,8 @@ import (
 // withWeb is a node that runs only the container web. It records the paths that it was asked for.
 type withWeb struct {
 	Transport
-	isOld bool
-	paths []string
+	isDown bool
+	paths  []string
 }
 
 func (n *withWeb) Call(_ context.Context, _ registry.Node, r Request, each func(json.RawMessage)) error {
@@ -27,8 +27,8 @@ func (n *withWeb) Call(_ context.Context, _ registry.Node, r Request, each func(
 	}
 	n.paths = append(n.paths, address.Path)
 	switch {
-	case n.isOld:
-		return errors.ErrUnsupported
+	case n.isDown:
+		return errors.New("no route to host")
 	case address.Query().Get("name") == "web":
 		each(json.RawMessage(`{"state": "would restart", "names": ["web"]}`))
 	default:
@@ -47,7 +47,7 @@ func TestADryRunOfARestartChecksItsInput(t *testing.T) {
 	require.Empty(t, node.paths)
 	require.NoError(t, try("web", time.Minute))
 	require.ErrorContains(t, try("wbe", time.Minute), "none of the nodes runs")
-	node.isOld = true
+	node.isDown = true
 	require.ErrorContains(t, try("web", time.Minute), "1 could not be asked")
 	require.NotContains(t, node.paths, "/v1/restart")
 }

@@ -74,7 +74,7 @@ func whyClear(state tunnel.State, isPublic bool) string {
 	case state == tunnel.Off && isPublic:
 		return "the tunnel is off; 'nodectl settings --tunnel on' turns it on"
 	case state == tunnel.Unknown && isPublic:
-		return "neither node reports a tunnel, which needs release 0.8.0"
+		return "neither node reports a tunnel"
 	}
 	return ""
 }

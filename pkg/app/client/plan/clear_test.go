@@ -95,7 +95,7 @@ func TestTheTunnelDecidesTheRisk(t *testing.T) {
 		"no handshake":       {first: running(tunnel.Clear), public: "no tunnel yet", private: "no tunnel yet"},
 		"just joined":        {first: running(tunnel.Connecting), public: "no tunnel yet", private: "no tunnel yet"},
 		"off":                {first: tunnel.Report{Phase: tunnel.Disabled}, public: "the tunnel is off"},
-		"earlier releases":   {public: "needs release 0.8.0"},
+		"no reports":         {public: "neither node reports a tunnel"},
 	} {
 		deploy := change(nil, list(site("a.test").on("n2"))).with(func(f *Facts) {
 			f.Proxy.Nodes, f.Tunnels = []string{"n1"}, map[string]tunnel.Report{"n1": c.first}

@@ -154,6 +154,3 @@ func emptied(old, now project.Service) (names []string) {
 	}
 	return names
 }
-
-// HaveSameFiles reports whether two lists have the same paths, modes and contents.
-func HaveSameFiles(a, b []project.File) bool { return len(project.ChangedFiles(a, b)) == 0 }

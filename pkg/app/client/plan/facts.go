@@ -59,9 +59,8 @@ type Facts struct {
 	SavedFiles []string
 	// Unsaved has, by service, the places of data that no backup has.
 	Unsaved map[string][]string
-	// LastBackups has the last backup of each service. Outdated names the nodes whose release takes none of the cluster's backups.
+	// LastBackups has the last backup of each service.
 	LastBackups map[string]LastBackup
-	Outdated    []string
 	// Unrestored has, by service, the latest snapshot with data of a service that would start with none.
 	Unrestored map[string]string
 	Proxy      Proxy

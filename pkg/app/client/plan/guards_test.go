@@ -41,7 +41,7 @@ func TestWhenABackupComesFirstAndWhatItLacksIsNamed(t *testing.T) {
 }
 
 func TestAnInheritedBackupIsNeverRequired(t *testing.T) {
-	f := change(list(inheriting("1")), list(inheriting("2"))).with(func(f *Facts) { f.Outdated = []string{"n1"} })
+	f := change(list(inheriting("1").inheriting(project.Backup{Stops: true})), list(inheriting("2")))
 	step, _, err := backUpFirst(f, Intent{Verb: Deploy}, []Risk{{Kind: Irreversible, Service: "db"}})
 	require.NoError(t, err)
 	require.Empty(t, step.Services)

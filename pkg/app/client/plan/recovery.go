@@ -16,15 +16,13 @@ type Recovery int
 
 // The recoveries. Only the last three change anything.
 const (
-	ReportFailure    Recovery = iota // there is nothing to add to the failure
-	ReportUnsettled                  // nobody knows yet how the restore ends
-	ReportEitherData                 // a node has fallen back to release 0.5.0 during the restore
-	ReportNoWayBack                  // release 0.5.0 cannot put the earlier data back
-	ReportRestored                   // the restored services work, and another service fails
-	ReportReverted                   // the nodes have put the earlier data back
-	UndoRestore                      // the earlier data has to be put back
-	SalvageRestore                   // there is no earlier data; see Salvage
-	RevertProxy                      // the proxy gets its earlier settings again
+	ReportFailure   Recovery = iota // there is nothing to add to the failure
+	ReportUnsettled                 // nobody knows yet how the restore ends
+	ReportRestored                  // the restored services work, and another service fails
+	ReportReverted                  // the nodes have put the earlier data back
+	UndoRestore                     // the earlier data has to be put back
+	SalvageRestore                  // there is no earlier data; see Salvage
+	RevertProxy                     // the proxy gets its earlier settings again
 )
 
 // AfterFailedVerdict is for a plan whose steps are all done, and whose application does not work.
@@ -41,9 +39,6 @@ type FailedRestore struct {
 	// IsSettled says that its revision is still the latest, and that its rollout has ended in Phase.
 	IsSettled bool
 	Phase     rollout.Phase
-	// IsOn050 says that a restored service is on a node of release 0.5.0. HasFallenBack says that a node has
-	// staged its data with a later release, and has 0.5.0 now.
-	IsOn050, HasFallenBack bool
 	// Works says that the rollout is done, and that all restored services work.
 	Works     bool
 	Displaced int // see project.Cause
@@ -54,10 +49,6 @@ func (f FailedRestore) Recovery() Recovery {
 	switch {
 	case !f.IsSettled:
 		return ReportUnsettled
-	case f.HasFallenBack:
-		return ReportEitherData
-	case f.IsOn050:
-		return ReportNoWayBack
 	case f.Works: // or one broken service would prevent every restore
 		return ReportRestored
 	case f.Displaced == 0:

@@ -10,14 +10,12 @@ import (
 
 func TestWhatFollowsAFailedRestore(t *testing.T) {
 	for want, edit := range map[Recovery]func(*FailedRestore){
-		UndoRestore:      func(*FailedRestore) {},
-		ReportUnsettled:  func(f *FailedRestore) { f.IsSettled = false },
-		ReportEitherData: func(f *FailedRestore) { f.HasFallenBack, f.IsOn050 = true, true },
-		ReportNoWayBack:  func(f *FailedRestore) { f.IsOn050 = true },
-		ReportRestored:   func(f *FailedRestore) { f.Works, f.Displaced = true, 0 },
-		SalvageRestore:   func(f *FailedRestore) { f.Phase, f.Displaced = rollout.Reverted, 0 },
-		ReportReverted:   func(f *FailedRestore) { f.Phase, f.Verb = rollout.Reverted, Undo },
-		ReportFailure:    func(f *FailedRestore) { f.Verb = Undo },
+		UndoRestore:     func(*FailedRestore) {},
+		ReportUnsettled: func(f *FailedRestore) { f.IsSettled = false },
+		ReportRestored:  func(f *FailedRestore) { f.Works, f.Displaced = true, 0 },
+		SalvageRestore:  func(f *FailedRestore) { f.Phase, f.Displaced = rollout.Reverted, 0 },
+		ReportReverted:  func(f *FailedRestore) { f.Phase, f.Verb = rollout.Reverted, Undo },
+		ReportFailure:   func(f *FailedRestore) { f.Verb = Undo },
 	} {
 		f := FailedRestore{Verb: Restore, IsSettled: true, Phase: rollout.Done, Displaced: 1}
 		edit(&f)

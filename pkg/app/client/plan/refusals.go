@@ -13,39 +13,6 @@ import (
 // The files refusals*.go decide whether a wanted state is allowed. Each type has the facts for one decision. Package facts
 // fills it while it drafts that state, and reads no further after a refusal. A refusal names a way on.
 
-// A Release says how old the release of a node is.
-type Release struct {
-	Node               string
-	Is050, IsBefore070 bool
-}
-
-// A Feature has come with release 0.7.0. Its value continues "the release of NODE".
-type Feature string
-
-// The features.
-const (
-	ClusterBackups   Feature = "does not know the cluster's backups"
-	DatabaseUpgrades Feature = "cannot upgrade a database"
-	MovingIn         Feature = "cannot take a project from another host"
-	Copies           Feature = "cannot restore the data of another application"
-)
-
-// Require refuses a node that lacks a feature.
-func (r Release) Require(f Feature) error {
-	if r.IsBefore070 {
-		return fmt.Errorf("the release of %s %s; update that node first", r.Node, f)
-	}
-	return nil
-}
-
-// CheckReads refuses a node that cannot read the definitions in a snapshot.
-func (r Release) CheckReads(snapshot string) error {
-	if r.Is050 {
-		return fmt.Errorf("a later release has made the snapshot %.8s; update %s first", snapshot, r.Node)
-	}
-	return nil
-}
-
 // A Loss is the data of an application on nodes that are down or gone.
 type Loss struct {
 	Application string
@@ -136,7 +103,7 @@ type Conversion struct {
 	HasData    bool // the service has data now, and the wanted project has the service too
 	KeepsImage bool
 	IsDeployer bool
-	Release    Release // of the node with the data; without a name if each node has its own
+	Node       string // that has the data; "" if each node has its own
 }
 
 // Check refuses what is known before the wanted project is placed.
@@ -150,10 +117,10 @@ func (c Conversion) Check(i Intent) error {
 		return errors.New("--upgrade-database needs the role operator")
 	case i.NoWait:
 		return errors.New("--upgrade-database has to wait for the rollout; leave --no-wait out")
-	case c.Release.Node == "":
+	case c.Node == "":
 		return fmt.Errorf("--upgrade-database: service %s has data of its own on each node", i.Database)
 	}
-	return c.Release.Require(DatabaseUpgrades)
+	return nil
 }
 
 // CheckStays refuses a conversion that would also move the database.

@@ -21,24 +21,22 @@ func checkRefusals[Facts Recall | Conversion | Departure](t *testing.T, allowed 
 
 func TestAnUndoNeedsTheDisplacedDataWhereItWas(t *testing.T) {
 	n1, n2 := project.Home{Node: "n1"}, project.Home{Node: "n2"}
-	allowed := func() Recall { return Recall{Before: n1, After: n1, Now: n1, WasBack: true, IsRestoredAgain: true} }
+	allowed := func() Recall { return Recall{Before: n1, After: n1, Now: n1, WasBack: true} }
 	checkRefusals(t, allowed, func(r Recall) error { return r.Check(advice.Words{}) }, map[string]func(*Recall){
-		"has been removed":         func(r *Recall) { r.IsRemoved = true },
-		"had no data":              func(r *Recall) { r.Before = project.Home{} },
-		"down or gone":             func(r *Recall) { r.IsLost = true },
-		"has left n1":              func(r *Recall) { r.Now = n2 },
-		"has been on n1 again":     func(r *Recall) { r.After, r.Now = n2, n2 },
-		"only of the last restore": func(r *Recall) { r.Release.IsBefore070 = true },
+		"has been removed":     func(r *Recall) { r.IsRemoved = true },
+		"had no data":          func(r *Recall) { r.Before = project.Home{} },
+		"down or gone":         func(r *Recall) { r.IsLost = true },
+		"has left n1":          func(r *Recall) { r.Now = n2 },
+		"has been on n1 again": func(r *Recall) { r.After, r.Now = n2, n2 },
 	})
 }
 
 func TestWhoMayConvertWhichDatabase(t *testing.T) {
-	allowed := func() Conversion { return Conversion{HasData: true, Release: Release{Node: "n1"}} }
+	allowed := func() Conversion { return Conversion{HasData: true, Node: "n1"} }
 	checkRefusals(t, allowed, func(c Conversion) error { return c.Check(Intent{}) }, map[string]func(*Conversion){
-		"that has data now":      func(c *Conversion) { c.HasData = false },
-		"the role operator":      func(c *Conversion) { c.IsDeployer = true },
-		"on each node":           func(c *Conversion) { c.Release.Node = "" },
-		"update that node first": func(c *Conversion) { c.Release.IsBefore070 = true },
+		"that has data now": func(c *Conversion) { c.HasData = false },
+		"the role operator": func(c *Conversion) { c.IsDeployer = true },
+		"on each node":      func(c *Conversion) { c.Node = "" },
 	})
 	require.ErrorContains(t, allowed().Check(Intent{NoWait: true}), "--no-wait")
 }

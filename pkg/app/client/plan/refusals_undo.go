@@ -51,11 +51,9 @@ type Recall struct {
 	Restore              int // its revision
 	// Before, After and Now are the nodes of the service's data, before the restore, after it, and at present.
 	Before, After, Now project.Home
-	// IsLost and Release are about the node Before. WasBack says that a later revision has had the service there.
+	// IsLost is about the node Before. WasBack says that a later revision has had the service there.
 	IsLost, WasBack bool
-	Release         Release
-	// IsRemoved and IsRestoredAgain say what has happened to the service since the restore.
-	IsRemoved, IsRestoredAgain bool
+	IsRemoved       bool // the service, since the restore
 }
 
 // Check refuses unless the displaced data is certain to be where it was.
@@ -72,8 +70,6 @@ func (r Recall) Check(words advice.Words) error {
 		return fmt.Errorf("service %s has left %s since the restore; move it back first", r.Service, r.After.Node)
 	case hasMoved && r.WasBack:
 		return fmt.Errorf("service %s has been on %s again since the restore, which has set its earlier data aside there; %s lists that copy", r.Service, r.Before.Node, words.Quote("leftovers", r.Application))
-	case !hasMoved && r.IsRestoredAgain && r.Release.IsBefore070:
-		return fmt.Errorf("the release of %s keeps a record only of the last restore of service %s, so it cannot undo that of revision %d", r.Before.Node, r.Service, r.Restore)
 	}
 	return nil
 }

@@ -93,8 +93,6 @@ func obstacleToBackup(f Facts, i Intent, now Service, spared []string) (why stri
 	switch {
 	case f.Wanted.declinesBackupFirst():
 		return "of x-corebox.backup-before-deploy; " + takeOne, false
-	case backup.IsInherited && overlaps(now.Nodes, f.Outdated):
-		return strings.Join(now.Nodes, ", ") + " takes none of the cluster's backups until it is updated", false
 	case now.IsStopped() && len(backup.Dump) > 0:
 		return "it is stopped, and has to run for its dump", false
 	case stopped == "":

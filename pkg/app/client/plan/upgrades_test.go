@@ -74,7 +74,6 @@ func TestAnAdditionalBackupStopsNothingAndNamesWhatItLeavesOut(t *testing.T) {
 	}
 	const off = `{"noBackupFirst": true}`
 	declining := func(f *Facts) { f.Wanted.Services[1] = service("web", "2", project.TasksKey, off) }
-	outdated := func(f *Facts) { f.Outdated = []string{"n1"} }
 	for name, test := range map[string]struct {
 		facts               Facts
 		isSaved, isOptional bool
@@ -87,8 +86,6 @@ func TestAnAdditionalBackupStopsNothingAndNamesWhatItLeavesOut(t *testing.T) {
 		"the last one stopped it": {upgrade(db).with(last(LastBackup{HasStopped: true})), true, false, "that would stop db, unless"},
 		"a stopped dump":          {upgrade(plain.dumped().stopped()), false, false, "has to run for its dump"},
 		"turned off":              {upgrade(db).with(declining), false, false, "because of x-corebox.backup-before-deploy"},
-		"a node of 0.6.0":         {upgrade(db).with(outdated), false, false, "n1 takes none of the cluster's backups"},
-		"a dump on such a node":   {upgrade(plain.dumped()).with(outdated), true, true, "backs up db first"},
 	} {
 		i := Intent{Verb: Deploy}
 		p := Make(test.facts, i)

@@ -14,7 +14,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/app/transfer"
-	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // Save backs some services up now. A failure does not keep the other services from their backups.
@@ -39,7 +38,7 @@ func (j job) savedWithoutStop() (names []string) {
 // A backup is the result of one run. Its maps are by service.
 type backup struct {
 	saved             []string
-	snapshots         []transfer.Snapshot // of the saved services; a node of release 0.5.0 leaves them empty
+	snapshots         []transfer.Snapshot // of the saved services
 	failures, skipped map[string]string
 }
 
@@ -106,20 +105,11 @@ func (r Runner) byHome(revision rollout.Revision, names []string) iter.Seq2[stri
 }
 
 // saveOn has all errors in the reply's Failures.
-func (r Runner) saveOn(ctx context.Context, group, node string, names []string, b transfer.Backup) (reply transfer.Reply) {
-	var err error
-	if !r.groups().IsOf050(node) {
-		reply, err = r.call(ctx, group, node, transfer.Request{Verb: transfer.BackUp, Names: names, Backup: b})
-		if err == nil {
-			return reply
-		}
-	}
-	reply.Failures = map[string]string{}
-	for _, name := range names {
-		if r.groups().IsOf050(node) {
-			_, err = r.call(ctx, group, node, transfer.Request{Verb: transfer.BackUp, Service: name})
-		}
-		if err != nil {
+func (r Runner) saveOn(ctx context.Context, group, node string, names []string, b transfer.Backup) transfer.Reply {
+	reply, err := r.call(ctx, group, node, transfer.Request{Verb: transfer.BackUp, Names: names, Backup: b})
+	if err != nil {
+		reply.Failures = map[string]string{}
+		for _, name := range names {
 			reply.Failures[name] = err.Error()
 		}
 	}
@@ -154,7 +144,7 @@ func (r Runner) probe(ctx context.Context, group string, revision rollout.Revisi
 		}
 	}
 	for node, own := range r.byHome(revision, declared) {
-		if r.groups().Live[node].Compose < project.Guarding {
+		if _, isUp := r.groups().Live[node]; !isUp {
 			continue
 		}
 		reply, err := r.call(ctx, group, node, requestFor(own))

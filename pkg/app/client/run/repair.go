@@ -15,7 +15,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/transfer"
 	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
-	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 const (
@@ -145,7 +144,7 @@ func (r Runner) RunJob(ctx context.Context, group, name string, nodes []string) 
 	const attempts = 15 // while the lock is on its way to a node
 	for range attempts {
 		for _, node := range nodes {
-			if r.groups().Live[node].Compose < project.Guarding {
+			if _, isUp := r.groups().Live[node]; !isUp {
 				continue
 			}
 			reply, err := r.call(ctx, group, node, transfer.Request{Verb: transfer.RunJob, Service: name})
@@ -159,5 +158,5 @@ func (r Runner) RunJob(ctx context.Context, group, name string, nodes []string) 
 		}
 		clock.Sleep(ctx, time.Second)
 	}
-	return fmt.Errorf("no node of release 0.6.0 or later has the lock of the job %s; see 'nodectl locks'", name)
+	return fmt.Errorf("no node has the lock of the job %s; see 'nodectl locks'", name)
 }

@@ -2,7 +2,6 @@ package run
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -29,7 +28,6 @@ type restore struct {
 	fetch    func(context.Context, *transfer.Client, map[string]*transfer.Session) error
 	services []string
 	stored   rollout.Revision
-	staged   []string // the nodes that have left the swap to their trial
 }
 
 // Restore gives services the data of an earlier time. If they then do not work, it puts the displaced data back.
@@ -74,9 +72,6 @@ func (r *restore) carryOut(ctx context.Context) error {
 			_, _ = session.Call(transfer.Request{Verb: transfer.Keep}) // the node's next trial does that too
 		}
 	}
-	if slices.ContainsFunc(r.staged, r.groups().IsOf050) { // which completes the revision, with or without its data
-		return errors.New("the restore was interrupted")
-	}
 	r.endShrinkage(ctx)
 	return nil
 }
@@ -110,13 +105,8 @@ func (r *restore) stage(ctx context.Context, sessions map[string]*transfer.Sessi
 	if err := r.groups().Reload(ctx, d); err != nil {
 		return err
 	}
-	for node, session := range sessions {
+	for _, session := range sessions {
 		request := transfer.Request{Verb: transfer.Stage, Revision: d.Number, Document: d.Digest, Stable: r.groups().Rollouts[r.name].Stable.Digest}
-		if r.groups().IsOf050(node) {
-			request.Verb = transfer.Install
-		} else {
-			r.staged = append(r.staged, node)
-		}
 		if _, err := session.Call(request); err != nil {
 			return err
 		}
@@ -164,10 +154,7 @@ func (r *restore) readFailure(ctx context.Context) plan.FailedRestore {
 	groups := r.groups()
 	f.IsSettled = r.reload(ctx) == nil && groups.State().Status(r.name).Settled()
 	f.Phase = groups.Rollouts[r.name].Phase
-	f.HasFallenBack = slices.ContainsFunc(r.staged, groups.IsOf050)
-	f.IsOn050 = slices.ContainsFunc(r.Project.Entries(r.services), func(e project.Entry) bool { return groups.IsOf050(e.Home.Node) })
-	canAsk := f.IsSettled && !f.HasFallenBack && !f.IsOn050 // release 0.5.0 examines no service
-	f.Works = canAsk && f.Phase == rollout.Done && r.restoredServicesWork(ctx)
+	f.Works = f.IsSettled && f.Phase == rollout.Done && r.restoredServicesWork(ctx)
 	return f
 }
 
@@ -176,10 +163,6 @@ func (r *restore) afterFailure(ctx context.Context, failure error) error {
 	switch r.readFailure(ctx).Recovery() {
 	case plan.ReportUnsettled:
 		return fmt.Errorf("%w; %s shows how the restore has ended, and %s takes it back", failure, r.groups().Words.Quote("history", r.name), r.groups().Words.Quote("restore", r.name, "--undo"))
-	case plan.ReportEitherData:
-		return fmt.Errorf("%w; a node has fallen back to release 0.5.0, so its services may have either data; update it, and repeat the restore", failure)
-	case plan.ReportNoWayBack:
-		return fmt.Errorf("%w; release 0.5.0 does not put the earlier data back, which is beside the restored data as NAME.TIME.replaced", failure)
 	case plan.ReportRestored:
 		return fmt.Errorf("the data of %s is restored and in use, but %w", strings.Join(r.services, " and "), failure)
 	case plan.SalvageRestore:

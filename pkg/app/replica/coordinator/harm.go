@@ -51,7 +51,7 @@ func (c *coordinator) findingsOf(node string, services []finding.Subject) []find
 	return judge.Node(node, &registry.Status{Compose: live.Compose, Problems: live.Problems, Findings: live.Findings}, services)
 }
 
-// takeBaseline writes the format of release 0.6.0, whose coordinator may take over. It leaves out the causes, which
+// takeBaseline writes the format that every release has stored. It leaves out the causes, which
 // would make the key of a large cluster too large, and each node that cannot say which of the group's services work.
 func (c *coordinator) takeBaseline(group string) records.Baseline {
 	b := records.Baseline{}

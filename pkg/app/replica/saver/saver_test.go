@@ -60,7 +60,7 @@ func newFixture(t *testing.T) *fixture {
 	f.put(layout.Trust, string(trust))
 	f.put(layout.FormatKey, layout.Format)
 	f.put(layout.Settings, `{"maxReplicas": 3, "certLifetime": 86400000000000, "replicas": {"n1": "192.0.2.1"}}`)
-	f.join("n1", project.SavingCluster)
+	f.join("n1")
 	f.set("rest:https://me:"+forbidden+"@host/", true)
 	return f
 }
@@ -70,9 +70,9 @@ func (f *fixture) put(key, value string, options ...clientv3.OpOption) {
 	require.NoError(f.t, err)
 }
 
-func (f *fixture) join(name string, ability int) {
+func (f *fixture) join(name string) {
 	f.put(layout.Nodes+name, fmt.Sprintf(`{"name": %q, "replica": true}`, name))
-	f.put(layout.Live+name, fmt.Sprintf(`{"compose": %d}`, ability))
+	f.put(layout.Live+name, fmt.Sprintf(`{"compose": %d}`, project.Routing))
 }
 
 func (f *fixture) set(destination string, savesCluster bool) {
@@ -208,10 +208,9 @@ func TestWhoSaves(t *testing.T) {
 	f.set("s3:bucket", false)
 	require.Empty(t, f.after(0), "the setting is of release 0.7.0")
 	require.Empty(t, f.findings)
-	f.join("a-fallback", project.Saving)
 	f.set("s3:bucket", true)
 	require.NotEmpty(t, f.after(0))
-	f.join("n0", project.SavingCluster)
+	f.join("n0")
 	f.set("s3:other", true)
 	require.Empty(t, f.after(0), "one replica is enough")
 
@@ -219,7 +218,7 @@ func TestWhoSaves(t *testing.T) {
 	f.reply = func(context.Context) (transfer.Reply, error) { return transfer.Reply{LacksDirectory: true}, nil }
 	require.NotEmpty(t, f.after(0), "each may have its own directory")
 	require.Empty(t, f.findings)
-	f.join("n0", project.Saving)
+	f.put(layout.Nodes+"n0", `{"name": "n0"}`) // no replica any more
 	f.after(0)
 	require.Contains(t, f.findings[0].Cause, "no replica has the directory")
 

@@ -38,10 +38,7 @@ const Dir = project.BlobDir
 // ErrAbsent says that a replica does not have a file, or does not know a path.
 var ErrAbsent = errors.New("it does not have it")
 
-var (
-	errBusy       = errors.New("it is busy, or has no quorum")
-	errBadRequest = errors.New("400 Bad Request")
-)
+var errBusy = errors.New("it is busy, or has no quorum")
 
 // MaxWanted is the most bytes that a Wanted or a Gathered may have.
 const MaxWanted = 4 << 20
@@ -103,9 +100,6 @@ func roundTrip(transport *http.Transport, request *http.Request) (io.ReadCloser,
 	reason, _ := io.ReadAll(io.LimitReader(response.Body, 500)) // the status says enough
 	if response.StatusCode == http.StatusForbidden {
 		return nil, Refusal(bytes.TrimSpace(reason))
-	}
-	if response.StatusCode == http.StatusBadRequest {
-		return nil, fmt.Errorf("%w: %s", errBadRequest, bytes.TrimSpace(reason))
 	}
 	return nil, fmt.Errorf("%s: %s", response.Status, bytes.TrimSpace(reason))
 }

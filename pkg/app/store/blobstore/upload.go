@@ -26,8 +26,6 @@ import (
 // gather the blobs from inside the cluster, with a POST of a Wanted to GROUP/blobs. It then PUTs the blobs that are still missing,
 // compressed. The other replicas gather theirs from the first. A blob is stored as it was BEFORE that compression, so
 // every release can load it.
-//
-// A replica of release 0.6.0 refuses the POST. It is asked for each blob with HEAD, and gets the missing blobs uncompressed.
 
 const (
 	// encoding is the Content-Encoding of a compressed PUT, and window the most memory that it takes to decompress.
@@ -109,10 +107,6 @@ func (u *Upload) Run(ctx context.Context) error {
 // fill returns when one replica has all blobs.
 func (u *Upload) fill(ctx context.Context, replica string, wanted Wanted) error {
 	gathered, err := u.gather(ctx, replica, wanted)
-	isOld := errors.Is(err, errBadRequest)
-	if isOld {
-		gathered.Missing, err = u.askForEach(ctx, replica, wanted.Digests)
-	}
 	if err != nil {
 		return err
 	}
@@ -126,7 +120,7 @@ func (u *Upload) fill(ctx context.Context, replica string, wanted Wanted) error 
 	uploads.SetLimit(parallelUploads)
 	for _, digest := range gathered.Missing {
 		uploads.Go(func() error {
-			return whileBusy(ctx, func() error { return u.put(ctx, replica, digest, !isOld) })
+			return whileBusy(ctx, func() error { return u.put(ctx, replica, digest) })
 		})
 	}
 	return uploads.Wait()
@@ -157,24 +151,6 @@ func (u *Upload) gather(ctx context.Context, replica string, wanted Wanted) (gat
 	return gathered, err
 }
 
-func (u *Upload) askForEach(ctx context.Context, replica string, digests []string) (missing []string, _ error) {
-	for _, digest := range digests {
-		err := whileBusy(ctx, func() error {
-			body, err := u.Replicas.Request(ctx, replica, http.MethodHead, blobPath(u.Group, digest), nil)
-			if err != nil {
-				return err
-			}
-			return body.Close()
-		})
-		if errors.Is(err, ErrAbsent) {
-			missing = append(missing, digest)
-		} else if err != nil {
-			return nil, err
-		}
-	}
-	return missing, nil
-}
-
 func (u *Upload) open(ctx context.Context, digest string) (io.ReadCloser, error) {
 	if blob := u.Blobs[digest]; blob.Content != nil {
 		return io.NopCloser(io.NewSectionReader(blob.Content, 0, blob.Size)), nil
@@ -185,7 +161,7 @@ func (u *Upload) open(ctx context.Context, digest string) (io.ReadCloser, error)
 	return u.Builder.Open(ctx, digest)
 }
 
-func (u *Upload) put(ctx context.Context, replica, digest string, compresses bool) error {
+func (u *Upload) put(ctx context.Context, replica, digest string) error {
 	content, err := u.open(ctx, digest)
 	if err != nil {
 		return err
@@ -196,17 +172,10 @@ func (u *Upload) put(ctx context.Context, replica, digest string, compresses boo
 	if err != nil {
 		return err
 	}
-	send := func(to io.Writer, from io.Reader) error {
-		_, err := io.Copy(to, from)
-		return err
-	}
-	if compresses {
-		request.Header.Set("Content-Encoding", encoding)
-		send = compress
-	}
+	request.Header.Set("Content-Encoding", encoding)
 	counted := &countingReader{Reader: content, upload: u}
 	var sending sync.WaitGroup
-	sending.Go(func() { writer.CloseWithError(send(writer, counted)) })
+	sending.Go(func() { writer.CloseWithError(compress(writer, counted)) })
 	response, err := u.Replicas.send(request)
 	_ = body.Close() // it never fails
 	sending.Wait()

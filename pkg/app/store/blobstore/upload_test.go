@@ -48,8 +48,7 @@ type cluster struct {
 	stores   map[string]Store
 
 	built    map[string]string // the engine's blobs, by digest
-	isOld    bool              // the replicas have release 0.6.0
-	isCutOff bool              // they cannot reach the engine
+	isCutOff bool              // the replicas cannot reach the engine
 
 	link     atomic.Int64 // the bytes to and from the workstation
 	requests atomic.Int64 // its connections
@@ -108,11 +107,8 @@ func (c *cluster) serve(s Store, w http.ResponseWriter, r *http.Request) {
 	var wanted Wanted
 	switch {
 	case r.Method != http.MethodPost:
-		if c.isOld {
-			r.Header.Del("Content-Encoding")
-		}
 		s.Serve(w, r, "shop", path.Base(r.URL.Path))
-	case c.isOld || json.NewDecoder(r.Body).Decode(&wanted) != nil:
+	case json.NewDecoder(r.Body).Decode(&wanted) != nil:
 		http.Error(w, "no such request", http.StatusBadRequest)
 	default:
 		from := Sources{Local: true, Replica: wanted.Replica, Replicas: c.replicas}
@@ -218,17 +214,13 @@ func TestTheReplicasGetAnImageFromItsBuilder(t *testing.T) {
 }
 
 func TestAnImageGoesThroughTheWorkstationIfItMust(t *testing.T) {
-	for _, isOld := range []bool{false, true} {
-		c, base := newCluster(t), layer()
-		c.built[digestOf(base)], c.isOld, c.isCutOff = base, isOld, !isOld
-		require.NoError(t, c.upload("files"))
-		c.has("abc", base, "files")
-		if !isOld {
-			require.Regexp(t, `^\[a gets images or files through this host.* is down\]$`, fmt.Sprint(c.warnings))
-		}
-		require.NoError(t, c.upload("files"))
-		require.Less(t, c.link.Load(), int64(overhead))
-	}
+	c, base := newCluster(t), layer()
+	c.built[digestOf(base)], c.isCutOff = base, true
+	require.NoError(t, c.upload("files"))
+	c.has("abc", base, "files")
+	require.Regexp(t, `^\[a gets images or files through this host.* is down\]$`, fmt.Sprint(c.warnings))
+	require.NoError(t, c.upload("files"))
+	require.Less(t, c.link.Load(), int64(overhead))
 }
 
 func TestADamagedOrLostImageOfTheBuilderIsNotStored(t *testing.T) {

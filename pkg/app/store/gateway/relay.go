@@ -79,9 +79,6 @@ func (r Relay) post(ctx context.Context, body []byte) ([]byte, error) {
 		if _, refused := errors.AsType[blobstore.Refusal](err); refused {
 			return nil, err
 		}
-		if errors.Is(err, blobstore.ErrAbsent) {
-			err = errors.New("its release is older than 0.4.0")
-		}
 		failures = append(failures, fmt.Sprintf("%s: %v", name, err))
 	}
 	return nil, fmt.Errorf("cannot reach a replica on port %d: %s", layout.JoinPort, strings.Join(failures, "; "))

@@ -103,10 +103,6 @@ func (who Deployer) checkSpec(ctx context.Context, name string, put *pb.PutReque
 	if err != nil || !bytes.Equal(known, put.Value) {
 		return nil, Denial("the revision has fields that this replica does not know")
 	}
-	if err := restoreDropped(old, next, state); err != nil {
-		return nil, err
-	}
-	put.Value, _ = json.Marshal(next) // no field can fail
 	condition := &pb.Compare{Key: []byte(keys.Specs + name), Target: pb.Compare_MOD, TargetUnion: &pb.Compare_ModRevision{ModRevision: revision}}
 	if err := who.CheckRevisions(name, old, next, state); err != nil {
 		return nil, err

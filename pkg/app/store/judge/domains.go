@@ -74,10 +74,7 @@ func (a *Application) judgeDomains(f Facts) {
 func (a *Application) judgeCertificate(f Facts, route project.Route, node string) Certificate {
 	host := route.Name()
 	all, isUp := f.Proxy.Certificates[node]
-	stored, isReported := all[host]
-	if !isReported && all[route.Host].IsCutOff { // release 0.7.0 reports only the domain, which it does not serve
-		stored = all[route.Host]
-	}
+	stored := all[host]
 	c := Certificate{Host: host, Node: node, Expires: stored.Expires, isStale: isUp && stored.Revision < f.Proxy.Revision}
 	c.Valid = c.Expires.After(f.Now) && !stored.IsCutOff
 

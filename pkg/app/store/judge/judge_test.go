@@ -28,7 +28,7 @@ func shop(t *testing.T) Facts {
 // earlier makes n1 a node of release 0.6.0 with a problem.
 func earlier(problem string) func(*Facts) {
 	return func(f *Facts) {
-		f.Nodes["n1"] = &registry.Status{Compose: project.Guarding, Problems: []string{problem}}
+		f.Nodes["n1"] = &registry.Status{Compose: project.Judging - 1, Problems: []string{problem}}
 	}
 }
 
@@ -120,15 +120,6 @@ func TestAReaderSeesJobsAndStandbys(t *testing.T) {
 	require.Equal(t, []Instance{{Node: "n1", State: Standby}, {Node: "n2", State: Running}}, app.Services[1].Instances)
 	f.Holders = nil
 	require.Equal(t, Failing, f.Judge().State)
-}
-
-func TestOnlyALogWithTheCauseIsAdvised(t *testing.T) {
-	for problem, hasLog := range map[string]bool{"cannot start": false, "has no container": false, "is paused": false, "has exited with code 1": true, "is unhealthy": true} {
-		f := shop(t)
-		both(earlier("clock: off"), responds(project.Vitals{State: Failing, Problem: problem}))(&f)
-		next, _ := f.Judge().Findings[0].Next()
-		require.Equal(t, hasLog, next.Verb == "logs", problem)
-	}
 }
 
 func TestVerdict(t *testing.T) {

@@ -68,7 +68,7 @@ func (f Facts) instance(s Service, node string) (Instance, finding.Finding) {
 	case i.Vitals != nil && (i.Problem != "" || i.Running == 0 || reported.Cause == ""):
 		i.State, problem.Cause = string(i.Vitals.State), i.Problem
 		if i.State == Failing {
-			problem.Remedy = f.remedyOf(node, *i.Vitals)
+			problem.Remedy = i.Vitals.Remedy
 		}
 	case slices.Contains(f.Goal().Stopped, s.Name) && isCurrent:
 		i.State = Stopped
@@ -94,13 +94,6 @@ func (f Facts) instance(s Service, node string) (Instance, finding.Finding) {
 		i.State = Running
 	}
 	return i, problem
-}
-
-func (f Facts) remedyOf(node string, v project.Vitals) finding.Remedy {
-	if status := f.Nodes[node]; status != nil && status.Compose < project.Judging {
-		return finding.RemedyFromVitals(v.Problem, f.Name, v.Service)
-	}
-	return v.Remedy
 }
 
 // reportedOf finds a service among a node's findings. isInDoubt says that it is not there, but may have a problem all

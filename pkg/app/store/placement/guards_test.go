@@ -123,6 +123,6 @@ func TestAnAnonymousVolumeSurvivesARenameOnlyIfItsNodeHandsItOver(t *testing.T) 
 	p := onNode("n1", project.Service{Name: "new", Data: []string{volume + "new"}})
 	old := Earlier{Service: project.Service{Name: "old", Data: []string{volume + "old"}}, Home: project.Home{Node: "n1"}}
 	require.True(t, p.leavesUnnoticed(0, old))
-	p.Renaming = []string{"n1"}
+	p.Online = []string{"n1"}
 	require.False(t, p.leavesUnnoticed(0, old))
 }

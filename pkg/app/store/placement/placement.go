@@ -28,7 +28,6 @@ type Request struct {
 	Running  []project.Service // of the revisions that nodes may have
 	Homes    map[string]project.Home
 	Hash     func([]byte) string // for the keys of Homes
-	Renaming []string            // the nodes that hand the anonymous volumes of a renamed service over
 	MayMove  []string            // the services that may start without their data, or whose data is brought
 	MaySplit []string            // the services that may be separated from data that they share
 
@@ -202,7 +201,7 @@ func (p Request) leavesUnnoticed(i int, old Earlier) bool {
 	case s.Name != old.Name:
 		places := slices.Clone(old.Data)
 		for at := range places {
-			if slices.Contains(p.Renaming, old.Home.Node) {
+			if slices.Contains(p.Online, old.Home.Node) {
 				places[at] = project.RenameData(places[at], old.Name, s.Name)
 			}
 		}

@@ -63,15 +63,13 @@ func (s Saving) IsOn() bool {
 	return s.Setting != nil && s.Setting.SavesCluster && !s.Recovery.IsRehearsal
 }
 
-// Savers returns the sorted names of the replicas that save the cluster. That is the first which is up and can. A directory
+// Savers returns the sorted names of the replicas that save the cluster. That is the first which is up. A directory
 // may be another on each node, so then each saves, and any of their directories serves a recovery.
 func (s Saving) Savers(m *Cache) []string {
 	if !s.IsOn() {
 		return nil
 	}
-	able := slices.DeleteFunc(slices.Sorted(maps.Keys(m.Live)), func(name string) bool {
-		return !m.Nodes[name].Replica || m.Live[name].Compose < project.SavingCluster
-	})
+	able := slices.DeleteFunc(slices.Sorted(maps.Keys(m.Live)), func(name string) bool { return !m.Nodes[name].Replica })
 	if s.Setting.IsInDirectory() {
 		return able
 	}

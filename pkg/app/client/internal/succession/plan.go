@@ -128,8 +128,6 @@ func (f Facts) checkNodes() error {
 		return fmt.Errorf("%s is being removed", successor)
 	case f.New.Status == nil:
 		return fmt.Errorf("%s is down", successor)
-	case f.New.Status.Compose < project.Routing:
-		return fmt.Errorf("%s runs release %s; update it first with 'nodectl upgrade --node %[1]s'", successor, f.New.Status.Version)
 	case slices.Contains(f.New.Status.Drain.By, registry.ByOperator):
 		return fmt.Errorf("%s is drained; run 'nodectl undrain %[1]s' first", successor)
 	}

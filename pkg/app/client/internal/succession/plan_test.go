@@ -207,7 +207,6 @@ func TestRefusals(t *testing.T) {
 		"add --lost":             func(f *Facts) { f.Old.Status = nil },
 		"new is down":            func(f *Facts) { f.New.Status = nil },
 		"new is drained":         func(f *Facts) { f.New.Status.Drain.By = []string{registry.ByOperator} },
-		"update it first":        func(f *Facts) { f.New.Status.Compose = project.Saving },
 		"the architecture arm64": func(f *Facts) { f.New.Architecture = "arm64" },
 		"of free space":          func(f *Facts) { f.Old.Stored = []project.Stored{{Group: "pg", Bytes: 95 << 30}} },
 		"of memory":              func(f *Facts) { f.New.Status.Usage.MemoryBytes = 1 << 30 },
