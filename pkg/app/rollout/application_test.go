@@ -10,13 +10,9 @@ import (
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
-// newSiteOf has deployed some services on nodes with an ability.
-func newSiteOf(t *testing.T, nodes, ability int, apps ...app) *site {
+// newSiteOf has deployed some services.
+func newSiteOf(t *testing.T, nodes int, apps ...app) *site {
 	s := newSite(t, nodes)
-	s.known.Abilities = map[string]int{}
-	for _, n := range s.Nodes {
-		s.known.Abilities[n.Name] = ability
-	}
 	s.recover(apps)
 	return s
 }
@@ -27,7 +23,7 @@ func (a app) upgraded(after ...string) app {
 }
 
 func TestWhatCanFailHarmlesslyComesBeforeANewImageOnData(t *testing.T) {
-	s := newSiteOf(t, 2, project.Guarding, database("a"), web("b"))
+	s := newSiteOf(t, 2, database("a"), web("b"))
 	s.deploy(2, database("a").upgraded(), web("b").upgraded())
 	s.play("", "rolling a:v1+1 b:v1+2>v2+0+web..+2")
 	s.play("ok b", "rolling a:v1+1 b:v2+0+web..+2>v2+2")
@@ -35,68 +31,54 @@ func TestWhatCanFailHarmlesslyComesBeforeANewImageOnData(t *testing.T) {
 	require.Equal(t, "broken", s.Rollouts["v"].Failure.Reason)
 }
 
-func TestOnlyANodeThatGuardsItsDataIsRevertedAfterAnUpgrade(t *testing.T) {
-	for ability, want := range map[int]string{project.Stopping: "paused a:v2+1 b:v2+0+web..+2", project.Guarding: "reverting a:v2+1>v1+1! b:v2+0+web..+2"} {
-		s := newSiteOf(t, 2, ability, database("a"), web("b"))
-		s.deploy(1, database("a").upgraded(), web("b").upgraded("db"))
-		s.play("ok b; ok a; fail b", want)
-		require.Equal(t, ability == project.Guarding, s.Rollouts["v"].Failure.Reason == "broken", "only a pause has more to say")
-	}
+func TestANodeIsRevertedAfterAnUpgrade(t *testing.T) {
+	s := newSiteOf(t, 2, database("a"), web("b"))
+	s.deploy(1, database("a").upgraded(), web("b").upgraded("db"))
+	s.play("ok b; ok a; fail b", "reverting a:v2+1>v1+1! b:v2+0+web..+2")
+	require.Equal(t, "broken", s.Rollouts["v"].Failure.Reason, "only a pause has more to say")
 }
 
 func TestARevisionWithNewDataIsPausedOnlyWhileThatIsInUse(t *testing.T) {
 	next := database("a").upgraded()
 	next.volume = "declared by its new image"
-	for ability, want := range map[int]Phase{project.Stopping: Paused, project.Guarding: Reverted} {
-		s := newSiteOf(t, 1, ability, database("a"))
-		s.deploy(1, next)
-		s.take("fail a")
-		s.rest()
-		require.Equal(t, want, s.Rollouts["v"].Phase)
-	}
+	s := newSiteOf(t, 1, database("a"))
+	s.deploy(1, next)
+	s.take("fail a")
+	s.rest()
+	require.Equal(t, Reverted, s.Rollouts["v"].Phase)
 
-	s := newSiteOf(t, 2, project.Guarding, database("a"), web("b"))
+	s = newSiteOf(t, 2, database("a"), web("b"))
 	s.deploy(1, next, web("b").upgraded("db"))
 	s.take("ok a; fail b")
 	s.rest()
 	require.Equal(t, Paused, s.Rollouts["v"].Phase)
 
-	s = newSiteOf(t, 2, project.Guarding, database("a"))
+	s = newSiteOf(t, 2, database("a"))
 	s.deploy(1, database("b"))
 	s.take("ok b; ok a; fail b")
 	s.rest()
 	require.Equal(t, Paused, s.Rollouts["v"].Phase, "what it has written stays on the other node")
 }
 
-func TestAnEarlierReleaseKeepsAnUpgradeThroughLaterFailures(t *testing.T) {
-	s := newSiteOf(t, 1, project.Stopping, database("a"), web("a"))
-	s.deploy(1, database("a").upgraded(), web("a").upgraded("db"))
-	s.play("ok a; fail a", "paused a:v2+1+")
-	s.deploy(1, database("a").upgraded(), web("a"))
-	s.play("ok a; fail a", "paused a:v3+2+")
-}
-
 func TestALaterRevisionWaitsForAMigration(t *testing.T) {
 	migration := app{program: "m", name: "m", nodes: "b", once: true, after: []string{"db"}}
-	for ability, cancelled := range map[int]string{project.Stopping: "", project.Guarding: "?"} {
-		s := newSiteOf(t, 2, ability, database("a"), migration)
-		s.deploy(2, database("a"), migration)
-		s.take("ok a")
-		s.deploy(2, database("a").upgraded(), migration)
-		s.play("", "rolling a:v2+1 b:v1+2>v2+2"+cancelled)
-		s.take("ok b")
-		require.NotNil(t, s.node("a").Progress.Turn)
-	}
+	s := newSiteOf(t, 2, database("a"), migration)
+	s.deploy(2, database("a"), migration)
+	s.take("ok a")
+	s.deploy(2, database("a").upgraded(), migration)
+	s.play("", "rolling a:v2+1 b:v1+2>v2+2?")
+	s.take("ok b")
+	require.NotNil(t, s.node("a").Progress.Turn)
 }
 
 func TestNodesWhereNothingChangesNeedNoSlot(t *testing.T) {
-	s := newSiteOf(t, 4, project.Guarding, worker("w", "abd"), web("bc"))
+	s := newSiteOf(t, 4, worker("w", "abd"), web("bc"))
 	s.deploy(1, worker("w", "abd"), web("bc").upgraded())
 	s.play("", "rolling a:v1+1>v2+1 b:v1+3>v2+3 c:v1+2 d:v1+1>v2+1")
 }
 
 func TestHarmOnAnotherNodeHoldsARolloutAndThenFailsIt(t *testing.T) {
-	s := newSiteOf(t, 3, project.Guarding, database("a"), web("bc"))
+	s := newSiteOf(t, 3, database("a"), web("bc"))
 	s.deploy(1, database("a"), web("bc").upgraded())
 	s.take("ok a")
 	harm := stage.Harm{Ailments: []stage.Ailment{{Node: "a", Service: "db", Problem: "it is unhealthy"}}}
@@ -114,26 +96,22 @@ func TestHarmOnAnotherNodeHoldsARolloutAndThenFailsIt(t *testing.T) {
 }
 
 func TestProjectsTakeTurnsBesideEachOtherAndConfigsDoNot(t *testing.T) {
-	for ability, turns := range map[int]int{project.Stopping: 1, project.Concurrent: 2} {
-		s := newSiteOf(t, 1, ability, web("a"))
-		s.deploy(1, web("a").upgraded())
-		s.rest()
-		s.set("config", "c1", "", 1)
-		s.set("w", "w1", "", 1)
-		s.Groups["w"].Revisions[0].Services = []project.Placement{{Name: "blog"}}
-		s.rest()
-		require.Len(t, s.node("a").Progress.ByTurn(), turns)
-		require.Equal(t, Waiting, s.Status("config").Members[0].Standing)
-		if turns == 2 {
-			s.end(s.node("a"), "")
-			s.play("", "rolling rolling done a:v1+1+w1+1>v2+1")
-		}
-	}
+	s := newSiteOf(t, 1, web("a"))
+	s.deploy(1, web("a").upgraded())
+	s.rest()
+	s.set("config", "c1", "", 1)
+	s.set("w", "w1", "", 1)
+	s.Groups["w"].Revisions[0].Services = []project.Placement{{Name: "blog"}}
+	s.rest()
+	require.Len(t, s.node("a").Progress.ByTurn(), 2)
+	require.Equal(t, Waiting, s.Status("config").Members[0].Standing)
+	s.end(s.node("a"), "")
+	s.play("", "rolling rolling done a:v1+1+w1+1>v2+1")
 }
 
 func TestANodeWithoutChangesRunsItsHealthChecksLast(t *testing.T) {
 	front := app{program: "f", name: "f", nodes: "a", checked: true}
-	s := newSiteOf(t, 2, project.Guarding, front, web("b"))
+	s := newSiteOf(t, 2, front, web("b"))
 	s.deploy(1, front, web("b").upgraded())
 	s.play("", "rolling a:v1+1>v2+1+ b:v1+2>v2+2")
 	s.play("ok a", "rolling a:v2+1+ b:v1+2>v2+2")
@@ -142,7 +120,7 @@ func TestANodeWithoutChangesRunsItsHealthChecksLast(t *testing.T) {
 }
 
 func TestTheWayBackFromASupersededRevisionIsARevert(t *testing.T) {
-	s := newSiteOf(t, 2, project.Guarding, web("b"), worker("w", "a"))
+	s := newSiteOf(t, 2, web("b"), worker("w", "a"))
 	s.deploy(2, web("b").upgraded(), worker("w", "a").upgraded())
 	s.take("ok b")
 	s.node("b").Online = false
@@ -153,7 +131,7 @@ func TestTheWayBackFromASupersededRevisionIsARevert(t *testing.T) {
 }
 
 func TestATurnExpiresAlthoughOthersChangeTheRecordOfItsNode(t *testing.T) {
-	s := newSiteOf(t, 1, project.Guarding, web("a"))
+	s := newSiteOf(t, 1, web("a"))
 	s.deploy(1, web("a").upgraded())
 	s.rest()
 	s.known.TurnAges = map[string]time.Duration{s.node("a").Progress.Turn.ID: 2 * time.Hour}
@@ -162,7 +140,7 @@ func TestATurnExpiresAlthoughOthersChangeTheRecordOfItsNode(t *testing.T) {
 
 func TestOldClientsStopBeforeARenumberedPortOpens(t *testing.T) {
 	cache := func(node string) app { return app{program: "c", name: "c", nodes: node} }
-	s := newSiteOf(t, 2, project.Guarding, cache("a"), web("a"))
+	s := newSiteOf(t, 2, cache("a"), web("a"))
 	s.deploy(1, cache("b").upgraded(), web("a").upgraded("c"))
 	details, detours := s.known.Details["v2"], []string{"5432-28000-tcp"}
 	details[0].OwnDetours, details[0].Detours, details[1].Detours = detours, detours, detours
@@ -173,7 +151,7 @@ func TestOldClientsStopBeforeARenumberedPortOpens(t *testing.T) {
 func TestAStandbyThatHasGainedDataIsNotReverted(t *testing.T) {
 	standby := database("a")
 	standby.volume, standby.lock = "", "lock"
-	s := newSiteOf(t, 1, project.Guarding, standby)
+	s := newSiteOf(t, 1, standby)
 	s.deploy(1, database("a"))
 	s.take("fail a")
 	s.rest()

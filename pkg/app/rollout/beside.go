@@ -11,7 +11,7 @@ import (
 // sharesNode reports whether a node's next turn in a group could run beside those of other projects.
 func (d decider) sharesNode(group string, n Node) bool {
 	isConfig := func(digest string) bool { return digest != "" && documentOf(digest) == digest }
-	return d.known.Abilities[n.Name] >= project.Concurrent && !isConfig(n.Progress.Held[group]) && !isConfig(d.Rollouts[group].Goal().For(n.Labels))
+	return n.Online && !isConfig(n.Progress.Held[group]) && !isConfig(d.Rollouts[group].Goal().For(n.Labels))
 }
 
 // openTo returns those of some groups that a node could begin a turn in now. It catches up with one group after

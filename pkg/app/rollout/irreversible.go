@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// whatStays continues the reason of a failure with the migrations that have run. A node that guards its data reports itself
-// which images its revert has kept. Any other would put the old image on converted data, so then there must be no revert.
+// whatStays continues the reason of a failure with the migrations that have run. A node that is up reports itself
+// which images its revert has kept. One that is down cannot, so then there is no revert from a new image on data.
 func (d decider) whatStays(group string) (note string, mustPause bool) {
 	if len(d.Rollouts[group].Stable.Services) == 0 {
 		return "", false
@@ -17,7 +17,7 @@ func (d decider) whatStays(group string) (note string, mustPause bool) {
 	plan, between := d.plan(group), d.sinceStable(group, Paused, Superseded)
 	for _, n := range plan.Nodes {
 		migrated = append(migrated, plan.Migrated(n)...)
-		if !n.Guards {
+		if !n.Online {
 			unguarded = append(unguarded, plan.Upgraded(n, between...)...)
 		}
 	}
@@ -41,12 +41,6 @@ func (d decider) isAheadOfStable(group string, n Node) bool {
 
 func listed(names []string) string {
 	return strings.Join(slices.Compact(slices.Sorted(slices.Values(names))), " and ")
-}
-
-// mustFinish reports whether a node would cut a migration short if its turn were cancelled.
-func (d decider) mustFinish(group string, n Node) bool {
-	staged := d.node(group, n)
-	return !staged.Guards && d.plan(group).TakesIrreversibleStep(staged)
 }
 
 // awaitsMigration reports whether a turn that has lost its purpose may still be migrating. No other node may then

@@ -132,13 +132,13 @@ func (s *site) endTurn(n *Node, reason string) {
 			s.known.Queues[n.Name] = append(s.known.Queues[n.Name], a.lock)
 		}
 	}
-	if reason != "" && s.known.Abilities[n.Name] >= project.Guarding {
+	if reason != "" {
 		s.keepWritten(n)
 	}
 	s.end(n, reason)
 }
 
-// keepWritten stands for the revert on a node that guards its data. A service that is there under the same name, and
+// keepWritten stands for the revert on a node. A service that is there under the same name, and
 // has no lock, keeps the places that it has written.
 func (s *site) keepWritten(n *Node) {
 	for _, a := range s.after(n) {
@@ -273,7 +273,7 @@ func TestAServiceWithDataStopsBeforeItStartsElsewhere(t *testing.T) {
 
 	// Neither must that of the next revision, although that changes no node.
 	s.deploy(1, web("a"), database("a"))
-	s.play("fail a", "paused a:v2+3 b:v2+0+web..")
+	s.play("fail a", "paused a:v2+3 b:v2+0+web..>")
 }
 
 func TestAServiceThatAMoveHasStoppedWaitsForNoTurn(t *testing.T) {
@@ -331,7 +331,7 @@ func TestAMoveUnderANewNameWithANewVolumePauses(t *testing.T) {
 	s.play("ok b; ok a; fail b", "paused a: b:v2+0++1")
 }
 
-func TestAFirstVolumePauses(t *testing.T) {
+func TestAFirstVolumePausesUnlessItsNodeKeepsIt(t *testing.T) {
 	for _, c := range []struct {
 		nodes             int
 		before, name      string
@@ -341,7 +341,7 @@ func TestAFirstVolumePauses(t *testing.T) {
 		{2, "a", "site", "ok a", "ok b; ok a; fail b", "paused a: b:v2+0++1"},
 		{2, "ab", "web", "ok a; ok b", "ok b; ok a; fail b", "paused a: b:v2+0+web..+1"},
 		{2, "b", "web", "ok b", "fail b", "paused a: b:v1+1"},
-		{1, "a", "web", "ok a", "fail a", "paused a:v1+1"},
+		{1, "a", "web", "ok a", "fail a", "reverted a:v1+1"},
 	} {
 		s := newSite(t, c.nodes)
 		s.deploy(1, web(c.before))
@@ -362,8 +362,8 @@ func TestABarCoversATurnThatWasNotReported(t *testing.T) {
 	require.True(t, s.known.Bars["a"]["v"].Covers(project.Assignment{Document: "v2"}, project.Assigned{Part: database("a").part()}))
 }
 
-func TestANewVolumeOnTheSameNodePauses(t *testing.T) {
-	for commands, want := range map[string]string{"fail a": "paused a:v1+1 b:v1+2", "ok a; fail b": "paused a:v2+1 b:v1+2"} {
+func TestANewVolumeOnTheSameNodePausesOnceItIsInUse(t *testing.T) {
+	for commands, want := range map[string]string{"fail a; ok b": "reverted a:v1+1 b:v1+2", "ok a; fail b": "paused a:v2+1 b:v1+2"} {
 		s := newSite(t, 2)
 		s.deploy(1, database("a"), web("b"))
 		s.play("ok a; ok b", "done a:v1+1 b:v1+2")
@@ -438,10 +438,6 @@ func TestRandomChangesOfProjects(t *testing.T) {
 		nodes := "abcd"[:1+random.IntN(4)]
 		s := newSite(t, len(nodes))
 		s.log = []string{fmt.Sprint("seed ", seed)}
-		s.known.Abilities = map[string]int{}
-		for _, n := range s.Nodes {
-			s.known.Abilities[n.Name] = []int{project.Stopping, project.Guarding}[random.IntN(2)]
-		}
 		last := randomProject(random, nodes)
 		for range 150 {
 			switch n, dice := &s.Nodes[random.IntN(len(nodes))], random.IntN(100); {

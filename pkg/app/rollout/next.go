@@ -18,13 +18,7 @@ type Step struct {
 	Progress Progress // a new turn has no ID yet
 }
 
-// Next returns what the coordinator has to write, if anything. It knows of no service's data or standbys.
-func (s State) Next() (Step, bool) {
-	step, _, due := s.NextKnowing(stage.Known{})
-	return step, due
-}
-
-// NextKnowing is Next for corebox's own coordinator. If bars is not nil, the step is to store them for Step.Node.
+// NextKnowing returns what the coordinator has to write, if anything. If bars is not nil, the step is to store them for Step.Node.
 func (s State) NextKnowing(known stage.Known) (step Step, bars project.Bars, due bool) {
 	d := decider{s, known, map[string]stage.Plan{}}
 	var groups []string
@@ -167,7 +161,7 @@ func (s decider) supervise(n Node, p Progress) (Progress, bool) {
 		return p.End(n.Name, p.Held, fmt.Sprintf("the node did not report within %v", turn.Deadline())), true
 	}
 	for group := range turn.Moves {
-		if s.isOutdated(group, n) && !turn.Cancelled && !s.mustFinish(group, n) {
+		if s.isOutdated(group, n) && !turn.Cancelled {
 			turn.Cancelled, p.Turn = true, &turn
 			return p, true
 		}

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/app/store/stage"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
@@ -58,7 +59,13 @@ func (w *world) pass(d time.Duration) {
 
 // step makes one write, and reports whether there was one to make.
 func (w *world) step() bool {
-	step, due := w.Next()
+	known := stage.Known{Details: map[string][]stage.Details{}}
+	for _, r := range w.Groups["v"].Revisions { // each changes all its services, so every turn needs a slot
+		for _, s := range r.Services {
+			known.Details[r.Digest] = append(known.Details[r.Digest], stage.Details{Part: r.Digest + s.Name})
+		}
+	}
+	step, _, due := w.NextKnowing(known)
 	if !due {
 		return false
 	}

@@ -65,8 +65,7 @@ func (d decider) revision(r Revision) stage.Revision {
 }
 
 func (d decider) node(group string, n Node) stage.Node {
-	staged := stage.Node{Facts: n.Labels, Online: n.Online, Queues: d.known.Queues[n.Name], Legacy: d.known.Legacy[n.Name], Bar: d.known.Bars[n.Name][group]}
-	staged.Guards = d.known.Abilities[n.Name] >= project.Guarding
+	staged := stage.Node{Facts: n.Labels, Online: n.Online, Queues: d.known.Queues[n.Name], Bar: d.known.Bars[n.Name][group]}
 	if n.Progress == nil {
 		return staged
 	}

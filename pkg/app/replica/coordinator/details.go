@@ -42,17 +42,13 @@ func (c *coordinator) known(ctx context.Context, state rollout.State) (stage.Kno
 		}
 	}
 	c.details = details
-	known := stage.Known{Details: details, Queues: map[string][]string{}, Legacy: map[string]bool{}, Bars: c.Bars}
+	known := stage.Known{Details: details, Queues: map[string][]string{}, Bars: c.Bars}
 	for key := range c.Queued {
 		lock, rest, _ := strings.Cut(key, "/")
 		node, _, _ := strings.Cut(rest, "/")
 		known.Queues[node] = append(known.Queues[node], lock)
 	}
-	known.Abilities, known.Harm, known.TurnAges = map[string]int{}, c.harm(state, time.Now()), c.turnAges(time.Now())
-	for name, can := range c.Live {
-		known.Abilities[name] = can.Compose
-		known.Legacy[name] = can.Compose < project.Stopping
-	}
+	known.Harm, known.TurnAges = c.harm(state, time.Now()), c.turnAges(time.Now())
 	known.Handoffs = map[string]stage.Handoff{}
 	for name, claim := range c.Claims {
 		if claim.Handoff.To != "" {

@@ -89,7 +89,7 @@ func (p Plan) Wrote(between ...Revision) bool {
 }
 
 // HasGoneBack reports whether the services that may have written to new places run the stable revision again, because
-// their own turns have failed. The revert on a node that guards its data keeps each such place that has any.
+// their own turns have failed. The revert on a node keeps each such place that has any.
 func (p Plan) HasGoneBack(between ...Revision) bool {
 	var outgrowing, reverted project.Set
 	for i, old := range p.Stable.Services {
@@ -107,7 +107,7 @@ func (p Plan) HasGoneBack(between ...Revision) bool {
 	for _, n := range p.Nodes {
 		failed := p.Goal.in(n.Failed) & outgrowing
 		stillHas := (p.Goal.in(n.Held) | p.Goal.in(n.Trying)) & outgrowing
-		if stillHas != 0 || failed != 0 && !n.Guards {
+		if stillHas != 0 || failed != 0 && !n.Online {
 			return false
 		}
 		reverted |= failed

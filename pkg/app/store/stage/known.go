@@ -10,13 +10,11 @@ import (
 
 // Known is what the coordinator knows besides the state of the rollouts.
 type Known struct {
-	Details   map[string][]Details    // by document, in the order of its services
-	Queues    map[string][]string     // by node
-	Legacy    map[string]bool         // by node
-	Abilities map[string]int          // of the nodes that are up
-	Harm      map[string]Harm         // by group
-	Bars      map[string]project.Bars // by node, as they are stored
-	Handoffs  map[string]Handoff      // by group
+	Details  map[string][]Details    // by document, in the order of its services
+	Queues   map[string][]string     // by node
+	Harm     map[string]Harm         // by group
+	Bars     map[string]project.Bars // by node, as they are stored
+	Handoffs map[string]Handoff      // by group
 	// TurnAges says by ID how long each turn has been as it is. The turns beside it change the rest of its node's record.
 	TurnAges map[string]time.Duration
 }

@@ -15,7 +15,7 @@ type instance struct {
 
 // instances errs on the side of too many.
 func (c Change) instances(n Node) []instance {
-	if n.Legacy || len(c.Goal.Services) == 0 {
+	if len(c.Goal.Services) == 0 {
 		return nil
 	}
 	return slices.Concat(c.instancesOf(n, n.Held), c.instancesOf(n, n.Trying))
@@ -126,7 +126,7 @@ func (p Plan) Prepare(n Node) (share project.Share, needed, due bool) {
 }
 
 func (p Plan) toFetch(n Node) project.Set {
-	if !n.Online || n.Legacy || n.Bar != (project.Bar{}) || n.Held.Document == p.Goal.Document {
+	if !n.Online || n.Bar != (project.Bar{}) || n.Held.Document == p.Goal.Document {
 		return 0
 	}
 	return p.Goal.share(n) & (p.waiting | p.neededEarly(n)) &^ p.arriving(n)

@@ -92,10 +92,6 @@ type Node struct {
 	Bar    project.Bar   // as it is stored
 	// Leaving says that its turn takes the whole group off it.
 	Leaving bool
-	// Legacy says that its release has no turn that only stops services.
-	Legacy bool
-	// Guards says that it has the ability project.Guarding.
-	Guards bool
 }
 
 func (n Node) is(home project.Home) bool {
@@ -164,7 +160,7 @@ func (p Plan) Next(n Node) (next project.Share, due bool) {
 	}
 	// A service with new data gets a turn of its own. The failure of another would take it off the node again.
 	alone := p.moved
-	if !n.Guards { // or would bring its old image back
+	if !n.Online {
 		alone |= p.upgraded
 	}
 	later := p.waiting | p.deferred(n)

@@ -27,7 +27,7 @@ func (c Change) changed() project.Set { return c.Goal.differing(c.Stable, ^proje
 func (c Change) isWitness(n Node) bool {
 	own, before := c.Goal.share(n), c.Stable.share(n)
 	hasChecks := own&c.Goal.where(func(s Service) bool { return s.HasCheck }) != 0
-	if !n.Guards || !hasChecks || own&c.changed() != 0 || !slices.Equal(c.Goal.names(own), c.Stable.names(before)) {
+	if !n.Online || !hasChecks || own&c.changed() != 0 || !slices.Equal(c.Goal.names(own), c.Stable.names(before)) {
 		return false
 	}
 	return c.Goal.in(n.Held) == own || n.Held == project.Share{Document: c.Stable.Document, Services: before}
