@@ -94,19 +94,6 @@ func New(ctx context.Context, config Config) (*Machine, error) {
 	return m, m.Start(ctx)
 }
 
-// Attend runs a machine with its console on this terminal until it is switched off or the
-// person types ctrl-a x. announce is called just before, when nothing can fail any more.
-func Attend(ctx context.Context, config Config, announce func()) error {
-	m, err := prepare(ctx, config)
-	if err != nil {
-		return err
-	}
-	cmd := exec.CommandContext(ctx, qemu.For(config.Arch).Program(), append(m.args(), "-display", "none", "-serial", "mon:stdio")...)
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
-	announce()
-	return cmd.Run()
-}
-
 func prepare(ctx context.Context, config Config) (*Machine, error) {
 	m := &Machine{config: config, Disk: filepath.Join(config.Dir, "disk.qcow2"), vars: filepath.Join(config.Dir, "vars.fd")}
 	if _, err := exec.LookPath("socat"); err != nil && len(config.Servers) > 0 {

@@ -3,10 +3,6 @@ package install
 
 import "github.com/corebox-os/corebox/pkg/base/cli"
 
-// Main writes the running version, an image or a release to a disk that is not in use. A disk that
-// holds something must be asked for twice: with --erase, and by its name in --confirm.
-func Main(c *cli.Call) error { return Run(c, nil) }
-
 // Run is Main with the applets of the image, against which a config is checked.
 func Run(c *cli.Call, applets cli.Table) error {
 	var installing installation

@@ -8,7 +8,6 @@ import (
 
 	ucli "github.com/urfave/cli/v2"
 
-	"github.com/corebox-os/corebox/applets/containers/appctl"
 	"github.com/corebox-os/corebox/applets/internal/appverb"
 	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/pkg/app/client/apps"
@@ -23,9 +22,6 @@ type groupVerbs struct{ *appverb.Command }
 func newGroupVerbs(call *cli.Call, applets cli.Table) groupVerbs {
 	return groupVerbs{appverb.New(call, applets, apps.Words{OfNodectl: true})}
 }
-
-// RunApp is the applet appctl. applets are those of a node's image.
-func RunApp(c *cli.Call, applets cli.Table) error { return appctl.Run(c, applets) }
 
 func groupCommands(call *cli.Call, applets cli.Table) []*ucli.Command {
 	g := newGroupVerbs(call, applets)

@@ -98,13 +98,6 @@ func (db *Database) GroupsOf(u User) []uint32 {
 	return gids
 }
 
-// IsMember says whether u is in the group with this name.
-func (db *Database) IsMember(u User, group string) bool {
-	return slices.ContainsFunc(db.Groups, func(g Group) bool {
-		return g.Name == group && (g.GID == u.GID || slices.Contains(g.Members, u.Name))
-	})
-}
-
 func eachLine(root fs.FS, name string, fields int, use func([]string)) error {
 	f, err := root.Open(name)
 	if err != nil {

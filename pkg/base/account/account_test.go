@@ -37,11 +37,6 @@ func TestRead(t *testing.T) {
 	if got := db.GroupsOf(core); !slices.Equal(got, []uint32{1000, 27, 4}) {
 		t.Errorf("GroupsOf(core) = %d", got)
 	}
-	for group, want := range map[string]bool{"wheel": true, "core": true, "root": false, "absent": false} {
-		if db.IsMember(core, group) != want {
-			t.Errorf("IsMember(core, %s) = %t", group, !want)
-		}
-	}
 	if _, err := db.Find("bad"); !errors.Is(err, ErrUnknown) {
 		t.Errorf("Find(bad): %v", err)
 	}

@@ -22,9 +22,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/box/image/layer"
 )
 
-// Needs says whether a container cannot do without an image: its own, or one that it mounts.
-func (r *Record) Needs(imageID string) bool { return slices.Contains(r.images(), imageID) }
-
 func (r *Record) images() []string {
 	ids := []string{r.ImageID}
 	for _, p := range r.Mounts {

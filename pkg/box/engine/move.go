@@ -76,10 +76,7 @@ func (e *Engine) Depart(c *Container, to string, live bool) error {
 	return nil
 }
 
-// Decide notes that the other side may have the container from now on.
-func (e *Engine) Decide(c *Container) error { return e.DecideTransfer(c, "") }
-
-// DecideTransfer is Decide with the ID of the transfer.
+// DecideTransfer notes that the other side may have the container from now on.
 func (e *Engine) DecideTransfer(c *Container, transfer string) error {
 	c.work.Lock()
 	defer c.work.Unlock()

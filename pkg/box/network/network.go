@@ -74,16 +74,9 @@ type Networks struct {
 	advertiser *advertiser
 }
 
-// Open reads the networks and makes those that every machine has: bridge, host and none. It
-// makes the bridges again that ended with the machine. defaultBridge is the subnet of the
-// network "bridge" with its gateway, or the zero value for what the bridge has or a free one. Unless
-// walled is set no firewall rules are written, and no ports can be published. The caller goes on with
+// OpenWith reads the networks and makes those that every machine has: bridge, host and none. It
+// makes the bridges again that ended with the machine. The caller goes on with
 // Restore for each container that runs, and then Restored.
-func Open(db *bbolt.DB, defaultBridge netip.Prefix, walled bool, log *logrus.Entry) (*Networks, error) {
-	return OpenWith(db, Config{Bridge: Bridge{Address: defaultBridge}, NoFirewall: !walled}, log)
-}
-
-// OpenWith is Open with all settings.
 func OpenWith(db *bbolt.DB, config Config, log *logrus.Entry) (*Networks, error) {
 	n := &Networks{db: db, config: config, walled: !config.NoFirewall, log: log, all: map[string]*api.Network{}, members: map[string]*member{}}
 	n.limits.guests = map[string]guest{}

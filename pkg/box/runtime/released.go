@@ -13,16 +13,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
 )
 
-// WarmCgroups does nothing.
-//
-// Deprecated: a launch needs no preparation.
-func WarmCgroups() {}
-
-// NoteHierarchies does nothing.
-//
-// Deprecated: libcontainer finds the cgroup mounts itself.
-func (r Runtime) NoteHierarchies() error { return nil }
-
 // splitJoinedCalls rewrites the state of a container that version 0.1.0 has started. That
 // stored all syscalls of a seccomp rule under one name, separated by spaces; libcontainer
 // would skip such a name, and a new process could make no syscall at all.

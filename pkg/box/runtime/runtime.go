@@ -43,7 +43,6 @@ type Launch struct {
 	NoPivot      bool // change the root with chroot(2): a ramdisk cannot be pivoted from
 	NoNewKeyring bool // share the caller's session keyring
 	Keep         bool // Run leaves the stopped container for Delete
-	Shortcuts    bool // Deprecated: it has no effect.
 
 	// For one more process.
 	Cgroups map[string]string // below the container's, by controller; "" stands for all

@@ -21,11 +21,6 @@ type LogInfo struct {
 	ImageID, ImageFullID, ImageName, DaemonName string
 }
 
-// LogTag returns the tag of a container's log entries. LogSource offers templates more.
-func LogTag(c container.LogConfig, info LogInfo) (string, error) {
-	return LogSource{LogInfo: info, Config: c.Config}.Tag()
-}
-
 // logOptions returns the names of a driver's options.
 func logOptions(driver string) []string {
 	names := "max-size max-file compress mode max-buffer-size tag labels labels-regex env env-regex"

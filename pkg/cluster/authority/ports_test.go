@@ -59,7 +59,9 @@ func TestNewCallersWaitForThePorts(t *testing.T) {
 		},
 	}
 	for name, add := range map[string]func(context.Context, *fixture) error{
-		"token": func(ctx context.Context, f *fixture) error { return errOf(f.NewToken(ctx, time.Hour, 1, false)) },
+		"token": func(ctx context.Context, f *fixture) error {
+			return errOf(f.NewLabeledToken(ctx, time.Hour, 1, false, nil))
+		},
 		"credentials": func(ctx context.Context, f *fixture) error {
 			return errOf(f.Issue(ctx, "bob", layout.Reader, time.Hour))
 		},

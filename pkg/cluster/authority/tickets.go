@@ -42,12 +42,8 @@ const keepExpired = 7 * 24 * time.Hour
 // maxPruned bounds the deletions that one transaction takes along.
 const maxPruned = 64
 
-// NewToken returns a token for so many nodes.
-func (a Authority) NewToken(ctx context.Context, ttl time.Duration, uses int, watchOnly bool) (t token.Token, err error) {
-	return a.NewLabeledToken(ctx, ttl, uses, watchOnly, nil)
-}
-
-// NewLabeledToken is NewToken for nodes that are granted labels when they join.
+// NewLabeledToken returns a token for so many nodes.
+// The nodes are granted the labels when they join.
 // It returns when the firewall of a lone node admits them.
 func (a Authority) NewLabeledToken(ctx context.Context, ttl time.Duration, uses int, watchOnly bool, labels registry.Labels) (t token.Token, err error) {
 	s, err := a.update(ctx, func(s *snapshot, c *change) error {

@@ -18,6 +18,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/registrar"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/templater"
 	"github.com/corebox-os/corebox/pkg/model/noded"
+	"github.com/corebox-os/corebox/pkg/model/nodedconf"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/model/service"
 	"github.com/corebox-os/corebox/pkg/model/settings"
@@ -53,7 +54,7 @@ func (d *daemon) checkSettings(ctx context.Context) []noded.Result {
 	if err == nil {
 		return nil
 	}
-	return []noded.Result{{Kind: noded.Invalid, ID: SettingsFile, Version: err.Error(), Problem: err.Error()}}
+	return []noded.Result{{Kind: noded.Invalid, ID: nodedconf.File, Version: err.Error(), Problem: err.Error()}}
 }
 
 func (d *daemon) checkServices(ctx context.Context) (results []noded.Result) {

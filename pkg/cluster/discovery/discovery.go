@@ -46,7 +46,7 @@ type Config struct {
 	DialReplicas func() (*clientv3.Client, error)
 	// Report takes what makes the node unhealthy, and nil when that is over.
 	Report func(topic string, problem error)
-	// ApplySettings, if not nil, reads SettingsFile again, and returns why it is not in effect.
+	// ApplySettings, if not nil, reads noded's settings again, and returns why it is not in effect.
 	ApplySettings func(context.Context) error
 	// Joined is from the node's record. An order to drain it has to name that time.
 	Joined time.Time

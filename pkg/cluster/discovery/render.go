@@ -8,16 +8,17 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/dirwatch"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/templater"
+	"github.com/corebox-os/corebox/pkg/model/nodedconf"
 	"github.com/corebox-os/corebox/pkg/model/render"
 )
 
-// LintTemplateFile is LintTemplate for a file. Render reports one that cannot be read.
+// LintTemplateFile is nodedconf.LintTemplate for a file. Render reports one that cannot be read.
 func LintTemplateFile(path string) []string {
 	text, err := dirwatch.Read(path, render.MaxSource)
 	if err != nil {
 		return nil
 	}
-	return LintTemplate(path, text)
+	return nodedconf.LintTemplate(path, text)
 }
 
 // Render expands the template in a file once, as noded would on the given node.

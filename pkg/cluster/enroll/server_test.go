@@ -40,7 +40,7 @@ func TestTheJoinPortAdmitsOnlyAValidTokenOrAMembersKey(t *testing.T) {
 	t.Cleanup(func() { require.Error(t, <-served) })
 
 	address := listener.Addr().String()
-	once, err := a.NewToken(ctx, time.Hour, 1, true)
+	once, err := a.NewLabeledToken(ctx, time.Hour, 1, true, nil)
 	require.NoError(t, err)
 	member, err := pki.NewKey()
 	require.NoError(t, err)

@@ -12,7 +12,6 @@ package esp
 import (
 	"fmt"
 	"regexp"
-	"slices"
 	"strconv"
 	"sync"
 )
@@ -66,25 +65,3 @@ func (e Entry) Armed() Entry { return Entry{Version: e.Version, Left: Tries} }
 // Failed says whether all tries were used: the boot loader takes it only when there is
 // nothing else.
 func (e Entry) Failed() bool { return e.Left == 0 }
-
-// Fallback says whether a reboot can lead anywhere better than the running entry: to
-// another one that has not failed, or to this one again while it has tries left.
-func Fallback(entries []Entry, running Entry) bool {
-	return slices.ContainsFunc(entries, func(e Entry) bool {
-		return !e.Failed() && (e.Version != running.Version || e.Left > 0)
-	})
-}
-
-// Newest sorts entries as systemd-boot shows them: those that have not failed first, then
-// the higher version.
-func Newest(entries []Entry) {
-	slices.SortFunc(entries, func(a, b Entry) int {
-		if a.Failed() != b.Failed() {
-			if a.Failed() {
-				return 1
-			}
-			return -1
-		}
-		return -CompareVersions(a.Version, b.Version)
-	})
-}

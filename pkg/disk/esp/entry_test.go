@@ -25,25 +25,6 @@ func TestEntry(t *testing.T) {
 	}
 }
 
-func TestFallback(t *testing.T) {
-	old, failed, trying := Entry{Version: "1", Left: 3}, Entry{Version: "2", Left: 0, Done: 3}, Entry{Version: "2", Left: 1, Done: 2}
-	for _, test := range []struct {
-		entries []Entry
-		running Entry
-		want    bool
-	}{
-		{[]Entry{old, trying}, trying, true}, // two more tries, then the old one
-		{[]Entry{old, failed}, failed, true}, // the old one
-		{[]Entry{failed}, failed, false},     // nowhere to go: stay up and be reachable
-		{[]Entry{trying}, trying, true},      // it may have been bad luck
-		{[]Entry{{Version: "1", Done: 3}, failed}, failed, false},
-	} {
-		if got := Fallback(test.entries, test.running); got != test.want {
-			t.Errorf("Fallback(%v, %v) = %v", test.entries, test.running, got)
-		}
-	}
-}
-
 func TestCompareVersions(t *testing.T) {
 	sorted := []string{"0.9", "0.10", "1.0~rc1", "1.0~rc2", "1.0", "1.0.1", "1.0a", "2"}
 	for i, a := range sorted {

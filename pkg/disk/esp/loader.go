@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"path"
 	"strings"
 	"unicode/utf16"
 
@@ -23,27 +22,6 @@ const loaderVendor = "4a67b082-0a4c-41cf-b6c7-440b29bb8c4f"
 // Loader Interface: QEMU's -kernel, or a container.
 var ErrNoLoader = errors.New("the system was not booted by systemd-boot")
 
-// Running returns the entry that the boot loader started, as it is named on the ESP since.
-func Running(vars fs.FS) (Entry, error) {
-	file, err := loaderVar(vars, "LoaderBootCountPath") // only there when the name has a counter
-	if errors.Is(err, ErrNoLoader) {
-		file, err = loaderVar(vars, "LoaderEntrySelected")
-	}
-	if err != nil {
-		return Entry{}, err
-	}
-	if strings.EqualFold(file, path.Base(LastResortFile)) {
-		if file, err = loaderVar(vars, "StubImageIdentifier"); err != nil {
-			return Entry{}, err
-		}
-	}
-	e, ok := ParseEntry(path.Base(strings.ReplaceAll(file, `\`, "/")))
-	if !ok {
-		return Entry{}, fmt.Errorf("cannot determine the running slot: the boot loader started %q", file)
-	}
-	return e, nil
-}
-
 // Partition returns the ID of the partition that the boot loader came from.
 func Partition(vars fs.FS) (gpt.GUID, error) {
 	id, err := loaderVar(vars, "LoaderDevicePartUUID")
@@ -51,15 +29,6 @@ func Partition(vars fs.FS) (gpt.GUID, error) {
 		return gpt.GUID{}, err
 	}
 	return gpt.ParseGUID(id)
-}
-
-// Device returns the path of the partition that the boot loader came from.
-func Device(vars fs.FS) (string, error) {
-	id, err := Partition(vars)
-	if err != nil {
-		return "", err
-	}
-	return "/dev/disk/by-partuuid/" + id.String(), nil
 }
 
 // loaderVar reads a variable of the Boot Loader Interface: four bytes of attributes, then

@@ -3,9 +3,7 @@
 package esp
 
 import (
-	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 
@@ -42,40 +40,4 @@ func mounted(device string, use func(folder string) error) (err error) {
 		}
 	}()
 	return use(filepath.Join(point, Folder))
-}
-
-// Entries lists the images in folder, newest first. Other systems' files are left out.
-func Entries(folder string) ([]Entry, error) {
-	files, err := os.ReadDir(folder)
-	if err != nil {
-		return nil, fmt.Errorf("cannot list the slots on the ESP: %w", err)
-	}
-	return entriesOf(files), nil
-}
-
-func entriesOf(files []fs.DirEntry) []Entry {
-	var entries []Entry
-	for _, file := range files {
-		if e, ok := ParseEntry(file.Name()); ok {
-			entries = append(entries, e)
-		}
-	}
-	Newest(entries)
-	return entries
-}
-
-// Arm gives the running entry a full counter again. It may have one already.
-func Arm(folder string, running Entry) error {
-	if running == running.Armed() {
-		return nil
-	}
-	from, to := filepath.Join(folder, running.String()), filepath.Join(folder, running.Armed().String())
-	err := os.Rename(from, to)
-	if _, there := os.Stat(to); errors.Is(err, fs.ErrNotExist) && there == nil {
-		return nil
-	}
-	if err != nil {
-		return fmt.Errorf("cannot re-arm the boot counter: %w", err)
-	}
-	return nil
 }

@@ -29,9 +29,6 @@ func TestLastResortAndOverrides(t *testing.T) {
 		}
 		vars[name+"-"+loaderVendor] = &fstest.MapFile{Data: data}
 	}
-	if got, err := Running(vars); err != nil || got != (Entry{Version: "2", Done: 3}) {
-		t.Errorf("Running = %v, %v", got, err)
-	}
 	if got, err := Overrides(vars); err != nil || !slices.Equal(got, []string{"corebox_1.efi"}) {
 		t.Errorf("Overrides = %q, %v", got, err)
 	}

@@ -106,9 +106,6 @@ func (o *Options) Dial() (*clientv3.Client, error) {
 	return dial(spec, o.Route)
 }
 
-// Dial returns a client. It is silent: an error of a request says what there is to say.
-func Dial(spec *clientv3.ConfigSpec) (*clientv3.Client, error) { return dial(spec, nil) }
-
 func dial(spec *clientv3.ConfigSpec, route *Route) (*clientv3.Client, error) {
 	config, err := clientv3.NewClientConfig(spec, zap.NewNop())
 	if err != nil {

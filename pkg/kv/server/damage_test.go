@@ -120,7 +120,7 @@ func TestOnlyMemberServesWhatIsIntact(t *testing.T) {
 		g.ready("a")
 
 		g.kill("a")
-		loss, err := Salvage(a.file("db"), filepath.Join(t.TempDir(), "db"))
+		loss, err := SalvageWith(a.file("db"), filepath.Join(t.TempDir(), "db"), nil)
 		require.NoError(t, err)
 		require.Len(t, loss.Keys, len(lost))
 		require.Empty(t, loss.Holes)
@@ -180,7 +180,7 @@ func TestAcknowledgedWriteThatCannotBeRepeatedIsNamed(t *testing.T) {
 		require.NoError(t, errors.Join(err, a.try(t, "later", 3)))
 	})
 	spoil(t, filepath.Join(dir, "db"), valueOf(20), false)
-	loss, err := Salvage(filepath.Join(dir, "db"), filepath.Join(t.TempDir(), "db"))
+	loss, err := SalvageWith(filepath.Join(dir, "db"), filepath.Join(t.TempDir(), "db"), nil)
 	require.NoError(t, err)
 	require.Equal(t, [][]byte{keyOf(20), []byte("target")}, loss.Keys)
 
@@ -214,7 +214,7 @@ func TestDamagedLogOfTheOnlyMember(t *testing.T) {
 	spoil(t, lastSegment(t, dir), []byte("only in the log"), false)
 	_, err := Start(Config{Dir: dir, Log: a.config.Log})
 	require.ErrorContains(t, err, "only the log had the entries")
-	loss, err := Salvage(filepath.Join(dir, "db"), filepath.Join(t.TempDir(), "db"))
+	loss, err := SalvageWith(filepath.Join(dir, "db"), filepath.Join(t.TempDir(), "db"), nil)
 	require.NoError(t, err)
 	require.Len(t, loss.Holes, 1)
 }
@@ -363,7 +363,9 @@ func TestSalvageMissesNoLogSilently(t *testing.T) {
 	g := filledGroup(t, "a")
 	dir := unflushedCopy(g, func() { require.NoError(t, g.members["a"].try(t, "only in the log", 1)) })
 	log, moved := filepath.Join(dir, "log"), filepath.Join(dir, "moved")
-	salvage := func() (Salvaged, error) { return Salvage(filepath.Join(dir, "db"), filepath.Join(t.TempDir(), "db")) }
+	salvage := func() (Salvaged, error) {
+		return SalvageWith(filepath.Join(dir, "db"), filepath.Join(t.TempDir(), "db"), nil)
+	}
 	whole, err := salvage()
 	require.NoError(t, err)
 	require.Empty(t, whole.Holes)

@@ -25,11 +25,9 @@ type Salvaged struct {
 	Unasked  int   // members whose databases or logs were not searched
 }
 
-// Salvage writes a new database with all that can be read of the one at path, which may be damaged
+// SalvageWith writes a new database with all that can be read of the one at path, which may be damaged
 // and must not be in use. If that is in a member's data directory, the log counts too.
-func Salvage(path, to string) (loss Salvaged, err error) { return SalvageWith(path, to, nil) }
-
-// SalvageWith is Salvage that looks for lost values in the databases and logs of other members, which may be damaged too.
+// It looks for lost values in the databases and logs of other members, which may be damaged too.
 func SalvageWith(path, to string, others []string) (loss Salvaged, err error) {
 	defer mvcc.Catch(func(cause error) { err = cause })
 	if target, err := os.Readlink(logDirOf(path)); err == nil && filepath.Base(path) == "db" && !present(logDirOf(path)) {

@@ -77,27 +77,6 @@ func (s *Server) applyLogLevel(settings sshconfig.Settings) {
 	s.Log.SetLevel(level)
 }
 
-// Listen opens the configured addresses, or else the one given. An address need not be
-// assigned yet: the daemon may start before DHCP has finished.
-func (s *Server) Listen(address string) ([]net.Listener, error) {
-	var listeners []net.Listener
-	var failures []error
-	for _, e := range s.endpoints(address) {
-		if listener, err := listen(e, address == ""); err != nil {
-			failures = append(failures, err)
-		} else {
-			listeners = append(listeners, listener)
-		}
-	}
-	if listeners == nil {
-		return nil, errors.Join(failures...)
-	}
-	for _, err := range failures {
-		s.Log.WithError(err).Error("cannot listen")
-	}
-	return listeners, nil
-}
-
 func (s *Server) endpoints(address string) []sshconfig.Endpoint {
 	if s.service.refusal != nil {
 		return s.service.listening

@@ -37,17 +37,6 @@ var hostKeyFiles = [...]struct {
 	}},
 }
 
-// HostKeys reads the keys that a node proves itself with, and makes those that are not
-// there yet. A key that is there and cannot be read is an error: a new one in its place
-// would look like an attack to everybody who knows the node.
-func HostKeys(dir string) ([]ssh.Signer, error) {
-	texts, err := prepareHostKeys(standby.New("/"), dir, sshconfig.GeneratedHostKeys())
-	if err != nil {
-		return nil, err
-	}
-	return keyFiles{Private: texts}.signers(nil)
-}
-
 // LoadHostKeys is HostKeys for the daemon, which gives the keys to its connections. It takes the
 // keys that sshd_config chooses. When the disk fails and there is no standby copy, it takes
 // temporary keys: the operator must get in.

@@ -21,7 +21,7 @@ type daemon struct {
 	listeners map[sshconfig.Endpoint]net.Listener
 }
 
-// Run is Listen and ServeAll, and reads the configuration and the host keys again whenever reload
+// Run listens, serves connections until ctx ends, and reads the configuration and the host keys again whenever reload
 // delivers. Settings that Check refuses are not taken. ready is called with the host keys each
 // time that new settings are in force. Configure and LoadHostKeys must have been called.
 func (s *Server) Run(ctx context.Context, address string, reload <-chan os.Signal, ready func([]ssh.Signer)) error {

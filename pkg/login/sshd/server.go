@@ -32,7 +32,6 @@ import (
 	"time"
 
 	"github.com/sirupsen/logrus"
-	"golang.org/x/sync/errgroup"
 
 	"github.com/corebox-os/corebox/pkg/login/internal/door"
 	"github.com/corebox-os/corebox/pkg/model/sshconfig"
@@ -63,23 +62,6 @@ const (
 	reportWelcome = 'w' // somebody has logged in
 	reportRefused = 'r' // no key fitted
 )
-
-// Serve accepts connections until ctx ends. Those that there are go on.
-func (s *Server) Serve(ctx context.Context, listener net.Listener) error {
-	return s.ServeAll(ctx, []net.Listener{listener})
-}
-
-// ServeAll is Serve for several listeners, which share the limits.
-func (s *Server) ServeAll(ctx context.Context, listeners []net.Listener) error {
-	l := newLobby(s)
-	group, ctx := errgroup.WithContext(ctx)
-	// Not waited for: a home directory on a server that is down can block it without end.
-	go l.keepStandby(ctx)
-	for _, listener := range listeners {
-		group.Go(func() error { return s.serve(ctx, l, listener) })
-	}
-	return group.Wait()
-}
 
 func (s *Server) serve(ctx context.Context, l *lobby, listener net.Listener) error {
 	defer context.AfterFunc(ctx, func() { listener.Close() })()

@@ -99,18 +99,6 @@ func (f *Finding) findSubject(services []Subject) {
 	f.IsAmbiguous = !strings.HasSuffix(stem, "-") && !strings.HasSuffix(name, ".service")
 }
 
-// RemedyFromVitals returns what to do about the problem in the vitals of a node that gives no remedy.
-func RemedyFromVitals(problem, application, service string) Remedy {
-	has := func(words string) bool { return strings.Contains(problem, words) }
-	switch {
-	case has("cannot start"):
-		return Advise("%s tries again, and prints the cause", Appctl("start", application, service))
-	case slices.ContainsFunc([]string{"has exited", "keeps restarting", "is unhealthy", "health check", "on its port"}, has):
-		return See(Appctl("logs", application, service))
-	}
-	return Remedy{}
-}
-
 var quotedCommand = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`'((?:sudo|df|\w+ctl)(?: [^' ]+)+)'`) })
 
 // WithStoredText returns the finding with the cause and the advice of a text from the store. If that is about an

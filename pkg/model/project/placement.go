@@ -68,9 +68,6 @@ type Share struct {
 	Fetches Set
 }
 
-// Stopping is the ability, in a node's status, to take a share of StopAllBut. Release 0.4.0 has Format there.
-const Stopping = 2
-
 // shortPart is enough of a part's ID to tell it from the others of its group.
 func shortPart(id string) string { return id[:min(len(id), 12)] }
 

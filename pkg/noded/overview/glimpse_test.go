@@ -31,7 +31,7 @@ func TestAGlimpseSeesWhatTheCommandHasReadLast(t *testing.T) {
 	seen := func() (subjects []string) {
 		backups, updates := g.Neglect()
 		for _, p := range append(backups, updates...) {
-			subjects = append(subjects, p.Subject())
+			subjects = append(subjects, p.plain().ID())
 		}
 		return subjects
 	}

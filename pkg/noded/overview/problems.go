@@ -35,9 +35,6 @@ func (p Problem) plain() finding.Finding {
 	return f
 }
 
-// Subject names the problem, without its details.
-func (p Problem) Subject() string { return p.plain().ID() }
-
 // String returns the line that stands for the problem wherever it is shown.
 func (p Problem) String() string { return p.plain().Line() }
 
@@ -89,12 +86,6 @@ func list(findings []finding.Finding) []Problem {
 		}
 	}
 	return all
-}
-
-// AdviseOnRevert says how to end the warning about a reverted rollout, in the words of `nodectl group`.
-func AdviseOnRevert(g rollout.Status) string {
-	g.Target.Services, g.Stable.Services = nil, nil
-	return finding.Finding{Remedy: judge.AfterRevert(g)}.Error()
 }
 
 // notice is how long before their end credentials are a problem.

@@ -104,9 +104,6 @@ func Scripts(t *testing.T, files []string) {
 	})
 }
 
-// SameAsDebian runs each command of each file with both sets of tools.
-func SameAsDebian(t *testing.T, files []string) { compare(t, files, func(*testing.T) {}) }
-
 // compare calls prepare in the goroutine of each file's test.
 func compare(t *testing.T, files []string, prepare func(*testing.T)) {
 	for _, file := range files {

@@ -105,17 +105,6 @@ func (m *Machine) Run(next func() (Input, bool), w *bufio.Writer) (code int, qui
 	return 0, false, nil
 }
 
-// Rest copies what the script has not read, for a file that is edited in place.
-func (m *Machine) Rest() error {
-	for {
-		text, ended, ok := m.in.line()
-		if !ok {
-			return nil
-		}
-		m.out.write(text, m.end, ended)
-	}
-}
-
 // read takes the next line into the pattern space.
 func (m *Machine) read() bool {
 	text, ended, ok := m.in.line()

@@ -242,6 +242,3 @@ func CheckConfig(file string) error {
 	_, err := config.Load("/")
 	return err
 }
-
-// CheckConfigText is CheckConfig for the text of a file.
-func CheckConfigText(name, text string) error { return config.CheckText(name, text) }

@@ -9,11 +9,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/update/payload"
 )
 
-// Extract rebuilds the slot directory of a release that Read has listed for a repository.
-func Extract(ctx context.Context, repository string, r manifest.Release, slotDir string) error {
-	return (&Repository{Dir: repository}).Extract(ctx, r, slotDir)
-}
-
 // Extract is the function Extract, also for a bucket or a registry.
 func (r *Repository) Extract(ctx context.Context, release manifest.Release, slotDir string) error {
 	full, _ := release.Payload("")

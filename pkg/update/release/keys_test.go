@@ -83,7 +83,7 @@ func TestDamagedKeyIsNotTakenForALostOne(t *testing.T) {
 		"another key than its name":    other,
 	} {
 		require.NoError(t, os.WriteFile(keyFileOf(t, r, "targets"), data, 0o600))
-		err := r.Rotate([]string{"targets"}, Quorum{})
+		err := r.RotateWith([]string{"targets"}, Quorum{}, nil)
 		fails(t, err, want)
 		fails(t, err, "move the file away")
 	}

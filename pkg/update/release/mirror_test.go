@@ -50,7 +50,7 @@ func TestMirror(t *testing.T) {
 
 	// Nodes find a whole repository before each write.
 	add(t, source, "2", AddOptions{Schedule: on("stable"), Deltas: 1})
-	require.NoError(t, source.Rotate([]string{"timestamp"}, Quorum{}))
+	require.NoError(t, source.RotateWith([]string{"timestamp"}, Quorum{}, nil))
 	mirror.beforeWrite = func(string) error { verified(t, mirror); return nil }
 	copies(2, MirrorOptions{})
 

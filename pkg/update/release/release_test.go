@@ -143,8 +143,8 @@ func TestMistakesChangeNothing(t *testing.T) {
 		"on the channel":          r.Pause("2", "alpha", "beta"),
 		"control characters":      r.Withdraw("2", "\x1b[2J"),
 		"there is one already":    r.Init(InitOptions{}),
-		"4 of 3 root keys":        r.Rotate([]string{"root"}, Quorum{Threshold: 4}),
-		"without rotating root":   r.Rotate([]string{"targets"}, Quorum{Keys: 5}),
+		"4 of 3 root keys":        r.RotateWith([]string{"root"}, Quorum{Threshold: 4}, nil),
+		"without rotating root":   r.RotateWith([]string{"targets"}, Quorum{Keys: 5}, nil),
 		"another repository":      (&Repository{Dir: t.TempDir(), Keys: r.Keys}).Init(InitOptions{}),
 		"is published":            (&Repository{Dir: r.Dir, Keys: NewKeys(link+"/a/b", "x")}).Init(InitOptions{}),
 		"wrong passphrase":        (&Repository{Dir: r.Dir, Keys: NewKeys(r.Keys.Dirs[0], "guess")}).Pause("2"),
@@ -218,9 +218,9 @@ func TestLostKeysAreRotated(t *testing.T) {
 	for _, role := range Roles() {
 		lose(t, r, role, 1)
 	}
-	require.NoError(t, r.Rotate(Roles(), Quorum{Keys: 2}))
+	require.NoError(t, r.RotateWith(Roles(), Quorum{Keys: 2}, nil))
 	lose(t, r, "root", 1)
-	fails(t, r.Rotate([]string{"timestamp"}, Quorum{}), "1 of 2 required keys")
+	fails(t, r.RotateWith([]string{"timestamp"}, Quorum{}, nil), "1 of 2 required keys")
 
 	// go-tuf's own client follows.
 	server := httptest.NewServer(http.FileServer(http.Dir(r.Dir)))
@@ -303,7 +303,7 @@ func TestImpossibleSettingsAreRefused(t *testing.T) {
 		fails(t, fresh.Init(InitOptions{Root: q}), "cannot require")
 	}
 	for _, roles := range [][]string{nil, {"targets", "mirror"}} {
-		fails(t, r.Rotate(roles, Quorum{}), "the roles are")
+		fails(t, r.RotateWith(roles, Quorum{}, nil), "the roles are")
 	}
 	r.Keys.Dirs = append(r.Keys.Dirs, r.Dir+"/keys")
 	fails(t, r.Refresh(RefreshOptions{}), "is published")
@@ -318,8 +318,8 @@ func TestCrashBeforeEveryWrite(t *testing.T) {
 		change func(*Repository) error
 	}{
 		"add":        {change: func(r *Repository) error { return second(r.Add(t.Context(), slot(t, "2"), AddOptions{Deltas: 1})) }},
-		"rotate":     {change: func(r *Repository) error { return r.Rotate(Roles(), Quorum{Keys: 1}) }},
-		"a lost key": {lost: true, change: func(r *Repository) error { return r.Rotate([]string{"targets"}, Quorum{}) }},
+		"rotate":     {change: func(r *Repository) error { return r.RotateWith(Roles(), Quorum{Keys: 1}, nil) }},
+		"a lost key": {lost: true, change: func(r *Repository) error { return r.RotateWith([]string{"targets"}, Quorum{}, nil) }},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := clone(t, template)

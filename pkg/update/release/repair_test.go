@@ -76,7 +76,7 @@ func TestRepairSignsNothingForged(t *testing.T) {
 
 func TestRepairNeedsEveryRoot(t *testing.T) {
 	r := clone(t, template)
-	require.NoError(t, r.Rotate([]string{"timestamp"}, Quorum{}))
+	require.NoError(t, r.RotateWith([]string{"timestamp"}, Quorum{}, nil))
 	removeMatching(t, r, "metadata/1.root.json")
 	require.ErrorContains(t, r.Repair(), "1.root.json is lost or damaged")
 }

@@ -19,13 +19,9 @@ import (
 // root that a crash abandons must never become public, or the chain would fork.
 const nextRootFile = "next-root.json"
 
-// Rotate replaces the keys of roles and revokes the old ones. It takes a threshold of root
+// RotateWith replaces the keys of roles and revokes the old ones. It takes a threshold of root
 // keys, and the snapshot and timestamp keys unless it replaces them.
-func (r *Repository) Rotate(roles []string, q Quorum) error {
-	return r.RotateWith(roles, q, nil)
-}
-
-// RotateWith is Rotate with a Ceremony, which may be nil.
+// The Ceremony may be nil.
 func (r *Repository) RotateWith(roles []string, q Quorum, c *Ceremony) error {
 	roles = slices.Compact(slices.Sorted(slices.Values(roles)))
 	if len(roles) == 0 || slices.ContainsFunc(roles, func(role string) bool { return !slices.Contains(Roles(), role) }) {

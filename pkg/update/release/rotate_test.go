@@ -22,7 +22,7 @@ func TestFailedRotationKeepsTheOldKeys(t *testing.T) {
 			}
 			return nil
 		}
-		fails(t, r.Rotate([]string{"root"}, Quorum{Keys: 1}), want)
+		fails(t, r.RotateWith([]string{"root"}, Quorum{Keys: 1}, nil), want)
 		r.beforeWrite = nil
 		require.NoError(t, r.Refresh(RefreshOptions{}))
 		r.Keys = clone(t, template).Keys
@@ -47,7 +47,7 @@ func TestForgedLifetimeIsNotInherited(t *testing.T) {
 		require.NoError(t, err)
 		return r.publish(s, keys, 100*365*day)
 	}))
-	require.NoError(t, r.Rotate([]string{"timestamp"}, Quorum{}))
+	require.NoError(t, r.RotateWith([]string{"timestamp"}, Quorum{}, nil))
 	s, err := loadPublic(r.Dir)
 	require.NoError(t, err)
 	if time.Until(s.timestamp.Expires) > defaultLifetime {

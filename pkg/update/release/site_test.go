@@ -39,7 +39,7 @@ func TestSite(t *testing.T) {
 		openssl pkeyutl -verify -pubin -inkey targets.pem -rawin -in SHA256SUMS -sigfile SHA256SUMS.sig; sha256sum -c SHA256SUMS`
 	const good = "(?s)Verified Successfully.*corebox-2-linux-amd64.tar.gz: OK.*linux_6.source.tar: OK"
 	shell(check, true, good)
-	require.NoError(t, r.Rotate([]string{"targets"}, Quorum{}))
+	require.NoError(t, r.RotateWith([]string{"targets"}, Quorum{}, nil))
 	shell(`mv targets.pem old.pem; `+check+`; ! cmp old.pem targets.pem`, true, good)
 	require.NoError(t, second(r.Prune(PruneOptions{Keep: 2}))) // the old signatures, which a mirror does not take
 

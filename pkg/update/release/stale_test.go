@@ -39,7 +39,7 @@ func TestStaleCopyIsNotSigned(t *testing.T) {
 				stale.Promote("1", on("beta")),
 				stale.Refresh(RefreshOptions{}),
 				stale.Refresh(RefreshOptions{Targets: true}),
-				stale.Rotate([]string{"timestamp"}, Quorum{}),
+				stale.RotateWith([]string{"timestamp"}, Quorum{}, nil),
 				stale.Rollback("2", RollbackOptions{}),
 				second(stale.Add(t.Context(), slot(t, "4"), AddOptions{})),
 				second(stale.Prune(PruneOptions{Keep: 1})),

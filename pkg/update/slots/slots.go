@@ -84,25 +84,6 @@ func ofState(state bootdisk.State) Slots {
 	return Of(nil, running)
 }
 
-// CanFallBack says whether reboots lead to anything better than this boot: the running slot
-// is on trial and the other one is good. If so, it repairs the ESP, so that they are counted.
-func CanFallBack() (bool, error) {
-	d, err := bootdisk.Open()
-	if err != nil {
-		return false, err
-	}
-	can, err := canFallBack(d)
-	return can, errors.Join(err, d.Close())
-}
-
-func canFallBack(d *bootdisk.Disk) (bool, error) {
-	state, err := d.State()
-	if err != nil || state.Running.Status != bootdisk.Trial || state.Other.Status != bootdisk.Good {
-		return false, err
-	}
-	return true, d.Repair()
-}
-
 func (s Slots) publish() error {
 	data, err := json.Marshal(s)
 	if err != nil {

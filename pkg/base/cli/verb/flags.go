@@ -46,9 +46,6 @@ func (v daysValue) Set(text string) error {
 	return v.Value.Set(d.String())
 }
 
-// AsTyped gives a long option in a message of package flag its second dash. Respell is exact.
-func AsTyped(message string) string { return Respell(message, nil) }
-
 // Respell gives the option in a message of package flag the dashes that it has in args.
 func Respell(message string, args []string) string {
 	for _, lead := range []string{" for flag -", " for -", "not defined: -", "needs an argument: -"} {

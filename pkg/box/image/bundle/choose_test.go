@@ -52,7 +52,7 @@ func TestArchiveOfSeveralPlatforms(t *testing.T) {
 		if form == "docker" {
 			f[manifestFile] = f[blobPath(f.put(t, "", list).Digest)]
 		}
-		got, err := Load(t.Context(), imagetest.Store(t), bytes.NewReader(imagetest.Layer(t, f)))
+		got, err := LoadFor(t.Context(), imagetest.Store(t), bytes.NewReader(imagetest.Layer(t, f)), nil)
 		if err != nil || len(got) != 1 {
 			t.Fatalf("%s: %d images, %v", form, len(got), err)
 		}

@@ -31,14 +31,10 @@ type loader struct {
 	only *v1.Platform
 }
 
-// Load adds the images of an archive, compressed or not, that `docker save` or a tool for
+// LoadFor adds the images of an archive, compressed or not, that `docker save` or a tool for
 // OCI layouts wrote, and returns them with the names that it gives them. An image for LXC or Incus is taken as well, as the one
 // file that it is or, packed into an archive, as two.
-func Load(ctx context.Context, store *image.Store, r io.Reader) (images []*image.Image, err error) {
-	return LoadFor(ctx, store, r, nil)
-}
-
-// LoadFor is Load for only the images of one platform, unless that is nil.
+// It takes only the images of one platform, unless that is nil.
 func LoadFor(ctx context.Context, store *image.Store, r io.Reader, only *v1.Platform) (images []*image.Image, err error) {
 	defer store.Attempt()(&err)
 	l := &loader{store, map[string]v1.Descriptor{}, map[string]string{}, system{store: store, templates: map[string]string{}, named: map[string]string{}}, only}

@@ -4,13 +4,9 @@
 package sudoers
 
 import (
-	"io/fs"
-	"math"
 	"slices"
 	"strings"
-	"time"
 
-	"github.com/corebox-os/corebox/pkg/base/account"
 	"github.com/corebox-os/corebox/pkg/login/sudopolicy"
 )
 
@@ -41,15 +37,4 @@ func Parse(text string) (rules []Rule, unused []string) {
 		}
 	}
 	return rules, unused
-}
-
-// Skipped reports whether sudo passes over a file of this name in sudoers.d.
-func Skipped(name string) bool { return sudopolicy.Skipped(name) }
-
-// Allows reports whether etc/sudoers below root, with what it includes, gives a user everything.
-// Files that anybody but root can write do not count.
-func Allows(root fs.FS, user string, inGroup func(string) bool) bool {
-	const unknown = math.MaxUint32
-	person := sudopolicy.Person{User: account.User{Name: user, UID: unknown, GID: unknown}, InGroup: inGroup}
-	return sudopolicy.Load(sudopolicy.Source{Root: root}).IsUnrestricted(sudopolicy.Caller{Person: person, Now: time.Now()})
 }

@@ -1,16 +1,22 @@
 package sudoers
 
 import (
+	"math"
 	"os"
 	"syscall"
 	"testing"
 	"testing/fstest"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/base/account"
+	"github.com/corebox-os/corebox/pkg/login/sudopolicy"
 )
 
 func TestAllows(t *testing.T) {
 	const all = "ops ALL=(ALL) NOPASSWD:ALL\n"
 	allows := func(name string, file *fstest.MapFile) bool {
-		return Allows(fstest.MapFS{name: file}, "ops", func(group string) bool { return group == "staff" })
+		ops := sudopolicy.Person{User: account.User{Name: "ops", UID: math.MaxUint32, GID: math.MaxUint32}, InGroup: func(group string) bool { return group == "staff" }}
+		return sudopolicy.Load(sudopolicy.Source{Root: fstest.MapFS{name: file}}).IsUnrestricted(sudopolicy.Caller{Person: ops, Now: time.Now()})
 	}
 	for text, want := range map[string]bool{
 		all: true,

@@ -161,7 +161,7 @@ func TestBundle(t *testing.T) {
 	r, node, file := clone(t, template), newNode(t), t.TempDir()+"/bundle"
 	add(t, r, "1")
 	p := add(t, r, "2")
-	require.NoError(t, r.Rotate([]string{"targets"}, release.Quorum{}))
+	require.NoError(t, r.RotateWith([]string{"targets"}, release.Quorum{}, nil))
 	_, err := r.Bundle("2", file)
 	require.NoError(t, err)
 	whole := read(t, file)
@@ -214,7 +214,7 @@ func TestBundle(t *testing.T) {
 	if m, err := open(whole, now); err != nil || m.Releases[1].Withdrawn != "broken" {
 		t.Errorf("an old bundle hides a known withdrawal: %v", err)
 	}
-	require.NoError(t, r.Rotate([]string{"targets"}, release.Quorum{}))
+	require.NoError(t, r.RotateWith([]string{"targets"}, release.Quorum{}, nil))
 	sees(t, 2, node, files(r))
 	_, err = open(whole, now)
 	fails(t, err, "revoked")

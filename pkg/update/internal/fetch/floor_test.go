@@ -141,7 +141,7 @@ func TestAMirrorCannotHideALaterRoot(t *testing.T) {
 	r, node := clone(t, template), newNode(t)
 	require.NoError(t, r.Refresh(release.RefreshOptions{Root: true}))
 	stolen := clone(t, r)
-	require.NoError(t, r.Rotate([]string{"timestamp"}, release.Quorum{}))
+	require.NoError(t, r.RotateWith([]string{"timestamp"}, release.Quorum{}, nil))
 	sees(t, 0, node, files(r))
 	require.NoError(t, os.Remove(stolen.Dir+"/"+fetch.MetadataFile("root", 2)))
 	rejects(t, "not signed by enough", node, files(stolen))

@@ -166,8 +166,8 @@ func TestRotations(t *testing.T) {
 	require.NoError(t, stolen.Refresh(release.RefreshOptions{Targets: true}))
 	sees(t, 0, node, files(stolen))
 
-	require.NoError(t, r.Rotate(release.Roles(), release.Quorum{Keys: 2}))
-	require.NoError(t, r.Rotate([]string{"root"}, release.Quorum{Keys: 1}))
+	require.NoError(t, r.RotateWith(release.Roles(), release.Quorum{Keys: 2}, nil))
+	require.NoError(t, r.RotateWith([]string{"root"}, release.Quorum{Keys: 1}, nil))
 	add(t, r, "1")
 	sees(t, 1, node, files(stolen), files(r))
 

@@ -53,9 +53,6 @@ func New(texts []*Text, o Options) *Pager {
 // Resize tells the size of the screen.
 func (p *Pager) Resize(columns, rows int) { p.columns, p.height = columns, rows }
 
-// Say shows a message until the next key.
-func (p *Pager) Say(message string) { p.message = message }
-
 func (p *Pager) text() *Text {
 	if p.help != nil {
 		return p.help
