@@ -87,7 +87,7 @@ func rules() []rule {
 			reason: "what collects facts or writes files decides nothing"},
 		{from: inPkg(reconcile), to: inPkg(backup), except: below(backup, "treecopy dbfile containerfs"),
 			reason: "a backup is built on the node's planner, which shares only the helpers for files with it"},
-		{from: inPkg("app/helper/internal/reader"), to: inPkg(reconcile + " " + backup),
+		{from: inPkg("app/helper/internal/composefile"), to: inPkg(reconcile + " " + backup),
 			reason: "the reader also runs on a workstation, which has no containers and no data"},
 		{from: below("app", "client/plan store/judge"),
 			to:     append(below("app", "client/catalog client/facts client/run client/nodeapi store/records"), "os", "net/http", "go.etcd.io/etcd"),

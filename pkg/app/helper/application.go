@@ -20,7 +20,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/console/backend"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/data"
-	"github.com/corebox-os/corebox/pkg/app/helper/internal/reader"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/composefile"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/observe"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -77,7 +77,7 @@ func load(ctx context.Context, docker command.Cli) error {
 	go exitWithCaller(os.NewFile(lifelineFD, "lifeline"), cancel)
 	response := json.NewEncoder(os.Stdout)
 	os.Stdout = os.Stderr // where a build prints its progress
-	return response.Encode(reader.Load(ctx, docker, request, os.NewFile(spoolFD, "spool")))
+	return response.Encode(composefile.Load(ctx, docker, request, os.NewFile(spoolFD, "spool")))
 }
 
 // exitWithCaller ends the process when a pipe ends that only its caller holds open. Compose's parser heeds no context, so

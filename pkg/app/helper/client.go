@@ -12,7 +12,7 @@ import (
 	"github.com/docker/cli/cli/flags"
 	"github.com/spf13/pflag"
 
-	"github.com/corebox-os/corebox/pkg/app/helper/internal/reader"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/composefile"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -31,5 +31,5 @@ func load(ctx context.Context, request project.LoadRequest, spool *os.File, log 
 	if err := docker.Initialize(options); err != nil {
 		return project.Loaded{}, fmt.Errorf("cannot run Compose: %w", err)
 	}
-	return reader.Load(ctx, docker, request, spool), nil
+	return composefile.Load(ctx, docker, request, spool), nil
 }

@@ -1,5 +1,5 @@
 // Package saved is the model of what a cluster saves of itself in the destination of its backups, and of the recovery
-// from that. It does no I/O. Package saver on a replica makes a Cluster, a node's helper process stores it with restic,
+// from that. It does no I/O. Package clustersaver on a replica makes a Cluster, a node's helper process stores it with restic,
 // and the workstation plans a recovery from it. See docs/adr/0180-the-saved-cluster.md.
 package saved
 

@@ -6,7 +6,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
-	"github.com/corebox-os/corebox/pkg/app/replica/saver"
+	"github.com/corebox-os/corebox/pkg/app/replica/clustersaver"
 	"github.com/corebox-os/corebox/pkg/app/saved"
 	"github.com/corebox-os/corebox/pkg/app/transfer"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
@@ -16,7 +16,7 @@ import (
 
 // saveCluster saves the cluster itself, on a replica. The store has the role operator.
 func saveCluster(ctx context.Context, env *Env, store *clientv3.Client) {
-	s := saver.Saver{Root: env.Root, Store: store, Node: env.Name, Release: osVersion(env.Root), Report: env.reporter(), Log: env.Log}
+	s := clustersaver.Saver{Root: env.Root, Store: store, Node: env.Name, Release: osVersion(env.Root), Report: env.reporter(), Log: env.Log}
 	defer s.Report()
 	s.SSH = func() saved.SSHServer { return sshServerOf(env.Root) }
 	s.Call = func(ctx context.Context, request transfer.Request) (transfer.Reply, error) {

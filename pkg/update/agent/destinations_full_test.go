@@ -17,7 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/crypto/bcrypt"
 
-	"github.com/corebox-os/corebox/pkg/update/internal/fetch"
+	"github.com/corebox-os/corebox/pkg/update/internal/tufclient"
 	"github.com/corebox-os/corebox/pkg/update/release"
 )
 
@@ -82,7 +82,7 @@ func (w *world) followAt(destination, url string, afterPrune func()) {
 	m, err := release.Verify(t.Context(), url, release.VerifyOptions{Root: root})
 	require.NoError(t, err)
 
-	client, err := fetch.New(fetch.Config{URLs: []string{url}, Root: root})
+	client, err := tufclient.New(tufclient.Config{URLs: []string{url}, Root: root})
 	require.NoError(t, err)
 	full, _ := m.Releases[0].Payload("")
 	rest, err := client.Open(t.Context(), full, 1000)
@@ -128,7 +128,7 @@ func TestUpdatesFromARealBucket(t *testing.T) {
 
 	url := "http://" + address + "/www/corebox"
 	w.followAt("s3://www/corebox?endpoint=http://"+address, url, func() {
-		response, err := http.Head(url + "/" + fetch.TimestampFile)
+		response, err := http.Head(url + "/" + tufclient.TimestampFile)
 		require.NoError(t, err)
 		require.NoError(t, response.Body.Close())
 		if got := response.Header.Get("Content-Type") + " " + response.Header.Get("Cache-Control"); got != "application/json no-cache" {

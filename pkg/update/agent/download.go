@@ -14,9 +14,9 @@ import (
 	"github.com/corebox-os/corebox/pkg/base/size"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk"
 	"github.com/corebox-os/corebox/pkg/update/control"
-	"github.com/corebox-os/corebox/pkg/update/internal/fetch"
 	"github.com/corebox-os/corebox/pkg/update/internal/omaha"
 	"github.com/corebox-os/corebox/pkg/update/internal/plan"
+	"github.com/corebox-os/corebox/pkg/update/internal/tufclient"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
 	"github.com/corebox-os/corebox/pkg/update/payload"
 )
@@ -146,7 +146,7 @@ func verify(r io.Reader, want string) error {
 	return nil
 }
 
-func (a *agent) install(ctx context.Context, from *fetch.Client, p manifest.Payload) (err error) {
+func (a *agent) install(ctx context.Context, from *tufclient.Client, p manifest.Payload) (err error) {
 	u := a.record.Update
 	u.Delta, u.Size = p.From != "", p.Info.Size
 	a.publish(plan.Step{Action: plan.Download})

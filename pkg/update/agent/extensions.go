@@ -14,8 +14,8 @@ import (
 	"github.com/erofs/go-erofs"
 
 	"github.com/corebox-os/corebox/pkg/disk/extension"
-	"github.com/corebox-os/corebox/pkg/update/internal/fetch"
 	"github.com/corebox-os/corebox/pkg/update/internal/plan"
+	"github.com/corebox-os/corebox/pkg/update/internal/tufclient"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
 )
 
@@ -125,7 +125,7 @@ func (a *agent) downloadExtension(ctx context.Context, e extension.Extension) (e
 	return err
 }
 
-func copyExtension(ctx context.Context, from *fetch.Client, to extension.Store, e extension.Extension) error {
+func copyExtension(ctx context.Context, from *tufclient.Client, to extension.Store, e extension.Extension) error {
 	image, err := from.OpenFile(ctx, manifest.File{Name: e.FileName(), Size: e.Size, SHA256: e.SHA256})
 	if err != nil {
 		return err

@@ -8,7 +8,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/disk/live"
 	"github.com/corebox-os/corebox/pkg/update/config"
-	"github.com/corebox-os/corebox/pkg/update/internal/fetch"
+	"github.com/corebox-os/corebox/pkg/update/internal/tufclient"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
 )
 
@@ -38,7 +38,7 @@ func (x Extensions) canUpdateFirst(ctx context.Context) bool {
 	}
 	node := x.node()
 	node.config = c
-	repository, err := fetch.New(fetch.Config{URLs: c.Repositories, Root: root, HTTP: node.client()}) // the stored metadata is the daemon's
+	repository, err := tufclient.New(tufclient.Config{URLs: c.Repositories, Root: root, HTTP: node.client()}) // the stored metadata is the daemon's
 	if err != nil {
 		return false
 	}

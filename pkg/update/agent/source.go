@@ -11,8 +11,8 @@ import (
 	"os"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/update/internal/fetch"
 	"github.com/corebox-os/corebox/pkg/update/internal/plan"
+	"github.com/corebox-os/corebox/pkg/update/internal/tufclient"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
 )
 
@@ -20,7 +20,7 @@ import (
 type source struct {
 	http       *http.Client
 	root       []byte
-	repository *fetch.Client
+	repository *tufclient.Client
 	manifest   manifest.Manifest
 	checkedAt  time.Time
 
@@ -58,7 +58,7 @@ func (a *agent) openRepository() error {
 	}
 	if a.source.repository == nil || !bytes.Equal(root, a.source.root) {
 		a.source.root = root
-		a.source.repository, err = fetch.New(fetch.Config{
+		a.source.repository, err = tufclient.New(tufclient.Config{
 			URLs: a.config.Repositories, Root: root, Dir: a.path(metadataDir), HTTP: a.client(), RateLimit: a.config.RateLimit,
 		})
 		if err != nil {
@@ -79,7 +79,7 @@ func (a *agent) fetchManifest(ctx context.Context) error {
 	return err
 }
 
-func (a *agent) openBundle(u *update) (*fetch.Client, error) {
+func (a *agent) openBundle(u *update) (*tufclient.Client, error) {
 	file := cmp.Or(u.Root, a.config.TrustedRoot)
 	if file == "" {
 		return nil, errors.New("cannot verify the bundle: pass the repository's root.json with --root, or install it as /etc/corebox/update-root.json")
@@ -88,7 +88,7 @@ func (a *agent) openBundle(u *update) (*fetch.Client, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the trusted root: %w", err)
 	}
-	return fetch.OpenBundle(u.Bundle, fetch.Config{Root: root, Dir: a.path(metadataDir), DeltaFrom: a.slots.Running.RootHash})
+	return tufclient.OpenBundle(u.Bundle, tufclient.Config{Root: root, Dir: a.path(metadataDir), DeltaFrom: a.slots.Running.RootHash})
 }
 
 func (a *agent) policy() plan.Policy {

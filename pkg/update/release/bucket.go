@@ -7,7 +7,7 @@ import (
 	"fmt"
 
 	"github.com/corebox-os/corebox/pkg/base/objects"
-	"github.com/corebox-os/corebox/pkg/update/internal/fetch"
+	"github.com/corebox-os/corebox/pkg/update/internal/tufclient"
 )
 
 // deletionsAtOnce is how many requests fit well into one turn of a bucket's lock.
@@ -60,7 +60,7 @@ func (b bucket) put(ctx context.Context, c change, f file, base []byte) error {
 	if c.creates(f.name) {
 		return b.putIf(ctx, f, "")
 	}
-	if f.name != fetch.TimestampFile {
+	if f.name != tufclient.TimestampFile {
 		return b.Write(ctx, f.name, f.data)
 	}
 	present, etag, err := b.readTagged(ctx, f.name)

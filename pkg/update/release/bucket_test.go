@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/base/objects"
-	"github.com/corebox-os/corebox/pkg/update/internal/fetch"
+	"github.com/corebox-os/corebox/pkg/update/internal/tufclient"
 )
 
 // TestConditionalWrites has a bucket of one object, which somebody replaces just before each write.
@@ -27,10 +27,10 @@ func TestConditionalWrites(t *testing.T) {
 	}{
 		{snapshot, "", "theirs", http.StatusPreconditionFailed, "theirs", errConflict},
 		{snapshot, "", "", http.StatusNotImplemented, "ours", nil},
-		{fetch.TimestampFile, "base", "theirs", http.StatusPreconditionFailed, "theirs", errConflict},
-		{fetch.TimestampFile, "base", "base", http.StatusConflict, "base", errConflict},
-		{fetch.TimestampFile, "base", "ours", http.StatusPreconditionFailed, "ours", nil},
-		{fetch.TimestampFile, "base", "base", http.StatusNotImplemented, "ours", nil},
+		{tufclient.TimestampFile, "base", "theirs", http.StatusPreconditionFailed, "theirs", errConflict},
+		{tufclient.TimestampFile, "base", "base", http.StatusConflict, "base", errConflict},
+		{tufclient.TimestampFile, "base", "ours", http.StatusPreconditionFailed, "ours", nil},
+		{tufclient.TimestampFile, "base", "base", http.StatusNotImplemented, "ours", nil},
 	} {
 		content := c.before
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -15,7 +15,7 @@ import (
 	"github.com/theupdateframework/go-tuf/v2/metadata"
 
 	"github.com/corebox-os/corebox/pkg/disk/esp"
-	"github.com/corebox-os/corebox/pkg/update/internal/fetch"
+	"github.com/corebox-os/corebox/pkg/update/internal/tufclient"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
 )
 
@@ -45,19 +45,19 @@ func (r *Repository) BundleFrom(rootHash, version, file string) (expires time.Ti
 	}
 	var members []member
 	for v := range s.root.Signed.Version {
-		members = append(members, member{file: fetch.MetadataFile(metadata.ROOT, v+1)})
+		members = append(members, member{file: tufclient.MetadataFile(metadata.ROOT, v+1)})
 	}
 	p, found := release.Payload(rootHash)
 	if !found {
 		return expires, fmt.Errorf("cannot bundle %s: it has no delta from the root hash %s", release.name(), rootHash)
 	}
-	if _, err := r.localFile(fetch.TargetFile(p.Path, p.Info.SHA256)); err != nil {
+	if _, err := r.localFile(tufclient.TargetFile(p.Path, p.Info.SHA256)); err != nil {
 		return expires, err
 	}
 	members = append(members,
-		member{file: fetch.MetadataFile(metadata.TARGETS, s.targets.Version), name: fetch.BundleTargets},
+		member{file: tufclient.MetadataFile(metadata.TARGETS, s.targets.Version), name: tufclient.BundleTargets},
 		member{file: s.manifestFile()},
-		member{file: fetch.TargetFile(p.Path, p.Info.SHA256), sha256: p.Info.SHA256})
+		member{file: tufclient.TargetFile(p.Path, p.Info.SHA256), sha256: p.Info.SHA256})
 	for _, f := range release.Files {
 		if !f.IsExtension() {
 			continue
@@ -110,7 +110,7 @@ func (r *Repository) findBundled(s *state, version string) (listing, error) {
 
 // checkBundle reads a bundle as the oldest node does.
 func (r *Repository) checkBundle(file string, firstRoot []byte, deltaFrom string) error {
-	client, err := fetch.OpenBundle(file, fetch.Config{Root: firstRoot, Now: r.Now, DeltaFrom: deltaFrom})
+	client, err := tufclient.OpenBundle(file, tufclient.Config{Root: firstRoot, Now: r.Now, DeltaFrom: deltaFrom})
 	if err != nil {
 		return err
 	}

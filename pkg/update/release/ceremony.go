@@ -15,7 +15,7 @@ import (
 	"github.com/theupdateframework/go-tuf/v2/metadata"
 
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
-	"github.com/corebox-os/corebox/pkg/update/internal/fetch"
+	"github.com/corebox-os/corebox/pkg/update/internal/tufclient"
 )
 
 // requestedRootFile is the key directory's copy of its latest request. Accept publishes no
@@ -235,7 +235,7 @@ func readRoot(file string) (root *rootMetadata, err error) {
 			err = fmt.Errorf("cannot read the root %s: %w", file, err)
 		}
 	}()
-	defer fetch.RecoverMalformed(&err)
+	defer tufclient.RecoverMalformed(&err)
 	data, err := os.ReadFile(file)
 	if err != nil {
 		return nil, err

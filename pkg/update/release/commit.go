@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/base/objects"
-	"github.com/corebox-os/corebox/pkg/update/internal/fetch"
 	"github.com/corebox-os/corebox/pkg/update/internal/mutex"
+	"github.com/corebox-os/corebox/pkg/update/internal/tufclient"
 )
 
 // errConflict means that a change was made for a state that has passed. Nodes see nothing of it.
@@ -26,7 +26,7 @@ type change struct {
 
 // creates reports whether a file of the change must not replace another.
 func (c change) creates(name string) bool {
-	return !c.repairs && strings.HasPrefix(name, "metadata/") && name != fetch.TimestampFile
+	return !c.repairs && strings.HasPrefix(name, "metadata/") && name != tufclient.TimestampFile
 }
 
 // commit applies a change to the state that was read under r.lock, and returns how many of its files
@@ -96,7 +96,7 @@ func (r *Repository) logWaiting() {
 func (to *remote) note(f file) {
 	to.listed[f.name] = objects.Info{Name: f.name, Size: int64(len(f.data)), Modified: time.Now()}
 	to.roots = len(to.listedRoots())
-	if f.name == fetch.TimestampFile {
+	if f.name == tufclient.TimestampFile {
 		to.base = f.data
 	}
 }
@@ -106,7 +106,7 @@ func (to *remote) checkApplies(ctx context.Context, c change) error {
 	if err := to.list(ctx); err != nil {
 		return err
 	}
-	timestamp, err := to.read(ctx, fetch.TimestampFile)
+	timestamp, err := to.read(ctx, tufclient.TimestampFile)
 	if err != nil {
 		return err
 	}

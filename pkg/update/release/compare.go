@@ -13,7 +13,7 @@ import (
 
 	"github.com/theupdateframework/go-tuf/v2/metadata"
 
-	"github.com/corebox-os/corebox/pkg/update/internal/fetch"
+	"github.com/corebox-os/corebox/pkg/update/internal/tufclient"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
 )
 
@@ -22,7 +22,7 @@ var ErrOtherRepository = errors.New("they are different repositories")
 
 // FirstRoot returns the root that the oldest node of a repository's directory trusts.
 func FirstRoot(dir string) ([]byte, error) {
-	root, err := os.ReadFile(filepath.Join(dir, fetch.MetadataFile(metadata.ROOT, 1)))
+	root, err := os.ReadFile(filepath.Join(dir, tufclient.MetadataFile(metadata.ROOT, 1)))
 	if err != nil {
 		return nil, fmt.Errorf("cannot find a repository in %s: %w", dir, err)
 	}
@@ -52,7 +52,7 @@ func Compare(ctx context.Context, mirror, source string, root []byte) error {
 
 // loadLocation leaves it to its caller to establish trust in the first root.
 func loadLocation(ctx context.Context, location string, root []byte) (*state, error) {
-	client, err := openLocation(location, fetch.Config{Root: root})
+	client, err := openLocation(location, tufclient.Config{Root: root})
 	if err != nil {
 		return nil, err
 	}
@@ -72,7 +72,7 @@ func differences(mirror, source *state) (found []string) {
 	}
 	sameTargets := mirror.targets.Version == source.targets.Version
 	if !sameTargets || !bytes.Equal(mirror.manifestData, source.manifestData) {
-		signed := func(s *state) string { return fetch.SignedAt(s.targets.UnrecognizedFields).Format(time.RFC3339) }
+		signed := func(s *state) string { return tufclient.SignedAt(s.targets.UnrecognizedFields).Format(time.RFC3339) }
 		found = append(found, fmt.Sprintf("its releases were signed on %s, and the source's on %s", signed(mirror), signed(source)))
 	}
 	return found

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/disk/esp"
-	"github.com/corebox-os/corebox/pkg/update/internal/fetch"
+	"github.com/corebox-os/corebox/pkg/update/internal/tufclient"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
 	"github.com/corebox-os/corebox/pkg/update/payload"
 )
@@ -31,7 +31,7 @@ type DownloadOptions struct {
 // Download verifies a directory, URL or bundle as a node does, and rebuilds one of its releases in
 // an existing slot directory.
 func Download(ctx context.Context, location, slotDir string, o DownloadOptions) (manifest.Release, error) {
-	client, err := openLocation(location, fetch.Config{Root: o.Root})
+	client, err := openLocation(location, tufclient.Config{Root: o.Root})
 	if err != nil {
 		return manifest.Release{}, err
 	}
@@ -80,7 +80,7 @@ func newestStable(m manifest.Manifest, now time.Time) manifest.Release {
 	return manifest.Release{}
 }
 
-func savePayload(ctx context.Context, client *fetch.Client, p manifest.Payload, file string) error {
+func savePayload(ctx context.Context, client *tufclient.Client, p manifest.Payload, file string) error {
 	body, err := client.Open(ctx, p, 0)
 	if err != nil {
 		return err

@@ -14,7 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/update/internal/fetch"
+	"github.com/corebox-os/corebox/pkg/update/internal/tufclient"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
 )
 
@@ -135,7 +135,7 @@ type FileOptions struct {
 // DownloadFile verifies a directory or URL as a node does, and stores one of a release's files
 // below dir, unless it is there already. It returns the file's path.
 func DownloadFile(ctx context.Context, location, dir string, o FileOptions) (string, error) {
-	client, err := openLocation(location, fetch.Config{Root: o.Root})
+	client, err := openLocation(location, tufclient.Config{Root: o.Root})
 	if err != nil {
 		return "", err
 	}
@@ -175,7 +175,7 @@ func findFile(release manifest.Release, suffix string) (manifest.File, bool) {
 	return manifest.File{}, false
 }
 
-func (r *Repository) copyFile(ctx context.Context, client *fetch.Client, f manifest.File, report func(string, int64, int64)) error {
+func (r *Repository) copyFile(ctx context.Context, client *tufclient.Client, f manifest.File, report func(string, int64, int64)) error {
 	body, err := client.OpenFile(ctx, f)
 	if err != nil {
 		return err

@@ -10,7 +10,7 @@ import (
 	"github.com/erofs/go-erofs"
 
 	"github.com/corebox-os/corebox/pkg/disk/extension"
-	"github.com/corebox-os/corebox/pkg/update/internal/fetch"
+	"github.com/corebox-os/corebox/pkg/update/internal/tufclient"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
 )
 
@@ -65,7 +65,7 @@ func DownloadExtensions(ctx context.Context, location, slotDir string, root []by
 	if err != nil || len(images) == 0 {
 		return err
 	}
-	client, err := openLocation(location, fetch.Config{Root: root})
+	client, err := openLocation(location, tufclient.Config{Root: root})
 	if err != nil {
 		return err
 	}

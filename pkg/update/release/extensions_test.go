@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/testbed/need"
-	"github.com/corebox-os/corebox/pkg/update/internal/fetch"
+	"github.com/corebox-os/corebox/pkg/update/internal/tufclient"
 	"github.com/corebox-os/corebox/pkg/update/payload/payloadtest"
 )
 
@@ -76,7 +76,7 @@ func TestExtensionsGoWithTheirRelease(t *testing.T) {
 	require.NoError(t, second(r.Bundle("1", file)))
 	root, err := FirstRoot(r.Dir)
 	require.NoError(t, err)
-	bundle, err := fetch.OpenBundle(file, fetch.Config{Root: root})
+	bundle, err := tufclient.OpenBundle(file, tufclient.Config{Root: root})
 	require.NoError(t, err)
 	image, err := bundle.OpenFile(t.Context(), first.Files[0])
 	require.NoError(t, err)

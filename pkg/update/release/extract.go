@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/corebox-os/corebox/pkg/update/internal/fetch"
+	"github.com/corebox-os/corebox/pkg/update/internal/tufclient"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
 	"github.com/corebox-os/corebox/pkg/update/payload"
 )
@@ -12,7 +12,7 @@ import (
 // Extract is the function Extract, also for a bucket or a registry.
 func (r *Repository) Extract(ctx context.Context, release manifest.Release, slotDir string) error {
 	full, _ := release.Payload("")
-	file, err := r.localFile(fetch.TargetFile(full.Path, full.Info.SHA256))
+	file, err := r.localFile(tufclient.TargetFile(full.Path, full.Info.SHA256))
 	if err != nil {
 		return err
 	}

@@ -18,7 +18,7 @@ import (
 
 	"github.com/theupdateframework/go-tuf/v2/metadata"
 
-	"github.com/corebox-os/corebox/pkg/update/internal/fetch"
+	"github.com/corebox-os/corebox/pkg/update/internal/tufclient"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
 )
 
@@ -46,12 +46,12 @@ func (r *Repository) Mirror(ctx context.Context, source string, o MirrorOptions)
 		return done, fmt.Errorf("cannot mirror into %s: it holds the key %s, which would be served too", r.Dir, key)
 	}
 	if o.Root == nil {
-		o.Root, err = os.ReadFile(filepath.Join(r.Dir, fetch.MetadataFile(metadata.ROOT, 1)))
+		o.Root, err = os.ReadFile(filepath.Join(r.Dir, tufclient.MetadataFile(metadata.ROOT, 1)))
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return done, fmt.Errorf("cannot read the mirror's root: %w", err)
 		}
 	}
-	client, err := openLocation(source, fetch.Config{Root: o.Root, Now: r.Now})
+	client, err := openLocation(source, tufclient.Config{Root: o.Root, Now: r.Now})
 	if err != nil {
 		return done, err
 	}
@@ -120,9 +120,9 @@ func findKey(dir string) string {
 
 // loadWhole reads a repository from its FIRST root, and checks that the chain has the trusted
 // one, unless that is nil.
-func loadWhole(ctx context.Context, client *fetch.Client, trusted []byte) (*state, error) {
+func loadWhole(ctx context.Context, client *tufclient.Client, trusted []byte) (*state, error) {
 	read := func(name string) ([]byte, error) { return client.ReadUnverified(ctx, name) }
-	first, err := read(fetch.MetadataFile(metadata.ROOT, 1))
+	first, err := read(tufclient.MetadataFile(metadata.ROOT, 1))
 	if err != nil {
 		return nil, err
 	}
@@ -139,7 +139,7 @@ func loadWhole(ctx context.Context, client *fetch.Client, trusted []byte) (*stat
 // checkAdvancesTo refuses to replace what r.Dir holds with another repository or an older state.
 func (r *Repository) checkAdvancesTo(source *state) error {
 	for version := int64(1); ; version++ {
-		name := fetch.MetadataFile(metadata.ROOT, version)
+		name := tufclient.MetadataFile(metadata.ROOT, version)
 		root, err := os.ReadFile(filepath.Join(r.Dir, name))
 		if errors.Is(err, fs.ErrNotExist) {
 			break
@@ -166,7 +166,7 @@ func (r *Repository) checkAdvancesTo(source *state) error {
 
 // checkTimestampAdvancesTo compares what can still be compared of a repository that does not load.
 func (r *Repository) checkTimestampAdvancesTo(source *state) error {
-	data, err := os.ReadFile(filepath.Join(r.Dir, fetch.TimestampFile))
+	data, err := os.ReadFile(filepath.Join(r.Dir, tufclient.TimestampFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -178,20 +178,20 @@ func (r *Repository) checkTimestampAdvancesTo(source *state) error {
 		return nil // it is what is damaged
 	}
 	rootVersion := source.root.Signed.Version
-	rotated := rootVersion > 1 && !exists(filepath.Join(r.Dir, fetch.MetadataFile(metadata.ROOT, rootVersion)))
+	rotated := rootVersion > 1 && !exists(filepath.Join(r.Dir, tufclient.MetadataFile(metadata.ROOT, rootVersion)))
 	if !rotated && source.timestamp.Version < timestamp.Signed.Version {
 		return errors.New("it is damaged, but newer than the source: repair it from a source that is up to date")
 	}
 	return nil
 }
 
-func (r *Repository) copyPayload(ctx context.Context, client *fetch.Client, p manifest.Payload) error {
+func (r *Repository) copyPayload(ctx context.Context, client *tufclient.Client, p manifest.Payload) error {
 	body, err := client.Open(ctx, p, 0)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = body.Close() }()
-	return r.copy(fetch.TargetFile(p.Path, p.Info.SHA256), checkHash(body, p.Info.SHA256))
+	return r.copy(tufclient.TargetFile(p.Path, p.Info.SHA256), checkHash(body, p.Info.SHA256))
 }
 
 // copyMetadata writes each file AFTER those that it refers to, and the roots last, as a

@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/update/internal/fetch"
+	"github.com/corebox-os/corebox/pkg/update/internal/tufclient"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
 )
 
@@ -21,7 +21,7 @@ func serve(t *testing.T, r *Repository) string {
 }
 
 func damage(t *testing.T, r *Repository, p manifest.Payload) {
-	require.NoError(t, os.WriteFile(filepath.Join(r.Dir, fetch.TargetFile(p.Path, p.Info.SHA256)), make([]byte, p.Info.Size), 0o644))
+	require.NoError(t, os.WriteFile(filepath.Join(r.Dir, tufclient.TargetFile(p.Path, p.Info.SHA256)), make([]byte, p.Info.Size), 0o644))
 }
 
 func TestMirror(t *testing.T) {
@@ -129,13 +129,13 @@ func TestDamagedMirrorDoesNotGoBack(t *testing.T) {
 	require.NoError(t, os.Remove(filepath.Join(mirror.Dir, s.manifestFile())))
 
 	fails(t, copyFrom(lagging), "newer than the source")
-	if p := newer.Payloads[0]; !mirror.has(fetch.TargetFile(p.Path, p.Info.SHA256), p.Info.Size, p.Info.SHA256) {
+	if p := newer.Payloads[0]; !mirror.has(tufclient.TargetFile(p.Path, p.Info.SHA256), p.Info.Size, p.Info.SHA256) {
 		t.Error("the newer payload is gone")
 	}
 	require.NoError(t, copyFrom(source))
 	verified(t, mirror)
 
-	require.NoError(t, os.WriteFile(filepath.Join(mirror.Dir, fetch.TimestampFile), []byte("{"), 0o644))
+	require.NoError(t, os.WriteFile(filepath.Join(mirror.Dir, tufclient.TimestampFile), []byte("{"), 0o644))
 	require.NoError(t, copyFrom(source))
 	verified(t, mirror)
 }

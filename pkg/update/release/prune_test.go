@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/base/objects"
-	"github.com/corebox-os/corebox/pkg/update/internal/fetch"
+	"github.com/corebox-os/corebox/pkg/update/internal/tufclient"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
 	"github.com/corebox-os/corebox/pkg/update/payload/payloadtest"
 )
@@ -118,7 +118,7 @@ func TestPruneDeletesOnlyItsOwnUnusedFiles(t *testing.T) {
 	if left, _ := filepath.Glob(filepath.Join(r.Dir, "metadata/[0-9]*.[st]*.json")); len(left) != 2 {
 		t.Errorf("left %q", left)
 	}
-	for _, name := range append(foreign, fetch.MetadataFile("root", 1), fetch.MetadataFile("root", 2)) {
+	for _, name := range append(foreign, tufclient.MetadataFile("root", 1), tufclient.MetadataFile("root", 2)) {
 		if !exists(filepath.Join(r.Dir, name)) {
 			t.Errorf("deleted %s", name)
 		}
@@ -138,7 +138,7 @@ func TestABucketKeepsWhatAnotherPublisherMayBeAdding(t *testing.T) {
 	p.Info.SHA256 = hash
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = fmt.Fprintf(w, "<ListBucketResult><Contents><Key>%s</Key><LastModified>%s</LastModified></Contents></ListBucketResult>",
-			fetch.TargetFile(p.Path, hash), uploaded.Format(time.RFC3339))
+			tufclient.TargetFile(p.Path, hash), uploaded.Format(time.RFC3339))
 	}))
 	defer server.Close()
 	site, err := objects.OpenSite("s3://updates?region=local&endpoint=" + server.URL)

@@ -15,7 +15,7 @@ import (
 	"github.com/sigstore/sigstore/pkg/signature"
 	"github.com/theupdateframework/go-tuf/v2/metadata"
 
-	"github.com/corebox-os/corebox/pkg/update/internal/fetch"
+	"github.com/corebox-os/corebox/pkg/update/internal/tufclient"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
 )
 
@@ -94,7 +94,7 @@ func newFiles(s *state) []string {
 func contents(m manifest.Manifest) map[string]int64 {
 	sizes := map[string]int64{}
 	for _, p := range storedPayloads(m) {
-		sizes[fetch.TargetFile(p.Path, p.Info.SHA256)] = p.Info.Size
+		sizes[tufclient.TargetFile(p.Path, p.Info.SHA256)] = p.Info.Size
 	}
 	for _, f := range storedFiles(m) {
 		sizes[f.Path()] = f.Size
@@ -106,7 +106,7 @@ func contents(m manifest.Manifest) map[string]int64 {
 // that nodes and caches have seen. It passes over those that an interrupted change has used.
 func (r *Repository) nextVersion(s *state, now time.Time) int64 {
 	version := max(now.Unix(), s.timestamp.Version+1, s.snapshot.Version+1, s.targets.Version+1, s.lastVersion+1)
-	for r.holds(fetch.MetadataFile(metadata.TARGETS, version)) || r.holds(fetch.MetadataFile(metadata.SNAPSHOT, version)) {
+	for r.holds(tufclient.MetadataFile(metadata.TARGETS, version)) || r.holds(tufclient.MetadataFile(metadata.SNAPSHOT, version)) {
 		version++
 	}
 	return version
@@ -117,12 +117,12 @@ func (r *Repository) nextVersion(s *state, now time.Time) int64 {
 func (r *Repository) signMetadata(s *state, keys signers, lifetime time.Duration) (files []file, signed lastSigned, err error) {
 	now := r.now()
 	// The previous timestamp may have been signed with a stolen key.
-	if previous := s.timestamp.Expires.Sub(fetch.SignedAt(s.timestamp.UnrecognizedFields)); validLifetime(previous) == nil {
+	if previous := s.timestamp.Expires.Sub(tufclient.SignedAt(s.timestamp.UnrecognizedFields)); validLifetime(previous) == nil {
 		lifetime = cmp.Or(lifetime, previous)
 	}
 	expires := now.Add(cmp.Or(lifetime, defaultLifetime)).Truncate(time.Second)
 	version := r.nextVersion(s, now)
-	signedAt := map[string]any{fetch.SignedField: now.Format(time.RFC3339)}
+	signedAt := map[string]any{tufclient.SignedField: now.Format(time.RFC3339)}
 
 	snapshot := metadata.Snapshot(expires)
 	snapshot.Signed.Version = version
@@ -143,7 +143,7 @@ func (r *Repository) signMetadata(s *state, keys signers, lifetime time.Duration
 		}
 		s.targets = targets.Signed
 		snapshot.Signed.Meta[targetsEntry] = entryFor(version, data)
-		files = append(files, file{fetch.MetadataFile(metadata.TARGETS, version), data})
+		files = append(files, file{tufclient.MetadataFile(metadata.TARGETS, version), data})
 	}
 	snapshotData, err := sign(snapshot, keys[metadata.SNAPSHOT])
 	if err != nil {
@@ -153,7 +153,7 @@ func (r *Repository) signMetadata(s *state, keys signers, lifetime time.Duration
 	timestamp.Signed.Version, timestamp.Signed.UnrecognizedFields = version, signedAt
 	timestamp.Signed.Meta[snapshotEntry] = entryFor(version, snapshotData)
 	timestampData, err := sign(timestamp, keys[metadata.TIMESTAMP])
-	files = append(files, file{fetch.MetadataFile(metadata.SNAPSHOT, version), snapshotData}, file{fetch.TimestampFile, timestampData})
+	files = append(files, file{tufclient.MetadataFile(metadata.SNAPSHOT, version), snapshotData}, file{tufclient.TimestampFile, timestampData})
 	return files, lastSigned{Timestamp: version, Targets: snapshot.Signed.Meta[targetsEntry].Version, Manifest: s.manifest}, err
 }
 
@@ -180,7 +180,7 @@ func (r *Repository) writeManifest(s *state) (map[string]*metadata.TargetFiles, 
 		}
 		targets[p.Path] = &metadata.TargetFiles{Length: p.Info.Size, Hashes: metadata.Hashes{"sha256": hash}}
 	}
-	return targets, r.write(fetch.TargetFile(manifest.Target, hex.EncodeToString(sum[:])), data)
+	return targets, r.write(tufclient.TargetFile(manifest.Target, hex.EncodeToString(sum[:])), data)
 }
 
 // entryFor returns the entry that refers to a version of metadata.

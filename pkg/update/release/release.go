@@ -1,6 +1,6 @@
 // Package release writes update repositories: directories of static files, signed with TUF.
 // `updatectl release` calls it on the publisher's host, and updateserver reads through it.
-// Nodes use package fetch. docs/repository.md specifies the format.
+// Nodes use package tufclient. docs/repository.md specifies the format.
 //
 // A change writes files under new names and then replaces the timestamp, so that after a
 // crash, and for a concurrent reader, it has either happened or not.
@@ -18,7 +18,7 @@ import (
 
 	"github.com/theupdateframework/go-tuf/v2/metadata"
 
-	"github.com/corebox-os/corebox/pkg/update/internal/fetch"
+	"github.com/corebox-os/corebox/pkg/update/internal/tufclient"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
 )
 
@@ -118,10 +118,10 @@ func (r *Repository) create(use func(*state) error) error {
 		return err
 	}
 	defer unlock()
-	if exists(filepath.Join(r.Dir, fetch.TimestampFile)) || exists(filepath.Join(r.Dir, RootFile)) {
+	if exists(filepath.Join(r.Dir, tufclient.TimestampFile)) || exists(filepath.Join(r.Dir, RootFile)) {
 		return fmt.Errorf("cannot create a repository in %s: there is one already", r.Dir)
 	}
-	if first := fetch.MetadataFile(metadata.ROOT, 1); exists(filepath.Join(r.Dir, first)) {
+	if first := tufclient.MetadataFile(metadata.ROOT, 1); exists(filepath.Join(r.Dir, first)) {
 		return fmt.Errorf("cannot create a repository in %s: it has %s of another one; 'updatectl release repair' repairs that", r.Dir, first)
 	}
 	if exists(r.besideKeys(RootFile)) {
@@ -237,7 +237,7 @@ func (r *Repository) lockedEvenIfStale(use func(*state) error) error {
 			return fmt.Errorf("%w; if it is damaged, run 'updatectl release repair'", err)
 		}
 		for version := range s.root.Signed.Version {
-			if name := fetch.MetadataFile(metadata.ROOT, version+1); !exists(filepath.Join(r.Dir, name)) {
+			if name := tufclient.MetadataFile(metadata.ROOT, version+1); !exists(filepath.Join(r.Dir, name)) {
 				return fmt.Errorf("cannot change the repository %s: it lacks %s, so it is an outdated or incomplete copy; restore it from a mirror", r.Dir, name)
 			}
 		}

@@ -21,8 +21,8 @@ import (
 	"github.com/theupdateframework/go-tuf/v2/metadata/updater"
 
 	"github.com/corebox-os/corebox/pkg/testbed/need"
-	"github.com/corebox-os/corebox/pkg/update/internal/fetch"
 	"github.com/corebox-os/corebox/pkg/update/internal/keytest"
+	"github.com/corebox-os/corebox/pkg/update/internal/tufclient"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
 	"github.com/corebox-os/corebox/pkg/update/payload/payloadtest"
 )
@@ -113,7 +113,7 @@ func TestDeltas(t *testing.T) {
 	verified(t, r)
 
 	for _, p := range last.Payloads {
-		require.NoError(t, os.WriteFile(filepath.Join(r.Dir, fetch.TargetFile(p.Path, p.Info.SHA256)), make([]byte, p.Info.Size), 0o644))
+		require.NoError(t, os.WriteFile(filepath.Join(r.Dir, tufclient.TargetFile(p.Path, p.Info.SHA256)), make([]byte, p.Info.Size), 0o644))
 	}
 	_, err := Verify(t.Context(), r.Dir, VerifyOptions{})
 	for _, p := range last.Payloads {
@@ -267,7 +267,7 @@ func TestOnlyTheRootBesideTheKeysIsTrusted(t *testing.T) {
 func TestAlteredMetadataIsNotSigned(t *testing.T) {
 	s, err := loadPublic(template.Dir)
 	require.NoError(t, err)
-	forged := file{fetch.MetadataFile("root", 2), bytes.Replace(s.rootData, []byte(`"version": 1`), []byte(`"version": 2`), 1)}
+	forged := file{tufclient.MetadataFile("root", 2), bytes.Replace(s.rootData, []byte(`"version": 1`), []byte(`"version": 2`), 1)}
 	for _, f := range append(s.files[:3:3], forged) {
 		r := clone(t, template)
 		require.NoError(t, os.WriteFile(filepath.Join(r.Dir, f.name), bytes.Replace(f.data, []byte(`"expires": "2`), []byte(`"expires": "3`), 1), 0o644))

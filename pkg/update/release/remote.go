@@ -17,9 +17,9 @@ import (
 	"github.com/theupdateframework/go-tuf/v2/metadata"
 
 	"github.com/corebox-os/corebox/pkg/base/objects"
-	"github.com/corebox-os/corebox/pkg/update/internal/fetch"
 	"github.com/corebox-os/corebox/pkg/update/internal/mutex"
 	"github.com/corebox-os/corebox/pkg/update/internal/registry"
+	"github.com/corebox-os/corebox/pkg/update/internal/tufclient"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
 )
 
@@ -191,7 +191,7 @@ func (r *Repository) pullMetadata() error {
 	}
 	r.remote.roots = len(roots)
 	r.remote.base = nil
-	for name, depth := fetch.TimestampFile, 0; name != ""; depth++ {
+	for name, depth := tufclient.TimestampFile, 0; name != ""; depth++ {
 		data, err := r.pullFile(name)
 		if err != nil {
 			return err
@@ -217,11 +217,11 @@ func referredFile(data []byte, depth int) string {
 	}
 	switch depth {
 	case 0:
-		return fetch.MetadataFile(metadata.SNAPSHOT, m.Signed.Meta[snapshotEntry].Version)
+		return tufclient.MetadataFile(metadata.SNAPSHOT, m.Signed.Meta[snapshotEntry].Version)
 	case 1:
-		return fetch.MetadataFile(metadata.TARGETS, m.Signed.Meta[targetsEntry].Version)
+		return tufclient.MetadataFile(metadata.TARGETS, m.Signed.Meta[targetsEntry].Version)
 	case 2:
-		return fetch.TargetFile(manifest.Target, m.Signed.Targets[manifest.Target].Hashes["sha256"])
+		return tufclient.TargetFile(manifest.Target, m.Signed.Targets[manifest.Target].Hashes["sha256"])
 	}
 	return ""
 }

@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/update/internal/fetch"
+	"github.com/corebox-os/corebox/pkg/update/internal/tufclient"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
 )
 
@@ -54,7 +54,7 @@ func TestRepairOfEachFile(t *testing.T) {
 
 			m := verified(t, r)
 			require.Equal(t, "broken", m.Releases[1].Withdrawn, f.name)
-			isLastChangeLost := !remembers && (f.name == before.manifestFile() || f.name == fetch.MetadataFile("targets", before.targets.Version))
+			isLastChangeLost := !remembers && (f.name == before.manifestFile() || f.name == tufclient.MetadataFile("targets", before.targets.Version))
 			require.Equal(t, !isLastChangeLost, m.Releases[0].Channels["stable"].Paused, f.name)
 			if isLastChangeLost {
 				require.Contains(t, log, "repeat any later change")
@@ -114,7 +114,7 @@ func TestInterruptedMetadataIsNotOverwritten(t *testing.T) {
 	written := map[string]bool{}
 	for _, cut := range []error{os.ErrClosed, nil} {
 		r.beforeWrite = func(name string) error {
-			if name == fetch.TimestampFile {
+			if name == tufclient.TimestampFile {
 				return cut
 			}
 			require.False(t, written[name], name)
@@ -156,10 +156,10 @@ func TestPageOfAForksTemplateIsReplaced(t *testing.T) {
 func TestRepairAfterAnOldTimestampHasComeBack(t *testing.T) {
 	r := clone(t, template)
 	add(t, r, "1", AddOptions{Schedule: on("stable")})
-	old, err := r.readFile(fetch.TimestampFile)
+	old, err := r.readFile(tufclient.TimestampFile)
 	require.NoError(t, err)
 	require.NoError(t, r.Pause("1"))
-	require.NoError(t, r.write(fetch.TimestampFile, old))
+	require.NoError(t, r.write(tufclient.TimestampFile, old))
 	require.NoError(t, r.Repair())
 	require.True(t, verified(t, r).Releases[0].Channels["stable"].Paused)
 }

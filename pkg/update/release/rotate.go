@@ -12,7 +12,7 @@ import (
 	"github.com/theupdateframework/go-tuf/v2/metadata"
 
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
-	"github.com/corebox-os/corebox/pkg/update/internal/fetch"
+	"github.com/corebox-os/corebox/pkg/update/internal/tufclient"
 )
 
 // nextRootFile holds a signed root until it is published. It is kept beside the keys: a
@@ -108,7 +108,7 @@ func (r *Repository) publishSignedRoot(s *state, data []byte, keys signers, life
 }
 
 func rootFiles(version int64, data []byte) []file {
-	return []file{{fetch.MetadataFile(metadata.ROOT, version), data}, {RootFile, data}}
+	return []file{{tufclient.MetadataFile(metadata.ROOT, version), data}, {RootFile, data}}
 }
 
 func (r *Repository) trustNextRoot() error {
@@ -133,7 +133,7 @@ func (r *Repository) recoverRoot() error {
 		return nil // the next rotation overwrites the file
 	}
 	version := s.root.Signed.Version
-	published, err := os.ReadFile(filepath.Join(r.Dir, fetch.MetadataFile(metadata.ROOT, version)))
+	published, err := os.ReadFile(filepath.Join(r.Dir, tufclient.MetadataFile(metadata.ROOT, version)))
 	if !errors.Is(err, fs.ErrNotExist) && !slices.Equal(published, data) {
 		return err
 	}

@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/update/internal/fetch"
+	"github.com/corebox-os/corebox/pkg/update/internal/tufclient"
 )
 
 func TestFailedRotationKeepsTheOldKeys(t *testing.T) {
@@ -36,7 +36,7 @@ func TestGapInTheRootsIsRefused(t *testing.T) {
 	for range 2 {
 		require.NoError(t, r.Refresh(RefreshOptions{Root: true}))
 	}
-	require.NoError(t, os.Remove(filepath.Join(r.Dir, fetch.MetadataFile("root", 2))))
+	require.NoError(t, os.Remove(filepath.Join(r.Dir, tufclient.MetadataFile("root", 2))))
 	fails(t, r.Refresh(RefreshOptions{}), "lacks metadata/2.root.json")
 }
 

@@ -12,7 +12,7 @@ import (
 
 	"github.com/theupdateframework/go-tuf/v2/metadata"
 
-	"github.com/corebox-os/corebox/pkg/update/internal/fetch"
+	"github.com/corebox-os/corebox/pkg/update/internal/tufclient"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
 )
 
@@ -26,7 +26,7 @@ func (r *Repository) salvage() (*state, error) {
 	if err != nil {
 		return nil, err
 	}
-	timestamp, err := signedIn[metadata.TimestampType](r, s.root, metadata.TIMESTAMP, fetch.TimestampFile)
+	timestamp, err := signedIn[metadata.TimestampType](r, s.root, metadata.TIMESTAMP, tufclient.TimestampFile)
 	if err != nil {
 		return nil, err
 	}
@@ -63,7 +63,7 @@ func signedIn[T metadata.Roles](r *Repository, root *rootMetadata, role, name st
 }
 
 func signedContent[T metadata.Roles](root *rootMetadata, role string, data []byte) (content T) {
-	defer fetch.RecoverMalformed(new(error))
+	defer tufclient.RecoverMalformed(new(error))
 	m, err := new(metadata.Metadata[T]).FromBytes(data)
 	if err != nil || root.VerifyDelegate(role, m) != nil {
 		return content
@@ -78,7 +78,7 @@ func (r *Repository) publishedTargets(s *state) (int64, error) {
 	if listed == nil {
 		return 0, nil
 	}
-	data, err := r.readFile(fetch.MetadataFile(metadata.SNAPSHOT, listed.Version))
+	data, err := r.readFile(tufclient.MetadataFile(metadata.SNAPSHOT, listed.Version))
 	targets := signedContent[metadata.SnapshotType](s.root, metadata.SNAPSHOT, data).Meta[targetsEntry]
 	if targets == nil || listed.VerifyLengthHashes(data) != nil {
 		return listed.Version, err

@@ -10,24 +10,24 @@ import (
 	"github.com/theupdateframework/go-tuf/v2/metadata"
 	"github.com/theupdateframework/go-tuf/v2/metadata/trustedmetadata"
 
-	"github.com/corebox-os/corebox/pkg/update/internal/fetch"
+	"github.com/corebox-os/corebox/pkg/update/internal/tufclient"
 )
 
 // salvageRoots follows the chain from the trusted root.
 func (r *Repository) salvageRoots() (s *state, err error) {
-	defer fetch.RecoverMalformed(&err)
+	defer tufclient.RecoverMalformed(&err)
 	data, err := os.ReadFile(r.besideKeys(RootFile))
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the trusted root: %w", err)
 	}
 	t, err := trustedmetadata.New(data)
 	if err != nil {
-		return nil, fetch.Explain(RootFile, err)
+		return nil, tufclient.Explain(RootFile, err)
 	}
 	s = &state{}
 	for data != nil {
 		s.root, s.rootData = t.Root, data
-		s.roots = append(s.roots, file{fetch.MetadataFile(metadata.ROOT, t.Root.Signed.Version), data})
+		s.roots = append(s.roots, file{tufclient.MetadataFile(metadata.ROOT, t.Root.Signed.Version), data})
 		data, err = r.nextRoot(t)
 		if err != nil {
 			return nil, err
@@ -38,7 +38,7 @@ func (r *Repository) salvageRoots() (s *state, err error) {
 
 // nextRoot advances t and returns its new root, or nil at the end of the chain.
 func (r *Repository) nextRoot(t *trustedmetadata.TrustedMetadata) ([]byte, error) {
-	name := fetch.MetadataFile(metadata.ROOT, t.Root.Signed.Version+1)
+	name := tufclient.MetadataFile(metadata.ROOT, t.Root.Signed.Version+1)
 	for _, place := range []string{name, RootFile} {
 		data, err := r.readFile(place)
 		if err != nil {
@@ -48,7 +48,7 @@ func (r *Repository) nextRoot(t *trustedmetadata.TrustedMetadata) ([]byte, error
 			return data, nil
 		}
 	}
-	if r.holds(name) || r.holds(fetch.MetadataFile(metadata.ROOT, t.Root.Signed.Version+2)) {
+	if r.holds(name) || r.holds(tufclient.MetadataFile(metadata.ROOT, t.Root.Signed.Version+2)) {
 		return nil, fmt.Errorf("%s is lost, damaged or of another repository: copy it from a mirror", name)
 	}
 	return nil, nil
@@ -66,7 +66,7 @@ func (r *Repository) repairRoots(s *state) error {
 	}
 	var t *trustedmetadata.TrustedMetadata
 	for version := range s.root.Signed.Version {
-		name := fetch.MetadataFile(metadata.ROOT, version+1)
+		name := tufclient.MetadataFile(metadata.ROOT, version+1)
 		data := known[name]
 		if data == nil {
 			data, _ = os.ReadFile(filepath.Join(r.Dir, name)) // it then does not verify
@@ -80,7 +80,7 @@ func (r *Repository) repairRoots(s *state) error {
 }
 
 func extendChain(t **trustedmetadata.TrustedMetadata, root []byte) (err error) {
-	defer fetch.RecoverMalformed(&err)
+	defer tufclient.RecoverMalformed(&err)
 	if *t == nil {
 		*t, err = trustedmetadata.New(root)
 		return err

@@ -12,14 +12,14 @@ import (
 	"strings"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/update/internal/fetch"
+	"github.com/corebox-os/corebox/pkg/update/internal/tufclient"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
 )
 
 // ListFiles verifies a directory or URL as a node does, and returns the files of one release. It
 // uses neither o.Suffix nor o.Progress.
 func ListFiles(ctx context.Context, location string, o FileOptions) ([]manifest.File, error) {
-	client, err := openLocation(location, fetch.Config{Root: o.Root})
+	client, err := openLocation(location, tufclient.Config{Root: o.Root})
 	if err != nil {
 		return nil, err
 	}
@@ -27,7 +27,7 @@ func ListFiles(ctx context.Context, location string, o FileOptions) ([]manifest.
 	return offeredFiles(ctx, client, o)
 }
 
-func offeredFiles(ctx context.Context, client *fetch.Client, o FileOptions) ([]manifest.File, error) {
+func offeredFiles(ctx context.Context, client *tufclient.Client, o FileOptions) ([]manifest.File, error) {
 	m, err := client.Manifest(ctx)
 	if err != nil {
 		return nil, err
@@ -50,7 +50,7 @@ func offeredFiles(ctx context.Context, client *fetch.Client, o FileOptions) ([]m
 // SaveFile is DownloadFile for a person. The suffix must fit only one file, the release must not be
 // withdrawn, and the result is a new file at target, or for "" under its own name. It returns that path.
 func SaveFile(ctx context.Context, location, target string, o FileOptions) (string, error) {
-	client, err := openLocation(location, fetch.Config{Root: o.Root})
+	client, err := openLocation(location, tufclient.Config{Root: o.Root})
 	if err != nil {
 		return "", err
 	}

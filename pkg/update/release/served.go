@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/update/internal/fetch"
+	"github.com/corebox-os/corebox/pkg/update/internal/tufclient"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
 )
 
@@ -20,7 +20,7 @@ func (r *Repository) CheckCurrent(ctx context.Context, url string, root []byte) 
 	if err != nil {
 		return err
 	}
-	client, err := openLocation(url, fetch.Config{Root: root})
+	client, err := openLocation(url, tufclient.Config{Root: root})
 	if err != nil {
 		return err
 	}
@@ -33,7 +33,7 @@ func (r *Repository) CheckCurrent(ctx context.Context, url string, root []byte) 
 		return err
 	}
 	if served.timestamp.Version < source.timestamp.Version {
-		signed := func(s *state) string { return fetch.SignedAt(s.timestamp.UnrecognizedFields).Format(time.RFC3339) }
+		signed := func(s *state) string { return tufclient.SignedAt(s.timestamp.UnrecognizedFields).Format(time.RFC3339) }
 		return fmt.Errorf("it serves the metadata of %s, and not that of %s", signed(served), signed(source))
 	}
 	if served.timestamp.Version > source.timestamp.Version {
@@ -49,7 +49,7 @@ func (r *Repository) CheckCurrent(ctx context.Context, url string, root []byte) 
 }
 
 // checkServesSite leaves out the page, which a CDN may edit. The script offers the same releases.
-func (r *Repository) checkServesSite(ctx context.Context, client *fetch.Client) error {
+func (r *Repository) checkServesSite(ctx context.Context, client *tufclient.Client) error {
 	if _, err := client.ReadUnverified(ctx, pageFile); err != nil {
 		return err
 	}
@@ -72,7 +72,7 @@ func (r *Repository) checkServesSite(ctx context.Context, client *fetch.Client) 
 // CheckWhole fails unless a directory or URL has every payload and download that it lists, with its
 // size. It reads only the payloads of each channel's newest release; Verify reads everything.
 func CheckWhole(ctx context.Context, location string, root []byte) error {
-	client, err := openLocation(location, fetch.Config{Root: root})
+	client, err := openLocation(location, tufclient.Config{Root: root})
 	if err != nil {
 		return err
 	}

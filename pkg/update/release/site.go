@@ -19,7 +19,7 @@ import (
 	"github.com/theupdateframework/go-tuf/v2/metadata"
 
 	"github.com/corebox-os/corebox/pkg/base/size"
-	"github.com/corebox-os/corebox/pkg/update/internal/fetch"
+	"github.com/corebox-os/corebox/pkg/update/internal/tufclient"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
 )
 
@@ -162,7 +162,7 @@ type SiteOptions struct {
 // ExportSite verifies a directory or URL as a node does, and writes its download page, its install
 // script and its public keys to a directory. It is for a registry, which serves no page.
 func ExportSite(ctx context.Context, location, dir string, o SiteOptions) (manifest.Manifest, error) {
-	client, err := openLocation(location, fetch.Config{Root: o.Root})
+	client, err := openLocation(location, tufclient.Config{Root: o.Root})
 	if err != nil {
 		return manifest.Manifest{}, err
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/theupdateframework/go-tuf/v2/metadata"
 	"github.com/theupdateframework/go-tuf/v2/metadata/trustedmetadata"
 
-	"github.com/corebox-os/corebox/pkg/update/internal/fetch"
+	"github.com/corebox-os/corebox/pkg/update/internal/tufclient"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
 )
 
@@ -62,26 +62,26 @@ func load(dir string, root []byte) (*state, error) {
 }
 
 func loadFrom(read func(name string) ([]byte, error), root []byte) (s *state, err error) {
-	defer fetch.RecoverMalformed(&err)
+	defer tufclient.RecoverMalformed(&err)
 	t, err := trustedmetadata.New(root)
 	if err != nil {
-		return nil, fetch.Explain(RootFile, err)
+		return nil, tufclient.Explain(RootFile, err)
 	}
 	t.RefTime = time.Time{}
-	s = &state{rootData: root, files: []file{{fetch.MetadataFile(metadata.ROOT, t.Root.Signed.Version), root}}}
+	s = &state{rootData: root, files: []file{{tufclient.MetadataFile(metadata.ROOT, t.Root.Signed.Version), root}}}
 	verify := func(name string, check func([]byte) error) error {
 		data, err := read(name)
 		if err != nil {
 			return err
 		}
 		if err := check(data); err != nil {
-			return fetch.Explain(name, err)
+			return tufclient.Explain(name, err)
 		}
 		s.files = append(s.files, file{name, data})
 		return nil
 	}
 	for err == nil {
-		err = verify(fetch.MetadataFile(metadata.ROOT, t.Root.Signed.Version+1), func(data []byte) error {
+		err = verify(tufclient.MetadataFile(metadata.ROOT, t.Root.Signed.Version+1), func(data []byte) error {
 			s.rootData = data
 			_, err := t.UpdateRoot(data)
 			return err
@@ -91,19 +91,19 @@ func loadFrom(read func(name string) ([]byte, error), root []byte) (s *state, er
 		return nil, err
 	}
 	s.roots, s.files = s.files, nil
-	if err := verify(fetch.TimestampFile, func(data []byte) error {
+	if err := verify(tufclient.TimestampFile, func(data []byte) error {
 		_, err := t.UpdateTimestamp(data)
 		return err
 	}); err != nil {
 		return nil, err
 	}
-	if err := verify(fetch.MetadataFile(metadata.SNAPSHOT, t.Timestamp.Signed.Meta[snapshotEntry].Version), func(data []byte) error {
+	if err := verify(tufclient.MetadataFile(metadata.SNAPSHOT, t.Timestamp.Signed.Meta[snapshotEntry].Version), func(data []byte) error {
 		_, err := t.UpdateSnapshot(data, false)
 		return err
 	}); err != nil {
 		return nil, err
 	}
-	if err := verify(fetch.MetadataFile(metadata.TARGETS, t.Snapshot.Signed.Meta[targetsEntry].Version), func(data []byte) error {
+	if err := verify(tufclient.MetadataFile(metadata.TARGETS, t.Snapshot.Signed.Meta[targetsEntry].Version), func(data []byte) error {
 		_, err := t.UpdateTargets(data)
 		return err
 	}); err != nil {
@@ -125,7 +125,7 @@ func loadPublic(dir string) (*state, error) {
 	if err := isRepository(dir); err != nil {
 		return nil, err
 	}
-	root, err := os.ReadFile(filepath.Join(dir, fetch.MetadataFile(metadata.ROOT, 1)))
+	root, err := os.ReadFile(filepath.Join(dir, tufclient.MetadataFile(metadata.ROOT, 1)))
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the repository: %w; its publisher can run 'updatectl release repair'", err)
 	}
@@ -137,17 +137,17 @@ func loadPublic(dir string) (*state, error) {
 }
 
 func isRepository(dir string) error {
-	if exists(filepath.Join(dir, fetch.TimestampFile)) {
+	if exists(filepath.Join(dir, tufclient.TimestampFile)) {
 		return nil
 	}
-	if exists(filepath.Join(dir, fetch.MetadataFile(metadata.ROOT, 1))) {
-		return fmt.Errorf("cannot find a repository in %s: it has lost %s; its publisher can run 'updatectl release repair'", dir, fetch.TimestampFile)
+	if exists(filepath.Join(dir, tufclient.MetadataFile(metadata.ROOT, 1))) {
+		return fmt.Errorf("cannot find a repository in %s: it has lost %s; its publisher can run 'updatectl release repair'", dir, tufclient.TimestampFile)
 	}
 	return fmt.Errorf("cannot find a repository in %s: 'updatectl release init' creates one", dir)
 }
 
 func (s *state) manifestFile() string {
-	return fetch.TargetFile(manifest.Target, s.targets.Targets[manifest.Target].Hashes["sha256"].String())
+	return tufclient.TargetFile(manifest.Target, s.targets.Targets[manifest.Target].Hashes["sha256"].String())
 }
 
 // checkKnownFields refuses a manifest from which encoding it again would drop something.

@@ -7,13 +7,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/update/internal/fetch"
+	"github.com/corebox-os/corebox/pkg/update/internal/tufclient"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
 )
 
 // behindOldTimestamp makes a change, and then puts the earlier timestamp back. The keys, like a job's, remember nothing.
 func behindOldTimestamp(t *testing.T, r *Repository, change func() error) {
-	name := filepath.Join(r.Dir, fetch.TimestampFile)
+	name := filepath.Join(r.Dir, tufclient.TimestampFile)
 	old, err := os.ReadFile(name)
 	require.NoError(t, err)
 	require.NoError(t, change())

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/update/internal/fetch"
+	"github.com/corebox-os/corebox/pkg/update/internal/tufclient"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
 	"github.com/corebox-os/corebox/pkg/update/payload"
 )
@@ -31,7 +31,7 @@ type VerifyOptions struct {
 // temporary files. A delta whose source is not a release has only its hash checked.
 func Verify(ctx context.Context, location string, o VerifyOptions) (manifest.Manifest, error) {
 	var ahead time.Duration
-	client, err := openLocation(location, fetch.Config{Root: o.Root, Now: func() time.Time { return time.Now().Add(ahead) }})
+	client, err := openLocation(location, tufclient.Config{Root: o.Root, Now: func() time.Time { return time.Now().Add(ahead) }})
 	if err != nil {
 		return manifest.Manifest{}, err
 	}
@@ -82,7 +82,7 @@ func contentsOf(m manifest.Manifest, only manifest.Platform, version string) (pa
 	return payloads, files
 }
 
-func openLocation(location string, cfg fetch.Config) (*fetch.Client, error) {
+func openLocation(location string, cfg tufclient.Config) (*tufclient.Client, error) {
 	info, err := os.Stat(location)
 	isURL := strings.Contains(location, "://")
 	switch {
@@ -100,14 +100,14 @@ func openLocation(location string, cfg fetch.Config) (*fetch.Client, error) {
 	case cfg.Root == nil:
 		return nil, errors.New("cannot verify a URL or bundle without a trusted root: name it with --root")
 	case !isURL:
-		return fetch.OpenBundle(location, cfg)
+		return tufclient.OpenBundle(location, cfg)
 	}
 	cfg.URLs = []string{location}
-	return fetch.New(cfg)
+	return tufclient.New(cfg)
 }
 
 type verifier struct {
-	client   *fetch.Client
+	client   *tufclient.Client
 	log      func(string)
 	stored   []manifest.Payload
 	checked  map[string]bool // by path

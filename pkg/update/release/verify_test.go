@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/update/internal/fetch"
+	"github.com/corebox-os/corebox/pkg/update/internal/tufclient"
 	"github.com/corebox-os/corebox/pkg/update/payload"
 	"github.com/corebox-os/corebox/pkg/update/payload/payloadtest"
 )
@@ -74,7 +74,7 @@ func TestMirrorDoesNotGoBackToAnOlderTimestamp(t *testing.T) {
 
 func TestRemoteMetadataCannotNameAFileOutside(t *testing.T) {
 	r := &Repository{Dir: t.TempDir()}
-	for _, name := range []string{"../keys/root.json", "/" + fetch.TimestampFile} {
+	for _, name := range []string{"../keys/root.json", "/" + tufclient.TimestampFile} {
 		fails(t, second(r.pullFile(name)), "its metadata names the file")
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"slices"
 
 	"github.com/corebox-os/corebox/pkg/disk/esp"
-	"github.com/corebox-os/corebox/pkg/update/internal/fetch"
+	"github.com/corebox-os/corebox/pkg/update/internal/tufclient"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
 	"github.com/corebox-os/corebox/pkg/update/payload"
 )
@@ -223,7 +223,7 @@ func (w *workshop) isDelivered(release manifest.Release, from string) bool {
 }
 
 func (r *Repository) hasPayload(p manifest.Payload) bool {
-	return r.has(fetch.TargetFile(p.Path, p.Info.SHA256), p.Info.Size, p.Info.SHA256)
+	return r.has(tufclient.TargetFile(p.Path, p.Info.SHA256), p.Info.Size, p.Info.SHA256)
 }
 
 // upload does the copying for deliver and deliverDownloads ahead of them.
@@ -245,5 +245,5 @@ func (w *workshop) store(p manifest.Payload) error {
 		return err
 	}
 	defer func() { _ = f.Close() }()
-	return w.repository.copy(fetch.TargetFile(p.Path, p.Info.SHA256), f)
+	return w.repository.copy(tufclient.TargetFile(p.Path, p.Info.SHA256), f)
 }

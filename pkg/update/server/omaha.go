@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/corebox-os/corebox/pkg/update/internal/fetch"
 	"github.com/corebox-os/corebox/pkg/update/internal/omaha"
+	"github.com/corebox-os/corebox/pkg/update/internal/tufclient"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
 	"github.com/corebox-os/corebox/pkg/update/server/internal/policy"
 )
@@ -116,7 +116,7 @@ func (s *Server) register(app omaha.AppRequest) (n *policy.Node, tracked bool) {
 
 func offer(r manifest.Release, origin string) *omaha.UpdateCheck {
 	full, _ := r.Payload("")
-	dir, name := path.Split(fetch.TargetFile(full.Path, full.Info.SHA256))
+	dir, name := path.Split(tufclient.TargetFile(full.Path, full.Info.SHA256))
 	return &omaha.UpdateCheck{
 		Status: omaha.StatusOK,
 		URLs:   &omaha.URLs{URLs: []omaha.URL{{Codebase: origin + "/" + dir}}},

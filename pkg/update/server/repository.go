@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/update/internal/fetch"
+	"github.com/corebox-os/corebox/pkg/update/internal/tufclient"
 	"github.com/corebox-os/corebox/pkg/update/release"
 )
 
@@ -35,7 +35,7 @@ type repository struct {
 func (r *repository) current() (release.Summary, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	timestamp, _ := os.ReadFile(filepath.Join(r.dir, fetch.TimestampFile)) // Read reports the error
+	timestamp, _ := os.ReadFile(filepath.Join(r.dir, tufclient.TimestampFile)) // Read reports the error
 	if bytes.Equal(timestamp, r.timestamp) && time.Now().Before(r.retry) {
 		return r.summary, r.err
 	}
@@ -71,7 +71,7 @@ func (r *repository) serve(w http.ResponseWriter, request *http.Request) {
 	if path.Ext(name) != ".json" {
 		w.Header().Set("Content-Type", "application/octet-stream")
 	}
-	if name != fetch.TimestampFile && name != release.RootFile {
+	if name != tufclient.TimestampFile && name != release.RootFile {
 		w.Header().Set("Cache-Control", "public, max-age=31536000, immutable")
 	}
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(downloadTimeout))

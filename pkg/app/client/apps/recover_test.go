@@ -16,7 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/corebox-os/corebox/pkg/app/replica/saver"
+	"github.com/corebox-os/corebox/pkg/app/replica/clustersaver"
 	"github.com/corebox-os/corebox/pkg/app/saved"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/app/transfer"
@@ -54,7 +54,7 @@ func (c *cluster) save() *Recovery {
 	ctx, end := context.WithTimeout(c.t.Context(), deadline)
 	defer end()
 	var file []byte
-	s := saver.Saver{Root: local.Root(c.t.TempDir()), Store: c.store, Node: "n1", Log: storetest.Quiet()}
+	s := clustersaver.Saver{Root: local.Root(c.t.TempDir()), Store: c.store, Node: "n1", Log: storetest.Quiet()}
 	s.Call = func(_ context.Context, r transfer.Request) (transfer.Reply, error) {
 		if r.Cluster != nil {
 			file = r.Cluster.File

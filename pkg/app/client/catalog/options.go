@@ -15,7 +15,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/corebox-os/corebox/pkg/app/rollout"
-	"github.com/corebox-os/corebox/pkg/app/store/butane"
+	"github.com/corebox-os/corebox/pkg/app/store/groupconfig"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
 	"github.com/corebox-os/corebox/pkg/node/provision"
@@ -66,7 +66,7 @@ func checkPlacesOfOptions(path string, d provision.Document) error {
 	if !isDir && !isQuadlet(path) {
 		return checkNoStrayOptions(d.Name, d.Text, true)
 	}
-	var config butane.Config
+	var config groupconfig.Config
 	if err := json.Unmarshal(d.Text, &config); err != nil {
 		return err
 	}

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/corebox-os/corebox/pkg/app/store/butane"
+	"github.com/corebox-os/corebox/pkg/app/store/groupconfig"
 	"github.com/corebox-os/corebox/pkg/base/hostfile"
 	"github.com/corebox-os/corebox/pkg/box/quadlet"
 	"github.com/corebox-os/corebox/pkg/node/provision"
@@ -29,7 +29,7 @@ func readQuadlets(name string) (provision.Document, error) {
 	} else if !info.IsDir() {
 		dir, top = filepath.Dir(name), filepath.Base(name)
 	}
-	files, config, found := os.DirFS(dir), butane.New(), false
+	files, config, found := os.DirFS(dir), groupconfig.New(), false
 	err := fs.WalkDir(files, top, func(file string, entry fs.DirEntry, err error) error {
 		switch {
 		case err != nil:

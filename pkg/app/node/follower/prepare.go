@@ -11,7 +11,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/app/store/butane"
+	"github.com/corebox-os/corebox/pkg/app/store/groupconfig"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/app/supply"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -199,7 +199,7 @@ func (p *preparation) assign(m project.Manifest, share project.Share, before pro
 
 // config returns the files of an assignment, which a trial can write and revert.
 func (p *preparation) config(a project.Assignment) []byte {
-	config := butane.New()
+	config := groupconfig.New()
 	text, _ := json.Marshal(a) // no field can fail
 	config.Add(project.AssignmentPath(p.Group), 0o644, "inline", string(text)+"\n")
 	var services []project.Service

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/app/client/catalog"
-	"github.com/corebox-os/corebox/pkg/app/store/butane"
+	"github.com/corebox-os/corebox/pkg/app/store/groupconfig"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/node/provision"
 )
@@ -41,7 +41,7 @@ func TestAMigrationIsDueOnceForARevision(t *testing.T) {
 }
 
 func TestAStandbysFilesPassTheCheckOfConfigs(t *testing.T) {
-	config := butane.New()
+	config := groupconfig.New()
 	addStandbys(config, "shop", []project.Service{
 		{Name: "front", Lock: &project.Lock{Name: "shop-edge", Address: "10.0.0.100", Container: "shop-front-1"}},
 		{Name: "my_worker", Lock: &project.Lock{Name: "shop-edge", TTL: "10s", Container: "shop-my_worker-1"}},

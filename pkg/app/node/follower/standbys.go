@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/app/store/butane"
+	"github.com/corebox-os/corebox/pkg/app/store/groupconfig"
 	"github.com/corebox-os/corebox/pkg/box/quadlet"
 	"github.com/corebox-os/corebox/pkg/model/nodedconf"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -37,7 +37,7 @@ RestartSec=1
 const longGrace = 15 * time.Second
 
 // addStandbys adds the units and the lock files of the services that run on one node at a time.
-func addStandbys(config *butane.Config, group string, services []project.Service) {
+func addStandbys(config *groupconfig.Config, group string, services []project.Service) {
 	units, locks := map[string][]string{}, map[string]project.Lock{}
 	for _, s := range services {
 		if s.Lock == nil {

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/app/runs"
-	"github.com/corebox-os/corebox/pkg/app/store/butane"
+	"github.com/corebox-os/corebox/pkg/app/store/groupconfig"
 	"github.com/corebox-os/corebox/pkg/base/cron"
 	"github.com/corebox-os/corebox/pkg/model/nodedconf"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -38,7 +38,7 @@ TimeoutStopSec=%.0[5]f
 `
 
 // addTimers adds the units of the services' jobs and backups. A job's timer runs on the holder of its lock.
-func addTimers(config *butane.Config, group string, services []project.Service) {
+func addTimers(config *groupconfig.Config, group string, services []project.Service) {
 	const dir = "/etc/systemd/system/"
 	for _, s := range services {
 		tasks := s.Tasks()
@@ -53,7 +53,7 @@ func addTimers(config *butane.Config, group string, services []project.Service) 
 		if tasks.Job != nil {
 			config.Add(nodedconf.ServicesDir+"/"+tasks.Job.Lock+".lock", 0o644, "inline", "UNITS="+timer+"\n")
 		} else {
-			config.Storage.Links = append(config.Storage.Links, butane.Link{Path: dir + "timers.target.wants/" + timer, Target: dir + timer})
+			config.Storage.Links = append(config.Storage.Links, groupconfig.Link{Path: dir + "timers.target.wants/" + timer, Target: dir + timer})
 		}
 	}
 }

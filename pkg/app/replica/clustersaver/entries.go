@@ -1,6 +1,6 @@
 //go:build !client
 
-package saver
+package clustersaver
 
 import (
 	"bytes"

@@ -1,8 +1,8 @@
 //go:build !client
 
-// Package saver saves the cluster itself in the destination of its backups. It runs in the noded of each replica, reads the
+// Package clustersaver saves the cluster itself in the destination of its backups. It runs in the noded of each replica, reads the
 // allowed keys, and has the node's helper process run restic. See docs/adr/0180-the-saved-cluster.md.
-package saver
+package clustersaver
 
 import (
 	"cmp"

@@ -1,6 +1,6 @@
-// Package butane writes the configs that stand for Quadlet files, and for the services that a node is assigned.
+// Package groupconfig writes the configs that stand for Quadlet files, and for the services that a node is assigned.
 // The catalog calls it on the workstation, and the follower in each node's noded.
-package butane
+package groupconfig
 
 import (
 	"encoding/json"

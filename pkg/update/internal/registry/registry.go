@@ -1,6 +1,6 @@
 // Package registry keeps the files of an update repository in an OCI registry, as one artifact
 // with a layer for each file. A tag names the artifact, so a change appears all at once. The
-// registry is not trusted: package fetch verifies what it reads here, as from any mirror.
+// registry is not trusted: package tufclient verifies what it reads here, as from any mirror.
 package registry
 
 import (

@@ -1,4 +1,4 @@
-package fetch_test
+package tufclient_test
 
 import (
 	"archive/tar"
@@ -15,13 +15,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/update/internal/fetch"
+	"github.com/corebox-os/corebox/pkg/update/internal/tufclient"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
 	"github.com/corebox-os/corebox/pkg/update/payload/payloadtest"
 	"github.com/corebox-os/corebox/pkg/update/release"
 )
 
-func download(ctx context.Context, c *fetch.Client, p manifest.Payload, offset int64) ([]byte, error) {
+func download(ctx context.Context, c *tufclient.Client, p manifest.Payload, offset int64) ([]byte, error) {
 	body, err := c.Open(ctx, p, offset)
 	if err != nil {
 		return nil, err
@@ -33,8 +33,8 @@ func download(ctx context.Context, c *fetch.Client, p manifest.Payload, offset i
 func TestDownload(t *testing.T) {
 	r, node := clone(t, template), newNode(t)
 	p := add(t, r, "1")
-	data := read(t, r.Dir+"/"+fetch.TargetFile(p.Path, p.Info.SHA256))
-	gets := func(t *testing.T, c *fetch.Client, offset int64, want []byte) {
+	data := read(t, r.Dir+"/"+tufclient.TargetFile(p.Path, p.Info.SHA256))
+	gets := func(t *testing.T, c *tufclient.Client, offset int64, want []byte) {
 		t.Helper()
 		if got, err := download(t.Context(), c, p, offset); err != nil || !bytes.Equal(got, want[offset:]) {
 			t.Fatalf("from %d: got %d bytes, %v", offset, len(got), err)
@@ -76,7 +76,7 @@ func TestDownload(t *testing.T) {
 			_, err := download(t.Context(), connect(t, node, mirror), p, 1)
 			fails(t, err, want)
 		}
-		_, err := download(t.Context(), connect(t, fetch.Config{Root: node.Root, Stall: 100 * time.Millisecond}, trickle), p, 0)
+		_, err := download(t.Context(), connect(t, tufclient.Config{Root: node.Root, Stall: 100 * time.Millisecond}, trickle), p, 0)
 		fails(t, err, "stalled")
 	})
 	t.Run("NextMirror", func(t *testing.T) {
@@ -89,7 +89,7 @@ func TestDownload(t *testing.T) {
 	})
 	t.Run("rate limit", func(t *testing.T) {
 		start := time.Now()
-		gets(t, connect(t, fetch.Config{Root: node.Root, RateLimit: 200_000}, files(r)), 0, data)
+		gets(t, connect(t, tufclient.Config{Root: node.Root, RateLimit: 200_000}, files(r)), 0, data)
 		if took := time.Since(start); took < 300*time.Millisecond {
 			t.Errorf("100 KB at 200 KB/s took %v", took)
 		}
@@ -123,7 +123,7 @@ func TestRepositoryInADirectory(t *testing.T) {
 	p := add(t, r, "1")
 	node.URLs = []string{"file://" + r.Dir}
 	sees(t, 1, node)
-	c, file := connect(t, node), r.Dir+"/"+fetch.TargetFile(p.Path, p.Info.SHA256)
+	c, file := connect(t, node), r.Dir+"/"+tufclient.TargetFile(p.Path, p.Info.SHA256)
 	if got, err := download(t.Context(), c, p, 7); err != nil || !bytes.Equal(got, read(t, file)[7:]) {
 		t.Errorf("got %d bytes, %v", len(got), err)
 	}
@@ -144,7 +144,7 @@ func TestBundleWithADelta(t *testing.T) {
 	require.NoError(t, err)
 	for _, running := range []string{"", added.Image.RootHash, delta.From} {
 		node.DeltaFrom = running
-		c, err := fetch.OpenBundle(file, node)
+		c, err := tufclient.OpenBundle(file, node)
 		require.NoError(t, err)
 		m, err := c.Manifest(t.Context())
 		require.NoError(t, c.Close())
@@ -167,12 +167,12 @@ func TestBundle(t *testing.T) {
 	whole := read(t, file)
 	open := func(content []byte, now time.Time) (manifest.Manifest, error) {
 		require.NoError(t, os.WriteFile(file, content, 0o644))
-		c, err := fetch.OpenBundle(file, fetch.Config{Root: node.Root, Dir: node.Dir, Now: func() time.Time { return now }})
+		c, err := tufclient.OpenBundle(file, tufclient.Config{Root: node.Root, Dir: node.Dir, Now: func() time.Time { return now }})
 		if err != nil {
 			return manifest.Manifest{}, err
 		}
 		defer func() { require.NoError(t, c.Close()) }()
-		if got, err := download(t.Context(), c, p, 7); err != nil || !bytes.Equal(got, read(t, r.Dir+"/"+fetch.TargetFile(p.Path, p.Info.SHA256))[7:]) {
+		if got, err := download(t.Context(), c, p, 7); err != nil || !bytes.Equal(got, read(t, r.Dir+"/"+tufclient.TargetFile(p.Path, p.Info.SHA256))[7:]) {
 			t.Errorf("got %d bytes, %v", len(got), err)
 		}
 		return c.Manifest(t.Context())
@@ -201,12 +201,12 @@ func TestBundle(t *testing.T) {
 	}
 
 	require.NoError(t, os.WriteFile(file, withoutPayload(t, whole), 0o644))
-	incomplete, err := fetch.OpenBundle(file, node)
+	incomplete, err := tufclient.OpenBundle(file, node)
 	require.NoError(t, err)
 	_, err = incomplete.Manifest(t.Context())
 	fails(t, err, "holds 0 signed payloads")
 	require.NoError(t, incomplete.Close())
-	_, err = fetch.OpenBundle(t.TempDir(), node)
+	_, err = tufclient.OpenBundle(t.TempDir(), node)
 	fails(t, err, "not a regular file")
 
 	require.NoError(t, r.Withdraw("2", "broken"))

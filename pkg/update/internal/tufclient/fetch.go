@@ -1,11 +1,11 @@
-// Package fetch is the node's client of an update repository. It verifies the manifest by
+// Package tufclient is the node's client of an update repository. It verifies the manifest by
 // TUF and streams payloads, from mirrors or from a bundle. It does not choose a release,
 // wait between retries or check a payload's bytes: updated and payload.Apply do.
 //
 // The checks are those of go-tuf's trustedmetadata. Its Updater is not used, because that
 // overwrites the cached root with the configured one, does not sync its cache, and has
 // neither mirrors nor cancellation.
-package fetch
+package tufclient
 
 import (
 	"cmp"

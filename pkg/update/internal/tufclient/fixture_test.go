@@ -1,4 +1,4 @@
-package fetch_test
+package tufclient_test
 
 import (
 	"math/rand/v2"
@@ -12,8 +12,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/update/internal/fetch"
 	"github.com/corebox-os/corebox/pkg/update/internal/keytest"
+	"github.com/corebox-os/corebox/pkg/update/internal/tufclient"
 	"github.com/corebox-os/corebox/pkg/update/manifest"
 	"github.com/corebox-os/corebox/pkg/update/payload/payloadtest"
 	"github.com/corebox-os/corebox/pkg/update/release"
@@ -60,28 +60,28 @@ func serve(t *testing.T, handler http.HandlerFunc) string {
 
 func files(r *release.Repository) http.HandlerFunc { return http.FileServer(http.Dir(r.Dir)).ServeHTTP }
 
-func newNode(t *testing.T) fetch.Config {
-	return fetch.Config{Root: read(t, template.Dir+"/root.json"), Dir: t.TempDir() + "/tuf"}
+func newNode(t *testing.T) tufclient.Config {
+	return tufclient.Config{Root: read(t, template.Dir+"/root.json"), Dir: t.TempDir() + "/tuf"}
 }
 
-func connect(t *testing.T, node fetch.Config, mirrors ...http.HandlerFunc) *fetch.Client {
+func connect(t *testing.T, node tufclient.Config, mirrors ...http.HandlerFunc) *tufclient.Client {
 	for _, mirror := range mirrors {
 		node.URLs = append(node.URLs, serve(t, mirror))
 	}
-	client, err := fetch.New(node)
+	client, err := tufclient.New(node)
 	require.NoError(t, err)
 	return client
 }
 
 // sees checks that a restarted node finds a number of releases.
-func sees(t *testing.T, releases int, node fetch.Config, mirrors ...http.HandlerFunc) {
+func sees(t *testing.T, releases int, node tufclient.Config, mirrors ...http.HandlerFunc) {
 	t.Helper()
 	if m, err := connect(t, node, mirrors...).Manifest(t.Context()); err != nil || len(m.Releases) != releases {
 		t.Fatalf("got %d releases, %v; want %d", len(m.Releases), err, releases)
 	}
 }
 
-func rejects(t *testing.T, want string, node fetch.Config, mirrors ...http.HandlerFunc) {
+func rejects(t *testing.T, want string, node tufclient.Config, mirrors ...http.HandlerFunc) {
 	t.Helper()
 	_, err := connect(t, node, mirrors...).Manifest(t.Context())
 	fails(t, err, want)

@@ -1,4 +1,4 @@
-package fetch_test
+package tufclient_test
 
 import (
 	"bytes"
@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/theupdateframework/go-tuf/v2/metadata"
 
-	"github.com/corebox-os/corebox/pkg/update/internal/fetch"
+	"github.com/corebox-os/corebox/pkg/update/internal/tufclient"
 	"github.com/corebox-os/corebox/pkg/update/release"
 )
 
@@ -39,7 +39,7 @@ func withOwnTimestampKey(t *testing.T) ([]byte, func(version int64, days int) ht
 	trusted, err := root.ToBytes(false)
 	require.NoError(t, err)
 	return trusted, func(version int64, days int) http.HandlerFunc {
-		timestamp, err := metadata.Timestamp().FromFile(template.Dir + "/" + fetch.TimestampFile)
+		timestamp, err := metadata.Timestamp().FromFile(template.Dir + "/" + tufclient.TimestampFile)
 		require.NoError(t, err)
 		timestamp.Signed.Version, timestamp.Signed.Expires = version, time.Now().UTC().AddDate(0, 0, days).Truncate(time.Second)
 		timestamp.ClearSignatures()
@@ -56,11 +56,11 @@ func TestTimestampHasAFloor(t *testing.T) {
 	const day = 24 * time.Hour
 	root, mirror := withOwnTimestampKey(t)
 	older, seen, newer := mirror(1, 5), mirror(2, 1), mirror(3, 5)
-	newNode := func(t *testing.T) fetch.Config { return fetch.Config{Root: root, Dir: t.TempDir()} }
+	newNode := func(t *testing.T) tufclient.Config { return tufclient.Config{Root: root, Dir: t.TempDir()} }
 
 	for name, test := range map[string]struct {
 		mirrors []http.HandlerFunc
-		prepare func(*fetch.Config)
+		prepare func(*tufclient.Config)
 		refusal string
 	}{
 		"older":                  {mirrors: []http.HandlerFunc{older}, refusal: "timestamp.json is older"},
@@ -68,8 +68,8 @@ func TestTimestampHasAFloor(t *testing.T) {
 		"newer":                  {mirrors: []http.HandlerFunc{newer}},
 		"older, then the same":   {mirrors: []http.HandlerFunc{older, seen}},
 		"older on every mirror":  {mirrors: []http.HandlerFunc{older, older}, refusal: "timestamp.json is older"},
-		"older, floor expired":   {mirrors: []http.HandlerFunc{older}, prepare: func(c *fetch.Config) { c.Now = func() time.Time { return time.Now().Add(3 * day) } }, refusal: "timestamp.json is older"},
-		"older, on another node": {mirrors: []http.HandlerFunc{older}, prepare: func(c *fetch.Config) { c.Dir = t.TempDir() }},
+		"older, floor expired":   {mirrors: []http.HandlerFunc{older}, prepare: func(c *tufclient.Config) { c.Now = func() time.Time { return time.Now().Add(3 * day) } }, refusal: "timestamp.json is older"},
+		"older, on another node": {mirrors: []http.HandlerFunc{older}, prepare: func(c *tufclient.Config) { c.Dir = t.TempDir() }},
 	} {
 		t.Run(name, func(t *testing.T) {
 			node := newNode(t)
@@ -106,7 +106,7 @@ func TestTargetsHaveAFloor(t *testing.T) {
 func TestTimestampCannotOutliveTheRoot(t *testing.T) {
 	const days = 100 * 365
 	root, mirror := withOwnTimestampKey(t)
-	node := fetch.Config{Root: root, Dir: t.TempDir(), Now: func() time.Time { return time.Now().AddDate(0, 0, days-1) }}
+	node := tufclient.Config{Root: root, Dir: t.TempDir(), Now: func() time.Time { return time.Now().AddDate(0, 0, days-1) }}
 	rejects(t, "root metadata expired on", node, mirror(1, days))
 }
 
@@ -143,6 +143,6 @@ func TestAMirrorCannotHideALaterRoot(t *testing.T) {
 	stolen := clone(t, r)
 	require.NoError(t, r.RotateWith([]string{"timestamp"}, release.Quorum{}, nil))
 	sees(t, 0, node, files(r))
-	require.NoError(t, os.Remove(stolen.Dir+"/"+fetch.MetadataFile("root", 2)))
+	require.NoError(t, os.Remove(stolen.Dir+"/"+tufclient.MetadataFile("root", 2)))
 	rejects(t, "not signed by enough", node, files(stolen))
 }

@@ -1,4 +1,4 @@
-package fetch_test
+package tufclient_test
 
 import (
 	"bytes"
@@ -15,7 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/theupdateframework/go-tuf/v2/metadata"
 
-	"github.com/corebox-os/corebox/pkg/update/internal/fetch"
+	"github.com/corebox-os/corebox/pkg/update/internal/tufclient"
 	"github.com/corebox-os/corebox/pkg/update/release"
 )
 
@@ -30,7 +30,7 @@ func except(repo *release.Repository, suffix string, instead http.HandlerFunc) h
 	}
 }
 
-func stored(t *testing.T, node fetch.Config) map[string]string {
+func stored(t *testing.T, node tufclient.Config) map[string]string {
 	names, err := filepath.Glob(node.Dir + "/*")
 	require.NoError(t, err)
 	contents := map[string]string{}
@@ -59,7 +59,7 @@ func TestBadMetadataChangesNothing(t *testing.T) {
 	root.Signatures = append(root.Signatures, root.Signatures[0])
 	signedTwice, err := root.ToBytes(false)
 	require.NoError(t, err)
-	altered := bytes.Replace(read(t, r.Dir+"/"+fetch.TimestampFile), []byte(`"expires": "2`), []byte(`"expires": "3`), 1)
+	altered := bytes.Replace(read(t, r.Dir+"/"+tufclient.TimestampFile), []byte(`"expires": "2`), []byte(`"expires": "3`), 1)
 
 	for name, c := range map[string]struct {
 		mirror http.HandlerFunc
@@ -119,7 +119,7 @@ func TestNewestMirrorWins(t *testing.T) {
 
 // Without stored metadata, nothing but the comparison of the mirrors refuses the stale one.
 func TestNewestMirrorWinsWithoutACache(t *testing.T) {
-	r, node := clone(t, template), fetch.Config{Root: newNode(t).Root}
+	r, node := clone(t, template), tufclient.Config{Root: newNode(t).Root}
 	add(t, r, "1")
 	sees(t, 1, node, files(template), files(r), files(template))
 }
@@ -193,24 +193,24 @@ func TestRotations(t *testing.T) {
 func TestConfiguration(t *testing.T) {
 	root := newNode(t).Root
 	null := []byte(`{"signed":{"_type":"root","roles":{"root":null}}}`)
-	for want, cfg := range map[string]fetch.Config{
+	for want, cfg := range map[string]tufclient.Config{
 		"no repository URL": {Root: root},
 		"must begin with":   {Root: root, URLs: []string{"updates.example.com"}},
 		"trusted root":      {URLs: []string{"file:///x"}},
 		"malformed":         {Root: null, URLs: []string{"file:///x"}},
 	} {
-		_, err := fetch.New(cfg)
+		_, err := tufclient.New(cfg)
 		fails(t, err, want)
 	}
 	for address, valid := range map[string]bool{
 		"https://updates.invalid": true, "ftp://updates.invalid": false, "https:///x": false, "file://host/x": false, "file://": false, "http://[": false,
 	} {
-		if _, err := fetch.New(fetch.Config{Root: root, URLs: []string{address}}); (err == nil) != valid {
+		if _, err := tufclient.New(tufclient.Config{Root: root, URLs: []string{address}}); (err == nil) != valid {
 			t.Errorf("%s: %v", address, err)
 		}
 	}
 	address := strings.Replace(serve(t, status(500)), "//", "//user:hunter2@", 1) + "/?token=hunter2"
-	if _, err := connect(t, fetch.Config{Root: root, URLs: []string{address}}).Manifest(t.Context()); err == nil || strings.Contains(err.Error(), "hunter2") {
+	if _, err := connect(t, tufclient.Config{Root: root, URLs: []string{address}}).Manifest(t.Context()); err == nil || strings.Contains(err.Error(), "hunter2") {
 		t.Errorf("got %v, want an error without the password", err)
 	}
 }

@@ -1,7 +1,7 @@
-// Package reader turns Compose files into the services of a group, where `nodectl group set` runs.
+// Package composefile turns Compose files into the services of a group, where `nodectl group set` runs.
 // A service then needs nothing from that host: its variables are resolved, its files are inside it,
 // and its images are pinned. The package runs in the helper process, and package helper calls it.
-package reader
+package composefile
 
 import (
 	"cmp"
