@@ -24,15 +24,15 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// scene gives a mount namespace an /etc and a /var of its own, and runs its arguments there.
+// scene gives a mount namespace an /etc and a /var of its own, and runs its arguments there. With boss, ops is not the last administrator.
 const scene = `mount -n -t tmpfs -o mode=755 none /var; mount -n -t tmpfs -o mode=755 none /etc
 mkdir -p /var/lib/corebox /var/mail /etc/ssh/authorized_keys.d /var/home/ops/sub /var/home/dev /var/srv; cd /etc
 echo USERGROUPS_ENAB yes >login.defs; echo key >ssh/authorized_keys.d/ops; : >/var/home/ops/roots
 chown 52001:52001 /var/home/ops /var/home/ops/sub; chown 52002 /var/home/dev
 printf '%s\n' root:x:0:0::/:/bin/sh ops:x:52001:52001::/var/home/ops:/bin/sh dev:x:52002:52010::/var/home/dev:/bin/sh \
-	app:x:52003:52010::/var/srv:/bin/sh kvd:x:995:995::/none:/bin/false >passwd
-printf '%s\n' root:x:0: wheel:x:27:dev,ops ops:x:52001: staff:x:52010: logs:x:52011:dev >group
-printf '%s\n' 'root:!:::::::' 'ops:$6$a$b:20000::::::' 'dev:!$6$a$b:20000:::::30000:' 'app:!:::::::' 'kvd:!:::::::' >shadow
+	app:x:52003:52010::/var/srv:/bin/sh boss:x:52004:52010::/:/bin/sh kvd:x:995:995::/none:/bin/false >passwd
+printf '%s\n' root:x:0: wheel:x:27:boss,dev,ops ops:x:52001: staff:x:52010: logs:x:52011:dev >group
+printf '%s\n' 'root:!:::::::' 'ops:$6$a$b:20000::::::' 'dev:!$6$a$b:20000:::::30000:' 'app:!:::::::' 'boss:$6$a$b:20000::::::' 'kvd:!:::::::' >shadow
 eval "$2"
 set +e; bash -c "$3 $1" >/dev/null 2>&1; echo "status $?"
 sort passwd; sort group; sort shadow; find /var/home /var/srv -printf '%p %U %G\n' | sort; eval "$4"`
@@ -114,6 +114,14 @@ func TestRefusalsChangeNothing(t *testing.T) {
 		_, unchanged, _ := strings.Cut(play(t, false, "", "true", ""), "\n")
 		if status, state, _ := strings.Cut(play(t, true, test.before, test.line, test.after), "\n"); status == "status 0" || state != unchanged {
 			t.Errorf("%s: %s\n%s", test.line, status, state)
+		}
+	}
+}
+
+func TestTheLastAdministratorStays(t *testing.T) {
+	for _, line := range []string{"userdel ops", "usermod -G logs ops", "usermod -s /bin/false ops"} {
+		if got := play(t, true, "sed -i /^boss/d passwd shadow", line, ""); !strings.HasPrefix(got, "status 1\n") {
+			t.Errorf("%s: %s", line, got)
 		}
 	}
 }
