@@ -68,7 +68,7 @@ func (f Facts) instance(s Service, node string) (Instance, finding.Finding) {
 	case i.Vitals != nil && (i.Problem != "" || i.Running == 0 || reported.Cause == ""):
 		i.State, problem.Cause = string(i.Vitals.State), i.Problem
 		if i.State == Failing {
-			problem.Remedy = i.Vitals.Remedy
+			problem.Remedy = i.Remedy
 		}
 	case slices.Contains(f.Goal().Stopped, s.Name) && isCurrent:
 		i.State = Stopped
