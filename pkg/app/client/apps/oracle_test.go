@@ -177,7 +177,7 @@ func (o *operator) checkRisks(r result) {
 	}{
 		{"the application is gone", before.Name != "" && after.Name == "" && !r.hasRun(RemoveNode), r.foresaw("", plan.ApplicationRemoved)},
 		{"a domain is gone", before.Domain != "" && after.Domain != before.Domain, r.foresaw(before.Domain, plan.DomainGoes)},
-		{"a port has opened", after.openPort() != "" && after.openPort() != before.openPort(), r.foresaw(after.Port+"/tcp", plan.PortOpens)},
+		{"a port has opened", after.openPort() != "" && after.openPort() != before.openPort(), r.foresaw(after.Port+"/tcp", plan.PortOpens, plan.PortExposedAgain)},
 		{
 			"a variable has gone back", before.Name != "" && after.Password != before.Password && slices.Contains(o.passwords, after.Password),
 			r.foresaw("PASSWORD", plan.VariableGoesBack),
