@@ -71,6 +71,9 @@ func (s LogSource) Attributes() map[string]string {
 	return found
 }
 
+// ExtraAttributes is Attributes for templates, which call it as (.ExtraAttributes nil).
+func (s LogSource) ExtraAttributes(func(string) string) map[string]string { return s.Attributes() }
+
 // LogBuffer returns how many bytes of output may wait for the log driver, or 0 if it blocks.
 func LogBuffer(c container.LogConfig) int64 {
 	if c.Config["mode"] != "non-blocking" {
