@@ -262,6 +262,11 @@ pages: ## after those two, on GitHub: put stable's downloads into Releases, and 
 	@scripts/install-needs go
 	@CGO_ENABLED=0 go run ./scripts/update/publish pages
 
+# The matrix of the nightly workflow, as the output of a step.
+.PHONY: nightly-jobs
+nightly-jobs:
+	@. scripts/test-steps; echo "jobs=$$(nightly_jobs)"
+
 # GitHub's hosted runners have KVM, but not for the user that runs the steps.
 runner-kvm:
 	@[ "$$RUNNER_ENVIRONMENT" != github-hosted ] || [ ! -e /dev/kvm ] || { \

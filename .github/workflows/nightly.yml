@@ -18,7 +18,7 @@ jobs:
         with:
           persist-credentials: false
       - id: list
-        run: echo "jobs=$(sh -ec '. scripts/test-steps; nightly_jobs')" >>"$GITHUB_OUTPUT"
+        run: make -s nightly-jobs >>"$GITHUB_OUTPUT"
   test-full:
     needs: list
     runs-on: ubuntu-24.04

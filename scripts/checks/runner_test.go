@@ -158,15 +158,14 @@ func TestTheRunner(t *testing.T) {
 }
 
 func TestTheNightlyWorkflowRunsEveryAreaAndGenerator(t *testing.T) {
-	const jobs = ". scripts/test-steps; nightly_jobs"
-	require.Contains(t, read(t, ".github/workflows/nightly.yml"), jobs)
-	list := exec.Command("sh", "-ec", jobs)
+	require.Contains(t, read(t, ".github/workflows/nightly.yml"), "make -s nightly-jobs")
+	list := exec.Command("make", "-s", "--no-print-directory", "nightly-jobs")
 	list.Dir = "../.."
 	text, err := list.Output()
 	require.NoError(t, err)
 	type job struct{ Goal, Area, Run string }
 	var all []job
-	require.NoError(t, json.Unmarshal(text, &all))
+	require.NoError(t, json.Unmarshal([]byte(strings.TrimPrefix(string(text), "jobs=")), &all))
 
 	steps := read(t, "scripts/test-steps")
 	for area := range strings.FieldsSeq(regexp.MustCompile(`(?m)^areas='(.*) generators'$`).FindStringSubmatch(steps)[1]) {
