@@ -101,6 +101,13 @@ func Release(project uint32, dir string) error {
 	return control(dir, setLimits, project, unsafe.Pointer(&l))
 }
 
+// Used returns how many bytes the files of a project take.
+func Used(project uint32, dir string) (int64, error) {
+	var l limits
+	err := control(dir, getLimits, project, unsafe.Pointer(&l))
+	return int64(l.Bytes), err
+}
+
 // number gives a folder, and what is in it already, the number of a project. Links and
 // devices take no blocks and keep theirs.
 func number(dir string, project uint32) error {
