@@ -93,7 +93,7 @@ func TestASwapIsFinishedAfterAFallback(t *testing.T) {
 	host.Local = project.Local{Root: string(n.Root), Group: "shop"}
 	awaitJournal := func() { n.await("<nil>", "test ! -e "+host.Local.Path(project.JournalFile)) }
 	awaitJournal()
-	n.sh("rm -r " + disk + "/*")
+	n.sh("rm -rf " + disk + "/*")
 	fsynctest.Write(t, disk, "a=old b/file=old lost+found/staged/a=new lost+found/staged/c/file=new")
 	require.NoError(t, host.SetJournal(state.Journal{Swaps: []state.Swap{{Path: disk, Staged: disk + "/lost+found/staged", Aside: disk + "/lost+found/aside"}}}))
 	awaitJournal()
