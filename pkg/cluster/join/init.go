@@ -92,6 +92,8 @@ func (h Host) found(ctx context.Context, o Options, settings registry.Settings, 
 		Name: cmp.Or(o.Name, h.defaultName()), Address: own.address, Labels: o.Labels, Granted: o.Labels, Replica: true,
 		Joined: time.Now().UTC().Truncate(time.Second), MachineID: h.machineID(),
 	}}
+	// The tunnel closes only the addresses in the record, and a second node may join at once.
+	g.Node.SecondAddress = SecondAddress(local.State{Interface: own.link, Node: g.Node})
 	g.Settings.Replicas = map[string]netip.Addr{g.Node.Name: own.address}
 	g.Node.ID, err = pki.KeyID(&key.PublicKey)
 	if err != nil {
