@@ -64,7 +64,7 @@ type restoreVerb struct {
 	installVerb
 	command      *appverb.Command
 	destination  apps.Destination
-	recovery     *apps.Recovery // nil until examine has passed
+	recovery     *apps.SavedCluster // nil until examine has passed
 	plan         apps.RecoveryPlan
 	name         string // of the node
 	architecture string // of the node, as Go calls it
@@ -184,7 +184,7 @@ func (r *restoreVerb) examine(server takeover.Login, begun restoreMark) error {
 }
 
 // makePlan asks a cluster that has begun what is back already.
-func (r *restoreVerb) makePlan(recovery *apps.Recovery, begun restoreMark) (err error) {
+func (r *restoreVerb) makePlan(recovery *apps.SavedCluster, begun restoreMark) (err error) {
 	if begun.context == "" {
 		r.plan, err = recovery.Plan(apps.RecoveryTarget{Name: r.name, Architecture: r.architecture}, r.options())
 		return err
@@ -202,7 +202,7 @@ func (r *restoreVerb) options() apps.RecoveryOptions {
 	}
 }
 
-func (r *restoreVerb) readDestination(server takeover.Login, snapshot string) (*apps.Recovery, error) {
+func (r *restoreVerb) readDestination(server takeover.Login, snapshot string) (*apps.SavedCluster, error) {
 	r.say("reading " + apps.PublicDestination(r.destination) + " from " + r.target.Host)
 	session, err := restic.Open(server.HelperCommand(r.ctx.Context, r.target, restic.Verb))
 	if err != nil {
@@ -212,7 +212,7 @@ func (r *restoreVerb) readDestination(server takeover.Login, snapshot string) (*
 	return apps.ReadDestination(r.ctx.Context, session.Run, r.destination, snapshot, r.Err)
 }
 
-func (r *restoreVerb) showPlan(recovery *apps.Recovery) error {
+func (r *restoreVerb) showPlan(recovery *apps.SavedCluster) error {
 	r.say("restores " + recovery.Describe())
 	if others := recovery.Alternatives(); others != "" && r.ctx.Bool("dry-run") {
 		r.say(others)
@@ -230,7 +230,7 @@ func (r *restoreVerb) showPlan(recovery *apps.Recovery) error {
 }
 
 // checkFormer refuses to make a second cluster that runs the same jobs, and writes to the same destination.
-func (r *restoreVerb) checkFormer(server takeover.Login, recovery *apps.Recovery, begun restoreMark) error {
+func (r *restoreVerb) checkFormer(server takeover.Login, recovery *apps.SavedCluster, begun restoreMark) error {
 	if r.isRehearsal() {
 		return nil
 	}

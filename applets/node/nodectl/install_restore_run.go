@@ -121,7 +121,7 @@ func fingerprints(cas string) (all []string) {
 }
 
 // chooseContext prefers the name of a context of the lost cluster, which projects and scripts may have.
-func (r *restoreVerb) chooseContext(recovery *apps.Recovery, begun restoreMark) (string, error) {
+func (r *restoreVerb) chooseContext(recovery *apps.SavedCluster, begun restoreMark) (string, error) {
 	store, err := contexts.UserStore()
 	if err != nil {
 		return "", err

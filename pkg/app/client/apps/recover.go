@@ -71,14 +71,14 @@ func (r RecoveryReport) Err() error {
 // A recovering is one run of Recover.
 type recovering struct {
 	*Client
-	from   *Recovery
+	from   *SavedCluster
 	record recoveryRecord
 	plan   RecoveryPlan
 }
 
 // Recover gives a new cluster what a lost one had. It goes on past the failure of a group, which only the report has.
 // It can be repeated, and never restores a group that is back.
-func (c *Client) Recover(ctx context.Context, from *Recovery, o RecoveryOptions) (RecoveryReport, error) {
+func (c *Client) Recover(ctx context.Context, from *SavedCluster, o RecoveryOptions) (RecoveryReport, error) {
 	r, err := c.beginRecovery(ctx, from, o)
 	if err != nil {
 		return nil, err
@@ -117,8 +117,8 @@ func (c *Client) Recover(ctx context.Context, from *Recovery, o RecoveryOptions)
 	return report, ctx.Err()
 }
 
-// PlanRecovery returns the plan that Recover would follow now. Unlike Recovery.Plan, it knows what an earlier run has brought back.
-func (c *Client) PlanRecovery(ctx context.Context, from *Recovery, o RecoveryOptions) (RecoveryPlan, error) {
+// PlanRecovery returns the plan that Recover would follow now. Unlike SavedCluster.Plan, it knows what an earlier run has brought back.
+func (c *Client) PlanRecovery(ctx context.Context, from *SavedCluster, o RecoveryOptions) (RecoveryPlan, error) {
 	r, err := c.beginRecovery(ctx, from, o)
 	if err != nil {
 		return RecoveryPlan{}, err
@@ -128,7 +128,7 @@ func (c *Client) PlanRecovery(ctx context.Context, from *Recovery, o RecoveryOpt
 }
 
 // beginRecovery only reads.
-func (c *Client) beginRecovery(ctx context.Context, from *Recovery, o RecoveryOptions) (r *recovering, err error) {
+func (c *Client) beginRecovery(ctx context.Context, from *SavedCluster, o RecoveryOptions) (r *recovering, err error) {
 	own := *c
 	own.Words, own.steps = c.Words.OfAppctl(), run.Runner{} // whose commands the owner repairs an application with
 	r = &recovering{Client: &own, from: from}

@@ -46,7 +46,7 @@ func (c *cluster) found() {
 }
 
 // save returns what a destination has of the cluster.
-func (c *cluster) save() *Recovery {
+func (c *cluster) save() *SavedCluster {
 	setting := project.ClusterBackup{Backup: project.Backup{Schedule: "@daily", Repository: "s3:all", Image: new(image("restic", "1"))}, Password: "secret", SavesCluster: true}
 	c.put(layout.Backups, encode(setting.Public()))
 	c.put(layout.BackupsAccess, encode(setting))
@@ -66,7 +66,7 @@ func (c *cluster) save() *Recovery {
 	s.Run(ctx)
 	read, err := saved.Decode(bytes.NewReader(file))
 	require.NoError(c.t, err)
-	r := &Recovery{Cluster: read, Snapshot: transfer.Snapshot{ID: "saved", Time: read.Time}, Setting: setting, Snapshots: map[string][]transfer.Snapshot{}}
+	r := &SavedCluster{Cluster: read, Snapshot: transfer.Snapshot{ID: "saved", Time: read.Time}, Setting: setting, Snapshots: map[string][]transfer.Snapshot{}}
 	for _, made := range c.snapshots {
 		r.Snapshots["shop/db"] = append(r.Snapshots["shop/db"], made.Snapshot)
 	}
@@ -116,7 +116,7 @@ func (c *cluster) newClient() *Client {
 }
 
 // recover returns what makes the command fail.
-func (c *cluster) recover(from *Recovery) error {
+func (c *cluster) recover(from *SavedCluster) error {
 	report, err := c.newClient().Recover(c.t.Context(), from, RecoveryOptions{Node: "n2"})
 	c.settle()
 	return errors.Join(err, report.Err())
@@ -203,7 +203,7 @@ func (c *cluster) secret() string {
 	reply, err := c.store.Get(c.t.Context(), layout.SecretValues+"token")
 	require.NoError(c.t, err)
 	require.Len(c.t, reply.Kvs, 1, "the secret is missing")
-	s, err := (&Recovery{Cluster: saved.Cluster{Secrets: map[string]json.RawMessage{"token": reply.Kvs[0].Value}}}).secret("token")
+	s, err := (&SavedCluster{Cluster: saved.Cluster{Secrets: map[string]json.RawMessage{"token": reply.Kvs[0].Value}}}).secret("token")
 	require.NoError(c.t, err)
 	return string(s.Value)
 }

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/app/client/catalog"
-	"github.com/corebox-os/corebox/pkg/app/client/internal/succession"
 	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
+	"github.com/corebox-os/corebox/pkg/app/client/succession"
 	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/app/store/keys"
 	"github.com/corebox-os/corebox/pkg/app/store/records"

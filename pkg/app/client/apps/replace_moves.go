@@ -7,8 +7,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/corebox-os/corebox/pkg/app/client/internal/succession"
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
+	"github.com/corebox-os/corebox/pkg/app/client/succession"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 )
 

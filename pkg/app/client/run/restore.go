@@ -158,9 +158,9 @@ func (r *restore) readFailure(ctx context.Context) plan.FailedRestore {
 	return f
 }
 
-// afterFailure carries out the recovery that package plan chooses, and says which data the services have then.
+// afterFailure carries out the reaction that package plan chooses, and says which data the services have then.
 func (r *restore) afterFailure(ctx context.Context, failure error) error {
-	switch r.readFailure(ctx).Recovery() {
+	switch r.readFailure(ctx).Reaction() {
 	case plan.ReportUnsettled:
 		return fmt.Errorf("%w; %s shows how the restore has ended, and %s takes it back", failure, r.groups().Words.Quote("history", r.name), r.groups().Words.Quote("restore", r.name, "--undo"))
 	case plan.ReportRestored:

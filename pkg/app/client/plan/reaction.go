@@ -11,12 +11,12 @@ import (
 
 // This file decides what package run does after a step has failed.
 
-// A Recovery is such a decision.
-type Recovery int
+// A Reaction is such a decision.
+type Reaction int
 
-// The recoveries. Only the last three change anything.
+// The reactions. Only the last three change anything.
 const (
-	ReportFailure   Recovery = iota // there is nothing to add to the failure
+	ReportFailure   Reaction = iota // there is nothing to add to the failure
 	ReportUnsettled                 // nobody knows yet how the restore ends
 	ReportRestored                  // the restored services work, and another service fails
 	ReportReverted                  // the nodes have put the earlier data back
@@ -26,7 +26,7 @@ const (
 )
 
 // AfterFailedVerdict is for a plan whose steps are all done, and whose application does not work.
-func (p Plan) AfterFailedVerdict(i Intent) Recovery {
+func (p Plan) AfterFailedVerdict(i Intent) Reaction {
 	if i.Verb == SetProxy && len(p.Health.Domains) > 0 {
 		return RevertProxy
 	}
@@ -44,8 +44,8 @@ type FailedRestore struct {
 	Displaced int // see project.Cause
 }
 
-// Recovery chooses between undo, salvage and leaving the data as it is.
-func (f FailedRestore) Recovery() Recovery {
+// Reaction chooses between undo, salvage and leaving the data as it is.
+func (f FailedRestore) Reaction() Reaction {
 	switch {
 	case !f.IsSettled:
 		return ReportUnsettled

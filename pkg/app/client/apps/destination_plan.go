@@ -16,7 +16,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/secret"
 )
 
-// This file gives package plan what a Recovery has.
+// This file gives package plan what a SavedCluster has.
 
 // A RecoveryPlan says which groups of a lost cluster come back on one node, with which data, and which stay away.
 type RecoveryPlan = plan.Comeback
@@ -40,14 +40,14 @@ type RecoveryOptions struct {
 }
 
 // Plan needs no cluster. It fails only for options that name nothing, or for a saved cluster that is damaged.
-func (r *Recovery) Plan(target RecoveryTarget, o RecoveryOptions) (RecoveryPlan, error) {
+func (r *SavedCluster) Plan(target RecoveryTarget, o RecoveryOptions) (RecoveryPlan, error) {
 	return r.plan(plan.Successor{Name: target.Name, Architecture: target.Architecture, Labels: target.Labels}, r.descent(time.Now()), o)
 }
 
 // descent returns the ancestors of the cluster that is recovered now. The saved cluster's data counts up to its time there.
 // If it has been replaced before, what its server has saved since does not count, unless the operator has chosen such a state.
 // Otherwise all that is listed counts, because the lost server's clock may have been ahead of this one.
-func (r *Recovery) descent(now time.Time) []saved.Ancestor {
+func (r *SavedCluster) descent(now time.Time) []saved.Ancestor {
 	if at := saved.ReplacedAt(r.others, r.Cluster.ID); at.After(r.Snapshot.Time) {
 		return r.Cluster.Descent(at)
 	}
@@ -60,7 +60,7 @@ func (r *Recovery) descent(now time.Time) []saved.Ancestor {
 	return r.Cluster.Descent(end.Add(time.Second)) // Descent rounds down
 }
 
-func (r *Recovery) plan(to plan.Successor, replaces []saved.Ancestor, o RecoveryOptions) (RecoveryPlan, error) {
+func (r *SavedCluster) plan(to plan.Successor, replaces []saved.Ancestor, o RecoveryOptions) (RecoveryPlan, error) {
 	c := r.Cluster
 	lost := plan.LostCluster{
 		ID: c.ID, Backups: r.Setting.Public(), HasKubernetes: c.HasKubernetes, Gaps: c.Gaps, Clash: catalog.Clash,
@@ -89,7 +89,7 @@ func (r *Recovery) plan(to plan.Successor, replaces []saved.Ancestor, o Recovery
 }
 
 // listings has the snapshots of the saved cluster's line, and any other only if the operator has named it.
-func (r *Recovery) listings(replaces []saved.Ancestor, named []string) map[string]plan.SnapshotList {
+func (r *SavedCluster) listings(replaces []saved.Ancestor, named []string) map[string]plan.SnapshotList {
 	replaced := saved.Times(replaces)
 	all := map[string]plan.SnapshotList{}
 	for key, err := range r.Unlisted {
@@ -106,7 +106,7 @@ func (r *Recovery) listings(replaces []saved.Ancestor, named []string) map[strin
 	return all
 }
 
-func (r *Recovery) secret(name string) (s secret.Secret, err error) {
+func (r *SavedCluster) secret(name string) (s secret.Secret, err error) {
 	if json.Unmarshal(r.Cluster.Secrets[name], &s) != nil || s.Name != name { // json's error may quote the value
 		return s, fmt.Errorf("cannot read the secret %.80q in the saved cluster", name)
 	}

@@ -55,7 +55,7 @@ func TestADestinationSaysWhatItHas(t *testing.T) {
 	setting := func(password string) project.ClusterBackup {
 		return project.ClusterBackup{Backup: project.Backup{Repository: "/backups", Image: &project.Image{Pinned: "restic"}}, Password: password}
 	}
-	read := func(password, id string) (*Recovery, error) {
+	read := func(password, id string) (*SavedCluster, error) {
 		return readSavedCluster(t.Context(), d.run, setting(password), id)
 	}
 	refused := func(password, want string) {

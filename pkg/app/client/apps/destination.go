@@ -18,8 +18,8 @@ import (
 
 // This file reads a destination without a cluster. It takes no lock there, and writes nothing.
 
-// A Recovery is what a destination has of one cluster.
-type Recovery struct {
+// A SavedCluster is what a destination has of one cluster.
+type SavedCluster struct {
 	Cluster  saved.Cluster
 	Snapshot transfer.Snapshot // that has the Cluster
 	// Setting is the saved setting for backups, with the destination, the credentials and the password that the owner has given.
@@ -37,7 +37,7 @@ type Recovery struct {
 
 // ReadDestination checks a destination and its password, and returns the saved cluster whose snapshot has an ID or, without
 // an ID, the newest that no other has replaced. log gets warnings.
-func ReadDestination(ctx context.Context, run RunRestic, d Destination, id string, log io.Writer) (*Recovery, error) {
+func ReadDestination(ctx context.Context, run RunRestic, d Destination, id string, log io.Writer) (*SavedCluster, error) {
 	given, err := d.Read(ctx, log)
 	if err != nil {
 		return nil, err
@@ -53,7 +53,7 @@ func ReadDestination(ctx context.Context, run RunRestic, d Destination, id strin
 	return r, r.listData(ctx, run, given)
 }
 
-func readSavedCluster(ctx context.Context, run RunRestic, given project.ClusterBackup, id string) (*Recovery, error) {
+func readSavedCluster(ctx context.Context, run RunRestic, given project.ClusterBackup, id string) (*SavedCluster, error) {
 	repository := saved.Repository(given)
 	all, err := run.list(ctx, repository)
 	if errors.Is(err, errNoRepository) || (err == nil && len(all) == 0) {
@@ -66,7 +66,7 @@ func readSavedCluster(ctx context.Context, run RunRestic, given project.ClusterB
 	if err != nil {
 		return nil, err
 	}
-	r := &Recovery{Snapshot: chosen}
+	r := &SavedCluster{Snapshot: chosen}
 	r.others = slices.DeleteFunc(all, func(s transfer.Snapshot) bool { return s.ID == chosen.ID || !saved.IsGood(s) })
 	dump := func(snapshot string) ([]byte, error) {
 		if found, err := saved.Choose(r.others, snapshot); err == nil { // a new tag has given it another ID
@@ -87,7 +87,7 @@ func readSavedCluster(ctx context.Context, run RunRestic, given project.ClusterB
 }
 
 // laterSnapshot returns the ID of the last one of the cluster or of a descendant, or "" if that is the chosen one.
-func (r *Recovery) laterSnapshot() string {
+func (r *SavedCluster) laterSnapshot() string {
 	for _, s := range slices.Backward(r.others) {
 		descends := slices.ContainsFunc(saved.Ancestors(s), func(a saved.Ancestor) bool { return a.ID == r.Cluster.ID })
 		isLater := s.Tag(transfer.ClusterTag) == r.Cluster.ID && s.Time.After(r.Snapshot.Time)
@@ -113,7 +113,7 @@ func explainNoSavedCluster(ctx context.Context, run RunRestic, given project.Clu
 }
 
 // repositories returns those that may have data of the saved cluster, by the keys of Snapshots.
-func (r *Recovery) repositories(given project.ClusterBackup) map[string]project.Backup {
+func (r *SavedCluster) repositories(given project.ClusterBackup) map[string]project.Backup {
 	all := map[string]project.Backup{}
 	for name, g := range r.Cluster.Groups {
 		if !g.IsApplication() || name == project.ProxyGroup {
@@ -138,7 +138,7 @@ func (r *Recovery) repositories(given project.ClusterBackup) map[string]project.
 	return all
 }
 
-func (r *Recovery) listData(ctx context.Context, run RunRestic, given project.ClusterBackup) error {
+func (r *SavedCluster) listData(ctx context.Context, run RunRestic, given project.ClusterBackup) error {
 	repositories := r.repositories(given)
 	keys := slices.Sorted(maps.Keys(repositories))
 	var runs []ResticRun
@@ -161,7 +161,7 @@ func (r *Recovery) listData(ctx context.Context, run RunRestic, given project.Cl
 
 // OwnRepositories returns the services' own repositories that have snapshots, and the directories among them that could
 // not be read. A URL may have a login.
-func (r *Recovery) OwnRepositories() (all []string) {
+func (r *SavedCluster) OwnRepositories() (all []string) {
 	for key, b := range r.repositories(r.Setting) {
 		mayHaveData := len(r.Snapshots[key]) > 0 || b.IsInDirectory() && r.Unlisted[key] != nil
 		if !b.IsInherited && mayHaveData {
@@ -173,7 +173,7 @@ func (r *Recovery) OwnRepositories() (all []string) {
 }
 
 // Describe says for people which saved cluster this is.
-func (r *Recovery) Describe() string {
+func (r *SavedCluster) Describe() string {
 	var nodes []string
 	for _, n := range r.Cluster.Nodes {
 		nodes = append(nodes, fmt.Sprintf("%s (%s)", n.Name, n.Address))
@@ -183,7 +183,7 @@ func (r *Recovery) Describe() string {
 
 // Alternatives names the other saved clusters that --snapshot takes, or returns "". Of many, it names the latest few of each
 // cluster, and the last of each day before those.
-func (r *Recovery) Alternatives() string {
+func (r *SavedCluster) Alternatives() string {
 	const latest, most = 5, 20
 	var texts []string
 	counts, days := map[string]int{}, map[string]bool{}

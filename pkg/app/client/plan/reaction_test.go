@@ -9,7 +9,7 @@ import (
 )
 
 func TestWhatFollowsAFailedRestore(t *testing.T) {
-	for want, edit := range map[Recovery]func(*FailedRestore){
+	for want, edit := range map[Reaction]func(*FailedRestore){
 		UndoRestore:     func(*FailedRestore) {},
 		ReportUnsettled: func(f *FailedRestore) { f.IsSettled = false },
 		ReportRestored:  func(f *FailedRestore) { f.Works, f.Displaced = true, 0 },
@@ -19,7 +19,7 @@ func TestWhatFollowsAFailedRestore(t *testing.T) {
 	} {
 		f := FailedRestore{Verb: Restore, IsSettled: true, Phase: rollout.Done, Displaced: 1}
 		edit(&f)
-		require.Equal(t, want, f.Recovery(), "%+v", f)
+		require.Equal(t, want, f.Reaction(), "%+v", f)
 	}
 }
 
