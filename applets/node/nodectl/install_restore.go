@@ -18,6 +18,7 @@ import (
 	"github.com/corebox-os/corebox/applets/node/nodectl/internal/restic"
 	"github.com/corebox-os/corebox/applets/node/nodectl/internal/takeover"
 	"github.com/corebox-os/corebox/pkg/app/client/apps"
+	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/base/cli"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 )
@@ -65,7 +66,7 @@ type restoreVerb struct {
 	command      *appverb.Command
 	destination  apps.Destination
 	recovery     *apps.SavedCluster // nil until examine has passed
-	plan         apps.RecoveryPlan
+	plan         plan.Recovery
 	name         string // of the node
 	architecture string // of the node, as Go calls it
 	context      string // that the cluster gets

@@ -18,9 +18,6 @@ import (
 
 // This file gives package plan what a SavedCluster has.
 
-// A RecoveryPlan says which groups of a lost cluster come back on one node, with which data, and which stay away.
-type RecoveryPlan = plan.Comeback
-
 // A RecoveryTarget is the node that gets the groups. It need not be installed yet.
 type RecoveryTarget struct {
 	Name         string
@@ -40,7 +37,7 @@ type RecoveryOptions struct {
 }
 
 // Plan needs no cluster. It fails only for options that name nothing, or for a saved cluster that is damaged.
-func (r *SavedCluster) Plan(target RecoveryTarget, o RecoveryOptions) (RecoveryPlan, error) {
+func (r *SavedCluster) Plan(target RecoveryTarget, o RecoveryOptions) (plan.Recovery, error) {
 	return r.plan(plan.Successor{Name: target.Name, Architecture: target.Architecture, Labels: target.Labels}, r.descent(time.Now()), o)
 }
 
@@ -60,7 +57,7 @@ func (r *SavedCluster) descent(now time.Time) []saved.Ancestor {
 	return r.Cluster.Descent(end.Add(time.Second)) // Descent rounds down
 }
 
-func (r *SavedCluster) plan(to plan.Successor, replaces []saved.Ancestor, o RecoveryOptions) (RecoveryPlan, error) {
+func (r *SavedCluster) plan(to plan.Successor, replaces []saved.Ancestor, o RecoveryOptions) (plan.Recovery, error) {
 	c := r.Cluster
 	lost := plan.LostCluster{
 		ID: c.ID, Backups: r.Setting.Public(), HasKubernetes: c.HasKubernetes, Gaps: c.Gaps, Clash: catalog.Clash,
@@ -72,7 +69,7 @@ func (r *SavedCluster) plan(to plan.Successor, replaces []saved.Ancestor, o Reco
 	for name := range c.Secrets {
 		s, err := r.secret(name)
 		if err != nil {
-			return RecoveryPlan{}, err
+			return plan.Recovery{}, err
 		}
 		lost.Secrets[name] = s.Selector
 	}
@@ -80,12 +77,12 @@ func (r *SavedCluster) plan(to plan.Successor, replaces []saved.Ancestor, o Reco
 		g := c.Groups[name]
 		group := plan.SavedGroup{Name: name, Document: g.Document, Parts: g.Parts, Former: g.Former, CopyOf: g.Cause.CopyOf}
 		if err := json.Unmarshal(g.Revision, &group.Revision); err != nil {
-			return RecoveryPlan{}, fmt.Errorf("cannot read group %s in the saved cluster: %w", name, err)
+			return plan.Recovery{}, fmt.Errorf("cannot read group %s in the saved cluster: %w", name, err)
 		}
 		lost.Groups = append(lost.Groups, group)
 	}
 	to.EmptyVolumes, to.DataFrom, to.IsRehearsal = o.EmptyVolumes, o.DataFrom, o.IsRehearsal
-	return plan.PlanComeback(lost, to)
+	return plan.PlanRecovery(lost, to)
 }
 
 // listings has the snapshots of the saved cluster's line, and any other only if the operator has named it.

@@ -180,7 +180,7 @@ func (l LostNode) Plan(ctx context.Context, successor registry.Node, givenUp []s
 	}
 	all, p.needs = plan.InOrderOfNeed(all)
 	for _, a := range all {
-		rescue := a.Rescue(givenUp)
+		rescue := a.Recovery(givenUp)
 		p.order = append(p.order, a.Name)
 		if len(a.Services) > 0 {
 			p.Lines = append(p.Lines, rescue.Lines(successor.Name, now)...)

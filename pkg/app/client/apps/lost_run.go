@@ -83,7 +83,7 @@ func (c *Client) bringBack(ctx context.Context, s facts.Succession, name string,
 	if err != nil {
 		return err
 	}
-	rescue := a.Rescue(givenUp)
+	rescue := a.Recovery(givenUp)
 	if err := rescue.Refusal(); err != nil {
 		return err
 	}

@@ -73,7 +73,7 @@ type recovering struct {
 	*Client
 	from   *SavedCluster
 	record recoveryRecord
-	plan   RecoveryPlan
+	plan   plan.Recovery
 }
 
 // Recover gives a new cluster what a lost one had. It goes on past the failure of a group, which only the report has.
@@ -118,10 +118,10 @@ func (c *Client) Recover(ctx context.Context, from *SavedCluster, o RecoveryOpti
 }
 
 // PlanRecovery returns the plan that Recover would follow now. Unlike SavedCluster.Plan, it knows what an earlier run has brought back.
-func (c *Client) PlanRecovery(ctx context.Context, from *SavedCluster, o RecoveryOptions) (RecoveryPlan, error) {
+func (c *Client) PlanRecovery(ctx context.Context, from *SavedCluster, o RecoveryOptions) (plan.Recovery, error) {
 	r, err := c.beginRecovery(ctx, from, o)
 	if err != nil {
-		return RecoveryPlan{}, err
+		return plan.Recovery{}, err
 	}
 	r.Close()
 	return r.plan, nil
@@ -155,7 +155,7 @@ func (c *Client) beginRecovery(ctx context.Context, from *SavedCluster, o Recove
 	if err != nil {
 		return nil, err
 	}
-	for _, g := range r.plan.Returns {
+	for _, g := range r.plan.Groups {
 		if isFirst {
 			r.record.Pending = append(r.record.Pending, g.Name)
 		}

@@ -22,7 +22,7 @@ import (
 
 // bringAllBack fails only if the command is interrupted, or the store is away.
 func (r *recovering) bringAllBack(ctx context.Context) (report RecoveryReport, err error) {
-	for _, g := range r.plan.Returns {
+	for _, g := range r.plan.Groups {
 		failure := r.bringBack(ctx, g)
 		if err := cmp.Or(ctx.Err(), r.groups().Refresh(ctx)); err != nil {
 			return report, err
@@ -35,7 +35,7 @@ func (r *recovering) bringAllBack(ctx context.Context) (report RecoveryReport, e
 			}
 		}
 	}
-	for i, g := range r.plan.Returns {
+	for i, g := range r.plan.Groups {
 		if !report[i].IsBack || !slices.Contains(r.record.Pending, g.Name) {
 			continue
 		}
@@ -75,7 +75,7 @@ func (r *recovering) runsAnywhere(revision rollout.Revision) bool {
 	return false
 }
 
-func (r *recovering) bringBack(ctx context.Context, g *plan.Return) error {
+func (r *recovering) bringBack(ctx context.Context, g *plan.GroupRecovery) error {
 	if !g.IsBack && r.groups().InEffect(g.Name).Digest != "" { // an interrupted command has stored it
 		failure := r.runner().Follow(ctx, g.Name, r.groups().Groups[g.Name].Latest().Number)
 		if err := r.groups().Refresh(ctx); err != nil {
@@ -105,10 +105,10 @@ func (r *recovering) bringBack(ctx context.Context, g *plan.Return) error {
 }
 
 // awaited returns a group that has to be back before another starts, and is not. Without all, only the earlier groups count.
-func (r *recovering) awaited(g *plan.Return, all bool) string {
+func (r *recovering) awaited(g *plan.GroupRecovery, all bool) string {
 	for _, name := range g.Awaits {
 		server := r.plan.Find(name)
-		isEarlier := slices.Index(r.plan.Returns, server) < slices.Index(r.plan.Returns, g)
+		isEarlier := slices.Index(r.plan.Groups, server) < slices.Index(r.plan.Groups, g)
 		if (all || isEarlier) && !server.IsBack && !r.hasWorked(name) {
 			return name
 		}
@@ -122,7 +122,7 @@ func (r *recovering) awaited(g *plan.Return, all bool) string {
 }
 
 // judgeAgain keeps a repeated command from calling an application back that does not work.
-func (r *recovering) judgeAgain(ctx context.Context, g *plan.Return) error {
+func (r *recovering) judgeAgain(ctx context.Context, g *plan.GroupRecovery) error {
 	if stopped := r.groups().InEffect(g.Name).GivenUp; len(stopped) > 0 {
 		return fmt.Errorf("it runs without %s, which failed to start; repair that, and run %s", strings.Join(stopped, ", "), r.Words.Quote("start", g.Name))
 	}
@@ -145,7 +145,7 @@ func (c *Client) judgeAsItIs(ctx context.Context, name string) error {
 }
 
 // startHeld starts the clients that had to wait for a later group.
-func (r *recovering) startHeld(ctx context.Context, g *plan.Return) error {
+func (r *recovering) startHeld(ctx context.Context, g *plan.GroupRecovery) error {
 	if err := r.groups().Refresh(ctx); err != nil {
 		return err
 	}

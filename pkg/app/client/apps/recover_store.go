@@ -60,7 +60,7 @@ func (c *Client) writeRecovery(ctx context.Context, record *recoveryRecord) erro
 
 // restoreBase writes what the groups need. The setting for backups comes LAST: with it the cluster begins to save itself.
 // A secret or a destination that the owner has set after an interruption stays.
-func (c *Client) restoreBase(ctx context.Context, r *SavedCluster, p RecoveryPlan) error {
+func (c *Client) restoreBase(ctx context.Context, r *SavedCluster, p plan.Recovery) error {
 	if err := c.restoreSettings(ctx, r.Cluster.Settings); err != nil {
 		return fmt.Errorf("cannot restore the cluster's settings: %w", err)
 	}

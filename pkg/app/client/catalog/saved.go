@@ -25,7 +25,7 @@ func (c *Catalog) IsRehearsal(ctx context.Context) bool {
 
 // DraftSaved drafts the revision that brings a group back on a node. Its parts keep their salt, and so their IDs. A deploy of
 // the owner's unchanged project then finds nothing to change.
-func (c *Catalog) DraftSaved(ctx context.Context, g *plan.Return, node string) (Draft, error) {
+func (c *Catalog) DraftSaved(ctx context.Context, g *plan.GroupRecovery, node string) (Draft, error) {
 	d := c.Draft(g.Name, g.Document)
 	d.Selector, d.Parallel, d.Timeout, d.Settle = g.Selector, g.Revision.Parallel, g.Revision.Timeout, g.Revision.Settle
 	d.Note = fmt.Sprintf("revision %d of the lost cluster", g.Revision.Number)

@@ -11,7 +11,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
-// This file wants a group of a lost cluster. Its plan.Return has chosen the snapshots, so no repository is listed. All
+// This file wants a group of a lost cluster. Its plan.GroupRecovery has chosen the snapshots, so no repository is listed. All
 // definitions are the saved cluster's, and none is a snapshot's. See docs/adr/0155-distrust.md.
 
 func (r *Reader) wantSaved(ctx context.Context, c *Change) error {
@@ -30,14 +30,14 @@ func (r *Reader) wantSaved(ctx context.Context, c *Change) error {
 	if err != nil {
 		return err
 	}
-	if err := restore.wantReturn(ctx, g); err != nil {
+	if err := restore.wantRecovery(ctx, g); err != nil {
 		return err
 	}
 	c.Project.Draft.Cause.CopyOf = g.CopyOf
 	return nil
 }
 
-func (r *restoration) wantReturn(ctx context.Context, g *plan.Return) error {
+func (r *restoration) wantRecovery(ctx context.Context, g *plan.GroupRecovery) error {
 	for _, from := range g.Sources {
 		r.restored = append(r.restored, from.Service)
 	}
@@ -69,7 +69,7 @@ func (r *restoration) wantReturn(ctx context.Context, g *plan.Return) error {
 }
 
 // describeOutdated reads what has written a snapshot only if that is not the saved revision, because each read takes a second.
-func (r *restoration) describeOutdated(ctx context.Context, g *plan.Return) (sources []source) {
+func (r *restoration) describeOutdated(ctx context.Context, g *plan.GroupRecovery) (sources []source) {
 	for _, from := range g.Sources {
 		one := source{Snapshot: from.Snapshot, service: from.Service}
 		if from.IsOutdated && slices.Contains(from.Paths, transfer.DefinitionPath) {
@@ -86,7 +86,7 @@ func (r *restoration) describeOutdated(ctx context.Context, g *plan.Return) (sou
 }
 
 // skipPastMigrations lets a migration run only if some of the data has not seen it.
-func (r *restoration) skipPastMigrations(g *plan.Return, sources []source) {
+func (r *restoration) skipPastMigrations(g *plan.GroupRecovery, sources []source) {
 	for _, s := range r.project.Services {
 		hasRun := !g.Migrates
 		for i, from := range sources {

@@ -65,7 +65,7 @@ type Intent struct {
 	Proxy    ProxyOptions
 	MoveIn   MoveInOptions
 	// Saved is the source of a restore in the place of files: a group of a lost cluster, which may have no data.
-	Saved *Return
+	Saved *GroupRecovery
 	// Timeout limits the restart of a service on one node, and the wait for the verdict.
 	Timeout time.Duration
 

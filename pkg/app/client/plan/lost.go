@@ -39,8 +39,8 @@ type StrandedService struct {
 	Unsaved   []string // its lost data that no backup has
 }
 
-// A Rescue is what brings a Stranded back. With no service in it, the application follows the labels by itself.
-type Rescue struct {
+// A StrandedRecovery is what brings a Stranded back. With no service in it, the application follows the labels by itself.
+type StrandedRecovery struct {
 	Stranded
 	Restored []string
 	Emptied  []string // the services that start without any of their data
@@ -49,10 +49,10 @@ type Rescue struct {
 	Unagreed []string
 }
 
-// Rescue takes the data that the operator gives up. APPLICATION gives up what no backup has. APPLICATION/SERVICE does that for
+// Recovery takes the data that the operator gives up. APPLICATION gives up what no backup has. APPLICATION/SERVICE does that for
 // one service or, if its backups lack nothing, gives those up too: they may be gone.
-func (a Stranded) Rescue(givenUp []string) Rescue {
-	c := Rescue{Stranded: a}
+func (a Stranded) Recovery(givenUp []string) StrandedRecovery {
+	c := StrandedRecovery{Stranded: a}
 	var sharers []string // whose data is in the backups of other services
 	for _, s := range a.Services {
 		isNamed := slices.Contains(givenUp, a.Name+"/"+s.Service)
@@ -82,7 +82,7 @@ func (a Stranded) Rescue(givenUp []string) Rescue {
 }
 
 // Refusal is nil unless data would start empty unasked. No --yes changes that.
-func (c Rescue) Refusal() error {
+func (c StrandedRecovery) Refusal() error {
 	if len(c.Unagreed) == 0 {
 		return nil
 	}
@@ -97,12 +97,12 @@ func (c Rescue) Refusal() error {
 }
 
 // StartsByItself reports whether the successor's name or labels alone may start a service that the Refusal is about.
-func (c Rescue) StartsByItself() bool {
+func (c StrandedRecovery) StartsByItself() bool {
 	return slices.ContainsFunc(c.Services, func(s StrandedService) bool { return s.WasPerNode && slices.Contains(c.Unagreed, s.Service) })
 }
 
 // Intent returns the verb that takes the application to a node, or false if it needs none.
-func (c Rescue) Intent(node string) (i Intent, isNeeded bool) {
+func (c StrandedRecovery) Intent(node string) (i Intent, isNeeded bool) {
 	i = Intent{Application: c.Name, Node: node, Yes: true, NoBackup: true}
 	i.Overrides.EmptyVolumes = c.Emptied
 	switch {
@@ -119,8 +119,8 @@ func (c Rescue) Intent(node string) (i Intent, isNeeded bool) {
 	return i, true
 }
 
-// Lines describes the rescue for people, with the age of the data.
-func (c Rescue) Lines(node string, now time.Time) (lines []string) {
+// Lines describes the recovery for people, with the age of the data.
+func (c StrandedRecovery) Lines(node string, now time.Time) (lines []string) {
 	if err := c.Refusal(); err != nil {
 		return []string{fmt.Sprintf("%s: stays down, because %v", c.Name, err)}
 	}
@@ -152,7 +152,7 @@ func (c Rescue) Lines(node string, now time.Time) (lines []string) {
 	return lines
 }
 
-func (c Rescue) linesOf(s StrandedService, node string, now time.Time) []string {
+func (c StrandedRecovery) linesOf(s StrandedService, node string, now time.Time) []string {
 	switch {
 	case slices.Contains(c.Emptied, s.Service):
 		return []string{fmt.Sprintf("%s starts on %s without its data", s.Service, node)}

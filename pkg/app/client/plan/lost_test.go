@@ -44,7 +44,7 @@ func TestWhatARescueDoes(t *testing.T) {
 		"no record of backup": {services: []StrandedService{unrecorded}, givenUp: "shop", verb: Restore, named: []string{"db"}, sentence: "no backup on record"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := Stranded{Name: "shop", Services: c.services}.Rescue([]string{c.givenUp})
+			r := Stranded{Name: "shop", Services: c.services}.Recovery([]string{c.givenUp})
 			if c.refusal != "" {
 				require.ErrorContains(t, r.Refusal(), c.refusal)
 				return
@@ -62,8 +62,8 @@ func TestWhatARescueDoes(t *testing.T) {
 
 func TestPerNodeVolumesOfTheOnlyNodeNeedConsentFirst(t *testing.T) {
 	a := Stranded{Name: "shop", Services: []StrandedService{{WasPerNode: true, Unsaved: []string{"cache"}}}}
-	require.True(t, a.Rescue(nil).StartsByItself())
-	require.False(t, a.Rescue([]string{"shop"}).StartsByItself())
+	require.True(t, a.Recovery(nil).StartsByItself())
+	require.False(t, a.Recovery([]string{"shop"}).StartsByItself())
 }
 
 func TestServersComeBackBeforeTheirClients(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
-// This file chooses the snapshots of a Comeback, and finds the data that none has.
+// This file chooses the snapshots of a Recovery, and finds the data that none has.
 
 // A DataSource is the snapshot that a service gets. Its Paths lack the mounts that the service does not take from it.
 type DataSource struct {
@@ -31,7 +31,7 @@ type DataSource struct {
 }
 
 // listingsOf returns the keys of the repositories that may have a service's snapshots, the preferred one first.
-func (r *Return) listingsOf(s project.Service) []string {
+func (r *GroupRecovery) listingsOf(s project.Service) []string {
 	if s.DeclaredTasks().Backup != nil {
 		return []string{r.Name + "/" + s.Name}
 	}
@@ -40,7 +40,7 @@ func (r *Return) listingsOf(s project.Service) []string {
 
 // snapshotsOf returns a service's complete snapshots under all its names, oldest first. The present name may have older ones
 // than a former name: of this application before it was renamed twice, or of a removed one.
-func (r *Return) snapshotsOf(lost LostCluster, s project.Service) (found []transfer.Snapshot) {
+func (r *GroupRecovery) snapshotsOf(lost LostCluster, s project.Service) (found []transfer.Snapshot) {
 	for _, name := range append([]string{r.Name}, r.Former...) {
 		isTakenAgain := slices.ContainsFunc(lost.Groups, func(g SavedGroup) bool { return g.Name == name })
 		if name != r.Name && isTakenAgain { // so its snapshots may be another application's
@@ -59,7 +59,7 @@ func (r *Return) snapshotsOf(lost LostCluster, s project.Service) (found []trans
 	return found
 }
 
-func (r *Return) chooseData(lost LostCluster, to Successor) {
+func (r *GroupRecovery) chooseData(lost LostCluster, to Successor) {
 	if r.Name == project.ProxyGroup { // which gets its certificates anew
 		return
 	}
@@ -104,7 +104,7 @@ func (r *Return) chooseData(lost LostCluster, to Successor) {
 }
 
 // orphansFor returns the snapshots of the application's former services that a service may continue under a new name.
-func (r *Return) orphansFor(lost LostCluster, s project.Service) []transfer.Snapshot {
+func (r *GroupRecovery) orphansFor(lost LostCluster, s project.Service) []transfer.Snapshot {
 	all := lost.Listings[r.listingsOf(s)[0]].Snapshots
 	return slices.DeleteFunc(slices.Clone(all), func(old transfer.Snapshot) bool {
 		owner := transfer.Owner{Group: r.Name, Service: cmp.Or(old.Tags...)}
@@ -115,7 +115,7 @@ func (r *Return) orphansFor(lost LostCluster, s project.Service) []transfer.Snap
 }
 
 // inheritSnapshots is for a service without any. Only the operator knows whether it is a former service with a new name.
-func (r *Return) inheritSnapshots(lost LostCluster, s project.Service, to Successor) []transfer.Snapshot {
+func (r *GroupRecovery) inheritSnapshots(lost LostCluster, s project.Service, to Successor) []transfer.Snapshot {
 	orphans := r.orphansFor(lost, s)
 	if named := namedAmong(orphans, to); named.ID != "" {
 		r.notef("service %s gets the data of the former service %s", s.Name, named.Tags[0])
@@ -148,7 +148,7 @@ func namedAmong(all []transfer.Snapshot, to Successor) transfer.Snapshot {
 }
 
 // takeSnapshot takes the latest, unless the operator has named a snapshot of this service or of another one of the application.
-func (r *Return) takeSnapshot(lost LostCluster, s project.Service, all []transfer.Snapshot, named transfer.Snapshot) {
+func (r *GroupRecovery) takeSnapshot(lost LostCluster, s project.Service, all []transfer.Snapshot, named transfer.Snapshot) {
 	from := DataSource{Snapshot: all[len(all)-1], Service: s.Name}
 	from.IsNamed = slices.ContainsFunc(all, func(own transfer.Snapshot) bool { return own.ID == named.ID })
 	if from.IsNamed {
@@ -215,7 +215,7 @@ func doubtAbout(s transfer.Snapshot) string {
 }
 
 // dropFormerMounts leaves in the snapshot what the service has stopped mounting since. A node would refuse that.
-func (r *Return) dropFormerMounts(s project.Service, from *DataSource) {
+func (r *GroupRecovery) dropFormerMounts(s project.Service, from *DataSource) {
 	var mounted []string
 	for _, m := range s.VolumeEntries() {
 		mounted = append(mounted, path.Clean(m.Target))
@@ -244,12 +244,12 @@ func hasPlace(snapshot transfer.Snapshot, s project.Service, data string) bool {
 	return isOnlyDump || len(targets) == 0 || overlaps(targets, snapshot.Targets())
 }
 
-func (r *Return) mayStartEmpty(service string, to Successor) bool {
+func (r *GroupRecovery) mayStartEmpty(service string, to Successor) bool {
 	return slices.Contains(to.EmptyVolumes, r.Name) || slices.Contains(to.EmptyVolumes, r.Name+"/"+service)
 }
 
 // restores reports whether a snapshot of the group has a place of data, or a directory around it.
-func (r *Return) restores(data string) bool {
+func (r *GroupRecovery) restores(data string) bool {
 	contains := func(place string) bool {
 		return place == data || strings.HasPrefix(path.Clean(data), path.Clean(place)+"/")
 	}
@@ -257,7 +257,7 @@ func (r *Return) restores(data string) bool {
 }
 
 // findData looks for each place of data in the group's snapshots, and in the snapshots of the groups that have shared it.
-func (c Comeback) findData(r *Return, to Successor) {
+func (c Recovery) findData(r *GroupRecovery, to Successor) {
 	if r.Name == project.ProxyGroup {
 		return
 	}
@@ -299,10 +299,10 @@ func needsNoBackup(s project.Service, data string) bool {
 }
 
 // ownerOf returns the group that restores a place of a service, or nil. Of several groups that have shared it, the first does.
-func (c Comeback) ownerOf(r *Return, s project.Service, data string) *Return {
+func (c Recovery) ownerOf(r *GroupRecovery, s project.Service, data string) *GroupRecovery {
 	only := s
 	only.Data = []string{data}
-	for _, other := range c.Returns {
+	for _, other := range c.Groups {
 		sharesIt := slices.ContainsFunc(other.services, func(theirs project.Service) bool {
 			return overlaps(r.nodes[s.Name], other.nodes[theirs.Name]) && theirs.SharedAcrossGroups(only, true) != ""
 		})
@@ -314,7 +314,7 @@ func (c Comeback) ownerOf(r *Return, s project.Service, data string) *Return {
 }
 
 // takeFrom leaves a place to another group, which may have written to it by the time of this group's restore.
-func (r *Return) takeFrom(owner *Return, s project.Service, data string) {
+func (r *GroupRecovery) takeFrom(owner *GroupRecovery, s project.Service, data string) {
 	r.needs = append(r.needs, need{client: s.Name, group: owner.Name, isVital: true})
 	if slices.Contains(s.WrittenData(), data) {
 		r.Overrides.ShareData = append(r.Overrides.ShareData, without([]string{s.Name}, r.Overrides.ShareData)...)
@@ -331,7 +331,7 @@ func (r *Return) takeFrom(owner *Return, s project.Service, data string) {
 
 // mustMigrate is false if the migrations have run on all data, as far as that is not outdated. Package facts then compares
 // them with the migrations that an outdated snapshot has recorded.
-func (c Comeback) mustMigrate(r *Return) bool {
+func (c Recovery) mustMigrate(r *GroupRecovery) bool {
 	isOlder := func(from DataSource) bool { return from.Time.Before(r.Revision.Time) }
 	return len(r.unsaved) > 0 || slices.ContainsFunc(r.Awaits, func(name string) bool {
 		server := c.Find(name)
@@ -340,7 +340,7 @@ func (c Comeback) mustMigrate(r *Return) bool {
 }
 
 // oldest returns the time of the oldest data that a group gets, or the zero value.
-func (r *Return) oldest() time.Time {
+func (r *GroupRecovery) oldest() time.Time {
 	if len(r.Sources) == 0 {
 		return time.Time{}
 	}

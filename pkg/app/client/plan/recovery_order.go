@@ -8,7 +8,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
-// This file orders the groups of a Comeback, and finds those that cannot share one node.
+// This file orders the groups of a Recovery, and finds those that cannot share one node.
 
 // The ways on for a group that cannot come back on the node.
 const (
@@ -26,7 +26,7 @@ type need struct {
 }
 
 // membersOn returns the services of the group that a lost node had.
-func (r *Return) membersOn(node string) (all neighbours.Node) {
+func (r *GroupRecovery) membersOn(node string) (all neighbours.Node) {
 	for _, s := range r.services {
 		if slices.Contains(r.nodes[s.Name], node) {
 			all = append(all, s.Member(r.Name))
@@ -36,10 +36,10 @@ func (r *Return) membersOn(node string) (all neighbours.Node) {
 }
 
 // findNeeds goes by the lost nodes, because no network has spanned them.
-func (c Comeback) findNeeds(lost LostCluster) {
+func (c Recovery) findNeeds(lost LostCluster) {
 	for _, n := range lost.Nodes {
 		var members neighbours.Node
-		for _, r := range c.Returns {
+		for _, r := range c.Groups {
 			members = append(members, r.membersOn(n.Name)...)
 		}
 		for _, found := range members.Needs() {
@@ -53,7 +53,7 @@ func (c Comeback) findNeeds(lost LostCluster) {
 }
 
 // findHosts lets the group that defines a network come before its guests, which would create it with the defaults.
-func (c Comeback) findHosts(members neighbours.Node) {
+func (c Recovery) findHosts(members neighbours.Node) {
 	hosts := map[string]string{}
 	for _, m := range members {
 		for _, e := range m.Endpoints {
@@ -74,13 +74,15 @@ func (c Comeback) findHosts(members neighbours.Node) {
 
 // order always takes the first group that waits for no other. In a circle it takes one that waits for no data, and if there is
 // none, it holds the clients of one group. Either way it prefers a group whose networks are there.
-func (c *Comeback) order() {
-	rest := slices.Clone(c.Returns)
-	var ordered []*Return
-	isOpen := func(n need) bool { return slices.ContainsFunc(rest, func(r *Return) bool { return r.Name == n.group }) }
+func (c *Recovery) order() {
+	rest := slices.Clone(c.Groups)
+	var ordered []*GroupRecovery
+	isOpen := func(n need) bool {
+		return slices.ContainsFunc(rest, func(r *GroupRecovery) bool { return r.Name == n.group })
+	}
 	isOpenAndVital := func(n need) bool { return n.isVital && isOpen(n) }
 	// cost is lowest for the group to take next.
-	cost := func(r *Return) (points int) {
+	cost := func(r *GroupRecovery) (points int) {
 		lacksData := slices.ContainsFunc(r.needs, isOpenAndVital)
 		if lacksData && !c.reaches(r, r.Name) { // it only has to wait for a circle
 			points += 8
@@ -97,7 +99,7 @@ func (c *Comeback) order() {
 		return points
 	}
 	for len(rest) > 0 {
-		next := slices.MinFunc(rest, func(a, b *Return) int { return cost(a) - cost(b) })
+		next := slices.MinFunc(rest, func(a, b *GroupRecovery) int { return cost(a) - cost(b) })
 		for _, n := range next.needs {
 			if n.isVital {
 				next.Awaits = append(next.Awaits, without([]string{n.group}, next.Awaits)...)
@@ -106,15 +108,15 @@ func (c *Comeback) order() {
 				next.hold(n.client)
 			}
 		}
-		ordered, rest = append(ordered, next), slices.DeleteFunc(rest, func(r *Return) bool { return r == next })
+		ordered, rest = append(ordered, next), slices.DeleteFunc(rest, func(r *GroupRecovery) bool { return r == next })
 	}
-	c.Returns = ordered
+	c.Groups = ordered
 }
 
 // reaches reports whether a group needs the data of a group, also through others.
-func (c Comeback) reaches(r *Return, name string) bool {
+func (c Recovery) reaches(r *GroupRecovery, name string) bool {
 	var reached []string
-	add := func(from *Return) {
+	add := func(from *GroupRecovery) {
 		for _, n := range from.needs {
 			if n.isVital && !slices.Contains(reached, n.group) {
 				reached = append(reached, n.group)
@@ -129,7 +131,7 @@ func (c Comeback) reaches(r *Return, name string) bool {
 }
 
 // hold also holds the services that depend on the client. A migration among them does not run.
-func (r *Return) hold(client string) {
+func (r *GroupRecovery) hold(client string) {
 	for _, e := range r.manifest.Services {
 		if (e.Name == client || overlaps(e.After, r.Held)) && !slices.Contains(r.Held, e.Name) {
 			r.Held = append(r.Held, e.Name)
@@ -138,9 +140,9 @@ func (r *Return) hold(client string) {
 }
 
 // findConflicts lets the earlier of two groups come back. The groups that are on the node already come first.
-func (c Comeback) findConflicts(lost LostCluster, to Successor) {
-	present := slices.DeleteFunc(slices.Clone(c.Returns), func(r *Return) bool { return !to.Back[r.Name] })
-	for _, r := range c.Returns {
+func (c Recovery) findConflicts(lost LostCluster, to Successor) {
+	present := slices.DeleteFunc(slices.Clone(c.Groups), func(r *GroupRecovery) bool { return !to.Back[r.Name] })
+	for _, r := range c.Groups {
 		r.checkArchitecture(lost, to)
 		if conflict := r.conflictWith(r); conflict != "" {
 			r.refusef("on one node, %s; add a server with 'nodectl install', and %s", conflict, wayByProject)
@@ -160,7 +162,7 @@ func (c Comeback) findConflicts(lost LostCluster, to Successor) {
 	}
 }
 
-func (r *Return) checkArchitecture(lost LostCluster, to Successor) {
+func (r *GroupRecovery) checkArchitecture(lost LostCluster, to Successor) {
 	for _, s := range r.services {
 		isTied := slices.ContainsFunc(s.Images, func(i project.Image) bool {
 			return (len(i.Blobs) > 0 || i.Platform != "") && !strings.Contains(i.Platform+"/", "/"+to.Architecture+"/")
@@ -175,7 +177,7 @@ func (r *Return) checkArchitecture(lost LostCluster, to Successor) {
 }
 
 // conflictWith compares the services that have not shared a node before. The other group may be the group itself.
-func (r *Return) conflictWith(other *Return) string {
+func (r *GroupRecovery) conflictWith(other *GroupRecovery) string {
 	for _, ours := range r.services {
 		for _, theirs := range other.services {
 			if other == r && ours.Name == theirs.Name || overlaps(r.nodes[ours.Name], other.nodes[theirs.Name]) {
@@ -218,7 +220,7 @@ func commonData(ours, theirs project.Service, isSameGroup bool) string {
 }
 
 // clashWith finds what only different groups can do to each other: configs that conflict, and names that mislead a client.
-func (r *Return) clashWith(other *Return, lost LostCluster) string {
+func (r *GroupRecovery) clashWith(other *GroupRecovery, lost LostCluster) string {
 	if r == other || r.IsIdle || other.IsIdle || r.IsApplication() != other.IsApplication() {
 		return ""
 	}
@@ -253,9 +255,9 @@ func (r *Return) clashWith(other *Return, lost LostCluster) string {
 }
 
 // holdUpClients keeps away the groups whose data is in a group that stays away.
-func (c Comeback) holdUpClients() {
-	away := slices.DeleteFunc(slices.Clone(c.Returns), func(r *Return) bool { return r.Obstacle == "" })
-	for _, r := range c.Returns {
+func (c Recovery) holdUpClients() {
+	away := slices.DeleteFunc(slices.Clone(c.Groups), func(r *GroupRecovery) bool { return r.Obstacle == "" })
+	for _, r := range c.Groups {
 		for _, server := range away {
 			if c.reaches(r, server.Name) {
 				r.refusef("%s", WaitsFor(server.Name))

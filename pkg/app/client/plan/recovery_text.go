@@ -11,19 +11,19 @@ import (
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
-// This file describes a Comeback for people.
+// This file describes a Recovery for people.
 
 // Rows returns a table with its header, and a row for each group in the order of their return.
-func (c Comeback) Rows(now time.Time) [][]string {
+func (c Recovery) Rows(now time.Time) [][]string {
 	rows := [][]string{{"NAME", "KIND", "DATA", "PLAN"}}
-	for _, r := range c.Returns {
+	for _, r := range c.Groups {
 		kind := [...]string{"config for nodes", "proxy for HTTPS", "application"}[r.rank()]
 		rows = append(rows, []string{r.Name, kind, r.describeData(now), r.describeFate()})
 	}
 	return rows
 }
 
-func (r *Return) describeData(now time.Time) string {
+func (r *GroupRecovery) describeData(now time.Time) string {
 	var parts []string
 	if len(r.Sources) > 0 {
 		var bytes int64
@@ -54,7 +54,7 @@ func describeAge(age time.Duration) string {
 	return fmt.Sprintf("%d seconds", max(0, age/time.Second))
 }
 
-func (r *Return) describeFate() string {
+func (r *GroupRecovery) describeFate() string {
 	switch {
 	case r.IsBack:
 		return "is back"
@@ -69,7 +69,7 @@ func (r *Return) describeFate() string {
 }
 
 // Notes returns the sentences that follow the table: what changes, and why a group stays away.
-func (c Comeback) Notes() (all []string) {
+func (c Recovery) Notes() (all []string) {
 	if len(c.Labels) > 0 {
 		all = append(all, fmt.Sprintf("%s gets the labels %s", c.Node, c.Labels))
 	}
@@ -77,7 +77,7 @@ func (c Comeback) Notes() (all []string) {
 		const format = "the selector of these secrets becomes %s=true, because one node cannot have the labels of all: %s"
 		all = append(all, fmt.Sprintf(format, RestoredLabel, strings.Join(c.Reselected, ", ")))
 	}
-	for _, r := range c.Returns {
+	for _, r := range c.Groups {
 		if r.IsBack {
 			continue
 		}
@@ -95,7 +95,7 @@ func (c Comeback) Notes() (all []string) {
 }
 
 // Omissions returns a sentence for each part of the lost cluster that the saved one does not have.
-func (c Comeback) Omissions() (all []string) {
+func (c Recovery) Omissions() (all []string) {
 	for _, gap := range c.gaps {
 		all = append(all, "the saved cluster is incomplete, and an earlier --snapshot may not be: "+gap)
 	}
@@ -106,8 +106,8 @@ func (c Comeback) Omissions() (all []string) {
 }
 
 // Domains returns the sorted hosts of the applications that do not stay away. Their DNS records have to lead to the node.
-func (c Comeback) Domains() (hosts []string) {
-	for _, r := range c.Returns {
+func (c Recovery) Domains() (hosts []string) {
+	for _, r := range c.Groups {
 		for _, route := range r.Revision.Routes {
 			if r.Obstacle == "" && r.Name != project.ProxyGroup {
 				hosts = append(hosts, route.Host)

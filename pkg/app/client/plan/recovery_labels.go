@@ -22,7 +22,7 @@ func (l LostCluster) selects(selector rollout.Selector) bool {
 	return slices.ContainsFunc(l.Nodes, func(n LostNode) bool { return selector.Matches(n.facts()) })
 }
 
-func (c *Comeback) fit(lost LostCluster, to Successor) error {
+func (c *Recovery) fit(lost LostCluster, to Successor) error {
 	byName, err := rollout.ParseSelector(project.NameLabel + "=" + to.Name)
 	if err != nil {
 		return fmt.Errorf("cannot plan for the node: %w", err)
@@ -34,14 +34,14 @@ func (c *Comeback) fit(lost LostCluster, to Successor) error {
 		c.chooseLabels(lost, node)
 		c.reselectSecrets(lost, node)
 	}
-	for _, r := range c.Returns {
+	for _, r := range c.Groups {
 		r.fit(lost, node.facts(), byName, to)
 	}
 	return nil
 }
 
 // chooseLabels adds to the node each label of the lost nodes that does no harm, with the value that most selectors need.
-func (c *Comeback) chooseLabels(lost LostCluster, node LostNode) {
+func (c *Recovery) chooseLabels(lost LostCluster, node LostNode) {
 	values := map[string][]string{}
 	for _, n := range lost.Nodes {
 		for key, value := range n.Labels {
@@ -49,7 +49,7 @@ func (c *Comeback) chooseLabels(lost LostCluster, node LostNode) {
 		}
 	}
 	selectors := slices.Collect(maps.Values(lost.Secrets))
-	for _, r := range c.Returns {
+	for _, r := range c.Groups {
 		selectors = append(selectors, r.Selector)
 		for _, e := range r.manifest.Services {
 			selectors = append(selectors, e.Constraints)
@@ -88,7 +88,7 @@ func (c *Comeback) chooseLabels(lost LostCluster, node LostNode) {
 	}
 }
 
-func (c *Comeback) reselectSecrets(lost LostCluster, node LostNode) {
+func (c *Recovery) reselectSecrets(lost LostCluster, node LostNode) {
 	for _, name := range slices.Sorted(maps.Keys(lost.Secrets)) {
 		if selector := lost.Secrets[name]; lost.selects(selector) && !selector.Matches(node.Labels) {
 			c.Reselected = append(c.Reselected, name)
@@ -99,7 +99,7 @@ func (c *Comeback) reselectSecrets(lost LostCluster, node LostNode) {
 	}
 }
 
-func (r *Return) fit(lost LostCluster, facts registry.Labels, byName rollout.Selector, to Successor) {
+func (r *GroupRecovery) fit(lost LostCluster, facts registry.Labels, byName rollout.Selector, to Successor) {
 	saved := r.Selector
 	if !r.IsApplication() && !lost.selects(saved) {
 		r.IsIdle = true

@@ -12,8 +12,8 @@ import (
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
-// The files comeback*.go plan how the groups of a lost cluster come back on one node. That plan is made before the node is
-// installed, so it has no facts of a running cluster. Each Return then becomes an Intent, and gets a Plan like any other.
+// The files recovery*.go plan how the groups of a lost cluster come back on one node. That plan is made before the node is
+// installed, so it has no facts of a running cluster. Each GroupRecovery then becomes an Intent, and gets a Plan like any other.
 
 // A LostCluster is what the destination of the backups has of a cluster.
 type LostCluster struct {
@@ -71,21 +71,21 @@ type Successor struct {
 	DataFrom     []string // the IDs of snapshots that take the place of the latest ones
 }
 
-// A Comeback is the plan for a LostCluster.
-type Comeback struct {
+// A Recovery is the plan for a LostCluster.
+type Recovery struct {
 	Node   string
 	Labels registry.Labels // that the node is granted
 	// Reselected names the secrets whose selectors cannot match the node. They get RestoredLabel as their selector.
 	Reselected []string
-	Returns    []*Return // each AFTER the groups that it needs, unless it has Held services
+	Groups     []*GroupRecovery // each AFTER the groups that it needs, unless it has Held services
 
 	hasKubernetes bool
 	gaps          []string
 	unrehearsed   []string
 }
 
-// A Return is the plan for one group.
-type Return struct {
+// A GroupRecovery is the plan for one group.
+type GroupRecovery struct {
 	SavedGroup
 	// IsBack says that an earlier run has brought the group back.
 	IsBack bool
@@ -115,35 +115,35 @@ type Return struct {
 	unsaved  []string // the services that lack data
 }
 
-// PlanComeback fails only for options that name nothing. Whatever is wrong with one group is that group's Obstacle.
-func PlanComeback(lost LostCluster, to Successor) (Comeback, error) {
-	c := Comeback{Node: to.Name, hasKubernetes: lost.HasKubernetes, gaps: lost.Gaps}
+// PlanRecovery fails only for options that name nothing. Whatever is wrong with one group is that group's Obstacle.
+func PlanRecovery(lost LostCluster, to Successor) (Recovery, error) {
+	c := Recovery{Node: to.Name, hasKubernetes: lost.HasKubernetes, gaps: lost.Gaps}
 	lost.Nodes = slices.Concat(lost.Nodes, lost.formerNodes())
 	for _, g := range lost.Groups {
 		if to.IsRehearsal && !project.IsManifest(g.Document) {
 			c.unrehearsed = append(c.unrehearsed, g.Name)
 			continue
 		}
-		c.Returns = append(c.Returns, newReturn(lost, g, to))
+		c.Groups = append(c.Groups, newGroupRecovery(lost, g, to))
 	}
-	slices.SortFunc(c.Returns, func(a, b *Return) int { return cmp.Or(a.rank()-b.rank(), strings.Compare(a.Name, b.Name)) })
+	slices.SortFunc(c.Groups, func(a, b *GroupRecovery) int { return cmp.Or(a.rank()-b.rank(), strings.Compare(a.Name, b.Name)) })
 	if err := c.checkChoices(lost, to); err != nil {
-		return Comeback{}, err
+		return Recovery{}, err
 	}
 	if err := c.fit(lost, to); err != nil {
-		return Comeback{}, err
+		return Recovery{}, err
 	}
-	for _, r := range c.Returns {
+	for _, r := range c.Groups {
 		r.chooseData(lost, to)
 	}
-	for _, r := range c.Returns {
+	for _, r := range c.Groups {
 		c.findData(r, to)
 	}
 	c.findNeeds(lost)
 	c.order()
 	c.findConflicts(lost, to)
 	c.holdUpClients()
-	for _, r := range c.Returns {
+	for _, r := range c.Groups {
 		r.Migrates = c.mustMigrate(r)
 	}
 	return c, nil
@@ -170,8 +170,8 @@ func (l LostCluster) formerNodes() (all []LostNode) {
 	return all
 }
 
-func newReturn(lost LostCluster, g SavedGroup, to Successor) *Return {
-	r := &Return{SavedGroup: g, Selector: g.Revision.Selector, nodes: map[string][]string{}}
+func newGroupRecovery(lost LostCluster, g SavedGroup, to Successor) *GroupRecovery {
+	r := &GroupRecovery{SavedGroup: g, Selector: g.Revision.Selector, nodes: map[string][]string{}}
 	_, r.IsBack = to.Back[g.Name]
 	if !project.IsManifest(g.Document) {
 		return r
@@ -192,7 +192,7 @@ func newReturn(lost LostCluster, g SavedGroup, to Successor) *Return {
 	return r
 }
 
-func (r *Return) readServices() (err error) {
+func (r *GroupRecovery) readServices() (err error) {
 	r.manifest, err = project.ParseManifest(r.Document)
 	if err != nil {
 		return err
@@ -208,10 +208,10 @@ func (r *Return) readServices() (err error) {
 }
 
 // IsApplication is false for a config for nodes.
-func (r *Return) IsApplication() bool { return project.IsManifest(r.Document) }
+func (r *GroupRecovery) IsApplication() bool { return project.IsManifest(r.Document) }
 
 // rank puts the configs first, which may mount the disks for data, and then the proxy, whose settings the domains need.
-func (r *Return) rank() int {
+func (r *GroupRecovery) rank() int {
 	switch {
 	case !r.IsApplication():
 		return 0
@@ -222,19 +222,19 @@ func (r *Return) rank() int {
 }
 
 // refusef keeps the first obstacle. Nothing stands in the way of a group that is back.
-func (r *Return) refusef(format string, args ...any) {
+func (r *GroupRecovery) refusef(format string, args ...any) {
 	if r.Obstacle == "" && !r.IsBack {
 		r.Obstacle = fmt.Sprintf(format, args...)
 	}
 }
 
-func (r *Return) notef(format string, args ...any) {
+func (r *GroupRecovery) notef(format string, args ...any) {
 	r.Notes = append(r.Notes, fmt.Sprintf(format, args...))
 }
 
 // Find returns nil for a name that the lost cluster did not have.
-func (c Comeback) Find(name string) *Return {
-	for _, r := range c.Returns {
+func (c Recovery) Find(name string) *GroupRecovery {
+	for _, r := range c.Groups {
 		if r.Name == name {
 			return r
 		}
@@ -242,7 +242,7 @@ func (c Comeback) Find(name string) *Return {
 	return nil
 }
 
-func (c Comeback) checkChoices(lost LostCluster, to Successor) error {
+func (c Recovery) checkChoices(lost LostCluster, to Successor) error {
 	for _, choice := range to.EmptyVolumes {
 		name, service, hasService := strings.Cut(choice, "/")
 		r := c.Find(name)
@@ -255,7 +255,7 @@ func (c Comeback) checkChoices(lost LostCluster, to Successor) error {
 	}
 	for _, id := range to.DataFrom {
 		var found []string
-		for _, r := range c.Returns {
+		for _, r := range c.Groups {
 			for _, s := range r.services {
 				for _, snapshot := range slices.Concat(r.snapshotsOf(lost, s), r.orphansFor(lost, s)) {
 					if id != "" && snapshot.HasID(id) && !slices.Contains(found, snapshot.ID) {

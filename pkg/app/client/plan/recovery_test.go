@@ -87,8 +87,8 @@ func (l *loss) save(id, group, service string, hours, revision int, words ...str
 	l.Listings[group] = SnapshotList{Snapshots: append(l.Listings[group].Snapshots, s)}
 }
 
-func (l *loss) plan() Comeback {
-	c, err := PlanComeback(l.LostCluster, l.to)
+func (l *loss) plan() Recovery {
+	c, err := PlanRecovery(l.LostCluster, l.to)
 	require.NoError(l.t, err)
 	return c
 }
@@ -113,8 +113,8 @@ func (s Service) claiming(claims ...string) Service {
 func storeWith(volume string) Service { return service("db", "1").mounting(volume, "/data") }
 
 // Left names the groups that stay away.
-func (c Comeback) Left() (names []string) {
-	for _, r := range c.Returns {
+func (c Recovery) Left() (names []string) {
+	for _, r := range c.Groups {
 		if r.Obstacle != "" {
 			names = append(names, r.Name)
 		}
@@ -122,21 +122,21 @@ func (c Comeback) Left() (names []string) {
 	return names
 }
 
-func orderOf(c Comeback) (names []string) {
-	for _, r := range c.Returns {
+func orderOf(c Recovery) (names []string) {
+	for _, r := range c.Groups {
 		names = append(names, r.Name)
 	}
 	return names
 }
 
-func sourcesOf(r *Return) (ids []string) {
+func sourcesOf(r *GroupRecovery) (ids []string) {
 	for _, from := range r.Sources {
 		ids = append(ids, from.ID)
 	}
 	return ids
 }
 
-func TestAComebackFitsSeveralNodesOnOne(t *testing.T) {
+func TestARecoveryFitsSeveralNodesOnOne(t *testing.T) {
 	l := newLoss(t)
 	l.app("named", "corebox.io/name=n1", service("web", "1"))
 	l.app("stable", "!canary,role=web", service("web", "1"))
@@ -167,7 +167,7 @@ func TestAComebackFitsSeveralNodesOnOne(t *testing.T) {
 	require.Contains(t, strings.Join(l.plan().Notes(), "\n"), "cannot confine their units: tuning, unused")
 }
 
-func TestAComebackNamesWhatCannotShareANode(t *testing.T) {
+func TestARecoveryNamesWhatCannotShareANode(t *testing.T) {
 	const port = "port 8080/tcp"
 	web, private := service("web", "1").claiming(port), service("web", "1").claiming(project.PrivateClaim(5432, "tcp"))
 	built := service("web", "1")
@@ -219,7 +219,7 @@ func TestAComebackNamesWhatCannotShareANode(t *testing.T) {
 	}
 }
 
-func TestAComebackStartsNothingEmptyUnasked(t *testing.T) {
+func TestARecoveryStartsNothingEmptyUnasked(t *testing.T) {
 	for name, c := range map[string]struct {
 		setUp func(*loss)
 		want  string
@@ -250,12 +250,12 @@ func TestAComebackStartsNothingEmptyUnasked(t *testing.T) {
 	require.Empty(t, l.plan().Left(), "the proxy gets its certificates anew")
 	for _, wrong := range []Successor{{EmptyVolumes: []string{"shop"}}, {EmptyVolumes: []string{project.ProxyGroup + "/web"}}, {DataFrom: []string{"abc"}}} {
 		wrong.Name = "new"
-		_, err := PlanComeback(l.LostCluster, wrong)
+		_, err := PlanRecovery(l.LostCluster, wrong)
 		require.Error(t, err, "%+v", wrong)
 	}
 }
 
-func TestAComebackChoosesSnapshots(t *testing.T) {
+func TestARecoveryChoosesSnapshots(t *testing.T) {
 	newShop := func() *loss {
 		l := newLoss(t)
 		l.app("shop", "", storeWith("rows"), service("web", "1").mounting("files", "/data")).Former = []string{"store"}
@@ -309,7 +309,7 @@ func TestAComebackChoosesSnapshots(t *testing.T) {
 	require.Empty(t, l.plan().Left())
 }
 
-func TestAComebackStartsNoClientBeforeItsData(t *testing.T) {
+func TestARecoveryStartsNoClientBeforeItsData(t *testing.T) {
 	user := func(name, host string) Service {
 		return service(name, "1", "environment", `{"DB_HOST":"`+host+`"}`).joining("common")
 	}
