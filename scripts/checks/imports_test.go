@@ -87,6 +87,11 @@ func rules() []rule {
 			reason: "what collects facts or writes files decides nothing"},
 		{from: inPkg(reconcile), to: inPkg(backup), except: below(backup, "treecopy dbfile containerfs"),
 			reason: "a backup is built on the node's planner, which shares only the helpers for files with it"},
+		{from: append(below(backup, "policy"), inPkg("app/restic app/retention")...),
+			to:     append(inPkg("app/helper"), "os", "net/http", "go.etcd.io/etcd", "github.com/moby/moby/client"),
+			reason: "what is due, what is kept and what restic's output means are pure functions"},
+		{from: below(backup, "repository"), to: below(backup, "save savecluster restore schedule policy"),
+			reason: "the client of restic decides nothing, and records nothing in the store"},
 		{from: inPkg("app/helper/internal/composefile"), to: inPkg(reconcile + " " + backup),
 			reason: "the reader also runs on a workstation, which has no containers and no data"},
 		{from: below("app", "client/plan store/judge"),
@@ -151,7 +156,7 @@ func TestRulesCanFail(t *testing.T) {
 		"pkg/app/store/records":                    "pkg/app/client/catalog",
 		"pkg/app/client/facts":                     "pkg/app/replica/autoupdate",
 		"pkg/app/node/follower":                    "pkg/app/replica/depot",
-		"pkg/app/helper/internal/reconcile/decide": "pkg/app/helper/internal/backup/data",
+		"pkg/app/helper/internal/reconcile/decide": "pkg/app/helper/internal/backup/save",
 	} {
 		if len(broken(rules(), dir, module+"/"+imported)) == 0 {
 			t.Errorf("no rule keeps %s from importing %s", dir, imported)

@@ -19,7 +19,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/corebox-os/corebox/pkg/app/console/backend"
-	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/data"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/operation"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/composefile"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/observe"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
@@ -57,7 +57,7 @@ func Command(docker command.Cli) *cobra.Command {
 			return json.NewEncoder(os.Stdout).Encode(node.run(ctx, verb, args[1:]))
 		})
 	}
-	addDataVerbs(add, data.Node{Root: node.root, Docker: docker})
+	addDataVerbs(add, operation.Node{Root: node.root, Docker: docker})
 	group := &cobra.Command{Use: "group", Hidden: true}
 	group.AddCommand(verbs)
 	return group

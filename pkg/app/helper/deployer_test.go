@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
 
-	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/data"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/operation"
 	"github.com/corebox-os/corebox/pkg/app/transfer"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -28,7 +28,7 @@ func TestOnlyTheVerbOfADeployerRefusesToListSnapshots(t *testing.T) {
 	verbs := map[string]func(context.Context, []string) error{}
 	addDataVerbs(func(name string, _ cobra.PositionalArgs, run func(context.Context, []string) error) {
 		verbs[name] = run
-	}, data.Node{Root: t.TempDir()})
+	}, operation.Node{Root: t.TempDir()})
 	stdin, stdout := os.Stdin, os.Stdout
 	defer func() { os.Stdin, os.Stdout = stdin, stdout }()
 	for verb, failure := range map[string]string{project.BackUpVerb: "permission denied", project.TransferVerb: "the request needs one service"} {

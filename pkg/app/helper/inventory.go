@@ -7,7 +7,7 @@ import (
 	"encoding/json"
 	"os"
 
-	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/data"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/operation"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/inventory"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -34,7 +34,7 @@ func (n node) deleteLeftovers(ctx context.Context, request project.InventoryRequ
 		return nil
 	}
 	e := n.engine(request.Group)
-	unlockData, err := data.Node{Root: n.root, Docker: n.docker}.LockData(ctx, e.Local)
+	unlockData, err := operation.Node{Root: n.root, Docker: n.docker}.LockData(ctx, e.Local)
 	if err != nil {
 		return err
 	}

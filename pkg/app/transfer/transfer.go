@@ -1,6 +1,6 @@
 // Package transfer is the protocol with which nodectl has a node move, back up or restore the data of
 // a group's services. As in `box migrate`, the command connects to both nodes and relays between them,
-// so no node needs access to another. Package app/helper/internal/backup/data serves it. See docs/adr/0116-moving-data.md.
+// so no node needs access to another. Package app/helper/internal/backup/session serves it. See docs/adr/0116-moving-data.md.
 // The client runs on the workstation, for the packages facts and run. The server runs in a node's helper process.
 //
 // A connection carries one request at a time. An error ends it, and the node undoes what is unfinished.

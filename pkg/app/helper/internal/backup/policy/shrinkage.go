@@ -1,0 +1,74 @@
+package policy
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/corebox-os/corebox/pkg/app/transfer"
+	"github.com/corebox-os/corebox/pkg/base/size"
+)
+
+// MinShrinkage keeps a few small files from counting as a loss.
+const MinShrinkage = 16 << 10
+
+// Sizes are what a backup has measured of a service's data, and how it has saved that.
+type Sizes struct {
+	Bytes   int64
+	Content int64 // see transfer.ContentTag
+	Stored  int64 // see transfer.StoredTag
+	Dumped  int64 // see transfer.DumpedTag
+	Tables  int   // -1 if they were not counted
+	Mounts  int   // the paths of the snapshot
+
+	IsInherited        bool
+	IsCompacted        bool // its server rewrites its files, as Redis does, so their size says nothing
+	HasServer          bool // of a kind that can have dumps
+	HasDump            bool // of that server
+	HasDumpCommand     bool
+	HasOnlyServerFiles bool // that server gets no dumps
+}
+
+// ShrinkageFrom returns what an earlier snapshot had if less than half of that is left, or else "".
+func (z Sizes) ShrinkageFrom(s transfer.Snapshot) string {
+	tables, _ := strconv.Atoi(s.Tag(transfer.TablesTag)) // they may not have been counted
+	if z.Tables >= 0 && 2*z.Tables < tables {
+		return fmt.Sprint(tables, " tables")
+	}
+	hasFewerMounts := z.IsInherited && z.Mounts < len(s.Paths) // the plan of a deploy has shown that
+	if z.IsCompacted || hasFewerMounts {
+		return ""
+	}
+	now, before := z.measuresFor(s)
+	if now < before/2 && before-now >= MinShrinkage {
+		return size.Human(uint64(before))
+	}
+	return ""
+}
+
+// measuresFor returns the sizes of the present data and of an earlier snapshot's data, measured in the same way.
+// It returns zeros if no such measure exists.
+func (z Sizes) measuresFor(s transfer.Snapshot) (now, before int64) {
+	hadServer := s.Tag(transfer.ServerTag) != "" || s.Tag(transfer.DumpTag) != ""
+	hadOwnDump := slices.Contains(s.Paths, transfer.DumpPath)
+	if hadServer != z.HasServer || hadOwnDump != z.HasDumpCommand {
+		return 0, 0
+	}
+	bothHaveDumps := s.Tag(transfer.DumpTag) != "" && z.HasDump
+	content, err := strconv.ParseInt(s.Tag(transfer.ContentTag), 10, 64)
+	dumped, _ := strconv.ParseInt(s.Tag(transfer.DumpedTag), 10, 64) // it may have no dump
+	stored, _ := strconv.ParseInt(s.Tag(transfer.StoredTag), 10, 64) // it may have no files of a server
+	switch isOf070 := err != nil; {
+	case isOf070 && bothHaveDumps: // the snapshot's size covers the dump and the other files
+		return z.Content + z.Dumped, s.Bytes()
+	case isOf070 && hadServer:
+		return 0, 0
+	case isOf070:
+		return z.Bytes, s.Bytes()
+	case bothHaveDumps:
+		return z.Content + z.Dumped, content + dumped
+	case z.HasOnlyServerFiles: // no dump will ever show a loss
+		return z.Content + z.Stored, content + stored
+	}
+	return z.Content, content
+}

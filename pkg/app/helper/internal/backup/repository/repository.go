@@ -1,0 +1,132 @@
+// Package repository is a node's client of restic, which it runs in a container. It does not decide what is saved, kept or restored.
+package repository
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/operation"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/observe"
+	"github.com/corebox-os/corebox/pkg/app/restic"
+	"github.com/corebox-os/corebox/pkg/app/runs"
+	"github.com/corebox-os/corebox/pkg/app/transfer"
+	"github.com/corebox-os/corebox/pkg/model/project"
+	"github.com/corebox-os/corebox/pkg/model/rehearsal"
+)
+
+// A Repository belongs to one service, or to all services that inherit their backups.
+// Its snapshots have the group as their host, and the service as their tag.
+type Repository struct {
+	Op         *operation.Operation
+	Settings   *project.Backup
+	Service    project.Service
+	Owner      transfer.Owner
+	hostname   string             // in restic's locks
+	IsMisread  bool               // MisreadPassword is in use
+	OnStall    func(cause string) // if set, it hears why restic keeps trying, and "" when that is over
+	HasNoCache bool
+}
+
+// Of returns the repository of a service that has backups.
+func Of(o *operation.Operation, s project.Service) (*Repository, error) {
+	r := &Repository{Op: o, Settings: s.Tasks().Backup, Service: s}
+	if r.Settings == nil {
+		return nil, fmt.Errorf("service %s has no backup on this node", s.Name)
+	}
+	if o.IsExclusive() {
+		if err := o.OpenJournal(); err != nil { // for restic's containers
+			return nil, err
+		}
+	}
+	return r, os.MkdirAll(o.Local.Path("restic"), 0o700)
+}
+
+// IdentifyAs must come before the repository is written to, or a snapshot is chosen. It takes the name of this node.
+func (r *Repository) IdentifyAs(owner transfer.Owner, node string) {
+	r.Owner = owner
+	r.hostname = fmt.Sprintf("%.40s-%.8x", node, sha256.Sum256([]byte(owner.Cluster+" "+node+" "+owner.Group)))
+}
+
+// Redact removes the credentials that only this repository's service knows.
+func (r *Repository) Redact(text string) string {
+	return operation.RedactOf(r.Op.Local, []project.Service{r.Service}, text)
+}
+
+// Snapshots returns the oldest snapshot first, also the snapshots from when the group or the service had another name.
+func (r *Repository) Snapshots(ctx context.Context) ([]transfer.Snapshot, error) {
+	listed, err := Decode[[]transfer.ListedSnapshot](ctx, r, Run{Args: []string{"snapshots"}, isBrief: true})
+	var all []transfer.Snapshot
+	for _, s := range listed {
+		all = append(all, s.Checked())
+	}
+	slices.SortFunc(all, func(a, b transfer.Snapshot) int { return a.Time.Compare(b.Time) })
+	return transfer.WithoutOriginals(all), err
+}
+
+// Open takes the result of a listing, and creates the repository if that is missing.
+func (r *Repository) Open(ctx context.Context, unlisted error, mayCreate bool) error {
+	switch {
+	case unlisted == nil:
+		r.NoteDestination()
+		return nil
+	case !errors.Is(unlisted, restic.ErrNoRepository):
+		return unlisted
+	case !mayCreate:
+		return r.Vanished(unlisted)
+	}
+	if err := r.checkDestination(); err != nil {
+		return err
+	}
+	return r.Create(ctx)
+}
+
+// RemoveStaleLocks is only for an operation that is exclusive.
+//
+// restic takes a lock for stale if nobody has renewed it for 30 minutes, or if it has restic's own hostname and its
+// process is gone. Only this group's operations on this node have that hostname, and no other of them runs now. But
+// restic is process 1 in each container, so noProbes has to tell it that the process is gone.
+func (r *Repository) RemoveStaleLocks(ctx context.Context) error {
+	return r.RunOnce(ctx, Run{Args: []string{"unlock"}, Stdout: io.Discard})
+}
+
+// WasUsed reports whether the service's last good backup went to this repository, which must then exist.
+func (r *Repository) WasUsed(last runs.Record) bool {
+	return !last.Succeeded.IsZero() && last.IsIn(r.Settings.Repository, r.Service.SavedData())
+}
+
+// Vanished explains the absence of a repository that was used.
+func (r *Repository) Vanished(err error) error {
+	return fmt.Errorf("%w, although there were backups; if its disk is not mounted, or it has stayed on another node, bring it back; 'appctl backup -p %s' would create the repository anew", err, r.Op.Local.Group)
+}
+
+// Create never replaces a repository.
+func (r *Repository) Create(ctx context.Context) error {
+	if rehearsal.IsOn(r.Op.Node.Root) {
+		return rehearsal.ErrReadOnly
+	}
+	if r.Settings.IsInherited && r.Settings.IsInDirectory() {
+		_ = os.Mkdir(observe.RealPath(r.Settings.Repository), 0o700) // restic reports the rest
+	}
+	if err := r.Run(ctx, Run{Args: []string{"init"}, Stdout: io.Discard, isBrief: true}); err != nil {
+		return fmt.Errorf("cannot create the repository: %w", err)
+	}
+	r.NoteDestination()
+	if !r.Settings.IsInherited {
+		r.Op.Notef("created the repository of %s", r.Service.Name)
+	}
+	return nil
+}
+
+// TryLock proves that the credentials may write. It waits for no other lock.
+func (r *Repository) TryLock(ctx context.Context) error {
+	beside := *r
+	if beside.hostname != "" { // a backup may run beside this, and must not take the lock for stale
+		beside.hostname += "-p"
+	}
+	return beside.RunOnce(ctx, Run{Args: []string{"cat", "config"}, Stdout: io.Discard, isBrief: true})
+}

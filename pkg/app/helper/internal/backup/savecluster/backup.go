@@ -1,0 +1,236 @@
+// Package savecluster stores the saved cluster in its repository, on a replica, and loads its blobs back. Package session calls it.
+package savecluster
+
+import (
+	"archive/tar"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/moby/moby/api/types/mount"
+
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/diskspace"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/operation"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/repository"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/observe"
+	"github.com/corebox-os/corebox/pkg/app/restic"
+	"github.com/corebox-os/corebox/pkg/app/retention"
+	"github.com/corebox-os/corebox/pkg/app/saved"
+	"github.com/corebox-os/corebox/pkg/app/transfer"
+	"github.com/corebox-os/corebox/pkg/model/project"
+)
+
+// This file saves the cluster itself, on a replica. See docs/adr/0180-the-saved-cluster.md.
+
+// clusterDir has the lock of the work on the saved cluster, and its files while that lasts. It is on the blob store's disk.
+const clusterDir = "/var/lib/corebox/saved-cluster"
+
+// inStaging makes the operation exclusive, and gives it an empty directory. It removes what an interrupted one has left.
+func inStaging(ctx context.Context, r *repository.Repository, work func(dir string) error) error {
+	unlock, err := r.Op.BeginAt(ctx, filepath.Join(r.Op.Node.Root, clusterDir, "lock"))
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	dir := filepath.Join(r.Op.Node.Root, clusterDir, "staging")
+	if err := os.RemoveAll(dir); err != nil {
+		return err
+	}
+	if err := os.Mkdir(dir, 0o700); err != nil {
+		return err
+	}
+	defer func() { _ = os.RemoveAll(dir) }() // the next operation tries again
+	return work(dir)
+}
+
+// A clusterBackup is one attempt to save the cluster.
+type clusterBackup struct {
+	op      *operation.Operation
+	repo    *repository.Repository
+	request transfer.ClusterSave
+	cluster saved.Cluster
+	digests []string            // of its blobs, sorted
+	all     []transfer.Snapshot // with the new one last, once that is proved
+}
+
+// BackUp takes the decoded file of the request. It returns the snapshots that it knows of, also with an error.
+func BackUp(ctx context.Context, r *repository.Repository, cluster saved.Cluster, request transfer.ClusterSave) ([]transfer.Snapshot, error) {
+	r.IdentifyAs(saved.Owner(cluster.ID), cluster.SavedBy)
+	b := &clusterBackup{op: r.Op, repo: r, request: request, cluster: cluster}
+	err := inStaging(ctx, r, func(dir string) error { return b.run(ctx, dir) })
+	return b.all, err
+}
+
+func (b *clusterBackup) run(ctx context.Context, dir string) error {
+	if err := b.openOrCreate(ctx); err != nil {
+		return err
+	}
+	if err := b.stageFiles(dir); err != nil {
+		return err
+	}
+	s, err := b.upload(ctx, dir)
+	if err != nil {
+		return err
+	}
+	if err := b.prove(ctx, s.ID); err != nil {
+		return errors.Join(err, b.discount(ctx, s))
+	}
+	b.all = append(b.all, s)
+	if !b.request.NeedsUpkeep {
+		return nil
+	}
+	if err := b.expire(ctx); err != nil {
+		return fmt.Errorf("the snapshot is saved, but the old ones stay: %w", err)
+	}
+	return nil
+}
+
+func (b *clusterBackup) openOrCreate(ctx context.Context) (err error) {
+	b.all, err = b.repo.Snapshots(ctx)
+	switch isMissing := errors.Is(err, restic.ErrNoRepository); {
+	case isMissing && b.request.MayCreate:
+		return b.repo.Create(ctx)
+	case isMissing:
+		return fmt.Errorf("%w, although there were backups; if its disk is not mounted, bring it back; setting the destination again creates it anew", err)
+	case err == nil && b.request.IsSuspect: // restic may have been killed, and its lock would hold up another node's prune
+		return b.repo.RemoveStaleLocks(ctx)
+	}
+	return err
+}
+
+// stageFiles links the blobs, to which nothing ever writes.
+func (b *clusterBackup) stageFiles(dir string) error {
+	if err := os.Mkdir(filepath.Join(dir, saved.BlobsPath), 0o700); err != nil {
+		return err
+	}
+	for group, digests := range b.cluster.Blobs() {
+		for _, digest := range digests {
+			err := os.Link(blobFile(b.op.Node.Root, group, digest), filepath.Join(dir, saved.BlobsPath, digest))
+			if err != nil && !errors.Is(err, os.ErrExist) { // groups may share it
+				return fmt.Errorf("cannot save an image or the files of %s: %w", group, err)
+			}
+			b.digests = append(b.digests, digest)
+		}
+	}
+	b.digests = slices.Compact(slices.Sorted(slices.Values(b.digests)))
+	return os.WriteFile(filepath.Join(dir, saved.ClusterPath), b.request.File, 0o600)
+}
+
+func (b *clusterBackup) upload(ctx context.Context, dir string) (transfer.Snapshot, error) {
+	s := transfer.Snapshot{Time: b.cluster.Time, Group: saved.Name, Tags: b.cluster.Tags(b.request.By), Paths: []string{saved.BlobsPath, saved.ClusterPath}}
+	args := []string{"backup", "--host", s.Group, "--tag", strings.Join(s.Tags, ","), "--time", s.Time.UTC().Format("2006-01-02 15:04:05.000000000")}
+	// A new link changes the ctime of a blob, whose name says what it has.
+	if made := b.repo.Owner.Made(b.all); len(made) > 0 && !b.request.IsSuspect {
+		args = append(args, "--parent", made[len(made)-1].ID, "--ignore-ctime")
+	} else {
+		args = append(args, "--force")
+	}
+	var mounts []mount.Mount
+	for _, name := range s.Paths {
+		mounts = append(mounts, operation.Bind(filepath.Join(dir, name), name, true))
+	}
+	summary, err := b.repo.BackUp(ctx, repository.Run{Args: append(args, s.Paths...), Mounts: mounts}, b.ownDisks())
+	s.ID = summary.ID
+	if errors.Is(err, restic.ErrIncomplete) && summary.ID != "" {
+		return s, errors.Join(err, b.discount(ctx, s))
+	}
+	if err == nil && summary.ID == "" {
+		err = errors.New("restic has not named the new snapshot")
+	}
+	return s, err
+}
+
+// discount takes a snapshot out of its series, so that it is never chosen unasked and displaces no good one.
+func (b *clusterBackup) discount(ctx context.Context, s transfer.Snapshot) error {
+	return b.repo.Do(ctx, "tag", "--set", strings.Join(transfer.AsIncomplete(s.Tags), ","), s.ID)
+}
+
+func (b *clusterBackup) ownDisks() []string {
+	if b.repo.Settings.IsInDirectory() {
+		return []string{observe.RealPath(b.repo.Settings.Repository)}
+	}
+	return nil
+}
+
+// prove reads the file back as a recovery would. The upkeep also checks the repository, and reads every blob.
+func (b *clusterBackup) prove(ctx context.Context, id string) error {
+	if b.request.NeedsUpkeep {
+		if err := b.repo.Do(ctx, "check", "--no-lock", "--no-cache"); err != nil {
+			return fmt.Errorf("the repository fails its check; if it is damaged, run 'restic repair index' on it: %w", err)
+		}
+	}
+	err := b.repo.ReadFrom(ctx, id, saved.ClusterPath, b.checkFile)
+	if err == nil && b.request.NeedsUpkeep && len(b.digests) > 0 {
+		err = b.repo.ReadFrom(ctx, id, saved.BlobsPath, func(archive io.Reader) error { return checkBlobs(archive, b.digests) })
+	}
+	if err != nil {
+		return fmt.Errorf("the snapshot has failed its trial: %w", err)
+	}
+	return nil
+}
+
+func (b *clusterBackup) checkFile(content io.Reader) error {
+	sum := sha256.New()
+	if _, err := saved.Decode(io.TeeReader(content, sum)); err != nil {
+		return err
+	}
+	if [sha256.Size]byte(sum.Sum(nil)) != sha256.Sum256(b.request.File) {
+		return errors.New("it differs from what was saved")
+	}
+	return nil
+}
+
+// checkBlobs takes a tar archive, which must have a file with each of some digests.
+func checkBlobs(archive io.Reader, digests []string) error {
+	intact := map[string]bool{}
+	for files := tar.NewReader(archive); ; {
+		_, err := files.Next()
+		if errors.Is(err, io.EOF) {
+			break
+		}
+		if err != nil {
+			return err
+		}
+		digest, err := digestOf(files)
+		if err != nil {
+			return err
+		}
+		intact[digest] = true
+	}
+	if at := slices.IndexFunc(digests, func(digest string) bool { return !intact[digest] }); at >= 0 {
+		return fmt.Errorf("the file %s of %s is missing or damaged", digests[at], project.BlobDir)
+	}
+	return nil
+}
+
+// expire applies the setting's retention to each series of this cluster's snapshots.
+func (b *clusterBackup) expire(ctx context.Context) error {
+	made := b.repo.Owner.Made(b.all)
+	isReplaced := !saved.ReplacedAt(b.all, b.cluster.ID).IsZero()
+	if len(made) < 2 || len(b.repo.Settings.Keep) == 0 || isReplaced { // its successor may still need a snapshot
+		return nil
+	}
+	var expired []retention.Expiry
+	for _, s := range retention.GrownSeries(made, made[len(made)-1], time.Time{}) {
+		options := retention.ForgetOptions(b.repo.Owner, s, b.repo.Settings.Keep, b.repo.Settings.KeepWithin)
+		more, err := repository.Decode[[]retention.Expiry](ctx, b.repo, repository.Run{Args: append([]string{"forget", "--dry-run"}, options...)})
+		if err != nil {
+			return err
+		}
+		expired = append(expired, more...)
+	}
+	ids := retention.Expendable(expired, made)
+	if len(ids) == 0 {
+		return nil
+	}
+	return diskspace.WhileItLasts(ctx, b.ownDisks(), func(ctx context.Context) error {
+		return b.repo.Do(ctx, append([]string{"forget", "--prune"}, ids...)...)
+	})
+}
