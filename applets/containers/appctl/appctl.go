@@ -54,7 +54,7 @@ func (a *verbs) app() *ucli.App {
 		Description: "appctl deploy\nappctl logs -f web\nappctl -p shop status",
 		Commands: slices.Concat(
 			ctl.Section("Change", a.changeCommands()),
-			ctl.Section("Inspect", append(a.inspectCommands(), a.copyCommand(), a.forwardCommand())),
+			ctl.Section("Inspect", append(a.inspectCommands(), a.copyCommand(), a.forwardCommand(), a.exportCommand())),
 			ctl.Section("Data", a.dataCommands()),
 		),
 	}

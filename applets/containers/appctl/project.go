@@ -51,7 +51,7 @@ func (a *verbs) inProject(action ucli.ActionFunc) ucli.ActionFunc {
 		if err != nil {
 			return err
 		}
-		isReadOnly := slices.Contains([]string{"ls", "status", "logs", "history", "snapshots"}, ctx.Command.Name) || ctx.Bool("show-password")
+		isReadOnly := slices.Contains([]string{"ls", "status", "logs", "history", "snapshots", "export"}, ctx.Command.Name) || ctx.Bool("show-password")
 		cluster := cmp.Or(ctx.String("context"), a.project.Context)
 		isElsewhere := cluster != a.project.Context && !isReadOnly || ctl.HasCredentialsOption(a.Call, ctx)
 		if a.project.Context != "" && isElsewhere {

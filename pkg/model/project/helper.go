@@ -38,6 +38,10 @@ type LoadRequest struct {
 	Identify bool             // only the Identity is wanted
 	// Earlier has the image that each service has had so far, by service.
 	Earlier map[string]Image
+	// Builds is Inputs.Builds of the revision that has those images.
+	Builds map[string]string
+	// BuildsNothing keeps the images that were built, even if their source is there.
+	BuildsNothing bool
 	// Pull says that the owner asks for the registries' images, also in place of images that have moved in or were built.
 	Pull bool
 	// Old has the services that move in from another host. They keep their images.
@@ -86,6 +90,7 @@ type Loaded struct {
 	Lookups    map[string]Lookup // by tag
 	Options    Options
 	Source     []byte
+	Inputs     Inputs
 	Placements []Placement // in the order of their dependencies
 	Services   []Service   // in the same order
 	Offsets    map[string]int64

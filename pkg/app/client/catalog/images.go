@@ -49,6 +49,7 @@ func (c *Catalog) asTheyRun(ctx context.Context, group string, last []placement.
 func (c *Catalog) addImages(ctx context.Context, request *project.LoadRequest, s source) (err error) {
 	request.Builder, request.Old, request.Pull = s.Builder, s.Old, s.Pull
 	request.Earlier = c.earlierImages(ctx, cmp.Or(s.imagesOf, request.Group))
+	request.Builds, request.BuildsNothing = c.earlierBuilds(ctx, cmp.Or(s.imagesOf, request.Group)), s.buildsNothing
 	if s.imagesOf != "" {
 		request.Pinned, request.KeepsImages = c.pinnedImages(ctx, s.imagesOf), true
 		return nil

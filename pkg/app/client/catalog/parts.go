@@ -93,6 +93,18 @@ func (p *parts) add(what string, plain []byte) (id string, err error) {
 	return id, nil
 }
 
+// addSource leaves out Inputs that are too large, because only an export needs them.
+func (p *parts) addSource(loaded project.Loaded) (id string, err error) {
+	inputs := loaded.Inputs.Encode()
+	packed := project.PackSource(loaded.Source, inputs)
+	if len(packed) > project.MaxPart {
+		return p.add("the Compose file", loaded.Source)
+	}
+	id = p.hash(append(inputs, loaded.Source...))
+	p.fresh[id] = packed
+	return id, nil
+}
+
 func (p *parts) addService(s project.Service) (id string, err error) {
 	plain, _ := json.Marshal(s) // it was JSON before
 	return p.add("service "+s.Name+" with the names of its files", plain)
@@ -116,7 +128,7 @@ func fitsInStore(s project.Service) bool {
 func (p *parts) seal(loaded project.Loaded) (m project.Manifest, err error) {
 	m.Compose, p.blobs = project.Format, map[string]blobstore.Blob{}
 	p.builder = loaded.Builder
-	m.Source, err = p.add("the Compose file", loaded.Source)
+	m.Source, err = p.addSource(loaded)
 	if err != nil {
 		return m, err
 	}

@@ -29,6 +29,8 @@ type source struct {
 	plan.Source
 	isCompose bool   // whatever the files look like
 	imagesOf  string // the former name of the group, whose images stay although their tags may have moved
+	// buildsNothing is for a draft that is only compared.
+	buildsNothing bool
 }
 
 // Read drafts the next revision of a group from any kind of config, with the options of its
@@ -154,6 +156,7 @@ func (c *Catalog) readCompose(ctx context.Context, request project.LoadRequest, 
 	if err != nil {
 		return Draft{}, project.Options{}, err
 	}
+	m.Source = c.sourceFor(ctx, name, m, loaded)
 	d := c.Draft(name, m.Encode())
 	d.Postgres = loaded.Postgres
 	return d, loaded.Options, nil

@@ -225,6 +225,7 @@ func (d *draft) readCredential(value string) ([]byte, error) {
 	if isText {
 		return []byte(value), nil
 	}
+	d.trail.noteWritten(value, value)
 	if !filepath.IsAbs(value) {
 		value = filepath.Join(d.project.WorkingDir, value)
 	}
@@ -235,6 +236,7 @@ func (d *draft) readCredential(value string) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w; give a path relative to the project, or the text itself", errors.Unwrap(err))
 	}
+	d.trail.files[value] = text
 	return text, nil
 }
 

@@ -20,7 +20,11 @@ import (
 func (p *pinner) build(ctx context.Context) error {
 	var services []string
 	for _, name := range p.project.ServiceNames() {
-		if p.isBuilt(ctx, p.project.Services[name]) {
+		isKept, err := p.keepBuilt(p.project.Services[name])
+		if err != nil {
+			return err
+		}
+		if !isKept && p.isBuilt(ctx, p.project.Services[name]) {
 			services = append(services, name)
 		}
 	}
@@ -42,6 +46,24 @@ func (p *pinner) build(ctx context.Context) error {
 		p.known[name], p.built = exported, append(p.built, name)
 	}
 	return nil
+}
+
+// keepBuilt gives a service that lacks its source the image that was built for it, and reports whether it has.
+func (p *pinner) keepBuilt(c types.ServiceConfig) (bool, error) {
+	name := api.GetImageNameOrDefault(c, p.project.Name)
+	earlier, exists := p.earlierImage(c.Name, name)
+	wasBuilt := exists && len(earlier.Blobs) > 0 && !earlier.HasMovedIn()
+	hasNoSource := lacksSource(c) || c.Build != nil && p.request.BuildsNothing
+	if !wasBuilt || !hasNoSource || mayPull(c) && p.request.Pull || p.isOld(c.Name) {
+		return false, nil
+	}
+	before, isRecorded := p.request.Builds[c.Name]
+	if isRecorded && before != p.buildHash(c.Name) {
+		return false, fmt.Errorf("service %s: its section build has changed, and its Dockerfile does not exist; put its source into %s, or undo that change", c.Name, c.Build.Context)
+	}
+	p.warnf("service %s keeps the image that was built for it, because its Dockerfile does not exist", c.Name)
+	p.known[name], p.built = earlier, append(p.built, name)
+	return true, nil
 }
 
 // isBuilt decides between a service's source and its published image, and warns if the file suggests the other.

@@ -88,6 +88,7 @@ func (h header) envFiles(request project.LoadRequest) ([]string, error) {
 // from getting another cluster or other variables, whatever the command.
 func (r *reader) obeyHeader(ctx context.Context, files []*source) (options *cli.ProjectOptions, err error) {
 	h, _ := readHeader(files) // Compose has the better message
+	hasOwnEnvFiles := len(r.request.EnvFiles) > 0
 	r.request.EnvFiles, err = h.envFiles(r.request)
 	if err != nil {
 		return nil, err
@@ -96,6 +97,10 @@ func (r *reader) obeyHeader(ctx context.Context, files []*source) (options *cli.
 		return nil, fmt.Errorf("the project is for the context %s; give --context %[1]s, or change %s.%s", name, extension, contextKey)
 	}
 	options, own, err := r.findVariables(ctx)
+	r.trail.header = h
+	if !hasOwnEnvFiles {
+		r.trail.ofEnvFile = own
+	}
 	if err != nil || h.Settings.EnvFile == "" {
 		return options, err
 	}

@@ -81,7 +81,9 @@ func (d *draft) takeMounts() error {
 			continue
 		}
 		name := fmt.Sprintf("seccomp/%s.%d", d.Name, i)
-		if _, err := d.packFile(filepath.Join(d.project.WorkingDir, profile), name, 0o644); err != nil {
+		source := filepath.Join(d.project.WorkingDir, profile)
+		d.trail.noteOrigin(name, profile, source)
+		if _, err := d.packFile(source, name, 0o644); err != nil {
 			return err
 		}
 		d.config.SecurityOpt[i] = "seccomp=" + onNode(name)

@@ -45,6 +45,7 @@ type reader struct {
 	sources  sources
 	streams  map[string][]byte // what was read from pipes, by their names
 	dollars  dollars
+	trail    trail
 	inserted atomic.Int64 // the bytes that variables have inserted
 
 	mu     sync.Mutex
@@ -75,7 +76,7 @@ func newReader(docker command.Cli, request project.LoadRequest) (*reader, error)
 	return &reader{
 		request: request, docker: docker, compose: service, values: map[string]bool{}, passed: map[string]bool{},
 		sources: sources{seen: map[reference]tally{}, weights: map[string]weight{}, aliased: map[*yaml.Node]bool{}}, streams: map[string][]byte{},
-		dollars: dollars{unset: map[string]bool{}, cut: map[assignment]string{}},
+		dollars: dollars{unset: map[string]bool{}, cut: map[assignment]string{}}, trail: newTrail(),
 	}, err
 }
 
@@ -144,6 +145,7 @@ func (r *reader) read(ctx context.Context) (loaded project.Loaded, err error) {
 		}
 		loaded.Services, loaded.Placements = append(loaded.Services, s), append(loaded.Placements, placement)
 	}
+	loaded.Inputs = r.inputs()
 	r.findNeighbours(loaded.Services)
 	if err := checkTasks(loaded.Services); err != nil {
 		return loaded, err
@@ -185,6 +187,8 @@ func (r *reader) parse(ctx context.Context) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	clear(r.trail.files) // the project may use only some of the variables in its env file
+	clear(r.trail.variables)
 	dir, err := found.GetWorkingDir()
 	if err != nil {
 		return nil, err
@@ -270,6 +274,7 @@ func (r *reader) substitute(text string, lookup template.Mapping) (string, error
 	var cut error
 	text, err := template.Substitute(text, func(variable string) (string, bool) {
 		value, found := lookup(variable)
+		r.noteVariable(variable)
 		cut = cmp.Or(cut, r.dollars.check(variable, value))
 		if value != "" && !isPublic(variable) {
 			r.mu.Lock()

@@ -28,6 +28,7 @@ func (d *draft) takeConfigs() error {
 			d.Hidden = append(d.Hidden, config.Content)
 		case config.File != "":
 			name := path.Join("configs", key)
+			d.trail.noteOrigin(name, d.written.Configs[key].File, config.File)
 			info, err := os.Stat(config.File)
 			if err == nil {
 				err = d.pack(config.File, name, info, false)
@@ -64,6 +65,7 @@ func (d *draft) takeSecrets() error {
 			d.Hidden = append(d.Hidden, secret.Content)
 		default:
 			name := path.Join("secrets", key)
+			d.trail.noteOrigin(name, d.written.Secrets[key].File, secret.File)
 			if err := d.packSecret(secret.File, name); err != nil {
 				return fmt.Errorf("cannot read the secret %s: %w", key, err)
 			}

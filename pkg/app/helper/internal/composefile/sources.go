@@ -246,6 +246,7 @@ func (r *reader) expand(written string, variables types.Mapping) string {
 // locate returns the file that a path with variables names.
 func (r *reader) locate(written, dir string, variables types.Mapping) string {
 	name := r.expand(written, variables)
+	r.trail.noteWritten(name, name)
 	if filepath.IsAbs(name) {
 		return name
 	}
@@ -290,12 +291,13 @@ func (r *reader) addIncluded(ctx context.Context, item *yaml.Node, dir string, v
 	if include.ProjectDirectory != "" {
 		ownDir = r.locate(include.ProjectDirectory, dir, variables)
 	}
+	envDir := dir
 	if len(include.EnvFile) == 0 {
-		include.EnvFile = types.StringList{filepath.Join(ownDir, ".env")}
+		include.EnvFile, envDir = types.StringList{".env"}, ownDir
 	}
 	var envFiles []types.EnvFile
 	for _, written := range include.EnvFile {
-		name := r.locate(written, dir, variables)
+		name := r.locate(written, envDir, variables)
 		if isStream(name) { // Compose reads it again
 			return fmt.Errorf("cannot read %s for an included file: it is a pipe or a device; save it to a file", name)
 		}

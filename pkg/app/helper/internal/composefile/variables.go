@@ -103,6 +103,7 @@ func (r *reader) checkInserted(otherwise error) error {
 func (r *reader) readVariables(ctx context.Context, outer types.Mapping, files []types.EnvFile) (types.Mapping, error) {
 	own := types.Mapping{}
 	lookup := func(variable string) (string, bool) {
+		r.noteVariable(variable)
 		value, found := outer[variable]
 		if !found {
 			value, found = own[variable]
@@ -112,11 +113,13 @@ func (r *reader) readVariables(ctx context.Context, outer types.Mapping, files [
 	for _, file := range files {
 		text, err := r.readOnce(ctx, file.Path)
 		if errors.Is(err, fs.ErrNotExist) && !bool(file.Required) {
+			r.trail.files[file.Path] = []byte{} // so that an export puts no other variables there
 			continue
 		}
 		if err != nil {
 			return nil, cli.Cannot("read", file.Path, err)
 		}
+		r.trail.files[file.Path] = text
 		isUTF16 := bytes.HasPrefix(text, []byte{0xff, 0xfe}) || bytes.HasPrefix(text, []byte{0xfe, 0xff})
 		if isUTF16 { // as Windows PowerShell writes it
 			text = document.Normalize(text)
