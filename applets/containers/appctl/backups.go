@@ -210,7 +210,7 @@ func (a *verbs) setBackups(ctx *ucli.Context, client *apps.Client, i apps.Backup
 	} else {
 		a.Sayf("keep outside the cluster: this command, its password and credentials, and each project with its .env; nothing can be restored without them")
 	}
-	a.Sayf("each application has a repository and a password of its own, but the credentials are shared: a node that has one's data can delete the backups of all")
+	a.Sayf("each application has a repository and a password of its own, but the credentials are shared: a node that has one's data can delete the backups of all, unless the destination is append-only")
 	if offersAlerts {
 		alerts.Offer(ctx.Context, client.Store, alerts.Terminal{In: bufio.NewReader(a.In), Err: a.Err, AsksNothing: i.Yes})
 	}

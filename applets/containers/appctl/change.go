@@ -117,7 +117,7 @@ func (a *verbs) dataCommands() []*ucli.Command {
 		Flags: appverb.ChangeFlags("to", "share-data", "split-data"), Action: a.Action(apps.Move),
 	}, {
 		Name: "backup", ArgsUsage: "[SERVICE...]", Usage: "Back up the data now", Description: "appctl backup",
-		Flags: appverb.ChangeFlags("accept-size"), Action: a.Action(apps.BackUp),
+		Flags: appverb.ChangeFlags("accept-size", "repair"), Action: a.Action(apps.BackUp),
 	}, {
 		Name: "snapshots", ArgsUsage: "[SERVICE...]", Usage: "List the backups", Description: "appctl snapshots db",
 		Flags: append(appverb.Flags("profile"), ctl.BuildOnFlag(), ctl.FormatFlag()), Action: a.withProjectIfGone(a.Snapshots),

@@ -87,6 +87,8 @@ func flagNamed(name string) ucli.Flag {
 		return &ucli.StringFlag{Name: name, Usage: "the `ID` of one service's backup; the others get those that go with it (default: the latest)"}
 	case "accept-size":
 		return toggle("agree that the data has shrunk, so that the larger snapshots may expire")
+	case "repair":
+		return toggle("first repair a repository that has lost files; earlier snapshots then lack the data that the services no longer have")
 	case "data-only":
 		return toggle("keep the present images and definitions, instead of those that wrote the data")
 	case "trust-snapshot":
@@ -137,7 +139,7 @@ func (c *Command) intent(ctx *ucli.Context, verb apps.Verb) (apps.Intent, error)
 		Verb: verb, Application: ctx.Args().First(), Services: ctx.Args().Tail(), Source: c.Source(ctx),
 		Overrides: Overrides(func(option string) []string { return repeated.Of(ctx, option) }),
 		DryRun:    ctx.Bool("dry-run"), Yes: ctx.Bool("yes"), NoWait: ctx.Bool("no-wait"), NoBackup: ctx.Bool("no-backup"),
-		ChangesEnvFile: ctx.Bool("change-env-file"), AcceptsSize: ctx.Bool("accept-size"),
+		ChangesEnvFile: ctx.Bool("change-env-file"), AcceptsSize: ctx.Bool("accept-size"), Repairs: ctx.Bool("repair"),
 	}
 	i.Overrides.Adopt, i.Database = ctx.String("adopt"), ctx.String("upgrade-database")
 	if err := takeOldHost(ctx, &i); err != nil {

@@ -6,56 +6,72 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net/url"
-	"regexp"
+	"slices"
 	"strings"
-	"sync"
 	"syscall"
 )
 
-// CheckRESTURL keeps a URL from restic if that would print it, or parts of it, with its password.
-func CheckRESTURL(repository string) error {
-	address, isREST := strings.CutPrefix(repository, "rest:")
-	if !isREST || !strings.Contains(address, "@") {
-		return nil
-	}
-	if parsed, err := url.Parse(address); err != nil || !strings.HasPrefix(address[len(parsed.Scheme):], "://") {
-		return errors.New("the repository's URL is invalid; use rest:https://USER:PASSWORD@HOST/PATH, and percent-encode special characters in the password, such as %2F for /")
-	}
-	return nil
-}
+// The exit codes of restic. Versions before 0.17 have only the first.
+const (
+	exitIncomplete   = 3 // it has saved a snapshot without some files
+	exitNoRepository = 10
+	exitLocked       = 11
+	exitPassword     = 12
+)
 
-var logins = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`://\S*@`) })
-
-// WithoutLogins is for a URL that passes CheckRESTURL because its password looks like a port and a path, as 123/abc does.
-func WithoutLogins(text string) string { return logins().ReplaceAllString(text, "://***@") }
-
-// exitIncomplete is restic's exit code when it has saved a snapshot without some files.
-const exitIncomplete = 3
-
-// The failures that callers tell apart. Older versions of restic have no exit codes for them.
+// The failures that callers tell apart.
 var (
 	ErrNoRepository = errors.New("the repository does not exist")
 	ErrPassword     = errors.New("the password does not open the repository")
 	ErrLocked       = errors.New("another program has locked the repository; its lock expires 30 minutes after that has died")
 	ErrDamaged      = errors.New("the repository is damaged; 'restic check --read-data' says how to repair it")
 	ErrIncomplete   = errors.New("some files could not be read")
+	// ErrInconsistent is the verdict of a check that has run.
+	ErrInconsistent = errors.New("restic has found errors")
+	// ErrAppendOnly is no fault: such a destination keeps an intruder from deleting the backups.
+	ErrAppendOnly = errors.New("the destination refuses to delete files")
+	// ErrNoConfig is from `restic init`, after an earlier one was interrupted, or the repository has lost that file.
+	ErrNoConfig = errors.New("the repository has files, but no file config")
 )
+
+// ErrorOfCode returns nil unless an exit code says by itself what has failed.
+func ErrorOfCode(code int) error {
+	switch code {
+	case exitNoRepository:
+		return ErrNoRepository
+	case exitLocked:
+		return ErrLocked
+	case exitPassword:
+		return ErrPassword
+	}
+	return nil
+}
 
 // stallRetries is how many retries in a row are more than a passing fault.
 const stallRetries = 4
 
 // Complaints are what restic has written to its standard error.
 type Complaints struct {
+	// OnStall, if set, hears why restic keeps trying, and "" when that is over.
+	OnStall func(cause string)
+
+	Retries int
+	Cause   string // of the last retry
+	// IsRefused says that the destination has refused to delete a file. restic may go on, or try again for minutes.
+	IsRefused bool
+	// HasIgnored says that restic has left out a snapshot that it cannot read.
+	HasIgnored bool
+
 	first     []string
 	last      string
-	Retries   int
-	Cause     string // of the last retry
-	hasUnread bool   // a file that still exists
 	inARow    int    // retries since the last success
-	OnStall   func(cause string)
+	hasUnread bool   // a file that still exists
+	undeleted string // the line about a snapshot that has stayed
+	lostPack  string // the line about a pack that is missing or cut short
+	lockHost  string
 }
 
+// EndStall must follow the end of restic.
 func (c *Complaints) EndStall() {
 	if c.inARow >= stallRetries && c.OnStall != nil {
 		c.OnStall("")
@@ -63,8 +79,10 @@ func (c *Complaints) EndStall() {
 	c.inARow = 0
 }
 
+// Add takes a line of standard error.
 func (c *Complaints) Add(line string) (isRetry bool) {
-	line = plainText(line)
+	line = WithoutLogins(plainText(line))
+	c.recognise(line)
 	if _, rest, found := strings.Cut(line, "returned error, retrying after "); found {
 		_, c.Cause, _ = strings.Cut(rest, ": ")
 		c.Retries++
@@ -87,6 +105,33 @@ func (c *Complaints) Add(line string) (isRetry bool) {
 		c.last = line
 	}
 	return false
+}
+
+// recognise notes what may stand anywhere among many lines.
+func (c *Complaints) recognise(line string) {
+	has := func(text string) bool { return strings.Contains(line, text) }
+	switch {
+	case has("Remove(<") && !has("Remove(<lock/"):
+		c.IsRefused = c.IsRefused || isRefusal(line)
+	case strings.HasPrefix(line, "unable to remove "):
+		c.undeleted = line
+	case strings.HasPrefix(line, "pack ") && (has(": does not exist") || has(": unexpected file size")):
+		c.lostPack = line
+	case has("failed to load snapshot"):
+		c.HasIgnored = true
+	case has("already locked"):
+		_, holder, _ := strings.Cut(line, " by PID ")
+		_, holder, _ = strings.Cut(holder, " on ")
+		c.lockHost, _, _ = strings.Cut(holder, " ")
+	}
+}
+
+// isRefusal knows the words of HTTP servers, of S3 and its kin, and of file systems.
+func isRefusal(line string) bool {
+	refusals := []string{"forbidden", "(403)", " 403", "denied", "unauthorized", "not authorized", "not permitted", "not allowed", "worm protected", "object lock", "immutab"}
+	_, cause, _ := strings.Cut(strings.ToLower(line), ">)")
+	_, cause, _ = strings.Cut(cause, ": ") // after the delay of a retry, which is a number too
+	return slices.ContainsFunc(refusals, func(word string) bool { return strings.Contains(cause, word) })
 }
 
 // plainText returns the message in a line that may be JSON.
@@ -114,6 +159,7 @@ func isAboutAbsence(text string) bool {
 	return strings.Contains(text, "does not exist") && !isAboutKey
 }
 
+// Unreachable is the error of a run that was given up for its retries.
 func (c *Complaints) Unreachable() error {
 	if isAboutAbsence(c.Cause) { // of its bucket
 		return fmt.Errorf("%w: %s", ErrNoRepository, c.Cause)
@@ -121,20 +167,43 @@ func (c *Complaints) Unreachable() error {
 	return fmt.Errorf("cannot reach the repository: %s", c.Cause)
 }
 
+// LostPack returns nil unless `restic check` has missed a file with data so far.
+func (c *Complaints) LostPack() error {
+	if c.lostPack == "" {
+		return nil
+	}
+	return fmt.Errorf("%w: %s", ErrInconsistent, c.lostPack)
+}
+
+// Explain returns the result of a run that has ended by itself. It takes restic's command.
 func (c *Complaints) Explain(verb string, code int) error {
 	text := strings.TrimSpace(strings.ReplaceAll(strings.Join(c.first, " ")+" "+c.last, "Fatal: ", ""))
 	text, _, lacksConfig := strings.Cut(text, " Is there a repository at")
 	switch {
+	case c.IsRefused && verb == "tag": // it has saved the snapshot with the new tags beside the old one
+		return nil
+	case c.IsRefused:
+		return ErrAppendOnly
+	case c.undeleted != "" && verb == "forget": // at which version 0.18 exits with 0
+		return fmt.Errorf("restic cannot delete a snapshot: %s", text)
 	case code == 0, code == exitIncomplete && verb == "backup" && !c.hasUnread: // files come and go in a live backup
 		return nil
 	case code == exitIncomplete && verb == "backup":
 		return fmt.Errorf("%w: %s", ErrIncomplete, text)
+	case code == exitLocked, strings.Contains(text, "already locked"):
+		return &LockedError{Host: c.lockHost, text: text}
+	case ErrorOfCode(code) != nil:
+		return ErrorOfCode(code)
 	case strings.Contains(text, "wrong password"):
 		return ErrPassword
+	case verb == "init" && strings.Contains(text, "repository already contains"):
+		return ErrNoConfig
+	case c.lostPack != "":
+		return c.LostPack()
+	case verb == "check" && strings.Contains(text, "repository contains errors"):
+		return fmt.Errorf("%w: %s", ErrInconsistent, text)
 	case strings.Contains(text, "s3.getCredentials: no credentials found"): // restic has no exit code for that, and advises an option of its own
 		return errors.New("S3 needs the variables AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY; give them with --env, or in a service's backup.environment")
-	case strings.Contains(text, "already locked"):
-		return fmt.Errorf("%w: %s", ErrLocked, text)
 	case strings.Contains(text, "ciphertext verification failed"), strings.Contains(text, "invalid data returned"), strings.Contains(text, "not found in repository"):
 		return fmt.Errorf("%w: %s", ErrDamaged, text)
 	case lacksConfig && (isAboutAbsence(text) || strings.Contains(text, "no such file")):

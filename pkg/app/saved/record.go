@@ -9,6 +9,9 @@ import (
 // Records + NODE is the Record of a replica. Only operators read it.
 const Records = layout.Secrets + "saved/"
 
+// RepairAdvice is in the Failure of a save into a repository that has lost files. Only an owner who was told so gets a repair.
+const RepairAdvice = "setting the destination again with 'appctl backups DESTINATION' repairs it"
+
 // A Record says how a replica has last saved the cluster.
 type Record struct {
 	// Setting is the store's revision of the setting for backups that the last attempt has used.
@@ -27,6 +30,8 @@ type Record struct {
 	Gaps      []string  `json:"gaps,omitempty"`    // what it lacks, and why
 	Scheduled time.Time `json:"scheduled,omitzero"`
 	Checked   time.Time `json:"checked,omitzero"` // when the repository last had its check and its retention
+	// KeepsExpired says that the destination has refused that retention.
+	KeepsExpired bool `json:"keepsExpired,omitempty"`
 
 	// Cluster is the ID that the store had. Formerly has the IDs that it had before it was restored or recovered.
 	Cluster  string     `json:"cluster,omitempty"`

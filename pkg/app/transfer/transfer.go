@@ -113,12 +113,14 @@ type ClusterSave struct {
 	// NeedsUpkeep adds the check of the repository, the trial of all blobs, and retention.
 	NeedsUpkeep bool
 	IsSuspect   bool // the last attempt has failed, so all files are read again
+	Repairs     bool // the repository, if it has lost files
 }
 
 // A Backup is one run for some services, on any number of nodes.
 type Backup struct {
 	Run, By     string // see RunTag and ByTag
 	AcceptsSize bool   // data that has shrunk is as it should be
+	Repairs     bool   `json:",omitempty"` // a repository that has lost files. Release 0.8.0 ignores it
 	// Settings take the place of the settings that services have. Hidden has their values.
 	Settings map[string]project.Backup `json:",omitempty"`
 	Hidden   []string                  `json:",omitempty"`
@@ -150,6 +152,8 @@ type Reply struct {
 	Architecture string `json:",omitempty"` // as Go calls it
 	// LacksDirectory says that SaveCluster has done nothing, because the node does not have the destination's directory.
 	LacksDirectory bool `json:",omitempty"`
+	// KeepsExpired says that the destination has refused to delete the expired snapshots of SaveCluster.
+	KeepsExpired bool `json:",omitempty"`
 }
 
 // A Mount has data. Each node finds its own path for it.

@@ -62,7 +62,7 @@ type Backups struct {
 // Summary returns the lines that follow the table of the data.
 func (b Backups) Summary() []string {
 	if b.Destination == "" {
-		return []string{catalog.ErrNoBackups.Error()}
+		return append([]string{catalog.ErrNoBackups.Error()}, b.expiryAdvice()...)
 	}
 	var bytes uint64
 	for _, d := range b.Data {
@@ -97,7 +97,17 @@ func (b Backups) Summary() []string {
 	if b.HasKubernetes {
 		lines = append(lines, "Kubernetes is not saved this way: it needs the store's own backups")
 	}
-	return lines
+	return append(lines, b.expiryAdvice()...)
+}
+
+// expiryAdvice returns nothing unless a destination keeps the snapshots that have expired.
+func (b Backups) expiryAdvice() []string {
+	ofData := slices.ContainsFunc(b.Repositories, func(r Repository) bool { return r.KeepsExpired })
+	ofCluster := slices.ContainsFunc(b.Saves, func(s ClusterSave) bool { return s.KeepsExpired })
+	if !ofData && !ofCluster {
+		return nil
+	}
+	return []string{runs.AppendOnly}
 }
 
 // Backups returns the setting in effect.

@@ -15,6 +15,8 @@ type Repository struct {
 	IsInherited bool     `json:"inherited"`
 	Bytes       *int64   `json:"bytes"`        // nil until a backup has measured it
 	Growth      *int64   `json:"growthPerDay"` // in bytes, after retention; nil until the second day
+	// KeepsExpired says that the destination refuses to delete the expired snapshots.
+	KeepsExpired bool `json:"keepsExpired,omitempty"`
 }
 
 // Row returns the application, the services, the size and the growth, for people.
@@ -30,13 +32,16 @@ func (r Repository) Row() []string {
 	default:
 		growth = "+" + size.Human(uint64(*r.Growth)) + " a day"
 	}
+	if r.KeepsExpired {
+		growth += "; append-only"
+	}
 	return []string{r.Application, strings.Join(r.Services, ","), bytes, growth}
 }
 
 func (c *Client) repositoriesOf(ctx context.Context, p catalog.Project) (all []Repository, err error) {
 	found, err := c.groups().Repositories(ctx, p)
 	for _, f := range found {
-		r := Repository{Application: p.Draft.Group, Services: f.Services, IsInherited: f.IsInherited, Growth: f.Upkeep.Growth}
+		r := Repository{Application: p.Draft.Group, Services: f.Services, IsInherited: f.IsInherited, Growth: f.Upkeep.Growth, KeepsExpired: f.Upkeep.KeepsExpired}
 		if !f.Upkeep.Measured.IsZero() {
 			r.Bytes = new(f.Upkeep.Size)
 		}

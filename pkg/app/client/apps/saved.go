@@ -24,6 +24,8 @@ type ClusterSave struct {
 	Time       time.Time `json:"time,omitzero"`
 	Failure    string    `json:"failure,omitempty"` // of the last attempt
 	Gaps       []string  `json:"gaps,omitempty"`    // what the snapshot lacks
+	// KeepsExpired says that the destination refuses to delete the expired snapshots.
+	KeepsExpired bool `json:"keepsExpired,omitempty"`
 
 	isInDirectory bool
 }
@@ -54,7 +56,7 @@ func savesOf(s records.Saving, m *records.Cache) (all []ClusterSave, notice stri
 			continue
 		}
 		one := ClusterSave{Node: node, Repository: saved.Repository(*s.Setting).Repository, Snapshot: r.Snapshot, Time: r.Time, Gaps: r.Gaps}
-		one.Failure, one.isInDirectory = r.Failure, s.Setting.IsInDirectory()
+		one.Failure, one.KeepsExpired, one.isInDirectory = r.Failure, r.KeepsExpired, s.Setting.IsInDirectory()
 		if one.isInDirectory || len(savers) == 0 || node == savers[0] {
 			all = append(all, one)
 		}

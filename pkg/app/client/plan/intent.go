@@ -74,6 +74,7 @@ type Intent struct {
 	NoBackup       bool // none is taken before an upgrade
 	ChangesEnvFile bool // the project may name another x-corebox.env-file than at the last deploy
 	AcceptsSize    bool // a backup is of data that has shrunk on purpose
+	Repairs        bool // a backup first repairs its repository
 
 	DryRun bool // the plan is only shown
 	Yes    bool // nothing is asked

@@ -113,7 +113,7 @@ func (j job) take(ctx context.Context, step plan.Step) error {
 	case plan.SaveFirst:
 		return j.SaveFirst(ctx, j.Change, step)
 	case plan.Save:
-		return j.Save(ctx, j.name, step.Services, transfer.Backup{By: transfer.ByOperator, AcceptsSize: j.Intent.AcceptsSize, KeepsUp: j.savedWithoutStop()})
+		return j.Save(ctx, j.name, step.Services, transfer.Backup{By: transfer.ByOperator, AcceptsSize: j.Intent.AcceptsSize, Repairs: j.Intent.Repairs, KeepsUp: j.savedWithoutStop()})
 	case plan.StartProxy:
 		return j.startProxy(ctx, step.Nodes)
 	case plan.StopProxy:

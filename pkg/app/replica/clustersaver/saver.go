@@ -13,6 +13,7 @@ import (
 	"fmt"
 	"runtime"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -211,6 +212,7 @@ func (s *Saver) supervise(ctx context.Context, v view, began time.Time) (_ conte
 // save returns the next record. It runs no restic if the last snapshot has the same content, unless it is forced to.
 func (s *Saver) save(ctx context.Context, v view, by string, isForced bool, now time.Time) (r saved.Record, isSame bool, err error) {
 	r = v.Records[s.Node]
+	wantsRepair := r.Setting != v.Revision && strings.Contains(r.Failure, saved.RepairAdvice)
 	if r.Setting != v.Revision { // the destination may be another
 		r = saved.Record{Setting: v.Revision, Scheduled: now}
 	}
@@ -228,7 +230,7 @@ func (s *Saver) save(ctx context.Context, v view, by string, isForced bool, now 
 		return r, true, nil
 	}
 	e.Time = now.UTC()
-	request := transfer.ClusterSave{By: by, MayCreate: r.Snapshot == "", IsSuspect: r.Failures > 0}
+	request := transfer.ClusterSave{By: by, MayCreate: r.Snapshot == "", IsSuspect: r.Failures > 0 || wantsRepair, Repairs: wantsRepair}
 	request.NeedsUpkeep = request.IsSuspect || now.Sub(r.Checked).Abs() > upkeepInterval
 	request.File, err = e.Encode()
 	if err != nil {
@@ -253,7 +255,7 @@ func (s *Saver) save(ctx context.Context, v view, by string, isForced bool, now 
 		r.Scheduled = now
 	}
 	if request.NeedsUpkeep && !r.LacksDirectory {
-		r.Checked = now
+		r.Checked, r.KeepsExpired = now, reply.KeepsExpired
 	}
 	return r, false, nil
 }

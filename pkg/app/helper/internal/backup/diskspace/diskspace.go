@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -26,6 +27,17 @@ func Spare(dir string) (int64, error) {
 	}
 	reserve := min(max(int64(system.Blocks)*system.Bsize/20, 64<<20), 1<<30)
 	return int64(system.Bavail)*system.Bsize - reserve, nil
+}
+
+// SpareInodes returns how many files may be created in a directory: all but a twentieth of its file system's, from 1,000
+// to 100,000. A file system that has no limit, or does not say, has the most that the type holds.
+func SpareInodes(dir string) int64 {
+	var system unix.Statfs_t
+	if unix.Statfs(dir, &system) != nil || system.Files == 0 || system.Files > math.MaxInt64 {
+		return math.MaxInt64
+	}
+	reserve := min(max(int64(system.Files)/20, 1000), 100_000)
+	return int64(system.Ffree) - reserve
 }
 
 // Require takes the bytes that some directories will get.
@@ -48,6 +60,7 @@ func Require(needed map[string]int64) error {
 	return nil
 }
 
+// Check fails if a directory has less than some bytes to spare.
 func Check(dir string, least int64) error {
 	if spare, err := Spare(dir); err == nil && spare < least { // a write reports any other error
 		return fmt.Errorf("%w: the disk of %s is nearly full, and the rest is left to the services", ErrNoSpace, dir)
@@ -55,21 +68,26 @@ func Check(dir string, least int64) error {
 	return nil
 }
 
-// WhileItLasts is for work whose size nobody knows. It stops the work when any of the given directories has no space to spare.
+// WhileItLasts is for work whose size nobody knows. It stops the work when any of the given directories has no space or no inodes to spare.
 func WhileItLasts(ctx context.Context, dirs []string, work func(context.Context) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	const slack = 16 << 20 // so that work which writes next to nothing goes on when a disk is nearly full already
-	least := map[string]int64{}
+	const inodeSlack = 500
+	least, leastInodes := map[string]int64{}, map[string]int64{}
 	for _, dir := range dirs {
 		spare, _ := Spare(dir) // a write reports that
 		least[dir] = min(0, spare-slack)
+		leastInodes[dir] = min(0, SpareInodes(dir)-inodeSlack)
 	}
 	go func() { // it ends with ctx, or when a dead disk lets it
 		for ticks := time.Tick(20 * time.Millisecond); ctx.Err() == nil; <-ticks {
 			for _, dir := range dirs {
 				if err := Check(dir, least[dir]); err != nil {
 					cancel(err)
+				}
+				if SpareInodes(dir) < leastInodes[dir] {
+					cancel(fmt.Errorf("%w: the disk of %s has nearly run out of inodes, and the rest is left to the services", ErrNoSpace, dir))
 				}
 			}
 		}

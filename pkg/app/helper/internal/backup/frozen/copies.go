@@ -29,6 +29,8 @@ type Choice struct {
 	Budget int64
 	// Limit takes the place of Budget for Lost, and for files that were rewritten within a day, such as databases.
 	Limit int64
+	// Files, unless it is 0, bounds the number of copies as Limit bounds their size. Each takes an inode.
+	Files int64
 	// Lost is from earlier views.
 	Lost []Lost
 	// Last, unless it is 0, is the most that the last Copy copies of files that have no copy yet.
@@ -103,7 +105,8 @@ func (v *View) choose(c Choice) map[fileID]*node {
 	fill := func(candidates []*node, space int64) {
 		slices.SortFunc(candidates, func(a, b *node) int { return cmp.Compare(b.changed, a.changed) })
 		for _, n := range candidates {
-			if used+n.usage <= space {
+			hasInode := c.Files == 0 || int64(len(chosen)) < c.Files
+			if hasInode && used+n.usage <= space {
 				take(n)
 			}
 		}

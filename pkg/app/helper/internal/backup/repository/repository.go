@@ -3,10 +3,8 @@ package repository
 
 import (
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"slices"
 
@@ -30,6 +28,8 @@ type Repository struct {
 	IsMisread  bool               // MisreadPassword is in use
 	OnStall    func(cause string) // if set, it hears why restic keeps trying, and "" when that is over
 	HasNoCache bool
+	// Census, if set, is asked when a lock is in the way.
+	Census func(context.Context) (restic.Census, error)
 }
 
 // Of returns the repository of a service that has backups.
@@ -49,7 +49,7 @@ func Of(o *operation.Operation, s project.Service) (*Repository, error) {
 // IdentifyAs must come before the repository is written to, or a snapshot is chosen. It takes the name of this node.
 func (r *Repository) IdentifyAs(owner transfer.Owner, node string) {
 	r.Owner = owner
-	r.hostname = fmt.Sprintf("%.40s-%.8x", node, sha256.Sum256([]byte(owner.Cluster+" "+node+" "+owner.Group)))
+	r.hostname = restic.Hostname(owner.Cluster, node, owner.Group)
 }
 
 // Redact removes the credentials that only this repository's service knows.
@@ -85,15 +85,6 @@ func (r *Repository) Open(ctx context.Context, unlisted error, mayCreate bool) e
 	return r.Create(ctx)
 }
 
-// RemoveStaleLocks is only for an operation that is exclusive.
-//
-// restic takes a lock for stale if nobody has renewed it for 30 minutes, or if it has restic's own hostname and its
-// process is gone. Only this group's operations on this node have that hostname, and no other of them runs now. But
-// restic is process 1 in each container, so noProbes has to tell it that the process is gone.
-func (r *Repository) RemoveStaleLocks(ctx context.Context) error {
-	return r.RunOnce(ctx, Run{Args: []string{"unlock"}, Stdout: io.Discard})
-}
-
 // WasUsed reports whether the service's last good backup went to this repository, which must then exist.
 func (r *Repository) WasUsed(last runs.Record) bool {
 	return !last.Succeeded.IsZero() && last.IsIn(r.Settings.Repository, r.Service.SavedData())
@@ -112,7 +103,7 @@ func (r *Repository) Create(ctx context.Context) error {
 	if r.Settings.IsInherited && r.Settings.IsInDirectory() {
 		_ = os.Mkdir(observe.RealPath(r.Settings.Repository), 0o700) // restic reports the rest
 	}
-	if err := r.Run(ctx, Run{Args: []string{"init"}, Stdout: io.Discard, isBrief: true}); err != nil {
+	if err := r.initialize(ctx); err != nil {
 		return fmt.Errorf("cannot create the repository: %w", err)
 	}
 	r.NoteDestination()
@@ -120,13 +111,4 @@ func (r *Repository) Create(ctx context.Context) error {
 		r.Op.Notef("created the repository of %s", r.Service.Name)
 	}
 	return nil
-}
-
-// TryLock proves that the credentials may write. It waits for no other lock.
-func (r *Repository) TryLock(ctx context.Context) error {
-	beside := *r
-	if beside.hostname != "" { // a backup may run beside this, and must not take the lock for stale
-		beside.hostname += "-p"
-	}
-	return beside.RunOnce(ctx, Run{Args: []string{"cat", "config"}, Stdout: io.Discard, isBrief: true})
 }

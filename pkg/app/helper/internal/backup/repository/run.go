@@ -38,10 +38,6 @@ const (
 	MaxOutput = 64 << 20
 )
 
-// noProbes is a seccomp profile under which no process seems to exist: restic probes a process with SIGHUP.
-const noProbes = `seccomp={"defaultAction": "SCMP_ACT_ALLOW", "syscalls": [
-	{"names": ["kill", "pidfd_send_signal"], "action": "SCMP_ACT_ERRNO", "args": [{"index": 1, "value": 1, "op": "SCMP_CMP_EQ"}]}]}`
-
 // A Run is one invocation of restic.
 type Run struct {
 	Args    []string
@@ -49,7 +45,9 @@ type Run struct {
 	Stdout  io.Writer // if nil, the operator sees restic's progress
 	isBrief bool      // it is the first contact with the repository
 	Stdin   func(context.Context, io.Writer) error
-	// viewMount, unless it is "", is the mount of a view without which restic must save no snapshot.
+	// stopsAt, unless it is "", is the line of its output at which a check has done enough.
+	stopsAt string
+	// ViewMount, unless it is "", is the mount of a view without which restic must save no snapshot.
 	ViewMount string
 }
 
@@ -89,7 +87,7 @@ func (r *Repository) container(one Run) client.ContainerCreateOptions {
 	if len(one.Mounts) > 0 {
 		host.CapAdd = []string{"SYS_ADMIN"} // for the extended attributes trusted.* and security.*
 	}
-	if one.Args[0] == "unlock" { // see RemoveStaleLocks
+	if one.Args[0] == "unlock" { // see unlockAs
 		host.SecurityOpt = []string{noProbes}
 	}
 	config := &container.Config{
@@ -133,27 +131,34 @@ func (r *Repository) Do(ctx context.Context, args ...string) error {
 	return r.Run(ctx, Run{Args: args, Stdout: io.Discard})
 }
 
+// Run removes the locks that nobody is left to release, and waits a while for any other.
 func (r *Repository) Run(ctx context.Context, one Run) error {
 	if err := cmp.Or(restic.CheckRESTURL(r.Settings.Repository), r.checkDirectory()); err != nil {
 		return err
 	}
-	mayUnlock := r.Op.IsExclusive()
+	unlocked := map[string]bool{} // by hostname
 	for began := time.Now(); ; {
 		err := r.RunOnce(ctx, one)
-		switch {
-		case errors.Is(err, restic.ErrPassword) && r.Settings.MisreadPassword != "":
+		if errors.Is(err, restic.ErrPassword) && r.Settings.MisreadPassword != "" {
 			r.Settings.Environment[project.PasswordVariable], r.Settings.MisreadPassword, r.IsMisread = r.Settings.MisreadPassword, "", true
-		case errors.Is(err, restic.ErrLocked) && mayUnlock:
-			mayUnlock = false
-			if err := r.RemoveStaleLocks(ctx); err != nil {
-				return err
-			}
-		case errors.Is(err, restic.ErrLocked) && time.Since(began) < lockPatience && ctx.Err() == nil:
-			r.Op.Notef("waiting, because %v", err)
-			r.Op.Host().Sleep(ctx, lockPatience/6)
-		default:
+			continue
+		}
+		locked, isLocked := errors.AsType[*restic.LockedError](err)
+		if !isLocked || ctx.Err() != nil {
 			return err
 		}
+		if host := r.unlockerFor(ctx, locked); r.Op.IsExclusive() && !unlocked[host] {
+			unlocked[host] = true
+			if err := r.unlockAs(ctx, host); err != nil {
+				return err
+			}
+			continue
+		}
+		if time.Since(began) >= lockPatience {
+			return err
+		}
+		r.Op.Notef("waiting, because %v", err)
+		r.Op.Host().Sleep(ctx, lockPatience/6)
 	}
 }
 
@@ -172,6 +177,7 @@ func (r *Repository) checkDirectory() error {
 	return fmt.Errorf("the repository's directory %s does not exist on the node; create it, or mount its disk", dir)
 }
 
+// RunOnce is Run without a second attempt.
 func (r *Repository) RunOnce(ctx context.Context, one Run) error {
 	if rehearsal.IsOn(r.Op.Node.Root) && !one.onlyReads() {
 		return rehearsal.ErrReadOnly
@@ -187,6 +193,15 @@ func (r *Repository) RunOnce(ctx context.Context, one Run) error {
 	if one.Stdout == nil {
 		one.Stdout = &pipes.Lines{Each: r.showProgress}
 	}
+	isStopped := false
+	if one.stopsAt != "" {
+		one.Stdout = &pipes.Lines{Each: func(line string) {
+			if line == one.stopsAt { // its standard error is still read to the end
+				isStopped = true
+				_, _ = r.Op.Boxd().ContainerStop(ctx, created.ID, client.ContainerStopOptions{}) // or it ends by itself
+			}
+		}}
+	}
 	ctx, giveUp := context.WithCancelCause(ctx)
 	defer giveUp(nil)
 	if one.isBrief {
@@ -196,7 +211,9 @@ func (r *Repository) RunOnce(ctx context.Context, one Run) error {
 	said := restic.Complaints{OnStall: r.OnStall}
 	defer said.EndStall()
 	code, err := r.Op.Node.Attend(ctx, created.ID, one.Stdin, one.Stdout, &pipes.Lines{Each: func(line string) {
-		switch isRetry := said.Add(restic.WithoutLogins(line)); {
+		switch isRetry := said.Add(line); {
+		case isRetry && said.IsRefused:
+			giveUp(restic.ErrAppendOnly)
 		case isRetry && one.isBrief && said.Retries >= briefRetries:
 			giveUp(said.Unreachable())
 		case isRetry && !one.isBrief && said.Retries == 1:
@@ -206,8 +223,11 @@ func (r *Repository) RunOnce(ctx context.Context, one Run) error {
 	if input, hasFailed := errors.AsType[operation.InputError](err); hasFailed {
 		return operation.OrCause(ctx, input.Unwrap())
 	}
-	if err != nil {
+	if err != nil && !errors.Is(context.Cause(ctx), restic.ErrAppendOnly) {
 		return operation.OrCause(ctx, fmt.Errorf("cannot run restic: %w", err))
+	}
+	if isStopped {
+		return said.LostPack()
 	}
 	return said.Explain(one.Args[0], code)
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"strings"
 
 	"golang.org/x/sys/unix"
 
@@ -66,6 +67,11 @@ func (b *backup) checkInodes(ctx context.Context) error {
 	if !wasReplaced {
 		return err
 	}
-	undeleted := b.repo.Do(ctx, "forget", "--prune", b.snapshot.ID)
+	undeleted := b.repo.Forget(ctx, b.snapshot.ID)
+	if undeleted == nil {
+		undeleted = b.repo.Prune(ctx, b.repo.Disks())
+	} else { // then at least it must not count
+		undeleted = errors.Join(undeleted, b.repo.Do(ctx, "tag", "--set", strings.Join(uncounted(transfer.AsIncomplete(b.snapshot.Tags)), ","), b.snapshot.ID))
+	}
 	return errors.Join(errors.New("its data was replaced during the backup, perhaps by a container that can write to a directory above it"), undeleted)
 }

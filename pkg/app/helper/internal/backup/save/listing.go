@@ -10,7 +10,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/transfer"
 )
 
-// This file lists each repository once for a run of backups, while the first copy of the files is made.
+// This file lists the snapshots and the files of each repository once for a run of backups, while the first copy of the files is made.
 
 // A backupRun has what the backups of one request share, because some backups have the same repository.
 type backupRun struct {
@@ -45,6 +45,8 @@ type sharedRepository struct {
 	isOpen     bool
 	isUnlocked bool
 	all        []transfer.Snapshot // once it is open
+	// checkFiles returns the result of Repository.CheckFiles, which may have run meanwhile. It is nil if a whole check is due.
+	checkFiles func() error
 }
 
 // A listing is the request of one backup for a repository's snapshots.
@@ -65,9 +67,10 @@ func (r *backupRun) share(ctx context.Context, b *backup) error {
 	if err != nil {
 		return err
 	}
-	b.shared = &sharedRepository{upkeep: upkeep{Upkeep: known}}
+	b.shared = &sharedRepository{upkeep: upkeep{Upkeep: known, isRepairing: r.request.Repairs}}
 	r.repositories[b.repo.Settings.Repository] = b.shared
 	if b.repo.Settings.MisreadPassword != "" { // the listing may change the backup's settings
+		b.shared.checkFiles = sync.OnceValue(func() error { return b.repo.CheckFiles(r.lasting) })
 		return nil
 	}
 	l, lister := &listing{of: b, done: make(chan struct{})}, *b.repo // the backup changes its own meanwhile
@@ -76,6 +79,13 @@ func (r *backupRun) share(ctx context.Context, b *backup) error {
 		defer close(l.done)
 		l.all, l.err = lister.Snapshots(r.lasting)
 	})
+	if !b.needsCheck(r.request) {
+		checker := *b.repo
+		checker.OnStall = nil
+		checkFiles := sync.OnceValue(func() error { return checker.CheckFiles(r.lasting) })
+		b.shared.checkFiles = checkFiles
+		r.listings.Go(func() { _ = checkFiles() }) // check takes the result
+	}
 	return nil
 }
 
@@ -115,6 +125,9 @@ func (b *backup) awaitRepository(ctx context.Context) error {
 		if err := b.repo.RemoveStaleLocks(ctx); err != nil {
 			return err
 		}
+	}
+	if err := b.beginRepair(ctx); err != nil {
+		return err
 	}
 	b.earlier = b.shared.all
 	if last := b.last; b.repo.Settings.IsInDirectory() && b.repo.WasUsed(last) && last.Node != b.task.NodeName && transfer.Lacks(b.earlier, last.Snapshot) {

@@ -1,14 +1,17 @@
 package save
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/diskspace"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/repository"
+	"github.com/corebox-os/corebox/pkg/app/restic"
 	"github.com/corebox-os/corebox/pkg/app/retention"
+	"github.com/corebox-os/corebox/pkg/app/runs"
 )
 
 // This file forgets the snapshots that have expired. See docs/adr/0154-trials.md.
@@ -40,15 +43,19 @@ func (b *backup) findExpired(ctx context.Context) error {
 func (b *backup) forget(ctx context.Context, mayPrune bool) error {
 	u := &b.shared.upkeep
 	if len(u.expired) > 0 {
-		args := []string{"forget"}
-		if mayPrune {
-			args = append(args, "--prune")
-		}
-		u.unforgotten = diskspace.WhileItLasts(ctx, b.repo.Disks(), func(ctx context.Context) error { return b.repo.Do(ctx, append(args, u.expired...)...) })
-		u.expired = nil
+		u.unforgotten = b.repo.Forget(ctx, u.expired...)
+		u.expired, u.KeepsExpired = nil, false
 		if mayPrune && u.unforgotten == nil {
-			u.Pruned = time.Now()
+			u.unforgotten = b.prune(ctx)
 		}
+		if errors.Is(u.unforgotten, restic.ErrAppendOnly) {
+			b.op.Notef("%s", runs.AppendOnly)
+			u.KeepsExpired, u.unforgotten = true, nil
+		}
+	}
+	if errors.Is(u.unforgotten, restic.ErrLocked) { // the next backup tries again
+		b.saved.Warning = cmp.Or(b.saved.Warning, "the old snapshots stay for now, because "+restic.ErrLocked.Error())
+		return nil
 	}
 	if u.unforgotten != nil {
 		return fmt.Errorf("the snapshot is saved, but the old ones stay: %w", u.unforgotten)
@@ -56,5 +63,13 @@ func (b *backup) forget(ctx context.Context, mayPrune bool) error {
 	if u.needsExpiry {
 		b.expiredAt = time.Now()
 	}
+	return nil
+}
+
+func (b *backup) prune(ctx context.Context) error {
+	if err := b.repo.Prune(ctx, b.repo.Disks()); err != nil {
+		return err
+	}
+	b.shared.Pruned = time.Now()
 	return nil
 }

@@ -61,9 +61,9 @@ func TestABackupDeletesOnlyExpiredSnapshotsAndNeverTheLastProvedOne(t *testing.T
 	b.repo.Settings.Keep = map[string]int{"daily": 3}
 	require.NoError(t, b.findExpired(t.Context()))
 	require.NoError(t, b.forget(t.Context(), true))
-	require.Len(t, e.Commands, 2)
+	require.Len(t, e.Commands, 3)
 	require.Contains(t, e.Commands[0], "--dry-run")
-	require.Equal(t, "forget --prune monday", e.Commands[1])
+	require.Equal(t, []string{"forget monday", "prune"}, e.Commands[1:])
 }
 
 func TestAnotherApplicationsDumpIsNeverUnused(t *testing.T) {

@@ -8,17 +8,17 @@ import (
 	"slices"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/diskspace"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/policy"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/repository"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/app/restic"
 	"github.com/corebox-os/corebox/pkg/app/runs"
 	"github.com/corebox-os/corebox/pkg/app/transfer"
 	"github.com/corebox-os/corebox/pkg/base/cron"
 )
 
 // This file has the work that a repository needs only once a day: its check, retention, and the measurement of its size.
-// See docs/adr/0154-trials.md.
+// See docs/adr/0154-trials.md and docs/adr/0197-lost-files-and-lost-locks.md.
 
 // freshCheck is for how long retention relies on a check, which another node may have just made.
 const freshCheck = time.Hour
@@ -29,6 +29,8 @@ type upkeep struct {
 	needsCheck   bool
 	needsExpiry  bool
 	isChecked    bool
+	isRepairing  bool // the operator has asked for that
+	hasNewIndex  bool // from that repair
 	checkFailure error
 	expired      []string // the IDs of the snapshots to forget
 	unforgotten  error
@@ -64,16 +66,40 @@ func (b *backup) lastExpiry() time.Time {
 	return b.last.Expired
 }
 
-// planUpkeep adds what the service needs. A deploy relies on its snapshot at once, and waits for nothing else.
-func (b *backup) planUpkeep(request transfer.Backup) {
-	isForUpgrade := request.By == transfer.ByDeploy
-	needsExpiry := !isForUpgrade && b.isDue(b.lastExpiry(), request)
+// needsExpiry is false for a deploy, which waits for nothing but its snapshot, and for a repair, which gives snapshots other IDs.
+func (b *backup) needsExpiry(request transfer.Backup) bool {
+	return request.By != transfer.ByDeploy && !request.Repairs && b.isDue(b.lastExpiry(), request)
+}
+
+// needsCheck is true whenever somebody waits for the backup, and is about to rely on it.
+func (b *backup) needsCheck(request transfer.Backup) bool {
+	isAwaited := request.By != transfer.BySchedule
 	mayBeDamaged := b.last.Failure != "" // restic does not always tell damage from other failures
-	isStale := needsExpiry && time.Since(b.shared.Checked) > freshCheck
-	if isForUpgrade || mayBeDamaged || isStale || b.isDue(b.shared.Checked, request) {
-		b.shared.needsCheck = true
+	isStale := b.needsExpiry(request) && time.Since(b.shared.Checked) > freshCheck
+	return isAwaited || mayBeDamaged || isStale || b.isDue(b.shared.Checked, request)
+}
+
+// planUpkeep adds what the service needs.
+func (b *backup) planUpkeep(request transfer.Backup) {
+	b.shared.needsCheck = b.shared.needsCheck || b.needsCheck(request)
+	b.shared.needsExpiry = b.shared.needsExpiry || b.needsExpiry(request)
+}
+
+// beginRepair must come BEFORE the upload, which then reads all files again.
+func (b *backup) beginRepair(ctx context.Context) error {
+	u := &b.shared.upkeep
+	if !u.isRepairing {
+		return nil
 	}
-	b.shared.needsExpiry = b.shared.needsExpiry || needsExpiry
+	b.isSuspect = true
+	if u.hasNewIndex {
+		return nil
+	}
+	if err := b.repo.RepairIndex(ctx); err != nil {
+		return err
+	}
+	u.hasNewIndex = true
+	return nil
 }
 
 // keepUp checks the repositories, proves the new snapshots, and only then forgets the snapshots that have expired.
@@ -103,17 +129,24 @@ func keepUp(ctx context.Context, all []*backup, request transfer.Backup) {
 // After a failure each backup checks again, until the repository is repaired.
 func (b *backup) check(ctx context.Context) error {
 	u := &b.shared.upkeep
+	if !u.needsCheck && b.shared.checkFiles != nil {
+		u.needsCheck = b.shared.checkFiles() != nil // the whole check has the last word
+	}
 	if u.needsCheck && !u.isChecked {
-		err := diskspace.WhileItLasts(ctx, b.repo.Disks(), func(ctx context.Context) error { return b.repo.Do(ctx, "check", "--no-lock") })
-		if errors.Is(err, diskspace.ErrNoSpace) { // for its cache
-			err = b.repo.Do(ctx, "check", "--no-lock", "--no-cache")
+		check := b.repo.Check
+		if u.isRepairing {
+			check = b.repo.CheckAfterRepair
 		}
+		err := check(ctx)
 		u.isChecked, u.checkFailure, u.Checked = ctx.Err() == nil, err, time.Now()
 	}
 	if u.checkFailure != nil {
 		u.Checked = time.Time{}
 		err := b.reject(ctx, u.checkFailure)
-		return fmt.Errorf("the repository fails its check; if it is damaged, run 'restic repair index' on it and back up again, and only if that fails too, 'restic repair snapshots --forget': %w", err)
+		if errors.Is(err, restic.ErrInconsistent) && !u.isRepairing {
+			return fmt.Errorf("the repository fails its check, so this backup may not be restorable; 'appctl backup -p %s --repair' repairs it, and backs up again: %w", b.op.Local.Group, err)
+		}
+		return fmt.Errorf("the repository fails its check: %w", err)
 	}
 	b.saved.Node, b.saved.Snapshot, b.saved.Point = b.task.NodeName, b.snapshot.Time, b.capture.point
 	b.saved.Added += b.taken.added

@@ -25,7 +25,7 @@ func TestWhichUpkeepABackupNeeds(t *testing.T) {
 		checks, expires  bool
 	}{
 		"an ordinary run":                  {transfer.BySchedule, "", recent, recent, false, false},
-		"an operator's":                    {transfer.ByOperator, "", recent, recent, false, false},
+		"an operator's":                    {transfer.ByOperator, "", recent, recent, true, false},
 		"after a day":                      {transfer.ByOperator, "", old, old, true, true},
 		"after release 0.7.0":              {transfer.BySchedule, "", time.Time{}, time.Time{}, true, true},
 		"another service has found damage": {transfer.BySchedule, "", time.Time{}, recent, true, false},

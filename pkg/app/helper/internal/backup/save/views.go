@@ -55,7 +55,7 @@ func (b *backup) since() time.Time {
 
 // choiceFor takes the size of some data, and the space that the disk of its copies can spare.
 func (b *backup) choiceFor(c *stagedCopy, bytes, spare int64) frozen.Choice {
-	choice := frozen.Choice{Since: b.since(), Budget: max(bytes/budgetShare, leastBudget), Limit: spare / 2, Lost: b.attempts.lost}
+	choice := frozen.Choice{Since: b.since(), Budget: max(bytes/budgetShare, leastBudget), Limit: b.shareOf(spare), Lost: b.attempts.lost}
 	isDearToRepeat := c.stops || len(c.servers) > 0
 	if b.attempts.failed > 0 || isDearToRepeat {
 		choice.Budget = bytes
@@ -66,10 +66,15 @@ func (b *backup) choiceFor(c *stagedCopy, bytes, spare int64) frozen.Choice {
 	if b.attempts.failed > 1 {
 		choice.Since = time.Time{}
 	}
-	if b.attempts.failed == maxAttempts-1 {
-		choice.Limit = spare - spare/10
-	}
 	return choice
+}
+
+// shareOf returns how much of the spare bytes or inodes of a disk the copies of this attempt may take.
+func (b *backup) shareOf(spare int64) int64 {
+	if b.attempts.failed == maxAttempts-1 {
+		return spare - spare/10
+	}
+	return spare / 2
 }
 
 // beginView leaves a copy without a view if its data or the node cannot have one.
@@ -103,6 +108,7 @@ func (c *stagedCopy) beginView(ctx context.Context, b *backup) error {
 		return nil
 	}
 	c.choice = b.choiceFor(c, bytes, spare)
+	c.choice.Files = max(1, b.shareOf(diskspace.SpareInodes(dir)))
 	return c.view.Settle(ctx, min(budget, c.choice.Limit))
 }
 

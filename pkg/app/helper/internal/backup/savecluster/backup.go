@@ -16,7 +16,6 @@ import (
 
 	"github.com/moby/moby/api/types/mount"
 
-	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/diskspace"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/operation"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/repository"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/observe"
@@ -58,19 +57,38 @@ type clusterBackup struct {
 	cluster saved.Cluster
 	digests []string            // of its blobs, sorted
 	all     []transfer.Snapshot // with the new one last, once that is proved
+
+	keepsExpired bool // the destination has refused to delete them
 }
 
-// BackUp takes the decoded file of the request. It returns the snapshots that it knows of, also with an error.
-func BackUp(ctx context.Context, r *repository.Repository, cluster saved.Cluster, request transfer.ClusterSave) ([]transfer.Snapshot, error) {
+// BackUp takes the decoded file of the request. The reply has the snapshots that it knows of, also with an error.
+func BackUp(ctx context.Context, r *repository.Repository, cluster saved.Cluster, request transfer.ClusterSave) (transfer.Reply, error) {
 	r.IdentifyAs(saved.Owner(cluster.ID), cluster.SavedBy)
+	r.Census = func(context.Context) (restic.Census, error) { return censusOf(cluster), nil }
 	b := &clusterBackup{op: r.Op, repo: r, request: request, cluster: cluster}
 	err := inStaging(ctx, r, func(dir string) error { return b.run(ctx, dir) })
-	return b.all, err
+	return transfer.Reply{Snapshots: b.all, KeepsExpired: b.keepsExpired}, err
+}
+
+func censusOf(cluster saved.Cluster) restic.Census {
+	c := restic.Census{Cluster: cluster.ID}
+	for _, n := range cluster.Nodes {
+		c.Members = append(c.Members, n.Name)
+	}
+	for _, ancestor := range cluster.Replaces {
+		c.Replaced = append(c.Replaced, ancestor.ID)
+	}
+	return c
 }
 
 func (b *clusterBackup) run(ctx context.Context, dir string) error {
 	if err := b.openOrCreate(ctx); err != nil {
 		return err
+	}
+	if b.request.Repairs && b.repo.Check(ctx) != nil {
+		if err := b.repo.RepairIndex(ctx); err != nil {
+			return err
+		}
 	}
 	if err := b.stageFiles(dir); err != nil {
 		return err
@@ -83,10 +101,12 @@ func (b *clusterBackup) run(ctx context.Context, dir string) error {
 		return errors.Join(err, b.discount(ctx, s))
 	}
 	b.all = append(b.all, s)
-	if !b.request.NeedsUpkeep {
+	if !b.request.NeedsUpkeep || b.request.Repairs { // which may have given snapshots other IDs
 		return nil
 	}
-	if err := b.expire(ctx); err != nil {
+	err = b.expire(ctx)
+	b.keepsExpired = errors.Is(err, restic.ErrAppendOnly)
+	if err != nil && !b.keepsExpired {
 		return fmt.Errorf("the snapshot is saved, but the old ones stay: %w", err)
 	}
 	return nil
@@ -159,12 +179,10 @@ func (b *clusterBackup) ownDisks() []string {
 	return nil
 }
 
-// prove reads the file back as a recovery would. The upkeep also checks the repository, and reads every blob.
+// prove reads the file back as a recovery would. The upkeep also reads every blob.
 func (b *clusterBackup) prove(ctx context.Context, id string) error {
-	if b.request.NeedsUpkeep {
-		if err := b.repo.Do(ctx, "check", "--no-lock", "--no-cache"); err != nil {
-			return fmt.Errorf("the repository fails its check; if it is damaged, run 'restic repair index' on it: %w", err)
-		}
+	if err := b.check(ctx); err != nil {
+		return err
 	}
 	err := b.repo.ReadFrom(ctx, id, saved.ClusterPath, b.checkFile)
 	if err == nil && b.request.NeedsUpkeep && len(b.digests) > 0 {
@@ -172,6 +190,24 @@ func (b *clusterBackup) prove(ctx context.Context, id string) error {
 	}
 	if err != nil {
 		return fmt.Errorf("the snapshot has failed its trial: %w", err)
+	}
+	return nil
+}
+
+// check is needed because restic uploads nothing that the repository's index has, even if its file is gone.
+func (b *clusterBackup) check(ctx context.Context) error {
+	check := b.repo.CheckFiles
+	if b.request.Repairs {
+		check = b.repo.CheckAfterRepair
+	} else if b.request.NeedsUpkeep {
+		check = b.repo.Check
+	}
+	err := check(ctx)
+	if errors.Is(err, restic.ErrInconsistent) && !b.request.Repairs {
+		return fmt.Errorf("the repository fails its check; %s: %w", saved.RepairAdvice, err)
+	}
+	if err != nil {
+		return fmt.Errorf("the repository fails its check: %w", err)
 	}
 	return nil
 }
@@ -230,7 +266,8 @@ func (b *clusterBackup) expire(ctx context.Context) error {
 	if len(ids) == 0 {
 		return nil
 	}
-	return diskspace.WhileItLasts(ctx, b.ownDisks(), func(ctx context.Context) error {
-		return b.repo.Do(ctx, append([]string{"forget", "--prune"}, ids...)...)
-	})
+	if err := b.repo.Forget(ctx, ids...); err != nil {
+		return err
+	}
+	return b.repo.Prune(ctx, b.ownDisks())
 }

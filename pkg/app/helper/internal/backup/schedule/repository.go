@@ -4,17 +4,21 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"path"
 	"slices"
+	"strings"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/operation"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/repository"
+	"github.com/corebox-os/corebox/pkg/app/restic"
 	"github.com/corebox-os/corebox/pkg/app/saved"
 	"github.com/corebox-os/corebox/pkg/app/supply"
 	"github.com/corebox-os/corebox/pkg/app/transfer"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
 // ReadLineage needs no quorum. It returns the zero value for a key that is missing.
@@ -35,7 +39,37 @@ func ReadLineage[T saved.Recovery | time.Time](ctx context.Context, store client
 func (t *Task) Identify(ctx context.Context, r *repository.Repository) error {
 	cluster, err := transfer.ClusterID(ctx, t.Store)
 	r.IdentifyAs(transfer.Owner{Cluster: cluster, Group: t.Group, Service: r.Service.Name}, t.NodeName)
+	r.Census = func(ctx context.Context) (restic.Census, error) { return t.census(ctx, cluster) }
 	return err
+}
+
+// census asks a quorum, because a node that has just joined must count as a member.
+func (t *Task) census(ctx context.Context, cluster string) (restic.Census, error) {
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	c := restic.Census{Cluster: cluster}
+	recovery, err := ReadLineage[saved.Recovery](ctx, t.Store, layout.Recovery)
+	if err != nil {
+		return c, err
+	}
+	for _, ancestor := range recovery.Replaces {
+		c.Replaced = append(c.Replaced, ancestor.ID)
+	}
+	members, err := t.Store.Get(ctx, layout.Nodes, clientv3.WithPrefix(), clientv3.WithKeysOnly())
+	if err != nil {
+		return c, fmt.Errorf("cannot list the nodes: %w", err)
+	}
+	for _, kv := range members.Kvs {
+		c.Members = append(c.Members, strings.TrimPrefix(string(kv.Key), layout.Nodes))
+	}
+	records, err := t.Store.Get(ctx, layout.Runs+t.Group+".", clientv3.WithPrefix(), clientv3.WithKeysOnly())
+	if err != nil {
+		return c, fmt.Errorf("cannot list the last runs: %w", err)
+	}
+	for _, kv := range records.Kvs { // which end with NODE/last
+		c.Known = append(c.Known, path.Base(path.Dir(string(kv.Key))))
+	}
+	return c, nil
 }
 
 // Repository is for a service that the node runs. With an error it returns nil only if that has no backups here.

@@ -55,7 +55,7 @@ func (s *session) saveCluster(ctx context.Context, request *transfer.ClusterSave
 	if err := s.getImages(ctx); err != nil {
 		return reply, err
 	}
-	reply.Snapshots, err = savecluster.BackUp(ctx, r, cluster, *request)
+	reply, err = savecluster.BackUp(ctx, r, cluster, *request)
 	if err != nil {
 		reply.Failures = map[string]string{saved.Tag: r.Redact(err.Error())}
 	}

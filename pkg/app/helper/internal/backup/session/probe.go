@@ -141,11 +141,7 @@ func probeRepository(ctx context.Context, r *repository.Repository, t *schedule.
 	case len(r.Owner.Own(all)) == 0 && len(r.Owner.Complete(all)) > 0 && !wasRestored(r):
 		return fmt.Errorf("the repository has snapshots from another cluster; if the service lacks that data, bring it back with 'appctl restore -p %s %s'", r.Op.Local.Group, r.Service.Name)
 	}
-	err = r.TryLock(ctx)
-	if errors.Is(err, restic.ErrLocked) {
-		return nil
-	}
-	return err
+	return r.TryLock(ctx)
 }
 
 func wasRestored(r *repository.Repository) bool {

@@ -32,6 +32,7 @@ func verbsOfTransfers(t *testing.T) (verbs []transfer.Verb) {
 func TestADeployerCanNeitherReadNorReplaceData(t *testing.T) {
 	refused := []transfer.Request{
 		{Verb: transfer.BackUp, Backup: transfer.Backup{AcceptsSize: true}},
+		{Verb: transfer.BackUp, Backup: transfer.Backup{Repairs: true}},
 		{Verb: transfer.BackUp, Backup: transfer.Backup{Settings: map[string]project.Backup{"db": {}}}},
 	}
 	for _, verb := range verbsOfTransfers(t) {
