@@ -17,6 +17,7 @@ import (
 type Snapshot struct {
 	ID       string    `json:"id"`
 	Original string    `json:"original,omitempty"` // its ID before it got another tag
+	Parent   string    `json:"parent,omitempty"`   // the snapshot that restic has compared the files with
 	Tree     string    `json:"tree,omitempty"`     // the ID of its content
 	Time     time.Time `json:"time"`
 	Group    string    `json:"hostname"`
@@ -57,6 +58,9 @@ const (
 	// only once the service has a snapshot with the same DumpTag.
 	DumpTag   = "dump="
 	DumpOfTag = "dump-of="
+
+	// BackupTag has the number of its backup, which release 0.8.0 has not written. Package backups has the tags of the record.
+	BackupTag = "backup="
 )
 
 // The values of ByTag, CopyTag, StateTag and TrialTag.
@@ -89,6 +93,29 @@ func (s Snapshot) Tag(beginning string) string {
 	}
 	return ""
 }
+
+// Service returns the name that its service had, or "".
+func (s Snapshot) Service() string { return cmp.Or(s.Tags...) }
+
+// Number returns that of its backup, or 0.
+func (s Snapshot) Number() int { return s.count(BackupTag) }
+
+// Revision returns the revision that has written its data, or 0 if that is not known.
+func (s Snapshot) Revision() int { return s.count(RevisionTag) }
+
+func (s Snapshot) count(beginning string) int {
+	number, err := strconv.ParseUint(s.Tag(beginning), 10, 30)
+	if err != nil { // it may have no such tag
+		return 0
+	}
+	return int(number)
+}
+
+// IsIncomplete reports whether it lacks files.
+func (s Snapshot) IsIncomplete() bool { return s.Tag(StateTag) == Incomplete }
+
+// IsEmpty reports whether it has no more data than a new instance.
+func (s Snapshot) IsEmpty() bool { return s.Trial() == Empty || s.Tag(TablesTag) == "0" }
 
 // Bytes returns the size of the data, or 0 if it is not known.
 func (s Snapshot) Bytes() int64 {
@@ -211,11 +238,26 @@ func Lacks(all []Snapshot, made time.Time) bool {
 	return !made.IsZero() && !slices.ContainsFunc(all, func(s Snapshot) bool { return !s.Time.Before(made) })
 }
 
-// WithoutOriginals drops the snapshots that have a copy with other tags. A repository that is append-only keeps both.
+// WithoutOriginals leaves one copy of each snapshot that has got other tags. A repository that is append-only keeps them all.
 func WithoutOriginals(all []Snapshot) []Snapshot {
-	copied := map[string]bool{}
+	latest := map[string]Snapshot{}
 	for _, s := range all {
-		copied[s.Original] = true
+		first := cmp.Or(s.Original, s.ID)
+		if other, exists := latest[first]; !exists || s.progress() > other.progress() {
+			latest[first] = s
+		}
 	}
-	return slices.DeleteFunc(all, func(s Snapshot) bool { return copied[s.ID] })
+	return slices.DeleteFunc(all, func(s Snapshot) bool { return latest[cmp.Or(s.Original, s.ID)].ID != s.ID })
+}
+
+// progress is higher for a later copy of a snapshot. A verdict may remove a tag, and all else adds some.
+func (s Snapshot) progress() int {
+	const verdict = 1 << 20
+	switch {
+	case s.Original == "":
+		return 0
+	case s.IsIncomplete(), s.Trial() == Failed:
+		return verdict + len(s.Tags)
+	}
+	return 1 + len(s.Tags)
 }

@@ -1,0 +1,126 @@
+package backups
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/app/transfer"
+	"github.com/corebox-os/corebox/pkg/model/project"
+)
+
+const day = 24 * time.Hour
+
+func keeping(keep map[string]int, within time.Duration) *shop {
+	w := newShop()
+	w.keep["db"], w.keep["web"] = KeepTags(keep, within), KeepTags(keep, within)
+	return w
+}
+
+func (w *shop) numbers() (all []int) {
+	for _, b := range Read(w.listing, "shop") {
+		all = append(all, b.Number)
+	}
+	return all
+}
+
+func TestWhichBackupsStay(t *testing.T) {
+	var whole run
+	manual, onlyDB := run{by: transfer.ByOperator}, run{services: []string{"db"}}
+	for name, c := range map[string]struct {
+		runs  []run
+		pause time.Duration
+		want  []int
+	}{
+		"the last two":                 {[]run{whole, whole, whole, whole}, time.Hour, []int{3, 4}},
+		"one by hand counts by itself": {[]run{whole, whole, manual, manual, manual}, time.Hour, []int{1, 2, 3, 4, 5}},
+		"it stays for a week":          {append([]run{manual, manual, manual}, make([]run, 6)...), day, []int{2, 3, 8, 9}},
+		"a passed trial":               {[]run{db("trial=restored"), db("trial=verified"), whole, whole, whole}, time.Hour, []int{1, 2, 4, 5}},
+		"shrunk data":                  {[]run{whole, whole, whole, db("state=shrunk")}, time.Hour, []int{1, 2, 3, 4}},
+		"failed trials":                {[]run{whole, whole, db("trial=failed"), db("trial=failed")}, time.Hour, []int{1, 2, 3, 4}},
+		"deaths displace nothing":      {[]run{whole, whole, {diesAfter: 1}, {diesAfter: 1}}, time.Hour, []int{1, 2, 3, 4}},
+		"an incomplete one":            {append([]run{{services: []string{"db"}, tags: map[string]string{"db": "state=incomplete"}}}, make([]run, 7)...), day, []int{7, 8}},
+		"a service that is left out":   {[]run{whole, whole, whole, onlyDB, onlyDB, onlyDB}, time.Hour, []int{2, 3, 5, 6}},
+		"another cluster":              {[]run{{cluster: "lost"}, whole, whole, whole}, time.Hour, []int{1, 3, 4}},
+		"those of 0.8.0":               {[]run{{isOf080: true}, {isOf080: true}, whole}, time.Hour, []int{0, 1}},
+		"a clock was ahead":            {[]run{{skew: year}, whole, whole, whole}, time.Hour, []int{3, 4}},
+		"a clock jumps":                {[]run{whole, whole, whole, {skew: year}}, time.Hour, []int{2, 3, 4}},
+	} {
+		w := keeping(map[string]int{"last": 2}, 0)
+		for _, r := range c.runs {
+			w.backUpAfter(c.pause, r)
+		}
+		w.expire("ours", "db", "web")
+		require.Equal(t, c.want, w.numbers(), name)
+	}
+}
+
+func TestTheDefaultOverAYear(t *testing.T) {
+	w := keeping(project.DefaultKeep(), 48*time.Hour)
+	for range 365 {
+		w.backUpAfter(day, run{})
+		w.expire("ours", "db", "web")
+	}
+	var days []string
+	for _, b := range Read(w.listing, "shop") {
+		days = append(days, b.Time.Format("01-02"))
+	}
+	require.Equal(t, []string{"08-31", "09-30", "10-31", "11-30", "12-12", "12-19", "12-26", "12-27", "12-28", "12-29", "12-30", "12-31", "01-01"}, days)
+}
+
+func TestAWrongClockEmptiesNoWindow(t *testing.T) {
+	for _, skew := range []time.Duration{year, -year} {
+		w := keeping(project.DefaultKeep(), 48*time.Hour)
+		for hour := range 20 {
+			r := run{}
+			if hour >= 10 && hour < 14 {
+				r.skew = skew
+			}
+			w.backUp(r)
+			require.Empty(t, w.expire("ours", "db", "web"), "%v, hour %d", skew, hour)
+		}
+	}
+}
+
+func TestABackupFromAWrongClockTakesNoPlaceOfAMonth(t *testing.T) {
+	w := keeping(map[string]int{"monthly": 2}, 0)
+	w.backUp(run{})
+	w.backUpAfter(31*day, run{})
+	w.backUp(run{skew: year})
+	w.backUp(run{})
+	w.backUp(run{})
+	w.expire("ours", "db", "web")
+	require.Equal(t, []int{1, 5}, w.numbers())
+}
+
+func TestEachServiceHoldsWholeBackups(t *testing.T) {
+	fill := func(web map[string]int) *shop {
+		w := keeping(map[string]int{"last": 1}, 0)
+		w.keep["web"] = KeepTags(web, 0)
+		for range 4 {
+			w.backUp(run{})
+		}
+		w.backUp(run{services: []string{"db"}})
+		return w
+	}
+	require.ElementsMatch(t, []string{"db1-", "web1-"}, fill(map[string]int{"last": 3}).expire("ours", "db", "web"))
+	require.Empty(t, fill(nil).expire("ours", "db", "web"), "web keeps all")
+	require.Empty(t, fill(map[string]int{"fortnightly": 1}).expire("ours", "db", "web"), "a later release may know that")
+	require.Len(t, fill(nil).expire("ours", "db"), 6, "a removed service holds only its last")
+	spared := Retention{Cluster: "ours", Group: "shop", Project: []string{"db", "web"}, Spared: []string{"web1-"}}
+	require.Empty(t, Expired(fill(map[string]int{"last": 3}).listing, spared))
+}
+
+func TestADumpGoesWithItsSnapshot(t *testing.T) {
+	w := keeping(map[string]int{"last": 1}, 0)
+	w.backUp(db("dump=a"))
+	w.backUp(db("dump=b"))
+	for _, dump := range []string{"a", "b", "c"} {
+		w.listing = append(w.listing, transfer.Snapshot{ID: dump, Group: "shop", Tags: []string{"dump-of=db", "cluster=ours", "dump=" + dump}})
+	}
+	r := Retention{Cluster: "ours", Group: "shop", Project: []string{"db", "web"}}
+	require.ElementsMatch(t, []string{"db1-", "web1-", "a"}, Expired(w.listing, r), "a backup may be about to use c")
+	r.Idle = []string{"db"}
+	require.ElementsMatch(t, []string{"db1-", "web1-", "a", "c"}, Expired(w.listing, r))
+}
