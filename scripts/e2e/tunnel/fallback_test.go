@@ -3,6 +3,7 @@
 package tunnel
 
 import (
+	"net/netip"
 	"testing"
 
 	"github.com/corebox-os/corebox/scripts/internal/lab"
@@ -18,11 +19,17 @@ func TestAFallbackAndTheWayBack(t *testing.T) {
 	w.Host("cp", sequence.Build(t)+"/corebox", second.Dir+"/var/corebox")
 	w.Check(w.Do("join node2"))
 
+	// That release sends to a floating address in clear, which a warning has to say. All else stays encrypted.
+	floating4, floating6 := w.network.floating()
+	w.wire.excuse(netip.MustParseAddr(floating4), netip.MustParseAddr(floating6))
 	second.Run(`mount --bind /var/corebox "$(realpath /usr/bin/noded)"; systemctl restart boxd noded`)
 	w.Check(w.checkAllFlow())
 	for _, n := range []*lab.Node{first, second} { // each release reads the other's status
 		n.AwaitLines(2, " healthy .* encrypted", "nodectl nodes")
 	}
+	first.AwaitLines(1, "warning: tunnel floating", "nodectl problems || :")
 
-	w.Check(w.Do("reboot node2"))
+	w.Check(w.Do("reboot node2")) // which waits until the warning is gone
+	w.wire.excuse()
+	w.Check(w.check())
 }
