@@ -198,7 +198,7 @@ func (r *run) read(name string, in io.Reader) {
 	if r.names > 0 {
 		shown = name
 	}
-	search := r.search
+	search := &r.search
 	search.SkipBinary = r.noBinary
 	result, err := search.Run(r.call.Out, shown, in)
 	if err != nil && !errors.Is(err, io.EOF) {

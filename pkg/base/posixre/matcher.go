@@ -13,8 +13,10 @@ import (
 type matcher struct {
 	re   *Regexp
 	text []byte
-	seen map[string]struct{}
+	seen map[string]struct{} // the states of a pattern with back-references
 	key  []byte
+	bits []uint64 // the states of any other pattern, for each position from base on
+	base int
 
 	mustEnd bool // at end, for a lookbehind
 	end     int
@@ -31,26 +33,18 @@ type step struct {
 	slot int
 }
 
-// from returns the longest match at the first position, from pos on, that has one.
-func (m *matcher) from(pos int) []int {
-	clear(m.seen)
-	for ; pos <= len(m.text); pos += m.width(pos) {
-		if m.at(pos); m.best != nil {
-			return m.best
-		}
+// reset prepares for matches that start at base or later.
+func (m *matcher) reset(re *Regexp, text []byte, base int) {
+	if m.re == nil {
+		m.re, m.seen, m.caps = re, map[string]struct{}{}, make([]int, 2*(re.groups+1)+1)
 	}
-	return nil
+	clear(m.seen)
+	m.text, m.base, m.bits = text, base, m.bits[:0]
 }
 
-// width is the size of the character at pos, and 1 at the end.
-func (m *matcher) width(pos int) int {
-	_, size := utf8.DecodeRune(m.text[pos:])
-	return max(size, 1)
-}
-
-func (m *matcher) at(start int) {
-	m.best = nil
-	m.caps = make([]int, 2*(m.re.groups+1)+1)
+// at reports whether a match starts here, and leaves the longest one in best.
+func (m *matcher) at(start int) bool {
+	m.best = m.best[:0]
 	for i := range m.caps {
 		m.caps[i] = -1
 	}
@@ -65,14 +59,15 @@ func (m *matcher) at(start int) {
 			continue
 		}
 		end := m.run(next.pc, next.pos)
-		if end >= 0 && (m.best == nil || end > m.best[1]) {
-			m.best = append([]int(nil), m.caps[:kept]...)
+		if end >= 0 && (len(m.best) == 0 || end > m.best[1]) {
+			m.best = append(m.best[:0], m.caps[:kept]...)
 			m.best[0], m.best[1] = m.caps[kept], end
 		}
 		if end == len(m.text) || end >= 0 && m.re.perl {
-			return // no other can be longer
+			break // no other can be longer
 		}
 	}
+	return len(m.best) > 0
 }
 
 // run follows one path to its end, leaves the others on the stack, and returns where the
@@ -99,7 +94,7 @@ func (m *matcher) run(pc uint32, pos int) int {
 				m.caps[slot] = pos
 			}
 		case syntax.InstEmptyWidth:
-			before, after := m.around(pos)
+			before, after := charBefore(m.text, pos), charAt(m.text, pos)
 			if syntax.EmptyOp(inst.Arg)&^syntax.EmptyOpContext(before, after) != 0 {
 				return -1
 			}
@@ -125,7 +120,7 @@ func (m *matcher) run(pc uint32, pos int) int {
 
 // marker tells whether the assertion holds at pos, and how much text it takes.
 func (m *matcher) marker(mark rune, pos int) (size int, ok bool) {
-	before, after := m.around(pos)
+	isWord := func(pos int) bool { return pos >= 0 && pos < len(m.text) && syntax.IsWordChar(rune(m.text[pos])) }
 	switch mark {
 	case markEnd:
 		return 0, true
@@ -135,13 +130,13 @@ func (m *matcher) marker(mark rune, pos int) (size int, ok bool) {
 		m.caps[kept] = pos
 		return 0, true
 	case markWordFrom:
-		return 0, !syntax.IsWordChar(before) && syntax.IsWordChar(after)
+		return 0, !isWord(pos-1) && isWord(pos)
 	case markWordTo:
-		return 0, syntax.IsWordChar(before) && !syntax.IsWordChar(after)
+		return 0, isWord(pos-1) && !isWord(pos)
 	case markNoWordBefore:
-		return 0, !syntax.IsWordChar(before)
+		return 0, !isWord(pos - 1)
 	case markNoWordAfter:
-		return 0, !syntax.IsWordChar(after)
+		return 0, !isWord(pos)
 	}
 	if mark >= markAround {
 		return 0, m.re.arounds[mark-markAround].holds(m.text, pos)
@@ -155,19 +150,17 @@ func (m *matcher) marker(mark rune, pos int) (size int, ok bool) {
 	return to - from, bytes.Equal(group, here) || m.re.fold && bytes.EqualFold(group, here)
 }
 
-// around returns the characters before and after pos, -1 at the ends.
-func (m *matcher) around(pos int) (before, after rune) {
-	before, after = -1, -1
-	if pos > 0 {
-		before, _ = utf8.DecodeLastRune(m.text[:pos])
-	}
-	if pos < len(m.text) {
-		after, _ = utf8.DecodeRune(m.text[pos:])
-	}
-	return before, after
-}
-
 func (m *matcher) visited(pc uint32, pos int) bool {
+	if len(m.re.refs) == 0 {
+		index := (pos-m.base)*len(m.re.exact.Inst) + int(pc)
+		for len(m.bits) <= index/64 {
+			m.bits = append(m.bits, 0)
+		}
+		word, mask := &m.bits[index/64], uint64(1)<<(index%64)
+		wasVisited := *word&mask != 0
+		*word |= mask
+		return wasVisited
+	}
 	m.key = binary.AppendUvarint(m.key[:0], uint64(pc))
 	m.key = binary.AppendUvarint(m.key, uint64(pos))
 	for _, group := range m.re.refs {

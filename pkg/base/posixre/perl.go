@@ -95,11 +95,7 @@ func (t *translator) lookaround(group, opening string, flags Flags) error {
 	}
 	around := lookaround{re: re, isBehind: strings.Contains(opening, "<"), isNegated: strings.Contains(opening, "!")}
 	if around.isBehind {
-		tree, err := syntax.Parse(re.loose.String(), syntax.Perl)
-		if err != nil {
-			return err
-		}
-		if around.reach = utf8.UTFMax * longest(tree); around.reach >= unbounded {
+		if around.reach = utf8.UTFMax * longest(re.loose); around.reach >= unbounded {
 			return errors.New("a lookbehind must have a limited length")
 		}
 	}
@@ -126,12 +122,22 @@ func longest(tree *syntax.Regexp) (n int) {
 	return min(max(n, 1), unbounded)
 }
 
-func (a lookaround) holds(text []byte, pos int) bool {
-	m := matcher{re: a.re, text: text, seen: map[string]struct{}{}, mustEnd: a.isBehind, end: pos}
-	for start := pos; start >= max(0, pos-a.reach) && m.best == nil; start-- {
-		if start == len(text) || utf8.RuneStart(text[start]) {
-			m.at(start)
+func (a lookaround) holds(text []byte, pos int) bool { return a.matches(text, pos) != a.isNegated }
+
+// matches needs no lock, because only the expression that has the lookaround can reach it.
+func (a lookaround) matches(text []byte, pos int) bool {
+	first := max(0, pos-a.reach)
+	if a.isBehind && a.re.backward().backward(text, pos, first) < 0 {
+		return false
+	}
+	m := &a.re.matcher
+	m.reset(a.re, text, first)
+	m.mustEnd, m.end = a.isBehind, pos
+	for start := pos; start >= first; start-- {
+		startsCharacter := start == len(text) || utf8.RuneStart(text[start])
+		if startsCharacter && m.at(start) {
+			return true
 		}
 	}
-	return (m.best != nil) != a.isNegated
+	return false
 }

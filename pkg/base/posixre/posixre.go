@@ -2,8 +2,8 @@
 // additions that scripts use: \+ \? \| \< \> \b \w \s and back-references. It is what
 // grep, sed, expr and less search with.
 //
-// A pattern is translated to the syntax of Go's package regexp, which finds the
-// leftmost-longest match in linear time. What that package does not have, such as
+// A pattern is translated to the syntax of Go's package regexp. A DFA finds the
+// leftmost-longest match in linear time, and that package finds its groups. What the syntax lacks, such as
 // back-references and the edges of words, is decided by a small matcher of its own, and
 // only where the pattern without them matches.
 //
@@ -12,10 +12,10 @@
 package posixre
 
 import (
-	"bytes"
 	"fmt"
 	"regexp"
 	"regexp/syntax"
+	"sync"
 )
 
 // Flags say how a pattern is to be read.
@@ -34,7 +34,7 @@ const (
 
 // A Regexp is a compiled pattern. It may be used by several goroutines at once.
 type Regexp struct {
-	loose   *regexp.Regexp // matches wherever the pattern does; says it all when exact is nil
+	loose   *syntax.Regexp // matches wherever the pattern does; says it all when exact is nil
 	exact   *syntax.Prog   // with the markers of translate.go
 	groups  int
 	refs    []int // the groups that are referred back to
@@ -44,6 +44,12 @@ type Regexp struct {
 	literal []byte
 	plain   bool  // the literal is all there is
 	list    *list // if set, it does all matching
+
+	withGroups func() *regexp.Regexp // loose, compiled at the first call
+
+	mu           sync.Mutex // for the fields below, which a search changes
+	ends, starts *dfa       // of loose; nil until they are needed
+	matcher      matcher
 }
 
 // Compile reads a pattern. An error names the pattern and what is wrong with it.
@@ -58,19 +64,6 @@ func CompileAny(patterns []string, flags Flags) (*Regexp, error) {
 		return compileList(patterns, flags)
 	}
 	return compileAlternatives(patterns, flags)
-}
-
-// Standard reads a pattern into an expression of package regexp, which also searches strings.
-// It refuses what that package cannot decide: back-references, \< and \>, and the flag Word.
-func Standard(pattern string, flags Flags) (*regexp.Regexp, error) {
-	re, err := Compile(pattern, flags)
-	if err != nil {
-		return nil, err
-	}
-	if re.exact != nil {
-		return nil, fmt.Errorf("invalid pattern '%s': back-references and word edges are not supported", pattern)
-	}
-	return re.loose, nil
 }
 
 func compileAlternatives(patterns []string, flags Flags) (*Regexp, error) {
@@ -91,24 +84,20 @@ func compileAlternatives(patterns []string, flags Flags) (*Regexp, error) {
 	if re.fold {
 		options += "(?i)"
 	}
-	var err error
-	if re.loose, err = regexp.Compile(options + loosen(t.out)); err != nil {
+	source := options + loosen(t.out)
+	tree, err := syntax.Parse(source, syntax.Perl)
+	if err != nil {
 		return nil, fmt.Errorf("invalid pattern '%s': %w", patterns[0], reason(err))
 	}
-	if flags&Perl == 0 {
-		re.loose.Longest()
-	}
-	re.groups = re.loose.NumSubexp()
-	tree, err := syntax.Parse(re.loose.String(), syntax.Perl)
-	if err != nil {
-		return nil, err
-	}
-	literal := required(tree)
-	if re.fold {
-		literal = folded(literal)
-	}
-	re.literal = []byte(literal)
-	re.plain = tree.Op == syntax.OpLiteral && literal != "" && !t.marked && !re.fold
+	re.loose, re.groups, re.literal = tree, tree.MaxCap(), []byte(required(tree))
+	re.plain = tree.Op == syntax.OpLiteral && len(re.literal) > 0 && !t.marked
+	re.withGroups = sync.OnceValue(func() *regexp.Regexp {
+		compiled := regexp.MustCompile(source) // which can only fail to parse
+		if !re.perl {
+			compiled.Longest()
+		}
+		return compiled
+	})
 	if !t.marked {
 		return re, nil
 	}
@@ -131,59 +120,9 @@ func reason(err error) error {
 // Groups is the number of parenthesised groups.
 func (re *Regexp) Groups() int { return re.groups }
 
+// IsEmpty reports whether the pattern is the empty one.
+func (re *Regexp) IsEmpty() bool { return re.loose != nil && re.loose.Op == syntax.OpEmptyMatch }
+
 // Literal is a text that every match contains, for a quick look at large inputs; it is
-// empty when none is known. With fold it is to be looked for in what Fold returns.
-func (re *Regexp) Literal() (text []byte, fold bool) { return re.literal, re.fold }
-
-// Match tells whether text holds a match.
-func (re *Regexp) Match(text []byte) bool {
-	if re.list != nil {
-		return re.list.match(text)
-	}
-	if !re.possible(text) {
-		return false
-	}
-	if re.exact == nil {
-		return re.plain || re.loose.Match(text)
-	}
-	return re.FindAll(text, 1) != nil
-}
-
-func (re *Regexp) possible(text []byte) bool {
-	return re.fold || len(re.literal) == 0 || bytes.Contains(text, re.literal)
-}
-
-// FindAll returns the first n matches that do not overlap, or all when n is negative.
-// Each is the start and the end of the match and then of its groups, -1 where a group
-// took no part. An empty match right behind another does not count.
-func (re *Regexp) FindAll(text []byte, n int) [][]int {
-	if re.list != nil {
-		return re.list.findAll(text, n)
-	}
-	if !re.possible(text) {
-		return nil
-	}
-	if re.exact == nil {
-		return re.loose.FindAllSubmatchIndex(text, n)
-	}
-	first := re.loose.FindIndex(text)
-	if first == nil {
-		return nil
-	}
-	var found [][]int
-	m := matcher{re: re, text: text, seen: map[string]struct{}{}}
-	for pos, end := first[0], -1; pos <= len(text) && len(found) != n; {
-		match := m.from(pos)
-		if match == nil {
-			break
-		}
-		if match[1] > match[0] || match[0] != end {
-			found = append(found, match)
-		}
-		pos, end = match[1], match[1]
-		if match[1] == match[0] {
-			pos += m.width(pos)
-		}
-	}
-	return found
-}
+// empty when none is known.
+func (re *Regexp) Literal() []byte { return re.literal }

@@ -99,7 +99,7 @@ func TestLiteral(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got, fold := re.Literal(); string(got) != want || fold {
+		if got := re.Literal(); string(got) != want {
 			t.Errorf("Literal of %s: %s, want %s", pattern, got, want)
 		}
 	}
@@ -107,8 +107,8 @@ func TestLiteral(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got, fold := re.Literal(); string(got) != "foo1" || !fold {
-		t.Errorf("without case: %s, %v", got, fold)
+	if got := re.Literal(); len(got) > 0 {
+		t.Errorf("without case: %s", got)
 	}
 }
 

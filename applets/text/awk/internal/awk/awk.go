@@ -9,9 +9,11 @@ import (
 	"io"
 	"math/rand/v2"
 	"os/exec"
-	"regexp"
 	"strconv"
 	"strings"
+
+	"github.com/corebox-os/corebox/pkg/base/posixre"
+	"github.com/corebox-os/corebox/pkg/tools/concat"
 )
 
 // A Machine is a parsed program and its variables. It runs once.
@@ -37,7 +39,8 @@ type Machine struct {
 	operand         int // the last index of ARGV that was used
 	hadInput        bool
 	inputs, outputs map[string]*stream
-	regexps         map[string]*regexp.Regexp
+	regexps         map[string]*posixre.Regexp
+	joiner          concat.Joiner
 	seed            float64
 	random          rand.PCG
 }
@@ -71,7 +74,7 @@ func catch[T failure | flow](do func()) (caught T) {
 func Parse(source string) (*Machine, error) {
 	m := &Machine{
 		functions: map[string]function{}, globals: map[string]*cell{},
-		inputs: map[string]*stream{}, outputs: map[string]*stream{}, regexps: map[string]*regexp.Regexp{},
+		inputs: map[string]*stream{}, outputs: map[string]*stream{}, regexps: map[string]*posixre.Regexp{},
 	}
 	define := func(name string, v value) *cell {
 		m.global(name).value = v

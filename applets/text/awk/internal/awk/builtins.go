@@ -2,12 +2,13 @@ package awk
 
 import (
 	"math"
-	"regexp"
 	"strconv"
 	"strings"
 	"sync"
 	"time"
 	"unicode/utf8"
+
+	"github.com/corebox-os/corebox/pkg/base/posixre"
 )
 
 type builtin struct {
@@ -110,7 +111,8 @@ func (m *Machine) substr(args []*node) value {
 
 func (m *Machine) match(args []*node) value {
 	s, start, length := m.text(args[0]), 0, -1
-	if at := m.pattern(args[1]).FindStringIndex(s); at != nil {
+	if found := m.pattern(args[1]).Spans(posixre.Bytes(s), 1); found != nil {
+		at := found[0]
 		start, length = utf8.RuneCountInString(s[:at[0]])+1, utf8.RuneCountInString(s[at[0]:at[1]])
 	}
 	m.global("RSTART").value, m.global("RLENGTH").value = integer(start), integer(length)
@@ -119,11 +121,11 @@ func (m *Machine) match(args []*node) value {
 
 func (m *Machine) split(args []*node) value {
 	s, array, fs := m.text(args[0]), m.array(args[1]), m.string(m.fs.value)
-	var re *regexp.Regexp
+	var re *posixre.Regexp
 	if len(args) > 2 {
 		if re = args[2].re; re == nil {
 			fs = m.text(args[2])
-		} else if re.String() == m.compiled("").String() {
+		} else if re.IsEmpty() {
 			fs, re = "", nil // into characters
 		}
 	}
@@ -144,7 +146,7 @@ func (m *Machine) substitute(args []*node, limit int) value {
 		target = m.place(args[2])
 	}
 	s, done := m.string(m.load(target)), 0
-	matches := re.FindAllStringIndex(s, limit)
+	matches := re.Spans(posixre.Bytes(s), limit)
 	var out strings.Builder
 	for _, at := range matches {
 		out.WriteString(s[done:at[0]])

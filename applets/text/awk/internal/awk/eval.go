@@ -3,8 +3,9 @@ package awk
 import (
 	"cmp"
 	"math"
-	"regexp"
 	"strings"
+
+	"github.com/corebox-os/corebox/pkg/base/posixre"
 )
 
 func (m *Machine) string(v value) string { return v.format(m.convfmt.s) }
@@ -40,10 +41,15 @@ func (m *Machine) eval(n *node) value {
 	switch a := n.args; n.op {
 	case tNumber:
 		return n.value
-	case tName, "[", "$":
+	case tName:
+		if c := m.variable(n); c.array == nil && c != m.nf {
+			return c.value
+		}
+		return m.load(m.place(n))
+	case "[", "$":
 		return m.load(m.place(n))
 	case tRegexp:
-		return boolean(n.re.MatchString(m.field(0).s))
+		return boolean(n.re.Match(posixre.Bytes(m.field(0).s)))
 	case "(":
 		if len(a) > 1 {
 			panic(failf("a list in parentheses must be followed by `in`"))
@@ -66,7 +72,7 @@ func (m *Machine) eval(n *node) value {
 		return boolean(m.array(a[0])[m.key(a[1:])] != nil)
 	case "~", "!~":
 		s := m.text(a[0])
-		return boolean(m.pattern(a[1]).MatchString(s) == (n.op == "~"))
+		return boolean(m.pattern(a[1]).Match(posixre.Bytes(s)) == (n.op == "~"))
 	case "<", "<=", "==", "!=", ">=", ">":
 		x, y := m.eval(a[0]), m.eval(a[1])
 		if x.numeric() && y.numeric() {
@@ -74,11 +80,11 @@ func (m *Machine) eval(n *node) value {
 		}
 		return boolean(compare(n.op, m.string(x), m.string(y)))
 	case opConcat:
-		return text(m.text(a[0]) + m.text(a[1]))
+		return text(m.joiner.Join(m.text(a[0]), m.text(a[1])))
 	case tCall:
 		return m.call(n)
 	case tBuiltin:
-		return builtins()[n.text].run(m, a)
+		return n.run(m, a)
 	case "getline":
 		return integer(m.getline(n))
 	default:
@@ -189,14 +195,14 @@ func (m *Machine) store(p place, v value) {
 	}
 }
 
-func (m *Machine) pattern(n *node) *regexp.Regexp {
+func (m *Machine) pattern(n *node) *posixre.Regexp {
 	if n.op == tRegexp {
 		return n.re
 	}
 	return m.compiled(m.text(n))
 }
 
-func (m *Machine) compiled(source string) *regexp.Regexp {
+func (m *Machine) compiled(source string) *posixre.Regexp {
 	const cacheSize = 500
 	if m.regexps[source] == nil {
 		re, err := compile(source)

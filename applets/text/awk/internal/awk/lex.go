@@ -2,9 +2,10 @@ package awk
 
 import (
 	"cmp"
-	"regexp"
 	"strconv"
 	"strings"
+
+	"github.com/corebox-os/corebox/pkg/base/posixre"
 )
 
 // A token's kind is the operator or keyword itself, or one of the constants.
@@ -98,7 +99,7 @@ func (p *parser) closing(s string) int {
 	panic(p.errorf("the closing %c is missing", s[0]))
 }
 
-func (p *parser) regexpLiteral() *regexp.Regexp {
+func (p *parser) regexpLiteral() *posixre.Regexp {
 	s := p.text + p.rest
 	end := p.closing(s)
 	re, err := compile(s[1:end])

@@ -2,8 +2,9 @@ package awk
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
+
+	"github.com/corebox-os/corebox/pkg/base/posixre"
 )
 
 // A node is a statement or an expression.
@@ -12,9 +13,10 @@ type node struct {
 	args  []*node // operands; nil for one that is left out
 	text  string  // a name, or the operator of an assignment or redirection
 	value value
-	re    *regexp.Regexp
-	cell  *cell // of a global variable
-	local int   // else the index of the parameter
+	re    *posixre.Regexp
+	run   func(m *Machine, args []*node) value // of a built-in function
+	cell  *cell                                // of a global variable
+	local int                                  // else the index of the parameter
 	line  int
 }
 

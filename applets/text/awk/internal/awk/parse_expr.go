@@ -175,6 +175,8 @@ func (p *parser) call(name token) *node {
 		p.calls = append(p.calls, n)
 	} else if len(n.args) < b.least || len(n.args) > b.most {
 		panic(p.errorf("%s does not take %d arguments", n.text, len(n.args)))
+	} else {
+		n.run = b.run
 	}
 	return n
 }

@@ -2,8 +2,9 @@ package awk
 
 import (
 	"bytes"
-	"regexp"
 	"strings"
+
+	"github.com/corebox-os/corebox/pkg/base/posixre"
 )
 
 const (
@@ -40,7 +41,7 @@ func (m *Machine) fields() []value {
 }
 
 // appendFields splits s at re or, if that is nil, as FS would.
-func (m *Machine) appendFields(fields []value, s, fs string, re *regexp.Regexp) []value {
+func (m *Machine) appendFields(fields []value, s, fs string, re *posixre.Regexp) []value {
 	if re == nil && len(fs) > 1 {
 		re = m.compiled(fs)
 	}
@@ -48,14 +49,14 @@ func (m *Machine) appendFields(fields []value, s, fs string, re *regexp.Regexp) 
 	case s == "":
 	case re != nil:
 		from := 0
-		for _, match := range re.FindAllStringIndex(s, -1) {
+		for _, match := range re.Spans(posixre.Bytes(s), -1) {
 			if match[0] < match[1] {
 				fields, from = append(fields, input(s[from:match[0]])), match[1]
 			}
 		}
 		fields = append(fields, input(s[from:]))
 	case fs == " ":
-		for field := range strings.FieldsFuncSeq(s, func(r rune) bool { return r == ' ' || r == '\t' || r == '\n' }) {
+		for field, rest := cutWord(s); field != ""; field, rest = cutWord(rest) {
 			fields = append(fields, input(field))
 		}
 	default:
@@ -64,6 +65,20 @@ func (m *Machine) appendFields(fields []value, s, fs string, re *regexp.Regexp) 
 		}
 	}
 	return fields
+}
+
+// cutWord returns the first field of the default FS, which is empty if there is none.
+func cutWord(s string) (word, rest string) {
+	isBlank := func(b byte) bool { return b <= ' ' && (b == ' ' || b == '\t' || b == '\n') }
+	start := 0
+	for start < len(s) && isBlank(s[start]) {
+		start++
+	}
+	end := start
+	for end < len(s) && !isBlank(s[end]) {
+		end++
+	}
+	return s[start:end], s[end:]
 }
 
 func (m *Machine) field(i int) value {
@@ -116,10 +131,11 @@ func (m *Machine) scanRecord(data []byte, atEOF bool) (int, []byte, error) {
 		}
 	} else {
 		for at := from; at < len(data); {
-			match := m.compiled(rs).FindIndex(data[at:])
-			if match == nil || at+match[1] == len(data) && !atEOF { // more input may extend it
+			found := m.compiled(rs).Spans(data[at:], 1)
+			if found == nil || at+found[0][1] == len(data) && !atEOF { // more input may extend it
 				break
 			}
+			match := found[0]
 			if match[0] < match[1] {
 				return at + match[1], data[from : at+match[0]], nil
 			}

@@ -11,11 +11,11 @@ import (
 
 // compile reads an extended regular expression. Unlike grep's, awk's have the escapes of
 // strings, also within brackets.
-func compile(source string) (*regexp.Regexp, error) {
+func compile(source string) (*posixre.Regexp, error) {
 	if strings.IndexAny(source, "*+?") == 0 {
 		source = `\` + source
 	}
-	return posixre.Standard(withoutEscapes(source), posixre.Extended)
+	return posixre.Compile(withoutEscapes(source), posixre.Extended)
 }
 
 // withoutEscapes rewrites awk's escapes as POSIX spells their characters.

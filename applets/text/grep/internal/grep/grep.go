@@ -29,6 +29,8 @@ type Search struct {
 	Color   bool
 	End     byte // ends a line, '\n' as a rule
 	NameEnd bool // a zero byte ends a name
+
+	buffer []byte // is kept for the next file
 }
 
 // Result says what a search found.
@@ -42,7 +44,8 @@ const blockSize = 256 << 10
 // Run searches r and prints to w. name stands before every line unless it is empty.
 // Output is flushed before every read, so that a pipe never waits for it.
 func (s *Search) Run(w *bufio.Writer, name string, r io.Reader) (Result, error) {
-	x := &scan{Search: s, w: w, name: name, line: 1, done: -1, max: s.Max, quiet: s.Silent}
+	x := &scan{Search: s, w: w, name: name, line: 1, done: -1, max: s.Max, quiet: s.Silent, buf: s.buffer[:0]}
+	defer func() { s.buffer = x.buf }()
 	for !x.ended() {
 		if w.Buffered() > 0 {
 			if err := w.Flush(); err != nil {
@@ -81,16 +84,14 @@ type scan struct {
 	quiet  bool
 	binary bool
 
-	buf                []byte
-	base               int64 // where buf begins in the file
-	pos                int   // the first line not looked at
-	done               int   // the end of what was printed; -1 when that is not in buf
-	printed            bool
-	follow             int    // lines of context still to be printed
-	folded             []byte // the text from foldedAt to foldedTo in small letters, or nil
-	foldedAt, foldedTo int
-	line               int // the number of the line at counted
-	counted            int
+	buf     []byte
+	base    int64 // where buf begins in the file
+	pos     int   // the first line not looked at
+	done    int   // the end of what was printed; -1 when that is not in buf
+	printed bool
+	follow  int // lines of context still to be printed
+	line    int // the number of the line at counted
+	counted int
 }
 
 func (x *scan) ended() bool {
@@ -114,7 +115,6 @@ func (x *scan) read(r io.Reader) (int, error) {
 	}
 	n, err := r.Read(x.buf[len(x.buf):cap(x.buf)])
 	x.buf = x.buf[:len(x.buf)+n]
-	x.foldedTo = -1 // what was folded has moved
 	return n, err
 }
 
@@ -154,10 +154,13 @@ func (x *scan) search(end int) {
 
 // next finds the first wanted line in the text up to end, where it is when there is none.
 func (x *scan) next(end int) (from, to int) {
-	literal, text, at := x.literal(end)
+	var literal []byte // which each wanted line contains
+	if x.Pattern != nil && !x.Invert {
+		literal = x.Pattern.Literal()
+	}
 	for from = x.pos; from < end; from = to {
 		if len(literal) > 0 {
-			i := bytes.Index(text[from-at:end-at], literal)
+			i := bytes.Index(x.buf[from:end], literal)
 			if i < 0 {
 				return end, end
 			}
@@ -172,25 +175,6 @@ func (x *scan) next(end int) (from, to int) {
 		}
 	}
 	return end, end
-}
-
-// literal returns what a wanted line contains, when that is known, and the text to look
-// for it in, which begins at a position of buf.
-func (x *scan) literal(end int) (literal, text []byte, at int) {
-	if x.Pattern == nil || x.Invert {
-		return nil, nil, 0
-	}
-	literal, fold := x.Pattern.Literal()
-	if len(literal) == 0 || !fold {
-		return literal, x.buf, 0
-	}
-	if x.foldedTo != end {
-		x.folded, x.foldedAt, x.foldedTo = posixre.Fold(x.folded[:0], x.buf[x.pos:end]), x.pos, end
-	}
-	if x.folded == nil {
-		return nil, nil, 0
-	}
-	return literal, x.folded, x.foldedAt
 }
 
 // text is a line without its end.

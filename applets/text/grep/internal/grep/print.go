@@ -52,7 +52,7 @@ func (x *scan) print(from, to int, mark byte) {
 	line := x.text(from, to)
 	var matches [][]int
 	if x.Pattern != nil && (x.Only || x.Color) && x.Invert == (mark == '-') {
-		matches = x.Pattern.FindAll(line, -1)
+		matches = x.Pattern.Spans(line, -1)
 	}
 	if !x.Only {
 		x.prefix(from, from, mark)

@@ -1,0 +1,78 @@
+package posixre
+
+import (
+	"math/rand/v2"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+func randomPattern(random *rand.Rand, depth int) string {
+	atoms := []string{"a", "b", "ab", "é", ".", "[ab]", "[^a]", "^", "$", `\b`, `\B`, `\w`, " ", "K"}
+	if depth == 0 {
+		return atoms[random.IntN(len(atoms))]
+	}
+	first, second := randomPattern(random, depth-1), randomPattern(random, random.IntN(depth))
+	switch random.IntN(4) {
+	case 0:
+		return "(" + first + "|" + second + ")"
+	case 1:
+		return "(" + first + ")" + []string{"*", "+", "?", "{2}", "{1,3}"}[random.IntN(5)]
+	}
+	return first + second
+}
+
+func sameSpans(got, want [][]int) bool {
+	return slices.EqualFunc(got, want, func(a, b []int) bool { return slices.Equal(a[:2], b[:2]) })
+}
+
+func TestTheDFAAgreesWithPackageRegexp(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	pieces := []string{"a", "a", "b", "b", "B", " ", "\n", "é", "É", "\xff", "\xc3", "k", "\u212a"}
+	for range 3000 {
+		pattern := randomPattern(random, random.IntN(5))
+		flags := []Flags{Extended, Perl}[random.IntN(2)] | []Flags{0, 0, FoldCase, Multiline}[random.IntN(4)]
+		re, err := Compile(pattern, flags)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for range 10 {
+			var text []byte
+			for range random.IntN(12) {
+				text = append(text, pieces[random.IntN(len(pieces))]...)
+			}
+			got, want := re.Spans(text, -1), re.withGroups().FindAllIndex(text, -1)
+			if !sameSpans(got, want) || re.Match(text) != (want != nil) {
+				t.Fatalf("%q with flags %b in %q: %v and %t, want %v", pattern, flags, text, got, re.Match(text), want)
+			}
+		}
+	}
+}
+
+func TestAPatternWithTooManyStatesTakesBoundedMemory(t *testing.T) {
+	const pattern = "a[ab]{16}c"
+	random := rand.New(rand.NewPCG(3, 4))
+	text := make([]byte, 60_000)
+	for i := range text {
+		text[i] = strings.Repeat("ab", 300)[random.IntN(600)]
+		if i%997 == 0 {
+			text[i] = 'c'
+		}
+	}
+	re, err := Compile(pattern, Extended)
+	if err != nil {
+		t.Fatal(err)
+	}
+	got, want := re.Spans(text, -1), regexp.MustCompile(pattern).FindAllIndex(text, -1)
+	if len(want) == 0 || !sameSpans(got, want) || len(re.ends.states) > maxStates {
+		t.Errorf("%d matches with %d states, want %d with at most %d", len(got), len(re.ends.states), len(want), maxStates)
+	}
+}
+
+func TestAnInlineFlagFoldsTheLiteral(t *testing.T) {
+	re, err := Compile("(?i)error", Perl)
+	if err != nil || !re.Match([]byte("an Error")) {
+		t.Errorf("no match: %v", err)
+	}
+}

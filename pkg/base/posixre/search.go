@@ -1,0 +1,121 @@
+package posixre
+
+import (
+	"bytes"
+	"unicode/utf8"
+	"unsafe"
+)
+
+// Bytes returns a string as a text to search, without a copy. The result must not be changed.
+func Bytes(s string) []byte { return unsafe.Slice(unsafe.StringData(s), len(s)) }
+
+// Match tells whether text holds a match.
+func (re *Regexp) Match(text []byte) bool {
+	switch {
+	case re.list != nil:
+		return re.list.match(text)
+	case !bytes.Contains(text, re.literal):
+		return false
+	case re.plain:
+		return true
+	}
+	re.mu.Lock()
+	defer re.mu.Unlock()
+	if re.exact != nil {
+		return re.find(text, 0) != nil
+	}
+	return re.forward().forward(text, 0, goal{isSearch: true, takesAny: true}) >= 0
+}
+
+// FindAll returns the first n matches that do not overlap, or all when n is negative.
+// Each is the start and the end of the match and then of its groups, -1 where a group
+// took no part. An empty match right behind another does not count.
+func (re *Regexp) FindAll(text []byte, n int) [][]int {
+	switch {
+	case re.list != nil:
+		return re.list.findAll(text, n)
+	case re.groups == 0 || re.exact != nil:
+		return re.Spans(text, n)
+	case !re.Match(text):
+		return nil
+	}
+	return re.withGroups().FindAllSubmatchIndex(text, n)
+}
+
+// Spans is a faster FindAll for callers that need only the start and the end of each match.
+func (re *Regexp) Spans(text []byte, n int) (found [][]int) {
+	if re.list != nil {
+		return re.list.findAll(text, n)
+	}
+	if !bytes.Contains(text, re.literal) {
+		return nil
+	}
+	re.mu.Lock()
+	defer re.mu.Unlock()
+	var numbers []int // of all matches, which saves an allocation for each
+	for pos, end := 0, -1; pos <= len(text) && len(found) != n; {
+		match := re.find(text, pos)
+		if match == nil {
+			break
+		}
+		isEmpty := match[0] == match[1]
+		if !isEmpty || match[0] != end {
+			numbers = append(numbers, match...)
+			found = append(found, numbers[len(numbers)-len(match):len(numbers):len(numbers)])
+		}
+		pos, end = match[1], match[1]
+		if isEmpty {
+			pos += width(text, pos)
+		}
+	}
+	return found
+}
+
+// find returns the first match from pos on, which is valid until the next call. It has groups only if the pattern has markers.
+func (re *Regexp) find(text []byte, pos int) []int {
+	m := &re.matcher
+	if re.plain {
+		at := bytes.Index(text[pos:], re.literal)
+		if at < 0 {
+			return nil
+		}
+		m.best = append(m.best[:0], pos+at, pos+at+len(re.literal))
+		return m.best
+	}
+	end := re.forward().forward(text, pos, goal{isSearch: true})
+	if end < 0 {
+		return nil
+	}
+	start := re.backward().backward(text, end, pos)
+	if re.exact == nil {
+		m.best = append(m.best[:0], start, end)
+		return m.best
+	}
+	m.reset(re, text, start)
+	for ; start <= len(text); start += width(text, start) {
+		if m.at(start) {
+			return m.best
+		}
+	}
+	return nil
+}
+
+func (re *Regexp) forward() *dfa {
+	if re.ends == nil {
+		re.ends = newDFA(re.loose, re.perl)
+	}
+	return re.ends
+}
+
+func (re *Regexp) backward() *dfa {
+	if re.starts == nil {
+		re.starts = newDFA(reversed(re.loose), false)
+	}
+	return re.starts
+}
+
+// width is the size of the character at pos, and 1 at the end.
+func width(text []byte, pos int) int {
+	_, size := utf8.DecodeRune(text[pos:])
+	return max(size, 1)
+}
