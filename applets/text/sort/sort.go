@@ -39,6 +39,7 @@ func Main(c *cli.Call) error {
 	read := 0
 	err = c.EachInput(files, func(_ string, r io.Reader) error {
 		text, err := io.ReadAll(r)
+		lines = slices.Grow(lines, bytes.Count(text, []byte{opts.end})+1)
 		for len(text) > 0 {
 			var line []byte
 			line, text, _ = bytes.Cut(text, []byte{opts.end})
@@ -55,14 +56,7 @@ func Main(c *cli.Call) error {
 	if read < len(files) {
 		return cli.Exit(exitTrouble) // half of the lines in order would be mistaken for all
 	}
-	if opts.order.Last {
-		slices.SortFunc(lines, opts.order.Compare) // equal lines are the same bytes
-	} else {
-		slices.SortStableFunc(lines, opts.order.Compare)
-	}
-	if opts.unique {
-		lines = slices.CompactFunc(lines, func(a, b []byte) bool { return opts.order.Compare(a, b) == 0 })
-	}
+	lines = opts.order.Sort(lines, opts.unique)
 	if opts.output == "" {
 		opts.print(c.Out, lines)
 		return nil

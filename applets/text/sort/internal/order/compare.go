@@ -8,10 +8,8 @@ import (
 	"strings"
 )
 
-func (r Rules) compare(a, b []byte, skip bool) int {
-	if skip {
-		a, b = a[blanks(a):], b[blanks(b):]
-	}
+// compare takes keys that have passed filter.
+func (r *Rules) compare(a, b []byte) int {
 	result := 0
 	switch r.Kind {
 	case Number:
@@ -25,9 +23,9 @@ func (r Rules) compare(a, b []byte, skip bool) int {
 	case Month:
 		result = cmp.Compare(month(a), month(b))
 	case Version:
-		result = CompareVersions(r.filter(a), r.filter(b))
+		result = CompareVersions(a, b)
 	default:
-		result = bytes.Compare(r.filter(a), r.filter(b))
+		result = bytes.Compare(a, b)
 	}
 	if r.Reverse {
 		return -result
@@ -47,7 +45,7 @@ func compareBool(a, b bool) int {
 
 // filter leaves out what does not count.
 func (r Rules) filter(text []byte) []byte {
-	if !r.Fold && !r.Dictionary && !r.Printable {
+	if !r.Fold && !r.Dictionary && !r.Printable || r.Kind != Text && r.Kind != Version {
 		return text
 	}
 	kept := make([]byte, 0, len(text))
@@ -127,10 +125,7 @@ func unit(text []byte) int {
 // float reads the longest number at the start of text.
 func float(text []byte) (value float64, ok bool) {
 	text = text[blanks(text):]
-	end := bytes.IndexFunc(text, func(r rune) bool { return !strings.ContainsRune("+-.0123456789eExXabcdefABCDEFpPinftyINFTY", r) })
-	if end < 0 {
-		end = len(text)
-	}
+	end := len(text) - len(bytes.TrimLeft(text, "+-.0123456789eExXabcdefABCDEFpPinftyINFTY"))
 	for ; end > 0; end-- {
 		if value, err := strconv.ParseFloat(string(text[:end]), 64); err == nil || math.IsInf(value, 0) {
 			return value, true

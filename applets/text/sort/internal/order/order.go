@@ -13,6 +13,10 @@ type Order struct {
 	Separator int   // the byte that ends a field, or -1: fields begin with blanks
 	Reverse   bool  // the order of lines that all keys hold for equal is turned, too
 	Last      bool  // such lines are compared byte by byte
+
+	// Compare keeps these, and so allocates nothing.
+	pair     [2][]byte
+	pairKeys table
 }
 
 // Rules say how the text of a key is compared.
@@ -48,26 +52,9 @@ type Key struct {
 
 // Compare returns a number below 0 when a comes before b, above 0 when b comes before a.
 func (o *Order) Compare(a, b []byte) int {
-	result := 0
-	if len(o.Keys) == 0 {
-		result = o.Rules.compare(a, b, o.Rules.SkipStart)
-	}
-	for i := range o.Keys {
-		key := &o.Keys[i]
-		rules := key.Rules
-		if own := (Rules{}); rules == own {
-			rules = o.Rules
-		}
-		if result = rules.compare(o.part(key, rules, a), o.part(key, rules, b), false); result != 0 {
-			return result
-		}
-	}
-	if result == 0 && o.Last {
-		if result = bytes.Compare(a, b); o.Reverse {
-			result = -result
-		}
-	}
-	return result
+	o.pair = [2][]byte{a, b}
+	o.pairKeys = o.tabulate(o.pair[:], o.pairKeys)
+	return o.pairKeys.compare(0, 1)
 }
 
 // part cuts a key out of a line.
