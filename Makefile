@@ -10,7 +10,8 @@ LDFLAGS := -w -buildid= -linkmode external -extldflags '-static -Wl,--build-id=n
 # Only packages whose speed counts are compiled with inlining, which makes code larger: see docs/adr/0135-inlining.md.
 INLINED := std golang.org/x/... google.golang.org/... go.etcd.io/... \
            $(patsubst %,github.com/%/...,klauspost cespare ulikunitz miekg vishvananda mdlayher opencontainers) \
-           $(addprefix github.com/corebox-os/corebox/pkg/,kv/... base/metrics/... update/payload/...)
+           $(addprefix github.com/corebox-os/corebox/pkg/,kv/... base/metrics/... base/posixre tools/... update/payload/...) \
+           github.com/corebox-os/corebox/applets/text/...
 export GOFLAGS := -trimpath -buildvcs=false -tags=$(TAGS) -gcflags=all=-l $(INLINED:%=-gcflags=%=)
 export CGO_ENABLED := 1
 # The Go of go.mod builds everything, also where the host's Go is set not to fetch another. GOTOOLCHAIN=go1.N.P overrides it.
@@ -34,7 +35,7 @@ $(error cannot make $(HOST_ONLY) with ARCH=$(ARCH): only build, disk, image, ins
 endif
 
 .DEFAULT_GOAL := help
-.PHONY: help goflags needs needs-image needs-run needs-release needs-demo run cluster release clients install uninstall test test-full demo-update bench-reboot bench-update bench soak fuzz reference docs compat-box compat-box-peer compat-kubernetes compat-kv bench-box bench-cluster bench-kv build build-host image disk lock outdated refresh publisher publish renew pages runner-kvm rebuild
+.PHONY: help goflags needs needs-image needs-run needs-release needs-demo run cluster release clients install uninstall test test-full demo-update bench-tools bench-reboot bench-update bench soak fuzz reference docs compat-box compat-box-peer compat-kubernetes compat-kv bench-box bench-cluster bench-kv build build-host image disk lock outdated refresh publisher publish renew pages runner-kvm rebuild
 
 help: ## list the targets
 	@sed -n 's/^\([a-z-]*\):.*## /  make \1\t/p' Makefile | expand -t 24
@@ -74,6 +75,9 @@ bench: needs disk ## benchmark tool startup, image sizes, a first boot and an id
 	@go test -count=1 -v -run '^TestNode$$/^idle$$' ./scripts/e2e/vm
 	@go test -count=1 -v -timeout 1h -tags $(TAGS),full -run '^TestEncryptionCost$$' ./scripts/e2e/vm -encryption.cost
 	@go test -count=1 -v -timeout 1h -tags $(TAGS),full -run '^TestMemory$$' ./scripts/e2e/vm
+
+bench-tools: needs build ## benchmark the shell and the tools against GNU's and busybox's, at two sizes; run=REGEXP selects commands
+	go run ./scripts/bench/tools -run '$(run)'
 
 bench-reboot: needs build ## benchmark a container's downtime in a reboot against Debian with docker.io; needs root
 	go run ./scripts/image -version '$(VERSION)' -out build/bench -formats raw

@@ -62,20 +62,25 @@ func (c *Copier) attributes(f *tree.File, to string) error {
 	if f.Kind() != unix.S_IFLNK {
 		list, get = unix.Listxattr, unix.Getxattr
 	}
-	names := make([]byte, 64<<10) // the most there can be
-	n, err := list(from, names)
+	n, err := list(from, nil) // most files have none
+	if err != nil || n == 0 {
+		return tolerated(err)
+	}
+	if c.buffer == nil {
+		c.buffer = make([]byte, 64<<10) // the most that a list or a value can have
+	}
+	n, err = list(from, c.buffer)
 	if err != nil {
 		return tolerated(err)
 	}
-	for name := range strings.SplitSeq(strings.TrimSuffix(string(names[:n]), "\x00"), "\x00") {
+	for name := range strings.SplitSeq(strings.TrimSuffix(string(c.buffer[:n]), "\x00"), "\x00") {
 		isList := strings.HasPrefix(name, "system.posix_acl_")
 		if name == "" || isList && !c.Keep.Mode || !isList && !c.Keep.Attributes {
 			continue
 		}
-		value := make([]byte, 64<<10)
-		n, err := get(from, name, value)
+		n, err := get(from, name, c.buffer)
 		if err == nil {
-			err = set(to, name, value[:n], 0)
+			err = set(to, name, c.buffer[:n], 0)
 		}
 		if err := tolerated(err); err != nil {
 			return fmt.Errorf("%s: %w", name, err)

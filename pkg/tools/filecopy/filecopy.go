@@ -42,9 +42,10 @@ type Copier struct {
 	Copied  func(from, to string)
 	Failed  func(error)
 
-	umask uint32
-	links map[identity]string // the copy of each file with several names
-	made  map[identity]bool
+	umask  uint32
+	buffer []byte              // for extended attributes
+	links  map[identity]string // the copy of each file with several names
+	made   map[identity]bool
 }
 
 type identity struct{ device, inode uint64 }
