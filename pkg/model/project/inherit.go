@@ -150,7 +150,8 @@ func Inherit(group string, services []Service, setting *ClusterBackup, writers .
 		b.Leaves = append(b.Leaves, Excluded(services)...)
 		saved := slices.DeleteFunc(slices.Concat(written, undeclared), func(data string) bool { return slices.Contains(b.Leaves, data) })
 		b.OutlastsStop = s.IsStopped() && len(b.Dump) == 0 && isInUse(saved, services)
-		if len(saved) > 0 {
+		b.Reads = s.unwrittenVolumes(services)
+		if len(saved)+len(b.Reads) > 0 {
 			all[i].Inherited = &b
 		}
 	}

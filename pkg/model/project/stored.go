@@ -29,6 +29,8 @@ type Stored struct {
 	Displaced bool `json:"displaced,omitempty"`
 	// External says that the project has not created it, so that it is never deleted.
 	External bool `json:"external,omitempty"`
+	// IsBorrowed says that another application has created it.
+	IsBorrowed bool `json:"borrowed,omitempty"`
 	// Kind is empty for a volume or a directory that its service declares. Release 0.7.0 sends none.
 	Kind StoredKind `json:"kind,omitempty"`
 }
@@ -43,6 +45,8 @@ const (
 	OfSystem    StoredKind = "system"     // a path such as /var/log. It is not measured
 	Undeclared  StoredKind = "undeclared" // data in one of Service.UndeclaredMounts
 	Unchanged   StoredKind = "unchanged"  // an undeclared mount that is still the project's file
+	// Unmanaged is a container or a volume of no application, on the node of a service that has the engine's socket. It has no Path.
+	Unmanaged StoredKind = "unmanaged"
 )
 
 // IsNamed reports whether a name for people, or a name in Service.Data, stands for the data.
@@ -51,7 +55,9 @@ func (s Stored) IsNamed(name string) bool {
 }
 
 // IsKept reports whether the node keeps the data for the project when its containers are removed.
-func (s Stored) IsKept() bool { return s.Kind != InContainer && s.Kind != OfSystem }
+func (s Stored) IsKept() bool {
+	return s.Kind != InContainer && s.Kind != OfSystem && s.Kind != Unmanaged
+}
 
 // An InventoryRequest asks for the data of one group, or of all.
 type InventoryRequest struct {

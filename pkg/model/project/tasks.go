@@ -69,6 +69,8 @@ type Backup struct {
 	Image       *Image   `json:"image,omitempty"`
 	Stops       bool     `json:"stops,omitempty"`
 	Leaves      []string `json:"leaves,omitempty"` // the Data that is excluded, or is another service's to save, and excluded subpaths
+	// Reads has the volumes that are saved although the service only reads them. Release 0.8.0 ignores it.
+	Reads []string `json:"reads,omitempty"`
 	// OutlastsStop keeps the schedule of a stopped service, because another still writes to its data.
 	OutlastsStop bool `json:"outlastsStop,omitempty"`
 	// KeepWithin is the age up to which all snapshots stay, whatever Keep says. See ClusterBackup.Window.
@@ -128,11 +130,12 @@ func (s Service) WrittenData() []string {
 	return slices.DeleteFunc(slices.Clone(s.Data), func(data string) bool { return reads[data] && !writes[data] })
 }
 
-// SavedData returns the Data that the service's backup has. What it only reads is another's, unless it has nothing else.
+// SavedData returns the Data that the service's backup has. What it only reads is another's, unless it has nothing else,
+// or nothing writes to it.
 func (s Service) SavedData() []string {
 	written := s.WrittenData()
 	if b := s.Tasks().Backup; b != nil && b.IsInherited {
-		return slices.DeleteFunc(written, func(data string) bool { return slices.Contains(b.Leaves, data) })
+		return append(slices.DeleteFunc(written, func(data string) bool { return slices.Contains(b.Leaves, data) }), b.Reads...)
 	}
 	if len(written) > 0 {
 		return written

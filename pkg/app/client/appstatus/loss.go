@@ -63,10 +63,10 @@ func (a Application) worstLoss(now time.Time, lacksNodes bool) *Loss {
 	return &loss
 }
 
-// canBeLost is false for what the application has not written, and for what outlasts its nodes.
+// canBeLost is false for what is not the application's, and for what outlasts its nodes.
 func (a Application) canBeLost(d Data) bool {
-	isOnlyRead := slices.ContainsFunc(a.coverage, func(c catalog.Coverage) bool { return d.IsNamed(c.Data) && c.IsOnlyRead() })
-	return !d.Leftover && !isOnlyRead && d.Kind != project.Unchanged && d.Kind != project.OfSystem && d.Kind != project.OnNetwork
+	isAnothers := slices.ContainsFunc(a.coverage, func(c catalog.Coverage) bool { return c.IsAnothers(d.Stored) })
+	return !d.Leftover && !isAnothers && d.Kind != project.Unchanged && d.Kind != project.OfSystem && d.Kind != project.OnNetwork
 }
 
 // lastWrite returns now, unless all the services that mount some data are known to have stopped.

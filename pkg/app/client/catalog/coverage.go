@@ -16,7 +16,7 @@ type Coverage struct {
 	Backup      string
 	IsInherited bool
 
-	isSaved, isOnlyRead bool
+	isSaved, isOnlyRead, isVolume bool
 }
 
 // With returns the project as it would be under another setting for backups.
@@ -54,7 +54,7 @@ func (p Project) Coverage() (all []Coverage) {
 	}
 	for _, s := range p.Services {
 		for _, data := range s.Data {
-			add(Coverage{Data: data, Service: s.Name, Backup: "none; it is only read", isOnlyRead: true})
+			add(p.coverageOfRead(s, data))
 		}
 		for _, source := range s.SystemMounts() {
 			add(Coverage{Data: source, Service: s.Name, Backup: ofSystem})
@@ -63,13 +63,24 @@ func (p Project) Coverage() (all []Coverage) {
 	return all
 }
 
+// coverageOfRead is for data that no service writes to, and that no backup has.
+func (p Project) coverageOfRead(s project.Service, data string) Coverage {
+	c := Coverage{Data: data, Service: s.Name, Backup: "none; it is only read", isOnlyRead: true, isVolume: slices.Contains(s.OnlyReads(), data)}
+	if why := p.whyUnsaved(s, data); why != "" && c.isVolume {
+		c.Backup = "none" + why
+	}
+	return c
+}
+
 const ofSystem = "none; it belongs to the system"
 
 // IsSaved reports whether some backups are meant to have the data.
 func (c Coverage) IsSaved() bool { return c.isSaved }
 
-// IsOnlyRead reports whether no service of the application writes to the data.
-func (c Coverage) IsOnlyRead() bool { return c.isOnlyRead }
+// IsAnothers reports whether the application only reads some data, which is a path of the node or another application's volume.
+func (c Coverage) IsAnothers(d project.Stored) bool {
+	return d.IsNamed(c.Data) && c.isOnlyRead && (!c.isVolume || d.IsBorrowed)
+}
 
 func savedBy(s project.Service, data string) Coverage {
 	b := s.Start().Tasks().Backup
@@ -93,6 +104,8 @@ func (p Project) coverageOfFound(d project.Stored) (_ Coverage, isNews bool) {
 	switch d.Kind {
 	case project.InContainer:
 		c.Backup = "none; it is in no mount, and is lost when the container is replaced"
+	case project.Unmanaged:
+		c.Backup = "none; " + c.Service + " has the engine's socket, and no backup has the containers and volumes that it creates there"
 	case project.OfSystem:
 		c.Backup = ofSystem
 	case project.OnNetwork:

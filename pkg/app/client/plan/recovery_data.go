@@ -234,6 +234,9 @@ func (r *GroupRecovery) dropFormerMounts(s project.Service, from *DataSource) {
 }
 
 func targetsOf(s project.Service, data string) []string {
+	if b := s.Tasks().Backup; b != nil && slices.Contains(b.Reads, data) {
+		return s.TargetsOf(data)
+	}
 	return slices.DeleteFunc(s.WritableTargets(), func(target string) bool { return s.DataAt(target) != data })
 }
 

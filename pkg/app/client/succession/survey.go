@@ -63,6 +63,7 @@ func (p *Plan) surveyGroup(f Facts, g Group, labels registry.Labels) {
 func (p *Plan) surveyData(f Facts) {
 	for _, d := range f.Old.Stored {
 		isOfNoValue := d.Kind == project.OfSystem || d.Kind == project.Unchanged || d.Kind == project.OnNetwork
+		isOfNoValue = isOfNoValue || d.Kind == project.Unmanaged // surveyEngine names it
 		isNamed := slices.ContainsFunc(f.Group(d.Group).On(p.Old), func(s Service) bool { return s.HasData && slices.Contains(d.Services, s.Name) })
 		switch {
 		case isOfNoValue, d.Group == project.ProxyGroup:

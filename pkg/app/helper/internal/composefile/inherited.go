@@ -77,7 +77,10 @@ func checkOptions(b backupSettings, s project.Service) error {
 			targets = append(targets, path.Clean(declared))
 		}
 	}
-	if len(s.WrittenData()) == 0 {
+	for _, data := range s.OnlyReads() {
+		targets = append(targets, s.TargetsOf(data)...)
+	}
+	if len(s.WrittenData())+len(s.OnlyReads()) == 0 {
 		return errors.New("it has settings for backups, but no volume or directory that it writes to")
 	}
 	for _, target := range s.BackupOptions().Exclude {

@@ -65,7 +65,23 @@ func DataOf(f *state.Facts) ([]Location, error) {
 }
 
 // IsSaved leaves out of a backup the data that belongs to another service. See project.Service.SavedData.
-func IsSaved(s spec.Service, p spec.Place) bool { return !p.ReadOnly || len(s.WrittenData()) == 0 }
+func IsSaved(f *state.Facts, s spec.Service, b project.Backup, p spec.Place) bool {
+	if !p.ReadOnly {
+		return true
+	}
+	if b.IsInherited {
+		return slices.Contains(b.Reads, s.DataAt(p.Target)) && !isWrittenByOthers(f, p)
+	}
+	return len(s.WrittenData()) == 0
+}
+
+// isWrittenByOthers is for a volume that two projects know by one name. A restore of its reader must not take its writer back.
+func isWrittenByOthers(f *state.Facts, p spec.Place) bool {
+	return slices.ContainsFunc(f.Others, func(c *state.Container) bool {
+		writes := slices.ContainsFunc(c.Mounts, func(m spec.Place) bool { return m.Volume == p.Volume && !m.ReadOnly })
+		return writes && !c.IsByHand()
+	})
+}
 
 // isBesideDump reports whether a place is a directory such as /etc/mysql. A dump does not stand for that, and is loaded with it as it is.
 func isBesideDump(s spec.Service, p spec.Place) bool {
@@ -80,8 +96,8 @@ func SavedData(f *state.Facts, b project.Backup) ([]Location, error) {
 		wasMounted := slices.ContainsFunc(f.Record.Data[s.Name].Places, func(had spec.Place) bool { return had.Location == p.Location })
 		isToCome := !wasMounted && !observe.Exists(p.Path)                               // with the service's next container
 		isBorrowed := s.BorrowsVolumes() && !slices.Contains(s.Data, s.DataAt(p.Target)) // its lender saves it
-		isLeft := b.IsInherited && (p.ReadOnly || isExcluded || isToCome || isBorrowed)
-		return IsSaved(s, p) && !isLeft && (len(b.Dump) == 0 || !isBesideDump(s, p))
+		isLeft := b.IsInherited && (isExcluded || isToCome || isBorrowed)
+		return IsSaved(f, s, b, p) && !isLeft && (len(b.Dump) == 0 || !isBesideDump(s, p))
 	})
 }
 

@@ -102,7 +102,7 @@ func (r *restorer) fetchSnapshot(ctx context.Context, s transfer.Snapshot) ([]st
 }
 
 func (r *restorer) fetchFiles(ctx context.Context, facts *state.Facts, s transfer.Snapshot) ([]staging.Arrival, error) {
-	mounts, err := r.mountsIn(facts.Services[0], s)
+	mounts, err := r.mountsIn(facts, s)
 	if err != nil {
 		return nil, err
 	}
@@ -136,7 +136,8 @@ func (r *restorer) downloadAll(ctx context.Context, s transfer.Snapshot, arrival
 }
 
 // mountsIn returns the mounts that a service gets from a snapshot of files.
-func (r *restorer) mountsIn(service spec.Service, s transfer.Snapshot) (mounts []transfer.Mount, err error) {
+func (r *restorer) mountsIn(facts *state.Facts, s transfer.Snapshot) (mounts []transfer.Mount, err error) {
+	service := facts.Services[0]
 	paths := state.Without(s.Paths, func(name string) bool { return name == transfer.DefinitionPath || name == transfer.DatabasePath })
 	for _, name := range paths {
 		at := slices.IndexFunc(service.Mounts, func(m spec.Mount) bool { return name == transfer.FilesPath+locate.StagedName(m.Target) })
@@ -144,7 +145,7 @@ func (r *restorer) mountsIn(service spec.Service, s transfer.Snapshot) (mounts [
 			return nil, fmt.Errorf("the snapshot has %s, and the service no longer has that mount; restore with a Compose file that does", name)
 		}
 		m := service.Mounts[at]
-		if !locate.IsSaved(service, m.Place) && observe.HasContent(m.Path, nil) { // release 0.5.0 has saved read-only mounts too
+		if !locate.IsSaved(facts, service, *r.repo.Settings, m.Place) && observe.HasContent(m.Path, nil) { // release 0.5.0 has saved read-only mounts too
 			r.op.Notef("%s only reads %s, which stays as it is", service.Name, m.Target)
 			continue
 		}

@@ -76,7 +76,7 @@ func (r *restorer) fetchServer(ctx context.Context, facts *state.Facts, s transf
 	if !isMounted && s.HasDump() { // as for the next major version
 		files.Paths = state.Without(s.Paths, func(name string) bool { return name == transfer.FilesPath+locate.StagedName(server.Target) })
 	}
-	mounts, err := r.mountsIn(service, files)
+	mounts, err := r.mountsIn(facts, files)
 	if err != nil {
 		return nil, err
 	}

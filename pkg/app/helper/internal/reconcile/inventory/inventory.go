@@ -73,11 +73,12 @@ func List(ctx context.Context, boxd client.APIClient, root, group string) (all [
 		if err != nil {
 			return nil, err
 		}
-		outside = append(systemPlaces(f), inContainers...)
+		outside = slices.Concat(systemPlaces(f), inContainers, s.unmanaged(f))
 	}
 	for _, one := range s.items {
 		if group == "" || one.Group == group {
 			one.Bytes, one.AtLeast = measure(one.Path)
+			one.IsBorrowed = one.External && slices.ContainsFunc(s.items, func(other item) bool { return other.Path == one.Path && !other.External })
 			all = append(all, one.Stored)
 		}
 	}

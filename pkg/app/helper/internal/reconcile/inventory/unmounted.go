@@ -40,7 +40,9 @@ const (
 		"/usr/share/fonts /usr/share/doc /usr/share/locale /usr/share/man /usr/share/mime /var/backups /var/lock /var/spool/cron " +
 		"/var/lib/apk /var/lib/apt /var/lib/dbus /var/lib/dnf /var/lib/dpkg /var/lib/logrotate /var/lib/nginx /var/lib/pam /var/lib/php " +
 		"/var/lib/rpm /var/lib/sudo /var/lib/systemd /var/lib/ucf"
-	scratchTypes  = ".cache .lck .lock .log .out .pid .pyc .so .sock .temp .tmp"
+	scratchTypes = ".cache .lck .lock .log .out .pid .pyc .so .sock .temp .tmp"
+	// schemas are what Rails writes anew after each migration. Those of further databases have a prefix.
+	schemas       = "schema.rb structure.sql schema_cache.yml"
 	databaseTypes = ".aof .bolt .db .db3 .duckdb .fdb .mdb .rdb .sqlite .sqlite3"
 )
 
@@ -107,9 +109,10 @@ func mayBeData(name string, info fs.FileInfo, targets []string) bool {
 	base := strings.ToLower(strings.TrimPrefix(path.Base(name), "."))
 	stem, _, _ := strings.Cut(base, ".")
 	isScratch := isOneOf(scratchTypes, path.Ext(base)) || strings.Contains(base, ".log.") || strings.HasSuffix(base, "-lock") || isCache(stem)
+	isSchema := slices.ContainsFunc(strings.Fields(schemas), func(schema string) bool { return strings.HasSuffix("_"+base, "_"+schema) })
 	database := name[:max(0, strings.LastIndex(name, "-"))]
 	isJournal := slices.Contains(dbfile.Companions(database), name) && (slices.Contains(targets, database) || isOneOf(databaseTypes, path.Ext(database)))
-	return info.Size() > 0 && !isScratch && !isJournal
+	return info.Size() > 0 && !isScratch && !isSchema && !isJournal
 }
 
 // dataDirOf returns the outermost directory above a file whose name says that it is for data, or "".

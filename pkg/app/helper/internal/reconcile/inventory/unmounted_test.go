@@ -64,6 +64,7 @@ func TestCachesLogsAndSoftwareAreNoData(t *testing.T) {
 	l.write(strings.Repeat("x", minBulk), "/tmp/a.db", "/var/log/app", "/var/cache/nginx/data/1", "/root/.cache/data/model", "/app/logs/today", "/app/error.log.1",
 		"/app/data/server.log", "/app/storage/framework/views/1.php", "/app/node_modules/a/data/b", "/usr/lib/locale/archive", "/var/lib/apt/lists/main",
 		"/app/cache.db", "/app/shop.store-wal", "/app/shop.store-shm", "/mounted/data/hidden", "/app/a.pyc")
+	l.write("tables", "/usr/src/redmine/db/schema.rb", "/rails/db/queue_schema.rb", "/rails/db/structure.sql")
 	l.write("small", "/app/settings.json", "/root/.ash_history", "/etc/nginx/conf.d/default.conf", "/app/data/server.pid")
 	l.write("", "/app/uploads/.keep", "/app/shop.store")
 	require.NoError(t, unix.Mkfifo(l.own+"/app/data/pipe.db", 0o600))
