@@ -15,6 +15,7 @@ import (
 	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/applets/node/nodectl/internal/takeover"
 	"github.com/corebox-os/corebox/pkg/app/client/apps"
+	"github.com/corebox-os/corebox/pkg/app/client/succession"
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
@@ -32,7 +33,7 @@ grep -hs = /usr/lib/corebox/update.conf update.conf update.conf.d/*.conf
 date +zone=%Z
 if [ -e update-root.json ] || [ -e /usr/lib/corebox/update-root.json ]; then echo publisher=yes; fi
 if [ -e ` + unfinishedFile + ` ]; then echo unfinished=yes; fi
-if [ -e ` + restoreFile + ` ]; then echo "restore=$(cat ` + restoreFile + `)"; fi
+if [ -e ` + succession.JournalFile + ` ]; then echo "restore=$(cat ` + succession.JournalFile + `)"; fi
 if [ -e ` + apps.RehearsalFile + ` ]; then echo rehearsed=yes; fi
 state=` + local.StateFile + `
 if [ -e $state ]; then printf state=; tr -d '\n' <$state; echo; fi

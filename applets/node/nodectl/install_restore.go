@@ -2,9 +2,9 @@ package nodectl
 
 import (
 	"cmp"
+	"encoding/json"
 	"errors"
 	"fmt"
-	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -18,9 +18,10 @@ import (
 	"github.com/corebox-os/corebox/applets/node/nodectl/internal/restic"
 	"github.com/corebox-os/corebox/applets/node/nodectl/internal/takeover"
 	"github.com/corebox-os/corebox/pkg/app/client/apps"
-	"github.com/corebox-os/corebox/pkg/app/client/plan"
+	"github.com/corebox-os/corebox/pkg/app/client/succession"
 	"github.com/corebox-os/corebox/pkg/base/cli"
-	"github.com/corebox-os/corebox/pkg/model/layout"
+	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/cluster/pki"
 )
 
 // This file is `nodectl install --restore` up to its question. Nothing here changes the server.
@@ -60,16 +61,22 @@ func checkRestoreOptions(c *cli.Call, ctx *ucli.Context) error {
 	return ctl.Exclusive(ctx, "restore", "no-cluster", "context")
 }
 
-// A restoreVerb is one run of the command.
+// A restoreVerb is one run of the command, and its apps.Workstation.
 type restoreVerb struct {
 	installVerb
-	command      *appverb.Command
-	destination  apps.Destination
-	recovery     *apps.SavedCluster // nil until examine has passed
-	plan         plan.Recovery
-	name         string // of the node
-	architecture string // of the node, as Go calls it
-	context      string // that the cluster gets
+	command     *appverb.Command
+	destination apps.Destination
+	wanted      succession.RestoreRequest
+	server      succession.Server
+	node        takeover.Login // once the server runs corebox
+	state       local.State    // of that node, once it is a member
+
+	// The rest is set by examine.
+
+	saved     *apps.SavedCluster
+	procedure *apps.Procedure
+	name      string // of the node
+	context   string // that the cluster gets
 }
 
 func (v installVerb) restore(request takeover.Request) (err error) {
@@ -78,6 +85,7 @@ func (v installVerb) restore(request takeover.Request) (err error) {
 	}
 	r := &restoreVerb{installVerb: v, command: appverb.New(v.Call, nil, apps.Words{})}
 	r.command.Applets = v.applets
+	r.wanted = succession.RestoreRequest{Name: v.ctx.String("name"), Snapshot: v.ctx.String("snapshot"), Subnet: request.Subnet, IsRehearsal: v.ctx.Bool("rehearse")}
 	r.destination, err = restoreAccess().Destination(v.ctx, v.ctx.String("restore"))
 	if err != nil {
 		return err
@@ -89,27 +97,30 @@ func (v installVerb) restore(request takeover.Request) (err error) {
 	return v.conclude(r.run(request))
 }
 
-func (r *restoreVerb) isRehearsal() bool { return r.ctx.Bool("rehearse") }
-
-func (r *restoreVerb) run(request takeover.Request) error {
-	i := r.installation(request)
-	i.Examine = r.examineOldSystem
-	i.Role = func(string) (string, error) { return r.role(), nil }
-	i.Command = "nodectl install --restore " + apps.PublicDestination(r.destination) + ", with the same options" // which may have credentials
-	node, isNew, err := r.takeOver(i)
+func (r *restoreVerb) run(request takeover.Request) (err error) {
+	var isNew bool
+	r.node, isNew, err = r.takeOver(r.installationFor(request))
 	if err != nil {
 		return err
 	}
-	settings, err := r.readSettings(node)
+	settings, err := r.readSettings(r.node)
 	if err != nil {
 		return err
 	}
-	begun, err := r.checkBegun(settings)
+	ownContext, err := r.readServer(settings)
 	if err != nil {
 		return err
 	}
-	if r.recovery == nil {
-		if err := r.examine(node, begun); err != nil {
+	if err := r.server.Check(r.wanted); err != nil {
+		return err
+	}
+	question := "Make it " + r.role() + "?"
+	if r.server.IsMember {
+		r.say(r.target.Host + " has begun this recovery, which now goes on")
+		question = "Go on?"
+	}
+	if r.procedure == nil {
+		if err := r.examine(r.node, ownContext); err != nil {
 			return err
 		}
 	}
@@ -117,167 +128,176 @@ func (r *restoreVerb) run(request takeover.Request) error {
 		return takeover.ErrDryRun
 	}
 	if !isNew {
-		question := "Make it " + r.role() + "?"
-		if begun.node != "" {
-			question = "Go on?"
-		}
 		if err := r.confirm(question); err != nil {
 			return err
 		}
 	}
-	return r.bringBack(node, begun)
+	return r.recover(settings)
+}
+
+func (r *restoreVerb) installationFor(request takeover.Request) takeover.Installation {
+	i := r.installation(request)
+	i.Backups = r.destination.Repository
+	i.Examine = func(old takeover.Login) (string, []string, error) {
+		if err := r.examine(old, ""); err != nil {
+			return "", nil, err
+		}
+		return r.name, r.saved.OwnRepositories(), nil
+	}
+	i.Role = func(string) (string, error) { return r.role(), nil }
+	i.Command = "nodectl install --restore " + apps.PublicDestination(r.destination) + ", with the same options" // which may have credentials
+	return i
 }
 
 func (r *restoreVerb) role() string {
-	if r.isRehearsal() {
+	if r.wanted.IsRehearsal {
 		return "a rehearsal of the recovery from " + apps.PublicDestination(r.destination)
 	}
 	return "the first node of the cluster that is recovered from " + apps.PublicDestination(r.destination)
 }
 
-// examineOldSystem also refuses backups that the installation would erase, or that the node would not find.
-func (r *restoreVerb) examineOldSystem(old takeover.Login, keeps func(repository string) error) (hostname string, err error) {
-	if err := keeps(r.destination.Repository); err != nil {
+// readServer returns a context that leads to the server's cluster, or "". A node without a journal may have ended its recovery,
+// or have joined a recovered cluster, whose store then knows.
+func (r *restoreVerb) readServer(settings map[string]string) (context string, err error) {
+	r.server = succession.Server{IsMember: settings["member"] != "", HasRehearsed: settings["rehearsed"] != ""}
+	if !r.server.IsMember || settings["state"] == "" {
+		return "", nil
+	}
+	if err := json.Unmarshal([]byte(settings["state"]), &r.state); err != nil {
+		return "", fmt.Errorf("cannot read which cluster it is in: %w", err)
+	}
+	var journal succession.Journal
+	_ = json.Unmarshal([]byte(settings["restore"]), &journal) // most nodes have none
+	r.server.Node, r.server.Journal = r.state.Node, journal.OfCluster(fingerprints(r.state.Trust.CAs))
+	store, err := contexts.UserStore()
+	if err != nil {
 		return "", err
 	}
-	if err := r.examine(old, restoreMark{}); err != nil {
-		return "", err
+	context = preferredContext(store, r.state.Trust.CAs, r.state.Node.Name)
+	if r.server.Journal.Snapshot != "" || context == "" {
+		return context, nil
 	}
-	for _, repository := range r.recovery.OwnRepositories() {
-		if err := keeps(repository); err != nil && !errors.Is(err, takeover.ErrNoDirectory) { // the plan has said that
-			return "", err
-		}
-	}
-	return r.name, nil
+	err = r.withClient(context, func(client *apps.Client) (err error) {
+		r.server.Journal, err = client.RecoveryJournal(r.ctx.Context)
+		return err
+	})
+	return context, err
 }
 
-// examine reads the destination from the server, and shows what would come back.
-func (r *restoreVerb) examine(server takeover.Login, begun restoreMark) error {
+func preferredContext(store contexts.Store, cas, node string) string {
+	current, _ := store.Current() // any other will do
+	return succession.PreferredContext(store.Trusting(cas), current, node)
+}
+
+func fingerprints(cas string) (all []string) {
+	for _, ca := range pki.Certificates(cas) {
+		all = append(all, pki.Fingerprint(ca))
+	}
+	return all
+}
+
+// examine reads the destination from the server, and shows what would come back. ownContext is that of readServer.
+func (r *restoreVerb) examine(server takeover.Login, ownContext string) error {
 	architecture, err := server.Architecture()
 	if err != nil {
 		return err
 	}
-	recovery, err := r.readDestination(server, cmp.Or(begun.Snapshot, r.ctx.String("snapshot")))
+	r.saved, err = r.readDestination(server)
 	if err != nil {
 		return err
 	}
-	r.name = r.nodeName(server.Hostname)
-	if nodes := recovery.Cluster.Nodes; len(nodes) == 1 && !r.ctx.IsSet("name") { // projects may name it, and its context
-		r.name = nodes[0].Name
-	}
-	r.name = cmp.Or(begun.node, r.name)
-	r.context, err = r.chooseContext(recovery, begun)
+	store, err := contexts.UserStore()
 	if err != nil {
 		return err
 	}
-	r.architecture = architecture.Go()
-	if err := r.makePlan(recovery, begun); err != nil {
+	r.name = r.server.Name(r.wanted, r.saved.Cluster, r.nodeName(server.Hostname))
+	r.context, err = r.chooseContext(store, ownContext)
+	if err != nil {
 		return err
 	}
-	if err := r.showPlan(recovery); err != nil {
+	answering, err := r.findPredecessors(server, store)
+	if err != nil {
 		return err
 	}
-	if err := r.checkFormer(server, recovery, begun); err != nil {
-		return err
-	}
-	r.recovery = recovery
-	return nil
-}
-
-// makePlan asks a cluster that has begun what is back already.
-func (r *restoreVerb) makePlan(recovery *apps.SavedCluster, begun restoreMark) (err error) {
-	if begun.context == "" {
-		r.plan, err = recovery.Plan(apps.RecoveryTarget{Name: r.name, Architecture: r.architecture}, r.options())
-		return err
-	}
-	return r.withClient(begun.context, func(client *apps.Client) (err error) {
-		r.plan, err = client.PlanRecovery(r.ctx.Context, recovery, r.options())
-		return err
-	})
-}
-
-func (r *restoreVerb) options() apps.RecoveryOptions {
-	return apps.RecoveryOptions{
-		Node: r.name, Architecture: r.architecture, IsRehearsal: r.isRehearsal(),
+	options := apps.RecoveryOptions{
+		Node: r.name, Architecture: architecture.Go(), IsRehearsal: r.wanted.IsRehearsal,
 		EmptyVolumes: repeated.Of(r.ctx, "empty-volumes"), DataFrom: repeated.Of(r.ctx, "data-from"),
 	}
+	if ownContext == "" {
+		r.procedure, err = apps.PlanRestore(r.saved, options, answering)
+	} else {
+		err = r.withClient(ownContext, func(client *apps.Client) (err error) {
+			r.procedure, err = client.PlanRestore(r.ctx.Context, r.saved, options, answering)
+			return err
+		})
+	}
+	if err != nil {
+		return err
+	}
+	if err := r.showPlan(); err != nil {
+		return err
+	}
+	return r.procedure.Plan.Refusal
 }
 
-func (r *restoreVerb) readDestination(server takeover.Login, snapshot string) (*apps.SavedCluster, error) {
+// readDestination goes on with the saved cluster of the journal, although the new cluster has saved itself since.
+func (r *restoreVerb) readDestination(server takeover.Login) (*apps.SavedCluster, error) {
 	r.say("reading " + apps.PublicDestination(r.destination) + " from " + r.target.Host)
 	session, err := restic.Open(server.HelperCommand(r.ctx.Context, r.target, restic.Verb))
 	if err != nil {
 		return nil, err
 	}
 	defer session.Close()
-	return apps.ReadDestination(r.ctx.Context, session.Run, r.destination, snapshot, r.Err)
+	return apps.ReadDestination(r.ctx.Context, session.Run, r.destination, cmp.Or(r.server.Journal.Snapshot, r.wanted.Snapshot), r.Err)
 }
 
-func (r *restoreVerb) showPlan(recovery *apps.SavedCluster) error {
-	r.say("restores " + recovery.Describe())
-	if others := recovery.Alternatives(); others != "" && r.ctx.Bool("dry-run") {
+func (r *restoreVerb) chooseContext(store contexts.Store, ownContext string) (string, error) {
+	if err := contexts.CheckName(r.name); err != nil {
+		return "", fmt.Errorf("its host name does not suit a node, so pass --name: %w", err)
+	}
+	name, isNew := r.wanted.ContextName(r.name, ownContext, preferredContext(store, r.saved.Cluster.CAs+r.saved.Latest.CAs, r.name))
+	old, err := store.Get(name)
+	if isNew && err == nil && !slices.Equal(old.Addresses, []string{r.address(takeover.NodeUser)}) {
+		return "", fmt.Errorf("the context %s exists, and is not of the saved cluster; pass another --name, or run 'nodectl context remove %s'", old, name)
+	}
+	return name, contexts.CheckName(name)
+}
+
+// findPredecessors returns the places at which an old cluster responds. It also asks at the addresses of contexts, because
+// the saved ones may be those of a private network.
+func (r *restoreVerb) findPredecessors(server takeover.Login, store contexts.Store) (places []string, err error) {
+	clusters := r.server.Predecessors(r.wanted, r.saved.Cluster, r.saved.Latest)
+	if len(clusters) == 0 {
+		return nil, nil
+	}
+	former, names := takeover.FormerOf(clusters)
+	addresses, err := former.Answering(r.ctx.Context, server)
+	for _, address := range addresses {
+		places = append(places, fmt.Sprintf("%s (%s)", names[address], address))
+	}
+	if err != nil || len(places) > 0 {
+		return places, err
+	}
+	for _, name := range store.Trusting(former.CAs) {
+		known, _ := store.Get(name) // a damaged one has no addresses
+		places = append(places, known.Answering(r.ctx.Context)...)
+	}
+	return places, nil
+}
+
+func (r *restoreVerb) showPlan() error {
+	r.say("restores " + r.saved.Describe())
+	if others := r.saved.Alternatives(); others != "" && r.ctx.Bool("dry-run") {
 		r.say(others)
 	}
 	r.say("")
-	rows := r.plan.Rows(time.Now())
+	rows := r.procedure.Recovery.Rows(time.Now())
 	if err := ctl.PrintRows(r.Out, r.ctx, rows, rows); err != nil {
 		return err
 	}
 	r.say("")
-	for _, note := range r.plan.Notes() {
+	for _, note := range r.procedure.Recovery.Notes() {
 		r.say(note)
 	}
 	return nil
-}
-
-// checkFormer refuses to make a second cluster that runs the same jobs, and writes to the same destination.
-func (r *restoreVerb) checkFormer(server takeover.Login, recovery *apps.SavedCluster, begun restoreMark) error {
-	if r.isRehearsal() {
-		return nil
-	}
-	former, nodes := takeover.Former{CAs: recovery.Cluster.CAs}, recovery.Cluster.Nodes
-	if begun.node == "" { // or else the latest cluster is this one
-		former.CAs, nodes = former.CAs+recovery.Latest.CAs, slices.Concat(nodes, recovery.Latest.Nodes)
-	}
-	names := map[netip.Addr]string{}
-	for _, n := range nodes {
-		names[n.Address] = n.Name
-		former.HostKeys = append(former.HostKeys, n.SSH.HostKeys...)
-		for _, port := range n.SSH.Ports {
-			former.SSHPorts = append(former.SSHPorts, netip.AddrPortFrom(n.Address, port))
-		}
-	}
-	for address := range names {
-		former.Ports = append(former.Ports, netip.AddrPortFrom(address, layout.JoinPort), netip.AddrPortFrom(address, layout.InspectPort))
-	}
-	addresses, err := former.Answering(r.ctx.Context, server)
-	if err != nil {
-		return err
-	}
-	var alive []string
-	for _, address := range addresses {
-		alive = append(alive, fmt.Sprintf("%s (%s)", names[address], address))
-	}
-	if len(alive) == 0 {
-		alive, err = r.answeringContexts(former.CAs)
-	}
-	if err != nil || len(alive) == 0 {
-		return err
-	}
-	return fmt.Errorf("the old cluster still answers on %s; switch that off first, or use 'nodectl replace' to replace one of its servers, "+
-		"or add --rehearse to prove the recovery on a spare server", strings.Join(alive, " and "))
-}
-
-// answeringContexts returns the addresses at which a context reaches the cluster that has some CAs. The saved addresses may
-// be those of a private network.
-func (r *restoreVerb) answeringContexts(cas string) (alive []string, err error) {
-	store, err := contexts.UserStore()
-	if err != nil {
-		return nil, err
-	}
-	for _, name := range store.Trusting(cas) {
-		known, _ := store.Get(name) // a damaged one has no addresses
-		alive = append(alive, known.Answering(r.ctx.Context)...)
-	}
-	return alive, nil
 }

@@ -6,15 +6,25 @@ import (
 
 	"github.com/stretchr/testify/require"
 	ucli "github.com/urfave/cli/v2"
+
+	"github.com/corebox-os/corebox/applets/node/nodectl/internal/takeover"
+	"github.com/corebox-os/corebox/pkg/base/cli"
 )
 
 func TestANodeThatHasRehearsedTakesNoRealRecovery(t *testing.T) {
-	flags := flag.NewFlagSet("install", flag.ContinueOnError)
-	isRehearsal := flags.Bool("rehearse", false, "")
-	r := &restoreVerb{installVerb: installVerb{ctx: ucli.NewContext(nil, flags, nil)}}
-	_, err := r.checkBegun(map[string]string{"rehearsed": "yes"})
-	require.ErrorContains(t, err, "nodectl reset")
-	*isRehearsal = true
-	_, err = r.checkBegun(map[string]string{"rehearsed": "yes"})
+	var r restoreVerb
+	_, err := r.readServer(map[string]string{"rehearsed": "yes"})
 	require.NoError(t, err)
+	require.ErrorContains(t, r.server.Check(r.wanted), "nodectl reset")
+	_, err = r.readServer(map[string]string{"member": "yes"})
+	require.NoError(t, err)
+	require.ErrorContains(t, r.server.Check(r.wanted), "names a cluster")
+}
+
+// Package takeover tests that it erases no disk with those backups.
+func TestTheInstallerIsToldOfTheBackups(t *testing.T) {
+	var r restoreVerb
+	r.Call, r.ctx = new(cli.Call), ucli.NewContext(nil, flag.NewFlagSet("install", flag.ContinueOnError), nil)
+	r.destination.Repository = "/srv/backups"
+	require.Equal(t, "/srv/backups", r.installationFor(takeover.Request{}).Backups)
 }

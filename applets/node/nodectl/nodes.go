@@ -235,27 +235,12 @@ func (c clusterVerbs) remove(ctx *ucli.Context) error {
 	name := ctx.Args().First()
 	i := apps.Intent{Verb: apps.RemoveNode, Node: name, DryRun: ctx.Bool("dry-run"), Yes: ctx.Bool("yes")}
 	hadKey := false
-	err := newGroupVerbs(c.Call, nil).WithClient(ctx, func(client *apps.Client) error {
-		return client.Around(ctx.Context, i, func() (err error) {
-			hadKey, err = removeNode(ctx, name)
-			return err
-		})
+	err := newGroupVerbs(c.Call, nil).WithClient(ctx, func(client *apps.Client) (err error) {
+		hadKey, err = client.RemoveNode(ctx.Context, i, ctx.Duration("timeout"))
+		return err
 	})
 	if err == nil && hadKey {
 		c.retireExposedCA(ctx, ctl.SelectedCluster(ctx), name)
 	}
 	return err
-}
-
-// removeNode reports whether the node had the CA's key.
-func removeNode(ctx *ucli.Context, name string) (hadKey bool, err error) {
-	err = asOperator(ctx, func(call context.Context, a authority.Authority) error {
-		if err := a.Avoid(call, name); err != nil {
-			return err
-		}
-		n, err := a.Remove(call, name)
-		hadKey = n.Replica || n.Lost
-		return err
-	})
-	return hadKey, err
 }

@@ -2,6 +2,7 @@ package nodectl
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/signal"
@@ -13,9 +14,13 @@ import (
 	ucli "github.com/urfave/cli/v2"
 
 	"github.com/corebox-os/corebox/applets/internal/appverb"
+	"github.com/corebox-os/corebox/applets/internal/contexts"
 	"github.com/corebox-os/corebox/applets/internal/ctl"
+	"github.com/corebox-os/corebox/applets/internal/openssh"
 	"github.com/corebox-os/corebox/applets/internal/repeated"
+	"github.com/corebox-os/corebox/applets/node/nodectl/internal/survivors"
 	"github.com/corebox-os/corebox/pkg/app/client/apps"
+	"github.com/corebox-os/corebox/pkg/app/client/succession"
 	"github.com/corebox-os/corebox/pkg/base/cli"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 )
@@ -48,10 +53,16 @@ func replaceCommand(c *cli.Call, applets cli.Table) *ucli.Command {
 	}
 }
 
+// A replaceVerb is the apps.Workstation of a replacement.
 type replaceVerb struct {
 	*appverb.Command
 	ctx     *ucli.Context
 	request apps.Replacement
+	install serverInstall // nil if NEW names a node
+	// cluster has the addresses for the next connection.
+	cluster contexts.Context
+	// survey is set with --lost.
+	survey *survivors.Survey
 	// oldAddresses are those of the context that lead to the old node.
 	oldAddresses []string
 }
@@ -62,7 +73,7 @@ func (v *replaceVerb) readRequest() error {
 		return err
 	}
 	r := apps.Replacement{Old: ctx.Args().Get(0), New: ctx.Args().Get(1), DryRun: ctx.Bool("dry-run"), Yes: ctx.Bool("yes"), Inspect: v.inspectEngine}
-	r.IsLost, r.SkipsDNS, r.DNSPatience = ctx.Bool("lost"), ctx.Bool("skip-dns"), ctx.Duration("dns-timeout")
+	r.GivenUp, r.SkipsDNS, r.DNSPatience = repeated.Of(ctx, "empty-volumes"), ctx.Bool("skip-dns"), ctx.Duration("dns-timeout")
 	r.IsPending = strings.ContainsAny(r.New, "@.:") // so that a mistyped name of a node erases no server
 	v.request = r
 	if err := registry.CheckName(r.Old); err != nil {
@@ -76,7 +87,7 @@ func (v *replaceVerb) readRequest() error {
 			return cli.Usagef("--%s is for a server to install, and %s names a node; write a server as USER@HOST", option, r.New)
 		}
 	}
-	if ctx.IsSet("empty-volumes") && !r.IsLost {
+	if ctx.IsSet("empty-volumes") && !ctx.Bool("lost") {
 		return cli.Usagef("--empty-volumes needs --lost")
 	}
 	if err := ctl.Exclusive(ctx, "lost", "skip-dns", "dns-timeout"); err != nil {
@@ -85,80 +96,121 @@ func (v *replaceVerb) readRequest() error {
 	return ctl.Exclusive(ctx, "skip-dns", "dns-timeout")
 }
 
-func (v *replaceVerb) run() error {
+func (v *replaceVerb) run() (err error) {
 	if err := v.readRequest(); err != nil {
 		return err
 	}
-	install, err := v.prepareInstall()
+	v.install, err = v.prepareInstall()
 	if err != nil {
 		return err
 	}
-	if v.request.IsLost {
-		return v.replaceLost(install)
+	v.cluster = ctl.SelectedCluster(v.ctx)
+	propose := v.propose
+	if v.ctx.Bool("lost") {
+		propose = v.proposeLost
 	}
-	if _, err := ctl.OperatorAccess(v.ctx); err != nil {
-		return err
-	}
-	var demand apps.Capacity
-	err = v.withPlan(func(ctx context.Context, s *apps.Succession) error {
-		demand = s.Demand()
-		if err := s.Propose(ctx); err != nil || s.DryRun || s.IsPending {
-			return err
-		}
-		return v.handOver(ctx, s)
-	})
+	p, err := propose()
 	if err != nil || v.request.DryRun {
 		return err
 	}
-	if v.request.IsPending {
-		v.request.New, err = install(demand)
-		if err != nil {
-			return err
+	err = p.Run(v.ctx.Context, v)
+	if err == nil || errors.Is(err, succession.ErrIncomplete) {
+		for _, line := range slices.Concat(p.Report.Lines(v.Words), p.Plan.Conclusion(p.Old, p.New, err == nil)) {
+			v.Sayf("%s", line)
 		}
-		v.request.IsPending = false
-		if err := v.withPlan(v.handOver); err != nil {
-			return err
-		}
-	}
-	return v.apartFromOld(func() error {
-		if err := v.withPlan(v.remove); err != nil {
-			return err
-		}
-		clusterVerbs{v.Call}.retireExposedCA(v.ctx, ctl.SelectedCluster(v.ctx), v.request.Old)
-		return nil
-	})
-}
-
-// withPlan calls use with the present plan.
-func (v *replaceVerb) withPlan(use func(context.Context, *apps.Succession) error) error {
-	return v.WithClient(v.ctx, func(client *apps.Client) error {
-		s, err := client.PlanReplacement(v.ctx.Context, v.request)
-		if err != nil {
-			return err
-		}
-		return use(v.ctx.Context, s)
-	})
-}
-
-func (v *replaceVerb) handOver(ctx context.Context, s *apps.Succession) error {
-	if err := v.reachNew(s.OldNode, s.NewNode); err != nil {
-		return err
-	}
-	return interruptibly(ctx, s.HandOver)
-}
-
-func (v *replaceVerb) remove(ctx context.Context, s *apps.Succession) error {
-	return interruptibly(ctx, s.Remove)
-}
-
-// interruptibly lets a signal end the claim of a move, so that the service which it has stopped starts again at once.
-func interruptibly(ctx context.Context, steps func(context.Context) error) error {
-	ctx, release := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
-	defer release()
-	context.AfterFunc(ctx, release) // so that a second interrupt ends the command at once
-	err := steps(ctx)
-	if err != nil && ctx.Err() != nil {
-		return fmt.Errorf("%w; run this command again for what is left, which also starts the applications that it has stopped", appverb.ErrInterrupted)
 	}
 	return err
+}
+
+func (v *replaceVerb) propose() (p *apps.Procedure, err error) {
+	if _, err := ctl.OperatorAccess(v.ctx); err != nil {
+		return nil, err
+	}
+	err = v.WithClient(v.ctx, func(client *apps.Client) (err error) {
+		p, err = client.PlanReplacement(v.ctx.Context, v.request)
+		if err != nil {
+			return err
+		}
+		return p.Propose(v.ctx.Context)
+	})
+	return p, err
+}
+
+// proposeLost begins without a connection, because the context may lead only to the lost node.
+func (v *replaceVerb) proposeLost() (p *apps.Procedure, err error) {
+	target, _ := openssh.Parse(v.request.New) // the name of a node may be that of a host too
+	v.survey = &survivors.Survey{Cluster: v.cluster, Request: v.request, Host: target.Host, Name: v.ctx.String("name")}
+	v.cluster.Addresses, err = v.survey.FindWayIn(v.ctx.Context)
+	if err != nil {
+		return nil, err
+	}
+	err = v.connected(true, func(client *apps.Client) (err error) {
+		p, err = v.survey.Plan(v.ctx.Context, client)
+		if err != nil {
+			return err
+		}
+		return p.Propose(v.ctx.Context)
+	})
+	v.cluster = v.survey.Cluster // whose addresses the first step corrects
+	return p, err
+}
+
+func (v *replaceVerb) connected(announce bool, use func(*apps.Client) error) error {
+	return ctl.OnContext(v.Call, v.ctx, v.cluster, announce, func(ctx *ucli.Context) error {
+		if _, err := ctl.OperatorAccess(ctx); err != nil {
+			return err
+		}
+		return v.WithClient(ctx, use)
+	})
+}
+
+// Connect is for apps.Procedure.
+func (v *replaceVerb) Connect(ctx context.Context, use func(context.Context, *apps.Client) error) error {
+	return v.connected(false, interruptibly(ctx, use))
+}
+
+// Take is for apps.Procedure.
+func (v *replaceVerb) Take(p *apps.Procedure, step succession.Step) error {
+	switch step.Action {
+	case succession.Install:
+		return v.connected(false, func(*apps.Client) error { return v.installNew(p) })
+	case succession.AddAddress:
+		return v.addAddress(p.Old, p.New)
+	case succession.DropAddress:
+		return v.dropAddress()
+	case succession.SetAddresses:
+		return v.setAddresses(step.Names)
+	case succession.RegainQuorum:
+		return v.connected(false, func(client *apps.Client) error { return v.survey.RegainQuorum(v.ctx.Context, client) })
+	case succession.RetireCA:
+		clusterVerbs{v.Call}.retireExposedCA(v.ctx, v.cluster, p.Old.Name)
+		return nil
+	}
+	return fmt.Errorf("cannot take a step of the unknown kind %d", step.Action)
+}
+
+func (v *replaceVerb) installNew(p *apps.Procedure) error {
+	name, err := v.install(p.Demand())
+	if err != nil && v.survey != nil {
+		return fmt.Errorf("%w; %s is removed, and the same command goes on from here, also with another server", err, p.Old.Name)
+	}
+	if err != nil {
+		return err
+	}
+	p.Installed(name)
+	return nil
+}
+
+// interruptibly lets a signal end the claim of a move or a restore, so that the service which it has stopped starts again at once.
+func interruptibly(ctx context.Context, steps func(context.Context, *apps.Client) error) func(*apps.Client) error {
+	return func(client *apps.Client) error {
+		ctx, release := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
+		defer release()
+		context.AfterFunc(ctx, release) // so that a second interrupt ends the command at once
+		err := steps(ctx, client)
+		if err != nil && ctx.Err() != nil {
+			return fmt.Errorf("%w; run this command again for what is left, which also starts the applications that it has stopped", appverb.ErrInterrupted)
+		}
+		return err
+	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/corebox-os/corebox/applets/internal/contexts"
 	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/pkg/app/client/apps"
+	"github.com/corebox-os/corebox/pkg/app/client/succession"
 	"github.com/corebox-os/corebox/pkg/base/arch"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 )
@@ -31,7 +32,7 @@ type (
 )
 
 // inspectEngine uses the Docker API, which every release has, and which also knows what no application has made.
-func (v *replaceVerb) inspectEngine(ctx context.Context, node registry.Node) (found apps.EngineContents, err error) {
+func (v *replaceVerb) inspectEngine(ctx context.Context, node registry.Node) (found succession.Contents, err error) {
 	access, err := ctl.OperatorAccess(v.ctx)
 	if err != nil {
 		return found, err
@@ -65,7 +66,7 @@ func (v *replaceVerb) inspectEngine(ctx context.Context, node registry.Node) (fo
 	volumes, err := askEngine[engineVolumes](ctx, engine, "/volumes")
 	for _, volume := range volumes.Volumes {
 		_, isAnonymous := volume.Labels["com.docker.volume.anonymous"]
-		found.Volumes = append(found.Volumes, apps.EngineVolume{Name: volume.Name, Path: volume.Mountpoint, IsAnonymous: isAnonymous})
+		found.Volumes = append(found.Volumes, succession.Volume{Name: volume.Name, Path: volume.Mountpoint, IsAnonymous: isAnonymous})
 	}
 	return found, err
 }

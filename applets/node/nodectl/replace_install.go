@@ -9,14 +9,14 @@ import (
 	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/applets/internal/openssh"
 	"github.com/corebox-os/corebox/applets/node/nodectl/internal/takeover"
-	"github.com/corebox-os/corebox/pkg/app/client/apps"
+	"github.com/corebox-os/corebox/pkg/app/client/succession"
 	"github.com/corebox-os/corebox/pkg/base/cli"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 )
 
 // A serverInstall makes the server NEW a node of the current cluster, unless it is one, and returns that node's name.
 // It erases no server that cannot meet the demand.
-type serverInstall func(demand apps.Capacity) (name string, err error)
+type serverInstall func(demand succession.Capacity) (name string, err error)
 
 // prepareInstall checks the options for the server, and connects to nothing. It returns nil if NEW names a node.
 func (v *replaceVerb) prepareInstall() (serverInstall, error) {
@@ -35,13 +35,13 @@ func (v *replaceVerb) prepareInstall() (serverInstall, error) {
 	if err != nil {
 		return nil, err
 	}
-	return func(demand apps.Capacity) (name string, err error) {
+	return func(demand succession.Capacity) (name string, err error) {
 		i.members, err = i.currentMembers()
 		if err != nil {
 			return "", err
 		}
 		i.fits = func(architecture string, disk, memory uint64) error {
-			return demand.Check("it", apps.Capacity{Architecture: architecture, Disk: disk, Memory: memory})
+			return demand.Check("it", succession.Capacity{Architecture: architecture, Disk: disk, Memory: memory})
 		}
 		i.enrolled = func(node takeover.Login) (err error) {
 			name, err = v.nameOf(node)

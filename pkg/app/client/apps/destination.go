@@ -9,7 +9,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/corebox-os/corebox/pkg/app/saved"
 	"github.com/corebox-os/corebox/pkg/app/transfer"
@@ -214,12 +213,4 @@ func describeSaved(s transfer.Snapshot) string {
 // PublicDestination returns the destination without the login that its URL may have.
 func PublicDestination(d Destination) string {
 	return project.ClusterBackup{Backup: project.Backup{Repository: d.Repository}}.Public().Repository
-}
-
-// RecoveredFrom returns the snapshot of the saved cluster that this cluster has come from, or "".
-func (c *Client) RecoveredFrom(ctx context.Context) (snapshot string, isRehearsal bool, err error) {
-	ctx, cancel := context.WithTimeout(ctx, time.Minute)
-	defer cancel()
-	record, err := c.readRecovery(ctx)
-	return record.Snapshot, record.IsRehearsal, err
 }

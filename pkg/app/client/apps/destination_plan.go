@@ -13,7 +13,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/saved"
 	"github.com/corebox-os/corebox/pkg/app/transfer"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
-	"github.com/corebox-os/corebox/pkg/cluster/secret"
 )
 
 // This file gives package plan what a SavedCluster has.
@@ -27,7 +26,7 @@ type RecoveryTarget struct {
 
 // RecoveryOptions are the operator's choices for a recovery.
 type RecoveryOptions struct {
-	// Node and its Architecture are for Recover. Node may be empty if the cluster has only one.
+	// Node and its Architecture are for PlanRestore. Node may be empty if the cluster has only one.
 	Node, Architecture string
 	// EmptyVolumes has APPLICATION or APPLICATION/SERVICE for what may start without the data that no backup has.
 	EmptyVolumes []string
@@ -67,7 +66,7 @@ func (r *SavedCluster) plan(to plan.Successor, replaces []saved.Ancestor, o Reco
 		lost.Nodes = append(lost.Nodes, plan.LostNode{Name: n.Name, Architecture: c.Architecture, Labels: n.Labels, IsReplica: n.IsReplica})
 	}
 	for name := range c.Secrets {
-		s, err := r.secret(name)
+		s, err := c.Secret(name)
 		if err != nil {
 			return plan.Recovery{}, err
 		}
@@ -101,11 +100,4 @@ func (r *SavedCluster) listings(replaces []saved.Ancestor, named []string) map[s
 		all[key] = plan.SnapshotList{Snapshots: slices.DeleteFunc(slices.Clone(snapshots), isForeign), Err: r.Unlisted[key]}
 	}
 	return all
-}
-
-func (r *SavedCluster) secret(name string) (s secret.Secret, err error) {
-	if json.Unmarshal(r.Cluster.Secrets[name], &s) != nil || s.Name != name { // json's error may quote the value
-		return s, fmt.Errorf("cannot read the secret %.80q in the saved cluster", name)
-	}
-	return s, nil
 }

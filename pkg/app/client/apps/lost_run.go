@@ -7,69 +7,25 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
-	"time"
 
 	"github.com/corebox-os/corebox/pkg/app/client/catalog"
 	"github.com/corebox-os/corebox/pkg/app/client/facts"
 	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
+	"github.com/corebox-os/corebox/pkg/app/client/succession"
 	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/app/saved"
 	"github.com/corebox-os/corebox/pkg/app/store/blobstore"
 	"github.com/corebox-os/corebox/pkg/app/transfer"
-	"github.com/corebox-os/corebox/pkg/cluster/registry"
 )
 
-// BringBack gives a successor what a lost node has run, and returns the domains that have to lead to it. The lost node must
-// be removed, and the successor must be up and have its labels.
-func (c *Client) BringBack(ctx context.Context, lost LostNode, successor registry.Node, givenUp []string) (domains []string, err error) {
-	if err := c.reader().NeedCatalog(ctx); err != nil {
-		return nil, err
-	}
-	lost.groups = c.groups()
-	p := lost.Plan(ctx, successor, givenUp, time.Now())
-	return p.Domains, c.bringAllBack(ctx, facts.Succession{Catalog: c.groups(), Lost: lost.Node, Successor: successor}, p, givenUp)
-}
+// This file brings one application of a lost node back.
 
-// bringAllBack goes on past a failure, but not with the applications that need the one that has failed.
-func (c *Client) bringAllBack(ctx context.Context, s facts.Succession, p LostPlan, givenUp []string) error {
-	var failed, causes []string
-	failures := map[string]error{}
-	sites := siteCheck{Client: c, began: time.Now()}
-	for _, name := range p.order {
-		var err error
-		if at := slices.IndexFunc(failed, func(server string) bool { return slices.Contains(p.needs[name], server) }); at >= 0 {
-			err = fmt.Errorf("it needs %s", failed[at])
-		} else {
-			err = c.bringBack(ctx, s, name, givenUp)
-		}
-		if ctx.Err() != nil {
-			return ctx.Err()
-		}
-		if err != nil {
-			c.Warn(fmt.Sprintf("%s is not back: %v", name, err))
-			failed = append(failed, name)
-			failures[name] = err
-		}
-	}
-	if err := c.recordLost(ctx, lostRecord{Node: s.Lost, IsDone: true}); err != nil {
+func (p *Procedure) recoverStranded(ctx context.Context, step succession.Step) error {
+	c, name := p.client, step.Group
+	if err := p.Report.Obstacle(step); err != nil {
 		return err
 	}
-	if err := c.groups().Refresh(ctx); err != nil {
-		return err
-	}
-	for _, name := range p.order {
-		if err := sites.judge(ctx, name, failures[name]); err != nil {
-			causes = append(causes, fmt.Sprintf("%s: %v", name, err))
-		}
-	}
-	if len(causes) > 0 {
-		return plan.Listing("not all applications are back; the same command goes on with these", causes)
-	}
-	return nil
-}
-
-func (c *Client) bringBack(ctx context.Context, s facts.Succession, name string, givenUp []string) error {
 	if err := c.groups().Refresh(ctx); err != nil {
 		return err
 	}
@@ -79,15 +35,15 @@ func (c *Client) bringBack(ctx context.Context, s facts.Succession, name string,
 	if err := c.awaitRest(ctx, name); err != nil {
 		return err
 	}
-	a, err := s.Stranded(ctx, name)
+	a, err := facts.Succession{Catalog: c.groups(), Lost: p.Old, Successor: p.New}.Stranded(ctx, name)
 	if err != nil {
 		return err
 	}
-	rescue := a.Recovery(givenUp)
-	if err := rescue.Refusal(); err != nil {
+	recovery := a.Recovery(p.request.GivenUp)
+	if err := recovery.Refusal(); err != nil {
 		return err
 	}
-	i, isNeeded := rescue.Intent(s.Successor.Name)
+	i, isNeeded := recovery.Intent(p.New.Name)
 	switch {
 	case isNeeded:
 	case c.groups().Rollouts[name].Phase == rollout.Paused: // an earlier command has placed it, and it has failed to start
@@ -99,7 +55,7 @@ func (c *Client) bringBack(ctx context.Context, s facts.Succession, name string,
 		return c.judgeAsItIs(ctx, name)
 	}
 	decidedOn := c.groups().InEffect(name)
-	change, err := c.Propose(ctx, i)
+	change, err := p.propose(ctx, i)
 	if err != nil {
 		return err
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/pkg/app/client/succession"
 	"github.com/corebox-os/corebox/pkg/app/runs"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/layout"
@@ -17,10 +18,9 @@ import (
 // This file has examples of the applications' part of `nodectl replace --lost n1 n2`.
 
 func (c *cluster) lose() {
-	client := c.newClient()
-	lost, err := client.FindLost(c.t.Context(), "n1", true)
+	lost, _, err := registry.Get(c.t.Context(), c.store, "n1")
 	require.NoError(c.t, err)
-	require.NoError(c.t, client.RememberLost(c.t.Context(), lost))
+	c.put(layout.Groups+"lost/n1", []byte(`{"node": `+string(encode(lost))+`}`)) // as release 0.8.0 has written it
 	c.powerOff("n1")
 	c.delete(layout.Nodes + "n1")
 	c.delete(layout.Progress + "n1")
@@ -28,13 +28,24 @@ func (c *cluster) lose() {
 	c.settle()
 }
 
+func planRescue(ctx context.Context, client *Client) (*Procedure, error) {
+	loss, err := client.FindLost(ctx, "n1", true)
+	if err != nil {
+		return nil, err
+	}
+	successor, _, err := registry.Get(ctx, client.Store, "n2")
+	return client.PlanLost(ctx, Replacement{Old: "n1", New: "n2"}, loss, succession.Survey{Lost: loss.Node, Successor: successor}), err
+}
+
 func rescue(ctx context.Context, client *Client) error {
-	lost, err := client.FindLost(ctx, "n1", true)
+	p, err := planRescue(ctx, client)
 	if err != nil {
 		return err
 	}
-	_, err = client.BringBack(ctx, lost, lost.groups.Nodes["n2"], nil)
-	return err
+	if err := p.Run(ctx, &desk{client: client}); err != nil {
+		return fmt.Errorf("%w: %s", err, p.Report.Lines(client.Words))
+	}
+	return nil
 }
 
 func (c *cluster) rescue() error {
@@ -43,9 +54,9 @@ func (c *cluster) rescue() error {
 }
 
 func (c *cluster) rescuePlan() string {
-	lost, err := c.newClient().FindLost(c.t.Context(), "n1", true)
+	p, err := planRescue(c.t.Context(), c.newClient())
 	require.NoError(c.t, err)
-	return strings.Join(lost.Plan(c.t.Context(), lost.groups.Nodes["n2"], nil, time.Now()).Lines, "\n")
+	return strings.Join(p.Plan.Lines(), "\n")
 }
 
 // noteBackup writes the record that n1 has of a backup.
@@ -58,7 +69,7 @@ func (c *cluster) noteBackup(service string) {
 }
 
 func TestARescueGoesOnAfterEachOfItsWrites(t *testing.T) {
-	for writes := 1; writes <= 5; writes++ {
+	for writes := 1; writes <= 7; writes++ {
 		t.Run(fmt.Sprint(writes), func(t *testing.T) {
 			c := newShop(t)
 			c.lose()
@@ -100,7 +111,7 @@ func TestARescueTriesAgainAfterAFailure(t *testing.T) {
 			c := newShop(t)
 			c.lose()
 			c.locked(func() { c.faults = fault })
-			require.ErrorContains(t, c.rescue(), "not all applications are back")
+			require.ErrorContains(t, c.rescue(), "not back: shop")
 			c.reset()
 			require.NoError(t, c.rescue())
 			require.Equal(t, []int{1}, c.view().Rows)

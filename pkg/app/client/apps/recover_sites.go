@@ -9,17 +9,16 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/client/appstatus"
 	"github.com/corebox-os/corebox/pkg/app/client/facts"
 	"github.com/corebox-os/corebox/pkg/app/store/judge"
-	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/base/clock"
 )
 
 // certificateWait is short, because the DNS records often lead to the lost server still.
 const certificateWait = 30 * time.Second
 
-// A siteCheck ends the return of lost applications. A new proxy does not know that their sites have answered before, so
-// their rollouts only warn of one that fails. The applications share one wait, so that none holds up another's return.
+// A siteCheck ends a recovery. A new proxy does not know that their sites have answered before, so
+// their rollouts only warn of one that fails. The applications share one wait, so that none holds up another.
 type siteCheck struct {
-	*Client
+	client  *Client
 	began   time.Time // before the first application was started
 	waiting time.Time // since the first site was checked
 }
@@ -27,11 +26,11 @@ type siteCheck struct {
 // judge fails if the proxy has a site's certificate, and the site gives no answer. From now on that is a problem of the
 // application too. It returns an earlier failure without looking.
 func (s *siteCheck) judge(ctx context.Context, name string, failure error) error {
-	revision := s.groups().InEffect(name)
+	revision := s.client.groups().InEffect(name)
 	if len(revision.Routes) == 0 {
 		return failure
 	}
-	if err := records.PutInheritedSites(ctx, s.Store, name, revision.Routes); err != nil {
+	if err := s.client.runner().InheritSites(ctx, name); err != nil {
 		return cmp.Or(failure, err)
 	}
 	if failure != nil || len(revision.Stopped) > 0 { // a site may need the stopped service
@@ -44,15 +43,15 @@ func (s *siteCheck) judge(ctx context.Context, name string, failure error) error
 		return err
 	}
 	left := max(revision.Timeout-time.Since(s.waiting), time.Second)
-	change := &facts.Change{Intent: Intent{Verb: Restore, Application: name, Words: s.Words, Timeout: left}}
-	if err := s.reader().ReadStates(ctx, change); err != nil {
+	change := &facts.Change{Intent: Intent{Verb: Restore, Application: name, Words: s.client.Words, Timeout: left}}
+	if err := s.client.reader().ReadStates(ctx, change); err != nil {
 		return err
 	}
 	expected := Plan{Application: name}
 	for _, route := range revision.Routes {
 		expected.Health.Sites = append(expected.Health.Sites, route.Name())
 	}
-	quiet := s.runner()
+	quiet := s.client.runner()
 	quiet.Warn = func(string) {} // the rollout has printed them
 	return quiet.Judge(ctx, change, expected, s.began)
 }
@@ -61,8 +60,8 @@ func (s *siteCheck) awaitCertificates(ctx context.Context, name string) error {
 	isPending := func(a appstatus.Application) bool {
 		return slices.ContainsFunc(a.Certificates, judge.Certificate.IsPending)
 	}
-	for time.Since(s.waiting) < cmp.Or(s.patience, certificateWait) {
-		all, err := s.runner().Status.At(appstatus.Brief).Read(ctx, name)
+	for time.Since(s.waiting) < cmp.Or(s.client.patience, certificateWait) {
+		all, err := s.client.runner().Status.At(appstatus.Brief).Read(ctx, name)
 		if err == nil && !slices.ContainsFunc(all, isPending) { // the verdict reports an error
 			return nil
 		}

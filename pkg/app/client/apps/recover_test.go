@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -16,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/app/client/succession"
 	"github.com/corebox-os/corebox/pkg/app/replica/clustersaver"
 	"github.com/corebox-os/corebox/pkg/app/saved"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
@@ -31,7 +33,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/noded/overview"
 )
 
-// This file has examples of Recover, from what the real saver has read in another cluster.
+// This file has examples of `nodectl install --restore`, from what the real saver has read in another cluster.
 
 // found gives the store the keys that `nodectl init` writes.
 func (c *cluster) found() {
@@ -115,11 +117,42 @@ func (c *cluster) newClient() *Client {
 	}
 }
 
-// recover returns what makes the command fail.
+// A desk is a Workstation whose own steps only say that they were taken. It fails at the actions in stopsAt.
+type desk struct {
+	client  *Client
+	stopsAt []succession.Action
+	taken   []succession.Action
+}
+
+var errStopped = errors.New("the test has stopped here")
+
+func (d *desk) Connect(ctx context.Context, use func(context.Context, *Client) error) error {
+	return use(ctx, d.client)
+}
+
+func (d *desk) Take(_ *Procedure, step succession.Step) error {
+	if slices.Contains(d.stopsAt, step.Action) {
+		return errStopped
+	}
+	d.taken = append(d.taken, step.Action)
+	return nil
+}
+
+// restoreWith returns the report's lines, and what makes the command fail.
+func restoreWith(ctx context.Context, client *Client, from *SavedCluster) (string, error) {
+	p, err := PlanRestore(from, RecoveryOptions{Node: "n2"}, nil)
+	if err != nil {
+		return "", err
+	}
+	err = p.Run(ctx, &desk{client: client})
+	return strings.Join(p.Report.Lines(client.Words), "\n"), err
+}
+
 func (c *cluster) recover(from *SavedCluster) error {
-	report, err := c.newClient().Recover(c.t.Context(), from, RecoveryOptions{Node: "n2"})
+	report, err := restoreWith(c.t.Context(), c.newClient(), from)
+	c.t.Log(report)
 	c.settle()
-	return errors.Join(err, report.Err())
+	return err
 }
 
 // problems returns the lines of `nodectl problems`.
@@ -203,7 +236,7 @@ func (c *cluster) secret() string {
 	reply, err := c.store.Get(c.t.Context(), layout.SecretValues+"token")
 	require.NoError(c.t, err)
 	require.Len(c.t, reply.Kvs, 1, "the secret is missing")
-	s, err := (&SavedCluster{Cluster: saved.Cluster{Secrets: map[string]json.RawMessage{"token": reply.Kvs[0].Value}}}).secret("token")
+	s, err := saved.Cluster{Secrets: map[string]json.RawMessage{"token": reply.Kvs[0].Value}}.Secret("token")
 	require.NoError(c.t, err)
 	return string(s.Value)
 }
@@ -215,7 +248,7 @@ func TestARecoveryGoesOnAfterEachOfItsWrites(t *testing.T) {
 		require.True(t, t.Run(fmt.Sprint(writes), func(t *testing.T) {
 			c := lost.heir(t)
 			isInterrupted = c.interrupt(writes, func(ctx context.Context, client *Client) {
-				_, _ = client.Recover(ctx, from, RecoveryOptions{Node: "n2"}) // the repetition counts
+				_, _ = restoreWith(ctx, client, from) // the repetition counts
 			})
 			c.locked(c.write)
 			require.NoError(t, c.recover(from))
@@ -289,7 +322,7 @@ func TestARecoveryRestoresTheSecretsAlthoughTheOwnerHasGoneAhead(t *testing.T) {
 		t.Run(want, func(t *testing.T) {
 			c := lost.heir(t)
 			c.interrupt(1, func(ctx context.Context, client *Client) {
-				_, _ = client.Recover(ctx, from, RecoveryOptions{Node: "n2"}) // it has written only its record
+				_, _ = restoreWith(ctx, client, from) // it has written only its record
 			})
 			goAhead(c)
 			require.NoError(t, c.recover(from))

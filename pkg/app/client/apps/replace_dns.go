@@ -13,6 +13,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/client/internal/dnslookup"
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
+	"github.com/corebox-os/corebox/pkg/app/client/run"
 	"github.com/corebox-os/corebox/pkg/app/client/succession"
 	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/base/span"
@@ -27,11 +28,11 @@ const (
 )
 
 // look asks DNS once. A domain that cannot be resolved is in doubt.
-func (s *Succession) look(ctx context.Context) succession.Look {
-	all := make([]succession.Records, len(s.facts.Domains))
+func (p *Procedure) look(ctx context.Context) succession.Look {
+	all := make([]succession.Records, len(p.facts.Domains))
 	var lookups errgroup.Group
 	lookups.SetLimit(16)
-	for i, domain := range s.facts.Domains {
+	for i, domain := range p.facts.Domains {
 		lookups.Go(func() error {
 			answer, err := dnslookup.Lookup(ctx, domain)
 			all[i] = succession.Records{Domain: domain}
@@ -42,54 +43,55 @@ func (s *Succession) look(ctx context.Context) succession.Look {
 		})
 	}
 	_ = lookups.Wait() // none fails
-	proxies := s.facts.New.Addresses()
-	for _, name := range s.plan.LastingProxies(s.facts) {
-		n := s.client.groups().Nodes[name]
+	proxies := p.facts.New.Addresses()
+	for _, name := range p.Plan.LastingProxies(p.facts) {
+		n := p.client.groups().Nodes[name]
 		proxies = append(proxies, n.Address, n.SecondAddress)
 	}
-	return succession.Judge(all, s.facts.Old.Addresses(), proxies)
+	return succession.Judge(all, p.facts.Old.Addresses(), proxies)
 }
 
 // describeChange says what a record has to become.
-func (s *Succession) describeChange(r succession.Records) string {
+func (p *Procedure) describeChange(r succession.Records) string {
 	var changes []string
-	for _, from := range s.facts.Old.Addresses() {
-		to := slices.IndexFunc(s.facts.New.Addresses(), func(a netip.Addr) bool { return a.Is4() == from.Is4() })
+	for _, from := range p.facts.Old.Addresses() {
+		to := slices.IndexFunc(p.facts.New.Addresses(), func(a netip.Addr) bool { return a.Is4() == from.Is4() })
 		switch {
 		case !slices.Contains(r.Addresses, from):
 		case to >= 0:
-			changes = append(changes, fmt.Sprintf("from %s to %s", from, s.facts.New.Addresses()[to]))
+			changes = append(changes, fmt.Sprintf("from %s to %s", from, p.facts.New.Addresses()[to]))
 		default:
-			changes = append(changes, fmt.Sprintf("from %s to the address of %s", from, s.New))
+			changes = append(changes, fmt.Sprintf("from %s to the address of %s", from, p.request.New))
 		}
 	}
 	return fmt.Sprintf("%s %s (TTL %s)", r.Domain, strings.Join(changes, " and "), span.Format(r.TTL))
 }
 
 // previewDNS is for a dry run, so that the operator can lower the TTLs in time.
-func (s *Succession) previewDNS(ctx context.Context) {
-	if !s.plan.Has(succession.AwaitDNS) {
+func (p *Procedure) previewDNS(ctx context.Context) {
+	if !p.Plan.Has(succession.AwaitDNS) {
 		return
 	}
-	l := s.look(ctx)
+	l := p.look(ctx)
 	for _, r := range l.Pending {
-		s.client.Say("dns: the command will ask you to change " + s.describeChange(r))
+		p.client.Say("dns: the command will ask you to change " + p.describeChange(r))
 	}
 	for _, doubt := range l.Doubts {
-		s.client.Say(fmt.Sprintf("dns: %s, so %s will stay until you add --skip-dns", doubt, s.Old))
+		p.client.Say(fmt.Sprintf("dns: %s, so %s will stay until you add --skip-dns", doubt, p.request.Old))
 	}
 }
 
 // tellDNSEarly lets the TTL pass while the applications move. awaitDNS reports what fails here.
-func (s *Succession) tellDNSEarly(ctx context.Context) {
-	if s.plan.Has(succession.AwaitDNS) && s.checkProxy(ctx) == nil {
-		_, _ = s.followDNS(ctx)
+func (p *Procedure) tellDNSEarly(ctx context.Context) {
+	if !p.hasLooked && p.Plan.Has(succession.AwaitDNS) && p.checkProxy(ctx) == nil {
+		_, _ = p.followDNS(ctx)
 	}
+	p.hasLooked = true
 }
 
 // checkProxy fails unless the new node serves each domain that the old node serves.
-func (s *Succession) checkProxy(ctx context.Context) error {
-	all, err := s.client.List(ctx, "", Public)
+func (p *Procedure) checkProxy(ctx context.Context) error {
+	all, err := p.client.List(ctx, "", Public)
 	if err != nil {
 		return err
 	}
@@ -100,7 +102,7 @@ func (s *Succession) checkProxy(ctx context.Context) error {
 			isServed[c.Node+" "+c.Host] = c.Valid
 		}
 		for _, c := range app.Certificates {
-			if c.Node == s.New && !c.Valid && isServed[s.Old+" "+c.Host] {
+			if c.Node == p.request.New && !c.Valid && isServed[p.request.Old+" "+c.Host] {
 				lacking = append(lacking, c.String())
 			}
 		}
@@ -108,44 +110,44 @@ func (s *Succession) checkProxy(ctx context.Context) error {
 	if len(lacking) == 0 {
 		return nil
 	}
-	return plan.Listing(fmt.Sprintf("%s stays, because %s cannot serve all its domains; leave the DNS records as they are, and run this command again", s.Old, s.New), lacking)
+	return plan.Listing(fmt.Sprintf("%s stays, because %s cannot serve all its domains; leave the DNS records as they are, and run this command again", p.request.Old, p.request.New), lacking)
 }
 
 // followDNS looks once, tells the operator what is new, and stores the wait.
-func (s *Succession) followDNS(ctx context.Context) (succession.Look, error) {
-	l := s.look(ctx)
+func (p *Procedure) followDNS(ctx context.Context) (succession.Look, error) {
+	l := p.look(ctx)
 	for _, r := range l.Pending {
-		if !slices.Contains(s.told, r.Domain) {
-			s.told = append(s.told, r.Domain)
-			s.client.Say("dns: both nodes serve it, so you can now change " + s.describeChange(r))
+		if !slices.Contains(p.told, r.Domain) {
+			p.told = append(p.told, r.Domain)
+			p.client.Say("dns: both nodes serve it, so you can now change " + p.describeChange(r))
 		}
 	}
-	before := s.facts.Journal.DNS
-	s.facts.Journal.DNS = before.After(l, time.Now())
-	isNews := s.facts.Journal.DNS.HasArrived != before.HasArrived || l.TTL > before.TTL
+	before := p.journal.DNS
+	p.journal.DNS = before.After(l, time.Now())
+	isNews := p.journal.DNS.HasArrived != before.HasArrived || l.TTL > before.TTL
 	if !isNews || ctx.Err() != nil {
 		return l, ctx.Err()
 	}
-	return l, s.note(ctx, func(*succession.Journal) {})
+	return l, p.writeJournal(ctx)
 }
 
-func (s *Succession) awaitDNS(ctx context.Context) error {
-	if err := s.awaitProxy(ctx); err != nil {
+func (p *Procedure) awaitDNS(ctx context.Context) error {
+	if err := p.awaitProxy(ctx); err != nil {
 		return err
 	}
-	again := fmt.Sprintf("nodectl replace %s %s", s.Old, s.New)
-	deadline, doubts, announced := time.Now().Add(s.DNSPatience), 0, ""
+	again := fmt.Sprintf("nodectl replace %s %s", p.request.Old, p.request.New)
+	deadline, doubts, announced := time.Now().Add(p.request.DNSPatience), 0, ""
 	for {
-		l, err := s.followDNS(ctx)
+		l, err := p.followDNS(ctx)
 		if err != nil {
 			return err
 		}
-		wait, now := s.facts.Journal.DNS, time.Now()
+		wait, now := p.journal.DNS, time.Now()
 		doubts++
 		if len(l.Doubts) == 0 || len(l.Pending) > 0 {
 			doubts = 0
 		}
-		waitsFor := "the DNS records lead to " + s.New
+		waitsFor := "the DNS records lead to " + p.request.New
 		if wait.HasArrived {
 			waitsFor = wait.Until.UTC().Format(time.RFC3339) + ", when the TTL of the old records has passed"
 		}
@@ -154,12 +156,12 @@ func (s *Succession) awaitDNS(ctx context.Context) error {
 			return nil
 		case doubts >= maxDoubts, doubts > 0 && now.After(deadline):
 			const format = "all has moved, but %s stays and serves too, because DNS cannot be judged; when the domains lead to %s and their TTL has passed, run '%s --skip-dns'"
-			return plan.Listing(fmt.Sprintf(format, s.Old, s.New, again), l.Doubts)
+			return plan.Listing(fmt.Sprintf(format, p.request.Old, p.request.New, again), l.Doubts)
 		case now.After(deadline), wait.HasArrived && wait.Until.After(deadline):
-			return fmt.Errorf("all has moved, but %s stays and serves too; wait until %s, and run '%s' again", s.Old, waitsFor, again)
+			return fmt.Errorf("all has moved, but %s stays and serves too; wait until %s, and run '%s' again", p.request.Old, waitsFor, again)
 		case waitsFor != announced:
 			announced = waitsFor
-			s.client.Say("dns: waiting until " + waitsFor + "; you can interrupt this command, and run it again later")
+			p.client.Say("dns: waiting until " + waitsFor + "; you can interrupt this command, and run it again later")
 		}
 		if !clock.Sleep(ctx, dnsInterval) {
 			return ctx.Err()
@@ -168,9 +170,9 @@ func (s *Succession) awaitDNS(ctx context.Context) error {
 }
 
 // awaitProxy gives a proxy that labels have started the time to get its certificates.
-func (s *Succession) awaitProxy(ctx context.Context) error {
-	for deadline := time.Now().Add(memberPatience); ; {
-		err := s.checkProxy(ctx)
+func (p *Procedure) awaitProxy(ctx context.Context) error {
+	for deadline := time.Now().Add(run.MemberPatience); ; {
+		err := p.checkProxy(ctx)
 		if err == nil || time.Now().After(deadline) {
 			return err
 		}

@@ -21,9 +21,6 @@ import (
 
 // This file reads the facts of a replacement. It takes no failure for "nothing there", because the old node is removed by them.
 
-// journalKeys has a succession.Journal below each old node's name. Only operators write there.
-const journalKeys = layout.Root + "replacements/"
-
 // reopen makes the next plan see what earlier steps have stored.
 func (c *Client) reopen(ctx context.Context) error {
 	c.reader().Catalog = nil
@@ -51,10 +48,11 @@ func (c *Client) readSuccession(ctx context.Context, r Replacement) (f successio
 	if err != nil {
 		return f, err
 	}
-	f.Journal, err = c.readJournal(ctx, f.Old)
+	f.Journal, err = readJournal(ctx, c.Store, succession.Replace.JournalKey(r.Old))
 	if err != nil {
 		return f, err
 	}
+	f.Journal = f.Journal.For(f.Old.MachineID, r.New)
 	if err := c.readGroups(ctx, &f); err != nil {
 		return f, err
 	}
@@ -92,21 +90,6 @@ func (c *Client) readNode(ctx context.Context, name string) (n succession.Node, 
 	agent, err := keys.Get(ctx, c.Store, layout.KubernetesAgents+name)
 	n.InKubernetes = agent != nil
 	return n, err
-}
-
-// readJournal ignores the journal of a former node with the same name.
-func (c *Client) readJournal(ctx context.Context, old succession.Node) (j succession.Journal, err error) {
-	text, err := keys.Get(ctx, c.Store, journalKeys+old.Name)
-	if err == nil && text != nil {
-		err = json.Unmarshal(text, &j)
-	}
-	if err != nil {
-		return j, fmt.Errorf("cannot read how far an earlier replacement of %s has come: %w", old.Name, err)
-	}
-	if j.Machine != old.MachineID {
-		j = succession.Journal{Machine: old.MachineID}
-	}
-	return j, nil
 }
 
 func (c *Client) readGroups(ctx context.Context, f *succession.Facts) error {

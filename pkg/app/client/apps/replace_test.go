@@ -1,7 +1,9 @@
 package apps
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"testing"
 
@@ -21,17 +23,22 @@ func newReplaceableShop(t *testing.T) *cluster {
 	return c
 }
 
-func planReplacement(ctx context.Context, client *Client) (*Succession, error) {
-	inspect := func(context.Context, registry.Node) (EngineContents, error) { return EngineContents{}, nil }
+func planReplacement(ctx context.Context, client *Client) (*Procedure, error) {
+	inspect := func(context.Context, registry.Node) (succession.Contents, error) { return succession.Contents{}, nil }
 	return client.PlanReplacement(ctx, Replacement{Old: "n1", New: "n2", Yes: true, Inspect: inspect})
 }
 
+// handOver succeeds if the command goes on to take n1 out of the context.
 func handOver(ctx context.Context, client *Client) error {
-	s, err := planReplacement(ctx, client)
+	p, err := planReplacement(ctx, client)
 	if err != nil {
 		return err
 	}
-	return s.HandOver(ctx)
+	err = p.Run(ctx, &desk{client: client, stopsAt: []succession.Action{succession.DropAddress}})
+	if errors.Is(err, errStopped) {
+		return nil
+	}
+	return cmp.Or(err, errors.New("the plan has no removal"))
 }
 
 func TestAReplacementLosesNoWriteWhereverItIsInterrupted(t *testing.T) {
@@ -57,9 +64,7 @@ func TestTheOldNodeStaysAfterAMoveHasFailed(t *testing.T) {
 			c.locked(func() { c.broken = broken })
 			require.Error(t, handOver(t.Context(), c.newClient()))
 			c.settle()
-			s, err := planReplacement(t.Context(), c.newClient())
-			require.NoError(t, err)
-			require.ErrorContains(t, s.Remove(t.Context()), "shop last worked on n1")
+			require.ErrorContains(t, handOver(t.Context(), c.newClient()), "shop last worked on n1")
 
 			c.reset()
 			c.succeed(deploy(func(*file) {}))
@@ -67,9 +72,9 @@ func TestTheOldNodeStaysAfterAMoveHasFailed(t *testing.T) {
 			c.settle()
 			require.Subset(t, c.view().Rows, []int{1, 2})
 			require.Equal(t, map[string]int{"db": 1, "web": 1}, c.view().Running)
-			s, err = planReplacement(t.Context(), c.newClient())
+			p, err := planReplacement(t.Context(), c.newClient())
 			require.NoError(t, err)
-			require.Equal(t, []succession.Step{{Action: succession.Remove}}, s.plan.Steps)
+			require.Equal(t, []string{"1. remove n1 from the cluster"}, p.Plan.Lines())
 		})
 	}
 }

@@ -1,7 +1,7 @@
-// Package succession plans `nodectl replace`: which steps hand all that one node does over to another, and what keeps the
-// old node in the cluster. A plan is made from the present state, so a repeated command does what is left. The package has
-// no I/O and no clock. Package apps reads its facts and takes its steps, each of which has its own plan from package plan.
-// See docs/adr/0181-replacing-a-node.md.
+// Package succession plans the commands that give a server the place of another: `nodectl replace` (Make), with --lost
+// (MakeLost), and `nodectl install --restore` (MakeRestore). A plan is made from the present state, so a repeated command does
+// what is left. The package has no I/O and no clock. Package apps reads the facts, and its Procedure takes the steps.
+// See docs/adr/0195-one-runner.md.
 package succession
 
 import (
@@ -86,17 +86,6 @@ type Service struct {
 	HasPublicPorts bool
 	// BackupDirectory is its own repository, if that is a directory.
 	BackupDirectory string
-}
-
-// A Journal is what a repeated command cannot tell from the cluster's state. It is in the store until Old is removed.
-type Journal struct {
-	Machine string `json:"machine"` // the ID of Old
-	New     string `json:"new"`
-	// Moves are those of the applications that were stopped for each other, and have not all started again.
-	Moves [][]Move `json:"moves,omitempty"`
-	// Replicas is the cluster's setting from before New was promoted, or 0.
-	Replicas int  `json:"replicas,omitempty"`
-	DNS      Wait `json:"dns,omitzero"`
 }
 
 // A Wait is the state of the wait for DNS.

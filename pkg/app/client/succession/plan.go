@@ -7,38 +7,17 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/base/size"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/model/advice"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
+// This file plans `nodectl replace`.
+
 // ProxyLabel selects both nodes for the proxy while DNS changes. Its value is the old node's name.
 const ProxyLabel = "replacing"
-
-// A Plan is what is left to do.
-type Plan struct {
-	Old, New string
-	Steps    []Step
-	// Stays has a sentence for each service or data that no step takes off Old. With any, the Steps do not remove Old.
-	Stays []string
-	// Notes name what goes with Old, and what else the operator has to know before.
-	Notes []string
-	// Bytes is how much data moves.
-	Bytes uint64
-	// Refusal says why no step may be taken.
-	Refusal error
-}
-
-// A Step is one action. The Steps of a plan are in their order.
-type Step struct {
-	Action Action
-	// Labels are those that New gets in CopyLabels. Granted are those of them that an operator has chosen.
-	Labels, Granted registry.Labels
-	// Moves are those of MoveApplications. The applications need each other, and servers come before their clients.
-	Moves []Move
-	// Domains are those of ShareProxy and AwaitDNS.
-	Domains []string
-}
 
 // A Move takes one application to New.
 type Move struct {
@@ -50,35 +29,20 @@ type Move struct {
 	IsDone bool `json:"-"`
 }
 
-// An Action is the kind of a Step.
-type Action int
-
-// The actions.
-const (
-	Install          Action = iota // makes a server the node New
-	CopyLabels                     // gives New the labels of Old, and with them its secrets and the services that labels place
-	Promote                        // gives New a replica of the store
-	ShareProxy                     // runs the proxy on both nodes
-	MoveApplications               // with their data
-	AwaitDNS                       // waits until the domains have left Old, and their TTL has passed
-	MoveProxy                      // runs the proxy on New alone
-	DropLabel                      // takes ProxyLabel away
-	Remove                         // takes Old out of the context and the cluster
-)
-
-// Make returns the plan.
+// Make returns the plan for an old node that still runs.
 func Make(f Facts) Plan {
 	p := Plan{Old: f.Old.Name, New: f.New.Name}
 	p.Refusal = f.checkNodes()
 	if p.Refusal != nil {
 		return p
 	}
-	if f.Old.Leaving { // an earlier command has taken all other steps
-		p.add(Step{Action: Remove})
-		return p
-	}
 	if f.New.IsPending {
-		p.add(Step{Action: Install})
+		p.add(Step{Action: Install, Names: []string{p.New}})
+	}
+	p.add(Step{Action: AddAddress})
+	if f.Old.Leaving { // an earlier command has taken all other steps
+		p.remove(f)
+		return p
 	}
 	labels := p.copyLabels(f)
 	if f.Old.Replica && !f.New.Replica {
@@ -88,7 +52,8 @@ func Make(f Facts) Plan {
 	p.moveApplications(f, labels)
 	p.surveyOld(f, labels)
 	if len(p.Stays) == 0 {
-		p.add(append(handOver, Step{Action: Remove})...)
+		p.add(handOver...)
+		p.remove(f)
 	}
 	if p.Refusal == nil && f.New.Status != nil {
 		usage := f.New.Status.Usage
@@ -98,19 +63,14 @@ func Make(f Facts) Plan {
 	return p
 }
 
-func (p *Plan) add(steps ...Step) { p.Steps = append(p.Steps, steps...) }
-
-func (p *Plan) stayf(format string, args ...any) {
-	p.Stays = append(p.Stays, fmt.Sprintf(format, args...))
-}
-
-func (p *Plan) notef(format string, args ...any) {
-	p.Notes = append(p.Notes, fmt.Sprintf(format, args...))
-}
-
-// Has reports whether some step has an action.
-func (p Plan) Has(action Action) bool {
-	return slices.ContainsFunc(p.Steps, func(s Step) bool { return s.Action == action })
+// remove adds the steps for an old node without data.
+func (p *Plan) remove(f Facts) {
+	hasServices := slices.ContainsFunc(f.Groups, func(g Group) bool { return len(g.On(p.Old)) > 0 })
+	removal := Removal{Name: p.Old, Drains: hasServices && f.Old.Status != nil}
+	if !f.Old.Leaving {
+		removal.Replicas = f.Journal.Replicas
+	}
+	p.add(Step{Action: DropAddress}, Step{Action: Remove, Removal: removal}, Step{Action: DeleteJournal}, Step{Action: RetireCA})
 }
 
 func (f Facts) checkNodes() error {
@@ -120,6 +80,8 @@ func (f Facts) checkNodes() error {
 		return fmt.Errorf("cannot replace %s with itself", old)
 	case f.Old.Status == nil && !f.Old.Leaving:
 		return fmt.Errorf("%s is down; start it or, if it is gone for good, add --lost, which restores its applications from their backups", old)
+	case f.New.IsPending && f.Old.Leaving:
+		return fmt.Errorf("%s is being removed; finish that with 'nodectl remove %[1]s'", old)
 	case f.New.IsPending:
 		return nil
 	case len(f.Journal.Moves) > 0 && f.Journal.New != successor:
@@ -215,6 +177,16 @@ func (p *Plan) shareProxy(f Facts, labels registry.Labels) (later []Step) {
 	return later
 }
 
+// CheckRisks refuses a verb of a replacement that would send writes to the wrong store. The operator has not agreed to that.
+func CheckRisks(p plan.Plan, words advice.Words) error {
+	for _, risk := range p.Risks {
+		if risk.Kind == plan.WritesMisled {
+			return errors.New(risk.Text(words, p.Application))
+		}
+	}
+	return p.Refusal
+}
+
 // Obstacles fails if anything is left on Old.
 func (p Plan) Obstacles() error {
 	left := slices.Clone(p.Stays)
@@ -232,31 +204,6 @@ func (p Plan) Obstacles() error {
 	}
 	const format = "%s stays in the cluster; run this command again when the following is settled, or give it up with 'nodectl remove %[1]s':\n  "
 	return errors.New(fmt.Sprintf(format, p.Old) + strings.Join(left, "\n  "))
-}
-
-// Text says what a step does. It names no domain, because the operator must not change a record yet.
-func (p Plan) Text(s Step) string {
-	switch s.Action {
-	case Install:
-		return "install " + p.New + " as a node, unless it is one"
-	case CopyLabels:
-		return fmt.Sprintf("give %s the labels %s", p.New, s.Labels)
-	case Promote:
-		return fmt.Sprintf("give %s a replica of the store, and so the CA's key", p.New)
-	case ShareProxy:
-		return fmt.Sprintf("run the proxy on both %s and %s", p.Old, p.New)
-	case MoveApplications:
-		return describeMoves(s.Moves, p.New)
-	case AwaitDNS:
-		return "wait until you have changed the DNS records, and their TTL has passed; the command says when to change which"
-	case MoveProxy:
-		return "run the proxy on " + p.New + " alone"
-	case DropLabel:
-		return "remove the proxy's temporary label " + ProxyLabel
-	case Remove:
-		return "remove " + p.Old + " from the cluster"
-	}
-	return ""
 }
 
 func describeMoves(moves []Move, to string) string {

@@ -67,15 +67,20 @@ func cluster(groups ...Group) Facts {
 	return Facts{Old: node("old", registry.Labels{"role": "web"}), New: node("new", registry.Labels{"role": "web"}), Groups: groups}
 }
 
+// shown returns the steps that the operator sees.
+func shown(p Plan) []Step {
+	return slices.DeleteFunc(slices.Clone(p.Steps), func(s Step) bool { return p.Text(s) == "" })
+}
+
 func texts(p Plan) (all []string) {
-	for _, s := range p.Steps {
+	for _, s := range shown(p) {
 		all = append(all, p.Text(s))
 	}
 	return all
 }
 
 func actions(p Plan) (all []Action) {
-	for _, s := range p.Steps {
+	for _, s := range shown(p) {
 		all = append(all, s.Action)
 	}
 	return all
@@ -116,7 +121,7 @@ func TestLabelsKeepTheirStanding(t *testing.T) {
 	f.Old, f.New = node("old", registry.Labels{"role": "web", "zone": "a"}), node("new", registry.Labels{"zone": "b"})
 	f.Old.Labels["claimed"] = "yes"
 	p := Make(f)
-	require.Equal(t, Step{Action: CopyLabels, Labels: registry.Labels{"role": "web", "claimed": "yes"}, Granted: registry.Labels{"role": "web"}}, p.Steps[0])
+	require.Equal(t, Step{Action: CopyLabels, Labels: registry.Labels{"role": "web", "claimed": "yes"}, Granted: registry.Labels{"role": "web"}}, shown(p)[0])
 	require.Equal(t, []string{"new keeps its label zone=b, where old has a"}, p.Notes)
 }
 
@@ -136,7 +141,7 @@ func TestClientsWaitForTheirServers(t *testing.T) {
 	f.Groups[0].Services[0].IsStopped = true
 	require.Equal(t, "move pg and blog to new", texts(Make(f))[1], "what its owner has stopped stays stopped")
 
-	f.Journal = Journal{New: "new", Moves: [][]Move{p.Steps[1].Moves}}
+	f.Journal = Journal{New: "new", Moves: [][]Move{shown(p)[1].Moves}}
 	f.Groups[2].OnlyNode, f.Groups[2].Services[0].Nodes = "new", []string{"new"}
 	require.Equal(t, "stop blog, move blog to new, start blog again", texts(Make(f))[0])
 	f.Groups[0].OnlyNode, f.Groups[0].Services[0].Nodes = "new", []string{"new"}

@@ -1,5 +1,5 @@
 // Package survivors finds the nodes that are left after the loss of one, and regains the store's quorum on them over SSH.
-// It is for `nodectl replace --lost`. logins.go finds the ways to them, and quorum.go chooses the replica that takes over.
+// It is for `nodectl replace --lost`. survey.go reads its facts, logins.go finds the ways to them, and quorum.go chooses the replica that takes over.
 package survivors
 
 import (

@@ -100,11 +100,20 @@ func TestBackupsThatTheServerItselfServesAreRefused(t *testing.T) {
 func TestAServerIsExaminedBeforeAnythingChanges(t *testing.T) {
 	r := newRented(t)
 	r.sh("mkdir -p srv/backups")
-	output := r.install(Installation{Examine: func(_ Login, keeps func(string) error) (string, error) { return "", keeps("/srv/backups") }})
-	require.Regexp(t, "/srv/backups is on a disk that would be erased.*; nothing was changed$", output)
+	finds := func(repositories ...string) func(Login) (string, []string, error) {
+		return func(Login) (string, []string, error) { return "lost", repositories, nil }
+	}
+	for name, i := range map[string]Installation{
+		"the destination":            {Backups: "/srv/backups", Examine: finds()},
+		"a service's own repository": {Backups: "b2:all", Examine: finds("b2:one", "/srv/backups")},
+	} {
+		require.Regexp(t, "/srv/backups is on a disk that would be erased.*; nothing was changed$", r.install(i), name)
+	}
+	require.Regexp(t, "it has no directory /srv/other.*; nothing was changed$", r.install(Installation{Backups: "/srv/other", Examine: finds()}))
+	refuses := func(Login) (string, []string, error) { return "", nil, errors.New("wrong password") }
+	require.Contains(t, r.install(Installation{Backups: "b2:all", Examine: refuses}), "wrong password; nothing was changed")
 
-	rename := func(Login, func(string) error) (string, error) { return "lost", nil }
-	output = r.install(Installation{Examine: rename, DryRun: true})
+	output := r.install(Installation{Backups: "b2:all", Examine: finds("/srv/other"), DryRun: true})
 	require.Contains(t, output, "as lost, a node")
 	require.True(t, strings.HasSuffix(output, ErrDryRun.Error()+"; nothing was changed"), output)
 	require.NoFileExists(t, r.path("initramfs"))

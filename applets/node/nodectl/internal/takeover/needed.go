@@ -14,8 +14,8 @@ import (
 
 // This file decides whether a repository of backups outlasts the installation.
 
-// ErrNoDirectory says that the old system lacks the directory of a repository.
-var ErrNoDirectory = errors.New("it has no directory")
+// errNoDirectory says that the old system lacks the directory of a repository.
+var errNoDirectory = errors.New("it has no directory")
 
 // A place is where a directory is stored.
 type place struct {
@@ -23,6 +23,24 @@ type place struct {
 	Mount  string // the mount point above it
 	Device string // the kernel's name, if it is on a block device
 	Exists bool
+}
+
+// examine refuses an order that would erase backups, or after which the node would not find them.
+func (i *Installation) examine(ctx context.Context, old Login, o order) (hostname string, err error) {
+	if err := o.keeps(ctx, old, i.Host, i.Backups); err != nil {
+		return "", err
+	}
+	hostname, repositories, err := i.Examine(old)
+	if err != nil {
+		return "", err
+	}
+	for _, repository := range repositories {
+		err := o.keeps(ctx, old, i.Host, repository)
+		if err != nil && !errors.Is(err, errNoDirectory) { // the plan of the recovery has said that
+			return "", err
+		}
+	}
+	return hostname, nil
 }
 
 // keeps takes a repository as restic does, and the host that the operator has named.
@@ -93,7 +111,7 @@ func (o order) checkNeeded(dir string, p place) error {
 	at := slices.IndexFunc(o.Mounts, func(m carriedMount) bool { return m.Path == p.Mount })
 	switch {
 	case !p.Exists:
-		return fmt.Errorf("%w %s; copy the backups to a disk that stays, or mount theirs", ErrNoDirectory, dir)
+		return fmt.Errorf("%w %s; copy the backups to a disk that stays, or mount theirs", errNoDirectory, dir)
 	case o.erases(p.Device):
 		return fmt.Errorf("%s is on a disk that would be erased; move the backups to another disk, or keep a copy elsewhere, "+later, dir, "copy them to the node")
 	case at < 0:

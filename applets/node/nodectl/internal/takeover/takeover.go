@@ -68,9 +68,11 @@ type Installation struct {
 	OfferWindow func() string
 	Say         func(line string)
 
-	// Examine may be nil. It can use the helper on the old system, and refuse BEFORE the operator is asked.
-	// keeps fails unless a repository of backups outlasts the installation. The result is the node's host name.
-	Examine func(old Login, keeps func(repository string) error) (hostname string, err error)
+	// Backups is the destination that the node is to be restored from, or "". The installation is refused unless that outlasts it.
+	Backups string
+	// Examine is needed with Backups. It can use the helper on the old system, and refuse BEFORE the operator is asked.
+	// It returns the node's host name, and further repositories that have to outlast the installation.
+	Examine func(old Login) (hostname string, repositories []string, err error)
 	// DryRun makes Run end with ErrDryRun in the place of its first question.
 	DryRun bool
 }
@@ -184,8 +186,8 @@ func (i *Installation) load(ctx context.Context, old Login) (o order, err error)
 	if err != nil {
 		return o, err
 	}
-	if i.Examine != nil {
-		o.Hostname, err = i.Examine(old, func(repository string) error { return o.keeps(ctx, old, i.Host, repository) })
+	if i.Backups != "" {
+		o.Hostname, err = i.examine(ctx, old, o)
 		if err != nil {
 			return o, err
 		}

@@ -1,0 +1,119 @@
+package run
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/pkg/app/client/plan"
+	"github.com/corebox-os/corebox/pkg/app/client/succession"
+	"github.com/corebox-os/corebox/pkg/app/rollout"
+	"github.com/corebox-os/corebox/pkg/app/saved"
+	"github.com/corebox-os/corebox/pkg/app/store/keys"
+	"github.com/corebox-os/corebox/pkg/app/store/records"
+	"github.com/corebox-os/corebox/pkg/cluster/authority"
+	"github.com/corebox-os/corebox/pkg/cluster/notifyconf"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/cluster/secret"
+	"github.com/corebox-os/corebox/pkg/model/project"
+)
+
+// This file has all that a recovery writes to the store, besides the groups and its journal.
+
+// RestoreBase writes what the groups of a saved cluster need. The setting for backups comes LAST: with it the cluster begins
+// to save itself. A secret or a destination that the owner has set after an interruption stays.
+func (r Runner) RestoreBase(ctx context.Context, from saved.Cluster, setting project.ClusterBackup, p plan.Recovery) error {
+	if err := r.restoreSettings(ctx, from.Settings); err != nil {
+		return fmt.Errorf("cannot restore the cluster's settings: %w", err)
+	}
+	if len(p.Labels) > 0 {
+		if err := r.Relabel(ctx, func(n *registry.Node) error { return n.Grant(p.Labels, nil) }, p.Node); err != nil {
+			return err
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(from.Secrets)) {
+		if err := r.restoreSecret(ctx, from, name, slices.Contains(p.Reselected, name)); err != nil {
+			return fmt.Errorf("cannot restore the secret %s: %w", name, err)
+		}
+	}
+	if err := r.restoreEntries(ctx, from.Entries); err != nil {
+		return fmt.Errorf("cannot restore your entries in the store: %w", err)
+	}
+	if r.groups().Backups != nil {
+		return nil
+	}
+	setting.SavesCluster = true
+	return r.Writer.SetBackups(ctx, r.groups(), &setting)
+}
+
+func (r Runner) restoreSettings(ctx context.Context, text json.RawMessage) error {
+	var then registry.Settings
+	if err := json.Unmarshal(text, &then); err != nil {
+		return err
+	}
+	_, err := authority.New(r.Status.Store).Configure(ctx, func(now *registry.Settings) {
+		then.Replicas, then.Reserved, then.TakenOver = now.Replicas, now.Reserved, now.TakenOver
+		*now = then
+	})
+	return err
+}
+
+func (r Runner) restoreSecret(ctx context.Context, from saved.Cluster, name string, isReselected bool) error {
+	then, err := from.Secret(name)
+	if err != nil {
+		return err
+	}
+	if isReselected {
+		then.Selector, _ = rollout.ParseSelector(plan.RestoredLabel + "=true") // it is valid
+	}
+	_, err = secret.Set(ctx, r.Status.Store, name, time.Now(), func(now *secret.Secret) error {
+		if now.Version == "" {
+			*now = then
+		}
+		return nil
+	})
+	return err
+}
+
+func (r Runner) restoreEntries(ctx context.Context, entries []saved.Entry) error {
+	batches, err := succession.Batches(entries)
+	if err != nil {
+		return err
+	}
+	for _, batch := range batches {
+		var writes []clientv3.Op
+		for _, e := range batch {
+			writes = append(writes, clientv3.OpPut(string(e.Key), string(e.Value)))
+		}
+		if _, err := keys.Commit(ctx, r.Status.Store, nil, writes...); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// InheritSites makes a site that gives no answer a problem, although the cluster's proxy has never seen it answer.
+func (r Runner) InheritSites(ctx context.Context, group string) error {
+	return records.PutInheritedSites(ctx, r.Status.Store, group, r.groups().InEffect(group).Routes)
+}
+
+// RestoreNotifications takes their saved settings, or nil.
+func (r Runner) RestoreNotifications(ctx context.Context, text json.RawMessage) error {
+	if text == nil {
+		return nil
+	}
+	var then notifyconf.Settings
+	if json.Unmarshal(text, &then) != nil { // json's error may quote a token
+		return errors.New("the saved cluster has invalid settings for notifications")
+	}
+	if err := notifyconf.Restore(ctx, r.Status.Store, then); err != nil {
+		return fmt.Errorf("cannot restore the notifications: %w", err)
+	}
+	return nil
+}

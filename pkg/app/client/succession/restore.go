@@ -1,0 +1,155 @@
+package succession
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/app/client/plan"
+	"github.com/corebox-os/corebox/pkg/app/saved"
+	"github.com/corebox-os/corebox/pkg/model/layout"
+	"github.com/corebox-os/corebox/pkg/model/project"
+)
+
+// This file plans `nodectl install --restore`. plan.Recovery has chosen the order of the groups, and their data.
+
+// RestoreFacts are a saved cluster, and what the new one has of it.
+type RestoreFacts struct {
+	// SavedID and SavedTime are those of the saved cluster.
+	SavedID     string
+	SavedTime   time.Time
+	IsRehearsal bool
+	// Answering names the places at which the old cluster still responds.
+	Answering []string
+	Recovery  plan.Recovery
+
+	// The rest is zero until the new cluster exists.
+
+	OwnID string
+	// IsInUse says that it has groups or backups.
+	IsInUse bool
+	Journal Journal
+	Groups  map[string]GroupState
+}
+
+// A GroupState is what the new cluster has of a saved group.
+type GroupState struct {
+	// IsPending says that no command has recorded the group as back, or as given up.
+	IsPending bool
+	// HasRevision says that one is in effect.
+	HasRevision bool
+	// HasWorked says that a rollout of it has succeeded. Its data is then the owner's, whatever has become of the group since.
+	HasWorked bool
+	// IsIdle says that it is a config which selects no node.
+	IsIdle bool
+}
+
+// IsBack reports whether a group needs nothing from the backups. Such a group is never restored.
+func (g GroupState) IsBack() bool { return !g.IsPending || g.HasWorked || g.IsIdle }
+
+// isRemoved reports whether the owner has removed the group, or has given it up.
+func (g GroupState) isRemoved() bool { return g.IsBack() && !g.HasRevision }
+
+// MakeRestore returns the plan for a lost cluster.
+func MakeRestore(f RestoreFacts) Plan {
+	p := Plan{Command: Restore, New: f.Recovery.Node, Domains: f.Recovery.Domains(), Refusal: f.check()}
+	if p.Refusal != nil {
+		return p
+	}
+	p.add(Step{Action: StartCluster}, Step{Action: TakeContext})
+	if f.Journal.Revision == 0 {
+		p.add(Step{Action: WriteJournal})
+	}
+	if f.IsRehearsal {
+		p.add(Step{Action: Confine})
+	}
+	if !f.Journal.HasBase {
+		p.add(Step{Action: RestoreBase})
+	}
+	var held, checks, backups []Step
+	for at, g := range f.Recovery.Groups {
+		if state, isKnown := f.Groups[g.Name]; isKnown && state.isRemoved() {
+			continue
+		}
+		isLater := func(name string) bool { return slices.Index(f.Recovery.Groups, f.Recovery.Find(name)) >= at }
+		needs := slices.DeleteFunc(slices.Clone(g.Awaits), isLater)
+		// A proxy that has failed does not keep data away. But one that was never stored would start with the default settings.
+		needsProxy := len(g.Revision.Routes) > 0
+		p.add(Step{Action: RestoreGroup, Group: g.Name, Obstacle: g.Obstacle, Needs: needs, NeedsProxy: needsProxy})
+		if len(g.Held) > 0 {
+			held = append(held, Step{Action: StartHeld, Group: g.Name, Needs: g.Awaits, NeedsProxy: needsProxy})
+		}
+		checks = append(checks, Step{Action: CheckSites, Group: g.Name})
+		if g.IsApplication() && g.Name != project.ProxyGroup && !f.IsRehearsal {
+			checks = append(checks, Step{Action: FindDueJobs, Group: g.Name, DataTime: f.dataTime(g)})
+			backups = append(backups, Step{Action: BackUp, Group: g.Name})
+		}
+	}
+	p.add(slices.Concat(held, []Step{{Action: RestoreNotifications}}, checks, backups)...)
+	return p
+}
+
+// dataTime is the time of the saved cluster for an application without data.
+func (f RestoreFacts) dataTime(g *plan.GroupRecovery) time.Time {
+	if len(g.Sources) == 0 {
+		return f.SavedTime
+	}
+	return slices.MinFunc(g.Sources, func(a, b plan.DataSource) int { return a.Time.Compare(b.Time) }).Time
+}
+
+// check refuses a second cluster that runs the same jobs and writes to the same destination. It also refuses a new cluster
+// that has a life of its own, or that is the recovery of another.
+func (f RestoreFacts) check() error {
+	j := f.Journal
+	switch {
+	case len(f.Answering) > 0 && !f.IsRehearsal:
+		return fmt.Errorf("the old cluster still answers on %s; switch that off first, or use 'nodectl replace' to replace one of its servers, "+
+			"or add --rehearse to prove the recovery on a spare server", strings.Join(f.Answering, " and "))
+	case j.Revision == 0 && f.IsInUse:
+		return errors.New("this cluster has applications or backups of its own, and a recovery needs a new one")
+	case j.Revision == 0:
+		return nil
+	case f.SavedID != j.Cluster && f.SavedID != f.OwnID:
+		return fmt.Errorf("this cluster is the recovery of another saved cluster; go on with that by --snapshot %.8s", j.Snapshot)
+	}
+	return j.checkRehearsal(f.IsRehearsal)
+}
+
+// checkRehearsal keeps a recovery what it was at its start.
+func (j Journal) checkRehearsal(isWanted bool) error {
+	switch {
+	case j.IsRehearsal && !isWanted:
+		return errors.New("it has begun a rehearsal, which cannot become the real recovery; add --rehearse or, " + afresh)
+	case !j.IsRehearsal && isWanted:
+		return errors.New("it has begun the real recovery; leave --rehearse out or, " + afresh)
+	}
+	return nil
+}
+
+// Batches divides the owner's saved entries into transactions. It refuses a key of the cluster's own, which could admit
+// nodes or run containers: whoever can write to the destination may have added it.
+func Batches(entries []saved.Entry) (all [][]saved.Entry, err error) {
+	const maxOps, maxBytes = 100, 512 << 10 // below the store's limits
+	bytes := 0
+	for _, e := range entries {
+		if strings.HasPrefix(string(e.Key), layout.Reserved) {
+			return nil, fmt.Errorf("the saved cluster has the key %.200q, which is the cluster's own", e.Key)
+		}
+		size := len(e.Key) + len(e.Value)
+		if len(all) == 0 || len(all[len(all)-1]) == maxOps || bytes+size > maxBytes {
+			all, bytes = append(all, nil), 0
+		}
+		all[len(all)-1] = append(all[len(all)-1], e)
+		bytes += size
+	}
+	return all, nil
+}
+
+// HeldServices returns the services of a group that are stopped only because they have waited for a later group.
+func HeldServices(g *plan.GroupRecovery, stopped []string) []string {
+	return slices.DeleteFunc(slices.Clone(stopped), func(name string) bool {
+		return !slices.Contains(g.Held, name) || slices.Contains(g.Revision.Stopped, name)
+	})
+}
