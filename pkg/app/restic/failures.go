@@ -55,13 +55,20 @@ type Complaints struct {
 	// OnStall, if set, hears why restic keeps trying, and "" when that is over.
 	OnStall func(cause string)
 
-	Retries int
-	Cause   string // of the last retry
-	// IsRefused says that the destination has refused to delete a file. restic may go on, or try again for minutes.
-	IsRefused bool
+	// OnRetry, if set, hears why restic tries again for the first time.
+	OnRetry func(cause string)
+	// GiveUp, if set, must stop restic, which would otherwise try again for 15 minutes. It is called after MaxRetries,
+	// unless that is 0, and at once with ErrAppendOnly.
+	GiveUp     func(error)
+	MaxRetries int
+
 	// HasIgnored says that restic has left out a snapshot that it cannot read.
 	HasIgnored bool
 
+	line      []byte // that has not ended
+	retries   int
+	cause     string // of the last retry
+	isRefused bool   // the destination has refused to delete a file
 	first     []string
 	last      string
 	inARow    int    // retries since the last success
@@ -79,18 +86,51 @@ func (c *Complaints) EndStall() {
 	c.inARow = 0
 }
 
-// Add takes a line of standard error.
-func (c *Complaints) Add(line string) (isRetry bool) {
+// Write takes restic's standard error. It cuts long lines short, and never fails.
+func (c *Complaints) Write(p []byte) (int, error) {
+	const longest = 2000
+	for _, b := range p {
+		if b == '\n' {
+			c.endLine()
+		} else if len(c.line) < longest {
+			c.line = append(c.line, b)
+		}
+	}
+	return len(p), nil
+}
+
+func (c *Complaints) endLine() {
+	line := strings.TrimSpace(string(c.line))
+	c.line = c.line[:0]
+	if line != "" {
+		c.add(line)
+	}
+}
+
+func (c *Complaints) noteRetry(cause string) {
+	c.cause = cause
+	c.retries++
+	c.inARow++
+	if c.inARow == stallRetries && c.OnStall != nil {
+		c.OnStall(cause)
+	}
+	switch {
+	case c.GiveUp != nil && c.isRefused:
+		c.GiveUp(ErrAppendOnly)
+	case c.GiveUp != nil && c.retries == c.MaxRetries:
+		c.GiveUp(c.unreachable())
+	case c.OnRetry != nil && c.retries == 1:
+		c.OnRetry(cause)
+	}
+}
+
+func (c *Complaints) add(line string) {
 	line = WithoutLogins(plainText(line))
 	c.recognise(line)
 	if _, rest, found := strings.Cut(line, "returned error, retrying after "); found {
-		_, c.Cause, _ = strings.Cut(rest, ": ")
-		c.Retries++
-		c.inARow++
-		if c.inARow == stallRetries && c.OnStall != nil {
-			c.OnStall(c.Cause)
-		}
-		return true
+		_, cause, _ := strings.Cut(rest, ": ")
+		c.noteRetry(cause)
+		return
 	}
 	hasRecovered := strings.Contains(line, "operation successful after")
 	if hasRecovered {
@@ -104,7 +144,6 @@ func (c *Complaints) Add(line string) (isRetry bool) {
 	} else {
 		c.last = line
 	}
-	return false
 }
 
 // recognise notes what may stand anywhere among many lines.
@@ -112,7 +151,7 @@ func (c *Complaints) recognise(line string) {
 	has := func(text string) bool { return strings.Contains(line, text) }
 	switch {
 	case has("Remove(<") && !has("Remove(<lock/"):
-		c.IsRefused = c.IsRefused || isRefusal(line)
+		c.isRefused = c.isRefused || isRefusal(line)
 	case strings.HasPrefix(line, "unable to remove "):
 		c.undeleted = line
 	case strings.HasPrefix(line, "pack ") && (has(": does not exist") || has(": unexpected file size")):
@@ -159,12 +198,12 @@ func isAboutAbsence(text string) bool {
 	return strings.Contains(text, "does not exist") && !isAboutKey
 }
 
-// Unreachable is the error of a run that was given up for its retries.
-func (c *Complaints) Unreachable() error {
-	if isAboutAbsence(c.Cause) { // of its bucket
-		return fmt.Errorf("%w: %s", ErrNoRepository, c.Cause)
+// unreachable is the error of a run that was given up for its retries.
+func (c *Complaints) unreachable() error {
+	if isAboutAbsence(c.cause) { // of its bucket
+		return fmt.Errorf("%w: %s", ErrNoRepository, c.cause)
 	}
-	return fmt.Errorf("cannot reach the repository: %s", c.Cause)
+	return fmt.Errorf("cannot reach the repository: %s", c.cause)
 }
 
 // LostPack returns nil unless `restic check` has missed a file with data so far.
@@ -177,12 +216,13 @@ func (c *Complaints) LostPack() error {
 
 // Explain returns the result of a run that has ended by itself. It takes restic's command.
 func (c *Complaints) Explain(verb string, code int) error {
+	c.endLine()
 	text := strings.TrimSpace(strings.ReplaceAll(strings.Join(c.first, " ")+" "+c.last, "Fatal: ", ""))
 	text, _, lacksConfig := strings.Cut(text, " Is there a repository at")
 	switch {
-	case c.IsRefused && verb == "tag": // it has saved the snapshot with the new tags beside the old one
+	case c.isRefused && verb == "tag": // it has saved the snapshot with the new tags beside the old one
 		return nil
-	case c.IsRefused:
+	case c.isRefused:
 		return ErrAppendOnly
 	case c.undeleted != "" && verb == "forget": // at which version 0.18 exits with 0
 		return fmt.Errorf("restic cannot delete a snapshot: %s", text)

@@ -3,10 +3,8 @@
 package restic
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -23,6 +21,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/app/client/apps"
+	"github.com/corebox-os/corebox/pkg/app/restic"
 )
 
 // This file runs restic once, in a chroot.
@@ -30,11 +29,8 @@ import (
 const (
 	// repositoryDir is where restic finds a repository that is a directory of the server.
 	repositoryDir = "/repository"
-	// retryMark is in each line by which restic announces another attempt. It would go on for 15 minutes.
-	retryMark  = "returned error, retrying after "
+	// maxRetries is how often restic may try again.
 	maxRetries = 3
-	// ignoredMark is in the line by which restic leaves a snapshot out of its list.
-	ignoredMark = "failed to load snapshot"
 	// patience bounds a run, because restic waits long for a server that accepts a connection and sends nothing.
 	patience = 15 * time.Minute
 )
@@ -154,7 +150,8 @@ func (r root) run(ctx context.Context, ofImage []string, run apps.ResticRun) app
 	defer cancel()
 	ctx, giveUp := context.WithCancelCause(ctx)
 	defer giveUp(nil)
-	output, said := &bounded{giveUp: giveUp}, &complaints{giveUp: giveUp}
+	output := &restic.Output{Verb: run.Args[0], Limit: maxOutput, GiveUp: giveUp}
+	said := &restic.Complaints{GiveUp: giveUp, MaxRetries: maxRetries}
 	cmd := exec.CommandContext(ctx, program, run.Args...)
 	cmd.Env, cmd.Dir, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = environment, "/", output, said, time.Second
 	cmd.SysProcAttr = &syscall.SysProcAttr{Chroot: r.merged(), Cloneflags: unix.CLONE_NEWPID} // its ssh ends with it
@@ -162,53 +159,11 @@ func (r root) run(ctx context.Context, ofImage []string, run apps.ResticRun) app
 	switch {
 	case ctx.Err() != nil:
 		return apps.ResticResult{Failure: context.Cause(ctx).Error()}
+	case err != nil && cmd.ProcessState == nil:
+		return apps.ResticResult{Failure: err.Error()}
 	case err != nil:
-		return apps.ResticResult{Code: max(0, cmd.ProcessState.ExitCode()), Failure: cmp.Or(said.String(), err.Error())}
+		code := cmd.ProcessState.ExitCode()
+		return apps.ResticResult{Code: max(0, code), Failure: cmp.Or(said.Explain(run.Args[0], code), err).Error()}
 	}
-	return apps.ResticResult{Output: output.content, HasIgnored: bytes.Contains(said.text, []byte(ignoredMark))}
-}
-
-// A bounded output never fails, because restic would then block.
-type bounded struct {
-	content []byte
-	giveUp  func(error)
-}
-
-func (b *bounded) Write(p []byte) (int, error) {
-	if len(b.content)+len(p) > maxOutput {
-		b.giveUp(fmt.Errorf("restic prints more than %d MiB", maxOutput>>20))
-	} else {
-		b.content = append(b.content, p...)
-	}
-	return len(p), nil
-}
-
-// complaints are the end of restic's standard error.
-type complaints struct {
-	text   []byte
-	giveUp func(error)
-}
-
-func (c *complaints) Write(p []byte) (int, error) {
-	const kept = 4 << 10
-	c.text = append(c.text, p...)
-	c.text = c.text[max(0, len(c.text)-kept):]
-	retries := bytes.Split(c.text, []byte(retryMark))[1:]
-	if len(retries) >= maxRetries {
-		line, _, _ := strings.Cut(string(retries[0]), "\n")
-		_, cause, _ := strings.Cut(line, ": ")
-		c.giveUp(errors.New("the server cannot read it: " + cause))
-	}
-	return len(p), nil
-}
-
-func (c *complaints) String() string {
-	text := c.text
-	if at := bytes.Index(text, []byte(`{"message_type":"exit_error"`)); at >= 0 { // with --json
-		var fatal struct{ Message string }
-		if json.NewDecoder(bytes.NewReader(text[at:])).Decode(&fatal) == nil {
-			text = slices.Concat(text[:at], []byte(fatal.Message))
-		}
-	}
-	return strings.Join(strings.Fields(strings.ReplaceAll(string(text), "Fatal: ", "")), " ")
+	return apps.ResticResult{Output: output.Content, HasIgnored: said.HasIgnored}
 }

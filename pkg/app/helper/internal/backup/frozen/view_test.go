@@ -250,3 +250,11 @@ func TestAPathThroughTheRootLinkEndsWithTheServer(t *testing.T) {
 	_, err := try("/", read)
 	require.Error(t, err)
 }
+
+func TestCopiesOfSmallFilesAreBoundedByTheirNumber(t *testing.T) {
+	f := viewOf(t, tree(t, "for n in 1 2 3 4 5 6 7 8; do echo $n >$n; : >empty$n; done"))
+	f.pass(Choice{Budget: 1 << 30, Limit: 1 << 30, Files: 3}, false)
+	copies, err := filepath.Glob(f.store + "/[0-9]*")
+	require.NoError(t, err)
+	require.Len(t, copies, 3)
+}

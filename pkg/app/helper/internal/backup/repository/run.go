@@ -204,22 +204,16 @@ func (r *Repository) RunOnce(ctx context.Context, one Run) error {
 	}
 	ctx, giveUp := context.WithCancelCause(ctx)
 	defer giveUp(nil)
+	said := restic.Complaints{OnStall: r.OnStall, GiveUp: giveUp}
+	defer said.EndStall()
 	if one.isBrief {
+		said.MaxRetries = briefRetries
 		silence := time.AfterFunc(15*time.Second, func() { r.Op.Notef("waiting for a response from the repository of %s", r.Service.Name) })
 		defer silence.Stop()
+	} else {
+		said.OnRetry = func(cause string) { r.Op.Notef("restic keeps trying: %s", r.Redact(cause)) }
 	}
-	said := restic.Complaints{OnStall: r.OnStall}
-	defer said.EndStall()
-	code, err := r.Op.Node.Attend(ctx, created.ID, one.Stdin, one.Stdout, &pipes.Lines{Each: func(line string) {
-		switch isRetry := said.Add(line); {
-		case isRetry && said.IsRefused:
-			giveUp(restic.ErrAppendOnly)
-		case isRetry && one.isBrief && said.Retries >= briefRetries:
-			giveUp(said.Unreachable())
-		case isRetry && !one.isBrief && said.Retries == 1:
-			r.Op.Notef("restic keeps trying: %s", r.Redact(said.Cause))
-		}
-	}})
+	code, err := r.Op.Node.Attend(ctx, created.ID, one.Stdin, one.Stdout, &said)
 	if input, hasFailed := errors.AsType[operation.InputError](err); hasFailed {
 		return operation.OrCause(ctx, input.Unwrap())
 	}
@@ -238,31 +232,16 @@ func (r *Repository) showProgress(line string) {
 	}
 }
 
-// A boundedBuffer drops what exceeds MaxOutput. It never fails, because restic would then block on its output.
-type boundedBuffer struct {
-	content    []byte
-	onOverflow func()
-}
-
-func (b *boundedBuffer) Write(p []byte) (int, error) {
-	fits := min(len(p), MaxOutput-len(b.content))
-	b.content = append(b.content, p[:fits]...)
-	if fits < len(p) {
-		b.onOverflow()
-	}
-	return len(p), nil
-}
-
 // Decode runs a command that only reads. It takes no lock, so that a dead node's lock is not in the way.
 func Decode[T any](ctx context.Context, r *Repository, one Run) (value T, err error) {
 	ctx, giveUp := context.WithCancelCause(ctx)
 	defer giveUp(nil)
-	output := boundedBuffer{onOverflow: func() { giveUp(fmt.Errorf("restic %s prints more than %d MiB", one.Args[0], MaxOutput>>20)) }}
+	output := restic.Output{Verb: one.Args[0], Limit: MaxOutput, GiveUp: giveUp}
 	one.Args, one.Stdout = append(one.Args, "--json", "--quiet", "--no-lock"), &output
 	if err := r.Run(ctx, one); err != nil {
 		return value, err
 	}
-	if err := json.Unmarshal(output.content, &value); err != nil {
+	if err := json.Unmarshal(output.Content, &value); err != nil {
 		return value, operation.OrCause(ctx, fmt.Errorf("cannot read the output of restic %s: %w", one.Args[0], err))
 	}
 	return value, nil
