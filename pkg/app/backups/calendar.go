@@ -15,7 +15,7 @@ type calendar struct {
 	times []time.Time
 	ages  []time.Duration
 	// hasJustJumped says that the last backup is dated before the one before it, or unusually long after that.
-	// It then takes no other's place.
+	// It then takes no other's day or month.
 	hasJustJumped bool
 }
 
@@ -53,15 +53,15 @@ func (c calendar) younger(indexes []int, age time.Duration) []int {
 // thin returns the last backup of each of the last hours, days and so on that have any. As restic does, it adds the
 // first backup while a period has not reached its count.
 func (c calendar) thin(indexes []int, keep map[string]int) (kept []int) {
-	if last := len(indexes) - 1; c.hasJustJumped && indexes[last] == len(c.times)-1 {
-		indexes = indexes[:last]
-	}
 	for period, count := range keep {
 		if period == window {
 			continue
 		}
 		seen := map[string]bool{}
 		for i, at := range slices.Backward(indexes) {
+			if c.hasJustJumped && at == len(c.times)-1 && period != "last" {
+				continue
+			}
 			name := bucket(period, c.times[at])
 			if count > 0 && (period == "last" || !seen[name] || i == 0) {
 				kept, seen[name] = append(kept, at), true

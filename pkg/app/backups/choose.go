@@ -59,6 +59,7 @@ func Choose(q Query) (Choice, error) {
 	for i, from := range q.Sources {
 		histories[i] = Read(from.Listing, from.Owner.Group)
 	}
+	q.discountUnfollowed(histories)
 	anchors, err := q.anchors()
 	if err != nil {
 		return Choice{}, err
@@ -82,6 +83,21 @@ func Choose(q Query) (Choice, error) {
 	}
 	c.noteLacks(anchors)
 	return c, nil
+}
+
+// discountUnfollowed is for a run that has died between the repositories of two services.
+func (q Query) discountUnfollowed(histories []History) {
+	for j, awaited := range q.Sources {
+		theirs := histories[j].with(awaited.Owner.Service)
+		for _, h := range histories {
+			for i, b := range h {
+				hasCome := func(other Backup) bool { return other.Run == b.Run || other.Number > b.Number }
+				if b.Lacks()[awaited.Owner.Service] == Follows && theirs.last(hasCome) < 0 {
+					h[i].Unfinished, h[i].Snapshots = b.all(), nil
+				}
+			}
+		}
+	}
 }
 
 // Latest returns the snapshot that the Past has to describe, or the zero value.

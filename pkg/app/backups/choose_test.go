@@ -134,6 +134,22 @@ func TestServicesWithRepositoriesOfTheirOwn(t *testing.T) {
 	}
 }
 
+func TestADeathBetweenTwoRepositories(t *testing.T) {
+	w, own := newShop(), &shop{now: newYear, made: 10}
+	first := run{services: []string{"db"}, follows: "web"}
+	w.backUp(first)
+	own.backUp(run{services: []string{"web"}, id: "run1"})
+	w.backUp(first)
+	choose := func() string {
+		q := w.query("ours", Past{})
+		q.Sources[1].Listing = own.listing
+		return outcome(Choose(q))
+	}
+	require.Equal(t, "db1 web11", choose())
+	own.backUp(run{services: []string{"web"}, id: "run2"})
+	require.Equal(t, "db2 web12", choose())
+}
+
 func TestTwoClustersMayTakeOneNumber(t *testing.T) {
 	w, other := newShop(), &shop{now: newYear, made: 10}
 	w.backUp(run{})

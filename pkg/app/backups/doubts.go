@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/app/transfer"
@@ -52,6 +53,19 @@ type Candidate struct {
 
 func (d *Doubt) Error() string {
 	return fmt.Sprintf("the latest backup of service %s may not be the one that you mean", d.Service)
+}
+
+// Advice continues Error with the choices. option is the one that takes a snapshot's ID.
+func (d *Doubt) Advice(option string) string {
+	var choices []string
+	for _, c := range d.Candidates {
+		name := Backup{Number: c.Number(), Time: c.Time}.Name()
+		if c.Number() > 0 {
+			name += " of " + c.Time.UTC().Format(time.RFC3339)
+		}
+		choices = append(choices, fmt.Sprintf("%s %.8s takes %s (%s)", option, c.ID, name, strings.Join(c.Reasons, "; ")))
+	}
+	return strings.Join(choices, ", and ")
 }
 
 // doubtOfUnfinished is for a service without a backup that counts. What is left may be all that there is.

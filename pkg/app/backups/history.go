@@ -117,7 +117,7 @@ func (b *Backup) count() {
 			}
 			continue
 		}
-		r, hasRecord := recordIn(s)
+		r, hasRecord := RecordIn(s)
 		if !hasRecord {
 			continue
 		}

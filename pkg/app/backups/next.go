@@ -2,6 +2,7 @@ package backups
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -66,18 +67,15 @@ func (a Attempt) mayJoin(b Backup) bool {
 	return a.By == transfer.BySchedule && isOfSameTurn && !isOfThisNode
 }
 
-// Record returns the record of an attempt. has is for Record.Has, and failed names the services that it could not save.
-func (h History) Record(a Attempt, has map[string]string, failed []string) Record {
+// Record returns the record of an attempt. It adds to lacks the services that had no part in it.
+func (h History) Record(a Attempt, has, lacks map[string]string) Record {
 	r := Record{Node: a.Node, Has: has, Lacks: map[string]string{}, Origin: h.origin(a), Unnumbered: h.unnumbered(a.Now)}
 	for _, service := range a.Project {
-		hadBackups := h.last(func(b Backup) bool { return b.has(service) }) >= 0
-		if hadBackups || slices.Contains(a.Services, service) {
+		if hadBackups := h.last(func(b Backup) bool { return b.has(service) }) >= 0; hadBackups {
 			r.Lacks[service] = Apart
 		}
 	}
-	for _, service := range failed {
-		r.Lacks[service] = Failed
-	}
+	maps.Copy(r.Lacks, lacks)
 	for service := range has {
 		delete(r.Lacks, service)
 	}

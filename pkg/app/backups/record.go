@@ -31,6 +31,8 @@ const (
 const (
 	Failed = "failed"
 	Apart  = "apart" // it has another schedule or node, or was not asked for
+	// Follows is for a service of the same run with another repository. The backup counts once that has it.
+	Follows = "follows"
 )
 
 // A Record says what one node has saved for a backup in one repository. It is written AFTER or WITH the last of those snapshots.
@@ -85,8 +87,8 @@ func IsOfRecord(tag string) bool {
 	return key != tag && slices.Contains([]string{recordTag, hasTag, lacksTag, parentTag, settledTag, unnumberedTag}, key+"=")
 }
 
-// recordIn returns false if a snapshot has no record. It ignores the tags that it does not know.
-func recordIn(s transfer.Snapshot) (Record, bool) {
+// RecordIn returns false if a snapshot has no record. It ignores the tags that it does not know.
+func RecordIn(s transfer.Snapshot) (Record, bool) {
 	r := Record{Node: s.Tag(recordTag)}
 	if r.Node == "" {
 		return r, false

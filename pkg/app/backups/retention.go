@@ -70,6 +70,7 @@ type Retention struct {
 	// Project names the services that the application has. Any other holds only its last backup, and those that have nothing else.
 	Project []string
 	// Idle names the services that no backup is under way for, so that a dump without a snapshot is of no use.
+	// If it has any, only backups with one of those expire, because the others may not have learned of a new setting yet.
 	Idle []string
 	// Spared has the IDs of snapshots whose backups stay in any case.
 	Spared []string
@@ -85,10 +86,12 @@ func Expired(listing []transfer.Snapshot, r Retention) (ids []string) {
 			stays[at] = true
 		}
 	}
-	isOfProject := func(s transfer.Snapshot) bool { return slices.Contains(r.Project, s.Service()) }
+	mayExpire := func(s transfer.Snapshot) bool {
+		return slices.Contains(r.Project, s.Service()) && (len(r.Idle) == 0 || slices.Contains(r.Idle, s.Service()))
+	}
 	isSpared := func(s transfer.Snapshot) bool { return slices.Contains(r.Spared, s.ID) }
 	for at, b := range h {
-		if stays[at] || !slices.ContainsFunc(b.all(), isOfProject) || slices.ContainsFunc(b.all(), isSpared) {
+		if stays[at] || !slices.ContainsFunc(b.all(), mayExpire) || slices.ContainsFunc(b.all(), isSpared) {
 			continue
 		}
 		for _, s := range b.all() {

@@ -1,6 +1,7 @@
 package backups
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -45,7 +46,7 @@ func TestWhichBackupsStay(t *testing.T) {
 		"another cluster":              {[]run{{cluster: "lost"}, whole, whole, whole}, time.Hour, []int{1, 3, 4}},
 		"those of 0.8.0":               {[]run{{isOf080: true}, {isOf080: true}, whole}, time.Hour, []int{0, 1}},
 		"a clock was ahead":            {[]run{{skew: year}, whole, whole, whole}, time.Hour, []int{3, 4}},
-		"a clock jumps":                {[]run{whole, whole, whole, {skew: year}}, time.Hour, []int{2, 3, 4}},
+		"a clock jumps":                {[]run{whole, whole, whole, {skew: year}}, time.Hour, []int{3, 4}},
 	} {
 		w := keeping(map[string]int{"last": 2}, 0)
 		for _, r := range c.runs {
@@ -87,11 +88,14 @@ func TestABackupFromAWrongClockTakesNoPlaceOfAMonth(t *testing.T) {
 	w := keeping(map[string]int{"monthly": 2}, 0)
 	w.backUp(run{})
 	w.backUpAfter(31*day, run{})
+	w.backUp(run{})
 	w.backUp(run{skew: year})
+	w.expire("ours", "db", "web")
+	require.Equal(t, []int{1, 3, 4}, w.numbers(), "the clock has just jumped")
 	w.backUp(run{})
 	w.backUp(run{})
 	w.expire("ours", "db", "web")
-	require.Equal(t, []int{1, 5}, w.numbers())
+	require.Equal(t, []int{1, 6}, w.numbers())
 }
 
 func TestEachServiceHoldsWholeBackups(t *testing.T) {
@@ -122,5 +126,9 @@ func TestADumpGoesWithItsSnapshot(t *testing.T) {
 	r := Retention{Cluster: "ours", Group: "shop", Project: []string{"db", "web"}}
 	require.ElementsMatch(t, []string{"db1-", "web1-", "a"}, Expired(w.listing, r), "a backup may be about to use c")
 	r.Idle = []string{"db"}
+	for id, tags := range map[string]string{"of-web": "dump-of=web cluster=ours", "of-another-cluster": "dump-of=db cluster=other"} {
+		w.listing = append(w.listing, transfer.Snapshot{ID: id, Group: "shop", Tags: strings.Fields(tags + " dump=" + id)})
+	}
+	w.listing = append(w.listing, transfer.Snapshot{ID: "of-blog", Group: "blog", Tags: []string{"dump-of=db", "cluster=ours", "dump=d"}})
 	require.ElementsMatch(t, []string{"db1-", "web1-", "a", "c"}, Expired(w.listing, r))
 }

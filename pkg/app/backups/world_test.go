@@ -30,6 +30,7 @@ type run struct {
 	tags                  map[string]string // further ones, by service
 	skew                  time.Duration     // of its clock
 	diesAfter             int               // so many snapshots
+	follows               string            // a service with another repository
 	isOf080               bool
 	restored              *Origin
 }
@@ -46,10 +47,14 @@ func (w *shop) backUpAfter(pause time.Duration, r run) (made []transfer.Snapshot
 	if a.Services == nil {
 		a.Services = a.Project
 	}
-	h, has := Read(w.listing, "shop"), map[string]string{}
+	h, has, lacks := Read(w.listing, "shop"), map[string]string{}, map[string]string{}
+	if r.follows != "" {
+		lacks[r.follows] = Follows
+	}
 	id := h.Next(a)
 	for _, service := range a.Services {
 		if slices.Contains(r.failed, service) {
+			lacks[service] = Failed
 			continue
 		}
 		has[service] = fmt.Sprint("point", w.made)
@@ -69,7 +74,7 @@ func (w *shop) backUpAfter(pause time.Duration, r run) (made []transfer.Snapshot
 	case r.diesAfter > 0:
 		made = made[:r.diesAfter]
 	case !r.isOf080 && last >= 0:
-		made[last].Tags = append(made[last].Tags, h.Record(a, has, r.failed).Tags()...)
+		made[last].Tags = append(made[last].Tags, h.Record(a, has, lacks).Tags()...)
 	}
 	w.listing = append(w.listing, made...)
 	return made

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/app/backups"
 	"github.com/corebox-os/corebox/pkg/base/cron"
 )
 
@@ -52,6 +53,9 @@ type Record struct {
 
 	Upkeep  Upkeep    `json:"upkeep,omitzero"`  // of the repository of the last backup
 	Expired time.Time `json:"expired,omitzero"` // when retention was last applied to the service's snapshots there
+
+	// Restored is set from a restore until the next backup. Release 0.8.0 drops it.
+	Restored *backups.Origin `json:"restored,omitempty"`
 }
 
 // Saved describes the last good backup.
@@ -74,6 +78,8 @@ type Saved struct {
 
 	// Added is how many bytes it has added to the repository, with its dump. Release 0.7.0 has recorded none.
 	Added int64 `json:"added,omitempty"`
+
+	Backup backups.ID `json:"backup,omitzero"` // release 0.8.0 has recorded none
 }
 
 // SetData records the repository of the backup, and the names of the places that it has.

@@ -8,6 +8,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/app/backups"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
@@ -62,17 +63,33 @@ func LatestUpkeep(records []Record, id uint32) Upkeep {
 	return latest
 }
 
-// ReadUpkeep returns the LatestUpkeep of all the records of a group. It asks a quorum.
-func ReadUpkeep(ctx context.Context, store clientv3.KV, group string, id uint32) (Upkeep, error) {
+// LastBackup returns the backup with the highest number that some records know of.
+func LastBackup(records []Record) (last backups.ID) {
+	for _, r := range records {
+		if r.Backup.Number > last.Number {
+			last = r.Backup
+		}
+	}
+	return last
+}
+
+// ReadGroup returns all the records of a group. It asks a quorum.
+func ReadGroup(ctx context.Context, store clientv3.KV, group string) ([]Record, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	reply, err := store.Get(ctx, layout.Runs+group+".", clientv3.WithPrefix())
 	if err != nil {
-		return Upkeep{}, fmt.Errorf("cannot read the last runs from the store: %w", err)
+		return nil, fmt.Errorf("cannot read the last runs from the store: %w", err)
 	}
 	records := make([]Record, len(reply.Kvs))
 	for i, kv := range reply.Kvs {
 		_ = json.Unmarshal(kv.Value, &records[i]) // a damaged record knows nothing
 	}
-	return LatestUpkeep(records, id), nil
+	return records, nil
+}
+
+// ReadUpkeep returns the LatestUpkeep of all the records of a group.
+func ReadUpkeep(ctx context.Context, store clientv3.KV, group string, id uint32) (Upkeep, error) {
+	records, err := ReadGroup(ctx, store, group)
+	return LatestUpkeep(records, id), err
 }

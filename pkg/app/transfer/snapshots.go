@@ -243,11 +243,19 @@ func WithoutOriginals(all []Snapshot) []Snapshot {
 	latest := map[string]Snapshot{}
 	for _, s := range all {
 		first := cmp.Or(s.Original, s.ID)
-		if other, exists := latest[first]; !exists || s.progress() > other.progress() {
+		if other, exists := latest[first]; !exists || s.supersedes(other) {
 			latest[first] = s
 		}
 	}
 	return slices.DeleteFunc(all, func(s Snapshot) bool { return latest[cmp.Or(s.Original, s.ID)].ID != s.ID })
+}
+
+// supersedes takes another copy of the same snapshot. No copy with other content hides the original.
+func (s Snapshot) supersedes(other Snapshot) bool {
+	if s.Tree != other.Tree && (s.Original == "" || other.Original == "") {
+		return s.Original == ""
+	}
+	return s.progress() > other.progress()
 }
 
 // progress is higher for a later copy of a snapshot. A verdict may remove a tag, and all else adds some.

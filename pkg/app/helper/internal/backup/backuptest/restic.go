@@ -21,7 +21,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/observe"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/state"
-	"github.com/corebox-os/corebox/pkg/app/retention"
 	"github.com/corebox-os/corebox/pkg/app/transfer"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -34,7 +33,6 @@ func Tagged(id, tags string) transfer.Snapshot {
 type resticEngine struct {
 	*Recorder
 	Snapshots []transfer.Snapshot
-	Expired   []transfer.Snapshot
 	IsMissing bool
 	Commands  []string
 	output    []byte // of the last container, with the header of its stream
@@ -54,8 +52,6 @@ func (e *resticEngine) ContainerCreate(_ context.Context, o client.ContainerCrea
 		e.code = 10
 	case args[0] == "snapshots":
 		e.print(1, spec.Encode(e.Snapshots))
-	case args[0] == "forget" && slices.Contains(args, "--dry-run"):
-		e.print(1, spec.Encode([]retention.Expiry{{Remove: e.Expired}}))
 	case args[0] == "restore" && !slices.ContainsFunc(e.Snapshots, func(s transfer.Snapshot) bool { return s.ID == args[1] }):
 		e.print(2, []byte("Fatal: failed to find snapshot\n"))
 		e.code = 1

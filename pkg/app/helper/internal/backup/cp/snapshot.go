@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/app/backups"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/locate"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/operation"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/repository"
@@ -93,18 +94,25 @@ func (c *copying) chooseSnapshot(ctx context.Context, r *repository.Repository) 
 	if err != nil {
 		return transfer.Snapshot{}, err
 	}
-	own := r.Owner.Complete(all)
-	if c.request.Snapshot == latest && c.request.Dump && slices.ContainsFunc(own, transfer.Snapshot.HasDump) { // not each backup takes a dump
-		own = state.Without(own, func(s transfer.Snapshot) bool { return !s.HasDump() })
+	q := backups.Query{Sources: []backups.Source{{Owner: r.Owner, Listing: all}}, NeedsDump: c.request.Dump}
+	if c.request.Snapshot != latest {
+		q.Named = []string{c.request.Snapshot}
 	}
-	if c.request.Snapshot == latest && len(own) > 0 {
-		return r.Owner.Latest(own), nil
+	choice, err := backups.Choose(q)
+	if doubt, isInDoubt := errors.AsType[*backups.Doubt](err); isInDoubt {
+		return transfer.Snapshot{}, fmt.Errorf("%w; %s", err, doubt.Advice("--snapshot"))
 	}
-	if !slices.ContainsFunc(own, func(s transfer.Snapshot) bool { return s.HasID(c.request.Snapshot) }) {
+	if errors.Is(err, backups.ErrUnknown) || err == nil && choice.Picks[0].ID == "" {
 		const format = "service %s has no complete snapshot %q; 'appctl snapshots -p %s %[1]s' lists them"
 		return transfer.Snapshot{}, fmt.Errorf(format, c.request.Service, c.request.Snapshot, c.request.Group)
 	}
-	return r.Owner.Choose(own, c.request.Snapshot)
+	if err != nil {
+		return transfer.Snapshot{}, err
+	}
+	for _, note := range choice.Notes {
+		c.op.Notef("%s", note)
+	}
+	return choice.Picks[0].Snapshot, nil
 }
 
 // visitMounts puts the mounts together as the service saw them: the mount that has the path, and the mounts below the path.

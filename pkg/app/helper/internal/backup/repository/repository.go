@@ -6,8 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"slices"
 
+	"github.com/corebox-os/corebox/pkg/app/backups"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/operation"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/observe"
 	"github.com/corebox-os/corebox/pkg/app/restic"
@@ -57,15 +57,14 @@ func (r *Repository) Redact(text string) string {
 	return operation.RedactOf(r.Op.Local, []project.Service{r.Service}, text)
 }
 
-// Snapshots returns the oldest snapshot first, also the snapshots from when the group or the service had another name.
+// Snapshots returns them in the order of their backups, also the snapshots from when the group or the service had another name.
 func (r *Repository) Snapshots(ctx context.Context) ([]transfer.Snapshot, error) {
 	listed, err := Decode[[]transfer.ListedSnapshot](ctx, r, Run{Args: []string{"snapshots"}, isBrief: true})
 	var all []transfer.Snapshot
 	for _, s := range listed {
 		all = append(all, s.Checked())
 	}
-	slices.SortFunc(all, func(a, b transfer.Snapshot) int { return a.Time.Compare(b.Time) })
-	return transfer.WithoutOriginals(all), err
+	return backups.Sort(transfer.WithoutOriginals(all)), err
 }
 
 // Open takes the result of a listing, and creates the repository if that is missing.

@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/app/backups"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/diskspace"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/operation"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/repository"
@@ -34,6 +35,7 @@ type backup struct {
 	limit     limit
 	grace     time.Duration // of its service's stop
 	last      runs.Record
+	run       *backupRun
 	shared    *sharedRepository
 	mayCreate bool                // its repository
 	earlier   []transfer.Snapshot // see awaitRepository
@@ -86,6 +88,9 @@ func (b *backup) note(r *runs.Record) {
 			r.Proved, r.Proof = time.Time{}, ""
 		}
 		r.Saved = b.saved
+		if b.last.Restored != nil {
+			r.Restored = nil
+		}
 	}
 	if b.proof != "" {
 		r.Proved, r.Proof = time.Now(), b.proof
@@ -94,7 +99,7 @@ func (b *backup) note(r *runs.Record) {
 
 // backUp saves some services, proves their snapshots, and forgets the snapshots that they no longer keep.
 func backUp(ctx context.Context, o *operation.Operation, all []*backup, request transfer.Backup) {
-	began, run := time.Now(), newRun(ctx, request)
+	began, run := time.Now(), newRun(ctx, request, all)
 	defer run.end()
 	for _, b := range all {
 		b.step(ctx, func(ctx context.Context) error { return b.prepare(ctx, o, run) })
@@ -116,6 +121,9 @@ func backUp(ctx context.Context, o *operation.Operation, all []*backup, request 
 	}
 	for _, b := range all {
 		b.step(ctx, b.checkInodes)
+	}
+	seal(ctx, run)
+	for _, b := range all {
 		b.step(ctx, b.markOrphans)
 	}
 	keepUp(ctx, all, request)
@@ -138,7 +146,7 @@ func (r redacted) Error() string { return r.text }
 func (r redacted) Unwrap() error { return r.cause }
 
 func (b *backup) prepare(ctx context.Context, o *operation.Operation, run *backupRun) (err error) {
-	b.op = o
+	b.op, b.run = o, run
 	request := run.request
 	before := b.capture.assignment
 	b.capture, b.db, b.saved = capture{}, databases{}, runs.Saved{}
@@ -239,14 +247,14 @@ func (b *backup) chooseSeries(request transfer.Backup) string {
 }
 
 // tags returns the tags of the new snapshot.
-func (b *backup) tags(series, run string) []string {
+func (b *backup) tags(series string, id backups.ID) []string {
 	bytes := b.capture.bytes
 	if b.taken.id != "" { // release 0.7.0 compares this with its own dump and the files beside that
 		bytes = b.capture.content + b.taken.bytes
 	}
 	tags := []string{
 		b.repo.Service.Name, transfer.ClusterTag + b.repo.Owner.Cluster, series, fmt.Sprint(transfer.RevisionTag, b.capture.revision), fmt.Sprint(transfer.BytesTag, bytes),
-		fmt.Sprint(transfer.ContentTag, b.capture.content), transfer.RunTag + run, transfer.PointTag + b.capture.point, transfer.RecipeTag + b.recipe(),
+		fmt.Sprint(transfer.ContentTag, b.capture.content), transfer.PointTag + b.capture.point, transfer.RecipeTag + b.recipe(),
 	}
 	if b.taken.id != "" {
 		tags = append(tags, transfer.DumpTag+b.taken.id, fmt.Sprint(transfer.DumpedTag, b.taken.bytes))
@@ -266,12 +274,13 @@ func (b *backup) tags(series, run string) []string {
 	if b.isEmpty() {
 		tags = append(tags, transfer.TrialTag+transfer.Empty)
 	}
-	return append(tags, b.countTags()...)
+	return slices.Concat(tags, b.countTags(), id.Tags(), backups.KeepTags(b.repo.Settings.Keep, b.repo.Settings.KeepWithin))
 }
 
 func (b *backup) upload(ctx context.Context, request transfer.Backup) error {
 	series := b.chooseSeries(request)
-	s := transfer.Snapshot{Time: cmp.Or(b.capture.instant, time.Now()).UTC(), Group: b.op.Local.Group, Tags: b.tags(series, request.Run)}
+	s := transfer.Snapshot{Time: cmp.Or(b.capture.instant, time.Now()).UTC(), Group: b.op.Local.Group, Tags: b.tags(series, b.takeNumber())}
+	s.Tags = append(s.Tags, b.recordForUpload()...)
 	args := []string{"backup", "--host", s.Group, "--tag", strings.Join(s.Tags, ",")}
 	for _, m := range b.capture.mounts {
 		s.Paths = append(s.Paths, m.Target)

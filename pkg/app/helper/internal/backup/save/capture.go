@@ -37,6 +37,7 @@ var errRedeployed = errors.New("the group was changed during the backup")
 type capture struct {
 	assignment project.Assignment // under which it is taken
 	revision   int
+	project    []string // all services of that revision
 	point      string
 	instant    time.Time // of its pause, or at which its own dump began; zero for live data
 	data       []locate.Location

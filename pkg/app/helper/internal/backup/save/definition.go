@@ -51,6 +51,9 @@ func (b *backup) recordDefinition(ctx context.Context, facts *state.Facts) error
 	}
 	name := filepath.Join(dir, transfer.DefinitionPath)
 	b.capture.revision, b.capture.mounts = d.Revision, append(b.capture.mounts, operation.Bind(name, transfer.DefinitionPath, true))
+	for _, e := range d.Manifest.Services {
+		b.capture.project = append(b.capture.project, e.Name)
+	}
 	return os.WriteFile(name, spec.Encode(d), 0o600)
 }
 

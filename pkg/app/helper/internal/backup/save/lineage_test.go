@@ -34,7 +34,8 @@ func TestAReplacedClusterForgetsNothingThatItsSuccessorNeeds(t *testing.T) {
 	before, after := backuptest.SnapshotOf("before", 5), backuptest.SnapshotOf("after", 7)
 	store := &clientv3.Client{KV: replacedAt{time: before.Time.Add(time.Hour)}}
 	b := &backup{op: r.Op, repo: r, task: &schedule.Task{Store: store}, earlier: []transfer.Snapshot{before, after}}
-	ids, err := b.withoutBequest(t.Context(), []string{"before", "after"})
+	b.capture.project = []string{"db"}
+	ids, err := b.bequest(t.Context())
 	require.NoError(t, err)
-	require.Equal(t, []string{"after"}, ids)
+	require.Equal(t, []string{"before"}, ids)
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"sync"
 
+	"github.com/corebox-os/corebox/pkg/app/backups"
 	"github.com/corebox-os/corebox/pkg/app/runs"
 	"github.com/corebox-os/corebox/pkg/app/transfer"
 )
@@ -15,6 +16,8 @@ import (
 // A backupRun has what the backups of one request share, because some backups have the same repository.
 type backupRun struct {
 	request      transfer.Backup
+	all          []*backup
+	counter      backups.ID // the last backup in any of the group's repositories
 	repositories map[string]*sharedRepository
 	leave        func() // set while the node has its turn at the group's repository
 
@@ -24,8 +27,8 @@ type backupRun struct {
 }
 
 // newRun returns a run that the caller ends.
-func newRun(ctx context.Context, request transfer.Backup) *backupRun {
-	r := &backupRun{request: request, repositories: map[string]*sharedRepository{}}
+func newRun(ctx context.Context, request transfer.Backup, all []*backup) *backupRun {
+	r := &backupRun{request: request, all: all, repositories: map[string]*sharedRepository{}}
 	r.lasting, r.stop = context.WithCancel(ctx)
 	return r
 }
@@ -45,6 +48,9 @@ type sharedRepository struct {
 	isOpen     bool
 	isUnlocked bool
 	all        []transfer.Snapshot // once it is open
+	history    backups.History     // of those
+	id         backups.ID          // of the new backup, from its first upload on
+	isSealed   bool
 	// checkFiles returns the result of Repository.CheckFiles, which may have run meanwhile. It is nil if a whole check is due.
 	checkFiles func() error
 }
@@ -66,6 +72,13 @@ func (r *backupRun) share(ctx context.Context, b *backup) error {
 	known, err := b.readUpkeep(ctx)
 	if err != nil {
 		return err
+	}
+	records, err := runs.ReadGroup(ctx, b.task.Store, b.op.Local.Group)
+	if err != nil {
+		return err
+	}
+	if last := runs.LastBackup(records); last.Number > r.counter.Number {
+		r.counter = last
 	}
 	b.shared = &sharedRepository{upkeep: upkeep{Upkeep: known, isRepairing: r.request.Repairs}}
 	r.repositories[b.repo.Settings.Repository] = b.shared
@@ -116,6 +129,7 @@ func (b *backup) awaitRepository(ctx context.Context) error {
 			return err
 		}
 		b.shared.isOpen, b.shared.all = true, all
+		b.shared.history = backups.Read(all, b.op.Local.Group)
 		if len(all) == 0 { // it may have taken the place of another
 			b.shared.Upkeep = runs.Upkeep{ID: b.shared.ID, Serial: b.shared.Serial}
 		}

@@ -8,33 +8,35 @@ import (
 	"slices"
 	"time"
 
-	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/repository"
+	"github.com/corebox-os/corebox/pkg/app/backups"
 	"github.com/corebox-os/corebox/pkg/app/restic"
-	"github.com/corebox-os/corebox/pkg/app/retention"
 	"github.com/corebox-os/corebox/pkg/app/runs"
 )
 
 // This file forgets the snapshots that have expired. See docs/adr/0154-trials.md.
 
-// findExpired adds the service's snapshots to those that forget deletes.
+// findExpired finds the backups that forget deletes, once for all the services that share the repository.
+// It must come AFTER their trials.
 func (b *backup) findExpired(ctx context.Context) error {
-	if !b.shared.needsExpiry || len(b.repo.Settings.Keep) == 0 || len(b.earlier) == 0 {
+	if !b.shared.needsExpiry || b.shared.hasLooked || len(b.earlier) == 0 {
 		return nil
 	}
-	made := b.repo.Owner.Made(b.earlier)
-	var expired []retention.Expiry
-	for _, s := range retention.GrownSeries(made, b.snapshot, b.lastExpiry()) {
-		more, err := repository.Decode[[]retention.Expiry](ctx, b.repo, repository.Run{Args: append([]string{"forget", "--dry-run"}, retention.ForgetOptions(b.repo.Owner, s, b.repo.Settings.Keep, b.repo.Settings.KeepWithin)...)})
-		if err != nil {
-			return fmt.Errorf("the snapshot is saved, but the old ones stay: %w", err)
+	r := backups.Retention{Cluster: b.repo.Owner.Cluster, Group: b.repo.Owner.Group, Project: b.capture.project}
+	listing := slices.Clone(b.earlier)
+	for _, mate := range b.mates() {
+		if mate.snapshot.ID != "" {
+			listing = append(listing, mate.snapshot)
 		}
-		expired = append(expired, more...)
+		if mate.failure == nil {
+			r.Idle = append(r.Idle, mate.repo.Owner.Service)
+		}
 	}
-	ids, err := b.withoutBequest(ctx, retention.Expendable(expired, append(made, b.snapshot)))
+	var err error
+	r.Spared, err = b.bequest(ctx)
 	if err != nil {
 		return fmt.Errorf("the snapshot is saved, but the old ones stay: %w", err)
 	}
-	b.shared.expired = slices.Concat(b.shared.expired, ids, retention.UnusedDumps(b.repo.Owner, b.earlier, ids))
+	b.shared.expired, b.shared.hasLooked = backups.Expired(listing, r), true
 	return nil
 }
 

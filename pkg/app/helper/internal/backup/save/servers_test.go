@@ -9,6 +9,7 @@ import (
 	"github.com/moby/moby/api/types/mount"
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/pkg/app/backups"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/backuptest"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/database"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/diskspace"
@@ -61,7 +62,7 @@ func TestACopyThatFailsDoesNotCostTheOther(t *testing.T) {
 	series := b.chooseSeries(transfer.Backup{By: transfer.BySchedule})
 	require.Equal(t, "state=undumped", series, "it displaces no snapshot with a dump")
 	require.Contains(t, b.saved.Warning, "a page is damaged")
-	require.Contains(t, b.tags(series, ""), "server=Postgres")
+	require.Contains(t, b.tags(series, backups.ID{}), "server=Postgres")
 
 	for _, failure := range []error{pause.ErrTooLong, diskspace.ErrNoSpace, errors.New("cannot lock the tables")} {
 		b = backupOfPostgres(t, 1)
@@ -71,7 +72,7 @@ func TestACopyThatFailsDoesNotCostTheOther(t *testing.T) {
 		b.uncopied = uncopied.error
 		require.Contains(t, b.doWithoutPause(), failure.Error())
 		require.True(t, b.db.isOnlyDump)
-		require.NotContains(t, b.tags("", ""), "server=Postgres")
+		require.NotContains(t, b.tags("", backups.ID{}), "server=Postgres")
 		require.True(t, b.skipsIn(b.capture.data[0])("base", true))
 	}
 
@@ -93,7 +94,7 @@ func TestADumpThatWorksMakesUpForTheFiles(t *testing.T) {
 func TestRelease070FindsTheSizeOfADumpInItsTag(t *testing.T) {
 	b := backupOfPostgres(t, 1)
 	b.capture.bytes, b.capture.content, b.taken = 23_000_000, 8000, takenDump{id: "1", bytes: 50_000}
-	s := transfer.Snapshot{Tags: b.tags("", "")}
+	s := transfer.Snapshot{Tags: b.tags("", backups.ID{})}
 	s.Summary.Bytes = b.capture.bytes
 	require.Equal(t, "58000", s.Tag(transfer.BytesTag))
 	require.Equal(t, b.capture.bytes, s.Bytes())
@@ -154,7 +155,7 @@ func TestAServerWithoutDumpsIsMeasuredByItsFiles(t *testing.T) {
 		return b
 	}
 	rows := strings.Repeat("x", 1<<20)
-	full := transfer.Snapshot{Tags: backUp(database.Pause, "base/1/2="+rows+" pg_wal/1="+rows+rows).tags("", "")}
+	full := transfer.Snapshot{Tags: backUp(database.Pause, "base/1/2="+rows+" pg_wal/1="+rows+rows).tags("", backups.ID{})}
 	require.Empty(t, backUp(database.Pause, "base/1/2="+rows).sizes().ShrinkageFrom(full), "a checkpoint")
 	require.NotEmpty(t, backUp(database.Pause, "base/1/2=x").sizes().ShrinkageFrom(full))
 	require.Empty(t, backUp(database.Dump, "base/1/2=x").sizes().ShrinkageFrom(full), "its next dump tells a loss from a vacuum")
@@ -172,8 +173,8 @@ func TestAnAcceptedSizeEndsTheAlarmOfAServerThatHasLostItsDumps(t *testing.T) {
 func TestAProgramThatSavesOnlyAtItsExitIsNotTakenForEmpty(t *testing.T) {
 	b := backupOfPostgres(t, 0)
 	b.db = databases{}
-	require.Contains(t, b.tags("", ""), "trial=empty")
+	require.Contains(t, b.tags("", backups.ID{}), "trial=empty")
 	b.db.doubt = "Dragonfly writes its data only when it exits"
 	require.False(t, b.isEmpty(), "which would leave it without its warning")
-	require.NotContains(t, b.tags("", ""), "trial=empty")
+	require.NotContains(t, b.tags("", backups.ID{}), "trial=empty")
 }

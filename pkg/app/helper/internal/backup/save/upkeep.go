@@ -32,6 +32,7 @@ type upkeep struct {
 	isRepairing  bool // the operator has asked for that
 	hasNewIndex  bool // from that repair
 	checkFailure error
+	hasLooked    bool     // for expired snapshots
 	expired      []string // the IDs of the snapshots to forget
 	unforgotten  error
 }
@@ -112,9 +113,9 @@ func keepUp(ctx context.Context, all []*backup, request transfer.Backup) {
 	for _, b := range all {
 		b.step(ctx, b.check)
 		b.step(ctx, func(ctx context.Context) error { return b.prove(ctx, request.AcceptsSize) })
-		b.step(ctx, b.findExpired)
 	}
 	for _, b := range all {
+		b.step(ctx, b.findExpired)
 		b.step(ctx, func(ctx context.Context) error { return b.forget(ctx, b.isDue(b.shared.Pruned, request)) })
 	}
 	for _, b := range all {
@@ -149,6 +150,7 @@ func (b *backup) check(ctx context.Context) error {
 		return fmt.Errorf("the repository fails its check: %w", err)
 	}
 	b.saved.Node, b.saved.Snapshot, b.saved.Point = b.task.NodeName, b.snapshot.Time, b.capture.point
+	b.saved.Backup = b.shared.id
 	b.saved.Added += b.taken.added
 	b.saved.SetData(b.repo.Settings.Repository, state.Without(b.capture.names, func(name string) bool { return slices.Contains(b.saved.LeftOut, name) }))
 	return nil

@@ -12,15 +12,14 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/moby/moby/api/types/mount"
 
+	"github.com/corebox-os/corebox/pkg/app/backups"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/operation"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/repository"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/observe"
 	"github.com/corebox-os/corebox/pkg/app/restic"
-	"github.com/corebox-os/corebox/pkg/app/retention"
 	"github.com/corebox-os/corebox/pkg/app/saved"
 	"github.com/corebox-os/corebox/pkg/app/transfer"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -145,6 +144,7 @@ func (b *clusterBackup) stageFiles(dir string) error {
 
 func (b *clusterBackup) upload(ctx context.Context, dir string) (transfer.Snapshot, error) {
 	s := transfer.Snapshot{Time: b.cluster.Time, Group: saved.Name, Tags: b.cluster.Tags(b.request.By), Paths: []string{saved.BlobsPath, saved.ClusterPath}}
+	s.Tags = slices.Concat(s.Tags, b.recordTags(), backups.KeepTags(b.repo.Settings.Keep, b.repo.Settings.KeepWithin))
 	args := []string{"backup", "--host", s.Group, "--tag", strings.Join(s.Tags, ","), "--time", s.Time.UTC().Format("2006-01-02 15:04:05.000000000")}
 	// A new link changes the ctime of a blob, whose name says what it has.
 	if made := b.repo.Owner.Made(b.all); len(made) > 0 && !b.request.IsSuspect {
@@ -165,6 +165,13 @@ func (b *clusterBackup) upload(ctx context.Context, dir string) (transfer.Snapsh
 		err = errors.New("restic has not named the new snapshot")
 	}
 	return s, err
+}
+
+// recordTags make a backup of the one snapshot, so that its order needs no clock.
+func (b *clusterBackup) recordTags() []string {
+	h, point := backups.Read(b.all, saved.Name), operation.NewID()
+	a := backups.Attempt{Cluster: b.cluster.ID, Node: b.cluster.SavedBy, Run: point, Now: b.cluster.Time, Services: []string{saved.Tag}}
+	return slices.Concat(h.Next(a).Tags(), []string{transfer.PointTag + point}, h.Record(a, map[string]string{saved.Tag: point}, nil).Tags())
 }
 
 // discount takes a snapshot out of its series, so that it is never chosen unasked and displaces no good one.
@@ -246,23 +253,12 @@ func checkBlobs(archive io.Reader, digests []string) error {
 	return nil
 }
 
-// expire applies the setting's retention to each series of this cluster's snapshots.
+// expire applies the setting's retention to this cluster's snapshots.
 func (b *clusterBackup) expire(ctx context.Context) error {
-	made := b.repo.Owner.Made(b.all)
-	isReplaced := !saved.ReplacedAt(b.all, b.cluster.ID).IsZero()
-	if len(made) < 2 || len(b.repo.Settings.Keep) == 0 || isReplaced { // its successor may still need a snapshot
+	if isReplaced := !saved.ReplacedAt(b.all, b.cluster.ID).IsZero(); isReplaced { // its successor may still need a snapshot
 		return nil
 	}
-	var expired []retention.Expiry
-	for _, s := range retention.GrownSeries(made, made[len(made)-1], time.Time{}) {
-		options := retention.ForgetOptions(b.repo.Owner, s, b.repo.Settings.Keep, b.repo.Settings.KeepWithin)
-		more, err := repository.Decode[[]retention.Expiry](ctx, b.repo, repository.Run{Args: append([]string{"forget", "--dry-run"}, options...)})
-		if err != nil {
-			return err
-		}
-		expired = append(expired, more...)
-	}
-	ids := retention.Expendable(expired, made)
+	ids := backups.Expired(b.all, backups.Retention{Cluster: b.cluster.ID, Group: saved.Name, Project: []string{saved.Tag}})
 	if len(ids) == 0 {
 		return nil
 	}

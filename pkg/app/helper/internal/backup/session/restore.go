@@ -18,10 +18,8 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/state"
 	"github.com/corebox-os/corebox/pkg/app/restic"
 	"github.com/corebox-os/corebox/pkg/app/runs"
-	"github.com/corebox-os/corebox/pkg/app/saved"
 	"github.com/corebox-os/corebox/pkg/app/transfer"
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
-	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -70,20 +68,7 @@ func (s *session) fold(ctx context.Context, journals []transfer.Journal) error {
 	return nil
 }
 
-// markStrays marks what the clusters that this one has replaced have saved since. A rehearsal has replaced none.
-func (s *session) markStrays(ctx context.Context, all []transfer.Snapshot) (marked []transfer.Snapshot, err error) {
-	err = schedule.WithTask(s.node, s.local.Group, "", func(t *schedule.Task) error {
-		r, err := schedule.ReadLineage[saved.Recovery](ctx, t.Store, layout.Recovery)
-		if r.IsRehearsal {
-			r.Replaces = slices.DeleteFunc(r.Replaces, func(a saved.Ancestor) bool { return a.ID == r.Cluster })
-		}
-		marked = saved.Times(r.Replaces).Mark(all)
-		return err
-	})
-	return marked, err
-}
-
-// fetch stages the data of a snapshot, or of the latest.
+// fetch stages the data of a snapshot.
 func (s *session) fetch(ctx context.Context, request transfer.Request) error {
 	r, err := s.repository(ctx, s.op)
 	if err != nil {

@@ -293,10 +293,7 @@ func (s *session) list(ctx context.Context) ([]transfer.Snapshot, error) {
 	if errors.Is(err, restic.ErrNoRepository) && r.Settings.IsInherited { // the application may be new
 		return nil, nil
 	}
-	if err != nil {
-		return nil, err
-	}
-	return s.markStrays(ctx, all)
+	return all, err
 }
 
 func (s *session) describe(ctx context.Context, id string) (*transfer.Definition, error) {
