@@ -77,6 +77,7 @@ func (n *Node) saveTrial(s trialState) error {
 func (n *Node) TryGroups(ctx context.Context, t Trial) error {
 	ctx, cancel := context.WithTimeout(ctx, t.Timeout)
 	defer cancel()
+	began := time.Now()
 	var state trialState
 	var err error
 	poll(ctx, t.Timeout, func() bool { // an operator's own trial may end in time
@@ -89,6 +90,9 @@ func (n *Node) TryGroups(ctx context.Context, t Trial) error {
 	err = n.startProjects(ctx, state.Projects, t.Restore)
 	if err == nil {
 		err = n.awaitHealth(ctx, state, t.Settle)
+	}
+	if len(state.Projects) == 0 && !t.Restore {
+		n.keepLastOutput(t, began, err)
 	}
 	if err == nil {
 		return nil

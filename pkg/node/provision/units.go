@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -23,6 +24,7 @@ type unit struct {
 	name, load, state, sub, result string
 	kind                           string   // a service's Type=
 	invocation                     string   // changes at each start
+	restarts                       int      // by systemd, since it was last started by hand
 	queued                         bool     // it has a job
 	mayRest                        bool     // a condition or a lock keeps it from running, or a socket or timer starts it on demand
 	standsBy                       bool     // the node does not hold its lock
@@ -35,7 +37,7 @@ func (n *Node) units(names []string) (units []unit, err error) {
 	if len(names) == 0 || n.Output == nil {
 		return nil, nil
 	}
-	text, err := n.Output(slices.Concat([]string{"systemctl", "show", "--property=Id,LoadState,ActiveState,SubState,Result,Type,InvocationID,Job,ConditionResult,TriggeredBy,RequiredBy,BoundBy,ConsistsOf,DropInPaths", "--"}, names)...)
+	text, err := n.Output(slices.Concat([]string{"systemctl", "show", "--property=Id,LoadState,ActiveState,SubState,Result,Type,InvocationID,NRestarts,Job,ConditionResult,TriggeredBy,RequiredBy,BoundBy,ConsistsOf,DropInPaths", "--"}, names)...)
 	for block := range strings.SplitSeq(strings.TrimSpace(text), "\n\n") {
 		p := map[string]string{}
 		for line := range strings.Lines(block) {
@@ -43,10 +45,11 @@ func (n *Node) units(names []string) (units []unit, err error) {
 			p[key] = value
 		}
 		hasLock := strings.Contains(p["DropInPaths"], "/"+lockfile.DropIn)
+		restarts, _ := strconv.Atoi(p["NRestarts"]) // only a service has that
 		if p["Id"] != "" {
 			units = append(units, unit{
 				name: p["Id"], load: p["LoadState"], state: p["ActiveState"], sub: p["SubState"], result: p["Result"], kind: p["Type"],
-				invocation: p["InvocationID"], queued: p["Job"] != "", mayRest: p["ConditionResult"] == "no" || p["TriggeredBy"] != "" || hasLock,
+				invocation: p["InvocationID"], restarts: restarts, queued: p["Job"] != "", mayRest: p["ConditionResult"] == "no" || p["TriggeredBy"] != "" || hasLock,
 				standsBy:   project.UnitStandsBy(n.Root, p["DropInPaths"]),
 				dependents: strings.Fields(p["RequiredBy"] + " " + p["BoundBy"] + " " + p["ConsistsOf"]),
 			})
@@ -74,10 +77,12 @@ func (n *Node) restartFailed(changes []change.Change) error {
 // problem says why a unit is not healthy, and whether waiting is of no use.
 func (u unit) problem(ranBefore bool) (final bool, problem error) {
 	switch {
-	case u.queued, u.state == "activating" && u.sub != "auto-restart", u.state == "deactivating", u.state == "reloading":
-		return false, fmt.Errorf("%s has not finished starting", u.name)
-	case u.sub == "auto-restart":
+	case u.isBetweenStarts():
 		return false, fmt.Errorf("%s keeps restarting (%s)", u.name, u.result)
+	case u.state == "activating" && u.restarts > 0:
+		return false, fmt.Errorf("%s keeps restarting", u.name)
+	case u.queued, u.state == "activating", u.state == "deactivating", u.state == "reloading":
+		return false, fmt.Errorf("%s has not finished starting", u.name)
 	case u.state == "failed" && !u.standsBy:
 		return true, fmt.Errorf("%s failed (%s)", u.name, u.result)
 	case u.load == "bad-setting", u.load == "error":
@@ -89,7 +94,7 @@ func (u unit) problem(ranBefore bool) (final bool, problem error) {
 }
 
 // checkHealth runs one round of checks. starts changes whenever a service has started anew.
-func (n *Node) checkHealth(ctx context.Context, state trialState) (starts string, final bool, problem error) {
+func (n *Node) checkHealth(ctx context.Context, state trialState, restarts restartCounts) (starts string, final bool, problem error) {
 	now, err := n.trialState()
 	stillOnTrial := now.ID == state.ID && now.Active && n.trialLog().Open()
 	if err == nil && !stillOnTrial {
@@ -99,12 +104,17 @@ func (n *Node) checkHealth(ctx context.Context, state trialState) (starts string
 	if err != nil {
 		return "", false, err
 	}
+	if len(state.Projects) == 0 { // whose containers are judged apart, and whose units restart while those are replaced
+		if err := restarts.crashLoop(units); err != nil {
+			return "", true, err
+		}
+	}
 	for _, u := range units {
 		final, p := u.problem(slices.Contains(state.Running, u.name))
 		if final {
-			return "", true, fmt.Errorf("%w; see 'journalctl -u %s'", p, u.name)
+			return "", true, unitError{u.name, fmt.Errorf("%w; see 'journalctl -u %s'", p, u.name)}
 		} else if p != nil {
-			problem = p
+			problem = unitError{u.name, p}
 		} else if u.kind != "oneshot" { // which a timer may start again and again
 			starts += u.invocation
 		}
@@ -147,12 +157,12 @@ func (n *Node) awaitHealth(ctx context.Context, state trialState, settle time.Du
 	var since time.Time
 	var seen string
 	var last error
-	began := time.Now()
+	began, restarts := time.Now(), restartCounts{}
 	deadline, _ := ctx.Deadline() // a trial has one
 	patience := min(listenPatience, (deadline.Sub(began)-settle)/2)
 	for {
 		state.Services.awaitsListeners = time.Since(began) < patience
-		starts, final, problem := n.checkHealth(ctx, state)
+		starts, final, problem := n.checkHealth(ctx, state, restarts)
 		switch {
 		case final:
 			return problem

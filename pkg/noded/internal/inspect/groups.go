@@ -16,6 +16,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
+	"github.com/corebox-os/corebox/pkg/node/provision"
 )
 
 // groupsPath + NAME/foresee takes a project.Outline, and NAME/repair brings up what does not run.
@@ -37,7 +38,8 @@ func (s Server) roleFor(r *http.Request, chain []*x509.Certificate) layout.Role 
 	}
 	isOwn := pki.HasRole(chain[0], layout.Deployer) && slices.Contains(chain[0].Subject.OrganizationalUnit, name)
 	_, err := os.Stat(s.Root.Path(project.AssignmentPath(name)))
-	isConcerned := err == nil || verb == "visits" // the proxy may be on another node than the group
+	_, hasFailed := provision.ReadLastOutput(string(s.Root), name)
+	isConcerned := err == nil || hasFailed && verb == "foresee" || verb == "visits" // the proxy may be on another node than the group
 	if !isConcerned || !isOwn {
 		return layout.Operator
 	}
@@ -69,6 +71,9 @@ func (s Server) foresee(ctx context.Context, r *http.Request, out *response[proj
 	}
 	if outline.Members != nil {
 		return s.sendMembers(ctx, *outline.Members, out)
+	}
+	if last, exists := provision.ReadLastOutput(string(s.Root), r.PathValue("name")); exists && outline.Output && last.Digest == outline.Document {
+		return out.send(project.Problem{Service: last.Unit, Output: s.Root.SecretRedactor().Replace(last.Text)})
 	}
 	outline.Group, outline.NoEngine = r.PathValue("name"), !boxconn.InUse(s.Root)
 	problems, err := project.Foresee(ctx, string(s.Root), outline, os.Stderr)
