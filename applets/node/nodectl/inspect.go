@@ -45,11 +45,15 @@ func inspectCommands(call *cli.Call) []*ucli.Command {
 			Description: "sudo nodectl restart shop/web\nsudo nodectl restart haproxy.service --selector role=edge",
 			Flags:       append(slices.Concat(appverb.ChangeFlags(), nodeFlags()), ctl.CredentialsFlag(), ctl.TimeoutFlag(5*time.Minute)), Action: c.restart,
 		}, {
-			Name: "reboot", Usage: "Drain and reboot a node, and wait until it is back", ArgsUsage: "NODE", Description: "sudo nodectl reboot web1",
+			Name: "reboot", Usage: "Drain and reboot one node after the other, each when the last works again", ArgsUsage: "[NODE...]",
+			Description: "sudo nodectl reboot web1\nsudo nodectl reboot --selector role=web",
 			Flags: []ucli.Flag{
-				&ucli.BoolFlag{Name: "force", Usage: "reboot even if the store loses its quorum meanwhile"},
+				&ucli.GenericFlag{Name: "selector", Aliases: []string{"l"}, Value: new(ctl.AllTerms), Usage: "the nodes with `LABELS` such as role=web,zone!=a; may be repeated; '' is all"},
+				&ucli.BoolFlag{Name: "dry-run", Usage: "only print the nodes, in their order"},
+				&ucli.BoolFlag{Name: "force", Usage: "reboot even if the store loses its quorum meanwhile, or a node cannot record what works"},
 				&ucli.BoolFlag{Name: "no-wait", Usage: "return when the reboot has begun"},
-				ctl.CredentialsFlag(), ctl.TimeoutFlag(10 * time.Minute),
+				ctl.CredentialsFlag(),
+				&ucli.DurationFlag{Name: "timeout", Value: 10 * time.Minute, DefaultText: "10m", Usage: "give up on a node after `DURATION`"},
 			},
 			Action: c.reboot,
 		},

@@ -52,6 +52,8 @@ var admitted = map[string]string{
 	"inspect POST /v1/restart":         operators,
 	"inspect POST /v1/restart/plan":    operators,
 	"inspect POST /v1/reboot":          operators,
+	"inspect GET /v1/gate":             operators,
+	"inspect POST /v1/gate":            operators,
 	"inspect GET /v1/upgrade":          operators + " upgrader",
 	"inspect POST /v1/upgrade":         operators + " upgrader",
 	"inspect POST /v1/upgrade/confirm": operators + " upgrader",

@@ -76,6 +76,8 @@ func (s Server) Serve(ctx context.Context, listener net.Listener) error {
 	mux.HandleFunc("POST "+groupsPath+"{name}/"+project.TransferVerb, s.transfer)
 	mux.HandleFunc("POST "+groupsPath+"{name}/"+project.BackUpVerb, s.transfer)
 	mux.Handle("POST /v1/reboot", stream(stall, s.reboot))
+	mux.Handle("GET /v1/gate", stream(stall, s.baseline))
+	mux.Handle("POST /v1/gate", s.compare(stall))
 	mux.Handle("POST "+groupsPath+"{name}/foresee", ofGroup(stall, s.foresee))
 	mux.Handle("POST "+groupsPath+"{name}/repair", ofGroup(stall, s.repair))
 	s.handleSessions(mux)

@@ -1,0 +1,277 @@
+package nodectl
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	ucli "github.com/urfave/cli/v2"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/applets/internal/ctl"
+	"github.com/corebox-os/corebox/applets/internal/fanout"
+	"github.com/corebox-os/corebox/pkg/app/client/apps"
+	"github.com/corebox-os/corebox/pkg/app/rollout"
+	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/clock"
+	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/noded/overview"
+)
+
+// A reboot is one run of `nodectl reboot`.
+type reboot struct {
+	verbs    inspectVerbs
+	reader   *apps.Reader
+	timeout  time.Duration // for each node
+	isForced bool
+	waits    bool
+}
+
+func (c inspectVerbs) reboot(ctx *ucli.Context) error {
+	if ctx.NArg() == 0 && !ctx.IsSet("selector") {
+		return cli.Usagef("missing operand: name the nodes, or give --selector; --selector '' is all")
+	}
+	if ctx.NArg() > 0 && ctx.IsSet("selector") {
+		return cli.Usagef("name the nodes or give --selector, but not both")
+	}
+	selector, err := rollout.ParseSelector(ctx.String("selector"))
+	if err != nil {
+		return cli.Usagef("%w", err)
+	}
+	access, err := ctl.OperatorAccess(ctx)
+	if err != nil {
+		return err
+	}
+	return ctl.WithStore(ctx, func(store *clientv3.Client) error {
+		r := reboot{verbs: c, timeout: ctx.Duration("timeout"), isForced: ctx.Bool("force"), waits: !ctx.Bool("no-wait")}
+		r.reader = &apps.Reader{Store: store, Access: access, Nodes: fanout.Nodes{Access: access}, Depth: apps.Brief}
+		cluster, err := r.readCluster(ctx.Context)
+		if err != nil {
+			return ctl.ExplainStore(ctx, err)
+		}
+		own, _ := local.FindRoot().State() // a workstation has none
+		names, down, err := r.plan(cluster, selector, ctx.Args().Slice(), own.Node.Name)
+		if err != nil {
+			return err
+		}
+		if len(down) > 0 {
+			c.say("left out, because they are down: " + rollout.Some(down))
+		}
+		if ctx.Bool("dry-run") {
+			c.say("would reboot, one after the other: " + strings.Join(names, " "))
+			return nil
+		}
+		return r.all(ctx.Context, names, down)
+	})
+}
+
+func (r reboot) readCluster(ctx context.Context) (overview.Cluster, error) {
+	limited, cancel := context.WithTimeout(ctx, min(r.timeout, 10*time.Second))
+	defer cancel()
+	cluster, err := overview.Read(limited, r.reader.Store)
+	if err != nil && r.isForced {
+		return overview.ReadCopy(ctx, r.reader.Store, false)
+	}
+	return cluster, err
+}
+
+// plan returns the nodes to reboot in their order, and those of a selector that are down. It refuses what would stop halfway.
+// own is the node that the command runs on. That comes last, and the store's leader before it, so there is only one election.
+func (r reboot) plan(cluster overview.Cluster, selector rollout.Selector, named []string, own string) (names, down []string, err error) {
+	var entries []registry.Entry
+	for _, n := range cluster.Nodes {
+		entries = append(entries, n.Entry)
+	}
+	chosen, err := ctl.ChooseNodes(entries, selector, named)
+	if err != nil {
+		return nil, nil, err
+	}
+	if len(chosen) > 1 && !r.waits {
+		return nil, nil, cli.Usagef("--no-wait takes one node, because each must be back before the next reboots")
+	}
+	for _, c := range chosen {
+		n, err := r.rebootable(cluster, c.Name)
+		if err != nil {
+			return nil, nil, err
+		}
+		if n.Status == nil && len(named) == 0 { // a node that is named may only be cut off from the store
+			down = append(down, n.Name)
+		} else {
+			names = append(names, n.Name)
+		}
+	}
+	rank := map[string]int{cluster.Store.Leader: 1}
+	rank[own] = 2
+	slices.SortStableFunc(names, func(a, b string) int { return cmp.Compare(rank[a], rank[b]) })
+	return names, down, nil
+}
+
+// rebootable returns a node, unless the store needs it for its quorum.
+func (r reboot) rebootable(cluster overview.Cluster, name string) (overview.Node, error) {
+	i := slices.IndexFunc(cluster.Nodes, func(n overview.Node) bool { return n.Name == name })
+	if i < 0 {
+		return overview.Node{}, registry.UnknownError(name)
+	}
+	node, s := cluster.Nodes[i], cluster.Store
+	votes := node.Store == overview.Voter && node.Status != nil
+	if votes && s.Voters > 1 && 2*(s.LiveVoters-1) <= s.Voters && !r.isForced { // an only voter can never be spared
+		return node, fmt.Errorf("the store would lose its quorum without %s, since %d of its %d voters are up; bring the others back first, or use --force", name, s.LiveVoters, s.Voters)
+	}
+	return node, nil
+}
+
+// all stops at the first node that fails.
+func (r reboot) all(ctx context.Context, names, down []string) error {
+	for i, name := range names {
+		progress := ""
+		if len(names) > 1 {
+			progress = fmt.Sprintf(" (%d of %d)", i+1, len(names))
+		}
+		err := r.one(ctx, name)
+		if left := names[i+1:]; err != nil && len(left) > 0 {
+			return fmt.Errorf("%w; to go on, run 'nodectl reboot %s'", err, strings.Join(left, " "))
+		}
+		if err != nil {
+			return err
+		}
+		if r.waits {
+			r.verbs.say(name + ": up again" + progress)
+		}
+	}
+	if len(down) > 0 {
+		return fmt.Errorf("these nodes are down, and were not rebooted: %s", rollout.Some(down))
+	}
+	return nil
+}
+
+func (r reboot) one(ctx context.Context, name string) error {
+	ctx, cancel := context.WithTimeout(ctx, r.timeout)
+	defer cancel()
+	cluster, err := r.readCluster(ctx) // another voter may have gone since the plan
+	if err != nil {
+		return fmt.Errorf("%s was not rebooted: %w", name, err)
+	}
+	node, err := r.rebootable(cluster, name)
+	if err != nil {
+		return err
+	}
+	before := workingNode{entry: node.Entry}
+	if r.waits {
+		before.services, _ = r.reader.RunningOn(ctx, name) // a reboot may be the repair of what prevents this
+		before.baseline, err = r.captureBaseline(ctx, node.Node)
+		if err != nil {
+			return err
+		}
+	}
+	request := fanout.Request{Access: r.reader.Access, Path: "/v1/reboot?timeout=" + url.QueryEscape(r.timeout.String()), Timeout: r.timeout}
+	state, err := r.verbs.order(ctx, request, node.Node)
+	_, refused := errors.AsType[fanout.Failure](err)
+	if state != "rebooting" || refused { // any other error is noded stopping
+		return errors.New(ctl.OneLine(fmt.Sprintf("%s: %v", name, err)))
+	}
+	if !r.waits {
+		return nil
+	}
+	return r.awaitReturn(ctx, before)
+}
+
+// A workingNode is what has worked on a node before its reboot.
+type workingNode struct {
+	entry    registry.Entry
+	services []string
+	baseline json.RawMessage // of its health gate; nil if it has given none
+}
+
+// gateTimeout allows for health checks that are slow.
+const gateTimeout = 3 * time.Minute
+
+// askGate returns the one object of a node's response.
+func askGate[T any](ctx context.Context, access local.Access, node registry.Node, method string, body []byte) (value T, err error) {
+	request := fanout.Request{Access: access, Method: method, Path: "/v1/gate", Bodies: map[string][]byte{node.Name: body}, Timeout: gateTimeout}
+	hasValue := false
+	fanout.Run(ctx, request, []registry.Node{node}, fanout.Handler[T]{
+		Object: func(_ string, v T) { value, hasValue = v, true },
+		End:    func(_ string, failure error) { err = failure },
+	})
+	if err == nil && !hasValue {
+		err = errors.New("its response is empty")
+	}
+	return value, err
+}
+
+func (r reboot) captureBaseline(ctx context.Context, node registry.Node) (json.RawMessage, error) {
+	baseline, err := askGate[json.RawMessage](ctx, r.reader.Access, node, http.MethodGet, nil)
+	switch {
+	case err == nil:
+		return baseline, nil
+	case errors.Is(err, fanout.ErrNotFound):
+		r.verbs.say(node.Name + ": its release is before 0.9.0, so only its reported problems will be compared, and not its units")
+	case r.isForced:
+		r.verbs.say(fmt.Sprintf("%s: its units will not be compared: %v", node.Name, err))
+	default:
+		return nil, errors.New(ctl.OneLine(fmt.Sprintf("%s: cannot record what works: %v; --force reboots it all the same", node.Name, err)))
+	}
+	return nil, nil
+}
+
+// awaitReturn waits until a node is up under another boot ID, and works as it did.
+func (r reboot) awaitReturn(ctx context.Context, before workingNode) error {
+	const quiet = 30 * time.Second // in which most services start
+	name, waitsFor, saidAt, said := before.entry.Name, "is not back", time.Now(), ""
+	for {
+		now, isBack := r.returned(ctx, before.entry)
+		if isBack {
+			err := r.judge(ctx, before, now)
+			if err == nil {
+				return nil
+			}
+			if ctx.Err() == nil {
+				waitsFor = "is back with a problem (" + err.Error() + ")"
+			}
+		}
+		if waitsFor != said && time.Since(saidAt) > quiet {
+			r.verbs.say(name + " " + waitsFor + "; still waiting")
+			saidAt, said = time.Now(), waitsFor
+		}
+		if !clock.Sleep(ctx, time.Second) {
+			return errors.New(ctl.OneLine(fmt.Sprintf("%s %s, and the time is up; see 'nodectl nodes'", name, waitsFor)))
+		}
+	}
+}
+
+func (r reboot) returned(ctx context.Context, before registry.Entry) (now registry.Entry, isBack bool) {
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	entries, _, _ := registry.List(ctx, r.reader.Store) // the store may be away with the node
+	for _, e := range entries {
+		if e.Name == before.Name && e.Status != nil {
+			return e, before.Status == nil || e.Status.BootID != before.Status.BootID
+		}
+	}
+	return now, false
+}
+
+// judge fails while a node does not pass the gate of an update, has a new problem, or lacks a service of an application.
+func (r reboot) judge(ctx context.Context, before workingNode, now registry.Entry) error {
+	type verdict struct {
+		Problem string `json:"problem"`
+	}
+	if before.baseline != nil {
+		v, err := askGate[verdict](ctx, r.reader.Access, now.Node, http.MethodPost, before.baseline)
+		if err != nil {
+			return fmt.Errorf("cannot run its health gate: %w", err)
+		}
+		if v.Problem != "" {
+			return errors.New(v.Problem)
+		}
+	}
+	return r.reader.CheckReturned(ctx, before.entry, now, before.services)
+}
