@@ -16,7 +16,7 @@ import (
 )
 
 func (a *verbs) changeCommands() []*ucli.Command {
-	overrides, pace := appverb.OverrideOptions(), []string{"parallel", "timeout", "settle", "no-backup"}
+	overrides, pace := appverb.OverrideOptions(), append(appverb.RolloutOptions(), "no-backup")
 	return []*ucli.Command{{
 		Name: "deploy", Usage: "Print the plan for the project, and roll it out", Description: "appctl deploy\nappctl deploy -f compose.yaml -f production.yaml --yes",
 		Flags: append(appverb.ChangeFlags(slices.Concat([]string{"change-env-file", "profile", "adopt", "rehearse", "upgrade-database"}, overrides, pace)...),

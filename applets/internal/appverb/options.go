@@ -2,6 +2,7 @@ package appverb
 
 import (
 	"slices"
+	"strings"
 
 	ucli "github.com/urfave/cli/v2"
 
@@ -11,11 +12,17 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/base/cli"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // OverrideOptions name those that each consent to one risk for the data of a service.
 func OverrideOptions() []string {
 	return []string{"empty-volumes", "replace-files", "keep-files", "share-data", "split-data", "downgrade"}
+}
+
+// RolloutOptions name those that say how a revision reaches the nodes that its selector has chosen.
+func RolloutOptions() []string {
+	return slices.DeleteFunc(project.OptionNames(), func(name string) bool { return name == "selector" })
 }
 
 // Flags returns options by their names. Intent reads each of them.
@@ -75,6 +82,18 @@ func flagNamed(name string) ucli.Flag {
 		return &ucli.GenericFlag{Name: name, Aliases: []string{"l"}, Value: new(ctl.AllTerms), Usage: "the nodes, by `LABELS` such as role=web,zone!=a; may be repeated; '' is all (default: as before, or all)"}
 	case "parallel":
 		return &ucli.IntFlag{Name: name, Usage: "change `N` nodes at a time", DefaultText: "as before, or 1"}
+	case "canary":
+		return &ucli.StringFlag{Name: name, Usage: "first change `N` nodes, or N% of them, none of which may fail", DefaultText: "as before, or 0"}
+	case "soak":
+		return &ucli.DurationFlag{Name: name, Usage: "the canaries must stay healthy for `DURATION` before other nodes change", DefaultText: "as before, or 0s"}
+	case "batch":
+		return &ucli.StringFlag{Name: name, Usage: "instead of --parallel, change `N` nodes, or N% of them, and wait for all before the next", DefaultText: "as before, or no batches"}
+	case "by-label":
+		return &ucli.StringFlag{Name: name, Usage: "finish the nodes with one value of the label `KEY` before the next; '' is none", DefaultText: "as before, or none"}
+	case "max-failures":
+		return &ucli.StringFlag{Name: name, Usage: "go on unless more than `N` nodes, or N% of them, fail", DefaultText: "as before, or 0"}
+	case "hold":
+		return list("leave these `NODES` as they are; may be repeated; '' is none (default: as before, or none)")
 	case "timeout":
 		return &ucli.DurationFlag{Name: name, Usage: "a node must be healthy within `DURATION`", DefaultText: "as before, or 5m"}
 	case "settle":
@@ -167,14 +186,17 @@ func (c *Command) intent(ctx *ucli.Context, verb apps.Verb) (apps.Intent, error)
 }
 
 func withRolloutOptions(ctx *ucli.Context, i apps.Intent) (apps.Intent, error) {
-	if ctx.IsSet("parallel") {
-		i.Rollout.Parallel = new(ctx.Int("parallel"))
-	}
-	if ctx.IsSet("timeout") {
-		i.Rollout.Timeout = new(ctx.Duration("timeout"))
-	}
-	if ctx.IsSet("settle") {
-		i.Rollout.Settle = new(ctx.Duration("settle"))
+	for _, name := range RolloutOptions() {
+		if !ctx.IsSet(name) {
+			continue
+		}
+		text := ctx.String(name)
+		if name == "hold" {
+			text = strings.Join(repeated.Of(ctx, name), ",")
+		}
+		if err := i.Rollout.Set(name, text); err != nil {
+			return i, cli.Usagef("--%s: %w", name, err)
+		}
 	}
 	if !ctx.IsSet("selector") {
 		return i, nil

@@ -3,6 +3,7 @@ package appverb
 import (
 	"cmp"
 	"encoding/json"
+	"strconv"
 	"strings"
 
 	ucli "github.com/urfave/cli/v2"
@@ -33,7 +34,12 @@ func (c *Command) printPlan(ctx *ucli.Context, planned *apps.Change) error {
 		if len(part.nodes) == 0 {
 			continue
 		}
-		c.Sayf("nodes that %s: %s", part.verb, strings.Join(part.nodes, " "))
+		const most = 16
+		names := strings.Join(part.nodes[:min(most, len(part.nodes))], " ")
+		if len(part.nodes) > most {
+			names += " and " + strconv.Itoa(len(part.nodes)-most) + " more"
+		}
+		c.Sayf("nodes that %s: %s", part.verb, names)
 		if err := ctl.PrintChanges(c.Call, ctx, part.changes, true); err != nil {
 			return err
 		}

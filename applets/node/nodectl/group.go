@@ -25,7 +25,7 @@ func newGroupVerbs(call *cli.Call, applets cli.Table) groupVerbs {
 
 func groupCommands(call *cli.Call, applets cli.Table) []*ucli.Command {
 	g := newGroupVerbs(call, applets)
-	files, overrides, pace := []string{"file", "files-dir", "env-file", "profile"}, appverb.OverrideOptions(), []string{"parallel", "timeout", "settle", "no-wait"}
+	files, overrides, pace := []string{"file", "files-dir", "env-file", "profile"}, appverb.OverrideOptions(), append(appverb.RolloutOptions(), "no-wait")
 	config := slices.Concat(files, overrides, []string{"adopt", "rehearse", "selector"})
 	verb := func(name, operands, usage, example string, action ucli.ActionFunc, flags []ucli.Flag, more ...ucli.Flag) *ucli.Command {
 		checked := func(ctx *ucli.Context) error {
@@ -53,7 +53,10 @@ func groupCommands(call *cli.Call, applets cli.Table) []*ucli.Command {
 				g.diff, appverb.Flags(config...), &ucli.IntFlag{Name: "to", Usage: "an earlier `REVISION` instead of a file", DefaultText: "none"}, ctl.FormatFlag()),
 			{Name: "list", Usage: "List the groups", Description: "nodectl group list", Flags: []ucli.Flag{ctl.FormatFlag(), ctl.CredentialsFlag()}, Action: g.list},
 			verb("status", "NAME", "Show a group's rollout, node by node", "nodectl group status web --wait",
-				g.withClient(g.status), nil, ctl.FormatFlag(), &ucli.BoolFlag{Name: "wait", Aliases: []string{"w"}, Usage: "follow the rollout to its end; fail if it halts"}),
+				g.withClient(g.status), nil, ctl.FormatFlag(), &ucli.BoolFlag{Name: "wait", Aliases: []string{"w"}, Usage: "follow the rollout to its end; fail if it halts"},
+				&ucli.BoolFlag{Name: "all", Aliases: []string{"a"}, Usage: "give each node a line, also in a large group"}),
+			verb("pause", "NAME", "Give no further node the revision that is rolling out", "sudo nodectl group pause web", g.withClient(g.pause), nil),
+			verb("resume", "NAME", "Continue a rollout after 'pause'", "sudo nodectl group resume web", g.withClient(g.resume), appverb.Flags("no-wait")),
 			verb("show", "NAME", "Print a group's config", "sudo nodectl group show web > web.bu",
 				g.withClient(g.document), nil, &ucli.IntFlag{Name: "revision", Usage: "print that of `REVISION`", DefaultText: "the one in effect"}),
 			verb("history", "NAME", "List a group's revisions", "sudo nodectl group history web", g.History, nil, ctl.FormatFlag()),
@@ -95,7 +98,7 @@ func errNoConfig() error {
 
 // deployIntent is that of set. Without a file, some option must change the config in effect.
 func (g groupVerbs) deployIntent(ctx *ucli.Context) (apps.Intent, error) {
-	changesOptions := slices.ContainsFunc(append(appverb.OverrideOptions(), "selector", "parallel", "timeout", "settle"), ctx.IsSet)
+	changesOptions := slices.ContainsFunc(slices.Concat(appverb.OverrideOptions(), appverb.RolloutOptions(), []string{"selector"}), ctx.IsSet)
 	if ctx.String("file") == "" && !changesOptions {
 		return apps.Intent{}, errNoConfig()
 	}

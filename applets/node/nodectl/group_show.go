@@ -1,7 +1,6 @@
 package nodectl
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -92,7 +91,7 @@ func (g groupVerbs) status(ctx *ucli.Context, client *apps.Client, name string) 
 	} else if ctx.Bool("wait") {
 		if s, err = client.Rollouts().AwaitRollout(ctx.Context, name, s.Target.Number, func(rollout.Status) {}, func(error) {}); err != nil {
 			return err
-		} else if s.Halted() || s.Problem != "" || slices.ContainsFunc(s.Members, func(m rollout.Member) bool { return m.Standing == rollout.Failed }) {
+		} else if s.HasFailed() || s.Problem != "" {
 			g.Fail()
 		}
 	}
@@ -110,16 +109,13 @@ func (g groupVerbs) status(ctx *ucli.Context, client *apps.Client, name string) 
 		g.Sayf("problem: %s", s.Problem)
 	}
 	if limits := s.Limits(); s.Phase != rollout.Orphaned {
-		g.Sayf("selector %s; %d at a time; timeout %v; settle %v", appverb.DescribeSelector(limits), limits.Parallel, limits.Timeout, limits.Settle)
+		g.Sayf("selector %s; %v; timeout %v; settle %v", appverb.DescribeSelector(limits), limits.Strategy(), limits.Timeout, limits.Settle)
 	}
 	g.sayReports(g.reports(ctx, client, s))
 	if len(s.Members) == 0 {
 		return nil
 	}
-	rows := [][]string{{"NODE", "REVISION", "STATE", "REASON"}}
-	for _, m := range s.Members {
-		rows = append(rows, []string{m.Node, describeHeld(m), describeStanding(m), cmp.Or(m.Reason, m.Kept)})
-	}
+	rows := append([][]string{{"NODE", "REVISION", "STATE", "REASON"}}, memberRows(s.Members, ctx.Bool("all"))...)
 	defer client.Rollouts().WarnOfNodes(ctx.Context, name)
 	return ctl.PrintRows(g.Out, ctx, s, rows)
 }

@@ -20,7 +20,7 @@ type Step struct {
 
 // NextKnowing returns what the coordinator has to write, if anything. If bars is not nil, the step is to store them for Step.Node.
 func (s State) NextKnowing(known stage.Known) (step Step, bars project.Bars, due bool) {
-	d := decider{s, known, map[string]stage.Plan{}}
+	d := decider{State: s, known: known, plans: map[string]stage.Plan{}, sizes: map[string]int{}, counted: map[string][]stage.Ailment{}}
 	var groups []string
 	for _, name := range slices.Sorted(maps.Keys(s.Groups)) {
 		if len(s.Groups[name].Revisions) == 0 {
@@ -42,7 +42,7 @@ func (s State) NextKnowing(known stage.Known) (step Step, bars project.Bars, due
 
 // nextTurn returns a write of a node's Progress.
 func (s decider) nextTurn(groups []string) (Step, bool) {
-	busy := map[string]int{}
+	busy := map[string][]Node{}
 	for _, n := range s.Nodes {
 		if n.Progress == nil {
 			continue
@@ -53,7 +53,7 @@ func (s decider) nextTurn(groups []string) (Step, bool) {
 			}
 			for group, move := range p.Turn.Moves {
 				if s.needsSlot(group, n, move.Digest) {
-					busy[group]++
+					busy[group] = append(busy[group], n)
 				}
 			}
 		}
@@ -79,7 +79,7 @@ func (s decider) advance(name string) (Rollout, bool) {
 	if !r.Target.Is(group.Latest()) {
 		return r.begin(group), true
 	}
-	if repaired, changed := r.withServices(group); changed {
+	if repaired, changed := r.repaired(group); changed {
 		return repaired, true
 	}
 	if r.Phase != Rolling && r.Phase != Reverting {
@@ -99,21 +99,31 @@ func (s decider) advance(name string) (Rollout, bool) {
 		return s.halt(name, f), true
 	}
 	status := s.Status(name)
-	for _, n := range s.Nodes {
-		if f, failed := n.failure(name, r); failed && r.Phase == Rolling {
-			return s.halt(name, f), true
-		}
+	if f, failed := s.fatalFailure(name, status); failed {
+		return s.halt(name, f), true
+	}
+	if ailing := s.ailing(name); !maps.Equal(ailing, r.Ailing) {
+		r.Ailing = ailing
+		return r, true
+	}
+	if s.isOnPause(name) {
+		return r, false
+	}
+	if batch, changed := s.nextBatch(name); changed {
+		r.Batch = batch
+		return r, true
 	}
 	// A document that no node has tried must not become what later failures are reverted to.
 	tried := r.Target.Digest == "" || r.Target.Digest == r.Stable.Digest ||
 		slices.ContainsFunc(s.Nodes, func(n Node) bool { return n.Progress != nil && documentOf(n.Progress.Held[name]) == r.Target.Digest })
 	switch {
-	case status.Busy(), len(s.ailments(name)) > 0:
+	case status.Busy(), r.Batch.IsCanary, len(s.ailments(name)) > 0:
 		return r, false
 	case r.Phase == Reverting:
 		r.Phase = Reverted
 	case tried:
 		r.Phase, r.Stable, r.Earlier = Done, r.Target, maps.Clone(r.Earlier)
+		r.Batch, r.Ailing = Batch{}, nil
 		delete(r.Earlier, r.Target.Number)
 	default:
 		return r, false
@@ -124,6 +134,9 @@ func (s decider) advance(name string) (Rollout, bool) {
 // begin returns the rollout of a group's latest revision.
 func (r Rollout) begin(group Group) Rollout {
 	next := Rollout{Target: group.Latest(), Phase: Rolling, Earlier: map[int]Phase{}}
+	if next.Target.continues(r) {
+		next.Batch = r.Batch
+	}
 	for _, earlier := range group.Revisions[:len(group.Revisions)-1] {
 		phase := r.Earlier[earlier.Number]
 		switch {
@@ -186,7 +199,7 @@ func retryDelay(failures int) time.Duration {
 
 // grantStop gives a node a turn that only stops what a group's goal displaces. Outside a rollout
 // a successor may be running already, so that turn waits for no slot and is never reverted.
-func (s decider) grantStop(p *Progress, n Node, groups []string, busy map[string]int) bool {
+func (s decider) grantStop(p *Progress, n Node, groups []string, busy map[string][]Node) bool {
 	for _, name := range groups {
 		share, needed, due := s.prepare(name, n)
 		if !needed || !due {
@@ -200,7 +213,7 @@ func (s decider) grantStop(p *Progress, n Node, groups []string, busy map[string
 		_, barred := s.known.Bars[n.Name][name]
 		switch {
 		case failed && f.Digest == digest && n.Age < retryDelay(f.Count):
-		case r.Phase == Paused && !barred: // no successor has started
+		case (r.Phase == Paused || s.isOnPause(name)) && !barred: // no successor has started
 		case r.Phase == Rolling && !barred && s.mustWait(name, n, busy[name]):
 		default:
 			// It has no settle time, because the other services may suffer until the successor runs.
@@ -217,21 +230,21 @@ func (s decider) grantStop(p *Progress, n Node, groups []string, busy map[string
 // document may conflict with them. So a node first replaces all its outdated documents in
 // one turn, and then changes one group at a time. A Compose project has files of its own, and
 // shares no turn: the failure of another group would count as its own.
-func (s decider) grant(p *Progress, n Node, groups []string, busy map[string]int) bool {
+func (s decider) grant(p *Progress, n Node, groups []string, busy map[string][]Node) bool {
 	var outdated, behind []string
 	stages := map[string]string{}
 	for _, name := range groups {
 		r, held := s.Rollouts[name], p.Held[name]
 		f, failed := n.failure(name, r)
 		backsOff := failed && n.Age < retryDelay(f.Count)
-		if held == r.Goal().For(n.Labels) || backsOff {
+		if held == r.Goal().For(n.Labels) || backsOff || s.skips(name, n) {
 			continue
 		}
 		digest, due := s.stage(name, n)
 		stages[name] = digest
 		isProject := len(r.Goal().Services) > 0 || s.sharesNode(name, n)
 		switch {
-		case !due:
+		case !due, !s.admits(name, n, digest):
 		case held != "" && held != r.Stable.For(n.Labels) && !isProject:
 			outdated = append(outdated, name)
 		default:
@@ -259,7 +272,7 @@ func (s decider) grant(p *Progress, n Node, groups []string, busy map[string]int
 	return true
 }
 
-// Limits returns the revision whose Parallel, Timeout and Settle are in force.
+// Limits returns the revision whose Strategy, Timeout and Settle are in force.
 func (r Rollout) Limits() Revision {
 	if goal := r.Goal(); goal.Number != 0 {
 		return goal

@@ -46,13 +46,13 @@ func (s Status) problem() string {
 	}
 	switch {
 	case s.Phase == Orphaned:
-		return fmt.Sprintf("the store does not have it, but it is on %s; 'nodectl group delete %s' takes it off, and 'nodectl group set %[2]s' replaces it", some(all), s.Name)
+		return fmt.Sprintf("the store does not have it, but it is on %s; 'nodectl group delete %s' takes it off, and 'nodectl group set %[2]s' replaces it", Some(all), s.Name)
 	case s.Goal().Digest == "", s.Live() > 0:
 		return ""
 	case len(selected) == 0:
 		return fmt.Sprintf("no live node: none matches the selector %q", s.Goal().Selector) + s.afterLoss()
 	}
-	return "no live node: all its nodes are down (" + some(selected) + ")" + s.afterLoss()
+	return "no live node: all its nodes are down (" + Some(selected) + ")" + s.afterLoss()
 }
 
 // afterLoss continues the problem of a group without a live node. It is empty if another node with the right labels is all that it takes.
@@ -78,8 +78,8 @@ func (s Status) afterLoss() string {
 	return ""
 }
 
-// some lists the first few names.
-func some(names []string) string {
+// Some lists the first few names.
+func Some(names []string) string {
 	const shown = 5
 	if len(names) > shown {
 		return fmt.Sprintf("%s and %d more", strings.Join(names[:shown], " "), len(names)-shown)

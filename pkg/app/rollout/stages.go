@@ -47,8 +47,10 @@ func (n Node) has(group string, r Revision) project.Set {
 // A decider makes one decision.
 type decider struct {
 	State
-	known stage.Known
-	plans map[string]stage.Plan // by group, as far as they were needed
+	known   stage.Known
+	plans   map[string]stage.Plan      // by group, as far as they were needed
+	sizes   map[string]int             // likewise
+	counted map[string][]stage.Ailment // likewise
 }
 
 func (d decider) revision(r Revision) stage.Revision {
@@ -65,7 +67,7 @@ func (d decider) revision(r Revision) stage.Revision {
 }
 
 func (d decider) node(group string, n Node) stage.Node {
-	staged := stage.Node{Facts: n.Labels, Online: n.Online, Queues: d.known.Queues[n.Name], Bar: d.known.Bars[n.Name][group]}
+	staged := stage.Node{Facts: n.Labels, Online: n.Online, Queues: d.known.Queues[n.Name], Bar: d.known.Bars[n.Name][group], IsSkipped: d.skips(group, n)}
 	if n.Progress == nil {
 		return staged
 	}
@@ -96,7 +98,7 @@ func (d decider) plan(group string) stage.Plan {
 func (d decider) stage(group string, n Node) (digest string, due bool) {
 	r := d.Rollouts[group]
 	if len(r.Goal().Services) == 0 {
-		return r.Goal().For(n.Labels), r.Phase != Paused
+		return r.Goal().For(n.Labels), r.Phase != Paused && len(d.ailments(group)) == 0
 	}
 	_, mustStop, _ := d.prepare(group, n)
 	share, due := d.plan(group).Next(d.node(group, n))
@@ -117,8 +119,8 @@ func (d decider) prepare(group string, n Node) (share project.Share, needed, due
 }
 
 // mustWait reports whether a group has no slot for a node's turn.
-func (d decider) mustWait(group string, n Node, busy int) bool {
-	if busy < d.Rollouts[group].Limits().Parallel {
+func (d decider) mustWait(group string, n Node, busy []Node) bool {
+	if d.hasSlot(group, n, busy) {
 		return false
 	}
 	_, hasHandoff := d.known.Handoffs[group]
@@ -166,6 +168,7 @@ func (d decider) sinceStable(group string, phases ...Phase) (between []stage.Rev
 func (d decider) halt(group string, f Failure) Rollout {
 	r := d.Rollouts[group]
 	r.Phase, r.Failure = Reverting, &f
+	r.Batch, r.Ailing = Batch{}, nil
 	if r.Earlier[r.Target.Number] != writing || d.plan(group).HasGoneBack(d.pausedBefore(group)...) {
 		note, mustPause := d.whatStays(group)
 		f.Reason += note
@@ -212,14 +215,17 @@ func (s decider) stranded(group string) (Failure, bool) {
 	return Failure{}, false
 }
 
-// withServices puts back what a coordinator of release 0.3.0 drops when it writes a rollout, and copies the homes
+// repaired puts back what a coordinator of an earlier release drops when it writes a rollout, and copies the homes
 // that a stored revision has gained.
-func (r Rollout) withServices(group Group) (next Rollout, changed bool) {
+func (r Rollout) repaired(group Group) (next Rollout, changed bool) {
 	for _, stored := range group.Revisions {
 		for _, copied := range []*Revision{&r.Target, &r.Stable} {
 			differs := !slices.EqualFunc(stored.Services, copied.Services, func(a, b project.Placement) bool { return a.Home == b.Home })
 			if stored.Is(*copied) && len(stored.Services) >= len(copied.Services) && differs {
 				copied.Services, changed = stored.Services, true
+			}
+			if stored.Is(*copied) && stored.Extended != nil && copied.Extended == nil {
+				copied.Extended, changed = stored.Extended, true
 			}
 		}
 	}

@@ -16,6 +16,7 @@ const (
 	Applying Standing = "applying"
 	Failed   Standing = "failed"
 	Offline  Standing = "offline" // it catches up when it returns
+	HeldBack Standing = "held"    // by an operator
 )
 
 // A Member is a node that has a group's config, or should have it.
@@ -24,7 +25,7 @@ type Member struct {
 	Standing Standing `json:"state"`
 	Selected bool     `json:"selected"`         // false while it leaves the group
 	Revision int      `json:"revision"`         // that it has; 0 for none, -1 for an outdated one
-	Reason   string   `json:"reason,omitempty"` // of a failure
+	Reason   string   `json:"reason,omitempty"` // of a failure, in its turn or afterwards
 	Down     bool     `json:"down,omitempty"`   // whatever its Standing
 	// Kept says which services run the image of a failed revision.
 	Kept string `json:"kept,omitempty"`
@@ -37,12 +38,19 @@ type Status struct {
 	Members []Member `json:"nodes"`
 	// Problem says why the group runs nowhere, or why it should not run. A halt is no such problem.
 	Problem string `json:"problem,omitempty"`
+	// OnPause says that an operator has stopped a Rolling revision. The phase Paused follows a failure instead.
+	OnPause bool `json:"onPause,omitempty"`
+	// Budget is how many nodes may fail.
+	Budget int `json:"budget,omitempty"`
 }
 
 // Status describes a group. It does not need State.Groups, which readers may not see.
 func (s State) Status(name string) Status {
 	r, known := s.Rollouts[name]
-	status := Status{Name: name, Rollout: r, Members: []Member{}}
+	status := Status{Name: name, Rollout: r, Members: []Member{}, OnPause: s.isOnPause(name)}
+	if allowed := r.Limits().Strategy().MaxFailures; allowed.Number > 0 {
+		status.Budget = allowed.RoundedDown(s.size(name))
+	}
 	for _, n := range s.Nodes {
 		p, want := Progress{}, r.Goal().For(n.Labels)
 		if n.Progress != nil {
@@ -51,6 +59,7 @@ func (s State) Status(name string) Status {
 		m := Member{Node: n.Name, Standing: Waiting, Selected: want != "", Revision: r.number(p.Held[name]), Down: !n.Online, Kept: describeKept(p.Kept[name])}
 		f, failed := n.failure(name, r)
 		_, inTurn := p.moveOf(name)
+		m.Reason = r.Ailing[n.Name]
 		switch {
 		case inTurn:
 			m.Standing = Applying
@@ -60,6 +69,8 @@ func (s State) Status(name string) Status {
 			m.Standing = Current
 		case !known:
 			m.Standing, status.Phase = Orphaned, Orphaned
+		case r.holdsBack(n.Name):
+			m.Standing = HeldBack
 		case failed:
 			m.Standing, m.Reason = Failed, f.Reason
 		case !n.Online:
@@ -107,8 +118,48 @@ func (s Status) Count() (current, selected int) {
 	return current, selected
 }
 
+// With returns the names of the nodes that have a standing.
+func (s Status) With(standing Standing) (names []string) {
+	for _, m := range s.Members {
+		if m.Standing == standing {
+			names = append(names, m.Node)
+		}
+	}
+	return names
+}
+
+// HasFailed reports whether a rollout has halted, or more nodes cannot take its revision than its budget allows.
+func (s Status) HasFailed() bool {
+	failed := len(s.With(Failed))
+	current, _ := s.Count()
+	return s.Halted() || failed > s.Budget || failed > 0 && current == 0
+}
+
+// Activity says what a revision on trial is doing, if there is more to say than that nodes take their turns.
+func (s Status) Activity() string {
+	strategy := s.Target.Strategy()
+	switch b := s.Batch; {
+	case s.OnPause:
+		return fmt.Sprintf("paused until 'nodectl group resume %s'", s.Name)
+	case b.Soaks:
+		return fmt.Sprintf("the canaries (%s) must stay healthy for %v", Some(b.Nodes), strategy.Soak)
+	case b.IsCanary:
+		return "canaries first: " + Some(b.Nodes)
+	case len(b.Nodes) == 0:
+		return ""
+	case strategy.ByLabel == "":
+		return fmt.Sprint("batch ", b.Number)
+	case b.Value == "":
+		return fmt.Sprintf("batch %d, without %s", b.Number, strategy.ByLabel)
+	}
+	return fmt.Sprintf("batch %d, in %s=%s", s.Batch.Number, strategy.ByLabel, s.Batch.Value)
+}
+
 // Settled reports whether nothing more will happen until a node or an operator does something.
 func (s Status) Settled() bool {
+	if s.OnPause || s.Batch.IsCanary {
+		return false
+	}
 	if s.Phase == Rolling { // it waits for a first node
 		current, _ := s.Count()
 		return !s.Busy() && current == 0 && s.Target.Digest != "" && s.Target.Digest != s.Stable.Digest &&
@@ -140,6 +191,15 @@ func (s Status) Summary() string {
 		text += "; no node is up"
 	case live < selected:
 		text += fmt.Sprintf("; %d down", selected-live)
+	}
+	if failed := s.With(Failed); len(failed) > 0 && s.Budget > 0 {
+		text += fmt.Sprintf("; %d failed (%s)", len(failed), Some(failed))
+	}
+	if held := s.With(HeldBack); len(held) > 0 {
+		text += fmt.Sprintf("; %d held back (%s)", len(held), Some(held))
+	}
+	if activity := s.Activity(); activity != "" {
+		text += "; " + activity
 	}
 	if s.Phase == Paused {
 		text = "paused; " + text

@@ -19,9 +19,10 @@ type Revision struct {
 	Number   int           `json:"number"`
 	Digest   string        `json:"digest"` // of its document; empty if it deletes the group
 	Selector Selector      `json:"selector"`
-	Parallel int           `json:"parallel"` // how many nodes may change at once
-	Timeout  time.Duration `json:"timeout"`  // for a node to become healthy
-	Settle   time.Duration `json:"settle"`   // how long it must stay healthy
+	Parallel int           `json:"parallel"`           // see Strategy and SetStrategy
+	Extended *Strategy     `json:"strategy,omitempty"` // likewise
+	Timeout  time.Duration `json:"timeout"`            // for a node to become healthy
+	Settle   time.Duration `json:"settle"`             // how long it must stay healthy
 	Time     time.Time     `json:"time"`
 	Author   string        `json:"author"`
 	Note     string        `json:"note,omitempty"`
@@ -103,6 +104,10 @@ type Rollout struct {
 	Phase   Phase         `json:"phase"`
 	Failure *Failure      `json:"failure,omitempty"` // what halted Target
 	Earlier map[int]Phase `json:"earlier,omitempty"` // how the revisions before Target ended
+	// Batch is that of Target, while it is Rolling with a strategy that has batches.
+	Batch Batch `json:"batch,omitzero"`
+	// Ailing has, by node, what has stopped working since Target began to roll out. It is only for readers.
+	Ailing map[string]string `json:"ailing,omitempty"`
 }
 
 // Halted reports whether Target has failed.
@@ -232,5 +237,6 @@ type Node struct {
 type State struct {
 	Groups   map[string]Group
 	Rollouts map[string]Rollout
+	Pauses   map[string]Pause
 	Nodes    []Node // sorted by name
 }

@@ -10,4 +10,6 @@ const (
 	Confining = 8
 	// Emptying nodes know transfer.Mount.StartsEmpty, which came with the same release.
 	Emptying = Confining
+	// Batching replicas obey a rollout's strategy and its pause, which came with the same release too.
+	Batching = Confining
 )

@@ -12,8 +12,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"time"
-
-	"github.com/corebox-os/corebox/pkg/model/labels"
 )
 
 // HelperArgs are the arguments of box for the process that links Compose. Other commands end
@@ -71,14 +69,6 @@ type OldService struct {
 type Identity struct {
 	Name, Context string
 	Files         []string
-}
-
-// Options are the options of `nodectl group set`, as a Compose file may have them.
-type Options struct {
-	Selector *labels.Selector
-	Parallel *int
-	Timeout  *time.Duration
-	Settle   *time.Duration
 }
 
 // Loaded is the response to a LoadRequest.

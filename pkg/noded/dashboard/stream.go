@@ -44,8 +44,9 @@ type snapshot struct {
 
 type groupStatus struct {
 	rollout.Status
-	Limits  rollout.Revision `json:"limits"`
-	Summary string           `json:"summary"`
+	Limits   rollout.Revision `json:"limits"`
+	Strategy string           `json:"strategy"`
+	Summary  string           `json:"summary"`
 }
 
 // read needs no quorum, so the page still shows a cluster that has lost it.
@@ -61,7 +62,7 @@ func (s *Server) read(ctx context.Context, keys *browser, quorum bool) (_ *snaps
 	now.Problems = cluster.Problems(groups)
 	for _, g := range groups {
 		if !g.Gone() {
-			now.Groups = append(now.Groups, groupStatus{g, g.Limits(), g.Summary()})
+			now.Groups = append(now.Groups, groupStatus{g, g.Limits(), g.Limits().Strategy().String(), g.Summary()})
 		}
 	}
 	var servicesErr error

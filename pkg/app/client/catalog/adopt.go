@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
+	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/app/store/placement"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -56,10 +57,12 @@ func (c *Catalog) Renaming(ctx context.Context, from, to string, s plan.Source) 
 	}
 	successor.Consents.Adopt, successor.IsRename = from, true
 	successor.Cause.CopyOf = c.OriginOf(ctx, from)
-	successor.Selector, successor.Parallel = old.Draft.Selector, old.Draft.Parallel
+	successor.Selector = old.Draft.Selector
+	successor.SetStrategy(old.Draft.Strategy())
 	successor.Timeout, successor.Settle = old.Draft.Timeout, old.Draft.Settle
 	successor.TakeOptions(options)
 	deletion = c.Draft(from, nil)
+	deletion.SetStrategy(rollout.Strategy{Parallel: deletion.Strategy().Parallel}) // the successor waits for all nodes
 	deletion.Settle, deletion.Note, successor.Note = 0, "renamed to "+to, records.RenamedFrom+from
 	return deletion, successor, nil
 }

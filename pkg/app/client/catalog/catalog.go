@@ -102,9 +102,10 @@ func (c *Catalog) Draft(name string, text []byte) Draft {
 	if last.Number == 0 {
 		last = latest
 	}
-	d := Draft{Group: name, Text: text, Revision: rollout.Revision{Number: latest.Number + 1, Selector: last.Selector, Parallel: last.Parallel, Timeout: last.Timeout, Settle: last.Settle}}
+	d := Draft{Group: name, Text: text, Revision: rollout.Revision{Number: latest.Number + 1, Selector: last.Selector, Timeout: last.Timeout, Settle: last.Settle}}
+	d.SetStrategy(c.strategyAfter(name, last))
 	if last.Number == 0 {
-		d.Parallel, d.Timeout, d.Settle = defaultParallel, defaultTimeout, defaultSettle
+		d.resetOptions()
 	}
 	if text != nil {
 		d.Digest = records.Digest(text)
@@ -137,7 +138,10 @@ func (c *Catalog) checkLimits(d Draft) error {
 	case d.Text != nil && others >= records.MaxGroups:
 		return fmt.Errorf("a cluster may have %d groups", records.MaxGroups)
 	}
-	return records.CheckLimits(d.Group, d.Revision)
+	if err := records.CheckLimits(d.Group, d.Revision); err != nil {
+		return err
+	}
+	return c.checkStrategy(d)
 }
 
 // WarnOnce passes each text on once, although a command places its draft several times.

@@ -78,7 +78,7 @@ func (c *Catalog) readDeclared(ctx context.Context, name, path string, consents 
 		return d, fmt.Errorf("%s has no selector, so the group would spread from %q to all nodes; give it one in x-corebox, or \"\" for all", path, d.Selector)
 	}
 	d.Consents = consents
-	d.Parallel, d.Timeout, d.Settle = defaultParallel, defaultTimeout, defaultSettle
+	d.resetOptions()
 	d.TakeOptions(options)
 	return c.Place(ctx, d)
 }

@@ -146,7 +146,8 @@ func TestLoadIsProportional(t *testing.T) {
 		f.expect("web", "", file("/etc/a", "2"), fmt.Sprintf("revision 2 is on %d of %[1]d nodes", nodes))
 		requests, writes := f.requests.Load()-requests, f.open().Loaded-revision
 		t.Logf("%d nodes: %d writes, %d requests", nodes, writes, requests)
-		if writes != 2*nodes+3 || requests > 9*nodes+5 {
+		// A baseline is written, and deleted just after the end. So the count may have that deletion of either rollout, or both.
+		if writes < 2*nodes+4 || writes > 2*nodes+6 || requests > 9*nodes+5 {
 			t.Errorf("%d nodes took %d writes and %d requests", nodes, writes, requests)
 		}
 	}

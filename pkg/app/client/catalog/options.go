@@ -6,15 +6,15 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"sync"
-	"time"
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/app/store/groupconfig"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
@@ -94,26 +94,14 @@ func parseOptions(text []byte) (o project.Options, err error) {
 	if !bytes.HasPrefix(bytes.TrimSpace(text), []byte("{")) || yaml.Unmarshal(text, &values) != nil {
 		return o, errors.New("it is no YAML mapping in braces")
 	}
-	for key, value := range values {
-		switch {
+	for _, key := range slices.Sorted(maps.Keys(values)) {
+		switch value := values[key]; {
 		case value.Kind != yaml.ScalarNode, value.Tag == "!!null":
 			err = errors.New("it needs one value")
 		case value.Style&yaml.TaggedStyle != 0: // YAML would read !canary as a tag, and the selector as empty
 			err = errors.New("a value that begins with ! needs quotes")
-		case key == "selector":
-			o.Selector = new(rollout.Selector)
-			*o.Selector, err = rollout.ParseSelector(value.Value)
-		case key == "parallel":
-			o.Parallel = new(int)
-			_, err = fmt.Sscanf(value.Value+"\n", "%d\n", o.Parallel)
-		case key == "timeout":
-			o.Timeout = new(time.Duration)
-			*o.Timeout, err = time.ParseDuration(value.Value)
-		case key == "settle":
-			o.Settle = new(time.Duration)
-			*o.Settle, err = time.ParseDuration(value.Value)
 		default:
-			err = errors.New("there is no such option")
+			err = o.Set(key, value.Value)
 		}
 		if err != nil {
 			return o, fmt.Errorf("%.40s: %w", key, err)

@@ -27,7 +27,9 @@ func (c *Catalog) IsRehearsal(ctx context.Context) bool {
 // the owner's unchanged project then finds nothing to change.
 func (c *Catalog) DraftSaved(ctx context.Context, g *plan.GroupRecovery, node string) (Draft, error) {
 	d := c.Draft(g.Name, g.Document)
-	d.Selector, d.Parallel, d.Timeout, d.Settle = g.Selector, g.Revision.Parallel, g.Revision.Timeout, g.Revision.Settle
+	d.Selector, d.Timeout, d.Settle = g.Selector, g.Revision.Timeout, g.Revision.Settle
+	// The rest of its strategy is about the lost cluster's nodes, and would delay the recovery.
+	d.SetStrategy(rollout.Strategy{Parallel: max(g.Revision.Strategy().Parallel, 1)})
 	d.Note = fmt.Sprintf("revision %d of the lost cluster", g.Revision.Number)
 	if !g.IsApplication() {
 		return d, nil

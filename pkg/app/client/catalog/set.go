@@ -81,7 +81,7 @@ func (c *Catalog) repeats(d Draft, last rollout.Revision) bool {
 	retries := failed && status.Target.Is(last)
 	return last.Number != 0 && !retries && slices.Equal(d.Selector, last.Selector) && d.Digest == last.Digest &&
 		slices.EqualFunc(d.Routes, last.Routes, records.IsSameRoute) && // an earlier nodectl drops them
-		len(d.Services) == len(last.Services) && d.Parallel == last.Parallel && d.Timeout == last.Timeout && d.Settle == last.Settle
+		len(d.Services) == len(last.Services) && d.Strategy().Equal(last.Strategy()) && d.Timeout == last.Timeout && d.Settle == last.Settle
 }
 
 // termsOf returns the write that tells the nodes what the operator has agreed to, and keeps the causes of the history.

@@ -167,9 +167,7 @@ func (d *Draft) TakeOptions(o project.Options) {
 	if o.Selector != nil {
 		d.Selector = *o.Selector
 	}
-	if o.Parallel != nil {
-		d.Parallel = *o.Parallel
-	}
+	d.SetStrategy(d.Strategy().With(o))
 	if o.Timeout != nil {
 		d.Timeout = *o.Timeout
 	}

@@ -210,12 +210,19 @@ func (r Runner) WarnOfNodes(ctx context.Context, name string) {
 	groups, _ := records.List(ctx, r.Status.Store) // the caller reports a store that is away
 	nodes, _, _ := registry.List(ctx, r.Status.Store)
 	at := slices.IndexFunc(groups, func(s rollout.Status) bool { return s.Name == name })
+	var warnings []string
 	for _, n := range nodes {
 		if at < 0 || !slices.ContainsFunc(groups[at].Members, func(m rollout.Member) bool { return m.Node == n.Name }) {
 			continue
 		}
 		for _, f := range judge.GroupOnNode(name, n, groups) {
-			r.warnf("%s: %s: %s", n.Name, f.Topic(), f.Text(r.Status.Words))
+			warnings = append(warnings, n.Name+": "+f.Topic()+": "+f.Text(r.Status.Words))
 		}
+	}
+	if len(warnings) > maxListed {
+		warnings = append(warnings[:maxExamples], fmt.Sprintf("the nodes have %d more problems; 'nodectl problems' lists them", len(warnings)-maxExamples))
+	}
+	for _, warning := range warnings {
+		r.warnf("%s", warning)
 	}
 }

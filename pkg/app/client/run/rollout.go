@@ -79,7 +79,6 @@ func (j job) conclude(ctx context.Context, r rollout.Revision, isNew bool) error
 	if !status.Target.Is(r) || status.Failure == nil || len(r.Services) == 0 {
 		return failure
 	}
-	j.printLastOutput(ctx, status)
 	failure = fmt.Errorf("%w%s", failure, wayBackToData(j.Change))
 	if status.Phase != rollout.Reverted {
 		return failure
@@ -135,7 +134,7 @@ func (r Runner) AwaitRollout(ctx context.Context, name string, revision int, cha
 	var last *rollout.Status // nil while the store is away
 	return records.Wait(ctx, r.Status.Store, name, revision, func(s rollout.Status) {
 		if last == nil || !slices.Equal(last.Members, s.Members) {
-			limit.Reset(stallPatience)
+			limit.Reset(stallPatience + s.Target.Strategy().Soak)
 		}
 		last = &s
 		changed(s)
@@ -160,6 +159,7 @@ func (r Runner) Follow(ctx context.Context, name string, revision int) error {
 // follow returns the line with the result. appctl says nothing of an unchanged revision that all its nodes have, nor of the usual steps of an only node.
 func (r Runner) follow(ctx context.Context, name string, revision int, isUnchanged bool) (result string, err error) {
 	printed, halted := map[string]string{}, false
+	var summary digest
 	isBrief := !r.Status.Words.OfNodectl
 	isSilent := isBrief && isUnchanged
 	wasLive := false // a config that restarts noded may end its turn before the node is up again
@@ -169,9 +169,15 @@ func (r Runner) follow(ctx context.Context, name string, revision int, isUnchang
 			halted = true
 			r.sayf("%s: halted, because %s failed: %s", name, s.Failure.Node, s.Failure.Reason)
 		}
+		for _, line := range summary.news(s) {
+			r.sayf("  %s", line)
+		}
+		if len(s.Members) > maxListed {
+			return
+		}
 		for _, m := range s.Members {
 			line := describeMember(m)
-			mayBeRetried := m.Standing == rollout.Failed && s.Phase == rollout.Rolling
+			mayBeRetried := m.Standing == rollout.Failed && s.Phase == rollout.Rolling && s.Budget == 0
 			isDone, isBusy := m.Standing == rollout.Current && !m.Down, m.Standing == rollout.Applying && m.Selected && !m.Down
 			isSilent = isSilent && isDone
 			isPlain := isSilent || isBrief && len(s.Members) == 1 && (isDone || isBusy)
@@ -186,7 +192,13 @@ func (r Runner) follow(ctx context.Context, name string, revision int, isUnchang
 		return "", err
 	case status.Target.Number != revision:
 		return "", fmt.Errorf("%s: revision %d was superseded by revision %d", name, revision, status.Target.Number)
-	case records.HasFailed(status):
+	}
+	if failed := status.With(rollout.Failed); status.Failure != nil {
+		r.printLastOutput(ctx, status, status.Failure.Node)
+	} else if len(failed) > 0 {
+		r.printLastOutput(ctx, status, failed[0])
+	}
+	if status.HasFailed() {
 		return "", errors.New(name + ": " + status.Summary())
 	}
 	isCompose := len(status.Target.Services) > 0 // each of whose services needs a node
@@ -202,10 +214,14 @@ func (r Runner) follow(ctx context.Context, name string, revision int, isUnchang
 }
 
 // printLastOutput asks the node that has failed. The reason in the store is too public for what a container has printed.
-func (r Runner) printLastOutput(ctx context.Context, s rollout.Status) {
-	node := s.Failure.Node
+func (r Runner) printLastOutput(ctx context.Context, s rollout.Status, node string) {
+	entry, _, err := registry.Get(ctx, r.Status.Store, node)
+	isDown := slices.ContainsFunc(s.Members, func(m rollout.Member) bool { return m.Node == node && m.Down })
+	if err != nil || isDown {
+		return
+	}
 	body, _ := json.Marshal(project.Outline{Output: true, Document: s.Target.Digest}) // no field can fail
-	for _, response := range nodeapi.Foresee(ctx, r.Status.Nodes, s.Name, []registry.Node{r.groups().Nodes[node]}, map[string][]byte{node: body}) {
+	for _, response := range nodeapi.Foresee(ctx, r.Status.Nodes, s.Name, []registry.Node{entry}, map[string][]byte{node: body}) {
 		for _, p := range response.Values { // the failure is reported without them too
 			for line := range strings.Lines(p.Output) {
 				r.sayf("  %s/%s | %s", node, p.Service, strings.TrimRight(line, "\r\n"))
@@ -221,7 +237,12 @@ func describeMember(m rollout.Member) string {
 		if m.Down {
 			return "has revision " + held + ", and is down"
 		}
+		if m.Reason != "" {
+			return m.Reason
+		}
 		return "has revision " + held
+	case rollout.HeldBack:
+		return "held back"
 	case rollout.Applying:
 		if !m.Selected {
 			return "removing"
@@ -255,7 +276,7 @@ func (r Runner) Resume(ctx context.Context, name string) error {
 	}
 	s, err := statusOf(ctx, r.Status.Store, name)
 	latest := r.groups().Groups[name].Latest().Number
-	isDone := s.Target.Number == latest && s.Settled() && s.Problem == "" && !records.HasFailed(s)
+	isDone := s.Target.Number == latest && s.Settled() && s.Problem == "" && !s.HasFailed()
 	if err == nil && !isDone {
 		err = r.Follow(ctx, name, latest)
 	}

@@ -27,7 +27,7 @@ import (
 
 // Run runs on every replica until ctx ends, with the operator role. On one at a time, the
 // coordinator, it hands out turns; on the others it only watches the coordinator's key. Another
-// replica takes over ttl after the coordinator has died.
+// replica takes over ttl after the coordinator has died, and at once from a release that knows no strategies.
 func Run(ctx context.Context, store *clientv3.Client, node string, ttl time.Duration, log *logrus.Entry) {
 	records.Retry(ctx, func() error {
 		reply, err := keys.Commit(ctx, store, nil, clientv3.OpGet(keys.Coordinator))
@@ -37,8 +37,15 @@ func Run(ctx context.Context, store *clientv3.Client, node string, ttl time.Dura
 		var seen int64
 		for _, kv := range reply.Responses[0].GetResponseRange().Kvs {
 			seen = kv.ModRevision
-			if string(kv.Value) != node && kv.Lease != 0 {
-				return mirror.Await(ctx, store, reply.Header.Revision, keys.Coordinator)
+			if string(kv.Value) == node || kv.Lease == 0 {
+				continue
+			}
+			takesOver, err := knowsMore(ctx, store, node, string(kv.Value))
+			if err != nil {
+				return err
+			}
+			if !takesOver {
+				return mirror.Await(ctx, store, reply.Header.Revision, keys.Coordinator, layout.Live+node, layout.Live+string(kv.Value))
 			}
 		}
 		return records.WithLease(ctx, store, ttl, func(lease clientv3.LeaseID) error {
@@ -58,16 +65,33 @@ func Run(ctx context.Context, store *clientv3.Client, node string, ttl time.Dura
 	}, func(err error) { log.WithError(err).Debug("not coordinating rollouts") })
 }
 
+// knowsMore reports whether the statuses of two nodes say that only the first obeys strategies.
+func knowsMore(ctx context.Context, store clientv3.KV, node, other string) (bool, error) {
+	reply, err := keys.Commit(ctx, store, nil, clientv3.OpGet(layout.Live+node), clientv3.OpGet(layout.Live+other))
+	if err != nil {
+		return false, err
+	}
+	live := map[string]records.Abilities{}
+	for _, response := range reply.Responses {
+		for _, kv := range response.GetResponseRange().Kvs {
+			records.Decode(live, layout.Live, string(kv.Key), kv.Value)
+		}
+	}
+	theirs, isUp := live[other]
+	return isUp && theirs.Compose < project.Batching && live[node].Compose >= project.Batching, nil
+}
+
 type coordinator struct {
 	*records.Cache
 	store *clientv3.Client
 	term  int64 // every write is conditional on it
 	log   *logrus.Entry
 
-	details   map[string][]stage.Details // by document
-	idleSince map[string]time.Time       // of the groups that have ailments, and no turn that could end them
-	turnsSeen map[turnState]time.Time
-	tied      map[string]int // by group, the revision that tieCompanions has looked at
+	details     map[string][]stage.Details // by document
+	idleSince   map[string]time.Time       // of the groups that have ailments, and no turn that could end them
+	ailingSince map[ailmentID]time.Time
+	turnsSeen   map[turnState]time.Time
+	tied        map[string]int // by group, the revision that tieCompanions has looked at
 }
 
 // work writes all steps that are due. A write that loses a race is no error: the winner's
@@ -81,6 +105,9 @@ func (c *coordinator) work(ctx context.Context) (poll bool, err error) {
 	}
 	for {
 		if isDone, err := c.tieCompanions(ctx); !isDone {
+			return true, err
+		}
+		if areEnded, err := c.endPauses(ctx); !areEnded {
 			return true, err
 		}
 		if areStored, err := c.updateBaselines(ctx); !areStored {
@@ -103,6 +130,9 @@ func (c *coordinator) work(ctx context.Context) (poll bool, err error) {
 	}
 	for _, p := range c.Progress {
 		poll = poll || p.Turn != nil || len(p.Failures) > 0 // deadlines and retries
+	}
+	for _, r := range c.Rollouts {
+		poll = poll || r.Batch.Soaks
 	}
 	return poll, nil
 }
@@ -155,6 +185,19 @@ func (c *coordinator) sweep(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// endPauses deletes those whose rollouts are over, which would stop a later rollout of the same document. It reports whether all are gone.
+func (c *coordinator) endPauses(ctx context.Context) (areEnded bool, err error) {
+	for name, pause := range c.Pauses {
+		if pause.AppliesTo(c.Rollouts[name]) {
+			continue
+		}
+		if written, err := c.write(ctx, clientv3.OpDelete(keys.Pauses+name)); !written {
+			return false, err
+		}
+	}
+	return true, nil
 }
 
 func (c *coordinator) write(ctx context.Context, op clientv3.Op, conditions ...clientv3.Cmp) (written bool, err error) {

@@ -49,6 +49,10 @@ func (c *coordinator) known(ctx context.Context, state rollout.State) (stage.Kno
 		known.Queues[node] = append(known.Queues[node], lock)
 	}
 	known.Harm, known.TurnAges = c.harm(state, time.Now()), c.turnAges(time.Now())
+	known.RolloutAges = map[string]time.Duration{}
+	for name := range c.Rollouts {
+		known.RolloutAges[name] = time.Since(c.Versions[keys.Rollouts+name].Seen)
+	}
 	known.Handoffs = map[string]stage.Handoff{}
 	for name, claim := range c.Claims {
 		if claim.Handoff.To != "" {

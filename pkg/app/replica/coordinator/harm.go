@@ -5,6 +5,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -18,23 +19,22 @@ import (
 	"github.com/corebox-os/corebox/pkg/model/finding"
 )
 
-// This file tells the coordinator which services have stopped working during a rollout, from the findings that the nodes report.
-
-func needsBaseline(r rollout.Rollout) bool {
-	return r.Phase == rollout.Rolling && len(r.Stable.Services) > 0
-}
+// This file tells the coordinator what has stopped working during a rollout, from the findings that the nodes report.
 
 // updateBaselines comes BEFORE any turn. It reports whether the store has the baselines that it should have.
 func (c *coordinator) updateBaselines(ctx context.Context) (areStored bool, err error) {
 	var ops []clientv3.Op
 	for name := range c.Baselines {
-		if !needsBaseline(c.Rollouts[name]) {
+		if c.Rollouts[name].Phase != rollout.Rolling {
 			ops = append(ops, clientv3.OpDelete(keys.Baselines+name))
 		}
 	}
 	for name, r := range c.Rollouts {
-		if _, exists := c.Baselines[name]; !exists && needsBaseline(r) {
-			ops = append(ops, clientv3.OpPut(keys.Baselines+name, records.Encode(c.takeBaseline(name))))
+		if r.Phase != rollout.Rolling {
+			continue
+		}
+		if next := c.nextBaseline(name); !maps.EqualFunc(next, c.Baselines[name], slices.Equal) {
+			ops = append(ops, clientv3.OpPut(keys.Baselines+name, records.Encode(next)))
 		}
 	}
 	for _, op := range ops {
@@ -51,44 +51,121 @@ func (c *coordinator) findingsOf(node string, services []finding.Subject) []find
 	return judge.Node(node, &registry.Status{Compose: live.Compose, Problems: live.Problems, Findings: live.Findings}, services)
 }
 
-// takeBaseline writes the format that every release has stored. It leaves out the causes, which
-// would make the key of a large cluster too large, and each node that cannot say which of the group's services work.
-func (c *coordinator) takeBaseline(group string) records.Baseline {
+// broken ends each line of a baseline. That is the format of every release, without the causes, which would make the key of a large cluster too large.
+const broken = ": broken"
+
+// nextBaseline adds each node as soon as that can say what works. It forgets a config's unit that has recovered: an earlier
+// revision may have broken that unit, which is no excuse if this revision breaks it again.
+func (c *coordinator) nextBaseline(group string) records.Baseline {
 	b := records.Baseline{}
+	maps.Copy(b, c.Baselines[group])
+	isConfig := !isProject(c.Rollouts[group])
 	for node := range c.Live {
-		var broken []string
-		isKnown := true
-		for _, f := range c.findingsOf(node, nil) {
-			isKnown = isKnown && !f.Conceals(finding.Scope{Kind: finding.Workload, Application: group})
-			if f.Service != "" { // the rollout may give its container another name
-				f.Name = f.Application + "/" + f.Service
-			}
-			if f.Kind == finding.Workload {
-				broken = append(broken, f.Topic()+": broken")
-			}
+		before, isRecorded := b[node]
+		if isRecorded && len(before) == 0 {
+			continue
 		}
-		if isKnown {
-			b[node] = broken
+		now, isKnown := brokenOn(group, isConfig, c.findingsOf(node, nil))
+		switch {
+		case !isKnown:
+		case !isRecorded:
+			b[node] = now
+		case isConfig:
+			b[node] = slices.DeleteFunc(slices.Clone(before), func(line string) bool {
+				return strings.HasSuffix(line, ".service"+broken) && !slices.Contains(now, line)
+			})
 		}
 	}
 	return b
 }
 
-// harm has an entry for each Compose project on trial that has new problems.
+func isProject(r rollout.Rollout) bool {
+	return len(r.Target.Services) > 0 || r.Target.Digest == "" && len(r.Stable.Services) > 0
+}
+
+// brokenOn returns a node's lines of a baseline, unless the node has not looked at everything.
+func brokenOn(group string, isConfig bool, findings []finding.Finding) (lines []string, isKnown bool) {
+	isKnown = true
+	for _, f := range findings {
+		hidesChecks := isConfig && f.Conceals(finding.Scope{Kind: finding.HealthCheck})
+		isKnown = isKnown && !hidesChecks && !f.Conceals(finding.Scope{Kind: finding.Workload, Application: group})
+		if f.Service != "" { // the rollout may give its container another name
+			f.Name = f.Application + "/" + f.Service
+		}
+		if f.Kind == finding.Workload && !isConfig {
+			lines = append(lines, f.Topic()+broken)
+		}
+	}
+	if isConfig {
+		for _, f := range concerning(group, findings) {
+			lines = append(lines, f.Topic()+broken)
+		}
+	}
+	return lines, isKnown
+}
+
+// concerning returns the problems that a group's config may cause. They are of the kinds that a node judges in its turn.
+func concerning(group string, findings []finding.Finding) (all []finding.Finding) {
+	for _, f := range findings {
+		if f.Severity != finding.Problem || f.Application != "" && f.Application != group {
+			continue
+		}
+		switch f.Kind {
+		case finding.Workload, finding.Check, finding.Template:
+			all = append(all, f)
+		case finding.Health:
+			for _, check := range f.Checks {
+				all = append(all, finding.Finding{Kind: finding.HealthCheck, Subject: finding.Subject{Name: check}, Cause: "it fails"})
+			}
+		}
+	}
+	return all
+}
+
+// An ailmentID stays the same while the text of a problem changes.
+type ailmentID struct{ group, node, topic string }
+
+// harm has an entry for each group on trial whose nodes have new problems.
 func (c *coordinator) harm(state rollout.State, now time.Time) map[string]stage.Harm {
-	all, idleSince := map[string]stage.Harm{}, map[string]time.Time{}
+	all, idleSince, ailingSince := map[string]stage.Harm{}, map[string]time.Time{}, map[ailmentID]time.Time{}
 	for name, b := range c.Baselines {
 		ailments := c.ailmentsSince(b, name, c.Rollouts[name].Target)
+		for _, f := range c.problemsSince(b, name) {
+			id := ailmentID{name, f.Node, f.Topic()}
+			ailingSince[id] = cmp.Or(c.ailingSince[id], now)
+			ailments = append(ailments, stage.Ailment{Node: f.Node, Problem: f.Topic() + ": " + f.Error(), IsDown: f.Kind == finding.Down, Age: now.Sub(ailingSince[id])})
+		}
 		if len(ailments) == 0 {
 			continue
 		}
-		inTurn := slices.ContainsFunc(state.Status(name).Members, func(m rollout.Member) bool { return m.Standing == rollout.Applying })
-		if !inTurn {
+		hasServices := slices.ContainsFunc(ailments, func(a stage.Ailment) bool { return a.Service != "" })
+		if hasServices && len(state.Status(name).With(rollout.Applying)) == 0 {
 			idleSince[name] = cmp.Or(c.idleSince[name], now)
 		}
 		all[name] = stage.Harm{Ailments: ailments, Idle: now.Sub(cmp.Or(idleSince[name], now))}
 	}
-	c.idleSince = idleSince
+	c.idleSince, c.ailingSince = idleSince, ailingSince
+	return all
+}
+
+// problemsSince returns the nodes that have gone down and, for a config, the new problems of the nodes that are not in a turn.
+func (c *coordinator) problemsSince(b records.Baseline, group string) (all []finding.Finding) {
+	for _, node := range slices.Sorted(maps.Keys(b)) {
+		if _, isUp := c.Live[node]; !isUp {
+			all = append(all, finding.Finding{Kind: finding.Down, Subject: finding.Subject{Node: node}, Cause: "it is off, or cut off from the store"})
+			continue
+		}
+		if isProject(c.Rollouts[group]) {
+			continue
+		}
+		for _, f := range concerning(group, c.findingsOf(node, nil)) {
+			mayBeOfTurn := c.Progress[node].Turn != nil && f.Application == ""
+			if !mayBeOfTurn && !slices.Contains(b[node], f.Topic()+broken) {
+				f.Node = node
+				all = append(all, f)
+			}
+		}
+	}
 	return all
 }
 

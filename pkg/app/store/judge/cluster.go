@@ -86,6 +86,9 @@ func Groups(groups []rollout.Status, imageWarnings map[string]map[string]string)
 		if g.Halted() {
 			own = append(own, halt(g))
 		}
+		if tolerated := g.Budget > 0 && g.Phase == rollout.Done && len(g.With(rollout.Failed)) > 0; tolerated || g.OnPause {
+			own = append(own, finding.Finding{Kind: finding.Rollout, Severity: finding.Warning, Cause: g.Summary()})
+		}
 		for _, f := range append(own, finding.FromWarnings(imageWarnings[g.Name], applicationOf(g))...) {
 			f.Application = g.Name
 			f.Remedy.Next = command(g, "status", "status")

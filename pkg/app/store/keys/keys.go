@@ -22,6 +22,7 @@ const (
 	Specs       = layout.Groups + "specs/"       // + NAME: rollout.Group
 	Rollouts    = layout.Rollouts + "groups/"    // + NAME: rollout.Rollout
 	Baselines   = layout.Rollouts + "baselines/" // + NAME: the problems that the nodes had before its rollout
+	Pauses      = layout.Rollouts + "pauses/"    // + NAME: rollout.Pause, which an operator writes
 	Coordinator = layout.Rollouts + "coordinator"
 )
 

@@ -28,7 +28,7 @@ import (
 )
 
 // Encode returns the value of a key.
-func Encode[T rollout.Group | rollout.Rollout | rollout.Progress | project.Bars | project.Terms | Baseline](value T) string {
+func Encode[T rollout.Group | rollout.Rollout | rollout.Pause | rollout.Progress | project.Bars | project.Terms | Baseline](value T) string {
 	text, _ := json.Marshal(value) // none of these types can fail
 	return string(text)
 }
@@ -41,6 +41,7 @@ type Cache struct {
 
 	Groups    map[string]rollout.Group
 	Rollouts  map[string]rollout.Rollout
+	Pauses    map[string]rollout.Pause
 	Progress  map[string]rollout.Progress
 	Nodes     map[string]registry.Node
 	Live      map[string]Abilities
@@ -85,8 +86,8 @@ func Load(ctx context.Context, store clientv3.KV, specs bool, options ...clientv
 // New returns a Cache of a store that has no keys.
 func New() *Cache {
 	return &Cache{
-		Versions: map[string]Version{},
-		Groups:   map[string]rollout.Group{}, Rollouts: map[string]rollout.Rollout{}, Progress: map[string]rollout.Progress{},
+		Versions: map[string]Version{}, Pauses: map[string]rollout.Pause{},
+		Groups: map[string]rollout.Group{}, Rollouts: map[string]rollout.Rollout{}, Progress: map[string]rollout.Progress{},
 		Nodes: map[string]registry.Node{}, Live: map[string]Abilities{}, Bars: map[string]project.Bars{}, Queued: map[string]bool{},
 		Claims: map[string]transfer.Claim{}, Baselines: map[string]Baseline{}, Warnings: map[string]map[string]string{}, Runs: map[string]runs.Record{},
 	}
@@ -117,6 +118,7 @@ func (m *Cache) Put(key string, value []byte, revision int64, deleted bool) {
 	m.Versions[key] = Version{revision, deleted, time.Now()}
 	Decode(m.Groups, keys.Specs, key, value)
 	Decode(m.Rollouts, keys.Rollouts, key, value)
+	Decode(m.Pauses, keys.Pauses, key, value)
 	Decode(m.Progress, layout.Progress, key, value)
 	Decode(m.Nodes, layout.Nodes, key, value)
 	Decode(m.Live, layout.Live, key, value)
@@ -160,7 +162,7 @@ func (m *Cache) Unchanged(key string) clientv3.Cmp {
 
 // State returns the input of package rollout.
 func (m *Cache) State() rollout.State {
-	s := rollout.State{Groups: m.Groups, Rollouts: m.Rollouts}
+	s := rollout.State{Groups: m.Groups, Rollouts: m.Rollouts, Pauses: m.Pauses}
 	for _, name := range slices.Sorted(maps.Keys(m.Nodes)) {
 		n := rollout.Node{Name: name, Labels: m.Nodes[name].Labels}
 		_, n.Online = m.Live[name]
@@ -215,6 +217,6 @@ func (m *Cache) Follow(ctx context.Context, store *clientv3.Client, visit func()
 	}
 }
 
-// A Baseline has the problems of the workloads on each node that was up before a group's rollout. It is stored, so that
+// A Baseline has the problems that each node had when a group's rollout first saw it. It is stored, so that
 // a coordinator which takes over does not excuse what the rollout has broken. It also outlasts a superseded revision.
 type Baseline map[string][]string

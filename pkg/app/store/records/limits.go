@@ -2,6 +2,7 @@ package records
 
 import (
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -17,6 +18,8 @@ const (
 	MaxHistory  = 20 // revisions of a group, besides the stable revision
 	MaxParallel = 1000
 	MaxTimeout  = time.Hour
+	MaxSoak     = 7 * 24 * time.Hour
+	MaxHold     = 100 // nodes
 )
 
 // Digest names a document.
@@ -29,9 +32,15 @@ func IsHex(text string, length int) bool {
 
 // CheckLimits refuses a revision whose name or rollout settings are out of bounds.
 func CheckLimits(name string, r rollout.Revision) error {
-	switch {
-	case r.Parallel < 1 || r.Parallel > MaxParallel:
+	switch s := r.Strategy(); {
+	case s.Parallel < 1 || s.Parallel > MaxParallel:
 		return fmt.Errorf("--parallel takes 1 to %d", MaxParallel)
+	case s.Soak < 0 || s.Soak > MaxSoak:
+		return fmt.Errorf("--soak takes 0s to %v", MaxSoak)
+	case s.Soak > 0 && s.Canary.Number == 0:
+		return errors.New("--soak is how long the canaries must stay healthy, so it needs --canary")
+	case len(s.Hold) > MaxHold:
+		return fmt.Errorf("--hold takes up to %d nodes", MaxHold)
 	case r.Timeout < time.Second || r.Timeout > MaxTimeout:
 		return fmt.Errorf("--timeout takes 1s to %v", MaxTimeout)
 	case r.Settle < 0 || r.Settle >= r.Timeout:

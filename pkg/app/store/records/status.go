@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
@@ -76,9 +75,4 @@ func Wait(ctx context.Context, store *clientv3.Client, name string, revision int
 		return status, err
 	}
 	return status, nil
-}
-
-// HasFailed reports whether a rollout has halted, or a node cannot take its revision.
-func HasFailed(s rollout.Status) bool {
-	return s.Halted() || slices.ContainsFunc(s.Members, func(m rollout.Member) bool { return m.Standing == rollout.Failed })
 }

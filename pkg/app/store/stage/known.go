@@ -17,6 +17,8 @@ type Known struct {
 	Handoffs map[string]Handoff      // by group
 	// TurnAges says by ID how long each turn has been as it is. The turns beside it change the rest of its node's record.
 	TurnAges map[string]time.Duration
+	// RolloutAges says by group for how long the coordinator has seen its rollout unchanged.
+	RolloutAges map[string]time.Duration
 }
 
 // Bar returns what a node's bar has to become.

@@ -92,6 +92,8 @@ type Node struct {
 	Bar    project.Bar   // as it is stored
 	// Leaving says that its turn takes the whole group off it.
 	Leaving bool
+	// IsSkipped says that the rollout goes on without it, although its services may run.
+	IsSkipped bool
 }
 
 func (n Node) is(home project.Home) bool {
@@ -125,7 +127,7 @@ func New(c Change) Plan {
 	p := Plan{Change: c, moved: c.movedServices(), upgraded: c.Goal.upgrading(c.Stable)}
 	p.irreversible = c.Goal.irreversible(c.Stable)
 	for _, n := range c.Nodes {
-		if n.Online {
+		if n.Online && !n.IsSkipped {
 			p.lagging |= c.Goal.share(n) &^ c.Goal.in(n.Held)
 		}
 		p.waiting |= c.contested(n)

@@ -27,7 +27,7 @@ func (c Change) changed() project.Set { return c.Goal.differing(c.Stable, ^proje
 func (c Change) isWitness(n Node) bool {
 	own, before := c.Goal.share(n), c.Stable.share(n)
 	hasChecks := own&c.Goal.where(func(s Service) bool { return s.HasCheck }) != 0
-	if !n.Online || !hasChecks || own&c.changed() != 0 || !slices.Equal(c.Goal.names(own), c.Stable.names(before)) {
+	if !n.Online || n.IsSkipped || !hasChecks || own&c.changed() != 0 || !slices.Equal(c.Goal.names(own), c.Stable.names(before)) {
 		return false
 	}
 	return c.Goal.in(n.Held) == own || n.Held == project.Share{Document: c.Stable.Document, Services: before}
@@ -62,8 +62,14 @@ type Harm struct {
 	Idle     time.Duration // since the group's last turn
 }
 
-// An Ailment is a problem that a node reports of a service.
-type Ailment struct{ Node, Service, Problem string }
+// An Ailment is a problem that a node did not have before a rollout.
+type Ailment struct {
+	Node    string
+	Service string // of a Compose project, or "" for any other problem
+	Problem string
+	IsDown  bool          // the node is
+	Age     time.Duration // for which the coordinator has seen it, unless it is of a Service
+}
 
 // Suffers reports whether a problem of a node's service counts against the goal. A problem of an old version may pass with its turn.
 func (c Change) Suffers(n Node, service string) bool {

@@ -3,6 +3,7 @@
 import { badge, code, html, muted, table, words } from "./dom.js";
 
 const maxRows = 500;
+const maxChips = 24;
 
 const count = (n, noun) => `${n.toLocaleString()} ${noun}${n === 1 ? "" : "s"}`;
 
@@ -16,7 +17,7 @@ const timeFormat = new Intl.DateTimeFormat(undefined, { month: "short", day: "nu
 
 const when = (time) => timeFormat.format(new Date(time));
 
-const tones = { current: "good", applying: "busy", failed: "bad", offline: "warn", waiting: "idle" };
+const tones = { current: "good", applying: "busy", failed: "bad", offline: "warn", held: "warn", waiting: "idle" };
 
 const bar = (parts) =>
   html("div", { class: "bar", "aria-hidden": "true" }, parts.filter(([n]) => n > 0).map(([n, tone]) => html("i", { class: tone, style: { flexGrow: n } })));
@@ -102,11 +103,12 @@ export function nodes({ nodes }, filter) {
 const phases = { rolling: ["Rolling out", "busy"], done: ["Done", "good"], reverting: ["Halted, reverting", "bad"], reverted: ["Halted and reverted", "bad"], paused: ["Halted, not reverted", "bad"], orphaned: ["Not in the store", "bad"] };
 
 // A node's place with respect to the LATEST revision. After a halt, "current" means back on the earlier one.
-function standing(group, { node, state, selected, revision, down }) {
+function standing(group, { node, state, selected, revision, down, reason }) {
   const halted = group.phase === "reverting" || group.phase === "reverted";
   if (halted && node === group.failure?.node) return { node, text: "failed", tone: "bad" };
   if (state === "orphaned") return { node, text: "", tone: "bad" };
   if (down && state === "current") return { node, text: "down", tone: "bad" };
+  if (reason && state === "current") return { node, text: "failing", tone: "bad" };
   if (halted && state === "current") return { node, text: `on revision ${revision}`, tone: "idle" };
   if (state === "applying" && !selected) return { node, text: "removing", tone: "busy" };
   if (state === "current" && group.inDoubt) return { node, text: "", tone: "idle" };
@@ -118,18 +120,22 @@ function groupCard(group) {
   if (group.failure) failures.unshift(group.failure);
   const members = group.nodes.map((member) => standing(group, member));
   const chip = ({ node, text, tone }) => html("span", { class: `chip ${tone}` }, `${node} ${text}`.trim());
-  const shown = members.length > 24 ? members.filter(({ tone }) => tone !== "good" && tone !== "idle").slice(0, 24) : members;
+  const notable = ["bad", "busy", "warn"].flatMap((tone) => members.filter((member) => member.tone === tone));
+  const shown = members.length > maxChips ? notable.slice(0, maxChips) : members;
+  const counts = [...Map.groupBy(members, ({ text }) => text || "current")].map(([text, list]) => `${list.length} ${text}`);
   const orphaned = group.phase === "orphaned";
   let phase = Object.hasOwn(phases, group.phase) ? phases[group.phase] : [group.phase];
   if (group.phase === "done" && group.inDoubt) phase = ["Done"];
+  if (group.onPause) phase = ["Paused", "warn"];
   if (group.problem && !orphaned) phase = ["No live node", "bad"];
   return html("article", { class: "card", id: `group-${group.name}` },
     html("div", { class: "row" }, html("h3", {}, group.name, " ", orphaned ? null : muted(group.limits.selector || "all nodes")), badge(...phase)),
-    bar(Object.values(tones).map((tone) => [members.filter((member) => member.tone === tone).length, tone])),
+    bar([...new Set(Object.values(tones))].map((tone) => [members.filter((member) => member.tone === tone).length, tone])),
     html("p", {}, group.summary[0].toUpperCase() + group.summary.slice(1)),
+    members.length > maxChips ? empty(counts.join(", ")) : null,
     group.problem && html("p", { class: "reason bad" }, group.problem),
     html("div", {}, shown.map(chip), failures.map(({ node, reason }) => html("p", { class: "reason bad" }, `${node}: ${reason}`))),
-    orphaned ? null : muted(`Revision ${group.target.number} by ${group.target.author}, ${when(group.target.time)}; ${group.limits.parallel} at a time`));
+    orphaned ? null : muted(`Revision ${group.target.number} by ${group.target.author}, ${when(group.target.time)}; ${group.strategy}`));
 }
 
 export function problems({ problems }) {

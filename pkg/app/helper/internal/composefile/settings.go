@@ -20,7 +20,7 @@ import (
 const extension = "x-corebox"
 
 func projectKeys() []string {
-	return []string{"selector", "parallel", "timeout", "settle", "registry-auth", contextKey, envFileKey, backupFirstKey, metadataKey, confinedKey}
+	return append(project.OptionNames(), "registry-auth", contextKey, envFileKey, backupFirstKey, metadataKey, confinedKey)
 }
 
 func serviceKeys() []string {
@@ -101,20 +101,16 @@ func isSecretName(name string) bool {
 }
 
 func (s projectSettings) options() (o project.Options, err error) {
-	o.Selector, err = parseSetting(s.values, "selector", labels.ParseSelector)
-	if err != nil {
-		return o, err
+	for _, name := range project.OptionNames() {
+		text, isGiven := s.values[name]
+		if !isGiven {
+			continue
+		}
+		if err := o.Set(name, text); err != nil {
+			return o, fmt.Errorf("%s.%s: %w", extension, name, err)
+		}
 	}
-	o.Parallel, err = parseSetting(s.values, "parallel", strconv.Atoi)
-	if err != nil {
-		return o, err
-	}
-	o.Timeout, err = parseSetting(s.values, "timeout", time.ParseDuration)
-	if err != nil {
-		return o, err
-	}
-	o.Settle, err = parseSetting(s.values, "settle", time.ParseDuration)
-	return o, err
+	return o, nil
 }
 
 // parseSetting returns nil for a key that is not given.

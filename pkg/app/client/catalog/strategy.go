@@ -1,0 +1,113 @@
+package catalog
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/pkg/app/rollout"
+	"github.com/corebox-os/corebox/pkg/app/store/keys"
+	"github.com/corebox-os/corebox/pkg/app/store/records"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/model/project"
+)
+
+// resetOptions gives the options other than the selector their defaults.
+func (d *Draft) resetOptions() {
+	d.SetStrategy(rollout.Strategy{Parallel: defaultParallel})
+	d.Timeout, d.Settle = defaultTimeout, defaultSettle
+}
+
+// strategyAfter returns the strategy of a revision for a copy of it. Neither a revert nor a rollback changes which nodes are held back.
+func (c *Catalog) strategyAfter(group string, r rollout.Revision) rollout.Strategy {
+	s := r.Strategy()
+	s.Parallel = max(s.Parallel, defaultParallel) // release 0.8.0 may have dropped the strategy from the history
+	s.Hold = slices.DeleteFunc(slices.Clone(c.Groups[group].Latest().Strategy().Hold), func(name string) bool {
+		_, exists := c.Nodes[name]
+		return !exists
+	})
+	return s
+}
+
+// checkStrategy refuses a strategy that would not have its effect.
+func (c *Catalog) checkStrategy(d Draft) error {
+	if d.Extended == nil {
+		return nil
+	}
+	s, selected := d.Strategy(), c.selected(d.Revision)
+	if !s.Equal(c.Groups[d.Group].Latest().Strategy()) { // a replica that has gone back must not prevent a rollback
+		if err := c.checkCoordinators(); err != nil {
+			return err
+		}
+	}
+	for _, name := range s.Hold {
+		if _, exists := c.Nodes[name]; !exists {
+			return fmt.Errorf("cannot hold %s back: %w", name, registry.UnknownError(name))
+		}
+	}
+	if service, isNeeded := d.Needs(c.State().Nodes, s.Hold); isNeeded {
+		return fmt.Errorf("cannot hold %s back, because no other node runs service %s; --hold '' holds no node back", rollout.Some(s.Hold), service)
+	}
+	hasLabel := func(node string) bool { return c.Nodes[node].Labels[s.ByLabel] != "" }
+	if s.ByLabel != "" && len(selected) > 0 && !slices.ContainsFunc(selected, hasLabel) {
+		return fmt.Errorf("cannot roll out by the label %q, which no node of %s has; 'nodectl nodes' shows the labels", s.ByLabel, c.Words.Subject(d.Group))
+	}
+	return nil
+}
+
+// checkCoordinators refuses a cluster in which a replica of an earlier release may come to coordinate the rollouts.
+func (c *Catalog) checkCoordinators() error {
+	for _, name := range slices.Sorted(maps.Keys(c.Live)) {
+		if c.Nodes[name].Replica && c.Live[name].Compose < project.Batching {
+			return fmt.Errorf("the replica %s runs a release before 0.9.0, which knows no canaries, batches, budgets of failures, held nodes or pauses; upgrade it first", name)
+		}
+	}
+	return nil
+}
+
+// Pause stops the rollout of a group after the turns that are running.
+func (w Writer) Pause(ctx context.Context, c *Catalog, group string) error {
+	history, r, err := c.History(group)
+	if err != nil {
+		return err
+	}
+	if !r.Target.Is(history.Latest()) {
+		return fmt.Errorf("the rollout of revision %d of %s has not begun; try again", history.Latest().Number, group)
+	}
+	if r.Phase != rollout.Rolling {
+		return fmt.Errorf("%s has no rollout to pause: revision %d is %s", group, r.Target.Number, r.Phase)
+	}
+	if err := c.checkCoordinators(); err != nil {
+		return err
+	}
+	put := clientv3.OpPut(keys.Pauses+group, records.Encode(rollout.Pause{Digest: r.Target.Digest}))
+	reply, err := keys.Commit(ctx, w.Store, []clientv3.Cmp{c.Unchanged(keys.Specs + group)}, put)
+	if err != nil {
+		return fmt.Errorf("cannot pause %s: %w", group, err)
+	}
+	if !reply.Succeeded {
+		return ErrStale
+	}
+	return nil
+}
+
+// Resume undoes Pause.
+func (w Writer) Resume(ctx context.Context, c *Catalog, group string) error {
+	if _, _, err := c.History(group); err != nil {
+		return err
+	}
+	status := c.State().Status(group)
+	if status.Halted() {
+		return fmt.Errorf("cannot resume %s, because a failure has halted it; %s shows the cause", group, c.Words.Quote("status", group))
+	}
+	if !status.OnPause {
+		return fmt.Errorf("%s is not paused: %s", group, status.Summary())
+	}
+	if _, err := keys.Commit(ctx, w.Store, nil, clientv3.OpDelete(keys.Pauses+group)); err != nil {
+		return fmt.Errorf("cannot resume %s: %w", group, err)
+	}
+	return nil
+}

@@ -1,0 +1,95 @@
+package rollout
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/corebox-os/corebox/pkg/model/project"
+)
+
+// This file decides which failures a rollout goes on after.
+
+// skips reports whether a rollout goes on without a node that is up. A failure that is not tolerated has halted it before.
+func (d decider) skips(group string, n Node) bool {
+	r := d.Rollouts[group]
+	_, hasFailed := n.failure(group, r)
+	return r.holdsBack(n.Name) || hasFailed && r.Phase == Rolling
+}
+
+// failures returns the failed turns of a revision on trial.
+func (d decider) failures(group string) (all []Failure) {
+	r := d.Rollouts[group]
+	for _, n := range d.Nodes {
+		if f, hasFailed := n.failure(group, r); hasFailed && r.Phase == Rolling {
+			all = append(all, f)
+		}
+	}
+	return all
+}
+
+// fatalFailure returns a failed turn that halts a rollout.
+func (d decider) fatalFailure(group string, status Status) (Failure, bool) {
+	failures := d.failures(group)
+	if len(failures) == 0 {
+		return Failure{}, false
+	}
+	current, _ := status.Count()
+	worksNowhere := current == 0 && !status.Busy() && status.Target.Digest != ""
+	failed := nodesOf(failures)
+	if d.tolerates(group, failed) && !worksNowhere {
+		return Failure{}, false
+	}
+	f := failures[0]
+	if at := slices.IndexFunc(failures, func(f Failure) bool { return !d.tolerates(group, []string{f.Node}) }); at >= 0 {
+		f = failures[at]
+	}
+	f.Reason += d.describeBudget(group, failed)
+	return f, true
+}
+
+func nodesOf(failures []Failure) (names []string) {
+	for _, f := range failures {
+		names = append(names, f.Node)
+	}
+	return names
+}
+
+// tolerates reports whether a rollout goes on although some nodes have failed.
+func (d decider) tolerates(group string, failed []string) bool {
+	r := d.Rollouts[group]
+	if len(failed) > d.budget(group) || slices.ContainsFunc(failed, r.Batch.isCanary) {
+		return false
+	}
+	_, isNeeded := r.Target.Needs(d.Nodes, slices.Concat(failed, r.Target.Strategy().Hold))
+	return !isNeeded
+}
+
+func (d decider) budget(group string) int {
+	return d.Rollouts[group].Target.Strategy().MaxFailures.RoundedDown(d.size(group))
+}
+
+// describeBudget continues the reason of a failure.
+func (d decider) describeBudget(group string, failed []string) string {
+	if budget := d.budget(group); budget > 0 && len(failed) > budget {
+		return fmt.Sprintf("; %d nodes have failed (%s), and only %d may", len(failed), Some(failed), budget)
+	}
+	return ""
+}
+
+// Needs returns a service of a Compose project that only some nodes run. Other services may depend on it, so a rollout cannot go on without those nodes.
+func (r Revision) Needs(all []Node, names []string) (service string, isNeeded bool) {
+	var theirs, others project.Set
+	for _, n := range all {
+		if slices.Contains(names, n.Name) {
+			theirs |= r.share(n.Labels)
+		} else {
+			others |= r.share(n.Labels)
+		}
+	}
+	for i, s := range r.Services {
+		if theirs.Has(i) && !others.Has(i) {
+			return s.Name, true
+		}
+	}
+	return "", false
+}

@@ -1,0 +1,116 @@
+package rollout
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/model/project"
+)
+
+// A Strategy says which nodes of a group change together, and how many may fail. See docs/adr/0208-batches.md.
+type Strategy struct {
+	Parallel    int            `json:"parallel"`             // how many nodes may change at once, unless there is a Batch
+	Canary      project.Amount `json:"canary,omitzero"`      // the nodes that change first, none of which may fail
+	Soak        time.Duration  `json:"soak,omitempty"`       // how long the canaries must stay healthy before others change
+	Batch       project.Amount `json:"batch,omitzero"`       // the nodes that change at once, after the previous batch has ended
+	ByLabel     string         `json:"byLabel,omitempty"`    // nodes with different values of this label never change at once
+	MaxFailures project.Amount `json:"maxFailures,omitzero"` // the nodes that may fail without a halt
+	Hold        []string       `json:"hold,omitempty"`       // the nodes that keep what they have, sorted
+}
+
+// Strategy returns that of the revision.
+func (r Revision) Strategy() Strategy {
+	if r.Extended != nil {
+		return *r.Extended
+	}
+	return Strategy{Parallel: r.Parallel}
+}
+
+// SetStrategy stores a strategy so that no coordinator can ignore it. Release 0.8.0 reads only Parallel, and gives no node a turn if that is 0.
+func (r *Revision) SetStrategy(s Strategy) {
+	r.Parallel, r.Extended = s.Parallel, nil
+	if !s.Equal(Strategy{Parallel: s.Parallel}) {
+		r.Parallel, r.Extended = 0, &s
+	}
+}
+
+// Equal reports whether all settings are the same.
+func (s Strategy) Equal(other Strategy) bool {
+	return s.hasBatchesOf(other) && s.Parallel == other.Parallel && s.MaxFailures == other.MaxFailures && slices.Equal(s.Hold, other.Hold)
+}
+
+func (s Strategy) hasBatchesOf(other Strategy) bool {
+	return s.Canary == other.Canary && s.Soak == other.Soak && s.Batch == other.Batch && s.ByLabel == other.ByLabel
+}
+
+// With returns the strategy after some options. Parallel and Batch replace each other, and the soak time ends with the canaries.
+func (s Strategy) With(o project.Options) Strategy {
+	if o.Parallel != nil {
+		s.Parallel, s.Batch = *o.Parallel, project.Amount{}
+	}
+	if o.Batch != nil && o.Batch.Number > 0 {
+		s.Parallel = 1
+	}
+	if o.Canary != nil && o.Canary.Number == 0 {
+		s.Soak = 0
+	}
+	take(&s.Canary, o.Canary)
+	take(&s.Soak, o.Soak)
+	take(&s.Batch, o.Batch)
+	take(&s.ByLabel, o.ByLabel)
+	take(&s.MaxFailures, o.MaxFailures)
+	take(&s.Hold, o.Hold)
+	return s
+}
+
+func take[T any](setting, option *T) {
+	if option != nil {
+		*setting = *option
+	}
+}
+
+// String describes the strategy to an operator.
+func (s Strategy) String() string {
+	var parts []string
+	if s.Canary.Number > 0 {
+		parts = append(parts, fmt.Sprint("canary ", s.Canary))
+	}
+	if s.Soak > 0 {
+		parts = append(parts, fmt.Sprint("soak ", s.Soak))
+	}
+	if s.Batch.Number > 0 {
+		parts = append(parts, fmt.Sprint("batches of ", s.Batch))
+	} else {
+		parts = append(parts, fmt.Sprint(s.Parallel, " at a time"))
+	}
+	if s.ByLabel != "" {
+		parts = append(parts, "by "+s.ByLabel)
+	}
+	if s.MaxFailures.Number > 0 {
+		parts = append(parts, fmt.Sprint(s.MaxFailures, " may fail"))
+	}
+	if len(s.Hold) > 0 {
+		parts = append(parts, "holds back "+Some(s.Hold))
+	}
+	return strings.Join(parts, "; ")
+}
+
+// holdsBack goes by the latest revision, also after its revert: the stable revision has an operator's older wish.
+func (r Rollout) holdsBack(node string) bool {
+	return slices.Contains(r.Target.Strategy().Hold, node)
+}
+
+// A Pause is an operator's order to give no further node a document. It outlasts a revision that changes only options.
+type Pause struct {
+	Digest string `json:"digest"`
+}
+
+// AppliesTo reports whether a rollout is one that the pause stops. Nothing stops a revert.
+func (p Pause) AppliesTo(r Rollout) bool { return r.Phase == Rolling && r.Target.Digest == p.Digest }
+
+func (s State) isOnPause(group string) bool {
+	pause, exists := s.Pauses[group]
+	return exists && pause.AppliesTo(s.Rollouts[group])
+}
