@@ -14,10 +14,12 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/containerd/errdefs"
 	"github.com/moby/moby/client"
 
+	"github.com/corebox-os/corebox/pkg/box/hostpath"
 	"github.com/corebox-os/corebox/pkg/model/condition"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -34,6 +36,7 @@ type Census struct {
 // Wants returns the services of all groups, and why some groups are left out, by name.
 func (c *Census) Wants() (wants []condition.Want, failures map[string]error) {
 	parts, failures := map[string]project.Service{}, map[string]error{}
+	mounts := NewMounts()
 	for _, l := range project.Locals(c.Root) {
 		a, err := l.Assignment()
 		if err != nil {
@@ -50,15 +53,21 @@ func (c *Census) Wants() (wants []condition.Want, failures map[string]error) {
 			}
 			s.Files = nil
 			parts[assigned.Part] = s
-			wants = append(wants, WantOf(l, s))
+			wants = append(wants, WantOf(l, s, mounts))
 		}
 	}
 	c.parts = parts
 	return wants, failures
 }
 
+// Mounts returns the node's mount points.
+type Mounts func() (hostpath.Points, error)
+
+// NewMounts returns Mounts for one look at several services. They are read once, and only if a service needs them.
+func NewMounts() Mounts { return sync.OnceValues(hostpath.MountPoints) }
+
 // WantOf returns what a node should do about a service now.
-func WantOf(l project.Local, s project.Service) condition.Want {
+func WantOf(l project.Local, s project.Service, mounts Mounts) condition.Want {
 	w := condition.Want{Group: l.Group, Service: s.Name, Scale: s.Scale(), Networks: s.JoinedNetworks(), Once: s.Once, MayEnd: s.Completes}
 	if s.Lock != nil {
 		w.Lock = s.Lock.Name
@@ -81,6 +90,10 @@ func WantOf(l project.Local, s project.Service) condition.Want {
 		if !exists(filepath.Join(l.Root, secretsDir, name)) {
 			w.LacksSecret = name
 		}
+	}
+	gap, _ := hostpath.FindGap(l, s.Name, mounts) // without the mount points, boxd refuses the start and says why
+	if text := gap.Text(l.Group, s.Name); text != "" {
+		w.LacksData = project.Redact(text, l.Hidden())
 	}
 	return w
 }

@@ -17,7 +17,7 @@ func TestOnlyAnExitSinceTheNodeGotTheLockIsFinal(t *testing.T) {
 	node := project.Local{Root: t.TempDir(), Group: "shop"}
 	worker := project.Service{Name: "worker", Lock: &project.Lock{Name: "shop-worker"}}
 	exitedAt := func(when time.Time) []condition.Finding {
-		return WantOf(node, worker).Compare(condition.Facts{Containers: []container.InspectResponse{{
+		return WantOf(node, worker, NewMounts()).Compare(condition.Facts{Containers: []container.InspectResponse{{
 			Config: &container.Config{Labels: map[string]string{project.GroupLabel: "shop", condition.ServiceLabel: "worker"}},
 			State:  &container.State{Status: container.StateExited, ExitCode: 143, FinishedAt: when.Format(time.RFC3339Nano)},
 		}}})

@@ -17,7 +17,7 @@ func TestWhichServiceMayExitWithoutSayingSo(t *testing.T) {
 		require.NoError(t, json.Unmarshal([]byte(definition), &s.Definition))
 		began := time.Unix(1e9, 0)
 		state := &container.State{Status: container.StateExited, ExitCode: code, StartedAt: began.Format(time.RFC3339), FinishedAt: began.Add(after).Format(time.RFC3339)}
-		return WantOf(project.Local{Root: t.TempDir()}, s).HasDoneItsWork(container.InspectResponse{State: state, Config: &container.Config{}})
+		return WantOf(project.Local{Root: t.TempDir()}, s, NewMounts()).HasDoneItsWork(container.InspectResponse{State: state, Config: &container.Config{}})
 	}
 	require.True(t, mayExit(`{}`, 0, time.Minute))
 	require.False(t, mayExit(`{}`, 1, time.Minute))

@@ -16,6 +16,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/decide"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/engine"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/health"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/inventory"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/observe"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/state"
@@ -297,6 +298,12 @@ func (n node) preview(ctx context.Context, o project.Outline) (lines []project.P
 	facts, err := observer.Observe(ctx, request)
 	if err != nil {
 		return nil, err
+	}
+	if len(o.Leaving) > 0 && !o.NoEngine {
+		facts.InContainers, err = inventory.InContainers(ctx, observer.Engine, observer.Local, o.Leaving)
+		if err != nil {
+			return nil, err
+		}
 	}
 	p, err := decide.Make(facts, false)
 	if err != nil && len(o.Services) > 0 { // a client takes an error for a node that cannot be asked, and goes on

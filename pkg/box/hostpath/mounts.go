@@ -41,7 +41,3 @@ func (all Points) Of(name string) string {
 	}
 	return innermost
 }
-
-// HasLostDisk reports whether a path has fallen through to an outer file system. It takes the path's mount points of
-// earlier and of now.
-func HasLostDisk(was, now string) bool { return was != "" && now != "" && len(now) < len(was) }

@@ -21,6 +21,7 @@ func Policy(revoked []string) *policy.Policy {
 			{Prefix: layout.Locks, Read: everybody, OwnBelow: nodes},
 			{Prefix: layout.Runs, Read: everybody, OwnBelow: nodes},
 			{Prefix: layout.Progress, Read: everybody, Own: nodes},
+			{Prefix: layout.Places, Read: everybody, Own: nodes},
 			{Prefix: layout.Reboots, Read: everybody, Own: nodes},
 			{Prefix: layout.Drains, Read: everybody, Own: nodes},
 			{Prefix: layout.Updates, Read: everybody, Write: nodes},

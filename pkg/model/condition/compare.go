@@ -38,6 +38,7 @@ type Want struct {
 	IsHeld         bool // its data is being copied
 	IsStopped      bool // by its revision. It may keep its containers
 	LacksSecret    string
+	LacksData      string   // completes the sentence "service NAME ...", if its data is owed or its disk is missing
 	Stopped        []string // the numbers of the containers that somebody has stopped, and nobody has started since
 }
 
@@ -116,6 +117,9 @@ func Compare(wants []Want, facts Facts) (findings []Finding) {
 func (w Want) Compare(facts Facts) (findings []Finding) {
 	if w.IsHeld {
 		return []Finding{{Want: w, Kind: Pending, Problem: "is stopped while its data is copied"}}
+	}
+	if w.LacksData != "" && !w.IsStopped && !w.Once { // no repair helps until that has ended
+		return []Finding{{Want: w, Kind: Ended, Problem: w.LacksData, Final: true}}
 	}
 	count, stillThere := 0, 0 // stillThere counts stopped containers
 	awaitsStart := false      // as after a boot

@@ -15,3 +15,11 @@ const (
 
 // Bars + NODE holds a project.Bars. The coordinator writes it.
 const Bars = Rollouts + "bars/"
+
+// The records of the places of data. Everybody reads them.
+const (
+	// Places + NODE is the datarecord.Groups of a node, which writes its own. It outlasts the node while an application names that.
+	Places = Rollouts + "places/"
+	// Owed + GROUP is a datarecord.Group with the data that was lost. A recovery writes it, and the coordinator deletes what is paid.
+	Owed = Rollouts + "owed/"
+)

@@ -36,6 +36,7 @@ func components() []component {
 		{"metrics", runMetrics},
 		{"offline findings", runOfflineFindings},
 		{"peers", onReplica(runPeers)},
+		{"places", runPlaces},
 		{"ports", runPorts},
 		{"rehearsal", runRehearsal},
 		{"rollouts", onReplica(runRollouts)},

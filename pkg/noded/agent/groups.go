@@ -20,7 +20,7 @@ func runGroups(ctx context.Context, env *Env) error {
 	confined := followConfined(ctx, env)
 	defer confined.stop()
 	machine := sparingNewConnections(env, sparingReplica(env, markingRehearsal(env, confined.around(follower.Helper(env.Root)))))
-	follower.Follow(ctx, env.Store, env.Name, machine, env.Log)
+	follower.Follow(ctx, env.Store, env.Name, placesOf(env).Around(machine), env.Log)
 	return nil
 }
 

@@ -176,7 +176,7 @@ func remedyOf(f condition.Finding) finding.Remedy {
 	switch {
 	case f.Problem == project.CannotStart:
 		return finding.Advise("%s tries again, and prints the cause", restart)
-	case f.Container == "" && f.Kind == condition.Ended && f.Want.LacksSecret == "":
+	case f.Container == "" && f.Kind == condition.Ended && f.Want.LacksSecret == "" && f.Want.LacksData == "":
 		return finding.Advise("%s starts it again", finding.Appctl("start", f.Want.Group))
 	case f.Container == "", f.Kind == condition.Missing:
 		return finding.Remedy{}

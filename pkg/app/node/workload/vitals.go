@@ -32,12 +32,13 @@ func (n Node) Vitals(ctx context.Context, group string) (all []project.Vitals, e
 	if err != nil {
 		return nil, err
 	}
+	mounts := census.NewMounts()
 	for _, assigned := range a.Services {
 		s, err := l.Part(assigned.Part)
 		if err != nil {
 			return nil, fmt.Errorf("cannot read service %s: %w", assigned.Name, err)
 		}
-		w, t := census.WantOf(l, s), trial{began: began, changesService: assigned.Changed}
+		w, t := census.WantOf(l, s, mounts), trial{began: began, changesService: assigned.Changed}
 		v := n.vitalsOf(w, facts, t)
 		if v.State == project.Running && w.Scale > 0 {
 			v.State, v.Problem = t.judgeRoutes(ctx, w, facts, s.Routes())
@@ -51,7 +52,7 @@ func (n Node) Vitals(ctx context.Context, group string) (all []project.Vitals, e
 		if v.State == project.Completed && w.Once && len(v.Containers) == 0 {
 			v.State, v.Problem = lastRun(l, s.Name)
 		}
-		if s.Tasks().Job != nil {
+		if s.Tasks().Job != nil && w.LacksData == "" {
 			v.State = project.Scheduled
 		}
 		all = append(all, v)

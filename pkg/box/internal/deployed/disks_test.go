@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/pkg/model/datarecord"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -22,4 +23,15 @@ func TestNoContainerOfAServiceStartsWithoutItsDisk(t *testing.T) {
 	require.NoError(t, check("shop", "web"))
 	require.NoError(t, check("shop", "cache"))
 	require.NoError(t, check("", "db"))
+}
+
+func TestNoContainerOfAServiceStartsWhileItsDataIsOwed(t *testing.T) {
+	l := project.Local{Root: t.TempDir(), Group: "shop"}
+	labels := map[string]string{project.GroupLabel: "shop", "com.docker.compose.service": "db"}
+	require.NoError(t, os.MkdirAll(l.Path(), 0o700))
+	debts := `{"shop": {"db": {"loss": "a", "places": [{"name": "the volume rows", "state": "owed"}]}}}`
+	require.NoError(t, os.WriteFile(l.Root+datarecord.DebtsFile, []byte(debts), 0o600))
+	require.ErrorContains(t, CheckDisks(l.Root, labels), "service db of shop is owed the volume rows")
+	require.NoError(t, os.WriteFile(l.Path(placesPrefix+"db"), []byte(`{"record": {"loss": "a"}}`), 0o600))
+	require.NoError(t, CheckDisks(l.Root, labels))
 }

@@ -151,7 +151,7 @@ func TestAnOverrideWithoutEffectIsWarnedOf(t *testing.T) {
 		p := planOf(t, f)
 		require.NoError(t, p.Refusal())
 		require.Contains(t, fmt.Sprint(p.Problems), o.option+", which has no effect")
-		require.Equal(t, f.Record.Data, p.Record.Data, "the data stays the service's")
+		require.Equal(t, f.Record.Data["db"].Places, p.Record.Data["db"].Places, "the data stays the service's")
 	}
 }
 

@@ -6,6 +6,7 @@
 // plan has nobody to ask, so it departs from the request, and says so in its notes.
 //
 //   - A service starts with all that it has written (losses.go, files.go).
+//   - No service starts while its data is owed from a backup, or its disk is missing (disks.go).
 //   - No image starts unasked on data that a later image has written (upgrades.go).
 //   - No Postgres starts on the data of another major version (postgres.go).
 //   - Data gets no writer from another project, and a reader stays with its writer (sharing.go).
@@ -130,6 +131,7 @@ func (p *planner) check() {
 	}
 	for _, name := range slices.Sorted(maps.Keys(p.request.Leaving)) {
 		p.sharing.checkLeaving(name, p.request.Leaving[name])
+		checkContainerData(p.facts, p.report, name, p.request.Leaving[name])
 	}
 }
 

@@ -1,15 +1,18 @@
 package decide
 
 import (
-	"fmt"
-	"maps"
+	"errors"
+	"slices"
 
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/state"
-	"github.com/corebox-os/corebox/pkg/base/size"
+	"github.com/corebox-os/corebox/pkg/model/datarecord"
 )
 
-// A diskGuard finds data that is not where a service's mounts say: on a disk that is not mounted, or in its container.
+// A diskGuard keeps the record of each place of data, and keeps a service off a place that lacks its data: because that
+// is owed from a backup, or is on a disk that is not mounted. See docs/adr/0201-records-of-data.md.
+//
+// A debt is paid by a restore. A debt and a disk are given up only by --empty-volumes for the service.
 type diskGuard struct {
 	facts    *state.Facts
 	record   *state.Record
@@ -19,69 +22,196 @@ type diskGuard struct {
 	arrivals *arrivalFinder
 }
 
-// missingDisk returns the mount point that a writable place needs, and that nothing is mounted at, or "".
-func (g *diskGuard) missingDisk(place spec.Place) string {
-	if place.ReadOnly {
-		return ""
-	}
-	return g.record.MissingDisk(place.Path, g.facts.Disks[place.Path])
-}
+func (g *diskGuard) look(path string) datarecord.Disk { return g.facts.Disks[path] }
 
-func (g *diskGuard) mayLackDisk(s spec.Service, place spec.Place) bool {
-	return s.Consent.EmptyVolumes || g.arrivals.arrives(s, place)
+// gap returns why a service must not start with its next containers.
+func (g *diskGuard) gap(s spec.Service) datarecord.Gap {
+	if s.Consent.EmptyVolumes {
+		return datarecord.Gap{}
+	}
+	return g.draft(s).Gap(g.look)
 }
 
 // lostDisk completes the sentence "service NAME ...", or returns "".
 func (g *diskGuard) lostDisk(s spec.Service) string {
-	for _, place := range g.places.of(s) {
-		if disk := g.missingDisk(place); disk != "" && !g.mayLackDisk(s, place) {
-			const format = "has lost %s, because nothing is mounted at %s; mount that disk, restore a backup with 'appctl restore -p %s %s', or start with what the node has there with 'appctl deploy --empty-volumes %[4]s'"
-			return fmt.Sprintf(format, place, disk, g.facts.Local.Group, s.Name)
-		}
-	}
-	return ""
+	return g.gap(s).Text(g.facts.Local.Group, s.Name)
 }
 
-// noteDisks records the disks that the services will write to. A disk that is missing stays in the record until it is given up.
+// draft returns the record for a service's next containers, with the mount points at which its data was last seen.
+func (g *diskGuard) draft(s spec.Service) datarecord.Service {
+	last := g.record.Data[s.Name].Service()
+	next := datarecord.Service{Loss: last.Loss}
+	for _, place := range g.placesOfData(s) {
+		entry, isRecorded := g.entryOf(s, place)
+		if isRecorded {
+			next.Places = append(next.Places, entry)
+		}
+	}
+	for _, debt := range last.Places { // a change of the Compose file does not end a debt
+		if debt.IsOwed() && !g.isRestored(s) && !slices.ContainsFunc(next.Places, debt.Is) {
+			next.Places = append(next.Places, debt)
+		}
+	}
+	return next
+}
+
+// placesOfData has only a target for an anonymous volume that does not exist yet.
+func (g *diskGuard) placesOfData(s spec.Service) []spec.Place {
+	places := state.Without(g.places.of(s), func(place spec.Place) bool { return place.ReadOnly })
+	for _, m := range s.Mounts {
+		if m.Kind == spec.Inherited && s.KeepsDataIn(m) {
+			places = append(places, m.Place)
+		}
+	}
+	seen := map[string]bool{}
+	return slices.DeleteFunc(places, func(place spec.Place) bool {
+		isRepeated := seen[place.Target]
+		seen[place.Target] = true
+		return isRepeated
+	})
+}
+
+// entryOf returns false for a file of the project that is only not marked read-only.
+func (g *diskGuard) entryOf(s spec.Service, place spec.Place) (_ datarecord.Place, isRecorded bool) {
+	entry := datarecord.Place{Name: s.DataName(place), Target: place.Target, State: datarecord.Present}
+	now, isOfNode := g.facts.Disks[place.Path]
+	if isOfNode {
+		entry.Path, entry.MountPoint = place.Path, g.facts.LastMountPoint(*g.record, s.Name, place.Path)
+	}
+	debt, isOwed := g.debtFor(s, entry)
+	if isOwed {
+		entry.State, entry.MountPoint, entry.IsOptional = datarecord.Owed, debt.MountPoint, debt.IsOptional
+	}
+	isFilled := g.isFilled(s, place) || isOwed && (debt.IsOptional && g.isRestored(s) || g.isPaidBySharer(s, place))
+	if isFilled && !entry.LacksDisk(now) {
+		entry.State, entry.MountPoint, entry.IsOptional = datarecord.Present, now.MountPoint, false
+	}
+	isOfProject := place.Shipped != "" && !g.places.isWritten(place) && !slices.Contains(s.Data, entry.Name)
+	return entry, isOwed || !isOfProject
+}
+
+// debtFor returns what is owed for a place: to the service, or to a service that has had the place under another name.
+func (g *diskGuard) debtFor(s spec.Service, entry datarecord.Place) (debt datarecord.Place, isOwed bool) {
+	own := g.record.Data[s.Name].Service().Places
+	if at := slices.IndexFunc(own, entry.Is); at >= 0 {
+		return own[at], own[at].IsOwed()
+	}
+	for owner := range g.facts.Debts {
+		for _, debt := range g.debtsOfAbsent(owner).Places {
+			if debt.IsOwed() && debt.Name == entry.Name {
+				return debt, true
+			}
+		}
+	}
+	return debt, false
+}
+
+// debtsOfAbsent returns the zero value for a service of the request, which has its own guard.
+func (g *diskGuard) debtsOfAbsent(service string) datarecord.Service {
+	if g.request.Includes(service) {
+		return datarecord.Service{}
+	}
+	return g.record.Data[service].Service().With(g.facts.Debts[service])
+}
+
+// isFilled reports whether a move or a restore has brought data to a place or, in a preview, is about to.
+func (g *diskGuard) isFilled(s spec.Service, place spec.Place) bool {
+	return g.arrivals.expectsAll(s) || g.record.HasJustArrived(place.Location)
+}
+
+// isRestored reports whether any of a service's places is filled.
+func (g *diskGuard) isRestored(s spec.Service) bool {
+	return g.arrivals.expectsAll(s) || g.record.Data[s.Name].ArrivedFor != 0
+}
+
+// isPaidBySharer reports whether another service has got the data of the same loss for a place, and has started on it.
+func (g *diskGuard) isPaidBySharer(s spec.Service, place spec.Place) bool {
+	loss := g.record.Data[s.Name].Record.Loss
+	for _, d := range g.record.Data {
+		hasPlace := slices.ContainsFunc(d.Places, func(had spec.Place) bool { return !had.ReadOnly && spec.IsBelow(had.Location, place.Location) })
+		if hasPlace && loss != "" && d.Record.Loss == loss && !d.Record.Owes() {
+			return true
+		}
+	}
+	return false
+}
+
+// noteDisks stores the records. A gap stays in a record until it closes, or is given up.
 func (g *diskGuard) noteDisks() {
 	for _, s := range g.request.Services {
-		disks := map[string]string{}
-		for _, place := range g.places.of(s) {
-			missing, now := g.missingDisk(place), g.facts.Disks[place.Path]
-			if missing != "" && !g.mayLackDisk(s, place) {
-				disks[place.Path] = missing
-				continue
-			}
-			if missing != "" {
-				g.report.warnf(s.Name, "goes on without the disk at %s; if that is mounted again, it hides what the service writes to %s from now on", missing, place)
-				g.forgetDisk(place.Path)
-			}
-			isAlwaysThere := now == "" || now == "/" || now == g.facts.OwnDisk
-			if !place.ReadOnly && !isAlwaysThere {
-				disks[place.Path] = now
-			}
+		next := g.draft(s)
+		gap := next.Gap(g.look)
+		if gap.Reason == datarecord.None || s.Consent.EmptyVolumes {
+			g.warnOfAbsentDisks(s, next)
+			next = g.asFound(s, next)
+			g.payForAbsent(s, next)
 		}
-		if d := g.record.Data[s.Name]; !maps.Equal(d.Disks, disks) {
-			d.Disks = disks
-			g.record.Data[s.Name] = d
+		g.store(s.Name, next)
+	}
+}
+
+func (g *diskGuard) warnOfAbsentDisks(s spec.Service, next datarecord.Service) {
+	for _, entry := range next.Places {
+		if entry.LacksDisk(g.look(entry.Path)) {
+			g.report.warnf(s.Name, "goes on without the disk at %s; if that is mounted again, it hides what the service writes to %s from now on", entry.MountPoint, entry.Name)
 		}
 	}
 }
 
-func (g *diskGuard) forgetDisk(dir string) {
-	for name, d := range g.record.Data {
-		d.Disks = maps.Clone(d.Disks)
-		delete(d.Disks, dir)
-		g.record.Data[name] = d
+// asFound returns the record of a service that starts on what its places have now.
+func (g *diskGuard) asFound(s spec.Service, draft datarecord.Service) datarecord.Service {
+	next := datarecord.Service{Loss: draft.Loss}
+	for _, entry := range draft.Places {
+		if _, isMounted := s.MountAt(entry.Target); isMounted {
+			entry.State, entry.MountPoint, entry.IsOptional = datarecord.Present, g.look(entry.Path).MountPoint, false
+			next.Places = append(next.Places, entry)
+		}
+	}
+	return next
+}
+
+// payForAbsent ends the debts that a service has taken over from its former name. It comes BEFORE its record is stored.
+func (g *diskGuard) payForAbsent(s spec.Service, next datarecord.Service) {
+	for owner := range g.facts.Debts {
+		theirs := g.debtsOfAbsent(owner)
+		left := state.Without(theirs.Places, func(debt datarecord.Place) bool {
+			return slices.ContainsFunc(next.Places, func(entry datarecord.Place) bool {
+				_, wasOwed := g.debtFor(s, entry)
+				return wasOwed && entry.Name == debt.Name
+			})
+		})
+		if len(left) < len(theirs.Places) {
+			g.store(owner, datarecord.Service{Loss: theirs.Loss, Places: left})
+		}
 	}
 }
 
-// checkStray warns of a mount whose target is probably mistyped.
-func (g *diskGuard) checkStray(service string) {
-	stray, found := g.facts.Strays[service]
-	if !found {
+// store makes no entry for a service that has never had data.
+func (g *diskGuard) store(service string, next datarecord.Service) {
+	d, isKnown := g.record.Data[service]
+	if !isKnown && len(next.Places) == 0 && next.Loss == "" {
 		return
 	}
-	g.report.warnf(service, "has written %s to its container, and nothing to %s at %s; when the container is replaced or removed, those of its files that look like data become leftovers, and the service starts without them; if that path is mistyped, first copy them to %[3]s with 'appctl exec -p %[4]s %[5]s cp -a DIRECTORY/. %[3]s'",
-		size.Human(stray.Bytes), stray.Place, stray.Place.Target, g.facts.Local.Group, service)
+	d.Record, d.Disks = next, nil
+	for _, entry := range next.Places {
+		isAlwaysThere := entry.MountPoint == "" || entry.MountPoint == "/" || entry.MountPoint == g.facts.OwnDisk
+		if entry.Path == "" || isAlwaysThere {
+			continue
+		}
+		if d.Disks == nil {
+			d.Disks = map[string]string{}
+		}
+		d.Disks[entry.Path] = entry.MountPoint
+	}
+	g.record.Data[service] = d
+}
+
+// checkArrivals fails if owed data would be put below the mount point of a disk that is missing. The disk would hide it.
+func (g *diskGuard) checkArrivals() error {
+	for _, s := range g.request.Services {
+		if gap := g.gap(s); gap.Reason == datarecord.NoDisk && gap.Place.IsOwed() {
+			return errors.New("service " + s.Name + " " + gap.Text(g.facts.Local.Group, s.Name))
+		}
+	}
+	return nil
 }

@@ -9,39 +9,9 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/model/datarecord"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
-
-func TestAServiceDoesNotStartWithoutTheDiskOfItsDirectory(t *testing.T) {
-	f := trialOf(service("db", "/data=/srv/disk/db", "/music=/srv/music:ro", "/plain=/var/plain"))
-	f.Disks, f.OwnDisk = map[string]string{"/srv/disk/db": "/srv/disk", "/srv/music": "/srv/music", "/var/plain": "/var"}, "/var"
-	f.Record = planOf(t, f).Record
-	runs(f, f.Services[0]).IsActive = false
-	require.Equal(t, map[string]string{"/srv/disk/db": "/srv/disk"}, f.Record.Data["db"].Disks)
-
-	f.Disks = map[string]string{"/srv/disk/db": "/srv/disk/db", "/srv/music": "/"}
-	require.NoError(t, planOf(t, f).Refusal(), "it has got a disk of its own")
-	f.Disks["/srv/disk/db"] = "/"
-	require.ErrorContains(t, planOf(t, f).Refusal(), "nothing is mounted at /srv/disk;")
-	require.ErrorContains(t, CheckData(f, f.Services[0]), "has lost /srv/disk/db", "its backup would be empty")
-	require.ErrorContains(t, Confirm(f, f.Services[0]), "has lost /srv/disk/db", "it may have gone since the plan")
-	f.Purpose = spec.Boot
-	for range 2 {
-		p := planOf(t, f)
-		require.Contains(t, p.Updates[0].Obstacle, "has lost /srv/disk/db")
-		f.Record = p.Record
-	}
-
-	f.Purpose = spec.Trial
-	f.Record.Arrived = state.Arrived{Revision: 3, Locations: []string{"/srv/disk/db"}}
-	for _, consent := range []project.Consent{{EmptyVolumes: true, Revision: 2}, {Arriving: true, Revision: 3}} {
-		f.Services[0].Consent = consent
-		p := planOf(t, f)
-		require.NoError(t, p.Refusal())
-		require.Empty(t, p.Updates[0].Obstacle)
-		require.NotContains(t, fmt.Sprint(p.Record.Data["db"].Disks), "/srv/disk", "or boxd would not start it")
-	}
-}
 
 // withAnonymousVolume returns a container of a service whose only mount is an anonymous volume.
 func withAnonymousVolume(f *state.Facts, name, digit string) *state.Container {
@@ -118,8 +88,8 @@ func TestAServiceThatHasLostItsDiskCanBeStoppedAndNotStarted(t *testing.T) {
 	db.Digest, web.Digest = "db", "web"
 	f := trialOf(db, web)
 	f.Record.NoteSettled(f.Request)
-	f.Record.Data["db"] = state.Data{Disks: map[string]string{"/srv/disk/db": "/srv/disk"}}
-	f.Disks, f.Preview = map[string]string{"/srv/disk/db": "/"}, true
+	f.Record.Data["db"] = state.Data{File: datarecord.File{Disks: map[string]string{"/srv/disk/db": "/srv/disk"}}} // as release 0.8.0 has it
+	f.Disks, f.Preview = mounted("/srv/disk/db", "/"), true
 	f.Services[0].Changed = false
 	require.ErrorContains(t, planOf(t, f).Refusal(), "has lost /srv/disk/db")
 

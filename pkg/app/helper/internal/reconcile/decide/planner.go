@@ -43,6 +43,9 @@ func newPlanner(f *state.Facts) *planner {
 	record := new(f.Record.Clone())
 	request := &request{Request: f.Request, record: record}
 	request.Services = slices.Clone(f.Services)
+	for _, s := range f.Services {
+		record.NoteDebt(s.Name, f.Debts[s.Name])
+	}
 	report := &report{}
 	containers := &containerView{facts: f, remaining: f.Containers}
 	ops := &operationList{containers: containers}
@@ -66,7 +69,7 @@ func newPlanner(f *state.Facts) *planner {
 	networks := &networkPlanner{facts: f, request: request, report: report, containers: containers, ops: ops, comparison: comparison, migrations: migrations}
 	requirements := &requirementGuard{f, request, report, containers, networks}
 	images := &imagePlanner{f, record, request, ops, migrations}
-	steps := &stepWriter{facts: f, request: request, report: report, containers: containers, comparison: comparison, places: places, disks: disks, networks: networks}
+	steps := &stepWriter{facts: f, request: request, report: report, containers: containers, comparison: comparison, places: places, networks: networks}
 	removal := &removalPlanner{f, record, request, report, containers, ops, comparison, migrations, networks, images, steps}
 	updates := &updatePlanner{f, record, request, containers, ops, comparison, migrations, places, renames, files, losses, sharing, irreversible, adoption, networks, images, steps, removal}
 	restores := &restorePlanner{f, record, request, report, containers, ops, holds, comparison, migrations}

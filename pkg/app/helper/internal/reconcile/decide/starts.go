@@ -64,6 +64,9 @@ func (g *restartGuard) check(service string) error {
 	if g.facts.Hold.Has(service) {
 		return BusyError{g.facts.Hold.Explain(g.facts.Local.Group, service)}
 	}
+	if lack := g.facts.Wants[service].LacksData; lack != "" { // boxd would refuse the start only after the stop
+		return fmt.Errorf("service %s %s", service, lack)
+	}
 	if c := g.migrations.protector(service); c != nil {
 		return StillMigrating(c)
 	}
@@ -117,12 +120,12 @@ func OneOff(f *state.Facts, name string) (spec.Service, error) {
 }
 
 // Standby returns the container that the unit of a service with standbys starts. That is nil while the unit has to wait:
-// until a plan has created it, the node has its secrets, and the services that the node has lost are gone.
+// until a plan has created it, the node has its secrets and its data, and the services that the node has lost are gone.
 func Standby(status state.Status, r spec.Request, name string) (*state.Container, error) {
 	own, w := status.Containers.Of(name), status.Wants[name]
 	othersLinger := slices.ContainsFunc(status.Containers.Active(), func(c *state.Container) bool { return !r.Includes(c.Service) })
 	switch {
-	case othersLinger, len(own) != 1, w.LacksSecret != "", w.IsHeld:
+	case othersLinger, len(own) != 1, w.LacksSecret != "", w.LacksData != "", w.IsHeld:
 		return nil, nil
 	case !r.Includes(name):
 		return nil, ErrNotAssigned

@@ -19,7 +19,6 @@ type stepWriter struct {
 	containers *containerView
 	comparison *comparer
 	places     *placeFinder
-	disks      *diskGuard
 	networks   *networkPlanner
 
 	shown []project.Problem
@@ -107,7 +106,7 @@ func (w *stepWriter) describeLeft(service string) (all []project.Data) {
 
 func (w *stepWriter) show(service string, step project.Step, order spec.Order) {
 	step.Leaves = w.describeLeft(service)
-	w.disks.checkStray(service)
+	checkStray(w.facts, w.report, service)
 	text := describeAction(step.Action, order)
 	s, _ := w.facts.Find(service)
 	switch {

@@ -152,6 +152,12 @@ func Install(f *state.Facts, arrivals []state.Arrival, swaps []state.Swap) (Plan
 	if err != nil {
 		return Plan{}, err
 	}
+	if err := p.disks.checkArrivals(); err != nil {
+		return Plan{}, err
+	}
+	for _, a := range arrivals { // BEFORE the arrival that pays it is recorded
+		p.record.NoteDebt(a.Service, f.Debts[a.Service])
+	}
 	for _, u := range usersOf(f.Containers, places) {
 		hold.Services = append(hold.Services, u.Service)
 	}

@@ -45,7 +45,7 @@ func TestAnyHistoryOfANode(t *testing.T) {
 				}
 			}
 			t.Log(counts)
-			for _, outcome := range []string{"deployed", "refused", "reverted", "partly reverted", "resumed", "superseded", "crash", "backup", "arrival", "move", "restored", "undone", "failed restore", "stop", "missing disk", "restarted", "refused restart"} {
+			for _, outcome := range []string{"deployed", "refused", "reverted", "partly reverted", "resumed", "superseded", "crash", "backup", "arrival", "move", "restored", "undone", "failed restore", "stop", "missing disk", "recovery", "recovered", "given up", "recovery without its disk", "restarted", "refused restart"} {
 				require.True(t, counts[outcome] > 0 || testing.Short(), "no step was of the kind %q", outcome)
 			}
 		})
@@ -135,6 +135,8 @@ func (o *operator) step() {
 		o.stopAndStart()
 	case n < 55:
 		o.bootWithoutDisk()
+	case n < 57:
+		o.recover()
 	case n < 62:
 		o.note("clients")
 		o.pass(time.Minute)

@@ -16,6 +16,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/state"
 	"github.com/corebox-os/corebox/pkg/model/condition"
+	"github.com/corebox-os/corebox/pkg/model/datarecord"
 	"github.com/corebox-os/corebox/pkg/model/httpprobe"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -56,6 +57,7 @@ type node struct {
 	disk   map[string]*directory // by location
 	// fallsThrough is the mount point that secondDisk is below while that is not mounted.
 	fallsThrough string
+	debts        datarecord.Group // as noded has copied them from the store
 
 	group     string // as the planner sees it, if that is not shop
 	record    state.Record
@@ -153,7 +155,9 @@ func (n *node) Status(_ context.Context, r spec.Request) (state.Status, error) {
 	}
 	status := state.Status{Now: n.now, Wants: map[string]condition.Want{}}
 	for _, s := range r.Services {
-		status.Wants[s.Name] = condition.Want{Group: "shop", Service: s.Name, Scale: s.Replicas, Once: s.Once, MayEnd: s.Once, IsHeld: n.hold.Has(s.Name), IsStopped: s.IsStopped()}
+		w := condition.Want{Group: "shop", Service: s.Name, Scale: s.Replicas, Once: s.Once, MayEnd: s.Once, IsHeld: n.hold.Has(s.Name), IsStopped: s.IsStopped()}
+		w.LacksData = n.record.Data[s.Name].Service().With(n.debts[s.Name]).Gap(n.look).Text("shop", s.Name)
+		status.Wants[s.Name] = w
 	}
 	for _, b := range n.boxes {
 		c, now := b.Container, &container.State{Status: b.status, ExitCode: b.exitCode, Error: b.failure, Health: n.health(b)}
@@ -172,7 +176,8 @@ func (n *node) Observe(ctx context.Context, r spec.Request) (*state.Facts, error
 	f := &state.Facts{
 		Status: status, Request: r, Local: project.Local{Group: cmp.Or(n.group, "shop")}, Record: n.record.Clone(), Hold: n.hold, IsDefined: n.isDefined, Unreadable: n.damage,
 		Others:  state.Containers{{Name: "other-db-1", Project: "other", IsActive: true, Mounts: []spec.Place{placeAt("/data", foreignVolume)}}},
-		Written: map[string]bool{}, Stamps: map[string]string{}, Parts: map[string]spec.Service{}, Disks: map[string]string{secondDisk: cmp.Or(n.fallsThrough, secondDisk)},
+		Written: map[string]bool{}, Stamps: map[string]string{}, Parts: map[string]spec.Service{}, Debts: n.debts,
+		Disks: map[string]datarecord.Disk{secondDisk: n.look(secondDisk)},
 	}
 	if n.damage != nil {
 		f.Record = state.Record{}.Clone()
@@ -196,6 +201,10 @@ func (n *node) Observe(ctx context.Context, r spec.Request) (*state.Facts, error
 		}
 	}
 	return f, nil
+}
+
+func (n *node) look(string) datarecord.Disk {
+	return datarecord.Disk{MountPoint: cmp.Or(n.fallsThrough, secondDisk)}
 }
 
 func placeAt(target, source string) spec.Place {

@@ -15,6 +15,7 @@ type oracle struct {
 	history   [][]string
 
 	owed [roles]string // the location that has a role's acknowledged records
+	lost [roles]bool   // a role's records were on a lost node, and are neither restored nor given up
 
 	// Of the command that runs:
 	givenUp                     [roles]string
@@ -56,6 +57,8 @@ func (n *node) checkStart(b *box) {
 	if !b.writes() {
 		return
 	}
+	n.check(!n.lost[b.role], "%s starts without the records of the lost node", b.Name)
+	n.check(n.fallsThrough == "" || b.location() != secondDisk, "%s starts without its disk", b.Name)
 	n.checkRestoredData(b)
 	owed := n.owed[b.role]
 	n.check(owed == "" || owed == b.location(), "%s starts without the records in %s", b.Name, owed)

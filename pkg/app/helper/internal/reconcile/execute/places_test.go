@@ -31,8 +31,9 @@ func (o *operator) bootWithoutDisk() {
 	o.fallsThrough = "/"
 	for range 2 {
 		err := o.converge(context.Background(), spec.Boot)
-		o.check(err != nil && !slices.ContainsFunc(o.boxes, isOnDisk), "a service starts without its disk, or that is not reported")
+		o.check(err != nil, "a boot does not report the missing disk")
 	}
+	o.tryToStart()
 	o.fallsThrough = ""
 	o.checkRuns("the disk has come back", o.converge(context.Background(), spec.Boot))
 }

@@ -9,12 +9,14 @@ import (
 
 	"github.com/containerd/errdefs"
 	"github.com/docker/compose/v5/pkg/api"
+	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/client"
 
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/containerfs"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/observe"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/base/size"
 	"github.com/corebox-os/corebox/pkg/model/condition"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -115,6 +117,25 @@ func (s *survey) containerData(ctx context.Context, boxd client.APIClient, l pro
 		}
 	}
 	return all, nil
+}
+
+// InContainers names the data that some services of a group seem to keep in their containers, by service.
+func InContainers(ctx context.Context, boxd client.APIClient, l project.Local, services []string) (map[string][]string, error) {
+	list, err := boxd.ContainerList(ctx, client.ContainerListOptions{All: true, Filters: client.Filters{}.Add("label", project.GroupLabel+"="+l.Group)})
+	if err != nil {
+		return nil, fmt.Errorf("cannot list the containers: %w", err)
+	}
+	isOfAnother := func(c container.Summary) bool { return !slices.Contains(services, c.Labels[condition.ServiceLabel]) }
+	s := survey{containers: slices.DeleteFunc(list.Items, isOfAnother)}
+	all, err := s.containerData(ctx, boxd, l)
+	if err != nil {
+		return nil, err
+	}
+	names := map[string][]string{}
+	for _, d := range all {
+		names[d.Services[0]] = append(names[d.Services[0]], fmt.Sprintf("%s (%s)", d.Name, size.Human(d.Bytes)))
+	}
+	return names, nil
 }
 
 // describeUnmounted makes a path that the container has chosen safe for a terminal.

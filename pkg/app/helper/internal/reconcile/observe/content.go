@@ -18,6 +18,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/state"
 	"github.com/corebox-os/corebox/pkg/box/hostpath"
+	"github.com/corebox-os/corebox/pkg/model/datarecord"
 )
 
 // maxStamped bounds the walk for a stamp, during which the service is stopped.
@@ -48,7 +49,7 @@ func (v observation) inspectData() {
 		}
 		found, exists := v.Volumes[p.Volume]
 		switch {
-		case v.Record.MissingDisk(p.Path, v.Disks[p.Path]) != "":
+		case v.LacksDisk(p.Path):
 			v.Written[p.Location] = true
 		case p.Shipped != "":
 			v.Written[p.Location] = tree.IsWritten(p.Shipped)
@@ -138,12 +139,12 @@ func (v observation) findDisks() error {
 	if err != nil {
 		return err
 	}
-	v.Disks, v.OwnDisk = map[string]string{}, points.Of(v.filesDir)
+	v.Disks, v.OwnDisk = map[string]datarecord.Disk{}, points.Of(v.filesDir)
 	for _, p := range v.Places() {
 		found, exists := v.Volumes[p.Volume]
 		isOfEngine := exists && found.BoundPath() == ""
 		if filepath.IsAbs(p.Path) && p.Shipped == "" && !isOfEngine {
-			v.Disks[p.Path] = points.Of(p.Path)
+			v.Disks[p.Path] = points.Look(p.Path)
 		}
 	}
 	return nil

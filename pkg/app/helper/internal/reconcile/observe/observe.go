@@ -29,6 +29,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/box/hostpath"
 	"github.com/corebox-os/corebox/pkg/box/hostport"
 	"github.com/corebox-os/corebox/pkg/model/condition"
+	"github.com/corebox-os/corebox/pkg/model/datarecord"
 	"github.com/corebox-os/corebox/pkg/model/lockout/survey"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -106,8 +107,9 @@ func (o Observer) begin(r spec.Request) observation {
 	r.Services = slices.Clone(r.Services)
 	facts := &state.Facts{Request: r, Local: o.Local, Volumes: map[string]state.Volume{}}
 	facts.Now, facts.Wants = time.Now(), map[string]condition.Want{}
+	mounts := census.NewMounts()
 	for _, s := range r.Services {
-		facts.Wants[s.Name] = census.WantOf(o.Local, *s.Service)
+		facts.Wants[s.Name] = census.WantOf(o.Local, *s.Service, mounts)
 	}
 	return observation{facts, o.Engine, RealPath(o.Local.Path(project.FilesDir))}
 }
@@ -200,6 +202,8 @@ func (v observation) readState() {
 	v.Record, v.Unreadable = v.load(v.Local)
 	v.Record.Note(v.Containers)
 	v.Unreadable = cmp.Or(v.Unreadable, state.Read(v.Local, project.JournalFile, &v.Journal))
+	debts, err := datarecord.ReadDebts(v.Local.Root)
+	v.Debts, v.Unreadable = debts[v.Local.Group], cmp.Or(v.Unreadable, err)
 	v.Hold, v.IsDefined = v.Local.Hold(), Exists(v.Local.Path(spec.ComposeFile))
 	v.Booted, v.Neighbours, v.Donor = map[string]bool{}, map[string]state.Neighbour{}, state.Record{}.Clone()
 	for _, s := range v.Services {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/model/condition"
+	"github.com/corebox-os/corebox/pkg/model/datarecord"
 	"github.com/corebox-os/corebox/pkg/model/lockout"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -69,10 +70,14 @@ type Facts struct {
 	// Postgres has the major versions of the data directories in each written location. It is known only to a trial that changes a service with such an image.
 	Postgres map[string][]string
 
-	// Disks has the mount point that each directory of the node among Places is below now, by its path. OwnDisk is the project's.
-	Disks   map[string]string
+	// Disks has the file system that each path of the node among Places is on now. OwnDisk is the project's mount point.
+	Disks   map[string]datarecord.Disk
 	OwnDisk string
-	Strays  map[string]Stray // by service; known only to a preview
+	Debts   datarecord.Group // that the cluster has to the project's services, on whichever node
+
+	// InContainers names, by service, the data that is in no mount. It is known only to a preview, of the services that leave.
+	InContainers map[string][]string
+	Strays       map[string]Stray // by service; known only to a preview
 
 	Paths      map[string]Path    // the node's paths that the services or the journal name
 	Interfaces map[string]bool    // the node's interfaces that networks need

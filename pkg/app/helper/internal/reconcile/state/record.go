@@ -15,7 +15,7 @@ import (
 	"github.com/moby/moby/api/types/mount"
 
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/spec"
-	"github.com/corebox-os/corebox/pkg/box/hostpath"
+	"github.com/corebox-os/corebox/pkg/model/datarecord"
 )
 
 // A Record is what the engine cannot tell, or would forget with a container. Its slices and inner maps are
@@ -98,19 +98,8 @@ type Data struct {
 	SettledIn string `json:"settledIn,omitempty"`
 	// Deleted are the volumes of Places that were once missing. Compose may have created them again, empty.
 	Deleted []string `json:"deleted,omitempty"`
-	// Disks has the mount point of each of its directories that is on a disk of its own, by the directory's path.
-	// boxd starts no container of the service while such a disk is missing.
-	Disks map[string]string `json:"disks,omitempty"`
-}
-
-// MissingDisk returns the mount point that a directory was below, if it is now on an outer file system, or else "".
-func (r Record) MissingDisk(dir, now string) string {
-	for _, d := range r.Data {
-		if hostpath.HasLostDisk(d.Disks[dir], now) {
-			return d.Disks[dir]
-		}
-	}
-	return ""
+	// File says of each place whether it has its data. boxd and noded read that too.
+	datarecord.File
 }
 
 // Has reports whether one of the places is at a location.
@@ -260,7 +249,7 @@ type Start struct {
 func (r Record) NoteStart(containers Containers, start Start) {
 	name, image := containers[0].Service, containers[0].Image
 	before := r.Data[name]
-	now := Data{Repository: image.Repository(), Writable: slices.Clone(before.Writable), Succeeds: before.Succeeds, Disks: before.Disks}
+	now := Data{Repository: image.Repository(), Writable: slices.Clone(before.Writable), Succeeds: before.Succeeds, File: before.File}
 	for _, c := range containers {
 		now.Targets = append(now.Targets, c.Targets...)
 		for _, p := range c.Mounts {

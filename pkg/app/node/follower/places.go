@@ -1,0 +1,150 @@
+//go:build !client
+
+package follower
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/sirupsen/logrus"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/pkg/app/store/keys"
+	"github.com/corebox-os/corebox/pkg/app/store/records"
+	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/model/datarecord"
+	"github.com/corebox-os/corebox/pkg/model/layout"
+	"github.com/corebox-os/corebox/pkg/model/project"
+)
+
+// Places copies the records of data between a node and the store: the cluster's debts to the node, so that a boot needs no
+// quorum, and the node's records to the store.
+type Places struct {
+	Root, Node string
+	Store      clientv3.KV
+	Log        *logrus.Entry
+	// Lock is shared by all Places of a node, so that an earlier read never overwrites a later one.
+	Lock *sync.Mutex
+}
+
+// publishTimeout is how long the end of a turn waits for the store. The next Sync makes up for a failure.
+const publishTimeout = 3 * time.Second
+
+// Around gives a turn the debts BEFORE it can start a service, and gives the store the result BEFORE the turn is reported.
+func (p Places) Around(machine Machine) Machine {
+	return func(ctx context.Context, request Request) (Reply, error) {
+		if request.Verb == Try {
+			if err := p.Sync(ctx); err != nil {
+				return Reply{}, err
+			}
+		}
+		reply, err := machine(ctx, request)
+		if request.Verb == Revert && request.Resume && err == nil {
+			brief, cancel := context.WithTimeout(ctx, publishTimeout)
+			defer cancel()
+			_ = p.Sync(brief) // see publishTimeout
+		}
+		return reply, err
+	}
+}
+
+// Sync fails if the node may lack a debt. A store that refuses the node's records, as one of release 0.8.0 does, is no failure.
+func (p Places) Sync(ctx context.Context) error {
+	p.Lock.Lock()
+	defer p.Lock.Unlock()
+	reply, err := keys.Commit(ctx, p.Store, nil, clientv3.OpGet(layout.Owed, clientv3.WithPrefix()), clientv3.OpGet(layout.Places+p.Node))
+	if err != nil {
+		return fmt.Errorf("cannot read which data is owed: %w", err)
+	}
+	debts, published := datarecord.Groups{}, map[string]datarecord.Groups{}
+	for _, kv := range reply.Responses[0].GetResponseRange().Kvs {
+		records.Decode(debts, layout.Owed, string(kv.Key), kv.Value)
+	}
+	for _, kv := range reply.Responses[1].GetResponseRange().Kvs {
+		records.Decode(published, layout.Places, string(kv.Key), kv.Value)
+	}
+	if err := p.keepDebts(debts); err != nil {
+		return fmt.Errorf("cannot record which data is owed: %w", err)
+	}
+	if err := p.publish(ctx, debts, published[p.Node]); err != nil {
+		p.Log.WithError(err).Debug("cannot publish the records of data")
+	}
+	return nil
+}
+
+func (p Places) keepDebts(debts datarecord.Groups) error {
+	name := filepath.Join(p.Root, datarecord.DebtsFile)
+	old, err := os.ReadFile(name)
+	text, _ := json.Marshal(debts) // no field can fail
+	switch {
+	case len(debts) == 0 && errors.Is(err, fs.ErrNotExist), bytes.Equal(old, text):
+		return nil
+	case len(debts) == 0:
+		return os.Remove(name)
+	}
+	if err := os.MkdirAll(filepath.Dir(name), 0o755); err != nil {
+		return err
+	}
+	return atomicfile.Write(name, text, 0o600)
+}
+
+// publish leaves a group as it was while that is on trial, because a revert may take a restore back.
+func (p Places) publish(ctx context.Context, debts, before datarecord.Groups) error {
+	next := datarecord.Groups{}
+	for _, l := range project.Locals(p.Root) {
+		wasOnTrial := slices.Contains(project.GroupsOnTrial(p.Root), l.Group)
+		group, err := publicRecords(l, debts[l.Group])
+		if err != nil || wasOnTrial || slices.Contains(project.GroupsOnTrial(p.Root), l.Group) { // the planner reports what is damaged
+			group = before[l.Group]
+		}
+		if len(group) > 0 {
+			next[l.Group] = group
+		}
+	}
+	old, _ := json.Marshal(before) // no field can fail
+	text, _ := json.Marshal(next)
+	if bytes.Equal(old, text) || len(before)+len(next) == 0 {
+		return nil
+	}
+	member := clientv3.Compare(clientv3.ModRevision(layout.Nodes+p.Node), ">", 0)
+	_, err := keys.Commit(ctx, p.Store, []clientv3.Cmp{member}, clientv3.OpPut(layout.Places+p.Node, string(text)))
+	return err
+}
+
+// publicRecords returns the records of the services that the node has, and of any other whose debt it has paid.
+func publicRecords(l project.Local, debts datarecord.Group) (datarecord.Group, error) {
+	a, err := l.Assignment()
+	if err != nil {
+		return nil, err
+	}
+	isAssigned := map[string]bool{}
+	for _, s := range a.Services {
+		isAssigned[s.Name] = true
+	}
+	hidden := sync.OnceValue(l.Hidden)
+	group := datarecord.Group{}
+	for _, name := range slices.Concat(slices.Collect(maps.Keys(isAssigned)), slices.Collect(maps.Keys(debts))) {
+		record, err := datarecord.Read(l, name)
+		if err != nil {
+			return nil, err
+		}
+		hasPaid := record.Loss != "" && record.Loss == debts[name].Loss && !record.Owes()
+		switch {
+		case isAssigned[name] && (len(record.Places) > 0 || record.Loss != ""):
+			group[name] = record.Public(func(text string) string { return project.Redact(text, hidden()) })
+		case hasPaid:
+			group[name] = datarecord.Service{Loss: record.Loss}
+		}
+	}
+	return group, nil
+}

@@ -1,0 +1,44 @@
+package hostpath
+
+import (
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+	"slices"
+	"syscall"
+
+	"github.com/corebox-os/corebox/pkg/model/datarecord"
+	"github.com/corebox-os/corebox/pkg/model/project"
+)
+
+// Look returns the file system that a path is on now. The path need not exist, and has no symbolic links.
+func (all Points) Look(name string) datarecord.Disk {
+	return datarecord.Disk{MountPoint: all.Of(name), IsBlank: isBlank(name)}
+}
+
+// isBlank is false in doubt. It does not count the directory that mkfs leaves.
+func isBlank(name string) bool {
+	dir, err := os.OpenFile(name, os.O_RDONLY|syscall.O_DIRECTORY, 0)
+	if err != nil {
+		return errors.Is(err, fs.ErrNotExist)
+	}
+	defer func() { _ = dir.Close() }() // it was only read
+	names, err := dir.Readdirnames(2)
+	return errors.Is(err, io.EOF) || slices.Equal(names, []string{"lost+found"})
+}
+
+// FindGap returns why a deployed service must not start now. It calls points only if the service has data in a path of the node.
+// A record that cannot be read prevents no start, and the node's planner reports it.
+func FindGap(l project.Local, service string, points func() (Points, error)) (gap datarecord.Gap, err error) {
+	record, _ := datarecord.ReadWithDebt(l, service)
+	gap = record.Gap(func(path string) datarecord.Disk {
+		var all Points
+		all, err = points()
+		if err != nil {
+			return datarecord.Disk{}
+		}
+		return all.Look(path)
+	})
+	return gap, err
+}

@@ -1,0 +1,97 @@
+// Package datarecord has the record of each place of data: where it is mounted, and whether its data is present or owed
+// from a backup. A node's planner writes the record, boxd and noded read it, the store has a copy, and the cluster
+// saves that. Only node.go does I/O. The JSON is a promise; see docs/data.md and docs/adr/0201-records-of-data.md.
+package datarecord
+
+import (
+	"maps"
+	"slices"
+)
+
+// A State says whether a place has its data. Any state but Present counts as Owed, also one of a later release.
+type State string
+
+// The states.
+const (
+	Present State = "present" // the place has the data, or the owner has given up what it lacks
+	Owed    State = "owed"    // the data was on a node that is lost, and no restore has brought it back
+)
+
+// A Place is a volume, a directory or a file in which a service keeps data.
+type Place struct {
+	Name   string `json:"name"`             // as project.Service.Data has it
+	Target string `json:"target,omitempty"` // in the container
+	// Path is where the node has it, without symbolic links. A volume in the engine's own storage has none.
+	Path string `json:"path,omitempty"`
+	// MountPoint is that of the file system with the data. For owed data it is where the lost node had its disk.
+	MountPoint string `json:"mountPoint,omitempty"`
+	State      State  `json:"state"`
+	// IsOptional says that owed data is paid by any restore of its service. A dump, for example, need not fill all places.
+	IsOptional bool `json:"optional,omitempty"`
+}
+
+// IsOwed reports whether the data has yet to come back.
+func (p Place) IsOwed() bool { return p.State != Present }
+
+// A Service is the record of one service's places. Its slice is never changed in place.
+type Service struct {
+	// Loss is the ID of the last lost node or cluster that has had the service's data. A node takes up the debts of a loss once.
+	Loss   string  `json:"loss,omitempty"`
+	Places []Place `json:"places,omitempty"`
+}
+
+// Owes reports whether any of its data is owed.
+func (s Service) Owes() bool { return slices.ContainsFunc(s.Places, Place.IsOwed) }
+
+// With returns the record after the node has learnt of a service's debt, which may be the zero value.
+func (s Service) With(debt Service) Service {
+	switch {
+	case debt.Loss == "":
+		return s
+	case debt.Loss != s.Loss: // what the node has is from an earlier time
+		return debt
+	}
+	s.Places = slices.Clone(s.Places)
+	for i, p := range s.Places {
+		at := slices.IndexFunc(debt.Places, p.Is)
+		if p.IsOwed() && at >= 0 { // the owner may have decided to do without the disk
+			s.Places[i].MountPoint = debt.Places[at].MountPoint
+		}
+	}
+	return s
+}
+
+// Is reports whether two records of one service are about the same place. The name of a volume may differ between nodes.
+func (p Place) Is(other Place) bool {
+	if p.Target != "" && other.Target != "" {
+		return p.Target == other.Target
+	}
+	return p.Name == other.Name
+}
+
+// Public returns the record for the store, where everybody can read it. redact hides the values of variables.
+func (s Service) Public(redact func(string) string) Service {
+	s.Places = slices.Clone(s.Places)
+	for i, p := range s.Places {
+		s.Places[i].Name, s.Places[i].Target, s.Places[i].Path = redact(p.Name), redact(p.Target), ""
+	}
+	return s
+}
+
+// A Group has the records of an application, by service.
+type Group map[string]Service
+
+// Groups are the records of several applications, by name: all that one node has, or all debts of a cluster.
+type Groups map[string]Group
+
+// Unpaid returns the debts of an application that no node has paid. It takes the records of all nodes.
+func Unpaid(application string, debts Group, byNode map[string]Groups) Group {
+	unpaid := maps.Clone(debts)
+	for _, groups := range byNode {
+		maps.DeleteFunc(unpaid, func(service string, debt Service) bool {
+			record := groups[application][service]
+			return record.Loss == debt.Loss && !record.Owes()
+		})
+	}
+	return unpaid
+}

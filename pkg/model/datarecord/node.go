@@ -1,0 +1,71 @@
+package datarecord
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/corebox-os/corebox/pkg/model/project"
+)
+
+const (
+	// FilePrefix + SERVICE, in a group's directory, is a File among other keys. The node's planner writes it.
+	FilePrefix = "places."
+	// DebtsFile has the cluster's debts as Groups, for as long as there are any. noded writes it.
+	DebtsFile = "/var/lib/corebox/owed.json"
+)
+
+// A File is a service's record as its node stores it.
+type File struct {
+	Record Service `json:"record,omitzero"`
+	// Disks has the mount point of each path on a disk of its own. Release 0.8.0 knows only this key, and drops the other.
+	Disks map[string]string `json:"disks,omitempty"`
+}
+
+// Service returns the record, also of a file that release 0.8.0 has written.
+func (f File) Service() Service {
+	if len(f.Record.Places) > 0 {
+		return f.Record
+	}
+	for _, path := range slices.Sorted(maps.Keys(f.Disks)) {
+		f.Record.Places = append(f.Record.Places, Place{Name: path, Path: path, MountPoint: f.Disks[path], State: Present})
+	}
+	return f.Record
+}
+
+// ReadDebts returns nil for a node whose cluster has none.
+func ReadDebts(root string) (debts Groups, err error) {
+	return readJSON[Groups](filepath.Join(root, DebtsFile))
+}
+
+// Read returns what a node's planner has stored of a service, which is the zero value before its first plan.
+func Read(l project.Local, service string) (Service, error) {
+	file, err := readJSON[File](l.Path(FilePrefix + service))
+	return file.Service(), err
+}
+
+// ReadWithDebt is Read with the debt that the planner has yet to take up. With an error it returns what it could read.
+func ReadWithDebt(l project.Local, service string) (Service, error) {
+	record, unread := Read(l, service)
+	debts, err := ReadDebts(l.Root)
+	return record.With(debts[l.Group][service]), errors.Join(unread, err)
+}
+
+func readJSON[T File | Groups](name string) (value T, err error) {
+	text, err := os.ReadFile(name)
+	if errors.Is(err, fs.ErrNotExist) {
+		return value, nil
+	}
+	if err == nil {
+		err = json.Unmarshal(text, &value)
+	}
+	if err != nil {
+		return value, fmt.Errorf("cannot read %s: %w", name, err)
+	}
+	return value, nil
+}
