@@ -52,7 +52,7 @@ func helpCall(topic []string) (name string, args []string) {
 	if len(topic) == 0 {
 		return "corebox", []string{"--help"}
 	}
-	hasVerbs := slices.Contains([]string{"appctl", "box", "docker", "etcdctl", "kvctl", "live", "nodectl", "updatectl", "vm"}, topic[0])
+	hasVerbs := slices.Contains([]string{"appctl", "box", "docker", "etcdctl", "kvctl", "live", "nodectl", "podman", "updatectl", "vm"}, topic[0])
 	if hasVerbs && len(topic) > 1 {
 		return topic[0], append([]string{"help"}, topic[1:]...)
 	}

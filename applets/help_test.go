@@ -12,7 +12,7 @@ import (
 var readAllHelp = sync.OnceValues(func() (map[string]checks.Command, error) {
 	all := map[string]checks.Command{}
 	for _, a := range Table() {
-		if original, ok := map[string]string{"docker": "box", "etcdctl": "kvctl"}[a.Name]; ok { // hundreds of processes less
+		if original, ok := map[string]string{"docker": "box", "podman": "box", "etcdctl": "kvctl"}[a.Name]; ok { // hundreds of processes less
 			defer func() { all[a.Name] = all[original] }()
 			continue
 		}

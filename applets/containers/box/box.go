@@ -1,4 +1,4 @@
-// Package box is the applet box, also called docker: the verbs, options and output of
+// Package box is the applet box, also called docker and podman: the verbs, options and output of
 // docker, which are docker's own, and what docker lacks.
 package box
 
@@ -41,6 +41,9 @@ func Main(c *cli.Call) error {
 func Run(c *cli.Call, compose func(command.Cli) *cobra.Command) error {
 	if c.Name == buildxPlugin {
 		return runAsBuildx(c)
+	}
+	if err := refuseForPodman(c); err != nil {
+		return err
 	}
 	return runWith(c, compose)
 }

@@ -34,6 +34,7 @@ func Table(docker func(*cli.Call) error) cli.Table {
 		{Name: "docker", Group: "containers", Summary: "Manage containers (alias of box)", Main: docker},
 		{Name: "install", Group: "node", Summary: "Copy files and set their mode and owner; with --disk, install corebox on a disk", Main: func(c *cli.Call) error { return install.Run(c, Names()) }},
 		{Name: "nodectl", Group: "node", Summary: "Inspect and manage this node", Main: func(c *cli.Call) error { return nodectl.Run(c, Names()) }},
+		{Name: "podman", Group: "containers", Summary: "Manage containers (alias of box, for the commands that podman shares with it)", Main: docker},
 	}
 }
 

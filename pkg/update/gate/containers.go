@@ -86,7 +86,7 @@ func staysWith(command []string, name string) bool {
 	if arguments[0] == "container" {
 		arguments = arguments[1:]
 	}
-	isClient := program == "box" || program == "docker"
+	isClient := program == "box" || program == "docker" || program == "podman"
 	stays := slices.Contains([]string{"follow", "start", "attach", "wait"}, arguments[0])
 	return isClient && stays && slices.Contains(arguments[1:], name)
 }

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"sync"
+
+	"github.com/corebox-os/corebox/pkg/box/commandline"
 )
 
 var word = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(?:"(?:\\.|[^"\\])*"|'[^']*'|\\.|\S)+`) })
@@ -33,7 +35,7 @@ func expand(command string, variables map[string]string) string {
 
 // parseCommand returns the verb of a command of box or docker, and the image that it pulls or runs.
 func parseCommand(words []string, variables map[string]string) (image Image, verb string) {
-	at := slices.IndexFunc(words, func(w string) bool { return path.Base(w) == "box" || path.Base(w) == "docker" })
+	at := slices.IndexFunc(words, commandline.IsClient)
 	if at < 0 {
 		return Image{}, ""
 	}
