@@ -256,7 +256,9 @@ func (e *Engine) bundle(r *Record) error {
 	if err := e.injectDevices(s, r.Host.DeviceRequests); err != nil {
 		return err
 	}
-	s.Linux.Resources.Unified = r.More.Unified
+	if s.Linux.Resources.Unified, err = cgroupFiles(r); err != nil {
+		return err
+	}
 	for size, limit := range r.More.Hugepages {
 		if countsHugepages() {
 			s.Linux.Resources.HugepageLimits = append(s.Linux.Resources.HugepageLimits, specs.LinuxHugepageLimit{Pagesize: size, Limit: limit})

@@ -17,8 +17,8 @@ func (d *draft) check(k kind) error {
 			if !slices.ContainsFunc(k.options, func(o option) bool { return o.key == l.key }) && !slices.Contains(k.keys, l.key) {
 				return fmt.Errorf("%s: %s= is not supported, or is misspelled", d.position(l), l.key)
 			}
-		case l.section == "Service" && k.section == "Container" && limitsCgroup(l.key):
-			d.warn("%s: %s= in [Service] does not apply to the container, which runs outside the service: use Memory=, PidsLimit=, Ulimit= or PodmanArgs=", d.position(l), l.key)
+		case l.section == "Service" && k.section == "Container" && limitsCgroup(l.key) && !ReachesContainer(l.key):
+			d.warn("%s: %s= in [Service] does not apply to the container, which runs outside the service; it gets only limits on memory, CPU and tasks, such as MemoryMax= and CPUQuota=. Use Ulimit= or PodmanArgs=", d.position(l), l.key)
 		case l.section == "Unit", l.section == "Service", strings.HasPrefix(l.section, "X-"):
 		case l.section == "Quadlet" && l.key == "DefaultDependencies":
 		case l.section == "Install" && slices.Contains([]string{"Alias", "WantedBy", "RequiredBy", "UpheldBy", "DefaultInstance"}, l.key):
@@ -26,6 +26,7 @@ func (d *draft) check(k kind) error {
 			d.warn("%s: %s= in [%s] is ignored", d.position(l), l.key, l.section)
 		}
 	}
+	d.checkAssignments(k)
 	if name := d.last(k.section, "ServiceName"); strings.ContainsAny(name, "/ \t") {
 		return fmt.Errorf("ServiceName=%s is not the name of a unit", name)
 	}

@@ -53,6 +53,7 @@ func container(d *draft, k kind) error {
 	if err := d.add(k); err != nil {
 		return err
 	}
+	d.limits()
 	if _, err := d.yes(k.section, "SecurityLabelDisable"); err != nil {
 		return err
 	}

@@ -75,7 +75,7 @@ func TestEveryKey(t *testing.T) {
 func TestValues(t *testing.T) {
 	for line, want := range map[string]string{
 		"[Service]\nExecStartPre=/prepare":    "[Service]\nExecStartPre=/prepare\n",
-		"[Service]\nMemoryMax=1G":             "line 4: MemoryMax= in [Service] does not apply to the container",
+		"[Service]\nIPAddressDeny=any":        "line 4: IPAddressDeny= in [Service] does not apply to the container",
 		"[Service]\nSlice=web.slice":          "Slice= in [Service] does not apply",
 		"[Service]\nType=forking":             "Type=forking is not supported",
 		"Secret=db":                           "Requires=corebox-secret@db.service",

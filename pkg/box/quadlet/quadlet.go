@@ -15,6 +15,7 @@ import (
 // "multi-user.target.wants/web.service".
 type Service struct {
 	Name, Text string
+	Source     string // the path of its file
 	Links      []string
 	Warnings   []string // about settings that have no effect
 }
@@ -41,7 +42,7 @@ func Convert(files []*File) ([]Service, error) {
 			err = fmt.Errorf("another file generates %s too: set ServiceName=", s.Name)
 		}
 		if err != nil {
-			wrong = append(wrong, fmt.Errorf("cannot generate a service from %s: %w", f.Path, err))
+			wrong = append(wrong, FileError{f.Path, err})
 			continue
 		}
 		services = append(services, s)
@@ -102,6 +103,9 @@ func (s set) service(f *File) (Service, error) {
 		}
 	}
 	for _, l := range f.lines {
+		if f.kind() == "container" && ReachesContainer(l.key) {
+			continue
+		}
 		// podman's default: the service has started once its container runs, as it has here anyway.
 		if notify := l.key == "Type" && l.value == "notify"; l.section == "Service" && l.key != "ExecStartPre" && !notify {
 			fmt.Fprintf(&out, "%s=%s\n", l.key, l.value)
@@ -109,7 +113,7 @@ func (s set) service(f *File) (Service, error) {
 	}
 	name := s.name(f) + ".service"
 	links, err := installed(f, name)
-	return Service{Name: name, Text: out.String(), Links: links, Warnings: d.warnings}, err
+	return Service{Name: name, Text: out.String(), Source: f.Path, Links: links, Warnings: d.warnings}, err
 }
 
 // name returns the name of a file's service, without the end.
@@ -145,7 +149,7 @@ func (d *draft) object(name, kind string) (string, error) {
 	}
 	f, ok := d.set[name]
 	if !ok {
-		return "", fmt.Errorf("cannot find %s", name)
+		return "", MissingError{name}
 	}
 	if service := d.set.name(f) + ".service"; !slices.Contains(d.needs, service) {
 		d.needs = append(d.needs, service)

@@ -51,6 +51,11 @@ func Ignored(in Input) (warnings []string) {
 			warnings = append(warnings, fmt.Sprintf("SecurityOpt %s is ignored: use MaskedPaths and ReadonlyPaths", option))
 		}
 	}
+	for key := range h.Annotations {
+		if strings.HasPrefix(key, CgroupAnnotation) && !in.CgroupV2 {
+			warnings = append(warnings, fmt.Sprintf("Annotation %s is ignored: it needs cgroup v2", key))
+		}
+	}
 	added, _ := normal(h.CapAdd)
 	for _, name := range added {
 		if !slices.Contains(in.Allowed, name) {
