@@ -20,28 +20,15 @@ import (
 
 // configure reads the flags and the configuration file.
 func configure(c *cli.Call) (settings *daemonconfig.Config, validate bool, err error) {
-	var file string
 	settings = daemonconfig.New()
 	own, _ := os.ReadFile("/proc/self/cgroup") // without it, the default stays
 	settings.Engine.Cgroup = cmp.Or(delegatedCgroup(string(own)), settings.Engine.Cgroup)
-	o := c.Options("", "boxd\nboxd -H unix:///run/docker.sock -H tcp://127.0.0.1:2375 --data-root /srv/boxd\nboxd --validate --config-file daemon.json")
-	o.ShortHelp()
-	o.Value(&file, 0, "config-file", "FILE", "configuration file (default "+daemonconfig.DefaultFile+")")
-	o.Flag(&validate, 0, "validate", "check the configuration and exit")
-	for _, f := range settings.Flags() {
-		o.Func(f.Set, f.Short, f.Name, f.Arg, f.Help)
-	}
-	operands, err := o.Parse()
+	c.Args = daemonconfig.AsDockerd(c.Args, os.Getenv("DOCKER_OPTS"))
+	invocation, err := settings.ParseFlags(c)
 	if err != nil {
 		return nil, false, err
 	}
-	if len(operands) > 0 {
-		return nil, false, cli.Usagef("unexpected argument %q", operands[0])
-	}
-	if _, err := settings.Level(); err != nil {
-		return nil, false, cli.Usagef("%w", err)
-	}
-	return settings, validate, settings.Load(file)
+	return settings, invocation.Validate, settings.Load(invocation.File)
 }
 
 func report(c *cli.Call, settings *daemonconfig.Config) error {

@@ -53,18 +53,8 @@ func (c *Config) check() (err error) {
 	if isDockerds(c.Engine.Root) { // it has directories of the same names there, with other contents
 		return fmt.Errorf("cannot use the data-root %s: it belongs to dockerd; choose another with --data-root", c.Engine.Root)
 	}
-	if _, err := c.Level(); err != nil {
+	if err := c.CheckValues(); err != nil {
 		return err
-	}
-	if err := c.Engine.Network.Check(); err != nil {
-		return fmt.Errorf("invalid network settings: %w", err)
-	}
-	logs := &container.HostConfig{LogConfig: c.Engine.Defaults.LogConfig}
-	if err := spec.Check(&container.Config{}, logs); err != nil {
-		return fmt.Errorf("invalid log-driver or log-opts: %w", err)
-	}
-	for _, warning := range spec.IgnoredLogOptions(logs.LogConfig) {
-		c.warn("log-opts: %s", warning)
 	}
 	in := spec.Input{Config: &container.Config{}, Host: &container.HostConfig{}, Seccomp: c.Engine.Seccomp}
 	if _, err := spec.Make(in); err != nil {
@@ -85,4 +75,22 @@ func isDockerds(root string) bool {
 		}
 	}
 	return !exists(root, "box.db") && exists(root, "image") && exists(root, "overlay2")
+}
+
+// CheckValues checks how the settings combine, as far as that needs no file of the host.
+func (c *Config) CheckValues() error {
+	if _, err := c.Level(); err != nil {
+		return err
+	}
+	if err := c.Engine.Network.Check(); err != nil {
+		return fmt.Errorf("invalid network settings: %w", err)
+	}
+	logs := &container.HostConfig{LogConfig: c.Engine.Defaults.LogConfig}
+	if err := spec.Check(&container.Config{}, logs); err != nil {
+		return fmt.Errorf("invalid log-driver or log-opts: %w", err)
+	}
+	for _, warning := range spec.IgnoredLogOptions(logs.LogConfig) {
+		c.warn("log-opts: %s", warning)
+	}
+	return nil
 }

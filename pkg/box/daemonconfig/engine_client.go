@@ -44,3 +44,9 @@ type addressPool struct {
 func logDrivers() []string {
 	return []string{"fluentd", "journald", "json-file", "local", "none", "syslog"}
 }
+
+// CheckValues leaves the settings of networks and logs to the node, which has the engine.
+func (c *Config) CheckValues() error {
+	_, err := c.Level()
+	return err
+}
