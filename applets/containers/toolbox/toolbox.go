@@ -2,7 +2,6 @@
 package toolbox
 
 import (
-	"bytes"
 	"cmp"
 	"crypto/sha256"
 	"errors"
@@ -12,14 +11,12 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"golang.org/x/term"
 
 	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/model/toolboxrc"
 )
-
-const defaultImage = "debian:stable"
 
 // Main runs a command or a shell in the user's container of an image, which persists.
 func Main(c *cli.Call) error {
@@ -28,7 +25,7 @@ func Main(c *cli.Call) error {
 	o := c.Options("[COMMAND [ARGUMENT...]]", "toolbox   # the node's root is at /media/root\ntoolbox --image alpine apk add tcpdump")
 	o.ShortHelp()
 	o.StopAtOperand()
-	o.Value(&image, 0, "image", "IMAGE", "container image (default: TOOLBOX_IMAGE in the environment, ~/.toolboxrc or /etc/default/toolbox, or "+defaultImage+")")
+	o.Value(&image, 0, "image", "IMAGE", "container image (default: TOOLBOX_IMAGE in the environment, ~/.toolboxrc or /etc/default/toolbox, or "+toolboxrc.DefaultImage+")")
 	o.Flag(&reset, 0, "reset", "delete the container, with all that was installed in it, and exit")
 	command, err := o.Parse()
 	if err != nil {
@@ -37,8 +34,12 @@ func Main(c *cli.Call) error {
 	if reset && len(command) > 0 {
 		return cli.Usagef("cannot run a command with --reset")
 	}
+	settings, err := readSettings(toolboxrc.SystemFile, filepath.Join(os.Getenv("HOME"), toolboxrc.UserFile))
+	if err != nil {
+		return err
+	}
 	if image = cmp.Or(image, os.Getenv("TOOLBOX_IMAGE")); image == "" {
-		if image, err = configuredImage("/etc/default/toolbox", filepath.Join(os.Getenv("HOME"), ".toolboxrc")); err != nil {
+		if image, err = settings.Image(); err != nil {
 			return err
 		}
 	}
@@ -54,6 +55,9 @@ func Main(c *cli.Call) error {
 		command = []string{"/bin/sh", "-c", "command -v bash > /dev/null && exec bash -l; exec /bin/sh -l"}
 	}
 	flags := []string{"docker", "exec", "--interactive"}
+	if settings.User != "" {
+		flags = append(flags, "--user", settings.User)
+	}
 	if term.IsTerminal(0) && term.IsTerminal(1) {
 		flags = append(flags, "--tty", "--env", "TERM")
 	}
@@ -82,33 +86,17 @@ func docker(c *cli.Call, args ...string) error {
 	return nil
 }
 
-// configuredImage reads files of NAME=VALUE lines, of which later ones win. It also knows
-// the two variables of CoreOS's toolbox.
-func configuredImage(files ...string) (string, error) {
-	var image, tag string
+// readSettings reads the files that exist, of which later ones win.
+func readSettings(files ...string) (*toolboxrc.Settings, error) {
+	settings := new(toolboxrc.Settings)
 	for _, file := range files {
 		text, err := os.ReadFile(file)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return "", cli.Cannot("read", file, err)
+			return nil, cli.Cannot("read", file, err)
 		}
-		for i, line := range strings.Split(string(bytes.TrimPrefix(text, []byte("\ufeff"))), "\n") {
-			line, _, _ = strings.Cut(line, "#")
-			key, value, _ := strings.Cut(strings.TrimPrefix(strings.TrimSpace(line), "export "), "=")
-			switch value = strings.Trim(value, ` "'`); strings.TrimSpace(key) {
-			case "":
-			case "TOOLBOX_IMAGE":
-				image, tag = value, ""
-			case "TOOLBOX_DOCKER_IMAGE":
-				image = value
-			case "TOOLBOX_DOCKER_TAG":
-				tag = ":" + value
-			default:
-				return "", fmt.Errorf("%s:%d: cannot use the setting %q; the image is set with TOOLBOX_IMAGE=NAME", file, i+1, key)
-			}
+		if err := settings.Add(file, text); err != nil {
+			return nil, err
 		}
 	}
-	if image == "" && tag != "" {
-		return "", errors.New("cannot use TOOLBOX_DOCKER_TAG without TOOLBOX_DOCKER_IMAGE")
-	}
-	return cmp.Or(image, defaultImage) + tag, nil
+	return settings, nil
 }
