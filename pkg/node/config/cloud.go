@@ -24,7 +24,8 @@ type cloud struct {
 // cloudConfig translates a map whose keys are normalized, and the scripts that came with it.
 func (l *loader) cloudConfig(root *node, parts scripts) *node {
 	c := cloud{l, root.NewMap(), root.Get("coreos") != nil, root.Get("hostname").Value() + root.Get("fqdn").Value()}
-	needsEnvironment := c.substitute(root)
+	l.hasCloudConfig = true
+	c.substitute(root)
 	c.takeRefused(root)
 	c.takeHarmless(root)
 	c.takeIdentitySettings(root)
@@ -48,9 +49,6 @@ func (l *loader) cloudConfig(root *node, parts scripts) *node {
 	c.network(root.Get("network"))
 	c.commands(root, parts)
 	c.coreOSSection(root.Get("coreos"))
-	if needsEnvironment {
-		c.environment(root)
-	}
 	return c.out
 }
 

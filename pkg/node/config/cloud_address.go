@@ -5,9 +5,8 @@ import (
 	"strings"
 )
 
-// substitute replaces the address variables in all values; a backslash escapes one. It
-// reports whether a value mentions their counterparts in /etc/environment.
-func (c cloud) substitute(root *node) (needsEnvironment bool) {
+// substitute replaces the address variables in all values; a backslash escapes one.
+func (c cloud) substitute(root *node) {
 	variables := regexp.MustCompile(`\\?\$(private|public)_ipv[46]\b`)
 	walk(root, func(n *node) {
 		n.Text = variables.ReplaceAllStringFunc(n.Text, func(variable string) string {
@@ -24,7 +23,6 @@ func (c cloud) substitute(root *node) (needsEnvironment bool) {
 			return variable
 		})
 	})
-	return mentions(root, "COREOS_PRIVATE_IPV4") || mentions(root, "COREOS_PUBLIC_IPV4")
 }
 
 func walk(n *node, visit func(*node)) {
@@ -32,11 +30,6 @@ func walk(n *node, visit func(*node)) {
 	for _, child := range n.Children {
 		walk(child, visit)
 	}
-}
-
-func mentions(root *node, text string) (found bool) {
-	walk(root, func(n *node) { found = found || strings.Contains(n.Text, text) })
-	return found
 }
 
 // placeholder stands in for the node's address in an offline check.
@@ -51,23 +44,4 @@ func (c cloud) address(n *node, public bool) string {
 		c.Errorf(n.At, "cannot find the node's address: %v", err)
 	}
 	return placeholder
-}
-
-// environment provides /etc/environment, unless the document writes its own. An address that
-// the document does not use may be missing: many cloud servers have no private one.
-func (c cloud) environment(root *node) {
-	file := c.file(root.NewScalar("/etc/environment"))
-	if file.Get("contents") != nil {
-		return
-	}
-	text := ""
-	for _, variable := range []string{"COREOS_PRIVATE_IPV4", "COREOS_PUBLIC_IPV4"} {
-		public := variable == "COREOS_PUBLIC_IPV4"
-		if mentions(root, variable) || c.Address == nil || c.Failed() {
-			text += variable + "=" + c.address(root, public) + "\n"
-		} else if address, err := c.Address(public); err == nil {
-			text += variable + "=" + address + "\n"
-		}
-	}
-	file.Append("append", inline(root, text))
 }

@@ -13,6 +13,9 @@ import (
 func (c cloud) coreOSSection(n *node) {
 	c.refuse(n.Take("fleet"), "corebox has no scheduler")
 	c.refuse(n.Take("flannel"), "corebox has no overlay network; run flannel in a container")
+	if oem := n.Take("oem"); oem != nil {
+		c.Warnf(oem.At, "has no effect: nothing reads /etc/oem-release")
+	}
 	if !c.section(n, "units", "etcd", "etcd2", "update", "locksmith") {
 		return
 	}

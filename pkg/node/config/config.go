@@ -58,6 +58,8 @@ type Config struct {
 	DefaultUser string
 	// PreserveHostname says that a later change at the platform does not rename the node.
 	PreserveHostname bool
+	// Addresses are for /etc/environment. There are none if the config does not ask for them.
+	Addresses []AddressVariable
 
 	positions map[string]document.Position
 }
@@ -86,6 +88,7 @@ type loader struct {
 	ownsParents                    []string
 	defaultUser                    string
 	preserveHostname               bool
+	hasCloudConfig                 bool
 }
 
 // Load reads a document and adds its problems to report. It returns as much as it
@@ -115,6 +118,7 @@ func Load(name string, text []byte, options Options, report *document.Report) *C
 	c.VolumeKeys = l.volumeKeys(c)
 	l.encryptState(c)
 	l.completeNetwork(c)
+	c.Addresses = l.addressVariables(c)
 	return c
 }
 

@@ -4,9 +4,7 @@ import (
 	"maps"
 	"path"
 	"slices"
-	"strings"
 
-	"github.com/corebox-os/corebox/pkg/box/quadlet"
 	"github.com/corebox-os/corebox/pkg/node/change"
 )
 
@@ -53,37 +51,4 @@ func (p *planner) disown(name string) {
 	p.wanted[name] = p.record.Original[name]
 	delete(p.record.Original, name)
 	delete(p.origin, name)
-}
-
-// lintQuadlets refuses what the generator would, because on a node that only goes to the journal.
-func (p *planner) lintQuadlets() {
-	var files []*quadlet.File
-	var first position
-	names := slices.Sorted(maps.Keys(p.origin))
-	for _, name := range names {
-		at, e := p.origin[name], p.wanted[name]
-		if !strings.HasPrefix(name, quadletDir) || e.Kind != change.File || !slices.Contains(quadlet.Extensions, path.Ext(name)) {
-			continue
-		}
-		if len(e.Data) == 0 {
-			return // remote, and not fetched
-		}
-		file, err := quadlet.Parse(name, string(e.Data))
-		for _, dropin := range p.dropInsOf(name) {
-			if err == nil {
-				err = file.Add(dropin, string(p.wanted[dropin].Data))
-			}
-		}
-		if err != nil {
-			p.Errorf(at, "%v", err)
-			return
-		}
-		files = append(files, file)
-		if len(files) == 1 {
-			first = at
-		}
-	}
-	if _, err := quadlet.Convert(files); err != nil {
-		p.undefined(first, "%v", err)
-	}
 }

@@ -1,8 +1,6 @@
 package plan
 
 import (
-	"errors"
-	"io/fs"
 	"maps"
 	"path"
 	"slices"
@@ -10,6 +8,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/box/daemonconfig"
 	"github.com/corebox-os/corebox/pkg/model/nodedconf"
+	"github.com/corebox-os/corebox/pkg/model/toolboxrc"
 	"github.com/corebox-os/corebox/pkg/node/change"
 	"github.com/corebox-os/corebox/pkg/node/hostname"
 	updateconfig "github.com/corebox-os/corebox/pkg/update/config"
@@ -54,6 +53,7 @@ func (p *planner) lint() {
 	p.lintSSHD()
 	p.lintSudoers()
 	p.lintFirewall()
+	p.lintEngine()
 	p.lintQuadlets()
 	p.lintTemplates()
 	p.lintLocks()
@@ -88,14 +88,22 @@ func (p *planner) lintFile(at position, name string, e change.Entry) {
 	case name == nodedconf.JoinFile:
 		p.lintClusterConfig(at, e)
 	case within(name, "/etc/ssh/sshd_config", "/etc/ssh/sshd_config.d"): // see lintSSHD
-	case name == daemonconfig.DefaultFile:
-		p.lintDaemonConfig(at, e.Data)
+	case name == daemonconfig.DefaultFile: // see lintEngine
+	case name == policyFile:
+		p.lintPolicy(at, e.Data)
+	case name == toolboxrc.SystemFile, path.Base(name) == toolboxrc.UserFile:
+		p.lintToolboxSettings(at, name, e)
+	case path.Dir(name) == "/etc/profile.d" && path.Ext(name) == ".sh":
+		p.lintSyntax(at, e.Data)
+		p.lintShell(at, e.Data)
 	case strings.HasSuffix(name, "/.ssh/authorized_keys"):
 		p.checkKeys(at, string(e.Data))
 	case strings.HasPrefix(name, quadletDir) && slices.Contains([]string{".pod", ".kube", ".artifact"}, path.Ext(name)):
 		p.Errorf(at, "not supported: %s files; use .container files that share a .network", path.Ext(name))
-	case within(name, quadletDir+"users"):
-		p.Warnf(at, "there are no rootless containers: this one runs as a system service")
+	case within(name, rootlessDir):
+		p.Warnf(at, "there are no rootless containers, so nothing reads %s; put it in %s, or set 'rootful: true'", name, path.Clean(quadletDir))
+	case strings.HasPrefix(name, quadletDir) && readerOf(unitDir+path.Base(name)) != "":
+		p.Warnf(at, "nothing reads %s; systemd's own units belong in %s", name, path.Clean(unitDir))
 	case within(name, nodedconf.DNSFile, nodedconf.File, nodedconf.ServicesDir, nodedconf.TemplatesDir):
 		if err := nodedconf.CheckFile(name, string(e.Data)); err != nil {
 			p.Errorf(at, "%s: %v", name, err)
@@ -129,17 +137,6 @@ func (p *planner) lintFile(at position, name string, e change.Entry) {
 		p.lintUnit(at, name, e)
 	case !p.isInVolume(name): // a container has programs of its own
 		p.lintScript(at, e.Data)
-	}
-}
-
-func (p *planner) lintDaemonConfig(at position, text []byte) {
-	c := daemonconfig.New()
-	err := c.Parse(daemonconfig.DefaultFile, text)
-	for _, warning := range c.Engine.Warnings {
-		p.Warnf(at, "%s", warning)
-	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) { // a file that it names may be on the node only
-		p.Errorf(at, "%v", err)
 	}
 }
 

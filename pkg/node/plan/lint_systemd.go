@@ -139,6 +139,7 @@ func (p *planner) lintWholeUnit(at position, name string, written map[string][]s
 	p.lintTriggered(at, actual, all)
 	if !strings.HasPrefix(file, imageUnitDir) {
 		p.lintServicePaths(at, all)
+		p.lintContainerService(at, all)
 	}
 }
 

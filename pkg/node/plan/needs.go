@@ -106,6 +106,8 @@ func absentUnitHint(name string) string {
 	switch strings.TrimSuffix(template(name), path.Ext(name)) {
 	case "containerd", "podman", "crio":
 		return "boxd runs containers, and is enabled"
+	case "podman-auto-update":
+		return "Pull=newer in a .container file updates the image at each start"
 	case "sshd", "ssh":
 		return "sshd.service listens itself, and is enabled"
 	case "systemd-resolved":

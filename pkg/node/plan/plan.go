@@ -84,6 +84,7 @@ func Make(c *config.Config, node Node, report *document.Report) Plan {
 	p.accounts()
 	p.followMountLinks()
 	p.storage()
+	p.addresses()
 	p.units()
 	p.shareUnits()
 	p.updates()
@@ -98,7 +99,8 @@ func Make(c *config.Config, node Node, report *document.Report) Plan {
 func (p *planner) undoPrevious() {
 	maps.Copy(p.wanted, p.Applied.Original)
 	for path, added := range p.Applied.Appended {
-		if e, found := cut(p.lookup(p.config.At(""), path), added); found {
+		_, isOthers := owner(p.Others, path) // then only withOthers sees the part
+		if e, found := cut(p.lookup(p.config.At(""), path), added); found || isOthers {
 			p.wanted[path] = e
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/node/change"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
+	"github.com/corebox-os/corebox/pkg/node/internal/systemdconf"
 )
 
 // lacks reports whether a program is neither in the image nor in the config. A path in a
@@ -47,8 +48,17 @@ func (p *planner) lintProgram(at position, program string) {
 		hint = "use /usr/bin/getty, which takes --autologin too"
 	case "wg-quick":
 		hint = "use a .netdev file in /etc/systemd/network"
-	case "podman":
-		hint = "use /usr/bin/docker, or a .container file"
+	case "dockerd":
+		hint = "leave ExecStart= as it is, and put the flags in the variable DOCKER_OPTS"
+	case "etcd-wrapper":
+		hint = "leave ExecStart= as it is, and set a variable for each option, such as ETCD_NAME"
+	}
+	if within(program, "/usr") || !path.IsAbs(program) {
+		for name := range p.origin {
+			if path.Dir(name) == "/etc/extensions" {
+				hint = "the check cannot see whether an image in /etc/extensions has it"
+			}
+		}
 	}
 	p.Warnf(at, "the image has no program %s; %s", program, hint)
 }
@@ -64,6 +74,14 @@ func (p *planner) lintExecutable(at position, program string) {
 
 func (p *planner) lintUnit(at position, name string, e change.Entry) {
 	p.lintNeeds(at, name, e)
+	p.lintCommands(at, e)
+	if strings.HasPrefix(name, unitDir+"etcd") && path.Ext(name) == ".conf" {
+		p.lintEtcdDropIn(at, e)
+	}
+}
+
+// lintCommands checks the programs that a unit runs, and the units that it requires.
+func (p *planner) lintCommands(at position, e change.Entry) {
 	for _, o := range unitOptions(e) {
 		switch words := strings.Fields(o.Value); {
 		case len(words) == 0:
@@ -71,18 +89,13 @@ func (p *planner) lintUnit(at position, name string, e change.Entry) {
 			program := strings.Trim(strings.TrimLeft(words[0], "@-:+!"), `"'`)
 			p.lintProgram(at, program)
 			p.lintExecutable(at, program)
+			p.lintArguments(at, program, systemdconf.Unquoted(o.Value)[1:])
 			if isShell(program) && len(words) > 2 && words[1] == "-c" {
 				p.lintShell(at, []byte(unquote(strings.Join(words[2:], " "))))
 			}
 		case o.Name == "Requires", o.Name == "BindsTo", o.Name == "Requisite":
 			for _, unit := range words {
 				p.lintRequired(at, unit)
-			}
-		case o.Name == "Environment" && within(name, unitDir+"docker.service.d") && strings.Contains(o.Value, "DOCKER_OPT"):
-			p.Warnf(at, "nothing reads DOCKER_OPTS; override ExecStart= with boxd's flags")
-		case strings.Contains(o.Value, "ETCD_OPTS") || strings.Contains(o.Value, "ETCD_DATA_DIR"):
-			if strings.HasPrefix(name, unitDir+"etcd") && path.Ext(name) == ".conf" {
-				p.Warnf(at, "kvd reads neither ETCD_OPTS nor ETCD_DATA_DIR; set a variable for each option, such as ETCD_NAME")
 			}
 		}
 	}
@@ -92,12 +105,18 @@ func (p *planner) lintRequired(at position, unit string) {
 	checkable := slices.Contains([]string{".service", ".socket", ".timer", ".path", ".target"}, path.Ext(unit))
 	switch {
 	case !checkable || !unitName().MatchString(unit):
-	case !p.hasUnit(at, unit) && p.mayGetFrom(extensionWith(unit)):
+	case !p.hasUnit(at, unit) && (p.mayGetFrom(extensionWith(unit)) || p.anotherConfigHas(at, unit)):
 	case !p.hasUnit(at, unit):
 		p.Warnf(at, "requires %s, which neither the image nor the config defines", unit)
 	case isMask(p.lookup(at, unitDir+p.canonical(at, unit))):
 		p.Warnf(at, "the unit will not start: it requires %s, which is masked", unit)
 	}
+}
+
+func (p *planner) anotherConfigHas(at position, unit string) bool {
+	withOthers := *p
+	withOthers.System = p.whole
+	return withOthers.hasUnit(at, unit)
 }
 
 func unquote(word string) string {
@@ -168,24 +187,29 @@ func (p *planner) lintShell(at position, text []byte) {
 		return // it may carry a payload, or systemd's own quoting
 	}
 	defined := strings.Fields(builtins)
-	called := map[string]bool{}
+	var calls [][]string
 	syntax.Walk(file, func(n syntax.Node) bool {
 		if function, ok := n.(*syntax.FuncDecl); ok && function.Name != nil {
 			defined = append(defined, function.Name.Value)
 		} else if call, ok := n.(*syntax.CallExpr); ok && len(call.Args) > 0 {
-			word := call.Args[0]
-			if word.Lit() == "sudo" && len(call.Args) > 1 && !strings.ContainsAny(call.Args[1].Lit(), "=") {
-				word = call.Args[1]
-			}
-			called[word.Lit()] = true
-			if quoted, ok := word.Parts[0].(*syntax.SglQuoted); ok && len(word.Parts) == 1 {
-				called[quoted.Value] = true
-			}
+			calls = append(calls, callWords(call))
 		}
 		return true
 	})
-	for program := range called {
-		if !slices.Contains(defined, program) && !strings.HasPrefix(program, "-") {
+	known := map[string]bool{} // the programs that need no warning, or have had it
+	for _, words := range calls {
+		for _, program := range probed(words) {
+			known[program] = true
+		}
+	}
+	for _, words := range calls {
+		program := words[0]
+		if slices.Contains(defined, program) || strings.HasPrefix(program, "-") {
+			continue
+		}
+		p.lintArguments(at, program, words[1:])
+		if !known[program] {
+			known[program] = true
 			p.lintProgram(at, program)
 		}
 	}

@@ -17,7 +17,11 @@ type unreadRule struct {
 
 func unreadRules() []unreadRule {
 	return []unreadRule{
-		{"/etc/containerd /etc/crio /etc/sysconfig/docker /etc/containers/*.conf /etc/containers/*.conf.d /etc/containers/policy.json", "boxd's settings are in " + daemonconfig.DefaultFile},
+		{"/etc/containerd /etc/crio /etc/sysconfig/docker /etc/containers/*.conf /etc/containers/*.conf.d /etc/default/docker", "boxd's settings are in " + daemonconfig.DefaultFile},
+		{"/etc/containers/certs.d", "put the certificates of registries in /etc/docker/certs.d"},
+		{"/etc/containers/registries.d", "boxd looks for signatures in the image's registry"},
+		{"/etc/containers/networks", "use a .network file in /etc/containers/systemd"},
+		{"/etc/containers/auth.json /var/root/.config/containers/auth.json", "use /root/.docker/config.json, or AuthFile= in a .container file"},
 		{"/var/lib/docker /var/lib/containers /var/lib/containerd", "containers are stored in /var/lib/boxd"},
 		{"/var/lib/etcd /var/lib/etcd2", "kvd stores its data in /var/lib/kvd"},
 		{"/etc/NetworkManager /etc/netplan /etc/network/interfaces* /etc/sysconfig/network-scripts /etc/nmstate", "use .network files in /etc/systemd/network"},

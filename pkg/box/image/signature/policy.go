@@ -100,7 +100,7 @@ func (r *Requirement) UnmarshalJSON(text []byte) error {
 	if err := json.Unmarshal(text, &kind); err != nil {
 		return err
 	}
-	if r.Type = kind.Type; r.Type != accept && r.Type != reject && !r.Signed() {
+	if r.Type = kind.Type; !r.Supported() {
 		return nil
 	}
 	type plain Requirement
@@ -126,6 +126,9 @@ func (r *Requirement) UnmarshalJSON(text []byte) error {
 
 // Signed says whether signatures have to be looked for.
 func (r *Requirement) Signed() bool { return r.Type == signed || r.Type == notarized }
+
+// Supported reports whether the type is one that an image can meet, or is reject.
+func (r *Requirement) Supported() bool { return r.Type == accept || r.Type == reject || r.Signed() }
 
 // File is the transport of images that come in files, for which nobody signs.
 const File = "docker-archive"

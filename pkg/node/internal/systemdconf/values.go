@@ -26,6 +26,9 @@ func checkValue(program Program, s Setting) string {
 	if program == Manager && IsCommand(s) {
 		return checkCommand(s)
 	}
+	if program == Manager && s.Key == "Environment" {
+		return checkEnvironment(s)
+	}
 	if s.Value == "" || strings.Contains(s.Value, "%") { // a reset, or a specifier
 		return ""
 	}

@@ -1,0 +1,163 @@
+package plan
+
+import (
+	"errors"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/corebox-os/corebox/pkg/box/quadlet"
+	"github.com/corebox-os/corebox/pkg/node/change"
+	"github.com/corebox-os/corebox/pkg/node/internal/systemdconf"
+)
+
+const rootlessDir = quadletDir + "users"
+
+// lintQuadlets reports all that the generator would, because on a node that only goes to the journal.
+func (p *planner) lintQuadlets() {
+	files, unread := p.parseQuadlets()
+	services, err := quadlet.Convert(files)
+	for {
+		more := p.quadletsOnNode(failures(err), files)
+		if len(more) == 0 {
+			break
+		}
+		files = append(files, more...)
+		services, err = quadlet.Convert(files)
+	}
+	for _, failure := range failures(err) {
+		if at, ours := p.origin[failure.Path]; ours && !unread[failure.Path] {
+			p.reportQuadlet(at, failure)
+		}
+	}
+	for _, s := range services {
+		at, ours := p.origin[s.Source]
+		if !ours || unread[s.Source] {
+			continue
+		}
+		for _, warning := range s.Warnings {
+			p.Warnf(at, "%s", strings.TrimPrefix(warning, path.Dir(s.Source)+"/"))
+		}
+		generated := change.NewFile(0o644, s.Text)
+		p.lintCommands(at, generated)
+		p.lintClientUser(at, systemdconf.Parse(generated.Data))
+		if path.Ext(s.Source) == ".container" {
+			for _, dropIn := range p.dropInsOf(unitDir + s.Name) {
+				p.lintLostLimits(p.origin[dropIn], p.settingsOf(at, dropIn), "put it in "+path.Base(s.Source)+", or in a drop-in of that file")
+			}
+		}
+	}
+}
+
+// parseQuadlets returns the config's files with their drop-ins. One that is invalid, or remote and
+// not fetched, is empty and unread: others can still name it.
+func (p *planner) parseQuadlets() (files []*quadlet.File, unread map[string]bool) {
+	var names []string
+	dropIns := map[string][]string{} // by the name of their directory
+	for _, name := range slices.Sorted(maps.Keys(p.origin)) {
+		switch {
+		case !strings.HasPrefix(name, quadletDir) || within(name, rootlessDir) || p.wanted[name].Kind != change.File:
+		case slices.Contains(quadlet.Extensions, path.Ext(name)):
+			names = append(names, name)
+			p.lintQuadletUnit(name)
+		case configuredBy(name) != name:
+			dir := path.Base(path.Dir(name))
+			dropIns[dir] = append(dropIns[dir], name)
+			p.lintQuadletUnit(name)
+		}
+	}
+	unread = map[string]bool{}
+	for _, name := range names {
+		file := &quadlet.File{Path: name}
+		unread[name] = len(p.wanted[name].Data) == 0
+		for _, part := range append([]string{name}, applicable(dropIns, name)...) {
+			if err := file.Add(part, string(p.wanted[part].Data)); err != nil {
+				p.Errorf(p.origin[part], "%v", err)
+				unread[name] = true
+			}
+		}
+		files = append(files, file)
+	}
+	return files, unread
+}
+
+// applicable returns the drop-ins of a Quadlet file in order. Of two with one name, the more specific counts.
+func applicable(dropIns map[string][]string, file string) (names []string) {
+	byName := map[string]string{}
+	for _, dir := range slices.Backward(quadlet.DropInDirs(file)) {
+		for _, name := range dropIns[dir] {
+			byName[path.Base(name)] = name
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(byName)) {
+		names = append(names, byName[name])
+	}
+	return names
+}
+
+// lintQuadletUnit checks the sections that the generator hands to systemd.
+func (p *planner) lintQuadletUnit(name string) {
+	at, sections := p.origin[name], []string{"Unit", "Service"}
+	passed := slices.DeleteFunc(p.settingsOf(at, name), func(s systemdconf.Setting) bool {
+		namesUnits := s.Section == "Unit" && slices.ContainsFunc(quadlet.Extensions, func(e string) bool { return strings.Contains(s.Value, e) })
+		return !slices.Contains(sections, s.Section) || s.Key == "" || namesUnits
+	})
+	for _, problem := range systemdconf.Check(systemdconf.Manager, passed, sections) {
+		p.Warnf(at, "%s:%d: %s", path.Base(name), problem.Line, problem.Text)
+	}
+}
+
+func failures(joined error) (list []quadlet.FileError) {
+	if all, ok := joined.(interface{ Unwrap() []error }); ok {
+		for _, err := range all.Unwrap() {
+			if failure, ok := errors.AsType[quadlet.FileError](err); ok {
+				list = append(list, failure)
+			}
+		}
+	}
+	return list
+}
+
+// quadletsOnNode returns the missing files that the node has from elsewhere, such as another config.
+func (p *planner) quadletsOnNode(failed []quadlet.FileError, known []*quadlet.File) (files []*quadlet.File) {
+	for _, failure := range failed {
+		missing, ok := errors.AsType[quadlet.MissingError](failure)
+		name := quadletDir + path.Base(missing.Name)
+		isKnown := slices.ContainsFunc(slices.Concat(known, files), func(f *quadlet.File) bool { return f.Path == name })
+		if !ok || isKnown {
+			continue
+		}
+		e := p.lookup(p.config.At(""), name)
+		if _, owned := owner(p.Others, name); owned {
+			e, _ = p.whole.Lookup(name) // p.lookup has reported the error
+		}
+		if file, err := quadlet.Parse(name, string(e.Data)); err == nil && e.Kind == change.File {
+			files = append(files, file)
+		}
+	}
+	return files
+}
+
+func (p *planner) reportQuadlet(at position, failure quadlet.FileError) {
+	missing, isMissing := errors.AsType[quadlet.MissingError](failure)
+	switch {
+	case isMissing && p.Group != "" && p.isModel():
+		p.Warnf(at, "%s needs %s, which this config lacks; a node refuses it unless another of its configs has that file", path.Base(failure.Path), missing.Name)
+	default:
+		p.undefined(at, "%v", failure)
+	}
+}
+
+// isModel reports whether the plan is for the image alone, which says nothing of a node's other configs.
+func (p *planner) isModel() bool {
+	system := p.whole
+	for {
+		overlay, ok := system.(*Overlay)
+		if !ok {
+			_, isImage := system.(Image)
+			return isImage
+		}
+		system = overlay.System
+	}
+}
