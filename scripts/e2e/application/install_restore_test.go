@@ -75,7 +75,7 @@ func TestInstallRestores(t *testing.T) {
 		require.Error(t, o.watchNodectl(restore(), "the current context is now", kill))
 		require.Error(t, o.watchNodectl(restore(), "puts the data of db in place", func(p *os.Process) { o.Check(p.Signal(os.Interrupt)) }))
 		refused("leave --rehearse out", restore("--rehearse"))
-		require.Regexp(t, `(?s)shop is back.*new credentials`, o.mustNodectl(restore()...))
+		require.Regexp(t, `(?s)new credentials.*shop is back`, o.mustNodectl(restore()...))
 		require.Regexp(t, `web \*.*`+successor.Address, o.mustNodectl("context", "list"))
 		require.Equal(t, "rows", rows())
 	})

@@ -121,13 +121,6 @@ func TestReplaceUnderWrites(t *testing.T) {
 	})
 }
 
-func (o *operator) mustNodectl(args ...string) string {
-	o.T.Helper()
-	output, err := o.nodectl(args...)
-	require.NoError(o.T, err, output)
-	return output
-}
-
 // watchNodectl calls act when the command first prints some words, which it must.
 func (o *operator) watchNodectl(args []string, words string, act func(*os.Process)) error {
 	cmd := o.command(args...)
