@@ -73,7 +73,7 @@ func TestInstallRestores(t *testing.T) {
 		kill := func(p *os.Process) { o.Check(p.Kill()) }
 		require.Error(t, o.watchNodectl(restore(), "starting a cluster", kill))
 		require.Error(t, o.watchNodectl(restore(), "the current context is now", kill))
-		require.Error(t, o.watchNodectl(restore(), "puts the data of db in place", func(p *os.Process) { o.Check(p.Signal(os.Interrupt)) }))
+		require.Error(t, o.watchNodectl(restore(), "restoring db", func(p *os.Process) { o.Check(p.Signal(os.Interrupt)) }))
 		refused("leave --rehearse out", restore("--rehearse"))
 		require.Regexp(t, `(?s)new credentials.*shop is back`, o.mustNodectl(restore()...))
 		require.Regexp(t, `web \*.*`+successor.Address, o.mustNodectl("context", "list"))

@@ -133,7 +133,11 @@ func (c *Client) Run(ctx context.Context, change *Change) error {
 	if !change.isConsented {
 		return nil
 	}
-	return c.runner().Run(ctx, change.facts, change.Plan)
+	if err := c.runner().Run(ctx, change.facts, change.Plan); err != nil || change.facts.Intent.Verb != Remove {
+		return err
+	}
+	_, err := c.GiveUp(ctx, change.facts.Intent)
+	return err
 }
 
 // Around is for an intent that concerns the whole cluster, and that act carries out. It first shows the plan of each

@@ -291,17 +291,67 @@ func TestARepeatedRecoveryJudgesWhatIsBack(t *testing.T) {
 
 func TestARecoveryTriesAgainAfterAFailure(t *testing.T) {
 	lost := lostShop(t)
+	from, c := lost.save(), lost.heir(t)
+	c.locked(func() { c.loadsFail = true })
+	require.ErrorContains(t, c.recover(from), "not back: shop")
+	require.Empty(t, c.view().Running)
+	c.reset()
+	require.NoError(t, c.recover(from))
+	require.Equal(t, []int{1}, c.view().Rows)
+}
+
+func TestTheOnlyRestoredServiceStaysStoppedIfItFails(t *testing.T) {
+	lost := lostShop(t)
+	from, c := lost.save(), lost.heir(t)
+	c.locked(func() { c.broken = "db" })
+	require.ErrorContains(t, c.recover(from), "back, but not working: shop")
+	require.Contains(t, c.problems(), "it runs without db")
+	require.Len(t, c.snapshots, len(lost.snapshots), "data on which it fails must not become the latest backup")
+	c.reset()
+	c.succeed(yes(Intent{Verb: Start}))
+	require.Equal(t, []int{1}, c.view().Rows)
+	require.NoError(t, c.recover(from))
+}
+
+func TestARecoveryEndsWithABackup(t *testing.T) {
+	lost := lostShop(t)
+	from, c := lost.save(), lost.heir(t)
+	require.NoError(t, c.recover(from))
+	require.Len(t, c.snapshots, len(lost.snapshots)+1)
+}
+
+func TestARecoveryNamesTheJobsThatHaveFallenDue(t *testing.T) {
+	lost := lostShop(t)
+	for at := range lost.snapshots {
+		lost.snapshots[at].Time = lost.snapshots[at].Time.Add(-25 * time.Hour)
+	}
+	from, c := lost.save(), lost.heir(t)
+	report, err := restoreWith(t.Context(), c.newClient(), from)
+	require.NoError(t, err)
+	require.Regexp(t, "shop: the job cron was due at .* 00:00 UTC.*'appctl run-job -p shop cron'", report)
+}
+
+func TestAnApplicationThatIsGivenUpIsNotMissed(t *testing.T) {
+	lost := lostShop(t)
 	from := lost.save()
-	for name, fault := range map[string]faults{"fetch": {loadsFail: true}, "start": {broken: "db"}} {
-		t.Run(name, func(t *testing.T) {
-			c := lost.heir(t)
-			c.locked(func() { c.faults = fault })
-			require.ErrorContains(t, c.recover(from), "not back: shop")
-			require.Empty(t, c.view().Running)
-			c.reset()
-			require.NoError(t, c.recover(from))
-			require.Equal(t, []int{1}, c.view().Rows)
-		})
+	from.Snapshots = nil
+	for name, giveUp := range map[string]func(*cluster){
+		"it has come from the project": func(c *cluster) {
+			c.succeed(firstRestore(func(*file) {}))
+			c.succeed(yes(Intent{Verb: Remove}))
+		},
+		"the cluster has never had it": func(c *cluster) {
+			wasPending, err := c.newClient().GiveUp(t.Context(), Intent{Verb: Remove, Application: "shop"})
+			require.NoError(t, err)
+			require.True(t, wasPending)
+		},
+	} {
+		c := lost.heir(t)
+		require.ErrorContains(t, c.recover(from), "not back: shop", name)
+		giveUp(c)
+		require.NotContains(t, c.problems(), "not back", name)
+		require.NoError(t, c.recover(from), name)
+		require.Empty(t, c.view().Running, name)
 	}
 }
 

@@ -10,26 +10,31 @@ import (
 )
 
 // noteVariables names the variables with which a service would run on restored data, and which had other values when that was
-// written. A database takes its password from a variable only once, and then keeps it in its data.
+// written. It leaves out the passwords of databases: the restore sets the present ones, so the earlier ones would break the clients.
 func (r *restoration) noteVariables(sources []source) {
+	names := project.NamesOf(r.project.Services)
+	var replaced []string
+	for _, from := range sources {
+		old, _ := from.recorded(from.service)
+		if old.Name == "" {
+			continue
+		}
+		now := r.project.Services[r.project.Index(from.service)]
+		for _, risk := range plan.IgnoredPasswords(old, now, names) {
+			const format = "service %s gets its present %s only if the restore can set it; if the restore warns of that, %s"
+			r.notef(format, now.Name, risk.Object, risk.WayToPassword(r.Catalog.Words, r.group))
+			replaced = append(replaced, old.Environment()[risk.Object])
+		}
+	}
+	if r.change.Intent.Saved != nil { // the lost cluster has run with these values, on the same data
+		return
+	}
 	for _, s := range r.project.Services {
 		at := slices.IndexFunc(sources, func(from source) bool { return from.service == s.Name })
 		old, _ := sources[max(0, at)].recorded(s.Name)
-		then, now := valuesOf(old), valuesOf(s)
-		maps.DeleteFunc(then, func(name, value string) bool {
-			present, exists := now[name]
-			return !exists || present == value
-		})
-		if len(then) > 0 {
+		if changed := plan.ChangedValues(valuesOf(old), valuesOf(s), replaced); len(changed) > 0 {
 			const format = "service %s had other values of %s when the snapshot was taken; if one is a password or a key, the data may need the earlier one%s"
-			r.notef(format, s.Name, strings.Join(slices.Sorted(maps.Keys(then)), ", "), r.wayToVariables())
-		}
-		if at < 0 || old.Name == "" {
-			continue
-		}
-		for _, risk := range plan.IgnoredPasswords(old, s, project.NamesOf(r.project.Services)) {
-			const format = "service %s gets its present %s only if the restore can set it; if the restore warns of that, %s"
-			r.notef(format, s.Name, risk.Object, risk.WayToPassword(r.Catalog.Words, r.group))
+			r.notef(format, s.Name, strings.Join(changed, ", "), r.wayToVariables())
 		}
 	}
 }

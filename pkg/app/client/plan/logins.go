@@ -137,6 +137,21 @@ func IgnoredPasswords(then, now project.Service, services []string) (all []Risk)
 	return all
 }
 
+// ChangedValues returns the sorted names of the variables that have another value now. It leaves out those that had one of
+// some replaced passwords, also inside a URL.
+func ChangedValues(then, now map[string]string, replaced []string) (names []string) {
+	for name, value := range then {
+		hasPassword := slices.ContainsFunc(replaced, func(password string) bool {
+			return password != "" && (value == password || strings.Contains(value, ":"+password+"@"))
+		})
+		if present, exists := now[name]; exists && present != value && !hasPassword {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
 // risksOfLogins leaves a restore to package facts, which has the definitions of the snapshots.
 func risksOfLogins(f Facts, i Intent, wanted Service) (all []Risk) {
 	arrival, arrives := f.arrival(wanted.Name)

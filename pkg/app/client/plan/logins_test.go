@@ -90,3 +90,10 @@ func TestOnlyADatabaseWithDataIgnoresAPassword(t *testing.T) {
 	require.Contains(t, text, `ALTER USER "postgres"`)
 	require.NotRegexp(t, "first|second", text)
 }
+
+func TestNobodyIsAdvisedToGoBackToAPasswordThatTheRestoreReplaces(t *testing.T) {
+	then := map[string]string{"DB_PASSWORD": "old", "URL": "postgres://shop:old@db", "KEY": "gold", "SAME": "1", "GONE": "1"}
+	now := map[string]string{"DB_PASSWORD": "new", "URL": "postgres://shop:new@db", "KEY": "lead", "SAME": "1"}
+	require.Equal(t, []string{"KEY"}, ChangedValues(then, now, []string{"old"}))
+	require.Equal(t, []string{"DB_PASSWORD", "KEY", "URL"}, ChangedValues(then, now, []string{""}))
+}

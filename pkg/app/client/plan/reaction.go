@@ -61,12 +61,11 @@ func (f FailedRestore) Reaction() Reaction {
 	return UndoRestore
 }
 
-// A Salvage starts restored services again without the services that fail. The revert of an application's first revision
-// leaves the restored data on the nodes, and no container. The owner needs a running database to repair what its client fails on.
+// A Salvage rolls a restored application out again, with the services that fail stopped. The revert of an application's first
+// revision leaves the restored data on the nodes, and no revision. To repair that data, the owner needs a running database,
+// or at least the definition of the stopped service.
 type Salvage struct {
-	Wanted   State
-	Entries  []project.Entry // of Wanted, each after the services that it depends on
-	Restored []string
+	Entries []project.Entry // each after the services that it depends on
 }
 
 // failedService finds the name in the reason of a node, which every release writes as "service NAME ...".
@@ -74,7 +73,7 @@ type Salvage struct {
 var failedService = regexp.MustCompile(`service ([\w.-]+)`)
 
 // Next returns the services to stop in the next rollout, given the stopped services and the failure of the last rollout.
-// It returns nil if another rollout would be the same, or would start no restored service.
+// It returns nil if another rollout would be the same.
 func (s Salvage) Next(stopped []string, failure *rollout.Failure) (names []string) {
 	var failed string
 	if failure != nil {
@@ -85,10 +84,7 @@ func (s Salvage) Next(stopped []string, failure *rollout.Failure) (names []strin
 			names = append(names, e.Name)
 		}
 	}
-	leavesOne := slices.ContainsFunc(s.Wanted.Services, func(service Service) bool {
-		return service.KeepsRunning() && slices.Contains(s.Restored, service.Name) && !slices.Contains(names, service.Name)
-	})
-	if len(names) == len(stopped) || !leavesOne {
+	if len(names) == len(stopped) {
 		return nil
 	}
 	return names

@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/app/rollout"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 func TestWhatFollowsAFailedRestore(t *testing.T) {
@@ -29,4 +30,20 @@ func TestOnlyAChangeOfAProxyThatHadDomainsIsReverted(t *testing.T) {
 	p.Health.Domains = []string{"a.test"}
 	require.Equal(t, RevertProxy, p.AfterFailedVerdict(Intent{Verb: SetProxy}))
 	require.Equal(t, ReportFailure, p.AfterFailedVerdict(Intent{Verb: Deploy}))
+}
+
+func TestASalvageStopsWhatFailsAndItsDependents(t *testing.T) {
+	entry := func(name string, after ...string) (e project.Entry) {
+		e.Name, e.After = name, after
+		return e
+	}
+	failure := func(service string) *rollout.Failure {
+		return &rollout.Failure{Reason: "service " + service + " keeps restarting"}
+	}
+	s := Salvage{Entries: []project.Entry{entry("db"), entry("web", "db"), entry("cache")}}
+	require.Equal(t, []string{"web"}, s.Next(nil, failure("web")))
+	require.Equal(t, []string{"db", "web"}, s.Next(nil, failure("db")))
+	require.Equal(t, []string{"db", "web", "cache"}, s.Next([]string{"db", "web"}, failure("cache")), "the definitions stay, although nothing runs")
+	require.Nil(t, s.Next([]string{"web"}, failure("web")))
+	require.Nil(t, s.Next(nil, nil))
 }

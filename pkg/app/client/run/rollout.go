@@ -19,6 +19,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
+	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -28,6 +29,8 @@ const (
 	storePatience = 10 * time.Minute
 	// stallPatience is longer than any turn of another group that a rollout may wait for.
 	stallPatience = records.MaxTimeout + 5*time.Minute
+	// quietStart is how long a recovery says nothing of an application's containers, because it starts many applications.
+	quietStart = 15 * time.Second
 )
 
 // rollOut stores the wanted revision, and follows it to its end. It tries the repositories of the backups meanwhile.
@@ -104,6 +107,9 @@ func (j job) showProgress(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var watcher sync.WaitGroup
 	watcher.Go(func() {
+		if j.Intent.Saved != nil && !clock.Sleep(ctx, quietStart) {
+			return
+		}
 		j.Status.At(appstatus.Public).Follow(ctx, j.name, j.isStaged(), func(line string) { j.Say("  " + line) })
 	})
 	return func() {
@@ -223,7 +229,7 @@ func (r Runner) printLastOutput(ctx context.Context, s rollout.Status, node stri
 	body, _ := json.Marshal(project.Outline{Output: true, Document: s.Target.Digest}) // no field can fail
 	for _, response := range nodeapi.Foresee(ctx, r.Status.Nodes, s.Name, []registry.Node{entry}, map[string][]byte{node: body}) {
 		for _, p := range response.Values { // the failure is reported without them too
-			for line := range strings.Lines(p.Output) {
+			for _, line := range slices.Compact(slices.Collect(strings.Lines(p.Output))) { // each restart may have said the same
 				r.sayf("  %s/%s | %s", node, p.Service, strings.TrimRight(line, "\r\n"))
 			}
 		}

@@ -16,7 +16,7 @@ import (
 
 // salvage continues the error of a restore into a cluster that did not have the application.
 func (r *restore) salvage(ctx context.Context, failure error) error {
-	salvage := plan.Salvage{Wanted: r.Wanted, Entries: r.Project.Manifest.Services, Restored: r.services}
+	salvage := plan.Salvage{Entries: r.Project.Manifest.Services}
 	var stopped []string
 	for r.groups().Rollouts[r.name].Phase == rollout.Reverted {
 		more := salvage.Next(stopped, r.groups().Rollouts[r.name].Failure)
@@ -24,7 +24,7 @@ func (r *restore) salvage(ctx context.Context, failure error) error {
 			return failure
 		}
 		stopped = more
-		r.sayf("%s: starting the restored services again, without %s", r.name, strings.Join(stopped, ", "))
+		r.sayf("%s: rolling it out again, with %s stopped", r.name, strings.Join(stopped, ", "))
 		if err := r.rollOutWithout(ctx, stopped); err != nil {
 			return fmt.Errorf("%w; cannot start the other services: %w", failure, err)
 		}
@@ -32,11 +32,10 @@ func (r *restore) salvage(ctx context.Context, failure error) error {
 	if len(stopped) == 0 {
 		return failure
 	}
-	const format = "%w; the data is restored, and the application runs without %s, which may need a password of then; " +
-		"correct your files and run %s, whose plan names the restored files that it would keep, or repair the data with %s, or with %s for a stopped service, and run %s"
+	const format = "%w; the data is restored, and the application runs without %s; correct your files and run %s, or repair the data with %s, and then run %s"
 	words := r.groups().Words
-	exec, run := words.Quote("exec", r.name, "SERVICE"), words.OfAppctl().Quote("run", r.name, "SERVICE")
-	return fmt.Errorf(format, failure, strings.Join(stopped, ", "), words.Quote("deploy", r.name), exec, run, words.Quote("start", r.name))
+	repair := words.OfAppctl().Quote("run", r.name, stopped[0], "COMMAND")
+	return fmt.Errorf(format, failure, strings.Join(stopped, ", "), words.Quote("deploy", r.name), repair, words.Quote("start", r.name))
 }
 
 // rollOutWithout does not fail if that rollout is reverted too. The catalog has its end.

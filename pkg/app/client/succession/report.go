@@ -39,7 +39,7 @@ type DueJob struct {
 // DueJobs returns the jobs among some services that have fallen due after one time, and up to another.
 func DueJobs(services []project.Service, after, until time.Time) (all []DueJob) {
 	for _, s := range services {
-		if s.IsStopped() || s.Tasks().Job == nil {
+		if s.Tasks().Job == nil { // a stopped job has none
 			continue
 		}
 		schedule, err := cron.Parse(s.Tasks().When())

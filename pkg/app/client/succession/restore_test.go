@@ -1,6 +1,7 @@
 package succession
 
 import (
+	"encoding/json"
 	"errors"
 	"net/netip"
 	"slices"
@@ -195,4 +196,36 @@ func TestAReportFailsUnlessAllWorksAndIsSaved(t *testing.T) {
 		require.False(t, r.Skips(Step{Action: CheckSites, Group: "bad"}), want)
 	}
 	require.True(t, Report{{Name: "away"}}.Skips(Step{Action: BackUp, Group: "away"}))
+}
+
+func withTasks(name string, tasks project.Tasks) project.Service {
+	return project.Service{Name: name, Definition: project.NewDefinition(map[string]json.RawMessage{})}.WithTasks(tasks)
+}
+
+func TestAJobIsDueBetweenTheBackupAndTheRecovery(t *testing.T) {
+	job := withTasks("invoices", project.Tasks{Job: &project.Job{Schedule: "0 14 * * *", Timing: project.Timing{Zone: "Europe/Berlin"}}})
+	services := []project.Service{job, job.Stop(), withTasks("db", project.Tasks{Backup: &project.Backup{Schedule: "hourly"}})}
+	due := noon.Add(time.Hour)
+	require.Empty(t, DueJobs(services, noon, due.Add(-time.Second)))
+	require.Equal(t, []DueJob{{Service: "invoices", First: due}}, DueJobs(services, noon, due))
+	require.Equal(t, []DueJob{{Service: "invoices", First: due}}, DueJobs(services, noon, due.Add(72*time.Hour)))
+	require.Empty(t, DueJobs(services, due, due.Add(time.Hour)))
+}
+
+func TestTheLastBackupLeavesOutWhatIsStopped(t *testing.T) {
+	db, files, web := withTasks("db", project.Tasks{Backup: &project.Backup{}}), withTasks("files", project.Tasks{Backup: &project.Backup{}}), withTasks("web", project.Tasks{})
+	for _, c := range []struct {
+		services []project.Service
+		names    []string
+		isNeeded bool
+	}{
+		{[]project.Service{db, files, web.Stop()}, nil, true},
+		{[]project.Service{db, files.Stop(), web}, []string{"db"}, true},
+		{[]project.Service{db.Stop(), web}, nil, false},
+		{[]project.Service{web}, nil, false},
+	} {
+		names, isNeeded := ToBackUp(c.services)
+		require.Equal(t, c.names, names)
+		require.Equal(t, c.isNeeded, isNeeded)
+	}
 }

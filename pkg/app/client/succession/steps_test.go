@@ -116,7 +116,7 @@ func TestTheRecordsOfRelease080AreJournals(t *testing.T) {
 		require.NoError(t, json.Unmarshal([]byte(text), &j))
 		return j
 	}
-	require.Equal(t, "/corebox/replacements/n1", Replace.JournalKey("n1"))
+	require.Equal(t, "/corebox/cluster/replacements/n1", Replace.JournalKey("n1"))
 	moves := [][]Move{{{Application: "shop", Pauses: []string{"web"}}}}
 	require.Equal(t, Journal{Machine: "m", New: "n2", Moves: moves, Replicas: 1}, read(`{"machine":"m","new":"n2","moves":[[{"application":"shop","pauses":["web"]}]],"replicas":1}`))
 	require.Equal(t, Journal{Lost: registry.Node{Name: "n1"}, IsDone: true}, read(`{"node":{"name":"n1"},"done":true}`))

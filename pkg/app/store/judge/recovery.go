@@ -17,7 +17,8 @@ func NotBack(groups []rollout.Status, pending []string) (all []finding.Finding) 
 		if slices.ContainsFunc(groups, func(g rollout.Status) bool { return g.Name == name && g.Goal().Digest != "" }) {
 			continue
 		}
-		f := finding.Finding{Kind: "recovery", Severity: finding.Warning, Cause: "it is not back from the backups; repeat your 'nodectl install --restore'"}
+		cause := "it is not back from the backups; repeat your 'nodectl install --restore', or give it up with 'appctl rm -p " + name + "'"
+		f := finding.Finding{Kind: "recovery", Severity: finding.Warning, Cause: cause}
 		f.Application = name
 		f.Remedy.Next = finding.Appctl("ls", "")
 		all = append(all, f)

@@ -46,6 +46,9 @@ type Arrival struct {
 func Expect(ctx context.Context, o *operation.Operation, facts *state.Facts, mounts []transfer.Mount) (arrivals []Arrival, err error) {
 	var inReach []spec.Place
 	for _, m := range mounts {
+		if err := checkRemote(facts, m); err != nil {
+			return nil, err
+		}
 		l, err := Destination(ctx, o, facts, m.Service, m.Target)
 		switch {
 		case err != nil:

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 
 	"github.com/compose-spec/compose-go/v2/loader"
 	"github.com/compose-spec/compose-go/v2/types"
@@ -16,6 +17,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/operation"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/app/transfer"
 )
 
 // Destination returns where a service's next container will have a target. It creates a volume that is missing, and adds it to the facts.
@@ -37,6 +39,20 @@ func Destination(ctx context.Context, o *operation.Operation, f *state.Facts, na
 		return l, fmt.Errorf("cannot create the volume at %s of service %s: %w", target, name, err)
 	}
 	return locate.Find(f, s, m.Place)
+}
+
+// checkRemote keeps a local volume from taking the name of an external one that has to be on a network file system.
+func checkRemote(f *state.Facts, m transfer.Mount) error {
+	s, exists := f.Find(m.Service)
+	if !exists || !m.IsRemote {
+		return nil
+	}
+	own, _ := s.MountAt(m.Target)
+	_, exists = f.Volumes[own.Volume]
+	if !exists && slices.ContainsFunc(s.Volumes, func(v spec.Resource) bool { return v.External && v.Name == own.Volume }) {
+		return fmt.Errorf("service %s needs the external volume %s, which is on a network file system; create it on this node too", s.Name, own.Volume)
+	}
+	return nil
 }
 
 func createVolume(ctx context.Context, o *operation.Operation, f *state.Facts, options client.VolumeCreateOptions) (name string, err error) {
@@ -65,7 +81,7 @@ func anonymousVolume(ctx context.Context, o *operation.Operation, f *state.Facts
 
 // namedVolume does as Compose would, which then takes the volume for its own.
 func namedVolume(ctx context.Context, o *operation.Operation, f *state.Facts, s spec.Service, name string) error {
-	options := client.VolumeCreateOptions{Name: name} // for an adopted volume
+	options := client.VolumeCreateOptions{Name: name} // for an adopted or an external volume
 	for key, mapping := range s.VolumeMappings() {
 		var config types.VolumeConfig
 		if err := loader.Transform(mapping, &config); err != nil {
@@ -74,8 +90,8 @@ func namedVolume(ctx context.Context, o *operation.Operation, f *state.Facts, s 
 		if config.Name != name {
 			continue
 		}
-		if config.External {
-			return nil
+		if config.External { // it gets no labels, so that it stays the owner's
+			break
 		}
 		hash, err := compose.VolumeHash(config)
 		if err != nil {

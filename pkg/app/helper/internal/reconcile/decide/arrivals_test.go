@@ -172,3 +172,25 @@ func TestTheUndoOfARestoreMayLeaveWhatThatHasBrought(t *testing.T) {
 	f.Record.Restores["db"] = state.Restore{Phase: state.Kept, Exchanges: []state.Exchange{{Arrival: state.Arrival{Location: "volume:restored"}}}}
 	require.NoError(t, planOf(t, f).Refusal())
 }
+
+func TestARestoreCreatesThePlacesThatItFills(t *testing.T) {
+	for want, lack := range map[string]func(*spec.Service){
+		"mounts /srv/db, which must exist": func(s *spec.Service) { s.Mounts = []spec.Mount{mountOf("/data=/srv/db")} },
+		"needs the external volume v":      func(s *spec.Service) { s.Volumes = []spec.Resource{{Name: "v", External: true}} },
+		"has the volume v in /srv/db": func(s *spec.Service) {
+			s.Volumes = []spec.Resource{{Name: "v", Options: map[string]string{"type": "none", "o": "bind", "device": "/srv/db"}}}
+		},
+	} {
+		refusal := func(isArriving, isPreview bool) error {
+			s := service("db", "/data=v")
+			s.Consent = project.Consent{Arriving: isArriving, Revision: 1}
+			lack(&s)
+			f := trialOf(s)
+			f.Preview, f.Paths = isPreview, map[string]state.Path{"/srv/db": {Resolved: "/srv/db", CanCreate: true}}
+			return planOf(t, f).Refusal()
+		}
+		require.NoError(t, refusal(true, true), want)
+		require.ErrorContains(t, refusal(false, true), want)
+		require.ErrorContains(t, refusal(true, false), want, "the snapshot has lacked it")
+	}
+}

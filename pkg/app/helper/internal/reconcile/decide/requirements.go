@@ -48,6 +48,17 @@ func (g *requirementGuard) isMadeByService(name string) bool {
 	return isMounted(g.request.Services, func(m spec.Mount) bool { return m.CreatesSource && spec.Overlap(m.Source, name) })
 }
 
+// isFilled reports whether a move or a restore brings the data of a mount, and so creates its place. Only a preview
+// comes before that. The trial finds the place, or refuses.
+func (g *requirementGuard) isFilled(matches func(spec.Mount) bool) bool {
+	return g.request.Preview && slices.ContainsFunc(g.request.Services, func(s spec.Service) bool {
+		return s.Consent.Arriving && slices.ContainsFunc(s.Mounts, func(m spec.Mount) bool {
+			isConfig := m.ReadOnly && m.Volume == ""
+			return matches(m) && s.KeepsDataIn(m) && !isConfig
+		})
+	})
+}
+
 func (g *requirementGuard) checkBinds(s spec.Service) {
 	for _, m := range s.Mounts {
 		found, isOfNode := g.facts.Paths[m.Source]
@@ -55,6 +66,7 @@ func (g *requirementGuard) checkBinds(s spec.Service) {
 		case !isOfNode, found.Exists, m.Volume != "":
 		case !found.CanCreate:
 			g.report.refusef(s.Name, "mounts %s, which the node lacks and cannot create; remove the mount, or use a volume or a path below /srv", m.Source)
+		case g.isFilled(func(other spec.Mount) bool { return other.Volume == "" && spec.Overlap(other.Source, m.Source) }):
 		case !g.isMadeByService(m.Source):
 			g.report.refusef(s.Name, "mounts %s, which must exist; create it with 'mkdir -p %s'", m.Source, found.Resolved)
 		case looksLikeFile(m.Source), project.IsSystemPath(m.Source):
@@ -83,7 +95,8 @@ func looksLikeFile(name string) bool {
 func (g *requirementGuard) checkVolumes(s spec.Service) {
 	for _, wanted := range s.Volumes {
 		dir := wanted.BoundPath()
-		if dir != "" && !g.facts.Paths[dir].Exists && !g.isMadeByService(dir) {
+		isFilled := g.isFilled(func(m spec.Mount) bool { return m.Volume == wanted.Name })
+		if dir != "" && !g.facts.Paths[dir].Exists && !g.isMadeByService(dir) && !isFilled {
 			g.report.refusef(s.Name, "has the volume %s in %s, which the node lacks; create it, or use a bind mount", wanted.Name, cmp.Or(g.facts.Paths[dir].Resolved, dir))
 		}
 		found, exists := g.facts.Volumes[wanted.Name]
@@ -95,7 +108,7 @@ func (g *requirementGuard) checkVolumes(s spec.Service) {
 				g.report.warnf(s.Name, "keeps the volume %s without the new label %s, because the labels of a volume cannot change", wanted.Name, key)
 			}
 		}
-		if wanted.External && !exists {
+		if wanted.External && !exists && !isFilled {
 			g.report.refusef(s.Name, "needs the external volume %s, which the node lacks; create it with 'docker volume create %[1]s', or remove 'external: true'", wanted.Name)
 		}
 	}
