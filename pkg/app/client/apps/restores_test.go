@@ -152,11 +152,13 @@ func TestInANewClusterTheDatabaseStaysUpIfItsClientFails(t *testing.T) {
 	}
 }
 
-func TestInANewClusterNothingStaysUpIfTheDatabaseFails(t *testing.T) {
+func TestInANewClusterTheDatabaseStaysStoppedIfItFails(t *testing.T) {
 	c := successor(t)
 	c.locked(func() { c.broken = "db" })
-	c.fail(firstRestore(func(*file) {}), "failed on n2")
-	require.Equal(t, 1, c.history("shop").Latest().Number)
+	c.fail(firstRestore(func(*file) {}), "the application runs without db")
+	c.reset()
+	c.succeed(yes(Intent{Verb: Start}))
+	require.Equal(t, []int{1}, c.view().Rows)
 }
 
 func TestOnlyVariablesThatDoNotGoBackAreNamed(t *testing.T) {
