@@ -59,6 +59,9 @@ func (a *verbs) inProject(action ucli.ActionFunc) ucli.ActionFunc {
 		}
 		a.Words.Context, a.Words.Project = cluster, projectOptions(ctx)
 		a.prepareReminder(ctx, name)
+		if ctx.Bool("expire") { // which asks no cluster
+			return action(ctl.WithOperands(ctx, append([]string{name}, ctx.Args().Slice()...)...))
+		}
 		return ctl.OnCluster(a.Call, ctx, cluster, false, func(ctx *ucli.Context) error {
 			if !isReadOnly && !slices.Contains([]string{"exec", "run", "cp", "forward"}, ctx.Command.Name) {
 				a.announce(ctx)

@@ -5,6 +5,7 @@ package helper_test
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -45,24 +46,30 @@ func TestHowOftenABackupStartsRestic(t *testing.T) {
 	t.Parallel()
 	v := newVault(t)
 	n := newLab(t, "role=shop").first
-	n.WriteFile("/wrapper", "#!/bin/sh\n"+`case "$2" in --prune|--dry-run) echo $1$2;; *) echo $1;; esac >>/cache/starts; exec /restic "$@"`)
+	n.WriteFile("/wrapper", "#!/bin/sh\n"+`case "$3" in --with-cache) echo files;; *) echo $1;; esac >>/cache/starts; exec /restic "$@"`)
 	n.pushPrograms("restic:1", "cp "+v.restic+" .; install ../wrapper bin/restic; mkdir cache", "", "/usr/bin/env")
 	n.says(n.deploy("shop", "services: {db: {<<: *app, volumes: [/data]}, web: {<<: *app, volumes: [/data]}}"))
 	n.inside("db", "head -c 600000 /dev/urandom >/data/rows")
 	n.inside("web", "echo page >/data/index")
 	n.says(v.setting() + "--yes --schedule daily --keep last=1")
 	log := project.Local{Root: string(n.Root), Group: "shop"}.Path("restic", "starts")
-	starts := func() string { return strings.Join(strings.Fields(n.sh("cat "+log+"; rm "+log)), " ") }
+	starts := func() string { // the listings of the files and of the snapshots run at once
+		verbs := strings.Fields(n.sh("cat " + log + "; rm " + log))
+		if at := slices.Index(verbs, "files"); at >= 0 {
+			verbs = append(slices.Delete(verbs, at, at+1), "files")
+		}
+		return strings.Join(verbs, " ")
+	}
 	require.Equal(t, 1, strings.Count(starts(), "check"))
 	size := n.lastRun("db").Upkeep.Size
 	require.InDelta(t, 600000, size, 50000)
 
 	const ordinary = "snapshots backup backup"
 	n.runScheduledAfter(0, "db", "web")
-	require.Equal(t, ordinary, starts())
+	require.Equal(t, ordinary+" files", starts())
 	n.inside("db", "head -c 100000 /dev/urandom >/data/more")
 	said := n.says("appctl backup -p shop 2>&1")
-	require.Equal(t, ordinary, starts())
+	require.Equal(t, ordinary+" check", starts())
 	last := n.lastRun("db")
 	require.InDelta(t, 100000, last.Added, 20000)
 	require.InDelta(t, size+100000, last.Upkeep.Size, 30000)
@@ -81,19 +88,18 @@ func TestHowOftenABackupStartsRestic(t *testing.T) {
 
 	t.Log("a day later, one check and one prune serve both services")
 	n.runScheduledAfter(25*time.Hour, "db", "web")
-	const dryRuns = " forget--dry-run forget--dry-run" // for the schedule's snapshots and the operator's
-	require.Equal(t, ordinary+" check"+dryRuns+dryRuns+" forget--prune stats", starts())
+	require.Equal(t, ordinary+" check forget prune stats", starts())
 	require.Len(t, n.snapshotsOfAll(), 6)
 	require.InDelta(t, 100000, *n.lastRun("db").Upkeep.Growth, 30000)
 
-	t.Log("a lost pack is noticed after a day, and fails each backup until it is repaired")
+	t.Log("a lost pack is noticed at once, and fails each backup until it is repaired")
 	n.sh("find " + v.dir + "/shop/data -type f -size +200k -delete")
-	n.runScheduledAfter(25*time.Hour, "db")
+	n.runScheduledAfter(0, "db")
 	require.Contains(t, n.lastRun("db").Failure, "fails its check")
-	n.refuses("appctl backup -p shop web 2>&1", "fails its check")
-	n.sh(`eval "$(appctl backups -p shop --show-password)"; ` + v.restic + " --no-cache -q repair index")
-	n.says("appctl backup -p shop 2>&1")
+	n.refuses("appctl backup -p shop web 2>&1", "fails its check", "--repair")
+	n.says("appctl backup -p shop --repair 2>&1")
+	n.says("appctl cp -p shop --snapshot latest db:/data/rows rows 2>&1; wc -c rows", "600000")
 	starts()
-	n.says("appctl backup -p shop 2>&1")
-	require.Equal(t, ordinary, starts())
+	n.runScheduledAfter(0, "db", "web")
+	require.Equal(t, ordinary+" files", starts())
 }

@@ -218,7 +218,7 @@ func (l *library) countScheduled() {
 			})
 			l.n.Await("=inactive", state)
 		})
-		l.report(fmt.Sprint("scheduled backup ", run+1), fmt.Sprintf("%d starts of restic (target: at most 2) %v", len(ours.starts), ours.starts))
+		l.report(fmt.Sprint("scheduled backup ", run+1), fmt.Sprintf("%d starts of restic (target: at most 3) %v", len(ours.starts), ours.starts))
 	}
 	require.Contains(l.T, l.appctl(l.dir, "snapshots"), "by=schedule")
 }

@@ -3,6 +3,7 @@ package repository
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -59,11 +60,11 @@ func (r *Repository) Redact(text string) string {
 
 // Snapshots returns them in the order of their backups, also the snapshots from when the group or the service had another name.
 func (r *Repository) Snapshots(ctx context.Context) ([]transfer.Snapshot, error) {
-	listed, err := Decode[[]transfer.ListedSnapshot](ctx, r, Run{Args: []string{"snapshots"}, isBrief: true})
-	var all []transfer.Snapshot
-	for _, s := range listed {
-		all = append(all, s.Checked())
+	output, err := Decode[json.RawMessage](ctx, r, Run{Args: []string{"snapshots"}, isBrief: true})
+	if err != nil {
+		return nil, err
 	}
+	all, err := restic.ParseSnapshots(output)
 	return backups.Sort(transfer.WithoutOriginals(all)), err
 }
 

@@ -310,7 +310,11 @@ func (b *backup) upload(ctx context.Context, request transfer.Backup) error {
 
 // retag gives the new snapshot another ID.
 func (b *backup) retag(ctx context.Context, options ...string) error {
-	if err := b.repo.Do(ctx, append([]string{"tag", "--tag", b.repo.Service.Name + "," + transfer.PointTag + b.capture.point}, options...)...); err != nil {
+	which := []string{"--tag", b.repo.Service.Name + "," + transfer.PointTag + b.capture.point}
+	if b.snapshot.Tag(transfer.PointTag) == b.capture.point { // an append-only destination still has the earlier copies
+		which = []string{b.snapshot.ID}
+	}
+	if err := b.repo.Do(ctx, slices.Concat([]string{"tag"}, options, which)...); err != nil {
 		return err
 	}
 	if err := b.findSnapshot(ctx); err != nil {

@@ -55,7 +55,7 @@ func TestAFailureCostsTheOthersNoBackup(t *testing.T) {
 		e.Snapshots = []transfer.Snapshot{{ID: "copy", Original: "db"}}
 		seal(t.Context(), db.run)
 		require.NoError(t, db.failure)
-		require.Equal(t, "tag --tag db,point=p --set db,point=p,record=n1,has=db:p,lacks=web:failed", e.Commands[0])
+		require.Equal(t, "tag --set db,point=p,record=n1,has=db:p,lacks=web:failed db", e.Commands[0])
 	}
 }
 
