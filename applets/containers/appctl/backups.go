@@ -15,6 +15,7 @@ import (
 	"github.com/corebox-os/corebox/applets/internal/alerts"
 	"github.com/corebox-os/corebox/applets/internal/appverb"
 	"github.com/corebox-os/corebox/applets/internal/ctl"
+	"github.com/corebox-os/corebox/applets/internal/repeated"
 	"github.com/corebox-os/corebox/pkg/app/client/apps"
 	"github.com/corebox-os/corebox/pkg/base/cli"
 	"github.com/corebox-os/corebox/pkg/base/quote"
@@ -30,6 +31,7 @@ func settingFlags() []ucli.Flag {
 		&ucli.StringFlag{Name: "schedule", Usage: "the `TIMES`, as for cron", DefaultText: "hourly for a first setting without --keep or a directory, else daily"},
 		&ucli.StringFlag{Name: "timezone", Usage: "the `ZONE` of that schedule", DefaultText: "UTC"},
 		&ucli.StringFlag{Name: "keep", Usage: "how many snapshots stay, as `PERIOD=NUMBER,...`", DefaultText: "daily=7,weekly=4,monthly=6, and all of the last 48 hours"},
+		&ucli.GenericFlag{Name: "exclude-image", Value: new(repeated.Values), Usage: "do not save the image `NAME`, in which * stands for any text; may be repeated"},
 		&ucli.BoolFlag{Name: "no-backup", Usage: "leave the first backups to the schedule"},
 	)
 }
@@ -79,7 +81,7 @@ func (a *verbs) backups(ctx *ucli.Context) error {
 
 func (a *verbs) backupsIntent(ctx *ucli.Context) apps.BackupsIntent {
 	show := func(b apps.Backups) error { return a.showBackups(ctx, b) }
-	return apps.BackupsIntent{Log: a.Err, Show: show, DryRun: ctx.Bool("dry-run"), Yes: ctx.Bool("yes")}
+	return apps.BackupsIntent{Log: a.Err, Show: show, DryRun: ctx.Bool("dry-run"), Yes: ctx.Bool("yes"), MeasuresImages: true}
 }
 
 func checkBackupsOptions(ctx *ucli.Context) error {
@@ -107,6 +109,7 @@ func (a *verbs) destination(ctx *ucli.Context) (apps.Destination, error) {
 		return d, err
 	}
 	d.Schedule, d.Timezone, d.Keep = ctx.String("schedule"), ctx.String("timezone"), map[string]string{}
+	d.ExcludedImages = repeated.Of(ctx, "exclude-image")
 	for pair := range strings.FieldsFuncSeq(ctx.String("keep"), func(r rune) bool { return r == ',' || r == ' ' }) {
 		period, count, _ := strings.Cut(pair, "=")
 		d.Keep[period] = count
@@ -164,6 +167,9 @@ func (a *verbs) showBackups(ctx *ucli.Context, b apps.Backups) error {
 	if err := a.showRepositories(ctx, b); err != nil {
 		return err
 	}
+	if err := a.showImages(ctx, b); err != nil {
+		return err
+	}
 	for _, line := range b.Summary() {
 		a.Sayf("%s", line)
 	}
@@ -177,6 +183,19 @@ func (a *verbs) showRepositories(ctx *ucli.Context, b apps.Backups) error {
 	rows := [][]string{{"REPOSITORY OF", "SERVICES", "SIZE", "GROWTH"}}
 	for _, r := range b.Repositories {
 		rows = append(rows, r.Row())
+	}
+	a.Sayf("")
+	defer a.Sayf("")
+	return ctl.PrintRows(a.Out, ctx, b, rows)
+}
+
+func (a *verbs) showImages(ctx *ucli.Context, b apps.Backups) error {
+	if len(b.Images) == 0 {
+		return nil
+	}
+	rows := [][]string{{"IMAGE", "APPLICATION", "SIZE", "BACKUP"}}
+	for _, i := range b.Images {
+		rows = append(rows, i.Row())
 	}
 	a.Sayf("")
 	defer a.Sayf("")
@@ -226,6 +245,9 @@ func (a *verbs) setBackups(ctx *ucli.Context, client *apps.Client, i apps.Backup
 		if err != nil {
 			failures = append(failures, fmt.Errorf("the setting is stored, but the first backup of %s has failed: %w", name, err))
 		}
+	}
+	if isSaved {
+		failures = append(failures, client.AwaitImages(ctx.Context))
 	}
 	return errors.Join(failures...)
 }

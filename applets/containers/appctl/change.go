@@ -112,6 +112,7 @@ func (a *verbs) remove(ctx *ucli.Context) error {
 
 func (a *verbs) dataCommands() []*ucli.Command {
 	deploy := &ucli.BoolFlag{Name: "deploy", Usage: "take the images and definitions of the Compose file, as for a later version of a database"}
+	pull := &ucli.BoolFlag{Name: "pull", Usage: "with --deploy: resolve all tags again, also for services that have data"}
 	return []*ucli.Command{{
 		Name: "move", ArgsUsage: "[SERVICE...]", Usage: "Move the application, or some services, with the data to another node", Description: "appctl move --to node2",
 		Flags: appverb.ChangeFlags("to", "share-data", "split-data"), Action: a.Action(apps.Move),
@@ -123,7 +124,7 @@ func (a *verbs) dataCommands() []*ucli.Command {
 		Flags: append(appverb.Flags("profile"), ctl.BuildOnFlag(), ctl.FormatFlag()), Action: a.withProjectIfGone(a.Snapshots),
 	}, {
 		Name: "restore", ArgsUsage: "[SERVICE...]", Usage: "Bring the application back from a backup", Description: "appctl restore\nappctl restore db --snapshot 4f1c9a2e\nappctl restore -p shop-staging --from shop",
-		Flags:  append(appverb.ChangeFlags(append(appverb.RestoreOptions(), "change-env-file", "profile")...), deploy, ctl.BuildOnFlag()),
+		Flags:  append(appverb.ChangeFlags(append(appverb.RestoreOptions(), "change-env-file", "profile")...), deploy, pull, ctl.BuildOnFlag()),
 		Action: a.withProjectIfGone(a.Do),
 	}, a.backupsCommand(), a.leftoversCommand()}
 }
@@ -133,6 +134,9 @@ func (a *verbs) withProjectIfGone(action func(*ucli.Context, apps.Intent) error)
 	return func(ctx *ucli.Context) error {
 		if err := ctl.Exclusive(ctx, "deploy", "undo", "data-only"); err != nil {
 			return err
+		}
+		if ctx.Bool("pull") && !ctx.Bool("deploy") {
+			return cli.Usagef("--pull goes with --deploy")
 		}
 		i, err := a.Intent(ctx, apps.Restore)
 		if err == nil && ctx.Bool("deploy") {

@@ -32,6 +32,8 @@ type Record struct {
 	Checked   time.Time `json:"checked,omitzero"` // when the repository last had its check and its retention
 	// KeepsExpired says that the destination has refused that retention.
 	KeepsExpired bool `json:"keepsExpired,omitempty"`
+	// Images is of the images from registries.
+	Images ImagesRecord `json:"images,omitzero"`
 
 	// Cluster is the ID that the store had. Formerly has the IDs that it had before it was restored or recovered.
 	Cluster  string     `json:"cluster,omitempty"`

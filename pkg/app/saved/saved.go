@@ -106,6 +106,8 @@ type Group struct {
 	Passwords map[string][]byte `json:"passwords,omitempty"`
 	// Blobs has the digests of the built images and of the archives of files, sorted.
 	Blobs []string `json:"blobs,omitempty"`
+	// Images has the images from registries, as far as the snapshot has them.
+	Images []Image `json:"images,omitempty"`
 
 	// Snapshot is the ID of the snapshot that has the Blobs. Read sets it.
 	Snapshot string `json:"-"`
@@ -198,6 +200,9 @@ func Decode(r io.Reader) (c Cluster, err error) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(c.Groups)) {
 		err = cmp.Or(err, CheckBlobs(map[string][]string{name: c.Groups[name].Blobs}))
+		for _, image := range c.Groups[name].Images {
+			err = cmp.Or(err, image.Check())
+		}
 	}
 	if err != nil {
 		return Cluster{}, fmt.Errorf("the saved cluster is damaged: %w", err)

@@ -109,7 +109,7 @@ func (f *Fetcher) getImage(ctx context.Context, boxd *client.Client, image proje
 		return nil
 	}
 	if len(image.Blobs) > 0 {
-		return f.loadImage(ctx, boxd, image)
+		return f.loadImage(ctx, boxd, image, f.Group+"/"+blobstore.Blobs)
 	}
 	var options client.ImagePullOptions
 	if image.Platform != "" {
@@ -130,28 +130,21 @@ func (f *Fetcher) getImage(ctx context.Context, boxd *client.Client, image proje
 		}
 		options.RegistryAuth = login.Header()
 	}
-	progress, err := boxd.ImagePull(ctx, image.Pinned, options)
-	if err == nil {
-		err = progress.Wait(ctx)
-	}
-	if err != nil && authSecret == "" {
-		return fmt.Errorf("%w; if the registry needs a login, name a secret in x-corebox.registry-auth", err)
-	}
-	return err
+	return f.pullOrLoad(ctx, boxd, image, options)
 }
 
-// loadImage gives the engine a built image. It leaves out the layers that the engine seems to have, and sends them after all
-// if that fails: the files may be from an earlier data root, or have been pruned meanwhile.
-func (f *Fetcher) loadImage(ctx context.Context, boxd *client.Client, image project.Image) error {
+// loadImage gives the engine an image whose blobs the replicas have below a path. It leaves out the layers that the engine seems to
+// have, and sends them after all if that fails: the files may be from an earlier data root, or have been pruned meanwhile.
+func (f *Fetcher) loadImage(ctx context.Context, boxd *client.Client, image project.Image, path string) error {
 	var omitted []string
 	for _, layer := range image.Blobs[1:] {
 		if _, err := os.Stat(boxconn.BlobFile(local.Root(f.Root), layer.Digest)); err == nil {
 			omitted = append(omitted, layer.Digest)
 		}
 	}
-	architecture, err := f.loadArchive(ctx, boxd, image, omitted)
+	architecture, err := f.loadArchive(ctx, boxd, image, path, omitted)
 	if err != nil && len(omitted) > 0 {
-		architecture, err = f.loadArchive(ctx, boxd, image, nil)
+		architecture, err = f.loadArchive(ctx, boxd, image, path, nil)
 	}
 	if err != nil {
 		return err
@@ -164,11 +157,11 @@ func (f *Fetcher) loadImage(ctx context.Context, boxd *client.Client, image proj
 }
 
 // loadArchive streams an image from the replicas into the engine.
-func (f *Fetcher) loadArchive(ctx context.Context, boxd *client.Client, image project.Image, omitted []string) (architecture string, _ error) {
+func (f *Fetcher) loadArchive(ctx context.Context, boxd *client.Client, image project.Image, path string, omitted []string) (architecture string, _ error) {
 	archive, writer := io.Pipe()
 	written := make(chan error, 1)
 	go func() {
-		err := f.writeArchive(ctx, writer, image, omitted)
+		err := f.writeArchive(ctx, writer, image, path, omitted)
 		writer.CloseWithError(err)
 		written <- err
 	}()
@@ -193,7 +186,7 @@ func (f *Fetcher) loadArchive(ctx context.Context, boxd *client.Client, image pr
 }
 
 // writeArchive writes the format of `docker save`, without the layers that have the omitted digests.
-func (f *Fetcher) writeArchive(ctx context.Context, to io.Writer, image project.Image, omitted []string) error {
+func (f *Fetcher) writeArchive(ctx context.Context, to io.Writer, image project.Image, path string, omitted []string) error {
 	archive := tar.NewWriter(to)
 	var names []string
 	for _, blob := range image.Blobs {
@@ -202,7 +195,7 @@ func (f *Fetcher) writeArchive(ctx context.Context, to io.Writer, image project.
 			continue
 		}
 		if !slices.Contains(names, blob.Digest) {
-			if err := f.writeBlob(ctx, archive, blob); err != nil {
+			if err := f.writeBlob(ctx, archive, path, blob); err != nil {
 				return err
 			}
 		}
@@ -222,8 +215,8 @@ func (f *Fetcher) writeArchive(ctx context.Context, to io.Writer, image project.
 	return archive.Close()
 }
 
-func (f *Fetcher) writeBlob(ctx context.Context, archive *tar.Writer, blob project.Blob) error {
-	body, err := f.depots.Open(ctx, f.Group+"/"+blobstore.Blobs+"/"+blob.Digest)
+func (f *Fetcher) writeBlob(ctx context.Context, archive *tar.Writer, path string, blob project.Blob) error {
+	body, err := f.depots.Open(ctx, path+"/"+blob.Digest)
 	if err != nil {
 		return err
 	}

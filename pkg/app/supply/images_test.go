@@ -72,7 +72,7 @@ func TestALayerIsLeftOutOnlyIfTheEngineCanDoWithoutIt(t *testing.T) {
 		}))
 		boxd, err := client.New(client.WithHost("tcp://"+server.Listener.Addr().String()), client.WithAPIVersion("1.44"))
 		require.NoError(t, err)
-		err = f.loadImage(t.Context(), boxd, project.Image{Pinned: "corebox.localhost/shop:1", Blobs: blobs})
+		err = f.loadImage(t.Context(), boxd, project.Image{Pinned: "corebox.localhost/shop:1", Blobs: blobs}, "shop/blobs")
 		server.Close()
 		require.NoError(t, err)
 		require.Equal(t, want, sentLayer)

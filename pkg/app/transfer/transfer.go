@@ -74,6 +74,9 @@ const (
 	// LoadBlobs puts the Blobs that the replica lacks into its blob store, from a Snapshot of the saved cluster. It writes
 	// nothing to the destination. The store keeps them for two hours, unless a revision uses them.
 	LoadBlobs Verb = "load-blobs"
+	// LoadImages is LoadBlobs for the copies of images, from any snapshot. Its Blobs are their keys. It passes over an image that
+	// no snapshot has. Release 0.8.0 does not know it.
+	LoadImages Verb = "load-images"
 )
 
 // A Request is from the client.

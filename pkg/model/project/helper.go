@@ -38,6 +38,8 @@ type LoadRequest struct {
 	Earlier map[string]Image
 	// Builds is Inputs.Builds of the revision that has those images.
 	Builds map[string]string
+	// KeepsGone lets a tag of Pinned stand for its image although the registry refuses it, because the backups may have that.
+	KeepsGone bool
 	// BuildsNothing keeps the images that were built, even if their source is there.
 	BuildsNothing bool
 	// Pull says that the owner asks for the registries' images, also in place of images that have moved in or were built.

@@ -21,6 +21,8 @@ type ClusterBackup struct {
 	Password string `json:"password,omitempty"` // from which theirs are derived
 	// SavesCluster has the cluster save itself too. Release 0.7.0 ignores it, and stores a setting without it.
 	SavesCluster bool `json:"savesCluster,omitempty"`
+	// ExcludedImages has patterns for Image.Matches. Release 0.8.0 ignores it, and saves no image from a registry.
+	ExcludedImages []string `json:"excludedImages,omitempty"`
 }
 
 // CheckName has a repository in the destination that only proves the password. No application can have that name.

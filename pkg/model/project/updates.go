@@ -69,4 +69,5 @@ func (s Service) WithImage(image Image) Service {
 type Lookup struct {
 	Image   Image
 	Failure string
+	IsGone  bool // the Failure is the response of a registry that does not have the image
 }

@@ -19,7 +19,13 @@ func saveCluster(ctx context.Context, env *Env, store *clientv3.Client) {
 	s := clustersaver.Saver{Root: env.Root, Store: store, Node: env.Name, Release: osVersion(env.Root), Report: env.reporter(), Log: env.Log}
 	defer s.Report()
 	s.SSH = func() saved.SSHServer { return sshServerOf(env.Root) }
-	s.Call = func(ctx context.Context, request transfer.Request) (transfer.Reply, error) {
+	s.Call = helperOf(env, store)
+	s.Run(ctx)
+}
+
+// helperOf returns a function that makes a request of the node's own helper process, as an operator.
+func helperOf(env *Env, store *clientv3.Client) func(context.Context, transfer.Request) (transfer.Reply, error) {
+	return func(ctx context.Context, request transfer.Request) (transfer.Reply, error) {
 		self, _, err := registry.Get(ctx, store, env.Name)
 		if err != nil {
 			return transfer.Reply{}, err
@@ -33,5 +39,4 @@ func saveCluster(ctx context.Context, env *Env, store *clientv3.Client) {
 		defer client.Close()
 		return client.Open(env.Name, conn).Call(request)
 	}
-	s.Run(ctx)
 }

@@ -55,6 +55,10 @@ type Backups struct {
 	// Saves has the last saves of the cluster itself, and Notice says why there are none. A new setting has neither.
 	Saves  []ClusterSave `json:"saves,omitempty"`
 	Notice string        `json:"notice,omitempty"`
+	// Images has the images from registries, and ImageBytes the size of those that are not excluded. Only a new setting has them.
+	Images         []SavedImage `json:"images,omitempty"`
+	ImageBytes     int64        `json:"imageBytes,omitempty"`
+	ExcludedImages []string     `json:"excludedImages,omitempty"`
 	// HasKubernetes says that the cluster runs Kubernetes, which these backups leave out.
 	HasKubernetes bool `json:"hasKubernetes,omitempty"`
 }
@@ -88,8 +92,9 @@ func (b Backups) Summary() []string {
 		schedule += ", but " + b.Fallback + " for an application whose backup stops a service or takes over five minutes"
 	}
 	lines := []string{destination, fmt.Sprintf("schedule: %s; keeps %s", schedule, strings.Join(periods, ", "))}
+	lines = append(lines, b.imageLines()...)
 	for _, save := range b.Saves {
-		lines = append(lines, save.lines()...)
+		lines = slices.Concat(lines, save.lines(), save.Images.lines())
 	}
 	if b.Notice != "" {
 		lines = append(lines, b.Notice)
@@ -134,7 +139,7 @@ func (c *Client) describeBackups(ctx context.Context, setting *project.ClusterBa
 	b.Data = []SavedData{}
 	if setting != nil {
 		b.Destination, b.Schedule, b.Keep = setting.Public().Repository, setting.When(), setting.Keep
-		b.KeepHours = int(setting.Window().Hours())
+		b.KeepHours, b.ExcludedImages = int(setting.Window().Hours()), setting.ExcludedImages
 	}
 	if setting != nil && setting.PrefersHourly {
 		b.Schedule, b.Fallback = runs.Hourly, b.Schedule
@@ -203,6 +208,8 @@ type BackupsIntent struct {
 	Show   func(Backups) error
 	DryRun bool
 	Yes    bool
+	// MeasuresImages asks the nodes' engines for the Images that Show gets.
+	MeasuresImages bool
 }
 
 // SetBackups shows what a setting would save, asks, tries its destination, and stores it. It returns the services
@@ -225,6 +232,9 @@ func (c *Client) SetBackups(ctx context.Context, i BackupsIntent) (services map[
 	wanted, err := c.describeBackups(ctx, setting)
 	if err != nil {
 		return nil, err
+	}
+	if setting != nil && i.MeasuresImages {
+		c.measureImages(ctx, *setting, &wanted)
 	}
 	if err := i.Show(wanted); err != nil {
 		return nil, err

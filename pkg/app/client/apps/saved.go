@@ -26,6 +26,8 @@ type ClusterSave struct {
 	Gaps       []string  `json:"gaps,omitempty"`    // what the snapshot lacks
 	// KeepsExpired says that the destination refuses to delete the expired snapshots.
 	KeepsExpired bool `json:"keepsExpired,omitempty"`
+	// Images is of the images from registries.
+	Images SavedImages `json:"images"`
 
 	isInDirectory bool
 }
@@ -56,6 +58,7 @@ func savesOf(s records.Saving, m *records.Cache) (all []ClusterSave, notice stri
 			continue
 		}
 		one := ClusterSave{Node: node, Repository: saved.Repository(*s.Setting).Repository, Snapshot: r.Snapshot, Time: r.Time, Gaps: r.Gaps}
+		one.Images = savedImagesOf(r)
 		one.Failure, one.KeepsExpired, one.isInDirectory = r.Failure, r.KeepsExpired, s.Setting.IsInDirectory()
 		if one.isInDirectory || len(savers) == 0 || node == savers[0] {
 			all = append(all, one)

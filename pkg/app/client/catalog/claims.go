@@ -12,6 +12,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/app/saved"
 	"github.com/corebox-os/corebox/pkg/app/store/keys"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/app/transfer"
@@ -35,7 +36,7 @@ type Claim struct {
 	revision int64 // of the store, when the key was last written
 }
 
-// WithClaim holds a claim for some services of a project while use runs, and lets their nodes get their built images.
+// WithClaim holds a claim for some services of a project while use runs, and lets their nodes get their images from the replicas.
 // The context of use ends with the claim.
 func (w Writer) WithClaim(ctx context.Context, c *Catalog, store *clientv3.Client, p Project, services []string, value transfer.Claim, use func(context.Context, *Claim) error) error {
 	group := p.Draft.Group
@@ -50,6 +51,9 @@ func (w Writer) WithClaim(ctx context.Context, c *Catalog, store *clientv3.Clien
 		}
 		for _, node := range nodes {
 			value.Blobs[node] = append(value.Blobs[node], e.Blobs...)
+			for _, image := range saved.PulledImages(p.Services[p.Index(e.Name)]) {
+				value.Blobs[node] = append(value.Blobs[node], saved.ImageKey(group, image))
+			}
 		}
 	}
 	claim := &Claim{Claim: value, store: w.Store, key: transfer.ClaimKey(group)}

@@ -31,6 +31,8 @@ type Destination struct {
 	Timezone string            `json:"timezone,omitempty"`
 	Keep     map[string]string `json:"keep,omitempty"`
 	Image    string            `json:"image,omitempty"`
+
+	ExcludedImages []string `json:"-"` // see project.ClusterBackup
 }
 
 // Read has the reader of Compose files check the setting and pin restic's image, as for a service's own backups.
@@ -53,7 +55,7 @@ func (d Destination) Read(ctx context.Context, log io.Writer) (setting project.C
 		text := strings.TrimPrefix(strings.TrimPrefix(err.Error(), "service backups: "), "x-corebox.backup: ")
 		return setting, errors.New(strings.NewReplacer("repository must", "the destination must", "x-corebox.backup.", "--").Replace(text))
 	}
-	setting.Backup = *s.Tasks().Backup
+	setting.Backup, setting.ExcludedImages = *s.Tasks().Backup, d.ExcludedImages
 	if len(setting.Keep) == 0 {
 		setting.Keep = project.DefaultKeep()
 	}

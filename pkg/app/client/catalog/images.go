@@ -48,6 +48,7 @@ func (c *Catalog) asTheyRun(ctx context.Context, group string, last []placement.
 // addImages tells a request where it builds, and what its tags have stood for so far.
 func (c *Catalog) addImages(ctx context.Context, request *project.LoadRequest, s source) (err error) {
 	request.Builder, request.Old, request.Pull = s.Builder, s.Old, s.Pull
+	request.KeepsGone = s.KeepsGone
 	request.Earlier = c.earlierImages(ctx, cmp.Or(s.imagesOf, request.Group))
 	request.Builds, request.BuildsNothing = c.earlierBuilds(ctx, cmp.Or(s.imagesOf, request.Group)), s.buildsNothing
 	if s.imagesOf != "" {

@@ -93,6 +93,7 @@ type Source struct {
 
 	// Pull resolves every tag anew. SparesData resolves none that a service with data has.
 	Pull, SparesData bool
+	KeepsGone        bool // see project.LoadRequest
 
 	Old map[string]project.OldService // see project.LoadRequest
 }

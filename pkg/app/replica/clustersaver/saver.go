@@ -142,6 +142,7 @@ func (s *Saver) watchFor(ctx context.Context, limit time.Duration, ranges []mirr
 
 // round saves the cluster if that is due.
 func (s *Saver) round(ctx context.Context, now time.Time) (view, error) {
+	began := time.Now()
 	v, err := look(ctx, s.Store)
 	if err != nil {
 		return v, err
@@ -149,10 +150,14 @@ func (s *Saver) round(ctx context.Context, now time.Time) (view, error) {
 	s.seen, s.looked = min(cmp.Or(s.looked, v.Loaded), v.Loaded), v.Loaded // a restore takes the store back
 	if !slices.Contains(v.Savers(v.Cache), s.Node) {
 		s.isCompared = false
+		blobstore.Store{Root: s.Root}.DropImages(nil)
 		s.Report(v.findings(s.Node)...)
 		return v, nil
 	}
 	if err := s.saveIfDue(ctx, v, now); err != nil {
+		return v, err
+	}
+	if err := s.saveImagesIfDue(ctx, v, now.Add(time.Since(began))); err != nil {
 		return v, err
 	}
 	s.Report(append(v.findings(s.Node), v.replacementFindings(s.Node)...)...)
@@ -174,8 +179,11 @@ func (s *Saver) saveIfDue(ctx context.Context, v view, now time.Time) error {
 	case !isForced && s.isCompared && !entriesAreDue:
 		return nil
 	}
-	limited, end := s.supervise(ctx, v, now)
-	next, isSame, failure := s.save(limited, v, by, isForced, now)
+	if last.Setting != v.Revision { // the destination may be another
+		last.Images.Keys = nil
+	}
+	limited, end := s.supervise(ctx, v, newFinding(finding.Problem, fmt.Sprintf("the run of %s has not ended", runs.Format(now))))
+	next, isSame, failure := s.save(limited, v, last.Images.Keys, by, isForced, now)
 	end()
 	if entriesAreDue && isSame {
 		s.entriesWait = now.Add(entriesPause)
@@ -190,7 +198,7 @@ func (s *Saver) saveIfDue(ctx context.Context, v view, now time.Time) error {
 }
 
 // supervise reports a save that is late. Its context ends with the setting, so that a dead destination does not hold up the next.
-func (s *Saver) supervise(ctx context.Context, v view, began time.Time) (_ context.Context, end func()) {
+func (s *Saver) supervise(ctx context.Context, v view, late finding.Finding) (_ context.Context, end func()) {
 	ctx, cancel := context.WithTimeoutCause(ctx, giveUpAfter, fmt.Errorf("it has taken over %v", giveUpAfter))
 	var tasks sync.WaitGroup
 	tasks.Go(func() {
@@ -200,7 +208,7 @@ func (s *Saver) supervise(ctx context.Context, v view, began time.Time) (_ conte
 	})
 	tasks.Go(func() {
 		if clock.Sleep(ctx, cmp.Or(s.patience, lateAfter)) {
-			s.Report(newFinding(finding.Problem, fmt.Sprintf("the run of %s has not ended", runs.Format(began))))
+			s.Report(late)
 		}
 	})
 	return ctx, func() {
@@ -210,7 +218,8 @@ func (s *Saver) supervise(ctx context.Context, v view, began time.Time) (_ conte
 }
 
 // save returns the next record. It runs no restic if the last snapshot has the same content, unless it is forced to.
-func (s *Saver) save(ctx context.Context, v view, by string, isForced bool, now time.Time) (r saved.Record, isSame bool, err error) {
+// The snapshot gets the images that have some keys.
+func (s *Saver) save(ctx context.Context, v view, imageKeys []string, by string, isForced bool, now time.Time) (r saved.Record, isSame bool, err error) {
 	r = v.Records[s.Node]
 	wantsRepair := r.Setting != v.Revision && strings.Contains(r.Failure, saved.RepairAdvice)
 	if r.Setting != v.Revision { // the destination may be another
@@ -221,6 +230,7 @@ func (s *Saver) save(ctx context.Context, v view, by string, isForced bool, now 
 	if err != nil {
 		return r, false, err
 	}
+	images := e.addImages(v.wantedImages(e.Groups), imageKeys)
 	timeless, err := e.Encode()
 	if err != nil {
 		return r, false, err
@@ -247,6 +257,7 @@ func (s *Saver) save(ctx context.Context, v view, by string, isForced bool, now 
 	s.listed(ctx, v, reply.Snapshots)
 	if at := len(reply.Snapshots) - 1; at >= 0 && reply.Snapshots[at].Time.Equal(e.Time) {
 		r.Snapshot, r.Time, r.Content, r.Gaps = reply.Snapshots[at].ID, e.Time, content, e.Gaps
+		r.Images.Keys, r.Images.Bytes, r.Images.Lacking = images.Keys, images.Bytes, images.Lacking
 	}
 	if failure := reply.Failures[saved.Tag]; failure != "" {
 		return r, false, errors.New(failure)

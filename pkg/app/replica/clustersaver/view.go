@@ -134,6 +134,8 @@ func (v view) findings(node string) []finding.Finding {
 		return one(finding.Warning, v.NoPlace())
 	case len(r.Gaps) > 0:
 		return one(finding.Warning, r.Gaps[0])
+	case r.Images.Failure != "" && len(r.Images.Lacking) > 0:
+		return one(finding.Warning, "it lacks images, so a recovery needs their registries: "+r.Images.Failure)
 	}
 	return nil
 }

@@ -42,8 +42,11 @@ type Depot struct {
 	Store *clientv3.Client // with the role operator
 	Trust func() registry.Trust
 	Log   *logrus.Entry
+	// Call makes a request of the node's helper process.
+	Call func(context.Context, transfer.Request) (transfer.Reply, error)
 
 	transfers atomic.Int32
+	searcher  searcher
 }
 
 func (d *Depot) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -61,6 +64,9 @@ func (d *Depot) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch {
 	case registry.CheckName(group) == nil && rest == blobstore.Backups && reads:
 		d.serveBackups(w, r, group)
+		return
+	case registry.CheckName(group) == nil && kind == blobstore.Images:
+		d.serveImage(w, r, group, id)
 		return
 	case registry.CheckName(group) != nil, !isKnown:
 		http.Error(w, "no such request", http.StatusBadRequest)

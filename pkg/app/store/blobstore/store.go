@@ -131,9 +131,10 @@ func Write(file, digest string, content io.Reader) error {
 // Sweep deletes the files that are not used, after their Grace.
 func (s Store) Sweep(used map[string]bool) {
 	files, _ := filepath.Glob(s.File("*", "*")) // the pattern is valid
+	ofImages := s.imageFiles()
 	for _, file := range files {
 		info, err := os.Stat(file)
-		if err == nil && !used[file] && time.Since(info.ModTime()) > Grace {
+		if err == nil && !used[file] && !ofImages[file] && time.Since(info.ModTime()) > Grace {
 			_ = os.Remove(file) // the next revision tries again
 		}
 	}

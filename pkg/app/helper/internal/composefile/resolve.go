@@ -107,6 +107,10 @@ func (p *pinner) refresh(ctx context.Context, ref name.Reference, written string
 		if err == nil {
 			return p.describe(ctx, written, image.Full(ref.Context())+":"+ref.Identifier()+"@"+digest)
 		}
+		if isRefusal(err) && p.request.KeepsGone {
+			p.warnf("the image %s stays as it is, because its registry refuses it: %v", written, err)
+			return p.request.Pinned[written], nil
+		}
 		if isRefusal(err) {
 			return project.Image{}, fmt.Errorf("cannot resolve the image %s: %w; 'pull_policy: missing' keeps the one that runs", written, err)
 		}

@@ -2,6 +2,7 @@ package composefile
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -9,6 +10,7 @@ import (
 	"sync"
 
 	"github.com/google/go-containerregistry/pkg/v1/remote"
+	"github.com/google/go-containerregistry/pkg/v1/remote/transport"
 
 	"github.com/corebox-os/corebox/pkg/base/cron"
 	"github.com/corebox-os/corebox/pkg/box/image"
@@ -51,7 +53,8 @@ func (r *reader) lookUpTags(ctx context.Context) map[string]project.Lookup {
 			found, err := newPinner(r, io.Discard).lookUp(ctx, tag)
 			lookup := project.Lookup{Image: found}
 			if err != nil {
-				lookup.Failure = err.Error()
+				response, hasResponded := errors.AsType[*transport.Error](err)
+				lookup.Failure, lookup.IsGone = err.Error(), hasResponded && response.StatusCode == http.StatusNotFound
 			}
 			r.mu.Lock()
 			defer r.mu.Unlock()

@@ -53,7 +53,7 @@ type Run struct {
 
 // onlyReads reports whether the run writes nothing to the repository, not even a lock.
 func (one Run) onlyReads() bool {
-	isReader := slices.Contains([]string{"cat", "check", "dump", "ls", "restore", "snapshots", "stats"}, one.Args[0])
+	isReader := slices.Contains([]string{"cat", "check", "dump", "find", "ls", "restore", "snapshots", "stats"}, one.Args[0])
 	return isReader && slices.Contains(one.Args, "--no-lock")
 }
 

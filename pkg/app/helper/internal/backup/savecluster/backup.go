@@ -138,12 +138,15 @@ func (b *clusterBackup) stageFiles(dir string) error {
 			b.digests = append(b.digests, digest)
 		}
 	}
+	if err := stageImages(b.op.Node.Root, dir, b.cluster); err != nil {
+		return err
+	}
 	b.digests = slices.Compact(slices.Sorted(slices.Values(b.digests)))
 	return os.WriteFile(filepath.Join(dir, saved.ClusterPath), b.request.File, 0o600)
 }
 
 func (b *clusterBackup) upload(ctx context.Context, dir string) (transfer.Snapshot, error) {
-	s := transfer.Snapshot{Time: b.cluster.Time, Group: saved.Name, Tags: b.cluster.Tags(b.request.By), Paths: []string{saved.BlobsPath, saved.ClusterPath}}
+	s := transfer.Snapshot{Time: b.cluster.Time, Group: saved.Name, Tags: b.cluster.Tags(b.request.By), Paths: []string{saved.BlobsPath, saved.ClusterPath, saved.ImagesPath}}
 	s.Tags = slices.Concat(s.Tags, b.recordTags(), backups.KeepTags(b.repo.Settings.Keep, b.repo.Settings.KeepWithin))
 	args := []string{"backup", "--host", s.Group, "--tag", strings.Join(s.Tags, ","), "--time", s.Time.UTC().Format("2006-01-02 15:04:05.000000000")}
 	// A new link changes the ctime of a blob, whose name says what it has.

@@ -16,7 +16,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/diskspace"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/operation"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/repository"
-	"github.com/corebox-os/corebox/pkg/app/saved"
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -40,26 +39,26 @@ func MissingBlobs(root string, blobs map[string][]string) map[string][]string {
 	return missing
 }
 
-// LoadBlobs takes the result of MissingBlobs. It takes no lock at the destination.
-func LoadBlobs(ctx context.Context, r *repository.Repository, snapshot string, missing map[string][]string) error {
-	if err := inStaging(ctx, r, func(dir string) error { return restoreBlobs(ctx, r, snapshot, dir, missing) }); err != nil {
+// LoadBlobs takes the result of MissingBlobs, and the directory that has them in the snapshot. It takes no lock at the destination.
+func LoadBlobs(ctx context.Context, r *repository.Repository, snapshot, from string, missing map[string][]string) error {
+	if err := inStaging(ctx, r, func(dir string) error { return restoreBlobs(ctx, r, snapshot, from, dir, missing) }); err != nil {
 		return fmt.Errorf("cannot load the saved images and files: %w", err)
 	}
 	return nil
 }
 
-func restoreBlobs(ctx context.Context, r *repository.Repository, snapshot, dir string, files map[string][]string) error {
+func restoreBlobs(ctx context.Context, r *repository.Repository, snapshot, from, dir string, files map[string][]string) error {
 	const target = "/restored"
 	args := []string{"restore", "--no-lock", "--target", target}
 	for digest := range files {
-		args = append(args, "--include", path.Join(saved.BlobsPath, digest))
+		args = append(args, "--include", path.Join(from, digest))
 	}
 	one := repository.Run{Args: append(args, "--", snapshot), Mounts: []mount.Mount{operation.Bind(dir, target, false)}}
 	if err := diskspace.WhileItLasts(ctx, []string{dir}, func(ctx context.Context) error { return r.Run(ctx, one) }); err != nil {
 		return err
 	}
 	for digest, names := range files {
-		staged := filepath.Join(dir, saved.BlobsPath, digest)
+		staged := filepath.Join(dir, from, digest)
 		if err := sealBlob(staged, digest); err != nil {
 			return fmt.Errorf("the snapshot %.8s has no intact file %.12s: %w", snapshot, digest, err)
 		}

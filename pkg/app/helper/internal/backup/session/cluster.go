@@ -78,5 +78,27 @@ func (s *session) loadBlobs(ctx context.Context, snapshot string, blobs map[stri
 	if err := s.getImages(ctx); err != nil {
 		return err
 	}
-	return savecluster.LoadBlobs(ctx, r, snapshot, missing)
+	return savecluster.LoadBlobs(ctx, r, snapshot, saved.BlobsPath, missing)
+}
+
+// loadImages takes the keys by group.
+func (s *session) loadImages(ctx context.Context, keys map[string][]string) error {
+	r, err := s.clusterRepository()
+	if err != nil || r.LacksDestination() {
+		return err
+	}
+	if err := saved.CheckBlobs(keys); err != nil {
+		return err
+	}
+	if err := s.getImages(ctx); err != nil {
+		return err
+	}
+	for group := range keys {
+		for _, key := range keys[group] {
+			if err := savecluster.LoadImage(ctx, r, group, key); err != nil && !errors.Is(err, restic.ErrNoRepository) {
+				return err
+			}
+		}
+	}
+	return nil
 }

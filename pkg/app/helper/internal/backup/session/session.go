@@ -75,7 +75,7 @@ func (s *session) handle(ctx context.Context, r transfer.Request, stream *transf
 	}
 	withoutOperation := []transfer.Verb{
 		transfer.List, transfer.Describe, transfer.Probe, transfer.Examine, transfer.RunJob, transfer.Open, transfer.Program,
-		transfer.SaveCluster, transfer.ListCluster, transfer.LoadBlobs,
+		transfer.SaveCluster, transfer.ListCluster, transfer.LoadBlobs, transfer.LoadImages,
 	}
 	if s.op == nil && !slices.Contains(withoutOperation, r.Verb) {
 		s.op, err = s.beginFor(ctx, r.Verb)
@@ -96,6 +96,8 @@ func (s *session) handle(ctx context.Context, r transfer.Request, stream *transf
 		reply.Snapshots, err = s.listCluster(ctx)
 	case transfer.LoadBlobs:
 		err = s.loadBlobs(ctx, r.Snapshot, r.Blobs)
+	case transfer.LoadImages:
+		err = s.loadImages(ctx, r.Blobs)
 	case transfer.Examine:
 		reply.Failures, err = s.reading().Examine(ctx, r.Names, r.MustAnswer)
 	case transfer.RunJob:

@@ -1,0 +1,117 @@
+//go:build !client
+
+package depot
+
+import (
+	"context"
+	"crypto/x509"
+	"encoding/json"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/sirupsen/logrus"
+
+	"github.com/corebox-os/corebox/pkg/app/saved"
+	"github.com/corebox-os/corebox/pkg/app/store/blobstore"
+	"github.com/corebox-os/corebox/pkg/app/store/keys"
+	"github.com/corebox-os/corebox/pkg/app/store/records"
+	"github.com/corebox-os/corebox/pkg/app/transfer"
+	"github.com/corebox-os/corebox/pkg/model/layout"
+	"github.com/corebox-os/corebox/pkg/model/project"
+)
+
+// This file gives a node the copy of an image that it cannot pull. See docs/adr/0203-saved-images.md.
+
+const (
+	// loadTime bounds a load, which goes on without the node that has asked, so that its next attempt finds the copy.
+	loadTime = time.Hour
+	// missTime is how long an image counts as not in the backups. All nodes of a rollout may fail to pull it.
+	missTime = time.Minute
+)
+
+// A searcher looks in the backups for one image at a time.
+type searcher struct {
+	sync.Mutex
+	missed     string // the destination and the key of the last search that has found nothing
+	missedTime time.Time
+}
+
+// serveImage takes KEY or KEY/DIGEST.
+func (d *Depot) serveImage(w http.ResponseWriter, r *http.Request, group, path string) {
+	key, digest, isBlob := strings.Cut(path, "/")
+	searches := r.Method == http.MethodPost && !isBlob
+	if !records.IsHex(key, 64) || r.Method != http.MethodGet && !searches {
+		http.Error(w, "no such request", http.StatusBadRequest)
+		return
+	}
+	if err := d.mayPull(r.Context(), r.TLS.PeerCertificates, group, key); err != nil {
+		d.Log.WithError(err).WithFields(logrus.Fields{"from": r.RemoteAddr, "group": group}).Warn("refused a request for a saved image")
+		http.Error(w, err.Error(), http.StatusForbidden)
+		return
+	}
+	var found blobstore.FoundImage
+	found.Image, _ = d.blobs().Image(group, key)
+	switch {
+	case isBlob && slices.Contains(found.Digests(), digest):
+		d.blobs().Serve(w, r, group, digest)
+	case isBlob:
+		http.NotFound(w, r)
+	case searches:
+		d.blobs().Admit(w, r, func(ctx context.Context) {
+			_ = http.NewResponseController(w).Flush() // the client waits only a minute for the header
+			if err := d.loadImage(ctx, group, key); err != nil {
+				found.Problem = err.Error()
+			}
+			found.Image, _ = d.blobs().Image(group, key)
+			_ = json.NewEncoder(w).Encode(found) // the client sees that it is cut short
+		})
+	default:
+		_ = json.NewEncoder(w).Encode(found) // the same
+	}
+}
+
+// mayPull returns nil if the client is a node that runs a service with an image, or that a claim expects to.
+func (d *Depot) mayPull(ctx context.Context, chain []*x509.Certificate, group, key string) error {
+	n, err := d.member(ctx, chain)
+	if err != nil {
+		return err
+	}
+	if isExpected(ctx, d.Store, group, n.Name, key) {
+		return nil
+	}
+	return d.runs(ctx, n, group, func(e *project.Entry) bool {
+		packed, _ := keys.Get(ctx, d.Store, keys.Part(group, e.Part)) // a part that cannot be read has no image
+		s, _ := project.ParseService(packed)
+		e.Private = e.Private || s.RegistryAuth != "" // its login is a secret, which a node cannot earn by labels of its own
+		return slices.ContainsFunc(s.Images, func(i project.Image) bool { return saved.ImageKey(group, i) == key })
+	})
+}
+
+// loadImage puts the copy of an image into the blob store if the cluster's backups have one.
+func (d *Depot) loadImage(ctx context.Context, group, key string) error {
+	value, err := keys.Get(ctx, d.Store, layout.BackupsAccess)
+	var setting project.ClusterBackup
+	if err != nil || json.Unmarshal(value, &setting) != nil { // the cluster has no destination
+		return err
+	}
+	d.searcher.Lock()
+	defer d.searcher.Unlock()
+	search := setting.Repository + " " + key
+	wasMissed := d.searcher.missed == search && time.Since(d.searcher.missedTime) < missTime
+	if _, isThere := d.blobs().Image(group, key); isThere || wasMissed {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), loadTime)
+	defer cancel()
+	request := transfer.Request{Verb: transfer.LoadImages, Services: saved.Services(setting), Blobs: map[string][]string{group: {key}}}
+	if _, err := d.Call(ctx, request); err != nil {
+		return err
+	}
+	if _, isThere := d.blobs().Image(group, key); !isThere {
+		d.searcher.missed, d.searcher.missedTime = search, time.Now()
+	}
+	return nil
+}
