@@ -40,7 +40,7 @@ func (a *verbs) backupsCommand() *ucli.Command {
 	return &ucli.Command{
 		Name: "backups", ArgsUsage: "[DESTINATION]", Usage: "Show or set where the data of all applications is backed up",
 		Description: "appctl backups\nappctl backups s3:https://s3.example.com/my-bucket --env AWS_ACCESS_KEY_ID --env AWS_SECRET_ACCESS_KEY",
-		Flags: slices.Concat(appverb.ChangeFlags(), settingFlags(), []ucli.Flag{
+		Flags: slices.Concat(appverb.ChangeFlags(), settingFlags(), expireFlags(), []ucli.Flag{
 			&ucli.BoolFlag{Name: "off", Usage: "end these backups; their snapshots stay"},
 			&ucli.BoolFlag{Name: "show-password", Usage: "print the application's repository and password, for plain restic"},
 			ctl.FormatFlag(),
@@ -52,6 +52,9 @@ func (a *verbs) backupsCommand() *ucli.Command {
 func (a *verbs) backups(ctx *ucli.Context) error {
 	if err := cmp.Or(ctl.WantOperands(ctx, 1, 2), checkBackupsOptions(ctx)); err != nil {
 		return err
+	}
+	if ctx.Bool("expire") {
+		return a.expire(ctx)
 	}
 	if _, err := ctl.OperatorAccess(ctx); err != nil {
 		return err
@@ -90,6 +93,8 @@ func checkBackupsOptions(ctx *ucli.Context) error {
 	switch {
 	case hasDestination && !strings.ContainsAny(destination, ":/"):
 		return cli.Usagef("%q is no destination, such as s3:https://HOST/BUCKET; 'appctl backup' backs up a service now", destination)
+	case ctx.IsSet("keep-within") && !ctx.Bool("expire"):
+		return cli.Usagef("--keep-within goes with --expire")
 	case hasDestination && ctx.Bool("off"), changes && ctx.Bool("show-password"):
 		return cli.Usagef("give only one of a destination, --off and --show-password")
 	case ctx.IsSet("output") && (changes && !ctx.Bool("dry-run") || ctx.Bool("show-password")):
