@@ -35,7 +35,7 @@ func (a *verbs) copyCommand() *ucli.Command {
 		Flags: append(accessFlags(),
 			&ucli.BoolFlag{Name: "archive", Aliases: []string{"a"}, Usage: "give an upload to the service's user; keep the owners of a download, which needs root"},
 			&ucli.BoolFlag{Name: "follow-link", Aliases: []string{"L"}, Usage: "if the source is a symbolic link, copy what it leads to"},
-			&ucli.StringFlag{Name: "snapshot", Usage: "copy from the service's snapshot with this `ID`, or from the 'latest'"},
+			&ucli.StringFlag{Name: "snapshot", Usage: "copy from the service's snapshot with this `ID`, from the backup with this number, or from the 'latest'"},
 			&ucli.BoolFlag{Name: "dump", Usage: "with --snapshot: copy the database's dump; the source is SERVICE, and - is the dump itself"}),
 		Action: a.copy,
 	}

@@ -35,7 +35,7 @@ func recoveryFlags() []ucli.Flag {
 	return append([]ucli.Flag{
 		&ucli.BoolFlag{Name: "rehearse", Usage: "with --restore: prove the recovery on a spare server, without any effect outside it"},
 		&ucli.StringFlag{Name: "snapshot", Usage: "with --restore: take the saved cluster with this `ID` (default: the newest)"},
-		&ucli.GenericFlag{Name: "data-from", Value: new(repeated.Values), Usage: "with --restore: take an application's data from its snapshot `ID`; may be repeated"},
+		&ucli.GenericFlag{Name: "data-from", Value: new(repeated.Values), Usage: "with --restore: take an application's data from its snapshot `ID`, or from the backup APPLICATION/NUMBER; may be repeated"},
 		&ucli.GenericFlag{Name: "empty-volumes", Value: new(repeated.Values), Usage: "with --restore: start `APPLICATION[/SERVICE]` without the data that has no backup; may be repeated"},
 	}, restoreAccess().Flags()...)
 }

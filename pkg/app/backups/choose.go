@@ -162,7 +162,7 @@ func (q Query) anchors() (all []anchor, err error) {
 			}
 			found = append(found, a)
 		}
-		if len(found) == 0 {
+		if len(found) == 0 && unknown != nil {
 			return nil, unknown
 		}
 		all = append(all, found...)
@@ -179,6 +179,15 @@ func NumberIn(listing []transfer.Snapshot, name string) int {
 	}
 	number, _ := strconv.Atoi(name) // the empty name is none
 	return number
+}
+
+// Has reports whether a name may stand for a backup of an application. Choose refuses a name that stands for several.
+func Has(listing []transfer.Snapshot, group, name string) bool {
+	number := NumberIn(listing, name)
+	return name != "" && slices.ContainsFunc(listing, func(s transfer.Snapshot) bool {
+		isMeant := number > 0 && s.Number() == number || number == 0 && s.HasID(name)
+		return isMeant && s.Group == group && isOfService(s) && !s.IsIncomplete()
+	})
 }
 
 func resolve(listing []transfer.Snapshot, group, name string) (anchor, error) {
@@ -252,7 +261,8 @@ func (h History) companion(other Backup, service string) (Backup, bool) {
 	if at := h.last(func(b Backup) bool { return b.Run == other.Run && b.has(service) }); at >= 0 {
 		return h[at], true
 	}
-	if other.Number == 0 {
+	sharesCounter := other.Number > 0 && len(h) > 0 && h[0].all()[0].Group == other.all()[0].Group
+	if !sharesCounter {
 		return h.with(service).nearest(other)
 	}
 	if end := slices.IndexFunc(h, func(b Backup) bool { return b.Number >= other.Number }); end >= 0 {
@@ -266,7 +276,8 @@ func (h History) companion(other Backup, service string) (Backup, bool) {
 	return h[at], true
 }
 
-// nearest is for a backup of an earlier release, whose nodes each made their own. It prefers one of the same revision.
+// nearest is for a backup of an earlier release, whose nodes each made their own, or of another name of the application.
+// It prefers one of the same revision.
 func (h History) nearest(other Backup) (Backup, bool) {
 	h = slices.DeleteFunc(slices.Clone(h), func(b Backup) bool { return b.Cluster != other.Cluster })
 	if len(h) == 0 {
@@ -300,7 +311,7 @@ func (c *Choice) noteLacks(anchors []anchor) {
 	if len(picks) == 0 {
 		return
 	}
-	main := slices.MaxFunc(picks, func(a, b Pick) int { return cmp.Or(a.Number()-b.Number(), a.Time.Compare(b.Time)) }).backup
+	main := slices.MaxFunc(picks, func(a, b Pick) int { return Compare(a.Snapshot, b.Snapshot) }).backup
 	if len(anchors) > 0 {
 		main = anchors[0].Backup
 	}

@@ -159,6 +159,14 @@ func Sort(listing []transfer.Snapshot) []transfer.Snapshot {
 	return sorted
 }
 
+// Compare orders two snapshots that may be of different repositories. It goes by their times only if they have no numbers.
+func Compare(a, b transfer.Snapshot) int {
+	if a.Number() > 0 && b.Number() > 0 && a.Number() != b.Number() {
+		return a.Number() - b.Number()
+	}
+	return a.Time.Compare(b.Time)
+}
+
 // Highest returns the highest number that a backup has taken, even if it was not finished.
 func (h History) Highest() (number int) {
 	for _, b := range h {

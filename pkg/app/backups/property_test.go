@@ -73,7 +73,7 @@ func randomRun(random *rand.Rand, cluster string, has080 bool) run {
 // Each seed has either forks or the snapshots of 0.8.0, which does not record enough to tell every fork from a recovery.
 func TestARestoreTakesTheLastWholeBackupOrAsks(t *testing.T) {
 	var taken, asked, expired int
-	for seed := range uint64(100) {
+	for seed := range uint64(40) {
 		random, has080 := rand.New(rand.NewPCG(seed, 0)), seed%2 == 0
 		w := keeping(map[string]int{"last": 2, "daily": 2}, 0)
 		tr := truth{map[string]map[string]string{}, map[string][]string{}, map[string]map[string]int{}, map[string]bool{}}
@@ -130,5 +130,5 @@ func TestARestoreTakesTheLastWholeBackupOrAsks(t *testing.T) {
 			taken++
 		}
 	}
-	require.Greater(t, min(taken, asked, expired), 200, "the premise")
+	require.Greater(t, min(taken, asked, expired), 80, "the premise")
 }

@@ -88,8 +88,8 @@ func readOne(snapshot string, dump func(string) ([]byte, error)) (Cluster, error
 }
 
 // Times returns when each of some ancestors was replaced.
-func Times(ancestors []Ancestor) transfer.Replaced {
-	times := transfer.Replaced{}
+func Times(ancestors []Ancestor) map[string]time.Time {
+	times := map[string]time.Time{}
 	for _, a := range ancestors {
 		times[a.ID] = a.Time
 	}
@@ -98,7 +98,7 @@ func Times(ancestors []Ancestor) transfer.Replaced {
 
 // ReplacedAt returns when the first successor in a listing of the repository has replaced a cluster, or the zero time.
 func ReplacedAt(snapshots []transfer.Snapshot, cluster string) (first time.Time) {
-	for _, s := range snapshots {
+	for _, s := range WithoutGivenUp(snapshots) {
 		at, isNamed := Times(Ancestors(s))[cluster]
 		if isNamed && (first.IsZero() || at.Before(first)) {
 			first = at

@@ -2,7 +2,9 @@ package saved
 
 import (
 	"bytes"
+	"fmt"
 	"io/fs"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -30,19 +32,49 @@ func TestChoose(t *testing.T) {
 		return s.ID
 	}
 	require.Equal(t, "a2", chosen(""))
-	all = append(all, savedAt("a8", 8, old), savedAt("c6", 6, third))
-	require.Equal(t, "c6", chosen(""), "the old server has come back, and the cluster in between has saved nothing")
-	require.Equal(t, "a8", chosen("a8"))
+	all = append(all, savedAt("c6", 6, third))
+	require.Equal(t, "c6", chosen(""), "the cluster in between has saved nothing")
+	require.Equal(t, "a1", chosen("a1"))
 
 	all = append(all, savedAt("d7", 7, Cluster{ID: "d"}))
 	_, err := Choose(all, "")
-	require.Equal(t, AmbiguousError{all[5], all[4]}, err)
+	require.Equal(t, AmbiguousError{all[4], all[3]}, err)
 	_, err = Choose(all, "a")
 	require.ErrorContains(t, err, "several")
 	_, err = Choose(all, "e")
 	require.ErrorContains(t, err, "no snapshot e")
 	_, err = Choose([]transfer.Snapshot{failed}, "")
 	require.ErrorIs(t, err, ErrNone)
+}
+
+func TestARecoveryThatWasGivenUpReplacesNothing(t *testing.T) {
+	origin := Cluster{ID: "a"}
+	recovery := Cluster{ID: "b", Replaces: origin.Descent(time.Unix(2*3600, 0))}
+	var all []transfer.Snapshot
+	save := func(c Cluster, hour int64) transfer.Snapshot {
+		s := savedAt(fmt.Sprint(c.ID, len(all)+1), hour, c)
+		s.Tags = append(s.Tags, fmt.Sprint(transfer.BackupTag, len(all)+1))
+		all = append(all, s)
+		return s
+	}
+	save(origin, 1)
+	ofRecovery := save(recovery, 3)
+	again := save(origin, 0) // its clock is behind
+	_, err := Choose(all, "")
+	require.Equal(t, AmbiguousError{again, ofRecovery}, err)
+	require.False(t, ReplacedAt(all, "a").IsZero())
+
+	fork := slices.Clone(all)
+	for _, survivor := range []Cluster{origin, recovery} {
+		all = slices.Clone(fork)
+		for day := range int64(8) {
+			again = save(survivor, 24*(day+1))
+		}
+		chosen, err := Choose(all, "")
+		require.NoError(t, err)
+		require.Equal(t, again, chosen)
+		require.Equal(t, survivor.ID == "a", ReplacedAt(all, "a").IsZero())
+	}
 }
 
 func TestALossDuringARecoveryLosesNoDefinition(t *testing.T) {

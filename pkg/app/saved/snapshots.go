@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/app/backups"
 	"github.com/corebox-os/corebox/pkg/app/transfer"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -86,25 +87,20 @@ func (e AmbiguousError) Error() string {
 	return "the destination has several clusters; choose one of their snapshots with --snapshot: " + strings.Join(choices, ", ")
 }
 
-// Choose returns the snapshot whose ID begins with id. Without an id it returns the newest good snapshot of the one cluster
+// Choose returns the snapshot whose ID begins with id. Without an id it returns the last good snapshot of the one cluster
 // that no other has replaced, or fails with ErrNone or an AmbiguousError. It takes restic's listing in any order.
 func Choose(snapshots []transfer.Snapshot, id string) (transfer.Snapshot, error) {
 	all := transfer.WithoutOriginals(slices.Clone(snapshots))
 	if id != "" {
 		return withID(all, id)
 	}
-	all = slices.DeleteFunc(all, func(s transfer.Snapshot) bool { return !IsGood(s) })
-	slices.SortStableFunc(all, func(a, b transfer.Snapshot) int { return a.Time.Compare(b.Time) })
-	newest := map[string]transfer.Snapshot{}
-	for _, s := range all {
-		newest[s.Tag(transfer.ClusterTag)] = s
-	}
-	for _, s := range all {
-		for _, a := range Ancestors(s) {
-			delete(newest, a.ID)
+	careers := careersIn(WithoutGivenUp(all))
+	var choices []transfer.Snapshot
+	for _, c := range slices.Backward(careers) {
+		if !slices.ContainsFunc(careers, c.isReplacedBy) {
+			choices = append(choices, c.latest)
 		}
 	}
-	choices := slices.SortedFunc(maps.Values(newest), func(a, b transfer.Snapshot) int { return b.Time.Compare(a.Time) })
 	switch len(choices) {
 	case 0:
 		return transfer.Snapshot{}, ErrNone
@@ -112,6 +108,57 @@ func Choose(snapshots []transfer.Snapshot, id string) (transfer.Snapshot, error)
 		return choices[0], nil
 	}
 	return transfer.Snapshot{}, AmbiguousError(choices)
+}
+
+// A career is when a cluster has saved itself. first and last are places in the order of all good snapshots.
+type career struct {
+	id          string
+	first, last int
+	latest      transfer.Snapshot
+	ancestors   map[string]time.Time
+}
+
+// careersIn returns the cluster that has saved itself last at the end.
+func careersIn(all []transfer.Snapshot) []career {
+	careers := map[string]career{}
+	for i, s := range slices.DeleteFunc(backups.Sort(all), func(s transfer.Snapshot) bool { return !IsGood(s) }) {
+		id := s.Tag(transfer.ClusterTag)
+		c, isKnown := careers[id]
+		if !isKnown {
+			c = career{id: id, first: i, ancestors: map[string]time.Time{}}
+		}
+		c.last, c.latest = i, s
+		maps.Copy(c.ancestors, Times(Ancestors(s)))
+		careers[id] = c
+	}
+	return slices.SortedFunc(maps.Values(careers), func(a, b career) int { return a.last - b.last })
+}
+
+// isReplacedBy is false if the cluster has gone on after the other's recovery, which may then have been given up.
+func (c career) isReplacedBy(other career) bool {
+	at, isAncestor := other.ancestors[c.id]
+	hasGoneOn := c.last > other.first || c.latest.Time.After(at)
+	return isAncestor && !hasGoneOn
+}
+
+func (c career) isRelatedTo(other career) bool {
+	line := append(slices.Collect(maps.Keys(c.ancestors)), c.id)
+	return slices.ContainsFunc(line, func(id string) bool {
+		_, isAncestor := other.ancestors[id]
+		return isAncestor || id == other.id
+	})
+}
+
+// WithoutGivenUp leaves out the clusters that a related one has long outlived. That may be the origin of a recovery, or the recovery.
+func WithoutGivenUp(all []transfer.Snapshot) []transfer.Snapshot {
+	careers, isGivenUp := careersIn(all), map[string]bool{}
+	backupOf := func(c career) backups.Backup { return backups.Backup{Number: c.latest.Number(), Time: c.latest.Time} }
+	for i, c := range careers {
+		isGivenUp[c.id] = slices.ContainsFunc(careers[i+1:], func(later career) bool {
+			return c.isRelatedTo(later) && backupOf(later).HasOutlived(backupOf(c))
+		})
+	}
+	return slices.DeleteFunc(slices.Clone(all), func(s transfer.Snapshot) bool { return isGivenUp[s.Tag(transfer.ClusterTag)] })
 }
 
 func withID(all []transfer.Snapshot, id string) (transfer.Snapshot, error) {

@@ -22,39 +22,6 @@ func idsIn(all []Snapshot) (ids []string) {
 	return ids
 }
 
-func TestWhatAReplacedClusterSavesIsChosenOnlyByItsID(t *testing.T) {
-	listed := []Snapshot{
-		savedBy("old", "a1", "db", -5), savedBy("old", "f1", "files", -9),
-		savedBy("old", "f2", "files", 1), savedBy("old", "a2", "db", 2),
-	}
-	db, files := Owner{"new", "shop", "db"}, Owner{"new", "shop", "files"}
-	require.Equal(t, "a2", db.Latest(listed).ID, "the premise")
-
-	all := Replaced{"old": replacedAtNoon}.Mark(listed)
-	require.False(t, listed[3].IsStray(), "the listing is shared")
-	require.Equal(t, all, Replaced{"old": replacedAtNoon}.Mark(all))
-	unasked, err := db.Choose(all, "")
-	require.NoError(t, err)
-	require.Equal(t, "a1", unasked.ID)
-	companion, err := files.Companion(all, unasked)
-	require.NoError(t, err)
-	require.Equal(t, "f1", companion.ID)
-
-	asked, err := db.Choose(all, "a2")
-	require.NoError(t, err)
-	companion, err = files.Companion(all, asked)
-	require.NoError(t, err)
-	require.Equal(t, "f2", companion.ID)
-
-	withOwn := append([]Snapshot{savedBy("new", "b1", "db", 1)}, all[3])
-	require.Empty(t, db.Candidates(withOwn, Past{}), "a later stray snapshot puts none in doubt")
-}
-
-func TestALineHasOnlyAClusterAndItsAncestors(t *testing.T) {
-	all := []Snapshot{savedBy("old", "a1", "db", -1), savedBy("other", "x", "db", 0), savedBy("new", "b", "db", 1), savedBy("old", "a2", "db", 2)}
-	require.Equal(t, []string{"a1", "b"}, idsIn(Replaced{"old": replacedAtNoon}.Line(all, "new")))
-}
-
 func TestABequestLastsUntilTheSuccessorHasAGoodSnapshot(t *testing.T) {
 	old := Owner{"old", "shop", "db"}
 	all := []Snapshot{

@@ -2,7 +2,6 @@ package transfer
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -11,7 +10,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
-// This file says what a snapshot records, and which snapshot a restore takes. See docs/adr/0117-backups-of-data.md.
+// This file says what a snapshot records. Package backups chooses among them. See docs/adr/0117-backups-of-data.md.
 
 // A Snapshot is as restic lists it. Its first tag is its service's name.
 type Snapshot struct {
@@ -161,13 +160,13 @@ type Definition struct {
 	Services []project.Service `json:"services"`
 }
 
-// An Owner is a service that has snapshots. Its methods take them with the oldest first.
+// An Owner is a service that has snapshots. Its methods take them as backups.Sort returns them.
 type Owner struct{ Cluster, Group, Service string }
 
-// Complete returns its snapshots that have all their files, from any cluster, without the stray ones.
+// Complete returns its snapshots that have all their files, from any cluster.
 func (o Owner) Complete(all []Snapshot) []Snapshot {
 	return slices.DeleteFunc(slices.Clone(all), func(s Snapshot) bool {
-		return s.Group != o.Group || !slices.Contains(s.Tags, o.Service) || s.Tag(StateTag) == Incomplete || s.IsStray()
+		return s.Group != o.Group || !slices.Contains(s.Tags, o.Service) || s.Tag(StateTag) == Incomplete
 	})
 }
 
@@ -183,48 +182,12 @@ func (o Owner) Own(all []Snapshot) []Snapshot { return o.Complete(o.Made(all)) }
 
 // Baseline returns the last snapshot that had not shrunk and lacks nothing, or the zero value. Another cluster's counts if its own has none.
 func (o Owner) Baseline(all []Snapshot) Snapshot {
-	return o.last(all, func(s Snapshot) bool { return s.Tag(StateTag) == "" })
-}
-
-// Choose returns the snapshot with an ID or, without an ID, its Latest unless there are Candidates.
-func (o Owner) Choose(all []Snapshot, id string) (Snapshot, error) {
-	found := slices.DeleteFunc(slices.Clone(all), func(s Snapshot) bool { return !s.HasID(id) })
-	const advice = "'appctl snapshots' lists those that --snapshot takes"
-	switch {
-	case id == "" && len(o.Complete(all)) == 0:
-		return Snapshot{}, fmt.Errorf("the repository has no snapshot that is complete and has the names %s/%s; %s", o.Group, o.Service, advice)
-	case id == "" && len(o.Candidates(all, Past{})) > 0:
-		return Snapshot{}, fmt.Errorf("the latest snapshot may not be the one that you mean; %s", advice)
-	case id == "":
-		return o.Latest(all), nil
-	case len(found) == 0:
-		return Snapshot{}, fmt.Errorf("the repository has no snapshot %s; %s", id, advice)
-	case len(found) > 1:
-		return Snapshot{}, fmt.Errorf("several snapshots begin with %s", id)
-	}
-	return found[0], nil
-}
-
-// Companion returns its snapshot from the same backup as another service's, or else the nearest in time from the same cluster,
-// and if possible from the same revision.
-func (o Owner) Companion(all []Snapshot, other Snapshot) (Snapshot, error) {
-	found := slices.DeleteFunc(Owner{other.Tag(ClusterTag), other.Group, o.Service}.Made(all), func(s Snapshot) bool {
-		return s.Tag(StateTag) == Incomplete || s.IsStray() && !other.IsStray()
-	})
-	if len(found) == 0 {
-		return Snapshot{}, fmt.Errorf("it has no snapshot that goes with %.8s; name the services to restore", other.ID)
-	}
-	ofRevision := slices.DeleteFunc(slices.Clone(found), func(s Snapshot) bool { return s.Tag(RevisionTag) != other.Tag(RevisionTag) })
-	if len(ofRevision) > 0 {
-		found = ofRevision
-	}
-	distance := func(s Snapshot) time.Duration {
-		if s.Tag(RunTag) != "" && s.Tag(RunTag) == other.Tag(RunTag) {
-			return -1
+	for _, s := range slices.Backward(slices.Concat(o.Complete(all), o.Own(all))) {
+		if s.Tag(StateTag) == "" {
+			return s
 		}
-		return s.Time.Sub(other.Time).Abs()
 	}
-	return slices.MinFunc(found, func(a, b Snapshot) int { return cmp.Compare(distance(a), distance(b)) }), nil
+	return Snapshot{}
 }
 
 // AtOnePoint reports whether some snapshots show their services at the same moment.

@@ -1,73 +1,31 @@
 package transfer
 
 import (
+	"slices"
+	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 )
 
-func TestWhichSnapshotARestoreTakes(t *testing.T) {
-	all := []Snapshot{
-		{ID: "a1", Group: "shop", Tags: []string{"db", "cluster=live"}},
-		{ID: "a2", Group: "shop", Tags: []string{"db", "cluster=live"}},
-		{ID: "a3", Group: "shop", Tags: []string{"db", "cluster=live", "state=incomplete"}},
-		{ID: "b1", Group: "shop", Tags: []string{"db", "cluster=rehearsal"}},
-		{ID: "d1", Group: "shop", Tags: []string{"renamed", "cluster=live"}},
-		{ID: "d2", Group: "blog", Tags: []string{"db", "cluster=live"}},
-		{ID: "b2", Group: "shop", Tags: []string{"db", "cluster=live"}},
-	}
-	for _, c := range []struct {
-		count                      int
-		id, cluster, want, failure string
-	}{
-		{count: 6, cluster: "live", want: "a2"},
-		{count: 6, id: "d1", cluster: "live", want: "d1"},
-		{count: 3, cluster: "new", want: "a2"},
-		{count: 4, cluster: "new", failure: "may not be the one"},
-		{count: 4, id: "a3", cluster: "new", want: "a3"},
-		{count: 4, id: "b", cluster: "live", want: "b1"},
-		{count: 4, id: "a", cluster: "live", failure: "several snapshots"},
-		{count: 7, id: "b", cluster: "live", failure: "several snapshots"},
-		{count: 4, id: "c", cluster: "live", failure: "has no snapshot c"},
-		{count: 0, cluster: "live", failure: "has no snapshot"},
-	} {
-		got, err := Owner{c.cluster, "shop", "db"}.Choose(all[:c.count], c.id)
-		if c.failure != "" {
-			require.ErrorContains(t, err, c.failure, c)
-			continue
-		}
-		require.NoError(t, err, c)
-		require.Equal(t, c.want, got.ID, c)
+func TestASnapshotBelongsToOneServiceOfOneApplication(t *testing.T) {
+	all := []Snapshot{savedBy("ours", "a", "db", 0)}
+	for _, other := range []Owner{{"ours", "blog", "db"}, {"ours", "shop", "web"}} {
+		require.Empty(t, other.Complete(all), other)
+		require.Empty(t, other.Made(all), other)
 	}
 }
 
-func TestEmptyDataInANewClusterIsNotRestoredUnasked(t *testing.T) {
-	all := []Snapshot{
-		{ID: "a", Group: "shop", Tags: []string{"db", "cluster=lost"}},
-		{ID: "b", Group: "shop", Tags: []string{"db", "cluster=new", "state=shrunk"}},
-	}
-	owner := Owner{"new", "shop", "db"}
-	_, err := owner.Choose(all, "")
-	require.ErrorContains(t, err, "may not be the one")
-	_, err = owner.Choose(all, "b")
-	require.NoError(t, err)
-	_, err = owner.Choose(all[1:], "")
-	require.NoError(t, err)
+func TestTheBaselineIsTheLastFullSnapshotOfTheClusterIfThereIsOne(t *testing.T) {
+	all := []Snapshot{savedBy("ours", "a", "db", 0), savedBy("other", "b", "db", 1), savedBy("ours", "c", "db", 2, StateTag+Shrunk)}
+	require.Equal(t, "a", Owner{"ours", "shop", "db"}.Baseline(all).ID)
+	require.Equal(t, "b", Owner{"new", "shop", "db"}.Baseline(all).ID)
 }
 
-func TestWhichSnapshotsGoTogether(t *testing.T) {
-	all := []Snapshot{{ID: "a", Time: time.Unix(10, 0), Tags: []string{"web", "run=1"}}, {ID: "b", Time: time.Unix(90, 0), Tags: []string{"web", "run=2"}}}
-	for run, want := range map[string]string{"run=2": "b", "run=3": "a"} {
-		got, err := Owner{Service: "web"}.Companion(all, Snapshot{Time: time.Unix(20, 0), Tags: []string{"db", run}})
-		require.NoError(t, err)
-		require.Equal(t, want, got.ID)
-	}
-	require.False(t, AtOnePoint(all))
-}
-
-func TestATaggedCopyStandsForItsOriginal(t *testing.T) {
-	got, err := Owner{}.Choose(WithoutOriginals([]Snapshot{{ID: "a"}, {ID: "b", Original: "a"}}), "a")
-	require.NoError(t, err)
-	require.Equal(t, "b", got.ID)
+func TestOneCopyStandsForASnapshot(t *testing.T) {
+	copyWith := func(id, tags string) Snapshot { return Snapshot{ID: id, Original: "a", Tags: strings.Fields(tags)} }
+	all := []Snapshot{{ID: "a"}, copyWith("sealed", "db by=x record=n"), copyWith("tried", "db by=x record=n trial=verified"), copyWith("late", "db by=x trial=verified")}
+	require.Equal(t, []string{"tried"}, idsIn(WithoutOriginals(slices.Clone(all))))
+	require.Equal(t, []string{"failed"}, idsIn(WithoutOriginals(append(all, copyWith("failed", "db trial=failed")))))
+	require.Equal(t, []string{"a"}, idsIn(WithoutOriginals([]Snapshot{{ID: "forged", Original: "a", Tree: "other"}, {ID: "a", Tree: "own"}})))
 }

@@ -30,25 +30,21 @@ type RecoveryOptions struct {
 	Node, Architecture string
 	// EmptyVolumes has APPLICATION or APPLICATION/SERVICE for what may start without the data that no backup has.
 	EmptyVolumes []string
-	// DataFrom has the IDs of applications' snapshots that take the place of the latest ones.
+	// DataFrom has the snapshots, or APPLICATION/NUMBER for the backups, that take the place of the latest ones.
 	DataFrom    []string
 	IsRehearsal bool
 }
 
 // Plan needs no cluster. It fails only for options that name nothing, or for a saved cluster that is damaged.
 func (r *SavedCluster) Plan(target RecoveryTarget, o RecoveryOptions) (plan.Recovery, error) {
-	return r.plan(plan.Successor{Name: target.Name, Architecture: target.Architecture, Labels: target.Labels}, r.descent(time.Now()), o)
+	return r.plan(plan.Successor{Name: target.Name, Architecture: target.Architecture, Labels: target.Labels}, o)
 }
 
-// descent returns the ancestors of the cluster that is recovered now. The saved cluster's data counts up to its time there.
-// If it has been replaced before, what its server has saved since does not count, unless the operator has chosen such a state.
-// Otherwise all that is listed counts, because the lost server's clock may have been ahead of this one.
+// descent returns the ancestors of the cluster that is recovered now. It replaces the saved cluster after all that is listed,
+// because the lost server's clock may have been ahead of this one.
 func (r *SavedCluster) descent(now time.Time) []saved.Ancestor {
-	if at := saved.ReplacedAt(r.others, r.Cluster.ID); at.After(r.Snapshot.Time) {
-		return r.Cluster.Descent(at)
-	}
 	end := now
-	for _, s := range append(slices.Concat(slices.Collect(maps.Values(r.Snapshots))...), r.Snapshot) {
+	for _, s := range slices.Concat(slices.Concat(slices.Collect(maps.Values(r.Snapshots))...), r.others, []transfer.Snapshot{r.Snapshot}) {
 		if s.Tag(transfer.ClusterTag) == r.Cluster.ID && s.Time.After(end) {
 			end = s.Time
 		}
@@ -56,11 +52,14 @@ func (r *SavedCluster) descent(now time.Time) []saved.Ancestor {
 	return r.Cluster.Descent(end.Add(time.Second)) // Descent rounds down
 }
 
-func (r *SavedCluster) plan(to plan.Successor, replaces []saved.Ancestor, o RecoveryOptions) (plan.Recovery, error) {
+func (r *SavedCluster) plan(to plan.Successor, o RecoveryOptions) (plan.Recovery, error) {
 	c := r.Cluster
 	lost := plan.LostCluster{
 		ID: c.ID, Backups: r.Setting.Public(), HasKubernetes: c.HasKubernetes, Gaps: c.Gaps, Clash: catalog.Clash,
-		Secrets: map[string]rollout.Selector{}, Listings: r.listings(replaces, o.DataFrom),
+		Secrets: map[string]rollout.Selector{}, Listings: r.listings(),
+	}
+	for _, a := range c.Replaces {
+		lost.Ancestors = append(lost.Ancestors, a.ID)
 	}
 	for _, n := range c.Nodes {
 		lost.Nodes = append(lost.Nodes, plan.LostNode{Name: n.Name, Architecture: c.Architecture, Labels: n.Labels, IsReplica: n.IsReplica})
@@ -74,7 +73,7 @@ func (r *SavedCluster) plan(to plan.Successor, replaces []saved.Ancestor, o Reco
 	}
 	for _, name := range slices.Sorted(maps.Keys(c.Groups)) {
 		g := c.Groups[name]
-		group := plan.SavedGroup{Name: name, Document: g.Document, Parts: g.Parts, Former: g.Former, CopyOf: g.Cause.CopyOf}
+		group := plan.SavedGroup{Name: name, Document: g.Document, Parts: g.Parts, Former: g.Former, CopyOf: g.Cause.CopyOf, Restored: g.Cause.Sources}
 		if err := json.Unmarshal(g.Revision, &group.Revision); err != nil {
 			return plan.Recovery{}, fmt.Errorf("cannot read group %s in the saved cluster: %w", name, err)
 		}
@@ -84,20 +83,13 @@ func (r *SavedCluster) plan(to plan.Successor, replaces []saved.Ancestor, o Reco
 	return plan.PlanRecovery(lost, to)
 }
 
-// listings has the snapshots of the saved cluster's line, and any other only if the operator has named it.
-func (r *SavedCluster) listings(replaces []saved.Ancestor, named []string) map[string]plan.SnapshotList {
-	replaced := saved.Times(replaces)
+func (r *SavedCluster) listings() map[string]plan.SnapshotList {
 	all := map[string]plan.SnapshotList{}
 	for key, err := range r.Unlisted {
 		all[key] = plan.SnapshotList{Err: err}
 	}
 	for key, snapshots := range r.Snapshots {
-		ofLine := map[string]bool{}
-		for _, s := range replaced.Line(snapshots, r.Cluster.ID) {
-			ofLine[s.ID] = true
-		}
-		isForeign := func(s transfer.Snapshot) bool { return !ofLine[s.ID] && !slices.ContainsFunc(named, s.HasID) }
-		all[key] = plan.SnapshotList{Snapshots: slices.DeleteFunc(slices.Clone(snapshots), isForeign), Err: r.Unlisted[key]}
+		all[key] = plan.SnapshotList{Snapshots: snapshots, Err: r.Unlisted[key]}
 	}
 	return all
 }

@@ -6,9 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/app/backups"
 	"github.com/corebox-os/corebox/pkg/app/transfer"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -117,6 +117,5 @@ func (r ResticResult) snapshots(b project.Backup) (all []transfer.Snapshot, err 
 	for _, s := range listed {
 		all = append(all, s.Checked())
 	}
-	slices.SortFunc(all, func(a, b transfer.Snapshot) int { return a.Time.Compare(b.Time) })
-	return transfer.WithoutOriginals(all), nil
+	return backups.Sort(transfer.WithoutOriginals(all)), nil
 }

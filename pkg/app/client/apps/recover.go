@@ -77,7 +77,7 @@ func (p *Procedure) planRestore(ctx context.Context) (err error) {
 			to.Back[name] = groups.InEffect(name).For(to.Labels) != ""
 		}
 	}
-	f.Recovery, err = p.from.plan(to, p.journal.Replaces, p.options)
+	f.Recovery, err = p.from.plan(to, p.options)
 	if err != nil {
 		return err
 	}

@@ -7,10 +7,10 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/app/backups"
 	"github.com/corebox-os/corebox/pkg/app/client/catalog"
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/app/transfer"
@@ -75,32 +75,43 @@ func (r *Reader) ForgetSnapshots() { clear(r.listed) }
 // errUnlisted marks the failure to read a repository.
 var errUnlisted = errors.New("cannot list the backups")
 
-// list returns the snapshots in a service's repository. Of a shared repository, it leaves out the dumps and the snapshots of the
-// project's other services.
+// list returns the snapshots in a service's repository that it may get.
 func (r *Reader) list(ctx context.Context, p catalog.Project, name, node string) ([]transfer.Snapshot, error) {
-	isShared, key := p.Services[p.Index(name)].Tasks().Backup.IsInherited, p.Draft.Group+" "+node
-	all, isListed := r.listed[key]
-	if !isShared || !isListed {
-		found, err := r.node(p.Draft.Group, node).Snapshots(ctx, p.Services[p.Index(name)])
-		if err != nil {
-			return nil, fmt.Errorf("%w of service %s: %w", errUnlisted, name, err)
-		}
-		all = found
+	all, err := r.listAll(ctx, p, name, node)
+	return ofService(p, name, all), err
+}
+
+// ofService leaves the dumps and the snapshots of the project's other services out of the listing of a shared repository.
+func ofService(p catalog.Project, name string, all []transfer.Snapshot) []transfer.Snapshot {
+	if !p.Services[p.Index(name)].Tasks().Backup.IsInherited {
+		return all
 	}
-	if !isShared {
+	return slices.DeleteFunc(slices.Clone(all), func(s transfer.Snapshot) bool {
+		return s.Tag(transfer.DumpOfTag) != "" || s.Service() != name && p.Index(s.Service()) >= 0
+	})
+}
+
+// listAll returns the whole listing of a service's repository, in the order of its backups.
+func (r *Reader) listAll(ctx context.Context, p catalog.Project, name, node string) ([]transfer.Snapshot, error) {
+	isShared, key := p.Services[p.Index(name)].Tasks().Backup.IsInherited, p.Draft.Group+" "+node
+	if all, isListed := r.listed[key]; isShared && isListed {
 		return all, nil
 	}
+	all, err := r.node(p.Draft.Group, node).Snapshots(ctx, p.Services[p.Index(name)])
+	if err != nil {
+		return nil, fmt.Errorf("%w of service %s: %w", errUnlisted, name, err)
+	}
+	all = backups.Sort(all) // release 0.8.0 goes by their times
 	if r.listed == nil {
 		r.listed = map[string][]transfer.Snapshot{}
 	}
-	r.listed[key] = all
-	return slices.DeleteFunc(slices.Clone(all), func(s transfer.Snapshot) bool {
-		owner := cmp.Or(s.Tags...)
-		return s.Tag(transfer.DumpOfTag) != "" || owner != name && p.Index(owner) >= 0
-	}), nil
+	if isShared {
+		r.listed[key] = all
+	}
+	return all, nil
 }
 
-// A Snapshot is one backup of a service.
+// A Snapshot is a service's part of a backup.
 type Snapshot struct {
 	Service string    `json:"service"`
 	ID      string    `json:"id"` // restic's
@@ -112,6 +123,35 @@ type Snapshot struct {
 	Bytes    int64  `json:"bytes,omitempty"`    // of its data
 	Revision int    `json:"revision,omitempty"` // that has written it
 	Trial    string `json:"trial,omitempty"`    // restored, verified, empty, unproved, failed or altered, if it had one
+
+	Backup int `json:"backup,omitempty"` // its number, unless an earlier release has made it
+	// IsUnfinished says that its backup has no record, or has lost a snapshot. Lacks names the services that have failed in it.
+	IsUnfinished bool     `json:"unfinished,omitempty"`
+	Lacks        []string `json:"lacks,omitempty"`
+}
+
+// describeAll takes the whole listing of a repository, and returns its snapshots by their IDs.
+func describeAll(listing []transfer.Snapshot) map[string]Snapshot {
+	all, isRead := map[string]Snapshot{}, map[string]bool{}
+	for _, s := range listing {
+		all[s.ID] = Snapshot{
+			Service: s.Service(), ID: s.ID, Time: s.Time, Group: s.Group, Paths: s.Paths, Tags: s.Tags,
+			Bytes: s.Bytes(), Revision: s.Revision(), Trial: s.Trial(), Backup: s.Number(), IsUnfinished: s.Number() > 0,
+		}
+		isRead[s.Group] = true
+	}
+	for group := range isRead {
+		for _, b := range backups.Read(listing, group) {
+			lacks := b.Lacks()
+			maps.DeleteFunc(lacks, func(_, why string) bool { return why != backups.Failed })
+			for _, s := range b.Snapshots {
+				one := all[s.ID]
+				one.IsUnfinished, one.Lacks = false, slices.Sorted(maps.Keys(lacks))
+				all[s.ID] = one
+			}
+		}
+	}
+	return all
 }
 
 // DescribeSnapshot names a snapshot for people, with its time, its size and a bad result of its trial.
@@ -132,6 +172,9 @@ func DescribeSnapshot(s transfer.Snapshot) string {
 	if s.Tag(transfer.StateTag) == transfer.Partial {
 		details = append(details, "it lacks a volume or a directory")
 	}
+	if s.Number() > 0 {
+		details = append(details, fmt.Sprint("in backup ", s.Number()))
+	}
 	return fmt.Sprintf("snapshot %.8s (%s)", s.ID, strings.Join(details, ", "))
 }
 
@@ -147,20 +190,19 @@ func (r *Reader) Snapshots(ctx context.Context, d catalog.Draft, names []string)
 	}
 	all := []Snapshot{}
 	for _, name := range names {
-		found, err := r.list(ctx, p, name, r.readerOf(p.Entry(name)))
+		listing, err := r.listAll(ctx, p, name, r.readerOf(p.Entry(name)))
 		if err != nil {
 			return nil, err
 		}
-		for _, s := range found {
-			service := name
-			if p.Services[p.Index(name)].Inherited != nil { // it may be of a service that the project no longer has
-				service = cmp.Or(s.Tags...)
+		described := describeAll(listing)
+		for _, s := range ofService(p, name, listing) {
+			one := described[s.ID]
+			if p.Services[p.Index(name)].Inherited == nil { // or else it may be of a service that the project no longer has
+				one.Service = name
 			}
-			if slices.ContainsFunc(all, func(other Snapshot) bool { return other.ID == s.ID }) {
-				continue
+			if !slices.ContainsFunc(all, func(other Snapshot) bool { return other.ID == s.ID }) {
+				all = append(all, one)
 			}
-			revision, _ := strconv.Atoi(s.Tag(transfer.RevisionTag)) // release 0.5.0 has recorded none
-			all = append(all, Snapshot{service, s.ID, s.Time, s.Group, s.Paths, s.Tags, s.Bytes(), revision, s.Trial()})
 		}
 	}
 	return all, nil

@@ -6,47 +6,53 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/app/backups"
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/app/transfer"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
-// This file reads in a group's history where the data of a snapshot comes from, and has the operator choose if it is in doubt.
+// This file reads in a group's history where the data of a snapshot comes from.
 
-// checkLatest fails with a list of candidates unless the operator can only mean a service's latest snapshot.
-func (r *restoration) checkLatest(ctx context.Context, owner transfer.Owner, all []transfer.Snapshot) error {
-	latest := owner.Latest(all)
+// pastFor describes the latest snapshot of a service.
+func (r *restoration) pastFor(ctx context.Context, from backups.Source) backups.Past {
+	owner, latest := from.Owner, from.Latest()
 	history := &restoration{Reader: r.Reader, group: owner.Group}
 	past := history.pastOf(ctx, owner.Service, latest)
+	past.Restored = history.restoredSince(ctx, owner, latest)
 	if past.Restored != "" && !latest.HasID(past.Restored) && !r.inherits(owner.Service) { // a script may rely on getting the latest
 		r.warnf("%s: a restore has replaced the data in the latest snapshot of %s with that of %.8s", owner.Group, owner.Service, past.Restored)
 		past.Restored = ""
 	}
-	return r.choice().CheckCandidates(owner.Cluster, owner.Candidates(all, past))
+	return past
 }
 
-func (r *restoration) pastOf(ctx context.Context, service string, latest transfer.Snapshot) (past transfer.Past) {
+func (r *restoration) pastOf(ctx context.Context, service string, latest transfer.Snapshot) (past backups.Past) {
 	past.Began, past.FromNothing = r.beginningOf(ctx, service, latest.Time)
 	bad, harm := r.failedMigration(ctx, latest), "was taken after revision %d had failed, whose migration may have changed the data"
 	if bad.Number == 0 {
 		bad, harm = r.revokedUpgrade(ctx, latest), "was taken under code that was rolled back, and that may have changed the data since revision %d"
 	}
 	past.Harmed, past.Harm = bad.Time, fmt.Sprintf(harm, bad.Number)
-	past.Restored = r.restoredSince(ctx, service, latest.Time)
 	return past
 }
 
-// restoredSince returns the snapshot that a service has got in its last restore, if that came after some time and was no undoing.
-func (r *restoration) restoredSince(ctx context.Context, service string, at time.Time) string {
-	for _, later := range slices.Backward(r.Catalog.Groups[r.group].Revisions) {
+// restoredSince returns the snapshot that a service has got in its last restore, if that came after a snapshot and was no undoing.
+func (r *restoration) restoredSince(ctx context.Context, owner transfer.Owner, s transfer.Snapshot) string {
+	history := r.Catalog.Groups[r.group]
+	_, isOfHistory := history.Find(s.Revision())
+	for _, later := range slices.Backward(history.Revisions) {
+		isAfter := later.Time.After(s.Time) // release 0.5.0 has recorded no revision, and an erased group has counted anew
+		if isOfHistory {
+			isAfter = later.Number > s.Revision()
+		}
 		cause := r.Catalog.CauseOf(ctx, r.group, later)
-		isRestore := cause.Verb == string(plan.Restore) && slices.Contains(cause.Services, service)
-		if isRestore && later.Time.After(at) && r.Catalog.WasDone(r.group, later) {
-			return cause.Sources[service]
+		isRestore := cause.Verb == string(plan.Restore) && slices.Contains(cause.Services, owner.Service)
+		if isRestore && (isAfter || s.Tag(transfer.ClusterTag) != owner.Cluster) && r.Catalog.WasDone(r.group, later) {
+			return cause.Sources[owner.Service]
 		}
 	}
 	return ""
@@ -88,7 +94,7 @@ func (r *restoration) consentOf(ctx context.Context, revision rollout.Revision, 
 // gone back to the code that it had before. A rollback takes such a snapshot itself.
 func (r *restoration) revokedUpgrade(ctx context.Context, latest transfer.Snapshot) (upgrade rollout.Revision) {
 	history := r.Catalog.Groups[r.group]
-	number, _ := strconv.Atoi(latest.Tag(transfer.RevisionTag)) // release 0.5.0 has recorded none
+	number := latest.Revision()
 	written, exists := history.Find(number)
 	if !exists || written.Time.After(latest.Time) { // the group has been erased since
 		return upgrade

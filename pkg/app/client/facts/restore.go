@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/app/backups"
 	"github.com/corebox-os/corebox/pkg/app/client/catalog"
 	"github.com/corebox-os/corebox/pkg/app/client/internal/rewind"
 	"github.com/corebox-os/corebox/pkg/app/client/internal/view"
@@ -152,7 +153,7 @@ func (r *restoration) inOrderOfFetching(sources []source) []source {
 	if r.Snapshot != "" {
 		unnamed = sources[1:]
 	}
-	slices.SortStableFunc(unnamed, func(a, b source) int { return b.Time.Compare(a.Time) })
+	slices.SortStableFunc(unnamed, func(a, b source) int { return backups.Compare(b.Snapshot, a.Snapshot) })
 	return sources
 }
 
@@ -176,7 +177,7 @@ func (r *restoration) requestFetches(ctx context.Context, sources []source) erro
 		}
 		r.change.Requests[s.Name] = transfer.Request{
 			Verb: transfer.Fetch, Services: services, Snapshot: from.ID, Listed: from.listed, From: r.From,
-			LoadTimeout: r.LoadTimeout, AcceptsGaps: r.AcceptsGaps, IsNamed: r.Snapshot != "" && from.HasID(r.Snapshot),
+			LoadTimeout: r.LoadTimeout, AcceptsGaps: r.AcceptsGaps, IsNamed: from.isNamed,
 		}
 	}
 	return nil

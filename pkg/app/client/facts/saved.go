@@ -60,6 +60,9 @@ func (r *restoration) wantRecovery(ctx context.Context, g *plan.GroupRecovery) e
 		if err != nil {
 			return err
 		}
+		if from.From == "" {
+			r.noteOrigin(from.Service, from.Origin)
+		}
 		r.change.Requests[from.Service] = transfer.Request{
 			Verb: transfer.Fetch, Services: services, Snapshot: from.ID, From: from.From, IsNamed: from.IsNamed,
 			Listed: append(slices.Clone(from.Dumps), from.Snapshot),

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/corebox-os/corebox/pkg/app/backups"
 	"github.com/corebox-os/corebox/pkg/app/client/internal/rewind"
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/app/runs"
@@ -20,6 +21,7 @@ import (
 type source struct {
 	transfer.Snapshot
 	service   string
+	isNamed   bool
 	isForeign bool                 // another cluster has made it
 	written   *transfer.Definition // nil if nobody knows
 	listed    []transfer.Snapshot  // see transfer.Request
@@ -35,50 +37,111 @@ func (r *restoration) chooseSnapshots(ctx context.Context) (sources []source, er
 	if err != nil {
 		return nil, err
 	}
-	var repositories []plan.Repository
-	for _, name := range r.restored {
-		repositories = append(repositories, plan.Repository{Service: name, Snapshots: lists[name], IsShared: r.inherits(name)})
-	}
-	first, err := r.choice().IndexOfNamed(repositories)
+	names, picks, err := r.pick(ctx, cluster, lists)
 	if err != nil {
 		return nil, err
 	}
 	var chosen []transfer.Snapshot
-	for _, name := range slices.Concat(r.restored[first:], r.restored[:first]) {
-		from, owner := source{service: name}, transfer.Owner{Cluster: cluster, Group: r.owner(), Service: name}
-		owner.Cluster, err = r.makerOf(ctx, owner, lists[name])
-		if err != nil {
-			return nil, err
+	for _, name := range names {
+		from := source{Snapshot: picks[name].Snapshot, service: name, isNamed: picks[name].IsNamed}
+		isTooNew := r.Snapshot != "" && len(sources) > 0 && sources[0].predates(name)
+		if (from.ID == "" || isTooNew) && r.mayLeaveOut(name) && len(r.restored) > 1 {
+			r.leaveOut(name, fmt.Sprintf("has no snapshot that goes with %.8s", r.Snapshot))
+			continue
 		}
-		switch {
-		case r.Snapshot == "":
-			from.Snapshot, err = owner.Latest(lists[name]), r.checkLatest(ctx, owner, lists[name])
-		case len(sources) == 0:
-			from.Snapshot, err = owner.Choose(lists[name], r.Snapshot)
-		default:
-			from.Snapshot, err = owner.Companion(lists[name], chosen[0])
-			if (err != nil || sources[0].predates(name)) && r.mayLeaveOut(name) {
-				r.leaveOut(name, fmt.Sprintf("has no snapshot that goes with %.8s", chosen[0].ID))
-				continue
-			}
+		if from.ID == "" {
+			const format = "cannot restore service %s, so nothing has changed: it has no snapshot that goes with %.8s; name the services to restore"
+			return nil, fmt.Errorf(format, name, r.Snapshot)
 		}
-		if err == nil {
-			from.isForeign = from.Tag(transfer.ClusterTag) != cluster
-			from.written, err = r.describe(ctx, from)
-		}
+		from.isForeign = from.Tag(transfer.ClusterTag) != cluster
+		from.written, err = r.describe(ctx, from)
 		if err != nil {
 			return nil, fmt.Errorf("cannot restore service %s, so nothing has changed: %w", name, err)
 		}
+		own := ofService(r.saved(), name, lists[name])
 		if r.From == "" { // otherwise the node that gets the data may not have reached the repository yet
-			from.listed = slices.DeleteFunc(slices.Clone(lists[name]), func(s transfer.Snapshot) bool { return s.ID != from.ID && !s.HasDump() })
+			from.listed = slices.DeleteFunc(slices.Clone(own), func(s transfer.Snapshot) bool { return s.ID != from.ID && !s.HasDump() })
+			r.noteOrigin(name, picks[name].Origin)
 		}
-		r.noteSource(from, owner.Complete(lists[name]))
+		r.noteSource(from, transfer.Owner{Group: r.owner(), Service: name}.Complete(own))
 		sources, chosen = append(sources, from), append(chosen, from.Snapshot)
 	}
 	if point := DescribePoint(chosen); point != "" {
 		r.notef("%s", point)
 	}
 	return sources, nil
+}
+
+// pick returns the restored services, first those whose snapshots the operator has named.
+func (r *restoration) pick(ctx context.Context, cluster string, lists map[string][]transfer.Snapshot) (names []string, picks map[string]backups.Pick, err error) {
+	q, err := r.query(ctx, cluster, lists)
+	if err != nil {
+		return nil, nil, err
+	}
+	choice, err := backups.Choose(q)
+	if doubt, isInDoubt := errors.AsType[*backups.Doubt](err); isInDoubt {
+		const format = "cannot restore service %s, so nothing has changed: %w"
+		return nil, nil, fmt.Errorf(format, doubt.Service, r.choice().CheckCandidates(q.Sources[0].Owner.Cluster, doubt.Candidates))
+	}
+	if errors.Is(err, backups.ErrUnknown) {
+		err = fmt.Errorf("%w; %s", err, adviseOnSnapshots)
+	}
+	if err != nil {
+		return nil, nil, fmt.Errorf("cannot restore, so nothing has changed: %w", err)
+	}
+	for _, note := range choice.Notes {
+		r.notef("%s", note)
+	}
+	picks = map[string]backups.Pick{}
+	var others []string
+	for i, name := range r.restored {
+		picks[name] = choice.Picks[i]
+		if picks[name].IsNamed {
+			names = append(names, name)
+		} else {
+			others = append(others, name)
+		}
+	}
+	return append(names, others...), picks, nil
+}
+
+const adviseOnSnapshots = "'appctl snapshots' lists those that --snapshot takes"
+
+func (r *restoration) query(ctx context.Context, cluster string, lists map[string][]transfer.Snapshot) (q backups.Query, err error) {
+	var repositories []plan.Repository
+	isNumber := false
+	for _, name := range r.restored {
+		from := backups.Source{Owner: transfer.Owner{Cluster: cluster, Group: r.owner(), Service: name}, Listing: lists[name]}
+		from.Owner.Cluster, err = r.makerOf(ctx, from.Owner, from.Listing)
+		if err != nil {
+			return q, err
+		}
+		if r.Snapshot == "" {
+			from.Past = r.pastFor(ctx, from)
+		}
+		q.Sources = append(q.Sources, from)
+		repositories = append(repositories, plan.Repository{Service: name, Snapshots: ofService(r.saved(), name, from.Listing), IsShared: r.inherits(name)})
+		isNumber = isNumber || backups.NumberIn(from.Listing, r.Snapshot) > 0
+	}
+	if r.Snapshot != "" {
+		q.Named = []string{r.Snapshot}
+	}
+	if r.Snapshot == "" || isNumber {
+		return q, nil
+	}
+	at, err := r.choice().IndexOfNamed(repositories)
+	if named, unknown := backups.Find(repositories[at].Snapshots, r.Snapshot); unknown == nil { // it may have had other names then
+		q.Sources[at].Owner.Group, q.Sources[at].Owner.Service = named.Group, named.Service()
+	}
+	return q, err
+}
+
+// noteOrigin is for the record of the service's next backup.
+func (r *restoration) noteOrigin(service string, o backups.Origin) {
+	if r.change.Origins == nil {
+		r.change.Origins = map[string]backups.Origin{}
+	}
+	r.change.Origins[service] = o
 }
 
 // makerOf returns the ID under which this cluster has made a service's last backup. A recovery of the quorum changes the ID,
@@ -139,23 +202,25 @@ func (r *restoration) listSnapshots(ctx context.Context) (map[string][]transfer.
 	var failure, lack error
 	var others []string
 	for _, e := range r.saved().Entries(r.restored) {
-		found, err := r.list(ctx, r.saved(), e.Name, e.Home.Node)
+		all, err := r.listAll(ctx, r.saved(), e.Name, e.Home.Node)
+		found := ofService(r.saved(), e.Name, all)
 		err = cmp.Or(r.checkDirectory(ctx, e, found, err), err)
 		owner := transfer.Owner{Group: r.owner(), Service: e.Name}
 		hasNone := len(found) == 0 || r.Snapshot == "" && len(owner.Complete(found)) == 0
+		none := fmt.Errorf("the repository has no snapshot that is complete and has the names %s/%s; %s", r.owner(), e.Name, adviseOnSnapshots)
 		switch {
 		case err != nil:
 		case hasNone && r.mayLeaveOut(e.Name):
-			_, lack = owner.Choose(found, r.Snapshot)
+			lack = none
 			r.leaveOut(e.Name, "has no snapshot")
 		case len(found) == 0:
 			err = fmt.Errorf("service %s has no snapshot", e.Name)
 		case hasNone:
-			_, err = owner.Choose(found, "")
+			err = none
 		default:
 			others = append(others, e.Name)
 		}
-		lists[e.Name], failure = found, cmp.Or(failure, err)
+		lists[e.Name], failure = all, cmp.Or(failure, err)
 	}
 	if len(r.restored) == 0 {
 		failure = lack

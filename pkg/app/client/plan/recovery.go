@@ -17,13 +17,14 @@ import (
 
 // A LostCluster is what the destination of the backups has of a cluster.
 type LostCluster struct {
-	ID      string
-	Nodes   []LostNode
-	Groups  []SavedGroup
-	Secrets map[string]rollout.Selector // by name
-	Backups project.ClusterBackup
+	ID        string
+	Ancestors []string // the IDs of the clusters that it has replaced
+	Nodes     []LostNode
+	Groups    []SavedGroup
+	Secrets   map[string]rollout.Selector // by name
+	Backups   project.ClusterBackup
 	// Listings has the repositories in the destination by application, and the services' own by APPLICATION/SERVICE.
-	// They have only the snapshots of this cluster and of its ancestors, oldest first.
+	// They are in the order of backups.Sort.
 	Listings      map[string]SnapshotList
 	HasKubernetes bool
 	Gaps          []string // see saved.Cluster
@@ -46,6 +47,7 @@ type SavedGroup struct {
 	Parts    map[string][]byte // packed, by ID, with the group's salt
 	Former   []string          // the names that it had before, newest first
 	CopyOf   string            // see project.Cause
+	Restored map[string]string // the Sources of that Cause
 }
 
 // A SnapshotList is the content of a repository, or the failure to read it.
@@ -68,7 +70,7 @@ type Successor struct {
 	Back map[string]bool
 
 	EmptyVolumes []string // APPLICATION or APPLICATION/SERVICE: may start without the data that has no backup
-	DataFrom     []string // the IDs of snapshots that take the place of the latest ones
+	DataFrom     []string // the IDs of snapshots, or APPLICATION/NUMBER for backups, that take the place of the latest ones
 }
 
 // A Recovery is the plan for a LostCluster.
@@ -112,6 +114,7 @@ type GroupRecovery struct {
 	services []project.Service
 	nodes    map[string][]string // the lost nodes of each service
 	needs    []need
+	named    []string // the operator's choices among its backups
 	unsaved  []string // the services that lack data
 }
 
@@ -253,19 +256,9 @@ func (c Recovery) checkChoices(lost LostCluster, to Successor) error {
 			return fmt.Errorf("--empty-volumes: %s has no service %q", name, service)
 		}
 	}
-	for _, id := range to.DataFrom {
-		var found []string
-		for _, r := range c.Groups {
-			for _, s := range r.services {
-				for _, snapshot := range slices.Concat(r.snapshotsOf(lost, s), r.orphansFor(lost, s)) {
-					if id != "" && snapshot.HasID(id) && !slices.Contains(found, snapshot.ID) {
-						found = append(found, snapshot.ID)
-					}
-				}
-			}
-		}
-		if len(found) != 1 {
-			return fmt.Errorf("--data-from takes the ID of one complete snapshot of a service, and %d of the saved cluster's begin with %q", len(found), id)
+	for _, choice := range to.DataFrom {
+		if err := c.assignChoice(lost, choice); err != nil {
+			return err
 		}
 	}
 	return nil

@@ -1,19 +1,18 @@
 package plan
 
 import (
-	"cmp"
 	"fmt"
 	"path"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/app/backups"
 	"github.com/corebox-os/corebox/pkg/app/transfer"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
-// This file chooses the snapshots of a Recovery, and finds the data that none has.
+// This file says what each service takes from its snapshot, and finds the data that none has.
 
 // A DataSource is the snapshot that a service gets. Its Paths lack the mounts that the service does not take from it.
 type DataSource struct {
@@ -24,39 +23,11 @@ type DataSource struct {
 	// IsOutdated says that another revision than the saved one has written the data.
 	IsOutdated bool
 	IsNamed    bool // by the operator
+	Origin     backups.Origin
 	// Dumps are the other snapshots that a restore of this one may need or advise.
 	Dumps []transfer.Snapshot
 
 	has []string // the places of data
-}
-
-// listingsOf returns the keys of the repositories that may have a service's snapshots, the preferred one first.
-func (r *GroupRecovery) listingsOf(s project.Service) []string {
-	if s.DeclaredTasks().Backup != nil {
-		return []string{r.Name + "/" + s.Name}
-	}
-	return append([]string{r.Name}, r.Former...)
-}
-
-// snapshotsOf returns a service's complete snapshots under all its names, oldest first. The present name may have older ones
-// than a former name: of this application before it was renamed twice, or of a removed one.
-func (r *GroupRecovery) snapshotsOf(lost LostCluster, s project.Service) (found []transfer.Snapshot) {
-	for _, name := range append([]string{r.Name}, r.Former...) {
-		isTakenAgain := slices.ContainsFunc(lost.Groups, func(g SavedGroup) bool { return g.Name == name })
-		if name != r.Name && isTakenAgain { // so its snapshots may be another application's
-			continue
-		}
-		var more []transfer.Snapshot
-		for _, key := range r.listingsOf(s) {
-			more = append(more, transfer.Owner{Group: name, Service: s.Name}.Complete(lost.Listings[key].Snapshots)...)
-		}
-		if name != r.Name && len(found) > 0 && found[len(found)-1].Time.After(r.Revision.Time) { // it has been saved since the rename
-			more = slices.DeleteFunc(more, func(old transfer.Snapshot) bool { return old.Time.After(r.Revision.Time) })
-		}
-		found = append(more, found...)
-		slices.SortStableFunc(found, func(a, b transfer.Snapshot) int { return a.Time.Compare(b.Time) })
-	}
-	return found
 }
 
 func (r *GroupRecovery) chooseData(lost LostCluster, to Successor) {
@@ -64,38 +35,12 @@ func (r *GroupRecovery) chooseData(lost LostCluster, to Successor) {
 		return
 	}
 	for _, s := range r.services {
-		if len(s.UndeclaredMounts()) > 0 && s.DeclaredTasks().Backup == nil && len(r.snapshotsOf(lost, s)) > 0 {
+		if len(s.UndeclaredMounts()) > 0 && s.DeclaredTasks().Backup == nil && len(r.sourcesOf(lost, s)) > 0 {
 			r.Writers = append(r.Writers, s.Name)
 		}
 	}
 	r.services = project.Inherit(r.Name, r.services, &lost.Backups, r.Writers...)
-	var named transfer.Snapshot
-	for _, s := range r.services {
-		named = firstSnapshot(named, namedAmong(r.snapshotsOf(lost, s), to))
-	}
-	for _, s := range r.services {
-		if s.Tasks().Backup == nil {
-			continue
-		}
-		all := r.snapshotsOf(lost, s)
-		failure := lost.Listings[r.listingsOf(s)[0]].Err
-		for _, key := range r.listingsOf(s) {
-			if len(all) == 0 {
-				failure = cmp.Or(failure, lost.Listings[key].Err)
-			}
-		}
-		// The application's name gives up only what no backup has, and a repository may be unreadable for a moment.
-		if failure != nil && !slices.Contains(to.EmptyVolumes, r.Name+"/"+s.Name) {
-			const format = "cannot read the backups of service %s: %v; run this command again when they can be read, or start without them with --empty-volumes %s/%[1]s"
-			r.refusef(format, s.Name, failure, r.Name)
-		}
-		if len(all) == 0 {
-			all = r.inheritSnapshots(lost, s, to)
-		}
-		if len(all) > 0 {
-			r.takeSnapshot(lost, s, all, firstSnapshot(namedAmong(all, to), named))
-		}
-	}
+	r.chooseBackup(lost, to)
 	if slices.ContainsFunc(r.Sources, func(from DataSource) bool { return from.Time.Before(r.Revision.Time) && from.IsOutdated }) {
 		const format = "its data is older than its definitions of %s, which start on that data as they did then: the migrations that have changed run, " +
 			"and a database with another image or account may be loaded from its dump, which is older than the files"
@@ -103,79 +48,13 @@ func (r *GroupRecovery) chooseData(lost LostCluster, to Successor) {
 	}
 }
 
-// orphansFor returns the snapshots of the application's former services that a service may continue under a new name.
-func (r *GroupRecovery) orphansFor(lost LostCluster, s project.Service) []transfer.Snapshot {
-	all := lost.Listings[r.listingsOf(s)[0]].Snapshots
-	return slices.DeleteFunc(slices.Clone(all), func(old transfer.Snapshot) bool {
-		owner := transfer.Owner{Group: r.Name, Service: cmp.Or(old.Tags...)}
-		isOfService := old.Tag(transfer.DumpOfTag) == "" && len(owner.Complete([]transfer.Snapshot{old})) > 0
-		fits := overlaps(old.Targets(), s.WritableTargets()) || old.HasDump() && len(old.Targets()) == 0
-		return !isOfService || !fits || slices.Contains(project.NamesOf(r.services), owner.Service)
-	})
-}
-
-// inheritSnapshots is for a service without any. Only the operator knows whether it is a former service with a new name.
-func (r *GroupRecovery) inheritSnapshots(lost LostCluster, s project.Service, to Successor) []transfer.Snapshot {
-	orphans := r.orphansFor(lost, s)
-	if named := namedAmong(orphans, to); named.ID != "" {
-		r.notef("service %s gets the data of the former service %s", s.Name, named.Tags[0])
-		return []transfer.Snapshot{named}
-	}
-	if len(orphans) > 0 && !r.mayStartEmpty(s.Name, to) {
-		last := orphans[len(orphans)-1]
-		const format = "service %s has no snapshot; if it was named %s before, run this command again with --data-from %.8s, and otherwise with --empty-volumes %s/%[1]s"
-		r.refusef(format, s.Name, cmp.Or(last.Tags...), last.ID, r.Name)
-	}
-	return nil
-}
-
-// firstSnapshot returns the first of two snapshots that is not the zero value.
-func firstSnapshot(a, b transfer.Snapshot) transfer.Snapshot {
-	if a.ID != "" {
-		return a
-	}
-	return b
-}
-
-// namedAmong returns the snapshot that the operator has named, or the zero value.
-func namedAmong(all []transfer.Snapshot, to Successor) transfer.Snapshot {
-	for _, s := range all {
-		if slices.ContainsFunc(to.DataFrom, s.HasID) {
-			return s
-		}
-	}
-	return transfer.Snapshot{}
-}
-
-// takeSnapshot takes the latest, unless the operator has named a snapshot of this service or of another one of the application.
-func (r *GroupRecovery) takeSnapshot(lost LostCluster, s project.Service, all []transfer.Snapshot, named transfer.Snapshot) {
-	from := DataSource{Snapshot: all[len(all)-1], Service: s.Name}
-	from.IsNamed = slices.ContainsFunc(all, func(own transfer.Snapshot) bool { return own.ID == named.ID })
-	if from.IsNamed {
-		from.Snapshot = named
-	} else if companion, err := (transfer.Owner{Service: s.Name}).Companion(all, named); err == nil { // which fails if none is named
-		from.Snapshot = companion
-	}
+func (r *GroupRecovery) takeSnapshot(lost LostCluster, s project.Service, pick backups.Pick) {
+	from := DataSource{Snapshot: pick.Snapshot, Service: s.Name, IsNamed: pick.IsNamed, Origin: pick.Origin}
 	if from.Group != r.Name && s.Tasks().Backup.IsInherited {
 		from.From = from.Group
 		r.notef("service %s gets the data that it had under the former name %s", s.Name, from.From)
 	}
-	revisionOf := func(s transfer.Snapshot) int {
-		number, _ := strconv.Atoi(s.Tag(transfer.RevisionTag)) // release 0.5.0 has recorded none
-		return number
-	}
-	isLater := func(s transfer.Snapshot) bool {
-		return s.Tag(transfer.ClusterTag) == lost.ID && s.Time.After(r.Revision.Time) && revisionOf(s) > r.Revision.Number
-	}
-	from.IsOutdated = from.Time.Before(r.Revision.Time) || revisionOf(from.Snapshot) != r.Revision.Number
-	if named.ID == "" && isLater(from.Snapshot) {
-		const format = "a later revision than the saved one has written the latest snapshot of service %s, and may have migrated the data; --data-from %.8s takes it all the same%s"
-		r.refusef(format, s.Name, from.ID, offerLast(slices.DeleteFunc(slices.Clone(all), isLater), "the last one before that revision"))
-	}
-	if doubt := doubtAbout(from.Snapshot); named.ID == "" && doubt != "" {
-		sound := slices.DeleteFunc(slices.Clone(all), func(s transfer.Snapshot) bool { return doubtAbout(s) != "" })
-		r.notef("the latest snapshot of service %s %s%s", s.Name, doubt, offerLast(sound, "the last one without that doubt"))
-	}
+	from.IsOutdated = from.Time.Before(r.Revision.Time) || from.Revision() != r.Revision.Number
 	for _, key := range r.listingsOf(s) {
 		for _, other := range lost.Listings[key].Snapshots {
 			if other.ID != from.ID && other.HasDump() && other.Group == from.Group && slices.Contains(other.Tags, s.Name) {
@@ -188,30 +67,6 @@ func (r *GroupRecovery) takeSnapshot(lost LostCluster, s project.Service, all []
 	if from.HasDump() || len(from.Targets()) > 0 {
 		r.Sources = append(r.Sources, from)
 	}
-}
-
-// offerLast continues a sentence with the option for the last of some snapshots, if there is any.
-func offerLast(some []transfer.Snapshot, what string) string {
-	if len(some) == 0 {
-		return ""
-	}
-	last := some[len(some)-1]
-	return fmt.Sprintf("; --data-from %.8s takes %s, of %s", last.ID, what, last.Time.UTC().Format(time.RFC3339))
-}
-
-// doubtAbout completes the sentence "the snapshot ...", or returns "".
-func doubtAbout(s transfer.Snapshot) string {
-	switch {
-	case s.Trial() == transfer.Failed:
-		return "has failed its trial"
-	case s.Trial() == transfer.Empty:
-		return "looks empty"
-	case slices.Contains(s.Tags, transfer.StateTag+transfer.Shrunk):
-		return "is of data that had suddenly shrunk"
-	case slices.Contains(s.Tags, transfer.StateTag+transfer.Partial):
-		return "lacks a volume or a directory"
-	}
-	return ""
 }
 
 // dropFormerMounts leaves in the snapshot what the service has stopped mounting since. A node would refuse that.

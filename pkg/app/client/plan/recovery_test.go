@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/pkg/app/backups"
 	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/app/transfer"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
@@ -255,6 +256,34 @@ func TestARecoveryStartsNothingEmptyUnasked(t *testing.T) {
 	}
 }
 
+func TestOnlyTheApplicationInDoubtWaits(t *testing.T) {
+	l := newLoss(t)
+	for _, name := range []string{"blog", "shop"} {
+		l.app(name, "", storeWith(name))
+		for number, id := range []string{"first", "second"} {
+			l.save(name+id, name, "db", 9-number, 3, fmt.Sprint("backup=", number+1), "run="+id, "point=p", "record=n1", "has=db:p")
+		}
+	}
+	require.Equal(t, []string{"shopsecond"}, sourcesOf(l.plan().Find("shop")), "whose time is earlier")
+	require.Equal(t, backups.Origin{Parent: 2, Settled: 2}, l.plan().Find("shop").Sources[0].Origin)
+
+	l.Groups[1].Restored, l.Groups[1].Revision.Number = map[string]string{"db": "shopfirst"}, 4
+	require.Equal(t, []string{"shop"}, l.plan().Left())
+	require.Contains(t, l.plan().Find("shop").Obstacle, "a restore has since replaced its data")
+	l.to.EmptyVolumes = []string{"shop/db"}
+	require.Equal(t, []string{"shop"}, l.plan().Left(), "that gives up only what no backup has")
+
+	l.to.DataFrom = []string{"shop/1"}
+	require.Empty(t, l.plan().Left())
+	require.Equal(t, []string{"shopfirst"}, sourcesOf(l.plan().Find("shop")))
+	require.Equal(t, []string{"blogsecond"}, sourcesOf(l.plan().Find("blog")))
+	for _, wrong := range []string{"1", "shop/3", "shop/", "other/1"} {
+		l.to.DataFrom = []string{wrong}
+		_, err := PlanRecovery(l.LostCluster, l.to)
+		require.ErrorContains(t, err, "APPLICATION/NUMBER", wrong)
+	}
+}
+
 func TestARecoveryChoosesSnapshots(t *testing.T) {
 	newShop := func() *loss {
 		l := newLoss(t)
@@ -274,9 +303,9 @@ func TestARecoveryChoosesSnapshots(t *testing.T) {
 	require.Equal(t, []string{"shop", "application", "3 hours old (2026-05-01T14:00:00Z)", "comes back"}, c.Rows(deployedAt().Add(5 * time.Hour))[1])
 
 	l.save("shrunk", "shop", "db", 3, 3, "state=shrunk")
-	require.Contains(t, l.plan().Find("shop").Notes[0], "had suddenly shrunk; --data-from b-db takes")
+	require.Contains(t, l.plan().Find("shop").Obstacle, "had suddenly shrunk), and --data-from b-db takes")
 	l.save("later", "shop", "db", 4, 4)
-	require.Contains(t, l.plan().Find("shop").Obstacle, "--data-from later takes it all the same; --data-from shrunk takes the last one before")
+	require.Contains(t, l.plan().Find("shop").Obstacle, "may have migrated the data), and --data-from shrunk takes")
 	l.to.DataFrom = []string{"a-db"}
 	require.Empty(t, l.plan().Left())
 	require.Equal(t, []string{"a-db", "a-web"}, sourcesOf(l.plan().Find("shop")), "the other services get the same backup")

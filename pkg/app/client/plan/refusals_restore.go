@@ -10,6 +10,7 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/app/backups"
 	"github.com/corebox-os/corebox/pkg/app/transfer"
 	"github.com/corebox-os/corebox/pkg/base/size"
 	"github.com/corebox-os/corebox/pkg/model/advice"
@@ -69,11 +70,8 @@ func (r RestoreChoice) CheckHome(e project.Entry, isLost bool) error {
 }
 
 // CheckCandidates refuses to guess which snapshot is meant, and lists the candidates. own is the ID of this cluster.
-func (r RestoreChoice) CheckCandidates(own string, candidates []transfer.Candidate) error {
-	if len(candidates) == 0 {
-		return nil
-	}
-	rows := "  ID\tTIME\tSIZE\tTABLES\tCLUSTER\tWHY\n"
+func (r RestoreChoice) CheckCandidates(own string, candidates []backups.Candidate) error {
+	rows := "  ID\tTIME\tSIZE\tTABLES\tCLUSTER\tBACKUP\tWHY\n"
 	commands := "to choose one, run one of these with your other options:"
 	for _, c := range candidates {
 		id, bytes, cluster := fmt.Sprintf("%.8s", c.ID), "-", cmp.Or(c.Tag(transfer.ClusterTag), "-")
@@ -84,7 +82,7 @@ func (r RestoreChoice) CheckCandidates(own string, candidates []transfer.Candida
 			cluster = "this"
 		}
 		tables, why := cmp.Or(c.Tag(transfer.TablesTag), "-"), strings.Join(c.Reasons, "; ")
-		rows += fmt.Sprintf("  %s\t%s\t%s\t%s\t%s\t%s\n", id, c.Time.UTC().Format(time.RFC3339), bytes, tables, cluster, why)
+		rows += fmt.Sprintf("  %s\t%s\t%s\t%s\t%s\t%s\t%s\n", id, c.Time.UTC().Format(time.RFC3339), bytes, tables, cluster, cmp.Or(c.Tag(transfer.BackupTag), "-"), why)
 		command := r.Quote(slices.Concat(r.Services, []string{"--snapshot", id})...)
 		commands += "\n  " + strings.Trim(command, "'")
 	}

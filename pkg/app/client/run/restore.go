@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/app/backups"
 	"github.com/corebox-os/corebox/pkg/app/client/catalog"
 	"github.com/corebox-os/corebox/pkg/app/client/facts"
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
@@ -72,7 +73,7 @@ func (r *restore) carryOut(ctx context.Context) error {
 			_, _ = session.Call(transfer.Request{Verb: transfer.Keep}) // the node's next trial does that too
 		}
 	}
-	r.endShrinkage(ctx)
+	r.noteInRuns(ctx)
 	return nil
 }
 
@@ -130,13 +131,20 @@ func (r *restore) otherWays(services ...string) string {
 	return advice
 }
 
-// endShrinkage ends the problem that has asked for a restore. The next backup compares the sizes again.
-func (r *restore) endShrinkage(ctx context.Context) {
+// noteInRuns tells the next backup its parent, and ends the problem that has asked for a restore. That backup compares the sizes again.
+func (r *restore) noteInRuns(ctx context.Context) {
 	for _, e := range r.Project.Entries(r.services) {
 		task := runs.BackupOf(r.name, r.Project.Services[r.Project.Index(e.Name)])
 		last, err := task.Read(ctx, r.Status.Store)
-		if err == nil && last.AfterRestore().Warning != last.Warning {
-			err = task.Update(ctx, r.Status.Store, e.Home.Node, runs.Record.AfterRestore)
+		var restored *backups.Origin // nil after an undo, which goes on from the last backup
+		if origin, isKnown := r.Origins[e.Name]; isKnown {
+			restored = &origin
+		}
+		if err == nil && (restored != nil || last.Restored != nil || last.AfterRestore().Warning != last.Warning) {
+			err = task.Update(ctx, r.Status.Store, e.Home.Node, func(record runs.Record) runs.Record {
+				record.Restored = restored
+				return record.AfterRestore()
+			})
 		}
 		if err != nil {
 			r.warnf("%s: service %s is restored, but a problem about its backups may stay until the next one: %v", r.name, e.Name, err)

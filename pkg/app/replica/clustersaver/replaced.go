@@ -46,10 +46,13 @@ func (v view) replacedAt(all []transfer.Snapshot, now time.Time) time.Time {
 	return time.Time{}
 }
 
-// noteReplacement stores what a listing says. Only another setting ends a replacement, because each replica may have its own directory.
+// noteReplacement stores what a listing says. A replacement ends with another setting, or when its recovery was given up.
+// A listing without the successor does not end it, because each replica may have its own directory.
 func (v view) noteReplacement(ctx context.Context, store clientv3.KV, all []transfer.Snapshot) error {
-	at := v.replacedAt(all, time.Now())
-	if v.isReplaced() || at.IsZero() && v.replaced.revision == 0 {
+	standing := saved.WithoutGivenUp(all)
+	at := v.replacedAt(standing, time.Now())
+	isOver := at.IsZero() && !v.replacedAt(all, time.Now()).IsZero()
+	if v.isReplaced() && !isOver || at.IsZero() && v.replaced.revision == 0 {
 		return nil
 	}
 	op := clientv3.OpDelete(layout.Replaced)

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/app/backups"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/diskspace"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/locate"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/operation"
@@ -71,7 +72,7 @@ func Fetch(ctx context.Context, from *repository.Repository, request transfer.Re
 
 // fetchAmong takes the snapshots of the repository.
 func (r *restorer) fetchAmong(ctx context.Context, all []transfer.Snapshot, request transfer.Request) ([]staging.Arrival, error) {
-	snapshot, err := r.repo.Owner.Choose(all, request.Snapshot)
+	snapshot, err := backups.Find(all, request.Snapshot)
 	if err != nil {
 		return nil, err
 	}
