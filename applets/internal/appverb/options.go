@@ -103,7 +103,7 @@ func flagNamed(name string) ucli.Flag {
 	case "from":
 		return &ucli.StringFlag{Name: name, Usage: "take a copy of the data in the backups of another `APPLICATION`, and keep all definitions"}
 	case "snapshot":
-		return &ucli.StringFlag{Name: name, Usage: "the `ID` of one service's backup; the others get those that go with it (default: the latest)"}
+		return &ucli.StringFlag{Name: name, Usage: "the number of a backup, or the `ID` of one of its snapshots (default: the latest)"}
 	case "accept-size":
 		return toggle("agree that the data has shrunk, so that the larger snapshots may expire")
 	case "repair":
@@ -222,7 +222,7 @@ func (c *Command) dataIntent(ctx *ucli.Context, i apps.Intent) (apps.Intent, err
 	case ctx.IsSet("load-timeout") && o.LoadTimeout <= 0:
 		return i, cli.Usagef("--load-timeout takes a positive duration, such as 12h")
 	case ctx.IsSet("snapshot") && o.Snapshot == "":
-		return i, cli.Usagef("--snapshot takes the ID of a backup; %s lists them", c.Words.Quote("snapshots", i.Application))
+		return i, cli.Usagef("--snapshot takes the number of a backup, or the ID of a snapshot; %s lists them", c.Words.Quote("snapshots", i.Application))
 	case ctx.IsSet("from") && o.From == "":
 		return i, cli.Usagef("--from takes the name of another application")
 	case ctx.Bool("undo") && (len(i.Services) > 0 || isAboutSnapshot || namesFile):

@@ -69,6 +69,9 @@ func LastBackup(records []Record) (last backups.ID) {
 		if r.Backup.Number > last.Number {
 			last = r.Backup
 		}
+		if r.Restored != nil && r.Restored.Settled > last.Number { // all that a new cluster knows
+			last = backups.ID{Number: r.Restored.Settled}
+		}
 	}
 	return last
 }
