@@ -35,6 +35,8 @@ type Past struct {
 	// Harmed is the time of a revision that may have damaged it. Harm completes the sentence "the snapshot ...".
 	Harmed time.Time
 	Harm   string
+	// Replaced is when another cluster has taken the place of the state that a recovery brings back.
+	Replaced time.Time
 	// LastRevision is the last whose definitions a recovery has.
 	LastRevision int
 }
@@ -159,6 +161,8 @@ func (b Backup) HasOutlived(other Backup) bool {
 func (j *jury) offerByPast() {
 	latest, past := j.from.pick(j.h[j.latest]), j.from.Past
 	j.offer(func(s transfer.Snapshot) bool { return s.Time.Before(past.Harmed) }, "it "+past.Harm, "the last before that revision")
+	isBeforeReplacement := func(s transfer.Snapshot) bool { return s.Time.Before(past.Replaced) }
+	j.offer(isBeforeReplacement, "it was made after its cluster had been replaced", "the last before that replacement")
 	if past.Restored != "" {
 		j.offer(func(s transfer.Snapshot) bool { return s.HasID(past.Restored) }, "a restore has since replaced its data", "the one that was restored then")
 	}

@@ -58,6 +58,9 @@ func (r *SavedCluster) plan(to plan.Successor, o RecoveryOptions) (plan.Recovery
 		ID: c.ID, Backups: r.Setting.Public(), HasKubernetes: c.HasKubernetes, Gaps: c.Gaps, Clash: catalog.Clash,
 		Secrets: map[string]rollout.Selector{}, Listings: r.listings(),
 	}
+	if at := saved.ReplacedAt(r.others, c.ID); at.After(r.Snapshot.Time) {
+		lost.Replaced = at
+	}
 	for _, a := range c.Replaces {
 		lost.Ancestors = append(lost.Ancestors, a.ID)
 	}

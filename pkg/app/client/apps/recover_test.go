@@ -27,7 +27,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/secret"
 	"github.com/corebox-os/corebox/pkg/cluster/storetest"
-	"github.com/corebox-os/corebox/pkg/model/finding"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/noded/overview"
@@ -396,14 +395,14 @@ func TestAnEarlierStateGetsNoDataThatItsServerHasSavedAfterItsReplacement(t *tes
 	from := lost.save()
 	next := saved.Cluster{ID: "next", Replaces: from.Cluster.Descent(time.Now().Add(time.Minute))}
 	from.others = []transfer.Snapshot{{Tags: next.Tags(transfer.ByOperator)}}
-	taken := func() string {
+	planned := func() *plan.GroupRecovery {
 		p, err := from.Plan(RecoveryTarget{Name: "n2"}, RecoveryOptions{})
 		require.NoError(t, err)
-		return p.Find("shop").Sources[0].ID
+		return p.Find("shop")
 	}
-	require.Equal(t, lost.snapshots[0].ID, taken())
+	require.Contains(t, planned().Obstacle, "--data-from "+lost.snapshots[0].ID[:8])
 	from.Snapshot.Time = time.Now().Add(2 * time.Minute)
-	require.Equal(t, lost.snapshots[1].ID, taken(), "the operator has chosen a state of the server that came back")
+	require.Equal(t, lost.snapshots[1].ID, planned().Sources[0].ID, "the operator has chosen a state of the server that came back")
 }
 
 func TestADirectoryThatCouldNotBeReadMayHaveBackups(t *testing.T) {

@@ -32,7 +32,7 @@ func (c *cluster) outputOf(cmd command) string {
 // addSnapshot adds a later copy of one, with another ID and other rows. Its tags have precedence.
 func (c *cluster) addSnapshot(s snapshot, id string, rows []int, service string, tags ...string) {
 	s.ID, s.Time, s.data.Rows = id, time.Now(), rows
-	s.Tags = slices.Concat([]string{service}, tags, s.Tags[1:])
+	s.Tags = slices.Concat([]string{service}, tags, []string{transfer.RunTag + id}, s.Tags[1:])
 	c.locked(func() { c.snapshots = append(c.snapshots, s) })
 }
 
@@ -59,7 +59,7 @@ func TestALaterSnapshotOfTheOldClusterIsOffered(t *testing.T) {
 	c.changesNothing(func() {
 		err := c.do(restoreOf("", "db")).err
 		t.Log(err)
-		require.Regexp(t, `final +\S+Z +- +12 +old +the latest of another cluster\n +`+c.snapshots[1].ID[:8]+` .* this `, err)
+		require.Regexp(t, `final +\S+Z +- +12 +old +- +the latest of another cluster\n +`+c.snapshots[1].ID[:8]+` .* this `, err)
 		require.ErrorContains(t, err, "\n  appctl restore -p shop db --snapshot final\n")
 	})
 	c.succeed(yes(Intent{Verb: BackUp}))

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/app/transfer"
@@ -18,7 +19,8 @@ import (
 // A LostCluster is what the destination of the backups has of a cluster.
 type LostCluster struct {
 	ID        string
-	Ancestors []string // the IDs of the clusters that it has replaced
+	Ancestors []string  // the IDs of the clusters that it has replaced
+	Replaced  time.Time // when another has replaced it, if that was after this state
 	Nodes     []LostNode
 	Groups    []SavedGroup
 	Secrets   map[string]rollout.Selector // by name

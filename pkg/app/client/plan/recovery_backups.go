@@ -40,7 +40,7 @@ func (r *GroupRecovery) sourcesOf(lost LostCluster, s project.Service) (found []
 
 func (l LostCluster) source(key, group, service string) backups.Source {
 	owner := transfer.Owner{Cluster: l.ID, Group: group, Service: service}
-	return backups.Source{Owner: owner, Listing: l.Listings[key].Snapshots, Past: backups.Past{Line: append(slices.Clone(l.Ancestors), l.ID)}}
+	return backups.Source{Owner: owner, Listing: l.Listings[key].Snapshots, Past: backups.Past{Line: append(slices.Clone(l.Ancestors), l.ID), Replaced: l.Replaced}}
 }
 
 // sourceOf chooses among the application's names. Their repositories share no counter, and the present name may have older

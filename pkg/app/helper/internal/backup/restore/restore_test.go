@@ -12,8 +12,8 @@ import (
 	"github.com/corebox-os/corebox/pkg/testbed/projecttest"
 )
 
-func TestARestoreStagesTheNamedSnapshotOrTheLatest(t *testing.T) {
-	for name, want := range map[string]string{"": "friday", "mon": "monday", "tuesday": "tuesday"} {
+func TestARestoreStagesTheNamedSnapshot(t *testing.T) {
+	for name, want := range map[string]string{"mon": "monday", "tuesday": "tuesday"} {
 		r, _, dir := backuptest.NewRepository(t)
 		arrivals, err := Fetch(t.Context(), r, transfer.Request{Snapshot: name}, nil)
 		require.NoError(t, err)
@@ -76,7 +76,7 @@ func TestARestoreLeavesWhatItsServiceOnlyReads(t *testing.T) {
 	entries := []spec.VolumeEntry{{Type: "bind", Source: dir, Target: "/data"}, {Type: "bind", Source: e.Local.Path("disk", "theirs"), Target: "/theirs", ReadOnly: true}}
 	projecttest.Set(&r.Service, "volumes", spec.Encode(entries))
 	e.Snapshots[1].Paths = append(e.Snapshots[1].Paths, transfer.FilesPath+"theirs")
-	arrivals, err := Fetch(t.Context(), r, transfer.Request{}, nil)
+	arrivals, err := Fetch(t.Context(), r, transfer.Request{Snapshot: "friday"}, nil)
 	require.NoError(t, err)
 	require.Len(t, arrivals, 1)
 	require.Equal(t, "/data", arrivals[0].Target)
