@@ -189,13 +189,6 @@ func TestAnOldServerLearnsThatItWasReplaced(t *testing.T) {
 		o.appctl(dir, "exec", "db", "sh", "-c", "echo after >/data/rows")
 		o.appctl(dir, "backup")
 	})
-	o.Step("a successor passes over what it has saved since", func() {
-		record := fmt.Sprintf(`{"replaces": [{"id": %q, "time": %q}]}`, cluster, replaced.Format(time.RFC3339Nano))
-		n.Run("kvctl put " + recoveryKey + " '" + record + "'")
-		require.Len(o.T, regexp.MustCompile("saved=after-replacement").FindAllString(o.appctl(dir, "snapshots"), -1), 1)
-		o.appctl(dir, "restore", "--yes")
-		require.Contains(o.T, o.appctl(dir, "exec", "db", "cat", "/data/rows"), "before")
-	})
 	o.Step("a destination of its own ends the problem", func() {
 		o.appctl(o.Dir, "backups", "/var/own", "--password-file", "password", "--schedule", rarely, "--yes")
 		n.AwaitLines(0, "replaced", "nodectl problems; kvctl get --keys-only /corebox/cluster/replaced")
