@@ -94,7 +94,7 @@ func rules() []rule {
 			reason: "the client of restic decides nothing, and records nothing in the store"},
 		{from: inPkg("app/helper/internal/composefile"), to: inPkg(reconcile + " " + backup),
 			reason: "the reader also runs on a workstation, which has no containers and no data"},
-		{from: below("app", "client/plan store/judge"),
+		{from: below("app", "client/plan client/succession store/judge"),
 			to:     append(below("app", "client/catalog client/facts client/run client/nodeapi store/records"), "os", "net/http", "go.etcd.io/etcd"),
 			reason: "a plan and a verdict are pure functions of facts (docs/adr/0167-one-way-for-every-verb.md)"},
 		{from: inPkg("app/client/facts"), to: append(inPkg("app/client/nodeapi cluster/local"), "net/http", "go.etcd.io/etcd"),

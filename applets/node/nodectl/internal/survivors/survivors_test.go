@@ -74,3 +74,9 @@ func TestTheContextLosesOnlyTheLostNode(t *testing.T) {
 		require.Equal(t, c.want, got, name)
 	}
 }
+
+func TestALoginToTheLostNodeIsASignOfLife(t *testing.T) {
+	s := Survey{lost: registry.Node{Name: "n1", ID: "lost"}}
+	s.logins = Logins{{Address: "core@successor", Node: registry.Node{Name: "n1", ID: "other"}}, {Address: "core@alias", Node: s.lost}}
+	require.Equal(t, []string{"it responds at core@alias"}, s.signsOfLife(t.Context(), nil, nil))
+}

@@ -1,0 +1,98 @@
+package apps
+
+import (
+	"context"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/app/client/succession"
+	"github.com/corebox-os/corebox/pkg/app/saved"
+	"github.com/corebox-os/corebox/pkg/app/store/keys"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/model/layout"
+)
+
+// This file tests that the runner heeds its planners.
+
+func (c *cluster) has(key string) bool {
+	value, err := keys.Get(c.t.Context(), c.store, key)
+	require.NoError(c.t, err)
+	return value != nil
+}
+
+// A meddler changes the cluster while the workstation takes a step.
+type meddler struct {
+	desk
+	at     succession.Action
+	meddle func()
+}
+
+func (m *meddler) Take(p *Procedure, step succession.Step) error {
+	if step.Action == m.at {
+		m.meddle()
+	}
+	return m.desk.Take(p, step)
+}
+
+func TestTheRemovalOfANodeHasAPlanOfItsOwn(t *testing.T) {
+	c := newReplaceableShop(t)
+	c.found()
+	client := c.newClient()
+	var onOld succession.Contents
+	inspect := func(context.Context, registry.Node) (succession.Contents, error) { return onOld, nil }
+	replace := func(w Workstation) error {
+		p, err := client.PlanReplacement(t.Context(), Replacement{Old: "n1", New: "n2", Inspect: inspect})
+		require.NoError(t, err)
+		return p.Run(t.Context(), w)
+	}
+	late := &meddler{desk: desk{client: client}, at: succession.DropAddress, meddle: func() { onOld.Containers = []string{"late"} }}
+	require.ErrorContains(t, replace(late), "started by hand: late")
+	require.True(t, c.has(layout.Nodes+"n1"))
+
+	onOld.Containers = nil
+	require.ErrorContains(t, replace(&desk{client: client}), "n1 holds the only replica", "so it has tried, in a store that no node can leave")
+}
+
+func TestALostNodeThatHasComeBackStays(t *testing.T) {
+	c := newShop(t)
+	require.ErrorContains(t, c.rescue(), "n1 is not lost: it has come back")
+	require.True(t, c.has(layout.Nodes+"n1"))
+	require.Empty(t, c.fetches)
+}
+
+func TestNoStepIsTakenWhileTheOldClusterResponds(t *testing.T) {
+	lost := lostShop(t)
+	p, err := PlanRestore(lost.save(), RecoveryOptions{Node: "n2"}, []string{"n1"})
+	require.NoError(t, err)
+	w := new(desk)
+	require.ErrorContains(t, p.Run(t.Context(), w), "still answers on n1")
+	require.Empty(t, w.taken)
+}
+
+func TestAClusterInUseTakesNoRecovery(t *testing.T) {
+	c := lostShop(t)
+	require.ErrorContains(t, c.recover(c.save()), "applications or backups of its own")
+	require.False(t, c.has(layout.Recovery))
+}
+
+func TestARecoveryRestoresOnlyTheOwnersEntries(t *testing.T) {
+	lost := lostShop(t)
+	from, c := lost.save(), lost.heir(t)
+	from.Cluster.Entries = []saved.Entry{{Key: []byte("/mine"), Value: []byte("1")}, {Key: []byte(layout.Nodes + "n9"), Value: []byte("{}")}}
+	require.ErrorContains(t, c.recover(from), "the cluster's own")
+	require.False(t, c.has(layout.Nodes+"n9"))
+	from.Cluster.Entries = from.Cluster.Entries[:1]
+	require.NoError(t, c.recover(from))
+	require.True(t, c.has("/mine"))
+}
+
+func TestOnlyOneCommandWritesAJournal(t *testing.T) {
+	client := newCluster(t).newClient()
+	first, err := client.RecoveryJournal(t.Context())
+	require.NoError(t, err)
+	second := first
+	require.NoError(t, client.runner().WriteJournal(t.Context(), &first))
+	require.ErrorContains(t, client.runner().WriteJournal(t.Context(), &second), "another command")
+	require.NoError(t, client.runner().WriteJournal(t.Context(), &first))
+}
