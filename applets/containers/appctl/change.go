@@ -2,6 +2,7 @@ package appctl
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	"github.com/corebox-os/corebox/applets/internal/appverb"
 	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/pkg/app/client/apps"
+	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/base/cli"
 )
 
@@ -97,7 +99,11 @@ func (a *verbs) remove(ctx *ucli.Context) error {
 	}
 	return a.WithClient(ctx, func(client *apps.Client) error {
 		before, _ := client.Status(ctx.Context, i.Application, apps.Sized) // the plan names the data too
-		if err := a.DoWith(ctx.Context, client, i); err != nil || i.DryRun {
+		err := a.DoWith(ctx.Context, client, i)
+		if errors.Is(err, records.UnknownError(i.Application)) {
+			return a.giveUp(ctx, client, i, err)
+		}
+		if err != nil || i.DryRun {
 			return err
 		}
 		for _, data := range before.Data {
@@ -108,6 +114,16 @@ func (a *verbs) remove(ctx *ucli.Context) error {
 		a.Sayf("no data was deleted; %s brings the application back, and %s deletes its data", a.Words.Quote("rollback", i.Application), a.Words.Quote("leftovers", i.Application, "--delete"))
 		return nil
 	})
+}
+
+// giveUp is for an application that the cluster does not have. A recovery may still wait for it.
+func (a *verbs) giveUp(ctx *ucli.Context, client *apps.Client, i apps.Intent, unknown error) error {
+	wasPending, err := client.GiveUp(ctx.Context, i)
+	if err != nil || !wasPending {
+		return cmp.Or(err, unknown)
+	}
+	a.Sayf("%s is not back from the backups, and this gives it up; its snapshots stay, for 'appctl restore' in the directory of its project", i.Application)
+	return nil
 }
 
 func (a *verbs) dataCommands() []*ucli.Command {

@@ -260,7 +260,7 @@ func (c *Client) SetBackups(ctx context.Context, i BackupsIntent) (services map[
 			return nil, fmt.Errorf("nothing was changed: %w", err)
 		}
 	}
-	if err := r.Writer.SetBackups(ctx, c.groups(), setting); err != nil {
+	if err := r.SetBackups(ctx, setting); err != nil {
 		return nil, err
 	}
 	services = map[string][]string{}

@@ -9,8 +9,10 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/client/succession"
 	"github.com/corebox-os/corebox/pkg/app/saved"
 	"github.com/corebox-os/corebox/pkg/app/store/keys"
+	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/layout"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // This file tests that the runner heeds its planners.
@@ -95,4 +97,18 @@ func TestOnlyOneCommandWritesAJournal(t *testing.T) {
 	require.NoError(t, client.runner().WriteJournal(t.Context(), &first))
 	require.ErrorContains(t, client.runner().WriteJournal(t.Context(), &second), "another command")
 	require.NoError(t, client.runner().WriteJournal(t.Context(), &first))
+}
+
+func TestTheSaveOfAReplacedReplicaCountsUntilItsSuccessorHasSaved(t *testing.T) {
+	s := records.Saving{Setting: &project.ClusterBackup{Backup: project.Backup{Repository: "s3:all"}, SavesCluster: true}, Revision: 7}
+	s.Records = map[string]saved.Record{"old": {Setting: 7, Snapshot: "earlier"}}
+	m := records.New()
+	m.Nodes["new"], m.Live["new"] = registry.Node{Replica: true}, records.Abilities{}
+	for _, want := range []string{"old", "new"} {
+		saves, notice := savesOf(s, m)
+		require.Empty(t, notice)
+		require.Len(t, saves, 1)
+		require.Equal(t, want, saves[0].Node)
+		s.Records["new"] = saved.Record{Setting: 7, Snapshot: "later"}
+	}
 }

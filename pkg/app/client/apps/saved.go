@@ -52,6 +52,8 @@ func (s ClusterSave) lines() (lines []string) {
 // savesOf returns the saves with the present setting, and a notice if the cluster is not being saved.
 func savesOf(s records.Saving, m *records.Cache) (all []ClusterSave, notice string) {
 	savers := s.Savers(m)
+	// A replica that has just taken over from another has not saved yet, and the other's save counts until then.
+	isTakingOver := len(savers) == 0 || s.Records[savers[0]].Setting != s.Revision
 	for _, node := range slices.Sorted(maps.Keys(s.Records)) {
 		r := s.Records[node]
 		if s.Setting == nil || r.Setting != s.Revision || r.LacksDirectory {
@@ -60,7 +62,7 @@ func savesOf(s records.Saving, m *records.Cache) (all []ClusterSave, notice stri
 		one := ClusterSave{Node: node, Repository: saved.Repository(*s.Setting).Repository, Snapshot: r.Snapshot, Time: r.Time, Gaps: r.Gaps}
 		one.Images = savedImagesOf(r)
 		one.Failure, one.KeepsExpired, one.isInDirectory = r.Failure, r.KeepsExpired, s.Setting.IsInDirectory()
-		if one.isInDirectory || len(savers) == 0 || node == savers[0] {
+		if one.isInDirectory || isTakingOver || node == savers[0] {
 			all = append(all, one)
 		}
 	}

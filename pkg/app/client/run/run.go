@@ -21,6 +21,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/app/transfer"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // A Runner runs plans for one operator.
@@ -60,6 +61,11 @@ func (r Runner) call(ctx context.Context, group, node string, request transfer.R
 		r.Reader.ForgetSnapshots()
 	}
 	return r.sessions().Call(ctx, group, node, request)
+}
+
+// SetBackups stores the cluster's setting for backups, or deletes it for nil.
+func (r Runner) SetBackups(ctx context.Context, setting *project.ClusterBackup) error {
+	return r.Writer.SetBackups(ctx, r.groups(), setting)
 }
 
 // A job is one plan under way.
