@@ -27,6 +27,8 @@ func (p *planner) lintArguments(at position, program string, args []string) {
 		if err != nil && (!isUnknown || !p.mayHavePlugins()) {
 			p.Warnf(at, "the command will fail: %v", err)
 		}
+	case name == "sshd" && slices.Contains(args, "-p"):
+		p.Warnf(at, "the command will fail: sshd has no -p; use --listen :PORT, or a second Port in sshd_config")
 	case name == "etcdctl" && len(args) > 0:
 		const version2 = "set mk mkdir setdir update updatedir ls rm rmdir exec-watch cluster-health"
 		if slices.Contains(strings.Fields(version2), args[0]) {

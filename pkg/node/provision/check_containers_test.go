@@ -88,6 +88,7 @@ func TestContainerCommandsThatCannotWork(t *testing.T) {
 		{service("ExecStartPre=/usr/bin/env chown core:core /srv|ExecStart=/usr/bin/docker run --user 500:500 a"), "core has ID 1000"},
 		{service("ExecStart=/usr/bin/docker run --user 500:500 a"), ""},
 		{oneFile(units+"etcd2.service.d/a.conf", "[Service]\nEnvironment=ETCD_NAME=a ETCD_PEER_ELECTION_TIMEOUT=1200"), "kvd has no option --peer-election-timeout"},
+		{service("ExecStart=/usr/sbin/sshd -D -p 2223"), "sshd has no -p"},
 		{service("ExecStart=/usr/bin/etcdctl set /a b"), "of etcd 2"},
 		{shell(`exec podman run --name "$name" --pod "$pod" a`), "has no --pod"},
 		{shell(`podman run --name "$name" "$@" --pod a`), ""},

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/netip"
 	"os"
 	"os/exec"
@@ -140,7 +141,10 @@ func interfaceAddresses() (list []netip.Addr) {
 func outwardLinks(links []netlink.Link) map[int]bool {
 	outward := map[int]bool{}
 	for _, link := range links {
-		if slices.Contains([]string{"device", "bond", "vlan"}, link.Type()) {
+		isLoopback := link.Attrs().Flags&net.FlagLoopback != 0 // it has the address of the node's DNS server
+		isCardOfContainer := link.Type() == "veth" && link.Attrs().Name == "eth0"
+		isCard := slices.Contains([]string{"device", "bond", "vlan"}, link.Type()) || isCardOfContainer
+		if isCard && !isLoopback {
 			outward[link.Attrs().Index] = true
 			outward[link.Attrs().MasterIndex] = true // 0 is no link's index
 		}
