@@ -36,10 +36,12 @@ func replicaWith(t *testing.T, contents ...string) (replicas blobstore.Replicas,
 		byDigest[digest] = content
 		blobs = append(blobs, project.Blob{Digest: digest, Size: int64(len(content))})
 	}
+	return replicaOf(t, func(w http.ResponseWriter, r *http.Request) { _, _ = io.WriteString(w, byDigest[path.Base(r.URL.Path)]) }), blobs
+}
+
+func replicaOf(t *testing.T, handler http.HandlerFunc) blobstore.Replicas {
 	callers := callertest.New(t)
-	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		_, _ = io.WriteString(w, byDigest[path.Base(r.URL.Path)])
-	}))
+	server := httptest.NewUnstartedServer(handler)
 	server.TLS = &tls.Config{Certificates: []tls.Certificate{*callers.Issue("a", "id", layout.Replica)}}
 	server.StartTLS()
 	t.Cleanup(server.Close)
@@ -47,7 +49,7 @@ func replicaWith(t *testing.T, contents ...string) (replicas blobstore.Replicas,
 		return new(net.Dialer).DialContext(ctx, network, server.Listener.Addr().String())
 	}}
 	require.NoError(t, os.WriteFile(access.CA, []byte(callers.Trust.CAs), 0o600))
-	return blobstore.Replicas{Access: access, Addresses: map[string]netip.Addr{"a": netip.MustParseAddr("127.0.0.1")}}, blobs
+	return blobstore.Replicas{Access: access, Addresses: map[string]netip.Addr{"a": netip.MustParseAddr("127.0.0.1")}}
 }
 
 // The default data root keeps its files when boxd gets another.

@@ -31,7 +31,8 @@ type SavedCluster struct {
 	// Latest is what Cluster, or a cluster that has replaced it, has saved last. Its nodes may be others, and may still run.
 	Latest saved.Cluster
 
-	others []transfer.Snapshot // the other saved clusters, with the oldest first
+	others  []transfer.Snapshot       // the other saved clusters, with the oldest first
+	lookups map[string]project.Lookup // of the images that the Cluster lacks, by saved.ImageKey
 }
 
 // ReadDestination checks a destination and its password, and returns the saved cluster whose snapshot has an ID or, without
@@ -49,6 +50,7 @@ func ReadDestination(ctx context.Context, run RunRestic, d Destination, id strin
 	if d.Image == "" { // the owner has chosen none now, but may have done so before
 		r.Setting.Image = cmp.Or(r.Cluster.Backups.Image, given.Image)
 	}
+	r.lookUpImages(ctx)
 	return r, r.listData(ctx, run, given)
 }
 
@@ -81,7 +83,7 @@ func readSavedCluster(ctx context.Context, run RunRestic, given project.ClusterB
 	if id := r.laterSnapshot(); id != "" {
 		r.Latest, _ = saved.Read(id, dump) // its damage may be the reason for the choice of an earlier one
 	}
-	r.Setting = project.ClusterBackup{Backup: r.Cluster.Backups.WithAccess(given.Backup), Password: given.Password}
+	r.Setting = project.ClusterBackup{Backup: r.Cluster.Backups.WithAccess(given.Backup), Password: given.Password, ExcludedImages: r.Cluster.Backups.ExcludedImages}
 	return r, nil
 }
 

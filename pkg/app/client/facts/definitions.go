@@ -42,7 +42,7 @@ func (r *restoration) chooseDefinitions(ctx context.Context, sources []source) e
 	case r.DataOnly:
 		r.notef("all services keep their definitions")
 		return nil
-	case r.file.Text != nil && !isNew:
+	case r.file.Text != nil && (!isNew || r.change.Intent.Source.Pull):
 		r.notef("the services get the definitions of the file")
 		return nil
 	case lacksDefinition:

@@ -49,6 +49,7 @@ func (r *Reader) SourceOfRestore(ctx context.Context, i plan.Intent) (catalog.Dr
 		}
 		return catalog.Draft{Group: i.Application}, nil
 	}
+	i.Source.KeepsGone = true
 	i.Node = "" // that is where the data goes, also if the project places its services
 	return r.readSource(ctx, i)
 }

@@ -49,6 +49,7 @@ type SavedGroup struct {
 	Parts    map[string][]byte // packed, by ID, with the group's salt
 	Former   []string          // the names that it had before, newest first
 	CopyOf   string            // see project.Cause
+	Images   []PulledImage
 	Restored map[string]string // the Sources of that Cause
 }
 
@@ -118,6 +119,7 @@ type GroupRecovery struct {
 	needs    []need
 	named    []string // the operator's choices among its backups
 	unsaved  []string // the services that lack data
+	doubtful []string // the images that the node may be unable to get
 }
 
 // PlanRecovery fails only for options that name nothing. Whatever is wrong with one group is that group's Obstacle.
@@ -185,6 +187,7 @@ func newGroupRecovery(lost LostCluster, g SavedGroup, to Successor) *GroupRecove
 		r.manifest, r.services = project.Manifest{}, nil
 		r.refusef("%v; %s", err, wayByProject)
 	}
+	r.checkImages(to)
 	for _, e := range r.manifest.Services {
 		for _, n := range lost.Nodes {
 			isAway := e.Home.Node != "" && e.Home.Node != n.Name

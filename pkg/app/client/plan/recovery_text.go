@@ -62,6 +62,8 @@ func (r *GroupRecovery) describeFate() string {
 		return "stays away"
 	case r.IsIdle:
 		return "comes back, on no node"
+	case len(r.doubtful) > 0:
+		return "comes back only if it can pull " + strings.Join(r.doubtful, ", ")
 	case len(r.Revision.Stopped) > 0:
 		return "comes back, with " + strings.Join(r.Revision.Stopped, ", ") + " stopped"
 	}
@@ -91,7 +93,7 @@ func (c Recovery) Notes() (all []string) {
 	if len(c.unrehearsed) > 0 {
 		all = append(all, "a rehearsal leaves out the configs for nodes, because it cannot confine their units: "+strings.Join(c.unrehearsed, ", "))
 	}
-	return append(all, c.Omissions()...)
+	return slices.Concat(all, c.imageNotes(), c.Omissions())
 }
 
 // Omissions returns a sentence for each part of the lost cluster that the saved one does not have.

@@ -1,0 +1,37 @@
+package plan
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/app/saved"
+	"github.com/corebox-os/corebox/pkg/model/project"
+)
+
+func TestARecoveryPromisesOnlyAnApplicationWhoseImagesItCanGet(t *testing.T) {
+	image := project.Image{Name: "db:1", Pinned: "docker.io/library/db:1@sha256:0a"}
+	forARM := saved.Image{Architecture: "arm64", Blobs: []project.Blob{{Digest: "1", Size: 3 << 20}}}
+	own := forARM
+	own.Architecture = "amd64"
+	const doubtful = "comes back only if it can pull db:1"
+	for title, c := range map[string]struct {
+		image      PulledImage
+		fate, note string
+	}{
+		"saved":                   {PulledImage{Copy: own}, "comes back", "the backups have 3"},
+		"in the registry":         {PulledImage{}, "comes back", ""},
+		"nowhere":                 {PulledImage{Lookup: project.Lookup{Failure: "404", IsGone: true}}, "stays away", "nor its registry has the image " + image.Pinned},
+		"the registry is down":    {PulledImage{Lookup: project.Lookup{Failure: "timeout"}}, doubtful, "cannot tell whether its registry has it: timeout"},
+		"of another architecture": {PulledImage{Copy: forARM}, doubtful, "only for arm64"},
+	} {
+		c.image.Image = image
+		document := project.Manifest{Compose: project.Format}.Encode()
+		lost := LostCluster{Groups: []SavedGroup{{Name: "shop", Document: document, Images: []PulledImage{c.image}}}}
+		p, err := PlanRecovery(lost, Successor{Name: "new", Architecture: "amd64"})
+		require.NoError(t, err)
+		require.Equal(t, c.fate, p.Groups[0].describeFate(), title)
+		require.Contains(t, strings.Join(p.Notes(), "\n"), c.note, title)
+	}
+}

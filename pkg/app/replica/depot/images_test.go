@@ -1,0 +1,70 @@
+package depot
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/app/rollout"
+	"github.com/corebox-os/corebox/pkg/app/saved"
+	"github.com/corebox-os/corebox/pkg/app/store/blobstore"
+	"github.com/corebox-os/corebox/pkg/app/store/keys"
+	"github.com/corebox-os/corebox/pkg/app/store/records"
+	"github.com/corebox-os/corebox/pkg/app/transfer"
+	"github.com/corebox-os/corebox/pkg/cluster/caller/callertest"
+	"github.com/corebox-os/corebox/pkg/model/layout"
+	"github.com/corebox-os/corebox/pkg/model/project"
+)
+
+func TestANodeGetsTheSavedImagesOfItsOwnServices(t *testing.T) {
+	f := newDepotFleet(t)
+	f.put(layout.Nodes+callertest.Name, fmt.Sprintf(`{"name": %q, "id": %q}`, callertest.Name, callertest.ID))
+	f.put(layout.BackupsAccess, `{"repository": "s3:all"}`)
+	own, lost, other := project.Image{Pinned: "own"}, project.Image{Pinned: "lost"}, project.Image{Pinned: "other"}
+	elsewhere := project.Placement{Name: "db", Constraints: f.selector("role=db")}
+	r := f.revision(1, "", project.Entry{Part: partID(1)}, project.Entry{Part: partID(2), Placement: elsewhere})
+	f.put(keys.Rollouts+"shop", records.Encode(rollout.Rollout{Stable: r, Target: r}))
+	for id, images := range map[int][]project.Image{1: {own, lost}, 2: {other}} {
+		part, err := json.Marshal(project.Service{Images: images})
+		require.NoError(t, err)
+		f.put(keys.Part("shop", partID(id)), string(project.Pack(part)))
+	}
+	write := func(content string) string {
+		digest := fmt.Sprintf("%x", sha256.Sum256([]byte(content)))
+		require.NoError(t, blobstore.Write(f.depot.blobs().File("shop", digest), digest, strings.NewReader(content)))
+		return digest
+	}
+	layer, foreign, searches := write("layer"), write("of another service"), 0
+	f.depot.Call = func(_ context.Context, r transfer.Request) (transfer.Reply, error) {
+		searches++
+		if key := r.Blobs["shop"][0]; key == saved.ImageKey("shop", own) {
+			return transfer.Reply{}, f.depot.blobs().AddImage("shop", saved.Image{Key: key, Blobs: []project.Blob{{Digest: layer}}})
+		}
+		return transfer.Reply{}, nil
+	}
+	node := f.as(layout.Node)
+	pathOf := func(i project.Image) string { return blobstore.ImagePath("shop", saved.ImageKey("shop", i)) }
+
+	require.NotContains(t, f.ask(node, http.MethodGet, pathOf(own), "").Body.String(), layer)
+	for range 2 {
+		require.Contains(t, f.ask(node, http.MethodPost, pathOf(own), "").Body.String(), layer)
+		require.NotContains(t, f.ask(node, http.MethodPost, pathOf(lost), "").Body.String(), layer)
+	}
+	require.Equal(t, 2, searches, "one for each image")
+	require.Equal(t, "layer", f.ask(node, http.MethodGet, pathOf(own)+"/"+layer, "").Body.String())
+	require.Equal(t, http.StatusNotFound, f.ask(node, http.MethodGet, pathOf(own)+"/"+foreign, "").Code)
+	require.Equal(t, http.StatusForbidden, f.ask(node, http.MethodPost, pathOf(other), "").Code)
+	require.Equal(t, http.StatusForbidden, f.ask(f.deployer("ci", true), http.MethodGet, pathOf(own), "").Code)
+	require.Equal(t, http.StatusBadRequest, f.ask(node, http.MethodPut, pathOf(own), "").Code)
+
+	claim, err := json.Marshal(transfer.Claim{Blobs: map[string][]string{callertest.Name: {saved.ImageKey("shop", other)}}})
+	require.NoError(t, err)
+	f.put(transfer.ClaimKey("shop"), string(claim))
+	require.Equal(t, http.StatusOK, f.ask(node, http.MethodGet, pathOf(other), "").Code, "a move expects it there")
+}
