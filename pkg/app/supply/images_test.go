@@ -36,7 +36,9 @@ func replicaWith(t *testing.T, contents ...string) (replicas blobstore.Replicas,
 		byDigest[digest] = content
 		blobs = append(blobs, project.Blob{Digest: digest, Size: int64(len(content))})
 	}
-	return replicaOf(t, func(w http.ResponseWriter, r *http.Request) { _, _ = io.WriteString(w, byDigest[path.Base(r.URL.Path)]) }), blobs
+	return replicaOf(t, func(w http.ResponseWriter, r *http.Request) {
+		_, _ = io.WriteString(w, byDigest[path.Base(r.URL.Path)])
+	}), blobs
 }
 
 func replicaOf(t *testing.T, handler http.HandlerFunc) blobstore.Replicas {
