@@ -10,6 +10,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/login/internal/standby"
 	"github.com/corebox-os/corebox/pkg/login/sudopolicy"
 	"github.com/corebox-os/corebox/pkg/model/sshconfig"
+	"github.com/corebox-os/corebox/pkg/model/sshconfig/revocation"
 )
 
 // standbyInterval is how long a changed file may be without a copy. Should STATE fail in that
@@ -53,6 +54,7 @@ func (s *Server) readLoginFiles(files standby.FS) {
 	sshconfig.Load(sshconfig.Source{Root: files})
 	_, _ = account.ReadSecrets(files)
 	_, _ = fs.ReadFile(files, "etc/nologin")
+	_, _ = fs.ReadFile(files, sshconfig.Below(revocation.ClusterFile))
 	host, _ := os.Hostname()
 	sudopolicy.Load(sudopolicy.Source{Root: files, Host: host})
 	db, err := account.Read(files)

@@ -55,12 +55,13 @@ func SystemKeyFiles(user account.User) []string {
 	}
 }
 
-// Revoked reads RevokedKeys. After an error every key must be refused.
-func (s Settings) Revoked(root fs.FS) (revocation.List, error) {
-	if !s.Has("revokedkeys") {
-		return revocation.List{}, nil
+// Revoked reads RevokedKeys, and the keys that the cluster has revoked. After an error every key must be refused.
+func (s Settings) Revoked(root fs.FS) (list revocation.List, err error) {
+	if s.Has("revokedkeys") {
+		list, err = readRevoked(root, s.Value("revokedkeys"))
 	}
-	return readRevoked(root, s.Value("revokedkeys"))
+	ofCluster, _ := fs.ReadFile(root, Below(revocation.ClusterFile)) // a damaged STATE must not lock the owner out
+	return list.With(ofCluster), err
 }
 
 func readRevoked(root fs.FS, name string) (revocation.List, error) {

@@ -59,7 +59,25 @@ type Change struct {
 	Path string `json:"path"`
 	Old  Entry  `json:"old"`
 	New  Entry  `json:"-"` // the undo log has no use for it
+	// Readers are the services that have to notice the change. The undo log has none either.
+	Readers []Reader `json:"-"`
 }
+
+// A Reader is a service that reads a changed file.
+type Reader struct {
+	Unit string
+	Verb Verb
+}
+
+// A Verb is what makes a service read a file again.
+type Verb string
+
+// The verbs. Only Start also affects a service that does not run.
+const (
+	Reload  Verb = "reload"
+	Restart Verb = "restart"
+	Start   Verb = "start"
+)
 
 // String describes a change in one line.
 func (c Change) String() string {

@@ -16,13 +16,13 @@ func entry(kind Kind, mode uint32, data string) Entry {
 func setUp(t *testing.T) (Log, []Change) {
 	l := Log{Tree(t.TempDir()), filepath.Join(t.TempDir(), "undo")}
 	changes := []Change{
-		{"/a", entry(File, 0o600, "old"), entry(File, 0o755, "new")},
-		{"/b", entry(Symlink, 0, "a"), entry(File, 0o644, "")},
-		{"/c", entry(File, 0o644, "old"), entry(Directory, 0o750, "")},
-		{"/c/d", Entry{}, entry(Directory, 0o700, "")},
-		{"/c/d/e", Entry{}, entry(Symlink, 0, "/nowhere")},
-		{"/f", entry(File, 0o644, "old"), Entry{}},
-		{"/g", entry(Directory, 0o700, ""), entry(Directory, 0o1777, "")},
+		{Path: "/a", Old: entry(File, 0o600, "old"), New: entry(File, 0o755, "new")},
+		{Path: "/b", Old: entry(Symlink, 0, "a"), New: entry(File, 0o644, "")},
+		{Path: "/c", Old: entry(File, 0o644, "old"), New: entry(Directory, 0o750, "")},
+		{Path: "/c/d", Old: Entry{}, New: entry(Directory, 0o700, "")},
+		{Path: "/c/d/e", Old: Entry{}, New: entry(Symlink, 0, "/nowhere")},
+		{Path: "/f", Old: entry(File, 0o644, "old"), New: Entry{}},
+		{Path: "/g", Old: entry(Directory, 0o700, ""), New: entry(Directory, 0o1777, "")},
 	}
 	for _, c := range changes {
 		if c.Old.Kind != Absent {

@@ -28,12 +28,7 @@ type Access struct {
 // FindAccess asks the parsers of sshd and sudo. A System lists no directories, so names has the
 // paths of the files that their settings may include.
 func FindAccess(system System, names []string, hostname string, now time.Time) Access {
-	p := &planner{whole: system}
-	p.Applied.Written = map[string]string{}
-	for _, name := range names {
-		p.Applied.Written[name] = ""
-	}
-	files := p.plannedFiles()
+	files := filesOf(system, names)
 	db, err := account.Read(files)
 	if err != nil {
 		return Access{NoSSH: err, Reach: lockout.Read(files)}
@@ -64,6 +59,15 @@ func FindAccess(system System, names []string, hostname string, now time.Time) A
 		access.NoSSH = errors.New("/etc/nologin admits only root, who has no SSH access")
 	}
 	return access
+}
+
+func filesOf(system System, names []string) *plannedFiles {
+	p := &planner{whole: system}
+	p.Applied.Written = map[string]string{}
+	for _, name := range names {
+		p.Applied.Written[name] = ""
+	}
+	return p.plannedFiles()
 }
 
 func isSSHOff(files *plannedFiles) bool {

@@ -43,6 +43,7 @@ func Activation(changes []change.Change, booting bool) [][]string {
 	systemctl(a.rerun, "--no-block", "restart")
 	systemctl(a.reread, "--no-block", "try-reload-or-restart")
 	systemctl(a.restart, "--no-block", "try-restart")
+	systemctl(a.reloaded, "try-reload-or-restart") // it waits, because a failed reload leaves the unit active
 	if a.reload {
 		systemctl(a.start, "--no-block", "start")
 	}
@@ -53,7 +54,7 @@ func Activation(changes []change.Change, booting bool) [][]string {
 // template is a pattern for its instances.
 func Units(changes []change.Change) (started, stopped []string) {
 	a := newActivation(changes)
-	started = slices.DeleteFunc(slices.Concat(a.rerun, a.reread, a.restart, a.start), func(u string) bool { return slices.Contains(a.stop, u) })
+	started = slices.DeleteFunc(slices.Concat(a.rerun, a.reread, a.restart, a.reloaded, a.start), func(u string) bool { return slices.Contains(a.stop, u) })
 	return slices.Compact(slices.Sorted(slices.Values(started))), a.stop
 }
 
@@ -66,6 +67,7 @@ func newActivation(changes []change.Change) *activation {
 		}
 	}
 	a.stop = slices.DeleteFunc(a.stop, func(u string) bool { return slices.Contains(a.enabled, u) })
+	a.addReaders(changes)
 	return a
 }
 
@@ -92,6 +94,7 @@ type activation struct {
 	reload, mounts                       bool
 	stop, rerun, restart, start, enabled []string
 	reread                               []string // daemons that are told to read their files again
+	reloaded                             []string // services of configs that are told so
 	commands                             [][]string
 }
 

@@ -26,8 +26,9 @@ func (p *planner) forGroup() {
 		case name == updateDropIn:
 			p.disown(name)
 			p.write(at, path.Dir(name)+"/60-group-"+p.Group+".conf", e)
-		case owned && path.Dir(name) == KeysDir && canAppend:
+		case owned && path.Dir(name) == KeysDir && canAppend && !p.replacesKeys(name):
 			p.disown(name)
+			p.noteFoundKeys(name)
 			p.record.Appended[name] = e.Data
 			if p.creates(at, name) {
 				p.record.Created = append(p.record.Created, name)

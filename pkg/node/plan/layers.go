@@ -8,7 +8,7 @@ import (
 
 // A Layer is one of a node's configs: its own, or that of a group. Each is planned as if it
 // were alone, so a change to one neither reads nor resets another. Two layers may own a
-// path if they agree on it, and any number may append to a file.
+// path if they agree on it, and any number may append to a file. A group overrides the node's own config.
 type Layer struct {
 	Group  string // "" for the node's own config
 	Record Record
@@ -70,17 +70,31 @@ func (p *planner) withOthers(at position, c change.Change, result change.Entry) 
 	_, s.sets = p.origin[c.Path]
 	s.original, s.owns = p.record.Original[c.Path]
 
+	if p.staysCovered(at, s) {
+		return c, false
+	}
+	onDisk, takesOver := s.actual, p.takesOver(s)
+	if !takesOver {
+		if restored, found := p.givesBack(s); found {
+			s.actual = restored
+		}
+	}
 	r := s.resolve()
 	for _, other := range r.conflicts {
-		p.conflict(at, c.Path, other)
+		if other.Group != "" || !takesOver {
+			p.conflict(at, c.Path, other)
+		}
+	}
+	if !r.write {
+		r.entry = s.actual
 	}
 	if s.owns {
 		p.record.Original[c.Path] = r.original
 	}
-	return change.Change{Path: c.Path, Old: s.actual, New: r.entry}, r.write
+	return change.Change{Path: c.Path, Old: onDisk, New: r.entry}, r.write || !onDisk.Equal(s.actual)
 }
 
-// shareUnits refuses to enable a unit that another layer disables or masks, and the reverse.
+// shareUnits refuses to enable a unit that another group disables or masks, and the reverse.
 // Paths do not show that: asking for what the image has anyway writes nothing.
 func (p *planner) shareUnits() {
 	p.record.Enabled = map[string]bool{}
@@ -94,9 +108,14 @@ func (p *planner) shareUnits() {
 		on := isTrue(u.Enabled) && !isTrue(u.Mask)
 		p.record.Enabled[name] = on
 		for _, other := range p.Others {
-			if theirs, set := other.Record.Enabled[name]; set && theirs != on {
-				p.conflict(at, "the enablement of "+name, other)
+			theirs, set := other.Record.Enabled[name]
+			earlier, wasSet := p.Applied.Enabled[name]
+			if set && theirs != on {
+				p.overrule(at, "the enablement of "+name, other, wasSet && earlier == on)
 			}
+		}
+		if on {
+			p.unmaskOwn(at, name)
 		}
 	}
 }

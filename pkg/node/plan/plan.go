@@ -42,12 +42,17 @@ type Record struct {
 	Accounts []AccountSetting        `json:"accounts,omitempty"`
 	Enabled  map[string]bool         `json:"enabled,omitempty"` // the units that it enables or disables
 	Created  []string                `json:"created,omitempty"` // files that a group made without owning their content
+	// Covered has what a group's config hides of the node's own, and Found what its files of keys had before it.
+	Covered map[string]Cover  `json:"covered,omitempty"`
+	Found   map[string]string `json:"found,omitempty"`
 }
 
 // A Plan is valid if making it reported no error.
 type Plan struct {
 	Changes []change.Change // in the order in which to apply them
 	Record  Record
+	// TakenOver names the settings of the node's own config that a group's newly overrides, and GivenBack those that return.
+	TakenOver, GivenBack []string
 }
 
 type position = document.Position
@@ -69,6 +74,7 @@ type planner struct {
 	dropIns   map[string][]string // remembers dropInsOf
 
 	passwd, group, shadow account.Table
+	takenOver, givenBack  []string
 }
 
 // Make plans a config. What the previous config did and this one does not is undone, except
@@ -93,7 +99,8 @@ func Make(c *config.Config, node Node, report *document.Report) Plan {
 	if p.Group != "" {
 		p.forGroup()
 	}
-	return Plan{p.changes(), p.record}
+	changes := p.changes()
+	return Plan{Changes: changes, Record: p.record, TakenOver: p.takenOver, GivenBack: p.givenBack}
 }
 
 func (p *planner) undoPrevious() {
@@ -102,6 +109,11 @@ func (p *planner) undoPrevious() {
 		_, isOthers := owner(p.Others, path) // then only withOthers sees the part
 		if e, found := cut(p.lookup(p.config.At(""), path), added); found || isOthers {
 			p.wanted[path] = e
+		}
+	}
+	for path, cover := range p.Applied.Covered {
+		if cover.Entry.Kind == change.Directory { // so that it gets its attributes back
+			p.wanted[path] = p.lookup(p.config.At(""), path)
 		}
 	}
 	for _, path := range p.Applied.Created {

@@ -64,7 +64,7 @@ func (p *planner) shareAccounts() {
 	if p.Group != "" {
 		p.Applied.Users = nil
 		for _, s := range p.Applied.Accounts {
-			if _, wanted := findSetting(kept, s); !wanted {
+			if _, wanted := findSetting(kept, s); !wanted || p.givesBackAccount(s) {
 				p.undoAccount(s)
 			}
 		}
@@ -78,6 +78,7 @@ func (p *planner) shareAccounts() {
 	c := *p.config
 	c.Passwd.Users, p.config = slices.Clone(c.Passwd.Users), &c
 	for i := range c.Passwd.Users {
+		c.Passwd.Users[i] = p.yieldAccount(c.Passwd.Users[i])
 		p.completeUser(&c.Passwd.Users[i], kept[len(p.record.Accounts):])
 	}
 }
@@ -87,15 +88,19 @@ func (p *planner) recordAccounts() []AccountSetting {
 	for i, u := range p.config.Passwd.Users {
 		for _, s := range accountSettings(u) {
 			s.Before = p.accountValue(s)
+			earlier, wasSet := findSetting(p.Applied.Accounts, s)
+			keepsBefore := wasSet
 			for _, other := range p.Others {
 				theirs, found := findSetting(other.Record.Accounts, s)
 				if found && theirs.Value != s.Value {
-					p.conflict(p.entry("passwd.users", i)(s.Key), "this field of user "+s.User, other)
+					p.overrule(p.entry("passwd.users", i)(s.Key), "the "+s.field()+" of user "+s.User, other, wasSet && earlier.Value == s.Value)
+					takesOverNow := other.Group == "" && theirs.Value == earlier.Value // then the own config's value is what returns
+					keepsBefore = keepsBefore && !takesOverNow
 				} else if found && other.Group != "" {
 					s.Before = theirs.Before
 				}
 			}
-			if earlier, found := findSetting(p.Applied.Accounts, s); found {
+			if keepsBefore {
 				s.Before = earlier.Before
 			}
 			p.record.Accounts = append(p.record.Accounts, s)

@@ -128,7 +128,7 @@ func (p *planner) replace(at position, name string, e change.Entry, overwrite *b
 		return
 	}
 	old := p.lookup(at, name)
-	_, ours := p.Applied.Original[name]
+	ours := p.Applied.owns(name) || p.ownConfig().owns(name)
 	standard, _ := p.Image.Lookup(name)
 	precious := len(old.Data) > 0 && !ours && !bytes.Equal(old.Data, e.Data) && !bytes.Equal(old.Data, standard.Data)
 	mayBeDefault := !p.InService && within(name, "/etc", coreHome)

@@ -201,10 +201,13 @@ func (p *planner) installLink(at position, link, file string, on bool) {
 	case on && unlinked, on && isMask(old):
 		p.write(at, unitDir+link, change.NewSymlink(file))
 	case on:
+		p.claim(at, unitDir+link)
 	case byImage || within(file, "/run"): // a masked dependency link overrides the image's or a generator's
 		p.write(at, unitDir+link, change.NewSymlink("/dev/null"))
 	case old.Kind == change.Symlink:
 		p.own(at, unitDir+link, change.Entry{})
+	case old.Kind == change.Absent:
+		p.claim(at, unitDir+link)
 	}
 }
 

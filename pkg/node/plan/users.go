@@ -136,7 +136,7 @@ func (p *planner) password(at position, u types.PasswdUser) {
 	}
 	begins := func(prefix string) bool { return strings.HasPrefix(hash, prefix) }
 	switch {
-	case slices.ContainsFunc([]string{"$1$", "$2a$", "$2b$", "$2y$", "$7$", "$gy$"}, begins):
+	case isUncheckable(hash):
 		p.Warnf(at, "the password is locked, because only yescrypt and SHA-crypt hashes can be checked; make one with 'openssl passwd -6'")
 		hash = "!" + hash
 	case !slices.ContainsFunc([]string{"$y$", "$6$", "$5$", "!", "*"}, begins):
@@ -145,6 +145,11 @@ func (p *planner) password(at position, u types.PasswdUser) {
 		p.Warnf(at, "the hash is incomplete, so no password matches it; make one with 'openssl passwd -6'")
 	}
 	p.setField(at, &p.shadow.Find(u.Name)[fieldHash], &hash)
+}
+
+// isUncheckable reports whether a hash is of a known kind that logins cannot check.
+func isUncheckable(hash string) bool {
+	return slices.ContainsFunc([]string{"$1$", "$2a$", "$2b$", "$2y$", "$7$", "$gy$"}, func(prefix string) bool { return strings.HasPrefix(hash, prefix) })
 }
 
 // wholeHash reports whether a hash has a salt, and a digest of the length that crypt(5) gives.

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/coreos/ignition/v2/config/v3_5/types"
+
 	"github.com/corebox-os/corebox/pkg/node/change"
 	"github.com/corebox-os/corebox/pkg/node/config"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
@@ -40,7 +42,11 @@ type stack struct {
 	image  plan.Image
 	own    plan.Record
 	groups appliedGroups
+
+	takenOver, givenBack []string // see plan.Plan
 }
+
+func (s *stack) layers() []plan.Layer { return append(s.groups.layers(), plan.Layer{Record: s.own}) }
 
 // put replaces a group's config with c, which for a removal is empty.
 func (s *stack) put(d GroupDocument, c *config.Config, report *document.Report) []change.Change {
@@ -48,13 +54,22 @@ func (s *stack) put(d GroupDocument, c *config.Config, report *document.Report) 
 	delete(s.groups, d.Group)
 	p := plan.Make(c, plan.Node{
 		System: &s.Overlay, Image: s.image, Applied: previous, InService: true,
-		Group: d.Group, Others: append(s.groups.layers(), plan.Layer{Record: s.own}),
+		Group: d.Group, Others: s.layers(),
 	}, report)
 	s.Add(p.Changes)
+	s.takenOver, s.givenBack = append(s.takenOver, p.TakenOver...), append(s.givenBack, p.GivenBack...)
 	if d.Digest != "" {
 		s.groups[d.Group] = appliedGroup{d.Digest, p.Record}
 	}
 	return p.Changes
+}
+
+// remoteURL returns where the content of a file is downloaded from, or "".
+func remoteURL(f types.File) string {
+	if url := f.Contents.Source; url != nil && !strings.HasPrefix(strings.ToLower(*url), "data:") {
+		return *url
+	}
+	return ""
 }
 
 func refusal(report *document.Report) error {
@@ -88,11 +103,11 @@ func (m *Model) Put(group string, d Document, report *document.Report) []change.
 	}
 	c := config.Load(d.Name, d.Text, config.Options{Files: d.Files}, report)
 	for i, f := range c.Storage.Files {
-		if url := f.Contents.Source; url != nil && *url != "" && !strings.HasPrefix(strings.ToLower(*url), "data:") {
-			if other, known := m.remote[f.Path]; known && other != *url && m.groups[group].Digest == "" {
+		if url := remoteURL(f); url != "" {
+			if other, known := m.remote[f.Path]; known && other != url && m.groups[group].Digest == "" {
 				report.Errorf(c.At("storage.files.%d.path", i), "conflict: another group downloads %s from another URL", f.Path)
 			}
-			m.remote[f.Path] = *url
+			m.remote[f.Path] = url
 		}
 	}
 	return m.put(GroupDocument{Group: group, Digest: "model"}, c, report)

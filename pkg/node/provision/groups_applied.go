@@ -38,14 +38,6 @@ func parseGroups(file change.Entry) (groups appliedGroups, err error) {
 
 // planGroups returns the changes for some groups' documents. The last updates groupsFile.
 func (n *Node) planGroups(ctx context.Context, documents []GroupDocument) ([]change.Change, error) {
-	own, _, err := n.applied()
-	if err != nil {
-		return nil, err
-	}
-	groups, old, err := n.groups()
-	if err != nil {
-		return nil, err
-	}
 	var report document.Report
 	configs := make([]*config.Config, len(documents))
 	for i, d := range documents {
@@ -57,12 +49,33 @@ func (n *Node) planGroups(ctx context.Context, documents []GroupDocument) ([]cha
 	if report.Failed() {
 		return nil, refusal(&report)
 	}
+	_, changes, err := n.stackGroups(documents, configs)
+	return changes, err
+}
+
+// stackGroups is planGroups for documents that are loaded.
+func (n *Node) stackGroups(documents []GroupDocument, configs []*config.Config) (*stack, []change.Change, error) {
+	own, _, err := n.applied()
+	if err != nil {
+		return nil, nil, err
+	}
+	groups, old, err := n.groups()
+	if err != nil {
+		return nil, nil, err
+	}
+	var report document.Report
 	// A node that was away may hold a file of one group that now belongs to another. The
 	// second round takes all the old configs away first.
 	for _, removeFirst := range []bool{false, true} {
 		report = document.Report{}
 		s := &stack{Overlay: plan.Overlay{System: system{n.tree()}}, own: own.Record, groups: maps.Clone(groups)}
+		record := change.Change{Path: groupsFile, Old: old}
 		for _, d := range documents {
+			starts, err := n.prepareRepair(s, d, d.Digest != "" && d.Digest == groups[d.Group].Digest)
+			if err != nil {
+				return nil, nil, err
+			}
+			record.Readers = append(record.Readers, starts...)
 			if removeFirst {
 				s.put(GroupDocument{Group: d.Group}, new(config.Config), &report)
 			}
@@ -73,8 +86,13 @@ func (n *Node) planGroups(ctx context.Context, documents []GroupDocument) ([]cha
 		if !report.Failed() {
 			n.logf("%s", &report)
 			text, err := json.Marshal(s.groups)
-			return append(s.Net(), change.Change{Path: groupsFile, Old: old, New: change.NewFile(0o600, string(text))}), err
+			record.New = change.NewFile(0o600, string(text))
+			changes := s.Net()
+			if n.project == "" {
+				changes = plan.WithReaders(changes, &s.Overlay, s.layers())
+			}
+			return s, append(changes, record), err
 		}
 	}
-	return nil, refusal(&report)
+	return nil, nil, refusal(&report)
 }

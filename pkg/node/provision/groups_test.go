@@ -90,14 +90,9 @@ func TestGroupConflicts(t *testing.T) {
 		{coreWith("a", "shell: /bin/sh"), coreWith("b", "shell: /bin/bash")},
 		{"passwd: {users: [{name: u}]}", "passwd: {users: [{name: u, should_exist: false}]}"},
 	} {
-		n := groupNode(t, c[0])
-		check := n.unchanged()
-		n.fails(n.setGroups("web", c[1]), "conflict: the node's own config")
-		check()
-
-		n = groupNode(t, "")
+		n := groupNode(t, "")
 		n.must(n.setGroups("web", c[0]))
-		check = n.unchanged()
+		check := n.unchanged()
 		n.fails(n.setGroups("db", c[1]), "conflict: group web")
 		n.fails(n.apply(butane+c[1], 0), "conflict: group web")
 		check()

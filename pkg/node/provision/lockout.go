@@ -34,7 +34,12 @@ func (n *Node) after(changes []change.Change) *plan.Overlay {
 
 // accessAfter says how an administrator could log in after some changes.
 func (n *Node) accessAfter(changes []change.Change) plan.Access {
-	var names []string
+	files, names, hostname := n.loginFiles(changes)
+	return plan.FindAccess(files, names, hostname, time.Now())
+}
+
+// loginFiles returns what the parsers of sshd and sudo need of the node after some changes.
+func (n *Node) loginFiles(changes []change.Change) (files *plan.Overlay, names []string, hostname string) {
 	for _, pattern := range []string{"etc/sudoers.d/*", "etc/ssh/*/*", "etc/corebox/firewall.d/*", "etc/systemd/system/sshd.service", "etc/systemd/system/sshd.service.d/*"} {
 		found, _ := fs.Glob(os.DirFS(n.Root), pattern) // the patterns are valid
 		for _, name := range found {
@@ -44,9 +49,8 @@ func (n *Node) accessAfter(changes []change.Change) plan.Access {
 	for _, c := range changes {
 		names = append(names, c.Path)
 	}
-	files := n.after(slices.Concat(changes, n.coveredKeys(changes)))
-	hostname := strings.TrimSpace(string(keyFiles{files}.entry(hostnameFile).Data))
-	return plan.FindAccess(files, names, hostname, time.Now())
+	files = n.after(slices.Concat(changes, n.coveredKeys(changes)))
+	return files, names, strings.TrimSpace(string(keyFiles{files}.entry(hostnameFile).Data))
 }
 
 func (n *Node) allowsLockout(changes []change.Change) bool {

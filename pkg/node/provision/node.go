@@ -203,6 +203,9 @@ func (n *Node) checkUnchangedDisks(c *config.Config, state applied, hint string,
 
 // activate goes on after an error: each command that succeeds brings the node closer to its files.
 func (n *Node) activate(changes []change.Change, booting bool) (err error) {
+	if !booting {
+		changes = n.withReaders(changes)
+	}
 	for _, command := range plan.Activation(changes, booting) {
 		err = errors.Join(err, n.Run(command...))
 	}

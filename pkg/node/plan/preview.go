@@ -1,0 +1,83 @@
+package plan
+
+import (
+	"path"
+	"slices"
+
+	"github.com/corebox-os/corebox/pkg/node/change"
+)
+
+// A Preview is what a group's next config would do to one node, besides writing its files.
+type Preview struct {
+	Refusal   string   `json:"refusal,omitempty"`
+	TakenOver []string `json:"takenOver,omitempty"`
+	GivenBack []string `json:"givenBack,omitempty"`
+	Reads     []Read   `json:"reads,omitempty"`
+	Unread    []string `json:"unread,omitempty"` // changed files
+	// Repaired is the drift that the config would undo.
+	Repaired []Drift `json:"repaired,omitempty"`
+	// Removed are the logins that the group stops giving, and RemovedUsers the users that it stops listing.
+	Removed      []Login  `json:"removed,omitempty"`
+	RemovedUsers []string `json:"removedUsers,omitempty"`
+	// Returning are logins of other configs that the group has kept out so far.
+	Returning []Login `json:"returning,omitempty"`
+	// Logins are all that the node would have.
+	Logins []Login `json:"logins,omitempty"`
+}
+
+// A Read is a service that would be told of a changed file.
+type Read struct {
+	Unit string      `json:"unit"`
+	Verb change.Verb `json:"verb"`
+	Path string      `json:"path"`
+}
+
+// AddReads takes the changes of WithReaders. In a group's first config on a node, a new file is no change.
+func (p *Preview) AddReads(changes []change.Change, isFirst bool) {
+	var created []string
+	for _, c := range changes {
+		if c.Old.Kind == change.Absent && path.Ext(c.Path) != ".conf" {
+			created = append(created, servicePattern(serviceOf(c.Path, c.New)))
+		}
+	}
+	for _, c := range changes {
+		for _, r := range c.Readers {
+			if !slices.Contains(created, r.Unit) {
+				p.Reads = append(p.Reads, Read{r.Unit, r.Verb, c.Path})
+			}
+		}
+		isChanged := c.New.Kind != change.Absent && (c.Old.Kind != change.Absent || !isFirst)
+		if isChanged && isUnread(c) {
+			p.Unread = append(p.Unread, c.Path)
+		}
+	}
+}
+
+// AddLogins compares the logins of a node before and after the change of a group, whose records are old and next.
+func (p *Preview) AddLogins(before, after []Login, old, next Layer) {
+	p.Logins = after
+	for _, l := range before {
+		keepsKey := func(other Login) bool { return other.Through == l.Through && other.Key == l.Key }
+		if l.Key != "" && l.Through == old.String() && !slices.ContainsFunc(after, keepsKey) {
+			p.Removed = append(p.Removed, l)
+		}
+	}
+	isPerson := func(user string) bool { return user != "root" && user != "core" }
+	for _, user := range old.Record.Users {
+		if isPerson(user) && !slices.Contains(next.Record.Users, user) {
+			p.RemovedUsers = append(p.RemovedUsers, user)
+		}
+	}
+	for _, l := range before {
+		isDeleted := slices.ContainsFunc(next.Record.Accounts, func(s AccountSetting) bool { return s.User == l.User && s.Key == exists && s.Value == "false" })
+		if isDeleted && l.Kind == ByKey && l.Through != old.String() {
+			p.Removed = append(p.Removed, l)
+		}
+	}
+	for _, l := range after {
+		isSame := func(other Login) bool { return other.User == l.User && other.Kind == l.Kind && other.Key == l.Key }
+		if l.Through != next.String() && !slices.ContainsFunc(before, isSame) {
+			p.Returning = append(p.Returning, l)
+		}
+	}
+}

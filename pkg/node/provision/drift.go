@@ -1,0 +1,134 @@
+//go:build !client
+
+package provision
+
+import (
+	"io/fs"
+	"maps"
+	"os"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/corebox-os/corebox/pkg/node/change"
+	"github.com/corebox-os/corebox/pkg/node/plan"
+)
+
+// This file compares a node with the configs of its groups. A group's turn with the config that the node has already is a repair.
+
+// layers returns the configs of the groups, and then the node's own.
+func (n *Node) layers() ([]plan.Layer, error) {
+	own, _, err := n.applied()
+	if err != nil {
+		return nil, err
+	}
+	groups, _, err := n.groups()
+	return append(groups.layers(), plan.Layer{Record: own.Record}), err
+}
+
+// withReaders takes changes that have been made.
+func (n *Node) withReaders(changes []change.Change) []change.Change {
+	if n.project != "" { // a Compose project has no files for units
+		return changes
+	}
+	layers, err := n.layers()
+	if err != nil {
+		n.logf("warning: cannot tell which services read the changed files: %v", err)
+	}
+	return plan.WithReaders(changes, system{n.tree()}, layers)
+}
+
+// survey returns the comparison of some files with the layer of a group.
+func (n *Node) survey(files plan.System, layers []plan.Layer, group string) plan.Survey {
+	s := plan.Survey{System: files}
+	for _, l := range layers {
+		if l.Group == group {
+			s.Layer = l
+		} else {
+			s.Others = append(s.Others, l)
+		}
+	}
+	dropIns, _ := fs.Glob(os.DirFS(n.Root), unitFiles[1:]+"/*.d/*.conf") // the pattern is valid
+	for _, name := range dropIns {
+		s.DropIns = append(s.DropIns, "/"+name)
+	}
+	if len(s.Layer.Record.Appended) == 0 { // it has no keys
+		return s
+	}
+	offered, _, _ := n.offer() // the plan of the node's own config reports a damaged offer
+	for _, g := range slices.Concat(configGrants(n.appliedConfig()), offered.grants()) {
+		s.GivenKeys = append(s.GivenKeys, g.Line)
+	}
+	return s
+}
+
+// GroupDrift returns the drift of those among some groups that the node has.
+func (n *Node) GroupDrift(groups []string) (drift []plan.Drift, err error) {
+	layers, err := n.layers()
+	if err != nil {
+		return nil, err
+	}
+	for _, group := range groups {
+		s := n.survey(system{n.tree()}, layers, group)
+		drift = append(drift, s.Compare().Drift...)
+		stopped, err := n.stoppedUnits(s.Started())
+		if err != nil {
+			return nil, err
+		}
+		for _, name := range slices.Sorted(maps.Keys(stopped)) {
+			drift = append(drift, plan.Drift{Group: group, Kind: plan.UnitDrift, Name: name, State: stopped[name]})
+		}
+	}
+	return drift, nil
+}
+
+// stoppedUnits returns the states of those among some enabled units that should run, and do not.
+func (n *Node) stoppedUnits(names []string) (map[string]string, error) {
+	units, err := n.units(names)
+	if err != nil {
+		return nil, err
+	}
+	stopped := map[string]string{}
+	for _, u := range units {
+		switch {
+		case u.mayRun(), u.queued, u.standsBy, u.load != "loaded":
+		case u.state == "failed":
+			stopped[u.name] = "has failed"
+		case u.mayRest, u.kind == "oneshot":
+		case path.Ext(u.name) != ".service" || !n.hasEndedByItself(u.name):
+			stopped[u.name] = "was stopped"
+		}
+	}
+	return stopped, nil
+}
+
+// hasEndedByItself reports whether an inactive service has exited, and is not meant to start again.
+func (n *Node) hasEndedByItself(service string) bool {
+	const exited = "ExecMainCode=1"
+	text, _ := n.Output("systemctl", "show", "--property=Restart,ExecMainCode", "--", service) // it has just responded
+	properties := strings.Fields(text)
+	return slices.Contains(properties, exited) && !slices.Contains(properties, "Restart=always")
+}
+
+// prepareRepair removes what a plan of the group's config would not find, and returns the units to start.
+func (n *Node) prepareRepair(s *stack, d GroupDocument, isRepair bool) (starts []change.Reader, err error) {
+	if isRepair {
+		survey := n.survey(&s.Overlay, s.layers(), d.Group)
+		s.Add(survey.Compare().Additions)
+		stopped, err := n.stoppedUnits(survey.Started())
+		if err != nil {
+			return nil, err
+		}
+		for _, name := range slices.Sorted(maps.Keys(stopped)) {
+			starts = append(starts, change.Reader{Unit: name, Verb: change.Start})
+		}
+	}
+	s.Add(n.survey(&s.Overlay, s.layers(), d.Group).Leftovers())
+	return starts, nil
+}
+
+// HasGroup reports whether the node with some root has the config of a group.
+func HasGroup(root, group string) bool {
+	groups, _, _ := (&Node{Root: root}).groups() // what cannot be read has none
+	return groups[group].Digest != ""
+}

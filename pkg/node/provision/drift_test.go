@@ -1,0 +1,138 @@
+package provision
+
+import (
+	"crypto/ed25519"
+	"crypto/sha256"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"golang.org/x/crypto/ssh"
+)
+
+// keyOfPerson returns a line of keys, and its fingerprint.
+func keyOfPerson(name string) (line, fingerprint string) {
+	seed := sha256.Sum256([]byte(name))
+	key, _ := ssh.NewPublicKey(ed25519.NewKeyFromSeed(seed[:]).Public()) // the type is supported
+	return strings.TrimSpace(string(ssh.MarshalAuthorizedKey(key))) + " " + name, ssh.FingerprintSHA256(key)
+}
+
+func lineOf(name string) string {
+	line, _ := keyOfPerson(name)
+	return line
+}
+
+func userWithKeys(user, more string, people ...string) string {
+	var lines []string
+	for _, name := range people {
+		lines = append(lines, lineOf(name))
+	}
+	return fmt.Sprintf("{name: %s, ssh_authorized_keys: [%s], %s}", user, strings.Join(lines, ", "), more)
+}
+
+func users(entries ...string) string {
+	return "passwd: {users: [" + strings.Join(entries, ", ") + "]}\n"
+}
+
+func (n *testNode) driftOf(group string) (lines []string) {
+	n.t.Helper()
+	drift, err := n.GroupDrift([]string{group})
+	n.must(err)
+	for _, d := range drift {
+		lines = append(lines, string(d.Kind)+": "+d.String())
+	}
+	return lines
+}
+
+func (n *testNode) replace(name, old, next string) {
+	n.t.Helper()
+	text, err := os.ReadFile(n.path(name))
+	n.must(err)
+	assert.Contains(n.t, string(text), old)
+	n.write(name, strings.Replace(string(text), old, next, 1))
+}
+
+func TestDriftIsShownAndRepaired(t *testing.T) {
+	const timer = units + "timers.target.wants/a.timer"
+	config := users(userWithKeys("core", "", "alice", "bob"), userWithKeys("carol", "shell: /bin/sh, groups: [docker], password_hash: '*', primary_group: users", "carol")) +
+		`storage: {files: [{path: /etc/a, contents: {inline: one}}, {path: /etc/hosts, append: [{inline: "192.0.2.1 db\n"}]}]}
+systemd: {units: [{name: kvd.service, enabled: true}, {name: a.timer, enabled: true, contents: "[Timer]\nOnCalendar=daily\n[Install]\nWantedBy=timers.target"},
+  {name: b.service, enabled: false, contents: "[Service]\nExecStart=/usr/bin/sync\n[Install]\nWantedBy=timers.target"}]}`
+	_, bob := keyOfPerson("bob")
+	_, eve := keyOfPerson("eve")
+	for want, edit := range map[string]func(*testNode){
+		"file: /etc/a was edited":                            func(n *testNode) { n.write("/etc/a", "by hand") },
+		"file: /etc/a was deleted":                           func(n *testNode) { n.must(os.Remove(n.path("/etc/a"))) },
+		"file: /etc/a is file 0600 0:0, not file 0644 0:0":   func(n *testNode) { n.must(os.Chmod(n.path("/etc/a"), 0o600)) },
+		"file: /etc/hosts lacks the appended part":           func(n *testNode) { n.replace("/etc/hosts", "192.0.2.1 db\n", "") },
+		"unit: a.timer was disabled":                         func(n *testNode) { n.must(os.Remove(n.path(timer))) },
+		"unit: b.service was enabled":                        func(n *testNode) { n.must(os.Symlink("../b.service", n.path(units+"timers.target.wants/b.service"))) },
+		"unit: kvd.service was masked":                       func(n *testNode) { n.must(os.Symlink("/dev/null", n.path(units+"kvd.service"))) },
+		"unit: a.timer has the added drop-in x.conf":         func(n *testNode) { n.write(units+"a.timer.d/x.conf", "by hand") },
+		"key: user core lacks the key " + bob + " (bob)":     func(n *testNode) { n.replace(keys+"core", lineOf("bob")+"\n", "") },
+		"key: user core has the added key " + eve + " (eve)": func(n *testNode) { n.replace(keys+"core", lineOf("bob"), lineOf("eve")+"\n"+lineOf("bob")) },
+		"user: user carol has another shell":                 func(n *testNode) { n.replace("/etc/passwd", "carol:/bin/sh", "carol:/bin/bash") },
+		"user: user carol has another password":              func(n *testNode) { n.replace("/etc/shadow", "carol:*", "carol:$6$x") },
+		"user: user carol was removed from the group docker": func(n *testNode) { n.replace("/etc/group", ",carol", "") },
+		"user: user carol was added to the group wheel":      func(n *testNode) { n.replace("/etc/group", "wheel:x:27:core", "wheel:x:27:core,carol") },
+	} {
+		t.Run(want, func(t *testing.T) {
+			n := groupNode(t, users(userWithKeys("core", "", "owner")))
+			n.replace(keys+"core", "owner\n", "owner\n"+lineOf("earlier")+"\n") // from before the group, so it stays
+			n.must(n.setGroups("web", config))
+			assert.Empty(t, n.driftOf("web"))
+			var intact []string
+			for _, name := range []string{"/etc/a", "/etc/hosts", "/etc/passwd", "/etc/group", "/etc/shadow", keys + "core", timer, units + "kvd.service", units + "a.timer.d/x.conf"} {
+				intact = append(intact, name, n.describe(name))
+			}
+			edit(n)
+			assert.Equal(t, []string{want}, n.driftOf("web"))
+			edited := strings.Contains(n.describe("/etc/a")+n.describe(units+"a.timer.d/x.conf"), "by hand")
+
+			n.must(n.setGroups("web", config))
+			assert.Empty(t, n.driftOf("web"))
+			n.expect(intact...)
+			if edited {
+				assert.Contains(t, n.log.String(), "kept a copy of")
+				copies, _ := filepath.Glob(n.path(replacedDir) + "/*/etc/*")
+				assert.NotEmpty(t, copies)
+			}
+		})
+	}
+}
+
+func TestStoppedUnitIsDrift(t *testing.T) {
+	config := unitWith(`name: a.service, enabled: true, contents: "[Service]\nExecStart=/usr/bin/sync\n[Install]\nWantedBy=multi-user.target"`)
+	for state, want := range map[string][]string{
+		"ActiveState=active":                                 nil,
+		"ActiveState=inactive Type=oneshot":                  nil,
+		"ActiveState=inactive ConditionResult=no":            nil,
+		"ActiveState=inactive ExecMainCode=1 Restart=no":     nil,
+		"ActiveState=inactive ExecMainCode=1 Restart=always": {"unit: a.service was stopped"},
+		"ActiveState=inactive ExecMainCode=2":                {"unit: a.service was stopped"},
+		"ActiveState=failed":                                 {"unit: a.service has failed"},
+	} {
+		n := groupNode(t, "")
+		n.must(n.setGroups("web", config))
+		n.unitStates(state)
+		assert.Equal(t, want, n.driftOf("web"), state)
+		n.commands.Reset()
+		n.unitStates(state, state, "ActiveState=active")
+		n.must(n.setGroups("web", config))
+		assert.Equal(t, want != nil, strings.Contains(n.commands.String(), "--no-block restart -- a.service"), state)
+	}
+}
+
+func TestKeyLeavesAFileThatWasEdited(t *testing.T) {
+	n := groupNode(t, users(userWithKeys("core", "", "owner")))
+	n.must(n.setGroups("web", users(userWithKeys("core", "", "owner", "alice", "bob"))))
+	n.replace(keys+"core", lineOf("alice")+"\n", "")
+	assert.Len(t, n.preview("web", users(userWithKeys("core", "", "alice"))).Repaired, 1)
+	n.must(n.setGroups("web", users(userWithKeys("core", "", "alice"))))
+	n.expect(keys+"core", "<"+lineOf("owner")+"\n"+lineOf("alice")+"\n>")
+	n.must(n.setGroups("web", ""))
+	n.expect(keys+"core", "<"+lineOf("owner")+"\n>")
+}

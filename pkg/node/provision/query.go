@@ -1,0 +1,81 @@
+//go:build !client
+
+package provision
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"os/exec"
+
+	"github.com/corebox-os/corebox/pkg/model/sshconfig/revocation"
+	"github.com/corebox-os/corebox/pkg/node/plan"
+)
+
+// noded asks about the node's configs through a process, so that the planner's memory is not noded's.
+
+// QueryVerb is the hidden verb of nodectl that calls Respond.
+const QueryVerb = "config-query"
+
+// A Query asks for the results whose fields it sets.
+type Query struct {
+	Preview *GroupDocument `json:"preview,omitempty"`
+	Drift   []string       `json:"drift,omitempty"` // of these groups
+	Logins  bool           `json:"logins,omitempty"`
+	// Revocations are carried out, unless IsDryRun is set.
+	Revocations []revocation.Record `json:"revocations,omitempty"`
+	IsDryRun    bool                `json:"dryRun,omitempty"`
+}
+
+// A Response has the results of a Query.
+type Response struct {
+	Preview plan.Preview `json:"preview"`
+	Drift   []plan.Drift `json:"drift"`
+	Logins  []plan.Login `json:"logins"`
+	Held    []string     `json:"held"` // see Revoke
+}
+
+// Ask runs a query on this node.
+func (q Query) Ask(ctx context.Context) (r Response, err error) {
+	input, err := json.Marshal(q)
+	if err != nil {
+		return r, err
+	}
+	var problem bytes.Buffer
+	cmd := exec.CommandContext(ctx, "/proc/self/exe", QueryVerb)
+	cmd.Args[0], cmd.Stdin, cmd.Stderr = "nodectl", bytes.NewReader(input), &problem
+	output, err := cmd.Output()
+	if err != nil {
+		return r, fmt.Errorf("%w: %s", err, bytes.TrimSpace(problem.Bytes()))
+	}
+	return r, json.Unmarshal(output, &r)
+}
+
+// Respond is the other side of Ask.
+func (n *Node) Respond(ctx context.Context, in io.Reader, out io.Writer) error {
+	var q Query
+	if err := json.NewDecoder(in).Decode(&q); err != nil {
+		return fmt.Errorf("cannot read the query: %w", err)
+	}
+	var r Response
+	var err error
+	switch {
+	case q.Preview != nil:
+		r.Preview, err = n.PreviewGroup(ctx, *q.Preview)
+	case q.Drift != nil:
+		r.Drift, err = n.GroupDrift(q.Drift)
+	case q.IsDryRun:
+		_, r.Held, err = n.planRevocations(q.Revocations)
+	case q.Revocations != nil:
+		r.Held, err = n.Revoke(q.Revocations)
+	}
+	if err == nil && q.Logins {
+		r.Logins, err = n.Logins()
+	}
+	if err != nil {
+		return err
+	}
+	return json.NewEncoder(out).Encode(r)
+}
