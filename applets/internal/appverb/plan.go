@@ -74,8 +74,9 @@ func (c *Command) PrintPlanAsJSON(planned *apps.Change) error {
 		Services []plan.ServicePlan  `json:"services,omitempty"`
 		Plan     []apps.Line         `json:"plan,omitempty"`
 		Risks    []string            `json:"risks,omitempty"`
+		Notes    []string            `json:"notes,omitempty"`
 	}{
 		map[string][]string{"join": p.Join, "change": p.Change, "leave": p.Leave},
-		ctl.ChangeRows(p.Changes), ctl.ChangeRows(p.Gained), ctl.ChangeRows(p.Lost), planned.Services, planned.Lines, risks,
+		ctl.ChangeRows(p.Changes), ctl.ChangeRows(p.Gained), ctl.ChangeRows(p.Lost), planned.Services, planned.Lines, risks, planned.Notes(),
 	})
 }

@@ -22,7 +22,7 @@ const exitDiffers = 3
 
 func (g groupVerbs) applyCommand() *ucli.Command {
 	return &ucli.Command{
-		Name: "apply", Usage: "Make the groups equal to a directory of configs", ArgsUsage: "DIR",
+		Name: "apply", Usage: "Make the groups and their nodes equal to a directory of configs", ArgsUsage: "DIR",
 		Description: "sudo nodectl apply cluster/ --dry-run\nsudo nodectl apply cluster/ --prune",
 		Flags: append([]ucli.Flag{
 			&ucli.BoolFlag{Name: "dry-run", Usage: "only show the changes; exit with 3 if there are any"},
@@ -77,9 +77,15 @@ func (g groupVerbs) apply(ctx *ucli.Context, client *apps.Client, path string) e
 		return fmt.Errorf("%w; these groups were left as they are: %s", failures, strings.Join(left, " "))
 	case failures != nil:
 		return failures
-	case ctx.Bool("dry-run") && len(drafts) > 0:
-		return cli.Exit(exitDiffers)
-	case ctx.Bool("dry-run"):
+	}
+	declared := slices.Clone(dir.Unchanged)
+	for _, d := range dir.Changes {
+		declared = append(declared, d.Group)
+	}
+	if ctx.Bool("dry-run") {
+		if drifting := g.sayDrift(g.readDrift(ctx.Context, client, declared...), declared...); len(drifting)+len(drafts) > 0 {
+			return cli.Exit(exitDiffers)
+		}
 		return nil
 	}
 	// An earlier run may have left a rollout going. That comes last, so that such a group holds up no other.
@@ -88,7 +94,7 @@ func (g groupVerbs) apply(ctx *ucli.Context, client *apps.Client, path string) e
 			return err
 		}
 	}
-	return nil
+	return g.repairDrift(ctx.Context, client, declared)
 }
 
 func describeDraft(r rollout.Revision) string {

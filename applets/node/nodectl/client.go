@@ -25,7 +25,7 @@ func Run(c *cli.Call, applets cli.Table) error {
 		Description: "nodectl nodes --credentials ./alice\nnodectl config check web.bu",
 		Commands: slices.Concat(
 			ctl.Section("Configs", []*ucli.Command{config.command()}),
-			ctl.Section("Cluster", clusterCommands(c), installCommands(c, applets), []*ucli.Command{replaceCommand(c, applets), upgradeCommand(c)}),
+			ctl.Section("Cluster", clusterCommands(c), installCommands(c, applets), []*ucli.Command{loginsCommand(c, applets), replaceCommand(c, applets), upgradeCommand(c)}),
 			ctl.Section("Workloads", groupCommands(c, applets), []*ucli.Command{kubernetesCommand(c, applets)},
 				discoveryCommands(c), lockCommands(c), secretCommands(c), inspectCommands(c), ctl.SessionCommands()),
 		),

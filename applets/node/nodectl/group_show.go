@@ -95,11 +95,13 @@ func (g groupVerbs) status(ctx *ucli.Context, client *apps.Client, name string) 
 			g.Fail()
 		}
 	}
+	drift := g.readDrift(ctx.Context, client, name)
 	if asJSON {
 		return json.NewEncoder(g.Out).Encode(struct {
 			rollout.Status
 			Services []catalog.ServiceReport `json:"services,omitempty"`
-		}{s, g.reports(ctx, client, s)})
+			Drift    []apps.NodeDrift        `json:"drift,omitempty"`
+		}{withDrift(s, drift), g.reports(ctx, client, s), drift.Drift})
 	}
 	g.Sayf("%s: %s (%s)", name, s.Summary(), s.Phase)
 	if s.Failure != nil {
@@ -115,9 +117,15 @@ func (g groupVerbs) status(ctx *ucli.Context, client *apps.Client, name string) 
 	if len(s.Members) == 0 {
 		return nil
 	}
-	rows := append([][]string{{"NODE", "REVISION", "STATE", "REASON"}}, memberRows(s.Members, ctx.Bool("all"))...)
+	rows := append([][]string{{"NODE", "REVISION", "STATE", "REASON"}}, memberRows(withDrift(s, drift).Members, ctx.Bool("all"))...)
 	defer client.Rollouts().WarnOfNodes(ctx.Context, name)
-	return ctl.PrintRows(g.Out, ctx, s, rows)
+	if err := ctl.PrintRows(g.Out, ctx, s, rows); err != nil {
+		return err
+	}
+	if len(g.sayDrift(drift, name)) > 0 {
+		g.Sayf("'nodectl apply DIR' repairs the drift")
+	}
+	return nil
 }
 
 func openCatalog(ctx context.Context, client *apps.Client) (*catalog.Catalog, error) {

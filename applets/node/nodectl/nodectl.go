@@ -39,7 +39,7 @@ func Run(c *cli.Call, applets cli.Table) error {
 			ctl.Section("Cluster",
 				clusterCommands(c),
 				installCommands(c, applets),
-				[]*ucli.Command{installHelperCommand(c), replaceCommand(c, applets), upgradeCommand(c), upgradeTimerCommand(c), netbootCommand(c, applets)},
+				[]*ucli.Command{loginsCommand(c, applets), installHelperCommand(c), replaceCommand(c, applets), upgradeCommand(c), upgradeTimerCommand(c), netbootCommand(c, applets)},
 			),
 			ctl.Section("Workloads",
 				groupCommands(c, applets),
@@ -51,6 +51,7 @@ func Run(c *cli.Call, applets cli.Table) error {
 				ctl.SessionCommands(),
 			),
 			unitCommands(c),
+			[]*ucli.Command{queryCommand(c)},
 		),
 	}
 	requireNode(app, "status", "health", "scrub", "report", "init", "join", "leave", "recover", "cluster", "bless", "fallback", "resolv", "dhcp-hostname")

@@ -3,6 +3,7 @@
 package nodectl
 
 import (
+	"io"
 	"os/signal"
 	"syscall"
 
@@ -17,14 +18,30 @@ import (
 	"github.com/corebox-os/corebox/pkg/node/provision"
 )
 
-// trial is the process that noded starts to change the node.
-func (g groupVerbs) trial(ctx *ucli.Context) (err error) {
-	root := local.FindRoot()
-	node := provision.InDirectory(string(root), g.Err)
-	if root == "/" {
-		if node, err = provision.Local(g.Err); err != nil {
+// nodeOfNoded returns the node of the noded that has started this process.
+func nodeOfNoded(log io.Writer) (*provision.Node, error) {
+	if root := local.FindRoot(); root != "/" {
+		return provision.InDirectory(string(root), log), nil
+	}
+	return provision.Local(log)
+}
+
+// queryCommand is the process that noded starts to ask about the node's configs.
+func queryCommand(c *cli.Call) *ucli.Command {
+	return &ucli.Command{Name: provision.QueryVerb, Hidden: true, Action: func(ctx *ucli.Context) error {
+		node, err := nodeOfNoded(io.Discard)
+		if err != nil {
 			return err
 		}
+		return node.Respond(ctx.Context, c.In, c.Out)
+	}}
+}
+
+// trial is the process that noded starts to change the node.
+func (g groupVerbs) trial(ctx *ucli.Context) error {
+	node, err := nodeOfNoded(g.Err)
+	if err != nil {
+		return err
 	}
 	signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE) // the config may restart noded
 	if name := ctx.Args().First(); name != "" {    // the timer of a Compose project's trial

@@ -39,6 +39,7 @@ func components() []component {
 		{"places", runPlaces},
 		{"ports", runPorts},
 		{"rehearsal", runRehearsal},
+		{"revocations", runRevocations},
 		{"rollouts", onReplica(runRollouts)},
 		{"schedules", runSchedules},
 		{"secrets", runSecrets},

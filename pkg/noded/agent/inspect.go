@@ -39,8 +39,11 @@ func inspectServer(env *Env) inspect.Server {
 	repair := func(ctx context.Context, name string) (project.Verdict, error) {
 		return follower.Repair(ctx, env.Root, project.Repair, name, os.Stderr)
 	}
+	reapply := func(ctx context.Context, group string) error {
+		return follower.Reapply(ctx, env.Store, env.Name, group)
+	}
 	return inspect.Server{
 		Root: env.Root, Certificate: env.Access.Certificate, Trust: env.trust, Log: env.Log,
-		Repair: repair, Visit: env.visitor.Visit, Relay: relayServer(env), Meter: &workload.Meter{Node: workload.Node{Root: env.Root}},
+		Repair: repair, Reapply: reapply, Visit: env.visitor.Visit, Relay: relayServer(env), Meter: &workload.Meter{Node: workload.Node{Root: env.Root}},
 	}
 }

@@ -47,6 +47,8 @@ const (
 var admitted = map[string]string{
 	"inspect GET /v1/logs":             operators,
 	"inspect GET /v1/containers":       operators,
+	"inspect GET /v1/drift":            operators, // and a deployer who names only its own groups
+	"inspect GET /v1/logins":           operators,
 	"inspect GET /v1/vitals":           operators,
 	"inspect GET /v1/data":             operators,
 	"inspect POST /v1/restart":         operators,
@@ -63,6 +65,8 @@ var admitted = map[string]string{
 	"inspect GET /v1/groups/{name}/data":              writers,
 	"inspect GET /v1/groups/{name}/visits":            writers,
 	"inspect POST /v1/groups/{name}/foresee":          writers,
+	"inspect POST /v1/groups/{name}/preview":          writers,
+	"inspect POST /v1/groups/{name}/reapply":          writers,
 	"inspect POST /v1/groups/{name}/repair":           writers,
 	"inspect POST /v1/groups/{name}/back-up":          writers,
 	"inspect POST /v1/groups/{name}/transfer":         operators,
@@ -138,6 +142,7 @@ func newPorts(t *testing.T) ports {
 	}
 	f.write(project.AssignmentPath("shop"), "{}")
 	f.write(project.AssignmentPath("blog"), "{}")
+	f.write("/var/lib/corebox/config/groups.json", `{"shop": {"digest": "a"}, "blog": {"digest": "b"}}`)
 
 	store := storetest.Start(t).Client()
 	db := project.Placement{Name: "db", Home: project.Home{Node: callertest.Name, Machine: "m1"}}

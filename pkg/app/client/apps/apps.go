@@ -62,6 +62,9 @@ type Change struct {
 	isConsented bool
 }
 
+// Notes returns what the plan says besides its steps and risks, such as the units that a changed file restarts.
+func (change *Change) Notes() []string { return change.facts.Notes }
+
 func (c *Client) runner() run.Runner {
 	if c.steps.Reader == nil {
 		status := &appstatus.Reader{Store: c.Store, Access: c.Access, Nodes: c.Nodes, Words: c.Words}

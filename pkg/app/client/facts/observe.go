@@ -23,7 +23,10 @@ func (r *Reader) Observe(ctx context.Context, c *Change) (err error) {
 		return err
 	}
 	if len(c.Now.Services)+len(c.Wanted.Services) == 0 { // a config for nodes
-		return r.Catalog.Err()
+		if c.IsRevision {
+			err = r.previewConfig(ctx, c)
+		}
+		return cmp.Or(r.Catalog.Err(), err)
 	}
 	health := make(chan error, 1)
 	go func() { health <- r.readHealth(ctx, c) }() // which sets other facts than askNodes

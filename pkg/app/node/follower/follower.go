@@ -147,7 +147,7 @@ func (f *follower) step(ctx context.Context) error {
 		if err != nil || !r.has(*turn) {
 			return err
 		}
-	} else if r.valid && maps.Equal(r.Held, f.held) {
+	} else if r.reports(f.held) {
 		return mirror.Await(ctx, f.store, r.at, f.key())
 	}
 	return f.write(ctx, r, r.End(f.node, f.held, failure))

@@ -27,6 +27,9 @@ func (s Server) roleFor(r *http.Request, chain []*x509.Certificate) layout.Role 
 	if isSession(r) {
 		return roleForSession(r, chain)
 	}
+	if s.isDeployersConfig(r, chain) {
+		return layout.Deployer
+	}
 	isUpgrade := slices.Contains([]string{"/v1/upgrade", "/v1/upgrade/confirm"}, r.URL.Path)
 	if isUpgrade && len(chain) > 0 && pki.HasRole(chain[0], layout.Upgrader) {
 		return layout.Upgrader

@@ -49,6 +49,7 @@ type Server struct {
 	Log         *logrus.Entry
 	Meter       *workload.Meter
 	Repair      func(ctx context.Context, group string) (project.Verdict, error)
+	Reapply     func(ctx context.Context, group string) error // asks for a turn that repairs drift
 	Visit       func(ctx context.Context, group string) []project.FreshVisit
 	Relay       relay.Server
 
@@ -71,6 +72,7 @@ func (s Server) Serve(ctx context.Context, listener net.Listener) error {
 	mux.Handle("GET /v1/logs", stream(stall, s.logs))
 	mux.Handle("GET /v1/containers", stream(stall, s.containers))
 	s.handleApplications(mux, stall)
+	s.handleConfigs(mux, stall)
 	mux.Handle("POST /v1/restart", stream(stall, s.restart))
 	mux.Handle("POST /v1/restart/plan", stream(stall, s.planRestart))
 	mux.HandleFunc("POST "+groupsPath+"{name}/"+project.TransferVerb, s.transfer)

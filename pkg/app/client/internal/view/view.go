@@ -12,8 +12,10 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/app/runs"
 	"github.com/corebox-os/corebox/pkg/app/transfer"
+	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/project"
+	nodeplan "github.com/corebox-os/corebox/pkg/node/plan"
 )
 
 // A Cluster hides the connections that it was made from, so that its user can neither write nor choose a node's verb.
@@ -57,6 +59,21 @@ type Foresight = nodeapi.Response[project.Problem]
 // Foresee returns each node's plan for its project.Outline in bodies.
 func (c Cluster) Foresee(ctx context.Context, group string, nodes []registry.Node, bodies map[string][]byte) []Foresight {
 	return nodeapi.Foresee(ctx, c.status.Nodes, group, nodes, bodies)
+}
+
+// Preview returns what a config would do on each node. Without a text, that is the group's deletion.
+func (c Cluster) Preview(ctx context.Context, group string, nodes []registry.Node, text []byte) []nodeapi.Response[nodeplan.Preview] {
+	return nodeapi.Preview(ctx, c.status.Nodes, group, nodes, text)
+}
+
+// Logins returns who can log in to each node.
+func (c Cluster) Logins(ctx context.Context, nodes []registry.Node) []nodeapi.Response[nodeplan.Logins] {
+	return nodeapi.Logins(ctx, c.status.Nodes, nodes)
+}
+
+// Credentials returns the cluster's client certificates, for an operator.
+func (c Cluster) Credentials(ctx context.Context) ([]authority.Credential, error) {
+	return authority.New(c.status.Store).Review(ctx)
 }
 
 // WithImages lets nodes pull the built images of some services while read runs, although no revision has those images yet.

@@ -1,0 +1,155 @@
+package apps
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
+	"github.com/corebox-os/corebox/pkg/app/client/plan"
+	"github.com/corebox-os/corebox/pkg/app/rollout"
+	"github.com/corebox-os/corebox/pkg/app/store/keys"
+	"github.com/corebox-os/corebox/pkg/app/store/records"
+	"github.com/corebox-os/corebox/pkg/cluster/pki"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/model/layout"
+	nodeplan "github.com/corebox-os/corebox/pkg/node/plan"
+)
+
+// A NodeDrift is one way in which a node differs from a group's config.
+type NodeDrift struct {
+	Node string `json:"node"`
+	nodeplan.Drift
+}
+
+// A DriftReport is what the nodes that have the configs of some groups say about their drift.
+type DriftReport struct {
+	Drift []NodeDrift
+	// Unknown has a sentence for each reason why nodes could not be asked.
+	Unknown []string
+
+	nodes []registry.Node
+}
+
+// Lines describes the drift from one group.
+func (r DriftReport) Lines(group string) []string {
+	var s plan.NodeSentences
+	for _, d := range r.Drift {
+		if d.Group == group {
+			s.Addf(d.Node, "%s", d.Drift)
+		}
+	}
+	return s.Lines()
+}
+
+// Has reports whether a node has drifted from a group.
+func (r DriftReport) Has(node, group string) bool {
+	return slices.ContainsFunc(r.Drift, func(d NodeDrift) bool { return d.Node == node && d.Group == group })
+}
+
+// Drift asks the nodes that are up and have the revision in effect. It leaves out Compose projects, which the nodes repair themselves.
+func (c *Client) Drift(ctx context.Context, groups ...string) (r DriftReport, err error) {
+	statuses, err := records.List(ctx, c.Store)
+	if err != nil {
+		return r, err
+	}
+	statuses = slices.DeleteFunc(statuses, func(s rollout.Status) bool { return !slices.Contains(groups, s.Name) || len(s.Goal().Services) > 0 })
+	isCurrent := func(node, group string) bool {
+		return slices.ContainsFunc(statuses, func(s rollout.Status) bool {
+			at := slices.IndexFunc(s.Members, func(m rollout.Member) bool { return m.Node == node })
+			return (group == "" || s.Name == group) && at >= 0 && s.Members[at].Standing == rollout.Current && !s.Members[at].Down
+		})
+	}
+	entries, _, err := registry.List(ctx, c.Store, clientv3.WithSerializable())
+	if err != nil {
+		return r, err
+	}
+	for _, e := range entries {
+		if isCurrent(e.Name, "") {
+			r.nodes = append(r.nodes, e.Node)
+		}
+	}
+	if len(r.nodes) > 0 && !c.mayAskNodes() {
+		return DriftReport{Unknown: []string{"drift is not shown, because only an operator or the group's deployer can ask the nodes"}}, nil
+	}
+	var unknown plan.NodeSentences
+	for _, response := range nodeapi.Drift(ctx, c.Nodes, groups, r.nodes) {
+		if errors.Is(response.Err, errors.ErrUnsupported) {
+			unknown.Addf(response.Node, "drift is not known, because that needs release 0.9.0")
+		} else if response.Err != nil {
+			unknown.Addf(response.Node, "cannot ask for drift: %v", response.Err)
+		}
+		for _, d := range slices.Concat(response.Values...) {
+			if isCurrent(response.Node, d.Group) {
+				r.Drift = append(r.Drift, NodeDrift{response.Node, d})
+			}
+		}
+	}
+	r.Unknown = unknown.Lines()
+	return r, nil
+}
+
+func (c *Client) mayAskNodes() bool {
+	cert, err := c.Access.Certificate()
+	return err == nil && (pki.HasRole(cert.Leaf, layout.Operator) || pki.HasRole(cert.Leaf, layout.Deployer))
+}
+
+// RepairDrift has the nodes that have drifted from a group apply its config again, in turns as in a rollout. It fails unless
+// their drift is then gone.
+func (c *Client) RepairDrift(ctx context.Context, group string, r DriftReport) error {
+	nodes := slices.DeleteFunc(slices.Clone(r.nodes), func(n registry.Node) bool { return !r.Has(n.Name, group) })
+	var failures plan.NodeSentences
+	for _, response := range nodeapi.Reapply(ctx, c.Nodes, group, nodes) {
+		if response.Err != nil {
+			failures.Addf(response.Node, "%v", response.Err)
+		}
+	}
+	status, err := c.awaitTurns(ctx, group)
+	if err != nil {
+		return err
+	}
+	after, err := c.Drift(ctx, group)
+	if err != nil {
+		return err
+	}
+	for _, n := range nodes {
+		isUp := slices.ContainsFunc(status.Members, func(m rollout.Member) bool { return m.Node == n.Name && m.Standing == rollout.Current && !m.Down })
+		var progress rollout.Progress
+		if err := keys.GetJSON(ctx, c.Store, layout.Progress+n.Name, &progress); err != nil {
+			return err
+		}
+		if f, hasFailed := progress.Failures[group]; hasFailed {
+			failures.Addf(n.Name, "%s", f.Reason)
+		} else if !isUp {
+			failures.Addf(n.Name, "it has not had its turn")
+		}
+	}
+	if left := slices.Concat(failures.Lines(), after.Lines(group), after.Unknown); len(left) > 0 {
+		return plan.Listing("cannot repair all drift", left)
+	}
+	return nil
+}
+
+// awaitTurns returns when a quorum says that no node waits for a turn. A wait alone may read a replica that has not seen the requests yet.
+func (c *Client) awaitTurns(ctx context.Context, group string) (rollout.Status, error) {
+	for {
+		all, err := records.ListCurrent(ctx, c.Store)
+		if err != nil {
+			return rollout.Status{}, err
+		}
+		at := slices.IndexFunc(all, func(s rollout.Status) bool { return s.Name == group })
+		if at < 0 {
+			return rollout.Status{}, records.UnknownError(group)
+		}
+		if all[at].Settled() {
+			return all[at], nil
+		}
+		lost := func(err error) { c.Warn(fmt.Sprintf("%v; still waiting", err)) }
+		if _, err := c.runner().AwaitRollout(ctx, group, all[at].Target.Number, func(rollout.Status) {}, lost); err != nil {
+			return all[at], err
+		}
+	}
+}

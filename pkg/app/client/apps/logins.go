@@ -1,0 +1,97 @@
+package apps
+
+import (
+	"context"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
+	"github.com/corebox-os/corebox/pkg/app/store/keys"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/model/layout"
+	"github.com/corebox-os/corebox/pkg/model/sshconfig/revocation"
+	nodeplan "github.com/corebox-os/corebox/pkg/node/plan"
+)
+
+// NodeLogins say who can log in to a node, unless Err is set.
+type NodeLogins struct {
+	Node string
+	nodeplan.Logins
+	Err error
+}
+
+// The errors of NodeLogins that are no failure of the request.
+var (
+	ErrNodeDown   = errors.New("it is down")
+	ErrOldRelease = errors.New("its release is older than 0.9.0")
+)
+
+// Logins asks the nodes that are up. Each also says which of some keys it cannot do without.
+func (c *Client) Logins(ctx context.Context, entries []registry.Entry, keys ...string) (all []NodeLogins) {
+	var nodes []registry.Node
+	for _, e := range entries {
+		if e.Status == nil {
+			all = append(all, NodeLogins{Node: e.Name, Err: ErrNodeDown})
+		} else {
+			nodes = append(nodes, e.Node)
+		}
+	}
+	for _, response := range nodeapi.Logins(ctx, c.Nodes, nodes, keys...) {
+		one := NodeLogins{Node: response.Node, Err: response.Err}
+		if errors.Is(one.Err, errors.ErrUnsupported) {
+			one.Err = ErrOldRelease
+		}
+		if len(response.Values) > 0 {
+			one.Logins = response.Values[0]
+		}
+		all = append(all, one)
+	}
+	return all
+}
+
+// RevokedKeys returns the SSH keys that the cluster has revoked. It needs no quorum.
+func (c *Client) RevokedKeys(ctx context.Context) ([]revocation.Record, error) {
+	ctx, cancel := context.WithTimeout(ctx, keys.Timeout)
+	defer cancel()
+	reply, err := c.Store.Get(ctx, layout.RevokedKeys, clientv3.WithPrefix(), clientv3.WithSerializable())
+	if err != nil {
+		return nil, fmt.Errorf("cannot read the revoked keys: %w", err)
+	}
+	records := []revocation.Record{}
+	for _, kv := range reply.Kvs {
+		var r revocation.Record
+		if json.Unmarshal(kv.Value, &r) == nil && r.IsRevoked { // the nodes skip a damaged record too
+			records = append(records, r)
+		}
+	}
+	return records, nil
+}
+
+// MaxRevocations is how many keys one call of StoreRevocations takes.
+const MaxRevocations = 100
+
+// StoreRevocations stores all records or none. Each node follows them as soon as it reaches the store.
+func (c *Client) StoreRevocations(ctx context.Context, records []revocation.Record) error {
+	var ops []clientv3.Op
+	for _, r := range records {
+		digest, err := revocation.ParseFingerprint(r.Key)
+		if err != nil {
+			return err
+		}
+		r.Author, r.Time = c.Author, time.Now().UTC().Truncate(time.Second)
+		value, err := json.Marshal(r)
+		if err != nil {
+			return err
+		}
+		ops = append(ops, clientv3.OpPut(layout.RevokedKeys+hex.EncodeToString(digest), string(value)))
+	}
+	if _, err := keys.Commit(ctx, c.Store, nil, ops...); err != nil {
+		return fmt.Errorf("cannot store the revoked keys: %w", err)
+	}
+	return nil
+}

@@ -1,0 +1,37 @@
+//go:build !client
+
+package follower
+
+import (
+	"context"
+	"errors"
+	"maps"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+)
+
+// drifted stands in the store for the digest of a config that the node has, and is to apply again. It is the goal of no
+// rollout, so the node gets a turn like one that catches up. Whatever the outcome, the end of a turn replaces it.
+const drifted = "drifted"
+
+// Reapply asks for a turn that repairs the drift of a node from the config of a group.
+func Reapply(ctx context.Context, store *clientv3.Client, node, group string) error {
+	f := &follower{store: store, node: node}
+	r, err := f.read(ctx)
+	switch {
+	case err != nil:
+		return err
+	case r.Held[group] == "":
+		return errors.New("the node does not have the group's config")
+	case r.Turn != nil:
+		return errors.New("the node is taking a turn; try again after that rollout")
+	}
+	r.Held[group] = drifted
+	delete(r.Failures, group) // which would delay the turn
+	return f.write(ctx, r, r.Progress)
+}
+
+// reports reports whether the store has the digests that the machine has, or asks for them again.
+func (r reading) reports(held map[string]string) bool {
+	return r.valid && maps.EqualFunc(r.Held, held, func(stored, actual string) bool { return stored == actual || stored == drifted })
+}
