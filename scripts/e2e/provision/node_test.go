@@ -28,6 +28,7 @@ type node struct {
 	boot, drive, data string
 	loops             map[string]*os.File
 	messages          string // a file with all that nodectl has printed
+	input             string // for the next nodectl
 	// cutAt is the number of calls of fsync after which the power fails, or 0.
 	cutAt int
 }

@@ -22,6 +22,9 @@ func (n *node) nodectl(args ...string) error {
 	before := len(n.printed())
 	command := exec.Command("/usr/bin/nodectl", args...)
 	command.Dir, command.Env, command.Stdout, command.Stderr = "/", []string{"PATH=/usr/bin"}, log, log
+	if n.input != "" {
+		command.Stdin = strings.NewReader(n.input)
+	}
 	command.SysProcAttr = &syscall.SysProcAttr{
 		Chroot: n.root, Cloneflags: unix.CLONE_NEWNS | unix.CLONE_NEWNET | unix.CLONE_NEWUTS, Setpgid: true, Ptrace: n.cutAt > 0,
 	}
