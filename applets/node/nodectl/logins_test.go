@@ -1,0 +1,35 @@
+package nodectl
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"golang.org/x/crypto/ssh"
+
+	"github.com/corebox-os/corebox/pkg/model/sshconfig/revocation"
+)
+
+func TestOperandsNameKeys(t *testing.T) {
+	const line = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIDrQUUe8tpojXOKy7S9TEfte+bxkcgo3hD+iWkNA57EZ bob@pc"
+	key, _, _, _, err := ssh.ParseAuthorizedKey([]byte(line))
+	require.NoError(t, err)
+	bob := revocation.Record{Key: ssh.FingerprintSHA256(key), Comment: "bob@pc"}
+	file := func(text string) string {
+		name := filepath.Join(t.TempDir(), "key")
+		require.NoError(t, os.WriteFile(name, []byte(text), 0o600))
+		return name
+	}
+	known := []revocation.Record{bob, {Key: "SHA256:other"}}
+	for _, operand := range []string{bob.Key, "bob@pc", file("\ufeff# his laptop\r\n" + line + "\r\n")} {
+		found, err := findKeys([]string{operand, operand}, known)
+		require.NoError(t, err)
+		assert.Equal(t, []revocation.Record{bob}, found)
+	}
+	for _, operand := range []string{"", "bob", "SHA256:short", file(""), file("nonsense"), file("-----BEGIN OPENSSH PRIVATE KEY-----")} {
+		_, err := findKeys([]string{operand}, known)
+		assert.Error(t, err, operand)
+	}
+}
