@@ -65,7 +65,7 @@ func TestInstallRestores(t *testing.T) {
 	o.Step("a wrong password and a dry run change nothing", func() {
 		args := restore()
 		o.Write(o.Dir+"/password", "not-the-password")
-		refused("the password does not open it", args)
+		refused("the password does not open the repository", args)
 		require.Regexp(t, `shop .* old .*comes back`, o.mustNodectl(restore("--dry-run")...))
 		successor.Run("test ! -e /var/lib/corebox/cluster/state.json && test ! -e /var/lib/corebox/install-restore")
 	})

@@ -2,13 +2,13 @@ package apps
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/app/backups"
+	"github.com/corebox-os/corebox/pkg/app/restic"
 	"github.com/corebox-os/corebox/pkg/app/transfer"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -36,16 +36,7 @@ type ResticResult struct {
 	HasIgnored bool
 }
 
-// The exit codes of restic 0.17 and later.
-const (
-	exitNoRepository = 10
-	exitPassword     = 12
-)
-
-var (
-	errNoRepository = errors.New("the repository does not exist")
-	errPassword     = errors.New("the password does not open it")
-)
+var errNoRepository = restic.ErrNoRepository
 
 func resticRun(b project.Backup, args ...string) ResticRun {
 	args = append(args, "--no-lock", "--no-cache", "--quiet")
@@ -89,13 +80,11 @@ func (run RunRestic) list(ctx context.Context, b project.Backup) ([]transfer.Sna
 
 // err quotes no credentials of the repository.
 func (r ResticResult) err(b project.Backup) error {
-	switch {
-	case r.Failure == "":
+	if r.Failure == "" {
 		return nil
-	case r.Code == exitNoRepository:
-		return errNoRepository
-	case r.Code == exitPassword:
-		return errPassword
+	}
+	if err := restic.ErrorOfCode(r.Code); err != nil {
+		return err
 	}
 	text := strings.ReplaceAll(r.Failure, b.Repository, project.ClusterBackup{Backup: b}.Public().Repository)
 	for _, secret := range b.Secrets() {
@@ -110,12 +99,9 @@ func (r ResticResult) snapshots(b project.Backup) (all []transfer.Snapshot, err 
 	if err := r.err(b); err != nil {
 		return nil, err
 	}
-	var listed []transfer.ListedSnapshot
-	if err := json.Unmarshal(r.Output, &listed); err != nil {
-		return nil, fmt.Errorf("cannot read restic's list of snapshots: %w", err)
-	}
-	for _, s := range listed {
-		all = append(all, s.Checked())
+	all, err = restic.ParseSnapshots(r.Output)
+	if err != nil {
+		return nil, err
 	}
 	return backups.Sort(transfer.WithoutOriginals(all)), nil
 }

@@ -28,9 +28,9 @@ func (d savedDestination) run(_ context.Context, runs []ResticRun) (results []Re
 		var result ResticResult
 		switch password, exists := d.passwords[run.Repository]; {
 		case !exists:
-			result = ResticResult{Code: exitNoRepository, Failure: "no config"}
+			result = ResticResult{Code: 10, Failure: "no config"}
 		case password != run.Environment[project.PasswordVariable]:
-			result = ResticResult{Code: exitPassword, Failure: "no key"}
+			result = ResticResult{Code: 12, Failure: "no key"}
 		case run.Args[0] == "dump":
 			result.Output, err = d.clusters[run.Args[1]].Encode()
 		default:
@@ -67,11 +67,11 @@ func TestADestinationSaysWhatItHas(t *testing.T) {
 	check := setting("the-password").For(project.CheckName)
 	d.passwords[check.Repository] = check.Environment[project.PasswordVariable]
 	refused("the-password", "has the backups of applications, but no saved cluster")
-	refused("another", "the password does not open it")
+	refused("another", "the password does not open the repository")
 
 	d.save("a1", saved.Cluster{ID: "a", CAs: "first"})
 	d.save("a2", saved.Cluster{ID: "a", CAs: "rotated"})
-	refused("another", "the password does not open it")
+	refused("another", "the password does not open the repository")
 	r, err := read("the-password", "")
 	require.NoError(t, err)
 	require.Equal(t, []string{"a2", "rotated", "weekly", "the-password"}, []string{r.Snapshot.ID, r.Latest.CAs, r.Setting.Schedule, r.Setting.Password})
