@@ -87,7 +87,7 @@ func rules() []rule {
 			reason: "what collects facts or writes files decides nothing"},
 		{from: inPkg(reconcile), to: inPkg(backup), except: below(backup, "treecopy dbfile containerfs"),
 			reason: "a backup is built on the node's planner, which shares only the helpers for files with it"},
-		{from: append(below(backup, "policy"), inPkg("app/restic app/retention")...),
+		{from: append(below(backup, "policy"), inPkg("app/restic app/backups")...),
 			to:     append(inPkg("app/helper"), "os", "net/http", "go.etcd.io/etcd", "github.com/moby/moby/client"),
 			reason: "what is due, what is kept and what restic's output means are pure functions"},
 		{from: below(backup, "repository"), to: below(backup, "save savecluster restore schedule policy"),

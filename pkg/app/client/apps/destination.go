@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/app/restic"
 	"github.com/corebox-os/corebox/pkg/app/saved"
 	"github.com/corebox-os/corebox/pkg/app/transfer"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -57,7 +58,7 @@ func ReadDestination(ctx context.Context, run RunRestic, d Destination, id strin
 func readSavedCluster(ctx context.Context, run RunRestic, given project.ClusterBackup, id string) (*SavedCluster, error) {
 	repository := saved.Repository(given)
 	all, err := run.list(ctx, repository)
-	if errors.Is(err, errNoRepository) || (err == nil && len(all) == 0) {
+	if errors.Is(err, restic.ErrNoRepository) || (err == nil && len(all) == 0) {
 		return nil, explainNoSavedCluster(ctx, run, given)
 	}
 	if err != nil {
@@ -104,7 +105,7 @@ func explainNoSavedCluster(ctx context.Context, run RunRestic, given project.Clu
 	destination := given.Public().Repository
 	_, err := run.list(ctx, given.For(project.CheckName))
 	switch {
-	case errors.Is(err, errNoRepository):
+	case errors.Is(err, restic.ErrNoRepository):
 		return fmt.Errorf("%s has no backups of a cluster; give the destination exactly as you gave it to 'appctl backups'", destination)
 	case err != nil:
 		return fmt.Errorf("cannot read %s: %w", destination, err)
@@ -153,7 +154,7 @@ func (r *SavedCluster) listData(ctx context.Context, run RunRestic, given projec
 	r.Snapshots, r.Unlisted = map[string][]transfer.Snapshot{}, map[string]error{}
 	for i, key := range keys {
 		r.Snapshots[key], err = results[i].snapshots(repositories[key])
-		if err != nil && !errors.Is(err, errNoRepository) {
+		if err != nil && !errors.Is(err, restic.ErrNoRepository) {
 			r.Unlisted[key] = err
 		}
 	}

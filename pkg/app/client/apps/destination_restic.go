@@ -36,8 +36,6 @@ type ResticResult struct {
 	HasIgnored bool
 }
 
-var errNoRepository = restic.ErrNoRepository
-
 func resticRun(b project.Backup, args ...string) ResticRun {
 	args = append(args, "--no-lock", "--no-cache", "--quiet")
 	if name := project.CredentialsDir + "ca-cert"; b.Files[name] != nil {
