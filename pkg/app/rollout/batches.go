@@ -22,14 +22,15 @@ type Batch struct {
 
 func (b Batch) isCanary(node string) bool { return b.IsCanary && slices.Contains(b.Nodes, node) }
 
-// hasBatches is false for a revision that stops or starts services, or moves their data. Services would be down while it waits.
+// hasBatches is false for a revision that stops, starts or removes services, or moves their data. Services would be down while it waits.
 func (r Rollout) hasBatches() bool {
 	moves := slices.ContainsFunc(r.Target.Services, func(now project.Placement) bool {
 		return slices.ContainsFunc(r.Stable.Services, func(old project.Placement) bool {
 			return old.Name == now.Name && old.Home != project.Home{} && old.Home != now.Home
 		})
 	})
-	isAdjustment := moves || !slices.Equal(r.Target.Stopped, r.Stable.Stopped)
+	removes := r.Target.Digest == "" && len(r.Stable.Services) > 0
+	isAdjustment := moves || removes || !slices.Equal(r.Target.Stopped, r.Stable.Stopped)
 	return r.Phase == Rolling && !r.Target.Strategy().hasBatchesOf(Strategy{}) && !isAdjustment
 }
 

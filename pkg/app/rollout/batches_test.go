@@ -206,6 +206,15 @@ func TestStrategies(t *testing.T) {
 	}
 }
 
+func TestTheRemovalOfAnApplicationDoesNotSoak(t *testing.T) {
+	f := newFleet(t, 5)
+	f.do("set app1 parallel=5")
+	f.do("ok e a b c d")
+	f.revise("", "canary=1", "soak=1h", "parallel=5")
+	f.coordinate()
+	require.Equal(t, "rolling >abcde", f.describe())
+}
+
 // Release 0.8.0 decodes only the old fields, takes Parallel for the number of slots, and writes the rest of a rollout away.
 func TestAnEarlierCoordinatorGetsNoSlots(t *testing.T) {
 	f := newFleet(t, 3)

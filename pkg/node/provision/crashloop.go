@@ -112,7 +112,8 @@ func lastRun(journal string) string {
 	var lines []string
 	for line := range strings.Lines(journal) {
 		line = fmt.Sprintf("%.500s", strings.TrimRight(line, " \t\r\n"))
-		if line != "" && !slices.Contains(lines, line) {
+		isContainerID := len(line) == 64 && strings.Trim(line, "0123456789abcdef") == "" // a Quadlet prints one at each start
+		if line != "" && !isContainerID && !slices.Contains(lines, line) {
 			lines = append(lines, line)
 		}
 	}

@@ -17,7 +17,7 @@ func TestACrashLoopEndsATrialWithItsOutput(t *testing.T) {
 		if command[0] == "journalctl" {
 			require.Contains(t, command, "_SYSTEMD_UNIT=a.service")
 			require.True(t, n.exists(units+"a.service"), "after the revert, the last lines are those of the earlier config")
-			return strings.Repeat("starting\nunknown option\n", 5), nil
+			return strings.Repeat(strings.Repeat("0f", 32)+"\nstarting\nunknown option\n", 5), nil
 		}
 		restarts += 2
 		return fmt.Sprintf("Id=a.service\nLoadState=loaded\nActiveState=activating\nSubState=start\nNRestarts=%d\n", restarts), nil

@@ -156,6 +156,7 @@ func (a *agent) serve(ctx context.Context, s local.State) error {
 		secrets:      newCell(map[string]bool{}),
 	}
 	env.callers = newCell[[]netip.Addr](nil)
+	env.turnEnds = make(chan struct{}, 1)
 	env.visitor = &ingress.Visitor{}
 	env.serving = &ingress.OwnServices{}
 	env.rereads = make(chan chan<- error)

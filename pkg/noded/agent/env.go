@@ -42,6 +42,7 @@ type Env struct {
 	absent   *cell[absence]
 	callers  *cell[[]netip.Addr] // see awaitCalls
 	rereads  chan chan<- error   // see applySettings
+	turnEnds chan struct{}       // has room for one signal, from runGroups to runWorkloads
 	visitor  *ingress.Visitor
 	serving  *ingress.OwnServices
 	topics   *sync.Map // if not nil, it collects the topics of the findings

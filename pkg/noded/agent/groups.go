@@ -20,8 +20,22 @@ func runGroups(ctx context.Context, env *Env) error {
 	confined := followConfined(ctx, env)
 	defer confined.stop()
 	machine := sparingNewConnections(env, sparingReplica(env, markingRehearsal(env, confined.around(follower.Helper(env.Root)))))
-	follower.Follow(ctx, env.Store, env.Name, placesOf(env).Around(machine), env.Log)
+	follower.Follow(ctx, env.Store, env.Name, signallingEnds(env, placesOf(env).Around(machine)), env.Log)
 	return nil
+}
+
+// signallingEnds has the node look at its units after each turn. The next rollout would excuse a failure that is only reported still.
+func signallingEnds(env *Env, machine follower.Machine) follower.Machine {
+	return func(ctx context.Context, request follower.Request) (follower.Reply, error) {
+		reply, err := machine(ctx, request)
+		if request.Resume {
+			select {
+			case env.turnEnds <- struct{}{}:
+			default:
+			}
+		}
+		return reply, err
+	}
 }
 
 // runRollouts stands by to coordinate the rollouts of all groups, on a replica.

@@ -49,6 +49,8 @@ func runWorkloads(ctx context.Context, env *Env) error {
 		select {
 		case <-ctx.Done():
 		case <-wake:
+		case <-env.turnEnds:
+			w.unitsAt = time.Time{}
 		case <-time.After(pause):
 		}
 		if !clock.Sleep(ctx, eventPause) {

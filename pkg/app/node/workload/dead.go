@@ -35,7 +35,8 @@ type Watch struct {
 	ofEngine   map[string]history        // by a container's ID
 	described  map[string]project.Member // by part or container
 	groupUnits []string
-	groupsRead time.Time // the modification time of groupsFile
+	owners     map[string]string // by unit, the group whose config alone has it
+	groupsRead time.Time         // the modification time of groupsFile
 }
 
 // NewWatch returns a watch that has seen nothing yet.
@@ -56,7 +57,7 @@ func (w *Watch) DeadUnits(ctx context.Context, now time.Time) (dead []finding.Fi
 	for _, u := range units {
 		histories[u.name] = w.ofUnits[u.name].observe(u.restarts, now)
 		f := finding.Finding{Kind: finding.Workload, Who: "it", Remedy: finding.See(finding.Nodectl("logs", "--unit", u.name))}
-		f.Name = u.name
+		f.Name, f.Application = u.name, w.owners[u.name]
 		switch {
 		case u.state == "failed":
 			f.Cause = fmt.Sprintf("has failed (%s)", u.result)
@@ -201,25 +202,28 @@ func (w *Watch) units() []string {
 	info, err := os.Stat(w.Root.Path(groupsFile))
 	if err == nil && !info.ModTime().Equal(w.groupsRead) {
 		text, _ := os.ReadFile(w.Root.Path(groupsFile)) // a turn reports a file that is damaged
-		w.groupUnits, w.groupsRead = w.unitsOfGroups(text), info.ModTime()
+		w.groupUnits, w.owners = w.unitsOfGroups(text)
+		w.groupsRead = info.ModTime()
 	}
 	if err != nil {
-		w.groupUnits = nil
+		w.groupUnits, w.owners = nil, nil
 	}
 	return Set{Units: w.groupUnits}.With(Set{Units: slices.Collect(maps.Keys(w.containerUnits()))}).Units
 }
 
-func (w *Watch) unitsOfGroups(text []byte) []string {
+func (w *Watch) unitsOfGroups(text []byte) (units []string, owners map[string]string) {
 	var groups map[string]struct {
+		Digest string `json:"digest"`
 		Record struct {
 			Written map[string]string `json:"written"`
 		} `json:"record"`
 	}
 	if json.Unmarshal(text, &groups) != nil {
-		return nil
+		return nil, nil
 	}
-	var files []change.Change
-	for _, group := range groups {
+	owners = map[string]string{}
+	for name, group := range groups {
+		var files []change.Change
 		for path := range group.Record.Written {
 			if !strings.HasPrefix(path, "/etc/systemd/system/") && !strings.HasPrefix(path, "/etc/containers/systemd/") {
 				continue
@@ -229,9 +233,21 @@ func (w *Watch) unitsOfGroups(text []byte) []string {
 				files = append(files, change.Change{Path: path, New: entry})
 			}
 		}
+		own, _ := plan.Units(files)
+		isConfig := project.ParseShare(group.Digest).Document == group.Digest // an application is judged by its containers
+		for _, unit := range own {
+			if slices.Contains(units, unit) {
+				delete(owners, unit)
+				continue
+			}
+			units = append(units, unit)
+			if isConfig {
+				owners[unit] = name
+			}
+		}
 	}
-	units, _ := plan.Units(files)
-	return units
+	slices.Sort(units)
+	return units, owners
 }
 
 const (
