@@ -2,6 +2,7 @@
 package cat
 
 import (
+	"bufio"
 	"errors"
 	"io"
 	"os"
@@ -37,19 +38,34 @@ func Main(c *cli.Call) error {
 	if err != nil {
 		return cli.Cannot("write", "standard output", err)
 	}
+	buffer := make([]byte, 64<<10)
 	return c.EachInput(files, func(_ string, r io.Reader) error {
 		if feedsItself(r, output) {
 			return errors.New("it is also the output")
 		}
 		if plain {
-			if err := c.Out.Flush(); err != nil {
-				return err
-			}
-			_, err := io.Copy(c.Out, r)
+			return copyAll(c.Out, r, buffer)
+		}
+		return s.show(r, buffer)
+	})
+}
+
+// copyAll leaves a long input to the kernel. For a short one, finding out whether that works costs more than the copy.
+func copyAll(out *bufio.Writer, r io.Reader, buffer []byte) error {
+	for {
+		n, readErr := r.Read(buffer)
+		out.Write(buffer[:n])
+		if err := out.Flush(); err != nil || readErr == io.EOF {
 			return err
 		}
-		return s.show(r)
-	})
+		if readErr != nil {
+			return readErr
+		}
+		if n == len(buffer) {
+			_, err := io.Copy(out, r)
+			return err
+		}
+	}
 }
 
 // feedsItself finds `cat log >> log`, which would fill the disk.

@@ -2,6 +2,7 @@ package cat
 
 import (
 	"bufio"
+	"bytes"
 	"fmt"
 	"io"
 )
@@ -17,12 +18,15 @@ type shower struct {
 	empty     int // empty lines just before
 }
 
-func (s *shower) show(r io.Reader) error {
-	buffer := make([]byte, 64<<10)
+func (s *shower) show(r io.Reader, buffer []byte) error {
 	for {
 		n, err := r.Read(buffer)
-		for _, c := range buffer[:n] {
-			s.byte(c)
+		for text := buffer[:n]; len(text) > 0; text = text[1:] {
+			s.byte(text[0])
+			if end := s.unchanged(text[1:]); end > 0 {
+				s.out.Write(text[1 : 1+end])
+				text = text[end:]
+			}
 		}
 		if err == io.EOF {
 			return nil
@@ -34,6 +38,15 @@ func (s *shower) show(r io.Reader) error {
 			return err
 		}
 	}
+}
+
+// unchanged returns how many bytes at the start of a text pass as they are.
+func (s *shower) unchanged(text []byte) int {
+	if s.lineStart || s.hidden || s.tabs {
+		return 0
+	}
+	line, _, _ := bytes.Cut(text, []byte{'\n'})
+	return len(line)
 }
 
 func (s *shower) byte(c byte) {

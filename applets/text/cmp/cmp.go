@@ -3,6 +3,7 @@ package cmp
 
 import (
 	"bufio"
+	"bytes"
 	"fmt"
 	"io"
 	"math"
@@ -62,6 +63,8 @@ func Main(c *cli.Call) error {
 	width := digits(args[:2])
 	differs := false
 	for at, line := uint64(1), 1; at <= most; at++ {
+		same, lines := skipSame(in[0], in[1], most-at)
+		at, line = at+uint64(same), line+lines
 		a, errA := in[0].ReadByte()
 		b, errB := in[1].ReadByte()
 		for i, err := range []error{errA, errB} {
@@ -102,6 +105,27 @@ func Main(c *cli.Call) error {
 		return cli.Exit(exitDiffers)
 	}
 	return nil
+}
+
+// skipSame passes over the buffered bytes, up to a limit, that both readers have in common.
+func skipSame(a, b *bufio.Reader, limit uint64) (count, lines int) {
+	const step = 256
+	size := int(min(uint64(min(a.Buffered(), b.Buffered())), limit))
+	x, _ := a.Peek(size) // none of these calls can fail within the buffers
+	y, _ := b.Peek(size)
+	if size == 0 || x[0] != y[0] {
+		return 0, 0
+	}
+	for count+step <= size && bytes.Equal(x[count:count+step], y[count:count+step]) {
+		count += step
+	}
+	for count < size && x[count] == y[count] {
+		count++
+	}
+	lines = bytes.Count(x[:count], []byte{'\n'})
+	a.Discard(count)
+	b.Discard(count)
+	return count, lines
 }
 
 func open(c *cli.Call, name, skip string) (io.Reader, func() error, error) {

@@ -3,7 +3,6 @@ package cut
 
 import (
 	"bytes"
-	"fmt"
 	"io"
 	"slices"
 	"strconv"
@@ -190,12 +189,15 @@ func (o *options) cut(c *cli.Call, at *progress, line []byte) {
 			next++
 		}
 		in := next < len(o.list) && position >= o.list[next].from
+		if next == len(o.list) && !o.complement {
+			return // nothing more of this line is printed
+		}
 		if in == o.complement {
 			continue
 		}
 		starts := o.fields || in && position == o.list[next].from || !in && next > 0 && position == o.list[next-1].to+1
 		if printed && starts && position != resumed {
-			fmt.Fprint(c.Out, o.between)
+			c.Out.WriteString(o.between)
 		}
 		c.Out.Write(part)
 		printed = true

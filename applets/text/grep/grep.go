@@ -13,6 +13,7 @@ import (
 
 	"github.com/corebox-os/corebox/applets/text/grep/internal/grep"
 	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/plainfile"
 	"github.com/corebox-os/corebox/pkg/base/posixre"
 )
 
@@ -164,7 +165,7 @@ func (r *run) file(name string) {
 	if matches(r.exclude, base) || len(r.include) > 0 && !matches(r.include, base) {
 		return
 	}
-	f, err := os.Open(name)
+	f, err := plainfile.Open(name)
 	if err != nil {
 		r.fail(cli.Cannot("open", name, err))
 		return

@@ -49,14 +49,15 @@ func Main(c *cli.Call) error {
 	format := "%07x"
 	if canonical {
 		format = "%08x"
+		bytes := dump.Number(1, 16, 3).Printer()
 		d.Line = func(at int64, data []byte) string {
 			first, second := data[:min(8, len(data))], data[min(8, len(data)):]
-			bytes := dump.Number(1, 16, 3)
-			return fmt.Sprintf("%08x %-24s %-24s  |%s|", at, bytes.Line(first), bytes.Line(second), dump.Printable(data))
+			return fmt.Sprintf("%08x %-24s %-24s  |%s|", at, bytes(first), bytes(second), dump.Printable(data))
 		}
 	} else {
+		fields := field.Printer()
 		d.Line = func(at int64, data []byte) string {
-			return fmt.Sprintf("%07x%-*s", at, field.Width*16/field.Size, field.Line(data))
+			return fmt.Sprintf("%07x%-*s", at, field.Width*16/field.Size, fields(data))
 		}
 	}
 	end, err := d.Run(c.Out, r, from)

@@ -76,6 +76,10 @@ func Od(c *cli.Call) error {
 		}
 		return fmt.Sprintf("%07"+base, at)
 	}
+	var printers []func([]byte) string
+	for _, way := range ways {
+		printers = append(printers, way.Printer())
+	}
 	d := dump.Dump{Width: width, Squeeze: !all, Line: func(at int64, data []byte) string {
 		var lines []string
 		for i, way := range ways {
@@ -83,7 +87,7 @@ func Od(c *cli.Call) error {
 			if i > 0 {
 				start = strings.Repeat(" ", len(start))
 			}
-			line := start + way.Line(data)
+			line := start + printers[i](data)
 			if way.text {
 				full := len(start) + way.Width*((width+way.Size-1)/way.Size)
 				line = fmt.Sprintf("%-*s  >%s<", full, line, dump.Printable(data))

@@ -1,7 +1,6 @@
 package hexdump
 
 import (
-	"encoding/hex"
 	"fmt"
 	"strings"
 
@@ -55,7 +54,8 @@ func Xxd(c *cli.Call) error {
 			if i > 0 && i%group == 0 {
 				digits.WriteByte(' ')
 			}
-			digits.WriteString(hex.EncodeToString(data[i : i+1]))
+			digits.WriteByte(hexDigits[data[i]>>4])
+			digits.WriteByte(hexDigits[data[i]&0xf])
 		}
 		line := digits.String()
 		if upper {

@@ -24,8 +24,9 @@ type options struct {
 
 // A deck has the lines to draw from. Those of a range are not in memory.
 type deck struct {
-	size uint64
-	line func(uint64) string
+	size  uint64
+	line  func(uint64) string
+	lines []string // if they are in memory
 }
 
 // Main prints lines in random order.
@@ -94,7 +95,7 @@ func (s options) read(in io.Reader, operands []string) (_ deck, err error) {
 }
 
 func deckOf(lines []string) deck {
-	return deck{uint64(len(lines)), func(i uint64) string { return lines[i] }}
+	return deck{uint64(len(lines)), func(i uint64) string { return lines[i] }, lines}
 }
 
 func numbers(span string) (deck, error) {
@@ -104,11 +105,11 @@ func numbers(span string) (deck, error) {
 	if lowErr != nil || highErr != nil || low > high+1 {
 		return deck{}, fmt.Errorf("invalid range %q: expected one such as 1-100", span)
 	}
-	return deck{high + 1 - low, func(i uint64) string { return strconv.FormatUint(low+i, 10) }}, nil
+	return deck{high + 1 - low, func(i uint64) string { return strconv.FormatUint(low+i, 10) }, nil}, nil
 }
 
-// deal is the Fisher-Yates shuffle. It stores only the positions whose lines have moved.
-func (s options) deal(out io.Writer, d deck) error {
+// deal is the Fisher-Yates shuffle. For a range, it stores only the positions whose lines have moved.
+func (s options) deal(out *bufio.Writer, d deck) error {
 	moved := map[uint64]uint64{}
 	at := func(position uint64) uint64 {
 		if line, ok := moved[position]; ok {
@@ -118,10 +119,14 @@ func (s options) deal(out io.Writer, d deck) error {
 	}
 	for left := s.count; left > 0 && d.size > 0; left-- {
 		position := rand.Uint64N(d.size)
-		if _, err := io.WriteString(out, d.line(at(position))+s.end()); err != nil {
+		out.WriteString(d.line(at(position)))
+		if _, err := out.WriteString(s.end()); err != nil {
 			return err
 		}
-		if !s.repeat {
+		if !s.repeat && d.lines != nil {
+			d.size--
+			d.lines[position] = d.lines[d.size]
+		} else if !s.repeat {
 			d.size--
 			moved[position] = at(d.size)
 			delete(moved, d.size)

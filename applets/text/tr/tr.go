@@ -3,6 +3,7 @@ package tr
 
 import (
 	"io"
+	"slices"
 
 	"github.com/corebox-os/corebox/pkg/base/cli"
 )
@@ -89,19 +90,33 @@ func plan(from, to []byte, remove, truncate bool) (table [256]int) {
 	return table
 }
 
+// filter translates a block in place, and leaves out what is deleted or squeezed. last is the byte before the block.
+func filter(block []byte, table *[256]int, once *[256]bool, last int) ([]byte, int) {
+	kept := block[:0]
+	for _, b := range block {
+		to := table[b]
+		if to == deleted || to == last && once[to] {
+			continue
+		}
+		last = to
+		kept = append(kept, byte(to))
+	}
+	return kept, last
+}
+
 func translate(c *cli.Call, table [256]int, once [256]bool) error {
 	last := -1
 	in := c.Live(c.In)
+	keepsAll := once == [256]bool{} && !slices.Contains(table[:], deleted)
 	for block := make([]byte, 64<<10); ; {
 		n, err := in.Read(block)
-		kept := block[:0]
-		for _, b := range block[:n] {
-			to := table[b]
-			if to == deleted || to == last && once[to] {
-				continue
+		kept := block[:n]
+		if keepsAll {
+			for i, b := range kept {
+				kept[i] = byte(table[b])
 			}
-			last = to
-			kept = append(kept, byte(to))
+		} else {
+			kept, last = filter(kept, &table, &once, last)
 		}
 		c.Out.Write(kept)
 		if err == io.EOF {

@@ -94,6 +94,19 @@ func widthFor(files []string) int {
 	return max(least, len(fmt.Sprint(total)))
 }
 
+// printable measures the printable ASCII characters that a text begins with.
+func printable(text []byte, inWord bool) (size, words int, endsInWord bool) {
+	before := 0 // 1 within a word, so that counting needs no branch
+	if inWord {
+		before = 1
+	}
+	for ; size < len(text) && text[size]-' ' <= '~'-' '; size++ {
+		here := min(int(text[size]-' '), 1)
+		words, before = words+here&^before, here
+	}
+	return size, words, before == 1
+}
+
 // count reads r to its end. Only lines and bytes are counted unless all is true.
 func count(r io.Reader, all bool) (n counts, err error) {
 	block := make([]byte, 64<<10)
@@ -107,6 +120,11 @@ func count(r io.Reader, all bool) (n counts, err error) {
 			text = nil
 		}
 		for len(text) > 0 {
+			if size, words, endsInWord := printable(text, inWord); size > 0 {
+				text, width, inWord = text[size:], width+size, endsInWord
+				n.chars, n.words, n.longest = n.chars+size, n.words+words, max(n.longest, width)
+				continue
+			}
 			if err == nil && !utf8.FullRune(text) {
 				kept = copy(block, text)
 				break

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/base/owner"
+	"github.com/corebox-os/corebox/pkg/base/plainfile"
 )
 
 // A Packer writes files into a tar archive, those of a directory sorted by name, so that
@@ -34,9 +35,10 @@ type Packer struct {
 	Done func(*tar.Header)          // hears of each member; may be nil
 	Fail func(path string, _ error) // hears of what could not be read; the others follow
 
-	names owner.Names
-	links map[[2]uint64]string // the first name of each file that has several
-	root  uint64               // device of the operand
+	names  owner.Names
+	buffer []byte
+	links  map[[2]uint64]string // the first name of each file that has several
+	root   uint64               // device of the operand
 }
 
 // Pack writes a whole archive of file, under name. What cannot be read is an error. edit changes
@@ -181,7 +183,7 @@ func named(owner string) string {
 // content packs a regular file. One that shrinks meanwhile is filled up with zeros, and one
 // that grows is cut, for its size is written already.
 func (p *Packer) content(path string, h *tar.Header) error {
-	file, err := os.Open(path)
+	file, err := plainfile.Open(path)
 	if err != nil {
 		p.Fail(path, err)
 		return nil
@@ -195,7 +197,10 @@ func (p *Packer) content(path string, h *tar.Header) error {
 	if err := p.write(h); err != nil {
 		return err
 	}
-	n, err := io.Copy(p.Writer, io.LimitReader(file, h.Size))
+	if p.buffer == nil {
+		p.buffer = make([]byte, 64<<10)
+	}
+	n, err := io.CopyBuffer(p.Writer, io.LimitReader(file, h.Size), p.buffer)
 	if n == h.Size {
 		return nil
 	}

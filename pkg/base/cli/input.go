@@ -2,7 +2,8 @@ package cli
 
 import (
 	"io"
-	"os"
+
+	"github.com/corebox-os/corebox/pkg/base/plainfile"
 )
 
 // EachInput calls read with every named file in turn, with In for "-" or when no name
@@ -18,7 +19,7 @@ func (c *Call) EachInput(names []string, read func(name string, r io.Reader) err
 			}
 			continue
 		}
-		f, err := os.Open(name)
+		f, err := plainfile.Open(name)
 		if err != nil {
 			c.Warn(Cannot("open", name, err))
 			continue

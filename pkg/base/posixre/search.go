@@ -2,6 +2,7 @@ package posixre
 
 import (
 	"bytes"
+	"slices"
 	"unicode/utf8"
 	"unsafe"
 )
@@ -43,7 +44,7 @@ func (re *Regexp) FindAll(text []byte, n int) [][]int {
 }
 
 // Spans is a faster FindAll for callers that need only the start and the end of each match.
-func (re *Regexp) Spans(text []byte, n int) (found [][]int) {
+func (re *Regexp) Spans(text []byte, n int) [][]int {
 	if re.list != nil {
 		return re.list.findAll(text, n)
 	}
@@ -52,8 +53,9 @@ func (re *Regexp) Spans(text []byte, n int) (found [][]int) {
 	}
 	re.mu.Lock()
 	defer re.mu.Unlock()
-	var numbers []int // of all matches, which saves an allocation for each
-	for pos, end := 0, -1; pos <= len(text) && len(found) != n; {
+	numbers := re.numbers[:0]
+	count, size := 0, 0
+	for pos, end := 0, -1; pos <= len(text) && count != n; {
 		match := re.find(text, pos)
 		if match == nil {
 			break
@@ -61,14 +63,18 @@ func (re *Regexp) Spans(text []byte, n int) (found [][]int) {
 		isEmpty := match[0] == match[1]
 		if !isEmpty || match[0] != end {
 			numbers = append(numbers, match...)
-			found = append(found, numbers[len(numbers)-len(match):len(numbers):len(numbers)])
+			count, size = count+1, len(match)
 		}
 		pos, end = match[1], match[1]
 		if isEmpty {
 			pos += width(text, pos)
 		}
 	}
-	return found
+	re.numbers = numbers
+	if count == 0 {
+		return nil
+	}
+	return slices.AppendSeq(make([][]int, 0, count), slices.Chunk(slices.Clone(numbers), size))
 }
 
 // find returns the first match from pos on, which is valid until the next call. It has groups only if the pattern has markers.

@@ -66,9 +66,6 @@ func (c *Copier) attributes(f *tree.File, to string) error {
 	if err != nil || n == 0 {
 		return tolerated(err)
 	}
-	if c.buffer == nil {
-		c.buffer = make([]byte, 64<<10) // the most that a list or a value can have
-	}
 	n, err = list(from, c.buffer)
 	if err != nil {
 		return tolerated(err)

@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/pkg/base/plainfile"
 	"github.com/corebox-os/corebox/pkg/tools/tree"
 )
 
@@ -35,17 +36,17 @@ func (c *Copier) regular(f *tree.File, stat *unix.Stat_t, to string, there bool)
 	} else {
 		create |= os.O_EXCL
 	}
-	target, err := os.OpenFile(to, create, mode)
+	target, err := plainfile.OpenFile(to, create, mode)
 	if err != nil && there && c.Force {
 		if err := os.Remove(to); err != nil {
 			return plain("replace", to, err)
 		}
-		target, err = os.OpenFile(to, create|os.O_EXCL, mode)
+		target, err = plainfile.OpenFile(to, create|os.O_EXCL, mode)
 	}
 	if err != nil {
 		return plain("create", to, err)
 	}
-	if err := Contents(target, source); err != nil {
+	if err := c.contents(target, source, stat); err != nil {
 		target.Close()
 		return fmt.Errorf("cannot copy %s to %s: %w", f.Path, to, err)
 	}
@@ -53,6 +54,16 @@ func (c *Copier) regular(f *tree.File, stat *unix.Stat_t, to string, there bool)
 		return plain("write", to, err)
 	}
 	return nil
+}
+
+// contents reads and writes a small file, which takes fewer system calls than looking for a cheaper way.
+func (c *Copier) contents(target, source *os.File, stat *unix.Stat_t) error {
+	isSmall := stat.Mode&unix.S_IFMT == unix.S_IFREG && stat.Size <= bufferSize/4
+	if !isSmall || stat.Blocks*512 < stat.Size {
+		return Contents(target, source)
+	}
+	_, err := io.CopyBuffer(struct{ io.Writer }{target}, struct{ io.Reader }{source}, c.buffer)
+	return err
 }
 
 // Contents fills an empty file with what source has, in the cheapest way there is: shared

@@ -43,10 +43,13 @@ type Copier struct {
 	Failed  func(error)
 
 	umask  uint32
-	buffer []byte              // for extended attributes
+	buffer []byte
 	links  map[identity]string // the copy of each file with several names
 	made   map[identity]bool
 }
+
+// bufferSize is the most that an extended attribute or a list of them can have.
+const bufferSize = 64 << 10
 
 type identity struct{ device, inode uint64 }
 
@@ -56,6 +59,7 @@ func identityOf(s *unix.Stat_t) identity { return identity{s.Dev, s.Ino} }
 func (c *Copier) Copy(from, to string) (ok bool) {
 	if c.made == nil {
 		c.made, c.links, c.umask = map[identity]bool{}, map[identity]string{}, filemode.Umask()
+		c.buffer = make([]byte, bufferSize)
 	}
 	ok = true
 	failed := func(err error) {

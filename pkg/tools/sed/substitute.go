@@ -5,6 +5,8 @@ import (
 	"errors"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/corebox-os/corebox/pkg/base/posixre"
 )
 
 var errNoGroup = errors.New("cannot replace: the last pattern has fewer groups than the replacement refers to")
@@ -19,11 +21,15 @@ func (m *Machine) substitute(s *substitution) {
 	if s.all {
 		count = -1
 	}
-	matches := re.FindAll(m.space, count)
+	find := re.FindAll
+	if s.groups == 0 {
+		find = re.Spans
+	}
+	matches := find(m.space, count)
 	if len(matches) < s.first {
 		return
 	}
-	var out []byte
+	out := make([]byte, 0, len(m.space)+len(m.space)/4+16)
 	last := 0
 	for _, match := range matches[s.first-1:] {
 		out = append(out, m.space[last:match[0]]...)
@@ -55,7 +61,7 @@ func (s *substitution) replace(out, text []byte, match []int) []byte {
 			next = piece.turn
 			continue
 		}
-		part := []byte(piece.text)
+		part := posixre.Bytes(piece.text)
 		if piece.group >= 0 {
 			if match[2*piece.group] < 0 {
 				continue

@@ -15,6 +15,9 @@ func (sh *Shell) arithmetic(x syntax.ArithmExpr) (int, error) {
 	if x == nil {
 		return 0, nil
 	}
+	if isLiteral(x) {
+		return sh.compute(x)
+	}
 	parts := flatten(nil, x, " ")
 	if !slices.ContainsFunc(parts, func(part syntax.WordPart) bool { _, ok := part.(*syntax.Lit); return !ok }) {
 		return sh.compute(x)
@@ -26,20 +29,50 @@ func (sh *Shell) arithmetic(x syntax.ArithmExpr) (int, error) {
 	return sh.calculate(text)
 }
 
+// isLiteral reports whether an expression has only names and numbers.
+func isLiteral(x syntax.ArithmExpr) bool {
+	switch x := x.(type) {
+	case *syntax.Word:
+		return x.Lit() != ""
+	case *syntax.BinaryArithm:
+		return isLiteral(x.X) && isLiteral(x.Y)
+	case *syntax.ParenArithm:
+		return isLiteral(x.X)
+	case *syntax.UnaryArithm:
+		return isLiteral(x.X)
+	}
+	return false
+}
+
 // calculate evaluates text as an expression.
 func (sh *Shell) calculate(text string) (int, error) {
+	if strings.Contains(text, "[") {
+		x, err := syntax.NewParser().Arithmetic(strings.NewReader(text))
+		element, _ := changedElement(x)
+		if err == nil && element != nil && int(x.End().Offset()) == len(strings.TrimRight(text, " ")) && !strings.ContainsAny(text, "$`") {
+			return sh.compute(x)
+		}
+	}
 	return sh.compute(wordOf(&syntax.SglQuoted{Value: text}))
 }
 
 func (sh *Shell) compute(x syntax.ArithmExpr) (int, error) {
-	if !sh.opts[nounset] {
+	element, scalar := changedElement(x)
+	if !sh.opts[nounset] && element == nil {
 		return expand.Arithm(&sh.config, x)
 	}
 	config, env := sh.config, &watchedEnviron{environ: environ{sh}}
 	config.Env = env
+	if element != nil {
+		var err error
+		if config.Env, err = sh.newElementEnviron(element, env); err != nil {
+			return 0, err
+		}
+		x = scalar
+	}
 	n, err := expand.Arithm(&config, x)
 	for _, name := range env.missing {
-		if !assigns(x, name) {
+		if sh.opts[nounset] && !assigns(x, name) {
 			return 0, expansionError{fmt.Errorf("%s: unbound variable", name)}
 		}
 	}

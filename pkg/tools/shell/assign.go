@@ -2,7 +2,6 @@ package shell
 
 import (
 	"errors"
-	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -33,23 +32,23 @@ func (sh *Shell) assign(as *syntax.Assign, temporary bool) error {
 		name = target
 	}
 	old := sh.vars.get(name)
-	v, err := sh.assigned(old, as, sh.vars.conversion(name))
-	if err != nil {
-		return err
-	}
-	v.Exported = temporary || old.Exported
 	into := sh.vars
 	if !temporary {
 		into = into.owner(name)
 	}
+	v, err := sh.assigned(into.writable(name, old), as, sh.vars.conversion(name))
+	if err != nil {
+		return err
+	}
+	v.Exported = temporary || old.Exported
 	if temporary && name == "SECONDS" { // for the command alone: the shell's own count goes on
 		into.set(name, v)
 		return nil
 	}
-	return sh.setVar(into, name, v)
+	return sh.setWritten(into, name, v)
 }
 
-// assigned returns what a variable becomes by x=y, x+=y, x[i]=y or x=(...).
+// assigned returns what a variable becomes by x=y, x+=y, x[i]=y or x=(...). It may change the elements of old.
 func (sh *Shell) assigned(old expand.Variable, as *syntax.Assign, conversion rune) (expand.Variable, error) {
 	if as.Array != nil && as.Index != nil {
 		return old, errors.New("cannot assign a list to an element of an array")
@@ -78,21 +77,27 @@ func (sh *Shell) assigned(old expand.Variable, as *syntax.Assign, conversion run
 				return old, err
 			}
 		}
-		m := maps.Clone(old.Map)
+		m := old.Map
 		if m == nil {
 			m = map[string]string{}
 		}
-		m[key], err = after(m[key])
-		return expand.Variable{Set: true, Kind: expand.Associative, Map: m}, err
+		if value, err = after(m[key]); err != nil {
+			return old, err
+		}
+		m[key] = value
+		return expand.Variable{Set: true, Kind: expand.Associative, Map: m}, nil
 	}
-	elements, at := elementsOf(old), 0
+	elements, at := arrayOf(old), 0
 	if as.Index != nil {
-		if at, err = sh.index(as.Index, elements); err != nil {
+		if at, err = sh.index(as.Index, &elements); err != nil {
 			return old, err
 		}
 	}
-	elements[at], err = after(elements[at])
-	return indexed(elements), err
+	if value, err = after(elements.get(at)); err != nil {
+		return old, err
+	}
+	elements.put(at, value)
+	return elements.variable(), nil
 }
 
 // converted adds value to before, as declare -i, -l or -u says.
@@ -107,7 +112,7 @@ func (sh *Shell) converted(before, value string, conversion rune) (string, error
 	case 'u':
 		value = changeCase(value, nil, true, strings.ToUpper)
 	}
-	return before + value, nil
+	return sh.joiner.Join(before, value), nil
 }
 
 // key is the subscript of an associative array: a word, not a calculation.
@@ -118,50 +123,11 @@ func (sh *Shell) key(x syntax.ArithmExpr) (string, error) {
 	return sh.text(wordOf(flatten(nil, x, "")...), 0)
 }
 
-func (sh *Shell) index(x syntax.ArithmExpr, elements map[int]string) (int, error) {
-	i, err := sh.arithmetic(x)
-	if i < 0 && len(elements) > 0 { // from the end
-		i += slices.Max(slices.Collect(maps.Keys(elements))) + 1
-	}
-	if err == nil && i < 0 {
-		err = errors.New("cannot use a subscript before the array's first element")
-	}
-	return i, err
-}
-
-// elementsOf returns an indexed array by index; a string is its first element.
-func elementsOf(v expand.Variable) map[int]string {
-	elements := map[int]string{}
-	if v.Kind == expand.String && v.Set {
-		elements[0] = v.Str
-	}
-	for i, value := range v.List {
-		if v.Indexes != nil {
-			elements[v.Indexes[i]] = value
-		} else {
-			elements[i] = value
-		}
-	}
-	return elements
-}
-
-func indexed(elements map[int]string) expand.Variable {
-	v := expand.Variable{Set: true, Kind: expand.Indexed, List: []string{}}
-	v.Indexes = slices.Sorted(maps.Keys(elements))
-	for _, i := range v.Indexes {
-		v.List = append(v.List, elements[i])
-	}
-	if n := len(v.Indexes); n == 0 || v.Indexes[n-1] == n-1 {
-		v.Indexes = nil // dense
-	}
-	return v
-}
-
 func (sh *Shell) assignedArray(old expand.Variable, as *syntax.Assign) (expand.Variable, error) {
 	if old.Kind == expand.Associative {
 		m := map[string]string{}
-		if as.Append {
-			maps.Copy(m, old.Map)
+		if as.Append && old.Map != nil {
+			m = old.Map
 		}
 		for _, e := range as.Array.Elems {
 			if e.Index == nil {
@@ -171,24 +137,27 @@ func (sh *Shell) assignedArray(old expand.Variable, as *syntax.Assign) (expand.V
 			if err != nil {
 				return old, err
 			}
-			if m[key], err = sh.text(e.Value, inAssignment); err != nil {
+			value, err := sh.text(e.Value, inAssignment)
+			if err != nil {
 				return old, err
 			}
+			m[key] = value
 		}
 		return expand.Variable{Set: true, Kind: expand.Associative, Map: m}, nil
 	}
-	elements, next := map[int]string{}, 0
-	if as.Append {
-		elements = elementsOf(old)
-		for i := range elements {
-			next = max(next, i+1)
-		}
+	elements := arrayOf(expand.Variable{})
+	hasSubscript := func(e *syntax.ArrayElem) bool { return e.Index != nil }
+	if as.Append && slices.ContainsFunc(as.Array.Elems, hasSubscript) {
+		elements = arrayOf(unshared(old)) // the later words must see the earlier elements
+	} else if as.Append {
+		elements = arrayOf(old)
 	}
+	next := elements.next()
 	for _, e := range as.Array.Elems {
 		var values []string
 		var err error
 		if e.Index != nil {
-			if next, err = sh.index(e.Index, elements); err != nil {
+			if next, err = sh.index(e.Index, &elements); err != nil {
 				return old, err
 			}
 			var value string
@@ -201,9 +170,9 @@ func (sh *Shell) assignedArray(old expand.Variable, as *syntax.Assign) (expand.V
 			return old, err
 		}
 		for _, value := range values {
-			elements[next] = value
+			elements.put(next, value)
 			next++
 		}
 	}
-	return indexed(elements), nil
+	return elements.variable(), nil
 }

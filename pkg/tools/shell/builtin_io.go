@@ -182,21 +182,16 @@ func (sh *Shell) readUntil(deadline time.Time, delimiter byte, count int, raw bo
 	if f == nil {
 		return "", false
 	}
-	var text []byte
+	text := make([]byte, 0, 256)
 	escaped, counted := false, 0
-	one := make([]byte, 1)
+	var in input
+	in.open(sh, f.fd, deadline)
+	defer in.close()
 	for count != 0 {
-		timeout := -1
-		if !deadline.IsZero() {
-			timeout = max(int(time.Until(deadline).Milliseconds())+1, 0)
-		}
-		if timeout == 0 || !sh.readable(f.fd, timeout) {
+		b, ok := in.next()
+		if !ok {
 			return string(text), false
 		}
-		if _, err := readByte(f.fd, one); err != nil {
-			return string(text), false
-		}
-		b := one[0]
 		switch {
 		case !raw && escaped && b == '\n':
 			text = text[:len(text)-1]
@@ -209,6 +204,9 @@ func (sh *Shell) readUntil(deadline time.Time, delimiter byte, count int, raw bo
 		}
 		escaped = !raw && !escaped && b == '\\'
 		text = append(text, b)
+		if count < 0 {
+			continue
+		}
 		if !escaped && utf8.FullRune(bytes.TrimPrefix(text[counted:], []byte{'\\'})) || b == '\\' && raw {
 			count, counted = count-1, len(text)
 		}
@@ -318,10 +316,12 @@ func readBuiltin(sh *Shell, args []string) int {
 func unescape(line string) string {
 	var text strings.Builder
 	for i := 0; i < len(line); i++ {
-		if line[i] == '\\' && i+1 < len(line) {
+		if line[i] == '\\' {
 			i++
 		}
-		text.WriteByte(line[i])
+		if i < len(line) {
+			text.WriteByte(line[i])
+		}
 	}
 	return text.String()
 }

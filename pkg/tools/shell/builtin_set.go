@@ -72,28 +72,28 @@ func (sh *Shell) unsetElement(name, sub string) error {
 	if target, _ := sh.vars.get(name).Resolve(environ{sh}); target != "" {
 		name = target
 	}
-	v := sh.vars.get(name)
+	owner := sh.vars.owner(name)
+	v := owner.writable(name, sh.vars.get(name))
 	if v.Map != nil {
-		v.Map = copyOf(v.Map)
 		if _, x, err := parseReference(name + "[" + sub + "]"); err == nil && strings.ContainsAny(sub, `$'"`) {
 			if sub, err = sh.key(x); err != nil {
 				return err
 			}
 		}
 		delete(v.Map, sub)
-		return environ{sh}.Set(name, v)
+		return sh.setWritten(owner, name, v)
 	}
-	elements := elementsOf(v)
+	elements := arrayOf(v)
 	x, err := syntax.NewParser().Arithmetic(strings.NewReader(sub))
 	if err != nil || x == nil {
 		return fmt.Errorf("cannot read %q as a subscript", sub)
 	}
-	i, err := sh.index(x, elements)
+	i, err := sh.index(x, &elements)
 	if err != nil {
 		return err
 	}
-	delete(elements, i)
-	return environ{sh}.Set(name, indexed(elements))
+	elements.remove(i)
+	return sh.setWritten(owner, name, elements.variable())
 }
 
 // getoptsBuiltin takes the next option, one letter at a time; OPTIND is the next word.

@@ -161,10 +161,10 @@ func (sh *Shell) declareOne(command string, as *syntax.Assign, flags map[rune]bo
 	case flags['A']:
 		v.Kind = expand.Associative
 	case flags['a'] && v.Kind != expand.Indexed:
-		v.Kind, v.List = expand.Indexed, indexed(elementsOf(v)).List
+		v.Kind, v.List = expand.Indexed, arrayOf(v).List
 	}
 	if !as.Naked {
-		value, err := sh.assigned(v, as, conversion)
+		value, err := sh.assigned(unshared(v), as, conversion)
 		if err != nil {
 			return err
 		}

@@ -1,6 +1,7 @@
 package shell
 
 import (
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -11,30 +12,56 @@ import (
 // fields expands words into the arguments of a command.
 func (sh *Shell) fields(words []*syntax.Word) ([]string, error) {
 	fields := make([]string, 0, len(words))
-	add := func(word *syntax.Word) error {
-		pieces, err := sh.argument(word)
-		for _, field := range split(pieces, sh.separators()) {
-			if err == nil {
-				fields, err = sh.appendPaths(fields, field)
-			}
-		}
-		return err
-	}
 	for _, word := range words {
-		braced := *word
-		if !syntax.SplitBraces(&braced) {
-			if err := add(word); err != nil {
-				return nil, err
-			}
-			continue
+		var err error
+		switch text := word.Lit(); {
+		case text != "" && !strings.ContainsFunc(text, mayExpand):
+			fields = append(fields, text)
+		case slices.ContainsFunc(word.Parts, hasBrace):
+			fields, err = sh.appendBraced(fields, *word)
+		default:
+			fields, err = sh.appendFields(fields, word)
 		}
-		for word, err := range expand.BracesSeq(&sh.config, &braced) {
-			if err == nil {
-				err = add(joinLiterals(word))
-			}
-			if err != nil {
-				return nil, err
-			}
+		if err != nil {
+			return nil, err
+		}
+	}
+	return fields, nil
+}
+
+// mayExpand reports whether a character of unquoted text can stand for something else.
+func mayExpand(c rune) bool {
+	return c >= '{' || c == '\\' || c == '*' || c == '?' || c == ']' || c == '('
+}
+
+func hasBrace(part syntax.WordPart) bool {
+	lit, ok := part.(*syntax.Lit)
+	return ok && strings.Contains(lit.Value, "{")
+}
+
+func (sh *Shell) appendBraced(fields []string, word syntax.Word) ([]string, error) {
+	if !syntax.SplitBraces(&word) {
+		return sh.appendFields(fields, &word)
+	}
+	for word, err := range expand.BracesSeq(&sh.config, &word) {
+		if err == nil {
+			fields, err = sh.appendFields(fields, joinLiterals(word))
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	return fields, nil
+}
+
+func (sh *Shell) appendFields(fields []string, word *syntax.Word) ([]string, error) {
+	pieces, err := sh.argument(word)
+	if err != nil {
+		return nil, err
+	}
+	for _, field := range split(pieces, sh.separators()) {
+		if fields, err = sh.appendPaths(fields, field); err != nil {
+			return nil, err
 		}
 	}
 	return fields, nil
@@ -132,41 +159,63 @@ func split(pieces []piece, ifs string) [][]piece {
 // splitLine cuts a line for `read` into at most limit fields, of which the last takes the
 // rest. A negative limit is none. Unless raw, a backslash quotes the next character.
 func splitLine(line, ifs string, limit int, raw bool) []string {
-	var chars []piece
-	for line != "" {
-		c := piece{firstCharacter(line), barePiece}
-		if c.text == `\` && !raw {
-			line = line[1:]
-			c.text = firstCharacter(line)
-		} else if strings.Contains(ifs, c.text) {
-			c.kind = boundaryPiece
-		}
-		chars, line = append(chars, c), line[len(c.text):]
-	}
-	blank := func(c piece) bool { return c.kind == boundaryPiece && isBlank(c.text) }
-	skipBlanks := func() {
-		for len(chars) > 0 && blank(chars[0]) {
-			chars = chars[1:]
-		}
-	}
-	for len(chars) > 0 && blank(chars[len(chars)-1]) {
-		chars = chars[:len(chars)-1]
-	}
 	var fields []string
-	for skipBlanks(); len(chars) > 0; {
-		rest := chars
-		for len(chars) > 0 && chars[0].kind != boundaryPiece {
-			chars = chars[1:]
+	s := lineScanner{line: line, ifs: ifs, raw: raw}
+	for s.skipBlanks(); s.at < len(line); {
+		start := s.at
+		for s.at < len(line) && !s.isSeparator() {
+			s.advance()
 		}
-		field := rest[:len(rest)-len(chars)]
-		if skipBlanks(); len(chars) > 0 && chars[0].kind == boundaryPiece {
-			chars = chars[1:]
-			skipBlanks()
+		end := s.at
+		if s.skipBlanks(); s.at < len(line) && s.isSeparator() {
+			s.advance()
+			s.skipBlanks()
 		}
-		if len(fields) == limit-1 && len(chars) > 0 {
-			return append(fields, joined(rest))
+		if len(fields) == limit-1 && s.at < len(line) {
+			end = s.skipRest()
 		}
-		fields = append(fields, joined(field))
+		if raw {
+			fields = append(fields, line[start:end])
+		} else {
+			fields = append(fields, unescape(line[start:end]))
+		}
 	}
 	return fields
+}
+
+// A lineScanner goes through the characters of a line. A backslash and what it quotes are one character.
+type lineScanner struct {
+	line, ifs string
+	raw       bool
+	at        int
+}
+
+func (s *lineScanner) isQuoted() bool { return !s.raw && s.line[s.at] == '\\' }
+
+func (s *lineScanner) isSeparator() bool {
+	return !s.isQuoted() && strings.Contains(s.ifs, firstCharacter(s.line[s.at:]))
+}
+
+func (s *lineScanner) isBlank() bool { return isBlank(s.line[s.at:s.at+1]) && s.isSeparator() }
+
+func (s *lineScanner) advance() {
+	if s.isQuoted() {
+		s.at++
+	}
+	s.at += len(firstCharacter(s.line[s.at:]))
+}
+
+func (s *lineScanner) skipBlanks() {
+	for s.at < len(s.line) && s.isBlank() {
+		s.at++
+	}
+}
+
+// skipRest goes to the end of the line, and returns where the blanks before that begin.
+func (s *lineScanner) skipRest() (end int) {
+	for s.skipBlanks(); s.at < len(s.line); s.skipBlanks() {
+		s.advance()
+		end = s.at
+	}
+	return end
 }

@@ -51,9 +51,9 @@ func (sh *Shell) mapfile(name string, trims bool, values map[rune]string) error 
 	if d, given := values['d']; given {
 		delimiter = d[:min(len(d), 1)]
 	}
-	elements := map[int]string{}
+	elements := arrayOf(expand.Variable{})
 	if _, keeps := values['O']; keeps {
-		elements = elementsOf(sh.vars.get(name))
+		elements = arrayOf(unshared(sh.vars.get(name)))
 	}
 	for i, more := -skip, true; more && (limit == 0 || i < limit); i++ {
 		var line string
@@ -67,7 +67,7 @@ func (sh *Shell) mapfile(name string, trims bool, values map[rune]string) error 
 		if callback := values['C']; callback != "" && (i+1)%quantum == 0 {
 			sh.evalBuiltin([]string{callback, strconv.Itoa(origin + i), singleQuote(line)})
 		}
-		elements[origin+i] = line
+		elements.put(origin+i, line)
 	}
-	return environ{sh}.Set(name, indexed(elements))
+	return environ{sh}.Set(name, elements.variable())
 }

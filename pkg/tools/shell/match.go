@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"mvdan.cc/sh/v3/syntax"
 
@@ -143,7 +144,25 @@ func (p pattern) beginsWithDot() bool {
 		(strings.HasPrefix(p[0].text, ".") || slices.ContainsFunc(p[0].alternatives, pattern.beginsWithDot))
 }
 
-func (p pattern) matches(text string) bool { return slices.Contains(p.ends(text, 0), len(text)) }
+func (p pattern) matches(text string) bool {
+	if len(p) > 0 && p[len(p)-1].isStar() {
+		return len(p[:len(p)-1].ends(text, 0)) > 0
+	}
+	return slices.Contains(p.ends(text, 0), len(text))
+}
+
+func (t term) isStar() bool { return t.op == '*' && t.alternatives == nil }
+
+// endsOfText lists where a text ends that a star leads to from an offset.
+func endsOfText(text, wanted string, from int) (ends []int) {
+	for {
+		at := strings.Index(text[from:], wanted)
+		if at < 0 {
+			return ends
+		}
+		ends, from = append(ends, from+at+len(wanted)), from+at+1
+	}
+}
 
 // ends lists, in ascending order, where the matches end that begin at an offset.
 func (p pattern) ends(text string, from int) []int {
@@ -151,9 +170,11 @@ func (p pattern) ends(text string, from int) []int {
 		return nil
 	}
 	reached := []int{from}
-	for _, t := range p {
-		if reached = t.advance(text, reached); len(reached) == 0 {
-			break
+	for ; len(p) > 0 && len(reached) > 0; p = p[1:] {
+		if len(p) > 1 && p[0].isStar() && p[1].op == 0 && utf8.RuneStart(p[1].text[0]) {
+			reached, p = endsOfText(text, p[1].text, reached[0]), p[1:]
+		} else {
+			reached = p[0].advance(text, reached)
 		}
 	}
 	return reached

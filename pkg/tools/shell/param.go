@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -115,7 +114,8 @@ func (sh *Shell) resolve(pe *syntax.ParamExp) (parameter, error) {
 		p.values = slices.DeleteFunc(names, func(name string) bool { return !vars[name].Set || !strings.HasPrefix(name, p.name) })
 	case p.list != "" && pe.Index != nil:
 		p.values = sortedKeys(p.variable.Map)
-		for _, i := range slices.Sorted(maps.Keys(elementsOf(p.variable))) {
+		elements := arrayOf(p.variable)
+		for _, i := range elements.indexes() {
 			p.values = append(p.values, strconv.Itoa(i))
 		}
 	case sh.vars.get(p.name).Kind == expand.NameRef:
@@ -128,6 +128,10 @@ func (sh *Shell) resolve(pe *syntax.ParamExp) (parameter, error) {
 
 // parameter expands $name and ${...} (POSIX, 2.6.2).
 func (e *expansion) parameter(pe *syntax.ParamExp, at position) error {
+	if count, ok := e.sh.countOfKeys(pe); ok {
+		e.add(strconv.Itoa(count), at.result())
+		return nil
+	}
 	p, err := e.sh.resolve(pe)
 	if err != nil {
 		return err
@@ -154,6 +158,16 @@ func (e *expansion) parameter(pe *syntax.ParamExp, at position) error {
 	}
 	e.values(p, at)
 	return err
+}
+
+// countOfKeys is ${#name[@]} for an associative array, whose values resolve would sort.
+func (sh *Shell) countOfKeys(pe *syntax.ParamExp) (count int, ok bool) {
+	word, isWord := pe.Index.(*syntax.Word)
+	if !pe.Length || !isWord || word.Lit() != "@" && word.Lit() != "*" {
+		return 0, false
+	}
+	_, v := sh.vars.get(pe.Param.Value).Resolve(environ{sh})
+	return len(v.Map), v.Map != nil
 }
 
 func (e *expansion) values(p parameter, at position) {

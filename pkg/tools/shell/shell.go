@@ -20,6 +20,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/tools/concat"
 	"golang.org/x/sys/unix"
 	"mvdan.cc/sh/v3/expand"
 	"mvdan.cc/sh/v3/syntax"
@@ -42,6 +43,9 @@ type Config struct {
 
 // A Shell is one shell execution environment (POSIX, 2.12).
 type Shell struct {
+	joiner     concat.Joiner
+	lastRegexp cachedRegexp
+
 	// History returns the lines typed so far; nil when nobody types.
 	History func() []string
 
@@ -169,6 +173,7 @@ func (sh *Shell) subshell() *Shell {
 	sub.frames, sub.substitutedFiles = slices.Clip(sh.frames), nil
 	sub.dirs = slices.Clone(sh.dirs)
 	sub.outerUmask = nil
+	sub.joiner, sub.lastRegexp = concat.Joiner{}, cachedRegexp{}
 	if !sh.inline {
 		sub.processDir = sh.dir
 	}

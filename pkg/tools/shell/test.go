@@ -342,7 +342,7 @@ func (sh *Shell) matchExpression(text string, word *syntax.Word) (bool, error) {
 	if sh.opts[nocasematch] {
 		flags |= posixre.FoldCase
 	}
-	expression, err := posixre.Compile(source.String(), flags)
+	expression, err := sh.lastRegexp.compile(source.String(), flags)
 	if err != nil {
 		return false, fmt.Errorf("cannot read %q as a regular expression", source.String())
 	}
@@ -354,6 +354,21 @@ func (sh *Shell) matchExpression(text string, word *syntax.Word) (bool, error) {
 	}
 	err = environ{sh}.Set("BASH_REMATCH", expand.Variable{Set: true, Kind: expand.Indexed, List: append([]string{}, groups...)})
 	return groups != nil, err
+}
+
+// A cachedRegexp saves a loop from compiling its expression in each round.
+type cachedRegexp struct {
+	source   string
+	flags    posixre.Flags
+	compiled *posixre.Regexp
+}
+
+func (c *cachedRegexp) compile(source string, flags posixre.Flags) (_ *posixre.Regexp, err error) {
+	if c.compiled == nil || c.source != source || c.flags != flags {
+		c.source, c.flags = source, flags
+		c.compiled, err = posixre.Compile(source, flags)
+	}
+	return c.compiled, err
 }
 
 // endsInBracket reports whether a regular expression ends inside a bracket expression,

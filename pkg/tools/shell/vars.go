@@ -23,6 +23,7 @@ type scope struct {
 	vars   map[string]expand.Variable // one that is not declared hides an outer one
 
 	conversions map[string]rune // the letter of declare -i, -l or -u; 0 hides an outer one
+	unshared    map[string]bool // the arrays whose elements nothing else has
 }
 
 type scopeKind uint8
@@ -65,6 +66,7 @@ func (s *scope) clone() *scope {
 	if s == nil {
 		return nil
 	}
+	clear(s.unshared)
 	return &scope{parent: s.parent.clone(), kind: s.kind, vars: maps.Clone(s.vars), conversions: maps.Clone(s.conversions)}
 }
 
@@ -110,6 +112,7 @@ func (s *scope) set(name string, v expand.Variable) {
 		s.vars = map[string]expand.Variable{}
 	}
 	s.vars[name] = v
+	delete(s.unshared, name)
 }
 
 // all returns the variables that can be seen, sorted by name.

@@ -83,6 +83,9 @@ func (sh *Shell) pieces(word *syntax.Word, at position) ([]piece, error) {
 // text expands a word to one string.
 func (sh *Shell) text(word *syntax.Word, at position) (string, error) {
 	pieces, err := sh.pieces(word, at)
+	if len(pieces) > 1 && at&inAssignment != 0 { // such as s="$s$line"
+		return sh.joiner.Join(pieces[0].text, joined(pieces[1:])), err
+	}
 	return joined(pieces), err
 }
 

@@ -11,6 +11,7 @@ type command struct {
 func commands() []command {
 	return []command{
 		{line: `bash -c 'read n <count; declare -A seen; for ((i = 0; i < n; i++)); do names+=("f$i"); seen[f$i]=1; done; echo ${#names[@]} ${#seen[@]}'`, target: 2, needsGNU: true},
+		{line: `bash -c 'declare -A n; while read -r a _; do ((n[$a]++)); done <tenth; echo ${#n[@]}'`, target: 2, needsGNU: true},
 		{line: `bash -c 'mapfile -t all <tenth; for ((i = 0; i < ${#all[@]}; i++)); do n=$((n + ${#all[i]})); done; echo $n'`, target: 2, needsGNU: true},
 		{line: `bash -c 'while read -r address _ _ _ _ _ path _; do last=$address$path; done <tenth; echo $last'`, target: 2, needsGNU: true},
 		{line: `bash -c 'cat tenth | while IFS= read -r line; do echo "${line%% *}"; done'`, target: 2, needsGNU: true},

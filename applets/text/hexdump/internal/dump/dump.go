@@ -19,6 +19,7 @@ type Dump struct {
 func (d *Dump) Run(w *bufio.Writer, r io.Reader, offset int64) (int64, error) {
 	line, last := make([]byte, d.Width), []byte(nil)
 	starred := false
+	r = bufio.NewReaderSize(r, 64<<10)
 	for {
 		n, err := io.ReadFull(r, line)
 		if err != nil && err != io.EOF && err != io.ErrUnexpectedEOF {

@@ -10,7 +10,7 @@ import (
 
 func TestRun(t *testing.T) {
 	d := Dump{Width: 4, Squeeze: true, Line: func(at int64, data []byte) string {
-		return fmt.Sprintf("%d%s %s", at, Number(2, 16, 5).Line(data), Printable(data))
+		return fmt.Sprintf("%d%s %s", at, Number(2, 16, 5).Printer()(data), Printable(data))
 	}}
 	var out bytes.Buffer
 	w := bufio.NewWriter(&out)
@@ -31,7 +31,7 @@ func TestField(t *testing.T) {
 		" 377   a  \\n  \\0 001 002 003 200": Char(),
 		" del   a  nl nul soh stx etx nul":   Name(),
 	} {
-		if got := field.Line(data); got != want {
+		if got := field.Printer()(data); got != want {
 			t.Errorf("%q, want %q", got, want)
 		}
 	}

@@ -61,13 +61,26 @@ func Name() Field {
 	}}
 }
 
-// Line prints data; a last number that is cut short is filled with zeros.
-func (f Field) Line(data []byte) string {
-	var b strings.Builder
-	for len(data) > 0 {
-		n := min(f.Size, len(data))
-		fmt.Fprintf(&b, "%*s", f.Width, f.Text(data[:n]))
-		data = data[n:]
+// Printer returns a function that prints data; a last number that is cut short is filled with zeros.
+func (f Field) Printer() func(data []byte) string {
+	var known []string // the texts of all short values that have occurred
+	if f.Size <= 2 {
+		known = make([]string, 1<<(8*f.Size))
 	}
-	return b.String()
+	var line []byte
+	return func(data []byte) string {
+		line = line[:0]
+		for ; len(data) > 0; data = data[min(f.Size, len(data)):] {
+			if known == nil || len(data) < f.Size {
+				line = fmt.Appendf(line, "%*s", f.Width, f.Text(data[:min(f.Size, len(data))]))
+				continue
+			}
+			value := int(data[0]) | int(data[f.Size-1])<<(8*(f.Size-1))
+			if known[value] == "" {
+				known[value] = fmt.Sprintf("%*s", f.Width, f.Text(data[:f.Size]))
+			}
+			line = append(line, known[value]...)
+		}
+		return string(line)
+	}
 }

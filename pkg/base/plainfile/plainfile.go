@@ -1,0 +1,25 @@
+// Package plainfile opens files for tools that read or write thousands of them. os.OpenFile offers each to the runtime's
+// poller, which takes five more system calls. Without it, a file has no deadlines.
+package plainfile
+
+import (
+	"os"
+	"syscall"
+)
+
+// Open is like os.Open.
+func Open(name string) (*os.File, error) { return OpenFile(name, os.O_RDONLY, 0) }
+
+// OpenFile is like os.OpenFile, with only the permissions of the mode.
+func OpenFile(name string, flags int, mode os.FileMode) (*os.File, error) {
+	for {
+		fd, err := syscall.Open(name, flags|syscall.O_CLOEXEC, uint32(mode.Perm()))
+		switch err {
+		case nil:
+			return os.NewFile(uintptr(fd), name), nil
+		case syscall.EINTR:
+		default:
+			return nil, &os.PathError{Op: "open", Path: name, Err: err}
+		}
+	}
+}
