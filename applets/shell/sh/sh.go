@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"runtime/debug"
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/base/cli"
@@ -28,6 +29,7 @@ type call struct {
 
 // Main is the applet.
 func Main(c *cli.Call) error {
+	debug.SetGCPercent(300) // a script has a small heap and much garbage
 	o := c.Options("[-c COMMAND | FILE] [ARG...]", "sh -c 'ls *.log | wc -l'\nsh -eu script.sh first second")
 	if len(c.Args) == 2 && c.Args[0] == "--resume" {
 		code, err := shell.Resume(c.Args[1], config(c, nil))

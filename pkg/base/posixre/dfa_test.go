@@ -76,3 +76,19 @@ func TestAnInlineFlagFoldsTheLiteral(t *testing.T) {
 		t.Errorf("no match: %v", err)
 	}
 }
+
+func TestALookbehindAtTheStartSkipsNoMatch(t *testing.T) {
+	for pattern, want := range map[string][][]int{
+		`(?<=id=)\d+`:   {{3, 5}, {16, 17}},
+		`(?<=id=)\d+|x`: {{3, 5}, {9, 10}, {16, 17}},
+		`(?<!id=)\d`:    {{4, 5}, {11, 12}},
+	} {
+		re, err := Compile(pattern, Perl)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := re.Spans([]byte("id=12 id=x 7 id=3"), -1); !sameSpans(got, want) {
+			t.Errorf("%s: %v, want %v", pattern, got, want)
+		}
+	}
+}

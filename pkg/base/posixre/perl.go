@@ -122,6 +122,19 @@ func longest(tree *syntax.Regexp) (n int) {
 	return min(max(n, 1), unbounded)
 }
 
+// textBehind returns the text of a lookbehind such as (?<=id=) at the start of the expression, or nil.
+func (re *Regexp) textBehind() []byte {
+	prefix, _ := re.exact.Prefix()
+	if !strings.HasPrefix(prefix, string(rune(markAround))) {
+		return nil
+	}
+	first := re.arounds[0]
+	if !first.isBehind || first.isNegated || first.re.loose.Op != syntax.OpLiteral {
+		return nil
+	}
+	return first.re.literal
+}
+
 func (a lookaround) holds(text []byte, pos int) bool { return a.matches(text, pos) != a.isNegated }
 
 // matches needs no lock, because only the expression that has the lookaround can reach it.

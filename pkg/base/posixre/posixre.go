@@ -42,8 +42,9 @@ type Regexp struct {
 	perl    bool
 	fold    bool
 	literal []byte
-	plain   bool  // the literal is all there is
-	list    *list // if set, it does all matching
+	plain   bool   // the literal is all there is
+	behind  []byte // stands right before every match, by a lookbehind at the pattern's start
+	list    *list  // if set, it does all matching
 
 	withGroups func() *regexp.Regexp // loose, compiled at the first call
 
@@ -106,8 +107,11 @@ func compileAlternatives(patterns []string, flags Flags) (*Regexp, error) {
 	if err != nil {
 		return nil, err
 	}
-	re.exact, err = syntax.Compile(tree.Simplify())
-	return re, err
+	if re.exact, err = syntax.Compile(tree.Simplify()); err != nil {
+		return nil, err
+	}
+	re.behind = re.textBehind()
+	return re, nil
 }
 
 // reason leaves out the translated pattern, which nobody has typed.

@@ -99,6 +99,14 @@ func (re *Regexp) find(text []byte, pos int) []int {
 	}
 	m.reset(re, text, start)
 	for ; start <= len(text); start += width(text, start) {
+		if len(re.behind) > 0 {
+			from := max(start-len(re.behind), 0)
+			at := bytes.Index(text[from:], re.behind)
+			if at < 0 {
+				return nil
+			}
+			start = from + at + len(re.behind)
+		}
 		if m.at(start) {
 			return m.best
 		}

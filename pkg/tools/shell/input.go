@@ -34,7 +34,8 @@ func (in *input) next() (b byte, ok bool) {
 }
 
 func (in *input) fill() bool {
-	if in.waiting == 0 && !in.await() {
+	neverWaits := in.canSeek && in.deadline.IsZero()
+	if in.waiting == 0 && !neverWaits && !in.await() {
 		return false
 	}
 	in.waiting = max(in.waiting-1, 0)

@@ -2,89 +2,98 @@ package jq
 
 import (
 	"encoding/json"
+	"encoding/json/jsontext"
+	"errors"
 	"fmt"
 	"io"
+	"slices"
 )
 
 // A Decoder reads values one after another.
 type Decoder struct {
-	json  *json.Decoder
+	json  *jsontext.Decoder
 	order *Order
+	// lastKeys has the keys of the latest object at each depth. The next one mostly has the same, and shares their memory.
+	lastKeys [][]string
 }
 
 // NewDecoder returns a Decoder that tells order of the objects it reads.
 func NewDecoder(r io.Reader, order *Order) *Decoder {
-	d := json.NewDecoder(r)
-	d.UseNumber()
-	return &Decoder{d, order}
+	return &Decoder{json: jsontext.NewDecoder(r, jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true)), order: order}
 }
 
 // Decode returns the next value, and io.EOF when there is none.
 func (d *Decoder) Decode() (any, error) {
-	return d.value(0)
+	value, err := d.value()
+	syntax, isSyntax := errors.AsType[*jsontext.SyntacticError](err)
+	switch {
+	case errors.Is(err, io.ErrUnexpectedEOF):
+		return nil, errors.New("unexpected end of JSON input")
+	case isSyntax:
+		return nil, fmt.Errorf("%w, at byte %d", syntax.Err, syntax.ByteOffset+1)
+	}
+	return value, err
 }
 
-const deepest = 10000 // levels, as in encoding/json and jq
-
-func (d *Decoder) value(depth int) (any, error) {
-	token, err := d.json.Token()
+func (d *Decoder) value() (any, error) {
+	token, err := d.json.ReadToken() // which allows 10,000 levels, as jq does
 	if err != nil {
-		if depth > 0 && err == io.EOF {
-			err = io.ErrUnexpectedEOF
-		}
 		return nil, err
 	}
-	if depth > deepest {
-		return nil, fmt.Errorf("it has more than %d levels", deepest)
+	switch token.Kind() {
+	case '[':
+		return d.list()
+	case '{':
+		return d.object()
+	case '"':
+		return token.String(), nil
+	case '0':
+		return json.Number(token.String()), nil
+	case 'n':
+		return nil, nil
 	}
-	switch token {
-	case json.Delim('['):
-		list := []any{}
-		for d.json.More() {
-			item, err := d.value(depth + 1)
-			if err != nil {
-				return nil, err
-			}
-			list = append(list, item)
-		}
-		return list, d.end()
-	case json.Delim('{'):
-		value, keys := map[string]any{}, []string(nil)
-		for d.json.More() {
-			token, err := d.inner()
-			if err != nil {
-				return nil, err
-			}
-			key, ok := token.(string)
-			if !ok {
-				return nil, fmt.Errorf("an object key is not a string: %v", token)
-			}
-			item, err := d.value(depth + 1)
-			if err != nil {
-				return nil, err
-			}
-			if _, twice := value[key]; !twice {
-				keys = append(keys, key)
-			}
-			value[key] = item
-		}
-		d.order.Note(value, keys)
-		return value, d.end()
-	}
-	return token, nil
+	return token.Bool(), nil
 }
 
-// end reads the delimiter behind a list or an object.
-func (d *Decoder) end() error {
-	_, err := d.inner()
-	return err
+func (d *Decoder) list() ([]any, error) {
+	list := []any{}
+	for d.json.PeekKind() != ']' {
+		item, err := d.value()
+		if err != nil {
+			return nil, err
+		}
+		list = append(list, item)
+	}
+	_, err := d.json.ReadToken()
+	return list, err
 }
 
-// inner reads a token that has to be there.
-func (d *Decoder) inner() (json.Token, error) {
-	token, err := d.json.Token()
-	if err == io.EOF {
-		err = io.ErrUnexpectedEOF
+func (d *Decoder) object() (map[string]any, error) {
+	depth := d.json.StackDepth()
+	for len(d.lastKeys) <= depth {
+		d.lastKeys = append(d.lastKeys, nil)
 	}
-	return token, err
+	value, last, keys := map[string]any{}, d.lastKeys[depth], make([]string, 0, 16)
+	for d.json.PeekKind() != '}' {
+		token, err := d.json.ReadToken()
+		if err != nil {
+			return nil, err
+		}
+		key := token.String()
+		if len(keys) < len(last) && last[len(keys)] == key {
+			key = last[len(keys)]
+		}
+		if _, twice := value[key]; !twice {
+			keys = append(keys, key)
+		}
+		if value[key], err = d.value(); err != nil {
+			return nil, err
+		}
+	}
+	if !slices.Equal(keys, last) {
+		d.lastKeys[depth] = append(make([]string, 0, len(keys)), keys...)
+	}
+	d.order.Note(value, d.lastKeys[depth])
+	_, err := d.json.ReadToken()
+	return value, err
 }
