@@ -18,9 +18,9 @@ type Ancestor struct {
 
 // A Recovery is the value of layout.Recovery. It says which saved cluster this one came from.
 type Recovery struct {
-	Cluster  string    `json:"cluster"`  // its ID
-	Snapshot string    `json:"snapshot"` // the whole ID
-	Time     time.Time `json:"time"`
+	Cluster  string    `json:"cluster,omitempty"`  // its ID
+	Snapshot string    `json:"snapshot,omitempty"` // the whole ID
+	Time     time.Time `json:"time,omitzero"`
 	// Replaces has that cluster, and all its ancestors.
 	Replaces []Ancestor `json:"replaces,omitempty"`
 	// IsRehearsal says that the saved cluster may still run, so that this one must have no effect outside.

@@ -234,3 +234,13 @@ func TestADumpIsLoadedWithTheCommandThatItsFileGaveForTheClustersBackups(t *test
 	c.succeed(restore)
 	require.Equal(t, []string{"load"}, c.fetches[0].Services[0].Tasks().Backup.Restore)
 }
+
+func TestARenamedServiceIsOfferedTheSnapshotOfItsFormerName(t *testing.T) {
+	c := newShop(t)
+	model := c.snapshots[0]
+	c.locked(func() { c.snapshots = nil })
+	c.addSnapshot(model, "former", []int{1}, "postgres")
+	c.fail(restoreOf(""), "if it was named postgres before, run 'appctl restore -p shop db --snapshot former'")
+	c.succeed(restoreOf("former", "db"))
+	require.Equal(t, []int{1}, c.view().Rows)
+}

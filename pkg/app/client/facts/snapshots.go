@@ -208,11 +208,18 @@ func (r *restoration) listSnapshots(ctx context.Context) (map[string][]transfer.
 		owner := transfer.Owner{Group: r.owner(), Service: e.Name}
 		hasNone := len(found) == 0 || r.Snapshot == "" && len(owner.Complete(found)) == 0
 		none := fmt.Errorf("the repository has no snapshot that is complete and has the names %s/%s; %s", r.owner(), e.Name, adviseOnSnapshots)
+		former := r.offerFormer(e.Name, all)
+		if former != "" {
+			none = fmt.Errorf("service %s has no snapshot%s", e.Name, former)
+		}
 		switch {
 		case err != nil:
 		case hasNone && r.mayLeaveOut(e.Name):
 			lack = none
 			r.leaveOut(e.Name, "has no snapshot")
+			if former != "" {
+				r.notef("%v", none)
+			}
 		case len(found) == 0:
 			err = fmt.Errorf("service %s has no snapshot", e.Name)
 		case hasNone:
@@ -233,6 +240,17 @@ func (r *restoration) listSnapshots(ctx context.Context) (map[string][]transfer.
 	}
 	const format = "%w; nothing has changed; to restore the others, run %s with the same options"
 	return nil, fmt.Errorf(format, failure, r.choice().Quote(others...))
+}
+
+// offerFormer continues a sentence about a service without snapshots. Only the operator knows whether it has been renamed.
+func (r *restoration) offerFormer(name string, all []transfer.Snapshot) string {
+	p := r.saved()
+	orphans := plan.Definitions{Application: r.owner(), Services: p.Services}.Orphans(p.Services[p.Index(name)], all)
+	if len(orphans) == 0 {
+		return ""
+	}
+	last := orphans[len(orphans)-1]
+	return fmt.Sprintf("; if it was named %s before, run %s", last.Service(), r.choice().Quote(name, "--snapshot", fmt.Sprintf("%.8s", last.ID)))
 }
 
 func (r *restoration) checkDirectory(ctx context.Context, e project.Entry, found []transfer.Snapshot, failure error) error {

@@ -146,13 +146,16 @@ func (r *GroupRecovery) checkListings(lost LostCluster, s project.Service, hasSn
 	}
 }
 
-// orphansFor returns the snapshots of the application's former services that a service may continue under a new name.
 func (r *GroupRecovery) orphansFor(lost LostCluster, s project.Service) []transfer.Snapshot {
-	all := lost.Listings[r.listingsOf(s)[0]].Snapshots
+	return Definitions{Application: r.Name, Services: r.services}.Orphans(s, lost.Listings[r.listingsOf(s)[0]].Snapshots)
+}
+
+// Orphans returns the snapshots of the application's former services that a service may continue under a new name.
+func (d Definitions) Orphans(s project.Service, all []transfer.Snapshot) []transfer.Snapshot {
 	return slices.DeleteFunc(slices.Clone(all), func(old transfer.Snapshot) bool {
-		isOfService := old.Tag(transfer.DumpOfTag) == "" && old.Group == r.Name && !old.IsIncomplete()
+		isOfService := old.Tag(transfer.DumpOfTag) == "" && old.Group == d.Application && !old.IsIncomplete()
 		fits := overlaps(old.Targets(), s.WritableTargets()) || old.HasDump() && len(old.Targets()) == 0
-		return !isOfService || !fits || slices.Contains(project.NamesOf(r.services), old.Service())
+		return !isOfService || !fits || slices.Contains(project.NamesOf(d.Services), old.Service())
 	})
 }
 

@@ -42,9 +42,7 @@ func (r *GroupRecovery) chooseData(lost LostCluster, to Successor) {
 	r.services = project.Inherit(r.Name, r.services, &lost.Backups, r.Writers...)
 	r.chooseBackup(lost, to)
 	if slices.ContainsFunc(r.Sources, func(from DataSource) bool { return from.Time.Before(r.Revision.Time) && from.IsOutdated }) {
-		const format = "its data is older than its definitions of %s, which start on that data as they did then: the migrations that have changed run, " +
-			"and a database with another image or account may be loaded from its dump, which is older than the files"
-		r.notef(format, r.Revision.Time.UTC().Format(time.RFC3339))
+		r.notef("its data is older than its definitions of %s, so the migrations that have changed run%s", r.Revision.Time.UTC().Format(time.RFC3339), r.riskOfDump())
 	}
 }
 
@@ -203,4 +201,12 @@ func (r *GroupRecovery) oldest() time.Time {
 		return time.Time{}
 	}
 	return slices.MinFunc(r.Sources, func(a, b DataSource) int { return a.Time.Compare(b.Time) }).Time
+}
+
+// riskOfDump continues the note about later definitions, for an application with a database.
+func (r *GroupRecovery) riskOfDump() string {
+	if !slices.ContainsFunc(r.Sources, func(from DataSource) bool { return from.HasDump() || len(from.Dumps) > 0 }) {
+		return ""
+	}
+	return "; a database with another image or account may be loaded from its dump, which is older than the files"
 }

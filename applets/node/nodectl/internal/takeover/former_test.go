@@ -97,6 +97,28 @@ func TestBackupsThatTheServerItselfServesAreRefused(t *testing.T) {
 	}
 }
 
+func TestAllBackupsOutlastAnInstallation(t *testing.T) {
+	erased, unreadable := errors.New("it would be erased"), errors.New("wrong password")
+	keeps := func(repository string) error {
+		return map[string]error{"/erased": erased, "/none": errNoDirectory}[repository]
+	}
+	for _, c := range []struct {
+		destination   string
+		own           []string
+		failure, want error
+	}{
+		{"/kept", []string{"/none", "/kept"}, nil, nil},
+		{"/erased", nil, nil, erased},
+		{"/none", nil, nil, errNoDirectory},
+		{"/kept", []string{"/none", "/erased"}, nil, erased},
+		{"/kept", nil, unreadable, unreadable},
+	} {
+		i := Installation{Backups: c.destination, Examine: func(Login) (string, []string, error) { return "lost", c.own, c.failure }}
+		_, err := i.checkBackups(Login{}, keeps)
+		require.Equal(t, c.want, err, "%+v", c)
+	}
+}
+
 func TestAServerIsExaminedBeforeAnythingChanges(t *testing.T) {
 	r := newRented(t)
 	r.sh("mkdir -p srv/backups")

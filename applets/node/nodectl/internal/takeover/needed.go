@@ -25,9 +25,9 @@ type place struct {
 	Exists bool
 }
 
-// examine refuses an order that would erase backups, or after which the node would not find them.
-func (i *Installation) examine(ctx context.Context, old Login, o order) (hostname string, err error) {
-	if err := o.keeps(ctx, old, i.Host, i.Backups); err != nil {
+// checkBackups examines the old system, and fails unless all repositories outlast the installation. keeps tells that of one.
+func (i *Installation) checkBackups(old Login, keeps func(repository string) error) (hostname string, err error) {
+	if err := keeps(i.Backups); err != nil {
 		return "", err
 	}
 	hostname, repositories, err := i.Examine(old)
@@ -35,7 +35,7 @@ func (i *Installation) examine(ctx context.Context, old Login, o order) (hostnam
 		return "", err
 	}
 	for _, repository := range repositories {
-		err := o.keeps(ctx, old, i.Host, repository)
+		err := keeps(repository)
 		if err != nil && !errors.Is(err, errNoDirectory) { // the plan of the recovery has said that
 			return "", err
 		}

@@ -187,7 +187,7 @@ func (i *Installation) load(ctx context.Context, old Login) (o order, err error)
 		return o, err
 	}
 	if i.Backups != "" {
-		o.Hostname, err = i.examine(ctx, old, o)
+		o.Hostname, err = i.checkBackups(old, func(repository string) error { return o.keeps(ctx, old, i.Host, repository) })
 		if err != nil {
 			return o, err
 		}
