@@ -131,7 +131,7 @@ func (a *verbs) dataCommands() []*ucli.Command {
 	pull := &ucli.BoolFlag{Name: "pull", Usage: "with --deploy: resolve all tags again, also for services that have data"}
 	return []*ucli.Command{{
 		Name: "move", ArgsUsage: "[SERVICE...]", Usage: "Move the application, or some services, with the data to another node", Description: "appctl move --to node2",
-		Flags: appverb.ChangeFlags("to", "share-data", "split-data"), Action: a.Action(apps.Move),
+		Flags: appverb.ChangeFlags("to", "share-data", "split-data", "empty-volumes"), Action: a.Action(apps.Move),
 	}, {
 		Name: "backup", ArgsUsage: "[SERVICE...]", Usage: "Back up the data now", Description: "appctl backup",
 		Flags: appverb.ChangeFlags("accept-size", "repair"), Action: a.Action(apps.BackUp),

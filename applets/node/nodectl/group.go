@@ -67,7 +67,7 @@ func groupCommands(call *cli.Call, applets cli.Table) []*ucli.Command {
 			verb("rename", "NAME NEW-NAME", "Stop a Compose group, and start it with its data under another name", "sudo nodectl group rename shop store -f compose.yaml",
 				g.rename, appverb.ChangeFlags(append(slices.Clone(files), "no-backup")...)),
 			verb("move", "NAME SERVICE...", "Move Compose services with their data to another node", "sudo nodectl group move shop db --to node2",
-				g.Action(apps.Move), appverb.ChangeFlags("to", "share-data", "split-data")),
+				g.Action(apps.Move), appverb.ChangeFlags("to", "empty-volumes", "share-data", "split-data")),
 			verb("backup", "NAME [SERVICE...]", "Back up the data of Compose services now", "sudo nodectl group backup shop", g.Action(apps.BackUp), appverb.ChangeFlags("accept-size", "repair")),
 			verb("snapshots", "NAME [SERVICE...]", "List the backups of Compose services", "sudo nodectl group snapshots shop db", g.snapshots, appverb.Flags(files...), ctl.FormatFlag()),
 			verb("restore", "NAME [SERVICE...]", "Bring Compose services back from a backup, and keep what that replaces",

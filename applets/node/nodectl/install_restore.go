@@ -37,6 +37,7 @@ func recoveryFlags() []ucli.Flag {
 		&ucli.StringFlag{Name: "snapshot", Usage: "with --restore: take the saved cluster with this `ID` (default: the newest)"},
 		&ucli.GenericFlag{Name: "data-from", Value: new(repeated.Values), Usage: "with --restore: take an application's data from its snapshot `ID`, or from the backup APPLICATION/NUMBER; may be repeated"},
 		&ucli.GenericFlag{Name: "empty-volumes", Value: new(repeated.Values), Usage: "with --restore: start `APPLICATION[/SERVICE]` without the data that has no backup; may be repeated"},
+		withoutDiskFlag("--restore"),
 	}, restoreAccess().Flags()...)
 }
 
@@ -223,11 +224,12 @@ func (r *restoreVerb) examine(server takeover.Login, ownContext string) error {
 		Node: r.name, Architecture: architecture.Go(), IsRehearsal: r.wanted.IsRehearsal,
 		EmptyVolumes: repeated.Of(r.ctx, "empty-volumes"), DataFrom: repeated.Of(r.ctx, "data-from"),
 	}
+	withoutDisks := repeated.Of(r.ctx, "without-disk")
 	if ownContext == "" {
-		r.procedure, err = apps.PlanRestore(r.saved, options, answering)
+		r.procedure, err = apps.PlanRestore(r.saved, options, answering, withoutDisks...)
 	} else {
 		err = r.withClient(ownContext, func(client *apps.Client) (err error) {
-			r.procedure, err = client.PlanRestore(r.ctx.Context, r.saved, options, answering)
+			r.procedure, err = client.PlanRestore(r.ctx.Context, r.saved, options, answering, withoutDisks...)
 			return err
 		})
 	}
@@ -296,7 +298,7 @@ func (r *restoreVerb) showPlan() error {
 		return err
 	}
 	r.say("")
-	for _, note := range r.procedure.Recovery.Notes() {
+	for _, note := range slices.Concat(r.procedure.Recovery.Notes(), r.procedure.Plan.Notes) {
 		r.say(note)
 	}
 	return nil

@@ -33,7 +33,8 @@ func replaceCommand(c *cli.Call, applets cli.Table) *ucli.Command {
 		&ucli.BoolFlag{Name: "dry-run", Usage: "only print the plan, with its risks"},
 		&ucli.BoolFlag{Name: "yes", Aliases: []string{"y"}, Usage: "ask no questions; a node that still has services or data stays all the same"},
 		&ucli.BoolFlag{Name: "lost", Usage: "OLD is gone for good: restore its applications from their backups"},
-		&ucli.GenericFlag{Name: "empty-volumes", Value: new(repeated.Values), Usage: "with --lost, start `APPLICATION[/SERVICE]` without the data that no backup has; may be repeated"},
+		&ucli.GenericFlag{Name: "empty-volumes", Value: new(repeated.Values), Usage: "start `APPLICATION[/SERVICE]` without the data that is in no mount or, with --lost, in no backup; may be repeated"},
+		withoutDiskFlag("--lost"),
 		&ucli.DurationFlag{Name: "dns-timeout", Value: 2 * time.Hour, Usage: "wait for up to `DURATION` until the domains lead to NEW, and their TTL has passed"},
 		&ucli.BoolFlag{Name: "skip-dns", Usage: "do not look at DNS, because no visitor reaches OLD any more"},
 	}
@@ -51,6 +52,12 @@ func replaceCommand(c *cli.Call, applets cli.Table) *ucli.Command {
 			return v.run()
 		},
 	}
+}
+
+// withoutDiskFlag takes the option that makes a command a recovery.
+func withoutDiskFlag(option string) ucli.Flag {
+	usage := "with " + option + ": restore the data of the lost disk at `MOUNTPOINT` although nothing is mounted there; may be repeated"
+	return &ucli.GenericFlag{Name: "without-disk", Value: new(repeated.Values), Usage: usage}
 }
 
 // A replaceVerb is the apps.Workstation of a replacement.
@@ -74,6 +81,7 @@ func (v *replaceVerb) readRequest() error {
 	}
 	r := apps.Replacement{Old: ctx.Args().Get(0), New: ctx.Args().Get(1), DryRun: ctx.Bool("dry-run"), Yes: ctx.Bool("yes"), Inspect: v.inspectEngine}
 	r.GivenUp, r.SkipsDNS, r.DNSPatience = repeated.Of(ctx, "empty-volumes"), ctx.Bool("skip-dns"), ctx.Duration("dns-timeout")
+	r.WithoutDisks = repeated.Of(ctx, "without-disk")
 	r.IsPending = strings.ContainsAny(r.New, "@.:") // so that a mistyped name of a node erases no server
 	v.request = r
 	if err := registry.CheckName(r.Old); err != nil {
@@ -87,8 +95,8 @@ func (v *replaceVerb) readRequest() error {
 			return cli.Usagef("--%s is for a server to install, and %s names a node; write a server as USER@HOST", option, r.New)
 		}
 	}
-	if ctx.IsSet("empty-volumes") && !ctx.Bool("lost") {
-		return cli.Usagef("--empty-volumes needs --lost")
+	if ctx.IsSet("without-disk") && !ctx.Bool("lost") {
+		return cli.Usagef("--without-disk needs --lost")
 	}
 	if err := ctl.Exclusive(ctx, "lost", "skip-dns", "dns-timeout"); err != nil {
 		return err

@@ -17,6 +17,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/model/datarecord"
 	"github.com/corebox-os/corebox/pkg/model/labels"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -106,6 +107,8 @@ type Group struct {
 	Passwords map[string][]byte `json:"passwords,omitempty"`
 	// Blobs has the digests of the built images and of the archives of files, sorted.
 	Blobs []string `json:"blobs,omitempty"`
+	// Places has the records of its data. Release 0.8.0 has saved none.
+	Places datarecord.Group `json:"places,omitempty"`
 	// Images has the images from registries, as far as the snapshot has them.
 	Images []Image `json:"images,omitempty"`
 

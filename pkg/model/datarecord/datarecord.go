@@ -5,6 +5,7 @@ package datarecord
 
 import (
 	"maps"
+	"path"
 	"slices"
 )
 
@@ -32,6 +33,11 @@ type Place struct {
 
 // IsOwed reports whether the data has yet to come back.
 func (p Place) IsOwed() bool { return p.State != Present }
+
+// IsOnDataDisk reports whether the place is on another file system than the two that every node has.
+func (p Place) IsOnDataDisk() bool {
+	return p.MountPoint != "" && p.MountPoint != "/" && p.MountPoint != "/var"
+}
 
 // A Service is the record of one service's places. Its slice is never changed in place.
 type Service struct {
@@ -81,17 +87,53 @@ func (s Service) Public(redact func(string) string) Service {
 // A Group has the records of an application, by service.
 type Group map[string]Service
 
+// Disks returns the mount points of the data disks that have any of the places, sorted.
+func (g Group) Disks() (points []string) {
+	for _, s := range g {
+		for _, p := range s.Places {
+			if p.IsOnDataDisk() {
+				points = append(points, p.MountPoint)
+			}
+		}
+	}
+	return slices.Compact(slices.Sorted(slices.Values(points)))
+}
+
+// WithoutDisks returns debts that can be paid although nothing is mounted at some mount points.
+func (g Group) WithoutDisks(points []string) Group {
+	next := Group{}
+	for name, s := range g {
+		s.Places = slices.Clone(s.Places)
+		for i, p := range s.Places {
+			if slices.ContainsFunc(points, func(point string) bool { return path.Clean(point) == p.MountPoint }) {
+				s.Places[i].MountPoint = ""
+			}
+		}
+		next[name] = s
+	}
+	return next
+}
+
 // Groups are the records of several applications, by name: all that one node has, or all debts of a cluster.
 type Groups map[string]Group
 
 // Unpaid returns the debts of an application that no node has paid. It takes the records of all nodes.
 func Unpaid(application string, debts Group, byNode map[string]Groups) Group {
 	unpaid := maps.Clone(debts)
-	for _, groups := range byNode {
-		maps.DeleteFunc(unpaid, func(service string, debt Service) bool {
-			record := groups[application][service]
-			return record.Loss == debt.Loss && !record.Owes()
-		})
-	}
+	maps.DeleteFunc(unpaid, func(service string, debt Service) bool {
+		return slices.Contains(Paid(application, debt.Loss, byNode), service)
+	})
 	return unpaid
+}
+
+// Paid names the services of an application for which some node has settled a loss.
+func Paid(application, loss string, byNode map[string]Groups) (services []string) {
+	for _, groups := range byNode {
+		for name, record := range groups[application] {
+			if record.Loss == loss && !record.Owes() {
+				services = append(services, name)
+			}
+		}
+	}
+	return services
 }

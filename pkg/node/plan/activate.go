@@ -196,6 +196,9 @@ func (a *activation) unit(c change.Change) {
 		a.enabled = append(a.enabled, name)
 		target, _, _ := strings.Cut(parent, ".target.")
 		a.mounts = a.mounts || target == "local-fs" || target == "swap"
+		if target == "local-fs" && path.Ext(name) == ".mount" { // so that a trial watches it
+			a.start = append(a.start, name)
+		}
 		if slices.Contains(strings.Fields("default corebox multi-user basic sysinit sockets timers paths remote-fs network-online"), target) && !strings.Contains(name, "@.") {
 			a.start = append(a.start, name)
 		}

@@ -27,6 +27,7 @@ type unit struct {
 	restarts                       int      // by systemd, since it was last started by hand
 	queued                         bool     // it has a job
 	mayRest                        bool     // a condition or a lock keeps it from running, or a socket or timer starts it on demand
+	isOptional                     bool     // its own condition has skipped it, or it is mounted on demand
 	standsBy                       bool     // the node does not hold its lock
 	dependents                     []string // stop and restart with it
 }
@@ -37,7 +38,7 @@ func (n *Node) units(names []string) (units []unit, err error) {
 	if len(names) == 0 || n.Output == nil {
 		return nil, nil
 	}
-	text, err := n.Output(slices.Concat([]string{"systemctl", "show", "--property=Id,LoadState,ActiveState,SubState,Result,Type,InvocationID,NRestarts,Job,ConditionResult,TriggeredBy,RequiredBy,BoundBy,ConsistsOf,DropInPaths", "--"}, names)...)
+	text, err := n.Output(slices.Concat([]string{"systemctl", "show", "--property=Id,LoadState,ActiveState,SubState,Result,Type,InvocationID,NRestarts,Job,ConditionResult,ConditionTimestampMonotonic,TriggeredBy,RequiredBy,BoundBy,ConsistsOf,DropInPaths", "--"}, names)...)
 	for block := range strings.SplitSeq(strings.TrimSpace(text), "\n\n") {
 		p := map[string]string{}
 		for line := range strings.Lines(block) {
@@ -45,11 +46,13 @@ func (n *Node) units(names []string) (units []unit, err error) {
 			p[key] = value
 		}
 		hasLock := strings.Contains(p["DropInPaths"], "/"+lockfile.DropIn)
-		restarts, _ := strconv.Atoi(p["NRestarts"]) // only a service has that
+		wasSkipped := p["ConditionResult"] == "no" && p["ConditionTimestampMonotonic"] != "0" // otherwise nothing has tested it
+		restarts, _ := strconv.Atoi(p["NRestarts"])                                           // only a service has that
 		if p["Id"] != "" {
 			units = append(units, unit{
 				name: p["Id"], load: p["LoadState"], state: p["ActiveState"], sub: p["SubState"], result: p["Result"], kind: p["Type"],
 				invocation: p["InvocationID"], restarts: restarts, queued: p["Job"] != "", mayRest: p["ConditionResult"] == "no" || p["TriggeredBy"] != "" || hasLock,
+				isOptional: wasSkipped || p["TriggeredBy"] != "",
 				standsBy:   project.UnitStandsBy(n.Root, p["DropInPaths"]),
 				dependents: strings.Fields(p["RequiredBy"] + " " + p["BoundBy"] + " " + p["ConsistsOf"]),
 			})
@@ -87,6 +90,8 @@ func (u unit) problem(ranBefore bool) (final bool, problem error) {
 		return true, fmt.Errorf("%s failed (%s)", u.name, u.result)
 	case u.load == "bad-setting", u.load == "error":
 		return true, fmt.Errorf("%s cannot be loaded (%s)", u.name, u.load)
+	case strings.HasSuffix(u.name, ".mount") && u.state == "inactive" && !u.isOptional: // a missing device or a failed assertion leaves it so
+		return true, fmt.Errorf("%s is not mounted", u.name)
 	case ranBefore && u.state == "inactive" && u.load == "loaded" && u.kind != "oneshot" && !u.mayRest:
 		return true, fmt.Errorf("%s no longer runs", u.name)
 	}

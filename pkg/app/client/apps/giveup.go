@@ -11,5 +11,8 @@ func (c *Client) GiveUp(ctx context.Context, i Intent) (wasPending bool, err err
 		return wasPending, nil
 	}
 	j.EndPending(i.Application)
-	return true, c.runner().WriteJournal(ctx, &j)
+	if err := c.runner().WriteJournal(ctx, &j); err != nil {
+		return true, err
+	}
+	return true, c.runner().Forgive(ctx, i.Application)
 }

@@ -131,6 +131,7 @@ func (p *Procedure) planLost(ctx context.Context) (err error) {
 
 func (p *Procedure) planLostFrom(ctx context.Context, groups *catalog.Catalog) {
 	f := succession.LostFacts{Survey: p.survey, GivenUp: p.request.GivenUp, Now: time.Now(), Services: map[string][]string{}}
+	f.WithoutDisks, f.Records = p.request.WithoutDisks, groups.Places[p.Old.Name]
 	if p.request.IsPending {
 		f.Server = p.request.New
 	}

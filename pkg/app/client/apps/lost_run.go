@@ -1,12 +1,14 @@
 package apps
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"github.com/corebox-os/corebox/pkg/app/client/catalog"
 	"github.com/corebox-os/corebox/pkg/app/client/facts"
@@ -17,6 +19,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/saved"
 	"github.com/corebox-os/corebox/pkg/app/store/blobstore"
 	"github.com/corebox-os/corebox/pkg/app/transfer"
+	"github.com/corebox-os/corebox/pkg/model/datarecord"
 )
 
 // This file brings one application of a lost node back.
@@ -122,4 +125,22 @@ func (c *Client) loadSavedBlobs(ctx context.Context, name, replica string, diges
 		}
 	}
 	return err
+}
+
+// noteRecovered believes a step that has succeeded only if the nodes' records say that no data is owed.
+func (p *Procedure) noteRecovered(ctx context.Context, result *succession.Result) error {
+	c := p.client
+	if err := cmp.Or(ctx.Err(), c.groups().Refresh(ctx)); err != nil {
+		return err
+	}
+	if unpaid := c.groups().Unpaid(result.Name); result.Failure == nil && len(unpaid) > 0 {
+		result.Failure = c.stillOwed(result.Name, unpaid)
+	}
+	result.IsBack = result.Failure == nil
+	return nil
+}
+
+func (c *Client) stillOwed(name string, unpaid datarecord.Group) error {
+	services := strings.Join(slices.Sorted(maps.Keys(unpaid)), ", ")
+	return fmt.Errorf("no node has recorded the data of %s as present; see %s", services, c.Words.Quote("status", name))
 }

@@ -41,6 +41,7 @@ type node struct {
 	staged     *swap             // waits for the trial of its document
 	swapped    *swap             // a revert takes it back
 	hold       struct{ group, move string }
+	nodeRecords
 }
 
 type assignment struct {
@@ -105,8 +106,8 @@ func (n *node) plan(group string, next container) (step project.Step, refusal st
 	d := decode(next.Service)
 	data := n.volumes[d.Volume]
 	step.Data = []project.Data{{Name: next.Data[0], Written: len(data.Rows) > 0}}
-	if next.consent.Arriving {
-		return step, ""
+	if refusal := n.refusalOfDebt(group, next); refusal != "" || next.consent.Arriving {
+		return step, refusal
 	}
 	if len(data.Rows) > 0 && data.Image != d.Image && next.keepsRunning() {
 		step.Irreversible = "it has data"
@@ -144,6 +145,9 @@ func (n *node) machine(ctx context.Context, r follower.Request) (reply follower.
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for _, d := range r.Trial.Documents {
+		if err := n.readDebts(ctx); err != nil {
+			return reply, err
+		}
 		next, err := n.assign(ctx, d.Group, d.Digest, d.Text)
 		if err != nil {
 			return reply, err
@@ -158,6 +162,8 @@ func (n *node) machine(ctx context.Context, r follower.Request) (reply follower.
 		if r.Verb == follower.Revert {
 			n.swapBack(group, before)
 			n.apply(group, before)
+		} else if err := n.publishRecords(ctx, group); err != nil {
+			return reply, err
 		}
 		if db, exists := n.groups[group].services["db"]; exists {
 			n.lastVolume = decode(db.Service).Volume
@@ -331,7 +337,7 @@ func (c *cluster) Call(ctx context.Context, target registry.Node, r Request, eac
 	switch path.Base(address.Path) {
 	case "foresee":
 		var o project.Outline
-		err = json.Unmarshal(r.Body, &o)
+		err = errors.Join(json.Unmarshal(r.Body, &o), n.readDebts(ctx))
 		for _, line := range n.foresee(group, o) {
 			each(encode(line))
 		}

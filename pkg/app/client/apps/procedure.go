@@ -54,9 +54,10 @@ type Procedure struct {
 
 	// These are for a saved cluster.
 
-	from      *SavedCluster
-	options   RecoveryOptions
-	answering []string
+	from         *SavedCluster
+	options      RecoveryOptions
+	answering    []string
+	withoutDisks []string // see succession.RestoreFacts
 }
 
 // Installed takes the name of the node that the server has become.
@@ -127,6 +128,8 @@ func (p *Procedure) takeAll(ctx context.Context, w Workstation, stage succession
 func (p *Procedure) take(ctx context.Context, step succession.Step) error {
 	c := p.client
 	switch step.Action {
+	case succession.Owe:
+		return c.runner().Owe(ctx, step.Debts)
 	case succession.WriteJournal:
 		return p.writeJournal(ctx)
 	case succession.CloseJournal:
@@ -184,8 +187,7 @@ func (p *Procedure) takeForGroup(ctx context.Context, step succession.Step) erro
 		return p.noteRestored(ctx, result)
 	case succession.RecoverStranded:
 		result.Failure = p.recoverStranded(ctx, step)
-		result.IsBack = result.Failure == nil
-		return cmp.Or(ctx.Err(), p.client.groups().Refresh(ctx))
+		return p.noteRecovered(ctx, result)
 	case succession.StartHeld:
 		result.Failure = errors.Join(result.Failure, p.startHeld(ctx, step))
 	case succession.CheckSites:
@@ -206,6 +208,9 @@ func (p *Procedure) noteRestored(ctx context.Context, result *succession.Result)
 		return err
 	}
 	result.IsBack, result.WasStored = p.readGroupState(result.Name).IsBack(), len(groups.Groups[result.Name].Revisions) > 0
+	if unpaid := groups.Unpaid(result.Name); !result.IsBack && result.Failure == nil && len(unpaid) > 0 {
+		result.Failure = p.client.stillOwed(result.Name, unpaid)
+	}
 	if !result.IsBack || len(p.Recovery.Find(result.Name).Held) > 0 {
 		return nil
 	}

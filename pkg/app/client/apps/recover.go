@@ -13,23 +13,25 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/saved"
 	"github.com/corebox-os/corebox/pkg/app/transfer"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/model/datarecord"
 )
 
 // This file reads the facts of `nodectl install --restore`.
 
 // PlanRestore makes the plan for a server in no cluster. answering names the places at which the old cluster responds.
 // The caller shows the procedure's Recovery, and then heeds the plan's refusal.
-func PlanRestore(from *SavedCluster, o RecoveryOptions, answering []string) (p *Procedure, err error) {
-	p = &Procedure{from: from, options: o, answering: answering}
+func PlanRestore(from *SavedCluster, o RecoveryOptions, answering []string, withoutDisks ...string) (p *Procedure, err error) {
+	p = &Procedure{from: from, options: o, answering: answering, withoutDisks: withoutDisks}
 	f := p.restoreFacts()
 	f.Recovery, err = from.Plan(RecoveryTarget{Name: o.Node, Architecture: o.Architecture}, o)
+	f.Debts = p.debts(f, f.SavedID)
 	p.Recovery, p.Plan = f.Recovery, succession.MakeRestore(f)
 	return p, err
 }
 
 // PlanRestore is for a cluster that an earlier command has started, and knows what that has brought back.
-func (c *Client) PlanRestore(ctx context.Context, from *SavedCluster, o RecoveryOptions, answering []string) (*Procedure, error) {
-	p := &Procedure{client: c, from: from, options: o, answering: answering}
+func (c *Client) PlanRestore(ctx context.Context, from *SavedCluster, o RecoveryOptions, answering []string, withoutDisks ...string) (*Procedure, error) {
+	p := &Procedure{client: c, from: from, options: o, answering: answering, withoutDisks: withoutDisks}
 	return p, p.planRestore(ctx)
 }
 
@@ -41,10 +43,25 @@ func (c *Client) RecoveryJournal(ctx context.Context) (succession.Journal, error
 }
 
 func (p *Procedure) restoreFacts() succession.RestoreFacts {
+	records := datarecord.Groups{}
+	for name, g := range p.from.Cluster.Groups {
+		records[name] = g.Places
+	}
 	return succession.RestoreFacts{
 		SavedID: p.from.Cluster.ID, SavedTime: p.from.Snapshot.Time, IsRehearsal: p.options.IsRehearsal, Answering: p.answering,
-		Groups: map[string]succession.GroupState{},
+		Groups: map[string]succession.GroupState{}, Records: records, WithoutDisks: p.withoutDisks,
 	}
+}
+
+// debts returns what is owed to the groups that are not back. loss is the ID of the cluster with which the recovery began.
+func (p *Procedure) debts(f succession.RestoreFacts, loss string) datarecord.Groups {
+	all := datarecord.Groups{}
+	for _, g := range f.Recovery.Groups {
+		if state, isKnown := f.Groups[g.Name]; !isKnown || !state.IsBack() {
+			all[g.Name] = f.Recovery.Debts(g, loss, f.Records[g.Name], p.from.Unlisted[g.Name] != nil)
+		}
+	}
+	return all
 }
 
 func (p *Procedure) planRestore(ctx context.Context) (err error) {
@@ -86,6 +103,7 @@ func (p *Procedure) planRestore(ctx context.Context) (err error) {
 			p.journal.Pending = append(p.journal.Pending, g.Name)
 		}
 	}
+	f.Debts = p.debts(f, p.journal.Cluster)
 	p.Recovery, p.Plan = f.Recovery, succession.MakeRestore(f)
 	return nil
 }
@@ -111,7 +129,10 @@ func (p *Procedure) readGroupState(name string) succession.GroupState {
 	now := groups.InEffect(name)
 	selects := func(n registry.Node) bool { return now.For(n.Labels) != "" }
 	state := succession.GroupState{IsPending: p.journal.Revision == 0 || p.journal.IsPending(name), HasRevision: now.Digest != ""}
-	state.HasWorked = slices.ContainsFunc(groups.Groups[name].Revisions, func(r rollout.Revision) bool { return groups.WasDone(name, r) })
+	latest, run := groups.Groups[name].Latest(), groups.Rollouts[name]
+	state.IsRolling = !latest.Is(run.Target) || run.Phase == rollout.Rolling
+	state.IsDeleted = latest.Number > 0 && latest.Digest == ""
+	state.Owes = len(groups.Unpaid(name)) > 0
 	state.IsIdle = state.HasRevision && len(now.Services) == 0 && !slices.ContainsFunc(slices.Collect(maps.Values(groups.Nodes)), selects)
 	return state
 }

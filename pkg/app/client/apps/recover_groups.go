@@ -13,18 +13,19 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/client/succession"
 	"github.com/corebox-os/corebox/pkg/app/saved"
 	"github.com/corebox-os/corebox/pkg/app/transfer"
+	"github.com/corebox-os/corebox/pkg/model/datarecord"
 )
 
 // This file takes the groups of a recovery, each through the plan of any other verb.
 
 func (p *Procedure) restoreGroup(ctx context.Context, step succession.Step) error {
 	c, g := p.client, p.Recovery.Find(step.Group)
-	if state := p.readGroupState(g.Name); !state.IsBack() && state.HasRevision { // an interrupted command has stored it
+	if state := p.readGroupState(g.Name); state.IsPending && state.IsRolling && !state.IsIdle { // an interrupted command has stored it
 		failure := c.runner().Follow(ctx, g.Name, c.groups().Groups[g.Name].Latest().Number)
 		if err := c.groups().Refresh(ctx); err != nil {
 			return err
 		}
-		if p.readGroupState(g.Name).HasRevision && failure != nil { // its services may have written, so no data replaces theirs
+		if p.readGroupState(g.Name).IsBack() && failure != nil {
 			return fmt.Errorf("%w; %s shows more", failure, c.Words.Quote("status", g.Name))
 		}
 	}
@@ -36,6 +37,9 @@ func (p *Procedure) restoreGroup(ctx context.Context, step succession.Step) erro
 	}
 	if err := p.loadBlobs(ctx, g.Name); err != nil {
 		return err
+	}
+	if p.readGroupState(g.Name).HasRevision {
+		g.KeepData(datarecord.Paid(g.Name, p.journal.Cluster, c.groups().Places))
 	}
 	err := p.runVerb(ctx, Intent{Verb: Restore, Application: g.Name, Node: p.Recovery.Node, Saved: g, NoWait: g.IsIdle})
 	if err != nil && len(g.Sources) > 0 && c.groups().Refresh(ctx) == nil && !p.readGroupState(g.Name).IsBack() {

@@ -372,8 +372,8 @@ func TestARecoveryRestoresTheSecretsAlthoughTheOwnerHasGoneAhead(t *testing.T) {
 	for want, goAhead := range map[string]func(*cluster){"first": (*cluster).setBackups, "own": func(c *cluster) { c.setSecret("own") }} {
 		t.Run(want, func(t *testing.T) {
 			c := lost.heir(t)
-			c.interrupt(1, func(ctx context.Context, client *Client) {
-				_, _ = restoreWith(ctx, client, from) // it has written only its record
+			c.interrupt(2, func(ctx context.Context, client *Client) {
+				_, _ = restoreWith(ctx, client, from) // it has written only its debts and its record
 			})
 			goAhead(c)
 			require.NoError(t, c.recover(from))

@@ -24,9 +24,12 @@ type Replacement struct {
 	// SkipsDNS says that no domain leads to Old any more. Otherwise the command waits for that, for up to DNSPatience.
 	SkipsDNS    bool
 	DNSPatience time.Duration
-	// GivenUp is the data of a lost node that may start empty, as APPLICATION or APPLICATION/SERVICE.
-	GivenUp     []string
-	DryRun, Yes bool
+	// GivenUp has APPLICATION or APPLICATION/SERVICE for the data that may be left: what no backup has of a lost node, and
+	// otherwise what is in no mount.
+	GivenUp []string
+	// WithoutDisks are the mount points of a lost node that its successor does without.
+	WithoutDisks []string
+	DryRun, Yes  bool
 	// Inspect asks the engine of a node that is up.
 	Inspect func(context.Context, registry.Node) (succession.Contents, error)
 }

@@ -36,7 +36,7 @@ func (c *Client) readSuccession(ctx context.Context, r Replacement) (f successio
 	if err := c.groups().CheckReleases(); err != nil {
 		return f, err
 	}
-	f = succession.Facts{SkipsDNS: r.SkipsDNS, Words: c.Words}
+	f = succession.Facts{SkipsDNS: r.SkipsDNS, GivenUp: r.GivenUp, Words: c.Words}
 	f.Old, err = c.readNode(ctx, r.Old)
 	if err != nil {
 		return f, err
@@ -87,6 +87,7 @@ func (c *Client) readNode(ctx context.Context, name string) (n succession.Node, 
 		return n, registry.UnknownError(name)
 	}
 	n.Node, n.Status = records.WithFacts(entries[at].Node), entries[at].Status
+	n.Records = c.groups().Places[name]
 	agent, err := keys.Get(ctx, c.Store, layout.KubernetesAgents+name)
 	n.InKubernetes = agent != nil
 	return n, err

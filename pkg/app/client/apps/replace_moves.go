@@ -47,7 +47,7 @@ func describeVerb(i Intent) string {
 }
 
 func moveTo(node string, m succession.Move) Intent {
-	return Intent{Verb: Move, Application: m.Application, Services: m.Services, Node: node}
+	return Intent{Verb: Move, Application: m.Application, Services: m.Services, Node: node, Overrides: Overrides{EmptyVolumes: m.GivenUp}}
 }
 
 // previewMoves prints the risks of each move, as if the new node had its labels. A move that would fail is tried all the

@@ -12,6 +12,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/model/datarecord"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -82,9 +83,19 @@ func (s Succession) Stranded(ctx context.Context, name string) (plan.Stranded, e
 		if !files.IsZero() {
 			one.IsLost, one.HasBackups, one.LastGood = true, true, files
 		}
+		one.Places = plan.LostPlaces(service, s.recordOf(name, service.Name))
 		a.Services = append(a.Services, one)
 	}
 	return a, nil
+}
+
+// recordOf returns what the lost node has last published of a service. A successor with its name replaces that, and
+// the debt that an earlier command has stored then has the mount points.
+func (s Succession) recordOf(name, service string) datarecord.Service {
+	if debt, isOwed := s.Catalog.Unpaid(name)[service]; isOwed {
+		return debt
+	}
+	return s.Catalog.Places[s.Lost.Name][name][service]
 }
 
 // lastDeploy returns the time of the last deploy or automatic update that is in effect.

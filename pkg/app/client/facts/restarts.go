@@ -96,6 +96,7 @@ func (r *Reader) GatherAll(ctx context.Context, i plan.Intent) (all []*Change, e
 		}
 		err = errors.Join(err, briefly(r.readHealth, c))
 		if i.Node != "" {
+			c.Records = r.Catalog.Places[i.Node][name]
 			err = errors.Join(err, briefly(r.readSavedFiles, c))
 		}
 		r.noteDomains(ctx, c)

@@ -18,7 +18,7 @@ func risksOfLeaving(f Facts, now Service) (all []Risk) {
 	}
 	if gone := without(now.Nodes, wanted.Nodes); stays && !f.IsRevision && len(gone) > 0 { // nothing but the loss of a node does that
 		node = strings.Join(gone, ", ")
-		for _, place := range now.WrittenData() {
+		for _, place := range f.placesOnRemoved(now, len(wanted.Nodes) == 0) {
 			savesIt := func(s Service) bool { return s.Tasks().Backup != nil && slices.Contains(s.SavedData(), place) }
 			hasBackup := slices.ContainsFunc(f.Now.Services, savesIt)
 			all = append(all, Risk{Kind: DataStranded, Service: now.Name, Object: place, Detail: node, HasBackup: hasBackup})
@@ -44,6 +44,22 @@ func risksOfLeaving(f Facts, now Service) (all []Risk) {
 		all = append(all, Risk{Kind: DataGivenUp, Service: now.Name, Object: place, Detail: node})
 	}
 	return all
+}
+
+// placesOnRemoved names the data that a service has on a node that is removed. The node's record says which of it is only
+// owed, and adds the mounts that no definition shows as data. Those matter on the service's last node.
+func (f Facts) placesOnRemoved(s Service, isLastNode bool) []string {
+	names := s.WrittenData()
+	for _, p := range f.Records[s.Name].Places {
+		isInBackupOfFiles := slices.Contains(f.SavedFiles, s.Name) // which has a risk of its own
+		switch {
+		case p.IsOwed():
+			names = without(names, []string{p.Name})
+		case isLastNode && !isInBackupOfFiles && slices.Contains(s.UndeclaredMounts(), p.Name):
+			names = append(names, p.Name)
+		}
+	}
+	return names
 }
 
 // hasSuccessorFor reports whether a node has found an anonymous volume with data at the same target of another service.

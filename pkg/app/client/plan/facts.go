@@ -9,6 +9,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/app/store/judge"
 	"github.com/corebox-os/corebox/pkg/app/transfer"
+	"github.com/corebox-os/corebox/pkg/model/datarecord"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/model/tunnel"
 )
@@ -57,6 +58,8 @@ type Facts struct {
 	// SavedFiles names the services whose only data is in files of the project, and that have a backup of those.
 	// It is only set for the removal of a node.
 	SavedFiles []string
+	// Records are those of that node.
+	Records datarecord.Group
 	// Unsaved has, by service, the places of data that no backup has.
 	Unsaved map[string][]string
 	// LastBackups has the last backup of each service.

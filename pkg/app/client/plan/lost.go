@@ -8,6 +8,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/neighbours"
 	"github.com/corebox-os/corebox/pkg/base/span"
+	"github.com/corebox-os/corebox/pkg/model/datarecord"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -36,7 +37,8 @@ type StrandedService struct {
 	LastGood   time.Time // of its last backup; zero if none is on record
 	// Directory is set if that is where its backups are. It may have gone with the node.
 	Directory string
-	Unsaved   []string // its lost data that no backup has
+	Unsaved   []string           // its lost data that no backup has
+	Places    []datarecord.Place // that it is owed if it is restored
 }
 
 // A StrandedRecovery is what brings a Stranded back. With no service in it, the application follows the labels by itself.

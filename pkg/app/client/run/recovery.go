@@ -21,10 +21,40 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/notifyconf"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/secret"
+	"github.com/corebox-os/corebox/pkg/model/datarecord"
+	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // This file has all that a recovery writes to the store, besides the groups and its journal.
+
+// Owe stores the debts of a loss in the place of those that an earlier command has stored. The debts of other losses stay.
+func (r Runner) Owe(ctx context.Context, debts datarecord.Groups) error {
+	for _, name := range slices.Sorted(maps.Keys(debts)) {
+		all := maps.Clone(debts[name])
+		losses := map[string]bool{}
+		for _, debt := range all {
+			losses[debt.Loss] = true
+		}
+		for service, debt := range r.groups().Unpaid(name) {
+			if _, isReplaced := all[service]; !isReplaced && !losses[debt.Loss] {
+				all[service] = debt
+			}
+		}
+		if _, err := keys.Commit(ctx, r.Status.Store, nil, clientv3.OpPut(layout.Owed+name, records.Encode(all))); err != nil {
+			return fmt.Errorf("cannot record which data of %s is owed: %w", name, err)
+		}
+	}
+	return r.groups().Refresh(ctx)
+}
+
+// Forgive deletes the debts of an application that the owner has given up.
+func (r Runner) Forgive(ctx context.Context, name string) error {
+	if _, err := keys.Commit(ctx, r.Status.Store, nil, clientv3.OpDelete(layout.Owed+name)); err != nil {
+		return fmt.Errorf("cannot record that no data of %s is owed: %w", name, err)
+	}
+	return nil
+}
 
 // RestoreBase writes what the groups of a saved cluster need. The setting for backups comes LAST: with it the cluster begins
 // to save itself. A secret or a destination that the owner has set after an interruption stays.

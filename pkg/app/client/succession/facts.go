@@ -12,6 +12,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/advice"
+	"github.com/corebox-os/corebox/pkg/model/datarecord"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -20,7 +21,9 @@ type Facts struct {
 	Old, New Node
 	// SkipsDNS says that the operator vouches that no domain leads to Old any more.
 	SkipsDNS bool
-	Words    advice.Words
+	// GivenUp has APPLICATION or APPLICATION/SERVICE for the containers whose own files may go with Old.
+	GivenUp []string
+	Words   advice.Words
 
 	// Groups are all that have a revision in effect, sorted by name, with the proxy and the configs for nodes.
 	Groups []Group
@@ -42,7 +45,8 @@ type Node struct {
 	InKubernetes bool
 	Contents
 	// Stored is the data of all applications on it, also of removed ones.
-	Stored []project.Stored
+	Stored  []project.Stored
+	Records datarecord.Groups // nil if it has published none
 	// ByHand has those of its containers that no group has deployed, and that are on the networks of applications.
 	ByHand []project.Member
 }
@@ -119,4 +123,22 @@ func (g Group) On(node string) []Service {
 // matches reports whether a node with some labels would run a service.
 func (g Group) matches(s Service, labels registry.Labels) bool {
 	return g.Selector.Matches(labels) && s.Matches(labels)
+}
+
+// servicesByGroup returns their names.
+func (f Facts) servicesByGroup() map[string][]string {
+	names := map[string][]string{}
+	for _, g := range f.Groups {
+		for _, s := range g.Services {
+			names[g.Name] = append(names[g.Name], s.Name)
+		}
+	}
+	return names
+}
+
+// hasLeftover reports whether Old has data that a service has used there.
+func (f Facts) hasLeftover(application, service string) bool {
+	return slices.ContainsFunc(f.Old.Stored, func(d project.Stored) bool {
+		return d.Group == application && d.Leftover && slices.Contains(d.Services, service)
+	})
 }

@@ -1,6 +1,7 @@
 package succession
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/model/datarecord"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -117,7 +119,10 @@ type LostFacts struct {
 	IsRemoved bool
 	// GivenUp is the data that the operator gives up, as APPLICATION or APPLICATION/SERVICE.
 	GivenUp []string
-	Now     time.Time
+	// WithoutDisks are the mount points of Lost that the successor does without. Records are those of Lost, while the store has them.
+	WithoutDisks []string
+	Records      datarecord.Groups
+	Now          time.Time
 
 	Stranded []plan.Stranded
 	// Unread has a sentence for each of those whose facts are incomplete. Its step reads them again.
@@ -141,6 +146,11 @@ func MakeLost(f LostFacts) Plan {
 	if len(f.Replicas) > 0 {
 		p.add(Step{Action: RegainQuorum, Names: f.Replicas})
 	}
+	debts := datarecord.Groups{}
+	for _, a := range f.Stranded {
+		debts[a.Name] = a.Recovery(f.GivenUp).Debts(cmp.Or(f.Lost.ID, f.Lost.Name))
+	}
+	p.owe(debts, f.WithoutDisks)
 	p.add(Step{Action: WriteJournal}) // the removal deletes the labels
 	if !f.IsRemoved {
 		p.add(Step{Action: Remove, Removal: Removal{Name: p.Old}})
@@ -161,9 +171,10 @@ func MakeLost(f LostFacts) Plan {
 			p.notef("%s: the selector %q of this config does not match %s; change it with 'nodectl group set'", g.Name, g.Selector, p.New)
 		}
 	}
-	if err := f.checkGivenUp(); err != nil {
-		p.Refusal = err
+	if !f.IsRemoved { // afterwards a namesake may have replaced its records
+		p.Refusal = cmp.Or(checkDisks(f.WithoutDisks, f.Records), p.Refusal)
 	}
+	p.Refusal = cmp.Or(checkGivenUp(f.GivenUp, f.Services), p.Refusal)
 	return p
 }
 
@@ -208,10 +219,11 @@ func dataTime(r plan.StrandedRecovery) (oldest time.Time) {
 	return oldest
 }
 
-func (f LostFacts) checkGivenUp() error {
-	for _, operand := range f.GivenUp {
+// checkGivenUp takes the names of the services, by application.
+func checkGivenUp(givenUp []string, services map[string][]string) error {
+	for _, operand := range givenUp {
 		name, service, hasService := strings.Cut(operand, "/")
-		if len(f.Services[name]) == 0 || hasService && !slices.Contains(f.Services[name], service) {
+		if len(services[name]) == 0 || hasService && !slices.Contains(services[name], service) {
 			return fmt.Errorf("--empty-volumes takes APPLICATION or APPLICATION/SERVICE, and the cluster has no %q", operand)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/app/neighbours"
+	"github.com/corebox-os/corebox/pkg/base/size"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -53,6 +54,10 @@ func (p *Plan) moveApplications(f Facts, labels registry.Labels) {
 // A service without data that New matches too needs none: the labels start it there.
 func (f Facts) moveOf(g Group, labels registry.Labels) (m Move, isNeeded bool, stays []string) {
 	m.Application = g.Name
+	m.GivenUp, stays = f.dataInContainers(g)
+	if len(stays) > 0 {
+		return m, false, stays
+	}
 	if g.OnlyNode == f.Old.Name {
 		return m, true, nil
 	}
@@ -83,6 +88,28 @@ func (f Facts) moveOf(g Group, labels registry.Labels) (m Move, isNeeded bool, s
 		stays = append(stays, f.describePin(g, name))
 	}
 	return m, false, stays
+}
+
+// dataInContainers divides the data that a group has in no mount on Old. No move copies it, so it keeps its application there.
+func (f Facts) dataInContainers(g Group) (givenUp, stays []string) {
+	for _, d := range f.Old.Stored {
+		if d.Group != g.Name || d.Kind != project.InContainer {
+			continue
+		}
+		service := d.Services[0]
+		if f.isGivenUp(d) {
+			givenUp = append(givenUp, service)
+			continue
+		}
+		const format = "%s has %s (%s), in no mount; to keep that, copy it out with 'appctl cp', mount a volume there and copy it back; or give it up with --empty-volumes %[1]s/%[4]s"
+		stays = append(stays, fmt.Sprintf(format, g.Name, d.Name, size.Human(d.Bytes), service))
+	}
+	return slices.Compact(slices.Sorted(slices.Values(givenUp))), stays
+}
+
+// isGivenUp takes data in a container.
+func (f Facts) isGivenUp(d project.Stored) bool {
+	return slices.Contains(f.GivenUp, d.Group) || slices.Contains(f.GivenUp, d.Group+"/"+d.Services[0])
 }
 
 func (f Facts) describePin(g Group, service string) string {

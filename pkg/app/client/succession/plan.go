@@ -1,6 +1,7 @@
 package succession
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -25,6 +26,8 @@ type Move struct {
 	Services    []string `json:"services,omitempty"` // empty for the whole application
 	// Pauses are the services that are stopped before the first Move of the step, and started after its last.
 	Pauses []string `json:"pauses,omitempty"`
+	// GivenUp are the services that move without the data in their containers.
+	GivenUp []string `json:"-"`
 	// IsDone says that an earlier command has moved the application.
 	IsDone bool `json:"-"`
 }
@@ -32,7 +35,7 @@ type Move struct {
 // Make returns the plan for an old node that still runs.
 func Make(f Facts) Plan {
 	p := Plan{Old: f.Old.Name, New: f.New.Name}
-	p.Refusal = f.checkNodes()
+	p.Refusal = cmp.Or(f.checkNodes(), checkGivenUp(f.GivenUp, f.servicesByGroup()))
 	if p.Refusal != nil {
 		return p
 	}

@@ -1,6 +1,7 @@
 package succession
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/app/saved"
+	"github.com/corebox-os/corebox/pkg/model/datarecord"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -24,6 +26,9 @@ type RestoreFacts struct {
 	// Answering names the places at which the old cluster still responds.
 	Answering []string
 	Recovery  plan.Recovery
+	// Records are the saved ones. Debts are those of the groups that are not back.
+	Records, Debts datarecord.Groups
+	WithoutDisks   []string // mount points
 
 	// The rest is zero until the new cluster exists.
 
@@ -40,25 +45,31 @@ type GroupState struct {
 	IsPending bool
 	// HasRevision says that one is in effect.
 	HasRevision bool
-	// HasWorked says that a rollout of it has succeeded. Its data is then the owner's, whatever has become of the group since.
-	HasWorked bool
+	// IsRolling says that it may yet be reverted, and IsDeleted that the owner has removed the group.
+	IsRolling, IsDeleted bool
+	// Owes says that some of its data is owed, according to the records of the nodes.
+	Owes bool
 	// IsIdle says that it is a config which selects no node.
 	IsIdle bool
 }
 
 // IsBack reports whether a group needs nothing from the backups. Such a group is never restored.
-func (g GroupState) IsBack() bool { return !g.IsPending || g.HasWorked || g.IsIdle }
+func (g GroupState) IsBack() bool {
+	isDefined := g.HasRevision && !g.IsRolling || g.IsIdle || g.IsDeleted
+	return !g.IsPending || isDefined && !g.Owes
+}
 
 // isRemoved reports whether the owner has removed the group, or has given it up.
 func (g GroupState) isRemoved() bool { return g.IsBack() && !g.HasRevision }
 
 // MakeRestore returns the plan for a lost cluster.
 func MakeRestore(f RestoreFacts) Plan {
-	p := Plan{Command: Restore, New: f.Recovery.Node, Domains: f.Recovery.Domains(), Refusal: f.check()}
+	p := Plan{Command: Restore, New: f.Recovery.Node, Domains: f.Recovery.Domains(), Refusal: cmp.Or(f.check(), checkDisks(f.WithoutDisks, f.Records))}
 	if p.Refusal != nil {
 		return p
 	}
 	p.add(Step{Action: StartCluster}, Step{Action: TakeContext})
+	p.owe(f.Debts, f.WithoutDisks)
 	if f.Journal.Revision == 0 {
 		p.add(Step{Action: WriteJournal})
 	}

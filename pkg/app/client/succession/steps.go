@@ -9,6 +9,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/model/datarecord"
 )
 
 // A Command is what a Plan is for.
@@ -50,6 +51,7 @@ type Step struct {
 	// Names are the server of Install, the addresses of SetAddresses, or the surviving replicas of RegainQuorum.
 	Names   []string
 	Removal Removal
+	Debts   datarecord.Groups // of Owe
 
 	// Group is set for the actions that concern one group of a recovery.
 	Group string
@@ -94,6 +96,7 @@ const (
 
 	// The others change the cluster.
 
+	Owe                  // records which data is owed, so that no node starts its services without it
 	WriteJournal         // records that a recovery has begun
 	AwaitNew             // waits until New is up
 	CopyLabels           // gives New the labels of Old, and with them its secrets and the services that labels place
@@ -143,14 +146,14 @@ func (c Command) Stages() []Stage {
 	case ReplaceLost:
 		return []Stage{
 			{Actions: []Action{SetAddresses, RegainQuorum}},
-			{Actions: []Action{WriteJournal, Remove}},
+			{Actions: []Action{Owe, WriteJournal, Remove}},
 			{Actions: []Action{RetireCA, Install}}, // the replicas would otherwise retire the CA while the data is being restored
 			{Actions: []Action{AwaitNew, CopyLabels, RecoverStranded, CloseJournal, CheckSites, FindDueJobs, BackUp}, outdatedBy: []Action{Remove}},
 		}
 	}
 	return []Stage{
 		{Actions: []Action{StartCluster, TakeContext}},
-		{Actions: []Action{WriteJournal, Confine, RestoreBase, RestoreGroup, StartHeld, RestoreNotifications, CheckSites, FindDueJobs, BackUp}},
+		{Actions: []Action{Owe, WriteJournal, Confine, RestoreBase, RestoreGroup, StartHeld, RestoreNotifications, CheckSites, FindDueJobs, BackUp}},
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 func (p *Plan) surveyOld(f Facts, labels registry.Labels) {
 	for _, g := range f.Groups {
 		p.surveyGroup(f, g, labels)
+		p.surveyRecords(f, g)
 	}
 	p.surveyData(f)
 	p.surveyEngine(f)
@@ -67,6 +68,9 @@ func (p *Plan) surveyData(f Facts) {
 		isNamed := slices.ContainsFunc(f.Group(d.Group).On(p.Old), func(s Service) bool { return s.HasData && slices.Contains(d.Services, s.Name) })
 		switch {
 		case isOfNoValue, d.Group == project.ProxyGroup:
+		case d.Kind == project.InContainer && f.isGivenUp(d):
+			p.notef("%s gives up %s (%s)", d.Group, d.Name, size.Human(d.Bytes))
+		case d.Kind == project.InContainer && len(f.Group(d.Group).On(p.Old)) > 0: // moveOf has named it
 		case d.Leftover && f.Group(d.Group).Name == "":
 			p.notef("%s of the removed application %s (%s) goes with %s", d.Name, d.Group, size.Human(d.Bytes), p.Old)
 		case d.Leftover:

@@ -44,6 +44,7 @@ func configuration() []mirror.Range {
 	return []mirror.Range{
 		{Key: layout.Backups}, {Key: layout.Recovery}, {Key: layout.Settings}, {Key: layout.Trust}, {Key: notificationsKey}, {Key: kubernetesKey},
 		mirror.Prefix(layout.Nodes), mirror.Prefix(keys.Rollouts), mirror.Prefix(layout.SecretValues),
+		mirror.Prefix(layout.Places), mirror.Prefix(layout.Owed),
 	}
 }
 
@@ -139,6 +140,11 @@ func (e *export) readGroups(ctx context.Context) error {
 			return err
 		}
 	}
+	for _, prefix := range []string{layout.Nodes, layout.Places, layout.Owed} {
+		if err := e.each(ctx, mirror.Prefix(prefix), func(key string, value []byte) { m.Put(key, value, e.revision, false) }); err != nil {
+			return err
+		}
+	}
 	e.Groups = map[string]saved.Group{}
 	for _, name := range slices.Sorted(maps.Keys(m.Groups)) {
 		r := toSave(m.Groups[name], m.Rollouts[name])
@@ -153,7 +159,7 @@ func (e *export) readGroups(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		g.Former = formerNames(m.Groups, name)
+		g.Former, g.Places = formerNames(m.Groups, name), m.PlacesOf(name, r)
 		g.Blobs = e.obtain(ctx, name, g.Blobs)
 		e.Groups[name] = g
 	}

@@ -184,7 +184,7 @@ func (c *coordinator) sweep(ctx context.Context) error {
 			return err
 		}
 	}
-	return nil
+	return c.sweepPlaces(ctx)
 }
 
 // endPauses deletes those whose rollouts are over, which would stop a later rollout of the same document. It reports whether all are gone.

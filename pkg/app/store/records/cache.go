@@ -21,6 +21,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/transfer"
 	"github.com/corebox-os/corebox/pkg/cluster/mirror"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/model/datarecord"
 	"github.com/corebox-os/corebox/pkg/model/finding"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -28,7 +29,7 @@ import (
 )
 
 // Encode returns the value of a key.
-func Encode[T rollout.Group | rollout.Rollout | rollout.Pause | rollout.Progress | project.Bars | project.Terms | Baseline](value T) string {
+func Encode[T rollout.Group | rollout.Rollout | rollout.Pause | rollout.Progress | project.Bars | project.Terms | datarecord.Group | Baseline](value T) string {
 	text, _ := json.Marshal(value) // none of these types can fail
 	return string(text)
 }
@@ -50,6 +51,8 @@ type Cache struct {
 	Baselines map[string]Baseline
 	Warnings  map[string]map[string]string // about images
 	Runs      map[string]runs.Record       // by the rest of their keys
+	Places    map[string]datarecord.Groups // by node
+	Debts     datarecord.Groups            // see Unpaid
 	Queued    map[string]bool              // the keys below layout.Locks, for the coordinator
 	Backups   *project.ClusterBackup       // without its credentials; nil if the cluster has no such setting
 }
@@ -90,6 +93,7 @@ func New() *Cache {
 		Groups: map[string]rollout.Group{}, Rollouts: map[string]rollout.Rollout{}, Progress: map[string]rollout.Progress{},
 		Nodes: map[string]registry.Node{}, Live: map[string]Abilities{}, Bars: map[string]project.Bars{}, Queued: map[string]bool{},
 		Claims: map[string]transfer.Claim{}, Baselines: map[string]Baseline{}, Warnings: map[string]map[string]string{}, Runs: map[string]runs.Record{},
+		Places: map[string]datarecord.Groups{}, Debts: datarecord.Groups{},
 	}
 }
 
@@ -126,6 +130,8 @@ func (m *Cache) Put(key string, value []byte, revision int64, deleted bool) {
 	Decode(m.Claims, transfer.Claims, key, value)
 	Decode(m.Baselines, keys.Baselines, key, value)
 	Decode(m.Warnings, layout.ImageWarnings, key, value)
+	Decode(m.Places, layout.Places, key, value)
+	Decode(m.Debts, layout.Owed, key, value)
 	Decode(m.Runs, layout.Runs, key, value)
 	if key == layout.Backups && json.Unmarshal(value, &m.Backups) != nil {
 		m.Backups = nil

@@ -119,9 +119,9 @@ func (g *diskGuard) isFilled(s spec.Service, place spec.Place) bool {
 	return g.arrivals.expectsAll(s) || g.record.HasJustArrived(place.Location)
 }
 
-// isRestored reports whether any of a service's places is filled.
+// isRestored reports whether a service gets any data with the request, or has got some and has not started since.
 func (g *diskGuard) isRestored(s spec.Service) bool {
-	return g.arrivals.expectsAll(s) || g.record.Data[s.Name].ArrivedFor != 0
+	return s.Consent.Arriving || g.record.Data[s.Name].ArrivedFor != 0
 }
 
 // isPaidBySharer reports whether another service has got the data of the same loss for a place, and has started on it.

@@ -1,0 +1,100 @@
+package plan
+
+import (
+	"slices"
+
+	"github.com/corebox-os/corebox/pkg/model/datarecord"
+	"github.com/corebox-os/corebox/pkg/model/project"
+)
+
+// This file says which data is owed after a loss. The definitions name the places, and the lost node's records add the
+// mount points. See docs/adr/0201-records-of-data.md.
+
+// owedPlace takes the name of a service's place, and the record that the lost node had of the service.
+func owedPlace(s project.Service, name string, known datarecord.Service) datarecord.Place {
+	p := datarecord.Place{Name: project.Redact(name, s.Hidden), State: datarecord.Owed}
+	if targets := s.TargetsOf(name); len(targets) > 0 {
+		p.Target = project.Redact(targets[0], s.Hidden)
+	}
+	if at := slices.IndexFunc(known.Places, p.Is); at >= 0 && known.Places[at].IsOnDataDisk() {
+		p.MountPoint = known.Places[at].MountPoint
+	}
+	return p
+}
+
+// Debts returns what is owed to an application that is not back. known has the saved records, and isUnread says that
+// nobody can tell what its backups have.
+func (c Recovery) Debts(r *GroupRecovery, loss string, known datarecord.Group, isUnread bool) datarecord.Group {
+	debts := datarecord.Group{}
+	if r.Name == project.ProxyGroup { // which gets its certificates anew
+		return debts
+	}
+	for _, s := range r.services {
+		var places []datarecord.Place
+		backup := s.Tasks().Backup
+		for _, name := range c.lostData(r, s) {
+			p := owedPlace(s, name, known[s.Name])
+			isOfImage := p.Target == "" // so hasPlace cannot tell whether a snapshot has it
+			p.IsOptional = isOfImage || backup != nil && len(backup.Dump) > 0
+			places = append(places, p)
+		}
+		for _, name := range s.UndeclaredMounts() { // a snapshot has such a mount only if the service has written to it
+			p := owedPlace(s, name, known[s.Name])
+			p.IsOptional = true
+			isSaved := slices.ContainsFunc(r.Sources, func(from DataSource) bool {
+				return from.Service == s.Name && overlaps(from.Targets(), s.TargetsOf(name))
+			})
+			wasWritten := slices.ContainsFunc(known[s.Name].Places, p.Is)
+			if isSaved || r.Obstacle != "" && wasWritten || isUnread && !r.declaresData() {
+				places = append(places, p)
+			}
+		}
+		if len(places) > 0 && !s.PerNode {
+			debts[s.Name] = datarecord.Service{Loss: loss, Places: places}
+		}
+	}
+	return debts
+}
+
+func (r *GroupRecovery) declaresData() bool {
+	return slices.ContainsFunc(r.services, func(s project.Service) bool { return len(s.Data) > 0 })
+}
+
+// lostData leaves out what has outlasted the node, and what another application brings back.
+func (c Recovery) lostData(r *GroupRecovery, s project.Service) []string {
+	names := s.WrittenData()
+	if backup := s.Tasks().Backup; backup != nil {
+		names = append(names, without(backup.Reads, names)...)
+	}
+	return slices.DeleteFunc(names, func(name string) bool {
+		owner := c.ownerOf(r, s, name)
+		return needsNoBackup(s, name) || owner != nil && owner != r
+	})
+}
+
+// KeepData takes the services that have their data in the new cluster, and may have written since. No snapshot replaces that.
+func (r *GroupRecovery) KeepData(services []string) {
+	r.Sources = slices.DeleteFunc(r.Sources, func(from DataSource) bool { return slices.Contains(services, from.Service) })
+}
+
+// LostPlaces returns the debt of a service that is restored after the loss of its node. Any restore pays it: the operator
+// has agreed to what the backups lack, and the restore may bring an earlier definition with other mounts.
+func LostPlaces(s project.Service, known datarecord.Service) (places []datarecord.Place) {
+	for _, name := range slices.Concat(s.WrittenData(), s.UndeclaredMounts()) {
+		p := owedPlace(s, name, known)
+		p.IsOptional = true
+		places = append(places, p)
+	}
+	return places
+}
+
+// Debts returns what is owed to the services that are restored. loss is the ID of the lost node.
+func (c StrandedRecovery) Debts(loss string) datarecord.Group {
+	debts := datarecord.Group{}
+	for _, s := range c.Services {
+		if slices.Contains(c.Restored, s.Service) && len(s.Places) > 0 {
+			debts[s.Service] = datarecord.Service{Loss: loss, Places: s.Places}
+		}
+	}
+	return debts
+}

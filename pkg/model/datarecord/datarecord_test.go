@@ -1,0 +1,126 @@
+package datarecord
+
+import (
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/model/project"
+)
+
+var (
+	onDisk = Place{Name: "/var/mnt/data/db", Target: "/data", Path: "/var/mnt/data/db", MountPoint: "/var/mnt/data", State: Present}
+	volume = Place{Name: "shop_logs", Target: "/logs", State: Present}
+)
+
+func owed(p Place) Place {
+	p.State = Owed
+	return p
+}
+
+func record(loss string, places ...Place) Service { return Service{loss, places} }
+
+// The text is a promise. A change may add keys, and must go on reading these.
+func TestTheFormat(t *testing.T) {
+	const text = `{"loss":"4f1c","places":[` +
+		`{"name":"/var/mnt/data/db","target":"/data","path":"/var/mnt/data/db","mountPoint":"/var/mnt/data","state":"present"},` +
+		`{"name":"shop_logs","target":"/logs","state":"owed","optional":true}]}`
+	optional := owed(volume)
+	optional.IsOptional = true
+	want := record("4f1c", onDisk, optional)
+	written, err := json.Marshal(want)
+	require.NoError(t, err)
+	require.Equal(t, text, string(written))
+
+	l := project.Local{Root: t.TempDir(), Group: "shop"}
+	write(t, l.Root, "/var/lib/corebox/compose/shop/places.db", `{"record":`+text+`,"disks":{"/var/mnt/data/db":"/var/mnt/data"},"later":1}`)
+	write(t, l.Root, "/var/lib/corebox/owed.json", `{"shop":{"web":`+text+`}}`)
+	for _, service := range []string{"db", "web"} {
+		read, err := ReadWithDebt(l, service)
+		require.NoError(t, err)
+		require.Equal(t, want, read)
+	}
+}
+
+func write(t *testing.T, root, name, text string) {
+	name = filepath.Join(root, name)
+	require.NoError(t, os.MkdirAll(filepath.Dir(name), 0o755))
+	require.NoError(t, os.WriteFile(name, []byte(text), 0o600))
+}
+
+func TestTheFileOfRelease080IsARecord(t *testing.T) {
+	l := project.Local{Root: t.TempDir(), Group: "shop"}
+	read, err := ReadWithDebt(l, "db")
+	require.NoError(t, err)
+	require.Zero(t, read)
+
+	write(t, l.Root, "/var/lib/corebox/compose/shop/places.db", `{"disks":{"/var/mnt/data/db":"/var/mnt/data"}}`)
+	read, err = ReadWithDebt(l, "db")
+	require.NoError(t, err)
+	want := onDisk
+	want.Target = ""
+	require.Equal(t, record("", want), read)
+
+	write(t, l.Root, DebtsFile, "{")
+	read, err = ReadWithDebt(l, "db")
+	require.ErrorContains(t, err, "owed.json")
+	require.Equal(t, record("", want), read)
+}
+
+func TestWhenAServiceMayStart(t *testing.T) {
+	onRoot, later, neighbour := onDisk, onDisk, onDisk
+	onRoot.MountPoint, later.State = "/var", "migrating"
+	neighbour.Path, neighbour.MountPoint = "/var/mnt/data/other", "/var"
+	for name, c := range map[string]struct {
+		record Service
+		now    Disk
+		want   Reason
+		text   string
+	}{
+		"all is there":           {record("", onDisk, volume), Disk{MountPoint: "/var/mnt/data"}, None, ""},
+		"an empty place":         {record("", onDisk), Disk{"/var/mnt/data", true}, None, ""},
+		"unknown mounts":         {record("", onDisk), Disk{"", true}, None, ""},
+		"no disk":                {record("", onDisk), Disk{"/var", true}, NoDisk, "it starts once that disk is mounted"},
+		"files below no disk":    {record("", onDisk), Disk{MountPoint: "/"}, NoDisk, "'appctl restore -p shop --empty-volumes db'"},
+		"owed":                   {record("x", onDisk, owed(volume)), Disk{MountPoint: "/var/mnt/data"}, NotRestored, "'appctl deploy --empty-volumes db'"},
+		"owed without its disk":  {record("x", owed(onDisk)), Disk{"/var", true}, NoDisk, "--without-disk /var/mnt/data"},
+		"a later release's word": {record("", later), Disk{MountPoint: "/var/mnt/data"}, NotRestored, "is owed"},
+		"a blank disk on top":    {record("", onRoot), Disk{"/var/mnt/data", true}, Hidden, "the disk at /var/mnt/data hides"},
+		"copied to a disk":       {record("", onRoot), Disk{MountPoint: "/var/mnt/data"}, None, ""},
+		"a similar name":         {record("", onDisk), Disk{MountPoint: "/var/mnt/dat"}, None, ""},
+	} {
+		gap := c.record.Gap(func(string) Disk { return c.now })
+		require.Equal(t, c.want, gap.Reason, name)
+		require.Contains(t, gap.Text("shop", "db"), c.text, name)
+		require.Equal(t, c.text == "", gap.Text("shop", "db") == "", name)
+	}
+	look := func(path string) Disk { return Disk{"/var/mnt/data", path == onRoot.Path} }
+	require.Zero(t, record("", onRoot, neighbour).Gap(look), "one of the places that were copied is empty")
+}
+
+func TestANodeTakesUpALossOnce(t *testing.T) {
+	debt := record("lost", owed(onDisk))
+	require.Equal(t, debt, record("", onDisk).With(debt))
+	require.Equal(t, debt, record("earlier", onDisk).With(debt))
+	require.Equal(t, debt, debt.With(Service{}), "only a restore or the owner settles it")
+
+	without := Group{"db": debt}.WithoutDisks([]string{"/var/mnt/data/"})
+	require.Empty(t, without.Disks())
+	require.Equal(t, without["db"], debt.With(without["db"]))
+	require.Equal(t, []string{"/var/mnt/data"}, Group{"db": debt}.WithoutDisks([]string{"/var/mnt"}).Disks())
+	paid := record("lost", onDisk)
+	require.Equal(t, paid, paid.With(without["db"]))
+}
+
+func TestOnlyARecordOfTheSameLossPaysADebt(t *testing.T) {
+	debt := record("lost", owed(volume))
+	debts := Group{"paid": debt, "owing": debt, "earlier": debt, "elsewhere": debt}
+	byNode := map[string]Groups{
+		"n1": {"shop": {"paid": debt, "owing": debt, "earlier": record("earlier", volume)}},
+		"n2": {"shop": {"paid": record("lost", volume)}, "blog": {"elsewhere": record("lost", volume)}},
+	}
+	require.Equal(t, Group{"owing": debt, "earlier": debt, "elsewhere": debt}, Unpaid("shop", debts, byNode))
+}
