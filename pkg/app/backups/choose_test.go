@@ -68,6 +68,7 @@ func TestWhichBackupARestoreTakes(t *testing.T) {
 		"a recovery of 0.8.0":            {runs: []run{lost080, old}, want: "db2 web2"},
 		"a fork of 0.8.0":                {runs: []run{lost080, old, lost080, old}, want: "choose db4 db3"},
 		"it saves after that restore":    {runs: []run{lost080, lost080, old}, past: Past{Began: at(1)}, want: "choose db3 db2"},
+		"a restore has settled it":       {runs: []run{lost080, old, lost080, whole}, past: Past{Began: at(3)}, want: "db4 web4"},
 		"two other clusters of 0.8.0":    {runs: []run{lost080, {cluster: "next", isOf080: true}}, want: "choose db2 db1"},
 		"one descends from the other":    {runs: []run{lost080, {cluster: "next", isOf080: true}}, past: Past{Line: []string{"lost", "next"}}, want: "db2 web2"},
 		"a number":                       {runs: []run{whole, db("state=shrunk"), whole}, named: []string{"2"}, want: "db2 web2"},

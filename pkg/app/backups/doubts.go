@@ -145,10 +145,12 @@ func (j *jury) isRival(at int) bool {
 		return other.Number > latest.Origin().Settled
 	}
 	// An earlier release has not recorded where its data came from.
+	if wasRestored := !past.Began.IsZero() && !past.FromNothing; wasRestored {
+		return other.Time.After(past.Began)
+	}
 	ranBeside := at > slices.IndexFunc(j.h, func(b Backup) bool { return b.Cluster == latest.Cluster })
-	ranAfterRestore := !past.Began.IsZero() && !past.FromNothing && other.Time.After(past.Began)
 	mayBeOriginal := latest.Cluster != j.from.Owner.Cluster && latest.Origin().Settled == 0 && !slices.Contains(past.Line, other.Cluster)
-	return ranBeside || ranAfterRestore || mayBeOriginal
+	return ranBeside || mayBeOriginal
 }
 
 // HasOutlived reports whether a backup's side of a fork has gone on for so long after another's that this was given up.
