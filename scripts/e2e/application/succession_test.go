@@ -84,7 +84,7 @@ func TestRestoreTheOnlyNode(t *testing.T) {
 	old.CutPower()
 	output = o.mustNodectl(restore...)
 	t.Log(output)
-	require.Regexp(t, `(?s)shop: backed up db.*\nshop is back\n$`, output)
+	require.Regexp(t, `(?s)shop: taking a backup.*\nshop is back\n$`, output)
 	require.NotContains(t, output, "warning")
 	o.requireRows("saved")
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/client/facts"
 	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
+	"github.com/corebox-os/corebox/pkg/app/client/run"
 	"github.com/corebox-os/corebox/pkg/app/client/succession"
 	"github.com/corebox-os/corebox/pkg/app/saved"
 	"github.com/corebox-os/corebox/pkg/app/transfer"
@@ -41,7 +42,11 @@ func (p *Procedure) restoreGroup(ctx context.Context, step succession.Step) erro
 	if p.readGroupState(g.Name).HasRevision {
 		g.KeepData(datarecord.Paid(g.Name, p.journal.Cluster, c.groups().Places))
 	}
-	err := p.runVerb(ctx, Intent{Verb: Restore, Application: g.Name, Node: p.Recovery.Node, Saved: g, NoWait: g.IsIdle})
+	change, err := p.propose(ctx, Intent{Verb: Restore, Application: g.Name, Node: p.Recovery.Node, Saved: g, NoWait: g.IsIdle})
+	if err != nil {
+		return err
+	}
+	err = c.Run(ctx, change)
 	if err != nil && len(g.Sources) > 0 && c.groups().Refresh(ctx) == nil && !p.readGroupState(g.Name).IsBack() {
 		return fmt.Errorf("%w; this command tries again when you repeat it, and takes another snapshot of the data with --data-from ID", err)
 	}
@@ -51,7 +56,8 @@ func (p *Procedure) restoreGroup(ctx context.Context, step succession.Step) erro
 // judgeAgain keeps a repeated command from calling an application back that does not work.
 func (c *Client) judgeAgain(ctx context.Context, name string) error {
 	if stopped := c.groups().InEffect(name).GivenUp; len(stopped) > 0 {
-		return fmt.Errorf("it runs without %s, which failed to start; repair that, and run %s", strings.Join(stopped, ", "), c.Words.Quote("start", name))
+		return fmt.Errorf("it runs without %s, which failed to start; repair the data with %s, and then run %s",
+			strings.Join(stopped, ", "), c.Words.Quote("run", name, stopped[0], "COMMAND"), c.Words.Quote("start", name))
 	}
 	return c.judgeAsItIs(ctx, name)
 }
@@ -86,7 +92,11 @@ func (p *Procedure) startHeld(ctx context.Context, step succession.Step) error {
 	if server := p.Report.Awaited(step); server != "" {
 		return fmt.Errorf("its services %v stay stopped until %s is back; then run this command again", held, server)
 	}
-	if err := p.runVerb(ctx, Intent{Verb: Start, Application: step.Group, Services: held}); err != nil {
+	change, err := p.propose(ctx, Intent{Verb: Start, Application: step.Group, Services: held})
+	if err != nil {
+		return err
+	}
+	if err := p.client.Run(ctx, change); err != nil {
 		return err
 	}
 	return p.endPending(ctx, step.Group)
@@ -119,21 +129,21 @@ func (p *Procedure) backUp(ctx context.Context, name string) error {
 	if !isNeeded {
 		return nil
 	}
-	return p.runVerb(ctx, Intent{Verb: BackUp, Application: name, Services: services})
-}
-
-func (p *Procedure) runVerb(ctx context.Context, i Intent) error {
-	change, err := p.propose(ctx, i)
+	p.client.Say(name + ": taking a backup")
+	quiet := *p.client // it only warns, so that the results of the recovery stay in sight
+	quiet.Say, quiet.steps = func(string) {}, run.Runner{}
+	defer quiet.Close()
+	change, err := quiet.Propose(ctx, Intent{Verb: BackUp, Application: name, Services: services, Yes: true})
 	if err != nil {
 		return err
 	}
-	return p.client.Run(ctx, change)
+	return quiet.Run(ctx, change)
 }
 
 // propose asks nothing, because the operator has agreed to the plan of the whole recovery.
 func (p *Procedure) propose(ctx context.Context, i Intent) (*Change, error) {
 	c := p.client
-	i.Yes, i.NoBackup = true, i.Verb != BackUp
+	i.Yes, i.NoBackup = true, true
 	change, err := c.Plan(ctx, i)
 	if err != nil {
 		return nil, err
@@ -145,7 +155,9 @@ func (p *Procedure) propose(ctx context.Context, i Intent) (*Change, error) {
 	if change.Refusal != nil {
 		return nil, change.Refusal
 	}
-	c.showSteps(change)
+	for _, risk := range change.Risks {
+		c.Say("risk: " + risk.Text(c.Words, change.Application))
+	}
 	change.isConsented = true
 	return change, nil
 }

@@ -46,7 +46,7 @@ func DueJobs(services []project.Service, after, until time.Time) (all []DueJob) 
 		if err != nil { // it has no timer either
 			continue
 		}
-		if due := schedule.Next(after); !due.IsZero() && !due.After(until) {
+		if due := schedule.Next(after); !due.After(until) {
 			all = append(all, DueJob{Service: s.Name, First: due})
 		}
 	}
