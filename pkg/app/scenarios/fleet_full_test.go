@@ -26,7 +26,7 @@ const screen = 24 // lines
 // noded in its own network namespace. systemd is imitated, so a unit starts at once.
 func TestFiftyNodes(t *testing.T) {
 	c := clustertest.New(t)
-	nodes := []*node{addNode(t, c, "init", "--label", "zone=a")}
+	nodes := []*node{addNode(t, c, "init", "--replicas", "3", "--label", "zone=a")}
 	ticket := nodes[0].MustRun("nodectl", "ticket", "--uses", "49")
 	for len(nodes) < 50 {
 		nodes = append(nodes, addNode(t, c, "join", ticket, "--label", "zone="+string(rune('a'+len(nodes)%3))))
