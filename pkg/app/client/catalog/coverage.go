@@ -66,7 +66,14 @@ func (p Project) Coverage() (all []Coverage) {
 // coverageOfRead is for data that no service writes to, and that no backup has.
 func (p Project) coverageOfRead(s project.Service, data string) Coverage {
 	c := Coverage{Data: data, Service: s.Name, Backup: "none; it is only read", isOnlyRead: true, isVolume: slices.Contains(s.OnlyReads(), data)}
-	if why := p.whyUnsaved(s, data); why != "" && c.isVolume {
+	if !c.isVolume {
+		return c
+	}
+	wouldSave := func(other project.Service) bool {
+		return other.Inherited != nil && slices.Contains(other.Inherited.Reads, data)
+	}
+	lacksOnlyDestination := slices.ContainsFunc(p.With(&project.ClusterBackup{}).Services, wouldSave)
+	if why := p.whyUnsaved(s, data); why != "" || lacksOnlyDestination {
 		c.Backup = "none" + why
 	}
 	return c
