@@ -20,6 +20,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/app/rollout"
+	"github.com/corebox-os/corebox/pkg/app/saved"
 	"github.com/corebox-os/corebox/pkg/app/store/keys"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/app/transfer"
@@ -99,6 +100,9 @@ var admitted = map[string]string{
 	"depot HEAD /v1/groups/{name}/blobs/{blob}": writers + " node-of-shop",
 	"depot PUT /v1/groups/{name}/blobs/{blob}":  writers,
 	"depot POST /v1/groups/{name}/blobs":        writers,
+
+	"depot GET /v1/groups/{name}/images/{blob}":  "node-of-shop",
+	"depot POST /v1/groups/{name}/images/{blob}": "node-of-shop",
 }
 
 // withoutRoles are the patterns that look at no certificate.
@@ -111,7 +115,8 @@ var withoutRoles = []string{
 }
 
 var (
-	shopsPart, shopsBlob = strings.Repeat("a", 32), strings.Repeat("b", 64)
+	shopsImage           = project.Image{Pinned: "db"}
+	shopsPart, shopsBlob = strings.Repeat("a", 32), saved.ImageKey("shop", shopsImage) // which has the form of a digest
 	wildcards            = strings.NewReplacer("{name}", "shop", "{group}", "shop", "{service}", "db", "{part}", shopsPart, "{blob}", shopsBlob)
 )
 
@@ -153,6 +158,7 @@ func newPorts(t *testing.T) ports {
 		layout.Nodes + callertest.Name:         `{"name":"n1","id":"` + callertest.ID + `","machineID":"m1"}`,
 		layout.Nodes + "n2":                    `{"name":"n2","id":"id-of-n2","machineID":"m2"}`,
 		keys.Document("shop", revision.Digest): string(manifest),
+		keys.Part("shop", shopsPart):           string(project.Pack(get(json.Marshal(project.Service{Images: []project.Image{shopsImage}})))),
 		keys.Rollouts + "shop":                 records.Encode(rollout.Rollout{Target: revision}),
 	} {
 		get(store.Put(t.Context(), key, value))
