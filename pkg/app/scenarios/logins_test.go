@@ -18,6 +18,11 @@ func TestRemovedPersonIsNamedAndRevoked(t *testing.T) {
 	t.Parallel()
 	_, nodes := startCluster(t, 2)
 	n, away := nodes[0], nodes[1]
+	for _, one := range nodes {
+		one.WriteFile("/etc/passwd", "root:x:0:0::/var/root:/usr/bin/sh\ncore:x:1000:1000::/var/home/core:/usr/bin/sh\n")
+		one.WriteFile("/etc/group", "root:x:0:\nwheel:x:10:core\ncore:x:1000:\n")
+		one.WriteFile("/etc/shadow", "root:!:1::::::\ncore:!:1::::::\n")
+	}
 	lines, fingerprints := map[string]string{}, map[string]string{}
 	for _, name := range []string{"alice", "bob"} {
 		public, _, err := ed25519.GenerateKey(nil)

@@ -1,6 +1,8 @@
 package plan
 
 import (
+	"errors"
+	"io/fs"
 	"slices"
 	"time"
 
@@ -71,6 +73,9 @@ type KeyOrigins struct {
 func FindLogins(system System, names []string, hostname string, now time.Time, origins KeyOrigins) (logins []Login, err error) {
 	files := filesOf(system, names)
 	db, err := account.Read(files)
+	if errors.Is(err, fs.ErrNotExist) { // nobody has an account
+		return nil, nil
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -211,7 +211,7 @@ func (f readerFinder) pathsIn(text string) (patterns []string) {
 
 // isShared reports whether a directory has the files of too many programs to say anything about a service that names it.
 func isShared(dir string) bool {
-	const shared = `/ /etc /etc/corebox /etc/systemd /etc/systemd/system /var /var/lib /var/home /var/root /var/opt /var/opt/bin
+	const shared = `/ /etc /etc/corebox /etc/systemd /etc/systemd/system /var /var/lib /var/lib/corebox /var/home /var/root /var/opt /var/opt/bin
 		/var/usrlocal /var/usrlocal/bin /var/usrlocal/sbin /run /tmp /mnt /media`
 	dir = strings.TrimSuffix(dir, "/*")
 	return dir == "" || slices.Contains(strings.Fields(shared), dir) || path.Dir(dir) == "/var/home"

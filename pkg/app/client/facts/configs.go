@@ -42,7 +42,7 @@ func (r *Reader) previewConfig(ctx context.Context, c *Change) error {
 	refusals, count := previews.Refusals()
 	mayPassLater := c.Intent.Verb == plan.Apply && c.Intent.DryRun // an earlier group may remove the cause
 	if count > 0 && count == len(responses) && !mayPassLater {
-		return plan.Listing(r.Catalog.Words.Subject(d.Group)+" was left as it is", refusals)
+		return plan.Listing("nothing was stored, because no node would take this", refusals)
 	}
 	for _, line := range slices.Concat(refusals, unknown.Lines()) {
 		r.Warn(line)
