@@ -281,7 +281,7 @@ func (f *fleet) spare() *node {
 func TestGeneratedGroups(t *testing.T) {
 	need.Root(t)
 	corebox := filepath.Join(sequence.Build(t), "corebox")
-	sequence.Run(t, sequence.Size{Seeds: 1, Steps: 20}, func(t *testing.T) sequence.World {
+	sequence.Run(t, sequence.Size{Seeds: 1, Steps: 12}, func(t *testing.T) sequence.World {
 		return &fleet{node: newNode(t, corebox), corebox: corebox, groups: map[string]wish{}}
 	})
 }

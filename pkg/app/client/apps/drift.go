@@ -82,7 +82,7 @@ func (c *Client) Drift(ctx context.Context, groups ...string) (r DriftReport, er
 		} else if response.Err != nil {
 			unknown.Addf(response.Node, "cannot ask for drift: %v", response.Err)
 		}
-		for _, d := range slices.Concat(response.Values...) {
+		for _, d := range response.Values {
 			if isCurrent(response.Node, d.Group) {
 				r.Drift = append(r.Drift, NodeDrift{response.Node, d})
 			}

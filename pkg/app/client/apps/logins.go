@@ -2,11 +2,9 @@ package apps
 
 import (
 	"context"
-	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
@@ -75,23 +73,7 @@ func (c *Client) RevokedKeys(ctx context.Context) ([]revocation.Record, error) {
 // MaxRevocations is how many keys one call of StoreRevocations takes.
 const MaxRevocations = 100
 
-// StoreRevocations stores all records or none. Each node follows them as soon as it reaches the store.
+// StoreRevocations stores all records or none.
 func (c *Client) StoreRevocations(ctx context.Context, records []revocation.Record) error {
-	var ops []clientv3.Op
-	for _, r := range records {
-		digest, err := revocation.ParseFingerprint(r.Key)
-		if err != nil {
-			return err
-		}
-		r.Author, r.Time = c.Author, time.Now().UTC().Truncate(time.Second)
-		value, err := json.Marshal(r)
-		if err != nil {
-			return err
-		}
-		ops = append(ops, clientv3.OpPut(layout.RevokedKeys+hex.EncodeToString(digest), string(value)))
-	}
-	if _, err := keys.Commit(ctx, c.Store, nil, ops...); err != nil {
-		return fmt.Errorf("cannot store the revoked keys: %w", err)
-	}
-	return nil
+	return c.runner().StoreRevocations(ctx, records)
 }

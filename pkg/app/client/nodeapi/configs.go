@@ -20,9 +20,9 @@ func Preview(ctx context.Context, t Transport, group string, nodes []registry.No
 }
 
 // Drift returns how each node differs from those among some groups that it has.
-func Drift(ctx context.Context, t Transport, groups []string, nodes []registry.Node) []Response[[]plan.Drift] {
+func Drift(ctx context.Context, t Transport, groups []string, nodes []registry.Node) []Response[plan.Drift] {
 	r := Request{Path: "/v1/drift?" + withTimeout(url.Values{"group": groups}), Timeout: surveyTimeout}
-	return Ask[[]plan.Drift](ctx, t, nodes, func(string) Request { return r })
+	return Ask[plan.Drift](ctx, t, nodes, func(string) Request { return r })
 }
 
 // Reapply has each node ask for a turn that repairs its drift. The responses have no values.

@@ -20,12 +20,10 @@ import (
 
 // This file has the routes for the configs of nodes: what a group's next config would do, drift, and who can log in.
 
-const driftPath = "/v1/drift"
-
 func (s Server) handleConfigs(mux *http.ServeMux, stall time.Duration) {
 	mux.Handle("POST "+groupsPath+"{name}/preview", ofGroup(stall, preview))
 	mux.Handle("POST "+groupsPath+"{name}/reapply", ofGroup(stall, s.reapply))
-	mux.Handle("GET "+driftPath, stream(stall, drift))
+	mux.Handle("GET /v1/drift", stream(stall, drift))
 	mux.Handle("GET /v1/logins", stream(stall, logins))
 }
 
@@ -35,7 +33,7 @@ func (s Server) isDeployersConfig(r *http.Request, chain []*x509.Certificate) bo
 		return false
 	}
 	isForeign := func(group string) bool { return !slices.Contains(chain[0].Subject.OrganizationalUnit, group) }
-	if r.URL.Path == driftPath {
+	if r.URL.Path == "/v1/drift" {
 		groups := r.URL.Query()["group"]
 		return len(groups) > 0 && !slices.ContainsFunc(groups, isForeign)
 	}
@@ -68,7 +66,7 @@ func (s Server) reapply(ctx context.Context, r *http.Request, out *response[plan
 	return out.start()
 }
 
-func drift(ctx context.Context, values url.Values, out *response[[]plan.Drift]) error {
+func drift(ctx context.Context, values url.Values, out *response[plan.Drift]) error {
 	ctx, cancel, err := withTimeout(ctx, values)
 	if err != nil {
 		return err
@@ -78,7 +76,12 @@ func drift(ctx context.Context, values url.Values, out *response[[]plan.Drift]) 
 	if err != nil {
 		return err
 	}
-	return out.send(response.Drift)
+	for _, d := range response.Drift {
+		if err := out.send(d); err != nil {
+			return err
+		}
+	}
+	return out.start()
 }
 
 // logins also says which of the keys in the parameter revoke the node would refuse to revoke.
