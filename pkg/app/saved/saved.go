@@ -60,6 +60,8 @@ type Cluster struct {
 	Settings json.RawMessage `json:"settings"`
 	// Notifications is a notifyconf.Settings, or nil.
 	Notifications json.RawMessage `json:"notifications,omitempty"`
+	// RevokedKeys has each revocation.Record by the rest of its key. The saved groups may still list those keys.
+	RevokedKeys map[string]json.RawMessage `json:"revokedKeys,omitempty"`
 	// Backups has no credentials and no password. See project.ClusterBackup.Public.
 	Backups project.ClusterBackup `json:"backups"`
 

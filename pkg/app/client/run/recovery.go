@@ -72,6 +72,12 @@ func (r Runner) RestoreBase(ctx context.Context, from saved.Cluster, setting pro
 			return fmt.Errorf("cannot restore the secret %s: %w", name, err)
 		}
 	}
+	for digest, record := range from.RevokedKeys { // BEFORE a group lists the key again
+		key := layout.RevokedKeys + digest
+		if _, err := keys.Commit(ctx, r.Status.Store, []clientv3.Cmp{keys.Unchanged(key, 0)}, clientv3.OpPut(key, string(record))); err != nil {
+			return fmt.Errorf("cannot restore the revoked SSH keys: %w", err)
+		}
+	}
 	if err := r.restoreEntries(ctx, from.Entries); err != nil {
 		return fmt.Errorf("cannot restore your entries in the store: %w", err)
 	}

@@ -43,7 +43,7 @@ const (
 func configuration() []mirror.Range {
 	return []mirror.Range{
 		{Key: layout.Backups}, {Key: layout.Recovery}, {Key: layout.Settings}, {Key: layout.Trust}, {Key: notificationsKey}, {Key: kubernetesKey},
-		mirror.Prefix(layout.Nodes), mirror.Prefix(keys.Rollouts), mirror.Prefix(layout.SecretValues),
+		mirror.Prefix(layout.Nodes), mirror.Prefix(keys.Rollouts), mirror.Prefix(layout.SecretValues), mirror.Prefix(layout.RevokedKeys),
 		mirror.Prefix(layout.Places), mirror.Prefix(layout.Owed),
 	}
 }
@@ -75,7 +75,7 @@ func (e *export) get(ctx context.Context, key string) (value []byte, err error) 
 }
 
 func (e *export) run(ctx context.Context) error {
-	for _, step := range []func(context.Context) error{e.readSettings, e.readNodes, e.readSecrets, e.readGroups, e.readEntries} {
+	for _, step := range []func(context.Context) error{e.readSettings, e.readNodes, e.readSecrets, e.readRevokedKeys, e.readGroups, e.readEntries} {
 		if err := step(ctx); err != nil {
 			return err
 		}
@@ -123,6 +123,15 @@ func (e *export) readSecrets(ctx context.Context) error {
 			e.Secrets[name] = value
 		default:
 			e.Gaps = append(e.Gaps, fmt.Sprintf("it lacks the secret %s, which is damaged; delete it and set it again", name))
+		}
+	})
+}
+
+func (e *export) readRevokedKeys(ctx context.Context) error {
+	e.RevokedKeys = map[string]json.RawMessage{}
+	return e.each(ctx, mirror.Prefix(layout.RevokedKeys), func(key string, value []byte) {
+		if json.Valid(value) { // the nodes skip a damaged record too
+			e.RevokedKeys[strings.TrimPrefix(key, layout.RevokedKeys)] = value
 		}
 	})
 }

@@ -156,6 +156,7 @@ func TestNothingThatAdmitsAnybodyIsSaved(t *testing.T) {
 	f.put("zero\xff", "\x00")
 	f.put(layout.SecretValues+"key", `{"name":"key"}`)
 	f.put(notificationsKey, `{"webhook":"https://example.com"}`)
+	f.put(layout.RevokedKeys+"ab", `{"revoked":true}`)
 
 	require.Equal(t, transfer.ByOperator, f.after(0))
 	for _, text := range []string{forbidden, base64.StdEncoding.EncodeToString([]byte(forbidden)), "PRIVATE KEY", "192.0.2.1"} {
@@ -164,6 +165,7 @@ func TestNothingThatAdmitsAnybodyIsSaved(t *testing.T) {
 	c := f.last()
 	require.Equal(t, []saved.Entry{{Key: []byte("/own/history"), Value: []byte("now")}, {Key: []byte("zero\xff"), Value: []byte{0}}}, c.Entries)
 	require.Equal(t, map[string]json.RawMessage{"key": json.RawMessage(`{"name":"key"}`)}, c.Secrets)
+	require.Equal(t, map[string]json.RawMessage{"ab": json.RawMessage(`{"revoked":true}`)}, c.RevokedKeys)
 	require.Equal(t, map[string][]string{"shop": {digest}}, c.Blobs())
 	require.Equal(t, map[string][]byte{saved.Salt: []byte("s"), "source": []byte("c"), "web": []byte("w")}, c.Groups["shop"].Parts)
 	require.Equal(t, map[string][]byte{"id": []byte("hash")}, c.Groups["shop"].Passwords)
