@@ -33,11 +33,12 @@ func (s Server) isDeployersConfig(r *http.Request, chain []*x509.Certificate) bo
 		return false
 	}
 	isForeign := func(group string) bool { return !slices.Contains(chain[0].Subject.OrganizationalUnit, group) }
-	if r.URL.Path == "/v1/drift" {
+	path := r.URL.Path
+	if path == "/v1/drift" {
 		groups := r.URL.Query()["group"]
 		return len(groups) > 0 && !slices.ContainsFunc(groups, isForeign)
 	}
-	rest, isGroups := strings.CutPrefix(r.URL.Path, groupsPath)
+	rest, isGroups := strings.CutPrefix(path, groupsPath)
 	name, verb, _ := strings.Cut(rest, "/")
 	return isGroups && (verb == "preview" || verb == "reapply") && !isForeign(name) && provision.HasGroup(string(s.Root), name)
 }
