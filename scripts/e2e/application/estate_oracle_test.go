@@ -3,9 +3,11 @@
 package application
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/corebox-os/corebox/scripts/internal/lab"
 	"github.com/corebox-os/corebox/scripts/internal/sequence"
@@ -13,16 +15,40 @@ import (
 
 // This file has what holds after each step of an estate. It asks as a visitor and as the owner.
 
+// afterCommand is how long an application may take to respond after a command has said that it runs.
+const afterCommand = 30 * time.Second
+
 func (w *estate) check() error {
-	for _, t := range w.tenants {
-		if err := eventually("wrong response", func() error { return w.checkTenant(t) }); err != nil {
-			return err
-		}
+	for _, t := range w.all() {
+		w.awaitTenant(t, "wrong response")
 	}
 	if err := eventually("wrong nodes", w.checkMembers); err != nil {
 		return err
 	}
-	return eventually("wrong status", w.checkStatuses)
+	for _, t := range w.all() {
+		if !t.isSpoilt {
+			w.spoil(t, eventually("wrong status", func() error { return w.checkStatus(t) }))
+		}
+	}
+	return nil
+}
+
+// spoil notes a tenant's first violation, unless that is nil.
+func (w *estate) spoil(t *tenant, violation error) {
+	if violation == nil || t.isSpoilt {
+		return
+	}
+	t.isSpoilt = true
+	violation = fmt.Errorf("%s, in the step %q: %w", t.name, w.step, violation)
+	w.T.Logf("violation: %v", violation)
+	w.violations = append(w.violations, violation)
+}
+
+// awaitTenant takes the kind of the violation if the tenant does not run as it should.
+func (w *estate) awaitTenant(t *tenant, kind string) {
+	if !t.isSpoilt {
+		w.spoil(t, eventuallyWithin(afterCommand, kind, func() error { return w.checkTenant(t) }))
+	}
 }
 
 // checkTenant returns a violation for what no waiting can excuse.
@@ -31,24 +57,81 @@ func (w *estate) checkTenant(t *tenant) error {
 		if n == t.node && !t.isStopped {
 			continue
 		}
-		if _, err := readLedger(w.visitor, t.url(n)); err == nil {
-			return sequence.Violated("runs unasked", fmt.Sprintf("%s responds on %s", t.name, n.Name))
+		if _, err := readLedger(w.visitor, t.url(n, 0)); err == nil {
+			return sequence.Violated("runs unasked", "it responds on "+n.Name)
 		}
 	}
 	if t.isStopped {
 		return nil
 	}
-	page, err := readLedger(w.visitor, t.url(t.node))
+	pages, err := w.visit(t)
+	if violation := checkData(t, pages); violation != nil {
+		return violation
+	}
 	if err != nil {
 		return err
 	}
-	if lost := page.lacks(t.records()); len(lost) > 0 {
-		return sequence.Violated("lost records", fmt.Sprintf("%s on %s lacks %v", t.name, t.node.Name, lost))
-	}
-	if page.version != t.version || page.secret != w.secret {
-		return fmt.Errorf("%s has the version %q and the secret %q, and not %q and %q", t.name, page.version, page.secret, t.version, w.secret)
+	for service, page := range pages {
+		hasVersion := t.version == "" || page.version == t.version
+		if !hasVersion || page.secret != w.secret {
+			return fmt.Errorf("%s has the version %q and the secret %q, and not %q and %q", service, page.version, page.secret, t.version, w.secret)
+		}
 	}
 	return nil
+}
+
+// visit returns the pages of the services that respond, and an error for the others.
+func (w *estate) visit(t *tenant) (map[string]ledgerPage, error) {
+	pages := map[string]ledgerPage{}
+	var failures []error
+	for i, service := range t.services() {
+		page, err := readLedger(w.visitor, t.url(t.node, i))
+		if err != nil {
+			failures = append(failures, err)
+			continue
+		}
+		pages[service] = page
+	}
+	return pages, errors.Join(failures...)
+}
+
+// checkData holds at all times for the services that respond: they have the data of one backup, and that is the last whole one.
+func checkData(t *tenant, pages map[string]ledgerPage) error {
+	for service, page := range pages {
+		required := t.marks
+		if service == t.services()[0] {
+			required = slices.Concat(required, t.records())
+		}
+		lost := page.lacks(required)
+		switch {
+		case t.isOwed:
+			return sequence.Violated("started empty", service+" has no backup, and responds")
+		case len(lost) > 0 && len(page.records) == 0:
+			return sequence.Violated("runs empty", fmt.Sprintf("%s lacks %v", service, lost))
+		case len(lost) > 0:
+			return sequence.Violated("lost records", fmt.Sprintf("%s lacks %v", service, lost))
+		}
+	}
+	for service, page := range pages {
+		marks := slices.DeleteFunc(slices.Clone(page.records), func(record string) bool { return !strings.HasPrefix(record, "m") })
+		for other, theirs := range pages {
+			if extra := theirs.lacks(marks); len(extra) > 0 {
+				return sequence.Violated("mixed backups", fmt.Sprintf("%s has %v, which %s lacks", service, extra, other))
+			}
+		}
+	}
+	return nil
+}
+
+// checkFilesInNoMount holds until the owner gives those files up by name.
+func (w *estate) checkFilesInNoMount(t *tenant, nodes ...*lab.Node) {
+	for _, n := range nodes {
+		// A file that goes away during the search makes it fail.
+		if found, _ := n.Try("find /var/lib -name records -type f -exec grep -H in-no-mount {} +"); strings.Contains(found, "records:in-no-mount") {
+			return
+		}
+	}
+	w.spoil(t, sequence.Violated("deleted files", "no server has what it has written to its container"))
 }
 
 // checkMembers also proves that the context works.
@@ -80,26 +163,14 @@ func rowOf(table string, n *lab.Node) []string {
 	return nil
 }
 
-func (w *estate) checkStatuses() error {
-	for _, t := range w.tenants {
-		output, err := w.commandIn(w.Dir, "appctl", "status", "-p", t.name).CombinedOutput()
-		isRight := err == nil && strings.Contains(string(output), t.name+": running")
-		if t.isStopped {
-			isRight = strings.Contains(string(output), t.name+": stopped")
-		}
-		if !isRight {
-			return fmt.Errorf("is %s stopped? %v, but its status is (%v):\n%s", t.name, t.isStopped, err, output)
-		}
+func (w *estate) checkStatus(t *tenant) error {
+	output, err := w.commandIn(w.Dir, "appctl", "status", "-p", t.name).CombinedOutput()
+	isRight := err == nil && strings.Contains(string(output), t.name+": running")
+	if t.isStopped {
+		isRight = strings.Contains(string(output), t.name+": stopped")
 	}
-	return nil
-}
-
-// checkNothingStartsEmpty holds until the owner has given the data of these applications up by name.
-func (w *estate) checkNothingStartsEmpty(unsaved []*tenant, successor *lab.Node) error {
-	for _, t := range unsaved {
-		if _, err := readLedger(w.visitor, t.url(successor)); err == nil {
-			return sequence.Violated("started empty", fmt.Sprintf("%s has no backup, and responds on %s", t.name, successor.Name))
-		}
+	if !isRight {
+		return fmt.Errorf("is it stopped? %v, but its status is (%v):\n%s", t.isStopped, err, output)
 	}
 	return nil
 }

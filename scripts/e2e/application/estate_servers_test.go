@@ -3,10 +3,8 @@
 package application
 
 import (
-	"encoding/json"
 	"fmt"
 	"os"
-	"os/exec"
 	"slices"
 	"strings"
 	"syscall"
@@ -19,20 +17,45 @@ import (
 // This file has the steps of an estate that replace servers.
 
 // replaceAlive has visitors write to both servers all the while.
-func (w *estate) replaceAlive(old *lab.Node, kind, manner string) error {
-	successor, operand := w.successorOf(old, kind)
-	for _, t := range w.tenants {
-		if t.hasData {
-			defer t.keepWriting(w.T.Context(), w.visitor, t.url(old), t.url(successor))()
+func (w *estate) replaceAlive(old *lab.Node, kind, manner string, f faults) error {
+	successor, operand := w.successorOf(old, kind, false)
+	for _, t := range w.all() {
+		if t.hasData() {
+			defer t.keepWriting(w.T.Context(), w.visitor, t.url(old, 0), t.url(successor, 0))()
 		}
 	}
-	err := w.handOver(manner, nil, successor, "replace", "--yes", w.nameOf(old), operand)
+	page := w.tenants[stateless]
+	hasFiles := f.unmounted && page != nil && page.node == old && !page.isStopped
+	if hasFiles {
+		if err := w.store(page.url(old, 0), "in-no-mount"); err != nil {
+			return err
+		}
+	}
+	words := []string{"nodectl", "replace", "--yes", w.nameOf(old), operand}
+	output, isCut, err := w.attempt(manner, words)
+	if isCut {
+		output, err = w.try(words...)
+	}
+	if hasFiles {
+		w.checkFilesInNoMount(page, old, successor)
+	}
+	if hasFiles && err != nil && strings.Contains(output, "--empty-volumes "+page.name) {
+		words = append(words, "--empty-volumes", page.name)
+		output, err = w.try(words...)
+	}
+	if err != nil {
+		return sequence.Violated("failed command", fmt.Sprintf("%s:\n%s", words, output))
+	}
+	if manner == "twice" {
+		_, _ = w.try(words...) // it may refuse, and the oracle sees any harm
+	}
+	w.changed = time.Now()
 	w.retire(old, successor)
-	return err
+	return nil
 }
 
 // replaceLost first gives a single node a neighbour, because somebody has to survive.
-func (w *estate) replaceLost(old *lab.Node, kind, manner string) error {
+func (w *estate) replaceLost(old *lab.Node, kind, manner string, f faults) error {
 	if len(w.members) == 1 {
 		if err := w.addMember(); err != nil {
 			return err
@@ -41,32 +64,77 @@ func (w *estate) replaceLost(old *lab.Node, kind, manner string) error {
 	if err := eventually("no replicas", w.checkReplicas); err != nil {
 		return err
 	}
-	successor, operand := w.successorOf(old, kind)
-	name, unsaved := w.nameOf(old), w.loseDataOn(old)
-	w.retire(old, successor)
-	return w.handOver(manner, unsaved, successor, "replace", "--lost", "--yes", name, operand)
+	successor, operand := w.successorOf(old, kind, f.noDisk)
+	f.noDisk = f.noDisk && !slices.Contains(w.members, successor)
+	r := &rescue{estate: w, faults: f, successor: successor, words: []string{"nodectl", "replace", "--lost", "--yes", w.nameOf(old), operand}}
+	if err := r.lose(old); err != nil {
+		return err
+	}
+	return r.run(manner)
 }
 
 // restoreAll loses every node, and the workstation's files.
-func (w *estate) restoreAll(manner string) error {
-	successor := w.addServer()
-	w.awaitSave()
-	var unsaved []*tenant
-	for _, old := range slices.Clone(w.members) {
-		unsaved = append(unsaved, w.loseDataOn(old)...)
-		w.retire(old, successor)
+func (w *estate) restoreAll(manner string, f faults) error {
+	successor, _ := w.successorOf(nil, "new", f.noDisk)
+	id, err := w.save()
+	if err != nil {
+		return err
+	}
+	r := &rescue{estate: w, faults: f, successor: successor, words: restoreOn(successor), clusterSnapshot: id}
+	if err := r.lose(slices.Clone(w.members)...); err != nil {
+		return err
 	}
 	w.loseWorkstation()
-	return w.handOver(manner, unsaved, successor, w.restoreCommand(successor.Address)...)
+	if f.abandoned {
+		w.recoverInVain(manner)
+	}
+	return r.run(manner)
+}
+
+func restoreOn(n *lab.Node) []string {
+	return []string{"nodectl", "install", "--restore", destinationURL, "--password-file", "password", "--yes", "root@" + n.Address}
+}
+
+// abandon has a colleague recover the cluster while that is only cut off. The owner then gives that recovery up, and the
+// old servers go on.
+func (w *estate) abandon(manner string) error {
+	if _, err := w.save(); err != nil {
+		return err
+	}
+	for _, n := range w.members {
+		n.Partition()
+	}
+	contexts := w.Dir + "/.config"
+	w.Check(os.Rename(contexts, contexts+".owner"))
+	w.recoverInVain(manner)
+	w.Check(os.RemoveAll(contexts))
+	w.Check(os.Rename(contexts+".owner", contexts))
+	w.destination.unlock() // the old cluster cannot know that the other is off
+	for _, n := range w.members {
+		n.Heal()
+	}
+	w.changed = time.Now()
+	return nil
+}
+
+// recoverInVain starts a recovery on a server, which is then switched off for good.
+func (w *estate) recoverInVain(manner string) {
+	spare, _ := w.successorOf(nil, "new", false)
+	_, _, _ = w.attempt(manner, restoreOn(spare)) // however far it gets
+	spare.CutPower()
+	w.hasForked = true
 }
 
 // successorOf returns another member if that is the kind and there is one, and otherwise a new server. The operand names it.
-func (w *estate) successorOf(old *lab.Node, kind string) (successor *lab.Node, operand string) {
+func (w *estate) successorOf(old *lab.Node, kind string, lacksDisk bool) (successor *lab.Node, operand string) {
 	other := slices.IndexFunc(w.members, func(n *lab.Node) bool { return n != old })
 	if kind == "member" && other >= 0 {
 		return w.members[other], w.nameOf(w.members[other])
 	}
 	successor = w.addServer()
+	if !lacksDisk {
+		mountDisk(successor)
+	}
 	return successor, "root@" + successor.Address
 }
 
@@ -95,20 +163,6 @@ func (w *estate) checkReplicas() error {
 	return nil
 }
 
-// loseDataOn takes the model back to the backups, and returns the applications that have none.
-func (w *estate) loseDataOn(n *lab.Node) (unsaved []*tenant) {
-	for _, t := range w.tenants {
-		if t.node != n || !t.hasData {
-			continue
-		}
-		t.rewind(t.saved)
-		if !t.hasBackup {
-			unsaved = append(unsaved, t)
-		}
-	}
-	return unsaved
-}
-
 // retire switches a node off for good, and expects its applications on the successor.
 func (w *estate) retire(old, successor *lab.Node) {
 	old.CutPower()
@@ -121,72 +175,27 @@ func (w *estate) retire(old, successor *lab.Node) {
 	}
 }
 
-// handOver runs a command of nodectl in a manner: once, twice, or again after it was interrupted or killed. If it has to leave
-// applications without a backup out, the owner then repeats it with their names.
-func (w *estate) handOver(manner string, unsaved []*tenant, successor *lab.Node, args ...string) error {
-	words := append([]string{"nodectl"}, args...)
-	how, delay, isCut := strings.Cut(manner, ":")
-	if isCut && w.cutShort(words, how, delay) == nil && len(unsaved) == 0 {
-		w.changed = time.Now()
-		return nil
+// attempt runs a command in a manner of pickManner. To cut it short, it signals the command and its ssh, as a terminal would.
+func (w *estate) attempt(manner string, words []string) (output string, isCut bool, err error) {
+	how, delay, mayCut := strings.Cut(manner, ":")
+	if !mayCut {
+		output, err = w.try(words...)
+		return output, false, err
 	}
-	if len(unsaved) > 0 {
-		if output, err := w.try(words...); err == nil {
-			return sequence.Violated("false success", "data without a backup is not back, after:\n"+output)
-		}
-		if err := w.checkNothingStartsEmpty(unsaved, successor); err != nil {
-			return err
-		}
-	}
-	for _, t := range unsaved {
-		words = slices.Insert(words, 2, "--empty-volumes", t.name)
-	}
-	err := w.change(words...)
-	if how == "twice" {
-		_, _ = w.try(words...) // it may refuse, and the oracle sees any harm
-	}
-	return err
-}
-
-// cutShort signals a command and its ssh, as a terminal would. It returns nil if the command has succeeded before.
-func (w *estate) cutShort(words []string, how, delay string) error {
 	after, err := time.ParseDuration(delay)
 	w.Check(err)
 	signal := syscall.SIGINT
 	if how == "killed" {
 		signal = syscall.SIGKILL
 	}
-	var output strings.Builder
+	var text strings.Builder
 	cmd := w.commandIn(w.Dir, words...)
-	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = &output, &output, time.Second
+	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = &text, &text, time.Second
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	w.Check(cmd.Start())
 	timer := time.AfterFunc(after, func() { _ = syscall.Kill(-cmd.Process.Pid, signal) }) // it may just have exited
 	err = cmd.Wait()
-	timer.Stop()
-	w.T.Logf("%s, %s after %v: %v\n%s", words, how, after, err, &output)
-	return err
-}
-
-// awaitSave waits until plain restic lists a saved cluster that is later than the last change. The promise is a minute, so
-// after that the save must have come before its command ended.
-func (w *estate) awaitSave() {
-	restic := w.conda("restic=0.18.1") + "/bin/restic"
-	w.Await("the cluster has saved itself", func() error {
-		if time.Since(w.changed) > time.Minute {
-			return nil
-		}
-		list := exec.CommandContext(w.T.Context(), restic, "--no-cache", "--no-lock", "--repo", s3Bucket+"/_cluster", "snapshots", "--json")
-		list.Env, list.Stderr = []string{"RESTIC_PASSWORD=" + clusterPassword, "AWS_ACCESS_KEY_ID=" + s3User, "AWS_SECRET_ACCESS_KEY=" + s3Secret}, os.Stderr
-		output, err := list.Output()
-		w.Check(err)
-		var snapshots []struct{ Time time.Time }
-		w.Check(json.Unmarshal(output, &snapshots))
-		for _, s := range snapshots {
-			if s.Time.After(w.changed) {
-				return nil
-			}
-		}
-		return fmt.Errorf("it has %v, and the last change was at %v", snapshots, w.changed)
-	})
+	isCut = !timer.Stop() && err != nil
+	w.T.Logf("%s, %s after %v: %v\n%s", words, how, after, err, &text)
+	return text.String(), isCut, err
 }

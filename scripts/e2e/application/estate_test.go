@@ -3,9 +3,11 @@
 package application
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"net"
 	"net/http"
 	"slices"
 	"strconv"
@@ -19,110 +21,146 @@ import (
 	"github.com/corebox-os/corebox/scripts/internal/sequence"
 )
 
-// TestReplacedServers replaces servers, dead or alive, and the whole cluster, between an owner's daily commands.
+// TestReplacedServers replaces servers, dead or alive, and the whole cluster, between an owner's daily commands. Each loss
+// comes with random faults. A violation that concerns one application ends only that one, and the run reports them all at its end.
 func TestReplacedServers(t *testing.T) {
-	sequence.Run(t, sequence.Size{Seeds: 1, Steps: 14}, newEstate)
+	sequence.Run(t, sequence.Size{Seeds: 1, Steps: 30}, newEstate)
 }
 
-// An estate is a cluster that backs up to S3, with a model of its applications.
+// An estate is a cluster that backs up to a REST server, with a model of its applications.
 type estate struct {
 	*operator
 	sequence.Outcome
-	visitor  *http.Client
-	members  []*lab.Node
-	tenants  map[string]*tenant // those that are deployed
-	secret   string
-	changed  time.Time // when the last command that may have changed the configuration has ended
-	upcoming []string  // the kinds of the next steps
+	destination *destination
+	image       v1.Layer // of all applications
+	visitor     *http.Client
+
+	members   []*lab.Node
+	tenants   map[string]*tenant // those that are deployed, by their roles
+	born      int                // counts the tenants
+	secret    string
+	changed   time.Time // when the last command that may have changed the configuration has ended
+	hasForked bool      // two clusters have written to the destination beside each other
+
+	ways, upcoming []string // the next ways to replace a server, and the steps up to the first of them
+	step           string
+	violations     []error // those that the run has got past
 }
 
-// A tenant is an application with one service, which runs testdata/ledger.sh on a port of its own.
-type tenant struct {
-	name, version string
-	port          int
-	hasData       bool
-	isStopped     bool
-	node          *lab.Node
-	ledger        // has the records that the live data must have
-	hasBackup     bool
-	saved         []string // the records that its last backup must have
-}
-
-func (t *tenant) url(n *lab.Node) string {
-	return fmt.Sprint("http://", n.Address, ":", t.port, ledgerPath)
-}
-
-func tenantNames() []string { return []string{"shop", "blog", "page"} }
-
-func newEstate(t *testing.T) sequence.World {
+// newEmptyEstate has no server yet. A nil image is made anew.
+func newEmptyEstate(t *testing.T, d *destination, image v1.Layer) *estate {
 	build := sequence.Build(t)
-	w := &estate{operator: &operator{site: newSite(lab.NewOf(t, build)), binary: build + "/corebox"}, tenants: map[string]*tenant{}}
-	w.visitor = &http.Client{Timeout: 3 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
+	w := &estate{operator: &operator{site: newSite(lab.NewOf(t, build)), binary: build + "/corebox"}, destination: d, image: image, tenants: map[string]*tenant{}}
+	dialer := net.Dialer{Timeout: 150 * time.Millisecond} // the firewall drops what no service listens to
+	w.visitor = &http.Client{Timeout: 3 * time.Second, Transport: &http.Transport{DisableKeepAlives: true, DialContext: dialer.DialContext}}
 	w.useSSH()
 	w.pushRestic()
-	w.startS3()
-	w.push("registry.test/site:1", w.layer(nil), v1.Config{StopSignal: "SIGKILL"})
-	for _, step := range []string{"add", "secret first", "deploy shop 1 0", "write shop"} {
-		w.Check(w.Do(step))
+	w.serveDestination()
+	if image == nil {
+		w.image = w.layer(nil)
 	}
-	w.Check(w.backUpAll())
+	w.fillRegistry()
 	return w
 }
 
+func newEstate(t *testing.T) sequence.World {
+	w := newEmptyEstate(t, new(destination), nil)
+	w.settle()
+	return w
+}
+
+// settle deploys all applications on one node, and takes their first backups.
+func (w *estate) settle() {
+	w.createRepository(savedCluster)
+	w.Check(w.addMember())
+	w.Check(w.setSecret("first"))
+	for _, role := range roles() {
+		w.Check(w.deploy(role, "1", w.members[0]))
+		w.Check(w.mark(w.tenants[role]))
+	}
+	w.Check(w.setDestination())
+	for _, t := range w.all() {
+		if t.hasData() {
+			w.noteBackup(t, nil)
+		}
+	}
+	w.Check(w.check())
+	w.Check(errors.Join(w.violations...))
+}
+
 func (w *estate) Kinds() []string {
-	return []string{"deploy", "write", "backup", "stop", "start", "secret", "add", "replace", "lose", "restore"}
+	return []string{"deploy", "write", "backup", "misdate", "stop", "start", "secret", "add", "replace", "lose", "restore", "abandon"}
 }
 
-// plan puts some daily steps before each way to replace a server, so that a short run has all three. One of them comes twice in a row.
-func (w *estate) plan(random *rand.Rand) {
-	ways := []string{"replace", "lose", "restore"}
-	random.Shuffle(len(ways), func(i, j int) { ways[i], ways[j] = ways[j], ways[i] })
-	doubled := pickOne(random, ways...)
-	w.upcoming = []string{"deploy"}
-	for _, way := range ways {
-		for range 3 {
-			w.upcoming = append(w.upcoming, pickOne(random, "deploy", "deploy", "write", "write", "backup", "backup", "stop", "stop", "start", "secret", "add"))
-		}
-		w.upcoming = append(w.upcoming, way)
-		if way == doubled {
-			w.upcoming = append(w.upcoming, way)
-		}
-	}
-}
-
-// Next names a node by its place among the members, so that a shortened sequence still has one. The successor "new" is a
-// server in no cluster.
+// Next takes the three ways to replace a server in turn, so that a short run has them all. One of them comes twice.
 func (w *estate) Next(random *rand.Rand) string {
+	if len(w.ways) == 0 {
+		w.ways = []string{"replace", "lose", "restore", pickOne(random, "replace", "lose", "restore")}
+		random.Shuffle(len(w.ways), func(i, j int) { w.ways[i], w.ways[j] = w.ways[j], w.ways[i] })
+	}
 	if len(w.upcoming) == 0 {
-		w.plan(random)
+		w.upcoming, w.ways = w.plan(random, w.ways[0]), w.ways[1:]
 	}
-	kind := w.upcoming[0]
+	step := w.upcoming[0]
 	w.upcoming = w.upcoming[1:]
-	delay := time.Duration(300+random.IntN(12_000)) * time.Millisecond
-	manner := pickOne(random, "once", "twice", fmt.Sprint("interrupted:", delay), fmt.Sprint("killed:", delay))
-	switch kind {
-	case "deploy":
-		return fmt.Sprint("deploy ", pickOne(random, tenantNames()...), " ", random.IntN(1000), " ", random.IntN(3))
-	case "secret":
-		return fmt.Sprint("secret s", random.IntN(1000))
-	case "add":
-		return kind
-	case "replace", "lose":
-		return fmt.Sprint(kind, " ", random.IntN(3), " ", pickOne(random, "new", "member"), " ", manner)
-	case "restore":
-		return "restore " + manner
+	return step
+}
+
+// plan returns some daily steps, and one that replaces a server. A step names a node by its place among the members or by
+// an application, so that a shortened sequence still has one. The successor "new" is a server in no cluster.
+func (w *estate) plan(random *rand.Rand, way string) (steps []string) {
+	deploy := func(role string) string {
+		return fmt.Sprint("deploy ", role, " ", random.IntN(1000), " ", random.IntN(3))
 	}
-	return kind + " " + pickOne(random, slices.Sorted(maps.Keys(w.tenants))...)
+	for _, role := range roles() {
+		if w.tenants[role] == nil {
+			steps = append(steps, deploy(role), pickOne(random, "backup ", "backup ", "write ")+role)
+		}
+	}
+	if way != "replace" && random.IntN(4) == 0 {
+		steps = append(steps, pickOne(random, "abandon "+pickManner(random), "misdate "+savedCluster+" ahead"))
+	}
+	for range 2 {
+		role := pickOne(random, roles()...)
+		steps = append(steps, pickOne(random, deploy(role), "write "+role, "backup "+role, "stop "+role, "start "+role, fmt.Sprint("secret s", random.IntN(1000)), "add"))
+	}
+	server := pickOne(random, roles()...) + " " + pickOne(random, "new", "member") + " "
+	if way == "replace" {
+		return append(steps, "replace "+server+pickManner(random)+pickOne(random, "", " unmounted", " unmounted"))
+	}
+	for _, role := range rolesWithData() {
+		switch random.IntN(6) {
+		case 0:
+			steps = append(steps, "misdate "+role+" ahead", "backup "+role)
+		case 1:
+			steps = append(steps, "backup "+role, "misdate "+role+" behind")
+		}
+	}
+	if way == "restore" {
+		server = ""
+	}
+	return append(steps, strings.TrimSpace(way+" "+server+pickManner(random)+" "+pickFaults(random, way)))
+}
+
+// pickManner says how the owner first runs a command: once, twice, or until it is interrupted or killed.
+func pickManner(random *rand.Rand) string {
+	delay := time.Duration(300+random.IntN(20_000)) * time.Millisecond
+	return pickOne(random, "once", "once", "once", "twice", fmt.Sprint("interrupted:", delay), fmt.Sprint("killed:", delay))
 }
 
 func (w *estate) Do(step string) error {
 	began := time.Now()
-	if err := w.take(strings.Fields(step)); err != nil {
-		return err
+	w.step = step
+	err := w.take(strings.Fields(step))
+	if err == nil {
+		err = w.check()
 	}
-	err := w.check()
+	if err != nil {
+		return errors.Join(append([]error{err}, w.violations...)...)
+	}
+	w.removeSpoilt()
 	w.T.Logf("%s has taken %v", step, since(began))
-	return err
+	return nil
 }
 
 func (w *estate) take(words []string) error {
@@ -133,12 +171,16 @@ func (w *estate) take(words []string) error {
 		return w.setSecret(words[1])
 	case "deploy":
 		return w.deploy(words[1], words[2], w.member(words[3]))
+	case "misdate":
+		return w.misdate(words[1], words[2])
 	case "replace":
-		return w.replaceAlive(w.member(words[1]), words[2], words[3])
+		return w.replaceAlive(w.nodeOf(words[1]), words[2], words[3], parseFaults(words[4:]))
 	case "lose":
-		return w.replaceLost(w.member(words[1]), words[2], words[3])
+		return w.replaceLost(w.nodeOf(words[1]), words[2], words[3], parseFaults(words[4:]))
 	case "restore":
-		return w.restoreAll(words[1])
+		return w.restoreAll(words[1], parseFaults(words[2:]))
+	case "abandon":
+		return w.abandon(words[1])
 	}
 	t := w.tenants[words[1]]
 	switch {
@@ -146,14 +188,21 @@ func (w *estate) take(words []string) error {
 	case words[0] == "stop" || words[0] == "start":
 		t.isStopped = words[0] == "stop"
 		return w.change("appctl", words[0], "--yes", "-p", t.name)
-	case words[0] == "backup" && t.hasData:
-		t.hasBackup, t.saved = true, t.records()
-		return w.must("appctl", "backup", "-p", t.name)
-	case words[0] == "write" && t.hasData && !t.isStopped:
-		return eventually("refused write", func() error { return t.write(w.visitor, t.url(t.node)) })
+	case words[0] == "backup" && t.hasData():
+		return w.backUp(t)
+	case words[0] == "write" && t.hasData() && !t.isStopped:
+		return w.mark(t)
 	}
 	w.Skipped()
 	return nil
+}
+
+// all returns the tenants in a fixed order.
+func (w *estate) all() (tenants []*tenant) {
+	for _, role := range slices.Sorted(maps.Keys(w.tenants)) {
+		tenants = append(tenants, w.tenants[role])
+	}
+	return tenants
 }
 
 func (w *estate) member(place string) *lab.Node {
@@ -162,10 +211,18 @@ func (w *estate) member(place string) *lab.Node {
 	return w.members[i%len(w.members)]
 }
 
+func (w *estate) nodeOf(role string) *lab.Node {
+	if t := w.tenants[role]; t != nil {
+		return t.node
+	}
+	return w.members[0]
+}
+
 // try runs an applet on the workstation.
 func (w *estate) try(words ...string) (string, error) {
+	began := time.Now()
 	output, err := w.commandIn(w.Dir, words...).CombinedOutput()
-	w.T.Logf("%s: %v\n%s", words, err, output)
+	w.T.Logf("%s, in %v: %v\n%s", words, since(began), err, output)
 	return string(output), err
 }
 
@@ -189,6 +246,7 @@ func (w *estate) addMember() error {
 		return nil
 	}
 	n := w.addServer()
+	mountDisk(n)
 	w.members = append(w.members, n)
 	return w.change("nodectl", "install", "--yes", "root@"+n.Address)
 }
@@ -199,57 +257,15 @@ func (w *estate) setSecret(value string) error {
 	return w.change("nodectl", "secret", "set", "token", "--all", "--yes", "--file", "projects/token")
 }
 
-// deploy puts a new application on a node. Another stays where it is.
-func (w *estate) deploy(name, version string, n *lab.Node) error {
-	const format = `x-corebox: {settle: 0s}
-secrets: {token: {external: true}}
-services:
-  web:
-    image: registry.test/site:1
-    restart: always
-    command: [httpd, -f, -h, /www]
-    environment: {VERSION: "${VERSION}"}
-    ports: ["%d:80"]
-    secrets: [token]
-    volumes:
-    - ./www:/www:ro
-`
-	dir := w.Dir + "/projects/" + name
-	words := []string{"appctl", "deploy", "--yes", "-f", dir + "/compose.yaml"}
-	t := w.tenants[name]
-	if t == nil {
-		t = &tenant{name: name, port: 8080 + slices.Index(tenantNames(), name), hasData: name != "page", node: n}
-		w.tenants[name] = t
-		words = append(words, "--node", n.Name)
-	}
-	t.version, t.isStopped = version, false
-	text := fmt.Sprintf(format, t.port)
-	if t.hasData {
-		text += "    - data:/data\nvolumes: {data: }\n"
-	}
-	w.Write(dir+"/compose.yaml", text)
-	w.Write(dir+"/.env", "VERSION="+version+"\n")
-	w.Host("install", "-D", "testdata/ledger.sh", dir+"/www"+ledgerPath)
-	return w.change(words...)
-}
-
-// backUpAll makes the backup setting, which takes the first backups.
-func (w *estate) backUpAll() error {
-	for _, t := range w.tenants {
-		t.hasBackup, t.saved = t.hasData, t.records()
-	}
-	return w.must(slices.Concat([]string{"appctl", "backups", s3Bucket, "--yes", "--schedule", rarely}, w.destinationOptions())...)
-}
-
 // Finish starts what is stopped, because only then does its data show.
 func (w *estate) Finish() error {
-	for _, name := range slices.Sorted(maps.Keys(w.tenants)) {
-		if !w.tenants[name].isStopped {
+	for _, t := range w.all() {
+		if !t.isStopped {
 			continue
 		}
-		if err := w.Do("start " + name); err != nil {
+		if err := w.Do("start " + t.role); err != nil {
 			return err
 		}
 	}
-	return nil
+	return errors.Join(w.violations...)
 }
