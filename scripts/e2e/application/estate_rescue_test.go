@@ -221,7 +221,9 @@ func (r *rescue) answer(output string) (hasAnswered bool) {
 		case t.isRemoved:
 		case t.isOwed && says(output, t, ` is not back`):
 			t.isOwed = false
-			add("--empty-volumes", t.name)
+			for _, service := range t.services() {
+				add("--empty-volumes", t.name+"/"+service)
+			}
 		case isAsked && r.clusterSnapshot != "":
 			for _, id := range r.choiceFor(t) {
 				add("--data-from", id)
