@@ -99,6 +99,8 @@ func (p *Procedure) planRestore(ctx context.Context) (err error) {
 		return err
 	}
 	for _, g := range f.Recovery.Groups {
+		state, isKnown := f.Groups[g.Name]
+		g.IsRemoved = isKnown && state.IsRemoved()
 		if isFirst {
 			p.journal.Pending = append(p.journal.Pending, g.Name)
 		}

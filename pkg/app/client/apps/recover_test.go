@@ -353,6 +353,9 @@ func TestAnApplicationThatIsGivenUpIsNotMissed(t *testing.T) {
 		require.NotContains(t, c.problems(), "not back", name)
 		require.NoError(t, c.recover(from), name)
 		require.Empty(t, c.view().Running, name)
+		again, err := c.newClient().PlanRestore(t.Context(), from, RecoveryOptions{Node: "n2"}, nil)
+		require.NoError(t, err, name)
+		require.Contains(t, again.Recovery.Rows(time.Now())[1], "was removed", name)
 	}
 }
 

@@ -94,6 +94,8 @@ type GroupRecovery struct {
 	SavedGroup
 	// IsBack says that an earlier run has brought the group back.
 	IsBack bool
+	// IsRemoved says that the owner has since removed the group, or has given it up. It then needs nothing, so IsBack is true too.
+	IsRemoved bool
 	// Obstacle says why the group stays away, and names a way on. It is empty if the group can come back.
 	Obstacle string
 	Notes    []string

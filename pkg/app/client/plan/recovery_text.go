@@ -56,6 +56,8 @@ func describeAge(age time.Duration) string {
 
 func (r *GroupRecovery) describeFate() string {
 	switch {
+	case r.IsRemoved:
+		return "was removed"
 	case r.IsBack:
 		return "is back"
 	case r.Obstacle != "":
@@ -111,7 +113,7 @@ func (c Recovery) Omissions() (all []string) {
 func (c Recovery) Domains() (hosts []string) {
 	for _, r := range c.Groups {
 		for _, route := range r.Revision.Routes {
-			if r.Obstacle == "" && r.Name != project.ProxyGroup {
+			if r.Obstacle == "" && !r.IsRemoved && r.Name != project.ProxyGroup {
 				hosts = append(hosts, route.Host)
 			}
 		}

@@ -59,8 +59,8 @@ func (g GroupState) IsBack() bool {
 	return !g.IsPending || isDefined && !g.Owes
 }
 
-// isRemoved reports whether the owner has removed the group, or has given it up.
-func (g GroupState) isRemoved() bool { return g.IsBack() && !g.HasRevision }
+// IsRemoved reports whether the owner has removed the group, or has given it up.
+func (g GroupState) IsRemoved() bool { return g.IsBack() && !g.HasRevision }
 
 // MakeRestore returns the plan for a lost cluster.
 func MakeRestore(f RestoreFacts) Plan {
@@ -81,7 +81,7 @@ func MakeRestore(f RestoreFacts) Plan {
 	}
 	var held, checks, backups []Step
 	for at, g := range f.Recovery.Groups {
-		if state, isKnown := f.Groups[g.Name]; isKnown && state.isRemoved() {
+		if state, isKnown := f.Groups[g.Name]; isKnown && state.IsRemoved() {
 			continue
 		}
 		isLater := func(name string) bool { return slices.Index(f.Recovery.Groups, f.Recovery.Find(name)) >= at }
