@@ -175,7 +175,9 @@ func (r *rescue) mayStayAway(t *tenant) bool {
 	return t.isOwed || r.mayAsk(t) || lacksDisk || lacksImage || t.role == r.faults.unreadable
 }
 
-func (r *rescue) mayAsk(t *tenant) bool { return t.hasData() && !t.isOwed && (t.isDoubtful || r.hasForked) }
+func (r *rescue) mayAsk(t *tenant) bool {
+	return t.hasData() && !t.isOwed && (t.isDoubtful || r.hasForked)
+}
 
 // checkPlace holds in the middle of a recovery: a service that runs has its data, and no disk will hide that.
 func (r *rescue) checkPlace(t *tenant) {
