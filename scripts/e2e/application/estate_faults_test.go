@@ -21,7 +21,7 @@ import (
 
 const (
 	tenantImage = "registry.test/site:1"
-	diskPoint   = "/var/srv/data"
+	diskPoint   = "/srv/data"
 )
 
 // faults come with the loss of a server. A step has them as words, such as "dies:shop".
@@ -70,9 +70,9 @@ func parseFaults(words []string) faults {
 	}
 }
 
-// mountDisk imitates a disk with a bind mount, which hides what is below it.
+// mountDisk imitates a disk with a bind mount, which hides what is below it. /srv is a link to /var/srv.
 func mountDisk(n *lab.Node) {
-	n.Run("mkdir -p /var/disk " + diskPoint + "; mount --bind /var/disk " + diskPoint)
+	n.Run("mkdir -p /var/disk /var" + diskPoint + "; mount --bind /var/disk /var" + diskPoint)
 }
 
 func (w *estate) fillRegistry() { w.push(tenantImage, w.image, v1.Config{StopSignal: "SIGKILL"}) }

@@ -80,9 +80,9 @@ func (t *tenant) compose() string {
 		case stateless:
 			text += fmt.Sprintf(format, service, "", t.port+i, "")
 		case onDisk:
-			text += fmt.Sprintf(format, service, ballast, t.port+i, ", "+diskPoint+"/"+t.name+":/data")
+			text += fmt.Sprintf(format, service, ballast, t.port+i, ", '"+diskPoint+"/"+t.name+":/data'")
 		default:
-			text += fmt.Sprintf(format, service, ballast, t.port+i, ", "+service+":/data")
+			text += fmt.Sprintf(format, service, ballast, t.port+i, ", '"+service+":/data'")
 		}
 	}
 	return text
