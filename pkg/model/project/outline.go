@@ -27,6 +27,8 @@ type Outline struct {
 	Returning []string `json:",omitempty"` // see Terms
 	// Postgres has, by service, the major version in an image that the node may lack so far. See PostgresOf.
 	Postgres map[string]string `json:",omitempty"`
+	// Redis has, by service, the result of RedisStorage, for which an outlined service lacks the command and the files.
+	Redis map[string]*RedisStorage `json:",omitempty"`
 	// Output asks ONLY for the last output of the containers that failed the trial of Document.
 	Output bool `json:",omitempty"`
 	// Members asks ONLY for the members of some networks.

@@ -38,7 +38,11 @@ func (c *Catalog) Outlines(ctx context.Context, d Draft) (outlines []Outline, er
 		}
 	}
 	m, _ := project.ParseManifest(d.Text) // without one there are no services
+	redis := map[string]*project.RedisStorage{}
 	for i, s := range services {
+		if storage := s.RedisStorage(); storage != nil {
+			redis[s.Name] = storage
+		}
 		outlined, nodes := s.Outlined(), c.NodesFor(d.Selector, d.Services[i])
 		for _, name := range nodes {
 			o := byNode[name]
@@ -63,6 +67,7 @@ func (c *Catalog) Outlines(ctx context.Context, d Draft) (outlines []Outline, er
 		if _, online := c.Live[name]; online {
 			o := byNode[name]
 			o.Consents, o.Steps, o.Document, o.Returning, o.Postgres = d.Consents, true, d.Digest, returning, d.Postgres
+			o.Redis = redis
 			request, _ = json.Marshal(o) // it was JSON before
 		}
 		outlines = append(outlines, Outline{c.Nodes[name], request})

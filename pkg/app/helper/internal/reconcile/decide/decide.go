@@ -9,6 +9,7 @@
 //   - No service starts while its data is owed from a backup, or its disk is missing (disks.go).
 //   - No image starts unasked on data that a later image has written (upgrades.go).
 //   - No Postgres starts on the data of another major version (postgres.go).
+//   - No Redis gets settings under which it ignores the file with its keys (redis.go).
 //   - Data gets no writer from another project, and a reader stays with its writer (sharing.go).
 //   - A migration is not cut short, and neither is what it works on (migrations.go).
 //   - A first start on empty data is not cut short unnoticed (preparations.go).
@@ -122,6 +123,7 @@ func (p *planner) check() {
 		p.losses.checkTargets(s)
 		p.upgrades.checkOutdatedVolumes(s)
 		p.postgres.check(s)
+		p.checkRedis(s)
 		p.sharing.checkWriters(s)
 		p.sharing.checkReplicas(s)
 		p.requirements.check(s)

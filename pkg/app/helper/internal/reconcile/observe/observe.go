@@ -88,6 +88,7 @@ func Preview(l project.Local, o project.Outline) (spec.Request, error) {
 			s.Changed = a.Owes(part, o.Document, slices.Contains(o.Skipped, s.Name), o.Services)
 		}
 		s.Limits.IsReturning, s.Postgres = slices.Contains(o.Returning, s.Name), o.Postgres[s.Name]
+		s.Redis = o.Redis[s.Name]
 		r.Services = append(r.Services, s)
 	}
 	for _, name := range o.Leaving {
@@ -155,6 +156,7 @@ func (o Observer) Observe(ctx context.Context, r spec.Request) (*state.Facts, er
 	}
 	v.inspectData()
 	v.findPostgres()
+	v.findRedis()
 	v.inspectNode()
 	v.IsShortOfSpace = space.IsShort(v.Local.Root)
 	return v.Facts, nil

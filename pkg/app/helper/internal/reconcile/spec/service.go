@@ -78,6 +78,8 @@ type Service struct {
 
 	// Postgres is the major version in its image, or "". Package observe sets it. See project.PostgresOf.
 	Postgres string
+	// Redis is set only in a preview. See project.Outline.
+	Redis *project.RedisStorage
 
 	// InPlaceOf is the assigned part, if a plan has given the service a later image, or the whole definition that has that image.
 	InPlaceOf string

@@ -69,6 +69,8 @@ type Facts struct {
 
 	// Postgres has the major versions of the data directories in each written location. It is known only to a trial that changes a service with such an image.
 	Postgres map[string][]string
+	// Redis is known only to a trial, of the changed services that run Redis or Valkey before and after.
+	Redis map[string]RedisChange
 
 	// Disks has the file system that each path of the node among Places is on now. OwnDisk is the project's mount point.
 	Disks   map[string]datarecord.Disk
