@@ -134,6 +134,8 @@ func (r *definitionReader) readMember() error {
 		return r.decoder.Decode(&r.definition.Revision)
 	case "manifest":
 		return r.decoder.Decode(&r.definition.Manifest)
+	case "replication":
+		return r.decoder.Decode(&r.definition.Replication)
 	case "services":
 		return r.readServices()
 	}

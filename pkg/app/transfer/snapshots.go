@@ -58,6 +58,9 @@ const (
 	DumpTag   = "dump="
 	DumpOfTag = "dump-of="
 
+	// KeysTag has the number of keys without an expiry in a Redis that is no cache. Release 0.8.0 has not written it.
+	KeysTag = "keys="
+
 	// BackupTag has the number of its backup, which release 0.8.0 has not written. Package backups has the tags of the record.
 	BackupTag = "backup="
 )
@@ -158,6 +161,8 @@ type Definition struct {
 	Manifest project.Manifest `json:"manifest"`
 	// Services are the services that its node ran, without the settings of their repositories.
 	Services []project.Service `json:"services"`
+	// Replication is that of the snapshot's database. Release 0.8.0 has not recorded it.
+	Replication project.Replication `json:"replication,omitzero"`
 }
 
 // An Owner is a service that has snapshots. Its methods take them as backups.Sort returns them.

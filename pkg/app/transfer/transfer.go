@@ -60,6 +60,9 @@ const (
 	// Program streams the node's program for a host that a project moves in from, and replies with its Architecture.
 	Program Verb = "program"
 
+	// Survey replies with the Replication of the database in a Service that the node runs. Release 0.8.0 does not know it.
+	Survey Verb = "survey"
+
 	// Release 0.7.0 does not know the rest.
 
 	Fold Verb = "fold" // applies some Journals to the files that the last pass of Receive has completed
@@ -151,6 +154,8 @@ type Reply struct {
 	Skipped    map[string]string `json:",omitempty"` // by service, why it would have to be stopped
 	Warnings   []string          `json:",omitempty"`
 	IsStandby  bool              `json:",omitempty"`
+
+	Replication project.Replication `json:",omitzero"`
 
 	Architecture string `json:",omitempty"` // as Go calls it
 	// LacksDirectory says that SaveCluster has done nothing, because the node does not have the destination's directory.

@@ -14,6 +14,8 @@ import (
 	"slices"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // A Method is a way to save a server's data.
@@ -51,6 +53,8 @@ type kind struct {
 	tables func(context.Context, *Server) ([]string, error)
 	// survey completes the description after the login. It returns an obstacle if a dump would lack something.
 	survey func(context.Context, *Server) error
+	// replication, if set, finds the other servers and the archive that depend on this server's history.
+	replication func(context.Context, *Server) (project.Replication, error)
 	// needsStop, if set, returns why a paused copy of the files may be of no use, or "".
 	needsStop func(*Server) string
 	accounts  func(*container) []string // returns what the container's variables say of the accounts
@@ -67,7 +71,7 @@ type kind struct {
 var kinds = []*kind{
 	{
 		name: "Postgres", programs: []string{"postgres"}, client: []string{"psql"}, dumper: []string{"pg_dumpall"}, method: Dump,
-		logIn: logInToPostgres, tables: tablesOfPostgres, survey: surveyPostgres, accounts: postgresAccounts,
+		logIn: logInToPostgres, tables: tablesOfPostgres, survey: surveyPostgres, replication: replicationOfPostgres, accounts: postgresAccounts,
 		renew: renewPostgres, owns: postgresOwns, dump: dumpPostgres, load: loadPostgres,
 		trailer: "\n-- PostgreSQL database cluster dump complete\n", configures: configuresPostgres, shutdown: unix.SIGINT,
 	},
@@ -75,12 +79,12 @@ var kinds = []*kind{
 		name: "MariaDB", programs: []string{"mariadbd", "mysqld"}, marker: "aria_log_control",
 		client: []string{"mariadb", "mysql"}, dumper: []string{"mariadb-dump", "mysqldump"}, method: Dump,
 		logIn: logInToMySQL, tables: tablesOfMySQL, survey: surveyMySQL, needsStop: mysqlNeedsStop, accounts: mysqlAccounts,
-		owns: mysqlOwns, dump: dumpMySQL, load: loadMySQL, trailer: "\n-- Dump completed", shutdown: unix.SIGTERM,
+		owns: mysqlOwns, dump: dumpMySQL, load: loadMySQL, replication: replicationOfMySQL, trailer: "\n-- Dump completed", shutdown: unix.SIGTERM,
 	},
 	{
 		name: "MySQL", programs: []string{"mysqld", "mariadbd"}, client: []string{"mysql"}, dumper: []string{"mysqldump"}, method: Dump,
 		logIn: logInToMySQL, tables: tablesOfMySQL, survey: surveyMySQL, needsStop: mysqlNeedsStop, accounts: mysqlAccounts,
-		owns: mysqlOwns, dump: dumpMySQL, load: loadMySQL, trailer: "\n-- Dump completed", shutdown: unix.SIGTERM,
+		owns: mysqlOwns, dump: dumpMySQL, load: loadMySQL, replication: replicationOfMySQL, trailer: "\n-- Dump completed", shutdown: unix.SIGTERM,
 	},
 	{
 		name: "MongoDB", programs: []string{"mongod"}, lockFile: "mongod.lock",
@@ -110,6 +114,9 @@ type Description struct {
 	Variables string `json:"variables,omitempty"`
 	// Unlogged names the tables whose rows only a dump has.
 	Unlogged []string `json:"unlogged,omitempty"`
+
+	// NeedsTimeline says that Postgres archives its WAL, so its files need a Branch. Release 0.8.0 has not recorded it.
+	NeedsTimeline bool `json:"needsTimeline,omitempty"`
 
 	// HasNewPassword says that Verify has set the password of the variables.
 	HasNewPassword bool `json:"-"`

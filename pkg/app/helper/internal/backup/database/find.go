@@ -182,6 +182,9 @@ func (s *Server) examine(ctx context.Context) error {
 	if err := s.countTables(ctx); err != nil {
 		return err
 	}
+	if err := s.findReplication(ctx); err != nil {
+		return err
+	}
 	surveyed := s.kind.survey(ctx, s)
 	scattered := s.checkOneDirectory()
 	s.isInOneDir = scattered == nil

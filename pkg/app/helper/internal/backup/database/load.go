@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"path"
 	"slices"
 	"time"
 
@@ -29,6 +30,8 @@ type Loading struct {
 	// IsCopy says that the dump is of another application. The server then gets the Account and the passwords of its own variables.
 	// Load sets it too if those variables have changed since the dump.
 	IsCopy bool
+	// Subscriptions are resumed after the load. Only a dump of a server that stands still can have them.
+	Subscriptions []Subscription
 	// OnGap, if set, makes the load go on after errors. It gets the client's message about each.
 	OnGap func(message string)
 }
@@ -40,7 +43,7 @@ func Load(ctx context.Context, boxd client.APIClient, containerID string, l Load
 	if err := l.Check(); err != nil {
 		return Description{}, err
 	}
-	d, err := instance{boxd, containerID, l.kind()}.load(ctx, l)
+	d, err := instance{boxd: boxd, id: containerID, kind: l.kind()}.load(ctx, l)
 	if err != nil {
 		return Description{}, fmt.Errorf("cannot load the dump of %s: %w", l.Engine, cmp.Or(context.Cause(ctx), err))
 	}
@@ -53,7 +56,7 @@ func Verify(ctx context.Context, boxd client.APIClient, containerID string, d Lo
 	if err := d.Check(); err != nil {
 		return Description{}, err
 	}
-	now, err := instance{boxd, containerID, d.kind()}.conclude(ctx, d)
+	now, err := instance{boxd: boxd, id: containerID, kind: d.kind(), isBranching: d.NeedsTimeline}.conclude(ctx, d)
 	if err != nil {
 		return Description{}, fmt.Errorf("cannot start %s on the restored files: %w", d.Engine, cmp.Or(context.Cause(ctx), err))
 	}
@@ -65,6 +68,8 @@ type instance struct {
 	boxd client.APIClient
 	id   string
 	kind *kind
+
+	isBranching bool // the server is not ready before its recovery has ended
 }
 
 func (i instance) load(ctx context.Context, l Loading) (d Description, err error) {
@@ -177,6 +182,9 @@ func (i instance) await(ctx context.Context) (s *Server, err error) {
 			return false, nil
 		}
 		s = c.servers[at]
+		if i.isBranching && c.has(path.Join(s.Dir, recoverySignal)) {
+			return false, nil
+		}
 		err = s.connect(ctx)
 		if errors.Is(err, errStarting) {
 			return false, nil

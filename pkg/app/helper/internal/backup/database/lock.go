@@ -2,7 +2,6 @@ package database
 
 import (
 	"context"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -63,9 +62,13 @@ func (s *Server) lockTables(ctx context.Context, prefersFlush bool) (*Lock, erro
 	if err != nil {
 		return nil, err
 	}
-	statement := "LOCK TABLES " + strings.Join(tables, " READ, ") + " READ"
+	var names []string
+	for _, t := range tables {
+		names = append(names, t.String())
+	}
+	statement := "LOCK TABLES " + strings.Join(names, " READ, ") + " READ"
 	if prefersFlush || len(buffered) > 0 {
-		statement = "FLUSH NO_WRITE_TO_BINLOG TABLES " + strings.Join(tables, ", ") + " WITH READ LOCK"
+		statement = "FLUSH NO_WRITE_TO_BINLOG TABLES " + strings.Join(names, ", ") + " WITH READ LOCK"
 	}
 	client := mysqlCommand(s, s.client, "--batch", "--skip-column-names", "--unbuffered", "--skip-reconnect", "--binary-mode")
 	lock := &Lock{session: s.open(ctx, client)}
@@ -91,17 +94,13 @@ const (
 	withBuffer = "(engine = 'ARCHIVE' OR engine IN ('MyISAM', 'Aria') AND (create_options LIKE '%delay_key_write=1%' OR @@delay_key_write = 'ALL'))"
 )
 
-// listTables returns the names, in quotes, of the users' tables that meet a condition.
-func (s *Server) listTables(ctx context.Context, condition string) (tables []string, err error) {
+// listTables returns the users' tables that meet a condition.
+func (s *Server) listTables(ctx context.Context, condition string) (tables []table, err error) {
 	query := "SELECT HEX(table_schema), HEX(table_name) " + usersTables + " AND " + condition
 	text, err := queryMySQL(ctx, s, query+allRows)
 	for line := range strings.Lines(text) {
-		var names []string
-		for _, field := range strings.Fields(line) {
-			name, _ := hex.DecodeString(field) // the server refuses a wrong name
-			names = append(names, quote("`", string(name)))
-		}
-		tables = append(tables, strings.Join(names, "."))
+		database, name, _ := strings.Cut(strings.TrimSpace(line), "\t")
+		tables = append(tables, tableOf(database, name))
 	}
 	return tables, err
 }

@@ -133,6 +133,9 @@ func surveyMySQL(ctx context.Context, s *Server) (err error) {
 	if limitsRows {
 		return obstacle("its sql_select_limit would cut a dump short")
 	}
+	if s.Replication.IsReplica {
+		return obstacle("it is a replica, and a dump lacks its position")
+	}
 	if s.NeedsInitScripts {
 		s.dumpOptions = []string{"--routines", "--events"}
 		return checkDefiners(ctx, s)
@@ -226,16 +229,31 @@ func grantsAll(grants, database string) bool {
 }
 
 func dumpMySQL(ctx context.Context, s *Server, w io.Writer) error {
+	needsOwnRows, err := hasFloats(ctx, s)
+	if err != nil {
+		return err
+	}
+	if needsOwnRows {
+		return dumpWithFloats(ctx, s, w)
+	}
+	databases, err := listDatabases(ctx, s)
+	if err != nil {
+		return err
+	}
+	if s.NeedsInitScripts {
+		return runDumper(ctx, s, w, databases)
+	}
+	// The accounts come first, because views need their definers.
+	return runDumper(ctx, s, w, append([]string{"mysql"}, databases...), "--flush-privileges")
+}
+
+// runDumper takes options that override its own.
+func runDumper(ctx context.Context, s *Server, w io.Writer, databases []string, options ...string) error {
 	args := append([]string{"--single-transaction", "--triggers", "--hex-blob", "--no-tablespaces"}, s.dumpOptions...)
 	if s.Engine == "MySQL" {
 		args = append(args, "--set-gtid-purged=OFF")
 	}
-	databases := s.databases
-	if !s.NeedsInitScripts { // the accounts come first, because views need their definers
-		args = append(args, "--flush-privileges")
-		databases = append([]string{"mysql"}, databases...)
-	}
-	c := mysqlCommand(s, s.dumper, slices.Concat(args, []string{"--databases", "--"}, databases)...)
+	c := mysqlCommand(s, s.dumper, slices.Concat(args, options, []string{"--databases", "--"}, databases)...)
 	c.Stdout = w
 	return s.run(ctx, c)
 }

@@ -21,7 +21,7 @@ var (
 		`pg_(clog|commit_ts|dynshmem|logical|multixact|notify|replslot|serial|snapshots|stat|stat_tmp|subtrans|tblspc|twophase|wal|xact|xlog))$`)
 	grantor = regexp.MustCompile(`(?m) GRANTED BY .+;$`)
 	// intricateExtensions need steps of their own around a load, or stay connected to a database that the load drops.
-	intricateExtensions = regexp.MustCompile(`timescaledb|citus|pg_cron|pg_net`)
+	intricateExtensions = regexp.MustCompile(`timescaledb|citus|pg_cron|pg_net|pglogical`)
 )
 
 func postgresOwns(_ Description, name string, _ bool) bool { return postgresEntries.MatchString(name) }
@@ -40,6 +40,7 @@ func postgresLogins(c *container) (logins []login) {
 		login{user: user, password: password},
 		login{user: "postgres", password: password},
 		login{user: cmp.Or(c.variable("PGUSER"), user), password: cmp.Or(c.variable("PGPASSWORD"), password)},
+		login{user: "supabase_admin", password: password}, // in Supabase's images, postgres is no superuser
 	)
 }
 
@@ -183,7 +184,10 @@ func loadPostgres(ctx context.Context, s *Server, l Loading, dump io.Reader) err
 	} else {
 		err = runInPostgres(ctx, s, "postgres", dump)
 	}
-	if err != nil || !l.IsCopy {
+	if err != nil {
+		return err
+	}
+	if err := resumeSubscriptions(ctx, s, l.Subscriptions); err != nil || !l.IsCopy {
 		return err
 	}
 	return adaptPostgres(ctx, s, l.Account)

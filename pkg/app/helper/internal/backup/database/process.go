@@ -9,6 +9,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -43,9 +44,15 @@ func readProcess(pid int) process {
 
 func (p process) isAlive() bool { return p.exe != "" && p.link("exe") == p.exe }
 
+// nixWrapper matches the name that Nix gives to a program when a script takes its place, as in Supabase's images.
+var nixWrapper = regexp.MustCompile(`^\.+(.+?)(?:-wrapped_*)+$`)
+
 // program returns the name of the executable or, if that has several programs in it, of the program that runs.
 func (p process) program() string {
 	name := path.Base(p.exe)
+	if wrapped := nixWrapper.FindStringSubmatch(name); wrapped != nil {
+		return wrapped[1]
+	}
 	if !slices.Contains([]string{"busybox", "coreutils", "toybox"}, name) {
 		return name
 	}

@@ -121,7 +121,38 @@ func (s *Server) Save(ctx context.Context) error {
 	if err := saveRedis(ctx, s); err != nil {
 		return fmt.Errorf("cannot make %s save its data: %w", s.Engine, err)
 	}
+	keys, err := countKeys(ctx, s)
+	if err != nil {
+		return fmt.Errorf("cannot count the keys of %s: %w", s.Engine, err)
+	}
+	s.Keys = keys
 	return nil
+}
+
+// countKeys returns -1 for a cache, which is a server that saves nothing, or may evict any key.
+func countKeys(ctx context.Context, s *Server) (int, error) {
+	info, err := askRedis(ctx, s, "INFO")
+	if err != nil {
+		return 0, err
+	}
+	isSaved, err := needsSave(ctx, s)
+	if err != nil {
+		return 0, err
+	}
+	lines := strings.Fields(info)
+	persists := isSaved || slices.Contains(lines, "aof_enabled:1")
+	evicts := strings.Contains(info, "\nmaxmemory_policy:allkeys-") && !slices.Contains(lines, "maxmemory:0")
+	if !persists || evicts || !strings.Contains(info, "# Keyspace") {
+		return -1, nil
+	}
+	lasting := 0
+	for _, line := range lines {
+		var database, keys, expiring int
+		if _, err := fmt.Sscanf(line, "db%d:keys=%d,expires=%d", &database, &keys, &expiring); err == nil {
+			lasting += keys - expiring
+		}
+	}
+	return lasting, nil
 }
 
 func saveRedis(ctx context.Context, s *Server) error {

@@ -7,10 +7,12 @@ import (
 	"fmt"
 	"io"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/command"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // This file runs the clients of a server in its container.
@@ -23,6 +25,10 @@ type Server struct {
 	Why string
 	// IsAlone says that nothing else in the container uses the server, so a second instance shows whether a copy works.
 	IsAlone bool
+	// Replication is known after a login, and is what a new server on a copy or a dump does not go on with.
+	Replication project.Replication
+	// Keys is the number of keys without an expiry that Redis has, or -1 for a cache. Save sets it.
+	Keys int
 
 	kind           *kind
 	container      *container
@@ -36,7 +42,7 @@ type Server struct {
 	isInOneDir bool     // no link, mount or tablespace puts a part of its data elsewhere
 	tableIDs   []string // see kind.tables
 
-	databases     []string // the databases that a dump of MySQL names
+	databases     []string // the users' databases in MySQL
 	dumpOptions   []string
 	ownsAll       bool // the login can read and lock all of those databases
 	hasTableLocks bool // some of their tables have no transactions
@@ -115,6 +121,13 @@ func (s *Server) tryLogins(logins []login, test func() error) error {
 	return errRefused
 }
 
+// ErrSchemaChanged is in the error of a dump that may well work if it is repeated.
+var ErrSchemaChanged = errors.New("a table was dropped or altered meanwhile")
+
+// schemaChanges matches what the clients of MariaDB, MySQL, Postgres and MongoDB print in that case.
+var schemaChanges = regexp.MustCompile(`(?:\(|ERROR |error: |Error )(?:1049|1054|1146|1213|1412)\b|` +
+	`(?:relation|database|schema) ".*" does not exist|could not open relation with OID|cache lookup failed|deadlock detected|QueryPlanKilled`)
+
 // run runs a client without a shell.
 func (s *Server) run(ctx context.Context, c command.Command) (err error) {
 	c.Name = path.Base(c.Words[0])
@@ -133,7 +146,10 @@ func (s *Server) run(ctx context.Context, c command.Command) (err error) {
 		c.Stderr = messages
 	}
 	err = command.Run(ctx, s.container.boxd, s.container.ID, c)
-	if err == nil || s.notef == nil {
+	if errors.Is(err, command.ErrExited) && schemaChanges.Match(messages.text) {
+		err = fmt.Errorf("%w, because %w", err, ErrSchemaChanged)
+	}
+	if err == nil || s.notef == nil || ctx.Err() != nil {
 		return err
 	}
 	for line := range strings.Lines(string(messages.text)) {

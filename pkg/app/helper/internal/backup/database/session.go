@@ -45,20 +45,31 @@ func (s *Server) open(ctx context.Context, c command.Command) *session {
 
 // ask runs some statements, and returns what they print. After an error the session is of no further use.
 func (s *session) ask(ctx context.Context, statements string) (string, error) {
+	var response strings.Builder
+	err := s.each(ctx, statements, func(line string) error {
+		response.WriteString(line)
+		return nil
+	})
+	return response.String(), err
+}
+
+// each is ask for a response of any length. Its lines keep their newlines.
+func (s *session) each(ctx context.Context, statements string, take func(line string) error) error {
 	defer context.AfterFunc(ctx, s.cancel)()
 	go func() { // it ends when the client has read the request, or has exited
 		_, _ = io.WriteString(s.requests, statements+";\nSELECT '"+endOfResponse+"';\n") // then the response is missing too
 	}()
-	var response strings.Builder
 	for {
 		line, err := s.lines.ReadString('\n')
 		if err != nil {
-			return "", cmp.Or(context.Cause(ctx), err)
+			return cmp.Or(context.Cause(ctx), err)
 		}
 		if line == endOfResponse+"\n" {
-			return response.String(), nil
+			return nil
 		}
-		response.WriteString(line)
+		if err := take(line); err != nil {
+			return err
+		}
 	}
 }
 

@@ -56,3 +56,9 @@ func IsUpkeepDue(last, now, next time.Time) bool {
 	isFromTheFuture := last.Sub(now) > time.Hour // a clock was wrong
 	return next.Sub(last) > upkeepInterval || isFromTheFuture
 }
+
+// MayRepeatDump reports whether a dump gets another attempt after some that a change of the schema has made fail.
+// A quick dump gets more, because an application may create and drop tables all the time.
+func MayRepeatDump(attempts int, took time.Duration) bool {
+	return attempts < 3 || attempts < 20 && took < 2*time.Minute
+}

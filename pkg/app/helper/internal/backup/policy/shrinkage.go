@@ -19,6 +19,7 @@ type Sizes struct {
 	Stored  int64 // see transfer.StoredTag
 	Dumped  int64 // see transfer.DumpedTag
 	Tables  int   // -1 if they were not counted
+	Keys    int   // of Redis, without those that expire; -1 if they were not counted
 	Mounts  int   // the paths of the snapshot
 
 	IsInherited        bool
@@ -35,6 +36,10 @@ func (z Sizes) ShrinkageFrom(s transfer.Snapshot) string {
 	if z.Tables >= 0 && 2*z.Tables < tables {
 		return fmt.Sprint(tables, " tables")
 	}
+	keys, _ := strconv.Atoi(s.Tag(transfer.KeysTag)) // likewise
+	if hasLostKeys(z.Keys, keys) {
+		return fmt.Sprint(keys, " keys")
+	}
 	hasFewerMounts := z.IsInherited && z.Mounts < len(s.Paths) // the plan of a deploy has shown that
 	if z.IsCompacted || hasFewerMounts {
 		return ""
@@ -44,6 +49,14 @@ func (z Sizes) ShrinkageFrom(s transfer.Snapshot) string {
 		return size.Human(uint64(before))
 	}
 	return ""
+}
+
+// hasLostKeys does not count the few keys that come and go with locks and queues.
+func hasLostKeys(now, before int) bool {
+	const few = 10
+	hasLostAll := now == 0 && before > 1
+	hasLostMost := now >= 0 && 2*now < before && before-now >= few
+	return hasLostAll || hasLostMost
 }
 
 // measuresFor returns the sizes of the present data and of an earlier snapshot's data, measured in the same way.

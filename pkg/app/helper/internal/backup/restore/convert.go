@@ -193,12 +193,19 @@ func (c *Conversion) dumpInto(ctx context.Context, arrivals []staging.Arrival) (
 	if err != nil {
 		return nil, source.explain(ctx, err)
 	}
+	if err := server.CheckPrepared(ctx); err != nil {
+		return nil, err
+	}
+	subscriptions, err := server.Subscriptions(ctx, c.op.Notef)
+	if err != nil {
+		return nil, fmt.Errorf("cannot read its subscriptions: %w", err)
+	}
 	extras, err := c.copyExtras(ctx, SavedServer{Description: server.Description, Target: from.Target}, from, arrivals)
 	if err != nil {
 		return nil, fmt.Errorf("cannot copy its configuration: %w", err)
 	}
 	dump := func(ctx context.Context, to io.Writer) error { return server.Dump(ctx, to, c.op.Notef) }
-	loaded, now, err := c.restorer.loadServer(ctx, setup{arrivals: arrivals}, database.Loading{Description: server.Description, Extras: extras, Dump: dump})
+	loaded, now, err := c.restorer.loadServer(ctx, setup{arrivals: arrivals}, database.Loading{Description: server.Description, Extras: extras, Dump: dump, Subscriptions: subscriptions})
 	defer loaded.remove(ctx)
 	if err != nil {
 		return nil, err

@@ -181,7 +181,7 @@ func (r *serverRestore) try(ctx context.Context, w policy.Way) ([]staging.Arriva
 	if r.snapshot.HasDump() && !r.setup.isTrial {
 		files.Dump = r.sendDump
 	}
-	now, err := r.restorer.startOnFiles(ctx, files, r.setup)
+	now, err := r.recoverFiles(ctx, files)
 	if err != nil {
 		return nil, err
 	}
@@ -269,6 +269,9 @@ func (r *serverRestore) report(why string) {
 	r.op.Notef("%s", text)
 	if isFromDump && r.snapshot.Tag(transfer.ServerTag) != "" {
 		r.op.Notef("that dump was begun before the backup's pause, so the files of other services may have later changes")
+	}
+	if !isFromDump && r.server.NeedsTimeline && !r.repo.Settings.OnlyVerifies {
+		r.op.Notef("%s has a new timeline, so it can go on with its archive", r.repo.Service.Name)
 	}
 	empty := state.Without(r.server.Unlogged, func(table string) bool { return slices.Contains(r.refilled, table) })
 	if !isFromDump && len(r.refilled) > 0 {

@@ -271,6 +271,9 @@ func (b *backup) tags(series string, id backups.ID) []string {
 	if b.db.tables() >= 0 {
 		tags = append(tags, fmt.Sprint(transfer.TablesTag, b.db.tables()))
 	}
+	if b.db.keys() >= 0 {
+		tags = append(tags, fmt.Sprint(transfer.KeysTag, b.db.keys()))
+	}
 	if b.isEmpty() {
 		tags = append(tags, transfer.TrialTag+transfer.Empty)
 	}

@@ -45,6 +45,9 @@ func (b *backup) recordDefinition(ctx context.Context, facts *state.Facts) error
 		recorder.Add(withoutRepository(s))
 	}
 	d.Services = recorder.Services()
+	for _, server := range b.db.servers {
+		d.Replication = d.Replication.With(server.Replication)
+	}
 	dir, err := b.op.Stage(b.op.Local.Path()) // the service may be able to read b.dir
 	if err != nil {
 		return err

@@ -201,6 +201,17 @@ func (d databases) tables() int {
 	return d.described.Tables
 }
 
+// keys returns -1 if no server has counted its keys.
+func (d databases) keys() int {
+	sum := -1
+	for _, server := range d.savers() {
+		if server.Keys >= 0 {
+			sum = max(sum, 0) + server.Keys
+		}
+	}
+	return sum
+}
+
 // askServers has the servers give what their files lack.
 func (b *backup) askServers(ctx context.Context) error {
 	for _, server := range b.db.savers() {

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/database"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/diskspace"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/operation"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/pipes"
@@ -50,8 +51,20 @@ func (b *backup) isDumpDue(request transfer.Backup) bool {
 	return policy.IsDumpDue(b.repo.Owner.Own(b.earlier), now, schedule.Next(now))
 }
 
-// saveDump puts the dump into a snapshot of its own.
+// saveDump repeats a dump that a change of the schema has made fail.
 func (b *backup) saveDump(ctx context.Context) takenDump {
+	began := time.Now()
+	for attempts := 1; ; attempts++ {
+		dump := b.tryDump(ctx)
+		if !errors.Is(dump.failure, database.ErrSchemaChanged) || !policy.MayRepeatDump(attempts, time.Since(began)) {
+			return dump
+		}
+		b.op.Notef("dumping %s again, because %v", b.repo.Service.Name, database.ErrSchemaChanged)
+	}
+}
+
+// tryDump puts the dump into a snapshot of its own.
+func (b *backup) tryDump(ctx context.Context) takenDump {
 	dump, isComplete := takenDump{id: operation.NewID()}, false
 	tags := []string{transfer.DumpOfTag + b.repo.Service.Name, transfer.ClusterTag + b.repo.Owner.Cluster, transfer.DumpTag + dump.id}
 	one := repository.Run{Args: []string{"backup", "--stdin", "--stdin-filename", path.Base(transfer.DumpPath), "--host", b.op.Local.Group, "--tag", strings.Join(tags, ",")}}

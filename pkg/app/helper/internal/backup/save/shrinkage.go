@@ -57,6 +57,7 @@ func (b *backup) checkShrinkage() string {
 func (b *backup) sizes() policy.Sizes {
 	return policy.Sizes{
 		Bytes: b.capture.bytes, Content: b.capture.content, Stored: b.capture.stored, Dumped: b.taken.bytes, Tables: b.db.tables(), Mounts: len(b.capture.mounts),
+		Keys:               b.db.keys(),
 		IsInherited:        b.repo.Settings.IsInherited,
 		IsCompacted:        len(b.db.savers()) > 0,
 		HasServer:          b.db.description.HasDumps(),

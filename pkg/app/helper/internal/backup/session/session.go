@@ -74,7 +74,7 @@ func (s *session) handle(ctx context.Context, r transfer.Request, stream *transf
 		s.services = r.Services
 	}
 	withoutOperation := []transfer.Verb{
-		transfer.List, transfer.Describe, transfer.Probe, transfer.Examine, transfer.RunJob, transfer.Open, transfer.Program,
+		transfer.List, transfer.Describe, transfer.Probe, transfer.Examine, transfer.RunJob, transfer.Open, transfer.Program, transfer.Survey,
 		transfer.SaveCluster, transfer.ListCluster, transfer.LoadBlobs, transfer.LoadImages,
 	}
 	if s.op == nil && !slices.Contains(withoutOperation, r.Verb) {
@@ -114,6 +114,8 @@ func (s *session) handle(ctx context.Context, r transfer.Request, stream *transf
 		reply.Snapshots, err = s.list(ctx)
 	case transfer.Fetch:
 		err = s.fetch(ctx, r)
+	case transfer.Survey:
+		reply.Replication, err = s.survey(ctx, r.Service)
 	case transfer.Rehearse:
 		err = s.rehearse(ctx)
 	case transfer.Convert:
