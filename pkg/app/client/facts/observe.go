@@ -41,6 +41,7 @@ func (r *Reader) Observe(ctx context.Context, c *Change) (err error) {
 		return err
 	}
 	r.readSharing(ctx, c)
+	r.readReplication(ctx, c)
 	if note := c.Wanted.DescribeConfinement(); note != "" && c.IsRevision {
 		c.notef("%s: %s", c.Wanted.Name, note)
 	}

@@ -132,6 +132,9 @@ func (r *restoration) want(ctx context.Context) (err error) {
 func (r *restoration) completeWith(ctx context.Context, sources []source) error {
 	for _, from := range r.inOrderOfFetching(sources) {
 		r.change.Arrivals = append(r.change.Arrivals, plan.Arrival{Service: from.service, Origin: "the " + DescribeSnapshot(from.Snapshot) + r.ofOrigin(), CopyOf: r.From})
+		if from.written != nil && r.From == "" { // a copy is confined, and no other server knows it
+			r.change.addReplication(from.service, from.written.Replication)
+		}
 	}
 	return r.complete(ctx, fmt.Sprintf("snapshot %.8s%s", sources[0].ID, r.ofOrigin()), sources...)
 }

@@ -30,6 +30,8 @@ type Facts struct {
 
 	// Arrivals name the services that get their data from another node or from a backup.
 	Arrivals []Arrival
+	// Replication has, by service with an arrival, what its database has now, or has had in that data.
+	Replication map[string]project.Replication
 	// Old is the project that the Arrivals come from, if the application moves in.
 	Old *OldProject
 	// Restarts, Saves and Jobs name the services that are to be restarted, backed up, or run as a job.

@@ -72,19 +72,20 @@ const (
 	ServiceStopped    // Detail names its clients in the application, as for ScaledToZero
 	ScaledToZero
 	VariableEmptied
-	Irreversible  // a step that no revert undoes; Detail says why
-	MayMigrate    // another image starts that can reach the data of the services in Object
-	DataGivenUp   // Detail is the node on which it stays
-	DataOlder     // a copy from before comes into use; Detail is its node
-	DataStranded  // its node, in Detail, leaves the cluster
-	DataMissing   // the service has had data, and starts with none; Detail is a snapshot that has some
-	DataSplit     // from the services that share it
-	DataShared    // with another writer
-	DataDowngrade // an earlier image starts on it
-	FilesReplaced // what the service has written is overwritten with the project's files
-	DataUnsaved   // no backup has it, although a step may change it, or a backup or a restore was asked for
-	BackupSkipped // none is taken first of the Service, or of any, although the data has backups; Detail says why
-	DataCopied    // the application works with the data of the other one in Object
+	Irreversible    // a step that no revert undoes; Detail says why
+	MayMigrate      // another image starts that can reach the data of the services in Object
+	ReplicationEnds // of a database; Detail continues the name of its Service
+	DataGivenUp     // Detail is the node on which it stays
+	DataOlder       // a copy from before comes into use; Detail is its node
+	DataStranded    // its node, in Detail, leaves the cluster
+	DataMissing     // the service has had data, and starts with none; Detail is a snapshot that has some
+	DataSplit       // from the services that share it
+	DataShared      // with another writer
+	DataDowngrade   // an earlier image starts on it
+	FilesReplaced   // what the service has written is overwritten with the project's files
+	DataUnsaved     // no backup has it, although a step may change it, or a backup or a restore was asked for
+	BackupSkipped   // none is taken first of the Service, or of any, although the data has backups; Detail says why
+	DataCopied      // the application works with the data of the other one in Object
 	BackupsEnd
 	BackupsSuspended
 	BackupsElsewhere // they go to another repository
@@ -108,7 +109,7 @@ func has(risks []Risk, kinds ...Kind) bool {
 // risks compares the two states. It knows the operator's overrides, and not the verb.
 func risks(f Facts, i Intent) []Risk {
 	all := slices.Concat(risksOfApplication(f), risksOfMovingIn(f), risksOfDomains(f), risksOfClearTraffic(f), risksOfNetworks(f))
-	all = slices.Concat(all, risksOfOldProxies(f), risksOfServers(f, i), risksOfExposures(f))
+	all = slices.Concat(all, risksOfOldProxies(f), risksOfServers(f, i), risksOfExposures(f), risksOfReplication(f))
 	for _, now := range f.Now.Services {
 		all = append(all, risksOfLeaving(f, now)...)
 		all = append(all, risksOfBackups(f, now)...)

@@ -34,6 +34,8 @@ func (r Risk) Text(words advice.Words, application string) string {
 		return fmt.Sprintf(format, application, service, words.Quote("restore", application, "--undo"))
 	case OldStops, OldPauses, OldClientsLose, RunsTwice, DomainElsewhere, VariablesDiffer:
 		return r.textOfMovingIn(words, application)
+	case ReplicationEnds:
+		return service + " " + r.Detail
 	case WritesMisled:
 		return r.Detail
 	case DataOfTwin:

@@ -107,6 +107,12 @@ func (n Node) Definition(ctx context.Context, s project.Service, snapshot string
 	return reply.Definition, err
 }
 
+// Replication asks the database in a service that the node runs.
+func (n Node) Replication(ctx context.Context, service string) (project.Replication, error) {
+	reply, err := n.sessions.Call(ctx, n.group, n.name, transfer.Request{Verb: transfer.Survey, Service: service})
+	return reply.Replication, err
+}
+
 // CheckData fails unless the node still has the data of a service that has left it. Without a revision, Recall stages nothing.
 func (n Node) CheckData(ctx context.Context, service string) error {
 	_, err := n.sessions.Call(ctx, n.group, n.name, transfer.Request{Verb: transfer.Recall, Service: service})
