@@ -91,7 +91,7 @@ func typedPages() []string {
 func TestEachEditOfTheGuideFitsTheExample(t *testing.T) {
 	_, example := readExample(t)
 	// TestMovingIn and TestUpgradeFromAWorkstation have the commands of the last two.
-	known := append(typedPages(), "concepts", "moving-in", "updates")
+	known := append(typedPages(), "moving-in", "updates")
 	pages, err := filepath.Glob("../../../docs/guide/*.md")
 	require.NoError(t, err)
 	require.Len(t, pages, len(known))
