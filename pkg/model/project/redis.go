@@ -24,6 +24,9 @@ type RedisStorage struct {
 // IsCache reports whether the server saves nothing.
 func (r RedisStorage) IsCache() bool { return !r.Saves && !r.AppendOnly }
 
+// Logs returns a pattern for the append-only files, for people.
+func (r RedisStorage) Logs() string { return path.Join(r.LogDir, path.Base(r.Log)) + ".*" }
+
 // redisSettings has the last value of each directive.
 type redisSettings struct {
 	service Service

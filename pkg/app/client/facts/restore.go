@@ -135,6 +135,12 @@ func (r *restoration) completeWith(ctx context.Context, sources []source) error 
 		if from.written != nil && r.From == "" { // a copy is confined, and no other server knows it
 			r.change.addReplication(from.service, from.written.Replication)
 		}
+		saved, _ := from.recorded(from.Service()) // without a definition, nothing is known
+		if at := r.project.Index(from.service); at >= 0 {
+			if err := plan.CheckRedisLoads(saved, r.project.Services[at]); err != nil {
+				return err
+			}
+		}
 	}
 	return r.complete(ctx, fmt.Sprintf("snapshot %.8s%s", sources[0].ID, r.ofOrigin()), sources...)
 }

@@ -51,7 +51,7 @@ func wayToKeepKeys(c state.RedisChange, group, service string) string {
 	}
 	from, to := now.Snapshot, wanted.Snapshot
 	if now.AppendOnly {
-		from, to = path.Join(now.LogDir, path.Base(now.Log))+".*", path.Join(wanted.LogDir, path.Base(wanted.Log))+".*"
+		from, to = now.Logs(), wanted.Logs()
 	}
 	const format = "has its keys in %s, and would look for them in %s; keep its dir and its file names, or run 'appctl stop -p %s %s', copy them there with 'appctl run'"
 	return fmt.Sprintf(format, from, to, group, service)
