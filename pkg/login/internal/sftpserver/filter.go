@@ -18,6 +18,7 @@ import (
 // Packets of draft-ietf-secsh-filexfer-02. Each has a length, a type, and then a request ID.
 const (
 	typeInit     = 1
+	typeVersion  = 2
 	typeOpen     = 3 // the first request; requestNames has them in order
 	typeStatus   = 101
 	typeExtended = 200
@@ -42,6 +43,8 @@ type filter struct {
 	buffer  []byte
 	pending []byte // what the library has yet to read of a request
 
+	hasGreeted bool // only Write uses it
+
 	mu         sync.Mutex
 	answered   *sync.Cond
 	unanswered int    // requests that the library has
@@ -63,13 +66,17 @@ func (f *filter) Read(p []byte) (int, error) {
 		if err != nil {
 			return 0, err
 		}
-		own := f.intercept(packet)
-		if own == nil {
+		if asksForLimits(packet) && f.Permits("limits") {
+			err = f.answer(func() []byte { return limitsReply(packet) })
+		} else if own := f.intercept(packet); own != nil {
+			err = f.answer(func() []byte { return statusReply(packet, own()) })
+		} else {
 			f.mu.Lock()
 			f.unanswered++
 			f.mu.Unlock()
 			f.pending = packet
-		} else if err := f.answer(packet, own); err != nil {
+		}
+		if err != nil {
 			return 0, err
 		}
 	}
@@ -161,8 +168,8 @@ func modeIn(attributes []byte) uint32 {
 	return binary.BigEndian.Uint32(attributes[offset:]) & 0o7777
 }
 
-// answer does a request after all earlier ones, and sends its status.
-func (f *filter) answer(packet []byte, do func() error) error {
+// answer does a request after all earlier ones, and sends the response.
+func (f *filter) answer(do func() (response []byte)) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for f.unanswered > 0 && f.failure == nil {
@@ -171,13 +178,18 @@ func (f *filter) answer(packet []byte, do func() error) error {
 	if f.failure != nil {
 		return f.failure
 	}
+	_, err := f.Out.Write(ssh.Marshal(struct{ Packet []byte }{do()}))
+	return err
+}
+
+func statusReply(packet []byte, err error) []byte {
 	const ok, noSuchFile, permissionDenied, failure = 0, 2, 3, 4
 	status := struct {
 		Type              byte
 		ID, Code          uint32
 		Message, Language string
 	}{Type: typeStatus, ID: binary.BigEndian.Uint32(packet[lengthSize+1:]), Code: ok}
-	if err := do(); err != nil {
+	if err != nil {
 		status.Code, status.Message = failure, err.Error()
 		if errors.Is(err, fs.ErrNotExist) {
 			status.Code = noSuchFile
@@ -185,13 +197,18 @@ func (f *filter) answer(packet []byte, do func() error) error {
 			status.Code = permissionDenied
 		}
 	}
-	_, err := f.Out.Write(ssh.Marshal(struct{ Packet []byte }{ssh.Marshal(status)}))
-	return err
+	return ssh.Marshal(status)
 }
 
 // Write passes the library's responses on, which come in pieces, and counts them.
 func (f *filter) Write(p []byte) (int, error) {
-	n, err := f.Out.Write(p)
+	out := p
+	if !f.hasGreeted && f.Permits("limits") && p[lengthSize] == typeVersion { // which comes in one piece
+		out = withLimits(p)
+	}
+	f.hasGreeted = true
+	n, err := f.Out.Write(out)
+	n = min(n, len(p))
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	defer f.answered.Broadcast()
