@@ -8,13 +8,21 @@ import (
 	"slices"
 	"syscall"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/corebox-os/corebox/pkg/model/datarecord"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // Look returns the file system that a path is on now. The path need not exist, and has no symbolic links.
 func (all Points) Look(name string) datarecord.Disk {
-	return datarecord.Disk{MountPoint: all.Of(name), IsBlank: isBlank(name)}
+	disk := datarecord.Disk{MountPoint: all.Of(name), IsBlank: isBlank(name)}
+	var root unix.Statx_t
+	err := unix.Statx(unix.AT_FDCWD, disk.MountPoint, 0, unix.STATX_BTIME, &root)
+	if err == nil && root.Mask&unix.STATX_BTIME != 0 {
+		disk.Created = root.Btime.Sec
+	}
+	return disk
 }
 
 // isBlank is false in doubt. It does not count the directory that mkfs leaves.

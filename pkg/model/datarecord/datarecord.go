@@ -6,7 +6,11 @@ package datarecord
 import (
 	"maps"
 	"path"
+	"regexp"
 	"slices"
+	"strings"
+
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // A State says whether a place has its data. Any state but Present counts as Owed, also one of a later release.
@@ -26,7 +30,9 @@ type Place struct {
 	Path string `json:"path,omitempty"`
 	// MountPoint is that of the file system with the data. For owed data it is where the lost node had its disk.
 	MountPoint string `json:"mountPoint,omitempty"`
-	State      State  `json:"state"`
+	// Created tells a data disk from another at the same mount point. See Disk.
+	Created int64 `json:"created,omitempty"`
+	State   State `json:"state"`
 	// IsOptional says that owed data is paid by any restore of its service. A dump, for example, need not fill all places.
 	IsOptional bool `json:"optional,omitempty"`
 }
@@ -69,10 +75,30 @@ func (s Service) With(debt Service) Service {
 
 // Is reports whether two records of one service are about the same place. The name of a volume may differ between nodes.
 func (p Place) Is(other Place) bool {
-	if p.Target != "" && other.Target != "" {
-		return p.Target == other.Target
+	switch {
+	case p.Target == "" || other.Target == "":
+		return p.HasNameOf(other)
+	case strings.Contains(p.Target+other.Target, project.Redacted): // which may fit several targets
+		return mayBeEqual(p.Target, other.Target) && p.HasNameOf(other)
 	}
-	return p.Name == other.Name
+	return p.Target == other.Target
+}
+
+// HasNameOf is Is for the records of two services.
+func (p Place) HasNameOf(other Place) bool { return mayBeEqual(p.Name, other.Name) }
+
+// mayBeEqual compares texts of which one may come from the store. That lacks the value of every variable, so with
+// POSTGRES_USER=postgres a debt has only a part of /var/lib/postgresql.
+func mayBeEqual(a, b string) bool {
+	fits := func(public, text string) bool {
+		if !strings.Contains(public, project.Redacted) {
+			return public == text
+		}
+		pattern := strings.ReplaceAll(regexp.QuoteMeta(public), regexp.QuoteMeta(project.Redacted), ".+")
+		isMatch, _ := regexp.MatchString("^"+pattern+"$", text) // only invalid UTF-8 fails, which JSON does not have
+		return isMatch
+	}
+	return fits(a, b) || fits(b, a)
 }
 
 // Public returns the record for the store, where everybody can read it. redact hides the values of variables.

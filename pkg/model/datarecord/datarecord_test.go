@@ -81,14 +81,14 @@ func TestWhenAServiceMayStart(t *testing.T) {
 		text   string
 	}{
 		"all is there":           {record("", onDisk, volume), Disk{MountPoint: "/var/mnt/data"}, None, ""},
-		"an empty place":         {record("", onDisk), Disk{"/var/mnt/data", true}, None, ""},
-		"unknown mounts":         {record("", onDisk), Disk{"", true}, None, ""},
-		"no disk":                {record("", onDisk), Disk{"/var", true}, NoDisk, "it starts once that disk is mounted"},
+		"an empty place":         {record("", onDisk), Disk{MountPoint: "/var/mnt/data", IsBlank: true}, None, ""},
+		"unknown mounts":         {record("", onDisk), Disk{MountPoint: "", IsBlank: true}, None, ""},
+		"no disk":                {record("", onDisk), Disk{MountPoint: "/var", IsBlank: true}, NoDisk, "it starts once that disk is mounted"},
 		"files below no disk":    {record("", onDisk), Disk{MountPoint: "/"}, NoDisk, "'appctl restore -p shop --empty-volumes db'"},
 		"owed":                   {record("x", onDisk, owed(volume)), Disk{MountPoint: "/var/mnt/data"}, NotRestored, "'appctl deploy --empty-volumes db'"},
-		"owed without its disk":  {record("x", owed(onDisk)), Disk{"/var", true}, NoDisk, "--without-disk /var/mnt/data"},
+		"owed without its disk":  {record("x", owed(onDisk)), Disk{MountPoint: "/var", IsBlank: true}, NoDisk, "--without-disk /var/mnt/data"},
 		"a later release's word": {record("", later), Disk{MountPoint: "/var/mnt/data"}, NotRestored, "is owed"},
-		"a blank disk on top":    {record("", onRoot), Disk{"/var/mnt/data", true}, Hidden, "the disk at /var/mnt/data hides"},
+		"a blank disk on top":    {record("", onRoot), Disk{MountPoint: "/var/mnt/data", IsBlank: true}, Hidden, "the disk at /var/mnt/data hides"},
 		"copied to a disk":       {record("", onRoot), Disk{MountPoint: "/var/mnt/data"}, None, ""},
 		"a similar name":         {record("", onDisk), Disk{MountPoint: "/var/mnt/dat"}, None, ""},
 	} {
@@ -123,4 +123,20 @@ func TestOnlyARecordOfTheSameLossPaysADebt(t *testing.T) {
 		"n2": {"shop": {"paid": record("lost", volume)}, "blog": {"elsewhere": record("lost", volume)}},
 	}
 	require.Equal(t, Group{"owing": debt, "earlier": debt, "elsewhere": debt}, Unpaid("shop", debts, byNode))
+}
+
+func TestAPlaceIsKnownWithoutTheValuesOfVariables(t *testing.T) {
+	rows := Place{Name: "/mnt/data/pg", Target: "/var/lib/postgresql/data"}
+	public := func(p Place, hidden ...string) Place {
+		return record("", p).Public(func(text string) string { return project.Redact(text, hidden) }).Places[0]
+	}
+	all := [][]string{nil, {"postgres"}, {"postgres", "/mnt/data"}, {rows.Target, "/mnt/data"}}
+	for _, one := range all {
+		for _, other := range all {
+			require.True(t, public(rows, one...).Is(public(rows, other...)), "%q, %q", one, other)
+		}
+		require.False(t, public(rows, one...).Is(volume), one)
+		require.True(t, public(rows, one...).Is(Place{Name: rows.Name}), "as release 0.8.0 has recorded it")
+	}
+	require.False(t, public(rows, "postgres").Is(Place{Name: rows.Name, Target: rows.Target + "/wal"}))
 }

@@ -9,7 +9,18 @@ import (
 // A Disk is the file system that a path of the node is on now.
 type Disk struct {
 	MountPoint string // empty if it is not known
-	IsBlank    bool   // the path is missing, or is an empty directory
+	// Created is the birth time of its root directory in Unix seconds, or 0. That outlasts a new device number and a clone.
+	Created int64
+	IsBlank bool // the path is missing, or is an empty directory
+}
+
+// On returns the record of a place whose data is present on a disk.
+func (p Place) On(now Disk) Place {
+	p.State, p.IsOptional, p.MountPoint, p.Created = Present, false, now.MountPoint, 0
+	if p.IsOnDataDisk() { // an upgrade replaces the system's own
+		p.Created = now.Created
+	}
+	return p
 }
 
 // A Reason says why a place lacks its data.
@@ -21,6 +32,7 @@ const (
 	NoDisk             // nothing is mounted at its mount point
 	NotRestored        // its data is owed
 	Hidden             // another disk is mounted over its data
+	Replaced           // another disk is mounted instead of its own
 )
 
 // A Gap is why a service must not start. The zero value is no gap.
@@ -29,6 +41,9 @@ type Gap struct {
 	Place  Place
 	Now    Disk
 }
+
+// AwaitsDisk reports whether owed data has no disk to be restored to.
+func (g Gap) AwaitsDisk() bool { return g.Reason == NoDisk && g.Place.IsOwed() }
 
 // LacksDisk reports whether the place has fallen through to an outer file system.
 func (p Place) LacksDisk(now Disk) bool {
@@ -58,8 +73,13 @@ func (s Service) Gap(look func(path string) Disk) Gap {
 		wasCopied := slices.ContainsFunc(s.Places, func(other Place) bool {
 			return disks[other.Path].MountPoint == now.MountPoint && !disks[other.Path].IsBlank
 		})
-		if isOnAnotherDisk && !wasCopied {
+		isReplaced := p.Created != 0 && now.Created != 0 && now.Created != p.Created
+		switch {
+		case wasCopied:
+		case isOnAnotherDisk:
 			return Gap{Hidden, p, now}
+		case isReplaced:
+			return Gap{Replaced, p, now}
 		}
 	}
 	return Gap{}
@@ -70,7 +90,7 @@ func (g Gap) Text(application, service string) string {
 	name, point := g.Place.Name, g.Place.MountPoint
 	giveUp := fmt.Sprintf("'appctl deploy --empty-volumes %s'", service)
 	switch {
-	case g.Reason == NoDisk && g.Place.IsOwed():
+	case g.AwaitsDisk():
 		const format = "is owed %s from a backup, and nothing is mounted at %s, where the lost node had a disk; " +
 			"mount that and repeat the recovery, or repeat the recovery with --without-disk %[2]s"
 		return fmt.Sprintf(format, name, point)
@@ -81,6 +101,10 @@ func (g Gap) Text(application, service string) string {
 	case g.Reason == NotRestored:
 		const format = "is owed %s from a backup; repeat the recovery, run 'appctl restore -p %s %s', or give that data up with %s"
 		return fmt.Sprintf(format, name, application, service, giveUp)
+	case g.Reason == Replaced:
+		const format = "would find %s empty, because the disk at %s is not the one that it had; mount that or copy its data, " +
+			"restore a backup with 'appctl restore -p %s %s', or start without the data with %s"
+		return fmt.Sprintf(format, name, point, application, service, giveUp)
 	case g.Reason == Hidden:
 		const format = "would find %s empty, because the disk at %s hides what it had there; unmount that disk or copy the data to it, or start without the data with %s"
 		return fmt.Sprintf(format, name, g.Now.MountPoint, giveUp)

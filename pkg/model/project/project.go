@@ -234,6 +234,9 @@ func ParseService(packed []byte) (Service, error) {
 // minHidden keeps a value such as "1" from being replaced everywhere, which would give it away.
 const minHidden = 4
 
+// Redacted stands for a hidden value.
+const Redacted = "[redacted]"
+
 // Redact replaces the hidden values in a text that others can read.
 func Redact(text string, hidden []string) string {
 	var lines []string
@@ -244,7 +247,7 @@ func Redact(text string, hidden []string) string {
 	var pairs []string
 	for _, line := range lines {
 		if len(line) >= minHidden {
-			pairs = append(pairs, line, "[redacted]")
+			pairs = append(pairs, line, Redacted)
 		}
 	}
 	return strings.NewReplacer(pairs...).Replace(text)

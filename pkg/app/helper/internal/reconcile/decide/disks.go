@@ -26,10 +26,13 @@ func (g *diskGuard) look(path string) datarecord.Disk { return g.facts.Disks[pat
 
 // gap returns why a service must not start with its next containers.
 func (g *diskGuard) gap(s spec.Service) datarecord.Gap {
-	if s.Consent.EmptyVolumes {
+	gap := g.draft(s).Gap(g.look)
+	// A recovery has that consent for the data that no backup has. It is none for restoring the rest below a missing disk.
+	wouldBeHidden := s.Consent.Arriving && gap.AwaitsDisk()
+	if s.Consent.EmptyVolumes && !wouldBeHidden {
 		return datarecord.Gap{}
 	}
-	return g.draft(s).Gap(g.look)
+	return gap
 }
 
 // lostDisk completes the sentence "service NAME ...", or returns "".
@@ -76,7 +79,8 @@ func (g *diskGuard) entryOf(s spec.Service, place spec.Place) (_ datarecord.Plac
 	entry := datarecord.Place{Name: s.DataName(place), Target: place.Target, State: datarecord.Present}
 	now, isOfNode := g.facts.Disks[place.Path]
 	if isOfNode {
-		entry.Path, entry.MountPoint = place.Path, g.facts.LastMountPoint(*g.record, s.Name, place.Path)
+		last := g.facts.LastSeen(*g.record, s.Name, place.Path)
+		entry.Path, entry.MountPoint, entry.Created = place.Path, last.MountPoint, last.Created
 	}
 	debt, isOwed := g.debtFor(s, entry)
 	if isOwed {
@@ -84,7 +88,7 @@ func (g *diskGuard) entryOf(s spec.Service, place spec.Place) (_ datarecord.Plac
 	}
 	isFilled := g.isFilled(s, place) || isOwed && (debt.IsOptional && g.isRestored(s) || g.isPaidBySharer(s, place))
 	if isFilled && !entry.LacksDisk(now) {
-		entry.State, entry.MountPoint, entry.IsOptional = datarecord.Present, now.MountPoint, false
+		entry = entry.On(now)
 	}
 	isOfProject := place.Shipped != "" && !g.places.isWritten(place) && !slices.Contains(s.Data, entry.Name)
 	return entry, isOwed || !isOfProject
@@ -98,7 +102,7 @@ func (g *diskGuard) debtFor(s spec.Service, entry datarecord.Place) (debt datare
 	}
 	for owner := range g.facts.Debts {
 		for _, debt := range g.debtsOfAbsent(owner).Places {
-			if debt.IsOwed() && debt.Name == entry.Name {
+			if debt.IsOwed() && debt.HasNameOf(entry) {
 				return debt, true
 			}
 		}
@@ -140,8 +144,7 @@ func (g *diskGuard) isPaidBySharer(s spec.Service, place spec.Place) bool {
 func (g *diskGuard) noteDisks() {
 	for _, s := range g.request.Services {
 		next := g.draft(s)
-		gap := next.Gap(g.look)
-		if gap.Reason == datarecord.None || s.Consent.EmptyVolumes {
+		if g.gap(s).Reason == datarecord.None {
 			g.warnOfAbsentDisks(s, next)
 			next = g.asFound(s, next)
 			g.payForAbsent(s, next)
@@ -163,8 +166,11 @@ func (g *diskGuard) asFound(s spec.Service, draft datarecord.Service) datarecord
 	next := datarecord.Service{Loss: draft.Loss}
 	for _, entry := range draft.Places {
 		if _, isMounted := s.MountAt(entry.Target); isMounted {
-			entry.State, entry.MountPoint, entry.IsOptional = datarecord.Present, g.look(entry.Path).MountPoint, false
-			next.Places = append(next.Places, entry)
+			now := g.look(entry.Path)
+			if s.PerNode { // whose disk may be one for scratch data, which each boot formats
+				now.Created = 0
+			}
+			next.Places = append(next.Places, entry.On(now))
 		}
 	}
 	return next
@@ -177,7 +183,7 @@ func (g *diskGuard) payForAbsent(s spec.Service, next datarecord.Service) {
 		left := state.Without(theirs.Places, func(debt datarecord.Place) bool {
 			return slices.ContainsFunc(next.Places, func(entry datarecord.Place) bool {
 				_, wasOwed := g.debtFor(s, entry)
-				return wasOwed && entry.Name == debt.Name
+				return wasOwed && debt.HasNameOf(entry)
 			})
 		})
 		if len(left) < len(theirs.Places) {
@@ -209,7 +215,7 @@ func (g *diskGuard) store(service string, next datarecord.Service) {
 // checkArrivals fails if owed data would be put below the mount point of a disk that is missing. The disk would hide it.
 func (g *diskGuard) checkArrivals() error {
 	for _, s := range g.request.Services {
-		if gap := g.gap(s); gap.Reason == datarecord.NoDisk && gap.Place.IsOwed() {
+		if gap := g.gap(s); gap.AwaitsDisk() {
 			return errors.New("service " + s.Name + " " + gap.Text(g.facts.Local.Group, s.Name))
 		}
 	}

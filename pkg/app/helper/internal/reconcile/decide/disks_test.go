@@ -2,6 +2,7 @@ package decide
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -200,4 +201,55 @@ func TestAServiceDoesNotLeaveTheDataInItsContainer(t *testing.T) {
 	require.ErrorContains(t, planOf(t, f).Refusal(), "service web would move to another node without /var/lib/app")
 	f.Leaving["web"] = project.Consent{EmptyVolumes: true}
 	require.NoError(t, planOf(t, f).Refusal())
+}
+
+func TestARecoveryWaitsForItsDiskWhateverElseItDoes(t *testing.T) {
+	asItIs := datarecord.Place{Name: "/srv/disk/db", Target: "/var/lib/postgresql", MountPoint: "/srv/disk"}
+	redacted := datarecord.Place{Name: "[redacted]/db", Target: "/var/lib/[redacted]ql", MountPoint: "/srv/disk"}
+	for _, debt := range []datarecord.Place{asItIs, redacted} {
+		for _, givesUpOther := range []bool{false, true} {
+			f := trialOf(service("db", "/var/lib/postgresql=/srv/disk/db", "/cache=cache"))
+			f.Debts = datarecord.Group{"db": debtOf(debt)}
+			f.Disks, f.Preview = mounted("/srv/disk/db", "/"), true
+			f.Services[0].Consent = project.Consent{Arriving: true, EmptyVolumes: givesUpOther}
+			require.ErrorContains(t, planOf(t, f).Refusal(), "--without-disk /srv/disk", "%v, %v", debt, givesUpOther)
+			f.Disks = mounted("/srv/disk/db", "/srv/disk")
+			require.NoError(t, planOf(t, f).Refusal())
+		}
+		f := trialOf(service("renamed", "/var/lib/postgresql=/srv/disk/db"))
+		f.Debts = datarecord.Group{"db": debtOf(debt)}
+		require.ErrorContains(t, planOf(t, f).Refusal(), "is owed /srv/disk/db", debt)
+	}
+}
+
+func TestABlankDiskDoesNotPassForTheOneThatItReplaces(t *testing.T) {
+	for name, c := range map[string]struct {
+		point                string
+		now                  datarecord.Disk
+		isPerNode, isRefused bool
+	}{
+		"a new disk":               {"/srv/disk", datarecord.Disk{Created: 2, IsBlank: true}, false, true},
+		"a copy":                   {"/srv/disk", datarecord.Disk{Created: 2}, false, false},
+		"the same, with no files":  {"/srv/disk", datarecord.Disk{Created: 1, IsBlank: true}, false, false},
+		"one without a birth time": {"/srv/disk", datarecord.Disk{IsBlank: true}, false, false},
+		"scratch data":             {"/srv/disk", datarecord.Disk{Created: 2, IsBlank: true}, true, false},
+		"an upgraded system":       {"/", datarecord.Disk{Created: 2, IsBlank: true}, false, false},
+	} {
+		f := trialOf(service("db", "/data=/srv/disk/db"))
+		f.Services[0].PerNode, c.now.MountPoint = c.isPerNode, c.point
+		f.Disks = map[string]datarecord.Disk{"/srv/disk/db": {MountPoint: c.point, Created: 1}}
+		f.Record = planOf(t, f).Record
+		f.Disks["/srv/disk/db"], f.Purpose = c.now, spec.Boot
+		for range 2 {
+			p := planOf(t, f)
+			require.Equal(t, c.isRefused, strings.Contains(p.Updates[0].Obstacle, "is not the one that it had"), name)
+			f.Record = p.Record
+		}
+		f.Purpose = spec.Trial
+		restore(t, f, "db", "/data")
+		f.Services[0].Consent = project.Consent{Arriving: true, Revision: 3}
+		p := planOf(t, f)
+		require.NoError(t, p.Refusal(), name)
+		require.Zero(t, p.Record.Data["db"].Service().Gap(func(string) datarecord.Disk { return c.now }), "%s: boxd starts it", name)
+	}
 }

@@ -57,6 +57,7 @@ type node struct {
 	disk   map[string]*directory // by location
 	// fallsThrough is the mount point that secondDisk is below while that is not mounted.
 	fallsThrough string
+	hasBlankDisk bool             // another disk is mounted there
 	debts        datarecord.Group // as noded has copied them from the store
 
 	group     string // as the planner sees it, if that is not shop
@@ -204,7 +205,10 @@ func (n *node) Observe(ctx context.Context, r spec.Request) (*state.Facts, error
 }
 
 func (n *node) look(string) datarecord.Disk {
-	return datarecord.Disk{MountPoint: cmp.Or(n.fallsThrough, secondDisk)}
+	if n.hasBlankDisk {
+		return datarecord.Disk{MountPoint: secondDisk, Created: 2, IsBlank: true}
+	}
+	return datarecord.Disk{MountPoint: cmp.Or(n.fallsThrough, secondDisk), Created: 1}
 }
 
 func placeAt(target, source string) spec.Place {

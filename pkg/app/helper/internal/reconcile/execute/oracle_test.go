@@ -58,7 +58,7 @@ func (n *node) checkStart(b *box) {
 		return
 	}
 	n.check(!n.lost[b.role], "%s starts without the records of the lost node", b.Name)
-	n.check(n.fallsThrough == "" || b.location() != secondDisk, "%s starts without its disk", b.Name)
+	n.check(n.fallsThrough == "" && !n.hasBlankDisk || b.location() != secondDisk, "%s starts without its disk", b.Name)
 	n.checkRestoredData(b)
 	owed := n.owed[b.role]
 	n.check(owed == "" || owed == b.location(), "%s starts without the records in %s", b.Name, owed)

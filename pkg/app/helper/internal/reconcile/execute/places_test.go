@@ -34,7 +34,10 @@ func (o *operator) bootWithoutDisk() {
 		o.check(err != nil, "a boot does not report the missing disk")
 	}
 	o.tryToStart()
-	o.fallsThrough = ""
+	o.fallsThrough, o.hasBlankDisk = "", true
+	o.check(o.converge(context.Background(), spec.Boot) != nil, "a boot does not report the blank disk")
+	o.tryToStart()
+	o.hasBlankDisk = false
 	o.checkRuns("the disk has come back", o.converge(context.Background(), spec.Boot))
 }
 

@@ -44,7 +44,7 @@ func (o *operator) recover() {
 		place = placeAt("/data", o.of(d.name)[0].Mounts[0].Volume)
 	}
 	if d.source == secondDisk {
-		debt.MountPoint = secondDisk
+		debt.MountPoint, debt.Target = secondDisk, pick(o, place.Target, "/"+project.Redacted)
 	}
 	saved := new(*o.disk[o.of(d.name)[0].location()])
 	o.boxes, o.disk, o.record, o.isDefined = nil, map[string]*directory{}, state.Record{}, false

@@ -20,9 +20,9 @@ func (r Record) NoteDebt(service string, debt datarecord.Service) {
 	r.Data[service] = d
 }
 
-// LastMountPoint returns where the data in a path was last seen, or "". A service without a record of its own goes by any
+// LastSeen returns where the data in a path was last seen, or the zero value. A service without a record of its own goes by any
 // other that has written to the path, as under its former name or in the project that it adopts.
-func (f *Facts) LastMountPoint(r Record, service, path string) string {
+func (f *Facts) LastSeen(r Record, service, path string) datarecord.Place {
 	all := []Data{r.Data[service]}
 	for _, record := range []Record{r, f.Donor} {
 		for _, name := range slices.Sorted(maps.Keys(record.Data)) {
@@ -32,14 +32,14 @@ func (f *Facts) LastMountPoint(r Record, service, path string) string {
 	for _, d := range all {
 		for _, p := range d.Service().Places {
 			if p.Path == path && !p.IsOwed() {
-				return p.MountPoint
+				return p
 			}
 		}
 	}
-	return ""
+	return datarecord.Place{}
 }
 
 // LacksDisk reports whether the disk is missing on which any service has data in a path.
 func (f *Facts) LacksDisk(path string) bool {
-	return datarecord.Place{MountPoint: f.LastMountPoint(f.Record, "", path)}.LacksDisk(f.Disks[path])
+	return f.LastSeen(f.Record, "", path).LacksDisk(f.Disks[path])
 }
