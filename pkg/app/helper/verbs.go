@@ -51,7 +51,7 @@ func (n node) run(ctx context.Context, verb project.Verb, groups []string) (all 
 		case project.Restore:
 			v.Notes, err = converge(ctx, e, spec.Revert)
 		case project.Recreate:
-			v.Notes, err = bringBack(ctx, e, spec.Recreate)
+			v.Notes, err = convergeAfterTrial(ctx, e, spec.Recreate)
 		case project.Repair:
 			v, err = repair(ctx, e)
 		}
@@ -187,8 +187,8 @@ func check(ctx context.Context, e *engine.Engine) (v project.Verdict, err error)
 	return e.Executor(ctx).Check(ctx, request)
 }
 
-// bringBack waits for the end of the group's trial, whose assignment may need a migration or a consent first.
-func bringBack(ctx context.Context, e *engine.Engine, purpose spec.Purpose) (notes []string, err error) {
+// convergeAfterTrial waits for the end of the group's trial, whose assignment may need a migration or a consent first.
+func convergeAfterTrial(ctx context.Context, e *engine.Engine, purpose spec.Purpose) (notes []string, err error) {
 	isNeeded := true
 	err = engine.Await(ctx, func() (bool, error) {
 		if !e.IsOnTrial() {
@@ -222,7 +222,7 @@ func repair(ctx context.Context, e *engine.Engine) (v project.Verdict, err error
 		return v, err
 	}
 	began := time.Now()
-	v.Notes, err = bringBack(ctx, e, spec.Repair)
+	v.Notes, err = convergeAfterTrial(ctx, e, spec.Repair)
 	if err != nil {
 		return v, err
 	}
