@@ -98,7 +98,8 @@ func (d decider) chooseBatch(group string, due []Node) Batch {
 	r := d.Rollouts[group]
 	strategy := r.Target.Strategy()
 	next := Batch{Number: r.Batch.Number + 1}
-	next.IsCanary = next.Number == 1 && strategy.Canary.Number > 0 && r.Target.Digest != r.Stable.Digest
+	isFirstOnOneNode := r.Stable.Digest == "" && d.size(group) == 1 // as in a recovery, which a soak would only delay
+	next.IsCanary = next.Number == 1 && strategy.Canary.Number > 0 && r.Target.Digest != r.Stable.Digest && !isFirstOnOneNode
 	amount := strategy.Batch
 	if next.IsCanary {
 		amount = strategy.Canary

@@ -12,4 +12,6 @@ const (
 	Emptying = Confining
 	// Batching replicas obey a rollout's strategy and its pause, which came with the same release too.
 	Batching = Confining
+	// Recording nodes keep the records of package datarecord, and such replicas accept them. That is the same release again.
+	Recording = Confining
 )

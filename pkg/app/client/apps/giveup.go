@@ -10,9 +10,9 @@ func (c *Client) GiveUp(ctx context.Context, i Intent) (wasPending bool, err err
 	if !wasPending || i.DryRun {
 		return wasPending, nil
 	}
-	j.EndPending(i.Application)
-	if err := c.runner().WriteJournal(ctx, &j); err != nil {
+	if err := c.runner().Forgive(ctx, i.Application); err != nil { // first, because a repeated command goes by the journal
 		return true, err
 	}
-	return true, c.runner().Forgive(ctx, i.Application)
+	j.EndPending(i.Application)
+	return true, c.runner().WriteJournal(ctx, &j)
 }

@@ -2,14 +2,21 @@ package apps
 
 import (
 	"context"
+	"encoding/json"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/app/client/succession"
+	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/datarecord"
 	"github.com/corebox-os/corebox/pkg/model/layout"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // This file has the model of a node's records of data, and examples of the commands that read them.
@@ -18,11 +25,12 @@ type nodeRecords struct {
 	disk    string // the mount point of db's data
 	debts   datarecord.Groups
 	records datarecord.Groups
+	isOld   bool // it has release 0.8.0, which knows neither
 }
 
 func (n *node) readDebts(ctx context.Context) error {
 	cache, err := records.LoadWith(ctx, n.store, []string{layout.Owed})
-	if err == nil {
+	if err == nil && !n.isOld {
 		n.debts = cache.Debts
 	}
 	return err
@@ -36,7 +44,7 @@ func (n *node) refusalOfDebt(group string, c container) string {
 	case !record.Owes(), c.consent.EmptyVolumes:
 		return ""
 	case len(disks) > 0 && disks[0] != n.disk:
-		return "lacks the disk at " + disks[0]
+		return datarecord.Gap{Reason: datarecord.NoDisk, Place: record.Places[0]}.Text(group, c.Name)
 	case c.consent.Arriving, len(n.volumes[decode(c.Service).Volume].Rows) > 0: // it has arrived for a trial that was reverted
 		return ""
 	}
@@ -57,7 +65,7 @@ func (n *node) publishRecords(ctx context.Context, group string) error {
 		n.records = datarecord.Groups{}
 	}
 	n.records[group] = next
-	if before == string(encode(n.records)) {
+	if before == string(encode(n.records)) || n.isOld {
 		return nil
 	}
 	_, err := n.store.Put(ctx, layout.Places+n.name, string(encode(n.records)))
@@ -99,7 +107,9 @@ func TestARecoveryKnowsTheMountPointsOfTheLostNode(t *testing.T) {
 
 	for _, isMounted := range []bool{true, false} {
 		heir := lost.heir(t)
-		require.ErrorContains(t, heir.recover(from), "not back: shop")
+		report, err := restoreWith(t.Context(), heir.newClient(), from)
+		require.ErrorContains(t, err, "not back: shop")
+		require.NotContains(t, report, "--data-from", "no other snapshot helps")
 		require.Empty(t, heir.view().Running)
 
 		without := []string{disk}
@@ -129,4 +139,111 @@ func TestARescueWaitsForTheDiskOfTheLostNode(t *testing.T) {
 	c.locked(func() { c.nodes["n2"].disk = "/var/mnt/data" })
 	require.NoError(t, c.rescue())
 	require.Contains(t, c.view().Rows, 1)
+}
+
+func (c *cluster) fallBack(name string) {
+	c.locked(func() { c.nodes[name].isOld = true })
+	c.put(layout.Live+name, encode(registry.Status{Compose: project.Routing}))
+}
+
+func TestNothingIsOwedToANodeOfTheLastRelease(t *testing.T) {
+	lost := lostShop(t)
+	heir := lost.heir(t)
+	heir.fallBack("n2")
+	require.NoError(t, heir.recover(lost.save()))
+	require.False(t, heir.has(layout.Owed+"shop"))
+}
+
+func TestARescueOwesNothingToANodeOfTheLastRelease(t *testing.T) {
+	c := newShop(t)
+	c.lose()
+	c.fallBack("n2")
+	require.NoError(t, c.rescue())
+	require.False(t, c.has(layout.Owed+"shop"), "its upgrade would stop the service")
+}
+
+func TestWhatTheLastReleaseHasDeployedEmptyIsNotBack(t *testing.T) {
+	lost := lostShop(t)
+	from := lost.save()
+	snapshots := from.Snapshots
+	for name, wayOn := range map[string]func(*cluster) RecoveryOptions{
+		"given up": func(*cluster) RecoveryOptions { return RecoveryOptions{Node: "n2", EmptyVolumes: []string{"shop"}} },
+		"restored": func(c *cluster) RecoveryOptions {
+			c.succeed(yes(Intent{Verb: Restore, Restore: plan.RestoreOptions{Snapshot: lost.snapshots[0].ID}}))
+			return RecoveryOptions{Node: "n2"}
+		},
+	} {
+		heir := lost.heir(t)
+		heir.fallBack("n2")
+		from.Snapshots = nil
+		require.ErrorContains(t, heir.recover(from), "not back: shop")
+		heir.succeed(deploy(func(*file) {}))
+		heir.locked(heir.write)
+		written := heir.view().Rows
+
+		from.Snapshots = snapshots
+		report, err := restoreWith(t.Context(), heir.newClient(), from)
+		require.ErrorContains(t, err, "not back: shop")
+		require.Contains(t, report, "deployed without its data")
+		require.Equal(t, written, heir.view().Rows)
+
+		p, err := PlanRestore(from, wayOn(heir), nil)
+		require.NoError(t, err)
+		require.NoError(t, p.Run(t.Context(), &desk{client: heir.newClient()}), name)
+	}
+}
+
+func TestARepeatedRecoveryEndsTheDebtsThatItNoLongerSees(t *testing.T) {
+	c := newCluster(t)
+	client := c.newClient()
+	debt := func(loss string) datarecord.Service {
+		return datarecord.Service{Loss: loss, Places: []datarecord.Place{{Name: "./config", State: datarecord.Owed}}}
+	}
+	owe := func(loss string, debts datarecord.Group) datarecord.Group {
+		require.NoError(t, client.reopen(t.Context()))
+		require.NoError(t, client.runner().Owe(t.Context(), loss, datarecord.Groups{"shop": debts}))
+		return client.groups().Unpaid("shop")
+	}
+	require.Len(t, owe("one", datarecord.Group{"web": debt("one")}), 1)
+	require.Len(t, owe("other", datarecord.Group{"db": debt("other")}), 2)
+	require.Equal(t, datarecord.Group{"db": debt("other")}, owe("one", nil))
+	require.Empty(t, owe("other", nil))
+	require.False(t, c.has(layout.Owed+"shop"))
+}
+
+func TestAJobThatFallsDueAfterAFailedAttemptIsNamed(t *testing.T) {
+	lost := lostShop(t)
+	from, c := lost.save(), lost.heir(t)
+	require.NoError(t, c.recover(from))
+	p := &Procedure{client: c.newClient(), Plan: succession.Plan{Command: succession.Restore}}
+	require.NoError(t, p.client.reopen(t.Context()))
+	groups, saved := p.client.groups(), time.Now().Add(-49*time.Hour)
+	g := groups.Groups["shop"]
+	g.Revisions = append([]rollout.Revision{{Digest: "failed", Time: saved}}, g.Revisions...)
+	groups.Groups["shop"] = g
+	jobs, err := p.findDueJobs(t.Context(), succession.Step{Group: "shop", DataTime: saved})
+	require.NoError(t, err)
+	require.Len(t, jobs, 1)
+}
+
+func TestARecoveryKeepsTheOptionsOfRollouts(t *testing.T) {
+	lost := lostShop(t)
+	from, c := lost.save(), lost.heir(t)
+	g, revision := from.Cluster.Groups["shop"], rollout.Revision{}
+	require.NoError(t, json.Unmarshal(g.Revision, &revision))
+	want := rollout.Strategy{Parallel: 2, Canary: project.Amount{Number: 1}, Soak: time.Hour, MaxFailures: project.Amount{Number: 1}}
+	saved := want
+	saved.Hold, saved.ByLabel = []string{"gone"}, "zone"
+	revision.SetStrategy(saved)
+	g.Revision = encode(revision)
+	from.Cluster.Groups["shop"] = g
+
+	ctx, cancel := context.WithTimeout(t.Context(), deadline)
+	defer cancel()
+	client := c.newClient()
+	p, err := PlanRestore(from, RecoveryOptions{Node: "n2"}, nil)
+	require.NoError(t, err)
+	require.Contains(t, strings.Join(p.Recovery.Notes(), "\n"), "loses the option --by-label zone")
+	require.NoError(t, p.Run(ctx, &desk{client: client}), "it does not wait for the soak")
+	require.Equal(t, want, client.groups().InEffect("shop").Strategy())
 }

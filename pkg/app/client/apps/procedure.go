@@ -58,6 +58,7 @@ type Procedure struct {
 	options      RecoveryOptions
 	answering    []string
 	withoutDisks []string // see succession.RestoreFacts
+	unrestored   []string // see succession.GroupState
 }
 
 // Installed takes the name of the node that the server has become.
@@ -129,7 +130,7 @@ func (p *Procedure) take(ctx context.Context, step succession.Step) error {
 	c := p.client
 	switch step.Action {
 	case succession.Owe:
-		return c.runner().Owe(ctx, step.Debts)
+		return c.runner().Owe(ctx, step.Loss, step.Debts)
 	case succession.WriteJournal:
 		return p.writeJournal(ctx)
 	case succession.CloseJournal:

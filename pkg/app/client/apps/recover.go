@@ -5,6 +5,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
@@ -24,7 +25,7 @@ func PlanRestore(from *SavedCluster, o RecoveryOptions, answering []string, with
 	p = &Procedure{from: from, options: o, answering: answering, withoutDisks: withoutDisks}
 	f := p.restoreFacts()
 	f.Recovery, err = from.Plan(RecoveryTarget{Name: o.Node, Architecture: o.Architecture}, o)
-	f.Debts = p.debts(f, f.SavedID)
+	f.Debts, f.OwnDebts = p.debts(f)
 	p.Recovery, p.Plan = f.Recovery, succession.MakeRestore(f)
 	return p, err
 }
@@ -53,19 +54,40 @@ func (p *Procedure) restoreFacts() succession.RestoreFacts {
 	}
 }
 
-// debts returns what is owed to the groups that are not back. loss is the ID of the cluster with which the recovery began.
-func (p *Procedure) debts(f succession.RestoreFacts, loss string) datarecord.Groups {
-	all := datarecord.Groups{}
+// debts returns the Debts and the OwnDebts of some facts.
+func (p *Procedure) debts(f succession.RestoreFacts) (debts, ownDebts datarecord.Groups) {
+	debts, ownDebts = datarecord.Groups{}, datarecord.Groups{}
 	for _, g := range f.Recovery.Groups {
-		if state, isKnown := f.Groups[g.Name]; !isKnown || !state.IsBack() {
-			all[g.Name] = f.Recovery.Debts(g, loss, f.Records[g.Name], p.from.Unlisted[g.Name] != nil)
+		state, isKnown := f.Groups[g.Name]
+		if isKnown && state.IsBack() || state.IsUnrestored {
+			continue
+		}
+		all, own := f.Recovery.Debts(g, f.Loss(), f.Records[g.Name], p.from.Unlisted[g.Name] != nil)
+		if len(all) > 0 || state.Owes {
+			debts[g.Name] = all
+		}
+		if !maps.EqualFunc(all, own, func(a, b datarecord.Service) bool { return len(a.Places) == len(b.Places) }) {
+			ownDebts[g.Name] = own
 		}
 	}
-	return all
+	return debts, ownDebts
+}
+
+// isUnrestored looks for any sign that a group which is deployed has got its data, or that the owner has given that up.
+func (p *Procedure) isUnrestored(ctx context.Context, f succession.RestoreFacts, g *plan.GroupRecovery) bool {
+	groups, state := p.client.groups(), f.Groups[g.Name]
+	if !state.IsPending || !state.HasRevision || !state.IsBack() {
+		return false
+	}
+	_, lost := f.Recovery.Debts(g, f.Loss(), nil, false)
+	isGivenUp := slices.ContainsFunc(p.options.EmptyVolumes, func(choice string) bool { return strings.HasPrefix(choice+"/", g.Name+"/") })
+	settled := slices.Concat(datarecord.Paid(g.Name, f.Loss(), groups.Places), groups.Restored(ctx, g.Name))
+	return len(lost) > 0 && len(settled) == 0 && !isGivenUp
 }
 
 func (p *Procedure) planRestore(ctx context.Context) (err error) {
 	c, f := p.client, p.restoreFacts()
+	p.unrestored = nil
 	if err := c.reopen(ctx); err != nil {
 		return err
 	}
@@ -104,8 +126,14 @@ func (p *Procedure) planRestore(ctx context.Context) (err error) {
 		if isFirst {
 			p.journal.Pending = append(p.journal.Pending, g.Name)
 		}
+		if p.isUnrestored(ctx, f, g) {
+			p.unrestored = append(p.unrestored, g.Name)
+			f.Groups[g.Name] = p.readGroupState(g.Name)
+		}
 	}
-	f.Debts = p.debts(f, p.journal.Cluster)
+	if groups.CanPayDebts(to.Name) {
+		f.Debts, f.OwnDebts = p.debts(f)
+	}
 	p.Recovery, p.Plan = f.Recovery, succession.MakeRestore(f)
 	return nil
 }
@@ -134,7 +162,7 @@ func (p *Procedure) readGroupState(name string) succession.GroupState {
 	latest, run := groups.Groups[name].Latest(), groups.Rollouts[name]
 	state.IsRolling = !latest.Is(run.Target) || run.Phase == rollout.Rolling
 	state.IsDeleted = latest.Number > 0 && latest.Digest == ""
-	state.Owes = len(groups.Unpaid(name)) > 0
+	state.Owes, state.IsUnrestored = len(groups.Unpaid(name)) > 0, slices.Contains(p.unrestored, name)
 	state.IsIdle = state.HasRevision && len(now.Services) == 0 && !slices.ContainsFunc(slices.Collect(maps.Values(groups.Nodes)), selects)
 	return state
 }

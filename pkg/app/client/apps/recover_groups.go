@@ -12,6 +12,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
 	"github.com/corebox-os/corebox/pkg/app/client/run"
 	"github.com/corebox-os/corebox/pkg/app/client/succession"
+	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/app/saved"
 	"github.com/corebox-os/corebox/pkg/app/transfer"
 	"github.com/corebox-os/corebox/pkg/model/datarecord"
@@ -21,6 +22,11 @@ import (
 
 func (p *Procedure) restoreGroup(ctx context.Context, step succession.Step) error {
 	c, g := p.client, p.Recovery.Find(step.Group)
+	if step.Debts != nil && p.Report.Awaited(step) == "" {
+		if err := c.runner().Owe(ctx, step.Loss, step.Debts); err != nil {
+			return err
+		}
+	}
 	if state := p.readGroupState(g.Name); state.IsPending && state.IsRolling && !state.IsIdle { // an interrupted command has stored it
 		failure := c.runner().Follow(ctx, g.Name, c.groups().Groups[g.Name].Latest().Number)
 		if err := c.groups().Refresh(ctx); err != nil {
@@ -47,7 +53,8 @@ func (p *Procedure) restoreGroup(ctx context.Context, step succession.Step) erro
 		return err
 	}
 	err = c.Run(ctx, change)
-	if err != nil && len(g.Sources) > 0 && c.groups().Refresh(ctx) == nil && !p.readGroupState(g.Name).IsBack() {
+	isAboutDisk := err != nil && strings.Contains(err.Error(), "--without-disk") // a node sends only a text
+	if err != nil && !isAboutDisk && len(g.Sources) > 0 && c.groups().Refresh(ctx) == nil && !p.readGroupState(g.Name).IsBack() {
 		return fmt.Errorf("%w; this command tries again when you repeat it, and takes another snapshot of the data with --data-from ID", err)
 	}
 	return err
@@ -110,8 +117,10 @@ func (p *Procedure) findDueJobs(ctx context.Context, step succession.Step) ([]su
 		return nil, fmt.Errorf("cannot tell which of its jobs were due: %w", err)
 	}
 	until := groups.InEffect(step.Group).Time
-	if p.Plan.Command == succession.Restore {
-		until = groups.Groups[step.Group].Revisions[0].Time
+	all := groups.Groups[step.Group].Revisions
+	first := slices.IndexFunc(all, func(r rollout.Revision) bool { return groups.WasDone(step.Group, r) }) // a failed attempt has run no job
+	if p.Plan.Command == succession.Restore && first >= 0 {
+		until = all[first].Time
 	}
 	return succession.DueJobs(current.Services, step.DataTime, until), nil
 }

@@ -28,8 +28,12 @@ func (c *Catalog) IsRehearsal(ctx context.Context) bool {
 func (c *Catalog) DraftSaved(ctx context.Context, g *plan.GroupRecovery, node string) (Draft, error) {
 	d := c.Draft(g.Name, g.Document)
 	d.Selector, d.Timeout, d.Settle = g.Selector, g.Revision.Timeout, g.Revision.Settle
-	// The rest of its strategy is about the lost cluster's nodes, and would delay the recovery.
-	d.SetStrategy(rollout.Strategy{Parallel: max(g.Revision.Strategy().Parallel, 1)})
+	strategy := g.Revision.Strategy()
+	strategy.Parallel, strategy.Hold = max(strategy.Parallel, 1), nil // the held nodes are lost
+	if c.Nodes[node].Labels[strategy.ByLabel] == "" {                 // the plan has a note
+		strategy.ByLabel = ""
+	}
+	d.SetStrategy(strategy)
 	d.Note = fmt.Sprintf("revision %d of the lost cluster", g.Revision.Number)
 	if !g.IsApplication() {
 		return d, nil

@@ -22,18 +22,25 @@ func owedPlace(s project.Service, name string, known datarecord.Service) datarec
 	return p
 }
 
-// Debts returns what is owed to an application that is not back. known has the saved records, and isUnread says that
-// nobody can tell what its backups have.
-func (c Recovery) Debts(r *GroupRecovery, loss string, known datarecord.Group, isUnread bool) datarecord.Group {
-	debts := datarecord.Group{}
+// Debts returns what is owed to an application that is not back. own lacks the places that another application brings back.
+// known has the saved records, and isUnread says that nobody can tell what its backups have.
+func (c Recovery) Debts(r *GroupRecovery, loss string, known datarecord.Group, isUnread bool) (all, own datarecord.Group) {
+	all, own = datarecord.Group{}, datarecord.Group{}
 	if r.Name == project.ProxyGroup { // which gets its certificates anew
-		return debts
+		return all, own
 	}
 	for _, s := range r.services {
-		var places []datarecord.Place
+		if s.PerNode {
+			continue
+		}
+		var places, shared []datarecord.Place
 		backup := s.Tasks().Backup
-		for _, name := range c.lostData(r, s) {
+		for _, name := range lostData(s) {
 			p := owedPlace(s, name, known[s.Name])
+			if owner := c.ownerOf(r, s, name); owner != nil && owner != r {
+				shared = append(shared, p)
+				continue
+			}
 			isOfImage := p.Target == "" // so hasPlace cannot tell whether a snapshot has it
 			p.IsOptional = isOfImage || backup != nil && len(backup.Dump) > 0
 			places = append(places, p)
@@ -49,27 +56,27 @@ func (c Recovery) Debts(r *GroupRecovery, loss string, known datarecord.Group, i
 				places = append(places, p)
 			}
 		}
-		if len(places) > 0 && !s.PerNode {
-			debts[s.Name] = datarecord.Service{Loss: loss, Places: places}
+		if len(places) > 0 {
+			own[s.Name] = datarecord.Service{Loss: loss, Places: places}
+		}
+		if len(places)+len(shared) > 0 {
+			all[s.Name] = datarecord.Service{Loss: loss, Places: slices.Concat(places, shared)}
 		}
 	}
-	return debts
+	return all, own
 }
 
 func (r *GroupRecovery) declaresData() bool {
 	return slices.ContainsFunc(r.services, func(s project.Service) bool { return len(s.Data) > 0 })
 }
 
-// lostData leaves out what has outlasted the node, and what another application brings back.
-func (c Recovery) lostData(r *GroupRecovery, s project.Service) []string {
+// lostData leaves out what has outlasted the node.
+func lostData(s project.Service) []string {
 	names := s.WrittenData()
 	if backup := s.Tasks().Backup; backup != nil {
 		names = append(names, without(backup.Reads, names)...)
 	}
-	return slices.DeleteFunc(names, func(name string) bool {
-		owner := c.ownerOf(r, s, name)
-		return needsNoBackup(s, name) || owner != nil && owner != r
-	})
+	return slices.DeleteFunc(names, func(name string) bool { return needsNoBackup(s, name) })
 }
 
 // KeepData takes the services that have their data in the new cluster, and may have written since. No snapshot replaces that.

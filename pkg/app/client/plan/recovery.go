@@ -144,6 +144,9 @@ func PlanRecovery(lost LostCluster, to Successor) (Recovery, error) {
 	}
 	for _, r := range c.Groups {
 		r.chooseData(lost, to)
+		if r.IsBack && !to.Back[r.Name] { // it is given up, or on another node, so it fills no place that others share
+			r.Sources = nil
+		}
 	}
 	for _, r := range c.Groups {
 		c.findData(r, to)
@@ -154,6 +157,9 @@ func PlanRecovery(lost LostCluster, to Successor) (Recovery, error) {
 	c.holdUpClients()
 	for _, r := range c.Groups {
 		r.Migrates = c.mustMigrate(r)
+		if label := r.Revision.Strategy().ByLabel; label != "" && !r.IsBack && to.Labels[label]+c.Labels[label] == "" {
+			r.notef("it loses the option --by-label %s, because %s lacks that label; set it again when your nodes have it", label, to.Name)
+		}
 	}
 	return c, nil
 }

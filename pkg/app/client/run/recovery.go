@@ -29,19 +29,17 @@ import (
 // This file has all that a recovery writes to the store, besides the groups and its journal.
 
 // Owe stores the debts of a loss in the place of those that an earlier command has stored. The debts of other losses stay.
-func (r Runner) Owe(ctx context.Context, debts datarecord.Groups) error {
+func (r Runner) Owe(ctx context.Context, loss string, debts datarecord.Groups) error {
 	for _, name := range slices.Sorted(maps.Keys(debts)) {
-		all := maps.Clone(debts[name])
-		losses := map[string]bool{}
-		for _, debt := range all {
-			losses[debt.Loss] = true
+		all := datarecord.Group{}
+		maps.Copy(all, r.groups().Unpaid(name))
+		maps.DeleteFunc(all, func(_ string, debt datarecord.Service) bool { return debt.Loss == loss })
+		maps.Copy(all, debts[name])
+		write := clientv3.OpPut(layout.Owed+name, records.Encode(all))
+		if len(all) == 0 {
+			write = clientv3.OpDelete(layout.Owed + name)
 		}
-		for service, debt := range r.groups().Unpaid(name) {
-			if _, isReplaced := all[service]; !isReplaced && !losses[debt.Loss] {
-				all[service] = debt
-			}
-		}
-		if _, err := keys.Commit(ctx, r.Status.Store, nil, clientv3.OpPut(layout.Owed+name, records.Encode(all))); err != nil {
+		if _, err := keys.Commit(ctx, r.Status.Store, nil, write); err != nil {
 			return fmt.Errorf("cannot record which data of %s is owed: %w", name, err)
 		}
 	}

@@ -14,12 +14,9 @@ import (
 
 // owe comes BEFORE any step that could start a service on the successor. withoutDisks has the mount points of the lost
 // disks that the operator does without.
-func (p *Plan) owe(debts datarecord.Groups, withoutDisks []string) {
-	step := Step{Action: Owe, Debts: datarecord.Groups{}}
+func (p *Plan) owe(loss string, debts datarecord.Groups, withoutDisks []string) {
+	step := Step{Action: Owe, Loss: loss, Debts: datarecord.Groups{}}
 	for _, name := range slices.Sorted(maps.Keys(debts)) {
-		if len(debts[name]) == 0 {
-			continue
-		}
 		step.Debts[name] = debts[name].WithoutDisks(withoutDisks)
 		for _, disk := range step.Debts[name].Disks() {
 			const format = "%s had data on a disk at %s, and stays away until %s has one there; --without-disk %[2]s restores it without"
@@ -51,12 +48,12 @@ func checkDisks(withoutDisks []string, records datarecord.Groups) error {
 }
 
 // surveyRecords keeps Old while it has the former data of a service whose data New does not record as present.
-// A node of release 0.8.0 has no records.
+// A node of release 0.8.0 has no records, and no node has one of a place that is only read.
 func (p *Plan) surveyRecords(f Facts, g Group) {
 	for _, s := range g.On(p.New) {
 		record, hasRecord := f.New.Records[g.Name][s.Name]
 		_, isOnOld := f.Old.Records[g.Name][s.Name]
-		hasMoved := s.HasData && !s.IsPerNode && !slices.Contains(s.Nodes, p.Old) && (isOnOld || f.hasLeftover(g.Name, s.Name))
+		hasMoved := s.HasData && !s.OnlyReads && !s.IsPerNode && !slices.Contains(s.Nodes, p.Old) && (isOnOld || f.hasLeftover(g.Name, s.Name))
 		isPresent := hasRecord && !record.Owes()
 		if hasMoved && f.New.Records != nil && !isPresent {
 			p.stayf("%s has no record that the data of service %s of %s is there; see %s", p.New, s.Name, g.Name, f.Words.Quote("status", g.Name))

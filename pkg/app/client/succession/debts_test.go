@@ -37,10 +37,11 @@ func TestAGroupIsNotBackWhileItsDataIsOwed(t *testing.T) {
 		{}:                                   true,
 		{IsPending: true}:                    false,
 		{IsPending: true, HasRevision: true}: true,
-		{IsPending: true, HasRevision: true, Owes: true}:      false,
-		{IsPending: true, HasRevision: true, IsRolling: true}: false,
-		{IsPending: true, IsDeleted: true}:                    true,
-		{IsPending: true, IsDeleted: true, Owes: true}:        false,
+		{IsPending: true, HasRevision: true, Owes: true}:         false,
+		{IsPending: true, HasRevision: true, IsRolling: true}:    false,
+		{IsPending: true, HasRevision: true, IsUnrestored: true}: false,
+		{IsPending: true, IsDeleted: true}:                       true,
+		{IsPending: true, IsDeleted: true, Owes: true}:           false,
 	} {
 		require.Equal(t, want, state.IsBack(), "%+v", state)
 	}
@@ -73,4 +74,19 @@ func TestTheOldNodeStaysUntilTheNewOneHasARecordOfTheData(t *testing.T) {
 		stays := slices.ContainsFunc(p.Stays, func(why string) bool { return strings.Contains(why, "new has no record") })
 		require.Equal(t, at < 2, stays, records)
 	}
+	f.New.Records, f.Groups[0].Services[0].OnlyReads = datarecord.Groups{}, true
+	require.Empty(t, Make(f).Stays, "it has written to the volume once, and no node records a reader")
+}
+
+func TestAGroupIsOwedASharedPlaceUntilItsTurn(t *testing.T) {
+	f := restoreFacts(savedApplication("files"), savedApplication("shop", "files"))
+	f.Debts, f.OwnDebts = recordsOf(datarecord.Owed), datarecord.Groups{"shop": {}}
+	var got []datarecord.Groups
+	for _, step := range MakeRestore(f).Steps {
+		if step.Debts != nil {
+			require.Equal(t, "lost", step.Loss)
+			got = append(got, step.Debts)
+		}
+	}
+	require.Equal(t, []datarecord.Groups{f.Debts, f.OwnDebts}, got)
 }

@@ -86,6 +86,8 @@ type Service struct {
 	Member project.Member
 	// HasData includes the files that it has written to a mount which it does not declare as data.
 	HasData, IsPerNode, IsStopped bool
+	// OnlyReads says that it declares data, and can write to none of it.
+	OnlyReads bool
 	// HasPublicPorts says that clients reach it at its node's address.
 	HasPublicPorts bool
 	// BackupDirectory is its own repository, if that is a directory.

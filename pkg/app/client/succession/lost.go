@@ -123,6 +123,8 @@ type LostFacts struct {
 	WithoutDisks []string
 	Records      datarecord.Groups
 	Now          time.Time
+	// CannotPay says that the successor or a replica has release 0.8.0, so that nothing may be owed.
+	CannotPay bool
 
 	Stranded []plan.Stranded
 	// Unread has a sentence for each of those whose facts are incomplete. Its step reads them again.
@@ -146,11 +148,13 @@ func MakeLost(f LostFacts) Plan {
 	if len(f.Replicas) > 0 {
 		p.add(Step{Action: RegainQuorum, Names: f.Replicas})
 	}
-	debts := datarecord.Groups{}
+	loss, debts := cmp.Or(f.Lost.ID, f.Lost.Name), datarecord.Groups{}
 	for _, a := range f.Stranded {
-		debts[a.Name] = a.Recovery(f.GivenUp).Debts(cmp.Or(f.Lost.ID, f.Lost.Name))
+		if owed := a.Recovery(f.GivenUp).Debts(loss); len(owed) > 0 && !f.CannotPay {
+			debts[a.Name] = owed
+		}
 	}
-	p.owe(debts, f.WithoutDisks)
+	p.owe(loss, debts, f.WithoutDisks)
 	p.add(Step{Action: WriteJournal}) // the removal deletes the labels
 	if !f.IsRemoved {
 		p.add(Step{Action: Remove, Removal: Removal{Name: p.Old}})

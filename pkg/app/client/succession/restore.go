@@ -26,9 +26,11 @@ type RestoreFacts struct {
 	// Answering names the places at which the old cluster still responds.
 	Answering []string
 	Recovery  plan.Recovery
-	// Records are the saved ones. Debts are those of the groups that are not back.
+	// Records are the saved ones. Debts are those of the groups that are not back; an empty one ends what was owed before.
 	Records, Debts datarecord.Groups
-	WithoutDisks   []string // mount points
+	// OwnDebts has the groups that share places with others, and their Debts without those places.
+	OwnDebts     datarecord.Groups
+	WithoutDisks []string // mount points
 
 	// The rest is zero until the new cluster exists.
 
@@ -49,6 +51,8 @@ type GroupState struct {
 	IsRolling, IsDeleted bool
 	// Owes says that some of its data is owed, according to the records of the nodes.
 	Owes bool
+	// IsUnrestored says that it was deployed without its data while nothing recorded the debt, as under release 0.8.0.
+	IsUnrestored bool
 	// IsIdle says that it is a config which selects no node.
 	IsIdle bool
 }
@@ -56,7 +60,7 @@ type GroupState struct {
 // IsBack reports whether a group needs nothing from the backups. Such a group is never restored.
 func (g GroupState) IsBack() bool {
 	isDefined := g.HasRevision && !g.IsRolling || g.IsIdle || g.IsDeleted
-	return !g.IsPending || isDefined && !g.Owes
+	return !g.IsPending || isDefined && !g.Owes && !g.IsUnrestored
 }
 
 // IsRemoved reports whether the owner has removed the group, or has given it up.
@@ -69,7 +73,7 @@ func MakeRestore(f RestoreFacts) Plan {
 		return p
 	}
 	p.add(Step{Action: StartCluster}, Step{Action: TakeContext})
-	p.owe(f.Debts, f.WithoutDisks)
+	p.owe(f.Loss(), f.Debts, f.WithoutDisks)
 	if f.Journal.Revision == 0 {
 		p.add(Step{Action: WriteJournal})
 	}
@@ -88,7 +92,15 @@ func MakeRestore(f RestoreFacts) Plan {
 		needs := slices.DeleteFunc(slices.Clone(g.Awaits), isLater)
 		// A proxy that has failed does not keep data away. But one that was never stored would start with the default settings.
 		needsProxy := len(g.Revision.Routes) > 0
-		p.add(Step{Action: RestoreGroup, Group: g.Name, Obstacle: g.Obstacle, Needs: needs, NeedsProxy: needsProxy})
+		step := Step{Action: RestoreGroup, Group: g.Name, Obstacle: g.Obstacle, Needs: needs, NeedsProxy: needsProxy}
+		if own, shares := f.OwnDebts[g.Name]; shares {
+			step.Loss, step.Debts = f.Loss(), datarecord.Groups{g.Name: own.WithoutDisks(f.WithoutDisks)}
+		}
+		if f.Groups[g.Name].IsUnrestored { // it may have new writes, which only the owner can give up
+			const format = "it was deployed without its data; 'appctl restore -p %s' replaces what it has now, and --empty-volumes %[1]s keeps that"
+			step.Obstacle = fmt.Sprintf(format, g.Name)
+		}
+		p.add(step)
 		if len(g.Held) > 0 {
 			held = append(held, Step{Action: StartHeld, Group: g.Name, Needs: g.Awaits, NeedsProxy: needsProxy})
 		}
@@ -101,6 +113,9 @@ func MakeRestore(f RestoreFacts) Plan {
 	p.add(slices.Concat(held, []Step{{Action: RestoreNotifications}}, checks, backups)...)
 	return p
 }
+
+// Loss returns the ID of the cluster with which the recovery began.
+func (f RestoreFacts) Loss() string { return cmp.Or(f.Journal.Cluster, f.SavedID) }
 
 // dataTime is the time of the saved cluster for an application without data.
 func (f RestoreFacts) dataTime(g *plan.GroupRecovery) time.Time {

@@ -51,7 +51,9 @@ type Step struct {
 	// Names are the server of Install, the addresses of SetAddresses, or the surviving replicas of RegainQuorum.
 	Names   []string
 	Removal Removal
-	Debts   datarecord.Groups // of Owe
+	// Debts replace those of Loss: in Owe, and in RestoreGroup once its Needs have filled the places that it shares with them.
+	Debts datarecord.Groups
+	Loss  string
 
 	// Group is set for the actions that concern one group of a recovery.
 	Group string
