@@ -97,7 +97,7 @@ func TestWhenAServiceMayStart(t *testing.T) {
 		require.Contains(t, gap.Text("shop", "db"), c.text, name)
 		require.Equal(t, c.text == "", gap.Text("shop", "db") == "", name)
 	}
-	look := func(path string) Disk { return Disk{"/var/mnt/data", path == onRoot.Path} }
+	look := func(path string) Disk { return Disk{MountPoint: "/var/mnt/data", IsBlank: path == onRoot.Path} }
 	require.Zero(t, record("", onRoot, neighbour).Gap(look), "one of the places that were copied is empty")
 }
 
