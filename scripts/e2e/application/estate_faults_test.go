@@ -36,23 +36,37 @@ type faults struct {
 	unmounted  bool   // a service on a live server has written to its container
 }
 
-func pickFaults(random *rand.Rand, way string) string {
-	var words []string
+// pickFaults returns the steps that come before a way to replace a server, and the words of its faults. Each application
+// gets another fault, because it shows only one violation.
+func pickFaults(random *rand.Rand, way string) (steps, words []string) {
 	add := func(percent int, word string) {
 		if random.IntN(100) < percent {
 			words = append(words, word)
 		}
 	}
-	add(60, "dies:"+pickOne(random, rolesWithData()...))
-	add(40, "emptied:"+pickOne(random, rolesWithData()...))
-	add(50, "unreadable:"+pickOne(random, rolesWithData()...))
-	add(80, "meddle:"+pickOne(random, "deploy", "deploy", "start", "backup", "rm"))
-	add(50, "no-disk")
-	add(30, "no-images")
-	if way == "restore" {
-		add(25, "abandoned")
+	if way == "replace" {
+		add(75, "unmounted")
+		return nil, words
 	}
-	return strings.Join(words, " ")
+	kinds := []string{"clock", "dies", "emptied", "unreadable"}
+	random.Shuffle(len(kinds), func(i, j int) { kinds[i], kinds[j] = kinds[j], kinds[i] })
+	for i, role := range rolesWithData() {
+		switch {
+		case kinds[i] != "clock":
+			add(90, kinds[i]+":"+role)
+		case random.IntN(2) == 0:
+			steps = append(steps, "misdate "+role+" ahead", "backup "+role)
+		default:
+			steps = append(steps, "backup "+role, "misdate "+role+" behind")
+		}
+	}
+	add(90, "meddle:"+pickOne(random, "deploy", "deploy", "deploy", "start", "backup", "rm"))
+	add(50, "no-disk")
+	add(25, "no-images")
+	if way == "restore" {
+		add(20, "abandoned")
+	}
+	return steps, words
 }
 
 func parseFaults(words []string) faults {

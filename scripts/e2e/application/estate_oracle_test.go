@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/corebox-os/corebox/scripts/internal/lab"
@@ -22,15 +23,18 @@ func (w *estate) check() error {
 	for _, t := range w.all() {
 		w.awaitTenant(t, "wrong response")
 	}
-	if err := eventually("wrong nodes", w.checkMembers); err != nil {
-		return err
+	tenants := slices.DeleteFunc(w.all(), func(t *tenant) bool { return t.isSpoilt })
+	statuses := make([]error, len(tenants))
+	var commands sync.WaitGroup // each mostly waits
+	for i, t := range tenants {
+		commands.Go(func() { statuses[i] = eventually("wrong status", func() error { return w.checkStatus(t) }) })
 	}
-	for _, t := range w.all() {
-		if !t.isSpoilt {
-			w.spoil(t, eventually("wrong status", func() error { return w.checkStatus(t) }))
-		}
+	err := eventually("wrong nodes", w.checkMembers)
+	commands.Wait()
+	for i, t := range tenants {
+		w.spoil(t, statuses[i])
 	}
-	return nil
+	return err
 }
 
 // spoil notes a tenant's first violation, unless that is nil.

@@ -113,33 +113,26 @@ func (w *estate) plan(random *rand.Rand, way string) (steps []string) {
 		return fmt.Sprint("deploy ", role, " ", random.IntN(1000), " ", random.IntN(3))
 	}
 	for _, role := range roles() {
-		if w.tenants[role] == nil {
-			steps = append(steps, deploy(role), pickOne(random, "backup ", "backup ", "write ")+role)
+		switch t := w.tenants[role]; {
+		case t == nil:
+			steps = append(steps, deploy(role), pickOne(random, "backup ", "backup ", "backup ", "write ")+role)
+		case t.isStopped: // which hides its data, and lets few faults happen
+			steps = append(steps, "start "+role)
 		}
 	}
-	if way != "replace" && random.IntN(4) == 0 {
+	if way != "replace" && random.IntN(5) == 0 {
 		steps = append(steps, pickOne(random, "abandon "+pickManner(random), "misdate "+savedCluster+" ahead"))
 	}
-	for range 2 {
+	for range 1 + random.IntN(2) {
 		role := pickOne(random, roles()...)
-		steps = append(steps, pickOne(random, deploy(role), "write "+role, "backup "+role, "stop "+role, "start "+role, fmt.Sprint("secret s", random.IntN(1000)), "add"))
+		steps = append(steps, pickOne(random, deploy(role), deploy(role), "write "+role, "backup "+role, "stop "+role, fmt.Sprint("secret s", random.IntN(1000)), "add"))
 	}
-	server := pickOne(random, roles()...) + " " + pickOne(random, "new", "member") + " "
-	if way == "replace" {
-		return append(steps, "replace "+server+pickManner(random)+pickOne(random, "", " unmounted", " unmounted"))
+	words := []string{way}
+	if way != "restore" {
+		words = append(words, pickOne(random, roles()...), pickOne(random, "new", "member"))
 	}
-	for _, role := range rolesWithData() {
-		switch random.IntN(6) {
-		case 0:
-			steps = append(steps, "misdate "+role+" ahead", "backup "+role)
-		case 1:
-			steps = append(steps, "backup "+role, "misdate "+role+" behind")
-		}
-	}
-	if way == "restore" {
-		server = ""
-	}
-	return append(steps, strings.TrimSpace(way+" "+server+pickManner(random)+" "+pickFaults(random, way)))
+	before, faults := pickFaults(random, way)
+	return append(slices.Concat(steps, before), strings.Join(slices.Concat(words, []string{pickManner(random)}, faults), " "))
 }
 
 // pickManner says how the owner first runs a command: once, twice, or until it is interrupted or killed.
