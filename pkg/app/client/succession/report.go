@@ -137,7 +137,11 @@ func (r Report) Lines(words advice.Words) []string {
 			good = append(good, g.Name+" is back")
 		}
 	}
-	return slices.Concat(good, jobs, bad)
+	lines := slices.Concat(good, jobs)
+	for _, failure := range bad { // which may have a table of backups, and commands to copy
+		lines = append(lines, strings.Split(strings.ReplaceAll(failure, "\n", "\n  "), "\n")...)
+	}
+	return lines
 }
 
 // ErrIncomplete says that a recovery has taken all its steps, and that its Report has failures.
