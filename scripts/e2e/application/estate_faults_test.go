@@ -102,7 +102,7 @@ func (w *estate) emptyRegistry() {
 }
 
 // misdate gives the last backup of a tenant, or the last saved cluster, the time of a clock that is wrong by a year. The
-// nodes share the host's clock.
+// nodes share the host's clock, so the store keeps the true time, and a restore may ask because the two differ.
 func (w *estate) misdate(role, direction string) error {
 	date := time.Now().AddDate(1, 0, 0)
 	if direction == "behind" {

@@ -148,13 +148,19 @@ func (w *estate) checkMembers() error {
 		row := rowOf(table, n)
 		isRight := row == nil
 		if slices.Contains(w.members, n) {
-			isRight = slices.Contains(row, "healthy")
+			isRight = slices.Contains(row, "healthy") || w.hasForked && len(row) > 0 && isOnlyReplaced(table, row[0])
 		}
 		if !isRight {
 			return fmt.Errorf("the row of %s is wrong in:\n%s", n.Address, table)
 		}
 	}
 	return nil
+}
+
+// isOnlyReplaced reports whether a node's only problem is that another cluster has taken the place of its own. That lasts
+// for a week after a recovery is given up.
+func isOnlyReplaced(table, node string) bool {
+	return strings.Count(table, "\n"+node+": ") == 1 && strings.Contains(table, "\n"+node+": replaced: ")
 }
 
 // rowOf returns the words of the line that has a node's address in its second column.
