@@ -30,7 +30,7 @@ create table log (n int) engine MyISAM;
 create table large (t longtext); insert into large values (repeat('x', 700000)), ('end of the response');
 create trigger logs after insert on places for each row insert into log values (new.id);
 create view west as select id from places where lon < 0;
-create function one() returns int deterministic return 1;
+create function unit_price() returns int deterministic return 1;
 create event tidy on schedule every 1 day starts '2037-01-01' do delete from log;
 create table samples (f float, key (f));
 `
@@ -46,8 +46,8 @@ func TestADumpOfMySQLRoundsNoValue(t *testing.T) {
 			}
 		}
 		script += "insert into samples values " + strings.Join(samples, ",") + ";\n"
-		show := "use shop; select id, lon * 1e0, fixed * 1e0, d, twice, hidden * 1e0 from places; select f * 1e0 from samples order by f; select md5(t) from large; " +
-			"select place, hex(t), hex(l), hex(u), hex(b), hex(n), hex(bits), e, s, hex(j), hex(g), ts, dt, y, money, big from `a ``b`; select * from west; select one(); " +
+		show := "use shop; select id, lon * 1e0, fixed * 1e0, d, twice, hidden * 1e0 from places; select f * 1e0 from samples order by f; select sha2(t, 256) from large; " +
+			"select place, hex(t), hex(l), hex(u), hex(b), hex(n), hex(bits), e, s, hex(j), hex(g), ts, dt, y, money, big from `a ``b`; select * from west; select unit_price(); " +
 			"select event_name from information_schema.events; select count(*) from log; insert into places (id) values (null); select * from log"
 		if h.find().Engine == "MariaDB" {
 			script += "create sequence numbers nocache; do nextval(numbers), nextval(numbers); create table ids (u uuid, i inet6); insert into ids values (uuid(), '::1');\n"
