@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -86,9 +87,24 @@ func TestFiftyNodes(t *testing.T) {
 	allRun(nodes, "three")
 }
 
-// lead makes the founder of the cluster the store's leader again, and checks that it also coordinates.
+// lead makes the founder of the cluster the coordinator and the store's leader again. On a busy host, it may have lost either role.
 func (n *node) lead(others []*node) {
-	require.Equal(n.t, n.Name, n.MustRun("kvctl", "get", "--print-value-only", keys.Coordinator))
+	coordinates := func() error {
+		if name := n.MustRun("kvctl", "get", "--print-value-only", keys.Coordinator); name != n.Name {
+			return fmt.Errorf("%q coordinates", name)
+		}
+		return nil
+	}
+	if coordinates() != nil {
+		for _, other := range others {
+			other.StopUnit("noded", syscall.SIGTERM)
+		}
+		clustertest.Eventually(n.t, coordinates)
+		for _, other := range others {
+			other.StartUnit("noded")
+			other.await("status web", "; 1 down")
+		}
+	}
 	clustertest.Eventually(n.t, func() error {
 		own, err := n.Store().Status(n.t.Context(), "https://127.0.0.1:2379")
 		if err != nil || own.Leader == own.Header.MemberId {
