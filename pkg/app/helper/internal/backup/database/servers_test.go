@@ -59,6 +59,7 @@ func serve(t *testing.T, script string, packages ...string) *host {
 		require.NoError(t, unix.Kill(h.pid, unix.SIGQUIT))
 		defer time.AfterFunc(time.Second, func() { _ = unix.Kill(-h.pid, unix.SIGKILL) }).Stop() // it may have exited
 		_ = server.Wait()                                                                        // it has got a signal
+		_ = unix.Kill(-h.pid, unix.SIGKILL)                                                      // what a script that was still setting up has left, if anything
 		require.NoError(t, os.RemoveAll(dir))
 	})
 	require.Eventually(t, func() bool {
