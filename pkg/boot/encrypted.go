@@ -233,7 +233,8 @@ func (b *boot) makeCredentialsDir() {
 	}
 }
 
-// AdminKeys returns the authorized keys of the members of wheel and sudo on the running node.
-func AdminKeys() ([]byte, error) {
-	return salvage{from: "/var", defaults: "/etc"}.adminKeys()
+// AdminKeys returns the authorized keys of the members of wheel and sudo on the running node, and some
+// more. It leaves out those that the cluster has revoked.
+func AdminKeys(more []byte) ([]byte, error) {
+	return salvage{from: "/var", defaults: "/etc"}.adminKeys(more)
 }

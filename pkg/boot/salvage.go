@@ -1,6 +1,8 @@
 package boot
 
 import (
+	"crypto/sha256"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"io"
@@ -134,7 +136,11 @@ func (s salvage) importFile(name string, text []byte) error {
 	return os.WriteFile(file, text, 0o644)
 }
 
-func (s salvage) adminKeys() ([]byte, error) {
+// revokedKeys is revocation.ClusterFile below STATE. init is too small for that package.
+const revokedKeys = "lib/corebox/revoked-ssh-keys"
+
+// adminKeys returns the administrators' keys and some more, without those that the cluster has revoked.
+func (s salvage) adminKeys(more []byte) ([]byte, error) {
 	root, err := os.OpenRoot(s.from)
 	if err != nil {
 		return nil, err
@@ -147,19 +153,42 @@ func (s salvage) adminKeys() ([]byte, error) {
 			keys = append(append(keys, text...), '\n')
 		}
 	}
-	return keys, nil
+	revoked, _ := readSmall(root, revokedKeys) // most nodes have none
+	return withoutRevoked(append(keys, more...), strings.Fields(string(revoked))), nil
+}
+
+// withoutRevoked drops the lines with a key that has one of some fingerprints.
+func withoutRevoked(keys []byte, fingerprints []string) (kept []byte) {
+	isRevoked := func(word string) bool {
+		key, err := base64.StdEncoding.DecodeString(word)
+		digest := sha256.Sum256(key)
+		return err == nil && slices.Contains(fingerprints, "SHA256:"+base64.RawStdEncoding.EncodeToString(digest[:]))
+	}
+	for line := range strings.Lines(string(keys)) {
+		if !slices.ContainsFunc(strings.Fields(line), isRevoked) {
+			kept = append(kept, line...)
+		}
+	}
+	return kept
 }
 
 // copyKeys writes even an empty file in the rescue boot of a provisioned node. It tells package source that STATE
 // has been read, so that a key which is not in it has been revoked.
 func (s salvage) copyKeys() error {
-	keys, err := s.adminKeys()
+	keys, err := s.adminKeys(nil)
 	provisioned := exists(filepath.Join(s.from, "lib/corebox/machine-id")) && !firstboot.State(s.from).Pending()
 	allAreRevoked := err == nil && s.hostname && provisioned
 	if keys == nil && !allAreRevoked {
 		return err
 	}
-	return s.importFile("ssh/authorized_keys.d/core", keys)
+	if err := s.importFile("ssh/authorized_keys.d/core", keys); err != nil {
+		return err
+	}
+	list, hasWayIn := filepath.Join(s.from, revokedKeys), strings.TrimSpace(string(keys)) != ""
+	if hasWayIn && exists(list) { // for certificates, and the keys of the config sources
+		return etc.Copy(filepath.Join(s.to, revokedKeys), list)
+	}
+	return nil
 }
 
 // table returns the node's own account file, or else the image's. One that cannot be read is empty.

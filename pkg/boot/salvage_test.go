@@ -1,13 +1,17 @@
 package boot
 
 import (
+	"crypto/ed25519"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"golang.org/x/crypto/ssh"
 
 	"github.com/corebox-os/corebox/pkg/boot/firstboot"
+	"github.com/corebox-os/corebox/pkg/model/sshconfig/revocation"
 )
 
 func TestARescueBootKeepsTheInstalledSSHPort(t *testing.T) {
@@ -35,4 +39,36 @@ func TestARescueBootSaysThatAllKeysAreRevoked(t *testing.T) {
 	require.NoError(t, firstboot.State(s.from).Complete())
 	require.NoError(t, s.copyKeys())
 	require.FileExists(t, keys)
+}
+
+func TestARescueBootAdmitsNoRevokedKey(t *testing.T) {
+	newKey := func() (line, fingerprint string) {
+		public, _, err := ed25519.GenerateKey(nil)
+		require.NoError(t, err)
+		key, err := ssh.NewPublicKey(public)
+		require.NoError(t, err)
+		return string(ssh.MarshalAuthorizedKey(key)), ssh.FingerprintSHA256(key)
+	}
+	alice, _ := newKey()
+	bob, revoked := newKey()
+	list := strings.TrimPrefix(revocation.ClusterFile, "/var/")
+	for _, others := range []string{alice, ""} {
+		s := salvage{from: t.TempDir(), to: t.TempDir(), hostname: true, keys: true}
+		writeFiles(t, s.from, map[string]string{
+			changesDir + "/passwd":                     "core:x:1000:1000::/var/home/core:/bin/sh\n",
+			changesDir + "/group":                      "wheel:x:10:core\n",
+			changesDir + "/ssh/authorized_keys.d/core": bob + others,
+			"home/core/.ssh/authorized_keys":           `from="192.0.2.1",command="a b" ` + strings.TrimSpace(bob) + " bob\r\n",
+			list:                                       string(revocation.Record{Key: revoked, IsRevoked: true}.Apply(nil)),
+		})
+		require.NoError(t, s.run())
+		got, err := os.ReadFile(filepath.Join(s.to, importsDir, "ssh/authorized_keys.d/core"))
+		require.NoError(t, err)
+		require.Equal(t, strings.Fields(others), strings.Fields(string(got)))
+		require.Equal(t, others != "", exists(filepath.Join(s.to, list)), "the list must not close the last way in")
+
+		got, err = s.adminKeys([]byte(bob))
+		require.NoError(t, err)
+		require.Equal(t, strings.Fields(others), strings.Fields(string(got)), "as for the header of an encrypted STATE")
+	}
 }

@@ -28,14 +28,14 @@ type (
 
 // ReadAccess collects the Access of the running node, but for its cluster.
 func (Host) ReadAccess() (Access, error) {
-	keys, err := boot.AdminKeys()
+	given, _ := os.ReadFile(handover.SystemCredentials + "/ssh.authorized_keys.core") // most nodes have none
+	keys, err := boot.AdminKeys(given)
 	if err != nil {
 		return Access{}, fmt.Errorf("cannot read the administrators' SSH keys: %w", err)
 	}
-	given, _ := os.ReadFile(handover.SystemCredentials + "/ssh.authorized_keys.core") // most nodes have none
-	id, _ := os.ReadFile("/etc/machine-id")                                           // init makes one
+	id, _ := os.ReadFile("/etc/machine-id") // init makes one
 	return Access{
-		MachineID: strings.TrimSpace(string(id)), Keys: withoutComments(string(keys) + "\n" + string(given)),
+		MachineID: strings.TrimSpace(string(id)), Keys: withoutComments(string(keys)),
 		Network: publicNetwork(os.DirFS("/etc/systemd/network")), NoRescue: exists("/etc/corebox/no-rescue"),
 	}, nil
 }
