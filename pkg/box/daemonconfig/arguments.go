@@ -5,7 +5,9 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/base/cli"
@@ -109,14 +111,26 @@ func absentKey(flag string) (key string, isList bool) {
 // value is dockerOpts. As boxd's own flags, tcp://:PORT and --tls admit more clients than dockerd's do.
 func AsDockerd(args []string, dockerOpts string) []string {
 	args = slices.Clone(args)
-	if strings.Contains(dockerOpts, "tcp://:") {
-		for i := range args {
-			args[i] = strings.Replace(args[i], "tcp://:", "tcp://localhost:", 1)
+	given := strings.Fields(strings.NewReplacer(`"`, "", "'", "", `\`, "").Replace(dockerOpts)) // systemd removes the quotes
+	hostFlag := regexp.MustCompile(`^(--h[ost]*|-H)=?`)
+	wantsTLS, decidesVerify := false, false
+	for i, arg := range args {
+		flag, value, _ := strings.Cut(arg, "=")
+		decidesVerify = decidesVerify || flag == "--tlsverify"
+		if !slices.Contains(given, arg) {
+			continue
+		}
+		if flag == "--tls" {
+			isOn, _ := strconv.ParseBool(value) // the parser of the flags reports the error
+			wantsTLS = isOn || value == ""
+		}
+		if prefix := hostFlag.FindString(arg); prefix != "" {
+			args[i] = prefix + completeHost(arg[len(prefix):])
+		} else if i > 0 && hostFlag.FindString(args[i-1]) == args[i-1] {
+			args[i] = completeHost(arg)
 		}
 	}
-	wantsTLS := slices.Contains(args, "--tls") || slices.Contains(args, "--tls=true")
-	decidesVerify := slices.ContainsFunc(args, func(arg string) bool { return strings.HasPrefix(arg, "--tlsverify") })
-	if wantsTLS && !decidesVerify && strings.Contains(dockerOpts, "--tls") {
+	if wantsTLS && !decidesVerify {
 		args = append(args, "--tlsverify")
 	}
 	return args

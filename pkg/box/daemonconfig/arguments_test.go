@@ -1,6 +1,7 @@
 package daemonconfig
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -30,6 +31,28 @@ func TestDockerOptsAdmitNoMoreClientsThanOnFlatcar(t *testing.T) {
 	const flags = "-H tcp://:2375 --tls"
 	require.Equal(t, strings.Fields("-H tcp://localhost:2375 --tls --tlsverify"), AsDockerd(strings.Fields(flags), flags))
 	require.Equal(t, strings.Fields(flags), AsDockerd(strings.Fields(flags), ""))
-	const explicit = "-H tcp://0.0.0.0:2376 --tls --tlsverify=false"
+	const explicit = "--log-opt syslog-address=tcp://log -H tcp://0.0.0.0:2376 --tls --tlsverify=false"
 	require.Equal(t, strings.Fields(explicit), AsDockerd(strings.Fields(explicit), explicit))
+}
+
+func TestEverySpellingInDockerOpts(t *testing.T) {
+	for flags, want := range map[string]string{
+		"-H tcp://[]:2375":                 "[tcp://localhost:2375] []",
+		"-Htcp://:2375 --host=tcp://:1":    "[tcp://localhost:2375 tcp://localhost:1] []",
+		"-H=tcp://:2375":                   "[tcp://localhost:2375] []",
+		"-H :2375":                         "[tcp://localhost:2375] []",
+		`-H tcp://":2375"`:                 "[tcp://localhost:2375] []",
+		"-H unix:// -H tcp://":             "[unix:///run/docker.sock tcp://localhost:2375] []",
+		"-H tcp://[::1]":                   "[tcp://[::1]:2375] []",
+		"-H tcp://0.0.0.0":                 "[tcp://0.0.0.0:2375] [tcp://0.0.0.0:2375]",
+		"-H 0.0.0.0:1 --tls=1":             "[tcp://0.0.0.0:1] []",
+		"-H 0.0.0.0:1 --tls=True":          "[tcp://0.0.0.0:1] []",
+		"-H 0.0.0.0:1 --tls --tls=false":   "[tcp://0.0.0.0:1] [tcp://0.0.0.0:1]",
+		"-H 0.0.0.0:1 --tls --tlsverify=0": "[tcp://0.0.0.0:1] [tcp://0.0.0.0:1]",
+	} {
+		c := New()
+		_, err := c.CheckFlags(AsDockerd(strings.Fields(strings.ReplaceAll(flags, `"`, "")), flags))
+		require.NoError(t, err, flags)
+		require.Equal(t, want, fmt.Sprint(c.Hosts, c.OpenHosts()), flags)
+	}
 }

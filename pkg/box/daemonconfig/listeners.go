@@ -71,18 +71,25 @@ func (t *TLS) server() (*tls.Config, error) {
 func hosts() decoder {
 	return decodeAs("a list of strings", func(addresses []string) []string {
 		for i, address := range addresses {
-			if address == "unix://" {
-				addresses[i] = "unix:///run/docker.sock"
-			} else if rest, ok := strings.CutPrefix(address, "tcp://"); ok {
-				host, port, err := net.SplitHostPort(rest)
-				if err != nil {
-					host = strings.Trim(rest, "[]")
-				}
-				addresses[i] = "tcp://" + net.JoinHostPort(cmp.Or(host, "localhost"), cmp.Or(port, "2375"))
-			}
+			addresses[i] = completeHost(address)
 		}
 		return addresses
 	})
+}
+
+func completeHost(address string) string {
+	if address == "unix://" {
+		return "unix:///run/docker.sock"
+	}
+	rest, ok := strings.CutPrefix(address, "tcp://")
+	if !ok {
+		return address
+	}
+	host, port, err := net.SplitHostPort(rest)
+	if err != nil {
+		host = strings.Trim(rest, "[]")
+	}
+	return "tcp://" + net.JoinHostPort(cmp.Or(host, "localhost"), cmp.Or(port, "2375"))
 }
 
 func (c *Config) addHost(address string) error {
@@ -102,16 +109,34 @@ func (c *Config) addHost(address string) error {
 	return nil
 }
 
-// checkListeners settles who may connect.
-func (c *Config) checkListeners() error {
-	// As in dockerd, tlsverify enables TLS whatever its value, and defaults to the value of tls.
-	// Only the flag --tls does not verify by itself, as in version 0.1.0.
-	t := &c.TLS
-	if t.verifyGiven {
+// settleTLS follows dockerd, where tlsverify enables TLS whatever its value, and defaults to the value of tls.
+// Only the flag --tls does not verify by itself, as in version 0.1.0.
+func (c *Config) settleTLS() {
+	if t := &c.TLS; t.verifyGiven {
 		t.Enabled = true
 	} else if !slices.Contains(c.flagged, "tls") {
 		t.Verify = t.Enabled
 	}
+}
+
+// OpenHosts returns the addresses beyond loopback at which boxd would serve anybody.
+func (c *Config) OpenHosts() (open []string) {
+	c.settleTLS()
+	for _, address := range c.Hosts {
+		rest, isTCP := strings.CutPrefix(address, "tcp://")
+		host, _, _ := net.SplitHostPort(rest) // boxd refuses what is malformed
+		isLoopback := host == "localhost" || net.ParseIP(host).IsLoopback()
+		if isTCP && !isLoopback && !c.TLS.Verify {
+			open = append(open, address)
+		}
+	}
+	return open
+}
+
+// checkListeners settles who may connect.
+func (c *Config) checkListeners() error {
+	c.settleTLS()
+	t := &c.TLS
 	if !t.Verify && t.CA != "" {
 		c.warn("tlscacert is ignored without tlsverify: clients are not authenticated")
 	} else if !t.Enabled && t.Cert+t.Key != "" {

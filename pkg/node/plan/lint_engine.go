@@ -55,6 +55,9 @@ func (p *planner) lintEngine() {
 		p.Errorf(at, "boxd will not start: %v", err)
 	}
 	warn(at)
+	for _, address := range c.OpenHosts() {
+		p.Warnf(at, "boxd will listen on %s without authentication, so whoever reaches that port is root; use tcp://127.0.0.1, or set tlsverify", address)
+	}
 }
 
 // engineArguments returns the flags that systemd will start boxd with, unless some come from elsewhere.
@@ -77,7 +80,7 @@ func (p *planner) engineArguments(at position, dropIns []string) (args []string,
 	if !known || len(words) == 0 || path.Base(words[0]) != "boxd" {
 		return nil, false
 	}
-	return words[1:], true
+	return daemonconfig.AsDockerd(words[1:], variables["DOCKER_OPTS"]), true
 }
 
 // lintPolicy checks the signature policy, without which boxd pulls no image.

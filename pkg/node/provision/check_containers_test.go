@@ -110,6 +110,10 @@ func TestSettingsOfTheEngine(t *testing.T) {
 	expectVerdicts(t, []verdict{
 		{dropIn(`Environment=DOCKER_OPTS='--insecure-registry="10.0.1.0/24" --storage-driver overlay2' DOCKER_OPT_MTU=--mtu=1400`), ""},
 		{dropIn(`Environment="DOCKER_OPTS=--debug --colour"`), "error: boxd will not start"},
+		{dropIn(`Environment="DOCKER_OPTS=-H unix:// -H tcp://:2375"`), ""},
+		{dropIn(`Environment="DOCKER_OPTS=-H tcp://0.0.0.0:2375"`), "whoever reaches that port is root"},
+		{dropIn(`Environment="DOCKER_OPTS=-H tcp://0.0.0.0:2376 --tls"`), ""},
+		{oneFile("/etc/docker/daemon.json", `{"hosts": ["tcp://0.0.0.0:2375"]}`), "whoever reaches that port is root"},
 		{dropIn("Environment=DOCKER_OPTS=--mtu=big"), "error: boxd will not start"},
 		{dropIn("Environment=DOCKER_OPTS=--seccomp-profile=/etc/on-the-node.json"), ""},
 		{dropIn("Environment=DOCKER_OPTS=--selinux-enabled"), "no SELinux labels"},
