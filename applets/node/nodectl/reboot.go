@@ -120,10 +120,9 @@ func (r reboot) rebootable(cluster overview.Cluster, name string) (overview.Node
 	if i < 0 {
 		return overview.Node{}, registry.UnknownError(name)
 	}
-	node, s := cluster.Nodes[i], cluster.Store
-	votes := node.Store == overview.Voter && node.Status != nil
-	if votes && s.Voters > 1 && 2*(s.LiveVoters-1) <= s.Voters && !r.isForced { // an only voter can never be spared
-		return node, fmt.Errorf("the store would lose its quorum without %s, since %d of its %d voters are up; bring the others back first, or use --force", name, s.LiveVoters, s.Voters)
+	node, voters, others := cluster.Nodes[i], cluster.Store.Voters, cluster.VotersBeside(name)
+	if node.Store == overview.Voter && voters > 1 && 2*others <= voters && !r.isForced { // an only voter can never be spared
+		return node, fmt.Errorf("the store would lose its quorum without %s, since only %d of its %d voters would stay up; wait until the others are back, or use --force", name, others, voters)
 	}
 	return node, nil
 }

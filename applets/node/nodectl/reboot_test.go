@@ -14,7 +14,7 @@ import (
 func TestTheOrderOfReboots(t *testing.T) {
 	cluster := overview.Cluster{Store: overview.Store{Quorum: true, Leader: "b", Voters: 3, LiveVoters: 3}}
 	for i, name := range []string{"a", "b", "c", "d", "e"} {
-		n := overview.Node{Entry: registry.Entry{Node: registry.Node{Name: name}, Status: &registry.Status{}}}
+		n := overview.Node{Entry: registry.Entry{Node: registry.Node{Name: name}, Status: &registry.Status{}}, Health: overview.Healthy}
 		if i < 3 {
 			n.Store = overview.Voter
 		} else {
@@ -32,7 +32,17 @@ func TestTheOrderOfReboots(t *testing.T) {
 	_, _, err = reboot{}.plan(cluster, nil, []string{"a", "b"}, "")
 	require.ErrorContains(t, err, "--no-wait takes one node")
 
-	cluster.Nodes[2].Status, cluster.Store.LiveVoters = nil, 2
+	for _, holder := range []string{"update", "shutdown"} {
+		cluster.Nodes[2].DrainedBy = []string{holder}
+		_, _, err = r.plan(cluster, nil, []string{"a"}, "")
+		require.ErrorContains(t, err, "would lose its quorum without a")
+	}
+	cluster.Nodes[2].DrainedBy = nil
+
+	// The store can spare a voter that it has lost already.
+	cluster.Nodes[2].Status, cluster.Nodes[2].Health, cluster.Store.LiveVoters = nil, overview.Down, 2
+	_, _, err = r.plan(cluster, nil, []string{"c"}, "")
+	require.NoError(t, err)
 	_, _, err = r.plan(cluster, nil, nil, "")
 	require.ErrorContains(t, err, "would lose its quorum without a")
 	web, err := rollout.ParseSelector("role=web")

@@ -66,8 +66,7 @@ func newView(cluster overview.Cluster, groups []rollout.Status, rebooting map[st
 		v.down[n.Name] = n.Status == nil
 		v.lacksReplica = v.lacksReplica || n.Replica && n.Status == nil
 		if n.Status != nil {
-			isStopping := slices.Contains(n.DrainedBy, "shutdown") || slices.Contains(n.DrainedBy, "update")
-			changing[n.Name] = isStopping || strings.HasPrefix(n.Status.Update, "trial")
+			changing[n.Name] = n.IsStopping() || strings.HasPrefix(n.Status.Update, "trial")
 		}
 	}
 	for _, g := range groups {

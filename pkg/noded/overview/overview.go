@@ -130,6 +130,21 @@ func (f facts) cluster() Cluster {
 	return c
 }
 
+// VotersBeside returns how many voters the store can count on without one node. It leaves out those that are about to reboot.
+func (c Cluster) VotersBeside(name string) (count int) {
+	for _, n := range c.Nodes {
+		if n.Name != name && n.Store == Voter && n.runsKVD() && !n.IsStopping() {
+			count++
+		}
+	}
+	return count
+}
+
+// IsStopping reports whether a node is drained for a shutdown or an update.
+func (n Node) IsStopping() bool {
+	return slices.Contains(n.DrainedBy, "shutdown") || slices.Contains(n.DrainedBy, "update")
+}
+
 // runsKVD relies on noded, which reports the topic "replica" while its own kvd is not ready.
 func (n Node) runsKVD() bool {
 	live := n.Health == Healthy || n.Health == Unhealthy
