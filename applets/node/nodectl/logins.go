@@ -252,13 +252,13 @@ func (g groupVerbs) awaitRevocation(c loginsCall, keys []string) error {
 	for began := time.Now(); len(c.entries) > 0; {
 		isLast := !clock.Sleep(c.Context.Context, 200*time.Millisecond+time.Since(began)/4) || time.Since(began) > c.Duration("timeout")
 		var waiting []string
-		for _, node := range c.ask() {
+		for _, node := range c.ask(keys...) {
 			switch {
 			case errors.Is(node.Err, apps.ErrNodeDown):
-				down.Addf(node.Node, "down; the revocation takes effect there as soon as the node reaches the store")
+				down.Addf(node.Node, "down or cut off; it still admits the keys until it reaches the store, also while it boots")
 			case errors.Is(node.Err, apps.ErrOldRelease):
-				open.Addf(node.Node, "%v, and follows after its upgrade", node.Err)
-			case node.Err == nil && len(loginsBy(keys, node)) == 0:
+				open.Addf(node.Node, "%v, so it admits the keys until its upgrade", node.Err)
+			case node.Err == nil && !node.IsBehind:
 			case !isLast:
 				waiting = append(waiting, node.Node)
 			default:

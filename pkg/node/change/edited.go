@@ -2,11 +2,7 @@
 
 package change
 
-import (
-	"encoding/json"
-	"fmt"
-	"os"
-)
+import "encoding/json"
 
 // A logged change is an entry of the undo log. Releases up to 0.4.0 neither write nor read Written.
 type logged struct {
@@ -28,13 +24,9 @@ func (l Log) Edited() ([]Change, error) {
 	if !l.Open() {
 		return nil, nil
 	}
-	var entries []logged
-	text, err := os.ReadFile(l.File)
-	if err == nil {
-		err = json.Unmarshal(text, &entries)
-	}
+	entries, err := l.read()
 	if err != nil {
-		return nil, fmt.Errorf("cannot read the undo log %s: %w", l.File, err)
+		return nil, err
 	}
 	var edited []Change
 	for _, e := range entries {

@@ -118,17 +118,36 @@ func (l Log) Rollback() ([]Change, error) {
 // that a caller which was interrupted after Undo can act on all of them again.
 func (l Log) Undo() ([]Change, error) { return l.undo(true) }
 
-func (l Log) undo(all bool) ([]Change, error) {
-	var logged, undone []Change
+func (l Log) read() (entries []logged, err error) {
 	text, err := os.ReadFile(l.File)
 	if err == nil {
-		err = json.Unmarshal(text, &logged)
+		err = json.Unmarshal(text, &entries)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the undo log %s: %w", l.File, err)
 	}
+	return entries, nil
+}
+
+// Reversal returns what a rollback of the open transaction, if any, would write. The changes have no Old.
+func (l Log) Reversal() (changes []Change, err error) {
+	entries, err := l.read()
+	if errors.Is(err, os.ErrNotExist) {
+		return nil, nil
+	}
+	for _, e := range slices.Backward(entries) {
+		changes = append(changes, Change{Path: e.Path, New: e.Old})
+	}
+	return changes, err
+}
+
+func (l Log) undo(all bool) (undone []Change, err error) {
+	entries, err := l.read()
+	if err != nil {
+		return nil, err
+	}
 	failed := os.RemoveAll(l.wholeMark())
-	for _, c := range slices.Backward(logged) {
+	for _, c := range slices.Backward(entries) {
 		// Best effort: the directory may be absent or read-only.
 		_ = l.Tree.inParent(c.Path, func(dir int, _ string) error { return remove(dir, temporary) })
 		now, err := l.Tree.Lookup(c.Path)

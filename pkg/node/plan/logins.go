@@ -28,6 +28,8 @@ type Login struct {
 type Logins struct {
 	All    []Login  `json:"all"`
 	Needed []string `json:"needed,omitempty"`
+	// IsBehind says that the node has not revoked all of those keys. A certificate or a program may admit one that All lacks.
+	IsBehind bool `json:"behind,omitempty"`
 }
 
 // Platform is the Through of a key from the platform's metadata.

@@ -4,6 +4,7 @@ package provision
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
@@ -44,11 +45,16 @@ func (n *Node) planRevocations(records []revocation.Record) (c change.Change, he
 	if err != nil {
 		return c, nil, err
 	}
+	reversal, _ := n.undoLog().Reversal() // a log that cannot be read reverts nothing
 	c = change.Change{Path: revocation.ClusterFile, Old: old, New: change.NewFile(0o644, string(old.Data))}
 	for _, r := range revocation.Pending(old.Data, records) {
 		next := c
 		next.New.Data = r.Apply(c.New.Data)
-		if r.IsRevoked && n.checkFurtherAccess([]change.Change{c}, []change.Change{next}) != nil {
+		locksOutAfter := func(pending []change.Change) bool {
+			return n.checkFurtherAccess(append(slices.Clip(pending), c), []change.Change{next}) != nil
+		}
+		// A key that a config on trial has brought may go again.
+		if r.IsRevoked && (locksOutAfter(nil) || locksOutAfter(reversal)) {
 			held = append(held, r.Key)
 		} else {
 			c = next

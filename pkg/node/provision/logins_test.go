@@ -1,6 +1,8 @@
 package provision
 
 import (
+	"bytes"
+	"encoding/json"
 	"fmt"
 	"testing"
 
@@ -76,4 +78,42 @@ func TestRevocationLeavesAnAdministrator(t *testing.T) {
 	assert.Empty(t, revoke(revocation.Record{Key: owner, IsRevoked: true}, revocation.Record{Key: bob}))
 	assert.NotContains(t, fmt.Sprint(n.logins()), "owner")
 	assert.Contains(t, fmt.Sprint(n.logins()), "bob")
+}
+
+func TestRevocationCountsOnNoKeyThatIsOnTrial(t *testing.T) {
+	n := groupNode(t, users(userWithKeys("core", "", "old")))
+	_, old := keyOfPerson("old")
+	records := []revocation.Record{{Key: old, IsRevoked: true}}
+	config := users(userWithKeys("core", "", "new"))
+	n.must(n.TryGroups(t.Context(), trialOf("team", config)))
+	held, err := n.Revoke(records)
+	n.must(err)
+	assert.Equal(t, []string{old}, held)
+	_, err = n.RevertGroups("it has failed")
+	n.must(err)
+	assert.Len(t, n.logins(), 1)
+
+	n.must(n.setGroups("team", config))
+	n.must(n.TryGroups(t.Context(), trialOf("web", oneFile("/etc/a", "one"))))
+	held, err = n.Revoke(records)
+	n.must(err)
+	assert.Empty(t, held, "another trial delays nothing")
+}
+
+func TestANodeSaysWhichKeysItHasNotRevoked(t *testing.T) {
+	n := groupNode(t, users(userWithKeys("core", "", "owner")))
+	_, certified := keyOfPerson("in no file")
+	records := []revocation.Record{{Key: certified, IsRevoked: true}}
+	ask := func() (r Response) {
+		query, err := json.Marshal(Query{Revocations: records, IsDryRun: true})
+		n.must(err)
+		var out bytes.Buffer
+		n.must(n.Respond(t.Context(), bytes.NewReader(query), &out))
+		n.must(json.Unmarshal(out.Bytes(), &r))
+		return r
+	}
+	assert.True(t, ask().IsBehind)
+	_, err := n.Revoke(records)
+	n.must(err)
+	assert.False(t, ask().IsBehind)
 }

@@ -11,6 +11,7 @@ import (
 	"os/exec"
 
 	"github.com/corebox-os/corebox/pkg/model/sshconfig/revocation"
+	"github.com/corebox-os/corebox/pkg/node/change"
 	"github.com/corebox-os/corebox/pkg/node/plan"
 )
 
@@ -35,6 +36,8 @@ type Response struct {
 	Drift   []plan.Drift `json:"drift"`
 	Logins  []plan.Login `json:"logins"`
 	Held    []string     `json:"held"` // see Revoke
+	// IsBehind says in a dry run that sshd does not follow all of the revocations yet.
+	IsBehind bool `json:"behind"`
 }
 
 // Ask runs a query on this node.
@@ -67,7 +70,9 @@ func (n *Node) Respond(ctx context.Context, in io.Reader, out io.Writer) error {
 	case q.Drift != nil:
 		r.Drift, err = n.GroupDrift(q.Drift)
 	case q.IsDryRun:
-		_, r.Held, err = n.planRevocations(q.Revocations)
+		var c change.Change
+		c, r.Held, err = n.planRevocations(q.Revocations)
+		r.IsBehind = len(revocation.Pending(c.Old.Data, q.Revocations)) > 0
 	case q.Revocations != nil:
 		r.Held, err = n.Revoke(q.Revocations)
 	}

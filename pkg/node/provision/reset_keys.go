@@ -17,6 +17,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/base/account"
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
 	"github.com/corebox-os/corebox/pkg/boot/firstboot"
+	"github.com/corebox-os/corebox/pkg/model/sshconfig/revocation"
 	"github.com/corebox-os/corebox/pkg/node/change"
 	"github.com/corebox-os/corebox/pkg/node/plan"
 	"github.com/corebox-os/corebox/pkg/node/source"
@@ -57,6 +58,16 @@ func (n *Node) presentGrants() (grants []grant) {
 		}
 	}
 	return grants
+}
+
+// withoutRevoked drops the keys that the cluster has revoked. A reset erases that list, so they count as removed.
+func (n *Node) withoutRevoked(grants []grant) []grant {
+	file, _ := os.ReadFile(n.path(revocation.ClusterFile)) // as for sshd, what cannot be read revokes nothing
+	revoked := revocation.List{}.With(file)
+	return slices.DeleteFunc(grants, func(g grant) bool {
+		key, _, _, _, err := ssh.ParseAuthorizedKey([]byte(g.Line))
+		return err == nil && revoked.Revokes(key)
+	})
 }
 
 func keysOf(grants []grant) (keys []string) {
@@ -118,7 +129,7 @@ func (n *Node) makeKeyNote() (keyNote, error) {
 		return keyNote{}, err
 	}
 	groups, _ := fs.ReadFile(n.Host.Root, "etc/group") // without it, root is the only administrator
-	note := keyNote{Present: n.presentGrants()}
+	note := keyNote{Present: n.withoutRevoked(n.presentGrants())}
 	for _, g := range note.Present {
 		if isAdmin(account.ParseTable(string(groups)), g.User) {
 			note.Admins = append(note.Admins, g.Line)

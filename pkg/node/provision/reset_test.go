@@ -12,6 +12,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"github.com/corebox-os/corebox/pkg/disk/sealed/handover"
+	"github.com/corebox-os/corebox/pkg/model/sshconfig/revocation"
 	"github.com/corebox-os/corebox/pkg/node/source"
 )
 
@@ -79,6 +80,22 @@ func TestAResetBringsBackNoRemovedKey(t *testing.T) {
 			n.admits("core:bob", "core:new")
 			require.False(t, n.exists(keyNoteFile))
 		}
+	}
+}
+
+func TestAResetBringsBackNoRevokedKey(t *testing.T) {
+	n := newNode(t)
+	config := butane + users(userWithKeys("core", "", "bob"))
+	n.firstBoot(config)
+	n.must(n.setGroups("team", users(userWithKeys("core", "", "alice", "bob"))))
+	_, bob := keyOfPerson("bob")
+	held, err := n.Revoke([]revocation.Record{{Key: bob, IsRevoked: true}})
+	n.must(err)
+	require.Empty(t, held)
+	for range 2 {
+		n = n.afterReset()
+		n.firstBoot(config)
+		n.admits("core:alice")
 	}
 }
 

@@ -100,5 +100,5 @@ func logins(ctx context.Context, values url.Values, out *response[plan.Logins]) 
 	if err != nil {
 		return err
 	}
-	return out.send(plan.Logins{All: response.Logins, Needed: response.Held})
+	return out.send(plan.Logins{All: response.Logins, Needed: response.Held, IsBehind: response.IsBehind})
 }
