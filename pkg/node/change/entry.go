@@ -77,6 +77,7 @@ const (
 	Reload  Verb = "reload"
 	Restart Verb = "restart"
 	Start   Verb = "start"
+	Wait    Verb = "wait" // for its next start
 )
 
 // String describes a change in one line.

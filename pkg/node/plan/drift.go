@@ -88,9 +88,17 @@ func attributesIn(fingerprint string) string {
 	return fingerprint[:max(strings.LastIndexByte(fingerprint, ' '), 0)]
 }
 
+// isGivenToService reports whether a file that root has written outside /etc differs only in its owner. Many images take
+// their volumes at each start, so a repair would restart them for nothing.
+func isGivenToService(name string, e change.Entry, written string) bool {
+	isProgram := e.Mode&0o111 != 0
+	e.UID, e.GID = 0, 0
+	return !within(name, "/etc") && !isProgram && e.Fingerprint() == written
+}
+
 func (s Survey) compareOwned(f *Findings, name string, e change.Entry) {
 	written := s.Layer.Record.Written[name]
-	if cutParts(e, s.Others, name).Fingerprint() == written {
+	if cutParts(e, s.Others, name).Fingerprint() == written || isGivenToService(name, cutParts(e, s.Others, name), written) {
 		return
 	}
 	kind := FileDrift

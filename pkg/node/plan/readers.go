@@ -19,11 +19,12 @@ func WithReaders(changes []change.Change, system System, layers []Layer) []chang
 	if !slices.ContainsFunc(changes, mayBeRead) {
 		return changes
 	}
-	f := readerFinder{system: system, layers: layers, written: map[string]bool{}}
+	f := readerFinder{system: system, written: map[string]bool{}}
 	for _, l := range layers {
 		for name := range l.Record.Written {
 			f.written[name] = true
 		}
+		f.startedAtBoot = append(f.startedAtBoot, Survey{System: system, Layer: l}.Started()...)
 	}
 	changes = slices.Clone(changes)
 	services := f.services()
@@ -76,9 +77,9 @@ func serviceOf(name string, e change.Entry) string {
 func servicePattern(unit string) string { return strings.Replace(unit, "@.", "@*.", 1) }
 
 type readerFinder struct {
-	system  System
-	layers  []Layer
-	written map[string]bool // by any layer
+	system        System
+	written       map[string]bool // by any layer
+	startedAtBoot []string
 }
 
 // services returns the settings that the layers give to each service.
@@ -119,12 +120,26 @@ func (r reads) verbFor(name string) change.Verb {
 	return ""
 }
 
-func (f readerFinder) readsOf(unit string, settings systemdconf.Settings) reads {
-	r := reads{restart: change.Restart}
-	isEnabled := slices.ContainsFunc(f.layers, func(l Layer) bool { return l.Record.Enabled[unit] })
-	if isEnabled && settings.Last("Service", "Type") == "oneshot" { // it runs at each boot, and may have ended
-		r.restart = change.Start
+// restartVerb says how a service gets a file that it reads only when it starts.
+func restartVerb(settings systemdconf.Settings, startsAtBoot bool) change.Verb {
+	isSet := func(section, key string) bool {
+		return slices.Contains([]string{"1", "yes", "y", "true", "t", "on"}, strings.ToLower(settings.Last(section, key)))
 	}
+	switch {
+	case isSet("Unit", "RefuseManualStop"), isSet("Unit", "RefuseManualStart"): // systemd would refuse a restart
+		return change.Wait
+	case settings.Last("Service", "Type") != "oneshot":
+		return change.Restart
+	case startsAtBoot: // it may have ended
+		return change.Start
+	case isSet("Service", "RemainAfterExit"):
+		return change.Restart
+	}
+	return change.Wait // a job of a timer or of the shutdown, which must neither run now nor be interrupted
+}
+
+func (f readerFinder) readsOf(unit string, settings systemdconf.Settings) reads {
+	r := reads{restart: restartVerb(settings, slices.Contains(f.startedAtBoot, unit))}
 	stem := strings.TrimSuffix(unit, ".service")
 	prefix, _, _ := strings.Cut(stem, "@")
 	specifiers := strings.NewReplacer("%i", "*", "%I", "*", "%H", "*", "%l", "*", "%n", unit, "%N", stem, "%p", prefix, "%E", "/etc", "%S", "/var/lib", "%t", "/run")
@@ -222,7 +237,7 @@ func (a *activation) addReaders(changes []change.Change) {
 	verbs := map[change.Verb][]string{}
 	for _, c := range changes {
 		for _, r := range c.Readers {
-			if slices.Contains(a.start, r.Unit) { // it may run already
+			if r.Verb != change.Wait && slices.Contains(a.start, r.Unit) { // it may run already
 				r.Verb = change.Restart
 			}
 			if !slices.Contains(a.stop, r.Unit) {

@@ -75,6 +75,9 @@ func (p *planner) file(at locator, f types.File) {
 		p.replace(at("path"), name, p.attributes(at, e, f.Node, f.Mode), f.Overwrite)
 		return
 	}
+	if p.takesOverAttributes(at, name, f) {
+		return
+	}
 	// Without contents the file is the node's: only the appended part is the config's.
 	if old := p.lookup(at("path"), name); old.Kind == change.File {
 		e = old

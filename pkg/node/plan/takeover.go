@@ -21,6 +21,10 @@ type Cover struct {
 	Written string `json:"written"`
 }
 
+// maxRepeatedCover keeps a program that both configs download out of the group's record, which every turn and query reads.
+// The file itself is the cover until the group changes it.
+const maxRepeatedCover = 1 << 20
+
 // ownConfig returns the record of the node's own config for the plan of a group, and otherwise an empty one.
 func (p *planner) ownConfig() Record {
 	for _, l := range p.Others {
@@ -49,14 +53,12 @@ func (p *planner) takesOver(s sharedPath) bool {
 	if !bothOwn && !bothListDirectory {
 		return false
 	}
-	all := append(slices.Clone(p.Others), Layer{Group: p.Group, Record: p.Applied})
 	theirs := own.Written[s.path]
-	cover, isKnown := findCover(all, s.path, own)
-	switch {
-	case theirs == s.result.Fingerprint():
-		cover = Cover{s.result, theirs}
-	case !isKnown:
-		cover = Cover{cutParts(s.actual, all, s.path), theirs}
+	cover := Cover{s.result, theirs}
+	if theirs != s.result.Fingerprint() {
+		cover.Entry = p.entryOfOwn(s.path)
+	} else if len(s.result.Data) > maxRepeatedCover {
+		return true
 	}
 	if p.record.Covered == nil {
 		p.record.Covered = map[string]Cover{}
@@ -66,6 +68,24 @@ func (p *planner) takesOver(s sharedPath) bool {
 	if theirs != s.result.Fingerprint() && !differedBefore && !isInstallLink(s.path) {
 		p.takenOver = append(p.takenOver, s.path)
 	}
+	return true
+}
+
+// takesOverAttributes plans a group's file without contents, if that gives a file of the node's own config another mode or owner.
+func (p *planner) takesOverAttributes(at locator, name string, f types.File) bool {
+	if !p.ownConfig().owns(name) {
+		return false
+	}
+	theirs := p.entryOfOwn(name)
+	e := p.attributes(at, theirs, f.Node, f.Mode)
+	if e.Kind != change.File || e.String() == theirs.String() {
+		return false
+	}
+	e.Data = slices.Concat(e.Data, p.config.Appended[f.Path])
+	if other, _ := owner(p.Others, name); other.Group != "" && other.Record.Written[name] != e.Fingerprint() {
+		return false // the content is that group's
+	}
+	p.replace(at("path"), name, e, f.Overwrite)
 	return true
 }
 
@@ -132,6 +152,26 @@ func (p *planner) claim(at position, name string) {
 	if _, isSet := p.origin[name]; p.Group != "" && !isSet {
 		p.own(at, name, p.lookup(at, name))
 	}
+}
+
+// lookupUnit also shows a group the unit files of the node's own config, so that it can enable or disable them.
+func (p *planner) lookupUnit(at position, file string) change.Entry {
+	if _, isSet := p.origin[file]; !isSet && p.ownConfig().owns(file) {
+		if e := p.entryOfOwn(file); e.Kind == change.File {
+			return e
+		}
+	}
+	return p.lookup(at, file)
+}
+
+// entryOfOwn returns what the node's own config has at a path that it sets, whether or not a group covers that.
+func (p *planner) entryOfOwn(name string) change.Entry {
+	all := append(slices.Clone(p.Others), Layer{Group: p.Group, Record: p.Applied})
+	if cover, isKnown := findCover(all, name, p.ownConfig()); isKnown {
+		return cover.Entry
+	}
+	actual, _ := p.whole.Lookup(name) // the plan reports the error
+	return cutParts(actual, all, name)
 }
 
 // unmaskOwn takes over the mask that the node's own config has put on a unit.

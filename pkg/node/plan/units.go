@@ -102,7 +102,7 @@ func template(name string) string {
 func (p *planner) findUnit(at position, name string) string {
 	for _, name := range []string{name, template(name)} {
 		for _, file := range []string{unitDir + name, imageUnitDir + name} {
-			if p.lookup(at, file).Kind != change.Absent {
+			if p.lookupUnit(at, file).Kind != change.Absent {
 				return file
 			}
 		}
@@ -127,7 +127,7 @@ func (p *planner) findQuadlet(at position, service string) string {
 		return file
 	}
 	for _, file := range candidates {
-		if e := p.lookup(at, file); e.Kind != change.Absent && quadletService(path.Base(file), e) == service {
+		if e := p.lookupUnit(at, file); e.Kind != change.Absent && quadletService(path.Base(file), e) == service {
 			return file
 		}
 	}
@@ -227,7 +227,7 @@ func (p *planner) installSection(at position, name, file string) map[string][]st
 	specifiers := strings.NewReplacer("%i", instance, "%p", prefix, "%n", name, "%N", stem)
 	install := map[string][]string{}
 	for _, file := range files {
-		for _, o := range unitOptions(p.lookup(at, file)) {
+		for _, o := range unitOptions(p.lookupUnit(at, file)) {
 			if o.Section == "Install" && o.Value == "" {
 				delete(install, o.Name)
 			} else if o.Section == "Install" {

@@ -11,6 +11,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"golang.org/x/crypto/ssh"
+
+	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
 // keyOfPerson returns a line of keys, and its fingerprint.
@@ -135,4 +137,17 @@ func TestKeyLeavesAFileThatWasEdited(t *testing.T) {
 	n.expect(keys+"core", "<"+lineOf("owner")+"\n"+lineOf("alice")+"\n>")
 	n.must(n.setGroups("web", ""))
 	n.expect(keys+"core", "<"+lineOf("owner")+"\n>")
+}
+
+func TestAServiceMayTakeItsFiles(t *testing.T) {
+	need.Root(t)
+	n := groupNode(t, "")
+	n.must(n.setGroups("web", `storage: {files: [{path: /srv/a.conf, contents: {inline: a}}, {path: /srv/run, mode: 0755, contents: {inline: a}},
+  {path: /etc/a.conf, contents: {inline: a}}]}`))
+	for _, name := range []string{"/var/srv/a.conf", "/var/srv/run", "/etc/a.conf"} {
+		n.must(os.Chown(n.path(name), 911, 911))
+	}
+	assert.Equal(t, []string{"file: /etc/a.conf is file 0644 911:911, not file 0644 0:0", "file: /var/srv/run is file 0755 911:911, not file 0755 0:0"}, n.driftOf("web"))
+	n.write("/var/srv/a.conf", "b")
+	assert.Len(t, n.driftOf("web"), 3)
 }

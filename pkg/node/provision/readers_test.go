@@ -3,6 +3,7 @@ package provision
 import (
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -39,11 +40,13 @@ func TestChangedFileReachesItsReaders(t *testing.T) {
 		{"/etc/a/x.env", "a@.service", start + "EnvironmentFile=/etc/a/%i.env", "try-restart -- a@*.service"},
 		{"/etc/a.conf", "a.container", "Volume=/etc/a.conf:/a.conf:ro", restart},
 		{"/etc/containers/systemd/a.env", "a.container", "EnvironmentFile=a.env", restart},
+		{"/etc/a.conf", "a.container", "Volume=/etc/a.conf:/a\n[Service]\nType=oneshot\n[Install]\nWantedBy=multi-user.target", "--no-block restart -- a.service"},
 		{"/etc/comment.conf", "a.service", "ExecStart=/opt/bin/run", ""},
 		{"/etc/a.conf", "a.service", "ExecStart=/usr/bin/docker run -v /:/host -v /etc:/e -v /srv/b:/etc/a.conf busybox /etc/a.config", ""},
 	} {
 		t.Run(c.settings, func(t *testing.T) {
 			n := groupNode(t, "")
+			n.must(os.Remove(n.path("/usr/bin/box"))) // so that nothing is pulled
 			first := n.preview("web", readerConfig(c.file, "one", c.unit, c.settings))
 			assert.Empty(t, first.Reads)
 			assert.Empty(t, first.Unread)
@@ -101,4 +104,29 @@ func TestOwnConfigRestartsReadersToo(t *testing.T) {
 	n := groupNode(t, config("one"))
 	n.must(n.apply(butane+config("two"), 0))
 	n.ran("try-restart -- a.service")
+}
+
+func TestChangedFileLeavesSomeReadersAlone(t *testing.T) {
+	const job = "[Service]\nType=oneshot\nEnvironmentFile=/etc/a.env\nExecStart=/usr/bin/sync\n"
+	const atBoot = "[Install]\nWantedBy=multi-user.target"
+	enabled := func(contents string) string {
+		return unitWith(fmt.Sprintf("name: a.service, enabled: true, contents: %q", contents))
+	}
+	for name, c := range map[string]struct{ own, group string }{
+		"a job of the shutdown":   {group: enabled(job + "[Install]\nWantedBy=shutdown.target")},
+		"a job of a timer":        {group: enabled(job)},
+		"a job that is disabled":  {own: enabled(job + atBoot), group: unitWith("name: a.service, enabled: false")},
+		"a unit that refuses it":  {group: enabled("[Unit]\nRefuseManualStop=yes\n" + job + "Type=simple\n" + atBoot)},
+		"a job that refuses that": {own: enabled("[Unit]\nRefuseManualStart=true\n" + job + atBoot)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			n := groupNode(t, c.own)
+			n.must(n.setGroups("web", oneFile("/etc/a.env", "one")+c.group))
+			n.commands.Reset()
+			next := oneFile("/etc/a.env", "two") + c.group
+			assert.Equal(t, []plan.Read{{Unit: "a.service", Verb: change.Wait, Path: "/etc/a.env"}}, n.preview("web", next).Reads)
+			n.must(n.setGroups("web", next))
+			assert.NotContains(t, n.commands.String(), "a.service")
+		})
+	}
 }

@@ -65,7 +65,11 @@ func (all Previews) Notes() []string {
 			s.Addf(node, "undoes drift: %s", drift)
 		}
 		for _, r := range p.Reads {
-			s.Addf(node, "%s %s, which reads %s", verbs[r.Verb], r.Unit, r.Path)
+			if r.Verb == nodechange.Wait {
+				s.Addf(node, "%s reads %s at its next start, so the turn does not try that", r.Unit, r.Path)
+			} else {
+				s.Addf(node, "%s %s, which reads %s", verbs[r.Verb], r.Unit, r.Path)
+			}
 		}
 		for _, name := range p.Unread {
 			s.Addf(node, "no unit is known to read %s, so none restarts for it; a unit can name it in X-RestartOn= or X-ReloadOn=", name)
