@@ -54,6 +54,10 @@ func (g groupVerbs) sayDrift(report apps.DriftReport, groups ...string) (driftin
 func (g groupVerbs) repairDrift(ctx context.Context, client *apps.Client, groups []string) (failures error) {
 	report := g.readDrift(ctx, client, groups...)
 	for _, group := range g.sayDrift(report, groups...) {
+		if !report.IsRepairable(group) {
+			g.Sayf("%s: not repaired, because those nodes are held back", group)
+			continue
+		}
 		g.Sayf("%s: repairing; each node keeps a copy of what that overwrites in /var/lib/corebox/replaced", group)
 		if err := client.RepairDrift(ctx, group, report); err != nil {
 			failures = errors.Join(failures, fmt.Errorf("group %s: %w", group, err))

@@ -26,4 +26,10 @@ func TestApplyRepairsDrift(t *testing.T) {
 	require.Equal(t, "two", string(text))
 	n.group("status base", "n1 2 current")
 	n.apply("--dry-run")
+
+	n.WriteFile("/repo/base.bu", motd("settle: 0s, hold: n1", "two"))
+	n.group("set base -f "+n.Root.Path("/repo/base.bu")+" --hold=", "on 1 of 1 nodes")
+	n.WriteFile("/etc/hello", "by hand")
+	n.apply("", "base: not repaired, because those nodes are held back")
+	n.group("status base", "drifted")
 }

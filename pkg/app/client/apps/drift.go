@@ -32,6 +32,16 @@ type DriftReport struct {
 	Unknown []string
 
 	nodes []registry.Node
+	held  map[string][]string // by group, the nodes that are held back
+}
+
+// IsRepairable reports whether a node has drifted from a group, and is not held back.
+func (r DriftReport) IsRepairable(group string) bool {
+	return slices.ContainsFunc(r.nodes, func(n registry.Node) bool { return r.needsTurn(n.Name, group) })
+}
+
+func (r DriftReport) needsTurn(node, group string) bool {
+	return r.Has(node, group) && !slices.Contains(r.held[group], node)
 }
 
 // Lines describes the drift from one group.
@@ -57,6 +67,10 @@ func (c *Client) Drift(ctx context.Context, groups ...string) (r DriftReport, er
 		return r, err
 	}
 	statuses = slices.DeleteFunc(statuses, func(s rollout.Status) bool { return !slices.Contains(groups, s.Name) || len(s.Goal().Services) > 0 })
+	r.held = map[string][]string{}
+	for _, s := range statuses {
+		r.held[s.Name] = s.Target.Strategy().Hold
+	}
 	isCurrent := func(node, group string) bool {
 		return slices.ContainsFunc(statuses, func(s rollout.Status) bool {
 			at := slices.IndexFunc(s.Members, func(m rollout.Member) bool { return m.Node == node })
@@ -98,9 +112,9 @@ func (c *Client) mayAskNodes() bool {
 }
 
 // RepairDrift has the nodes that have drifted from a group apply its config again, in turns as in a rollout. It fails unless
-// their drift is then gone.
+// their drift is then gone. A node that is held back keeps its drift.
 func (c *Client) RepairDrift(ctx context.Context, group string, r DriftReport) error {
-	nodes := slices.DeleteFunc(slices.Clone(r.nodes), func(n registry.Node) bool { return !r.Has(n.Name, group) })
+	nodes := slices.DeleteFunc(slices.Clone(r.nodes), func(n registry.Node) bool { return !r.needsTurn(n.Name, group) })
 	var failures plan.NodeSentences
 	for _, response := range nodeapi.Reapply(ctx, c.Nodes, group, nodes) {
 		if response.Err != nil {
@@ -115,6 +129,7 @@ func (c *Client) RepairDrift(ctx context.Context, group string, r DriftReport) e
 	if err != nil {
 		return err
 	}
+	after.Drift = slices.DeleteFunc(after.Drift, func(d NodeDrift) bool { return !after.needsTurn(d.Node, group) })
 	for _, n := range nodes {
 		isUp := slices.ContainsFunc(status.Members, func(m rollout.Member) bool { return m.Node == n.Name && m.Standing == rollout.Current && !m.Down })
 		var progress rollout.Progress
