@@ -15,6 +15,8 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/app/saved"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
+	"github.com/corebox-os/corebox/pkg/cluster/pki"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/storetest"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -23,8 +25,17 @@ import (
 
 func TestARecoveryKeepsKeysRevoked(t *testing.T) {
 	store := storetest.Start(t).Client()
-	_, err := store.Put(t.Context(), layout.Settings, "{}")
+	ca, err := pki.NewCA(nil)
 	require.NoError(t, err)
+	whole, err := ca.Encode()
+	require.NoError(t, err)
+	trust, err := json.Marshal(registry.Trust{Serial: 1, CAs: pki.Encode(pki.Certificates(whole)...)})
+	require.NoError(t, err)
+	const settings = `{"maxReplicas": 3, "certLifetime": 86400000000000, "replicas": {"n1": "192.0.2.1"}}`
+	for key, value := range map[string]string{layout.CAKeys: whole, layout.Trust: string(trust), layout.FormatKey: layout.Format, layout.Settings: settings} {
+		_, err := store.Put(t.Context(), key, value)
+		require.NoError(t, err)
+	}
 	r := Runner{Status: &appstatus.Reader{Store: store}, Reader: &facts.Reader{Catalog: &catalog.Catalog{Cache: records.New()}}}
 	r.groups().Backups = &project.ClusterBackup{}
 
@@ -32,7 +43,7 @@ func TestARecoveryKeepsKeysRevoked(t *testing.T) {
 	name, fingerprint := hex.EncodeToString(digest), "SHA256:"+base64.RawStdEncoding.EncodeToString(digest)
 	record, err := json.Marshal(revocation.Record{Key: fingerprint, IsRevoked: true})
 	require.NoError(t, err)
-	from := saved.Cluster{Settings: json.RawMessage("{}"), RevokedKeys: map[string]json.RawMessage{name: record}}
+	from := saved.Cluster{Settings: json.RawMessage(settings), RevokedKeys: map[string]json.RawMessage{name: record}}
 	restore := func() (stored revocation.Record) {
 		require.NoError(t, r.RestoreBase(t.Context(), from, project.ClusterBackup{}, plan.Recovery{}))
 		reply, err := store.Get(t.Context(), layout.RevokedKeys+name)
