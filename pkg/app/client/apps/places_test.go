@@ -247,3 +247,37 @@ func TestARecoveryKeepsTheOptionsOfRollouts(t *testing.T) {
 	require.NoError(t, p.Run(ctx, &desk{client: client}), "it does not wait for the soak")
 	require.Equal(t, want, client.groups().InEffect("shop").Strategy())
 }
+
+func TestWithoutItsReceiptDataIsNeitherBackNorRestoredAgain(t *testing.T) {
+	lost := lostShop(t)
+	from, c := lost.save(), lost.heir(t)
+	c.locked(func() { c.nodes["n2"].isOld = true })
+	report, err := restoreWith(t.Context(), c.newClient(), from)
+	require.ErrorContains(t, err, "not back: shop")
+	require.Contains(t, report, "no node has recorded the data of db")
+	c.settle()
+	c.locked(c.write)
+	require.ErrorContains(t, c.recover(from), "not back: shop")
+	require.Len(t, c.view().Rows, 2)
+}
+
+func TestARescueNeedsTheReceiptOfTheSuccessor(t *testing.T) {
+	c := newShop(t)
+	c.lose()
+	c.locked(func() { c.nodes["n2"].isOld = true })
+	require.ErrorContains(t, c.rescue(), "no node has recorded the data of db")
+}
+
+func TestASharedPlaceIsOwedUntilItsOwnerIsBack(t *testing.T) {
+	p := &Procedure{client: newCluster(t).newClient()}
+	p.Recovery.Groups = []*plan.GroupRecovery{{SavedGroup: plan.SavedGroup{Name: "shop"}}}
+	require.NoError(t, p.client.reopen(t.Context()))
+	debt := datarecord.Service{Loss: "lost", Places: []datarecord.Place{{Name: "/srv/common", State: datarecord.Owed}}}
+	require.NoError(t, p.client.runner().Owe(t.Context(), "lost", datarecord.Groups{"shop": {"db": debt}}))
+	step := succession.Step{Group: "shop", Needs: []string{"files"}, Obstacle: "it has no image", Loss: "lost", Debts: datarecord.Groups{"shop": {}}}
+	for _, isBack := range []bool{false, true} {
+		p.Report = succession.Report{{Name: "files", IsBack: isBack}}
+		require.EqualError(t, p.restoreGroup(t.Context(), step), step.Obstacle)
+		require.Equal(t, isBack, len(p.client.groups().Unpaid("shop")) == 0)
+	}
+}

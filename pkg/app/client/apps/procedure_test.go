@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/app/client/succession"
 	"github.com/corebox-os/corebox/pkg/app/saved"
 	"github.com/corebox-os/corebox/pkg/app/store/keys"
@@ -111,4 +112,40 @@ func TestTheSaveOfAReplacedReplicaCountsUntilItsSuccessorHasSaved(t *testing.T) 
 		require.Equal(t, want, saves[0].Node)
 		s.Records["new"] = saved.Record{Setting: 7, Snapshot: "later"}
 	}
+}
+
+func TestAReplacementNeedsConsent(t *testing.T) {
+	c := newShop(t)
+	c.lose()
+	client := c.newClient()
+	p, err := planRescue(t.Context(), client)
+	require.NoError(t, err)
+	require.Error(t, p.Propose(t.Context()), "nobody can be asked")
+	for _, agrees := range []bool{false, true} {
+		client.Ask = func() bool { return agrees }
+		require.Equal(t, agrees, p.Propose(t.Context()) == nil)
+	}
+	p.request.Yes, p.Plan.Refusal = true, errStopped
+	require.ErrorIs(t, p.Propose(t.Context()), errStopped)
+}
+
+func TestAStrandedClientWaitsForItsServer(t *testing.T) {
+	p := &Procedure{Report: succession.Report{{Name: "db"}}}
+	require.EqualError(t, p.recoverStranded(t.Context(), succession.Step{Group: "shop", Needs: []string{"db"}}), plan.WaitsFor("db"))
+}
+
+func TestARescueClosesItsJournal(t *testing.T) {
+	c := newShop(t)
+	c.lose()
+	require.NoError(t, c.rescue())
+	j, err := readJournal(t.Context(), c.store, succession.ReplaceLost.JournalKey("n1"))
+	require.NoError(t, err)
+	require.True(t, j.IsDone, "or a later node with that name would be taken for its successor")
+}
+
+func TestARecoveryTurnsToTheSavedNotifications(t *testing.T) {
+	lost := lostShop(t)
+	from := lost.save()
+	from.Cluster.Notifications = []byte("[]")
+	require.ErrorContains(t, lost.heir(t).recover(from), "invalid settings for notifications")
 }

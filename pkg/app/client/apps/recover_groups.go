@@ -47,6 +47,7 @@ func (p *Procedure) restoreGroup(ctx context.Context, step succession.Step) erro
 	}
 	if p.readGroupState(g.Name).HasRevision {
 		g.KeepData(datarecord.Paid(g.Name, p.journal.Cluster, c.groups().Places))
+		g.KeepData(c.groups().Restored(ctx, g.Name)) // the node's receipt may be late
 	}
 	change, err := p.propose(ctx, Intent{Verb: Restore, Application: g.Name, Node: p.Recovery.Node, Saved: g, NoWait: g.IsIdle})
 	if err != nil {
