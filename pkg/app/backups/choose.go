@@ -26,7 +26,8 @@ type Source struct {
 // A Query is what a restore of one application asks for.
 type Query struct {
 	Sources []Source
-	// Named has the owner's choices: numbers of backups, or beginnings of snapshots' IDs. The first that has a service counts.
+	// Named has the owner's choices: numbers of backups, or beginnings of snapshots' IDs. A service gets a snapshot of its own
+	// that is named, or else the first of these backups that has it.
 	Named []string
 	// NeedsDump prefers, for the latest, a snapshot with a dump.
 	NeedsDump bool
@@ -53,14 +54,14 @@ type Choice struct {
 var ErrUnknown = errors.New("the repository has no")
 
 // Choose takes the last backup that counts, or the named one. A service that it lacks gets its last backup before that.
-// Choose fails with a *Doubt if nothing is named, and the latest may not be what the owner means.
+// Choose fails with a *Doubt if a service would get its latest unasked, and that may not be what the owner means.
 func Choose(q Query) (Choice, error) {
 	histories := make([]History, len(q.Sources))
 	for i, from := range q.Sources {
 		histories[i] = Read(from.Listing, from.Owner.Group)
 	}
 	q.discountUnfollowed(histories)
-	anchors, err := q.anchors()
+	anchors, err := q.anchors(histories)
 	if err != nil {
 		return Choice{}, err
 	}
@@ -71,6 +72,9 @@ func Choose(q Query) (Choice, error) {
 			p, err = from.latest(histories[i], q.NeedsDump)
 		} else {
 			p, err = from.named(histories[i], anchors)
+		}
+		if doubt, isDoubt := errors.AsType[*Doubt](err); isDoubt {
+			doubt.addFlawsOfOthers(q.Sources, histories, i)
 		}
 		if err != nil {
 			return Choice{}, err
@@ -140,15 +144,28 @@ func (from Source) latest(all History, needsDump bool) (Pick, error) {
 // An anchor is a backup that the owner has named.
 type anchor struct {
 	Backup
-	id string // of the snapshot, if that was named
+	snapshot transfer.Snapshot // if that was named
+}
+
+// isUnfinished reports whether what was named does not count. The part of another node may.
+func (a anchor) isUnfinished() bool {
+	isNamed := func(s transfer.Snapshot) bool { return s.ID == a.snapshot.ID }
+	return len(a.Snapshots) == 0 || slices.ContainsFunc(a.Unfinished, isNamed) && a.Number > 0
+}
+
+// indexOf returns -1 unless the repository has a part of a backup.
+func (h History) indexOf(other Backup) int {
+	return h.last(func(b Backup) bool {
+		return b.Run == other.Run && b.Cluster == other.Cluster && b.Number == other.Number
+	})
 }
 
 // anchors has several for one number if the services have several repositories.
-func (q Query) anchors() (all []anchor, err error) {
+func (q Query) anchors(histories []History) (all []anchor, err error) {
 	for _, name := range q.Named {
 		var found []anchor
 		var unknown error
-		for _, from := range q.Sources {
+		for i, from := range q.Sources {
 			a, err := resolve(from.Listing, from.Owner.Group, name)
 			if errors.Is(err, ErrUnknown) {
 				unknown = err
@@ -157,8 +174,11 @@ func (q Query) anchors() (all []anchor, err error) {
 			if err != nil {
 				return nil, err
 			}
-			if len(found) > 0 && found[0].id != a.id && a.id != "" && found[0].id != "" {
+			if len(found) > 0 && found[0].snapshot.ID != a.snapshot.ID && a.snapshot.ID != "" && found[0].snapshot.ID != "" {
 				return nil, fmt.Errorf("several snapshots begin with %s", name)
+			}
+			if at := histories[i].indexOf(a.Backup); at >= 0 {
+				a.Backup = histories[i][at] // which discountUnfollowed has seen
 			}
 			found = append(found, a)
 		}
@@ -201,7 +221,7 @@ func resolve(listing []transfer.Snapshot, group, name string) (anchor, error) {
 		at := h.last(func(b Backup) bool {
 			return slices.ContainsFunc(b.all(), func(other transfer.Snapshot) bool { return other.ID == s.ID })
 		})
-		return anchor{h[at], s.ID}, nil
+		return anchor{h[at], s}, nil
 	}
 	found := slices.DeleteFunc(Read(listing, group), func(b Backup) bool { return b.Number != number })
 	switch len(found) {
@@ -227,20 +247,25 @@ func Find(listing []transfer.Snapshot, id string) (transfer.Snapshot, error) {
 	return found[0], nil
 }
 
+// named takes what the owner has named for the service, or else what goes with the first anchor.
 func (from Source) named(h History, anchors []anchor) (Pick, error) {
 	service := from.Owner.Service
 	for _, a := range anchors {
-		at := h.last(func(b Backup) bool { return b.Run == a.Run && b.Cluster == a.Cluster && b.Number == a.Number })
+		if at := h.indexOf(a.Backup); at >= 0 && a.snapshot.Service() == service {
+			return Pick{Snapshot: a.snapshot, IsNamed: true, backup: h[at]}, nil
+		}
+	}
+	for _, a := range anchors {
+		at := h.indexOf(a.Backup)
 		if at < 0 {
 			continue
 		}
-		// Whoever names a backup that was not finished gets what it has.
-		offered := h[at].all()
-		if own := slices.IndexFunc(offered, func(s transfer.Snapshot) bool { return s.ID == a.id }); own >= 0 {
-			offered = append(offered, offered[own])
+		offered := h[at].Snapshots
+		if a.isUnfinished() { // whoever names that gets what it has
+			offered = h[at].all()
 		}
 		if s, exists := lastOf(offered, service); exists {
-			return Pick{Snapshot: s, IsNamed: a.id == "" || a.id == s.ID, backup: h[at]}, nil
+			return Pick{Snapshot: s, IsNamed: a.snapshot.ID == "", backup: h[at]}, nil
 		}
 	}
 	a := anchors[0]
@@ -248,11 +273,11 @@ func (from Source) named(h History, anchors []anchor) (Pick, error) {
 	if !exists {
 		return Pick{}, nil
 	}
-	if len(a.Snapshots) == 0 && b.Run != a.Run {
+	if a.isUnfinished() && b.Run != a.Run {
 		const format = "%s was not finished and lacks service %s, whose last backup before it is %s; choose that one, or restore the services one by one"
 		return Pick{}, fmt.Errorf(format, a.Name(), service, b.Name())
 	}
-	return from.pick(b), nil
+	return from.pick(b), from.doubtOfCompanion(h.with(service), b)
 }
 
 // companion returns the backup that a service gets with another one, which lacks it and may be in another repository.
@@ -265,7 +290,11 @@ func (h History) companion(other Backup, service string) (Backup, bool) {
 	if !sharesCounter {
 		return h.with(service).nearest(other)
 	}
-	if end := slices.IndexFunc(h, func(b Backup) bool { return b.Number >= other.Number }); end >= 0 {
+	// Two nodes with repositories of their own take one number if their schedules are due together.
+	isLater := func(b Backup) bool {
+		return b.Number > other.Number || b.Number == other.Number && b.Cluster != other.Cluster
+	}
+	if end := slices.IndexFunc(h, isLater); end >= 0 {
 		h = h[:end]
 	}
 	h = h.with(service)

@@ -18,6 +18,8 @@ func TestWhichBackupARestoreTakes(t *testing.T) {
 	whole, old, died := run{}, run{isOf080: true}, run{diesAfter: 1}
 	lost, lost080, recovered := run{cluster: "lost"}, run{cluster: "lost", isOf080: true}, run{restored: &Origin{1, 1}}
 	onlyDB, onlyWeb := run{services: []string{"db"}, id: "x"}, run{services: []string{"web"}, id: "x", node: "node2"}
+	diedOnOne, shrunkDB := onlyDB, db("state=shrunk")
+	diedOnOne.diesAfter, shrunkDB.services = 1, []string{"db"}
 	at := func(hour int) time.Time { return newYear.Add(time.Duration(hour)*time.Hour + time.Minute) }
 	for name, c := range map[string]struct {
 		runs  []run
@@ -56,35 +58,41 @@ func TestWhichBackupARestoreTakes(t *testing.T) {
 		"only unsaved ones":    {runs: []run{db("revision=4")}, past: Past{LastRevision: 3}, want: "choose db1"},
 		"a stranger's backups": {runs: []run{lost}, past: Past{Line: []string{"ours"}}, want: "choose db1"},
 
-		"a new cluster":                  {runs: []run{lost, lost}, want: "db2 web2"},
-		"a recovery":                     {runs: []run{lost, recovered}, want: "db2 web2"},
-		"a start without the data":       {runs: []run{lost, whole}, want: "choose db2 db1"},
-		"the lost server comes back":     {runs: []run{lost, recovered, lost}, want: "choose db3 db2"},
-		"and is turned off":              {runs: []run{lost, recovered, lost, whole}, want: "choose db4 db3"},
-		"and a wrong clock follows":      {runs: []run{lost, recovered, lost, {skew: year}}, want: "choose db4 db3"},
-		"and the owner has chosen":       {runs: []run{lost, recovered, lost, {restored: &Origin{2, 3}}, whole}, want: "db5 web5"},
-		"and a week has passed":          {runs: append([]run{lost, recovered, lost}, slices.Repeat([]run{whole}, 168)...), want: "db171 web171"},
-		"it saves during the recovery":   {runs: []run{lost, lost}, past: Past{Restored: "db1"}, want: "choose db2 db1"},
-		"a recovery of 0.8.0":            {runs: []run{lost080, old}, want: "db2 web2"},
-		"a fork of 0.8.0":                {runs: []run{lost080, old, lost080, old}, want: "choose db4 db3"},
-		"it saves after that restore":    {runs: []run{lost080, lost080, old}, past: Past{Began: at(1)}, want: "choose db3 db2"},
-		"a restore has settled it":       {runs: []run{lost080, old, lost080, whole}, past: Past{Began: at(3)}, want: "db4 web4"},
-		"two other clusters of 0.8.0":    {runs: []run{lost080, {cluster: "next", isOf080: true}}, want: "choose db2 db1"},
-		"one descends from the other":    {runs: []run{lost080, {cluster: "next", isOf080: true}}, past: Past{Line: []string{"lost", "next"}}, want: "db2 web2"},
-		"a number":                       {runs: []run{whole, db("state=shrunk"), whole}, named: []string{"2"}, want: "db2 web2"},
-		"an ID":                          {runs: []run{whole, whole}, named: []string{"web1"}, want: "db1 web1"},
-		"an ID of 0.8.0":                 {runs: []run{old, old, whole}, named: []string{"web1"}, want: "db1 web1"},
-		"an ID of a node of 0.8.0":       {runs: []run{{isOf080: true, services: []string{"db"}}, old, old}, named: []string{"db1"}, want: "db1 web2"},
-		"one that lacks a service":       {runs: []run{whole, onlyDB, whole}, named: []string{"2"}, want: "db2 web1"},
-		"one from before a service":      {runs: []run{onlyDB, whole}, named: []string{"1"}, want: "db1 none"},
-		"one that another came between":  {runs: []run{onlyDB, whole, onlyWeb}, named: []string{"1"}, want: "db1 web3"},
-		"an unknown number":              {runs: []run{whole}, named: []string{"7"}, want: "the repository has no backup 7"},
-		"an unknown ID":                  {runs: []run{whole}, named: []string{"12345678"}, want: "the repository has no snapshot 12345678"},
-		"an ambiguous ID":                {runs: []run{whole, whole}, named: []string{"db"}, want: "several snapshots begin with db"},
-		"an incomplete ID":               {runs: []run{db("state=incomplete")}, named: []string{"db1"}, want: "the snapshot db1 lacks files, so no restore takes it; plain restic reads what it has"},
-		"an unfinished ID":               {runs: []run{whole, died}, named: []string{"db2"}, want: "backup 2 was not finished and lacks service web, whose last backup before it is backup 1; choose that one, or restore the services one by one"},
-		"an unfinished ID with the rest": {runs: []run{whole, died}, named: []string{"db2", "web1"}, want: "db2 web1"},
-		"all that is left":               {runs: []run{died}, named: []string{"1"}, want: "db1 none"},
+		"a new cluster":                   {runs: []run{lost, lost}, want: "db2 web2"},
+		"a recovery":                      {runs: []run{lost, recovered}, want: "db2 web2"},
+		"a start without the data":        {runs: []run{lost, whole}, want: "choose db2 db1"},
+		"the lost server comes back":      {runs: []run{lost, recovered, lost}, want: "choose db3 db2"},
+		"and is turned off":               {runs: []run{lost, recovered, lost, whole}, want: "choose db4 db3"},
+		"and a wrong clock follows":       {runs: []run{lost, recovered, lost, {skew: year}}, want: "choose db4 db3"},
+		"and the owner has chosen":        {runs: []run{lost, recovered, lost, {restored: &Origin{2, 3}}, whole}, want: "db5 web5"},
+		"and a week has passed":           {runs: append([]run{lost, recovered, lost}, slices.Repeat([]run{whole}, 168)...), want: "db171 web171"},
+		"it saves during the recovery":    {runs: []run{lost, lost}, past: Past{Restored: "db1"}, want: "choose db2 db1"},
+		"a recovery of 0.8.0":             {runs: []run{lost080, old}, want: "db2 web2"},
+		"a fork of 0.8.0":                 {runs: []run{lost080, old, lost080, old}, want: "choose db4 db3"},
+		"it saves after that restore":     {runs: []run{lost080, lost080, old}, past: Past{Began: at(1)}, want: "choose db3 db2"},
+		"a restore has settled it":        {runs: []run{lost080, old, lost080, whole}, past: Past{Began: at(3)}, want: "db4 web4"},
+		"two other clusters of 0.8.0":     {runs: []run{lost080, {cluster: "next", isOf080: true}}, want: "choose db2 db1"},
+		"one descends from the other":     {runs: []run{lost080, {cluster: "next", isOf080: true}}, past: Past{Line: []string{"lost", "next"}}, want: "db2 web2"},
+		"a number":                        {runs: []run{whole, db("state=shrunk"), whole}, named: []string{"2"}, want: "db2 web2"},
+		"an ID":                           {runs: []run{whole, whole}, named: []string{"web1"}, want: "db1 web1"},
+		"an ID of 0.8.0":                  {runs: []run{old, old, whole}, named: []string{"web1"}, want: "db1 web1"},
+		"an ID of a node of 0.8.0":        {runs: []run{{isOf080: true, services: []string{"db"}}, old, old}, named: []string{"db1"}, want: "db1 web2"},
+		"one that lacks a service":        {runs: []run{whole, onlyDB, whole}, named: []string{"2"}, want: "db2 web1"},
+		"one from before a service":       {runs: []run{onlyDB, whole}, named: []string{"1"}, want: "db1 none"},
+		"one that another came between":   {runs: []run{onlyDB, whole, onlyWeb}, named: []string{"1"}, want: "db1 web3"},
+		"an unknown number":               {runs: []run{whole}, named: []string{"7"}, want: "the repository has no backup 7"},
+		"an unknown ID":                   {runs: []run{whole}, named: []string{"12345678"}, want: "the repository has no snapshot 12345678"},
+		"an ambiguous ID":                 {runs: []run{whole, whole}, named: []string{"db"}, want: "several snapshots begin with db"},
+		"an incomplete ID":                {runs: []run{db("state=incomplete")}, named: []string{"db1"}, want: "the snapshot db1 lacks files, so no restore takes it; plain restic reads what it has"},
+		"an unfinished ID":                {runs: []run{whole, died}, named: []string{"db2"}, want: "backup 2 was not finished and lacks service web, whose last backup before it is backup 1; choose that one, or restore the services one by one"},
+		"an unfinished ID with the rest":  {runs: []run{whole, died}, named: []string{"db2", "web1"}, want: "db2 web1"},
+		"an ID for each service":          {runs: []run{whole, whole}, named: []string{"web2", "db1"}, want: "db1 web2"},
+		"the node that has finished":      {runs: []run{whole, diedOnOne, onlyWeb}, named: []string{"web3"}, want: "db1 web3"},
+		"the number of that backup":       {runs: []run{whole, diedOnOne, onlyWeb}, named: []string{"2"}, want: "db1 web3"},
+		"the node that has died":          {runs: []run{whole, diedOnOne, onlyWeb}, named: []string{"db2"}, want: "db2 web3"},
+		"one that lacks a shrunk service": {runs: []run{whole, shrunkDB, {services: []string{"web"}}}, named: []string{"3"}, want: "choose db2 db1"},
+		"and the choice after that":       {runs: []run{whole, shrunkDB, {services: []string{"web"}}}, named: []string{"3", "db2"}, want: "db2 web3"},
+		"all that is left":                {runs: []run{died}, named: []string{"1"}, want: "db1 none"},
 	} {
 		w := newShop()
 		for _, r := range c.runs {
@@ -141,12 +149,13 @@ func TestADeathBetweenTwoRepositories(t *testing.T) {
 	w.backUp(first)
 	own.backUp(run{services: []string{"web"}, id: "run1"})
 	w.backUp(first)
-	choose := func() string {
-		q := w.query("ours", Past{})
+	choose := func(named ...string) string {
+		q := w.query("ours", Past{}, named...)
 		q.Sources[1].Listing = own.listing
 		return outcome(Choose(q))
 	}
 	require.Equal(t, "db1 web11", choose())
+	require.Contains(t, choose("2"), "backup 2 was not finished")
 	own.backUp(run{services: []string{"web"}, id: "run2"})
 	require.Equal(t, "db2 web12", choose())
 }
@@ -166,4 +175,26 @@ func TestTheLatestWithADump(t *testing.T) {
 	q := w.query("ours", Past{})
 	q.NeedsDump = true
 	require.Equal(t, "db1 web2", outcome(Choose(q)))
+}
+
+func TestTwoSchedulesThatAreDueTogetherAreRestoredTogether(t *testing.T) {
+	w, own := newShop(), &shop{now: newYear, made: 10}
+	for range 3 {
+		w.backUp(run{services: []string{"db"}})
+		own.backUp(run{services: []string{"web"}, node: "node2"})
+	}
+	q := w.query("ours", Past{}, "db2")
+	q.Sources[1].Listing = own.listing
+	require.Equal(t, "db2 web12", outcome(Choose(q)))
+}
+
+func TestAQuestionNamesTheFlawsOfAllServices(t *testing.T) {
+	w := newShop()
+	w.backUp(run{})
+	w.backUp(run{tags: map[string]string{"db": "state=shrunk", "web": "state=shrunk trial=failed"}})
+	_, err := Choose(w.query("ours", Past{}))
+	var doubt *Doubt
+	require.ErrorAs(t, err, &doubt)
+	require.Contains(t, doubt.Candidates[0].Reasons, "its snapshot of web has failed its trial and has shrunk")
+	require.Len(t, doubt.Candidates[1].Reasons, 1)
 }

@@ -99,14 +99,58 @@ func (from Source) doubt(h History, latest int) error {
 	j.offerRivals()
 	j.offerByPast()
 	j.offerByContent()
-	if len(j.reasons) == 1 && len(j.reasons[latest]) == 1 {
+	return j.verdict()
+}
+
+// doubtOfCompanion is for a service that a named backup lacks. The owner has not chosen its data, so its latest backup
+// must not be taken for good if it is not. It takes the backups that have the service.
+func (from Source) doubtOfCompanion(h History, b Backup) error {
+	latest := from.last(h, anyBackup)
+	if h.indexOf(b) != latest {
 		return nil
 	}
-	d := &Doubt{Service: from.Owner.Service}
+	j := &jury{from: from, h: h, latest: latest, reasons: map[int][]string{latest: {"the latest"}}}
+	j.offerByContent()
+	return j.verdict()
+}
+
+func (j *jury) verdict() error {
+	if len(j.reasons) == 1 && len(j.reasons[j.latest]) == 1 {
+		return nil
+	}
+	d := &Doubt{Service: j.from.Owner.Service}
 	for _, at := range slices.Backward(slices.Sorted(maps.Keys(j.reasons))) {
-		d.Candidates = append(d.Candidates, Candidate{from.pick(h[at]).Snapshot, j.reasons[at]})
+		d.Candidates = append(d.Candidates, Candidate{j.from.pick(j.h[at]).Snapshot, j.reasons[at]})
 	}
 	return d
+}
+
+// addFlawsOfOthers takes the index of the doubted service. The choice of a snapshot is that of its whole backup.
+func (d *Doubt) addFlawsOfOthers(sources []Source, histories []History, doubted int) {
+	for i, c := range d.Candidates {
+		for j, other := range sources {
+			at := histories[j].indexOf(Backup{Number: c.Number(), Cluster: c.Tag(transfer.ClusterTag), Run: runOf(c.Snapshot)})
+			if j == doubted || at < 0 {
+				continue
+			}
+			s, _ := histories[j][at].Of(other.Owner.Service) // the zero value has no flaw
+			if flaw := FlawOf(s); flaw != "" {
+				d.Candidates[i].Reasons = append(d.Candidates[i].Reasons, fmt.Sprintf("its snapshot of %s %s", other.Owner.Service, flaw))
+			}
+		}
+	}
+}
+
+// FlawOf completes the sentence "the snapshot ..." for one that a restore may not want, and otherwise returns "".
+func FlawOf(s transfer.Snapshot) string {
+	var flaws []string
+	if flaw := map[string]string{transfer.Failed: "has failed its trial", transfer.Unproved: "is unproved", transfer.Empty: "looks empty"}[s.Trial()]; flaw != "" {
+		flaws = append(flaws, flaw)
+	}
+	if flaw := map[string]string{transfer.Shrunk: "has shrunk", transfer.Partial: "lacks a volume or a directory"}[s.Tag(transfer.StateTag)]; flaw != "" {
+		flaws = append(flaws, flaw)
+	}
+	return strings.Join(flaws, " and ")
 }
 
 // offer adds the last snapshot that matches, unless that is the latest. doubt is said of the latest, and reason of the other.

@@ -115,7 +115,7 @@ func TestARestoreTakesTheLastWholeBackupOrAsks(t *testing.T) {
 				require.True(t, slices.ContainsFunc(doubt.Candidates, func(c Candidate) bool { return c.ID == want[doubt.Service] }), where)
 				c, err = Choose(w.query(cluster, Past{}, want["db"], want["web"]))
 				require.NoError(t, err, where)
-				require.Equal(t, want["db"], c.Picks[0].ID, "%s: the owner's choice holds", where)
+				require.Equal(t, []string{want["db"], want["web"]}, []string{c.Picks[0].ID, c.Picks[1].ID}, "%s: the owner's choice holds", where)
 				asked++
 				continue
 			}
@@ -131,4 +131,48 @@ func TestARestoreTakesTheLastWholeBackupOrAsks(t *testing.T) {
 		}
 	}
 	require.Greater(t, min(taken, asked, expired), 80, "the premise")
+}
+
+// Each run has a part on each of two nodes, and either may die. Each service keeps another number of backups.
+func TestNamingABackupTakesNothingUnfinishedAndRetentionKeepsTheLatest(t *testing.T) {
+	var named, expired int
+	for seed := range uint64(10) {
+		random, w := rand.New(rand.NewPCG(seed, 1)), newShop()
+		w.keep["db"], w.keep["web"] = KeepTags(map[string]int{"last": 1}, 0), KeepTags(map[string]int{"last": 3}, 0)
+		isFinished, latest := map[string]bool{}, map[string]string{}
+		for step := range 20 {
+			where := fmt.Sprintf("seed %d, step %d", seed, step)
+			for _, at := range random.Perm(2) {
+				service := []string{"db", "web"}[at]
+				part := run{id: fmt.Sprint("both", step), node: service, services: []string{service}, diesAfter: random.IntN(4) / 3}
+				if step == 0 {
+					part.diesAfter = 0
+				}
+				if made := w.backUp(part); part.diesAfter == 0 {
+					isFinished[made[0].ID], latest[service] = true, made[0].ID
+				}
+				if step > 0 && random.IntN(3) == 0 { // also between the two parts
+					expired += len(w.expire("ours", "db", "web"))
+				}
+			}
+			c, err := Choose(w.query("ours", Past{}))
+			require.NoError(t, err, where)
+			require.Equal(t, []string{latest["db"], latest["web"]}, []string{c.Picks[0].ID, c.Picks[1].ID}, where)
+			for _, s := range w.listing {
+				if !isFinished[s.ID] {
+					continue
+				}
+				for _, name := range []string{s.ID, fmt.Sprint(s.Number())} {
+					c, err := Choose(w.query("ours", Past{}, name))
+					require.NoError(t, err, where)
+					require.True(t, slices.ContainsFunc(c.Picks, func(p Pick) bool { return p.ID == s.ID }), where)
+					for _, p := range c.Picks {
+						require.True(t, p.ID == "" || isFinished[p.ID] && p.Number() <= s.Number(), "%s: %s brings %s", where, name, p.ID)
+					}
+					named++
+				}
+			}
+		}
+	}
+	require.Greater(t, min(named, expired), 80, "the premise")
 }

@@ -160,17 +160,8 @@ func DescribeSnapshot(s transfer.Snapshot) string {
 	if s.Bytes() > 0 {
 		details = append(details, size.Human(uint64(s.Bytes())))
 	}
-	if s.Trial() == transfer.Failed {
-		details = append(details, "it has failed its trial")
-	}
-	if s.Trial() == transfer.Unproved {
-		details = append(details, "it is unproved")
-	}
-	if s.Trial() == transfer.Empty {
-		details = append(details, "it looks empty")
-	}
-	if s.Tag(transfer.StateTag) == transfer.Partial {
-		details = append(details, "it lacks a volume or a directory")
+	if flaw := backups.FlawOf(s); flaw != "" {
+		details = append(details, "it "+flaw)
 	}
 	if s.Number() > 0 {
 		details = append(details, fmt.Sprint("in backup ", s.Number()))
