@@ -19,7 +19,8 @@ import (
 )
 
 // This file gets an image from its registry or, failing that, from the cluster's backups. The registry comes first, because
-// only there can the engine check the image against its digest and the node's signature policy.
+// only there can the engine check the image against its digest and the node's signature policy. It responds with 403 only
+// for that policy, and loads no copy whose name the policy rejects or wants a signature for.
 
 // registryPatience is how long a registry may take to respond before the backups are asked.
 const registryPatience = 20 * time.Second
@@ -28,7 +29,7 @@ var errSilent = errors.New("the registry does not respond")
 
 func (f *Fetcher) pullOrLoad(ctx context.Context, boxd *client.Client, image project.Image, options client.ImagePullOptions) error {
 	failure := pull(ctx, boxd, image, options, registryPatience)
-	if failure == nil || ctx.Err() != nil || isRefusedByPolicy(failure) {
+	if failure == nil || ctx.Err() != nil || errdefs.IsPermissionDenied(failure) {
 		return failure
 	}
 	err := f.loadSaved(ctx, boxd, image)
@@ -62,9 +63,6 @@ func pull(ctx context.Context, boxd *client.Client, image project.Image, options
 	}
 	return err
 }
-
-// isRefusedByPolicy goes by the name of the signature policy, with which boxd ends such a refusal.
-func isRefusedByPolicy(err error) bool { return strings.Contains(err.Error(), "policy.json)") }
 
 func (f *Fetcher) loadSaved(ctx context.Context, boxd *client.Client, image project.Image) error {
 	key := saved.ImageKey(f.Group, image)

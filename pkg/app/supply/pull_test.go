@@ -21,7 +21,7 @@ import (
 )
 
 func TestAnImageThatCannotBePulledComesFromTheBackups(t *testing.T) {
-	const config, dropped = "the config", "cannot find the image: MANIFEST_UNKNOWN"
+	const config, dropped, unsigned = "the config", "cannot find the image: MANIFEST_UNKNOWN", "it has no signature (/etc/trust)"
 	image := project.Image{Name: "db:1", Pinned: "docker.io/library/db:1@sha256:" + strings.Repeat("0", 64)}
 	blob := project.Blob{Digest: fmt.Sprintf("%x", sha256.Sum256([]byte(config))), Size: int64(len(config))}
 	for title, c := range map[string]struct {
@@ -35,7 +35,7 @@ func TestAnImageThatCannotBePulledComesFromTheBackups(t *testing.T) {
 		"nobody has it":            {refusal: dropped, want: "has dropped this digest"},
 		"it is private":            {refusal: "UNAUTHORIZED", want: "x-corebox.registry-auth"},
 		"it does not fit":          {refusal: dropped, foundBy: http.MethodGet, architecture: "other", want: "only for other"},
-		"the policy forbids it":    {refusal: "it has no signature (/etc/containers/policy.json)", foundBy: http.MethodGet, want: "no signature"},
+		"the policy forbids it":    {refusal: unsigned, foundBy: http.MethodGet, want: "no signature"},
 	} {
 		found := saved.Image{Key: saved.ImageKey("shop", image), Architecture: runtime.GOARCH, Blobs: []project.Blob{blob}}
 		if c.architecture != "" {
@@ -60,7 +60,11 @@ func TestAnImageThatCannotBePulledComesFromTheBackups(t *testing.T) {
 				_, _ = fmt.Fprintf(w, `{"Architecture": %q}`, runtime.GOARCH)
 			default:
 				w.Header().Set("Content-Type", "application/json")
-				w.WriteHeader(http.StatusNotFound)
+				status := http.StatusNotFound
+				if verb == "create" && c.refusal == unsigned {
+					status = http.StatusForbidden
+				}
+				w.WriteHeader(status)
 				_ = json.NewEncoder(w).Encode(map[string]string{"message": c.refusal})
 			}
 		}))

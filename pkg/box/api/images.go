@@ -13,7 +13,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/containerd/errdefs"
 	"github.com/google/go-containerregistry/pkg/authn"
 	"github.com/google/go-containerregistry/pkg/name"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
@@ -257,7 +256,7 @@ func bare(name string) bool {
 }
 
 func (a *API) importImage(w http.ResponseWriter, r *http.Request) error {
-	if err := a.allowFile(); err != nil {
+	if _, err := a.allowFile(); err != nil {
 		return err
 	}
 	var names []name.Reference
@@ -299,19 +298,17 @@ func (a *API) tellImage(action events.Action, i *image.Image) {
 }
 
 // allowFile asks the signature policy whether images may come in files.
-func (a *API) allowFile() error {
+func (a *API) allowFile() (*signature.Policy, error) {
 	policy, err := signature.Read(a.Registry.Policy)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	if err := policy.CheckFile(); err != nil {
-		return errdefs.ErrPermissionDenied.WithMessage(err.Error())
-	}
-	return nil
+	return policy, refusal(policy.CheckFile())
 }
 
 func (a *API) loadImages(w http.ResponseWriter, r *http.Request) error {
-	if err := a.allowFile(); err != nil {
+	policy, err := a.allowFile()
+	if err != nil {
 		return err
 	}
 	only, err := foreignPlatform(r)
@@ -319,7 +316,7 @@ func (a *API) loadImages(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	p := newProgress(w)
-	images, err := bundle.LoadFor(r.Context(), a.Engine.Images, r.Body, only)
+	images, err := bundle.LoadFor(r.Context(), a.Engine.Images, r.Body, only, func(ref name.Reference) error { return refusal(policy.CheckCopy(ref)) })
 	named := map[string]bool{} // an archive may have an image twice
 	for _, i := range images {
 		a.tellImage(events.ActionLoad, i)

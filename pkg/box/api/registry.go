@@ -14,10 +14,14 @@ import (
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"github.com/corebox-os/corebox/pkg/box/image"
+	"github.com/corebox-os/corebox/pkg/box/image/signature"
 )
 
-// refusal gives what a registry says against a request the kind that the API has for it.
+// refusal gives what a registry or the signature policy says against a request the kind that the API has for it.
 func refusal(err error) error {
+	if errors.Is(err, signature.ErrRefused) {
+		return errdefs.ErrPermissionDenied.WithMessage(err.Error())
+	}
 	var answer *transport.Error
 	if errors.As(err, &answer) {
 		switch answer.StatusCode {

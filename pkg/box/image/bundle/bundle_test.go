@@ -40,7 +40,7 @@ func TestImportSaveLoadRemove(t *testing.T) {
 		if err := Save(&archive, from, []*image.Image{made}); err != nil {
 			t.Fatal(err)
 		}
-		loaded, err := LoadFor(context.Background(), to, &archive, nil)
+		loaded, err := LoadFor(context.Background(), to, &archive, nil, nil)
 		if err != nil || len(loaded) != 1 {
 			t.Fatalf("loaded %v, %v", loaded, err)
 		}
@@ -86,7 +86,7 @@ func FuzzLoad(f *testing.F) {
 	f.Add(archive.Bytes())
 	f.Fuzz(func(t *testing.T, content []byte) {
 		store := imagetest.Store(t)
-		if loaded, err := LoadFor(context.Background(), store, bytes.NewReader(content), nil); err == nil {
+		if loaded, err := LoadFor(context.Background(), store, bytes.NewReader(content), nil, nil); err == nil {
 			for _, i := range loaded {
 				if _, err := store.Find(i.ID.String()); err != nil {
 					t.Errorf("loaded and not there: %v", err)
@@ -113,7 +113,7 @@ func TestHostileLayout(t *testing.T) {
 		"it has no image":           wide,
 	} {
 		store := imagetest.Store(t)
-		_, err := LoadFor(t.Context(), store, bytes.NewReader(imagetest.Layer(t, files)), nil)
+		_, err := LoadFor(t.Context(), store, bytes.NewReader(imagetest.Layer(t, files)), nil, nil)
 		if blobs, _ := store.Blobs.All(); err == nil || !strings.Contains(err.Error(), want) || len(blobs) > 0 {
 			t.Errorf("%d blobs after %v; want none after %q", len(blobs), err, want)
 		}

@@ -52,7 +52,7 @@ func TestArchiveOfSeveralPlatforms(t *testing.T) {
 		if form == "docker" {
 			f[manifestFile] = f[blobPath(f.put(t, "", list).Digest)]
 		}
-		got, err := LoadFor(t.Context(), imagetest.Store(t), bytes.NewReader(imagetest.Layer(t, f)), nil)
+		got, err := LoadFor(t.Context(), imagetest.Store(t), bytes.NewReader(imagetest.Layer(t, f)), nil, nil)
 		if err != nil || len(got) != 1 {
 			t.Fatalf("%s: %d images, %v", form, len(got), err)
 		}
@@ -61,7 +61,7 @@ func TestArchiveOfSeveralPlatforms(t *testing.T) {
 		}
 		for architecture, count := range map[string]int{"s390x": 1, "riscv64": 0} {
 			only := &v1.Platform{OS: "linux", Architecture: architecture}
-			got, err := LoadFor(t.Context(), imagetest.Store(t), bytes.NewReader(imagetest.Layer(t, f)), only)
+			got, err := LoadFor(t.Context(), imagetest.Store(t), bytes.NewReader(imagetest.Layer(t, f)), only, nil)
 			if len(got) != count || (err == nil) != (count == 1) {
 				t.Fatalf("%s for %s: %d images, %v", form, only, len(got), err)
 			}

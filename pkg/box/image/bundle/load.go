@@ -29,15 +29,17 @@ type loader struct {
 	system system
 	// only is the platform that was asked for. Without one, the host's is preferred.
 	only *v1.Platform
+	// admit refuses a name. It may be nil.
+	admit func(name.Reference) error
 }
 
 // LoadFor adds the images of an archive, compressed or not, that `docker save` or a tool for
 // OCI layouts wrote, and returns them with the names that it gives them. An image for LXC or Incus is taken as well, as the one
 // file that it is or, packed into an archive, as two.
-// It takes only the images of one platform, unless that is nil.
-func LoadFor(ctx context.Context, store *image.Store, r io.Reader, only *v1.Platform) (images []*image.Image, err error) {
+// It takes only the images of one platform, unless that is nil. It asks admit, unless that is nil, BEFORE it gives an image a name.
+func LoadFor(ctx context.Context, store *image.Store, r io.Reader, only *v1.Platform, admit func(name.Reference) error) (images []*image.Image, err error) {
 	defer store.Attempt()(&err)
-	l := &loader{store, map[string]v1.Descriptor{}, map[string]string{}, system{store: store, templates: map[string]string{}, named: map[string]string{}}, only}
+	l := &loader{store, map[string]v1.Descriptor{}, map[string]string{}, system{store: store, templates: map[string]string{}, named: map[string]string{}}, only, admit}
 	err = l.read(r)
 	if err == nil && !l.has(manifestFile) && !l.has("index.json") && l.system.root == nil {
 		store.Untidy() // no image consists of these files
@@ -185,7 +187,7 @@ func (l *loader) docker(ctx context.Context) (images []*image.Image, err error) 
 		if err != nil {
 			return images, err
 		}
-		names, err := parse(tags)
+		names, err := l.parse(tags)
 		if err != nil {
 			return images, err
 		}
@@ -242,7 +244,7 @@ func (l *loader) layout(ctx context.Context) (images []*image.Image, err error) 
 		if c.name != "" {
 			tags = []string{c.name}
 		}
-		names, err := parse(tags)
+		names, err := l.parse(tags)
 		if err != nil {
 			return images, err
 		}
@@ -308,9 +310,12 @@ func as(i *image.Image, names []name.Reference) *image.Image {
 	return i
 }
 
-func parse(tags []string) (names []name.Reference, err error) {
+func (l *loader) parse(tags []string) (names []name.Reference, err error) {
 	for _, tag := range tags {
 		n, err := image.Parse(tag)
+		if err == nil && l.admit != nil {
+			err = l.admit(n)
+		}
 		if err != nil {
 			return nil, err
 		}

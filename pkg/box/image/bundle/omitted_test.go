@@ -22,12 +22,12 @@ func TestAnArchiveMayLeaveOutALayerThatTheStoreHas(t *testing.T) {
 		"config":     `{"rootfs":{"diff_ids":["` + base.Config.RootFS.DiffIDs[0].String() + `"]}}`,
 		manifestFile: `[{"Config":"config","Layers":["` + blobPath(layers[0].Digest) + `"]}]`,
 	})
-	loaded, err := LoadFor(t.Context(), store, bytes.NewReader(archive), nil)
+	loaded, err := LoadFor(t.Context(), store, bytes.NewReader(archive), nil, nil)
 	require.NoError(t, err)
 	got, err := store.Layers(loaded[0])
 	require.NoError(t, err)
 	require.Equal(t, layers, got)
 
-	_, err = LoadFor(t.Context(), imagetest.Store(t), bytes.NewReader(archive), nil)
+	_, err = LoadFor(t.Context(), imagetest.Store(t), bytes.NewReader(archive), nil, nil)
 	require.ErrorContains(t, err, "does not contain it")
 }

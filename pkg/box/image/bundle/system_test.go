@@ -72,7 +72,7 @@ func TestLoadSystem(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			store := imagetest.Store(t)
-			got, err := LoadFor(context.Background(), store, bytes.NewReader(imagetest.Layer(t, image)), nil)
+			got, err := LoadFor(context.Background(), store, bytes.NewReader(imagetest.Layer(t, image)), nil, nil)
 			if err != nil || len(got) != 1 {
 				t.Fatalf("%v, %v", got, err)
 			}
@@ -99,7 +99,7 @@ func TestLoadSystem(t *testing.T) {
 
 func TestHostileSystem(t *testing.T) {
 	outside := imagetest.Layer(t, map[string]string{"rootfs.tar": string(imagetest.Layer(t, map[string]string{"../etc/passwd": ""}))})
-	if got, err := LoadFor(context.Background(), imagetest.Store(t), bytes.NewReader(outside), nil); !errors.Is(err, archive.ErrOutside) {
+	if got, err := LoadFor(context.Background(), imagetest.Store(t), bytes.NewReader(outside), nil, nil); !errors.Is(err, archive.ErrOutside) {
 		t.Errorf("%v, %v", got, err)
 	}
 	about := strings.Replace(metadata, "ARCH", "x86_64", 1)
@@ -125,7 +125,7 @@ func TestHostileSystem(t *testing.T) {
 			}
 		}
 		store := imagetest.Store(t)
-		if got, err := LoadFor(context.Background(), store, &packed, nil); err == nil || !strings.Contains(err.Error(), want) {
+		if got, err := LoadFor(context.Background(), store, &packed, nil, nil); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, %v; want %q", h.Name, got, err, want)
 		}
 		if blobs, err := store.Blobs.All(); len(blobs) != 0 {

@@ -147,6 +147,20 @@ func (p *Policy) CheckFile() error {
 	return nil
 }
 
+// CheckCopy says whether a file may give an image a name. A name with a digest is that of a registry's image, so the
+// policy must accept it from that registry without a signature.
+func (p *Policy) CheckCopy(ref name.Reference) error {
+	if _, hasDigest := ref.(name.Digest); !hasDigest {
+		return nil
+	}
+	for _, r := range p.For(ref) {
+		if r.Type != accept {
+			return fmt.Errorf("%w: a copy of %s has no signature, and %s does not accept that image without one", ErrRefused, image.Familiar(ref), p.path)
+		}
+	}
+	return nil
+}
+
 // For returns what an image of a registry needs.
 func (p *Policy) For(ref name.Reference) []Requirement {
 	registry := p.Transports["docker"]
