@@ -6,16 +6,21 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 	"time"
+
+	"go.etcd.io/etcd/api/v3/mvccpb"
 
 	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/app/runs"
 	"github.com/corebox-os/corebox/pkg/app/saved"
 	"github.com/corebox-os/corebox/pkg/app/store/blobstore"
 	"github.com/corebox-os/corebox/pkg/app/transfer"
+	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/finding"
@@ -23,7 +28,7 @@ import (
 )
 
 // This file saves the images that come from registries. A save has only the images that the last one had, so it is quick, and
-// does not fail for them. A second save then adds the others.
+// does not fail for them. A second save then adds the others, and gives way to any change of the cluster.
 
 // A wantedImage is an image of a saved group.
 type wantedImage struct {
@@ -83,16 +88,68 @@ func (s *Saver) saveImagesIfDue(ctx context.Context, v view, now time.Time) erro
 	if err != nil {
 		return err
 	}
+	limited, stop := s.untilOutdated(limited, v, now)
 	keys, uncopied := s.copyImages(limited, v.wantedImages(e.Groups))
 	next, _, failure := s.save(limited, v, keys, transfer.ByDeploy, false, now)
+	stop()
 	if ctx.Err() != nil {
 		return ctx.Err()
+	}
+	hasGivenWay := errors.Is(context.Cause(limited), errOutdated)
+	if hasGivenWay {
+		s.isCompared = false
+	}
+	if hasGivenWay && cmp.Or(failure, uncopied) != nil { // the next round saves the change, and then goes on with the images
+		return nil
 	}
 	next.Images.Tried, next.Images.TriedFor, next.Images.Failure = now, next.Content, ""
 	if err := cmp.Or(failure, uncopied); err != nil {
 		next.Images.Failure = fmt.Sprintf("%.*s", maxFailure, err)
 	}
 	return s.record(ctx, v, next, nil)
+}
+
+var errOutdated = errors.New("the cluster has changed")
+
+// untilOutdated ends its context with errOutdated once the cluster differs from its last save, so that no change waits for
+// an upload. restic keeps most of a long upload that is interrupted, because it writes its index every ten minutes.
+func (s *Saver) untilOutdated(ctx context.Context, v view, now time.Time) (_ context.Context, stop func()) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	var task sync.WaitGroup
+	task.Go(func() {
+		last, seen := v.Records[s.Node], v.Loaded
+		for {
+			// The owner's own entries count once in this interval.
+			_ = s.watchFor(ctx, entriesInterval, configuration(), seen, func([]*mvccpb.Event) bool { return false }) // the look fails too
+			if !clock.Sleep(ctx, cmp.Or(s.gathering, gathering)) {
+				return
+			}
+			present, err := look(ctx, s.Store)
+			if err != nil {
+				continue
+			}
+			if s.differs(ctx, present, last, now) {
+				cancel(errOutdated)
+				return
+			}
+			seen = present.Loaded
+		}
+	})
+	return ctx, func() {
+		cancel(nil)
+		task.Wait()
+	}
+}
+
+// differs reports whether a save with the images of the last one would have other content. In doubt it would.
+func (s *Saver) differs(ctx context.Context, v view, last saved.Record, now time.Time) bool {
+	e, err := s.export(ctx, v, v.ancestors(now))
+	if err != nil {
+		return true
+	}
+	e.addImages(v.wantedImages(e.Groups), last.Images.Keys)
+	content, err := e.content()
+	return err != nil || content != last.Content
 }
 
 // copyImages returns the keys of all wanted images, and the first failure. An image that no node gives is none: its node may be down.

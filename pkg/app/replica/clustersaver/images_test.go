@@ -16,6 +16,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/store/blobstore"
 	"github.com/corebox-os/corebox/pkg/app/store/keys"
 	"github.com/corebox-os/corebox/pkg/app/transfer"
+	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/model/finding"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -87,4 +88,27 @@ func TestAnExcludedImageIsNeitherSavedNorKept(t *testing.T) {
 	store.Sweep(nil)
 	require.FileExists(t, store.File("shop", copies["shop"].Blobs[0].Digest))
 	require.NoFileExists(t, store.File("blog", copies["blog"].Blobs[0].Digest))
+}
+
+func TestAnUploadOfImagesGivesWayToAChange(t *testing.T) {
+	f := newFixture(t)
+	f.gathering = time.Millisecond
+	f.deployPulled("shop")
+	f.Call = func(ctx context.Context, r transfer.Request) (transfer.Reply, error) {
+		reply, err := f.call(ctx, r)
+		if r.Cluster == nil || !bytes.Contains(r.Cluster.File, []byte(`"images"`)) {
+			return reply, err
+		}
+		f.join("n1") // which changes nothing that is saved
+		require.True(t, clock.Sleep(ctx, 300*time.Millisecond), "it goes on")
+		f.deployPulled("blog")
+		require.False(t, clock.Sleep(ctx, time.Minute), "it gives way")
+		return transfer.Reply{}, ctx.Err()
+	}
+	require.Equal(t, []int{0, 1}, f.imagesOfARound())
+	require.False(t, f.isCompared)
+	require.Empty(t, f.findings, "that is no failure")
+
+	f.Call = f.call
+	require.Equal(t, []int{0, 2}, f.imagesOfARound())
 }

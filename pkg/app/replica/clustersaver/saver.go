@@ -68,6 +68,7 @@ type Saver struct {
 	// last round, because no watch runs during a round.
 	seen, looked int64
 	patience     time.Duration // takes the place of lateAfter
+	gathering    time.Duration // takes the place of the constant
 	hasListed    bool
 	listingTried time.Time
 }
@@ -93,7 +94,7 @@ func (s *Saver) await(ctx context.Context, v view) error {
 	if !v.IsOn() {
 		return mirror.Watch(ctx, s.Store, setting, v.Loaded, never)
 	}
-	return s.watchChanges(ctx, lookInterval, gathering)
+	return s.watchChanges(ctx, lookInterval, cmp.Or(s.gathering, gathering))
 }
 
 // watchChanges waits for a change, and then for those that follow it. A new setting ends either wait.
@@ -231,11 +232,10 @@ func (s *Saver) save(ctx context.Context, v view, imageKeys []string, by string,
 		return r, false, err
 	}
 	images := e.addImages(v.wantedImages(e.Groups), imageKeys)
-	timeless, err := e.Encode()
+	content, err := e.content()
 	if err != nil {
 		return r, false, err
 	}
-	content := fmt.Sprintf("%x", sha256.Sum256(timeless))
 	if content == r.Content && !isForced {
 		return r, true, nil
 	}
@@ -269,6 +269,12 @@ func (s *Saver) save(ctx context.Context, v view, imageKeys []string, by string,
 		r.Checked, r.KeepsExpired = now, reply.KeepsExpired
 	}
 	return r, false, nil
+}
+
+// content returns a hash for saved.Record. It comes BEFORE the export gets its time.
+func (e *export) content() (string, error) {
+	timeless, err := e.Encode()
+	return fmt.Sprintf("%x", sha256.Sum256(timeless)), err
 }
 
 func (s *Saver) export(ctx context.Context, v view, formerly []saved.Ancestor) (*export, error) {
