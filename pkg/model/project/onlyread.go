@@ -20,6 +20,20 @@ func (s Service) OnlyReads() (names []string) {
 	return names
 }
 
+// SavesAsRead reports whether the service's backups have the files of a volume that it only reads. No dump stands for those.
+func (s Service) SavesAsRead(data string) bool {
+	b := s.Start().Tasks().Backup
+	return b != nil && slices.Contains(b.Reads, data)
+}
+
+// DumpedData returns the Data of which the backups have only what the service's dump command writes.
+func (s Service) DumpedData() []string {
+	if b := s.Start().Tasks().Backup; b == nil || len(b.Dump) == 0 {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(s.Data), s.SavesAsRead)
+}
+
 // TargetsOf returns where the service mounts some of its Data, for writing or for reading.
 func (s Service) TargetsOf(data string) (targets []string) {
 	for _, m := range s.VolumeEntries() {
@@ -44,9 +58,6 @@ func (s Service) unwrittenVolumes(all []Service) []string {
 
 // savableReads leaves out an external volume, which belongs to whoever has created it.
 func (s Service) savableReads() []string {
-	if len(s.BackupOptions().Dump) > 0 { // its snapshots have no files
-		return nil
-	}
 	return slices.DeleteFunc(s.OnlyReads(), func(data string) bool {
 		return slices.ContainsFunc(s.Volumes(), func(v Resource) bool { return v.External && volumePrefix+v.Name == data })
 	})

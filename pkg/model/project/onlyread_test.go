@@ -24,7 +24,7 @@ func TestAVolumeThatIsOnlyReadIsSavedByAReader(t *testing.T) {
 		"its writer has opted out":  {[]Service{web, writerOf("upload", Tasks{BackupOptions: &BackupOptions{IsOff: true}}, "photos")}, nil},
 		"beside a job":              {[]Service{readerOf("job", Tasks{Job: &Job{Schedule: "daily"}}, photos), web}, []string{"web"}},
 		"in a repository of theirs": {[]Service{readerOf("own", Tasks{Backup: &Backup{Repository: "/own"}}, photos), web}, []string{"own"}},
-		"beside a dump":             {[]Service{with(BackupOptions{Dump: []string{"dump"}}), web}, []string{"web"}},
+		"with a dump":               {[]Service{with(BackupOptions{Dump: []string{"dump"}})}, []string{"other"}},
 		"excluded":                  {[]Service{with(BackupOptions{Exclude: []string{"/photos"}}), web}, nil},
 		"off":                       {[]Service{with(BackupOptions{IsOff: true})}, nil},
 		"external":                  {[]Service{readerOf("web", Tasks{}, Resource{Name: "photos", External: true})}, nil},

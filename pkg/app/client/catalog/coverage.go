@@ -95,7 +95,7 @@ func savedBy(s project.Service, data string) Coverage {
 	if !b.IsInherited {
 		text += ", to the service's own repository"
 	}
-	if len(b.Dump) > 0 && len(s.Data) > 1 {
+	if len(s.DumpedData()) > 1 && !s.SavesAsRead(data) {
 		text += "; only what its dump has"
 	}
 	return Coverage{Data: data, Service: s.Name, Backup: text, IsInherited: b.IsInherited, isSaved: true}

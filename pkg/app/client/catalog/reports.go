@@ -64,8 +64,8 @@ func ReportOf(s project.Service, record runs.Record) ServiceReport {
 		r.Method, r.Stops, r.Took = record.Method, record.HasStopped, record.Took
 		r.LastGood = record.LastGood()
 	}
-	if len(tasks.Backup.Dump) > 0 && len(s.Data) > 1 {
-		r.Dumped = slices.Clone(s.Data)
+	if dumped := s.DumpedData(); len(dumped) > 1 {
+		r.Dumped = dumped
 	}
 	r.Unsaved = slices.Clone(record.LeftOut)
 	for _, name := range declared {

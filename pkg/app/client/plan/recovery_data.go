@@ -87,7 +87,7 @@ func (r *GroupRecovery) dropFormerMounts(s project.Service, from *DataSource) {
 }
 
 func targetsOf(s project.Service, data string) []string {
-	if b := s.Tasks().Backup; b != nil && slices.Contains(b.Reads, data) {
+	if s.SavesAsRead(data) {
 		return s.TargetsOf(data)
 	}
 	return slices.DeleteFunc(s.WritableTargets(), func(target string) bool { return s.DataAt(target) != data })
@@ -97,7 +97,7 @@ func targetsOf(s project.Service, data string) []string {
 func hasPlace(snapshot transfer.Snapshot, s project.Service, data string) bool {
 	targets := targetsOf(s, data)
 	isOnlyDump := slices.Contains(snapshot.Paths, transfer.DumpPath) || snapshot.HasDump() && len(s.SavedData()) == 1
-	return isOnlyDump || len(targets) == 0 || overlaps(targets, snapshot.Targets())
+	return isOnlyDump && !s.SavesAsRead(data) || len(targets) == 0 || overlaps(targets, snapshot.Targets())
 }
 
 func (r *GroupRecovery) mayStartEmpty(service string, to Successor) bool {

@@ -80,7 +80,8 @@ func checkOptions(b backupSettings, s project.Service) error {
 	for _, data := range s.OnlyReads() {
 		targets = append(targets, s.TargetsOf(data)...)
 	}
-	if len(s.WrittenData())+len(s.OnlyReads()) == 0 {
+	savesReads := len(s.OnlyReads()) > 0 && len(s.BackupOptions().Dump) == 0 // a dump needs a place to be loaded into
+	if len(s.WrittenData()) == 0 && !savesReads {
 		return errors.New("it has settings for backups, but no volume or directory that it writes to")
 	}
 	for _, target := range s.BackupOptions().Exclude {

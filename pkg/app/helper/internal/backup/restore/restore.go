@@ -97,9 +97,21 @@ func (r *restorer) fetchSnapshot(ctx context.Context, s transfer.Snapshot) ([]st
 		return r.fetchServer(ctx, facts, s)
 	}
 	if slices.Contains(s.Paths, transfer.DumpPath) {
-		return r.fetchDump(ctx, facts, s)
+		return r.fetchDumpAndReads(ctx, facts, s)
 	}
 	return r.fetchFiles(ctx, facts, s)
+}
+
+// fetchDumpAndReads also stages the volumes that the service only reads, whose files are beside the dump.
+func (r *restorer) fetchDumpAndReads(ctx context.Context, facts *state.Facts, s transfer.Snapshot) (reads []staging.Arrival, err error) {
+	if len(s.Targets()) > 0 {
+		reads, err = r.fetchFiles(ctx, facts, s)
+		if err != nil {
+			return nil, err
+		}
+	}
+	loaded, err := r.fetchDump(ctx, facts, s)
+	return append(reads, loaded...), err
 }
 
 func (r *restorer) fetchFiles(ctx context.Context, facts *state.Facts, s transfer.Snapshot) ([]staging.Arrival, error) {
@@ -139,7 +151,9 @@ func (r *restorer) downloadAll(ctx context.Context, s transfer.Snapshot, arrival
 // mountsIn returns the mounts that a service gets from a snapshot of files.
 func (r *restorer) mountsIn(facts *state.Facts, s transfer.Snapshot) (mounts []transfer.Mount, err error) {
 	service := facts.Services[0]
-	paths := state.Without(s.Paths, func(name string) bool { return name == transfer.DefinitionPath || name == transfer.DatabasePath })
+	paths := state.Without(s.Paths, func(name string) bool {
+		return name == transfer.DefinitionPath || name == transfer.DatabasePath || name == transfer.DumpPath
+	})
 	for _, name := range paths {
 		at := slices.IndexFunc(service.Mounts, func(m spec.Mount) bool { return name == transfer.FilesPath+locate.StagedName(m.Target) })
 		if at < 0 {
@@ -151,6 +165,9 @@ func (r *restorer) mountsIn(facts *state.Facts, s transfer.Snapshot) (mounts []t
 			continue
 		}
 		mounts = append(mounts, transfer.Mount{Service: service.Name, Target: m.Target})
+	}
+	if slices.Contains(s.Paths, transfer.DumpPath) { // its size is that of the dump, which stands for all that the service writes
+		return mounts, nil
 	}
 	if len(paths) == 1 && len(mounts) == 1 { // several may be on different disks
 		mounts[0].Bytes = s.Bytes()

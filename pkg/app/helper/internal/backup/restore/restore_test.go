@@ -1,6 +1,7 @@
 package restore
 
 import (
+	"os"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -80,4 +81,18 @@ func TestARestoreLeavesWhatItsServiceOnlyReads(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, arrivals, 1)
 	require.Equal(t, "/data", arrivals[0].Target)
+}
+
+func TestTheFilesBesideADumpAreStagedToo(t *testing.T) {
+	r, e, dir := backuptest.NewRepository(t)
+	photos := e.Local.Path("disk", "photos")
+	entries := []spec.VolumeEntry{{Type: "bind", Source: dir, Target: "/data"}, {Type: "bind", Source: photos, Target: "/photos", ReadOnly: true}}
+	projecttest.Set(&r.Service, "volumes", spec.Encode(entries))
+	require.NoError(t, os.Mkdir(photos, 0o755))
+	e.Snapshots[1].Paths = []string{transfer.FilesPath + "photos", transfer.DefinitionPath, transfer.DumpPath}
+	arrivals, err := Fetch(t.Context(), r, transfer.Request{Snapshot: "friday"}, nil)
+	require.ErrorContains(t, err, "no restore command", "it goes on to the dump")
+	require.Len(t, arrivals, 1)
+	require.Equal(t, "/photos", arrivals[0].Target)
+	require.Equal(t, "rows=friday", fsynctest.Files(t, arrivals[0].Staged))
 }

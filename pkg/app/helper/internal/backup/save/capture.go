@@ -108,7 +108,7 @@ func (b *backup) hasRepositoryIn(l locate.Location) bool {
 // gatherFiles makes a first copy of the files while the service runs.
 func (b *backup) gatherFiles(ctx context.Context, copies *copySet) error {
 	if len(b.repo.Settings.Dump) > 0 {
-		return nil
+		return b.addReads()
 	}
 	if len(b.capture.data) == 0 && !b.repo.Settings.IsInherited {
 		return errors.New("the service has no data on this node")
@@ -125,9 +125,19 @@ func (b *backup) gatherFiles(ctx context.Context, copies *copySet) error {
 		}
 	}
 	if b.repo.Settings.Live {
-		return b.noteInodes()
+		return b.noteInodes(b.capture.data)
 	}
 	return nil
+}
+
+// addReads puts the volumes that are only read beside a dump, which does not stand for them. Nothing writes to them, so they
+// need no copy. The sizes stay those of the dump, whose loss a large archive would hide.
+func (b *backup) addReads() error {
+	reads := state.Without(b.capture.data, func(l locate.Location) bool { return !b.repo.Settings.IsInherited || !l.Place.ReadOnly })
+	for _, l := range reads {
+		b.capture.mounts = append(b.capture.mounts, operation.Bind(l.Place.Path, transfer.FilesPath+locate.StagedName(l.Target), true))
+	}
+	return b.noteInodes(reads)
 }
 
 // add puts a directory or a file into the snapshot, in the place of some data.
@@ -237,9 +247,7 @@ func (b *backup) dump(ctx context.Context) (err error) {
 	if err := b.awaitRepository(ctx); err != nil { // a dump may take hours
 		return err
 	}
-	for _, l := range b.capture.data {
-		b.capture.bytes += treecopy.Usage(l.Place.Path)
-	}
+	b.capture.bytes = b.usageOfDumped()
 	b.capture.dir, err = b.op.Scratch(b.capture.bytes, b.capture.data)
 	if err != nil {
 		return err
@@ -264,6 +272,16 @@ func (b *backup) dump(ctx context.Context) (err error) {
 	}
 	b.capture.mounts, b.capture.content = append(b.capture.mounts, operation.Bind(file.Name(), transfer.DumpPath, true)), b.capture.bytes
 	return nil
+}
+
+// usageOfDumped measures the data that a dump stands for.
+func (b *backup) usageOfDumped() (bytes int64) {
+	for _, l := range b.capture.data {
+		if !l.Place.ReadOnly {
+			bytes += treecopy.Usage(l.Place.Path)
+		}
+	}
+	return bytes
 }
 
 // finishCopies stops the writers of all the data at once, and only for what they have changed during the first copy.

@@ -19,9 +19,9 @@ import (
 // The engine mounts the data of a live backup by its path, which a container that writes to a directory above it can
 // redirect. A copy might not fit, so the snapshot is checked afterwards. See docs/adr/0155-distrust.md.
 
-func (b *backup) noteInodes() error {
+func (b *backup) noteInodes(data []locate.Location) error {
 	b.capture.inodes = map[string]uint64{}
-	for _, l := range b.capture.data {
+	for _, l := range data {
 		if !l.IsExposed || b.isCopied(l) {
 			continue
 		}

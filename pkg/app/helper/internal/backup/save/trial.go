@@ -13,7 +13,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/diskspace"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/policy"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/restore"
-	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/treecopy"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/observe"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/transfer"
@@ -138,9 +137,7 @@ func (b *backup) restoreOnTrial(ctx context.Context) error {
 	}
 	needed := b.capture.bytes
 	if len(b.repo.Settings.Dump) > 0 || b.db.isOnlyDump {
-		for _, l := range b.capture.data {
-			needed += treecopy.Usage(l.Place.Path)
-		}
+		needed += b.usageOfDumped()
 	}
 	dir, err := b.op.Scratch(needed, b.capture.data)
 	if err != nil {
