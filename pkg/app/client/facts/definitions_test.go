@@ -9,6 +9,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/client/catalog"
 	"github.com/corebox-os/corebox/pkg/app/client/internal/rewind"
+	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/app/transfer"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -39,7 +40,7 @@ func TestARestoreWithPullKeepsTheImageOfTheFile(t *testing.T) {
 	written := &transfer.Definition{Revision: 3, Manifest: manifest, Services: []project.Service{db("dropped")}}
 	from := source{Snapshot: transfer.Snapshot{Group: "shop"}, service: "db", isForeign: true, written: written}
 	r := restoration{
-		Reader: &Reader{Catalog: &catalog.Catalog{}}, change: &Change{}, group: "shop", restored: []string{"db"},
+		Reader: &Reader{Catalog: &catalog.Catalog{Cache: &records.Cache{}}}, change: &Change{}, group: "shop", restored: []string{"db"},
 		file: catalog.Draft{Text: manifest.Encode()}, project: catalog.Project{Manifest: manifest, Services: []project.Service{db("today")}},
 	}
 	r.change.Intent.Source.Pull = true
