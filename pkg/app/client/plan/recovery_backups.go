@@ -58,6 +58,7 @@ func (r *GroupRecovery) sourceOf(lost LostCluster, s project.Service) (from back
 		from = slices.MaxFunc(all, func(a, b backups.Source) int { return a.Latest().Time.Compare(b.Latest().Time) })
 	}
 	if from.Owner.Group != r.Name {
+		r.checkFormer(lost, from.Latest(), all[0].Latest())
 		return from, true
 	}
 	from.Past.LastRevision = r.Revision.Number
@@ -65,6 +66,25 @@ func (r *GroupRecovery) sourceOf(lost LostCluster, s project.Service) (from back
 		from.Past.Restored = r.Restored[s.Name]
 	}
 	return from, true
+}
+
+// checkFormer makes the owner choose if only a clock says that a former name has the later snapshot. A rename comes before
+// the saved revision, and no snapshot of that revision comes before it.
+func (r *GroupRecovery) checkFormer(lost LostCluster, former, present transfer.Snapshot) {
+	isOfThisCluster := present.Group == r.Name && present.Tag(transfer.ClusterTag) == lost.ID
+	hasWrongClock := former.Time.After(r.Revision.Time) || present.Revision() == r.Revision.Number
+	if !isOfThisCluster || !hasWrongClock || len(r.named) > 0 {
+		return
+	}
+	doubt := backups.Doubt{Service: former.Service(), Candidates: []backups.Candidate{
+		{Snapshot: present, Reasons: []string{"the latest under the present name"}},
+		{Snapshot: former, Reasons: []string{"the latest under the former name " + former.Group + ", which is dated later"}},
+	}}
+	r.refuseInDoubt(&doubt)
+}
+
+func (r *GroupRecovery) refuseInDoubt(doubt *backups.Doubt) {
+	r.refusef("%v; run this command again with your choice: %s", doubt, doubt.Advice("--data-from"))
 }
 
 // isNamedIn reports whether one of the operator's choices is in the repository of a source, and under its application's name.
@@ -116,7 +136,7 @@ func (r *GroupRecovery) chooseBackup(lost LostCluster, to Successor) {
 	}
 	choice, err := backups.Choose(q)
 	if doubt, isInDoubt := errors.AsType[*backups.Doubt](err); isInDoubt {
-		r.refusef("%v; run this command again with your choice: %s", err, doubt.Advice("--data-from"))
+		r.refuseInDoubt(doubt)
 		return
 	}
 	if err != nil {

@@ -411,3 +411,15 @@ func TestARenamedApplicationGetsNoDataOfAnotherWithOneOfItsNames(t *testing.T) {
 	l.save("of-a-later-copy", "copy", "db", 2, 1)
 	require.Equal(t, []string{"renamed"}, sourcesOf(l.plan().Find("shop")))
 }
+
+func TestNoClockPrefersTheFormerNameOfAnApplication(t *testing.T) {
+	for title, hours := range map[string][2]int{"it was ahead": {-1, 9000}, "it is behind": {-9000, -1}} {
+		l := newLoss(t)
+		l.app("shop", "", storeWith("rows")).Former = []string{"copy"}
+		l.save("present", "shop", "db", hours[0], map[int]int{-1: 2, -9000: 3}[hours[0]])
+		l.save("former", "copy", "db", hours[1], 1)
+		require.Contains(t, l.plan().Find("shop").Obstacle, "--data-from present", title)
+		l.to.DataFrom = []string{"present"}
+		require.Equal(t, []string{"present"}, sourcesOf(l.plan().Find("shop")), title)
+	}
+}
