@@ -172,8 +172,10 @@ func (r *restore) afterFailure(ctx context.Context, failure error) error {
 	case plan.ReportUnsettled:
 		return fmt.Errorf("%w; %s shows how the restore has ended, and %s takes it back", failure, r.groups().Words.Quote("history", r.name), r.groups().Words.Quote("restore", r.name, "--undo"))
 	case plan.ReportRestored:
+		r.noteInRuns(ctx)
 		return fmt.Errorf("the data of %s is restored and in use, but %w", strings.Join(r.services, " and "), failure)
 	case plan.SalvageRestore:
+		defer r.noteInRuns(ctx) // the data stays, whichever services start
 		return r.salvage(ctx, failure)
 	case plan.ReportFailure:
 		return failure
