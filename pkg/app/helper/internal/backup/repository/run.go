@@ -220,6 +220,9 @@ func (r *Repository) RunOnce(ctx context.Context, one Run) error {
 	if err != nil && !errors.Is(context.Cause(ctx), restic.ErrAppendOnly) {
 		return operation.OrCause(ctx, fmt.Errorf("cannot run restic: %w", err))
 	}
+	if said.HasIgnored && one.Args[0] == "snapshots" {
+		r.Op.Notef("warning: the repository of %s has a damaged snapshot, which may be newer than the others", r.Service.Name)
+	}
 	if isStopped {
 		return said.LostPack()
 	}

@@ -83,3 +83,12 @@ func TestAnInterruptedInitIsRepeated(t *testing.T) {
 		})
 	}
 }
+
+func TestAListingSaysThatItLacksADamagedSnapshot(t *testing.T) {
+	r, script := backuptest.NewScripted(t, func(_, _ string) result {
+		return result{Stdout: "[]", Stderr: `Ignoring "9c9f6f44": failed to load snapshot 9c9f6f44: invalid data returned`}
+	})
+	_, err := r.Snapshots(t.Context())
+	require.NoError(t, err)
+	require.Contains(t, strings.Join(script.Calls, "\n"), "has a damaged snapshot")
+}
