@@ -127,6 +127,8 @@ type Backup struct {
 	Run, By     string // see RunTag and ByTag
 	AcceptsSize bool   // data that has shrunk is as it should be
 	Repairs     bool   `json:",omitempty"` // a repository that has lost files. Release 0.8.0 ignores it
+	// DefersCut leaves it to a later node to cut lost data out of the snapshots in the cluster's destination. That node may still have it.
+	DefersCut bool `json:",omitempty"`
 	// Settings take the place of the settings that services have. Hidden has their values.
 	Settings map[string]project.Backup `json:",omitempty"`
 	Hidden   []string                  `json:",omitempty"`

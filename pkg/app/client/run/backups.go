@@ -14,6 +14,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/app/transfer"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // Save backs some services up now. A failure does not keep the other services from their backups.
@@ -66,7 +67,14 @@ func (r Runner) save(ctx context.Context, group string, names []string, b transf
 		return result, err
 	}
 	b.Run = strings.ToLower(rand.Text()[:8])
-	for node, own := range r.byHome(r.groups().InEffect(group), names) {
+	revision, rest := r.groups().InEffect(group), names
+	isUp := func(service string) bool {
+		_, isLive := r.groups().Live[r.groups().HomeOrSole(revision, service).Node]
+		return isLive
+	}
+	for node, own := range r.byHome(revision, names) {
+		rest = slices.DeleteFunc(slices.Clone(rest), func(name string) bool { return slices.Contains(own, name) })
+		b.DefersCut = b.Repairs && mayHeal(p.Only(rest), isUp)
 		reply := r.saveOn(ctx, group, node, own, b)
 		maps.Copy(result.failures, reply.Failures)
 		maps.Copy(result.skipped, reply.Skipped)
@@ -88,6 +96,14 @@ func (r Runner) save(ctx context.Context, group string, names []string, b transf
 		r.Say(group + ": " + point)
 	}
 	return result, nil
+}
+
+// mayHeal reports whether the backups of some services may yet upload data that their application's repository has lost.
+func mayHeal(services []project.Service, isUp func(service string) bool) bool {
+	return slices.ContainsFunc(services, func(s project.Service) bool {
+		b := s.Tasks().Backup
+		return b != nil && b.IsInherited && isUp(s.Name)
+	})
 }
 
 // byHome returns some services of a revision by their nodes, in the order of the dependencies.

@@ -73,3 +73,21 @@ func TestARefusedDeletionFailsNoBackupAndPrunesNothing(t *testing.T) {
 		require.Empty(t, b.saved.Warning, "which would be a problem in the status")
 	}
 }
+
+func TestARepairCutsNothingThatALaterNodeMayUpload(t *testing.T) {
+	for _, defersCut := range []bool{false, true} {
+		isCut := false
+		b, _ := scripted(t, nil)
+		b.repo, _ = backuptest.NewScripted(t, func(command, _ string) backuptest.Result {
+			isCut = isCut || strings.HasPrefix(command, "repair snapshots")
+			if strings.HasPrefix(command, "check") && !isCut { // the index is repaired, and an earlier snapshot lacks data
+				return backuptest.Result{Stdout: "check snapshots, trees and blobs", Stderr: "Fatal: repository contains errors", Code: 1}
+			}
+			return backuptest.Result{}
+		})
+		b.shared.needsCheck, b.shared.isRepairing, b.shared.defersCut = true, true, defersCut
+		require.NoError(t, b.check(t.Context()))
+		require.Equal(t, !defersCut, isCut)
+		require.Equal(t, defersCut, b.shared.Checked.IsZero())
+	}
+}

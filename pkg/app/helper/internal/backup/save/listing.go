@@ -81,6 +81,7 @@ func (r *backupRun) share(ctx context.Context, b *backup) error {
 		r.counter = last
 	}
 	b.shared = &sharedRepository{upkeep: upkeep{Upkeep: known, isRepairing: r.request.Repairs}}
+	b.shared.defersCut = r.request.Repairs && r.request.DefersCut && b.repo.Settings.IsInherited
 	r.repositories[b.repo.Settings.Repository] = b.shared
 	if b.repo.Settings.MisreadPassword != "" { // the listing may change the backup's settings
 		b.shared.checkFiles = sync.OnceValue(func() error { return b.repo.CheckFiles(r.lasting) })

@@ -31,6 +31,7 @@ type upkeep struct {
 	isChecked    bool
 	isRepairing  bool // the operator has asked for that
 	hasNewIndex  bool // from that repair
+	defersCut    bool // of that repair; see transfer.Backup
 	checkFailure error
 	hasLooked    bool     // for expired snapshots
 	expired      []string // the IDs of the snapshots to forget
@@ -135,11 +136,17 @@ func (b *backup) check(ctx context.Context) error {
 	}
 	if u.needsCheck && !u.isChecked {
 		check := b.repo.Check
-		if u.isRepairing {
+		switch {
+		case u.defersCut: // the new snapshots have read all their files again
+			check = b.repo.CheckFiles
+		case u.isRepairing:
 			check = b.repo.CheckAfterRepair
 		}
 		err := check(ctx)
 		u.isChecked, u.checkFailure, u.Checked = ctx.Err() == nil, err, time.Now()
+		if u.defersCut { // so the next backup checks, if the later node does not
+			u.Checked = time.Time{}
+		}
 	}
 	if u.checkFailure != nil {
 		u.Checked = time.Time{}
