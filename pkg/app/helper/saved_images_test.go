@@ -5,6 +5,7 @@ package helper_test
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -40,4 +41,21 @@ func TestTheDestinationIsEnough(t *testing.T) {
 	n.says("appctl restore -p shop --yes --no-backup 2>&1")
 	n.says("appctl start -p shop --yes 2>&1")
 	n.says("box exec shop-web-1 cat /photos/first", "picture")
+}
+
+func TestAVolumeThatIsOnlyReadComesBackBesideADump(t *testing.T) {
+	t.Parallel()
+	v := newVault(t)
+	n := v.newLab().first
+	const services = "services: {db: {<<: *app, " + politely + ", x-corebox: {backup: {dump: cat /data/rows, restore: tee /data/rows}}, volumes: ['data:/data', 'photos:/photos"
+	const rest = "']}}\nvolumes: {data: {}, photos: {}}"
+	n.says(n.deploy("shop", services+rest))
+	n.inside("db", "echo row >/data/rows; echo picture >/photos/first")
+	n.says(n.deploy("shop", services+":ro"+rest))
+	n.says(v.setting())
+	n.says("appctl backup -p shop 2>&1")
+	n.sh("rm $(box volume inspect -f '{{.Mountpoint}}' shop_photos)/first")
+	n.inside("db", "echo later >/data/rows")
+	n.says("appctl restore -p shop --yes --no-backup 2>&1")
+	require.Equal(t, "row\npicture", strings.TrimSpace(n.inside("db", "cat /data/rows /photos/first")))
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/app/rollout"
+	"github.com/corebox-os/corebox/pkg/app/runs"
 	"github.com/corebox-os/corebox/pkg/app/store/keys"
 	"github.com/corebox-os/corebox/pkg/app/transfer"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
@@ -214,6 +215,9 @@ func TestARestoreIsUndoneOnlyIfARestoredServiceCrashes(t *testing.T) {
 	c.locked(func() { c.crashed = "web" })
 	c.fail(yes(Intent{Verb: Restore}), "is restored and in use, but")
 	require.Equal(t, []int{1}, c.view().Rows)
+	last, err := runs.Task{Group: "shop", Service: "db"}.Read(t.Context(), c.store)
+	require.NoError(t, err)
+	require.NotNil(t, last.Restored, "the next backup learns its parent")
 }
 
 func TestAMoveAndARestoreBringTheDataAndGrantNoOverride(t *testing.T) {
