@@ -34,7 +34,6 @@ func (c Recovery) Debts(r *GroupRecovery, loss string, known datarecord.Group, i
 			continue
 		}
 		var places, shared []datarecord.Place
-		backup := s.Tasks().Backup
 		for _, name := range lostData(s) {
 			p := owedPlace(s, name, known[s.Name])
 			if owner := c.ownerOf(r, s, name); owner != nil && owner != r {
@@ -42,7 +41,7 @@ func (c Recovery) Debts(r *GroupRecovery, loss string, known datarecord.Group, i
 				continue
 			}
 			isOfImage := p.Target == "" // so hasPlace cannot tell whether a snapshot has it
-			p.IsOptional = isOfImage || backup != nil && len(backup.Dump) > 0
+			p.IsOptional = isOfImage || slices.Contains(s.DumpedData(), name)
 			places = append(places, p)
 		}
 		for _, name := range s.UndeclaredMounts() { // a snapshot has such a mount only if the service has written to it
