@@ -9,7 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestRecoverAClusterOfRelease080 has two labs, one after the other. Only the destination and the registry's image outlast the first.
+// TestRecoverAClusterOfRelease080 has two labs, one after the other. Only the destination and the applications' image
+// outlast the first, so restic's tag has another digest.
 func TestRecoverAClusterOfRelease080(t *testing.T) {
 	archive := t.TempDir() + "/layer.tar"
 	var old *estate

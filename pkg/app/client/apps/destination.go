@@ -49,10 +49,19 @@ func ReadDestination(ctx context.Context, run RunRestic, d Destination, id strin
 		return nil, err
 	}
 	if d.Image == "" { // the owner has chosen none now, but may have done so before
-		r.Setting.Image = cmp.Or(r.Cluster.Backups.Image, given.Image)
+		r.Setting.Image = resticFor(r.Cluster.Backups.Image, given.Image)
 	}
 	r.lookUpImages(ctx)
 	return r, r.listData(ctx, run, given)
+}
+
+// resticFor returns the image for the new cluster. The saved one may be nil. Of two with one name, it takes the one that has
+// just read the destination, because the registry may have dropped the saved digest.
+func resticFor(former, current *project.Image) *project.Image {
+	if former == nil || former.Name == current.Name {
+		return current
+	}
+	return former
 }
 
 func readSavedCluster(ctx context.Context, run RunRestic, given project.ClusterBackup, id string) (*SavedCluster, error) {
