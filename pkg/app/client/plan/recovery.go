@@ -121,6 +121,7 @@ type GroupRecovery struct {
 	needs    []need
 	named    []string // the operator's choices among its backups
 	unsaved  []string // the services that lack data
+	unknown  string   // why those may have backups all the same
 	doubtful []string // the images that the node may be unable to get
 }
 

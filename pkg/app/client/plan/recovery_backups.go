@@ -14,6 +14,9 @@ import (
 
 // This file finds the repository and the names of each service's backups in a Recovery, and has package backups choose.
 
+// unchosen stands in the table for the data of an application whose backup is in doubt.
+const unchosen = "you have to choose a backup"
+
 // listingsOf returns the keys of the repositories that may have a service's snapshots, the preferred one first.
 func (r *GroupRecovery) listingsOf(s project.Service) []string {
 	if s.DeclaredTasks().Backup != nil {
@@ -84,6 +87,7 @@ func (r *GroupRecovery) checkFormer(lost LostCluster, former, present transfer.S
 }
 
 func (r *GroupRecovery) refuseInDoubt(doubt *backups.Doubt) {
+	r.unknown = unchosen
 	r.refusef("%v; run this command again with your choice: %s", doubt, doubt.Advice("--data-from"))
 }
 
@@ -140,6 +144,7 @@ func (r *GroupRecovery) chooseBackup(lost LostCluster, to Successor) {
 		return
 	}
 	if err != nil {
+		r.unknown = unchosen
 		r.refusef("%v", err)
 		return
 	}
@@ -162,6 +167,7 @@ func (r *GroupRecovery) checkListings(lost LostCluster, s project.Service, hasSn
 	// The application's name gives up only what no backup has, and a repository may be unreadable for a moment.
 	if failure != nil && !slices.Contains(to.EmptyVolumes, r.Name+"/"+s.Name) {
 		const format = "cannot read the backups of service %s: %v; run this command again when they can be read, or start without them with --empty-volumes %s/%[1]s"
+		r.unknown = "its backups cannot be read"
 		r.refusef(format, s.Name, failure, r.Name)
 	}
 }

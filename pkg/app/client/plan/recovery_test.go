@@ -270,6 +270,7 @@ func TestOnlyTheApplicationInDoubtWaits(t *testing.T) {
 	l.Groups[1].Restored, l.Groups[1].Revision.Number = map[string]string{"db": "shopfirst"}, 4
 	require.Equal(t, []string{"shop"}, l.plan().Left())
 	require.Contains(t, l.plan().Find("shop").Obstacle, "a restore has since replaced its data")
+	require.Equal(t, "you have to choose a backup", l.plan().Find("shop").describeData(deployedAt()))
 	l.to.EmptyVolumes = []string{"shop/db"}
 	require.Equal(t, []string{"shop"}, l.plan().Left(), "that gives up only what no backup has")
 

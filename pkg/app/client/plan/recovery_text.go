@@ -37,7 +37,7 @@ func (r *GroupRecovery) describeData(now time.Time) string {
 		parts = append(parts, text)
 	}
 	if len(r.unsaved) > 0 {
-		parts = append(parts, "no backup of "+strings.Join(r.unsaved, ", "))
+		parts = append(parts, cmp.Or(r.unknown, "no backup of "+strings.Join(r.unsaved, ", ")))
 	}
 	return cmp.Or(strings.Join(parts, "; "), "none")
 }
