@@ -63,6 +63,8 @@ const (
 
 	// BackupTag has the number of its backup, which release 0.8.0 has not written. Package backups has the tags of the record.
 	BackupTag = "backup="
+	// MountTag + NAME:BYTES is the ContentTag of one mount without a database, by its name below FilesPath. Release 0.8.0 has written none.
+	MountTag = "mount="
 )
 
 // The values of ByTag, CopyTag, StateTag and TrialTag.

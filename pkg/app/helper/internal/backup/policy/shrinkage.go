@@ -1,7 +1,9 @@
 package policy
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 
@@ -21,6 +23,8 @@ type Sizes struct {
 	Tables  int   // -1 if they were not counted
 	Keys    int   // of Redis, without those that expire; -1 if they were not counted
 	Mounts  int   // the paths of the snapshot
+	// ByMount has the sizes for transfer.MountTag.
+	ByMount map[string]int64
 
 	IsInherited        bool
 	IsCompacted        bool // its server rewrites its files, as Redis does, so their size says nothing
@@ -40,6 +44,9 @@ func (z Sizes) ShrinkageFrom(s transfer.Snapshot) string {
 	if hasLostKeys(z.Keys, keys) {
 		return fmt.Sprint(keys, " keys")
 	}
+	if before := z.emptiedMount(s); before != "" && !z.IsCompacted {
+		return before
+	}
 	hasFewerMounts := z.IsInherited && z.Mounts < len(s.Paths) // the plan of a deploy has shown that
 	if z.IsCompacted || hasFewerMounts {
 		return ""
@@ -49,6 +56,25 @@ func (z Sizes) ShrinkageFrom(s transfer.Snapshot) string {
 		return size.Human(uint64(before))
 	}
 	return ""
+}
+
+// emptiedMount finds a loss that a larger mount hides. It asks for more than half, because one mount may have only logs.
+func (z Sizes) emptiedMount(s transfer.Snapshot) string {
+	for _, name := range slices.Sorted(maps.Keys(z.ByMount)) {
+		before, _ := strconv.ParseInt(s.Tag(transfer.MountTag+name+":"), 10, 64) // it may not have had that mount
+		if now := z.ByMount[name]; now < before/4 && before-now >= MinShrinkage {
+			return size.Human(uint64(before)) + " in " + cmp.Or(transfer.Snapshot{Paths: []string{transfer.FilesPath + name}}.Targets()...)
+		}
+	}
+	return ""
+}
+
+// Tags returns the tags with which a later backup compares each mount.
+func (z Sizes) Tags() (tags []string) {
+	for _, name := range slices.Sorted(maps.Keys(z.ByMount)) {
+		tags = append(tags, fmt.Sprintf("%s%s:%d", transfer.MountTag, name, z.ByMount[name]))
+	}
+	return tags
 }
 
 // hasLostKeys does not count the few keys that come and go with locks and queues.

@@ -277,7 +277,7 @@ func (b *backup) tags(series string, id backups.ID) []string {
 	if b.isEmpty() {
 		tags = append(tags, transfer.TrialTag+transfer.Empty)
 	}
-	return slices.Concat(tags, b.countTags(), id.Tags(), backups.KeepTags(b.repo.Settings.Keep, b.repo.Settings.KeepWithin))
+	return slices.Concat(tags, b.sizes().Tags(), b.countTags(), id.Tags(), backups.KeepTags(b.repo.Settings.Keep, b.repo.Settings.KeepWithin))
 }
 
 func (b *backup) upload(ctx context.Context, request transfer.Backup) error {

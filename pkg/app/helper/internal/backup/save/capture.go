@@ -53,9 +53,10 @@ type capture struct {
 	mounts     []mount.Mount
 	inodes     map[string]uint64 // of the exposed data that restic reads in place, by its path in the snapshot
 	bytes      int64
-	content    int64 // see transfer.ContentTag
-	stored     int64 // see transfer.StoredTag
-	harm       error // what no longer works since the pause
+	content    int64            // see transfer.ContentTag
+	stored     int64            // see transfer.StoredTag
+	byMount    map[string]int64 // see transfer.MountTag
+	harm       error            // what no longer works since the pause
 }
 
 func (b *backup) checkAssignment() error {
@@ -131,11 +132,12 @@ func (b *backup) gatherFiles(ctx context.Context, copies *copySet) error {
 }
 
 // addReads puts the volumes that are only read beside a dump, which does not stand for them. Nothing writes to them, so they
-// need no copy. The sizes stay those of the dump, whose loss a large archive would hide.
+// need no copy. The totals stay those of the dump, whose loss a large archive would hide.
 func (b *backup) addReads() error {
 	reads := state.Without(b.capture.data, func(l locate.Location) bool { return !b.repo.Settings.IsInherited || !l.Place.ReadOnly })
 	for _, l := range reads {
 		b.capture.mounts = append(b.capture.mounts, operation.Bind(l.Place.Path, transfer.FilesPath+locate.StagedName(l.Target), true))
+		b.noteSize(l, b.contentOf(l, l.Place.Path))
 	}
 	return b.noteInodes(reads)
 }
@@ -144,7 +146,9 @@ func (b *backup) addReads() error {
 func (b *backup) add(l locate.Location, source string) {
 	b.capture.mounts = append(b.capture.mounts, operation.Bind(source, transfer.FilesPath+locate.StagedName(l.Target), true))
 	b.capture.bytes += b.usageOf(source, nil)
-	b.capture.content += b.contentOf(l, source)
+	content := b.contentOf(l, source)
+	b.capture.content += content
+	b.noteSize(l, content)
 	b.capture.stored += b.storedIn(l, source)
 	b.capture.hasFiles = b.capture.hasFiles || !b.db.hasServerIn(l) && b.hasContent(source)
 }

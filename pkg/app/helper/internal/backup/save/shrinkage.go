@@ -25,6 +25,16 @@ func (b *backup) contentOf(l locate.Location, source string) int64 {
 	})
 }
 
+// noteSize takes the result of contentOf. The files of a server come and go with its compactions.
+func (b *backup) noteSize(l locate.Location, content int64) {
+	if b.capture.byMount == nil {
+		b.capture.byMount = map[string]int64{}
+	}
+	if !b.db.hasServerIn(l) {
+		b.capture.byMount[locate.StagedName(l.Target)] = content
+	}
+}
+
 // storedIn measures the files of a server that contentOf leaves out, also without journals.
 func (b *backup) storedIn(l locate.Location, source string) int64 {
 	if !b.db.hasServerIn(l) {
@@ -57,6 +67,7 @@ func (b *backup) checkShrinkage() string {
 func (b *backup) sizes() policy.Sizes {
 	return policy.Sizes{
 		Bytes: b.capture.bytes, Content: b.capture.content, Stored: b.capture.stored, Dumped: b.taken.bytes, Tables: b.db.tables(), Mounts: len(b.capture.mounts),
+		ByMount:            b.capture.byMount,
 		Keys:               b.db.keys(),
 		IsInherited:        b.repo.Settings.IsInherited,
 		IsCompacted:        len(b.db.savers()) > 0,
