@@ -96,6 +96,7 @@ func SizeOf(images []Image) (bytes int64) {
 // An ImagesRecord says which images a replica's last snapshot has.
 type ImagesRecord struct {
 	Keys  []string `json:"keys,omitempty"`
+	Count int      `json:"count,omitempty"` // in which an image of several groups is one
 	Bytes int64    `json:"bytes,omitempty"`
 	// Lacking has the names of the images that it should have too.
 	Lacking []string `json:"lacking,omitempty"`

@@ -95,7 +95,7 @@ type SavedImages struct {
 }
 
 func savedImagesOf(r saved.Record) SavedImages {
-	s := SavedImages{Count: len(r.Images.Keys), Bytes: r.Images.Bytes, Lacking: r.Images.Lacking}
+	s := SavedImages{Count: r.Images.Count, Bytes: r.Images.Bytes, Lacking: r.Images.Lacking}
 	switch {
 	case len(s.Lacking) == 0:
 	case r.AwaitsImages():

@@ -57,7 +57,7 @@ func (v view) wantedImages(groups map[string]saved.Group) (all []wantedImage) {
 // addImages gives the groups the images that have some keys, as far as this replica has their copies. It returns a record of that.
 func (e *export) addImages(wanted []wantedImage, keys []string) (r saved.ImagesRecord) {
 	var all []saved.Image
-	isWanted := map[string]bool{}
+	isWanted, configs := map[string]bool{}, map[string]bool{}
 	for _, w := range wanted {
 		isWanted[w.key()] = true
 		image, isWhole := e.blobs.Image(w.group, w.key())
@@ -69,8 +69,10 @@ func (e *export) addImages(wanted []wantedImage, keys []string) (r saved.ImagesR
 		g.Images = append(g.Images, image)
 		e.Groups[w.group] = g
 		all, r.Keys = append(all, image), append(r.Keys, w.key())
+		configs[image.Blobs[0].Digest] = true
 	}
 	e.blobs.DropImages(isWanted)
+	r.Count = len(configs)
 	r.Bytes, r.Lacking = saved.SizeOf(all), slices.Compact(slices.Sorted(slices.Values(r.Lacking)))
 	return r
 }

@@ -3,8 +3,10 @@ package clustersaver
 import (
 	"bytes"
 	"context"
+	"crypto/sha256"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"os"
 	"testing"
 	"time"
@@ -17,6 +19,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/store/keys"
 	"github.com/corebox-os/corebox/pkg/app/transfer"
 	"github.com/corebox-os/corebox/pkg/base/clock"
+	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/model/finding"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -111,4 +114,18 @@ func TestAnUploadOfImagesGivesWayToAChange(t *testing.T) {
 
 	f.Call = f.call
 	require.Equal(t, []int{0, 2}, f.imagesOfARound())
+}
+
+func TestAnImageOfTwoGroupsCountsOnce(t *testing.T) {
+	e := export{blobs: blobstore.Store{Root: local.Root(t.TempDir())}}
+	e.Groups = map[string]saved.Group{}
+	digest := fmt.Sprintf("%x", sha256.Sum256(nil))
+	wanted := []wantedImage{{group: "blog"}, {group: "shop"}}
+	for _, w := range wanted {
+		require.NoError(t, blobstore.Write(e.blobs.File(w.group, digest), digest, bytes.NewReader(nil)))
+		require.NoError(t, e.blobs.AddImage(w.group, saved.Image{Key: w.key(), Blobs: []project.Blob{{Digest: digest}}}))
+	}
+	r := e.addImages(wanted, []string{wanted[0].key(), wanted[1].key()})
+	require.Len(t, r.Keys, 2)
+	require.Equal(t, 1, r.Count)
 }

@@ -257,7 +257,7 @@ func (s *Saver) save(ctx context.Context, v view, imageKeys []string, by string,
 	s.listed(ctx, v, reply.Snapshots)
 	if at := len(reply.Snapshots) - 1; at >= 0 && reply.Snapshots[at].Time.Equal(e.Time) {
 		r.Snapshot, r.Time, r.Content, r.Gaps = reply.Snapshots[at].ID, e.Time, content, e.Gaps
-		r.Images.Keys, r.Images.Bytes, r.Images.Lacking = images.Keys, images.Bytes, images.Lacking
+		r.Images.Keys, r.Images.Count, r.Images.Bytes, r.Images.Lacking = images.Keys, images.Count, images.Bytes, images.Lacking
 	}
 	if failure := reply.Failures[saved.Tag]; failure != "" {
 		return r, false, errors.New(failure)
