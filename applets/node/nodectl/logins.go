@@ -215,6 +215,10 @@ func (g groupVerbs) revokeKeys(c loginsCall) error {
 	for i := range records {
 		records[i].IsRevoked, keys = true, append(keys, records[i].Key)
 	}
+	unfinished, err := c.client.UnfinishedGroups(c.Context.Context)
+	if err != nil {
+		return err
+	}
 	var ending, needed appplan.NodeSentences
 	for _, node := range c.ask(keys...) {
 		for _, l := range loginsBy(keys, node) {
@@ -222,6 +226,9 @@ func (g groupVerbs) revokeKeys(c loginsCall) error {
 		}
 		for _, key := range node.Needed {
 			needed.Addf(node.Node, "%s is the last key of an administrator", key)
+		}
+		if group := lastWayIn(node.All, keys, unfinished); group != "" {
+			needed.Addf(node.Node, "only group %s would admit an administrator, and its rollout may still be reverted; wait until that is done", group)
 		}
 	}
 	if lines := needed.Lines(); len(lines) > 0 {
@@ -240,6 +247,27 @@ func (g groupVerbs) revokeKeys(c loginsCall) error {
 		g.Sayf("revoked %s", describeKey(r))
 	}
 	return g.awaitRevocation(c, keys)
+}
+
+// lastWayIn returns one of the groups that alone admit an administrator once some keys are revoked, or "" if something else does.
+func lastWayIn(all []plan.Login, keys, groups []string) (group string) {
+	losesOne := false
+	for _, l := range all {
+		at := slices.IndexFunc(groups, func(name string) bool { return l.Through == plan.Layer{Group: name}.String() })
+		switch {
+		case !l.IsAdmin:
+		case slices.Contains(keys, l.Key):
+			losesOne = true
+		case at < 0:
+			return ""
+		default:
+			group = groups[at]
+		}
+	}
+	if !losesOne {
+		return ""
+	}
+	return group
 }
 
 func loginsBy(keys []string, node apps.NodeLogins) []plan.Login {

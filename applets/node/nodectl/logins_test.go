@@ -10,6 +10,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"github.com/corebox-os/corebox/pkg/model/sshconfig/revocation"
+	"github.com/corebox-os/corebox/pkg/node/plan"
 )
 
 func TestOperandsNameKeys(t *testing.T) {
@@ -32,4 +33,15 @@ func TestOperandsNameKeys(t *testing.T) {
 		_, err := findKeys([]string{operand}, known)
 		assert.Error(t, err, operand)
 	}
+}
+
+func TestARevocationDoesNotRelyOnAnUnfinishedRollout(t *testing.T) {
+	old := plan.Login{IsAdmin: true, Key: "old", Through: plan.Platform}
+	added := plan.Login{IsAdmin: true, Key: "new", Through: "group admins"}
+	guest, spare := plan.Login{Key: "guest", Through: plan.Platform}, plan.Login{IsAdmin: true, Key: "spare", Through: plan.Platform}
+	rolling := []string{"web", "admins"}
+	require.Equal(t, "admins", lastWayIn([]plan.Login{old, added, guest}, []string{"old"}, rolling))
+	require.Empty(t, lastWayIn([]plan.Login{old, added, guest}, []string{"old"}, []string{"web"}), "the rollout is done")
+	require.Empty(t, lastWayIn([]plan.Login{old, added, spare}, []string{"old"}, rolling), "another key stays")
+	require.Empty(t, lastWayIn([]plan.Login{added, guest}, []string{"guest"}, rolling), "no administrator loses a key")
 }

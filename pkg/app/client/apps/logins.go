@@ -5,10 +5,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"strings"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
+	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/app/store/keys"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/layout"
@@ -68,6 +70,24 @@ func (c *Client) RevokedKeys(ctx context.Context) ([]revocation.Record, error) {
 		}
 	}
 	return records, nil
+}
+
+// UnfinishedGroups returns the groups whose rollout may still take a revision off the nodes. It needs no quorum.
+func (c *Client) UnfinishedGroups(ctx context.Context) (names []string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, keys.Timeout)
+	defer cancel()
+	reply, err := c.Store.Get(ctx, keys.Rollouts, clientv3.WithPrefix(), clientv3.WithSerializable())
+	if err != nil {
+		return nil, fmt.Errorf("cannot read the rollouts: %w", err)
+	}
+	for _, kv := range reply.Kvs {
+		var r rollout.Rollout
+		hasEnded := json.Unmarshal(kv.Value, &r) == nil && (r.Phase == rollout.Done || r.Phase == rollout.Reverted)
+		if !hasEnded {
+			names = append(names, strings.TrimPrefix(string(kv.Key), keys.Rollouts))
+		}
+	}
+	return names, nil
 }
 
 // MaxRevocations is how many keys one call of StoreRevocations takes.
