@@ -30,6 +30,9 @@ type Request struct {
 	Addresses []string
 	Replace   bool // a context with that name
 
+	// Prepare, if it is set, gets the context BEFORE any other command can use it. If it fails, nothing is stored.
+	Prepare func(Context) error
+
 	// Credentials is a directory to copy. Without it, a replica issues them over SSH, as follows.
 	Credentials string
 	User        string        // by default, the name of the local account
@@ -69,6 +72,11 @@ func (s Store) Add(ctx context.Context, r Request) (Context, error) {
 	}
 	if err := draft.Try(ctx); err != nil {
 		return Context{}, err
+	}
+	if r.Prepare != nil {
+		if err := r.Prepare(draft); err != nil {
+			return Context{}, err
+		}
 	}
 	if err := s.commit(draft, r.Replace); err != nil {
 		return Context{}, fmt.Errorf("cannot store the context %s: %w", r.Name, err)

@@ -221,7 +221,7 @@ func (r *restoreVerb) examine(server takeover.Login, ownContext string) error {
 		return err
 	}
 	options := apps.RecoveryOptions{
-		Node: r.name, Architecture: architecture.Go(), IsRehearsal: r.wanted.IsRehearsal,
+		Node: r.name, Architecture: architecture.Go(), IsRehearsal: r.wanted.IsRehearsal, HasFounded: r.server.Journal.CA != "",
 		EmptyVolumes: repeated.Of(r.ctx, "empty-volumes"), DataFrom: repeated.Of(r.ctx, "data-from"),
 	}
 	withoutDisks := repeated.Of(r.ctx, "without-disk")

@@ -104,7 +104,7 @@ func (r *restoreVerb) takeContext() error {
 		return err
 	}
 	if !slices.Contains(store.Trusting(r.state.Trust.CAs), r.context) {
-		request := contexts.Request{Name: r.context, Addresses: []string{r.address(r.node.User)}, Replace: true}
+		request := contexts.Request{Name: r.context, Addresses: []string{r.address(r.node.User)}, Replace: true, Prepare: r.begin}
 		if _, err := store.Add(r.ctx.Context, request); err != nil {
 			return err
 		}
@@ -119,6 +119,13 @@ func (r *restoreVerb) takeContext() error {
 	r.say("the current context is now " + r.context + ", and leads to the new cluster")
 	renewTimer(r.Call, r.ctx, r.context)
 	return nil
+}
+
+// begin records the debts before a context leads to the new cluster, so that no deploy gets there first.
+func (r *restoreVerb) begin(draft contexts.Context) error {
+	return ctl.OnContext(r.Call, r.ctx, draft, false, func(ctx *ucli.Context) error {
+		return r.command.WithClient(ctx, interruptibly(ctx.Context, r.procedure.Begin))
+	})
 }
 
 func (r *restoreVerb) withClient(name string, use func(*apps.Client) error) error {

@@ -40,6 +40,7 @@ type Gap struct {
 	Reason Reason
 	Place  Place
 	Now    Disk
+	Owed   string // names all owed places, with NotRestored
 }
 
 // AwaitsDisk reports whether owed data has no disk to be restored to.
@@ -60,11 +61,11 @@ func (s Service) Gap(look func(path string) Disk) Gap {
 		}
 		disks[p.Path] = look(p.Path)
 		if p.LacksDisk(disks[p.Path]) {
-			return Gap{NoDisk, p, disks[p.Path]}
+			return Gap{Reason: NoDisk, Place: p, Now: disks[p.Path]}
 		}
 	}
 	if at := slices.IndexFunc(s.Places, Place.IsOwed); at >= 0 {
-		return Gap{Reason: NotRestored, Place: s.Places[at]}
+		return Gap{Reason: NotRestored, Place: s.Places[at], Owed: s.owedNames()}
 	}
 	for _, p := range s.Places {
 		now := disks[p.Path]
@@ -77,12 +78,22 @@ func (s Service) Gap(look func(path string) Disk) Gap {
 		switch {
 		case wasCopied:
 		case isOnAnotherDisk:
-			return Gap{Hidden, p, now}
+			return Gap{Reason: Hidden, Place: p, Now: now}
 		case isReplaced:
-			return Gap{Replaced, p, now}
+			return Gap{Reason: Replaced, Place: p, Now: now}
 		}
 	}
 	return Gap{}
+}
+
+func (s Service) owedNames() string {
+	var names []string
+	for _, p := range s.Places {
+		if p.IsOwed() && !slices.Contains(names, p.Name) {
+			names = append(names, p.Name)
+		}
+	}
+	return strings.Join(names, " and ")
 }
 
 // Text completes the sentence "service NAME ...", and names the ways on. It is empty if there is no gap.
@@ -100,7 +111,7 @@ func (g Gap) Text(application, service string) string {
 		return fmt.Sprintf(format, name, point, application, service, giveUp)
 	case g.Reason == NotRestored:
 		const format = "is owed %s from a backup; repeat the recovery, run 'appctl restore -p %s %s', or give that data up with %s"
-		return fmt.Sprintf(format, name, application, service, giveUp)
+		return fmt.Sprintf(format, g.Owed, application, service, giveUp)
 	case g.Reason == Replaced:
 		const format = "would find %s empty, because the disk at %s is not the one that it had; mount that or copy its data, " +
 			"restore a backup with 'appctl restore -p %s %s', or start without the data with %s"

@@ -33,6 +33,8 @@ type RecoveryOptions struct {
 	// DataFrom has the snapshots, or APPLICATION/NUMBER for the backups, that take the place of the latest ones.
 	DataFrom    []string
 	IsRehearsal bool
+	// HasFounded says that the node's own journal has the cluster as one that this recovery has started.
+	HasFounded bool
 }
 
 // Plan needs no cluster. It fails only for options that name nothing, or for a saved cluster that is damaged.

@@ -281,3 +281,32 @@ func TestASharedPlaceIsOwedUntilItsOwnerIsBack(t *testing.T) {
 		require.Equal(t, isBack, len(p.client.groups().Unpaid("shop")) == 0)
 	}
 }
+
+func TestTheBeginningOfARecoveryKeepsADeployOffTheData(t *testing.T) {
+	lost := lostShop(t)
+	from, c := lost.save(), lost.heir(t)
+	p, err := PlanRestore(from, RecoveryOptions{Node: "n2"}, nil)
+	require.NoError(t, err)
+	require.NoError(t, p.Begin(t.Context(), c.newClient()))
+	c.setSecret("own")
+	c.fail(deploy(func(*file) {}), "is owed its data")
+	require.NoError(t, p.Run(t.Context(), &desk{client: c.newClient()}))
+	require.Equal(t, []int{1}, c.view().Rows)
+}
+
+func TestWhatWasDeployedBeforeTheDebtsIsNotBack(t *testing.T) {
+	lost := lostShop(t)
+	from, c := lost.save(), lost.heir(t)
+	c.setSecret("own")
+	c.succeed(deploy(func(*file) {}))
+	options := RecoveryOptions{Node: "n2", HasFounded: true}
+	p, err := c.newClient().PlanRestore(t.Context(), from, options, nil)
+	require.NoError(t, err)
+	require.NoError(t, p.Plan.Refusal)
+	require.False(t, p.Recovery.Find("shop").IsBack)
+	require.ErrorContains(t, p.Run(t.Context(), &desk{client: c.newClient()}), "not back: shop")
+	require.ErrorContains(t, p.Report.Find("shop").Failure, "'appctl restore -p shop'")
+
+	c.succeed(yes(Intent{Verb: Restore, Restore: plan.RestoreOptions{Snapshot: lost.snapshots[0].ID}}))
+	require.NoError(t, c.recover(from))
+}

@@ -36,6 +36,15 @@ func (c *Client) PlanRestore(ctx context.Context, from *SavedCluster, o Recovery
 	return p, p.planRestore(ctx)
 }
 
+// Begin takes only the steps of a recovery that keep other commands from starting a service without its data.
+func (p *Procedure) Begin(ctx context.Context, c *Client) error {
+	p.client = c
+	if err := p.planRestore(ctx); err != nil {
+		return err
+	}
+	return p.takeAll(ctx, nil, succession.Stage{Actions: []succession.Action{succession.Owe, succession.WriteJournal}})
+}
+
 // RecoveryJournal has no Snapshot unless the cluster comes from a recovery.
 func (c *Client) RecoveryJournal(ctx context.Context) (succession.Journal, error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
@@ -100,7 +109,7 @@ func (p *Procedure) planRestore(ctx context.Context) (err error) {
 		return err
 	}
 	groups := c.groups()
-	f.Journal, f.IsInUse = p.journal, len(groups.Groups) > 0 || groups.Backups != nil
+	f.Journal, f.IsInUse = p.journal, !p.options.HasFounded && (len(groups.Groups) > 0 || groups.Backups != nil)
 	isFirst := p.journal.Revision == 0
 	if isFirst {
 		now := time.Now().UTC()
@@ -129,6 +138,7 @@ func (p *Procedure) planRestore(ctx context.Context) (err error) {
 		if p.isUnrestored(ctx, f, g) {
 			p.unrestored = append(p.unrestored, g.Name)
 			f.Groups[g.Name] = p.readGroupState(g.Name)
+			g.IsBack, g.Obstacle = false, succession.Unrestored(g.Name)
 		}
 	}
 	if groups.CanPayDebts(to.Name) {

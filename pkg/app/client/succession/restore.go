@@ -35,7 +35,7 @@ type RestoreFacts struct {
 	// The rest is zero until the new cluster exists.
 
 	OwnID string
-	// IsInUse says that it has groups or backups.
+	// IsInUse says that it has groups or backups, and that this recovery is not known to have started it.
 	IsInUse bool
 	Journal Journal
 	Groups  map[string]GroupState
@@ -96,10 +96,6 @@ func MakeRestore(f RestoreFacts) Plan {
 		if own, shares := f.OwnDebts[g.Name]; shares {
 			step.Loss, step.Debts = f.Loss(), datarecord.Groups{g.Name: own.WithoutDisks(f.WithoutDisks)}
 		}
-		if f.Groups[g.Name].IsUnrestored { // it may have new writes, which only the owner can give up
-			const format = "it was deployed without its data; 'appctl restore -p %s' replaces what it has now, and --empty-volumes %[1]s keeps that"
-			step.Obstacle = fmt.Sprintf(format, g.Name)
-		}
 		p.add(step)
 		if len(g.Held) > 0 {
 			held = append(held, Step{Action: StartHeld, Group: g.Name, Needs: g.Awaits, NeedsProxy: needsProxy})
@@ -112,6 +108,11 @@ func MakeRestore(f RestoreFacts) Plan {
 	}
 	p.add(slices.Concat(held, []Step{{Action: RestoreNotifications}}, checks, backups)...)
 	return p
+}
+
+// Unrestored returns the obstacle of a group that IsUnrestored. It may have new writes, which only the owner can give up.
+func Unrestored(group string) string {
+	return fmt.Sprintf("it was deployed without its data; 'appctl restore -p %s' replaces what it has now, and --empty-volumes %[1]s keeps that", group)
 }
 
 // Loss returns the ID of the cluster with which the recovery began.
@@ -134,7 +135,7 @@ func (f RestoreFacts) check() error {
 		return fmt.Errorf("the old cluster still answers on %s; switch that off first, or use 'nodectl replace' to replace one of its servers, "+
 			"or add --rehearse to prove the recovery on a spare server", strings.Join(f.Answering, " and "))
 	case j.Revision == 0 && f.IsInUse:
-		return errors.New("this cluster has applications or backups of its own, and a recovery needs a new one")
+		return errors.New("this cluster has applications or backups of its own, and a recovery needs a new one; take another server or, " + afresh)
 	case j.Revision == 0:
 		return nil
 	case f.SavedID != j.Cluster && f.SavedID != f.OwnID:

@@ -159,7 +159,7 @@ func TestARestorePaysOnlyForThePlacesThatItFills(t *testing.T) {
 			"worker": debtOf(datarecord.Place{Name: "the volume rows", Target: "/shared"}),
 		}
 		f.Record.NoteArrival(state.Arrival{Service: "db", Location: "volume:rows", Revision: 1})
-		require.ErrorContains(t, planOf(t, f).Refusal(), "is owed the volume rows", "that is from before the loss")
+		require.ErrorContains(t, planOf(t, f).Refusal(), "is owed the volume rows and the volume files", "that is from before the loss")
 		restore(t, f, "db", "/data")
 		if !isDump {
 			require.ErrorContains(t, planOf(t, f).Refusal(), "service db is owed the volume files")
