@@ -123,6 +123,14 @@ func (r *restoreVerb) takeContext() error {
 
 // begin records the debts before a context leads to the new cluster, so that no deploy gets there first.
 func (r *restoreVerb) begin(draft contexts.Context) error {
+	before, credentials := r.ctx.Context, r.ctx.String("credentials")
+	defer func() { // the draft's directory is about to be renamed
+		r.ctx.Context = before
+		_ = r.ctx.Set("credentials", credentials) // as below
+	}()
+	if err := r.ctx.Set("credentials", draft.Dir); err != nil { // or a workstation that is a node would ask its own store
+		return err
+	}
 	return ctl.OnContext(r.Call, r.ctx, draft, false, func(ctx *ucli.Context) error {
 		return r.command.WithClient(ctx, interruptibly(ctx.Context, r.procedure.Begin))
 	})
