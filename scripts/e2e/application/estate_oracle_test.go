@@ -37,12 +37,19 @@ func (w *estate) check() error {
 	return err
 }
 
-// spoil notes a tenant's first violation, unless that is nil.
+// spoil notes a violation after which the model does not describe a tenant, unless that is nil.
 func (w *estate) spoil(t *tenant, violation error) {
-	if violation == nil || t.isSpoilt {
+	if violation != nil {
+		w.note(t, violation)
+		t.isSpoilt = true
+	}
+}
+
+// note is for a violation that leaves the model as it is.
+func (w *estate) note(t *tenant, violation error) {
+	if t.isSpoilt {
 		return
 	}
-	t.isSpoilt = true
 	violation = fmt.Errorf("%s, in the step %q: %w", t.name, w.step, violation)
 	w.T.Logf("violation: %v", violation)
 	w.violations = append(w.violations, violation)

@@ -140,6 +140,15 @@ func says(output string, t *tenant, pattern string) bool {
 	return regexp.MustCompile(`(?m)\b` + t.name + `\b` + pattern).MatchString(output)
 }
 
+func linesAbout(output string, t *tenant) (lines string) {
+	for line := range strings.Lines(output) {
+		if says(line, t, "") {
+			lines += line
+		}
+	}
+	return lines
+}
+
 // isBack reports whether a command has claimed that, by its words or by its exit status.
 func isBack(t *tenant, output string, err error) bool {
 	return err == nil || says(output, t, ` is back($|, but has no new backup)`)
@@ -162,9 +171,9 @@ func (r *rescue) judge(output string, isCut bool, err error) {
 		case isBack(t, output, err):
 			r.awaitTenant(t, "false success")
 		case hasFailed && isPromised:
-			r.spoil(t, sequence.Violated("broken promise", output))
-		case hasFailed && !r.mayStayAway(t):
-			r.spoil(t, sequence.Violated("not back", output))
+			r.note(t, sequence.Violated("broken promise", linesAbout(output, t)))
+		case hasFailed && !r.mayStayAway(t) && !r.isAsked(t, output):
+			r.spoil(t, sequence.Violated("not back", linesAbout(output, t)))
 		}
 	}
 }
@@ -172,11 +181,16 @@ func (r *rescue) judge(output string, isCut bool, err error) {
 func (r *rescue) mayStayAway(t *tenant) bool {
 	lacksDisk := r.faults.noDisk && t.role == onDisk
 	lacksImage := r.faults.noImages // a new application's image may not have been saved yet
-	return t.isOwed || r.mayAsk(t) || lacksDisk || lacksImage || t.role == r.faults.unreadable
+	return t.isOwed || lacksDisk || lacksImage || t.role == r.faults.unreadable
 }
 
 func (r *rescue) mayAsk(t *tenant) bool {
 	return t.hasData() && !t.isOwed && (t.isDoubtful || r.hasForked)
+}
+
+// isAsked reports whether the command has offered backups to choose from, and had a reason to.
+func (r *rescue) isAsked(t *tenant, output string) bool {
+	return r.mayAsk(t) && says(output, t, `.*--(data-from|snapshot) [0-9a-f]{8}`)
 }
 
 // checkPlace holds in the middle of a recovery: a service that runs has its data, and no disk will hide that.
@@ -218,7 +232,7 @@ func (r *rescue) answer(output string) (hasAnswered bool) {
 		add("--snapshot", r.clusterSnapshot)
 	}
 	for _, t := range r.lost {
-		isAsked := r.mayAsk(t) && says(output, t, `.*--(data-from [0-9a-f]{8}|snapshot)`)
+		isAsked := r.isAsked(t, output)
 		switch {
 		case t.isRemoved:
 		case t.isOwed && says(output, t, ` is not back`):
