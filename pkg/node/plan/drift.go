@@ -44,7 +44,7 @@ type Survey struct {
 	System System
 	Layer  Layer
 	Others []Layer
-	// DropIns are the paths of all drop-ins in /etc/systemd/system.
+	// DropIns are the paths of all drop-ins in /etc/systemd/system and /etc/containers/systemd.
 	DropIns []string
 	// GivenKeys are the lines of keys that the node's own config and its platform give.
 	GivenKeys []string
@@ -55,6 +55,8 @@ type Findings struct {
 	Drift []Drift
 	// Additions remove what was added by hand. Planning the group's config again repairs the rest.
 	Additions []change.Change
+	// Restarts are the services of the containers whose Quadlet files lose a drop-in.
+	Restarts []change.Reader
 }
 
 func (f *Findings) add(s Survey, kind DriftKind, name, state string) {
@@ -226,20 +228,31 @@ func (s Survey) compareUnits(f *Findings) {
 		return s.Layer.Record.sets(name) || slices.ContainsFunc(s.Others, func(l Layer) bool { return l.Record.sets(name) })
 	}
 	defined := map[string]bool{}
+	services := map[string]string{} // by the name of the Quadlet file
 	for name := range s.Layer.Record.Original {
 		if path.Dir(name)+"/" == unitDir && !strings.HasPrefix(s.Layer.Record.Written[name], "absent") {
 			defined[path.Base(name)] = true
-		} else if path.Dir(name)+"/" == quadletDir {
+		} else if strings.HasPrefix(name, quadletDir) && !within(name, rootlessDir) {
 			e, _ := s.System.Lookup(name) // Compare has reported the error
-			defined[quadletService(path.Base(name), e)] = true
+			if service := quadletService(path.Base(name), e); service != "" {
+				defined[service], services[path.Base(name)] = true, service
+			}
 		}
 	}
 	for _, name := range s.DropIns {
 		unit := strings.TrimSuffix(path.Base(path.Dir(name)), ".d")
 		e, err := s.System.Lookup(name)
-		if err == nil && e.Kind != change.Directory && defined[unit] && !isWritten(name) {
-			f.add(s, UnitDrift, unit, "has the added drop-in "+path.Base(name))
-			f.Additions = append(f.Additions, change.Change{Path: name, Old: e})
+		isOurs := defined[unit]
+		if strings.HasPrefix(name, quadletDir) {
+			isOurs = services[unit] != "" && !within(name, rootlessDir)
+		}
+		if err != nil || e.Kind == change.Directory || !isOurs || isWritten(name) {
+			continue
+		}
+		f.add(s, UnitDrift, unit, "has the added drop-in "+path.Base(name))
+		f.Additions = append(f.Additions, change.Change{Path: name, Old: e})
+		if path.Ext(unit) == ".container" {
+			f.Restarts = append(f.Restarts, change.Reader{Unit: servicePattern(services[unit]), Verb: change.Restart})
 		}
 	}
 	for unit, on := range s.Layer.Record.Enabled {

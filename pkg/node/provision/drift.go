@@ -52,6 +52,7 @@ func (n *Node) survey(files plan.System, layers []plan.Layer, group string) plan
 	for _, name := range dropIns {
 		s.DropIns = append(s.DropIns, "/"+name)
 	}
+	s.DropIns = append(s.DropIns, n.quadletDropIns()...)
 	if len(s.Layer.Record.Appended) == 0 { // it has no keys
 		return s
 	}
@@ -60,6 +61,17 @@ func (n *Node) survey(files plan.System, layers []plan.Layer, group string) plan
 		s.GivenKeys = append(s.GivenKeys, g.Line)
 	}
 	return s
+}
+
+// quadletDropIns looks in subdirectories too, as the generator does.
+func (n *Node) quadletDropIns() (names []string) {
+	_ = fs.WalkDir(os.DirFS(n.Root), "etc/containers/systemd", func(name string, _ fs.DirEntry, _ error) error { // it skips what it cannot read
+		if path.Ext(name) == ".conf" && path.Ext(path.Dir(name)) == ".d" {
+			names = append(names, "/"+name)
+		}
+		return nil
+	})
+	return names
 }
 
 // GroupDrift returns the drift of those among some groups that the node has.
@@ -110,11 +122,13 @@ func (n *Node) hasEndedByItself(service string) bool {
 	return slices.Contains(properties, exited) && !slices.Contains(properties, "Restart=always")
 }
 
-// prepareRepair removes what a plan of the group's config would not find, and returns the units to start.
+// prepareRepair removes what a plan of the group's config would not find, and returns the units to start or restart.
 func (n *Node) prepareRepair(s *stack, d GroupDocument, isRepair bool) (starts []change.Reader, err error) {
 	if isRepair {
 		survey := n.survey(&s.Overlay, s.layers(), d.Group)
-		s.Add(survey.Compare().Additions)
+		found := survey.Compare()
+		s.Add(found.Additions)
+		starts = found.Restarts
 		stopped, err := n.stoppedUnits(survey.Started())
 		if err != nil {
 			return nil, err

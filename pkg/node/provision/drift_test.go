@@ -106,6 +106,38 @@ systemd: {units: [{name: kvd.service, enabled: true}, {name: a.timer, enabled: t
 	}
 }
 
+func TestAddedDropInOfAQuadletIsDrift(t *testing.T) {
+	const dir = "/etc/containers/systemd/"
+	const config = `storage: {files: [
+  {path: /etc/containers/systemd/a.container, contents: {inline: "[Container]\nImage=a\nPull=never\nServiceName=web"}},
+  {path: /etc/containers/systemd/a.container.d/ours.conf, contents: {inline: "[Container]\nEnvironment=A=1"}},
+  {path: /etc/containers/systemd/sub/b.container, contents: {inline: "[Container]\nImage=b\nPull=never"}},
+  {path: /etc/containers/systemd/a.volume, contents: {inline: "[Volume]"}},
+  {path: /etc/containers/systemd/a.network, contents: {inline: "[Network]"}},
+  {path: /etc/containers/systemd/a.image, contents: {inline: "[Image]\nImage=a"}},
+  {path: /etc/containers/systemd/a.build, contents: {inline: "[Build]\nImageTag=a\nFile=/etc/a"}}]}`
+	for unit, restarted := range map[string]string{
+		dir + "a.container": "web.service", dir + "sub/b.container": "b.service", units + "web.service": "web.service",
+		dir + "a.volume": "", dir + "a.network": "", dir + "a.image": "", dir + "a.build": "", units + "a-volume.service": "",
+	} {
+		n := groupNode(t, "")
+		n.must(n.setGroups("web", config))
+		n.write(dir+"other.container.d/hand.conf", "not the group's")
+		assert.Empty(t, n.driftOf("web"))
+		n.write(unit+".d/hand.conf", "by hand")
+		assert.Equal(t, []string{"unit: " + filepath.Base(unit) + " has the added drop-in hand.conf"}, n.driftOf("web"))
+
+		n.commands.Reset()
+		n.must(n.setGroups("web", config))
+		assert.NoFileExists(t, n.path(unit+".d/hand.conf"))
+		assert.FileExists(t, n.path(dir+"other.container.d/hand.conf"))
+		assert.Contains(t, n.commands.String(), "daemon-reload", unit)
+		if restarted != "" {
+			assert.Regexp(t, "restart .*"+restarted, n.commands.String(), unit)
+		}
+	}
+}
+
 func TestStoppedUnitIsDrift(t *testing.T) {
 	config := unitWith(`name: a.service, enabled: true, contents: "[Service]\nExecStart=/usr/bin/sync\n[Install]\nWantedBy=multi-user.target"`)
 	for state, want := range map[string][]string{
