@@ -13,6 +13,7 @@ import (
 	"time"
 
 	ucli "github.com/urfave/cli/v2"
+	clientv3 "go.etcd.io/etcd/client/v3"
 	"golang.org/x/crypto/ssh"
 
 	"github.com/corebox-os/corebox/applets/internal/ctl"
@@ -274,13 +275,53 @@ func loginsBy(keys []string, node apps.NodeLogins) []plan.Login {
 	return slices.DeleteFunc(slices.Clone(node.All), func(l plan.Login) bool { return !slices.Contains(keys, l.Key) })
 }
 
+// sayAwaited names the nodes that count as up.
+func (g groupVerbs) sayAwaited(c loginsCall) {
+	var names []string
+	for _, e := range c.entries {
+		if e.Status != nil {
+			names = append(names, e.Name)
+		}
+	}
+	if len(names) > 0 {
+		g.Sayf("waiting for %s to refuse the keys", ctl.SomeNames(names))
+	}
+}
+
+// askBriefly is for one of several attempts. A node that has lost its power counts as up until its lease ends,
+// so it looks again at those that have not responded.
+func (c loginsCall) askBriefly(keys []string) []apps.NodeLogins {
+	limit := min(c.Duration("timeout"), 5*time.Second)
+	asking, cancel := context.WithTimeout(c.Context.Context, limit)
+	defer cancel()
+	all := c.client.Logins(asking, c.entries, keys...)
+
+	listing, cancel := context.WithTimeout(c.Context.Context, limit)
+	defer cancel()
+	entries, _, _ := registry.List(listing, c.client.Store, clientv3.WithSerializable()) // without them, each node keeps its own error
+	return markDown(all, entries)
+}
+
+// markDown gives the reason why some nodes have not responded.
+func markDown(all []apps.NodeLogins, entries []registry.Entry) []apps.NodeLogins {
+	all = slices.Clone(all)
+	for i, node := range all {
+		isDown := slices.ContainsFunc(entries, func(e registry.Entry) bool { return e.Name == node.Node && e.Status == nil })
+		if isDown && node.Err != nil && !errors.Is(node.Err, apps.ErrOldRelease) {
+			all[i].Err = apps.ErrNodeDown
+		}
+	}
+	return all
+}
+
 // awaitRevocation fails unless all nodes that are up refuse the keys.
 func (g groupVerbs) awaitRevocation(c loginsCall, keys []string) error {
 	var down, open appplan.NodeSentences
+	g.sayAwaited(c)
 	for began := time.Now(); len(c.entries) > 0; {
 		isLast := !clock.Sleep(c.Context.Context, 200*time.Millisecond+time.Since(began)/4) || time.Since(began) > c.Duration("timeout")
 		var waiting []string
-		for _, node := range c.ask(keys...) {
+		for _, node := range c.askBriefly(keys) {
 			switch {
 			case errors.Is(node.Err, apps.ErrNodeDown):
 				down.Addf(node.Node, "down or cut off; it still admits the keys until it reaches the store, also while it boots")
@@ -293,7 +334,11 @@ func (g groupVerbs) awaitRevocation(c loginsCall, keys []string) error {
 				open.Addf(node.Node, "%v", cmp.Or(node.Err, errors.New("it has not followed; see 'nodectl problems'")))
 			}
 		}
+		before := len(c.entries)
 		c.entries = slices.DeleteFunc(slices.Clone(c.entries), func(e registry.Entry) bool { return !slices.Contains(waiting, e.Name) })
+		if len(c.entries) < before {
+			g.sayAwaited(c)
+		}
 	}
 	for _, line := range down.Lines() {
 		g.Sayf("%s", line)

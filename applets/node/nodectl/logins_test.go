@@ -9,6 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/crypto/ssh"
 
+	"github.com/corebox-os/corebox/pkg/app/client/apps"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/sshconfig/revocation"
 	"github.com/corebox-os/corebox/pkg/node/plan"
 )
@@ -44,4 +46,15 @@ func TestARevocationDoesNotRelyOnAnUnfinishedRollout(t *testing.T) {
 	require.Empty(t, lastWayIn([]plan.Login{old, added, guest}, []string{"old"}, []string{"web"}), "the rollout is done")
 	require.Empty(t, lastWayIn([]plan.Login{old, added, spare}, []string{"old"}, rolling), "another key stays")
 	require.Empty(t, lastWayIn([]plan.Login{added, guest}, []string{"guest"}, rolling), "no administrator loses a key")
+}
+
+func TestANodeThatLosesItsLeaseIsNotAwaited(t *testing.T) {
+	entry := func(name string, status *registry.Status) registry.Entry {
+		return registry.Entry{Node: registry.Node{Name: name}, Status: status}
+	}
+	silent := os.ErrDeadlineExceeded
+	asked := []apps.NodeLogins{{Node: "off", Err: silent}, {Node: "slow", Err: silent}, {Node: "done"}}
+	got := markDown(asked, []registry.Entry{entry("off", nil), entry("slow", &registry.Status{}), entry("done", nil)})
+	require.Equal(t, []apps.NodeLogins{{Node: "off", Err: apps.ErrNodeDown}, {Node: "slow", Err: silent}, {Node: "done"}}, got)
+	require.Equal(t, asked, markDown(asked, nil), "the store does not respond")
 }

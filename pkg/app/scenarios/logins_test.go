@@ -50,6 +50,7 @@ func TestRemovedPersonIsNamedAndRevoked(t *testing.T) {
 	away.StopUnit("noded", syscall.SIGTERM)
 	output, _ = n.Run("nodectl", "logins", "revoke", "--timeout", "3s", "bob") // it fails while n2 has its lease
 	require.Contains(t, output, "revoked "+fingerprints["bob"])
+	require.Contains(t, output, "waiting for n1")
 	away.StartUnit("noded")
 	require.Eventually(t, func() bool {
 		text, _ := os.ReadFile(away.Root.Path(revocation.ClusterFile)) // absent at first
