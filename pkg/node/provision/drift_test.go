@@ -109,9 +109,9 @@ systemd: {units: [{name: kvd.service, enabled: true}, {name: a.timer, enabled: t
 func TestAddedDropInOfAQuadletIsDrift(t *testing.T) {
 	const dir = "/etc/containers/systemd/"
 	const config = `storage: {files: [
-  {path: /etc/containers/systemd/a.container, contents: {inline: "[Container]\nImage=a\nPull=never\nServiceName=web"}},
+  {path: /etc/containers/systemd/a.container, contents: {inline: "[Container]\nImage=a\nServiceName=web"}},
   {path: /etc/containers/systemd/a.container.d/ours.conf, contents: {inline: "[Container]\nEnvironment=A=1"}},
-  {path: /etc/containers/systemd/sub/b.container, contents: {inline: "[Container]\nImage=b\nPull=never"}},
+  {path: /etc/containers/systemd/sub/b.container, contents: {inline: "[Container]\nImage=b"}},
   {path: /etc/containers/systemd/a.volume, contents: {inline: "[Volume]"}},
   {path: /etc/containers/systemd/a.network, contents: {inline: "[Network]"}},
   {path: /etc/containers/systemd/a.image, contents: {inline: "[Image]\nImage=a"}},
@@ -121,6 +121,7 @@ func TestAddedDropInOfAQuadletIsDrift(t *testing.T) {
 		dir + "a.volume": "", dir + "a.network": "", dir + "a.image": "", dir + "a.build": "", units + "a-volume.service": "",
 	} {
 		n := groupNode(t, "")
+		n.must(os.RemoveAll(n.path("/usr/bin/box"))) // so nothing is pulled
 		n.must(n.setGroups("web", config))
 		n.write(dir+"other.container.d/hand.conf", "not the group's")
 		assert.Empty(t, n.driftOf("web"))
