@@ -69,7 +69,7 @@ func (g groupVerbs) apply(ctx *ucli.Context, client *apps.Client, path string) e
 			g.Sayf("%s: %s", d.Group, describeDraft(d.Revision))
 		}
 		if err := g.DoWith(ctx.Context, client, i); err != nil {
-			failures = errors.Join(failures, fmt.Errorf("group %s: %w", d.Group, err))
+			failures = errors.Join(failures, groupError(d.Group, err))
 		}
 	}
 	switch {
@@ -95,6 +95,17 @@ func (g groupVerbs) apply(ctx *ucli.Context, client *apps.Client, path string) e
 		}
 	}
 	return g.repairDrift(ctx.Context, client, declared)
+}
+
+// groupError names the group once. The errors of a rollout begin with it already.
+func groupError(group string, err error) error {
+	switch text := err.Error(); {
+	case strings.HasPrefix(text, "group "+group+": "):
+		return err
+	case strings.HasPrefix(text, group+": "):
+		return fmt.Errorf("group %w", err)
+	}
+	return fmt.Errorf("group %s: %w", group, err)
 }
 
 func describeDraft(r rollout.Revision) string {

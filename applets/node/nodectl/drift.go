@@ -3,7 +3,6 @@ package nodectl
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 
 	"github.com/corebox-os/corebox/pkg/app/client/apps"
@@ -60,7 +59,7 @@ func (g groupVerbs) repairDrift(ctx context.Context, client *apps.Client, groups
 		}
 		g.Sayf("%s: repairing; each node keeps a copy of what that overwrites in /var/lib/corebox/replaced", group)
 		if err := client.RepairDrift(ctx, group, report); err != nil {
-			failures = errors.Join(failures, fmt.Errorf("group %s: %w", group, err))
+			failures = errors.Join(failures, groupError(group, err))
 		} else {
 			g.Sayf("%s: repaired", group)
 		}
