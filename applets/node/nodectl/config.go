@@ -10,6 +10,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/corebox-os/corebox/applets/internal/ctl"
+	"github.com/corebox-os/corebox/pkg/app/client/catalog"
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
 	"github.com/corebox-os/corebox/pkg/base/cli"
 	"github.com/corebox-os/corebox/pkg/node/provision"
@@ -73,6 +74,9 @@ func (c configVerbs) check(ctx *ucli.Context) error {
 		return err
 	}
 	report := provision.Check(d, c.applets)
+	if !report.Failed() { // otherwise it may be no config at all
+		catalog.CheckOptions(d, report)
+	}
 	failed := report.Failed() || ctx.Bool("strict") && len(report.Problems()) > 0
 	if failed {
 		c.Fail()

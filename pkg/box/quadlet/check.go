@@ -2,7 +2,9 @@ package quadlet
 
 import (
 	"fmt"
+	"net/netip"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -86,6 +88,7 @@ func restrictions() []restriction {
 	size := func(value string) bool { _, err := units.RAMInBytes(value); return err == nil || expanded(value) }
 	duration := func(value string) bool { _, err := time.ParseDuration(value); return err == nil || expanded(value) }
 	word := func(value string) bool { return !strings.ContainsAny(value, " \t") }
+	published := func(value string) bool { return validPublish(value) || expanded(value) }
 	const likeSize, likeDuration = "use a size such as 512m", "use a duration such as 30s"
 	return []restriction{
 		{section: "Container", key: "Memory", valid: size, hint: likeSize},
@@ -95,6 +98,8 @@ func restrictions() []restriction {
 		{section: "Container", key: "HealthStartPeriod", valid: duration, hint: likeDuration},
 		{section: "Container", key: "HealthStartupInterval", valid: duration, hint: likeDuration},
 		{section: "Container", key: "PublishPort", repeats: true, valid: word, hint: "give one port to a line, and a comment a line of its own"},
+		{section: "Container", key: "PublishPort", repeats: true, valid: published, hint: "use [[ADDRESS:]PORT:]PORT[/PROTOCOL], with ports up to 65535"},
+		{section: "Container", key: "ExposeHostPort", repeats: true, valid: published, hint: "use a port up to 65535, or a range"},
 		{section: "Service", key: "Type", valid: among("simple", "exec", "idle", "oneshot", "notify"), hint: "use notify or oneshot"},
 		{section: "Container", key: "UserNS", valid: among("host"), hint: "use host, or userns-remap in daemon.json"},
 		{section: "Container", key: "LogDriver", valid: among("json-file", "local", "journald", "none"), hint: "use json-file, local, journald or none"},
@@ -108,6 +113,37 @@ func restrictions() []restriction {
 		{section: "Network", key: "IPAMDriver", valid: among("default", "host-local"), hint: "use host-local"},
 		{section: "Build", key: "Pull", harmless: true, valid: among("always", "missing", "newer"), hint: "a base image that is missing is pulled"},
 	}
+}
+
+// validPublish takes [[ADDRESS:][PORTS]:]PORTS[/PROTOCOL]. It leaves Docker's long form to box.
+func validPublish(value string) bool {
+	if strings.Contains(value, "=") {
+		return true
+	}
+	value, protocol, _ := strings.Cut(strings.Trim(value, `"'`), "/")
+	if !slices.Contains([]string{"", "tcp", "udp", "sctp"}, strings.ToLower(protocol)) {
+		return false
+	}
+	parts := strings.Split(value, ":")
+	last := len(parts) - 1
+	if last > 1 {
+		address := strings.Trim(strings.Join(parts[:last-1], ":"), "[]")
+		if _, err := netip.ParseAddr(address); err != nil && address != "" {
+			return false
+		}
+	}
+	return validPorts(parts[last]) && (last == 0 || parts[last-1] == "" || validPorts(parts[last-1]))
+}
+
+// validPorts takes a port or a range.
+func validPorts(text string) bool {
+	from, to, isRange := strings.Cut(text, "-")
+	if !isRange {
+		to = from
+	}
+	low, lowErr := strconv.ParseUint(from, 10, 16)
+	high, highErr := strconv.ParseUint(to, 10, 16)
+	return lowErr == nil && highErr == nil && low <= high
 }
 
 func validNetwork(value string) bool {

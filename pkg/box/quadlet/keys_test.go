@@ -115,6 +115,19 @@ func TestValues(t *testing.T) {
 	}
 }
 
+func TestPublishedPorts(t *testing.T) {
+	for want, values := range map[bool]string{
+		true:  "80 80:80 53:53/udp 50-59:60-69 127.0.0.1::80 127.0.0.1:80:80 [::1]:80:80 [::]::80 :80 0:80 ${PORT}:80 %i:80",
+		false: "80:800000 800000:80 80: http 80:80/tpc 59-50 localhost:80:80 127.0.0.1:80",
+	} {
+		for value := range strings.FieldsSeq(values) {
+			if _, complaints := convertOne(t, "x.container", "[Container]\nImage=web\nPublishPort="+value); (complaints == "") != want {
+				t.Errorf("PublishPort=%s: complaints are %q", value, complaints)
+			}
+		}
+	}
+}
+
 func TestServiceTypes(t *testing.T) {
 	// box never notifies systemd, and a job may take longer than a pull.
 	for kind, unwanted := range map[string]string{"notify": "Type=", "oneshot": "TimeoutStartSec="} {

@@ -104,6 +104,8 @@ func (p *planner) lintFile(at position, name string, e change.Entry) {
 		p.Warnf(at, "there are no rootless containers, so nothing reads %s; put it in %s, or set 'rootful: true'", name, path.Clean(quadletDir))
 	case strings.HasPrefix(name, quadletDir) && readerOf(unitDir+path.Base(name)) != "":
 		p.Warnf(at, "nothing reads %s; systemd's own units belong in %s", name, path.Clean(unitDir))
+	case p.isMisplacedQuadlet(name, e):
+		p.Warnf(at, "nothing reads %s; Quadlet files belong in %s", name, path.Clean(quadletDir))
 	case within(name, nodedconf.DNSFile, nodedconf.File, nodedconf.ServicesDir, nodedconf.TemplatesDir):
 		if err := nodedconf.CheckFile(name, string(e.Data)); err != nil {
 			p.Errorf(at, "%s: %v", name, err)

@@ -43,11 +43,52 @@ func (p *planner) lintQuadlets() {
 		p.lintCommands(at, generated)
 		p.lintClientUser(at, systemdconf.Parse(generated.Data))
 		if path.Ext(s.Source) == ".container" {
+			if !p.mayStart(s) {
+				p.Warnf(at, "nothing in this config starts %s; add [Install] with WantedBy=multi-user.target", path.Base(s.Source))
+			}
 			for _, dropIn := range p.dropInsOf(unitDir + s.Name) {
 				p.lintLostLimits(p.origin[dropIn], p.settingsOf(at, dropIn), "put it in "+path.Base(s.Source)+", or in a drop-in of that file")
 			}
 		}
 	}
+}
+
+// mayStart reports whether the config enables a generated service, decides against that, or names it in another file.
+func (p *planner) mayStart(s quadlet.Service) bool {
+	stem := strings.TrimSuffix(s.Name, ".service")
+	_, isDecided := p.record.Enabled[s.Name]
+	if len(s.Links) > 0 || isDecided || p.config.Partial || strings.HasSuffix(stem, "@") {
+		return true
+	}
+	for name := range p.origin {
+		base := path.Base(name)
+		isTrigger := slices.Contains([]string{stem + ".timer", stem + ".socket", stem + ".path"}, base)
+		if isTrigger || base == s.Name {
+			return true
+		}
+	}
+	names := []string{s.Name, path.Base(s.Source), "start " + stem}
+	return slices.ContainsFunc(names, func(text string) bool { return p.mentions(text, s.Source) })
+}
+
+// isMisplacedQuadlet reports whether a Quadlet file or its drop-in is in a part of /etc where the generator does not look.
+func (p *planner) isMisplacedQuadlet(name string, e change.Entry) bool {
+	main := configuredBy(name)
+	extension := path.Ext(main)
+	if !slices.Contains(quadlet.Extensions, extension) || !within(name, "/etc") || strings.HasPrefix(name, quadletDir) {
+		return false
+	}
+	isNetworkd := extension == ".network" && path.Dir(main)+"/" != unitDir && !strings.Contains(name, "container")
+	section := "[" + extension[1:] + "]"
+	if isNetworkd || !strings.Contains(strings.ToLower(string(e.Data)), section) || p.isInVolume(name) || p.mentions(name, name) {
+		return false
+	}
+	for link := range p.origin {
+		if l := p.wanted[link]; l.Kind == change.Symlink && within(link, path.Clean(quadletDir)) && within(name, linkTarget(link, l)) {
+			return false
+		}
+	}
+	return true
 }
 
 // parseQuadlets returns the config's files with their drop-ins. One that is invalid, or remote and

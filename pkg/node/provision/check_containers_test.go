@@ -26,7 +26,7 @@ func filesOf(pairs ...string) string {
 
 func TestQuadletsThatDoNotDoWhatTheySay(t *testing.T) {
 	web := func(lines string, more ...string) string {
-		return filesOf(append([]string{quadlets + "web.container", "[Container]|Image=web|" + lines}, more...)...)
+		return filesOf(append([]string{quadlets + "web.container", "[Container]|Image=web|" + lines + "|[Install]|WantedBy=multi-user.target"}, more...)...)
 	}
 	expectVerdicts(t, []verdict{
 		{web("[Service]|MemoryMax=64M|CPUQuota=20%|Restart=always"), ""},
@@ -46,12 +46,16 @@ func TestQuadletsThatDoNotDoWhatTheySay(t *testing.T) {
 		{web("", units+"web.service.d/a.conf", "[Service]|MemoryMax=1G"), "put it in web.container"},
 		{web("Network=lan.network"), "error: cannot find lan.network"},
 		{filesOf(quadlets+"users/a.container", "[Container]|Image=a|UserNS=keep-id"), "nothing reads"},
+		{filesOf(quadlets+"db.container", "[Container]|Image=db"), "nothing in this config starts db.container"},
+		{web("[Unit]|Requires=db.service", quadlets+"db.container", "[Container]|Image=db"), ""},
+		{web("[Unit]|Wants=db.container", quadlets+"db.container", "[Container]|Image=db"), ""},
+		{filesOf(quadlets+"job.container", "[Container]|Image=job", units+"job.timer", "[Timer]|OnCalendar=daily"), ""},
 		{filesOf(quadlets+"a.timer", "[Timer]|OnCalendar=daily"), "belong in /etc/systemd/system"},
 	})
 }
 
 func TestAQuadletMayNameAFileOfAnotherConfig(t *testing.T) {
-	web := Document{Text: []byte(butane + filesOf(quadlets+"web.container", "[Container]|Image=web|Network=lan.network"))}
+	web := Document{Text: []byte(butane + filesOf(quadlets+"web.container", "[Container]|Image=web|Network=lan.network|[Install]|WantedBy=multi-user.target"))}
 	var alone, together document.Report
 	NewModel(applets).Put("web", web, &alone)
 	require.False(t, alone.Failed(), "the model does not know the node's other configs")

@@ -18,7 +18,7 @@ func problems(t testing.TB) [][]string {
 	}
 	scriptAndVolume := func(script, volume string) string {
 		return fmt.Sprintf(butane+`storage: {files: [{path: %s, contents: {inline: "#!/bin/sh\npsql"}}, `+
-			`{path: /etc/containers/systemd/a.container, contents: {inline: "[Container]\nImage=a\nVolume=%s:/a"}}]}`, script, volume)
+			`{path: /etc/containers/systemd/a.container, contents: {inline: "[Container]\nImage=a\nVolume=%s:/a\n[Install]\nWantedBy=multi-user.target"}}]}`, script, volume)
 	}
 	bomb := "x-0: &a0 [a, a, a, a]\n"
 	for i := range 12 {
@@ -60,6 +60,11 @@ func problems(t testing.TB) [][]string {
 		{file("/etc/corebox/update.conf", "UPDATE=off"), `unknown key "UPDATE"`},
 		{file("/etc/ssh/sshd_config.d/a.conf", "Port many"), "many"},
 		{file("/etc/containers/systemd/a.container", "[Container]\nImage=a\nPort=80"), "Port="},
+		{file("/etc/containers/systemd/a.container", "[Container]\nImage=a\nPublishPort=80:800000"), "ports up to 65535"},
+		{file("/etc/containers/systemd/a.container", "[Container]\nImage=a"), "warning: storage.files.0.path: nothing in this config starts a.container"},
+		{file("/etc/systemd/system/a.container", "[Container]\nImage=a"), "warning: storage.files.0.path: nothing reads /etc/systemd/system/a.container; Quadlet files belong in"},
+		{file("/etc/container/systemd/a.container", "[Container]\nImage=a"), "warning: storage.files.0.path: nothing reads"},
+		{file("/etc/containers/a.network", "[Network]"), "warning: storage.files.0.path: nothing reads"},
 		{file("/etc/containers/systemd/a.pod", "[Pod]"), "not supported: .pod files"},
 		{file("/etc/corebox/cluster.conf", "NAME"), "expected KEY=VALUE"},
 		{butane + "storage: {files: [{path: /etc/sudoers.d/a, mode: 0664, contents: {inline: 'a ALL=(ALL) NOPASSWD: ALL'}}]}", "sudo ignores"},

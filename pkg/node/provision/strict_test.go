@@ -71,7 +71,7 @@ func TestUnitsThatCannotStart(t *testing.T) {
 		{unitsOf("a.service", reads, "b.service", "[Service]|ExecStart=touch /run/app/env"), ""},
 		{unitsOf("a.service", "[Service]|EnvironmentFile=/opt/env") + oneFile("/opt/env", "A=b"), ""},
 		{unitsOf("a@.service", "[Service]|EnvironmentFile=/etc/%i|EnvironmentFile=/etc/os-release"), ""},
-		{oneFile("/etc/containers/systemd/a.container", "[Container]\nImage=a\nUser=app\nEnvironmentFile=/etc/a.env"), "nothing provides"},
+		{oneFile("/etc/containers/systemd/a.container", "[Container]\nImage=a\nUser=app\nEnvironmentFile=/etc/a.env\n[Install]\nWantedBy=multi-user.target"), "nothing provides"},
 		{unitsOf("a.service", "[Service]|User=app"), "there is no user app"},
 		{unitsOf("a.service", "[Service]|User=core|Group=app"), "there is no group app"},
 		{unitsOf("a.service", "[Service]|User=app|DynamicUser=yes", "b.service", "[Service]|User=123"), ""},

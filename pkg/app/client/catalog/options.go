@@ -11,6 +11,8 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
+	"strings"
 	"sync"
 
 	"go.yaml.in/yaml/v3"
@@ -57,6 +59,23 @@ func commentedOptions(path string, d provision.Document) (o project.Options, err
 		return o, fmt.Errorf("%s: invalid x-corebox comment: %w; %s", d.Name, err, optionsHint)
 	}
 	return o, nil
+}
+
+// CheckOptions reports what a group would refuse in the x-corebox comment of a config.
+func CheckOptions(d provision.Document, report *document.Report) {
+	_, err := commentedOptions("", d)
+	if err == nil {
+		return
+	}
+	at := document.Start(d.Name)
+	place, message, _ := strings.Cut(strings.TrimPrefix(err.Error(), d.Name), ": ")
+	text := document.Normalize(d.Text)
+	if line, err := strconv.Atoi(strings.TrimPrefix(place, ":")); err == nil {
+		at.Line = line
+	} else if span := optionsComment().FindIndex(text); span != nil {
+		at.Line += bytes.Count(text[:span[0]], []byte("\n"))
+	}
+	report.Errorf(at, "%s", message)
 }
 
 // checkPlacesOfOptions looks at a config, or at the Quadlet files that it was made from.
