@@ -96,7 +96,8 @@ func Parse(client string, args []string) (Command, error) {
 			continue
 		}
 		verb := strings.TrimSpace(c.Verb + " " + word)
-		if word == "help" || strings.HasPrefix(word, "__complete") {
+		isHelper := verb == "group" // the units of a Compose project's standbys call it
+		if word == "help" || strings.HasPrefix(word, "__complete") || isHelper {
 			break
 		}
 		if _, known := commands()[verb]; !known {

@@ -39,7 +39,7 @@ func TestOnlyItsTrialReplacesTheDataOfAServiceThatTheNodeRuns(t *testing.T) {
 		file := filepath.Join(e.Local.Root, project.AssignmentPath("shop"))
 		require.NoError(t, os.MkdirAll(filepath.Dir(file), 0o700))
 		require.NoError(t, os.WriteFile(file, []byte(assignment), 0o600))
-		arrivals, err := restore.Fetch(t.Context(), r, transfer.Request{}, nil)
+		arrivals, err := restore.Fetch(t.Context(), r, transfer.Request{Snapshot: "friday"}, nil)
 		require.NoError(t, err)
 		s := &session{local: e.Local, op: r.Op, arrivals: arrivals, fetched: []string{"db"}, recalled: map[string]state.Restore{}}
 		require.NoError(t, s.stageForTrial(t.Context(), transfer.Request{Revision: 7, Document: "next"}))
