@@ -119,7 +119,7 @@ func (s options) deal(out *bufio.Writer, d deck) error {
 	}
 	for left := s.count; left > 0 && d.size > 0; left-- {
 		position := rand.Uint64N(d.size)
-		out.WriteString(d.line(at(position)))
+		_, _ = out.WriteString(d.line(at(position))) // an error stays for the next write
 		if _, err := out.WriteString(s.end()); err != nil {
 			return err
 		}

@@ -48,10 +48,10 @@ const (
 
 // Credential names what somebody needs.
 func (l Login) Credential() string {
-	switch {
-	case l.Kind == ByPassword:
+	switch l.Kind {
+	case ByPassword:
 		return "a password at the console"
-	case l.Kind == ByCommand:
+	case ByCommand:
 		return "any key that a program lists"
 	}
 	name := l.Key

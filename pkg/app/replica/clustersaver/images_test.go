@@ -40,7 +40,7 @@ func (f *fixture) deployPulled(name string) saved.Image {
 // imagesOfARound returns how many images each of its saves has had.
 func (f *fixture) imagesOfARound() (counts []int) {
 	f.saves, f.isCompared = nil, false
-	_, err := f.Saver.round(f.t.Context(), f.now)
+	_, err := f.round(f.t.Context(), f.now)
 	require.NoError(f.t, err)
 	for _, save := range f.saves {
 		c, err := saved.Decode(bytes.NewReader(save.File))
