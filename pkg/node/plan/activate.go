@@ -61,7 +61,7 @@ func Units(changes []change.Change) (started, stopped []string) {
 func newActivation(changes []change.Change) *activation {
 	a := new(activation)
 	for _, c := range changes {
-		if c.Old.Kind != change.Directory && c.New.Kind != change.Directory && within(c.Path, "/etc", "/run/systemd") {
+		if c.Old.Kind != change.Directory && c.New.Kind != change.Directory && within(c.Path, "/etc", "/run/systemd", path.Clean(runtimeQuadletDir)) {
 			a.setting(c)
 			a.unit(c)
 		}
@@ -150,7 +150,8 @@ func (a *activation) setting(c change.Change) {
 	case dir == "/etc/udev/rules.d":
 		a.run("udevadm", "control", "--reload")
 		a.run("udevadm", "trigger", "--action=add", "--settle")
-	case strings.HasPrefix(c.Path, "/etc/systemd/system"), within(c.Path, "/run/systemd/system"), strings.HasPrefix(c.Path, quadletDir):
+	case strings.HasPrefix(c.Path, "/etc/systemd/system"), within(c.Path, "/run/systemd/system", "/run/systemd/system.control"),
+		strings.HasPrefix(c.Path, quadletDir), strings.HasPrefix(c.Path, runtimeQuadletDir):
 		a.reload = true
 	}
 }

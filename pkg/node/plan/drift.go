@@ -44,18 +44,32 @@ type Survey struct {
 	System System
 	Layer  Layer
 	Others []Layer
-	// DropIns are the paths of all drop-ins in /etc/systemd/system and /etc/containers/systemd.
+	// DropIns are the paths of all drop-ins in UnitDirs and QuadletDirs.
 	DropIns []string
 	// GivenKeys are the lines of keys that the node's own config and its platform give.
 	GivenKeys []string
 }
+
+// The directories that override those in /etc or the generators' until the next boot.
+const (
+	runtimeUnitDir    = "/run/systemd/system/"
+	runtimeQuadletDir = "/run/containers/systemd/"
+)
+
+// UnitDirs have the drop-ins of units. `systemctl set-property` writes to the last two.
+func UnitDirs() []string {
+	return []string{unitDir, runtimeUnitDir, "/etc/systemd/system.control/", "/run/systemd/system.control/"}
+}
+
+// QuadletDirs have the drop-ins of Quadlet files.
+func QuadletDirs() []string { return []string{quadletDir, runtimeQuadletDir} }
 
 // Findings are the result of a Survey.
 type Findings struct {
 	Drift []Drift
 	// Additions remove what was added by hand. Planning the group's config again repairs the rest.
 	Additions []change.Change
-	// Restarts are the services of the containers whose Quadlet files lose a drop-in.
+	// Restarts are for the units that lose an addition, where the change itself does not name the unit.
 	Restarts []change.Reader
 }
 
@@ -243,7 +257,7 @@ func (s Survey) compareUnits(f *Findings) {
 		unit := strings.TrimSuffix(path.Base(path.Dir(name)), ".d")
 		e, err := s.System.Lookup(name)
 		isOurs := defined[unit]
-		if strings.HasPrefix(name, quadletDir) {
+		if strings.HasPrefix(name, quadletDir) || strings.HasPrefix(name, runtimeQuadletDir) {
 			isOurs = services[unit] != "" && !within(name, rootlessDir)
 		}
 		if err != nil || e.Kind == change.Directory || !isOurs || isWritten(name) {
@@ -253,6 +267,15 @@ func (s Survey) compareUnits(f *Findings) {
 		f.Additions = append(f.Additions, change.Change{Path: name, Old: e})
 		if path.Ext(unit) == ".container" {
 			f.Restarts = append(f.Restarts, change.Reader{Unit: servicePattern(services[unit]), Verb: change.Restart})
+		} else if defined[unit] && !strings.HasPrefix(name, unitDir) {
+			f.Restarts = append(f.Restarts, change.Reader{Unit: unit, Verb: change.Restart})
+		}
+	}
+	for _, file := range slices.Sorted(maps.Keys(services)) {
+		for _, name := range []string{unitDir + services[file], runtimeUnitDir + services[file], runtimeQuadletDir + file} {
+			if !isWritten(name) {
+				s.compareOverride(f, name, services[file])
+			}
 		}
 	}
 	for unit, on := range s.Layer.Record.Enabled {
@@ -260,10 +283,29 @@ func (s Survey) compareUnits(f *Findings) {
 	}
 	for _, unit := range slices.Sorted(maps.Keys(defined)) {
 		if e, _ := s.System.Lookup(unitDir + unit); defined[unit] && isMask(e) && !isWritten(unitDir+unit) {
-			f.add(s, UnitDrift, unit, "was masked")
-			f.Additions = append(f.Additions, change.Change{Path: unitDir + unit, Old: e})
+			s.compareOverride(f, unitDir+unit, unit)
 		}
 	}
+}
+
+// compareOverride looks for a mask or a copy at a path that takes the place of a unit.
+func (s Survey) compareOverride(f *Findings, name, unit string) {
+	e, err := s.System.Lookup(name)
+	isKnown := slices.ContainsFunc(f.Additions, func(c change.Change) bool { return c.Path == name })
+	if err != nil || e.Kind == change.Absent || e.Kind == change.Directory || isKnown {
+		return
+	}
+	f.Additions = append(f.Additions, change.Change{Path: name, Old: e})
+	if isMask(e) {
+		f.add(s, UnitDrift, unit, "was masked")
+	} else {
+		f.add(s, UnitDrift, unit, "is overridden by "+name)
+	}
+	verb := change.Restart
+	if slices.Contains(s.Started(), unit) { // systemd does not call a masked unit stopped
+		verb = change.Start
+	}
+	f.Restarts = append(f.Restarts, change.Reader{Unit: servicePattern(unit), Verb: verb})
 }
 
 // Started returns the units that the group's config starts on a new node.

@@ -240,6 +240,9 @@ func (a *activation) addReaders(changes []change.Change) {
 			if r.Verb != change.Wait && slices.Contains(a.start, r.Unit) { // it may run already
 				r.Verb = change.Restart
 			}
+			if r.Verb == change.Start { // a repair removes a mask or a copy, and the unit is still there
+				a.stop = slices.DeleteFunc(a.stop, func(unit string) bool { return unit == r.Unit })
+			}
 			if !slices.Contains(a.stop, r.Unit) {
 				verbs[r.Verb] = append(verbs[r.Verb], r.Unit)
 			}

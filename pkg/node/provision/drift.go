@@ -48,11 +48,9 @@ func (n *Node) survey(files plan.System, layers []plan.Layer, group string) plan
 			s.Others = append(s.Others, l)
 		}
 	}
-	dropIns, _ := fs.Glob(os.DirFS(n.Root), unitFiles[1:]+"/*.d/*.conf") // the pattern is valid
-	for _, name := range dropIns {
-		s.DropIns = append(s.DropIns, "/"+name)
+	for _, dir := range slices.Concat(plan.UnitDirs(), plan.QuadletDirs()) {
+		s.DropIns = append(s.DropIns, n.dropInsBelow(dir)...)
 	}
-	s.DropIns = append(s.DropIns, n.quadletDropIns()...)
 	if len(s.Layer.Record.Appended) == 0 { // it has no keys
 		return s
 	}
@@ -63,9 +61,9 @@ func (n *Node) survey(files plan.System, layers []plan.Layer, group string) plan
 	return s
 }
 
-// quadletDropIns looks in subdirectories too, as the generator does.
-func (n *Node) quadletDropIns() (names []string) {
-	_ = fs.WalkDir(os.DirFS(n.Root), "etc/containers/systemd", func(name string, _ fs.DirEntry, _ error) error { // it skips what it cannot read
+// dropInsBelow looks in subdirectories too, as the generator of Quadlets does.
+func (n *Node) dropInsBelow(dir string) (names []string) {
+	_ = fs.WalkDir(os.DirFS(n.Root), strings.Trim(dir, "/"), func(name string, _ fs.DirEntry, _ error) error { // it skips what it cannot read
 		if path.Ext(name) == ".conf" && path.Ext(path.Dir(name)) == ".d" {
 			names = append(names, "/"+name)
 		}

@@ -119,6 +119,8 @@ func TestAddedDropInOfAQuadletIsDrift(t *testing.T) {
 	for unit, restarted := range map[string]string{
 		dir + "a.container": "web.service", dir + "sub/b.container": "b.service", units + "web.service": "web.service",
 		dir + "a.volume": "", dir + "a.network": "", dir + "a.image": "", dir + "a.build": "", units + "a-volume.service": "",
+		"/run/containers/systemd/a.container": "web.service", "/run/systemd/system/web.service": "web.service",
+		"/etc/systemd/system.control/web.service": "web.service", "/run/systemd/system.control/web.service": "web.service",
 	} {
 		n := groupNode(t, "")
 		n.must(os.RemoveAll(n.path("/usr/bin/box"))) // so nothing is pulled
@@ -183,4 +185,26 @@ func TestAServiceMayTakeItsFiles(t *testing.T) {
 	assert.Equal(t, []string{"file: /etc/a.conf is file 0644 911:911, not file 0644 0:0", "file: /var/srv/run is file 0755 911:911, not file 0755 0:0"}, n.driftOf("web"))
 	n.write("/var/srv/a.conf", "b")
 	assert.Len(t, n.driftOf("web"), 3)
+}
+
+func TestWhatTakesThePlaceOfAQuadletIsDrift(t *testing.T) {
+	const config = `storage: {files: [{path: /etc/containers/systemd/web.container,
+  contents: {inline: "[Container]\nImage=a\n[Install]\nWantedBy=multi-user.target"}}]}`
+	for _, name := range []string{units + "web.service", "/run/systemd/system/web.service", "/run/containers/systemd/web.container"} {
+		n := groupNode(t, "")
+		n.must(os.RemoveAll(n.path("/usr/bin/box"))) // so nothing is pulled
+		n.must(n.setGroups("web", config))
+		repair := func(drift string) {
+			assert.Equal(t, []string{"unit: web.service " + drift}, n.driftOf("web"))
+			n.commands.Reset()
+			n.must(n.setGroups("web", config))
+			assert.Empty(t, n.driftOf("web"))
+			assert.Contains(t, n.commands.String(), "daemon-reload\nsystemctl --no-block restart -- web.service", name)
+			assert.NotContains(t, n.commands.String(), "stop -- web.service", name)
+		}
+		n.write(name, "by hand")
+		repair("is overridden by " + name)
+		n.must(os.Symlink("/dev/null", n.path(name)))
+		repair("was masked")
+	}
 }
