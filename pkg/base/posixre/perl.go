@@ -95,7 +95,8 @@ func (t *translator) lookaround(group, opening string, flags Flags) error {
 	}
 	around := lookaround{re: re, isBehind: strings.Contains(opening, "<"), isNegated: strings.Contains(opening, "!")}
 	if around.isBehind {
-		if around.reach = utf8.UTFMax * longest(re.loose); around.reach >= unbounded {
+		around.reach = utf8.UTFMax * longest(re.loose)
+		if around.reach >= unbounded {
 			return errors.New("a lookbehind must have a limited length")
 		}
 	}

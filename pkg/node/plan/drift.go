@@ -220,7 +220,8 @@ func withoutLines(e change.Entry, lines, kept []string) change.Entry {
 // KeyLines returns the lines of a file of keys that are neither blank nor comments.
 func KeyLines(text []byte) (lines []string) {
 	for line := range strings.Lines(string(text)) {
-		if line = strings.TrimSpace(line); line != "" && line[0] != '#' {
+		line = strings.TrimSpace(line)
+		if line != "" && line[0] != '#' {
 			lines = append(lines, line)
 		}
 	}

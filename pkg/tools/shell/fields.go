@@ -167,7 +167,8 @@ func splitLine(line, ifs string, limit int, raw bool) []string {
 			s.advance()
 		}
 		end := s.at
-		if s.skipBlanks(); s.at < len(line) && s.isSeparator() {
+		s.skipBlanks()
+		if s.at < len(line) && s.isSeparator() {
 			s.advance()
 			s.skipBlanks()
 		}

@@ -100,7 +100,8 @@ func (r *Requirement) UnmarshalJSON(text []byte) error {
 	if err := json.Unmarshal(text, &kind); err != nil {
 		return err
 	}
-	if r.Type = kind.Type; !r.Supported() {
+	r.Type = kind.Type
+	if !r.Supported() {
 		return nil
 	}
 	type plain Requirement

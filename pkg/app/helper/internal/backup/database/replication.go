@@ -26,7 +26,7 @@ func replicationOfPostgres(ctx context.Context, s *Server) (r project.Replicatio
 	if isPostgres9(s) { // whose catalogs differ
 		return r, nil
 	}
-	// A setting of the command line wins against those with which Branch steers the recovery.
+	// A setting of the command line wins against those with which Branch controls the recovery.
 	const query = `SELECT 'slot', slot_name::text FROM pg_replication_slots WHERE NOT temporary
 		UNION ALL SELECT 'subscription', subname::text FROM pg_subscription WHERE subenabled
 		UNION ALL SELECT 'replica', '' FROM pg_stat_replication WHERE state = 'streaming' AND pid NOT IN (SELECT COALESCE(active_pid, 0) FROM pg_replication_slots)
