@@ -134,6 +134,8 @@ type Backup struct {
 	Hidden   []string                  `json:",omitempty"`
 	// Spares names the services that no inherited backup may stop. A service that needs a stop is Skipped.
 	Spares []string `json:",omitempty"`
+	// SkipsDumps leaves out the dump of each database whose files are enough. Release 0.8.0 ignores it.
+	SkipsDumps bool `json:",omitempty"`
 	// KeepsUp names the services whose settings asked for no stop when the backup was planned.
 	KeepsUp []string `json:",omitempty"`
 }

@@ -1,6 +1,27 @@
 package project
 
-import "fmt"
+import (
+	"fmt"
+	"maps"
+	"slices"
+)
+
+// RunsLike reports whether two definitions run the same program with the same inputs: image, command, hooks, variables,
+// mounts and files. A change of any of those can migrate data. A change of ports, labels, limits or checks cannot.
+// It needs whole services, not their outlines.
+func (s Service) RunsLike(other Service) bool {
+	inputs := []string{
+		"command", "configs", "entrypoint", "environment", "post_start", "pre_start", "pre_stop", "secrets", "user", "volumes",
+		"volumes_from", "working_dir",
+	}
+	isInput := func(key string) bool { return slices.Contains(inputs, key) }
+	if s.ImageDigest() != other.ImageDigest() || slices.ContainsFunc(ChangedKeys(s, other), isInput) {
+		return false
+	}
+	hasSameSecrets := maps.Equal(s.Variables, other.Variables) && maps.Equal(s.Secrets, other.Secrets)
+	hasSameConfigs := len(changedKeys(s.Resources.kinds["configs"], other.Resources.kinds["configs"])) == 0
+	return hasSameSecrets && hasSameConfigs && len(ChangedFiles(s.Sums(), other.Sums())) == 0
+}
 
 // ChangedKeys returns the sorted keys in which the Definitions of two services differ.
 func ChangedKeys(old, now Service) []string {

@@ -13,7 +13,8 @@ import (
 // This file decides on the backups before a change. There are two kinds:
 //
 //   - The declared backups, which release 0.6.0 took too, before a step that cannot be undone. They may stop their services.
-//   - The additional backups, before any upgrade (upgrades.go). They stop no service that the change keeps serving.
+//   - The additional backups, before any upgrade, and any other change of what a service with data runs (upgrades.go).
+//     They stop no service that the change keeps serving.
 
 // backUpFirst returns the step SaveFirst, which may have no services, and the data that no backup protects then.
 func backUpFirst(f Facts, i Intent, risks []Risk) (step Step, unprotected []Risk, refusal error) {
@@ -43,21 +44,25 @@ func backUpFirst(f Facts, i Intent, risks []Risk) (step Step, unprotected []Risk
 		required = State{Services: declared}.names()
 	}
 	isUpgrade := len(irreversible) > 0 || slices.ContainsFunc(f.Wanted.Services, func(s Service) bool { return upgrades(f, i, s) })
+	canMigrate := isUpgrade || reconfigures(f)
 	step = Step{Action: SaveFirst, Services: required}
 	skip := func(why string) { unprotected = []Risk{{Kind: BackupSkipped, Detail: why}} }
 	switch {
-	case len(candidates) == 0, !isUpgrade && !has(risks, MayMigrate):
+	case len(candidates) == 0, !canMigrate && !has(risks, MayMigrate):
 	case i.NoBackup:
 		step.Services = nil
 		skip("of --no-backup")
-	case !isUpgrade:
+	case !canMigrate:
 		skip("it only goes back to earlier images; " + i.Words.Quote("backup", f.Now.Name) + " takes one")
 	default:
 		step, unprotected = withAdditional(f, i, candidates, required)
+		step.SkipsDumps = !isUpgrade
 	}
-	step.Took = f.timeOfBackups(step.Services)
+	if !step.SkipsDumps { // the last backup may have had one
+		step.Took = f.timeOfBackups(step.Services)
+	}
 	// A restore leaves the data without a backup as it is now.
-	if len(f.Saves) > 0 || isUpgrade || has(risks, MayMigrate, DataReplaced) {
+	if len(f.Saves) > 0 || canMigrate || has(risks, MayMigrate, DataReplaced) {
 		unprotected = append(unprotected, risksOfUnsaved(f, slices.Concat(step.Services, f.Saves))...)
 	}
 	return step, unprotected, nil

@@ -47,6 +47,8 @@ type Step struct {
 	Optional []string      // the Services whose failure is only warned of
 	Spares   []string      // the services that must keep running
 	Took     time.Duration // last time, or 0
+	// SkipsDumps says that a database is saved only as files where that is enough. Only another image may be unable to read those.
+	SkipsDumps bool
 }
 
 // An Action is the kind of a Step.

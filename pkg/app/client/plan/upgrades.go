@@ -21,6 +21,25 @@ func upgrades(f Facts, i Intent, wanted Service) bool {
 	return !slices.ContainsFunc(f.Now.Services, hadImage) && !isCutOff(f, wanted) && !goesBack(f, i, wanted)
 }
 
+// ChangedWithData names the wanted services that have data, and that get another image, command, variables or files.
+// Each of those changes can migrate the data.
+func (f Facts) ChangedWithData() (names []string) {
+	keepsData := func(s Service) bool { return len(s.WrittenData()) > 0 || s.Tasks().Backup != nil }
+	for _, wanted := range f.Wanted.Services {
+		now, exists := f.predecessorOf(wanted)
+		if exists && (keepsData(now) || keepsData(wanted)) && !now.RunsLike(wanted.Service) {
+			names = append(names, wanted.Name)
+		}
+	}
+	return names
+}
+
+// reconfigures reports whether a change can migrate data, even if it brings no new image. A restore keeps what it replaces.
+func reconfigures(f Facts) bool {
+	restores := slices.ContainsFunc(f.Arrivals, func(a Arrival) bool { return a.Origin != "" })
+	return !restores && len(f.ChangedWithData()) > 0
+}
+
 // isCutOff reports whether a service has no network, and mounts no data.
 func isCutOff(f Facts, wanted Service) bool {
 	sharesData := slices.ContainsFunc(f.Wanted.Services, func(other Service) bool { return wanted.SharedWith(other.Service) != "" })
@@ -75,16 +94,40 @@ func hasDataAtStake(f Facts, now Service) bool {
 	return slices.ContainsFunc(now.Data, func(place string) bool { return f.Wanted.uses(place, now.Nodes) || f.hasSuccessorFor(now, place) })
 }
 
-// keptServing names the services that run before, during and after the change, and its required backups.
+// keptServing names the services that somebody can use before, during and after the change, and its required backups.
 func keptServing(f Facts, required []string) (names []string) {
+	isDown := func(s Service) bool { return goesDown(f, s, required) }
+	isSiteDown := stopsSite(f, isDown)
 	for _, wanted := range f.Wanted.Services {
 		now, _ := f.Now.Find(wanted.Name)
-		if now.KeepsRunning() && wanted.KeepsRunning() && !goesDown(f, wanted, required) {
+		isUsed := !isSiteDown || len(f.needsFor(now.Name)) > 0 // by visitors, or by other applications
+		if now.KeepsRunning() && wanted.KeepsRunning() && !isDown(wanted) && isUsed {
 			names = append(names, wanted.Name)
 		}
 	}
 	return names
 }
+
+// stopsSite reports whether a change interrupts an application anyway: a service with data goes down, or all that take visitors do.
+func stopsSite(f Facts, isDown func(Service) bool) bool {
+	var fronts, down int
+	for _, s := range f.Wanted.Services {
+		if isDown(s) && len(s.WrittenData()) > 0 {
+			return true
+		}
+		if !s.KeepsRunning() || !s.takesVisitors() {
+			continue
+		}
+		fronts++
+		if isDown(s) {
+			down++
+		}
+	}
+	return fronts > 0 && down == fronts
+}
+
+// takesVisitors reports whether the service has a domain or a public port.
+func (s Service) takesVisitors() bool { return len(s.Routes()) > 0 || len(s.URLs) > 0 }
 
 // obstacleToBackup returns why a service gets no additional backup, or "". If only its last backup suggests that, the node decides.
 func obstacleToBackup(f Facts, i Intent, now Service, spared []string) (why string, isTried bool) {

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -101,7 +102,7 @@ func TestAnAdditionalBackupStopsNothingAndNamesWhatItLeavesOut(t *testing.T) {
 
 	replaced := Make(upgrade(database("1")).planning("n1", "db", project.Step{Downtime: true}), Intent{})
 	require.Equal(t, []string{"db"}, savedFirst(replaced), "the deploy stops it anyway")
-	require.Equal(t, []string{"web"}, replaced.Steps[0].Spares)
+	require.Empty(t, replaced.Steps[0].Spares)
 
 	migrates := Make(upgrade(database("1")).with(declining).with(func(f *Facts) { f.Wanted.Services[1].Once = true }).planning("n1", "web", project.Step{Irreversible: "it migrates"}), Intent{})
 	require.Equal(t, Step{Action: SaveFirst, Services: []string{"db"}}, migrates.Steps[0], "as in release 0.6.0")
@@ -109,4 +110,60 @@ func TestAnAdditionalBackupStopsNothingAndNamesWhatItLeavesOut(t *testing.T) {
 
 	asked := change(list(db), list(db)).with(last(LastBackup{HasStopped: true})).with(func(f *Facts) { f.IsRevision, f.Saves = false, []string{"db"} })
 	require.Equal(t, []Kind{Downtime}, kindsOf(Make(asked, Intent{})))
+}
+
+func TestAnyChangeOfAServiceWithDataIsBackedUp(t *testing.T) {
+	app := func(name, image string, pairs ...string) Service {
+		return service(name, image, pairs...).keeping(rows).inheriting(project.Backup{})
+	}
+	old, scripted := app("app", "1"), app("app", "1")
+	scripted.Files = []project.File{{Path: "project/migrations/2.sql"}}
+	configured := change(list(old), list(app("app", "1", "environment", `{"A": "1"}`)))
+	restored := func(f *Facts) { f.Arrivals = []Arrival{{Service: "app", Origin: "a snapshot"}} }
+	for name, test := range map[string]struct {
+		facts             Facts
+		isSaved, isDumped bool
+	}{
+		"an image":               {change(list(old), list(app("app", "2"))), true, true},
+		"a migration":            {configured.planning("n1", "app", project.Step{Irreversible: "it migrates"}), true, true},
+		"a variable":             {configured, true, false},
+		"a command":              {change(list(old), list(app("app", "1", "command", `["new"]`))), true, false},
+		"a mounted file":         {change(list(old), list(scripted)), true, false},
+		"a name and a command":   {change(list(old), list(app("next", "1", "command", `["new"]`))), true, false},
+		"only a name":            {change(list(old), list(app("next", "1"))), false, false},
+		"a label":                {change(list(old), list(app("app", "1", "labels", `{"a": "1"}`))), false, false},
+		"a stop":                 {change(list(old), list(old.stopped())), false, false},
+		"a restore's definition": {configured.with(restored), false, false},
+	} {
+		p := Make(test.facts, Intent{Verb: Deploy})
+		require.Equal(t, test.isSaved, len(savedFirst(p)) > 0, name)
+		require.Equal(t, test.isDumped, test.isSaved && !p.Steps[0].SkipsDumps, name)
+	}
+	require.Empty(t, Make(configured, Intent{Verb: Deploy}).Unconsented(Intent{Verb: Deploy}), "it needs no --yes")
+	require.Contains(t, textOf(Make(configured, Intent{Verb: Deploy, NoBackup: true})), "without a backup first, because of --no-backup")
+}
+
+func TestDataThatNeedsAStopIsSavedIfItsSiteStopsAnyway(t *testing.T) {
+	db := service("db", "1").keeping(rows).inheriting(project.Backup{Stops: true})
+	public := func(s Service) Service {
+		s.URLs = []string{"http://n1:8080"}
+		return s
+	}
+	files := func(image string) Service { return service("web", image).keeping(cache) }
+	web := func(image string) Service { return public(service("web", image)) }
+	admin, stops := public(service("admin", "1")), project.Step{Downtime: true}
+	for name, test := range map[string]struct {
+		facts   Facts
+		isSaved bool
+	}{
+		"a service with data stops":   {change(list(db, files("1")), list(db, files("2"))).planning("n1", "web", stops), true},
+		"its only front stops":        {change(list(db, web("1")), list(db, web("2"))).planning("n1", "web", stops), true},
+		"its front keeps serving":     {change(list(db, web("1")), list(db, web("2"))), false},
+		"another front keeps serving": {change(list(db, admin, web("1")), list(db, admin, web("2"))).planning("n1", "web", stops), false},
+	} {
+		p := Make(test.facts, Intent{Verb: Deploy})
+		require.Equal(t, test.isSaved, slices.Contains(savedFirst(p), "db"), name)
+		require.Equal(t, test.isSaved, slices.Contains(p.Risks, Risk{Kind: Downtime, Service: "db"}), name)
+		require.Equal(t, !test.isSaved, slices.Contains(kindsOf(p), BackupSkipped), name)
+	}
 }

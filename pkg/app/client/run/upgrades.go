@@ -43,7 +43,7 @@ func (r Runner) SaveFirst(ctx context.Context, c *facts.Change, step plan.Step) 
 
 // saveWithEitherSettings also tries the new backup settings, which may be what the change is to correct.
 func (r Runner) saveWithEitherSettings(ctx context.Context, c *facts.Change, step plan.Step) (backup, error) {
-	name, b := c.Now.Name, transfer.Backup{By: transfer.ByDeploy, Spares: step.Spares}
+	name, b := c.Now.Name, transfer.Backup{By: transfer.ByDeploy, Spares: step.Spares, SkipsDumps: step.SkipsDumps}
 	needed := slices.DeleteFunc(slices.Clone(step.Services), func(service string) bool { return slices.Contains(step.Optional, service) })
 	result, err := r.save(ctx, name, step.Services, b)
 	failure := cmp.Or(err, result.failureOf(step.Services))

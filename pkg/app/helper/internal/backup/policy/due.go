@@ -21,12 +21,19 @@ func IsDumpDue(earlier []transfer.Snapshot, now, next time.Time) bool {
 	if len(earlier) == 0 || !now.Truncate(day).Equal(next.Truncate(day)) {
 		return true
 	}
-	latest := earlier[len(earlier)-1]
-	hasProblem := latest.Tag(transfer.StateTag) != "" || latest.Trial() == transfer.Failed // which a backup without a dump would hide
-	if hasProblem || slices.Contains(latest.Tags, transfer.UsedDump) {
+	if DistrustsFiles(earlier) {
 		return true
 	}
 	return !slices.ContainsFunc(earlier, func(s transfer.Snapshot) bool { return s.HasDump() && now.Sub(s.Time).Abs() < MaxDumpAge })
+}
+
+// DistrustsFiles reports whether a service's latest snapshot has a problem that a backup without a dump would hide.
+func DistrustsFiles(earlier []transfer.Snapshot) bool {
+	if len(earlier) == 0 {
+		return false
+	}
+	latest := earlier[len(earlier)-1]
+	return latest.Tag(transfer.StateTag) != "" || latest.Trial() == transfer.Failed || slices.Contains(latest.Tags, transfer.UsedDump)
 }
 
 const defaultTrialInterval = 7 * 24 * time.Hour

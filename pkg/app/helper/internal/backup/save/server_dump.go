@@ -40,6 +40,9 @@ func (d takenDump) limit(tables int) int {
 }
 
 func (b *backup) isDumpDue(request transfer.Backup) bool {
+	if request.SkipsDumps {
+		return policy.DistrustsFiles(b.repo.Owner.Own(b.earlier))
+	}
 	schedule, err := cron.Parse(b.repo.Settings.When())
 	if request.By != transfer.BySchedule || err != nil {
 		return true

@@ -54,6 +54,10 @@ func TestWhenADumpIsDue(t *testing.T) {
 	for _, by := range []string{transfer.ByOperator, transfer.ByDeploy} {
 		require.True(t, b.isDumpDue(transfer.Backup{By: by}), by)
 	}
+	ofSettings := transfer.Backup{By: transfer.ByDeploy, SkipsDumps: true}
+	require.False(t, b.isDumpDue(ofSettings))
+	b.earlier[0].Tags = append(b.earlier[0].Tags, "trial=failed")
+	require.True(t, b.isDumpDue(ofSettings), "the files may be of no use")
 }
 
 func TestACopyThatFailsDoesNotCostTheOther(t *testing.T) {
