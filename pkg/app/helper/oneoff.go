@@ -14,6 +14,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/console/backend"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/observe"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/spec"
+	"github.com/corebox-os/corebox/pkg/model/entrance"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	discovery "github.com/corebox-os/corebox/pkg/model/service"
 )
@@ -34,6 +35,9 @@ func (n node) createOneOff(ctx context.Context, o backend.OneOff) error {
 		return err
 	}
 	defer unlock()
+	if err := entrance.CheckOpen(e.Local); err != nil {
+		return err
+	}
 	n.docker.In().SetIsTerminal(o.Terminal) // Compose checks that, and reads nothing
 	options := api.RunOptions{
 		Service: o.Service, Name: o.Name, Command: o.Command, Entrypoint: o.Entrypoint, User: o.User, Environment: o.Env, WorkingDir: o.Dir,

@@ -21,6 +21,8 @@ type Socket struct {
 	Received, Unsent     uint32
 	UID, Inode, PeerNode uint32
 	Path                 string // of a unix socket; an abstract one begins with "@"
+
+	cookie uint64 // the kernel's ID of an Internet socket
 }
 
 // The states that decide what a listing shows.
@@ -87,7 +89,7 @@ func InternetSockets(protocol, family int, states uint32) ([]Socket, error) {
 			Type: map[int]string{unix.IPPROTO_TCP: "tcp", unix.IPPROTO_UDP: "udp"}[protocol], State: int(h[1]),
 			IPv6: h[0] == unix.AF_INET6, OnlyIPv6: m.Attrs.Uint(netlink.INET_DIAG_SKV6ONLY) != 0,
 			Local: address(4, 8), Remote: address(6, 24), Interface: int(number(40)),
-			Received: number(56), Unsent: number(60), UID: number(64), Inode: number(68),
+			Received: number(56), Unsent: number(60), UID: number(64), Inode: number(68), cookie: binary.NativeEndian.Uint64(h[44:]),
 		})
 	}
 	return sockets, nil

@@ -8,6 +8,10 @@ import (
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/events"
 	"golang.org/x/sys/unix"
+
+	"github.com/corebox-os/corebox/pkg/base/clock"
+	"github.com/corebox-os/corebox/pkg/model/entrance"
+	group "github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // What a health check does if nothing else is said; Docker's.
@@ -71,16 +75,18 @@ func (e *Engine) check(ctx context.Context, c *Container, command []string) {
 		if early := time.Since(r.StartedAt) < h.StartPeriod; early && c.Health().Status == container.Starting {
 			every = either(h.StartInterval, min(every, checkEarly))
 		}
-		select {
-		case <-time.After(every - overdue):
-		case <-ctx.Done():
+		due := time.Now().Add(every - overdue)
+		result := e.probeEarly(ctx, c, command, due)
+		if result == nil && !clock.Sleep(ctx, time.Until(due)) {
 			return
 		}
 		began := time.Now()
 		if c.Record().Status == container.StatePaused || c.frozenSince(began) {
 			continue
 		}
-		result := e.probe(ctx, c, command, either(h.Timeout, checkTimeout))
+		if result == nil {
+			result = e.probe(ctx, c, command, either(h.Timeout, checkTimeout))
+		}
 		if ctx.Err() != nil {
 			return
 		}
@@ -105,6 +111,25 @@ func (e *Engine) check(ctx context.Context, c *Container, command []string) {
 			e.Events.Container(events.Action("health_status: "+string(now.Status)), &r, nil)
 		}
 	}
+}
+
+// probeEarly checks a container that is not healthy often while its application is closed, and once more after that, because the proxy
+// sends requests only to a healthy container. It returns the first check that passes before a time, or nil. Failures do not count.
+func (e *Engine) probeEarly(ctx context.Context, c *Container, command []string, until time.Time) *container.HealthcheckResult {
+	const interval = 500 * time.Millisecond
+	r := c.Record()
+	application := group.Local{Root: nodeRoot(), Group: r.Config.Labels[group.GroupLabel]}
+	isClosed := c.Health().Status != container.Healthy && entrance.IsClosed(application)
+	for isClosed && time.Until(until) > interval && clock.Sleep(ctx, interval) {
+		isClosed = entrance.IsClosed(application)
+		if c.Record().Status == container.StatePaused || c.frozenSince(time.Now()) {
+			continue
+		}
+		if result := e.probe(ctx, c, command, either(r.Config.Healthcheck.Timeout, checkTimeout)); result.ExitCode == 0 {
+			return result
+		}
+	}
+	return nil
 }
 
 func (c *Container) setHealth(h *container.Health) {

@@ -30,6 +30,8 @@ type limits struct {
 	isUnmarked bool         // the kernel has refused the marks of written
 	ports      egress.Ports // from which the rules were made
 	timer      *time.Timer  // nil until a container is confined
+
+	isEntranceDue bool // checkEntrances is going to run
 }
 
 func (l *limits) close() {
@@ -43,6 +45,9 @@ func (l *limits) close() {
 func (n *Networks) limitAhead(m *member, network string, s *api.EndpointSettings) error {
 	m.plugs[network] = s
 	defer delete(m.plugs, network)
+	if err := n.writeEntrance(m.limit.application); err != nil {
+		return err
+	}
 	return n.writeLimits(m)
 }
 

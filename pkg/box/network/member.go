@@ -11,6 +11,8 @@ import (
 
 	"github.com/containerd/errdefs"
 	api "github.com/moby/moby/api/types/network"
+
+	"github.com/corebox-os/corebox/pkg/model/rehearsal/confine"
 )
 
 // A member is a container that runs.
@@ -24,7 +26,8 @@ type member struct {
 	links     map[string]api.PortSet // see Link
 	outside   *outsider              // in place of plugs
 	tenure
-	limit limit
+	limit    limit
+	entrance confine.Entrance // that its network namespace has
 
 	namespace string
 	redirects redirects // the rules in it
@@ -207,6 +210,7 @@ func (n *Networks) Leave(id, namespace, what string) error {
 	}
 	n.updateRedirects()
 	n.tidyLimits()
+	n.tidyEntrance(m.limit.application)
 	return n.follow(m)
 }
 
@@ -223,6 +227,7 @@ func (n *Networks) End(id string) error {
 	n.bequeath(m)
 	n.renew(m)
 	delete(n.members, id)
+	n.tidyEntrance(m.limit.application) // BEFORE another container gets its address
 	n.updateRedirects()
 	if err := n.sync(id); err != nil { // the container is gone in any case
 		n.log.WithError(err).Error("cannot update container DNS")
@@ -239,7 +244,7 @@ func (n *Networks) End(id string) error {
 // Restore takes up a container again that runs since before the engine started.
 func (n *Networks) Restore(id, name string, plugs map[string]*api.EndpointSettings, ports api.PortMap) error {
 	n.mu.Lock()
-	m := &member{id: id, name: name, plugs: map[string]*api.EndpointSettings{}}
+	m := &member{id: id, name: name, plugs: map[string]*api.EndpointSettings{}, entrance: confine.Entrance{State: unknownEntrance}}
 	for _, s := range plugs {
 		if s != nil && n.all[s.NetworkID] != nil {
 			m.plugs[s.NetworkID] = s
@@ -266,6 +271,7 @@ func (n *Networks) Restored() error {
 	}
 	n.restored = true
 	n.restoreLeases()
+	n.tidyEntrances()
 	if err := n.syncAll(); err != nil {
 		n.log.WithError(err).Error("cannot restore container DNS and IPv6 port proxies")
 	}

@@ -87,6 +87,9 @@ func (d *daemon) serveRequests(ctx context.Context, listener net.Listener) {
 		remaining, err := d.settle(r.Context(), container)
 		respond(w, noded.Wait{Remaining: remaining}, err)
 	})
+	routes.HandleFunc("POST "+noded.DivertPath, func(w http.ResponseWriter, r *http.Request) {
+		respond(w, d.divert(r.FormValue("group")), nil)
+	})
 	var handlers sync.RWMutex
 	server := &http.Server{
 		ReadHeaderTimeout: 30 * time.Second,

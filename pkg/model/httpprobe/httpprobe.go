@@ -17,6 +17,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/model/entrance"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -68,7 +69,7 @@ func Check(ctx context.Context, address netip.AddrPort, route project.Route, pat
 }
 
 func get(ctx context.Context, address netip.AddrPort, head string, patience time.Duration) Response {
-	conn, err := (&net.Dialer{Timeout: Brief}).DialContext(ctx, "tcp", address.String())
+	conn, err := entrance.Dialer(Brief).DialContext(ctx, "tcp", address.String())
 	if err != nil {
 		return Response{Result: Unreachable}
 	}
@@ -136,7 +137,7 @@ func Visit(ctx context.Context, proxy string, route project.Route, authorization
 
 func shakesHands(ctx context.Context, address netip.AddrPort, host string) bool {
 	config := &tls.Config{ServerName: host, InsecureSkipVerify: true} // it sends nothing
-	conn, err := (&tls.Dialer{NetDialer: &net.Dialer{Timeout: Brief}, Config: config}).DialContext(ctx, "tcp", address.String())
+	conn, err := (&tls.Dialer{NetDialer: entrance.Dialer(Brief), Config: config}).DialContext(ctx, "tcp", address.String())
 	if err != nil {
 		failure, is := errors.AsType[*net.OpError](err)
 		return is && failure.Op == "remote error" // an alert

@@ -35,6 +35,7 @@ const (
 	RedundantPath = "/redundant" // returns a Scope
 	SettlePath    = "/settle"    // applies the holds; returns a Wait
 	StoppingPath  = "/stopping"  // ?container=ID; returns a Wait
+	DivertPath    = "/divert"    // ?group=NAME; returns a Wait
 )
 
 // The limits of noded's work on a request. A client waits somewhat longer.
@@ -134,6 +135,11 @@ type Wait struct {
 // Stopping withdraws the services of a container until its next start, and waits for their clients.
 func (c Client) Stopping(ctx context.Context, container string) error {
 	return c.withdraw(ctx, StoppingPath+"?container="+url.QueryEscape(container))
+}
+
+// Divert returns when the proxies have stopped sending requests to a group's containers. They try again after a few seconds.
+func (c Client) Divert(ctx context.Context, group string) error {
+	return c.withdraw(ctx, DivertPath+"?group="+url.QueryEscape(group))
 }
 
 func (c Client) withdraw(ctx context.Context, path string) error {

@@ -3,7 +3,6 @@ package workload
 import (
 	"context"
 	"fmt"
-	"net"
 	"net/http"
 	"net/netip"
 	"slices"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/box/hostport"
 	"github.com/corebox-os/corebox/pkg/model/condition"
+	"github.com/corebox-os/corebox/pkg/model/entrance"
 	"github.com/corebox-os/corebox/pkg/model/httpprobe"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -82,7 +82,7 @@ func checkRoute(ctx context.Context, c container.InspectResponse, route project.
 		if !address.IsValid() {
 			continue
 		}
-		conn, err := (&net.Dialer{Timeout: time.Second}).DialContext(ctx, "tcp", address.String())
+		conn, err := entrance.Dialer(time.Second).DialContext(ctx, "tcp", address.String())
 		if err != nil {
 			problem = fmt.Sprintf("does not accept connections on its port %d for https://%s", route.Port, route.Name())
 			continue

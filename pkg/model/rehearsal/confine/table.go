@@ -43,9 +43,8 @@ func (t table) fill(w writer) {
 
 // exceptions match the packets that stay in the rehearsal, or respond to a visitor.
 func (t table) exceptions() []match {
-	const reply = 1 // IP_CT_DIR_REPLY
 	all := []match{
-		equals(&expr.Ct{Key: expr.CtKeyDIRECTION, Register: register}, []byte{reply}),
+		isReply(),
 		equals(meta(expr.MetaKeyOIFGROUP), binaryutil.NativeEndian.PutUint32(Group)),
 		leavesThrough("lo"),
 		leavesThrough(tunnel.Interface),

@@ -20,6 +20,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/condition"
+	"github.com/corebox-os/corebox/pkg/model/entrance"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -94,6 +95,9 @@ func (s Server) serveSession(w http.ResponseWriter, r *http.Request, verb sessio
 	elsewhere := fmt.Errorf("%s/%s does not run here", one.group, one.service)
 	if !slices.ContainsFunc(a.Services, func(s project.Assigned) bool { return s.Name == one.service }) {
 		return http.StatusMisdirectedRequest, elsewhere
+	}
+	if err := entrance.CheckOpen(l); err != nil {
+		return http.StatusConflict, err
 	}
 	one.boxd, err = boxconn.Client(s.Root)
 	if err != nil {

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/corebox-os/corebox/pkg/model/entrance"
 )
 
 // tracked is somewhat longer than the kernel remembers a closed connection.
@@ -24,7 +26,7 @@ var sources struct {
 }
 
 func dial(ctx context.Context, network, address string) (net.Conn, error) {
-	conn, err := new(net.Dialer).DialContext(ctx, network, address)
+	conn, err := entrance.Dialer(0).DialContext(ctx, network, address)
 	if err != nil {
 		return nil, err
 	}

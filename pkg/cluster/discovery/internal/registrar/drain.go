@@ -16,10 +16,13 @@ import (
 type presence struct {
 	published bool
 	stopping  bool // its container is about to stop
+	diverted  bool // for a moment; see Divert
 }
 
 // isWithdrawn reports whether a service is to get no clients even while it is healthy.
-func (r *Registrar) isWithdrawn(m *monitor) bool { return m.stopping || r.hold.Covers(m.definition.ID) }
+func (r *Registrar) isWithdrawn(m *monitor) bool {
+	return m.stopping || m.diverted || r.hold.Covers(m.definition.ID)
+}
 
 // held reports whether a service stays out of the store even while it is healthy.
 func (r *Registrar) held(m *monitor) bool { return r.mayBeDrained || r.isWithdrawn(m) }
@@ -73,6 +76,22 @@ func (r *Registrar) Stopping(container string) {
 			r.publish(m)
 		}
 	}
+}
+
+// Divert holds the services of a container for some time.
+func (r *Registrar) Divert(container string, d time.Duration) {
+	set := func(isDiverted bool) {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		for _, m := range r.monitors {
+			if m.definition.Container.ID == container {
+				m.diverted = isDiverted
+				r.publish(m)
+			}
+		}
+	}
+	set(true)
+	time.AfterFunc(d, func() { set(false) })
 }
 
 // An Expectation says that a service has to be in the store, or must not be.

@@ -26,6 +26,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/tarcopy"
 	"github.com/corebox-os/corebox/pkg/base/archive"
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+	"github.com/corebox-os/corebox/pkg/model/entrance"
 )
 
 // An upload of `appctl cp` is FIRST received as a whole, so an interrupted upload changes nothing, and a slow upload holds no lock.
@@ -82,7 +83,7 @@ func (c *copying) receive(in io.Reader, s *spool) error {
 
 // store writes to all containers of the service on this node, as Compose does. It has project.TurnLock.
 func (c *copying) store(ctx context.Context, s *spool) error {
-	if c.op.Host().IsOnTrial() { // a revert would drop the container, or the restored data
+	if c.op.Host().IsOnTrial() || entrance.IsClosed(c.op.Local) { // a revert would drop the container, or the restored data
 		return operation.ErrOnTrial
 	}
 	if err := c.checkOwnership(ctx); err != nil {

@@ -23,6 +23,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/state"
 	"github.com/corebox-os/corebox/pkg/app/runs"
+	"github.com/corebox-os/corebox/pkg/model/entrance"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -121,10 +122,12 @@ func (t *Task) stopJob(ctx context.Context, name string, c container.InspectResp
 	return host.Stop(ctx, &state.Container{ID: c.ID, Name: name, Service: t.Service, Mounts: mounts})
 }
 
-// createJob waits until neither a turn nor a move is in the way.
+// createJob waits until no turn, upgrade or move is in the way.
 func (t *Task) createJob(ctx context.Context, name, lock string) error {
 	host := t.Host()
-	unlock, err := host.LockWhen(ctx, project.TurnLock, func() bool { return !slices.Contains(t.Local.Hold().Services, t.Service) && !host.IsOnTrial() })
+	unlock, err := host.LockWhen(ctx, project.TurnLock, func() bool {
+		return !slices.Contains(t.Local.Hold().Services, t.Service) && !host.IsOnTrial() && !entrance.IsClosed(t.Local)
+	})
 	if err != nil {
 		return err
 	}

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"net"
 	"net/netip"
 	"slices"
 	"strconv"
@@ -21,6 +20,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/state"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
+	"github.com/corebox-os/corebox/pkg/model/entrance"
 	"github.com/corebox-os/corebox/pkg/model/httpprobe"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	discovery "github.com/corebox-os/corebox/pkg/model/service"
@@ -78,7 +78,7 @@ func connects(address netip.Addr, port uint16) bool {
 	if !address.IsValid() {
 		return false
 	}
-	conn, err := net.DialTimeout("tcp", netip.AddrPortFrom(address, port).String(), time.Second)
+	conn, err := entrance.Dialer(time.Second).Dial("tcp", netip.AddrPortFrom(address, port).String())
 	return err == nil && conn.Close() == nil
 }
 
