@@ -108,6 +108,28 @@ func Used(project uint32, dir string) (int64, error) {
 	return int64(l.Bytes), err
 }
 
+// ProjectOf returns the project of what is created in a directory, which is 0 on a file system without projects.
+// A file of another project cannot be renamed or linked into that directory.
+func ProjectOf(dir string) uint32 {
+	f, err := os.Open(dir)
+	if err != nil {
+		return 0
+	}
+	defer f.Close()
+	var a attributes
+	_, _, errno := unix.Syscall(unix.SYS_IOCTL, f.Fd(), getAttributes, uintptr(unsafe.Pointer(&a)))
+	if errno != 0 || a.Flags&inherit == 0 {
+		return 0
+	}
+	return a.Project
+}
+
+// Transfer makes a regular file or a directory count for a project. The entries of a directory stay in theirs.
+func Transfer(path string, project uint32) error {
+	_, err := set(path, project)
+	return err
+}
+
 // number gives a folder, and what is in it already, the number of a project. Links and
 // devices take no blocks and keep theirs.
 func number(dir string, project uint32) error {

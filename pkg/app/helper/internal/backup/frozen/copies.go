@@ -140,7 +140,7 @@ func (v *View) Copy(ctx context.Context, c Choice, isLast bool) error {
 			continue
 		}
 		err := v.copyFile(ctx, n, buffer, zeros)
-		if isChange(err) && !isLast {
+		if IsChange(err) && !isLast {
 			v.takeAsCopied(n)
 			continue
 		}
@@ -269,7 +269,7 @@ func (v *View) read(n *node, buffer []byte, offset int64) error {
 		return err
 	}
 	err := v.readInPlace(n, buffer, offset)
-	if isChange(err) {
+	if IsChange(err) {
 		v.mu.Lock()
 		defer v.mu.Unlock()
 		if v.lost.files == nil {

@@ -1,12 +1,15 @@
 package frozen
 
 import (
+	"io"
 	"io/fs"
 	"os"
 	"slices"
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/treecopy"
 )
 
 // This file lets a caller look at the manifest, and add to it. All names are relative to the view's path.
@@ -81,4 +84,64 @@ func (v *View) Put(dir, base string, content []byte) error {
 	parent.children = append(slices.DeleteFunc(parent.children, func(c *node) bool { return c.name == base }), n)
 	slices.SortFunc(parent.children, byName)
 	return os.WriteFile(n.copy.path, content, 0o600)
+}
+
+// An Entry is one name in the manifest.
+type Entry struct {
+	Name string // "." for the top. It need not be UTF-8
+	treecopy.Inode
+	FileSystem, Number uint64 // the device and the number of its inode
+	Changed            int64  // in nanoseconds
+	Usage              int64
+	IsSettled          bool // see the package's comment
+	IsRewritten        bool // it was modified long after it was created
+	IsCopied           bool // the view has a copy of its content
+}
+
+// Entries returns the manifest, with each directory BEFORE its entries.
+func (v *View) Entries() (all []Entry) {
+	v.top.walk(func(n *node) bool {
+		e := Entry{
+			Name: n.path(), FileSystem: n.device, Number: n.inode, Changed: n.changed, Usage: n.usage,
+			IsSettled: n.isSettled, IsRewritten: n.isRewritten, IsCopied: n.copy != nil,
+		}
+		e.Inode = treecopy.Inode{Mode: n.mode, UID: n.uid, GID: n.gid, Size: n.size, Modified: n.modified}
+		if n.rare != nil {
+			packed := n.rare.device
+			e.Xattrs, e.Target, e.Device = n.rare.xattrs, n.rare.target, unix.Mkdev(packed>>8&0xfff, packed&0xff|packed>>12&^0xff)
+		}
+		all = append(all, e)
+		return true
+	})
+	return all
+}
+
+// Read passes on the content of a regular file as the view has it. If the file has changed since the scan, it fails
+// AFTER the read, with an error for which IsChange is true.
+func (v *View) Read(name string, read func(*io.SectionReader) error) error {
+	n := v.find(name)
+	if n == nil || !n.isRegular() {
+		return &fs.PathError{Op: "read", Path: name, Err: fs.ErrNotExist}
+	}
+	file, err := v.open(n)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = file.Close() }() // it was only read
+
+	_, _ = file.Seek(0, unix.SEEK_DATA) // see copyFile
+	if err := read(io.NewSectionReader(file, 0, n.size)); err != nil {
+		return err
+	}
+	if n.copy != nil {
+		return nil
+	}
+	return checkVersion(file, n)
+}
+
+func (v *View) open(n *node) (*os.File, error) {
+	if n.copy != nil {
+		return os.Open(n.copy.path)
+	}
+	return v.openInPlace(n)
 }

@@ -100,8 +100,8 @@ func versionOf(info *unix.Statx_t) version {
 
 var errChanged = errors.New("it has changed while it was read")
 
-// isChange reports whether an error comes from a change of the tree.
-func isChange(err error) bool {
+// IsChange reports whether an error comes from a change of the tree.
+func IsChange(err error) bool {
 	causes := []error{unix.ENOENT, unix.ENOTDIR, unix.ELOOP, unix.EINVAL, unix.ENODATA, errChanged}
 	return slices.ContainsFunc(causes, func(cause error) bool { return errors.Is(err, cause) })
 }
@@ -216,7 +216,10 @@ func (s scan) updateChildren(ctx context.Context, parent int, base string, n *no
 	if err := s.sync(fd, n.device); err != nil {
 		return err
 	}
-	names, err := dir.Readdirnames(-1)
+	names := []string{s.only}
+	if s.only == "" || n != s.top {
+		names, err = dir.Readdirnames(-1)
+	}
 	if err != nil {
 		return err
 	}
@@ -237,7 +240,7 @@ func (s scan) updateChildren(ctx context.Context, parent int, base string, n *no
 		}
 		isThere, err := s.update(ctx, fd, name, child)
 		switch _, isNamed := errors.AsType[*fs.PathError](err); {
-		case isChange(err) && !s.isLast:
+		case IsChange(err) && !s.isLast:
 		case err != nil && !isNamed:
 			return &fs.PathError{Op: "at", Path: path.Join(n.path(), name), Err: err}
 		case err != nil:

@@ -41,6 +41,7 @@ type View struct {
 	path        string
 	skips       func(name string, isDir bool) bool // may be nil
 	keeps       func(name string, isDir bool) bool // likewise
+	only        string                             // see Only
 	granularity time.Duration
 
 	dir           *os.File // at path, as of the last scan
@@ -106,6 +107,9 @@ func New(path string) *View {
 
 // LeaveOut makes the following scans drop the entries for which skips is true. Their names are relative to the path.
 func (v *View) LeaveOut(skips func(name string, isDir bool) bool) { v.skips = skips }
+
+// Only makes the following scans visit one entry of the directory, and no other.
+func (v *View) Only(base string) { v.only = base }
 
 // Keep makes the following scans and copies leave the entries for which keeps is true as they are in the view.
 // Such a file may have been copied while it changed.

@@ -82,8 +82,8 @@ func (o *Operation) Reopen(ctx context.Context) error {
 	return nil
 }
 
-// removeStaging is safe while the services run: no link leads it out of their mount point.
-func removeStaging(dir string) error {
+// RemoveStaging is safe while the services run: no link leads it out of their mount point.
+func RemoveStaging(dir string) error {
 	parent := filepath.Dir(dir)
 	if filepath.Base(parent) != treecopy.LostAndFound {
 		if err := frozen.Unmount(dir); err != nil {

@@ -203,7 +203,7 @@ func (o *Operation) CleanUp(ctx context.Context) error {
 		}
 	}
 	for _, dir := range journal.Staging {
-		if err := removeStaging(dir); err != nil {
+		if err := RemoveStaging(dir); err != nil {
 			return err
 		}
 	}

@@ -29,6 +29,8 @@ type Repository struct {
 	IsMisread  bool               // MisreadPassword is in use
 	OnStall    func(cause string) // if set, it hears why restic keeps trying, and "" when that is over
 	HasNoCache bool
+	// IsOfTurn leaves a container that outlives this process to the group's next operation, although Op is not exclusive.
+	IsOfTurn bool
 	// Census, if set, is asked when a lock is in the way.
 	Census func(context.Context) (restic.Census, error)
 }

@@ -101,7 +101,7 @@ func (r *Repository) container(one Run) client.ContainerCreateOptions {
 		config.Entrypoint = append(config.Entrypoint, "--cacert", name)
 	}
 	config.Labels = map[string]string{rehearsal.ExemptLabel: "restic"}
-	if r.Op.IsExclusive() {
+	if r.Op.IsExclusive() || r.IsOfTurn {
 		config.Labels[operation.Label] = r.Op.Local.Group
 	}
 	return client.ContainerCreateOptions{Config: config, HostConfig: host}

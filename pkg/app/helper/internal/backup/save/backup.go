@@ -223,6 +223,7 @@ func saveTogether(ctx context.Context, o *operation.Operation, all []*backup, re
 		copies.removeUnused(all[i:])
 		if !slices.ContainsFunc(all, (*backup).needsAttempt) { // or else all are repeated
 			b.step(ctx, func(ctx context.Context) error { return b.upload(ctx, request) })
+			b.step(ctx, b.leaveBaselines)
 		}
 		_ = os.RemoveAll(b.capture.dir) // for the space; the end of the operation reports it
 	}

@@ -1,0 +1,241 @@
+package savepoint
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/diskspace"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/frozen"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/locate"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/treecopy"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/spec"
+	"github.com/corebox-os/corebox/pkg/base/atomicfile"
+)
+
+// This file makes a savepoint, in one pass while the services run and one after they have stopped.
+
+const (
+	// largeFile is the size from which one file matters for the free space, and for the downtime.
+	largeFile   = 32 << 20
+	sqliteMagic = "SQLite format 3\x00"
+)
+
+// Prepare begins a new savepoint while the services run. The places may overlap, and need not exist. It changes no data.
+// Its error is diskspace.ErrNoSpace if the savepoint does not fit, or if a rollback of the busy files would not.
+func (s *Savepoint) Prepare(ctx context.Context, places []spec.Place) error {
+	if err := s.clear(); err != nil {
+		return err
+	}
+	if err := os.MkdirAll(s.path(""), 0o700); err != nil {
+		return err
+	}
+	m := manifest{Boot: s.boot}
+	for _, path := range outermost(places) {
+		m.Places = append(m.Places, place{Path: path, Source: loadSource(s.local, path)})
+	}
+	if err := s.pass(ctx, &m); err != nil {
+		return errors.Join(err, s.clear())
+	}
+	return atomicfile.SyncDir(s.local.Path())
+}
+
+// Seal completes the savepoint while NOTHING writes to its places. It needs no network. It must not be repeated once
+// the new version may have started.
+func (s *Savepoint) Seal(ctx context.Context) error {
+	var m manifest
+	if err := load(s.path(manifestFile), &m); err != nil {
+		return fmt.Errorf("cannot keep the data: %w", err)
+	}
+	m.IsSealed = true
+	return s.pass(ctx, &m)
+}
+
+// outermost leaves out a volume that does not exist yet, which has no path.
+func outermost(places []spec.Place) (paths []string) {
+	var all []string
+	for _, p := range places {
+		all = append(all, p.Path)
+	}
+	slices.Sort(all)
+	for _, path := range all {
+		if filepath.IsAbs(path) && !slices.ContainsFunc(paths, func(outer string) bool { return spec.IsBelow(outer, path) }) {
+			paths = append(paths, path)
+		}
+	}
+	return paths
+}
+
+// pass renews a manifest, and stores it AFTER its blocks.
+func (s *Savepoint) pass(ctx context.Context, m *manifest) error {
+	if m.Blocks == nil {
+		m.Blocks = map[sum]extent{}
+	}
+	blocks, err := openBlocks(s.path(blocksFile), m.Blocks)
+	if err != nil {
+		return err
+	}
+	defer blocks.close()
+	reserves := map[string]int64{}
+	for i := range m.Places {
+		p := &m.Places[i]
+		k := keeper{place: p, blocks: blocks, isInUse: !m.IsSealed}
+		err := diskspace.WhileItLasts(ctx, []string{s.path("")}, func(ctx context.Context) error {
+			return k.keep(ctx, loadBaseline(s.local, p.Path, p.Source))
+		})
+		if err != nil {
+			return fmt.Errorf("cannot keep what has changed in %s since its backup: %w", p.Path, err)
+		}
+		if k.reserve > 0 {
+			reserves[p.Path] = k.reserve
+		}
+	}
+	if err := diskspace.Require(reserves); err != nil {
+		return fmt.Errorf("a failed upgrade could not go back, which puts the earlier files beside the changed ones: %w", err)
+	}
+	if err := blocks.file.Sync(); err != nil {
+		return err
+	}
+	return store(s.path(manifestFile), m)
+}
+
+// A keeper makes one pass over one place.
+type keeper struct {
+	place   *place
+	blocks  *blockStore
+	isInUse bool
+
+	now     listing
+	summer  *summer
+	reserve int64 // see reserveFor
+}
+
+func (k *keeper) keep(ctx context.Context, base baseline) (err error) {
+	if k.place.Key == (key{}) {
+		k.place.Key = base.Key
+	}
+	if k.place.Key == (key{}) {
+		k.place.Key = newKey()
+	}
+	k.summer, err = newSummer(k.place.Key)
+	if err != nil {
+		return err
+	}
+	k.now, err = scan(ctx, k.place.Path, k.isInUse)
+	if err != nil {
+		return err
+	}
+	defer k.now.close()
+	if err := checkRenamable(k.place.Path, k.now.files); err != nil {
+		return err
+	}
+	saved := byName(base.Files)
+	unread := inherit(k.now.files, byName(k.place.Files), saved)
+	if err := k.checkSpace(unread, saved); err != nil {
+		return err
+	}
+	for _, f := range unread {
+		err := k.keepBlocks(ctx, f, saved[f.Name])
+		if frozen.IsChange(err) && k.isInUse { // the blocks stay, so that the last pass has less to write
+			f.IsSettled = false
+			continue
+		}
+		if err != nil {
+			return fmt.Errorf("cannot read %q: %w", f.Name, err)
+		}
+	}
+	k.place.Files = k.now.files
+	if k.isInUse {
+		k.reserve = reserveFor(k.now)
+	}
+	return nil
+}
+
+// inherit completes the files that are unchanged since the pass before, or since the baseline. It returns the other
+// regular files, which have to be read.
+func inherit(files []file, before, saved map[string]*file) (unread []*file) {
+	for i := range files {
+		f := &files[i]
+		switch had := before[f.Name]; {
+		case !f.isRegular() || f.First != "":
+		case had.isUnchangedIn(f) && had.First == "":
+			f.Sums, f.IsSettled, f.IsBusy = had.Sums, true, had.IsBusy
+		case saved[f.Name].isUnchangedIn(f):
+			f.Sums, f.IsSettled = saved[f.Name].Sums, true
+		default:
+			unread = append(unread, f)
+		}
+	}
+	return unread
+}
+
+// checkSpace refuses at once if the files that are kept whole do not fit.
+func (k *keeper) checkSpace(unread []*file, saved map[string]*file) error {
+	var bytes int64
+	for _, f := range unread {
+		if had := saved[f.Name]; had == nil || !had.hasSums() {
+			bytes += f.Usage
+		}
+	}
+	if !k.isInUse || bytes < largeFile { // the last pass may find most of their blocks in the store
+		return nil
+	}
+	return diskspace.Require(map[string]int64{filepath.Dir(k.blocks.file.Name()): bytes})
+}
+
+// keepBlocks stores each block of a file that the snapshot does not have at the same offset. saved may be nil.
+func (k *keeper) keepBlocks(ctx context.Context, f, saved *file) (err error) {
+	f.Sums, err = k.summer.sumsOf(ctx, k.now, f.Name, func(number int, block []byte, its sum) error {
+		if saved != nil && number < len(saved.Sums) && saved.Sums[number] == its {
+			return nil
+		}
+		f.IsBusy = saved != nil
+		return k.blocks.add(block, its)
+	})
+	return err
+}
+
+// checkRenamable refuses a place with a part that a rollback could not rename.
+func checkRenamable(path string, files []file) error {
+	for _, f := range files {
+		name := filepath.Join(path, f.Name)
+		mayBeMounted := f.isDir() != (f.Name == top) // an inner directory, or a single file
+		if f.FileSystem != files[0].FileSystem || mayBeMounted && treecopy.IsMountPoint(name) {
+			return fmt.Errorf("%s is a mount point, whose files could not be put back; mount that elsewhere on the node", name)
+		}
+	}
+	info, err := os.Lstat(locate.RoomFor(path))
+	if err == nil && !info.IsDir() {
+		return fmt.Errorf("%s is no directory; remove it", locate.RoomFor(path))
+	}
+	return nil
+}
+
+// reserveFor returns the space that a rollback is likely to need: for the files that the application has just written
+// to, and for the largest other file of a database.
+func reserveFor(l listing) int64 {
+	var busy, largest int64
+	for _, f := range l.files {
+		switch {
+		case f.IsBusy:
+			busy += f.Usage
+		case !f.isRegular() || f.Usage < max(largest, largeFile):
+		case f.IsRewritten || isSQLite(l, f.Name):
+			largest = f.Usage
+		}
+	}
+	return busy + largest
+}
+
+func isSQLite(l listing, name string) bool {
+	header := make([]byte, len(sqliteMagic))
+	_ = l.read(name, func(content *io.SectionReader) error { // a change meanwhile does not matter
+		_, err := io.ReadFull(content, header)
+		return err
+	})
+	return string(header) == sqliteMagic
+}
