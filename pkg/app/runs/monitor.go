@@ -13,9 +13,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
-// restartDelay keeps a run that cannot begin from being started at every look.
-const restartDelay = 30 * time.Second
-
 // A Monitor finds the failed, missed and overdue runs that a node is responsible for. It is also the timer of the
 // backups that services inherit, because no revision has such backups.
 type Monitor struct {
@@ -23,12 +20,15 @@ type Monitor struct {
 	Store clientv3.KV
 	// Start runs the backups of a group that are due.
 	Start func(group string)
+	// HasProcess reports whether a group's ScheduleLock is locked.
+	HasProcess func(group string) bool
 
 	setting  *project.ClusterBackup
 	revision int64               // of the setting
 	groups   map[string]assigned // by name
 	watched  map[Task]watched
-	started  map[string]time.Time // by group
+	queue    queue
+	hasQueue bool
 }
 
 // assigned has the schedules of a group's services, which change only with its key.
@@ -43,7 +43,11 @@ type watched struct {
 	since    time.Time
 	record   Record // as it was last read, so that a run gets overdue without a quorum too
 	wasRead  bool
+	revision int64 // of the store at that time
 }
+
+// HasQueue reports whether the last call of Findings has left backups waiting. The next call should then come soon.
+func (m *Monitor) HasQueue() bool { return m.hasQueue }
 
 // Findings returns the findings about the node's schedules. On a node without schedules, and without data, it does not use the store.
 func (m *Monitor) Findings(ctx context.Context, now time.Time) (findings []finding.Finding) {
@@ -51,26 +55,38 @@ func (m *Monitor) Findings(ctx context.Context, now time.Time) (findings []findi
 	defer cancel()
 	all := map[Task]watched{}
 	assigned, isFresh, candidates := m.assigned(ctx), map[Task]bool{}, map[string][]Candidate{}
+	var revision int64 // of the store, once a quorum has told it
 	for task, tasks := range assigned {
 		w := m.watched[task]
 		if w.schedule != tasks.When() {
 			w.schedule, w.since = tasks.When(), now
 		}
-		record, err := task.Read(ctx, m.Store)
-		if err == nil {
-			w.record, w.wasRead = record, true
+		isFresh[task] = revision != 0 && w.revision == revision // nothing was written since the last look
+		if !isFresh[task] {
+			record, readAt, err := task.read(ctx, m.Store)
+			if err == nil {
+				w.record, w.wasRead, w.revision = record, true, readAt
+				revision, isFresh[task] = readAt, true
+			}
 		}
-		all[task], isFresh[task] = w, err == nil
+		all[task] = w
 		if tasks.MayBeHourly() {
 			candidates[task.Group] = append(candidates[task.Group], Candidate{Service: task.Service, Backup: *tasks.Backup, Record: w.record})
 		}
 	}
+	demands := map[string]demand{}
 	for task, tasks := range assigned {
 		w := all[task]
 		w.record = w.record.Paced(tasks.MayBeHourly() && WhyDaily(candidates[task.Group]) == "")
-		if isFresh[task] && tasks.Backup != nil && tasks.Backup.IsInherited {
-			m.startIfDue(task.Group, w, now)
+		all[task] = w
+		if isFresh[task] && isInherited(tasks) {
+			demands[task.Group] = demands[task.Group].with(w.record, w.schedule, now)
 		}
+	}
+	m.startNext(demands, now)
+	for task, tasks := range assigned {
+		w := all[task]
+		w.record.isQueued = isInherited(tasks) && m.queue.excuses(task.Group, now)
 		f := finding.Finding{Kind: finding.Kind(tasks.Kind())}
 		f.Subject = finding.Subject{Application: task.Group, Service: task.Service, Name: task.Group + "/" + task.Service}
 		f = w.judge(f, now)
@@ -98,18 +114,22 @@ func (w watched) judge(f finding.Finding, now time.Time) finding.Finding {
 	return f
 }
 
-// startIfDue also starts a run that only records a new schedule, or finds that the last run was interrupted.
-func (m *Monitor) startIfDue(group string, w watched, now time.Time) {
-	_, isDue := w.record.BeginBackup(w.schedule, now)
-	since, isNew := now.Sub(m.started[group]).Abs(), !w.record.follows(w.schedule, now)
-	if since < restartDelay || !isDue && !isNew && (!w.record.Running || since < RetryDelay) {
-		return
+func isInherited(t project.Tasks) bool { return t.Backup != nil && t.Backup.IsInherited }
+
+// startNext also starts a run that only records a new schedule, or finds that the last run was interrupted.
+func (m *Monitor) startNext(demands map[string]demand, now time.Time) {
+	for group, d := range demands {
+		d.hasProcess = d != demand{} && m.HasProcess(group)
+		demands[group] = d
 	}
-	if m.started == nil {
-		m.started = map[string]time.Time{}
+	if m.queue == nil {
+		m.queue = queue{}
 	}
-	m.started[group] = now
-	m.Start(group)
+	var group string
+	group, m.hasQueue = m.queue.next(demands, now)
+	if group != "" {
+		m.Start(group)
+	}
 }
 
 // assigned leaves out the jobs whose locks other nodes have.

@@ -71,7 +71,7 @@ func TestWhichApplicationsAreHourly(t *testing.T) {
 		db := web
 		db.Cost, db.Saved = c.cost, c.saved
 		starts := 0
-		m := Monitor{Root: newShop(t, c.options), Store: hourlyStore{records: map[string]Record{"web": web, "db": db}}, Start: func(string) { starts++ }}
+		m := Monitor{Root: newShop(t, c.options), Store: hourlyStore{records: map[string]Record{"web": web, "db": db}}, Start: func(string) { starts++ }, HasProcess: noProcess}
 		require.Empty(t, m.Findings(t.Context(), at(1, 59)), name)
 		require.Zero(t, starts, name)
 		require.Empty(t, m.Findings(t.Context(), at(2, 30)), name)
@@ -81,6 +81,7 @@ func TestWhichApplicationsAreHourly(t *testing.T) {
 		if c.options.Stops && c.isHourly {
 			require.Len(t, overdue, 1, "%s: only web is hourly", name)
 		}
+		m.Findings(t.Context(), at(24, 0))
 		require.Len(t, m.Findings(t.Context(), at(24, 3)), 2, name)
 	}
 }
@@ -88,7 +89,7 @@ func TestWhichApplicationsAreHourly(t *testing.T) {
 func TestAnHourlyFailureIsAProblemOnceItsRetryHasFailed(t *testing.T) {
 	good := Record{Schedule: "daily", Began: at(2, 0), Succeeded: at(1, 1)}
 	failed := good.End("refused", at(2, 1))
-	m := Monitor{Root: newShop(t, project.BackupOptions{}), Store: hourlyStore{records: map[string]Record{"web": good, "db": failed}}, Start: func(string) {}}
+	m := Monitor{Root: newShop(t, project.BackupOptions{}), Store: hourlyStore{records: map[string]Record{"web": good, "db": failed}}, Start: func(string) {}, HasProcess: noProcess}
 	require.Equal(t, finding.Pending, m.Findings(t.Context(), at(2, 2))[0].Severity)
 	require.Equal(t, finding.Problem, m.Findings(t.Context(), at(2, 32))[0].Severity)
 	require.False(t, failed.awaitsRetry(at(2, 2)), "a daily one is at once")

@@ -48,6 +48,7 @@ type Record struct {
 	GaveWay time.Time `json:"gaveWay,omitzero"`
 
 	isHourly bool // see Paced
+	isQueued bool // its next run waits for other groups
 
 	// Release 0.7.0 has recorded none of the rest.
 
@@ -205,6 +206,7 @@ func (r Record) Problem(schedule string, since, now time.Time) string {
 		return "the last run has failed: " + r.Failure
 	case r.Running && r.Stall != "":
 		return fmt.Sprintf("the run of %s cannot use the repository, and keeps trying: %.*s", Format(r.Began), maxFailure, r.Stall)
+	case r.isQueued:
 	case !r.follows(schedule, now) && now.Sub(since) > grace:
 		return "its timer has not run"
 	case !r.follows(schedule, now):

@@ -14,7 +14,11 @@ import (
 	"github.com/corebox-os/corebox/pkg/model/rehearsal"
 )
 
-const dataInterval = 2 * time.Second
+const (
+	dataInterval = 2 * time.Second
+	// queueInterval is how soon a waiting backup follows the one before it.
+	queueInterval = time.Second
+)
 
 // runData starts the services again that a move or a restore has left stopped.
 func runData(ctx context.Context, env *Env) error {
@@ -44,12 +48,21 @@ func runSchedules(ctx context.Context, env *Env) error {
 	defer backups.Wait()
 	monitor := runs.Monitor{Root: string(env.Root), Store: env.Store}
 	monitor.Start = func(group string) {
-		// It fails while the last run goes on. The monitor reports a run that does not happen.
+		// The monitor reports a run that does not happen.
 		backups.Go(func() { _ = project.RunInherited(ctx, project.Local{Root: monitor.Root, Group: group}, os.Stderr) })
+	}
+	monitor.HasProcess = func(group string) bool {
+		return follower.IsLocked(project.Local{Root: monitor.Root, Group: group}, runs.ScheduleLock)
+	}
+	pause := func() time.Duration {
+		if monitor.HasQueue() {
+			return queueInterval
+		}
+		return workloadInterval
 	}
 	report := env.reporter()
 	report(notYetSeen("jobs and backups", finding.Job, finding.Backup))
-	for isAlive := true; isAlive; isAlive = cadence.Wait(ctx, workloadInterval) {
+	for isAlive := true; isAlive; isAlive = cadence.Wait(ctx, pause()) {
 		if rehearsal.IsOn(monitor.Root) { // nothing is due
 			report()
 			continue

@@ -80,6 +80,12 @@ func settleMove(ctx context.Context, l project.Local, h project.Hold, store clie
 	return ifUnlocked(l.Path(project.TurnLock), func() error { return l.SetHold(project.Hold{Services: rest, Move: h.Move}) })
 }
 
+// IsLocked reports whether a process has locked a file in a group's directory.
+func IsLocked(l project.Local, name string) bool {
+	wasFree, err := ifUnlocked(l.Path(name), func() error { return nil })
+	return !wasFree && err == nil
+}
+
 // ifUnlocked calls use with a file locked, unless another process has the lock.
 func ifUnlocked(name string, use func() error) (called bool, err error) {
 	file, err := os.OpenFile(name, os.O_CREATE|os.O_RDONLY, 0o600)

@@ -16,9 +16,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
-// scheduleLock is locked from the claim of a group's backups to their record. Take it BEFORE project.DataLock.
-const scheduleLock = "schedule.lock"
-
 // stopPatience is how long a backup that was stopped may take to end, beyond the grace periods of its services.
 const stopPatience = 5 * time.Minute
 
@@ -29,7 +26,7 @@ func RunInherited(ctx context.Context, n operation.Node, group string) error {
 
 // RunDue runs ALL the group's backups that are due on the node, so that they have their services at one point.
 func RunDue(ctx context.Context, t *schedule.Task) error {
-	unlock, err := t.Host().Lock(ctx, scheduleLock)
+	unlock, err := t.Host().Lock(ctx, runs.ScheduleLock)
 	if err != nil {
 		return err
 	}
@@ -50,12 +47,9 @@ func RunDue(ctx context.Context, t *schedule.Task) error {
 
 // runRound returns false if some backups have given way, and are due again.
 func runRound(ctx context.Context, t *schedule.Task, a project.Assignment) (isDone bool) {
-	due, isInherited := claimDue(ctx, t, a)
+	due := claimDue(ctx, t, a)
 	if len(due) == 0 {
 		return true
-	}
-	if isInherited {
-		defer t.AwaitOtherGroups(ctx)()
 	}
 	isDone = true
 	for _, b := range backUpInTime(ctx, t, due) {
@@ -71,8 +65,7 @@ func runRound(ctx context.Context, t *schedule.Task, a project.Assignment) (isDo
 	return isDone || ctx.Err() != nil
 }
 
-// claimDue also reports whether any of the backups is the cluster's.
-func claimDue(ctx context.Context, t *schedule.Task, a project.Assignment) (due []*backup, isInherited bool) {
+func claimDue(ctx context.Context, t *schedule.Task, a project.Assignment) (due []*backup) {
 	var others []*schedule.Task
 	var services []project.Service
 	for _, assigned := range a.Services {
@@ -86,10 +79,9 @@ func claimDue(ctx context.Context, t *schedule.Task, a project.Assignment) (due 
 		other.IsHourly = isCheap && tasks.MayBeHourly()
 		if tasks.When() != "" && other.Claim(ctx, tasks) && !other.EndsIfUnneeded(ctx, s) {
 			due = append(due, &backup{task: other, isHourly: other.IsHourly, limit: limitOf(tasks, time.Now()), grace: s.StopGrace()})
-			isInherited = isInherited || tasks.Backup.IsInherited
 		}
 	}
-	return due, isInherited
+	return due
 }
 
 // A limit ends a backup that hangs, which would keep every later backup, move and restore of the group waiting.

@@ -3,7 +3,6 @@ package schedule
 import (
 	"context"
 	"fmt"
-	"path/filepath"
 	"slices"
 	"time"
 
@@ -11,33 +10,19 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/operation"
-	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/engine"
 	"github.com/corebox-os/corebox/pkg/app/runs"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
-// The cluster's backups are all due at once. This file has them take turns.
+// The cluster's backups are all due at once. This file has the nodes of a group take turns.
 
 const (
-	// groupPatience is how long a scheduled backup waits for the backups of the node's other groups, any of which may hang.
-	groupPatience = 2 * time.Hour
 	// queueTTL is how many seconds a node that has died keeps its place in the queue of a repository.
 	queueTTL = 30
 	// awaitedEntry is the value of a place in that queue whose backup somebody waits for.
 	awaitedEntry = `{"awaited":true}`
 )
-
-// AwaitOtherGroups spares the memory and the disk of a small node. The caller calls the result in the end.
-func (t *Task) AwaitOtherGroups(ctx context.Context) (done func()) {
-	ctx, cancel := context.WithTimeout(ctx, groupPatience)
-	defer cancel()
-	unlock, err := engine.LockFile(ctx, filepath.Join(t.Node.Root, project.RunDir, "backups", "lock"))
-	if err != nil { // then it runs beside them
-		return func() {}
-	}
-	return unlock
-}
 
 // AwaitOtherNodes returns when no other node backs up to the group's repository. restic's own locks do not cover the
 // creation of a repository, nor a check that another node's prune would fail. The caller calls leave in the end.
