@@ -109,7 +109,7 @@ func catchUp(s store) ([]figure, error) {
 				return nil, err
 			}
 			return []figure{
-				{"took, s", "<= 1", took.Seconds()},
+				{"took, s", "<= 0.9", took.Seconds()},
 				{"sender's anonymous peak, MiB", "<= 0.75", sending},
 				{"receiver's anonymous peak, MiB", "<= 0.75", receiving},
 				{"a put meanwhile, p99, ms", "", milliseconds(puts.At(0.99))},
