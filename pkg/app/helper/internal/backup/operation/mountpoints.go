@@ -35,8 +35,8 @@ func (o *Operation) Vacate(ctx context.Context, places []spec.Place) error {
 	}
 	wasRunning := false
 	err := o.InTurn(ctx, func() error {
-		if o.Host().IsOnTrial() { // which would take the stop for a failure
-			return ErrOnTrial
+		if err := o.CheckCalm(); err != nil { // which would take the stop for a failure
+			return err
 		}
 		a, services, err := o.Assigned()
 		if err != nil {

@@ -26,6 +26,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/observe"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/model/entrance"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -260,6 +261,20 @@ func (o *Operation) CarryOut(ctx context.Context, parts []project.Service, makeP
 // ErrOnTrial makes InTurn wait for the end of the group's trial, which is bounded.
 var ErrOnTrial = errors.New("the group is being changed")
 
+// errClosed makes InTurn wait only briefly, because an upgrade that cannot go back stays closed.
+var errClosed = errors.New("an upgrade of the group has not ended")
+
+// CheckCalm fails while the data may have writes that will be undone. It is for the work of InTurn.
+func (o *Operation) CheckCalm() error {
+	switch {
+	case o.Host().IsOnTrial():
+		return ErrOnTrial
+	case entrance.IsClosed(o.Local):
+		return errClosed
+	}
+	return nil
+}
+
 // InTurn does some work with project.TurnLock, and tries again while a job or a migration is in its way.
 func (o *Operation) InTurn(ctx context.Context, work func() error) error {
 	host, began := o.Host(), time.Now()
@@ -272,7 +287,9 @@ func (o *Operation) InTurn(ctx context.Context, work func() error) error {
 		err = work()
 		o.hasTurn.Store(false)
 		unlock()
-		mayWait := IsBusy(err) && time.Since(began) < jobPatience || errors.Is(err, ErrOnTrial)
+		awaitsJob := IsBusy(err) && time.Since(began) < jobPatience
+		awaitsOpening := errors.Is(err, errClosed) && time.Since(began) < releaseTimeout
+		mayWait := awaitsJob || awaitsOpening || errors.Is(err, ErrOnTrial)
 		if !mayWait || ctx.Err() != nil {
 			return err
 		}

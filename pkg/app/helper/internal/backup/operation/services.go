@@ -28,8 +28,8 @@ const StartPatience = 2 * time.Minute
 // AwaitCalm returns the assignment at a time when neither a trial nor a migration changes the data.
 func (o *Operation) AwaitCalm(ctx context.Context) (a project.Assignment, err error) {
 	err = o.InTurn(ctx, func() error {
-		if o.Host().IsOnTrial() {
-			return ErrOnTrial
+		if err := o.CheckCalm(); err != nil {
+			return err
 		}
 		facts, err := o.Look(ctx)
 		if err != nil {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/engine"
+	"github.com/corebox-os/corebox/pkg/model/entrance"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -45,6 +46,8 @@ func (o *Operation) Waiter(ctx context.Context, isScheduled bool) GaveWay {
 		return ""
 	case staysLocked(ctx, host, waitLock):
 		return "another command"
+	case entrance.IsClosed(o.Local): // a live backup would save what may yet be undone
+		return "an upgrade"
 	case o.hasTurn.Load() && host.IsOnTrial():
 		return "a deploy"
 	}

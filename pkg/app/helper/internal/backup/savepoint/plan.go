@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"path"
 	"slices"
+
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/state"
 )
 
 // This file decides what a rollback does to the names of a place. It does no I/O.
@@ -12,10 +14,23 @@ import (
 type change struct {
 	// Leaving go to the leftover, each with all that is below it.
 	Leaving []string
-	// Arriving has each directory BEFORE its entries.
+	// Arriving has all directories FIRST, each before those below it.
 	Arriving []arrival
 	// Finishing get their attributes.
 	Finishing []file
+}
+
+// hasWork is false for a phase that changes nothing on the disk.
+func (c change) hasWork(p phase) bool {
+	switch p {
+	case preparing:
+		return len(c.Arriving) > 0
+	case linking:
+		return slices.ContainsFunc(c.Arriving, func(a arrival) bool { return a.Present != "" })
+	case leaving:
+		return len(c.Leaving) > 0
+	}
+	return len(c.Finishing) > 0
 }
 
 // An arrival is an inode that lacks some of its names.
@@ -37,7 +52,8 @@ func planChange(earlier, present []file, intact map[string]string) (c change) {
 		stays[top] = true
 	}
 	arrivals := map[string]int{}
-	for _, f := range earlier {
+	dirs, others := state.Without(earlier, func(f file) bool { return !f.isDir() }), state.Without(earlier, func(f file) bool { return f.isDir() })
+	for _, f := range slices.Concat(dirs, others) {
 		there, first := now[f.Name], f.firstName()
 		isSameDir := there != nil && there.isDir() && f.isDir()
 		isSameFile := there != nil && !f.isDir() && there.firstName() == intact[first]

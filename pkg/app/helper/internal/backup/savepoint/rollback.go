@@ -119,6 +119,9 @@ func (s *Savepoint) stageAll(ctx context.Context, j *journal) error {
 // advance carries out the journal's phase, and stores the next.
 func (s *Savepoint) advance(j *journal) error {
 	for _, r := range j.Places {
+		if !r.Change.hasWork(j.Phase) {
+			continue
+		}
 		if err := r.carryOut(j.Phase, s.failpoint); err != nil {
 			return fmt.Errorf("cannot put back the data of %s: %w", r.Path, err)
 		}
@@ -137,7 +140,10 @@ func (r rollback) makeStaging() error {
 	if observe.RealPath(r.Staging) != r.Staging { // the failed version may have made such a link
 		return fmt.Errorf("%s leads through a symbolic link; remove that", filepath.Dir(r.Staging))
 	}
-	return os.MkdirAll(r.Staging, 0o700)
+	if err := os.MkdirAll(r.Staging, 0o700); err != nil {
+		return err
+	}
+	return atomicfile.SyncDir(filepath.Dir(r.Staging)) // each phase expects it
 }
 
 // removeStaging is safe while the services run: no link leads it out of their mount point.
