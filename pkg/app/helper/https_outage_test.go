@@ -82,6 +82,6 @@ secrets: {api-key: {external: true}}`)
 	second.await("waiting: running", "appctl status -p waiting")
 	w.says("nodectl drain " + first.Name)
 	for _, proxy := range w.proxies {
-		w.await(" 502", "curl -ski --resolve shop.test:443:"+proxy.Address.String()+" https://shop.test")
+		w.await(" 503", "curl -ski --resolve shop.test:443:"+proxy.Address.String()+" https://shop.test")
 	}
 }

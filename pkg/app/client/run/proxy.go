@@ -23,6 +23,7 @@ func (j job) startProxy(ctx context.Context, nodes []string) error {
 	}
 	switch {
 	case err == nil:
+		j.correctProxyNodes(nodes)
 		return nil
 	case len(j.Requests) > 0:
 		return fmt.Errorf("%s is restored, but the proxy for HTTPS cannot start: %w", j.name, err)
@@ -30,6 +31,25 @@ func (j job) startProxy(ctx context.Context, nodes []string) error {
 		return fmt.Errorf("%s has given up its ports, but the proxy for HTTPS cannot start; %s goes back: %w", j.name, j.groups().Words.Quote("rollback", j.name), err)
 	}
 	return fmt.Errorf("%s was left as it is, because the proxy for HTTPS cannot start: %w", j.name, err)
+}
+
+// correctProxyNodes is for a proxy that another command has started on other nodes than this plan has named.
+func (j job) correctProxyNodes(planned []string) {
+	d := j.Project.Draft
+	if len(d.Routes) == 0 || slices.Equal(j.groups().ProxyNodes(d), planned) {
+		return
+	}
+	var hosts, places []string
+	for _, route := range d.Routes {
+		hosts = append(hosts, route.Host)
+	}
+	for _, node := range j.groups().ProxyNodes(d) {
+		places = append(places, fmt.Sprintf("%s (%s)", node, j.groups().Nodes[node].Address))
+	}
+	for _, host := range slices.Compact(slices.Sorted(slices.Values(hosts))) {
+		const format = "%s has to lead to the ports 80 and 443 of %s, not of %s, because another deploy has started the proxy first"
+		j.warnf(format, host, strings.Join(places, ", "), strings.Join(planned, ", "))
+	}
 }
 
 // stopProxy leaves it running if a domain still needs it.

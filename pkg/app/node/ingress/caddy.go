@@ -3,6 +3,7 @@ package ingress
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -20,6 +21,8 @@ import (
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
+var errNoStallLimits = errors.New("this release of Caddy has no limits for clients that stall")
+
 func notRunning() error {
 	return finding.Finding{Cause: "the proxy does not run", Remedy: finding.See(finding.Appctl("status", project.ProxyGroup))}
 }
@@ -33,6 +36,7 @@ type caddy struct {
 	loaded     []byte
 	mustReload bool // even with the same config
 	saved      []byte
+	isEarly    bool // it has refused stallLimits
 }
 
 func (c *caddy) socketTime() time.Time { return modified(c.runDir + "/" + project.ProxySocket) }
@@ -40,26 +44,46 @@ func (c *caddy) socketTime() time.Time { return modified(c.runDir + "/" + projec
 func (c *caddy) hasRestarted() bool { return !c.socketTime().Equal(c.started) }
 
 // configure loads a config, unless this run of Caddy has it.
-func (c *caddy) configure(ctx context.Context, root local.Root, config []byte, members []member) error {
+func (c *caddy) configure(ctx context.Context, root local.Root, config func(limits object) []byte, members []member) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	hosts, err := c.find(ctx, root)
 	if c.hasRestarted() {
 		c.started, c.loaded, c.saved = c.socketTime(), nil, nil
+		c.isEarly = false
 	}
 	if err == nil {
 		err = addHosts(hosts, members)
 	}
-	if bytes.Equal(config, c.loaded) && !c.mustReload { // so it serves, even if boxd is away
+	if bytes.Equal(config(c.limits()), c.loaded) && !c.mustReload { // so it serves, even if boxd is away
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	if err := c.load(ctx, config); err != nil {
+	return c.loadWithLimits(ctx, config)
+}
+
+func (c *caddy) limits() object {
+	if c.isEarly {
+		return nil
+	}
+	return stallLimits()
+}
+
+// loadWithLimits finds out by trying which limits Caddy knows, because its API does not tell its version.
+func (c *caddy) loadWithLimits(ctx context.Context, config func(limits object) []byte) error {
+	text := config(c.limits())
+	err := c.load(ctx, text)
+	if errors.Is(err, errNoStallLimits) {
+		c.isEarly = true
+		text = config(c.limits())
+		err = c.load(ctx, text)
+	}
+	if err != nil {
 		return err
 	}
-	c.loaded, c.mustReload = config, false
+	c.loaded, c.mustReload = text, false
 	return nil
 }
 
@@ -111,6 +135,8 @@ func (c *caddy) load(ctx context.Context, config []byte) error {
 	switch {
 	case response.StatusCode == http.StatusOK:
 		return nil
+	case bytes.Contains(reason, []byte("unknown field")) && bytes.Contains(reason, []byte("_idle_timeout")):
+		return errNoStallLimits
 	case bytes.Contains(reason, []byte(syscall.EADDRINUSE.Error())):
 		remedy := finding.Suggest("stop it, or move the proxy with %s", finding.Appctl("https", "", "--node", "NODE"))
 		return finding.Finding{Cause: "another program has the port 80 or 443", Remedy: remedy}

@@ -6,12 +6,14 @@ import (
 	"bufio"
 	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
+	"os"
 	"os/exec"
 	"strings"
 	"testing"
@@ -38,30 +40,51 @@ func startCaddy(t *testing.T, v *view) string {
 		t.Cleanup(backend.Close)
 		return object{"handler": "reverse_proxy", "upstreams": []object{{"dial": backend.Listener.Addr().String()}}}
 	}
-	var routes []object
 	sites, _, _ := v.sites("n1")
-	for _, s := range sites {
-		s.hash, s.pass = string(hash), "Bearer pass"
-		routes = append(routes, caddyRoutes(s, toService)...)
+	for i := range sites {
+		sites[i].hash, sites[i].pass = string(hash), "Bearer pass"
 	}
+	return serveSites(t, sites, toService)
+}
+
+// serveSites configures a new Caddy as noded does. COREBOX_TEST_CADDY may name the program of another release.
+func serveSites(t *testing.T, sites []site, handler func(site) object) string {
+	program := os.Getenv("COREBOX_TEST_CADDY")
+	if program == "" {
+		prefix, err := exec.Command("sh", "../../../../scripts/e2e/application/testdata/conda.sh", "caddy=2.11.2").Output()
+		require.NoError(t, err)
+		program = strings.TrimSpace(string(prefix)) + "/bin/caddy"
+	}
+	c := &caddy{runDir: t.TempDir()}
+	admin := object{"listen": "unix/" + c.runDir + "/" + project.ProxySocket}
+	encode := func(o object) []byte {
+		text, err := json.Marshal(o)
+		require.NoError(t, err)
+		return text
+	}
+	process := exec.CommandContext(t.Context(), program, "run", "--config", "-")
+	process.Env, process.Stdin, process.Stderr = []string{"HOME=" + t.TempDir()}, bytes.NewReader(encode(object{"admin": admin})), t.Output()
+	require.NoError(t, process.Start())
+	t.Cleanup(func() { _ = process.Wait() }) // it has been killed
+	require.Eventually(t, c.hasRestarted, time.Minute, 20*time.Millisecond)
+
+	var routes []object
+	for _, s := range sites {
+		routes = append(routes, caddyRoutes(s, handler)...)
+	}
+	address := freeAddress(t)
+	require.NoError(t, c.loadWithLimits(t.Context(), func(limits object) []byte {
+		return encode(object{"admin": admin, "apps": object{"http": object{"servers": object{"test": server(address, routes, limits, "h1")}}}})
+	}))
+	t.Logf("this Caddy lacks the limits for clients that stall: %v", c.isEarly)
+	return address
+}
+
+func freeAddress(t *testing.T) string {
 	free, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
-	address := free.Addr().String()
 	require.NoError(t, free.Close())
-	config, err := json.Marshal(object{"admin": object{"disabled": true}, "apps": object{"http": object{"servers": object{"test": server(address, routes, "h1")}}}})
-	require.NoError(t, err)
-
-	prefix, err := exec.Command("sh", "../../../../scripts/e2e/application/testdata/conda.sh", "caddy=2.11.2").Output()
-	require.NoError(t, err)
-	caddy := exec.CommandContext(t.Context(), strings.TrimSpace(string(prefix))+"/bin/caddy", "run", "--config", "-")
-	caddy.Env, caddy.Stdin, caddy.Stderr = []string{"HOME=" + t.TempDir()}, bytes.NewReader(config), t.Output()
-	require.NoError(t, caddy.Start())
-	t.Cleanup(func() { _ = caddy.Wait() }) // it has been killed
-	require.Eventually(t, func() bool {
-		conn, err := net.Dial("tcp", address)
-		return err == nil && conn.Close() == nil
-	}, time.Minute, 20*time.Millisecond)
-	return address
+	return free.Addr().String()
 }
 
 // send returns the body of a response with status 200, and the status of any other. It leaves the target as it is.
@@ -156,4 +179,50 @@ func TestCaddyReplacesWhatAVisitorClaims(t *testing.T) {
 			require.Equal(t, client == "192.0.2.7", got.Get(name) != "", "%s at %s", name, url)
 		}
 	}
+}
+
+func TestCaddyTakesLargeHeaders(t *testing.T) {
+	address := startCaddy(t, viewOf(nil, routeTo("web", "shop.test", project.SiteSettings{})))
+	got, _ := send(t, address, "shop.test/", "Cookie: a="+strings.Repeat("b", 100<<10))
+	require.Equal(t, "web /", got)
+}
+
+func TestCaddyHoldsARequestAndThenAsksToRetry(t *testing.T) {
+	upstream := freeAddress(t)
+	sites, _, _ := viewOf(nil, routeTo("web", "shop.test", project.SiteSettings{})).sites("n1")
+	address := serveSites(t, sites, func(s site) object {
+		proxy := forward(s)
+		delete(proxy, "dynamic_upstreams")
+		proxy["upstreams"] = []object{{"dial": upstream}}
+		proxy["load_balancing"].(object)["try_duration"] = "3s"
+		return proxy
+	})
+	ask := func(method, path string) string {
+		request, err := http.NewRequest(method, "http://"+address+path, strings.NewReader("order"))
+		require.NoError(t, err)
+		request.Host = "shop.test"
+		response, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(request)
+		require.NoError(t, err)
+		body, err := io.ReadAll(response.Body)
+		require.NoError(t, errors.Join(err, response.Body.Close()))
+		return fmt.Sprintf("%d, retry after %q, %q", response.StatusCode, response.Header.Get("Retry-After"), body)
+	}
+	const unavailable = `503, retry after "10", ""`
+	require.Equal(t, unavailable, ask(http.MethodPost, "/"))
+
+	backend := &http.Server{Addr: upstream}
+	backend.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch r.URL.Path {
+		case "/crash":
+			panic(http.ErrAbortHandler)
+		case "/close":
+			_ = backend.Close() // the next response shows it
+		default:
+			_, _ = io.Copy(w, r.Body) // likewise
+		}
+	})
+	time.AfterFunc(500*time.Millisecond, func() { _ = backend.ListenAndServe() }) // likewise
+	require.Equal(t, `200, retry after "", "order"`, ask(http.MethodPost, "/"))
+	require.Equal(t, `502, retry after "", ""`, ask(http.MethodPost, "/crash"), "the service may have acted on it")
+	require.Equal(t, unavailable, ask(http.MethodGet, "/close"), "it is held when it is repeated")
 }

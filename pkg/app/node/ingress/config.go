@@ -2,8 +2,10 @@ package ingress
 
 import (
 	"encoding/json"
+	"maps"
 	"net/http"
 	"net/netip"
+	"strconv"
 
 	"github.com/corebox-os/corebox/pkg/box/hostport"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
@@ -13,8 +15,20 @@ import (
 // An object is a part of Caddy's JSON config: https://caddyserver.com/docs/json/.
 type object map[string]any
 
-// render returns the same text for the same sites. handler is forward or forwardWithoutNoded.
-func render(sites []site, account account, handler func(site) object) []byte {
+// Caddy's own limits differ between its patch releases, which the proxy follows.
+const (
+	maxHeaderBytes = 1 << 20
+	// maxStall is how long a client may pause an upload or a download.
+	maxStall = "1h"
+)
+
+// stallLimits are settings of a server that Caddy 2.11.2 refuses. It has no such limits, and later releases allow one minute.
+func stallLimits() object {
+	return object{"read_idle_timeout": maxStall, "write_idle_timeout": maxStall}
+}
+
+// render returns the same text for the same sites. handler is forward or forwardWithoutNoded, and limits is stallLimits or nil.
+func render(sites []site, account account, handler func(site) object, limits object) []byte {
 	secure, plain, own, automated := []object{}, []object{challenges(account)}, []object{}, []string{}
 	for _, s := range sites {
 		match := []object{{"host": []string{s.Host}}}
@@ -27,12 +41,12 @@ func render(sites []site, account account, handler func(site) object) []byte {
 			automated = append(automated, s.Host)
 		}
 	}
-	withTLS := server(":443", secure, "h1", "h2")
+	withTLS := server(":443", secure, limits, "h1", "h2")
 	withTLS["tls_connection_policies"] = []object{{}}
 	text, _ := json.Marshal(object{ // no value can fail
 		"admin": json.RawMessage(project.ProxyAdmin),
 		"apps": object{
-			"http": object{"grace_period": "1h", "servers": object{"http": server(":80", plain, "h1"), "https": withTLS}},
+			"http": object{"grace_period": "1h", "servers": object{"http": server(":80", plain, limits, "h1"), "https": withTLS}},
 			"tls": object{
 				"certificates": object{"automate": automated, "load_pem": own},
 				// The interval suits a private CA whose certificates last only minutes.
@@ -57,7 +71,7 @@ func handlersOf(s site, proxy object) (all []object) {
 	if s.settings.StripsPrefix {
 		all = append(all, stripPrefix(s.Prefix()))
 	}
-	return append(all, repeatOnce(proxy))
+	return append(all, unavailableAfterWaiting(repeatOnce(proxy)))
 }
 
 // findClient sets the variable "client" to the peer's address or, if that is a trusted proxy, to the address that it has
@@ -79,18 +93,21 @@ func redirectTo(host string) object {
 
 func respond(status int) object { return object{"handler": "static_response", "status_code": status} }
 
-func server(address string, routes []object, protocols ...string) object {
-	return object{
-		"listen": []string{address}, "protocols": protocols, "automatic_https": object{"disable": true},
+func server(address string, routes []object, limits object, protocols ...string) object {
+	o := object{
+		"listen": []string{address}, "protocols": protocols, "automatic_https": object{"disable": true}, "max_header_bytes": maxHeaderBytes,
 		"routes": append(routes, object{"handle": []object{respond(http.StatusNotFound)}}),
 	}
+	maps.Copy(o, limits)
+	return o
 }
 
 func forward(s site) object {
 	return object{
-		"handler":           "reverse_proxy",
-		"dynamic_upstreams": lookupSite(s),
-		// A request waits while the only container is replaced. retry_match is for the requests that were already sent, and matches none.
+		"handler": "reverse_proxy",
+		// Without "multi", later releases forget the upstreams after a failed connection, and have none while noded is away.
+		"dynamic_upstreams": object{"source": "multi", "sources": []object{lookupSite(s)}},
+		// A request waits while the only container is replaced or closed. retry_match is for the requests that were already sent, and matches none.
 		"load_balancing": object{"try_duration": "20s", "try_interval": "200ms", "retry_match": []object{{"method": []string{}}}},
 		// Many servers close an idle connection after two to five seconds, and a request that crosses that is lost.
 		"transport":          object{"protocol": "http", "dial_timeout": "2s", "keep_alive": object{"idle_timeout": "1500ms", "max_idle_conns_per_host": 64}},
@@ -101,16 +118,32 @@ func forward(s site) object {
 // repeatOnce sends a GET again that got no response, as from a container that has just stopped. Caddy's own limit on
 // retries would also count the attempts to connect, and so end the wait for a container.
 func repeatOnce(proxy object) object {
-	hasWaited := object{"vars_regexp": object{"{http.error.message}": object{"pattern": "^dial |^no upstreams"}}}
-	fail := object{"handler": "error", "status_code": "{http.error.status_code}", "error": "{http.error.message}"}
+	again := object{"match": []object{{"method": []string{http.MethodGet}, "not": []object{hasWaited()}}}, "handle": []object{proxy}}
+	return catch(proxy, again)
+}
+
+// unavailableAfterWaiting tells a client to try again if no container has accepted its request.
+func unavailableAfterWaiting(handler object) object {
+	retryAfter := object{"handler": "headers", "response": object{"set": http.Header{"Retry-After": {"10"}}}}
+	return catch(handler, object{"match": []object{hasWaited()}, "handle": []object{retryAfter, fail(strconv.Itoa(http.StatusServiceUnavailable))}})
+}
+
+func hasWaited() object {
+	return object{"vars_regexp": object{"{http.error.message}": object{"pattern": "^dial |^no upstreams"}}}
+}
+
+// catch gives the errors of a handler to a route, and passes on the errors that the route does not match.
+func catch(handler, route object) object {
 	return object{
 		"handler": "subroute",
-		"routes":  []object{{"handle": []object{proxy}}},
-		"errors": object{"routes": []object{
-			{"match": []object{{"method": []string{http.MethodGet}, "not": []object{hasWaited}}}, "handle": []object{proxy}},
-			{"handle": []object{fail}},
-		}},
+		"routes":  []object{{"handle": []object{handler}}},
+		"errors":  object{"routes": []object{route, {"handle": []object{fail("{http.error.status_code}")}}}},
 	}
+}
+
+// fail keeps the message of the error that is being handled, for Caddy's log.
+func fail(status string) object {
+	return object{"handler": "error", "status_code": status, "error": "{http.error.message}"}
 }
 
 // forwardWithoutNoded turns to the cluster's DNS while this package has no upstream to offer.

@@ -179,7 +179,7 @@ func (p *proxy) round(ctx context.Context) time.Duration {
 	p.holdBack(sites, nodes, time.Now())
 	holdBackStopped(sites, func(host string) (*x509.Certificate, error) { return served(ctx, host) }, time.Now())
 	p.sites = sites
-	failure := p.caddy.configure(ctx, p.Root, render(sites, p.account, forward), nodes)
+	failure := p.caddy.configure(ctx, p.Root, func(limits object) []byte { return render(sites, p.account, forward, limits) }, nodes)
 	failure = p.saveRoutes(sites, nodes, failure)
 	p.followSites(ctx, sites)
 	certificates, findings, pause := p.check(ctx, sites, nodes, failure)

@@ -38,7 +38,7 @@ func TestOnlyTheGroupsOwnContainersGetItsRequests(t *testing.T) {
 	require.Equal(t, []netip.AddrPort{netip.MustParseAddrPort("192.0.2.1:40000")}, v.upstreams("shop.test"))
 
 	sites, _, _ := v.sites("n1")
-	config := string(render(sites, account{}, forward))
+	config := string(render(sites, account{}, forward, nil))
 	require.Contains(t, config, `"automate":["shop.test"]`)
 	require.NotContains(t, config, "env.HOME")
 }

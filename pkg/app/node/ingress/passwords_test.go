@@ -61,7 +61,7 @@ func TestASiteIsLockedWhileEitherRevisionHasAPassword(t *testing.T) {
 			require.Equal(t, wantsLock, sites[0].settings.Login == login, routes)
 			require.Equal(t, wantsLock, resolve("shop.test") == nowhere().Port(), "a config without the password")
 			require.EqualValues(t, 62000, resolve(lockedLabel+"shop.test"))
-			require.Equal(t, wantsLock, strings.Contains(string(render(sites[:1], account{}, forwardWithoutNoded)), "http_basic"))
+			require.Equal(t, wantsLock, strings.Contains(string(render(sites[:1], account{}, forwardWithoutNoded, nil)), "http_basic"))
 		}
 	}
 }

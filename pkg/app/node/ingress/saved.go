@@ -25,7 +25,7 @@ func (p *proxy) forDisk(sites []site, members []member) []site {
 
 // saveRoutes takes the result of loading them into Caddy, and returns that or its own error.
 func (p *proxy) saveRoutes(sites []site, members []member, failure error) error {
-	config := render(p.forDisk(sites, members), p.account, forwardWithoutNoded)
+	config := render(p.forDisk(sites, members), p.account, forwardWithoutNoded, nil) // the next Caddy may be an older one
 	if failure == nil {
 		failure = p.caddy.save(p.account.ConfigHome(), config)
 	}

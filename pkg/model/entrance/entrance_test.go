@@ -1,0 +1,41 @@
+package entrance
+
+import (
+	"os"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/model/project"
+)
+
+func TestAnEntranceIsOpenOnlyWithoutItsFile(t *testing.T) {
+	l := project.Local{Root: t.TempDir(), Group: "shop"}
+	require.Equal(t, Open, Read(l))
+	require.NoError(t, os.MkdirAll(l.Path(), 0o755))
+	for _, s := range []State{Draining, Closed, Open, Open, Closed} {
+		require.NoError(t, Write(l, s))
+		require.Equal(t, s, Read(l))
+		require.Equal(t, s != Open, CheckOpen(l) != nil)
+	}
+	require.NoError(t, os.Truncate(l.Path(file), 0))
+	require.Equal(t, Closed, Read(l))
+	require.NoError(t, os.Remove(l.Path(file)))
+	require.NoError(t, os.Mkdir(l.Path(file), 0o755))
+	require.Equal(t, Closed, Read(l))
+	require.NoError(t, Write(l, Open))
+	require.False(t, IsClosed(l))
+}
+
+func TestObstacles(t *testing.T) {
+	service := func(image, mode string) (s project.Service) {
+		require.NoError(t, s.Definition.UnmarshalJSON([]byte(`{"network_mode": "`+mode+`"}`)))
+		s.Images = []project.Image{{Name: image}}
+		return s
+	}
+	require.Empty(t, Obstacle(service("nginx:1", "")))
+	require.Empty(t, Obstacle(service("nginx:1", "service:vpn")))
+	require.Contains(t, Obstacle(service("nginx:1", "host")), "node's network")
+	require.Contains(t, Obstacle(service("nginx:1", "container:vpn")), "another container")
+	require.Contains(t, Obstacle(service("docker.io/cloudflare/cloudflared:latest", "")), "tunnel")
+}
