@@ -113,15 +113,17 @@ func (e *Engine) check(ctx context.Context, c *Container, command []string) {
 	}
 }
 
-// probeEarly checks a container that is not healthy often while its application is closed, and once more after that, because the proxy
-// sends requests only to a healthy container. It returns the first check that passes before a time, or nil. Failures do not count.
+// probeEarly checks a container that is not healthy more often while its application is closed, because each wait is then downtime.
+// It returns the first check that passes before a time, or nil. Failures do not count.
 func (e *Engine) probeEarly(ctx context.Context, c *Container, command []string, until time.Time) *container.HealthcheckResult {
-	const interval = 500 * time.Millisecond
 	r := c.Record()
 	application := group.Local{Root: nodeRoot(), Group: r.Config.Labels[group.GroupLabel]}
-	isClosed := c.Health().Status != container.Healthy && entrance.IsClosed(application)
-	for isClosed && time.Until(until) > interval && clock.Sleep(ctx, interval) {
-		isClosed = entrance.IsClosed(application)
+	for c.Health().Status != container.Healthy && entrance.IsClosed(application) {
+		// The pause grows, so that an upgrade does not take the checks for the work of a migration.
+		pause := min(max(time.Since(r.StartedAt)/10, 250*time.Millisecond), checkEarly)
+		if time.Until(until) < pause || !clock.Sleep(ctx, pause) {
+			break
+		}
 		if c.Record().Status == container.StatePaused || c.frozenSince(time.Now()) {
 			continue
 		}

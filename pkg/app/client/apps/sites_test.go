@@ -142,7 +142,7 @@ func TestADeployCorrectsItsPlanIfAnotherHasStartedTheProxyFirst(t *testing.T) {
 	c, first := newShop(t), deploySite("1")
 	c.respond(200)
 	first.meanwhile = func() {
-		c.succeed(yes(Intent{Verb: SetProxy, Application: ProxyApplication, Proxy: plan.ProxyOptions{Node: "n2"}}))
+		c.succeed(command{Intent: Intent{Verb: SetProxy, Application: ProxyApplication, Yes: true, Proxy: plan.ProxyOptions{Node: "n2"}}})
 	}
 	output := strings.Join(c.do(first).output, "\n")
 	require.Regexp(t, `a.test has to lead to the ports 80 and 443 of n1(?s:.*)a.test has to lead to the ports 80 and 443 of n2 \S+, not of n1`, output)
