@@ -26,7 +26,8 @@ insert into ` + "`a ``b`" + ` values
 	(0, 'it''s \\ "\0\t\r\n\Z 😀\nUSE x;', 0x80e9, 'é😀', 0x000a095c27c35cff0d, 0x5c, 0xffffffffffffff01, '1', 'a,b', '{"a": "é\\n", "f": 0.1}', point(1.1, 2), '2027-01-05 01:02:03.456789', '0000-00-00', 0, 1 / 3, 18446744073709551615),
 	(1, 'NULL', '', 'end', '', 'NUL', 0, '2', '', 'null', null, null, null, 2027, 0, 0);
 insert into ` + "`a ``b`" + ` values ();
-create table log (n int) engine MyISAM;
+create table log (n int);
+create table old (f float) engine MyISAM; insert into old values (1234567);
 create table large (t longtext); insert into large values (repeat('x', 700000)), ('end of the response');
 create trigger logs after insert on places for each row insert into log values (new.id);
 create view west as select id from places where lon < 0;
@@ -46,7 +47,7 @@ func TestADumpOfMySQLRoundsNoValue(t *testing.T) {
 			}
 		}
 		script += "insert into samples values " + strings.Join(samples, ",") + ";\n"
-		show := "use shop; select id, lon * 1e0, fixed * 1e0, d, twice, hidden * 1e0 from places; select f * 1e0 from samples order by f; select sha2(t, 256) from large; " +
+		show := "use shop; select id, lon * 1e0, fixed * 1e0, d, twice, hidden * 1e0 from places; select f * 1e0 from samples order by f; select f * 1e0 from old; select sha2(t, 256) from large; " +
 			"select place, hex(t), hex(l), hex(u), hex(b), hex(n), hex(bits), e, s, hex(j), hex(g), ts, dt, y, money, big from `a ``b`; select * from west; select unit_price(); " +
 			"select event_name from information_schema.events; select count(*) from log; insert into places (id) values (null); select * from log"
 		if h.find().Engine == "MariaDB" {

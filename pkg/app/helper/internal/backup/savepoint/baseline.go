@@ -124,7 +124,7 @@ func sumFiles(ctx context.Context, shown listing, last baseline, patience time.D
 		case f.First != "":
 		case f.IsSettled && had.isUnchangedIn(f) && had.Sums != nil:
 			f.Sums = had.Sums
-		case !f.IsSettled || f.IsCopied || f.IsRewritten && f.Size >= largeFile:
+		case !f.IsSettled || f.IsCopied || isLargeDatabase(shown, f):
 			f.Sums, err = s.sumsOf(ctx, shown, f.Name, nil)
 		case limited.Err() == nil:
 			f.Sums, err = s.sumsOf(limited, shown, f.Name, nil)

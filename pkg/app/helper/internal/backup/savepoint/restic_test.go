@@ -16,6 +16,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/diskspace"
 	"github.com/corebox-os/corebox/pkg/app/transfer"
+	"github.com/corebox-os/corebox/pkg/disk/quota"
 )
 
 // useRestic has the real program keep the snapshots.
@@ -58,14 +59,15 @@ func TestDataComesBackForManySeeds(t *testing.T) {
 	failUpgrades(newWorld(t), seed, 25)
 }
 
-// mountDisk mounts a new ext4 file system.
-func (w *world) mountDisk(at, size string) {
+// mountDisk takes the command that makes the file system.
+func (w *world) mountDisk(at string, size int64, mkfs ...string) {
 	if os.Geteuid() != 0 {
 		w.t.Skip("a mount needs root")
 	}
 	image := filepath.Join(w.t.TempDir(), "disk")
 	require.NoError(w.t, os.MkdirAll(at, 0o755))
-	w.run("mkfs.ext4", "-q", "-m", "0", image, size)
+	w.write(image, size-1, []byte{0})
+	w.run(append(mkfs, image)...)
 	w.run("mount", "-o", "loop", image, at)
 	w.t.Cleanup(func() { require.NoError(w.t, unix.Unmount(at, unix.MNT_DETACH)) })
 }
@@ -74,7 +76,7 @@ func TestSmallDiskThatIsThePlace(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	data := w.place()
-	w.mountDisk(data, "200M")
+	w.mountDisk(data, 200<<20, "mkfs.ext4", "-q", "-m", "0")
 	w.write(data+"/film", 0, noise(1, 80<<20))
 	w.write(data+"/rows", 0, []byte("old"))
 	settle()
@@ -95,15 +97,35 @@ func TestSmallDiskThatIsThePlace(t *testing.T) {
 	require.Equal(t, earlier, stateOf(t, data))
 	require.Equal(t, data+"/lost+found", filepath.Dir(leftovers[0]))
 
-	w.write(data+"/film", 0, []byte(sqliteMagic))
+	w.write(data+"/film", 0, []byte("SQLite format 3\x00"))
 	settle()
 	w.backUp(data, time.Minute)
 	require.ErrorIs(t, w.savepoint().Prepare(t.Context(), w.places), diskspace.ErrNoSpace, "a migration would change that database")
 }
 
+// TestVolumeWithASize takes XFS, which keeps projects apart also on a kernel without quotas.
+func TestVolumeWithASize(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	data := w.place()
+	w.mountDisk(filepath.Dir(data), 300<<20, "mkfs.xfs", "-q")
+	require.NoError(t, os.Mkdir(data, 0o755))
+	require.NoError(t, quota.Transfer(data, 7))
+	w.write(data+"/dir/rows", 0, []byte("old"))
+	w.write(data+"/moved/rows", 0, []byte("the same"))
+	w.seal()
+	earlier := stateOf(t, data)
+	w.write(data+"/dir/rows", 0, []byte("new"))
+	require.NoError(t, os.Rename(data+"/moved", data+"/new"))
+	leftovers := w.rollBack()
+	require.Equal(t, earlier, stateOf(t, data))
+	require.EqualValues(t, 7, quota.ProjectOf(data+"/moved"))
+	require.Zero(t, quota.ProjectOf(leftovers[0]+"/new"), "the leftover takes nothing from the volume")
+}
+
 func TestInnerMountIsRefusedBeforehand(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	w.mountDisk(w.place()+"/inner", "8M")
+	w.mountDisk(w.place()+"/inner", 8<<20, "mkfs.ext4", "-q")
 	require.ErrorContains(t, w.savepoint().Prepare(t.Context(), w.places), "inner is a mount point")
 }

@@ -1,6 +1,7 @@
 package savepoint
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -19,11 +20,8 @@ import (
 
 // This file makes a savepoint, in one pass while the services run and one after they have stopped.
 
-const (
-	// largeFile is the size from which one file matters for the free space, and for the downtime.
-	largeFile   = 32 << 20
-	sqliteMagic = "SQLite format 3\x00"
-)
+// largeFile is the size from which one file matters for the free space, and for the downtime.
+const largeFile = 32 << 20
 
 // Prepare begins a new savepoint while the services run. The places may overlap, and need not exist. It changes no data.
 // Its error is diskspace.ErrNoSpace if the savepoint does not fit, or if a rollback of the busy files would not.
@@ -175,16 +173,16 @@ func inherit(files []file, before, saved map[string]*file) (unread []*file) {
 
 // checkSpace refuses at once if the files that are kept whole do not fit.
 func (k *keeper) checkSpace(unread []*file, saved map[string]*file) error {
-	var bytes int64
+	var whole int64
 	for _, f := range unread {
 		if had := saved[f.Name]; had == nil || !had.hasSums() {
-			bytes += f.Usage
+			whole += f.Usage
 		}
 	}
-	if !k.isInUse || bytes < largeFile { // the last pass may find most of their blocks in the store
+	if !k.isInUse || whole < largeFile { // the last pass may find most of their blocks in the store
 		return nil
 	}
-	return diskspace.Require(map[string]int64{filepath.Dir(k.blocks.file.Name()): bytes})
+	return diskspace.Require(map[string]int64{filepath.Dir(k.blocks.file.Name()): whole})
 }
 
 // keepBlocks stores each block of a file that the snapshot does not have at the same offset. saved may be nil.
@@ -223,19 +221,25 @@ func reserveFor(l listing) int64 {
 		switch {
 		case f.IsBusy:
 			busy += f.Usage
-		case !f.isRegular() || f.Usage < max(largest, largeFile):
-		case f.IsRewritten || isSQLite(l, f.Name):
+		case f.Usage > largest && isLargeDatabase(l, &f):
 			largest = f.Usage
 		}
 	}
 	return busy + largest
 }
 
-func isSQLite(l listing, name string) bool {
-	header := make([]byte, len(sqliteMagic))
-	_ = l.read(name, func(content *io.SectionReader) error { // a change meanwhile does not matter
+// isLargeDatabase guesses whether a stop or a migration will write to a large file. A new one shows that only in its header.
+func isLargeDatabase(l listing, f *file) bool {
+	if !f.isRegular() || f.Usage < largeFile {
+		return false
+	}
+	if f.IsRewritten {
+		return true
+	}
+	header := make([]byte, 16)
+	_ = l.read(f.Name, func(content *io.SectionReader) error { // a change meanwhile does not matter
 		_, err := io.ReadFull(content, header)
 		return err
 	})
-	return string(header) == sqliteMagic
+	return slices.ContainsFunc([]string{"SQLite format 3\x00", "REDIS", "VALKEY"}, func(magic string) bool { return bytes.HasPrefix(header, []byte(magic)) })
 }

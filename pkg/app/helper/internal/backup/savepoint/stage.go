@@ -281,14 +281,14 @@ func batchesOf(wanted, all []file) (batches []batch) {
 		}
 		byUnit[unit] = append(byUnit[unit], f)
 	}
-	var bytes int64
+	var filled int64
 	for _, unit := range slices.Sorted(maps.Keys(byUnit)) {
-		if len(batches) == 0 || bytes >= batchBytes || len(batches[len(batches)-1].names) == maxNames {
-			batches, bytes = append(batches, batch{}), 0
+		if len(batches) == 0 || filled >= batchBytes || len(batches[len(batches)-1].names) == maxNames {
+			batches, filled = append(batches, batch{}), 0
 		}
 		last := &batches[len(batches)-1]
 		last.names, last.files = append(last.names, unit), append(last.files, byUnit[unit]...)
-		bytes += allIn[unit].bytes
+		filled += allIn[unit].bytes
 	}
 	return batches
 }
