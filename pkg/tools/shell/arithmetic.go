@@ -1,11 +1,8 @@
 package shell
 
 import (
-	"fmt"
-	"slices"
 	"strings"
 
-	"mvdan.cc/sh/v3/expand"
 	"mvdan.cc/sh/v3/syntax"
 )
 
@@ -15,100 +12,53 @@ func (sh *Shell) arithmetic(x syntax.ArithmExpr) (int, error) {
 	if x == nil {
 		return 0, nil
 	}
-	if isLiteral(x) {
+	e := operandExpansion{sh: sh}
+	x = e.expand(x)
+	if e.err != nil {
+		return 0, e.err
+	}
+	if !e.changesSyntax {
 		return sh.compute(x)
 	}
-	parts := flatten(nil, x, " ")
-	if !slices.ContainsFunc(parts, func(part syntax.WordPart) bool { _, ok := part.(*syntax.Lit); return !ok }) {
-		return sh.compute(x)
+	var text strings.Builder
+	for _, part := range flatten(nil, x, " ") {
+		text.WriteString(part.(*syntax.Lit).Value)
 	}
-	text, err := sh.text(wordOf(parts...), inQuotes)
-	if err != nil {
-		return 0, err
-	}
-	return sh.calculate(text)
+	return sh.calculate(text.String())
 }
 
-// isLiteral reports whether an expression has only names and numbers.
-func isLiteral(x syntax.ArithmExpr) bool {
+// An operandExpansion expands the words of an expression, from left to right.
+type operandExpansion struct {
+	sh            *Shell
+	changesSyntax bool // a result is neither a number nor a name, so the expression must be parsed again
+	err           error
+}
+
+// expand copies only the nodes that change.
+func (e *operandExpansion) expand(x syntax.ArithmExpr) syntax.ArithmExpr {
 	switch x := x.(type) {
 	case *syntax.Word:
-		return x.Lit() != ""
+		if x.Lit() != "" || elementIn(x) != nil || e.err != nil {
+			return x
+		}
+		text, err := e.sh.text(wordOf(flatten(nil, x, " ")...), inQuotes)
+		e.err = err
+		e.changesSyntax = e.changesSyntax || !isNumber(text) && !syntax.ValidName(text)
+		return wordOf(&syntax.Lit{Value: text})
 	case *syntax.BinaryArithm:
-		return isLiteral(x.X) && isLiteral(x.Y)
+		if left, right := e.expand(x.X), e.expand(x.Y); left != x.X || right != x.Y {
+			return &syntax.BinaryArithm{Op: x.Op, X: left, Y: right}
+		}
 	case *syntax.ParenArithm:
-		return isLiteral(x.X)
+		if inner := e.expand(x.X); inner != x.X {
+			return &syntax.ParenArithm{X: inner}
+		}
 	case *syntax.UnaryArithm:
-		return isLiteral(x.X)
-	}
-	return false
-}
-
-// calculate evaluates text as an expression.
-func (sh *Shell) calculate(text string) (int, error) {
-	if strings.Contains(text, "[") {
-		x, err := syntax.NewParser().Arithmetic(strings.NewReader(text))
-		element, _ := changedElement(x)
-		if err == nil && element != nil && int(x.End().Offset()) == len(strings.TrimRight(text, " ")) && !strings.ContainsAny(text, "$`") {
-			return sh.compute(x)
+		if inner := e.expand(x.X); inner != x.X {
+			return &syntax.UnaryArithm{Op: x.Op, Post: x.Post, X: inner}
 		}
 	}
-	return sh.compute(wordOf(&syntax.SglQuoted{Value: text}))
-}
-
-func (sh *Shell) compute(x syntax.ArithmExpr) (int, error) {
-	element, scalar := changedElement(x)
-	if !sh.opts[nounset] && element == nil {
-		return expand.Arithm(&sh.config, x)
-	}
-	config, env := sh.config, &watchedEnviron{environ: environ{sh}}
-	config.Env = env
-	if element != nil {
-		var err error
-		if config.Env, err = sh.newElementEnviron(element, env); err != nil {
-			return 0, err
-		}
-		x = scalar
-	}
-	n, err := expand.Arithm(&config, x)
-	for _, name := range env.missing {
-		if sh.opts[nounset] && !assigns(x, name) {
-			return 0, expansionError{fmt.Errorf("%s: unbound variable", name)}
-		}
-	}
-	return n, err
-}
-
-// assigns reports whether an expression holds name=..., which does not read the variable.
-func assigns(x syntax.ArithmExpr, name string) bool {
-	found := false
-	syntax.Walk(x, func(n syntax.Node) bool {
-		switch n := n.(type) {
-		case *syntax.SglQuoted: // from calculate
-			inner, err := syntax.NewParser().Arithmetic(strings.NewReader(n.Value))
-			found = found || err == nil && inner != nil && assigns(inner, name)
-		case *syntax.BinaryArithm:
-			if target, ok := n.X.(*syntax.Word); ok && n.Op == syntax.Assgn {
-				found = found || strings.HasPrefix(sourceText(target)+"[", name+"[")
-			}
-		}
-		return !found
-	})
-	return found
-}
-
-// A watchedEnviron notes the unset variables that are read, for set -u.
-type watchedEnviron struct {
-	environ
-	missing []string
-}
-
-func (e *watchedEnviron) Get(name string) expand.Variable {
-	v := e.environ.Get(name)
-	if !v.Set && v.Kind == expand.Unknown && name != "IFS" {
-		e.missing = append(e.missing, name)
-	}
-	return v
+	return x
 }
 
 // flatten appends the parts of the word that an expression was parsed from, with gap

@@ -187,6 +187,7 @@ func (sh *Shell) readUntil(deadline time.Time, delimiter byte, count int, raw bo
 	var in input
 	in.open(sh, f.fd, deadline)
 	defer in.close()
+	in.delimiter, in.takesLine = delimiter, count < 0
 	for count != 0 {
 		b, ok := in.next()
 		if !ok {

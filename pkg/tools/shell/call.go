@@ -113,9 +113,9 @@ type frame struct {
 
 // enter pushes a frame and returns what pops it.
 func (sh *Shell) enter(name, source string) (leave func()) {
-	frames, line, pinned := sh.frames, sh.line, sh.linePinned
-	sh.frames, sh.linePinned = append(frames, frame{name, source, line}), false
-	return func() { sh.frames, sh.line, sh.linePinned = frames, line, pinned }
+	depth, line, pinned := len(sh.frames), sh.line, sh.linePinned
+	sh.frames, sh.linePinned = append(sh.frames, frame{name, source, line}), false
+	return func() { sh.frames, sh.line, sh.linePinned = sh.frames[:depth], line, pinned }
 }
 
 // sourceName is the file that the running code came from.
@@ -150,7 +150,6 @@ func (sh *Shell) callFunction(pos syntax.Pos, f *function, args []string) {
 	sh.restoreHooks(hidden)
 	if sh.savedOptions != nil {
 		copy(sh.opts[:dotglob], sh.savedOptions)
-		sh.configure()
 	}
 	sh.savedOptions = outerOptions
 	sh.calls--
@@ -163,8 +162,11 @@ func (sh *Shell) callFunction(pos syntax.Pos, f *function, args []string) {
 // unalias replaces a command's first word, and the next one after an alias that ends in
 // a blank. An alias that is more than words comes back as source to run.
 func (sh *Shell) unalias(words []*syntax.Word) ([]*syntax.Word, string) {
+	if len(sh.alias) == 0 {
+		return words, ""
+	}
 	seen := []string{""}
-	for i := 0; i < len(words) && len(sh.alias) > 0; {
+	for i := 0; i < len(words); {
 		name := words[i].Lit()
 		value, ok := sh.alias[name]
 		if !ok || slices.Contains(seen, name) {

@@ -43,7 +43,7 @@ func (sh *Shell) appendBraced(fields []string, word syntax.Word) ([]string, erro
 	if !syntax.SplitBraces(&word) {
 		return sh.appendFields(fields, &word)
 	}
-	for word, err := range expand.BracesSeq(&sh.config, &word) {
+	for word, err := range expand.BracesSeq(nil, &word) {
 		if err == nil {
 			fields, err = sh.appendFields(fields, joinLiterals(word))
 		}
@@ -55,16 +55,36 @@ func (sh *Shell) appendBraced(fields []string, word syntax.Word) ([]string, erro
 }
 
 func (sh *Shell) appendFields(fields []string, word *syntax.Word) ([]string, error) {
+	if value, ok := sh.plainValue(word); ok {
+		_, isQuoted := word.Parts[0].(*syntax.DblQuoted)
+		if isQuoted || sh.isOneField(value) {
+			return append(fields, value), nil
+		}
+	}
 	pieces, err := sh.argument(word)
 	if err != nil {
 		return nil, err
 	}
-	for _, field := range split(pieces, sh.separators()) {
-		if fields, err = sh.appendPaths(fields, field); err != nil {
-			return nil, err
+	if len(pieces) == 1 && pieces[0].kind != expandedPiece {
+		return sh.appendPaths(fields, pieces)
+	}
+	split(pieces, sh.separators(), func(field []piece) {
+		if err == nil {
+			fields, err = sh.appendPaths(fields, field)
+		}
+	})
+	return fields, err
+}
+
+// isOneField reports whether an unquoted value is sure to be neither split nor a pattern.
+func (sh *Shell) isOneField(value string) bool {
+	ifs := sh.separators()
+	for i := range len(value) {
+		if mayExpand(rune(value[i])) || strings.IndexByte(ifs, value[i]) >= 0 {
+			return false
 		}
 	}
-	return fields, nil
+	return value != ""
 }
 
 // argument expands a word. Bash expands the tilde in one that looks like an assignment: of=~/x.
@@ -116,18 +136,15 @@ func isBlank(c string) bool { return c == " " || c == "\t" || c == "\n" }
 
 // split cuts a word into fields (POSIX, 2.6.5). A separator other than white space ends a
 // field even if that is empty, and absorbs the white space around it.
-func split(pieces []piece, ifs string) [][]piece {
-	if len(pieces) == 1 && pieces[0].kind != expandedPiece {
-		return [][]piece{pieces}
-	}
-	var fields [][]piece
-	var field []piece
+// A field is valid only during its call of take.
+func split(pieces []piece, ifs string, take func(field []piece)) {
+	field := make([]piece, 0, 1)
 	endedByBlank := false
 	end := func(blank bool) {
-		if field != nil || !blank && !endedByBlank {
-			fields = append(fields, field)
+		if len(field) > 0 || !blank && !endedByBlank {
+			take(field)
 		}
-		field, endedByBlank = nil, blank && (field != nil || endedByBlank)
+		field, endedByBlank = field[:0], blank && (len(field) > 0 || endedByBlank)
 	}
 	for _, p := range pieces {
 		switch p.kind {
@@ -153,7 +170,6 @@ func split(pieces []piece, ifs string) [][]piece {
 		}
 	}
 	end(true)
-	return fields
 }
 
 // splitLine cuts a line for `read` into at most limit fields, of which the last takes the

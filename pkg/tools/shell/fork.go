@@ -121,7 +121,6 @@ func Resume(descriptor string, c Config) (int, error) {
 	for i := range sh.opts {
 		sh.opts[i] = source[i] == '0'
 	}
-	sh.configure()
 	sh.replaceable = true
 	sh.runText(source[len(sh.opts):])
 	return sh.Exit(), nil

@@ -27,13 +27,38 @@ func matches(source, text string) bool { return compilePattern(source).matches(t
 
 // matchesWord is matches for a pattern that is yet to be expanded.
 func (sh *Shell) matchesWord(word *syntax.Word, text string) (bool, error) {
-	pieces, err := sh.pieces(word, 0)
-	fold := sh.opts[nocasematch]
-	return matches(folded(patternSource(pieces), fold), folded(text, fold)), err
+	source, fold := word.Lit(), sh.opts[nocasematch]
+	if source == "" || strings.ContainsFunc(source, func(c rune) bool { return c == '\\' || c >= '~' }) {
+		pieces, err := sh.pieces(word, 0)
+		if err != nil {
+			return false, err
+		}
+		source = patternSource(pieces)
+	}
+	return sh.pattern(folded(source, fold)).matches(folded(text, fold)), nil
+}
+
+// pattern is compilePattern for the few short patterns that a loop repeats.
+func (sh *Shell) pattern(source string) pattern {
+	const maxCount, maxSize = 256, 256
+	if p, ok := sh.patterns[source]; ok {
+		return p
+	}
+	if sh.patterns == nil || len(sh.patterns) == maxCount {
+		sh.patterns = map[string]pattern{}
+	}
+	p := compilePattern(source)
+	if len(source) <= maxSize {
+		sh.patterns[strings.Clone(source)] = p
+	}
+	return p
 }
 
 // patternSource joins pieces, with a backslash before each special character that was quoted.
 func patternSource(pieces []piece) string {
+	if len(pieces) == 1 && pieces[0].kind != quotedPiece {
+		return pieces[0].text
+	}
 	var source strings.Builder
 	for _, p := range pieces {
 		for i := range len(p.text) {
@@ -146,10 +171,13 @@ func (p pattern) beginsWithDot() bool {
 
 func (p pattern) matches(text string) bool {
 	if len(p) > 0 && p[len(p)-1].isStar() {
-		return len(p[:len(p)-1].ends(text, 0)) > 0
+		return p[:len(p)-1].prefix(text, false) >= 0
 	}
 	return slices.Contains(p.ends(text, 0), len(text))
 }
+
+// isText reports whether a term is text that a search for its bytes finds only at the start of a character.
+func (t term) isText() bool { return t.op == 0 && utf8.RuneStart(t.text[0]) }
 
 func (t term) isStar() bool { return t.op == '*' && t.alternatives == nil }
 
@@ -171,7 +199,7 @@ func (p pattern) ends(text string, from int) []int {
 	}
 	reached := []int{from}
 	for ; len(p) > 0 && len(reached) > 0; p = p[1:] {
-		if len(p) > 1 && p[0].isStar() && p[1].op == 0 && utf8.RuneStart(p[1].text[0]) {
+		if len(p) > 1 && p[0].isStar() && p[1].isText() {
 			reached, p = endsOfText(text, p[1].text, reached[0]), p[1:]
 		} else {
 			reached = p[0].advance(text, reached)
@@ -236,6 +264,13 @@ func (t term) advanceGroup(text string, reached []int) []int {
 
 // prefix returns where the shortest or longest match at the start of text ends, or -1.
 func (p pattern) prefix(text string, longest bool) int {
+	if len(p) == 2 && p[0].isStar() && p[1].isText() {
+		at := indexOf(text, p[1].text, longest)
+		if at < 0 {
+			return -1
+		}
+		return at + len(p[1].text)
+	}
 	switch ends := p.ends(text, 0); {
 	case len(ends) == 0:
 		return -1
@@ -248,7 +283,18 @@ func (p pattern) prefix(text string, longest bool) int {
 
 // suffix returns where the shortest or longest match at the end of text begins, or -1.
 func (p pattern) suffix(text string, longest bool) int {
-	if !append(pattern{{op: '*'}}, p...).matches(text) {
+	endsInStar := len(p) == 2 && p[1].isStar()
+	switch {
+	case endsInStar && p[0].isText():
+		return indexOf(text, p[0].text, !longest)
+	case endsInStar && p[0].op == '[' && longest: // needs no look at the rest of the text
+		for at := range text {
+			if glob.Match(p[0].text, firstCharacter(text[at:]), false) {
+				return at
+			}
+		}
+		return -1
+	case !append(pattern{{op: '*'}}, p...).matches(text):
 		return -1 // known in one pass
 	}
 	starts := offsets(text, 0)
@@ -256,4 +302,11 @@ func (p pattern) suffix(text string, longest bool) int {
 		slices.Reverse(starts)
 	}
 	return starts[slices.IndexFunc(starts, func(start int) bool { return p.matches(text[start:]) })]
+}
+
+func indexOf(text, wanted string, last bool) int {
+	if last {
+		return strings.LastIndex(text, wanted)
+	}
+	return strings.Index(text, wanted)
 }

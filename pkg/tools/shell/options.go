@@ -77,7 +77,6 @@ func (sh *Shell) alwaysHolds(setting string) bool {
 // Set takes options as `set` does: -e, +e, -eu, -o pipefail. It returns what follows
 // them, and whether "--" or "-" ended them.
 func (sh *Shell) Set(args []string) (rest []string, ended bool, err error) {
-	defer sh.configure()
 	for len(args) > 0 {
 		word := args[0]
 		if word == "--" || word == "-" {
@@ -209,6 +208,5 @@ func (sh *Shell) shoptBuiltin(args []string) int {
 			}
 		}
 	}
-	sh.configure()
 	return status
 }

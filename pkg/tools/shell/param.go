@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"unicode/utf8"
 
 	"mvdan.cc/sh/v3/expand"
 	"mvdan.cc/sh/v3/syntax"
@@ -146,7 +145,7 @@ func (e *expansion) parameter(pe *syntax.ParamExp, at position) error {
 	case pe.Length && p.list != "":
 		p = parameter{values: []string{strconv.Itoa(len(p.values))}}
 	case pe.Length:
-		p.values = []string{strconv.Itoa(utf8.RuneCountInString(strings.Join(p.values, "")))}
+		p.values = []string{strconv.Itoa(e.sh.cursor.Count(strings.Join(p.values, "")))}
 	case pe.Slice != nil:
 		p.values, err = e.sh.slice(p, pe.Slice)
 	case len(p.values) == 0:

@@ -2,6 +2,7 @@ package shell
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"unicode"
@@ -20,34 +21,45 @@ func (sh *Shell) slice(p parameter, s *syntax.Slice) ([]string, error) {
 		v.List = append([]string{sh.name}, p.values...)
 	case len(p.values) == 0:
 		return nil, nil
-	case ofText:
-		v = expand.Variable{List: strings.Split(p.values[0], "")}
 	default:
 		v.List = p.values
 	}
 	offset, err := sh.arithmetic(s.Offset)
+	length := math.MaxInt
+	if err == nil && s.Length != nil {
+		length, err = sh.arithmetic(s.Length)
+	}
 	if err != nil {
 		return nil, err
 	}
+	if ofText {
+		text, err := sh.substring(p, offset, length)
+		return []string{text}, err
+	}
 	from, _ := locate(v, offset)
 	items := v.List[from:]
-	if s.Length != nil {
-		length, err := sh.arithmetic(s.Length)
-		if err != nil {
-			return nil, err
-		}
-		if length < 0 && ofText {
-			length += len(items)
-		}
-		if length < 0 && len(items) > 0 {
-			return nil, fmt.Errorf("substring of %s has a negative length", p.name)
-		}
-		items = items[:min(max(length, 0), len(items))]
+	if length < 0 && len(items) > 0 {
+		return nil, fmt.Errorf("substring of %s has a negative length", p.name)
 	}
-	if ofText {
-		return []string{strings.Join(items, "")}, nil
+	return items[:min(max(length, 0), len(items))], nil
+}
+
+// substring counts a negative offset or length from the end.
+func (sh *Shell) substring(p parameter, offset, length int) (string, error) {
+	text := p.values[0]
+	if offset < 0 {
+		offset += sh.cursor.Count(text)
 	}
-	return items, nil
+	if offset < 0 {
+		return "", nil
+	}
+	if length < 0 && offset < sh.cursor.Count(text) {
+		length += sh.cursor.Count(text) - offset
+		if length < 0 {
+			return "", fmt.Errorf("substring of %s has a negative length", p.name)
+		}
+	}
+	return sh.cursor.Slice(text, offset, length), nil
 }
 
 // transform applies one of # ## % %% ^ ^^ , ,, and @ to each value.
@@ -56,7 +68,7 @@ func (sh *Shell) transform(p parameter, exp *syntax.Expansion) ([]string, error)
 	if err != nil {
 		return nil, err
 	}
-	operand, op := compilePattern(patternSource(pieces)), exp.Op.String()
+	operand, op := sh.pattern(patternSource(pieces)), exp.Op.String()
 	doubled := len(op) == 2
 	values := slices.Clone(p.values)
 	for i, value := range values {
@@ -81,6 +93,9 @@ func (sh *Shell) transform(p parameter, exp *syntax.Expansion) ([]string, error)
 }
 
 func changeCase(text string, only pattern, all bool, change func(string) string) string {
+	if all && only == nil && utf8.ValidString(text) {
+		return change(text)
+	}
 	chars := strings.Split(text, "")
 	for i, c := range chars {
 		if (all || i == 0) && utf8.ValidString(c) && (only == nil || only.matches(c)) {
@@ -129,7 +144,7 @@ func (sh *Shell) replaceIn(values []string, r *syntax.Replace) ([]string, error)
 	if !r.All && (source[0] == '#' || source[0] == '%') {
 		source, anchor = source[1:], source[0]
 	}
-	p, values := compilePattern(source), slices.Clone(values)
+	p, values := sh.pattern(source), slices.Clone(values)
 	for i, value := range values {
 		var out strings.Builder
 		for {
@@ -137,7 +152,8 @@ func (sh *Shell) replaceIn(values []string, r *syntax.Replace) ([]string, error)
 			if start < 0 || end < 0 {
 				break
 			}
-			out.WriteString(value[:start] + replacement(with, value[start:end]))
+			out.WriteString(value[:start])
+			out.WriteString(replacement(with, value[start:end]))
 			if out.Len() > maxExpansion {
 				return nil, errTooLarge
 			}
@@ -157,6 +173,10 @@ func (p pattern) find(text string, anchor byte) (start, end int) {
 		return p.suffix(text, true), len(text)
 	case anchor == '#' || text == "" || p[0].op == '*' && p[0].alternatives == nil:
 		return 0, p.prefix(text, true)
+	}
+	if len(p) == 1 && p[0].isText() {
+		start = strings.Index(text, p[0].text)
+		return start, start + len(p[0].text)
 	}
 	for start := range text {
 		if size := p.prefix(text[start:], true); size > 0 {

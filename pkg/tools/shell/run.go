@@ -2,6 +2,7 @@ package shell
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 
 	"mvdan.cc/sh/v3/syntax"
@@ -102,7 +103,7 @@ func (sh *Shell) command(st *syntax.Stmt) (own bool) {
 		sh.compound(st)
 		sh.restore(saved)
 	}
-	if _, isPipeline := st.Cmd.(*syntax.BinaryCmd); own && !isPipeline {
+	if _, isPipeline := st.Cmd.(*syntax.BinaryCmd); own && !isPipeline && !slices.Equal(sh.pipeStatus, []int{sh.status}) {
 		sh.pipeStatus = []int{sh.status}
 	}
 	return own

@@ -20,6 +20,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/tools/chars"
 	"github.com/corebox-os/corebox/pkg/tools/concat"
 	"golang.org/x/sys/unix"
 	"mvdan.cc/sh/v3/expand"
@@ -44,6 +45,8 @@ type Config struct {
 // A Shell is one shell execution environment (POSIX, 2.12).
 type Shell struct {
 	joiner     concat.Joiner
+	cursor     chars.Cursor
+	patterns   map[string]pattern // compiled lately, by their source
 	lastRegexp cachedRegexp
 
 	// History returns the lines typed so far; nil when nobody types.
@@ -76,7 +79,7 @@ type Shell struct {
 	group            *group
 	substitutedFiles []int // descriptors of <(...), open until their statement ends
 	getopts          int   // place within a word of several options
-	config           expand.Config
+	calculating      int   // depth of values that are expressions
 
 	pipeStatus   []int        // PIPESTATUS
 	line         uint         // LINENO
@@ -132,7 +135,6 @@ func New(c Config) *Shell {
 	sh.Defaults(map[string]string{"PATH": "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"})
 	sh.dir = workingDir(sh.vars.get("PWD").Str)
 	sh.vars.set("PWD", expand.Variable{Set: true, Exported: true, Kind: expand.String, Str: sh.dir})
-	sh.configure()
 	return sh
 }
 
@@ -149,11 +151,6 @@ func workingDir(pwd string) string {
 		return "/"
 	}
 	return dir
-}
-
-// configure tells the library's arithmetic about the shell's state and options.
-func (sh *Shell) configure() {
-	sh.config = expand.Config{Env: environ{sh}, CmdSubst: sh.substitute, NoUnset: sh.opts[nounset]}
 }
 
 // subshell returns a copy that changes nothing in sh. It may run in another goroutine
@@ -173,12 +170,11 @@ func (sh *Shell) subshell() *Shell {
 	sub.frames, sub.substitutedFiles = slices.Clip(sh.frames), nil
 	sub.dirs = slices.Clone(sh.dirs)
 	sub.outerUmask = nil
-	sub.joiner, sub.lastRegexp = concat.Joiner{}, cachedRegexp{}
+	sub.joiner, sub.lastRegexp, sub.patterns = concat.Joiner{}, cachedRegexp{}, nil
 	if !sh.inline {
 		sub.processDir = sh.dir
 	}
 	sub.inline, sub.replaceable = true, false
-	sub.configure()
 	return &sub
 }
 

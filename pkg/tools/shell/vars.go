@@ -151,6 +151,9 @@ func (s *scope) exported() []string {
 type environ struct{ *Shell }
 
 func (e environ) Get(name string) expand.Variable {
+	if len(name) == 1 && name[0] >= '1' && name[0] <= '9' && int(name[0]-'1') < len(e.params) {
+		return stringVariable(e.params[name[0]-'1'])
+	}
 	if v := e.vars.get(name); v.Declared() {
 		return v
 	}
@@ -252,6 +255,13 @@ func (sh *Shell) setString(reference, value string) error {
 func (sh *Shell) setElement(name string, subscript syntax.ArithmExpr, value string) error {
 	if !syntax.ValidName(name) {
 		return fmt.Errorf("cannot use %q as a variable's name", name)
+	}
+	old := sh.vars.get(name)
+	isString := old.Kind == expand.String || old.Kind == expand.Unknown
+	if isString && subscript == nil && sh.vars.conversion(name) == 0 { // as each round of a loop has it
+		v := stringVariable(value)
+		v.Exported = old.Exported
+		return sh.setVar(sh.vars.owner(name), name, v)
 	}
 	return sh.assign(&syntax.Assign{Name: &syntax.Lit{Value: name}, Index: subscript, Value: quotedWord(value)}, false)
 }

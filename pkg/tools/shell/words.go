@@ -9,6 +9,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"mvdan.cc/sh/v3/expand"
 	"mvdan.cc/sh/v3/syntax"
 
 	"github.com/corebox-os/corebox/pkg/base/account"
@@ -82,11 +83,31 @@ func (sh *Shell) pieces(word *syntax.Word, at position) ([]piece, error) {
 
 // text expands a word to one string.
 func (sh *Shell) text(word *syntax.Word, at position) (string, error) {
+	if value, ok := sh.plainValue(word); ok {
+		return value, nil
+	}
 	pieces, err := sh.pieces(word, at)
 	if len(pieces) > 1 && at&inAssignment != 0 { // such as s="$s$line"
 		return sh.joiner.Join(pieces[0].text, joined(pieces[1:])), err
 	}
 	return joined(pieces), err
+}
+
+// plainValue is a short way for the most common words, $name and "$name", if the name has a string.
+func (sh *Shell) plainValue(word *syntax.Word) (value string, ok bool) {
+	if word == nil || len(word.Parts) != 1 {
+		return "", false
+	}
+	part := word.Parts[0]
+	if quoted, ok := part.(*syntax.DblQuoted); ok && len(quoted.Parts) == 1 {
+		part = quoted.Parts[0]
+	}
+	pe, ok := part.(*syntax.ParamExp)
+	if !ok || !pe.Short || pe.Index != nil || pe.Param.Value == "@" || pe.Param.Value == "*" {
+		return "", false
+	}
+	v := environ{sh}.Get(pe.Param.Value)
+	return v.Str, v.Set && v.Kind == expand.String
 }
 
 func joined(pieces []piece) string {

@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/corebox-os/corebox/pkg/base/posixre"
+	"github.com/corebox-os/corebox/pkg/tools/chars"
 	"github.com/corebox-os/corebox/pkg/tools/concat"
 )
 
@@ -41,6 +42,7 @@ type Machine struct {
 	inputs, outputs map[string]*stream
 	regexps         map[string]*posixre.Regexp
 	joiner          concat.Joiner
+	cursor          chars.Cursor
 	seed            float64
 	random          rand.PCG
 }

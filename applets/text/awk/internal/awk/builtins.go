@@ -77,11 +77,11 @@ func (m *Machine) srand(args []*node) value {
 func (m *Machine) length(args []*node) value {
 	switch {
 	case len(args) == 0:
-		return integer(utf8.RuneCountInString(m.field(0).s))
+		return integer(m.cursor.Count(m.field(0).s))
 	case args[0].op == tName && m.variable(args[0]).array != nil:
 		return integer(len(m.array(args[0])))
 	}
-	return integer(utf8.RuneCountInString(m.text(args[0])))
+	return integer(m.cursor.Count(m.text(args[0])))
 }
 
 func (m *Machine) index(args []*node) value {
@@ -91,22 +91,12 @@ func (m *Machine) index(args []*node) value {
 	return number(0)
 }
 
-// offset is where the first count characters of s end.
-func offset(s string, count int) int {
-	for i := range s {
-		if count--; count < 0 {
-			return i
-		}
-	}
-	return len(s)
-}
-
 func (m *Machine) substr(args []*node) value {
-	s, skip := m.text(args[0]), m.eval(args[1]).integer()-1
-	if s = s[offset(s, skip):]; len(args) > 2 {
-		s = s[:offset(s, m.eval(args[2]).integer())]
+	s, skip, count := m.text(args[0]), m.eval(args[1]).integer()-1, math.MaxInt
+	if len(args) > 2 {
+		count = m.eval(args[2]).integer()
 	}
-	return text(s)
+	return text(m.cursor.Slice(s, skip, count))
 }
 
 func (m *Machine) match(args []*node) value {

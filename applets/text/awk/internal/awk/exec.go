@@ -2,7 +2,6 @@ package awk
 
 import (
 	"errors"
-	"maps"
 	"slices"
 	"syscall"
 )
@@ -93,8 +92,17 @@ func (m *Machine) loop(n *node) flow {
 
 func (m *Machine) forIn(n *node) flow {
 	array := m.array(n.args[0])
-	for _, key := range slices.SortedFunc(maps.Keys(array), func(a, b string) int { return array[a].serial - array[b].serial }) {
-		m.store(m.place(n.args[1]), text(key))
+	type element struct {
+		key    string
+		serial int
+	}
+	elements := make([]element, 0, len(array))
+	for key, c := range array {
+		elements = append(elements, element{key, c.serial})
+	}
+	slices.SortFunc(elements, func(a, b element) int { return a.serial - b.serial })
+	for _, e := range elements {
+		m.store(m.place(n.args[1]), text(e.key))
 		if f := m.exec(n.args[2]); f == breaking {
 			break
 		} else if f > breaking {
