@@ -42,10 +42,30 @@ func TestTheDFAAgreesWithPackageRegexp(t *testing.T) {
 			for range random.IntN(12) {
 				text = append(text, pieces[random.IntN(len(pieces))]...)
 			}
-			got, want := re.Spans(text, -1), re.withGroups().FindAllIndex(text, -1)
-			if !sameSpans(got, want) || re.Match(text) != (want != nil) {
+			got, want := re.FindAll(text, -1), re.withGroups().FindAllSubmatchIndex(text, -1)
+			if !slices.EqualFunc(got, want, slices.Equal) || !sameSpans(re.Spans(text, -1), want) || re.Match(text) != (want != nil) {
 				t.Fatalf("%q with flags %b in %q: %v and %t, want %v", pattern, flags, text, got, re.Match(text), want)
 			}
+		}
+	}
+}
+
+// The empty group at the end makes a pattern need the matcher.
+func TestKeepBehindATextAgreesWithTheMatcher(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	for range 1000 {
+		pattern := `aé\K` + strings.ReplaceAll(randomPattern(random, random.IntN(4)), "(", "(?:")
+		short, errShort := Compile(pattern, Perl)
+		long, errLong := Compile(pattern+"()", Perl)
+		if errShort != nil || errLong != nil || short.exact != nil || long.exact == nil {
+			t.Fatalf("%q does not take both ways: %v, %v", pattern, errShort, errLong)
+		}
+		var text []byte
+		for range 20 {
+			text = append(text, []string{"aé", "a", "b", " "}[random.IntN(4)]...)
+		}
+		if got, want := short.Spans(text, -1), long.Spans(text, -1); !sameSpans(got, want) {
+			t.Fatalf("%q in %q: %v, want %v", pattern, text, got, want)
 		}
 	}
 }

@@ -7,18 +7,19 @@ import (
 	"unicode/utf8"
 )
 
-// A matcher runs a program with markers by backtracking. It never enters the same state
+// A matcher runs a program, which may have markers, by backtracking. It never enters the same state
 // twice: what follows depends only on the instruction, the position, and the groups that
 // are referred back to. So the work is bounded by a polynomial of the text's length.
 type matcher struct {
 	re   *Regexp
+	prog *syntax.Prog
 	text []byte
-	seen map[string]struct{} // the states of a pattern with back-references
+	seen map[visit]struct{} // the states of a pattern with back-references
 	key  []byte
 	bits []uint64 // the states of any other pattern, for each position from base on
 	base int
 
-	mustEnd bool // at end, for a lookbehind
+	mustEnd bool // at end, for a lookbehind or the groups of a known match
 	end     int
 
 	caps  []int // and last, where the match starts after any \K
@@ -33,10 +34,16 @@ type step struct {
 	slot int
 }
 
+// A visit is a state of a pattern with back-references.
+type visit struct {
+	pc, pos, from, to int    // from and to belong to the first group that is referred to
+	others            string // the ends of the other groups
+}
+
 // reset prepares for matches that start at base or later.
-func (m *matcher) reset(re *Regexp, text []byte, base int) {
+func (m *matcher) reset(re *Regexp, prog *syntax.Prog, text []byte, base int) {
 	if m.re == nil {
-		m.re, m.seen, m.caps = re, map[string]struct{}{}, make([]int, 2*(re.groups+1)+1)
+		m.re, m.prog, m.seen, m.caps = re, prog, map[visit]struct{}{}, make([]int, 2*(re.groups+1)+1)
 	}
 	clear(m.seen)
 	m.text, m.base, m.bits = text, base, m.bits[:0]
@@ -50,7 +57,7 @@ func (m *matcher) at(start int) bool {
 	}
 	kept := len(m.caps) - 1
 	m.caps[kept] = start
-	m.stack = append(m.stack[:0], step{pc: uint32(m.re.exact.Start), pos: start})
+	m.stack = append(m.stack[:0], step{pc: uint32(m.prog.Start), pos: start})
 	for len(m.stack) > 0 {
 		next := m.stack[len(m.stack)-1]
 		m.stack = m.stack[:len(m.stack)-1]
@@ -63,7 +70,7 @@ func (m *matcher) at(start int) bool {
 			m.best = append(m.best[:0], m.caps[:kept]...)
 			m.best[0], m.best[1] = m.caps[kept], end
 		}
-		if end == len(m.text) || end >= 0 && m.re.perl {
+		if end == len(m.text) || end >= 0 && (m.re.perl || m.mustEnd) {
 			break // no other can be longer
 		}
 	}
@@ -74,7 +81,7 @@ func (m *matcher) at(start int) bool {
 // match ends, or -1.
 func (m *matcher) run(pc uint32, pos int) int {
 	for {
-		inst := &m.re.exact.Inst[pc]
+		inst := &m.prog.Inst[pc]
 		switch inst.Op {
 		case syntax.InstMatch:
 			if m.mustEnd && pos != m.end {
@@ -100,7 +107,7 @@ func (m *matcher) run(pc uint32, pos int) int {
 			}
 		case syntax.InstNop:
 		default:
-			if inst.Op == syntax.InstRune1 && inst.Rune[0] >= markEnd {
+			if isMarker(inst) && m.re.exact != nil {
 				size, ok := m.marker(inst.Rune[0], pos)
 				if !ok {
 					return -1
@@ -109,7 +116,7 @@ func (m *matcher) run(pc uint32, pos int) int {
 				break
 			}
 			r, size := utf8.DecodeRune(m.text[pos:])
-			if size == 0 || !inst.MatchRune(r) {
+			if size == 0 || m.mustEnd && pos >= m.end || inst.Op != syntax.InstRuneAny && !inst.MatchRune(r) {
 				return -1
 			}
 			pos += size
@@ -117,6 +124,8 @@ func (m *matcher) run(pc uint32, pos int) int {
 		pc = inst.Out
 	}
 }
+
+func isMarker(inst *syntax.Inst) bool { return inst.Op == syntax.InstRune1 && inst.Rune[0] >= markEnd }
 
 // marker tells whether the assertion holds at pos, and how much text it takes.
 func (m *matcher) marker(mark rune, pos int) (size int, ok bool) {
@@ -152,7 +161,7 @@ func (m *matcher) marker(mark rune, pos int) (size int, ok bool) {
 
 func (m *matcher) visited(pc uint32, pos int) bool {
 	if len(m.re.refs) == 0 {
-		index := (pos-m.base)*len(m.re.exact.Inst) + int(pc)
+		index := (pos-m.base)*len(m.prog.Inst) + int(pc)
 		for len(m.bits) <= index/64 {
 			m.bits = append(m.bits, 0)
 		}
@@ -161,15 +170,12 @@ func (m *matcher) visited(pc uint32, pos int) bool {
 		*word |= mask
 		return wasVisited
 	}
-	m.key = binary.AppendUvarint(m.key[:0], uint64(pc))
-	m.key = binary.AppendUvarint(m.key, uint64(pos))
-	for _, group := range m.re.refs {
+	m.key = m.key[:0]
+	for _, group := range m.re.refs[1:] {
 		m.key = binary.AppendVarint(m.key, int64(m.caps[2*group]))
 		m.key = binary.AppendVarint(m.key, int64(m.caps[2*group+1]))
 	}
-	if _, ok := m.seen[string(m.key)]; ok {
-		return true
-	}
-	m.seen[string(m.key)] = struct{}{}
-	return false
+	first, count := 2*m.re.refs[0], len(m.seen)
+	m.seen[visit{int(pc), pos, m.caps[first], m.caps[first+1], string(m.key)}] = struct{}{}
+	return len(m.seen) == count
 }

@@ -136,6 +136,21 @@ func (re *Regexp) textBehind() []byte {
 	return first.re.literal
 }
 
+// textBeforeKeep returns the size of the text in an expression such as id=\K\d+, which needs no matcher. It is 0 for any other.
+func (re *Regexp) textBeforeKeep() int {
+	markers := 0
+	for _, inst := range re.exact.Inst {
+		if isMarker(&inst) && inst.Rune[0] != markEnd {
+			markers++
+		}
+	}
+	prefix, _ := re.exact.Prefix()
+	if markers > 1 || re.groups > 0 {
+		return 0
+	}
+	return max(strings.IndexRune(prefix, markKeep), 0)
+}
+
 func (a lookaround) holds(text []byte, pos int) bool { return a.matches(text, pos) != a.isNegated }
 
 // matches needs no lock, because only the expression that has the lookaround can reach it.
@@ -145,7 +160,7 @@ func (a lookaround) matches(text []byte, pos int) bool {
 		return false
 	}
 	m := &a.re.matcher
-	m.reset(a.re, text, first)
+	m.reset(a.re, a.re.exact, text, first)
 	m.mustEnd, m.end = a.isBehind, pos
 	for start := pos; start >= first; start-- {
 		startsCharacter := start == len(text) || utf8.RuneStart(text[start])

@@ -3,8 +3,8 @@
 // grep, sed, expr and less search with.
 //
 // A pattern is translated to the syntax of Go's package regexp. A DFA finds the
-// leftmost-longest match in linear time, and that package finds its groups. What the syntax lacks, such as
-// back-references and the edges of words, is decided by a small matcher of its own, and
+// leftmost-longest match in linear time. A small matcher of its own finds the groups within that match.
+// The matcher also decides what the syntax lacks, such as back-references and the edges of words, and
 // only where the pattern without them matches.
 //
 // Classes such as [[:alpha:]] and \w hold ASCII characters only; a full stop and the
@@ -44,9 +44,11 @@ type Regexp struct {
 	literal []byte
 	plain   bool   // the literal is all there is
 	behind  []byte // stands right before every match, by a lookbehind at the pattern's start
+	dropped int    // bytes that a \K behind a text at the pattern's start takes from every match
 	list    *list  // if set, it does all matching
 
-	withGroups func() *regexp.Regexp // loose, compiled at the first call
+	program    func() *syntax.Prog   // loose, compiled at the first call
+	withGroups func() *regexp.Regexp // the same for long texts
 
 	mu           sync.Mutex // for the fields below, which a search changes
 	ends, starts *dfa       // of loose; nil until they are needed
@@ -93,6 +95,10 @@ func compileAlternatives(patterns []string, flags Flags) (*Regexp, error) {
 	}
 	re.loose, re.groups, re.literal = tree, tree.MaxCap(), []byte(required(tree))
 	re.plain = tree.Op == syntax.OpLiteral && len(re.literal) > 0 && !t.marked
+	re.program = sync.OnceValue(func() *syntax.Prog {
+		prog, _ := syntax.Compile(re.loose.Simplify()) // it has no error to return
+		return prog
+	})
 	re.withGroups = sync.OnceValue(func() *regexp.Regexp {
 		compiled := regexp.MustCompile(source) // which can only fail to parse
 		if !re.perl {
@@ -110,7 +116,10 @@ func compileAlternatives(patterns []string, flags Flags) (*Regexp, error) {
 	if re.exact, err = syntax.Compile(tree.Simplify()); err != nil {
 		return nil, err
 	}
-	re.behind = re.textBehind()
+	re.behind, re.dropped = re.textBehind(), re.textBeforeKeep()
+	if re.dropped > 0 {
+		re.exact = nil
+	}
 	return re, nil
 }
 

@@ -2,7 +2,6 @@ package posixre
 
 import (
 	"fmt"
-	"regexp/syntax"
 	"strings"
 	"testing"
 )
@@ -137,14 +136,8 @@ func FuzzMatcher(f *testing.F) {
 		if err != nil || re.exact != nil {
 			return
 		}
-		want := fmt.Sprint(re.FindAll([]byte(text), -1))
-		tree, err := syntax.Parse(re.loose.String(), syntax.Perl)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if re.exact, err = syntax.Compile(tree.Simplify()); err != nil {
-			t.Fatal(err)
-		}
+		want := fmt.Sprint(re.withGroups().FindAllSubmatchIndex([]byte(text), -1))
+		re.exact = re.program()
 		if got := fmt.Sprint(re.FindAll([]byte(text), -1)); got != want {
 			t.Errorf("%q in %q: matcher %s, regexp %s", pattern, text, got, want)
 		}

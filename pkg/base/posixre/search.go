@@ -2,6 +2,7 @@ package posixre
 
 import (
 	"bytes"
+	"regexp/syntax"
 	"slices"
 	"unicode/utf8"
 	"unsafe"
@@ -28,6 +29,9 @@ func (re *Regexp) Match(text []byte) bool {
 	return re.forward().forward(text, 0, goal{isSearch: true, takesAny: true}) >= 0
 }
 
+// maxBacktrack bounds the states that the matcher may need to find groups. Package regexp is slower, but needs little memory.
+const maxBacktrack = 1 << 20
+
 // FindAll returns the first n matches that do not overlap, or all when n is negative.
 // Each is the start and the end of the match and then of its groups, -1 where a group
 // took no part. An empty match right behind another does not count.
@@ -37,6 +41,8 @@ func (re *Regexp) FindAll(text []byte, n int) [][]int {
 		return re.list.findAll(text, n)
 	case re.groups == 0 || re.exact != nil:
 		return re.Spans(text, n)
+	case len(text)*len(re.program().Inst) <= maxBacktrack:
+		return re.all(text, n, true)
 	case !re.Match(text):
 		return nil
 	}
@@ -48,6 +54,10 @@ func (re *Regexp) Spans(text []byte, n int) [][]int {
 	if re.list != nil {
 		return re.list.findAll(text, n)
 	}
+	return re.all(text, n, false)
+}
+
+func (re *Regexp) all(text []byte, n int, wantsGroups bool) [][]int {
 	if !bytes.Contains(text, re.literal) {
 		return nil
 	}
@@ -59,6 +69,9 @@ func (re *Regexp) Spans(text []byte, n int) [][]int {
 		match := re.find(text, pos)
 		if match == nil {
 			break
+		}
+		if wantsGroups {
+			match = re.groupsOf(text, match[0], match[1])
 		}
 		isEmpty := match[0] == match[1]
 		if !isEmpty || match[0] != end {
@@ -94,10 +107,10 @@ func (re *Regexp) find(text []byte, pos int) []int {
 	}
 	start := re.backward().backward(text, end, pos)
 	if re.exact == nil {
-		m.best = append(m.best[:0], start, end)
+		m.best = append(m.best[:0], start+re.dropped, end)
 		return m.best
 	}
-	m.reset(re, text, start)
+	m.reset(re, re.exact, text, start)
 	for ; start <= len(text); start += width(text, start) {
 		if len(re.behind) > 0 {
 			from := max(start-len(re.behind), 0)
@@ -110,8 +123,20 @@ func (re *Regexp) find(text []byte, pos int) []int {
 		if m.at(start) {
 			return m.best
 		}
+		if re.exact.StartCond()&syntax.EmptyBeginText != 0 {
+			break
+		}
 	}
 	return nil
+}
+
+// groupsOf adds the groups to a match of a pattern without markers.
+func (re *Regexp) groupsOf(text []byte, start, end int) []int {
+	m := &re.matcher
+	m.reset(re, re.program(), text, start)
+	m.mustEnd, m.end = true, end
+	m.at(start)
+	return m.best
 }
 
 func (re *Regexp) forward() *dfa {

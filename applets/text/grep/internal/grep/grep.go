@@ -58,7 +58,10 @@ func (s *Search) Run(w *bufio.Writer, name string, r io.Reader) (Result, error) 
 				break
 			}
 		}
-		end := bytes.LastIndexByte(x.buf[x.pos:], s.End) + 1 + x.pos
+		end, fresh := x.pos, len(x.buf)-n // what was read before has no end of a line behind pos
+		if i := bytes.LastIndexByte(x.buf[fresh:], s.End); i >= 0 {
+			end = fresh + i + 1
+		}
 		if err == io.EOF {
 			end = len(x.buf)
 		}
@@ -92,6 +95,7 @@ type scan struct {
 	follow  int // lines of context still to be printed
 	line    int // the number of the line at counted
 	counted int
+	spans   [][]int // of the latest line that was searched
 }
 
 func (x *scan) ended() bool {
@@ -170,11 +174,25 @@ func (x *scan) next(end int) (from, to int) {
 		if i := bytes.IndexByte(x.buf[from:end], x.End); i >= 0 {
 			to = from + i + 1
 		}
-		if (x.Pattern != nil && x.Pattern.Match(x.text(from, to))) != x.Invert {
+		if x.matches(x.text(from, to)) != x.Invert {
 			return from, to
 		}
 	}
 	return end, end
+}
+
+// matches keeps the places of the matches if they are going to be printed.
+func (x *scan) matches(line []byte) bool {
+	if !x.printsSpans() {
+		return x.Pattern != nil && x.Pattern.Match(line)
+	}
+	x.spans = x.Pattern.Spans(line, -1)
+	return x.spans != nil
+}
+
+// printsSpans reports whether the selected lines are printed with their matches set apart.
+func (x *scan) printsSpans() bool {
+	return x.Pattern != nil && (x.Only || x.Color) && !x.Invert && !x.quiet
 }
 
 // text is a line without its end.

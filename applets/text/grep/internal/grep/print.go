@@ -51,7 +51,10 @@ func (x *scan) print(from, to int, mark byte) {
 	x.done, x.printed = to, true
 	line := x.text(from, to)
 	var matches [][]int
-	if x.Pattern != nil && (x.Only || x.Color) && x.Invert == (mark == '-') {
+	switch {
+	case mark == ':':
+		matches = x.spans
+	case x.Pattern != nil && (x.Only || x.Color) && x.Invert:
 		matches = x.Pattern.Spans(line, -1)
 	}
 	if !x.Only {
@@ -70,7 +73,11 @@ func (x *scan) print(from, to int, mark byte) {
 		} else {
 			x.w.Write(line[last:match[0]])
 		}
-		x.paint(x.w, colorMatch, string(line[match[0]:match[1]]))
+		if x.Color {
+			x.paint(x.w, colorMatch, string(line[match[0]:match[1]]))
+		} else {
+			x.w.Write(line[match[0]:match[1]])
+		}
 		if x.Only {
 			x.w.WriteByte(x.End)
 		}
