@@ -3,7 +3,10 @@
 // Variations" (1986), in linear space. The applet diff reads the files and folders.
 package diff
 
-import "bytes"
+import (
+	"bytes"
+	"slices"
+)
 
 // A Change says that the lines From[A:AEnd] became To[B:BEnd], counted from 0. One of the
 // two may be empty.
@@ -38,30 +41,61 @@ func Changes(a, b [][]byte, key func(line []byte) string) []Change {
 		}
 		return list
 	}
-	d := differ{a: number(a), b: number(b), inA: make([]bool, len(a)), inB: make([]bool, len(b))}
-	d.forward = make([]int, 2*(len(a)+len(b))+3)
-	d.backward = make([]int, len(d.forward))
-	d.compare(0, len(a), 0, len(b))
-	slide(d.a, d.inA, d.inB)
-	slide(d.b, d.inB, d.inA)
+	from, to := number(a), number(b)
+	inA, inB := changedLines(from, to, len(numbers))
+	slide(from, inA, inB)
+	slide(to, inB, inA)
 
 	var changes []Change
 	for i, j := 0, 0; i < len(a) || j < len(b); {
-		if (i == len(a) || !d.inA[i]) && (j == len(b) || !d.inB[j]) {
+		if (i == len(a) || !inA[i]) && (j == len(b) || !inB[j]) {
 			i, j = i+1, j+1
 			continue
 		}
 		change := Change{A: i, B: j}
-		for i < len(a) && d.inA[i] {
+		for i < len(a) && inA[i] {
 			i++
 		}
-		for j < len(b) && d.inB[j] {
+		for j < len(b) && inB[j] {
 			j++
 		}
 		change.AEnd, change.BEnd = i, j
 		changes = append(changes, change)
 	}
 	return changes
+}
+
+// changedLines marks the lines of a that go, and those of b that come. Lines are numbers below count.
+// A line that the other text lacks takes no part in the search, whose time grows with the square of the changes.
+func changedLines(a, b []int, count int) (inA, inB []bool) {
+	sharedA, placesA := shared(a, b, count)
+	sharedB, placesB := shared(b, a, count)
+	d := differ{a: sharedA, b: sharedB, inA: make([]bool, len(sharedA)), inB: make([]bool, len(sharedB))}
+	d.forward = make([]int, len(d.a)+len(d.b)+3)
+	d.backward = make([]int, len(d.forward))
+	d.compare(0, len(d.a), 0, len(d.b))
+	inA, inB = slices.Repeat([]bool{true}, len(a)), slices.Repeat([]bool{true}, len(b))
+	for i, place := range placesA {
+		inA[place] = d.inA[i]
+	}
+	for i, place := range placesB {
+		inB[place] = d.inB[i]
+	}
+	return inA, inB
+}
+
+// shared returns the lines of a text that the other has too, and their places in the text.
+func shared(text, other []int, count int) (lines, places []int) {
+	isInOther := make([]bool, count)
+	for _, line := range other {
+		isInOther[line] = true
+	}
+	for place, line := range text {
+		if isInOther[line] {
+			lines, places = append(lines, line), append(places, place)
+		}
+	}
+	return lines, places
 }
 
 // A differ marks the lines of a that go, and those of b that come.
@@ -94,14 +128,18 @@ func (d *differ) compare(a, aEnd, b, bEnd int) {
 	}
 }
 
+// maxSteps bounds one search. The changes are the fewest possible unless there are more than twice as many among the shared lines.
+const maxSteps = 4096
+
 // middle returns a point on a shortest path from the start to the end: the one where
-// searches from both sides meet.
+// searches from both sides meet. After maxSteps, it settles for the furthest point so far.
 func (d *differ) middle(a, aEnd, b, bEnd int) (x, y int) {
 	zero := len(d.b) + 1 // where diagonal 0 stands in the slices
 	start, end := a-b, aEnd-bEnd
 	odd := (start-end)%2 != 0
 	d.forward[zero+start], d.backward[zero+end] = a, aEnd
-	for low, high, endLow, endHigh := start, start, end, end; ; {
+	low, high, endLow, endHigh := start, start, end, end
+	for range maxSteps {
 		low, high = spread(d.forward, zero, low, high, a-bEnd, aEnd-b, -1)
 		for k := high; k >= low; k -= 2 {
 			x := max(d.forward[zero+k-1]+1, d.forward[zero+k+1])
@@ -125,6 +163,14 @@ func (d *differ) middle(a, aEnd, b, bEnd int) (x, y int) {
 			}
 		}
 	}
+	x, y = a, b
+	for k := high; k >= low; k -= 2 {
+		reached := min(d.forward[zero+k], aEnd, bEnd+k) // a path may have gone past the end of a text
+		if reached+reached-k > x+y {
+			x, y = reached, reached-k
+		}
+	}
+	return x, y
 }
 
 // spread widens the range of diagonals by one on each side, within its limits, and sets

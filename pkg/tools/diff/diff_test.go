@@ -67,6 +67,23 @@ func TestChanges(t *testing.T) {
 	}
 }
 
+func TestManyChangesAreStillRight(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	text := func(lines, kinds int) (text []byte) {
+		for range lines {
+			text = fmt.Appendln(text, random.IntN(kinds))
+		}
+		return text
+	}
+	for _, sizes := range [][2]int{{2 * maxSteps, 2 * maxSteps}, {3 * maxSteps, 200}, {200, 3 * maxSteps}} {
+		a, b := Lines(text(sizes[0], 50)), Lines(text(sizes[1], 50))
+		changes := Changes(a, b, func(line []byte) string { return string(line) })
+		if !bytes.Equal(apply(a, b, changes), bytes.Join(b, nil)) {
+			t.Errorf("the changes between %d and %d lines give another text", len(a), len(b))
+		}
+	}
+}
+
 func FuzzChanges(f *testing.F) {
 	f.Add([]byte("a\nb\na"), []byte("b\na\n\na\n"))
 	f.Fuzz(func(t *testing.T, a, b []byte) {
