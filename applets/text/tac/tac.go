@@ -4,7 +4,7 @@ package tac
 import (
 	"bytes"
 	"io"
-	"slices"
+	"unicode/utf8"
 
 	"github.com/corebox-os/corebox/pkg/base/cli"
 )
@@ -32,14 +32,18 @@ func Rev(c *cli.Call) error {
 	if err != nil {
 		return err
 	}
+	var reversed []byte
 	return c.EachLine(files, '\n', func(line []byte) error {
-		text, _, found := bytes.Cut(line, []byte{'\n'})
-		runes := []rune(string(text))
-		slices.Reverse(runes)
-		if found {
-			runes = append(runes, '\n')
+		reversed = append(reversed[:0], line...)
+		text := bytes.TrimSuffix(line, []byte{'\n'})
+		for at := 0; at < len(text); {
+			_, size := utf8.DecodeRune(text[at:]) // a byte that is not UTF-8 stays as it is
+			for i := range size {
+				reversed[len(text)-at-size+i] = text[at+i]
+			}
+			at += size
 		}
-		_, err := c.Out.WriteString(string(runes))
+		_, err := c.Out.Write(reversed)
 		return err
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"strconv"
+	"unicode/utf8"
 
 	"github.com/corebox-os/corebox/pkg/base/posixre"
 )
@@ -253,15 +254,29 @@ func (m *Machine) run(c *command) {
 		}
 		m.write(c.text, text, ended)
 	case 'y':
-		m.space = bytes.Map(func(r rune) rune {
-			if to, ok := c.letters[r]; ok {
-				return to
-			}
-			return r
-		}, m.space)
+		m.space = transliterated(m.space, c.letters)
 	case 'z':
 		m.space = nil
 	}
+}
+
+// transliterated leaves bytes that are not UTF-8 as they are.
+func transliterated(text []byte, letters map[rune]rune) []byte {
+	var mayChange [256]bool // by the first byte
+	for from := range letters {
+		mayChange[string(from)[0]] = true
+	}
+	out, done := make([]byte, 0, len(text)), 0
+	for i, b := range text {
+		if !mayChange[b] {
+			continue
+		}
+		from, size := utf8.DecodeRune(text[i:])
+		if to, ok := letters[from]; ok && size == utf8.RuneLen(from) {
+			out, done = utf8.AppendRune(append(out, text[done:i]...), to), i+size
+		}
+	}
+	return append(out, text[done:]...)
 }
 
 func (m *Machine) write(file string, text []byte, ended bool) {
