@@ -94,10 +94,13 @@ func run(c *cli.Call, operand, example string, parse func(string) (uid, gid uint
 }
 
 func (m *changer) visit(f *tree.File) error {
-	stat, err := f.Stat()
-	if err != nil {
-		m.warn(cli.Cannot("access", f.Path, err))
-		return nil
+	var before *unix.Stat_t // only a report needs it
+	if m.verbose || m.changes {
+		var err error
+		if before, err = f.Stat(); err != nil {
+			m.warn(cli.Cannot("access", f.Path, err))
+			return nil
+		}
 	}
 	flags := 0
 	if m.links {
@@ -105,8 +108,8 @@ func (m *changer) visit(f *tree.File) error {
 	}
 	if err := unix.Fchownat(f.Dir, f.Name, int(int32(m.uid)), int(int32(m.gid)), flags); err != nil {
 		m.warn(cli.Cannot("change the owner of", f.Path, err))
-	} else {
-		m.report(f.Path, stat)
+	} else if before != nil {
+		m.report(f.Path, before)
 	}
 	if !m.recursive {
 		return fs.SkipDir

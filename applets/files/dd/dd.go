@@ -82,7 +82,8 @@ func (o *options) openOutput() (*os.File, error) {
 			return nil, cli.Cannot("open", o.output, err)
 		}
 		out = f
-		if info, err := f.Stat(); err == nil && info.Mode().IsRegular() && !o.has("notrunc") && o.outputFlags&os.O_APPEND == 0 {
+		// ext4 writes a file out at its close if it was truncated to 0, even if it was empty.
+		if info, err := f.Stat(); err == nil && info.Mode().IsRegular() && info.Size() != o.seek && !o.has("notrunc") && o.outputFlags&os.O_APPEND == 0 {
 			if err := f.Truncate(o.seek); err != nil {
 				return nil, cli.Cannot("truncate", o.output, err)
 			}
