@@ -167,7 +167,7 @@ func (sh *Shell) subshell() *Shell {
 		}
 	}
 	sub.jobs = &jobs{list: slices.Clone(sh.jobs.list), pid: sh.jobs.pid}
-	sub.frames, sub.substitutedFiles = slices.Clip(sh.frames), nil
+	sub.frames, sub.substitutedFiles = slices.Clone(sh.frames), nil
 	sub.dirs = slices.Clone(sh.dirs)
 	sub.outerUmask = nil
 	sub.joiner, sub.lastRegexp, sub.patterns = concat.Joiner{}, cachedRegexp{}, nil
