@@ -94,7 +94,25 @@ func (d *daemon) isUnusedPort(v registrar.Verdict) bool {
 		return false
 	}
 	l := project.Local{Root: string(d.Root), Group: labels[project.GroupLabel]}
-	return slices.Contains(project.GroupsOnTrial(l.Root), l.Group) || slices.Contains(l.UnusedPorts(), v.Name)
+	if slices.Contains(project.GroupsOnTrial(l.Root), l.Group) {
+		return true
+	}
+	return slices.Contains(l.UnusedPorts(), v.Name) && !l.HasWorked(portOf(v.Instance, labels).Service, v.Instance.Target)
+}
+
+// noteWorkingPorts records the ports of Compose services that have opened after their trials.
+func (d *daemon) noteWorkingPorts() {
+	onTrial := project.GroupsOnTrial(string(d.Root))
+	for _, v := range d.registrar.Passing() {
+		labels := d.labelsOf(v.Container.ID)
+		l := project.Local{Root: string(d.Root), Group: labels[project.GroupLabel]}
+		if !isPresumed(v, labels) || slices.Contains(onTrial, l.Group) {
+			continue
+		}
+		if err := l.NoteWorked(portOf(v.Instance, labels).Service, v.Instance.Target); err != nil {
+			d.Log.WithError(err).WithField("service", v.Name).Warn("cannot record that a port works")
+		}
+	}
 }
 
 // labelsOf returns nil unless a container with that ID runs.

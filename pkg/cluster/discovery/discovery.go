@@ -161,6 +161,7 @@ func (d *daemon) writeStatus(ctx context.Context) {
 	var reported problems
 	defer func() { d.replaceReports(reported, nil) }()
 	for {
+		d.noteWorkingPorts()
 		failures := d.failures()
 		d.replaceReports(reported, failures)
 		reported = failures

@@ -10,9 +10,10 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/model/noded"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
-// This file decides which of the ports that Compose services publish need a listener after a trial: those that had one before.
+// This file decides which of the ports that Compose services publish need a listener after a trial: those that have had one.
 
 // closedPorts returns the IDs of the groups' TCP ports that accept no connection although their checks may pass.
 // A container's own health check, for one, passes for all its ports alike.
@@ -29,6 +30,16 @@ func closedPorts(ctx context.Context, groups []string, results []noded.Result) (
 			continue
 		}
 		_ = conn.Close() // connecting was the test
+	}
+	return ids
+}
+
+// workedPorts returns serviceGate.worked for the node that has this root directory.
+func workedPorts(root string, results []noded.Result) (ids []string) {
+	for _, r := range results {
+		if r.Presumed && (project.Local{Root: root, Group: r.Group}).HasWorked(r.Port.Service, r.Port.Target) {
+			ids = append(ids, r.ID)
+		}
 	}
 	return ids
 }
@@ -65,6 +76,9 @@ func (g serviceGate) isUnused(r noded.Result, now []noded.Result) bool {
 	if before := g.predecessors(r); len(before) > 0 {
 		return !slices.ContainsFunc(before, g.wasOpen)
 	}
+	if slices.Contains(g.worked, r.ID) { // its service was stopped, as for a restore
+		return false
+	}
 	container, _, _ := strings.Cut(r.ID, ":")
 	hasStarted := slices.ContainsFunc(now, func(other noded.Result) bool {
 		return other.Problem == "" && other.Port.Service != "" && strings.HasPrefix(other.ID, container+":")
@@ -89,7 +103,7 @@ func (g serviceGate) unusedPorts(group string, before []string, now []noded.Resu
 	for _, r := range now {
 		switch {
 		case r.Group != group || !r.Presumed:
-		case r.Problem == "":
+		case r.Problem == "", slices.Contains(g.worked, r.ID):
 			unused = slices.DeleteFunc(unused, func(name string) bool { return name == r.Name })
 		case !slices.ContainsFunc(g.predecessors(r), hasLostListener) && !slices.Contains(unused, r.Name):
 			unused = append(unused, r.Name)

@@ -4,11 +4,13 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"os"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/model/noded"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // openPort is a TCP port of the service web, as noded reports it.
@@ -80,4 +82,21 @@ func TestAPortBehindAHealthCheckIsTried(t *testing.T) {
 	require.NoError(t, listener.Close())
 	require.Equal(t, []string{r.ID}, closedPorts(t.Context(), []string{"shop"}, []noded.Result{r}))
 	require.Empty(t, closedPorts(t.Context(), []string{"blog"}, []noded.Result{r}), "its project does not change")
+}
+
+func TestAPortThatHasEverWorkedCountsAfterAStop(t *testing.T) {
+	n := &Node{Root: t.TempDir()}
+	l := project.Local{Root: n.Root, Group: "shop"}
+	require.NoError(t, os.MkdirAll(l.Path(), 0o700))
+	trial := func(before []noded.Result, now ...noded.Result) error {
+		return n.judgeServices(trialState{Projects: []string{"shop"}, Services: serviceGate{Before: before, Projects: true}}, now)
+	}
+	open, closed, off := openPort("web", 8080, 80), closedPort("web", 8080, 80), closedPort("web-8443", 8443, 8443)
+	require.NoError(t, trial(nil, closed, off), "neither has had a listener")
+	require.NoError(t, trial(nil, open, off))
+	require.ErrorContains(t, trial(nil, closed, off), "service web fails")
+
+	require.NoError(t, l.SetUnusedPorts([]string{"web", "web-8443"}), "as if it had opened after its trial")
+	require.NoError(t, trial([]noded.Result{closed, off}, closed, off), "a broken service blocks no deploy")
+	require.Equal(t, []string{"web-8443"}, l.UnusedPorts(), "and stays a problem")
 }

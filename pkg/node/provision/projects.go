@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -98,6 +99,23 @@ func (n *Node) withLeft(failure error, id string) error {
 		return failure
 	}
 	return fmt.Errorf("%w; not everything was reverted: %s", failure, state.Left)
+}
+
+// judgeServices returns the first reason not to keep the trial's config, among the registered services and the templates.
+func (n *Node) judgeServices(state trialState, now []noded.Result) error {
+	state.Services.worked = workedPorts(n.Root, now)
+	if err := state.Services.judge(n.withoutOtherProjects(state.Services, now)); err != nil {
+		return err
+	}
+	for _, r := range now {
+		if !r.Presumed || r.Problem != "" || !slices.Contains(state.Projects, r.Group) {
+			continue
+		}
+		if err := (project.Local{Root: n.Root, Group: r.Group}).NoteWorked(r.Port.Service, r.Port.Target); err != nil {
+			return fmt.Errorf("cannot record that the port %s works: %w", r.Name, err)
+		}
+	}
+	return n.noteUnusedPorts(state, now)
 }
 
 // noteUnusedPorts keeps the new ports that a trial accepts without a listener from being problems of the node. A port

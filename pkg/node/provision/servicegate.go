@@ -31,6 +31,8 @@ type serviceGate struct {
 	// Projects says that the trial changes Compose services, whose containers are checked apart.
 	Projects bool `json:"projects,omitempty"`
 
+	// worked are the IDs of the present ports that have ever accepted a connection, also before a stop of their service.
+	worked          []string
 	awaitsListeners bool // on new ports, whose programs may still be starting
 }
 

@@ -147,10 +147,7 @@ func (n *Node) checkHealth(ctx context.Context, state trialState, restarts resta
 	if err != nil {
 		return starts, false, err
 	}
-	if err := state.Services.judge(n.withoutOtherProjects(state.Services, services)); err != nil {
-		return starts, false, err
-	}
-	return starts, false, n.noteUnusedPorts(state, services)
+	return starts, false, n.judgeServices(state, services)
 }
 
 // listenPatience is how long a trial waits for a Compose service to listen on any of the ports that it newly publishes.

@@ -90,6 +90,19 @@ func (r *Registrar) Failing() []Verdict {
 	return failing
 }
 
+// Passing returns the healthy services.
+func (r *Registrar) Passing() []Verdict {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	var passing []Verdict
+	for _, m := range r.monitors {
+		if m.health.Passing {
+			passing = append(passing, Verdict{Definition: m.definition, Instance: m.instance})
+		}
+	}
+	return passing
+}
+
 // CheckNow runs every check once, and returns the results sorted by ID.
 func (r *Registrar) CheckNow(ctx context.Context) []Verdict {
 	r.mu.Lock()
