@@ -64,6 +64,8 @@ type Status struct {
 	Secrets map[string]bool `json:"secrets,omitzero"`
 	// Compose is how much of Compose groups the node knows: 0 on release 0.3.0, 1 on 0.4.0, and 2 since.
 	Compose int `json:"compose,omitempty"`
+	// Architecture is named as in OCI images. Release 0.8.0 reports none.
+	Architecture string `json:"architecture,omitempty"`
 }
 
 // An Entry is a node with its status, which is nil while the node is down or cut off.

@@ -50,6 +50,9 @@ type LoadRequest struct {
 	LookUpWithin time.Duration
 	// OnlyDigests says that the Lookups need not have the volumes of their images, which cost a pull to read.
 	OnlyDigests bool
+	// Architectures decide whether another index of a tag in Pinned is another image.
+	Architectures Architectures
+	Cache         string // a directory for what registries have given, or ""
 }
 
 // An OldService is a service that Docker runs on another host.

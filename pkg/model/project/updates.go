@@ -67,7 +67,15 @@ func (s Service) WithImage(image Image) Service {
 
 // A Lookup is what a registry says of a tag now.
 type Lookup struct {
-	Image   Image
+	Image Image
+	// Content is a digest that changes only with the images for the nodes, if the tag has moved.
+	Content string
 	Failure string
 	IsGone  bool // the Failure is the response of a registry that does not have the image
+}
+
+// Architectures are named as in OCI images.
+type Architectures struct {
+	InUse  []string // by the nodes that run an application; empty if that is not known
+	Others []string // of the cluster's other nodes
 }

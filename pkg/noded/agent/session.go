@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"runtime"
 	"slices"
 	"time"
 
@@ -184,6 +185,7 @@ func status(env *Env, bootID string) string {
 	findings, _ := env.findings.get()
 	state, _ := env.state.get()
 	s := registry.Status{BootID: bootID, Version: osVersion(env.Root), Trust: state.Trust.Serial, Compose: project.Confining}
+	s.Architecture = runtime.GOARCH
 	s.Update, _ = env.update.get()
 	s.Observations, _ = env.observations.get()
 	s.Secrets, _ = env.secrets.get()

@@ -3,9 +3,13 @@ package catalog
 import (
 	"cmp"
 	"context"
+	"maps"
+	"os"
+	"path/filepath"
 	"slices"
 
 	"github.com/corebox-os/corebox/pkg/app/store/placement"
+	"github.com/corebox-os/corebox/pkg/base/arch"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -55,13 +59,34 @@ func (c *Catalog) addImages(ctx context.Context, request *project.LoadRequest, s
 		request.Pinned, request.KeepsImages = c.pinnedImages(ctx, s.imagesOf), true
 		return nil
 	}
-	if !s.Pull {
-		request.Pinned = c.pinnedImages(ctx, request.Group)
-	}
+	request.Pinned, request.Architectures, request.Cache = c.pinnedImages(ctx, request.Group), c.architectures(request.Group), userCache()
 	if s.SparesData {
 		request.Kept, err = c.imagesOnData(ctx, request.Group)
 	}
 	return err
+}
+
+// architectures takes a node that is down, or that runs release 0.8.0, for one of any architecture.
+func (c *Catalog) architectures(group string) (all project.Architectures) {
+	selected := c.selected(c.InEffect(group))
+	for _, a := range arch.All() {
+		mayHaveIt := func(node string) bool { return cmp.Or(c.Live[node].Architecture, a.Go()) == a.Go() }
+		if slices.ContainsFunc(selected, mayHaveIt) {
+			all.InUse = append(all.InUse, a.Go())
+		} else if slices.ContainsFunc(slices.Collect(maps.Keys(c.Nodes)), mayHaveIt) {
+			all.Others = append(all.Others, a.Go())
+		}
+	}
+	return all
+}
+
+// userCache returns "" for a user without a home directory.
+func userCache() string {
+	dir, err := os.UserCacheDir()
+	if err != nil {
+		return ""
+	}
+	return filepath.Join(dir, "corebox")
 }
 
 // earlierImages returns the images of a group by service, also after its deletion.

@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -43,7 +44,8 @@ func (c *Catalog) ReadTagChecks(ctx context.Context, group string) (map[string]T
 }
 
 // LookUp asks the registries what the tags of some services stand for now. It adds their images to the request.
-func (c *Catalog) LookUp(ctx context.Context, services []project.Service, request project.LoadRequest) (map[string]project.Lookup, error) {
+func (c *Catalog) LookUp(ctx context.Context, group string, services []project.Service, request project.LoadRequest) (map[string]project.Lookup, error) {
+	request.Architectures, request.Cache = c.architectures(group), cmp.Or(request.Cache, userCache())
 	request.Pinned = map[string]project.Image{}
 	for _, s := range services {
 		if s.Tag() != "" {
@@ -70,7 +72,7 @@ func (c *Catalog) MovedTags(ctx context.Context, name string) (all []finding.Fin
 	if err != nil {
 		return nil, err
 	}
-	lookups, err := c.LookUp(ctx, p.Services, project.LoadRequest{LookUpWithin: 10 * time.Second, OnlyDigests: true})
+	lookups, err := c.LookUp(ctx, name, p.Services, project.LoadRequest{LookUpWithin: 10 * time.Second, OnlyDigests: true})
 	all = c.failedLookups(name)
 	for _, s := range p.Services {
 		f := finding.Finding{Kind: finding.Image, Severity: finding.Warning, Who: "service " + s.Name + ":"}

@@ -203,7 +203,7 @@ func (c tags) checkTags(ctx context.Context, name string, services []project.Ser
 	if len(due) == 0 || !c.mayUpdateUnattended(name) {
 		return checks, nil
 	}
-	lookups, err := c.LookUp(ctx, due, project.LoadRequest{LookUpWithin: time.Minute})
+	lookups, err := c.LookUp(ctx, name, due, project.LoadRequest{LookUpWithin: time.Minute})
 	if err != nil {
 		return checks, err
 	}

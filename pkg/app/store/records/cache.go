@@ -63,6 +63,8 @@ type Abilities struct {
 	Problems []string          `json:"problems"`
 	Findings []finding.Finding `json:"findings"`
 	Tunnel   tunnel.Report     `json:"tunnel"`
+
+	Architecture string `json:"architecture"`
 }
 
 // WithFacts adds the labels that services are placed by.

@@ -2,8 +2,10 @@ package registry
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
+	"net/url"
 	"slices"
 
 	"github.com/google/go-containerregistry/pkg/authn"
@@ -40,6 +42,42 @@ func (c *Client) findOn(ctx context.Context, host string, ref name.Reference, au
 		return nil, fmt.Errorf("cannot find the image: %w", err)
 	}
 	return found, nil
+}
+
+// Head returns what a registry itself has under a name. Docker Hub does not count that request as a pull.
+func (c *Client) Head(ctx context.Context, ref name.Reference, auth authn.Authenticator) (*v1.Descriptor, error) {
+	from, err := c.on(ref.Context().RegistryStr(), ref)
+	if err != nil {
+		return nil, err
+	}
+	t, err := c.connect(ctx, from.Context(), auth, transport.PullScope)
+	if err != nil {
+		return nil, err
+	}
+	found, err := remote.Head(from, remote.WithContext(ctx), remote.WithTransport(t))
+	if _, isUnreachable := errors.AsType[*url.Error](err); err == nil || isUnreachable || ctx.Err() != nil {
+		return found, err
+	}
+	whole, err := remote.Get(from, remote.WithContext(ctx), remote.WithTransport(t)) // which has the reason, or the missing headers
+	if err != nil {
+		return nil, fmt.Errorf("cannot find the image: %w", err)
+	}
+	return &whole.Descriptor, nil
+}
+
+// Manifest returns the text of a manifest or an index.
+func (c *Client) Manifest(ctx context.Context, ref name.Reference, auth authn.Authenticator) ([]byte, error) {
+	found, err := c.find(ctx, ref, auth)
+	if err != nil {
+		return nil, err
+	}
+	return found.Manifest, nil
+}
+
+// EntryFor returns the entry of an index that a pull for a platform takes, if it has one.
+func EntryFor(index *v1.IndexManifest, platform v1.Platform) (*v1.Descriptor, bool) {
+	entry, err := best(index.Manifests, platform)
+	return entry, err == nil
 }
 
 // Volumes returns the sorted paths that an image declares with VOLUME. See Config.

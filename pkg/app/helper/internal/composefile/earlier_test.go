@@ -87,7 +87,7 @@ func TestWhichImageAServiceGets(t *testing.T) {
 			if c.earlier.Pinned != "" {
 				r.request.Earlier = map[string]project.Image{"web": c.earlier}
 			}
-			if c.earlier.Pinned != "" && c.earlier.Blobs == nil && !c.pull {
+			if c.earlier.Pinned != "" && c.earlier.Blobs == nil {
 				r.request.Pinned = map[string]project.Image{written: c.earlier}
 			}
 			if c.hasData {

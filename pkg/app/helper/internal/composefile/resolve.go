@@ -40,8 +40,8 @@ func (p *pinner) resolve(ctx context.Context, written, policy string) (project.I
 		return project.Image{}, fmt.Errorf("image %q: %w", written, err)
 	}
 	before, wasPinned := p.request.Pinned[written]
+	wasPinned = wasPinned && !p.request.Pull
 	kept, isKept := p.request.Kept[written]
-	repository := image.Full(ref.Context())
 	switch _, hasDigest := ref.(name.Digest); {
 	case policy == types.PullPolicyNever:
 		return p.export(ctx, written)
@@ -57,9 +57,13 @@ func (p *pinner) resolve(ctx context.Context, written, policy string) (project.I
 	}
 	digest, err := p.digestOf(ctx, ref, resolveTimeout)
 	if err == nil {
-		return p.describe(ctx, written, repository+":"+ref.Identifier()+"@"+digest)
+		return p.describe(ctx, written, withDigest(ref, p.digestToPin(ctx, ref, written, digest)))
 	}
 	return p.withoutRegistry(ctx, written, policy, err)
+}
+
+func withDigest(tag name.Reference, digest string) string {
+	return image.Full(tag.Context()) + ":" + tag.Identifier() + "@" + digest
 }
 
 // keepsTags reports whether a tag goes on standing for the image that it has.
@@ -105,7 +109,7 @@ func (p *pinner) refresh(ctx context.Context, ref name.Reference, written string
 	if p.down[host] == nil {
 		digest, err := p.digestOf(ctx, ref, refreshTimeout)
 		if err == nil {
-			return p.describe(ctx, written, image.Full(ref.Context())+":"+ref.Identifier()+"@"+digest)
+			return p.describe(ctx, written, withDigest(ref, p.digestToPin(ctx, ref, written, digest)))
 		}
 		if isRefusal(err) && p.request.KeepsGone {
 			p.warnf("the image %s stays as it is, because its registry refuses it: %v", written, err)
@@ -138,7 +142,7 @@ func (p *pinner) digestOf(ctx context.Context, ref name.Reference, timeout time.
 	if p.onlyByEngine[host] == nil {
 		limited, cancel := context.WithTimeout(ctx, timeout)
 		defer cancel()
-		found, _, directErr := directClient().Inspect(limited, ref, authenticator(login))
+		found, directErr := directClient().Head(limited, ref, authenticator(login))
 		if directErr == nil {
 			return found.Digest.String(), nil
 		}

@@ -1,6 +1,7 @@
 package composefile
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,7 +10,6 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/google/go-containerregistry/pkg/v1/remote"
 	"github.com/google/go-containerregistry/pkg/v1/remote/transport"
 
 	"github.com/corebox-os/corebox/pkg/base/cron"
@@ -50,8 +50,7 @@ func (r *reader) lookUpTags(ctx context.Context) map[string]project.Lookup {
 	var requests sync.WaitGroup
 	for tag := range r.request.Pinned {
 		requests.Go(func() {
-			found, err := newPinner(r, io.Discard).lookUp(ctx, tag)
-			lookup := project.Lookup{Image: found}
+			lookup, err := newPinner(r, io.Discard).lookUp(ctx, tag)
 			if err != nil {
 				response, hasResponded := errors.AsType[*transport.Error](err)
 				lookup.Failure, lookup.IsGone = err.Error(), hasResponded && response.StatusCode == http.StatusNotFound
@@ -65,44 +64,23 @@ func (r *reader) lookUpTags(ctx context.Context) map[string]project.Lookup {
 	return all
 }
 
-// lookUp begins with a HEAD request, which Docker Hub does not count as a pull.
-func (p *pinner) lookUp(ctx context.Context, tag string) (project.Image, error) {
+// lookUp returns the pinned image of the request if a tag has the same images for the nodes.
+func (p *pinner) lookUp(ctx context.Context, tag string) (found project.Lookup, err error) {
 	ref, err := image.Parse(tag)
 	if err != nil {
-		return project.Image{}, err
+		return found, err
 	}
-	login, err := p.login(ref)
+	digest, err := p.digestOf(ctx, ref, min(p.request.LookUpWithin/2, refreshTimeout))
 	if err != nil {
-		return project.Image{}, err
+		return found, err
 	}
-	before := p.request.Pinned[tag]
-	brief, cancel := context.WithTimeout(ctx, p.request.LookUpWithin/2)
-	defer cancel()
-	head, err := remote.Head(ref, remote.WithContext(brief), remote.WithAuth(authenticator(login)), remote.WithTransport(onlyTLS{}))
-	var digest string
-	if err == nil {
-		digest = head.Digest.String()
-	} else {
-		digest, err = p.digestOf(ctx, ref, refreshTimeout)
+	if before := p.request.Pinned[tag]; strings.HasSuffix(before.Pinned, "@"+p.digestToPin(ctx, ref, tag, digest)) {
+		return project.Lookup{Image: before}, nil
 	}
-	pinned := image.Full(ref.Context()) + ":" + ref.Identifier() + "@" + digest
-	switch {
-	case err != nil:
-		return project.Image{}, err
-	case strings.HasSuffix(before.Pinned, "@"+digest):
-		return before, nil
-	case p.request.OnlyDigests:
-		return project.Image{Name: tag, Pinned: pinned}, nil
+	found.Image = project.Image{Name: tag, Pinned: withDigest(ref, digest)}
+	found.Content = cmp.Or(p.contentOf(ctx, ref, tag, digest), digest)
+	if !p.request.OnlyDigests {
+		found.Image, err = p.describe(ctx, tag, found.Image.Pinned)
 	}
-	return p.describe(ctx, tag, pinned)
-}
-
-// onlyTLS keeps a login from the plain HTTP that the library tries for private addresses.
-type onlyTLS struct{}
-
-func (onlyTLS) RoundTrip(request *http.Request) (*http.Response, error) {
-	if request.URL.Scheme != "https" {
-		return nil, http.ErrSchemeMismatch
-	}
-	return remote.DefaultTransport.RoundTrip(request)
+	return found, err
 }
