@@ -51,7 +51,7 @@ func flagNamed(name string) ucli.Flag {
 	case "no-wait":
 		return toggle("return when the rollout has begun")
 	case "no-backup":
-		return toggle("take no backup before a new image or a migration")
+		return toggle("take no backup before a change that can migrate data")
 	case "change-env-file": // apart from --yes, which every scripted deploy with a migration has
 		return toggle("accept another x-corebox.env-file than at the last deploy")
 	case "env-file":
@@ -116,6 +116,8 @@ func flagNamed(name string) ucli.Flag {
 		return toggle("restore a dump even if it is empty, lacks roles or loads only in part")
 	case "load-timeout":
 		return &ucli.DurationFlag{Name: name, DefaultText: "an hour, and another for each GiB", Usage: "the longest `DURATION` for loading a dump"}
+	case "restore-timeout":
+		return &ucli.DurationFlag{Name: "timeout", DefaultText: "5m or more, by the health checks and the size", Usage: "the services must work on the restored data within `DURATION`"}
 	case "undo":
 		return toggle("bring back the data and the revision that the last restore has replaced")
 	case "revision":
@@ -128,7 +130,7 @@ func flagNamed(name string) ucli.Flag {
 
 // RestoreOptions name those of a restore, apart from the ones that find its files.
 func RestoreOptions() []string {
-	return []string{"to", "from", "snapshot", "data-only", "trust-snapshot", "accept-incomplete", "load-timeout", "undo", "revision", "empty-volumes", "share-data", "split-data", "downgrade", "no-backup"}
+	return []string{"to", "from", "snapshot", "data-only", "trust-snapshot", "accept-incomplete", "load-timeout", "restore-timeout", "undo", "revision", "empty-volumes", "share-data", "split-data", "downgrade", "no-backup"}
 }
 
 // Overrides takes the services that each option names.
@@ -211,6 +213,7 @@ func (c *Command) dataIntent(ctx *ucli.Context, i apps.Intent) (apps.Intent, err
 	i.Node = ctx.String("to")
 	o := &i.Restore
 	o.Snapshot, o.DataOnly, o.LoadTimeout = ctx.String("snapshot"), ctx.Bool("data-only"), ctx.Duration("load-timeout")
+	o.Timeout = ctx.Duration("timeout")
 	o.From, o.TrustsSnapshot, o.AcceptsGaps = ctx.String("from"), ctx.Bool("trust-snapshot"), ctx.Bool("accept-incomplete")
 	isAboutSnapshot := slices.ContainsFunc([]string{"snapshot", "from", "to", "data-only", "trust-snapshot", "accept-incomplete", "load-timeout"}, ctx.IsSet)
 	namesFile := c.Words.OfNodectl && ctx.IsSet("file") // for appctl, a file only says which application is meant
@@ -221,6 +224,8 @@ func (c *Command) dataIntent(ctx *ucli.Context, i apps.Intent) (apps.Intent, err
 		return i, ctl.WantOperands(ctx, 2, 2)
 	case ctx.IsSet("load-timeout") && o.LoadTimeout <= 0:
 		return i, cli.Usagef("--load-timeout takes a positive duration, such as 12h")
+	case ctx.IsSet("timeout") && o.Timeout <= 0:
+		return i, cli.Usagef("--timeout takes a positive duration, such as 30m")
 	case ctx.IsSet("snapshot") && o.Snapshot == "":
 		return i, cli.Usagef("--snapshot takes the number of a backup, or the ID of a snapshot; %s lists them", c.Words.Quote("snapshots", i.Application))
 	case ctx.IsSet("from") && o.From == "":

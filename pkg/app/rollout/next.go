@@ -264,12 +264,20 @@ func (s decider) grant(p *Progress, n Node, groups []string, busy map[string][]N
 	for _, name := range chosen {
 		r := s.Rollouts[name]
 		p.Turn.Moves[name] = Move{r.Target.Number, stages[name]}
-		p.Turn.Timeout, p.Turn.Settle = max(p.Turn.Timeout, r.Limits().Timeout), max(p.Turn.Settle, r.Limits().Settle)
+		p.Turn.Timeout, p.Turn.Settle = max(p.Turn.Timeout, r.timeout()), max(p.Turn.Settle, r.Limits().Settle)
 		hasChange := p.Held[name] != "" || r.Phase == Reverting
 		cameFromTarget := leadsTo(p.Held[name], r.Target.For(n.Labels)) || s.isAheadOfStable(name, n) || project.ParseShare(p.Held[name]).OnlyStops()
 		p.Turn.Restore = p.Turn.Restore && r.goesBack() && cameFromTarget && hasChange
 	}
 	return true
+}
+
+// timeout is that of a turn. A revert does not get the Patience of either revision.
+func (r Rollout) timeout() time.Duration {
+	if r.Phase == Rolling {
+		return r.Target.Allowance()
+	}
+	return r.Limits().Timeout
 }
 
 // Limits returns the revision whose Strategy, Timeout and Settle are in force.

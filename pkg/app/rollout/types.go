@@ -4,6 +4,7 @@
 package rollout
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -26,6 +27,8 @@ type Revision struct {
 	Time     time.Time     `json:"time"`
 	Author   string        `json:"author"`
 	Note     string        `json:"note,omitempty"`
+	// Patience takes the place of Timeout while this revision rolls out, and no later one inherits it. Release 0.8.0 ignores it.
+	Patience time.Duration `json:"patience,omitempty"`
 	// Services are those of a Compose project, in the order of their dependencies.
 	Services []project.Placement `json:"services,omitempty"`
 	// Stopped names those that an operator has stopped. Their nodes know that from their parts.
@@ -38,6 +41,9 @@ type Revision struct {
 	// Routes are the names that the proxy for HTTPS serves.
 	Routes []project.Route `json:"routes,omitempty"`
 }
+
+// Allowance returns the time that a node has to become healthy with this revision.
+func (r Revision) Allowance() time.Duration { return cmp.Or(r.Patience, r.Timeout) }
 
 // For returns the digest of the document that a node should have, or "" for none. For a Compose
 // project it adds which services the node runs, and needs the labels that placement adds.

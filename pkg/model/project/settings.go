@@ -1,12 +1,14 @@
 package project
 
 import (
+	"cmp"
 	"encoding/json"
 	"maps"
 	"path"
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 )
 
 // This file has the accessors for Compose's simple keys. Each returns the zero value if its key is absent.
@@ -32,6 +34,18 @@ func (s Service) NamesHost(name string) bool {
 type Healthcheck struct {
 	Test    []string
 	Disable bool
+
+	Interval    string
+	StartPeriod string `json:"start_period"`
+	Retries     int
+}
+
+// Allowance returns about how long the check may fail before a new container counts as unhealthy.
+func (h Healthcheck) Allowance() time.Duration {
+	interval, _ := time.ParseDuration(h.Interval) // most are not given
+	startPeriod, _ := time.ParseDuration(h.StartPeriod)
+	const longest = 24 * time.Hour // so that the product does not overflow
+	return startPeriod + time.Duration(min(cmp.Or(h.Retries, 3), 100_000))*min(cmp.Or(interval, 30*time.Second), longest)
 }
 
 // Healthcheck returns healthcheck.

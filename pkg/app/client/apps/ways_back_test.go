@@ -9,6 +9,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/pkg/app/rollout"
+	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/app/transfer"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -43,7 +45,7 @@ func TestAFailedRollbackNamesTheSnapshotFromBeforeTheUpgrade(t *testing.T) {
 func TestAFailedRestoreNamesTheOtherWays(t *testing.T) {
 	c := newShop(t)
 	c.locked(func() { c.loadsFail = true })
-	require.EqualError(t, c.do(restoreOf("")).err, "cannot restore service db, so nothing has changed: n1: the dump does not load")
+	require.EqualError(t, c.do(restoreOf("")).err, "cannot restore service db, so nothing has changed: n1: the data of the snapshot does not work: the dump does not load")
 
 	c.addSnapshot(c.snapshots[0], "proved", []int{1}, "db", transfer.TrialTag+transfer.Restored)
 	c.addSnapshot(c.snapshots[0], "latest", []int{1}, "db")
@@ -54,6 +56,26 @@ func TestAFailedRestoreNamesTheOtherWays(t *testing.T) {
 	require.ErrorContains(t, failure, proved)
 	require.NotContains(t, failure.Error(), "registry")
 	require.NotContains(t, c.do(restoreOf("proved")).err.Error(), "passed a trial")
+}
+
+func TestTheTimeoutOfARestoreIsOnlyForItsRevision(t *testing.T) {
+	c := newShop(t)
+	latest := func() rollout.Revision {
+		all, err := records.ListCurrent(t.Context(), c.store)
+		require.NoError(t, err)
+		return all[slices.IndexFunc(all, func(s rollout.Status) bool { return s.Name == "shop" })].Target
+	}
+	usual, slow := latest().Timeout, restoreOf("")
+	slow.Restore.Timeout = 2 * time.Hour
+	require.ErrorContains(t, c.do(slow).err, "--timeout takes 1s to 1h")
+	slow.Restore.Timeout = 40 * time.Minute
+	c.succeed(slow)
+	require.Equal(t, slow.Restore.Timeout, latest().Allowance())
+	restored := latest().Number
+	c.succeed(deploy(func(f *file) { f.Script = "next" }))
+	require.Equal(t, usual, latest().Allowance())
+	c.succeed(yes(Intent{Verb: Rollback, Revision: restored}))
+	require.Equal(t, usual, latest().Allowance())
 }
 
 // lackingFiles returns a snapshot of db with the script "first", which had no space for that file.

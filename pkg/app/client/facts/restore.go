@@ -218,9 +218,12 @@ func (r *restoration) complete(ctx context.Context, origin string, sources ...so
 	d.Skips = r.skips
 	d.GoesBack = r.file.Text == nil
 	d.Cause = project.Cause{Verb: string(plan.Restore), Services: r.restored, Displaced: displaced, CopyOf: r.copyOf, Sources: map[string]string{}}
+	var bytes int64
 	for _, from := range sources {
 		d.Cause.Sources[from.service] = cmp.Or(from.Original, from.ID) // a trial gives it another ID
+		bytes += from.Bytes()
 	}
+	d.Patience = cmp.Or(r.Timeout, plan.TimeForRestore(d.Revision, r.project.Services, bytes))
 	// Release 0.6.0 reads this note when it undoes a restore.
 	d.Note = "restore " + strings.Join(r.restored, ", ") + " from " + origin
 	if displaced != 0 {

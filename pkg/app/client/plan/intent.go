@@ -108,6 +108,7 @@ type RestoreOptions struct {
 	TrustsSnapshot bool          // its definitions run even if the cluster does not know them
 	AcceptsGaps    bool          // a dump is restored even if it is empty or incomplete
 	LoadTimeout    time.Duration // for each dump; 0 goes by its size
+	Timeout        time.Duration // for the services to work on the data; 0 stands for TimeForRestore
 }
 
 // MoveInOptions name a Compose project on a host that is no node, whose data and images a deploy takes.

@@ -39,7 +39,7 @@ func (r Runner) Judge(ctx context.Context, c *facts.Change, p plan.Plan, began t
 		v, err := r.verdict(ctx, p, time.Since(began))
 		patience := cmp.Or(r.Patience, recoveryPatience) // also for the store, which may be electing a leader
 		if v.mayRecover || v.isPending {
-			patience = cmp.Or(c.Intent.Timeout, v.limit(c.Wanted.Revision.Timeout))
+			patience = cmp.Or(c.Intent.Timeout, v.limit(c.Wanted.Revision.Allowance()))
 		}
 		isOverdue := time.Since(since) > patience
 		isSuperseded := c.IsRevision && err == nil && failing != 0 && v.application.Revision > failing

@@ -29,6 +29,7 @@ type restore struct {
 	fetch    func(context.Context, *transfer.Client, map[string]*transfer.Session) error
 	services []string
 	stored   rollout.Revision
+	storedAt time.Time
 }
 
 // Restore gives services the data of an earlier time. If they then do not work, it puts the displaced data back.
@@ -61,7 +62,7 @@ func (r *restore) carryOut(ctx context.Context) error {
 		if err != nil {
 			return r.doubt(err)
 		}
-		r.stored = stored
+		r.stored, r.storedAt = stored, time.Now()
 		keepSessions() // from here on the revision decides, and no longer the claim
 		return r.follow(stored)
 	})
@@ -94,9 +95,14 @@ func (r *restore) request(ctx context.Context, client *transfer.Client, sessions
 		if err != nil && a.IsConverted {
 			return fmt.Errorf("cannot upgrade the database of service %s: %w", a.Service, err)
 		}
-		if err != nil {
-			return fmt.Errorf("cannot restore service %s, so nothing has changed: %w%s", a.Service, err, r.otherWays(a.Service))
+		if err == nil {
+			continue
 		}
+		advice := ""
+		if transfer.BlamesSnapshot(err) {
+			advice = r.otherWays(a.Service)
+		}
+		return fmt.Errorf("cannot restore service %s, so nothing has changed: %w%s", a.Service, err, advice)
 	}
 	return nil
 }
@@ -115,7 +121,19 @@ func (r *restore) stage(ctx context.Context, sessions map[string]*transfer.Sessi
 	return nil
 }
 
-// otherWays continues the error of a restore that has failed for one of some services.
+// adviseOn continues the error of a restore whose services have not worked.
+func (r *restore) adviseOn(failure error) string {
+	had := r.stored.Allowance()
+	switch plan.CulpritOf(failure.Error(), time.Since(r.storedAt) >= had) {
+	case plan.Time:
+		return plan.MoreTime(had)
+	case plan.Data:
+		return r.otherWays(r.services...)
+	}
+	return ""
+}
+
+// otherWays continues the error of a restore that has failed for the data of one of some services.
 func (r *restore) otherWays(services ...string) string {
 	advice := ""
 	if len(r.Rewound) > 0 && r.Intent.Verb == plan.Restore {
@@ -168,6 +186,7 @@ func (r *restore) readFailure(ctx context.Context) plan.FailedRestore {
 
 // afterFailure carries out the reaction that package plan chooses, and says which data the services have then.
 func (r *restore) afterFailure(ctx context.Context, failure error) error {
+	advice := r.adviseOn(failure)
 	switch r.readFailure(ctx).Reaction() {
 	case plan.ReportUnsettled:
 		return fmt.Errorf("%w; %s shows how the restore has ended, and %s takes it back", failure, r.groups().Words.Quote("history", r.name), r.groups().Words.Quote("restore", r.name, "--undo"))
@@ -188,13 +207,15 @@ func (r *restore) afterFailure(ctx context.Context, failure error) error {
 	if r.Intent.Database != "" { // the other services keep what they have written
 		subject = "service " + r.Intent.Database + " has its"
 	}
-	return fmt.Errorf("%w; %s earlier data again, and the node keeps the other copy beside it%s", failure, subject, r.otherWays(r.services...))
+	return fmt.Errorf("%w; %s earlier data again, and the node keeps the other copy beside it%s", failure, subject, advice)
 }
 
 func (r *restore) undo(ctx context.Context) error {
 	given := r.Intent.Overrides
 	overrides := project.Consents{ShareData: given.ShareData, SplitData: given.SplitData} // the others were for the restored data
-	c, err := r.Reader.Gather(ctx, plan.Intent{Verb: plan.Undo, Application: r.name, Words: r.groups().Words, Overrides: overrides, NoBackup: true})
+	i := plan.Intent{Verb: plan.Undo, Application: r.name, Words: r.groups().Words, Overrides: overrides, NoBackup: true}
+	i.Restore.Timeout = r.Intent.Restore.Timeout
+	c, err := r.Reader.Gather(ctx, i)
 	if err != nil {
 		return err
 	}

@@ -41,10 +41,10 @@ func CheckLimits(name string, r rollout.Revision) error {
 		return errors.New("--soak is how long the canaries must stay healthy, so it needs --canary")
 	case len(s.Hold) > MaxHold:
 		return fmt.Errorf("--hold takes up to %d nodes", MaxHold)
-	case r.Timeout < time.Second || r.Timeout > MaxTimeout:
+	case min(r.Timeout, r.Allowance()) < time.Second || max(r.Timeout, r.Allowance()) > MaxTimeout:
 		return fmt.Errorf("--timeout takes 1s to %v", MaxTimeout)
-	case r.Settle < 0 || r.Settle >= r.Timeout:
-		return fmt.Errorf("--settle, now %v, must be from 0 to less than --timeout, now %v", r.Settle, r.Timeout)
+	case r.Settle < 0 || r.Settle >= min(r.Timeout, r.Allowance()):
+		return fmt.Errorf("--settle, now %v, must be from 0 to less than --timeout, now %v", r.Settle, min(r.Timeout, r.Allowance()))
 	}
 	return registry.CheckName(name)
 }

@@ -126,7 +126,7 @@ func (i *instance) load(ctx context.Context, dump string, arrivals []staging.Arr
 		before[a.Target] = observe.Stamp(i.sourceOf(a.Target))
 	}
 	if err := i.runRestore(ctx, file); err != nil {
-		return nil, i.blame(ctx, err)
+		return nil, i.blame(ctx, unloaded{err})
 	}
 	if err := i.stop(ctx); err != nil {
 		return nil, i.blame(ctx, err)

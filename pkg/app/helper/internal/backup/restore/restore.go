@@ -82,6 +82,9 @@ func (r *restorer) fetchAmong(ctx context.Context, all []transfer.Snapshot, requ
 	}
 	r.loadTimeout, r.acceptsGaps, r.listed = request.LoadTimeout, request.AcceptsGaps, all
 	arrivals, err := r.fetchSnapshot(ctx, snapshot)
+	if isFaultOfData(err) && ctx.Err() == nil {
+		err = transfer.BlameSnapshot(err)
+	}
 	if errors.As(err, new(gap)) {
 		err = fmt.Errorf("%w; choose another snapshot with --snapshot, or take this one as it is with --accept-incomplete", err)
 	}

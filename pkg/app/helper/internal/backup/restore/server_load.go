@@ -159,7 +159,9 @@ func (r *restorer) loadServer(ctx context.Context, u setup, l database.Loading) 
 	i, err := r.startInstance(ctx, u)
 	if err == nil {
 		now, err = database.Load(ctx, r.op.Boxd(), i.container.ID, l)
-		err = i.explain(ctx, operation.OrCause(ctx, err))
+		if err != nil {
+			err = i.explain(ctx, unloaded{operation.OrCause(ctx, err)})
+		}
 	}
 	if err != nil && i.withheld != "" && !errors.Is(err, restic.ErrDamaged) && ctx.Err() == nil {
 		err = Hindrance("its dump does not load without " + i.withheld)
