@@ -43,6 +43,7 @@ func TestAVerbFailsIfASiteThatAnsweredNoLongerDoes(t *testing.T) {
 
 func TestABadResponseAfterANewImageRevertsNothingAndNamesTheWaysBack(t *testing.T) {
 	c, upgrade := newSite(t), deploySite("2")
+	upgrade.NoBackup = true
 	upgrade.meanwhile = func() { c.respond(project.NoResponse) }
 	c.fail(upgrade, "'appctl rollback -p shop --to 2' goes back with the data as it is, and 'appctl restore -p shop' with that of a backup")
 	require.Equal(t, "2", c.view().Web)

@@ -24,10 +24,11 @@ func upgrades(f Facts, i Intent, wanted Service) bool {
 // ChangedWithData names the wanted services that have data, and that get another image, command, variables or files.
 // Each of those changes can migrate the data.
 func (f Facts) ChangedWithData() (names []string) {
-	keepsData := func(s Service) bool { return len(s.WrittenData()) > 0 || s.Tasks().Backup != nil }
 	for _, wanted := range f.Wanted.Services {
 		now, exists := f.predecessorOf(wanted)
-		if exists && (keepsData(now) || keepsData(wanted)) && !now.RunsLike(wanted.Service) {
+		keepsData := len(now.WrittenData()) > 0 || now.Tasks().Backup != nil
+		gainsData := slices.ContainsFunc(wanted.WrittenData(), func(place string) bool { return f.Now.uses(place, wanted.Nodes) })
+		if exists && (keepsData || gainsData) && !now.RunsLike(wanted.Service) {
 			names = append(names, wanted.Name)
 		}
 	}

@@ -130,6 +130,8 @@ func TestAnyChangeOfAServiceWithDataIsBackedUp(t *testing.T) {
 		"a command":              {change(list(old), list(app("app", "1", "command", `["new"]`))), true, false},
 		"a mounted file":         {change(list(old), list(scripted)), true, false},
 		"a name and a command":   {change(list(old), list(app("next", "1", "command", `["new"]`))), true, false},
+		"another's volume":       {change(list(old, service("web", "1")), list(old, service("web", "1", "volumes", `[]`).keeping(rows))), true, false},
+		"a first volume":         {change(list(old, service("web", "1")), list(old, service("web", "1", "volumes", `[]`).keeping(cache))), false, false},
 		"only a name":            {change(list(old), list(app("next", "1"))), false, false},
 		"a label":                {change(list(old), list(app("app", "1", "labels", `{"a": "1"}`))), false, false},
 		"a stop":                 {change(list(old), list(old.stopped())), false, false},
