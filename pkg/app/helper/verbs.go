@@ -13,6 +13,8 @@ import (
 
 	"github.com/docker/cli/cli/command"
 
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/operation"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/savepoint"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/decide"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/engine"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/health"
@@ -47,18 +49,19 @@ func (n node) run(ctx context.Context, verb project.Verb, groups []string) (all 
 		case project.Check:
 			v, err = check(ctx, e)
 		case project.Try:
-			v.Notes, err = converge(ctx, e, spec.Trial)
+			v.Notes, err = n.converge(ctx, e, spec.Trial)
 		case project.Restore:
-			v.Notes, err = converge(ctx, e, spec.Revert)
+			v, err = n.revert(ctx, e)
 		case project.Recreate:
-			v.Notes, err = convergeAfterTrial(ctx, e, spec.Recreate)
+			v.Notes, err = n.convergeAfterTrial(ctx, e, spec.Recreate)
 		case project.Repair:
-			v, err = repair(ctx, e)
+			v, err = n.repair(ctx, e)
 		}
 		if err != nil {
 			v.Problem = err.Error()
 		}
 		all.Starts, all.Locks = all.Starts+v.Starts, v.Locks
+		all.Outcome += observe.Redact(e.Local, v.Outcome)
 		for _, note := range v.Notes {
 			e.Warnf("%s", note)
 			all.Notes = append(all.Notes, observe.Redact(e.Local, note))
@@ -80,7 +83,7 @@ func (n node) boot(ctx context.Context) error {
 			continue
 		}
 		running.Go(func() {
-			_, err := converge(ctx, n.engine(l.Group), spec.Boot)
+			_, err := n.converge(ctx, n.engine(l.Group), spec.Boot)
 			if err != nil && !errors.Is(err, errReassigned) {
 				failures[i] = fmt.Errorf("cannot start group %s: %s", l.Group, observe.Redact(l, err.Error()))
 			}
@@ -96,7 +99,7 @@ func isGone(l project.Local, a project.Assignment) bool {
 }
 
 // converge gives up as soon as the assignment changes: whoever changed it comes next.
-func converge(ctx context.Context, e *engine.Engine, purpose spec.Purpose) (notes []string, err error) {
+func (n node) converge(ctx context.Context, e *engine.Engine, purpose spec.Purpose) (notes []string, err error) {
 	a, err := e.Local.Assignment()
 	if err != nil || isGone(e.Local, a) && purpose != spec.Trial && purpose != spec.Repair {
 		return nil, err
@@ -120,12 +123,23 @@ func converge(ctx context.Context, e *engine.Engine, purpose spec.Purpose) (note
 	}
 	defer unlock()
 	if !isReassigned() {
-		notes, err = carryOut(ctx, e, a, purpose)
+		notes, err = n.carryOut(ctx, e, a, purpose)
 	}
 	if isReassigned() {
 		return nil, errReassigned
 	}
 	return notes, err
+}
+
+// revert also says what has become of a transaction that was open.
+func (n node) revert(ctx context.Context, e *engine.Engine) (v project.Verdict, err error) {
+	before, _ := e.Load() // converge reports a record that cannot be read
+	v.Notes, err = n.converge(ctx, e, spec.Revert)
+	after, _ := e.Load()
+	if before.Transaction.IsOpen() && after.Transaction.Step == state.Undone {
+		v.Outcome = after.Transaction.Outcome()
+	}
+	return v, err
 }
 
 // takeTurn lets a trial wait for a hold of its services WITHOUT the lock, which the release needs. A boot or a
@@ -146,7 +160,7 @@ func takeTurn(ctx context.Context, e *engine.Engine, a project.Assignment, purpo
 	return unlock, err
 }
 
-func carryOut(ctx context.Context, e *engine.Engine, a project.Assignment, purpose spec.Purpose) (notes []string, err error) {
+func (n node) carryOut(ctx context.Context, e *engine.Engine, a project.Assignment, purpose spec.Purpose) (notes []string, err error) {
 	request, err := observe.Request(e.Local, a, purpose)
 	if err != nil {
 		return nil, err
@@ -156,10 +170,12 @@ func carryOut(ctx context.Context, e *engine.Engine, a project.Assignment, purpo
 		return nil, err
 	}
 	defer unlock()
+	executor := e.Executor(ctx)
+	executor.Savepoint = savepoint.Of(operation.Node{Root: n.root, Docker: n.docker}, e.Local, e.Warnf)
 	if purpose == spec.Revert {
-		return e.Executor(ctx).Revert(ctx, request)
+		return executor.Revert(ctx, request)
 	}
-	p, err := e.Executor(ctx).Converge(ctx, request)
+	p, err := executor.Converge(ctx, request)
 	if err != nil || purpose != spec.Trial && purpose != spec.Repair {
 		return p.Notes, err
 	}
@@ -188,7 +204,7 @@ func check(ctx context.Context, e *engine.Engine) (v project.Verdict, err error)
 }
 
 // convergeAfterTrial waits for the end of the group's trial, whose assignment may need a migration or a consent first.
-func convergeAfterTrial(ctx context.Context, e *engine.Engine, purpose spec.Purpose) (notes []string, err error) {
+func (n node) convergeAfterTrial(ctx context.Context, e *engine.Engine, purpose spec.Purpose) (notes []string, err error) {
 	isNeeded := true
 	err = engine.Await(ctx, func() (bool, error) {
 		if !e.IsOnTrial() {
@@ -206,7 +222,7 @@ func convergeAfterTrial(ctx context.Context, e *engine.Engine, purpose spec.Purp
 		return nil, fmt.Errorf("cannot repair the group while it is on trial: %w", err)
 	}
 	if isNeeded {
-		notes, err = converge(ctx, e, purpose)
+		notes, err = n.converge(ctx, e, purpose)
 	}
 	if errors.Is(err, errReassigned) {
 		return nil, nil
@@ -216,13 +232,13 @@ func convergeAfterTrial(ctx context.Context, e *engine.Engine, purpose spec.Purp
 
 // repair starts all that does not run, and waits until all services work. Of a group that the node does not have, it
 // removes the images.
-func repair(ctx context.Context, e *engine.Engine) (v project.Verdict, err error) {
+func (n node) repair(ctx context.Context, e *engine.Engine) (v project.Verdict, err error) {
 	request, err := observe.Assigned(e.Local, spec.Repair)
 	if err != nil || !observe.Exists(e.Local.Path()) {
 		return v, err
 	}
 	began := time.Now()
-	v.Notes, err = convergeAfterTrial(ctx, e, spec.Repair)
+	v.Notes, err = n.convergeAfterTrial(ctx, e, spec.Repair)
 	if err != nil {
 		return v, err
 	}

@@ -23,7 +23,7 @@ const (
 // attributed returns the ailments that a revision on trial may have caused.
 func (d decider) attributed(group string) (all []stage.Ailment) {
 	r := d.Rollouts[group]
-	if r.Phase != Rolling || r.Target.stopsMoreThan(r.Stable) {
+	if r.Phase != Rolling || r.IsTransaction || r.Target.stopsMoreThan(r.Stable) {
 		return nil
 	}
 	// The only node of a new application has just judged all that there is.

@@ -85,6 +85,10 @@ func (s decider) advance(name string) (Rollout, bool) {
 	if r.Phase != Rolling && r.Phase != Reverting {
 		return r, false
 	}
+	if s.beginsTransaction(name) {
+		r.IsTransaction = true
+		return r, true
+	}
 	canRevert := r.Phase == Rolling && r.Earlier[r.Target.Number] != writing
 	if canRevert && len(r.Stable.Services) > 0 && s.plan(name).Wrote(s.pausedBefore(name)...) {
 		earlier := map[int]Phase{r.Target.Number: writing}
@@ -170,6 +174,9 @@ func (n Node) failure(group string, r Rollout) (Failure, bool) {
 // supervise ends a turn that takes too long, and cancels one that has lost its purpose.
 func (s decider) supervise(n Node, p Progress) (Progress, bool) {
 	turn := *p.Turn
+	if turn.Cancelled { // the node may be lost
+		turn = turn.AsGranted()
+	}
 	if max(n.Age, s.known.TurnAges[turn.ID]) > turn.Deadline() {
 		return p.End(n.Name, p.Held, fmt.Sprintf("the node did not report within %v", turn.Deadline())), true
 	}

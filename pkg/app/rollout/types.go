@@ -114,6 +114,8 @@ type Rollout struct {
 	Batch Batch `json:"batch,omitzero"`
 	// Ailing has, by node, what has stopped working since Target began to roll out. It is only for readers.
 	Ailing map[string]string `json:"ailing,omitempty"`
+	// IsTransaction says that the node of Target has begun a project.Transaction for it.
+	IsTransaction bool `json:"transaction,omitempty"`
 }
 
 // Halted reports whether Target has failed.

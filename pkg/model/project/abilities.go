@@ -14,4 +14,6 @@ const (
 	Batching = Confining
 	// Recording nodes keep the records of package datarecord, and such replicas accept them. That is the same release again.
 	Recording = Confining
+	// Transacting nodes carry out a Transaction. That is the same release again.
+	Transacting = Confining
 )

@@ -123,6 +123,8 @@ type Verdict struct {
 	// Notes say what a revert has not undone, and the ways on. The notes of a Repair also tell of the crashes during the last
 	// trial, with the containers' output, so only who may deploy the group may see them.
 	Notes []string `json:",omitempty"`
+	// Outcome says after a Restore what has become of the data of a failed Transaction.
+	Outcome string `json:",omitempty"`
 	// Locks says after a Repair, for each lock of the node's services, whether the lock's services work here.
 	Locks map[string]bool `json:",omitempty"`
 }

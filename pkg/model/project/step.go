@@ -21,7 +21,12 @@ type Step struct {
 	// Leaves has the written places that the service has now, and would no longer have. It lacks the places that a move or
 	// a restore replaces, and the places of a removed service that another service goes on writing to.
 	Leaves []Data `json:"leaves,omitempty"`
+	// OtherWriters says why a Transaction could not keep all others from its data. It completes the sentence "service NAME ...".
+	OtherWriters string `json:"otherWriters,omitempty"`
 }
+
+// CannotBeUndone comes before Step.Irreversible, at the end of the text of a step.
+const CannotBeUndone = "; that cannot be undone, because "
 
 // An Action is the kind of a Step.
 type Action string

@@ -17,6 +17,8 @@ type Terms struct {
 	// Returning are the services that go back to the stable revision's image from the image of a revision which was never
 	// done. Like a revert, that is no request to downgrade their data.
 	Returning []string `json:"returning,omitempty"`
+	// Transaction is set if the rollout is one. Release 0.8.0 ignores it.
+	Transaction Transaction `json:"transaction,omitzero"`
 	// Causes has the causes of the revisions in the history, by number. A client of release 0.6.0 or earlier drops them.
 	Causes map[int]Cause `json:"causes,omitempty"`
 }
@@ -45,12 +47,18 @@ type Limits struct {
 	MustBeReversible bool `json:"mustBeReversible,omitempty"`
 	IsReturning      bool `json:"isReturning,omitempty"`
 	MayChangeData    bool `json:"mayChangeData,omitempty"`
+	// Transaction is the same for all services.
+	Transaction Transaction `json:"transaction,omitzero"`
 }
 
 // For returns no limit on the steps of a node that could not be asked.
 func (t Terms) For(node, service string) Limits {
 	agreed, wasShown := t.Agreed[node]
+	if t.Transaction.Node != node {
+		t.Transaction = Transaction{}
+	}
 	return Limits{
+		Transaction:      t.Transaction,
 		MustBeReversible: wasShown && !slices.Contains(agreed, service),
 		IsReturning:      slices.Contains(t.Returning, service),
 		MayChangeData:    t.MayChangeData,

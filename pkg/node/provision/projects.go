@@ -68,8 +68,9 @@ func (n *Node) checkProjects(ctx context.Context, groups []string) (starts strin
 	return v.Starts, v.Final, err
 }
 
-// restoreProjects follows a revert, which nothing may prevent. It returns what is not as it was before the trial, or "".
-func (n *Node) restoreProjects(groups []string) (left string) {
+// restoreProjects follows a revert, which nothing may prevent. It returns what is not as it was before the trial, or "", and the
+// outcome of a transaction.
+func (n *Node) restoreProjects(groups []string) (left, outcome string) {
 	ctx, cancel := context.WithTimeout(context.Background(), restoreTimeout)
 	defer cancel()
 	v, err := n.runProjects(ctx, project.Restore, groups)
@@ -78,13 +79,13 @@ func (n *Node) restoreProjects(groups []string) (left string) {
 		n.retryProjects()
 		v.Notes = append(v.Notes, err.Error())
 	}
-	return strings.Join(v.Notes, "; ")
+	return strings.Join(v.Notes, "; "), v.Outcome
 }
 
 // revertProjects stores what is left with the trial, because another process may report its failure.
 func (n *Node) revertProjects(state trialState, groups []string) {
-	state.Left = n.restoreProjects(groups)
-	if state.Left == "" {
+	state.Left, state.Outcome = n.restoreProjects(groups)
+	if state.Left == "" && state.Outcome == "" {
 		return
 	}
 	if err := n.saveTrial(state); err != nil {
@@ -95,6 +96,9 @@ func (n *Node) revertProjects(state trialState, groups []string) {
 // withLeft adds to the failure of a trial what its revert has not undone.
 func (n *Node) withLeft(failure error, id string) error {
 	state, _ := n.trialState() // the revert has logged that
+	if state.ID == id && state.Outcome != "" {
+		failure = fmt.Errorf("%w; %s", failure, state.Outcome)
+	}
 	if state.ID != id || state.Left == "" {
 		return failure
 	}

@@ -32,6 +32,8 @@ type Trial struct {
 	Settle    time.Duration   `json:"settle"`            // how long the node must stay healthy
 	Expiry    time.Duration   `json:"expiry"`            // when a timer reverts it
 	Restore   bool            `json:"restore,omitempty"` // the documents are known to be good: keep them even if the node is unhealthy
+	// IsTransaction says that it is a project.Transaction, whose project keeps the timeout itself.
+	IsTransaction bool `json:"isTransaction,omitempty"`
 }
 
 // trialState outlives the process that began a trial, and a reboot.
@@ -44,6 +46,7 @@ type trialState struct {
 	Failure  string   `json:"failure,omitempty"`
 	Projects []string `json:"projects,omitempty"` // the groups whose Compose services change
 	Left     string   `json:"left,omitempty"`     // what their revert has not undone
+	Outcome  string   `json:"outcome,omitempty"`  // see project.Verdict
 
 	Services serviceGate `json:"services,omitzero"`
 }
@@ -75,6 +78,7 @@ func (n *Node) saveTrial(s trialState) error {
 // ConfirmGroups or RevertGroups must follow; otherwise the node is as it was. Calling it
 // again with the same ID continues where an interrupted call stopped.
 func (n *Node) TryGroups(ctx context.Context, t Trial) error {
+	unlimited := ctx
 	ctx, cancel := context.WithTimeout(ctx, t.Timeout)
 	defer cancel()
 	began := time.Now()
@@ -87,8 +91,12 @@ func (n *Node) TryGroups(ctx context.Context, t Trial) error {
 	if err != nil {
 		return err
 	}
-	err = n.startProjects(ctx, state.Projects, t.Restore)
-	if err == nil {
+	if t.IsTransaction {
+		err = n.startTransaction(unlimited, t, state.Projects)
+	} else {
+		err = n.startProjects(ctx, state.Projects, t.Restore)
+	}
+	if err == nil && len(n.closed(state.Projects)) == 0 { // a transaction has been judged, and no other check gets in
 		err = n.awaitHealth(ctx, state, t.Settle)
 	}
 	if len(state.Projects) == 0 && !t.Restore {
@@ -228,6 +236,14 @@ func (n *Node) revertGroups(reason string) ([]change.Change, error) {
 
 // ConfirmGroups makes a trial final.
 func (n *Node) ConfirmGroups(id string) error {
+	if err := n.confirmGroups(id); err != nil {
+		return err
+	}
+	n.openProjects()
+	return nil
+}
+
+func (n *Node) confirmGroups(id string) error {
 	return n.trialLocked(func() error {
 		state, err := n.trialState()
 		switch {

@@ -99,7 +99,7 @@ func TestNothingRunsWithoutConsent(t *testing.T) {
 	c := newShop(t)
 	c.succeed(yes(Intent{Verb: Restore}))
 	for _, cmd := range everyVerb()[:6] {
-		cmd.Yes, cmd.answer = false, "no"
+		cmd.Yes, cmd.answer, cmd.NoBackup = false, "no", cmd.Verb == Deploy // a transaction loses nothing
 		c.changesNothing(func() { c.fail(cmd, "nothing was changed") })
 		if cmd.Verb != Move && cmd.Verb != Rollback { // which lose nothing here
 			cmd.answer = ""

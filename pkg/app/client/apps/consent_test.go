@@ -36,13 +36,16 @@ func (c *cluster) everyConsent() map[string]consentCase {
 	rename.file, rename.isNodectl, removeGroup.isNodectl = deploySite("1").file, true, true
 	upgrade, convert := deploySite("1"), deploySite("1")
 	upgrade.file.DB, convert.file.DB, convert.Database = "2", "2", "db"
+	unsaved := upgrade
+	unsaved.NoBackup = true
 	moveProxy := command{Intent: Intent{Verb: SetProxy, Application: ProxyApplication, Proxy: plan.ProxyOptions{Node: "n2"}}}
 	keeping := func(repository, daily string) *Destination {
 		return &Destination{Repository: repository, Password: "a long password", Keep: map[string]string{"daily": daily}}
 	}
 	return map[string]consentCase{
 		"deploy of a client":               of(deploySite("2"), true, ""),
-		"deploy of an image on data":       of(upgrade, true, "cannot be undone"),
+		"deploy of an image on data":       of(upgrade, true, ""),
+		"the same with --no-backup":        of(unsaved, true, "cannot be undone"),
 		"deploy --upgrade-database":        of(convert, true, "upgrade the database"),
 		"deploy without the domain":        of(deploy(func(*file) {}), true, "a.test"),
 		"rollback":                         of(yes(Intent{Verb: Rollback, Revision: 1}), true, "a.test"),

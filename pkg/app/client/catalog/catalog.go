@@ -85,6 +85,7 @@ type Draft struct {
 	Agreed map[string][]string
 	// MayChangeData says that a site which fails afterwards is no reason for a revert. Package run copies it from the plan.
 	MayChangeData bool
+	Transaction   project.Transaction // likewise
 	Cause         project.Cause
 	// GoesBack says that its images are those of an earlier revision or of a snapshot, whatever their tags name now.
 	GoesBack bool

@@ -100,6 +100,7 @@ func (c *Catalog) termsOf(ctx context.Context, d Draft, history []rollout.Revisi
 	}
 	causes[d.Number] = d.Cause
 	terms := project.Terms{Revision: d.Number, Document: d.Digest, Agreed: d.Agreed, MayChangeData: d.MayChangeData, Returning: c.returning(ctx, d), Causes: causes}
+	terms.Transaction = d.Transaction
 	return clientv3.OpPut(keys.Terms(d.Group), records.Encode(terms))
 }
 

@@ -74,6 +74,7 @@ func (r *Reader) ReadStates(ctx context.Context, c *Change) (err error) {
 	if latest := r.Catalog.Groups[name].Latest(); r.isRolling(name) {
 		c.Rolling = latest
 	}
+	c.IsInTransaction = c.Rolling.Number != 0 && r.Catalog.Rollouts[name].IsTransaction
 	c.Lost = nil
 	for _, s := range slices.Concat(c.Now.Revision.Services, c.Removed.Revision.Services) {
 		if r.Catalog.IsLost(s.Home) {

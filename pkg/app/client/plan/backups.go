@@ -28,6 +28,9 @@ func backUpFirst(f Facts, i Intent, risks []Risk) (step Step, unprotected []Risk
 		unprotected, refusal = afterRemoval(f, i, irreversible)
 		return step, unprotected, refusal
 	}
+	if f.IsInTransaction && i.Verb == Rollback { // a backup would wait for the end of what it is to end
+		return step, nil, nil
+	}
 	var candidates, declared []Service
 	for _, s := range f.Now.Services {
 		backup := s.Tasks().Backup

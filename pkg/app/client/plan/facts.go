@@ -75,6 +75,8 @@ type Facts struct {
 	// Rolling is a revision whose rollout has not ended, and Transfer a move or a restore of another command that the intent gives up.
 	Rolling  rollout.Revision
 	Transfer transfer.Claim
+	// IsInTransaction says that Rolling is a transaction, whose data goes back if another revision follows.
+	IsInTransaction bool
 }
 
 // A State is an application at one revision.

@@ -32,6 +32,8 @@ type Plan struct {
 	// MayChangeData says that it runs a migration or another image, or brings other data. The present revision may not work on the
 	// result, so a site that fails afterwards is no reason for a revert.
 	MayChangeData bool
+	// Transaction is the zero value unless a failure of the rollout takes the data back too.
+	Transaction project.Transaction
 	// Refusal says why the plan must not run, and names a way on.
 	Refusal error
 }
@@ -41,6 +43,8 @@ type Step struct {
 	Action   Action
 	Services []string
 	Nodes    []string
+	// IsTransaction is for RollOut. See Plan.Transaction.
+	IsTransaction bool
 
 	// The rest is for SaveFirst.
 
@@ -82,6 +86,7 @@ func Make(f Facts, i Intent) Plan {
 		p.Risks[at].Object = f.realName(r.Object)
 	}
 	p.Steps = steps(f, first)
+	p = p.asTransaction(f, i, first)
 	p.MayChangeData = mayChangeData(f)
 	p.Health = health(f, i, p)
 	p.Clients = clients(f)

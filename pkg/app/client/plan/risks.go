@@ -74,6 +74,7 @@ const (
 	VariableEmptied
 	Irreversible    // a step that no revert undoes; Detail says why
 	MayMigrate      // another image starts that can reach the data of the services in Object
+	NoWayBack       // a failed upgrade leaves the data as the new version has made it; Detail says why
 	ReplicationEnds // of a database; Detail continues the name of its Service
 	DataGivenUp     // Detail is the node on which it stays
 	DataOlder       // a copy from before comes into use; Detail is its node

@@ -93,6 +93,8 @@ func (r Risk) Text(words advice.Words, application string) string {
 		return fmt.Sprintf("the change of %s cannot be undone: %s", service, r.Detail)
 	case MayMigrate:
 		return fmt.Sprintf("%s gets another image, which may migrate the data of %s, or not understand it; a rollback takes no data back", service, r.Object)
+	case NoWayBack:
+		return fmt.Sprintf("if the upgrade fails, the data of %s does not go back by itself, because %s", application, r.Detail)
 	case DataGivenUp:
 		return fmt.Sprintf("%s no longer uses %s, which stays on %s", service, r.Object, r.Detail)
 	case DataOlder:
@@ -243,6 +245,10 @@ func (s Step) Text() string {
 		return "backs up " + services + " first"
 	case Save:
 		return "backs up " + services
+	case RollOut:
+		if s.IsTransaction {
+			return "is closed until the new version works; if that fails, the old version comes back with its data"
+		}
 	case StartProxy:
 		return "starts the proxy for HTTPS on " + nodes
 	case RemoveFormer:

@@ -67,6 +67,9 @@ func (j job) conclude(ctx context.Context, r rollout.Revision, isNew bool) error
 	if failure == nil && r.Digest == "" {
 		j.removeImages(ctx, j.name)
 	}
+	if failure == nil && j.plan.Transaction.Node != "" { // its turn has had no settle time, which would have been downtime
+		clock.Sleep(ctx, r.Settle)
+	}
 	if failure == nil {
 		if isNew { // the nodes have just started it, so the last look need not wait for a repair
 			go stopProgress()
@@ -82,7 +85,9 @@ func (j job) conclude(ctx context.Context, r rollout.Revision, isNew bool) error
 	if !status.Target.Is(r) || status.Failure == nil || len(r.Services) == 0 {
 		return failure
 	}
-	failure = fmt.Errorf("%w%s", failure, wayBackToData(j.Change))
+	if !status.IsTransaction || j.WayBack != "" { // the node of a transaction says what has become of the data
+		failure = fmt.Errorf("%w%s", failure, wayBackToData(j.Change))
+	}
 	if status.Phase != rollout.Reverted {
 		return failure
 	}
@@ -139,8 +144,12 @@ func (r Runner) AwaitRollout(ctx context.Context, name string, revision int, cha
 	defer limit.Stop()
 	var last *rollout.Status // nil while the store is away
 	return records.Wait(ctx, r.Status.Store, name, revision, func(s rollout.Status) {
-		if last == nil || !slices.Equal(last.Members, s.Members) {
-			limit.Reset(stallPatience + s.Target.Strategy().Soak)
+		if last == nil || !slices.Equal(last.Members, s.Members) || last.IsTransaction != s.IsTransaction {
+			patience := stallPatience + s.Target.Strategy().Soak
+			if s.IsTransaction && s.Live() > 0 {
+				patience += project.LongestTransaction
+			}
+			limit.Reset(patience)
 		}
 		last = &s
 		changed(s)

@@ -155,6 +155,7 @@ func (j job) store(ctx context.Context, conditions ...clientv3.Cmp) (r rollout.R
 	const attempts = 10
 	d := j.Project.Draft
 	d.Agreed, d.MayChangeData = j.plan.Agreed, j.plan.MayChangeData
+	d.Transaction = j.plan.Transaction
 	for range attempts {
 		if err := j.groups().Reload(ctx, d); err != nil {
 			return r, false, err

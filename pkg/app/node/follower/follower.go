@@ -167,6 +167,7 @@ const withdrawn = "the rollout was halted or superseded"
 
 // take tries the turn's documents and confirms them. If it returns a failure, the caller reverts.
 func (f *follower) take(ctx context.Context, turn rollout.Turn) (failure string, err error) {
+	turn = turn.AsGranted()
 	trial := provision.Trial{ID: turn.ID, Timeout: turn.Timeout, Settle: turn.Settle, Restore: turn.Restore, Expiry: turn.Deadline() - 5*time.Second}
 	for _, group := range slices.Sorted(maps.Keys(turn.Moves)) {
 		d := provision.GroupDocument{Group: group, Digest: turn.Moves[group].Digest}
@@ -183,6 +184,14 @@ func (f *follower) take(ctx context.Context, turn rollout.Turn) (failure string,
 	limits, err := f.limitsOf(ctx, turn)
 	if err != nil {
 		return "", err
+	}
+	for _, l := range limits {
+		trial.IsTransaction = l.Transaction != project.Transaction{}
+	}
+	if trial.IsTransaction {
+		if err := f.prolong(ctx, turn); err != nil {
+			return "", err
+		}
 	}
 	var watcher sync.WaitGroup
 	trying, tried := context.WithCancel(ctx)
@@ -219,6 +228,9 @@ func (f *follower) limitsOf(ctx context.Context, turn rollout.Turn) (map[string]
 		if r.Phase == rollout.Done {
 			terms.Agreed = nil
 		}
+		if r.Phase == rollout.Done || turn.Restore || project.ParseShare(move.Digest).Partial {
+			terms.Transaction = project.Transaction{}
+		}
 		for _, s := range r.Target.Services {
 			limits[group+"/"+s.Name] = terms.For(f.node, s.Name)
 		}
@@ -253,6 +265,17 @@ func (f *follower) fetch(ctx context.Context, name, digest string) ([]byte, erro
 		return nil, fmt.Errorf("no revision of group %s selects this node", name)
 	}
 	return values[2], nil
+}
+
+// prolong comes BEFORE a transaction.
+func (f *follower) prolong(ctx context.Context, turn rollout.Turn) error {
+	r, err := f.read(ctx)
+	p, has := r.about(turn)
+	if err != nil || !has || p.Turn.IsProlonged() {
+		return err
+	}
+	p.Turn = new(p.Turn.Prolonged())
+	return f.write(ctx, r, p)
 }
 
 // interruptIfWithdrawn ends a trial that is still waiting for health when its turn is taken away.

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/app/store/records"
+	"github.com/corebox-os/corebox/pkg/model/entrance"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -33,6 +34,10 @@ func Settle(ctx context.Context, l project.Local, store clientv3.KV, node string
 			err := project.CleanUp(ctx, l, log)
 			return err == nil, err
 		}
+	}
+	if entrance.IsClosed(l) && !slices.Contains(project.GroupsOnTrial(l.Root), l.Group) { // a repair ends its transaction
+		isIdle, _ := ifUnlocked(l.Path(project.TurnLock), func() error { return nil }) // in doubt a plan is at it
+		return isIdle, nil
 	}
 	h := l.Hold()
 	if len(h.Services) == 0 {

@@ -32,7 +32,7 @@ func (p Request) warnOfImage(s project.Service) []string {
 	if isBuilt := len(image.Blobs) > 0; isBuilt || image.Name != old.Images[0].Name {
 		return nil
 	}
-	return []string{fmt.Sprintf("has data and gets a new image, because the tag %s has moved from %.12s to %.12s; a failure does not bring the old image back, and 'pull_policy: missing' keeps it",
+	return []string{fmt.Sprintf("has data and gets a new image, because the tag %s has moved from %.12s to %.12s; 'pull_policy: missing' keeps the old one",
 		image.Name, old.ImageDigest(), s.ImageDigest())}
 }
 

@@ -15,6 +15,7 @@
 //   - A first start on empty data is not cut short unnoticed (preparations.go).
 //   - A held service does not start, and data is copied or replaced only at rest (transfers.go).
 //   - Restored data comes and goes with its revision (restores.go).
+//   - The data of a transaction goes back only while no client can have written to it (transactions.go).
 //
 // Each subject is a type that holds only what it needs, and planner.go connects them. See "A change on one node" in docs/architecture.md.
 package decide
@@ -38,6 +39,10 @@ func Make(f *state.Facts, isLast bool) (Plan, error) {
 	p := newPlanner(f)
 	if f.Unreadable != nil {
 		return p.resumeOnly()
+	}
+	if p.transactions.endsEarlier() {
+		p.ops.isProvisional = true
+		return p.plan(), nil
 	}
 	if p.request.Purpose != spec.Trial {
 		p.record.NoteSettled(f.Request)
@@ -71,6 +76,8 @@ func Make(f *state.Facts, isLast bool) (Plan, error) {
 	} else {
 		p.updates.bringUp()
 	}
+	p.transactions.surround()
+	p.transactions.showObstacles(p.steps.shown)
 	if p.undoesTrial && !p.ops.isProvisional {
 		p.record.Trial.Reverted = true
 	}

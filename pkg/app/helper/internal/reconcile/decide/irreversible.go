@@ -96,7 +96,8 @@ func (g *irreversibleGuard) followsAnotherImage(s spec.Service, place spec.Place
 
 // checkAgreement refuses a step that the node has come to need since its plan was shown.
 func (g *irreversibleGuard) checkAgreement(u Update) {
-	if u.Step.Irreversible != "" && u.Service.Limits.MustBeReversible {
+	isTakenBack := g.request.Transaction() != project.Transaction{}
+	if u.Step.Irreversible != "" && u.Service.Limits.MustBeReversible && !isTakenBack {
 		g.report.refusef(u.Service.Name, "would take a step that cannot be undone, and that was not in the plan: %s; run the command again for the present plan", u.Step.Irreversible)
 	}
 }
@@ -104,7 +105,7 @@ func (g *irreversibleGuard) checkAgreement(u Update) {
 // putLast makes the irreversible updates wait for the updates that can fail harmlessly, and returns rehearsals for the rest.
 // An update that waits for health does not go first: without saying so, it may need what an irreversible update brings.
 func (g *irreversibleGuard) putLast() (rehearsals []Operation) {
-	if !slices.ContainsFunc(g.ops.updates, func(u Update) bool { return u.Step.Irreversible != "" }) {
+	if isTrying(g.record) || !slices.ContainsFunc(g.ops.updates, func(u Update) bool { return u.Step.Irreversible != "" }) {
 		return nil
 	}
 	var first, last []Update

@@ -124,6 +124,47 @@ type (
 	Swap struct{ state.Journal }
 )
 
+// The operations of a transaction, in their order.
+type (
+	// PrepareSavepoint does what TakeSavepoint can do while the services run.
+	PrepareSavepoint struct{ Places []spec.Place }
+	// Begin finds out what the old version serves, and records the transaction.
+	Begin struct{ state.Transaction }
+	// Drain waits for the jobs that run, and then refuses new clients.
+	Drain struct{}
+	// Close keeps all clients out, also after a reboot.
+	Close struct{}
+	// TakeSavepoint keeps the data as it is, and THEN records state.Trying.
+	TakeSavepoint struct{}
+	// ResumeServers is Resume, and waits a while until they serve.
+	ResumeServers struct{ Containers state.Containers }
+	// Judge waits until the new version serves, and records state.Passed.
+	Judge struct{}
+	// Abort stops containers without their grace periods.
+	Abort struct{ Containers state.Containers }
+	// RollBack puts the data of the savepoint back, and THEN records state.Returning.
+	RollBack struct{}
+	// SetTransaction stores the transaction, and fails if it cannot.
+	SetTransaction struct{ state.Transaction }
+	// Open lets the clients in.
+	Open struct{}
+	// ReleaseSavepoint deletes what was kept for RollBack.
+	ReleaseSavepoint struct{}
+)
+
+func (PrepareSavepoint) isOperation() {}
+func (Drain) isOperation()            {}
+func (Begin) isOperation()            {}
+func (Close) isOperation()            {}
+func (TakeSavepoint) isOperation()    {}
+func (ResumeServers) isOperation()    {}
+func (Judge) isOperation()            {}
+func (Abort) isOperation()            {}
+func (RollBack) isOperation()         {}
+func (SetTransaction) isOperation()   {}
+func (Open) isOperation()             {}
+func (ReleaseSavepoint) isOperation() {}
+
 func (Define) isOperation()         {}
 func (Undefine) isOperation()       {}
 func (Rehearse) isOperation()       {}

@@ -34,6 +34,7 @@ type planner struct {
 	updates      *updatePlanner
 	restores     *restorePlanner
 	restarts     *restartGuard
+	transactions *transactionPlanner
 
 	worked      []string
 	undoesTrial bool
@@ -74,13 +75,14 @@ func newPlanner(f *state.Facts) *planner {
 	updates := &updatePlanner{f, record, request, containers, ops, comparison, migrations, places, renames, files, losses, sharing, irreversible, adoption, networks, images, steps, removal}
 	restores := &restorePlanner{f, record, request, report, containers, ops, holds, comparison, migrations}
 	restarts := &restartGuard{f, record, request, containers, migrations}
+	transactions := &transactionPlanner{f, record, request, report, containers, ops, places}
 	return &planner{
 		facts: f, record: record, request: request, report: report, containers: containers,
 		ops: ops, holds: holds, migrations: migrations, stops: stops, places: places,
 		arrivals: arrivals, disks: disks, files: files, losses: losses, upgrades: upgrades,
 		postgres: postgres, sharing: sharing, preparations: preparations, adoption: adoption, donors: donors,
 		requirements: requirements, steps: steps, removal: removal, updates: updates, restores: restores,
-		restarts: restarts,
+		restarts: restarts, transactions: transactions,
 	}
 }
 

@@ -117,7 +117,7 @@ func (w *stepWriter) show(service string, step project.Step, order spec.Order) {
 	}
 	isOnACopy := s.Consent.Arriving && !s.Once // and what that replaces is kept
 	if step.Irreversible != "" && !isOnACopy {
-		text += "; that cannot be undone, because " + step.Irreversible
+		text += project.CannotBeUndone + step.Irreversible
 	}
 	w.shown = append(w.shown, project.Problem{Service: service, Text: text, Step: &step})
 }

@@ -137,9 +137,11 @@ func (p *updatePlanner) isDue(s spec.Service, actions map[string]project.Action)
 		return p.request.changes(s) && !hasRun
 	case p.facts.Hold.Has(s.Name):
 		return p.request.changes(s)
+	case isTrying(p.record) && slices.Contains(p.record.Transaction.Resting, s.Name):
+		return false
 	case p.request.Purpose == spec.Boot && w.MayEnd && p.facts.Booted[s.Name]:
 		return !p.comparison.hasCompleted(s)
-	case p.request.Purpose == spec.Trial, p.request.goesBack():
+	case p.request.Purpose == spec.Trial, p.request.goesBack(), p.record.Transaction.Step == state.Returning:
 		return true
 	}
 	losesHost := slices.ContainsFunc(s.Hosts, func(host string) bool { return actions[host] != "" }) && !hasFinding(p.facts.Status, s, condition.Ended)

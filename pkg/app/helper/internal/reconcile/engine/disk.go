@@ -41,3 +41,5 @@ func (e *Engine) MarkBooted(service string) error {
 	}
 	return os.WriteFile(name, nil, 0o600)
 }
+
+func (*Engine) NoteRollBack(f *state.Facts) error { return shipping.NoteRollBack(f) }

@@ -6,10 +6,12 @@ package engine
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/compose-spec/compose-go/v2/types"
@@ -74,6 +76,19 @@ func (e *Engine) Stop(ctx context.Context, c *state.Container) error {
 		e.Warnf("%v", err)
 	}
 	return nil
+}
+
+func (e *Engine) Abort(ctx context.Context, containers state.Containers) error {
+	failures := make([]error, len(containers))
+	var stopping sync.WaitGroup
+	for i, c := range containers {
+		stopping.Go(func() {
+			_, err := e.Engine.ContainerStop(ctx, c.ID, client.ContainerStopOptions{Timeout: new(1)})
+			failures[i] = unlessGone(err)
+		})
+	}
+	stopping.Wait()
+	return errors.Join(failures...)
 }
 
 func (e *Engine) Restart(ctx context.Context, c *state.Container) error {

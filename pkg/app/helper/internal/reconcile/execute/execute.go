@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/decide"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/health"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/state"
 	"github.com/corebox-os/corebox/pkg/model/condition"
@@ -28,6 +29,8 @@ type Executor struct {
 	Host Host
 	// Deadline ends every wait, by the host's clock.
 	Deadline time.Time
+	// Savepoint is needed only by Converge and Revert, for a project that may have a transaction.
+	Savepoint Savepoint
 }
 
 // Converge observes, plans and executes until the node runs a request. It returns the last plan that it has made.
@@ -44,6 +47,9 @@ func (e Executor) Converge(ctx context.Context, r spec.Request) (p decide.Plan, 
 		err = e.Run(ctx, facts, p)
 		if errors.Is(err, errRemoved) && r.Purpose != spec.Trial {
 			continue
+		}
+		if p.Record.Transaction.Step == state.Returning && r.Purpose != spec.Trial && (err != nil || !p.IsProvisional) {
+			err = errors.Join(err, e.reopen(ctx, p.Request))
 		}
 		if err != nil {
 			return p, err
@@ -66,6 +72,13 @@ type run struct {
 
 	probes       map[containerRoute]probe // the last probe of each route
 	deadlockedAt map[string]time.Time     // by domain, since when neither its new nor its old containers answer
+
+	// The rest is for transactions.
+
+	progress *health.Progress          // nil outside its trial, and on the way to its savepoint
+	activity map[string]state.Activity // at the last sample, by container
+	overdue  []string                  // the containers whose health checks have no retries left
+	visits   map[page]visits
 }
 
 // Run executes the plan that was made from some facts.
@@ -74,6 +87,10 @@ func (e Executor) Run(ctx context.Context, facts *state.Facts, p decide.Plan) er
 		return err
 	}
 	r := &run{Executor: e, plan: p, facts: facts, record: p.Record.Clone(), probes: map[containerRoute]probe{}, deadlockedAt: map[string]time.Time{}}
+	r.visits = map[page]visits{}
+	if r.isTrial() && p.Transaction().Timeout > 0 && !slices.Contains(p.Prepare, decide.Operation(decide.Drain{})) {
+		r.followProgress()
+	}
 	r.noteAnswers(ctx)
 	if facts.Unreadable == nil { // or what could not be read would be overwritten
 		if err := r.save(); err != nil {
@@ -87,7 +104,7 @@ func (e Executor) Run(ctx context.Context, facts *state.Facts, p decide.Plan) er
 	if err := r.updateAll(ctx); err != nil && !p.IsProvisional {
 		return err
 	}
-	if err := r.doAll(ctx, p.Finish); err != nil || !r.isTrial() || p.IsProvisional {
+	if err := r.doAll(ctx, p.Finish); err != nil || !r.isTrial() || p.IsProvisional || r.progress != nil {
 		return err
 	}
 	return r.awaitRoutes(ctx)
@@ -152,7 +169,7 @@ func (r *run) do(waits context.Context, op decide.Operation) error {
 	case decide.Swap:
 		return r.swap(op.Journal)
 	}
-	return fmt.Errorf("unknown operation %T", op)
+	return r.doOfTransaction(waits, op)
 }
 
 // about takes an error that completes the sentence "service NAME ...", or nil.

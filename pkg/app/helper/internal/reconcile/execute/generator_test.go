@@ -156,7 +156,7 @@ func (o *operator) step() {
 
 func (o *operator) executor() execute.Executor {
 	o.deadline = o.now.Add(timeout)
-	return execute.Executor{Host: o.node, Deadline: o.deadline}
+	return execute.Executor{Host: o.node, Deadline: o.deadline, Savepoint: o.node}
 }
 
 func (o *operator) request(r revision, purpose spec.Purpose, before file) spec.Request {

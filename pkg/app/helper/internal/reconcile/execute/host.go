@@ -17,6 +17,7 @@ type Host interface {
 	Observer
 	Runtime
 	Disk
+	Entrance
 
 	Now() time.Time
 	Sleep(ctx context.Context, d time.Duration)
@@ -37,6 +38,11 @@ type Observer interface {
 	Output(ctx context.Context, c *state.Container) string
 	// LastExit returns the exit code and the output of a container's last exit, as far as they can be had.
 	LastExit(ctx context.Context, c *state.Container) state.Crash
+	// IsServer reports whether a container listens on a socket that other containers can reach.
+	IsServer(ctx context.Context, c *state.Container) bool
+	Activity(ctx context.Context, c *state.Container) (state.Activity, error)
+	// Stamp changes with the content of some paths.
+	Stamp(paths []string) string
 }
 
 // A Runtime changes containers, networks and images. To stop or remove what is gone is no error.
@@ -51,6 +57,8 @@ type Runtime interface {
 	// Stop is the ONE way in which a service's container stops: drained, and with its signal and its grace period. It then folds the
 	// journals beside the container's mounted files into those files, and Remove fails while that is not possible.
 	Stop(ctx context.Context, c *state.Container) error
+	// Abort stops containers together, and gives them next to no time.
+	Abort(ctx context.Context, containers state.Containers) error
 	// Restart stops a container as Stop does, and starts it again even if the caller crashes.
 	Restart(ctx context.Context, c *state.Container) error
 	// KeepLog stores the beginning and the end of a stopped container's log for `appctl logs`.
@@ -78,6 +86,27 @@ type Disk interface {
 	// Deliver writes the files of one service, and Sweep deletes the files that no service has.
 	Deliver(f *state.Facts, s spec.Service, treatments map[string]state.Treatment) error
 	Sweep(f *state.Facts, treatments map[string]state.Treatment) error
+	// NoteRollBack brings the receipts of the deliveries up to date, after the facts' services have got their data back.
+	NoteRollBack(f *state.Facts) error
 	// MarkBooted lasts until the next boot.
 	MarkBooted(service string) error
+}
+
+// An Entrance lets the clients of a project in, or keeps them out. Its state survives a power cut.
+type Entrance interface {
+	// DrainEntrance waits for the jobs that run, and then refuses new clients.
+	DrainEntrance(ctx context.Context) error
+	// CloseEntrance returns when no client can get another response.
+	CloseEntrance(ctx context.Context) error
+	OpenEntrance(ctx context.Context) error
+}
+
+// A Savepoint keeps the data of a project as it was at one time. Each method may be repeated, also after a power cut.
+type Savepoint interface {
+	Prepare(ctx context.Context, places []spec.Place) error
+	// Seal chooses that time. The writers have stopped.
+	Seal(ctx context.Context) error
+	// RollBack needs the users of the data removed.
+	RollBack(ctx context.Context) (leftovers []string, err error)
+	Discard() error
 }

@@ -49,12 +49,14 @@ type directory struct{ records, format, version int }
 
 type node struct {
 	oracle
-	now    time.Time
-	serial int
-	starts int                   // of all containers
-	schema int                   // the latest version of web that has started
-	boxes  []*box                // newest first
-	disk   map[string]*directory // by location
+	gate
+	strangers state.Containers
+	now       time.Time
+	serial    int
+	starts    int                   // of all containers
+	schema    int                   // the latest version of web that has started
+	boxes     []*box                // newest first
+	disk      map[string]*directory // by location
 	// fallsThrough is the mount point that secondDisk is below while that is not mounted.
 	fallsThrough string
 	hasBlankDisk bool             // another disk is mounted there
@@ -180,6 +182,7 @@ func (n *node) Observe(ctx context.Context, r spec.Request) (*state.Facts, error
 		Written: map[string]bool{}, Stamps: map[string]string{}, Parts: map[string]spec.Service{}, Debts: n.debts,
 		Disks: map[string]datarecord.Disk{secondDisk: n.look(secondDisk)},
 	}
+	f.Entrance, f.Others = n.entranceFacts(status), append(f.Others, n.strangers...)
 	if n.damage != nil {
 		f.Record = state.Record{}.Clone()
 	}
@@ -388,4 +391,9 @@ func (n *node) RemoveImage(context.Context, string) error                       
 func (n *node) Deliver(*state.Facts, spec.Service, map[string]state.Treatment) error { return n.call() }
 func (n *node) Sweep(*state.Facts, map[string]state.Treatment) error                 { return n.call() }
 func (n *node) Reinstate(context.Context, state.Donor) error                         { return n.call() }
-func (n *node) MarkBooted(string) error                                              { return n.call() }
+func (n *node) NoteRollBack(*state.Facts) error                                      { return n.call() }
+
+func (n *node) MarkBooted(name string) error {
+	n.isMarked = n.isMarked || name == state.TransactionMark
+	return n.call()
+}

@@ -159,7 +159,7 @@ func (n *node) exit(b *box, code int) {
 // serveClients has each service with data acknowledge a record.
 func (n *node) serveClients() {
 	for _, b := range n.boxes {
-		if !b.writes() || !n.works(b) {
+		if !b.writes() || !n.works(b) || n.isClosed {
 			continue
 		}
 		if b.role == db {
@@ -168,6 +168,7 @@ func (n *node) serveClients() {
 			n.write(b, 1)
 		}
 		n.acknowledge(b)
+		n.acknowledged[b.role]++
 	}
 }
 

@@ -21,7 +21,7 @@ const afterRevert = 10 * time.Second
 
 // watch returns a run that changes no container.
 func (e Executor) watch(request spec.Request, record state.Record) *run {
-	return &run{Executor: e, plan: decide.Plan{Request: request}, record: record}
+	return &run{Executor: e, plan: decide.Plan{Request: request}, record: record, visits: map[page]visits{}}
 }
 
 // Check judges the whole application once, during a trial.
@@ -122,6 +122,9 @@ func (r *run) failure(ctx context.Context, service string, last condition.Findin
 	}
 	if isLate && last.IsAwaited {
 		last.Problem += " in time"
+	}
+	if isLate && r.progress != nil {
+		last.Detail += "; if it only needs longer, raise --timeout"
 	}
 	return errors.New(last.Problem + last.Detail)
 }

@@ -40,6 +40,9 @@ func (r *run) look(ctx context.Context) (state.Status, error) {
 		if err != nil {
 			return status, err
 		}
+		if r.record.Transaction.IsOpen() {
+			r.overdue = health.Reprieve(status)
+		}
 		r.status = &status
 	}
 	return *r.status, nil
@@ -57,6 +60,9 @@ func (r *run) sleeper(ctx context.Context) waiter {
 	return func() bool {
 		r.status, r.interval = nil, min(max(2*r.interval, minInterval), maxInterval)
 		r.Host.Sleep(ctx, r.interval)
+		if r.progress != nil && r.progress.IsDue(r.Host.Now()) {
+			r.sample(ctx)
+		}
 		return r.ended(ctx) == nil
 	}
 }

@@ -18,13 +18,10 @@ import (
 // maxUnmanaged is how many containers, and how many volumes, are named. A runner for CI may have hundreds.
 const maxUnmanaged = 8
 
-// withSocket returns the services that can reach the engine. A read-only mount of a socket does not prevent that.
+// withSocket returns the services that can reach the engine.
 func withSocket(f *state.Facts) (names []string) {
-	isSocket := func(m spec.Mount) bool {
-		return m.Volume == "" && slices.Contains([]string{"/run", "/run/docker.sock"}, strings.TrimPrefix(m.Source, "/var"))
-	}
 	for _, s := range f.Services {
-		if slices.ContainsFunc(s.Mounts, isSocket) {
+		if s.ReachesEngine() {
 			names = append(names, s.Name)
 		}
 	}

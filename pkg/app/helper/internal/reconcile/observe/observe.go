@@ -158,6 +158,7 @@ func (o Observer) Observe(ctx context.Context, r spec.Request) (*state.Facts, er
 	v.findPostgres()
 	v.findRedis()
 	v.inspectNode()
+	v.findEntrance()
 	v.IsShortOfSpace = space.IsShort(v.Local.Root)
 	return v.Facts, nil
 }

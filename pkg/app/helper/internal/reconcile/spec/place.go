@@ -87,6 +87,13 @@ func (s Service) MountAt(target string) (Mount, bool) {
 	return Mount{}, false
 }
 
+// ReachesEngine reports whether a service has the engine's socket. A read-only mount of a socket does not prevent its use.
+func (s Service) ReachesEngine() bool {
+	return slices.ContainsFunc(s.Mounts, func(m Mount) bool {
+		return m.Volume == "" && slices.Contains([]string{"/run", "/run/docker.sock"}, strings.TrimPrefix(m.Source, "/var"))
+	})
+}
+
 // KeepsDataIn reports whether a mount of the service is a place for data, or gets such a place with its container.
 func (s Service) KeepsDataIn(m Mount) bool {
 	if m.Kind == Inherited {

@@ -51,6 +51,14 @@ func (r Request) Includes(name string) bool {
 	return found
 }
 
+// Transaction returns the order for one that came with the assignment, or the zero value.
+func (r Request) Transaction() project.Transaction {
+	if len(r.Services) == 0 || r.Partial {
+		return project.Transaction{}
+	}
+	return r.Services[0].Limits.Transaction
+}
+
 // A Service is a part, with the keys that decisions depend on decoded. Its slices and maps are shared, and never changed in place.
 type Service struct {
 	*project.Service

@@ -35,9 +35,10 @@ type Facts struct {
 	Local     project.Local
 	IsDefined bool // the node has a compose.yaml of the group
 
-	Record  Record // up to date with the containers
-	Hold    project.Hold
-	Journal Journal
+	Record   Record // up to date with the containers
+	Hold     project.Hold
+	Journal  Journal
+	Entrance EntranceFacts
 	// Unreadable says why Record, Journal or Files may be incomplete.
 	Unreadable error
 	// Parts has the definitions that services have last run with or keep, where they differ from the requested definitions.

@@ -49,6 +49,8 @@ type Record struct {
 	Ceded []string `json:"ceded,omitempty"`
 	// Restores has the last restore of each service.
 	Restores map[string]Restore `json:"restores,omitempty"`
+	// Transaction is the last one, until it has succeeded or another trial begins.
+	Transaction Transaction `json:"transaction,omitzero"`
 
 	stored map[string]string // the files as this process has last read or written them; clones share it
 }

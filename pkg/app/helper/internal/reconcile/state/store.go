@@ -69,6 +69,7 @@ func Load(l project.Local) (Record, error) {
 		failure = fmt.Errorf("cannot read %s: it has version %d; update the node to the release that wrote it", l.Path(project.StateFile), r.Version)
 	}
 	r = r.Clone()
+	delete(r.Settled, TransactionMark)
 	failure = cmp.Or(failure, Read(l, consentsFile, &r.Consents), Read(l, imagesFile, &r.Images))
 	failure = cmp.Or(failure, readEach(l, dataPrefix, r.Data), readEach(l, volumesPrefix, r.Volumes))
 	r.stored = r.files()
@@ -106,7 +107,7 @@ func (r Record) dataFiles() map[string]string {
 
 func (r Record) files() map[string]string {
 	files := r.dataFiles()
-	files[project.StateFile] = string(spec.Encode(r))
+	files[project.StateFile] = string(spec.Encode(r.marked()))
 	files[consentsFile] = string(spec.Encode(r.Consents))
 	files[imagesFile] = string(spec.Encode(r.Images))
 	return files

@@ -1,0 +1,155 @@
+package plan
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/corebox-os/corebox/pkg/model/entrance"
+	"github.com/corebox-os/corebox/pkg/model/project"
+)
+
+// This file decides whether an upgrade is a project.Transaction. Its data may go back unasked only if all of it can, and
+// if nobody else can have written to it. See docs/adr/0213-transactions.md.
+
+// asTransaction takes a plan that has its risks and its steps. It leaves a plan alone unless that stops a service with data
+// for a change, after a backup.
+func (p Plan) asTransaction(f Facts, i Intent, first Step) Plan {
+	stopsData := slices.ContainsFunc(f.ChangedWithData(), func(name string) bool {
+		wanted, _ := f.Wanted.Find(name)
+		return goesDown(f, wanted, nil)
+	})
+	if !f.IsRevision || !stopsData || len(first.Services) == 0 || len(f.Arrivals) > 0 || f.Now.Name != f.Wanted.Name {
+		return p
+	}
+	if why := obstacleToTransaction(f, i, first); why != "" {
+		p.Risks = append(p.Risks, Risk{Kind: NoWayBack, Detail: why})
+		return p
+	}
+	p.Transaction = project.Transaction{Node: f.Wanted.nodes()[0], Revision: f.Wanted.Revision.Number, Timeout: f.Wanted.Revision.Timeout}
+	p.Risks = slices.DeleteFunc(p.Risks, func(r Risk) bool { return r.Kind == Irreversible || r.Kind == MayMigrate })
+	p.Lines = withoutIrreversible(p.Lines)
+	for at, step := range p.Steps {
+		p.Steps[at].Optional, p.Steps[at].IsTransaction = nil, step.Action == RollOut
+	}
+	return p
+}
+
+// obstacleToTransaction completes the sentence "a failure does not take the data back, because ...", or returns "".
+func obstacleToTransaction(f Facts, i Intent, first Step) string {
+	nodes := slices.Compact(slices.Sorted(slices.Values(slices.Concat(f.Now.nodes(), f.Wanted.nodes()))))
+	switch {
+	case len(nodes) != 1:
+		return "its services run on " + strings.Join(nodes, " and ")
+	case !slices.Contains(f.Planned, nodes[0]):
+		return nodes[0] + " has not shown its plan"
+	case f.Hosts[nodes[0]].Ability < project.Transacting:
+		return nodes[0] + " runs an earlier release"
+	}
+	for _, s := range slices.Concat(f.Wanted.Services, f.Now.Services) {
+		if why := obstacleOfService(f, i, s); why != "" {
+			return "service " + s.Name + " " + why
+		}
+	}
+	for _, s := range f.Now.Services {
+		if place := unsavedPlace(f, s, first); place != "" {
+			return fmt.Sprintf("%s of service %s gets no backup first", place, s.Name)
+		}
+	}
+	for _, need := range slices.Concat(f.needs(f.Now), f.needs(f.Wanted)) {
+		isStore := need.Server.Role == project.DatabaseRole || need.Server.HasData && need.Server.Role != project.SiteRole
+		switch {
+		case need.Server.Application == f.Now.Name && isStore:
+			return fmt.Sprintf("%s uses service %s too", need.Client, need.Server.Service)
+		case need.Client.Application == f.Now.Name && isStore:
+			return fmt.Sprintf("service %s uses %s, whose data would stay as it is", need.Client.Service, need.Server)
+		}
+	}
+	return ""
+}
+
+// obstacleOfService takes a service of either state, and completes the sentence "service NAME ...".
+func obstacleOfService(f Facts, i Intent, s Service) string {
+	now, existed := f.Now.Find(s.Name)
+	wanted, stays := f.Wanted.Find(s.Name)
+	keepsPlaces := stays && slices.Equal(slices.Sorted(slices.Values(now.Data)), slices.Sorted(slices.Values(wanted.Data)))
+	for _, step := range f.stepsOf(s.Name) {
+		if step.OtherWriters != "" {
+			return step.OtherWriters
+		}
+	}
+	switch variable := foreignDatabase(f, s); {
+	case s.Lock != nil:
+		return "has standbys"
+	case existed && len(now.Data)+len(wanted.Data) > 0 && !keepsPlaces:
+		return "does not keep the same volumes"
+	case i.Overrides.Of(s.Name) != project.Consent{}:
+		return "has an option for its data in this command"
+	case variable != "":
+		return fmt.Sprintf("names a database outside the application in %s, whose data would stay as it is", variable)
+	}
+	return entrance.Obstacle(s.Service)
+}
+
+// unsavedPlace returns data of a service that the backup before the upgrade lacks, or "". The node would have to copy all of it.
+func unsavedPlace(f Facts, now Service, first Step) string {
+	written, _ := f.placesOf(now.Name)
+	for _, place := range written {
+		isSaved := slices.ContainsFunc(f.Now.Services, func(s Service) bool {
+			return slices.Contains(first.Services, s.Name) && slices.Contains(s.SavedData(), place)
+		})
+		if !isSaved && slices.Contains(now.Data, place) {
+			return f.realName(place)
+		}
+	}
+	return ""
+}
+
+// foreignDatabase returns a variable that leads a service to a database which the application does not have, or "".
+func foreignDatabase(f Facts, s Service) string {
+	isForDatabase := regexp.MustCompile(`(?i)(^|_)(DB|DATABASE|POSTGRES(QL)?|PG|MYSQL|MARIADB|MONGO(DB)?)_*(HOST(NAME)?|SERVER|URL|URI|DSN)$`)
+	own := []string{"localhost", "127.0.0.1"}
+	for _, other := range slices.Concat(f.Now.Services, f.Wanted.Services) {
+		own = append(own, strings.ToLower(other.Name))
+		for _, e := range other.Endpoints(f.Wanted.Name) {
+			for _, name := range e.Names {
+				own = append(own, name, name+"."+strings.ToLower(e.Network))
+			}
+		}
+	}
+	for _, setting := range settings(s.Service) {
+		isFile := strings.Contains(setting.value, "sqlite") || strings.HasPrefix(setting.value, "file:")
+		if setting.noun != "variable" || !isForDatabase.MatchString(setting.name) || isFile {
+			continue
+		}
+		hosts := project.HostsIn(setting.name + "=" + setting.value)
+		isOwn := func(host string) bool { return slices.Contains(own, host) }
+		if len(hosts) > 0 && !slices.ContainsFunc(hosts, isOwn) {
+			return setting.name
+		}
+	}
+	return ""
+}
+
+// withoutIrreversible returns the lines of nodes that do not know yet that a failure takes their steps back.
+func withoutIrreversible(lines []Line) []Line {
+	lines = slices.Clone(lines)
+	for at, line := range lines {
+		if line.Step == nil || line.Step.Irreversible == "" {
+			continue
+		}
+		step := *line.Step
+		step.Irreversible = ""
+		lines[at].Step = &step
+		lines[at].Text, _, _ = strings.Cut(line.Text, project.CannotBeUndone)
+	}
+	return lines
+}
+
+func (s State) nodes() (all []string) {
+	for _, service := range s.Services {
+		all = append(all, without(service.Nodes, all)...)
+	}
+	return all
+}

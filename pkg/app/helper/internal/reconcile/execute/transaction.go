@@ -1,0 +1,193 @@
+package execute
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/decide"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/health"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/spec"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/model/condition"
+)
+
+// This file has the operations of a transaction. serving.go judges its services.
+
+// returnPatience is how long the old version is kept closed while it starts. Its data is back by then, so to open is safe.
+const returnPatience = 30 * time.Second
+
+func (r *run) doOfTransaction(waits context.Context, op decide.Operation) error {
+	ctx := context.WithoutCancel(waits)
+	switch op := op.(type) {
+	case decide.PrepareSavepoint:
+		return cannotKeep(r.Savepoint.Prepare(waits, op.Places))
+	case decide.Begin:
+		return r.begin(ctx, op.Transaction)
+	case decide.Drain:
+		limited, cancel := context.WithTimeout(waits, r.plan.Transaction().Timeout)
+		defer cancel()
+		return r.Host.DrainEntrance(limited)
+	case decide.Close:
+		return r.Host.CloseEntrance(ctx)
+	case decide.TakeSavepoint:
+		return r.takeSavepoint(ctx)
+	case decide.ResumeServers:
+		return r.resumeServers(waits, op.Containers)
+	case decide.Judge:
+		return r.judge(waits)
+	case decide.SetTransaction:
+		return r.setTransaction(op.Transaction)
+	case decide.Open:
+		return r.Host.OpenEntrance(ctx)
+	case decide.ReleaseSavepoint:
+		return r.Savepoint.Discard()
+	case decide.Abort:
+		return r.abort(ctx, op.Containers)
+	case decide.RollBack:
+		return r.rollBack(waits)
+	}
+	return fmt.Errorf("unknown operation %T", op)
+}
+
+func cannotKeep(err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("cannot keep the data for a way back: %w; fix that, or go on without one with --no-backup", err)
+}
+
+// setTransaction fails for any purpose: what follows would be wrong after a crash.
+func (r *run) setTransaction(t state.Transaction) error {
+	next := r.record
+	next.Transaction = t
+	if err := r.Host.Save(next); err != nil {
+		return err
+	}
+	r.record = next
+	return nil
+}
+
+func (r *run) advance(step state.TransactionStep) error {
+	t := r.record.Transaction
+	t.Step = step
+	return r.setTransaction(t)
+}
+
+func (r *run) begin(ctx context.Context, t state.Transaction) (err error) {
+	t.Served, err = r.noteServed(ctx)
+	if err != nil {
+		return err
+	}
+	if err := r.Host.MarkBooted(state.TransactionMark); err != nil {
+		return err
+	}
+	return r.setTransaction(t)
+}
+
+func (r *run) takeSavepoint(ctx context.Context) error {
+	if err := r.Savepoint.Seal(ctx); err != nil {
+		return cannotKeep(err)
+	}
+	return r.advance(state.Trying)
+}
+
+// resumeServers leaves a server that does not come back to the verdict.
+func (r *run) resumeServers(ctx context.Context, servers state.Containers) error {
+	if err := r.resume(context.WithoutCancel(ctx), servers); err != nil {
+		return err
+	}
+	wait := r.until(r.Host.Now().Add(patience), r.sleeper(ctx))
+	for _, c := range servers {
+		r.await(ctx, wait, func(status state.Status) condition.Finding {
+			s, _ := r.plan.Find(c.Service)
+			return r.lackOf(ctx, status, s).Finding
+		})
+	}
+	return nil
+}
+
+func (r *run) judge(ctx context.Context) error {
+	verdict := health.Verdict{Request: r.plan.Request, Progress: r.progress}
+	last := r.await(ctx, r.sleeper(ctx), func(status state.Status) condition.Finding { return verdict.Of(status, r.lacks(ctx, status)) })
+	if last.Problem != "" && last.Want.Service == "" {
+		return fmt.Errorf("the new version %s%s", last.Problem, last.Detail)
+	}
+	if err := r.failure(ctx, last.Want.Service, last); err != nil {
+		return about(last.Want.Service, err)
+	}
+	if err := r.noteReady(r.Host.Now()); err != nil {
+		return err
+	}
+	return r.advance(state.Passed)
+}
+
+func (r *run) abort(ctx context.Context, containers state.Containers) error {
+	r.changed()
+	return r.Host.Abort(ctx, containers)
+}
+
+func (r *run) rollBack(ctx context.Context) error {
+	leftovers, err := r.Savepoint.RollBack(ctx)
+	if err == nil {
+		err = r.Host.NoteRollBack(r.facts)
+	}
+	if err != nil {
+		return fmt.Errorf("cannot put the data back yet, so the application stays closed, and its node tries again: %w", err)
+	}
+	r.record.NoteRollBack(leftovers)
+	return r.Host.Save(r.record)
+}
+
+// reopen ends a transaction whose data is back, however the start of the old version has gone.
+func (e Executor) reopen(ctx context.Context, request spec.Request) error {
+	record, err := e.Host.Load()
+	if err != nil || !record.Transaction.IsOpen() {
+		return err
+	}
+	r := e.watch(request, record)
+	verdict := health.Verdict{Request: r.plan.Request, Progress: &health.Progress{}}
+	wait := r.until(r.Host.Now().Add(returnPatience), r.sleeper(ctx))
+	r.await(ctx, wait, func(status state.Status) condition.Finding { return verdict.Of(status, r.lacks(ctx, status)) }) // Revert reports what fails
+	end := r.record.Transaction
+	end.Step, end.Served, end.Before = state.Undone, nil, nil
+	return r.doAll(ctx, []decide.Operation{decide.Open{}, decide.ReleaseSavepoint{}, decide.SetTransaction{Transaction: end}})
+}
+
+// followProgress makes the deadline follow the work of the new version.
+func (r *run) followProgress() {
+	r.progress = &health.Progress{Timeout: r.plan.Transaction().Timeout, Began: r.Host.Now()}
+	r.activity, r.Deadline = map[string]state.Activity{}, r.progress.Deadline()
+}
+
+// sample counts what it cannot read as no work.
+func (r *run) sample(ctx context.Context) {
+	status, err := r.look(ctx)
+	if err != nil {
+		return
+	}
+	t := r.record.Transaction
+	s := health.Sample{At: r.Host.Now(), Stamp: r.Host.Stamp(t.Paths)}
+	for _, c := range status.Containers {
+		if !c.Condition.Runs() || c.Restarts >= health.CrashLoop {
+			continue
+		}
+		now, err := r.Host.Activity(ctx, c)
+		before, isKnown := r.activity[c.ID]
+		isNew := slices.Contains(t.Changed, c.Service)
+		if err == nil && (isKnown || isNew) { // a restart resets the counters
+			s.CPU += max(now.CPU, before.CPU) - before.CPU
+			s.Bytes += max(now.Bytes, before.Bytes) - before.Bytes
+		}
+		if err == nil {
+			r.activity[c.ID] = now
+		}
+		if isNew {
+			s.Output += r.Host.Output(ctx, c)
+		}
+		s.IsStarting = s.IsStarting || c.Condition == condition.Starting && !slices.Contains(r.overdue, c.ID)
+	}
+	r.progress.Note(s)
+	r.Deadline = r.progress.Deadline()
+}

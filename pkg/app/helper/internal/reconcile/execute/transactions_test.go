@@ -1,0 +1,366 @@
+package execute_test
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"net/http"
+	"slices"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/spec"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/model/project"
+	"github.com/corebox-os/corebox/pkg/testbed/need"
+)
+
+// A gate is the model's entrance and savepoint.
+type gate struct {
+	isClosed    bool
+	isMarked    bool     // in this boot
+	workers     []string // the services that listen on nothing
+	activity    func(*box) state.Activity
+	hasNoBackup bool // the destination is down
+
+	paths        []string
+	sealed       map[string]directory
+	acknowledged [roles]int
+	sealedAt     [roles]int // acknowledged
+}
+
+func (n *node) DrainEntrance(context.Context) error { return n.call() }
+func (n *node) CloseEntrance(context.Context) error { return n.change(func() { n.isClosed = true }) }
+func (n *node) OpenEntrance(context.Context) error  { return n.change(func() { n.isClosed = false }) }
+func (n *node) Stamp([]string) string               { return "" }
+
+func (n *node) IsServer(_ context.Context, c *state.Container) bool {
+	b := n.find(c.ID)
+	return b != nil && b.runs() && !slices.Contains(n.workers, b.Service)
+}
+
+func (n *node) Activity(_ context.Context, c *state.Container) (a state.Activity, err error) {
+	if b := n.find(c.ID); b != nil && n.activity != nil {
+		a = n.activity(b)
+	}
+	return a, n.call()
+}
+
+func (n *node) Abort(_ context.Context, containers state.Containers) error {
+	for _, c := range containers {
+		if err := n.onBox("abort", c, func(b *box) { n.exit(b, 137) }); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (n *node) entranceFacts(status state.Status) state.EntranceFacts {
+	facts := state.EntranceFacts{IsClosed: n.isClosed, HasRebooted: !n.isMarked}
+	for _, c := range status.Containers {
+		if n.IsServer(context.Background(), c) {
+			facts.Servers = append(facts.Servers, c.Service)
+		}
+	}
+	return facts
+}
+
+func (n *node) Prepare(_ context.Context, places []spec.Place) error {
+	return n.change(func() {
+		n.paths, n.sealed = nil, nil
+		for _, p := range places {
+			n.paths = append(n.paths, p.Path)
+		}
+	})
+}
+
+func (n *node) Seal(context.Context) error {
+	return n.change(func() {
+		n.check(n.isClosed, "the savepoint is taken while clients get in")
+		n.check(len(n.where(func(b *box) bool { return b.writes() && b.runs() })) == 0, "the savepoint is taken under a writer")
+		n.sealed, n.sealedAt = map[string]directory{}, n.acknowledged
+		for _, name := range n.paths {
+			n.sealed[name] = *n.disk[name]
+		}
+	})
+}
+
+func (n *node) RollBack(context.Context) (leftovers []string, err error) {
+	if n.hasNoBackup {
+		return nil, errors.New("the destination is down")
+	}
+	n.check(n.sealed != nil, "there is no savepoint to go back to")
+	for _, name := range n.paths {
+		err := n.change(func() {
+			n.check(n.acknowledged == n.sealedAt, "an acknowledged record is rolled back")
+			n.check(len(n.where(func(b *box) bool { return b.location() == name })) == 0, "%s is rolled back under a container", name)
+			*n.disk[name] = n.sealed[name]
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	return []string{"/srv/db.rejected"}, nil
+}
+
+func (n *node) Discard() error { return n.change(func() { n.sealed = nil }) }
+
+// An upgrade is one deploy that is a transaction.
+type upgrade struct {
+	*operator
+	next  revision
+	trial spec.Request
+}
+
+func (o *operator) upgrade(edit func(*file)) upgrade {
+	o.revisions++
+	u := upgrade{operator: o, next: revision{file: o.assigned.file, number: o.revisions}}
+	edit(&u.next.file)
+	u.trial = o.request(u.next, spec.Trial, o.assigned.file)
+	for i := range u.trial.Services {
+		u.trial.Services[i].Limits.Transaction = project.Transaction{Node: "n1", Revision: u.next.number, Timeout: timeout}
+	}
+	return u
+}
+
+func (u upgrade) try(ctx context.Context) error {
+	u.pass(time.Millisecond)
+	u.mayMigrate = true
+	defer func() { u.mayMigrate = false }()
+	_, err := u.executor().Converge(ctx, u.trial)
+	return err
+}
+
+// end is what the node does outside a trial, with the assignment that it has confirmed.
+func (u upgrade) end(ctx context.Context, isConfirmed bool, purpose spec.Purpose) error {
+	request := u.request(u.assigned, purpose, u.assigned.file)
+	if isConfirmed {
+		request = u.trial
+		request.Purpose = purpose
+	}
+	_, err := u.executor().Converge(ctx, request)
+	return err
+}
+
+func (n *node) cutPower() {
+	n.log("power cut")
+	for _, b := range n.boxes {
+		n.exit(b, 255)
+	}
+	n.isMarked = false
+}
+
+// interrupted runs a command while clients keep trying. The command may be killed, alone or with its node.
+func (u upgrade) interrupted(calls int, run func(context.Context) error) (hasCrashed bool, err error) {
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	fate, left := pick(u.operator, "none", "kill", "power cut", "power cut", "engine error", "superseded"), 1+u.random.IntN(calls)
+	u.countdown = 1
+	u.interruption = func() error {
+		u.serveClients()
+		u.countdown, left = 1, left-1
+		if left != 0 || fate == "none" {
+			return nil
+		}
+		u.note(fate)
+		u.isDisturbed = true
+		if fate == "engine error" {
+			return errEngine
+		}
+		cancel()
+		u.hasCrashed = fate != "superseded"
+		if u.hasCrashed {
+			return errCrashed
+		}
+		return nil
+	}
+	err = run(ctx)
+	hasCrashed = u.hasCrashed
+	u.countdown, u.hasCrashed = 0, false
+	if hasCrashed && fate == "power cut" {
+		u.cutPower()
+	}
+	return hasCrashed, err
+}
+
+func (u upgrade) run() (isConfirmed bool) {
+	hasCrashed, err := u.interrupted(150, u.try)
+	if hasCrashed && u.oneIn(3) && !u.isMarked { // the boot comes before the turn
+		u.check(u.end(context.Background(), false, spec.Boot) == nil, "a boot has failed")
+		u.serveClients()
+	}
+	if hasCrashed && u.oneIn(2) {
+		u.note("resumed")
+		hasCrashed, err = false, u.try(context.Background())
+	}
+	isConfirmed = err == nil && !hasCrashed && !u.oneIn(8) // or the node is cut off from the store
+	u.isDisturbed = u.isDisturbed || err == nil && !isConfirmed
+	purpose := map[bool]spec.Purpose{true: spec.Recreate, false: spec.Revert}[isConfirmed]
+	for range 2 {
+		hasCrashed, err = u.interrupted(60, func(ctx context.Context) error { return u.end(ctx, isConfirmed, purpose) })
+		if !hasCrashed && err == nil {
+			break
+		}
+		purpose = pick(u.operator, spec.Boot, spec.Recreate)
+	}
+	if u.isDisturbed {
+		u.check(u.end(context.Background(), isConfirmed, spec.Boot) == nil, "the transaction cannot be ended")
+	}
+	return isConfirmed
+}
+
+func TestAnyUpgradeEndsOnOneVersionWithEveryAcknowledgedRecord(t *testing.T) {
+	seed, counts := need.Seed(t), map[string]int{}
+	histories := 300
+	if testing.Short() {
+		histories = 40
+	}
+	for history := range histories {
+		o := newOperator(rand.New(rand.NewPCG(seed, uint64(history))), counts, secondDisk)
+		o.workers = pick(o, nil, []string{"proxy"})
+		o.serveClients()
+		for range 3 {
+			o.begin()
+			flaw := pick(o, sound, sound, typo, crashes, sick)
+			u := o.upgrade(func(f *file) {
+				d := &f[pick(o, db, app)]
+				d.version, d.setting = min(d.version+1, strictVersion-1), o.revisions
+				f[pick(o, d.role, d.role, web)].flaw = flaw
+			})
+			o.log("upgrade", strconv.Itoa(int(flaw)))
+			isConfirmed := u.run()
+			o.check(isConfirmed == (flaw == sound) || o.isDisturbed && !isConfirmed, "an upgrade with the flaw %d is confirmed: %v", flaw, isConfirmed)
+			o.note("confirmed " + strconv.FormatBool(isConfirmed))
+			if isConfirmed {
+				o.assigned = u.next
+			}
+			o.pass(conversion)
+			difference := o.difference(o.assigned.file, true)
+			o.check(difference == "", "after the upgrade, %s", difference)
+			o.check(!o.isClosed && o.sealed == nil && !o.record.Transaction.IsOpen(), "the transaction has not ended")
+			for _, b := range o.where((*box).writes) {
+				d := o.disk[b.location()]
+				o.check(d.records+b.unsaved == o.acknowledged[b.role] && d.format <= b.format(), "%s has other records than were acknowledged", b.Name)
+			}
+			o.report(t)
+			o.serveClients()
+		}
+	}
+	for _, outcome := range []string{"confirmed true", "confirmed false", "resumed", "kill", "power cut", "superseded"} {
+		require.Positive(t, counts[outcome], outcome)
+	}
+}
+
+func newUpgrade(t *testing.T, edit func(*file)) upgrade {
+	s := newStoryOn(t, secondDisk)
+	s.serveClients()
+	return s.upgrade(edit)
+}
+
+func sickDatabase(f *file) { f[db].version, f[db].flaw = 2, sick }
+
+func TestAMigrationGetsTimeWhileItWorks(t *testing.T) {
+	const duration = 20 * timeout
+	slow := func(f *file) { f[db].version, f[migrate].duration = 2, duration }
+	u := newUpgrade(t, slow)
+	u.activity = func(b *box) state.Activity {
+		return state.Activity{Bytes: uint64(u.now.Sub(b.StartedAt).Seconds()) << 20}
+	}
+	require.NoError(t, u.try(t.Context()))
+
+	u = newUpgrade(t, slow)
+	began := u.now
+	require.ErrorContains(t, u.try(t.Context()), "service migrate has not completed in time; if it only needs longer, raise --timeout")
+	require.Less(t, u.now.Sub(began), 2*timeout)
+}
+
+func TestANewImageWhoseSiteFailsGoesBackWithItsData(t *testing.T) {
+	s := newStoryOn(t, secondDisk)
+	s.page = func(*box) project.Status { return http.StatusOK }
+	s.mustDeploy(app, func(d *definition) { d.domain = "shop.test" })
+	s.serveClients()
+	s.page = func(b *box) project.Status { return map[int]project.Status{1: 200, 2: 500}[b.format()] }
+	u, began := s.upgrade(func(f *file) { f[app].version = 2 }), s.now
+	require.ErrorContains(t, u.try(t.Context()), "service app responds with 500 for https://shop.test")
+	require.Less(t, s.now.Sub(began), timeout)
+	notes, err := s.goBack()
+	require.NoError(t, err)
+	require.Empty(t, notes)
+	require.Equal(t, 1, s.disk["/srv/uploads"].format)
+	require.Contains(t, s.record.Transaction.Outcome(), "/srv/db.rejected")
+}
+
+func TestAWorkerRestsUntilTheEnd(t *testing.T) {
+	u := newUpgrade(t, func(f *file) { f[db].version = 2 })
+	u.workers = []string{"proxy"}
+	server := u.of("web")[0].start
+	require.NoError(t, u.try(t.Context()))
+	require.True(t, u.isClosed, "only the confirmation opens")
+	require.False(t, u.of("proxy")[0].runs())
+	require.Equal(t, server, u.of("web")[0].start)
+	require.NoError(t, u.end(t.Context(), true, spec.Recreate))
+	require.True(t, u.of("proxy")[0].runs())
+}
+
+func TestAnUpgradeIsNotTakenUpAfterAPowerCut(t *testing.T) {
+	u := newUpgrade(t, func(f *file) { f[db].version = 2 })
+	u.meanwhile = func() { u.hasCrashed = u.record.Transaction.Step == state.Trying }
+	require.Error(t, u.try(t.Context()))
+	u.meanwhile, u.hasCrashed = nil, false
+	u.cutPower()
+	require.ErrorContains(t, u.try(t.Context()), "because its node was interrupted")
+	require.NoError(t, u.end(t.Context(), false, spec.Boot))
+	require.ErrorContains(t, u.try(t.Context()), "the old version is back with its data")
+	require.NoError(t, u.upgrade(func(f *file) { f[db].version = 2 }).try(t.Context()), "the next deploy")
+}
+
+func TestNothingStartsOrOpensUntilTheDataIsBack(t *testing.T) {
+	u := newUpgrade(t, sickDatabase)
+	require.Error(t, u.try(t.Context()))
+	u.hasNoBackup = true
+	for _, purpose := range []spec.Purpose{spec.Revert, spec.Boot, spec.Repair} {
+		require.ErrorContains(t, u.end(t.Context(), false, purpose), "stays closed")
+		require.True(t, u.isClosed)
+		require.Empty(t, u.of("db"))
+	}
+	require.ErrorContains(t, story{u.operator, t}.restartService("web", false, 0), "closed for an upgrade")
+	next := u.upgrade(func(f *file) { f[db].version = 3 })
+	require.ErrorContains(t, next.try(t.Context()), "--downgrade db")
+
+	request := u.request(next.next, spec.Trial, u.assigned.file)
+	request.Services[db].Consent = project.Consent{Downgrade: true, Revision: next.next.number}
+	require.NoError(t, u.operator.try(t.Context(), request))
+	require.False(t, u.isClosed)
+}
+
+func TestAnApplicationWithoutATransactionIsOpened(t *testing.T) {
+	u := newUpgrade(t, sickDatabase)
+	require.Error(t, u.try(t.Context()))
+	u.record.Transaction = state.Transaction{} // as release 0.8.0 leaves it
+	require.NoError(t, u.end(t.Context(), false, spec.Boot))
+	require.False(t, u.isClosed)
+	require.Equal(t, 2, u.disk[secondDisk].format)
+}
+
+func TestANodeRefusesATransactionThatHasGotAnotherWriter(t *testing.T) {
+	u := newUpgrade(t, func(f *file) { f[db].version = 2 })
+	u.strangers = state.Containers{{Name: "sftp", IsActive: true, Mounts: []spec.Place{placeAt("/home", "/srv")}}}
+	require.ErrorContains(t, u.try(t.Context()), "with the container sftp, so a failed upgrade could not go back")
+	require.False(t, u.isClosed)
+	at := slices.IndexFunc(u.preview(u.trial).Steps, func(line project.Problem) bool { return line.Step.OtherWriters != "" })
+	require.GreaterOrEqual(t, at, 0)
+}
+
+func TestARollbackIsNotRefusedForWhatTheNewVersionHasWritten(t *testing.T) {
+	u := newUpgrade(t, sickDatabase)
+	require.Error(t, u.try(t.Context()))
+	back := u.request(u.assigned, spec.Trial, u.next.file)
+	back.Services[db].Limits.IsReturning = true
+	require.NoError(t, u.preview(back).Refusal())
+	u.hasNoBackup = true
+	require.Error(t, u.end(t.Context(), false, spec.Revert))
+	require.ErrorContains(t, u.preview(back).Refusal(), "--no-backup --downgrade db")
+}

@@ -1,0 +1,234 @@
+package health
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+	"unicode"
+
+	"github.com/moby/moby/api/types/container"
+
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/spec"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/model/condition"
+	"github.com/corebox-os/corebox/pkg/model/project"
+)
+
+// This file tells a new version that is slow from one that has failed, during a transaction. Its site is closed meanwhile,
+// so each wait is downtime. See docs/adr/0214-slow-or-failed.md.
+
+const (
+	// CrashLoop is how many crashes make a failure, once the service's servers are up.
+	CrashLoop = 3
+	// crashPatience is the least time for those crashes. A server may listen a moment before it takes clients.
+	crashPatience = 5 * time.Second
+	// errorPatience is how long a site may respond with 500. Other errors, such as 503, say that it is not ready.
+	errorPatience = 30 * time.Second
+)
+
+// A Sample is what an application has done since the previous Sample.
+type Sample struct {
+	At             time.Time
+	state.Activity        // of all its containers that do not keep crashing
+	Output         string // the last lines of its new containers
+	Stamp          string // of its data
+	IsStarting     bool   // some health check has retries left
+}
+
+// Progress turns samples into the time by which a new version has to serve.
+type Progress struct {
+	Timeout time.Duration
+	Began   time.Time
+
+	last     Sample
+	lines    map[string]bool
+	deadline time.Time
+	busyAt   time.Time
+}
+
+// A sign of work gives a new version its timeout anew. The weaker the sign, the earlier it stops counting, as a multiple of the timeout.
+const (
+	spinningFor = 4  // it uses the CPU, as an endless loop does too
+	stirringFor = 12 // it changes its data, says something new, or its health check allows more time
+)
+
+// Deadline is never earlier than it was.
+func (p *Progress) Deadline() time.Time {
+	if first := p.Began.Add(p.Timeout); p.deadline.Before(first) {
+		return first
+	}
+	return p.deadline
+}
+
+// IsDue reports whether it is time for the next Sample.
+func (p *Progress) IsDue(now time.Time) bool {
+	return now.Sub(p.lastAt()) >= min(5*time.Second, p.Timeout/4)
+}
+
+func (p *Progress) lastAt() time.Time {
+	if p.last.At.IsZero() {
+		return p.Began
+	}
+	return p.last.At
+}
+
+// Note takes the next Sample.
+func (p *Progress) Note(s Sample) {
+	const busyBytes = 256 << 10 // in a second
+	interval := s.At.Sub(p.lastAt())
+	computes := s.CPU > interval/5
+	usesDisk := float64(s.Bytes) > busyBytes*interval.Seconds()
+	writes := !p.last.At.IsZero() && s.Stamp != p.last.Stamp
+	says := p.noteLines(s.Output)
+	p.last = s
+
+	var longest time.Duration
+	switch {
+	case usesDisk, writes && computes:
+		longest, p.busyAt = project.LongestTransaction, s.At
+	case writes, says, s.IsStarting:
+		longest = stirringFor * p.Timeout
+	case computes:
+		longest = spinningFor * p.Timeout
+	}
+	next := p.Began.Add(min(s.At.Sub(p.Began)+p.Timeout, longest))
+	if next.After(p.deadline) {
+		p.deadline = next
+	}
+}
+
+// noteLines reports whether some output has a new line. A loop that waits for something repeats itself, except for the time.
+func (p *Progress) noteLines(output string) (hasNew bool) {
+	if p.lines == nil {
+		p.lines = map[string]bool{}
+	}
+	for line := range strings.Lines(output) {
+		words := strings.Join(strings.FieldsFunc(line, unicode.IsDigit), "")
+		hasNew = hasNew || !p.lines[words]
+		p.lines[words] = true
+	}
+	return hasNew
+}
+
+// Reprieve changes a status so that its unhealthy containers count as starting, and returns their IDs. A migration may outlast
+// the retries of its own health check, and those of its clients' checks.
+func Reprieve(status state.Status) (ids []string) {
+	for i, c := range status.Containers {
+		if c.Condition != condition.Unhealthy {
+			continue
+		}
+		starting := *c.Health
+		starting.Status = container.Starting
+		c.Health, c.Condition, status.Engine.Containers[i].State.Health = &starting, condition.Starting, &starting
+		ids = append(ids, c.ID)
+	}
+	return ids
+}
+
+// A Lack is why one service does not serve yet.
+type Lack struct {
+	condition.Finding
+	// Status is the response of its site, if that is all which it lacks.
+	Status  project.Status
+	IsVisit bool
+}
+
+// A Verdict decides which lacks are final. It remembers its earlier looks.
+type Verdict struct {
+	Request  spec.Request
+	Progress *Progress
+
+	excuses    map[string]excuse // by service
+	errorSince map[string]time.Time
+}
+
+// An excuse covers the crashes of a service up to some time.
+type excuse struct {
+	at       time.Time
+	restarts int
+}
+
+// Of returns the zero value if nothing lacks, and otherwise the lack that says most.
+func (v *Verdict) Of(status state.Status, lacks []Lack) condition.Finding {
+	if v.excuses == nil {
+		v.excuses = map[string]excuse{}
+	}
+	errorSince := map[string]time.Time{}
+	var causes, effects []condition.Finding
+	for _, l := range lacks {
+		name := l.Want.Service
+		awaitsServer := slices.ContainsFunc(lacks, func(other Lack) bool { return v.mayKeepWaiting(status, other, name) })
+		switch {
+		case restartsOf(status, name) > 0 && !l.IsVisit:
+			causes = slices.Insert(causes, 0, v.ofCrashes(status, l.Finding, awaitsServer))
+		case l.Status == http.StatusInternalServerError && !awaitsServer:
+			since, isKnown := v.errorSince[name]
+			if !isKnown || v.Progress.busyAt.After(since) {
+				since = status.Now
+			}
+			errorSince[name], l.Final = since, status.Now.Sub(since) >= errorPatience
+			effects = append(effects, l.Finding)
+		case l.IsVisit, awaitsServer:
+			effects = append(effects, l.Finding)
+		default:
+			causes = append(causes, l.Finding)
+		}
+	}
+	v.errorSince = errorSince
+	return worst(append(causes, effects...))
+}
+
+// mayKeepWaiting reports whether a lack is the start of a server that a service may need.
+func (v *Verdict) mayKeepWaiting(status state.Status, l Lack, service string) bool {
+	server, _ := v.Request.Find(l.Want.Service)
+	client, _ := v.Request.Find(service)
+	dependsOn := func(a, b spec.Service) bool {
+		return slices.ContainsFunc(a.Dependencies, func(d spec.Dependency) bool { return d.Name == b.Name })
+	}
+	isStarting := !l.Final && !l.IsVisit && restartsOf(status, server.Name) == 0
+	mayBeNeeded := dependsOn(client, server) || len(server.Data) > 0 && !dependsOn(server, client)
+	return server.Name != service && isStarting && mayBeNeeded
+}
+
+func (v *Verdict) ofCrashes(status state.Status, f condition.Finding, awaitsServer bool) condition.Finding {
+	if f.Kind == condition.Ended { // its restart policy has given up
+		return f
+	}
+	name := f.Want.Service
+	restarts := restartsOf(status, name)
+	last, isKnown := v.excuses[name]
+	if !isKnown {
+		last.at = status.Now
+	}
+	if awaitsServer {
+		last = excuse{status.Now, restarts}
+	}
+	v.excuses[name] = last
+	f.Final = restarts-last.restarts >= CrashLoop && status.Now.Sub(last.at) >= crashPatience
+	if f.Final {
+		f.Problem, f.Detail, f.IsAwaited = fmt.Sprintf("has crashed %d times", restarts), "", false
+	}
+	return f
+}
+
+// restartsOf counts for a container that has run since before the transaction too, if it lacks something now.
+func restartsOf(status state.Status, service string) (most int) {
+	for _, c := range status.Containers.Of(service) {
+		most = max(most, c.Restarts)
+	}
+	return most
+}
+
+// HasKeptRunning is the last condition for a new container. With evidence, something else has shown that it works.
+func HasKeptRunning(c *state.Container, now time.Time, hasEvidence bool) condition.Finding {
+	least := Steady
+	if hasEvidence && c.Restarts == 0 {
+		least = Steady / 2
+	}
+	if now.Sub(c.StartedAt).Abs() < least {
+		return condition.Finding{Problem: "has not kept running", IsAwaited: true}
+	}
+	return condition.Finding{}
+}

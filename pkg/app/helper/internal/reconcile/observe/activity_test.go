@@ -1,0 +1,22 @@
+package observe
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestWhichSocketsMakeAServer(t *testing.T) {
+	for line, isServer := range map[string]bool{
+		"0: 00000000:1538 00000000:0000 0A":                                                 true,
+		"0: 0B00007F:9C41 00000000:0000 0A":                                                 false, // the resolver
+		"0: 020012AC:9C41 030012AC:1538 01":                                                 false, // a client
+		"0: 00000000000000000000000000000000:0050 00000000000000000000000000000000:0000 0A": true,
+		"0: 00000000000000000000000001000000:0050 00000000000000000000000000000000:0000 0A": false,
+		"0: 0000000000000000FFFF00000100007F:0050 00000000000000000000000000000000:0000 0A": false,
+	} {
+		require.Equal(t, isServer, listensOnTCP("sl local_address rem_address st\n"+line+"\n"), line)
+	}
+	require.True(t, listensOnPath("0000: 00000002 00000000 00010000 0001 01 4711 /run/php.sock\n"))
+	require.False(t, listensOnPath("0000: 00000003 00000000 00000000 0001 03 4711 /run/php.sock\n"))
+}

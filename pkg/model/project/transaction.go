@@ -1,0 +1,15 @@
+package project
+
+import "time"
+
+// LongestTransaction ends a transaction whose new version keeps working on its data, and never serves.
+const LongestTransaction = 24 * time.Hour
+
+// A Transaction is an upgrade that nobody can write to until it has been judged, so that its failure can take the data back
+// too. This is the order for one. The zero value is none. See docs/adr/0213-transactions.md.
+type Transaction struct {
+	Node     string `json:"node"` // that has all services of the application
+	Revision int    `json:"revision"`
+	// Timeout is how long the new version may show no sign of work before it serves.
+	Timeout time.Duration `json:"timeout"`
+}
