@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/diskspace"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/transfer"
 	"github.com/corebox-os/corebox/pkg/disk/quota"
 )
@@ -82,25 +83,56 @@ func TestSmallDiskThatIsThePlace(t *testing.T) {
 	settle()
 	w.backUp(data, time.Minute)
 	w.seal()
-	require.Zero(t, w.keptBytes(), "the disk has no space for a second copy, and needs none")
+	require.Zero(t, w.keptBytes(), "it needs no second copy")
 	earlier := stateOf(t, data)
 
 	w.write(data+"/rows", 0, []byte("new"))
 	w.write(data+"/film", 0, []byte("new"))
+	fillDisk(t, data+"/log")
 	failed := stateOf(t, data)
 	_, err := w.savepoint().RollBack(t.Context())
 	require.ErrorIs(t, err, diskspace.ErrNoSpace)
 	require.Equal(t, failed, stateOf(t, data))
 
-	require.NoError(t, os.Truncate(data+"/film", 0))
+	require.NoError(t, os.Remove(data+"/log"))
 	leftovers := w.rollBack()
 	require.Equal(t, earlier, stateOf(t, data))
 	require.Equal(t, data+"/lost+found", filepath.Dir(leftovers[0]))
+	require.NoError(t, os.RemoveAll(leftovers[0]))
 
 	w.write(data+"/film", 0, []byte("SQLite format 3\x00"))
 	settle()
 	w.backUp(data, time.Minute)
 	require.ErrorIs(t, w.savepoint().Prepare(t.Context(), w.places), diskspace.ErrNoSpace, "a migration would change that database")
+}
+
+func fillDisk(t *testing.T, name string) {
+	file, err := os.Create(name)
+	require.NoError(t, err)
+	for block := make([]byte, blockSize); err == nil; {
+		_, err = file.Write(block)
+	}
+	require.ErrorIs(t, err, unix.ENOSPC)
+	require.NoError(t, file.Close())
+}
+
+func TestMigrationThatFillsTheDisk(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.mountDisk(w.local.Path(), 300<<20, "mkfs.ext4", "-q")
+	data := w.local.Path("data")
+	w.places = []spec.Place{{Path: data}}
+	w.write(data+"/db", 0, noise(1, 80<<20))
+	w.write(data+"/db", 0, []byte("SQLite format 3\x00"))
+	settle()
+	w.backUp(data, 0)
+	w.seal()
+	earlier := stateOf(t, data)
+	w.write(data+"/db", 100, []byte("migrated"))
+	fillDisk(t, data+"/db-wal")
+	w.rollBack()
+	require.Equal(t, earlier, stateOf(t, data))
+	w.write(data+"/db-wal", 0, make([]byte, 8<<20)) // the old version can start
 }
 
 // TestVolumeWithASize takes XFS, which keeps projects apart also on a kernel without quotas.

@@ -47,6 +47,9 @@ type rollback struct {
 // After an error it must be repeated before anything uses the data. It does nothing if it has succeeded before, or if
 // there is no sealed savepoint.
 func (s *Savepoint) RollBack(ctx context.Context) (leftovers []string, err error) {
+	if err := s.FreeReserves(); err != nil {
+		return nil, err
+	}
 	var j journal
 	err = load(s.path(journalFile), &j)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -90,9 +93,8 @@ func (s *Savepoint) stageAll(ctx context.Context, j *journal) error {
 		if len(p.Files) == 0 && !observe.Exists(p.Path) {
 			continue
 		}
-		dir := filepath.Join(locate.RoomFor(p.Path), ".corebox-staging-"+operation.NewID())
 		places = append(places, p)
-		j.Places = append(j.Places, rollback{Path: p.Path, Staging: dir, Leftover: staging.UnusedName(p.Path, "rejected")})
+		j.Places = append(j.Places, rollback{Path: p.Path, Staging: stagingIn(locate.RoomFor(p.Path)), Leftover: staging.UnusedName(p.Path, "rejected")})
 	}
 	if err := store(s.path(journalFile), j); err != nil {
 		return err
@@ -104,7 +106,7 @@ func (s *Savepoint) stageAll(ctx context.Context, j *journal) error {
 	defer blocks.close()
 	for i, p := range places {
 		r := &j.Places[i]
-		if err := r.makeStaging(); err != nil {
+		if err := makeStaging(r.Staging); err != nil {
 			return err
 		}
 		one := stager{Savepoint: s, place: p, blocks: blocks, hasRebooted: s.boot == "" || s.boot != m.Boot, dir: r.Staging}
@@ -136,14 +138,16 @@ func (s *Savepoint) advance(j *journal) error {
 	return store(s.path(journalFile), j)
 }
 
-func (r rollback) makeStaging() error {
-	if observe.RealPath(r.Staging) != r.Staging { // the failed version may have made such a link
-		return fmt.Errorf("%s leads through a symbolic link; remove that", filepath.Dir(r.Staging))
+func stagingIn(room string) string { return filepath.Join(room, ".corebox-staging-"+operation.NewID()) }
+
+func makeStaging(dir string) error {
+	if info, err := os.Lstat(filepath.Dir(dir)); err == nil && !info.IsDir() { // a service may have made lost+found a link
+		return fmt.Errorf("%s is no directory; remove it", filepath.Dir(dir))
 	}
-	if err := os.MkdirAll(r.Staging, 0o700); err != nil {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
-	return atomicfile.SyncDir(filepath.Dir(r.Staging)) // each phase expects it
+	return atomicfile.SyncDir(filepath.Dir(dir)) // each phase expects it
 }
 
 // removeStaging is safe while the services run: no link leads it out of their mount point.

@@ -61,10 +61,11 @@ type manifest struct {
 
 // A place is a directory or a single file.
 type place struct {
-	Path   string
-	Key    key
-	Source source // the zero value if it has no baseline
-	Files  []file // none if it did not exist
+	Path    string
+	Key     key
+	Source  source // the zero value if it has no baseline
+	Files   []file // none if it did not exist
+	Reserve int64  // see reserveFor
 }
 
 func (s *Savepoint) path(name string) string { return s.local.Path(savepointDir, name) }
@@ -86,7 +87,7 @@ func (s *Savepoint) clear() error {
 	if j.Phase > preparing && j.Phase < done {
 		return errors.New("an earlier upgrade has not finished putting the data back")
 	}
-	if err := j.removeStaging(); err != nil {
+	if err := errors.Join(j.removeStaging(), s.FreeReserves()); err != nil {
 		return err
 	}
 	// Without its journal, a manifest could be rolled back to for a second time.
@@ -101,7 +102,9 @@ func (s *Savepoint) clear() error {
 }
 
 // A record is stored as a gob, because file names need not be UTF-8, and there may be millions.
-type record interface{ manifest | journal | baseline }
+type record interface {
+	manifest | journal | baseline | reserves
+}
 
 func load[T record](name string, into *T) error {
 	content, err := os.ReadFile(name)

@@ -211,7 +211,7 @@ func TestBatches(t *testing.T) {
 	}
 	small, films := add("small", 2000, 100), add("films", 60, batchBytes/20+1)
 	sizes := func(wanted []file) (counts [][2]int) {
-		for _, b := range batchesOf(wanted, all) {
+		for _, b := range batchesOf(wanted, all, batchBytes) {
 			counts = append(counts, [2]int{len(b.names), len(b.files)})
 		}
 		return counts

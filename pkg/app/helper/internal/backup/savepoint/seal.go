@@ -50,7 +50,10 @@ func (s *Savepoint) Seal(ctx context.Context) error {
 		return fmt.Errorf("cannot keep the data: %w", err)
 	}
 	m.IsSealed = true
-	return s.pass(ctx, &m)
+	if err := s.pass(ctx, &m); err != nil {
+		return err
+	}
+	return s.reserve(m.Places)
 }
 
 // outermost leaves out a volume that does not exist yet, which has no path.
@@ -78,7 +81,7 @@ func (s *Savepoint) pass(ctx context.Context, m *manifest) error {
 		return err
 	}
 	defer blocks.close()
-	reserves := map[string]int64{}
+	needed := map[string]int64{}
 	for i := range m.Places {
 		p := &m.Places[i]
 		k := keeper{place: p, blocks: blocks, isInUse: !m.IsSealed}
@@ -88,11 +91,11 @@ func (s *Savepoint) pass(ctx context.Context, m *manifest) error {
 		if err != nil {
 			return fmt.Errorf("cannot keep what has changed in %s since its backup: %w", p.Path, err)
 		}
-		if k.reserve > 0 {
-			reserves[p.Path] = k.reserve
+		if k.isInUse && p.Reserve > 0 {
+			needed[p.Path] = p.Reserve
 		}
 	}
-	if err := diskspace.Require(reserves); err != nil {
+	if err := diskspace.Require(needed); err != nil {
 		return fmt.Errorf("a failed upgrade could not go back, which puts the earlier files beside the changed ones: %w", err)
 	}
 	if err := blocks.file.Sync(); err != nil {
@@ -107,9 +110,8 @@ type keeper struct {
 	blocks  *blockStore
 	isInUse bool
 
-	now     listing
-	summer  *summer
-	reserve int64 // see reserveFor
+	now    listing
+	summer *summer
 }
 
 func (k *keeper) keep(ctx context.Context, base baseline) (err error) {
@@ -148,7 +150,7 @@ func (k *keeper) keep(ctx context.Context, base baseline) (err error) {
 	}
 	k.place.Files = k.now.files
 	if k.isInUse {
-		k.reserve = reserveFor(k.now)
+		k.place.Reserve = reserveFor(k.now)
 	}
 	return nil
 }

@@ -11,7 +11,6 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/diskspace"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/frozen"
 )
 
@@ -54,10 +53,7 @@ func (s *stager) stage(ctx context.Context) (c change, err error) {
 	if err != nil {
 		return c, err
 	}
-	if len(changed) > 0 {
-		err = diskspace.WhileItLasts(ctx, []string{s.dir}, func(ctx context.Context) error { return s.build(ctx, changed) })
-	}
-	if err != nil {
+	if err := s.build(ctx, changed); err != nil {
 		return c, err
 	}
 	return planChange(s.place.Files, s.now.files, s.intact), nil
@@ -139,10 +135,8 @@ func (s *stager) build(ctx context.Context, changed []file) error {
 			needed += f.Usage
 		}
 	}
-	if needed >= largeFile {
-		if err := diskspace.Require(map[string]int64{s.dir: needed}); err != nil {
-			return err
-		}
+	if err := requireFree(s.dir, needed); err != nil {
+		return err
 	}
 	var lacking []file
 	for _, f := range changed {
@@ -154,7 +148,14 @@ func (s *stager) build(ctx context.Context, changed []file) error {
 			lacking = append(lacking, f)
 		}
 	}
-	for _, b := range batchesOf(lacking, s.place.Files) {
+	if len(lacking) == 0 {
+		return nil
+	}
+	free, err := freeSpace(s.dir)
+	if err != nil {
+		return err
+	}
+	for _, b := range batchesOf(lacking, s.place.Files, min(batchBytes, free/4)) {
 		if err := s.fetch(ctx, b); err != nil {
 			return err
 		}
@@ -266,7 +267,7 @@ type batch struct {
 
 // batchesOf names a directory in the place of its files if most of them are wanted, because restic compares each name
 // with each file that it meets.
-func batchesOf(wanted, all []file) (batches []batch) {
+func batchesOf(wanted, all []file, limit int64) (batches []batch) {
 	const maxNames = 500
 	wantedIn, allIn := weigh(wanted), weigh(all)
 	byUnit := map[string][]file{}
@@ -275,7 +276,7 @@ func batchesOf(wanted, all []file) (batches []batch) {
 		for dir := unit; dir != top; {
 			dir = filepath.Dir(dir)
 			isMostlyWanted := allIn[dir].bytes <= wantedIn[dir].bytes*2 && allIn[dir].files <= wantedIn[dir].files*2
-			if isMostlyWanted && allIn[dir].bytes <= batchBytes && wantedIn[dir].files > maxNames/10 {
+			if isMostlyWanted && allIn[dir].bytes <= limit && wantedIn[dir].files > maxNames/10 {
 				unit = dir
 			}
 		}
@@ -283,7 +284,7 @@ func batchesOf(wanted, all []file) (batches []batch) {
 	}
 	var filled int64
 	for _, unit := range slices.Sorted(maps.Keys(byUnit)) {
-		if len(batches) == 0 || filled >= batchBytes || len(batches[len(batches)-1].names) == maxNames {
+		if len(batches) == 0 || filled >= limit || len(batches[len(batches)-1].names) == maxNames {
 			batches, filled = append(batches, batch{}), 0
 		}
 		last := &batches[len(batches)-1]

@@ -49,9 +49,14 @@ func newWorld(t *testing.T) *world {
 		w.run("cp", "-a", place, to)
 		return to
 	}
-	w.download = func(from source, _ []string, to string) error { // which is all that the patterns could match
+	w.download = func(from source, names []string, to string) error {
 		w.run("rm", "-rf", to)
-		w.run("cp", "-a", from.Path, to)
+		if names[0] == top {
+			w.run("cp", "-a", from.Path, to)
+			return nil
+		}
+		w.run("mkdir", to)
+		w.run(slices.Concat([]string{"env", "-C", from.Path, "cp", "-a", "--parents", "-t", to}, names)...)
 		return nil
 	}
 	return w
