@@ -109,7 +109,12 @@ func (p *transactionPlanner) commit() {
 // rollBack removes the containers, because a restart policy could start them on data that is partly back.
 func (p *transactionPlanner) rollBack() {
 	t := p.record.Transaction
-	t.Step = state.RollingBack
+	if t.Step == state.Passed { // or its turn could go on after a reboot. Otherwise a full disk must not prevent the way back
+		t.Step = state.RollingBack
+		p.ops.prepare = []Operation{SetTransaction{t}}
+	} else {
+		p.record.Transaction.Step = state.RollingBack
+	}
 	var places []spec.Place
 	for _, name := range t.Paths {
 		places = append(places, spec.Place{Path: name})
@@ -123,7 +128,7 @@ func (p *transactionPlanner) rollBack() {
 			doomed = append(doomed, c)
 		}
 	}
-	p.ops.prepare = []Operation{SetTransaction{t}, Abort{doomed.Active()}}
+	p.ops.prepare = append(p.ops.prepare, Abort{doomed.Active()})
 	p.ops.remove(doomed.Where(func(c *state.Container) bool { return !c.IsOneOff }))
 	p.ops.prepare = append(p.ops.prepare, RollBack{})
 }
