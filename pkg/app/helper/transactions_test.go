@@ -35,7 +35,7 @@ func TestAFailedMigrationGoesBackWithItsDataAndItsFiles(t *testing.T) {
 	t.Parallel()
 	n, upgrade := newMigratingShop(t)
 	broken := upgrade("echo half >/data/rows; echo no such column; cat /data/column")
-	n.refuses(broken, "app | no such column", "the old version is back with its data", ".rejected")
+	n.refuses(broken, "app | no such column", "the old version is back with its data", "appctl leftovers")
 	require.Equal(t, "paid\n:", n.inside("app", "cat /data/rows /migrations/2"))
 	n.says("cat boxd/volumes/*/_data.*.rejected/rows", "half")
 

@@ -201,6 +201,9 @@ func (s Status) Summary() string {
 	if activity := s.Activity(); activity != "" {
 		text += "; " + activity
 	}
+	if s.IsTransaction && s.Phase == Rolling {
+		text += "; it is closed to clients until its upgrade has ended"
+	}
 	if s.Phase == Paused {
 		text = "paused; " + text
 	}

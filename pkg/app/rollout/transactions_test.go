@@ -25,6 +25,7 @@ func newTransaction(t *testing.T) *site {
 func TestOnlyItsNodeEndsATransaction(t *testing.T) {
 	s := newTransaction(t)
 	require.Equal(t, Applying, s.Status("v").Members[0].Standing)
+	require.Contains(t, s.Status("v").Summary(), "closed to clients")
 	s.known.Harm = map[string]stage.Harm{"v": {Ailments: []stage.Ailment{{Node: "a", Service: "web", Problem: "it is unhealthy"}}, Idle: time.Hour}}
 	s.take("ok a")
 	s.rest()

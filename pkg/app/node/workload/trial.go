@@ -14,6 +14,7 @@ import (
 type trial struct {
 	began          time.Time // zero if there is none
 	changesService bool
+	isClosed       bool // by a transaction, whose revert begins after its stops
 }
 
 // trialStart is zero unless a group is on trial.
@@ -40,7 +41,7 @@ func (t trial) compare(w condition.Want, facts condition.Facts) []condition.Find
 		}
 		isOld := parseTime(c.State.StartedAt).Before(t.began)
 		owesRun = owesRun && isOld
-		hasJustExited := condition.Of(c.State) == condition.Exited && parseTime(c.State.FinishedAt).After(t.began)
+		hasJustExited := condition.Of(c.State) == condition.Exited && (t.isClosed || parseTime(c.State.FinishedAt).After(t.began))
 		isReplaced := isOld && t.changesService
 		if hasJustExited && (isReplaced || w.WasStopped(c)) {
 			findings = slices.DeleteFunc(findings, func(f condition.Finding) bool { return f.Container == strings.TrimPrefix(c.Name, "/") })

@@ -12,6 +12,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/census"
 	"github.com/corebox-os/corebox/pkg/model/condition"
+	"github.com/corebox-os/corebox/pkg/model/entrance"
 	"github.com/corebox-os/corebox/pkg/model/finding"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -38,7 +39,7 @@ func (n Node) Vitals(ctx context.Context, group string) (all []project.Vitals, e
 		if err != nil {
 			return nil, fmt.Errorf("cannot read service %s: %w", assigned.Name, err)
 		}
-		w, t := census.WantOf(l, s, mounts), trial{began: began, changesService: assigned.Changed}
+		w, t := census.WantOf(l, s, mounts), trial{began: began, changesService: assigned.Changed, isClosed: entrance.IsClosed(l)}
 		v := n.vitalsOf(w, facts, t)
 		if v.State == project.Running && w.Scale > 0 {
 			v.State, v.Problem = t.judgeRoutes(ctx, w, facts, s.Routes())

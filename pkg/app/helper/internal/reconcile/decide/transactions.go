@@ -55,7 +55,7 @@ func (p *transactionPlanner) foreseeEnd() {
 		p.refuseChange()
 	}
 	if t.Before != nil && !p.givesUp() {
-		p.record.NoteRollBack(nil)
+		p.record.NoteRollBack(false)
 	}
 }
 

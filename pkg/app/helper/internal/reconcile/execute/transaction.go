@@ -136,7 +136,7 @@ func (r *run) rollBack(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("cannot put the data back yet, so the application stays closed, and its node tries again: %w", err)
 	}
-	r.record.NoteRollBack(leftovers)
+	r.record.NoteRollBack(len(leftovers) > 0)
 	return r.Host.Save(r.record)
 }
 

@@ -290,7 +290,7 @@ func TestANewImageWhoseSiteFailsGoesBackWithItsData(t *testing.T) {
 	require.NoError(t, err)
 	require.Empty(t, notes)
 	require.Equal(t, 1, s.disk["/srv/uploads"].format)
-	require.Contains(t, s.record.Transaction.Outcome(), "/srv/db.rejected")
+	require.Contains(t, s.record.Transaction.Outcome(), "appctl leftovers")
 }
 
 func TestAWorkerRestsUntilTheEnd(t *testing.T) {

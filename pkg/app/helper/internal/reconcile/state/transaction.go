@@ -2,7 +2,6 @@ package state
 
 import (
 	"maps"
-	"strings"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/spec"
@@ -33,8 +32,8 @@ type Transaction struct {
 	Served map[string]Served `json:"served,omitempty"`
 	// Before is what the record said about the data, until that is back.
 	Before *Past `json:"before,omitempty"`
-	// Leftovers have what the failed version has written.
-	Leftovers []string `json:"leftovers,omitempty"`
+	// HasLeftovers says that the failed version has written something.
+	HasLeftovers bool `json:"hasLeftovers,omitempty"`
 }
 
 // A TransactionStep is how far a Transaction has come. The zero value says that there is none.
@@ -91,10 +90,10 @@ func (t Transaction) IsOf(r spec.Request) bool {
 // Outcome says of a failed transaction what has become of the data, once that is back.
 func (t Transaction) Outcome() string {
 	const text = "the old version is back with its data, and no acknowledged write is lost"
-	if len(t.Leftovers) == 0 {
+	if !t.HasLeftovers {
 		return text
 	}
-	return text + "; what the new version has written stays as a leftover in " + strings.Join(t.Leftovers, " and ")
+	return text + "; what the new version has written stays on the node, and 'appctl leftovers' lists it"
 }
 
 // Past returns what a transaction has to remember of the record.
@@ -104,12 +103,12 @@ func (r Record) Past() *Past {
 }
 
 // NoteRollBack follows the return of a transaction's data. A service that only the new version had keeps its places on record.
-func (r *Record) NoteRollBack(leftovers []string) {
+func (r *Record) NoteRollBack(hasLeftovers bool) {
 	before := r.Transaction.Before
 	maps.Copy(r.Data, before.Data)
 	r.Runs, r.Writers, r.KeptParts = cloneMap(before.Runs), cloneMap(before.Writers), cloneMap(before.KeptParts)
 	r.Trial.Traces, r.Trial.NewWriters = nil, nil
-	r.Transaction.Step, r.Transaction.Before, r.Transaction.Leftovers = Returning, nil, leftovers
+	r.Transaction.Step, r.Transaction.Before, r.Transaction.HasLeftovers = Returning, nil, hasLeftovers
 }
 
 // marked returns the record as project.StateFile has it.
