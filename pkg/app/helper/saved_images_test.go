@@ -43,6 +43,18 @@ func TestTheDestinationIsEnough(t *testing.T) {
 	n.says("box exec shop-web-1 cat /photos/first", "picture")
 }
 
+func TestAMoveNeedsNeitherTheRegistryNorBackups(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, "role=shop")
+	n, second := l.first, l.join()
+	n.deploy("shop", "services: {web: {<<: *app, init: true, volumes: ['data:/data']}}\nvolumes: {data: {}}")
+	n.says("cd /shop; appctl deploy --yes --node " + n.Name + " 2>&1")
+	n.inside("web", "echo row >/data/rows")
+	l.private.Store(true)
+	n.says("appctl move -p shop --yes --to " + second.Name + " 2>&1")
+	require.Equal(t, "row", strings.TrimSpace(second.inside("web", "cat /data/rows")))
+}
+
 func TestAVolumeThatIsOnlyReadComesBackBesideADump(t *testing.T) {
 	t.Parallel()
 	v := newVault(t)

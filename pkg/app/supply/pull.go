@@ -18,7 +18,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
-// This file gets an image from its registry or, failing that, from the cluster's backups. The registry comes first, because
+// This file gets an image from its registry or, failing that, from the cluster's nodes or backups. The registry comes first, because
 // only there can the engine check the image against its digest and the node's signature policy. It responds with 403 only
 // for that policy, and loads no copy whose name the policy rejects or wants a signature for.
 
@@ -71,7 +71,7 @@ func (f *Fetcher) loadSaved(ctx context.Context, boxd *client.Client, image proj
 		return err
 	}
 	if image.Platform == "" && found.Architecture != runtime.GOARCH {
-		return fmt.Errorf("they have it only for %s", found.Architecture)
+		return fmt.Errorf("its copy is for %s", found.Architecture)
 	}
 	image.Blobs = found.Blobs
 	return f.loadImage(ctx, boxd, image, blobstore.ImagePath(f.Group, key))
@@ -81,7 +81,7 @@ func (f *Fetcher) loadSaved(ctx context.Context, boxd *client.Client, image proj
 func explain(ofRegistry, ofBackups error, hasLogin bool) error {
 	err := ofRegistry
 	if !errors.Is(ofBackups, blobstore.ErrAbsent) {
-		err = fmt.Errorf("%w; the backups cannot supply it either: %v", ofRegistry, ofBackups)
+		err = fmt.Errorf("%w; the cluster has no usable copy either: %v", ofRegistry, ofBackups)
 	}
 	switch {
 	case errdefs.IsNotFound(ofRegistry) && strings.Contains(ofRegistry.Error(), "MANIFEST_UNKNOWN"):

@@ -34,7 +34,7 @@ func TestAnImageThatCannotBePulledComesFromTheBackups(t *testing.T) {
 		"the destination has it":   {refusal: dropped, foundBy: http.MethodPost, isLoaded: true},
 		"nobody has it":            {refusal: dropped, want: "has dropped this digest"},
 		"it is private":            {refusal: "UNAUTHORIZED", want: "x-corebox.registry-auth"},
-		"it does not fit":          {refusal: dropped, foundBy: http.MethodGet, architecture: "other", want: "only for other"},
+		"it does not fit":          {refusal: dropped, foundBy: http.MethodGet, architecture: "other", want: "its copy is for other"},
 		"the policy forbids it":    {refusal: unsigned, foundBy: http.MethodGet, want: "no signature"},
 	} {
 		found := saved.Image{Key: saved.ImageKey("shop", image), Architecture: runtime.GOARCH, Blobs: []project.Blob{blob}}

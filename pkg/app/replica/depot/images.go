@@ -6,6 +6,7 @@ import (
 	"context"
 	"crypto/x509"
 	"encoding/json"
+	"errors"
 	"net/http"
 	"slices"
 	"strings"
@@ -19,6 +20,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/store/keys"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/app/transfer"
+	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -62,7 +64,7 @@ func (d *Depot) serveImage(w http.ResponseWriter, r *http.Request, group, path s
 	case searches:
 		d.blobs().Admit(w, r, func(ctx context.Context) {
 			_ = http.NewResponseController(w).Flush() // the client waits only a minute for the header
-			if err := d.loadImage(ctx, group, key); err != nil {
+			if err := d.findImage(ctx, group, key); err != nil {
 				found.Problem = err.Error()
 			}
 			found.Image, _ = d.blobs().Image(group, key)
@@ -83,11 +85,60 @@ func (d *Depot) mayPull(ctx context.Context, chain []*x509.Certificate, group, k
 		return nil
 	}
 	return d.runs(ctx, n, group, func(e *project.Entry) bool {
-		packed, _ := keys.Get(ctx, d.Store, keys.Part(group, e.Part)) // a part that cannot be read has no image
-		s, _ := project.ParseService(packed)
+		s := d.service(ctx, group, e.Part)
 		e.Private = e.Private || s.RegistryAuth != "" // its login is a secret, which a node cannot earn by labels of its own
 		return slices.ContainsFunc(s.Images, func(i project.Image) bool { return saved.ImageKey(group, i) == key })
 	})
+}
+
+// findImage gets a copy from a node that runs the image or, failing that, from the backups.
+func (d *Depot) findImage(ctx context.Context, group, key string) error {
+	uncopied := d.copyImage(ctx, group, key)
+	if _, isThere := d.blobs().Image(group, key); isThere {
+		return nil
+	}
+	unloaded := d.loadImage(ctx, group, key)
+	if _, isThere := d.blobs().Image(group, key); isThere {
+		return nil
+	}
+	return errors.Join(uncopied, unloaded)
+}
+
+// copyImage takes an image from a node of the group's last good revision. It is no failure if none has it.
+// The node of a trial is not asked: it has not been shown that the group may pull that image.
+func (d *Depot) copyImage(ctx context.Context, group, key string) error {
+	cache, err := records.Load(ctx, d.Store, false)
+	if err != nil {
+		return err
+	}
+	stable := cache.Rollouts[group].Stable
+	m, err := d.manifest(ctx, group, stable.Digest)
+	if err != nil {
+		return err
+	}
+	var services []project.Service
+	for _, e := range m.Services {
+		services = append(services, d.service(ctx, group, e.Part))
+	}
+	images := saved.PulledImages(services...)
+	at := slices.IndexFunc(images, func(i project.Image) bool { return saved.ImageKey(group, i) == key })
+	if at < 0 {
+		return nil
+	}
+	nodes := cache.NodesWithImage(stable, services, images[at])
+	image, engine, err := blobstore.Inspect(ctx, d.Root.Access(local.OperatorFile), nodes, group, images[at])
+	if err != nil {
+		d.Log.WithError(err).WithField("group", group).Debug("no node gives an image")
+		return nil
+	}
+	return d.blobs().CopyImage(ctx, group, image, engine)
+}
+
+// service returns the zero value, which has no image, for a part that cannot be read.
+func (d *Depot) service(ctx context.Context, group, part string) project.Service {
+	packed, _ := keys.Get(ctx, d.Store, keys.Part(group, part))
+	s, _ := project.ParseService(packed)
+	return s
 }
 
 // loadImage puts the copy of an image into the blob store if the cluster's backups have one.

@@ -23,19 +23,19 @@ import (
 )
 
 // Images is the kind for the copies of registries' images. A GET of GROUP/images/KEY returns a FoundImage, and a POST
-// first looks in the backups for it. GROUP/images/KEY/DIGEST has its blobs.
+// first looks for it on the nodes and in the backups. GROUP/images/KEY/DIGEST has its blobs.
 const Images = "images"
 
 // A FoundImage is the response about the copy of an image. It has no Blobs if there is none.
 type FoundImage struct {
 	saved.Image
-	Problem string `json:"problem,omitempty"` // why the backups could not be searched
+	Problem string `json:"problem,omitempty"` // why the search has failed
 }
 
 // ImagePath returns the path of a copy.
 func ImagePath(group, key string) string { return group + "/" + Images + "/" + key }
 
-// FindImage returns the copy of an image from a replica or, failing that, from the backups. It fails with ErrAbsent if there is none.
+// FindImage returns the copy of an image from a replica, from another node or from the backups. It fails with ErrAbsent if there is none.
 func (r Replicas) FindImage(ctx context.Context, group, key string) (saved.Image, error) {
 	failure := ErrAbsent
 	for _, method := range []string{http.MethodGet, http.MethodPost} {
