@@ -77,12 +77,13 @@ func (g *diskGuard) placesOfData(s spec.Service) []spec.Place {
 // entryOf returns false for a file of the project that is only not marked read-only.
 func (g *diskGuard) entryOf(s spec.Service, place spec.Place) (_ datarecord.Place, isRecorded bool) {
 	entry := datarecord.Place{Name: s.DataName(place), Target: place.Target, State: datarecord.Present}
-	now, isOfNode := g.facts.Disks[place.Path]
-	if isOfNode {
-		last := g.facts.LastSeen(*g.record, s.Name, place.Path)
-		entry.Path, entry.MountPoint, entry.Created = place.Path, last.MountPoint, last.Created
-	}
 	debt, isOwed := g.debtFor(s, entry)
+	entry.Path = g.pathOf(s, place, debt)
+	now := g.look(entry.Path)
+	if entry.Path != "" {
+		last := g.facts.LastSeen(*g.record, s.Name, entry.Path)
+		entry.MountPoint, entry.Created = last.MountPoint, last.Created
+	}
 	if isOwed {
 		entry.State, entry.MountPoint, entry.IsOptional = datarecord.Owed, debt.MountPoint, debt.IsOptional
 	}
@@ -92,6 +93,26 @@ func (g *diskGuard) entryOf(s spec.Service, place spec.Place) (_ datarecord.Plac
 	}
 	isOfProject := place.Shipped != "" && !g.places.isWritten(place) && !slices.Contains(s.Data, entry.Name)
 	return entry, isOwed || !isOfProject
+}
+
+// pathOf returns the path whose disk has a place, or "". For one of the engine's own volumes that is the directory of
+// them all, if the engine has a disk of its own, or has had one on this node or on the lost one.
+func (g *diskGuard) pathOf(s spec.Service, place spec.Place, debt datarecord.Place) string {
+	if _, isOfNode := g.facts.Disks[place.Path]; isOfNode {
+		return place.Path
+	}
+	dir := g.facts.VolumeDir
+	if isBound := place.Volume == "" && place.Path != ""; isBound || dir == "" {
+		return ""
+	}
+	isOfEngine := func(p datarecord.Place) bool {
+		return p.IsOnDataDisk() && p.MountPoint != g.facts.OwnDisk && spec.IsBelow(p.MountPoint, dir)
+	}
+	now := datarecord.Place{MountPoint: g.look(dir).MountPoint}
+	if isOfEngine(now) || isOfEngine(g.facts.LastSeen(*g.record, s.Name, dir)) || debt.IsOwed() && isOfEngine(debt) {
+		return dir
+	}
+	return ""
 }
 
 // debtFor returns what is owed for a place: to the service, or to a service that has had the place under another name.

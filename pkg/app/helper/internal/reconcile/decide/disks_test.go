@@ -253,3 +253,26 @@ func TestABlankDiskDoesNotPassForTheOneThatItReplaces(t *testing.T) {
 		require.Zero(t, p.Record.Data["db"].Service().Gap(func(string) datarecord.Disk { return c.now }), "%s: boxd starts it", name)
 	}
 }
+
+func TestVolumesNeedTheDiskOfTheEngine(t *testing.T) {
+	const dir, disk = "/var/lib/boxd/volumes", "/var/lib/boxd"
+	on := func(point string) *state.Facts {
+		f := trialOf(service("db", "/data=rows"))
+		f.Disks, f.VolumeDir, f.OwnDisk = mounted(dir, point), dir, "/var"
+		return f
+	}
+	require.Empty(t, planOf(t, on("/var")).Record.Data["db"].Record.Places[0].Path, "a start need not look at the mounts")
+	record := planOf(t, on(disk)).Record
+	require.Equal(t, []string{disk}, datarecord.Group{"db": record.Data["db"].Record}.Disks())
+
+	f := on("/var")
+	f.Record = record
+	require.ErrorContains(t, planOf(t, f).Refusal(), "nothing is mounted at "+disk)
+
+	for _, point := range []string{"/var", disk} {
+		f := on(point)
+		f.Debts = datarecord.Group{"db": debtOf(datarecord.Place{Name: "the volume rows", Target: "/data", MountPoint: disk})}
+		f.Preview, f.Services[0].Consent.Arriving = true, true
+		require.Equal(t, point == disk, planOf(t, f).Refusal() == nil, point)
+	}
+}

@@ -133,6 +133,9 @@ func Stamp(top string) string {
 	return fmt.Sprintf("%.16x", sum.Sum(nil))
 }
 
+// volumeDir leads to the engine's volumes before any exists, because its parent is the engine's root or a link to that.
+const volumeDir = "/var/lib/docker/volumes"
+
 // findDisks notes the file system that each directory of the node is on now.
 func (v observation) findDisks() error {
 	points, err := hostpath.MountPoints()
@@ -140,6 +143,8 @@ func (v observation) findDisks() error {
 		return err
 	}
 	v.Disks, v.OwnDisk = map[string]datarecord.Disk{}, points.Of(v.filesDir)
+	v.VolumeDir = RealPath(volumeDir)
+	v.Disks[v.VolumeDir] = points.Look(v.VolumeDir)
 	for _, p := range v.Places() {
 		found, exists := v.Volumes[p.Volume]
 		isOfEngine := exists && found.BoundPath() == ""

@@ -76,6 +76,8 @@ type Facts struct {
 	// Disks has the file system that each path of the node among Places is on now. OwnDisk is the project's mount point.
 	Disks   map[string]datarecord.Disk
 	OwnDisk string
+	// VolumeDir has the engine's own volumes. Disks has that path in their place.
+	VolumeDir string
 	Debts   datarecord.Group // that the cluster has to the project's services, on whichever node
 
 	// InContainers names, by service, the data that is in no mount. It is known only to a preview, of the services that leave.
