@@ -11,8 +11,12 @@ import (
 	"github.com/corebox-os/corebox/pkg/base/size"
 )
 
-// MinShrinkage keeps a few small files from counting as a loss.
-const MinShrinkage = 16 << 10
+const (
+	// MinShrinkage keeps a few small files from counting as a loss, unless they were all that a mount had.
+	MinShrinkage = 16 << 10
+	// oneDirectory is the size of a mount that has only empty files, such as locks.
+	oneDirectory = 4 << 10
+)
 
 // Sizes are what a backup has measured of a service's data, and how it has saved that.
 type Sizes struct {
@@ -23,7 +27,7 @@ type Sizes struct {
 	Tables  int   // -1 if they were not counted
 	Keys    int   // of Redis, without those that expire; -1 if they were not counted
 	Mounts  int   // the paths of the snapshot
-	// ByMount has the sizes for transfer.MountTag.
+	// ByMount has the sizes for transfer.MountTag. A mount without any file has 0.
 	ByMount map[string]int64
 
 	IsInherited        bool
@@ -62,7 +66,10 @@ func (z Sizes) ShrinkageFrom(s transfer.Snapshot) string {
 func (z Sizes) emptiedMount(s transfer.Snapshot) string {
 	for _, name := range slices.Sorted(maps.Keys(z.ByMount)) {
 		before, _ := strconv.ParseInt(s.Tag(transfer.MountTag+name+":"), 10, 64) // it may not have had that mount
-		if now := z.ByMount[name]; now < before/4 && before-now >= MinShrinkage {
+		now := z.ByMount[name]
+		hasLostAll := now == 0 && before > oneDirectory
+		hasLostMost := now < before/4 && before-now >= MinShrinkage
+		if hasLostAll || hasLostMost {
 			return size.Human(uint64(before)) + " in " + cmp.Or(transfer.Snapshot{Paths: []string{transfer.FilesPath + name}}.Targets()...)
 		}
 	}

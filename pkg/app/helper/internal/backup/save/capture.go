@@ -137,7 +137,7 @@ func (b *backup) addReads() error {
 	reads := state.Without(b.capture.data, func(l locate.Location) bool { return !b.repo.Settings.IsInherited || !l.Place.ReadOnly })
 	for _, l := range reads {
 		b.capture.mounts = append(b.capture.mounts, operation.Bind(l.Place.Path, transfer.FilesPath+locate.StagedName(l.Target), true))
-		b.noteSize(l, b.contentOf(l, l.Place.Path))
+		b.noteSize(l, l.Place.Path, b.contentOf(l, l.Place.Path))
 	}
 	return b.noteInodes(reads)
 }
@@ -148,7 +148,7 @@ func (b *backup) add(l locate.Location, source string) {
 	b.capture.bytes += b.usageOf(source, nil)
 	content := b.contentOf(l, source)
 	b.capture.content += content
-	b.noteSize(l, content)
+	b.noteSize(l, source, content)
 	b.capture.stored += b.storedIn(l, source)
 	b.capture.hasFiles = b.capture.hasFiles || !b.db.hasServerIn(l) && b.hasContent(source)
 }

@@ -26,13 +26,17 @@ func (b *backup) contentOf(l locate.Location, source string) int64 {
 }
 
 // noteSize takes the result of contentOf. The files of a server come and go with its compactions.
-func (b *backup) noteSize(l locate.Location, content int64) {
+func (b *backup) noteSize(l locate.Location, source string, content int64) {
 	if b.capture.byMount == nil {
 		b.capture.byMount = map[string]int64{}
 	}
-	if !b.db.hasServerIn(l) {
-		b.capture.byMount[locate.StagedName(l.Target)] = content
+	if b.db.hasServerIn(l) {
+		return
 	}
+	if !b.hasContent(source) { // it may have directories
+		content = 0
+	}
+	b.capture.byMount[locate.StagedName(l.Target)] = content
 }
 
 // storedIn measures the files of a server that contentOf leaves out, also without journals.
