@@ -16,6 +16,7 @@ import (
 	"github.com/corebox-os/corebox/applets/internal/ctl"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/noded/dashboard"
@@ -55,8 +56,14 @@ func (c clusterVerbs) problemCommands() []*ucli.Command {
 }
 
 // readProblems falls back to what a node finds by itself. It returns that together with the error.
-func readProblems(ctx *ucli.Context, timeout time.Duration) (problems []overview.Problem, err error) {
-	err = ctl.WithStore(ctx, func(store *clientv3.Client) error {
+func readProblems(ctx *ucli.Context, timeout time.Duration) ([]overview.Problem, error) {
+	problems, _, err := awaitProblems(ctx, timeout, 0)
+	return problems, err
+}
+
+// awaitProblems is readProblems with some patience for the nodes that have only just started. It names those that still are.
+func awaitProblems(ctx *ucli.Context, timeout, patience time.Duration) (problems []overview.Problem, starting []string, err error) {
+	read := func(store *clientv3.Client) error {
 		call, cancel := context.WithTimeout(ctx.Context, timeout)
 		defer cancel()
 		cluster, err := overview.Read(call, store)
@@ -64,18 +71,27 @@ func readProblems(ctx *ucli.Context, timeout time.Duration) (problems []overview
 			return ctl.ExplainStore(ctx, err)
 		}
 		groups, err := records.List(call, store)
-		problems = cluster.Problems(groups)
+		problems, starting = cluster.Problems(groups), cluster.Starting()
 		return ctl.ExplainStore(ctx, err)
+	}
+	err = ctl.WithStore(ctx, func(store *clientv3.Client) error {
+		for deadline := time.Now().Add(patience); ; {
+			err := read(store)
+			isFinal := err != nil || len(starting) == 0 || !time.Now().Before(deadline)
+			if isFinal || !clock.Sleep(ctx.Context, time.Second/2) {
+				return err
+			}
+		}
 	})
 	if err == nil || !ctl.IsNode() || ctx.String("credentials") != "" {
-		return problems, err
+		return problems, starting, err
 	}
 	if errors.Is(err, local.ErrAlone) {
 		err = nil
 	}
 	call, cancel := context.WithTimeout(ctx.Context, timeout)
 	defer cancel()
-	return append([]overview.Problem{}, localWarnings(call)...), err
+	return append([]overview.Problem{}, localWarnings(call)...), nil, err
 }
 
 func problemLines(problems []overview.Problem) string {
@@ -107,13 +123,16 @@ func (c clusterVerbs) problems(ctx *ucli.Context) error {
 		_, err := c.Out.WriteString(briefProblems(ctx, briefLines, briefTimeout))
 		return err
 	}
-	problems, err := readProblems(ctx, ctx.Duration("timeout"))
+	problems, starting, err := awaitProblems(ctx, ctx.Duration("timeout"), ctx.Duration("timeout"))
+	if len(starting) > 0 {
+		c.note("these nodes have only just started, so not all of their problems are known yet: %s", strings.Join(starting, ", "))
+	}
 	switch {
 	case err != nil && len(problems) == 0:
 		return err
 	case ctx.String("output") == "json":
 		return errors.Join(err, json.NewEncoder(c.Out).Encode(problems))
-	case len(problems) == 0:
+	case len(problems) == 0 && len(starting) == 0:
 		c.note("no problems")
 	}
 	for _, p := range problems {

@@ -70,6 +70,19 @@ func (c Cluster) alertFindings() []finding.Finding {
 // Problems returns the cluster's one list of problems, given the result of group.List. Warnings come last.
 func (c Cluster) Problems(groups []rollout.Status) []Problem { return list(c.Findings(groups)) }
 
+// Starting names the nodes that have yet to take their first look at some kind of problem, so that Problems may lack it.
+func (c Cluster) Starting() (names []string) {
+	isUnseen := func(f finding.Finding) bool {
+		return f.Severity == finding.Pending && f.Kind != finding.Further && len(f.Hides) > 0
+	}
+	for _, n := range c.Nodes {
+		if n.Status != nil && slices.ContainsFunc(n.Status.Findings, isUnseen) {
+			names = append(names, n.Name)
+		}
+	}
+	return names
+}
+
 func list(findings []finding.Finding) []Problem {
 	all := []Problem{}
 	for _, severity := range []finding.Severity{finding.Problem, finding.Warning} {

@@ -137,3 +137,18 @@ func TestAStoppedApplicationHasNoProblems(t *testing.T) {
 	require.Len(t, problems("web"), 1)
 	require.Empty(t, problems("db", "web"))
 }
+
+func TestANodeIsStartingUntilItHasLookedAtEverything(t *testing.T) {
+	with := func(name string, f finding.Finding) Node {
+		return Node{Entry: registry.Entry{Node: registry.Node{Name: name}, Status: &registry.Status{Findings: []finding.Finding{f}}}}
+	}
+	hides := []finding.Scope{{Kind: finding.Workload}}
+	c := Cluster{Nodes: []Node{
+		with("booted", finding.Finding{Kind: "workloads", Severity: finding.Pending, Hides: hides}),
+		with("deploying", finding.Finding{Kind: finding.Unknown, Severity: finding.Pending}),
+		with("crowded", finding.Finding{Kind: finding.Further, Severity: finding.Pending, Hides: hides}),
+		with("broken", finding.Finding{Kind: "workloads", Hides: hides}),
+		{},
+	}}
+	require.Equal(t, []string{"booted"}, c.Starting())
+}
