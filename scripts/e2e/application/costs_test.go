@@ -202,23 +202,23 @@ func (l *library) compareRestores() {
 	l.report(fmt.Sprint("a restore, until the site answers after ", answer), ratio(answer, peer, "restic restore and a start", 1.3), ours.String())
 }
 
-// countScheduled takes two runs, because the first may do the work of a whole day.
-func (l *library) countScheduled() {
-	const state = "systemctl show --property ActiveState backup-shop._all.service"
+// compareScheduled takes at least two runs, because the first may do the work of a whole day.
+func (l *library) compareScheduled() {
 	l.schedule("* * * * *")
-	for run := range 2 {
-		l.n.Await("=inactive", state)
+	for run := range *rounds + 1 {
+		l.n.Await("=inactive", "systemctl show --property ActiveState backup-shop._all.service")
 		l.change()
 		ours := measure(l.Lab, l.n, func(m *meter) {
-			l.Await("a scheduled backup begins", func() error {
-				if !m.hasSeenRestic.Load() {
-					return errors.New("restic has not started")
+			l.Await("a scheduled backup has run", func() error {
+				if !m.hasUnitEnded.Load() {
+					return errors.New("its unit has not ended")
 				}
 				return nil
 			})
-			l.n.Await("=inactive", state)
 		})
-		l.report(fmt.Sprint("scheduled backup ", run+1), fmt.Sprintf("%d starts of restic (target: at most 3) %v", len(ours.starts), ours.starts))
+		peer := l.timePlain("restic backup " + l.volume)
+		starts := fmt.Sprintf("%d starts of restic (target: at most 3) %v", len(ours.starts), ours.starts)
+		l.report(fmt.Sprint("scheduled backup ", run+1, ", in ", ours.scheduled), ratio(ours.scheduled, peer, "restic backup", 2.5), starts)
 	}
 	require.Contains(l.T, l.appctl(l.dir, "snapshots"), "by=schedule")
 }
@@ -229,7 +229,7 @@ func TestBackupCostsOfFiles(t *testing.T) {
 	l.report("the first backup", fmt.Sprintf("%.2f times the %v of restic backup", ours.took.Seconds()/peer.Seconds(), peer), ours.String())
 
 	l.Step("backups", l.compareBackups)
-	l.Step("schedule", l.countScheduled)
+	l.Step("schedule", l.compareScheduled)
 	l.Step("restore", func() {
 		l.schedule(rarely)
 		l.compareRestores()

@@ -159,7 +159,7 @@ func (r *rescue) judge(output string, isCut bool, err error) {
 	for _, t := range r.lost {
 		r.checkPlace(t)
 		hasFailed := !isCut && says(output, t, ` is (not back|back, but does not work)`)
-		isPromised := says(output, t, ` .* comes back(, with .* stopped)?$`) && !says(output, t, ` .*stays away`)
+		isPromised := says(output, t, ` .* comes back(, with .* stopped)?$`)
 		switch {
 		case t.isRemoved && says(output, t, ` (.* )?is back$`):
 			r.spoil(t, sequence.Violated("false success", "the owner has removed it, and it is called back:\n"+output))

@@ -88,7 +88,7 @@ func TestReplaceTheLostVoter(t *testing.T) {
 		plan, err := replace("--dry-run")
 		o.Check(err)
 		require.Contains(o.T, plan, "regain the quorum")
-		require.Regexp(o.T, `shop: web is restored on node2, with data that is \S+ old`, plan)
+		require.Regexp(o.T, `shop: web is to be restored on node2, from a backup on record that is \S+ old`, plan)
 		require.Contains(o.T, plan, "notes: stays down")
 		require.NotContains(o.T, o.succeed("context", "list"), successor.Address)
 		require.Contains(o.T, successor.Run("cat "+local.StateFile), old.Address, "it is still a replica")

@@ -30,6 +30,8 @@ type cost struct {
 	memory     int64    // bytes of the helper and restic together
 	nodeMemory int64    // bytes of all the node's processes
 	starts     []string // of restic, each with its command and its time
+	// scheduled is how long the unit of a scheduled backup has had processes.
+	scheduled time.Duration
 }
 
 func (c cost) String() string {
@@ -44,7 +46,9 @@ type meter struct {
 	began         time.Time
 	freeBefore    int64
 	restics       map[string]bool // by PID
-	hasSeenRestic atomic.Bool
+	// The unit of a scheduled backup was first seen at unitBegan. hasUnitEnded is set once it has run restic, and is gone.
+	unitBegan    time.Time
+	hasUnitEnded atomic.Bool
 }
 
 func measure(l *lab.Lab, n *lab.Node, work func(*meter)) cost {
@@ -82,11 +86,14 @@ var anonymousMemory = regexp.MustCompile(`RssAnon:\s+(\d+) kB`)
 func (m *meter) sample() {
 	m.disk = max(m.disk, m.freeBefore-m.freeSpace())
 	var memory, nodeMemory int64
+	hasUnit := false
 	processes, _ := os.ReadDir("/proc") // the next sample may work
 	for _, process := range processes {
-		if !strings.Contains(readOf(process, "cgroup"), m.cgroup) {
+		cgroup := readOf(process, "cgroup")
+		if !strings.Contains(cgroup, m.cgroup) {
 			continue
 		}
+		hasUnit = hasUnit || strings.Contains(cgroup, "._all.service")
 		found := anonymousMemory.FindStringSubmatch(readOf(process, "status"))
 		if found == nil {
 			continue
@@ -103,10 +110,24 @@ func (m *meter) sample() {
 			command, _, _ := strings.Cut(args, "\x00")
 			m.restics[process.Name()] = true
 			m.starts = append(m.starts, fmt.Sprintf("%s@%.1fs", command, time.Since(m.began).Seconds()))
-			m.hasSeenRestic.Store(true)
 		}
 	}
 	m.memory, m.nodeMemory = max(m.memory, memory), max(m.nodeMemory, nodeMemory)
+	m.noteUnit(hasUnit)
+}
+
+func (m *meter) noteUnit(isThere bool) {
+	switch {
+	case m.hasUnitEnded.Load():
+	case isThere && m.unitBegan.IsZero():
+		m.unitBegan = time.Now()
+	case isThere, m.unitBegan.IsZero():
+	case len(m.starts) == 0: // nothing was due
+		m.unitBegan = time.Time{}
+	default:
+		m.scheduled = since(m.unitBegan)
+		m.hasUnitEnded.Store(true)
+	}
 }
 
 // readOf returns "" for a process that has exited, and for an entry of /proc that is no process.
