@@ -80,7 +80,6 @@ func (r *SavedCluster) plan(to plan.Successor, o RecoveryOptions) (plan.Recovery
 		g := c.Groups[name]
 		group := plan.SavedGroup{Name: name, Document: g.Document, Parts: g.Parts, Former: g.Former, CopyOf: g.Cause.CopyOf, Restored: g.Cause.Sources}
 		group.Images = r.imagesOf(name)
-		group.Images = r.imagesOf(name)
 		if err := json.Unmarshal(g.Revision, &group.Revision); err != nil {
 			return plan.Recovery{}, fmt.Errorf("cannot read group %s in the saved cluster: %w", name, err)
 		}

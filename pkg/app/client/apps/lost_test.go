@@ -12,6 +12,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/client/succession"
 	"github.com/corebox-os/corebox/pkg/app/runs"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
+	"github.com/corebox-os/corebox/pkg/model/datarecord"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
@@ -128,10 +129,39 @@ func TestARescueRestoresTheProjectsFilesThatAServiceHasWrittenTo(t *testing.T) {
 	c.addSnapshot(c.snapshots[len(c.snapshots)-1], "files", nil, "web")
 	c.noteBackup("web")
 	c.lose()
-	require.Contains(t, c.rescuePlan(), "web is restored on n2")
+	require.Contains(t, c.rescuePlan(), "web is to be restored on n2")
 	require.NoError(t, c.rescue())
 	require.NoError(t, c.rescue())
 	require.Len(t, c.fetches, 2, "db and web, each once")
+}
+
+func TestARescueDoesNotDropWrittenFilesThatOnlyTheRecordKnows(t *testing.T) {
+	c := newShop(t)
+	c.succeed(deploy(func(f *file) { f.HasFiles = true }))
+	written := datarecord.Place{Name: file{HasFiles: true}.web("shop").WritableFiles()[0], State: datarecord.Present}
+	c.lose()
+	c.put(layout.Places+"n1", encode(datarecord.Groups{"shop": {"web": {Places: []datarecord.Place{written}}}}))
+	require.ErrorContains(t, c.rescue(), "no backup has "+written.Name)
+	c.delete(layout.Places + "n1")
+	require.ErrorContains(t, c.rescue(), "no backup has "+written.Name, "the debt outlasts the record")
+	require.Empty(t, c.view().Running)
+
+	p, err := planRescue(t.Context(), c.newClient())
+	require.NoError(t, err)
+	p.request.GivenUp = []string{"shop/web"}
+	require.NoError(t, p.Run(t.Context(), &desk{client: c.newClient()}))
+	c.settle()
+	require.Equal(t, map[string]int{"db": 1, "web": 1}, c.view().Running)
+}
+
+func TestABackupOfALostNodesDataFailsAndHasNoRisks(t *testing.T) {
+	c := newShop(t)
+	c.noteBackup("db")
+	c.lose()
+	change, err := c.newClient().Plan(t.Context(), Intent{Verb: BackUp, Application: "shop"})
+	require.NoError(t, err)
+	require.Empty(t, change.Risks)
+	c.fail(yes(Intent{Verb: BackUp}), "its data is on n1, which has left the cluster")
 }
 
 func TestALostNamesakeIsNotTakenForTheSuccessor(t *testing.T) {

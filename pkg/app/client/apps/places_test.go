@@ -79,7 +79,11 @@ func TestADeployDuringARecoveryDoesNotStartWithoutTheData(t *testing.T) {
 	from.Snapshots = nil
 	require.ErrorContains(t, heir.recover(from), "not back: shop")
 
-	heir.fail(deploy(func(*file) {}), "is owed its data")
+	heir.delete(layout.Backups) // as before the recovery has stored that
+	refused := heir.do(deploy(func(f *file) { f.Repository = "" }))
+	require.ErrorContains(t, refused.err, "is owed its data")
+	require.NotContains(t, strings.Join(refused.output, "\n"), "no backup has")
+	heir.settle()
 	require.Empty(t, heir.view().Running)
 
 	from.Snapshots = snapshots
@@ -120,6 +124,7 @@ func TestARecoveryKnowsTheMountPointsOfTheLostNode(t *testing.T) {
 		p, err := PlanRestore(from, RecoveryOptions{Node: "n2"}, nil, without...)
 		require.NoError(t, err)
 		require.Equal(t, isMounted, len(p.Plan.Notes) == 1, "the plan names the disk")
+		require.Equal(t, isMounted, p.Recovery.Rows(time.Now())[1][3] == "comes back only if a disk is mounted at "+disk)
 		require.NoError(t, p.Run(t.Context(), &desk{client: heir.newClient()}))
 		require.Contains(t, heir.view().Rows, 1)
 	}

@@ -93,6 +93,10 @@ func load() error {
 		return err
 	}
 	f := written.File
+	if f.DB == "" { // so it has no data
+		add(f.web(request.Group))
+		return json.NewEncoder(os.Stdout).Encode(loaded)
+	}
 	add(f.db(request.Group))
 	if written.Home != "" {
 		loaded.Placements[0].Constraints, err = rollout.ParseSelector(project.NameLabel + "=" + written.Home)

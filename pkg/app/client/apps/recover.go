@@ -63,7 +63,7 @@ func (p *Procedure) restoreFacts() succession.RestoreFacts {
 	}
 }
 
-// debts returns the Debts and the OwnDebts of some facts.
+// debts returns the Debts and the OwnDebts of some facts, and sets the Disks of their groups.
 func (p *Procedure) debts(f succession.RestoreFacts) (debts, ownDebts datarecord.Groups) {
 	debts, ownDebts = datarecord.Groups{}, datarecord.Groups{}
 	for _, g := range f.Recovery.Groups {
@@ -72,6 +72,7 @@ func (p *Procedure) debts(f succession.RestoreFacts) (debts, ownDebts datarecord
 			continue
 		}
 		all, own := f.Recovery.Debts(g, f.Loss(), f.Records[g.Name], p.from.Unlisted[g.Name] != nil)
+		g.Disks = all.WithoutDisks(p.withoutDisks).Disks()
 		if len(all) > 0 || state.Owes {
 			debts[g.Name] = all
 		}

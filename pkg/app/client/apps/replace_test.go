@@ -78,3 +78,36 @@ func TestTheOldNodeStaysAfterAMoveHasFailed(t *testing.T) {
 		})
 	}
 }
+
+func TestAMoveWithoutDataPassesItsConsentOn(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t)
+	first := deploy(func(f *file) { f.DB = "" })
+	first.Node = "n1"
+	c.succeed(first)
+	change, err := c.newClient().Plan(t.Context(), moveTo("n2", succession.Move{Application: "shop", GivenUp: []string{"web"}}))
+	require.NoError(t, err)
+	require.Empty(t, change.facts.Arrivals)
+	require.Equal(t, []string{"web"}, change.facts.Project.Draft.Consents.EmptyVolumes)
+}
+
+func TestAMoveNamesTheDiskThatItsDataLeaves(t *testing.T) {
+	const note = "shop has data on a disk at /var/mnt/data; unless n2 has one mounted there"
+	c := newReplaceableShop(t)
+	c.locked(func() { c.nodes["n1"].disk = "/var/mnt/data" })
+	c.succeed(deploy(func(f *file) { f.Web = "2" }))
+	notes := func() (ofReplacement, ofMove string) {
+		p, err := planReplacement(t.Context(), c.newClient())
+		require.NoError(t, err)
+		change, err := c.newClient().Plan(t.Context(), moveTo("n2", succession.Move{Application: "shop"}))
+		require.NoError(t, err)
+		return fmt.Sprint(p.Plan.Notes), fmt.Sprint(change.facts.Notes)
+	}
+	ofReplacement, ofMove := notes()
+	require.Contains(t, ofReplacement, note)
+	require.Contains(t, ofMove, note)
+
+	c.put(layout.Places+"n2", []byte(`{"blog": {"db": {"places": [{"name": "rows", "mountPoint": "/var/mnt/data", "state": "present"}]}}}`))
+	ofReplacement, ofMove = notes()
+	require.NotContains(t, ofReplacement+ofMove, note)
+}

@@ -76,6 +76,9 @@ func (c *Client) showUnsaved(change *Change) {
 	if found.Intent.Verb != Deploy {
 		return
 	}
+	if len(c.groups().Unpaid(change.Application)) > 0 { // a backup has it, and the recovery has yet to store the destination
+		return
+	}
 	if names := c.groups().AwaitingDestination(found.Project); len(names) > 0 {
 		c.Say(fmt.Sprintf("no backup has %s; %s saves the data of all applications", strings.Join(names, ", "), c.Words.Quote("backups", "", "DESTINATION")))
 	}

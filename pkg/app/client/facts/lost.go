@@ -1,6 +1,7 @@
 package facts
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -76,13 +77,11 @@ func (s Succession) Stranded(ctx context.Context, name string) (plan.Stranded, e
 				one.HasBackups, one.LastGood, one.Unsaved = r.Kind == "backup", r.LastGood, r.Unsaved
 			}
 		}
-		files, err := s.lostFiles(ctx, p, service)
+		files, err := s.writtenFiles(ctx, p, service)
 		if err != nil {
 			return a, fmt.Errorf("cannot tell whether service %s has data: %w", service.Name, err)
 		}
-		if !files.IsZero() {
-			one.IsLost, one.HasBackups, one.LastGood = true, true, files
-		}
+		one = files.Of(one)
 		one.Places = plan.LostPlaces(service, s.recordOf(name, service.Name))
 		a.Services = append(a.Services, one)
 	}
@@ -115,30 +114,46 @@ func (s Succession) standing(name string) []rollout.Revision {
 	})
 }
 
-// lostFiles returns the time of the last backup of a service whose only data was in the project's files on the lost node,
-// or the zero value. Such a service has no home that would tell whether it has been restored since.
-func (s Succession) lostFiles(ctx context.Context, p catalog.Project, service project.Service) (time.Time, error) {
-	name := p.Draft.Group
+// writtenFiles is for a service whose only data can be in the project's files. Such a service has no home.
+func (s Succession) writtenFiles(ctx context.Context, p catalog.Project, service project.Service) (w plan.WrittenFiles, err error) {
+	if len(service.Data) > 0 {
+		return w, nil
+	}
+	name, loss := p.Draft.Group, cmp.Or(s.Lost.ID, s.Lost.Name)
+	w.IsPaid = slices.Contains(datarecord.Paid(name, loss, s.Catalog.Places), service.Name)
+	w.IsOwed = s.Catalog.Unpaid(name)[service.Name].Loss == loss
+	namesake, exists := s.Catalog.Nodes[s.Lost.Name]
+	hasNamesake := exists && namesake.ID != s.Lost.ID
+	survivors := s.survivorsFor(p.Draft.Revision, p.Entry(service.Name).Placement)
+	if w.IsOwed || !hasNamesake && len(survivors) == 0 {
+		for _, place := range s.recordOf(name, service.Name).Places {
+			if slices.Contains(service.WritableFiles(), place.Name) {
+				w.Recorded = append(w.Recorded, place.Name)
+			}
+		}
+	}
 	last, err := s.Catalog.BackupOfFiles(ctx, name, service)
 	if err != nil || last.Node != s.Lost.Name {
-		return time.Time{}, err
+		return w, err
 	}
-	namesake, exists := s.Catalog.Nodes[last.Node]
-	isOfNamesake := exists && namesake.ID != s.Lost.ID && last.Snapshot.After(namesake.Joined)
+	isOfNamesake := hasNamesake && last.Snapshot.After(namesake.Joined)
 	hasLeft := slices.ContainsFunc(s.standing(name), func(r rollout.Revision) bool {
 		cause := s.Catalog.CauseOf(ctx, name, r)
 		places := slices.Contains([]plan.Verb{plan.Restore, plan.Resettle, plan.Move}, plan.Verb(cause.Verb))
 		return places && slices.Contains(cause.Services, service.Name) && r.Time.After(last.Snapshot)
 	})
-	if isOfNamesake || hasLeft {
-		return time.Time{}, nil
-	}
-	return last.Snapshot, nil
+	w.Saved, w.SeemsPlaced = last.Snapshot, isOfNamesake || hasLeft
+	return w, nil
+}
+
+// survivorsFor returns the nodes of a service, without the lost one.
+func (s Succession) survivorsFor(r rollout.Revision, p project.Placement) []string {
+	return slices.DeleteFunc(s.Catalog.NodesFor(r.Selector, p), func(node string) bool { return s.Catalog.Nodes[node].ID == s.Lost.ID })
 }
 
 func (s Succession) describe(p catalog.Project, service project.Service) plan.StrandedService {
 	r, placement := p.Draft.Revision, p.Entry(service.Name).Placement
-	others := slices.DeleteFunc(s.Catalog.NodesFor(r.Selector, placement), func(node string) bool { return s.Catalog.Nodes[node].ID == s.Lost.ID })
+	others := s.survivorsFor(r, placement)
 	hasOneHome := len(service.Data) > 0 && !service.PerNode
 	ranThere := runsOn(r, placement, s.Lost)
 	one := plan.StrandedService{

@@ -8,6 +8,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/client/catalog"
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
+	"github.com/corebox-os/corebox/pkg/model/datarecord"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -35,6 +36,7 @@ func (r *Reader) wantMove(ctx context.Context, c *Change) error {
 		if err != nil {
 			return err
 		}
+		d.Consents = c.Intent.Overrides
 		return r.WantDraft(ctx, c, d)
 	}
 	if err := plan.CheckAtRest(r.Catalog.Words, name, r.Catalog.State().Status(name), r.Catalog.Groups[name].Latest()); err != nil {
@@ -57,12 +59,23 @@ func (r *Reader) wantMove(ctx context.Context, c *Change) error {
 			r.Catalog.WarnOnce(name, fmt.Sprintf(format, s.Name, project.Redact(b.Repository, s.Hidden), from.Node, to))
 		}
 	}
+	r.noteDisks(c, withData, from.Node)
 	p.Draft.Note = fmt.Sprintf("move %s from %s to %s", strings.Join(c.Moving, ", "), from.Node, to)
 	p.Draft.Cause = project.Cause{Verb: string(plan.Move), Services: c.Moving}
 	if err := r.Catalog.Pin(&p, c.Moving, to); err != nil {
 		return err
 	}
 	return r.wantArrivals(ctx, c, p, withData)
+}
+
+// noteDisks takes the services that move with their data, and the node that they leave.
+func (r *Reader) noteDisks(c *Change, services []string, from string) {
+	name, to := c.Intent.Application, c.Intent.Node
+	moving := datarecord.Group{}
+	for _, service := range services {
+		moving[service] = r.Catalog.Places[from][name][service]
+	}
+	c.Notes = append(c.Notes, plan.NotesOnDisks(name, moving, to, r.Catalog.Places[to])...)
 }
 
 // dataHomes has a key for each service with data. Its value is zero if the service has no single home.

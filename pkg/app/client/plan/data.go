@@ -28,7 +28,8 @@ func risksOfLeaving(f Facts, now Service) (all []Risk) {
 		}
 		return all
 	}
-	if len(f.Wanted.Services) == 0 || f.Now.Name != f.Wanted.Name { // a rename takes the data over, under other names
+	isRename := f.Now.Name != f.Wanted.Name // which takes the data over, under other names
+	if !f.IsRevision || len(f.Wanted.Services) == 0 || isRename {
 		return nil
 	}
 	left := slices.DeleteFunc(now.WrittenData(), func(place string) bool { return f.Wanted.uses(place, now.Nodes) || f.brings(place) })
@@ -189,7 +190,8 @@ func risksOfBackups(f Facts, now Service) (all []Risk) {
 	}
 	savesIt := func(s Service) bool {
 		isSuccessor := s.Name == now.Name || overlaps(s.SavedData(), now.SavedData())
-		return isSuccessor && s.Tasks().Backup != nil && len(s.Nodes) > 0
+		losesItsNodes := len(s.Nodes) == 0 && len(now.Nodes) > 0 // a service whose node was removed has none to lose
+		return isSuccessor && s.Tasks().Backup != nil && !losesItsNodes
 	}
 	at := slices.IndexFunc(f.Wanted.Services, savesIt)
 	if at < 0 {

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/corebox-os/corebox/pkg/model/datarecord"
@@ -94,13 +95,33 @@ func LostPlaces(s project.Service, known datarecord.Service) (places []datarecor
 	return places
 }
 
-// Debts returns what is owed to the services that are restored. loss is the ID of the lost node.
+// Debts returns what is owed to the services that are restored, or that would start without their data by themselves.
+// loss is the ID of the lost node.
 func (c StrandedRecovery) Debts(loss string) datarecord.Group {
 	debts := datarecord.Group{}
 	for _, s := range c.Services {
-		if slices.Contains(c.Restored, s.Service) && len(s.Places) > 0 {
+		isOwed := slices.Contains(c.Restored, s.Service) || s.HasNoHome && slices.Contains(c.Unagreed, s.Service)
+		if isOwed && len(s.Places) > 0 {
 			debts[s.Service] = datarecord.Service{Loss: loss, Places: s.Places}
 		}
 	}
 	return debts
+}
+
+// NotesOnDisks names the disks that the data of a move leaves, unless the records of the node that gets it show such a disk.
+// A move needs none, because its data is not lost: the node stops a service if a later mount hides that data.
+func NotesOnDisks(application string, moving datarecord.Group, to string, theirs datarecord.Groups) (notes []string) {
+	known := map[string]bool{}
+	for _, group := range theirs {
+		for _, disk := range group.Disks() {
+			known[disk] = true
+		}
+	}
+	for _, disk := range moving.Disks() {
+		if !known[disk] {
+			const format = "%s has data on a disk at %s; unless %s has one mounted there, that data goes to its system disk"
+			notes = append(notes, fmt.Sprintf(format, application, disk, to))
+		}
+	}
+	return notes
 }

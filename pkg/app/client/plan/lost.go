@@ -32,6 +32,8 @@ type StrandedService struct {
 	HasNoNode bool
 	// WasPerNode says that the lost node had per-node volumes of it. Those count as Unsaved if no other node runs it.
 	WasPerNode bool
+	// HasNoHome says that its lost data is in the project's files, so that only a debt keeps it from starting on another node.
+	HasNoHome bool
 
 	HasBackups bool
 	LastGood   time.Time // of its last backup; zero if none is on record
@@ -39,6 +41,32 @@ type StrandedService struct {
 	Directory string
 	Unsaved   []string           // its lost data that no backup has
 	Places    []datarecord.Place // that it is owed if it is restored
+}
+
+// WrittenFiles is what is known of the project's files that a service without other data has changed on the lost node.
+type WrittenFiles struct {
+	// IsOwed and IsPaid are what the records say of this loss.
+	IsOwed, IsPaid bool
+	// Recorded names the files in the debt, or in the record of the service's only node.
+	Recorded []string
+	// Saved is the time of the lost node's last backup of such files. SeemsPlaced says that the history of revisions has
+	// a restore or a move after that.
+	Saved       time.Time
+	SeemsPlaced bool
+}
+
+// Of returns the service with those files. The records decide wherever they have any. They have none under release 0.8.0,
+// and lack a file that was first changed after the node's last plan, so a backup counts too.
+func (w WrittenFiles) Of(s StrandedService) StrandedService {
+	isSaved := !w.Saved.IsZero()
+	switch {
+	case w.IsPaid:
+	case isSaved && (w.IsOwed || len(w.Recorded) > 0 || !w.SeemsPlaced):
+		s.IsLost, s.HasNoHome, s.HasBackups, s.LastGood = true, true, true, w.Saved
+	case len(w.Recorded) > 0:
+		s.IsLost, s.HasNoHome, s.Unsaved = true, true, w.Recorded
+	}
+	return s
 }
 
 // A StrandedRecovery is what brings a Stranded back. With no service in it, the application follows the labels by itself.
@@ -163,10 +191,10 @@ func (c StrandedRecovery) linesOf(s StrandedService, node string, now time.Time)
 	case !slices.Contains(c.Restored, s.Service):
 		return nil
 	}
-	line := fmt.Sprintf("%s has no backup on record; it is restored on %s if it has a snapshot, and otherwise stays down", s.Service, node)
+	line := fmt.Sprintf("%s is to be restored on %s, but has no backup on record, and stays down unless it has a snapshot", s.Service, node)
 	if !s.LastGood.IsZero() {
 		age := span.Format(max(time.Second, now.Sub(s.LastGood)).Round(time.Second))
-		line = fmt.Sprintf("%s is restored on %s, with data that is %s old (%s)", s.Service, node, age, s.LastGood.UTC().Format(time.RFC3339))
+		line = fmt.Sprintf("%s is to be restored on %s, from a backup on record that is %s old (%s)", s.Service, node, age, s.LastGood.UTC().Format(time.RFC3339))
 	}
 	if s.Directory != "" {
 		line += fmt.Sprintf("; that needs the directory %s on %s", s.Directory, node)

@@ -30,7 +30,7 @@ func TestWhatARescueDoes(t *testing.T) {
 		named, empty      []string
 		refusal, sentence string
 	}{
-		"saved data":          {services: []StrandedService{db, sharer, web}, verb: Restore, named: []string{"db"}, sentence: "with data that is 1h old"},
+		"saved data":          {services: []StrandedService{db, sharer, web}, verb: Restore, named: []string{"db"}, sentence: "a backup on record that is 1h old"},
 		"a survivor":          {services: []StrandedService{db, files}, verb: Restore, named: []string{"db"}, sentence: "the data of files stays as it is now, and may not fit"},
 		"restored already":    {services: []StrandedService{files}, sentence: "nothing to restore"},
 		"no data":             {services: []StrandedService{web}, verb: Resettle, named: []string{"web"}},
@@ -78,4 +78,23 @@ func TestServersComeBackBeforeTheirClients(t *testing.T) {
 	}
 	require.Equal(t, []string{project.ProxyGroup, "store", "core", "blog"}, names)
 	require.Equal(t, []string{"core"}, needs["blog"])
+}
+
+func TestTheRecordsDecideWhetherWrittenFilesAreLost(t *testing.T) {
+	saved, files := time.Unix(1, 0), []string{"./settings.json"}
+	restored := StrandedService{IsLost: true, HasNoHome: true, HasBackups: true, LastGood: saved}
+	for name, c := range map[string]struct {
+		known WrittenFiles
+		want  StrandedService
+	}{
+		"nothing is written":             {},
+		"only a backup knows":            {WrittenFiles{Saved: saved}, restored},
+		"release 0.8.0 has restored":     {known: WrittenFiles{Saved: saved, SeemsPlaced: true}},
+		"a node has paid":                {known: WrittenFiles{Saved: saved, Recorded: files, IsPaid: true}},
+		"a later revision has not paid":  {WrittenFiles{Saved: saved, SeemsPlaced: true, IsOwed: true}, restored},
+		"it has moved to the lost node":  {WrittenFiles{Saved: saved, SeemsPlaced: true, Recorded: files}, restored},
+		"only the record knows of files": {WrittenFiles{Recorded: files}, StrandedService{IsLost: true, HasNoHome: true, Unsaved: files}},
+	} {
+		require.Equal(t, c.want, c.known.Of(StrandedService{}), name)
+	}
 }

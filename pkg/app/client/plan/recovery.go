@@ -114,6 +114,8 @@ type GroupRecovery struct {
 	Awaits []string
 	// Held names the services that start only after all groups, because applications need each other in a circle.
 	Held []string
+	// Disks are the mount points at which the node needs a disk for the group's data. Whoever finds the Debts sets them.
+	Disks []string
 
 	manifest project.Manifest
 	services []project.Service

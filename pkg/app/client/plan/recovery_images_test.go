@@ -31,7 +31,17 @@ func TestARecoveryPromisesOnlyAnApplicationWhoseImagesItCanGet(t *testing.T) {
 		lost := LostCluster{Groups: []SavedGroup{{Name: "shop", Document: document, Images: []PulledImage{c.image}}}}
 		p, err := PlanRecovery(lost, Successor{Name: "new", Architecture: "amd64"})
 		require.NoError(t, err)
-		require.Equal(t, c.fate, p.Groups[0].describeFate(), title)
+		require.Equal(t, c.fate, p.describeFate(p.Groups[0]), title)
 		require.Contains(t, strings.Join(p.Notes(), "\n"), c.note, title)
 	}
+}
+
+func TestAClientComesBackOnlyIfItsServerDoes(t *testing.T) {
+	server := &GroupRecovery{SavedGroup: SavedGroup{Name: "db"}, Disks: []string{"/var/mnt/db"}, Awaits: []string{"shop"}}
+	client := &GroupRecovery{SavedGroup: SavedGroup{Name: "shop"}, Awaits: []string{"db"}}
+	c := Recovery{Groups: []*GroupRecovery{server, client}}
+	require.Equal(t, "comes back only if a disk is mounted at /var/mnt/db", c.describeFate(server))
+	require.Equal(t, "comes back only if db does", c.describeFate(client))
+	server.IsBack = true
+	require.Equal(t, "comes back", c.describeFate(client))
 }

@@ -18,7 +18,7 @@ func (c Recovery) Rows(now time.Time) [][]string {
 	rows := [][]string{{"NAME", "KIND", "DATA", "PLAN"}}
 	for _, r := range c.Groups {
 		kind := [...]string{"config for nodes", "proxy for HTTPS", "application"}[r.rank()]
-		rows = append(rows, []string{r.Name, kind, r.describeData(now), r.describeFate()})
+		rows = append(rows, []string{r.Name, kind, r.describeData(now), c.describeFate(r)})
 	}
 	return rows
 }
@@ -54,7 +54,8 @@ func describeAge(age time.Duration) string {
 	return fmt.Sprintf("%d seconds", max(0, age/time.Second))
 }
 
-func (r *GroupRecovery) describeFate() string {
+func (c Recovery) describeFate(r *GroupRecovery) string {
+	conditions := c.conditionsOf(r, map[string]bool{})
 	switch {
 	case r.IsRemoved:
 		return "was removed"
@@ -64,12 +65,32 @@ func (r *GroupRecovery) describeFate() string {
 		return "stays away"
 	case r.IsIdle:
 		return "comes back, on no node"
-	case len(r.doubtful) > 0:
-		return "comes back only if it can pull " + strings.Join(r.doubtful, ", ")
+	case len(conditions) > 0:
+		return "comes back only if " + strings.Join(conditions, ", and ")
 	case len(r.Revision.Stopped) > 0:
 		return "comes back, with " + strings.Join(r.Revision.Stopped, ", ") + " stopped"
 	}
 	return "comes back"
+}
+
+// conditionsOf returns what the plan cannot know, and a group needs. seen ends a circle of groups that await each other.
+func (c Recovery) conditionsOf(r *GroupRecovery, seen map[string]bool) (all []string) {
+	if r.IsBack || seen[r.Name] {
+		return nil
+	}
+	seen[r.Name] = true
+	if len(r.doubtful) > 0 {
+		all = append(all, "it can pull "+strings.Join(r.doubtful, ", "))
+	}
+	for _, disk := range r.Disks {
+		all = append(all, "a disk is mounted at "+disk)
+	}
+	for _, name := range r.Awaits {
+		if len(c.conditionsOf(c.Find(name), seen)) > 0 {
+			all = append(all, name+" does")
+		}
+	}
+	return all
 }
 
 // Notes returns the sentences that follow the table: what changes, and why a group stays away.

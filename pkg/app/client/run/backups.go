@@ -123,6 +123,9 @@ func (r Runner) byHome(revision rollout.Revision, names []string) iter.Seq2[stri
 // saveOn has all errors in the reply's Failures.
 func (r Runner) saveOn(ctx context.Context, group, node string, names []string, b transfer.Backup) transfer.Reply {
 	reply, err := r.call(ctx, group, node, transfer.Request{Verb: transfer.BackUp, Names: names, Backup: b})
+	if _, isMember := r.groups().Nodes[node]; !isMember && node != "" {
+		err = fmt.Errorf("its data is on %s, which has left the cluster; 'nodectl replace --lost %[1]s NEW' restores it on another node", node)
+	}
 	if err != nil {
 		reply.Failures = map[string]string{}
 		for _, name := range names {

@@ -185,8 +185,10 @@ func MakeLost(f LostFacts) Plan {
 func (p *Plan) recoverStranded(f LostFacts) {
 	all, needs := plan.InOrderOfNeed(f.Stranded)
 	var checks, backups []Step
+	restoresAny := false
 	for _, a := range all {
 		recovery := a.Recovery(f.GivenUp)
+		restoresAny = restoresAny || len(recovery.Restored) > 0 && recovery.Refusal() == nil
 		step := Step{Action: RecoverStranded, Group: a.Name, Needs: needs[a.Name]}
 		if len(a.Services) > 0 {
 			step.Lines = recovery.Lines(p.New, f.Now)
@@ -206,6 +208,9 @@ func (p *Plan) recoverStranded(f LostFacts) {
 			p.Domains = f.Domains
 			p.notef("the DNS records of %s have to lead to %s; you can change them now", strings.Join(f.Domains, ", "), p.New)
 		}
+	}
+	if restoresAny {
+		p.notef("this plan has not read the backups; an application stays down if they cannot be read, or until you have chosen one of several")
 	}
 	p.add(Step{Action: CloseJournal})
 	p.add(slices.Concat(checks, backups)...)

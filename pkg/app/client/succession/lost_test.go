@@ -50,7 +50,7 @@ func TestThePlanForALostNodeHasWhatIsLeft(t *testing.T) {
 	require.Equal(t, Step{Action: FindDueJobs, Group: "shop", DataTime: noon.Add(-time.Hour)}, p.Steps[len(p.Steps)-2])
 	require.Equal(t, f.Domains, p.Domains)
 	text := strings.Join(p.Lines(), "\n")
-	require.Regexp(t, `(?s)4\. erase and install root@host.*shop: db is restored on new.*CA is replaced.*shop.test.*pinned: the selector`, text)
+	require.Regexp(t, `(?s)4\. erase and install root@host.*shop: db is to be restored on new.*CA is replaced.*shop.test.*has not read the backups.*pinned: the selector`, text)
 	require.NotContains(t, text, "follows")
 	_, err := p.StepsOf(stageOf(ReplaceLost, RecoverStranded))
 	require.Error(t, err, "nothing is restored while the cluster has the lost node")

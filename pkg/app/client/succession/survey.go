@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/base/size"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -49,6 +50,9 @@ func (p *Plan) surveyGroup(f Facts, g Group, labels registry.Labels) {
 	if g.IsHalfway && !p.moves(g.Name) {
 		const format = "%s last worked on %s, and its present revision does not; see %s, and then run %s, or move it back"
 		p.stayf(format, g.Name, p.Old, f.Words.Quote("status", g.Name), f.Words.Quote("deploy", g.Name))
+	}
+	if p.moves(g.Name) {
+		p.Notes = append(p.Notes, plan.NotesOnDisks(g.Name, f.Old.Records[g.Name], p.New, f.New.Records)...)
 	}
 	for _, s := range g.On(p.Old) {
 		if s.HasPublicPorts && g.Name != project.ProxyGroup {
