@@ -42,10 +42,10 @@ func (c cost) String() string {
 // A meter samples ten times a second. That finds each start of restic, whose scrypt alone takes longer.
 type meter struct {
 	cost
-	dir, cgroup   string
-	began         time.Time
-	freeBefore    int64
-	restics       map[string]bool // by PID
+	dir, cgroup string
+	began       time.Time
+	freeBefore  int64
+	restics     map[string]bool // by PID
 	// The unit of a scheduled backup was first seen at unitBegan. hasUnitEnded is set once it has run restic, and is gone.
 	unitBegan    time.Time
 	hasUnitEnded atomic.Bool

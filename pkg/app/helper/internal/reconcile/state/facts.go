@@ -78,7 +78,7 @@ type Facts struct {
 	OwnDisk string
 	// VolumeDir has the engine's own volumes. Disks has that path in their place.
 	VolumeDir string
-	Debts   datarecord.Group // that the cluster has to the project's services, on whichever node
+	Debts     datarecord.Group // that the cluster has to the project's services, on whichever node
 
 	// InContainers names, by service, the data that is in no mount. It is known only to a preview, of the services that leave.
 	InContainers map[string][]string
