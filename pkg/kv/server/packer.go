@@ -37,7 +37,7 @@ func newPacker() (*packer, error) {
 
 // pack reuses the buffer.
 func (p *packer) pack(buffer, part []byte) ([]byte, codec) {
-	if p.readsS2 && p.sendTime < p.zstdTime {
+	if p.readsS2 && p.sendTime < 2*p.zstdTime { // that time includes the work of the receiver
 		return s2.Encode(buffer[:cap(buffer)], part), codecS2
 	}
 	begin := time.Now()
