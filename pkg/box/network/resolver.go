@@ -137,7 +137,8 @@ func (r *resolver) open(wanted dnsPorts) (got dnsPorts, err error) {
 			return errors.Join(err, packets.Close())
 		}
 		got = dnsPorts{packets.LocalAddr().(*net.UDPAddr).AddrPort().Port(), stream.Addr().(*net.TCPAddr).AddrPort().Port()}
-		r.servers = []*dns.Server{{PacketConn: packets}, {Listener: timedListener{stream, patience}}}
+		// For UDP, the timeout only wakes the server, by default every two seconds.
+		r.servers = []*dns.Server{{PacketConn: packets, ReadTimeout: 24 * time.Hour}, {Listener: timedListener{stream, patience}}}
 		return nil
 	})
 	return got, err

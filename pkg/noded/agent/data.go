@@ -33,7 +33,10 @@ func runData(ctx context.Context, env *Env) error {
 				subject := finding.Subject{Application: l.Group, Name: l.Group}
 				found = append(found, finding.Finding{Kind: finding.Data, Subject: subject, Cause: problem.Error()})
 			}
-			if a, _ := l.Assignment(); released && len(a.Services) > 0 { // runWorkloads reports a damaged assignment,
+			if !released {
+				continue
+			}
+			if a, _ := l.Assignment(); len(a.Services) > 0 { // runWorkloads reports a damaged assignment,
 				repairs.Go(func() { _ = env.repair(ctx, l.Group) }) // and tries again
 			}
 		}

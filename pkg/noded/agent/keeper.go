@@ -33,6 +33,7 @@ type keeper struct {
 	// applied is not applied again: a grant since then is newer.
 	applied  *stored
 	attempts attempts
+	address  knownAddress
 }
 
 // The topics under which a store without the cluster's keys is reported.
@@ -172,7 +173,7 @@ func (k *keeper) observe(s local.State, seen *stored) standing {
 	return standing{
 		state: s, seen: seen, now: time.Now(),
 		connected: k.env.Connected(), detoured: k.env.detour(link) != nil,
-		expiring: k.Due(s), address: join.CurrentAddress(s), second: second,
+		expiring: k.Due(s), address: k.address.current(s, time.Now(), join.CurrentAddress), second: second,
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/node/follower"
 	"github.com/corebox-os/corebox/pkg/app/node/workload"
+	"github.com/corebox-os/corebox/pkg/base/cadence"
 	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/model/finding"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -51,7 +52,8 @@ func runWorkloads(ctx context.Context, env *Env) error {
 		case <-wake:
 		case <-env.turnEnds:
 			w.unitsAt = time.Time{}
-		case <-time.After(pause):
+		case <-cadence.Next(pause):
+			continue
 		}
 		if !clock.Sleep(ctx, eventPause) {
 			return nil
@@ -76,7 +78,7 @@ func (w *workloads) round(ctx context.Context) time.Duration {
 	call, cancel := context.WithTimeout(ctx, 3*workloadInterval)
 	defer cancel()
 	now := time.Now()
-	if now.Sub(w.unitsAt) >= workloadInterval { // no event of boxd concerns them
+	if now.Sub(w.unitsAt) >= workloadInterval-eventPause { // no event of boxd concerns them
 		w.units, w.unitsErr = w.watch.DeadUnits(call, now)
 		w.unitsAt = now
 	}

@@ -31,6 +31,7 @@ const groupsFile = "/var/lib/corebox/config/groups.json"
 type Watch struct {
 	Node
 	census     census.Census
+	sight      sight
 	ofUnits    map[string]history        // by name
 	ofEngine   map[string]history        // by a container's ID
 	described  map[string]project.Member // by part or container
@@ -76,7 +77,8 @@ func (w *Watch) DeadUnits(ctx context.Context, now time.Time) (dead []finding.Fi
 func (w *Watch) Compare(ctx context.Context, now time.Time) (Comparison, error) {
 	onTrial := project.GroupsOnTrial(string(w.Root))
 	wants, failures := w.census.Wants()
-	facts, err := w.facts(ctx, len(wants) > 0)
+	w.sight.want(wants)
+	facts, err := w.facts(ctx, len(wants) > 0, now)
 	if err != nil {
 		return Comparison{}, errors.Join(err, w.publishLocks(withoutEngine(wants)))
 	}
@@ -86,6 +88,9 @@ func (w *Watch) Compare(ctx context.Context, now time.Time) (Comparison, error) 
 		return f.Want.Group != "" && !slices.Contains(locals, project.Local{Root: string(w.Root), Group: f.Want.Group})
 	})
 	c.Findings = append(c.Findings, w.findLoops(wants, facts, now)...)
+	if len(c.Findings)+len(c.OnTrial) > 0 { // not every step of a recovery has an event
+		w.sight.forget()
+	}
 	c.Damaged = failures
 	c.Names = misleadingNames(w.members(facts.Containers))
 	if err := w.publishLocks(c.Findings); err != nil {
@@ -94,7 +99,7 @@ func (w *Watch) Compare(ctx context.Context, now time.Time) (Comparison, error) 
 	return c, w.census.NoteCompletions(wants, facts)
 }
 
-func (w *Watch) facts(ctx context.Context, needsEngine bool) (facts condition.Facts, err error) {
+func (w *Watch) facts(ctx context.Context, needsEngine bool, now time.Time) (facts condition.Facts, err error) {
 	if !boxconn.Runs(w.Root) && needsEngine {
 		return facts, errors.New("boxd is not running")
 	}
@@ -102,7 +107,7 @@ func (w *Watch) facts(ctx context.Context, needsEngine bool) (facts condition.Fa
 		return facts, nil
 	}
 	err = w.withEngine(func(boxd *client.Client) (err error) {
-		facts, err = w.census.Facts(ctx, boxd, nil)
+		facts, err = w.sight.look(ctx, &w.census, boxd, now)
 		return err
 	})
 	return facts, err

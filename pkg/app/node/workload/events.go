@@ -7,7 +7,7 @@ import (
 	"github.com/moby/moby/api/types/events"
 	"github.com/moby/moby/client"
 
-	"github.com/corebox-os/corebox/pkg/base/clock"
+	"github.com/corebox-os/corebox/pkg/base/cadence"
 	"github.com/corebox-os/corebox/pkg/cluster/boxconn"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -18,7 +18,7 @@ func (w *Watch) FollowEngine(ctx context.Context, changed func()) {
 		if len(project.Locals(string(w.Root))) > 0 && boxconn.Runs(w.Root) {
 			_ = w.withEngine(func(boxd *client.Client) error { return w.follow(ctx, boxd, changed) }) // Compare reports an engine that fails
 		}
-		if !clock.Sleep(ctx, 2*time.Second) {
+		if !cadence.Wait(ctx, 2*time.Second) {
 			return
 		}
 	}
@@ -28,8 +28,11 @@ func (w *Watch) follow(ctx context.Context, boxd *client.Client, changed func())
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	filters := client.Filters{}.Add("type", "container", "network")
-	filters.Add("event", "create", "start", "die", "oom", "stop", "destroy", "pause", "unpause", "health_status", "disconnect")
+	filters.Add("event", "create", "start", "die", "oom", "stop", "destroy", "pause", "unpause", "health_status", "connect", "disconnect", "rename", "update")
 	stream := boxd.Events(ctx, client.EventsListOptions{Filters: filters})
+	w.sight.events.Add(1)
+	w.sight.isFollowing.Store(true)
+	defer w.sight.isFollowing.Store(false)
 	changed() // AFTER subscribing, so that no change falls between
 	kills := map[string]time.Time{}
 	for {
@@ -37,6 +40,7 @@ func (w *Watch) follow(ctx context.Context, boxd *client.Client, changed func())
 		case err := <-stream.Err:
 			return err
 		case event := <-stream.Messages:
+			w.sight.events.Add(1)
 			if event.Type == events.ContainerEventType && event.Actor.Attributes[project.GroupLabel] == "" {
 				continue
 			}

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/moby/moby/api/types/container"
 
@@ -19,7 +20,7 @@ import (
 // Members returns the members of all networks. It never starts boxd.
 func (n Node) Members(ctx context.Context) (neighbours.Node, error) {
 	w := NewWatch(n)
-	facts, err := w.facts(ctx, false)
+	facts, err := w.facts(ctx, false, time.Now())
 	if err != nil {
 		return nil, err
 	}

@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	sampleInterval = 30 * time.Second
+	sampleInterval = time.Minute
 	historyLength  = time.Hour
 	// glance is the time between the two readings that give the present use of the CPU.
 	glance = 500 * time.Millisecond

@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/netip"
 	"sync"
+	"time"
 
 	"github.com/miekg/dns"
 	"golang.org/x/net/netutil"
@@ -69,7 +70,10 @@ func (s *Server) Serve(ctx context.Context, address netip.AddrPort, listening fu
 	listening()
 
 	ended := make(chan error)
-	servers := []*dns.Server{{PacketConn: packets, UDPSize: udpSize}, {Listener: netutil.LimitListener(stream, maxConnections), MaxTCPQueries: unlimited}}
+	servers := []*dns.Server{
+		{PacketConn: packets, UDPSize: udpSize, ReadTimeout: 24 * time.Hour}, // for UDP, the timeout only wakes the server
+		{Listener: netutil.LimitListener(stream, maxConnections), MaxTCPQueries: unlimited},
+	}
 	for _, server := range servers {
 		server.Handler = dns.HandlerFunc(func(w dns.ResponseWriter, q *dns.Msg) { s.respond(ctx, w, q) })
 		// Shutdown works only on a server that has started.

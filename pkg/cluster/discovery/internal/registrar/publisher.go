@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	retryEvery   = 1500 * time.Millisecond
+	retryEvery   = 2 * time.Second
 	writeTimeout = 6 * time.Second
 	maxOps       = 100 // in a transaction; kvd takes 128
 )

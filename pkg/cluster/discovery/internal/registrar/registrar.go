@@ -16,6 +16,7 @@ import (
 
 	"github.com/sirupsen/logrus"
 
+	"github.com/corebox-os/corebox/pkg/base/cadence"
 	"github.com/corebox-os/corebox/pkg/cluster/discovery/internal/probe"
 	"github.com/corebox-os/corebox/pkg/model/noded"
 	"github.com/corebox-os/corebox/pkg/model/service"
@@ -120,6 +121,10 @@ func (r *Registrar) watch(ctx context.Context, m *monitor) {
 		starting = starting && err != nil
 		if starting {
 			pause = min(pause, 20*time.Millisecond+time.Since(began)/2)
+		}
+		startsProgram := m.definition.Check.Kind == service.CheckExec || m.definition.Unit != ""
+		if err == nil && !startsProgram { // the cheap checks share their moments; the failures that count stay an interval apart
+			pause = cadence.Until(pause)
 		}
 		select {
 		case <-ctx.Done():
