@@ -8,6 +8,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/client/catalog"
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
+	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/app/store/records"
 	"github.com/corebox-os/corebox/pkg/base/cli"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -165,6 +166,9 @@ func (r *Reader) earlier(ctx context.Context, c *Change) (d catalog.Draft, err e
 
 // noteSnapshot names the snapshot that was taken before the first upgrade that a rollback takes back.
 func (r *Reader) noteSnapshot(ctx context.Context, c *Change, target catalog.Draft) {
+	if last := r.Catalog.Rollouts[target.Group]; last.IsTransaction && last.Phase != rollout.Done && last.Stable.Digest == target.Digest {
+		return // the node takes the data back
+	}
 	number, cause := r.Catalog.FirstSaved(ctx, target.Group, target.Revision, target.Cause)
 	c.WayBack = plan.WayBackToData(c.Intent.Words, target.Group, number, cause)
 	if c.WayBack != "" {

@@ -65,7 +65,7 @@ func (g *restartGuard) check(service string) error {
 		return BusyError{g.facts.Hold.Explain(g.facts.Local.Group, service)}
 	}
 	if g.record.Transaction.IsOpen() {
-		return BusyError{fmt.Errorf("service %s is closed for an upgrade; wait until that has ended, or give it up with 'appctl rollback -p %s'", service, g.facts.Local.Group)}
+		return fmt.Errorf("service %s is closed for an upgrade; wait until that has ended, or give it up with 'appctl rollback -p %s'", service, g.facts.Local.Group)
 	}
 	if lack := g.facts.Wants[service].LacksData; lack != "" { // boxd would refuse the start only after the stop
 		return fmt.Errorf("service %s %s", service, lack)
