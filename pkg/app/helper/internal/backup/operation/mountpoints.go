@@ -35,7 +35,7 @@ func (o *Operation) Vacate(ctx context.Context, places []spec.Place) error {
 	}
 	wasRunning := false
 	err := o.InTurn(ctx, func() error {
-		if err := o.CheckCalm(); err != nil { // which would take the stop for a failure
+		if err := o.CheckCalm(); err != nil { // a trial would take the stop for a failure
 			return err
 		}
 		a, services, err := o.Assigned()

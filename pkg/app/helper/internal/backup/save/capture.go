@@ -307,8 +307,8 @@ func finishCopies(ctx context.Context, o *operation.Operation, all []*backup) {
 
 // lastPass has project.TurnLock. It returns the containers that were healthy before it stopped any.
 func lastPass(ctx context.Context, o *operation.Operation, all []*backup) (healthy state.Containers, err error) {
-	if o.Host().IsOnTrial() { // which would take the stop for a failure
-		return nil, operation.ErrOnTrial
+	if err := o.CheckCalm(); err != nil { // a trial would take the stop for a failure
+		return nil, err
 	}
 	var places []spec.Place
 	for _, b := range all {

@@ -202,7 +202,7 @@ func finishUnderPause(ctx context.Context, o *operation.Operation, all []*backup
 
 // pauseFor has project.TurnLock. It also pauses a job, and a container of another project that writes to the data.
 func pauseFor(ctx context.Context, o *operation.Operation, all []*backup, copies []*stagedCopy) error {
-	if err := o.CheckCalm(); err != nil { // whose images may be migrating the data
+	if err := o.CheckCalm(); err != nil { // the images of a trial may be migrating the data
 		return err
 	}
 	for _, b := range all {
