@@ -100,9 +100,8 @@ func (d *daemon) isUnusedPort(v registrar.Verdict) bool {
 	return slices.Contains(l.UnusedPorts(), v.Name) && !l.HasWorked(portOf(v.Instance, labels).Service, v.Instance.Target)
 }
 
-// noteWorkingPorts records the ports of Compose services that have opened after their trials.
-func (d *daemon) noteWorkingPorts() {
-	onTrial := project.GroupsOnTrial(string(d.Root))
+// noteWorkingPorts records the ports of Compose services that accept connections. A revision on trial may yet be reverted.
+func (d *daemon) noteWorkingPorts(onTrial []string) {
 	for _, v := range d.registrar.Passing() {
 		labels := d.labelsOf(v.Container.ID)
 		l := project.Local{Root: string(d.Root), Group: labels[project.GroupLabel]}

@@ -12,6 +12,7 @@ import (
 	"encoding/json"
 	"net/netip"
 	"os"
+	"slices"
 	"sync"
 	"time"
 
@@ -27,6 +28,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/lockfile"
+	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/model/service"
 )
 
@@ -161,7 +163,8 @@ func (d *daemon) writeStatus(ctx context.Context) {
 	var reported problems
 	defer func() { d.replaceReports(reported, nil) }()
 	for {
-		d.noteWorkingPorts()
+		onTrial := project.GroupsOnTrial(string(d.Root))
+		d.noteWorkingPorts(onTrial)
 		failures := d.failures()
 		d.replaceReports(reported, failures)
 		reported = failures
@@ -172,15 +175,31 @@ func (d *daemon) writeStatus(ctx context.Context) {
 		if err != nil {
 			d.Log.WithError(err).Warn("cannot write the status of service discovery")
 		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-d.board.changed:
-		}
+		d.awaitChange(ctx, onTrial)
 		select {
 		case <-ctx.Done():
 			return
 		case <-time.After(100 * time.Millisecond): // changes come in bursts
+		}
+	}
+}
+
+// awaitChange also returns when some groups are no longer on trial, because their closed ports become problems only then.
+func (d *daemon) awaitChange(ctx context.Context, onTrial []string) {
+	for {
+		var recheck <-chan time.Time
+		if len(onTrial) > 0 {
+			recheck = time.After(500 * time.Millisecond)
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-d.board.changed:
+			return
+		case <-recheck:
+		}
+		if !slices.Equal(onTrial, project.GroupsOnTrial(string(d.Root))) {
+			return
 		}
 	}
 }

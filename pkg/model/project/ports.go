@@ -29,7 +29,7 @@ func (l Local) SetUnusedPorts(names []string) error {
 	return atomicfile.Write(l.Path(unusedPortsFile), []byte(strings.Join(names, "\n")), 0o600)
 }
 
-// workedPortsDir has an empty file for each port that HasWorked. Trials and service discovery both add to it.
+// workedPortsDir has an empty file for each port that HasWorked.
 const workedPortsDir = "worked-ports"
 
 func (l Local) workedPort(service string, target uint16) string {

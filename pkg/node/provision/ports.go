@@ -70,14 +70,11 @@ func (g serviceGate) wasOpen(old noded.Result) bool {
 // isUnused reports whether a Compose service's port has never been seen to accept a connection. Many files publish
 // ports for features that are off.
 func (g serviceGate) isUnused(r noded.Result, now []noded.Result) bool {
-	if !r.Presumed {
+	if !r.Presumed || slices.Contains(g.worked, r.ID) {
 		return false
 	}
 	if before := g.predecessors(r); len(before) > 0 {
 		return !slices.ContainsFunc(before, g.wasOpen)
-	}
-	if slices.Contains(g.worked, r.ID) { // its service was stopped, as for a restore
-		return false
 	}
 	container, _, _ := strings.Cut(r.ID, ":")
 	hasStarted := slices.ContainsFunc(now, func(other noded.Result) bool {

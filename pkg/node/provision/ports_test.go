@@ -84,19 +84,21 @@ func TestAPortBehindAHealthCheckIsTried(t *testing.T) {
 	require.Empty(t, closedPorts(t.Context(), []string{"blog"}, []noded.Result{r}), "its project does not change")
 }
 
-func TestAPortThatHasEverWorkedCountsAfterAStop(t *testing.T) {
+func TestAPortThatHasEverWorkedStillCounts(t *testing.T) {
 	n := &Node{Root: t.TempDir()}
 	l := project.Local{Root: n.Root, Group: "shop"}
 	require.NoError(t, os.MkdirAll(l.Path(), 0o700))
 	trial := func(before []noded.Result, now ...noded.Result) error {
 		return n.judgeServices(trialState{Projects: []string{"shop"}, Services: serviceGate{Before: before, Projects: true}}, now)
 	}
-	open, closed, off := openPort("web", 8080, 80), closedPort("web", 8080, 80), closedPort("web-8443", 8443, 8443)
+	closed, off := closedPort("web", 8080, 80), closedPort("web-8443", 8443, 8443)
 	require.NoError(t, trial(nil, closed, off), "neither has had a listener")
-	require.NoError(t, trial(nil, open, off))
-	require.ErrorContains(t, trial(nil, closed, off), "service web fails")
+	require.NoError(t, l.NoteWorked("web", 80))
+	require.ErrorContains(t, trial(nil, closed, off), "service web fails", "it was stopped")
+	replaced := closed
+	replaced.Version = "2"
+	require.ErrorContains(t, trial([]noded.Result{closed, off}, replaced, off), "service web fails", "it was broken")
 
-	require.NoError(t, l.SetUnusedPorts([]string{"web", "web-8443"}), "as if it had opened after its trial")
-	require.NoError(t, trial([]noded.Result{closed, off}, closed, off), "a broken service blocks no deploy")
-	require.Equal(t, []string{"web-8443"}, l.UnusedPorts(), "and stays a problem")
+	require.NoError(t, trial([]noded.Result{closed, off}, closed, off), "a broken service that stays blocks no other")
+	require.Equal(t, []string{"web-8443"}, l.UnusedPorts(), "and remains a problem")
 }

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -110,14 +109,6 @@ func (n *Node) judgeServices(state trialState, now []noded.Result) error {
 	state.Services.worked = workedPorts(n.Root, now)
 	if err := state.Services.judge(n.withoutOtherProjects(state.Services, now)); err != nil {
 		return err
-	}
-	for _, r := range now {
-		if !r.Presumed || r.Problem != "" || !slices.Contains(state.Projects, r.Group) {
-			continue
-		}
-		if err := (project.Local{Root: n.Root, Group: r.Group}).NoteWorked(r.Port.Service, r.Port.Target); err != nil {
-			return fmt.Errorf("cannot record that the port %s works: %w", r.Name, err)
-		}
 	}
 	return n.noteUnusedPorts(state, now)
 }
