@@ -423,5 +423,7 @@ func TestAnUnchangedDeployFailsWithoutItsListener(t *testing.T) {
 	for _, verb := range []string{"deploy", "start"} {
 		n.refuses("cd shop; appctl "+verb, "fails its check", "'appctl restart -p shop web'")
 	}
-	n.says("cd shop; appctl restart web; appctl deploy")
+	n.says("cd shop; appctl restart web; appctl deploy; appctl stop")
+	n.deploy("shop", `services: {web: {<<: *app, ports: ['8080:80'], stop_grace_period: 1s}}`)
+	n.refuses("cd shop; appctl deploy --timeout 10s", "fails its check") // its port has worked before the stop
 }
