@@ -7,6 +7,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc"
 
+	"github.com/corebox-os/corebox/pkg/app/client/appstatus"
 	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
 	"github.com/corebox-os/corebox/pkg/app/node/follower"
 	"github.com/corebox-os/corebox/pkg/app/replica/autoupdate"
@@ -50,7 +51,9 @@ func runRollouts(ctx context.Context, env *Env) error {
 	var images sync.WaitGroup
 	defer images.Wait()
 	images.Go(func() { newDepot(env, store).KeepImages(ctx) })
-	images.Go(func() { autoupdate.Run(ctx, store, nodeapi.DialerOf(access), env.Name, env.Log) })
+	status := &appstatus.Reader{Store: store, Access: access, Nodes: nodeapi.DialerOf(access)}
+	replica := autoupdate.Replica{Name: env.Name, Status: status, Cache: env.Root.Path("/var/cache/corebox"), Log: env.Log}
+	images.Go(func() { autoupdate.Run(ctx, replica) })
 	images.Go(func() { saveCluster(ctx, env, store) })
 	coordinator.Run(ctx, store, env.Name, leaseTTL, env.Log)
 	return nil

@@ -8,11 +8,15 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/pkg/app/client/appstatus"
+	"github.com/corebox-os/corebox/pkg/app/client/catalog"
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/app/replica/autoupdate"
 	"github.com/corebox-os/corebox/pkg/app/store/keys"
+	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/cluster/storetest"
 	"github.com/corebox-os/corebox/pkg/model/layout"
+	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
 
@@ -141,7 +145,8 @@ func TestNoWayBackTakesAnEarlierImageForAMovedTag(t *testing.T) {
 // followTags starts auto-update, which looks at one tag in 20 seconds.
 func (c *cluster) followTags() (warnings func() string) {
 	need.Long(c.t)
-	c.running.Go(func() { autoupdate.Run(c.t.Context(), c.store, c, "n1", storetest.Quiet()) })
+	replica := autoupdate.Replica{Name: "n1", Status: &appstatus.Reader{Store: c.store, Access: c.access, Nodes: c}, Log: storetest.Quiet()}
+	c.running.Go(func() { autoupdate.Run(c.t.Context(), replica) })
 	return func() string {
 		text, _ := keys.Get(c.t.Context(), c.store, layout.ImageWarnings+"shop") // it is asked again
 		return string(text)
@@ -150,14 +155,36 @@ func (c *cluster) followTags() (warnings func() string) {
 
 func TestAnAutomaticUpdateGetsABackupFirst(t *testing.T) {
 	c := newUndeclaredShop(t)
+	c.put(layout.Live+"n1", encode(registry.Status{Compose: project.Routing}))
 	want, warnings := c.view(), c.followTags()
-	want.Web = "moved" // and not db, whose change cannot be undone
+	want.Web = "moved" // and not db, whose node knows no transactions
 	require.Eventually(t, func() bool { return c.view().Web == want.Web }, 5*time.Minute, 100*time.Millisecond)
 	c.settle()
 	require.Equal(t, want, c.view())
-	require.Contains(t, warnings(), "it is not updated, because it has data")
+	require.Contains(t, warnings(), "it is not updated, because a failure would not take the data back: n1 runs an earlier release")
 	require.Empty(t, c.exposed)
 	c.says(yes(Intent{Verb: Rollback, DryRun: true}), wayBackTo(c.snapshots[0], 2))
+}
+
+func TestAnAutomaticUpdateOfDataIsATransactionAfterADay(t *testing.T) {
+	for age, want := range map[time.Duration]string{23 * time.Hour: "1", 24 * time.Hour: "moved"} {
+		t.Run(age.String(), func(t *testing.T) {
+			c := newUndeclaredShop(t)
+			c.put(catalog.TagChecks+"shop", encode(map[string]catalog.TagCheck{"db": {Age: age}, "web": {At: time.Now().Add(time.Hour)}}))
+			warnings := c.followTags()
+			require.Eventually(t, func() bool {
+				text, _ := keys.Get(t.Context(), c.store, catalog.TagChecks+"shop") // it is asked again
+				return strings.Contains(string(text), `"digest":"1"`)
+			}, 5*time.Minute, 100*time.Millisecond)
+			c.settle()
+			require.Equal(t, want, c.view().DB)
+			require.Empty(t, warnings())
+			terms, err := keys.Get(t.Context(), c.store, keys.Terms("shop"))
+			require.NoError(t, err)
+			require.Equal(t, want == "moved", strings.Contains(string(terms), `"transaction":{"node":"n1"`), string(terms))
+			require.Equal(t, want == "moved", len(c.snapshots) > 0)
+		})
+	}
 }
 
 func TestAnAutomaticUpdateWaitsForABackupThatWorks(t *testing.T) {

@@ -33,6 +33,10 @@ type TagCheck struct {
 	Report string    `json:"report,omitempty"` // why it has kept that
 	// Tried are the digests that it was given. An image that has failed, or was rolled back, does not come again.
 	Tried []string `json:"tried,omitempty"`
+
+	// Candidate is the project.Lookup.Content that the tag of a service with data has had for at least Age. Release 0.8.0 drops both.
+	Candidate string        `json:"candidate,omitempty"`
+	Age       time.Duration `json:"age,omitempty"`
 }
 
 // ReadTagChecks returns what auto-update has last found, by service.
@@ -83,13 +87,32 @@ func (c *Catalog) MovedTags(ctx context.Context, name string) (all []finding.Fin
 			f.Cause = "cannot tell whether its tag has moved: " + project.Redact(found.Failure, project.HiddenOf(name, s))
 		case found.Image.Pinned != s.Images[0].Pinned:
 			next := s.WithImage(found.Image)
-			f.Cause, f.Remedy = "its tag has moved to "+plan.DescribeImage(next), adviseOnTag(p, next, checks[s.Name], c.failedWith(ctx, name, next))
+			f.Cause, f.Remedy = "its tag has moved to "+plan.DescribeImage(next), adviseOnTag(p, next, checks[s.Name].HasTried(s, found), c.failedWith(ctx, name, next))
+			if c.willUpdateData(ctx, p, s, found, checks[s.Name]) {
+				f.Remedy = finding.Suggest("auto-update takes that once the tag has had it for a day, and %s at once", finding.Appctl("deploy", "", "--pull"))
+			}
 		}
 		if f.Cause != "" {
 			all = append(all, f)
 		}
 	}
 	return all, err
+}
+
+// HasTried reports whether the service was given an image, also under another index.
+func (t TagCheck) HasTried(s project.Service, found project.Lookup) bool {
+	return slices.Contains(t.Tried, s.WithImage(found.Image).ImageDigest()) || slices.Contains(t.Tried, found.Content)
+}
+
+// willUpdateData reports whether nothing is known to keep auto-update from starting a new image on data.
+func (c *Catalog) willUpdateData(ctx context.Context, p Project, s project.Service, found project.Lookup, check TagCheck) bool {
+	name := p.Draft.Group
+	if s.AutoUpdate() == "" || !plan.HasTagOnData(name, p.Services, s.Tag()) || check.Report != "" || check.HasTried(s, found) {
+		return false
+	}
+	state, err := c.StateAt(ctx, name, c.InEffect(name))
+	service, _ := state.Find(s.Name)
+	return err == nil && state.WhyOnlyReported(service) == "" && c.failedWith(ctx, name, s.WithImage(found.Image)) == 0
 }
 
 // failedLookups returns the lookups that have failed for auto-update. A node may not reach a registry that the workstation does.
@@ -128,20 +151,20 @@ func (c *Catalog) failedWith(ctx context.Context, group string, s project.Servic
 }
 
 // adviseOnTag takes a service with its new image. Only the Compose file has its pull_policy, so the advice must hold for each.
-func adviseOnTag(p Project, s project.Service, check TagCheck, failedRevision int) finding.Remedy {
+func adviseOnTag(p Project, s project.Service, wasTried bool, failedRevision int) finding.Remedy {
 	deploy, pull := finding.Appctl("deploy", ""), finding.Appctl("deploy", "", "--pull")
 	hasTagOnData := func(other project.Service) bool { return len(other.Data) > 0 && !other.Once && other.Tag() != "" }
 	isOnData := slices.ContainsFunc(p.Services, func(other project.Service) bool { return hasTagOnData(other) && other.Tag() == s.Tag() })
 	hasMovedIn := slices.ContainsFunc(p.Services, func(now project.Service) bool { return now.Tag() == s.Tag() && now.Images[0].HasMovedIn() })
 	switch {
-	case slices.Contains(check.Tried, s.ImageDigest()):
+	case wasTried:
 		return finding.Suggest("that image has failed or was rolled back, and auto-update does not try it again")
 	case failedRevision > 0:
 		return finding.Suggest(fmt.Sprintf("revision %d has failed with that image", failedRevision))
 	case p.Draft.Group == project.ProxyGroup:
 		return finding.Suggest("%s takes that", finding.Appctl("https", "", "--image", s.Tag()))
 	case isOnData:
-		return finding.Suggest("%s starts that on the data, which cannot be undone", pull)
+		return finding.Suggest("%s starts that on the data", pull)
 	case hasMovedIn && slices.ContainsFunc(p.Services, hasTagOnData):
 		return finding.Suggest("%s takes that, and also updates the services with data", pull)
 	case slices.ContainsFunc(p.Services, hasTagOnData):

@@ -45,11 +45,24 @@ func (r *Reader) Observe(ctx context.Context, c *Change) (err error) {
 	if note := c.Wanted.DescribeConfinement(); note != "" && c.IsRevision {
 		c.notef("%s: %s", c.Wanted.Name, note)
 	}
+	r.warnOfAutoUpdates(c)
 	r.noteDomains(ctx, c)
 	r.noteOldProxies(ctx, c)
 	r.findDomainsElsewhere(ctx, c)
 	r.findUnrestored(ctx, c)
 	return r.Catalog.Err()
+}
+
+// warnOfAutoUpdates tells whoever has just read the Compose file that a setting will not have its whole effect.
+func (r *Reader) warnOfAutoUpdates(c *Change) {
+	for _, s := range c.Wanted.Services {
+		if s.AutoUpdate() == "" || c.Intent.Verb != plan.Deploy && c.Intent.Verb != plan.Apply {
+			continue
+		}
+		if why := c.Wanted.WhyOnlyReported(s); why != "" {
+			r.warnf("service %s: auto-update only reports a new image, because %s", s.Name, why)
+		}
+	}
 }
 
 // ReadStates sets the facts that come from the Catalog. Package run calls it again before it stores a revision.

@@ -5,6 +5,7 @@
 package autoupdate
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -17,8 +18,8 @@ import (
 	"github.com/sirupsen/logrus"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/corebox-os/corebox/pkg/app/client/appstatus"
 	"github.com/corebox-os/corebox/pkg/app/client/catalog"
-	"github.com/corebox-os/corebox/pkg/app/client/nodeapi"
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/app/store/keys"
@@ -30,7 +31,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
-// This file lets services follow their tags. It backs their data up and stores revisions, which roll out and fail as any other.
+// This file lets services follow their tags. Its revisions roll out and fail as any other.
 
 const (
 	autoUpdateInterval = 20 * time.Second
@@ -39,36 +40,42 @@ const (
 	notTriedAgain = "its tag has moved to an image that has failed or was rolled back, and is not tried again; this warning ends when the tag moves on, or with a deploy without auto-update"
 	// autoUpdateNote is followed by the names of the services.
 	autoUpdateNote = "new image for "
-	maxTried       = 32
-	// backupPatience bounds the backup before an update, for which the checks of all other groups wait.
-	backupPatience = time.Hour
+	maxTried       = 64
+	notUpdated     = "its tag has moved, and it is not updated, because "
 )
 
-// errUnsaved is a report that everybody can read.
-var errUnsaved = errors.New("its tag has moved, and it is not updated, because the backup before that has failed or taken over an hour; 'appctl backup' shows why")
+// A Replica is what Run needs of the node that it runs on.
+type Replica struct {
+	Name string
+	// Status has the store and the way to the nodes, with the role operator.
+	Status *appstatus.Reader
+	Cache  string // see project.LoadRequest
+	Log    *logrus.Entry
+}
 
 type autoUpdater struct {
+	replica  Replica
 	store    clientv3.KV
-	node     string
-	save     saver
 	projects map[string][]project.Service // by the digests of their documents; nil if no service has opted in
 	// unconfined has the last result of catalog.WhyUnconfined, by group.
 	unconfined map[string]verdict
+	// looks are forgotten while another replica may coordinate, which counts that time itself.
+	looks map[watchedTag]look
 }
-
-// A saver takes the backups before a draft is stored, and returns the draft's cause with their snapshot.
-type saver func(context.Context, *catalog.Catalog, catalog.Draft) (project.Cause, error)
 
 // tags is one round's look at the tags of a group.
 type tags struct {
 	*catalog.Catalog
-	store clientv3.KV
-	save  saver
+	store  clientv3.KV
+	status *appstatus.Reader
+	cache  string
+	log    *logrus.Entry
+	looks  map[watchedTag]look
 }
 
 // Run runs on each replica until ctx ends, and acts on the replica that coordinates.
-func Run(ctx context.Context, store clientv3.KV, nodes nodeapi.Transport, node string, log *logrus.Entry) {
-	u := autoUpdater{store: store, node: node, save: saverOn(nodes, log)}
+func Run(ctx context.Context, replica Replica) {
+	u := autoUpdater{replica: replica, store: replica.Status.Store}
 	for clock.Sleep(ctx, autoUpdateInterval) {
 		_ = u.round(ctx, time.Now()) // the node reports a store that is away
 	}
@@ -77,8 +84,12 @@ func Run(ctx context.Context, store clientv3.KV, nodes nodeapi.Transport, node s
 // round writes nothing, and starts no program, unless a check is due or a warning changes.
 func (u *autoUpdater) round(ctx context.Context, now time.Time) error {
 	leader, err := keys.Get(ctx, u.store, keys.Coordinator)
-	if err != nil || string(leader) != u.node {
+	if err != nil || string(leader) != u.replica.Name {
+		u.looks = nil
 		return err
+	}
+	if u.looks == nil {
+		u.looks = map[watchedTag]look{}
 	}
 	if isRehearsal, err := records.IsRehearsal(ctx, u.store); err != nil || isRehearsal {
 		return err
@@ -89,7 +100,7 @@ func (u *autoUpdater) round(ctx context.Context, now time.Time) error {
 	}
 	projects := map[string][]project.Service{}
 	for name, state := range m.Rollouts {
-		c := tags{Catalog: catalog.New(m, u.store), store: u.store, save: u.save}
+		c := tags{Catalog: catalog.New(m, u.store), store: u.store, status: u.replica.Status, cache: u.replica.Cache, log: u.replica.Log, looks: u.looks}
 		services, err := u.servicesOf(ctx, c, name, state.Stable)
 		if err != nil { // its nodes report a damaged project
 			continue
@@ -102,6 +113,7 @@ func (u *autoUpdater) round(ctx context.Context, now time.Time) error {
 	}
 	u.projects = projects
 	maps.DeleteFunc(u.unconfined, func(name string, _ verdict) bool { return m.Rollouts[name].Stable.Digest == "" })
+	maps.DeleteFunc(u.looks, func(key watchedTag, _ look) bool { return m.Rollouts[key.group].Stable.Digest == "" })
 	if err := u.sweep(ctx, m, catalog.TagChecks); err != nil {
 		return err
 	}
@@ -199,34 +211,57 @@ func (c tags) checkTags(ctx context.Context, name string, services []project.Ser
 			checks[s.Name] = catalog.TagCheck{At: c.Rollouts[name].Stable.Time}
 		}
 	}
-	due := dueServices(services, checks, now)
-	if len(due) == 0 || !c.mayUpdateUnattended(name) {
-		return checks, nil
+	hasChanged := c.watchTags(ctx, name, services, checks, now)
+	if due := dueServices(services, checks, now); len(due) > 0 && c.mayUpdateUnattended(name) {
+		hasChanged = true
+		err = c.checkTag(ctx, name, services, due, checks, now)
 	}
-	lookups, err := c.LookUp(ctx, name, due, project.LoadRequest{LookUpWithin: time.Minute})
-	if err != nil {
+	if errors.Is(err, catalog.ErrStale) { // it stays due
+		return nil, err
+	}
+	if !hasChanged {
 		return checks, err
 	}
-	found := lookups[due[0].Tag()]
-	var takers []string
+	value, _ := json.Marshal(checks) // no field can fail
+	_, unstored := keys.Commit(ctx, c.store, nil, clientv3.OpPut(catalog.TagChecks+name, string(value)))
+	return checks, cmp.Or(err, unstored)
+}
+
+// checkTag updates the due services of one tag and their checks. On data, all services with that tag change together.
+func (c tags) checkTag(ctx context.Context, group string, services, due []project.Service, checks map[string]catalog.TagCheck, now time.Time) error {
+	first := due[0]
+	lookups, err := c.LookUp(ctx, group, due, project.LoadRequest{LookUpWithin: time.Minute, Cache: c.cache})
+	if err != nil {
+		return err
+	}
+	found := lookups[first.Tag()]
+	u := update{group: group, image: found.Image, isOnData: plan.HasTagOnData(group, services, first.Tag())}
+	if u.isOnData {
+		followers := followersOf(services, first.Tag())
+		c.noteLookup(group, followers, checks, found, now)
+		u.mayBegin = slices.ContainsFunc(due, func(s project.Service) bool { return len(s.Data) > 0 && mayBegin(s, checks[s.Name], found, now) })
+		due = followers
+	}
 	for _, s := range due {
-		check, takes := nextCheck(checks[s.Name], s, found, c.obstacle(ctx, name, s.Name, found), c.pastDigests(ctx, name, s.Name))
+		check, takes := nextCheck(checks[s.Name], s, found, c.obstacle(ctx, group, s.Name), c.pastDigests(ctx, group, s.Name))
 		check.At = now
 		checks[s.Name] = check
 		if takes {
-			takers = append(takers, s.Name)
+			u.services = append(u.services, s.Name)
 		}
 	}
-	failure := c.takeImage(ctx, name, takers, found.Image)
-	if errors.Is(failure, catalog.ErrStale) { // it stays due
-		return nil, failure
+	isHeldBack := slices.ContainsFunc(due, func(s project.Service) bool { return checks[s.Name].Report != "" })
+	if u.isOnData && isHeldBack {
+		return nil
 	}
-	for _, taker := range takers {
-		checks[taker] = afterAttempt(checks[taker], due[0].WithImage(found.Image).ImageDigest(), failure)
+	failure := c.take(ctx, u)
+	if errors.Is(failure, catalog.ErrStale) {
+		return failure
 	}
-	value, _ := json.Marshal(checks) // no field can fail
-	_, err = keys.Commit(ctx, c.store, nil, clientv3.OpPut(catalog.TagChecks+name, string(value)))
-	return checks, err
+	for _, taker := range u.services {
+		checks[taker] = afterAttempt(checks[taker], failure, first.WithImage(found.Image).ImageDigest(), found.Content)
+	}
+	return nil
 }
 
 // dueServices returns some that have one tag.
@@ -238,7 +273,8 @@ func dueServices(services []project.Service, checks map[string]catalog.TagCheck,
 		}
 		last := checks[s.Name]
 		isRetry := strings.HasPrefix(last.Report, catalog.LookupFailed) && now.Sub(last.At) >= lookupRetry
-		if isRetry || !schedule.Next(last.At).After(now) {
+		isFromTheFuture := last.At.Sub(now) > time.Hour // a clock was wrong
+		if isRetry || isFromTheFuture || !schedule.Next(last.At).After(now) {
 			due = append(due, s)
 		}
 	}
@@ -268,18 +304,18 @@ func (c tags) pastDigests(ctx context.Context, group, name string) (digests []st
 	return digests
 }
 
-// nextCheck decides whether a service takes what its tag stands for now.
-func nextCheck(t catalog.TagCheck, s project.Service, found project.Lookup, obstacle string, past []string) (_ catalog.TagCheck, takes bool) {
+// nextCheck decides whether a service takes what its tag stands for now. why is its obstacle, or "".
+func nextCheck(t catalog.TagCheck, s project.Service, found project.Lookup, why string, past []string) (_ catalog.TagCheck, takes bool) {
 	t.Digest, t.Report = s.ImageDigest(), ""
 	switch digest := s.WithImage(found.Image).ImageDigest(); {
 	case found.Failure != "":
 		t.Report = describeLookupFailure(s, found.Failure)
 	case digest == t.Digest:
-	case obstacle != "":
-		t.Report = "its tag has moved, and it is not updated, because " + obstacle
+	case why != "":
+		t.Report = notUpdated + why
 	case !slices.Equal(found.Image.Volumes, s.Images[0].Volumes):
 		t.Report = "its tag has moved to an image with other volumes"
-	case slices.Contains(t.Tried, digest), slices.Contains(past, digest):
+	case t.HasTried(s, found), slices.Contains(past, digest):
 		t.Report = notTriedAgain
 	default:
 		return t, true
@@ -293,64 +329,28 @@ func describeLookupFailure(s project.Service, failure string) string {
 	return fmt.Sprintf("%s: %s: %.300s", catalog.LookupFailed, s.Tag(), cause)
 }
 
-// afterAttempt notes the attempt to store a revision. Its error could quote the project, which not everybody may read.
-func afterAttempt(t catalog.TagCheck, digest string, failure error) catalog.TagCheck {
+// afterAttempt notes the attempt to store a revision with an image, which has some digests. Most errors could quote the
+// project, which not everybody may read.
+func afterAttempt(t catalog.TagCheck, failure error, digests ...string) catalog.TagCheck {
 	switch {
-	case errors.Is(failure, errUnsaved):
-		t.Report = errUnsaved.Error()
+	case errors.Is(failure, errTooEarly):
+	case errors.Is(failure, errUnsaved), errors.As(failure, new(obstacle)):
+		t.Report = failure.Error()
 	case failure != nil:
 		t.Report = "its tag has moved, and the cluster has refused the update; a deploy shows why"
 	default:
-		t.Tried = append(t.Tried[max(0, len(t.Tried)+1-maxTried):], digest)
+		tried := append(t.Tried, slices.DeleteFunc(digests, func(digest string) bool { return digest == "" })...)
+		t.Tried = tried[max(0, len(tried)-maxTried):]
 	}
 	return t
 }
 
-// obstacle returns why the plan for a service's new image needs a person's consent, or "".
-// No node is asked for its plan, so the definitions decide.
-func (c tags) obstacle(ctx context.Context, group, service string, found project.Lookup) string {
-	if found.Failure != "" {
-		return ""
-	}
+// obstacle returns why a new image for a service needs a person, as far as the definitions tell, or "".
+func (c tags) obstacle(ctx context.Context, group, service string) string {
 	now, err := c.StateAt(ctx, group, c.InEffect(group))
 	if err != nil {
 		return "its plan cannot be made"
 	}
-	wanted := plan.State{Name: group, Revision: now.Revision}
-	for _, s := range now.Services {
-		if s.Name == service {
-			s.Service = s.WithImage(found.Image)
-		}
-		wanted.Services = append(wanted.Services, s)
-	}
-	i := plan.Intent{Verb: plan.AutoUpdate, Application: group}
-	for _, risk := range plan.Make(plan.Facts{Now: now, Wanted: wanted, IsRevision: true}, i).Unconsented(i) {
-		return risk.Detail
-	}
-	return ""
-}
-
-func (c tags) takeImage(ctx context.Context, group string, names []string, image project.Image) error {
-	if len(names) == 0 {
-		return nil
-	}
-	withImage := func(s project.Service) (project.Service, error) { return s.WithImage(image), nil }
-	d, err := c.Edit(ctx, group, plan.AutoUpdate, autoUpdateNote+strings.Join(names, ", "), names, withImage)
-	if err != nil {
-		return err
-	}
-	saving, cancel := context.WithTimeout(ctx, backupPatience)
-	defer cancel()
-	d.Cause, err = c.save(saving, c.Catalog, d)
-	if err != nil {
-		return errUnsaved
-	}
-	if err := c.Reload(ctx, d); err != nil {
-		return err
-	}
-	if !c.mayUpdateUnattended(group) { // an operator has begun something during the backup
-		return catalog.ErrStale
-	}
-	_, _, err = catalog.Writer{Store: c.store}.Set(ctx, c.Catalog, d, project.AutoUpdateAuthor)
-	return err
+	s, _ := now.Find(service)
+	return now.WhyOnlyReported(s)
 }

@@ -22,7 +22,8 @@ func TestWhichImagesAreTakenUnattended(t *testing.T) {
 		return project.Image{Name: "app:1", Pinned: "app:1@sha256:" + digest, Volumes: volumes}
 	}
 	web := project.Service{Name: "web", Images: []project.Image{image("old")}, Definition: project.NewDefinition(map[string]json.RawMessage{"depends_on": []byte(`{"migrate": {}, "db": {}}`)})}
-	last := afterAttempt(afterAttempt(catalog.TagCheck{}, "failed", nil), "new", errors.New("not stored"))
+	last := afterAttempt(afterAttempt(catalog.TagCheck{}, nil, "failed", "its content"), errors.New("not stored"), "new")
+	last = afterAttempt(last, errTooEarly, "new")
 	takes := func(found project.Lookup, beside project.Service) bool {
 		check, takes := nextCheck(last, web, found, web.WhyNewImageIsIrreversible("shop", []project.Service{web, beside}), []string{"earlier"})
 		require.Equal(t, takes || found.Image.Pinned == web.Images[0].Pinned, check.Report == "")
@@ -30,7 +31,8 @@ func TestWhichImagesAreTakenUnattended(t *testing.T) {
 	}
 	db, fresh := project.Service{Name: "db", Data: []string{"rows"}}, project.Lookup{Image: image("new")}
 	require.True(t, takes(fresh, db))
-	for _, found := range []project.Lookup{{Image: image("old")}, {Image: image("failed")}, {Image: image("earlier")}, {Image: image("new", "/data")}, {Failure: "down"}} {
+	for _, found := range []project.Lookup{{Image: image("old")}, {Image: image("failed")}, {Image: image("another index"), Content: "its content"},
+		{Image: image("earlier")}, {Image: image("new", "/data")}, {Failure: "down"}} {
 		require.False(t, takes(found, db), found)
 	}
 	for _, beside := range []project.Service{{Name: "migrate", Once: true}, {Name: "other", Once: true, Images: web.Images}, {Name: "worker", Data: db.Data, Images: web.Images}} {
@@ -58,7 +60,7 @@ func TestAFailedUpdateHasOneWarningThatOutlastsTheCoordinator(t *testing.T) {
 	warnings := func(coordinator string, state rollout.Rollout) map[string]string {
 		put(keys.Coordinator, coordinator)
 		put(keys.Rollouts+"shop", records.Encode(state))
-		u := autoUpdater{store: store, node: "a", projects: map[string][]project.Service{"one": {web}}}
+		u := autoUpdater{store: store, replica: Replica{Name: "a"}, projects: map[string][]project.Service{"one": {web}}}
 		require.NoError(t, u.round(t.Context(), now))
 		m, err := records.Load(t.Context(), store, false)
 		require.NoError(t, err)

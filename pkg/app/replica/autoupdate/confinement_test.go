@@ -23,7 +23,7 @@ func TestAnOpenCopyIsWarnedOfUntilItIsConfined(t *testing.T) {
 		require.NoError(t, err)
 	}
 	put(keys.Coordinator, "a")
-	u := autoUpdater{store: store, node: "a"}
+	u := autoUpdater{store: store, replica: Replica{Name: "a"}}
 	findingsAt := func(number int, label string) []finding.Finding {
 		web := project.Placement{Name: "web"}
 		text := project.Manifest{Compose: project.Format, Services: []project.Entry{{Placement: web, Part: label}}}.Encode()

@@ -19,7 +19,7 @@ import (
 
 const autoUpdateKey = "auto-update"
 
-// takeAutoUpdates comes AFTER the images are pinned, because they may give a service data.
+// takeAutoUpdates comes AFTER the images are pinned, because a built image has no tag to follow.
 func (r *reader) takeAutoUpdates(services []project.Service) error {
 	for i, s := range services {
 		settings, _ := r.project.Services[s.Name].Extensions[extension].(map[string]any) // takeSettings refuses another type
@@ -33,9 +33,6 @@ func (r *reader) takeAutoUpdates(services []project.Service) error {
 		}
 		if s.Tag() == "" && r.request.Group != project.ProxyGroup { // whose owner turns its updates off in this way
 			return fmt.Errorf("service %s: %s.%s needs an image from a registry, with a tag and no digest", s.Name, extension, autoUpdateKey)
-		}
-		if reason := s.WhyNewImageIsIrreversible(r.request.Group, services); reason != "" {
-			r.warnf("service %s: %s only reports a new image, because %s", s.Name, autoUpdateKey, reason)
 		}
 		services[i] = s.WithAutoUpdate(schedule)
 	}

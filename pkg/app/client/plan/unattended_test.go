@@ -1,0 +1,37 @@
+package plan
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/model/project"
+)
+
+func TestWhichServicesAutoUpdateOnlyReports(t *testing.T) {
+	following := func(s Service) Service {
+		s.Service = s.WithAutoUpdate("daily")
+		return s
+	}
+	db, web, worker := following(database("1")), following(service("web", "1")), service("worker", "1")
+	worker.Images = db.Images
+	why := func(services ...Service) string { return state("now", services...).WhyOnlyReported(services[0]) }
+	require.Empty(t, why(db, web))
+	require.Empty(t, why(following(worker), db))
+	require.Empty(t, why(web, service("db", "1").keeping(rows)), "a service without data needs no backups")
+	require.Equal(t, "it has data, and the application has no backups", why(following(service("db", "1").keeping(rows))))
+	require.Contains(t, why(db, web.on("n2")), "several nodes")
+	require.Contains(t, why(db, service("web", "1", project.TasksKey, `{"noBackupFirst": true}`)), "backup-before-deploy")
+	require.Equal(t, "service worker has the same image, and no auto-update", why(db, worker))
+	require.Equal(t, "it is a migration", why(following(migration("1")), db))
+}
+
+func TestOnlyATransactionRunsUnattended(t *testing.T) {
+	transaction := project.Transaction{Node: "n1"}
+	require.Empty(t, Plan{Transaction: transaction, Risks: []Risk{{Kind: Downtime}}}.WhyNotUnattended())
+	require.NotEmpty(t, Plan{}.WhyNotUnattended())
+	require.NotEmpty(t, Plan{Transaction: transaction, Refusal: errors.New("no space")}.WhyNotUnattended())
+	require.NotEmpty(t, Plan{Transaction: transaction, Risks: []Risk{{Kind: ReplicationEnds}}}.WhyNotUnattended())
+	require.Contains(t, Plan{Risks: []Risk{{Kind: NoWayBack, Detail: "blog uses service db too"}}}.WhyNotUnattended(), "blog uses service db too")
+}

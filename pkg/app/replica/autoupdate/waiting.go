@@ -1,0 +1,108 @@
+//go:build !client
+
+package autoupdate
+
+import (
+	"context"
+	"maps"
+	"time"
+
+	"github.com/corebox-os/corebox/pkg/app/client/catalog"
+	"github.com/corebox-os/corebox/pkg/app/client/plan"
+	"github.com/corebox-os/corebox/pkg/base/cron"
+	"github.com/corebox-os/corebox/pkg/model/project"
+)
+
+// This file decides when a new image may start on data: at the owner's time, and after its publisher has had a day to
+// withdraw it. That day is the sum of intervals on the coordinator's monotonic clock, so no wrong date can shorten it.
+
+const (
+	leastAge      = 24 * time.Hour
+	watchInterval = time.Hour
+	// windowLength is how long after a time of its schedule an update may begin.
+	windowLength = time.Hour
+)
+
+// A look is this coordinator's last request for a tag.
+type look struct {
+	asked    time.Time
+	answered time.Time
+	content  string // that the registry has then given; empty if the tag had not moved
+}
+
+// A watchedTag is a key of the looks.
+type watchedTag struct{ group, tag string }
+
+// next returns the look after a lookup, and for how much longer the tag is now known to have had its content.
+func (l look) next(found project.Lookup, now time.Time) (_ look, gained time.Duration) {
+	l.asked = now
+	if found.Failure != "" {
+		return l, 0
+	}
+	if l.content != "" && l.content == found.Content {
+		gained = max(0, now.Sub(l.answered))
+	}
+	return look{asked: now, answered: now, content: found.Content}, gained
+}
+
+// aged begins the day anew if the tag has another image. A failed lookup says nothing.
+func aged(t catalog.TagCheck, found project.Lookup, gained time.Duration) catalog.TagCheck {
+	switch {
+	case found.Failure != "":
+	case t.Candidate != found.Content:
+		t.Candidate, t.Age = found.Content, 0
+	default:
+		t.Age = min(t.Age+gained, leastAge)
+	}
+	return t
+}
+
+// mayBegin reports whether a service with data may get what its tag stands for now. An update that has missed its window
+// waits for the next one.
+func mayBegin(s project.Service, t catalog.TagCheck, found project.Lookup, now time.Time) bool {
+	schedule, err := cron.Parse(s.AutoUpdate())
+	if err != nil {
+		return false
+	}
+	opens := schedule.Next(now.Add(-windowLength))
+	isInWindow := !opens.IsZero() && !opens.After(now)
+	return isInWindow && t.Candidate == found.Content && t.Age >= leastAge
+}
+
+// watchTags looks at the tags of services with data between their checks, to know since when they have had their images.
+// It reports whether that has changed some check.
+func (c tags) watchTags(ctx context.Context, group string, services []project.Service, checks map[string]catalog.TagCheck, now time.Time) bool {
+	before := maps.Clone(checks)
+	for _, s := range services {
+		isDue := now.Sub(c.looks[watchedTag{group, s.Tag()}].asked) >= watchInterval
+		if !isDue || !followsTag(s) || !plan.HasTagOnData(group, services, s.Tag()) {
+			continue
+		}
+		lookups, err := c.LookUp(ctx, group, []project.Service{s}, project.LoadRequest{LookUpWithin: time.Minute, OnlyDigests: true, Cache: c.cache})
+		found := lookups[s.Tag()]
+		if err != nil { // the next check reports it
+			found.Failure = err.Error()
+		}
+		c.noteLookup(group, followersOf(services, s.Tag()), checks, found, now)
+	}
+	return !maps.EqualFunc(before, checks, func(a, b catalog.TagCheck) bool { return a.Candidate == b.Candidate && a.Age == b.Age })
+}
+
+// noteLookup takes all followers of one tag.
+func (c tags) noteLookup(group string, followers []project.Service, checks map[string]catalog.TagCheck, found project.Lookup, now time.Time) {
+	key := watchedTag{group, followers[0].Tag()}
+	next, gained := c.looks[key].next(found, now)
+	c.looks[key] = next
+	for _, s := range followers {
+		checks[s.Name] = aged(checks[s.Name], found, gained)
+	}
+}
+
+func followersOf(services []project.Service, tag string) (followers []project.Service) {
+	for _, s := range services {
+		if followsTag(s) && s.Tag() == tag {
+			followers = append(followers, s)
+		}
+	}
+	return followers
+}

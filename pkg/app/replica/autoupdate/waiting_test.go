@@ -1,0 +1,65 @@
+package autoupdate
+
+import (
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/app/client/catalog"
+	"github.com/corebox-os/corebox/pkg/model/project"
+)
+
+func nightly() project.Service {
+	return project.Service{Name: "db", Images: []project.Image{{Name: "db:1"}}}.WithAutoUpdate("0 3 * * *")
+}
+
+func TestAnUpdateOnDataBeginsOnlyInItsWindowAndAfterADay(t *testing.T) {
+	three, found := time.Date(2027, 1, 4, 3, 0, 0, 0, time.UTC), project.Lookup{Content: "new"}
+	ripe := catalog.TagCheck{Candidate: "new", Age: 24 * time.Hour}
+	for after, want := range map[time.Duration]bool{-time.Minute: false, 0: true, 59 * time.Minute: true, 61 * time.Minute: false, 24 * time.Hour: true} {
+		require.Equal(t, want, mayBegin(nightly(), ripe, found, three.Add(after)), after)
+	}
+	require.False(t, mayBegin(nightly(), catalog.TagCheck{Candidate: "new", Age: 23 * time.Hour}, found, three))
+	require.False(t, mayBegin(nightly(), ripe, project.Lookup{Content: "newer"}, three))
+}
+
+// The tag moves, the registry fails, and the coordinator restarts.
+func TestTheAgeOfAnImageIsNeverTooHigh(t *testing.T) {
+	ripened := 0
+	for seed := range uint64(50) {
+		random := rand.New(rand.NewPCG(seed, 0))
+		var last look
+		var check catalog.TagCheck
+		content, since, now := "", time.Time{}, time.Date(2027, 1, 4, 0, 0, 0, 0, time.UTC)
+		for range 200 {
+			now = now.Add(watchInterval)
+			found := project.Lookup{Content: content}
+			switch random.IntN(40) {
+			case 0:
+				content, since = now.String(), now
+				found.Content = content
+			case 1:
+				last = look{}
+			case 2, 3:
+				found = project.Lookup{Failure: "down"}
+			}
+			var gained time.Duration
+			last, gained = last.next(found, now)
+			check = aged(check, found, gained)
+			require.LessOrEqual(t, check.Age, now.Sub(since), seed)
+			if content != "" && now.Sub(since) > 2*leastAge {
+				require.Equal(t, leastAge, check.Age, seed)
+				ripened++
+			}
+		}
+	}
+	require.Positive(t, ripened)
+}
+
+func TestACheckFromTheFutureHoldsNothingUp(t *testing.T) {
+	now, services := time.Date(2027, 1, 4, 12, 0, 0, 0, time.UTC), []project.Service{nightly()}
+	require.Empty(t, dueServices(services, map[string]catalog.TagCheck{"db": {At: now}}, now))
+	require.Len(t, dueServices(services, map[string]catalog.TagCheck{"db": {At: now.AddDate(10, 0, 0)}}, now), 1)
+}
