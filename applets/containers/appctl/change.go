@@ -25,7 +25,7 @@ func (a *verbs) changeCommands() []*ucli.Command {
 			&ucli.BoolFlag{Name: "pull", Usage: "resolve all tags again, also for services that have data or have moved in"},
 			&ucli.StringFlag{Name: "node", Usage: "run a project without placement on the node `NAME` (default: as before, or one with few groups)"},
 			ctl.BuildOnFlag()),
-		Action: a.deploy,
+		Action: func(ctx *ucli.Context) error { return ctl.WithLastBuilder(ctx, ctx.Args().First(), a.deploy) },
 	}, {
 		Name: "rollback", ArgsUsage: "[REVISION]", Usage: "Roll out an earlier revision again", Description: "appctl rollback\nappctl rollback 3",
 		Flags:  append(appverb.ChangeFlags(slices.Concat(overrides, pace)...), &ucli.IntFlag{Name: "to", Usage: "the `REVISION`", DefaultText: "what ran before the last deploy"}),

@@ -16,7 +16,36 @@ import (
 
 // BuildOnFlag is read by onCluster.
 func BuildOnFlag() ucli.Flag {
-	return &ucli.StringFlag{Name: "build-on", Usage: "build images with the engine of `NODE` instead of this host's"}
+	return &ucli.StringFlag{Name: "build-on", Usage: "build images with the engine of `NODE` instead of this host's; appctl deploy remembers it, and '' is this host"}
+}
+
+// WithLastBuilder runs the deploy of an application, inside OnCluster. It remembers --build-on, and supplies it next time.
+func WithLastBuilder(ctx *ucli.Context, application string, action ucli.ActionFunc) error {
+	cluster := SelectedCluster(ctx)
+	last := cluster.Builder(application)
+	if ctx.IsSet("build-on") && !ctx.Bool("dry-run") {
+		if err := cluster.SetBuilder(application, ctx.String("build-on")); err != nil {
+			return fmt.Errorf("cannot remember --build-on: %w", err)
+		}
+	}
+	if ctx.IsSet("build-on") || last == "" {
+		return action(ctx)
+	}
+	if _, err := FindAccess(ctx); err != nil {
+		return err
+	}
+	if err := ctx.Set("build-on", last); err != nil {
+		return err
+	}
+	hasEngine := false
+	err := withEngineOf(ctx, last, func(ctx *ucli.Context) error {
+		hasEngine = true
+		return action(ctx)
+	})
+	if err != nil && !hasEngine {
+		return fmt.Errorf("cannot build on %s, as the last deploy did: %w; choose another node with --build-on NODE, or this host with --build-on ''", last, err)
+	}
+	return err
 }
 
 // withEngineOf points this process and its children, which read Compose files, at a node's engine.

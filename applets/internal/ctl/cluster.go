@@ -85,7 +85,7 @@ func OnContext(c *cli.Call, ctx *ucli.Context, selected contexts.Context, announ
 		return conn.Access, nil
 	}
 	ctx.Context = context.WithValue(ctx.Context, clusterTargetKey{}, clusterTarget{selected, sync.OnceValues(connect)})
-	if ctx.IsSet("build-on") {
+	if ctx.String("build-on") != "" {
 		return withEngineOf(ctx, ctx.String("build-on"), action)
 	}
 	return action(ctx)

@@ -42,7 +42,10 @@ func New(out io.Writer) *Line {
 }
 
 // Show draws the line. total is an estimate, or 0 if there is none.
-func (l *Line) Show(what string, done, total int64) {
+func (l *Line) Show(what string, done, total int64) { l.draw(what, describe(what, done, total)) }
+
+// draw leaves out a text that comes too soon after another about the same thing.
+func (l *Line) draw(what, text string) {
 	if l == nil {
 		return
 	}
@@ -53,7 +56,7 @@ func (l *Line) Show(what string, done, total int64) {
 		return
 	}
 	l.what, l.drawn = what, now
-	_, _ = io.WriteString(l.out, erase+describe(what, done, total)) // a lost terminal is no reason to stop
+	_, _ = io.WriteString(l.out, erase+text) // a lost terminal is no reason to stop
 }
 
 func describe(what string, done, total int64) string {

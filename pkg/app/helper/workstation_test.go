@@ -37,6 +37,11 @@ x-corebox: {settle: 0s}
 	laptop.refuses("nodectl group set shop -f shop --selector role", "--build-on")
 	laptop.says("nodectl group set shop -f shop --selector role --build-on n2 2>&1", "cluster: prod")
 	laptop.says("nodectl ps", "n2 shop-db-1")
+	laptop.refuses("cd shop; appctl deploy", "--build-on")
+	require.NotContains(t, laptop.says("cd shop; appctl deploy --yes --build-on n2 2>&1", "building the images"), "DONE")
+	laptop.says("cd shop; appctl deploy --yes 2>&1", "building the images")
+	laptop.refuses("cd shop; appctl deploy --build-on ''", "without an engine")
+	laptop.refuses("cd shop; appctl deploy", "without an engine")
 	for _, verb := range []string{"appctl restore -p lost -f", "appctl snapshots -p lost -f", "nodectl group restore lost -f", "nodectl group snapshots lost -f"} {
 		laptop.refuses(verb+" shop/compose.yaml --build-on n2", "has backups") // the project has been built and read
 	}

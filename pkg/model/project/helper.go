@@ -50,6 +50,8 @@ type LoadRequest struct {
 	LookUpWithin time.Duration
 	// OnlyDigests says that the Lookups need not have the volumes of their images, which cost a pull to read.
 	OnlyDigests bool
+	// Secrets are the names of the cluster's secrets, so that a missing one is found before a build. Nil says nothing.
+	Secrets []string
 	// Architectures decide whether another index of a tag in Pinned is another image.
 	Architectures Architectures
 	Cache         string // a directory for what registries have given, or ""

@@ -146,7 +146,7 @@ func (a Application) LiveNodes() (nodes []registry.Node) {
 	return nodes
 }
 
-// Tables returns the table of the services, and the table of the data if there is some. The first row of each has its headings.
+// Tables returns the table of the services, and the tables of the jobs and of the data if there are any. The first row of each has its headings.
 func (a Application) Tables() [][][]string {
 	services := [][]string{{"SERVICE", "NODE", "STATE", "RUNNING", "RESTARTS", "CPU", "MEMORY", "URL"}}
 	for _, s := range a.Services {
@@ -158,10 +158,8 @@ func (a Application) Tables() [][][]string {
 	for _, d := range a.Data {
 		data = append(data, []string{d.Name, d.Node, strings.Join(d.Services, ","), d.Size(), a.backupOf(d)})
 	}
-	if len(a.Data) == 0 {
-		return [][][]string{services}
-	}
-	return [][][]string{services, data}
+	isEmpty := func(rows [][]string) bool { return len(rows) == 1 }
+	return append([][][]string{services}, slices.DeleteFunc([][][]string{a.tableOfJobs(), data}, isEmpty)...)
 }
 
 func figures(i Instance) []string {
@@ -219,9 +217,8 @@ func (a Application) whyUnsaved(d Data) string {
 }
 
 func (s Service) describeBackup() string {
-	const layout = "2006-01-02 15:04 UTC"
 	r := s.saved
-	text, proved := r.Succeeded.UTC().Format(layout), r.Proved.UTC().Format(layout)
+	text, proved := r.Succeeded.UTC().Format(timeLayout), r.Proved.UTC().Format(timeLayout)
 	switch {
 	case r.Succeeded.IsZero() && s.isRestored:
 		text = "none since its restore; see 'appctl snapshots'"

@@ -123,6 +123,7 @@ func (f facts) describeService(judged judge.Service) Service {
 			s.saved = r
 		}
 	}
+	s.Schedule.Next = f.nextRun(s)
 	return s
 }
 

@@ -6,6 +6,9 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/corebox-os/corebox/pkg/app/rollout"
 	"github.com/corebox-os/corebox/pkg/app/store/keys"
@@ -155,21 +158,30 @@ func (c *Catalog) secretIndex(ctx context.Context, name string) ([]byte, error) 
 	return keys.Get(ctx, c.store, layout.SecretIndex+name)
 }
 
+// secretNames returns nil if the store does not say. checkSecrets reports that.
+func (c *Catalog) secretNames(ctx context.Context) []string {
+	reply, err := keys.Commit(ctx, c.store, nil, clientv3.OpGet(layout.SecretIndex, clientv3.WithPrefix(), clientv3.WithKeysOnly()))
+	if err != nil {
+		return nil
+	}
+	names := []string{}
+	for _, kv := range reply.Responses[0].GetResponseRange().Kvs {
+		names = append(names, strings.TrimPrefix(string(kv.Key), layout.SecretIndex))
+	}
+	return names
+}
+
 // checkSecrets refuses a service whose secrets would never reach one of its nodes.
 func (c *Catalog) checkSecrets(ctx context.Context, pl placement.Request) error {
 	for i, s := range pl.Services {
-		names := slices.Sorted(maps.Values(s.Secrets))
-		if s.RegistryAuth != "" {
-			names = append(names, s.RegistryAuth)
-		}
-		for _, name := range names {
+		for _, name := range s.ClusterSecrets() {
 			value, err := c.secretIndex(ctx, name)
 			if err != nil {
 				return err
 			}
 			var index secret.Index
 			if json.Unmarshal(value, &index) != nil {
-				return fmt.Errorf("service %s needs the secret %s, which the cluster does not have; create it with 'nodectl secret set %[2]s'", s.Name, name)
+				return s.LacksSecret(name)
 			}
 			for _, n := range pl.NodesOf(i) {
 				if !secret.Earns(n, index.Selector) {

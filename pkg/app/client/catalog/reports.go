@@ -39,6 +39,10 @@ type ServiceReport struct {
 	// WhyDaily says why Schedule is daily, although the cluster's backups are hourly.
 	WhyDaily string `json:"whyDaily,omitempty"`
 
+	// IsRunning and Next are only for a job. Next is zero if it has no further run, and only the status sets it.
+	IsRunning bool      `json:"running,omitempty"`
+	Next      time.Time `json:"next,omitzero"`
+
 	last *lastBackup // nil for a job
 }
 
@@ -116,6 +120,7 @@ func (c *Catalog) Reports(ctx context.Context, group string) (all []ServiceRepor
 				return nil, err
 			}
 			job := ServiceReport{Service: s.Name, Kind: tasks.Kind(), Schedule: tasks.When(), Succeeded: record.Succeeded, Failure: record.Failure, Warning: record.Warning}
+			job.IsRunning = record.Running
 			if one.Kind == "" {
 				job.Unsaved, job.Excluded, one = one.Unsaved, one.Excluded, ServiceReport{}
 			}

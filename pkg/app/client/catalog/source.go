@@ -140,6 +140,9 @@ func (c *Catalog) readCompose(ctx context.Context, request project.LoadRequest, 
 	if err := p.prepare(ctx); err != nil {
 		return Draft{}, project.Options{}, err
 	}
+	if !s.KeepsGone && !s.buildsNothing { // a list of snapshots needs no secret
+		request.Secrets = c.secretNames(ctx)
+	}
 	loaded, err := project.Load(ctx, request, p.spool, s.Log)
 	if err == nil && loaded.NeedsAuth != "" {
 		request.Auth, request.AuthKnown = c.SecretValue(ctx, loaded.NeedsAuth), true

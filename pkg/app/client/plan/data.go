@@ -138,6 +138,7 @@ func replacedPlaces(f Facts, wanted Service) (names []string) {
 	if backup := wanted.Tasks().Backup; backup != nil && len(backup.Dump) > 0 {
 		written = slices.DeleteFunc(written, project.IsSystemPath)
 	}
+	written = without(written, project.Excluded(f.Wanted.definitions())) // no snapshot has that, so it stays as it is
 	for _, place := range slices.Concat(wanted.SavedData(), written) {
 		names = append(names, without([]string{f.realName(place)}, names)...)
 	}

@@ -41,3 +41,12 @@ func TestRisksNameTheVolumesThatARenamedApplicationReallyHas(t *testing.T) {
 		require.Equal(t, []string{former}, objects, kind)
 	}
 }
+
+func TestARestoreReplacesNoExcludedVolume(t *testing.T) {
+	db := service("db", "1", "volumes", `[{"type": "bind", "source": "/srv/cache", "target": "/cache"}]`, project.TasksKey, `{"backupOptions": {"exclude": ["/cache"]}}`)
+	db = db.keeping(rows, "/srv/cache").inheriting(project.Backup{Leaves: []string{"/srv/cache"}})
+	require.Equal(t, []string{"/srv/cache"}, project.Excluded([]project.Service{db.Service}))
+	f := change(list(db), list(db)).planning("n1", "db", found(rows, true)).planning("n1", "db", found("/srv/cache", true))
+	f.Arrivals = []Arrival{{Service: "db", Origin: "a snapshot"}}
+	require.Contains(t, Make(f, Intent{Verb: Restore}).Risks, Risk{Kind: DataReplaced, Service: "db", Object: rows, Detail: "a snapshot"})
+}

@@ -208,13 +208,14 @@ func (r Runner) follow(ctx context.Context, name string, revision int, isUnchang
 	case status.Target.Number != revision:
 		return "", fmt.Errorf("%s: revision %d was superseded by revision %d", name, revision, status.Target.Number)
 	}
+	advice := ""
 	if failed := status.With(rollout.Failed); status.Failure != nil {
-		r.printLastOutput(ctx, status, status.Failure.Node)
+		advice = r.printLastOutput(ctx, status, status.Failure.Node)
 	} else if len(failed) > 0 {
-		r.printLastOutput(ctx, status, failed[0])
+		advice = r.printLastOutput(ctx, status, failed[0])
 	}
 	if status.HasFailed() {
-		return "", errors.New(name + ": " + status.Summary())
+		return "", errors.New(name + ": " + status.Summary() + advice)
 	}
 	isCompose := len(status.Target.Services) > 0 // each of whose services needs a node
 	if current, _ := status.Count(); current == 0 || !wasLive || isCompose {
@@ -229,11 +230,12 @@ func (r Runner) follow(ctx context.Context, name string, revision int, isUnchang
 }
 
 // printLastOutput asks the node that has failed. The reason in the store is too public for what a container has printed.
-func (r Runner) printLastOutput(ctx context.Context, s rollout.Status, node string) {
+// It returns the advice that follows from that output.
+func (r Runner) printLastOutput(ctx context.Context, s rollout.Status, node string) (advice string) {
 	entry, _, err := registry.Get(ctx, r.Status.Store, node)
 	isDown := slices.ContainsFunc(s.Members, func(m rollout.Member) bool { return m.Node == node && m.Down })
 	if err != nil || isDown {
-		return
+		return ""
 	}
 	body, _ := json.Marshal(project.Outline{Output: true, Document: s.Target.Digest}) // no field can fail
 	for _, response := range nodeapi.Foresee(ctx, r.Status.Nodes, s.Name, []registry.Node{entry}, map[string][]byte{node: body}) {
@@ -241,8 +243,22 @@ func (r Runner) printLastOutput(ctx context.Context, s rollout.Status, node stri
 			for _, line := range slices.Compact(slices.Collect(strings.Lines(p.Output))) { // each restart may have said the same
 				r.sayf("  %s/%s | %s", node, p.Service, strings.TrimRight(line, "\r\n"))
 			}
+			advice = cmp.Or(advice, r.adviseOnOutput(ctx, s, p))
 		}
 	}
+	return advice
+}
+
+func (r Runner) adviseOnOutput(ctx context.Context, s rollout.Status, p project.Problem) string {
+	if r.Reader.NeedCatalog(ctx) != nil { // the failure is reported without advice too
+		return ""
+	}
+	for _, service := range r.groups().ServicesAt(ctx, s.Name, s.Target) {
+		if service.Name == p.Service {
+			return plan.WayToSecret(service, p.Output)
+		}
+	}
+	return ""
 }
 
 func describeMember(m rollout.Member) string {

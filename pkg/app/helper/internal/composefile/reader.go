@@ -94,6 +94,9 @@ func (r *reader) load(ctx context.Context, spool io.Writer) (project.Loaded, err
 	if err != nil {
 		return loaded, err
 	}
+	if err := r.checkSecrets(loaded.Services); err != nil {
+		return loaded, err
+	}
 	if r.settings.RegistryAuth != "" && !r.request.AuthKnown {
 		return project.Loaded{NeedsAuth: r.settings.RegistryAuth}, nil
 	}

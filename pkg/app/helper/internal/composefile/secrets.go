@@ -91,3 +91,15 @@ func (d *draft) packSecret(source, name string) error {
 	_, err = d.packFile(source, name, mode)
 	return err
 }
+
+// checkSecrets comes BEFORE the build, which may take long. The placement checks later that the nodes get each secret.
+func (r *reader) checkSecrets(services []project.Service) error {
+	for _, s := range services {
+		for _, name := range s.ClusterSecrets() {
+			if r.request.Secrets != nil && !slices.Contains(r.request.Secrets, name) {
+				return s.LacksSecret(name)
+			}
+		}
+	}
+	return nil
+}

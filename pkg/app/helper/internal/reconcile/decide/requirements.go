@@ -64,6 +64,8 @@ func (g *requirementGuard) checkBinds(s spec.Service) {
 		found, isOfNode := g.facts.Paths[m.Source]
 		switch {
 		case !isOfNode, found.Exists, m.Volume != "":
+		case !found.CanCreate && isForDisks(m.Source):
+			g.report.refusef(s.Name, "mounts %s, "+lacksDisk, m.Source)
 		case !found.CanCreate:
 			g.report.refusef(s.Name, "mounts %s, which the node lacks and cannot create; remove the mount, or use a volume or a path below /srv", m.Source)
 		case g.isFilled(func(other spec.Mount) bool { return other.Volume == "" && spec.Overlap(other.Source, m.Source) }):
@@ -79,6 +81,12 @@ func (g *requirementGuard) checkBinds(s spec.Service) {
 		}
 	}
 }
+
+// lacksDisk follows a path for which isForDisks holds. That path is the first argument of the format.
+const lacksDisk = "which the node lacks and cannot create, because that place is read-only; mount a writable disk there, " +
+	"or write /var%[1]s to use the node's own disk"
+
+func isForDisks(name string) bool { return spec.IsBelow("/mnt", name) || spec.IsBelow("/media", name) }
 
 // readsNothing reports whether a read-only mount is a path that the node lacks, and that no service writes.
 func (g *requirementGuard) readsNothing(m spec.Mount) bool {
@@ -96,7 +104,10 @@ func (g *requirementGuard) checkVolumes(s spec.Service) {
 	for _, wanted := range s.Volumes {
 		dir := wanted.BoundPath()
 		isFilled := g.isFilled(func(m spec.Mount) bool { return m.Volume == wanted.Name })
-		if dir != "" && !g.facts.Paths[dir].Exists && !g.isMadeByService(dir) && !isFilled {
+		isMissing := dir != "" && !g.facts.Paths[dir].Exists && !g.isMadeByService(dir) && !isFilled
+		if isMissing && !g.facts.Paths[dir].CanCreate && isForDisks(dir) {
+			g.report.refusef(s.Name, "has a volume in %s, "+lacksDisk, dir)
+		} else if isMissing {
 			g.report.refusef(s.Name, "has the volume %s in %s, which the node lacks; create it, or use a bind mount", wanted.Name, cmp.Or(g.facts.Paths[dir].Resolved, dir))
 		}
 		found, exists := g.facts.Volumes[wanted.Name]
