@@ -14,10 +14,10 @@ import (
 func TestAdviceOnATagHoldsForEachPullPolicy(t *testing.T) {
 	web := project.Service{Images: []project.Image{{Name: "app:1"}}}
 	db := project.Service{Images: []project.Image{{Name: "db:1"}}, Data: []string{"rows"}}
-	require.Equal(t, "'appctl deploy --pull' takes that", finding.Finding{Remedy: adviseOnTag(Project{Services: []project.Service{web}}, web, TagCheck{}, 0)}.Error())
-	require.Contains(t, finding.Finding{Remedy: adviseOnTag(Project{Services: []project.Service{web, db}}, web, TagCheck{}, 0)}.Error(), "--pull, which also updates the services with data")
+	require.Equal(t, "'appctl deploy --pull' takes that", finding.Finding{Remedy: adviseOnTag(Project{Services: []project.Service{web}}, web, false, 0)}.Error())
+	require.Contains(t, finding.Finding{Remedy: adviseOnTag(Project{Services: []project.Service{web, db}}, web, false, 0)}.Error(), "--pull, which also updates the services with data")
 	moved := project.Service{Images: []project.Image{{Name: "app:1", Pinned: "app@sha256:1"}}}
-	require.Contains(t, finding.Finding{Remedy: adviseOnTag(Project{Services: []project.Service{moved, db}}, web, TagCheck{}, 0)}.Error(), "'appctl deploy --pull' takes that")
+	require.Contains(t, finding.Finding{Remedy: adviseOnTag(Project{Services: []project.Service{moved, db}}, web, false, 0)}.Error(), "'appctl deploy --pull' takes that")
 }
 
 func TestOnlyTheFailedLookupsOfAutoUpdateAreRepeated(t *testing.T) {
