@@ -1,5 +1,5 @@
 // Package run carries out the steps of a plan, and then asks the judge whether the application works. It decides nothing.
-// It runs on the workstation for packages apps and group, and on a replica for package autoupdate.
+// It runs on the workstation for packages apps and group, and on a replica for the backups of package autoupdate.
 //
 // What a step does is recorded before it starts: a rollout as a revision in the store, a move or a restore as a claim under a
 // lease and in the journals of its nodes. So the cluster finishes or undoes a step whose command has died.
@@ -169,12 +169,6 @@ func (j job) store(ctx context.Context, conditions ...clientv3.Cmp) (r rollout.R
 		}
 	}
 	return r, isNew, err
-}
-
-// Store stores the revision of a plan whose other steps the caller has taken. It does not follow the rollout.
-func (r Runner) Store(ctx context.Context, c *facts.Change, p plan.Plan) error {
-	_, _, err := r.job(c, p).store(ctx)
-	return err
 }
 
 // isStaged reports whether the nodes swap other data in during the trial of the revision.

@@ -41,6 +41,12 @@ func (r Runner) SaveFirst(ctx context.Context, c *facts.Change, step plan.Step) 
 	return ctx.Err()
 }
 
+// Store stores the revision of an automatic update, whose caller has taken the step SaveFirst. It does not follow the rollout.
+func (r Runner) Store(ctx context.Context, c *facts.Change, p plan.Plan) error {
+	_, _, err := r.job(c, p).store(ctx)
+	return err
+}
+
 // saveWithEitherSettings also tries the new backup settings, which may be what the change is to correct.
 func (r Runner) saveWithEitherSettings(ctx context.Context, c *facts.Change, step plan.Step) (backup, error) {
 	name, b := c.Now.Name, transfer.Backup{By: transfer.ByDeploy, Spares: step.Spares, SkipsDumps: step.SkipsDumps}
