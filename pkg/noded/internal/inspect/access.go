@@ -20,10 +20,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/console"
 	"github.com/corebox-os/corebox/pkg/app/console/backend"
 	"github.com/corebox-os/corebox/pkg/app/portforward"
-	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/base/thread"
-	"github.com/corebox-os/corebox/pkg/model/entrance"
-	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // This file starts the sessions of `appctl cp` and `appctl forward`.
@@ -84,19 +81,9 @@ func (f *forwarder) Wait(ctx context.Context, stdout, _ io.Writer) (status int, 
 			cancel(fmt.Errorf("cannot watch the container %s: %w", f.container, err))
 		}
 	}()
-	go f.endWhenClosed(ctx, cancel)
 	link := portforward.Link{Out: stdout, Dial: f.dial}
 	err = link.Run(f.input)
 	return 0, cmp.Or(context.Cause(ctx), err)
-}
-
-// endWhenClosed ends the session when an upgrade begins, because a closed entrance admits the container's localhost.
-func (f *forwarder) endWhenClosed(ctx context.Context, end context.CancelCauseFunc) {
-	for clock.Sleep(ctx, 100*time.Millisecond) {
-		if err := entrance.CheckOpen(project.Local{Root: f.root, Group: f.group}); err != nil {
-			end(err)
-		}
-	}
 }
 
 // dial connects from inside the container's network namespace: to its localhost, or else to one of its addresses.

@@ -37,6 +37,6 @@ func TestAClosedApplicationHasNoSessions(t *testing.T) {
 	}
 
 	ctx, end := context.WithCancelCause(t.Context())
-	(&forwarder{session: session{root: shop.Root, group: "shop"}}).endWhenClosed(ctx, end)
+	endWhenClosed(ctx, shop, end)
 	require.ErrorContains(t, context.Cause(ctx), "shop is closed")
 }

@@ -10,12 +10,14 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/client"
 	"github.com/sirupsen/logrus"
 
 	"github.com/corebox-os/corebox/pkg/app/console"
+	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/boxconn"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
@@ -121,7 +123,10 @@ func (s Server) serveSession(w http.ResponseWriter, r *http.Request, verb sessio
 		"user": holder.CommonName, "credentials": holder.SerialNumber, "from": r.RemoteAddr,
 		"verb": verb.name, "service": one.group + "/" + one.service, "container": one.container,
 	})
-	result := console.Serve(r.Context(), conn, func(ctx context.Context, request console.Request) (console.Process, error) {
+	whileOpen, end := context.WithCancelCause(r.Context())
+	defer end(nil)
+	go endWhenClosed(whileOpen, l, end)
+	result := console.Serve(whileOpen, conn, func(ctx context.Context, request console.Request) (console.Process, error) {
 		log.WithFields(s.describe(l, request)).Info("starting a command in a service")
 		return verb.start(one, ctx, request)
 	})
@@ -131,6 +136,16 @@ func (s Server) serveSession(w http.ResponseWriter, r *http.Request, verb sessio
 	}
 	log.WithFields(outcome).Info("the command in a service has ended")
 	return 0, nil
+}
+
+// endWhenClosed ends a session when an upgrade begins. A closed entrance admits all that comes from the application's own
+// containers, and a failed upgrade would undo what a shell has written from there.
+func endWhenClosed(ctx context.Context, l project.Local, end context.CancelCauseFunc) {
+	for clock.Sleep(ctx, 100*time.Millisecond) {
+		if err := entrance.CheckOpen(l); err != nil {
+			end(err)
+		}
+	}
 }
 
 // upgrade drops the server's buffer, which is empty: a client sends nothing until it has the response.
