@@ -12,10 +12,13 @@ import (
 // surveyPatience is short, because the owner of a broken database waits for its restore.
 const surveyPatience = 15 * time.Second
 
-// readReplication asks each running database whose data is replaced.
+// readReplication asks each running database whose data is replaced, or would be after a failed upgrade.
 func (r *Reader) readReplication(ctx context.Context, c *Change) {
 	ctx, cancel := context.WithTimeout(ctx, surveyPatience)
 	defer cancel()
+	if c.IsRevision && len(c.Arrivals) == 0 && !c.Intent.NoBackup && len(c.ChangedWithData()) > 0 {
+		r.readTiesOfUpgrade(ctx, c)
+	}
 	for _, a := range c.Arrivals {
 		now, exists := c.Now.Find(a.Service)
 		isReplaced := a.Origin != "" || a.IsConverted
@@ -32,6 +35,18 @@ func (r *Reader) readReplication(ctx context.Context, c *Change) {
 			}
 			c.addReplication(a.Service, found)
 		}
+	}
+}
+
+// readTiesOfUpgrade takes a database that does not respond for one without ties, because the upgrade may be its repair.
+func (r *Reader) readTiesOfUpgrade(ctx context.Context, c *Change) {
+	for _, now := range c.Now.Services {
+		mayGoBack := now.Tasks().Backup != nil && len(now.Nodes) == 1
+		if !mayGoBack || !exposure.IsDatabase(now.Service) || !slices.Contains(c.Working, now.Name) {
+			continue
+		}
+		found, _ := r.node(c.Now.Name, now.Nodes[0]).Replication(ctx, now.Name)
+		c.addReplication(now.Name, found)
 	}
 }
 

@@ -30,7 +30,7 @@ type Facts struct {
 
 	// Arrivals name the services that get their data from another node or from a backup.
 	Arrivals []Arrival
-	// Replication has, by service with an arrival, what its database has now, or has had in that data.
+	// Replication has, by service whose data may be replaced, what its database has now, or has had in the data that arrives.
 	Replication map[string]project.Replication
 	// Old is the project that the Arrivals come from, if the application moves in.
 	Old *OldProject

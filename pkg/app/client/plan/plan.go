@@ -91,7 +91,7 @@ func Make(f Facts, i Intent) Plan {
 	p.Health = health(f, i, p)
 	p.Clients = clients(f)
 	p.Excused = excused(f, i, p.Health)
-	p.Refusal = cmp.Or(refusalOfCopy(f), refusalOfOpenClient(f, i.Words), refusalOfNodes(f, i.Words), refusal)
+	p.Refusal = cmp.Or(refusalOfInterruption(f, i, first), refusalOfCopy(f), refusalOfOpenClient(f, i.Words), refusalOfNodes(f, i.Words), refusal)
 	return p
 }
 

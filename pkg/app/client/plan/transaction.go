@@ -36,6 +36,20 @@ func (p Plan) asTransaction(f Facts, i Intent, first Step) Plan {
 	return p
 }
 
+// refusalOfInterruption keeps another change from ending a transaction by accident. That would cut its migration short, and the
+// change would then run the migration again without a way back, because its plan takes the new version for the present one.
+func refusalOfInterruption(f Facts, i Intent, first Step) error {
+	isUp := func(node string) bool { return f.Hosts[node].Ability > 0 }
+	isUnderWay := f.IsInTransaction && slices.ContainsFunc(f.Now.nodes(), isUp)
+	givesUp := i.Verb == Rollback || i.NoBackup || len(f.Wanted.Services) == 0
+	waits := len(first.Services) > 0 // as its backup does
+	if !isUnderWay || !f.IsRevision || givesUp || waits || f.Wanted.Revision.Digest == f.Rolling.Digest {
+		return nil
+	}
+	const format = "nothing was changed, because %s is being upgraded, and may be migrating its data; wait until that has ended, or give it up with %s"
+	return fmt.Errorf(format, f.Now.Name, i.Words.Quote("rollback", f.Now.Name))
+}
+
 // obstacleToTransaction completes the sentence "a failure does not take the data back, because ...", or returns "".
 func obstacleToTransaction(f Facts, i Intent, first Step) string {
 	nodes := slices.Compact(slices.Sorted(slices.Values(slices.Concat(f.Now.nodes(), f.Wanted.nodes()))))
@@ -82,12 +96,16 @@ func obstacleOfService(f Facts, i Intent, s Service) string {
 	switch variable := foreignDatabase(f, s); {
 	case s.Lock != nil:
 		return "has standbys"
+	case len(f.Replication[s.Name].Subscriptions) > 0:
+		return "has subscriptions, whose publishers do not send a change twice"
+	case f.Replication[s.Name].Archives:
+		return "archives its WAL, and the archive would keep that of the failed version"
 	case existed && len(now.Data)+len(wanted.Data) > 0 && !keepsPlaces:
 		return "does not keep the same volumes"
 	case i.Overrides.Of(s.Name) != project.Consent{}:
 		return "has an option for its data in this command"
 	case variable != "":
-		return fmt.Sprintf("names a database outside the application in %s, whose data would stay as it is", variable)
+		return fmt.Sprintf("names a database or a queue outside the application in %s, whose data would stay as it is", variable)
 	}
 	return entrance.Obstacle(s.Service)
 }
@@ -106,9 +124,12 @@ func unsavedPlace(f Facts, now Service, first Step) string {
 	return ""
 }
 
-// foreignDatabase returns a variable that leads a service to a database which the application does not have, or "".
+// foreignDatabase returns a variable that leads a service to a database or a queue which the application does not have, or "".
+// The new version would change that for good, and a job that it takes from there would be lost with the data.
 func foreignDatabase(f Facts, s Service) string {
-	isForDatabase := regexp.MustCompile(`(?i)(^|_)(DB|DATABASE|POSTGRES(QL)?|PG|MYSQL|MARIADB|MONGO(DB)?)_*(HOST(NAME)?|SERVER|URL|URI|DSN)$`)
+	const stores = `DB|DATABASE|DATASOURCE|POSTGRES(QL)?|PG|MYSQL|MARIADB|MONGO(DB)?|REDIS|VALKEY|AMQP|RABBITMQ|BROKER|QUEUE|KAFKA|NATS`
+	isForStore := regexp.MustCompile(`(?i)(^|_)(` + stores + `)((_\w*)?HOST(NAME)?|_*(SERVERS?|ADDR(ESS)?|URL|URI|DSN|CONNECTION_?STRING))$`)
+	leadsToStore := regexp.MustCompile(`(?i)^(jdbc:)?(postgres(ql)?|mysql2?|mariadb|mongodb|sqlserver|rediss?|amqps?|nats)(\+\w+)?://`)
 	own := []string{"localhost", "127.0.0.1"}
 	for _, other := range slices.Concat(f.Now.Services, f.Wanted.Services) {
 		own = append(own, strings.ToLower(other.Name))
@@ -120,7 +141,8 @@ func foreignDatabase(f Facts, s Service) string {
 	}
 	for _, setting := range settings(s.Service) {
 		isFile := strings.Contains(setting.value, "sqlite") || strings.HasPrefix(setting.value, "file:")
-		if setting.noun != "variable" || !isForDatabase.MatchString(setting.name) || isFile {
+		namesStore := isForStore.MatchString(setting.name) || leadsToStore.MatchString(setting.value)
+		if setting.noun != "variable" || !namesStore || isFile {
 			continue
 		}
 		hosts := project.HostsIn(setting.name + "=" + setting.value)

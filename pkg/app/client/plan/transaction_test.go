@@ -47,6 +47,9 @@ func TestThePlanSaysWhyTheDataCannotGoBack(t *testing.T) {
 	standby.Lock = &project.Lock{Name: "web"}
 	shared := func(image string) Service { return sharedDatabase(image).savedTo("/backups") }
 	client := clientOf("web", "notes", "a")
+	replicating := func(r project.Replication) Facts {
+		return plain.with(func(f *Facts) { f.Replication = map[string]project.Replication{"db": r} })
+	}
 	for why, f := range map[string]Facts{
 		"its services run on n1 and n2":                 with(web.on("n1", "n2")),
 		"n1 has not shown its plan":                     plain.with(func(f *Facts) { f.Planned = nil }),
@@ -57,6 +60,8 @@ func TestThePlanSaysWhyTheDataCannotGoBack(t *testing.T) {
 		"service db does not keep the same volumes":     upgradeOf(database("1"), database("2").keeping(rows, cache)),
 		"the volume cache of service web gets no":       with(web.keeping(cache)).planning("n1", "web", found(cache, true)),
 		"outside the application in DATABASE_URL":       with(service("web", "1", "environment", `{"DATABASE_URL":"postgres://a:b@pg.example.com/shop"}`)),
+		"service db has subscriptions":                  replicating(project.Replication{Subscriptions: []string{"orders"}}),
+		"service db archives its WAL":                   replicating(project.Replication{Archives: true}),
 		"service web of notes uses service db too":      upgradeOf(shared("1"), shared("2")).with(beside("notes", client)),
 		"service web uses service postgres of board, w": with(service("web", "1").joining("data")).with(beside("board", service("postgres", "1").joining("data"))),
 	} {
@@ -77,4 +82,39 @@ func TestARollbackEndsATransactionWithoutABackup(t *testing.T) {
 	f.IsInTransaction = true
 	require.Empty(t, savedFirst(Make(f, Intent{Verb: Rollback})))
 	require.NotEmpty(t, savedFirst(Make(f, Intent{Verb: Deploy})))
+}
+
+func TestWhichVariablesLeadToDataOutsideTheApplication(t *testing.T) {
+	for variable, isOutside := range map[string]bool{
+		`"database__connection__host":"sql.example.com"`:                 true,
+		`"DB_POSTGRESDB_HOST":"sql.example.com"`:                         true,
+		`"KC_DB_URL_HOST":"sql.example.com"`:                             true,
+		`"MM_SQLSETTINGS_DATASOURCE":"postgres://a:b@sql.example.com/m"`: true,
+		`"SPRING_DATASOURCE_URL":"jdbc:mysql://sql.example.com/shop"`:    true,
+		`"CELERY_BROKER_URL":"amqp://a:b@queue.example.com//"`:           true,
+		`"SIDEKIQ":"rediss://queue.example.com:6380/0"`:                  true,
+		`"REDIS_HOST":"queue.example.com"`:                               true,
+		`"REDIS_URL":"redis://db:6379/0"`:                                false,
+		`"database__connection__host":"db"`:                              false,
+		`"DB_BACKUP_URL":"https://s3.example.com/"`:                      false,
+		`"SMTP_HOST":"mail.example.com"`:                                 false,
+	} {
+		f := upgradeOf(database("1"), database("2"), service("web", "1", "environment", "{"+variable+"}"))
+		require.Equal(t, isOutside, Make(f, Intent{Verb: Deploy}).Transaction == project.Transaction{}, variable)
+	}
+}
+
+func TestOnlyAChangeThatIsMeantToEndsATransaction(t *testing.T) {
+	db := database("2")
+	f := change(list(db, service("web", "1")), list(db, service("web", "1", "environment", `{"COLOR":"red"}`)))
+	f.Hosts, f.Rolling = map[string]Host{"n1": {Ability: project.Transacting}}, f.Now.Revision
+	require.NoError(t, Make(f, Intent{Verb: Deploy}).Refusal)
+	f.IsInTransaction = true
+	for _, verb := range []Verb{Deploy, Scale, Stop, Rotate} {
+		require.ErrorContains(t, Make(f, Intent{Verb: verb}).Refusal, "is being upgraded", verb)
+	}
+	require.NoError(t, Make(f, Intent{Verb: Rollback}).Refusal)
+	require.NoError(t, Make(f, Intent{Verb: Deploy, NoBackup: true}).Refusal)
+	require.NoError(t, Make(f.with(func(f *Facts) { f.Hosts = nil }), Intent{Verb: Deploy}).Refusal, "its node is down")
+	require.NoError(t, Make(f.with(func(f *Facts) { f.Wanted = f.Now }), Intent{Verb: Deploy}).Refusal, "the same deploy follows it")
 }
