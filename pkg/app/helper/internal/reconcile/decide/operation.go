@@ -57,6 +57,8 @@ type Update struct {
 	Awaits []spec.Dependency // until they are healthy
 	// Watches are the replaced services that must not have crashed, because this update cannot be undone.
 	Watches []string
+	// AwaitsVerdict says that all services without this field must serve first. It is only for a transaction.
+	AwaitsVerdict bool
 
 	Stop state.Containers // because they could write to what the update replaces or leaves
 	// Confirms says that Confirm must then agree, which also decides about the service's files.
@@ -149,7 +151,8 @@ type (
 	// Open lets the clients in.
 	Open struct{}
 	// ReleaseSavepoint deletes what was kept for RollBack.
-	ReleaseSavepoint struct{}
+	// With IsRequired, it fails while the data is half back. Otherwise it is a clean-up, whose failure holds nothing up.
+	ReleaseSavepoint struct{ IsRequired bool }
 )
 
 func (PrepareSavepoint) isOperation() {}

@@ -86,7 +86,9 @@ func (p *transactionPlanner) checkTrial(isOwn bool) bool {
 		return false
 	case p.givesUp():
 		p.commit()
-		p.ops.prepare = slices.Insert(p.ops.prepare, 0, Operation(ReleaseSavepoint{})) // which refuses while the data is half back
+		p.ops.prepare = slices.Insert(p.ops.prepare, 0, Operation(ReleaseSavepoint{IsRequired: true}))
+	case t.Step == state.Returning && !p.facts.Entrance.IsClosed: // only its clean-up was interrupted
+		p.ops.prepare = []Operation{ReleaseSavepoint{}, SetTransaction{}}
 	default:
 		p.refuseChange()
 	}
@@ -140,10 +142,52 @@ func (p *transactionPlanner) surround() {
 	switch {
 	case !isOrdered:
 	case step == state.Trying, step == state.Passed:
+		p.putWorkersLast()
 		p.ops.finish = append(p.ops.finish, Judge{})
 	case step == state.Closing, len(p.changed()) > 0: // a turn may be repeated after its confirmation
 		p.begin()
 	}
+}
+
+// putWorkersLast keeps the new workers from a queue that is only in memory, until all else works. The jobs that they take would
+// not come back with the data.
+func (p *transactionPlanner) putWorkersLast() {
+	t := p.record.Transaction
+	hasQueue := slices.ContainsFunc(p.request.Services, func(s spec.Service) bool {
+		return isQueue(s) && len(p.dataOf(s)) == 0 && !slices.Contains(t.Changed, s.Name)
+	})
+	if !hasQueue {
+		return
+	}
+	var others []string
+	for i, u := range p.ops.updates {
+		before, hasRun := t.Served[u.Service.Name]
+		isLast := hasRun && !before.IsServer && slices.Contains(t.Changed, u.Service.Name) && p.mayBeWorker(u.Service)
+		p.ops.updates[i].AwaitsVerdict = isLast
+		if !isLast {
+			others = append(others, u.Service.Name)
+		}
+	}
+	for i, u := range p.ops.updates {
+		if u.AwaitsVerdict {
+			p.ops.updates[i].After = others
+		}
+	}
+}
+
+func dependsOn(client, server spec.Service) bool {
+	return slices.ContainsFunc(client.Dependencies, func(d spec.Dependency) bool { return d.Name == server.Name })
+}
+
+func isQueue(s spec.Service) bool {
+	queues := []string{"redis", "valkey", "keydb", "dragonfly", "rabbitmq", "nats", "beanstalkd"}
+	return slices.Contains(queues, s.Name) || slices.Contains(queues, path.Base(s.Image.Repository()))
+}
+
+// mayBeWorker reports whether nobody waits for a service, or connects to it, as far as the definitions tell.
+func (p *transactionPlanner) mayBeWorker(s spec.Service) bool {
+	isNeeded := slices.ContainsFunc(p.request.Services, func(other spec.Service) bool { return dependsOn(other, s) })
+	return !isNeeded && len(s.Ports) == 0 && len(s.Hosts) == 0 && !s.Once
 }
 
 // changed names the services that get new containers, or lose theirs.
@@ -193,7 +237,7 @@ func (p *transactionPlanner) begin() {
 func (p *transactionPlanner) stopping(t state.Transaction, places []spec.Place) (all, servers state.Containers) {
 	users := usersOf(p.facts.Containers, places)
 	all = p.facts.Containers.Active().Where(func(c *state.Container) bool { return !p.request.Includes(c.Service) })
-	for _, s := range slices.Backward(p.request.inOrder()) {
+	for _, s := range p.clientsFirst() {
 		own := p.facts.Containers.Of(s.Name).Active()
 		writes := slices.ContainsFunc(users, func(u user) bool { return u.Service == s.Name && (u.writes || u.isGuest) })
 		isAffected := slices.Contains(t.Changed, s.Name) || slices.Contains(t.Resting, s.Name)
@@ -207,15 +251,28 @@ func (p *transactionPlanner) stopping(t state.Transaction, places []spec.Place) 
 	return all, servers
 }
 
+// clientsFirst does not rely on depends_on alone. A worker puts its unfinished jobs back into its queue as it stops, and a server
+// may write what it has acknowledged only then.
+func (p *transactionPlanner) clientsFirst() []spec.Service {
+	var clients, stores []spec.Service
+	for _, s := range slices.Backward(p.request.inOrder()) {
+		isStore := isQueue(s) || project.RoleOf(s.Name, s.Image.Repository(), nil) == project.DatabaseRole
+		isBehindStore := slices.ContainsFunc(stores, func(store spec.Service) bool { return dependsOn(store, s) })
+		if isStore || isBehindStore {
+			stores = append(stores, s)
+		} else {
+			clients = append(clients, s)
+		}
+	}
+	return append(clients, stores...)
+}
+
 // workers returns the value of state.Transaction.Resting.
 func (p *transactionPlanner) workers(changed []string) (names []string) {
 	for _, s := range p.request.Services {
-		isNeeded := slices.ContainsFunc(p.request.Services, func(other spec.Service) bool {
-			return slices.ContainsFunc(other.Dependencies, func(d spec.Dependency) bool { return d.Name == s.Name })
-		})
-		serves := slices.Contains(p.facts.Entrance.Servers, s.Name) || len(s.Ports) > 0
+		serves := slices.Contains(p.facts.Entrance.Servers, s.Name)
 		stays := len(p.facts.Containers.Of(s.Name).Active()) > 0 && s.Replicas > 0 && !slices.Contains(changed, s.Name)
-		if stays && !serves && !isNeeded && len(s.Hosts) == 0 {
+		if stays && !serves && p.mayBeWorker(s) {
 			names = append(names, s.Name)
 		}
 	}
@@ -237,8 +294,12 @@ func (p *transactionPlanner) data() []spec.Place {
 	return all
 }
 
-// dataOf leaves out a config that is just not marked read-only, so that its service need not stop.
+// dataOf leaves out a config that is just not marked read-only, so that its service need not stop. Neither does an unchanged
+// Redis that saves nothing, whose keys a stop would lose.
 func (p *transactionPlanner) dataOf(s spec.Service) []spec.Place {
+	if storage := s.RedisStorage(); storage != nil && storage.IsCache() && !p.request.changes(s) {
+		return nil
+	}
 	return state.Without(p.places.of(s), func(place spec.Place) bool {
 		isConfig := len(s.Data) == 0 && !p.request.changes(s) && !p.facts.Written[place.Location]
 		return place.ReadOnly || !path.IsAbs(place.Path) || isConfig
@@ -261,6 +322,9 @@ func (p *transactionPlanner) obstacle(s spec.Service) string {
 		if u.writes {
 			return fmt.Sprintf("shares %s with the container %s", u.place, u.Name)
 		}
+	}
+	if users := usersOf(strangers, p.facts.Entrance.Sockets[s.Name]); len(users) > 0 { // a read-only mount does not prevent that
+		return fmt.Sprintf("has a socket in %s, through which the container %s can write", users[0].place, users[0].Name)
 	}
 	for _, group := range slices.Sorted(maps.Keys(p.facts.Neighbours)) { // whose jobs have no container between their runs
 		for _, claim := range p.facts.Neighbours[group].Record.Claims {

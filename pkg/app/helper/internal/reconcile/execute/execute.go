@@ -89,7 +89,7 @@ func (e Executor) Run(ctx context.Context, facts *state.Facts, p decide.Plan) er
 	r := &run{Executor: e, plan: p, facts: facts, record: p.Record.Clone(), probes: map[containerRoute]probe{}, deadlockedAt: map[string]time.Time{}}
 	r.visits = map[page]visits{}
 	if r.isTrial() && p.Transaction().Timeout > 0 && !slices.Contains(p.Prepare, decide.Operation(decide.Drain{})) {
-		r.followProgress()
+		r.followProgress(ctx)
 	}
 	r.noteAnswers(ctx)
 	if facts.Unreadable == nil { // or what could not be read would be overwritten

@@ -2,6 +2,7 @@ package execute
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -42,7 +43,7 @@ func (r *run) doOfTransaction(waits context.Context, op decide.Operation) error 
 	case decide.Open:
 		return r.Host.OpenEntrance(ctx)
 	case decide.ReleaseSavepoint:
-		return r.Savepoint.Discard()
+		return r.releaseSavepoint(op)
 	case decide.Abort:
 		return r.abort(ctx, op.Containers)
 	case decide.RollBack:
@@ -93,6 +94,15 @@ func (r *run) takeSavepoint(ctx context.Context) error {
 	return r.advance(state.Trying)
 }
 
+func (r *run) releaseSavepoint(op decide.ReleaseSavepoint) error {
+	err := r.Savepoint.Discard()
+	if err != nil && !op.IsRequired { // the next transaction tries again
+		r.Host.Warnf("cannot delete what was kept for the way back: %v", err)
+		return nil
+	}
+	return err
+}
+
 // resumeServers leaves a server that does not come back to the verdict.
 func (r *run) resumeServers(ctx context.Context, servers state.Containers) error {
 	if err := r.resume(context.WithoutCancel(ctx), servers); err != nil {
@@ -108,14 +118,33 @@ func (r *run) resumeServers(ctx context.Context, servers state.Containers) error
 	return nil
 }
 
-func (r *run) judge(ctx context.Context) error {
+// awaitVerdict returns why the new version has failed, or nil once all but some services serve.
+func (r *run) awaitVerdict(ctx context.Context, wait waiter, except []string) error {
 	verdict := health.Verdict{Request: r.plan.Request, Progress: r.progress}
-	last := r.await(ctx, r.sleeper(ctx), func(status state.Status) condition.Finding { return verdict.Of(status, r.lacks(ctx, status)) })
+	isExcepted := func(l health.Lack) bool { return slices.Contains(except, l.Want.Service) }
+	last := r.await(ctx, wait, func(status state.Status) condition.Finding {
+		return verdict.Of(status, slices.DeleteFunc(r.lacks(ctx, status), isExcepted))
+	})
 	if last.Problem != "" && last.Want.Service == "" {
 		return fmt.Errorf("the new version %s%s", last.Problem, last.Detail)
 	}
-	if err := r.failure(ctx, last.Want.Service, last); err != nil {
-		return about(last.Want.Service, err)
+	return about(last.Want.Service, r.failure(ctx, last.Want.Service, last))
+}
+
+// judgeServers is for decide.Update.AwaitsVerdict.
+func (r *run) judgeServers(ctx context.Context, wait waiter) error {
+	var workers []string
+	for _, u := range r.plan.Updates {
+		if u.AwaitsVerdict {
+			workers = append(workers, u.Service.Name)
+		}
+	}
+	return r.awaitVerdict(ctx, wait, workers)
+}
+
+func (r *run) judge(ctx context.Context) error {
+	if err := r.awaitVerdict(ctx, r.sleeper(ctx), nil); err != nil {
+		return err
 	}
 	if err := r.noteReady(r.Host.Now()); err != nil {
 		return err
@@ -156,9 +185,49 @@ func (e Executor) reopen(ctx context.Context, request spec.Request) error {
 }
 
 // followProgress makes the deadline follow the work of the new version.
-func (r *run) followProgress() {
+func (r *run) followProgress(waits context.Context) {
 	r.progress = &health.Progress{Timeout: r.plan.Transaction().Timeout, Began: r.Host.Now()}
 	r.activity, r.Deadline = map[string]state.Activity{}, r.progress.Deadline()
+	r.Host = hookWatcher{r.Host, r, waits}
+}
+
+// renewDeadline follows a finished update, so that a long migration does not use up the time of the services after it.
+func (r *run) renewDeadline() {
+	if r.progress != nil {
+		r.progress.Renew(r.Host.Now())
+		r.Deadline = r.progress.Deadline()
+	}
+}
+
+// A hookWatcher is the host of a transaction's trial. A pre_start hook is a migration like any other: it gets time while it works,
+// and must not keep the application closed when it hangs.
+type hookWatcher struct {
+	Host
+	run   *run
+	waits context.Context
+}
+
+func (h hookWatcher) Start(ctx context.Context, c *state.Container) error {
+	if s, isWanted := h.run.plan.Find(c.Service); !isWanted || !s.HasPreStart() {
+		return h.Host.Start(ctx, c)
+	}
+	ctx, removeHook := context.WithCancel(ctx)
+	defer removeHook()
+	result := make(chan error, 1)
+	go func() { result <- h.Host.Start(ctx, c) }()
+	wait := h.run.sleeper(h.waits)
+	for len(result) == 0 {
+		if wait() {
+			continue
+		}
+		removeHook()
+		if err := <-result; err == nil || h.waits.Err() != nil {
+			return err
+		}
+		return errors.New("its pre_start hook has not ended in time; if it only needs longer, raise --timeout")
+	}
+	h.run.changed() // a sample may have looked before the start
+	return <-result
 }
 
 // sample counts what it cannot read as no work.
@@ -170,7 +239,7 @@ func (r *run) sample(ctx context.Context) {
 	t := r.record.Transaction
 	s := health.Sample{At: r.Host.Now(), Stamp: r.Host.Stamp(t.Paths)}
 	for _, c := range status.Containers {
-		if !c.Condition.Runs() || c.Restarts >= health.CrashLoop {
+		if !c.Condition.Runs() || health.IsInCrashLoop(c, status.Now) {
 			continue
 		}
 		now, err := r.Host.Activity(ctx, c)

@@ -2,6 +2,7 @@ package execute_test
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"math/rand/v2"
 	"net/http"
@@ -23,7 +24,9 @@ type gate struct {
 	isClosed    bool
 	isMarked    bool     // in this boot
 	workers     []string // the services that listen on nothing
+	sockets     map[string][]spec.Place
 	activity    func(*box) state.Activity
+	onDiscard   func() error
 	hasNoBackup bool // the destination is down
 
 	paths        []string
@@ -59,7 +62,7 @@ func (n *node) Abort(_ context.Context, containers state.Containers) error {
 }
 
 func (n *node) entranceFacts(status state.Status) state.EntranceFacts {
-	facts := state.EntranceFacts{IsClosed: n.isClosed, HasRebooted: !n.isMarked}
+	facts := state.EntranceFacts{IsClosed: n.isClosed, HasRebooted: !n.isMarked, Sockets: n.sockets}
 	for _, c := range status.Containers {
 		if n.IsServer(context.Background(), c) {
 			facts.Servers = append(facts.Servers, c.Service)
@@ -106,7 +109,12 @@ func (n *node) RollBack(context.Context) (leftovers []string, err error) {
 	return []string{"/srv/db.rejected"}, nil
 }
 
-func (n *node) Discard() error { return n.change(func() { n.sealed = nil }) }
+func (n *node) Discard() error {
+	if n.onDiscard != nil {
+		return n.onDiscard()
+	}
+	return n.change(func() { n.sealed = nil })
+}
 
 // An upgrade is one deploy that is a transaction.
 type upgrade struct {
@@ -240,7 +248,7 @@ func TestAnyUpgradeEndsOnOneVersionWithEveryAcknowledgedRecord(t *testing.T) {
 			o.pass(conversion)
 			difference := o.difference(o.assigned.file, true)
 			o.check(difference == "", "after the upgrade, %s", difference)
-			o.check(!o.isClosed && o.sealed == nil && !o.record.Transaction.IsOpen(), "the transaction has not ended")
+			o.check(!o.isClosed && (o.sealed == nil || o.isDisturbed) && !o.record.Transaction.IsOpen(), "the transaction has not ended")
 			for _, b := range o.where((*box).writes) {
 				d := o.disk[b.location()]
 				o.check(d.records+b.unsaved == o.acknowledged[b.role] && d.format <= b.format(), "%s has other records than were acknowledged", b.Name)
@@ -363,4 +371,113 @@ func TestARollbackIsNotRefusedForWhatTheNewVersionHasWritten(t *testing.T) {
 	u.hasNoBackup = true
 	require.Error(t, u.end(t.Context(), false, spec.Revert))
 	require.ErrorContains(t, u.preview(back).Refusal(), "--no-backup --downgrade db")
+}
+
+func TestAReadOnlyMountOfASocketIsAnotherWriter(t *testing.T) {
+	u := newUpgrade(t, func(f *file) { f[db].version = 2 })
+	shared := placeAt("/run/postgresql", "/run/postgresql")
+	u.sockets = map[string][]spec.Place{"db": {shared}}
+	shared.ReadOnly = true
+	u.strangers = state.Containers{{Name: "wiki", IsActive: true, Mounts: []spec.Place{shared}}}
+	require.ErrorContains(t, u.try(t.Context()), "through which the container wiki can write")
+	require.False(t, u.isClosed)
+}
+
+func TestADatabaseStopsAfterAClientThatDoesNotNameIt(t *testing.T) {
+	u := newUpgrade(t, func(f *file) { f[app].version = 2 })
+	slices.Reverse(u.trial.Services)
+	u.countdown = 1
+	u.interruption = func() error {
+		u.countdown = 1
+		for _, client := range u.of("app") {
+			require.False(t, client.runs() && !u.of("db")[0].runs(), "the database has stopped first")
+		}
+		return nil
+	}
+	require.NoError(t, u.try(t.Context()))
+	u.countdown = 0
+}
+
+func TestANewWorkerTakesNoJobFromAQueueInMemoryUntilTheRestWorks(t *testing.T) {
+	for _, flaw := range []flaw{sound, sick} {
+		s := newStoryOn(t, secondDisk)
+		s.mustDeploy(proxy, func(d *definition) { d.name = "redis" })
+		s.serveClients()
+		s.workers = []string{"web"}
+		u := s.upgrade(func(f *file) { f[app].version, f[app].flaw, f[web].setting = 2, flaw, 1 })
+		err := u.try(t.Context())
+		require.Equal(t, flaw == sound, err == nil, err)
+		require.Equal(t, flaw == sound, u.of("web")[0].runs())
+	}
+}
+
+func TestALongMigrationLeavesTheNextServiceItsTime(t *testing.T) {
+	u := newUpgrade(t, func(f *file) { f[db].setting, f[migrate].duration, f[web].version = 1, timeout-conversion/2, 2 })
+	require.NoError(t, u.try(t.Context()))
+}
+
+// A hookedNode has a pre_start hook of the service app that never ends.
+type hookedNode struct{ *node }
+
+func (n hookedNode) Start(ctx context.Context, c *state.Container) error {
+	if c.Service != "app" {
+		return n.node.Start(ctx, c)
+	}
+	<-ctx.Done()
+	return ctx.Err()
+}
+
+func TestAHookThatHangsFailsTheUpgrade(t *testing.T) {
+	u := newUpgrade(t, func(f *file) { f[app].version = 2 })
+	hooked := *u.trial.Services[app].Service
+	hooked.Definition = project.NewDefinition(map[string]json.RawMessage{"pre_start": json.RawMessage(`[{"command": ["migrate"]}]`)})
+	u.trial.Services[app].Service = &hooked
+	executor, began := u.executor(), u.now
+	executor.Host, u.mayMigrate = hookedNode{u.node}, true
+	_, err := executor.Converge(t.Context(), u.trial)
+	require.ErrorContains(t, err, "its pre_start hook has not ended in time")
+	require.Less(t, u.now.Sub(began), 2*timeout)
+	require.NoError(t, u.end(t.Context(), false, spec.Revert))
+	require.False(t, u.isClosed)
+}
+
+func TestAnUnchangedRedisThatSavesNothingKeepsRunning(t *testing.T) {
+	u := newUpgrade(t, func(f *file) { f[app].version = 2 })
+	cache := *u.trial.Services[db].Service
+	cache.Definition = project.NewDefinition(map[string]json.RawMessage{"command": json.RawMessage(`["redis-server", "--save", ""]`)})
+	u.trial.Services[db].Service = &cache
+	u.of("db")[0].role = proxy // which writes to no disk
+	start := u.of("db")[0].start
+	require.NoError(t, u.try(t.Context()))
+	require.Equal(t, start, u.of("db")[0].start)
+}
+
+func TestASavepointThatCannotBeDeletedHoldsUpNoBoot(t *testing.T) {
+	u := newUpgrade(t, func(f *file) { f[db].version = 2 })
+	require.NoError(t, u.try(t.Context()))
+	u.onDiscard = func() error { return errors.New("read-only file system") }
+	u.cutPower()
+	require.NoError(t, u.end(t.Context(), true, spec.Boot))
+	require.True(t, u.of("db")[0].runs())
+}
+
+func TestADeployFollowsARollbackThatWasKilledAfterItHadOpened(t *testing.T) {
+	u := newUpgrade(t, sickDatabase)
+	require.Error(t, u.try(t.Context()))
+	u.onDiscard = func() error {
+		u.hasCrashed = true
+		return errCrashed
+	}
+	require.Error(t, u.end(t.Context(), false, spec.Revert))
+	u.onDiscard, u.hasCrashed = nil, false
+	u.serveClients()
+	require.NoError(t, u.upgrade(func(f *file) { f[db].version = 2 }).try(t.Context()))
+}
+
+func TestDataThatIsNotBackNeitherMovesNorLosesItsServices(t *testing.T) {
+	u := newUpgrade(t, sickDatabase)
+	require.Error(t, u.try(t.Context()))
+	u.hasNoBackup = true
+	require.Error(t, u.end(t.Context(), false, spec.Revert))
+	require.ErrorContains(t, u.preview(spec.Request{Purpose: spec.Trial}).Refusal(), "has gone back")
 }

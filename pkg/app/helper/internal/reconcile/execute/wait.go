@@ -125,8 +125,17 @@ func (r *run) updateAll(ctx context.Context) (failure error) {
 				}
 			}
 			wait := func() bool { return yield(struct{}{}) && r.ended(ctx) == nil }
-			err := about(u.Service.Name, update{r, u, wait}.execute(ctx))
+			var err error
+			if u.AwaitsVerdict && ctx.Err() == nil {
+				err = r.judgeServers(ctx, wait)
+			}
+			if err == nil {
+				err = about(u.Service.Name, update{r, u, wait}.execute(ctx))
+			}
 			finished[u.Service.Name] = true
+			if err == nil {
+				r.renewDeadline()
+			}
 			if err != nil && u.IsOptional {
 				r.Host.Warnf("%v", err)
 				return

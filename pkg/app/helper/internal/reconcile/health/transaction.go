@@ -20,8 +20,8 @@ import (
 // so each wait is downtime. See docs/adr/0214-slow-or-failed.md.
 
 const (
-	// CrashLoop is how many crashes make a failure, once the service's servers are up.
-	CrashLoop = 3
+	// crashLoop is how many crashes make a failure, once the service's servers are up.
+	crashLoop = 3
 	// crashPatience is the least time for those crashes. A server may listen a moment before it takes clients.
 	crashPatience = 5 * time.Second
 	// errorPatience is how long a site may respond with 500. Other errors, such as 503, say that it is not ready.
@@ -46,6 +46,7 @@ type Progress struct {
 	lines    map[string]bool
 	deadline time.Time
 	busyAt   time.Time
+	workedAt time.Time // of the last sign of work on the data, however weak
 }
 
 // A sign of work gives a new version its timeout anew. The weaker the sign, the earlier it stops counting, as a multiple of the timeout.
@@ -60,6 +61,13 @@ func (p *Progress) Deadline() time.Time {
 		return first
 	}
 	return p.deadline
+}
+
+// Renew gives the timeout anew, after a step of the upgrade has ended.
+func (p *Progress) Renew(now time.Time) {
+	if next := now.Add(p.Timeout); next.After(p.deadline) {
+		p.deadline = next
+	}
 }
 
 // IsDue reports whether it is time for the next Sample.
@@ -83,6 +91,9 @@ func (p *Progress) Note(s Sample) {
 	writes := !p.last.At.IsZero() && s.Stamp != p.last.Stamp
 	says := p.noteLines(s.Output)
 	p.last = s
+	if usesDisk || writes || computes {
+		p.workedAt = s.At
+	}
 
 	var longest time.Duration
 	switch {
@@ -187,8 +198,11 @@ func (v *Verdict) mayKeepWaiting(status state.Status, l Lack, service string) bo
 	dependsOn := func(a, b spec.Service) bool {
 		return slices.ContainsFunc(a.Dependencies, func(d spec.Dependency) bool { return d.Name == b.Name })
 	}
-	isStarting := !l.Final && !l.IsVisit && restartsOf(status, server.Name) == 0
-	mayBeNeeded := dependsOn(client, server) || len(server.Data) > 0 && !dependsOn(server, client)
+	hasRecovered := restartsOf(status, server.Name) > 0 && l.Kind != condition.Ended // whatever the engine's count makes of it
+	isUnready := !l.IsVisit || l.Status == http.StatusServiceUnavailable && server.Changed
+	isStarting := isUnready && !keepsCrashing(status, server.Name) && (!l.Final || hasRecovered)
+	mayMigrate := server.Changed && status.Now.Sub(v.Progress.workedAt) < errorPatience // the database of both
+	mayBeNeeded := dependsOn(client, server) || (len(server.Data) > 0 || mayMigrate) && !dependsOn(server, client)
 	return server.Name != service && isStarting && mayBeNeeded
 }
 
@@ -202,15 +216,28 @@ func (v *Verdict) ofCrashes(status state.Status, f condition.Finding, awaitsServ
 	if !isKnown {
 		last.at = status.Now
 	}
+	if s, _ := v.Request.Find(name); !isKnown && !s.Changed { // its earlier crashes may be months ago
+		last.restarts = restarts
+	}
 	if awaitsServer {
 		last = excuse{status.Now, restarts}
 	}
 	v.excuses[name] = last
-	f.Final = restarts-last.restarts >= CrashLoop && status.Now.Sub(last.at) >= crashPatience
+	f.Final = restarts-last.restarts >= crashLoop && status.Now.Sub(last.at) >= crashPatience && keepsCrashing(status, name)
 	if f.Final {
 		f.Problem, f.Detail, f.IsAwaited = fmt.Sprintf("has crashed %d times", restarts), "", false
 	}
 	return f
+}
+
+// IsInCrashLoop is false again once a container has kept running, as when its database has come up.
+func IsInCrashLoop(c *state.Container, now time.Time) bool {
+	hasKeptRunning := c.Condition.Runs() && now.Sub(c.StartedAt) >= crashPatience
+	return c.Restarts >= crashLoop && !hasKeptRunning
+}
+
+func keepsCrashing(status state.Status, service string) bool {
+	return slices.ContainsFunc(status.Containers.Of(service), func(c *state.Container) bool { return IsInCrashLoop(c, status.Now) })
 }
 
 // restartsOf counts for a container that has run since before the transaction too, if it lacks something now.

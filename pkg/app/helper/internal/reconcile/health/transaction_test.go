@@ -45,7 +45,7 @@ func TestHowLongEachSignOfWorkCounts(t *testing.T) {
 func TestWhichLacksAreFinal(t *testing.T) {
 	began := time.Unix(1e9, 0)
 	request := spec.Request{Services: []spec.Service{
-		{Service: &project.Service{Name: "db", Data: []string{"rows"}}}, {Service: &project.Service{Name: "app"}}, {Service: &project.Service{Name: "front"}},
+		{Service: &project.Service{Name: "db", Data: []string{"rows"}}}, {Service: &project.Service{Name: "app"}, Changed: true}, {Service: &project.Service{Name: "front"}},
 	}}
 	lack := func(service string, status project.Status) Lack {
 		return Lack{Finding: condition.Finding{Want: condition.Want{Service: service}, Problem: "lacks"}, Status: status, IsVisit: status != 0}
@@ -78,4 +78,46 @@ func TestWhichLacksAreFinal(t *testing.T) {
 	require.False(t, look(170, 0, lack("app", 500), lack("db", 0)).Final)
 	require.False(t, look(171, 0, lack("app", 500)).Final)
 	require.True(t, look(201, 0, lack("app", 500)).Final)
+}
+
+func TestACrashingClientDoesNotEndAMigrationThatWorks(t *testing.T) {
+	began := time.Unix(1e9, 0)
+	lack := func(service string) Lack {
+		return Lack{Finding: condition.Finding{Want: condition.Want{Service: service}, Problem: "lacks"}}
+	}
+	unready := lack("web")
+	unready.Status, unready.IsVisit = 503, true
+	for name, test := range map[string]struct {
+		web                       Lack
+		webCrashes                int
+		webLoops, works, isOld    bool
+		workerCrashes, firstFinal int // in each 10 seconds, and the second of the verdict
+	}{
+		"it has no port yet":                 {web: lack("web"), works: true, workerCrashes: 3},
+		"it says that it is not ready":       {web: unready, works: true, workerCrashes: 3},
+		"it has crashed for want of its db":  {web: lack("web"), webCrashes: 4, works: true, workerCrashes: 3},
+		"the client has crashed months ago":  {web: lack("web"), isOld: true},
+		"it does nothing":                    {web: lack("web"), workerCrashes: 3, firstFinal: 20},
+		"it keeps crashing in its migration": {web: lack("web"), webCrashes: 4, webLoops: true, works: true, workerCrashes: 3, firstFinal: 20},
+	} {
+		v := Verdict{Progress: &Progress{Timeout: time.Minute, Began: began}, Request: spec.Request{Services: []spec.Service{
+			{Service: &project.Service{Name: "web"}, Changed: true}, {Service: &project.Service{Name: "worker"}, Changed: !test.isOld},
+		}}}
+		firstFinal := 0
+		for second := 10; second < 300 && firstFinal == 0; second += 10 {
+			now := began.Add(time.Duration(second) * time.Second)
+			if test.works {
+				v.Progress.Note(Sample{At: now, Activity: state.Activity{Bytes: 100 << 20}})
+			}
+			web := &state.Container{Service: "web", Restarts: test.webCrashes, Condition: condition.Starting, StartedAt: began}
+			if test.webLoops {
+				web.StartedAt = now
+			}
+			worker := &state.Container{Service: "worker", Restarts: 5 + second/10*test.workerCrashes, StartedAt: now}
+			if v.Of(state.Status{Now: now, Containers: state.Containers{web, worker}}, []Lack{test.web, lack("worker")}).Final {
+				firstFinal = second
+			}
+		}
+		require.Equal(t, test.firstFinal, firstFinal, name)
+	}
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -34,14 +35,29 @@ func (v observation) findEntrance() {
 			facts.Remote = append(facts.Remote, p.Location)
 		}
 	}
-	if v.Transaction() == (project.Transaction{}) {
-		return
-	}
+	facts.Sockets = map[string][]spec.Place{}
+	isOrdered := v.Transaction() != project.Transaction{}
 	for i, c := range v.Containers {
-		if c.Condition.Runs() && isServer(v.Engine.Containers[i].State.Pid) {
+		if !c.Condition.Runs() {
+			continue
+		}
+		pid := v.Engine.Containers[i].State.Pid
+		if len(c.Mounts) > 0 {
+			facts.Sockets[c.Service] = append(facts.Sockets[c.Service], withSockets(c.Mounts, readTable(pid, "unix"))...)
+		}
+		if isOrdered && isServer(pid) {
 			facts.Servers = append(facts.Servers, c.Service)
 		}
 	}
+}
+
+// withSockets returns the mounts that have a listening socket of a table. /var/run is a link to /run in nearly all images.
+func withSockets(mounts []spec.Place, table string) []spec.Place {
+	resolved := func(name string) string { return strings.Replace(name+"/", "/var/run/", "/run/", 1) }
+	paths := listeningPaths(table)
+	return state.Without(mounts, func(m spec.Place) bool {
+		return !slices.ContainsFunc(paths, func(socket string) bool { return strings.HasPrefix(resolved(socket), resolved(m.Target)) })
+	})
 }
 
 // IsServer reports whether a container listens on a socket that other containers can reach.
@@ -51,11 +67,12 @@ func (o Observer) IsServer(ctx context.Context, c *state.Container) bool {
 }
 
 func isServer(pid int) bool {
-	read := func(table string) string {
-		text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/net/%s", pid, table)) // the process may have exited
-		return string(text)
-	}
-	return listensOnTCP(read("tcp")+read("tcp6")) || listensOnPath(read("unix"))
+	return listensOnTCP(readTable(pid, "tcp")+readTable(pid, "tcp6")) || len(listeningPaths(readTable(pid, "unix"))) > 0
+}
+
+func readTable(pid int, table string) string {
+	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/net/%s", pid, table)) // the process may have exited
+	return string(text)
 }
 
 // listensOnTCP leaves out the loopback addresses, at one of which the engine's resolver listens. See proc_net(5).
@@ -76,14 +93,14 @@ func listensOnTCP(table string) bool {
 	return false
 }
 
-func listensOnPath(table string) bool {
+func listeningPaths(table string) (paths []string) {
 	const accepts = "00010000" // __SO_ACCEPTCON
 	for line := range strings.Lines(table) {
 		if fields := strings.Fields(line); len(fields) > 7 && fields[3] == accepts && strings.HasPrefix(fields[7], "/") {
-			return true
+			paths = append(paths, fields[7])
 		}
 	}
-	return false
+	return paths
 }
 
 // Activity returns the counters of a container that runs.

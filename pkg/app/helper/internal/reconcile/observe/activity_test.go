@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/spec"
 )
 
 func TestWhichSocketsMakeAServer(t *testing.T) {
@@ -17,6 +19,11 @@ func TestWhichSocketsMakeAServer(t *testing.T) {
 	} {
 		require.Equal(t, isServer, listensOnTCP("sl local_address rem_address st\n"+line+"\n"), line)
 	}
-	require.True(t, listensOnPath("0000: 00000002 00000000 00010000 0001 01 4711 /run/php.sock\n"))
-	require.False(t, listensOnPath("0000: 00000003 00000000 00000000 0001 03 4711 /run/php.sock\n"))
+	require.NotEmpty(t, listeningPaths("0000: 00000002 00000000 00010000 0001 01 4711 /run/php.sock\n"))
+	require.Empty(t, listeningPaths("0000: 00000003 00000000 00000000 0001 03 4711 /run/php.sock\n"))
+}
+
+func TestWhichMountsHaveASocket(t *testing.T) {
+	mounts := []spec.Place{{Target: "/run/postgresql"}, {Target: "/run/post"}, {Target: "/var/lib/postgresql"}}
+	require.Equal(t, mounts[:1], withSockets(mounts, "0000: 00000002 00000000 00010000 0001 01 4711 /var/run/postgresql/.s.PGSQL.5432\n"))
 }

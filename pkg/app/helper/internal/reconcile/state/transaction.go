@@ -132,4 +132,6 @@ type EntranceFacts struct {
 	Servers []string
 	// Remote has the locations on network file systems. They are known only to a trial.
 	Remote []string
+	// Sockets has, by service, the mounts in which it listens on a Unix socket. They are known only to a trial.
+	Sockets map[string][]spec.Place
 }
