@@ -106,7 +106,7 @@ func (r *run) lackOfContainer(ctx context.Context, now time.Time, s spec.Service
 	}
 	isServer := r.Host.IsServer(ctx, c)
 	if before.IsServer && before.Command == s.Command && !isServer {
-		return health.Lack{Finding: condition.Finding{Problem: "has not opened any port", IsAwaited: true}}
+		return health.Lack{Finding: condition.Finding{Problem: "has not opened any port", Detail: ", although it had one before; if that is meant, take a backup, and deploy with --no-backup", IsAwaited: true}}
 	}
 	if f := health.ServesRoutes(c, ports, s.Routes()); f.Problem != "" {
 		return health.Lack{Finding: f}
