@@ -11,6 +11,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"net"
 	"net/netip"
 	"os"
@@ -185,7 +186,11 @@ func (v observation) load(l project.Local) (state.Record, error) {
 		return p
 	}
 	r, err := state.Load(l)
-	for _, d := range r.Data {
+	data := slices.Collect(maps.Values(r.Data))
+	if before := r.Transaction.Before; before != nil {
+		data = slices.AppendSeq(data, maps.Values(before.Data))
+	}
+	for _, d := range data {
 		for i, p := range d.Places {
 			d.Places[i] = asData(p)
 		}
