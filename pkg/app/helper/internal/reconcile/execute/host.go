@@ -106,6 +106,8 @@ type Savepoint interface {
 	Prepare(ctx context.Context, places []spec.Place) error
 	// Seal chooses that time. The writers have stopped.
 	Seal(ctx context.Context) error
+	// FreeReserves gives back the space that Seal has kept from the new version.
+	FreeReserves() error
 	// RollBack needs the users of the data removed.
 	RollBack(ctx context.Context) (leftovers []string, err error)
 	Discard() error

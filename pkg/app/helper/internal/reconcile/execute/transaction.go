@@ -154,7 +154,10 @@ func (r *run) judge(ctx context.Context) error {
 
 func (r *run) abort(ctx context.Context, containers state.Containers) error {
 	r.changed()
-	return r.Host.Abort(ctx, containers)
+	if err := r.Host.Abort(ctx, containers); err != nil {
+		return err
+	}
+	return r.Savepoint.FreeReserves() // the engine needs space to remove them
 }
 
 func (r *run) rollBack(ctx context.Context) error {

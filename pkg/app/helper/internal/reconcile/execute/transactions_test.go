@@ -109,6 +109,11 @@ func (n *node) RollBack(context.Context) (leftovers []string, err error) {
 	return []string{"/srv/db.rejected"}, nil
 }
 
+func (n *node) FreeReserves() error {
+	n.check(len(n.where(func(b *box) bool { return slices.Contains(n.paths, b.location()) && b.runs() })) == 0, "the failed version can take the reserve")
+	return nil
+}
+
 func (n *node) Discard() error {
 	if n.onDiscard != nil {
 		return n.onDiscard()
