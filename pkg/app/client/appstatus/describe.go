@@ -90,7 +90,8 @@ func describe(f facts, words advice.Words) Application {
 	if f.Failure == nil {
 		return a
 	}
-	needsData := a.State != judge.Running && !f.IsTransaction // whose data has gone back, with later writes than the snapshot has
+	hasGoneBack := f.IsTransaction && f.savedBefore == f.Target.Number // with later writes than the snapshot has
+	needsData := a.State != judge.Running && !hasGoneBack
 	if way := plan.WayBackToData(words, f.Name, f.savedBefore, f.saved); way != "" && needsData {
 		a.Notes = slices.Insert(a.Notes, 0, way) // before a rollback, which takes no data back
 	}
