@@ -7,13 +7,15 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"iter"
+	"math/rand/v2"
 	"slices"
 )
 
 // An Archive has the contents of files that are too large for the store. It travels as a built image does. While
 // a Service has one, each of its Files has a SHA-256 in the place of its content. Releases up to 0.5.0 refuse such a service.
 type Archive struct {
-	Blob        // the contents one after the other, compressed with gzip
+	Blob        // the contents one after the other, compressed with gzip in any number of members
 	Sizes []int `json:"sizes"` // in the order of the Files
 }
 
@@ -30,19 +32,55 @@ func (s Service) Sums() (files []File) {
 
 // Archived moves the contents of the files to a blob. Its digest is public, so the salt keeps readers from testing guesses.
 func (s Service) Archived(salt string) (Service, []byte) {
-	var blob bytes.Buffer
 	var archive Archive
-	w := gzip.NewWriter(&blob)
-	w.Comment = salt
+	var contents [][]byte
 	for _, f := range s.Files {
-		_, _ = w.Write(f.Data) // a Buffer does not fail
+		contents = append(contents, f.Data)
 		archive.Sizes = append(archive.Sizes, len(f.Data))
 	}
-	_ = w.Close()
+	var blob bytes.Buffer
+	w := gzip.NewWriter(&blob)
+	w.Comment = salt
+	_ = w.Close() // a Buffer does not fail
+	for member := range members(bytes.Join(contents, nil)) {
+		w.Reset(&blob)
+		_, _ = w.Write(member)
+		_ = w.Close()
+	}
 	archive.Blob = Blob{Digest: fmt.Sprintf("%x", sha256.Sum256(blob.Bytes())), Size: int64(blob.Len())}
 	s.Files = s.Sums()
 	s.Archive = &archive
 	return s, blob.Bytes()
+}
+
+// MemberHeader begins each gzip member of an Archive's blob that has contents (RFC 1952, section 2.3).
+const MemberHeader = "\x1f\x8b\x08\x00\x00\x00\x00\x00\x00\xff"
+
+// members cuts contents where a hash of the last 64 bytes says so, about every 40 KiB. An edit therefore changes only the
+// members around it, even if it moves all that follows, and an upload can leave out the others.
+func members(contents []byte) iter.Seq[[]byte] {
+	const shortest, longest, zeroBits = 8 << 10, 96 << 10, 15
+	var gear [256]uint64
+	random := rand.NewPCG(1, 1)
+	for i := range gear {
+		gear[i] = random.Uint64()
+	}
+	return func(yield func([]byte) bool) {
+		for rest := contents; len(rest) > 0; {
+			length, hash := min(shortest, len(rest)), uint64(0)
+			for _, b := range rest[length:min(longest, len(rest))] {
+				length++
+				hash = hash<<1 + gear[b]
+				if hash>>(64-zeroBits) == 0 {
+					break
+				}
+			}
+			if !yield(rest[:length]) {
+				return
+			}
+			rest = rest[length:]
+		}
+	}
 }
 
 // Extract returns the contents that the blob of an Archive has.

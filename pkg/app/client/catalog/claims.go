@@ -40,7 +40,7 @@ type Claim struct {
 // The context of use ends with the claim.
 func (w Writer) WithClaim(ctx context.Context, c *Catalog, store *clientv3.Client, p Project, services []string, value transfer.Claim, use func(context.Context, *Claim) error) error {
 	group := p.Draft.Group
-	if err := w.uploadImages(ctx, c, group); err != nil {
+	if err := w.uploadImages(ctx, c, p.Draft); err != nil {
 		return err
 	}
 	value.ID, value.Blobs = rand.Text(), map[string][]string{}

@@ -66,6 +66,7 @@ func (p *parts) loadSalt(ctx context.Context) error {
 
 // prepare must come before a project is loaded.
 func (p *parts) prepare(ctx context.Context) (err error) {
+	defer p.store.list(ctx, keys.Part(p.group, ""))()
 	if err := p.loadSalt(ctx); err != nil {
 		return err
 	}

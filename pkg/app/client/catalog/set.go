@@ -35,7 +35,8 @@ func (w Writer) Set(ctx context.Context, c *Catalog, d Draft, author string, con
 	if last := group.Latest(); c.repeats(d, last) {
 		return last, false, nil
 	}
-	if err := w.storeParts(ctx, c, d); err != nil {
+	newParts, err := w.storeParts(ctx, c, d)
+	if err != nil {
 		return rollout.Revision{}, false, err
 	}
 	d.Time, d.Author = time.Now().UTC().Truncate(time.Millisecond), author
@@ -57,11 +58,11 @@ func (w Writer) Set(ctx context.Context, c *Catalog, d Draft, author string, con
 	if err != nil {
 		return rollout.Revision{}, false, err
 	}
-	ops = append(ops, hashes...)
+	ops = slices.Concat(ops, hashes, newParts.writes)
 	ops = append(ops, clientv3.OpGet(keys.Part(d.Group, ""), clientv3.WithPrefix(), clientv3.WithKeysOnly()))
 	// The check for conflicts holds only if no group has changed since.
 	noneChanged := clientv3.Compare(clientv3.ModRevision(keys.Specs), "<", c.Loaded+1).WithPrefix()
-	reply, err := keys.Commit(ctx, w.Store, append(slices.Clone(conditions), noneChanged), ops...)
+	reply, err := keys.Commit(ctx, w.Store, slices.Concat(conditions, newParts.conditions, []clientv3.Cmp{noneChanged}), ops...)
 	if err != nil {
 		return d.Revision, false, fmt.Errorf("cannot store group %s: %w", d.Group, err)
 	} else if !reply.Succeeded {

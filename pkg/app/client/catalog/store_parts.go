@@ -15,49 +15,76 @@ import (
 
 // This file writes the parts of a new revision, and deletes the parts that no revision uses any more.
 
-// storeParts writes what Read has made, BEFORE the revision that refers to it. One transaction may not hold it all.
+// A batch is a part of a transaction.
+type batch struct {
+	conditions []clientv3.Cmp
+	writes     []clientv3.Op
+	size       int
+}
+
+// storeParts writes what Read has made, BEFORE the revision that refers to it. One transaction may not hold it all. If it is
+// little, it is returned instead, for the transaction of the revision.
 // It fails with ErrStale if the group has got another salt than the parts' IDs were made with.
-func (w Writer) storeParts(ctx context.Context, c *Catalog, d Draft) error {
+func (w Writer) storeParts(ctx context.Context, c *Catalog, d Draft) (rest batch, err error) {
+	const fewWrites, fewBytes = 40, 128 << 10
 	p := c.parts(d.Group)
 	if !project.IsManifest(d.Text) || len(p.fresh) == 0 {
-		return nil
+		return rest, nil
 	}
-	if err := w.uploadImages(ctx, c, d.Group); err != nil {
-		return err
+	if err := w.uploadImages(ctx, c, d); err != nil {
+		return rest, err
 	}
 	saltKey := keys.Part(d.Group, saltID)
 	if c.store.values[saltKey] == nil {
 		_, err := keys.Commit(ctx, w.Store, []clientv3.Cmp{keys.Unchanged(saltKey, 0)}, clientv3.OpPut(saltKey, string(p.salt)))
 		if err != nil {
-			return fmt.Errorf("cannot store group %s: %w", d.Group, err)
+			return rest, fmt.Errorf("cannot store group %s: %w", d.Group, err)
 		}
 	}
-	hasSalt := clientv3.Compare(clientv3.Value(saltKey), "=", string(p.salt))
-	for _, writes := range p.transactions() {
-		reply, err := keys.Commit(ctx, w.Store, []clientv3.Cmp{hasSalt}, writes...)
+	hasSalt := []clientv3.Cmp{clientv3.Compare(clientv3.Value(saltKey), "=", string(p.salt))}
+	batches := p.batches(c.lastingParts(ctx, d.Group))
+	if first := batches[0]; len(batches) == 1 && len(first.writes) <= fewWrites && first.size <= fewBytes {
+		first.conditions = hasSalt
+		return first, nil
+	}
+	for _, b := range batches {
+		reply, err := keys.Commit(ctx, w.Store, hasSalt, b.writes...)
 		if err != nil {
-			return fmt.Errorf("cannot store group %s: %w", d.Group, err)
+			return rest, fmt.Errorf("cannot store group %s: %w", d.Group, err)
 		}
 		if !reply.Succeeded {
-			return ErrStale
+			return rest, ErrStale
 		}
 	}
-	return nil
+	return rest, nil
 }
 
-// transactions divides the writes of the fresh parts, so that none is larger than the largest part may be.
-func (p *parts) transactions() (all [][]clientv3.Op) {
-	var writes []clientv3.Op
-	size := 0
-	for id, packed := range p.fresh {
-		if size+len(packed) > project.MaxPart || len(writes) == maxOps {
-			all = append(all, writes)
-			writes, size = nil, 0
-		}
-		writes = append(writes, clientv3.OpPut(keys.Part(p.group, id), string(packed)))
-		size += len(packed)
+// lastingParts returns the IDs of the parts that need no write: the store has them, and the latest revision keeps
+// sweepParts from them.
+func (c *Catalog) lastingParts(ctx context.Context, group string) []string {
+	m, _ := c.Manifest(ctx, group, c.Groups[group].Latest()) // without it, all are written
+	ids := []string{m.Source}
+	for _, e := range m.Services {
+		ids = append(ids, e.Part)
 	}
-	return append(all, writes)
+	return slices.DeleteFunc(ids, func(id string) bool { return !c.store.listed[keys.Part(group, id)] })
+}
+
+// batches divides the writes of the fresh parts, so that none is larger than the largest part may be.
+func (p *parts) batches(except []string) (all []batch) {
+	var b batch
+	for id, packed := range p.fresh {
+		if slices.Contains(except, id) {
+			continue
+		}
+		if b.size+len(packed) > project.MaxPart || len(b.writes) == maxOps {
+			all = append(all, b)
+			b = batch{}
+		}
+		b.writes = append(b.writes, clientv3.OpPut(keys.Part(p.group, id), string(packed)))
+		b.size += len(packed)
+	}
+	return append(all, b)
 }
 
 // sweepParts deletes the stored parts that no revision uses. A part that has been written again since they were

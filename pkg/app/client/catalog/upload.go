@@ -4,19 +4,21 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
+	"slices"
 
 	"github.com/corebox-os/corebox/pkg/app/store/blobstore"
+	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
 // uploadImages gives the built images and the large files that Read has found to the replicas.
-func (w Writer) uploadImages(ctx context.Context, c *Catalog, group string) error {
-	p := c.parts(group)
+func (w Writer) uploadImages(ctx context.Context, c *Catalog, d Draft) error {
+	p := c.parts(d.Group)
 	if len(p.blobs) == 0 {
 		return nil
 	}
 	upload := &blobstore.Upload{
 		Replicas: blobstore.Replicas{Access: w.Access, Addresses: map[string]netip.Addr{}},
-		Group:    group, Blobs: p.blobs, Warn: c.Warn, Progress: c.Uploaded,
+		Group:    d.Group, Blobs: p.blobs, Bases: c.earlierArchives(ctx, d), Warn: c.Warn, Progress: c.Uploaded,
 	}
 	for name, n := range c.Nodes {
 		if n.Replica {
@@ -31,4 +33,25 @@ func (w Writer) uploadImages(ctx context.Context, c *Catalog, group string) erro
 		upload.Builder = &blobstore.Engine{Access: w.Access, Node: builder}
 	}
 	return upload.Run(ctx)
+}
+
+// earlierArchives returns, by the digest of each archive of a draft, the archive that its service has in the latest revision.
+// A service without one, which may have been renamed, gets the archive of another service.
+func (c *Catalog) earlierArchives(ctx context.Context, d Draft) map[string]string {
+	hasNone := func(s project.Service) bool { return s.Archive == nil }
+	services, _ := c.servicesOf(ctx, d.Group, d.Text) // without them, the archives travel whole
+	services = slices.DeleteFunc(services, hasNone)
+	if len(services) == 0 {
+		return nil
+	}
+	before := slices.DeleteFunc(c.ServicesAt(ctx, d.Group, c.Groups[d.Group].Latest()), hasNone)
+	if len(before) == 0 {
+		return nil
+	}
+	bases := map[string]string{}
+	for _, s := range services {
+		at := slices.IndexFunc(before, func(old project.Service) bool { return old.Name == s.Name })
+		bases[s.Archive.Digest] = before[max(at, 0)].Archive.Digest
+	}
+	return bases
 }

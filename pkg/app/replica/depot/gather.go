@@ -36,6 +36,7 @@ func (d *Depot) serveGather(w http.ResponseWriter, r *http.Request, group string
 		sources, problem := d.sources(ctx, wanted)
 		sources.Local = isOperator
 		gathered := d.blobs().Gather(ctx, group, wanted.Digests, sources)
+		gathered.Pieces = d.blobs().Describe(group, gathered.Missing, wanted.Bases)
 		if problem != nil {
 			gathered.Problem = problem.Error()
 		}

@@ -5,6 +5,7 @@ package blobstore
 import (
 	"context"
 	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
@@ -78,7 +79,7 @@ func (s Store) Serve(w http.ResponseWriter, r *http.Request, group, digest strin
 	})
 }
 
-// receive writes the body of a PUT, which may be compressed.
+// receive writes the body of a PUT, which may be compressed, and then also a delta.
 func receive(file, digest string, r *http.Request) error {
 	if r.Header.Get("Content-Encoding") != encoding {
 		return Write(file, digest, r.Body)
@@ -88,7 +89,59 @@ func receive(file, digest string, r *http.Request) error {
 		return err
 	}
 	defer content.Close()
-	return Write(file, digest, content)
+	baseDigest := r.Header.Get(baseHeader)
+	if baseDigest == "" {
+		return Write(file, digest, content)
+	}
+	if !isDigest(baseDigest) {
+		return errors.New("the base is no SHA-256 digest")
+	}
+	base, err := os.Open(filepath.Join(filepath.Dir(file), baseDigest))
+	if err != nil {
+		return err
+	}
+	defer func() { _ = base.Close() }() // it was only read
+	return Write(file, digest, &deltaReader{delta: content, base: base})
+}
+
+func isDigest(text string) bool {
+	sum, err := hex.DecodeString(text)
+	return err == nil && len(sum) == sha256.Size
+}
+
+// Describe returns the pieces of the bases of some missing blobs. It leaves out a base that it cannot read, or that would
+// make a Gathered too large, so the client sends that blob whole.
+func (s Store) Describe(group string, missing []string, bases map[string]string) map[string][]Piece {
+	const maxPieces = MaxWanted / 100 // one has about 45 bytes of JSON
+	described, count := map[string][]Piece{}, 0
+	for _, digest := range missing {
+		base := bases[digest]
+		if !isDigest(base) || described[base] != nil {
+			continue
+		}
+		pieces, err := piecesOfFile(s.File(group, base), maxPieces-count)
+		if err == nil {
+			described[base] = pieces
+			count += len(pieces)
+		}
+	}
+	return described
+}
+
+func piecesOfFile(name string, limit int) (pieces []Piece, err error) {
+	file, err := os.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = file.Close() }() // it was only read
+	scanner := scanPieces(file)
+	for scanner.Scan() {
+		if len(pieces) == limit {
+			return nil, errors.New("it has too many pieces")
+		}
+		pieces = append(pieces, pieceOf(scanner.Bytes()))
+	}
+	return pieces, scanner.Err()
 }
 
 // Write writes a file that has the digest, or none.

@@ -25,7 +25,7 @@ import (
 // The link between a workstation and its cluster is slow, so a blob crosses it at most once. The client asks a replica to
 // gather the blobs from inside the cluster, with a POST of a Wanted to GROUP/blobs. It then PUTs the blobs that are still missing,
 // compressed. The other replicas gather theirs from the first. A blob is stored as it was BEFORE that compression, so
-// every release can load it.
+// every release can load it. delta.go says how a PUT leaves out what an earlier blob has.
 
 const (
 	// encoding is the Content-Encoding of a compressed PUT, and window the most memory that it takes to decompress.
@@ -42,12 +42,16 @@ type Wanted struct {
 	Digests []string `json:"digests"`
 	Replica string   `json:"replica,omitempty"` // the name of a replica that has all these blobs
 	Builder string   `json:"builder,omitempty"` // the name of a node whose engine has the blobs of images
+	// Bases has, by the digest of a wanted blob, the digest of a similar blob of the group.
+	Bases map[string]string `json:"bases,omitempty"`
 }
 
 // Gathered is the response to a Wanted.
 type Gathered struct {
 	Missing []string `json:"missing,omitempty"`
 	Problem string   `json:"problem,omitempty"` // why a source that was named has failed
+	// Pieces describes the bases of the missing blobs, by their own digests. Release 0.8.0 sends none.
+	Pieces map[string][]Piece `json:"pieces,omitempty"`
 }
 
 // A Blob is to be stored.
@@ -60,8 +64,9 @@ type Blob struct {
 type Upload struct {
 	Replicas Replicas
 	Group    string
-	Blobs    map[string]Blob // by digest
-	Builder  *Engine         // or nil
+	Blobs    map[string]Blob   // by digest
+	Builder  *Engine           // or nil
+	Bases    map[string]string // as in Wanted
 	// Warn and Progress may be nil. Progress counts the bytes before their compression.
 	Warn     func(text string)
 	Progress func(bytes, total int64)
@@ -72,7 +77,7 @@ type Upload struct {
 // Run fails unless a majority of the replicas has all blobs, as of a key. The others copy them later.
 func (u *Upload) Run(ctx context.Context) error {
 	names := slices.Sorted(maps.Keys(u.Replicas.Addresses))
-	wanted := Wanted{Digests: slices.Sorted(maps.Keys(u.Blobs))}
+	wanted := Wanted{Digests: slices.Sorted(maps.Keys(u.Blobs)), Bases: u.Bases}
 	if u.Builder != nil {
 		wanted.Builder = u.Builder.Node.Name
 	}
@@ -120,7 +125,13 @@ func (u *Upload) fill(ctx context.Context, replica string, wanted Wanted) error 
 	uploads.SetLimit(parallelUploads)
 	for _, digest := range gathered.Missing {
 		uploads.Go(func() error {
-			return whileBusy(ctx, func() error { return u.put(ctx, replica, digest) })
+			if pieces := gathered.Pieces[u.Bases[digest]]; len(pieces) > 0 {
+				if whileBusy(ctx, func() error { return u.put(ctx, replica, digest, pieces) }) == nil {
+					return nil
+				}
+				// The base may have been deleted meanwhile.
+			}
+			return whileBusy(ctx, func() error { return u.put(ctx, replica, digest, nil) })
 		})
 	}
 	return uploads.Wait()
@@ -161,7 +172,8 @@ func (u *Upload) open(ctx context.Context, digest string) (io.ReadCloser, error)
 	return u.Builder.Open(ctx, digest)
 }
 
-func (u *Upload) put(ctx context.Context, replica, digest string) error {
+// put sends a delta if it gets the pieces of the blob's base.
+func (u *Upload) put(ctx context.Context, replica, digest string, base []Piece) error {
 	content, err := u.open(ctx, digest)
 	if err != nil {
 		return err
@@ -173,9 +185,12 @@ func (u *Upload) put(ctx context.Context, replica, digest string) error {
 		return err
 	}
 	request.Header.Set("Content-Encoding", encoding)
+	if base != nil {
+		request.Header.Set(baseHeader, u.Bases[digest])
+	}
 	counted := &countingReader{Reader: content, upload: u}
 	var sending sync.WaitGroup
-	sending.Go(func() { writer.CloseWithError(compress(writer, counted)) })
+	sending.Go(func() { writer.CloseWithError(compress(writer, counted, base)) })
 	response, err := u.Replicas.send(request)
 	_ = body.Close() // it never fails
 	sending.Wait()
@@ -186,12 +201,16 @@ func (u *Upload) put(ctx context.Context, replica, digest string) error {
 	return response.Close()
 }
 
-func compress(to io.Writer, from io.Reader) error {
+func compress(to io.Writer, from io.Reader, base []Piece) error {
 	packed, err := zstd.NewWriter(to, zstd.WithWindowSize(window))
 	if err != nil {
 		return err
 	}
-	_, err = io.Copy(packed, from)
+	if base != nil {
+		err = writeDelta(packed, from, base)
+	} else {
+		_, err = io.Copy(packed, from)
+	}
 	return errors.Join(err, packed.Close())
 }
 

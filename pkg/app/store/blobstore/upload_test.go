@@ -50,6 +50,9 @@ type cluster struct {
 	built    map[string]string // the engine's blobs, by digest
 	isCutOff bool              // the replicas cannot reach the engine
 
+	bases       map[string]string // of the next upload
+	afterGather func(Store, *Gathered)
+
 	link     atomic.Int64 // the bytes to and from the workstation
 	requests atomic.Int64 // its connections
 	mu       sync.Mutex
@@ -118,7 +121,12 @@ func (c *cluster) serve(s Store, w http.ResponseWriter, r *http.Request) {
 		if c.isCutOff {
 			from.Builder.Node.Address = netip.MustParseAddr("127.0.0.9")
 		}
-		_ = json.NewEncoder(w).Encode(s.Gather(r.Context(), "shop", wanted.Digests, from))
+		gathered := s.Gather(r.Context(), "shop", wanted.Digests, from)
+		gathered.Pieces = s.Describe("shop", gathered.Missing, wanted.Bases)
+		if c.afterGather != nil {
+			c.afterGather(s, &gathered)
+		}
+		_ = json.NewEncoder(w).Encode(gathered)
 	}
 }
 
@@ -145,7 +153,7 @@ func digestOf(content string) string { return fmt.Sprintf("%x", sha256.Sum256([]
 func (c *cluster) upload(contents ...string) error {
 	c.link.Store(0)
 	c.requests.Store(0)
-	u := &Upload{Replicas: c.replicas, Group: "shop", Blobs: map[string]Blob{}}
+	u := &Upload{Replicas: c.replicas, Group: "shop", Blobs: map[string]Blob{}, Bases: c.bases}
 	u.Replicas.Access.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
 		c.requests.Add(1)
 		conn, err := c.dial(ctx, network, address)
