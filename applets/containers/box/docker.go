@@ -1,6 +1,7 @@
 package box
 
 import (
+	"runtime/debug"
 	_ "unsafe" // for go:linkname
 
 	"github.com/docker/cli/cli/command"
@@ -31,6 +32,7 @@ func addCommands(root *cobra.Command, docker command.Cli) {
 	if bake, _, err := root.Find([]string{"bake"}); err == nil {
 		root.RemoveCommand(bake) // it only says that it needs a plugin
 	}
+	spareCopies(root)
 	addBuildKit(root, docker)
 	addTop(root, docker)
 	addSystems(root, docker)
@@ -39,6 +41,15 @@ func addCommands(root *cobra.Command, docker command.Cli) {
 	root.AddCommand(swarmCommands()...)
 	labelForLock(root)
 	addOutput(root)
+}
+
+// spareCopies has cp collect its garbage less often. Its library takes a new buffer for each file, and keeps little.
+func spareCopies(root *cobra.Command) {
+	for _, path := range [][]string{{"cp"}, {"container", "cp"}} {
+		if cp, _, err := root.Find(path); err == nil {
+			cp.PreRun = func(*cobra.Command, []string) { debug.SetGCPercent(400) }
+		}
+	}
 }
 
 // addOutput gives -o FORMAT to each command that has --format, unless its -o is another

@@ -64,7 +64,7 @@ func (a *API) describe(request *http.Request, c *engine.Container) inspection {
 	r := c.Record()
 	i := container.InspectResponse{
 		ID: r.ID, Created: r.Created.Format(time.RFC3339Nano), Path: r.Args[0], Args: r.Args[1:], Image: r.ImageID, Name: "/" + r.Name,
-		RestartCount: r.Restarts, Driver: driver, GraphDriver: &storage.DriverData{Name: driver, Data: a.shownLayers(a.Engine.Overlay(&r))}, Platform: "linux", HostConfig: r.Host, Config: r.Config, Mounts: a.shownMounts(mountPoints(&r)),
+		RestartCount: r.Restarts, Driver: driver, GraphDriver: &storage.DriverData{Name: driver, Data: a.shownLayers(a.Engine.Overlay(c, &r))}, Platform: "linux", HostConfig: r.Host, Config: r.Config, Mounts: a.shownMounts(mountPoints(&r)),
 		AppArmorProfile: r.AppArmorProfile(),
 		State: &container.State{
 			Status: r.Status, Running: active(&r), Paused: r.Status == container.StatePaused, Restarting: r.Status == container.StateRestarting,

@@ -127,6 +127,7 @@ type Container struct {
 	settling atomic.Bool // a task retries its clean-up
 
 	destination atomic.Pointer[string] // see PinSettings
+	lowerDirs   atomic.Pointer[string] // for Overlay; to find them was a third of the cost of an inspection
 
 	kills   atomic.Int64     // for memory, in this run, that were told of
 	retired []string         // IDs of its execs that have ended, the oldest first; under the ENGINE's mu

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"archive/tar"
+	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -72,8 +73,25 @@ func (e *Engine) CopyFrom(c *Container, file string, begin func(container.PathSt
 			return err
 		}
 		begin(s)
-		return archive.Pack(w, place(file), s.Name, record.unshift())
+		out := bufio.NewWriterSize(w, copyBatch)
+		err = archive.Pack(out, place(file), s.Name, record.unshift())
+		return errors.Join(err, out.Flush())
 	})
+}
+
+// copyBatch is how much of an archive passes at once. A thread that is inside a container is locked, so each of its
+// waits for the client takes two switches of threads, and a client sends or takes each header by itself.
+const copyBatch = 256 << 10
+
+// inBatches reads ahead until it has a copyBatch, or all. After Close, it ends with its current read.
+func inBatches(r io.Reader) io.ReadCloser {
+	batches, w := io.Pipe()
+	go func() {
+		out := bufio.NewWriterSize(struct{ io.Writer }{w}, copyBatch)
+		_, err := out.ReadFrom(r)
+		w.CloseWithError(errors.Join(out.Flush(), err))
+	}()
+	return batches
 }
 
 // A Copy says how CopyTo treats files.
@@ -111,7 +129,9 @@ func (e *Engine) CopyTo(c *Container, folder string, how Copy, r io.Reader) erro
 		} else if !info.IsDir() {
 			return wrong("extraction point is not a directory")
 		}
-		content, _, err := archive.Open(r)
+		batches := inBatches(r)
+		defer batches.Close()
+		content, _, err := archive.Open(batches)
 		if err != nil {
 			return wrong("cannot read the archive: %v", err)
 		}

@@ -54,7 +54,7 @@ func TestCommitAtTheEnd(t *testing.T) {
 func TestLayersArePrivate(t *testing.T) {
 	e := enginetest.Start(t)
 	c, _, _ := run(t, e, container.CreateRequest{Config: shell("true")})
-	for dir := range strings.SplitSeq(e.Overlay(new(c.Record()))["LowerDir"], ":") {
+	for dir := range strings.SplitSeq(e.Overlay(c, new(c.Record()))["LowerDir"], ":") {
 		info, err := os.Stat(filepath.Dir(dir))
 		must(t, err)
 		if info.Mode().Perm() != 0o700 {

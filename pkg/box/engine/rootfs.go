@@ -43,12 +43,15 @@ func (e *Engine) layers(r *Record) ([]string, error) {
 
 // Overlay returns the folders that a container's files are made of, by the names that overlayfs and
 // Docker have for them.
-func (e *Engine) Overlay(r *Record) map[string]string {
-	lower, err := e.layers(r)
-	if err != nil {
-		return nil
+func (e *Engine) Overlay(c *Container, r *Record) map[string]string {
+	if c.lowerDirs.Load() == nil {
+		lower, err := e.layers(r)
+		if err != nil {
+			return nil
+		}
+		c.lowerDirs.Store(new(strings.Join(lower, ":")))
 	}
-	return map[string]string{"LowerDir": strings.Join(lower, ":"), "UpperDir": e.upper(r.ID), "WorkDir": e.work(r.ID), "MergedDir": e.rootfs(r.ID)}
+	return map[string]string{"LowerDir": *c.lowerDirs.Load(), "UpperDir": e.upper(r.ID), "WorkDir": e.work(r.ID), "MergedDir": e.rootfs(r.ID)}
 }
 
 // mount puts a container's files together: the layers of its image, and its own on top.
@@ -91,7 +94,7 @@ func (e *Engine) places(image []string) (dir string, err error) {
 	}
 	dir = filepath.Join(e.config.Root, "places", fmt.Sprintf("%d-%o-%d-%d", set, etc.Mode&0o7777, etc.Uid, etc.Gid))
 	// An image may give its /etc to anybody: the machine's users must not get there.
-	// Each inspection of a container comes here, and a chmod writes to the disk even if it changes nothing.
+	// Each start of a container comes here, and a chmod writes to the disk even if it changes nothing.
 	if info, err := os.Stat(filepath.Dir(dir)); err != nil || info.Mode().Perm() != 0o700 {
 		if err := cmp.Or(os.MkdirAll(filepath.Dir(dir), 0o700), os.Chmod(filepath.Dir(dir), 0o700)); err != nil {
 			return "", err

@@ -117,7 +117,7 @@ func (s *Store) unpackOne(ctx context.Context, diff v1.Hash, packed io.Reader, s
 	if err != nil {
 		return "", fmt.Errorf("cannot read the layer: %w", err)
 	}
-	ahead, err := readahead.NewReadCloserSize(content, 8, 1<<20) // to decompress takes longer than all the rest
+	ahead, err := readahead.NewReadCloserSize(content, 4, 256<<10) // to decompress takes longer than all the rest
 	if err != nil {
 		return "", errors.Join(err, content.Close())
 	}

@@ -74,6 +74,18 @@ func BenchmarkEngines(b *testing.B) {
 	} {
 		t.compare(b, ours, docker)
 	}
+	for _, files := range []int{1000, 10_000} {
+		for _, c := range []contender{ours, docker} {
+			c.do(b, fmt.Sprintf("rm -rf many; mkdir many; head -c %d /dev/urandom | split -b 1000 -a 4 - many/; $E cp many up:/many%d", 1000*files, files))
+		}
+		for _, t := range []task{
+			{name: fmt.Sprint("cp into a container, files: ", files), line: "$E cp many up:/tmp/$$"},
+			{name: fmt.Sprint("cp out of a container, files: ", files), line: fmt.Sprintf("$E cp up:/many%d out", files), after: "rm -r out"},
+		} {
+			t.rounds, t.goals = 5, []float64{1}
+			t.compare(b, ours, docker)
+		}
+	}
 	const memory = "memory of the engine with a container, MB"
 	if regexp.MustCompile(*only).MatchString(memory) {
 		time.Sleep(15 * time.Second) // until all have come to rest

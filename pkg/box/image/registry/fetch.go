@@ -134,7 +134,7 @@ func (f fetch) receive(ctx context.Context, partial *blob.Partial, body io.Reade
 		return err
 	}
 	source := &watched{Reader: io.TeeReader(body, stored)}
-	ahead, err := readahead.NewReaderSize(source, 8, 512<<10)
+	ahead, err := readahead.NewReaderSize(source, 4, 256<<10)
 	if err != nil {
 		return err
 	}
