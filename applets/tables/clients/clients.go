@@ -7,6 +7,7 @@ package clients
 import (
 	"os"
 	"slices"
+	"sync"
 
 	"github.com/corebox-os/corebox/applets/containers/appctl"
 	"github.com/corebox-os/corebox/applets/containers/box"
@@ -21,9 +22,15 @@ import (
 )
 
 func init() {
-	if !slices.Contains(os.Args, "compose") { // otherwise box may need it
-		Table(box.Main).Take()
+	table := Table(box.Main)
+	name, _ := cli.Called(os.Args)
+	if _, isHere := table.Find(name); !isHere || slices.Contains(os.Args, "compose") { // then box may need Compose
+		return
 	}
+	// Go locks this goroutine to its thread, so each of its waits for a socket or a pipe would take two switches of threads.
+	var applet sync.WaitGroup
+	applet.Go(table.Take)
+	applet.Wait()
 }
 
 // Table is sorted by name. docker is box, with or without Compose.
