@@ -41,7 +41,7 @@ func verbFirst(args []string) []string {
 // respell replaces the values that only `docker compose` gives to an option. The verb comes first.
 func respell(args []string) []string {
 	spellings := map[string]string{
-		"logs --tail=all": fmt.Sprint("--tail=", ctl.MaxLogLines), "logs -n=all": fmt.Sprint("-n=", ctl.MaxLogLines), "deploy --pull=always": "--pull",
+		"logs --tail=all": fmt.Sprint("--tail=", ctl.AllLogLines), "logs -n=all": fmt.Sprint("-n=", ctl.AllLogLines), "deploy --pull=always": "--pull",
 	}
 	args = slices.Clone(args)
 	for i := 1; i < len(args); i++ {

@@ -26,7 +26,7 @@ func (a *verbs) inspectCommands() []*ucli.Command {
 	}, {
 		Name: "logs", ArgsUsage: "[SERVICE...]", Usage: "Print the logs of all containers, merged by time", Description: "appctl logs --since 10m\nappctl logs -f web worker",
 		Flags: append(without(ctl.LogsFlags(), "unit", "container", "lines"),
-			&ucli.IntFlag{Name: "lines", Aliases: []string{"n", "tail"}, Value: 100, DefaultText: "100; all with --since", Usage: "the newest `NUMBER` of lines of each container, up to 10000 on a node"},
+			&ucli.IntFlag{Name: "lines", Aliases: []string{"n", "tail"}, Value: 100, DefaultText: "100; all with --since", Usage: "the newest `NUMBER` of lines of each container, or all"},
 			&ucli.BoolFlag{Name: "timestamps", Aliases: []string{"t"}, Hidden: true}, // each line has one
 			&ucli.BoolFlag{Name: "no-color", Hidden: true},                           // and no colour
 			ctl.FormatFlag(), ctl.TimeoutFlag(30*time.Second)),
@@ -112,11 +112,10 @@ func (a *verbs) status(ctx *ucli.Context) error {
 }
 
 func (a *verbs) logs(ctx *ucli.Context) error {
-	query, err := ctl.LogsQuery(ctl.WithOperands(ctx), time.Now())
+	query, err := ctl.ProjectLogsQuery(ctl.WithOperands(ctx), time.Now(), ctx.Args().First(), ctx.Args().Tail())
 	if err != nil {
 		return err
 	}
-	query["project"], query["service"] = []string{ctx.Args().First()}, ctx.Args().Tail()
 	app, err := a.read(ctx, apps.Public)
 	if err != nil {
 		return err

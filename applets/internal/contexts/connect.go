@@ -84,6 +84,7 @@ func (c *Connection) useAddresses(ctx context.Context) (err error) {
 		return err
 	}
 	c.Access.Endpoints, c.Access.DialContext = c.relay.Endpoints, c.dialRelayed
+	c.Access.Relay = &local.Relay{NodeID: c.relay.nodeID}
 	return nil
 }
 

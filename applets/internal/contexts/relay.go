@@ -18,6 +18,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/base/bulk"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
 	"github.com/corebox-os/corebox/pkg/model/layout"
@@ -134,7 +135,7 @@ func (r *relay) handshake(ctx context.Context, conn net.Conn) error {
 	}
 	transport := &http.Transport{
 		Protocols: new(http.Protocols), DisableCompression: true,
-		HTTP2:       &http.HTTP2Config{SendPingTimeout: keepalive, PingTimeout: 3 * keepalive},
+		HTTP2:       &http.HTTP2Config{SendPingTimeout: keepalive, PingTimeout: 3 * keepalive, MaxReadFrameSize: bulk.MaxPiece},
 		DialContext: func(context.Context, string, string) (net.Conn, error) { return upgraded, nil },
 	}
 	transport.Protocols.SetUnencryptedHTTP2(true)

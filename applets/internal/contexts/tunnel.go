@@ -10,6 +10,8 @@ import (
 	"net/url"
 	"syscall"
 	"time"
+
+	"github.com/corebox-os/corebox/pkg/base/bulk"
 )
 
 // unreachable says that the relay works, but could not connect to a node.
@@ -21,6 +23,7 @@ func (u unreachable) Unwrap() error { return u.error }
 // saves a round trip. If the relay cannot connect, reads and writes say why.
 type tunnel struct {
 	net.Conn
+	in       *bulk.Reader
 	answered chan struct{} // by the relay
 	failure  error
 }
@@ -29,7 +32,7 @@ type tunnel struct {
 func (r *relay) dial(ctx context.Context, address string) *tunnel {
 	open, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
 	near, far := net.Pipe() // which gives the stream deadlines
-	t := &tunnel{Conn: near, answered: make(chan struct{})}
+	t := &tunnel{Conn: near, in: bulk.NewReader(near), answered: make(chan struct{})}
 	// net/http closes the request's body when the node is done, perhaps before its last bytes were read.
 	body, sent := io.Pipe()
 	go func() {
@@ -52,8 +55,8 @@ func (r *relay) dial(ctx context.Context, address string) *tunnel {
 		if err != nil {
 			return
 		}
-		_, _ = io.Copy(far, received) // TLS tells a broken stream from a complete one
-		_ = received.Close()          // it was only read
+		_, _ = bulk.Copy(far, received) // TLS tells a broken stream from a complete one
+		_ = received.Close()            // it was only read
 	}()
 	return t
 }
@@ -91,7 +94,7 @@ func (t *tunnel) await(ctx context.Context) (err error) {
 }
 
 func (t *tunnel) Read(p []byte) (int, error) {
-	n, err := t.Conn.Read(p)
+	n, err := t.in.Read(p)
 	return n, t.explain(err)
 }
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"math"
 	"net/url"
 	"slices"
 	"strconv"
@@ -21,8 +22,12 @@ import (
 	"github.com/corebox-os/corebox/pkg/model/service"
 )
 
-// MaxLogLines is the most that a node sends.
-const MaxLogLines = 10_000
+const (
+	// MaxLogLines is the most that a node sends, except of a project.
+	MaxLogLines = 10_000
+	// AllLogLines is the value of --lines for whole logs.
+	AllLogLines = math.MaxInt32
+)
 
 // LogsFlags are the options that LogsQuery reads.
 func LogsFlags() []ucli.Flag {
@@ -62,8 +67,22 @@ func parseSince(text string, now time.Time) (time.Time, error) {
 	return since, nil
 }
 
+// ProjectLogsQuery is LogsQuery for the containers of a project, of which a node sends any number of lines.
+func ProjectLogsQuery(ctx *ucli.Context, now time.Time, project string, services []string) (url.Values, error) {
+	query, err := logsQuery(ctx, now, AllLogLines)
+	if err != nil {
+		return nil, err
+	}
+	query["project"], query["service"] = []string{project}, services
+	return query, nil
+}
+
 // LogsQuery checks the options, and returns the query for the nodes' route /v1/logs.
 func LogsQuery(ctx *ucli.Context, now time.Time) (url.Values, error) {
+	return logsQuery(ctx, now, MaxLogLines)
+}
+
+func logsQuery(ctx *ucli.Context, now time.Time, most int) (url.Values, error) {
 	if err := cmp.Or(WantOperands(ctx, 0, 0), Exclusive(ctx, "container", "unit")); err != nil {
 		return nil, err
 	}
@@ -76,14 +95,17 @@ func LogsQuery(ctx *ucli.Context, now time.Time) (url.Values, error) {
 	}
 	lines := ctx.Int("lines")
 	switch {
-	case lines < 0 || lines > MaxLogLines:
-		return nil, cli.Usagef("--lines must be from 0 to %d", MaxLogLines)
+	case lines < 0 || lines > most:
+		return nil, cli.Usagef("--lines must be from 0 to %d", most)
 	case ctx.IsSet("container") && ctx.String("container") == "":
 		return nil, cli.Usagef("--container needs a name")
 	case ctx.IsSet("since") && !ctx.IsSet("lines"):
-		lines = MaxLogLines
+		lines = most
 	}
-	query.Set("lines", strconv.Itoa(lines))
+	query.Set("lines", strconv.Itoa(min(lines, MaxLogLines)))
+	if most > MaxLogLines { // release 0.8.0 reads only the first value
+		query.Add("lines", strconv.Itoa(lines))
+	}
 	if ctx.IsSet("since") {
 		since, err := parseSince(ctx.String("since"), now)
 		if err != nil {
@@ -113,6 +135,7 @@ func PrintLogsOf(c *cli.Call, ctx *ucli.Context, nodes []registry.Node, query ur
 		return err
 	}
 	request := fanout.Request{Access: access, Path: "/v1/logs?" + query.Encode(), Timeout: ctx.Duration("timeout"), Follow: ctx.Bool("follow")}
+	request.IsLong = len(query["lines"]) > 1
 	if request.Follow && len(nodes) > fanout.MaxFollowed {
 		return fmt.Errorf("cannot follow %d nodes: choose up to %d with --selector or --node", len(nodes), fanout.MaxFollowed)
 	}
@@ -138,7 +161,7 @@ func PrintLogsOf(c *cli.Call, ctx *ucli.Context, nodes []registry.Node, query ur
 			if call.Err() == nil {
 				ends.End(node, err)
 			}
-			if counts[node] == MaxLogLines && !ctx.IsSet("lines") {
+			if counts[node] == MaxLogLines && !ctx.IsSet("lines") && !request.IsLong {
 				_, _ = fmt.Fprintf(c.Err, "%s: %s: only the newest %d messages are shown\n", c.Name, node, MaxLogLines) // only a note
 			}
 		},

@@ -29,6 +29,8 @@ const (
 	maxObject   = 256 << 10
 	// maxObjects bounds what is kept in memory for one node.
 	maxObjects = 20_000
+	// maxLongObjects takes its place in a long response.
+	maxLongObjects = 5_000_000
 )
 
 // ErrNotFound says that a node does not have what was asked for.
@@ -60,6 +62,8 @@ type Request struct {
 	// Timeout is for each node's whole response or, with Follow, for its start.
 	Timeout time.Duration
 	Follow  bool
+	// IsLong makes the Timeout one for each pause, and allows many more objects.
+	IsLong bool
 	// Protocol is what Upgrade asks for.
 	Protocol string
 }
@@ -109,6 +113,12 @@ func get[T any](ctx context.Context, r Request, n registry.Node, each func(T)) e
 		limit.Stop()
 		return decode(body, math.MaxInt, each)
 	}
+	if r.IsLong {
+		return decode(body, maxLongObjects, func(value T) {
+			limit.Reset(r.Timeout)
+			each(value)
+		})
+	}
 	return decode(body, maxObjects, each)
 }
 
@@ -120,10 +130,12 @@ func open(ctx context.Context, r Request, n registry.Node) (io.ReadCloser, error
 	if r.Meter != nil {
 		request.Body = io.NopCloser(io.TeeReader(request.Body, r.Meter))
 	}
+	transport := r.Access.RequestTransport(n)
 	if r.Protocol != "" {
+		transport = r.Access.NodeTransport(n)
 		request.Header = http.Header{"Connection": {"Upgrade"}, "Upgrade": {r.Protocol}}
 	}
-	response, err := r.Access.NodeTransport(n).RoundTrip(request)
+	response, err := transport.RoundTrip(request)
 	if errors.Is(err, syscall.ECONNREFUSED) {
 		return nil, fmt.Errorf("nothing listens on port %d: its noded is stopped", layout.InspectPort)
 	}

@@ -11,6 +11,8 @@ import (
 	"os"
 	"slices"
 	"strings"
+
+	"github.com/corebox-os/corebox/pkg/base/bulk"
 )
 
 // A Stream is the standard input and output of a remote command. What is written travels with the login. Reads begin after
@@ -33,7 +35,7 @@ func (t Target) Stream(terminal *os.File, greeting string, words ...string) (*St
 	// If this process is killed while the server is gone, nothing else would ever end ssh.
 	t.Options = slices.Concat(t.Options, []string{"-o", "ServerAliveInterval=15", "-o", "ServerAliveCountMax=4"})
 	cmd := t.Command(running, words...)
-	cmd.Stdout, cmd.Stderr = far, &stderr
+	cmd.Stdout, cmd.Stderr = inBulk{far}, &stderr
 	if terminal != nil {
 		cmd.Stderr = terminal
 	}
@@ -46,7 +48,7 @@ func (t Target) Stream(terminal *os.File, greeting string, words ...string) (*St
 		stop()
 		return nil, explain(err, "")
 	}
-	s := &Stream{Conn: near, in: bufio.NewReader(near), stop: stop, greeted: make(chan struct{}), exited: make(chan struct{})}
+	s := &Stream{Conn: near, in: bufio.NewReaderSize(near, bulk.MaxPiece), stop: stop, greeted: make(chan struct{}), exited: make(chan struct{})}
 	go func() {
 		_, _ = io.Copy(stdin, far) // Wait has the cause
 		_ = stdin.Close()
@@ -66,6 +68,11 @@ func (t Target) Stream(terminal *os.File, greeting string, words ...string) (*St
 	}()
 	return s, nil
 }
+
+// inBulk has package exec copy to a writer in large pieces.
+type inBulk struct{ io.Writer }
+
+func (w inBulk) ReadFrom(from io.Reader) (int64, error) { return bulk.Copy(w.Writer, from) }
 
 // skipThrough also drops what a shell's start-up files print first.
 func (s *Stream) skipThrough(greeting string) error {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/corebox-os/corebox/applets/internal/contexts"
 	"github.com/corebox-os/corebox/applets/internal/ctl"
+	"github.com/corebox-os/corebox/pkg/base/bulk"
 	"github.com/corebox-os/corebox/pkg/cluster/authority"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/model/layout"
@@ -50,7 +51,7 @@ func (c clusterVerbs) dialStdio(*ucli.Context) error {
 		_, _ = io.Copy(conn, c.In)
 		_ = conn.Close()
 	}()
-	_, _ = io.Copy(os.Stdout, conn) // c.Out would buffer
+	_, _ = bulk.Copy(os.Stdout, conn) // c.Out would buffer
 	return nil
 }
 

@@ -75,16 +75,20 @@ const (
 type wire struct {
 	conn    io.ReadWriter
 	sending sync.Mutex
+	// The last frames, whose memory the next ones take.
+	sent, received []byte
 }
 
 func (w *wire) send(k kind, data []byte) error {
 	if len(data) > maxFrame {
 		return fmt.Errorf("the command is longer than %d KiB", maxFrame>>10)
 	}
-	header := binary.BigEndian.AppendUint32([]byte{byte(k)}, uint32(len(data)))
 	w.sending.Lock()
 	defer w.sending.Unlock()
-	_, err := w.conn.Write(append(header, data...))
+	w.sent = append(w.sent[:0], byte(k))
+	w.sent = binary.BigEndian.AppendUint32(w.sent, uint32(len(data)))
+	w.sent = append(w.sent, data...)
+	_, err := w.conn.Write(w.sent)
 	return err
 }
 
@@ -93,6 +97,7 @@ func sendJSON[T Request | Size | Result](w *wire, k kind, value T) error {
 	return w.send(k, text)
 }
 
+// receive returns data that is valid until its next call.
 func (w *wire) receive() (kind, []byte, error) {
 	var header [5]byte
 	if _, err := io.ReadFull(w.conn, header[:]); err != nil {
@@ -102,9 +107,9 @@ func (w *wire) receive() (kind, []byte, error) {
 	if length > maxFrame {
 		return 0, nil, fmt.Errorf("a frame has %d bytes", length)
 	}
-	data := make([]byte, length)
-	_, err := io.ReadFull(w.conn, data)
-	return kind(header[0]), data, err
+	w.received = slices.Grow(w.received[:0], int(length))[:length]
+	_, err := io.ReadFull(w.conn, w.received)
+	return kind(header[0]), w.received, err
 }
 
 // A stream writes frames of one kind.

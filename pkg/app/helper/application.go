@@ -11,6 +11,7 @@ import (
 	"encoding/json"
 	"io"
 	"os"
+	"runtime/debug"
 	"slices"
 	"syscall"
 	"time"
@@ -25,6 +26,9 @@ import (
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
+
+// briefGCPercent is for the verbs of a deploy, which keep a few MiB and make much garbage.
+const briefGCPercent = 300
 
 // IsCall reports whether box has the arguments that nodectl and the node's units call Command with.
 func IsCall(args []string) bool {
@@ -48,6 +52,7 @@ func Command(docker command.Cli) *cobra.Command {
 	add("start", cobra.ExactArgs(2), func(ctx context.Context, args []string) error { return node.startStandby(ctx, args[0], args[1]) })
 	for _, verb := range []project.Verb{project.Try, project.Restore, project.Check, project.Recreate, project.Repair} {
 		add(string(verb), cobra.MinimumNArgs(2), func(ctx context.Context, args []string) error {
+			debug.SetGCPercent(briefGCPercent)
 			limit, err := time.ParseDuration(args[0])
 			if err != nil {
 				return err
@@ -113,6 +118,7 @@ func restart(ctx context.Context, node node) error {
 
 // foresee is the other side of project.Foresee.
 func foresee(ctx context.Context, node node) error {
+	debug.SetGCPercent(briefGCPercent)
 	var outline project.Outline
 	if err := json.NewDecoder(os.Stdin).Decode(&outline); err != nil {
 		return err

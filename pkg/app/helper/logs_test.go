@@ -4,6 +4,7 @@ package helper_test
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -81,7 +82,9 @@ volumes: {rows: {}}`)
 	require.Len(t, n.logs("db"), 100)
 	all := n.logs("db --since 1h 2>&1")
 	require.Subset(t, all, []string{ofDB[0], "n1 db-1 (removed): db 4 none", "n1 db-1 (removed): [corebox has left out lines here]", "n1 db-1 (removed): 20000"})
-	require.Contains(t, all, "appctl: n1: only the newest 10000 messages are shown")
+	require.Subset(t, all, []string{"n1 db-1: db 5 none", "n1 db-1: 20000"})
+	require.Equal(t, all, n.logs("db --tail all 2>&1"))
+	require.Len(t, slices.DeleteFunc(n.logs("--tail 15000"), func(line string) bool { return !strings.HasPrefix(line, "n1 db-1: ") }), 15000)
 
 	t.Log("the driver none, and a service that is removed")
 	n.says("sed -i /tty:/d shop/compose.yaml; " + deploy("V=6 DRIVER=none"))

@@ -328,19 +328,20 @@ func (n node) preview(ctx context.Context, o project.Outline) (lines []project.P
 	if !o.Steps {
 		p.Steps = nil
 	}
+	redact := observe.Redactor(observer.Local)
 	for _, line := range slices.Concat(p.Steps, p.Problems) {
-		lines = append(lines, redacted(observer.Local, line))
+		lines = append(lines, redacted(redact, line))
 	}
 	return lines, err
 }
 
-func redacted(l project.Local, line project.Problem) project.Problem {
-	line.Text = observe.Redact(l, line.Text)
+func redacted(redact func(string) string, line project.Problem) project.Problem {
+	line.Text = redact(line.Text)
 	if step := line.Step; step != nil {
-		step.Irreversible = observe.Redact(l, step.Irreversible)
+		step.Irreversible = redact(step.Irreversible)
 		for _, list := range [][]project.Data{step.Data, step.Leaves} {
 			for i, d := range list {
-				list[i].Name, list[i].Target = observe.Redact(l, d.Name), observe.Redact(l, d.Target)
+				list[i].Name, list[i].Target = redact(d.Name), redact(d.Target)
 			}
 		}
 	}

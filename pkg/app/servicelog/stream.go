@@ -14,6 +14,8 @@ import (
 	"github.com/moby/moby/api/pkg/stdcopy"
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/client"
+
+	"github.com/corebox-os/corebox/pkg/base/bulk"
 )
 
 const (
@@ -23,9 +25,10 @@ const (
 	MaxMessage = 16 << 10
 )
 
-// Open returns the lines of standard output and standard error, each as "TIME MESSAGE". tail is a number, or "all".
-func Open(ctx context.Context, boxd client.APIClient, c container.InspectResponse, tail string, follow bool) (io.ReadCloser, error) {
-	raw, err := boxd.ContainerLogs(ctx, c.ID, client.ContainerLogsOptions{ShowStdout: true, ShowStderr: true, Timestamps: true, Tail: tail, Follow: follow})
+// Open returns the lines of standard output and standard error, each as "TIME MESSAGE". The options select the lines.
+func Open(ctx context.Context, boxd client.APIClient, c container.InspectResponse, options client.ContainerLogsOptions) (io.ReadCloser, error) {
+	options.ShowStdout, options.ShowStderr, options.Timestamps = true, true, true
+	raw, err := boxd.ContainerLogs(ctx, c.ID, options)
 	if err != nil {
 		return nil, err
 	}
@@ -40,8 +43,10 @@ func Open(ctx context.Context, boxd client.APIClient, c container.InspectRespons
 func demultiplex(raw io.ReadCloser) io.ReadCloser {
 	reader, writer := io.Pipe()
 	go func() {
-		_, err := stdcopy.StdCopy(writer, writer, raw)
-		_ = raw.Close() // it was only read
+		lines := bufio.NewWriter(writer)
+		_, err := stdcopy.StdCopy(lines, lines, bulk.FlushFirst(raw, lines))
+		_ = lines.Flush() // it fails only if the reader has left
+		_ = raw.Close()   // it was only read
 		writer.CloseWithError(err)
 	}()
 	return reader

@@ -38,6 +38,8 @@ type Access struct {
 	CA, Cert, Key string // empty for a local client without a certificate
 	// DialContext, if set, opens the connections to nodes in place of this host's network.
 	DialContext func(ctx context.Context, network, address string) (net.Conn, error) `json:"-"`
+	// Relay is set if DialContext leads through a node.
+	Relay *Relay `json:"-"`
 	// Interceptor, if set, sees the requests to the store and their responses, except for streams.
 	Interceptor grpc.UnaryClientInterceptor `json:"-"`
 }

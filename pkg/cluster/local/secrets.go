@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
+	"time"
 
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -56,6 +58,26 @@ func (r Root) SecretRedactor() *strings.Replacer {
 		pairs = append(pairs, line, "[redacted]")
 	}
 	return strings.NewReplacer(pairs...)
+}
+
+// Redactors returns a SecretRedactor for each of many texts. That reads all services of the node, so it is made anew
+// only after a secret has arrived or gone. It does NOT learn the variables of a later deploy. Any goroutine may call it.
+func (r Root) Redactors() func() *strings.Replacer {
+	var mu sync.Mutex
+	var redactor *strings.Replacer
+	var read time.Time
+	return func() *strings.Replacer {
+		mu.Lock()
+		defer mu.Unlock()
+		var changed time.Time
+		if info, err := os.Stat(r.Path(SecretsDir)); err == nil {
+			changed = info.ModTime()
+		}
+		if redactor == nil || !changed.Equal(read) {
+			redactor, read = r.SecretRedactor(), changed
+		}
+		return redactor
+	}
 }
 
 // secretParts returns a line, and the parts of it that a program may see alone. systemd, Compose

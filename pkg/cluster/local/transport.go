@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"sync"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
@@ -51,6 +52,31 @@ func (a Access) NodeTransport(n registry.Node) *http.Transport {
 	}
 	return a.Transport(config, dialTimeout)
 }
+
+// A Relay is the node through which a workstation reaches all nodes.
+type Relay struct {
+	NodeID string
+
+	once      sync.Once
+	transport *http.Transport
+}
+
+// RequestTransport is NodeTransport for requests that are not upgraded. It keeps its connections to the Relay for a moment, which
+// saves a round trip each. It keeps none to other nodes: one that has lost power would hold a request up for its whole timeout.
+func (a Access) RequestTransport(n registry.Node) http.RoundTripper {
+	if a.Relay == nil || a.Relay.NodeID != n.ID {
+		return a.NodeTransport(n)
+	}
+	a.Relay.once.Do(func() {
+		kept := a.NodeTransport(n)
+		kept.DisableKeepAlives, kept.MaxIdleConnsPerHost, kept.IdleConnTimeout = false, 4, KeptIdle
+		a.Relay.transport = kept
+	})
+	return a.Relay.transport
+}
+
+// KeptIdle is how long a client keeps an idle connection. A node keeps it longer, so it never closes one that is being used.
+const KeptIdle = 3 * time.Second
 
 // verifyNode accepts only the node itself, so that no other can supply its logs.
 func verifyNode(chain []*x509.Certificate, roots *x509.CertPool, n registry.Node) error {

@@ -22,6 +22,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/base/bulk"
 	"github.com/corebox-os/corebox/pkg/model/layout"
 )
 
@@ -99,7 +100,7 @@ func (s Server) handle(w http.ResponseWriter, r *http.Request, role layout.Role)
 		}
 	}()
 	_ = http.NewResponseController(w).Flush()
-	_, _ = io.Copy(flushing{w}, node)
+	_, _ = bulk.Copy(flushing{w}, node)
 }
 
 type flushing struct{ w http.ResponseWriter }

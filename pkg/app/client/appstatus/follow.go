@@ -9,16 +9,21 @@ import (
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
+// pausePerService keeps the looks a fixed part of a deploy's work, although each one inspects all containers.
+const pausePerService = 50 * time.Millisecond
+
 // Follow says what each service of an application does whenever that changes, until ctx ends.
 func (r *Reader) Follow(ctx context.Context, name string, replacesData bool, say func(line string)) {
 	said := map[string]string{}
 	finished := map[string]time.Time{} // the last run that is known to have completed
 	waiting := waits{}
+	services := 0
 	look := func(ctx context.Context, isSilent bool) {
 		all, _, _ := r.readStore(ctx, name) // the caller follows the rollout, and reports its failures
 		for _, f := range all {
-			for node, services := range completeOnes(&f, "vitals", ask[project.Vitals](ctx, r.Nodes, f.Name, f.liveNodes(), "vitals", "")) {
-				for _, v := range services {
+			services = len(f.Goal().Services)
+			for node, vitals := range completeOnes(&f, "vitals", ask[project.Vitals](ctx, r.Nodes, f.Name, f.liveNodes(), "vitals", "")) {
+				for _, v := range vitals {
 					subject, progress := node+"/"+v.Service, describeProgress(v)
 					isNews := said[subject] != progress
 					if v.State == project.Completed { // which it also is by an earlier deploy's run
@@ -44,7 +49,7 @@ func (r *Reader) Follow(ctx context.Context, name string, replacesData bool, say
 	for look(ctx, true); ctx.Err() == nil; look(ctx, false) {
 		select {
 		case <-ctx.Done():
-		case <-time.After(time.Second):
+		case <-time.After(max(time.Second, time.Duration(services)*pausePerService)):
 		}
 	}
 	last, cancel := context.WithTimeout(context.WithoutCancel(ctx), storeTimeout)

@@ -19,6 +19,10 @@ type Restart struct {
 	Name    string
 	Timeout time.Duration // on each node
 	DryRun  bool
+	// Settle shortens the few seconds for which a node watches what it has restarted, unless it is nil.
+	Settle *time.Duration
+	// Earlier names what has been restarted without that watch, and is to be watched along with Name. Release 0.8.0 ignores both.
+	Earlier []string
 	// Say gets the progress, and Warn each node that cannot be asked.
 	Say, Warn func(line string)
 }
@@ -70,7 +74,10 @@ func (r Restart) runOn(ctx context.Context, t Transport, n registry.Node) (last 
 	if r.DryRun {
 		path = "/v1/restart/plan?"
 	}
-	query := url.Values{"name": {r.Name}, "timeout": {r.Timeout.String()}}
+	query := url.Values{"name": {r.Name}, "timeout": {r.Timeout.String()}, "earlier": r.Earlier}
+	if r.Settle != nil {
+		query.Set("settle", r.Settle.String())
+	}
 	request := Request{Method: http.MethodPost, Path: path + query.Encode(), Timeout: r.Timeout + 15*time.Second} // the node's own error says more
 	err = Each(ctx, t, n, request, func(step restartStep) {
 		last = step

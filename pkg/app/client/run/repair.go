@@ -125,7 +125,15 @@ func (r Runner) removeImages(ctx context.Context, name string) {
 
 // restart restarts a service on one node after the other. Each node's executor refuses while a migration or a copy is in the way.
 func (j job) restart(ctx context.Context, service string, names []string) error {
-	entries, _, err := registry.List(ctx, j.Status.Store, clientv3.WithSerializable())
+	snapshot, err := records.Snapshot(ctx, j.Status.Store, false, clientv3.WithSerializable())
+	if err != nil {
+		return err
+	}
+	status, err := statusOf(ctx, snapshot, j.name)
+	if err != nil {
+		return err
+	}
+	entries, _, err := registry.List(ctx, snapshot)
 	if err != nil {
 		return err
 	}
@@ -136,7 +144,31 @@ func (j job) restart(ctx context.Context, service string, names []string) error 
 		}
 	}
 	restart := nodeapi.Restart{Name: j.name + "/" + service, Timeout: j.Intent.Timeout, Say: j.Say, Warn: j.Warn}
+	restart.Settle = &status.Target.Settle
+	earlier, hasLater := sharingTheWatch(j.plan.Steps, service, names)
+	if hasLater {
+		restart.Settle, earlier = new(time.Duration(0)), nil
+	}
+	for _, other := range earlier {
+		restart.Earlier = append(restart.Earlier, j.name+"/"+other)
+	}
 	return restart.Run(ctx, j.Status.Nodes, nodes)
+}
+
+// sharingTheWatch finds the other restarts of services that run only on the same node. The last of them watches all, so that
+// they wait once. A service on several nodes is watched on each, because a failure has to spare the other nodes.
+func sharingTheWatch(steps []plan.Step, service string, nodes []string) (earlier []string, hasLater bool) {
+	if len(nodes) != 1 {
+		return nil, false
+	}
+	var all []string
+	for _, s := range steps {
+		if s.Action == plan.RestartOn && slices.Equal(s.Nodes, nodes) {
+			all = append(all, s.Services[0])
+		}
+	}
+	at := slices.Index(all, service)
+	return all[:at], at < len(all)-1
 }
 
 // RunJob runs a service that has a schedule now, on the node that has its lock, and passes its output to Say.

@@ -24,6 +24,25 @@ import (
 // new password takes a moment to do so.
 const settle = 3 * time.Second
 
+// Settling says how a restart watches what has become healthy. It ends that early for containers that have all passed
+// health checks of their own.
+type Settling struct {
+	// Limit shortens the usual few seconds, unless it is nil.
+	Limit *time.Duration
+	// Earlier was restarted just before, and has left its watch to this restart.
+	Earlier Set
+}
+
+func (s Settling) duration(seen sighting) time.Duration {
+	switch {
+	case seen.hasPassed:
+		return 0
+	case s.Limit != nil:
+		return min(*s.Limit, settle)
+	}
+	return settle
+}
+
 // blameless is how soon after a restart a lock moves only for other reasons. A broken workload keeps it for 15 seconds.
 const blameless = 10 * time.Second
 
@@ -130,8 +149,8 @@ func (n Node) EndStaleDrain(ctx context.Context) error {
 }
 
 // Restart restarts or starts all of a set, and waits until it is healthy.
-func (n Node) Restart(ctx context.Context, s Set) error {
-	proof, err := n.Prove(ctx, s)
+func (n Node) Restart(ctx context.Context, s Set, settling Settling) error {
+	proof, err := n.Prove(ctx, s.With(settling.Earlier))
 	if err != nil {
 		return err
 	}
@@ -146,7 +165,7 @@ func (n Node) Restart(ctx context.Context, s Set) error {
 				return err
 			}
 		}
-		return n.Await(ctx, proof)
+		return n.await(ctx, proof, settling.duration)
 	})
 }
 
@@ -253,12 +272,16 @@ type failure struct{ error }
 
 // Await returns nil once everything has been healthy, without a new start, for a few seconds.
 func (n Node) Await(ctx context.Context, p Proof) error {
+	return n.await(ctx, p, func(sighting) time.Duration { return settle })
+}
+
+func (n Node) await(ctx context.Context, p Proof, needed func(sighting) time.Duration) error {
 	began := time.Now()
 	var since time.Time
 	var seen string
 	last := errors.New("it starts again and again")
 	for {
-		starts, err := n.look(ctx, p)
+		now, err := n.look(ctx, p)
 		switch {
 		case errors.As(err, new(failure)):
 			return err
@@ -270,9 +293,10 @@ func (n Node) Await(ctx context.Context, p Proof) error {
 		case err != nil && ctx.Err() == nil:
 			since, last = time.Time{}, err
 		case err != nil:
-		case since.IsZero() || starts != seen:
-			since, seen = time.Now(), starts
-		case time.Since(since) >= settle:
+		case since.IsZero() || now.starts != seen:
+			since, seen = time.Now(), now.starts
+		}
+		if err == nil && time.Since(since) >= needed(now) {
 			return nil
 		}
 		if !clock.Sleep(ctx, settle/6) {
@@ -281,45 +305,53 @@ func (n Node) Await(ctx context.Context, p Proof) error {
 	}
 }
 
-// look runs one round of checks. starts changes whenever something has started anew.
-func (n Node) look(ctx context.Context, p Proof) (starts string, err error) {
+// A sighting is what a round of checks has seen of a healthy workload.
+type sighting struct {
+	starts    string // changes whenever something has started anew
+	hasPassed bool   // it has only containers, each of which has passed a health check of its own
+}
+
+// look runs one round of checks.
+func (n Node) look(ctx context.Context, p Proof) (seen sighting, err error) {
+	seen.hasPassed = len(p.Units) == 0
 	units, err := n.showUnits(ctx, p.Units)
 	if err != nil {
-		return "", err
+		return seen, err
 	}
 	for _, u := range units {
 		switch {
 		case u.state == "failed" || u.restarting():
-			return "", failure{fmt.Errorf("%s has failed (%s)", u.name, u.result)}
+			return seen, failure{fmt.Errorf("%s has failed (%s)", u.name, u.result)}
 		case u.state != "active" && u.state != "inactive":
-			return "", fmt.Errorf("%s has not finished starting", u.name)
+			return seen, fmt.Errorf("%s has not finished starting", u.name)
 		}
-		starts += u.invocation
+		seen.starts += u.invocation
 	}
 	for _, name := range p.Containers {
-		started, err := n.lookAtContainer(ctx, name)
+		one, err := n.lookAtContainer(ctx, name)
 		if err != nil {
-			return "", err
+			return seen, err
 		}
-		starts += started
+		seen.starts += one.starts
+		seen.hasPassed = seen.hasPassed && one.hasPassed
 	}
 	if len(p.Services) == 0 {
-		return starts, nil
+		return seen, nil
 	}
 	results, err := n.check(ctx)
 	if err != nil {
-		return "", err
+		return seen, err
 	}
 	for _, id := range p.Services {
 		i := slices.IndexFunc(results, func(r noded.Result) bool { return isService(r, id) })
 		if i < 0 || results[i].Problem != "" {
-			return "", fmt.Errorf("the service %s does not pass its check", id)
+			return seen, fmt.Errorf("the service %s does not pass its check", id)
 		}
 	}
-	return starts, nil
+	return seen, nil
 }
 
-func (n Node) lookAtContainer(ctx context.Context, name string) (started string, err error) {
+func (n Node) lookAtContainer(ctx context.Context, name string) (seen sighting, err error) {
 	err = n.withEngine(func(boxd *client.Client) error {
 		found, err := boxd.ContainerInspect(ctx, name, client.ContainerInspectOptions{})
 		if errdefs.IsNotFound(err) {
@@ -329,7 +361,7 @@ func (n Node) lookAtContainer(ctx context.Context, name string) (started string,
 			return err
 		}
 		state := found.Container.State
-		started = state.StartedAt
+		seen = sighting{starts: state.StartedAt, hasPassed: state.Running && state.Health != nil && state.Health.Status == container.Healthy}
 		switch now := condition.Of(state); {
 		case now == condition.Restarting || condition.Crashed(found.Container):
 			return failure{fmt.Errorf("the container %s has exited with %d", name, state.ExitCode)}
@@ -338,7 +370,7 @@ func (n Node) lookAtContainer(ctx context.Context, name string) (started string,
 		}
 		return nil
 	})
-	return started, err
+	return seen, err
 }
 
 // Reboot withdraws the services that other nodes have too, calls drained, and reboots.

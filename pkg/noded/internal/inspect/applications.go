@@ -91,12 +91,3 @@ func (s Server) inventory(ctx context.Context, request project.InventoryRequest,
 	}
 	return out.sendAll(all)
 }
-
-func (r *response[T]) sendAll(values []T) error {
-	for _, value := range values {
-		if err := r.send(value); err != nil {
-			return err
-		}
-	}
-	return nil
-}

@@ -105,7 +105,14 @@ func openLogOf(ctx context.Context, boxd *client.Client, id string, q query) (lo
 	if err != nil {
 		return logSource{}, fmt.Errorf("cannot find the container: %w", err)
 	}
-	lines, err := servicelog.Open(ctx, boxd, found.Container, strconv.Itoa(q.lines), q.follow)
+	options := client.ContainerLogsOptions{Tail: strconv.Itoa(q.lines), Follow: q.follow}
+	if q.lines == allLines {
+		options.Tail = "all"
+	}
+	if q.lines == allLines && !q.since.IsZero() {
+		options.Since = q.since.Format(time.RFC3339Nano)
+	}
+	lines, err := servicelog.Open(ctx, boxd, found.Container, options)
 	if err != nil {
 		return logSource{}, fmt.Errorf("cannot read the container's log: %w", err)
 	}

@@ -2,24 +2,25 @@ package inspect
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"errors"
 	"io"
+	"math"
 	"net/url"
-	"os"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/app/node/workload"
 	"github.com/corebox-os/corebox/pkg/app/servicelog"
-	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/model/service"
 )
 
 const (
 	defaultLines = 100
 	maxLines     = 10_000
+	allLines     = math.MaxInt32
 	maxUnits     = 16
 )
 
@@ -37,6 +38,7 @@ type query struct {
 	project   string   // a Compose project instead
 	services  []string // of that; empty for all
 	lines     int      // how many of the newest
+	isLong    bool     // the lines count for each container of a project, however many that makes
 	since     time.Time
 	follow    bool
 }
@@ -55,7 +57,7 @@ func parseQuery(values url.Values) (q query, err error) {
 		case "service":
 			q.services = values[key]
 		case "lines":
-			q.lines, err = strconv.Atoi(value)
+			q.lines, q.isLong, err = parseLines(values[key])
 		case "since":
 			q.since, err = time.Parse(time.RFC3339Nano, value)
 		case "follow":
@@ -73,7 +75,9 @@ func parseQuery(values url.Values) (q query, err error) {
 		}
 	}
 	switch {
-	case q.lines < 0 || q.lines > maxLines:
+	case q.isLong && q.project == "":
+		return q, invalid("only a project has long logs")
+	case q.lines < 0 || q.lines > maxLines && !q.isLong:
 		return q, invalid("a node sends 0 to %d lines, not %d", maxLines, q.lines)
 	case len(q.units) > maxUnits:
 		return q, invalid("a request can name %d units", maxUnits)
@@ -83,6 +87,13 @@ func parseQuery(values url.Values) (q query, err error) {
 		return q, invalid("%.80q is not the name of a container", q.container)
 	}
 	return q, nil
+}
+
+// parseLines takes a second value as the request for a long log. Release 0.8.0 would refuse
+// another parameter, and reads only the first value.
+func parseLines(values []string) (lines int, isLong bool, err error) {
+	lines, err = strconv.Atoi(values[len(values)-1])
+	return min(lines, allLines), len(values) > 1, err
 }
 
 func (s Server) logs(ctx context.Context, values url.Values, out *response[entry]) error {
@@ -121,14 +132,15 @@ func (s Server) copyEntries(source logSource, since time.Time, out *response[ent
 	if err := out.start(); err != nil {
 		return err
 	}
-	return s.readEntries(source, since, out.send)
+	return readEntries(source, since, s.Root.Redactors(), out.send)
 }
 
 // readEntries redacts them.
-func (s Server) readEntries(source logSource, since time.Time, send func(entry) error) error {
+func readEntries(source logSource, since time.Time, redactors func() *strings.Replacer, send func(entry) error) error {
 	var redactor *strings.Replacer
-	var secretsRead time.Time
 	for lines := bufio.NewReader(source); ; {
+		buffered, _ := lines.Peek(lines.Buffered())     // which does not read
+		wasRead := bytes.IndexByte(buffered, '\n') >= 0 // and so is older than the last look at the secrets
 		line, err := servicelog.ReadLine(lines)
 		if errors.Is(err, io.EOF) {
 			return nil
@@ -137,24 +149,15 @@ func (s Server) readEntries(source logSource, since time.Time, send func(entry) 
 			return err
 		}
 		e := source.parse(line)
+		if !wasRead {
+			redactor = redactors()
+		}
 		if e.Time.Before(since) {
 			continue
-		}
-		if changed := s.secretsChanged(); redactor == nil || !changed.Equal(secretsRead) {
-			redactor, secretsRead = s.Root.SecretRedactor(), changed
 		}
 		e.Message = servicelog.Truncate(redactor.Replace(e.Message))
 		if err := send(e); err != nil {
 			return err
 		}
 	}
-}
-
-// secretsChanged returns when a secret last arrived or went.
-func (s Server) secretsChanged() time.Time {
-	info, err := os.Stat(s.Root.Path(local.SecretsDir))
-	if err != nil {
-		return time.Time{}
-	}
-	return info.ModTime()
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -49,15 +50,25 @@ func (s Server) mergeLogs(ctx context.Context, q query, out *response[entry]) er
 	return m.follow(ctx)
 }
 
-func (m *merger) list(ctx context.Context) ([]container.Summary, error) {
+// A member is a container of the project.
+type member struct {
+	container.Summary
+	redactors func() *strings.Replacer // which are younger than the container, and so know its variables
+}
+
+func (m *merger) list(ctx context.Context) (all []member, err error) {
 	filters := client.Filters{}.Add("label", "com.docker.compose.project="+m.query.project)
 	found, err := m.boxd.ContainerList(ctx, client.ContainerListOptions{All: true, Filters: filters})
 	if err != nil {
 		return nil, fmt.Errorf("cannot list the containers: %w", err)
 	}
-	return slices.DeleteFunc(found.Items, func(c container.Summary) bool {
-		return !m.isNamed(c.Labels[condition.ServiceLabel]) || c.Labels[condition.OneOffLabel] == "True"
-	}), nil
+	redactors := m.Root.Redactors()
+	for _, c := range found.Items {
+		if m.isNamed(c.Labels[condition.ServiceLabel]) && c.Labels[condition.OneOffLabel] != "True" {
+			all = append(all, member{c, redactors})
+		}
+	}
+	return all, nil
 }
 
 func (m *merger) isNamed(service string) bool {
@@ -70,6 +81,9 @@ func (m *merger) sendPast(ctx context.Context) error {
 	all, err := m.list(ctx)
 	if err != nil {
 		return err
+	}
+	if m.query.isLong && int64(m.query.lines)*int64(len(all)) > maxLines {
+		return m.streamPast(ctx, all, began)
 	}
 	var past []entry
 	present := shown{ids: map[string]bool{}, lines: map[string]int{}}
@@ -93,7 +107,7 @@ func (m *merger) sendPast(ctx context.Context) error {
 }
 
 // excerpt returns the newest entries of a container. It reads further back if corebox's own requests have filled them.
-func (m *merger) excerpt(ctx context.Context, c container.Summary, limit int) ([]entry, error) {
+func (m *merger) excerpt(ctx context.Context, c member, limit int) ([]entry, error) {
 	var excerpt httpprobe.Excerpt[entry]
 	for _, lines := range []int{limit, httpprobe.SearchedLines} {
 		excerpt = httpprobe.Excerpt[entry]{Limit: limit, Text: func(e entry) string { return e.Message }}
@@ -146,8 +160,18 @@ func (m *merger) follow(ctx context.Context) error {
 	}
 }
 
-// read skips a container that a deploy has just removed, or that keeps no log. It calls each under the mutex.
-func (m *merger) read(ctx context.Context, c container.Summary, q query, each func(entry) error) error {
+// read calls each under the mutex.
+func (m *merger) read(ctx context.Context, c member, q query, each func(entry) error) error {
+	return m.readUnlocked(ctx, c, q, func(e entry) error {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		m.last[c.ID] = e.Time
+		return each(e)
+	})
+}
+
+// readUnlocked skips a container that a deploy has just removed, or that keeps no log.
+func (m *merger) readUnlocked(ctx context.Context, c member, q query, each func(entry) error) error {
 	q.container = c.Labels[condition.ServiceLabel] + "-" + c.Labels[condition.NumberLabel]
 	source, err := openLogOf(ctx, m.boxd, c.ID, q)
 	if errdefs.IsNotFound(err) || errdefs.IsConflict(err) || errdefs.IsNotImplemented(err) {
@@ -157,10 +181,5 @@ func (m *merger) read(ctx context.Context, c container.Summary, q query, each fu
 		return err
 	}
 	defer func() { _ = source.Close() }() // it was only read
-	return m.readEntries(source, q.since, func(e entry) error {
-		m.mu.Lock()
-		defer m.mu.Unlock()
-		m.last[c.ID] = e.Time
-		return each(e)
-	})
+	return readEntries(source, q.since, c.redactors, each)
 }

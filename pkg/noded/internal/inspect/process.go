@@ -1,6 +1,8 @@
 package inspect
 
 import (
+	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,6 +18,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/console"
 	"github.com/corebox-os/corebox/pkg/app/console/backend"
+	"github.com/corebox-os/corebox/pkg/base/bulk"
 )
 
 const (
@@ -60,9 +63,9 @@ func (p *process) Wait(ctx context.Context, stdout, stderr io.Writer) (status in
 	defer cancel()
 
 	if p.terminal {
-		_, err = io.Copy(stdout, p.Reader)
+		_, err = bulk.Copy(stdout, p.Reader)
 	} else {
-		_, err = stdcopy.StdCopy(stdout, stderr, p.Reader)
+		err = demultiplex(stdout, stderr, p.Reader)
 	}
 	if err != nil {
 		return 0, fmt.Errorf("cannot copy the command's output: %w", err)
@@ -73,6 +76,26 @@ func (p *process) Wait(ctx context.Context, stdout, stderr io.Writer) (status in
 	}
 	close(exited)
 	return status, ctx.Err()
+}
+
+// demultiplex joins the engine's frames of standard output that have arrived together.
+func demultiplex(stdout, stderr io.Writer, frames io.Reader) error {
+	joined := bufio.NewWriterSize(stdout, bulk.MaxPiece)
+	_, err := stdcopy.StdCopy(joined, inOrder{joined, stderr}, bulk.FlushFirst(frames, joined))
+	return cmp.Or(joined.Flush(), err)
+}
+
+// inOrder writes to one stream after what is buffered for another.
+type inOrder struct {
+	earlier *bufio.Writer
+	to      io.Writer
+}
+
+func (w inOrder) Write(data []byte) (int, error) {
+	if err := w.earlier.Flush(); err != nil {
+		return 0, err
+	}
+	return w.to.Write(data)
 }
 
 func (p *process) abandon() {

@@ -95,7 +95,7 @@ func (m *merger) newestOf(service string, containers []servicelog.Removed, limit
 		}
 	}
 	sortByTime(entries)
-	if m.query.lines == maxLines {
+	if m.query.lines >= maxLines {
 		limit = len(entries)
 	}
 	excerpt := httpprobe.Excerpt[entry]{Limit: max(0, limit), Text: func(e entry) string { return e.Message }}

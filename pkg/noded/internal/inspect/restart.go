@@ -34,11 +34,35 @@ func (s Server) restart(ctx context.Context, values url.Values, out *response[st
 		return err
 	}
 	defer cancel()
+	settling, err := s.parseSettling(ctx, values)
+	if err != nil {
+		return err
+	}
 	set, err := s.announceRestart(ctx, values.Get("name"), "restarting", out)
 	if err != nil || len(set.Names()) == 0 {
 		return err
 	}
-	return workload.Node{Root: s.Root}.Restart(ctx, set)
+	return workload.Node{Root: s.Root}.Restart(ctx, set, settling)
+}
+
+// parseSettling reads the parameters of nodeapi.Restart.
+func (s Server) parseSettling(ctx context.Context, values url.Values) (settling workload.Settling, err error) {
+	for _, name := range values["earlier"] {
+		set, _, err := workload.Node{Root: s.Root}.Find(ctx, name)
+		if err != nil {
+			return settling, err
+		}
+		settling.Earlier = settling.Earlier.With(set)
+	}
+	if !values.Has("settle") {
+		return settling, nil
+	}
+	limit, err := time.ParseDuration(values.Get("settle"))
+	if err != nil || limit < 0 {
+		return settling, invalid("invalid settle time %.40q", values.Get("settle"))
+	}
+	settling.Limit = &limit
+	return settling, nil
 }
 
 // planRestart has a route of its own, because an earlier release would ignore a parameter, and restart.

@@ -25,6 +25,7 @@ import (
 	"golang.org/x/net/netutil"
 
 	"github.com/corebox-os/corebox/pkg/app/node/workload"
+	"github.com/corebox-os/corebox/pkg/base/bulk"
 	"github.com/corebox-os/corebox/pkg/cluster/caller"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
@@ -85,11 +86,10 @@ func (s Server) Serve(ctx context.Context, listener net.Listener) error {
 	s.handleSessions(mux)
 	server := &http.Server{
 		Handler: s.withRelay(s.forOperators(requests, sessions, mux)), ReadHeaderTimeout: 10 * time.Second, MaxHeaderBytes: 16 << 10, ErrorLog: log.New(io.Discard, "", 0),
-		BaseContext: func(net.Listener) context.Context { return ctx },
+		BaseContext: func(net.Listener) context.Context { return ctx }, IdleTimeout: 3 * local.KeptIdle,
 	}
-	server.SetKeepAlivesEnabled(false)
 	defer context.AfterFunc(ctx, func() { _ = server.Close() })() // Serve returns the result
-	return server.Serve(tls.NewListener(netutil.LimitListener(listener, maxConnections), &tls.Config{
+	return server.Serve(tls.NewListener(bulk.Listener(netutil.LimitListener(listener, maxConnections)), &tls.Config{
 		// forOperators verifies the certificate, and can tell the client why it refuses.
 		MinVersion: tls.VersionTLS13, ClientAuth: tls.RequestClientCert, SessionTicketsDisabled: true,
 		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return s.Certificate() },
@@ -105,6 +105,7 @@ func (s Server) forOperators(requests, sessions chan struct{}, next http.Handler
 		}
 		verify := func() error { return caller.Verify(r.TLS.PeerCertificates, role, s.Trust(), time.Now()) }
 		if err := verify(); err != nil {
+			w.Header().Set("Connection", "close") // a stranger must not keep one of the few connections
 			http.Error(w, err.Error(), http.StatusForbidden)
 			return
 		}
@@ -170,12 +171,22 @@ func (r *response[T]) start() error {
 	return http.NewResponseController(r.w).Flush()
 }
 
-func (r *response[T]) send(value T) error {
-	if err := r.limitWrites(); err != nil {
-		return err
+func (r *response[T]) send(value T) error { return r.sendAll([]T{value}) }
+
+// sendAll sends values together, which costs far less than one at a time.
+func (r *response[T]) sendAll(values []T) error {
+	if len(values) == 0 {
+		return nil
 	}
-	if err := json.NewEncoder(r.w).Encode(value); err != nil {
-		return err
+	r.started = true
+	encoder := json.NewEncoder(r.w)
+	for _, value := range values {
+		if err := r.limitWrites(); err != nil {
+			return err
+		}
+		if err := encoder.Encode(value); err != nil {
+			return err
+		}
 	}
 	if err := r.start(); err != nil {
 		return err

@@ -17,6 +17,7 @@ import (
 	"github.com/sirupsen/logrus"
 
 	"github.com/corebox-os/corebox/pkg/app/console"
+	"github.com/corebox-os/corebox/pkg/base/bulk"
 	"github.com/corebox-os/corebox/pkg/base/clock"
 	"github.com/corebox-os/corebox/pkg/cluster/boxconn"
 	"github.com/corebox-os/corebox/pkg/cluster/pki"
@@ -162,7 +163,7 @@ func upgrade(w http.ResponseWriter, protocol string) (net.Conn, error) {
 	if err != nil {
 		_ = conn.Close() // it is broken
 	}
-	return conn, err
+	return bulk.JoinRecords(conn), err
 }
 
 // describe returns a request for the log, without the secrets and the variables that the node knows.

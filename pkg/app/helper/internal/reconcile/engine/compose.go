@@ -98,7 +98,12 @@ func (e *Engine) only(ctx context.Context, service string) (*types.Project, erro
 	if err != nil {
 		return nil, err
 	}
-	return all.WithSelectedServices([]string{service}, types.IgnoreDependencies)
+	one := *all // the library would copy the whole project for each service that it leaves out
+	one.Services = types.Services{}
+	if config, exists := all.Services[service]; exists {
+		one.Services[service] = config
+	}
+	return one.WithSelectedServices([]string{service}, types.IgnoreDependencies)
 }
 
 func (e *Engine) Create(ctx context.Context, u decide.Update) (ids []string, err error) {

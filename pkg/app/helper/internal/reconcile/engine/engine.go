@@ -22,6 +22,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/execute"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/observe"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -31,13 +32,15 @@ type Engine struct {
 	docker  command.Cli
 	project *types.Project // the node's compose.yaml, once it was read
 	// preStart has an entry for each service that this process has created. It says whether the hooks are still to run.
-	preStart map[string]bool
-	steps    *os.File // locked between LockSteps and its unlock, except during Sleep
+	preStart  map[string]bool
+	redactors func() *strings.Replacer
+	steps     *os.File // locked between LockSteps and its unlock, except during Sleep
 }
 
 // New does not yet connect to the engine.
 func New(docker command.Cli, l project.Local) *Engine {
-	return &Engine{Observer: observe.Observer{Local: l, Engine: docker.Client()}, docker: docker, preStart: map[string]bool{}}
+	observer := observe.Observer{Local: l, Engine: docker.Client(), Last: new(observe.Inspections)}
+	return &Engine{Observer: observer, docker: docker, redactors: local.Root(l.Root).Redactors(), preStart: map[string]bool{}}
 }
 
 // longestWait bounds the waits of a context without a deadline.

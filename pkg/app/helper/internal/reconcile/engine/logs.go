@@ -12,7 +12,6 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/state"
 	"github.com/corebox-os/corebox/pkg/app/servicelog"
-	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -36,9 +35,9 @@ func (e *Engine) KeepLog(ctx context.Context, c *state.Container, isReverted boo
 		return err
 	}
 	open := func(tail string) (io.ReadCloser, error) {
-		return servicelog.Open(ctx, e.Engine, found.Container, tail, false)
+		return servicelog.Open(ctx, e.Engine, found.Container, client.ContainerLogsOptions{Tail: tail})
 	}
-	lines, unread := servicelog.Excerpt(open, local.Root(e.Local.Root).SecretRedactor())
+	lines, unread := servicelog.Excerpt(open, e.redactors())
 	if errdefs.IsNotImplemented(unread) { // its log driver is none
 		return nil
 	}

@@ -69,6 +69,30 @@ func (u update) trial() state.Trial {
 	return u.record.Trial
 }
 
+// focusedOn keeps the cost of an update apart from the number of services.
+func (u update) focusedOn(service string) spec.Request {
+	request := u.plan.Request
+	request.Focus = service
+	return request
+}
+
+// lookAt is look for a question about one service.
+func (u update) lookAt(ctx context.Context, service string) (state.Status, error) {
+	if u.status != nil || u.interval > 0 { // nothing has changed since the last sleep, so all updates share one look
+		return u.look(ctx)
+	}
+	return u.Host.Status(ctx, u.focusedOn(service))
+}
+
+// observeOwn is observe for a question about the service and its data.
+func (u update) observeOwn(ctx context.Context) (*state.Facts, error) {
+	facts, err := u.Host.Observe(ctx, u.focusedOn(u.Service.Name))
+	if err != nil {
+		return nil, err
+	}
+	return facts, facts.Unreadable
+}
+
 // awaitTurn waits for the service's secrets and dependencies. Its old containers serve meanwhile.
 func (u update) awaitTurn(ctx context.Context) error {
 	if u.facts.Wants[u.Service.Name].LacksSecret != "" {
@@ -84,6 +108,9 @@ func (u update) awaitTurn(ctx context.Context) error {
 	}
 	wait := u.patiently()
 	for _, d := range u.Awaits {
+		if status, err := u.lookAt(ctx, d.Name); err == nil && health.Healthy(status, u.trial(), d.Name).Problem == "" {
+			continue
+		}
 		last := u.await(ctx, wait, func(status state.Status) condition.Finding { return health.Healthy(status, u.trial(), d.Name) })
 		switch {
 		case last.Problem == "":
@@ -129,6 +156,7 @@ func (u update) replace(waits context.Context) error {
 		return cannotStart(err)
 	}
 	handovers := own.Handovers(u.Service)
+	mayHaveChanged := len(handovers) > 0
 	if u.Order != spec.AtOnce {
 		handovers, err = u.roll(waits, handovers)
 		if err != nil {
@@ -140,7 +168,9 @@ func (u update) replace(waits context.Context) error {
 			return cannotStart(err)
 		}
 	}
-	own, err = u.containers(ctx, created)
+	if mayHaveChanged {
+		own, err = u.containers(ctx, created)
+	}
 	if err != nil {
 		return cannotStart(err)
 	}
@@ -152,7 +182,7 @@ func (u update) deliver(ctx context.Context) error {
 	if err := u.stop(ctx, u.Stop...); err != nil || !u.Confirms {
 		return cannotStart(err)
 	}
-	facts, err := u.observe(ctx)
+	facts, err := u.observeOwn(ctx)
 	if err != nil {
 		return cannotStart(err)
 	}
@@ -175,7 +205,7 @@ var errRemoved = errors.New("its new container was removed, as by a prune")
 // containers returns the service's containers. It fails if a container that was just created is gone, because its
 // predecessor would pass for it.
 func (u update) containers(ctx context.Context, created []string) (state.Containers, error) {
-	status, err := u.look(ctx)
+	status, err := u.lookAt(ctx, u.Service.Name)
 	if err != nil {
 		return nil, err
 	}
@@ -219,7 +249,7 @@ func (u update) noteStart(ctx context.Context, containers state.Containers) erro
 	s := u.Service
 	var stamps map[string]string
 	if u.ChangesWriter { // the old containers are gone, so the data is at rest
-		facts, err := u.observe(ctx)
+		facts, err := u.observeOwn(ctx)
 		if err != nil {
 			return err
 		}

@@ -29,9 +29,11 @@ import (
 )
 
 // findContainers inspects the containers of the group's services.
-func (v observation) findContainers(ctx context.Context) (err error) {
+func (v observation) findContainers(ctx context.Context, last *Inspections) (err error) {
 	filters := client.Filters{}.Add("label", api.ProjectLabel+"="+v.Local.Group, project.GroupLabel+"="+v.Local.Group, api.OneoffLabel+"=False", api.ConfigHashLabel)
-	v.Engine, err = (&census.Census{Root: v.Local.Root}).Facts(ctx, v.boxd, filters)
+	boxd, done := last.through(v.boxd, v.Focus)
+	defer done()
+	v.Engine, err = (&census.Census{Root: v.Local.Root}).Facts(ctx, boxd, filters)
 	if err != nil {
 		return err
 	}

@@ -40,6 +40,7 @@ type Observer struct {
 	Local project.Local
 	// Engine is nil on a node that has never had a container, so that nobody starts boxd to ask.
 	Engine client.APIClient
+	Last   *Inspections
 }
 
 // Request reads the services of an assignment.
@@ -121,7 +122,7 @@ func (o Observer) look(ctx context.Context, r spec.Request) (observation, error)
 	if v.boxd == nil {
 		return v, nil
 	}
-	return v, v.findContainers(ctx)
+	return v, v.findContainers(ctx, o.Last)
 }
 
 // Status returns how the project's containers are doing.

@@ -33,6 +33,9 @@ type Request struct {
 	Preview bool
 	// Leaving has the services of a preview that would go to another node.
 	Leaving map[string]project.Consent
+	// Focus names the only service whose containers an observation has to inspect anew. The others may then lack their
+	// latest health checks and restarts. It is empty for all services.
+	Focus string
 }
 
 // Find returns a service by its name.
