@@ -34,7 +34,7 @@ func (w *focusWatcher) Status(ctx context.Context, r spec.Request) (state.Status
 func TestACreationIsFollowedByALookAtItsServiceAlone(t *testing.T) {
 	s := newStory(t)
 	_, request := s.next(proxy, func(d *definition) { d.version++ })
-	s.deadline = s.now.Add(timeout)
+	s.deadline, s.mayMigrate = s.now.Add(timeout), true
 	w := &focusWatcher{Host: s.node, focuses: map[string]string{}}
 	_, err := execute.Executor{Host: w, Deadline: s.deadline, Savepoint: s.node}.Converge(t.Context(), request)
 	require.NoError(t, err)
