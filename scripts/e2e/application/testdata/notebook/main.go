@@ -1,0 +1,185 @@
+// Notebook is the application of the tests of upgrades. POST /RECORD stores a record, and GET /records lists all.
+// Each response begins with the image's VERSION.
+//
+// A version migrates the data before it listens. MIGRATION says how: "good", "slow", or one of the three that first destroy
+// records: "crash", "hang" and "broken". A broken version fails its page, and still acknowledges writes.
+//
+//	notebook               serves the data in /data
+//	notebook front         passes requests on to the service db, and repeats them for as long as that is away
+//	notebook send RECORD   sends a record to the service db; without one, it is the health check
+package main
+
+import (
+	"bufio"
+	"context"
+	"crypto/rand"
+	"fmt"
+	"io"
+	"log"
+	mathrand "math/rand/v2"
+	"net/http"
+	"os"
+	"os/signal"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+)
+
+const (
+	records = "/data/records"
+	schema  = "/data/schema"
+	table   = "/data/table" // if it exists, each record also changes a page of it
+)
+
+var version, migration = os.Getenv("VERSION"), os.Getenv("MIGRATION")
+
+func main() {
+	switch {
+	case len(os.Args) == 1:
+		migrate()
+		serve(store)
+	case os.Args[1] == "front":
+		serve(passOn)
+	case len(os.Args) == 2:
+		must(ask(http.MethodGet, "http://localhost:7000/"))
+	default:
+		fmt.Print(must(ask(http.MethodPost, "http://db:7000/"+os.Args[2])))
+	}
+}
+
+func must[T any](value T, err error) T {
+	check(err)
+	return value
+}
+
+func check(err error) {
+	if err != nil {
+		log.Fatal(err)
+	}
+}
+
+func write(name string, mode int, text string) {
+	file := must(os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_SYNC|mode, 0o644))
+	must(file.WriteString(text))
+	check(file.Close())
+}
+
+// migrate works in place, as most applications do. No version starts on data that another has left half migrated.
+func migrate() {
+	found, _ := os.ReadFile(schema) // it is missing at first
+	if string(found) == version {
+		return
+	}
+	if strings.HasPrefix(string(found), "dirty") {
+		log.Fatalf("version %s finds a %s schema", version, found)
+	}
+	write(schema, os.O_TRUNC, "dirty "+version)
+	text, _ := os.ReadFile(records) // likewise
+	write(records, os.O_TRUNC, string(text[:len(text)/2]))
+	changePage()
+	log.Printf("migration %s is halfway", version)
+	switch migration {
+	case "crash":
+		os.Exit(1)
+	case "hang":
+		time.Sleep(time.Hour)
+	case "slow":
+		for end := time.Now().Add(25 * time.Second); time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
+			write("/data/index", os.O_APPEND, strings.Repeat(rand.Text(), 4000))
+			log.Print("indexing")
+		}
+		check(os.Remove("/data/index"))
+	}
+	if migration != "broken" {
+		write(records, os.O_APPEND, string(text[len(text)/2:]))
+	}
+	write(schema, os.O_TRUNC, version)
+}
+
+func changePage() {
+	file, err := os.OpenFile(table, os.O_WRONLY|os.O_SYNC, 0)
+	if err != nil {
+		return
+	}
+	must(file.WriteAt([]byte(rand.Text()), mathrand.Int64N(must(file.Stat()).Size())))
+	check(file.Close())
+}
+
+// serve finishes its requests when it is stopped. After an upgrade of the protocol, as for a WebSocket, each line is a record.
+func serve(handle func(method, path string) (string, error)) {
+	server := &http.Server{Addr: ":7000", Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Header.Get("Upgrade") != "" {
+			stream(w, handle)
+			return
+		}
+		response, err := handle(r.Method, r.URL.Path)
+		if err != nil {
+			http.Error(w, err.Error(), http.StatusInternalServerError)
+			return
+		}
+		_, _ = io.WriteString(w, response) // the client may have left
+	})}
+	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
+	defer stop()
+	go func() { log.Print(server.ListenAndServe()) }()
+	<-ctx.Done()
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	defer cancel()
+	_ = server.Shutdown(ctx) // it exits in any case
+}
+
+func stream(w http.ResponseWriter, handle func(method, path string) (string, error)) {
+	conn, in, err := http.NewResponseController(w).Hijack()
+	check(err)
+	defer func() { _ = conn.Close() }()                                                                              // the client may have left
+	_, _ = io.WriteString(conn, "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: lines\r\n\r\n") // likewise
+	for lines := bufio.NewScanner(in); lines.Scan(); {
+		response, err := handle(http.MethodPost, "/"+lines.Text())
+		if err != nil {
+			return
+		}
+		_, _ = io.WriteString(conn, response) // likewise
+	}
+}
+
+var data sync.Mutex
+
+func store(method, path string) (string, error) {
+	data.Lock()
+	defer data.Unlock()
+	switch {
+	case method == http.MethodPost:
+		write(records, os.O_APPEND, "\n"+path[1:])
+		changePage()
+	case migration == "broken":
+		return "", fmt.Errorf("version %s cannot show its page", version)
+	case path == "/records":
+		return version + "\n" + string(must(os.ReadFile(records))), nil
+	}
+	return version + "\n", nil
+}
+
+func passOn(method, path string) (response string, err error) {
+	for end := time.Now().Add(time.Minute); time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
+		response, err = ask(method, "http://db:7000"+path)
+		if err == nil || method == http.MethodGet {
+			break
+		}
+	}
+	return response, err
+}
+
+func ask(method, url string) (string, error) {
+	client := http.Client{Timeout: 2 * time.Second}
+	response, err := client.Do(must(http.NewRequest(method, url, nil)))
+	if err != nil {
+		return "", err
+	}
+	defer func() { _ = response.Body.Close() }() // it was only read
+	body, err := io.ReadAll(response.Body)
+	if err == nil && response.StatusCode != http.StatusOK {
+		err = fmt.Errorf("%s: %s", response.Status, body)
+	}
+	return string(body), err
+}
