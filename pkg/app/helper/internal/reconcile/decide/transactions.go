@@ -6,6 +6,7 @@ import (
 	"path"
 	"slices"
 
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/health"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/state"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -56,6 +57,9 @@ func (p *transactionPlanner) foreseeEnd() {
 	}
 	if t.Before != nil && !p.givesUp() {
 		p.record.NoteRollBack(false)
+		p.containers.remaining = p.containers.remaining.Where(func(c *state.Container) bool { // the way back aborts a migration
+			return !slices.Contains(t.Changed, c.Service) || !health.IsMigrating(c, p.record.Runs[c.Service], p.facts.Now)
+		})
 	}
 }
 

@@ -390,7 +390,9 @@ func TestAReadOnlyMountOfASocketIsAnotherWriter(t *testing.T) {
 
 func TestADatabaseStopsAfterAClientThatDoesNotNameIt(t *testing.T) {
 	u := newUpgrade(t, func(f *file) { f[app].version = 2 })
-	slices.Reverse(u.trial.Services)
+	services := u.trial.Services
+	services[db], services[app] = services[app], services[db]
+	services[migrate], services[proxy] = services[proxy], services[migrate]
 	u.countdown = 1
 	u.interruption = func() error {
 		u.countdown = 1
@@ -485,4 +487,13 @@ func TestDataThatIsNotBackNeitherMovesNorLosesItsServices(t *testing.T) {
 	u.hasNoBackup = true
 	require.Error(t, u.end(t.Context(), false, spec.Revert))
 	require.ErrorContains(t, u.preview(spec.Request{Purpose: spec.Trial}).Refusal(), "has gone back")
+}
+
+func TestThePlanOfARollbackDoesNotWaitForTheMigrationThatItEnds(t *testing.T) {
+	u := newUpgrade(t, func(f *file) { f[db].version, f[migrate].duration = 2, 20*timeout })
+	require.Error(t, u.try(t.Context()))
+	require.True(t, u.of("migrate")[0].runs())
+	for _, problem := range u.preview(u.request(u.assigned, spec.Trial, u.next.file)).Problems {
+		require.NotContains(t, problem.Text, "still migrating")
+	}
 }
