@@ -21,6 +21,9 @@ import (
 // late report is better than a project that is half reverted.
 const restoreTimeout = 15 * time.Minute
 
+// goesBackByItself is the outcome of a transaction whose end nobody has waited for.
+const goesBackByItself = "the node brings the old version back with its data by itself, and 'appctl status' says whether it has"
+
 // changedProjects returns the groups whose services the changes assign anew.
 func changedProjects(changes []change.Change) (groups []string) {
 	for _, c := range changes {
@@ -75,7 +78,11 @@ func (n *Node) restoreProjects(groups []string) (left, outcome string) {
 	v, err := n.runProjects(ctx, project.Restore, groups)
 	if err != nil {
 		n.logf("warning: %v", err)
+		isClosed := len(n.closed(groups)) > 0
 		n.retryProjects()
+		if isClosed { // the report stays in the store when the node has long succeeded
+			return "", fmt.Sprintf("the first attempt to go back has failed (%v); %s", err, goesBackByItself)
+		}
 		v.Notes = append(v.Notes, err.Error())
 	}
 	return strings.Join(v.Notes, "; "), v.Outcome

@@ -88,6 +88,9 @@ func (n *Node) TryGroups(ctx context.Context, t Trial) error {
 		err = n.trialLocked(func() (err error) { state, err = n.beginTrial(ctx, t); return err })
 		return !errors.Is(err, errOnTrial)
 	})
+	if err != nil && t.IsTransaction && state.ID == t.ID && state.Failure != "" { // its revert was interrupted, or its report
+		return fmt.Errorf("%w; %s", err, cmp.Or(state.Outcome, goesBackByItself))
+	}
 	if err != nil {
 		return err
 	}

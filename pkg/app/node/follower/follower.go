@@ -199,6 +199,9 @@ func (f *follower) take(ctx context.Context, turn rollout.Turn) (failure string,
 	reply, err := f.machine(ctx, Request{Verb: Try, Trial: trial, Limits: limits})
 	tried()
 	watcher.Wait()
+	if reply.IsCommitted {
+		return "", err
+	}
 	if err != nil || reply.Failure != "" {
 		return reply.Failure, err
 	}

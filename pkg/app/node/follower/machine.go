@@ -45,6 +45,8 @@ type Request struct {
 type Reply struct {
 	Failure string            `json:"failure,omitempty"`
 	Held    map[string]string `json:"held,omitempty"` // after Revert
+	// IsCommitted says after Try that the node has confirmed this transaction before, and that nothing was tried.
+	IsCommitted bool `json:"isCommitted,omitempty"`
 	// Kept is, after the Revert of one project, its entry of rollout.Progress.Kept.
 	Kept map[string]string `json:"kept,omitempty"`
 }
@@ -97,7 +99,10 @@ func Serve(ctx context.Context, node *provision.Node, in io.Reader, out io.Write
 	var reply Reply
 	switch request.Verb {
 	case Try:
-		err = try(ctx, node, request.Trial, request.Limits)
+		reply.IsCommitted = isCommitted(node.Root, request)
+		if !reply.IsCommitted {
+			err = try(ctx, node, request.Trial, request.Limits)
+		}
 	case Confirm:
 		err = node.ConfirmGroups(request.Trial.ID)
 	case Revert:

@@ -34,6 +34,22 @@ func try(ctx context.Context, node *provision.Node, t provision.Trial, limits ma
 	return errors.New(project.Redact(err.Error(), hidden))
 }
 
+// isCommitted reports whether a request repeats a transaction whose report was lost, as in a power cut. Clients may have
+// written to the new version, so no second verdict may call it a failure.
+func isCommitted(root string, r Request) bool {
+	if !r.Trial.IsTransaction || len(r.Trial.Documents) != 1 {
+		return false
+	}
+	d := r.Trial.Documents[0]
+	if slices.Contains(project.GroupsOnTrial(root), d.Group) {
+		return false
+	}
+	a, _ := project.Local{Root: root, Group: d.Group}.Assignment() // the trial reports a damaged assignment
+	return a.Document == project.ParseShare(d.Digest).Document && slices.ContainsFunc(a.Services, func(s project.Assigned) bool {
+		return s.Limits.Transaction == r.Limits[d.Group+"/"+s.Name].Transaction
+	})
+}
+
 func prepareAndTry(ctx context.Context, node *provision.Node, t provision.Trial, limits map[string]project.Limits) error {
 	began := time.Now()
 	limited, cancel := context.WithTimeout(ctx, t.Timeout)

@@ -1,6 +1,9 @@
 package follower
 
 import (
+	"encoding/json"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -51,4 +54,28 @@ func TestAStandbysFilesPassTheCheckOfConfigs(t *testing.T) {
 	if want := `UNITS=compose-shop.front.service compose-shop.my_worker.service\nADDRESS=10.0.0.100\nTTL=10s\n`; err != nil || problems.Len() > 0 || !strings.Contains(string(text), want) {
 		t.Errorf("%v: %s\n%s", err, &problems, text)
 	}
+}
+
+func TestAConfirmedTransactionIsNotJudgedAgain(t *testing.T) {
+	root := t.TempDir()
+	write := func(name string, text []byte) {
+		require.NoError(t, os.MkdirAll(filepath.Dir(root+name), 0o700))
+		require.NoError(t, os.WriteFile(root+name, text, 0o600))
+	}
+	limits := func(revision int) project.Limits {
+		return project.Limits{Transaction: project.Transaction{Node: "n1", Revision: revision}}
+	}
+	request := func(share string, revision int) Request {
+		trial := provision.Trial{IsTransaction: true, Documents: []provision.GroupDocument{{Group: "shop", Digest: share}}}
+		return Request{Verb: Try, Trial: trial, Limits: map[string]project.Limits{"shop/db": limits(revision)}}
+	}
+	require.False(t, isCommitted(root, request("v2+1", 2)))
+	text, err := json.Marshal(project.Assignment{Document: "v2", Services: []project.Assigned{{Name: "db", Limits: limits(2)}}})
+	require.NoError(t, err)
+	write(project.AssignmentPath("shop"), text)
+	require.True(t, isCommitted(root, request("v2+1", 2)))
+	require.False(t, isCommitted(root, request("v2+1", 3)))
+	require.False(t, isCommitted(root, request("v3+1", 2)))
+	write("/var/lib/corebox/config/undo.json", []byte(`[{"path": "`+project.AssignmentPath("shop")+`"}]`))
+	require.False(t, isCommitted(root, request("v2+1", 2)), "it is still on trial")
 }

@@ -3,6 +3,7 @@ package execute
 import (
 	"context"
 	"fmt"
+	"net/http"
 	"slices"
 	"time"
 
@@ -88,6 +89,14 @@ func (r *run) lackOf(ctx context.Context, status state.Status, s spec.Service) h
 	for _, c := range status.Containers.Of(s.Name).Active() {
 		if l.Problem == "" {
 			l = r.lackOfContainer(ctx, status.Now, s, c)
+			continue
+		}
+		if l.Final || c.Condition != condition.Starting {
+			continue
+		}
+		// Its health check may fail for the very error that its visitors get.
+		if own := r.lackOfContainer(ctx, status.Now, s, c); own.Status == http.StatusInternalServerError {
+			l = own
 		}
 	}
 	l.Want = status.Wants[s.Name]

@@ -166,7 +166,7 @@ func (r *run) rollBack(ctx context.Context) error {
 		err = r.Host.NoteRollBack(r.facts)
 	}
 	if err != nil {
-		return fmt.Errorf("cannot put the data back yet, so the application stays closed, and its node tries again: %w", err)
+		return fmt.Errorf("cannot put the data back, without which the application stays closed: %w", err)
 	}
 	r.record.NoteRollBack(len(leftovers) > 0)
 	return r.Host.Save(r.record)
