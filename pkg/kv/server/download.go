@@ -2,16 +2,17 @@ package server
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"os"
 	"strconv"
 	"time"
 
+	"github.com/klauspost/compress/zstd"
 	"go.etcd.io/raft/v3/raftpb"
 	"golang.org/x/sys/unix"
 	"google.golang.org/grpc/codes"
@@ -63,11 +64,31 @@ func (s *Server) takePart(w http.ResponseWriter, r *http.Request) {
 	if err != nil {
 		s.config.Log.WithError(err).Warn("cannot receive a part of a snapshot")
 		peer.Refuse(w, err)
-		return
 	}
-	if offset == 0 {
-		_, _ = io.WriteString(w, string(codecS2)) // without it, the sender keeps to zstd
+}
+
+// An unpacker is reused from part to part, which would otherwise each leave megabytes of garbage.
+type unpacker struct {
+	decoder *zstd.Decoder // starts no goroutine, so it need not be closed
+	body    bytes.Buffer
+	part    []byte
+}
+
+// readPart fails without a gRPC status, so the sender repeats the part.
+func (u *unpacker) readPart(w http.ResponseWriter, r *http.Request) (_ []byte, err error) {
+	_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(partTimeout)) // TCP keepalives remain
+	u.body.Reset()
+	if _, err := u.body.ReadFrom(http.MaxBytesReader(w, r.Body, 2*partBytes)); err != nil {
+		return nil, err
 	}
+	if u.decoder == nil {
+		u.decoder, err = zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(4*partBytes))
+		if err != nil {
+			return nil, err
+		}
+	}
+	u.part, err = u.decoder.DecodeAll(u.body.Bytes(), u.part[:0])
+	return u.part, err
 }
 
 func (s *Server) savePart(t transfer, offset int64, part []byte) error {

@@ -16,6 +16,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/klauspost/compress/zstd"
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -32,6 +33,7 @@ const (
 	installRoute = "/raft/snapshot/install"
 
 	partBytes      = 2 << 20          // before compression
+	windowBytes    = 256 << 10        // how far back the compression looks; the encoder keeps twice that
 	partTimeout    = time.Minute      // for one attempt: a link needs 35 KB/s
 	installTimeout = 10 * time.Minute // for the receiver to verify and load the file
 	resumeWithin   = 30               // election timeouts without a connection
@@ -53,18 +55,15 @@ func (t transfer) query(offset int64) string {
 // An upload is the sender's side of a transfer. It compresses one part while the one before travels.
 type upload struct {
 	transfer
-	ctx    context.Context
-	server *Server
-	to     uint64
-	packer *packer
-	spare  []byte     // for the next body; without reuse, a transfer would fill the heap with garbage
-	sent   chan error // yields once for the part that is under way; nil if none is
+	ctx     context.Context
+	server  *Server
+	to      uint64
+	encoder *zstd.Encoder
+	spare   []byte     // for the next body; without reuse, a transfer would fill the heap with garbage
+	sent    chan error // yields once for the part that is under way; nil if none is
 
 	// These belong to that part.
 	body   []byte
-	codec  codec
-	took   time.Duration
-	reply  string
 	offset int64
 	pace   throttle
 }
@@ -73,17 +72,15 @@ type upload struct {
 var errFile = errors.New("the snapshot is unusable")
 
 func (s *Server) uploadParts(ctx context.Context, m *raftpb.Message, snapshot *backend.Snapshot) error {
-	packer, err := newPacker()
+	encoder, err := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(windowBytes))
 	if err != nil {
 		return err
 	}
-	u := &upload{transfer: transfer{m.GetTerm(), rand.Uint64(), snapshot.Size}, ctx: ctx, server: s, to: m.GetTo(), packer: packer}
-	u.pace = throttle{w: io.Discard, begin: time.Now()}
-	u.body, u.codec = packer.pack(nil, nil)
+	u := &upload{transfer: transfer{m.GetTerm(), rand.Uint64(), snapshot.Size}, ctx: ctx, server: s, to: m.GetTo(), encoder: encoder}
+	u.pace, u.body = throttle{w: io.Discard, begin: time.Now()}, encoder.EncodeAll(nil, nil)
 	if err := u.send(0); err != nil { // starts the transfer
 		return err
 	}
-	packer.readsS2 = u.reply == string(codecS2)
 	out := bufio.NewWriterSize(u, partBytes)
 	_, unread := snapshot.WriteTo(out)
 	unsent := out.Flush() // it also has the error of an earlier write
@@ -98,11 +95,10 @@ func (s *Server) uploadParts(ctx context.Context, m *raftpb.Message, snapshot *b
 
 func (u *upload) Write(data []byte) (int, error) {
 	for part := range slices.Chunk(data, partBytes) {
-		next, codec := u.packer.pack(u.spare, part)
+		next := u.encoder.EncodeAll(part, u.spare[:0])
 		if err := u.await(); err != nil {
 			return 0, err
 		}
-		u.packer.sendTime, u.codec = u.took, codec
 		sent, size := make(chan error, 1), len(part)
 		u.body, u.spare, u.sent = next, u.body, sent
 		go func() { sent <- u.send(size) }()
@@ -123,13 +119,11 @@ func (u *upload) await() error {
 // has been away for too long.
 func (u *upload) send(size int) error {
 	var giveUp time.Time
-	begin := time.Now()
 	for {
 		err := u.post()
 		if err == nil {
 			u.offset += int64(size)
 			_, err = u.pace.Write(u.body)
-			u.took = time.Since(begin)
 			return err
 		}
 		if giveUp.IsZero() {
@@ -152,12 +146,10 @@ func (u *upload) post() error {
 	defer cancel()
 	body := &loan{reader: bytes.NewReader(u.body)}
 	defer body.end()
-	response, err := u.server.network.Post(ctx, u.to, partRoute+u.query(u.offset)+"&codec="+string(u.codec), body)
+	response, err := u.server.network.Post(ctx, u.to, partRoute+u.query(u.offset), body)
 	if err != nil {
 		return err
 	}
-	reply, _ := io.ReadAll(io.LimitReader(response, 64)) // the part has arrived all the same
-	u.reply = string(reply)
 	return response.Close()
 }
 
