@@ -53,6 +53,9 @@ func Write(l project.Local, s State) error {
 	if s != Open {
 		return atomicfile.Write(l.Path(file), []byte(s), 0o644)
 	}
+	if err := os.RemoveAll(l.Path(haltFile)); err != nil {
+		return err
+	}
 	if err := os.RemoveAll(l.Path(file)); err != nil {
 		return err
 	}
@@ -66,4 +69,26 @@ func CheckOpen(l project.Local) error {
 	}
 	const format = "%s is closed during its upgrade, which would undo your changes if it fails; 'appctl logs -p %[1]s' shows how far it is"
 	return fmt.Errorf(format, l.Group)
+}
+
+// haltFile exists while a closed application's data goes back. It is empty, so that it needs no free blocks.
+const haltFile = "halted"
+
+// IsHalted reports whether none of an application's containers may start, because its data may be only partly back.
+func IsHalted(l project.Local) bool {
+	_, err := os.Stat(l.Path(haltFile))
+	return err == nil
+}
+
+// SetHalted survives a power cut.
+func SetHalted(l project.Local, isHalted bool) (err error) {
+	if isHalted {
+		err = os.WriteFile(l.Path(haltFile), nil, 0o644)
+	} else {
+		err = os.RemoveAll(l.Path(haltFile))
+	}
+	if err != nil {
+		return err
+	}
+	return atomicfile.SyncDir(l.Path())
 }

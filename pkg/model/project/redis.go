@@ -38,6 +38,23 @@ type redisSettings struct {
 // RedisStorage returns nil for another program, and if the settings cannot be known. It does not see a configuration
 // file of the image or of the node.
 func (s Service) RedisStorage() *RedisStorage {
+	v := s.redisValues()
+	if v == nil {
+		return nil
+	}
+	dir := v["dir"]
+	return &RedisStorage{
+		Snapshot: path.Join(dir, v["dbfilename"]), Saves: v["save"] != "", AppendOnly: strings.EqualFold(v["appendonly"], "yes"),
+		LogDir: path.Join(dir, v["appenddirname"]), Log: path.Join(dir, v["appendfilename"]),
+	}
+}
+
+// EvictsAnyKey reports whether the service is known to be a Redis that may drop any key when its memory is full.
+func (s Service) EvictsAnyKey() bool {
+	return strings.HasPrefix(strings.ToLower(s.redisValues()["maxmemory-policy"]), "allkeys-")
+}
+
+func (s Service) redisValues() map[string]string {
 	words, isRedis := s.redisArguments()
 	if !isRedis {
 		return nil
@@ -45,6 +62,7 @@ func (s Service) RedisStorage() *RedisStorage {
 	workingDir := cmp.Or(get[string](s, "working_dir"), "/data") // as in the official images
 	settings := redisSettings{service: s, values: map[string]string{
 		"dir": workingDir, "dbfilename": "dump.rdb", "save": "3600 1", "appendonly": "no", "appendfilename": "appendonly.aof", "appenddirname": "appendonlydir",
+		"maxmemory-policy": "noeviction",
 	}}
 	variables := s.Environment()
 	if strings.Contains(s.Repository(), "bitnami") {
@@ -59,12 +77,8 @@ func (s Service) RedisStorage() *RedisStorage {
 	if settings.isBlind {
 		return nil
 	}
-	v := settings.values
-	dir := pathIn(workingDir, v["dir"])
-	return &RedisStorage{
-		Snapshot: path.Join(dir, v["dbfilename"]), Saves: v["save"] != "", AppendOnly: strings.EqualFold(v["appendonly"], "yes"),
-		LogDir: path.Join(dir, v["appenddirname"]), Log: path.Join(dir, v["appendfilename"]),
-	}
+	settings.values["dir"] = pathIn(workingDir, settings.values["dir"])
+	return settings.values
 }
 
 // readsVariable reports whether the entrypoint of a service's image passes a variable on. That of the image redis passes none.

@@ -1,6 +1,10 @@
 package project
 
-import "time"
+import (
+	"path"
+	"slices"
+	"time"
+)
 
 // LongestTransaction ends a transaction whose new version keeps working on its data, and never serves.
 const LongestTransaction = 24 * time.Hour
@@ -12,4 +16,10 @@ type Transaction struct {
 	Revision int    `json:"revision"`
 	// Timeout is how long the new version may show no sign of work before it serves.
 	Timeout time.Duration `json:"timeout"`
+}
+
+// IsQueue guesses from a service's name and its image, without the tag, whether it may hold jobs for other services.
+func IsQueue(service, image string) bool {
+	queues := []string{"redis", "valkey", "keydb", "dragonfly", "rabbitmq", "nats", "beanstalkd"}
+	return slices.Contains(queues, service) || slices.Contains(queues, path.Base(image))
 }

@@ -52,9 +52,15 @@ func (n *Node) closed(groups []string) []string {
 // openProjects follows a confirmation. noded repeats it while a project stays closed.
 func (n *Node) openProjects() {
 	state, _ := n.trialState() // it has just been read
+	n.EndTransactions(n.closed(state.Projects))
+}
+
+// EndTransactions opens some projects whose transactions are confirmed, and starts their workers.
+func (n *Node) EndTransactions(groups []string) {
 	ctx, cancel := context.WithTimeout(context.Background(), restoreTimeout)
 	defer cancel()
-	if _, err := n.runProjects(ctx, project.Recreate, n.closed(state.Projects)); err != nil {
+	if _, err := n.runProjects(ctx, project.Recreate, groups); err != nil {
 		n.logf("warning: %v", err)
+		n.retryProjects() // it may be open, with its workers still stopped
 	}
 }

@@ -38,14 +38,18 @@ func (r *Reader) readReplication(ctx context.Context, c *Change) {
 	}
 }
 
-// readTiesOfUpgrade takes a database that does not respond for one without ties, because the upgrade may be its repair.
+// readTiesOfUpgrade does not ask a database that is broken, because the upgrade may be its repair.
 func (r *Reader) readTiesOfUpgrade(ctx context.Context, c *Change) {
+	c.Unsurveyed = map[string]string{}
 	for _, now := range c.Now.Services {
 		mayGoBack := now.Tasks().Backup != nil && len(now.Nodes) == 1
 		if !mayGoBack || !exposure.IsDatabase(now.Service) || !slices.Contains(c.Working, now.Name) {
 			continue
 		}
-		found, _ := r.node(c.Now.Name, now.Nodes[0]).Replication(ctx, now.Name)
+		found, err := r.node(c.Now.Name, now.Nodes[0]).Replication(ctx, now.Name)
+		if err != nil {
+			c.Unsurveyed[now.Name] = err.Error()
+		}
 		c.addReplication(now.Name, found)
 	}
 }

@@ -167,7 +167,10 @@ func (r *Reader) earlier(ctx context.Context, c *Change) (d catalog.Draft, err e
 // noteSnapshot names the snapshot that was taken before the first upgrade that a rollback takes back.
 func (r *Reader) noteSnapshot(ctx context.Context, c *Change, target catalog.Draft) {
 	if last := r.Catalog.Rollouts[target.Group]; last.IsTransaction && last.Phase != rollout.Done && last.Stable.Digest == target.Digest {
-		return // the node takes the data back
+		if last.Phase == rollout.Rolling {
+			c.notef("%s: its upgrade is given up, and the node puts the data back as it was before, unless the new version has opened by then", target.Group)
+		}
+		return
 	}
 	number, cause := r.Catalog.FirstSaved(ctx, target.Group, target.Revision, target.Cause)
 	c.WayBack = plan.WayBackToData(c.Intent.Words, target.Group, number, cause)

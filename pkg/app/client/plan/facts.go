@@ -32,6 +32,8 @@ type Facts struct {
 	Arrivals []Arrival
 	// Replication has, by service whose data may be replaced, what its database has now, or has had in the data that arrives.
 	Replication map[string]project.Replication
+	// Unsurveyed says, by service, why Replication lacks a database that an upgrade could take back.
+	Unsurveyed map[string]string
 	// Old is the project that the Arrivals come from, if the application moves in.
 	Old *OldProject
 	// Restarts, Saves and Jobs name the services that are to be restarted, backed up, or run as a job.

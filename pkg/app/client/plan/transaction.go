@@ -96,6 +96,10 @@ func obstacleOfService(f Facts, i Intent, s Service) string {
 	switch variable := foreignDatabase(f, s); {
 	case s.Lock != nil:
 		return "has standbys"
+	case stays && existed && now.RunsLike(wanted.Service) && isQueueInMemory(s):
+		return "may have jobs only in memory, and a job that the new version takes would not come back; let it save to a volume, or evict keys if it is a cache"
+	case f.Unsurveyed[s.Name] != "":
+		return "could not be asked about its replication: " + f.Unsurveyed[s.Name]
 	case len(f.Replication[s.Name].Subscriptions) > 0:
 		return "has subscriptions, whose publishers do not send a change twice"
 	case f.Replication[s.Name].Archives:
@@ -108,6 +112,13 @@ func obstacleOfService(f Facts, i Intent, s Service) string {
 		return fmt.Sprintf("names a database or a queue outside the application in %s, whose data would stay as it is", variable)
 	}
 	return entrance.Obstacle(s.Service)
+}
+
+// isQueueInMemory leaves out a Redis that may evict any key, and so is no place for jobs.
+func isQueueInMemory(s Service) bool {
+	storage := s.RedisStorage()
+	savesNothing := len(s.WrittenData()) == 0 || storage != nil && storage.IsCache()
+	return project.IsQueue(s.Name, s.Repository()) && savesNothing && !s.EvictsAnyKey()
 }
 
 // unsavedPlace returns data of a service that the backup before the upgrade lacks, or "". The node would have to copy all of it.

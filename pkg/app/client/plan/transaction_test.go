@@ -118,3 +118,24 @@ func TestOnlyAChangeThatIsMeantToEndsATransaction(t *testing.T) {
 	require.NoError(t, Make(f.with(func(f *Facts) { f.Hosts = nil }), Intent{Verb: Deploy}).Refusal, "its node is down")
 	require.NoError(t, Make(f.with(func(f *Facts) { f.Wanted = f.Now }), Intent{Verb: Deploy}).Refusal, "the same deploy follows it")
 }
+
+func TestJobsInMemoryAndUnknownTiesRuleATransactionOut(t *testing.T) {
+	redis := func(options string) Service {
+		return service("redis", "1", "command", `["redis-server"`+options+`]`).from("redis:8")
+	}
+	for name, test := range map[string]struct {
+		other         Service
+		isTransaction bool
+	}{
+		"no volume":         {redis(""), false},
+		"it saves nothing":  {redis(`, "--save", ""`).keeping(cache), false},
+		"another queue":     {service("rabbitmq", "1"), false},
+		"it saves its keys": {redis("").keeping(cache), true},
+		"a cache":           {redis(`, "--save", "", "--maxmemory-policy", "allkeys-lru"`), true},
+	} {
+		p := Make(upgradeOf(database("1"), database("2"), test.other), Intent{Verb: Deploy})
+		require.Equal(t, test.isTransaction, p.Transaction.Node != "", name)
+	}
+	unasked := upgradeOf(database("1"), database("2")).with(func(f *Facts) { f.Unsurveyed = map[string]string{"db": "timed out"} })
+	require.Contains(t, textsOf(unasked, NoWayBack)[0], "could not be asked about its replication: timed out")
+}

@@ -85,8 +85,13 @@ func (j job) conclude(ctx context.Context, r rollout.Revision, isNew bool) error
 	if !status.Target.Is(r) || status.Failure == nil || len(r.Services) == 0 {
 		return failure
 	}
-	if !status.IsTransaction || j.WayBack != "" { // the node of a transaction says what has become of the data
-		failure = fmt.Errorf("%w%s", failure, wayBackToData(j.Change))
+	way := wayBackToData(j.Change)
+	switch {
+	case way == "", status.IsTransaction && j.WayBack == "": // the node of a transaction says what has become of the data
+	case status.Phase == rollout.Reverted && j.WayBack == "": // the data may be untouched, and the restore loses writes
+		failure = fmt.Errorf("%w; only if the application now shows errors: %s", failure, strings.TrimPrefix(way, "; "))
+	default:
+		failure = fmt.Errorf("%w%s", failure, way)
 	}
 	if status.Phase != rollout.Reverted {
 		return failure

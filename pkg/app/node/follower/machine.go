@@ -100,7 +100,9 @@ func Serve(ctx context.Context, node *provision.Node, in io.Reader, out io.Write
 	switch request.Verb {
 	case Try:
 		reply.IsCommitted = isCommitted(node.Root, request)
-		if !reply.IsCommitted {
+		if reply.IsCommitted {
+			node.EndTransactions([]string{request.Trial.Documents[0].Group})
+		} else {
 			err = try(ctx, node, request.Trial, request.Limits)
 		}
 	case Confirm:

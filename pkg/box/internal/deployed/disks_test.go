@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/model/datarecord"
+	"github.com/corebox-os/corebox/pkg/model/entrance"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -34,4 +35,16 @@ func TestNoContainerOfAServiceStartsWhileItsDataIsOwed(t *testing.T) {
 	require.ErrorContains(t, CheckDisks(l.Root, labels), "service db of shop is owed the volume rows")
 	require.NoError(t, os.WriteFile(l.Path(placesPrefix+"db"), []byte(`{"record": {"loss": "a"}}`), 0o600))
 	require.NoError(t, CheckDisks(l.Root, labels))
+}
+
+func TestNoContainerStartsWhileItsDataGoesBack(t *testing.T) {
+	l := project.Local{Root: t.TempDir(), Group: "shop"}
+	labels := map[string]string{project.GroupLabel: "shop", "com.docker.compose.service": "db"}
+	require.NoError(t, os.MkdirAll(l.Path(), 0o700))
+	for _, end := range []func() error{func() error { return entrance.SetHalted(l, false) }, func() error { return entrance.Write(l, entrance.Open) }} {
+		require.NoError(t, entrance.SetHalted(l, true))
+		require.ErrorIs(t, CheckDisks(l.Root, labels), ErrNoDisk)
+		require.NoError(t, end())
+		require.NoError(t, CheckDisks(l.Root, labels))
+	}
 }

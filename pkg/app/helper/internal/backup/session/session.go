@@ -63,7 +63,7 @@ func Serve(ctx context.Context, n operation.Node, group string, onlyBacksUp bool
 
 func (s *session) handle(ctx context.Context, r transfer.Request, stream *transfer.Stream) (reply transfer.Reply, err error) {
 	isPlainBackup := r.Verb == transfer.BackUp && !r.Backup.AcceptsSize && !r.Backup.Repairs && len(r.Backup.Settings) == 0
-	if s.onlyBacksUp && !isPlainBackup && r.Verb != transfer.Probe {
+	if s.onlyBacksUp && !isPlainBackup && r.Verb != transfer.Probe && r.Verb != transfer.Survey {
 		return reply, errors.New("permission denied: this needs the role operator")
 	}
 	if reply, isOff, err := s.inRehearsal(r); isOff {

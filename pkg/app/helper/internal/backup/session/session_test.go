@@ -36,7 +36,7 @@ func TestADeployerCanNeitherReadNorReplaceData(t *testing.T) {
 		{Verb: transfer.BackUp, Backup: transfer.Backup{Settings: map[string]project.Backup{"db": {}}}},
 	}
 	for _, verb := range verbsOfTransfers(t) {
-		if verb != transfer.BackUp && verb != transfer.Probe {
+		if verb != transfer.BackUp && verb != transfer.Probe && verb != transfer.Survey {
 			refused = append(refused, transfer.Request{Verb: verb})
 		}
 	}

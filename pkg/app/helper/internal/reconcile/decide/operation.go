@@ -134,6 +134,8 @@ type (
 	Begin struct{ state.Transaction }
 	// Drain waits for the jobs that run, and then refuses new clients.
 	Drain struct{}
+	// StopStores is Stop for databases and queues. They get more than their grace periods while they save their data.
+	StopStores struct{ Containers state.Containers }
 	// Close keeps all clients out, also after a reboot.
 	Close struct{}
 	// TakeSavepoint keeps the data as it is, and THEN records state.Trying.
@@ -142,10 +144,11 @@ type (
 	ResumeServers struct{ Containers state.Containers }
 	// Judge waits until the new version serves, and records state.Passed.
 	Judge struct{}
-	// Abort stops containers without their grace periods.
+	// Abort lets no container start until RollBack has succeeded, and stops some without their grace periods.
 	Abort struct{ Containers state.Containers }
 	// RollBack puts the data of the savepoint back, and THEN records state.Returning.
-	RollBack struct{}
+	// Users are the stopped containers that have the data mounted.
+	RollBack struct{ Users state.Containers }
 	// SetTransaction stores the transaction, and fails if it cannot.
 	SetTransaction struct{ state.Transaction }
 	// Open lets the clients in.
@@ -156,6 +159,7 @@ type (
 )
 
 func (PrepareSavepoint) isOperation() {}
+func (StopStores) isOperation()       {}
 func (Drain) isOperation()            {}
 func (Begin) isOperation()            {}
 func (Close) isOperation()            {}

@@ -112,7 +112,7 @@ func (p *transactionPlanner) commit() {
 	p.ops.prepare = []Operation{SetTransaction{t}, Open{}, Resume{resting}, ReleaseSavepoint{}, SetTransaction{end}}
 }
 
-// rollBack removes the containers, because a restart policy could start them on data that is partly back.
+// rollBack only stops the unchanged containers, which may have files of their own.
 func (p *transactionPlanner) rollBack() {
 	t := p.record.Transaction
 	if t.Step == state.Passed { // or its turn could go on after a reboot. Otherwise a full disk must not prevent the way back
@@ -134,9 +134,10 @@ func (p *transactionPlanner) rollBack() {
 			doomed = append(doomed, c)
 		}
 	}
-	p.ops.prepare = append(p.ops.prepare, Abort{doomed.Active()})
-	p.ops.remove(doomed.Where(func(c *state.Container) bool { return !c.IsOneOff }))
-	p.ops.prepare = append(p.ops.prepare, RollBack{})
+	p.ops.prepare = append(p.ops.prepare, Abort{doomed}) // also those that a boot is about to start
+	p.ops.remove(doomed.Where(func(c *state.Container) bool { return !c.IsOneOff && slices.Contains(t.Changed, c.Service) }))
+	kept := doomed.Where(func(c *state.Container) bool { return !c.IsOneOff && !slices.Contains(t.Changed, c.Service) })
+	p.ops.prepare = append(p.ops.prepare, RollBack{kept})
 }
 
 // surround takes a trial's whole plan. Until there is a savepoint, it replaces that plan with the way there.
@@ -158,7 +159,7 @@ func (p *transactionPlanner) surround() {
 func (p *transactionPlanner) putWorkersLast() {
 	t := p.record.Transaction
 	hasQueue := slices.ContainsFunc(p.request.Services, func(s spec.Service) bool {
-		return isQueue(s) && len(p.dataOf(s)) == 0 && !slices.Contains(t.Changed, s.Name)
+		return project.IsQueue(s.Name, s.Image.Repository()) && len(p.dataOf(s)) == 0 && !slices.Contains(t.Changed, s.Name)
 	})
 	if !hasQueue {
 		return
@@ -183,9 +184,8 @@ func dependsOn(client, server spec.Service) bool {
 	return slices.ContainsFunc(client.Dependencies, func(d spec.Dependency) bool { return d.Name == server.Name })
 }
 
-func isQueue(s spec.Service) bool {
-	queues := []string{"redis", "valkey", "keydb", "dragonfly", "rabbitmq", "nats", "beanstalkd"}
-	return slices.Contains(queues, s.Name) || slices.Contains(queues, path.Base(s.Image.Repository()))
+func isStore(service string, image spec.Image) bool {
+	return project.IsQueue(service, image.Repository()) || project.RoleOf(service, image.Repository(), nil) == project.DatabaseRole
 }
 
 // mayBeWorker reports whether nobody waits for a service, or connects to it, as far as the definitions tell.
@@ -232,7 +232,11 @@ func (p *transactionPlanner) begin() {
 		harmless = append(harmless, PrepareSavepoint{places}, Begin{t})
 	}
 	stopped, servers := p.stopping(t, places)
-	p.ops.prepare = append(harmless, Drain{}, Stop{stopped}, Close{}, TakeSavepoint{}, ResumeServers{servers})
+	clients := len(stopped)
+	if at := slices.IndexFunc(stopped, func(c *state.Container) bool { return isStore(c.Service, c.Image) && p.request.Includes(c.Service) }); at >= 0 {
+		clients = at
+	}
+	p.ops.prepare = append(harmless, Drain{}, Stop{stopped[:clients]}, StopStores{stopped[clients:]}, Close{}, TakeSavepoint{}, ResumeServers{servers})
 	p.ops.updates, p.ops.finish, p.ops.isProvisional = nil, nil, true
 }
 
@@ -260,9 +264,8 @@ func (p *transactionPlanner) stopping(t state.Transaction, places []spec.Place) 
 func (p *transactionPlanner) clientsFirst() []spec.Service {
 	var clients, stores []spec.Service
 	for _, s := range slices.Backward(p.request.inOrder()) {
-		isStore := isQueue(s) || project.RoleOf(s.Name, s.Image.Repository(), nil) == project.DatabaseRole
 		isBehindStore := slices.ContainsFunc(stores, func(store spec.Service) bool { return dependsOn(store, s) })
-		if isStore || isBehindStore {
+		if isStore(s.Name, s.Image) || isBehindStore {
 			stores = append(stores, s)
 		} else {
 			clients = append(clients, s)

@@ -75,7 +75,7 @@ func (e *Engine) Stop(ctx context.Context, c *state.Container) error {
 	if err != nil {
 		return unlessGone(err)
 	}
-	if err := e.settleJournals(ctx, c); err != nil { // the container keeps them, and Remove tries again
+	if err := e.SettleJournals(ctx, c); err != nil { // the container keeps them, and Remove tries again
 		e.Warnf("%v", err)
 	}
 	return nil
@@ -100,7 +100,7 @@ func (e *Engine) Restart(ctx context.Context, c *state.Container) error {
 }
 
 func (e *Engine) Remove(ctx context.Context, c *state.Container) error {
-	if err := e.settleJournals(ctx, c); err != nil {
+	if err := e.SettleJournals(ctx, c); err != nil {
 		return err
 	}
 	if err := e.keepStrays(ctx, c); err != nil {

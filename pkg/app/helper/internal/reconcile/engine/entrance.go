@@ -61,6 +61,8 @@ func (e *Engine) OpenEntrance(ctx context.Context) error {
 	return nil
 }
 
+func (e *Engine) SetHalted(isHalted bool) error { return entrance.SetHalted(e.Local, isHalted) }
+
 // setEntrance writes nothing that is already stored, because the way back has to work on a full disk.
 func (e *Engine) setEntrance(ctx context.Context, s entrance.State) (err error) {
 	if entrance.Read(e.Local) != s {

@@ -8,8 +8,8 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/state"
 )
 
-// settleJournals folds the journals that a stopped container has beside its mounted files into those files.
-func (e *Engine) settleJournals(ctx context.Context, c *state.Container) error {
+// SettleJournals folds the journals that a stopped container has beside its mounted files into those files.
+func (e *Engine) SettleJournals(ctx context.Context, c *state.Container) error {
 	mounts, err := e.JournaledMounts(ctx, c)
 	if err != nil {
 		return err

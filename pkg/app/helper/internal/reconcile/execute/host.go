@@ -59,6 +59,10 @@ type Runtime interface {
 	Stop(ctx context.Context, c *state.Container) error
 	// Abort stops containers together, and gives them next to no time.
 	Abort(ctx context.Context, containers state.Containers) error
+	// StopStore is Stop, but waits for a container that still works after its grace period, up to a limit.
+	StopStore(ctx context.Context, c *state.Container, limit time.Duration) error
+	// SettleJournals does for a stopped container what Stop does, and fails if it cannot.
+	SettleJournals(ctx context.Context, c *state.Container) error
 	// Restart stops a container as Stop does, and starts it again even if the caller crashes.
 	Restart(ctx context.Context, c *state.Container) error
 	// KeepLog stores the beginning and the end of a stopped container's log for `appctl logs`.
@@ -99,6 +103,8 @@ type Entrance interface {
 	// CloseEntrance returns when no client can get another response.
 	CloseEntrance(ctx context.Context) error
 	OpenEntrance(ctx context.Context) error
+	// SetHalted keeps all containers from starting, also by their restart policies. OpenEntrance ends that too.
+	SetHalted(isHalted bool) error
 }
 
 // A Savepoint keeps the data of a project as it was at one time. Each method may be repeated, also after a power cut.
@@ -108,7 +114,7 @@ type Savepoint interface {
 	Seal(ctx context.Context) error
 	// FreeReserves gives back the space that Seal has kept from the new version.
 	FreeReserves() error
-	// RollBack needs the users of the data removed.
+	// RollBack needs the users of the data stopped.
 	RollBack(ctx context.Context) (leftovers []string, err error)
 	Discard() error
 }

@@ -112,6 +112,7 @@ func (n *node) start(b *box) error {
 		b.failure = "no such program"
 		return errors.New(b.failure)
 	}
+	n.check(!n.isHalted, "%s starts while the data goes back", b.Name)
 	n.checkStart(b)
 	n.starts++
 	b.status, b.HasStarted, b.hasPassed, b.start, b.Restarts = container.StateRunning, true, false, n.starts, 0

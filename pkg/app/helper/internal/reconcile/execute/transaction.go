@@ -30,6 +30,8 @@ func (r *run) doOfTransaction(waits context.Context, op decide.Operation) error 
 		limited, cancel := context.WithTimeout(waits, r.plan.Transaction().Timeout)
 		defer cancel()
 		return r.Host.DrainEntrance(limited)
+	case decide.StopStores:
+		return r.stopStores(ctx, op.Containers)
 	case decide.Close:
 		return r.Host.CloseEntrance(ctx)
 	case decide.TakeSavepoint:
@@ -47,7 +49,7 @@ func (r *run) doOfTransaction(waits context.Context, op decide.Operation) error 
 	case decide.Abort:
 		return r.abort(ctx, op.Containers)
 	case decide.RollBack:
-		return r.rollBack(waits)
+		return r.rollBack(waits, op.Users)
 	}
 	return fmt.Errorf("unknown operation %T", op)
 }
@@ -85,6 +87,16 @@ func (r *run) begin(ctx context.Context, t state.Transaction) (err error) {
 		return err
 	}
 	return r.setTransaction(t)
+}
+
+func (r *run) stopStores(ctx context.Context, stores state.Containers) error {
+	for _, c := range stores {
+		r.changed()
+		if err := r.Host.StopStore(ctx, c, r.plan.Transaction().Timeout); err != nil {
+			return fmt.Errorf("cannot stop service %s: %w", c.Service, err)
+		}
+	}
+	return nil
 }
 
 func (r *run) takeSavepoint(ctx context.Context) error {
@@ -154,17 +166,36 @@ func (r *run) judge(ctx context.Context) error {
 
 func (r *run) abort(ctx context.Context, containers state.Containers) error {
 	r.changed()
+	if err := r.Host.SetHalted(true); err != nil { // the disk may be full, so rollBack tries again
+		r.Host.Warnf("%v", err)
+	}
 	if err := r.Host.Abort(ctx, containers); err != nil {
 		return err
 	}
 	return r.Savepoint.FreeReserves() // the engine needs space to remove them
 }
 
-func (r *run) rollBack(ctx context.Context) error {
-	leftovers, err := r.Savepoint.RollBack(ctx)
-	if err == nil {
-		err = r.Host.NoteRollBack(r.facts)
+func (r *run) putDataBack(ctx context.Context, users state.Containers) (leftovers []string, err error) {
+	if err := r.Host.SetHalted(true); err != nil {
+		return nil, err
 	}
+	for _, c := range users { // or a journal of the failed version would meet the earlier file
+		if err := r.Host.SettleJournals(ctx, c); err != nil {
+			return nil, err
+		}
+	}
+	leftovers, err = r.Savepoint.RollBack(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if err := r.Host.NoteRollBack(r.facts); err != nil {
+		return nil, err
+	}
+	return leftovers, r.Host.SetHalted(false)
+}
+
+func (r *run) rollBack(ctx context.Context, users state.Containers) error {
+	leftovers, err := r.putDataBack(ctx, users)
 	if err != nil {
 		return fmt.Errorf("cannot put the data back, without which the application stays closed: %w", err)
 	}

@@ -21,6 +21,7 @@ import (
 
 // A gate is the model's entrance and savepoint.
 type gate struct {
+	isHalted    bool
 	isClosed    bool
 	isMarked    bool     // in this boot
 	workers     []string // the services that listen on nothing
@@ -37,8 +38,19 @@ type gate struct {
 
 func (n *node) DrainEntrance(context.Context) error { return n.call() }
 func (n *node) CloseEntrance(context.Context) error { return n.change(func() { n.isClosed = true }) }
-func (n *node) OpenEntrance(context.Context) error  { return n.change(func() { n.isClosed = false }) }
-func (n *node) Stamp([]string) string               { return "" }
+func (n *node) OpenEntrance(context.Context) error {
+	return n.change(func() { n.isClosed, n.isHalted = false, false })
+}
+func (n *node) Stamp([]string) string { return "" }
+
+func (n *node) SetHalted(isHalted bool) error { return n.change(func() { n.isHalted = isHalted }) }
+
+func (n *node) SettleJournals(context.Context, *state.Container) error { return n.call() }
+
+func (n *node) StopStore(ctx context.Context, c *state.Container, _ time.Duration) error {
+	n.log("stop with patience", c.Service)
+	return n.Stop(ctx, c)
+}
 
 func (n *node) IsServer(_ context.Context, c *state.Container) bool {
 	b := n.find(c.ID)
@@ -99,7 +111,7 @@ func (n *node) RollBack(context.Context) (leftovers []string, err error) {
 	for _, name := range n.paths {
 		err := n.change(func() {
 			n.check(n.acknowledged == n.sealedAt, "an acknowledged record is rolled back")
-			n.check(len(n.where(func(b *box) bool { return b.location() == name })) == 0, "%s is rolled back under a container", name)
+			n.check(n.isHalted && len(n.where(func(b *box) bool { return b.location() == name && b.runs() })) == 0, "%s is rolled back under a container that may run", name)
 			*n.disk[name] = n.sealed[name]
 		})
 		if err != nil {
@@ -496,4 +508,14 @@ func TestThePlanOfARollbackDoesNotWaitForTheMigrationThatItEnds(t *testing.T) {
 	for _, problem := range u.preview(u.request(u.assigned, spec.Trial, u.next.file)).Problems {
 		require.NotContains(t, problem.Text, "still migrating")
 	}
+}
+
+func TestAnUnchangedWriterKeepsItsContainerAndGetsTimeToSave(t *testing.T) {
+	u := newUpgrade(t, func(f *file) { f[app].version, f[app].flaw = 2, crashes })
+	before := u.of("db")[0].ID
+	require.Error(t, u.try(t.Context()))
+	require.NoError(t, u.end(t.Context(), false, spec.Revert))
+	require.Equal(t, before, u.of("db")[0].ID)
+	require.True(t, u.of("db")[0].runs())
+	require.Contains(t, u.history, []string{"stop with patience", "db"})
 }

@@ -141,6 +141,9 @@ func (r *run) keepOutput(ctx context.Context, service string) {
 	}
 	failed := max(0, slices.IndexFunc(started, func(c *state.Container) bool { return c.Condition != condition.Healthy }))
 	output := r.Host.Output(ctx, started[failed])
+	if r.record.Transaction.IsOpen() {
+		output = health.WithFirstCrash(r.record.Trial, service, output)
+	}
 	if output == r.record.Trial.Output[service] {
 		return
 	}

@@ -259,3 +259,24 @@ func HasKeptRunning(c *state.Container, now time.Time, hasEvidence bool) conditi
 	}
 	return condition.Finding{}
 }
+
+// IsSaving reports whether a server that was asked to stop has worked in an interval, so that a kill could lose its data.
+func IsSaving(before, now state.Activity, interval time.Duration) bool {
+	return now.Bytes > before.Bytes+1<<20 || now.CPU > before.CPU+interval/10
+}
+
+// WithFirstCrash puts the end of a service's first run before its last output. A migration that has failed halfway often fails
+// for another reason when it is restarted, such as a column that it has added.
+func WithFirstCrash(trial state.Trial, service, last string) string {
+	const shown = 20
+	at := slices.IndexFunc(trial.Crashes, func(c state.Crash) bool { return c.Service == service })
+	if at < 0 {
+		return last
+	}
+	lines := slices.Collect(strings.Lines(trial.Crashes[at].Output))
+	first := strings.Join(lines[max(0, len(lines)-shown):], "")
+	if strings.Contains(last, first) {
+		return last
+	}
+	return "[before its first crash]\n" + strings.TrimSuffix(first, "\n") + "\n[after its last restart, which may only fail for what the first run has left]\n" + last
+}

@@ -121,3 +121,17 @@ func TestACrashingClientDoesNotEndAMigrationThatWorks(t *testing.T) {
 		require.Equal(t, test.firstFinal, firstFinal, name)
 	}
 }
+
+func TestAServerThatStillSavesIsNotKilled(t *testing.T) {
+	before := state.Activity{CPU: time.Hour, Bytes: 1 << 30}
+	require.False(t, IsSaving(before, state.Activity{CPU: before.CPU + time.Millisecond, Bytes: before.Bytes + 4096}, time.Second))
+	require.True(t, IsSaving(before, state.Activity{CPU: before.CPU + time.Second/2, Bytes: before.Bytes}, time.Second))
+	require.True(t, IsSaving(before, state.Activity{CPU: before.CPU, Bytes: before.Bytes + 10<<20}, time.Second))
+}
+
+func TestTheFirstCrashIsShownUnlessTheLastOutputHasIt(t *testing.T) {
+	trial := state.Trial{Crashes: []state.Crash{{Service: "web", Output: "no column tagg\n"}}}
+	require.Regexp(t, `(?s)first crash.*no column tagg.*last restart.*tag exists`, WithFirstCrash(trial, "web", "tag exists\n"))
+	require.Equal(t, "no column tagg\nagain\n", WithFirstCrash(trial, "web", "no column tagg\nagain\n"))
+	require.Equal(t, "other\n", WithFirstCrash(trial, "db", "other\n"))
+}
