@@ -51,7 +51,7 @@ func runRollouts(ctx context.Context, env *Env) error {
 	var images sync.WaitGroup
 	defer images.Wait()
 	images.Go(func() { newDepot(env, store).KeepImages(ctx) })
-	status := &appstatus.Reader{Store: store, Access: access, Nodes: nodeapi.DialerOf(access)}
+	status := &appstatus.Reader{Store: store, Access: access, Nodes: nodeapi.DirectAs(access)}
 	replica := autoupdate.Replica{Name: env.Name, Status: status, Cache: env.Root.Path("/var/cache/corebox"), Log: env.Log}
 	images.Go(func() { autoupdate.Run(ctx, replica) })
 	images.Go(func() { saveCluster(ctx, env, store) })

@@ -30,8 +30,8 @@ func helperOf(env *Env, store *clientv3.Client) func(context.Context, transfer.R
 		if err != nil {
 			return transfer.Reply{}, err
 		}
-		dial := nodeapi.DialerOf(env.Root.Access(local.OperatorFile))
-		conn, err := dial(ctx, self, "/v1/groups/"+project.ProxyGroup+"/"+project.TransferVerb, transfer.Protocol)
+		nodes := nodeapi.DirectAs(env.Root.Access(local.OperatorFile))
+		conn, err := nodes.Upgrade(ctx, self, "/v1/groups/"+project.ProxyGroup+"/"+project.TransferVerb, transfer.Protocol)
 		if err != nil {
 			return transfer.Reply{}, err
 		}
