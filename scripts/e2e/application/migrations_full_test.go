@@ -92,7 +92,7 @@ func TestUpgradeCosts(t *testing.T) {
 	n.Await("the clients get in", func() error { return n.authors.haveWrittenSince(crashed) })
 	back := time.Since(crashed)
 	require.Error(t, deploy.Wait(), output.String())
-	t.Logf("RESULT a failed upgrade of %d MB is back %.2fs after its crash; that is %.2f times the target of 15s after the verdict", *backupMB, back.Seconds(), back.Seconds()/15)
+	t.Logf("RESULT a failed upgrade of %d MB is back %.2fs after its first crash; that is at most %.2f times the target of 15s after the verdict", *backupMB, back.Seconds(), back.Seconds()/15)
 	require.NoError(t, n.judge(n.serving))
 }
 
