@@ -19,7 +19,7 @@ import (
 // intentOf parses a command line that has every option but those of a restart.
 func intentOf(t *testing.T, verb apps.Verb, line string) (i apps.Intent) {
 	c := New(&cli.Call{}, nil, apps.Words{})
-	names := slices.Concat(RestoreOptions(), []string{"no-wait", "replace-files", "keep-files", "adopt", "accept-size", "change-env-file", "timeout", "selector"})
+	names := slices.Concat(RestoreOptions(), []string{"no-wait", "replace-files", "keep-files", "adopt", "accept-size", "change-env-file", "selector"})
 	app := &ucli.App{Flags: ChangeFlags(names...), Action: func(ctx *ucli.Context) (err error) {
 		i, err = c.intent(ctx, verb)
 		return err
@@ -54,6 +54,7 @@ func TestEachOptionSetsOnlyItsOwnField(t *testing.T) {
 		"--trust-snapshot":    func(i *apps.Intent) { i.Restore.TrustsSnapshot = true },
 		"--accept-incomplete": func(i *apps.Intent) { i.Restore.AcceptsGaps = true },
 		"--load-timeout 2h":   func(i *apps.Intent) { i.Restore.LoadTimeout = 2 * time.Hour },
+		"--timeout 20m":       func(i *apps.Intent) { i.Restore.Timeout = 20 * time.Minute },
 		"--undo":              func(i *apps.Intent) { i.Verb = apps.Undo },
 	} {
 		want := apps.Intent{Verb: apps.Restore, Application: "shop", Services: []string{}}

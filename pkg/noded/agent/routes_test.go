@@ -111,7 +111,7 @@ var withoutRoles = []string{
 	"agent GET /metrics", // for everybody, if the owner has set an address
 	// For root alone. See TestOnlyRootMayUseTheLocalSocket in discovery.
 	"discovery POST /check", "discovery POST /data", "discovery POST /belongs",
-	"discovery POST /redundant", "discovery POST /settle", "discovery POST /stopping",
+	"discovery POST /redundant", "discovery POST /settle", "discovery POST /stopping", "discovery POST /divert",
 }
 
 var (
