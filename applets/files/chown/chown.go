@@ -97,7 +97,8 @@ func (m *changer) visit(f *tree.File) error {
 	var before *unix.Stat_t // only a report needs it
 	if m.verbose || m.changes {
 		var err error
-		if before, err = f.Stat(); err != nil {
+		before, err = f.Stat()
+		if err != nil {
 			m.warn(cli.Cannot("access", f.Path, err))
 			return nil
 		}

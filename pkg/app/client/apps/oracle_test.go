@@ -151,8 +151,9 @@ func (o *operator) checkData(r result) {
 		o.require(r, len(lost) == 0 || r.foresaw("db", plan.DataReplaced, plan.DataGivenUp, plan.DataOlder, plan.DataMissing), "the rows %v are lost without a word", lost)
 		o.require(r, len(lost) == 0 || isGivenUp || r.hasRun(Restore, Undo), "the rows %v are lost without an override", lost)
 	}
+	isTransaction := r.said("if that fails, the old version comes back with its data")
 	for _, name := range r.irreversible {
-		o.require(r, r.foresaw(name, plan.Irreversible), "service %s has taken a step that cannot be undone without a word", name)
+		o.require(r, isTransaction || r.foresaw(name, plan.Irreversible), "service %s has taken a step that cannot be undone without a word", name)
 	}
 	// Of two commands at once, one may end the backups before the other needs them.
 	mayHaveNone := r.before.SavedTo == "" || len(r.commands) > 1 && r.foresaw("db", plan.BackupsEnd)

@@ -51,13 +51,13 @@ func (s *Savepoint) reserve(places []place) error {
 	}
 	var dirs reserves
 	bytes, dirOf := map[string]int64{}, map[uint64]string{}
-	add := func(path, room string, more int64) {
+	add := func(path, workDir string, more int64) {
 		var info unix.Stat_t
 		if unix.Stat(path, &info) != nil { // a new place has nothing to go back to
 			return
 		}
 		if dirOf[info.Dev] == "" {
-			dirOf[info.Dev] = stagingIn(room)
+			dirOf[info.Dev] = stagingIn(workDir)
 			dirs = append(dirs, dirOf[info.Dev])
 		}
 		bytes[dirOf[info.Dev]] += more

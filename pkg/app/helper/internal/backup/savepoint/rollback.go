@@ -138,7 +138,7 @@ func (s *Savepoint) advance(j *journal) error {
 	return store(s.path(journalFile), j)
 }
 
-func stagingIn(room string) string { return filepath.Join(room, ".corebox-staging-"+operation.NewID()) }
+func stagingIn(dir string) string { return filepath.Join(dir, ".corebox-staging-"+operation.NewID()) }
 
 func makeStaging(dir string) error {
 	if info, err := os.Lstat(filepath.Dir(dir)); err == nil && !info.IsDir() { // a service may have made lost+found a link
