@@ -7,7 +7,27 @@ import (
 	"unicode/utf8"
 )
 
-const classes = " alnum alpha blank cntrl digit graph lower print punct space upper xdigit "
+// class returns a class such as [:alpha:] as the inside of a bracket.
+func (t *translator) class(name string) (ranges string, ok bool) {
+	more, ok := beyondASCII(name)
+	if t.ascii {
+		more = ""
+	}
+	return "[:" + name + ":]" + more, ok
+}
+
+// shorthand translates \w, \W, \s or \S.
+func (t *translator) shorthand(letter rune) string {
+	name, more := "space", ""
+	if letter == 'w' || letter == 'W' {
+		name, more = "alnum", "_"
+	}
+	ranges, _ := t.class(name)
+	if letter == 'W' || letter == 'S' {
+		return "[^" + ranges + more + "]"
+	}
+	return "[" + ranges + more + "]"
+}
 
 // bracket translates a bracket expression; src begins behind its "[". A backslash is
 // a character in it, and so is a "]" that stands first.
@@ -31,11 +51,12 @@ func (t *translator) bracket() (string, error) {
 			return b.String(), nil
 		}
 		if rest, ok := strings.CutPrefix(t.src, "[:"); ok {
-			name, rest, ok := strings.Cut(rest, ":]")
-			if !ok || !strings.Contains(classes, " "+name+" ") {
+			name, rest, isClosed := strings.Cut(rest, ":]")
+			ranges, isKnown := t.class(name)
+			if !isClosed || !isKnown {
 				return "", fmt.Errorf("unknown character class [:%s:]", name)
 			}
-			fmt.Fprintf(&b, "[:%s:]", name)
+			b.WriteString(ranges)
 			t.src = rest
 			continue
 		}

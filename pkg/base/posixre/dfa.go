@@ -20,6 +20,7 @@ const (
 // The method is that of Russ Cox, "Regular Expression Matching in the Wild".
 type dfa struct {
 	prog       *syntax.Prog
+	flags      Flags
 	takesFirst bool           // Perl's order of alternatives decides, and not the length
 	assertions syntax.EmptyOp // all that the program has
 
@@ -57,9 +58,9 @@ type state struct {
 
 func (s *state) isDead() bool { return len(s.threads) == 0 && !s.isSearching }
 
-func newDFA(tree *syntax.Regexp, takesFirst bool) *dfa {
+func newDFA(tree *syntax.Regexp, flags Flags, takesFirst bool) *dfa {
 	prog, _ := syntax.Compile(tree.Simplify()) // it has no error to return
-	d := &dfa{prog: prog, takesFirst: takesFirst, visited: make([]bool, len(prog.Inst))}
+	d := &dfa{prog: prog, flags: flags, takesFirst: takesFirst, visited: make([]bool, len(prog.Inst))}
 	for _, inst := range prog.Inst {
 		if inst.Op == syntax.InstEmptyWidth {
 			d.assertions |= syntax.EmptyOp(inst.Arg)
@@ -180,7 +181,7 @@ func (d *dfa) kindOf(char rune) (kind int, like rune) {
 		return 1, -1
 	case char == '\n' && d.assertions&syntax.EmptyBeginLine != 0:
 		return 2, '\n'
-	case d.assertions&(syntax.EmptyWordBoundary|syntax.EmptyNoWordBoundary) != 0 && syntax.IsWordChar(char):
+	case d.assertions&wordAssertions != 0 && d.flags.isWord(char):
 		return 3, 'a'
 	}
 	return 0, ' '
@@ -248,7 +249,7 @@ func (d *dfa) advance(s *state, char rune) {
 	_, like := d.kindOf(char)
 	d.next = state{threads: d.next.threads[:0], before: like}
 	clear(d.visited)
-	context := syntax.EmptyOpContext(s.before, char)
+	context := d.flags.context(s.before, char)
 	threads := s.threads
 	if s.isSearching {
 		threads = append(slices.Clip(threads), laterStart, uint32(d.prog.Start))

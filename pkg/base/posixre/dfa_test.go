@@ -32,7 +32,7 @@ func TestTheDFAAgreesWithPackageRegexp(t *testing.T) {
 	pieces := []string{"a", "a", "b", "b", "B", " ", "\n", "é", "É", "\xff", "\xc3", "k", "\u212a"}
 	for range 3000 {
 		pattern := randomPattern(random, random.IntN(5))
-		flags := []Flags{Extended, Perl}[random.IntN(2)] | []Flags{0, 0, FoldCase, Multiline}[random.IntN(4)]
+		flags := []Flags{Extended | ASCII, Perl}[random.IntN(2)] | []Flags{0, 0, FoldCase, Multiline}[random.IntN(4)]
 		re, err := Compile(pattern, flags)
 		if err != nil {
 			t.Fatal(err)

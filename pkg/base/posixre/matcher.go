@@ -70,7 +70,7 @@ func (m *matcher) at(start int) bool {
 			m.best = append(m.best[:0], m.caps[:kept]...)
 			m.best[0], m.best[1] = m.caps[kept], end
 		}
-		if end == len(m.text) || end >= 0 && (m.re.perl || m.mustEnd) {
+		if end == len(m.text) || end >= 0 && (m.re.flags&Perl != 0 || m.mustEnd) {
 			break // no other can be longer
 		}
 	}
@@ -102,7 +102,7 @@ func (m *matcher) run(pc uint32, pos int) int {
 			}
 		case syntax.InstEmptyWidth:
 			before, after := charBefore(m.text, pos), charAt(m.text, pos)
-			if syntax.EmptyOp(inst.Arg)&^syntax.EmptyOpContext(before, after) != 0 {
+			if syntax.EmptyOp(inst.Arg)&^m.re.flags.context(before, after) != 0 {
 				return -1
 			}
 		case syntax.InstNop:
@@ -129,7 +129,8 @@ func isMarker(inst *syntax.Inst) bool { return inst.Op == syntax.InstRune1 && in
 
 // marker tells whether the assertion holds at pos, and how much text it takes.
 func (m *matcher) marker(mark rune, pos int) (size int, ok bool) {
-	isWord := func(pos int) bool { return pos >= 0 && pos < len(m.text) && syntax.IsWordChar(rune(m.text[pos])) }
+	wordBefore := func() bool { return m.re.flags.isWord(charBefore(m.text, pos)) }
+	wordAfter := func() bool { return m.re.flags.isWord(charAt(m.text, pos)) }
 	switch mark {
 	case markEnd:
 		return 0, true
@@ -139,13 +140,13 @@ func (m *matcher) marker(mark rune, pos int) (size int, ok bool) {
 		m.caps[kept] = pos
 		return 0, true
 	case markWordFrom:
-		return 0, !isWord(pos-1) && isWord(pos)
+		return 0, !wordBefore() && wordAfter()
 	case markWordTo:
-		return 0, isWord(pos-1) && !isWord(pos)
+		return 0, wordBefore() && !wordAfter()
 	case markNoWordBefore:
-		return 0, !isWord(pos - 1)
+		return 0, !wordBefore()
 	case markNoWordAfter:
-		return 0, !isWord(pos)
+		return 0, !wordAfter()
 	}
 	if mark >= markAround {
 		return 0, m.re.arounds[mark-markAround].holds(m.text, pos)
@@ -156,7 +157,7 @@ func (m *matcher) marker(mark rune, pos int) (size int, ok bool) {
 		return 0, false
 	}
 	group, here := m.text[from:to], m.text[pos:pos+to-from]
-	return to - from, bytes.Equal(group, here) || m.re.fold && bytes.EqualFold(group, here)
+	return to - from, bytes.Equal(group, here) || m.re.flags&FoldCase != 0 && bytes.EqualFold(group, here)
 }
 
 func (m *matcher) visited(pc uint32, pos int) bool {

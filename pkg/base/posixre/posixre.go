@@ -7,8 +7,7 @@
 // The matcher also decides what the syntax lacks, such as back-references and the edges of words, and
 // only where the pattern without them matches.
 //
-// Classes such as [[:alpha:]] and \w hold ASCII characters only; a full stop and the
-// ranges of a bracket expression are about Unicode characters.
+// Text is UTF-8. Words and classes such as [[:alpha:]] are those of the locale C.UTF-8, unless the flags say otherwise.
 package posixre
 
 import (
@@ -30,6 +29,7 @@ const (
 	Multiline                   // ^ and $ also match at newlines, which . and [^x] do not match
 	Word                        // a match must not touch further word characters
 	Line                        // a match must be the whole text
+	ASCII                       // words and classes have only ASCII characters, as they always do with Perl
 )
 
 // A Regexp is a compiled pattern. It may be used by several goroutines at once.
@@ -39,8 +39,8 @@ type Regexp struct {
 	groups  int
 	refs    []int // the groups that are referred back to
 	arounds []lookaround
-	perl    bool
-	fold    bool
+	flags   Flags
+	edges   bool // it has \b or \B, for which package regexp knows only ASCII
 	literal []byte
 	plain   bool   // the literal is all there is
 	behind  []byte // stands right before every match, by a lookbehind at the pattern's start
@@ -71,7 +71,7 @@ func CompileAny(patterns []string, flags Flags) (*Regexp, error) {
 }
 
 func compileAlternatives(patterns []string, flags Flags) (*Regexp, error) {
-	t := translator{extended: flags&Extended != 0, multiline: flags&Multiline != 0}
+	t := translator{extended: flags&Extended != 0, multiline: flags&Multiline != 0, ascii: flags&ASCII != 0}
 	for i, pattern := range patterns {
 		if i > 0 {
 			t.out = append(t.out, '|')
@@ -80,12 +80,12 @@ func compileAlternatives(patterns []string, flags Flags) (*Regexp, error) {
 			return nil, fmt.Errorf("invalid pattern '%s': %w", pattern, err)
 		}
 	}
-	re := &Regexp{refs: t.refs, arounds: t.arounds, perl: flags&Perl != 0, fold: flags&FoldCase != 0}
+	re := &Regexp{refs: t.refs, arounds: t.arounds, flags: flags, edges: t.hasEdges}
 	options := "(?s)"
 	if t.multiline {
 		options = "(?m)"
 	}
-	if re.fold {
+	if flags&FoldCase != 0 {
 		options += "(?i)"
 	}
 	source := options + loosen(t.out)
@@ -101,7 +101,7 @@ func compileAlternatives(patterns []string, flags Flags) (*Regexp, error) {
 	})
 	re.withGroups = sync.OnceValue(func() *regexp.Regexp {
 		compiled := regexp.MustCompile(source) // which can only fail to parse
-		if !re.perl {
+		if flags&Perl == 0 {
 			compiled.Longest()
 		}
 		return compiled

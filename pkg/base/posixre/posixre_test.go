@@ -37,6 +37,13 @@ func TestFindAll(t *testing.T) {
 		{Extended | Word, `a+|b`, "aa ab b", "[0 2] [6 7]"},
 		{Extended | Word, `foo`, "foofoo foo", "[7 10]"},
 		{Extended | Line, `a|aab`, "aab", "[0 3]"},
+		{Word, `caf`, "café caf", "[6 9]"},
+		{Word, `.t.`, "été «été»", "[0 5] [8 13]"},
+		{0, `\b\(.\)`, "éa ü", "[0 2 0 2] [3 4 3 4] [4 6 4 6]"},
+		{0, `\b\(a\)`, "éa a" + strings.Repeat(" ", maxBacktrack), "[4 5 4 5]"},
+		{0, `\w\+`, "né\xffü", "[0 3] [4 6]"},
+		{0, `[^[:print:]]`, "é\xff", "[2 3]"},
+		{ASCII, `\<[[:alpha:]]\+`, "éa", "[2 3]"},
 		{Fixed, `a.*[`, "xa.*[", "[1 5]"},
 		{Perl, `(\d+?)x|a{2,}?`, "12xaaa", "[0 3 0 2] [3 5 -1 -1]"},
 		{Perl | Word, `\w+?`, "ab c", "[0 2] [3 4]"},
@@ -132,7 +139,7 @@ func FuzzMatcher(f *testing.F) {
 		if len(pattern) > 30 || len(text) > 50 {
 			return
 		}
-		re, err := Compile(pattern, Extended)
+		re, err := Compile(pattern, Extended|ASCII)
 		if err != nil || re.exact != nil {
 			return
 		}
@@ -141,7 +148,7 @@ func FuzzMatcher(f *testing.F) {
 		if got := fmt.Sprint(re.FindAll([]byte(text), -1)); got != want {
 			t.Errorf("%q in %q: matcher %s, regexp %s", pattern, text, got, want)
 		}
-		if !re.fold && re.literal != nil && want != "[]" && !strings.Contains(text, string(re.literal)) {
+		if re.literal != nil && want != "[]" && !strings.Contains(text, string(re.literal)) {
 			t.Errorf("%q matches %q without its literal %q", pattern, text, re.literal)
 		}
 	})

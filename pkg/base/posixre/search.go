@@ -41,7 +41,7 @@ func (re *Regexp) FindAll(text []byte, n int) [][]int {
 		return re.list.findAll(text, n)
 	case re.groups == 0 || re.exact != nil:
 		return re.Spans(text, n)
-	case len(text)*len(re.program().Inst) <= maxBacktrack:
+	case re.edges || len(text)*len(re.program().Inst) <= maxBacktrack:
 		return re.all(text, n, true)
 	case !re.Match(text):
 		return nil
@@ -141,14 +141,14 @@ func (re *Regexp) groupsOf(text []byte, start, end int) []int {
 
 func (re *Regexp) forward() *dfa {
 	if re.ends == nil {
-		re.ends = newDFA(re.loose, re.perl)
+		re.ends = newDFA(re.loose, re.flags, re.flags&Perl != 0)
 	}
 	return re.ends
 }
 
 func (re *Regexp) backward() *dfa {
 	if re.starts == nil {
-		re.starts = newDFA(reversed(re.loose), false)
+		re.starts = newDFA(reversed(re.loose), re.flags, false)
 	}
 	return re.starts
 }

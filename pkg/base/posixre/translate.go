@@ -44,11 +44,13 @@ func loosen(marked []byte) string {
 type translator struct {
 	extended  bool
 	multiline bool
+	ascii     bool
 	out       []byte
 	groups    int
 	refs      []int
 	arounds   []lookaround
 	marked    bool
+	hasEdges  bool // \b or \B
 
 	src    string // what is left of the pattern
 	base   int    // groups of the patterns before this one
@@ -174,8 +176,9 @@ func (t *translator) escaped(r rune) error {
 		t.assert(`\z`)
 	case r == 'b', r == 'B':
 		t.assert(`\` + string(r))
+		t.hasEdges = true
 	case strings.ContainsRune("wWsS", r):
-		t.add(`\` + string(r))
+		t.add(t.shorthand(r))
 	default:
 		t.add(regexp.QuoteMeta(string(r)))
 	}

@@ -2,7 +2,6 @@ package posixre
 
 import (
 	"bytes"
-	"regexp/syntax"
 	"unicode/utf8"
 )
 
@@ -11,8 +10,7 @@ import (
 type trie struct {
 	nodes []trieNode // the root is first, so 0 also means no node
 	first [256]int32 // the root's edges
-	fold  bool
-	word  bool
+	flags Flags
 }
 
 type trieNode struct {
@@ -29,7 +27,7 @@ type ending struct {
 }
 
 func newTrie(flags Flags) *trie {
-	return &trie{nodes: make([]trieNode, 1), fold: flags&FoldCase != 0, word: flags&Word != 0}
+	return &trie{nodes: make([]trieNode, 1), flags: flags}
 }
 
 func (t *trie) add(index int, p simplePattern) {
@@ -63,7 +61,7 @@ func (t *trie) extend(at int32, symbol symbol) int32 {
 }
 
 func (t *trie) folded(b byte) byte {
-	if t.fold && b >= 'A' && b <= 'Z' {
+	if t.flags&FoldCase != 0 && b >= 'A' && b <= 'Z' {
 		return b + 'a' - 'A'
 	}
 	return b
@@ -89,7 +87,7 @@ func (t *trie) search(text []byte, yield func(hit) bool) {
 		if t.first[t.folded(text[start])] == 0 {
 			continue
 		}
-		insideWord := t.word && start > 0 && syntax.IsWordChar(rune(text[start-1]))
+		insideWord := t.flags&Word != 0 && t.flags.isWord(charBefore(text, start))
 		if !insideWord && !t.walk(0, text, start, start, yield) {
 			return
 		}
@@ -131,5 +129,5 @@ func (t *trie) allows(e ending, text []byte, start, end int) bool {
 	case e.atEnd:
 		return false
 	}
-	return !t.word || !syntax.IsWordChar(rune(text[end]))
+	return t.flags&Word == 0 || !t.flags.isWord(charAt(text, end))
 }

@@ -195,6 +195,7 @@ func TestWhichCommandsARuleNames(t *testing.T) {
 		{may + "/bin/echo a *", "ops /bin/echo a b c", "ops /bin/echo; ops /bin/echo b a; ops /bin/echo A b"},
 		{may + "/bin/echo a\\,b \\* c\\\n d", "ops /bin/echo a,b * c d", "ops /bin/echo a,b x c d; ops /bin/echo a,b * c"},
 		{may + "^/bin/(id|echo)$ ^-[un]( x)?$", "ops /bin/id -u; ops /bin/echo -n x", "ops /bin/id -g; ops /bin/id -U; ops /bin/sh -u; ops /home/id -u"},
+		{may + "/bin/echo ^[[:alpha:]]+$", "ops /bin/echo e", "ops /bin/echo é"},
 		{may + "^.*id$", "ops /bin/id", "ops id"},
 		{may + `/bin/echo ^(?i)a\#\$$`, "ops /bin/echo A#$", "ops /bin/echo b#$"},
 		{may + "sudoedit /bin/id, list, /bin/sh", "ops /bin/sh", "ops /bin/id; ops /bin/sudoedit"},

@@ -226,12 +226,12 @@ func compile(expression string) (*posixre.Regexp, error) {
 		return nil, fmt.Errorf("a regular expression has more than %d characters", maxExpression)
 	}
 	if rest, ok := strings.CutPrefix(expression, "^(?i)"); ok {
-		return posixre.Compile("^"+rest, posixre.Extended|posixre.FoldCase)
+		return posixre.Compile("^"+rest, posixre.Extended|posixre.ASCII|posixre.FoldCase)
 	}
 	if danglingRepeat(expression) {
 		return nil, fmt.Errorf("invalid pattern '%s': nothing to repeat", expression)
 	}
-	return posixre.Compile(expression, posixre.Extended)
+	return posixre.Compile(expression, posixre.Extended|posixre.ASCII)
 }
 
 // danglingRepeat finds what regcomp(3) rejects and grep lets pass, such as Perl's (?:...).
