@@ -1,6 +1,7 @@
 package shell
 
 import (
+	"bytes"
 	"io"
 	"strings"
 	"unicode/utf8"
@@ -18,7 +19,7 @@ func standsForByte(r rune) bool { return r&^0xFF == byteBase }
 // parsable encodes text for the parser. Without keepCR, CRLF ends a line as LF does.
 func parsable(text string, keepCR bool) string {
 	if utf8.ValidString(text) && strings.IndexByte(text, 0xF4) < 0 && strings.IndexByte(text, '\r') < 0 {
-		return hideKeys(text)
+		return hideKeys(hideArithmetic(text))
 	}
 	var out strings.Builder
 	for text != "" {
@@ -30,7 +31,7 @@ func parsable(text string, keepCR bool) string {
 		out.WriteRune(r)
 		text = text[size:]
 	}
-	return hideKeys(out.String())
+	return hideKeys(hideArithmetic(out.String()))
 }
 
 // rawBytes undoes parsable.
@@ -54,13 +55,13 @@ func quotedWord(text string) *syntax.Word {
 	return wordOf(&syntax.SglQuoted{Value: parsable(text, true)})
 }
 
-// A scriptReader makes a script parsable, and reads no further ahead than its caller does.
-// A character that is cut between two reads passes as its bytes.
+// A scriptReader makes a script parsable in whole lines. It reads ahead of its caller only to the end of a line.
 type scriptReader struct {
-	from  io.Reader
-	rest  string
-	err   error
-	begun bool
+	from    io.Reader
+	partial []byte // of a line whose end has not been read
+	rest    string
+	err     error
+	begun   bool
 }
 
 func (r *scriptReader) Read(p []byte) (int, error) {
@@ -70,7 +71,15 @@ func (r *scriptReader) Read(p []byte) (int, error) {
 		}
 		var n int
 		n, r.err = r.from.Read(p)
-		if r.rest = parsable(string(p[:n]), false); !r.begun {
+		end := n
+		if r.err == nil {
+			end = bytes.LastIndexByte(p[:n], '\n') + 1
+		}
+		if end > 0 || r.err != nil {
+			r.rest, r.partial = parsable(string(append(r.partial, p[:end]...)), false), nil
+		}
+		r.partial = append(r.partial, p[end:n]...)
+		if !r.begun && r.rest != "" {
 			r.rest, r.begun = strings.TrimPrefix(r.rest, "\uFEFF"), true
 		}
 	}

@@ -20,6 +20,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/corebox-os/corebox/pkg/base/posixre"
 	"github.com/corebox-os/corebox/pkg/tools/chars"
 	"github.com/corebox-os/corebox/pkg/tools/concat"
 	"golang.org/x/sys/unix"
@@ -44,10 +45,10 @@ type Config struct {
 
 // A Shell is one shell execution environment (POSIX, 2.12).
 type Shell struct {
-	joiner     concat.Joiner
-	cursor     chars.Cursor
-	patterns   map[string]pattern // compiled lately, by their source
-	lastRegexp cachedRegexp
+	joiner   concat.Joiner
+	cursor   chars.Cursor
+	patterns map[string]pattern // compiled lately, by their source
+	regexps  map[regexpSource]*posixre.Regexp
 
 	// History returns the lines typed so far; nil when nobody types.
 	History func() []string
@@ -170,7 +171,7 @@ func (sh *Shell) subshell() *Shell {
 	sub.frames, sub.substitutedFiles = slices.Clone(sh.frames), nil
 	sub.dirs = slices.Clone(sh.dirs)
 	sub.outerUmask = nil
-	sub.joiner, sub.lastRegexp, sub.patterns = concat.Joiner{}, cachedRegexp{}, nil
+	sub.joiner, sub.regexps, sub.patterns = concat.Joiner{}, nil, nil
 	if !sh.inline {
 		sub.processDir = sh.dir
 	}

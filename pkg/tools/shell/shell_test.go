@@ -1,6 +1,29 @@
 package shell
 
-import "testing"
+import (
+	"io"
+	"strings"
+	"testing"
+	"testing/iotest"
+)
+
+func TestAScriptIsMadeParsableWhereverItsReadsEnd(t *testing.T) {
+	const script = "\uFEFFecho é $(($v = 4))\r\necho ${port[web.service]}"
+	want := parsable(strings.TrimPrefix(script, "\uFEFF"), false)
+	got, err := io.ReadAll(&scriptReader{from: iotest.OneByteReader(strings.NewReader(script))})
+	if err != nil || string(got) != want {
+		t.Errorf("%q, %v; want %q", got, err, want)
+	}
+}
+
+func FuzzParsable(f *testing.F) {
+	f.Add("for (($v = 0; ${a:-'} $op \"1\"; )); do let $v++; a[$v--]=$(($(($w = 2)) `x`)); done\n\xff\r")
+	f.Fuzz(func(t *testing.T, text string) {
+		if got := rawBytes(parsable(text, true)); got != text {
+			t.Errorf("%q comes out as %q", text, got)
+		}
+	})
+}
 
 func TestMatches(t *testing.T) {
 	for _, test := range []struct {

@@ -21,10 +21,15 @@ func hideKeys(text string) string {
 		key, after := text[at:at+length], text[at+length+1:]
 		isAssigned := strings.HasPrefix(after, "=") || strings.HasPrefix(after, "+=")
 		isOdd := strings.ContainsAny(key, ".:@") || key[0] == '/'
-		if !isOdd || !isAssigned && !endsInExpansion(text[:at-1]) {
+		if !isAssigned && !endsInExpansion(text[:at-1]) || !isOdd && !needsExpansion(key) {
 			continue
 		}
 		out.WriteString(text[done:at])
+		done = at + length
+		if !isOdd {
+			out.WriteString(asWord(key, operators))
+			continue
+		}
 		depth := 0
 		for i, c := range []byte(key) {
 			depth += strings.Count(key[i:i+1], "{") - strings.Count(key[i:i+1], "}")
@@ -34,7 +39,6 @@ func hideKeys(text string) string {
 				out.WriteByte(c)
 			}
 		}
-		done = at + length
 	}
 	if done == 0 {
 		return text

@@ -342,7 +342,7 @@ func (sh *Shell) matchExpression(text string, word *syntax.Word) (bool, error) {
 	if sh.opts[nocasematch] {
 		flags |= posixre.FoldCase
 	}
-	expression, err := sh.lastRegexp.compile(source.String(), flags)
+	expression, err := sh.regexp(regexpSource{source.String(), flags})
 	if err != nil {
 		return false, fmt.Errorf("cannot read %q as a regular expression", source.String())
 	}
@@ -356,19 +356,23 @@ func (sh *Shell) matchExpression(text string, word *syntax.Word) (bool, error) {
 	return groups != nil, err
 }
 
-// A cachedRegexp saves a loop from compiling its expression in each round.
-type cachedRegexp struct {
-	source   string
-	flags    posixre.Flags
-	compiled *posixre.Regexp
+type regexpSource struct {
+	text  string
+	flags posixre.Flags
 }
 
-func (c *cachedRegexp) compile(source string, flags posixre.Flags) (_ *posixre.Regexp, err error) {
-	if c.compiled == nil || c.source != source || c.flags != flags {
-		c.source, c.flags = source, flags
-		c.compiled, err = posixre.Compile(source, flags)
+// regexp saves a loop from compiling its expressions in each round.
+func (sh *Shell) regexp(source regexpSource) (*posixre.Regexp, error) {
+	const maxCached = 16
+	if compiled := sh.regexps[source]; compiled != nil {
+		return compiled, nil
 	}
-	return c.compiled, err
+	if sh.regexps == nil || len(sh.regexps) == maxCached {
+		sh.regexps = map[regexpSource]*posixre.Regexp{}
+	}
+	compiled, err := posixre.Compile(source.text, source.flags)
+	sh.regexps[source] = compiled
+	return compiled, err
 }
 
 // endsInBracket reports whether a regular expression ends inside a bracket expression,
