@@ -2,11 +2,13 @@ package nodectl
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	ucli "github.com/urfave/cli/v2"
@@ -273,18 +275,26 @@ func (r *restoreVerb) findPredecessors(server takeover.Login, store contexts.Sto
 		return nil, nil
 	}
 	former, names := takeover.FormerOf(clusters)
-	addresses, err := former.Answering(r.ctx.Context, server)
+	ctx, cancel := context.WithCancel(r.ctx.Context)
+	var probe sync.WaitGroup
+	defer probe.Wait()
+	defer cancel()
+	var ofContexts []string
+	probe.Go(func() { // at the same time, because both wait for a silent server
+		for _, name := range store.Trusting(former.CAs) {
+			known, _ := store.Get(name) // a damaged one has no addresses
+			ofContexts = append(ofContexts, known.Answering(ctx)...)
+		}
+	})
+	addresses, err := former.Answering(ctx, server)
 	for _, address := range addresses {
 		places = append(places, fmt.Sprintf("%s (%s)", names[address], address))
 	}
 	if err != nil || len(places) > 0 {
 		return places, err
 	}
-	for _, name := range store.Trusting(former.CAs) {
-		known, _ := store.Get(name) // a damaged one has no addresses
-		places = append(places, known.Answering(r.ctx.Context)...)
-	}
-	return places, nil
+	probe.Wait()
+	return ofContexts, nil
 }
 
 func (r *restoreVerb) showPlan() error {
