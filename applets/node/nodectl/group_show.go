@@ -5,9 +5,9 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
+	"github.com/dustin/go-humanize/english"
 	ucli "github.com/urfave/cli/v2"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
@@ -182,10 +182,10 @@ func (g groupVerbs) sayReports(all []catalog.ServiceReport) {
 	points := map[string]bool{}
 	for _, r := range all {
 		if len(r.Unsaved) > 0 {
-			g.Sayf("no backup: %s of service %s", strings.Join(r.Unsaved, " and "), r.Service)
+			g.Sayf("no backup: %s of service %s", english.WordSeries(r.Unsaved, "and"), r.Service)
 		}
 		if len(r.Dumped) > 0 {
-			g.Sayf("no backup: whatever the dump of service %s leaves out of %s", r.Service, strings.Join(r.Dumped, " and "))
+			g.Sayf("no backup: whatever the dump of service %s leaves out of %s", r.Service, english.WordSeries(r.Dumped, "and"))
 		}
 		if r.Kind == "" {
 			continue

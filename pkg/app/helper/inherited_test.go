@@ -65,7 +65,7 @@ volumes: {uploads: , cache: , both: , index: , reports: }`))
 
 	t.Log("the first backups stop nothing")
 	started := n.start("shop-web-1")
-	output := n.says(v.setting(), "keep outside the cluster", "can delete the backups of all", "paused other and twin and web and worker", "backed up report")
+	output := n.says(v.setting(), "keep outside the cluster", "can delete the backups of all", "paused other, twin, web and worker", "backed up report")
 	require.NotContains(t, output, "backed up own")
 	require.Equal(t, started, n.start("shop-web-1"))
 	n.says("appctl history -p shop | wc -l", "2")

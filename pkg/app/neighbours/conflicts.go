@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dustin/go-humanize/english"
+
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -34,7 +36,7 @@ func (c Conflict) Text() string {
 		servers = append(servers, m.String())
 	}
 	slices.Sort(servers)
-	text := fmt.Sprintf("for %s, the name %s leads to %s on the network %s", c.Client, c.Name, strings.Join(servers, " and "), c.Network)
+	text := fmt.Sprintf("for %s, the name %s leads to %s on the network %s", c.Client, c.Name, english.WordSeries(servers, "and"), c.Network)
 	switch {
 	case c.IsLatent:
 		text += " while its own server is down"

@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/dustin/go-humanize/english"
 )
 
 // whatStays continues the reason of a failure with the migrations that have run. A node that is up reports itself
@@ -40,7 +42,7 @@ func (d decider) isAheadOfStable(group string, n Node) bool {
 }
 
 func listed(names []string) string {
-	return strings.Join(slices.Compact(slices.Sorted(slices.Values(names))), " and ")
+	return english.WordSeries(slices.Compact(slices.Sorted(slices.Values(names))), "and")
 }
 
 // awaitsMigration reports whether a turn that has lost its purpose may still be migrating. No other node may then

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dustin/go-humanize/english"
+
 	"github.com/corebox-os/corebox/pkg/app/store/stage"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
 	"github.com/corebox-os/corebox/pkg/model/project"
@@ -180,7 +182,7 @@ func (d decider) halt(group string, f Failure) Rollout {
 	services := d.plan(group).Outgrown(d.pausedBefore(group)...)
 	r.Phase = Paused
 	f.Reason += fmt.Sprintf("; not reverted, because revision %d would abandon what %s may have written since; deploy a corrected revision, %sor give that data up with 'appctl rollback -p %s --empty-volumes %s'",
-		r.Stable.Number, strings.Join(services, " and "), r.waysBack(group, services), group, strings.Join(services, " --empty-volumes "))
+		r.Stable.Number, english.WordSeries(services, "and"), r.waysBack(group, services), group, strings.Join(services, " --empty-volumes "))
 	return r
 }
 

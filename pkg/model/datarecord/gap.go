@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/dustin/go-humanize/english"
 )
 
 // A Disk is the file system that a path of the node is on now.
@@ -93,7 +95,7 @@ func (s Service) owedNames() string {
 			names = append(names, p.Name)
 		}
 	}
-	return strings.Join(names, " and ")
+	return english.WordSeries(names, "and")
 }
 
 // Text completes the sentence "service NAME ...", and names the ways on. It is empty if there is no gap.

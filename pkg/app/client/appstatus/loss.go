@@ -7,6 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dustin/go-humanize/english"
+
 	"github.com/corebox-os/corebox/pkg/app/client/catalog"
 	"github.com/corebox-os/corebox/pkg/app/store/judge"
 	"github.com/corebox-os/corebox/pkg/base/cron"
@@ -130,7 +132,7 @@ func (l Loss) Lines() []string {
 			text += " to the rest"
 		}
 		if len(l.Failing) > 0 {
-			text += ", and growing, because the last backup of " + strings.Join(l.Failing, " and ") + " has failed"
+			text += ", and growing, because the last backup of " + english.WordSeries(l.Failing, "and") + " has failed"
 		}
 		parts = append(parts, fmt.Sprintf("%s; saved up to %s", text, l.Since.UTC().Format("2006-01-02 15:04 UTC")))
 	}

@@ -4,7 +4,8 @@ import (
 	"context"
 	"slices"
 	"strconv"
-	"strings"
+
+	"github.com/dustin/go-humanize/english"
 
 	"github.com/corebox-os/corebox/pkg/app/client/catalog"
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
@@ -43,7 +44,7 @@ func (r *restoration) restoreToUndo(ctx context.Context) (restore rollout.Revisi
 	for _, other := range slices.Backward(all[:len(all)-1]) {
 		if _, err := r.displacedBy(ctx, other); err == nil {
 			command := r.Catalog.Words.Quote("restore", r.group, "--undo", "--revision", strconv.Itoa(other.Number))
-			names := strings.Join(r.Catalog.CauseOf(ctx, r.group, other).Services, " and ")
+			names := english.WordSeries(r.Catalog.CauseOf(ctx, r.group, other).Services, "and")
 			r.notef("%s would bring back the data of %s from before %s, unless that copy was deleted", command, names, runs.Format(other.Time))
 		}
 	}
@@ -85,7 +86,7 @@ func (r *restoration) wantUndo(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	r.notef("the data of %s and revision %d come back, as they were before the restore of %s", strings.Join(r.restored, " and "), displaced.Number, runs.Format(restore.Time))
+	r.notef("the data of %s and revision %d come back, as they were before the restore of %s", english.WordSeries(r.restored, "and"), displaced.Number, runs.Format(restore.Time))
 	if restore.Is(r.Catalog.InEffect(r.group)) {
 		r.project = then
 	} else if err := r.rewind(ctx, rewindable(then), r.overrides().Downgrade, then.Manifest.Source); err != nil {

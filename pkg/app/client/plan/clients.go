@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dustin/go-humanize/english"
+
 	"github.com/corebox-os/corebox/pkg/app/neighbours"
 	"github.com/corebox-os/corebox/pkg/app/store/judge"
 )
@@ -73,5 +75,5 @@ func (f Facts) ownClients(server string) string {
 			names = append(names, s.Name)
 		}
 	}
-	return strings.Join(names, " and ")
+	return english.WordSeries(names, "and")
 }

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dustin/go-humanize/english"
+
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -180,7 +182,7 @@ func risksOfClient(f Facts, wanted Service) []Risk {
 	if len(owners) == 0 {
 		return nil
 	}
-	return []Risk{{Kind: MayMigrate, Service: wanted.Name, Object: strings.Join(owners, " and ")}}
+	return []Risk{{Kind: MayMigrate, Service: wanted.Name, Object: english.WordSeries(owners, "and")}}
 }
 
 // risksOfBackups compares the backups of a service with the backups that its data would have.

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dustin/go-humanize/english"
+
 	"github.com/corebox-os/corebox/pkg/model/advice"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -236,7 +238,7 @@ func Summarize(risks []Risk, application string) string {
 
 // Text completes the sentence "APPLICATION: ...". It is empty for a plain rollout, which the nodes' own steps describe.
 func (s Step) Text() string {
-	services, nodes := strings.Join(s.Services, " and "), strings.Join(s.Nodes, ", ")
+	services, nodes := english.WordSeries(s.Services, "and"), strings.Join(s.Nodes, ", ")
 	switch s.Action {
 	case SaveFirst:
 		if s.Took > 0 {

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dustin/go-humanize/english"
+
 	"github.com/corebox-os/corebox/pkg/model/entrance"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -55,7 +57,7 @@ func obstacleToTransaction(f Facts, i Intent, first Step) string {
 	nodes := slices.Compact(slices.Sorted(slices.Values(slices.Concat(f.Now.nodes(), f.Wanted.nodes()))))
 	switch {
 	case len(nodes) != 1:
-		return "its services run on " + strings.Join(nodes, " and ")
+		return "its services run on " + english.WordSeries(nodes, "and")
 	case !slices.Contains(f.Planned, nodes[0]):
 		return nodes[0] + " has not shown its plan"
 	case f.Hosts[nodes[0]].Ability < project.Transacting:

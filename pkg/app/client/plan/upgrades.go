@@ -3,7 +3,8 @@ package plan
 import (
 	"fmt"
 	"slices"
-	"strings"
+
+	"github.com/dustin/go-humanize/english"
 
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -133,7 +134,7 @@ func (s Service) takesVisitors() bool { return len(s.Routes()) > 0 || len(s.URLs
 // obstacleToBackup returns why a service gets no additional backup, or "". If only its last backup suggests that, the node decides.
 func obstacleToBackup(f Facts, i Intent, now Service, spared []string) (why string, isTried bool) {
 	backup, takeOne := now.Tasks().Backup, i.Words.Quote("backup", f.Now.Name, now.Name)+" takes one"
-	stopped := strings.Join(slices.DeleteFunc(f.stoppedByBackup(now), func(name string) bool { return !slices.Contains(spared, name) }), " and ")
+	stopped := english.WordSeries(slices.DeleteFunc(f.stoppedByBackup(now), func(name string) bool { return !slices.Contains(spared, name) }), "and")
 	switch {
 	case f.Wanted.declinesBackupFirst():
 		return "of x-corebox.backup-before-deploy; " + takeOne, false

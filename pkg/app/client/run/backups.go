@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dustin/go-humanize/english"
+
 	"github.com/corebox-os/corebox/pkg/app/client/facts"
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/app/rollout"
@@ -168,7 +170,7 @@ func (r Runner) probe(ctx context.Context, group string, revision rollout.Revisi
 		}
 		reply, err := r.call(ctx, group, node, requestFor(own))
 		if err != nil {
-			reply.Warnings = []string{fmt.Sprintf("cannot check the backups of %s: %v", strings.Join(own, " and "), err)}
+			reply.Warnings = []string{fmt.Sprintf("cannot check the backups of %s: %v", english.WordSeries(own, "and"), err)}
 		}
 		r.groups().WarnOnce(group, reply.Warnings...)
 	}

@@ -3,7 +3,8 @@ package run
 import (
 	"context"
 	"fmt"
-	"strings"
+
+	"github.com/dustin/go-humanize/english"
 
 	"github.com/corebox-os/corebox/pkg/app/client/catalog"
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
@@ -37,7 +38,7 @@ func (j job) convert(ctx context.Context, service string) error {
 	}
 	if others := j.upgradedBeside(service); unstarted == nil && len(others) > 0 && j.groups().Groups[j.name].Latest().Number > stop.Number {
 		const format = "%w; %s stays stopped, because %s may keep the new image, which could change the old database too; %s starts it all the same"
-		return fmt.Errorf(format, err, j.name, strings.Join(others, " and "), restart)
+		return fmt.Errorf(format, err, j.name, english.WordSeries(others, "and"), restart)
 	}
 	if unstarted == nil {
 		unstarted = j.startAgain(ctx)

@@ -4,8 +4,9 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
+
+	"github.com/dustin/go-humanize/english"
 
 	"github.com/corebox-os/corebox/pkg/app/backups"
 	"github.com/corebox-os/corebox/pkg/app/client/catalog"
@@ -138,7 +139,7 @@ func (r *restore) otherWays(services ...string) string {
 	advice := ""
 	if len(r.Rewound) > 0 && r.Intent.Verb == plan.Restore {
 		const format = "; the restore brings back the earlier image or definition of %s, and --data-only keeps the present ones"
-		advice = fmt.Sprintf(format, strings.Join(r.Rewound, " and "))
+		advice = fmt.Sprintf(format, english.WordSeries(r.Rewound, "and"))
 	}
 	for _, service := range services {
 		if proved, exists := r.Proved[service]; exists {
@@ -192,7 +193,7 @@ func (r *restore) afterFailure(ctx context.Context, failure error) error {
 		return fmt.Errorf("%w; %s shows how the restore has ended, and %s takes it back", failure, r.groups().Words.Quote("history", r.name), r.groups().Words.Quote("restore", r.name, "--undo"))
 	case plan.ReportRestored:
 		r.noteInRuns(ctx)
-		return fmt.Errorf("the data of %s is restored and in use, but %w", strings.Join(r.services, " and "), failure)
+		return fmt.Errorf("the data of %s is restored and in use, but %w", english.WordSeries(r.services, "and"), failure)
 	case plan.SalvageRestore:
 		defer r.noteInRuns(ctx) // the data stays, whichever services start
 		return r.salvage(ctx, failure)

@@ -6,7 +6,8 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
-	"strings"
+
+	"github.com/dustin/go-humanize/english"
 
 	"github.com/corebox-os/corebox/pkg/app/client/facts"
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
@@ -19,7 +20,7 @@ import (
 // SaveFirst takes the step of that name, and notes its snapshot in the cause of the wanted revision.
 func (r Runner) SaveFirst(ctx context.Context, c *facts.Change, step plan.Step) error {
 	name := c.Now.Name
-	r.sayf("%s: backing up %s first", name, strings.Join(step.Services, " and "))
+	r.sayf("%s: backing up %s first", name, english.WordSeries(step.Services, "and"))
 	result, err := r.saveWithEitherSettings(ctx, c, step)
 	if err != nil {
 		const format = "%s was left as it is, because the change cannot be undone and its backup has failed; fix that, or go on without one with --no-backup: %w"

@@ -4,7 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
+
+	"github.com/dustin/go-humanize/english"
 
 	"github.com/corebox-os/corebox/pkg/app/neighbours"
 	"github.com/corebox-os/corebox/pkg/base/size"
@@ -37,7 +38,7 @@ func (p *Plan) moveApplications(f Facts, labels registry.Labels) {
 		}
 		p.Stays = append(p.Stays, stays...)
 		if len(stays) > 0 && len(set) > 1 {
-			p.stayf("%s need each other, and move only together", strings.Join(set, " and "))
+			p.stayf("%s need each other, and move only together", english.WordSeries(set, "and"))
 			continue
 		}
 		if ties := slices.Concat(f.tiesOf(set, needs), f.conflictsOf(moves)); len(ties) > 0 {
@@ -219,7 +220,7 @@ func (f Facts) tiesOf(set []string, needs []neighbours.Need) (ties []string) {
 		isInSet := slices.Contains(set, n.Client.Application) || slices.Contains(set, n.Server.Application)
 		if isInSet && (n.Client.IsByHand || n.Server.IsByHand) {
 			const format = "%s cannot move, because %s uses %s, and one of them was started by hand; deploy that with appctl"
-			ties = append(ties, fmt.Sprintf(format, strings.Join(set, " and "), n.Client, n.Server))
+			ties = append(ties, fmt.Sprintf(format, english.WordSeries(set, "and"), n.Client, n.Server))
 		}
 	}
 	return slices.Compact(ties)
@@ -242,7 +243,7 @@ func (f Facts) conflictsOf(moves []Move) (texts []string) {
 	for _, c := range after.Conflicts() {
 		isKnown := slices.ContainsFunc(known, func(old neighbours.Conflict) bool { return old.Text() == c.Text() })
 		if c.LosesData() && !isKnown {
-			texts = append(texts, fmt.Sprintf("%s cannot move, because on %s %s", strings.Join(names, " and "), f.New.Name, c.Text()))
+			texts = append(texts, fmt.Sprintf("%s cannot move, because on %s %s", english.WordSeries(names, "and"), f.New.Name, c.Text()))
 		}
 	}
 	return texts

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dustin/go-humanize/english"
+
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/base/size"
 	"github.com/corebox-os/corebox/pkg/cluster/registry"
@@ -224,13 +226,13 @@ func describeMoves(moves []Move, to string) string {
 		}
 	}
 	if len(moving) > 0 && len(paused) > 0 {
-		parts = append(parts, "stop "+strings.Join(paused, " and "))
+		parts = append(parts, "stop "+english.WordSeries(paused, "and"))
 	}
 	if len(moving) > 0 {
-		parts = append(parts, "move "+strings.Join(moving, " and ")+" to "+to)
+		parts = append(parts, "move "+english.WordSeries(moving, "and")+" to "+to)
 	}
 	if len(paused) > 0 {
-		parts = append(parts, "start "+strings.Join(paused, " and ")+" again")
+		parts = append(parts, "start "+english.WordSeries(paused, "and")+" again")
 	}
 	return strings.Join(parts, ", ")
 }

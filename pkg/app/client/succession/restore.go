@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dustin/go-humanize/english"
+
 	"github.com/corebox-os/corebox/pkg/app/client/plan"
 	"github.com/corebox-os/corebox/pkg/app/saved"
 	"github.com/corebox-os/corebox/pkg/model/datarecord"
@@ -133,7 +135,7 @@ func (f RestoreFacts) check() error {
 	switch {
 	case len(f.Answering) > 0 && !f.IsRehearsal:
 		return fmt.Errorf("the old cluster still answers on %s; switch that off first, or use 'nodectl replace' to replace one of its servers, "+
-			"or add --rehearse to prove the recovery on a spare server", strings.Join(f.Answering, " and "))
+			"or add --rehearse to prove the recovery on a spare server", english.WordSeries(f.Answering, "and"))
 	case j.Revision == 0 && f.IsInUse:
 		return errors.New("this cluster has applications or backups of its own, and a recovery needs a new one; take another server or, " + afresh)
 	case j.Revision == 0:

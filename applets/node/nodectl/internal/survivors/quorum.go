@@ -5,9 +5,9 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
+	"github.com/dustin/go-humanize/english"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 
@@ -53,7 +53,7 @@ func Replicas(nodes []overview.Node, lost registry.Node, logins Logins) (all []R
 	case len(unreached) > 0:
 		const format = "the store has no quorum, and there is no SSH login to %s, whose replica may have the newest data; " +
 			"start that server, or add its address with 'nodectl context update'; if it is lost too, run 'sudo nodectl recover' on a surviving replica first"
-		return nil, fmt.Errorf(format, strings.Join(unreached, " and "))
+		return nil, fmt.Errorf(format, english.WordSeries(unreached, "and"))
 	case surviving > voters/2:
 		return nil, fmt.Errorf("the store has no quorum, although it has enough voters without %s; see 'systemctl status kvd' on them, and check their network", lost.Name)
 	}

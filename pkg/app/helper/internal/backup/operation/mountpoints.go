@@ -7,7 +7,8 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
+
+	"github.com/dustin/go-humanize/english"
 
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/frozen"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/treecopy"
@@ -49,7 +50,7 @@ func (o *Operation) Vacate(ctx context.Context, places []spec.Place) error {
 		})
 	})
 	if held := slices.Compact(o.Local.Hold().Services); err == nil && len(held) > 0 && wasRunning {
-		o.Notef("stopped %s until the data has arrived, because containers can write to where %s is staged", strings.Join(held, " and "), places[0].Path)
+		o.Notef("stopped %s until the data has arrived, because containers can write to where %s is staged", english.WordSeries(held, "and"), places[0].Path)
 	}
 	return err
 }

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dustin/go-humanize/english"
 	"github.com/moby/moby/api/types/mount"
 
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/diskspace"
@@ -341,6 +342,6 @@ func lastPass(ctx context.Context, o *operation.Operation, all []*backup) (healt
 	if err := o.CarryOut(context.WithoutCancel(ctx), nil, decide.Release); err != nil || len(stopped) == 0 {
 		return nil, err
 	}
-	o.Notef("stopped %s for %v", strings.Join(stopped, " and "), time.Since(began).Round(10*time.Millisecond))
+	o.Notef("stopped %s for %v", english.WordSeries(stopped, "and"), time.Since(began).Round(10*time.Millisecond))
 	return active.Where(func(c *state.Container) bool { return c.Condition == condition.Healthy }), nil
 }

@@ -7,8 +7,9 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
+
+	"github.com/dustin/go-humanize/english"
 
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/database"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/diskspace"
@@ -240,7 +241,7 @@ func pauseFor(ctx context.Context, o *operation.Operation, all []*backup, copies
 		return err
 	})
 	if len(ids) > 0 && hasBegun {
-		o.Notef("paused %s for %v", strings.Join(slices.Compact(slices.Sorted(slices.Values(names))), " and "), max(took.Round(time.Millisecond), time.Millisecond))
+		o.Notef("paused %s for %v", english.WordSeries(slices.Compact(slices.Sorted(slices.Values(names))), "and"), max(took.Round(time.Millisecond), time.Millisecond))
 	}
 	if hasBegun && errors.Is(err, pause.ErrTooLong) { // each copy knows whether it was in time
 		return nil
