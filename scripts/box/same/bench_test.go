@@ -74,6 +74,27 @@ func BenchmarkEngines(b *testing.B) {
 	} {
 		t.compare(b, ours, docker)
 	}
+	const memory = "memory of the engine with a container, MB"
+	if regexp.MustCompile(*only).MatchString(memory) {
+		time.Sleep(15 * time.Second) // until all have come to rest
+		printTimes(memory, []float64{0.4}, []string{"docker"}, idle(b, ours.side), idle(b, docker.side))
+	}
+}
+
+// BenchmarkCopies compares docker cp of many small files on boxd and on dockerd.
+func BenchmarkCopies(b *testing.B) {
+	debian := filepath.Join(peers(b), "usr")
+	ours := contender{"corebox", startBoxd(b, "copies", debian+"/bin"), "docker"}
+	docker := contender{"docker", startDockerd(b, debian+"/bin"), "docker"}
+	corebox, err := filepath.Abs("../../../build/corebox")
+	if err != nil {
+		b.Fatal(err)
+	}
+	ownClient := contender{"corebox", ours.side, corebox + " docker"}
+	for _, c := range []contender{ours, docker} {
+		c.do(b, `mkdir root root/bin root/tmp; cp /bin/busybox root/bin/sleep; tar -C root -c . | $E import - busybox
+			$E run -d --network none --name up busybox sleep 100000`)
+	}
 	for _, files := range []int{1000, 10_000} {
 		for _, c := range []contender{ours, docker} {
 			c.do(b, fmt.Sprintf("rm -rf many; mkdir many; head -c %d /dev/urandom | split -b 1000 -a 4 - many/; $E cp many up:/many%d", 1000*files, files))
@@ -84,12 +105,9 @@ func BenchmarkEngines(b *testing.B) {
 		} {
 			t.rounds, t.goals = 5, []float64{1}
 			t.compare(b, ours, docker)
+			t.name += ", with our client"
+			t.compare(b, ownClient, docker)
 		}
-	}
-	const memory = "memory of the engine with a container, MB"
-	if regexp.MustCompile(*only).MatchString(memory) {
-		time.Sleep(15 * time.Second) // until all have come to rest
-		printTimes(memory, []float64{0.4}, []string{"docker"}, idle(b, ours.side), idle(b, docker.side))
 	}
 }
 
