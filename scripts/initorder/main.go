@@ -28,6 +28,7 @@ var first = []string{
 	"github.com/corebox-os/corebox/applets/tables/next",
 	"github.com/corebox-os/corebox/applets/tables/shell",
 	"github.com/corebox-os/corebox/applets/tables/light",
+	"github.com/corebox-os/corebox/applets/tables/archives",
 	"github.com/corebox-os/corebox/applets/tables/base",
 	"github.com/corebox-os/corebox/applets/tables/clients",
 }

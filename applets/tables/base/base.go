@@ -9,10 +9,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/corebox-os/corebox/applets/archives/gzip"
-	"github.com/corebox-os/corebox/applets/archives/tar"
-	"github.com/corebox-os/corebox/applets/archives/unzip"
-	"github.com/corebox-os/corebox/applets/archives/zgrep"
 	"github.com/corebox-os/corebox/applets/containers/boxgenerator"
 	"github.com/corebox-os/corebox/applets/containers/toolbox"
 	"github.com/corebox-os/corebox/applets/disk/findmnt"
@@ -37,23 +33,16 @@ import (
 	"github.com/corebox-os/corebox/applets/system/mkfs"
 	"github.com/corebox-os/corebox/applets/system/sysext"
 	"github.com/corebox-os/corebox/applets/system/useradd"
+	"github.com/corebox-os/corebox/applets/tables/archives"
 	"github.com/corebox-os/corebox/applets/tables/light"
 	"github.com/corebox-os/corebox/applets/text/jq"
 	"github.com/corebox-os/corebox/pkg/base/cli"
 )
 
-// The goroutine that initialises packages is locked to its thread, which would slow a daemon.
-func init() {
-	declined := make(chan struct{})
-	go func() {
-		Table.Take()
-		close(declined)
-	}()
-	<-declined
-}
+func init() { Table.TakeUnlocked() }
 
-// Table is sorted by name. It includes the applets of package light.
-var Table = cli.Table(slices.SortedFunc(slices.Values(slices.Concat(light.Table, own)), byName))
+// Table is sorted by name. It includes the applets of the packages light and archives.
+var Table = cli.Table(slices.SortedFunc(slices.Values(slices.Concat(light.Table, archives.Table, own)), byName))
 
 func byName(a, b cli.Applet) int { return strings.Compare(a.Name, b.Name) }
 
@@ -71,8 +60,6 @@ var own = cli.Table{
 	{Name: "groupadd", Group: "system", Summary: "Create a group", Main: useradd.Groupadd},
 	{Name: "groupdel", Group: "system", Summary: "Delete a group", Main: useradd.Groupdel},
 	{Name: "groupmod", Group: "system", Summary: "Change a group", Main: useradd.Groupmod},
-	{Name: "gunzip", Group: "archives", Summary: "Decompress .gz files", Main: gzip.Gunzip},
-	{Name: "gzip", Group: "archives", Summary: "Compress files with gzip", Main: gzip.Gzip},
 	{Name: "hostname", Group: "system", Summary: "Print or set the hostname", Main: hostname.Main},
 	{Name: "hostnamectl", Group: "system", Summary: "Print or set the hostname, also for later boots", Main: hostname.Hostnamectl},
 	{Name: "ip", Group: "network", Summary: "Show and change links, addresses, routes, neighbours and network namespaces", Main: ip.Main},
@@ -88,12 +75,8 @@ var own = cli.Table{
 	{Name: "ping", Group: "network", Summary: "Send ICMP echo requests to a host", Main: ping.Main},
 	{Name: "setfacl", Group: "files", Summary: "Give named users and groups access to files", Main: setfacl.Main},
 	{Name: "ss", Group: "network", Summary: "List open sockets", Main: ss.Main},
-	{Name: "tar", Group: "archives", Summary: "Create, list and extract tar archives", Main: tar.Main},
 	{Name: "systemd-sysext", Group: "system", Summary: "Merge extensions into /usr, and link their files into /opt and /usr/local", Main: sysext.Main},
 	{Name: "toolbox", Group: "containers", Summary: "Run a privileged container with the node mounted, for debugging", Main: toolbox.Main},
-	{Name: "unxz", Group: "archives", Summary: "Decompress .xz files", Main: gzip.Unxz},
-	{Name: "unzip", Group: "archives", Summary: "Extract zip archives", Main: unzip.Main},
-	{Name: "unzstd", Group: "archives", Summary: "Decompress .zst files", Main: gzip.Unzstd},
 	{Name: "updatectl", Group: "node", Summary: "Manage OS updates and publish releases", Main: updatectl.Main},
 	{Name: "updated", Group: "node", Summary: "Download, verify and install OS updates", Main: updated.Main},
 	{Name: "updateserver", Group: "node", Summary: "Serve releases and manage their rollout", Main: updateserver.Main},
@@ -101,10 +84,4 @@ var own = cli.Table{
 	{Name: "userdel", Group: "system", Summary: "Delete a user", Main: useradd.Userdel},
 	{Name: "usermod", Group: "system", Summary: "Change a user", Main: useradd.Usermod},
 	{Name: "wget", Group: "network", Summary: "Download files over HTTP", Main: wget.Main},
-	{Name: "xz", Group: "archives", Summary: "Compress files with xz", Main: gzip.Xz},
-	{Name: "xzcat", Group: "archives", Summary: "Decompress .xz files to standard output", Main: gzip.Xzcat},
-	{Name: "zcat", Group: "archives", Summary: "Decompress .gz files to standard output", Main: gzip.Zcat},
-	{Name: "zgrep", Group: "archives", Summary: "Print the lines of compressed files that match a pattern", Main: zgrep.Main},
-	{Name: "zstd", Group: "archives", Summary: "Compress files with zstd", Main: gzip.Zstd},
-	{Name: "zstdcat", Group: "archives", Summary: "Decompress .zst files to standard output", Main: gzip.Zstdcat},
 }

@@ -78,6 +78,7 @@ func TestBudget(t *testing.T) {
 		{[]string{"sh", "-c", ":"}, 128 << 10, 900},
 		{[]string{"runc", "--version"}, 96 << 10, 600},
 		{[]string{"sshd", "--help"}, 256 << 10, 1600},
+		{[]string{"tar", "--help"}, 384 << 10, 1800},
 		{[]string{"kvd", "--version"}, 2600 << 10, 16700}, // none of Docker's, BuildKit's or Compose's packages
 		{[]string{"box", "--version"}, 3300 << 10, 20800}, // neither BuildKit's server nor Compose
 	} {

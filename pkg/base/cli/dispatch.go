@@ -47,6 +47,17 @@ func (t Table) Take() {
 	}
 }
 
+// TakeUnlocked is Take in a goroutine of its own. The one that initialises packages is locked to its thread, which
+// would slow an applet that waits for other goroutines.
+func (t Table) TakeUnlocked() {
+	declined := make(chan struct{})
+	go func() {
+		t.Take()
+		close(declined)
+	}()
+	<-declined
+}
+
 // FollowLinks looks for an applet along the chain of symlinks that a program was called
 // through: with "list -> ls -> corebox", list is ls. path is argv[0].
 func (t Table) FollowLinks(path string) (Applet, bool) {
