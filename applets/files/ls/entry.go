@@ -2,8 +2,6 @@ package ls
 
 import (
 	"cmp"
-	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -12,74 +10,65 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/plainfile"
 )
 
-// An entry is a line of the list. stat is only there once look was called: a plain `ls`
+// An entry is a line of the list. Until look is called, stat has only the type: a plain `ls`
 // needs names and types, and those the directory itself has.
 type entry struct {
 	name, path string
 	stat       unix.Stat_t
-	known      bool
-	mode       fs.FileMode // from the directory; its type only
-	err        error
 }
 
 // look asks for everything about the file, or about what it points to if that is there.
-func (e *entry) look(follow bool) error {
+func (e *entry) look(follow bool) error { return e.lookAt(unix.AT_FDCWD, e.path, follow) }
+
+func (e *entry) lookAt(dir int, name string, follow bool) error {
 	err := error(unix.ENOENT)
 	if follow {
-		err = unix.Stat(e.path, &e.stat)
+		err = unix.Fstatat(dir, name, &e.stat, 0)
 	}
 	if err != nil {
-		err = unix.Lstat(e.path, &e.stat)
+		err = unix.Fstatat(dir, name, &e.stat, unix.AT_SYMLINK_NOFOLLOW)
 	}
-	e.known = err == nil
 	return err
 }
 
 // kind returns the type as S_IFDIR and the like.
-func (e *entry) kind() uint32 {
-	switch {
-	case e.known:
-		return e.stat.Mode & unix.S_IFMT
-	case e.mode.IsDir():
-		return unix.S_IFDIR
-	case e.mode&fs.ModeSymlink != 0:
-		return unix.S_IFLNK
-	}
-	return unix.S_IFREG
-}
+func (e *entry) kind() uint32 { return e.stat.Mode & unix.S_IFMT }
 
 func (l *lister) read(dir string) ([]*entry, error) {
-	f, err := os.Open(dir)
+	fd, err := unix.Open(dir, unix.O_RDONLY|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return nil, err
 	}
-	defer f.Close()
-	found, err := f.ReadDir(-1)
+	defer func() { _ = unix.Close(fd) }() // it was only read
 	var entries []*entry
-	if l.all && !l.almostAll {
-		for _, name := range []string{".", ".."} {
-			entries = append(entries, &entry{name: name, path: filepath.Join(dir, name), mode: fs.ModeDir})
-		}
-	}
 	prefix := strings.TrimSuffix(dir, "/") + "/"
-	for _, f := range found {
-		if !l.all && !l.almostAll && strings.HasPrefix(f.Name(), ".") {
-			continue
-		}
-		entries = append(entries, &entry{name: f.Name(), path: prefix + f.Name(), mode: f.Type()})
-	}
-	if l.needsStat() {
-		entries = slices.DeleteFunc(entries, func(e *entry) bool {
-			if err := e.look(l.follow == followAll); err != nil {
+	add := func(name []byte, kind uint32) {
+		e := &entry{path: prefix + string(name), stat: unix.Stat_t{Mode: kind}}
+		e.name = e.path[len(prefix):]
+		if l.needsStat() || kind == 0 {
+			if err := e.lookAt(fd, e.name, l.follow == followAll); err != nil {
 				l.call.Warn(cli.Cannot("access", e.path, err))
-				return true
+				return
 			}
-			return false
-		})
+		}
+		entries = append(entries, e)
 	}
-	return entries, err
+	if l.all && !l.almostAll {
+		add([]byte("."), unix.S_IFDIR)
+		add([]byte(".."), unix.S_IFDIR)
+	}
+	for found, err := range plainfile.Entries(fd) {
+		if err != nil {
+			return entries, err
+		}
+		if l.all || l.almostAll || found.Name[0] != '.' {
+			add(found.Name, found.Kind)
+		}
+	}
+	return entries, nil
 }
 
 func (l *lister) needsStat() bool {

@@ -5,6 +5,7 @@ import (
 	"os"
 	"strconv"
 	"time"
+	"unicode/utf8"
 
 	"golang.org/x/sys/unix"
 
@@ -20,47 +21,59 @@ type cell struct {
 	right bool
 }
 
+const maxCells = 8 // of a row
+
 func (l *lister) printLong(entries []*entry) {
-	var rows [][]cell
-	var widths []int
 	deviceWidth := 0 // of the minor number, behind the comma
 	for _, e := range entries {
 		if isDevice(e) {
 			deviceWidth = max(deviceWidth, len(strconv.Itoa(int(unix.Minor(e.stat.Rdev)))))
 		}
 	}
+	var widths [maxCells]int
+	l.cells = l.cells[:0]
 	for _, e := range entries {
-		row := l.row(e, deviceWidth)
-		rows = append(rows, row)
-		for i, c := range row {
-			if i == len(widths) {
-				widths = append(widths, 0)
-			}
+		start := len(l.cells)
+		l.cells = l.appendRow(l.cells, e, deviceWidth)
+		for i, c := range l.cells[start:] {
 			widths[i] = max(widths[i], len(c.text))
 		}
 	}
-	for i, row := range rows {
-		for column, c := range row {
-			if c.right {
-				fmt.Fprintf(l.call.Out, "%*s ", widths[column], c.text)
-			} else {
-				fmt.Fprintf(l.call.Out, "%-*s ", widths[column], c.text)
-			}
+	var line []byte
+	for i, e := range entries {
+		columns := len(l.cells) / len(entries)
+		line = line[:0]
+		for column, c := range l.cells[i*columns:][:columns] {
+			line = append(c.appendTo(line, widths[column]), ' ')
 		}
-		l.call.Out.WriteString(l.decorated(entries[i]))
-		if entries[i].kind() == unix.S_IFLNK {
-			l.call.Out.WriteString(l.target(entries[i]))
+		line = append(line, l.decorated(e)...)
+		if e.kind() == unix.S_IFLNK {
+			line = append(line, l.target(e)...)
 		}
-		l.call.Out.WriteByte('\n')
+		line = append(line, '\n')
+		_, _ = l.call.Out.Write(line) // the flush reports it
 	}
+}
+
+func (c cell) appendTo(line []byte, width int) []byte {
+	if !c.right {
+		line = append(line, c.text...)
+	}
+	for range width - utf8.RuneCountInString(c.text) {
+		line = append(line, ' ')
+	}
+	if c.right {
+		line = append(line, c.text...)
+	}
+	return line
 }
 
 func isDevice(e *entry) bool { return e.kind() == unix.S_IFBLK || e.kind() == unix.S_IFCHR }
 
-// row gives the fields that come before the name.
-func (l *lister) row(e *entry, deviceWidth int) []cell {
+// appendRow adds the fields that come before the name. All entries have the same number.
+func (l *lister) appendRow(row []cell, e *entry, deviceWidth int) []cell {
 	s := &e.stat
-	row := l.prefix(e)
+	row = append(row, l.prefix(e)...)
 	mode := filemode.String(s.Mode)
 	if n, err := unix.Lgetxattr(e.path, "system.posix_acl_access", nil); err == nil && n > 0 {
 		mode += "+"

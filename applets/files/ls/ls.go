@@ -39,6 +39,7 @@ type lister struct {
 
 	printed     bool // something stands above: a blank line goes between
 	hideControl bool
+	cells       []cell // is kept for the next directory
 }
 
 type layout int

@@ -1,4 +1,4 @@
-// Package plainfile opens files for tools that read or write thousands of them. os.OpenFile offers each to the runtime's
+// Package plainfile opens files and lists directories for tools that read or write thousands of them. os.OpenFile offers each to the runtime's
 // poller, which takes five more system calls. Without it, a file has no deadlines.
 package plainfile
 
@@ -12,8 +12,12 @@ func Open(name string) (*os.File, error) { return OpenFile(name, os.O_RDONLY, 0)
 
 // OpenFile is like os.OpenFile, with only the permissions of the mode.
 func OpenFile(name string, flags int, mode os.FileMode) (*os.File, error) {
+	return opened(name, func() (int, error) { return syscall.Open(name, flags|syscall.O_CLOEXEC, uint32(mode.Perm())) })
+}
+
+func opened(name string, open func() (fd int, err error)) (*os.File, error) {
 	for {
-		fd, err := syscall.Open(name, flags|syscall.O_CLOEXEC, uint32(mode.Perm()))
+		fd, err := open()
 		switch err {
 		case nil:
 			return os.NewFile(uintptr(fd), name), nil

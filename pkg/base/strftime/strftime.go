@@ -33,9 +33,9 @@ func composite(verb byte) string {
 func List(t, now time.Time) string {
 	const halfYear = 31556952 / 2 * time.Second
 	if t.After(now) || t.Before(now.Add(-halfYear)) {
-		return Format("%b %e  %Y", t)
+		return t.Format("Jan _2  ") + strconv.Itoa(t.Year())
 	}
-	return Format("%b %e %H:%M", t)
+	return t.Format("Jan _2 15:04")
 }
 
 // Format writes t in its own time zone. What is no conversion is copied.

@@ -1,13 +1,8 @@
 package tree
 
-import (
-	"errors"
-	"io/fs"
+import "golang.org/x/sys/unix"
 
-	"golang.org/x/sys/unix"
-)
-
-// A File is what a Walk has come to.
+// A File is what a Walk has come to. It is valid only until the walk leaves it.
 type File struct {
 	Path  string // as a person sees it: the path that the walk began with, and the names below
 	Name  string // what Dir knows it by
@@ -26,14 +21,14 @@ func (f *File) Stat() (*unix.Stat_t, error) {
 	if f.known {
 		return &f.stat, nil
 	}
-	err := unix.ENOENT
+	err := error(unix.ENOENT)
 	if f.follow {
-		err = errno(unix.Fstatat(f.Dir, f.Name, &f.stat, 0))
+		err = unix.Fstatat(f.Dir, f.Name, &f.stat, 0)
 	}
 	if err == unix.ENOENT || err == unix.ELOOP {
-		err = errno(unix.Fstatat(f.Dir, f.Name, &f.stat, unix.AT_SYMLINK_NOFOLLOW))
+		err = unix.Fstatat(f.Dir, f.Name, &f.stat, unix.AT_SYMLINK_NOFOLLOW)
 	}
-	if err != 0 {
+	if err != nil {
 		return nil, err
 	}
 	f.known, f.kind = true, f.stat.Mode&unix.S_IFMT
@@ -47,34 +42,6 @@ func (f *File) Kind() uint32 {
 		f.Stat()
 	}
 	return f.kind
-}
-
-func errno(err error) unix.Errno {
-	var number unix.Errno
-	if err != nil && !errors.As(err, &number) {
-		number = unix.EIO
-	}
-	return number
-}
-
-func kindOf(mode fs.FileMode) uint32 {
-	switch mode.Type() {
-	case 0:
-		return unix.S_IFREG
-	case fs.ModeDir:
-		return unix.S_IFDIR
-	case fs.ModeSymlink:
-		return unix.S_IFLNK
-	case fs.ModeNamedPipe:
-		return unix.S_IFIFO
-	case fs.ModeSocket:
-		return unix.S_IFSOCK
-	case fs.ModeDevice:
-		return unix.S_IFBLK
-	case fs.ModeDevice | fs.ModeCharDevice:
-		return unix.S_IFCHR
-	}
-	return 0
 }
 
 // KindName says what a file of this Kind is, as stat and file do.

@@ -9,12 +9,12 @@ package tree
 import (
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
-	"os"
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/corebox-os/corebox/pkg/base/plainfile"
 )
 
 // Links says which symlinks are followed.
@@ -109,8 +109,7 @@ func (w *Walk) contents(f *File) error {
 		w.Failed(f, fmt.Errorf("cannot open %s: %w", f.Path, err))
 		return nil
 	}
-	dir := os.NewFile(uintptr(fd), f.Path)
-	defer dir.Close()
+	defer func() { _ = unix.Close(fd) }() // it was only read
 
 	w.above = append(w.above, f)
 	defer func() { w.above = w.above[:len(w.above)-1] }()
@@ -118,23 +117,17 @@ func (w *Walk) contents(f *File) error {
 	if !strings.HasSuffix(prefix, "/") {
 		prefix += "/"
 	}
-	for {
-		entries, err := dir.ReadDir(4096)
-		for _, entry := range entries {
-			child := &File{
-				Path: prefix + entry.Name(), Name: entry.Name(), Dir: fd, Depth: f.Depth + 1,
-				follow: w.Links == Logical, kind: kindOf(entry.Type()),
-			}
-			if err := w.file(child); err != nil {
-				return err
-			}
-		}
-		if err == io.EOF {
-			return nil
-		}
+	var child File
+	for entry, err := range plainfile.Entries(fd) {
 		if err != nil {
 			w.Failed(f, fmt.Errorf("cannot read %s: %w", f.Path, err))
-			return nil
+			break
+		}
+		path := prefix + string(entry.Name)
+		child = File{Path: path, Name: path[len(prefix):], Dir: fd, Depth: f.Depth + 1, follow: w.Links == Logical, kind: entry.Kind}
+		if err := w.file(&child); err != nil {
+			return err
 		}
 	}
+	return nil
 }
