@@ -11,17 +11,26 @@ import (
 	"github.com/corebox-os/corebox/pkg/tools/tree"
 )
 
+// A pair changes a copy, and reads the extended attributes of its original.
+type pair interface {
+	chown(uid, gid int) error
+	chmod(mode uint32) error
+	setTimes(times []unix.Timespec) error
+	listAttributes(names []byte) (int, error)
+	copyAttribute(name string, buffer []byte) error
+}
+
 // finish gives a copy the owner, mode, attributes and times that it shall have, in the
 // order in which one does not undo the other.
-func (c *Copier) finish(f *tree.File, stat *unix.Stat_t, to string, made bool) error {
+func (c *Copier) finish(p pair, f *tree.File, stat *unix.Stat_t, to string, made bool) error {
 	isLink := f.Kind() == unix.S_IFLNK
 	mode := stat.Mode & filemode.Permissions
 	if c.Keep.Owner {
-		err := unix.Lchown(to, int(stat.Uid), int(stat.Gid))
+		err := p.chown(int(stat.Uid), int(stat.Gid))
 		if errors.Is(err, unix.EPERM) {
 			// Only root gives files away. Who else copies one does not lend their rights to it.
 			mode &^= unix.S_ISUID | unix.S_ISGID
-			unix.Lchown(to, -1, int(stat.Gid))
+			_ = p.chown(-1, int(stat.Gid)) // works for a member of the group
 		} else if err != nil {
 			return fmt.Errorf("cannot change the owner of %s: %w", to, err)
 		}
@@ -29,22 +38,21 @@ func (c *Copier) finish(f *tree.File, stat *unix.Stat_t, to string, made bool) e
 	switch {
 	case isLink:
 	case c.Keep.Mode:
-		if err := unix.Chmod(to, mode); err != nil {
+		if err := p.chmod(mode); err != nil {
 			return fmt.Errorf("cannot set the mode of %s: %w", to, err)
 		}
 	case made && (f.Kind() == unix.S_IFDIR || c.Keep.Owner):
-		if err := unix.Chmod(to, mode&0o777&^c.umask); err != nil {
+		if err := p.chmod(mode & 0o777 &^ c.umask); err != nil {
 			return fmt.Errorf("cannot set the mode of %s: %w", to, err)
 		}
 	}
 	if c.Keep.Mode || c.Keep.Attributes {
-		if err := c.attributes(f, to); err != nil {
+		if err := c.attributes(p); err != nil {
 			return fmt.Errorf("cannot copy the attributes of %s to %s: %w", f.Path, to, err)
 		}
 	}
 	if c.Keep.Times {
-		times := []unix.Timespec{stat.Atim, stat.Mtim}
-		if err := unix.UtimesNanoAt(unix.AT_FDCWD, to, times, unix.AT_SYMLINK_NOFOLLOW); err != nil {
+		if err := p.setTimes([]unix.Timespec{stat.Atim, stat.Mtim}); err != nil {
 			return fmt.Errorf("cannot set the times of %s: %w", to, err)
 		}
 	}
@@ -53,20 +61,12 @@ func (c *Copier) finish(f *tree.File, stat *unix.Stat_t, to string, made bool) e
 
 // attributes copies access control lists, which belong to the mode, and the others if
 // they are wanted. File systems that have none are no failure.
-func (c *Copier) attributes(f *tree.File, to string) error {
-	from := fmt.Sprintf("/proc/self/fd/%d/%s", f.Dir, f.Name)
-	if f.Dir == unix.AT_FDCWD {
-		from = f.Name
-	}
-	list, get, set := unix.Llistxattr, unix.Lgetxattr, unix.Lsetxattr
-	if f.Kind() != unix.S_IFLNK {
-		list, get = unix.Listxattr, unix.Getxattr
-	}
-	n, err := list(from, nil) // most files have none
+func (c *Copier) attributes(p pair) error {
+	n, err := p.listAttributes(nil) // most files have none
 	if err != nil || n == 0 {
 		return tolerated(err)
 	}
-	n, err = list(from, c.buffer)
+	n, err = p.listAttributes(c.buffer)
 	if err != nil {
 		return tolerated(err)
 	}
@@ -75,11 +75,7 @@ func (c *Copier) attributes(f *tree.File, to string) error {
 		if name == "" || isList && !c.Keep.Mode || !isList && !c.Keep.Attributes {
 			continue
 		}
-		n, err := get(from, name, c.buffer)
-		if err == nil {
-			err = set(to, name, c.buffer[:n], 0)
-		}
-		if err := tolerated(err); err != nil {
+		if err := tolerated(p.copyAttribute(name, c.buffer)); err != nil {
 			return fmt.Errorf("%s: %w", name, err)
 		}
 	}

@@ -1,6 +1,7 @@
 package filecopy
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -13,7 +14,7 @@ import (
 )
 
 // regular copies the contents of anything that can be read into a regular file, or into
-// what stands there already: a device, a pipe.
+// what stands there already: a device, a pipe. It finishes the copy.
 func (c *Copier) regular(f *tree.File, stat *unix.Stat_t, to string, there bool) error {
 	flags := unix.O_RDONLY | unix.O_CLOEXEC
 	if c.Links == tree.Physical {
@@ -46,14 +47,23 @@ func (c *Copier) regular(f *tree.File, stat *unix.Stat_t, to string, there bool)
 	if err != nil {
 		return plain("create", to, err)
 	}
+	err = c.fill(target, source, f, stat, !there)
+	closing := plain("write", to, target.Close())
+	return cmp.Or(err, closing)
+}
+
+// fill gives an open copy its contents and attributes.
+func (c *Copier) fill(target, source *os.File, f *tree.File, stat *unix.Stat_t, isNew bool) error {
+	to := target.Name()
 	if err := c.contents(target, source, stat); err != nil {
-		target.Close()
 		return fmt.Errorf("cannot copy %s to %s: %w", f.Path, to, err)
 	}
-	if err := target.Close(); err != nil {
+	p := &openPair{source: int(source.Fd()), target: int(target.Fd())}
+	if err := unix.Fstat(p.target, &p.stat); err != nil {
 		return plain("write", to, err)
 	}
-	return nil
+	c.note(f, stat, to, &p.stat)
+	return c.finish(p, f, stat, to, isNew)
 }
 
 // contents reads and writes a small file, which takes fewer system calls than looking for a cheaper way.

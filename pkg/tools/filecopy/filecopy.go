@@ -100,7 +100,7 @@ func (c *Copier) Copy(from, to string) (ok bool) {
 			}
 			return nil
 		}
-		if err := c.file(f, stat, at(f)); err != nil {
+		if err := c.file(f, stat, at(f), dirs[f.Depth-1]); err != nil {
 			failed(err)
 		}
 		return fs.SkipDir
@@ -108,7 +108,7 @@ func (c *Copier) Copy(from, to string) (ok bool) {
 	w.Leave = func(f *tree.File) error {
 		stat, err := f.Stat()
 		if err == nil {
-			err = c.finish(f, stat, at(f), dirs[f.Depth])
+			err = c.finish(pairByName(f, at(f)), f, stat, at(f), dirs[f.Depth])
 		}
 		if err != nil {
 			failed(err)
@@ -150,49 +150,64 @@ func (c *Copier) directory(stat *unix.Stat_t, to string) (made bool, err error) 
 	return true, nil
 }
 
-// file copies what is not a directory.
-func (c *Copier) file(f *tree.File, stat *unix.Stat_t, to string) error {
-	there, proceed, err := c.mayWrite(f, stat, to)
+// file copies what is not a directory. Nothing can be in the way in a directory that is new.
+func (c *Copier) file(f *tree.File, stat *unix.Stat_t, to string, isInNewDirectory bool) (err error) {
+	there, proceed := false, true
+	if !isInNewDirectory {
+		there, proceed, err = c.mayWrite(f, stat, to)
+	}
 	if err != nil || !proceed {
 		return err
 	}
 	first, linked := c.links[identityOf(stat)]
-	linked = linked && c.Keep.HardLinks
-	create := func() error { return c.regular(f, stat, to, there && !c.Unlink) }
-	anew := true // what create makes can only be made where nothing is
+	var create func() error // makes what can only be made where nothing is
 	switch kind := f.Kind(); {
 	case linked:
-		create = func() error { return plain("create", to, unix.Link(first, to)) }
+		create = func() error { return unix.Link(first, to) }
 	case c.Instead != nil && kind != unix.S_IFLNK:
 		linked = true
-		create = func() error { return plain("create", to, c.Instead(f.Path, to)) }
+		create = func() error { return c.Instead(f.Path, to) }
 	case kind == unix.S_IFLNK:
-		create = func() error { return plain("create", to, copyLink(f, to)) }
+		create = func() error { return copyLink(f, to) }
 	case kind != unix.S_IFREG && c.Recursive:
-		create = func() error { return plain("create", to, unix.Mknod(to, stat.Mode&^c.umask, int(stat.Rdev))) }
-	default:
-		anew = c.Unlink
+		create = func() error { return unix.Mknod(to, stat.Mode&^c.umask, int(stat.Rdev)) }
 	}
-	if there && anew {
+	if there && (create != nil || c.Unlink) {
 		if err := os.Remove(to); err != nil {
 			return plain("replace", to, err)
 		}
 	}
-	if err := create(); err != nil {
-		return err
+	if create == nil {
+		return c.regular(f, stat, to, there && !c.Unlink)
 	}
+	if err := create(); err != nil {
+		return plain("create", to, err)
+	}
+	if linked {
+		c.tell(f, to)
+		return nil
+	}
+	var made unix.Stat_t
+	if err := unix.Lstat(to, &made); err != nil {
+		return plain("create", to, err)
+	}
+	c.note(f, stat, to, &made)
+	return c.finish(pairByName(f, to), f, stat, to, true)
+}
+
+// note remembers a copy that has its contents.
+func (c *Copier) note(f *tree.File, stat *unix.Stat_t, to string, made *unix.Stat_t) {
+	c.tell(f, to)
+	c.made[identityOf(made)] = true
+	if c.Keep.HardLinks {
+		c.links[identityOf(stat)] = to
+	}
+}
+
+func (c *Copier) tell(f *tree.File, to string) {
 	if c.Copied != nil {
 		c.Copied(f.Path, to)
 	}
-	if linked {
-		return nil
-	}
-	c.links[identityOf(stat)] = to
-	var made unix.Stat_t
-	if unix.Lstat(to, &made) == nil {
-		c.made[identityOf(&made)] = true
-	}
-	return c.finish(f, stat, to, !there || anew)
 }
 
 // mayWrite looks at what is where the copy shall be.
@@ -223,7 +238,7 @@ func (c *Copier) mayWrite(f *tree.File, stat *unix.Stat_t, to string) (there, pr
 		return true, false, nil // linked already
 	case identityOf(&source) == identityOf(&old) && !twoLinks && !unlinksOnlyLink:
 		return true, false, fmt.Errorf("cannot copy %s to %s: they are the same file", f.Path, to)
-	case c.made[identityOf(&link)]:
+	case c.made[identityOf(&link)], isLink && !replaces && c.made[identityOf(&old)]:
 		return true, false, fmt.Errorf("refusing to overwrite just-created %s with %s", to, f.Path)
 	}
 	return true, c.Replace == nil || c.Replace(f.Path, to, &old, stat), nil
