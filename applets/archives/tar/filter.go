@@ -1,14 +1,19 @@
 package tar
 
 import (
+	"bufio"
 	"errors"
 	"io"
+	"os"
 	"os/exec"
 
 	"github.com/corebox-os/corebox/pkg/base/archive"
 )
 
-const blockSize = 512
+const (
+	blockSize  = 512
+	bufferSize = 128 << 10
+)
 
 // A counter counts the bytes read, and repeats the first error.
 type counter struct {
@@ -25,6 +30,56 @@ func (c *counter) Read(p []byte) (n int, err error) {
 	return n, c.err
 }
 
+// A seekable is an archive in a regular file, which its opener closes.
+type seekable struct{ *os.File }
+
+func (seekable) Close() error { return nil }
+
+func isUncompressedFile(r io.Reader) bool {
+	file, isFile := r.(*os.File)
+	if !isFile {
+		return false
+	}
+	info, err := file.Stat()
+	if err != nil || !info.Mode().IsRegular() {
+		return false
+	}
+	at, err := file.Seek(0, io.SeekCurrent)
+	if err != nil {
+		return false
+	}
+	head := make([]byte, blockSize)
+	_, err = file.ReadAt(head, at)
+	return err == nil && archive.Detect(head) == archive.Plain
+}
+
+// skipping returns a reader with which package tar passes over unwanted contents without reading them, if it can.
+func skipping(buffer *bufio.Reader, content *counter) io.Reader {
+	if file, ok := content.Reader.(seekable); ok {
+		return skipper{buffer, content, file}
+	}
+	return buffer
+}
+
+type skipper struct {
+	*bufio.Reader
+	content *counter // what the buffer reads
+	file    seekable // what content reads
+}
+
+// Seek only goes forward from the current position.
+func (s skipper) Seek(offset int64, whence int) (int64, error) {
+	if whence != io.SeekCurrent || offset < 0 {
+		return 0, errors.ErrUnsupported
+	}
+	discarded, err := s.Discard(int(min(offset, int64(s.Buffered()))))
+	if rest := offset - int64(discarded); rest > 0 {
+		_, err = s.file.Seek(rest, io.SeekCurrent)
+		s.content.n += rest
+	}
+	return s.content.n - int64(s.Buffered()), err
+}
+
 func (t *tool) filter(command string) *exec.Cmd {
 	cmd := exec.Command("/bin/sh", "-c", command)
 	cmd.Stderr = t.call.Err
@@ -32,6 +87,9 @@ func (t *tool) filter(command string) *exec.Cmd {
 }
 
 func (t *tool) decompress(file io.Reader) (io.ReadCloser, error) {
+	if t.compressor == "" && isUncompressedFile(file) {
+		return seekable{file.(*os.File)}, nil
+	}
 	if t.compressor == "" {
 		plain, _, err := archive.Open(file)
 		return plain, err

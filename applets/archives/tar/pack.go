@@ -47,7 +47,7 @@ func (t *tool) pack() error {
 	} else if _, err := unix.IoctlGetTermios(1, unix.TCGETS); err == nil {
 		return errors.New("cannot write an archive to the terminal: name a file with -f")
 	}
-	buffer := bufio.NewWriterSize(out, 1<<20)
+	buffer := bufio.NewWriterSize(out, bufferSize)
 	packed, err := t.compress(buffer)
 	if err != nil {
 		return err

@@ -103,14 +103,15 @@ func dashed(args []string) []string {
 
 // unpack reads the archive for -x, -t and -d.
 func (t *tool) unpack() error {
-	file := io.NopCloser(t.call.In)
+	file := t.call.In
 	if t.file != "-" {
-		var err error
-		if file, err = os.Open(t.file); err != nil {
+		opened, err := os.Open(t.file)
+		if err != nil {
 			return cli.Cannot("open", t.file, err)
 		}
+		defer func() { _ = opened.Close() }() // it was only read
+		file = opened
 	}
-	defer file.Close()
 	plain, err := t.decompress(file)
 	if err != nil {
 		return cli.Cannot("extract", t.file, err)
@@ -134,13 +135,13 @@ func (t *tool) unpack() error {
 		}
 	}
 	content := &counter{Reader: plain}
-	buffer := bufio.NewReaderSize(content, 1<<20)
+	buffer := bufio.NewReaderSize(content, bufferSize)
 	if _, err := buffer.Peek(1); err == io.EOF {
 		return cli.Cannot("read", t.file, errors.New("it is empty, not an archive"))
 	} else if err != nil {
 		return cli.Cannot("read", t.file, err)
 	}
-	if err := t.members(tar.NewReader(buffer), into); err != nil {
+	if err := t.members(tar.NewReader(skipping(buffer, content)), into); err != nil {
 		return cli.Cannot("read", t.file, err)
 	}
 	t.makeLinks()

@@ -7,7 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"strconv"
+	"slices"
 	"strings"
 	"time"
 
@@ -38,6 +38,7 @@ type Packer struct {
 	names  owner.Names
 	buffer []byte
 	links  map[[2]uint64]string // the first name of each file that has several
+	above  [][2]uint64          // the directories that are being packed
 	root   uint64               // device of the operand
 }
 
@@ -55,57 +56,92 @@ func Pack(w io.Writer, file, name string, edit func(*tar.Header)) error {
 	return errors.Join(failed, out.Close())
 }
 
+// A source is a file to pack. It is reached from its open directory, so a tree may be deeper than a path can be long.
+type source struct {
+	dir        int
+	name, path string // in dir; from the working directory
+	info       unix.Stat_t
+}
+
+func (s *source) id() [2]uint64 { return [2]uint64{s.info.Dev, s.info.Ino} }
+
 // Add packs path, with everything below it, as name. The error is one of writing.
 func (p *Packer) Add(path, name string) error {
-	var info unix.Stat_t
-	if err := p.stat(path, &info); err != nil {
+	s := &source{dir: unix.AT_FDCWD, name: path, path: path}
+	if err := p.stat(s); err != nil {
 		p.Fail(path, err)
 		return nil
 	}
-	p.root = info.Dev
-	return p.add(path, name, &info)
+	p.root = s.info.Dev
+	return p.add(s, name)
 }
 
-func (p *Packer) stat(path string, info *unix.Stat_t) error {
+func (p *Packer) stat(s *source) error {
 	if p.Follow {
-		return unix.Stat(path, info)
+		return unix.Fstatat(s.dir, s.name, &s.info, 0)
 	}
-	return unix.Lstat(path, info)
+	return unix.Fstatat(s.dir, s.name, &s.info, unix.AT_SYMLINK_NOFOLLOW)
 }
 
-func (p *Packer) add(file, name string, info *unix.Stat_t) error {
-	if p.Skip != nil && p.Skip(name) || info.Mode&unix.S_IFMT == unix.S_IFSOCK {
+func (p *Packer) open(s *source, flags int) (*os.File, error) {
+	if !p.Follow {
+		flags |= unix.O_NOFOLLOW
+	}
+	return plainfile.OpenAt(s.dir, s.name, flags)
+}
+
+func (p *Packer) add(s *source, name string) error {
+	kind := s.info.Mode & unix.S_IFMT
+	if p.Skip != nil && p.Skip(name) || kind == unix.S_IFSOCK {
 		return nil
 	}
-	if p.Own == [2]uint64{info.Dev, info.Ino} {
-		p.Fail(file, errors.New("it is the archive"))
+	if p.Own == s.id() {
+		p.Fail(s.path, errors.New("it is the archive"))
 		return nil
 	}
-	h, err := p.header(file, name, info)
+	if p.Follow && slices.Contains(p.above, s.id()) {
+		p.Fail(s.path, errors.New("it leads back to a directory above"))
+		return nil
+	}
+	h, err := p.header(s, name)
 	if err != nil {
-		p.Fail(file, err)
+		p.Fail(s.path, err)
 		return nil
 	}
-	if h.Typeflag == tar.TypeReg && info.Mode&unix.S_IFMT == unix.S_IFREG { // Edit may have made it one
-		err = p.content(file, h)
+	if h.Typeflag == tar.TypeReg && kind == unix.S_IFREG { // Edit may have made it one
+		err = p.content(s, h)
 	} else {
 		err = p.write(h)
 	}
-	if err != nil || h.Typeflag != tar.TypeDir || p.Flat || p.OneDevice && info.Dev != p.root {
+	if err != nil || h.Typeflag != tar.TypeDir || p.Flat || p.OneDevice && s.info.Dev != p.root {
 		return err
 	}
-	entries, err := os.ReadDir(file)
+	return p.addBelow(s, strings.TrimSuffix(name, "/")+"/")
+}
+
+// addBelow packs what is in a directory.
+func (p *Packer) addBelow(s *source, prefix string) error {
+	dir, err := p.open(s, unix.O_DIRECTORY)
 	if err != nil {
-		p.Fail(file, err)
+		p.Fail(s.path, err)
+		return nil
 	}
-	for _, entry := range entries {
-		below := filepath.Join(file, entry.Name())
-		var info unix.Stat_t
-		if err := p.stat(below, &info); err != nil {
-			p.Fail(below, err)
+	defer func() { _ = dir.Close() }() // it was only read
+	names, err := dir.Readdirnames(-1)
+	if err != nil {
+		p.Fail(s.path, err)
+	}
+	slices.Sort(names)
+	p.above = append(p.above, s.id())
+	defer func() { p.above = p.above[:len(p.above)-1] }()
+	below := source{dir: int(dir.Fd())}
+	for _, name := range names {
+		below.name, below.path = name, filepath.Join(s.path, name)
+		if err := p.stat(&below); err != nil {
+			p.Fail(below.path, err)
 			continue
 		}
-		if err := p.add(below, strings.TrimSuffix(name, "/")+"/"+entry.Name(), &info); err != nil {
+		if err := p.add(&below, prefix+name); err != nil {
 			return err
 		}
 	}
@@ -122,7 +158,8 @@ func (p *Packer) write(h *tar.Header) error {
 	return nil
 }
 
-func (p *Packer) header(file, name string, info *unix.Stat_t) (*tar.Header, error) {
+func (p *Packer) header(s *source, name string) (*tar.Header, error) {
+	info := &s.info
 	h := &tar.Header{
 		Name: name, Mode: int64(info.Mode & 0o7777), Uid: int(info.Uid), Gid: int(info.Gid),
 		ModTime: time.Unix(info.Mtim.Unix()), Typeflag: tar.TypeReg,
@@ -134,11 +171,12 @@ func (p *Packer) header(file, name string, info *unix.Stat_t) (*tar.Header, erro
 	case unix.S_IFDIR:
 		h.Typeflag, h.Name = tar.TypeDir, strings.TrimSuffix(name, "/")+"/"
 	case unix.S_IFLNK:
-		target, err := os.Readlink(file)
+		var target [unix.PathMax]byte
+		n, err := unix.Readlinkat(s.dir, s.name, target[:])
 		if err != nil {
 			return nil, err
 		}
-		h.Typeflag, h.Linkname = tar.TypeSymlink, target
+		h.Typeflag, h.Linkname = tar.TypeSymlink, string(target[:n])
 	case unix.S_IFIFO:
 		h.Typeflag = tar.TypeFifo
 	case unix.S_IFCHR, unix.S_IFBLK:
@@ -152,7 +190,7 @@ func (p *Packer) header(file, name string, info *unix.Stat_t) (*tar.Header, erro
 	}
 	whiteout := h.Typeflag == tar.TypeChar && info.Rdev == 0 // overlayfs uses one inode for many
 	if info.Nlink > 1 && h.Typeflag != tar.TypeDir && !whiteout {
-		id := [2]uint64{info.Dev, info.Ino}
+		id := s.id()
 		if first, ok := p.links[id]; ok {
 			h.Typeflag, h.Linkname, h.Size = tar.TypeLink, first, 0
 		} else if p.links == nil {
@@ -162,7 +200,7 @@ func (p *Packer) header(file, name string, info *unix.Stat_t) (*tar.Header, erro
 		}
 	}
 	if p.Xattrs && h.Typeflag != tar.TypeLink {
-		if err := addXattrs(file, h); err != nil {
+		if err := addXattrs(s.path, h); err != nil {
 			return nil, err
 		}
 	}
@@ -174,7 +212,7 @@ func (p *Packer) header(file, name string, info *unix.Stat_t) (*tar.Header, erro
 
 // named drops what is only a number.
 func named(owner string) string {
-	if _, err := strconv.Atoi(owner); err == nil {
+	if strings.Trim(owner, "0123456789") == "" {
 		return ""
 	}
 	return owner
@@ -182,10 +220,10 @@ func named(owner string) string {
 
 // content packs a regular file. One that shrinks meanwhile is filled up with zeros, and one
 // that grows is cut, for its size is written already.
-func (p *Packer) content(path string, h *tar.Header) error {
-	file, err := plainfile.Open(path)
+func (p *Packer) content(s *source, h *tar.Header) error {
+	file, err := p.open(s, 0)
 	if err != nil {
-		p.Fail(path, err)
+		p.Fail(s.path, err)
 		return nil
 	}
 	defer file.Close()
@@ -207,7 +245,7 @@ func (p *Packer) content(path string, h *tar.Header) error {
 	if err == nil {
 		err = fmt.Errorf("the file shrank by %d bytes while it was read", h.Size-n)
 	}
-	p.Fail(path, err)
+	p.Fail(s.path, err)
 	_, err = io.CopyN(p.Writer, zeroReader{}, h.Size-n)
 	return err
 }
