@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// compare takes keys that have passed filter.
+// compare takes keys that have passed filter, and versions whose stemKeys are equal.
 func (r *Rules) compare(a, b []byte) int {
 	result := 0
 	switch r.Kind {
@@ -23,7 +23,7 @@ func (r *Rules) compare(a, b []byte) int {
 	case Month:
 		result = cmp.Compare(month(a), month(b))
 	case Version:
-		result = CompareVersions(a, b)
+		result = compareVersions(a, b)
 	default:
 		result = bytes.Compare(a, b)
 	}

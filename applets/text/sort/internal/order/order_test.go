@@ -20,6 +20,7 @@ func TestCompare(t *testing.T) {
 		{Rules{Kind: Float}, "x -1e3 1 1.5e1 1e2 inf"},
 		{Rules{Kind: Size}, "-1M -2K 0 900 1K 1.5k 1M 1G"},
 		{Rules{Kind: Month}, "x jan FEB December"},
+		{Rules{Kind: Version}, "v9 v" + strings.Repeat("9", 255) + " v" + strings.Repeat("1", 256) + " vZ va vz v\x00 v/ v: v@ v[ v` v{ v\x7f v\xff"},
 		{Rules{Kind: Version}, ". .. .a 1.0~rc1 1.0 1.0a 1.0.1 1.9 1.10 a~ a a9 a10 a10.tar.gz a11"},
 	} {
 		list := strings.Fields(test.list)
@@ -62,7 +63,8 @@ func FuzzCompareVersions(f *testing.F) {
 	f.Add("a1.b", "a01.b~", ".a")
 	f.Add("1.0~rc", "1.0.tar", "")
 	f.Fuzz(func(t *testing.T, a, b, c string) {
-		compare := func(a, b string) int { return CompareVersions([]byte(a), []byte(b)) }
+		o := Order{Rules: Rules{Kind: Version}}
+		compare := func(a, b string) int { return o.Compare([]byte(a), []byte(b)) }
 		if x, y := compare(a, b), compare(b, a); (x < 0) != (y > 0) || (x == 0) != (y == 0) {
 			t.Errorf("%q and %q: %d and %d", a, b, x, y)
 		}

@@ -25,7 +25,8 @@ func (o *Order) Sort(lines [][]byte, unique bool) [][]byte {
 	return sorted
 }
 
-// A table has the keys of all lines, so that each is found once. It has a column for each key, and for the last resort.
+// A table has the keys of all lines, so that each is found once. It has a column for each key, one more for the stem of a version,
+// and one for the last resort.
 type table []column
 
 type column struct {
@@ -44,17 +45,25 @@ func (o *Order) tabulate(lines [][]byte, earlier table) table {
 	if len(o.Keys) == 0 && o.Rules == lastResort.rules {
 		return append(t, lastResort)
 	}
-	for k, key := range keys {
-		c := column{rules: cmp.Or(key.Rules, o.Rules)}
-		if k < len(earlier) {
-			c.keys = earlier[k].keys
+	add := func(rules Rules, keyOf func(line int) []byte) {
+		c := column{rules: rules}
+		if len(t) < len(earlier) {
+			c.keys = earlier[len(t)].keys
 		} else {
 			c.keys = make([][]byte, len(lines))
 		}
-		for i, line := range lines {
-			c.keys[i] = c.rules.filter(o.part(&key, c.rules, line))
+		for i := range lines {
+			c.keys[i] = keyOf(i)
 		}
 		t = append(t, c)
+	}
+	for _, key := range keys {
+		rules := cmp.Or(key.Rules, o.Rules)
+		keyOf := func(i int) []byte { return rules.filter(o.part(&key, rules, lines[i])) }
+		if rules.Kind == Version {
+			add(Rules{Reverse: rules.Reverse}, func(i int) []byte { return stemKey(keyOf(i)) })
+		}
+		add(rules, keyOf)
 	}
 	if o.Last {
 		t = append(t, lastResort)

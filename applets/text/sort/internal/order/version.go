@@ -2,33 +2,36 @@ package order
 
 import (
 	"bytes"
-	"cmp"
+	"encoding/binary"
+	"math"
 )
 
-// CompareVersions orders names with numbers in them as GNU's version sort does: numbers
+// Names with numbers in them are ordered as GNU's version sort does: numbers
 // by their value, letters before other characters, a tilde before everything, even the
 // end. Names that begin with a dot come first. A suffix such as .tar.gz counts only
 // between names that are the same without it.
-func CompareVersions(a, b []byte) int {
-	if len(a) == 0 || len(b) == 0 {
-		return cmp.Compare(len(a), len(b))
+
+// stemKey returns bytes that order a name without its suffix.
+func stemKey(name []byte) []byte {
+	switch string(name) {
+	case "", ".", "..":
+		return []byte{byte(len(name))}
 	}
-	if rank := cmp.Compare(hidden(a), hidden(b)); rank != 0 || hidden(a) < 2 {
-		return rank
+	const hidden, visible = 3, 4
+	key := append(make([]byte, 0, len(name)+len(name)/2+4), visible)
+	if name[0] == '.' {
+		key[0] = hidden
 	}
-	return cmp.Or(compareParts(withoutSuffix(a), withoutSuffix(b)), compareParts(a, b))
+	return appendVersionKey(key, withoutSuffix(name))
 }
 
-func hidden(name []byte) int {
-	switch {
-	case string(name) == ".":
+// compareVersions orders names whose stemKeys are equal.
+func compareVersions(a, b []byte) int {
+	if bytes.Equal(a, b) {
 		return 0
-	case string(name) == "..":
-		return 1
-	case name[0] == '.':
-		return 2
 	}
-	return 3
+	var x, y [128]byte
+	return bytes.Compare(appendVersionKey(x[:0], a), appendVersionKey(y[:0], b))
 }
 
 // withoutSuffix cuts off what looks like .tar.gz: dots, each with a letter or a tilde
@@ -51,7 +54,6 @@ func withoutSuffix(name []byte) []byte {
 
 const (
 	tilde = iota
-	end
 	digit
 	letter
 	other
@@ -69,38 +71,46 @@ func class(b byte) int {
 	return other
 }
 
-// compareParts compares a run of characters, a number, a run of characters, and so on.
-func compareParts(a, b []byte) int {
-	for len(a) > 0 || len(b) > 0 {
-		for startsWithText(a) || startsWithText(b) {
-			classA, charA := first(a)
-			classB, charB := first(b)
-			if result := cmp.Or(classA-classB, charA-charB); result != 0 {
-				return result
-			}
-			a, b = a[1:], b[1:]
+// appendVersionKey encodes a run of characters, a number, a run of characters, and so on, so that bytes compare as those do.
+// A number begins with its length.
+func appendVersionKey(key, name []byte) []byte {
+	const endOfRun = 1
+	for {
+		for len(name) > 0 && class(name[0]) != digit {
+			key, name = append(key, weight(name[0])), name[1:]
 		}
-		var x, y []byte
-		x, a = digits(a)
-		y, b = digits(b)
-		x, y = bytes.TrimLeft(x, "0"), bytes.TrimLeft(y, "0")
-		if result := cmp.Or(len(x)-len(y), bytes.Compare(x, y)); result != 0 {
-			return result
+		var number []byte
+		number, name = digits(name)
+		for len(number) > 0 && number[0] == '0' {
+			number = number[1:]
+		}
+		key = append(key, endOfRun, byte(min(len(number), math.MaxUint8)))
+		if len(number) >= math.MaxUint8 {
+			key = binary.BigEndian.AppendUint64(key, uint64(len(number)))
+		}
+		key = append(key, number...)
+		if len(name) == 0 {
+			return append(key, endOfRun)
 		}
 	}
-	return 0
 }
 
-func startsWithText(text []byte) bool { return len(text) > 0 && class(text[0]) != digit }
-
-// first ranks what text begins with; all digits are alike.
-func first(text []byte) (rank, char int) {
-	if len(text) == 0 {
-		return end, 0
+// weight numbers the bytes that are no digits: the tilde, a gap for the end of a run, the letters, and then all others.
+func weight(b byte) byte {
+	const letters, firstOther = 26, 2 + 2*26
+	switch {
+	case b == '~':
+		return 0
+	case b < '0':
+		return firstOther + b
+	case b < 'A':
+		return firstOther + b - 10
+	case b <= 'Z':
+		return 2 + b - 'A'
+	case b < 'a':
+		return firstOther + b - 10 - letters
+	case b <= 'z':
+		return 2 + letters + b - 'a'
 	}
-	rank = class(text[0])
-	if rank == digit {
-		return rank, 0
-	}
-	return rank, int(text[0])
+	return b - 10 - 2*letters + firstOther
 }
