@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
+	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -47,7 +49,10 @@ func (t *transfer) run() error {
 		return cli.Cannot("allocate", fmt.Sprintf("a block of %d bytes", t.inputBlock), err)
 	}
 	defer unix.Munmap(buffer)
-	total := int64(0)
+	if err := t.copyWholeBlocks(); err != nil {
+		return err
+	}
+	total := t.copied
 	for {
 		left := t.count - t.read.full - t.read.partial
 		block := buffer
@@ -84,6 +89,52 @@ func (t *transfer) run() error {
 		t.tell()
 	}
 	return t.flush()
+}
+
+// copyWholeBlocks starts a plain copy between regular files with many blocks in each read and write. It leaves the
+// last blocks, and a read that fails, to the loop over single blocks.
+func (t *transfer) copyWholeBlocks() error {
+	const batch = 128 << 10
+	size := t.inputBlock
+	changesBlocks := func(conversion string) bool {
+		return !slices.Contains([]string{"notrunc", "fsync", "fdatasync", "excl", "nocreat"}, conversion)
+	}
+	isPlain := size == t.outputBlock && t.inputFlags|t.outputFlags == 0 && !slices.ContainsFunc(t.conversions, changesBlocks)
+	if !isPlain || size > batch/2 || !areSeparateRegularFiles(t.in, t.out) {
+		return nil
+	}
+	blocks := t.count
+	if t.countBytes {
+		blocks /= size
+	}
+	buffer := make([]byte, batch/size*size)
+	for blocks-t.read.full >= batch/size {
+		n, err := t.in.Read(buffer)
+		if n < len(buffer) || err != nil {
+			_, err := t.in.Seek(int64(-n), io.SeekCurrent)
+			return err
+		}
+		t.read.full += batch / size
+		n, err = t.out.Write(buffer)
+		for piece := range slices.Chunk(buffer[:n], int(size)) {
+			t.wrote(len(piece))
+		}
+		if err != nil {
+			return cli.Cannot("write", t.output, err)
+		}
+		t.tell()
+	}
+	return nil
+}
+
+// areSeparateRegularFiles is false for the files of /proc and /sys, which have no blocks.
+func areSeparateRegularFiles(in, out *os.File) bool {
+	from, fromErr := in.Stat()
+	to, toErr := out.Stat()
+	if fromErr != nil || toErr != nil || os.SameFile(from, to) {
+		return false
+	}
+	return from.Mode().IsRegular() && to.Mode().IsRegular() && from.Sys().(*syscall.Stat_t).Blocks > 0
 }
 
 func (t *transfer) next(block []byte) (int, error) {

@@ -3,6 +3,7 @@ package hexdump
 import (
 	"errors"
 	"fmt"
+	"strconv"
 	"strings"
 
 	"github.com/corebox-os/corebox/applets/text/hexdump/internal/dump"
@@ -67,43 +68,51 @@ func Od(c *cli.Call) error {
 		return err
 	}
 	defer r.Close()
-	address := func(at int64) string {
-		switch base {
-		case "n":
-			return ""
-		case "x":
-			return fmt.Sprintf("%06x", at)
-		}
-		return fmt.Sprintf("%07"+base, at)
-	}
 	var printers []func([]byte) string
 	for _, way := range ways {
 		printers = append(printers, way.Printer())
 	}
+	var lines []byte
 	d := dump.Dump{Width: width, Squeeze: !all, Line: func(at int64, data []byte) string {
-		var lines []string
+		lines = appendAddress(lines[:0], at, base)
+		indent := len(lines)
 		for i, way := range ways {
-			start := address(at)
 			if i > 0 {
-				start = strings.Repeat(" ", len(start))
+				lines = append(append(lines, '\n'), strings.Repeat(" ", indent)...)
 			}
-			line := start + printers[i](data)
+			fields := printers[i](data)
 			if way.text {
-				full := len(start) + way.Width*((width+way.Size-1)/way.Size)
-				line = fmt.Sprintf("%-*s  >%s<", full, line, dump.Printable(data))
+				full := way.Width * ((width + way.Size - 1) / way.Size)
+				fields = fmt.Sprintf("%-*s  >%s<", full, fields, dump.Printable(data))
 			}
-			lines = append(lines, line)
+			lines = append(lines, fields...)
 		}
-		return strings.Join(lines, "\n")
+		return string(lines)
 	}}
 	end, err := d.Run(c.Out, r, from)
 	if err != nil {
 		return err
 	}
 	if base != "n" {
-		fmt.Fprintln(c.Out, address(end))
+		fmt.Fprintln(c.Out, string(appendAddress(nil, end, base)))
 	}
 	return nil
+}
+
+// appendAddress adds an offset in the base of -A.
+func appendAddress(line []byte, at int64, base string) []byte {
+	radix, zeros := 8, "0000000"
+	switch base {
+	case "n":
+		return line
+	case "d":
+		radix = 10
+	case "x":
+		radix, zeros = 16, "000000"
+	}
+	digits := strconv.AppendInt(make([]byte, 0, 24), at, radix)
+	line = append(line, zeros[min(len(digits), len(zeros)):]...)
+	return append(line, digits...)
 }
 
 // parseWays reads the types of -t, which may follow each other: x1c.

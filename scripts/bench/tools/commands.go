@@ -88,7 +88,7 @@ func commands() []command {
 		{line: `jq . json`, needsGNU: true},
 		{line: `jq -s 'group_by(.address) | length' json`, needsGNU: true},
 		{line: `gzip -c log`, variesInOutput: true},
-		{line: `zcat log.gz`},
+		{line: `gzip -dc log.gz`}, // busybox's zcat does not wait for the process that does the work
 		{line: `xzcat log.xz`},
 		{line: `tar cf - tree`, variesInOutput: true},
 		{line: `tar tf tree.tar`},

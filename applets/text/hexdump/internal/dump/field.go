@@ -3,6 +3,7 @@ package dump
 import (
 	"encoding/binary"
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -67,17 +68,27 @@ func (f Field) Printer() func(data []byte) string {
 	if f.Size <= 2 {
 		known = make([]string, 1<<(8*f.Size))
 	}
+	padded := func(field []byte) string { return fmt.Sprintf("%*s", f.Width, f.Text(field)) }
 	var line []byte
 	return func(data []byte) string {
 		line = line[:0]
-		for ; len(data) > 0; data = data[min(f.Size, len(data)):] {
-			if known == nil || len(data) < f.Size {
-				line = fmt.Appendf(line, "%*s", f.Width, f.Text(data[:min(f.Size, len(data))]))
+		if f.Size == 1 {
+			for i, b := range data {
+				if known[b] == "" {
+					known[b] = padded(data[i : i+1])
+				}
+				line = append(line, known[b]...)
+			}
+			return string(line)
+		}
+		for field := range slices.Chunk(data, f.Size) {
+			if known == nil || len(field) < f.Size {
+				line = append(line, padded(field)...)
 				continue
 			}
-			value := int(data[0]) | int(data[f.Size-1])<<(8*(f.Size-1))
+			value := binary.LittleEndian.Uint16(field)
 			if known[value] == "" {
-				known[value] = fmt.Sprintf("%*s", f.Width, f.Text(data[:f.Size]))
+				known[value] = padded(field)
 			}
 			line = append(line, known[value]...)
 		}
