@@ -1,10 +1,15 @@
 package sshd
 
 import (
+	"cmp"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
+	"time"
+
+	"golang.org/x/crypto/ssh"
 )
 
 func (n *node) client(name string, args ...string) (string, error) {
@@ -46,4 +51,40 @@ func TestSFTP(t *testing.T) {
 func TestHostKeyIsOutOfReach(t *testing.T) {
 	n := startNode(t)
 	expect(t, "the process of the connection", n.output("cat /proc/$PPID/environ >/dev/null 2>&1 || echo closed"), map[bool]string{true: "closed", false: ""}[os.Getuid() == 0])
+}
+
+// TestCopyCosts compares the CPU time of our server and of OpenSSH's for scp from a node. SSHD_TEST_MIB is the file's size.
+func TestCopyCosts(t *testing.T) {
+	p := startPair(t)
+	if p == nil {
+		return
+	}
+	p.append("etc/passwd", "root:x:0:0::/:/bin/sh\n") // for scp
+	p.write("etc/ssh/sshd_config", "")
+	size := cmp.Or(os.Getenv("SSHD_TEST_MIB"), "3") + "M"
+	p.run("sh", "-ec", `head -c "$1" /dev/urandom >"$0/large"`, p.home, size)
+	for _, cipher := range []string{ssh.CipherChaCha20Poly1305, ssh.CipherAES128GCM} {
+		var ours, theirs []time.Duration
+		for range 3 {
+			ours = append(ours, p.download(p.ours(), cipher))
+			theirs = append(theirs, p.download(p.theirs(), cipher))
+		}
+		t.Logf("%s: %v, %.2f times OpenSSH's", cipher, slices.Min(ours), float64(slices.Min(ours))/float64(slices.Min(theirs)))
+	}
+}
+
+// download has scp fetch the file "large", and returns the CPU time of the server with its children.
+func (p *pair) download(server *exec.Cmd, cipher string) time.Duration {
+	listener := p.listen("tcp", "127.0.0.1:0")
+	_, port, _ := strings.Cut(listener.Addr().String(), ":")
+	args := []string{"-c", cipher, "-o", "Port=" + port, "-o", "HostKeyAlias=[127.0.0.1]:" + p.port}
+	client := exec.Command("scp", slices.Concat(args, p.options(), []string{"tester@127.0.0.1:large", p.dir + "/back"})...)
+	client.Stderr = p.t.Output()
+	p.try(client.Start())
+	p.serve(server, listener)
+	p.try(client.Wait())
+	_ = server.Wait() // OpenSSH's fails when the client disconnects
+	p.run("cmp", p.home+"/large", p.dir+"/back")
+	p.try(os.Remove(p.dir + "/back"))
+	return server.ProcessState.UserTime() + server.ProcessState.SystemTime()
 }

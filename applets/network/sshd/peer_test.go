@@ -67,21 +67,28 @@ func (p *pair) openSSH(args ...string) *exec.Cmd {
 	return cmd
 }
 
-// grants hands a server one loopback connection, and lists what it lets the key do.
-func (p *pair) grants(server *exec.Cmd, s scenario, keys []ssh.Signer) (granted []string, log string) {
-	listener := p.listen("tcp", "127.0.0.1:0")
-	conn, err := net.Dial("tcp", listener.Addr().String())
-	p.try(err)
-	p.try(conn.SetDeadline(time.Now().Add(2 * time.Minute)))
+// serve starts a server on the next connection, and closes the listener.
+func (p *pair) serve(server *exec.Cmd, listener net.Listener) {
+	p.try(listener.(*net.TCPListener).SetDeadline(time.Now().Add(time.Minute)))
 	accepted, err := listener.Accept()
 	p.try(err)
 	socket, err := accepted.(*net.TCPConn).File()
 	p.try(err)
 	report, err := os.Create(p.dir + "/report")
 	p.try(err)
-	var stderr strings.Builder
-	server.Stdin, server.Stdout, server.Stderr, server.ExtraFiles = socket, socket, &stderr, []*os.File{report}
+	server.Stdin, server.Stdout, server.ExtraFiles = socket, socket, []*os.File{report}
 	p.try(errors.Join(server.Start(), socket.Close(), accepted.Close(), report.Close(), listener.Close()))
+}
+
+// grants hands a server one loopback connection, and lists what it lets the key do.
+func (p *pair) grants(server *exec.Cmd, s scenario, keys []ssh.Signer) (granted []string, log string) {
+	listener := p.listen("tcp", "127.0.0.1:0")
+	conn, err := net.Dial("tcp", listener.Addr().String())
+	p.try(err)
+	p.try(conn.SetDeadline(time.Now().Add(2 * time.Minute)))
+	var stderr strings.Builder
+	server.Stderr = &stderr
+	p.serve(server, listener)
 	config := &ssh.ClientConfig{
 		User: "tester", Auth: []ssh.AuthMethod{ssh.PublicKeys(keys...)}, HostKeyCallback: ssh.InsecureIgnoreHostKey(),
 		BannerCallback: func(text string) error {

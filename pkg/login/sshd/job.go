@@ -18,6 +18,7 @@ import (
 	"golang.org/x/crypto/ssh"
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/pkg/base/bulk"
 	"github.com/corebox-os/corebox/pkg/base/tty"
 	"github.com/corebox-os/corebox/pkg/login/session"
 	"github.com/corebox-os/corebox/pkg/model/sshconfig"
@@ -263,7 +264,7 @@ func (j *job) startOnPipes() (func(), error) {
 			}
 		}()
 		var output sync.WaitGroup
-		output.Go(func() { io.Copy(j.channel, ours[1]); ours[1].Close() })
+		output.Go(func() { bulk.Copy(j.channel, ours[1]); ours[1].Close() })
 		output.Go(func() { io.Copy(j.channel.Stderr(), ours[2]); ours[2].Close() })
 		j.cmd.Wait()
 		j.sendExit()

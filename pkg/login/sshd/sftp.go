@@ -6,6 +6,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/pkg/base/bulk"
 	"github.com/corebox-os/corebox/pkg/login/internal/sftpserver"
 	"github.com/corebox-os/corebox/pkg/model/sshconfig/sftpoptions"
 )
@@ -21,6 +22,8 @@ func ServeSFTP(arguments []string) error {
 	if err != nil {
 		return err
 	}
+	// A pipe that holds a whole response wakes its reader once for it. The output may be no pipe, or over the user's limit.
+	_, _ = unix.FcntlInt(os.Stdout.Fd(), unix.F_SETPIPE_SZ, 2*bulk.MaxPiece)
 	session := sftpserver.Session{
 		Options: options, User: os.Getenv("USER"), Home: os.Getenv("HOME"), In: os.Stdin, Out: os.Stdout, Err: os.Stderr,
 	}

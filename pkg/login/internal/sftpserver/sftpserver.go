@@ -45,7 +45,7 @@ func (s Session) Serve() error {
 			f.log = log
 		}
 	}
-	options := []sftp.ServerOption{sftp.WithServerWorkingDirectory(dir), sftp.WithMaxTxPacket(maxData)}
+	options := []sftp.ServerOption{sftp.WithServerWorkingDirectory(dir), sftp.WithMaxTxPacket(maxData), sftp.WithAllocator()}
 	if s.ReadOnly {
 		options = append(options, sftp.ReadOnly())
 	}
