@@ -21,7 +21,7 @@ func (n node) takeInventory(ctx context.Context, _ []string) error {
 	var reply project.InventoryReply
 	err := n.deleteLeftovers(ctx, request)
 	if err == nil {
-		reply.Stored, err = inventory.List(ctx, n.docker.Client(), n.root, request.Group)
+		reply.Stored, err = inventory.List(ctx, n.docker.Client(), n.root, request)
 	}
 	if err != nil {
 		reply.Failure = err.Error()

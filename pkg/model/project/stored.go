@@ -63,6 +63,13 @@ func (s Stored) IsKept() bool {
 type InventoryRequest struct {
 	Group  string
 	Delete []string // the paths of leftovers of Group, which go first
+	// IsDetailed asks for as much about all groups as a request for one group gets.
+	IsDetailed bool
+}
+
+// Details reports whether the reply tells the kinds of a group's data, and has what the group keeps outside its mounts.
+func (r InventoryRequest) Details(group string) bool {
+	return r.Group == group || r.Group == "" && r.IsDetailed
 }
 
 // An InventoryReply is the response to an InventoryRequest.

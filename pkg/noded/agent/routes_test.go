@@ -52,6 +52,7 @@ var admitted = map[string]string{
 	"inspect GET /v1/logins":           operators,
 	"inspect GET /v1/vitals":           operators,
 	"inspect GET /v1/data":             operators,
+	"inspect GET /v1/data/detailed":    operators,
 	"inspect POST /v1/restart":         operators,
 	"inspect POST /v1/restart/plan":    operators,
 	"inspect POST /v1/reboot":          operators,

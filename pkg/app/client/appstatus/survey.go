@@ -30,13 +30,20 @@ type survey struct {
 	catalog func() (*catalog.Catalog, error)
 	// allVitals has each node's response about all its groups. It is empty unless there are many to ask about.
 	allVitals func() map[string]nodeapi.Response[project.GroupVitals]
+	// allData is the same for their data.
+	allData func() map[string]nodeapi.Response[project.Stored]
 }
 
 func (r *Reader) newSurvey(ctx context.Context, snapshot clientv3.KV, all []facts) survey {
 	return survey{
 		Reader: r, slots: make(chan struct{}, parallel),
-		catalog:   sync.OnceValues(func() (*catalog.Catalog, error) { return catalog.OpenAt(ctx, snapshot, r.Store, r.Access) }),
-		allVitals: sync.OnceValue(func() map[string]nodeapi.Response[project.GroupVitals] { return r.askAboutAll(ctx, all) }),
+		catalog: sync.OnceValues(func() (*catalog.Catalog, error) { return catalog.OpenAt(ctx, snapshot, r.Store, r.Access) }),
+		allVitals: sync.OnceValue(func() map[string]nodeapi.Response[project.GroupVitals] {
+			return askAboutAll[project.GroupVitals](ctx, r, all, "vitals")
+		}),
+		allData: sync.OnceValue(func() map[string]nodeapi.Response[project.Stored] {
+			return askAboutAll[project.Stored](ctx, r, all, "data/detailed")
+		}),
 	}
 }
 
@@ -147,7 +154,7 @@ func (s survey) movedTags(ctx context.Context, f *facts, c *catalog.Catalog) []f
 }
 
 // askAboutAll sends each node one request, if one for each application would have to wait for a slot.
-func (r *Reader) askAboutAll(ctx context.Context, all []facts) map[string]nodeapi.Response[project.GroupVitals] {
+func askAboutAll[T project.GroupVitals | project.Stored](ctx context.Context, r *Reader, all []facts, route string) map[string]nodeapi.Response[T] {
 	if len(all) <= parallel || r.Depth == Full || !r.isOperator() {
 		return nil
 	}
@@ -157,9 +164,9 @@ func (r *Reader) askAboutAll(ctx context.Context, all []facts) map[string]nodeap
 			nodes[n.Name] = n
 		}
 	}
-	request := nodeapi.Request{Path: fmt.Sprintf("/v1/vitals?timeout=%v", nodeTimeout), Timeout: nodeTimeout}
-	responses := map[string]nodeapi.Response[project.GroupVitals]{}
-	for _, response := range nodeapi.Ask[project.GroupVitals](ctx, r.Nodes, slices.Collect(maps.Values(nodes)), func(string) nodeapi.Request { return request }) {
+	request := nodeapi.Request{Path: fmt.Sprintf("/v1/%s?timeout=%v", route, nodeTimeout), Timeout: nodeTimeout}
+	responses := map[string]nodeapi.Response[T]{}
+	for _, response := range nodeapi.Ask[T](ctx, r.Nodes, slices.Collect(maps.Values(nodes)), func(string) nodeapi.Request { return request }) {
 		responses[response.Node] = response
 	}
 	return responses
@@ -200,15 +207,30 @@ func vitalsOf(group string, all nodeapi.Response[project.GroupVitals]) nodeapi.R
 }
 
 func (s survey) askData(ctx context.Context, f *facts) {
-	defer s.takeSlot()()
 	stored := s.stored.get(ctx, f, 5*time.Minute, func() map[string][]project.Stored {
-		return completeOnes(f, "data", ask[project.Stored](ctx, s.Nodes, f.Name, f.liveNodes(), "data", ""))
+		return completeOnes(f, "data", s.dataOf(ctx, f))
 	})
 	for _, node := range slices.Sorted(maps.Keys(stored)) {
 		for _, place := range stored[node] {
 			f.data = append(f.data, Data{Node: node, Stored: place})
 		}
 	}
+}
+
+// dataOf asks a node about one group if it has not told about all. Release 0.8.0 cannot, and one group may have held up the others.
+func (s survey) dataOf(ctx context.Context, f *facts) (responses []nodeapi.Response[project.Stored]) {
+	var unasked []registry.Node
+	for _, n := range f.liveNodes() {
+		response, isAsked := s.allData()[n.Name]
+		if !isAsked || response.Err != nil {
+			unasked = append(unasked, n)
+			continue
+		}
+		response.Values = slices.DeleteFunc(slices.Clone(response.Values), func(d project.Stored) bool { return d.Group != f.Name })
+		responses = append(responses, response)
+	}
+	defer s.takeSlot()()
+	return append(responses, ask[project.Stored](ctx, s.Nodes, f.Name, unasked, "data", "")...)
 }
 
 // StoredOn returns the data that an application has on one node.

@@ -23,6 +23,9 @@ func (s Server) handleApplications(mux *http.ServeMux, stall time.Duration) {
 	mux.Handle("GET /v1/data", stream(stall, func(ctx context.Context, _ url.Values, out *response[project.Stored]) error {
 		return s.inventory(ctx, project.InventoryRequest{}, out)
 	}))
+	mux.Handle("GET /v1/data/detailed", stream(stall, func(ctx context.Context, _ url.Values, out *response[project.Stored]) error {
+		return s.inventory(ctx, project.InventoryRequest{IsDetailed: true}, out)
+	}))
 }
 
 func (s Server) vitals(ctx context.Context, r *http.Request, out *response[project.Vitals]) error {

@@ -22,6 +22,7 @@ import (
 
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/client"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/treecopy"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/observe"
@@ -52,37 +53,51 @@ type survey struct {
 	forUndo    []string // the real paths that were in use before the last restore of an assigned service
 }
 
-// List returns the data of one group, or of all for "". Only for one group does it tell the kinds, and look outside the places.
-func List(ctx context.Context, boxd client.APIClient, root, group string) (all []project.Stored, err error) {
+// parallel is how many trees are walked at once. Each may take seconds.
+const parallel = 4
+
+// List returns the data of the groups that a request names.
+func List(ctx context.Context, boxd client.APIClient, root string, r project.InventoryRequest) ([]project.Stored, error) {
 	s, err := take(ctx, boxd, root)
 	if err != nil {
 		return nil, err
 	}
-	if err := s.findStrays(ctx, boxd, group); err != nil {
+	if err := s.findStrays(ctx, boxd, r.Group); err != nil {
 		return nil, err
 	}
-	var outside []project.Stored
-	for _, f := range s.projects {
-		if f.Local.Group != group {
-			continue
-		}
+	detailed := slices.DeleteFunc(slices.Clone(s.projects), func(f *state.Facts) bool { return !r.Details(f.Local.Group) })
+	for _, f := range detailed {
 		if err := s.markKinds(ctx, boxd, f); err != nil {
 			return nil, err
 		}
-		inContainers, err := s.containerData(ctx, boxd, f.Local)
-		if err != nil {
-			return nil, err
-		}
-		outside = slices.Concat(systemPlaces(f), inContainers, s.unmanaged(f))
 	}
+	var places []project.Stored
 	for _, one := range s.items {
-		if group == "" || one.Group == group {
-			one.Bytes, one.AtLeast = measure(one.Path)
+		if r.Group == "" || one.Group == r.Group {
 			one.IsBorrowed = one.External && slices.ContainsFunc(s.items, func(other item) bool { return other.Path == one.Path && !other.External })
-			all = append(all, one.Stored)
+			places = append(places, one.Stored)
 		}
 	}
-	return append(all, outside...), nil
+	var walks errgroup.Group
+	walks.SetLimit(parallel)
+	for i, one := range places {
+		walks.Go(func() error {
+			places[i].Bytes, places[i].AtLeast = measure(one.Path)
+			return nil
+		})
+	}
+	outside := make([][]project.Stored, len(detailed))
+	for i, f := range detailed {
+		walks.Go(func() error {
+			inContainers, err := s.containerData(ctx, boxd, f.Local)
+			outside[i] = slices.Concat(systemPlaces(f), inContainers, s.unmanaged(f))
+			return err
+		})
+	}
+	if err := walks.Wait(); err != nil {
+		return nil, err
+	}
+	return append(places, slices.Concat(outside...)...), nil
 }
 
 // findStrays marks the empty places of one group, or of all for "", whose containers have data of their own.

@@ -83,7 +83,7 @@ func (n *node) record() state.Record {
 
 // list returns the data by the last element of its path.
 func (n *node) list() map[string]project.Stored {
-	all, err := List(n.t.Context(), n, n.l.Root, "shop")
+	all, err := List(n.t.Context(), n, n.l.Root, project.InventoryRequest{Group: "shop"})
 	require.NoError(n.t, err)
 	byName := map[string]project.Stored{}
 	for _, one := range all {

@@ -35,3 +35,18 @@ func TestAnExportIsMarkedAsOnTheNetwork(t *testing.T) {
 	}
 	require.Equal(t, project.OnNetwork, n.list()["kept"].Kind)
 }
+
+func TestADetailedListOfAllGroupsHasWhatTheListOfOneHas(t *testing.T) {
+	n := newNode(t)
+	for i := range n.volumes {
+		n.volumes[i].Options = map[string]string{"type": "nfs"}
+	}
+	list := func(r project.InventoryRequest) []project.Stored {
+		all, err := List(t.Context(), n, n.l.Root, r)
+		require.NoError(t, err)
+		return all
+	}
+	own := list(project.InventoryRequest{Group: "shop"})
+	require.Equal(t, own, list(project.InventoryRequest{IsDetailed: true}))
+	require.NotEqual(t, own, list(project.InventoryRequest{}))
+}

@@ -26,7 +26,7 @@ func TestWhatAServiceMayHaveCreatedThroughTheSocketIsNamed(t *testing.T) {
 		{Names: []string{"/restic"}, Labels: map[string]string{rehearsal.ExemptLabel: "restic"}},
 	}
 	unmanaged := func() (names []string) {
-		all, err := List(t.Context(), n, n.l.Root, "shop")
+		all, err := List(t.Context(), n, n.l.Root, project.InventoryRequest{Group: "shop"})
 		require.NoError(t, err)
 		for _, one := range all {
 			if one.Kind == project.Unmanaged {
