@@ -20,6 +20,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/observe"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/subset"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -98,12 +99,7 @@ func (e *Engine) only(ctx context.Context, service string) (*types.Project, erro
 	if err != nil {
 		return nil, err
 	}
-	one := *all // the library would copy the whole project for each service that it leaves out
-	one.Services = types.Services{}
-	if config, exists := all.Services[service]; exists {
-		one.Services[service] = config
-	}
-	return one.WithSelectedServices([]string{service}, types.IgnoreDependencies)
+	return subset.Only(all, service)
 }
 
 func (e *Engine) Create(ctx context.Context, u decide.Update) (ids []string, err error) {
