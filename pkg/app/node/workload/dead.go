@@ -88,9 +88,7 @@ func (w *Watch) Compare(ctx context.Context, now time.Time) (Comparison, error) 
 		return f.Want.Group != "" && !slices.Contains(locals, project.Local{Root: string(w.Root), Group: f.Want.Group})
 	})
 	c.Findings = append(c.Findings, w.findLoops(wants, facts, now)...)
-	if len(c.Findings)+len(c.OnTrial) > 0 { // not every step of a recovery has an event
-		w.sight.forget()
-	}
+	w.sight.isInDoubt = len(c.Findings)+len(c.OnTrial) > 0 // not every step of a recovery has an event
 	c.Damaged = failures
 	c.Names = misleadingNames(w.members(facts.Containers))
 	if err := w.publishLocks(c.Findings); err != nil {

@@ -1,6 +1,7 @@
 package workload
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -30,9 +31,8 @@ func (w *Watch) follow(ctx context.Context, boxd *client.Client, changed func())
 	filters := client.Filters{}.Add("type", "container", "network")
 	filters.Add("event", "create", "start", "die", "oom", "stop", "destroy", "pause", "unpause", "health_status", "connect", "disconnect", "rename", "update")
 	stream := boxd.Events(ctx, client.EventsListOptions{Filters: filters})
-	w.sight.events.Add(1)
-	w.sight.isFollowing.Store(true)
-	defer w.sight.isFollowing.Store(false)
+	w.sight.news.setFollowing(true)
+	defer w.sight.news.setFollowing(false)
 	changed() // AFTER subscribing, so that no change falls between
 	kills := map[string]time.Time{}
 	for {
@@ -40,7 +40,7 @@ func (w *Watch) follow(ctx context.Context, boxd *client.Client, changed func())
 		case err := <-stream.Err:
 			return err
 		case event := <-stream.Messages:
-			w.sight.events.Add(1)
+			w.sight.news.touch(subjectOf(event))
 			if event.Type == events.ContainerEventType && event.Actor.Attributes[project.GroupLabel] == "" {
 				continue
 			}
@@ -53,6 +53,14 @@ func (w *Watch) follow(ctx context.Context, boxd *client.Client, changed func())
 			changed()
 		}
 	}
+}
+
+// subjectOf returns the ID of the container that an event concerns, or else the ID of its network.
+func subjectOf(event events.Message) string {
+	if event.Type == events.NetworkEventType {
+		return cmp.Or(event.Actor.Attributes["container"], event.Actor.ID)
+	}
+	return event.Actor.ID
 }
 
 func (w *Watch) noteStop(event events.Message) error {

@@ -29,6 +29,13 @@ type countingEngine struct {
 	isBroken    atomic.Bool
 }
 
+func (e *countingEngine) state() *container.State {
+	if e.restarts.Load() > 0 {
+		return &container.State{Running: true, Restarting: true, Status: container.StateRestarting}
+	}
+	return &container.State{Running: true, Status: container.StateRunning}
+}
+
 func (e *countingEngine) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	out := json.NewEncoder(w)
 	switch {
@@ -41,13 +48,11 @@ func (e *countingEngine) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			_ = http.NewResponseController(w).Flush()
 		}
 	case strings.HasSuffix(r.URL.Path, "/containers/json"):
-		_ = out.Encode([]container.Summary{{ID: "a", Names: []string{"/web"}}})
+		_ = out.Encode([]container.Summary{{ID: "a", Names: []string{"/web"}, State: e.state().Status}})
 	default:
 		e.inspections.Add(1)
-		restarts := int(e.restarts.Load())
-		state := &container.State{Running: true, Restarting: restarts > 0, Status: container.StateRunning}
 		_ = out.Encode(container.InspectResponse{
-			ID: "a", Name: "/web", State: state, RestartCount: restarts,
+			ID: "a", Name: "/web", State: e.state(), RestartCount: int(e.restarts.Load()),
 			Config: &container.Config{}, HostConfig: &container.HostConfig{}, NetworkSettings: &container.NetworkSettings{},
 		})
 	}
@@ -81,7 +86,9 @@ func TestContainersAreInspectedOnlyWhenTheyMayHaveChanged(t *testing.T) {
 	var following sync.WaitGroup
 	subscribed := make(chan struct{})
 	following.Go(func() {
-		_ = w.withEngine(func(boxd *client.Client) error { return w.follow(t.Context(), boxd, func() { close(subscribed) }) })
+		_ = w.withEngine(func(boxd *client.Client) error {
+			return w.follow(t.Context(), boxd, sync.OnceFunc(func() { close(subscribed) }))
+		})
 	})
 	<-subscribed
 	require.EqualValues(t, 2, inspectionsIn(24), "one in two minutes")
@@ -93,10 +100,23 @@ func TestContainersAreInspectedOnlyWhenTheyMayHaveChanged(t *testing.T) {
 	engine.isBroken.Store(false)
 	require.EqualValues(t, 1, inspectionsIn(2))
 
+	send := func(kind events.Type, actor events.Actor) {
+		engine.events <- events.Message{Type: kind, Action: events.ActionUpdate, Actor: actor}
+		require.Eventually(t, func() bool {
+			w.sight.news.mu.Lock()
+			defer w.sight.news.mu.Unlock()
+			return len(w.sight.news.touched) > 0
+		}, time.Minute, time.Millisecond)
+	}
+	send(events.ContainerEventType, events.Actor{ID: "b"})
+	require.Zero(t, inspectionsIn(1), "the event of another container")
+	send(events.ContainerEventType, events.Actor{ID: "a"})
+	require.EqualValues(t, 1, inspectionsIn(1))
+	send(events.NetworkEventType, events.Actor{ID: "n", Attributes: map[string]string{"container": "a"}})
+	require.EqualValues(t, 1, inspectionsIn(1))
+
 	engine.restarts.Store(loopRestarts)
-	before := w.sight.events.Load()
-	engine.events <- events.Message{Type: events.ContainerEventType, Action: events.ActionDie}
-	require.Eventually(t, func() bool { return w.sight.events.Load() > before }, time.Minute, time.Millisecond)
+	send(events.ContainerEventType, events.Actor{ID: "a"})
 	require.EqualValues(t, 3, inspectionsIn(3), "what has a finding is looked at each time")
 
 	engine.restarts.Store(0)

@@ -19,6 +19,7 @@ import (
 	"github.com/docker/cli/cli/command"
 	"github.com/moby/moby/client"
 
+	"github.com/corebox-os/corebox/pkg/app/census"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/execute"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/observe"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/state"
@@ -39,7 +40,7 @@ type Engine struct {
 
 // New does not yet connect to the engine.
 func New(docker command.Cli, l project.Local) *Engine {
-	observer := observe.Observer{Local: l, Engine: docker.Client(), Last: new(observe.Inspections)}
+	observer := observe.Observer{Local: l, Engine: docker.Client(), Last: new(census.Inspections)}
 	return &Engine{Observer: observer, docker: docker, redactors: local.Root(l.Root).Redactors(), preStart: map[string]bool{}}
 }
 

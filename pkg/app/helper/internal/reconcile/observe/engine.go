@@ -29,9 +29,11 @@ import (
 )
 
 // findContainers inspects the containers of the group's services.
-func (v observation) findContainers(ctx context.Context, last *Inspections) (err error) {
+func (v observation) findContainers(ctx context.Context, last *census.Inspections) (err error) {
 	filters := client.Filters{}.Add("label", api.ProjectLabel+"="+v.Local.Group, project.GroupLabel+"="+v.Local.Group, api.OneoffLabel+"=False", api.ConfigHashLabel)
-	boxd, done := last.through(v.boxd, v.Focus)
+	boxd, done := last.Through(v.boxd, func(c container.InspectResponse) bool {
+		return v.Focus != "" && c.Config.Labels[api.ServiceLabel] != v.Focus
+	})
 	defer done()
 	v.Engine, err = (&census.Census{Root: v.Local.Root}).Facts(ctx, boxd, filters)
 	if err != nil {
@@ -248,13 +250,15 @@ func isOutdated(old network.Summary, all []network.Summary, definition project.M
 
 // image has no ID if the node lacks it.
 func (v observation) image(ctx context.Context, name string) (found client.ImageInspectResult, err error) {
-	if v.boxd == nil {
+	found, isKnown := v.images[name]
+	if isKnown || v.boxd == nil {
 		return found, nil
 	}
 	found, err = v.boxd.ImageInspect(ctx, name)
 	if err != nil && !errdefs.IsNotFound(err) {
 		return found, fmt.Errorf("cannot inspect the image %s: %w", name, err)
 	}
+	v.images[name] = found
 	return found, nil
 }
 

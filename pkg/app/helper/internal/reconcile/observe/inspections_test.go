@@ -10,6 +10,7 @@ import (
 	"github.com/moby/moby/client"
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/pkg/app/census"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -23,7 +24,7 @@ type countingEngine struct {
 
 func (e *countingEngine) ContainerList(context.Context, client.ContainerListOptions) (list client.ContainerListResult, _ error) {
 	for id, state := range e.states {
-		list.Items = append(list.Items, container.Summary{ID: id, Names: []string{"/" + id}, State: state, Labels: map[string]string{api.ServiceLabel: id}})
+		list.Items = append(list.Items, container.Summary{ID: id, Names: []string{"/" + id}, State: state})
 	}
 	return list, nil
 }
@@ -32,7 +33,7 @@ func (e *countingEngine) ContainerInspect(_ context.Context, id string, _ client
 	e.inspected = append(e.inspected, id)
 	found.Container = container.InspectResponse{
 		ID: id, Name: "/" + id, State: &container.State{Status: e.states[id]},
-		Config: &container.Config{}, HostConfig: &container.HostConfig{}, NetworkSettings: &container.NetworkSettings{},
+		Config: &container.Config{Labels: map[string]string{api.ServiceLabel: id}}, HostConfig: &container.HostConfig{}, NetworkSettings: &container.NetworkSettings{},
 	}
 	return found, nil
 }
@@ -46,7 +47,7 @@ func TestALookWithAFocusInspectsWhatHasChanged(t *testing.T) {
 	for i := range 30 {
 		boxd.states[fmt.Sprint("s", i)] = container.StateRunning
 	}
-	observer := Observer{Local: project.Local{Root: t.TempDir(), Group: "shop"}, Engine: boxd, Last: new(Inspections)}
+	observer := Observer{Local: project.Local{Root: t.TempDir(), Group: "shop"}, Engine: boxd, Last: new(census.Inspections)}
 	look := func(focus string) []string {
 		boxd.inspected = nil
 		status, err := observer.Status(t.Context(), spec.Request{Focus: focus})

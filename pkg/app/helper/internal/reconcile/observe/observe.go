@@ -40,7 +40,7 @@ type Observer struct {
 	Local project.Local
 	// Engine is nil on a node that has never had a container, so that nobody starts boxd to ask.
 	Engine client.APIClient
-	Last   *Inspections
+	Last   *census.Inspections
 }
 
 // Request reads the services of an assignment.
@@ -103,7 +103,8 @@ func Preview(l project.Local, o project.Outline) (spec.Request, error) {
 type observation struct {
 	*state.Facts
 	boxd     client.APIClient
-	filesDir string // without symbolic links
+	filesDir string                               // without symbolic links
+	images   map[string]client.ImageInspectResult // by name; services often share one
 }
 
 func (o Observer) begin(r spec.Request) observation {
@@ -114,7 +115,7 @@ func (o Observer) begin(r spec.Request) observation {
 	for _, s := range r.Services {
 		facts.Wants[s.Name] = census.WantOf(o.Local, *s.Service, mounts)
 	}
-	return observation{facts, o.Engine, RealPath(o.Local.Path(project.FilesDir))}
+	return observation{facts, o.Engine, RealPath(o.Local.Path(project.FilesDir)), map[string]client.ImageInspectResult{}}
 }
 
 func (o Observer) look(ctx context.Context, r spec.Request) (observation, error) {
@@ -171,7 +172,7 @@ func Places(ctx context.Context, l project.Local, volumes map[string]state.Volum
 	if err != nil {
 		return nil, err
 	}
-	v := observation{&state.Facts{Request: request, Local: l, Volumes: volumes}, nil, RealPath(l.Path(project.FilesDir))}
+	v := observation{&state.Facts{Request: request, Local: l, Volumes: volumes}, nil, RealPath(l.Path(project.FilesDir)), nil}
 	v.Record, err = v.load(l)
 	if err != nil {
 		return nil, err

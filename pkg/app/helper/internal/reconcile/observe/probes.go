@@ -172,7 +172,12 @@ func (o Observer) output(ctx context.Context, c *state.Container, lines int, unt
 
 // Redact is for a text that may have a container's output. That can have the cluster's secrets,
 // and parts or other spellings of a value.
-func Redact(l project.Local, text string) string { return Redactor(l)(text) }
+func Redact(l project.Local, text string) string {
+	if text == "" { // which is not worth reading all definitions
+		return ""
+	}
+	return Redactor(l)(text)
+}
 
 // Redactor returns Redact for many texts, with the values that the node has now.
 func Redactor(l project.Local) func(string) string {
