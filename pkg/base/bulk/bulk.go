@@ -6,12 +6,17 @@ package bulk
 import (
 	"bufio"
 	"io"
+	"sync"
+	"syscall"
 )
 
 // MaxPiece is the most that a Reader reads at once.
 const MaxPiece = 256 << 10
 
-const minPiece = 4 << 10
+const (
+	minPiece    = 4 << 10
+	defaultPipe = 64 << 10
+)
 
 // A Reader is a buffered reader whose buffer grows whenever a read fills it.
 type Reader struct {
@@ -50,11 +55,22 @@ func (r *Reader) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// Copy is io.Copy with one write for each read of a Reader.
+// Copy is io.Copy with one write for each read of a Reader. It enlarges a pipe at either end once the pieces would fill that.
 func Copy(to io.Writer, from io.Reader) (written int64, err error) {
 	r := NewReader(from)
+	widen := sync.OnceFunc(func() {
+		if file, isFile := from.(syscall.Conn); isFile {
+			widenPipe(file)
+		}
+		if file, isFile := to.(syscall.Conn); isFile {
+			widenPipe(file)
+		}
+	})
 	for r.err == nil {
 		r.fill()
+		if len(r.unread) >= defaultPipe {
+			widen()
+		}
 		if len(r.unread) == 0 {
 			continue
 		}

@@ -1,0 +1,7 @@
+//go:build !linux
+
+package bulk
+
+import "syscall"
+
+func widenPipe(syscall.Conn) {}
