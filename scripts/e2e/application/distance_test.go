@@ -71,5 +71,5 @@ func TestDeployTimesOverALink(t *testing.T) {
 		return slices.Sorted(slices.Values(times))[*rounds/2].Round(time.Millisecond)
 	}
 	peer, own := median("twin", compose), median("shop", func() { o.deployNext() })
-	t.Logf("docker compose up -d --wait: %v; appctl deploy: %v, or %.2f times that (target: at most 1)", peer, own, own.Seconds()/peer.Seconds())
+	t.Logf("docker compose up -d --wait: %v; appctl deploy: %v, or %.2f times that (target: 0.7)", peer, own, own.Seconds()/peer.Seconds())
 }

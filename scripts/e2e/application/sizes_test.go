@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -37,6 +38,7 @@ func (o *distantOperator) cpuTime(command func()) time.Duration {
 	}
 	before := read()
 	command()
+	time.Sleep(time.Second) // what the node does just afterwards is a cost of this command, and not of the next
 	return read() - before
 }
 
@@ -107,6 +109,19 @@ func TestCostsAtTwoSizes(t *testing.T) {
 			own := o.commandIn(o.Dir+"/site", append([]string{"appctl", "exec", "--context", "near", "web"}, dump...)...)
 			peer := exec.CommandContext(t.Context(), o.Dir+"/bin/ssh", append([]string{"core@" + n.Address, "sudo docker exec site-web-1"}, dump...)...)
 			o.compareCPUTime(fmt.Sprint("appctl exec, ", megabytes, " MB"), "1.5", run(own), run(peer))
+		}
+	})
+	o.Step("applications", func() {
+		o.Write(o.Dir+"/app/compose.yaml", header+"  web: {"+idle+", volumes: ['data:/data']}\nvolumes: {data: {}}\n")
+		deployed := 0
+		for _, count := range []int{3, 30} {
+			for ; deployed < count; deployed++ {
+				appctl("app", "deploy", "-p", fmt.Sprint("app", deployed))()
+			}
+			for _, command := range []string{"ls", "backups", "status -p app0", "deploy -p app0", "restart -p app0"} {
+				o.T.Logf("appctl %s, with %d applications: %v of CPU time", command, count, o.cpuTime(appctl("app", strings.Fields(command)...)))
+			}
+			require.Len(o.T, regexp.MustCompile(`(?m)^app\d+ .*data +node1 +\d`).FindAllString(o.appctl(o.Dir+"/app", "backups"), -1), count)
 		}
 	})
 }
