@@ -84,7 +84,11 @@ type goal struct {
 
 // forward returns where the match from pos ends, or -1.
 func (d *dfa) forward(text []byte, pos int, g goal) int {
-	end, at := -1, d.start(charBefore(text, pos), g.isSearch)
+	before := ' '
+	if d.assertions != 0 {
+		before = charBefore(text, pos)
+	}
+	end, at := -1, d.start(before, g.isSearch)
 	for {
 		var next row
 		at, next, pos = run(d.table, at, text, pos)
@@ -135,7 +139,11 @@ func run(table []row, at row, text []byte, pos int) (last, next row, stop int) {
 
 // backward is for a reversed program. It returns the first position from limit on where a match to pos starts, or -1.
 func (d *dfa) backward(text []byte, pos, limit int) int {
-	start, at := -1, d.start(charAt(text, pos), false)
+	after := ' '
+	if d.assertions != 0 {
+		after = charAt(text, pos)
+	}
+	start, at := -1, d.start(after, false)
 	for pos > 0 {
 		next, size := d.table[at+row(text[pos-1])], 1
 		if next == 0 {

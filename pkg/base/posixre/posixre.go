@@ -53,7 +53,6 @@ type Regexp struct {
 	mu           sync.Mutex // for the fields below, which a search changes
 	ends, starts *dfa       // of loose; nil until they are needed
 	matcher      matcher
-	numbers      []int // of the matches that Spans has found
 }
 
 // Compile reads a pattern. An error names the pattern and what is wrong with it.

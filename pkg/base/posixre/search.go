@@ -35,47 +35,55 @@ const maxBacktrack = 1 << 20
 // FindAll returns the first n matches that do not overlap, or all when n is negative.
 // Each is the start and the end of the match and then of its groups, -1 where a group
 // took no part. An empty match right behind another does not count.
-func (re *Regexp) FindAll(text []byte, n int) [][]int {
-	switch {
-	case re.list != nil:
-		return re.list.findAll(text, n)
-	case re.groups == 0 || re.exact != nil:
-		return re.Spans(text, n)
-	case re.edges || len(text)*len(re.program().Inst) <= maxBacktrack:
-		return re.all(text, n, true)
-	case !re.Match(text):
-		return nil
-	}
-	return re.withGroups().FindAllSubmatchIndex(text, n)
-}
+func (re *Regexp) FindAll(text []byte, n int) [][]int { return re.collect(text, n, true) }
 
 // Spans is a faster FindAll for callers that need only the start and the end of each match.
-func (re *Regexp) Spans(text []byte, n int) [][]int {
-	if re.list != nil {
-		return re.list.findAll(text, n)
+func (re *Regexp) Spans(text []byte, n int) [][]int { return re.collect(text, n, false) }
+
+func (re *Regexp) collect(text []byte, n int, wantsGroups bool) [][]int {
+	var few [64]int
+	numbers, size := re.AppendAll(few[:0], text, n, wantsGroups)
+	if len(numbers) == 0 {
+		return nil
 	}
-	return re.all(text, n, false)
+	return slices.AppendSeq(make([][]int, 0, len(numbers)/size), slices.Chunk(slices.Clone(numbers), size))
 }
 
-func (re *Regexp) all(text []byte, n int, wantsGroups bool) [][]int {
+// AppendAll appends the matches of FindAll or of Spans to a list, and so needs no memory of its own. Each has size numbers.
+func (re *Regexp) AppendAll(numbers []int, text []byte, n int, wantsGroups bool) (_ []int, size int) {
+	needsGroups := wantsGroups && re.groups > 0 && re.exact == nil
+	var found [][]int
+	switch {
+	case re.list != nil:
+		found = re.list.findAll(text, n)
+	case !needsGroups || re.edges || len(text)*len(re.program().Inst) <= maxBacktrack:
+		return re.search(numbers, text, n, needsGroups)
+	case re.Match(text):
+		found = re.withGroups().FindAllSubmatchIndex(text, n)
+	}
+	for _, match := range found {
+		numbers, size = append(numbers, match...), len(match)
+	}
+	return numbers, size
+}
+
+func (re *Regexp) search(numbers []int, text []byte, n int, needsGroups bool) (_ []int, size int) {
 	if !bytes.Contains(text, re.literal) {
-		return nil
+		return numbers, 0
 	}
 	re.mu.Lock()
 	defer re.mu.Unlock()
-	numbers := re.numbers[:0]
-	count, size := 0, 0
-	for pos, end := 0, -1; pos <= len(text) && count != n; {
+	for pos, end, count := 0, -1, 0; pos <= len(text) && count != n; {
 		match := re.find(text, pos)
 		if match == nil {
 			break
 		}
-		if wantsGroups {
+		if needsGroups {
 			match = re.groupsOf(text, match[0], match[1])
 		}
 		isEmpty := match[0] == match[1]
 		if !isEmpty || match[0] != end {
-			numbers = append(numbers, match...)
+			numbers = append(append(numbers, match[0], match[1]), match[2:]...)
 			count, size = count+1, len(match)
 		}
 		pos, end = match[1], match[1]
@@ -83,11 +91,7 @@ func (re *Regexp) all(text []byte, n int, wantsGroups bool) [][]int {
 			pos += width(text, pos)
 		}
 	}
-	re.numbers = numbers
-	if count == 0 {
-		return nil
-	}
-	return slices.AppendSeq(make([][]int, 0, count), slices.Chunk(slices.Clone(numbers), size))
+	return numbers, size
 }
 
 // find returns the first match from pos on, which is valid until the next call. It has groups only if the pattern has markers.

@@ -26,6 +26,8 @@ type Machine struct {
 	readers map[string]*lines  // by R
 	queue   []later
 
+	spare    []byte // is kept for the next substitution, as matches is
+	matches  []int
 	space    []byte
 	hold     []byte
 	ended    bool // the line that went into space last had an end

@@ -3,6 +3,7 @@ package sed
 import (
 	"bytes"
 	"errors"
+	"slices"
 	"unicode"
 	"unicode/utf8"
 
@@ -21,22 +22,20 @@ func (m *Machine) substitute(s *substitution) {
 	if s.all {
 		count = -1
 	}
-	find := re.FindAll
-	if s.groups == 0 {
-		find = re.Spans
-	}
-	matches := find(m.space, count)
-	if len(matches) < s.first {
+	numbers, size := re.AppendAll(m.matches[:0], m.space, count, s.groups > 0)
+	m.matches = numbers
+	if size == 0 || len(numbers)/size < s.first {
 		return
 	}
-	out := make([]byte, 0, len(m.space)+len(m.space)/4+16)
+	out := m.spare[:0]
 	last := 0
-	for _, match := range matches[s.first-1:] {
+	for match := range slices.Chunk(numbers[(s.first-1)*size:], size) {
 		out = append(out, m.space[last:match[0]]...)
 		out = s.replace(out, m.space, match)
 		last = match[1]
 	}
-	m.space = append(out, m.space[last:]...)
+	out = append(out, m.space[last:]...)
+	m.space, m.spare = append(m.space[:0], out...), out
 	m.replaced = true
 	for range s.print {
 		m.print(m.space)
@@ -49,7 +48,8 @@ func (m *Machine) substitute(s *substitution) {
 // replace appends what stands for a match.
 func (s *substitution) replace(out, text []byte, match []int) []byte {
 	var all, next byte // the changes of case that are on
-	for _, piece := range s.with {
+	for i := range s.with {
+		piece := &s.with[i]
 		switch piece.turn {
 		case 'U', 'L':
 			all, next = piece.turn, 0

@@ -87,15 +87,16 @@ type scan struct {
 	quiet  bool
 	binary bool
 
-	buf     []byte
-	base    int64 // where buf begins in the file
-	pos     int   // the first line not looked at
-	done    int   // the end of what was printed; -1 when that is not in buf
-	printed bool
-	follow  int // lines of context still to be printed
-	line    int // the number of the line at counted
-	counted int
-	spans   [][]int // of the latest line that was searched
+	buf      []byte
+	base     int64 // where buf begins in the file
+	pos      int   // the first line not looked at
+	done     int   // the end of what was printed; -1 when that is not in buf
+	printed  bool
+	follow   int // lines of context still to be printed
+	line     int // the number of the line at counted
+	counted  int
+	spans    []int // of the latest line that was searched
+	spanSize int   // the numbers of each
 }
 
 func (x *scan) ended() bool {
@@ -186,8 +187,12 @@ func (x *scan) matches(line []byte) bool {
 	if !x.printsSpans() {
 		return x.Pattern != nil && x.Pattern.Match(line)
 	}
-	x.spans = x.Pattern.Spans(line, -1)
-	return x.spans != nil
+	x.findSpans(line)
+	return len(x.spans) > 0
+}
+
+func (x *scan) findSpans(line []byte) {
+	x.spans, x.spanSize = x.Pattern.AppendAll(x.spans[:0], line, -1, false)
 }
 
 // printsSpans reports whether the selected lines are printed with their matches set apart.

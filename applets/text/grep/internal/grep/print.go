@@ -3,6 +3,7 @@ package grep
 import (
 	"bufio"
 	"bytes"
+	"slices"
 	"strconv"
 )
 
@@ -50,18 +51,19 @@ func (x *scan) print(from, to int, mark byte) {
 	}
 	x.done, x.printed = to, true
 	line := x.text(from, to)
-	var matches [][]int
+	var matches []int
 	switch {
-	case mark == ':':
+	case mark == ':' && x.printsSpans():
 		matches = x.spans
-	case x.Pattern != nil && (x.Only || x.Color) && x.Invert:
-		matches = x.Pattern.Spans(line, -1)
+	case mark != ':' && x.Pattern != nil && (x.Only || x.Color) && x.Invert:
+		x.findSpans(line)
+		matches = x.spans
 	}
 	if !x.Only {
 		x.prefix(from, from, mark)
 	}
 	last := 0
-	for _, match := range matches {
+	for match := range slices.Chunk(matches, max(x.spanSize, 1)) {
 		if match[0] == match[1] {
 			continue
 		}
