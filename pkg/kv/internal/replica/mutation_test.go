@@ -24,7 +24,7 @@ func TestFaultsAreFound(t *testing.T) {
 		{"commit index not persisted", "round.go", []string{
 			"|| slices.ContainsFunc", "|| false && slices.ContainsFunc", "Append(r.hard,", "Append(ready.HardState,",
 		}, "split brain"},
-		{"advance before apply", "round.go", []string{"r.applying = &ready", "r.applying = &ready; r.advance()"}, "idle in a joint configuration"},
+		{"advance before apply", "round.go", []string{"r.applying = ready", "r.applying = ready; r.advance()"}, "idle in a joint configuration"},
 		{"read before the first commit", "replica.go", []string{"&& r.newLeader()", "&& false"}, "stale read"},
 		{"failed transfer in a joint configuration", "replica.go", []string{"if !r.transferring", "if true"}, "idle in a joint configuration"},
 	} {

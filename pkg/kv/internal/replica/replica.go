@@ -63,6 +63,7 @@ type Replica struct {
 
 	contact      contact
 	hard         *raftpb.HardState // the newest, whose commit index may not be on disk yet
+	unwritten    *raft.Ready       // returned by Next, and made durable by the next call; see appliesFirst
 	applying     *raft.Ready       // returned by Next and not yet reported to raft as applied
 	appliedTerm  uint64            // of the last entry that Next returned
 	reads        []*raftpb.Message // that wait for a new leader's first commit

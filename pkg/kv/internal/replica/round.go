@@ -11,31 +11,56 @@ import (
 // HasOutput says whether Next has anything to do.
 func (r *Replica) HasOutput() bool {
 	r.advance()
-	return r.raw.HasReady()
+	return r.unwritten != nil || r.raw.HasReady()
 }
 
 // Next makes durable what has to be, lets the owner send messages as soon as they may go
 // out, and returns the rest. The owner applies Output.Committed BEFORE it calls HasOutput, Next
-// or Stored. An error is final: the member must stop and start again.
+// or Stored, and it calls Next until HasOutput is false BEFORE it steps another member's message.
+// An error is final: the member must stop and start again.
 func (r *Replica) Next(owner Owner) (Output, error) {
+	if ready := r.unwritten; ready != nil {
+		r.unwritten = nil
+		return Output{}, r.finish(owner, ready)
+	}
 	r.advance()
 	ready := r.raw.Ready()
 	// A leader need not have an entry on its own disk before it offers it to others
 	// (Ongaro, Consensus: Bridging Theory and Practice, 10.2.1). Its term and vote are
 	// there: it synced them before it asked for votes.
-	leader := r.Leads()
-	if leader {
+	if r.Leads() {
 		owner.Send(ready.Messages)
+		ready.Messages = nil
 	}
 	out := Output{Committed: ready.CommittedEntries, Reads: ready.ReadStates, Soft: ready.SoftState, Hard: ready.HardState}
-	if err := r.persist(owner, &ready); err != nil {
-		return out, err
+	if appliesFirst(&ready, r.hard) {
+		r.unwritten = &ready
+		return out, nil
 	}
-	if !leader {
-		owner.Send(ready.Messages)
+	return out, r.finish(owner, &ready)
+}
+
+// appliesFirst reports whether a round's committed entries can be applied before its new entries are
+// synced. Under load, the commit of one round comes with the entries of the next, and its clients would
+// wait for a sync that has nothing of theirs. before is the hard state of the round before.
+func appliesFirst(ready *raft.Ready, before *raftpb.HardState) bool {
+	committed := ready.CommittedEntries
+	if len(committed) == 0 || len(ready.Entries) == 0 || !raft.IsEmptySnap(ready.Snapshot) {
+		return false
 	}
-	r.applying = &ready
-	return out, nil
+	areOnDisk := committed[len(committed)-1].GetIndex() < ready.Entries[0].GetIndex()
+	changesTermOrVote := ready.HardState != nil && raft.MustSync(ready.HardState, before, 0)
+	return areOnDisk && !changesTermOrVote && !slices.ContainsFunc(committed, changesMembers)
+}
+
+// finish makes a round durable, and THEN sends the messages that say so.
+func (r *Replica) finish(owner Owner, ready *raft.Ready) error {
+	if err := r.persist(owner, ready); err != nil {
+		return err
+	}
+	owner.Send(ready.Messages)
+	r.applying = ready
+	return nil
 }
 
 func (r *Replica) persist(owner Owner, ready *raft.Ready) error {
