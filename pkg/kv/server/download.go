@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"slices"
 	"strconv"
 	"time"
 
@@ -19,6 +20,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/corebox-os/corebox/pkg/kv/internal/peer"
+	"github.com/corebox-os/corebox/pkg/kv/internal/wal"
 )
 
 // A download is the receiver's side of a transfer; see upload.go. Server.taking protects it.
@@ -119,15 +121,24 @@ func (s *Server) savePart(t transfer, offset int64, part []byte) error {
 
 // writePart deletes a damaged file that was kept, if the rest of the snapshot fits only without it.
 func (s *Server) writePart(d *download, offset int64, part []byte) error {
-	_, err := d.file.WriteAt(part, offset)
+	err := d.writeAt(part, offset)
 	if !isNoSpace(err) || d.total-allocated(d.file.Name()) > allocated(s.keptFile()) {
 		return err
 	}
 	if err := s.dropKept(); err != nil {
 		return err
 	}
-	_, err = d.file.WriteAt(part, offset)
-	return err
+	return d.writeAt(part, offset)
+}
+
+func (d *download) writeAt(part []byte, offset int64) error {
+	for piece := range slices.Chunk(part, wal.FillSize) {
+		if _, err := d.file.WriteAt(piece, offset); err != nil {
+			return err
+		}
+		offset += int64(len(piece))
+	}
+	return nil
 }
 
 // badSnapshots are those of one leader that were damaged. Release 0.4.0 and older would send the same
