@@ -117,27 +117,25 @@ func (o *Options) Parse() ([]string, error) {
 	o.set.FlagLong(&version, "version", 0)
 
 	var operands []string
-	rest := o.call.Args
+	// Getopt skips the first element: the program's name, and from then on the operand at which it has stopped.
+	rest := append([]string{o.call.Name}, o.call.Args...)
 	for {
-		// Getopt skips the first element: to it that is the program's name.
-		if err := o.set.Getopt(append([]string{o.call.Name}, rest...), nil); err != nil {
+		if err := o.set.Getopt(rest, nil); err != nil {
 			return nil, o.explain(err)
 		}
 		rest = o.set.Args()
 		ended := o.set.State() == getopt.DashDash
-		if o.operand != nil {
-			for i, name := range rest {
-				if i == 0 || ended {
-					o.operand(name)
-				}
+		for i, name := range rest {
+			if o.operand == nil || i > 0 && !ended {
+				break
 			}
+			o.operand(name)
 		}
 		if len(rest) == 0 || ended || o.posix {
 			operands = append(operands, rest...)
 			break
 		}
 		operands = append(operands, rest[0])
-		rest = rest[1:]
 	}
 	helpVerb := o.helpFlag != 0 && len(o.call.Args) == 1 && o.call.Args[0] == "help"
 	if help || helpVerb {
