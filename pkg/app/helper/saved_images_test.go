@@ -48,7 +48,7 @@ func TestAMoveNeedsNeitherTheRegistryNorBackups(t *testing.T) {
 	l := newLab(t, "role=shop")
 	n, second := l.first, l.join()
 	n.deploy("shop", "services: {web: {<<: *app, init: true, volumes: ['data:/data']}}\nvolumes: {data: {}}")
-	n.says("cd /shop; appctl deploy --yes --node " + n.Name + " 2>&1")
+	n.says("cd shop; appctl deploy --yes --node " + n.Name + " 2>&1")
 	n.inside("web", "echo row >/data/rows")
 	l.private.Store(true)
 	n.says("appctl move -p shop --yes --to " + second.Name + " 2>&1")

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/dustin/go-humanize/english"
@@ -100,8 +101,11 @@ func (r *restore) request(ctx context.Context, client *transfer.Client, sessions
 			continue
 		}
 		advice := ""
-		if transfer.BlamesSnapshot(err) {
+		switch {
+		case transfer.BlamesSnapshot(err):
 			advice = r.otherWays(a.Service)
+		case strings.Contains(err.Error(), "cannot get the image"): // an earlier snapshot would need an image as old
+			advice = r.otherWays()
 		}
 		return fmt.Errorf("cannot restore service %s, so nothing has changed: %w%s", a.Service, err, advice)
 	}
@@ -134,7 +138,7 @@ func (r *restore) adviseOn(failure error) string {
 	return ""
 }
 
-// otherWays continues the error of a restore that has failed for the data of one of some services.
+// otherWays continues the error of a restore that has failed for an earlier definition, or for the data of one of some services.
 func (r *restore) otherWays(services ...string) string {
 	advice := ""
 	if len(r.Rewound) > 0 && r.Intent.Verb == plan.Restore {
