@@ -1,3 +1,3 @@
 module github.com/tonistiigi/go-rosetta
 
-go 1.26
+go 1.27
