@@ -8,8 +8,6 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/stretchr/testify/require"
-
 	"github.com/corebox-os/corebox/pkg/kv/internal/peer"
 )
 
@@ -94,28 +92,6 @@ func TestSnapshotIsCompressedAndResumes(t *testing.T) {
 	if bytes.Load() > 1<<20 {
 		t.Errorf("7 MiB of zeros took %d bytes", bytes.Load())
 	}
-}
-
-func TestStartAfterASnapshotComparesHashesOnlyIfThatCouldFail(t *testing.T) {
-	g := readyGroup(t, func(c *Config) { c.CheckStart, c.MaxLearners = true, 4 }, "a")
-	var asked atomic.Int32
-	g.addLearner("b", counting("/hashkv", &asked))
-	g.ready("b")
-	join := func(name string) {
-		g.addLearner(name, func(http.ResponseWriter, *http.Request) bool { return true })
-		g.ready(name)
-		require.True(t, g.members[name].gotSnapshot.Load())
-	}
-	join("c")
-	join("d")
-	require.Zero(t, asked.Load(), "two members cannot outvote the sender and the receiver")
-
-	g.kill("c")
-	g.start(g.members["c"].config)
-	g.wait("a start without a snapshot compares", func() bool { return asked.Load() == 1 })
-
-	join("e")
-	g.wait("the fifth member compares", func() bool { return asked.Load() == 2 })
 }
 
 // The sender stops in the middle of a part, and keeps its connection.

@@ -61,15 +61,6 @@ func (s *Server) hashes(ctx context.Context, patience time.Duration) (map[uint64
 	return hashes, nil
 }
 
-// mayBeOutvoted reports whether checkStart could stop this member. That is worth knowing, since each
-// member reads its whole file for it. A member that has just got a snapshot has its sender's
-// data, and it takes three others to outvote those two.
-func (s *Server) mayBeOutvoted() bool {
-	const alike = 2
-	others := len(s.Members()) - alike
-	return !s.gotSnapshot.Load() || others > alike
-}
-
 // checkStart compares this member with the others before anybody reads from it.
 func (s *Server) checkStart(ctx context.Context) error {
 	hashes, err := s.hashes(ctx, s.config.Election)

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"net/http"
 	"os"
-	"slices"
 	"strconv"
 	"time"
 
@@ -20,7 +19,6 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/corebox-os/corebox/pkg/kv/internal/peer"
-	"github.com/corebox-os/corebox/pkg/kv/internal/wal"
 )
 
 // A download is the receiver's side of a transfer; see upload.go. Server.taking protects it.
@@ -121,24 +119,15 @@ func (s *Server) savePart(t transfer, offset int64, part []byte) error {
 
 // writePart deletes a damaged file that was kept, if the rest of the snapshot fits only without it.
 func (s *Server) writePart(d *download, offset int64, part []byte) error {
-	err := d.writeAt(part, offset)
+	_, err := d.file.WriteAt(part, offset)
 	if !isNoSpace(err) || d.total-allocated(d.file.Name()) > allocated(s.keptFile()) {
 		return err
 	}
 	if err := s.dropKept(); err != nil {
 		return err
 	}
-	return d.writeAt(part, offset)
-}
-
-func (d *download) writeAt(part []byte, offset int64) error {
-	for piece := range slices.Chunk(part, wal.FillSize) {
-		if _, err := d.file.WriteAt(piece, offset); err != nil {
-			return err
-		}
-		offset += int64(len(piece))
-	}
-	return nil
+	_, err = d.file.WriteAt(part, offset)
+	return err
 }
 
 // badSnapshots are those of one leader that were damaged. Release 0.4.0 and older would send the same

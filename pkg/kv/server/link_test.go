@@ -38,7 +38,6 @@ func (g *group) addLearner(name string, before intercept) *node {
 	check(g.t, err)
 	config := g.config(name)
 	config.Existing, config.Heartbeat, config.Election = true, leader.config.Heartbeat, leader.config.Election
-	config.CheckStart = leader.config.CheckStart
 	return g.startBehind(config, before)
 }
 

@@ -49,7 +49,7 @@ func (s *Server) publish() {
 	}
 	_ = os.Remove(s.file(askedFile)) // if it is there: the cluster still has this member
 	s.checkPeerURLs()
-	if s.config.CheckStart && s.mayBeOutvoted() {
+	if s.config.CheckStart {
 		if err := s.checkStart(s.ctx); errors.Is(err, errInconsistent) {
 			s.call(s.ctx, func() { s.fatal = err })
 			return

@@ -67,7 +67,6 @@ type Server struct {
 	sole           atomic.Bool   // there is no other member, so its keys are the last copy
 	inDoubt        atomic.Bool   // see applyRequest
 	behind         atomic.Bool   // it has skipped entries in doubt
-	gotSnapshot    atomic.Bool   // since this start
 	isNeeded       atomic.Bool   // it is damaged, and the others cannot do without it
 	ownsAlarm      atomic.Bool   // its CORRUPT alarm in the log is about damage, and ends with that
 	claimed        atomic.Bool   // by an earlier founding; see fencedFile

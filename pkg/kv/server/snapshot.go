@@ -168,7 +168,6 @@ func (s *Server) Install(snapshot *raftpb.SnapshotMetadata) error {
 	s.storeFull.Store(false)
 	s.inDoubt.Store(false)
 	s.behind.Store(false)
-	s.gotSnapshot.Store(true)
 	if err := s.loadLabels(nil); err != nil {
 		return err
 	}

@@ -33,7 +33,6 @@ const (
 	installRoute = "/raft/snapshot/install"
 
 	partBytes      = 2 << 20          // before compression
-	partsAhead     = 3                // that the sender has read, and the receiver does not have yet
 	windowBytes    = 256 << 10        // how far back the compression looks; the encoder keeps twice that
 	partTimeout    = time.Minute      // for one attempt: a link needs 35 KB/s
 	installTimeout = 10 * time.Minute // for the receiver to verify and load the file
@@ -53,26 +52,20 @@ func (t transfer) query(offset int64) string {
 	}.Encode()
 }
 
-// An upload is the sender's side of a transfer. It reads one part while it compresses another, and a
-// third one travels. Compression is the slowest of these, but takes only one core from the clients.
+// An upload is the sender's side of a transfer. It compresses one part while the one before travels.
 type upload struct {
 	transfer
 	ctx     context.Context
 	server  *Server
 	to      uint64
 	encoder *zstd.Encoder
-	free    chan *part // without reuse, a transfer would fill the heap with garbage
-	sent    chan error // yields once, when the newest part has arrived or any has failed
+	spare   []byte     // for the next body; without reuse, a transfer would fill the heap with garbage
+	sent    chan error // yields once for the part that is under way; nil if none is
 
-	// These belong to the part that travels.
+	// These belong to that part.
+	body   []byte
 	offset int64
 	pace   throttle
-}
-
-// A part has the buffers for a piece of the file, before and after compression.
-type part struct {
-	data, body []byte
-	err        error // of the last use
 }
 
 // errFile says that the file may be why a transfer has failed, and not the network.
@@ -84,19 +77,14 @@ func (s *Server) uploadParts(ctx context.Context, m *raftpb.Message, snapshot *b
 		return err
 	}
 	u := &upload{transfer: transfer{m.GetTerm(), rand.Uint64(), snapshot.Size}, ctx: ctx, server: s, to: m.GetTo(), encoder: encoder}
-	u.pace = throttle{w: io.Discard, begin: time.Now()}
-	if err := u.send(&part{body: encoder.EncodeAll(nil, nil)}); err != nil { // starts the transfer
+	u.pace, u.body = throttle{w: io.Discard, begin: time.Now()}, encoder.EncodeAll(nil, nil)
+	if err := u.send(0); err != nil { // starts the transfer
 		return err
 	}
-	u.free, u.sent = make(chan *part, partsAhead), make(chan error, 1)
-	for range partsAhead {
-		u.free <- &part{}
-	}
-	u.sent <- nil
 	out := bufio.NewWriterSize(u, partBytes)
 	_, unread := snapshot.WriteTo(out)
 	unsent := out.Flush() // it also has the error of an earlier write
-	if err := cmp.Or(<-u.sent, unsent); err != nil {
+	if err := cmp.Or(u.await(), unsent); err != nil {
 		return err
 	}
 	if unread != nil {
@@ -105,37 +93,37 @@ func (s *Server) uploadParts(ctx context.Context, m *raftpb.Message, snapshot *b
 	return u.install(m)
 }
 
-// Write starts parts on their way. It fails if an earlier part has failed.
 func (u *upload) Write(data []byte) (int, error) {
-	for chunk := range slices.Chunk(data, partBytes) {
-		p := <-u.free
-		if p.err != nil {
-			return 0, p.err
+	for part := range slices.Chunk(data, partBytes) {
+		next := u.encoder.EncodeAll(part, u.spare[:0])
+		if err := u.await(); err != nil {
+			return 0, err
 		}
-		p.data = append(p.data[:0], chunk...)
-		before, sent := u.sent, make(chan error, 1)
-		u.sent = sent
-		go func() {
-			p.body = u.encoder.EncodeAll(p.data, p.body[:0]) // one call at a time, by the encoder's options
-			p.err = <-before
-			if p.err == nil {
-				p.err = u.send(p)
-			}
-			sent <- p.err
-			u.free <- p
-		}()
+		sent, size := make(chan error, 1), len(part)
+		u.body, u.spare, u.sent = next, u.body, sent
+		go func() { sent <- u.send(size) }()
 	}
 	return len(data), nil
 }
 
-// send repeats a part until the receiver has it, refuses it, or has been away for too long.
-func (u *upload) send(p *part) error {
+// await waits for the part that is under way.
+func (u *upload) await() error {
+	if u.sent == nil {
+		return nil
+	}
+	defer func() { u.sent = nil }()
+	return <-u.sent
+}
+
+// send repeats the body, which has size bytes of the file, until the receiver has it, refuses it, or
+// has been away for too long.
+func (u *upload) send(size int) error {
 	var giveUp time.Time
 	for {
-		err := u.post(p.body)
+		err := u.post()
 		if err == nil {
-			u.offset += int64(len(p.data))
-			_, err = u.pace.Write(p.body)
+			u.offset += int64(size)
+			_, err = u.pace.Write(u.body)
 			return err
 		}
 		if giveUp.IsZero() {
@@ -153,10 +141,10 @@ func (u *upload) send(p *part) error {
 	}
 }
 
-func (u *upload) post(data []byte) error {
+func (u *upload) post() error {
 	ctx, cancel := context.WithTimeout(u.ctx, partTimeout)
 	defer cancel()
-	body := &loan{reader: bytes.NewReader(data)}
+	body := &loan{reader: bytes.NewReader(u.body)}
 	defer body.end()
 	response, err := u.server.network.Post(ctx, u.to, partRoute+u.query(u.offset), body)
 	if err != nil {

@@ -51,10 +51,6 @@ type Dir struct {
 
 const spare = "spare"
 
-// FillSize is how many bytes of a new file to write at a time. Linux caches a larger write in larger
-// contiguous blocks of memory. In a Firecracker VM, writes of 2 MiB took seven times the CPU time.
-const FillSize = 16 << 10
-
 // NewDir returns the FS of the folder at path, which it makes when it is missing. Released
 // files of the given size are used again.
 func NewDir(path string, size int) (*Dir, error) {
@@ -141,7 +137,7 @@ func (d *Dir) reserve(size int) (*os.File, error) {
 		return f, nil
 	}
 	err = f.Truncate(0)
-	zeros := make([]byte, min(size, FillSize))
+	zeros := make([]byte, min(size, 1<<20))
 	for left := size; left > 0 && err == nil; left -= len(zeros) {
 		_, err = f.Write(zeros[:min(left, len(zeros))])
 	}
