@@ -3,9 +3,11 @@ package updated
 
 import (
 	"context"
+	"errors"
 	"os/signal"
 	"syscall"
 
+	"github.com/coreos/go-systemd/v22/activation"
 	"github.com/coreos/go-systemd/v22/daemon"
 	"github.com/sirupsen/logrus"
 
@@ -14,7 +16,10 @@ import (
 	"github.com/corebox-os/corebox/pkg/update/agent"
 )
 
-// Main runs the daemon until it is signalled.
+// restingStatus is the exit status after which systemd starts the daemon only on demand.
+const restingStatus = 3
+
+// Main runs the daemon until it is signalled, or has nothing to do.
 func Main(c *cli.Call) error {
 	var check bool
 	o := c.Options("[FILE]", "updated\nupdated --check-config update.conf")
@@ -35,6 +40,9 @@ func Main(c *cli.Call) error {
 	if err != nil {
 		return err
 	}
+	if listeners, _ := activation.Listeners(); len(listeners) == 1 { // without one it makes its own, and never rests
+		options.Listener = listeners[0]
+	}
 	options.Ready = func() {
 		if _, err := daemon.SdNotify(true, daemon.SdNotifyReady); err != nil {
 			log.WithError(err).Warn("cannot notify systemd")
@@ -43,5 +51,9 @@ func Main(c *cli.Call) error {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
 	go idle.Tend(ctx)
-	return agent.Run(ctx, options)
+	err = agent.Run(ctx, options)
+	if errors.Is(err, agent.ErrResting) {
+		return cli.Exit(restingStatus)
+	}
+	return err
 }

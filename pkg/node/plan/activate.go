@@ -43,6 +43,9 @@ func Activation(changes []change.Change, booting bool) [][]string {
 	systemctl(a.rerun, "--no-block", "restart")
 	systemctl(a.reread, "--no-block", "try-reload-or-restart")
 	systemctl(a.restart, "--no-block", "try-restart")
+	if slices.Contains(a.restart, "updated.service") { // try-restart skips it while it rests, and a trial has to see whether it still starts
+		commands = append(commands, []string{"sh", "-c", "! systemctl -q is-active updated.timer || systemctl --no-block start updated.service"})
+	}
 	systemctl(a.reloaded, "try-reload-or-restart") // it waits, because a failed reload leaves the unit active
 	if a.reload {
 		systemctl(a.start, "--no-block", "start")

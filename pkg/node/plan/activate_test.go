@@ -2,7 +2,10 @@ package plan
 
 import (
 	"fmt"
+	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/node/change"
 )
@@ -34,5 +37,14 @@ func TestSettingsRestartTheirDaemon(t *testing.T) {
 		if len(started) != 1 || started[0] != unit {
 			t.Errorf("%s restarts %q, want %s", file, started, unit)
 		}
+	}
+}
+
+func TestAChangeOfItsUnitStartsARestingUpdater(t *testing.T) {
+	for unit, starts := range map[string]bool{"updated.service": true, "sshd.service": false} {
+		dropIn := change.Change{Path: unitDir + unit + ".d/own.conf", New: change.Entry{Kind: change.File}}
+		commands := Activation([]change.Change{dropIn}, false)
+		last := strings.Join(commands[len(commands)-1], " ")
+		require.Equal(t, starts, strings.HasSuffix(last, "--no-block start updated.service"), last)
 	}
 }

@@ -89,7 +89,7 @@ func runUpdates(ctx context.Context, env *Env) error {
 	warn := env.reporter()
 	var last []finding.Finding
 	for attempt := 1; ; attempt++ {
-		_ = control.Client{Socket: env.Root.Path(control.Socket)}.Watch(ctx, func(s control.Status) bool {
+		_ = control.Client{Socket: env.Root.Path(control.Socket)}.Follow(ctx, func(s control.Status) {
 			last = finding.FromWarnings(s.Problems, "")
 			warn(last...)
 			switch {
@@ -100,7 +100,6 @@ func runUpdates(ctx context.Context, env *Env) error {
 			case s.State != control.Checking:
 				env.update.set(string(s.State))
 			}
-			return true
 		}) // updated may be off
 		env.update.set("")
 		if attempt%6 == 0 { // it may only be starting

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"net"
 	"os"
 	"sync"
 	"time"
@@ -29,9 +30,11 @@ type Options struct {
 	Root   string // below which the configuration is
 	Dir    string // persistent state
 	Socket string
-	Disk   func() (*bootdisk.Disk, error)
-	Host   Host
-	Log    logrus.FieldLogger
+	// Listener is systemd's for Socket, or nil. With it, the agent may rest.
+	Listener net.Listener
+	Disk     func() (*bootdisk.Disk, error)
+	Host     Host
+	Log      logrus.FieldLogger
 	// Manual keeps the agent from starting updates and from rebooting unasked.
 	Manual bool
 	// ReadOnly keeps it from taking any step.
@@ -44,6 +47,7 @@ type agent struct {
 	commands chan request
 	refresh  chan chan struct{}
 	board    board
+	activity activity
 
 	mu        sync.Mutex
 	interrupt context.CancelFunc // of the step in progress, if a command may cut it short
@@ -91,9 +95,10 @@ func (t *attempt) done(err error, limit time.Duration) {
 	t.err, t.next = err, time.Now().Add(plan.Backoff(t.failures, limit, rand.Float64()))
 }
 
-// Run serves until ctx is done.
+// Run serves until ctx is done, or it returns ErrResting.
 func Run(ctx context.Context, o Options) (err error) {
 	a := &agent{Options: o, commands: make(chan request, 16), refresh: make(chan chan struct{})}
+	memory := takeMemory(o.Socket)
 	a.disk, err = o.Disk()
 	if err != nil {
 		return err
@@ -117,6 +122,8 @@ func Run(ctx context.Context, o Options) (err error) {
 		return err
 	}
 	defer a.exporter.stop()
+	a.recall(memory)
+	a.activity.add(0)
 	a.publish(plan.Next(a.facts()))
 	stop, err := a.serve()
 	if err != nil {
@@ -150,6 +157,10 @@ func (a *agent) loop(ctx context.Context) error {
 		}
 		facts := a.facts()
 		step := plan.Next(facts)
+		if a.source.isRecalled() && step.Action != plan.Wait && step.Action != plan.Check {
+			a.source, a.checks = source{}, attempt{}
+			continue
+		}
 		if a.ReadOnly {
 			step = plan.Step{Action: plan.Wait}
 		} else {
@@ -167,6 +178,16 @@ func (a *agent) loop(ctx context.Context) error {
 			a.perform(ctx, step)
 			continue
 		}
+		pause := a.pause(step)
+		if a.mayRest(step) {
+			isResting := a.beginRest(ctx)
+			if isResting {
+				return ErrResting
+			}
+			if left := a.activity.untilQuiet(); left > 0 {
+				pause = min(pause, left)
+			}
+		}
 		select {
 		case r := <-a.commands:
 			*r.err = a.observe(ctx)
@@ -175,7 +196,7 @@ func (a *agent) loop(ctx context.Context) error {
 			}
 			published = r.done
 		case published = <-a.refresh:
-		case <-time.After(a.pause(step)):
+		case <-time.After(pause):
 		case <-ctx.Done():
 		}
 	}

@@ -18,6 +18,33 @@ type privilegedKey struct{}
 
 // serve starts the API of package control. Everybody may read; commands need the daemon's UID.
 func (a *agent) serve() (stop func(), err error) {
+	listener, err := a.listen()
+	if err != nil {
+		return nil, err
+	}
+	mux := http.NewServeMux()
+	mux.HandleFunc("GET /v1/status", a.getStatus)
+	mux.HandleFunc("GET /v1/watch", a.watch)
+	mux.HandleFunc("GET /v1/history", a.getHistory)
+	mux.HandleFunc("GET /metrics", a.board.metrics)
+	mux.HandleFunc("POST /v1/command", a.postCommand)
+	counted := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Query().Get("passive") != "true" {
+			a.activity.add(1)
+			defer a.activity.add(-1)
+		}
+		mux.ServeHTTP(w, r)
+	})
+	return start(&http.Server{Handler: counted, ConnContext: func(ctx context.Context, conn net.Conn) context.Context {
+		a.activity.add(0)
+		return context.WithValue(ctx, privilegedKey{}, privileged(conn.(*net.UnixConn)))
+	}}, listener), nil
+}
+
+func (a *agent) listen() (net.Listener, error) {
+	if a.Listener != nil {
+		return a.Listener, nil
+	}
 	if err := os.RemoveAll(a.Socket); err != nil { // stale, since this process has locked Dir
 		return nil, err
 	}
@@ -28,15 +55,7 @@ func (a *agent) serve() (stop func(), err error) {
 	if err := os.Chmod(a.Socket, 0o666); err != nil {
 		return nil, errors.Join(err, listener.Close())
 	}
-	mux := http.NewServeMux()
-	mux.HandleFunc("GET /v1/status", a.getStatus)
-	mux.HandleFunc("GET /v1/watch", a.watch)
-	mux.HandleFunc("GET /v1/history", a.getHistory)
-	mux.HandleFunc("GET /metrics", a.board.metrics)
-	mux.HandleFunc("POST /v1/command", a.postCommand)
-	return start(&http.Server{Handler: mux, ConnContext: func(ctx context.Context, conn net.Conn) context.Context {
-		return context.WithValue(ctx, privilegedKey{}, privileged(conn.(*net.UnixConn)))
-	}}, listener), nil
+	return listener, nil
 }
 
 func start(server *http.Server, listener net.Listener) (stop func()) {

@@ -137,10 +137,11 @@ func (w *world) node(name, settings string, adjust ...func(*Host)) *node {
 	no := func(context.Context) bool { return false }
 	n.host = Host{
 		MachineID: "id-" + name, Name: func() string { return name }, Booting: no, StoreOff: no,
-		Validate:  func(context.Context, string) error { return nil },
-		Baseline:  func(context.Context) (gate.Baseline, error) { return gate.Baseline{Works: map[string]bool{}}, nil },
-		Broadcast: func(string) int { return 0 },
-		Reboot:    func(context.Context) error { n.reboots <- struct{}{}; return nil },
+		WakesUpdater: func(context.Context) bool { return true },
+		Validate:     func(context.Context, string) error { return nil },
+		Baseline:     func(context.Context) (gate.Baseline, error) { return gate.Baseline{Works: map[string]bool{}}, nil },
+		Broadcast:    func(string) int { return 0 },
+		Reboot:       func(context.Context) error { n.reboots <- struct{}{}; return nil },
 	}
 	for _, f := range adjust {
 		f(&n.host)

@@ -12,6 +12,7 @@ import (
 	"github.com/sirupsen/logrus"
 	"golang.org/x/sys/unix"
 
+	"github.com/corebox-os/corebox/pkg/base/systemd"
 	"github.com/corebox-os/corebox/pkg/update/bootdisk"
 	"github.com/corebox-os/corebox/pkg/update/control"
 	"github.com/corebox-os/corebox/pkg/update/gate"
@@ -27,6 +28,8 @@ type Host struct {
 	Baseline          func(context.Context) (gate.Baseline, error)
 	Broadcast         func(message string) (sessions int)
 	Reboot            func(context.Context) error
+	// WakesUpdater reports whether systemd would start the daemon again. It is needed only with Options.Listener.
+	WakesUpdater func(context.Context) bool
 	// Systemd says that hooks run as transient units. Otherwise they are children of the agent.
 	Systemd bool
 }
@@ -48,11 +51,17 @@ func NodeOptions(log logrus.FieldLogger) (Options, error) {
 		Root: "/", Dir: gate.Dir, Socket: control.Socket, Disk: bootdisk.Open, Log: log, Ready: func() {},
 		Host: Host{
 			MachineID: ids[0], BootID: ids[1], Name: hostname, Systemd: true,
-			Booting: gate.Booting, Validate: gate.Validate, Baseline: gate.Capture, Reboot: gate.Reboot,
+			Booting: gate.Booting, Validate: gate.Validate, Baseline: gate.Capture, Reboot: gate.Reboot, WakesUpdater: wakesUpdater,
 			StoreOff:  func(ctx context.Context) bool { return gate.Off(ctx, "kvd.service") },
 			Broadcast: func(message string) int { return broadcast("/dev", message) },
 		},
 	}, nil
+}
+
+func wakesUpdater(ctx context.Context) bool {
+	units := []string{"updated.timer", "updated.socket"}
+	text, err := systemd.Show(ctx, "/", systemd.Query{Properties: "ActiveState", Units: units})
+	return err == nil && strings.Count(text, "ActiveState=active") == len(units)
 }
 
 func hostname() string {

@@ -1,7 +1,9 @@
 package control
 
 import (
+	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -10,11 +12,12 @@ import (
 	"net"
 	"net/http"
 	"strings"
+	"syscall"
 
 	"github.com/corebox-os/corebox/pkg/disk/live"
 )
 
-// ErrNotRunning means that nothing listens on the socket.
+// ErrNotRunning means that no daemon takes requests on the socket.
 var ErrNotRunning = errors.New("updated is not running; see 'systemctl status updated'")
 
 // ErrDelta is part of Status.Error after the delta of a bundle has failed. The full payload may still work.
@@ -47,7 +50,11 @@ func (c Client) Do(ctx context.Context, command Command) (s Status, err error) {
 
 // Watch calls more with the current status and then at changes, until it returns false.
 func (c Client) Watch(ctx context.Context, more func(Status) bool) error {
-	return c.call(ctx, http.MethodGet, "watch", nil, func(d *json.Decoder) error {
+	return c.watch(ctx, "watch", more)
+}
+
+func (c Client) watch(ctx context.Context, route string, more func(Status) bool) error {
+	return c.call(ctx, http.MethodGet, route, nil, func(d *json.Decoder) error {
 		for {
 			var s Status
 			if err := d.Decode(&s); err != nil || !more(s) {
@@ -57,31 +64,58 @@ func (c Client) Watch(ctx context.Context, more func(Status) bool) error {
 	})
 }
 
-func (c Client) call(ctx context.Context, method, route string, body []byte, read func(*json.Decoder) error) error {
-	request, err := http.NewRequestWithContext(ctx, method, "http://updated/v1/"+route, bytes.NewReader(body))
+// send returns ErrNotRunning only if no daemon has read the request.
+func (c Client) send(ctx context.Context, method, route string, body []byte) (*http.Response, func(), error) {
+	request, err := http.NewRequest(method, "http://updated/v1/"+route, bytes.NewReader(body))
 	if err != nil {
-		return err
+		return nil, nil, err
 	}
-	transport := http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-		conn, err := new(net.Dialer).DialContext(ctx, "unix", c.Socket)
-		if err != nil && live.Active() {
-			return nil, errors.New("a live node does not update; boot a newer image, or run 'corebox install'")
-		} else if err != nil {
-			return nil, ErrNotRunning
-		}
-		return conn, nil
-	}}
-	response, err := transport.RoundTrip(request)
+	request.Close = true
+	conn, err := new(net.Dialer).DialContext(ctx, "unix", c.Socket)
+	if err != nil && live.Active() {
+		return nil, nil, errors.New("a live node does not update; boot a newer image, or run 'corebox install'")
+	} else if err != nil {
+		return nil, nil, cmp.Or(ctx.Err(), ErrNotRunning)
+	}
+	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
+	end := func() {
+		stop()
+		_ = conn.Close()
+	}
+	var response *http.Response
+	in := bufio.NewReader(conn)
+	err = request.Write(conn)
+	if err == nil {
+		_, err = in.Peek(1)
+	}
+	if err == nil {
+		response, err = http.ReadResponse(in, request)
+	}
+	if err == nil {
+		return response, end, nil
+	}
+	end()
+	if errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) {
+		err = ErrNotRunning
+	}
+	return nil, nil, cmp.Or(ctx.Err(), err)
+}
+
+func (c Client) call(ctx context.Context, method, route string, body []byte, read func(*json.Decoder) error) error {
+	response, end, err := c.send(ctx, method, route, body)
+	if errors.Is(err, ErrNotRunning) { // systemd drops the connections that wait when the daemon exits, also for a rest
+		response, end, err = c.send(ctx, method, route, body)
+	}
 	if err != nil {
 		return fmt.Errorf("cannot reach %s: %w", c.Socket, err)
 	}
-	defer func() { _ = response.Body.Close() }()
+	defer end()
 	if response.StatusCode != http.StatusOK {
 		text, err := io.ReadAll(response.Body)
 		return errors.Join(errors.New(strings.TrimSpace(string(text))), err)
 	}
 	if err := read(json.NewDecoder(response.Body)); err != nil {
-		return fmt.Errorf("lost the connection to updated: %w", err)
+		return fmt.Errorf("lost the connection to updated: %w", cmp.Or(ctx.Err(), err))
 	}
 	return nil
 }

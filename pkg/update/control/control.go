@@ -2,7 +2,7 @@
 // client. updatectl and the health gate call it; package agent serves it.
 //
 //	GET  /v1/status    Status
-//	GET  /v1/watch     a Status per line, at every change
+//	GET  /v1/watch     a Status per line, at every change; with ?passive=true, it ends when the daemon rests
 //	GET  /v1/history   []Event, oldest first
 //	GET  /metrics      Prometheus text
 //	POST /v1/command   Command, answered with Status; root only

@@ -127,6 +127,10 @@ func (u unit) before(now time.Duration) survey {
 	switch {
 	case isCore(name):
 		running.exempt = u.off() && name != multiUser
+		isRestingUpdater := name == "updated.service" && u.finished() && !u.off()
+		if isRestingUpdater {
+			running.problem = ""
+		}
 		return survey{unitPrefix + name: running}
 	case u["LoadState"] != "loaded", u["FragmentPath"] == "": // such as a device, or a mount made by hand
 		return nil

@@ -172,6 +172,8 @@ func TestUnits(t *testing.T) {
 		{"image breaks the wait for the network", enabled("systemd-networkd-wait-online.service", inImage), becomes("systemd-networkd-wait-online.service", failed+" Result=signal"), "rejected: system unit systemd-networkd-wait-online.service: failed"},
 		{"updated was masked before", becomes("updated.service", masked), func(h *host) { h.updaterErr = errors.New("refused") }, kept},
 		{"updated failed before", becomes("updated.service", failed), func(h *host) { h.updaterErr = errors.New("refused") }, "rejected: updater: refused"},
+		{"updated rested before", becomes("updated.service", done), becomes("updated.service", failed), "rejected: unit updated.service: failed"},
+		{"the image before lacks the updater's timer", enabled("updated.timer", inImage), becomes("updated.timer", notFound), kept},
 		{"kvd was off before", becomes("kvd.service", neverRan), func(h *host) { h.storeErr = errors.New("refused") }, kept},
 		{"boxd was off before", becomes("boxd.service", neverRan), func(h *host) { h.engineErr = errors.New("refused") }, kept},
 		{"image masks sshd", nothing, becomes("sshd.service", masked), "rejected: unit sshd.service: inactive, dead"},

@@ -186,11 +186,12 @@ func TestNode(t *testing.T) {
 }
 
 // services are the processes that run on a node when nobody is logged in.
-var services = []string{"kvd", "sshd", "systemd", "systemd-journal", "systemd-network", "systemd-timesyn", "systemd-udevd", "updated"}
+var services = []string{"kvd", "sshd", "systemd", "systemd-journal", "systemd-network", "systemd-timesyn", "systemd-udevd"}
 
 // idle holds what a node needs for itself. `make bench` calls it for what it prints.
 func idle(t *testing.T, n *node) {
 	n.run("become systemctl is-system-running --wait")
+	restingUpdater(n)
 	// Neither the kernel's threads, in no group, nor what belongs to people. Some end meanwhile.
 	list := `cat $(grep -sLE '^0::/$|/user.slice/|getty|corebox-diagnose' /proc/[0-9]*/cgroup | sed 's/cgroup$/comm/') 2> /dev/null; true`
 	var running []string
@@ -213,6 +214,29 @@ func idle(t *testing.T, n *node) {
 	}
 	n.logBootCost()
 	t.Logf("what took longest:\n%s", n.run("become systemd-analyze blame | head -12"))
+}
+
+// restingUpdater leaves the updater at rest, after it has started for each reason but its timer, which TestUpdate has.
+func restingUpdater(n *node) {
+	const (
+		awaitRest = "become timeout 600 sh -c 'until [ $(systemctl is-active updated) = inactive ]; do sleep 2; done'"
+		lastStart = "systemctl show -P ExecMainStartTimestampMonotonic updated"
+		triggers  = "become systemctl is-active updated.socket updated.timer updated.path; true"
+	)
+	for _, reason := range []string{
+		"curl -fsS --unix-socket /run/corebox/updated.sock http://updated/v1/status",
+		"become mkdir -p /etc/corebox/update.conf.d; become touch /etc/corebox/update.conf.d/empty.conf",
+		"become systemctl restart updated",
+	} {
+		before := n.run(awaitRest + "; become " + lastStart)
+		n.run(reason + "; become timeout 120 sh -c 'while [ $(" + lastStart + ") = " + before + " ]; do sleep 1; done'")
+	}
+	if states := n.run(awaitRest + "; become systemctl stop updated; " + triggers); states != "inactive\ninactive\ninactive" {
+		n.t.Errorf("after a stop of the updater, what starts it is %q", states)
+	}
+	if states := n.run("become systemctl start updated; " + awaitRest + "; " + triggers); states != "active\nactive\nactive" {
+		n.t.Errorf("while the updater rests, what starts it is %q", states)
+	}
 }
 
 // systemdPrograms are those on PATH that come with systemd.

@@ -36,7 +36,7 @@ type hog struct {
 func (s subject) survives(hogs ...hog) {
 	// A lease that has expired takes the key with it. A daemon that has died has another PID.
 	const witness = "sudo kvctl get /corebox/cluster/live/corebox -w json | jq '.kvs[0].create_revision'; " +
-		"systemctl show -P MainPID sshd kvd noded boxd updated systemd-networkd systemd-journald"
+		"systemctl show -P MainPID sshd kvd noded boxd systemd-networkd systemd-journald; systemctl show -P NRestarts updated"
 	s.eventually(hogScripts, "")
 	for _, hog := range hogs {
 		before := s.eventually(witness, `^\d`)

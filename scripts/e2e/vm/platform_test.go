@@ -63,7 +63,7 @@ func (p platform) run(t *testing.T, image string) {
 	const driver = `basename $(readlink %s/driver)`
 	n.prints("hostname", "guest",
 		"test -e /sys/firmware/efi && echo uefi || echo bios", firmware,
-		"sudo systemctl is-system-running --wait; sudo systemctl --failed --no-legend --plain; sudo systemctl is-active updated", "running\nactive",
+		"sudo systemctl is-system-running --wait; sudo systemctl --failed --no-legend --plain; sudo systemctl is-active updated.socket", "running\nactive",
 		fmt.Sprintf(driver, "/sys/class/net/e*/device"), p.nic,
 		"udevadm info -a $(grep ' /var ' /proc/mounts | cut -d' ' -f1) | grep -o -m 1 '\""+p.disk+"\"'", `"`+p.disk+`"`,
 	)

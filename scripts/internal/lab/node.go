@@ -80,7 +80,7 @@ func (n *Node) Install() {
 
 func (n *Node) maskUnits() {
 	n.l.Check(os.MkdirAll(n.Dir+"/etc/systemd/system", 0o755))
-	masked := map[string]bool{"corebox-fallback.service": true}
+	masked := map[string]bool{"corebox-fallback.service": true, "updated.socket": true} // the imitated updater makes its own socket
 	for _, dir := range []string{"/usr/lib", "/etc"} {
 		links, err := filepath.Glob(n.l.root + dir + "/systemd/system/*.wants/*")
 		n.l.Check(err)

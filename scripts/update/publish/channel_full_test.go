@@ -177,9 +177,9 @@ func (w world) bootNode() {
 	w.checkNodeRuns(vulnerableVersion)
 }
 
-// checkNodeRuns reads the build information of the program that the node's updater runs.
+// checkNodeRuns reads the build information of the program that the node's daemons run.
 func (w world) checkNodeRuns(moduleVersion string) {
-	w.run(`user 'corebox vm ssh "sudo grep -a ^dep.`+vulnerableModule+` /proc/\$(systemctl show -P MainPID updated)/exe"'`,
+	w.run(`user 'corebox vm ssh "sudo grep -a ^dep.`+vulnerableModule+` /proc/\$(systemctl show -P MainPID sshd)/exe"'`,
 		`(?m)^dep\t`+regexp.QuoteMeta(vulnerableModule+"\t"+moduleVersion+"\t"))
 }
 
