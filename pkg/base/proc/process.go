@@ -74,22 +74,27 @@ func (d Dir) Processes() ([]*Process, error) {
 	return all, nil
 }
 
-// Process reads one process.
-func (d Dir) Process(pid int) (*Process, error) {
-	id := strconv.Itoa(pid)
-	stat, err := d.read(id, "stat")
+// Brief reads only the file stat of a process, so the result lacks its PID, owner and arguments.
+func (d Dir) Brief(pid int) (*Process, error) {
+	stat, err := d.read(strconv.Itoa(pid), "stat")
 	if err != nil {
 		return nil, err
 	}
+	return parseStat(stat)
+}
+
+// Process reads one process.
+func (d Dir) Process(pid int) (*Process, error) {
+	p, err := d.Brief(pid)
+	if err != nil {
+		return nil, err
+	}
+	id := strconv.Itoa(pid)
 	status, err := d.read(id, "status")
 	if err != nil {
 		return nil, err
 	}
 	args, err := d.read(id, "cmdline")
-	if err != nil {
-		return nil, err
-	}
-	p, err := parseStat(stat)
 	if err != nil {
 		return nil, err
 	}

@@ -171,7 +171,7 @@ func Reword(text, name string) string {
 		return rewordCommand(strings.ReplaceAll(quoted, " GROUP ", " "+name+" "))
 	})
 	text = strings.NewReplacer("'nodectl exec'", "'appctl exec'", "set a corrected revision", "deploy a corrected revision", "the next 'set'", "the next deploy").Replace(text)
-	if name == "" {
+	if name == "" || !strings.Contains(text, name) { // an idle node comes here for each schedule, and need not compile anything
 		return text
 	}
 	own := regexp.QuoteMeta(name)

@@ -86,7 +86,7 @@ func check(ctx context.Context, d service.Definition, endpoint netip.AddrPort, e
 
 // Identify returns the running process with a PID.
 func Identify(pid int) (service.Process, error) {
-	p, err := proc.Root.Process(pid)
+	p, err := proc.Root.Brief(pid)
 	exited := err == nil && p.State == 'Z' && p.Threads <= 1
 	if err != nil || exited {
 		return service.Process{}, fmt.Errorf("no process has the PID %d", pid)
