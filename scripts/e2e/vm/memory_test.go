@@ -54,8 +54,9 @@ func TestMemory(t *testing.T) {
 }
 
 // sampleMemory prints what free calls used, in KiB, every five seconds for a minute. The first
-// half minute is for the daemons to give back what they needed for their start.
-const sampleMemory = `sleep 30; for i in $(seq 13); do free -k | grep Mem:; sleep 5; done`
+// half minute is for the daemons to give back what they needed for their start, and the updater may need longer to come to rest.
+const sampleMemory = `sleep 30; timeout 600 sh -c 'until test -e /run/corebox/updated.sock.resting; do sleep 2; done' || exit
+for i in $(seq 13); do free -k | grep Mem:; sleep 5; done`
 
 // medianMemory returns the median of sampleMemory's output, in MiB.
 func medianMemory(t *testing.T, samples string) float64 {
