@@ -10,7 +10,6 @@ import (
 	"github.com/compose-spec/compose-go/v2/loader"
 	"github.com/compose-spec/compose-go/v2/types"
 	"github.com/docker/compose/v5/pkg/api"
-	"github.com/docker/compose/v5/pkg/compose"
 	"github.com/moby/moby/client"
 
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/locate"
@@ -93,7 +92,7 @@ func namedVolume(ctx context.Context, o *operation.Operation, f *state.Facts, s 
 		if config.External { // it gets no labels, so that it stays the owner's
 			break
 		}
-		hash, err := compose.VolumeHash(config)
+		hash, err := spec.VolumeHash(config)
 		if err != nil {
 			return err
 		}

@@ -14,7 +14,6 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 	"github.com/containerd/errdefs"
 	"github.com/docker/compose/v5/pkg/api"
-	"github.com/docker/compose/v5/pkg/compose"
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/mount"
 	"github.com/moby/moby/api/types/network"
@@ -244,7 +243,7 @@ func isOutdated(old network.Summary, all []network.Summary, definition project.M
 	if bool(config.External) || hasSuccessor || old.Labels[api.ConfigHashLabel] == "" {
 		return false, nil
 	}
-	hash, err := compose.NetworkHash(&config)
+	hash, err := spec.NetworkHash(config)
 	return hash != old.Labels[api.ConfigHashLabel], err
 }
 
