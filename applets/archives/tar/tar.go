@@ -46,6 +46,7 @@ type tool struct {
 
 // Main reads which of the four things is to be done, and does it.
 func Main(c *cli.Call) error {
+	c.WriteFailure = exitFailure
 	c.Args = dashed(c.Args)
 	t := &tool{call: c, found: map[string]bool{}, width: len("root/root         0")}
 	if err := t.parse(c); err != nil {

@@ -23,6 +23,7 @@ const (
 
 // Main compares two files byte by byte.
 func Main(c *cli.Call) error {
+	c.WriteFailure = exitTrouble
 	var silent, list bool
 	limit, skip := "", ""
 	o := c.Options("FILE FILE [SKIP [SKIP]]", "cmp a.img b.img && echo same")

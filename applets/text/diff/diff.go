@@ -42,6 +42,7 @@ type run struct {
 
 // Main prints the lines in which files differ.
 func Main(c *cli.Call) error {
+	c.WriteFailure = exitTrouble
 	r := &run{call: c, context: -1}
 	var normal bool
 	o := c.Options("FROM TO", "diff -u old.conf new.conf\ndiff -rq /etc /usr/share/factory/etc")

@@ -41,6 +41,7 @@ func Main(c *cli.Call) error { return Decoding(c, nil) }
 
 // Decoding is Main with each input passed through decode, unless that is nil.
 func Decoding(c *cli.Call, decode func(io.Reader) (io.ReadCloser, error)) error {
+	c.WriteFailure = exitTrouble
 	r := &run{call: c, decode: decode, label: "(standard input)", search: grep.Search{Max: -1, End: '\n'}}
 	switch c.Name {
 	case "egrep":

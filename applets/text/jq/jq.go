@@ -23,6 +23,7 @@ const (
 
 // Main changes JSON as a filter says.
 func Main(c *cli.Call) error {
+	c.WriteFailure = exitTrouble
 	opts, err := readOptions(c)
 	if err != nil {
 		return err

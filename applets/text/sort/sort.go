@@ -28,6 +28,7 @@ type options struct {
 
 // Main sorts lines.
 func Main(c *cli.Call) error {
+	c.WriteFailure = exitTrouble
 	opts, files, err := readOptions(c)
 	if err != nil {
 		return err

@@ -46,8 +46,13 @@ type Call struct {
 	Out  *bufio.Writer // flushed by Run; a tool that streams flushes by itself
 	Err  io.Writer
 
-	summary string
-	failed  bool
+	// WriteFailure is the exit code if Out cannot be written, for a tool whose code 1 is a result, such as "no match".
+	WriteFailure int
+
+	summary      string
+	failed       bool
+	stdout       *os.File // what Out writes to, if Run has made the call
+	outputWarned bool
 }
 
 // Run calls the applet with the process's own input and output, prints the error it
@@ -56,12 +61,12 @@ func (a Applet) Run(name string, args []string) int {
 	date.UseRule()
 	c := &Call{
 		Name: name, Args: args, summary: a.Summary,
-		In: os.Stdin, Out: bufio.NewWriterSize(os.Stdout, 64<<10), Err: os.Stderr,
+		In: os.Stdin, Out: bufio.NewWriterSize(os.Stdout, 64<<10), Err: os.Stderr, stdout: os.Stdout,
 	}
 	code := c.exitCode(a.Main(c))
 	if err := c.Out.Flush(); err != nil && !errors.Is(err, syscall.EPIPE) {
 		c.Warn(Cannot("write", "standard output", err))
-		code = max(code, ExitFailure)
+		code = max(code, ExitFailure, c.WriteFailure)
 	}
 	return code
 }
@@ -85,10 +90,29 @@ func (c *Call) exitCode(err error) int {
 
 // Warn prints err under the applet's name and makes the exit code a failure, for a
 // tool that goes on with its next operand. Output so far comes first.
+// A failure to write standard output is printed once, and as that, whatever the tool was doing.
 func (c *Call) Warn(err error) {
 	c.Fail()
-	c.Out.Flush()
+	flushErr := c.Out.Flush()
+	if flushErr != nil && c.stdout != nil && outputFailure(flushErr) == nil {
+		c.Out.Reset(c.stdout) // after io.Copy, a bufio.Writer also repeats an error of the reader
+	}
+	if failure := outputFailure(err); failure != nil {
+		if c.outputWarned {
+			return
+		}
+		c.outputWarned, err = true, Cannot("write", "standard output", failure)
+	}
 	fmt.Fprintf(c.Err, "%s: %v\n", c.Name, err)
+}
+
+// outputFailure returns the failed write to standard output that err wraps, or nil.
+func outputFailure(err error) *fs.PathError {
+	failure, ok := errors.AsType[*fs.PathError](err)
+	if !ok || failure.Op != "write" || failure.Path != os.Stdout.Name() {
+		return nil
+	}
+	return failure
 }
 
 // Fail makes the exit code a failure without a word, for options such as --quiet.
@@ -126,6 +150,8 @@ func Cannot(verb, object string, err error) error {
 	var linkErr *os.LinkError
 	var callErr *os.SyscallError
 	switch {
+	case outputFailure(err) != nil:
+		err = outputError{outputFailure(err)}
 	case errors.As(err, &pathErr):
 		err = pathErr.Err
 	case errors.As(err, &linkErr):
@@ -135,3 +161,9 @@ func Cannot(verb, object string, err error) error {
 	}
 	return fmt.Errorf("cannot %s %s: %w", verb, object, err)
 }
+
+// An outputError prints only its reason, and still lets Warn find the failed write.
+type outputError struct{ failure *fs.PathError }
+
+func (e outputError) Error() string { return e.failure.Err.Error() }
+func (e outputError) Unwrap() error { return e.failure }
