@@ -14,6 +14,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/base/archive"
 	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/plainfile"
 )
 
 // A tool is one call of any of them.
@@ -217,7 +218,7 @@ func like(out *os.File, info os.FileInfo) error {
 	if err := out.Chmod(info.Mode().Perm()); err != nil {
 		return err
 	}
-	return os.Chtimes(out.Name(), info.ModTime(), info.ModTime())
+	return plainfile.SetTimes(out.Name(), info.ModTime(), info.ModTime())
 }
 
 func (t *tool) verb() string {

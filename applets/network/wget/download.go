@@ -16,6 +16,7 @@ import (
 	"unicode"
 
 	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/plainfile"
 )
 
 // A transfer is one URL, over all attempts.
@@ -50,7 +51,7 @@ func (t *tool) download(text string) *failure {
 	}
 	if x.file != t.out {
 		if err = x.file.Close(); err == nil && f == nil {
-			err = os.Chtimes(x.name, time.Time{}, x.modified)
+			err = plainfile.SetTimes(x.name, time.Time{}, x.modified)
 		}
 		if err != nil {
 			return &failure{err, exitFile}

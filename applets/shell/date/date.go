@@ -53,7 +53,7 @@ func Main(c *cli.Call) error {
 		if now, err = date.Parse(set, now); err != nil {
 			return fmt.Errorf("cannot set the clock: %w", err)
 		}
-		clock := unix.NsecToTimespec(now.UnixNano())
+		clock := unix.Timespec{Sec: now.Unix(), Nsec: int64(now.Nanosecond())}
 		if err := unix.ClockSettime(unix.CLOCK_REALTIME, &clock); err != nil {
 			return cli.Cannot("set", "the clock", err)
 		}

@@ -320,7 +320,10 @@ func (e *Extractor) finish(dir int, base string, h *tar.Header) error {
 	if e.NoTimes {
 		return nil
 	}
-	modified := unix.NsecToTimespec(h.ModTime.UnixNano())
+	modified, err := unix.TimeToTimespec(h.ModTime)
+	if err != nil {
+		return err
+	}
 	accessed := unix.Timespec{Nsec: unix.UTIME_OMIT}
 	return unix.UtimesNanoAt(dir, base, []unix.Timespec{accessed, modified}, unix.AT_SYMLINK_NOFOLLOW)
 }

@@ -210,7 +210,7 @@ func (sh *Shell) unaryTest(op, arg string) (bool, error) {
 	case "-G":
 		return int(st.Gid) == os.Getegid(), nil
 	case "-N":
-		return st.Mtim.Nano() > st.Atim.Nano(), nil
+		return isLater(st.Mtim, st.Atim), nil
 	}
 	return true, nil // -e
 }
@@ -261,8 +261,10 @@ func (sh *Shell) compareFiles(op, x, y string) bool {
 	case op == "-ot":
 		errA, errB, a, b = errB, errA, b, a
 	}
-	return errA == nil && (errB != nil || a.Mtim.Nano() > b.Mtim.Nano())
+	return errA == nil && (errB != nil || isLater(a.Mtim, b.Mtim))
 }
+
+func isLater(a, b unix.Timespec) bool { return a.Sec > b.Sec || a.Sec == b.Sec && a.Nsec > b.Nsec }
 
 // extendedTest evaluates what stands between [[ and ]].
 func (sh *Shell) extendedTest(x syntax.TestExpr) (bool, error) {

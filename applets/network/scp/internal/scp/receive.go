@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
+
+	"github.com/corebox-os/corebox/pkg/base/plainfile"
 )
 
 // Receive puts what the other side sends at target, or into it when that is a folder.
@@ -150,5 +152,5 @@ func (p *peer) keep(path string, l line, modified time.Time) error {
 	if !p.Times || modified.IsZero() {
 		return nil
 	}
-	return errors.Join(os.Chmod(path, l.mode), os.Chtimes(path, modified, modified))
+	return errors.Join(os.Chmod(path, l.mode), plainfile.SetTimes(path, modified, modified))
 }
