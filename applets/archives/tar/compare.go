@@ -15,6 +15,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/base/cli"
 	"github.com/corebox-os/corebox/pkg/base/owner"
+	"github.com/corebox-os/corebox/pkg/base/quote"
 )
 
 // exitDiffers is GNU tar's code for an archive that differs from the files.
@@ -33,7 +34,7 @@ func (t *tool) compare(h *tar.Header, content io.Reader) {
 		if h.Typeflag == tar.TypeSymlink {
 			call = "readlink"
 		}
-		_, _ = fmt.Fprintf(t.call.Err, "tar: %s: Warning: Cannot %s: No such file or directory\n", strings.TrimSuffix(h.Name, "/"), call)
+		_, _ = fmt.Fprintf(t.call.Err, "tar: %s: Warning: Cannot %s: No such file or directory\n", quote.Escaped(strings.TrimSuffix(h.Name, "/")), call)
 		return
 	}
 	var differences []string
@@ -45,7 +46,7 @@ func (t *tool) compare(h *tar.Header, content io.Reader) {
 	}
 	for _, difference := range differences {
 		t.differs = true
-		_, _ = fmt.Fprintf(t.call.Out, "%s: %s\n", strings.TrimSuffix(h.Name, "/"), difference)
+		_, _ = fmt.Fprintf(t.call.Out, "%s: %s\n", quote.Escaped(strings.TrimSuffix(h.Name, "/")), difference)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/base/filemode"
 	"github.com/corebox-os/corebox/pkg/base/glob"
+	"github.com/corebox-os/corebox/pkg/base/quote"
 )
 
 // wanted says whether a member is among the operands and not excluded.
@@ -21,15 +22,20 @@ func (t *tool) wanted(name string) bool {
 	if len(t.operands) == 0 {
 		return true
 	}
-	wanted := false
+	wanted, listed := false, quote.Escaped(name) // an operand may come from the output of -t
 	for _, o := range t.operands {
 		asked := strings.TrimSuffix(o.name, "/")
-		if name == asked || strings.HasPrefix(name, asked+"/") || t.wildcards && matchBelow(asked, name) {
+		if isAtOrBelow(name, asked) || isAtOrBelow(listed, asked) || t.wildcards && matchBelow(asked, name) {
 			t.found[o.name] = true
 			wanted = true
 		}
 	}
 	return wanted
+}
+
+func isAtOrBelow(name, top string) bool {
+	rest, ok := strings.CutPrefix(name, top)
+	return ok && (rest == "" || rest[0] == '/')
 }
 
 // excluded matches the patterns with the whole name and with every end of it that begins
@@ -63,13 +69,13 @@ func matchBelow(pattern, name string) bool {
 
 // print shows a member: its name, or with details what ls -l would say.
 func (t *tool) print(h *tar.Header, details int) {
-	w := t.call.Out
+	w, name := t.call.Out, quote.Escaped(h.Name)
 	if t.create && t.file == "-" || t.toStdout { // standard output is taken
-		fmt.Fprintln(t.call.Err, h.Name)
+		fmt.Fprintln(t.call.Err, name)
 		return
 	}
 	if details == 0 {
-		fmt.Fprintln(w, h.Name)
+		fmt.Fprintln(w, name)
 		return
 	}
 	kinds := map[byte]uint32{
@@ -99,5 +105,5 @@ func (t *tool) print(h *tar.Header, details int) {
 	}
 	who := user + "/" + group
 	t.width = max(t.width, len(who)+1+len(size))
-	fmt.Fprintf(w, "%s %s %*s %s %s%s\n", mode, who, t.width-len(who)-1, size, h.ModTime.Local().Format("2006-01-02 15:04"), h.Name, link)
+	fmt.Fprintf(w, "%s %s %*s %s %s%s\n", mode, who, t.width-len(who)-1, size, h.ModTime.Local().Format("2006-01-02 15:04"), name, quote.Escaped(link))
 }

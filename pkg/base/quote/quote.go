@@ -61,6 +61,29 @@ func Always(name string) string {
 	return out.String()
 }
 
+// Escaped writes a name on one line without quotes, as GNU tar does: backslashes, control characters and bytes that
+// are not UTF-8 get the escapes of C.
+func Escaped(name string) string {
+	mayNeedEscape := func(r rune) bool { return r == '\\' || r == utf8.RuneError || unicode.IsControl(r) }
+	if !strings.ContainsFunc(name, mayNeedEscape) {
+		return name
+	}
+	var out strings.Builder
+	for name != "" {
+		r, length := utf8.DecodeRuneInString(name)
+		switch {
+		case r == '\\':
+			out.WriteString(`\\`)
+		case r == utf8.RuneError && length == 1, unicode.IsControl(r):
+			out.WriteString(escapeOf(name[:length]))
+		default:
+			out.WriteRune(r)
+		}
+		name = name[length:]
+	}
+	return out.String()
+}
+
 func hidden(r rune) bool { return r == utf8.RuneError || !unicode.IsPrint(r) }
 
 func escapeOf(bytes string) string {
