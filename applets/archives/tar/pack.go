@@ -16,6 +16,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/base/archive"
 	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/quote"
 )
 
 // pack makes the archive for -c.
@@ -73,8 +74,8 @@ func (t *tool) pack() error {
 
 func (t *tool) packAll(w *tar.Writer, raw io.Writer, own *os.File) error {
 	var self unix.Stat_t
-	if info, err := os.Stdout.Stat(); own == nil && t.removeFiles && err == nil && info.Mode().IsRegular() {
-		own = os.Stdout // or the archive could remove itself
+	if info, err := os.Stdout.Stat(); own == nil && err == nil && info.Mode().IsRegular() {
+		own = os.Stdout // or the archive could hold or remove itself
 	}
 	if own != nil {
 		if err := unix.Fstat(int(own.Fd()), &self); err != nil {
@@ -84,7 +85,7 @@ func (t *tool) packAll(w *tar.Writer, raw io.Writer, own *os.File) error {
 	p := &archive.Packer{
 		Writer: w, Xattrs: t.xattrs || t.acls, Numeric: t.numeric, Follow: t.follow, OneDevice: t.oneDevice,
 		Own:  [2]uint64{self.Dev, self.Ino},
-		Fail: t.unreadable,
+		Fail: t.unreadable, Changed: t.changed,
 	}
 	if t.sparse {
 		p.Raw = raw
@@ -150,11 +151,16 @@ func locate(dir, name string) (string, error) {
 
 func (t *tool) unreadable(path string, err error) {
 	t.archived = slices.DeleteFunc(t.archived, func(f archivedFile) bool { return f.path == filepath.Clean(path) })
-	if t.ignoreUnreadable {
+	if t.ignoreUnreadable || errors.Is(err, archive.ErrOwn) {
 		_, _ = fmt.Fprintf(t.call.Err, "tar: warning: %v\n", cli.Cannot("archive", path, err)) // there is nowhere else to say it
 		return
 	}
 	t.warn(cli.Cannot("archive", path, err))
+}
+
+func (t *tool) changed(path string) {
+	t.differs = true
+	_, _ = fmt.Fprintf(t.call.Err, "tar: %s: file changed as we read it\n", quote.Escaped(path)) // scripts look for GNU tar's words
 }
 
 func (t *tool) edit(h *tar.Header) {

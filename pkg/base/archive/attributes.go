@@ -38,8 +38,12 @@ func setXattr(dir int, base string, h *tar.Header, name string, value []byte) er
 	return unix.Lsetxattr(fmt.Sprintf("/proc/self/fd/%d/%s", dir, base), name, value, 0)
 }
 
-func addXattrs(path string, h *tar.Header) error {
-	names, err := readXattr(func(b []byte) (int, error) { return unix.Llistxattr(path, b) })
+func addXattrs(path string, follow bool, h *tar.Header) error {
+	list, get := unix.Llistxattr, unix.Lgetxattr
+	if follow {
+		list, get = unix.Listxattr, unix.Getxattr
+	}
+	names, err := readXattr(func(b []byte) (int, error) { return list(path, b) })
 	if err != nil {
 		return err
 	}
@@ -47,7 +51,7 @@ func addXattrs(path string, h *tar.Header) error {
 		if name == "" {
 			continue
 		}
-		value, err := readXattr(func(b []byte) (int, error) { return unix.Lgetxattr(path, name, b) })
+		value, err := readXattr(func(b []byte) (int, error) { return get(path, name, b) })
 		if err != nil {
 			return err
 		}

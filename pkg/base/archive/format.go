@@ -42,10 +42,14 @@ func Detect(head []byte) Format {
 	for _, known := range []struct {
 		magic  string
 		format Format
-	}{{"\x1f\x8b", Gzip}, {"BZh", Bzip2}, {"\xfd7zXZ\x00", Xz}, {"\x28\xb5\x2f\xfd", Zstd}} {
+	}{{"\x1f\x8b", Gzip}, {"\xfd7zXZ\x00", Xz}, {"\x28\xb5\x2f\xfd", Zstd}} {
 		if bytes.HasPrefix(head, []byte(known.magic)) {
 			return known.format
 		}
+	}
+	// A tar archive starts with a name, which may start with "BZh" too. In bzip2, a level and a block or the end follow.
+	if len(head) >= 6 && string(head[:3]) == "BZh" && (string(head[4:6]) == "1A" || string(head[4:6]) == "\x17\x72") {
+		return Bzip2
 	}
 	if len(head) >= 4 && head[0]&0xf0 == 0x50 && bytes.Equal(head[1:4], []byte("\x2a\x4d\x18")) {
 		return Zstd // a frame to be skipped, which may come first

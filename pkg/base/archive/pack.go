@@ -17,6 +17,9 @@ import (
 	"github.com/corebox-os/corebox/pkg/base/plainfile"
 )
 
+// ErrOwn is what Packer.Fail hears of the archive itself.
+var ErrOwn = errors.New("it is the archive")
+
 // A Packer writes files into a tar archive, those of a directory sorted by name, so that
 // the same tree gives the same bytes. Sockets are left out: tar has no such kind, and they
 // mean nothing without who listens.
@@ -34,6 +37,8 @@ type Packer struct {
 	Edit func(*tar.Header)          // change what is recorded of a file; may be nil
 	Done func(*tar.Header)          // hears of each member; may be nil
 	Fail func(path string, _ error) // hears of what could not be read; the others follow
+	// Changed hears of a file that was written to while it was read; may be nil.
+	Changed func(path string)
 
 	names  owner.Names
 	buffer []byte
@@ -96,7 +101,7 @@ func (p *Packer) add(s *source, name string) error {
 		return nil
 	}
 	if p.Own == s.id() {
-		p.Fail(s.path, errors.New("it is the archive"))
+		p.Fail(s.path, ErrOwn)
 		return nil
 	}
 	if p.Follow && slices.Contains(p.above, s.id()) {
@@ -105,7 +110,7 @@ func (p *Packer) add(s *source, name string) error {
 	}
 	h, err := p.header(s, name)
 	if err != nil {
-		p.Fail(s.path, err)
+		p.leaveOut(s, err)
 		return nil
 	}
 	if h.Typeflag == tar.TypeReg && kind == unix.S_IFREG { // Edit may have made it one
@@ -117,6 +122,12 @@ func (p *Packer) add(s *source, name string) error {
 		return err
 	}
 	return p.addBelow(s, strings.TrimSuffix(name, "/")+"/")
+}
+
+// leaveOut reports a file that gets no member, so that its other names do not become links to nothing.
+func (p *Packer) leaveOut(s *source, err error) {
+	delete(p.links, s.id())
+	p.Fail(s.path, err)
 }
 
 // addBelow packs what is in a directory.
@@ -200,7 +211,7 @@ func (p *Packer) header(s *source, name string) (*tar.Header, error) {
 		}
 	}
 	if p.Xattrs && h.Typeflag != tar.TypeLink {
-		if err := addXattrs(s.path, h); err != nil {
+		if err := addXattrs(s.path, p.Follow, h); err != nil {
 			return nil, err
 		}
 	}
@@ -223,10 +234,13 @@ func named(owner string) string {
 func (p *Packer) content(s *source, h *tar.Header) error {
 	file, err := p.open(s, 0)
 	if err != nil {
-		p.Fail(s.path, err)
+		p.leaveOut(s, err)
 		return nil
 	}
 	defer file.Close()
+	if p.Changed != nil {
+		defer p.reportChange(s, file)
+	}
 	if p.Raw != nil {
 		if data, ok := extents(file, h.Size); ok {
 			return p.sparse(file, h, data)
@@ -245,9 +259,19 @@ func (p *Packer) content(s *source, h *tar.Header) error {
 	if err == nil {
 		err = fmt.Errorf("the file shrank by %d bytes while it was read", h.Size-n)
 	}
+	if _, err := io.CopyN(p.Writer, zeroReader{}, h.Size-n); err != nil {
+		return err // the archive has failed, and not the file
+	}
 	p.Fail(s.path, err)
-	_, err = io.CopyN(p.Writer, zeroReader{}, h.Size-n)
-	return err
+	return nil
+}
+
+func (p *Packer) reportChange(s *source, file *os.File) {
+	var now unix.Stat_t
+	err := unix.Fstat(int(file.Fd()), &now)
+	if err == nil && (now.Size != s.info.Size || now.Mtim != s.info.Mtim) {
+		p.Changed(s.path)
+	}
 }
 
 type zeroReader struct{}
