@@ -34,6 +34,8 @@ func Entries(dir int) iter.Seq2[Entry, error] {
 			switch {
 			case err == syscall.EINTR:
 				continue
+			case err == syscall.ENOENT: // the directory has been removed, so it is empty, as for readdir(3)
+				return
 			case err != nil:
 				yield(Entry{}, err)
 				return
