@@ -31,6 +31,9 @@ func (c *Copier) regular(f *tree.File, stat *unix.Stat_t, to string, there bool)
 	if c.Keep.Owner {
 		mode &= 0o700 // until it belongs to whom it shall
 	}
+	if c.Keep.Attributes {
+		mode |= 0o200 // setting an attribute needs it
+	}
 	create := os.O_WRONLY | os.O_CREATE
 	if there {
 		create |= os.O_TRUNC

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"os"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -63,17 +64,63 @@ func TestHoles(t *testing.T) {
 func TestAttributes(t *testing.T) {
 	t.Chdir(t.TempDir())
 	write(t, "file", []byte("x"))
-	if err := unix.Setxattr("file", "user.colour", []byte("red"), 0); errors.Is(err, unix.ENOTSUP) {
-		need.Missing(t, "extended attributes in the temporary directory")
-	} else if err != nil {
-		t.Fatal(err)
-	}
+	setAttribute(t, "file", "user.colour", "red")
 	for name, keep := range map[string]Keep{"all": All, "mode": {Mode: true}} {
 		copyAll(t, &Copier{Keep: keep}, "file", name)
 		value := make([]byte, 10)
 		n, err := unix.Getxattr(name, "user.colour", value)
 		if kept := err == nil && string(value[:n]) == "red"; kept != (name == "all") {
 			t.Errorf("keeping %s: attribute %q, %v", name, value[:max(n, 0)], err)
+		}
+	}
+}
+
+func setAttribute(t *testing.T, path, name, value string) {
+	t.Helper()
+	if err := unix.Setxattr(path, name, []byte(value), 0); errors.Is(err, unix.ENOTSUP) {
+		need.Missing(t, name+" in the temporary directory")
+	} else if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestAttributesOfReadOnlyFile(t *testing.T) {
+	t.Chdir(t.TempDir())
+	write(t, "file", []byte("x"))
+	setAttribute(t, "file", "user.colour", "red")
+	if err := os.Chmod("file", 0o444); err != nil {
+		t.Fatal(err)
+	}
+	runtime.LockOSThread() // never unlocked, because the thread loses root's right to write anything
+	var none [2]unix.CapUserData
+	if err := unix.Capset(&unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}, &none[0]); err != nil {
+		t.Fatal(err)
+	}
+	for name, keep := range map[string]Keep{"all": All, "attributes": {Attributes: true}} {
+		copyAll(t, &Copier{Keep: keep}, "file", name)
+		info, err := os.Stat(name)
+		if err != nil || info.Mode()&0o222 != 0 {
+			t.Errorf("keeping %s: the copy is %v, %v", name, info, err)
+		}
+	}
+}
+
+func TestKeptModeInheritsNoACL(t *testing.T) {
+	t.Chdir(t.TempDir())
+	if err := errors.Join(os.Mkdir("from", 0o755), os.Mkdir("shared", 0o755)); err != nil {
+		t.Fatal(err)
+	}
+	write(t, "from/file", []byte("x"))
+	const version, all, noID = "\x02\x00\x00\x00", "\x00\x07\x00", "\xff\xff\xff\xff"
+	const owner, user5, group, mask, others = "\x01" + all + noID, "\x02" + all + "\x05\x00\x00\x00", "\x04" + all + noID, "\x10" + all + noID, "\x20" + all + noID
+	setAttribute(t, "shared", defaultACL, version+owner+user5+group+mask+others)
+	for to, keep := range map[string]Keep{"shared/plain": {}, "shared/kept": {Mode: true}} {
+		copyAll(t, &Copier{Recursive: true, Keep: keep}, "from", to)
+		for _, acl := range []struct{ path, name string }{{to, accessACL}, {to, defaultACL}, {to + "/file", accessACL}} {
+			_, err := unix.Getxattr(acl.path, acl.name, nil)
+			if errors.Is(err, unix.ENODATA) != keep.Mode {
+				t.Errorf("reading %s of %s: %v", acl.name, acl.path, err)
+			}
 		}
 	}
 }

@@ -43,6 +43,8 @@ func (p *openPair) copyAttribute(name string, buffer []byte) error {
 	return unix.Fsetxattr(p.target, name, buffer[:n], 0)
 }
 
+func (p *openPair) removeAttribute(name string) error { return unix.Fremovexattr(p.target, name) }
+
 // A namedPair is for directories, symlinks and special files, which are not opened.
 type namedPair struct {
 	from, to string
@@ -50,8 +52,8 @@ type namedPair struct {
 }
 
 func pairByName(f *tree.File, to string) namedPair {
-	p := namedPair{from: f.Name, to: to, isLink: f.Kind() == unix.S_IFLNK}
-	if f.Dir != unix.AT_FDCWD {
+	p := namedPair{from: f.Path, to: to, isLink: f.Kind() == unix.S_IFLNK}
+	if f.Dir != unix.AT_FDCWD && unix.Access("/proc/self/fd", unix.F_OK) == nil { // a chroot may lack it
 		p.from = fmt.Sprintf("/proc/self/fd/%d/%s", f.Dir, f.Name)
 	}
 	return p
@@ -83,3 +85,5 @@ func (p namedPair) copyAttribute(name string, buffer []byte) error {
 	}
 	return unix.Lsetxattr(p.to, name, buffer[:n], 0)
 }
+
+func (p namedPair) removeAttribute(name string) error { return unix.Lremovexattr(p.to, name) }
