@@ -5,9 +5,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/signal"
-
-	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/base/cli"
 )
@@ -30,13 +27,12 @@ func Main(c *cli.Call) error {
 	t := &transfer{options: o, call: c, in: in, out: out, progress: o.status == "progress"}
 	t.began()
 
-	asked := make(chan os.Signal, 1)
-	signal.Notify(asked, unix.SIGUSR1)
-	t.asked = asked
+	stop := t.reportOnSignals()
 	err = t.run()
 	if closing := t.finish(); err == nil {
 		err = closing
 	}
+	stop()
 	t.report(c.Err, "\n")
 	return err
 }

@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"os/signal"
 	"slices"
+	"sync"
 	"syscall"
 	"time"
 
@@ -30,8 +32,8 @@ type transfer struct {
 	*options
 	call    *cli.Call
 	in, out *os.File
-	asked   <-chan os.Signal // SIGUSR1: say how far it is
 
+	mu            sync.Mutex // is held to change the counts, and by reportOnSignals to read them
 	read, written records
 	copied        int64
 	pending       []byte // less than an output block, when blocks are not written as read
@@ -78,7 +80,9 @@ func (t *transfer) run() error {
 			}
 		}
 		total += int64(n)
+		t.mu.Lock()
 		t.read.add(n, len(buffer))
+		t.mu.Unlock()
 		if t.has("sync") && n < len(block) {
 			clear(block[n:])
 			n = len(block)
@@ -114,8 +118,10 @@ func (t *transfer) copyWholeBlocks() error {
 			_, err := t.in.Seek(int64(-n), io.SeekCurrent)
 			return err
 		}
-		t.read.full += batch / size
 		n, err = t.out.Write(buffer)
+		t.mu.Lock()
+		t.read.full += min(int64(n)/size+1, batch/size) // as if no block had been read after one that failed
+		t.mu.Unlock()
 		for piece := range slices.Chunk(buffer[:n], int(size)) {
 			t.wrote(len(piece))
 		}
@@ -214,6 +220,8 @@ func (t *transfer) block(data []byte) error {
 }
 
 func (t *transfer) wrote(n int) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	t.written.add(n, int(t.outputBlock))
 	t.copied += int64(n)
 }
@@ -245,17 +253,38 @@ func (t *transfer) finish() error {
 	return nil
 }
 
-// tell reports on the way, when a signal asks or a second has gone.
+// tell shows the progress once a second.
 func (t *transfer) tell() {
-	select {
-	case <-t.asked:
-		t.report(t.call.Err, "\n")
-	default:
-		if t.progress && time.Since(t.shown) >= time.Second {
-			t.shown = time.Now()
-			fmt.Fprint(t.call.Err, "\r")
-			t.report(t.call.Err, "  ")
+	if t.progress && time.Since(t.shown) >= time.Second {
+		t.shown = time.Now()
+		fmt.Fprint(t.call.Err, "\r")
+		t.report(t.call.Err, "  ")
+	}
+}
+
+// reportOnSignals reports on SIGUSR1, and before SIGINT ends the process, even while a read or a write blocks.
+func (t *transfer) reportOnSignals() (stop func()) {
+	signals := make(chan os.Signal, 2)
+	signal.Notify(signals, unix.SIGUSR1)
+	if !signal.Ignored(unix.SIGINT) {
+		signal.Notify(signals, unix.SIGINT)
+	}
+	var reporter sync.WaitGroup
+	reporter.Go(func() {
+		for received := range signals {
+			t.mu.Lock()
+			t.report(t.call.Err, "\n")
+			if received == unix.SIGINT {
+				signal.Reset(unix.SIGINT)
+				_ = unix.Kill(os.Getpid(), unix.SIGINT) // a process may always signal itself
+			}
+			t.mu.Unlock()
 		}
+	})
+	return func() {
+		signal.Stop(signals)
+		close(signals)
+		reporter.Wait()
 	}
 }
 
