@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"strings"
+	"strconv"
 
 	"github.com/corebox-os/corebox/applets/text/hexdump/internal/dump"
 	"github.com/corebox-os/corebox/pkg/base/cli"
@@ -89,7 +89,10 @@ func open(c *cli.Call, files []string, skip, length string) (io.ReadCloser, int6
 		return nil, 0, err
 	}
 	if from > 0 {
-		if err := all.skip(from); err != nil {
+		switch err := all.skip(from); {
+		case errors.Is(err, io.EOF) && c.Name == "od": // hexdump and xxd succeed
+			return nil, 0, errors.New("cannot skip past the end of the input")
+		case err != nil && !errors.Is(err, io.EOF):
 			return nil, 0, err
 		}
 	}
@@ -103,16 +106,13 @@ func open(c *cli.Call, files []string, skip, length string) (io.ReadCloser, int6
 	}{io.LimitReader(all, n), all}, from, err
 }
 
-// number reads a count of bytes: 512, 0x200 or 1K.
+// number reads a count of bytes: 512, 0x200, 01000 or 1K.
 func number(text string) (int64, error) {
 	if text == "" {
 		return 0, nil
 	}
-	if digits, ok := strings.CutPrefix(text, "0x"); ok {
-		var n int64
-		if _, err := fmt.Sscanf(digits, "%x", &n); err == nil {
-			return n, nil
-		}
+	if n, err := strconv.ParseUint(text, 0, 63); err == nil {
+		return int64(n), nil
 	}
 	n, err := size.Parse(text)
 	if err != nil {
@@ -149,19 +149,18 @@ func (in *inputs) open() bool {
 	return in.file != nil
 }
 
-// skip seeks where it can: the end of a disk should not take long to see.
+// skip seeks where it can: the end of a disk should not take long to see. It reads the last byte, because a seek
+// also succeeds past the end.
 func (in *inputs) skip(n int64) error {
 	if len(in.names) == 1 && in.open() {
 		if f, ok := in.file.(*os.File); ok {
-			if _, err := f.Seek(n, io.SeekCurrent); err == nil {
-				return nil
+			if _, err := f.Seek(n-1, io.SeekCurrent); err == nil {
+				n = 1
 			}
 		}
 	}
-	if _, err := io.CopyN(io.Discard, in, n); err != nil && !errors.Is(err, io.EOF) {
-		return err
-	}
-	return nil
+	_, err := io.CopyN(io.Discard, in, n)
+	return err
 }
 
 func (in *inputs) Read(p []byte) (int, error) {
