@@ -22,10 +22,10 @@ type tool struct {
 	call                                   *cli.Call
 	format                                 archive.Format
 	unpack, print, keep, force, test, list bool
-	quiet, verbose, remove                 bool
+	quiet, verbose, remove, noWarn         bool
 	output                                 string
 	level, threads                         int
-	bad                                    bool // a file was passed over: gzip's exit code 2
+	bad                                    bool // a file was passed over: exit code 2
 }
 
 // Gzip packs into .gz files.
@@ -97,6 +97,13 @@ func (t *tool) options() ([]string, error) {
 		o.Func(func(string) error { digits = "9"; return nil }, 0, "best", "", "the same as -9")
 	case archive.Xz:
 		o.Func(func(string) error { t.unpack = false; return nil }, 'z', "compress", "", "compress")
+		o.Flag(&t.noWarn, 'Q', "no-warn", "exit with 0 if a file was only skipped")
+		o.Func(func(format string) error {
+			if format != "xz" && format != "auto" {
+				return errors.New("expected xz or auto")
+			}
+			return nil
+		}, 'F', "format", "FORMAT", "xz or auto, which are the same")
 	case archive.Zstd:
 		o.Value(&t.output, 'o', "output", "FILE", "write to this file")
 		o.Flag(&t.remove, 0, "rm", "remove the input files afterwards")
@@ -130,15 +137,15 @@ func (t *tool) run() error {
 			t.call.Warn(err)
 		}
 	}
-	if t.bad {
+	if t.bad && !t.noWarn {
 		return cli.Exit(2)
 	}
 	return nil
 }
 
-// skip passes a file over, which is not as bad as a failure for gzip.
+// skip passes a file over, which is not as bad as a failure for gzip and xz.
 func (t *tool) skip(format string, args ...any) error {
-	if t.format != archive.Gzip {
+	if t.format == archive.Zstd {
 		return fmt.Errorf(format, args...)
 	}
 	t.bad = true
@@ -192,7 +199,11 @@ func (t *tool) replace(in *os.File, info os.FileInfo, name, target string) error
 	}
 	packed, plain, err := t.write(in, info, name, target)
 	if errors.Is(err, os.ErrExist) {
-		return t.skip("cannot write %s: it already exists; -f overwrites it", target)
+		const exists = "cannot write %s: it already exists; -f overwrites it"
+		if t.format == archive.Xz {
+			return fmt.Errorf(exists, target)
+		}
+		return t.skip(exists, target)
 	}
 	if err != nil {
 		return err

@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math"
 	"path/filepath"
+	"strings"
 
 	"golang.org/x/sys/unix"
 
@@ -22,6 +24,7 @@ type counter struct {
 	apparent, separate, countAll bool
 	files, inodes, manyOperands  bool
 	depth                        int
+	least, most                  uint64 // of what is printed
 	exclude                      []string
 	seen                         map[inode]bool
 	sums                         []uint64 // of the directories that are open, by depth
@@ -33,7 +36,7 @@ type counter struct {
 func Main(c *cli.Call) error {
 	var summary, grandTotal, zero, bytes bool
 	format := size.In(1024)
-	n := counter{depth: -1, seen: map[inode]bool{}}
+	n := counter{depth: -1, most: math.MaxUint64, seen: map[inode]bool{}}
 	o := c.Options("[FILE...]", "du -sh /var/log\ndu -xhd1 / | sort -h")
 	use := func(f size.Format) func(string) error { return func(string) error { format = f; return nil } }
 	follow := func(links tree.Links) func(string) error {
@@ -55,6 +58,7 @@ func Main(c *cli.Call) error {
 	o.Flag(&n.separate, 'S', "separate-dirs", "do not include subdirectories in a directory's size")
 	o.Flag(&n.countAll, 'l', "count-links", "count hard-linked files once per link")
 	o.Value(&n.exclude, 0, "exclude", "PATTERN", "exclude files whose name or path matches")
+	o.Func(n.setThreshold, 't', "threshold", "SIZE", "print only what has at least SIZE, or at most SIZE if it is negative")
 	o.Func(follow(tree.Operands), 'D', "dereference-args", "", "follow symlinks on the command line")
 	o.Func(follow(tree.Operands), 'H', "", "", "like -D")
 	o.Func(follow(tree.Logical), 'L', "dereference", "", "follow every symlink")
@@ -95,6 +99,16 @@ func Main(c *cli.Call) error {
 		n.print(n.total, "total")
 	}
 	return nil
+}
+
+func (n *counter) setThreshold(text string) error {
+	text, isNegative := strings.CutPrefix(text, "-")
+	amount, err := size.Parse(text)
+	n.least, n.most = amount, math.MaxUint64
+	if isNegative {
+		n.least, n.most = 0, amount
+	}
+	return err
 }
 
 func (n *counter) visit(f *tree.File) error {
@@ -154,7 +168,8 @@ func (n *counter) leave(f *tree.File) error {
 	} else {
 		n.total += shown
 	}
-	if (isDirectory || n.files || f.Depth == 0) && (n.depth < 0 || f.Depth <= n.depth) {
+	isListed := (isDirectory || n.files || f.Depth == 0) && (n.depth < 0 || f.Depth <= n.depth)
+	if isListed && n.least <= shown && shown <= n.most {
 		n.print(shown, f.Path)
 	}
 	return nil

@@ -1,6 +1,7 @@
 package ls
 
 import (
+	"bytes"
 	"cmp"
 	"path/filepath"
 	"slices"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/base/cli"
 	"github.com/corebox-os/corebox/pkg/base/plainfile"
+	"github.com/corebox-os/corebox/pkg/tools/versionsort"
 )
 
 // An entry is a line of the list. Until look is called, stat has only the type: a plain `ls`
@@ -82,6 +84,7 @@ const (
 	byTime
 	bySize
 	byExtension
+	byVersion
 	unsorted
 )
 
@@ -102,6 +105,9 @@ func (l *lister) sort(entries []*entry) {
 			result = cmp.Compare(b.stat.Size, a.stat.Size)
 		case byExtension:
 			result = strings.Compare(filepath.Ext(a.name), filepath.Ext(b.name))
+		case byVersion:
+			x, y := []byte(a.name), []byte(b.name)
+			result = cmp.Or(bytes.Compare(versionsort.StemKey(x), versionsort.StemKey(y)), versionsort.CompareTied(x, y))
 		}
 		if result == 0 {
 			result = strings.Compare(a.name, b.name)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/corebox-os/corebox/applets/text/sort/internal/order"
 	"github.com/corebox-os/corebox/pkg/base/cli"
+	"github.com/corebox-os/corebox/pkg/base/size"
 )
 
 func readOptions(c *cli.Call) (*options, []string, error) {
@@ -54,6 +55,10 @@ func readOptions(c *cli.Call) (*options, []string, error) {
 	o.Func(check, 0, "check", "[quiet]", "the same as -c or -C")
 	o.Flag(&merge, 'm', "merge", "merge files that are already sorted")
 	o.Value(&opts.output, 'o', "output", "FILE", "write to FILE, which may be an input file")
+	o.Func(func(text string) error {
+		_, err := size.Parse(strings.ToUpper(strings.TrimRight(text, "%b")))
+		return err
+	}, 'S', "buffer-size", "SIZE", "sets no limit: sort holds all of its input in memory")
 	o.Flag(&zero, 'z', "zero-terminated", "lines end in NUL")
 	files, err := o.Parse()
 	if err != nil {

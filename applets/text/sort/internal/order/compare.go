@@ -6,9 +6,11 @@ import (
 	"math"
 	"strconv"
 	"strings"
+
+	"github.com/corebox-os/corebox/pkg/tools/versionsort"
 )
 
-// compare takes keys that have passed filter, and versions whose stemKeys are equal.
+// compare takes keys that have passed filter, and versions whose StemKeys are equal.
 func (r *Rules) compare(a, b []byte) int {
 	result := 0
 	switch r.Kind {
@@ -23,7 +25,7 @@ func (r *Rules) compare(a, b []byte) int {
 	case Month:
 		result = cmp.Compare(month(a), month(b))
 	case Version:
-		result = compareVersions(a, b)
+		result = versionsort.CompareTied(a, b)
 	default:
 		result = bytes.Compare(a, b)
 	}

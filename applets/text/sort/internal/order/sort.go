@@ -5,6 +5,8 @@ import (
 	"encoding/binary"
 	"math"
 	"slices"
+
+	"github.com/corebox-os/corebox/pkg/tools/versionsort"
 )
 
 // Sort returns the lines in order. Equal lines keep their order, and with unique only the first of them stays.
@@ -61,7 +63,7 @@ func (o *Order) tabulate(lines [][]byte, earlier table) table {
 		rules := cmp.Or(key.Rules, o.Rules)
 		keyOf := func(i int) []byte { return rules.filter(o.part(&key, rules, lines[i])) }
 		if rules.Kind == Version {
-			add(Rules{Reverse: rules.Reverse}, func(i int) []byte { return stemKey(keyOf(i)) })
+			add(Rules{Reverse: rules.Reverse}, func(i int) []byte { return versionsort.StemKey(keyOf(i)) })
 		}
 		add(rules, keyOf)
 	}

@@ -1,4 +1,7 @@
-package order
+// Package versionsort orders names for sort -V and ls -v, as GNU's version sort does: numbers by their value, letters
+// before other characters, a tilde before everything, even the end. Names that begin with a dot come first. A suffix
+// such as .tar.gz counts only between names that are the same without it.
+package versionsort
 
 import (
 	"bytes"
@@ -6,13 +9,8 @@ import (
 	"math"
 )
 
-// Names with numbers in them are ordered as GNU's version sort does: numbers
-// by their value, letters before other characters, a tilde before everything, even the
-// end. Names that begin with a dot come first. A suffix such as .tar.gz counts only
-// between names that are the same without it.
-
-// stemKey returns bytes that order a name without its suffix.
-func stemKey(name []byte) []byte {
+// StemKey returns bytes that order a name without its suffix.
+func StemKey(name []byte) []byte {
 	switch string(name) {
 	case "", ".", "..":
 		return []byte{byte(len(name))}
@@ -25,8 +23,8 @@ func stemKey(name []byte) []byte {
 	return appendVersionKey(key, withoutSuffix(name))
 }
 
-// compareVersions orders names whose stemKeys are equal.
-func compareVersions(a, b []byte) int {
+// CompareTied orders names whose StemKeys are equal.
+func CompareTied(a, b []byte) int {
 	if bytes.Equal(a, b) {
 		return 0
 	}
@@ -79,8 +77,12 @@ func appendVersionKey(key, name []byte) []byte {
 		for len(name) > 0 && class(name[0]) != digit {
 			key, name = append(key, weight(name[0])), name[1:]
 		}
-		var number []byte
-		number, name = digits(name)
+		length := 0
+		for length < len(name) && class(name[length]) == digit {
+			length++
+		}
+		number := name[:length]
+		name = name[length:]
 		for len(number) > 0 && number[0] == '0' {
 			number = number[1:]
 		}
