@@ -68,9 +68,6 @@ func (x *scan) print(from, to int, mark byte) {
 			continue
 		}
 		if x.Only {
-			if mark == '-' {
-				return
-			}
 			x.prefix(from, from+match[0], mark)
 		} else {
 			x.w.Write(line[last:match[0]])
