@@ -41,6 +41,7 @@ type Regexp struct {
 	arounds []lookaround
 	flags   Flags
 	edges   bool // it has \b or \B, for which package regexp knows only ASCII
+	words   bool // the flag Word is all that loose lacks, and there are no groups
 	literal []byte
 	plain   bool   // the literal is all there is
 	behind  []byte // stands right before every match, by a lookbehind at the pattern's start
@@ -93,7 +94,7 @@ func compileAlternatives(patterns []string, flags Flags) (*Regexp, error) {
 		return nil, fmt.Errorf("invalid pattern '%s': %w", patterns[0], reason(err))
 	}
 	re.loose, re.groups, re.literal = tree, tree.MaxCap(), []byte(required(tree))
-	re.plain = tree.Op == syntax.OpLiteral && len(re.literal) > 0 && !t.marked
+	re.plain = tree.Op == syntax.OpLiteral && len(re.literal) > 0 && t.marks == 0
 	re.program = sync.OnceValue(func() *syntax.Prog {
 		prog, _ := syntax.Compile(re.loose.Simplify()) // it has no error to return
 		return prog
@@ -105,7 +106,7 @@ func compileAlternatives(patterns []string, flags Flags) (*Regexp, error) {
 		}
 		return compiled
 	})
-	if !t.marked {
+	if t.marks == 0 {
 		return re, nil
 	}
 	tree, err = syntax.Parse(options+string(t.out), syntax.Perl)
@@ -115,6 +116,7 @@ func compileAlternatives(patterns []string, flags Flags) (*Regexp, error) {
 	if re.exact, err = syntax.Compile(tree.Simplify()); err != nil {
 		return nil, err
 	}
+	re.words = flags&Word != 0 && t.marks == 2*len(patterns) && re.groups == 0
 	re.behind, re.dropped = re.textBehind(), re.textBeforeKeep()
 	if re.dropped > 0 {
 		re.exact = nil

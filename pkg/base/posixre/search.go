@@ -105,12 +105,23 @@ func (re *Regexp) find(text []byte, pos int) []int {
 		m.best = append(m.best[:0], pos+at, pos+at+len(re.literal))
 		return m.best
 	}
-	end := re.forward().forward(text, pos, goal{isSearch: true})
+	start, end := re.findLoose(text, pos)
+	// No match starts within a word, so the DFA can go on after a word that holds the whole loose match.
+	for re.words && start < end && re.flags.isWord(charBefore(text, start)) {
+		pos = start
+		for pos < len(text) && re.flags.isWord(charAt(text, pos)) {
+			pos += width(text, pos)
+		}
+		if pos < end {
+			break
+		}
+		start, end = re.findLoose(text, pos)
+	}
 	if end < 0 {
 		return nil
 	}
-	start := re.backward().backward(text, end, pos)
-	if re.exact == nil {
+	isWholeWord := re.words && !re.flags.isWord(charBefore(text, start)) && !re.flags.isWord(charAt(text, end))
+	if re.exact == nil || isWholeWord {
 		m.best = append(m.best[:0], start+re.dropped, end)
 		return m.best
 	}
@@ -132,6 +143,15 @@ func (re *Regexp) find(text []byte, pos int) []int {
 		}
 	}
 	return nil
+}
+
+// findLoose returns the first match of loose from pos on, or -1 twice.
+func (re *Regexp) findLoose(text []byte, pos int) (start, end int) {
+	end = re.forward().forward(text, pos, goal{isSearch: true})
+	if end < 0 {
+		return -1, -1
+	}
+	return re.backward().backward(text, end, pos), end
 }
 
 // groupsOf adds the groups to a match of a pattern without markers.

@@ -49,7 +49,7 @@ type translator struct {
 	groups    int
 	refs      []int
 	arounds   []lookaround
-	marked    bool
+	marks     int
 	hasEdges  bool // \b or \B
 
 	src    string // what is left of the pattern
@@ -278,6 +278,6 @@ func (t *translator) assert(text string) {
 }
 
 func (t *translator) mark(r rune) {
-	t.marked = true
+	t.marks++
 	t.out = append(t.out, string(r)+string(rune(markEnd))...)
 }

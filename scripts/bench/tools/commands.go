@@ -28,6 +28,7 @@ func commands() []command {
 		{line: `grep -i warning log`},
 		{line: `grep -vw 200 log`},
 		{line: `grep -ow '[[:alpha:]]*' tenth`, needsGNU: true},
+		{line: `grep -rwo 'a[a-z]*' tree`, variesInOutput: true},
 		{line: `grep -oE '[0-9]+(\.[0-9]+){3}' log`},
 		{line: `grep -cFf list words`, needsGNU: true},
 		{line: `grep -rl Error tree`, target: 2, variesInOutput: true},
