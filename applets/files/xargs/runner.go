@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"strings"
 
+	"github.com/corebox-os/corebox/applets/shell/printf"
 	"github.com/corebox-os/corebox/pkg/base/cli"
 )
 
@@ -24,6 +25,7 @@ type runner struct {
 	parallel   int // 0: no limit
 	trace, ask bool
 	stdin      *os.File // nil: commands find nothing there, for the items are in it
+	hasOwnEcho func() bool
 
 	running int
 	ended   chan error
@@ -48,6 +50,9 @@ func (r *runner) start(argv []string) error {
 	if r.trace {
 		fmt.Fprintln(r.call.Err, line)
 	}
+	if argv[0] == "echo" && r.hasOwnEcho() {
+		return r.echo(argv[1:])
+	}
 	cmd := exec.Command(argv[0], argv[1:]...)
 	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
 	if r.stdin != nil {
@@ -69,6 +74,27 @@ func (r *runner) start(argv []string) error {
 		return r.collect()
 	}
 	return nil
+}
+
+// isOwnEcho reports whether the echo in PATH is this program, which then need not start again for each command line.
+func isOwnEcho() bool {
+	path, err := exec.LookPath("echo")
+	if err != nil {
+		return false
+	}
+	echo, echoErr := os.Stat(path)
+	self, selfErr := os.Stat("/proc/self/exe")
+	return echoErr == nil && selfErr == nil && os.SameFile(echo, self)
+}
+
+func (r *runner) echo(args []string) error {
+	call := *r.call
+	call.Name, call.Args = "echo", args
+	err := printf.Echo(&call)
+	if flushErr := call.Out.Flush(); flushErr != nil {
+		return cli.ExitWith(exitCommandFailed, flushErr)
+	}
+	return err
 }
 
 // collect waits for one command to end.

@@ -8,6 +8,7 @@ import (
 	"os"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/corebox-os/corebox/pkg/base/cli"
 	"github.com/corebox-os/corebox/pkg/tools/batch"
@@ -18,7 +19,7 @@ func Main(c *cli.Call) error {
 	var zero, noEmpty, exact bool
 	var delimiter, replace, file, end string
 	var maxArgs, maxLines int
-	r := runner{call: c, parallel: 1}
+	r := runner{call: c, parallel: 1, hasOwnEcho: sync.OnceValue(isOwnEcho)}
 	files := &batch.Batch{Run: r.start}
 	o := c.Options("[COMMAND [ARGUMENT...]]", "find . -name '*.log' -print0 | xargs -0 gzip\nls | xargs -I {} mv {} {}.old\nseq 100 | xargs -P 4 -n 1 work")
 	o.StopAtOperand()
