@@ -1,6 +1,8 @@
 package jq
 
 import (
+	"bufio"
+	"bytes"
 	"reflect"
 
 	"github.com/itchyny/gojq"
@@ -13,6 +15,9 @@ const (
 		def map(f): [.[] | f];
 		def keys_unsorted: if type == "object" then _keys_in_order else keys end;
 		def to_entries: [keys_unsorted[] as $key | {key: $key, value: .[$key]}];
+		def tojson: _json_in_order;
+		def tostring: if type == "string" then . else tojson end;
+		def tostream: path(def r: (.[]? | r), .; r) as $p | getpath($p) | reduce path(.[]?) as $q ([$p, .]; [$p + $q]);
 		def from_entries: map({
 			(.key // .k // .name // .Name // .K // .Key | if type == "string" then . else tojson end):
 			(if has("value") then .value elif has("v") then .v else .Value end)
@@ -41,6 +46,7 @@ func Compile(filter *gojq.Query, order *Order, options ...gojq.CompilerOption) (
 		}
 	})
 	return gojq.Compile(&whole, append(options,
+		gojq.WithFunction("_json_in_order", 0, 0, order.encoder()),
 		gojq.WithFunction("_keys_in_order", 0, 0, order.keysOf), gojq.WithFunction("_join_in_order", 0, 0, order.join))...)
 }
 
@@ -50,6 +56,17 @@ func (o *Order) keysOf(value any, _ []any) any {
 		list = append(list, key)
 	}
 	return list
+}
+
+func (o *Order) encoder() func(any, []any) any {
+	var text bytes.Buffer
+	w, printer := bufio.NewWriter(&text), Printer{Order: o, Compact: true}
+	return func(value any, _ []any) any {
+		text.Reset()
+		printer.Print(w, value)
+		_ = w.Flush() // a bytes.Buffer does not fail
+		return text.String()
+	}
 }
 
 // join makes one object of a list of objects with a key each.

@@ -36,6 +36,8 @@ func NewOrder() *Order {
 // learn takes the order of keys that a filter constructs objects with.
 func (o *Order) learn(filter *gojq.Query) {
 	o.filter = filter.String()
+	entry := []string{"key", "value"} // of to_entries
+	o.literals[name(entry)] = entry
 	walk(reflect.ValueOf(filter), func(node any) {
 		if literal, ok := node.(*gojq.Object); ok {
 			if keys := literalKeys(literal); keys != nil {
