@@ -36,14 +36,23 @@ func hideArithmetic(text string) string {
 			case strings.HasPrefix(rest, "((") && (before == '$' || !isInTest && before != '<' && before != '>'):
 				hidden, size = hideParenthesized(rest)
 			case strings.HasPrefix(rest, "let ") && precedesCommand(line[:at]):
-				size = unnested(rest, ";&|<>)\n")
-				hidden = "let " + hideEach(hideArithmetic(rest[len("let "):size]), " ", operators)
+				hidden, size = hideLet(rest)
 			}
 			out.WriteString(hidden)
 			at += size
 		}
 	}
 	return out.String()
+}
+
+// hideLet takes a text that starts with "let ", and returns what replaces its first size bytes.
+func hideLet(text string) (hidden string, size int) {
+	size = unnested(text, ";&|<>)\n")
+	name, operands := "let ", text[len("let "):size]
+	if strings.Contains(operands, " #") || strings.Contains(operands, "\t#") {
+		name = asWord(name, "l") // the parser takes a comment only after an ordinary command
+	}
+	return name + hideEach(hideArithmetic(operands), " ", operators), size
 }
 
 // precedesCommand reports whether a command may follow the start of a line.
