@@ -51,7 +51,7 @@ func (i *items) next() (item, error) {
 		}
 		return item{strings.TrimSuffix(text, string([]byte{i.delimiter})), true}, err
 	}
-	var text []byte
+	text := make([]byte, 0, 256) // stays on the stack
 	for started := false; ; {
 		c, err := i.in.ReadByte()
 		blank := c == ' ' || c == '\t'

@@ -2,7 +2,10 @@
 // fit, as xargs and find -exec {} + do.
 package batch
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
+)
 
 // DefaultBytes is how long a command line becomes. The kernel takes more, but then no
 // single argument and no environment may be large.
@@ -54,7 +57,7 @@ func (b *Batch) Flush() error {
 	if len(b.args) == 0 {
 		return nil
 	}
-	argv := append(append([]string{}, b.Command...), b.args...)
-	b.args, b.bytes = nil, 0
+	argv := slices.Concat(b.Command, b.args)
+	b.args, b.bytes = b.args[:0], 0
 	return b.Run(argv)
 }
