@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"reflect"
+	"strconv"
 
 	"github.com/itchyny/gojq"
 )
@@ -16,7 +17,7 @@ const (
 		def keys_unsorted: if type == "object" then _keys_in_order else keys end;
 		def to_entries: [keys_unsorted[] as $key | {key: $key, value: .[$key]}];
 		def tojson: _json_in_order;
-		def tostring: if type == "string" then . else tojson end;
+		def tostring: _text_in_order;
 		def tostream: path(def r: (.[]? | r), .; r) as $p | getpath($p) | reduce path(.[]?) as $q ([$p, .]; [$p + $q]);
 		def from_entries: map({
 			(.key // .k // .name // .Name // .K // .Key | if type == "string" then . else tojson end):
@@ -45,8 +46,18 @@ func Compile(filter *gojq.Query, order *Order, options ...gojq.CompilerOption) (
 			inOrder(term)
 		}
 	})
+	toJSON := order.encoder()
+	toText := func(value any, _ []any) any {
+		switch value := value.(type) {
+		case string:
+			return value
+		case int:
+			return strconv.Itoa(value)
+		}
+		return toJSON(value, nil)
+	}
 	return gojq.Compile(&whole, append(options,
-		gojq.WithFunction("_json_in_order", 0, 0, order.encoder()),
+		gojq.WithFunction("_json_in_order", 0, 0, toJSON), gojq.WithFunction("_text_in_order", 0, 0, toText),
 		gojq.WithFunction("_keys_in_order", 0, 0, order.keysOf), gojq.WithFunction("_join_in_order", 0, 0, order.join))...)
 }
 
