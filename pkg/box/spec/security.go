@@ -122,6 +122,26 @@ func (s security) filter(spec *specs.Spec) (err error) {
 		if spec.Linux.Seccomp, err = seccomp.LoadProfile(s.seccomp, spec); err != nil {
 			return invalid("cannot use the seccomp profile: %v", err)
 		}
+		dropUnusedErrnos(spec.Linux.Seccomp)
 	}
 	return err
+}
+
+// dropUnusedErrnos is for Docker's profile with another default action, such as SCMP_ACT_LOG. That still has
+// its errno, which libcontainer refuses for an action that returns none. A profile without rules is nil.
+func dropUnusedErrnos(profile *specs.LinuxSeccomp) {
+	if profile == nil {
+		return
+	}
+	returnsErrno := func(action specs.LinuxSeccompAction) bool {
+		return action == specs.ActErrno || action == specs.ActTrace
+	}
+	if !returnsErrno(profile.DefaultAction) {
+		profile.DefaultErrnoRet = nil
+	}
+	for i, call := range profile.Syscalls {
+		if !returnsErrno(call.Action) {
+			profile.Syscalls[i].ErrnoRet = nil
+		}
+	}
 }
