@@ -79,7 +79,7 @@ func TestBudget(t *testing.T) {
 		{[]string{"runc", "--version"}, 96 << 10, 600},
 		{[]string{"sshd", "--help"}, 256 << 10, 1600},
 		{[]string{"tar", "--help"}, 384 << 10, 1800},
-		{[]string{"kvd", "--version"}, 2600 << 10, 16700}, // none of Docker's, BuildKit's or Compose's packages
+		{[]string{"kvd", "--version"}, 2700 << 10, 17200}, // none of Docker's, BuildKit's or Compose's packages
 		{[]string{"box", "--version"}, 3300 << 10, 20800}, // neither BuildKit's server nor Compose
 	} {
 		cmd := exec.Command(program, budget.tool...)

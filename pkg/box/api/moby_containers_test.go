@@ -283,4 +283,7 @@ func (m *moby) send(t *testing.T) {
 	if code, body := m.ask(t, "DELETE", "/containers/copy/send"); code != 204 { // it is not on its way
 		t.Errorf("%d %s", code, body)
 	}
+	if code, body := m.ask(t, "POST", "/containers/entrance?group=shop"); code != 204 { // it has no containers
+		t.Errorf("%d %s", code, body)
+	}
 }

@@ -178,7 +178,10 @@ func (l *lab) seal() {
 }
 
 // sawMarker reports whether the marker has passed the router since the last call.
-func (l *lab) sawMarker() (saw bool) {
+func (l *lab) sawMarker() bool { return l.saw(marker) }
+
+// saw is sawMarker for any text.
+func (l *lab) saw(text string) (saw bool) {
 	packet := make([]byte, 1<<17)
 	for {
 		size, err := unix.Read(l.wire, packet)
@@ -186,7 +189,7 @@ func (l *lab) sawMarker() (saw bool) {
 			require.ErrorIs(l.t, err, unix.EAGAIN)
 			return saw
 		}
-		saw = saw || bytes.Contains(packet[:size], []byte(marker))
+		saw = saw || bytes.Contains(packet[:size], []byte(text))
 	}
 }
 
@@ -205,17 +208,17 @@ func (l *lab) connect(from *testbed.Host, to netip.Addr, port uint16) (conn net.
 	return conn, strings.TrimSpace(string(greeting))
 }
 
-// isInClear sends 100 KB of markers there and back.
+// isInClear sends 100 KB there and back. Its marker is a new one, because TCP may still repeat a segment of an earlier call.
 func (l *lab) isInClear(conn net.Conn) bool {
 	l.t.Helper()
-	l.sawMarker()
-	sent := bytes.Repeat([]byte(marker), 5000)
+	own := rand.Text()
+	sent := bytes.Repeat([]byte(own), 4000)
 	go func() { _, _ = conn.Write(sent) }() // the read fails too
 	received := make([]byte, len(sent))
 	_, err := io.ReadFull(conn, received)
 	require.NoError(l.t, err, "from %v to %v", conn.LocalAddr(), conn.RemoteAddr())
 	require.True(l.t, bytes.Equal(sent, received))
-	return l.sawMarker()
+	return l.saw(own)
 }
 
 // crossesInClear is connect and isInClear.
