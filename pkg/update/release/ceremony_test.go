@@ -113,7 +113,7 @@ func TestRequestRefusals(t *testing.T) {
 	fails(t, r.Accept(superseded, 0), "not the latest request")
 	fails(t, r.Accept(altered(`"threshold": 2`, `"threshold": 1`), 0), "it was altered")
 	fails(t, second(r.Keys.Sign(altered(targets.Value.PublicKey, "00"), SignOptions{})), "does not match its ID")
-	fails(t, second(r.Keys.Sign(altered(`"targets"`, `"other"`), SignOptions{})), "targets is missing")
+	fails(t, second(r.Keys.Sign(altered(`"targets"`, `"other"`), SignOptions{})), `role "targets"`)
 	fails(t, r.Refresh(RefreshOptions{Root: true, Request: latest}), "may hold signatures")
 	fails(t, r.Refresh(RefreshOptions{Request: dir + "/new"}), "with --root")
 	fails(t, r.Refresh(RefreshOptions{Root: true, Lifetime: day, Request: dir + "/new"}), "--expires")

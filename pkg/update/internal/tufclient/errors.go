@@ -24,9 +24,8 @@ func Explain(name string, err error) error {
 	return fmt.Errorf("%s is not valid TUF metadata: %.200q", name, err)
 }
 
-// RecoverMalformed, deferred, turns a runtime panic into an error. go-tuf dereferences
-// null and missing entries of metadata unchecked, and a repository must not be able to
-// crash the updater.
+// RecoverMalformed, deferred, turns a runtime panic into an error. A repository must not be able to
+// crash the updater with null or missing entries that go-tuf does not check.
 func RecoverMalformed(err *error) {
 	switch cause := recover().(type) {
 	case nil:

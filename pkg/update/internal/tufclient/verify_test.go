@@ -192,12 +192,12 @@ func TestRotations(t *testing.T) {
 
 func TestConfiguration(t *testing.T) {
 	root := newNode(t).Root
-	null := []byte(`{"signed":{"_type":"root","roles":{"root":null}}}`)
+	null := []byte(`{"signed":{"_type":"root","spec_version":"1.0.31","version":1,"roles":{"root":null}}}`)
 	for want, cfg := range map[string]tufclient.Config{
 		"no repository URL": {Root: root},
 		"must begin with":   {Root: root, URLs: []string{"updates.example.com"}},
 		"trusted root":      {URLs: []string{"file:///x"}},
-		"malformed":         {Root: null, URLs: []string{"file:///x"}},
+		"must not be null":  {Root: null, URLs: []string{"file:///x"}},
 	} {
 		_, err := tufclient.New(cfg)
 		fails(t, err, want)

@@ -10,6 +10,8 @@ import (
 
 	"github.com/moby/moby/api/types/mount"
 	"golang.org/x/sys/unix"
+
+	"github.com/corebox-os/corebox/pkg/base/plainfile"
 )
 
 // This file moves the extras, which are the files of a data directory that its dump does not stand for.
@@ -116,7 +118,7 @@ func move(from, to string, uid, gid int) error {
 	if err := os.Chmod(to, info.Mode().Perm()); err != nil {
 		return err
 	}
-	return os.Chtimes(to, info.ModTime(), info.ModTime())
+	return plainfile.SetTimes(to, info.ModTime(), info.ModTime())
 }
 
 func moveDir(from, to string, uid, gid int) error {
