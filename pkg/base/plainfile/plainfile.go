@@ -12,7 +12,10 @@ func Open(name string) (*os.File, error) { return OpenFile(name, os.O_RDONLY, 0)
 
 // OpenFile is like os.OpenFile, with only the permissions of the mode.
 func OpenFile(name string, flags int, mode os.FileMode) (*os.File, error) {
-	return opened(name, func() (int, error) { return syscall.Open(name, flags|syscall.O_CLOEXEC, uint32(mode.Perm())) })
+	return opened(name, func() (int, error) {
+		fd, err := syscall.Open(name, flags|syscall.O_CLOEXEC, uint32(mode.Perm()))
+		return int(fd), err // it is a handle on Windows
+	})
 }
 
 func opened(name string, open func() (fd int, err error)) (*os.File, error) {
