@@ -14,7 +14,7 @@ import (
 
 func TestEveryIdentityIsRead(t *testing.T) {
 	dir := t.TempDir()
-	key, err := age.GenerateX25519Identity()
+	key, err := age.GenerateX25519Identity() //nolint:staticcheck // such keys are in use
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -102,7 +102,7 @@ func TestNewRecipientGetsASnapshot(t *testing.T) {
 	s.put("before", 1)
 	s.stop()
 	oldChain := filepath.Base(s.files("2*")[0])
-	identity, err := age.GenerateX25519Identity()
+	identity, err := age.GenerateHybridIdentity()
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(s.key, []byte(identity.String()), 0o600))
 	s.config.Recipients = []age.Recipient{identity.Recipient()}

@@ -66,7 +66,7 @@ func quietMember(t *testing.T, config server.Config) *server.Server {
 func startShipping(t *testing.T, interval, retention time.Duration) *shipped {
 	s := &shipped{t: t, dir: t.TempDir(), data: t.TempDir(), key: filepath.Join(t.TempDir(), "key")}
 	s.member = quietMember(t, server.Config{Dir: s.data, KeepTail: true, MemoryQuota: 16 << 20})
-	identity, err := age.GenerateX25519Identity()
+	identity, err := age.GenerateX25519Identity() //nolint:staticcheck // such keys are in use
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(s.key, []byte(identity.String()+"\r\n"), 0o600))
 	store, err := objects.Open(s.dir)

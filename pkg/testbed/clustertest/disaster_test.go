@@ -62,7 +62,7 @@ func setMotd(replica *node, text string) {
 // TestEveryReplicaIsDestroyed rebuilds a cluster on blank nodes, at addresses that no survivor knows.
 func TestEveryReplicaIsDestroyed(t *testing.T) {
 	t.Parallel()
-	identity, err := age.GenerateX25519Identity()
+	identity, err := age.GenerateX25519Identity() //nolint:staticcheck // such keys are in use
 	require.NoError(t, err)
 	c, vault := clustertest.New(t), t.TempDir()
 	blank := func() *node { // all have one config, so each backs up its own store until it joins

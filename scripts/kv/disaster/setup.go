@@ -98,7 +98,7 @@ func (d *drill) identity() (*age.X25519Identity, error) {
 	if text, err := os.ReadFile(d.key); err == nil {
 		return age.ParseX25519Identity(string(text))
 	}
-	identity, err := age.GenerateX25519Identity()
+	identity, err := age.GenerateX25519Identity() //nolint:staticcheck // such keys are in use
 	if err != nil {
 		return nil, err
 	}

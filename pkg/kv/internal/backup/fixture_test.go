@@ -188,7 +188,7 @@ func withSite(t *testing.T, test func(*site)) {
 }
 
 func (s *site) encrypt() {
-	identity, err := age.GenerateX25519Identity()
+	identity, err := age.GenerateHybridIdentity()
 	require.NoError(s.t, err)
 	s.config.Recipients = []age.Recipient{identity.Recipient()}
 	s.reader.Identities = append(s.reader.Identities, identity)

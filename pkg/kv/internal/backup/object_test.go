@@ -68,7 +68,7 @@ func TestMarkDependsOnTheRequest(t *testing.T) {
 }
 
 func TestOnlyAnEncryptedObjectNeedsAnIdentity(t *testing.T) {
-	identity, err := age.GenerateX25519Identity()
+	identity, err := age.GenerateHybridIdentity()
 	require.NoError(t, err)
 	encoder, err := zstd.NewWriter(nil)
 	require.NoError(t, err)

@@ -97,7 +97,7 @@ func TestBackupWithoutRecipientsNeedsNoKey(t *testing.T) {
 
 func TestNothingIsReadableWithoutTheKey(t *testing.T) {
 	withBackup(t, func(s *site) {
-		stranger, err := age.GenerateX25519Identity()
+		stranger, err := age.GenerateHybridIdentity()
 		require.NoError(s.t, err)
 		for want, identities := range map[string][]age.Identity{"--identity": nil, "another key": {stranger}} {
 			s.reader.Identities = identities
