@@ -32,7 +32,8 @@ func defaultBackup() Backup {
 func (b Backup) ParseRecipients() ([]age.Recipient, error) {
 	var all []age.Recipient
 	for i, text := range b.Recipients {
-		parsed, err := age.ParseRecipients(strings.NewReader(text)) //nolint:staticcheck // its successor refuses the X25519 keys that are in use
+		//nolint:staticcheck // its successor refuses the X25519 keys that are in use
+		parsed, err := age.ParseRecipients(strings.NewReader(text))
 		if err != nil { // it may quote the text, which may be a private key
 			return nil, fmt.Errorf("invalid --backup-recipients: entry %d is not a public key of age, which starts with age1", i+1)
 		}
