@@ -47,7 +47,7 @@ func TestAMoveNeedsNeitherTheRegistryNorBackups(t *testing.T) {
 	t.Parallel()
 	l := newLab(t, "role=shop")
 	n, second := l.first, l.join()
-	n.deploy("shop", "services: {web: {<<: *app, init: true, volumes: ['data:/data']}}\nvolumes: {data: {}}")
+	n.deploy("shop", "services: {web: {<<: *app, stop_grace_period: 1s, volumes: ['data:/data']}}\nvolumes: {data: {}}")
 	n.says("cd shop; appctl deploy --yes --node " + n.Name + " 2>&1")
 	n.inside("web", "echo row >/data/rows")
 	l.private.Store(true)
