@@ -130,9 +130,13 @@ func (s Schedule) nextInUTC(after time.Time) time.Time {
 	t := after.UTC().Truncate(time.Minute).Add(time.Minute)
 	for end := t.AddDate(longestGap, 0, 0); t.Before(end); {
 		switch {
+		case !s.months.has(int(t.Month())):
+			t = time.Date(t.Year(), t.Month()+1, 1, 0, 0, 0, 0, time.UTC)
 		case !s.hasDay(t):
 			t = time.Date(t.Year(), t.Month(), t.Day()+1, 0, 0, 0, 0, time.UTC)
-		case !s.hours.has(t.Hour()) || !s.minutes.has(t.Minute()):
+		case !s.hours.has(t.Hour()):
+			t = t.Truncate(time.Hour).Add(time.Hour)
+		case !s.minutes.has(t.Minute()):
 			t = t.Add(time.Minute)
 		default:
 			return t
@@ -147,7 +151,7 @@ func (s Schedule) hasDay(t time.Time) bool {
 	if s.eitherDay {
 		matches = day || weekday
 	}
-	return matches && s.months.has(int(t.Month()))
+	return matches
 }
 
 // Calendar returns the values of OnCalendar= in systemd.timer(5).
