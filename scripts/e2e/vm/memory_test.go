@@ -15,8 +15,8 @@ import (
 // The MiB that a node may use: what docs/performance.md gives as measured, and room for the noise
 // of a measurement. The target for a lone node is lower, and missed.
 const (
-	maxLoneNode  = 105
-	maxMember    = 135
+	maxLoneNode  = 100
+	maxMember    = 132
 	maxContainer = 5
 )
 
