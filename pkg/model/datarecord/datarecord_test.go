@@ -74,6 +74,8 @@ func TestWhenAServiceMayStart(t *testing.T) {
 	onRoot, later, neighbour := onDisk, onDisk, onDisk
 	onRoot.MountPoint, later.State = "/var", "migrating"
 	neighbour.Path, neighbour.MountPoint = "/var/mnt/data/other", "/var"
+	dated, onSystem, unplaced := onDisk, onDisk, onDisk
+	dated.Created, onSystem.MountPoint, unplaced.MountPoint = 100, "/", ""
 	for name, c := range map[string]struct {
 		record Service
 		now    Disk
@@ -92,14 +94,25 @@ func TestWhenAServiceMayStart(t *testing.T) {
 		"a blank disk on top":    {record("", onRoot), Disk{MountPoint: "/var/mnt/data", IsBlank: true}, Hidden, "the disk at /var/mnt/data hides"},
 		"copied to a disk":       {record("", onRoot), Disk{MountPoint: "/var/mnt/data"}, None, ""},
 		"a similar name":         {record("", onDisk), Disk{MountPoint: "/var/mnt/dat"}, None, ""},
+		"on the root":            {record("", onSystem), Disk{MountPoint: "/"}, None, ""},
+		"no recorded mount":      {record("", unplaced), Disk{MountPoint: "/var", IsBlank: true}, None, ""},
+		"a new blank disk":       {record("", dated), Disk{"/var/mnt/data", 200, true}, Replaced, "is not the one that it had"},
+		"its own blank disk":     {record("", dated), Disk{"/var/mnt/data", 100, true}, None, ""},
+		"a disk of unknown age":  {record("", dated), Disk{"/var/mnt/data", 0, true}, None, ""},
+		"no recorded age":        {record("", onDisk), Disk{"/var/mnt/data", 200, true}, None, ""},
 	} {
-		gap := c.record.Gap(func(string) Disk { return c.now })
+		gap := c.record.Gap(func(path string) Disk {
+			require.NotEmpty(t, path, name)
+			return c.now
+		})
 		require.Equal(t, c.want, gap.Reason, name)
 		require.Contains(t, gap.Text("shop", "db"), c.text, name)
 		require.Equal(t, c.text == "", gap.Text("shop", "db") == "", name)
 	}
 	look := func(path string) Disk { return Disk{MountPoint: "/var/mnt/data", IsBlank: path == onRoot.Path} }
 	require.Zero(t, record("", onRoot, neighbour).Gap(look), "one of the places that were copied is empty")
+	disks := map[string]Disk{onRoot.Path: {MountPoint: "/var/mnt/data", IsBlank: true}, neighbour.Path: {MountPoint: "/var"}}
+	require.Equal(t, Hidden, record("", onRoot, neighbour).Gap(func(path string) Disk { return disks[path] }).Reason, "data on another disk is no copy")
 }
 
 func TestANodeTakesUpALossOnce(t *testing.T) {
@@ -114,6 +127,8 @@ func TestANodeTakesUpALossOnce(t *testing.T) {
 	require.Equal(t, []string{"/var/mnt/data"}, Group{"db": debt}.WithoutDisks([]string{"/var/mnt"}).Disks())
 	paid := record("lost", onDisk)
 	require.Equal(t, paid, paid.With(without["db"]))
+	other := record("lost", owed(volume))
+	require.Equal(t, other, other.With(debt), "the debt does not name that place")
 }
 
 func TestOnlyARecordOfTheSameLossPaysADebt(t *testing.T) {
@@ -140,4 +155,7 @@ func TestAPlaceIsKnownWithoutTheValuesOfVariables(t *testing.T) {
 		require.True(t, public(rows, one...).Is(Place{Name: rows.Name}), "as release 0.8.0 has recorded it")
 	}
 	require.False(t, public(rows, "postgres").Is(Place{Name: rows.Name, Target: rows.Target + "/wal"}))
+	require.True(t, Place{Name: rows.Name}.Is(rows))
+	require.False(t, Place{Name: volume.Name}.Is(rows))
+	require.True(t, volume.Is(Place{Name: "renamed", Target: volume.Target}))
 }
