@@ -40,6 +40,7 @@ func TestAGroupIsNotBackWhileItsDataIsOwed(t *testing.T) {
 		{IsPending: true, HasRevision: true, Owes: true}:         false,
 		{IsPending: true, HasRevision: true, IsRolling: true}:    false,
 		{IsPending: true, HasRevision: true, IsUnrestored: true}: false,
+		{IsPending: true, IsIdle: true}:                          true,
 		{IsPending: true, IsDeleted: true}:                       true,
 		{IsPending: true, IsDeleted: true, Owes: true}:           false,
 	} {

@@ -111,13 +111,13 @@ func TestTheSuccessorIsANodeThatIsUpOrAServer(t *testing.T) {
 	others := []Survivor{{Node: up}, {Node: registry.Node{Name: "down"}, IsDown: true}}
 	for given, want := range map[[2]string]string{
 		{"up", ""}: "up", {"other", "10.0.0.2"}: "up", {"old", "10.0.0.9"}: "old",
-		{"down", ""}: "down is down", {"old", ""}: "cannot replace itself", {"typo", ""}: "USER@HOST",
 	} {
 		n, err := ChooseSuccessor(others, "old", given[0], given[1])
-		if n.Name == "" {
-			require.ErrorContains(t, err, want)
-		} else {
-			require.Equal(t, want, n.Name)
-		}
+		require.NoError(t, err)
+		require.Equal(t, want, n.Name)
+	}
+	for name, want := range map[string]string{"down": "down is down", "old": "cannot replace itself", "typo": "a server to install"} {
+		_, err := ChooseSuccessor(others, "old", name, "")
+		require.ErrorContains(t, err, want)
 	}
 }
