@@ -46,7 +46,7 @@ func TestAnExportStaysInItsDirectory(t *testing.T) {
 	r.Inputs.Files = map[string][]byte{filepath.Join(outside, "web.env"): []byte("A=b")}
 	layout, err = Lay(r)
 	require.NoError(t, err)
-	dir := t.TempDir()
+	dir := filepath.Join(t.TempDir(), "new")
 	_, err = layout.Write(dir)
 	require.NoError(t, err)
 	require.NoFileExists(t, filepath.Join(outside, "web.env"))
