@@ -13,19 +13,14 @@ import (
 type rank struct {
 	// slot is odd for a backup with a number. The others are in the even slots between those.
 	slot int
-	// time orders the backups of one slot. It is taken from a parent that is dated later, and isLate then says so.
-	time   time.Time
-	isLate bool
+	// time orders the backups of one slot. It is taken from an ancestor that is dated later.
+	time time.Time
+	// depth counts the generations since that ancestor, and is 0 for a backup that has its own time.
+	depth int
 }
 
 func (a rank) compare(b rank) int {
-	late := func(r rank) int {
-		if r.isLate {
-			return 1
-		}
-		return 0
-	}
-	return cmp.Or(a.slot-b.slot, a.time.Compare(b.time), late(a)-late(b))
+	return cmp.Or(a.slot-b.slot, a.time.Compare(b.time), a.depth-b.depth)
 }
 
 // inOrder takes backups in the order of their times.
@@ -78,7 +73,7 @@ func (a rank) after(parent rank) rank {
 	case parent.slot%2 == 1:
 		return rank{slot: parent.slot + 1, time: a.time}
 	}
-	return rank{slot: parent.slot, time: parent.time, isLate: true}
+	return rank{slot: parent.slot, time: parent.time, depth: parent.depth + 1}
 }
 
 // firstAfter returns the index of the first backup whose record has seen a backup without a number, or else the length.
