@@ -40,6 +40,38 @@ func TestTheOwnerExpiresWholeBackupsWithTheirCopies(t *testing.T) {
 	require.NotContains(t, e.IDs, "db33-")
 }
 
+func TestWhatOthersAddToARepositoryCostsNoYoungSnapshot(t *testing.T) {
+	w := appendOnly(map[string]int{"daily": 2}, 33)
+	want := ExpiredDespiteForgery(w.listing, "shop", w.now, 0)
+	neighbour, unused := snapshot("of-zoo", 0, "", "db cluster=other"), snapshot("unused", 33*24, "", "dump-of=db cluster=ours dump=new")
+	neighbour.Group = "zoo"
+	want.Protected++
+	require.Equal(t, want, ExpiredDespiteForgery(append(w.listing, neighbour, unused), "shop", w.now, 0))
+
+	forged := snapshot("forged", 48, "", "db cluster=ours backup=2 run=run2 keep=daily:2")
+	forged.Original = "db33-"
+	require.ElementsMatch(t, append(want.IDs, "forged"), ExpiredDespiteForgery(append(w.listing, forged), "shop", w.now, 0).IDs)
+}
+
+func TestWhichOldBackupsAreProtected(t *testing.T) {
+	dumped := run{services: []string{"web", "db"}, tags: map[string]string{"db": "dump=a"}}
+	longKept := run{services: dumped.services, tags: map[string]string{"db": "dump=a", "web": "keep=yearly:1"}}
+	for name, c := range map[string]struct {
+		runs []run
+		want []string
+	}{
+		"none":                                  {[]run{{}, {}}, []string{"db1-", "web1-"}},
+		"one of 0.8.0":                          {[]run{{isOf080: true}, {}}, nil},
+		"one that shares a dump with a younger": {[]run{dumped, longKept, {}}, nil},
+	} {
+		w := keeping(map[string]int{"last": 1}, 0)
+		for _, r := range c.runs {
+			w.backUpAfter(40*day, r)
+		}
+		require.Equal(t, c.want, ExpiredDespiteForgery(w.listing, "shop", w.now.Add(40*day), 0).IDs, name)
+	}
+}
+
 func TestNoForgeryDisplacesABackupThatItsKeepReaches(t *testing.T) {
 	const reach = 2 * 31 * day
 	displaced := 0

@@ -2,6 +2,7 @@ package backups
 
 import (
 	"encoding/json"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -40,6 +41,7 @@ func TestTheFormatOfARecord(t *testing.T) {
 func FuzzRead(f *testing.F) {
 	f.Add("db backup=1 run=a point=p record=n has=db:p unnumbered=1-2 keep=last:1", "web backup=-1 parent=x keep=: has=")
 	f.Add("", "dump-of=db dump=1")
+	f.Add("db", "web")
 	f.Fuzz(func(t *testing.T, a, b string) {
 		listing := []transfer.Snapshot{{ID: "a", Parent: "b", Group: "shop", Tags: strings.Fields(a)}, {ID: "b", Parent: "a", Group: "shop", Tags: strings.Fields(b)}}
 		require.ElementsMatch(t, listing, Sort(listing))
@@ -92,6 +94,7 @@ func TestTheNumberOfABackup(t *testing.T) {
 		"one command on two nodes":      {with(db, "x", "operator", ""), with(web, "x", "operator", ""), 3 * time.Hour, 1},
 		"two commands":                  {with(db, "x", "operator", ""), with(web, "y", "operator", ""), 0, 2},
 		"the schedule beside a command": {with(db, "x", "operator", ""), web, 0, 2},
+		"a command beside the schedule": {db, with(web, "x", "operator", ""), 0, 2},
 		"a new cluster":                 {db, with(web, "", "", "new"), time.Minute, 2},
 	} {
 		w := newShop()
@@ -100,4 +103,46 @@ func TestTheNumberOfABackup(t *testing.T) {
 	}
 	require.Equal(t, ID{8, "y"}, History{}.Next(Attempt{Run: "y", Counter: ID{7, "x"}}), "another repository has counted on")
 	require.Equal(t, ID{7, "x"}, History{}.Next(Attempt{Run: "x", Counter: ID{7, "x"}}))
+
+	w := newShop()
+	w.backUp(with(db, "x", "", ""))
+	next := func(service, id string, counter ID) ID {
+		a := Attempt{Cluster: "ours", Node: "node2", Run: id, By: transfer.BySchedule, Now: w.now, Services: []string{service}, Counter: counter}
+		return Read(w.listing, "shop").Next(a)
+	}
+	require.Equal(t, ID{2, "x"}, next("db", "x", ID{1, "x"}), "a run saves a service again")
+	require.Equal(t, ID{1, "x"}, next("web", "y", ID{1, "x"}))
+	require.Equal(t, ID{8, "y"}, next("web", "y", ID{7, "z"}), "a later backup is in another repository")
+	w.backUp(run{services: []string{"db"}, isOf080: true})
+	require.Equal(t, ID{2, "y"}, next("web", "y", ID{}), "a backup of 0.8.0 is not joined")
+}
+
+func TestWhichSnapshotsCount(t *testing.T) {
+	const recorded = "db backup=1 point=p record=node1 has=db:p"
+	for name, c := range map[string]struct{ a, b, want string }{
+		"another point":         {"db backup=1 point=q", recorded, "b"},
+		"an unnamed service":    {"web backup=1", recorded, "b"},
+		"one service twice":     {"db backup=1 point=p", recorded + " has=web:p", ""},
+		"an empty record":       {"db backup=1", "web backup=1 record=node1", ""},
+		"a repetition by 0.8.0": {"db", "db", "b"},
+	} {
+		b := Read([]transfer.Snapshot{snapshot("a", 1, "", c.a+" run=x"), snapshot("b", 2, "", c.b+" run=x")}, "shop")[0]
+		require.Equal(t, c.want, idsOf(b.Snapshots), name)
+		if c.want == "" {
+			require.Empty(t, b.Records, name)
+		}
+	}
+}
+
+func TestABackupWithoutANumberFollowsItsParent(t *testing.T) {
+	hour5 := newYear.Add(5 * time.Hour).Unix()
+	sawHour5 := fmt.Sprintf("db backup=1 point=p record=node1 has=db:p unnumbered=%d-%[1]d", hour5)
+	for name, listing := range map[string][]transfer.Snapshot{
+		"a clock goes back twice": {snapshot("a", 3, "", "db"), snapshot("b", 2, "a", "db"), snapshot("c", 1, "b", "db")},
+		"a clock stands still":    {snapshot("z", 1, "", "db"), snapshot("a", 1, "z", "db")},
+		"a fallback":              {snapshot("a", 9, "", sawHour5), snapshot("b", 3, "a", "db"), snapshot("c", 5, "a", "db")},
+		"but numbers come first":  {snapshot("a", 2, "b", "db backup=1"), snapshot("b", 1, "", "db backup=2")},
+	} {
+		require.Equal(t, idsOf(listing), idsOf(Sort(listing)), name)
+	}
 }

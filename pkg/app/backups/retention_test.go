@@ -1,6 +1,7 @@
 package backups
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -29,6 +30,8 @@ func (w *shop) numbers() (all []int) {
 func TestWhichBackupsStay(t *testing.T) {
 	var whole run
 	manual, onlyDB := run{by: transfer.ByOperator}, run{services: []string{"db"}}
+	shrunk, undumped, failed, died := db("state=shrunk"), db("state=undumped"), db("trial=failed"), onlyDB
+	failed.services, died.diesAfter = onlyDB.services, 1
 	for name, c := range map[string]struct {
 		runs  []run
 		pause time.Duration
@@ -43,14 +46,39 @@ func TestWhichBackupsStay(t *testing.T) {
 		"deaths displace nothing":      {[]run{whole, whole, {diesAfter: 1}, {diesAfter: 1}}, time.Hour, []int{1, 2, 3, 4}},
 		"an incomplete one":            {append([]run{{services: []string{"db"}, tags: map[string]string{"db": "state=incomplete"}}}, make([]run, 7)...), day, []int{7, 8}},
 		"a service that is left out":   {[]run{whole, whole, whole, onlyDB, onlyDB, onlyDB}, time.Hour, []int{2, 3, 5, 6}},
-		"another cluster":              {[]run{{cluster: "lost"}, whole, whole, whole}, time.Hour, []int{1, 3, 4}},
-		"those of 0.8.0":               {[]run{{isOf080: true}, {isOf080: true}, whole}, time.Hour, []int{0, 1}},
-		"a clock was ahead":            {[]run{{skew: year}, whole, whole, whole}, time.Hour, []int{3, 4}},
-		"a clock jumps":                {[]run{whole, whole, whole, {skew: year}}, time.Hour, []int{3, 4}},
+		"data that stays shrunk":       {append([]run{whole, failed}, slices.Repeat([]run{shrunk}, 9)...), day, []int{1, 5, 6, 7, 8, 9, 10, 11}},
+		"a death after a shrinkage":    {[]run{whole, whole, whole, shrunk, died}, time.Hour, []int{1, 2, 3, 4, 5}},
+		"the last that counts":         {append([]run{failed}, slices.Repeat([]run{died}, 8)...), day, []int{1, 3, 4, 5, 6, 7, 8, 9}},
+		"a trial without a dump": {
+			append([]run{db("trial=verified"), whole, db("trial=verified state=undumped"), undumped, undumped}, make([]run, 7)...),
+			day, []int{1, 3, 4, 5, 11, 12},
+		},
+		"another cluster":   {[]run{{cluster: "lost"}, whole, whole, whole}, time.Hour, []int{1, 3, 4}},
+		"those of 0.8.0":    {[]run{{isOf080: true}, {isOf080: true}, whole}, time.Hour, []int{0, 1}},
+		"a clock was ahead": {[]run{{skew: year}, whole, whole, whole}, time.Hour, []int{3, 4}},
+		"a clock jumps":     {[]run{whole, whole, whole, {skew: year}}, time.Hour, []int{3, 4}},
 	} {
 		w := keeping(map[string]int{"last": 2}, 0)
 		for _, r := range c.runs {
 			w.backUpAfter(c.pause, r)
+		}
+		w.expire("ours", "db", "web")
+		require.Equal(t, c.want, w.numbers(), name)
+	}
+}
+
+func TestWhichTwoDaysStay(t *testing.T) {
+	for name, c := range map[string]struct{ hours, want []int }{
+		"the first fills a free place": {[]int{1, 2, 3}, []int{1, 3}},
+		"a weekly schedule":            {[]int{168, 336, 504}, []int{2, 3}},
+		"a night's pause":              {[]int{24, 48, 49, 72}, []int{3, 4}},
+		"a clock jumps ahead":          {[]int{24, 48, 1200}, []int{1, 2, 3}},
+		"a clock jumps back":           {[]int{240, 264, 288, 120}, []int{2, 3, 4}},
+		"a clock was behind once":      {[]int{240, 264, -7000, 265, 266}, []int{1, 5}},
+	} {
+		w := keeping(map[string]int{"daily": 2}, 0)
+		for _, hour := range c.hours {
+			w.backUpAfter(newYear.Add(time.Duration(hour)*time.Hour).Sub(w.now), run{})
 		}
 		w.expire("ours", "db", "web")
 		require.Equal(t, c.want, w.numbers(), name)
@@ -131,4 +159,24 @@ func TestADumpGoesWithItsSnapshot(t *testing.T) {
 	}
 	w.listing = append(w.listing, transfer.Snapshot{ID: "of-blog", Group: "blog", Tags: []string{"dump-of=db", "cluster=ours", "dump=d"}})
 	require.ElementsMatch(t, []string{"db1-", "web1-", "a", "c"}, Expired(w.listing, r))
+}
+
+func TestADumpStaysWhileAnySnapshotUsesIt(t *testing.T) {
+	w := keeping(map[string]int{"last": 1}, 0)
+	w.backUp(db("dump=a"))
+	w.backUp(db("dump=a"))
+	w.listing = append(w.listing, snapshot("a", 0, "", "dump-of=db cluster=ours dump=a"))
+	slices.Reverse(w.listing)
+	require.ElementsMatch(t, []string{"db1-", "web1-"}, w.expire("ours", "db", "web"))
+}
+
+func TestOnlyBackupsOfAnIdleServiceOfTheProjectExpire(t *testing.T) {
+	w := keeping(map[string]int{"last": 1}, 0)
+	w.backUp(run{services: []string{"web"}})
+	w.backUp(run{services: []string{"web"}})
+	require.Empty(t, w.expire("ours", "db"))
+	r := Retention{Cluster: "ours", Group: "shop", Project: []string{"db", "web"}, Idle: []string{"db"}}
+	require.Empty(t, Expired(w.listing, r))
+	r.Idle = []string{"web"}
+	require.Equal(t, []string{"web1-"}, Expired(w.listing, r))
 }

@@ -13,6 +13,18 @@ import (
 
 var newYear = time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC)
 
+// snapshot is for a listing that a shop does not write.
+func snapshot(id string, hour int, parent, tags string) transfer.Snapshot {
+	return transfer.Snapshot{ID: id, Group: "shop", Time: newYear.Add(time.Duration(hour) * time.Hour), Parent: parent, Tags: strings.Fields(tags)}
+}
+
+func idsOf(all []transfer.Snapshot) (ids string) {
+	for _, s := range all {
+		ids += s.ID
+	}
+	return ids
+}
+
 // A shop writes the repository of an application as nodes do.
 type shop struct {
 	listing []transfer.Snapshot
