@@ -18,7 +18,7 @@ const MaxDumpAge = 25 * time.Hour
 // of a day in UTC gets the dump, because that is the snapshot which restic keeps for the day, the week and the month.
 func IsDumpDue(earlier []transfer.Snapshot, now, next time.Time) bool {
 	const day = 24 * time.Hour
-	if len(earlier) == 0 || !now.Truncate(day).Equal(next.Truncate(day)) {
+	if !now.Truncate(day).Equal(next.Truncate(day)) {
 		return true
 	}
 	if DistrustsFiles(earlier) {
