@@ -23,6 +23,19 @@ func TestAnUpdateOnDataBeginsOnlyInItsWindowAndAfterADay(t *testing.T) {
 	}
 	require.False(t, mayBegin(nightly(), catalog.TagCheck{Candidate: "new", Age: 23 * time.Hour}, found, three))
 	require.False(t, mayBegin(nightly(), ripe, project.Lookup{Content: "newer"}, three))
+	for _, never := range []string{"soon", "0 3 30 2 *"} {
+		require.False(t, mayBegin(nightly().WithAutoUpdate(never), ripe, found, three), never)
+	}
+}
+
+func TestOnlyTheSameNewImageGainsAge(t *testing.T) {
+	for contents, want := range map[[2]string]time.Duration{{"a", "a"}: 2 * time.Hour, {"a", "b"}: 0, {"", ""}: 0} {
+		began := time.Date(2027, 1, 4, 0, 0, 0, 0, time.UTC)
+		last, _ := look{}.next(project.Lookup{Content: contents[0]}, began)
+		last, _ = last.next(project.Lookup{Failure: "down"}, began.Add(time.Hour))
+		_, gained := last.next(project.Lookup{Content: contents[1]}, began.Add(2*time.Hour))
+		require.Equal(t, want, gained, contents)
+	}
 }
 
 // The tag moves, the registry fails, and the coordinator restarts.
