@@ -16,6 +16,10 @@ func TestASnapshotBelongsToOneServiceOfOneApplication(t *testing.T) {
 	}
 }
 
+func TestASnapshotThatLacksFilesIsNotComplete(t *testing.T) {
+	require.Empty(t, Owner{"ours", "shop", "db"}.Complete([]Snapshot{savedBy("ours", "a", "db", 0, StateTag+Incomplete)}))
+}
+
 func TestTheBaselineIsTheLastFullSnapshotOfTheClusterIfThereIsOne(t *testing.T) {
 	all := []Snapshot{savedBy("ours", "a", "db", 0), savedBy("other", "b", "db", 1), savedBy("ours", "c", "db", 2, StateTag+Shrunk)}
 	require.Equal(t, "a", Owner{"ours", "shop", "db"}.Baseline(all).ID)
@@ -27,5 +31,9 @@ func TestOneCopyStandsForASnapshot(t *testing.T) {
 	all := []Snapshot{{ID: "a"}, copyWith("sealed", "db by=x record=n"), copyWith("tried", "db by=x record=n trial=verified"), copyWith("late", "db by=x trial=verified")}
 	require.Equal(t, []string{"tried"}, idsIn(WithoutOriginals(slices.Clone(all))))
 	require.Equal(t, []string{"failed"}, idsIn(WithoutOriginals(append(all, copyWith("failed", "db trial=failed")))))
-	require.Equal(t, []string{"a"}, idsIn(WithoutOriginals([]Snapshot{{ID: "forged", Original: "a", Tree: "other"}, {ID: "a", Tree: "own"}})))
+	own, forged := Snapshot{ID: "a", Tree: "own"}, Snapshot{ID: "forged", Original: "a", Tree: "other"}
+	for _, listing := range [][]Snapshot{{{ID: "a"}}, {forged, own}, {own, forged}} {
+		require.Equal(t, []string{"a"}, idsIn(WithoutOriginals(listing)))
+	}
+	require.Equal(t, []string{"failed"}, idsIn(WithoutOriginals([]Snapshot{forged, copyWith("failed", "db trial=failed")})), "the original is gone")
 }
