@@ -47,6 +47,18 @@ func TestChoose(t *testing.T) {
 	require.ErrorIs(t, err, ErrNone)
 }
 
+func TestTheOwnerChoosesUnlessOneClusterHasEnded(t *testing.T) {
+	origin := Cluster{ID: "a"}
+	for name, later := range map[string]transfer.Snapshot{
+		"the origin has saved during the recovery": savedAt("b", 4, Cluster{ID: "b", Replaces: origin.Descent(time.Unix(2*3600, 0))}),
+		"an unrelated cluster a month later":       savedAt("b", 720, Cluster{ID: "b"}),
+	} {
+		first := savedAt("a", 3, origin)
+		_, err := Choose([]transfer.Snapshot{first, later}, "")
+		require.Equal(t, AmbiguousError{later, first}, err, name)
+	}
+}
+
 func TestARecoveryThatWasGivenUpReplacesNothing(t *testing.T) {
 	origin := Cluster{ID: "a"}
 	recovery := Cluster{ID: "b", Replaces: origin.Descent(time.Unix(2*3600, 0))}
