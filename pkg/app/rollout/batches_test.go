@@ -206,6 +206,12 @@ func TestStrategies(t *testing.T) {
 	}
 }
 
+func TestAServiceThatRunsNowhereNeedsNoNode(t *testing.T) {
+	r := Revision{Digest: "app1", Services: []project.Placement{{Name: "db", Constraints: selector(t, "db")}}}
+	_, isNeeded := r.Needs([]Node{{Name: "a"}, {Name: "b"}}, []string{"a"})
+	require.False(t, isNeeded)
+}
+
 func TestTheRemovalOfAnApplicationDoesNotSoak(t *testing.T) {
 	f := newFleet(t, 5)
 	f.do("set app1 parallel=5")
