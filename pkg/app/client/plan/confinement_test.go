@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/corebox-os/corebox/pkg/model/advice"
 	"github.com/corebox-os/corebox/pkg/model/egress"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -26,4 +27,13 @@ func TestACopyWaitsForAnOpenClientOnAnotherNode(t *testing.T) {
 	stopped := stateOf("", "n2")
 	stopped.Services[1].Service = stopped.Services[1].Stop()
 	require.NoError(t, refusal(stopped))
+
+	for name, edit := range map[string]func(*Facts){
+		"it runs once":        func(f *Facts) { f.Now.Services[1].Once = true },
+		"it stays open":       func(f *Facts) { f.Wanted = f.Now },
+		"the data is its own": func(f *Facts) { f.Arrivals[0].CopyOf = "" },
+	} {
+		f := Facts{Now: stateOf("", "n2"), Wanted: stateOf(egress.Confined, "n2"), Arrivals: []Arrival{{Service: "db", CopyOf: "shop"}}}
+		require.NoError(t, refusalOfOpenClient(f.with(edit), advice.Words{}), name)
+	}
 }

@@ -37,7 +37,7 @@ func TestExposuresCloseAndOpenOnlyWithConsent(t *testing.T) {
 	oldLogin.Service = oldLogin.WithRoutes([]project.Route{route}, "").WithEgress(oldLogin.DefaultEgress())
 	newLogin := deployed(t, oldLogin)
 	require.Equal(t, []project.Port{{HostIP: "127.0.0.1", Target: 80, Published: "8080", Protocol: "tcp", Guard: project.OfLogin}}, newLogin.Ports())
-	removed := func(f *Facts) { f.Removed = state("removed", closed) }
+	removed := func(s Service) func(*Facts) { return func(f *Facts) { f.Removed = state("removed", s) } }
 	for name, test := range map[string]struct {
 		facts         Facts
 		want          []Kind
@@ -57,7 +57,7 @@ func TestExposuresCloseAndOpenOnlyWithConsent(t *testing.T) {
 		"the owner closes it":      {change(list(deployed(t, explicit)), list(closed)), []Kind{PortForCluster}, "cluster only", ""},
 		"the owner opens it":       {change(list(closed), list(deployed(t, explicit))), []Kind{PortOpens}, "15432/tcp", ""},
 		"a rollback":               {change(list(closed), list(old)), []Kind{PortExposedAgain, MetadataOpensAgain}, "all hosts again", "opens these ports to all hosts again: 15432/tcp"},
-		"one after a removal":      {change(nil, list(old)).with(removed), []Kind{PortExposedAgain, MetadataOpensAgain}, "again", "opens these ports to all hosts again: 15432/tcp"},
+		"one after a removal":      {change(nil, list(old)).with(removed(closed)), []Kind{PortExposedAgain, MetadataOpensAgain}, "again", "opens these ports to all hosts again: 15432/tcp"},
 		"one of a public port":     {change(list(allowed), list(old)), nil, "", ""},
 		"the host's network":       {change(nil, list(deployed(t, publishing("", "network_mode", `"host"`)))), []Kind{DatabaseOnHost, PortOpens}, "only the node's firewall", ""},
 		"the port of a site":       {change(list(oldSite), list(newSite)), []Kind{SitePortCloses}, "can no longer reach web", "keeps other applications from the port of web"},
@@ -70,5 +70,31 @@ func TestExposuresCloseAndOpenOnlyWithConsent(t *testing.T) {
 		if len(p.Risks) > 0 {
 			require.Contains(t, p.Risks[0].Text(advice.Words{}, "shop"), test.says, name)
 		}
+	}
+
+	onHost := func(name string, more ...string) Service {
+		return deployed(t, service(name, "1", append(more, "network_mode", `"host"`)...))
+	}
+	named := `[{"host_ip": "0.0.0.0", "target": 80, "published": "80", "protocol": "tcp", "name": "` + string(project.OfSite) + `"}]`
+	const postgresPort = `[{"target": 5432, "published": "5432", "protocol": "tcp"}]`
+	for name, test := range map[string]struct {
+		facts Facts
+		want  []Kind
+	}{
+		"the proxy":                 {change(nil, list(closed)).with(func(f *Facts) { f.Wanted.Name = project.ProxyGroup }), nil},
+		"a port after a removal":    {change(nil, list(closed)).with(removed(old)), []Kind{PortForCluster}},
+		"a private port":            {change(nil, list(publishing(privateport.Address().String()))), nil},
+		"a public port with a name": {change(nil, list(service("web", "1", "ports", named))), nil},
+		"a port on one address":     {change(list(publishing("192.0.2.1")), list(old)), []Kind{PortExposedAgain}},
+		"a recovery of a site":      {change(nil, list(oldSite)), nil},
+		"the same site":             {change(list(oldSite), list(oldSite)), nil},
+		"a site after a removal":    {change(nil, list(newSite)).with(removed(oldSite)), nil},
+		"a site that ends":          {change(list(oldSite), list(deployed(t, service("web", "1")))), nil},
+		"a database on the host":    {change(nil, list(onHost("postgres"))), []Kind{DatabaseOnHost}},
+		"one that stays there":      {change(list(onHost("postgres")), list(onHost("postgres"))), nil},
+		"no database on the host":   {change(nil, list(onHost("web"))), nil},
+		"a database's port there":   {change(list(onHost("web")), list(onHost("web", "ports", postgresPort))), []Kind{DatabaseOnHost}},
+	} {
+		require.Equal(t, test.want, kindsOf(Plan{Risks: risksOfExposures(test.facts)}), name)
 	}
 }

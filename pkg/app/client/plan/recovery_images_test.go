@@ -36,6 +36,18 @@ func TestARecoveryPromisesOnlyAnApplicationWhoseImagesItCanGet(t *testing.T) {
 	}
 }
 
+func TestACopyFitsUnlessItsArchitectureIsKnownToBeWrong(t *testing.T) {
+	forARM, pinned := saved.Image{Architecture: "arm64", Blobs: []project.Blob{{Digest: "1"}}}, project.Image{Name: "db:1", Platform: "linux/arm64"}
+	check := func(image PulledImage, architecture string) *GroupRecovery {
+		r := &GroupRecovery{SavedGroup: SavedGroup{Images: []PulledImage{image}}}
+		r.checkImages(Successor{Architecture: architecture})
+		return r
+	}
+	require.Empty(t, check(PulledImage{Copy: forARM}, "").doubtful)
+	require.Empty(t, check(PulledImage{Image: pinned, Copy: forARM}, "amd64").doubtful)
+	require.NotEmpty(t, check(PulledImage{Image: pinned, Lookup: project.Lookup{Failure: "timeout"}}, "amd64").doubtful, "it has no copy")
+}
+
 func TestAClientComesBackOnlyIfItsServerDoes(t *testing.T) {
 	server := &GroupRecovery{SavedGroup: SavedGroup{Name: "db"}, Disks: []string{"/var/mnt/db"}, Awaits: []string{"shop"}}
 	client := &GroupRecovery{SavedGroup: SavedGroup{Name: "shop"}, Awaits: []string{"db"}}

@@ -29,6 +29,7 @@ func TestAnUpgradeThatStopsItsDataIsATransaction(t *testing.T) {
 	require.Contains(t, textOf(p), "the old version comes back with its data")
 	require.Equal(t, "is replaced", p.Lines[0].Text)
 	require.NotEmpty(t, f.Lines[0].Step.Irreversible, "the facts stay as they are")
+	require.NotZero(t, Make(f.planning("n1", "web", found(cache, true)), i).Transaction, "the service does not count that place as data")
 
 	for name, p := range map[string]Plan{
 		"--no-backup":     Make(f, Intent{Verb: Deploy, NoBackup: true}),
@@ -76,6 +77,27 @@ func TestThePlanSaysWhyTheDataCannotGoBack(t *testing.T) {
 	require.Zero(t, p.Transaction)
 }
 
+func TestOnlyASharedStoreRulesATransactionOut(t *testing.T) {
+	server := func(name string) Service { return service(name, "1").joining("data") }
+	caller := func(name string) Service {
+		return service("worker", "1", "environment", `{"SERVER":"http://`+name+`/"}`).joining("data")
+	}
+	for name, test := range map[string]struct {
+		ours, theirs  Service
+		isTransaction bool
+	}{
+		"it uses a store":                 {caller("files"), server("files").keeping(cache), false},
+		"it uses a server without data":   {caller("api"), server("api"), true},
+		"it uses a site":                  {caller("www"), server("www").keeping(cache), true},
+		"its server without data is used": {server("api"), caller("api"), true},
+	} {
+		f := upgradeOf(database("1"), database("2"), test.ours).with(beside("board", test.theirs))
+		require.Equal(t, test.isTransaction, Make(f, Intent{Verb: Deploy}).Transaction.Node != "", name)
+	}
+	apart := upgradeOf(database("1"), database("2")).with(beside("board", sharedDatabase("1"))).with(beside("notes", clientOf("web", "notes", "a")))
+	require.NotZero(t, Make(apart, Intent{Verb: Deploy}).Transaction, "only others share a database")
+}
+
 func TestARollbackEndsATransactionWithoutABackup(t *testing.T) {
 	f := upgradeOf(database("2"), database("1"))
 	require.NotEmpty(t, savedFirst(Make(f, Intent{Verb: Rollback})))
@@ -117,6 +139,9 @@ func TestOnlyAChangeThatIsMeantToEndsATransaction(t *testing.T) {
 	require.NoError(t, Make(f, Intent{Verb: Deploy, NoBackup: true}).Refusal)
 	require.NoError(t, Make(f.with(func(f *Facts) { f.Hosts = nil }), Intent{Verb: Deploy}).Refusal, "its node is down")
 	require.NoError(t, Make(f.with(func(f *Facts) { f.Wanted = f.Now }), Intent{Verb: Deploy}).Refusal, "the same deploy follows it")
+	require.NoError(t, refusalOfInterruption(f.with(func(f *Facts) { f.Wanted.Services = nil }), Intent{Verb: Remove}, Step{}))
+	require.NoError(t, refusalOfInterruption(f.with(func(f *Facts) { f.IsRevision = false }), Intent{Verb: RunJob}, Step{}))
+	require.NoError(t, refusalOfInterruption(f, Intent{Verb: Deploy}, Step{Services: []string{"db"}}), "its backup waits")
 }
 
 func TestJobsInMemoryAndUnknownTiesRuleATransactionOut(t *testing.T) {

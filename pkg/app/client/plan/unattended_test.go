@@ -19,12 +19,21 @@ func TestWhichServicesAutoUpdateOnlyReports(t *testing.T) {
 	why := func(services ...Service) string { return state("now", services...).WhyOnlyReported(services[0]) }
 	require.Empty(t, why(db, web))
 	require.Empty(t, why(following(worker), db))
+	require.Empty(t, why(db, service("web", "1")), "another image needs no auto-update")
 	require.Empty(t, why(web, service("db", "1").keeping(rows)), "a service without data needs no backups")
 	require.Equal(t, "it has data, and the application has no backups", why(following(service("db", "1").keeping(rows))))
 	require.Contains(t, why(db, web.on("n2")), "several nodes")
 	require.Contains(t, why(db, service("web", "1", project.TasksKey, `{"noBackupFirst": true}`)), "backup-before-deploy")
 	require.Equal(t, "service worker has the same image, and no auto-update", why(db, worker))
 	require.Equal(t, "it is a migration", why(following(migration("1")), db))
+}
+
+func TestWhichTagsAreOnData(t *testing.T) {
+	isOnData := func(group string, s Service) bool { return HasTagOnData(group, []project.Service{s.Service}, s.Tag()) }
+	require.True(t, isOnData("shop", database("1")))
+	require.False(t, isOnData("shop", service("web", "1")))
+	require.False(t, isOnData("shop", migration("1").keeping(rows)))
+	require.False(t, isOnData(project.ProxyGroup, database("1")))
 }
 
 func TestOnlyATransactionRunsUnattended(t *testing.T) {

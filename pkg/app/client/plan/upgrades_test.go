@@ -143,6 +143,41 @@ func TestAnyChangeOfAServiceWithDataIsBackedUp(t *testing.T) {
 	}
 	require.Empty(t, Make(configured, Intent{Verb: Deploy}).Unconsented(Intent{Verb: Deploy}), "it needs no --yes")
 	require.Contains(t, textOf(Make(configured, Intent{Verb: Deploy, NoBackup: true})), "without a backup first, because of --no-backup")
+	configured.LastBackups = map[string]LastBackup{"app": {Took: time.Hour}}
+	require.Zero(t, Make(configured, Intent{Verb: Deploy}).Steps[0].Took, "that backup may have had a dump")
+}
+
+func TestWhichChangesCanMigrateData(t *testing.T) {
+	old, next := service("db", "1"), service("db", "2")
+	arrives := func(origin string) Facts {
+		return change(list(database("1")), list(database("2"))).with(func(f *Facts) { f.Arrivals = []Arrival{{Service: "db", Origin: origin}} })
+	}
+	require.True(t, reconfigures(change(list(old.savedTo("/backups")), list(next))), "it has only backups")
+	require.True(t, reconfigures(change(list(old.keeping(rows)), list(next.keeping(cache)))), "it leaves its volume")
+	require.False(t, reconfigures(change(list(database("1")), list(database("1"), service("web", "1").keeping(rows)))), "a service is added")
+	require.True(t, reconfigures(arrives("")), "a move")
+	require.False(t, reconfigures(arrives("a snapshot")))
+}
+
+func TestWhichServicesKeepServing(t *testing.T) {
+	db, web, admin, stops := database("1"), service("web", "1"), service("admin", "1"), project.Step{Downtime: true}
+	front := func(s Service) Service {
+		s.URLs = []string{"http://n1:8080"}
+		return s
+	}
+	same := func(services ...Service) Facts { return change(services, services) }
+	shared := same(sharedDatabase("1"), front(web)).with(beside("notes", clientOf("web", "notes", "a")))
+	for name, test := range map[string]struct {
+		facts Facts
+		want  []string
+	}{
+		"one stops and one starts":          {change(list(db, web, admin.stopped()), list(db, web.stopped(), admin)), []string{"db"}},
+		"one is replaced":                   {same(db, web).planning("n1", "web", stops), []string{"db"}},
+		"the last running front stops":      {same(db, front(web), front(admin).stopped()).planning("n1", "web", stops), nil},
+		"another application uses a server": {shared.planning("n1", "web", stops), []string{"db"}},
+	} {
+		require.Equal(t, test.want, keptServing(test.facts, nil), name)
+	}
 }
 
 func TestDataThatNeedsAStopIsSavedIfItsSiteStopsAnyway(t *testing.T) {
