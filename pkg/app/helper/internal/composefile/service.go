@@ -11,7 +11,6 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 	"go.yaml.in/yaml/v3"
 
-	"github.com/corebox-os/corebox/pkg/app/helper/internal/subset"
 	"github.com/corebox-os/corebox/pkg/model/egress"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/model/service"
@@ -33,7 +32,7 @@ type draft struct {
 }
 
 func (r *reader) service(name string) (project.Service, project.Placement, error) {
-	alone, err := subset.Only(r.project, name)
+	alone, err := r.project.WithSelectedServices([]string{name}, types.IgnoreDependencies)
 	if err != nil {
 		return project.Service{}, project.Placement{}, err
 	}

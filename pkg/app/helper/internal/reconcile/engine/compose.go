@@ -20,7 +20,6 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/observe"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/state"
-	"github.com/corebox-os/corebox/pkg/app/helper/internal/subset"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -99,7 +98,7 @@ func (e *Engine) only(ctx context.Context, service string) (*types.Project, erro
 	if err != nil {
 		return nil, err
 	}
-	return subset.Only(all, service)
+	return all.WithSelectedServices([]string{service}, types.IgnoreDependencies)
 }
 
 func (e *Engine) Create(ctx context.Context, u decide.Update) (ids []string, err error) {
