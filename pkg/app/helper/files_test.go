@@ -31,7 +31,8 @@ services:
 	n.says("echo copied >/new.json; appctl cp -p shop /new.json pad:/config.json")
 	n.inside("box", "busybox mkdir -p /app/uploads; echo photo >/app/uploads/cat")
 	second := l.join()
-	n.says("appctl move -p shop --yes --to " + second.Name)
+	n.refuses("appctl move -p shop --yes --to "+second.Name, "/app/uploads in the container of box", "--empty-volumes box")
+	n.says("appctl move -p shop --yes --empty-volumes box --to " + second.Name)
 	require.Equal(t, "copied", second.inside("pad", "cat /config.json"))
 	n.says("appctl leftovers -p shop", "the files of a container of box")
 

@@ -36,7 +36,9 @@ services:
 	n.refuses(backUp, "the roles that they create are lost")
 
 	deploy("dump: cat /data/rows, restore: tail -n 3 >/data/rows")
-	n.refuses(restore, "dumps only", "nothing has changed")
-	n.says(restore+"--accept-incomplete", "warning: service db: the snapshot's dump has")
+	latest := n.snapshots("db")
+	chosen := restore + "--snapshot " + latest[len(latest)-1].ID[:8] + " " // which has failed its trial
+	n.refuses(chosen, "dumps only", "nothing has changed")
+	n.says(chosen+"--accept-incomplete", "warning: service db: the snapshot's dump has")
 	require.Equal(t, "49998\n49999\n50000", n.inside("db", "cat /data/rows"))
 }

@@ -192,7 +192,10 @@ services:
 	n.says(deploy("1") + "; nodectl credentials ci --group shop --dir ci")
 	n.WriteFile("/blog/compose.yaml", "x-corebox: {settle: 0s}\nservices: {web: {image: '127.0.0.1:5000/app:1', command: sleep 9999, volumes: [/data]}}")
 	n.says("cd blog; appctl deploy --node n1", "no backup has the volume at /data of web; 'appctl backups DESTINATION'")
-	n.says(v.setting(), "n1: the destination has no backups yet", "n1: the destination and the password work", "n2: the destination and the password work", "backed up db")
+	n.says(v.setting()+" --no-backup", "n1: the destination has no backups yet", "n1: the destination and the password work", "n2: the destination and the password work")
+	require.FileExists(t, v.dir+"/shop/config", "or both of its nodes would create it")
+	require.NoDirExists(t, v.dir+"/blog")
+	n.says("appctl backup -p shop", "backed up db")
 
 	files := second.Root.Access(local.NodeFile)
 	ask := fmt.Sprintf("curl -sk --cert %s https://%s:%d/v1/groups/", files.Cert, n.Address, layout.JoinPort)

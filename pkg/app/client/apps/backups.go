@@ -259,6 +259,9 @@ func (c *Client) SetBackups(ctx context.Context, i BackupsIntent) (services map[
 		if err := c.tryDestination(ctx, *setting, nodes); err != nil {
 			return nil, fmt.Errorf("nothing was changed: %w", err)
 		}
+		if err := c.createSharedRepositories(ctx, *setting, wanted.Data); err != nil {
+			return nil, fmt.Errorf("nothing was changed: %w", err)
+		}
 	}
 	if err := r.SetBackups(ctx, setting); err != nil {
 		return nil, err
@@ -302,16 +305,47 @@ func (c *Client) tryDestination(ctx context.Context, setting project.ClusterBack
 	if len(nodes) == 0 {
 		return errors.New("no replica is up to try the destination; see 'nodectl nodes'")
 	}
-	b := setting.For(project.CheckName)
-	check := project.Service{Name: "backups", Hidden: b.Secrets()}.WithBackup(b)
 	for _, node := range nodes {
-		_, err := sessions.Call(ctx, ProxyApplication, node, transfer.Request{Verb: transfer.Open, Services: []project.Service{check}})
+		_, err := sessions.Call(ctx, ProxyApplication, node, requestToOpen(setting.For(project.CheckName)))
 		if err != nil {
 			return fmt.Errorf("cannot use the destination from %w", err)
 		}
 		c.Say(node + ": the destination and the password work")
 	}
 	return nil
+}
+
+// createSharedRepositories is for the applications with data on several nodes. Their first scheduled backups would all
+// run `restic init` at once, which can leave the config of one with the key of another.
+func (c *Client) createSharedRepositories(ctx context.Context, setting project.ClusterBackup, data []SavedData) error {
+	sessions := nodeapi.Sessions{Transport: c.Nodes, Catalog: c.groups(), Say: func(string) {}}
+	for application, nodes := range nodesWithInheritedData(data) {
+		up := slices.IndexFunc(nodes, func(name string) bool { return c.groups().RequireUpdated(name) == nil })
+		if len(nodes) < 2 || up < 0 {
+			continue
+		}
+		if _, err := sessions.Call(ctx, ProxyApplication, nodes[up], requestToOpen(setting.For(application))); err != nil {
+			return fmt.Errorf("cannot use the repository of %s from %w", application, err)
+		}
+	}
+	return nil
+}
+
+// nodesWithInheritedData returns them by application.
+func nodesWithInheritedData(data []SavedData) map[string][]string {
+	nodes := map[string][]string{}
+	for _, d := range data {
+		if d.IsInherited && !slices.Contains(nodes[d.Application], d.Node) {
+			nodes[d.Application] = append(nodes[d.Application], d.Node)
+		}
+	}
+	return nodes
+}
+
+// requestToOpen has a node open a repository, and create it if it is missing.
+func requestToOpen(b project.Backup) transfer.Request {
+	service := project.Service{Name: "backups", Hidden: b.Secrets()}.WithBackup(b)
+	return transfer.Request{Verb: transfer.Open, Services: []project.Service{service}}
 }
 
 // BackupAccess returns what plain restic needs for an application's repository, as the variables of its environment.

@@ -5,9 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/unfinished"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/observe"
 	"github.com/corebox-os/corebox/pkg/app/restic"
 )
 
@@ -19,7 +23,29 @@ const (
 	initGrace = 10 * time.Second
 	// initPatience lets another init write its config, if that is still under way.
 	initPatience = 3 * time.Second
+	// creatorPatience is how long another node may take for a whole init.
+	creatorPatience = 30 * time.Second
 )
+
+// isCreatedByAnother keeps nodes that share the cluster's directory from running an init at the same time, which would leave
+// the config of one with the key of another. The node that makes the repository's directory runs it, and the others wait.
+func (r *Repository) isCreatedByAnother(ctx context.Context) bool {
+	if !r.Settings.IsInherited || !r.Settings.IsInDirectory() {
+		return false
+	}
+	dir := observe.RealPath(r.Settings.Repository)
+	if err := os.Mkdir(dir, 0o700); !errors.Is(err, fs.ErrExist) { // restic reports any other error
+		return false
+	}
+	const poll = 250 * time.Millisecond
+	for range creatorPatience / poll {
+		if _, err := os.Stat(filepath.Join(dir, "config")); err == nil {
+			return true
+		}
+		r.Op.Host().Sleep(ctx, poll)
+	}
+	return false
+}
 
 func (r *Repository) initialize(ctx context.Context) error {
 	err := r.initOnce(ctx)

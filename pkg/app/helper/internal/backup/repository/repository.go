@@ -10,7 +10,6 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/backups"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/operation"
-	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/observe"
 	"github.com/corebox-os/corebox/pkg/app/restic"
 	"github.com/corebox-os/corebox/pkg/app/runs"
 	"github.com/corebox-os/corebox/pkg/app/transfer"
@@ -102,8 +101,9 @@ func (r *Repository) Create(ctx context.Context) error {
 	if rehearsal.IsOn(r.Op.Node.Root) {
 		return rehearsal.ErrReadOnly
 	}
-	if r.Settings.IsInherited && r.Settings.IsInDirectory() {
-		_ = os.Mkdir(observe.RealPath(r.Settings.Repository), 0o700) // restic reports the rest
+	if r.isCreatedByAnother(ctx) {
+		r.NoteDestination()
+		return nil
 	}
 	if err := r.initialize(ctx); err != nil {
 		return fmt.Errorf("cannot create the repository: %w", err)

@@ -2,9 +2,11 @@ package repository_test
 
 import (
 	"context"
+	"os"
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -80,6 +82,24 @@ func TestAnInterruptedInitIsRepeated(t *testing.T) {
 			}
 			require.ErrorContains(t, err, "put that file back")
 			require.Equal(t, files, fsynctest.Files(t, dir))
+		})
+	}
+}
+
+func TestOnlyTheNodeThatMakesTheDirectoryRunsAnInit(t *testing.T) {
+	for other, wantsInit := range map[string]bool{"is absent": true, "finishes": false, "has died": true} {
+		synctest.Test(t, func(t *testing.T) {
+			dir := t.TempDir() + "/shop"
+			if other != "is absent" {
+				require.NoError(t, os.Mkdir(dir, 0o700))
+			}
+			if other == "finishes" {
+				time.AfterFunc(5*time.Second, func() { fsynctest.Write(t, dir, "config") })
+			}
+			r, script := backuptest.NewScripted(t, func(_, _ string) result { return result{} })
+			r.Settings.Repository, r.Settings.IsInherited = dir, true
+			require.NoError(t, r.Create(t.Context()))
+			require.Equal(t, wantsInit, len(script.Calls) > 0, "the other node "+other)
 		})
 	}
 }
