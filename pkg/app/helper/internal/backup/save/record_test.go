@@ -40,7 +40,11 @@ func TestTheRecordGoesWithTheLastSnapshot(t *testing.T) {
 	require.Empty(t, db.pretendUpload(), "web is still to come")
 	require.Equal(t, "record=n1 has=db:p has=web:p", web.pretendUpload())
 	seal(t.Context(), db.run)
-	require.Empty(t, e.Commands, "it costs no start of restic")
+	db, web = runOf(r)
+	web.pretendUpload()
+	db.pretendUpload()
+	seal(t.Context(), db.run)
+	require.Empty(t, e.Commands, "it costs no start of restic, in either order")
 }
 
 func TestAFailureCostsTheOthersNoBackup(t *testing.T) {
@@ -59,6 +63,16 @@ func TestAFailureCostsTheOthersNoBackup(t *testing.T) {
 	}
 }
 
+func TestTheRecordOnAFailedSnapshotIsReplaced(t *testing.T) {
+	r, e, _ := backuptest.NewRepository(t)
+	db, web := runOf(r)
+	db.pretendUpload()
+	require.NotEmpty(t, web.pretendUpload())
+	web.failure = errors.New("it lacks files")
+	seal(t.Context(), db.run)
+	require.Contains(t, e.Commands, "tag --set db,point=p,record=n1,has=db:p,lacks=web:failed db")
+}
+
 func TestASnapshotWithoutARecordIsNoSuccess(t *testing.T) {
 	r, _, _ := backuptest.NewRepository(t) // whose restic tags nothing
 	db, web := runOf(r)
@@ -66,6 +80,23 @@ func TestASnapshotWithoutARecordIsNoSuccess(t *testing.T) {
 	web.failure = errors.New("its dump has failed")
 	seal(t.Context(), db.run)
 	require.ErrorContains(t, db.failure, "record cannot be written")
+}
+
+func TestARecordThatFollowsTheUploadsIsWrittenOnceForAll(t *testing.T) {
+	for _, canTag := range []bool{true, false} {
+		r, e, _ := backuptest.NewRepository(t)
+		db, web := runOf(r)
+		db.capture.inodes = map[string]uint64{"/backup/data": 2}
+		require.Empty(t, db.pretendUpload())
+		require.Empty(t, web.pretendUpload(), "the files of db may yet turn out to have changed")
+		if canTag {
+			e.Snapshots = []transfer.Snapshot{{ID: "copy", Original: "web"}}
+		}
+		seal(t.Context(), db.run)
+		require.Equal(t, "tag --set web,point=p,record=n1,has=db:p,has=web:p web", e.Commands[0])
+		require.NotContains(t, strings.Join(e.Commands, "\n"), "--set db")
+		require.Equal(t, canTag, db.failure == nil)
+	}
 }
 
 func TestAllRepositoriesOfARunGetOneNumber(t *testing.T) {

@@ -77,6 +77,11 @@ func TestTheScheduleDecidesOnADump(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) { // whose clock stands at the beginning of a day
 		b.earlier = []transfer.Snapshot{{Time: time.Now(), Group: "shop", Tags: []string{"db", "dump=1"}}}
 		require.False(t, b.isDumpDue(scheduled))
+		b.repo.Settings.Schedule = "0 0 * * *"
+		require.True(t, b.isDumpDue(scheduled), "the only backup of the day")
+		b.isHourly = true
+		require.False(t, b.isDumpDue(scheduled), "another follows in an hour")
+		require.True(t, (&backup{repo: b.repo, isHourly: true}).isDumpDue(scheduled), "the first of those")
 		require.True(t, b.isDumpDue(transfer.Backup{By: transfer.ByOperator}))
 		b.earlier[0].Time = time.Now().Add(-policy.MaxDumpAge)
 		require.True(t, b.isDumpDue(scheduled))
