@@ -82,3 +82,20 @@ func TestFilesWithOtherAccountsAreOnlyTheLastResort(t *testing.T) {
 	_, err = r.acceptFiles(policy.ByFiles, database.Description{Variables: "now"})
 	require.NoError(t, err, "the dump has failed")
 }
+
+func TestAcceptedFilesHaveAllTablesAndSayWhatChangesForClients(t *testing.T) {
+	quiet, notes := idle(), ""
+	quiet.op.Notef = func(format string, _ ...any) { notes += format }
+	r := &serverRestore{op: quiet.op, repo: quiet.repo, restorer: quiet, server: SavedServer{Description: database.Description{Variables: "then", Tables: 3}}}
+	notesFor := func(now database.Description) string {
+		notes = ""
+		_, err := r.acceptFiles(policy.ByFiles, now)
+		require.NoError(t, err)
+		return notes
+	}
+	require.Empty(t, notesFor(r.server.Description))
+	require.Contains(t, notesFor(database.Description{Variables: "then", Tables: 3, HasNewPassword: true}), "gets the password")
+	require.Contains(t, notesFor(database.Description{Variables: "now", Tables: 3}), "a client may not log in")
+	_, err := r.acceptFiles(policy.ByFiles, database.Description{Variables: "then", Tables: 2})
+	require.ErrorContains(t, err, "only 2 of its 3 tables")
+}
