@@ -39,6 +39,7 @@ func TestOnlyTheVerdictOfACheckCutsSnapshots(t *testing.T) {
 		})
 		require.Error(t, r.CheckAfterRepair(t.Context()))
 		require.Equal(t, want, script.Verbs())
+		require.Equal(t, want != "check", strings.Contains(strings.Join(script.Calls, "\n"), "have lost files for good"))
 	}
 }
 
@@ -59,6 +60,26 @@ func TestOnlyTheLockOfALostNodeIsRemoved(t *testing.T) {
 			err := r.Do(t.Context(), "tag")
 			require.Equal(t, !isLost, isLocked)
 			require.Equal(t, isLost, err == nil, err)
+		})
+	}
+}
+
+func TestALockStaysWithoutACensus(t *testing.T) {
+	holder := restic.Hostname("old", "n1", "shop")
+	for _, hasCensus := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			r, script := backuptest.NewScripted(t, func(command, hostname string) result {
+				require.NotEqual(t, holder, hostname)
+				if command == "unlock" {
+					return result{}
+				}
+				return result{Stderr: "repository is already locked by PID 1 on " + holder + " by root (UID 0, GID 0)", Code: 11}
+			})
+			if hasCensus {
+				r.Census = func(context.Context) (restic.Census, error) { return restic.Census{}, context.DeadlineExceeded }
+			}
+			require.ErrorIs(t, r.Do(t.Context(), "tag"), restic.ErrLocked)
+			require.Equal(t, hasCensus, strings.Contains(strings.Join(script.Calls, "\n"), "cannot tell whether"))
 		})
 	}
 }
