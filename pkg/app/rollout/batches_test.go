@@ -56,7 +56,11 @@ func (f *fleet) known() stage.Known {
 	details := map[string][]stage.Details{}
 	for _, r := range f.Groups["v"].Revisions {
 		for _, s := range r.Services {
-			details[r.Digest] = append(details[r.Digest], stage.Details{Part: r.Digest + s.Name})
+			part := r.Digest + s.Name
+			if s.Name == "db" { // app1web changes only the web of app1
+				part = strings.Replace(part, "web", "", 1)
+			}
+			details[r.Digest] = append(details[r.Digest], stage.Details{Part: part})
 		}
 	}
 	return stage.Known{Details: details, Harm: map[string]stage.Harm{"v": harm}, RolloutAges: map[string]time.Duration{"v": f.age}}
@@ -188,6 +192,7 @@ func TestStrategies(t *testing.T) {
 		"services keep their order": `set app1 canary=1 soak=1m batch=2 = rolling >e
 			ok e; pass 1m = rolling e>ab
 			ok a b c d = done abcde>`,
+		"a node without a change waits for no batch":  `set app1 parallel=5; ok e a b c d; set app1web canary=1 parallel=5; ok e = rolling e>a`,
 		"no budget covers the only node of a service": `set app1 max-failures=2; fail e = reverted >`,
 		"a budget covers one of several":              `set app1 max-failures=2; ok e; fail a; ok b c d = done bcde>`,
 	} {
