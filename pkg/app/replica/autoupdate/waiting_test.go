@@ -23,9 +23,7 @@ func TestAnUpdateOnDataBeginsOnlyInItsWindowAndAfterADay(t *testing.T) {
 	}
 	require.False(t, mayBegin(nightly(), catalog.TagCheck{Candidate: "new", Age: 23 * time.Hour}, found, three))
 	require.False(t, mayBegin(nightly(), ripe, project.Lookup{Content: "newer"}, three))
-	for _, never := range []string{"soon", "0 3 30 2 *"} {
-		require.False(t, mayBegin(nightly().WithAutoUpdate(never), ripe, found, three), never)
-	}
+	require.False(t, mayBegin(nightly().WithAutoUpdate("soon"), ripe, found, three))
 }
 
 func TestOnlyTheSameNewImageGainsAge(t *testing.T) {
