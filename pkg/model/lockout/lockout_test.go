@@ -65,6 +65,7 @@ func TestCheck(t *testing.T) {
 		"only this host":             {"", "allow all on lo\nallow tcp 22 from containers 127.0.0.1", nil, nil, "admits no other host"},
 		"its own address":            {"", "allow tcp 22 from 10.0.0.5 fd00::5", dual, nil, "admits no other host"},
 		"its own subnet":             {"", "allow tcp 22 from 10.0.0.6/31", dual, nil, ""},
+		"one other host":             {"", "allow tcp 22 from 192.0.2.7", dual, nil, ""},
 		"a missing interface":        {"", "allow tcp 22 on eth9", dual, nil, "names no interface"},
 		"one without an address":     {"", "allow tcp 22 on eth1", dual, nil, "names no interface"},
 		"one that is not known":      {"", "allow all on wg0", nil, nil, ""},
@@ -219,4 +220,38 @@ func TestCheckBridge(t *testing.T) {
 	}
 	require.NoError(t, n.CheckBridge(Bridge{Device: "eth0", Subnet: netip.MustParsePrefix("10.0.0.0/24")}))
 	require.Error(t, n.CheckBridge(Bridge{Device: "eth0", Subnet: netip.MustParsePrefix("10.0.0.0/8")}))
+}
+
+func TestABridgeOfTheOwnerOnlyMustNotTakeAnAddress(t *testing.T) {
+	n := network("10.0.0.5/24", "10.1.0.5/24")
+	n.Interfaces = append(n.Interfaces, Interface{Name: "eth2", Addresses: []netip.Prefix{netip.MustParsePrefix("10.0.0.7/24")}})
+	n.Gateways = []netip.Addr{netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("10.2.0.1")}
+	for bridge, want := range map[[2]string]string{
+		{"10.0.0.0/24", "10.0.0.5"}: "",
+		{"10.0.0.0/24", "10.0.0.7"}: "",
+		{"10.1.0.0/16", "10.1.0.5"}: "",
+		{"10.0.0.0/24", "10.0.0.1"}: "would take the address of the node's gateway",
+		{"10.2.0.0/24", "10.2.0.9"}: "would hide the node's gateway",
+	} {
+		b := Bridge{Device: "eth0", Subnet: netip.MustParsePrefix(bridge[0]), Address: netip.MustParseAddr(bridge[1])}
+		expect(t, n.CheckBridge(b), want, fmt.Sprint(bridge))
+	}
+}
+
+func TestWhatIsNotKnownCountsAsOpen(t *testing.T) {
+	owner := login("192.0.2.7", "10.0.0.5")
+	owner.Interface = ""
+	require.True(t, node("", "allow tcp 22 on wg0").Admits(owner))
+	require.NoError(t, node("", "allow tcp 22 from nodes").findWayIn())
+	require.False(t, node("", "allow tcp 22 from 198.51.100.7").Admits(owner), "that rule is not for nodes")
+}
+
+func TestOnlyAnOwnersRuleForTCPNamesAPort(t *testing.T) {
+	require.False(t, namesAny(node("", "allow udp 2200").Firewall.Rules, []uint16{2200}))
+	list := node("", "allow tcp 2200").Firewall.Rules
+	require.True(t, namesAny(list, []uint16{2200}))
+	for i := range list {
+		list[i].Origin = rules.Origin{}
+	}
+	require.False(t, namesAny(list, []uint16{2200}))
 }
