@@ -27,6 +27,14 @@ func TestAnEntranceIsOpenOnlyWithoutItsFile(t *testing.T) {
 	require.False(t, IsClosed(l))
 }
 
+func TestWhatIsNoGroupHasNoEntrance(t *testing.T) {
+	none := project.Local{Root: t.TempDir()}
+	require.NoError(t, os.MkdirAll(none.Path(), 0o755))
+	require.NoError(t, os.WriteFile(none.Path(file), nil, 0o644))
+	require.Equal(t, Open, Read(none))
+	require.Equal(t, Open, Read(project.Local{Root: none.Root, Group: file}), "its directory is a file")
+}
+
 func TestObstacles(t *testing.T) {
 	service := func(image, mode string) (s project.Service) {
 		require.NoError(t, s.Definition.UnmarshalJSON([]byte(`{"network_mode": "`+mode+`"}`)))
