@@ -13,6 +13,7 @@ func TestWhatCannotBeConfined(t *testing.T) {
 		`{"definition": {"network_mode": "host"}}`:                                                              "network_mode: host",
 		`{"definition": {"network_mode": "container:vpn"}}`:                                                     "network_mode: container:vpn",
 		`{"resources": {"networks": {"lan": {"driver": "macvlan"}}}}`:                                           "the macvlan network lan",
+		`{"resources": {"networks": {"lan": {"driver": "ipvlan"}}}}`:                                            "the ipvlan network lan",
 		`{"resources": {"volumes": {"data": {"name": "data", "driver_opts": {"type": "nfs"}}}}}`:                "the volume data, which is on another host",
 	} {
 		var s Service
@@ -25,9 +26,14 @@ func TestWhatCannotBeConfined(t *testing.T) {
 
 func TestAFilesChoiceOfConfinementHolds(t *testing.T) {
 	confined, _ := Service{}.WithDefaultConfinement(true)
-	freed, _ := confined.WithDefaultConfinement(false)
+	freed, isChanged := confined.WithDefaultConfinement(false)
+	require.True(t, isChanged)
+	_, isChanged = freed.WithDefaultConfinement(false)
+	require.False(t, isChanged)
+	_, isChanged = confined.WithDefaultConfinement(true)
+	require.False(t, isChanged)
 	require.Equal(t, Service{}.DefaultEgress(), freed.Egress())
-	_, isChanged := confined.WithEgressSettings(EgressSettings{Confined: true}).WithDefaultConfinement(false)
+	_, isChanged = confined.WithEgressSettings(EgressSettings{Confined: true}).WithDefaultConfinement(false)
 	require.False(t, isChanged)
 	_, isChanged = freed.WithEgressSettings(EgressSettings{Unconfined: true}).WithDefaultConfinement(true)
 	require.False(t, isChanged)
