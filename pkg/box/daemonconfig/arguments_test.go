@@ -33,6 +33,14 @@ func TestDockerOptsAdmitNoMoreClientsThanOnFlatcar(t *testing.T) {
 	require.Equal(t, strings.Fields(flags), AsDockerd(strings.Fields(flags), ""))
 	const explicit = "--log-opt syslog-address=tcp://log -H tcp://0.0.0.0:2376 --tls --tlsverify=false"
 	require.Equal(t, strings.Fields(explicit), AsDockerd(strings.Fields(explicit), explicit))
+	const others = "--tlsverify=false --tls --log-opt tcp://:2375"
+	require.Equal(t, strings.Fields(others), AsDockerd(strings.Fields(others), others))
+}
+
+func TestTLSInTheFileVerifiesClients(t *testing.T) {
+	c := New()
+	c.Hosts, c.TLS.Enabled = []string{"tcp://0.0.0.0:2376"}, true
+	require.Empty(t, c.OpenHosts())
 }
 
 func TestEverySpellingInDockerOpts(t *testing.T) {
