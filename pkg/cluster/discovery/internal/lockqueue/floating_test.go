@@ -17,4 +17,6 @@ func TestFloating(t *testing.T) {
 	})
 	require.Equal(t, map[netip.Addr]string{front: "holder"}, queue.Floating())
 	require.Equal(t, map[netip.Addr]string{front: "standby"}, queue[1:].Floating())
+	queue[3].Unfit = ""
+	require.Equal(t, map[netip.Addr]string{front: "holder", router: "other"}, queue.Floating())
 }
