@@ -62,9 +62,31 @@ func TestANodeGetsTheSavedImagesOfItsOwnServices(t *testing.T) {
 	require.Equal(t, http.StatusForbidden, f.ask(node, http.MethodPost, pathOf(other), "").Code)
 	require.Equal(t, http.StatusForbidden, f.ask(f.deployer("ci", true), http.MethodGet, pathOf(own), "").Code)
 	require.Equal(t, http.StatusBadRequest, f.ask(node, http.MethodPut, pathOf(own), "").Code)
+	require.Equal(t, http.StatusBadRequest, f.ask(node, http.MethodGet, blobstore.ImagePath("-", saved.ImageKey("-", own)), "").Code)
 
 	claim, err := json.Marshal(transfer.Claim{Blobs: map[string][]string{callertest.Name: {saved.ImageKey("shop", other)}}})
 	require.NoError(t, err)
 	f.put(transfer.ClaimKey("shop"), string(claim))
 	require.Equal(t, http.StatusOK, f.ask(node, http.MethodGet, pathOf(other), "").Code, "a move expects it there")
+}
+
+func TestALabelOfItsOwnGetsANodeNoPrivateImage(t *testing.T) {
+	for name, c := range map[string]struct {
+		isPrivate bool
+		login     string
+		want      int
+	}{
+		"a public image":     {false, "", http.StatusOK},
+		"a private service":  {true, "", http.StatusForbidden},
+		"a registry's login": {false, "secret", http.StatusForbidden},
+	} {
+		f, image := newDepotFleet(t), project.Image{Pinned: "db"}
+		f.put(layout.Nodes+callertest.Name, fmt.Sprintf(`{"name": %q, "id": %q, "labels": {"db": ""}}`, callertest.Name, callertest.ID))
+		r := f.revision(1, "db", project.Entry{Part: partID(1), Private: c.isPrivate})
+		f.put(keys.Rollouts+"shop", records.Encode(rollout.Rollout{Stable: r, Target: r}))
+		part, err := json.Marshal(project.Service{Images: []project.Image{image}, RegistryAuth: c.login})
+		require.NoError(t, err)
+		f.put(keys.Part("shop", partID(1)), string(project.Pack(part)))
+		require.Equal(t, c.want, f.ask(f.as(layout.Node), http.MethodGet, blobstore.ImagePath("shop", saved.ImageKey("shop", image)), "").Code, name)
+	}
 }
