@@ -72,3 +72,13 @@ func TestAPrivatePortOfAnotherGroupGetsADetour(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, services[0].Detours(), 1)
 }
+
+func TestNothingIsPlacedThatWouldEscapeItsConfinement(t *testing.T) {
+	for mode, want := range map[string]string{`"host"`: "because it has network_mode: host", `""`: "the release of n1 cannot confine service web"} {
+		web := project.Service{Name: "web", Definition: project.NewDefinition(map[string]json.RawMessage{"network_mode": json.RawMessage(mode)})}
+		c, d := draftAfter(t, web, "blog", web)
+		c.Live["n1"], d.Confinement = records.Abilities{Compose: project.Routing}, Confine
+		_, err := c.Place(t.Context(), d)
+		require.ErrorContains(t, err, want)
+	}
+}
