@@ -149,7 +149,7 @@ volumes: {site: , uploads: }`))
 	n.refuses(cp+"--snapshot latest web:/var/my-site/absent .", "the snapshot has no /var/my-site/absent")
 	n.refuses(cp+"--snapshot latest web:/var/my-site/absent/file .", "the snapshot has no /var/my-site/absent/file")
 	n.refuses(cp+"--snapshot latest web:/version .", "in none of the snapshot's volumes", `"/var/my-site"`)
-	n.refuses(cp+"--snapshot "+first+" db:/var .", "service db has no complete snapshot")
+	n.says(cp+"--snapshot "+first+" db:/var/lib/postgresql/data same; ls same", "PG_VERSION") // an ID names its whole backup
 
 	t.Log("dumps")
 	n.refuses(cp+"--snapshot latest --dump web .", "the snapshot has no dump")
