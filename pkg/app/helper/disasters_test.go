@@ -137,7 +137,7 @@ func TestOneCommandBringsAnApplicationBack(t *testing.T) {
 			doomed.PowerOff()
 			doomed.sh("box ps -q | xargs box kill")
 			n.await("n2 10.77.0.2 down", "nodectl nodes")
-			n.await("restore a backup with", "nodectl group status shop 2>&1")
+			n.await("restore only this backup with", "nodectl group status shop 2>&1")
 			n.refuses(d.project(n, v, "node.hostname == n1", "select 1"), "restore a backup with 'nodectl group restore shop db --to n1'")
 			t.Log(n.sh(after("the loss of a node")))
 			has(n, "1 2 3 photo2 photo3")
