@@ -402,7 +402,7 @@ func TestADryRunOffersTheRestore(t *testing.T) {
 x-corebox: {settle: 0s}
 services: {db: {image: 127.0.0.1:5000/app:1, ` + politely + `, volumes: ["rows:/rows"], x-corebox: {backup: {` + v.settings("db") + `}}}}
 volumes: {rows: {}}`
-	const dryRun, offer = "cd shop; appctl deploy --dry-run 2>&1", "run 'appctl restore -p shop' instead"
+	const dryRun, offer = "cd shop; appctl deploy --dry-run 2>&1", "run 'appctl restore -p shop db' instead"
 	n := v.newLab().first
 	n.WriteFile("/shop/compose.yaml", file)
 	n.says("cd shop; appctl deploy; appctl backup")

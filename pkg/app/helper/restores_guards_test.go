@@ -166,7 +166,7 @@ services:
 	n.says(restore+"live", "manager", "until the data has arrived")
 
 	n.inside("manager", "echo 'cd /all; for dir in live copied; do mv $dir $dir.old; ln -s "+outside+" $dir; done; ls' >/all/script")
-	n.refuses(backUp, "its data was replaced during the backup", "it was replaced by a symbolic link")
+	n.refuses(backUp, "cannot back up service copied", "cannot back up service live", "symbolic link")
 	require.Len(t, n.snapshots("live"), 1)
 	require.Len(t, n.snapshots("copied"), 1)
 }
