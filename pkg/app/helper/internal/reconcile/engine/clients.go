@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/compose-spec/compose-go/v2/types"
+	"github.com/containerd/errdefs"
 	"github.com/docker/cli/cli/command"
 	"github.com/docker/compose/v5/pkg/api"
 	"github.com/docker/compose/v5/pkg/compose"
@@ -85,6 +86,11 @@ func (*creator) ContainerStart(context.Context, string, client.ContainerStartOpt
 
 func (*creator) ContainerStop(context.Context, string, client.ContainerStopOptions) (client.ContainerStopResult, error) {
 	return client.ContainerStopResult{}, nil
+}
+
+// ExecCreate makes Compose skip the pre_stop hooks, as for a stopped container. boxd runs them at the real stop.
+func (*creator) ExecCreate(context.Context, string, client.ExecCreateOptions) (client.ExecCreateResult, error) {
+	return client.ExecCreateResult{}, errdefs.ErrConflict
 }
 
 func (*creator) ContainerRename(context.Context, string, client.ContainerRenameOptions) (client.ContainerRenameResult, error) {
