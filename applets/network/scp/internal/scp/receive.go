@@ -152,5 +152,8 @@ func (p *peer) keep(path string, l line, modified time.Time) error {
 	if !p.Times || modified.IsZero() {
 		return nil
 	}
-	return errors.Join(os.Chmod(path, l.mode), plainfile.SetTimes(path, modified, modified))
+	if err := os.Chmod(path, l.mode); err != nil {
+		return err
+	}
+	return plainfile.SetTimes(path, modified, modified)
 }
