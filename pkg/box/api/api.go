@@ -102,6 +102,7 @@ func (a *API) routes() map[string]handler {
 		"DELETE /containers/{name}/send": a.cancelMove,
 		"POST /containers/receive":       a.receive,
 		"POST /containers/freeze":        a.freeze,
+		"GET /containers/entrance":       a.connections,
 		"POST /containers/entrance":      a.applyEntrance,
 
 		"POST /containers/{name}/exec": a.createExec,

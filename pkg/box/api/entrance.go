@@ -10,3 +10,8 @@ func (a *API) applyEntrance(w http.ResponseWriter, r *http.Request) error {
 	w.WriteHeader(http.StatusNoContent)
 	return nil
 }
+
+// connections is not Docker's either.
+func (a *API) connections(w http.ResponseWriter, r *http.Request) error {
+	return reply(w, http.StatusOK, a.Engine.Networks.Connections(r.FormValue("group")))
+}

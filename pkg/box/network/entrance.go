@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/model/entrance"
-	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/model/rehearsal/confine"
 )
 
@@ -50,13 +49,9 @@ func (n *Networks) writeEntrance(application string) error {
 	if application == "" {
 		return nil
 	}
-	wanted := confine.Entrance{State: entrance.Read(project.Local{Root: nodeRoot(), Group: application})}
-	var members []*member
-	for _, m := range n.members {
-		if m.limit.application != application || m.namespace == "" || m.stage == ended {
-			continue
-		}
-		members = append(members, m)
+	wanted := confine.Entrance{State: entrance.Read(localOf(application))}
+	members := n.membersOf(application)
+	for _, m := range members {
 		if wanted.State != entrance.Open {
 			wanted.Own = append(wanted.Own, m.addresses()...)
 		}
@@ -65,11 +60,20 @@ func (n *Networks) writeEntrance(application string) error {
 	failures := make([]error, len(members))
 	var writers sync.WaitGroup // each mostly waits for the kernel
 	for i, m := range members {
-		if !m.entrance.Equal(wanted) {
-			writers.Go(func() { failures[i] = m.setEntrance(wanted) })
-		}
+		writers.Go(func() {
+			n.setWatch(m, m.wantedWatch(wanted.State))
+			if !m.entrance.Equal(wanted) {
+				failures[i] = m.setEntrance(wanted)
+			}
+		})
 	}
 	writers.Wait()
+	switch wanted.State {
+	case entrance.Draining:
+		n.forgetContacts(application)
+	case entrance.Closed: // again and again, so that a power cut loses little
+		n.noteContacts(application, members)
+	}
 	err := errors.Join(failures...)
 	isSettled := err == nil && (wanted.State == entrance.Open || len(members) == 0)
 	if !isSettled && !n.limits.isEntranceDue {
@@ -77,6 +81,16 @@ func (n *Networks) writeEntrance(application string) error {
 		time.AfterFunc(entranceInterval, n.checkEntrances)
 	}
 	return err
+}
+
+// membersOf returns the containers of an application that have a network namespace. The caller holds mu.
+func (n *Networks) membersOf(application string) (members []*member) {
+	for _, m := range n.members {
+		if application != "" && m.limit.application == application && m.namespace != "" && m.stage != ended {
+			members = append(members, m)
+		}
+	}
+	return members
 }
 
 func (n *Networks) checkEntrances() {

@@ -62,7 +62,7 @@ func newShopfront(t *testing.T) *shopfront {
 		require.NoError(t, err)
 		t.Cleanup(func() { require.NoError(t, s.datagrams.Close()) })
 	})
-	s.Networks = &Networks{log: logrus.NewEntry(logrus.New()), members: map[string]*member{}}
+	s.Networks = &Networks{log: logrus.NewEntry(logrus.New()), members: map[string]*member{}, peers: newPeers()}
 	t.Cleanup(func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
@@ -72,6 +72,7 @@ func newShopfront(t *testing.T) *shopfront {
 	s.add("db", "shop", newNamespace(t), v4.sibling, v6.sibling)
 	s.add("other", "blog", newNamespace(t), v4.stranger, v6.stranger)
 	require.NoError(t, unix.Setns(s.outside, unix.CLONE_NEWNET))
+	s.set(entrance.Open) // as a start does
 	return s
 }
 
@@ -112,7 +113,7 @@ func (s *shopfront) within(do func()) {
 
 func (s *shopfront) add(name, application string, namespace int, v4, v6 string) {
 	m := s.member(name, name)
-	m.limit.application, m.namespace = application, fmt.Sprint("/proc/self/fd/", namespace)
+	m.limit.service, m.limit.application, m.namespace = name, application, fmt.Sprint("/proc/self/fd/", namespace)
 	m.plugs["net"] = &api.EndpointSettings{IPAddress: netip.MustParseAddr(v4), GlobalIPv6Address: netip.MustParseAddr(v6)}
 }
 
@@ -208,9 +209,6 @@ func TestAClosedEntranceStopsDatagramsBothWays(t *testing.T) {
 	client, err := net.DialUDP("udp", &net.UDPAddr{IP: net.ParseIP(w.stranger)}, &net.UDPAddr{IP: net.ParseIP(w.web), Port: 53})
 	require.NoError(t, err)
 	defer func() { require.NoError(t, client.Close()) }()
-	s.within(func() { // the default policy, with which the kernel tracks connections
-		require.NoError(t, writeInside("/proc/thread-self/ns/net", confine.Policy{Metadata: []netip.Addr{netip.MustParseAddr("192.0.2.1")}}))
-	})
 	_, err = io.WriteString(client, "before")
 	require.NoError(t, err)
 	_, from, err := s.datagrams.ReadFrom(make([]byte, 10))

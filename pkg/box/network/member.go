@@ -28,6 +28,7 @@ type member struct {
 	tenure
 	limit    limit
 	entrance confine.Entrance // that its network namespace has
+	watch    watch            // likewise
 
 	namespace string
 	redirects redirects // the rules in it
@@ -224,6 +225,7 @@ func (n *Networks) End(id string) error {
 	if m == nil {
 		return nil
 	}
+	n.noteLastConnections(m)
 	n.bequeath(m)
 	n.renew(m)
 	delete(n.members, id)

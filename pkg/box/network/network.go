@@ -63,6 +63,7 @@ type Networks struct {
 	sealFile string                  // see KeepRules
 	admitted admission               // by those rules
 	limits   limits
+	peers    peers
 
 	leases     []lease // the least recently used first
 	lasting    lastingPorts
@@ -79,7 +80,7 @@ type Networks struct {
 // Restore for each container that runs, and then Restored.
 func OpenWith(db *bbolt.DB, config Config, log *logrus.Entry) (*Networks, error) {
 	n := &Networks{db: db, config: config, walled: !config.NoFirewall, log: log, all: map[string]*api.Network{}, members: map[string]*member{}}
-	n.limits.guests = map[string]guest{}
+	n.limits.guests, n.peers = map[string]guest{}, newPeers()
 	var err error
 	if n.limits.metadata, err = egress.MetadataAddresses(os.Getenv(egress.MetadataVariable)); err != nil {
 		return nil, err

@@ -20,6 +20,7 @@ type limit struct {
 	// policy is "", egress.NoMetadata, or egress.Confined with the name of the application.
 	policy      string
 	application string // "" for a container of none
+	service     string
 	sitePorts   string // see privateport.SitesLabel
 	detours     []privateport.Detour
 
@@ -31,7 +32,7 @@ const confinedPrefix = egress.Confined + " to "
 func limitOf(id string, labels map[string]string) limit {
 	l := limit{
 		policy: labels[egress.Label], application: labels[project.GroupLabel], sitePorts: labels[privateport.SitesLabel],
-		detours: privateport.ParseDetours(labels[privateport.DetoursLabel]),
+		service: labels["com.docker.compose.service"], detours: privateport.ParseDetours(labels[privateport.DetoursLabel]),
 	}
 	if l.policy == egress.Confined {
 		l.policy = confinedPrefix + cmp.Or(l.application, id)

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"net/netip"
 	"path"
 	"regexp"
 	"slices"
@@ -23,6 +24,8 @@ type Step struct {
 	Leaves []Data `json:"leaves,omitempty"`
 	// OtherWriters says why a Transaction could not keep all others from its data. It completes the sentence "service NAME ...".
 	OtherWriters string `json:"otherWriters,omitempty"`
+	// OutsideDatabases are the databases and queues outside the application that the service's present containers have used.
+	OutsideDatabases []netip.AddrPort `json:"outsideDatabases,omitempty"`
 }
 
 // CannotBeUndone comes before Step.Irreversible, at the end of the text of a step.

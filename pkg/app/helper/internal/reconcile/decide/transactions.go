@@ -351,6 +351,7 @@ func (p *transactionPlanner) showObstacles(steps []project.Problem) {
 	for _, line := range steps {
 		if s, isWanted := p.request.Find(line.Service); isWanted && p.request.Preview {
 			line.Step.OtherWriters = p.obstacle(s)
+			line.Step.OutsideDatabases = p.facts.Entrance.Databases[s.Name]
 		}
 	}
 }

@@ -2,14 +2,9 @@ package engine
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io"
-	"net"
 	"net/http"
-	"net/url"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/moby/moby/api/types/container"
@@ -78,21 +73,8 @@ func (e *Engine) setEntrance(ctx context.Context, s entrance.State) (err error) 
 }
 
 func (e *Engine) applyEntrance(ctx context.Context) error {
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://boxd"+entrance.Route+"?group="+url.QueryEscape(e.Local.Group), nil)
-	if err != nil {
-		return err
-	}
-	dial := func(ctx context.Context, _, _ string) (net.Conn, error) { return e.Engine.Dialer()(ctx) }
-	response, err := (&http.Transport{DialContext: dial, DisableKeepAlives: true}).RoundTrip(request)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = response.Body.Close() }() // it was only read
-	if response.StatusCode == http.StatusNoContent {
-		return nil
-	}
-	reason, _ := io.ReadAll(io.LimitReader(response.Body, 4<<10)) // as much as there is
-	return errors.New("boxd has responded with " + strings.TrimSpace(string(reason)))
+	_, err := e.CallEntrance(ctx, http.MethodPost)
+	return err
 }
 
 func (e *Engine) hasSites() bool {

@@ -162,6 +162,7 @@ func (o Observer) Observe(ctx context.Context, r spec.Request) (*state.Facts, er
 	v.findRedis()
 	v.inspectNode()
 	v.findEntrance()
+	o.findDatabases(ctx, v)
 	v.IsShortOfSpace = space.IsShort(v.Local.Root)
 	return v.Facts, nil
 }

@@ -2,6 +2,7 @@ package state
 
 import (
 	"maps"
+	"net/netip"
 	"time"
 
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/spec"
@@ -134,4 +135,6 @@ type EntranceFacts struct {
 	Remote []string
 	// Sockets has, by service, the mounts in which it listens on a Unix socket. They are known only to a trial.
 	Sockets map[string][]spec.Place
+	// Databases has, by service, the databases outside the application that its containers use. They are known only to a preview.
+	Databases map[string][]netip.AddrPort
 }
