@@ -14,8 +14,11 @@ import (
 	"github.com/corebox-os/corebox/pkg/box/quadlet"
 )
 
-// usual are the folders that podman reads, the strongest first.
-const usual = "/run/containers/systemd:/etc/containers/systemd:/usr/share/containers/systemd"
+// hostTree is the quadlet.Tree of this host.
+type hostTree struct{}
+
+func (hostTree) ReadDir(name string) ([]fs.DirEntry, error) { return os.ReadDir(name) }
+func (hostTree) ReadFile(name string) ([]byte, error)       { return os.ReadFile(name) }
 
 // Main writes a service for each .container, .volume, .network, .image and .build file.
 func Main(c *cli.Call) error {
@@ -23,7 +26,7 @@ func Main(c *cli.Call) error {
 	o := c.Options("DIRECTORY [EARLY LATE]", "boxgenerator --dryrun\nQUADLET_UNIT_DIRS=. boxgenerator --dryrun")
 	o.ShortHelp()
 	o.Flag(&dry, 0, "dryrun", "print the units instead of writing them")
-	o.Explain("    QUADLET_UNIT_DIRS", "search path, instead of "+usual)
+	o.Explain("    QUADLET_UNIT_DIRS", "search path, instead of "+quadlet.SearchPath)
 	operands, err := o.Parse()
 	if err != nil {
 		return err
@@ -39,9 +42,9 @@ func Main(c *cli.Call) error {
 	}
 	dirs := os.Getenv("QUADLET_UNIT_DIRS")
 	if dirs == "" {
-		dirs = usual
+		dirs = quadlet.SearchPath
 	}
-	files, warnings, err := read(filepath.SplitList(dirs))
+	files, warnings, err := quadlet.Read(hostTree{}, filepath.SplitList(dirs))
 	if err != nil {
 		c.Warn(err)
 	}
