@@ -188,7 +188,7 @@ func Find(f *state.Facts, s spec.Service, p spec.Place) (Location, error) {
 		return l, fmt.Errorf("%s of service %s is a device, which cannot be copied; mount the device on the node, and give the service its directory", l.Name, s.Name)
 	default:
 		base = cmp.Or(found.BoundPath(), found.Mountpoint)
-		l.Place.Source, l.Place.Path = base, observe.RealPath(path.Join(base, p.Subpath))
+		l.Place.Source, l.Place.Path = base, observe.PathOf(found, p.Subpath)
 	}
 	if !spec.IsBelow(observe.RealPath(base), l.Place.Path) { // a container can make such a link
 		return l, fmt.Errorf("%s of service %s is a symbolic link to %s", l.Name, s.Name, l.Place.Path)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/locate"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/operation"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/observe"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/state"
 	"github.com/corebox-os/corebox/pkg/app/transfer"
@@ -60,7 +61,7 @@ func createVolume(ctx context.Context, o *operation.Operation, f *state.Facts, o
 		return "", err
 	}
 	v := created.Volume
-	f.Volumes[v.Name] = state.Volume{Resource: spec.Resource{Name: v.Name, Options: v.Options}, Mountpoint: v.Mountpoint}
+	f.Volumes[v.Name] = observe.VolumeOf(v)
 	return v.Name, nil
 }
 

@@ -158,7 +158,7 @@ func (p *adoptionPlanner) counterpart(s spec.Service, m spec.Mount, from string)
 	}
 	volume := p.facts.Volumes[name]
 	place := spec.Place{Target: m.Target, Source: volume.Mountpoint, Volume: name, Subpath: m.Subpath, Location: location}
-	place.Path = path.Join(cmp.Or(volume.BoundPath(), volume.Mountpoint), m.Subpath)
+	place.Path = path.Join(volume.Path, m.Subpath)
 	return place, volume.Project == from
 }
 

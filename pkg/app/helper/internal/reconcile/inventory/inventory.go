@@ -241,7 +241,7 @@ func (s *survey) pathOf(volume string) string {
 	if !exists {
 		return ""
 	}
-	return observe.RealPath(cmp.Or(v.BoundPath(), v.Mountpoint))
+	return v.Path
 }
 
 // itemAt returns the whole volume for a place that is a part of a volume.

@@ -17,6 +17,7 @@ import (
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/mount"
 	"github.com/moby/moby/api/types/network"
+	"github.com/moby/moby/api/types/volume"
 	"github.com/moby/moby/client"
 
 	"github.com/corebox-os/corebox/pkg/app/census"
@@ -56,13 +57,19 @@ func Volumes(ctx context.Context, boxd client.APIClient) (map[string]state.Volum
 	}
 	all := map[string]state.Volume{}
 	for _, found := range volumes.Items {
-		one := state.Volume{Resource: spec.Resource{Name: found.Name, Options: found.Options, Labels: found.Labels}, Mountpoint: found.Mountpoint}
-		if found.Labels[api.ConfigHashLabel] != "" {
-			one.Project = found.Labels[api.ProjectLabel]
-		}
-		all[found.Name] = one
+		all[found.Name] = VolumeOf(found)
 	}
 	return all, nil
+}
+
+// VolumeOf finds a volume of the engine on the node.
+func VolumeOf(found volume.Volume) state.Volume {
+	v := state.Volume{Resource: spec.Resource{Name: found.Name, Options: found.Options, Labels: found.Labels}, Mountpoint: found.Mountpoint}
+	v.Path = PathOf(v, "")
+	if found.Labels[api.ConfigHashLabel] != "" {
+		v.Project = found.Labels[api.ProjectLabel]
+	}
+	return v
 }
 
 // findDeleted asks for each volume that the list lacks, because the list leaves out a volume that the engine cannot read.

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/spec"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/state"
 	"github.com/corebox-os/corebox/pkg/box/hostpath"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -26,6 +27,12 @@ func RealPath(source string) string {
 		return path.Join(RealPath(path.Dir(source)), path.Base(source))
 	}
 	return resolved
+}
+
+// PathOf returns where the files at a subpath of a volume really are. It is the ONE source of such a path: the engine names
+// its volumes through a symbolic link, and whatever copies or compares files follows none.
+func PathOf(v state.Volume, subpath string) string {
+	return RealPath(path.Join(cmp.Or(v.BoundPath(), v.Mountpoint), subpath))
 }
 
 // locate fills in where a place is.
@@ -43,7 +50,7 @@ func (v observation) locate(p spec.Place) spec.Place {
 	p.Path, p.IsSystem = p.Location, p.HasGeneratedName() && project.IsScratchPath(p.Target)
 	if found, exists := v.Volumes[p.Volume]; exists {
 		p.Source = cmp.Or(p.Source, found.Mountpoint)
-		p.Path = RealPath(path.Join(cmp.Or(found.BoundPath(), found.Mountpoint), p.Subpath))
+		p.Path = PathOf(found, p.Subpath)
 		p.IsSystem = p.IsSystem || found.IsInMemory()
 	}
 	return p
@@ -191,8 +198,8 @@ func (v observation) mountOf(s spec.Service, entry spec.VolumeEntry) spec.Mount 
 	p.Volume, p.Subpath = wanted.Name, entry.Volume.Subpath
 	p = v.locate(p)
 	p.IsSystem = p.IsSystem || wanted.IsInMemory()
-	if dir := wanted.BoundPath(); dir != "" && p.Source == "" { // it does not exist yet
-		p.Path = RealPath(path.Join(dir, p.Subpath))
+	if wanted.BoundPath() != "" && p.Source == "" { // it does not exist yet
+		p.Path = PathOf(state.Volume{Resource: wanted}, p.Subpath)
 	}
 	return spec.Mount{Place: p}
 }

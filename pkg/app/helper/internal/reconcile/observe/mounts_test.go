@@ -1,11 +1,15 @@
 package observe
 
 import (
+	"os"
 	"testing"
 
+	"github.com/moby/moby/api/types/mount"
+	"github.com/moby/moby/api/types/volume"
 	"github.com/stretchr/testify/require"
 
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/spec"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/state"
 )
 
 func TestWhichBindMountsAreData(t *testing.T) {
@@ -16,4 +20,14 @@ func TestWhichBindMountsAreData(t *testing.T) {
 		require.Equal(t, isData, !isSystem(spec.Place{Source: source, Path: source}), source)
 	}
 	require.True(t, isSystem(spec.Place{Source: "/etc/no-such-keys", Path: "/etc/no-such-keys", ReadOnly: true}))
+}
+
+func TestAnAnonymousVolumeIsFoundBehindTheEnginesLink(t *testing.T) {
+	dir := RealPath(t.TempDir())
+	require.NoError(t, os.MkdirAll(dir+"/boxd/volumes/v/_data", 0o755))
+	require.NoError(t, os.Symlink("boxd", dir+"/docker"))
+	f := state.Facts{Volumes: map[string]state.Volume{"v": VolumeOf(volume.Volume{Name: "v", Mountpoint: dir + "/docker/volumes/v/_data"})}}
+	places := f.Anonymous(state.Volumes{"1": {{Type: mount.TypeVolume, Source: "v", Target: "/data"}}}, "/data")
+	require.Len(t, places, 1)
+	require.Equal(t, dir+"/boxd/volumes/v/_data", places[0].Path)
 }

@@ -147,8 +147,8 @@ func (f *Facts) ReadByDonor(s spec.Service, m spec.Mount) (spec.Place, bool) {
 func (f *Facts) Anonymous(volumes Volumes, target string) (places []spec.Place) {
 	for _, number := range slices.Sorted(maps.Keys(volumes)) {
 		if name := volumes.At(number, target); name != "" && !project.IsScratchPath(target) {
-			dir, location := f.Volumes[name].Mountpoint, spec.VolumeLocation(name, "")
-			places = append(places, spec.Place{Target: target, Source: dir, Volume: name, Location: location, Path: cmp.Or(dir, location)})
+			volume, location := f.Volumes[name], spec.VolumeLocation(name, "")
+			places = append(places, spec.Place{Target: target, Source: volume.Mountpoint, Volume: name, Location: location, Path: cmp.Or(volume.Path, location)})
 		}
 	}
 	return places
@@ -298,6 +298,7 @@ type Network struct {
 type Volume struct {
 	spec.Resource
 	Mountpoint string
+	Path       string // where its files really are; see observe.PathOf
 	Project    string // if Compose has created it
 }
 
