@@ -21,6 +21,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/box/hostpath"
 	"github.com/corebox-os/corebox/pkg/model/condition"
+	"github.com/corebox-os/corebox/pkg/model/entrance"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -75,6 +76,7 @@ func WantOf(l project.Local, s project.Service, mounts Mounts) condition.Want {
 		w.StandsBy = w.LockedSince.IsZero()
 	}
 	w.IsHeld, w.IsStopped = l.Hold().Has(s.Name), s.IsStopped()
+	w.IsClosed, w.IsHalted, w.WhyStuck = entrance.IsClosed(l), entrance.IsHalted(l), entrance.WhyStuck(l)
 	if mayBeSetUp(s) {
 		w.MayEnd, w.MayBeSetUp = true, true
 	}

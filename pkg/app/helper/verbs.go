@@ -17,12 +17,14 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/savepoint"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/decide"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/engine"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/execute"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/health"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/inventory"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/observe"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/state"
 	"github.com/corebox-os/corebox/pkg/model/condition"
+	"github.com/corebox-os/corebox/pkg/model/entrance"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -172,6 +174,7 @@ func (n node) carryOut(ctx context.Context, e *engine.Engine, a project.Assignme
 	defer unlock()
 	executor := e.Executor(ctx)
 	executor.Savepoint = savepoint.Of(operation.Node{Root: n.root, Docker: n.docker}, e.Local, e.Warnf)
+	defer func() { noteStuck(e, err) }()
 	if purpose == spec.Revert {
 		return executor.Revert(ctx, request)
 	}
@@ -183,6 +186,18 @@ func (n node) carryOut(ctx context.Context, e *engine.Engine, a project.Assignme
 		e.Warnf("%v", err)
 	}
 	return p.Notes, nil
+}
+
+// noteStuck tells the status why a plan has left the data of a failed upgrade halfway. A plan that has only run out of time
+// says less than what its way back has reported meanwhile.
+func noteStuck(e *engine.Engine, failure error) {
+	way, isOfWayBack := errors.AsType[execute.WayBackError](failure)
+	if !isOfWayBack || errors.Is(failure, context.DeadlineExceeded) || errors.Is(failure, errReassigned) {
+		return
+	}
+	if err := entrance.SetStuck(e.Local, observe.Redact(e.Local, way.Cause.Error())); err != nil {
+		e.Warnf("%v", err)
+	}
 }
 
 func check(ctx context.Context, e *engine.Engine) (v project.Verdict, err error) {

@@ -30,13 +30,16 @@ type Want struct {
 	Networks       []string // by name
 	Lock           string
 	LockedSince    time.Time
-	StandsBy       bool // another node has the lock
-	Once           bool // only a trial runs it
-	MayEnd         bool // an exit with 0 is no failure
-	MayBeSetUp     bool // MayEnd is only presumed, because nothing in its definition says that it has to keep running
-	HasCompleted   bool // in this boot, so that it needs no container
-	IsHeld         bool // its data is being copied
-	IsStopped      bool // by its revision. It may keep its containers
+	StandsBy       bool   // another node has the lock
+	Once           bool   // only a trial runs it
+	MayEnd         bool   // an exit with 0 is no failure
+	MayBeSetUp     bool   // MayEnd is only presumed, because nothing in its definition says that it has to keep running
+	HasCompleted   bool   // in this boot, so that it needs no container
+	IsHeld         bool   // its data is being copied
+	IsStopped      bool   // by its revision. It may keep its containers
+	IsClosed       bool   // for an upgrade, which stops some services until it has ended
+	IsHalted       bool   // it cannot start until the data of a failed upgrade is back
+	WhyStuck       string // what keeps that data from going back, if anything does
 	LacksSecret    string
 	LacksData      string   // completes the sentence "service NAME ...", if its data is owed or its disk is missing
 	Stopped        []string // the numbers of the containers that somebody has stopped, and nobody has started since
@@ -118,6 +121,9 @@ func (w Want) Compare(facts Facts) (findings []Finding) {
 	if w.IsHeld {
 		return []Finding{{Want: w, Kind: Pending, Problem: "is stopped while its data is copied"}}
 	}
+	if w.awaitsWayBack(facts) {
+		return []Finding{w.wayBack()}
+	}
 	if w.LacksData != "" && !w.IsStopped && !w.Once { // no repair helps until that has ended
 		return []Finding{{Want: w, Kind: Ended, Problem: w.LacksData, Final: true}}
 	}
@@ -154,6 +160,19 @@ func (w Want) Compare(facts Facts) (findings []Finding) {
 	return findings
 }
 
+// awaitsWayBack reports whether a service would run if the data of a failed upgrade were back.
+func (w Want) awaitsWayBack(facts Facts) bool {
+	runs := func(c container.InspectResponse) bool { return w.Owns(c) && Of(c.State).Runs() }
+	return w.IsHalted && !w.Once && !w.IsStopped && !slices.ContainsFunc(facts.Containers, runs)
+}
+
+func (w Want) wayBack() Finding {
+	if w.WhyStuck == "" {
+		return Finding{Want: w, Kind: Pending, Problem: "is stopped while the data of a failed upgrade goes back"}
+	}
+	return Finding{Want: w, Kind: Ended, Problem: "is stopped, because the node cannot put the data back after a failed upgrade: " + w.WhyStuck}
+}
+
 func (w Want) judge(c container.InspectResponse, facts Facts) Finding {
 	now := Of(c.State)
 	if w.IsStopped && (now.Runs() || now == Restarting) {
@@ -178,6 +197,8 @@ func (w Want) judge(c container.InspectResponse, facts Facts) Finding {
 	}
 	isSuccess := now == Exited && c.State.ExitCode == 0
 	switch {
+	case now == Exited && w.WasStopped(c) && w.IsClosed:
+		f.Kind, f.Problem = Pending, "is stopped until the upgrade has ended"
 	case now == Exited && w.WasStopped(c):
 		f.Problem += ", after somebody stopped it"
 	case w.HasDoneItsWork(c) && w.Lock == "":

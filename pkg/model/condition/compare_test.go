@@ -62,6 +62,9 @@ func TestAServiceOfAGroup(t *testing.T) {
 		"removed, without a secret": {Want{LacksSecret: "key"}, "", "ended: lacks the secret key"},
 		"running, without a secret": {Want{LacksSecret: "key"}, running, ""},
 		"booted, without a secret":  {Want{LacksSecret: "key"}, exited(137), "ended: lacks the secret key"},
+		"its data goes back":        {Want{IsHalted: true}, "", "pending: is stopped while the data of a failed upgrade goes back"},
+		"its data cannot go back":   {Want{IsHalted: true, WhyStuck: "503"}, exited(0), "ended: is stopped, because the node cannot put the data back after a failed upgrade: 503"},
+		"beside such data":          {Want{IsHalted: true, WhyStuck: "503"}, running, ""},
 		"a standby":                 {standby, exited(137), ""},
 		"a pruned standby":          {standby, "", "missing: has no container"},
 		"a standby's network":       {Want{Lock: "web", StandsBy: true, Networks: []string{"gone"}}, created, "missing: is not on its network gone"},
@@ -77,6 +80,8 @@ func TestAStoppedServiceIsLeftAlone(t *testing.T) {
 	facts := factsOf(t, exited(0), threeTries, ofWeb+`,"com.docker.compose.container-number":"1"`)
 	require.Equal(t, "ended: has exited with code 0, after somebody stopped it", summary(w.Compare(facts)))
 	require.Contains(t, summary(w.Compare(Facts{})), "ended: was stopped and then removed")
+	w.IsClosed = true
+	require.Equal(t, "pending: is stopped until the upgrade has ended", summary(w.Compare(facts)))
 }
 
 func TestAContainerOfNoGroup(t *testing.T) {

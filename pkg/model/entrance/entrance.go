@@ -53,7 +53,7 @@ func Write(l project.Local, s State) error {
 	if s != Open {
 		return atomicfile.Write(l.Path(file), []byte(s), 0o644)
 	}
-	if err := os.RemoveAll(l.Path(haltFile)); err != nil {
+	if err := endHalt(l); err != nil {
 		return err
 	}
 	if err := os.RemoveAll(l.Path(file)); err != nil {
@@ -85,10 +85,14 @@ func SetHalted(l project.Local, isHalted bool) (err error) {
 	if isHalted {
 		err = os.WriteFile(l.Path(haltFile), nil, 0o644)
 	} else {
-		err = os.RemoveAll(l.Path(haltFile))
+		err = endHalt(l)
 	}
 	if err != nil {
 		return err
 	}
 	return atomicfile.SyncDir(l.Path())
+}
+
+func endHalt(l project.Local) error {
+	return errors.Join(os.RemoveAll(l.Path(haltFile)), SetStuck(l, ""))
 }

@@ -178,6 +178,8 @@ func remedyOf(f condition.Finding) finding.Remedy {
 		logs, restart = finding.Appctl("logs", f.Want.Group, f.Want.Service), finding.Appctl("restart", f.Want.Group, f.Want.Service)
 	}
 	switch {
+	case f.Want.WhyStuck != "":
+		return finding.Advise("remove that cause, and the node goes on by itself; or take over with %s", finding.Appctl("restore", f.Want.Group))
 	case f.Problem == project.CannotStart:
 		return finding.Advise("%s tries again, and prints the cause", restart)
 	case f.Container == "" && f.Kind == condition.Ended && f.Want.LacksSecret == "" && f.Want.LacksData == "":

@@ -30,7 +30,7 @@ func (n Node) trialStart(group string) time.Time {
 // and a migration which it has yet to start has not completed.
 func (t trial) compare(w condition.Want, facts condition.Facts) []condition.Finding {
 	findings := w.Compare(facts)
-	if t.began.IsZero() {
+	if t.began.IsZero() || w.IsHalted {
 		return findings
 	}
 	waits := condition.Finding{Kind: condition.Pending, Problem: project.WaitsForDeploy}

@@ -90,7 +90,7 @@ func TestSmallDiskThatIsThePlace(t *testing.T) {
 	w.write(data+"/film", 0, []byte("new"))
 	fillDisk(t, data+"/log")
 	failed := stateOf(t, data)
-	_, err := w.savepoint().RollBack(t.Context())
+	_, err := w.savepoint().rollBack(t.Context())
 	require.ErrorIs(t, err, diskspace.ErrNoSpace)
 	require.Equal(t, failed, stateOf(t, data))
 

@@ -12,6 +12,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/operation"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/backup/staging"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/observe"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/state"
 	"github.com/corebox-os/corebox/pkg/base/atomicfile"
 )
 
@@ -46,7 +47,12 @@ type rollback struct {
 //
 // After an error it must be repeated before anything uses the data. It does nothing if it has succeeded before, or if
 // there is no sealed savepoint.
-func (s *Savepoint) RollBack(ctx context.Context) (leftovers []string, err error) {
+func (s *Savepoint) RollBack(ctx context.Context, _ []string) (way state.WayBack, err error) {
+	way.Leftovers, err = s.rollBack(ctx)
+	return way, err
+}
+
+func (s *Savepoint) rollBack(ctx context.Context) (leftovers []string, err error) {
 	if err := s.FreeReserves(); err != nil {
 		return nil, err
 	}

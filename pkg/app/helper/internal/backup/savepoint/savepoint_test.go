@@ -95,7 +95,7 @@ func TestWriteWhoseChangeTimeThePowerCutHasLost(t *testing.T) {
 	require.NoError(t, store(s.path(manifestFile), &m))
 
 	s.boot = "second"
-	_, err := s.RollBack(t.Context())
+	_, err := s.rollBack(t.Context())
 	require.NoError(t, err)
 	require.Equal(t, earlier, stateOf(t, data))
 }
@@ -108,7 +108,7 @@ func TestWrongSnapshotReplacesNothing(t *testing.T) {
 			w.write(data+"/db", 0, []byte("migrated"))
 			failed := stateOf(t, data)
 			require.NoError(t, os.Truncate(w.dir+"/snapshot-p1/db", 5))
-			_, err := w.savepoint().RollBack(t.Context())
+			_, err := w.savepoint().rollBack(t.Context())
 			require.ErrorContains(t, err, "the snapshot has another")
 			require.Equal(t, failed, stateOf(t, data))
 		})
@@ -159,7 +159,7 @@ func TestHalfDoneRollbackIsNotGivenUp(t *testing.T) {
 		_, err := os.Stat(data + "/rows")
 		return err
 	}
-	_, err := s.RollBack(t.Context())
+	_, err := s.rollBack(t.Context())
 	require.ErrorIs(t, err, os.ErrNotExist)
 	require.ErrorContains(t, w.savepoint().Discard(), "has not finished")
 	require.ErrorContains(t, w.savepoint().Prepare(t.Context(), w.places), "has not finished")

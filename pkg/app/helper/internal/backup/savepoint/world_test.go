@@ -111,7 +111,7 @@ func (w *world) seal() {
 }
 
 func (w *world) rollBack() []string {
-	leftovers, err := w.savepoint().RollBack(w.t.Context())
+	leftovers, err := w.savepoint().rollBack(w.t.Context())
 	require.NoError(w.t, err)
 	return leftovers
 }
@@ -299,7 +299,7 @@ func (w *world) states() (all []map[string]sight) {
 func (w *world) checkRollback(random *rand.Rand, earlier []map[string]sight) {
 	t, failed := w.t, w.states()
 	w.isDown = true
-	if _, err := w.savepoint().RollBack(t.Context()); err != nil {
+	if _, err := w.savepoint().rollBack(t.Context()); err != nil {
 		require.ErrorIs(t, err, errDown)
 		require.Equal(t, failed, w.states(), "nothing is replaced until all is ready")
 	}
@@ -317,7 +317,7 @@ func (w *world) checkRollback(random *rand.Rand, earlier []map[string]sight) {
 			}
 			return nil
 		}
-		leftovers, err = s.RollBack(t.Context())
+		leftovers, err = s.rollBack(t.Context())
 	}
 	for i, p := range w.places {
 		require.Equal(t, earlier[i], stateOf(t, p.Path), p.Path)

@@ -148,7 +148,11 @@ type (
 	Abort struct{ Containers state.Containers }
 	// RollBack puts the data of the savepoint back, and THEN records state.Returning.
 	// Users are the stopped containers that have the data mounted.
-	RollBack struct{ Users state.Containers }
+	// Except is the data that a restore is about to replace, which stays as it is.
+	RollBack struct {
+		Users  state.Containers
+		Except []state.Exchange
+	}
 	// SetTransaction stores the transaction, and fails if it cannot.
 	SetTransaction struct{ state.Transaction }
 	// Open lets the clients in.

@@ -141,8 +141,7 @@ func (p *restorePlanner) exchangesData() bool {
 // advanceRestore adds to a journal what the request means for the last restore of a service.
 func (p *restorePlanner) advanceRestore(name string, journal *state.Journal) {
 	r := p.record.Restores[name]
-	s, isWanted := p.request.Find(name)
-	isItsTurn := isWanted && p.request.Document == r.Document && s.Consent.Revision == r.Revision
+	isItsTurn := p.request.isTurnOf(name, r)
 	isReverted := p.request.goesBack() && slices.Contains(r.Reverts, p.request.Document)
 	switch {
 	case r.Phase == state.Staged && isItsTurn && len(p.migrations.running) == 0:

@@ -44,7 +44,7 @@ func (p *transactionPlanner) endsEarlier() bool {
 		p.record.Transaction.Step, p.record.Transaction.Before = state.Returning, nil
 		return false
 	default:
-		p.rollBack()
+		p.rollBack(nil)
 	}
 	return true
 }
@@ -52,11 +52,12 @@ func (p *transactionPlanner) endsEarlier() bool {
 // foreseeEnd has a preview plan for the data of the old version. Another revision ends the transaction before its own turn.
 func (p *transactionPlanner) foreseeEnd() {
 	t := p.record.Transaction
-	if t.Step == state.RollingBack && !p.givesUp() {
+	bringsData := slices.ContainsFunc(p.request.Services, func(s spec.Service) bool { return s.Consent.Arriving })
+	if t.Step == state.RollingBack && !p.givesUp() && !bringsData {
 		p.refuseChange()
 	}
 	if t.Before != nil && !p.givesUp() {
-		p.record.NoteRollBack(false)
+		p.record.NoteRollBack(state.WayBack{})
 		p.containers.remaining = p.containers.remaining.Where(func(c *state.Container) bool { // the way back aborts a migration
 			return !slices.Contains(t.Changed, c.Service) || !health.IsMigrating(c, p.record.Runs[c.Service], p.facts.Now)
 		})
@@ -68,9 +69,10 @@ func (p *transactionPlanner) givesUp() bool {
 }
 
 func (p *transactionPlanner) refuseChange() {
-	const format = "cannot change before the upgrade to revision %d has gone back; wait for that, or keep the data as that has left it with --no-backup --downgrade %s"
+	const format = "cannot change before the upgrade to revision %d has gone back; 'appctl status -p %s' says what that waits for, and 'appctl restore -p %[2]s' takes over; " +
+		"as a last resort, --no-backup --downgrade %s keeps the data as the failed version has left it"
 	t := p.record.Transaction
-	p.report.refusef(t.Changed[0], format, t.Revision, t.Changed[0])
+	p.report.refusef(t.Changed[0], format, t.Revision, p.facts.Local.Group, t.Changed[0])
 }
 
 // checkTrial is endsEarlier for a trial. The revert that follows a refusal ends the transaction.
@@ -88,6 +90,8 @@ func (p *transactionPlanner) checkTrial(isOwn bool) bool {
 	case !t.IsOpen():
 		p.record.Transaction = state.Transaction{}
 		return false
+	case t.Before != nil && len(p.awaitedExchanges()) > 0:
+		p.yieldToRestore()
 	case p.givesUp():
 		p.commit()
 		p.ops.prepare = slices.Insert(p.ops.prepare, 0, Operation(ReleaseSavepoint{IsRequired: true}))
@@ -113,7 +117,7 @@ func (p *transactionPlanner) commit() {
 }
 
 // rollBack only stops the unchanged containers, which may have files of their own.
-func (p *transactionPlanner) rollBack() {
+func (p *transactionPlanner) rollBack(except []state.Exchange) {
 	t := p.record.Transaction
 	if t.Step == state.Passed { // or its turn could go on after a reboot. Otherwise a full disk must not prevent the way back
 		t.Step = state.RollingBack
@@ -137,7 +141,7 @@ func (p *transactionPlanner) rollBack() {
 	p.ops.prepare = append(p.ops.prepare, Abort{doomed}) // also those that a boot is about to start
 	p.ops.remove(doomed.Where(func(c *state.Container) bool { return !c.IsOneOff && slices.Contains(t.Changed, c.Service) }))
 	kept := doomed.Where(func(c *state.Container) bool { return !c.IsOneOff && !slices.Contains(t.Changed, c.Service) })
-	p.ops.prepare = append(p.ops.prepare, RollBack{kept})
+	p.ops.prepare = append(p.ops.prepare, RollBack{Users: kept, Except: except})
 }
 
 // surround takes a trial's whole plan. Until there is a savepoint, it replaces that plan with the way there.

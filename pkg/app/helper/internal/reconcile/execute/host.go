@@ -114,7 +114,7 @@ type Savepoint interface {
 	Seal(ctx context.Context) error
 	// FreeReserves gives back the space that Seal has kept from the new version.
 	FreeReserves() error
-	// RollBack needs the users of the data stopped.
-	RollBack(ctx context.Context) (leftovers []string, err error)
+	// RollBack needs the users of the data stopped. It leaves what is at or below some paths as it is.
+	RollBack(ctx context.Context, except []string) (state.WayBack, error)
 	Discard() error
 }

@@ -49,7 +49,7 @@ func (r *run) doOfTransaction(waits context.Context, op decide.Operation) error 
 	case decide.Abort:
 		return r.abort(ctx, op.Containers)
 	case decide.RollBack:
-		return r.rollBack(waits, op.Users)
+		return r.rollBack(waits, op)
 	}
 	return fmt.Errorf("unknown operation %T", op)
 }
@@ -175,33 +175,52 @@ func (r *run) abort(ctx context.Context, containers state.Containers) error {
 	return r.Savepoint.FreeReserves() // the engine needs space to remove them
 }
 
-func (r *run) putDataBack(ctx context.Context, users state.Containers) (leftovers []string, err error) {
+func (r *run) putDataBack(ctx context.Context, op decide.RollBack) (way state.WayBack, err error) {
 	if err := r.Host.SetHalted(true); err != nil {
-		return nil, err
+		return way, err
 	}
-	for _, c := range users { // or a journal of the failed version would meet the earlier file
+	for _, c := range op.Users { // or a journal of the failed version would meet the earlier file
 		if err := r.Host.SettleJournals(ctx, c); err != nil {
-			return nil, err
+			return way, err
 		}
 	}
-	leftovers, err = r.Savepoint.RollBack(ctx)
+	var except []string
+	for _, e := range op.Except {
+		except = append(except, e.Path, e.Staged)
+	}
+	way, err = r.Savepoint.RollBack(ctx, except)
 	if err != nil {
-		return nil, err
+		return way, err
 	}
 	if err := r.Host.NoteRollBack(r.facts); err != nil {
-		return nil, err
+		return way, err
 	}
-	return leftovers, r.Host.SetHalted(false)
+	return way, r.Host.SetHalted(false)
 }
 
-func (r *run) rollBack(ctx context.Context, users state.Containers) error {
-	leftovers, err := r.putDataBack(ctx, users)
+func (r *run) rollBack(ctx context.Context, op decide.RollBack) error {
+	way, err := r.putDataBack(ctx, op)
 	if err != nil {
-		return fmt.Errorf("cannot put the data back, without which the application stays closed: %w", err)
+		return WayBackError{err}
 	}
-	r.record.NoteRollBack(len(leftovers) > 0)
+	writers := r.record.Writers
+	r.record.NoteRollBack(way)
+	for location, history := range writers { // if the restore fails, this data returns as the failed version has left it
+		if (state.Restore{Exchanges: op.Except}).Covers(location) {
+			r.record.Writers[location] = history
+		}
+	}
 	return r.Host.Save(r.record)
 }
+
+// A WayBackError says why the data of a failed transaction is not back yet.
+type WayBackError struct{ Cause error }
+
+func (e WayBackError) Error() string {
+	return "cannot put the data back, without which the application stays closed: " + e.Cause.Error()
+}
+
+func (e WayBackError) Unwrap() error { return e.Cause }
 
 // reopen ends a transaction whose data is back, however the start of the old version has gone.
 func (e Executor) reopen(ctx context.Context, request spec.Request) error {

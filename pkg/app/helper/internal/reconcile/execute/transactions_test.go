@@ -103,22 +103,22 @@ func (n *node) Seal(context.Context) error {
 	})
 }
 
-func (n *node) RollBack(context.Context) (leftovers []string, err error) {
-	if n.hasNoBackup {
-		return nil, errors.New("the destination is down")
-	}
+func (n *node) RollBack(_ context.Context, except []string) (way state.WayBack, err error) {
 	n.check(n.sealed != nil, "there is no savepoint to go back to")
-	for _, name := range n.paths {
+	for _, name := range state.Without(n.paths, func(name string) bool { return slices.Contains(except, name) }) {
+		if n.hasNoBackup {
+			return way, errors.New("the destination is down")
+		}
 		err := n.change(func() {
 			n.check(n.acknowledged == n.sealedAt, "an acknowledged record is rolled back")
 			n.check(n.isHalted && len(n.where(func(b *box) bool { return b.location() == name && b.runs() })) == 0, "%s is rolled back under a container that may run", name)
 			*n.disk[name] = n.sealed[name]
 		})
 		if err != nil {
-			return nil, err
+			return way, err
 		}
 	}
-	return []string{"/srv/db.rejected"}, nil
+	return state.WayBack{Leftovers: []string{"/srv/db.rejected"}}, nil
 }
 
 func (n *node) FreeReserves() error {

@@ -35,6 +35,8 @@ type Transaction struct {
 	Before *Past `json:"before,omitempty"`
 	// HasLeftovers says that the failed version has written something.
 	HasLeftovers bool `json:"hasLeftovers,omitempty"`
+	// WayBack is known from the step Returning on.
+	WayBack WayBack `json:"wayBack,omitzero"`
 }
 
 // A TransactionStep is how far a Transaction has come. The zero value says that there is none.
@@ -104,12 +106,13 @@ func (r Record) Past() *Past {
 }
 
 // NoteRollBack follows the return of a transaction's data. A service that only the new version had keeps its places on record.
-func (r *Record) NoteRollBack(hasLeftovers bool) {
+func (r *Record) NoteRollBack(way WayBack) {
 	before := r.Transaction.Before
 	maps.Copy(r.Data, before.Data)
 	r.Runs, r.Writers, r.KeptParts = cloneMap(before.Runs), cloneMap(before.Writers), cloneMap(before.KeptParts)
 	r.Trial.Traces, r.Trial.NewWriters = nil, nil
-	r.Transaction.Step, r.Transaction.Before, r.Transaction.HasLeftovers = Returning, nil, hasLeftovers
+	r.Transaction.Step, r.Transaction.Before, r.Transaction.HasLeftovers = Returning, nil, len(way.Leftovers) > 0
+	r.Transaction.WayBack = way
 }
 
 // marked returns the record as project.StateFile has it.
