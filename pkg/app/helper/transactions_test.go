@@ -24,7 +24,7 @@ services:
 	n.WriteFile("/shop/migrations/1", ":")
 	n.WriteFile("/shop/migrations/2", ":")
 	n.says(set + "; " + v.setting())
-	n.inside("app", "echo paid >/data/rows")
+	n.inside("app", "echo paid >/data/rows; echo in no mount >/notes")
 	return n, func(script string) string {
 		n.WriteFile("/shop/migrations/2", script)
 		return set
@@ -37,6 +37,7 @@ func TestAFailedMigrationGoesBackWithItsDataAndItsFiles(t *testing.T) {
 	broken := upgrade("echo half >/data/rows; echo no such column; cat /data/column")
 	n.refuses(broken, "app | no such column", "the old version is back with its data", "appctl leftovers")
 	require.Equal(t, "paid\n:", n.inside("app", "cat /data/rows /migrations/2"))
+	require.Equal(t, "in no mount", n.inside("app", "cat /notes"))
 	n.says("cat boxd/volumes/*/_data.*.rejected/rows", "half")
 
 	t.Log("the same files are delivered again")

@@ -105,6 +105,9 @@ func (a *API) routes() map[string]handler {
 		"GET /containers/entrance":       a.connections,
 		"POST /containers/entrance":      a.applyEntrance,
 
+		"POST /containers/{name}/retire":   a.retireContainer,
+		"POST /containers/{name}/unretire": a.unretireContainer,
+
 		"POST /containers/{name}/exec": a.createExec,
 		"POST /exec/{id}/start":        a.startExec,
 		"POST /exec/{id}/resize":       a.resizeExec,

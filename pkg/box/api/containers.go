@@ -228,7 +228,7 @@ func (a *API) waitContainer(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (a *API) listContainers(w http.ResponseWriter, r *http.Request) error {
-	wanted, err := parseFilters(r, "ancestor", "before", "expose", "exited", "health", "id", "isolation", "is-task", "label", "name", "network", "publish", "since", "status", "volume")
+	wanted, err := parseFilters(r, "ancestor", "before", "expose", "exited", "health", "id", "isolation", "is-task", "label", "name", "network", "publish", "retired", "since", "status", "volume")
 	if err != nil {
 		return err
 	}

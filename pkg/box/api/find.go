@@ -16,7 +16,9 @@ import (
 
 // fits says whether a container is one of those that filters ask for.
 func (a *API) fits(f filters, c *engine.Container, r *engine.Record) bool {
-	return f.any("id", func(v string) bool { return strings.HasPrefix(r.ID, v) }) &&
+	wantsRetired := slices.Contains(f["retired"], "true")
+	return r.IsRetired() == wantsRetired &&
+		f.any("id", func(v string) bool { return strings.HasPrefix(r.ID, v) }) &&
 		f.any("name", func(v string) bool {
 			pattern, err := regexp.Compile(v)
 			return err == nil && (pattern.MatchString(r.Name) || pattern.MatchString("/"+r.Name))

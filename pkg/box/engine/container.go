@@ -59,6 +59,9 @@ type Record struct {
 	Restarts   int
 	Stopped    bool // by a person: no policy starts it again
 
+	// FormerName is set from Retire until Unretire.
+	FormerName string `json:",omitempty"`
+
 	Removing  *pendingRemoval  `json:",omitempty"`
 	Departure *Departure       `json:",omitempty"`
 	Arriving  []IncomingVolume `json:",omitempty"`

@@ -75,10 +75,14 @@ func (e *Engine) Rename(c *Container, name string) error {
 	if err := checkName(name); err != nil {
 		return err
 	}
-	old := c.Record()
-	if old.Name == name {
+	if c.Record().Name == name {
 		return wrong("Renaming a container with the same name as its current name")
 	}
+	return e.renameWith(c, name, e.update, func(*Record) {})
+}
+
+// renameWith stores a new name together with another change. store is update or insist.
+func (e *Engine) renameWith(c *Container, name string, store func(*Container, func(*Record)) error, change func(*Record)) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if err := c.checkUnpinned(); err != nil {
@@ -90,8 +94,12 @@ func (e *Engine) Rename(c *Container, name string) error {
 	if other := e.index.names[name]; other != nil {
 		return nameConflict(name, other)
 	}
-	old = c.Record() // another rename may have been quicker
-	if err := e.update(c, func(r *Record) { r.Name = name }); err != nil {
+	old := c.Record() // another rename may have been quicker
+	err := store(c, func(r *Record) {
+		r.Name = name
+		change(r)
+	})
+	if err != nil {
 		return err
 	}
 	delete(e.index.names, old.Name)

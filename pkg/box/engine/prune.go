@@ -10,7 +10,7 @@ import (
 func (e *Engine) PruneContainers(wanted func(*Record) bool) (container.PruneReport, error) {
 	report := container.PruneReport{ContainersDeleted: []string{}}
 	for _, c := range e.List() {
-		if r := c.Record(); !r.idle() || !wanted(&r) { // without waiting for one that is being stopped
+		if r := c.Record(); !r.idle() || r.IsRetired() || !wanted(&r) { // without waiting for one that is being stopped
 			continue
 		}
 		if err := e.pruneContainer(c, &report); err != nil {
@@ -27,7 +27,7 @@ func (e *Engine) pruneContainer(c *Container, report *container.PruneReport) err
 	c.work.Lock()
 	defer c.work.Unlock()
 	r := c.Record()
-	if c.removed || !r.idle() {
+	if c.removed || !r.idle() || r.IsRetired() {
 		return nil
 	}
 	size := Size(e.upper(r.ID))

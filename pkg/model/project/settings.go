@@ -57,6 +57,9 @@ func (s Service) HasHealthcheck() bool { return s.has("healthcheck") }
 // HasPreStart reports whether a start runs hooks first, so that a start which fails may have changed data.
 func (s Service) HasPreStart() bool { return s.has("pre_start") }
 
+// HasPostStart reports whether hooks run in a container after each start that the node makes.
+func (s Service) HasPostStart() bool { return s.has("post_start") }
+
 // HasRestartPolicy reports whether the service has restart or deploy.restart_policy, with any value.
 func (s Service) HasRestartPolicy() bool {
 	return s.has("restart") || get[object](s, "deploy")["restart_policy"] != nil

@@ -58,9 +58,10 @@ type Service struct {
 	Instances []Instance            `json:"instances"`
 	Schedule  catalog.ServiceReport `json:"schedule,omitzero"` // its backups, or its runs as a job
 
-	isMigration bool
-	saved       catalog.ServiceReport // differs from Schedule for a job
-	isRestored  bool                  // from a snapshot, of whose backup a recovered cluster has no record
+	isMigration  bool
+	restartsWith []string              // see plan.ServicePlan
+	saved        catalog.ServiceReport // differs from Schedule for a job
+	isRestored   bool                  // from a snapshot, of whose backup a recovered cluster has no record
 }
 
 type (
@@ -120,6 +121,23 @@ func (a Application) Select(names []string) ([]Service, error) {
 	}
 	return slices.DeleteFunc(slices.Clone(a.Services), func(s Service) bool { return len(names) > 0 && !slices.Contains(names, s.Name) }), nil
 }
+
+// WithDependents adds to some services those that are restarted along with them, also by way of other services.
+func (a Application) WithDependents(some []Service) (names []string) {
+	for _, s := range some {
+		names = append(names, s.Name)
+	}
+	for _, s := range a.Services { // each comes after the services that it depends on
+		follows := slices.ContainsFunc(s.restartsWith, func(name string) bool { return slices.Contains(names, name) })
+		if follows && !slices.Contains(names, s.Name) {
+			names = append(names, s.Name)
+		}
+	}
+	return names
+}
+
+// HasDefinitions reports whether the services' definitions could be read, which needs a quorum.
+func (a Application) HasDefinitions() bool { return !a.lacksReports }
 
 // NodesWithLogs returns the nodes to ask for some services, or for all. A failed revision may have had other nodes and services.
 func (a Application) NodesWithLogs(names []string) (nodes []registry.Node, err error) {

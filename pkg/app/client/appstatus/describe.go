@@ -114,6 +114,7 @@ func (f facts) describeService(judged judge.Service) Service {
 	}
 	if at := slices.IndexFunc(f.plans, func(p plan.ServicePlan) bool { return p.Name == s.Name }); at >= 0 {
 		s.Image, s.URLs = f.plans[at].Image, append(s.URLs, f.plans[at].URLs...)
+		s.restartsWith = f.plans[at].RestartsWith
 	}
 	for _, r := range slices.Backward(f.reports) { // the reports on a job's runs come first
 		if r.Service != s.Name {

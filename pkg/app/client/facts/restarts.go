@@ -42,6 +42,16 @@ func (r *Reader) gatherRestart(ctx context.Context, i plan.Intent) (*Change, err
 	if err := c.CheckRestarts(i, len(chosen)); err != nil {
 		return nil, err
 	}
+	if !app.HasDefinitions() && len(chosen) < len(app.Services) {
+		r.warnf("cannot read which services of %s depend on those with 'restart: true'; name them too", app.Name)
+	}
+	restarted := app.WithDependents(chosen)
+	c.Restarts = nil
+	for _, s := range c.Now.Services {
+		if slices.Contains(restarted, s.Name) {
+			c.Restarts = append(c.Restarts, s.Name)
+		}
+	}
 	c.Wanted = c.Now
 	return c, r.readHealth(ctx, c)
 }

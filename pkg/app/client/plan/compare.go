@@ -22,6 +22,8 @@ type ServicePlan struct {
 	URLs    []string `json:"urls,omitempty"`
 	Hosts   []string `json:"hosts,omitempty"`   // for HTTPS
 	Emptied []string `json:"emptied,omitempty"` // the variables that it still names, but that lose their values
+	// RestartsWith are the services on which it depends with "restart: true".
+	RestartsWith []string `json:"-"`
 }
 
 // Compare returns a ServicePlan for each wanted service, in their order, and then for each that is removed.
@@ -30,6 +32,11 @@ func Compare(now, wanted State) (plans []ServicePlan) {
 		p := ServicePlan{Name: s.Name, Nodes: s.Nodes, Mode: modeOf(s.Service), Image: DescribeImage(s.Service), Changes: []string{"added"}, Data: s.Data, URLs: s.URLs}
 		for _, route := range s.Routes() {
 			p.Hosts = append(p.Hosts, route.Name())
+		}
+		for _, d := range s.Dependencies() {
+			if d.Restart {
+				p.RestartsWith = append(p.RestartsWith, d.Name)
+			}
 		}
 		if old, exists := now.Find(s.Name); exists {
 			p.Changes = append(differences(old.Service, s.Service), moves(old.Nodes, s.Nodes)...)

@@ -63,5 +63,6 @@ func (cr *comparer) needsComparison(s spec.Service) bool {
 	refersToOthers := len(s.Hosts) > 0 || s.HasLinks || restartsWithOthers
 	takesBackFiles := cr.request.goesBack() && len(s.Files) > 0
 	hasOnlyResources := s.Replicas == 0 // a job, whose network a prune may have removed
-	return cr.request.changes(s) || !cr.isRecorded(s) || refersToOthers || takesBackFiles || hasOnlyResources
+	lacksHooks := cr.request.Purpose == spec.Boot && s.HasPostStart()
+	return cr.request.changes(s) || !cr.isRecorded(s) || refersToOthers || takesBackFiles || hasOnlyResources || lacksHooks
 }

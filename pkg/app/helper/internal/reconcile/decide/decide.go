@@ -198,8 +198,8 @@ func (p *planner) noteTrial() {
 	if last.Document == p.request.Document && !last.Reverted && isNextTurn {
 		next.Healthy, next.MayMigrate, next.Traces = last.Healthy, slices.Clip(last.MayMigrate), last.Traces
 		next.Donors, next.NewWriters = last.Donors, slices.Clip(last.NewWriters)
-		next.Crashes = last.Crashes
-		next.Answered, next.HasVisited = last.Answered, last.HasVisited
+		next.Crashes, next.Doubts = last.Crashes, last.Doubts
+		next.Answered, next.Served, next.HasVisited = last.Answered, last.Served, last.HasVisited
 		next.MayChangeData = next.MayChangeData || last.MayChangeData
 		if !last.Began.IsZero() {
 			next.Began = last.Began

@@ -59,6 +59,12 @@ type Update struct {
 	Watches []string
 	// AwaitsVerdict says that all services without this field must serve first. It is only for a transaction.
 	AwaitsVerdict bool
+	// JudgesServers marks the update that waits for that verdict. The others with AwaitsVerdict come after it.
+	JudgesServers bool
+	// MayRunCutOff allows a run with IsCutOff before that verdict, if the other services get no further without this one.
+	MayRunCutOff bool
+	// IsCutOff gives it containers that can reach only their own application, and that its next update replaces.
+	IsCutOff bool
 
 	Stop state.Containers // because they could write to what the update replaces or leaves
 	// Confirms says that Confirm must then agree, which also decides about the service's files.
@@ -101,7 +107,7 @@ type (
 	Remove struct{ Containers state.Containers }
 	// Resume starts containers as they are.
 	Resume struct{ Containers state.Containers }
-	// Cycle stops a container and starts it again, without its hooks for a start.
+	// Cycle stops a container and starts it again, with its post_start hooks.
 	Cycle struct{ Container *state.Container }
 	// Reinstate creates a donor's container again, and forgets it.
 	Reinstate struct{ state.Donor }
@@ -146,7 +152,7 @@ type (
 	Judge struct{}
 	// Abort lets no container start until RollBack has succeeded, and stops some without their grace periods.
 	Abort struct{ Containers state.Containers }
-	// RollBack puts the data of the savepoint back, and THEN records state.Returning.
+	// RollBack puts the data of the savepoint and the retired containers back, and THEN records state.Returning.
 	// Users are the stopped containers that have the data mounted.
 	// Except is the data that a restore is about to replace, which stays as it is.
 	RollBack struct {
@@ -157,6 +163,8 @@ type (
 	SetTransaction struct{ state.Transaction }
 	// Open lets the clients in.
 	Open struct{}
+	// RemoveRetired removes the containers of the old version.
+	RemoveRetired struct{}
 	// ReleaseSavepoint deletes what was kept for RollBack.
 	// With IsRequired, it fails while the data is half back. Otherwise it is a clean-up, whose failure holds nothing up.
 	ReleaseSavepoint struct{ IsRequired bool }
@@ -174,6 +182,7 @@ func (Abort) isOperation()            {}
 func (RollBack) isOperation()         {}
 func (SetTransaction) isOperation()   {}
 func (Open) isOperation()             {}
+func (RemoveRetired) isOperation()    {}
 func (ReleaseSavepoint) isOperation() {}
 
 func (Define) isOperation()         {}

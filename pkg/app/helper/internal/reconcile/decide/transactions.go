@@ -113,10 +113,10 @@ func (p *transactionPlanner) commit() {
 	} else {
 		end, resting = t, nil
 	}
-	p.ops.prepare = []Operation{SetTransaction{t}, Open{}, Resume{resting}, ReleaseSavepoint{}, SetTransaction{end}}
+	p.ops.prepare = []Operation{SetTransaction{t}, Open{}, Resume{resting}, RemoveRetired{}, ReleaseSavepoint{}, SetTransaction{end}}
 }
 
-// rollBack only stops the unchanged containers, which may have files of their own.
+// rollBack removes only the new containers. The old ones may have files of their own.
 func (p *transactionPlanner) rollBack(except []state.Exchange) {
 	t := p.record.Transaction
 	if t.Step == state.Passed { // or its turn could go on after a reboot. Otherwise a full disk must not prevent the way back
@@ -132,15 +132,21 @@ func (p *transactionPlanner) rollBack(except []state.Exchange) {
 	var doomed state.Containers
 	own := slices.Concat(p.containers.remaining, p.facts.Others.Where(p.containers.isOwn))
 	users := usersOf(own, places)
+	isNew := func(c *state.Container) bool {
+		if t.Old == nil { // the record is of a release that kept no containers
+			return slices.Contains(t.Changed, c.Service)
+		}
+		return !t.IsOld(c)
+	}
 	for _, c := range own {
 		usesData := slices.ContainsFunc(users, func(u user) bool { return u.Container == c })
-		if usesData || slices.Contains(t.Changed, c.Service) {
+		if usesData || slices.Contains(t.Changed, c.Service) || !c.IsOneOff && isNew(c) {
 			doomed = append(doomed, c)
 		}
 	}
 	p.ops.prepare = append(p.ops.prepare, Abort{doomed}) // also those that a boot is about to start
-	p.ops.remove(doomed.Where(func(c *state.Container) bool { return !c.IsOneOff && slices.Contains(t.Changed, c.Service) }))
-	kept := doomed.Where(func(c *state.Container) bool { return !c.IsOneOff && !slices.Contains(t.Changed, c.Service) })
+	p.ops.remove(doomed.Where(func(c *state.Container) bool { return !c.IsOneOff && isNew(c) }))
+	kept := doomed.Where(func(c *state.Container) bool { return !c.IsOneOff && !isNew(c) })
 	p.ops.prepare = append(p.ops.prepare, RollBack{Users: kept, Except: except})
 }
 
@@ -158,30 +164,41 @@ func (p *transactionPlanner) surround() {
 	}
 }
 
-// putWorkersLast keeps the new workers from a queue that is only in memory, until all else works. The jobs that they take would
-// not come back with the data.
+// putWorkersLast starts the changed workers only when all else works. The work that they fetch from outside, or from a queue that
+// is only in memory, would not come back with the data.
 func (p *transactionPlanner) putWorkersLast() {
 	t := p.record.Transaction
 	hasQueue := slices.ContainsFunc(p.request.Services, func(s spec.Service) bool {
 		return project.IsQueue(s.Name, s.Image.Repository()) && len(p.dataOf(s)) == 0 && !slices.Contains(t.Changed, s.Name)
 	})
-	if !hasQueue {
-		return
-	}
-	var others []string
+	var earlier []string
 	for i, u := range p.ops.updates {
-		before, hasRun := t.Served[u.Service.Name]
-		isLast := hasRun && !before.IsServer && slices.Contains(t.Changed, u.Service.Name) && p.mayBeWorker(u.Service)
-		p.ops.updates[i].AwaitsVerdict = isLast
+		isLast := slices.Contains(t.Changed, u.Service.Name) && p.mayBeWorker(u.Service) && !p.isServer(u.Service)
+		p.ops.updates[i].AwaitsVerdict, p.ops.updates[i].MayRunCutOff = isLast, isLast && !hasQueue
 		if !isLast {
-			others = append(others, u.Service.Name)
+			earlier = append(earlier, u.Service.Name)
 		}
 	}
+	isFirst := true
 	for i, u := range p.ops.updates {
-		if u.AwaitsVerdict {
-			p.ops.updates[i].After = others
+		if !u.AwaitsVerdict {
+			continue
+		}
+		p.ops.updates[i].After, p.ops.updates[i].JudgesServers = earlier, isFirst
+		if isFirst {
+			earlier, isFirst = []string{u.Service.Name}, false
 		}
 	}
+}
+
+// isServer goes by what a service did before the transaction. If it did not run, its image has to declare a port, and be its own:
+// a worker mostly has the image of a site.
+func (p *transactionPlanner) isServer(s spec.Service) bool {
+	if before, hasRun := p.record.Transaction.Served[s.Name]; hasRun {
+		return before.IsServer
+	}
+	sharesImage := slices.ContainsFunc(p.request.Services, func(other spec.Service) bool { return other.Name != s.Name && other.Image.Is(s.Image) })
+	return len(s.Exposed) > 0 || s.ImageHasPorts && !sharesImage
 }
 
 func dependsOn(client, server spec.Service) bool {
@@ -230,6 +247,10 @@ func (p *transactionPlanner) begin() {
 	if t.Step == "" {
 		t = state.Transaction{Step: state.Closing, Revision: p.request.Transaction().Revision, Document: p.request.Document, Changed: p.changed()}
 		t.Resting, t.Before = p.workers(t.Changed), p.facts.Record.Past()
+		t.Old = map[string]string{}
+		for _, c := range p.facts.Containers.Where(hasStarted) {
+			t.Old[c.ID] = c.Service
+		}
 		for _, place := range places {
 			t.Paths = append(t.Paths, place.Path)
 		}

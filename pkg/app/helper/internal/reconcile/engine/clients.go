@@ -16,6 +16,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/model/egress"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
 
@@ -41,8 +42,10 @@ type creator struct {
 	client.APIClient
 	inherit state.Volumes
 	service types.ServiceConfig // zero for a one-off container
-	mu      sync.Mutex
-	created []string // the IDs of the containers that are no hooks
+	// isCutOff is that field of decide.Update.
+	isCutOff bool
+	mu       sync.Mutex
+	created  []string // the IDs of the containers that are no hooks
 }
 
 func (c *creator) ContainerCreate(ctx context.Context, options client.ContainerCreateOptions) (client.ContainerCreateResult, error) {
@@ -52,6 +55,10 @@ func (c *creator) ContainerCreate(ctx context.Context, options client.ContainerC
 	// Compose hands these on too, but not if the old container has just been removed.
 	for _, m := range c.inherit[options.Config.Labels[api.ContainerNumberLabel]] {
 		addMount(options.HostConfig, m)
+	}
+	if c.isCutOff { // and outdated, so that any later update replaces it
+		options.Config.Labels = maps.Clone(options.Config.Labels)
+		options.Config.Labels[egress.Label], options.Config.Labels[api.ConfigHashLabel] = egress.Confined, state.PlaceholderHash
 	}
 	options.HostConfig.Annotations = c.annotate(options.HostConfig.Annotations)
 	result, err := c.APIClient.ContainerCreate(ctx, options)
@@ -121,4 +128,20 @@ func (s starter) ContainerList(ctx context.Context, options client.ContainerList
 		return isReplica && !isDone && c.ID != s.next.ID
 	})
 	return list, err
+}
+
+// A hookRunner makes a restart by Compose run the post_start hooks of one container, and do nothing else.
+type hookRunner struct {
+	client.APIClient
+	id string
+}
+
+func (h hookRunner) ContainerList(ctx context.Context, options client.ContainerListOptions) (client.ContainerListResult, error) {
+	list, err := h.APIClient.ContainerList(ctx, options)
+	list.Items = slices.DeleteFunc(list.Items, func(c container.Summary) bool { return c.ID != h.id })
+	return list, err
+}
+
+func (hookRunner) ContainerRestart(context.Context, string, client.ContainerRestartOptions) (client.ContainerRestartResult, error) {
+	return client.ContainerRestartResult{}, nil
 }

@@ -116,18 +116,19 @@ func (e *Engine) Create(ctx context.Context, u decide.Update) (ids []string, err
 			return nil, fmt.Errorf("cannot give it its volumes back: %w", err)
 		}
 	}
+	boxd := &creator{APIClient: e.Engine, inherit: u.Inherit, isCutOff: u.IsCutOff}
 	if u.Force {
-		return e.create(ctx, s.Name, api.RecreateForce, u.Inherit)
+		return e.create(ctx, s.Name, api.RecreateForce, boxd)
 	}
-	return e.create(ctx, s.Name, api.RecreateDiverged, u.Inherit)
+	return e.create(ctx, s.Name, api.RecreateDiverged, boxd)
 }
 
-func (e *Engine) create(ctx context.Context, service, recreate string, inherit state.Volumes) (ids []string, err error) {
+func (e *Engine) create(ctx context.Context, service, recreate string, boxd *creator) (ids []string, err error) {
 	one, err := e.only(ctx, service)
 	if err != nil {
 		return nil, err
 	}
-	boxd := &creator{APIClient: e.Engine, inherit: inherit, service: one.Services[service]}
+	boxd.service = one.Services[service]
 	library, err := e.composeOn(boxd)
 	if err != nil {
 		return nil, err
@@ -147,18 +148,24 @@ func (e *Engine) Start(ctx context.Context, c *state.Container) error {
 	case len(config.PreStart) == 0, isDue:
 	case wasCreated: // they have run for another replica
 		config.PreStart = nil
-		one.Services[c.Service] = config
 	default: // only a create makes the hooks' containers
-		if _, err := e.create(ctx, c.Service, api.RecreateNever, nil); err != nil {
+		if _, err := e.create(ctx, c.Service, api.RecreateNever, &creator{APIClient: e.Engine}); err != nil {
 			return err
 		}
 	}
+	hasPostStart := len(config.PostStart) > 0
+	config.PostStart = nil
+	one.Services[c.Service] = config
 	library, err := e.composeOn(starter{e.Engine, c})
 	if err != nil {
 		return err
 	}
 	e.preStart[c.Service] = false
-	return library.Start(ctx, e.Local.Group, api.StartOptions{Project: one, Services: []string{c.Service}})
+	err = library.Start(ctx, e.Local.Group, api.StartOptions{Project: one, Services: []string{c.Service}})
+	if err != nil || !hasPostStart {
+		return err
+	}
+	return e.PostStart(ctx, c)
 }
 
 // CreateOneOff creates a one-off container, and does not start it, so that its output and its exit code

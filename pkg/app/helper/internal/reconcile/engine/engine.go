@@ -21,6 +21,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/census"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/execute"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/inventory"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/observe"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/state"
 	"github.com/corebox-os/corebox/pkg/cluster/local"
@@ -100,11 +101,16 @@ func (e *Engine) Restart(ctx context.Context, c *state.Container) error {
 	return err
 }
 
-func (e *Engine) Remove(ctx context.Context, c *state.Container) error {
+// saveFiles takes from a container what must outlast it.
+func (e *Engine) saveFiles(ctx context.Context, c *state.Container) error {
 	if err := e.SettleJournals(ctx, c); err != nil {
 		return err
 	}
-	if err := e.keepStrays(ctx, c); err != nil {
+	return e.keepStrays(ctx, c, inventory.StraysOf(c, e.nextTargets(c.Service)))
+}
+
+func (e *Engine) Remove(ctx context.Context, c *state.Container) error {
+	if err := e.saveFiles(ctx, c); err != nil {
 		return err
 	}
 	_, err := e.Engine.ContainerRemove(ctx, c.ID, client.ContainerRemoveOptions{Force: true})

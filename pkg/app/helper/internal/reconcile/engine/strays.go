@@ -11,9 +11,12 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/state"
 )
 
+func (e *Engine) KeepFiles(ctx context.Context, c *state.Container) error {
+	return e.keepStrays(ctx, c, inventory.AllStraysOf(c))
+}
+
 // keepStrays makes a leftover of the files that a stopped container has, and that were meant for a volume.
-func (e *Engine) keepStrays(ctx context.Context, c *state.Container) error {
-	strays := inventory.StraysOf(c, e.nextTargets(c.Service))
+func (e *Engine) keepStrays(ctx context.Context, c *state.Container, strays inventory.Strays) error {
 	if !strays.MayExist() {
 		return nil
 	}

@@ -29,7 +29,7 @@ func (r *run) noteCrashes(ctx context.Context, status state.Status) {
 	}
 }
 
-// ReportCrashes describes the crashes of the trial that has brought the node to a request. It reports them only once.
+// ReportCrashes describes the crashes and the doubts of the trial that has brought the node to a request. It reports them only once.
 func (e Executor) ReportCrashes(ctx context.Context, request spec.Request) (notes []string, err error) {
 	facts, err := e.Host.Observe(ctx, request)
 	if err != nil {
@@ -46,6 +46,7 @@ func (e Executor) ReportCrashes(ctx context.Context, request spec.Request) (note
 	for _, crash := range r.record.Trial.Crashes {
 		notes = append(notes, health.DescribeCrash(facts, crash)...)
 	}
-	r.record.Trial.Began, r.record.Trial.Crashes = time.Time{}, nil
+	notes = append(notes, last.Doubts...)
+	r.record.Trial.Began, r.record.Trial.Crashes, r.record.Trial.Doubts = time.Time{}, nil, nil
 	return notes, r.save()
 }

@@ -79,6 +79,17 @@ type run struct {
 	activity map[string]state.Activity // at the last sample, by container
 	overdue  []string                  // the containers whose health checks have no retries left
 	visits   map[page]visits
+	rests    map[containerRun]*health.Rest
+	crashes  map[containerRun]condition.Finding // the verdicts on the crashes before a run
+	lackedAt map[string]time.Time               // by service, when it last did not serve
+}
+
+func (e Executor) newRun(p decide.Plan, record state.Record) *run {
+	return &run{
+		Executor: e, plan: p, record: record,
+		probes: map[containerRoute]probe{}, deadlockedAt: map[string]time.Time{}, visits: map[page]visits{},
+		rests: map[containerRun]*health.Rest{}, crashes: map[containerRun]condition.Finding{}, lackedAt: map[string]time.Time{},
+	}
 }
 
 // Run executes the plan that was made from some facts.
@@ -86,8 +97,8 @@ func (e Executor) Run(ctx context.Context, facts *state.Facts, p decide.Plan) er
 	if err := p.Refusal(); err != nil {
 		return err
 	}
-	r := &run{Executor: e, plan: p, facts: facts, record: p.Record.Clone(), probes: map[containerRoute]probe{}, deadlockedAt: map[string]time.Time{}}
-	r.visits = map[page]visits{}
+	r := e.newRun(p, p.Record.Clone())
+	r.facts = facts
 	if r.isTrial() && p.Transaction().Timeout > 0 && !slices.Contains(p.Prepare, decide.Operation(decide.Drain{})) {
 		r.followProgress(ctx)
 	}
@@ -149,7 +160,7 @@ func (r *run) do(waits context.Context, op decide.Operation) error {
 	case decide.Resume:
 		return r.resume(ctx, op.Containers)
 	case decide.Cycle:
-		return about(op.Container.Service, cannotStart(r.Host.Restart(ctx, op.Container)))
+		return about(op.Container.Service, cannotStart(r.cycle(ctx, op.Container)))
 	case decide.Reinstate:
 		return r.reinstate(ctx, op.Donor)
 	case decide.Promote:
@@ -221,13 +232,39 @@ func (r *run) removeOne(ctx context.Context, c *state.Container, isReverted bool
 	if err := r.stop(ctx, c); err != nil {
 		return err
 	}
-	if err := r.Host.KeepLog(ctx, c, isReverted); err != nil { // a full disk is no reason to fail
-		r.Host.Warnf("cannot keep the log of service %s: %v", c.Service, err)
-	}
-	if err := r.Host.Remove(ctx, c); err != nil {
+	if err := r.discard(ctx, c, isReverted); err != nil {
 		return fmt.Errorf("cannot remove service %s: %w", c.Service, err)
 	}
 	return nil
+}
+
+func (r *run) discard(ctx context.Context, c *state.Container, isReverted bool) error {
+	if r.retires(c) {
+		return r.Host.Retire(ctx, c)
+	}
+	if t := r.record.Transaction; t.Step == state.Returning && t.IsOld(c) { // it cannot start as it is
+		if err := r.Host.KeepFiles(ctx, c); err != nil {
+			return err
+		}
+	}
+	r.keepLog(ctx, c, isReverted)
+	return r.Host.Remove(ctx, c)
+}
+
+func (r *run) keepLog(ctx context.Context, c *state.Container, isReverted bool) {
+	if err := r.Host.KeepLog(ctx, c, isReverted); err != nil { // a full disk is no reason to fail
+		r.Host.Warnf("cannot keep the log of service %s: %v", c.Service, err)
+	}
+}
+
+func (r *run) cycle(ctx context.Context, c *state.Container) error {
+	if err := r.Host.Restart(ctx, c); err != nil {
+		return err
+	}
+	if s, isWanted := r.plan.Find(c.Service); !isWanted || !s.HasPostStart() {
+		return nil
+	}
+	return r.Host.PostStart(ctx, c)
 }
 
 // resume leaves a container that cannot start to be repaired and reported like any other. It fails if the engine does not know of that.

@@ -110,5 +110,12 @@ func (u update) listens(ctx context.Context, c *state.Container, before []state.
 	if f := u.responds(ctx, c); f.Problem != "" {
 		return f
 	}
-	return health.Listens(before, now, u.Service.Exposed)
+	if f := health.Listens(before, now, u.Service.Exposed); f.Problem != "" || !u.mustOpenPorts(u.Service) || !c.IsActive {
+		return f
+	}
+	sockets, err := u.Host.Sockets(ctx, c)
+	if err != nil {
+		return unchecked(err)
+	}
+	return u.opens(u.record.Trial.Served[u.Service.Name], sockets, u.Service, c)
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/decide"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/model/entrance"
 	"github.com/corebox-os/corebox/pkg/model/httpprobe"
 	"github.com/corebox-os/corebox/pkg/model/project"
 )
@@ -38,11 +39,12 @@ type Observer interface {
 	Output(ctx context.Context, c *state.Container) string
 	// LastExit returns the exit code and the output of a container's last exit, as far as they can be had.
 	LastExit(ctx context.Context, c *state.Container) state.Crash
-	// IsServer reports whether a container listens on a socket that other containers can reach.
-	IsServer(ctx context.Context, c *state.Container) bool
+	Sockets(ctx context.Context, c *state.Container) (state.Sockets, error)
 	Activity(ctx context.Context, c *state.Container) (state.Activity, error)
 	// Stamp changes with the content of some paths.
 	Stamp(paths []string) string
+	// WroteBetween reports whether a file below some paths has last been written between two times.
+	WroteBetween(paths []string, from, to time.Time) bool
 }
 
 // A Runtime changes containers, networks and images. To stop or remove what is gone is no error.
@@ -54,6 +56,8 @@ type Runtime interface {
 	Create(ctx context.Context, u decide.Update) (ids []string, err error)
 	// Start is the ONE way in which a service's container starts, with its hooks.
 	Start(ctx context.Context, c *state.Container) error
+	// PostStart runs the hooks that follow a start, unless they have run since the container's last start.
+	PostStart(ctx context.Context, c *state.Container) error
 	// Stop is the ONE way in which a service's container stops: drained, and with its signal and its grace period. It then folds the
 	// journals beside the container's mounted files into those files, and Remove fails while that is not possible.
 	Stop(ctx context.Context, c *state.Container) error
@@ -68,6 +72,14 @@ type Runtime interface {
 	// KeepLog stores the beginning and the end of a stopped container's log for `appctl logs`.
 	KeepLog(ctx context.Context, c *state.Container, isReverted bool) error
 	Remove(ctx context.Context, c *state.Container) error
+	// KeepFiles makes a leftover of the data that a stopped container has in no mount.
+	KeepFiles(ctx context.Context, c *state.Container) error
+	// Retire is Remove for all but the following methods, which can bring the container back.
+	Retire(ctx context.Context, c *state.Container) error
+	// Retired returns the project's retired containers, with only their IDs, services and numbers.
+	Retired(ctx context.Context) (state.Containers, error)
+	Unretire(ctx context.Context, c *state.Container) error
+	RemoveRetired(ctx context.Context, c *state.Container) error
 	Rename(ctx context.Context, c *state.Container, name string) error
 	// Reinstate creates a donor's container unless it exists, and starts it if it ran.
 	Reinstate(ctx context.Context, d state.Donor) error
@@ -103,6 +115,8 @@ type Entrance interface {
 	// CloseEntrance returns when no client can get another response.
 	CloseEntrance(ctx context.Context) error
 	OpenEntrance(ctx context.Context) error
+	// Contacts returns the outside servers to which the project has connected since CloseEntrance.
+	Contacts(ctx context.Context) (entrance.Contacts, error)
 	// SetHalted keeps all containers from starting, also by their restart policies. OpenEntrance ends that too.
 	SetHalted(isHalted bool) error
 }

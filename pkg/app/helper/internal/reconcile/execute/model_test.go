@@ -32,16 +32,18 @@ var (
 type box struct {
 	state.Container
 	program
-	status    container.ContainerState
-	exitCode  int
-	failure   string
-	hasPassed bool      // its health check
-	workEnds  time.Time // of a migration or a conversion
-	deadline  time.Time // of the command that has started it
-	start     int       // the value of node.starts at the container's last start
-	logKeptAt int       // one more than start was when its log was last kept
-	refused   directory // the data that it could not read
-	unsaved   int       // acknowledged records that it saves when it exits
+	status     container.ContainerState
+	exitCode   int
+	failure    string
+	hasPassed  bool      // its health check
+	workEnds   time.Time // of a migration or a conversion
+	deadline   time.Time // of the command that has started it
+	start      int       // the value of node.starts at the container's last start
+	hooksRanAt int       // the value of start when its post_start hooks last ran
+	isCutOff   bool
+	logKeptAt  int       // one more than start was when its log was last kept
+	refused    directory // the data that it could not read
+	unsaved    int       // acknowledged records that it saves when it exits
 }
 
 // A directory is a volume or a path of the node.
@@ -221,6 +223,8 @@ func placeAt(target, source string) spec.Place {
 	return spec.Place{Target: target, Volume: source, Location: "volume:" + source, Path: "volume:" + source}
 }
 
+const cutOffHash = "cut off"
+
 // Create does what Compose does.
 func (n *node) Create(_ context.Context, u decide.Update) (ids []string, err error) {
 	s := u.Service
@@ -242,6 +246,9 @@ func (n *node) Create(_ context.Context, u decide.Update) (ids []string, err err
 	}
 	if s.Once {
 		hash += n.document
+	}
+	if u.IsCutOff {
+		hash = cutOffHash
 	}
 	err = n.change(func() {
 		existing, highest := n.of(s.Name), 0
@@ -266,7 +273,7 @@ func (n *node) Create(_ context.Context, u decide.Update) (ids []string, err err
 func (n *node) add(s spec.Service, number, name, hash string) *box {
 	n.serial++
 	c := state.Container{ID: fmt.Sprintf("%012x", n.serial), Name: name, Project: "shop", Group: "shop", Service: s.Name, Number: number, ConfigHash: hash, Image: s.Image}
-	n.boxes = slices.Insert(n.boxes, 0, &box{Container: c, program: n.programs[s.Part], status: container.StateCreated})
+	n.boxes = slices.Insert(n.boxes, 0, &box{Container: c, program: n.programs[s.Part], status: container.StateCreated, isCutOff: hash == cutOffHash})
 	return n.boxes[0]
 }
 
@@ -306,8 +313,8 @@ func (n *node) Restart(ctx context.Context, c *state.Container) error {
 	return cmp.Or(n.Stop(ctx, c), n.Start(ctx, c))
 }
 
-func (*node) LastExit(context.Context, *state.Container) state.Crash {
-	return state.Crash{ExitCode: "3", Output: "no such role\n"}
+func (*node) LastExit(_ context.Context, c *state.Container) state.Crash {
+	return state.Crash{ExitCode: "3", Output: "no such role\n", Began: c.StartedAt, Ended: c.StartedAt}
 }
 
 func (n *node) Remove(_ context.Context, c *state.Container) error {

@@ -183,7 +183,7 @@ func (n *node) pass(d time.Duration) {
 }
 
 func (n *node) works(b *box) bool {
-	if !b.runs() || b.flaw == sick || n.now.Before(b.workEnds) {
+	if !b.runs() || b.flaw == sick || n.now.Before(b.workEnds) || n.isBlocked != nil && n.isBlocked(b) {
 		return false
 	}
 	return b.role != proxy || !slices.ContainsFunc(n.boxes, func(other *box) bool { return other.runs() && other.flaw == incompatible })
@@ -193,7 +193,7 @@ func (n *node) works(b *box) bool {
 func (n *node) health(b *box) *container.Health {
 	b.hasPassed = b.hasPassed || n.works(b)
 	switch {
-	case b.role == migrate:
+	case b.role == migrate, slices.Contains(n.unchecked, b.Service):
 		return nil
 	case b.hasPassed:
 		return &container.Health{Status: container.Healthy, Log: []*container.HealthcheckResult{{}}}

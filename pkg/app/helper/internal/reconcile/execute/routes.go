@@ -7,6 +7,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/decide"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/health"
+	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/state"
 	"github.com/corebox-os/corebox/pkg/model/condition"
 	"github.com/corebox-os/corebox/pkg/model/httpprobe"
@@ -31,6 +32,7 @@ func (r *run) noteAnswers(ctx context.Context) {
 		return
 	}
 	trial.HasVisited = true
+	r.noteSockets(ctx)
 	patience := oldPatience
 	for _, s := range r.plan.Services {
 		containers := r.facts.Containers.Of(s.Name)
@@ -75,7 +77,8 @@ func (r *run) awaitRoutes(ctx context.Context) error {
 	for _, s := range r.plan.Services {
 		isUpdated := slices.ContainsFunc(r.plan.Updates, func(u decide.Update) bool { return u.Service.Name == s.Name })
 		isBystander := judgesBystanders && slices.ContainsFunc(s.Routes(), r.hasAnswered)
-		if len(s.Routes()) == 0 || s.Lock != nil || !isUpdated && !isBystander { // the unit of a lock starts it, maybe never
+		isServer := len(s.Routes()) > 0 || r.mustOpenPorts(s)
+		if !isServer || s.Lock != nil || !isUpdated && !isBystander { // the unit of a lock starts it, maybe never
 			continue
 		}
 		u := update{run: r, Update: decide.Update{Service: s}}
@@ -85,6 +88,11 @@ func (r *run) awaitRoutes(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// mustOpenPorts reports whether a trial holds a service to the ports of its predecessor. It may need a service that the trial stops.
+func (r *run) mustOpenPorts(s spec.Service) bool {
+	return r.isTrial() && s.Changed && len(r.record.Trial.Served[s.Name].Open) > 0 && !r.plan.Partial && !r.plan.StopsAService()
 }
 
 func (r *run) hasAnswered(route project.Route) bool {

@@ -24,14 +24,13 @@ const pagePatience = 5 * time.Second
 func (r *run) noteServed(ctx context.Context) (map[string]state.Served, error) {
 	all := map[string]state.Served{}
 	for _, c := range r.facts.Containers.Active() {
-		ports, err := r.Host.Ports(ctx, c)
+		s := r.facts.Definition(c.Service)
+		served, err := r.servedBy(ctx, s, c)
 		if err != nil {
 			return nil, fmt.Errorf("cannot check service %s: %w", c.Service, err)
 		}
-		s := r.facts.Definition(c.Service)
-		served := state.Served{IsServer: slices.Contains(r.facts.Entrance.Servers, c.Service), Command: s.Command, Ports: ports}
 		isDatabase := project.RoleOf(c.Service, c.Image.Repository(), nil) == project.DatabaseRole // Redis logs a request as an attack
-		for _, l := range ports {
+		for _, l := range served.Ports {
 			if l.Published == "" || !l.Accepts || isDatabase || hasRoute(s, l.Port) {
 				continue
 			}
@@ -45,6 +44,19 @@ func (r *run) noteServed(ctx context.Context) (map[string]state.Served, error) {
 	return all, nil
 }
 
+func (r *run) servedBy(ctx context.Context, s spec.Service, c *state.Container) (state.Served, error) {
+	sockets, err := r.Host.Sockets(ctx, c)
+	if err != nil {
+		return state.Served{}, err
+	}
+	served := state.Served{IsServer: sockets.IsServer(), Open: sockets.Open, Digest: s.Digest, Command: s.Command}
+	if activity, err := r.Host.Activity(ctx, c); err == nil { // otherwise it has just exited
+		served.WasBusy = health.IsAlwaysBusy(activity, r.Host.Now().Sub(c.StartedAt))
+	}
+	served.Ports, err = r.Host.Ports(ctx, c)
+	return served, err
+}
+
 func hasRoute(s spec.Service, port uint16) bool {
 	return slices.ContainsFunc(s.Routes(), func(route project.Route) bool { return route.Port == port })
 }
@@ -52,12 +64,12 @@ func hasRoute(s spec.Service, port uint16) bool {
 func pageAt(l state.Listener) project.Route { return project.Route{Host: "localhost", Port: l.Port} }
 
 // lacks judges the services that the transaction has changed, and those that worked before it.
-func (r *run) lacks(ctx context.Context, status state.Status) (all []health.Lack) {
+func (r *run) lacks(ctx context.Context, status state.Status, except []string) (all []health.Lack) {
 	t := r.record.Transaction
 	for _, s := range r.plan.Services {
 		isNew := t.MayGoOn() && s.Changed
 		rests := t.MayGoOn() && slices.Contains(t.Resting, s.Name)
-		if s.Once || rests || !isNew && !slices.Contains(r.record.Trial.Healthy, s.Name) {
+		if s.Once || rests || slices.Contains(except, s.Name) || !isNew && !slices.Contains(r.record.Trial.Healthy, s.Name) {
 			continue
 		}
 		if l := r.lackOf(ctx, status, s); l.Problem != "" {
@@ -88,14 +100,14 @@ func (r *run) lackOf(ctx context.Context, status state.Status, s spec.Service) h
 	l := health.Lack{Finding: health.Healthy(status, r.record.Trial, s.Name)}
 	for _, c := range status.Containers.Of(s.Name).Active() {
 		if l.Problem == "" {
-			l = r.lackOfContainer(ctx, status.Now, s, c)
+			l = r.lackOfContainer(ctx, status, s, c)
 			continue
 		}
 		if l.Final || c.Condition != condition.Starting {
 			continue
 		}
 		// Its health check may fail for the very error that its visitors get.
-		if own := r.lackOfContainer(ctx, status.Now, s, c); own.Status == http.StatusInternalServerError {
+		if own := r.lackOfContainer(ctx, status, s, c); own.Status == http.StatusInternalServerError {
 			l = own
 		}
 	}
@@ -103,9 +115,9 @@ func (r *run) lackOf(ctx context.Context, status state.Status, s spec.Service) h
 	return l
 }
 
-func (r *run) lackOfContainer(ctx context.Context, now time.Time, s spec.Service, c *state.Container) health.Lack {
+func (r *run) lackOfContainer(ctx context.Context, status state.Status, s spec.Service, c *state.Container) health.Lack {
 	t := r.record.Transaction
-	before := t.Served[s.Name]
+	before, hasPredecessor := t.Served[s.Name]
 	ports, err := r.Host.Ports(ctx, c)
 	if err != nil {
 		return health.Lack{Finding: unchecked(err)}
@@ -113,8 +125,14 @@ func (r *run) lackOfContainer(ctx context.Context, now time.Time, s spec.Service
 	if f := health.Listens(before.Ports, ports, s.Exposed); f.Problem != "" {
 		return health.Lack{Finding: f}
 	}
-	isServer := r.Host.IsServer(ctx, c)
-	if before.IsServer && before.Command == s.Command && !isServer {
+	sockets, err := r.Host.Sockets(ctx, c)
+	if err != nil {
+		return health.Lack{Finding: unchecked(err)}
+	}
+	if f := r.opens(before, sockets, s, c); f.Problem != "" {
+		return health.Lack{Finding: f}
+	}
+	if before.IsServer && before.Command == s.Command && !sockets.IsServer() {
 		return health.Lack{Finding: condition.Finding{Problem: "has not opened any port", Detail: ", although it had one before; if that is meant, take a backup, and deploy with --no-backup", IsAwaited: true}}
 	}
 	if f := health.ServesRoutes(c, ports, s.Routes()); f.Problem != "" {
@@ -123,10 +141,12 @@ func (r *run) lackOfContainer(ctx context.Context, now time.Time, s spec.Service
 	if l := r.visit(ctx, s, c, ports); l.Problem != "" {
 		return l
 	}
-	if t.MayGoOn() && slices.Contains(t.Changed, s.Name) {
-		return health.Lack{Finding: health.HasKeptRunning(c, now, isServer || c.Health != nil)}
+	if !t.MayGoOn() || !slices.Contains(t.Changed, s.Name) || c.Condition == condition.Starting {
+		return health.Lack{}
 	}
-	return health.Lack{}
+	hasEvidence := c.Health != nil || len(s.Routes()) > 0 || health.ShowsItsStart(before, hasPredecessor, sockets)
+	f := r.hasStarted(ctx, status, c, hasEvidence)
+	return health.Lack{Finding: f, IsBroken: f.Final}
 }
 
 // visit requests the pages of a service's domains, and those of its published ports.

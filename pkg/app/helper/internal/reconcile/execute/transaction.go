@@ -46,6 +46,8 @@ func (r *run) doOfTransaction(waits context.Context, op decide.Operation) error 
 		return r.Host.OpenEntrance(ctx)
 	case decide.ReleaseSavepoint:
 		return r.releaseSavepoint(op)
+	case decide.RemoveRetired:
+		return r.removeRetired(ctx)
 	case decide.Abort:
 		return r.abort(ctx, op.Containers)
 	case decide.RollBack:
@@ -130,32 +132,30 @@ func (r *run) resumeServers(ctx context.Context, servers state.Containers) error
 	return nil
 }
 
-// awaitVerdict returns why the new version has failed, or nil once all but some services serve.
-func (r *run) awaitVerdict(ctx context.Context, wait waiter, except []string) error {
-	verdict := health.Verdict{Request: r.plan.Request, Progress: r.progress}
-	isExcepted := func(l health.Lack) bool { return slices.Contains(except, l.Want.Service) }
-	last := r.await(ctx, wait, func(status state.Status) condition.Finding {
-		return verdict.Of(status, slices.DeleteFunc(r.lacks(ctx, status), isExcepted))
+func (r *run) newVerdict() *health.Verdict {
+	return &health.Verdict{Request: r.plan.Request, Progress: r.progress}
+}
+
+// awaitVerdict returns what the new version lacks, or the zero value once all but some services serve.
+func (r *run) awaitVerdict(ctx context.Context, wait waiter, verdict *health.Verdict, except []string) condition.Finding {
+	return r.await(ctx, wait, func(status state.Status) condition.Finding {
+		r.noteLacks(status.Now, nil, except)
+		lacks := r.lacks(ctx, status, except)
+		r.noteLacks(status.Now, lacks, except)
+		return verdict.Of(status, lacks)
 	})
+}
+
+// failureOfVersion takes the result of awaitVerdict.
+func (r *run) failureOfVersion(ctx context.Context, last condition.Finding) error {
 	if last.Problem != "" && last.Want.Service == "" {
 		return fmt.Errorf("the new version %s%s", last.Problem, last.Detail)
 	}
 	return about(last.Want.Service, r.failure(ctx, last.Want.Service, last))
 }
 
-// judgeServers is for decide.Update.AwaitsVerdict.
-func (r *run) judgeServers(ctx context.Context, wait waiter) error {
-	var workers []string
-	for _, u := range r.plan.Updates {
-		if u.AwaitsVerdict {
-			workers = append(workers, u.Service.Name)
-		}
-	}
-	return r.awaitVerdict(ctx, wait, workers)
-}
-
 func (r *run) judge(ctx context.Context) error {
-	if err := r.awaitVerdict(ctx, r.sleeper(ctx), nil); err != nil {
+	if err := r.failureOfVersion(ctx, r.awaitVerdict(ctx, r.sleeper(ctx), r.newVerdict(), nil)); err != nil {
 		return err
 	}
 	if err := r.noteReady(r.Host.Now()); err != nil {
@@ -203,6 +203,10 @@ func (r *run) rollBack(ctx context.Context, op decide.RollBack) error {
 	if err != nil {
 		return WayBackError{err}
 	}
+	if err := r.unretire(context.WithoutCancel(ctx)); err != nil {
+		return WayBackError{err}
+	}
+	r.noteContacts(context.WithoutCancel(ctx))
 	writers := r.record.Writers
 	r.record.NoteRollBack(way)
 	for location, history := range writers { // if the restore fails, this data returns as the failed version has left it
@@ -222,6 +226,16 @@ func (e WayBackError) Error() string {
 
 func (e WayBackError) Unwrap() error { return e.Cause }
 
+// noteContacts comes BEFORE the old version starts, which may connect to the same servers.
+func (r *run) noteContacts(ctx context.Context) {
+	contacts, err := r.Host.Contacts(ctx)
+	if err != nil { // that must not keep the application closed
+		r.Host.Warnf("%v", err)
+		contacts.IsIncomplete = true
+	}
+	r.record.Transaction.Return.Contacts = contacts
+}
+
 // reopen ends a transaction whose data is back, however the start of the old version has gone.
 func (e Executor) reopen(ctx context.Context, request spec.Request) error {
 	record, err := e.Host.Load()
@@ -231,9 +245,13 @@ func (e Executor) reopen(ctx context.Context, request spec.Request) error {
 	r := e.watch(request, record)
 	verdict := health.Verdict{Request: r.plan.Request, Progress: &health.Progress{}}
 	wait := r.until(r.Host.Now().Add(returnPatience), r.sleeper(ctx))
-	r.await(ctx, wait, func(status state.Status) condition.Finding { return verdict.Of(status, r.lacks(ctx, status)) }) // Revert reports what fails
 	end := r.record.Transaction
-	end.Step, end.Served, end.Before = state.Undone, nil, nil
+	last := r.await(ctx, wait, func(status state.Status) condition.Finding {
+		end.Return.Replaced = r.replacedServices(status)
+		return verdict.Of(status, r.lacks(ctx, status, nil))
+	})
+	end.Return.Lack = health.Sentence(condition.Finding{Want: last.Want, Problem: last.Problem})
+	end.Step, end.Served, end.Before, end.Old = state.Undone, nil, nil, nil
 	return r.doAll(ctx, []decide.Operation{decide.Open{}, decide.ReleaseSavepoint{}, decide.SetTransaction{Transaction: end}})
 }
 
@@ -298,9 +316,9 @@ func (r *run) sample(ctx context.Context) {
 		now, err := r.Host.Activity(ctx, c)
 		before, isKnown := r.activity[c.ID]
 		isNew := slices.Contains(t.Changed, c.Service)
-		if err == nil && (isKnown || isNew) { // a restart resets the counters
-			s.CPU += max(now.CPU, before.CPU) - before.CPU
-			s.Bytes += max(now.Bytes, before.Bytes) - before.Bytes
+		if err == nil && (isKnown || isNew) {
+			work := now.Since(before)
+			s.CPU, s.Bytes = s.CPU+work.CPU, s.Bytes+work.Bytes
 		}
 		if err == nil {
 			r.activity[c.ID] = now

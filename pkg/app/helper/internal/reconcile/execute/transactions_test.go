@@ -15,6 +15,7 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/spec"
 	"github.com/corebox-os/corebox/pkg/app/helper/internal/reconcile/state"
+	"github.com/corebox-os/corebox/pkg/model/entrance"
 	"github.com/corebox-os/corebox/pkg/model/project"
 	"github.com/corebox-os/corebox/pkg/testbed/need"
 )
@@ -29,6 +30,12 @@ type gate struct {
 	activity    func(*box) state.Activity
 	onDiscard   func() error
 	hasNoBackup bool // the destination is down
+
+	unchecked   []string        // the services without a health check, whose images declare a port
+	isBlocked   func(*box) bool // whether a container waits for something
+	crashWrites bool            // a run that has crashed has changed the data
+	contacts    entrance.Contacts
+	retired     []*box
 
 	paths        []string
 	sealed       map[string]directory
@@ -52,11 +59,6 @@ func (n *node) StopStore(ctx context.Context, c *state.Container, _ time.Duratio
 	return n.Stop(ctx, c)
 }
 
-func (n *node) IsServer(_ context.Context, c *state.Container) bool {
-	b := n.find(c.ID)
-	return b != nil && b.runs() && !slices.Contains(n.workers, b.Service)
-}
-
 func (n *node) Activity(_ context.Context, c *state.Container) (a state.Activity, err error) {
 	if b := n.find(c.ID); b != nil && n.activity != nil {
 		a = n.activity(b)
@@ -76,7 +78,7 @@ func (n *node) Abort(_ context.Context, containers state.Containers) error {
 func (n *node) entranceFacts(status state.Status) state.EntranceFacts {
 	facts := state.EntranceFacts{IsClosed: n.isClosed, HasRebooted: !n.isMarked, Sockets: n.sockets}
 	for _, c := range status.Containers {
-		if n.IsServer(context.Background(), c) {
+		if sockets, _ := n.Sockets(context.Background(), c); sockets.IsServer() {
 			facts.Servers = append(facts.Servers, c.Service)
 		}
 	}
@@ -256,7 +258,9 @@ func TestAnyUpgradeEndsOnOneVersionWithEveryAcknowledgedRecord(t *testing.T) {
 				f[pick(o, d.role, d.role, web)].flaw = flaw
 			})
 			o.log("upgrade", strconv.Itoa(int(flaw)))
+			before := o.ids()
 			isConfirmed := u.run()
+			o.check(len(o.retired) == 0 && (isConfirmed || slices.Equal(before, o.ids())), "the old containers are not back, or not gone")
 			o.check(isConfirmed == (flaw == sound) || o.isDisturbed && !isConfirmed, "an upgrade with the flaw %d is confirmed: %v", flaw, isConfirmed)
 			o.note("confirmed " + strconv.FormatBool(isConfirmed))
 			if isConfirmed {

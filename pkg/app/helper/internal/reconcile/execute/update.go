@@ -233,7 +233,12 @@ func (u update) start(ctx context.Context, containers state.Containers) error {
 		return err
 	}
 	for _, c := range slices.Backward(containers) {
-		isDone := c.HasStarted && u.facts.Containers.Find(c.ID) == nil // it has ended since roll started it
+		isDone := c.HasStarted && u.facts.Containers.Find(c.ID) == nil                     // it has ended since roll started it
+		if c.Condition.Runs() && u.plan.Purpose == spec.Boot && u.Service.HasPostStart() { // its restart policy has started it
+			if err := u.Host.PostStart(ctx, c); err != nil {
+				return err
+			}
+		}
 		if c.Condition.Runs() || isDone {
 			continue
 		}

@@ -21,7 +21,7 @@ const afterRevert = 10 * time.Second
 
 // watch returns a run that changes no container.
 func (e Executor) watch(request spec.Request, record state.Record) *run {
-	return &run{Executor: e, plan: decide.Plan{Request: request}, record: record, visits: map[page]visits{}}
+	return e.newRun(decide.Plan{Request: request}, record)
 }
 
 // Check judges the whole application once, during a trial.

@@ -116,6 +116,7 @@ func (r *run) updateAll(ctx context.Context) (failure error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	finished := map[string]bool{}
+	var cutOff []string // the workers that have had a run without the outside
 	var pending []func() (struct{}, bool)
 	for _, u := range r.plan.Updates {
 		resume, stop := iter.Pull(func(yield func(struct{}) bool) {
@@ -126,8 +127,11 @@ func (r *run) updateAll(ctx context.Context) (failure error) {
 			}
 			wait := func() bool { return yield(struct{}{}) && r.ended(ctx) == nil }
 			var err error
-			if u.AwaitsVerdict && ctx.Err() == nil {
-				err = r.judgeServers(ctx, wait)
+			if u.JudgesServers && ctx.Err() == nil {
+				cutOff, err = r.judgeServers(ctx, wait)
+			}
+			if slices.Contains(cutOff, u.Service.Name) {
+				u.Stop, u.Remove, u.Revive = nil, nil, nil
 			}
 			if err == nil {
 				err = about(u.Service.Name, update{r, u, wait}.execute(ctx))

@@ -131,8 +131,8 @@ func Sentence(f condition.Finding) string {
 	return "service " + f.Want.Service + " " + f.Problem + f.Detail
 }
 
-// Listens judges the ports of a new container. It must accept connections where its predecessor did. A port that only
-// its image exposes does not count, because a file cannot withdraw that.
+// Listens judges the ports that a new container's file declares. It must accept connections where its predecessor did, also if
+// a published port now leads to another port of the container. Opens judges the ports of its image.
 func Listens(before, now []state.Listener, exposed []string) condition.Finding {
 	for _, l := range now {
 		isExposed := slices.Contains(exposed, fmt.Sprint(l.Port)) || slices.Contains(exposed, fmt.Sprint(l.Port, "/tcp"))

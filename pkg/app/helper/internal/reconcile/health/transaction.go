@@ -43,7 +43,7 @@ type Progress struct {
 	Began   time.Time
 
 	last     Sample
-	lines    map[string]bool
+	lines    seenLines
 	deadline time.Time
 	busyAt   time.Time
 	workedAt time.Time // of the last sign of work on the data, however weak
@@ -84,12 +84,10 @@ func (p *Progress) lastAt() time.Time {
 
 // Note takes the next Sample.
 func (p *Progress) Note(s Sample) {
-	const busyBytes = 256 << 10 // in a second
 	interval := s.At.Sub(p.lastAt())
-	computes := s.CPU > interval/5
-	usesDisk := float64(s.Bytes) > busyBytes*interval.Seconds()
+	computes, usesDisk := isComputing(s.Activity, interval), isUsingDisk(s.Activity, interval)
 	writes := !p.last.At.IsZero() && s.Stamp != p.last.Stamp
-	says := p.noteLines(s.Output)
+	says := p.lines.note(s.Output)
 	p.last = s
 	if usesDisk || writes || computes {
 		p.workedAt = s.At
@@ -110,15 +108,28 @@ func (p *Progress) Note(s Sample) {
 	}
 }
 
-// noteLines reports whether some output has a new line. A loop that waits for something repeats itself, except for the time.
-func (p *Progress) noteLines(output string) (hasNew bool) {
-	if p.lines == nil {
-		p.lines = map[string]bool{}
+// Idle returns the time since the last sign of work on the data.
+func (p *Progress) Idle(now time.Time) time.Duration {
+	return min(now.Sub(p.Began), now.Sub(p.workedAt))
+}
+
+// HasStalled reports whether the new version may be waiting for something that has not started.
+func (p *Progress) HasStalled(now time.Time) bool {
+	return p.Idle(now) >= min(errorPatience, p.Timeout/2)
+}
+
+// seenLines has the lines of some output, without their digits. A loop that waits for something repeats itself, except for the time.
+type seenLines map[string]bool
+
+// note reports whether some output has a new line.
+func (seen *seenLines) note(output string) (hasNew bool) {
+	if *seen == nil {
+		*seen = seenLines{}
 	}
 	for line := range strings.Lines(output) {
 		words := strings.Join(strings.FieldsFunc(line, unicode.IsDigit), "")
-		hasNew = hasNew || !p.lines[words]
-		p.lines[words] = true
+		hasNew = hasNew || !(*seen)[words]
+		(*seen)[words] = true
 	}
 	return hasNew
 }
@@ -144,6 +155,8 @@ type Lack struct {
 	// Status is the response of its site, if that is all which it lacks.
 	Status  project.Status
 	IsVisit bool
+	// IsBroken says that its start has failed, although it may serve.
+	IsBroken bool
 }
 
 // A Verdict decides which lacks are final. It remembers its earlier looks.
@@ -172,6 +185,8 @@ func (v *Verdict) Of(status state.Status, lacks []Lack) condition.Finding {
 		name := l.Want.Service
 		awaitsServer := slices.ContainsFunc(lacks, func(other Lack) bool { return v.mayKeepWaiting(status, other, name) })
 		switch {
+		case l.IsBroken:
+			return l.Finding
 		case restartsOf(status, name) > 0 && !l.IsVisit:
 			causes = slices.Insert(causes, 0, v.ofCrashes(status, l.Finding, awaitsServer))
 		case l.Status == http.StatusInternalServerError && !awaitsServer:
@@ -191,13 +206,34 @@ func (v *Verdict) Of(status state.Status, lacks []Lack) condition.Finding {
 	return worst(append(causes, effects...))
 }
 
+// Forgive gives each service another chance, after something has changed that it may have been waiting for.
+func (v *Verdict) Forgive(status state.Status) {
+	v.errorSince = nil
+	for name := range v.excuses {
+		v.excuses[name] = excuse{status.Now, restartsOf(status, name) - 1} // its restarts have become rare by now
+	}
+}
+
+func dependsOn(client, server spec.Service) bool {
+	return slices.ContainsFunc(client.Dependencies, func(d spec.Dependency) bool { return d.Name == server.Name })
+}
+
+// IsOwnFault reports whether a service has crashed although all that it may need was up. lackedAt says when each service last did not serve.
+func IsOwnFault(r spec.Request, service string, crash state.Crash, lackedAt map[string]time.Time) bool {
+	crashed, _ := r.Find(service)
+	mayHaveWaited := slices.ContainsFunc(r.Services, func(other spec.Service) bool {
+		return other.Name != service && !dependsOn(other, crashed) && crash.Ended.Sub(lackedAt[other.Name]) < crashPatience
+	})
+	return crash.ExitCode != "" && crash.ExitCode != "0" && !crash.Began.IsZero() && !mayHaveWaited
+}
+
+// HasCrashed reports whether a restart policy has had to start a container of a service.
+func HasCrashed(status state.Status, service string) bool { return restartsOf(status, service) > 0 }
+
 // mayKeepWaiting reports whether a lack is the start of a server that a service may need.
 func (v *Verdict) mayKeepWaiting(status state.Status, l Lack, service string) bool {
 	server, _ := v.Request.Find(l.Want.Service)
 	client, _ := v.Request.Find(service)
-	dependsOn := func(a, b spec.Service) bool {
-		return slices.ContainsFunc(a.Dependencies, func(d spec.Dependency) bool { return d.Name == b.Name })
-	}
 	hasRecovered := restartsOf(status, server.Name) > 0 && l.Kind != condition.Ended // whatever the engine's count makes of it
 	isUnready := !l.IsVisit || l.Status == http.StatusServiceUnavailable && server.Changed
 	isStarting := isUnready && !keepsCrashing(status, server.Name) && (!l.Final || hasRecovered)
@@ -248,10 +284,10 @@ func restartsOf(status state.Status, service string) (most int) {
 	return most
 }
 
-// HasKeptRunning is the last condition for a new container. With evidence, something else has shown that it works.
-func HasKeptRunning(c *state.Container, now time.Time, hasEvidence bool) condition.Finding {
+// HasKeptRunning judges a new container of which a port or a health check has shown that it works.
+func HasKeptRunning(c *state.Container, now time.Time) condition.Finding {
 	least := Steady
-	if hasEvidence && c.Restarts == 0 {
+	if c.Restarts == 0 {
 		least = Steady / 2
 	}
 	if now.Sub(c.StartedAt).Abs() < least {

@@ -26,9 +26,9 @@ const straysDir = "strays"
 // Strays are the files in a container's own layer that were meant for a volume. They are those that look like data while
 // one of its places is empty, and those at a path where its successor gets a mount.
 type Strays struct {
-	container     *state.Container
-	hasEmptyPlace bool
-	newTargets    []string
+	container  *state.Container
+	keepsData  bool
+	newTargets []string
 }
 
 // StraysOf takes a container, and the targets of its successor's writable mounts.
@@ -39,8 +39,11 @@ func StraysOf(c *state.Container, nextTargets []string) Strays {
 	return Strays{c, len(observe.EmptyPlaces(c.Mounts)) > 0, state.Without(nextTargets, isOfNoConcern)}
 }
 
+// AllStraysOf takes a container that has no successor for its files, so that all which look like data are kept.
+func AllStraysOf(c *state.Container) Strays { return Strays{container: c, keepsData: true} }
+
 // MayExist is false for most containers, which then need no further look.
-func (s Strays) MayExist() bool { return s.hasEmptyPlace || len(s.newTargets) > 0 }
+func (s Strays) MayExist() bool { return s.keepsData || len(s.newTargets) > 0 }
 
 // Keep returns the directory that has the strays of a stopped container from now on, or "" if there are none. It may be repeated.
 func (s Strays) Keep(ctx context.Context, l project.Local, inspected container.InspectResponse) (string, error) {
@@ -55,7 +58,7 @@ func (s Strays) Keep(ctx context.Context, l project.Local, inspected container.I
 	hasFiles := false
 	files.Walk(ctx, isAtTarget, func(name string, _ fs.FileInfo) { hasFiles = hasFiles || isAtTarget(name) })
 	hasData := false
-	if s.hasEmptyPlace {
+	if s.keepsData {
 		found, isPartial := findUnmounted(ctx, files, s.container.Mounts)
 		hasData = len(found) > 0 || isPartial
 	}
@@ -65,7 +68,7 @@ func (s Strays) Keep(ctx context.Context, l project.Local, inspected container.I
 	if err := os.MkdirAll(l.Path(straysDir), 0o700); err != nil {
 		return "", err
 	}
-	dir := l.Path(straysDir, fmt.Sprintf("%s.%.12s", s.container.Service, s.container.ID))
+	dir := straysPath(l, s.container)
 	err := files.Export(ctx, dir, func(name string, isDir bool) bool {
 		isInData := dataDirOf(name) != "" // where a database has its log, for example
 		return isAtTarget(name) || hasData && (!isDir || isInData || mayHaveData(name))
@@ -75,6 +78,13 @@ func (s Strays) Keep(ctx context.Context, l project.Local, inspected container.I
 	}
 	return dir, atomicfile.SyncAll(dir)
 }
+
+func straysPath(l project.Local, c *state.Container) string {
+	return l.Path(straysDir, fmt.Sprintf("%s.%.12s", c.Service, c.ID))
+}
+
+// ForgetStrays deletes what Keep has kept of a container that comes back, and so has those files itself.
+func ForgetStrays(l project.Local, c *state.Container) error { return os.RemoveAll(straysPath(l, c)) }
 
 // addStrays lists what Keep has kept of a project. While its service is assigned, that may have what the data in use lacks.
 func (s *survey) addStrays(f *state.Facts) {

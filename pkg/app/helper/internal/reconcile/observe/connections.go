@@ -18,8 +18,13 @@ import (
 
 // CallEntrance sends boxd a request for the project's entrance.Route, and returns the body of the response.
 func (o Observer) CallEntrance(ctx context.Context, method string) ([]byte, error) {
+	return o.Call(ctx, method, entrance.Route+"?group="+url.QueryEscape(o.Local.Group))
+}
+
+// Call is for the routes of boxd that Docker's client does not know.
+func (o Observer) Call(ctx context.Context, method, path string) ([]byte, error) {
 	const longest = 1 << 20 // bytes
-	request, err := http.NewRequestWithContext(ctx, method, "http://boxd"+entrance.Route+"?group="+url.QueryEscape(o.Local.Group), nil)
+	request, err := http.NewRequestWithContext(ctx, method, "http://boxd"+path, nil)
 	if err != nil {
 		return nil, err
 	}

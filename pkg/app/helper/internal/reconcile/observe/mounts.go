@@ -102,7 +102,7 @@ func (v observation) resolveServices(ctx context.Context) (err error) {
 		if err != nil {
 			return err
 		}
-		isCompared := len(v.Record.Data[s.Name].Places) > 0 || v.Preview && s.Changed
+		isCompared := len(v.Record.Data[s.Name].Places) > 0 || v.Preview && s.Changed || v.Transaction() != project.Transaction{}
 		for _, id := range []string{v.Record.KeptParts[s.Name], v.Record.Runs[s.Name].Part} {
 			if id == "" || id == s.Part || !isCompared {
 				continue
@@ -156,7 +156,7 @@ func (v observation) resolve(ctx context.Context, s spec.Service) (spec.Service,
 	switch {
 	case image.Config != nil: // which the reader cannot always reach
 		add(spec.Inherited, slices.Sorted(maps.Keys(image.Config.Volumes))...)
-		s.Postgres = project.PostgresOf(image.Config.Env)
+		s.Postgres, s.ImageHasPorts = project.PostgresOf(image.Config.Env), len(image.Config.ExposedPorts) > 0
 	case len(s.Images) > 0:
 		add(spec.Inherited, s.Images[0].Volumes...)
 	}

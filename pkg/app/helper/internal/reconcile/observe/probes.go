@@ -15,6 +15,7 @@ import (
 
 	"github.com/moby/moby/api/pkg/stdcopy"
 	"github.com/moby/moby/api/types/container"
+	"github.com/moby/moby/api/types/events"
 	"github.com/moby/moby/api/types/network"
 	"github.com/moby/moby/client"
 
@@ -53,13 +54,18 @@ func (o Observer) Request(ctx context.Context, c *state.Container, r project.Rou
 	return httpprobe.Response{Result: httpprobe.Unreachable}, nil
 }
 
-func listeners(c container.InspectResponse) (all []state.Listener) {
+// isIgnored reports whether a container's labels exempt a port from all checks.
+func isIgnored(c container.InspectResponse, port uint16) bool {
 	isExempt := func(scope string) bool {
 		ignored, _ := strconv.ParseBool(c.Config.Labels[discovery.LabelPrefix+scope+"ignore"]) // false if it is absent
 		return ignored
 	}
+	return isExempt("") || isExempt(fmt.Sprint(port, "."))
+}
+
+func listeners(c container.InspectResponse) (all []state.Listener) {
 	for port, bindings := range c.NetworkSettings.Ports {
-		if port.Proto() != network.TCP || isExempt("") || isExempt(fmt.Sprint(port.Num(), ".")) {
+		if port.Proto() != network.TCP || isIgnored(c, port.Num()) {
 			continue
 		}
 		accepts := slices.ContainsFunc(slices.Collect(maps.Values(c.NetworkSettings.Networks)), func(e *network.EndpointSettings) bool {
@@ -121,17 +127,25 @@ func (o Observer) Output(ctx context.Context, c *state.Container) string {
 	return o.output(ctx, c, 20, "")
 }
 
+// startLag is how long a container may have run before the engine reports its start.
+const startLag = 200 * time.Millisecond
+
 // LastExit asks the engine's recent events, because a container forgets its exit code when it is restarted.
 func (o Observer) LastExit(ctx context.Context, c *state.Container) (crash state.Crash) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	until := time.Now().Format(time.RFC3339Nano)
-	filters := client.Filters{}.Add("container", c.ID).Add("event", "die")
+	filters := client.Filters{}.Add("container", c.ID).Add("event", "start", "die")
 	past := o.Engine.Events(ctx, client.EventsListOptions{Since: "1", Until: until, Filters: filters})
 	for {
 		select {
 		case event := <-past.Messages:
-			crash.ExitCode, until = event.Actor.Attributes["exitCode"], time.Unix(0, event.TimeNano).Format(time.RFC3339Nano)
+			at := time.Unix(0, event.TimeNano)
+			if event.Action == events.ActionDie {
+				crash.ExitCode, crash.Ended, until = event.Actor.Attributes["exitCode"], at, at.Format(time.RFC3339Nano)
+			} else if crash.Began.IsZero() {
+				crash.Began = at.Add(-startLag)
+			}
 		case err := <-past.Err:
 			if !errors.Is(err, io.EOF) { // which is the end of the list
 				crash.ExitCode = "" // a later exit may be missing

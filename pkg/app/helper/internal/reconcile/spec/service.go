@@ -89,6 +89,8 @@ type Service struct {
 
 	// Postgres is the major version in its image, or "". Package observe sets it. See project.PostgresOf.
 	Postgres string
+	// ImageHasPorts says that its image exposes a port. Package observe sets it.
+	ImageHasPorts bool
 	// Redis is set only in a preview. See project.Outline.
 	Redis *project.RedisStorage
 

@@ -185,11 +185,14 @@ type Trial struct {
 	// Answered has the domains whose containers on this node answered BEFORE it, once HasVisited is set.
 	Answered   []string `json:"answered,omitempty"`
 	HasVisited bool     `json:"hasVisited,omitempty"`
+	// Served has the open ports that its changed services had BEFORE it, from then on too.
+	Served map[string]Served `json:"served,omitempty"`
 	// MayChangeData says that it runs a migration or a new image, or brings other data. An earlier image may not understand the result.
 	MayChangeData bool `json:"mayChangeData,omitempty"`
 
 	Began   time.Time `json:"began,omitzero"` // zero once its crashes have been reported
 	Crashes []Crash   `json:"crashes,omitempty"`
+	Doubts  []string  `json:"doubts,omitempty"` // a sentence for each thing that it has accepted without having seen it work
 
 	Donors []Donor           `json:"donors,omitempty"`
 	Traces []string          `json:"traces,omitempty"` // a sentence for each migration that it has begun

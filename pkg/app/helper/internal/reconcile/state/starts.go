@@ -28,6 +28,8 @@ type Crash struct {
 	ExitCode string          `json:"exitCode,omitempty"` // empty if the engine no longer knows it
 	Output   string          `json:"output,omitempty"`   // the last lines before the exit, redacted
 	During   PreparationKind `json:"during,omitempty"`
+	// Began is when the container first started, and Ended is the time of the exit.
+	Began, Ended time.Time `json:"-"`
 }
 
 // HasWritten reports whether a service has written to any of the places that it last had.

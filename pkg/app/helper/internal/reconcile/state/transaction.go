@@ -27,6 +27,8 @@ type Transaction struct {
 	// Resting are the unchanged services that take no connections, such as workers. They stay stopped until the end, because
 	// they could fetch work from outside.
 	Resting []string `json:"resting,omitempty"`
+	// Old has the services of the containers that had run BEFORE it, by the containers' IDs. Those stay until it is committed.
+	Old map[string]string `json:"old,omitempty"`
 	// Paths are the places of its savepoint.
 	Paths []string `json:"paths"`
 	// Served has what each service did BEFORE it. The new version has to do the same.
@@ -37,6 +39,8 @@ type Transaction struct {
 	HasLeftovers bool `json:"hasLeftovers,omitempty"`
 	// WayBack is known from the step Returning on.
 	WayBack WayBack `json:"wayBack,omitzero"`
+	// Return is complete at the step Undone.
+	Return Return `json:"return,omitzero"`
 }
 
 // A TransactionStep is how far a Transaction has come. The zero value says that there is none.
@@ -56,15 +60,6 @@ const (
 // TransactionMark takes the place of a service's name where only a transaction may leave an entry.
 const TransactionMark = "+transaction"
 
-// Served is what the clients of a service could count on.
-type Served struct {
-	IsServer bool       `json:"isServer,omitempty"` // it listened on some socket
-	Command  string     `json:"command,omitempty"`  // see project.Summary
-	Ports    []Listener `json:"ports,omitempty"`
-	// Pages are the published ports without a domain that answered an HTTP request, by their numbers on the node.
-	Pages []string `json:"pages,omitempty"`
-}
-
 // Past has the parts of a Record that describe the data, and so go back with it.
 type Past struct {
 	Data      map[string]Data      `json:"data,omitempty"`
@@ -75,9 +70,18 @@ type Past struct {
 
 // Activity has the counters of a container since its start.
 type Activity struct {
-	CPU   time.Duration
-	Bytes uint64 // read from and written to disks
+	CPU      time.Duration
+	Bytes    uint64 // read from and written to disks
+	Received uint64 // from the network
 }
+
+// Since returns the difference from earlier counters. A restart resets those, and counts as no activity.
+func (a Activity) Since(before Activity) Activity {
+	return Activity{max(a.CPU, before.CPU) - before.CPU, max(a.Bytes, before.Bytes) - before.Bytes, max(a.Received, before.Received) - before.Received}
+}
+
+// IsOld reports whether a container is of the version that the transaction replaces.
+func (t Transaction) IsOld(c *Container) bool { return t.Old[c.ID] != "" }
 
 // IsOpen reports whether the transaction has begun, and has not ended.
 func (t Transaction) IsOpen() bool { return t.Step != "" && t.Step != Undone }
@@ -88,15 +92,6 @@ func (t Transaction) MayGoOn() bool { return t.Step == Closing || t.Step == Tryi
 // IsOf reports whether a request is for the revision of the transaction.
 func (t Transaction) IsOf(r spec.Request) bool {
 	return t.Step != "" && t.Document == r.Document && t.Revision == r.Transaction().Revision
-}
-
-// Outcome says of a failed transaction what has become of the data, once that is back.
-func (t Transaction) Outcome() string {
-	const text = "the old version is back with its data, and no acknowledged write is lost"
-	if !t.HasLeftovers {
-		return text
-	}
-	return text + "; what the new version has written stays on the node, and 'appctl leftovers' lists it"
 }
 
 // Past returns what a transaction has to remember of the record.
