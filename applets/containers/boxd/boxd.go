@@ -96,7 +96,7 @@ func Main(c *cli.Call) error {
 	if filepath.IsAbs(settings.RootLink) && sameFile(settings.RootLink, config.Root) {
 		docker.RootLink = filepath.Clean(settings.RootLink)
 	}
-	server := &http.Server{Handler: endEvents(ctx, docker.Handler()), ReadHeaderTimeout: time.Minute}
+	server := &http.Server{Handler: endEvents(ctx, docker.Handler()), ReadHeaderTimeout: time.Minute, ConnContext: api.ConnContext}
 	go idle.Tend(ctx)
 	go explainReload(ctx, log)
 	failed := make(chan error, len(listeners)+1)

@@ -135,7 +135,10 @@ func (a *API) startContainer(w http.ResponseWriter, r *http.Request) error {
 	if r.ContentLength > int64(len("null\r\n")) {
 		return invalid("starting container with non-empty request body was deprecated since API v1.22 and removed in v1.24: pass HostConfig to create")
 	}
-	return a.done(w, r, a.Engine.Start)
+	return a.done(w, r, func(c *engine.Container) error {
+		a.noteStarter(r, c)
+		return a.Engine.Start(c)
+	})
 }
 
 // halt reads how a container is to end.

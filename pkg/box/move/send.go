@@ -59,6 +59,12 @@ func (m *Mover) send(c *engine.Container, order Order, w *link) (err error) {
 	if len(r.More.Origin) > 0 {
 		return fmt.Errorf("cannot migrate %s: it belongs to a Kubernetes pod", r.Name)
 	}
+	mustFinish := r.Departure != nil && r.Departure.Decided
+	if !order.Copy && !mustFinish {
+		if err := m.Engine.CheckUnowned(&r, order.To); err != nil {
+			return fmt.Errorf("cannot migrate %s: %w", r.Name, err)
+		}
+	}
 	if order.Live && r.Departure == nil {
 		if err := m.Engine.CanSave(&r); err != nil {
 			return fmt.Errorf("cannot live-migrate %s: %w; without --live it is stopped for the transfer", r.Name, err)
