@@ -41,6 +41,7 @@ func (p *planner) lintQuadlets() {
 		}
 		generated := change.NewFile(0o644, s.Text)
 		p.lintCommands(at, generated)
+		p.lintReadOnlyPaths(at, s.Source, generated.Data)
 		p.lintClientUser(at, systemdconf.Parse(generated.Data))
 		if path.Ext(s.Source) == ".container" {
 			if !p.mayStart(s) {

@@ -37,12 +37,16 @@ func (p *planner) permits(user string, e change.Entry, permission uint32) bool {
 	return e.Mode&permission != 0
 }
 
+// hasOwnRoot reports whether a service sees other files than the node does.
+func hasOwnRoot(all systemdconf.Settings) bool {
+	return slices.ContainsFunc(all, func(s systemdconf.Setting) bool {
+		return slices.Contains([]string{"RootDirectory", "RootImage", "BindPaths", "BindReadOnlyPaths", "TemporaryFileSystem", "MountImages"}, s.Key)
+	})
+}
+
 // lintServicePaths checks the programs, scripts and directory of a service that will be started.
 func (p *planner) lintServicePaths(at position, all systemdconf.Settings) {
-	hasOwnRoot := slices.ContainsFunc(all, func(s systemdconf.Setting) bool {
-		return slices.Contains([]string{"RootDirectory", "RootImage", "BindPaths", "BindReadOnlyPaths"}, s.Key)
-	})
-	if hasOwnRoot {
+	if hasOwnRoot(all) {
 		return
 	}
 	user := all.Last("Service", "User")

@@ -124,6 +124,9 @@ func (p *planner) lintFstab(at position, e change.Entry) {
 		if path.IsAbs(m.where) && m.fsType != "swap" {
 			p.lintMount(at, m)
 		}
+		if m.fsType == "swap" && p.cannotExist(m.what) {
+			p.warnReadOnly(at, "the swap file", m.what)
+		}
 		onDevice := strings.HasPrefix(m.what, "/dev/") || strings.Contains(m.what, "=")
 		stopsBoot := onDevice && m.fsType != "swap" && !m.hasOption("nofail", "noauto", "x-systemd.automount", "_netdev")
 		if stopsBoot {

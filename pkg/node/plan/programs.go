@@ -10,7 +10,6 @@ import (
 
 	"github.com/corebox-os/corebox/pkg/node/change"
 	"github.com/corebox-os/corebox/pkg/node/config/document"
-	"github.com/corebox-os/corebox/pkg/node/internal/systemdconf"
 )
 
 // lacks reports whether a program is neither in the image nor in the config. A path in a
@@ -75,6 +74,7 @@ func (p *planner) lintExecutable(at position, program string) {
 func (p *planner) lintUnit(at position, name string, e change.Entry) {
 	p.lintNeeds(at, name, e)
 	p.lintCommands(at, e)
+	p.lintReadOnlyPaths(at, name, e.Data)
 	if strings.HasPrefix(name, unitDir+"etcd") && path.Ext(name) == ".conf" {
 		p.lintEtcdDropIn(at, e)
 	}
@@ -86,18 +86,26 @@ func (p *planner) lintCommands(at position, e change.Entry) {
 		switch words := strings.Fields(o.Value); {
 		case len(words) == 0:
 		case strings.HasPrefix(o.Name, "Exec") && !strings.Contains(o.Name, "Path"):
-			program := strings.Trim(strings.TrimLeft(words[0], "@-:+!"), `"'`)
-			p.lintProgram(at, program)
-			p.lintExecutable(at, program)
-			p.lintArguments(at, program, systemdconf.Unquoted(o.Value)[1:])
-			if isShell(program) && len(words) > 2 && words[1] == "-c" {
-				p.lintShell(at, []byte(unquote(strings.Join(words[2:], " "))))
-			}
+			p.lintCommand(at, commandWords(o.Value))
 		case o.Name == "Requires", o.Name == "BindsTo", o.Name == "Requisite":
 			for _, unit := range words {
 				p.lintRequired(at, unit)
 			}
 		}
+	}
+}
+
+// lintCommand checks a command of a unit, and the command that it runs in turn.
+func (p *planner) lintCommand(at position, words []string) {
+	program := words[0]
+	p.lintProgram(at, program)
+	p.lintExecutable(at, program)
+	p.lintArguments(at, program, words[1:])
+	if script, isGiven := inlineScript(words); isGiven {
+		p.lintShell(at, []byte(script))
+	}
+	if inner := p.wrappedBy(at, words); inner != nil {
+		p.lintCommand(at, inner)
 	}
 }
 
@@ -192,7 +200,9 @@ func (p *planner) lintShell(at position, text []byte) {
 		if function, ok := n.(*syntax.FuncDecl); ok && function.Name != nil {
 			defined = append(defined, function.Name.Value)
 		} else if call, ok := n.(*syntax.CallExpr); ok && len(call.Args) > 0 {
-			calls = append(calls, callWords(call))
+			for words := callWords(call); words != nil; words = p.wrappedBy(at, words) {
+				calls = append(calls, words)
+			}
 		}
 		return true
 	})

@@ -22,7 +22,7 @@ const (
 	publicKey = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIDrQUUe8tpojXOKy7S9TEfte+bxkcgo3hD+iWkNA57EZ"
 )
 
-var applets = strings.Fields("awk bash box boxd cp docker env etcdctl grep install podman rm sh sshd sync touch")
+var applets = strings.Fields("awk bash box boxd chown cp docker env etcdctl grep install podman rm sh sshd sync touch")
 
 // A testNode is a directory laid out as a node before its first boot.
 type testNode struct {
