@@ -22,6 +22,11 @@ type Batch struct {
 
 func (b Batch) isCanary(node string) bool { return b.IsCanary && slices.Contains(b.Nodes, node) }
 
+// HasCanary reports whether the rollout waits for a node to prove a share of the latest revision.
+func (r Rollout) HasCanary(node, share string) bool {
+	return r.Phase == Rolling && r.Batch.isCanary(node) && documentOf(share) == r.Target.Digest
+}
+
 // hasBatches is false for a revision that stops, starts or removes services, or moves their data. Services would be down while it waits.
 func (r Rollout) hasBatches() bool {
 	moves := slices.ContainsFunc(r.Target.Services, func(now project.Placement) bool {

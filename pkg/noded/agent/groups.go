@@ -21,7 +21,11 @@ func runGroups(ctx context.Context, env *Env) error {
 	confined := followConfined(ctx, env)
 	defer confined.stop()
 	machine := sparingNewConnections(env, sparingReplica(env, markingRehearsal(env, confined.around(follower.Helper(env.Root)))))
-	follower.Follow(ctx, env.Store, env.Name, signallingEnds(env, placesOf(env).Around(machine)), env.Log)
+	soaks := newSoaks(env)
+	var watcher sync.WaitGroup
+	defer watcher.Wait()
+	watcher.Go(func() { soaks.run(ctx) })
+	follower.Follow(ctx, env.Store, env.Name, signallingEnds(env, soaks.around(placesOf(env).Around(machine))), env.Log)
 	return nil
 }
 

@@ -16,7 +16,10 @@ import (
 
 // The engine forgets why a container has exited as soon as it restarts it. So noded keeps that from the events, until the next boot.
 
-const outOfMemory = "out of memory"
+const (
+	outOfMemory = "out of memory"
+	cleanExit   = "exit code 0"
+)
 
 // exitFile has the cause of a container's last exit.
 func (n Node) exitFile(id string) string { return n.Root.Path(project.RunDir + "/exits/" + id) }
