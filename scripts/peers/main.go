@@ -3,6 +3,7 @@
 //
 //	go run ./scripts/peers lock        pin the current versions: `make lock`
 //	go run ./scripts/peers unpack DIR  merge the pinned packages into a new directory
+//	go run ./scripts/peers podman      print the directory of the pinned podman
 //
 // They have a lock of their own because the daily job renews the image's, and a new version of a
 // program that no node has must neither cause a release nor hold one back.
@@ -45,12 +46,17 @@ func run(args []string) error {
 			if err := lock(debian.ArchiveIn(build, a), a); err != nil {
 				return err
 			}
+			if err := lockPodman(debian.NewestIn(build, a), a); err != nil {
+				return err
+			}
 		}
 		return nil
 	case len(args) == 2 && args[0] == "unpack":
 		return unpack(debian.ArchiveIn(build, arch.Host()), args[1])
+	case len(args) == 1 && args[0] == "podman":
+		return printPodman(debian.NewestIn(build, arch.Host()))
 	}
-	return errors.New("expected lock, or unpack DIRECTORY")
+	return errors.New("expected lock, podman, or unpack DIRECTORY")
 }
 
 func lock(archive *debian.Archive, a arch.Arch) error {
@@ -81,7 +87,7 @@ func unpack(archive *debian.Archive, dir string) error {
 	if err != nil {
 		return err
 	}
-	used, err := archive.Fetch(pinned, func(text string) { fmt.Fprintln(os.Stderr, "peers: warning:", text) })
+	used, err := archive.Fetch(pinned, warn)
 	if err != nil {
 		return err
 	}

@@ -14,6 +14,11 @@ func ArchiveIn(build string, a arch.Arch) *Archive {
 	return &Archive{dir: filepath.Join(build, "apt"+suffix(a)), arch: a}
 }
 
+// NewestIn is ArchiveIn with unstable and experimental, for a program that tests compare with.
+func NewestIn(build string, a arch.Arch) *Archive {
+	return &Archive{dir: filepath.Join(build, "apt-newest"+suffix(a)), arch: a, experimental: true}
+}
+
 func suffix(a arch.Arch) string {
 	if a == arch.ARM64 {
 		return "-arm64"

@@ -21,6 +21,8 @@ type Archive struct {
 	dir     string
 	arch    arch.Arch
 	updated bool
+	// experimental adds Debian's newest packages, which no image takes.
+	experimental bool
 	// securityErr says why the list of the security archive is not current. Pinned versions
 	// can be fetched all the same, but the newest ones are then unknown.
 	securityErr error
@@ -50,6 +52,9 @@ func (a *Archive) update() error {
 	if err != nil {
 		return err
 	}
+	if a.experimental {
+		sources += newestSources(sources)
+	}
 	for _, dir := range []string{"lists/partial", "archives/partial", "none"} {
 		if err := os.MkdirAll(filepath.Join(a.dir, dir), 0o777); err != nil {
 			return err
@@ -77,7 +82,12 @@ Dir::Etc::preferencesparts "DIR/none";
 	if os.Getenv("COREBOX_DEBIAN_SNAPSHOT") != "" { // a rebuild, whose lock has the hashes
 		conf += "Acquire::Check-Valid-Until \"false\";\n"
 	}
-	for name, text := range map[string]string{"apt.conf": conf, "status": "", "sources.list": sources} {
+	files := map[string]string{"apt.conf": conf, "status": "", "sources.list": sources}
+	if a.experimental {
+		files["apt.conf"] += "Acquire::Check-Valid-Until \"false\";\n" // these lists expire sooner than some mirrors follow
+		files["none/preferences"] = "Package: *\nPin: release a=experimental\nPin-Priority: 500\n"
+	}
+	for name, text := range files {
 		if err := os.WriteFile(filepath.Join(a.dir, name), []byte(text), 0o666); err != nil {
 			return err
 		}

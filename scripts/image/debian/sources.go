@@ -51,6 +51,16 @@ func sources() (string, error) {
 	return list.String(), nil
 }
 
+// newestSources returns the lines for unstable and experimental, from the mirrors of a sources.list.
+func newestSources(list string) (more string) {
+	for line := range strings.Lines(list) {
+		if mirror, _, isMain := strings.Cut(line, " "+Suite+" main"); isMain {
+			more += mirror + " unstable main\n" + mirror + " experimental main\n"
+		}
+	}
+	return more
+}
+
 // firstList returns the first list that is not empty.
 func firstList(lists ...[]string) []string {
 	for _, list := range lists {
