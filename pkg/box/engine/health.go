@@ -110,6 +110,9 @@ func (e *Engine) check(ctx context.Context, c *Container, command []string) {
 		if now.Status != before {
 			e.Events.Container(events.Action("health_status: "+string(now.Status)), &r, nil)
 		}
+		if now.Status == container.Unhealthy {
+			e.actOnFailure(c, &r)
+		}
 	}
 }
 

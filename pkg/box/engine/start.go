@@ -198,6 +198,9 @@ func (e *Engine) bundle(r *Record) error {
 	if err != nil {
 		return err
 	}
+	if err := e.setTimezone(r); err != nil {
+		return fmt.Errorf("cannot set the time zone: %w", err)
+	}
 	hostname, own, err := e.ownFiles(r)
 	if err != nil {
 		return err

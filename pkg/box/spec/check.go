@@ -115,7 +115,7 @@ func checkModes(host *container.HostConfig) error {
 	if _, ok := host.Annotations[""]; ok {
 		return invalid("invalid Annotations: the empty string is not permitted as an annotation key")
 	}
-	return nil
+	return checkPodmanAnnotations(host)
 }
 
 // checkDrivers refuses what others would have to do for a container: nobody does it here.
