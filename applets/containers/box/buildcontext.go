@@ -42,7 +42,19 @@ func (b *buildCall) addContexts(source string) error {
 	if b.solve.SharedKey, err = sharedKey(source); err != nil {
 		return err
 	}
-	return b.addDockerfile(cmp.Or(dockerfile, filepath.Join(source, dockerui.DefaultDockerfileName)), b.input)
+	return b.addDockerfile(cmp.Or(dockerfile, defaultDockerfile(source)), b.input)
+}
+
+// defaultDockerfile is Dockerfile, or podman's Containerfile in a directory that has only that.
+func defaultDockerfile(dir string) string {
+	dockerfile, containerfile := filepath.Join(dir, dockerui.DefaultDockerfileName), filepath.Join(dir, "Containerfile")
+	if _, err := os.Stat(dockerfile); err == nil {
+		return dockerfile
+	}
+	if _, err := os.Stat(containerfile); err == nil {
+		return containerfile
+	}
+	return dockerfile
 }
 
 // addNamedContext takes NAME=VALUE.
